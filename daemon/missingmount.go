@@ -40,10 +40,14 @@ func IsStore(dir string) error {
 }
 
 // CheckMount returns an error when dir seems to be a mount point whose file system is not mounted:
-// a store must not be made or served there. Config.New turns the check off.
+// a store must not be made or served there. Config.New turns that check off. It also refuses an
+// unfinished restore.
 func CheckMount(c Config, dir string) error { return checkMount(c, dir, systemTables) }
 
 func checkMount(c Config, dir string, t mountTables) error {
+	if isBeingRestored(dir) {
+		return errRestoring
+	}
 	if c.New {
 		return nil
 	}
@@ -99,11 +103,25 @@ func OnOwnMount(dir string) bool {
 
 // mountPoints returns the mount points of all mounted file systems.
 func (t mountTables) mountPoints() ([]string, error) {
+	all, err := t.mounts()
+	if err != nil {
+		return nil, err
+	}
+	points := []string{"/"} // the table of a process in a chroot lacks it
+	for _, m := range all {
+		points = append(points, m.point)
+	}
+	return points, nil
+}
+
+// mountEntry says that the directory root of a device is mounted on point.
+type mountEntry struct{ id, parent, device, root, point string }
+
+func (t mountTables) mounts() (all []mountEntry, err error) {
 	table, err := os.ReadFile(t.mounted)
 	if err != nil {
 		return nil, fmt.Errorf("read what is mounted: %w", err)
 	}
-	points := []string{"/"} // the table of a process in a chroot lacks it
 	for line := range strings.Lines(string(table)) {
 		// 36 35 98:0 /root /mnt/point rw,noatime master:1 - ext4 /dev/sda1 rw
 		f := strings.Fields(line)
@@ -112,9 +130,16 @@ func (t mountTables) mountPoints() ([]string, error) {
 		if dash < 5 || dash+1 >= len(f) || f[dash+1] == "autofs" {
 			continue
 		}
-		points = append(points, unescape(f[4]))
+		all = append(all, mountEntry{f[0], f[1], f[2], unescape(f[3]), unescape(f[4])})
 	}
-	return points, nil
+	return all, nil
+}
+
+// repeats reports whether m only binds a directory of its parent onto itself. The sandbox of a
+// systemd unit has such mounts, and a shell on the same host does not see them.
+func (m mountEntry) repeats(parent mountEntry) bool {
+	return m.parent == parent.id && m.device == parent.device &&
+		m.root == filepath.Join(parent.root, strings.TrimPrefix(m.point, parent.point))
 }
 
 // expectedMount is a configured mount, with the file that configures it.
@@ -179,14 +204,18 @@ func (e *Env) rememberStore() {
 }
 
 func rememberStore(local, dir string, t mountTables) error {
-	dir, mounted, err := t.locate(dir)
+	dir, err := parse.RealPath(dir)
+	if err != nil {
+		return err
+	}
+	mounted, err := t.mounts()
 	if err != nil {
 		return err
 	}
 	on := "/"
 	for _, m := range mounted {
-		if within(dir, m) && len(m) > len(on) {
-			on = m
+		if within(dir, m.point) && len(m.point) > len(on) && !slices.ContainsFunc(mounted, m.repeats) {
+			on = m.point
 		}
 	}
 	if last, err := servedMount(local, dir); err == nil && last == on {

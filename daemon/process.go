@@ -72,6 +72,9 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	mount.watch(running, env.processJobs(), env.FS, profile.N, func(err error) {
+		if errors.Is(err, errRestoredOver) {
+			env.OnLost(err)
+		}
 		stop(err)
 		whenHung(running, env.FS, 2*profile.N, func() { env.OnLost(err) })
 	})

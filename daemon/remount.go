@@ -37,8 +37,11 @@ type mountPoint struct {
 
 // findMount returns the mount of the ostor directory at path. It refuses a directory without
 // volumes: that is most likely an empty mount point, and a later mount would hide the files written
-// there.
+// there. It also refuses an unfinished restore.
 func findMount(path string) (mountPoint, error) {
+	if isBeingRestored(path) {
+		return mountPoint{}, errRestoring
+	}
 	volumes, err := filepath.Abs(filepath.Join(path, "volumes")) // the working directory stays on its mount
 	if err != nil {
 		return mountPoint{}, err
@@ -47,7 +50,8 @@ func findMount(path string) (mountPoint, error) {
 	m.device, err = deviceOf(m.volumes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return m, fault.Wrap(fault.NotFound, err,
-			"%s has no volume: is its file system mounted? ostor init makes a volume", path)
+			"%s has no volume: is its file system mounted? ostor init makes a volume, and ostor restore brings a "+
+				"lost store back", path)
 	}
 	if err != nil {
 		return m, err
@@ -64,18 +68,31 @@ func deviceOf(path string) (uint64, error) {
 	return uint64(info.Sys().(*syscall.Stat_t).Dev), nil //nolint:unconvert // macOS has another type
 }
 
-// replaced reports whether the path leads to a working mount while opened belongs to another one,
-// or does not work any more.
-func (m mountPoint) replaced(opened fsbackend.FS) bool {
+// mountState is what has become of the directory that a process has opened.
+type mountState int
+
+const (
+	mountKept     mountState = iota
+	mountReplaced            // the path works, but the directory is on another mount or works no more
+	mountRestored            // the store is gone, and a restore has begun in its place
+)
+
+func (m mountPoint) state(opened fsbackend.FS) mountState {
 	device, err := deviceOf(m.volumes)
+	if errors.Is(err, fs.ErrNotExist) && isBeingRestored(filepath.Dir(m.volumes)) {
+		return mountRestored
+	}
 	if err != nil {
-		return false // nothing is mounted now, or the mount does not work
+		return mountKept // nothing is mounted now, or the mount does not work
 	}
 	if device != m.device { // don't look at the old mount, which may hang
-		return true
+		return mountReplaced
 	}
 	_, err = opened.Stat("volumes") // it needs a free descriptor
-	return err != nil && !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE)
+	if err != nil && !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {
+		return mountReplaced
+	}
+	return mountKept
 }
 
 // mounts returns the lines of the mount table that are about the path or a directory above it. It
@@ -91,24 +108,27 @@ func (m mountPoint) mounts() string {
 	return found.String()
 }
 
-// look is replaced for a mount that may hang for ever. While it waits, it reads the mount table,
+// look is state for a mount that may hang for ever. While it waits, it reads the mount table,
 // and starts again if the mounts of the path have changed. So a mount that hangs keeps at most two
 // goroutines, and does not hide its successor. mounts is what the table said last.
-func (m mountPoint) look(ctx context.Context, opened fsbackend.FS, every time.Duration, mounts *string) bool {
+func (m mountPoint) look(ctx context.Context, opened fsbackend.FS, every time.Duration, mounts *string) mountState {
 	for {
-		answer := make(chan bool, 1)
-		go func() { answer <- m.replaced(opened) }()
+		answer := make(chan mountState, 1)
+		go func() { answer <- m.state(opened) }()
 		for before := *mounts; *mounts == before; *mounts = m.mounts() {
 			select {
-			case replaced := <-answer:
-				return replaced
+			case state := <-answer:
+				return state
 			case <-ctx.Done():
-				return false
+				return mountKept
 			case <-time.After(every):
 			}
 		}
 	}
 }
+
+// errRestoredOver must end a process at once: a clean stop would write into the restored store.
+var errRestoredOver = errors.New("the store is gone, and a restore has begun in its directory")
 
 // watch calls onReplaced once when the mount is replaced, with an error for the user. The job ends
 // then, or with ctx.
@@ -117,8 +137,14 @@ func (m mountPoint) watch(ctx context.Context, jobs *worker.Group, opened fsback
 	mounts, seen := m.mounts(), 0
 	jobs.Start(ctx, worker.Job{Name: "mount-watch", First: every,
 		Run: func(ctx context.Context) (time.Duration, error) {
-			if seen++; !m.look(ctx, opened, every, &mounts) {
+			switch m.look(ctx, opened, every, &mounts) {
+			case mountKept:
 				seen = 0
+			case mountReplaced:
+				seen++
+			case mountRestored:
+				onReplaced(lostError{errRestoredOver})
+				return worker.Done, nil
 			}
 			if seen < remountChecks {
 				return every, nil

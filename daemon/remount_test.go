@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/base/worker"
 	"ostor/internal/fault"
@@ -61,11 +62,11 @@ func TestMountReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.replaced(opened) {
+	if m.state(opened) != mountKept {
 		t.Error("replaced, and nothing has happened")
 	}
 	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE} {
-		if m.replaced(failingStat{opened, errno}) {
+		if m.state(failingStat{opened, errno}) != mountKept {
 			t.Errorf("replaced, because of %q", errno)
 		}
 	}
@@ -73,11 +74,11 @@ func TestMountReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{"", "old", "empty"} {
-		if show(dir); m.replaced(opened) {
+		if show(dir); m.state(opened) != mountKept {
 			t.Errorf("replaced, and the path leads to %q", dir)
 		}
 	}
-	if show("new"); !m.replaced(opened) {
+	if show("new"); m.state(opened) != mountReplaced {
 		t.Error("the path leads to another directory, and nobody notices")
 	}
 	other := m
@@ -85,7 +86,7 @@ func TestMountReplaced(t *testing.T) {
 	if opened, err = fsbackend.NewOS(path); err != nil {
 		t.Fatal(err)
 	}
-	if m.replaced(opened) || !other.replaced(opened) {
+	if m.state(opened) != mountKept || other.state(opened) != mountReplaced {
 		t.Error("an old mount that still works: only the device tells")
 	}
 }
@@ -124,6 +125,39 @@ func TestMountWatch(t *testing.T) {
 			t.Error("a mount that stays ended the context")
 		}
 	})
+}
+
+// TestRestoreEndsSurvivors empties the directory of a running process, and begins a restore there.
+func TestRestoreEndsSurvivors(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	volumes := filepath.Join(dir, "volumes")
+	if err := os.Mkdir(volumes, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	m, err := findMount(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(volumes, filepath.Join(dir, discovery.UnfinishedRestore)); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		ctx := watched(t, m, nil)
+		time.Sleep(1500 * time.Millisecond)
+		if err := context.Cause(ctx); !errors.Is(err, errRestoredOver) {
+			t.Errorf("after one look: %v", err)
+		}
+	})
+	if err := os.Mkdir(volumes, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := findMount(dir); !errors.Is(err, errRestoring) {
+		t.Errorf("an agent that starts again: %v", err)
+	}
+	if err := CheckMount(Config{New: true}, dir); !errors.Is(err, errRestoring) {
+		t.Errorf("ostor serve --new: %v", err)
+	}
 }
 
 // watched returns a context that ends when a watch finds the mount replaced.

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/ops/relocate"
 	"ostor/internal/ops/repair"
+	"ostor/internal/text/escape"
 	"ostor/nameserver"
 )
 
@@ -24,8 +25,15 @@ type NewStore struct {
 	Dir    string
 	Config daemon.Config
 	Log    *slog.Logger
+	Say    func(string) // gets notes for the user; may be nil
 	// The numbers of name servers, and of object servers in each class. 0 = as in the backup.
 	Names, Objects int
+}
+
+func (to *NewStore) say(format string, args ...any) {
+	if to.Say != nil {
+		to.Say(escape.Sprintf(format, args...))
+	}
 }
 
 // Store restores everything into an empty directory. It continues a restore of the same snapshot
@@ -43,7 +51,7 @@ func (r *Restore) Store(ctx context.Context, to NewStore) (*Result, error) {
 	if err != nil {
 		return nil, r.explain(ctx, name, err)
 	}
-	dir, err := claimTarget(to.Dir, to.Config, fmt.Sprintln(r.Repository.ID(), snap.Name.ID, to.Names, to.Objects))
+	dir, err := claimTarget(ctx, &to, fmt.Sprintln(r.Repository.ID(), snap.Name.ID, to.Names, to.Objects))
 	if err != nil {
 		return nil, err
 	}

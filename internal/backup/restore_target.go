@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -39,15 +40,18 @@ var (
 )
 
 // CheckTarget returns fault.Exists unless a directory is empty, missing or an unfinished restore.
-// The directories of the host may lie in it.
+// The directories of the host may lie in it, and what the survivors of a lost store have written.
 func CheckTarget(dir string, c daemon.Config) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	var allowed []string
+	allowed := []string{formerLogs}
+	if wasEmptied(dir, c) {
+		allowed = append(allowed, storeDirs...)
+	}
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == discovery.UnfinishedRestore }) {
-		allowed = append([]string{discovery.UnfinishedRestore}, storeDirs...)
+		allowed = slices.Concat(allowed, []string{discovery.UnfinishedRestore}, storeDirs)
 	}
 	for _, path := range [...]string{c.Local, c.Run} {
 		name, below := daemon.NameBelow(dir, path)
@@ -90,7 +94,8 @@ func checkOutside(dir, repo string) error {
 
 // claimTarget makes and locks the marker. It is durable before anything else is written, so that a
 // power cut leaves no part of a store without it.
-func claimTarget(dir string, c daemon.Config, plan string) (_ *target, err error) {
+func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err error) {
+	dir, c := to.Dir, to.Config
 	if err := CheckTarget(dir, c); err != nil {
 		return nil, err
 	}
@@ -99,7 +104,7 @@ func claimTarget(dir string, c daemon.Config, plan string) (_ *target, err error
 	}
 	_, err = os.Stat(dir)
 	t := &target{dir: dir, plan: plan, made: errors.Is(err, fs.ErrNotExist)}
-	if err := daemon.MakeDir(dir); err != nil {
+	if err := daemon.MakeRestoreDir(dir); err != nil {
 		return nil, err
 	}
 	name := filepath.Join(dir, discovery.UnfinishedRestore)
@@ -132,6 +137,11 @@ func claimTarget(dir string, c daemon.Config, plan string) (_ *target, err error
 	}
 	if t.continues = string(before) == plan; t.continues {
 		return t, nil
+	}
+	if !t.made && wasEmptied(dir, c) {
+		if err := t.outlastSurvivors(ctx, to); err != nil {
+			return nil, err
+		}
 	}
 	return t, t.clear()
 }

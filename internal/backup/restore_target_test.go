@@ -2,9 +2,15 @@ package backup
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
+	"testing/fstest"
+	"testing/synctest"
 
+	"ostor/daemon"
 	"ostor/internal/fault"
 )
 
@@ -23,5 +29,41 @@ func TestTwoRestoresStayApart(t *testing.T) {
 		if err := checkAlone("new", c.locking, c.otherMayRun); errors.Is(err, fault.Busy) != c.refused {
 			t.Errorf("%+v: got %v", c, err)
 		}
+	}
+}
+
+// Only what the survivors of a lost store write may make way for a restore.
+func TestTargetWithRemains(t *testing.T) {
+	t.Parallel()
+	const heartbeat = "control/hosts/1/heartbeat "
+	for files, accepted := range map[string]bool{
+		heartbeat + "usage/1/a.log":       true,
+		heartbeat + "control/cluster.key": false,
+		heartbeat + "services/1/pool":     false,
+		heartbeat + "volumes/1/1":         false,
+		heartbeat + "letter.txt":          false,
+		"audit/2026/report.pdf":           false,
+	} {
+		dir, tree := t.TempDir(), fstest.MapFS{}
+		for name := range strings.FieldsSeq(files) {
+			tree[name] = &fstest.MapFile{}
+		}
+		if err := os.CopyFS(dir, tree); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Test(t, func(t *testing.T) {
+			to := &NewStore{Dir: dir, Config: daemon.Config{Local: t.TempDir(), Profile: "default"}}
+			target, err := claimTarget(t.Context(), to, "plan")
+			if !accepted && errors.Is(err, fault.Exists) {
+				return
+			}
+			if !accepted || err != nil {
+				t.Fatalf("%s: got %v", files, err)
+			}
+			target.close()
+			if kept, err := filepath.Glob(filepath.Join(dir, formerLogs, "*/usage/1/a.log")); len(kept) != 1 {
+				t.Errorf("the log is gone: %v", err)
+			}
+		})
 	}
 }

@@ -123,7 +123,7 @@ func (f *contentFlags) restoreFrom(a *repository.Repository, out result, at time
 }
 
 func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at time.Time) (err error) {
-	to := backup.NewStore{Dir: dir, Config: c}
+	to := backup.NewStore{Dir: dir, Config: c, Say: progressOf(out)}
 	if out.cmd.Flags().Changed("ns") {
 		to.Names = c.Names
 	}
@@ -146,7 +146,7 @@ func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at 
 		text += "\nits keys are in its directory control: move them to where the settings cluster-key and kms " +
 			"expect them, or remove these settings"
 	}
-	return f.print(out, done, text+cli.Hint("\nstart it: ostor serve ")+escape.Word(dir))
+	return f.print(out, done, text+"\n"+cli.Hint(daemon.HowToStart(c, dir)))
 }
 
 func (f *contentFlags) restoreBucket(e *daemon.Env, out result, at time.Time) error {
