@@ -10,7 +10,9 @@ package provision
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"time"
 
 	"ostor/daemon"
 	"ostor/discovery"
@@ -18,6 +20,7 @@ import (
 	"ostor/discovery/cfgd"
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
+	"ostor/internal/base/pause"
 	"ostor/internal/fault"
 )
 
@@ -170,6 +173,9 @@ func publishedAddresses(ctx context.Context) (list []string, err error) {
 // when the change was made by replicas that count as lost.
 func (c *Client) publish(ctx context.Context, s *configuration.State) error {
 	newest, err := daemon.PublishConfiguration(ctx, s)
+	if errors.Is(err, fault.Busy) && pause.For(ctx, time.Second) == nil { // the leader is writing it
+		newest, err = daemon.PublishConfiguration(ctx, s)
+	}
 	if newest != nil && newest.Rebuilds() > s.Rebuilds() {
 		return fault.New(
 			fault.Precondition,
