@@ -42,6 +42,7 @@ declared: {}
 settings: {}
 #  region: eu-central-1
 #  hold-for: 50s
+#  shutdown-delay: 10s
 #  trusted-proxy: [10.244.0.0/16]
 
 # HTTPS at the pods: a secret with tls.crt and tls.key.

@@ -62,6 +62,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 metadata:
   labels: {{- include "ostor.backup.selector" . | nindent 4 }}
   annotations:
+    kubectl.kubernetes.io/default-container: {{ .task }}
     checksum/config: {{ include "ostor.config" . | sha256sum }}
     {{- with .Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:

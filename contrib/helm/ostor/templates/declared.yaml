@@ -22,7 +22,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   backoffLimit: 1
-  ttlSecondsAfterFinished: 86400 # time to read its log; helm uninstall leaves hooks behind
+  ttlSecondsAfterFinished: 86400 # time to read its log
   template:
     metadata:
       labels: # another name keeps the pod out of the services
@@ -42,4 +42,33 @@ spec:
       {{- if (.Values.affinity).nodeAffinity }}
       affinity: {{- pick .Values.affinity "nodeAffinity" | toYaml | nindent 8 }}
       {{- end }}
+{{- end }}
+
+{{- /*
+helm uninstall leaves hooks behind, and the finished pod of that job would keep the claim from being
+deleted. So a job of the same name replaces it, which needs no pod, and is then deleted. Tools that
+only render the chart delete hooks themselves, and must not see one name twice: for them, lookup
+returns not even an empty list.
+*/}}
+{{- $name := include "ostor.declared.name" . }}
+{{- if and .Values.cluster.enabled (lookup "batch/v1" "Job" .Release.Namespace (ternary "" $name (eq $mode "job"))) }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}
+  labels: {{- include "ostor.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  completions: 0
+  template:
+    spec:
+      restartPolicy: Never
+      {{- include "ostor.pod" . | nindent 6 }}
+      containers:
+        - name: none
+          image: {{ include "ostor.image" . }}
+          {{- include "ostor.container" . | nindent 10 }}
 {{- end }}

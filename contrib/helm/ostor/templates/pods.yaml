@@ -24,6 +24,7 @@ spec:
     metadata:
       labels: {{- include "ostor.labels" . | nindent 8 }}
       annotations:
+        kubectl.kubernetes.io/default-container: ostor
         checksum/config: {{ include "ostor.config" . | sha256sum }}
         {{- if (.Values.signOn).config }}
         checksum/sign-on: {{ include "ostor.signOn" . | sha256sum }}
@@ -55,6 +56,13 @@ spec:
           command: [ostor, serve, /data, --takeover]
           {{- end }}
           {{- include "ostor.container" . | nindent 10 }}
+            {{- if .Values.cluster.enabled }}
+            - {name: OSTOR_LISTEN, value: ""} # the image sets it for ostor serve, and an agent would warn
+            {{- end }}
+            {{- if and .Values.cluster.enabled (not (hasKey (.Values.settings | default dict) "shutdown-delay")) }}
+            # Proxies still send requests for a moment. As a variable, it does not stop an older image.
+            - {name: OSTOR_SHUTDOWN_DELAY, value: 10s}
+            {{- end }}
           ports:
             - {name: s3, containerPort: 9000}
             - {name: console, containerPort: 9001}
