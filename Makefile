@@ -59,7 +59,7 @@ RETRY = contrib/retry.sh
 
 .DEFAULT_GOAL := help
 .PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-backup bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
-.PHONY: seed download tools compile workflows stores one-client debian deb-test
+.PHONY: seed download tools compile compile-race workflows stores one-client debian deb-test kubelet kubelet-tools
 
 help: ## this list
 	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9%-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -137,7 +137,7 @@ lint: $(LINT) ## gofmt, and golangci-lint, built from internal/tools
 
 workflows: $(BIN)/actionlint/bin/actionlint ## check .github/workflows with actionlint, and the scripts of CI with shellcheck (needs micromamba)
 	@PATH=$(abspath $(<D)):$$PATH && actionlint .github/workflows/* && \
-	  shellcheck --external-sources .ci/{run,full} contrib/{retry,completions,install-*}.sh
+	  shellcheck --external-sources .ci/{run,full} contrib/{retry,completions,install-*}.sh integration/kubelet/node.sh
 
 stores: build ## open the stores that each release writes (needs root and the git history)
 	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' $(call IN,./integration/upgrade) $(REPORT) -v
@@ -247,24 +247,22 @@ deb-on-%: build-clusterfs packages $(DEBIAN) ## deb-on-ceph, deb-on-moosefs: ost
 packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
 	@$(MAKE) --no-print-directory packages-test-dist packages-test-run
 
-# Two jobs at a time, because each of them waits now and then.
-packages-test-run:
-	@$(MAKE) --no-print-directory -j2 --output-sync=target packages-test-machines packages-test-pods
-
-.PHONY: packages-test-dist packages-test-run packages-test-machines packages-test-pods
+.PHONY: packages-test-dist packages-test-run
 packages-test-dist:
 	@mkdir -p $(BIN) && rm -f $(BIN)/test-key* && ssh-keygen -q -t ed25519 -N "" -C ostor -f $(BIN)/test-key
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
 	@for r in $(PACKAGED); do $(RELEASE) $${r#*=} dist >/dev/null || exit 1; done
 
-packages-test-machines packages-test-pods: FIRST = packages-test-dist $()
-
-# The machines use the toolchain of the packages, and the pods the installed one: Go's cache has both.
-packages-test-machines: $(DEBIAN)
+packages-test-run: FIRST = packages-test-dist $()
+packages-test-run: $(DEBIAN)
 	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) $(call IN,./integration/packages) $(REPORT) -v
 
-packages-test-pods: $(HELM)/helm
-	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(PACKAGES_TEST) -run Pod $(call IN,.)) $(REPORT) -v
+kubelet: image kubelet-tools ## the commands of docs/kubernetes.md under a real kubelet, with one pod and with three (needs root and micromamba)
+	@for part in src dist; do $(RELEASE) $(patsubst 0.4.0=%,%,$(filter 0.4.0=%,$(PACKAGED))) $$part >/dev/null || exit 1; done
+	@PATH="$(abspath $(HELM)):$(abspath $(KUBERNETES)):$$PATH" OSTOR_KUBELET=$(abspath $(BIN))/kubelet \
+	  $(TEST) -exec $(CURDIR)/integration/kubelet/node.sh -parallel 8 -timeout 30m $(call IN,./integration/kubelet) $(REPORT) -v
+
+kubelet-tools: $(HELM)/helm $(KUBERNETES)/kubelet $(BIN)/kubelet
 
 ##@ Search for faults
 
@@ -392,6 +390,9 @@ compile: ## the programs of each release, and all tests without running them
 	@$(GO) list -export -test -deps ./... >/dev/null
 	@$(GO) tool -n test2json >/dev/null
 
+compile-race:
+	@CGO_ENABLED=1 $(GO) list -race -export -test -deps $(RACE) >/dev/null
+
 # Tools, which the targets above install when they need them.
 
 # Programs for tests that Debian does not have. MinIO and Garage are under the AGPL: ostor contains nothing of them.
@@ -399,14 +400,17 @@ $(BIN)/minio/bin/minio: CONDA = minio-server=2025.01.20.14.49.07 minio-client=20
 $(OLDER_MINIO): CONDA = minio-server=$(patsubst $(BIN)/minio-%/bin/minio,%,$@)
 $(BIN)/stores/bin/garage: CONDA = garage=2.2.0 seaweedfs=4.18
 $(BIN)/vault/bin/vault: CONDA = vault=2.0.1
-$(BIN)/kubernetes/bin/kube-apiserver: CONDA = kubernetes-server=1.34.3 etcd=3.4.16
+$(BIN)/kubernetes/bin/%: CONDA = kubernetes-{server,node,client}=1.34.3 etcd=3.4.16
 $(BIN)/tofu/bin/tofu: CONDA = opentofu=1.11.5 terraform-provider-aws=6.46.0
 $(BIN)/arrow/bin/python3: CONDA = python=3.12 pyarrow=25.0.0 deltalake=1.5.0
 $(BIN)/helm/bin/helm: CONDA = kubernetes-helm=4.2.0
 $(BIN)/actionlint/bin/actionlint: CONDA = actionlint=1.7.12 shellcheck
-$(BIN)/actionlint/bin/actionlint $(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(OLDER_MINIO) $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
+$(BIN)/actionlint/bin/actionlint $(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(OLDER_MINIO) $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/kubernetes/bin/kubelet $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
 	@command -v micromamba >/dev/null || { echo "$(@F) is missing: install micromamba, or say where it is (make help)" >&2; exit 1; }
 	@$(RETRY) micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
+
+$(BIN)/kubelet:
+	@contrib/install-kubelet-deps.sh $@
 
 NPM = command -v npm >/dev/null || { echo "install npm: this target needs some of its packages" >&2; exit 1; }; \
   $(RETRY) npm install --silent --prefix $(@D) --save-exact --ignore-scripts --no-audit --no-update-notifier

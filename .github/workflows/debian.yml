@@ -40,6 +40,15 @@ jobs:
             /go/pkg/mod
           key: ${{ inputs.script }}-${{ hashFiles('**/go.sum', 'RELEASES') }}-${{ github.sha }}
           restore-keys: ${{ inputs.script }}-${{ hashFiles('**/go.sum', 'RELEASES') }}-
+      - name: Hand the controllers of cgroups down, for the kubelet
+        if: inputs.script == '.ci/full'
+        working-directory: /sys/fs/cgroup
+        shell: bash
+        run: |
+          mkdir job
+          mapfile -t processes <cgroup.procs
+          for pid in "${processes[@]}"; do echo "$pid" >job/cgroup.procs; done
+          echo +cpu +cpuset +memory +pids +hugetlb +io >cgroup.subtree_control
       - name: Run ${{ inputs.script }}
         shell: bash
         env:

@@ -1,18 +1,13 @@
 package chart
 
 import (
-	"encoding/json"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -123,71 +118,5 @@ func TestWrongBackupValues(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", values, err, want)
 		}
-	}
-}
-
-// TestPodBackup backs up to a volume, verifies it, loses the store, and restores it.
-func TestPodBackup(t *testing.T) {
-	t.Parallel()
-	t.Run("one pod", func(t *testing.T) { backUpAndRestore(t, false, "") })
-	t.Run("cluster", func(t *testing.T) { backUpAndRestore(t, true, "@daily") })
-}
-
-func backUpAndRestore(t *testing.T, cluster bool, schedule string) {
-	values := map[string]any{
-		"cluster": map[string]any{"enabled": cluster, "hosts": 1, "nameServers": 2, "objectServers": 1},
-		"backup": map[string]any{"enabled": true, "existingClaim": "safe", "existingSecret": "passphrase",
-			"every": "2s", "schedule": schedule},
-	}
-	n := newNode(t, values)
-	n.objects = append(n.objects, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "passphrase"},
-		Data: map[string][]byte{"OSTOR_BACKUP_PASSPHRASE": []byte("four words are enough")}})
-	format := func(claim string) { // as ext4 does
-		dir := filepath.Join(n.dir, "volumes", claim)
-		if err := os.RemoveAll(dir); err != nil {
-			t.Fatal(err)
-		}
-		n.run("mkdir", "-p", dir+"/lost+found")
-	}
-	format("safe")
-	p := n.start(0, 1)
-	n.awaitReady(p)
-	keys := printedKeys.FindStringSubmatch(n.podman("", "exec ostor-0 ostor-s3-admin create-user -e a@example.com"))
-	if keys == nil {
-		t.Fatal("create-user prints no keys")
-	}
-	user, content := keys[1]+":"+keys[2], strings.Repeat("content", 10_000)
-	n.s3(p, user, "bucket", "-X", "PUT")
-	n.s3(p, user, "bucket/key", "-X", "PUT", "--data-binary", content)
-
-	pods := workloads(n.objects)
-	uploaded := time.Now()
-	if cluster {
-		time.Sleep(time.Second) // the status has the time of a backup in seconds
-		n.startPod("backup", &pods["cronjob/ostor-backup"].Spec, 2)
-	}
-	n.await("a backup after the upload", "done", func() string {
-		out, _ := n.try("", "exec ostor-0 ostor-ctl status --json")
-		var status struct{ Backup struct{ Time time.Time } }
-		if json.NewDecoder(strings.NewReader(out)).Decode(&status) == nil && status.Backup.Time.After(uploaded) {
-			return "done"
-		}
-		log, _ := n.try("", "logs ostor-0-backup")
-		return out + log
-	})
-	n.startPod("verify", &pods["cronjob/ostor-verify"].Spec, 3)
-
-	n.podman("", "rm --force --time 0 --all")
-	format("ostor")
-	n.run("rm", "-r", filepath.Join(n.dir, "volumes/ostor-0"))
-	values["restore"] = map[string]any{"enabled": true}
-	if pods = workloads(objectsOf(t, values)); len(pods) != 1 {
-		t.Fatalf("%d kinds of pods run during a restore, want 1", len(pods))
-	}
-	n.startPod("restore", &pods["job/ostor-restore"].Spec, 4)
-	p = n.start(0, 5)
-	n.awaitReady(p)
-	if got := n.s3(p, user, "bucket/key"); got != content {
-		t.Errorf("the object has %d other bytes", len(got))
 	}
 }

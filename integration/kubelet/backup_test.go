@@ -1,0 +1,80 @@
+package kubelet
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// backUpToS3 prepares the page's backups. Another ostor is the S3 server.
+func (s *site) backUpToS3() {
+	server := newSite(s.T, s.page, "for-"+s.namespace)
+	server.sh(`kubectl create secret generic keys --from-literal={root-user=backup,root-password=its-secret-key}
+		helm install ostor contrib/helm/ostor -f values.yaml --set 'rootUser.existingSecret=keys,buckets={backups}'
+		kubectl rollout status statefulset/ostor`)
+	s.prepareBackups("http://ostor." + server.namespace + ":9000")
+}
+
+func (s *site) backUpToVolume() {
+	s.prepareBackups("")
+	s.createClaim("safe", "ReadWriteOnce")
+	s.set("backup: {s3: '', existingClaim: safe}")
+}
+
+func (s *site) prepareBackups(endpoint string) {
+	variables := s.page.find(s.T, "Backups", "PASSPHRASE").text
+	s.write("backup.env", strings.Replace(variables, "https://s3.example.net", endpoint, 1))
+	s.run("Backups", "create secret")
+	s.add("Backups", "backup:")
+	s.set("backup: {every: 15s, resources: {requests: {cpu: 50m, memory: 64Mi}}}")
+}
+
+// awaitBackup waits for a backup that has all that is stored now.
+func (s *site) awaitBackup() {
+	s.Helper()
+	now := time.Now()
+	patiently.For(s, "a backup", func() error {
+		out, _ := s.try(status + " --json") // it may report a problem until then
+		var state struct{ Backup struct{ Time time.Time } }
+		if json.NewDecoder(strings.NewReader(out)).Decode(&state) != nil || !state.Backup.Time.After(now) {
+			return fmt.Errorf("the status is %s", out)
+		}
+		return nil
+	})
+}
+
+// restoreBucket deletes an object, and gets it back with the command for a kind of pod.
+func (s *site) restoreBucket(where string) {
+	s.checkObjects()
+	s.awaitBackup()
+	s.env = append(s.env, "WHEN="+time.Now().UTC().Format(time.RFC3339))
+	time.Sleep(time.Second) // a snapshot without the object must have a later time, in seconds
+	harness.Must(s, s.client().do(http.MethodDelete, "photos", s.stored[0]))
+	s.run("Restore a bucket", where)
+	s.checkObjects()
+}
+
+func (s *site) restore() {
+	s.run("Restore the store", "helm install")
+	s.run("Restore the store", "helm upgrade")
+	s.checkObjects()
+	s.awaitBackup() // the restored store goes on with the same repository
+}
+
+// failToRestore lacks the passphrase. The commands must end, show the reason, and start no pod.
+func (s *site) failToRestore() {
+	s.set("backup: {existingSecret: ''}")
+	out := s.sh("%s", s.page.find(s.T, "Restore the store", "helm install").text)
+	if !strings.Contains(out, "passphrase") {
+		s.Errorf("the restore does not ask for the passphrase:\n%s", out)
+	}
+	if out, err := s.try(s.page.find(s.T, "Restore the store", "helm upgrade").text); err == nil || s.podIDs() != "" {
+		s.Fatalf("ostor starts after a restore that has failed:\n%s", out)
+	}
+	s.run("Uninstall", "helm")
+	s.set("backup: {existingSecret: ostor-backup}")
+}

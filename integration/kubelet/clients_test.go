@@ -1,0 +1,161 @@
+package kubelet
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/internal/base/pause"
+)
+
+// client is the user web of the page. It calls the service, and never repeats a request.
+type client struct {
+	url       string
+	keys      harness.Keys
+	transport http.RoundTripper
+}
+
+// keptAlive uses one connection until a reply says that it ends. Unlike http.Transport, it neither
+// repeats a request nor notices a close between two requests, so it loses every race with one.
+type keptAlive struct{ conn net.Conn }
+
+func (k *keptAlive) RoundTrip(r *http.Request) (reply *http.Response, err error) {
+	if k.conn == nil {
+		if k.conn, err = new(net.Dialer).DialContext(r.Context(), "tcp", r.URL.Host); err != nil {
+			return nil, err
+		}
+	}
+	defer func() {
+		if err != nil || reply.Close {
+			k.close()
+		}
+	}()
+	end, _ := r.Context().Deadline()
+	if err := k.conn.SetDeadline(end); err != nil {
+		return nil, err
+	}
+	if err := r.Write(k.conn); err != nil {
+		return nil, err
+	}
+	if reply, err = http.ReadResponse(bufio.NewReader(k.conn), r); err != nil {
+		return nil, err
+	}
+	body, err := io.ReadAll(reply.Body)
+	reply.Body = io.NopCloser(bytes.NewReader(body))
+	return reply, err
+}
+
+func (k *keptAlive) close() {
+	if k.conn != nil {
+		_ = k.conn.Close() // it has nothing to flush
+		k.conn = nil
+	}
+}
+
+func (s *site) endpoint() string {
+	return "http://" + s.sh("kubectl get service ostor -o jsonpath={.spec.clusterIP}") + ":9000"
+}
+
+func (s *site) client() client {
+	return client{s.endpoint(), harness.Keys{AccessKey: "web", SecretKey: s.sh("cat web.secret")},
+		&http.Transport{DisableKeepAlives: true}}
+}
+
+// errReply marks a wrong reply, as opposed to a connection that has failed.
+var errReply = errors.New("wrong reply")
+
+// do sends a request for an object, whose content follows from its key.
+func (c client) do(method, bucket, key string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), patiently.Patience/2)
+	defer cancel()
+	content := strings.Repeat(key, 1000)
+	q := harness.Request{Method: method, URL: c.url + "/" + bucket + "/" + key, Keys: c.keys}
+	if method == http.MethodPut {
+		q.Body = content
+	}
+	reply, err := q.Send(ctx, c.transport)
+	if err == nil && (reply.Status/100 != 2 || method == http.MethodGet && reply.Body != content) {
+		err = fmt.Errorf("%w to %s %s: %d %.300s", errReply, method, key, reply.Status, reply.Body)
+	}
+	return err
+}
+
+// upload waits until the client can store an object, and returns its key.
+func (c client) upload(s *site, bucket string) string {
+	s.Helper()
+	key := rand.Text()
+	patiently.For(s, "an upload to "+bucket, func() error { return c.do(http.MethodPut, bucket, key) })
+	return key
+}
+
+// checkObjects stores one more object, and reads all that were ever acknowledged.
+func (s *site) checkObjects() {
+	s.Helper()
+	c := s.client()
+	s.stored = append(s.stored, c.upload(s, "photos"))
+	for _, key := range s.stored {
+		harness.Must(s, c.do(http.MethodGet, "photos", key))
+	}
+}
+
+// underLoad runs a step while clients write and read, and returns their errors. Some keep their
+// connections, and others make one for each request.
+func (s *site) underLoad(step func()) (failures error) {
+	s.Helper()
+	s.checkObjects()
+	var mu sync.Mutex
+	var clients sync.WaitGroup
+	ctx, stop := context.WithCancel(s.Context())
+	defer clients.Wait()
+	defer stop()
+	base := s.client()
+	for i := range 6 {
+		c, kept := base, &keptAlive{}
+		if i%2 == 0 {
+			c.transport = kept
+		}
+		clients.Go(func() {
+			defer kept.close()
+			for ctx.Err() == nil {
+				key := rand.Text()
+				err := c.do(http.MethodPut, "photos", key)
+				stored := err == nil
+				for n := 0; pause.For(ctx, 100*time.Millisecond) == nil && err == nil && n < 10; n++ {
+					err = c.do(http.MethodGet, "photos", key)
+				}
+				mu.Lock()
+				if stored {
+					s.stored = append(s.stored, key)
+				}
+				if err != nil {
+					failures = errors.Join(failures, fmt.Errorf("%s: %w", time.Now().Format(time.TimeOnly), err))
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	step()
+	stop()
+	clients.Wait()
+	s.checkObjects()
+	s.Logf("%d objects so far; errors of clients: %v", len(s.stored), failures)
+	return failures
+}
+
+// unnoticed runs a step during which no client may get any error.
+func (s *site) unnoticed(step func()) {
+	s.Helper()
+	if s.underLoad(step) != nil {
+		s.Error("clients have got errors")
+	}
+}

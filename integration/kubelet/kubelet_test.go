@@ -1,0 +1,204 @@
+package kubelet
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"ostor/integration/internal/releases"
+)
+
+// TestPage plays the page in several namespaces at once, because each mostly waits.
+func TestPage(t *testing.T) {
+	if os.Getenv("OSTOR_KUBELET") == "" {
+		t.Skip("needs a kubelet: run `make kubelet`")
+	}
+	p := readPage(t)
+	s := newSite(t, p, "shop")
+	s.sh(`docker load -i %q/ostor-*-image-*.tar && docker push ostor registry.example.com/ostor:0.4.0`,
+		oldRelease(t).Dist(t))
+	s.run("Push the image", "docker")
+	s.sh("docker push ostor registry.example.com/ostor:next")
+	s.sh("kubectl create serviceaccount web")
+
+	stories := map[string]func(*site){"new-pod": newPod, "old-pod": oldPod, "new-cluster": newCluster,
+		"old-cluster": oldCluster, "accidents": accidents}
+	var played atomic.Int64
+	t.Cleanup(func() {
+		if int(played.Load()) == len(stories) {
+			p.checkAllRan(t)
+		}
+	})
+	for name, play := range stories {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(newSite(t, p, name))
+			played.Add(1)
+		})
+	}
+}
+
+// oldRelease is the first one whose chart has all values of the page.
+func oldRelease(t *testing.T) releases.Release { return releases.Since(t, "0.4.0")[0] }
+
+// newPod takes one pod through the page, and at last restores its backup as a cluster.
+func newPod(s *site) {
+	s.install()
+	s.awaitWell()
+	secret := s.sh("kubectl get secret ostor-root -o jsonpath={.data.root-password} | base64 -d")
+	if !strings.Contains(s.run("The first account", "show"), secret) {
+		s.Error("the first account lacks the key of secret/ostor-root")
+	}
+	s.declare()
+	s.backUpToS3()
+	s.add("Keys for pods", "issuer:")
+	s.upgrade()
+	s.await(applyLog, "created")
+	s.run("Buckets and users", "logs ostor-0")
+	s.checkObjects()
+	s.exchangeToken()
+
+	for _, mistake := range []string{"groups: [{name: staff, policies: [misspelt]}]",
+		"ownerKeys: [{accessKey: boss, secretFile: s3-keys/misspelt}]"} {
+		s.set("declared: {" + mistake + "}")
+		s.upgrade()
+		s.await(applyLog+" --tail 1", "misspelt")
+		s.set("declared: {groups: [], ownerKeys: []}")
+		s.upgrade()
+		s.await(applyLog+" --tail 1", "Nothing to change.")
+	}
+	if n := s.pods("status.containerStatuses[*].restartCount"); !strings.HasPrefix(n, "0 ") {
+		s.Errorf("the containers apply, backup and ostor have restarted %s times", n)
+	}
+	s.redeclare()
+
+	s.restoreBucket("ostor-0")
+	s.checkObjects()
+	s.awaitBackup()
+	s.uninstall()
+	s.add("Install", "cluster:")
+	s.restore()
+	s.uninstall()
+}
+
+// oldPod upgrades one pod of the old release, ends it in each way, and restores it from a volume.
+func oldPod(s *site) {
+	s.declare()
+	s.installOld()
+	s.refuse("-f values.yaml --set cluster.enabled=true", "one pod into a cluster")
+	s.refuse("-f values.yaml --set storage.storageClass=other", "storage.storageClass")
+	s.refuse("--set image.tag=next", "image.repository")
+	s.upgrade()
+	s.checkObjects()
+	s.run("Scale a cluster", "delete pod")
+	s.checkObjects()
+	s.crash()
+	s.loseNode()
+
+	s.backUpToVolume()
+	s.upgrade()
+	s.awaitBackup()
+	s.run("Backups", "cronjob")
+	s.uninstall()
+	s.set("rootUser: {existingSecret: ostor-root}")
+	s.failToRestore()
+	s.restore()
+
+	s.run("Uninstall", "helm")
+	s.refuse("--install -f values.yaml --set cluster.enabled=true", "one pod into a cluster")
+	s.install()
+	s.checkObjects()
+	s.uninstall()
+}
+
+// newCluster takes a cluster through all that is planned, which no client may notice.
+func newCluster(s *site) {
+	s.add("Install", "cluster:")
+	s.add("Keys for pods", "issuer:")
+	s.install()
+	s.awaitWell()
+	if log := s.sh("kubectl logs ostor-0"); strings.Contains(log, "has no effect") {
+		s.Errorf("the agent warns of the chart's settings:\n%s", log)
+	}
+	s.run("The first account", "create")
+	s.declare()
+	s.backUpToS3()
+	s.upgrade()
+	s.run("Buckets and users", "logs job")
+	s.exchangeToken()
+	s.restoreBucket("deployment")
+	s.unnoticed(func() {
+		s.run("Upgrade", "refused")
+		s.set("image: {tag: next}")
+		s.upgrade()
+		s.scale(1)
+	})
+	s.checkNoLeaseExpired()
+	s.awaitBackup()
+	s.run("Backups", "cronjob")
+	s.uninstall()
+	s.add("Install", "cluster:")
+	s.restore()
+	s.uninstall()
+}
+
+// oldCluster upgrades a cluster of the old release, and restores a CronJob's backup as one pod.
+func oldCluster(s *site) {
+	s.add("Install", "cluster:")
+	s.declare()
+	s.installOld()
+	s.refuse("--set image.tag=next", "a cluster into one pod")
+	s.backUpToVolume()
+	s.set("backup: {schedule: '@yearly'}")
+	if errors.Is(s.underLoad(s.upgrade), errReply) { // the old pods close connections without notice
+		s.Error("clients have got wrong replies")
+	}
+	s.redeclare()
+	s.unnoticed(func() {
+		s.run("Scale a cluster", "delete pod")
+		s.run("Scale a cluster", "add-services")
+		s.await(status, "7 of 7 work")
+	})
+	s.sh(`kubectl create job backup --from=cronjob/ostor-backup
+		kubectl wait job/backup --for=condition=complete --timeout=4m`)
+	s.uninstall()
+	s.set("cluster: {enabled: false}\nbackup: {schedule: ''}")
+	s.restore()
+	s.uninstall()
+}
+
+// accidents kills the pods of a cluster that has its own CA and claim.
+func accidents(s *site) {
+	s.add("Install", "cluster:")
+	s.run("Argo CD and other tools that only render", "openssl")
+	s.add("Argo CD and other tools that only render", "existingAuthority")
+	s.createClaim("own", "ReadWriteMany")
+	s.set("storage: {existingClaim: own}")
+	s.declare()
+	s.install()
+	s.refuse("-f values.yaml --set cluster.enabled=false", "a cluster into one pod")
+	s.refuse("-f values.yaml --set storage.existingClaim=", "with an empty one")
+	s.checkObjects()
+	s.crash()
+	s.loseNode()
+
+	// One pod dies and is replaced, and another one dies while both are scaled away.
+	s.signaller("ostor-1")("SIGSTOP")
+	s.sh("kubectl delete pod ostor-1 --force && kubectl rollout status statefulset/ostor")
+	s.awaitWell()
+	signal := s.signaller("ostor-2")
+	signal("SIGSTOP")
+	s.set("cluster: {hosts: 1}")
+	s.sh("helm upgrade ostor contrib/helm/ostor -f values.yaml --no-hooks")
+	signal("SIGKILL")
+	s.sh("kubectl wait --for=delete pod/ostor-1 pod/ostor-2 --timeout=4m")
+	s.removeLostHost()
+	s.unnoticed(func() { s.scale(3) })
+
+	// The job of an earlier revision must not hold the claim either.
+	s.set("declared: {buckets: [], users: []}")
+	s.upgrade()
+	s.sh("helm uninstall ostor && kubectl delete pvc own")
+}

@@ -1,0 +1,132 @@
+package kubelet
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/releases"
+)
+
+var patiently = harness.Within(4 * time.Minute).Every(2 * time.Second)
+
+// site is a reader of the page, with a directory and a namespace at the security level restricted.
+type site struct {
+	*testing.T
+	page      page
+	namespace string
+	dir       string
+	env       []string
+	values    map[string]map[string]any // values.yaml
+	stored    []string                  // keys in the bucket photos
+}
+
+func newSite(t *testing.T, p page, namespace string) *site {
+	t.Helper()
+	s := &site{T: t, page: p, namespace: namespace, dir: t.TempDir(), values: map[string]map[string]any{}}
+	s.env = append(os.Environ(), "KUBECONFIG="+s.dir+"/kubeconfig")
+	s.sh(`ln -s %q/{contrib,dist} . && cp %q kubeconfig`, releases.Root(t), os.Getenv("KUBECONFIG"))
+	s.sh(`kubectl create namespace %s && kubectl config set-context --current --namespace %[1]s
+		kubectl label namespace %[1]s pod-security.kubernetes.io/enforce=restricted`, namespace)
+	s.add("Install", "image:")
+	s.set("resources: {requests: {cpu: 100m, memory: 128Mi}}") // all sites share one small node
+	t.Cleanup(func() {
+		if t.Failed() {
+			out, err := s.try(`kubectl get pods,jobs,pvc; kubectl events --types Warning | tail -n 15
+				kubectl logs -l app.kubernetes.io/instance=ostor --all-containers --prefix --tail 40`)
+			t.Log(out, err)
+		}
+	})
+	return s
+}
+
+// try runs commands until one fails, and returns all that they have printed.
+func (s *site) try(script string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*patiently.Patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
+	cmd.Dir, cmd.Env, cmd.WaitDelay = s.dir, s.env, time.Second
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%s", script, err, out)
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+// sh runs commands that must succeed.
+func (s *site) sh(format string, args ...any) string {
+	s.Helper()
+	out, err := s.try(fmt.Sprintf(format, args...))
+	harness.Must(s, err)
+	return out
+}
+
+// run runs a block of the page once, and compares its output with the page's.
+func (s *site) run(heading, words string) string {
+	s.Helper()
+	b := s.page.find(s.T, heading, words)
+	out := s.sh("%s", b.text)
+	s.Logf("%s\n%s%s", time.Now().Format(time.TimeOnly), b.text, out)
+	if !b.shows(strings.ReplaceAll(out, s.namespace, "default")) {
+		s.Errorf("the page shows another output:\n%s", b.output)
+	}
+	return out
+}
+
+// await repeats commands until they print some words, with any exit code.
+func (s *site) await(script, words string) (out string) {
+	s.Helper()
+	patiently.For(s, words, func() error {
+		if out, _ = s.try(script); !strings.Contains(out, words) {
+			return fmt.Errorf("%s prints:\n%s", script, out)
+		}
+		return nil
+	})
+	return out
+}
+
+// add adds values of the page to values.yaml.
+func (s *site) add(heading, words string) {
+	s.Helper()
+	s.set(s.page.find(s.T, heading, words).text)
+}
+
+// set changes values.yaml at its second level.
+func (s *site) set(text string) {
+	s.Helper()
+	var changes map[string]map[string]any
+	harness.Must(s, yaml.Unmarshal([]byte(text), &changes))
+	for name, fields := range changes {
+		if s.values[name] == nil {
+			s.values[name] = map[string]any{}
+		}
+		maps.Copy(s.values[name], fields)
+	}
+	all, err := yaml.Marshal(s.values)
+	harness.Must(s, err)
+	s.write("values.yaml", string(all))
+}
+
+func (s *site) write(name, text string) {
+	s.Helper()
+	harness.Must(s, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
+}
+
+// signaller returns a function that sends a signal to all processes of the store in a pod.
+func (s *site) signaller(pod string) func(signal string) {
+	s.Helper()
+	id := s.sh(`kubectl get pod %s -o jsonpath='{.status.containerStatuses[?(@.name=="ostor")].containerID}'`, pod)
+	return func(signal string) {
+		s.Helper()
+		s.sh("ctr -n k8s.io tasks kill --all --signal %s %s", signal, strings.TrimPrefix(id, "containerd://"))
+	}
+}

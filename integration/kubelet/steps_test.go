@@ -1,0 +1,167 @@
+package kubelet
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+
+	"ostor/integration/internal/harness"
+)
+
+const (
+	status   = "kubectl exec ostor-0 -- ostor status"
+	applyLog = "kubectl logs ostor-0 -c apply"
+)
+
+// pods returns a field of each pod of the store.
+func (s *site) pods(field string) string {
+	return s.sh("kubectl get pods -l app.kubernetes.io/name=ostor -o jsonpath={.items[*].%s}", field)
+}
+
+func (s *site) podIDs() string { return s.pods("metadata.uid") }
+
+func (s *site) install() { s.run("Install", "helm install") }
+
+// installOld installs the chart and the image of the old release. values.yaml gets the new tag.
+func (s *site) installOld() {
+	s.sh(`helm install ostor %q/contrib/helm/ostor -f values.yaml --set image.tag=0.4.0
+		kubectl rollout status statefulset/ostor
+		kubectl exec ostor-0 -- ostor --version | grep -F 0.4.0`, oldRelease(s.T).Source(s.T))
+	s.checkObjects()
+}
+
+// upgrade applies values.yaml, and checks that the commands have waited for each pod.
+func (s *site) upgrade() {
+	s.run("Upgrade", "-f values.yaml")
+	for image := range strings.FieldsSeq(s.pods("spec.containers[0].image")) {
+		if !strings.HasSuffix(image, fmt.Sprint(":", s.values["image"]["tag"])) {
+			s.Errorf("after the upgrade, a pod runs %s", image)
+		}
+	}
+}
+
+// refuse checks that an upgrade fails, and changes nothing.
+func (s *site) refuse(flags, why string) {
+	s.Helper()
+	const state = `kubectl get secrets,configmaps,pvc -o jsonpath={.items[*].metadata.resourceVersion}
+		kubectl get statefulsets -o jsonpath={.items[*].metadata.generation}`
+	before := s.sh(state)
+	if out, err := s.try("helm upgrade ostor contrib/helm/ostor " + flags); err == nil || !strings.Contains(out, why) {
+		s.Fatalf("an upgrade with %s is not refused with %q:\n%s", flags, why, out)
+	}
+	if after := s.sh(state); after != before {
+		s.Errorf("the refused upgrade has changed the versions of objects from %s to %s", before, after)
+	}
+}
+
+func (s *site) scale(hosts int) {
+	s.set(fmt.Sprintf("cluster: {hosts: %d}", hosts))
+	s.upgrade()
+	patiently.Until(s, "the number of pods", func() bool { return len(strings.Fields(s.podIDs())) == hosts })
+	s.awaitWell()
+}
+
+func (s *site) awaitWell() {
+	s.Helper()
+	s.await(status, "All is well.")
+	s.run("Install", "ostor status")
+}
+
+// checkNoLeaseExpired checks that ostor-0 has got only services that their last owner had released.
+func (s *site) checkNoLeaseExpired() {
+	starts := s.sh("kubectl logs ostor-0 | grep 'starting a service'")
+	if strings.Contains(starts, "released=false") || !strings.Contains(starts, "released=true") {
+		s.Errorf("a pod has stopped without a release:\n%s", starts)
+	}
+}
+
+// crash kills the processes of a pod, which the kubelet starts again.
+func (s *site) crash() {
+	s.signaller("ostor-0")("SIGKILL")
+	s.await("kubectl get pod ostor-0 -o jsonpath={..lastState.terminated.exitCode}", "137")
+	s.sh("kubectl wait pod/ostor-0 --for=condition=ready --timeout=4m")
+	s.awaitWell()
+	s.checkObjects()
+}
+
+// loseNode replaces a pod that does nothing any more. The new one has none of its local files.
+func (s *site) loseNode() {
+	s.signaller("ostor-0")("SIGSTOP")
+	s.run("When a pod dies", "--force")
+	s.checkObjects()
+	s.awaitWell()
+}
+
+// removeLostHost follows the advice of the status for ostor-2, which must be the page's command.
+func (s *site) removeLostHost() {
+	s.await(status, "ostor-2 sends no heartbeats")
+	s.await(status, "6 of 6 work")
+	s.await(status, "name servers     3 of 3 work")
+	report := s.run("When a pod dies", "ostor status")
+	_, advice, _ := strings.Cut(report, "run in another pod: ")
+	advice, _, _ = strings.Cut(advice, "\n")
+	id := regexp.MustCompile(`[0-9a-f]{16}`)
+	b := s.page.find(s.T, "When a pod dies", "remove")
+	command := id.ReplaceAllString(b.text, id.FindString(advice))
+	if !strings.HasSuffix(command, " -- "+advice+"\n") {
+		s.Fatalf("the status advises %q, and the page %q", advice, command)
+	}
+	if out := s.sh("%s", command); !b.shows(out) {
+		s.Errorf("the page does not show the output %q", out)
+	}
+	s.awaitWell()
+}
+
+func (s *site) uninstall() {
+	s.run("Uninstall", "helm")
+	s.run("Uninstall", "delete pvc")
+	s.await("kubectl get all", "No resources found")
+}
+
+func (s *site) createClaim(name, mode string) {
+	s.sh(`kubectl create -f - <<<'{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": %q},
+		"spec": {"accessModes": [%q], "resources": {"requests": {"storage": "1Gi"}}}}'`, name, mode)
+}
+
+// declare prepares the user web and the bucket photos.
+func (s *site) declare() {
+	s.run("Buckets and users", "create secret")
+	s.add("Buckets and users", "declared:")
+}
+
+// redeclare changes a secret key and adds a customer, which must restart no pod.
+func (s *site) redeclare() {
+	before := s.podIDs()
+	s.sh(`openssl rand -hex 20 >web.secret
+		kubectl create secret generic s3-keys --from-file=web=web.secret --from-literal=acme=acme \
+			--dry-run=client -o yaml | kubectl replace -f -`)
+	s.set(`declared: {customers: [{email: acme@example.com, quota: 1TB, buckets: [acme],
+  ownerKeys: [{accessKeyFile: s3-keys/acme, secretFile: s3-keys/web}]}]}`)
+	s.upgrade()
+	c := s.client()
+	for address := range strings.FieldsSeq(s.pods("status.podIP")) {
+		c.url = "http://" + address + ":9000" // each gateway remembers keys for a moment
+		c.upload(s, "photos")
+	}
+	c.keys.AccessKey = "acme"
+	c.upload(s, "acme")
+	if s.podIDs() != before {
+		s.Error("a change of the declared users has restarted the store")
+	}
+}
+
+// exchangeToken gets temporary keys for the token of a service account.
+func (s *site) exchangeToken() {
+	s.run("Keys for pods", "--raw")
+	role := regexp.MustCompile(`arn:aws:\S+`).FindString(s.run("Keys for pods", "add-trust"))
+	form := url.Values{"Action": {"AssumeRoleWithWebIdentity"}, "Version": {"2011-06-15"}, "RoleArn": {role},
+		"RoleSessionName": {"web"}, "WebIdentityToken": {s.sh("kubectl -n shop create token web --audience ostor")}}
+	c := s.client()
+	reply, err := harness.Request{Method: http.MethodPost, URL: c.url, Body: form.Encode(),
+		Header: []string{"Content-Type: application/x-www-form-urlencoded"}}.Send(s.Context(), c.transport)
+	if err != nil || !strings.Contains(reply.Body, "<SessionToken>") {
+		s.Errorf("no keys for the token: %v %s", err, reply.Body)
+	}
+}
