@@ -4,6 +4,7 @@ package packages
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 )
@@ -59,7 +60,7 @@ func TestWholeBackup(t *testing.T) {
 	m.expect(continuous, "Result=success", "ExecMainStatus=0")
 
 	m.run("systemctl stop ostor", "rm -r /var/lib/ostor/*",
-		"set -a; . "+variables+"; AWS_CONFIG_FILE="+profiles+" ostor-ctl restore /var/lib/ostor/data --all",
+		strings.Join(blocks(t, "backup.md", "Daily backups")[2], "\n")+"\nostor-ctl restore /var/lib/ostor/data --all",
 		"systemctl start ostor "+continuous)
 	u.check("first", "one")
 	u.check("first", "two")

@@ -53,7 +53,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
 		s.down()
 		s.no(os.RemoveAll(s.dir))
-		s.run(s.block(wholeStore, 0)+commands[0], 0)
+		s.run(commands[0], 0)
 		s.up()
 		s.all(objects)
 	},
@@ -391,11 +391,11 @@ var accidents = map[string]func(s *store, commands []string){
 
 	// This section has no commands. Its messages need separate processes:
 	// fuse.TestOneNameServerAway.
-	"A name server is down": func(s *store, commands []string) {
-		if len(commands) > 0 {
-			s.Errorf("no test runs %q", commands)
-		}
-	},
+	"A name server is down": testedElsewhere,
+
+	// These need systemd: packages.TestRecovery and packages.TestLostCluster.
+	"Stop and start ostor": testedElsewhere,
+	"A cluster is lost":    testedElsewhere,
 
 	"A version number is damaged": func(s *store, commands []string) {
 		s.up()
@@ -462,6 +462,12 @@ var accidents = map[string]func(s *store, commands []string){
 			s.Errorf("inspect does not name the damaged block:\n%s", said)
 		}
 	},
+}
+
+func testedElsewhere(s *store, commands []string) {
+	if len(commands) > 0 {
+		s.Errorf("no test runs %q", commands)
+	}
 }
 
 // status returns what ostor-ctl status prints. Its exit code depends on the free space.

@@ -19,6 +19,7 @@ type section struct {
 
 // readPage returns the sections of the page. Lines with four spaces in front are commands. The
 // commands before the first section set variables, which the tests set themselves.
+// integration/packages runs these commands too, and also the blocks between fences.
 func readPage(t *testing.T) []section {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/recovery.md")

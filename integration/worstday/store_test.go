@@ -82,7 +82,7 @@ func (s *store) shell(script string) *exec.Cmd {
 	cmd.Dir = s.root
 	harness.EndWithParent(cmd, syscall.SIGKILL)
 	cmd.Env = append(os.Environ(), "PATH="+s.bin+":"+os.Getenv("PATH"), "OSTOR_MOUNT="+s.dir,
-		"BACKUP="+s.backup, "NAMES="+s.names,
+		"BACKUP="+s.backup, "NAMES="+s.names, "COPY="+s.backup+"/store", "KEY="+s.root+"/backup.key",
 		"OSTOR_LOCAL_DIR="+s.path("local"), "OSTOR_RUN_DIR="+s.path("run"), "OSTOR_METRICS=unix:"+s.path("metrics"),
 		"OSTOR_LISTEN=127.0.0.1:0", "OSTOR_NS=2", "OSTOR_OS=3", "OSTOR_PROFILE=fast", "OSTOR_GARBAGE_DELAY=10ms")
 	return cmd

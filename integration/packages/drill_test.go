@@ -1,0 +1,165 @@
+//go:build linux
+
+package packages
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/harness"
+)
+
+const (
+	packagedStore = "/var/lib/ostor/data"
+	clusterStore  = "/mnt/cluster/ostor"
+	photos        = "photos"
+)
+
+// drill is a store on which root follows docs/recovery.md.
+type drill struct {
+	*testing.T
+	site    *site
+	hosts   []*host // that serve the store; root works on the first
+	dir     string
+	keys    keys
+	objects []string // in the bucket photos
+	// own has pairs of a word of the page and what the reader puts in its place.
+	own []string
+}
+
+// newDrill sets up ostor.service on one host, or a cluster on more, with objects and daily backups.
+func newDrill(t *testing.T, hosts int) *drill {
+	t.Helper()
+	s := newSite(t, hosts)
+	d := &drill{T: t, site: s, hosts: slices.Clone(s.hosts), dir: clusterStore}
+	if hosts == 1 {
+		d.dir = packagedStore
+		d.hosts[0].add(settings, "ns: 2", "os: 2") // the page names the second ones
+		d.keys = parseKeys(t, d.hosts[0].run(installDeb(t)[1:]...))
+	} else {
+		d.keys = parseKeys(t, d.hosts[0].run("ostor cluster create "+d.dir))
+		for _, h := range d.hosts[1:] {
+			h.run("ostor cluster join " + d.dir)
+		}
+	}
+	d.user(d.hosts[0]).makeBucket(photos)
+	for _, dir := range "abcdefghijklmnopqrstuvwx" { // so that all servers get some
+		d.put(string(dir) + "/1")
+	}
+	d.follow("Back up the whole store", 0, 1)
+	d.scheduleBackups()
+	return d
+}
+
+func (d *drill) scheduleBackups() {
+	d.Helper()
+	daily := blocks(d.T, "backup.md", "Daily backups")
+	d.hosts[0].add(settings, append(daily[0], "backup-key-file: /etc/ostor/backup.key")...)
+	d.hosts[0].run(daily[1]...)
+}
+
+func (d *drill) user(h *host) user {
+	address := localS3
+	if d.dir == clusterStore {
+		address = h.ip + ":9000"
+	}
+	return user{d.T, networkOf(h.pid), address, d.keys}
+}
+
+func (d *drill) put(key string) {
+	d.Helper()
+	d.user(d.hosts[0]).put(photos, key)
+	d.objects = append(d.objects, key)
+}
+
+// sh runs lines in a new shell that has the variables of the page, and checks its exit code.
+func (d *drill) sh(want int, lines ...string) string {
+	d.Helper()
+	variables := strings.ReplaceAll(strings.Join(commands(d.T, "recovery.md", "# Recovery"), "\n"), clusterStore, d.dir)
+	script := strings.NewReplacer(d.own...).Replace(strings.Join(lines, "\n"))
+	out, err := d.hosts[0].try(variables + "\n" + script)
+	if harness.ExitCode(err) != want {
+		d.Fatalf("%s: %v, want exit code %d\n%s", script, err, want, out)
+	}
+	return out
+}
+
+func (d *drill) block(title string, n int) []string {
+	d.Helper()
+	return blocks(d.T, "recovery.md", title)[n]
+}
+
+// follow runs blocks of a section, and checks after each that the services can use all files.
+func (d *drill) follow(title string, numbers ...int) (out string) {
+	d.Helper()
+	for _, n := range numbers {
+		out += d.sh(0, d.block(title, n)...)
+		d.checkOwners()
+	}
+	return out
+}
+
+func (d *drill) checkOwners() {
+	d.Helper()
+	// Its errors are about files that a running store has removed meanwhile.
+	found := d.hosts[0].run("test -d " + d.dir + "; find " + d.dir + " /backup/ostor " +
+		"$(find /var/lib/ostor -maxdepth 0 -user ostor 2>/dev/null) ! -user ostor 2>/dev/null || true")
+	if found != "" {
+		d.Fatalf("these files do not belong to ostor:\n%s", found)
+	}
+}
+
+// switchAll runs the line that stops (0) or starts (1) ostor, on one host after the other.
+func (d *drill) switchAll(line int) {
+	d.Helper()
+	for _, h := range d.hosts {
+		h.run(d.block("Stop and start ostor", min(len(d.hosts)-1, 1))[line])
+	}
+}
+
+func (d *drill) stop() { d.Helper(); d.switchAll(0) }
+
+// start starts ostor, and checks it.
+func (d *drill) start() {
+	d.Helper()
+	d.switchAll(1)
+	d.check()
+}
+
+// check waits until the store is healthy. Then each host must read all objects, and write.
+func (d *drill) check() {
+	d.Helper()
+	for _, h := range d.hosts {
+		u := d.user(h)
+		h.awaitCluster(u)
+		for _, key := range d.objects {
+			u.check(photos, key)
+		}
+		u.put(photos, "x")
+	}
+	d.checkOwners()
+}
+
+// find returns the submatches of a pattern that a command must have printed.
+func (d *drill) find(out, pattern string) []string {
+	d.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(out)
+	if found == nil {
+		d.Fatalf("nothing matches %s in:\n%s", pattern, out)
+	}
+	return found
+}
+
+// replaceHost cuts the power of a host, and puts a new one in its place. Root copies the key there.
+func (d *drill) replaceHost(i int) {
+	d.Helper()
+	const key = "/etc/ostor/backup.key"
+	saved, err := os.ReadFile(d.site.hosts[0].dir + key)
+	harness.Must(d, err)
+	d.hosts[i].cutPower()
+	d.hosts[i] = d.site.addHost()
+	harness.Must(d, os.WriteFile(d.hosts[i].dir+key, saved, 0o600))
+}

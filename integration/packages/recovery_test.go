@@ -1,0 +1,304 @@
+//go:build linux
+
+package packages
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
+)
+
+const (
+	exampleTime = "2026-12-22T10:00:00Z"
+	nameBackup  = "Back up metadata and keys"
+	lostNames   = "A name server is damaged or gone"
+	lostStore   = "The whole store is gone"
+	confirm     = "Confirm the names"
+	services    = "$OSTOR_MOUNT/services/"
+)
+
+// TestRecovery lets one store suffer the accidents of docs/recovery.md, one after the other. It is
+// about the units, the owners of files and several hosts. Package worstday checks the details of
+// each repair.
+func TestRecovery(t *testing.T) {
+	begin(t)
+	for _, hosts := range []int{1, 3} {
+		t.Run(fmt.Sprint("hosts=", hosts), func(t *testing.T) {
+			t.Parallel()
+			d := newDrill(t, hosts)
+			for _, accident := range []func(){
+				d.deleteObject, d.returnToCopy, d.damageObjectServer, d.loseObjectServer, d.damageObject,
+				d.loseNameServer, d.rollBack, d.interruptRestore, d.copyWhileRunning, d.damageLogAndVersion,
+				d.loseClusterKey,
+			} {
+				d.own = nil
+				accident()
+			}
+			d.hosts[0].run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
+			if hosts > 1 {
+				d.hosts[2].cutPower()
+				d.hosts = d.hosts[:2]
+				d.follow("A host is gone", 0)
+				d.check()
+			}
+		})
+	}
+}
+
+// deleteFirst deletes an object, and makes the page's time one before that.
+func (d *drill) deleteFirst() {
+	d.own = []string{exampleTime, time.Now().Add(time.Second).Format(time.RFC3339Nano)} // backups round up
+	_, err := d.user(d.hosts[0]).client().DeleteObject(d.Context(),
+		&s3.DeleteObjectInput{Bucket: aws.String(photos), Key: &d.objects[0]})
+	harness.Must(d, err)
+}
+
+func (d *drill) deleteObject() {
+	d.deleteFirst()
+	contains(d.T, d.follow("Bring back a bucket or prefix", 0), "1 added")
+	d.follow("Check a store", 1)
+	d.check()
+}
+
+func (d *drill) returnToCopy() {
+	d.stop()
+	d.follow("Copy a stopped store", 0)
+	d.sh(0, "rm -r $OSTOR_MOUNT")
+	d.follow("Copy a stopped store", 1)
+	d.follow("Check a store", 0)
+	contains(d.T, d.follow("Inspect files", 0), "damages=0 notes=0")
+	d.start()
+}
+
+func (d *drill) damageObjectServer() {
+	const title = "Files of an object server are damaged"
+	d.stop()
+	d.sh(0, "rm "+services+"1000000000000001/gen/*/tree-*")
+	d.failToStart("fsck --rebuild")
+	d.stop()
+	d.follow(title, 0)
+	contains(d.T, d.sh(1, d.block(title, 1)...), "nothing is missing")
+	d.start()
+}
+
+// failToStart starts ostor on a damaged store, and waits until the status or a log has some advice.
+func (d *drill) failToStart(advice string) {
+	d.Helper()
+	since := fmt.Sprint(" --since @", time.Now().Unix())
+	for _, h := range d.hosts {
+		h.run("systemctl start --no-block " + d.unit())
+	}
+	await(d.T, advice, func() (string, bool) {
+		log := d.sh(0, "ostor status || true")
+		for _, h := range d.hosts {
+			log += h.run("journalctl -u " + d.unit() + since)
+		}
+		return log, strings.Contains(log, advice)
+	})
+}
+
+func (d *drill) loseObjectServer() {
+	const title = "The directory of an object server is gone"
+	d.hosts[0].run("systemctl start ostor-backup")
+	d.stop()
+	id := d.find(d.poolOf(d.objects[1]), `services/(\w+)`)[1]
+	d.own = []string{"1000000000000001", id}
+	d.sh(0, "rm -r "+services+id)
+	d.failToStart("accept-loss")
+	d.follow(title, 0)
+	d.stop()
+	contains(d.T, d.sh(1, d.block(title, 1)...), "bucket photos")
+	contains(d.T, d.sh(1, d.block("Contents are lost", 0)...), "bucket photos")
+	d.follow("Contents are lost", 1)
+	d.start()
+	d.follow("Contents are lost", 2)
+}
+
+// poolOf returns FILE:OFFSET of the first bytes of an object.
+func (d *drill) poolOf(key string) string {
+	return d.sh(0, "grep -Habo "+content(key)[:90]+" "+services+"10*/gen/*/pool-* | head -1 | cut -d: -f1,2")
+}
+
+func (d *drill) damageObject() {
+	const title = "Objects are damaged"
+	d.put("victim")
+	d.hosts[0].run("systemctl start ostor-backup")
+	d.stop()
+	at := d.find(d.poolOf("victim"), `(.*):(\d+)`)
+	d.sh(0, "printf X | dd bs=1 conv=notrunc of="+at[1]+" seek="+at[2])
+	contains(d.T, d.sh(1, d.block(title, 0)...), `key "victim"`)
+	d.follow(title, 1, 0)
+	d.start()
+}
+
+func (d *drill) loseNameServer() {
+	d.follow(nameBackup, 0)
+	d.sh(0, "until rm -rf "+services+"0800000000000001; do :; done")
+	d.stop()
+	d.follow(lostNames, 0)
+	d.follow(confirm, 0)
+	d.start()
+}
+
+// rollBack also finds an object in the trash that has lost its name by it.
+func (d *drill) rollBack() {
+	d.follow(nameBackup, 0)
+	d.deleteFirst()
+	d.user(d.hosts[0]).put(photos, "orphan")
+	d.stop()
+	d.follow("Objects were deleted or overwritten", 0, 1, 2)
+	d.follow(confirm, 0)
+	d.sh(0, "ostor ctl fsck --repair --believe-orphans --orphan-age 1ms")
+	d.start()
+	found := d.find(d.follow("The trash", 0), `([0-9a-f]{32})\s+(10[0-9a-f]{14})`)
+	d.own = []string{"OBJECT", found[1], "1000000000000000", found[2]}
+	d.follow("The trash", 1, 2)
+	d.sh(0, "test -s saved")
+}
+
+func (d *drill) interruptRestore() {
+	d.follow(nameBackup, 0)
+	d.stop()
+	for way := range 2 {
+		d.sh(0, "cd $OSTOR_MOUNT/volumes/*; install -o ostor /dev/null restoring.2026-12-22T10-00-00Z")
+		contains(d.T, d.sh(1, "ostor ctl fsck"), "is not finished")
+		d.follow("A restore was interrupted", way)
+	}
+	d.follow(confirm, 0)
+	d.start()
+}
+
+func (d *drill) copyWhileRunning() {
+	signal := func(name string) {
+		for _, h := range d.hosts {
+			h.run("systemctl kill --signal " + name + " " + d.unit())
+		}
+	}
+	signal("STOP") // cp fails if a file goes away
+	d.sh(0, "cp -a $OSTOR_MOUNT /backup/running")
+	signal("CONT")
+	d.stop()
+	d.sh(0, "rm -r $OSTOR_MOUNT", "cp -a /backup/running $OSTOR_MOUNT")
+	d.follow("You only have a copy of a running store", 0)
+	d.start()
+}
+
+func (d *drill) unit() string {
+	if d.dir == clusterStore {
+		return "ostor-agentd"
+	}
+	return "ostor"
+}
+
+func (d *drill) damageLogAndVersion() {
+	d.stop()
+	manifest := strings.TrimSpace(d.sh(0, "ls "+services+"0800000000000000/gen/*/manifest | tail -1"))
+	d.sh(0, "printf A | dd bs=1 seek=8 conv=notrunc of="+manifest)
+	contains(d.T, d.sh(1, d.block("Inspect files", 0)...), manifest+"+")
+	d.own = []string{"FILE", manifest}
+	d.follow("A version number is damaged", 0)
+
+	d.sh(0, "cd $(dirname $(ls "+services+"0800000000000000/gen/*/roots | tail -1))",
+		"install -o ostor /dev/null durable-00000000000000999999")
+	d.follow("The end of a log is missing", 0)
+	d.follow(confirm, 0)
+	d.start()
+}
+
+func (d *drill) loseClusterKey() {
+	for way := range 2 {
+		d.stop()
+		d.sh(0, "rm $OSTOR_MOUNT/control/cluster.key")
+		if out := d.follow("The cluster key is gone", way); way == 1 {
+			found := d.find(out, `access key (\w+),? secret key (\S+)`)
+			d.keys = keys{found[1], found[2]}
+		}
+		d.start()
+	}
+}
+
+// TestLostStore loses the files of ostor.service, then its disk, then its host, and then both.
+func TestLostStore(t *testing.T) {
+	begin(t)
+	d := newDrill(t, 1)
+	restore := func() {
+		t.Helper()
+		contains(t, d.follow(lostStore, 0), "start it: "+d.block(lostStore, 1)[0])
+		d.follow(lostStore, 1)
+	}
+	d.empty()
+	restore()
+	d.check()
+
+	const mountDisk = "mkdir -p /mnt/cluster/disk $OSTOR_MOUNT; mount --bind /mnt/cluster/disk $OSTOR_MOUNT"
+	d.stop()
+	d.sh(0, mountDisk, "! systemctl start ostor")
+	d.hosts[0].awaitLog("ostor", "there is no store in "+d.dir+" any more")
+	restore()
+	d.check()
+
+	d.replaceHost(0)
+	d.sh(0, mountDisk)
+	d.follow("A host is gone", 2)
+	d.check()
+
+	d.replaceHost(0)
+	restore()
+	d.follow("Back up the whole store", 0)
+	d.scheduleBackups()
+	d.check()
+}
+
+// empty deletes all files of the running store, but not its directory.
+func (d *drill) empty() { d.sh(0, "until rm -rf $OSTOR_MOUNT/*; do :; done") }
+
+// TestLostCluster restores a cluster on its own hosts, on a mix, and on new hosts. Nobody stops the
+// units of a surviving host.
+func TestLostCluster(t *testing.T) {
+	begin(t)
+	d := newDrill(t, 3)
+	restore := func(advice string) {
+		t.Helper()
+		var out string
+		for _, line := range d.block("A cluster is lost", 0) {
+			for i, h := range d.hosts {
+				if command, ok := strings.CutPrefix(line, fmt.Sprintf("host%d# ", i+1)); ok {
+					out += h.run(command)
+					d.checkOwners()
+				}
+			}
+		}
+		contains(t, out, advice)
+		d.check()
+		contains(t, d.sh(0, "ostor status"), "3 of 3 work")
+	}
+	const remove = "until rm -rf $OSTOR_MOUNT; do :; done"
+
+	d.empty()
+	d.sh(0, "until test -d $OSTOR_MOUNT/control/hosts; do sleep 0.2; done") // the agents write on
+	d.sh(0, "ostor restore $BACKUP $OSTOR_MOUNT --key-file $KEY &",
+		"until test -e $OSTOR_MOUNT/unfinished-restore; do kill -0 $!; sleep 0.1; done", "kill -9 $!")
+	contains(t, d.sh(1, "ostor cluster create $OSTOR_MOUNT"), "is not finished")
+	restore("make it a cluster again")
+	d.put("after")
+	d.hosts[0].run("systemctl start ostor-backup")
+
+	d.replaceHost(0) // the two others still have a quorum of the lost cluster
+	d.sh(0, remove)
+	restore("to make it a cluster")
+
+	for i := range d.hosts {
+		d.replaceHost(i)
+	}
+	d.sh(0, remove)
+	restore("to make it a cluster")
+	d.follow("Back up the whole store", 0)
+	d.scheduleBackups()
+	d.check()
+}
