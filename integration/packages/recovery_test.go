@@ -232,8 +232,10 @@ func TestLostStore(t *testing.T) {
 		contains(t, d.follow(lostStore, 0), "start it: "+d.block(lostStore, 1)[0])
 		d.follow(lostStore, 1)
 	}
+	d.sh(0, "touch /run/ostor/command.sock")
 	d.empty()
 	restore()
+	d.sh(0, "rm /run/ostor/command.sock") // the failing unit has left the sockets of commands alone
 	d.check()
 
 	const mountDisk = "mkdir -p /mnt/cluster/disk $OSTOR_MOUNT; mount --bind /mnt/cluster/disk $OSTOR_MOUNT"
