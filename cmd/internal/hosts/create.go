@@ -221,9 +221,13 @@ func (s *Setup) checkStopped(ctx context.Context) error {
 		if h.Host == s.id && agentUnit.runs(ctx) {
 			continue
 		}
-		if alive, err := s.isAlive(ctx, h); err != nil || alive {
-			busy = append(busy, cmp.Or(err, refuse("an agent uses the store on %s: run systemctl stop %s there. "+
-				"That host can join afterwards", h.Name, agentUnit)))
+		alive, err := s.isAlive(ctx, h)
+		if err != nil {
+			return err
+		}
+		if alive {
+			busy = append(busy, refuse("an agent uses the store on %s: run systemctl stop %s there. "+
+				"That host can join afterwards", h.Name, agentUnit))
 		}
 	}
 	if len(busy) > 0 || serveUnit.runs(ctx) {
