@@ -57,7 +57,10 @@ func (c certificateCollector) Collect(ch chan<- prometheus.Metric) {
 		if err != nil { // also when there is none
 			continue
 		}
-		block, _ := pem.Decode(b)
+		block, rest := pem.Decode(b)
+		for block != nil && block.Type != "CERTIFICATE" { // the key may be in the same file
+			block, rest = pem.Decode(rest)
+		}
 		if block == nil {
 			continue
 		}

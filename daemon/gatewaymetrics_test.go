@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -19,10 +20,24 @@ func TestCertificateEnd(t *testing.T) {
 		t.Errorf("without certificates: %v", got)
 	}
 	before := float64(time.Now().Add(time.Hour).Unix())
-	cert, _ := newCA(t, t.TempDir()).issue(t, "s3") // for an hour
-	end := valuesOf(t, certificateCollector{&Config{HTTPSCert: cert}})["ostor_certificate_end_seconds"]
-	if end < before || end > before+600 {
-		t.Errorf("a certificate for an hour ends at %v, want about %v", end, before)
+	cert, key := newCA(t, t.TempDir()).issue(t, "s3") // for an hour
+	var both []byte
+	for _, name := range []string{key, cert} {
+		b, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		both = append(both, b...)
+	}
+	keyFirst := cert + ".after-key"
+	if err := os.WriteFile(keyFirst, both, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{cert, keyFirst} {
+		end := valuesOf(t, certificateCollector{&Config{HTTPSCert: name}})["ostor_certificate_end_seconds"]
+		if end < before || end > before+600 {
+			t.Errorf("%s is for an hour and ends at %v, want about %v", name, end, before)
+		}
 	}
 }
 
