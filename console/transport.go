@@ -1,6 +1,7 @@
 package console
 
 import (
+	"net"
 	"net/http"
 
 	"ostor/internal/base/inprocess"
@@ -17,7 +18,7 @@ type transport struct {
 }
 
 // forwarded are the headers in which a proxy says who its client is.
-var forwarded = []string{"X-Forwarded-For", "X-Forwarded-Proto", "Forwarded"}
+var forwarded = []string{"X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Tls-Version", "Forwarded"}
 
 // ofVisitor are the headers that policies and logs must see as the visitor has sent them.
 var ofVisitor = append([]string{"Referer", "User-Agent"}, forwarded...)
@@ -26,7 +27,9 @@ var ofVisitor = append([]string{"Referer", "User-Agent"}, forwarded...)
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	copyHeaders(r.Header, t.visitor.Header, ofVisitor...)
-	return inprocess.Transport{Handler: t.gateway, RemoteAddr: t.visitor.RemoteAddr, TLS: t.visitor.TLS}.RoundTrip(r)
+	local, _ := t.visitor.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	return inprocess.Transport{Handler: t.gateway, RemoteAddr: t.visitor.RemoteAddr, LocalAddr: local,
+		TLS: t.visitor.TLS}.RoundTrip(r)
 }
 
 // copyHeaders copies the headers with these canonical names.

@@ -1,9 +1,14 @@
 package console
 
 import (
+	"context"
+	"crypto/tls"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"ostor/gateway/proxies"
 )
 
 // TestReplyHasItsOwnHeaders checks that a client in the process cannot write to values that the
@@ -41,5 +46,30 @@ func TestTransportNamesTheBrowser(t *testing.T) {
 	defer reply.Body.Close()
 	if want := "Mozilla/5.0 https://console.example/"; seen != want {
 		t.Errorf("the gateway sees %q, want %q", seen, want)
+	}
+}
+
+// TestTransportBehindProxy: policies see the visitor's address and version of TLS, also if the proxy
+// of this host does not connect over loopback.
+func TestTransportBehindProxy(t *testing.T) {
+	t.Parallel()
+	var seen *http.Request
+	gateway := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		(&proxies.Trusted{Nginx: true}).Restore(r)
+		seen = r
+	})
+	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 9001})
+	visitor := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+	visitor.RemoteAddr = "10.0.0.1:40000"
+	visitor.Header = http.Header{"X-Forwarded-For": {"192.0.2.7"}, "X-Forwarded-Proto": {"https"},
+		"X-Forwarded-Tls-Version": {"TLSv1.3"}}
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/box", nil)
+	reply, err := transport{gateway: gateway, visitor: visitor}.RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reply.Body.Close()
+	if seen.RemoteAddr != "192.0.2.7" || seen.TLS == nil || seen.TLS.Version != tls.VersionTLS13 {
+		t.Errorf("the gateway sees %s with TLS %+v", seen.RemoteAddr, seen.TLS)
 	}
 }

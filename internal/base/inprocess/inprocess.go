@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -22,8 +23,9 @@ const maxReply = 16 << 20
 // Transport is an http.RoundTripper.
 type Transport struct {
 	Handler http.Handler
-	// RemoteAddr and TLS are what the handler sees of its client.
+	// RemoteAddr, LocalAddr and TLS are what the handler sees of its client's connection.
 	RemoteAddr string
+	LocalAddr  net.Addr // may be nil
 	TLS        *tls.ConnectionState
 	// Stream answers each GET on a goroutine, which ends when the body of the reply is closed.
 	// Other replies are kept in memory.
@@ -65,6 +67,9 @@ func (t Transport) serve(caller context.Context, w *Reply, r *http.Request) (err
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(caller, cancel)()
+	if t.LocalAddr != nil {
+		ctx = context.WithValue(ctx, http.LocalAddrContextKey, t.LocalAddr)
+	}
 	defer func() {
 		if p := recover(); p != nil {
 			if p != http.ErrAbortHandler { //nolint:errorlint // net/http compares it too
