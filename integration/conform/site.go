@@ -1,6 +1,7 @@
 package conform
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha1"
@@ -8,8 +9,8 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/hex"
-	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -27,7 +28,12 @@ type Site struct {
 	Endpoint         string // http://host:port
 	Secure           string // https://host:port, with the keys of KMSKeys
 	Main, Alt, Other User
-	Nginx            bool // leaves out requests that nginx changes, or answers itself
+	Proxy            Proxy // "" = none
+
+	// Dial connects to a site in another network. It may be nil.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+	transport *http.Transport
 
 	mu    sync.Mutex
 	tried map[string]int // number of requests by operation
@@ -50,6 +56,13 @@ type testCase struct {
 
 // Run runs all tables on the site and logs the number of requests for each operation.
 func (s *Site) Run(t *testing.T) {
+	if s.Dial == nil {
+		s.Dial = new(net.Dialer).DialContext
+	}
+	// The transport does not decompress replies, and accepts the certificates of test sites.
+	s.transport = &http.Transport{DialContext: s.Dial, DisableCompression: true, MaxIdleConnsPerHost: 32,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	defer s.transport.CloseIdleConnections()
 	t.Run("tables", func(t *testing.T) {
 		for _, sec := range []section{serviceCases(), bucketCases(), objectCases(), readCases(), listCases(),
 			versionListCases(), versionCases(), deleteCases(), conditionCases(), copyCases(),
@@ -83,7 +96,7 @@ func (s *Site) runCase(t *testing.T, c testCase) {
 	put("/{b}", "").run(t, s, vars)
 	complete := true
 	for _, st := range c.steps {
-		if s.Nginx && st.changedByNginx() {
+		if s.Proxy.changes(st) {
 			complete = false
 			continue
 		}
@@ -98,18 +111,7 @@ func (s *Site) runCase(t *testing.T, c testCase) {
 	}
 }
 
-// changedByNginx reports whether a step has another result behind nginx. nginx refuses keys with a
-// NUL, and a repeated If-Unmodified-Since. It may find out the length of a body in chunks.
-func (s step) changedByNginx() bool {
-	return s.code == "MissingContentLength" || strings.Count(fmt.Sprint(s.header), "If-Unmodified-Since:") > 1 ||
-		strings.Contains(fmt.Sprint(s.target, s.header, s.has), "%00")
-}
-
 func bucketName() string { return "conform-" + strings.ToLower(rand.Text()[:12]) }
-
-// transport does not decompress replies, and accepts the certificates of test sites.
-var transport = &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 32,
-	TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 
 func (s *Site) user(w who) *User {
 	switch w {
@@ -153,7 +155,7 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 	}
 	s.sign(t, req, st, path)
 	req.URL.Opaque = path // for the request line
-	resp, err := transport.RoundTrip(req)
+	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
 		t.Fatalf("%s %s: %v", st.method, st.target, err)
 	}

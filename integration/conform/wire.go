@@ -45,26 +45,25 @@ func (s *Site) runWire(t *testing.T) {
 		{"HTTP/1.0", "GET /{b} HTTP/1.0\r\nHost: h\r\n\r\n", 200, ""},
 		{"no host", "GET /{b} HTTP/1.1\r\n\r\n", 400, ""},
 		{"unknown method", "BREW /{b}/k HTTP/1.1\r\nHost: h\r\n\r\n", 405, "MethodNotAllowed"},
-	}
-	if !s.Nginx { // which answers these itself
-		cases = append(cases, []wireCase{
-			{"broken chunks", "PUT /{b}/k HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n" +
-				"zz\r\nbar\r\n0\r\n\r\n", 400, "IncompleteBody"},
-			{"body ends early", "PUT /{b}/k HTTP/1.1\r\nHost: h\r\nContent-Length: 10\r\n\r\nshort", 400,
-				"IncompleteBody"},
-			{"no continue", "PUT /" + closed +
-				"/k HTTP/1.1\r\nHost: h\r\nContent-Length: 123\r\nExpect: 100-continue\r\n\r\n", 403, "AccessDenied"},
-			{"no continue for a missing bucket", missing + "Content-Length: 123\r\nExpect: 100-continue\r\n\r\n", 404,
-				"NoSuchBucket"},
-			{"length and chunks", missing + "Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 404,
-				"NoSuchBucket"},
-			{"asterisk", "OPTIONS * HTTP/1.1\r\nHost: h\r\n\r\n", 200, ""},
-			{"path to a parent", "GET /{b}/../../etc/passwd HTTP/1.1\r\nHost: h\r\n\r\n", 404, "NoSuchKey"},
-		}...)
+		{"broken chunks", "PUT /{b}/k HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n" +
+			"zz\r\nbar\r\n0\r\n\r\n", 400, "IncompleteBody"},
+		{"body ends early", "PUT /{b}/k HTTP/1.1\r\nHost: h\r\nContent-Length: 10\r\n\r\nshort", 400,
+			"IncompleteBody"},
+		{"no continue", "PUT /" + closed +
+			"/k HTTP/1.1\r\nHost: h\r\nContent-Length: 123\r\nExpect: 100-continue\r\n\r\n", 403, "AccessDenied"},
+		{"no continue for a missing bucket", missing + "Content-Length: 123\r\nExpect: 100-continue\r\n\r\n", 404,
+			"NoSuchBucket"},
+		{"length and chunks", missing + "Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 404,
+			"NoSuchBucket"},
+		{"asterisk", "OPTIONS * HTTP/1.1\r\nHost: h\r\n\r\n", 200, ""},
+		{"path to a parent", "GET /{b}/../../etc/passwd HTTP/1.1\r\nHost: h\r\n\r\n", 404, "NoSuchKey"},
 	}
 	for _, c := range cases {
+		if s.Proxy.changesWire(c.name) {
+			continue
+		}
 		t.Run(c.name, func(t *testing.T) {
-			got := wire(t, host, strings.ReplaceAll(c.request, "{b}", vars["b"]))
+			got := s.wire(t, host, strings.ReplaceAll(c.request, "{b}", vars["b"]))
 			code, _ := got.element("Code")
 			if got.status != c.status || c.code != "" && code != c.code {
 				t.Errorf("got %d %s, want %d %s\n%s", got.status, code, c.status, c.code, got.body)
@@ -74,9 +73,9 @@ func (s *Site) runWire(t *testing.T) {
 }
 
 // wire sends bytes and reads one reply. After a body that is too short it closes its side.
-func wire(t *testing.T, host, request string) reply {
+func (s *Site) wire(t *testing.T, host, request string) reply {
 	t.Helper()
-	conn, err := net.Dial("tcp", host)
+	conn, err := s.Dial(t.Context(), "tcp", host)
 	if err != nil {
 		t.Fatal(err)
 	}

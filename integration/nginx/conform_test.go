@@ -15,7 +15,7 @@ func TestConformance(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t, true, append(flags, "--website-domain", conform.WebsiteDomain))
-			(&conform.Site{Nginx: true, Endpoint: "http://" + s.addHTTP(), Secure: "https://" + s.address(),
+			(&conform.Site{Proxy: conform.Nginx, Endpoint: "http://" + s.addHTTP(), Secure: "https://" + s.address(),
 				Main: s.user("main@example.com"), Alt: s.user("alt@example.com"),
 				Other: s.user("other@example.com")}).Run(t)
 		})
