@@ -23,6 +23,9 @@ var notRun = map[string]string{
 	"Remove a host":                       "needs systemd: packages.TestThreeHosts runs it",
 	"Turn a single host into a cluster":   "needs systemd: packages.TestSingleHostBecomesCluster runs it",
 	"Add the console and an operator":     "needs systemd: packages.TestBothWays runs it",
+	"HAProxy with HTTPS":                  "needs certbot: packages.TestHTTPSByProxy runs it",
+	"Caddy":                               "needs certbot: packages.TestHTTPSByProxy runs it",
+	"Traefik":                             "needs certbot: packages.TestHTTPSByProxy runs it",
 	"Live view":                           "needs clients at work: e2e.TestMonitoring runs it",
 	"Prometheus":                          "needs Prometheus: e2e.TestMonitoring runs it",
 }

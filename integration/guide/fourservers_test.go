@@ -83,6 +83,8 @@ func TestFourServers(t *testing.T) {
 	s.cook(steps(t, "MooseFS on four servers"))
 	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
 	s.cook(steps(t, "Load balancers"))
+	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
+	s.cook(steps(t, "HAProxy"))
 	user := s.hosts[0].run("ostor-s3-admin create-user -e user@example.com")
 	s.hosts[0].run("ostor-ctl status")
 	c := awss3.New(s.client(user, 2).Options(), func(o *awss3.Options) { // through HAProxy on host2

@@ -4,4 +4,6 @@
 // Each test of a package boots a fresh Debian with systemd in systemd-nspawn. The image runs in
 // Podman. Each machine and each container has a network of its own, so the tests run side by side
 // and use the ports that the documents name.
+//
+// `make https` runs the tests of HTTPS and proxies, on a Debian that has more programs.
 package packages

@@ -82,15 +82,24 @@ var (
 // the files for amd64, and the result names the files for this machine.
 func blocks(t *testing.T, page, title string) (all [][]string) {
 	t.Helper()
+	here := strings.NewReplacer("amd64", runtime.GOARCH, "x86_64", rpmArch, "\n    ", "\n")
+	for _, text := range blocksAsWritten(t, page, title) {
+		all = append(all, strings.Split(here.Replace(text), "\n"))
+	}
+	return all
+}
+
+// blocksAsWritten returns the text of each code block in a section, with its indentation.
+func blocksAsWritten(t *testing.T, page, title string) (all []string) {
+	t.Helper()
 	text, err := os.ReadFile("../../docs/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	here := strings.NewReplacer("amd64", runtime.GOARCH, "x86_64", rpmArch, "\n    ", "\n")
 	for _, section := range heading.Split(string(text), -1) {
 		if strings.HasPrefix(section, title+"\n") {
 			for _, m := range block.FindAllStringSubmatch(section, -1) {
-				all = append(all, strings.Split(here.Replace(strings.TrimSpace(m[1]+m[2])), "\n"))
+				all = append(all, strings.TrimSpace(m[1]+m[2]))
 			}
 		}
 	}

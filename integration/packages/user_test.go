@@ -121,7 +121,7 @@ func (u user) signIn(console string, paths ...string) {
 }
 
 // networkOf connects to IP addresses in the network namespace of a process.
-func networkOf(pid int) http.RoundTripper {
+func networkOf(pid int) *http.Transport {
 	return &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			runtime.LockOSThread()

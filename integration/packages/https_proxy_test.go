@@ -1,0 +1,252 @@
+//go:build linux
+
+package packages
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/integration/conform"
+	"ostor/integration/internal/harness"
+)
+
+// recipe is a proxy of docs/proxy.md, with the limits that the page names.
+type recipe struct {
+	name       string
+	proxy      conform.Proxy
+	sections   []string
+	program    string // where its program from OSTOR_PROXIES goes; "" = it is Debian's
+	mtime      string // how boto3 sees the metadata mtime
+	tlsVersion bool   // policies see s3:TlsVersion
+	renewal    renewal
+}
+
+var recipes = []recipe{
+	{"HAProxy", conform.HAProxy, []string{"HAProxy", "HAProxy with HTTPS"}, "", "mtime", true, seamless},
+	{"Caddy", conform.Caddy, []string{"Caddy"}, "/usr/bin/caddy", "Mtime", false, dropsNewConnections},
+	{"Caddy of Debian", conform.Caddy, []string{"Caddy"}, "", "Mtime", false, dropsNewConnections},
+	{"Traefik", conform.Traefik, []string{"Traefik"}, "/usr/local/bin/traefik", "Mtime", false, seamless},
+}
+
+// TestHTTPSByProxy follows each recipe. Of its four gateways, the first is real, and the others
+// refuse connections.
+func TestHTTPSByProxy(t *testing.T) {
+	beginHTTPS(t)
+	for _, r := range recipes {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			p := startProxy(t, r)
+			slow, cancel := context.WithTimeout(t.Context(), 65*time.Second) // a usual limit is 60 s
+			defer cancel()
+			var upload errgroup.Group
+			upload.Go(func() error { return p.uploadUntil(slow, "slow") })
+			p.step("console", func(p proxied) { p.signIn("https://console.example.com") })
+			p.step("odd keys", proxied.checkOddKeys)
+			p.step("much metadata", proxied.checkMuchMetadata)
+			p.step("compression", proxied.checkCompression)
+			p.step("client address", proxied.checkClientAddress)
+			p.step("boto3", proxied.checkBoto3)
+			p.step("conformance", proxied.checkConformance)
+			p.step("broken gateway", proxied.checkBrokenGateway)
+			p.step("renewal", func(p proxied) { p.duringRenewal(p.m, p.m.renewByTimer, p.renewal) })
+			if err := upload.Wait(); err != nil {
+				t.Errorf("a slow upload: %v", err)
+			}
+		})
+	}
+}
+
+// proxied is a user of a store behind a proxy.
+type proxied struct {
+	user
+	recipe
+	m        *machine
+	internet internet
+}
+
+func startProxy(t *testing.T, r recipe) proxied {
+	t.Helper()
+	m := newMachine(t, built(t, debFile))
+	if r.program != "" {
+		onHost(t, "cp", filepath.Join(os.Getenv("OSTOR_PROXIES"), filepath.Base(r.program)), m.dir+r.program)
+	}
+	for n := range 4 {
+		m.addAddress("10.0.0." + strconv.Itoa(n+1))
+	}
+	install := installDeb(t)
+	m.run(install[0])
+	m.add("/etc/ostor/kms.keys", conform.KMSKeys)
+	m.add(settings, "listen: 10.0.0.1:9000", "kms: /etc/ostor/kms.keys", "website-domain: "+conform.WebsiteDomain,
+		"profile: safe")
+	m.run("chown ostor /etc/ostor/kms.keys; chmod 600 /etc/ostor/kms.keys")
+	k := parseKeys(t, m.run(install[1:]...))
+	i := startInternet(m)
+	i.certify(m)
+	m.follow("proxy.md", "Load balancers", "ostor-agentd", "ostor")
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(m.try("journalctl --lines 30 --unit " + string(r.proxy) + " | cut -c-300"))
+		}
+	})
+	for _, section := range r.sections {
+		m.follow("proxy.md", section)
+	}
+	p := proxied{user{t, i.client(m, publicIP), s3Domain, k}, r, m, i}
+	p.awaitCertificate(m, secureS3)
+	m.tryHTTPS(k)
+	return p
+}
+
+// step runs a check as a subtest.
+func (p proxied) step(name string, check func(proxied)) {
+	p.Run(name, func(t *testing.T) {
+		m := *p.m
+		p.T, m.T, p.m = t, t, &m
+		check(p)
+	})
+}
+
+// checkMuchMetadata sends nearly as many entries as a signature may cover, with nearly 2 KiB.
+func (p proxied) checkMuchMetadata() {
+	var header []string
+	for n := range 120 {
+		header = append(header, "x-amz-meta-"+strconv.Itoa(n)+": a longer value")
+	}
+	header = append(header, "x-amz-meta-a_b: v")
+	p.send("PUT", photos+"metadata", "text", header...)
+	got := p.send("GET", photos+"metadata", "").Header
+	for _, h := range header {
+		if name, value, _ := strings.Cut(h, ": "); got.Get(name) != value {
+			p.Fatalf("the reply lacks %s", h)
+		}
+	}
+}
+
+// checkCompression checks that the proxy neither packs nor unpacks objects.
+func (p proxied) checkCompression() {
+	text := content("text")
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, err := w.Write([]byte(text))
+	harness.Must(p, err)
+	harness.Must(p, w.Close())
+	for header, body := range map[string]string{"Content-Type: text/plain": text,
+		"Content-Encoding: gzip": packed.String()} {
+		etag := p.send("PUT", photos+"text", body, header).Header.Get("ETag")
+		for _, accept := range []string{"Accept: */*", "Accept-Encoding: gzip", "Accept-Encoding: identity"} {
+			got := p.send("GET", photos+"text", "", accept, "If-Match: "+etag)
+			if got.Body != body || got.Header.Get("ETag") != etag {
+				p.Errorf("%s, %s: got %d bytes with %v, want %d with %s", header, accept, len(got.Body), got.Header,
+					len(body), etag)
+			}
+		}
+	}
+}
+
+// checkClientAddress checks that policies see the client's connection, and not its claims.
+func (p proxied) checkClientAddress() {
+	const bucket = "://office." + s3Domain + "/"
+	p.send("PUT", "https"+bucket, "")
+	p.send("PUT", "https"+bucket+"k", "text")
+	for _, c := range []struct {
+		scheme, condition string
+		holds             bool
+	}{
+		{"https", `"IpAddress":{"aws:SourceIp":"` + publicIP + `"}`, true},
+		{"http", `"IpAddress":{"aws:SourceIp":"` + publicIP + `"}`, true},
+		{"https", `"IpAddress":{"aws:SourceIp":"198.51.100.9"}`, false},
+		{"https", `"Bool":{"aws:SecureTransport":"true"}`, true},
+		{"http", `"Bool":{"aws:SecureTransport":"true"}`, false},
+		{"https", `"NumericEquals":{"s3:TlsVersion":"1.3"}`, p.tlsVersion},
+		{"https", `"NumericEquals":{"s3:TlsVersion":"1.1"}`, false},
+	} {
+		p.send("PUT", "https"+bucket+"?policy", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
+			`"Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::office/*","Condition":{`+c.condition+`}}]}`)
+		got, err := harness.Request{Method: "GET", URL: c.scheme + bucket + "k", Header: []string{
+			"X-Forwarded-For: 198.51.100.9", "X-Forwarded-Proto: https", "X-Forwarded-Tls-Version: TLSv1.1",
+		}}.Send(p.Context(), p.network)
+		if want := map[bool]int{true: 200, false: 403}[c.holds]; err != nil || got.Status != want {
+			p.Errorf("%s with %s: got %d, %v, want %d", c.scheme, c.condition, got.Status, err, want)
+		}
+	}
+}
+
+const boto3Client = `python3 - <<'END'
+import boto3, botocore.config, io, os, urllib.request
+s3 = boto3.client("s3", endpoint_url="https://s3.example.com", config=botocore.config.Config(
+    signature_version="s3v4", s3={"addressing_style": "virtual"}, retries={"max_attempts": 0}))
+data, it = os.urandom(12 << 20), {"Bucket": "photos", "Key": "in//parts"}
+s3.upload_fileobj(io.BytesIO(data), **it, ExtraArgs={"Metadata": {"mtime": "1"}})
+s3.put_object(Bucket="photos", Key="empty", Body=b"")
+got = s3.get_object(**it)
+assert got["Body"].read() == data and got["ETag"].endswith('-2"')
+print(got["Metadata"])
+link = s3.generate_presigned_url("get_object", {**it, "ResponseContentDisposition": "attachment;filename=a"})
+print(urllib.request.urlopen(link.replace("%3B", ";")).headers["Content-Disposition"])
+for mistake in {"Bucket": "missing"}, {"ContentMD5": "A" * 22 + "=="}:
+    try:
+        s3.put_object(**{**it, **mistake}, Body=b"text")
+    except s3.exceptions.ClientError as e:
+        print(e.response["Error"]["Code"])
+END`
+
+// checkBoto3 uploads in parts, and uses a presigned URL with a raw semicolon. It must learn of
+// uploads that fail, both before and after "100 Continue".
+func (p proxied) checkBoto3() {
+	contains(p.T, p.m.run(boto3Client), fmt.Sprintf("{'%s': '1'}\nattachment;filename=a\nNoSuchBucket\nBadDigest\n", p.mtime))
+}
+
+func (p proxied) checkConformance() {
+	account := func(email string) conform.User {
+		u := harness.UserIn(p, p.m.run("ostor admin create-user --json -e "+email))
+		return conform.User{ID: u.ID, Email: email, AccessKey: u.AccessKey, SecretKey: u.SecretKey}
+	}
+	(&conform.Site{Proxy: p.proxy, Endpoint: "http://127.0.0.1:80", Secure: secureS3,
+		Dial: p.internet.client(p.m, "127.0.0.1").DialContext, Main: account("main@example.com"), Alt: account("alt@example.com"),
+		Other: account("other@example.com")}).Run(p.T)
+}
+
+// brokenGateway is ready until /srv/unready exists. It notes each write, and hangs up.
+const brokenGateway = `import http.server, os
+class Gateway(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(503 if os.path.exists("/srv/unready") else 200)
+        self.end_headers()
+    def do_PUT(self):
+        open("/srv/written", "w").close()
+http.server.ThreadingHTTPServer(("10.0.0.2", 9000), Gateway).serve_forever()`
+
+// checkBrokenGateway checks that the proxy finds a second gateway, repeats no write that this may
+// have done, and leaves it out when it is not ready.
+func (p proxied) checkBrokenGateway() {
+	p.m.add("/srv/broken.py", brokenGateway)
+	p.m.run("systemd-run --unit broken python3 /srv/broken.py")
+	write := func() error { return wantOK(p.request("PUT", photos+"once", "").Send(p.Context(), p.network)) }
+	var last error
+	harness.Within(patience).For(p, "a write to the second gateway", func() error {
+		last = write()
+		_, err := os.Stat(p.m.dir + "/srv/written")
+		return err
+	})
+	if last == nil {
+		p.Error("the proxy has repeated a write")
+	}
+	p.m.run("touch /srv/unready")
+	harness.Within(patience).For(p, "writes to avoid the second gateway", func() (err error) {
+		for n := 0; n < 30 && err == nil; n++ {
+			err = write()
+		}
+		return err
+	})
+	p.m.run("systemctl stop broken")
+}

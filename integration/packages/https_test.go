@@ -1,0 +1,211 @@
+//go:build linux
+
+package packages
+
+import (
+	"bytes"
+	"context"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/integration/internal/harness"
+)
+
+// TestHTTPSOnOneHost follows docs/https.md.
+func TestHTTPSOnOneHost(t *testing.T) {
+	beginHTTPS(t)
+	m := newMachine(t, built(t, debFile))
+	k := parseKeys(t, m.run(installDeb(t)...))
+	i := startInternet(m)
+	i.certify(m)
+	m.follow("https.md", "Give it to ostor")
+	m.follow("https.md", "Serve it on one host")
+	m.tryHTTPS(k)
+	u := user{t, i.client(m, publicIP), s3Domain, k}
+	u.signIn("https://console.example.com:9001")
+	u.checkOddKeys()
+	m.run("ostor health", "ostor config", "ostor status", "ostor account create app@example.com")
+	contains(t, m.run("stat -c '%U %a' /etc/ostor/https.pem"), "ostor 600")
+
+	started := m.property("ostor", "InvocationID")
+	u.duringRenewal(m, func() { m.follow("https.md", "Renewal") }, seamless)
+	u.duringRenewal(m, m.renewByTimer, seamless)
+	u.awaitCertificate(m, "https://console.example.com:9001")
+	m.expect("ostor", "InvocationID="+started)
+
+	m.reboot()
+	u.network = i.client(m, "127.0.0.1")
+	u.awaitCertificate(m, secureS3)
+}
+
+// TestHTTPSInCluster moves a running host to HTTPS, and adds a host that has it from the start.
+func TestHTTPSInCluster(t *testing.T) {
+	beginHTTPS(t)
+	s := newSite(t, 2)
+	first, second := s.hosts[0], s.hosts[1]
+	k := parseKeys(t, first.run("ostor cluster create /mnt/cluster/ostor"))
+	i := startInternet(first.machine)
+	second.network.ip("route add 192.0.2.0/24 via " + first.ip)
+	for _, h := range s.hosts {
+		i.certify(h.machine)
+		h.follow("https.md", "Give it to ostor")
+		h.follow("https.md", "Serve it in a cluster")
+	}
+	second.tryHTTPS(k)
+	for _, h := range s.hosts {
+		u := user{t, i.client(first.machine, h.ip), s3Domain, k}
+		contains(t, u.send("GET", photos+"hello.txt", "").Body, "Hello")
+		u.signIn("https://console.example.com:9001")
+		u.duringRenewal(h.machine, h.renewByTimer, seamless)
+	}
+	await(t, "a healthy cluster", func() (string, bool) {
+		status, err := first.try("ostor status")
+		return status, err == nil
+	})
+}
+
+// tryHTTPS makes the bucket photos with a real client.
+func (m *machine) tryHTTPS(k keys) {
+	m.Helper()
+	m.env = append(m.env, "AWS_ACCESS_KEY_ID="+k.access, "AWS_SECRET_ACCESS_KEY="+k.secret,
+		"AWS_EC2_METADATA_DISABLED=true")
+	m.follow("https.md", "Try it")
+}
+
+// photos is the bucket of tryHTTPS.
+const photos = "https://photos." + s3Domain + "/"
+
+// renewByTimer does what certbot's timer does.
+func (m *machine) renewByTimer() { m.run("systemctl start certbot.service") }
+
+// certificate returns certbot's latest certificate.
+func (m *machine) certificate() []byte {
+	m.Helper()
+	block, _ := pem.Decode([]byte(m.run("cat /etc/letsencrypt/live/ostor/cert.pem")))
+	if block == nil {
+		m.Fatal("certbot has no certificate")
+	}
+	return block.Bytes
+}
+
+// awaitCertificate waits until a server works, and has the latest certificate of a machine.
+func (u user) awaitCertificate(m *machine, server string) {
+	u.Helper()
+	want := m.certificate()
+	await(u.T, "the certificate at "+server, func() (string, bool) {
+		r, err := (&http.Client{Transport: u.network, Timeout: patience}).Head(server)
+		if err != nil {
+			return err.Error(), false
+		}
+		defer r.Body.Close()
+		got := r.TLS.PeerCertificates[0]
+		return fmt.Sprint(r.Status, " with a certificate of ", got.NotBefore),
+			r.StatusCode == http.StatusOK && bytes.Equal(got.Raw, want)
+	})
+}
+
+// renewal is what clients notice when a server loads a certificate.
+type renewal int
+
+const (
+	seamless            renewal = iota
+	dropsNewConnections         // a request may need a second connection
+)
+
+// duringRenewal checks that renew brings a new certificate into use, and that no request fails:
+// neither short ones on new connections, nor an upload that lasts from before until afterwards.
+func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
+	u.Helper()
+	old := m.certificate()
+	renewing, stop := context.WithCancel(u.Context())
+	var load errgroup.Group
+	defer func() {
+		stop()
+		if err := load.Wait(); err != nil {
+			u.Errorf("during a renewal: %v", err)
+		}
+	}()
+	load.Go(func() error { return u.uploadUntil(renewing, "long") })
+	load.Go(func() error {
+		for ; renewing.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			short := u.request("PUT", photos+"short", "text")
+			reply, err := short.Send(u.Context(), u.network)
+			if err != nil && kind == dropsNewConnections {
+				reply, err = short.Send(u.Context(), u.network)
+			}
+			if err := wantOK(reply, err); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	renew()
+	if bytes.Equal(m.certificate(), old) {
+		u.Fatal("certbot has renewed nothing")
+	}
+	u.awaitCertificate(m, secureS3)
+}
+
+// uploadUntil stores an object in one request, which it sends slowly until slow ends.
+func (u user) uploadUntil(slow context.Context, key string) error {
+	r, err := u.request("PUT", photos+key, strings.Repeat("x", 32<<20)).Signed(u.Context())
+	if err != nil {
+		return err
+	}
+	r.Body, r.GetBody = trickle{r.Body, slow.Done()}, nil
+	return wantOK(harness.Exchange(u.network, r))
+}
+
+// trickle reads 80 KiB a second until hurry is closed.
+type trickle struct {
+	io.ReadCloser
+	hurry <-chan struct{}
+}
+
+func (t trickle) Read(b []byte) (int, error) {
+	select {
+	case <-t.hurry:
+	case <-time.After(100 * time.Millisecond):
+	}
+	return t.ReadCloser.Read(b[:min(len(b), 8<<10)])
+}
+
+// checkOddKeys uses keys that look like paths to clean, with the bucket in the host and in the path.
+func (u user) checkOddKeys() {
+	u.Helper()
+	for _, key := range []string{"a//b", "/a", "a/./b", "a/../b", "../../b", "a%252Fb", "a%3Bb%20%2B%3F%23", "-/ready"} {
+		u.send("PUT", photos+key, key)
+		if got := u.send("GET", secureS3+"/photos/"+key, "").Body; got != key {
+			u.Errorf("the object %s has %q", key, got)
+		}
+	}
+}
+
+func (u user) request(method, url, body string, header ...string) harness.Request {
+	return harness.Request{Method: method, URL: url, Body: body, Header: header,
+		Keys: harness.Keys{AccessKey: u.access, SecretKey: u.secret}}
+}
+
+// send sends a request once, which must succeed.
+func (u user) send(method, url, body string, header ...string) harness.Reply {
+	u.Helper()
+	reply, err := u.request(method, url, body, header...).Send(u.Context(), u.network)
+	if err := wantOK(reply, err); err != nil {
+		u.Fatalf("%s %s: %v", method, url, err)
+	}
+	return reply
+}
+
+func wantOK(reply harness.Reply, err error) error {
+	if err == nil && reply.Status >= http.StatusMultipleChoices {
+		return fmt.Errorf("status %d: %.500s", reply.Status, reply.Body)
+	}
+	return err
+}
