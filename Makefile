@@ -32,6 +32,7 @@ VAULT ?= $(BIN)/vault/bin
 KUBERNETES ?= $(BIN)/kubernetes/bin
 TOFU ?= $(BIN)/tofu/bin
 ARROW ?= $(BIN)/arrow/bin
+PROXIES ?= $(BIN)/proxies/bin
 HELM ?= $(BIN)/helm/bin
 # Packages of npm for browsers: the search of the site, and the rules of accessibility for tests.
 WEB = $(abspath $(BIN))/web/node_modules
@@ -226,9 +227,14 @@ build-clusterfs: build
 # A small Debian with systemd for packages-test. It is built once.
 DEBIAN = $(CACHE)/debian-12-systemd.tar
 debian: $(DEBIAN)
-$(DEBIAN):
+# The same for make https, with a certificate authority, a DNS server, proxies and clients. Tests start what they need.
+DEBIAN_HTTPS = $(CACHE)/debian-12-https.tar
+$(DEBIAN_HTTPS): MORE = --include=pebble,bind9,certbot,python3-certbot-dns-rfc2136,haproxy,caddy,curl,rclone,python3-boto3,iproute2,procps \
+  --customize-hook='chroot "$$1" systemctl --quiet disable named haproxy caddy'
+$(DEBIAN_HTTPS): export RETRY_LIMIT = 1200
+$(DEBIAN) $(DEBIAN_HTTPS):
 	@mkdir -p $(CACHE)
-	@$(RETRY) mmdebstrap --variant=apt --include=systemd,systemd-sysv,rpm --dpkgopt=force-unsafe-io --quiet \
+	@$(RETRY) mmdebstrap --variant=apt --include=systemd,systemd-sysv,rpm --dpkgopt=force-unsafe-io --quiet $(MORE) \
 	  --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' --format=tar bookworm $@.part
 	@mv $@.part $@
 
@@ -243,6 +249,12 @@ deb-on-%: build-clusterfs packages $(DEBIAN) ## deb-on-ceph, deb-on-moosefs: ost
 	@OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) $(BIN)/test-clusterfs -fs $* -bin $(BIN) -command 'cd integration/packages && \
 	  OSTOR_FS_SCRIPT=$$BASE/$*.sh $(CURDIR)/$(BIN)/test-packages -test.v=test2json -test.run "^TestOnClusterFileSystem$$"' | \
 	  $(GO) tool test2json -t -p ostor/integration/packages $(REPORT) -v
+
+.PHONY: https https-tools
+https-tools: $(DEBIAN_HTTPS) $(PROXIES)/traefik
+https: packages https-tools ## docs/https.md with certbot and Pebble, and the recipes for HAProxy, Caddy and Traefik (needs root, contrib/install-packages-deps.sh, and micromamba or PROXIES=DIR)
+	@OSTOR_PROXIES=$(abspath $(PROXIES)) OSTOR_DEBIAN=$(abspath $(DEBIAN_HTTPS)) \
+	  $(TEST) -parallel 6 -timeout 20m -run '^TestHTTPS' $(call IN,./integration/packages) $(REPORT) -v
 
 packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
 	@$(MAKE) --no-print-directory packages-test-dist packages-test-run
@@ -399,13 +411,14 @@ compile-race:
 $(BIN)/minio/bin/minio: CONDA = minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
 $(OLDER_MINIO): CONDA = minio-server=$(patsubst $(BIN)/minio-%/bin/minio,%,$@)
 $(BIN)/stores/bin/garage: CONDA = garage=2.2.0 seaweedfs=4.18
+$(BIN)/proxies/bin/traefik: CONDA = caddy=2.11.2 traefik=3.7.1
 $(BIN)/vault/bin/vault: CONDA = vault=2.0.1
 $(BIN)/kubernetes/bin/%: CONDA = kubernetes-{server,node,client}=1.34.3 etcd=3.4.16
 $(BIN)/tofu/bin/tofu: CONDA = opentofu=1.11.5 terraform-provider-aws=6.46.0
 $(BIN)/arrow/bin/python3: CONDA = python=3.12 pyarrow=25.0.0 deltalake=1.5.0
 $(BIN)/helm/bin/helm: CONDA = kubernetes-helm=4.2.0
 $(BIN)/actionlint/bin/actionlint: CONDA = actionlint=1.7.12 shellcheck
-$(BIN)/actionlint/bin/actionlint $(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(OLDER_MINIO) $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/kubernetes/bin/kubelet $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
+$(BIN)/actionlint/bin/actionlint $(BIN)/helm/bin/helm $(BIN)/proxies/bin/traefik $(BIN)/minio/bin/minio $(OLDER_MINIO) $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/kubernetes/bin/kubelet $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
 	@command -v micromamba >/dev/null || { echo "$(@F) is missing: install micromamba, or say where it is (make help)" >&2; exit 1; }
 	@$(RETRY) micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
 
