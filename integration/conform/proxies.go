@@ -43,6 +43,5 @@ var changedWire = map[Proxy][]string{
 	HAProxy: {"unknown coding", "two hosts", "broken chunks", "body ends early"},
 	Caddy: {"no length", "empty length", "odd expectation", "broken chunks", "body ends early", "no continue",
 		"no continue for a missing bucket"},
-	Traefik: {"no length", "CONNECT", "odd expectation", "broken chunks", "body ends early", "no continue",
-		"no continue for a missing bucket"},
+	Traefik: {"no length", "CONNECT", "odd expectation", "broken chunks", "body ends early"},
 }

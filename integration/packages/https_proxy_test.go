@@ -35,7 +35,7 @@ var recipes = []recipe{
 	{"HAProxy", conform.HAProxy, []string{"HAProxy", "HAProxy with HTTPS"}, "", "mtime", true, seamless},
 	{"Caddy", conform.Caddy, []string{"Caddy"}, "/usr/bin/caddy", "Mtime", false, dropsNewConnections},
 	{"Caddy of Debian", conform.Caddy, []string{"Caddy"}, "", "Mtime", false, dropsNewConnections},
-	{"Traefik", conform.Traefik, []string{"Traefik"}, "/usr/local/bin/traefik", "Mtime", false, seamless},
+	{"Traefik", conform.Traefik, []string{"Traefik"}, "/usr/local/bin/traefik", "Mtime", false, triesDeadGateways},
 }
 
 // TestHTTPSByProxy follows each recipe. Of its four gateways, the first is real, and the others

@@ -117,6 +117,7 @@ type renewal int
 const (
 	seamless            renewal = iota
 	dropsNewConnections         // a request may need a second connection
+	triesDeadGateways           // and answers 502 for them
 )
 
 // duringRenewal checks that renew brings a new certificate into use, and that no request fails:
@@ -137,6 +138,9 @@ func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 		for ; renewing.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			short := u.request("PUT", photos+"short", "text")
 			reply, err := short.Send(u.Context(), u.network)
+			if reply.Status == http.StatusBadGateway && kind == triesDeadGateways {
+				continue
+			}
 			if err != nil && kind == dropsNewConnections {
 				reply, err = short.Send(u.Context(), u.network)
 			}
