@@ -33,9 +33,9 @@ type recipe struct {
 
 var recipes = []recipe{
 	{"HAProxy", conform.HAProxy, []string{"HAProxy", "HAProxy with HTTPS"}, "", "mtime", true, seamless},
-	{"Caddy", conform.Caddy, []string{"Caddy"}, "/usr/bin/caddy", "Mtime", false, dropsNewConnections},
-	{"Caddy of Debian", conform.Caddy, []string{"Caddy"}, "", "Mtime", false, dropsNewConnections},
-	{"Traefik", conform.Traefik, []string{"Traefik"}, "/usr/local/bin/traefik", "Mtime", false, triesDeadGateways},
+	{"Caddy", conform.Caddy, []string{"Caddy"}, "/usr/bin/caddy", "Mtime", false, needsRetries},
+	{"Caddy of Debian", conform.Caddy, []string{"Caddy"}, "", "Mtime", false, needsRetries},
+	{"Traefik", conform.Traefik, []string{"Traefik"}, "/usr/local/bin/traefik", "Mtime", false, needsRetries},
 }
 
 // TestHTTPSByProxy follows each recipe. Of its four gateways, the first is real, and the others

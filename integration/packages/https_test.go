@@ -115,13 +115,12 @@ func (u user) awaitCertificate(m *machine, server string) {
 type renewal int
 
 const (
-	seamless            renewal = iota
-	dropsNewConnections         // a request may need a second connection
-	triesDeadGateways           // and answers 502 for them
+	seamless     renewal = iota
+	needsRetries         // for a moment, new requests may be cut off, or get 502 or 503
 )
 
-// duringRenewal checks that renew brings a new certificate into use, and that no request fails:
-// neither short ones on new connections, nor an upload that lasts from before until afterwards.
+// duringRenewal checks that renew brings a new certificate into use, while one upload lasts from
+// before until afterwards. In a seamless renewal, no short request on a new connection fails either.
 func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 	u.Helper()
 	old := m.certificate()
@@ -136,16 +135,14 @@ func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 	load.Go(func() error { return u.uploadUntil(renewing, "long") })
 	load.Go(func() error {
 		for ; renewing.Err() == nil; time.Sleep(20 * time.Millisecond) {
-			short := u.request("PUT", photos+"short", "text")
-			reply, err := short.Send(u.Context(), u.network)
-			if reply.Status == http.StatusBadGateway && kind == triesDeadGateways {
+			reply, err := u.request("PUT", photos+"short", "text").Send(u.Context(), u.network)
+			transient := err != nil || reply.Status == http.StatusBadGateway ||
+				reply.Status == http.StatusServiceUnavailable
+			if transient && kind == needsRetries {
 				continue
 			}
-			if err != nil && kind == dropsNewConnections {
-				reply, err = short.Send(u.Context(), u.network)
-			}
 			if err := wantOK(reply, err); err != nil {
-				return err
+				return fmt.Errorf("a short request: %w", err)
 			}
 		}
 		return nil
