@@ -49,8 +49,8 @@ func TestTransportNamesTheBrowser(t *testing.T) {
 	}
 }
 
-// TestTransportBehindProxy: policies see the visitor's address and version of TLS, also if the proxy
-// of this host does not connect over loopback.
+// TestTransportBehindProxy: policies see the visitor's address and version of TLS, also if the
+// proxy of this host does not connect over loopback.
 func TestTransportBehindProxy(t *testing.T) {
 	t.Parallel()
 	var seen *http.Request

@@ -23,8 +23,8 @@ func (p Proxy) changes(s step) bool {
 	header := fmt.Sprint(s.header)
 	switch p {
 	case Nginx:
-		// It refuses keys with a NUL, and a repeated If-Unmodified-Since. It may find out the length
-		// of a body in chunks.
+		// It refuses keys with a NUL, and a repeated If-Unmodified-Since. It may find out the
+		// length of a body in chunks.
 		return s.code == "MissingContentLength" || strings.Count(header, "If-Unmodified-Since:") > 1 ||
 			strings.Contains(fmt.Sprint(s.target, header, s.has), "%00")
 	case Traefik: // it replaces both, which the client has signed

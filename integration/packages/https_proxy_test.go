@@ -171,7 +171,8 @@ func (p proxied) checkClientAddress() {
 		{"https", `"NumericEquals":{"s3:TlsVersion":"1.1"}`, false},
 	} {
 		p.send("PUT", "https"+bucket+"?policy", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
-			`"Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::office/*","Condition":{`+c.condition+`}}]}`)
+			`"Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::office/*","Condition":{`+
+			c.condition+`}}]}`)
 		got, err := harness.Request{Method: "GET", URL: c.scheme + bucket + "k", Header: []string{
 			"X-Forwarded-For: 198.51.100.9", "X-Forwarded-Proto: https", "X-Forwarded-Tls-Version: TLSv1.1",
 		}}.Send(p.Context(), p.network)
@@ -203,7 +204,8 @@ END`
 // checkBoto3 uploads in parts, and uses a presigned URL with a raw semicolon. It must learn of
 // uploads that fail, both before and after "100 Continue".
 func (p proxied) checkBoto3() {
-	contains(p.T, p.m.run(boto3Client), fmt.Sprintf("{'%s': '1'}\nattachment;filename=a\nNoSuchBucket\nBadDigest\n", p.mtime))
+	contains(p.T, p.m.run(boto3Client),
+		fmt.Sprintf("{'%s': '1'}\nattachment;filename=a\nNoSuchBucket\nBadDigest\n", p.mtime))
 }
 
 func (p proxied) checkConformance() {
@@ -212,7 +214,8 @@ func (p proxied) checkConformance() {
 		return conform.User{ID: u.ID, Email: email, AccessKey: u.AccessKey, SecretKey: u.SecretKey}
 	}
 	(&conform.Site{Proxy: p.proxy, Endpoint: "http://127.0.0.1:80", Secure: secureS3,
-		Dial: p.internet.client(p.m, "127.0.0.1").DialContext, Main: account("main@example.com"), Alt: account("alt@example.com"),
+		Dial: p.internet.client(p.m, "127.0.0.1").DialContext,
+		Main: account("main@example.com"), Alt: account("alt@example.com"),
 		Other: account("other@example.com")}).Run(p.T)
 }
 

@@ -120,7 +120,7 @@ const (
 )
 
 // duringRenewal checks that renew brings a new certificate into use, while one upload lasts from
-// before until afterwards. In a seamless renewal, no short request on a new connection fails either.
+// before until afterwards. In a seamless renewal, no short request on a new connection fails.
 func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 	u.Helper()
 	old := m.certificate()
@@ -178,10 +178,11 @@ func (t trickle) Read(b []byte) (int, error) {
 	return t.ReadCloser.Read(b[:min(len(b), 8<<10)])
 }
 
-// checkOddKeys uses keys that look like paths to clean, with the bucket in the host and in the path.
+// checkOddKeys uses keys that look like paths to clean, with the bucket in host and path.
 func (u user) checkOddKeys() {
 	u.Helper()
-	for _, key := range []string{"a//b", "/a", "a/./b", "a/../b", "../../b", "a%252Fb", "a%3Bb%20%2B%3F%23", "-/ready"} {
+	keys := []string{"a//b", "/a", "a/./b", "a/../b", "../../b", "a%252Fb", "a%3Bb%20%2B%3F%23", "-/ready"}
+	for _, key := range keys {
 		u.send("PUT", photos+key, key)
 		if got := u.send("GET", secureS3+"/photos/"+key, "").Body; got != key {
 			u.Errorf("the object %s has %q", key, got)
