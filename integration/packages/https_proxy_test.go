@@ -123,8 +123,8 @@ func (p proxied) checkMuchMetadata() {
 		header = append(header, "x-amz-meta-"+strconv.Itoa(n)+": a longer value")
 	}
 	header = append(header, "x-amz-meta-a_b: v")
-	p.send("PUT", photos+"metadata", "text", header...)
-	got := p.send("GET", photos+"metadata", "").Header
+	p.send("PUT", photosURL+"metadata", "text", header...)
+	got := p.send("GET", photosURL+"metadata", "").Header
 	for _, h := range header {
 		if name, value, _ := strings.Cut(h, ": "); got.Get(name) != value {
 			p.Fatalf("the reply lacks %s", h)
@@ -142,9 +142,9 @@ func (p proxied) checkCompression() {
 	harness.Must(p, w.Close())
 	for header, body := range map[string]string{"Content-Type: text/plain": text,
 		"Content-Encoding: gzip": packed.String()} {
-		etag := p.send("PUT", photos+"text", body, header).Header.Get("ETag")
+		etag := p.send("PUT", photosURL+"text", body, header).Header.Get("ETag")
 		for _, accept := range []string{"Accept: */*", "Accept-Encoding: gzip", "Accept-Encoding: identity"} {
-			got := p.send("GET", photos+"text", "", accept, "If-Match: "+etag)
+			got := p.send("GET", photosURL+"text", "", accept, "If-Match: "+etag)
 			if got.Body != body || got.Header.Get("ETag") != etag {
 				p.Errorf("%s, %s: got %d bytes with %v, want %d with %s", header, accept, len(got.Body), got.Header,
 					len(body), etag)
@@ -234,7 +234,7 @@ http.server.ThreadingHTTPServer(("10.0.0.2", 9000), Gateway).serve_forever()`
 func (p proxied) checkBrokenGateway() {
 	p.m.add("/srv/broken.py", brokenGateway)
 	p.m.run("systemd-run --unit broken python3 /srv/broken.py")
-	write := func() error { return wantOK(p.request("PUT", photos+"once", "").Send(p.Context(), p.network)) }
+	write := func() error { return wantOK(p.request("PUT", photosURL+"once", "").Send(p.Context(), p.network)) }
 	var last error
 	harness.Within(patience).For(p, "a write to the second gateway", func() error {
 		last = write()

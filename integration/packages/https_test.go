@@ -61,7 +61,7 @@ func TestHTTPSInCluster(t *testing.T) {
 	second.tryHTTPS(k)
 	for _, h := range s.hosts {
 		u := user{t, i.client(first.machine, h.ip), s3Domain, k}
-		contains(t, u.send("GET", photos+"hello.txt", "").Body, "Hello")
+		contains(t, u.send("GET", photosURL+"hello.txt", "").Body, "Hello")
 		u.signIn("https://console.example.com:9001")
 		u.duringRenewal(h.machine, h.renewByTimer, seamless)
 	}
@@ -79,8 +79,8 @@ func (m *machine) tryHTTPS(k keys) {
 	m.follow("https.md", "Try it")
 }
 
-// photos is the bucket of tryHTTPS.
-const photos = "https://photos." + s3Domain + "/"
+// photosURL is the bucket of tryHTTPS.
+const photosURL = "https://photos." + s3Domain + "/"
 
 // renewByTimer does what certbot's timer does.
 func (m *machine) renewByTimer() { m.run("systemctl start certbot.service") }
@@ -135,7 +135,7 @@ func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 	load.Go(func() error { return u.uploadUntil(renewing, "long") })
 	load.Go(func() error {
 		for ; renewing.Err() == nil; time.Sleep(20 * time.Millisecond) {
-			reply, err := u.request("PUT", photos+"short", "text").Send(u.Context(), u.network)
+			reply, err := u.request("PUT", photosURL+"short", "text").Send(u.Context(), u.network)
 			transient := err != nil || reply.Status == http.StatusBadGateway ||
 				reply.Status == http.StatusServiceUnavailable
 			if transient && kind == needsRetries {
@@ -156,7 +156,7 @@ func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 
 // uploadUntil stores an object in one request, which it sends slowly until slow ends.
 func (u user) uploadUntil(slow context.Context, key string) error {
-	r, err := u.request("PUT", photos+key, strings.Repeat("x", 32<<20)).Signed(u.Context())
+	r, err := u.request("PUT", photosURL+key, strings.Repeat("x", 32<<20)).Signed(u.Context())
 	if err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (u user) checkOddKeys() {
 	u.Helper()
 	keys := []string{"a//b", "/a", "a/./b", "a/../b", "../../b", "a%252Fb", "a%3Bb%20%2B%3F%23", "-/ready"}
 	for _, key := range keys {
-		u.send("PUT", photos+key, key)
+		u.send("PUT", photosURL+key, key)
 		if got := u.send("GET", secureS3+"/photos/"+key, "").Body; got != key {
 			u.Errorf("the object %s has %q", key, got)
 		}
