@@ -239,7 +239,7 @@ $(DEBIAN) $(DEBIAN_HTTPS):
 	@mv $@.part $@
 
 PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) \
-  GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m
+  GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" $(TEST) -parallel 10 -timeout 40m
 
 deb-test: packages $(DEBIAN) ## the deb under systemd, from its installation to its removal (needs root and contrib/install-packages-deps.sh)
 	@$(PACKAGES_TEST) -run '^TestDeb$$' $(call IN,./integration/packages) $(REPORT) -v
