@@ -49,7 +49,7 @@ func (t *target) outlastSurvivors(ctx context.Context, to *NewStore) error {
 	if err != nil {
 		return err
 	}
-	to.say("%s had a store: waiting %v, so that its processes end if they still run", t.dir, survivorLooks*profile.N)
+	to.say("waiting %v, so that any processes of a former store in %s end", survivorLooks*profile.N, t.dir)
 	if err := pause.For(ctx, survivorLooks*profile.N); err != nil {
 		return err
 	}

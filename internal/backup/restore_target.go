@@ -138,7 +138,8 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 	if t.continues = string(before) == plan; t.continues {
 		return t, nil
 	}
-	if !t.made && wasEmptied(dir, c) {
+	// On a shared file system, the survivors on other hosts may not have written anything yet.
+	if !t.made && (wasEmptied(dir, c) || len(before) == 0 && daemon.SchemeOf(dir) != "file") {
 		if err := t.outlastSurvivors(ctx, to); err != nil {
 			return nil, err
 		}
