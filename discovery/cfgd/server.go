@@ -281,16 +281,14 @@ func (s *session) join(q *request) (*answer, error) {
 	r.members.Lock()
 	defer r.members.Unlock()
 	server := serverOf(*q.Replica, raft.Nonvoter)
-	before := r.machine.State()
-	_, hadOne := before.Replica(q.Replica.Host)
 	// A follower refuses too: it can become the leader at any moment, and would then remove itself.
 	switch {
 	case q.Replica.Host == r.self.Host:
 		return nil, fault.New(fault.Exists, "the replica of this host runs already")
 	case q.Replica.Address == r.self.Address:
 		return nil, fault.New(fault.Exists, "%s is the address of host %s", r.self.Address, r.self.Host)
-	case q.MaxReplicas > 0 && !hadOne && len(before.Replicas) >= q.MaxReplicas && r.raft.State() == raft.Leader:
-		return nil, fault.New(fault.TooLarge, "the configuration has %d replicas already", len(before.Replicas))
+	case q.MaxReplicas > 0 && r.hasEnough(q.Replica.Host, q.MaxReplicas):
+		return nil, fault.New(fault.TooLarge, "the configuration has %d replicas already", q.MaxReplicas)
 	}
 	// A replica that has lost its disk must not keep its vote: it has forgotten what it agreed to.
 	// The host can have a new id since then.
@@ -320,6 +318,13 @@ func (s *session) join(q *request) (*answer, error) {
 	}
 	password, err := SavedPassword(r.opts.Dir)
 	return &answer{State: state.Public(), Certificate: cert, Password: password}, err
+}
+
+// hasEnough reports whether a replica on a host would exceed a limit. Only the leader knows that.
+func (r *Replica) hasEnough(host cluster.HostID, limit int) bool {
+	s := r.machine.State()
+	_, replaces := s.Replica(host)
+	return !replaces && len(s.Replicas) >= limit && r.raft.State() == raft.Leader
 }
 
 // addHost adds a host, and returns its certificate.
