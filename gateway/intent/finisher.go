@@ -29,11 +29,12 @@ const (
 // Finisher finds unfinished operations of other gateways and finishes them. [Finisher.Start] starts
 // its job, and Close waits for it.
 type Finisher struct {
-	journal  *Journal
-	clock    func() time.Time
-	once     sync.Once // starts the job
-	jobs     worker.Group
-	finished atomic.Int64
+	journal   *Journal
+	clock     func() time.Time
+	once      sync.Once // starts the job
+	jobs      worker.Group
+	awaySince time.Time // of a name server; only the job uses it
+	finished  atomic.Int64
 
 	mu      sync.Mutex             // held during a pass
 	watched map[string]claim.Claim // records that were too young in the last pass, by name
@@ -68,7 +69,25 @@ func (f *Finisher) Jobs() []worker.Status { return f.jobs.Status() }
 func (f *Finisher) round(ctx context.Context) (time.Duration, error) {
 	begun := time.Now()
 	_, err := f.Pass(ctx)
-	return Interval - time.Since(begun), err
+	return Interval - time.Since(begun), f.unlessBrief(err)
+}
+
+// briefOutage is how long a name server may be away before that is a failure of this job. The
+// server itself is reported meanwhile, and the job must not look broken after each of its starts.
+const briefOutage = time.Minute
+
+func (f *Finisher) unlessBrief(err error) error {
+	if !errors.Is(err, fault.Unavailable) {
+		f.awaySince = time.Time{}
+		return err
+	}
+	if f.awaySince.IsZero() {
+		f.awaySince = f.clock()
+	}
+	if f.clock().Sub(f.awaySince) < briefOutage {
+		return nil
+	}
+	return err
 }
 
 // Pass reads all records once and finishes the operations whose records have not changed for
