@@ -61,6 +61,32 @@ func cliCluster(s *cliSession) {
 	s.shape(ctl + "make-certificate --authority $TMP -a 127.0.0.1 $TMP/tls")
 }
 
+// cliHosts plans each command of ostor cluster. Running the plans needs systemd, so
+// packages.TestThreeHosts checks the further fields of their results.
+func cliHosts(s *cliSession) {
+	s.isolate()
+	s.write("passwd", "ostor:x:791:791::/:/bin/false\n")
+	s.write("systemctl", "#!/bin/sh\n") // it knows nothing that is in the way
+	if err := errors.Join(unix.Mount(s.expand("$TMP/passwd"), "/etc/passwd", "", unix.MS_BIND, ""),
+		os.Chmod(s.expand("$TMP/systemctl"), 0o755), os.Chmod(s.vars["TMP"], 0o755)); err != nil {
+		s.t.Fatal(err)
+	}
+	s.env = append(s.env, s.expand("PATH=$TMP:/usr/bin"))
+	s.stdin = "a-long-password\na-long-password\n"
+	s.vars["DIR"] = s.expand("$TMP/mount/ostor")
+	s.shape("ostor cluster create $DIR --address 127.0.0.1 --dry-run", "dry_run")
+	const replica = " -r $TMP/replica"
+	s.must("ostor ctl create -n 127.0.0.2" + replica)
+	s.start("ostor-cfgd $TMP/replica")
+	s.must("ostor ctl init-storage -n 127.0.0.2 -s $TMP/mount" + replica)
+	s.must("ostor ctl add-host --hostname one --roles OBJ -H 127.0.0.1" + replica)
+	s.must("ostor ctl add-vol -s $TMP/mount" + replica)
+	s.shape("ostor cluster join $DIR --address 127.0.0.1 --dry-run")
+	s.shape("ostor cluster hosts $DIR")
+	s.shape("ostor cluster remove $DIR one --local-dir $TMP/local2 --dry-run")
+	s.shape("ostor cluster leave --lost --dry-run")
+}
+
 // isolate gives the programs that this goroutine starts their own loopback interface and their own
 // mounts, with an empty file system on $TMP/mount. Commands look for storages on all mounts.
 func (s *cliSession) isolate() {

@@ -30,6 +30,7 @@ var cliScripts = []struct {
 	{"services", "ostor init", cliServices},
 	{"management", "ostor-s3-admin create-account", cliManagement},
 	{"cluster", "ostor-ctl create", cliCluster},
+	{"hosts", "ostor cluster create", cliHosts},
 	{"declared", "ostor-s3-admin apply", cliDeclared},
 	{"contents", "ostor-s3-admin apply", cliContents}, // that command came with backup --contents
 	{"everyday", "ostor backup", cliEveryday},

@@ -43,6 +43,12 @@ func TestThreeHosts(t *testing.T) {
 	if again := parseKeys(t, one.run(joinCommand, createCommand)); again != k || one.run(state) != before {
 		t.Errorf("the repetition has changed the keys, or this:\n%s", before)
 	}
+	result := one.run(createCommand + " --json 2>/dev/null")
+	for _, field := range []string{`"host":"host1"`, `"address":"10.0.0.1"`, `"endpoint":"http://10.0.0.1:9000"`,
+		`"console":"http://10.0.0.1:9001"`, `"operator":{"email":"admin@ostor.local"`,
+		`"access_key":"` + k.access, `"secret_key":"` + k.secret} {
+		contains(t, result, field)
+	}
 	two.refuses("ostor cluster remove host1", "run ostor cluster leave there")
 	two.refuses("ostor cluster remove host9", "Its hosts are: host1, host2, host3")
 
