@@ -29,9 +29,10 @@ type Site struct {
 	Secure           string // https://host:port, with the keys of KMSKeys
 	Main, Alt, Other User
 	Proxy            Proxy // "" = none
+	Nginx            bool  // the same as that Proxy
 
 	// Dial connects to a site in another network. It may be nil.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	Dial func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
 
 	transport *http.Transport
 
@@ -56,6 +57,9 @@ type testCase struct {
 
 // Run runs all tables on the site and logs the number of requests for each operation.
 func (s *Site) Run(t *testing.T) {
+	if s.Nginx {
+		s.Proxy = Nginx
+	}
 	if s.Dial == nil {
 		s.Dial = new(net.Dialer).DialContext
 	}
