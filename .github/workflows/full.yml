@@ -18,7 +18,7 @@ jobs:
     with:
       script: .ci/full
       arguments: ${{ inputs.steps || '' }}
-      minutes: 180
+      minutes: 240
 
   govulncheck:
     runs-on: ubuntu-24.04

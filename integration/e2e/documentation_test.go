@@ -32,7 +32,7 @@ var questions = map[string]string{
 	"quota for a user":               "administration.html",
 	"moving from minio":              "migration.html",
 	"when do lifecycle rules expire": "s3.html",
-	"https certificate":              "proxy.html",
+	"https certificate":              "https.html",
 	"what does NoSuchBucket mean":    "s3.html",
 	"prometheus metrics":             "monitoring.html",
 	"how do I make a backup":         "backup.html",
