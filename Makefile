@@ -274,7 +274,7 @@ kubelet: image kubelet-tools ## the commands of docs/kubernetes.md under a real 
 	@PATH="$(abspath $(HELM)):$(abspath $(KUBERNETES)):$$PATH" OSTOR_KUBELET=$(abspath $(BIN))/kubelet \
 	  $(TEST) -exec $(CURDIR)/integration/kubelet/node.sh -parallel 8 -timeout 30m $(call IN,./integration/kubelet) $(REPORT) -v
 
-kubelet-tools: $(HELM)/helm $(KUBERNETES)/kubelet $(BIN)/kubelet
+kubelet-tools: $(HELM)/helm $(KUBERNETES)/kubectl $(BIN)/kubelet
 
 ##@ Search for faults
 
@@ -418,7 +418,7 @@ $(BIN)/tofu/bin/tofu: CONDA = opentofu=1.11.5 terraform-provider-aws=6.46.0
 $(BIN)/arrow/bin/python3: CONDA = python=3.12 pyarrow=25.0.0 deltalake=1.5.0
 $(BIN)/helm/bin/helm: CONDA = kubernetes-helm=4.2.0
 $(BIN)/actionlint/bin/actionlint: CONDA = actionlint=1.7.12 shellcheck
-$(BIN)/actionlint/bin/actionlint $(BIN)/helm/bin/helm $(BIN)/proxies/bin/traefik $(BIN)/minio/bin/minio $(OLDER_MINIO) $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/kubernetes/bin/kubelet $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
+$(BIN)/actionlint/bin/actionlint $(BIN)/helm/bin/helm $(BIN)/proxies/bin/traefik $(BIN)/minio/bin/minio $(OLDER_MINIO) $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/kubernetes/bin/kubectl $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
 	@command -v micromamba >/dev/null || { echo "$(@F) is missing: install micromamba, or say where it is (make help)" >&2; exit 1; }
 	@$(RETRY) micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
 
