@@ -253,8 +253,7 @@ func gatewayID(h cluster.HostID, n int) cluster.ServiceID {
 
 // printableName returns a host name if a heartbeat can hold it, else "".
 func printableName(s string) string {
-	if len(s) > discovery.MaxHostBytes || s == "-" ||
-		strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	if !discovery.IsHostName(s) {
 		return ""
 	}
 	return s

@@ -336,4 +336,7 @@ func isPlain(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
+// IsHostName reports whether a heartbeat can hold s as the name of its host.
+func IsHostName(s string) bool { return len(s) <= MaxHostBytes && s != "-" && isPlain(s) }
+
 func validAddress(a string) bool { return len(a) > 0 && len(a) <= MaxAddressBytes && isPlain(a) }

@@ -174,6 +174,29 @@ func withSecrets(published *configuration.State, password func() (string, error)
 	return s, err
 }
 
+// ReadState returns the newest configuration that the replica in dir has, without its secrets. The
+// replica need not run. ReadState works on a copy, because opening a log changes its files.
+func ReadState(dir string) (*configuration.State, error) {
+	m, err := readMember(dir)
+	if err != nil {
+		return nil, err
+	}
+	scratch, err := os.MkdirTemp("", "ostor-replica-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(scratch) }()
+	withoutLinks := struct{ fs.FS }{os.DirFS(m.data(dir))} // root must not write through one
+	if err := os.CopyFS(scratch, withoutLinks); err != nil {
+		return nil, err
+	}
+	s, err := lastState(scratch)
+	if err != nil {
+		return nil, err
+	}
+	return s.Public(), nil
+}
+
 // lastState returns the newest state of a replica that does not run. It includes changes that have
 // perhaps no majority.
 func lastState(data string) (*configuration.State, error) {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/spf13/pflag"
+
 	"ostor/internal/fault"
 )
 
@@ -21,6 +23,24 @@ const (
 
 // ClusterFile returns the file for the settings that ostor cluster chooses.
 func ClusterFile() string { return filepath.Join(systemDir, clusterFile) }
+
+// Places returns the settings that win over ClusterFile, each with its file or variable.
+func Places() (map[string]string, error) {
+	l, err := newLayers(new(pflag.FlagSet))
+	if err != nil {
+		return nil, err
+	}
+	if err := l.mergeDir(systemDir); err != nil {
+		return nil, err
+	}
+	places := map[string]string{}
+	for name := range settings {
+		if v := l.get(name); !v.preset.IsValid() && v.File != ClusterFile() {
+			places[name] = v.place()
+		}
+	}
+	return places, nil
+}
 
 // systemDir has the settings of the host. Only tests change it.
 var systemDir = "/etc/ostor"

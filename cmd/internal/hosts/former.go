@@ -3,6 +3,7 @@ package hosts
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -17,7 +18,7 @@ import (
 // A host may have served a store alone, or have been in a cluster.
 
 // checkOtherCluster refuses a host that another cluster may still need.
-func (s *Setup) checkOtherCluster(ctx context.Context) error {
+func (s *Setup) checkOtherCluster() error {
 	if s.member.Address == "" {
 		if s.replica.Host != 0 && s.state != nil && !daemon.IsOfCluster(daemon.ConfigurationDir, s.state) {
 			return refuse("this host has a replica of another cluster's configuration. If that cluster does not "+
@@ -25,30 +26,34 @@ func (s *Setup) checkOtherCluster(ctx context.Context) error {
 		}
 		return nil
 	}
-	if !s.wasAdded() && s.replicaHasOtherStores(ctx) {
-		return refuse("this host's cluster has further file systems, which need its replica. To give the restored " +
-			"store back to that cluster, run ostor ctl init-storage")
+	if !parse.SamePath(s.member.Mount, s.Dir) { // a store that is not mounted looks like a lost one
+		return refuse("this host belongs to the cluster in %s: run ostor cluster leave first. If that store is lost "+
+			"or has moved, run ostor cluster leave --lost", s.member.Mount)
 	}
-	isRestoredElsewhere := func() bool {
-		return !s.wasAdded() && daemon.IsStore(s.Dir) == nil &&
-			errors.Is(daemon.IsStore(s.member.Mount), fault.NotFound)
-	}
-	if parse.SamePath(s.member.Mount, s.Dir) || isRestoredElsewhere() {
+	if s.wasAdded() || s.replica.Host == 0 {
 		return nil
 	}
-	return refuse("this host belongs to the cluster in %s: run ostor cluster leave first. If that store is lost or "+
-		"has moved, add --lost", s.member.Mount)
+	return s.checkReplicaIsNeedless()
 }
 
-func (s *Setup) replicaHasOtherStores(ctx context.Context) bool {
-	security, err := cfgd.Credentials(daemon.ConfigurationDir)
-	if err != nil {
-		return false
-	}
-	state, err := (&cfgd.Client{Addresses: []string{s.replica.Address}, Security: security}).State(ctx)
-	return err == nil && slices.ContainsFunc(state.Volumes, func(v configuration.Volume) bool {
+// checkReplicaIsNeedless refuses if the replica of this host is for more than the lost store.
+func (s *Setup) checkReplicaIsNeedless() error {
+	const giveUp = "If that whole cluster is lost, run ostor cluster leave --lost first"
+	state, err := cfgd.ReadState(daemon.ConfigurationDir)
+	switch {
+	case errors.Is(err, fault.NotFound):
+	case err != nil:
+		return refuse("cannot tell whether this host's former cluster needs the replica in %s (%v). %s",
+			daemon.ConfigurationDir, err, giveUp)
+	case slices.ContainsFunc(state.Volumes, func(v configuration.Volume) bool {
 		return v.Storage != state.Volumes[0].Storage
-	})
+	}):
+		return refuse("this host's cluster has further file systems, which need its replica. To give the restored "+
+			"store back to that cluster, run ostor ctl init-storage -n %s -s %s --directory %s, and then ostor "+
+			"cluster join. %s", hostOf(s.replica.Address), cli.Quote(filepath.Dir(s.Dir)),
+			cli.Quote(filepath.Base(s.Dir)), giveUp)
+	}
+	return nil
 }
 
 // planEndOfServe plans to disable ostor.service. It shares its directories with the agent.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"strings"
 	"time"
 
 	"ostor/cmd/internal/provision"
@@ -35,6 +34,7 @@ type Setup struct {
 	Operator *Operator // after the plan of create has run
 
 	old, chosen defaults
+	places      map[string]string // see config.Places
 }
 
 // Join plans how this host joins the cluster of a store.
@@ -66,7 +66,7 @@ func (s *Setup) planHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.checkMount(ctx, user), s.checkSettings(ctx, user), s.checkOtherCluster(ctx),
+	if err := errors.Join(s.checkMount(ctx, user), s.checkSettings(ctx, user), s.checkOtherCluster(),
 		s.planEndOfServe(ctx)); err != nil {
 		return err
 	}
@@ -93,8 +93,7 @@ func (s *Setup) chooseName() error {
 		return refuse("this host has joined as %s: to rename it, run ostor cluster leave first", s.member.Name)
 	}
 	s.Name = cmp.Or(s.Name, s.member.Name, system)
-	if len(s.Name) > discovery.MaxHostBytes ||
-		strings.ContainsFunc(s.Name, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	if !discovery.IsHostName(s.Name) {
 		return refuse("%.50q is no name for a host: give --hostname one in ASCII, without spaces", s.Name)
 	}
 	if s.state == nil {
@@ -103,12 +102,13 @@ func (s *Setup) chooseName() error {
 	for _, h := range s.state.Hosts {
 		switch sameAddress := hostOf(h.Address) == s.Address; {
 		case h.ID == s.id && !sameAddress:
-			return refuse("this host has the identity of %s at %s. If it is a clone of that host, delete %s here",
-				h.Name, hostOf(h.Address), s.Settings.Local)
+			return refuse("this host has the identity of %s at %s. If it is a clone of that host, delete %s here. "+
+				"If it is that host with a new address, first run this on another host: ostor cluster remove %s %s",
+				h.Name, hostOf(h.Address), s.Settings.Local, cli.Quote(s.Dir), cli.Quote(h.Name))
 		case h.ID != s.id && (sameAddress || h.Name == s.Name):
 			return refuse("the cluster has a host %s at %s already. If this host replaces it, run "+
-				"ostor cluster remove %s %[1]s. Otherwise choose another --hostname or --address",
-				h.Name, hostOf(h.Address), cli.Quote(s.Dir))
+				"ostor cluster remove %s %s. Otherwise choose another --hostname or --address",
+				h.Name, hostOf(h.Address), cli.Quote(s.Dir), cli.Quote(h.Name))
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -45,12 +46,7 @@ func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
 		problems = append(problems, refuse("the cluster gives this host its certificate and its address: remove the "+
 			"settings rpc, tls-cert, tls-key and tls-ca. ostor config shows where they are"))
 	}
-	files := []string{c.HTTPSCert, c.HTTPSKey, c.Key, c.KMSToken, c.MetricsToken, c.SignOn}
-	if c.Key != "" {
-		later, _ := filepath.Glob(c.Key + "-[0-9]*")
-		files = append(files, later...)
-	}
-	for _, file := range files {
+	for _, file := range append(keyPaths(*c), c.HTTPSCert, c.HTTPSKey, c.KMSToken, c.MetricsToken, c.SignOn) {
 		if file != "" && user.lacks(ctx, "-r", file) {
 			problems = append(problems, refuse("the settings name %s, which the user ostor cannot read: put the file "+
 				"there, and run chown ostor %[1]s", cli.Quote(file)))
@@ -60,6 +56,21 @@ func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
 		problems = append(problems, s.checkKeyFiles())
 	}
 	return errors.Join(problems...)
+}
+
+// keyPaths returns the files of the setting cluster-key. The first is gone after a rotation.
+func keyPaths(c daemon.Config) (paths []string) {
+	if c.Key == "" {
+		return nil
+	}
+	files, _ := daemon.KeyFiles(nil, c) // the caller reports those that cannot be read
+	if len(files) == 0 {
+		return []string{c.Key}
+	}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		paths = append(paths, filepath.Join(filepath.Dir(c.Key), name))
+	}
+	return paths
 }
 
 // checkKeyFiles makes sure that this host has a cluster key for a store that exists.
@@ -83,6 +94,9 @@ func (s *Setup) chooseSettings() error {
 	if err := yaml.Unmarshal(text, old); err != nil {
 		return refuse("%s was changed: move its settings to ostor.yaml, and delete it", config.ClusterFile())
 	}
+	if s.places, err = config.Places(); err != nil {
+		return err
+	}
 	if err := s.chooseListen(); err != nil {
 		return err
 	}
@@ -92,8 +106,7 @@ func (s *Setup) chooseSettings() error {
 	chosen.Listen, chosen.Console = s.Listen, s.Console
 	if name := slowTakeovers[daemon.SchemeOf(s.nearestDir())]; name != "" {
 		chosen.HoldFor = "3m"
-		if own := parse.FormatDuration(s.Settings.HoldFor); own != chosen.HoldFor &&
-			s.Settings.HoldFor != daemon.Defaults().HoldFor {
+		if own := parse.FormatDuration(s.Settings.HoldFor); own != chosen.HoldFor && s.places["hold-for"] != "" {
 			s.choose("hold-for", own, "from your settings; "+name+" needs "+chosen.HoldFor)
 		} else {
 			s.choose("hold-for", chosen.HoldFor, "a takeover on "+name+" can take that long")
@@ -123,11 +136,11 @@ func (s *Setup) chooseListen() (err error) {
 		return err
 	}
 	s.choose("S3", s.Listen, "--listen")
-	switch isOperators := len(c.Gateways) > 0 && !slices.Equal(c.Gateways, []string{s.old.Gateway}); {
+	switch isOperators := s.places["gateway"] != "" && (len(c.Gateways) > 0 || isWildcard(s.Listen)); {
 	case slices.Contains(c.Gateways, s.Listen), !isOperators && isWildcard(s.Listen):
 		s.chosen.Gateway = s.Listen
 	case isOperators && !s.hasGatewayOn(s.Listen):
-		return refuse("the setting gateway wins over --listen: change it where ostor config shows it")
+		return refuse("the setting gateway wins over --listen: change it in %s", s.places["gateway"])
 	}
 	return nil
 }
@@ -135,7 +148,7 @@ func (s *Setup) chooseListen() (err error) {
 // chooseConsole sets s.Console. Without a wish, it gets the port after that of S3.
 func (s *Setup) chooseConsole() (err error) {
 	set, old := s.Settings.Console, s.old.Console
-	isOperators := set != "" && set != old
+	isOperators := s.places["console"] != ""
 	if isOperators || s.Listen == s.old.Listen || old == daemon.NoConsole {
 		s.Console = cmp.Or(s.Console, set)
 	}
@@ -148,7 +161,7 @@ func (s *Setup) chooseConsole() (err error) {
 		}
 	}
 	if isOperators && s.Console != set {
-		return refuse("the setting console wins over --console: change it where ostor config shows it")
+		return refuse("the setting console wins over --console: change it in %s", s.places["console"])
 	}
 	s.choose("console", s.Console, "--console")
 	return nil
