@@ -63,7 +63,9 @@ func (q Inquiry) ask(ctx context.Context, h *Health, hosts []*hostHealth) []Answ
 	var beats []discovery.Heartbeat
 	for _, host := range hosts {
 		if host.works() && len(host.Addresses) > 0 {
-			beats = append(beats, host.Heartbeat)
+			beat := host.Heartbeat
+			beat.Hostname = h.names[host.Host] // so that all problems call a host by one name
+			beats = append(beats, beat)
 		}
 	}
 	if q.Ask == nil || len(beats) == 0 && h.Unmanaged == 0 { // nothing runs
