@@ -284,6 +284,10 @@ var nameServerPort = regexp.MustCompile(`(?m)^NS .*:(\d+)$`)
 // blockReports begins a download through host 2, and closes the ports of all name servers for the
 // gateway there. The client does not read, so the download lasts.
 func (c *watched) blockReports() {
+	// An agent would restart a name server that it can't reach, which then has a new and open port.
+	c.one.run("ostor ctl drain-host host2")
+	c.one.await("test $(ostor ctl agent-status | grep -c '^[NO]S .* ACTIVE .*10.0.0.[13]:') = 9")
+	c.Well()
 	bucket, key, client := "long", "download", c.client(c.operator, 2)
 	_, err := client.CreateBucket(c.t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
 	c.must(err)
@@ -293,7 +297,6 @@ func (c *watched) blockReports() {
 	got, err := client.GetObject(c.t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
 	c.must(err)
 	c.endDownload = got.Body.Close
-	c.two.run("ip rule add pref 100 lookup local; ip rule del pref 0") // so that rules apply to its own address
 	for _, m := range nameServerPort.FindAllStringSubmatch(c.one.run("ostor ctl agent-status"), -1) {
 		c.two.run("ip rule add pref 50 ipproto tcp dport " + m[1] + " blackhole")
 	}
@@ -301,6 +304,8 @@ func (c *watched) blockReports() {
 }
 
 func (c *watched) unblockReports() {
+	c.one.await("{ ostor status || true; } | grep 'from deletion on host host2:'") // not the system's name
 	c.two.run("while ip rule del pref 50 2>/dev/null; do :; done")
 	c.must(c.endDownload())
+	c.one.run("ostor ctl undrain-host host2")
 }
