@@ -122,7 +122,7 @@ func TestTallyOrphans(t *testing.T) {
 			time.Hour)
 	}
 	if sum, err := count(os0, 100, 1); !errors.Is(err, fault.Unavailable) ||
-		!strings.Contains(err.Error(), (os0+1).String()) {
+		!errors.Is(err, cluster.ErrNotCounted) || !strings.Contains(err.Error(), (os0+1).String()) {
 		t.Errorf("the other one has not counted: %+v, %v", sum, err)
 	}
 	for range 3 {

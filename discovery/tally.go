@@ -61,8 +61,8 @@ func TallyOrphans(fsys fsbackend.FS, volume cluster.ServiceID, own Tally,
 }
 
 func notCounted(id cluster.ServiceID, when string) error {
-	return fault.New(fault.Unavailable, "object server %s has not counted its orphans %s: "+
-		"nothing is freed before all object servers of the volume have", id, when)
+	return fault.Wrap(fault.Unavailable, cluster.ErrNotCounted, "object server %s has not counted its orphans %s",
+		id, when)
 }
 
 // publishTally writes a count durably under a new name, and removes older counts.

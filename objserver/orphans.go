@@ -42,6 +42,7 @@ const (
 
 	firstSearchDelay = 10 * time.Minute // from Open to the first search
 	searchRetry      = time.Hour        // pause after a search that failed
+	outageRetry      = 30 * time.Second // if a server was away: status is degraded until the next search
 	fullSearchEvery  = 30 * 24 * time.Hour
 	restFactor       = 4 // after each batch the search rests for this many times its duration
 	maxRest          = time.Minute
@@ -470,8 +471,15 @@ func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err erro
 	case ctx.Err() != nil:
 	case fault.KindOf(err) == fault.Precondition:
 		s.log.Error("too many orphans, none was put into the trash", logkey.Count, r.Kept, logkey.Error, err.Error())
+	case errors.Is(err, cluster.ErrNotCounted):
+		// One server must be the first to count. A server that cannot count reports that itself.
+		s.log.Info("search for orphans waits for other object servers", "reason", err.Error())
+		return min(searchRetry, s.opts.OrphanEvery), nil
 	case err != nil:
 		s.log.Warn("search for orphans failed, will be repeated", logkey.Error, err.Error())
+		if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) {
+			return min(max(outageRetry, time.Since(begun)), searchRetry, s.opts.OrphanEvery), err
+		}
 		return min(searchRetry, s.opts.OrphanEvery), err
 	default:
 		s.n.orphanPasses.Add(1)

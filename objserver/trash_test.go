@@ -26,6 +26,34 @@ func (forgetful) ListLinks(context.Context, cluster.ServiceID, cluster.ObjectID,
 	return cluster.LinkPage{}, nil
 }
 
+// TestUnfinishedSearch checks which causes are a failure of the job, and when it tries again.
+func TestUnfinishedSearch(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		cause error
+		fails bool
+		next  time.Duration
+	}{
+		{fault.Wrap(fault.Unavailable, cluster.ErrNotCounted, "a new server"), false, time.Hour},
+		{fault.New(fault.Unavailable, "a takeover"), true, 30 * time.Second},
+		{context.DeadlineExceeded, true, 30 * time.Second},
+		{fault.New(fault.Corrupt, "a damaged file"), true, time.Hour},
+	} {
+		s := newOrphanSite(t, 1).s
+		s.opts.OrphanEvery = 24 * time.Hour
+		s.opts.Tally = func(_ context.Context, here cluster.OrphanCount) (cluster.OrphanCount, error) {
+			return here, tc.cause
+		}
+		create(t, s, content(0, 10))
+		if next, err := s.searchAndLog(t.Context()); next != tc.next || (err != nil) != tc.fails {
+			t.Errorf("%v: got %v, and the next search in %v", tc.cause, err, next)
+		}
+		if s.Stats().Objects != 1 {
+			t.Errorf("%v: the orphan was freed", tc.cause)
+		}
+	}
+}
+
 // TestTooManyUnknown checks that no object is put into the trash when too many are unknown, on one
 // server or in the whole volume.
 func TestTooManyUnknown(t *testing.T) {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -10,6 +11,9 @@ type OrphanCount struct {
 	Examined int64 // objects that were looked up at the name servers
 	Unknown  int64 // objects that no name server refers to
 }
+
+// ErrNotCounted says that the sum of a volume lacks the count of an object server.
+var ErrNotCounted = errors.New("nothing is freed before all object servers of the volume have")
 
 // Add returns the sum of two counts.
 func (c OrphanCount) Add(d OrphanCount) OrphanCount {
