@@ -20,8 +20,9 @@ func (e *Env) maintenance() *maintain.Cluster {
 // GrowClass adds object servers to the storage class of s when they are large, until ctx ends.
 func (e *Env) GrowClass(ctx context.Context, t *discovery.Topology, s *Service) {
 	stop := s.jobs.Start(ctx, worker.Job{Name: "growth", First: maintain.GrowEvery,
-		Run: worker.Every(maintain.GrowEvery, e.grower(t, s).Step),
-		Log: s.log, Warning: "cannot add object servers, will retry"})
+		Run:   worker.Every(maintain.GrowEvery, e.grower(t, s).Step),
+		Retry: worker.Backoff{First: 5 * time.Second, Max: maintain.GrowEvery},
+		Log:   s.log, Warning: "cannot add object servers, will retry"})
 	defer stop()
 	<-ctx.Done()
 }

@@ -159,6 +159,7 @@ func (s *Server) receiptJob() worker.Job {
 		shelves = append(shelves, s.copy.receipts())
 	}
 	return worker.Job{Name: "receipts", First: time.Minute, Log: s.log, Warning: "cannot remove old receipts",
+		Retry: worker.Backoff{First: 5 * time.Second, Max: cluster.ReceiptsLast},
 		Run: worker.Every(cluster.ReceiptsLast, func(ctx context.Context) (err error) {
 			for _, shelf := range shelves {
 				if e := shelf.sweep(ctx); fault.KindOf(e) != fault.Elsewhere { // else the partner does it
@@ -174,6 +175,7 @@ type receiptShelf struct {
 	each   func(ctx context.Context, fn func(key, value []byte) error) error
 	update func(ctx context.Context, fn func(replica.Editor) error) error
 	seen   map[string][]byte // in the last round
+	seenAt time.Time
 }
 
 func (s *Server) ownReceipts() *receiptShelf {
@@ -209,6 +211,9 @@ const (
 )
 
 func (r *receiptShelf) sweep(ctx context.Context) error {
+	if time.Since(r.seenAt) < cluster.ReceiptsLast { // a failed round is repeated early
+		return nil
+	}
 	before, now := r.seen, map[string][]byte{}
 	unchanged := func(key string, value []byte) bool {
 		return before[key] != nil && bytes.HasPrefix(value, before[key])
@@ -224,7 +229,7 @@ func (r *receiptShelf) sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.seen = now
+	r.seen, r.seenAt = now, time.Now()
 	for keys := range slices.Chunk(old, receiptBatch) {
 		err := r.update(ctx, func(tx replica.Editor) error {
 			for _, k := range keys {

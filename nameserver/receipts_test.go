@@ -20,6 +20,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/rpc/wire"
 	"ostor/nameserver/internal/table"
+	"ostor/nameserver/replica"
 )
 
 // farVolume is a volume as a gateway in another process sees it.
@@ -387,6 +388,27 @@ func TestReceiptsGoAway(t *testing.T) {
 		}
 		if list, _, err := records.ListRecords(ctxb, "/", "", 0); err != nil || len(list) != 20 {
 			t.Errorf("got %d records, %v", len(list), err)
+		}
+	})
+}
+
+// TestEarlySweep repeats a sweep early, as the job does when another shelf has failed.
+func TestEarlySweep(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		removed := false
+		shelf := receiptShelf{
+			each: func(_ context.Context, fn func(k, v []byte) error) error { return fn([]byte("k"), []byte("v")) },
+			update: func(context.Context, func(replica.Editor) error) error {
+				removed = true
+				return nil
+			}}
+		begun := time.Now()
+		for _, age := range []time.Duration{0, time.Second, cluster.ReceiptsLast - 1, cluster.ReceiptsLast} {
+			time.Sleep(age - time.Since(begun))
+			if err := shelf.sweep(t.Context()); err != nil || removed != (age == cluster.ReceiptsLast) {
+				t.Errorf("after %v: removed = %v, %v", age, removed, err)
+			}
 		}
 	})
 }

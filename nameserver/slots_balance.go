@@ -31,7 +31,8 @@ const (
 // balanceJob moves slots to smaller name servers when this one is large.
 func (s *Server) balanceJob() worker.Job {
 	return worker.Job{Name: "slot-balance", First: balanceEvery,
-		Log: s.log, Warning: "cannot move names to a smaller name server, will retry",
+		Retry: worker.Backoff{First: 5 * time.Second, Max: balanceEvery},
+		Log:   s.log, Warning: "cannot move names to a smaller name server, will retry",
 		Run: func(ctx context.Context) (time.Duration, error) {
 			if !s.opts.Moves.Automatic() {
 				return balanceEvery, nil

@@ -455,7 +455,7 @@ func (s *Server) scrubJob() worker.Job {
 		return err
 	}
 	return worker.Job{Name: "scrub", First: min(scrubDelay, s.opts.ScrubEvery),
-		Run: worker.Every(s.opts.ScrubEvery, scrub),
+		Run: worker.Every(s.opts.ScrubEvery, scrub), Retry: worker.Backoff{First: scrubDelay, Max: s.opts.ScrubEvery},
 		Report: func() worker.Report {
 			report := worker.Count(s.n.scrubbedObjects.Load()-before.Load(), "objects")
 			report.Total = max(total.Load(), report.Done)

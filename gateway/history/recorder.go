@@ -41,10 +41,11 @@ type Options struct {
 }
 
 const (
-	interval  = 5 * time.Minute // between two looks at the state
-	settled   = 2 * time.Minute // after an hour, all gateways have stored its traffic
-	atOnce    = 16              // calls to name servers
-	mostHours = 7 * 24          // of traffic that one pass reads, when no gateway has worked for long
+	interval    = 5 * time.Minute // between two looks at the state
+	outageRetry = 10 * time.Second
+	settled     = 2 * time.Minute // after an hour, all gateways have stored its traffic
+	atOnce      = 16              // calls to name servers
+	mostHours   = 7 * 24          // of traffic that one pass reads, when no gateway has worked for long
 )
 
 // Recorder writes the histories. [Recorder.Start] starts its job, and Close waits for it.
@@ -82,10 +83,18 @@ func New(o Options) *Recorder {
 
 // Start begins to record.
 func (r *Recorder) Start() {
-	r.jobs.Start(context.Background(), worker.Job{Name: "usage-history", First: interval,
-		Run: worker.Every(interval, r.Record),
+	r.jobs.Start(context.Background(), worker.Job{Name: "usage-history", First: interval, Run: r.round,
 		Log: r.o.Logger, Warning: "cannot record the history of usage yet, will retry",
 		Report: func() worker.Report { return worker.Count(r.recorded.Load(), "buckets") }})
+}
+
+// round comes back soon after an outage, because the job counts as failing until its next round.
+func (r *Recorder) round(ctx context.Context) (time.Duration, error) {
+	err := r.Record(ctx)
+	if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) {
+		return outageRetry, err
+	}
+	return interval, err
 }
 
 // Close stops the Recorder and waits for it. Another gateway continues.

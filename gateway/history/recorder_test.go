@@ -255,3 +255,17 @@ func TestRecorder(t *testing.T) {
 		}
 	}
 }
+
+func TestRoundAfterOutage(t *testing.T) {
+	t.Parallel()
+	s := newStore(t)
+	var left atomic.Int64
+	r := s.recorder(dying{s.Topology, &left})
+	if next, err := r.round(t.Context()); err == nil || next != 10*time.Second {
+		t.Errorf("in an outage: got %v, and the next round in %v", err, next)
+	}
+	left.Store(1000)
+	if next, err := r.round(t.Context()); err != nil || next != 5*time.Minute {
+		t.Errorf("after it: got %v, and the next round in %v", err, next)
+	}
+}
