@@ -43,6 +43,7 @@ const (
 	firstSearchDelay = 10 * time.Minute // from Open to the first search
 	searchRetry      = time.Hour        // pause after a search that failed
 	outageRetry      = 30 * time.Second // if a server was away: status is degraded until the next search
+	countPatience    = 72 * time.Hour   // a longer wait for the counts of other servers is a failure
 	fullSearchEvery  = 30 * 24 * time.Hour
 	restFactor       = 4 // after each batch the search rests for this many times its duration
 	maxRest          = time.Minute
@@ -467,14 +468,22 @@ func (s *Server) serveTrash(ctx context.Context) (err error) {
 func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err error) {
 	begun := time.Now()
 	r, err := s.freeOrphans(ctx, false)
+	if err == nil {
+		s.uncountedSince = time.Time{}
+	}
 	switch {
 	case ctx.Err() != nil:
 	case fault.KindOf(err) == fault.Precondition:
 		s.log.Error("too many orphans, none was put into the trash", logkey.Count, r.Kept, logkey.Error, err.Error())
 	case errors.Is(err, cluster.ErrNotCounted):
-		// One server must be the first to count. A server that cannot count reports that itself.
 		s.log.Info("search for orphans waits for other object servers", "reason", err.Error())
-		return min(searchRetry, s.opts.OrphanEvery), nil
+		if s.uncountedSince.IsZero() {
+			s.uncountedSince = begun
+		}
+		if begun.Sub(s.uncountedSince) < countPatience { // one server must be the first to count
+			err = nil
+		}
+		return min(searchRetry, s.opts.OrphanEvery), err
 	case err != nil:
 		s.log.Warn("search for orphans failed, will be repeated", logkey.Error, err.Error())
 		if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) {

@@ -134,6 +134,7 @@ type Server struct {
 	janitor   janitor
 
 	orphansMu      chan struct{} // lock, capacity 1: held during a search for orphans
+	uncountedSince time.Time     // when searches began to wait for other servers. Only their job uses it.
 	emptyRequested chan struct{} // capacity 1: an administrator wants the trash to be emptied
 	outOfSpace     chan struct{} // capacity 1: a write found the file system full
 	wakeOrphans    chan struct{} // capacity 1: one of these two has a request
