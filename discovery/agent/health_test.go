@@ -175,3 +175,30 @@ func TestHealthOfWrongClock(t *testing.T) {
 		})
 	}
 }
+
+// TestOverviewOfRenamedHost has a host whose name in the cluster is not that of its system.
+func TestOverviewOfRenamedHost(t *testing.T) {
+	t.Parallel()
+	fsys := memfs.New()
+	b := discovery.Heartbeat{Host: 1, Boot: 1, Seq: 1, Hostname: "localhost", Wall: time.Now(),
+		Running: []discovery.Running{{Service: 0x8000000000000000, Condition: discovery.Active}}}
+	if err := fsys.MkdirAll(discovery.HostsDir + "/" + b.Host.String()); err != nil {
+		t.Fatal(err)
+	}
+	if err := discovery.PublishHeartbeat(fsys, b); err != nil {
+		t.Fatal(err)
+	}
+	plan := &configuration.State{Epoch: 1,
+		Authority: configuration.Authority{Certificate: "ca", SealedKey: []byte("key")},
+		Replicas:  []configuration.Replica{{Host: 1, Address: "10.0.0.1:2531"}},
+		Storages:  []configuration.Storage{{URI: "file://stor/ostor"}},
+		Hosts: []configuration.Host{{ID: 1, Name: "rack7", Address: "10.0.0.1:2530", Storage: "file://stor/ostor",
+			Roles: []string{configuration.RoleObject}}}}
+	if _, err := discovery.PublishConfiguration(fsys, plan); err != nil {
+		t.Fatal(err)
+	}
+	o, err := ReadOverview(t.Context(), fsys, time.Now(), time.Millisecond)
+	if err != nil || o.HostRows[0].Name != "rack7" || o.Services[0].Hostname != "rack7" {
+		t.Errorf("%+v, %v", o, err)
+	}
+}

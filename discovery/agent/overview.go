@@ -68,11 +68,8 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 		}
 	}
 	for id, r := range rows {
-		if r.Hostname == "" {
-			host, _ := files.plan.Host(r.Host)
-			r.Hostname = host.Name
-		}
-		r.Service = id
+		planned, _ := files.plan.Host(r.Host)
+		r.Service, r.Hostname = id, cmp.Or(planned.Name, r.Hostname)
 		o.Services = append(o.Services, r)
 	}
 	slices.SortFunc(o.Services, func(a, b Row) int { return cmp.Compare(b.Service, a.Service) })
@@ -85,7 +82,7 @@ func (c *clusterFiles) hostRows() (rows []HostRow) {
 	for _, h := range c.hosts {
 		known[h.Host] = true
 		planned, _ := c.plan.Host(h.Host)
-		r := HostRow{Host: h.Host, Name: h.Hostname, Status: StatusActive, Heartbeat: h.Wall,
+		r := HostRow{Host: h.Host, Name: cmp.Or(planned.Name, h.Hostname), Status: StatusActive, Heartbeat: h.Wall,
 			Addresses: h.Addresses, Trouble: h.Trouble, Drained: planned.Drained}
 		switch {
 		case h.silent:

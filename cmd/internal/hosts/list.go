@@ -81,9 +81,6 @@ func (s *site) describe(row agent.HostRow, view *agent.Overview) Host {
 		h.Address = hostOf(row.Addresses[0])
 	}
 	if s.state != nil {
-		if planned, found := s.state.Host(h.ID); found {
-			h.Name = planned.Name
-		}
 		_, h.Replica = s.state.Replica(h.ID)
 	}
 	switch {
