@@ -175,17 +175,13 @@ func withSecrets(published *configuration.State, password func() (string, error)
 }
 
 // ReadState returns the newest configuration that the replica in dir has, without its secrets. The
-// replica need not run. ReadState works on a copy, because opening a log changes its files.
-func ReadState(dir string) (*configuration.State, error) {
+// replica need not run. ReadState works on a copy in the empty directory scratch, because opening a
+// log changes its files. The copy has the secrets, and the caller removes it.
+func ReadState(dir, scratch string) (*configuration.State, error) {
 	m, err := readMember(dir)
 	if err != nil {
 		return nil, err
 	}
-	scratch, err := os.MkdirTemp("", "ostor-replica-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(scratch) }()
 	withoutLinks := struct{ fs.FS }{os.DirFS(m.data(dir))} // root must not write through one
 	if err := os.CopyFS(scratch, withoutLinks); err != nil {
 		return nil, err

@@ -23,9 +23,12 @@ func TestReplicaStaysWhileNeeded(t *testing.T) {
 		h.run("ostor cluster leave --lost", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
 
-		// A stopped replica that is only for the lost store is no obstacle.
+		// A stopped replica that is only for the lost store is no obstacle. The copy of it that a
+		// killed command has left is deleted with it.
+		h.run("mkdir /var/lib/.ostor-replica-1")
 		h.run(stop, "rm -r /mnt/cluster/other/control/configuration", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
+		h.run("! ls -d /var/lib/.ostor-replica-*")
 	})
 	t.Run("second file system", func(t *testing.T) {
 		t.Parallel()

@@ -3,6 +3,7 @@ package hosts
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,7 +40,12 @@ func (s *Setup) checkOtherCluster() error {
 // checkReplicaIsNeedless refuses if the replica of this host is for more than the lost store.
 func (s *Setup) checkReplicaIsNeedless() error {
 	const giveUp = "If that whole cluster is lost, run ostor cluster leave --lost first"
-	state, err := cfgd.ReadState(daemon.ConfigurationDir)
+	scratch, err := os.MkdirTemp(filepath.Split(replicaCopies))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(scratch) }()
+	state, err := cfgd.ReadState(daemon.ConfigurationDir, scratch)
 	switch {
 	case errors.Is(err, fault.NotFound):
 	case err != nil:

@@ -131,14 +131,21 @@ func (s *site) awaitVoters(ctx context.Context, isRight func(voters, replicas in
 // discardedReplica is where the files of a replica wait for their removal.
 const discardedReplica = daemon.ConfigurationDir + ".discarded"
 
+// replicaCopies matches the copies that commands read a replica from. A kill can leave one. Root
+// writes them, so they are not below a directory of the user ostor.
+const replicaCopies = "/var/lib/.ostor-replica-*"
+
 // discardReplica stops the replica of this host, and deletes it with the secrets in it. The rename
 // keeps a kill from leaving half a replica.
 func discardReplica(ctx context.Context) error {
 	if err := replicaUnit.disable(ctx); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(discardedReplica); err != nil {
-		return err
+	copies, _ := filepath.Glob(replicaCopies) // only a wrong pattern fails
+	for _, dir := range append(copies, discardedReplica) {
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
 	}
 	if err := os.Rename(daemon.ConfigurationDir, discardedReplica); err != nil {
 		return err
