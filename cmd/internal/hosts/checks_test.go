@@ -94,6 +94,7 @@ func TestEndpoints(t *testing.T) {
 		{flags: Wishes{Listen: "7000"}, set: everywhere, old: everywhere, places: typed, want: "it in s3.yaml"},
 		{flags: Wishes{Console: "7001"}, set: everywhere, old: everywhere, places: typed, want: "it in web.yaml"},
 		{flags: Wishes{Listen: ":7000"}, places: typed, want: "the setting gateway wins"}, // an empty list
+		{places: typed, want: "[fd00::1]:9000 none"},
 	} {
 		s := &Setup{site: &site{Options: Options{Settings: daemon.Defaults()}}, Wishes: c.flags}
 		s.Address, s.Settings.Gateways, s.Settings.Console = "fd00::1", strings.Fields(c.set.Gateway), c.set.Console

@@ -149,6 +149,9 @@ func (s *Setup) chooseListen() (err error) {
 func (s *Setup) chooseConsole() (err error) {
 	set, old := s.Settings.Console, s.old.Console
 	isOperators := s.places["console"] != ""
+	if isOperators && set == "" { // an agent then runs no console
+		set = daemon.NoConsole
+	}
 	if isOperators || s.Listen == s.old.Listen || old == daemon.NoConsole {
 		s.Console = cmp.Or(s.Console, set)
 	}
