@@ -176,6 +176,7 @@ type receiptShelf struct {
 	update func(ctx context.Context, fn func(replica.Editor) error) error
 	seen   map[string][]byte // in the last round
 	seenAt time.Time
+	old    []string // keys of seen that wait for their removal
 }
 
 func (s *Server) ownReceipts() *receiptShelf {
@@ -210,17 +211,19 @@ const (
 	receiptHead = 32
 )
 
-func (r *receiptShelf) sweep(ctx context.Context) error {
+func (r *receiptShelf) unchanged(key string, value []byte) bool {
+	return r.seen[key] != nil && bytes.HasPrefix(value, r.seen[key])
+}
+
+// findOld notes the receipts that have not changed for ReceiptsLast.
+func (r *receiptShelf) findOld(ctx context.Context) error {
 	if time.Since(r.seenAt) < cluster.ReceiptsLast { // a failed round is repeated early
 		return nil
 	}
-	before, now := r.seen, map[string][]byte{}
-	unchanged := func(key string, value []byte) bool {
-		return before[key] != nil && bytes.HasPrefix(value, before[key])
-	}
+	now := map[string][]byte{}
 	var old []string
 	err := r.each(ctx, func(k, v []byte) error {
-		if unchanged(string(k), v) {
+		if r.unchanged(string(k), v) {
 			old = append(old, string(k))
 		}
 		now[string(k)] = bytes.Clone(v[:min(len(v), receiptHead)])
@@ -229,15 +232,22 @@ func (r *receiptShelf) sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.seen, r.seenAt = now, time.Now()
-	for keys := range slices.Chunk(old, receiptBatch) {
+	r.seen, r.seenAt, r.old = now, time.Now(), old
+	return nil
+}
+
+func (r *receiptShelf) sweep(ctx context.Context) error {
+	if err := r.findOld(ctx); err != nil {
+		return err
+	}
+	for keys := range slices.Chunk(r.old, receiptBatch) {
 		err := r.update(ctx, func(tx replica.Editor) error {
 			for _, k := range keys {
 				v, _, err := tx.Get([]byte(k))
 				if err != nil {
 					return err
 				}
-				if unchanged(k, v) {
+				if r.unchanged(k, v) {
 					tx.Delete([]byte(k))
 				}
 			}
@@ -247,5 +257,6 @@ func (r *receiptShelf) sweep(ctx context.Context) error {
 			return err
 		}
 	}
+	r.old = nil
 	return nil
 }

@@ -410,5 +410,12 @@ func TestEarlySweep(t *testing.T) {
 				t.Errorf("after %v: removed = %v, %v", age, removed, err)
 			}
 		}
+		time.Sleep(cluster.ReceiptsLast)
+		for i, want := range []error{fault.Unavailable, fault.Unavailable, nil} {
+			shelf.update = func(context.Context, func(replica.Editor) error) error { return want }
+			if err := shelf.sweep(t.Context()); !errors.Is(err, want) {
+				t.Errorf("attempt %d of a removal: got %v, want %v", i+1, err, want)
+			}
+		}
 	})
 }
