@@ -321,7 +321,7 @@ cover: ## coverage of all packages into coverage.out
 
 ##@ Measure
 
-bench: build ## the table of docs/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
+bench: build ## the table of docs/reference/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor $(if $(OLD),-against $(OLD) -time 200ms,-time $(BENCHTIME))
 
 bench-peers: program $(if $(findstring minio,$(PEERS)),$(MINIO)/minio) $(if $(findstring garage,$(PEERS))$(findstring seaweedfs,$(PEERS)),$(STORES)/garage) ## ostor beside MinIO, SeaweedFS, Garage and nginx; PEERS=NAMES, ONLY=ROWS, OLD=FILE (needs 20 GB, nginx, and micromamba or MINIO=DIR STORES=DIR)

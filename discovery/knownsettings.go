@@ -45,7 +45,7 @@ type KnownSetting struct {
 }
 
 // KnownSettings are the settings of this program, ascending by key. `make docs` copies them to
-// docs/configuration.md.
+// docs/reference/configuration.md.
 var KnownSettings = []KnownSetting{
 	{SettingMaxCount, 1, MaxServers, 100, "automatic growth stops at this many object servers in a storage class"},
 	{SettingMaxSize, 1, 16000, 1000, "a storage class grows when its object servers hold more GB than this on average"},

@@ -31,11 +31,11 @@ func tableRows(t *testing.T, name string) [][]string {
 	return rows
 }
 
-// TestOperationsAreDocumented: docs/s3.md has a row for each operation that this server has, with
+// TestOperationsAreDocumented: docs/reference/s3.md has a row for each operation that this server has, with
 // "yes" or "partly", and names no other operation there.
 func TestOperationsAreDocumented(t *testing.T) {
 	t.Parallel()
-	const doc = "../docs/s3.md"
+	const doc = "../docs/reference/s3.md"
 	documented := map[string]bool{}
 	for _, row := range tableRows(t, doc) {
 		if len(row) < 2 || !slices.Contains([]string{"yes", "partly", "no"}, row[1]) {

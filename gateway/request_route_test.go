@@ -26,7 +26,7 @@ func TestWelcomePage(t *testing.T) {
 	page := s.want(200, "", ask{
 		method: "GET", target: "/", key: "-", host: "s3.example.com:9000", header: []string{browserAccept},
 	})
-	for _, part := range []string{"http://s3.example.com:9000 s3 ls", "us-east-1", "docs/s3.md"} {
+	for _, part := range []string{"http://s3.example.com:9000 s3 ls", "us-east-1", "docs/reference/s3.md"} {
 		if !strings.Contains(page.body, part) {
 			t.Errorf("the page does not have %q", part)
 		}

@@ -149,7 +149,7 @@ func TestReadersOfRealSockets(t *testing.T) {
 	}
 }
 
-// TestSlowestClients moves objects at the lowest rate of docs/s3.md, with the real limits and the
+// TestSlowestClients moves objects at the lowest rate of docs/reference/s3.md, with the real limits and the
 // clock of synctest.
 func TestSlowestClients(t *testing.T) {
 	t.Parallel()

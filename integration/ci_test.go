@@ -85,10 +85,10 @@ func TestStepsOfFullRun(t *testing.T) {
 	if !slices.Equal(steps, suites) {
 		t.Errorf("--help lists %q, and the script runs %q", steps, suites)
 	}
-	page := readDocument(t, "docs/testing.md")
+	page := readDocument(t, "docs/reference/testing.md")
 	for _, step := range steps {
 		if !strings.Contains(page, "`"+step+"`") {
-			t.Errorf("docs/testing.md lacks the step %s", step)
+			t.Errorf("docs/reference/testing.md lacks the step %s", step)
 		}
 	}
 	for _, name := range []string{"rac", "", "cross chart", "*"} {

@@ -109,17 +109,17 @@ func TestLibraries(t *testing.T) {
 	}
 }
 
-// TestFolderPage checks that docs/testing.md has a row for each folder of integration.
+// TestFolderPage checks that docs/reference/testing.md has a row for each folder of integration.
 func TestFolderPage(t *testing.T) {
 	t.Parallel()
-	page := readDocument(t, "docs/testing.md")
+	page := readDocument(t, "docs/reference/testing.md")
 	entries, err := os.ReadDir(".")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
 		if e.IsDir() && !strings.Contains(page, "\n| `"+e.Name()+"/` |") {
-			t.Errorf("docs/testing.md has no row for %s/", e.Name())
+			t.Errorf("docs/reference/testing.md has no row for %s/", e.Name())
 		}
 	}
 }

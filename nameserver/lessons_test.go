@@ -20,7 +20,7 @@ import (
 )
 
 // Each test in this file covers a way in which other storage systems have lost data.
-// docs/testing.md lists the tests of other faults.
+// docs/reference/testing.md lists the tests of other faults.
 
 // TestReadsLeaveGarbageAlone checks that reads change nothing. In other systems reads have changed
 // the set of garbage, and then objects in use were deleted. Here every kind of read must leave all

@@ -240,7 +240,7 @@ groups:
           description: >-
             Too many were waiting. Repair the target that does not answer, or raise
             ostor.events.max_waiting.
-          runbook: docs/configuration.md#settings-of-the-cluster
+          runbook: docs/reference/configuration.md#settings-of-the-cluster
       - alert: OstorEventTargetFails
         expr: 'sum by (target) (increase(ostor_s3gw_events_total{result="failed"}[5m])) > 0'
         for: 8m

@@ -492,7 +492,7 @@ func TestLostRaceForFreeService(t *testing.T) {
 }
 
 // TestProfiles compares the longest wait of a new owner with the table of takeover times in
-// docs/guarantees.md.
+// docs/reference/guarantees.md.
 func TestProfiles(t *testing.T) {
 	t.Parallel()
 	for p, want := range map[Profile]time.Duration{Test: 470 * time.Millisecond, Fast: 9400 * time.Millisecond,

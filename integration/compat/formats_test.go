@@ -16,7 +16,7 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// storedFormat says where the source has the versions of a format in docs/formats.md.
+// storedFormat says where the source has the versions of a format in docs/reference/formats.md.
 type storedFormat struct {
 	// Probes have spaces between them. PACKAGE:NAME is a constant with a version, and
 	// PACKAGE:"KIND" a kind of control file. PACKAGE:=WORD stands for version 1 if the package has
@@ -215,7 +215,7 @@ func (s formatSource) versionsOf(f storedFormat) (versions []string) {
 	return slices.Compact(versions)
 }
 
-// formatTable is the table of docs/formats.md.
+// formatTable is the table of docs/reference/formats.md.
 type formatTable struct {
 	page     string
 	releases []string
@@ -224,7 +224,7 @@ type formatTable struct {
 
 func readFormatTable(t *testing.T) formatTable {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(releases.Root(t), "docs/formats.md"))
+	b, err := os.ReadFile(filepath.Join(releases.Root(t), "docs/reference/formats.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,7 +233,7 @@ func readFormatTable(t *testing.T) formatTable {
 	text, _, _ = strings.Cut(text, "\n\n")
 	lines := strings.Split(text, "\n")
 	if len(lines) < 3 {
-		t.Fatal("docs/formats.md has no table of versions")
+		t.Fatal("docs/reference/formats.md has no table of versions")
 	}
 	table.releases = strings.Fields(strings.ReplaceAll(lines[0], "|", " "))
 	for name := range storedFormats {
@@ -242,7 +242,7 @@ func readFormatTable(t *testing.T) formatTable {
 	for _, row := range lines[2:] {
 		cells := strings.Split(strings.Trim(row, "|"), "|")[1:]
 		if len(cells) != len(table.releases) {
-			t.Fatalf("docs/formats.md: the row %q needs a cell for each release", row)
+			t.Fatalf("docs/reference/formats.md: the row %q needs a cell for each release", row)
 		}
 		for i, cell := range cells {
 			for item := range strings.SplitSeq(cell, ";") {
@@ -251,7 +251,7 @@ func readFormatTable(t *testing.T) formatTable {
 					continue // an empty cell
 				}
 				if table.cells[m[1]] == nil {
-					t.Fatalf("docs/formats.md: the format %q needs a row in storedFormats", m[1])
+					t.Fatalf("docs/reference/formats.md: the format %q needs a row in storedFormats", m[1])
 				}
 				table.cells[m[1]][i] = cmp.Or(m[2], "1")
 			}
@@ -264,7 +264,7 @@ func versionsIn(cells ...string) []string {
 	return strings.Fields(strings.ReplaceAll(strings.Join(cells, " "), ",", " "))
 }
 
-// TestFormatTable checks that docs/formats.md has every version of every format of today's source,
+// TestFormatTable checks that docs/reference/formats.md has every version of every format of today's source,
 // and that each format has a golden file.
 func TestFormatTable(t *testing.T) {
 	t.Parallel()
@@ -274,7 +274,7 @@ func TestFormatTable(t *testing.T) {
 	for name, f := range storedFormats {
 		for _, v := range source.versionsOf(f) {
 			if !slices.Contains(versionsIn(table.cells[name]...), v) {
-				t.Errorf("docs/formats.md lacks version %s of %q: add it to the last column", v, name)
+				t.Errorf("docs/reference/formats.md lacks version %s of %q: add it to the last column", v, name)
 			}
 		}
 		for probe := range strings.FieldsSeq(f.probes) {
@@ -287,17 +287,17 @@ func TestFormatTable(t *testing.T) {
 	}
 	for probe := range unlisted {
 		if !slices.Contains(unstoredVersions, probe) {
-			t.Errorf("%s is the version of a format that docs/formats.md and storedFormats do not have", probe)
+			t.Errorf("%s is the version of a format that docs/reference/formats.md and storedFormats do not have", probe)
 		}
 	}
 	for _, page := range source.pages {
 		if !strings.Contains(table.page, "](../"+page) {
-			t.Errorf("docs/formats.md has no link to %s", page)
+			t.Errorf("docs/reference/formats.md has no link to %s", page)
 		}
 	}
 }
 
-// TestFormatTableOfReleases checks each column of docs/formats.md against the source of its
+// TestFormatTableOfReleases checks each column of docs/reference/formats.md against the source of its
 // release. The column after the last release describes today's source.
 func TestFormatTableOfReleases(t *testing.T) {
 	longtest.Only(t, "it reads the source of the releases")
@@ -322,7 +322,7 @@ func TestFormatTableOfReleases(t *testing.T) {
 				listed = versionsIn(table.cells[name][column])
 			}
 			if !slices.Equal(listed, first) {
-				t.Errorf("docs/formats.md says that %s first wrote the versions %v of %q, and its source says %v",
+				t.Errorf("docs/reference/formats.md says that %s first wrote the versions %v of %q, and its source says %v",
 					release, listed, name, first)
 			}
 		}

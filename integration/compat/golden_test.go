@@ -53,7 +53,7 @@ func TestGoldenFilesOfReleases(t *testing.T) {
 					name, r.Version)
 			case path.Ext(name) != ".txt" || !hasLines(is, was, ""):
 				t.Errorf("the golden file %s has other bytes than in release %s: take the change back, and give "+
-					"the format a new version with a new golden file (docs/formats.md)", name, r.Version)
+					"the format a new version with a new golden file (docs/reference/formats.md)", name, r.Version)
 			}
 		}
 	}

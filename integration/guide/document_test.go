@@ -12,7 +12,8 @@ import (
 
 // pages are the pages of the manual whose commands these tests run. No two of their sections have
 // the same title.
-var pages = []string{"cluster", "cluster-by-hand", "configuration", "file-systems", "monitoring", "proxy", "upgrade"}
+var pages = []string{"cluster", "reference/cluster-by-hand", "reference/configuration", "file-systems", "monitoring",
+	"proxy", "upgrade"}
 
 // notRun has the commands and sections that no test in this folder can run, with the reason.
 var notRun = map[string]string{

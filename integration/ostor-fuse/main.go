@@ -34,7 +34,7 @@ prints "ready" and the mount points when they are mounted. It serves until it ge
 or until all mount points are unmounted.
 
 With --control it accepts commands of ostor-fuse ctl, which cut power, cut hosts off, and make
-operations fail. docs/testing.md describes the limits of the simulation.
+operations fail. docs/reference/testing.md describes the limits of the simulation.
 
 Root can mount without help. Other users need fusermount3 (package fuse3).
 

@@ -164,12 +164,12 @@ func TestSingleHostBecomesCluster(t *testing.T) {
 func TestBothWays(t *testing.T) {
 	begin(t)
 	long := newSite(t, 4)
-	for _, line := range slices.Concat(blocks(t, "cluster-by-hand.md", "Set up a cluster by hand")...) {
+	for _, line := range slices.Concat(blocks(t, "reference/cluster-by-hand.md", "Set up a cluster by hand")...) {
 		if !strings.Contains(line, "nginx") {
 			long.play(copies.ReplaceAllString(line, ""))
 		}
 	}
-	k := parseKeys(t, long.play(commands(t, "cluster-by-hand.md", "Add the console and an operator")...))
+	k := parseKeys(t, long.play(commands(t, "reference/cluster-by-hand.md", "Add the console and an operator")...))
 	long.hosts[3].run(joinCommand)
 	const all = "host1 up replica, host2 up replica, host3 up replica, host4 up"
 	long.hosts[0].awaitHosts(all)

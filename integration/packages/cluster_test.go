@@ -21,7 +21,7 @@ func TestCluster(t *testing.T) {
 	install := installDeb(t)[0]
 	m.run(install, "mkdir /mnt/cluster", "mount -t tmpfs -o mode=755 cluster /mnt/cluster")
 	var out string
-	for _, step := range blocks(t, "cluster-by-hand.md", "Set up a cluster by hand") {
+	for _, step := range blocks(t, "reference/cluster-by-hand.md", "Set up a cluster by hand") {
 		if strings.Contains(step[0], "nginx") {
 			break
 		}

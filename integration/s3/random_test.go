@@ -219,7 +219,7 @@ func (s *site) exchange(req *http.Request) (answer, error) {
 }
 
 // controlReference matches references to characters that XML 1.0 forbids. Listings contain them,
-// as in S3 (docs/s3.md).
+// as in S3 (docs/reference/s3.md).
 var controlReference = regexp.MustCompile(`&#x?[0-9A-Fa-f]+;`)
 
 // wellFormed returns the error in a reply, or "".

@@ -11,7 +11,7 @@ import (
 )
 
 // reporter is the topology of a gateway. It counts the lists of downloads that did not arrive in
-// time, because only these may let a held download break (docs/guarantees.md).
+// time, because only these may let a held download break (docs/reference/guarantees.md).
 type reporter struct {
 	*discovery.Topology
 	missed atomic.Int64

@@ -1,7 +1,7 @@
 package config
 
 // help has the text of each setting that is also a flag. `make docs` copies it to
-// docs/configuration.md. A default that daemon.Defaults does not have stands at the end of the
+// docs/reference/configuration.md. A default that daemon.Defaults does not have stands at the end of the
 // text, in parentheses.
 var help = map[string]string{
 	"local-dir": "`DIR` on the host's own disk for its identity and locks; never share or clone it " +

@@ -16,7 +16,7 @@ import (
 	"ostor/internal/testkit/manualtest"
 )
 
-const manualPage = "../../../docs/configuration.md"
+const manualPage = "../../../docs/reference/configuration.md"
 
 // withoutFlag describes the settings that help lacks. They are secrets, which the list of processes
 // would show, or come from the environment of a container.

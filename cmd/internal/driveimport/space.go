@@ -14,7 +14,7 @@ import (
 	"ostor/migrate"
 )
 
-// What the store needs besides the bytes of the objects (docs/benchmarks.md, "Space").
+// What the store needs besides the bytes of the objects (docs/reference/benchmarks.md, "Space").
 const (
 	baseBytes    = 128 << 20 // logs and reserves
 	nameBytes    = 1 << 10

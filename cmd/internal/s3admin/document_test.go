@@ -24,12 +24,12 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "update the output in docs/management.md and testdata/transcript.md")
+var rewrite = flag.Bool("rewrite", false, "update the output in docs/reference/management.md and testdata/transcript.md")
 
 // TestDocument plays the examples of the manual, and a transcript of the whole interface.
 func TestDocument(t *testing.T) {
 	longtest.Only(t, "waits for the end of periods")
-	for _, file := range []string{"../../../docs/management.md", "testdata/transcript.md"} {
+	for _, file := range []string{"../../../docs/reference/management.md", "testdata/transcript.md"} {
 		t.Run(filepath.Base(file), func(t *testing.T) { play(t, file) })
 	}
 }

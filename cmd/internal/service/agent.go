@@ -21,7 +21,7 @@ processes and restarts them. With --gateway it also runs S3 gateways. Run one ag
 
 The agents share all services of all volumes among the hosts that are alive. When nothing was heard
 from a host for 10 s (with the default --lease-profile), the others take over its services. The agents need
-only the directory for that. docs/guarantees.md says how long clients wait.
+only the directory for that. docs/reference/guarantees.md says how long clients wait.
 
 With --backup-dir, the object servers of this host repair damage from the backups there. Of the
 agents with --backup-every, one at a time makes these backups.

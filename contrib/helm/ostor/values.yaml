@@ -29,7 +29,7 @@ rootUser:
   existingSecret: ""
 buckets: [] # to make at the start, not in a cluster
 
-# Buckets, users, policies and keys, as for "ostor-s3-admin apply": docs/management.md#declared-users
+# Buckets, users, policies and keys, as for "ostor-s3-admin apply": docs/reference/management.md#declared-users
 # Files are written SECRET/KEY, and come from secrets that you make.
 declared: {}
 #  buckets: [photos]
@@ -38,7 +38,7 @@ declared: {}
 #      readWrite: [photos]
 #      keys: [{accessKey: web, secretFile: s3-keys/web}]
 
-# Other settings of ostor, as in /etc/ostor/ostor.yaml: docs/configuration.md#settings-of-a-host
+# Other settings of ostor, as in /etc/ostor/ostor.yaml: docs/reference/configuration.md#settings-of-a-host
 settings: {}
 #  region: eu-central-1
 #  hold-for: 50s

@@ -10,7 +10,7 @@
 // is durable after fsync or fdatasync.
 //
 // Options make the mounts worse, and the control socket creates faults (PROTOCOL.md,
-// docs/testing.md): power cuts that lose unsynced data, hosts that are cut off or frozen,
+// docs/reference/testing.md): power cuts that lose unsynced data, hosts that are cut off or frozen,
 // operations that fail, wait, do nothing or are done late, full disks, damaged bits and lost
 // copies. Options.Intercept is called before all of these.
 //

@@ -15,7 +15,7 @@ import (
 
 // Kind is a kind of configuration of which a bucket can have several, each with an id. Only
 // inventories have an effect. The others are checked, stored and shown, so that tools that manage
-// buckets work: see docs/s3.md.
+// buckets work: see docs/reference/s3.md.
 type Kind struct {
 	attr     uint16
 	element  string // name of the XML element of one configuration

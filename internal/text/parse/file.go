@@ -14,7 +14,7 @@ type Limit struct {
 	of    string // the kind, for errors
 }
 
-// The limits, which docs/configuration.md lists. Each is far more than a real file needs.
+// The limits, which docs/reference/configuration.md lists. Each is far more than a real file needs.
 var (
 	BackupKeyLimit    = Limit{64 << 10, "a passphrase or key of backups"}
 	SecretLimit       = Limit{1 << 20, "a file with one secret"}
