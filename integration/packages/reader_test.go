@@ -1,0 +1,84 @@
+//go:build linux
+
+package packages
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
+)
+
+// reader returns somebody who follows the manual on this machine.
+func (m *machine) reader() *transcript.Reader {
+	return newReader(m.T, func() []*machine { return []*machine{m} })
+}
+
+// reader returns somebody who follows the manual on the hosts of the site, also on later ones.
+func (s *site) reader() *transcript.Reader {
+	return newReader(s.T, func() (all []*machine) {
+		for _, h := range s.hosts {
+			all = append(all, h.machine)
+		}
+		return all
+	})
+}
+
+// newReader returns a reader who has a shell of root on each machine, and one on their own
+// computer. The prompt "#" means the first machine that runs. "each#" has the output of the last.
+func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
+	home, state := t.TempDir(), "/root/.session-"+strconv.FormatInt(time.Now().UnixNano(), 36)
+	return transcript.NewReader(t, func(s transcript.Step) (out string, err error) {
+		var chosen []*machine
+		for i, m := range machines() {
+			if m.pid != 0 && (!strings.HasPrefix(s.Prompt, "host") || s.Prompt == fmt.Sprintf("host%d#", i+1)) {
+				chosen = append(chosen, m)
+			}
+		}
+		switch {
+		case chosen == nil:
+			return "", fmt.Errorf("no machine runs for the prompt %s", s.Prompt)
+		case s.Prompt == "$":
+			return chosen[0].onClient(home, s.Command)
+		case s.Prompt == "#":
+			chosen = chosen[:1]
+		}
+		script := strings.ReplaceAll(transcript.InSession(state, s.Command), "'", `'\''`)
+		for _, m := range chosen {
+			if out, err = m.try("exec bash -ec '" + script + "'"); err != nil {
+				break
+			}
+		}
+		return out, err
+	})
+}
+
+// onClient runs a command on a user's computer. That has the network of the machine, the clients
+// of the test's own system, and the programs in bin.
+func (m *machine) onClient(home, command string) (string, error) {
+	bin, err := filepath.Abs("../../bin")
+	harness.Must(m, err)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "nsenter", "--target", strconv.Itoa(m.pid), "--net",
+		"bash", "-ec", transcript.InSession(home+"/.session", command))
+	shell.Dir, shell.WaitDelay = home, time.Second
+	shell.Env = []string{"PATH=/usr/bin:" + bin, "HOME=" + home, "LANG=C.UTF-8", "AWS_EC2_METADATA_DISABLED=true"}
+	out, err := shell.CombinedOutput()
+	return string(out), err
+}
+
+// newServer boots a machine on which the packaged service runs, as docs/install.md leaves it.
+func newServer(t *testing.T) *machine {
+	t.Helper()
+	m := newMachine(t, built(t, debFile))
+	m.run("apt install ./"+debFile, "systemctl enable --now ostor")
+	return m
+}
