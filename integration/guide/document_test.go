@@ -3,139 +3,182 @@
 package guide
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
 )
 
-// pages are the pages of the manual whose commands these tests run. No two of their sections have
-// the same title.
-var pages = []string{"cluster", "reference/cluster-by-hand", "reference/configuration", "file-systems", "monitoring",
-	"proxy", "upgrade"}
+// pages are the pages of the manual in which a test must run every block of commands.
+var pages = []string{
+	"cluster.md",
+	"file-systems.md",
+	"monitoring.md",
+	"proxy.md",
+	"upgrade.md",
+	"reference/cluster-by-hand.md",
+	"reference/configuration.md",
+}
 
-// notRun has the commands and sections that no test in this folder can run, with the reason.
+// notRun has the commands and sections that no test names, with the reason.
 var notRun = map[string]string{
-	"ceph fs set NAME session_timeout 30": "needs CephFS: integration/clusterfs/ceph.sh runs it there",
-	"From 0.4.0":                          "needs a harmed object: backup.TestManualFindsWhat040HasHarmed runs it",
-	"Set up a cluster":                    "needs systemd: packages.TestThreeHosts runs it",
-	"See the hosts":                       "needs systemd: packages.TestThreeHosts runs it",
-	"Remove a host":                       "needs systemd: packages.TestThreeHosts runs it",
-	"Turn a single host into a cluster":   "needs systemd: packages.TestSingleHostBecomesCluster runs it",
-	"Add the console and an operator":     "needs systemd: packages.TestBothWays runs it",
-	"HAProxy with HTTPS":                  "needs certbot: packages.TestHTTPSByProxy runs it",
-	"Caddy":                               "needs certbot: packages.TestHTTPSByProxy runs it",
-	"Traefik":                             "needs certbot: packages.TestHTTPSByProxy runs it",
-	"Live view":                           "needs clients at work: e2e.TestMonitoring runs it",
-	"Prometheus":                          "needs Prometheus: e2e.TestMonitoring runs it",
+	"ceph fs set NAME session_timeout 30":   "needs CephFS: integration/clusterfs/ceph.sh runs it there",
+	"Objects that a repair may have harmed": "needs a harmed object: backup.TestManualFindsWhat040HasHarmed runs it",
+	"HAProxy with HTTPS":                    "needs certbot: packages.TestHTTPSByProxy runs it",
+	"Caddy":                                 "needs certbot: packages.TestHTTPSByProxy runs it",
+	"Traefik":                               "needs certbot: packages.TestHTTPSByProxy runs it",
+	"Live view":                             "needs clients at work: e2e.TestMonitoring runs it",
+	"Prometheus":                            "needs Prometheus: e2e.TestMonitoring runs it",
 }
 
-// step is a command of the manual.
-type step struct {
-	host    int // of its prompt; 1 if that names none
-	command string
-}
-
-// eachHost is the host of a step with the prompt each#.
-const eachHost = 0
-
-// steps returns all commands of a section of the manual that tests can run.
-func steps(t *testing.T, section string) []step {
+// steps returns the commands of a section of the manual, for site.do.
+//
+// A guide shows all that its commands print. A reference page may leave the output out.
+func steps(t *testing.T, page, title string) (all []transcript.Step) {
 	t.Helper()
-	all := readManual(t)[section]
-	if len(all) == 0 {
-		t.Fatalf("the manual has no section %q with commands", section)
+	for _, section := range transcript.Sections(t, page) {
+		if section.Title == title {
+			all = append(all, stepsOf(section)...)
+		}
+	}
+	if all == nil {
+		t.Fatalf("docs/%s has no commands below %q", page, title)
+	}
+	for i, st := range all {
+		if st.Shown == "" && strings.HasPrefix(page, "reference/") {
+			all[i].Shown = anyOutput
+		}
 	}
 	return all
 }
 
-// blocks finds the blocks of a document: fenced ones, and indented ones.
-var blocks = regexp.MustCompile("(?ms:^```.*?^```$)|(?m:^    .*\n)+")
+// anyOutput matches whatever a command prints.
+const anyOutput = "...\n"
+
+func stepsOf(section transcript.Section) (all []transcript.Step) {
+	for _, block := range section.Blocks {
+		all = append(all, commandsOf(block)...)
+	}
+	return slices.DeleteFunc(all, func(st transcript.Step) bool { return notRun[st.Command] != "" })
+}
+
+var (
+	setting     = regexp.MustCompile(`^[\w-]+:\s`)
+	commandLine = regexp.MustCompile(`(?m)^(?:.*\\\n)*.+$`)
+)
+
+// commandsOf returns the commands of a block. A block that is no transcript is either a part of the
+// configuration file, or has one command in each line.
+func commandsOf(block string) (all []transcript.Step) {
+	if all = transcript.Parse(block); all != nil {
+		return all
+	}
+	if setting.MatchString(block) {
+		return []transcript.Step{{Prompt: "#", Command: "cat >>/etc/ostor/ostor.yaml <<END\n" + block + "END"}}
+	}
+	for _, command := range commandLine.FindAllString(block, -1) {
+		all = append(all, transcript.Step{Prompt: "#", Command: command, Shown: anyOutput})
+	}
+	return all
+}
 
 func readPage(t *testing.T, page string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/" + page + ".md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text, err := os.ReadFile("../../docs/" + page)
+	harness.Must(t, err)
 	return string(text)
 }
 
-// readManual returns the commands of all pages by section.
-func readManual(t *testing.T) map[string][]step {
-	t.Helper()
-	all := map[string][]step{}
-	for _, page := range pages {
-		for _, part := range strings.Split("\n#"+readPage(t, page), "\n## ")[1:] {
-			section, body, _ := strings.Cut(part, "\n")
-			if all[section] != nil {
-				t.Fatalf("two pages have a section %q", section)
-			}
-			for _, block := range blocks.FindAllString(body, -1) {
-				for _, st := range commandsOf(block) {
-					if notRun[st.command] == "" && notRun[section] == "" {
-						all[section] = append(all[section], st)
-					}
-				}
-			}
-		}
-	}
-	return all
+// do runs commands of the manual, compares their output, and returns it. Use s.reader to say what
+// may vary, or to wait for an output.
+func (s *site) do(all ...transcript.Step) string {
+	s.t.Helper()
+	return s.reader.Type(all...)
 }
 
-var prompt = regexp.MustCompile(`^(?:host(\d)|(each))?[#$] `)
+var (
+	attributes = regexp.MustCompile(` --vstorage-attr "[^"]*"`)
+	// installation matches a command of apt, and the names of Debian's packages in it.
+	installation = regexp.MustCompile(`^apt(?:-get)? install(?: [-.]\S+)*(.*)`)
+	// server matches the commands that run until somebody ends them.
+	server = regexp.MustCompile(`^ostor-(os|ns|s3gw|agentd) `)
+)
 
-// commandsOf returns the commands of a block. If they have prompts, the other lines are
-// here-documents. A block of YAML is a part of the configuration file.
-func commandsOf(block string) (all []step) {
-	if text, found := strings.CutPrefix(block, "```yaml\n"); found {
-		return []step{{1, "cat >>/etc/ostor/ostor.yaml <<END\n" + strings.TrimSuffix(text, "```") + "END"}}
+// byLinks spells commands as all releases know them. 0.2.0 lacks ostor ctl and ostor admin.
+var byLinks = strings.NewReplacer("ostor ctl ", "ostor-ctl ", "ostor admin ", "ostor-s3-admin ",
+	"ostor account create ", "ostor-s3-admin create-user -e ")
+
+// typeStep runs a command of the manual on the hosts that its prompt names. "#" and "$" mean the
+// first host.
+func (s *site) typeStep(st transcript.Step) (out string, err error) {
+	s.t.Helper()
+	script := transcript.InSession("/run/session", s.adapt(st.Command))
+	if st.Shown != anyOutput {
+		script = "exec 2>&1\n" + script
 	}
-	prompts := false
-	for line := range strings.Lines(block) {
-		line = strings.TrimPrefix(strings.TrimSuffix(line, "\n"), "    ")
-		last := len(all) - 1
-		switch m := prompt.FindStringSubmatch(line); {
-		case strings.HasPrefix(line, "```"):
-		case m != nil:
-			prompts = true
-			st := step{host: 1, command: line[len(m[0]):]}
-			if m[1] != "" {
-				st.host = int(m[1][0] - '0')
-			} else if m[2] != "" {
-				st.host = eachHost
-			}
-			all = append(all, st)
-		case prompts, last >= 0 && strings.HasSuffix(all[last].command, `\`):
-			all[last].command += "\n" + line
-		default:
-			all = append(all, step{host: 1, command: line})
+	for _, h := range s.hosts {
+		if st.Prompt != "each#" && st.Prompt != h.name()+"#" && (h.number != 1 || len(st.Prompt) != 1) {
+			continue
+		}
+		if server.MatchString(st.Command) {
+			h.serve(s.home, st.Command)
+			continue
+		}
+		begin := time.Now()
+		out, err = h.try("cd " + s.home + "\n" + script)
+		s.t.Logf("%s# %s (%v)\n%s", h.name(), st.Command, time.Since(begin).Round(time.Millisecond), out)
+		if err != nil {
+			break
 		}
 	}
-	return all
+	return out, err
+}
+
+// adapt returns a command of the manual as the simulated hosts need it.
+func (s *site) adapt(command string) string {
+	s.t.Helper()
+	if m := installation.FindStringSubmatch(command); m != nil {
+		return "dpkg -s dpkg " + m[1] + " >/dev/null" // the hosts have the packages of this machine
+	}
+	if !s.copies { // the file system knows no attributes
+		command = attributes.ReplaceAllString(command, "")
+	}
+	if s.released {
+		command = byLinks.Replace(command)
+	}
+	return s.forMooseFS(command)
 }
 
 // TestEveryCommandIsRun fails when the manual has a section with commands that no test runs. A test
-// names a section to run all its commands.
+// names a page and a section to run its commands, or follows the whole page.
 func TestEveryCommandIsRun(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("*_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	tests := ""
-	for _, name := range files {
-		b, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
+	var tests strings.Builder
+	harness.Must(t, filepath.WalkDir("..", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, "_test.go") {
+			return err
 		}
-		tests += string(b)
-	}
-	for section, all := range readManual(t) {
-		if !strings.Contains(tests, `"`+section+`"`) {
-			t.Errorf("no test runs the commands of the section %q, for example %s\n"+
-				"TestOneHost is a good place", section, all[0].command)
+		b, err := os.ReadFile(name)
+		tests.Write(b)
+		return err
+	}))
+	for _, page := range pages {
+		if strings.Contains(tests.String(), `FollowPage("`+page+`")`) {
+			continue
+		}
+		for _, section := range transcript.Sections(t, page) {
+			all, named := stepsOf(section), strings.Contains(tests.String(), `"`+page+`", "`+section.Title+`"`)
+			if len(all) > 0 && !named && notRun[section.Title] == "" {
+				t.Errorf("no test runs the commands of %q, %q, for example %s\nTestOneHost is a good place",
+					page, section.Title, all[0].Command)
+			}
 		}
 	}
 }

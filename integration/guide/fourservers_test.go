@@ -47,25 +47,6 @@ mount -t tmpfs none /var/lib/mfs && chown mfs: /var/lib/mfs && mv /run/metadata.
 touch /run/fstab && mount --bind /run/fstab /etc/fstab
 cat >/run/system-units`
 
-// cook runs steps of the recipe, and returns what they print.
-func (s *site) cook(all []step) (out string) {
-	s.t.Helper()
-	begin := time.Now()
-	for _, st := range all {
-		if packages, install := strings.CutPrefix(st.command, "apt install ./ostor_*_amd64.deb "); install {
-			s.hosts[0].run("dpkg -s " + packages) // the machine has them
-			continue
-		}
-		for _, h := range s.hosts {
-			if st.host == eachHost || st.host == h.number {
-				out += h.run(st.command)
-			}
-		}
-	}
-	s.t.Logf("%d steps up to %q: %v", len(all), all[len(all)-1].command, time.Since(begin).Round(time.Second))
-	return out
-}
-
 // TestFourServers follows the recipe of docs/file-systems.md with a real MooseFS. Then one host
 // loses its power, and after that the metadata server of MooseFS is lost with its files.
 func TestFourServers(t *testing.T) {
@@ -80,11 +61,11 @@ func TestFourServers(t *testing.T) {
 		h.run(fmt.Sprintf("hostname host%d", h.number))
 		h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // takeovers take 15 s instead of 35
 	}
-	s.cook(steps(t, "MooseFS on four servers"))
+	s.do(steps(t, "file-systems.md", "MooseFS on four servers")...)
 	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
-	s.cook(steps(t, "Load balancers"))
+	s.do(steps(t, "proxy.md", "Load balancers")...)
 	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
-	s.cook(steps(t, "HAProxy"))
+	s.do(steps(t, "proxy.md", "HAProxy")...)
 	user := s.hosts[0].run("ostor-s3-admin create-user -e user@example.com")
 	s.hosts[0].run("ostor-ctl status")
 	c := awss3.New(s.client(user, 2).Options(), func(o *awss3.Options) { // through HAProxy on host2
@@ -111,7 +92,7 @@ func TestFourServers(t *testing.T) {
 	// The disks of host1 stay, because the copies that host4 had are not made again so soon.
 	s.hosts[0].run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
 		"ip address delete 10.0.0.10/24 dev eth0")
-	s.cook(steps(t, "Fail over the metadata server"))
+	s.do(steps(t, "file-systems.md", "Fail over the metadata server")...)
 	d.use("host2 has the metadata server")
 }
 

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,19 +25,19 @@ import (
 // create-user has printed.
 func (s *site) follow() (user string) {
 	s.t.Helper()
-	all := steps(s.t, "Set up a cluster by hand")
+	all := steps(s.t, "reference/cluster-by-hand.md", "Set up a cluster by hand")
 	if len(all) < 23 {
 		s.t.Fatalf("the manual has only %d commands", len(all))
 	}
 	for _, st := range all {
-		if strings.HasPrefix(st.command, "ostor account") {
+		if strings.HasPrefix(st.Command, "ostor account") {
 			s.awaitServices(s.hosts[0], 11, "OS", "NS", "S3GW")
 		}
-		if strings.Contains(st.command, "nginx") && !has(s.t, "nginx", "nginx") {
+		if strings.Contains(st.Command, "nginx") && !has(s.t, "nginx", "nginx") {
 			continue
 		}
 		out := s.do(st)
-		if strings.HasPrefix(st.command, "ostor account") {
+		if strings.HasPrefix(st.Command, "ostor account") {
 			user = out
 		}
 	}
@@ -67,9 +66,7 @@ func TestGuide(t *testing.T) {
 		t.Errorf("got %q, %v", b, err)
 	}
 	s.checkTrace(one, two, bucket)
-	for _, st := range steps(t, "Storage classes") {
-		s.do(st)
-	}
+	s.do(steps(t, "cluster.md", "Storage classes")...)
 	services := 13
 	s.awaitServices(s.hosts[0], services, "OS", "NS", "S3GW")
 	s.checkClass(one, two, bucket)
@@ -77,9 +74,7 @@ func TestGuide(t *testing.T) {
 		s.removeServer(two, bucket)
 		services--
 	}
-	for _, st := range steps(t, "Grow a volume") {
-		s.do(st)
-	}
+	s.do(steps(t, "cluster.md", "Grow a volume")...)
 	s.awaitServices(s.hosts[0], services+4, "OS", "NS", "S3GW")
 	s.loseReplicas()
 	s.readThroughNginx(user, bucket, key, content)
@@ -87,34 +82,10 @@ func TestGuide(t *testing.T) {
 	if out := s.hosts[2].run("ostor-ctl inspect check /mnt/cluster/ostor"); strings.Contains(out, "unknown file") {
 		t.Errorf("inspect does not know all files:\n%s", out)
 	}
-	for _, st := range steps(t, "Drain or remove a host") {
-		s.do(st)
-	}
+	s.do(steps(t, "reference/cluster-by-hand.md", "Drain or remove a host")...)
 	if out := s.hosts[0].run("ostor-ctl get-config"); strings.Contains(out, "host3") {
 		t.Errorf("the removed host is still there:\n%s", out)
 	}
-}
-
-var attributes = regexp.MustCompile(` --vstorage-attr "[^"]*"`)
-
-// byLinks spells commands as all releases know them. 0.2.0 lacks ostor ctl and ostor admin.
-var byLinks = strings.NewReplacer("ostor ctl ", "ostor-ctl ", "ostor admin ", "ostor-s3-admin ",
-	"ostor account create ", "ostor-s3-admin create-user -e ")
-
-// do runs a command of the manual, without attributes if the file system knows none.
-func (s *site) do(st step) string {
-	s.t.Helper()
-	if !s.copies {
-		st.command = attributes.ReplaceAllString(st.command, "")
-	}
-	if s.released {
-		st.command = byLinks.Replace(st.command)
-	}
-	st.command = s.forMooseFS(st.command)
-	begin := time.Now()
-	out := s.hosts[st.host-1].run(st.command)
-	s.t.Logf("host%d# %s (%v)\n%s", st.host, st.command, time.Since(begin).Round(time.Millisecond), out)
-	return out
 }
 
 // checkClass stores an object in class 1 through one gateway, and reads it through another one.
@@ -158,9 +129,7 @@ func (s *site) loseReplicas() {
 	for _, h := range s.hosts[1:] {
 		h.run("systemctl stop ostor-cfgd.service")
 	}
-	for _, st := range steps(s.t, "The configuration service") {
-		s.do(st)
-	}
+	s.do(steps(s.t, "cluster.md", "The configuration service")...)
 	var configuration struct{ Replicas []any }
 	s.must(json.Unmarshal([]byte(s.hosts[0].run("ostor-ctl get-config --json")), &configuration))
 	if n := len(configuration.Replicas); n != 1 {

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
 	"ostor/integration/programs"
 	"ostor/internal/testkit/longtest"
 )
@@ -35,6 +36,9 @@ type site struct {
 	copies bool     // the file system keeps copies of files, as attributes say
 	bare   bool     // nothing is mounted: the test makes its own file system
 	env    []string // variables of the commands on all hosts
+
+	reader *transcript.Reader // types the commands of the manual
+	home   string             // the directory in which the reader's shells begin
 
 	released bool // the hosts began with the programs of a release
 }
@@ -63,7 +67,7 @@ func (s *site) start(hostCount int) *site {
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs FUSE and root")
 	}
-	s.root = t.TempDir()
+	s.root, s.home, s.reader = t.TempDir(), t.TempDir(), transcript.NewReader(t, s.typeStep)
 	s.build()
 	s.bridge = s.sleep("-n")
 	s.must(s.command(s.bridge, "ip link add br0 type bridge && ip link set br0 up"))
@@ -132,6 +136,7 @@ func (s *site) build() {
 // (sched_autogroup_enabled), so each service would get as much as all tests and mounts together.
 const systemctl = `#!/bin/bash
 set -e
+cd /
 if [ "$2" = --now ]; then
 	case $1 in enable) set start "$3.service" ;; disable) set stop "$3.service" ;; esac
 fi
@@ -222,16 +227,23 @@ func (s *site) command(pid int, script string) error {
 // input.
 func (h *host) run(script string) string {
 	h.site.t.Helper()
+	out, err := h.try(script)
+	if err != nil {
+		h.site.t.Fatalf("%s: %v", h.name(), err)
+	}
+	return out
+}
+
+// try is run for a command that may fail.
+func (h *host) try(script string) (string, error) {
 	cmd := exec.Command("nsenter", "-t", fmt.Sprint(h.pid), "-n", "-m", "-u", "-p", "bash", "-ec", script)
 	cmd.Env = append(os.Environ(), "PATH="+h.site.path("sbin")+":"+h.site.bin+":"+os.Getenv("PATH"))
 	cmd.Env = append(cmd.Env, h.site.env...)
 	cmd.Stdin = strings.NewReader(password + "\n" + password + "\n")
-	out, err := harness.Output(cmd)
-	if err != nil {
-		h.site.t.Fatalf("host%d: %v", h.number, err)
-	}
-	return out
+	return harness.Output(cmd)
 }
+
+func (h *host) name() string { return fmt.Sprint("host", h.number) }
 
 // checkOwners fails unless the services' user owns the files that some arguments of find choose. It
 // may need several looks: running services remove files, and the simulator makes each file as root

@@ -21,48 +21,36 @@ ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9000 &`
 // TestOneHost runs the commands of the sections that need only one host, as they are written there.
 func TestOneHost(t *testing.T) {
 	t.Parallel()
-	h, dir := newSite(t, 1).hosts[0], t.TempDir()
-	runAll := func(all []step) {
-		t.Helper()
-		for _, st := range all {
-			if server.MatchString(st.command) {
-				h.serve(dir, st.command)
-				continue
-			}
-			out := h.run("cd " + dir + "\n" + st.command)
-			t.Logf("# %s\n%s", st.command, out)
-			if strings.HasPrefix(st.command, "ostor ctl get-settings") && out != documentedSettings(t) {
-				t.Errorf("the manual has other settings:\n%s", documentedSettings(t))
-			}
-		}
-	}
-	run := func(section string) {
-		t.Helper()
-		runAll(steps(t, section))
-	}
+	s := newSite(t, 1)
+	h, dir := s.hosts[0], s.home
 	h.serve(dir, "ostor serve DIR --listen 127.0.0.1:9001")
-	runAll(commandsOf("ostor-s3-admin query-user-info -e admin@ostor.local --mount DIR"))
-	runAll(commandsOf(separateProcesses))
-	run("Certificates")
+	s.do(commandsOf("ostor-s3-admin query-user-info -e admin@ostor.local --mount DIR")...)
+	s.do(commandsOf(separateProcesses)...)
+	s.do(steps(t, "cluster.md", "Certificates")...)
 	if out := h.run("ostor-ctl agent-status /mnt/cluster/ostor"); strings.Count(out, " MANUAL ") != 4 {
 		t.Errorf("want four services that were started by hand:\n%s", out)
 	}
-	run("Replace the cluster key")
-	run("Settings of the cluster")
-	run("Balance name servers")
+	s.do(steps(t, "cluster.md", "Replace the cluster key")...)
+	for _, st := range steps(t, "reference/configuration.md", "Settings of the cluster") {
+		if out := s.do(st); strings.HasPrefix(st.Command, "ostor ctl get-settings") && out != documentedSettings(t) {
+			t.Errorf("the manual has other settings:\n%s", documentedSettings(t))
+		}
+	}
+	s.do(steps(t, "cluster.md", "Balance name servers")...)
 	h.run("ostor init /mnt/cluster/ostor --add") // new gateways must go on to use the first volume
 	h.serve(dir, "ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9003")
 
-	h = newSite(t, 1).hosts[0] // with the certificates of the first one
+	s = newSite(t, 1)
+	h, s.home = s.hosts[0], dir // with the certificates of the first one
 	h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml")
-	run("The client address")
-	run("The metrics endpoint")
-	run("Without the configuration service")
-	h.site.awaitServices(h, 10, "OS", "NS", "S3GW")
+	s.do(steps(t, "proxy.md", "The client address")...)
+	s.do(steps(t, "monitoring.md", "The metrics endpoint")...)
+	s.do(steps(t, "cluster.md", "Without the configuration service")...)
+	s.awaitServices(h, 10, "OS", "NS", "S3GW")
 	h.run("ostor ns /mnt/cluster/ostor --dry-run --metrics off --service 0800000000000000")
 	h.run(`ask() { curl -s -o /dev/null -w '%{http_code}\n' -H "Authorization: Bearer $1" http://10.0.0.1:9100/metrics; }
 		[ $(ask wrong) = 401 ] && [ $(ask $(cat /etc/ostor/metrics-token)) = 200 ]`)
-	run("Files")
+	s.do(steps(t, "reference/configuration.md", "Files")...)
 	h.run("ostor config | grep -E '^log +debug +/etc/ostor/conf.d/50-debug.yaml, line 1$'")
 }
 
@@ -71,14 +59,11 @@ var settingRow = regexp.MustCompile("(?m)^\\| `(\\w+\\.[\\w.]+)` \\| (\\d+) \\|"
 // documentedSettings returns the table of the cluster's settings as get-settings prints it.
 func documentedSettings(t *testing.T) (text string) {
 	t.Helper()
-	for _, m := range settingRow.FindAllStringSubmatch(readPage(t, "configuration"), -1) {
+	for _, m := range settingRow.FindAllStringSubmatch(readPage(t, "reference/configuration.md"), -1) {
 		text += " " + m[1] + "=" + m[2] + "\n"
 	}
 	return text
 }
-
-// server matches the commands that run until somebody ends them.
-var server = regexp.MustCompile(`^ostor-(os|ns|s3gw|agentd) `)
 
 // serve runs a command in a directory, in the background, until it is ready.
 func (h *host) serve(dir, command string) {
