@@ -22,8 +22,8 @@ func DirArg(args []string) (string, error) {
 			return m.Mount, nil
 		}
 	}
-	if daemon.IsStore(daemon.PackagedDir) == nil {
-		return daemon.PackagedDir, nil
+	if dir := cli.StoreIn(daemon.PackagedDir); daemon.IsStore(dir) == nil { // it may be an imported drive
+		return dir, nil
 	}
 	return "", err
 }
