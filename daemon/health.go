@@ -75,7 +75,7 @@ func (e *Env) Supervisor() agent.Supervisor {
 	switch {
 	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":
 		return agent.Kubernetes
-	case noSystemd == nil && strings.TrimSuffix(e.Path, "/") == PackagedDir:
+	case noSystemd == nil && strings.TrimSuffix(strings.TrimSuffix(e.Path, "/"), "/"+cli.DriveStore) == PackagedDir:
 		return agent.SystemdServe
 	case notMember == nil || notEnabled == nil:
 		return agent.SystemdAgent
@@ -143,7 +143,8 @@ func answerOf(m HostMetrics, s agent.Supervisor) agent.Answer {
 			a.Jobs[j.Name] = agent.Problem{
 				What: fmt.Sprintf("%s on %s: %s", cmp.Or(known.What, "the job "+j.Name+" fails"), host, j.LastError),
 				Advice: cmp.Or(known.Advice,
-					"remove that cause, and the job tries again by itself. To see when: ostor ctl jobs DIR --failing")}
+					"remove the cause of this error. The job then tries again by itself. To see when, run "+
+						"ostor ctl jobs DIR --failing")}
 		}
 	}
 	return a
@@ -158,8 +159,8 @@ func isUpToCustomers(j *worker.Status) bool {
 
 // jobProblems has the words for some jobs that fail.
 var jobProblems = map[string]agent.Problem{
-	"events": {What: "events wait",
-		Advice: "repair the target, and the events arrive by themselves"},
+	"events": {What: "events cannot be delivered",
+		Advice: "repair the target. ostor keeps the events, and delivers them when the target works again"},
 	accessLogJob: {What: "the access log loses lines",
 		Advice: "repair the file that the setting access-log names, or its file system. No restart is needed"},
 	"audit-webhook": {What: "the audit webhook fails",
@@ -167,8 +168,9 @@ var jobProblems = map[string]agent.Problem{
 	"download-reports": {What: "long downloads are not protected from deletion",
 		Advice: "check the network between the gateway and that name server: all TCP ports must be open"},
 	"replication": {What: "replication fails",
-		Advice: "repair the destination, and copies go on by themselves. This report ends 3 minutes after " +
-			"the last failure. To find the copies that it has refused, see ostor admin list-failed-copies --help"},
+		Advice: "repair the destination. Replication then continues by itself, and this report ends 3 minutes after " +
+			"the last failure. To find the objects that the destination has refused, see ostor admin " +
+			"list-failed-copies --help"},
 }
 
 // certificateWarning is how long before its end a certificate is a problem, as in the alert.
@@ -197,23 +199,27 @@ func (m *HostMetrics) problemIn(name string, x *dto.Metric, host, log string) (p
 			p = agent.Problem{Down: left < 0,
 				What: fmt.Sprintf("the certificate of %s is valid only until %s", host,
 					end.Local().Format(time.DateTime)),
-				Advice: "put a new one into the file that the setting " + setting + " names. No restart is needed"}
+				Advice: "put a new certificate into the file that the setting " + setting +
+					" names. No restart is needed"}
 		}
 	case name == "ostor_s3gw_held_requests" && !waitsForSlots(x):
-		p = agent.Problem{Unknown: true, What: "the gateway on " + host + " holds requests: it waits for an answer",
-			Advice: "a service that moves needs up to 40 s. If this lasts, check the mount and the network of that " +
-				"host: all TCP ports must be open"}
+		p = agent.Problem{Unknown: true,
+			What: "the gateway on " + host + " holds requests, because a server or the file system does not answer",
+			Advice: "wait for 40 s, because a service may be moving to another host. If the problem stays, check the " +
+				"mount and the network of that host. Between the hosts, all TCP ports must be open"}
 	case name == OutlookMetric && labelOf(x, "state") != discovery.Connected.String():
 		p = agent.Problem{Unknown: true, What: "the gateway on " + host + " can't reach the storage or the servers",
 			Advice: "check the mount and the network of that host"}
 	case name == "ostor_cluster_key_missing":
 		p = agent.Problem{What: "the cluster key is missing or damaged for " + host + ": no gateway can start there",
-			Advice: "put a copy back before ostor restarts. docs/recovery.md says where to find one"}
+			Advice: "put a copy back before ostor restarts. The file is control/cluster.key in DIR, and " +
+				"docs/recovery.md says where to find a copy"}
 	case strings.HasSuffix(name, "_store_damaged"):
 		p = agent.Problem{Down: true, What: service + " has a damaged page: requests for its keys fail",
-			Advice: "restore a name server, or rebuild an object server: see docs/recovery.md"}
+			Advice: "restore a name server (its id begins with 08) from a backup, or rebuild an object server (its " +
+				"id begins with 10). docs/reference/repair.md has the steps"}
 	case strings.HasSuffix(name, "_store_failed"):
-		p = agent.Problem{Down: true, What: service + " could not write, and answers nothing more",
+		p = agent.Problem{Down: true, What: service + " has stopped answering, because it could not write to its files",
 			Advice: "repair the file system. For the error, see " + log}
 	case strings.HasSuffix(name, "_store_full"):
 		p = agent.Problem{Down: true, What: "the storage is full for " + host + ": clients can't write",

@@ -84,17 +84,19 @@ func (f *BackupFailure) problem() BackupProblem {
 		what = fmt.Sprintf("the last %s to %s has failed", strings.ReplaceAll(string(f.Task), "-", " "), f.Location)
 	}
 	mend := cmp.Or(map[BackupCause]string{
-		CauseGone:        "mount its disk, or put its files back",
-		CausePassphrase:  "use the passphrase with which it was begun, or none if it has none",
+		CauseGone: "mount its disk, or put its files back",
+		CausePassphrase: "give the backup the passphrase with which the repository was created, or no passphrase if " +
+			"the repository is not encrypted",
 		CauseDenied:      "give the user or the keys of the backup the right to read and write there",
 		CauseUnreachable: "check its server and the network",
 		CauseHangs:       "check its disk or its server",
 		CauseFull:        "make room there, or keep fewer snapshots with backup-keep",
-	}[f.Cause], "remove the cause")
+	}[f.Cause], "remove the cause of this error")
 	advice := mend + ". " + f.Maker.next(f.Cause) + ". If you have given this repository up, run " + f.Maker.Forget
 	if f.Cause == CauseGone {
-		advice = mend + ". If they are lost, run " + f.Maker.Forget + ". Move away any files that are left " +
-			"there, and set the passphrase if they were encrypted. " + f.Maker.next(f.Cause)
+		advice = mend + ". If the backups are lost for good, run " + f.Maker.Forget + ". To start a new repository " +
+			"in the same place, move away any files that are left there. If the old repository was encrypted, make " +
+			"sure that the passphrase is still set. " + f.Maker.next(f.Cause)
 	}
 	return BackupProblem{fmt.Sprintf("%s (on %s): %s", what, f.Hostname, f.Error), advice}
 }
@@ -105,7 +107,7 @@ func (m *BackupMaker) next(cause BackupCause) string {
 	case m.Again != "":
 		return "Then run " + m.Again
 	case cause == CausePassphrase || cause == CauseDenied:
-		return "The backup tries again within a minute, but a changed setting or variable needs a restart"
+		return "The backup tries again within a minute. If you change a setting or a variable, restart ostor"
 	}
 	return "The backup tries again within a minute"
 }
@@ -122,7 +124,7 @@ func (f *BackupFailure) onlyNames() BackupProblem {
 // addOverdue judges the last backup, and each repository that a schedule should still write to.
 func (s *BackupState) addOverdue(now time.Time, failing map[string]bool) {
 	if s.Overdue(now) {
-		advice := "the log of the backup has the cause: journalctl -u 'ostor-backup*', or ostor ctl jobs. If you " +
+		advice := "look for the cause in journalctl -u 'ostor-backup*', or in the output of ostor ctl jobs. If you " +
 			"have given up these backups, remove " + GoodBackupFiles + " in the ostor directory"
 		if len(s.Catalogs) > 0 && s.Catalogs[0].Maker != nil {
 			advice = s.Catalogs[0].Maker.resume()
@@ -148,10 +150,10 @@ func (m *BackupMaker) resume() string {
 	advice := "run " + m.Again
 	switch {
 	case m.Schedule == ServerSchedule:
-		advice = "start ostor with backup-every again. If it has that setting, ostor ctl jobs " + m.Store +
-			" shows what the backup does"
+		advice = "start ostor with backup-every again. If that setting is still in place, see what the backup is " +
+			"doing with ostor ctl jobs " + m.Store
 	case m.Again == "":
-		advice = "start the backup's container again: its log has the cause"
+		advice = "look for the cause in the log of the backup's container, and start that container again"
 	case m.Schedule == "ostor-backup.service":
 		advice = "run systemctl enable --now ostor-backup.timer && " + m.Again
 	}
@@ -161,17 +163,18 @@ func (m *BackupMaker) resume() string {
 func (s *BackupState) addDamage() {
 	for _, repo := range s.Damaged {
 		what := "a backup of the whole store is damaged"
-		advice := "run ostor backup --verify DIR REPOSITORY to see the objects. The next backup heals those that " +
-			"the store still has. If you have given up that backup, remove " + DamagedBackupFile(repo) +
+		advice := "run ostor backup --verify DIR REPOSITORY to see the objects. The next backup repairs the damaged " +
+			"objects that the store still has. If you have given up that backup, remove " + DamagedBackupFile(repo) +
 			" in the ostor directory"
 		for _, c := range s.Catalogs {
 			if c.Repository == repo && c.Maker != nil {
 				what += ", in " + c.Location
-				advice = "the next backup heals what the store still has"
+				advice = "the next backup repairs the damaged objects that the store still has"
 				if c.Maker.Again != "" {
-					advice += ": run " + c.Maker.Again
+					advice += ". To make it now, run " + c.Maker.Again
 				}
-				advice += ". If the damage stays, ostor backup --verify names the objects. If you have given this " +
+				advice += ". If the damage stays, list the objects with ostor backup --verify. If you have given " +
+					"this " +
 					"repository up, run " + c.Maker.Forget
 			}
 		}

@@ -83,8 +83,8 @@ func CheckRestoredOf(fsys fsbackend.FS, service cluster.ServiceID) error {
 // finished. The error says how to finish it.
 func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
 	if _, err := fsys.Stat(UnfinishedRestore); err == nil {
-		return fault.New(fault.Unavailable, "the restore of this store from a backup is not finished. If it does not "+
-			"run any more, repeat ostor ctl restore --all, which continues it")
+		return fault.New(fault.Unavailable, "the restore of this store from a backup is not finished. If the restore "+
+			"was interrupted, repeat ostor ctl restore --all, which continues it")
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("discovery: %w", withKind(err))
 	}
@@ -96,8 +96,8 @@ func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
 	if to, err := time.Parse(restoringLayout, strings.TrimPrefix(names[0], restoringPrefix)); err == nil {
 		at = " --at " + to.Format(time.RFC3339)
 	}
-	return fault.New(fault.Precondition, "a restore of volume %s is not finished: some name servers have names of "+
-		"an earlier time, others of now. If it does not run any more, run it again, with the same --backup-dir: "+
-		"ostor ctl restore DIR --all%s. If the backups are lost: ostor ctl accept-loss DIR --unfinished-restore",
+	return fault.New(fault.Precondition, "a restore of volume %s is not finished: only some of its name servers are "+
+		"restored. If the restore was interrupted, run it again with the same --backup-dir: ostor ctl restore DIR "+
+		"--all%s. If the backups are lost, run ostor ctl accept-loss DIR --unfinished-restore",
 		volume, at)
 }

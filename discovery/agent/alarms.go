@@ -18,7 +18,7 @@ var kmsProblems = []struct {
 }{
 	{discovery.VaultTokenRefused, Problem{Down: true,
 		What:   "Vault refuses the token of %s: requests with SSE-KMS get 503",
-		Advice: "put a valid token into the file that kms-token names. No restart is needed"}},
+		Advice: "put a valid token into the file that the setting kms-token names. No restart is needed"}},
 	{discovery.VaultAway, Problem{Down: true,
 		What:   "Vault does not work for %s: requests with SSE-KMS get 503",
 		Advice: "check whether Vault runs and is unsealed. The log of the gateway has the cause"}},
@@ -26,8 +26,9 @@ var kmsProblems = []struct {
 		What:   "the file with KMS keys can't be used on %s: requests with SSE-KMS get 503",
 		Advice: "repair the file that the setting kms names. The log of the gateway has the cause"}},
 	{discovery.VaultTokenEnds, Problem{
-		What:   "the token for Vault of %s expires soon, and can't be renewed",
-		Advice: "put a new token into the file that kms-token names. A periodic token can be renewed for ever"}},
+		What: "the Vault token on %s expires soon, and can't be renewed",
+		Advice: "put a new token into the file that the setting kms-token names. Use a periodic token, because ostor " +
+			"can renew it for ever"}},
 }
 
 // checkAlarms adds the problems that gateways have with their key management service and their
@@ -35,7 +36,7 @@ var kmsProblems = []struct {
 func (h *Health) checkAlarms(fsys fsbackend.FS, now time.Time) {
 	alarms, err := discovery.Alarms(fsys)
 	if err != nil {
-		h.add(false, err.Error(), "check the mount, and who owns the directory")
+		h.add(false, err.Error(), unreadableAdvice)
 	}
 	affected := map[discovery.GatewayProblem][]string{} // names of hosts
 	for _, a := range alarms {
@@ -51,9 +52,9 @@ func (h *Health) checkAlarms(fsys fsbackend.FS, now time.Time) {
 	}
 	for _, p := range slices.Sorted(maps.Keys(affected)) {
 		if name := p.Target(); name != "" {
-			h.add(false, fmt.Sprintf("the event target %q does not take events from %s: they wait", name,
-				someHosts(affected[p])), "repair the target, and the events arrive by themselves. "+
-				"This shows the cause: ostor admin test-target DIR --name "+name)
+			h.add(false, fmt.Sprintf("the event target %q does not take events from %s, so the events wait", name,
+				someHosts(affected[p])), "repair the target. ostor delivers the events when the target works again. "+
+				"To see the cause, run ostor admin test-target DIR --name "+name)
 			h.explained["events"] = true
 		}
 	}

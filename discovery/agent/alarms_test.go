@@ -34,8 +34,8 @@ func TestAlarms(t *testing.T) {
 	h.checkAlarms(fsys, now)
 	want := []Problem{
 		{What: "Vault refuses the token of the hosts one, 0000000000000002: requests with SSE-KMS get 503", Down: true},
-		{What: "the token for Vault of host 0000000000000002 expires soon, and can't be renewed"},
-		{What: `the event target "a.b" does not take events from host one: they wait`},
+		{What: "the Vault token on host 0000000000000002 expires soon, and can't be renewed"},
+		{What: `the event target "a.b" does not take events from host one, so the events wait`},
 	}
 	if !slices.EqualFunc(h.Problems, want, func(a, b Problem) bool { return a.What == b.What && a.Down == b.Down }) {
 		t.Errorf("got %+v, want %+v", h.Problems, want)

@@ -62,7 +62,7 @@ func (b *Backup) Verification(now time.Time) string {
 func (h *Health) checkBackups(fsys fsbackend.FS, now time.Time) {
 	b, err := discovery.ReadBackupState(fsys, now)
 	if err != nil {
-		h.add(false, err.Error(), "check the mount, and who owns the directory")
+		h.add(false, err.Error(), unreadableAdvice)
 		return
 	}
 	h.Backup = &Backup{Time: b.Last.UTC(), Overdue: b.Overdue(now), Damaged: len(b.Damaged) > 0,

@@ -117,7 +117,8 @@ func (q Inquiry) read(ctx context.Context, fsys fsbackend.FS, now time.Time) (h 
 		plan = &configuration.State{}
 	case err != nil:
 		h.add(false, "the configuration on the mount can't be read: "+err.Error(),
-			"ostor-cfgd writes it again at the next change")
+			"check the mount. If only this file is damaged, the configuration service (ostor-cfgd) replaces it at "+
+				"the next change of the configuration")
 		plan = &configuration.State{}
 	}
 	if _, err := discovery.LoadSettings(fsys); fault.IsNewer(err) {
@@ -207,7 +208,8 @@ func (h *Health) AddSpace(free, size uint64) {
 			Advice: "delete objects, or add disks or quota. No restart is needed afterwards"}
 		h.Problems = append([]Problem{full}, h.Problems...)
 	case percent < lowSpace:
-		h.add(false, fmt.Sprintf("only %d %% of the storage is free", percent), "add disks or quota before it is full")
+		h.add(false, fmt.Sprintf("only %d %% of the storage is free", percent),
+			"add disks or quota, or delete objects. When the storage is full, clients can't write")
 	}
 }
 
@@ -415,39 +417,43 @@ func (h *Health) checkHosts(hosts []*hostHealth, plan *configuration.State) {
 		name := h.hostName(host.Host)
 		switch {
 		case host.silent:
-			h.add(false, fmt.Sprintf("host %s sends no heartbeats, the last one at %s", name,
+			h.add(false, fmt.Sprintf("host %s sends no heartbeats: its last sign of life was at %s", name,
 				host.Wall.Local().Format(time.DateTime)),
-				"check that it runs and mounts the storage, and "+h.supervisor.restart(name)+". "+
+				"check that the host runs and mounts the storage. If it does, "+h.supervisor.restart(name)+". "+
 					h.forgetting(host.Host, plan))
 		case host.Trouble == stoppingTrouble:
 			h.add(false, fmt.Sprintf("the agent of host %s is stopping", name),
-				"wait until it has handed its services over")
+				"wait until the agent has handed its services over to other hosts")
 		case host.Trouble != "":
 			h.add(false, fmt.Sprintf("host %s can't start services: %s", name, host.Trouble),
-				"repair that. Other hosts run its services meanwhile")
+				"remove the cause of this error on that host. Other hosts run its services meanwhile")
 		case host.cutOff && host.apart:
 			h.add(false,
-				fmt.Sprintf("host %s is cut off from the network of the others, and gets no services", name),
-				"repair its network. Its gateways answer 503 meanwhile: take them out of the load balancer")
+				fmt.Sprintf("host %s is cut off from the network, so the other hosts take its services over", name),
+				"repair its network. Until then, take the host out of the load balancer, because its gateways answer "+
+					"every request with 503")
 		case host.apart:
 			h.add(true, fmt.Sprintf("host %s can't reach most of the other hosts", name),
-				"repair the network. If only this host has lost it and that lasts, stop its agent: then others take "+
-					"its services")
+				"repair the network. If only this host is affected and the repair takes time, stop its agent, so "+
+					"that the other hosts take its services over")
 		case len(host.reach.Never) > 0 && isLocal(host.Addresses):
 			h.add(false,
 				fmt.Sprintf("host %s can't be reached by other hosts: its agent has no network address", name),
-				"run ostor cluster join there, or start its agent with --rpc ADDRESS:2530 and certificates")
+				"add the host to the cluster: see ostor cluster join --help. If you start its agent by hand, give it "+
+					"certificates and --rpc ADDRESS:2530")
 		case len(host.reach.Never) > 0:
 			h.add(false, fmt.Sprintf("host %s has never reached %s", name, h.hostNames(host.reach.Never)),
-				"open all ports between the hosts, and see ostor ctl add-host for addresses and certificates. "+
-					"If they still run ostor 0.1.0, stop ostor on all hosts, then start the new version")
+				"open all TCP ports between the hosts. Check their addresses and certificates too, as ostor ctl "+
+					"add-host --help describes. If some hosts still run ostor 0.1.0, stop ostor on all hosts, then "+
+					"start the new version")
 		case len(host.reach.Hosts) > 0 && !anyApart(hosts, host.reach.Hosts):
 			h.add(false, fmt.Sprintf("host %s can't reach %s", name, h.hostNames(host.reach.Hosts)),
 				"check the network and the firewall between them")
 		case host.skew >= wrongClock:
 			h.add(false, fmt.Sprintf("the clock of host %s differs from this host's by %.0f minutes", name,
 				host.skew.Minutes()),
-				"set the wrong clock, and run NTP. A gateway refuses clients whose clocks differ by 15 minutes")
+				"correct the clock that is wrong, and run NTP on all hosts. A gateway refuses a client whose clock "+
+					"differs from its own by 15 minutes")
 		default:
 			h.Hosts.Well++
 			h.wellHosts[host.Host] = true
@@ -457,14 +463,14 @@ func (h *Health) checkHosts(hosts []*hostHealth, plan *configuration.State) {
 		if !known[p.ID] && p.Runs() {
 			h.Hosts.All++
 			h.add(false, fmt.Sprintf("the agent of host %s does not run", p.Name),
-				"run there: systemctl start ostor-agentd. "+h.forgetting(p.ID, plan))
+				"on that host, run systemctl start ostor-agentd. "+h.forgetting(p.ID, plan))
 		}
 	}
 }
 
 // forgetting says how to end the reports about a host that will not return.
 func (h *Health) forgetting(id cluster.HostID, plan *configuration.State) string {
-	const gone = "If it is gone for good: "
+	const gone = "If the host is gone for good, run "
 	if host, planned := plan.Host(id); planned {
 		return gone + "ostor cluster remove " + host.Name
 	}
@@ -537,34 +543,36 @@ func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*
 			}
 		}
 	}
-	advice := "it can take up to 40 s after a fault. After that, see ostor ctl agent-status DIR, and " +
-		h.supervisor.Log("")
+	advice := "wait for 40 s, because the agents may still be restarting or moving services. If the problem stays, " +
+		"run ostor ctl agent-status DIR, and look for the cause in " + h.supervisor.Log("")
 	if len(hosts) == 0 {
 		advice = h.supervisor.start()
 	}
 	if len(added) > 0 {
-		h.add(h.Names.Well == 0 || h.Objects.Well == 0, plural(added, "new server")+" not started yet",
-			"agents start it within seconds, ostor serve when it is started again")
+		h.add(h.Names.Well == 0 || h.Objects.Well == 0, plural(added, "new server")+isOrAre(added)+" not started yet",
+			"in a cluster, wait some seconds until the agents start new servers. On a single server, restart ostor")
 	}
 	if ids := away[cluster.TypeName]; len(ids) > 0 {
-		h.add(true, fmt.Sprintf("%s away: requests for their objects wait or fail", plural(ids, "name server"))+
-			h.onHosts(". Last seen on ", ids, last), advice)
+		h.add(true, plural(ids, "name server")+isOrAre(ids)+
+			" unavailable: requests for some or all objects wait or fail"+h.onHosts(". Last seen on ", ids, last), advice)
 	}
 	if ids := away[cluster.TypeObject]; len(ids) > 0 {
-		h.add(true, fmt.Sprintf("%s away: their objects can't be read, and new ones go to others",
-			plural(ids, "object server"))+h.onHosts(". Last seen on ", ids, last), advice)
+		h.add(true, plural(ids, "object server")+isOrAre(ids)+
+			" unavailable: the objects stored there can't be read, and uploads need another object server"+
+			h.onHosts(". Last seen on ", ids, last), advice)
 	}
 }
 
 // lostFilesAdvice is the advice for a service whose files are missing or an older copy.
 func (h *Health) lostFilesAdvice(id cluster.ServiceID) string {
-	const first = "mount its directory, or put a complete copy back. Otherwise "
+	const first = "mount the directory of the service, or put a complete copy back. If you can do neither, "
 	if id.Type() == cluster.TypeName {
 		return first + h.supervisor.whileStopped(fmt.Sprintf("ostor ctl restore DIR --service %s --backup-dir NAMES, "+
-			"then %s", id, rebuildCommand)) + ". NAMES has the name backups; docs/recovery.md has other ways"
+			"then %s", id, rebuildCommand)) + ". Replace NAMES with the directory of your name backups. " +
+			"docs/recovery.md has other ways"
 	}
-	return first + h.supervisor.whileStopped(rebuildCommand) + ". If its directory is gone, this gives its contents " +
-		"up: ostor ctl accept-loss DIR --service " + id.String()
+	return first + h.supervisor.whileStopped(rebuildCommand) + ". If the whole directory is gone, give up the " +
+		"objects that it held with ostor ctl accept-loss DIR --service " + id.String()
 }
 
 // isNew reports whether a service has never served, and has no names that clients could miss.
@@ -574,7 +582,10 @@ func isNew(fsys fsbackend.FS, v *discovery.Volume, id cluster.ServiceID) bool {
 	return err == nil && s.Generation == 0 && slots.Len() == 0
 }
 
-const updateAdvice = "install the version of ostor that the other hosts have, and leave the file as it is"
+const updateAdvice = "install the newer version of ostor that the other hosts have. Do not change or delete the file"
+
+// unreadableAdvice is the advice for a file of the store that can't be read.
+const unreadableAdvice = "check that the file system is mounted, and that the files in DIR belong to the user of ostor"
 
 // findNewer returns an error if a newer ostor owns a service, or was its last owner.
 func findNewer(fsys fsbackend.FS, id cluster.ServiceID) error {
@@ -615,13 +626,14 @@ func (h *Health) checkGateways(hosts []*hostHealth, plan *configuration.State) {
 	for _, g := range plan.Gateways {
 		all[g.ID] = g.Host
 	}
-	advice := "see ostor ctl agent-status DIR, and " + h.supervisor.Log("")
+	advice := "run ostor ctl agent-status DIR, and look for the cause in " + h.supervisor.Log("")
 	for _, host := range hosts {
 		for _, r := range host.Running {
 			if r.Service.Type() == cluster.TypeGateway {
 				if name := h.hostName(host.Host); r.Condition == discovery.Failed && !host.silent {
-					advice = fmt.Sprintf("a setting of the gateway on host %s, or a file that it names, is wrong: see "+
-						"%s. Mend the file and wait, or restart the agent", name, h.supervisor.Log(name))
+					advice = fmt.Sprintf("the gateway on host %s has a wrong setting, or can't use a file that a "+
+						"setting names. Look for the cause in %s. After you repair a file, the gateway starts by "+
+						"itself. After you change a setting, restart the agent", name, h.supervisor.Log(name))
 				}
 				all[r.Service] = host.Host
 				active[r.Service] = r.Condition == discovery.Active && host.works()
@@ -640,7 +652,7 @@ func (h *Health) checkGateways(hosts []*hostHealth, plan *configuration.State) {
 	slices.Sort(away)
 	h.Gateways.All = len(all)
 	if len(all) == 0 && len(hosts) > 0 {
-		h.add(true, "there is no gateway, so S3 clients can't connect", "add one with ostor ctl add-s3gw")
+		h.add(true, "there is no gateway, so S3 clients can't connect", "add a gateway: see ostor ctl add-s3gw --help")
 	}
 	if len(away) > 0 {
 		h.add(h.Gateways.Well == 0, plural(away, "gateway")+" can't serve"+h.onHosts(" on ", away, all), advice)
@@ -653,6 +665,14 @@ func plural[T fmt.Stringer](ids []T, what string) string {
 		return fmt.Sprintf("%s %s", what, ids[0])
 	}
 	return fmt.Sprintf("%d %ss (%s)", len(ids), what, listOf(ids))
+}
+
+// isOrAre returns the verb that follows plural.
+func isOrAre(ids []cluster.ServiceID) string {
+	if len(ids) == 1 {
+		return " is"
+	}
+	return " are"
 }
 
 // listOf names the first ids.

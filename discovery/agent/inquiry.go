@@ -111,8 +111,9 @@ func (h *Health) checkSilence(answers []Answer) {
 		}
 		name := h.hostName(a.Host)
 		h.addUnknown(fmt.Sprintf("host %s does not answer: %v", name, a.Err),
-			"ask again in 30 s: if the host is down, others take over by then. If it runs, check the network, and "+
-				"that this command has the tls- settings of the agents. If it hangs, "+h.supervisor.restart(name))
+			"run this command again in 30 s. If the host is down, other hosts have taken over by then. If it runs, "+
+				"check the network, and give this command the same tls-cert, tls-key and tls-ca as the agents. If "+
+				"ostor hangs there, "+h.supervisor.restart(name))
 	}
 	var ids []cluster.ServiceID
 	for _, id := range h.mute(answers) {
@@ -124,11 +125,11 @@ func (h *Health) checkSilence(answers []Answer) {
 	if len(ids) == 0 {
 		return
 	}
-	advice := "its agent restarts a service that hangs. If this lasts, see " +
-		h.supervisor.Log(h.names[h.working[ids[0]]])
+	advice := "wait a minute, because the agent restarts a service that hangs. If the problem stays, look for the " +
+		"cause in " + h.supervisor.Log(h.names[h.working[ids[0]]])
 	if h.Unmanaged > 0 {
-		advice = "ask on the host of ostor, as its user and with its tls- settings. If it hangs, " +
-			h.supervisor.restart("")
+		advice = "run this command on the host where ostor runs, as the same user and with the same TLS settings. " +
+			"If there is still no answer, " + h.supervisor.restart("")
 	}
 	h.addUnknown("no answer from "+plural(ids, "service")+h.onHosts(" on ", ids, h.working), advice)
 }
@@ -188,12 +189,14 @@ func (h *Health) checkReplicas(replicas []configuration.Replica, errs []error, h
 		if !slices.ContainsFunc(hosts, func(host *hostHealth) bool { return host.Host == r.Host && !host.works() }) {
 			h.add(false, fmt.Sprintf("the replica of the configuration on %s does not answer",
 				cmp.Or(h.names[r.Host], r.Address)),
-				"run there: systemctl restart ostor-cfgd. If it is gone for good: ostor ctl leave "+r.Address)
+				"on that host, run systemctl restart ostor-cfgd. If the replica is gone for good, run ostor ctl "+
+					"leave "+r.Address)
 		}
 	}
 	if failed > 0 && 2*failed >= len(errs) {
 		h.add(false, "the configuration can't be changed: too few of its replicas answer",
-			"start them again. S3 and takeovers go on meanwhile. If they are gone for good, see ostor ctl "+
+			"start ostor-cfgd again on the hosts of the replicas. Clients are not affected meanwhile, and hosts "+
+				"still take over from each other. If the replicas are gone for good, see ostor ctl "+
 				"rebuild-config --help")
 	}
 }

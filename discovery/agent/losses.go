@@ -16,7 +16,7 @@ const rebuildCommand = "ostor ctl fsck --rebuild DIR"
 func (h *Health) checkLosses(fsys fsbackend.FS, volume cluster.ServiceID) {
 	marks, err := loss.In(fsys, discovery.VolumeDir(volume)).List()
 	if err != nil {
-		h.add(false, fmt.Sprintf("volume %s: %v", volume, err), "check the mount, and who owns the directory")
+		h.add(false, fmt.Sprintf("volume %s: %v", volume, err), unreadableAdvice)
 	}
 	services := map[loss.Kind][]cluster.ServiceID{}
 	for _, m := range marks {
@@ -26,26 +26,31 @@ func (h *Health) checkLosses(fsys fsbackend.FS, volume cluster.ServiceID) {
 		h.explained["garbage"], h.explained["orphans"] = true, true
 	}
 	const replace = "Upload these objects again, or delete them"
-	rebuild := h.supervisor.whileStopped(rebuildCommand) + ". It recovers what it can, and lists the rest. " +
-		replace + ", unless ostor ctl fsck --repair finds them in a backup"
+	rebuild := h.supervisor.whileStopped(rebuildCommand) + ". fsck recovers what it can, and lists the objects that " +
+		"stay lost. " + replace + ". If you have a backup, first try to take their contents from it with " +
+		"ostor ctl fsck --repair DIR"
 	if ids := services[loss.Incomplete]; len(ids) > 0 {
-		h.add(true, fmt.Sprintf("contents are lost on %s: reads get 410", plural(ids, "object server")), rebuild)
+		h.add(true, fmt.Sprintf("contents are lost on %s: reads get 410 (Gone)", plural(ids, "object server")), rebuild)
 	}
 	if n := len(services[loss.Missing]); n > 0 {
-		h.add(true, contentOf(n, volume)+" is lost: reads get 410", rebuild)
+		h.add(true, contentOf(n, volume)+" is lost: reads get 410 (Gone)", rebuild)
 	}
 	if n := len(services[loss.Damaged]); n > 0 {
 		h.add(true, contentOf(n, volume)+" is damaged: reads fail",
-			"the log names them, and so does ostor ctl fsck --payloads while ostor is stopped. "+replace)
+			"find the names of the damaged objects in the log, or stop ostor and run "+
+				"ostor ctl fsck --payloads DIR. "+replace)
 	}
 	if ids := services[loss.Restored]; len(ids) > 0 {
-		h.add(false, fmt.Sprintf("the names of %s are of an earlier time, and may have lost their contents",
-			plural(ids, "name server")),
-			h.supervisor.whileStopped(rebuildCommand)+". Until then, objects without a name are not freed")
+		h.add(false, fmt.Sprintf("the object names on %s were restored from an earlier time, so some of them may "+
+			"have no contents", plural(ids, "name server")),
+			h.supervisor.whileStopped(rebuildCommand)+". Until then, ostor does not free the space of contents that "+
+				"have no name")
 	}
 	if ids := services[loss.Unconfirmed]; len(ids) > 0 {
-		h.add(false, fmt.Sprintf("the names of %s are not confirmed, so the space of deleted objects is not freed",
-			plural(ids, "name server")), "when nobody misses an object, run ostor ctl confirm-names DIR")
+		h.add(false, fmt.Sprintf("the object names on %s are not confirmed to be complete, so the space of deleted "+
+			"objects is not freed",
+			plural(ids, "name server")), "check that no object is missing from your buckets. Then run "+
+			"ostor ctl confirm-names DIR")
 	}
 }
 

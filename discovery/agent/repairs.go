@@ -12,7 +12,7 @@ import (
 func (h *Health) checkRepairs(fsys fsbackend.FS, now time.Time) {
 	r, err := discovery.ReadRepairs(fsys, 0, now)
 	if err != nil {
-		h.add(false, err.Error(), "check the mount, and who owns the directory")
+		h.add(false, err.Error(), unreadableAdvice)
 	} else if len(r.Files)+len(r.Unrepaired) > 0 {
 		h.Repairs = &r
 	}

@@ -43,24 +43,26 @@ func (s Supervisor) restart(host string) string {
 	case SystemdServe:
 		return "run systemctl restart ostor"
 	case SystemdAgent:
-		return "run there: systemctl restart ostor-agentd"
+		return "run systemctl restart ostor-agentd (on that host)"
 	case Kubernetes:
 		return "run kubectl delete pod " + cmp.Or(host, "POD") + ", and Kubernetes replaces it"
 	}
-	return "end ostor there, and start it again"
+	return "stop ostor on that host, and start it again"
 }
 
 // start is the advice for a store on which nothing runs.
 func (s Supervisor) start() string {
 	switch s {
 	case SystemdServe:
-		return "ostor does not run: systemctl start ostor. If it ends again, see " + s.Log("")
+		return "ostor does not run. Start it with systemctl start ostor. If it stops again, look for the cause " +
+			"in " + s.Log("")
 	case SystemdAgent:
-		return "no agent runs. On each host: systemctl start ostor-agentd"
+		return "no agent runs. On every host, run systemctl start ostor-agentd"
 	case Kubernetes:
-		return "no pod serves yet: see kubectl get pods, and " + s.Log("")
+		return "no pod serves yet. Run kubectl get pods, and look for the cause in " + s.Log("")
 	}
-	return "start ostor serve DIR (if that runs on another host, ask there), or the agents of a cluster"
+	return "nothing serves this store. Run ostor serve DIR, or start the agents if it is a cluster. If the server " +
+		"already runs on another host, ask for the status there"
 }
 
 // whileStopped returns the advice to run a command that needs a stopped store.
@@ -69,10 +71,10 @@ func (s Supervisor) whileStopped(command string) string {
 	case SystemdServe:
 		return "run systemctl stop ostor, then " + command + ", then systemctl start ostor"
 	case SystemdAgent:
-		return "on each host run systemctl stop ostor-agentd, then on one " + command +
-			", then on each systemctl start ostor-agentd"
+		return "stop all hosts with systemctl stop ostor-agentd. On one host, run " + command +
+			". Then start all hosts with systemctl start ostor-agentd"
 	case Kubernetes:
-		return "scale ostor to 0 pods, run " + command + ", in a pod that mounts its volume, and scale it up again"
+		return "scale ostor to 0 pods. In a pod that mounts its volume, run " + command + ". Then scale ostor up again"
 	}
 	return "stop ostor, run " + command + ", and start ostor again"
 }

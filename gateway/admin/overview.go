@@ -165,14 +165,15 @@ func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 	if ctx.Err() != nil {
 		return c, ctx.Err()
 	}
-	silence := Problem{Down: true, Advice: "see ostor status on the hosts"}
+	silence := Problem{Down: true, Advice: "run ostor status on each host, to see whose mount does not work"}
 	switch {
 	case err != nil:
 		silence.What = "the storage can't be read: " + err.Error()
 	case c.Time.IsZero() || age >= clusterUnknown:
 		silence.What = fmt.Sprintf("the storage has not answered for %v: does the mount hang?", age.Round(time.Second))
 	case c.State == "well" && age >= clusterDoubt:
-		silence = Problem{What: "the hosts or the storage are slow to answer", Advice: "ask again in some seconds"}
+		silence = Problem{What: "the hosts or the storage are slow to answer", Advice: "wait some seconds, and look " +
+			"at the state again"}
 	default:
 		return c, nil
 	}

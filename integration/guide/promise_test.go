@@ -53,7 +53,7 @@ var clusterFaults = []clusterFault{
 			c.three.run("systemctl stop ostor-cfgd.service")
 		},
 		follow: func(c *watched, a promise.Advice) {
-			a.Says("start them again. S3 and takeovers go on")
+			a.Says("start ostor-cfgd again")
 			c.must(c.write())
 			c.two.run("systemctl start ostor-cfgd.service")
 			c.three.run("systemctl start ostor-cfgd.service")
@@ -134,7 +134,7 @@ var clusterFaults = []clusterFault{
 		Row:   degraded("a host is frozen", "host host3 sends no heartbeats", 90, "OstorHostDown"),
 		cause: func(c *watched) { c.three.freeze(); c.notWell() },
 		follow: func(c *watched, a promise.Advice) {
-			a.Says("check that it runs")
+			a.Says("check that the host runs")
 			c.three.thaw()
 			c.three.run(a.Command("systemctl"))
 		},
@@ -142,7 +142,7 @@ var clusterFaults = []clusterFault{
 	{
 		Row:    degraded("a host loses power, and boots again", "host host3 sends no heartbeats", 90, "OstorHostDown"),
 		cause:  func(c *watched) { c.three.cut(); c.notWell() },
-		follow: func(c *watched, a promise.Advice) { a.Says("check that it runs"); c.three.boot() },
+		follow: func(c *watched, a promise.Advice) { a.Says("check that the host runs"); c.three.boot() },
 	},
 	{
 		Row:   degraded("a host is lost for good", "host host3 sends no heartbeats", 90, "OstorHostDown"),

@@ -225,7 +225,7 @@ func TestBackupAdvice(t *testing.T) {
 		},
 		"remains": func(s *store) {
 			s.run(backUp+`; rm -r "$BACKUP/header"; `+backUp+" --forget; "+backUp, 1)
-			says(s, status, 1, "Move away any files")
+			says(s, status, 1, "move away any files")
 			s.run(backUp+` --forget; mkdir left; mv "$BACKUP"/* left; `+backUp+" && "+status, 0)
 		},
 		"a catalog of 0.4.0": func(s *store) {

@@ -51,7 +51,7 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("a log record is damaged", "away: requests"),
+		Row:     ended("a log record is damaged", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause:   func(s *store) { s.end(syscall.SIGKILL); s.damageRecord() },
 		follow: func(s *store, a promise.Advice) {
@@ -68,7 +68,7 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("the end of a log is missing", "away: requests"),
+		Row:     ended("the end of a log is missing", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
@@ -84,7 +84,7 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("a file has a newer version number", "away: requests"),
+		Row:     ended("a file has a newer version number", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause:   func(s *store) { s.down(); s.flip(s.files(nameServer, "manifest")[0], 8) },
 		follow: func(s *store, a promise.Advice) {
@@ -107,7 +107,7 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("writes to files fail", "away: requests"),
+		Row:     ended("writes to files fail", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			// The records of a log begin at this offset.

@@ -99,7 +99,7 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:    ended("`ostor serve` is killed, or its host reboots", "away: requests"),
+		Row:    ended("`ostor serve` is killed, or its host reboots", "unavailable: requests"),
 		cause:  func(s *store) { s.end(syscall.SIGKILL) },
 		follow: func(s *store, a promise.Advice) { s.upAs("unset OSTOR_MOUNT; exec " + a.Command("serve")) },
 	},
@@ -108,7 +108,7 @@ var storeFaults = []fault{
 			Within: soon, Alert: "OstorHostDown", NoConsole: true},
 		cause: func(s *store) { s.server.Freeze(s.T) },
 		follow: func(s *store, a promise.Advice) {
-			a.Says("end ostor there, and start it again")
+			a.Says("stop ostor on that host, and start it again")
 			s.end(syscall.SIGKILL)
 			s.up()
 		},
@@ -136,7 +136,7 @@ var storeFaults = []fault{
 		follow:  addDisks,
 	},
 	{
-		Row:     ended("files of an object server are lost", "away: requests"),
+		Row:     ended("files of an object server are lost", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause:   func(s *store) { s.down(); s.no(os.Remove(s.files(objServer, "manifest")[0])) },
 		follow: func(s *store, a promise.Advice) {

@@ -376,7 +376,7 @@ func TestRestoreBesideRunning(t *testing.T) {
 	st.stop(t, st.names)
 	h.must("could not be compared", "restore", st.dir, "--service", nsID, "--backup-dir", to)
 	h.must("confirmed", "confirm-names", st.dir)
-	const waits = "objects without a name are not freed"
+	const waits = "does not free the space of contents that have no name"
 	if _, text, _ := statusOf(t, st.dir); !strings.Contains(text, waits) {
 		t.Errorf("status does not ask for fsck:\n%s", text)
 	}

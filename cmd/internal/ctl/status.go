@@ -53,25 +53,25 @@ func statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [DIR]",
 		Short: "is the cluster healthy? What should I do?",
-		Long: `status says whether the cluster works, how much space is free, and what to do about each problem. It
-reads the ostor directory DIR. On a host that was added to a cluster it needs no argument, and
-otherwise it looks for ./ostor-data. It works while the configuration service is down.
+		Long: `status says whether the store is healthy, how much space is free, and what to do about each problem.
+Run it first when something seems wrong. Monitoring scripts can use its exit code.
 
-It also reports contents that a read, the scrub, a restore or fsck has found lost or damaged, until
-they are recovered, uploaded again or deleted. It does not search for such objects: ostor ctl fsck does.
+The store is in DIR. Without DIR, status uses OSTOR_MOUNT or the store of this host, or else
+./ostor-data. It works even while the configuration service is down. It reports on:
 
-It shows the repairs of the last 30 days, and the objects that could not be repaired, with the file and
-the host where the damage was. A repair leaves the cluster healthy.
+- Hosts: their versions, waiting requests, failing jobs, and certificates that expire soon. If a
+  host does not answer, the status is unknown.
+- Backups: when the whole store was last backed up and verified. The store is degraded if a backup
+  has failed or is overdue, if a repository is missing or damaged, or if there are only name
+  backups, which lack the objects' contents. A store that has never had a backup counts as healthy.
+- Damage: objects that a read, the scrub, a restore or fsck has found lost or damaged. They stay in
+  the report until they are recovered, uploaded again or deleted. status does not search for damage
+  itself; ostor ctl fsck does.
+- Repairs: what was repaired in the last 30 days and what could not be repaired, with the file and
+  the host where the damage was. A successful repair leaves the store healthy.
 
-It shows when the whole store was last backed up and verified. The cluster is degraded if a repository
-is gone or damaged, if a backup has failed or is overdue, or if there are only name backups. A store
-that never had any backup is healthy.
-
-It asks each agent, or ostor serve, and the replicas of the configuration. So it shows the version on
-each host, the requests that wait, failing jobs, and certificates that end. A part that does not answer
-makes the status unknown. docs/monitoring.md lists the faults that it notices.
-
-What it prints can be some seconds old. ostor ctl agent-status shows each service.
+The report can be a few seconds old. ostor ctl agent-status shows each service, and
+docs/reference/status.md lists the problems that status detects.
 
 Exit codes: 0 healthy; 1 degraded: clients can use all data, but something is wrong; 2 wrong
 usage; 3 down: clients can't use a part of their data, or can't write; 4 unknown: a part does not answer,
@@ -161,7 +161,7 @@ func printReport(w io.Writer, s *status.Report) error {
 		agent.Well:     "All is well.",
 		agent.Degraded: "DEGRADED: clients can use all data, but see the problems below.",
 		agent.Down:     "DOWN: clients can't use a part of their data, or can't write.",
-		agent.Unknown:  "UNKNOWN: a part does not answer, so clients may be affected.",
+		agent.Unknown:  "UNKNOWN: a host or a service does not answer, so clients may be affected.",
 	}
 	fmt.Fprintf(&b, "%s\n\n", title[s.Status])
 	line := func(name string, value any) { escape.Printf(&b, "%-16s %v\n", name, value) }
@@ -245,7 +245,7 @@ func printRepairs(w io.Writer, r *discovery.Repairs) {
 		}
 	}
 	if len(r.Files) > 0 {
-		fmt.Fprintf(w, "\nRepaired: %s. Check the disks below these files, and replace one that fails:\n",
+		fmt.Fprintf(w, "\nRepaired: %s. Check the disks that hold these files, and replace any disk that is failing:\n",
 			parse.FormatCount(int(r.Repaired), "damaged object"))
 	}
 	for _, f := range r.Files[:min(len(r.Files), shownRepairs)] {

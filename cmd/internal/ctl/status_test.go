@@ -138,7 +138,7 @@ func TestStatus(t *testing.T) {
 		{"unable", func(b *discovery.Heartbeat) { b.Trouble = "no program" },
 			"host host2 can't start services: no program", 1},
 		{"a name server is away", func(b *discovery.Heartbeat) { b.Running = b.Running[1:] },
-			"name server " + v.Names[1].String() + " away", 3},
+			"name server " + v.Names[1].String() + " is unavailable", 3},
 		{"a gateway fails", func(b *discovery.Heartbeat) { b.Running[2].Condition = discovery.Failed },
 			"gateway 8000000000000001 can't serve", 1},
 		{"no network, and it still runs services", func(b *discovery.Heartbeat) { report(2, true, 1, 3) },
