@@ -17,9 +17,10 @@ scrape_configs:
       credentials_file: ostor-token
     static_configs:
       - targets:
-          - 10.0.0.1:9100
-          - 10.0.0.2:9100
-          - 10.0.0.3:9100
+          - 127.0.0.1:9110
+          # In a cluster, list the address that the setting metrics has on each host:
+          # - 10.0.0.1:9110
+          # - 10.0.0.2:9110
 
 # Where alerts go. Without an Alertmanager you see them on the page "Alerts" of Prometheus.
 # alerting:

@@ -64,6 +64,8 @@ tree() {
     sed "s|/usr/local/bin/|$2/bin/|" "$unit" >"$to/lib/systemd/system/${unit##*/}"
   done
   cp contrib/ostor.sysusers "$to/lib/sysusers.d/ostor.conf"
+  mkdir -p "$to/share/ostor/monitoring"
+  cp -r contrib/monitoring/{*.yml,dashboards} "$to/share/ostor/monitoring/"
 }
 
 # packages ARCH makes a deb, an rpm, and a tarball for other systems.
