@@ -238,7 +238,7 @@ $(DEBIAN) $(DEBIAN_HTTPS):
 	  --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' --format=tar bookworm $@.part
 	@mv $@.part $@
 
-PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) \
+PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) OSTOR_MINIO=$(abspath $(MINIO)) \
   GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" $(TEST) -parallel 10 -timeout 40m
 
 deb-test: packages $(DEBIAN) ## the deb under systemd, from its installation to its removal (needs root and contrib/install-packages-deps.sh)
@@ -266,7 +266,7 @@ packages-test-dist:
 	@for r in $(PACKAGED); do $(RELEASE) $${r#*=} dist >/dev/null || exit 1; done
 
 packages-test-run: FIRST = packages-test-dist $()
-packages-test-run: $(DEBIAN)
+packages-test-run: $(DEBIAN) $(MINIO)/minio
 	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) $(call IN,./integration/packages) $(REPORT) -v
 
 kubelet: image kubelet-tools ## the commands of docs/kubernetes.md under a real kubelet, with one pod and with three (needs root and micromamba)

@@ -180,7 +180,7 @@ func TestManualOfMC(t *testing.T) {
 	for _, family := range slices.Sorted(maps.Keys(works)) {
 		rows = append(rows, []string{"`" + family + "`", cell(works[family]), cell(refused[family])})
 	}
-	manualtest.Table(t, "../../docs/minio.md", "mc", rows)
+	manualtest.Table(t, "../../docs/reference/minio.md", "mc", rows)
 }
 
 var (

@@ -35,7 +35,7 @@ import (
 )
 
 // TestMinIOLibraries calls every method of minio-go and minio-js at MinIO and at ostor. The results
-// may differ only as testdata/minio-libraries.txt says, from which docs/minio.md is written.
+// may differ only as testdata/minio-libraries.txt says, the source of docs/reference/minio.md.
 func TestMinIOLibraries(t *testing.T) {
 	t.Parallel()
 	const kms = "MINIO_KMS_SECRET_KEY=key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="

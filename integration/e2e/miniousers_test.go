@@ -141,7 +141,7 @@ var minioRequests = []string{
 }
 
 // stricter has the requests that only MinIO allows, and a pattern of the keys for which that is so.
-// docs/migration.md lists these differences.
+// docs/reference/migration.md lists these differences.
 var stricter = [][2]string{
 	// A Deny counts, also where MinIO does not check its action.
 	{"GET /", "not-ListAllMyBuckets"},

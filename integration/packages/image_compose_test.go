@@ -6,19 +6,26 @@ import (
 	"archive/zip"
 	"net/http"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
+	"go.yaml.in/yaml/v3"
+
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
 )
 
-// composeStyles are the ways in which public compose files start MinIO. $DIR is a directory of the
-// host that belongs to root. After each, the bucket "box" exists.
-var composeStyles = []struct {
+// composeStyle is a way in which a compose file starts MinIO. $DIR is a directory of the host that
+// belongs to root. Afterwards, the bucket "box" exists.
+type composeStyle struct {
 	like, run, health string
 	setUp             string // runs in a second container, in the place of the image of mc
 	public            bool   // everybody may then read the bucket
-}{
+}
+
+// composeStyles are the styles of public compose files.
+var composeStyles = []composeStyle{
 	{like: "Milvus", health: "curl -f http://localhost:9000/minio/health/live", setUp: makeBox,
 		run: `-e MINIO_ACCESS_KEY=minio -e MINIO_SECRET_KEY=minio123 -v $DIR:/minio_data ` +
 			`$IMAGE minio server /minio_data`},
@@ -55,12 +62,35 @@ var composeStyles = []struct {
 
 const makeBox = "mc alias set s http://127.0.0.1:9000 minio minio123 && mc mb --ignore-existing s/box"
 
+// styleOfGuide returns the compose file of docs/minio.md, with the keys of the other styles.
+func styleOfGuide(t *testing.T) composeStyle {
+	t.Helper()
+	var file struct {
+		Services map[string]struct {
+			Image, Command string
+			Environment    map[string]string
+			Volumes        []string
+			Healthcheck    struct{ Test []string }
+		}
+	}
+	harness.Must(t, yaml.Unmarshal([]byte(blocksAsWritten(t, "minio.md", "Change a compose file")[1]), &file))
+	s, run := file.Services["minio"], ""
+	for name, value := range s.Environment {
+		run += "-e " + name + "=" + value + " "
+	}
+	run += "-v " + s.Volumes[0] + " " + s.Image + " " + s.Command
+	return composeStyle{like: "the guide", health: strings.Join(s.Healthcheck.Test[1:], " "), setUp: makeBox,
+		run: strings.NewReplacer("=admin", "=minio", "minio-password", "minio123", "s3-data", "$DIR").Replace(run)}
+}
+
 // TestImageForMinIO starts the image ostor:minio in each style: on an empty directory, on a drive
 // that MinIO has written, and on that drive again.
 func TestImageForMinIO(t *testing.T) {
 	begin(t)
 	e := newEngine(t)
-	e.run("docker load -i " + built(t, minioImageFile))
+	transcript.NewReader(t, func(s transcript.Step) (string, error) {
+		return e.try("cd ../../dist && " + s.Command)
+	}).Fill("amd64", runtime.GOARCH).FollowPage("minio.md")
 	drive, err := zip.OpenReader("../../internal/miniodrive/testdata/2025.zip")
 	harness.Must(t, err)
 	defer drive.Close()
@@ -68,7 +98,7 @@ func TestImageForMinIO(t *testing.T) {
 		names = "--add-host box.minio:127.0.0.1 "
 		key   = "-e MINIO_KMS_SECRET_KEY=key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= "
 	)
-	for _, c := range composeStyles {
+	for _, c := range append(composeStyles, styleOfGuide(t)) {
 		for i, name := range []string{"empty", "drive", "drive"} {
 			t.Logf("like %s, start %d", c.like, i+1)
 			dir := e.dir + "/" + strings.ReplaceAll(c.like, " ", "") + name

@@ -203,7 +203,7 @@ func TestImportedUsersOfCustomer(t *testing.T) {
 	// The manual's policy for service accounts.
 	c.run(addUser("alice"))
 	c.as("alice").want(addKey("", "", ""), 403, "")
-	manual, err := os.ReadFile("../../../docs/minio.md")
+	manual, err := os.ReadFile("../../../docs/reference/minio.md")
 	must(t, err)
 	_, doc, _ := strings.Cut(string(manual), "--policy-document '")
 	doc, _, _ = strings.Cut(doc, "'")
