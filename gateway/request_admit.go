@@ -278,6 +278,9 @@ func (c *call) replaces() bool {
 
 // quotaExceeded returns an error with the figures. Only the owner of the bucket may know them.
 func (c *call) quotaExceeded(what string, quota, used, add limits.Quota) error {
+	if what == "user" {
+		what = "account" // the users of an account share its quota
+	}
 	text := "This " + what + " may store"
 	if quota.Bytes > 0 && used.Bytes+add.Bytes > quota.Bytes {
 		text += fmt.Sprintf(" %d bytes. It stores %d, and the request would add %d.",

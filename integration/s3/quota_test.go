@@ -68,6 +68,9 @@ func TestQuotas(t *testing.T) {
 	harness.Within(10*time.Second).For(t, "the quota of the user", func() error {
 		got := s.do(ask{method: "PUT", target: "/free/b", body: strings.Repeat(data, 2)})
 		if got.status == 403 && got.code() == "QuotaExceeded" {
+			if !strings.Contains(got.body, "This account may store 200000 bytes") {
+				t.Errorf("the message is %s", got.body)
+			}
 			return nil
 		}
 		s.want(204, "", ask{method: "DELETE", target: "/free/b"})
