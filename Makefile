@@ -204,10 +204,10 @@ migration: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules $(ST
 
 ##@ Test hosts, file systems and packages (as root)
 
-hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/cluster.md (needs root and contrib/install-e2e-deps.sh)
+hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/reference/cluster.md (needs root and contrib/install-e2e-deps.sh)
 	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 45m $(call IN,$(addprefix ostor/,$(HOSTS))) $(REPORT) -v
 
-guide: build-clusterfs ## the commands of docs/cluster.md and docs/file-systems.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
+guide: build-clusterfs ## the commands of docs/reference/cluster-by-hand.md and docs/moosefs.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -vet=off -o $(BIN)/test-guide ./integration/guide
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
 	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "^$(or $(RUN),Test(Guide|FourServers))$$"' | \

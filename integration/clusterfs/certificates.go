@@ -8,7 +8,7 @@ import (
 )
 
 // connect lets the services of hosts on different machines call each other. It makes certificates
-// with the commands of docs/cluster.md, and gives each host its own.
+// with the commands of docs/reference/cluster.md, and gives each host its own.
 func (c *cluster) connect() error {
 	newKey := []string{"req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"}
 	openssl := func(args ...string) error {

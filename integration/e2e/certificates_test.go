@@ -5,32 +5,27 @@ package e2e
 import (
 	"bytes"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
 )
 
-// TestCertificates makes certificates with the commands of docs/cluster.md, and runs the
-// services of a volume on TCP with them. Without certificates they must refuse to start there.
+// TestCertificates makes certificates with the commands of docs/reference/cluster.md, and runs
+// the services of a volume on TCP with them. Without certificates they must refuse to start there.
 func TestCertificates(t *testing.T) {
 	p := newProcs(t)
 	dir, local, certs := filepath.Join(t.TempDir(), "s3"), t.TempDir(), t.TempDir()
-	page, err := os.ReadFile("../../docs/cluster.md")
-	if err != nil {
-		t.Fatal(err)
+	steps := slices.Concat(transcript.Read(t, "reference/cluster.md", "Certificates")...)
+	if len(steps) != 4 {
+		t.Fatalf("the manual has %d commands for certificates, want 4", len(steps))
 	}
-	commands := regexp.MustCompile(`(?m)^    (openssl .*)$`).FindAllSubmatch(page, -1)
-	if len(commands) != 4 {
-		t.Fatalf("docs/cluster.md has %d commands of openssl, want 4", len(commands))
-	}
-	for _, c := range commands {
-		sh := exec.Command("sh", "-c", strings.ReplaceAll(string(c[1]), "10.0.0.1", "127.0.0.1"))
+	for _, step := range steps {
+		sh := exec.Command("sh", "-c", strings.ReplaceAll(step.Command, "10.0.0.1", "127.0.0.1"))
 		sh.Dir = certs
 		harness.Run(t, sh)
 	}

@@ -20,22 +20,30 @@ import (
 var pages = []string{
 	"cluster.md",
 	"file-systems.md",
+	"moosefs.md",
+	"sizing.md",
 	"monitoring.md",
+	"denied.md",
+	"slow.md",
+	"reference/metrics.md",
 	"proxy.md",
 	"upgrade.md",
+	"reference/cluster.md",
 	"reference/cluster-by-hand.md",
 	"reference/configuration.md",
+	"reference/upgrades.md",
 }
 
 // notRun has the commands and sections that no test names, with the reason.
 var notRun = map[string]string{
-	"ceph fs set NAME session_timeout 30":   "needs CephFS: integration/clusterfs/ceph.sh runs it there",
+	"CephFS":                                "a line of /etc/fstab, which needs that file system",
+	"NFS":                                   "a line of /etc/fstab, which needs that file system",
+	"MooseFS":                               "a line of /etc/fstab, which needs that file system",
+	"GlusterFS":                             "a line of /etc/fstab, which needs that file system",
 	"Objects that a repair may have harmed": "needs a harmed object: backup.TestManualFindsWhat040HasHarmed runs it",
 	"HAProxy with HTTPS":                    "needs certbot: packages.TestHTTPSByProxy runs it",
 	"Caddy":                                 "needs certbot: packages.TestHTTPSByProxy runs it",
 	"Traefik":                               "needs certbot: packages.TestHTTPSByProxy runs it",
-	"Live view":                             "needs clients at work: e2e.TestMonitoring runs it",
-	"Prometheus":                            "needs Prometheus: e2e.TestMonitoring runs it",
 }
 
 // steps returns the commands of a section of the manual, for site.do.

@@ -47,7 +47,7 @@ mount -t tmpfs none /var/lib/mfs && chown mfs: /var/lib/mfs && mv /run/metadata.
 touch /run/fstab && mount --bind /run/fstab /etc/fstab
 cat >/run/system-units`
 
-// TestFourServers follows the recipe of docs/file-systems.md with a real MooseFS. Then one host
+// TestFourServers follows the recipe of docs/moosefs.md with a real MooseFS. Then one host
 // loses its power, and after that the metadata server of MooseFS is lost with its files.
 func TestFourServers(t *testing.T) {
 	if os.Getenv("OSTOR_MOOSEFS") == "" {
@@ -61,7 +61,9 @@ func TestFourServers(t *testing.T) {
 		h.run(fmt.Sprintf("hostname host%d", h.number))
 		h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // takeovers take 15 s instead of 35
 	}
-	s.do(steps(t, "file-systems.md", "MooseFS on four servers")...)
+	s.do(steps(t, "moosefs.md", "Start the metadata server")...)
+	s.do(steps(t, "moosefs.md", "Start the other services")...)
+	s.do(steps(t, "moosefs.md", "Create the cluster")...)
 	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
 	s.do(steps(t, "proxy.md", "Load balancers")...)
 	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
@@ -92,7 +94,7 @@ func TestFourServers(t *testing.T) {
 	// The disks of host1 stay, because the copies that host4 had are not made again so soon.
 	s.hosts[0].run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
 		"ip address delete 10.0.0.10/24 dev eth0")
-	s.do(steps(t, "file-systems.md", "Fail over the metadata server")...)
+	s.do(steps(t, "moosefs.md", "Fail over the metadata server")...)
 	d.use("host2 has the metadata server")
 }
 

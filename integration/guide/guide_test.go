@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package guide runs the commands of docs/cluster.md and of the other pages about setting up
+// Package guide runs the commands of docs/reference/cluster.md and of other pages about setting up
 // ostor, on simulated hosts.
 package guide
 
@@ -66,7 +66,7 @@ func TestGuide(t *testing.T) {
 		t.Errorf("got %q, %v", b, err)
 	}
 	s.checkTrace(one, two, bucket)
-	s.do(steps(t, "cluster.md", "Storage classes")...)
+	s.do(steps(t, "reference/cluster.md", "Storage classes")...)
 	services := 13
 	s.awaitServices(s.hosts[0], services, "OS", "NS", "S3GW")
 	s.checkClass(one, two, bucket)
@@ -74,7 +74,7 @@ func TestGuide(t *testing.T) {
 		s.removeServer(two, bucket)
 		services--
 	}
-	s.do(steps(t, "cluster.md", "Grow a volume")...)
+	s.do(steps(t, "reference/cluster.md", "Add servers")...)
 	s.awaitServices(s.hosts[0], services+4, "OS", "NS", "S3GW")
 	s.loseReplicas()
 	s.readThroughNginx(user, bucket, key, content)
@@ -129,7 +129,7 @@ func (s *site) loseReplicas() {
 	for _, h := range s.hosts[1:] {
 		h.run("systemctl stop ostor-cfgd.service")
 	}
-	s.do(steps(s.t, "cluster.md", "The configuration service")...)
+	s.do(steps(s.t, "reference/cluster.md", "Most replicas are lost")...)
 	var configuration struct{ Replicas []any }
 	s.must(json.Unmarshal([]byte(s.hosts[0].run("ostor-ctl get-config --json")), &configuration))
 	if n := len(configuration.Replicas); n != 1 {

@@ -26,17 +26,17 @@ func TestOneHost(t *testing.T) {
 	h.serve(dir, "ostor serve DIR --listen 127.0.0.1:9001")
 	s.do(commandsOf("ostor-s3-admin query-user-info -e admin@ostor.local --mount DIR")...)
 	s.do(commandsOf(separateProcesses)...)
-	s.do(steps(t, "cluster.md", "Certificates")...)
+	s.do(steps(t, "reference/cluster.md", "Certificates")...)
 	if out := h.run("ostor-ctl agent-status /mnt/cluster/ostor"); strings.Count(out, " MANUAL ") != 4 {
 		t.Errorf("want four services that were started by hand:\n%s", out)
 	}
-	s.do(steps(t, "cluster.md", "Replace the cluster key")...)
+	s.do(steps(t, "reference/cluster.md", "Replace the cluster key")...)
 	for _, st := range steps(t, "reference/configuration.md", "Settings of the cluster") {
 		if out := s.do(st); strings.HasPrefix(st.Command, "ostor ctl get-settings") && out != documentedSettings(t) {
 			t.Errorf("the manual has other settings:\n%s", documentedSettings(t))
 		}
 	}
-	s.do(steps(t, "cluster.md", "Balance name servers")...)
+	s.do(steps(t, "reference/cluster.md", "Balance name servers")...)
 	h.run("ostor init /mnt/cluster/ostor --add") // new gateways must go on to use the first volume
 	h.serve(dir, "ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9003")
 
@@ -44,11 +44,11 @@ func TestOneHost(t *testing.T) {
 	h, s.home = s.hosts[0], dir // with the certificates of the first one
 	h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml")
 	s.do(steps(t, "proxy.md", "The client address")...)
-	s.do(steps(t, "monitoring.md", "The metrics endpoint")...)
-	s.do(steps(t, "cluster.md", "Without the configuration service")...)
+	s.do(steps(t, "reference/metrics.md", "The metrics endpoint")...)
+	s.do(steps(t, "reference/cluster.md", "Without the configuration service")...)
 	s.awaitServices(h, 10, "OS", "NS", "S3GW")
 	h.run("ostor ns /mnt/cluster/ostor --dry-run --metrics off --service 0800000000000000")
-	h.run(`ask() { curl -s -o /dev/null -w '%{http_code}\n' -H "Authorization: Bearer $1" http://10.0.0.1:9100/metrics; }
+	h.run(`ask() { curl -s -o /dev/null -w '%{http_code}\n' -H "Authorization: Bearer $1" http://10.0.0.1:9110/metrics; }
 		[ $(ask wrong) = 401 ] && [ $(ask $(cat /etc/ostor/metrics-token)) = 200 ]`)
 	s.do(steps(t, "reference/configuration.md", "Files")...)
 	h.run("ostor config | grep -E '^log +debug +/etc/ostor/conf.d/50-debug.yaml, line 1$'")

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,12 +13,16 @@ import (
 
 	"ostor/discovery/configuration"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
 )
 
 const (
 	sharedStore   = "/mnt/cluster/ostor"
 	createCommand = "ostor cluster create " + sharedStore
 	joinCommand   = "ostor cluster join " + sharedStore
+
+	// fileSystemType matches where these commands name the file system.
+	fileSystemType = `\(on \S+\)`
 )
 
 // TestThreeHosts follows docs/cluster.md through the life of a cluster, and compares the output.
@@ -27,7 +30,10 @@ func TestThreeHosts(t *testing.T) {
 	begin(t)
 	s := newSite(t, 3)
 	one, two, three := s.hosts[0], s.hosts[1], s.hosts[2]
-	k := s.storeFirstObject()
+	r := s.reader().Vary(fileSystemType).MayFail("ostor status")
+	r.Follow("file-systems.md", "Mount and check it")
+	r.Follow("sizing.md", "Count servers and hosts")
+	k := s.storeFirstObject(r)
 	for _, h := range s.hosts {
 		h.s3(k).check("first", "one")
 		h.s3(k).signIn("http://"+h.ip+":9001", "/admin/settings")
@@ -35,7 +41,8 @@ func TestThreeHosts(t *testing.T) {
 		h.expect("ostor-cfgd", "UnitFileState=enabled", "NRestarts=0")
 	}
 	two.awaitHosts("host1 up replica, host2 up replica, host3 up replica")
-	s.transcribe(commands(t, "cluster.md", "See the hosts"))
+	r.Await(transcript.Read(t, "cluster.md", "See that it works")[0]...)
+	r.Follow("cluster.md", "Store an object")
 
 	// A repetition changes and restarts nothing.
 	const state = "ls " + sharedStore + "/control/configuration; systemctl show -p InvocationID ostor-agentd ostor-cfgd"
@@ -52,25 +59,33 @@ func TestThreeHosts(t *testing.T) {
 	two.refuses("ostor cluster remove host1", "run ostor cluster leave there")
 	two.refuses("ostor cluster remove host9", "Its hosts are: host1, host2, host3")
 
-	removal := blocks(t, "cluster.md", "Remove a host")
+	failure := transcript.Read(t, "cluster.md", "When a host fails")
 	one.cutPower()
-	s.transcribe(removal[1])
+	r.Type(failure[0]...)
+	r.Await(failure[1]...)
+	r.Type(failure[2]...)
 	two.awaitHosts("host2 up replica, host3 up replica")
 	two.s3(k).check("first", "one")
 	two.run("test $(ls "+sharedStore+"/control/hosts | wc -l) = 2", "! grep 10.0.0.1 "+sharedStore+"/control/name")
 
+	four := s.addHost()
+	r.Follow("cluster.md", "Add a host")
+	four.s3(k).put("first", "two")
+	r.Follow("cluster.md", "Remove a host")
+	four.expect("ostor-agentd", "UnitFileState=disabled", "ActiveState=inactive")
+	four.expect("ostor-cfgd", "UnitFileState=disabled", "ActiveState=inactive")
+	four.run("! grep -rl 'PRIVATE KEY' /var/lib/ostor", "test $(ls "+sharedStore+"/control/hosts | wc -l) = 2")
+	two.s3(k).check("first", "two")
+
+	// Both hosts can join again.
 	one.boot()
 	two.awaitHosts("host1 removed, host2 up replica, host3 up replica")
 	one.run(joinCommand)
-	one.s3(k).put("first", "two")
-
-	s.transcribe(removal[0])
-	three.expect("ostor-agentd", "UnitFileState=disabled", "ActiveState=inactive")
-	three.expect("ostor-cfgd", "UnitFileState=disabled", "ActiveState=inactive")
-	three.run("! grep -rl 'PRIVATE KEY' /var/lib/ostor", "test $(ls "+sharedStore+"/control/hosts | wc -l) = 2")
-	one.s3(k).check("first", "two")
-	three.run(joinCommand)
-	three.awaitHosts("host1 up replica, host2 up replica, host3 up replica")
+	one.s3(k).put("first", "three")
+	four.run(joinCommand)
+	four.awaitHosts("host1 up replica, host2 up replica, host3 up replica, host4 up")
+	four.run("ostor cluster leave")
+	four.cutPower()
 
 	// The majority of the replicas dies.
 	one.cutPower()
@@ -82,22 +97,22 @@ func TestThreeHosts(t *testing.T) {
 
 	// So does the last one.
 	three.cutPower()
-	four := s.addHost()
-	four.refuses(createCommand, "add --takeover")
-	if again := parseKeys(t, four.run(createCommand+" --takeover")); again != k {
+	five := s.addHost()
+	five.refuses(createCommand, "add --takeover")
+	if again := parseKeys(t, five.run(createCommand+" --takeover")); again != k {
 		t.Error("the new cluster has other keys")
 	}
 	two.boot()
 	two.run(joinCommand)
-	four.awaitHosts("host2 up replica, host4 up replica")
+	five.awaitHosts("host2 up replica, host5 up replica")
 	two.s3(k).check("first", "two")
 }
 
 // storeFirstObject sets up the cluster of the manual.
-func (s *site) storeFirstObject() keys {
+func (s *site) storeFirstObject(r *transcript.Reader) keys {
 	s.Helper()
 	start := time.Now()
-	k := parseKeys(s.T, s.transcribe(commands(s.T, "cluster.md", "Set up a cluster")))
+	k := parseKeys(s.T, r.Follow("cluster.md", "Set up a cluster"))
 	s.hosts[2].s3(k).makeBucket("first")
 	s.hosts[2].s3(k).put("first", "one")
 	s.Logf("from the installed package to the first object: %v", time.Since(start).Round(time.Second))
@@ -117,7 +132,7 @@ func TestOnClusterFileSystem(t *testing.T) {
 	}
 	t.Setenv("OSTOR_MOUNTS", strings.Join(mounts, ":"))
 	s := newSite(t, 3)
-	k := s.storeFirstObject()
+	k := s.storeFirstObject(s.reader().Vary(fileSystemType))
 	for _, h := range s.hosts {
 		h.s3(k).check("first", "one")
 		h.run("ostor config | grep 'hold-for.*3m.*cluster-defaults'")
@@ -135,12 +150,12 @@ func TestSingleHostBecomesCluster(t *testing.T) {
 	s := newSite(t, 2)
 	one, two := s.hosts[0], s.hosts[1]
 	one.add(settings, "listen: 0.0.0.0:9000")
-	k := parseKeys(t, one.run(installDeb(t)[1:]...))
+	k := parseKeys(t, one.run("systemctl enable --now ostor", "ostor account show admin@ostor.local --secrets"))
 	one.s3(k).makeBucket("first")
 	one.s3(k).put("first", "one")
 	one.refuses(createCommand, "run systemctl stop ostor")
 
-	if parseKeys(t, s.transcribe(commands(t, "cluster.md", "Turn a single host into a cluster"))) != k {
+	if parseKeys(t, s.reader().Follow("cluster.md", "Turn a single host into a cluster")) != k {
 		t.Error("the cluster has other keys")
 	}
 	one.expect("ostor", "UnitFileState=disabled")
@@ -164,12 +179,9 @@ func TestSingleHostBecomesCluster(t *testing.T) {
 func TestBothWays(t *testing.T) {
 	begin(t)
 	long := newSite(t, 4)
-	for _, line := range slices.Concat(blocks(t, "reference/cluster-by-hand.md", "Set up a cluster by hand")...) {
-		if !strings.Contains(line, "nginx") {
-			long.play(copies.ReplaceAllString(line, ""))
-		}
-	}
-	k := parseKeys(t, long.play(commands(t, "reference/cluster-by-hand.md", "Add the console and an operator")...))
+	r := long.reader()
+	r.Type(stepsByHand(t)...)
+	k := parseKeys(t, r.Type(referenceSteps(t, "reference/cluster-by-hand.md", "Add the console and an operator")...))
 	long.hosts[3].run(joinCommand)
 	const all = "host1 up replica, host2 up replica, host3 up replica, host4 up"
 	long.hosts[0].awaitHosts(all)
@@ -221,30 +233,6 @@ func TestHostsWithoutConfiguration(t *testing.T) {
 	h.awaitUnit("agent2", "ActiveState=inactive")
 	h.run("! ls " + sharedStore + "/control/hosts/$(cat /local1/host-id)")
 	h.refuses(createCommand, "an agent uses the store on node3")
-}
-
-// varying matches what differs from run to run: keys, versions, the file system, and where servers
-// run.
-var varying = regexp.MustCompile(`(?m)(key  | up  ).*$| \(on \S+\)$|^hold-for .*\n`)
-
-// transcribe plays a block of a document, whose other lines must be the output. "..." stands for
-// any lines, and so does nothing at all after a command.
-func (s *site) transcribe(lines []string) (printed string) {
-	s.Helper()
-	starts := regexp.MustCompile(`(?m)^host\d# .*$`)
-	text := strings.Join(lines, "\n")
-	outputs := starts.Split(text, -1)[1:]
-	for i, command := range starts.FindAllString(text, -1) {
-		out := s.play(command)
-		s.Logf("%s\n%s", command, out)
-		printed += out
-		want := regexp.QuoteMeta(varying.ReplaceAllString(strings.TrimSpace(outputs[i]), "$1"))
-		pattern := regexp.MustCompile(`(?s)^` + strings.ReplaceAll(want, `\.\.\.`, ".*") + `\n$`)
-		if want != "" && !pattern.MatchString(varying.ReplaceAllString(out, "$1")) {
-			s.Errorf("the manual shows another output:%s", outputs[i])
-		}
-	}
-	return printed
 }
 
 // s3 returns a user of the host's own gateway.

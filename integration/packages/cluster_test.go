@@ -4,13 +4,13 @@ package packages
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
-)
 
-// copies is the flag that the manual leaves out on file systems without such attributes.
-var copies = regexp.MustCompile(` --vstorage-attr \S+`)
+	"ostor/integration/internal/transcript"
+)
 
 // TestCluster makes a cluster of one host with the commands that the manual has for its first host,
 // up to nginx. A tmpfs stands for the cluster file system.
@@ -20,18 +20,10 @@ func TestCluster(t *testing.T) {
 	m.addAddress("10.0.0.1")
 	install := installDeb(t)[0]
 	m.run(install, "mkdir /mnt/cluster", "mount -t tmpfs -o mode=755 cluster /mnt/cluster")
-	var out string
-	for _, step := range blocks(t, "reference/cluster-by-hand.md", "Set up a cluster by hand") {
-		if strings.Contains(step[0], "nginx") {
-			break
-		}
-		for _, line := range step {
-			if command, ok := strings.CutPrefix(line, "host1# "); ok {
-				out = m.run(copies.ReplaceAllString(command, ""))
-			}
-		}
-	}
-	k := parseKeys(t, out)
+	r := m.reader()
+	k := parseKeys(t, r.Type(slices.DeleteFunc(stepsByHand(t), func(s transcript.Step) bool {
+		return s.Prompt != "host1#"
+	})...))
 	const gateway = "10.0.0.1:9000"
 	u := m.user(gateway, k)
 	m.awaitCluster(u)
@@ -44,9 +36,7 @@ func TestCluster(t *testing.T) {
 	m.awaitCluster(u)
 	u.check("first", "one")
 
-	for _, line := range commands(t, "cluster.md", "The configuration service") {
-		m.run(strings.TrimPrefix(line, "host1# "))
-	}
+	r.Type(referenceSteps(t, "reference/cluster.md", "Most replicas are lost")...)
 	contains(t, m.run("ostor-ctl get-config"), gateway)
 
 	// A package restarts both services, as in an upgrade.
@@ -69,6 +59,29 @@ func TestCluster(t *testing.T) {
 	for _, unit := range append(units, "ostor-backup.timer") {
 		m.expect(unit, "ActiveState=inactive")
 	}
+}
+
+// copies is the flag that the manual leaves out on file systems without such attributes.
+var copies = regexp.MustCompile(` --vstorage-attr \S+`)
+
+// stepsByHand returns the commands that set up a cluster by hand, up to nginx.
+func stepsByHand(t *testing.T) []transcript.Step {
+	t.Helper()
+	all := referenceSteps(t, "reference/cluster-by-hand.md", "Set up a cluster by hand")
+	for i := range all {
+		all[i].Command = copies.ReplaceAllString(all[i].Command, "")
+	}
+	return slices.DeleteFunc(all, func(s transcript.Step) bool { return strings.Contains(s.Command, "nginx") })
+}
+
+// referenceSteps returns the commands of a section that leaves their output out.
+func referenceSteps(t *testing.T, page, title string) []transcript.Step {
+	t.Helper()
+	all := slices.Concat(transcript.Read(t, page, title)...)
+	for i := range all {
+		all[i].Shown = "...\n"
+	}
+	return all
 }
 
 // awaitCluster waits until all services work, and the gateway of a user answers.

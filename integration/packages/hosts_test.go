@@ -24,6 +24,7 @@ type site struct {
 	bridge  network
 	mounts  []string // what the hosts see as /mnt/cluster
 	backups string   // what they see as /backup
+	deb     string   // the package that new hosts install
 }
 
 // host is a machine of a site.
@@ -39,6 +40,7 @@ type host struct {
 func newSite(t *testing.T, n int) *site {
 	t.Helper()
 	s := &site{T: t, bridge: newNetwork(t), mounts: clusterMounts(t), backups: publicDir(t, t.TempDir())}
+	s.deb = built(t, debFile)
 	s.bridge.ip("link add br0 up type bridge")
 	for range n {
 		s.addHost()
@@ -79,7 +81,7 @@ func (s *site) addHost() *host {
 		"link set "+h.hostname+" master br0 up")
 	h.network.ip("address add "+h.ip+"/24 dev eth0", "link set eth0 up", "link set lo up")
 
-	h.machine = unpackMachine(s.T, built(s.T, debFile))
+	h.machine = unpackMachine(s.T, s.deb)
 	h.options = []string{"--network-namespace-path", "/proc/" + h.network.pid + "/ns/net",
 		"--bind", s.mounts[len(s.hosts)%len(s.mounts)] + ":/mnt/cluster", "--bind", s.backups + ":/backup"}
 	harness.Must(s, os.WriteFile(h.dir+"/etc/hostname", []byte(h.hostname+"\n"), 0o644))
@@ -87,21 +89,6 @@ func (s *site) addHost() *host {
 	h.run(installDeb(s.T)[0])
 	s.hosts = append(s.hosts, h)
 	return h
-}
-
-// play runs the lines of a document that begin with a prompt such as "host1# ", each on its host.
-// It returns all that they print.
-func (s *site) play(lines ...string) string {
-	s.Helper()
-	var out strings.Builder
-	for _, line := range lines {
-		for _, h := range s.hosts {
-			if command, ok := strings.CutPrefix(line, h.hostname+"# "); ok {
-				out.WriteString(h.run(command))
-			}
-		}
-	}
-	return out.String()
 }
 
 // cutPower ends all processes of the host at once. The others get no answer from it, not even a

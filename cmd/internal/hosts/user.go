@@ -20,7 +20,8 @@ func checkInstallation(ctx context.Context) (*serviceUser, error) {
 	}
 	if !agentUnit.isInstalled(ctx) || !replicaUnit.isInstalled(ctx) {
 		return nil, refuse("systemd does not run here, or lacks the units %s and %s: install the package of ostor. "+
-			"For other supervisors, see docs/cluster.md", agentUnit, replicaUnit)
+			"For other supervisors, see \"Without the configuration service\" in docs/reference/cluster.md",
+			agentUnit, replicaUnit)
 	}
 	u, err := user.Lookup("ostor")
 	if err != nil {

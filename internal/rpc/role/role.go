@@ -54,7 +54,7 @@ func Check(cert *x509.Certificate, r Role) error {
 		return nil
 	}
 	return fault.New(fault.Denied, "the certificate of %q lacks the alternative name URI:%s, so it is not for this "+
-		"use: make another one as docs/cluster.md says in \"Certificates\"", cert.Subject, r.URI())
+		"use: make another one as docs/reference/cluster.md says in \"Certificates\"", cert.Subject, r.URI())
 }
 
 // Require returns cfg with the rule that the certificate of the other side has the role r.
