@@ -125,17 +125,14 @@ func TestChart(t *testing.T) {
 	}
 }
 
-// TestGuide checks the YAML in docs/kubernetes.md: manifests, and values for the chart. Only the
-// types of Rook are unknown here.
+// TestGuide checks the YAML in docs/kubernetes.md and docs/reference/helm.md: manifests, and values
+// for the chart. Only the types of Rook are unknown here.
 func TestGuide(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/kubernetes.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := strings.Split(string(text), "\n```yaml\n")[1:]
+	text := read(t, "../../docs/kubernetes.md") + read(t, "../../docs/reference/helm.md")
+	blocks := strings.Split(text, "\n```yaml\n")[1:]
 	if len(blocks) < 5 {
-		t.Fatalf("docs/kubernetes.md has only %d blocks of YAML", len(blocks))
+		t.Fatalf("the pages have only %d blocks of YAML", len(blocks))
 	}
 	decoder := kinds(t)
 	for _, block := range blocks {

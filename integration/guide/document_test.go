@@ -27,6 +27,7 @@ var pages = []string{
 	"slow.md",
 	"reference/metrics.md",
 	"proxy.md",
+	"reference/proxies.md",
 	"upgrade.md",
 	"reference/cluster.md",
 	"reference/cluster-by-hand.md",
@@ -41,9 +42,6 @@ var notRun = map[string]string{
 	"MooseFS":                               "a line of /etc/fstab, which needs that file system",
 	"GlusterFS":                             "a line of /etc/fstab, which needs that file system",
 	"Objects that a repair may have harmed": "needs a harmed object: backup.TestManualFindsWhat040HasHarmed runs it",
-	"HAProxy with HTTPS":                    "needs certbot: packages.TestHTTPSByProxy runs it",
-	"Caddy":                                 "needs certbot: packages.TestHTTPSByProxy runs it",
-	"Traefik":                               "needs certbot: packages.TestHTTPSByProxy runs it",
 }
 
 // steps returns the commands of a section of the manual, for site.do.

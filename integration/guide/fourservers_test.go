@@ -65,9 +65,14 @@ func TestFourServers(t *testing.T) {
 	s.do(steps(t, "moosefs.md", "Start the other services")...)
 	s.do(steps(t, "moosefs.md", "Create the cluster")...)
 	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
-	s.do(steps(t, "proxy.md", "Load balancers")...)
+	s.do(steps(t, "proxy.md", "Prepare the gateways")...)
 	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
-	s.do(steps(t, "proxy.md", "HAProxy")...)
+	const lastServer = "  server host3 10.0.0.3:9000\n"
+	for _, st := range steps(t, "proxy.md", "Set up HAProxy") { // on each host, and with a fourth gateway
+		st.Prompt = "each#"
+		st.Command = strings.Replace(st.Command, lastServer, lastServer+"  server host4 10.0.0.4:9000\n", 1)
+		s.do(st)
+	}
 	user := s.hosts[0].run("ostor-s3-admin create-user -e user@example.com")
 	s.hosts[0].run("ostor-ctl status")
 	c := awss3.New(s.client(user, 2).Options(), func(o *awss3.Options) { // through HAProxy on host2

@@ -43,7 +43,7 @@ func TestOneHost(t *testing.T) {
 	s = newSite(t, 1)
 	h, s.home = s.hosts[0], dir // with the certificates of the first one
 	h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml")
-	s.do(steps(t, "proxy.md", "The client address")...)
+	s.do(steps(t, "reference/proxies.md", "The client address")...)
 	s.do(steps(t, "reference/metrics.md", "The metrics endpoint")...)
 	s.do(steps(t, "reference/cluster.md", "Without the configuration service")...)
 	s.awaitServices(h, 10, "OS", "NS", "S3GW")

@@ -12,7 +12,7 @@ import (
 
 // backUpToS3 prepares the page's backups. Another ostor is the S3 server.
 func (s *site) backUpToS3() {
-	server := newSite(s.T, s.page, "for-"+s.namespace)
+	server := newSite(s.T, s.manual, "for-"+s.namespace)
 	server.sh(`kubectl create secret generic keys --from-literal={root-user=backup,root-password=its-secret-key}
 		helm install ostor contrib/helm/ostor -f values.yaml --set 'rootUser.existingSecret=keys,buckets={backups}'
 		kubectl rollout status statefulset/ostor`)
@@ -26,10 +26,9 @@ func (s *site) backUpToVolume() {
 }
 
 func (s *site) prepareBackups(endpoint string) {
-	variables := s.page.find(s.T, "Backups", "PASSPHRASE").text
-	s.write("backup.env", strings.Replace(variables, "https://s3.example.net", endpoint, 1))
-	s.run("Backups", "create secret")
-	s.add("Backups", "backup:")
+	s.reader.Fill("https://s3.example.net", endpoint)
+	s.run("kubernetes.md", "Make backups", "create secret")
+	s.add("kubernetes.md", "Make backups", "backup:")
 	s.set("backup: {every: 15s, resources: {requests: {cpu: 50m, memory: 64Mi}}}")
 }
 
@@ -47,20 +46,21 @@ func (s *site) awaitBackup() {
 	})
 }
 
-// restoreBucket deletes an object, and gets it back with the command for a kind of pod.
-func (s *site) restoreBucket(where string) {
+// restoreBucket deletes an object, and gets it back with a command in the pod that makes the backups.
+func (s *site) restoreBucket(pod string) {
 	s.checkObjects()
 	s.awaitBackup()
-	s.env = append(s.env, "WHEN="+time.Now().UTC().Format(time.RFC3339))
+	s.run("kubernetes.md", "Make backups", "last backup")
+	s.reader.Fill("--at 2h", "--at "+time.Now().UTC().Format(time.RFC3339)).Fill("ostor-0 -c backup", pod+" -c backup")
 	time.Sleep(time.Second) // a snapshot without the object must have a later time, in seconds
 	harness.Must(s, s.client().do(http.MethodDelete, "photos", s.stored[0]))
-	s.run("Restore a bucket", where)
+	s.run("kubernetes.md", "Restore a bucket", "restore")
 	s.checkObjects()
 }
 
 func (s *site) restore() {
-	s.run("Restore the store", "helm install")
-	s.run("Restore the store", "helm upgrade")
+	s.run("reference/helm.md", "Restore the store", "helm install")
+	s.run("reference/helm.md", "Restore the store", "helm upgrade")
 	s.checkObjects()
 	s.awaitBackup() // the restored store goes on with the same repository
 }
@@ -68,13 +68,17 @@ func (s *site) restore() {
 // failToRestore lacks the passphrase. The commands must end, show the reason, and start no pod.
 func (s *site) failToRestore() {
 	s.set("backup: {existingSecret: ''}")
-	out := s.sh("%s", s.page.find(s.T, "Restore the store", "helm install").text)
+	var out string
+	for _, step := range s.steps("reference/helm.md", "Restore the store", "helm install") {
+		out += s.sh("%s", step.Command)
+	}
 	if !strings.Contains(out, "passphrase") {
 		s.Errorf("the restore does not ask for the passphrase:\n%s", out)
 	}
-	if out, err := s.try(s.page.find(s.T, "Restore the store", "helm upgrade").text); err == nil || s.podIDs() != "" {
+	start := s.steps("reference/helm.md", "Restore the store", "helm upgrade")[0]
+	if out, err := s.try(start.Command); err == nil || s.podIDs() != "" {
 		s.Fatalf("ostor starts after a restore that has failed:\n%s", out)
 	}
-	s.run("Uninstall", "helm")
+	s.run("reference/helm.md", "Uninstall", "helm")
 	s.set("backup: {existingSecret: ostor-backup}")
 }

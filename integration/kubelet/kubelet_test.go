@@ -10,16 +10,16 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// TestPage plays the page in several namespaces at once, because each mostly waits.
+// TestPage plays the guide and the reference in several namespaces at once, because each mostly waits.
 func TestPage(t *testing.T) {
 	if os.Getenv("OSTOR_KUBELET") == "" {
 		t.Skip("needs a kubelet: run `make kubelet`")
 	}
-	p := readPage(t)
+	p := readManual(t)
 	s := newSite(t, p, "shop")
 	s.sh(`docker load -i %q/ostor-*-image-*.tar && docker push ostor registry.example.com/ostor:0.4.0`,
 		oldRelease(t).Dist(t))
-	s.run("Push the image", "docker")
+	s.run("kubernetes.md", "Push the image", "docker")
 	s.sh("docker push ostor registry.example.com/ostor:next")
 	s.sh("kubectl create serviceaccount web")
 
@@ -48,15 +48,15 @@ func newPod(s *site) {
 	s.install()
 	s.awaitWell()
 	secret := s.sh("kubectl get secret ostor-root -o jsonpath={.data.root-password} | base64 -d")
-	if !strings.Contains(s.run("The first account", "show"), secret) {
+	if !strings.Contains(s.run("kubernetes.md", "Get the first keys", "show"), secret) {
 		s.Error("the first account lacks the key of secret/ostor-root")
 	}
 	s.declare()
 	s.backUpToS3()
-	s.add("Keys for pods", "issuer:")
+	s.add("reference/helm.md", "Keys for pods", "issuer:")
 	s.upgrade()
 	s.await(applyLog, "created")
-	s.run("Buckets and users", "logs ostor-0")
+	s.run("kubernetes.md", "Give an application a bucket and a key", "logs ostor-0")
 	s.checkObjects()
 	s.exchangeToken()
 
@@ -78,7 +78,7 @@ func newPod(s *site) {
 	s.checkObjects()
 	s.awaitBackup()
 	s.uninstall()
-	s.add("Install", "cluster:")
+	s.add("kubernetes.md", "Install", "cluster:")
 	s.restore()
 	s.uninstall()
 }
@@ -92,7 +92,7 @@ func oldPod(s *site) {
 	s.refuse("--set image.tag=next", "image.repository")
 	s.upgrade()
 	s.checkObjects()
-	s.run("Scale a cluster", "delete pod")
+	s.run("reference/helm.md", "Scale a cluster", "delete pod")
 	s.checkObjects()
 	s.crash()
 	s.loseNode()
@@ -100,13 +100,13 @@ func oldPod(s *site) {
 	s.backUpToVolume()
 	s.upgrade()
 	s.awaitBackup()
-	s.run("Backups", "cronjob")
+	s.run("reference/helm.md", "Verify the backups", "cronjob")
 	s.uninstall()
 	s.set("rootUser: {existingSecret: ostor-root}")
 	s.failToRestore()
 	s.restore()
 
-	s.run("Uninstall", "helm")
+	s.run("reference/helm.md", "Uninstall", "helm")
 	s.refuse("--install -f values.yaml --set cluster.enabled=true", "one pod into a cluster")
 	s.install()
 	s.checkObjects()
@@ -115,38 +115,39 @@ func oldPod(s *site) {
 
 // newCluster takes a cluster through all that is planned, which no client may notice.
 func newCluster(s *site) {
-	s.add("Install", "cluster:")
-	s.add("Keys for pods", "issuer:")
+	s.add("kubernetes.md", "Install", "cluster:")
+	s.add("reference/helm.md", "Keys for pods", "issuer:")
 	s.install()
 	s.awaitWell()
 	if log := s.sh("kubectl logs ostor-0"); strings.Contains(log, "has no effect") {
 		s.Errorf("the agent warns of the chart's settings:\n%s", log)
 	}
-	s.run("The first account", "create")
+	s.run("kubernetes.md", "Get the first keys", "create")
 	s.declare()
 	s.backUpToS3()
 	s.upgrade()
-	s.run("Buckets and users", "logs job")
+	s.reader.Fill("logs ostor-0", "logs job/ostor-apply")
+	s.run("kubernetes.md", "Give an application a bucket and a key", "logs ostor-0")
 	s.exchangeToken()
-	s.restoreBucket("deployment")
+	s.restoreBucket("deployment/ostor-backup")
 	s.unnoticed(func() {
-		s.run("Upgrade", "refused")
+		s.run("reference/helm.md", "Upgrades that the chart refuses", "FAILED")
 		s.set("image: {tag: next}")
 		s.upgrade()
 		s.scale(1)
 	})
 	s.checkNoLeaseExpired()
 	s.awaitBackup()
-	s.run("Backups", "cronjob")
+	s.run("reference/helm.md", "Verify the backups", "cronjob")
 	s.uninstall()
-	s.add("Install", "cluster:")
+	s.add("kubernetes.md", "Install", "cluster:")
 	s.restore()
 	s.uninstall()
 }
 
 // oldCluster upgrades a cluster of the old release, and restores a CronJob's backup as one pod.
 func oldCluster(s *site) {
-	s.add("Install", "cluster:")
+	s.add("kubernetes.md", "Install", "cluster:")
 	s.declare()
 	s.installOld()
 	s.refuse("--set image.tag=next", "a cluster into one pod")
@@ -157,8 +158,8 @@ func oldCluster(s *site) {
 	}
 	s.redeclare()
 	s.unnoticed(func() {
-		s.run("Scale a cluster", "delete pod")
-		s.run("Scale a cluster", "add-services")
+		s.run("reference/helm.md", "Scale a cluster", "delete pod")
+		s.run("reference/helm.md", "Scale a cluster", "add-services")
 		s.await(status, "7 of 7 work")
 	})
 	s.sh(`kubectl create job backup --from=cronjob/ostor-backup
@@ -171,9 +172,9 @@ func oldCluster(s *site) {
 
 // accidents kills the pods of a cluster that has its own CA and claim.
 func accidents(s *site) {
-	s.add("Install", "cluster:")
-	s.run("Argo CD and other tools that only render", "openssl")
-	s.add("Argo CD and other tools that only render", "existingAuthority")
+	s.add("kubernetes.md", "Install", "cluster:")
+	s.run("reference/helm.md", "Argo CD and other tools that only render", "openssl")
+	s.add("reference/helm.md", "Argo CD and other tools that only render", "existingAuthority")
 	s.createClaim("own", "ReadWriteMany")
 	s.set("storage: {existingClaim: own}")
 	s.declare()

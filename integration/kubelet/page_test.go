@@ -1,78 +1,54 @@
 package kubelet
 
 import (
-	"os"
-	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
 )
 
-// page has the code blocks of docs/kubernetes.md.
-type page []*block
+// manual has the blocks of code of the pages on Kubernetes.
+type manual []*block
 
 type block struct {
-	heading, language, text string
-	output                  string // that the page shows for commands
-	used                    atomic.Bool
+	page, heading, text string
+	used                atomic.Bool
 }
 
-func readPage(t *testing.T) (p page) {
+func readManual(t *testing.T) (m manual) {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/kubernetes.md")
-	harness.Must(t, err)
-	heading := ""
-	parts := regexp.MustCompile("(?ms)^#+ (.*?)$|^```([a-z]*)\n(.*?)^```")
-	for _, m := range parts.FindAllStringSubmatch(string(text), -1) {
-		switch {
-		case m[1] != "":
-			heading = m[1]
-		case m[2] == "text":
-			p[len(p)-1].output = m[3]
-		default:
-			p = append(p, &block{heading: heading, language: m[2], text: m[3]})
+	for _, page := range []string{"kubernetes.md", "reference/helm.md"} {
+		for _, section := range transcript.Sections(t, page) {
+			for _, text := range section.Blocks {
+				m = append(m, &block{page: page, heading: section.Title, text: text})
+			}
 		}
 	}
-	return p
+	return m
 }
 
 // find returns the first block below a heading that has some words.
-func (p page) find(t *testing.T, heading, words string) *block {
+func (m manual) find(t *testing.T, page, heading, words string) *block {
 	t.Helper()
-	for _, b := range p {
-		if b.heading == heading && strings.Contains(b.text, words) {
-			b.used.Store(true)
-			return b
-		}
+	i := slices.IndexFunc(m, func(b *block) bool {
+		return b.page == page && b.heading == heading && strings.Contains(b.text, words)
+	})
+	if i < 0 {
+		t.Fatalf("the section %q of %s has no block with %q", heading, page, words)
 	}
-	t.Fatalf("the section %q has no block with %q", heading, words)
-	return nil
+	m[i].used.Store(true)
+	return m[i]
 }
 
-// checkAllRan reports commands that no test has run. Rook's would need its images. The package
-// chart checks the YAML.
-func (p page) checkAllRan(t *testing.T) {
+// checkAllRan reports transcripts that no test has run. The package chart checks the YAML. Rook's
+// command is no transcript, because it would need Rook's images.
+func (m manual) checkAllRan(t *testing.T) {
 	t.Helper()
-	for _, b := range p {
-		if !b.used.Load() && b.language != "yaml" && b.heading != "CephFS with Rook" {
+	for _, b := range m {
+		if !b.used.Load() && transcript.Parse(b.text) != nil {
 			t.Errorf("no test has run this block of %q:\n%s", b.heading, b.text)
 		}
 	}
-}
-
-// variable matches what differs between runs: words with digits, and the units of sizes.
-var variable = regexp.MustCompile(`\w*\d[\w.]*( [KMG]?i?B\b)?`)
-
-// shows reports whether out has the output of the page, in which ... stands for any text.
-func (b *block) shows(out string) bool {
-	plain := func(s string) string { return strings.Join(strings.Fields(variable.ReplaceAllString(s, "0")), " ") }
-	rest, found := plain(out), false
-	for part := range strings.SplitSeq(b.output, "...") {
-		if _, rest, found = strings.Cut(rest, plain(part)); !found {
-			return false
-		}
-	}
-	return true
 }

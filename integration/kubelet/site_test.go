@@ -15,6 +15,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/transcript"
 )
 
 var patiently = harness.Within(4 * time.Minute).Every(2 * time.Second)
@@ -22,7 +23,8 @@ var patiently = harness.Within(4 * time.Minute).Every(2 * time.Second)
 // site is a reader of the page, with a directory and a namespace at the security level restricted.
 type site struct {
 	*testing.T
-	page      page
+	manual    manual
+	reader    *transcript.Reader
 	namespace string
 	dir       string
 	env       []string
@@ -30,14 +32,17 @@ type site struct {
 	stored    []string                  // keys in the bucket photos
 }
 
-func newSite(t *testing.T, p page, namespace string) *site {
+func newSite(t *testing.T, m manual, namespace string) *site {
 	t.Helper()
-	s := &site{T: t, page: p, namespace: namespace, dir: t.TempDir(), values: map[string]map[string]any{}}
+	s := &site{T: t, manual: m, namespace: namespace, dir: t.TempDir(), values: map[string]map[string]any{}}
+	// The same commands run for one pod and for clusters of several sizes.
+	s.reader = transcript.NewReader(t, s.typeStep).MayFail("ostor status", "--set image.tag").
+		Vary(`\d+ (?:new pods|of \d+ work|objects)`, `\([\d.]+ \w*B\)`)
 	s.env = append(os.Environ(), "KUBECONFIG="+s.dir+"/kubeconfig")
 	s.sh(`ln -s %q/{contrib,dist} . && cp %q kubeconfig`, releases.Root(t), os.Getenv("KUBECONFIG"))
 	s.sh(`kubectl create namespace %s && kubectl config set-context --current --namespace %[1]s
 		kubectl label namespace %[1]s pod-security.kubernetes.io/enforce=restricted`, namespace)
-	s.add("Install", "image:")
+	s.add("kubernetes.md", "Install", "image:")
 	s.set("resources: {requests: {cpu: 100m, memory: 128Mi}}") // all sites share one small node
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -70,16 +75,23 @@ func (s *site) sh(format string, args ...any) string {
 	return out
 }
 
-// run runs a block of the page once, and compares its output with the page's.
-func (s *site) run(heading, words string) string {
+// typeStep runs a command of the manual, whose namespace is default.
+func (s *site) typeStep(step transcript.Step) (string, error) {
+	out, err := s.try(step.Command)
+	s.Logf("%s $ %s\n%s", time.Now().Format(time.TimeOnly), step.Command, out)
+	return strings.ReplaceAll(out, s.namespace, "default"), err
+}
+
+// steps returns the commands of the first block below a heading that has some words.
+func (s *site) steps(page, heading, words string) []transcript.Step {
 	s.Helper()
-	b := s.page.find(s.T, heading, words)
-	out := s.sh("%s", b.text)
-	s.Logf("%s\n%s%s", time.Now().Format(time.TimeOnly), b.text, out)
-	if !b.shows(strings.ReplaceAll(out, s.namespace, "default")) {
-		s.Errorf("the page shows another output:\n%s", b.output)
-	}
-	return out
+	return transcript.Parse(s.manual.find(s.T, page, heading, words).text)
+}
+
+// run runs such a block once, and compares its output with the page's.
+func (s *site) run(page, heading, words string) string {
+	s.Helper()
+	return s.reader.Type(s.steps(page, heading, words)...)
 }
 
 // await repeats commands until they print some words, with any exit code.
@@ -95,9 +107,9 @@ func (s *site) await(script, words string) (out string) {
 }
 
 // add adds values of the page to values.yaml.
-func (s *site) add(heading, words string) {
+func (s *site) add(page, heading, words string) {
 	s.Helper()
-	s.set(s.page.find(s.T, heading, words).text)
+	s.set(s.manual.find(s.T, page, heading, words).text)
 }
 
 // set changes values.yaml at its second level.

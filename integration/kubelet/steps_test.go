@@ -22,7 +22,7 @@ func (s *site) pods(field string) string {
 
 func (s *site) podIDs() string { return s.pods("metadata.uid") }
 
-func (s *site) install() { s.run("Install", "helm install") }
+func (s *site) install() { s.run("kubernetes.md", "Install", "helm install") }
 
 // installOld installs the chart and the image of the old release. values.yaml gets the new tag.
 func (s *site) installOld() {
@@ -34,7 +34,7 @@ func (s *site) installOld() {
 
 // upgrade applies values.yaml, and checks that the commands have waited for each pod.
 func (s *site) upgrade() {
-	s.run("Upgrade", "-f values.yaml")
+	s.run("kubernetes.md", "Change values or upgrade", "-f values.yaml")
 	for image := range strings.FieldsSeq(s.pods("spec.containers[0].image")) {
 		if !strings.HasSuffix(image, fmt.Sprint(":", s.values["image"]["tag"])) {
 			s.Errorf("after the upgrade, a pod runs %s", image)
@@ -66,7 +66,7 @@ func (s *site) scale(hosts int) {
 func (s *site) awaitWell() {
 	s.Helper()
 	s.await(status, "All is well.")
-	s.run("Install", "ostor status")
+	s.run("kubernetes.md", "Install", "ostor status")
 }
 
 // checkNoLeaseExpired checks that ostor-0 has got only services that their last owner had released.
@@ -89,7 +89,7 @@ func (s *site) crash() {
 // loseNode replaces a pod that does nothing any more. The new one has none of its local files.
 func (s *site) loseNode() {
 	s.signaller("ostor-0")("SIGSTOP")
-	s.run("When a pod dies", "--force")
+	s.run("reference/helm.md", "When a pod dies", "--force")
 	s.checkObjects()
 	s.awaitWell()
 }
@@ -99,24 +99,21 @@ func (s *site) removeLostHost() {
 	s.await(status, "ostor-2 sends no heartbeats")
 	s.await(status, "6 of 6 work")
 	s.await(status, "name servers     3 of 3 work")
-	report := s.run("When a pod dies", "ostor status")
+	report := s.run("reference/helm.md", "When a pod dies", "ostor status")
 	_, advice, _ := strings.Cut(report, "run in another pod: ")
 	advice, _, _ = strings.Cut(advice, "\n")
 	id := regexp.MustCompile(`[0-9a-f]{16}`)
-	b := s.page.find(s.T, "When a pod dies", "remove")
-	command := id.ReplaceAllString(b.text, id.FindString(advice))
-	if !strings.HasSuffix(command, " -- "+advice+"\n") {
+	remove := s.steps("reference/helm.md", "When a pod dies", "is removed")[0]
+	if command := id.ReplaceAllString(remove.Command, id.FindString(advice)); !strings.HasSuffix(command, " -- "+advice) {
 		s.Fatalf("the status advises %q, and the page %q", advice, command)
 	}
-	if out := s.sh("%s", command); !b.shows(out) {
-		s.Errorf("the page does not show the output %q", out)
-	}
+	s.reader.Type(remove)
 	s.awaitWell()
 }
 
 func (s *site) uninstall() {
-	s.run("Uninstall", "helm")
-	s.run("Uninstall", "delete pvc")
+	s.run("reference/helm.md", "Uninstall", "helm")
+	s.run("reference/helm.md", "Uninstall", "delete pvc")
 	s.await("kubectl get all", "No resources found")
 }
 
@@ -127,8 +124,8 @@ func (s *site) createClaim(name, mode string) {
 
 // declare prepares the user web and the bucket photos.
 func (s *site) declare() {
-	s.run("Buckets and users", "create secret")
-	s.add("Buckets and users", "declared:")
+	s.run("kubernetes.md", "Give an application a bucket and a key", "create secret")
+	s.add("kubernetes.md", "Give an application a bucket and a key", "declared:")
 }
 
 // redeclare changes a secret key and adds a customer, which must restart no pod.
@@ -154,8 +151,8 @@ func (s *site) redeclare() {
 
 // exchangeToken gets temporary keys for the token of a service account.
 func (s *site) exchangeToken() {
-	s.run("Keys for pods", "--raw")
-	role := regexp.MustCompile(`arn:aws:\S+`).FindString(s.run("Keys for pods", "add-trust"))
+	s.run("reference/helm.md", "Keys for pods", "--raw")
+	role := regexp.MustCompile(`arn:aws:\S+`).FindString(s.run("reference/helm.md", "Keys for pods", "add-trust"))
 	form := url.Values{"Action": {"AssumeRoleWithWebIdentity"}, "Version": {"2011-06-15"}, "RoleArn": {role},
 		"RoleSessionName": {"web"}, "WebIdentityToken": {s.sh("kubectl -n shop create token web --audience ostor")}}
 	c := s.client()

@@ -11,8 +11,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"regexp"
-	"strings"
 	"testing"
 
 	"ostor/integration/internal/harness"
@@ -58,7 +56,7 @@ func startInternet(m *machine) internet {
 		`key certbot { algorithm hmac-sha256; secret "`+i.secret+`"; };`,
 		`zone example.com { type primary; file "zone"; update-policy { grant certbot zonesub TXT; }; };`)
 	m.add("/var/cache/bind/zone", "$TTL 60", "@ SOA dns admin 1 60 60 60 60", "@ NS dns", "dns A "+dnsServer)
-	m.add("/var/cache/bind/zone", commands(m.T, "https.md", "Name the host")...)
+	m.add("/var/cache/bind/zone", commands(m.T, "https.md", "Name the hosts")...)
 	m.add("/srv/pebble.json", pebbleSettings)
 	harness.Must(m, harness.SelfSigned(m.dir+"/srv/pebble.crt", m.dir+"/srv/pebble.key", "IP:"+dnsServer))
 	m.run("systemctl start named", "systemd-run --unit pebble -E PEBBLE_VA_NOSLEEP=1 -E PEBBLE_WFE_NONCEREJECT=0 "+
@@ -86,7 +84,7 @@ func (i internet) connect(m *machine) {
 func (i internet) certify(m *machine) {
 	m.Helper()
 	i.connect(m)
-	m.follow("https.md", "Get a certificate", "SECRET", i.secret)
+	m.reader().Fill("SECRET", i.secret).Follow("https.md", "Get a certificate")
 }
 
 // client returns a transport that checks certificates, and finds every name at an address in the
@@ -104,26 +102,4 @@ func (i internet) client(m *machine, ip string) *http.Transport {
 			}
 			return inside.DialContext(ctx, network, net.JoinHostPort(ip, port))
 		}}
-}
-
-// typed matches a command after its prompt, with its here-document or its further lines.
-var typed = regexp.MustCompile(`(?m)^(?:each)?# (.*<<'END'\n(?s:.*?)\nEND$|(?:.*\\\n)*.*)`)
-
-// follow runs the commands of a section. Each must print the lines that the manual shows below it,
-// up to a final "...". fill has pairs of a text that readers must replace, and its replacement.
-func (m *machine) follow(page, title string, fill ...string) {
-	m.Helper()
-	for _, lines := range blocksAsWritten(m.T, page, title) {
-		text := strings.NewReplacer(fill...).Replace(lines)
-		shown := typed.Split(text, -1)
-		if shown[0] != "" {
-			m.Fatalf("a block below %q begins without a prompt: %s", title, shown[0])
-		}
-		for n, command := range typed.FindAllStringSubmatch(text, -1) {
-			out := m.run(command[1])
-			for line := range strings.Lines(shown[n+1]) {
-				contains(m.T, out, strings.TrimSuffix(strings.TrimSpace(line), "..."))
-			}
-		}
-	}
 }

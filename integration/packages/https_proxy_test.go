@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,13 +19,14 @@ import (
 
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
 )
 
-// recipe is a proxy of docs/proxy.md, with the limits that the page names.
+// recipe is a proxy of the manual, with the limits that docs/reference/proxies.md names.
 type recipe struct {
 	name       string
 	proxy      conform.Proxy
-	sections   []string
+	setUp      func(*transcript.Reader)
 	program    string // where its program from OSTOR_PROXIES goes; "" = it is Debian's
 	mtime      string // how boto3 sees the metadata mtime
 	tlsVersion bool   // policies see s3:TlsVersion
@@ -32,13 +34,21 @@ type recipe struct {
 }
 
 var recipes = []recipe{
-	{"HAProxy", conform.HAProxy, []string{"HAProxy", "HAProxy with HTTPS"}, "", "mtime", true, seamless},
-	{"Caddy", conform.Caddy, []string{"Caddy"}, "/usr/bin/caddy", "Mtime", false, needsRetries},
-	{"Caddy of Debian", conform.Caddy, []string{"Caddy"}, "", "Mtime", false, needsRetries},
-	{"Traefik", conform.Traefik, []string{"Traefik"}, "/usr/local/bin/traefik", "Mtime", false, needsRetries},
+	{"HAProxy", conform.HAProxy, setUpHAProxy, "", "mtime", true, seamless},
+	{"Caddy", conform.Caddy, setUpCaddy, "/usr/bin/caddy", "Mtime", false, needsRetries},
+	{"Caddy of Debian", conform.Caddy, setUpCaddy, "", "Mtime", false, needsRetries},
+	{"Traefik", conform.Traefik, setUpTraefik, "/usr/local/bin/traefik", "Mtime", false, needsRetries},
 }
 
-// TestHTTPSByProxy follows each recipe. Of its four gateways, the first is real, and the others
+func setUpHAProxy(r *transcript.Reader) {
+	r.Follow("proxy.md", "Set up HAProxy")
+	r.Follow("proxy.md", "Add HTTPS and the console")
+}
+
+func setUpCaddy(r *transcript.Reader)   { r.Follow("reference/proxies.md", "Caddy") }
+func setUpTraefik(r *transcript.Reader) { r.Follow("reference/proxies.md", "Traefik") }
+
+// TestHTTPSByProxy follows each recipe. Of its three gateways, the first is real, and the others
 // refuse connections.
 func TestHTTPSByProxy(t *testing.T) {
 	beginHTTPS(t)
@@ -80,7 +90,7 @@ func startProxy(t *testing.T, r recipe) proxied {
 	if r.program != "" {
 		onHost(t, "cp", filepath.Join(os.Getenv("OSTOR_PROXIES"), filepath.Base(r.program)), m.dir+r.program)
 	}
-	for n := range 4 {
+	for n := range 3 {
 		m.addAddress("10.0.0." + strconv.Itoa(n+1))
 	}
 	install := installDeb(t)
@@ -92,17 +102,19 @@ func startProxy(t *testing.T, r recipe) proxied {
 	k := parseKeys(t, m.run(install[1:]...))
 	i := startInternet(m)
 	i.certify(m)
-	m.follow("proxy.md", "Load balancers", "ostor-agentd", "ostor")
+	reader := m.reader().Fill("ostor-agentd", "ostor").Fill("10.0.0.5", "10.0.0.0/24")
+	reader.Follow("proxy.md", "Prepare the gateways")
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(m.try("journalctl --lines 30 --unit " + string(r.proxy) + " | cut -c-300"))
 		}
 	})
-	for _, section := range r.sections {
-		m.follow("proxy.md", section)
-	}
+	r.setUp(reader)
 	p := proxied{user{t, i.client(m, publicIP), s3Domain, k}, r, m, i}
 	p.awaitCertificate(m, secureS3)
+	if r.proxy == conform.HAProxy {
+		reader.Await(slices.Concat(transcript.Read(t, "proxy.md", "See that it works")...)...)
+	}
 	m.tryHTTPS(k)
 	return p
 }

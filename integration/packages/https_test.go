@@ -25,8 +25,10 @@ func TestHTTPSOnOneHost(t *testing.T) {
 	k := parseKeys(t, m.run(installDeb(t)...))
 	i := startInternet(m)
 	i.certify(m)
-	m.follow("https.md", "Give it to ostor")
-	m.follow("https.md", "Serve it on one host")
+	r := m.reader()
+	r.Follow("https.md", "Give the certificate to ostor")
+	r.Follow("https.md", "Turn on HTTPS")
+	r.Follow("https.md", "On a single host")
 	m.tryHTTPS(k)
 	u := user{t, i.client(m, publicIP), s3Domain, k}
 	u.signIn("https://console.example.com:9001")
@@ -35,8 +37,12 @@ func TestHTTPSOnOneHost(t *testing.T) {
 	contains(t, m.run("stat -c '%U %a' /etc/ostor/https.pem"), "ostor 600")
 
 	started := m.property("ostor", "InvocationID")
-	u.duringRenewal(m, func() { m.follow("https.md", "Renewal") }, seamless)
+	u.duringRenewal(m, func() { r.Follow("https.md", "Check the renewal") }, seamless)
 	u.duringRenewal(m, m.renewByTimer, seamless)
+	u.duringRenewal(m, func() {
+		m.run("certbot renew --force-renewal --no-directory-hooks", "cp /etc/letsencrypt/live/ostor/*.pem .")
+		r.Follow("https.md", "Use a certificate that you have")
+	}, seamless)
 	u.awaitCertificate(m, "https://console.example.com:9001")
 	m.expect("ostor", "InvocationID="+started)
 
@@ -50,14 +56,16 @@ func TestHTTPSInCluster(t *testing.T) {
 	beginHTTPS(t)
 	s := newSite(t, 2)
 	first, second := s.hosts[0], s.hosts[1]
-	k := parseKeys(t, first.run("ostor cluster create /mnt/cluster/ostor"))
+	k := parseKeys(t, second.run("ostor cluster create /mnt/cluster/ostor"))
 	i := startInternet(first.machine)
 	second.network.ip("route add 192.0.2.0/24 via " + first.ip)
 	for _, h := range s.hosts {
 		i.certify(h.machine)
-		h.follow("https.md", "Give it to ostor")
-		h.follow("https.md", "Serve it in a cluster")
 	}
+	r := s.reader().Fill("host3", second.hostname).Fill("10.0.0.3", second.ip)
+	r.Follow("https.md", "Give the certificate to ostor")
+	r.Follow("https.md", "Turn on HTTPS")
+	r.Follow("https.md", "In a cluster")
 	second.tryHTTPS(k)
 	for _, h := range s.hosts {
 		u := user{t, i.client(first.machine, h.ip), s3Domain, k}
@@ -71,12 +79,12 @@ func TestHTTPSInCluster(t *testing.T) {
 	})
 }
 
-// tryHTTPS makes the bucket photos with a real client.
+// tryHTTPS makes the bucket photos with a real client, and leaves the keys to later clients.
 func (m *machine) tryHTTPS(k keys) {
 	m.Helper()
 	m.env = append(m.env, "AWS_ACCESS_KEY_ID="+k.access, "AWS_SECRET_ACCESS_KEY="+k.secret,
 		"AWS_EC2_METADATA_DISABLED=true")
-	m.follow("https.md", "Try it")
+	m.reader().Follow("https.md", "Try it")
 }
 
 // photosURL is the bucket of tryHTTPS.

@@ -6,12 +6,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/transcript"
 )
 
 // TestImage runs the commands of docs/install.md, and then starts the image on its volume after
@@ -19,7 +22,7 @@ import (
 func TestImage(t *testing.T) {
 	begin(t)
 	e := newEngine(t)
-	u := e.install(built(t, imageFile), "")
+	u := e.followGuide()
 	u.signIn(localConsole)
 	u.put("pictures", "one")
 	e.run("docker kill ostor")
@@ -99,7 +102,7 @@ func upgradeImage(t *testing.T, r releases.Release) {
 type engine struct {
 	*testing.T
 	dir   string
-	lines []string // of docs/install.md: load, run, health, create-user
+	lines []string // of docs/install.md: load, run, status, account create
 }
 
 func newEngine(t *testing.T) *engine {
@@ -108,7 +111,7 @@ func newEngine(t *testing.T) *engine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &engine{t, dir, commands(t, "install.md", "A container")}
+	e := &engine{t, dir, commandsOf(slices.Concat(transcript.Read(t, "install.md", "A container")...))}
 	t.Cleanup(func() {
 		if t.Failed() {
 			log, _ := e.try("docker logs ostor")
@@ -122,7 +125,21 @@ func newEngine(t *testing.T) *engine {
 	return e
 }
 
-// install runs all commands of the document for an image.
+// followGuide starts the image as docs/install.md says, and compares the output.
+func (e *engine) followGuide() (u user) {
+	e.Helper()
+	transcript.NewReader(e.T, func(s transcript.Step) (string, error) {
+		if !strings.HasPrefix(s.Command, "docker run ") {
+			return e.try("cd " + filepath.Dir(built(e.T, imageFile)) + " && " + s.Command)
+		}
+		out := e.run(e.inSandbox(s.Command, ""))
+		u = e.awaitHealth()
+		return out, nil
+	}).Fill("amd64", runtime.GOARCH).Follow("install.md", "A container")
+	return u
+}
+
+// install loads and starts any image with the commands of the guide, and creates its account.
 func (e *engine) install(image, options string) user {
 	e.Helper()
 	e.run("cd " + filepath.Dir(image) + " && " + e.lines[0])
@@ -131,15 +148,22 @@ func (e *engine) install(image, options string) user {
 	return u
 }
 
-// start runs a new container. It gets no published ports and no control groups, because both may
-// not work in a sandbox. As with Docker, --read-only leaves it no /run and no /tmp.
+// start runs a new container.
 func (e *engine) start(options string) user {
 	e.Helper()
-	const ports = "-p 9000:9000 -p 9001:9001"
-	contains(e.T, e.lines[1], ports)
-	e.run(strings.Replace(e.lines[1], ports, "--network none --cgroups disabled --ulimit nofile=4096:4096 "+
-		"--ulimit nproc=4096:4096 --read-only-tmpfs=false --cap-drop ALL "+options, 1))
+	e.run(e.inSandbox(e.lines[1], options))
 	return e.awaitHealth()
+}
+
+// inSandbox adds options to a docker run. The container gets no published ports and no control
+// groups, because both may not work in a sandbox. As with Docker, --read-only leaves it no /run and
+// no /tmp.
+func (e *engine) inSandbox(command, options string) string {
+	e.Helper()
+	const ports = "-p 9000:9000 -p 9001:9001"
+	contains(e.T, command, ports)
+	return strings.Replace(command, ports, "--network none --cgroups disabled --ulimit nofile=4096:4096 "+
+		"--ulimit nproc=4096:4096 --read-only-tmpfs=false --cap-drop ALL "+options, 1)
 }
 
 // awaitHealth waits until the container can serve, and returns its first user.
@@ -147,7 +171,7 @@ func (e *engine) awaitHealth() user {
 	e.Helper()
 	var pid int
 	await(e.T, "a healthy container", func() (string, bool) {
-		out, err := e.try(e.lines[2])
+		out, err := e.try("docker exec ostor ostor health")
 		pid, _ = strconv.Atoi(strings.TrimSpace(e.run("docker inspect --format '{{.State.Pid}}' ostor")))
 		if pid == 0 {
 			e.Fatal("the container has ended")

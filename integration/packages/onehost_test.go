@@ -4,17 +4,28 @@ package packages
 
 import (
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/transcript"
 )
 
 // installDeb returns the commands that install the deb, start the store and show its keys.
 func installDeb(t *testing.T) []string {
 	t.Helper()
-	return commands(t, "install.md", "Debian and Ubuntu")
+	return commandsOf(slices.Concat(transcript.Read(t, "install.md", "Install the package")[0],
+		transcript.Read(t, "install.md", "Start the store")[0]))
+}
+
+// commandsOf returns the commands of steps, with the names of the files for this machine.
+func commandsOf(steps []transcript.Step) (lines []string) {
+	for _, s := range steps {
+		lines = append(lines, strings.ReplaceAll(s.Command, "amd64", runtime.GOARCH))
+	}
+	return lines
 }
 
 // byLinks spells commands as all releases know them. 0.2.0 lacks ostor admin.
@@ -41,12 +52,13 @@ func (m *machine) firstObject(lines ...string) user {
 func TestDeb(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
-	install := installDeb(t)
-	m.run(install[0])
+	install, r := installDeb(t), m.reader().Fill("amd64", runtime.GOARCH)
+	r.Follow("install.md", "Install the package")
 	for _, unit := range []string{"ostor", "ostor-cfgd", "ostor-agentd", "ostor-backup.timer"} {
 		m.expect(unit, "ActiveState=inactive", "UnitFileState=disabled")
 	}
-	u := m.firstObject(install[1:]...)
+	r.Follow("install.md", "Start the store")
+	u := m.firstObject(install[2])
 	if strings.Contains(m.awaitLog("ostor", "access key"), u.secret) {
 		t.Error("the journal has the secret key")
 	}
@@ -63,6 +75,9 @@ func TestDeb(t *testing.T) {
 	u.check("first", "one")
 	m.kill("ostor", "QUIT") // the Go runtime ends the program as it does after a panic
 	u.put("first", "two")
+
+	m.addAddress(publicIP)
+	r.Follow("install.md", "Serve other computers")
 
 	m.add(settings, "access-log: /var/log/ostor/access.log")
 	m.reboot()
@@ -180,11 +195,11 @@ func TestBackup(t *testing.T) {
 	m.backUpByTimer(false)
 
 	m.env = []string{"OSTOR_MOUNT=/var/lib/ostor/data", "NAMES=/backup/ostor"}
-	m.run(commands(t, "recovery.md", "Back up metadata and keys")...)
+	m.run(commands(t, repairReference, nameBackup)...)
 	m.run("systemctl stop ostor")
 	names := strings.TrimSpace(m.run("echo $OSTOR_MOUNT/services/08*"))
 	m.run("rm -r " + names)
-	for _, line := range commands(t, "recovery.md", "A name server is damaged or gone") {
+	for _, line := range commands(t, repairReference, lostNames) {
 		m.run(strings.Replace(line, "0800000000000001", filepath.Base(names), 1))
 	}
 	m.run("systemctl start ostor") // it can use the files that root has made
@@ -196,7 +211,7 @@ func TestBackup(t *testing.T) {
 // delay of up to an hour is taken from the timer. Without contents it makes a name backup.
 func (m *machine) backUpByTimer(contents bool) {
 	m.Helper()
-	everyDay := blocks(m.T, "backup.md", "Daily backups")
+	everyDay := blocks(m.T, backupReference, "Daily backups")
 	keys, done := everyDay[0], ", with contents"
 	if !contents {
 		keys = slices.DeleteFunc(keys, func(line string) bool { return strings.HasPrefix(line, "backup-contents:") })
@@ -220,7 +235,7 @@ func (m *machine) backUpByTimer(contents bool) {
 func TestRPM(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, rpmFile))
-	install := commands(t, "install.md", "Fedora, RHEL and SUSE")
+	install := commands(t, "reference/packages.md", "Fedora, RHEL and SUSE")
 	m.run(install[0] + " --nodeps --force-debian")
 	m.firstObject(installDeb(t)[1:]...)
 	m.run("rpm -e ostor --force-debian")
@@ -231,6 +246,6 @@ func TestRPM(t *testing.T) {
 func TestTarball(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, tarballFile))
-	m.run(commands(t, "install.md", "Other systems")...)
+	m.run(commands(t, "reference/packages.md", "Other systems")...)
 	m.firstObject(installDeb(t)[1:]...)
 }

@@ -37,10 +37,11 @@ func TestSameBytes(t *testing.T) {
 	}
 }
 
-// TestSignature checks the signature as docs/install.md says.
+// TestSignature checks the signature as docs/reference/packages.md says.
 func TestSignature(t *testing.T) {
 	begin(t)
-	check := exec.Command("sh", "-ec", strings.Join(commands(t, "install.md", "Check a download"), "\n"))
+	lines := commands(t, "reference/packages.md", "Check a download")
+	check := exec.Command("sh", "-ec", strings.Join(lines, "\n"))
 	check.Dir = filepath.Dir(built(t, "SHA256SUMS.sig"))
 	harness.Run(t, check)
 }
