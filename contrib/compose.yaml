@@ -1,4 +1,5 @@
-# A store in a container: docker compose -f contrib/compose.yaml up -d. docs/install.md explains it.
+# A store in a container: docker compose -f contrib/compose.yaml up -d
+# docs/reference/packages.md explains the image.
 # The password of the user admin comes from the environment, or from a file .env beside this one.
 services:
   ostor:

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Writes dist/SHA256SUMS, and signs it with the SSH key in the file SIGNING_KEY. Without that file, a
 # CI system can give the key itself in SIGNING_KEY_TEXT. allowed_signers has the public key.
-# docs/install.md says how to check the signature.
+# docs/reference/packages.md says how to check the signature.
 set -euo pipefail
 cd dist
 rm -f SHA256SUMS* allowed_signers

@@ -5,6 +5,6 @@
 //
 // The key is stored with the object in an [Envelope], encrypted with an outer key that is never
 // stored beside it: the key that the customer sends with each request (SSE-C), a key of the cluster
-// (SSE-S3), or one of a key management service (SSE-KMS). docs/security.md says what this protects
-// from.
+// (SSE-S3), or one of a key management service (SSE-KMS). docs/reference/security.md says what
+// this protects from.
 package sse

@@ -7,10 +7,10 @@ import (
 )
 
 // Proxy is a program in front of a site. The requests that it changes or answers itself are left
-// out. docs/proxy.md names those that clients may send.
+// out. docs/reference/proxies.md names those that clients may send.
 type Proxy string
 
-// The proxies of docs/proxy.md.
+// The proxies of docs/proxy.md and docs/reference/proxies.md.
 const (
 	Nginx   Proxy = "nginx"
 	HAProxy Proxy = "haproxy"

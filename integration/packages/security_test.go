@@ -18,7 +18,7 @@ func TestSecurityGuide(t *testing.T) {
 	u.makeBucket("first")
 	u.put("first", "one")
 
-	const authority = "cat /mnt/cluster/ostor/control/ca.crt"
+	const authority = "cat /var/lib/ostor/local/ca.crt"
 	before := first.run(authority)
 	third.cutPower()
 	r.Follow("security.md", "After a break-in")

@@ -50,7 +50,7 @@ type cost struct {
 
 // TestCosts sends expensive requests to the gateway, in this process and without a connection, and
 // checks what they cost. With OSTOR_COSTS=1 and -v it prints them, for the limits in
-// docs/security.md. It is not parallel, so that no other test takes memory at the same time.
+// docs/reference/security.md. It is not parallel, so that no other test takes memory meanwhile.
 func TestCosts(t *testing.T) {
 	longtest.Only(t, "collects garbage thousands of times")
 	s := newSite(t, 2, 1)

@@ -1,4 +1,4 @@
-# Settings of the chart. docs/kubernetes.md explains them, with recipes for shared volumes.
+# Settings of the chart. docs/kubernetes.md is the guide, and docs/reference/helm.md has the rest.
 
 image:
   repository: ostor
