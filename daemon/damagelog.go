@@ -288,6 +288,6 @@ func repairSamples(r discovery.Repairs) (all []sample) {
 		help: "objects whose damage in a file was repaired; shown for 30 days"})
 	add(last, sample{name: "ostor_repair_time_seconds", help: "Unix time of the last repair of damage in a file"})
 	add(unrepaired, sample{name: "ostor_unrepairable_objects",
-		help: "at least so many objects have damage in a file that could not be repaired"})
+		help: "objects whose damage in a file could not be repaired; there may be more"})
 	return all
 }

@@ -213,7 +213,7 @@ func (m *HostMetrics) problemIn(name string, x *dto.Metric, host, log string) (p
 	case name == "ostor_cluster_key_missing":
 		p = agent.Problem{What: "the cluster key is missing or damaged for " + host + ": no gateway can start there",
 			Advice: "put a copy back before ostor restarts. The file is control/cluster.key in DIR, and " +
-				"docs/recovery.md says where to find a copy"}
+				"docs/reference/repair.md says where to find a copy"}
 	case strings.HasSuffix(name, "_store_damaged"):
 		p = agent.Problem{Down: true, What: service + " has a damaged page: requests for its keys fail",
 			Advice: "restore a name server (its id begins with 08) from a backup, or rebuild an object server (its " +
@@ -273,7 +273,8 @@ func newStatusCollector(e *Env) prometheus.Collector {
 		for state, n := range counts {
 			all = append(all, sample{name: "ostor_status_problems", kind: gauge, value: number(n),
 				labels: prometheus.Labels{"state": state},
-				help:   "problems of ostor status that this host sees, by state: degraded, unknown or down"})
+				help: "problems that ostor status would report, as this host sees them, by state: degraded, " +
+					"unknown or down"})
 		}
 		return all, nil
 	}}

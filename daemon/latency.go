@@ -149,7 +149,7 @@ type timedObjects struct {
 
 func newTimedObjects(srv *objserver.Server, s *Service) *timedObjects {
 	of := newLatencies("ostor_os_req_latency_ms",
-		"Milliseconds that an object server needed for a request; only of objects and ranges up to 128 KiB.", s)
+		"Milliseconds that an object server needed for a request; only objects and ranges up to 128 KiB count.", s)
 	return &timedObjects{Server: srv, create: of("CreateObject", "CREATE_OBJECT"),
 		clone: of("CloneObject", "CLONE_OBJECT"), read: of("ReadObject", "READ"), locate: of("Locate", "LOCATE")}
 }

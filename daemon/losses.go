@@ -89,6 +89,7 @@ func newLossCollector(marks loss.Marks, servers loss.Servers) *slowCollector {
 	return &slowCollector{read: func() ([]sample, error) {
 		lost, err := marks.Recheck(context.Background(), servers)
 		return []sample{{name: "ostor_lost_objects", kind: gauge, value: number(loss.Count(lost)),
-			help: "at least so many objects of the volume have lost or damaged contents: see ostor status"}}, err
+			help: "objects of the volume whose contents are known to be lost or damaged; there may be more: see " +
+				"ostor status"}}, err
 	}}
 }

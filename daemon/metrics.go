@@ -153,13 +153,13 @@ type mountCollector struct{ c *fsbackend.Counters }
 
 // mountTable has the metrics of the mount: ostor_mount_<name>.
 var mountTable = []metric[fsbackend.Counters]{
-	{"reads_total", counter, "preads on the mount",
+	{"reads_total", counter, "reads (pread) on the mount",
 		func(c *fsbackend.Counters) float64 { return number(c.Reads.Load()) }},
-	{"read_seconds_total", counter, "time that the preads took together",
+	{"read_seconds_total", counter, "total time of all reads (pread) on the mount",
 		func(c *fsbackend.Counters) float64 { return time.Duration(c.ReadNanos.Load()).Seconds() }},
 	{"read_bytes_total", counter, "bytes read from the mount",
 		func(c *fsbackend.Counters) float64 { return number(c.ReadBytes.Load()) }},
-	{"writes_total", counter, "pwrites on the mount",
+	{"writes_total", counter, "writes (pwrite) on the mount",
 		func(c *fsbackend.Counters) float64 { return number(c.Writes.Load()) }},
 	{"written_bytes_total", counter, "bytes written to the mount",
 		func(c *fsbackend.Counters) float64 { return number(c.WrittenBytes.Load()) }},

@@ -92,7 +92,7 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		s.metrics = func() []sample {
 			all := nameMetrics(srv.Stats(), allows(e.Config.OldMetricNames))
 			return append(all, sample{name: "ostor_ns_backups_total", kind: counter,
-				help: "finished backups (ostor ctl backup)", value: number(s.backups.Load())})
+				help: "finished name backups (ostor ctl backup)", value: number(s.backups.Load())})
 		}
 		handler := rpc.WithCheck(namerpc.Handler(names), wire.OpCheck, func(ctx context.Context) error {
 			if err := srv.Check(ctx); err != nil {

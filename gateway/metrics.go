@@ -67,7 +67,8 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus
 		Name: "ostor_s3gw_get_req_latency_ms", Buckets: latencyBuckets,
 		Help: "Milliseconds from the last byte of a GetObject request to the first byte of its reply."})
 	cache := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ostor_s3gw_bucket_cache_total",
-		Help: "Lookups in the cache of bucket records: hit, same (asked, and not modified), read; and evicted."},
+		Help: "Lookups in the cache of bucket records, by event: hit, same (the name server confirmed the cached " +
+			"record), read (it sent a new record), or evicted."},
 		[]string{"event"})
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
@@ -84,7 +85,7 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus
 		logDropped: counter("ostor_s3gw_bucket_log_dropped_total",
 			"Lines of the access logs of buckets that could not be delivered."),
 		unspooled: counter("ostor_s3gw_unprotected_uploads_total",
-			"Uploads of which no copy could be kept, so that they fail if their object server does."),
+			"Uploads that fail if their object server fails, because the gateway could not keep a copy to send again."),
 		replicated: counter("ostor_s3gw_replicated_total", "Changes of objects that were replicated."),
 		copied:     counter("ostor_s3gw_replicated_bytes_total", "Bytes of replicated objects."),
 		refused: counter("ostor_s3gw_replication_failed_total",
@@ -133,12 +134,14 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus
 
 var (
 	bucketRequests = prometheus.NewDesc("ostor_s3gw_bucket_req_total",
-		"S3 requests by bucket and kind; _other: buckets that are not among the thousand last used, or do not exist.",
+		"S3 requests by bucket and kind; _other stands for buckets that do not exist, or are not among the thousand "+
+			"most recently used.",
 		[]string{"bucket", "kind"}, nil)
 	bucketBytes = prometheus.NewDesc("ostor_s3gw_bucket_bytes_total",
 		"Bytes of request (in) and reply (out) bodies by bucket.", []string{"bucket", "direction"}, nil)
 	userRequests = prometheus.NewDesc("ostor_s3gw_user_req_total",
-		"S3 requests by user and kind; _other: users that are not among the thousand last seen, and bad signatures.",
+		"S3 requests by user and kind; _other stands for wrong signatures, and for users who are not among the "+
+			"thousand most recently seen.",
 		[]string{"user", "kind"}, nil)
 	userBytes = prometheus.NewDesc("ostor_s3gw_user_bytes_total",
 		"Bytes of request (in) and reply (out) bodies by user.", []string{"user", "direction"}, nil)

@@ -554,7 +554,8 @@ func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*
 	}
 	if ids := away[cluster.TypeName]; len(ids) > 0 {
 		h.add(true, plural(ids, "name server")+isOrAre(ids)+
-			" unavailable: requests for some or all objects wait or fail"+h.onHosts(". Last seen on ", ids, last), advice)
+			" unavailable: requests for some or all objects wait or fail"+
+			h.onHosts(". Last seen on ", ids, last), advice)
 	}
 	if ids := away[cluster.TypeObject]; len(ids) > 0 {
 		h.add(true, plural(ids, "object server")+isOrAre(ids)+
@@ -569,7 +570,7 @@ func (h *Health) lostFilesAdvice(id cluster.ServiceID) string {
 	if id.Type() == cluster.TypeName {
 		return first + h.supervisor.whileStopped(fmt.Sprintf("ostor ctl restore DIR --service %s --backup-dir NAMES, "+
 			"then %s", id, rebuildCommand)) + ". Replace NAMES with the directory of your name backups. " +
-			"docs/recovery.md has other ways"
+			"docs/reference/repair.md has other ways"
 	}
 	return first + h.supervisor.whileStopped(rebuildCommand) + ". If the whole directory is gone, give up the " +
 		"objects that it held with ostor ctl accept-loss DIR --service " + id.String()

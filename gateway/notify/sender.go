@@ -55,8 +55,8 @@ const targetsTTL = 5 * time.Second
 func New(o Options) (*Sender, error) {
 	s := &Sender{Options: o,
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ostor_s3gw_events_total",
-			Help: "Attempts to send events of buckets, by target and result: sent, failed, refused for good; " +
-				"and dropped, because there is no such target."},
+			Help: "Attempts to send events of buckets, by target and result: sent, failed, refused (for good), or " +
+				"dropped (there is no such target)."},
 			[]string{"target", "result"}),
 		pending: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "ostor_s3gw_events_pending",
 			Help: "Events that are being sent to a target."}, []string{"target"})}

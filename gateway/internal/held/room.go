@@ -64,7 +64,7 @@ const (
 func NewRoom(o Options) *Room {
 	m := &Room{opts: o, began: time.Now(), requests: map[*Request]struct{}{}, services: map[uint64]int{},
 		outcomes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ostor_s3gw_held_total",
-			Help: "Held requests that have ended: served, timed_out, client_left; and refused, as too many waited."},
+			Help: "Held requests that have ended: served, timed_out, client_left, or refused (too many were waiting)."},
 			[]string{"outcome"}),
 		waits: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "ostor_s3gw_held_seconds",
 			Help:    "Time for which a request was held.",
@@ -145,7 +145,8 @@ func (m *Room) now() time.Duration { return time.Since(m.began) }
 
 var (
 	heldRequests = prometheus.NewDesc("ostor_s3gw_held_requests",
-		"Requests that wait for a service that moves or pauses; 16 zeros: for the mount. No series without any.",
+		"Requests that wait for a service that moves or pauses. A label of 16 zeros means the mount. The series "+
+			"exists only while requests wait.",
 		[]string{"waits_for"}, nil)
 	heldBytes = prometheus.NewDesc("ostor_s3gw_held_bytes", "Memory that is counted for held requests.", nil, nil)
 )
