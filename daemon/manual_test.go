@@ -25,7 +25,7 @@ import (
 	"ostor/internal/testkit/manualtest"
 )
 
-const manualPage = "../docs/monitoring.md"
+const manualPage = "../docs/reference/metrics.md"
 
 // documented is a row of the manual's table of metrics.
 type documented struct {

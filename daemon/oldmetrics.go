@@ -35,7 +35,7 @@ func onlyOld(name, help string, get func(internals) float64) oldMetric {
 }
 
 // oldMetrics has all old names. Config.OldMetricNames turns them off. A test compares the table
-// with docs/monitoring.md.
+// with docs/reference/metrics.md.
 var oldMetrics = []oldMetric{
 	renamed("ostor_ns_guards_expired", "ostor_ns_guards_expired_total"),
 	renamed("ostor_ns_queued", "ostor_ns_garbage_queued_total"),

@@ -109,7 +109,7 @@ func TestPanelsOfRepairs(t *testing.T) {
 		test += fmt.Sprintf("      - {expr: %q, exp_samples: [%s]}\n",
 			strings.ReplaceAll(queries[tc.panel], "$volume", tc.volume), tc.want)
 	}
-	manual := readDocument(t, "docs/monitoring.md") // its table is generated from the real metrics
+	manual := readDocument(t, "docs/reference/metrics.md") // its table is generated from the real metrics
 	for _, name := range regexp.MustCompile(`ostor_\w+`).FindAllString(test, -1) {
 		if !strings.Contains(manual, "| `"+name+"`") && !strings.Contains(manual, "| `"+name+"{") {
 			t.Errorf("there is no metric %s", name)

@@ -28,7 +28,7 @@ import (
 
 const monitoring = "../../contrib/monitoring/"
 
-// TestMonitoring follows docs/monitoring.md with a real Prometheus, and with a host whose agent
+// TestMonitoring lets a real Prometheus with our configuration watch a host whose agent
 // runs a gateway, a name server and an object server. Each query of the dashboards and each
 // recording rule must return data, and no alert may have an error.
 func TestMonitoring(t *testing.T) {
@@ -73,10 +73,10 @@ func TestMonitoring(t *testing.T) {
 	checkTop(t, s, load)
 }
 
-// checkTop runs the commands of docs/monitoring.md with ostor ctl top, while clients work.
+// checkTop runs the commands of docs/reference/status.md with ostor ctl top, while clients work.
 func checkTop(t *testing.T, s *site, work func()) {
 	t.Helper()
-	document, err := os.ReadFile("../../docs/monitoring.md")
+	document, err := os.ReadFile("../../docs/reference/status.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,37 +156,25 @@ type prometheus struct {
 	url string
 }
 
-// startPrometheus runs the commands of docs/monitoring.md, but with other paths. Then it starts
-// Prometheus with our configuration, a target, and short intervals.
+// startPrometheus starts Prometheus with our configuration, a target, and short intervals.
+// packages.TestMonitoringGuides runs the commands with which the manual installs it.
 func startPrometheus(t *testing.T, target, token string) *prometheus {
 	t.Helper()
-	document, err := os.ReadFile("../../docs/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	dir := t.TempDir()
-	commands := regexp.MustCompile(`(?m)^    (apt-get install prometheus\n(    .*\n)+)`).FindSubmatch(document)
-	if commands == nil {
-		t.Fatal("docs/monitoring.md does not install Prometheus")
-	}
-	script := strings.NewReplacer("/etc/prometheus", dir, "/etc/ostor/metrics-token", token, "-g prometheus ", "",
-		"apt-get", ":", "systemctl", ":").Replace(string(commands[1]))
-	cmd := exec.Command("bash", "-ec", script)
-	cmd.Dir = "../.."
-	harness.Run(t, cmd)
+	harness.Must(t, os.CopyFS(dir, os.DirFS(monitoring)))
+	harness.Must(t, os.Symlink(token, filepath.Join(dir, "ostor-token")))
 
 	file := filepath.Join(dir, "prometheus.yml")
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := regexp.MustCompile(`(?m)^.*10\.0\.0\.[23]:9100\n`).ReplaceAllString(string(b), "")
-	text = strings.NewReplacer("10.0.0.1:9100", target, "_interval: 15s", "_interval: 500ms", "_timeout: 10s",
-		"_timeout: 500ms").Replace(text)
+	text := strings.NewReplacer("127.0.0.1:9110", target, "_interval: 15s", "_interval: 500ms", "_timeout: 10s",
+		"_timeout: 500ms").Replace(string(b))
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd = exec.Command("/usr/bin/prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
+	cmd := exec.Command("/usr/bin/prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
 		"--web.listen-address=127.0.0.1:0")
 	server := harness.Start(t, harness.EndWithParent(cmd, syscall.SIGKILL), syscall.SIGKILL)
 	listening := regexp.MustCompile(`msg="Listening on" address=(\S+)\s`)

@@ -18,7 +18,7 @@ import (
 	"ostor/integration/internal/promise"
 )
 
-// clusterFault is a row of a table in docs/monitoring.md, with the way to cause it and to end it.
+// clusterFault is a row of a table in docs/reference/status.md, with the way to cause it and to end it.
 // Host 1 looks at the cluster.
 type clusterFault struct {
 	promise.Row

@@ -49,7 +49,7 @@ var backupFaults = []fault{
 		},
 	},
 	{
-		Row: failing("its disk is unmounted", "are gone", 10*time.Second),
+		Row: failing("a backup disk is unmounted", "are gone", 10*time.Second),
 		prepare: func(s *store) {
 			s.mountBackup(s.names, "", syscall.MS_BIND, "")
 			backedUp(s)
@@ -62,7 +62,7 @@ var backupFaults = []fault{
 		},
 	},
 	{
-		Row: failing("another store's repository replaces it", "are gone", 10*time.Second), prepare: backedUp,
+		Row: failing("a repository is replaced by another store's", "are gone", 10*time.Second), prepare: backedUp,
 		cause: func(s *store) {
 			s.run(`mv "$BACKUP" "$BACKUP.own"; mkdir "$BACKUP"; ostor init other
 				OSTOR_LOCAL_DIR=$PWD/other-host ostor backup other "$BACKUP"`, 0)
@@ -86,7 +86,7 @@ var backupFaults = []fault{
 		follow: func(s *store, a promise.Advice) { s.obey(a, "--key-file", 0) },
 	},
 	{
-		Row: failing("a backup may not write", "has failed", 10*time.Second),
+		Row: failing("a backup has no right to write", "has failed", 10*time.Second),
 		prepare: func(s *store) {
 			s.mountBackup("tmpfs", "tmpfs", 0, "size=64m")
 			backedUp(s)
@@ -102,7 +102,7 @@ var backupFaults = []fault{
 		},
 	},
 	{
-		Row: failing("its disk is full", "is full", 10*time.Second),
+		Row: failing("a backup disk is full", "is full", 10*time.Second),
 		prepare: func(s *store) {
 			s.mountBackup("tmpfs", "tmpfs", 0, "size=8m")
 			backedUp(s)
@@ -115,7 +115,7 @@ var backupFaults = []fault{
 		},
 	},
 	{
-		Row:     failing("its disk hangs", "hangs", time.Minute),
+		Row:     failing("a backup disk hangs", "hangs", time.Minute),
 		prepare: func(s *store) { s.scheduled(`--backup-dir "$BACKUP"`) },
 		cause: func(s *store) {
 			device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0) // nobody answers it
@@ -133,10 +133,10 @@ var backupFaults = []fault{
 			s.no(syscall.Unmount(s.backup, syscall.MNT_FORCE|syscall.MNT_DETACH))
 		},
 	},
-	bucketFault("its bucket refuses the keys", "has failed", "the right to read", func(w http.ResponseWriter) {
+	bucketFault("a backup bucket refuses the keys", "has failed", "the right to read", func(w http.ResponseWriter) {
 		http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
 	}),
-	bucketFault("its bucket is unreachable", "s3://", "its server", func(http.ResponseWriter) {
+	bucketFault("a backup bucket is unreachable", "s3://", "its server", func(http.ResponseWriter) {
 		panic(http.ErrAbortHandler)
 	}),
 	{

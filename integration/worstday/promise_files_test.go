@@ -124,7 +124,7 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     promise.Mended("one copy of a root is damaged", ""),
+		Row:     promise.Mended("one of the two copies of a tree's root is damaged", ""),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()

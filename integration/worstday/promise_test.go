@@ -16,7 +16,7 @@ import (
 	"ostor/integration/internal/promise"
 )
 
-// fault is a row of a table in docs/monitoring.md, with the way to cause it and to end it.
+// fault is a row of a table in docs/reference/status.md, with the way to cause it and to end it.
 type fault struct {
 	promise.Row
 	// prepare starts the store; nil = store.up. The store must be well afterwards.

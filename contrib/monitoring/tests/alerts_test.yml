@@ -462,6 +462,7 @@ tests:
             exp_annotations:
               summary: Host 10.0.0.2:9100 does not answer
               description: >-
-                Other hosts take its services over, so clients can go on. Run ostor ctl status on another
-                host, then repair or restart this one.
+                If this is the only server, clients cannot reach their data. In a cluster, other hosts
+                take its services over. Run ostor status, on another host if you have one, and
+                follow its advice.
               runbook: docs/recovery.md#a-host-is-gone

@@ -3,7 +3,7 @@
 // then follows the printed advice, and [Watch.Well] waits until all four are content again.
 //
 // The faults of one host are in integration/worstday, and those of a cluster in integration/guide.
-// Their tables are in docs/monitoring.md. The package has no goroutines.
+// Their tables are in docs/reference/status.md. The package has no goroutines.
 package promise
 
 import (
@@ -55,21 +55,21 @@ func Mended(fault, alert string) Row {
 	return Row{Fault: fault, State: Well, Within: 90 * time.Second, Alert: alert}
 }
 
-// Table checks the table with a name in docs/monitoring.md. make docs writes it.
+// Table checks the table with a name in docs/reference/status.md. make docs writes it.
 func Table(t *testing.T, name string, rows []Row) {
 	t.Helper()
 	cells := [][]string{{"fault", "status", "it says", "within", "alert"}}
 	for _, r := range rows {
 		state, alert := string(r.State), "none"
 		if r.State == Well {
-			state = "ends well by itself"
+			state = "recovers by itself"
 		}
 		if r.Alert != "" {
 			alert = "`" + r.Alert + "`"
 		}
 		cells = append(cells, []string{r.Fault, state, r.Says, fmt.Sprintf("%.0f s", r.Within.Seconds()), alert})
 	}
-	manualtest.Table(t, "../../docs/monitoring.md", name, cells)
+	manualtest.Table(t, "../../docs/reference/status.md", name, cells)
 }
 
 // Watch looks at a store as its operator does.
