@@ -21,8 +21,12 @@ func createAccount(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "create-account -n NAME {-e ADDRESS | -i ID} [-V ID]",
 		Short: "add a key set with a key pair to an account or user",
-		Long: `create-account gives an account or user a key set: a named set of keys, for example for an application.
-They have the same permissions as the other keys. A key set can be deleted without changing the others.`,
+		Long: `Despite its name, create-account does not create an account; ostor account create does.
+create-account gives an existing account or user a key set: a named set of additional access keys,
+for example for one application.
+
+The new keys have the same rights as the holder's other keys, unless you restrict them with
+set-policy -n. You can delete a key set without affecting the other keys.`,
 		Example: "  ostor admin create-account -n backup -e user@email.com",
 	}).withUser()
 	name := s.withAccount()
@@ -48,8 +52,10 @@ func legacyOwner(a *admin.Account) admin.LegacyOwner {
 
 func listAccounts(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
-		Use:     "list-user-accounts {-e ADDRESS | -i ID} [-V ID]",
-		Short:   "list the key sets of an account or user",
+		Use:   "list-user-accounts {-e ADDRESS | -i ID} [-V ID]",
+		Short: "list the key sets of an account or user",
+		Long: `list-user-accounts lists the key sets of an account or user. A key set is a named set of additional
+access keys. To list accounts, use ostor account list.`,
 		Example: "  ostor admin list-user-accounts -e user@email.com",
 	}).withUser()
 	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
@@ -66,8 +72,10 @@ func listAccounts(open opener) *cobra.Command {
 
 func queryAccount(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
-		Use:     "query-account-info -n NAME {-e ADDRESS | -i ID} [-V ID]",
-		Short:   "show a key set with its keys",
+		Use:   "query-account-info -n NAME {-e ADDRESS | -i ID} [-V ID]",
+		Short: "show a key set with its keys",
+		Long: `query-account-info shows one key set of an account or user, with its keys. A key set is a named set
+of additional access keys. To show an account, use ostor account show.`,
 		Example: "  ostor admin query-account-info -n backup -e user@email.com",
 	}).withUser()
 	name := s.withAccount()
@@ -85,8 +93,10 @@ func queryAccount(open opener) *cobra.Command {
 
 func deleteAccount(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
-		Use:     "delete-account -n NAME {-e ADDRESS | -i ID} [-V ID]",
-		Short:   "delete a key set with its keys",
+		Use:   "delete-account -n NAME {-e ADDRESS | -i ID} [-V ID]",
+		Short: "delete a key set with its keys",
+		Long: `Despite its name, delete-account does not delete an account; ostor account delete does.
+delete-account deletes one key set of an account or user, with the keys in that set.`,
 		Example: "  ostor admin delete-account -n backup -e user@email.com",
 	}).withUser()
 	name := s.withAccount()

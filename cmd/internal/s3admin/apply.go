@@ -15,9 +15,11 @@ import (
 	"ostor/internal/fault"
 )
 
-const applyHelp = `apply makes the store agree with a file in YAML or JSON. It checks the whole file before the first
-change, and can run any number of times. This file gives the first account two buckets, and a user
-for an application:
+const applyHelp = `apply creates and updates the buckets, users, policies and keys that a YAML or JSON file lists. Use
+it to keep the setup of a store in version control. It checks the whole file before it changes
+anything, and you can run it any number of times.
+
+This file gives the first account two buckets, and a user for an application:
 
   buckets: [photos, reports]
   users:
@@ -27,24 +29,27 @@ for an application:
       keys:
         - {accessKey: web, secretFile: web.secret}
 
-Files are relative to FILE. ${NAME} in a key or secret is that variable, which must not be empty.
-A customer is a further account, and ownerKeys are keys of a root user. These are all fields:
+The entries at the top level belong to the first account. Each entry under customers is another
+account. ownerKeys are the keys of an account's root user. These are all the fields:
 
   top level   buckets, users, groups, policies, ownerKeys, customers
   customer    email, quota, buckets, users, groups, policies, ownerKeys
   bucket      name, versioning, quota
   group       name, read, readWrite, policies, policy or policyFile
-  user        as a group, and groups, keys, disabled
+  user        the fields of a group, and also groups, keys, disabled
   policy      name, policy or policyFile
   key         accessKey or accessKeyFile, secretKey or secretFile, expires, disabled,
               iam (may manage users)
 
-${NAME} in a value is that variable of the environment, which must be set. secretKey takes only a
-variable. Between { } or [ ], write it in quotes.
+A path, such as secretFile, is relative to the directory of FILE.
 
-Removing an entry deletes nothing. To delete a user, group, policy or key that apply has made, add
-"delete: true" to it. To change one that apply has not made, add "adopt: true". Buckets and
-accounts are never deleted.`
+${NAME} in a value stands for the environment variable NAME, which must be set and not empty. Inside
+{ } or [ ], put such a value in quotes. secretKey accepts only a variable, so that FILE never
+contains a secret.
+
+Removing an entry from the file deletes nothing. To delete a user, group, policy or key that apply
+has created, add "delete: true" to its entry. To let apply change something that was created in
+another way, add "adopt: true". apply never deletes a bucket or an account.`
 
 // Apply returns ostor apply, which is ostor admin apply with the file as an argument.
 func Apply() *cobra.Command {
@@ -107,12 +112,12 @@ func newApply(open opener) *subcommand {
 	})
 	var o apply.Options
 	name := s.Flags().StringP("file", "f", "", "`FILE` to apply; - is the standard input")
-	s.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show the difference")
+	s.Flags().BoolVar(&o.DryRun, "dry-run", false, "show what would change, but change nothing")
 	s.Flags().BoolVar(&o.CreateFirstUser, "create-first-user", false,
 		"make the system account admin@ostor.local if the file needs it, as in a new cluster")
-	wait := s.Flags().Duration("wait", 0, "wait this `TIME` for a store that is starting")
+	wait := s.Flags().Duration("wait", 0, "wait up to this `TIME` for a store that is starting")
 	watch := s.Flags().Bool("watch", false,
-		"keep running, and apply again when the file or a secret changes; a mistake ends it, except in Kubernetes")
+		"apply again whenever the file or a secret changes; exits on a mistake, except in Kubernetes")
 	s.slow = true
 
 	var file *apply.File

@@ -122,8 +122,8 @@ func changeOwner(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "change-bucket-owner -b BUCKET -i ID [-V ID]",
 		Short: "give a bucket to another account",
-		Long: `change-bucket-owner gives a bucket to another account. The objects that the former owner has written
-belong to the new one too.`,
+		Long: `change-bucket-owner gives a bucket to another account. The new owner also gets the objects that the
+former owner has written.`,
 		Example: "  ostor admin change-bucket-owner -b bucket1 -i bf0b3b15eb7c9019",
 	}).withUser()
 	name := s.withBucket()
@@ -147,10 +147,12 @@ func deleteBucket(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "delete-bucket -b BUCKET [-V ID]",
 		Short: "delete a bucket with all objects, versions and unfinished uploads",
-		Long: `delete-bucket deletes a bucket with everything in it. Clients do not see the bucket any more when the
-command ends, at once even with many objects. Its space is freed in the background: the console shows
-how many objects are left. If the command is interrupted after its first step, a gateway finishes the
-deletion within a minute.`,
+		Long: `delete-bucket permanently deletes a bucket with everything in it, and does not ask first. The bucket
+disappears at once, even if it has many objects. Its space is freed in the background, and the
+console shows how many objects are left.
+
+If the command is interrupted after the deletion has begun, a gateway finishes the deletion within a
+minute.`,
 		Example: "  ostor admin delete-bucket -b bucket1",
 	})
 	name := s.withBucket()
@@ -191,7 +193,7 @@ func (s *subcommand) withLimited() limited {
 	s.addUser()
 	l := limited{subcommand: s, bucket: s.Flags().StringP("bucket", "b", "", "`NAME` of a bucket")}
 	l.everybody = s.Flags().StringP("default", "o", "",
-		"the default for all of this `KIND`: user (an account) or bucket")
+		"use the default for this `KIND`: user (all accounts) or bucket (all buckets)")
 	s.MarkFlagsMutuallyExclusive("email", "id", "bucket", "default")
 	s.MarkFlagsOneRequired("email", "id", "bucket", "default")
 	return l

@@ -58,13 +58,16 @@ func listFailedCopies(open opener) *cobra.Command {
 	s := newCopySearch(open, &cobra.Command{
 		Use:   "list-failed-copies -b BUCKET [--prefix TEXT] [--pending] [--after POSITION] [-V ID]",
 		Short: "list the versions whose replication has failed",
-		Long: `list-failed-copies prints a line for each version with the replication status FAILED: its status,
-version id, size in bytes and date, the destinations that lack it, and its key. A - in place of the
-destinations means that they have refused a later change of its tags, locks or ACL. The log of the
-gateways has the reason, in lines with "cannot replicate a version".
+		Long: `list-failed-copies lists the object versions of a bucket that could not be replicated, and so have
+the replication status FAILED. To learn why, search the gateways' log for "cannot replicate a
+version".
 
-The command reads all names of the bucket, or only names with a prefix. Lifecycle rules leave these
-versions alone until retry-failed-copies has copied them.`,
+Each line has the status, version id, size in bytes, date, the destinations that lack the version,
+and the key. A - in place of the destinations means that they have the version, but refused a later
+change of its tags, locks or ACL.
+
+The command reads every name in the bucket, unless you narrow it with --prefix. Lifecycle rules do
+not touch these versions until retry-failed-copies has copied them.`,
 		Example: `  ostor admin list-failed-copies -b photos
   ostor admin list-failed-copies -b photos --prefix 2026/ --pending --json`,
 	})
@@ -116,14 +119,19 @@ func writeFailedCopy(w io.Writer, f *admin.FailedCopy, first bool) error {
 func retryFailedCopies(open opener) *cobra.Command {
 	s := newCopySearch(open, &cobra.Command{
 		Use:   "retry-failed-copies -b BUCKET [--prefix TEXT] [--pending] [--after POSITION] [-V ID]",
-		Short: "replicate the versions again whose replication has failed",
-		Long: `retry-failed-copies makes the versions that list-failed-copies shows PENDING, and gateways copy them to
-the destinations that lack them. Remove the cause first, such as a wrong key or policy. The command does
-not wait for the copies: list-failed-copies --pending shows the copies that have not arrived.
+		Short: "retry the versions whose replication has failed",
+		Long: `retry-failed-copies replicates the versions that list-failed-copies shows. Fix the cause of the
+failure first, such as a wrong key or policy. You can run the command again at any time.
 
-If a destination has a newer version of the key, it gets that one a second time, so that it stays the
-current one. --pending is for versions whose change was dropped because too many were waiting. The
-command may run again at any time. It fails if versions stay FAILED because no enabled rule matches them.`,
+The command sets the versions to PENDING, and does not wait for the gateways to copy them. To see
+which copies have not arrived yet, run list-failed-copies --pending. The command fails if a version
+stays FAILED because no enabled rule matches it.
+
+If a destination already has a newer version of the key, that newer version is copied again, so that
+it stays the current version.
+
+With --pending, the command also retries versions that are PENDING. Use this if changes were dropped
+because too many were waiting.`,
 		Example: `  ostor admin retry-failed-copies -b photos
   ostor admin retry-failed-copies -b photos --prefix 2026/report.pdf --json`,
 	})

@@ -19,9 +19,11 @@ func setQuotas(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "set-quotas {-e ADDRESS | -i ID | -b BUCKET | -o user|bucket} {-s GB | --objects N} [-V ID]",
 		Short: "limit how much an account or a bucket may store",
-		Long: `set-quotas limits the bytes and the number of objects of an account (all its buckets together) or of
-a bucket. All versions and unfinished uploads count. With -o it sets the default for all accounts or
-buckets that have no quota of their own. 0 is no quota, also if there is a default.
+		Long: `set-quotas limits how many bytes and objects an account or a bucket may store. An account's quota
+covers all its buckets together. All versions of objects and all unfinished uploads count.
+
+With -o, the command sets the default for all accounts or buckets that have no quota of their own. A
+value of 0 means no quota, even if there is a default.
 
 Uploads that would exceed a quota get the error QuotaExceeded before their bytes are stored.`,
 		Example: `  ostor admin set-quotas -e user@email.com -s 1024
@@ -100,19 +102,21 @@ func setLimits(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "set-limits {-e ADDRESS | -i ID | -b BUCKET | -o user|bucket} -t ops|bandwidth -L NAME=VALUE... [-V ID]",
 		Short: "limit how fast an account or a bucket may be used",
-		Long: `set-limits limits the operations of each second (-t ops) or the bandwidth (-t bandwidth), for all
-gateways together. 0 is no limit, also if there is a default.
+		Long: `set-limits limits the requests per second (-t ops) or the bandwidth (-t bandwidth) of an account or
+a bucket. A limit applies to all gateways together. A value of 0 means no limit, even if there is a
+default.
 
   -t ops        -L get=, put=, list=, delete=: operations a second
-                -L default=: the limit for kinds of operations without their own
+                -L default=: the limit for operations that have no limit of their own
   -t bandwidth  -L out=, in=: kilobytes a second to and from clients, or with a unit: 10MB
 
-Requests beyond a limit get the error SlowDown, which says when to try again.`,
+Requests above a limit of operations fail with the error SlowDown, which says when to try again.
+Transfers above a limit of bandwidth are slowed down.`,
 		Example: `  ostor admin set-limits -e user@email.com -t ops -L get=3600 -L put=100
   ostor admin set-limits -b bucket1 -t bandwidth -L out=100`,
 	}).withLimited()
-	kind := s.Flags().StringP("type", "t", "", "`ops` or bandwidth")
-	values := s.Flags().StringSliceP("limit", "L", nil, "`NAME=VALUE`")
+	kind := s.Flags().StringP("type", "t", "", "`KIND` of limit: ops or bandwidth")
+	values := s.Flags().StringSliceP("limit", "L", nil, "a limit as `NAME=VALUE`, such as get=100; may be repeated")
 	s.require("type")
 	s.require("limit")
 	return s.run(func(ctx context.Context, c *client) error {

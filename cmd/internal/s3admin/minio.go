@@ -16,15 +16,18 @@ func importMinIO(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "import-minio-users {-e ADDRESS | -i ID} -f FILE [--root NAME] [--update] [--dry-run] [-V ID]",
 		Short: "import users, groups, policies and access keys from MinIO",
-		Long: `import-minio-users brings the users of a MinIO server to ostor. They keep their access keys and secret
-keys, and may do what they could before. FILE is what "mc admin cluster iam export" has written.
+		Long: `import-minio-users copies the users, groups and policies of a MinIO server into ostor. The users
+keep their access keys, secret keys and rights. FILE is the export that "mc admin cluster iam
+export" has written.
 
--e or -i names the account that owns the buckets that were copied from MinIO. All users become
-users of that account. The command prints what is different from MinIO, and why. It never changes other
-users. What was imported before stays as it is, unless you add --update.
+With -e or -i, name the account that owns the buckets you copied from MinIO. All imported users
+become users of that account. The command prints where the result differs from MinIO, and why.
 
-The export does not have MinIO's root user. --root imports the root user's service accounts. If the
-variable MINIO_ROOT_PASSWORD is set, the root access key is imported too.`,
+The command never changes users that it did not import. If you run it again, it leaves earlier
+imports as they are, unless you add --update.
+
+The export does not contain MinIO's root user. To import the root user's service accounts, give its
+name with --root. If you also set MINIO_ROOT_PASSWORD, the root access key is imported too.`,
 		Example: `  mc admin cluster iam export myminio
   ostor admin import-minio-users -e customer@example.com -f myminio-iam-info.zip --dry-run
   ostor admin import-minio-users -e customer@example.com -f myminio-iam-info.zip --root minioadmin`,

@@ -27,9 +27,11 @@ func Nouns() []*cobra.Command {
 
 const nounHelp = `
 
-On a host with the mount, the commands find the running store through the argument DIR, --mount or
-OSTOR_MOUNT. Elsewhere they need the keys of a system account: --aws-profile, or --endpoint-url with
-AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. All gateways adopt a change within five seconds.
+These commands need a running store. On a host that has the store's directory, name it with DIR,
+--mount or OSTOR_MOUNT. From another machine, use the keys of a system account: give --aws-profile,
+or give --endpoint-url and set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+
+A change takes effect on all gateways within five seconds.
 
 ` + adminExitCodes
 
@@ -140,7 +142,7 @@ func largestFirst[T any](list []T, size func(*T) int64) {
 
 // quotaFlag adds --quota to a command that creates something. Without the flag, the quota is nil.
 func (v *verb) quotaFlag() (quota func() (*int64, error)) {
-	text := v.Flags().String("quota", "", "largest `SIZE` of what it stores, such as 100GB")
+	text := v.Flags().String("quota", "", "allow at most this `SIZE` to be stored, such as 100GB")
 	return func() (*int64, error) {
 		if *text == "" {
 			return nil, nil
@@ -204,7 +206,7 @@ func (v *verb) done(kind, name, state string) error {
 func switchVerb(open opener, noun, example string, find finder, disable bool) *cobra.Command {
 	name, short := "enable", "let a disabled "+noun+" in again"
 	if disable {
-		name, short = "disable", "refuse all requests of the "+noun+"; keys and data stay"
+		name, short = "disable", "refuse all requests of the "+noun+", but keep its keys and data"
 	}
 	v := newVerb(open, name+" "+strings.ToUpper(noun), short, "", fmt.Sprintf("ostor %s %s %s", noun, name, example))
 	return v.do(func(ctx context.Context, c *client) error {

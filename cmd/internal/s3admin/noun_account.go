@@ -17,8 +17,10 @@ const exampleAccount = "customer@example.com"
 
 func accountNoun(open opener) *cobra.Command {
 	return newNoun("account", "list and manage accounts, with their quotas and limits",
-		`An account is what a customer has: buckets, users, and the keys of its root user. Name an account by its
-e-mail address, an access key of its root user, or its id.`,
+		`An account owns buckets, and has users who work in them. Give each customer or team its own account.
+The account's own identity is called its root user, and may do everything in the account.
+
+ACCOUNT is the e-mail address of an account, an access key of its root user, or its id.`,
 		accountList(open), accountShow(open), accountCreate(open), accountDelete(open),
 		switchVerb(open, "account", exampleAccount, findAccount, true),
 		switchVerb(open, "account", exampleAccount, findAccount, false),
@@ -41,7 +43,8 @@ type accountRow struct {
 
 func accountList(open opener) *cobra.Command {
 	v := newVerb(open, "list", "list the accounts, the largest first",
-		"list shows who stores most. A size counts all versions of all objects, and unfinished uploads.",
+		`list shows all accounts with their sizes and quotas, the largest first. A size includes all versions
+of all objects, and unfinished uploads.`,
 		"ostor account list ./data", "ostor account list --sort name --json")
 	order := v.sortFlag()
 	v.slow = true
@@ -136,7 +139,9 @@ func contentOf(ctx context.Context, c *client, id string) (has accountContent, e
 }
 
 func accountShow(open opener) *cobra.Command {
-	v := newVerb(open, "show ACCOUNT", "show an account with its usage, limits and keys", "",
+	v := newVerb(open, "show ACCOUNT", "show an account with its usage, limits and keys",
+		`show prints how much an account stores, its quota and limits, and the access keys of its root user.
+Add --secrets to see the secret keys too.`,
 		"ostor account show "+exampleAccount, "ostor account show ./data admin@ostor.local --secrets")
 	secrets := v.secretsFlag()
 	return v.do(func(ctx context.Context, c *client) error {
@@ -170,7 +175,8 @@ func accountShow(open opener) *cobra.Command {
 
 func accountCreate(open opener) *cobra.Command {
 	v := newVerb(open, "create ADDRESS", "create an account with an access key",
-		"create makes an account, and prints the keys of its root user. The e-mail address gets no mail.",
+		`create makes an account, and prints the access key and the secret key of its root user. ADDRESS is
+an e-mail address that serves as the account's name. ostor sends no mail to it.`,
 		"ostor account create "+exampleAccount+" --quota 1TB", "ostor account create ./data ops@example.com --system")
 	system := v.Flags().Bool("system", false, "make a system account, which may manage all others")
 	quota := v.quotaFlag()
@@ -195,8 +201,12 @@ func accountCreate(open opener) *cobra.Command {
 
 func accountDelete(open opener) *cobra.Command {
 	v := newVerb(open, "delete ACCOUNT", "delete an account that has no buckets and no users",
-		`delete removes an account with its keys. It refuses an account that has buckets or users, and says how
-many. It takes five seconds, for which the account is disabled. After an interruption it may stay so.`,
+		`delete removes an account and its keys. Delete the account's buckets and users first, or the command
+refuses.
+
+The command disables the account, waits five seconds until all gateways know that, and then deletes
+it. If you interrupt the command, the account may stay disabled. Run the command again to finish, or
+use ostor account enable to keep the account.`,
 		"ostor account delete "+exampleAccount)
 	return v.do(func(ctx context.Context, c *client) error {
 		w, err := findAccount(ctx, c, v.names[0])

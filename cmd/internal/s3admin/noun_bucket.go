@@ -16,7 +16,10 @@ import (
 
 func bucketNoun(open opener) *cobra.Command {
 	return newNoun("bucket", "list and manage the buckets of all accounts",
-		"A bucket belongs to an account. Name a bucket as NAME or s3://NAME.",
+		`These commands manage the buckets of all accounts. Each bucket belongs to one account. To upload or
+download objects, use an S3 client such as the AWS CLI.
+
+Write BUCKET as NAME or as s3://NAME.`,
 		bucketList(open), bucketShow(open), bucketCreate(open), bucketDelete(open),
 		limitVerb(open, "bucket", "photos", quotaKind), limitVerb(open, "bucket", "photos", rateKind),
 		usageVerb(open, "bucket", "photos"))
@@ -63,7 +66,8 @@ func ownerNames(ctx context.Context, c *client, buckets []admin.Bucket) admin.Na
 
 func bucketList(open opener) *cobra.Command {
 	v := newVerb(open, "list", "list the buckets, the largest first",
-		"list shows buckets with their accounts. A size counts all versions of all objects, and unfinished uploads.",
+		`list shows the buckets with their accounts and sizes, the largest first. A size includes all
+versions of all objects, and unfinished uploads.`,
 		"ostor bucket list ./data", "ostor bucket list --account "+exampleAccount+" --sort name")
 	only := v.Flags().String("account", "", "list only the buckets of this `ACCOUNT`")
 	order := v.sortFlag()
@@ -141,7 +145,9 @@ func (s *subcommand) printBucket(ctx context.Context, c *client, name string) er
 }
 
 func bucketCreate(open opener) *cobra.Command {
-	v := newVerb(open, "create BUCKET", "create a bucket for an account", "",
+	v := newVerb(open, "create BUCKET", "create a bucket for an account",
+		`create makes an empty bucket. The bucket belongs to the first account, admin@ostor.local, unless you
+name another account with --account.`,
 		"ostor bucket create photos --account "+exampleAccount, "ostor bucket create ./data logs --quota 100GB")
 	owner := v.Flags().String("account", "", ownerHelp)
 	versioning := v.Flags().Bool("versioning", false, "keep old versions of objects")
@@ -159,9 +165,12 @@ func bucketCreate(open opener) *cobra.Command {
 }
 
 func bucketDelete(open opener) *cobra.Command {
-	v := newVerb(open, "delete BUCKET", "delete a bucket; one that holds data needs --force",
-		`delete removes an empty bucket. It refuses any other, and says what it holds. With --force it deletes all
-objects, versions and unfinished uploads for good. Their space is freed in the background.`,
+	v := newVerb(open, "delete BUCKET", "delete an empty bucket, or with --force a bucket and its objects",
+		`delete removes an empty bucket. If the bucket is not empty, the command refuses and says what the
+bucket holds.
+
+With --force, it permanently deletes the bucket with all its objects, versions and unfinished
+uploads. Their space is freed in the background.`,
 		"ostor bucket delete photos", "ostor bucket delete ./data s3://photos --force")
 	force := v.Flags().Bool("force", false, "delete everything in the bucket too")
 	locked := v.Flags().Bool("locked", false, "with --force: delete objects even if object lock protects them")

@@ -17,8 +17,11 @@ const exampleKey = "38e7f6c011776e8d7902"
 
 func keyNoun(open opener) *cobra.Command {
 	return newNoun("key", "list, create and revoke access keys",
-		`An access key belongs to a user, or to the root user of an account. Each has up to two keys of their own,
-and further keys in named key sets. To rotate a key, create one, update the clients, and delete the other.`,
+		`An access key and its secret key let a client sign in. The holder of a key is a user, or the root
+user of an account. Each holder can have two keys. For more, use key sets: a key set is a named
+group of up to two additional keys, for example for one application.
+
+To rotate a key, create a new key, switch the clients to it, and then delete the old key.`,
 		keyList(open), keyShow(open), keyCreate(open), keyDelete(open))
 }
 
@@ -157,7 +160,7 @@ func keyList(open opener) *cobra.Command {
 }
 
 func keyShow(open opener) *cobra.Command {
-	v := newVerb(open, "show KEY", "show whose an access key is, and when it was last used", "",
+	v := newVerb(open, "show KEY", "show who holds an access key, and when it was last used", "",
 		"ostor key show "+exampleKey, "ostor key show ./data "+exampleKey+" --secrets")
 	secrets := v.secretsFlag()
 	return v.do(func(ctx context.Context, c *client) error {
@@ -177,16 +180,16 @@ func keyShow(open opener) *cobra.Command {
 }
 
 func keyCreate(open opener) *cobra.Command {
-	v := newVerb(open, "create HOLDER", "give an account or user a further access key",
-		`create makes an access key, and prints it with its secret key. HOLDER is
-`+whoHelp+`.
+	v := newVerb(open, "create HOLDER", "give an account or user another access key",
+		`create makes an access key for an account or user, and prints it with its secret key. Name the
+HOLDER by `+whoHelp+`.
 
-With --access-key, the holder keeps a key from another system. The command then asks for its secret
-key, or reads that from its standard input.`,
+To keep using a key from another system, give it with --access-key. The command then asks for the
+secret key, or reads the secret key from standard input.`,
 		"ostor key create web --expires 90d", "ostor key create ./data "+exampleAccount+" --key-set backup",
 		"ostor key create web --access-key AKIAIOSFODNN7EXAMPLE <secret.txt")
-	set := v.Flags().String("key-set", "", "`NAME` of the key set that gets the key; it is made if it is missing")
-	key := v.Flags().String("access-key", "", "access `KEY` that the holder has already")
+	set := v.Flags().String("key-set", "", "`NAME` of the key set that gets the key; a missing key set is created")
+	key := v.Flags().String("access-key", "", "import this existing access `KEY` instead of generating one")
 	expires := v.expiresFlag()
 	return v.do(func(ctx context.Context, c *client) error {
 		n, err := v.newKey(*key, *expires)
@@ -231,7 +234,10 @@ func addKey(ctx context.Context, c *client, id, set string, n admin.NewKey) (adm
 }
 
 func keyDelete(open opener) *cobra.Command {
-	v := newVerb(open, "delete KEY", "revoke an access key", "", "ostor key delete "+exampleKey)
+	v := newVerb(open, "delete KEY", "revoke an access key",
+		`delete revokes an access key. Within five seconds, all gateways refuse requests that are signed with
+it. The holder keeps their other keys.`,
+		"ostor key delete "+exampleKey)
 	return v.do(func(ctx context.Context, c *client) error {
 		key := v.names[0]
 		w, err := findHolder(ctx, c, key)

@@ -27,7 +27,8 @@ type limitFlag struct {
 }
 
 var quotaKind = limitKind{verb: "quota", short: "show or set how much the %s may store", example: "--size 1.5TB",
-	long: "All versions and unfinished uploads count. An upload beyond the quota gets QuotaExceeded.",
+	long: `All versions of objects and all unfinished uploads count towards the quota. An upload that would
+exceed the quota fails with the error QuotaExceeded.`,
 	flags: []limitFlag{
 		{"size", "quotaBytes", "largest `SIZE`, such as 500MB or 1.5TiB",
 			func(v *limits.Values) string { return bytesLimit(v.Bytes, "") }},
@@ -37,7 +38,8 @@ var quotaKind = limitKind{verb: "quota", short: "show or set how much the %s may
 
 var rateKind = limitKind{verb: "limits", short: "show or set how fast the %s may be used",
 	example: "--get 1000 --download 50MB/s",
-	long:    "Limits count for all gateways together. Further requests get SlowDown, and transfers slow down.",
+	long: `A limit applies to all gateways together. Requests above a limit fail with the error SlowDown.
+Transfers above --download or --upload do not fail, but are slowed down.`,
 	flags: []limitFlag{
 		{"get", "get", "`NUMBER` of reads a second", func(v *limits.Values) string { return countLimit(v.Get, "/s") }},
 		{"put", "put", "`NUMBER` of writes a second", func(v *limits.Values) string { return countLimit(v.Put, "/s") }},
@@ -45,11 +47,11 @@ var rateKind = limitKind{verb: "limits", short: "show or set how fast the %s may
 			func(v *limits.Values) string { return countLimit(v.List, "/s") }},
 		{"delete", "delete", "`NUMBER` of deletions a second",
 			func(v *limits.Values) string { return countLimit(v.Delete, "/s") }},
-		{"requests", "requests", "`NUMBER` of requests a second, of the kinds without their own limit",
+		{"requests", "requests", "`NUMBER` of requests a second, for request types without their own limit",
 			func(v *limits.Values) string { return countLimit(v.Default, "/s") }},
-		{"download", "bytesOut", "`RATE` to clients, such as 50MB/s",
+		{"download", "bytesOut", "highest `RATE` of downloads, such as 50MB/s",
 			func(v *limits.Values) string { return bytesLimit(v.Out, "/s") }},
-		{"upload", "bytesIn", "`RATE` from clients", func(v *limits.Values) string { return bytesLimit(v.In, "/s") }},
+		{"upload", "bytesIn", "highest upload `RATE`", func(v *limits.Values) string { return bytesLimit(v.In, "/s") }},
 	}}
 
 func bytesLimit(bytes int64, per string) string {
@@ -113,14 +115,20 @@ func (v *verb) subject(ctx context.Context, c *client, noun string) (bucket, id 
 func limitVerb(open opener, noun, example string, k limitKind) *cobra.Command {
 	command := "ostor " + noun + " " + k.verb + " "
 	v := newVerb(open, k.verb+" "+strings.ToUpper(noun), fmt.Sprintf(k.short, noun),
-		fmt.Sprintf("%s changes the values that you give, and prints those that apply. 0 is no limit, even with a "+
-			"default.\n%s", k.verb, k.long),
+		fmt.Sprintf(`%s shows or sets %s.
+
+%s
+
+The command changes only the values that you give, and then prints all values that apply. Where the
+%s has no value of its own, the default applies, which you set with --default. A value of 0
+means no limit, even if there is a default.`,
+			k.verb, strings.TrimPrefix(fmt.Sprintf(k.short, noun), "show or set "), k.long, noun),
 		command+example+" "+k.example, command+"./data "+example, command+"--default "+k.example)
 	for _, f := range k.flags {
 		v.Flags().String(f.name, "", f.help)
 	}
-	reset := v.Flags().Bool("reset", false, "remove all other values, so that the defaults apply")
-	all := v.Flags().Bool("default", false, "in place of a name: the default for each "+noun+" without own values")
+	reset := v.Flags().Bool("reset", false, "return to the defaults, except for the values that you give")
+	all := v.Flags().Bool("default", false, "show or set the default for every "+noun+"; give no name")
 	return v.do(func(ctx context.Context, c *client) error {
 		change, err := k.change(v.Command, *reset)
 		if err != nil {

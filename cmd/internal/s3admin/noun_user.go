@@ -19,8 +19,11 @@ import (
 
 func userNoun(open opener) *cobra.Command {
 	return newNoun("user", "list and manage the users in accounts, and explain their rights",
-		`A user works in the buckets of an account, and may do what policies allow. Name a user by their name, an
-access key, or their id. If several accounts have a user of that name, write ACCOUNT/NAME.`,
+		`A user is an identity inside an account, for a person or an application. A user owns no buckets.
+They work in the account's buckets, and may do only what policies allow.
+
+USER is the name of a user, one of their access keys, or their id. If several accounts have a user
+with that name, write ACCOUNT/NAME.`,
 		userList(open), userShow(open), userCreate(open), userDelete(open),
 		switchVerb(open, "user", "web", findMember, true), switchVerb(open, "user", "web", findMember, false),
 		userExplain(open))
@@ -178,8 +181,12 @@ const ownerHelp = "the `ACCOUNT` that gets it (default: the first account, admin
 
 func userCreate(open opener) *cobra.Command {
 	v := newVerb(open, "create NAME", "create a user with an access key",
-		`create makes a user in an account, and prints their keys. The user may use the buckets and folders of
---read and --read-write. For other rights, use the console, aws iam, or ostor admin set-policy.`,
+		`create makes a user in an account, and prints their access key and secret key. The user belongs to
+the first account, admin@ostor.local, unless you name another account with --account.
+
+--read and --read-write give the user access to a bucket, or to one folder of a bucket. The bucket
+must already exist in that account. To grant other rights, use the console, aws iam, or ostor admin
+set-policy.`,
 		"ostor user create web --account "+exampleAccount+" --read-write photos",
 		"ostor user create ./data reporter --read s3://reports/public")
 	owner := v.Flags().String("account", "", ownerHelp)
@@ -229,7 +236,8 @@ func createIn(ctx context.Context, c *client, owner string, what declared.Accoun
 
 func userDelete(open opener) *cobra.Command {
 	v := newVerb(open, "delete USER", "delete a user with their keys",
-		"delete removes a user or role with their keys. What they have stored belongs to the account, and stays.",
+		`delete removes a user or role, and their keys. The objects that they have uploaded stay, because
+objects belong to the account.`,
 		"ostor user delete "+exampleAccount+"/web")
 	return v.do(func(ctx context.Context, c *client) error {
 		w, err := findMember(ctx, c, v.names[0])
@@ -245,9 +253,15 @@ func userDelete(open opener) *cobra.Command {
 
 func userExplain(open opener) *cobra.Command {
 	v := newVerb(open, "explain USER ACTION RESOURCE", "say whether a user may do something, and which rule decides",
-		`explain says whether a request would be allowed, and why. USER may also be an account, or anonymous. An
-access key is judged with its own policy. ACTION is an operation such as ListObjectsV2, or an action of
-policies such as s3:ListBucket. RESOURCE is s3://BUCKET or s3://BUCKET/KEY, and s3:// for ListBuckets.`,
+		`explain says whether a request would be allowed, and which rule decides. Use it when a client gets
+AccessDenied, or to check a new policy. It does not carry out the request.
+
+  USER       a user, an account, or the word anonymous. If you give an access key, the policy
+             of that key counts too
+  ACTION     an S3 operation such as ListObjectsV2, or a policy action such as s3:ListBucket
+  RESOURCE   s3://BUCKET or s3://BUCKET/KEY. For ListBuckets, write s3://
+
+The bucket must exist. To ask about reading an object, name an object that exists.`,
 		"ostor user explain web ListObjectsV2 s3://invoices",
 		"ostor user explain ./data anonymous GetObject s3://photos/a.jpg --condition aws:SourceIp=192.0.2.1")
 	conditions := v.Flags().StringArray("condition", nil, "`NAME=VALUE` of a condition key")

@@ -17,16 +17,18 @@ func listPolicies(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "list-policies [--warnings] [-V ID]",
 		Short: "list the policies of all buckets, users, groups, roles and keys",
-		Long: `list-policies prints a line for each stored policy, also for those that customers have written: its
-kind, the id of the account, the name of what has it, and its text. "(MinIO)" marks a translation.
+		Long: `list-policies prints a line for each stored policy, including the policies that customers have
+written. The line has the kind of policy, the id of the account, the name of the policy's holder,
+and the policy's text. "(MinIO)" marks a policy that was translated from MinIO.
 
-A statement gets a warning when it uses a condition key that one of its actions does not have, such
-as s3:prefix with s3:PutObject. For that action, the condition does not depend on the request. A
-translation gets one for a condition that ostor cannot enforce as MinIO does.`,
+A statement gets a warning if it uses a condition key that one of its actions does not provide, such
+as s3:prefix with s3:PutObject. For that action, the condition has the same result for every
+request. A translated policy gets a warning for each condition that ostor cannot enforce as MinIO
+does.`,
 		Example: `  ostor admin list-policies | grep -i aws:Referer
   ostor admin list-policies --warnings`,
 	})
-	warned := s.Flags().Bool("warnings", false, "list only the policies with warnings, and print those")
+	warned := s.Flags().Bool("warnings", false, "list only the policies that have warnings, and print the warnings")
 	return s.run(func(ctx context.Context, c *client) error {
 		all := []admin.ListedPolicy{}
 		err := eachPage(ctx, c, "/policies", url.Values{}, func(page *admin.PolicyPage) (next string, err error) {

@@ -16,10 +16,11 @@ func setReplicationTarget(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use: "set-replication-target -b BUCKET --to BUCKET --endpoint URL --access-key KEY --secret-file FILE " +
 			"[-V ID]",
-		Short: "store how to access a destination of replication on another S3 server",
-		Long: `set-replication-target stores how gateways access a bucket on another S3 server. Then
-PutBucketReplication can name that bucket as a destination. The command checks that the server answers, and
-that the bucket has versioning. Nobody can read the secret later.`,
+		Short: "store the endpoint and keys of a destination on another S3 server",
+		Long: `set-replication-target stores the endpoint and the keys with which gateways reach a bucket on
+another S3 server. Run it before you name that bucket as a destination in PutBucketReplication. The
+command checks that the server answers, and that the bucket has versioning. The secret key cannot be
+read back later.`,
 		Example: "  ostor admin set-replication-target -b photos --to photos-copy \\\n" +
 			"    --endpoint https://s3.example.com --access-key AKIAEXAMPLE --secret-file - < secret",
 	})
@@ -47,12 +48,15 @@ func replicateBucket(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "replicate-bucket -b BUCKET [--after KEY] [-V ID]",
 		Short: "replicate the objects that have no copies yet",
-		Long: `replicate-bucket lets the objects of a bucket be copied that were written before it had rules for
-replication, with their old versions, and the objects whose copy has FAILED. Once a destination has a
-version of an object, it gets no older ones, except for FAILED ones.
+		Long: `replicate-bucket starts the replication of objects that were written before the bucket had
+replication rules, including their old versions. It also retries objects whose status is FAILED.
+Gateways begin to copy within a minute.
 
-The command prints its progress. If it is interrupted, --after continues after a key. It may also run
-again from the beginning. Gateways begin to copy within a minute.`,
+If a destination already has a version of an object, it does not get that object's older versions,
+unless their status is FAILED.
+
+The command prints its progress. If it is interrupted, run it again, or use --after to continue
+after a key.`,
 		Example: "  ostor admin replicate-bucket -b photos",
 	})
 	s.slow = true

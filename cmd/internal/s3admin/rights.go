@@ -98,7 +98,7 @@ func (h holder) path(ctx context.Context, c *client) (string, error) {
 
 // accountFlag adds the flag that names an account of the user.
 func (s *subcommand) accountFlag() (name *string) {
-	return s.Flags().StringP("account", "n", "", "`NAME` of a key set, instead of its account or user")
+	return s.Flags().StringP("account", "n", "", "act on the key set with this `NAME`, not on its account or user")
 }
 
 // userPath returns where the API has a user, or one of their accounts.
@@ -118,13 +118,15 @@ func setPolicy(open opener) *cobra.Command {
 	h := newCommand(open, &cobra.Command{
 		Use:   "set-policy {-e ADDRESS | -i ID | -g GROUP} [-n KEYSET] -f FILE [-V ID]",
 		Short: "set the policy of an account, user, key set or operator group",
-		Long: `set-policy stores a policy of an account, user, key set or operator group. It is a JSON document like
-the policy of a bucket, but without principals. If there is no operator group with this name, it is
-made. Accounts, and users of any account, can join it.
+		Long: `set-policy sets the policy of an account, user, key set or operator group. FILE is a JSON document
+like a bucket policy, but without principals. The effect depends on who gets the policy:
 
-A user's inline policy and group policies say what the user may do in the account's buckets. The root
-user of an account may do everything there. If the account has policies, they limit its root user and
-all its users. The policy of a key set further limits its keys.`,
+- A user may do in the account's buckets what their own policy and their groups' policies allow.
+- An account's policy limits the root user and all users of that account. Without such a policy, the
+  root user may do everything in the account.
+- A key set's policy further limits the keys in that set.
+- An operator group passes its policy on to its members. Accounts, and users of any account, can
+  join it with join-group. If the group does not exist, set-policy creates it.`,
 		Example: `  ostor admin set-policy -g readers -f readers.json
   ostor admin set-policy -e bob@example.com -f - < policy.json`,
 	}).withHolder()
@@ -307,11 +309,17 @@ func addTrust(open opener) *cobra.Command {
 		Use: "add-trust {-e ADDRESS | -i ID} {--user USER | --issuer URL --audience NAME --claim NAME=VALUE...} " +
 			"[-V ID]",
 		Short: "let others get temporary keys of a user",
-		Long: `add-trust lets somebody get temporary keys of a user: another user with AssumeRole, or the users of an
-identity provider with AssumeRoleWithWebIdentity. The tokens of the identity provider must be for the
-audience, in azp or else in aud, and have all claims. With a claim aud or azp, either of the two may
-have the audience. * in the value of a claim stands for any text, and a dot in its name leads into
-an object, as in realm_access.roles.`,
+		Long: `add-trust lets someone else get temporary keys that act as a user. Name that user with -e or -i.
+
+With --user, another user may get the keys, by calling AssumeRole.
+
+With --issuer, anyone who has a matching token from that OpenID Connect provider may get the keys,
+by calling AssumeRoleWithWebIdentity. A token matches if it meets both conditions:
+
+- It has every claim that you give with --claim. In a value, * matches any text. In a name, a dot
+  selects a nested field, as in realm_access.roles.
+- Its claim azp equals --audience. If the token has no azp, its claim aud must equal --audience. If
+  you give a --claim for aud or azp, the audience may be in either of these two claims.`,
 		Example: `  ostor admin add-trust -e deploy@example.com --user bob@example.com
   ostor admin add-trust -e deploy@example.com --issuer https://token.actions.githubusercontent.com \
     --audience sts.amazonaws.com --claim sub=repo:example/shop:*`,
@@ -361,9 +369,10 @@ an object, as in realm_access.roles.`,
 func removeTrusts(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "rm-trusts {-e ADDRESS | -i ID} [-V ID]",
-		Short: "let nobody get temporary keys of a user any more",
-		Long: `rm-trusts removes everything that add-trust has added to a user. Existing temporary keys
-work until they expire. To end them now, disable the user.`,
+		Short: "remove the trusts that add-trust has added to a user",
+		Long: `rm-trusts removes every trust that add-trust has added to a user, so that nobody can get new
+temporary keys through them. Existing temporary keys work until they expire. To end them at once,
+disable the user.`,
 		Example: "  ostor admin rm-trusts -e deploy@example.com",
 	}).withUser()
 	return s.run(func(ctx context.Context, c *client) error {
@@ -380,8 +389,9 @@ func explain(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "explain --user USER --action ACTION --resource RESOURCE [--condition NAME=VALUE] [-V ID]",
 		Short: "say whether a user may do something, and which rule decides",
-		Long: `explain says whether a request would be allowed, and why. Policies can have conditions, for example on
-the address of the client. Give the values with --condition.`,
+		Long: `explain says whether a request would be allowed, and which rule decides. It does the same as ostor
+user explain. If a policy has conditions, for example on the client's address, give their values
+with --condition.`,
 		Example: `  ostor admin explain --user bob@example.com --action s3:GetObject --resource bucket1/key
   ostor admin explain --user anonymous --action s3:ListBucket --resource arn:aws:s3:::bucket1 \
     --condition aws:SourceIp=192.0.2.1`,

@@ -63,21 +63,28 @@ func rootCommand(open opener) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "ostor-s3-admin",
 		Short: "manage accounts, users, buckets, quotas and limits",
-		Long: `ostor admin manages the accounts of a volume, with their users, buckets, quotas and limits. An account
-is what a customer has, and a user works in the buckets of an account. -e and -i name either of them,
-and so does "user" in the name of a command. "account" in such a name stands for a key set.
-In place of -e and -i, --who also takes a user's name or an access key.
+		Long: `ostor admin manages policies, events and replication. It also has commands for accounts, users,
+buckets, quotas and limits, which are meant for scripts. For everyday work, use ostor account, ostor
+user, ostor key and ostor bucket instead.
 
-For everyday work, use ostor account, ostor user, ostor key and ostor bucket. In a pipe, the commands
-here keep their columns for scripts, and list-all-buckets adds the owner's address after them. On a
-terminal they print names, headings and units.
+An account owns buckets, and a user works in the buckets of an account. The names of the commands
+below use these two words differently:
 
-On a host with the mount it finds the running store through its directory: the argument DIR, --mount
-or OSTOR_MOUNT. From any other machine it uses an S3 endpoint and the keys of a system account
-(create-user -S), which it finds as the AWS tools do: in a profile, or in AWS_ACCESS_KEY_ID and
-AWS_SECRET_ACCESS_KEY.
+  "user", as in create-user         means an account or a user
+  "account", as in create-account   means a key set: a named set of additional access keys
 
-All gateways adopt a change within five seconds.
+Name an account or user with -e (an e-mail address) or -i (an id). --who accepts both, and also a
+user's name or an access key.
+
+On a terminal, the commands print names, headings and units. In a pipe, they print fixed columns for
+scripts.
+
+The commands need a running store. On a host that has the store's directory, name it with DIR,
+--mount or OSTOR_MOUNT. From another machine, use an S3 endpoint and the keys of a system account,
+which create-user -S makes. The commands find these keys as the AWS tools do: in a profile, or in
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+
+A change takes effect on all gateways within five seconds.
 
 ` + adminExitCodes,
 		Example: `  ostor admin list-all-buckets ./data
@@ -134,7 +141,7 @@ func newCommand(open opener, c *cobra.Command) *subcommand {
 	s.target.onlyReads = slices.Contains([]string{"trace", "list", "show", "usage", "explain"}, name)
 	c.Flags().StringP("volume", "V", "", "volume `ID` (default: the only one)")
 	s.config = config.Add(c, "cluster-key", "run-dir", "log", "log-json", "tls-cert", "tls-key", "tls-ca")
-	c.Flags().StringVar(&s.target.endpoint, "endpoint-url", "", "manage through this S3 endpoint: a `URL`")
+	c.Flags().StringVar(&s.target.endpoint, "endpoint-url", "", "reach the store through the S3 endpoint at this `URL`")
 	c.Flags().StringVar(&s.target.profile, "profile", "",
 		"`NAME` of the profile with keys and endpoint, as for the AWS tools")
 	if err := c.Flags().SetAnnotation("profile", config.Other, nil); err != nil {

@@ -13,11 +13,11 @@ import (
 	"ostor/internal/text/parse"
 )
 
-const targetURLs = `URLs of targets. An s at the end of the protocol turns on TLS.
+const targetURLs = `The URL has one of these forms. For TLS, add an s to the protocol, as in amqps://.
   https://HOST/PATH              POST requests; the secret is sent as a bearer token
   kafka://USER@HOST,HOST/TOPIC   ?sasl=scram-sha-256 or scram-sha-512 (default: plain)
   nats://USER@HOST/SUBJECT       ?jetstream=1 stores the events
-  amqp://USER@HOST/VHOST         ?exchange=NAME&key=ROUTING-KEY, or only the name of a queue as key
+  amqp://USER@HOST/VHOST         ?exchange=NAME&key=ROUTING-KEY, or ?key=QUEUE
   mqtt://USER@HOST/TOPIC         with QoS 1
   redis://USER@HOST/DATABASE     ?list=NAME, ?stream=NAME or ?channel=NAME`
 
@@ -31,9 +31,9 @@ func (s *subcommand) targetFlag() (name *string) {
 func addTarget(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "add-target -n NAME --url URL [--secret-file FILE] [--user ACCOUNT]... [-V ID]",
-		Short: "define where events of buckets can go, or replace it",
-		Long: `add-target defines a target for event notifications: a webhook or a message broker. Accounts name it in
-the configurations of their buckets. It prints the ARN for them.
+		Short: "add or replace a target for the events of buckets",
+		Long: `add-target defines a target for event notifications: a webhook or a message broker. It prints the
+target's ARN, which accounts put into the notification configuration of their buckets.
 
 ` + targetURLs,
 		Example: `  ostor admin add-target -n hooks --url https://example.com/events
@@ -82,7 +82,7 @@ func readInput(stdin io.Reader, name string, limit parse.Limit) ([]byte, error) 
 func listTargets(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:     "list-targets [-V ID]",
-		Short:   "list where events of buckets can go",
+		Short:   "list the targets for the events of buckets",
 		Example: "  ostor admin list-targets",
 	})
 	return s.run(func(ctx context.Context, c *client) error {

@@ -22,14 +22,17 @@ func Trace() *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "trace [flags]",
 		Short: "show requests: who sent them, and why they failed or were slow",
-		Long: `trace shows the requests of all gateways as they end, until you press Ctrl-C. Below a failed request
-it says what decided, and below a slow one where the time went. It needs no setting and no restart.
+		Long: `trace shows each S3 request as it finishes, on all gateways, until you press Ctrl-C. Use it to find
+out why a request is denied or slow. Below a failed request, it prints the reason. Below a slow
+request, it prints where the time went. You need not change a setting or restart anything.
 
-With --since or --id it looks back, and ends. For that, each gateway keeps about 10,000 requests that
-failed or took at least a second. It keeps them in memory, so a restart forgets them.
+With --since or --id, trace shows past requests and exits. Each gateway remembers about 10,000
+requests that failed or took at least a second. It keeps them in memory, so they are gone after a
+restart.
 
-On a host with the mount, trace finds the store by DIR, --mount or OSTOR_MOUNT. Elsewhere it needs an
-endpoint and keys. A system account sees all requests there, and everybody else their own.`,
+On a host that has the store's directory, name it with DIR, --mount or OSTOR_MOUNT. From another
+machine, give an endpoint and keys with --aws-profile or --endpoint-url. The keys of a system
+account show all requests. Other keys show only their own requests.`,
 		Example: `  ostor trace
   ostor trace --user web --bucket s3://photos/2026/
   ostor trace --failed --since 1h
@@ -44,7 +47,7 @@ endpoint and keys. A system account sees all requests there, and everybody else 
 	var o trace.Options
 	f, flags := &o.Query.Filter, s.Flags()
 	flags.StringVar(&f.ID, "id", "", "only the request with this `ID`, from x-amz-request-id or a client's error")
-	flags.StringVarP(&f.User, "user", "u", "", "only of this account or user: an address, `NAME`, access key or id")
+	flags.StringVarP(&f.User, "user", "u", "", "only from this account or user: a `NAME`, address, access key or id")
 	address := flags.StringP("bucket", "b", "", "only for this `BUCKET`, or below s3://BUCKET/PREFIX")
 	prefix := flags.String("prefix", "", "only for keys that begin with `PREFIX`")
 	flags.StringVar(&f.Operation, "operation", "", "only this `OPERATION`, such as GetObject")
@@ -52,9 +55,9 @@ endpoint and keys. A system account sees all requests there, and everybody else 
 	flags.BoolVar(&f.Failed, "failed", false, "only requests that failed")
 	slow := flags.Bool("slow", false, "only requests that took at least a second")
 	atLeast := flags.String("slower-than", "", "only requests that took at least this `TIME`, such as 200ms")
-	since := flags.String("since", "", "look back to this `TIME`, such as 1h or 2026-12-31")
-	flags.BoolVarP(&o.Follow, "follow", "f", false, "go on with new requests after looking back")
-	flags.IntVar(&o.Query.Limit, "limit", requests.DefaultLimit, "when looking back, show the newest `N` requests")
+	since := flags.String("since", "", "show past requests since this `TIME`, such as 1h or 2026-12-31")
+	flags.BoolVarP(&o.Follow, "follow", "f", false, "after the past requests, keep showing new ones")
+	flags.IntVar(&o.Query.Limit, "limit", requests.DefaultLimit, "show at most `N` past requests, the newest ones")
 	flags.BoolVarP(&o.Verbose, "verbose", "v", false, "show all that is known about each request")
 	s.MarkFlagsMutuallyExclusive("slow", "slower-than")
 	s.MarkFlagsMutuallyExclusive("id", "follow")

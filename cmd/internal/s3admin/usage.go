@@ -18,16 +18,19 @@ func queryUsage(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "query-usage [-e ADDRESS | -i ID | -b BUCKET] [--from TIME] [--to TIME] [--csv] [-V ID]",
 		Short: "show stored bytes, requests and traffic over time",
-		Long: `query-usage prints what an account, a bucket or the whole volume has used over time. BYTES and OBJECTS
-are measured at the end of an hour or a day, and the other columns count what happened in it. For up to
-7 days there is a line for each hour, otherwise for each day. Days begin at midnight UTC.
+		Long: `query-usage shows what an account, a bucket or the whole volume has used over time, for example for
+a bill. It prints a line for each hour, or for each day if the period is longer than 7 days. Days
+begin at midnight UTC.
 
-The usage of an hour is known some minutes after its end. ostor keeps hours for 14 days, and days for
-400 days. Without an account or bucket, --csv also has the size of the file system.
+BYTES and OBJECTS are measured at the end of each hour or day. The other columns count what happened
+during it. For the whole volume, --csv also prints the size of the file system.
 
-TIME is a duration before now, such as 24h or 7d, a day such as 2026-12-31, or a time such as
-2026-12-31T08:00:00Z. It prints the periods that begin at --from or later, and before --to. So the
---to of one bill is the --from of the next.`,
+The line for an hour appears a few minutes after that hour has ended. ostor keeps hourly figures for
+14 days, and daily figures for 400 days.
+
+TIME is a duration before now (24h, 7d), a day (2026-12-31), or a moment (2026-12-31T08:00:00Z). The
+output includes --from and excludes --to, so you can use the --to of one bill as the --from of the
+next.`,
 		Example: `  ostor admin query-usage
   ostor admin query-usage -e user@email.com --from 7d
   ostor admin query-usage -b bucket1 --from 2026-12-01 --to 2027-01-01 --csv >december.csv`,
@@ -51,8 +54,11 @@ TIME is a duration before now, such as 24h or 7d, a day such as 2026-12-31, or a
 
 func usageVerb(open opener, noun, example string) *cobra.Command {
 	v := newVerb(open, "usage "+strings.ToUpper(noun), "show stored bytes, requests and traffic over time",
-		`usage prints a line for each hour, or for each day if the time is longer than 7 days. TIME is a duration
-before now, such as 24h or 7d, a day such as 2026-12-31, or a time such as 2026-12-31T08:00:00Z.`,
+		`usage shows the stored bytes, requests and traffic over time, for example for a bill. It prints a
+line for each hour, or for each day if the period is longer than 7 days. The line for an hour
+appears a few minutes after that hour has ended.
+
+TIME is a duration before now (24h, 7d), a day (2026-12-31), or a moment (2026-12-31T08:00:00Z).`,
 		"ostor "+noun+" usage "+example+" --from 7d")
 	report := v.withUsageFlags()
 	report.units = true
@@ -74,8 +80,8 @@ type usageReport struct {
 }
 
 func (s *subcommand) withUsageFlags() *usageReport {
-	r := &usageReport{subcommand: s, from: s.Flags().String("from", "30d", "the first `TIME`"),
-		to:    s.Flags().String("to", "", "the end, a `TIME` (default: now)"),
+	r := &usageReport{subcommand: s, from: s.Flags().String("from", "30d", "`TIME` at which the period begins"),
+		to:    s.Flags().String("to", "", "`TIME` at which the period ends (default: now)"),
 		asCSV: s.Flags().Bool("csv", false, "print CSV, with all columns")}
 	s.MarkFlagsMutuallyExclusive("csv", "json")
 	return r

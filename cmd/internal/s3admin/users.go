@@ -23,8 +23,10 @@ func createUser(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "create-user -e ADDRESS [-S | --owner ACCOUNT] [-V ID]",
 		Short: "create an account, or a user in one, with a key pair",
-		Long: `create-user creates an account with a key pair for its root user. With --owner it creates a user in an
-account, who may do in its buckets what policies and groups allow (set-policy, join-group).`,
+		Long: `Despite its name, create-user creates an account. It prints the key pair of the account's root user.
+
+With --owner, it creates a user in an existing account. That user may do only what policies allow,
+so grant rights with set-policy or join-group.`,
 		Example: `  ostor admin create-user -e user@email.com
   ostor admin create-user -e billing -S
   ostor admin create-user -e bob@email.com --owner user@email.com`,
@@ -64,9 +66,11 @@ func queryUsers(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "query-users [-a] [-X] [-g GROUP | --owner ACCOUNT | -k KEY] [-V ID]",
 		Short: "list accounts and users with their access keys",
-		Long: `query-users prints the id, access key, secret key and e-mail address of each account and user. A second
-access key has its own line. Minus signs stand for missing keys. Secret keys are shown as *** without
--a. An endpoint does not send secret keys.`,
+		Long: `query-users prints the id, access key, secret key and e-mail address of each account and user. A
+second access key gets its own line, and minus signs stand for a missing key.
+
+Secret keys appear as *** unless you give -a. You can see them only on a host that has the store's
+directory, because an endpoint never sends them.`,
 		Example: "  ostor admin query-users\n  ostor admin query-users " +
 			"-a -X",
 	})
@@ -169,10 +173,12 @@ func deleteUser(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "delete-user {-e ADDRESS | -i ID} [-V ID]",
 		Short: "delete a user, or an account without buckets and users",
-		Long: `delete-user deletes an account or user with its access keys. If the account has buckets or users it
-fails: delete them first.
-It first disables the account or user, and waits five seconds until all gateways know it, so that no
-bucket can be created meanwhile. After an interruption it may stay disabled.`,
+		Long: `delete-user deletes an account or a user, with all access keys. Delete an account's buckets and
+users first, or the command fails.
+
+The command first disables the account or user. It then waits five seconds until all gateways know
+that, so that nobody can create a bucket during the deletion. If you interrupt the command, the
+account or user may stay disabled. Run it again to finish, or use enable-user.`,
 		Example: "  ostor admin delete-user -i bf0b3b15eb7c9019",
 	}).withUser()
 	return s.run(func(ctx context.Context, c *client) error {
@@ -194,17 +200,18 @@ func genAccessKey(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "gen-access-key {-e ADDRESS | -i ID} [-n KEYSET] [-k KEY] [--expires TIME] [-V ID]",
 		Short: "add a key pair to an account, user or key set",
-		Long: `gen-access-key adds a key pair to an account or user, or to one of its key sets. Each can have two.
+		Long: `gen-access-key adds a key pair to an account, a user or a key set. Each of these can have two key
+pairs.
 
-With -k, the user keeps an access key from another system. The command then asks for its secret key,
-or reads that from its standard input.`,
+To keep using an access key from another system, give it with -k. The command then asks for the
+secret key, or reads the secret key from standard input.`,
 		Example: `  ostor admin gen-access-key -e user@email.com
   ostor admin gen-access-key -e user@email.com -k AKIAIOSFODNN7EXAMPLE < secret.txt
   ostor admin gen-access-key -e user@email.com --expires 2027-01-31`,
 	}).withUser()
 	account := s.Flags().StringP("account", "n", "",
 		"`NAME` of the key set that gets the key (default: none)")
-	key := s.Flags().StringP("key", "k", "", "access `KEY` id that the user has already")
+	key := s.Flags().StringP("key", "k", "", "import this existing access `KEY` instead of generating one")
 	expires := s.expiresFlag()
 	return s.run(func(ctx context.Context, c *client) error {
 		n, err := s.newKey(*key, *expires)
@@ -306,7 +313,7 @@ func revokeAccessKey(open opener) *cobra.Command {
 		Example: "  ostor admin revoke-access-key -e user@email.com -k de86d1c19e616455YIPU",
 	}).withUser()
 	key := s.Flags().StringP("key", "k", "", "access `KEY` id of the pair")
-	s.Flags().StringP("account", "n", "", "`NAME` of the key set that has the key; the key is enough")
+	s.Flags().StringP("account", "n", "", "`NAME` of the key set that has the key; optional")
 	s.require("key")
 	return s.run(func(ctx context.Context, c *client) error {
 		id, err := s.userID(ctx, c)
