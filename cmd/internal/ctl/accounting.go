@@ -9,9 +9,9 @@ func addAccCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-acc -V VOLUME -s STORAGE",
 		Short: "does nothing: ostor needs no accounting service",
-		Long: `Other object stores have an accounting service for each volume, which add-acc creates. ostor has none and
-needs none. The command checks that the volume exists, says so, and changes nothing. So scripts that
-were written for such a store go on.
+		Long: `add-acc exists only so that scripts for other object stores keep working. In those stores, it
+creates an accounting service for a volume. ostor needs no such service, so the command checks that
+the volume exists, and changes nothing.
 
 ` + exitCodes,
 		Example: `  ostor ctl add-acc -V 0100000000000001 -s /mnt/cluster`,

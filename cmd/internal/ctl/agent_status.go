@@ -28,22 +28,22 @@ func agentStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "agent-status [DIR]",
 		Short: "show which host runs which service",
-		Long: `agent-status prints a line for each name server, object server and gateway that the agents
-(ostor-agentd) of the ostor directory DIR (or OSTOR_MOUNT) run: its status, the seconds since it
-began to serve, its host and its address. It reads the directory, so it also works while hosts
-are down. The output can be some seconds old.
+		Long: `agent-status shows which host runs which service of the store in DIR (or OSTOR_MOUNT). For each name
+server, object server and gateway, it prints the status, the seconds since the service began to
+serve, the host and the address. It reads only the directory, so it also works while hosts are down.
+The output can be a few seconds old.
 
 STATUS    meaning
 ACTIVE    it serves
-STARTING  it starts, waits until the former owner can no longer reply, or will be started again soon
-FAILED    its host has stopped trying for a while
+STARTING  it is starting, is waiting for its former owner's lease to end, or will restart soon
+FAILED    it could not run, and its host waits a while before it tries again
 SILENT    its host has sent no heartbeat for 20 s or more, or its clock is wrong
 MOVING    a host has claimed it, and does not report it yet
-MANUAL    its host has no agent: somebody has started it by hand. It may have ended since
+MANUAL    it was started without an agent, by hand or by ostor serve. It may have exited since
 STOPPED   nobody runs it
 
-A line of the type HOST is a host that gets no services. It shows the reason instead of an address.
-Other hosts run the services until that is repaired.
+A line of the type HOST names a host that cannot run services, and shows the reason in place of an
+address. Other hosts run the services until you have fixed the cause.
 
 Exit codes: 0 printed; 1 the directory cannot be read, or has no cluster; 2 wrong usage.`,
 		Example: `  ostor ctl agent-status /mnt/cluster/ostor

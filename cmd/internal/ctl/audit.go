@@ -32,13 +32,15 @@ func auditCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit [DIR]",
 		Short: "show and verify the log of administrative changes",
-		Long: `audit prints who changed users, keys, policies, settings and quotas, which administrative requests
-were refused, and which objects were repaired. It reads the ostor directory DIR (or OSTOR_MOUNT).
-On a terminal, or with --names, it prints names in place of ids. Names come from the running store.
+		Long: `audit prints the audit log of the store in DIR (or OSTOR_MOUNT). The log records who changed users,
+keys, policies, settings and quotas, which administrative requests were refused, and which objects
+were repaired. On a terminal, or with --names, audit asks the running store for names, and prints
+them in place of ids.
 
-Each line of the log has the hash of the line before. audit verifies all of them. With --verify it
-prints only the number of lines and the last hash of each host. Keep these hashes elsewhere. If a hash
-is neither in the log later nor the last one, somebody has cut off the end:
+Each line of the log contains the hash of the line before it. audit verifies this chain, which
+reveals a changed line. The chain cannot reveal that the end of the log was cut off. To detect that,
+run audit --verify, and keep the last hash of each host in a safe place. Later, each saved hash must
+either still be the last hash, or appear in the log:
 
   grep HASH /mnt/cluster/ostor/audit/*/*.jsonl
 
@@ -115,7 +117,7 @@ is neither in the log later nor the last one, somebody has cut off the end:
 		"print entries since this `TIME`: 24h, 7d, 2026-12-31 or 2026-12-31T08:00:00Z")
 	cmd.Flags().StringVar(&subject, "subject", "",
 		"print entries about this `USER` (address, name, key or id) or bucket")
-	cmd.Flags().StringVar(&user, "user", "", "print requests of this `USER` (address, name, key or id)")
+	cmd.Flags().StringVar(&user, "user", "", "print requests sent by this `USER` (address, name, key or id)")
 	return cmd
 }
 

@@ -20,29 +20,34 @@ import (
 	"ostor/internal/text/parse"
 )
 
-const backupHelp = `backup --all --contents saves a snapshot of the store in DIR (or OSTOR_MOUNT) while clients work:
-objects with their versions, uploads, buckets, accounts, keys, settings, usage and the audit log.
-ostor backup DIR REPOSITORY is its short form. REPOSITORY is an existing directory, or
-s3://BUCKET/PREFIX. The next backups cost what has changed, and an interrupted one continues.
---backup-key-file or the variable OSTOR_BACKUP_PASSPHRASE encrypts them. --backup-keep removes old
-snapshots. --list shows what there is.
+const backupHelp = `backup saves either a snapshot of the whole store, or a name backup, while clients keep working. The
+store is in DIR (or OSTOR_MOUNT). For snapshots, ostor backup DIR REPOSITORY is the simpler command.
 
-A repository that had snapshots and is empty now is refused, unless you add --new-repository.
---forget makes ostor status stop reporting a repository that you have given up.
+With --all --contents, it saves a snapshot: objects with their contents and versions, uploads,
+buckets, accounts, keys, settings, usage and the audit log. REPOSITORY is an existing directory, or
+s3://BUCKET/PREFIX. Each backup after the first copies only what has changed, and continues the work
+of an interrupted backup. To encrypt the repository, give --backup-key-file or set
+OSTOR_BACKUP_PASSPHRASE.
 
---verify reads the repository, and names the objects that damage affects. The next backup heals them.
+backup refuses a repository that had snapshots and is now empty, unless you add --new-repository. If
+you no longer use a repository, --forget makes ostor status stop reporting it.
 
-Without --contents, --all makes a name backup in a directory: names, metadata, buckets, accounts, the
-keys of the cluster, and objects up to 2 KiB that were uploaded in one piece to the class STANDARD.
-The contents of all other objects are NOT in it: it repairs name servers, but does not bring a lost
-store back. If a name server cannot be backed up, the others still are, and the exit code is 1.
---service and --output write one name server to a single file.
-Name backups are not encrypted, so they are refused if a key is set or the directory has encrypted
-snapshots.
+--verify reads the repository, and names the objects that are damaged in it. The next backup repairs
+that damage.
 
-Services are also found on other hosts, if this host was added to the cluster, or with --tls-cert,
---tls-key and --tls-ca. If all are stopped, backup reads their files, and they cannot start until it
-has ended. A schedule should not do that: use --running.`
+With --all but without --contents, the command makes a name backup in a directory. A name backup can
+repair name servers, but it can NOT bring back a lost store, because it lacks the contents of most
+objects. It holds names, metadata, buckets, accounts and the cluster keys. It holds the contents
+only of objects of up to 2 KiB that were uploaded in one piece to the class STANDARD.
+
+If one name server cannot be backed up, the others still are, and the exit code is 1. --service with
+--output writes one name server to a single file. Name backups are never encrypted, so the command
+refuses to make one if a key is set, or if the directory has encrypted snapshots.
+
+To reach services on other hosts, this host must belong to the cluster, or you must give --tls-cert,
+--tls-key and --tls-ca. If all services are stopped, backup reads their files directly, and they
+cannot start until it has finished. Add --running to scheduled backups, so that they fail instead of
+blocking a start.`
 
 func backupCommand() *cobra.Command {
 	cmd, _ := newBackupCommand(false)
@@ -73,12 +78,13 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 	out, flags := addResult(cmd), cmd.Flags()
 	flags.BoolVar(&all, "all", false, "back up to --backup-dir; without --contents, only the names")
 	flags.BoolVar(&contents, "contents", false, "with --all: back up everything (default: the setting backup-contents)")
-	flags.DurationVar(&every, "every", 0, "with --contents: go on, and begin a backup in each `INTERVAL`, such as 1m")
+	flags.DurationVar(&every, "every", 0,
+		"with --contents: keep running, and start a backup every `INTERVAL`, such as 1m")
 	flags.BoolVar(&list, "list", false, "list the snapshots and name backups in --backup-dir")
 	flags.BoolVar(&verify, "verify", false, "check that each snapshot in --backup-dir can be restored")
 	flags.StringVar(&sample, "sample", "100%", "with --verify: read only this `SHARE` of the contents, such as 2%")
 	flags.BoolVar(&running, "running", false, "with --all: only ask running name servers")
-	flags.BoolVar(&newRepository, "new-repository", false, "with --contents: begin afresh in a repository whose "+
+	flags.BoolVar(&newRepository, "new-repository", false, "with --contents: start over in a repository whose "+
 		"snapshots are gone")
 	flags.BoolVar(&forget, "forget", false, forgetUsage)
 	addRepositoryAt(cmd)
@@ -139,7 +145,7 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 	return cmd, settings
 }
 
-const forgetUsage = "stop reporting a repository that you have given up; its files stay, and a backup may begin afresh"
+const forgetUsage = "make ostor status forget a repository that you no longer use; its files stay"
 
 // onlyNames says what a backup lacks.
 const onlyNames = "a backup has names and metadata, but not the contents of objects larger than 2 KiB"

@@ -12,13 +12,15 @@ func balanceObjectsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "balance-objects [DIR] [-V VOLUME] [-C CLASS]",
 		Short: "move old objects to object servers that were added later",
-		Long: `balance-objects moves objects of a storage class from the fullest object servers to the emptiest ones,
-until all have about the same number of bytes. Clients read and write meanwhile. New objects are spread
-over all object servers anyway, so you need this only after ostor ctl add-services, if old servers are
-too full or too busy.
+		Long: `balance-objects moves objects of a storage class from the fullest object servers to the emptiest,
+until all hold about the same number of bytes. Clients keep working meanwhile.
 
-It copies objects through this host, 16 at a time, the oldest ones first. You may interrupt it at any
-time, and run it again. Wait two minutes before that: only then the old copies are deleted.
+New objects are spread over all object servers anyway. So you need this command only after ostor ctl
+add-services, and only if the old servers are too full or too busy.
+
+The command copies the objects through this host, 16 at a time, the oldest first. You may interrupt
+it at any time. Wait two minutes before you run it again, because the old copies are deleted only
+after that time.
 
 ` + exitCodes,
 		Example: `  ostor ctl balance-objects

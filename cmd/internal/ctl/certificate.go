@@ -15,12 +15,13 @@ func makeCertificateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "make-certificate --authority DIR -a ADDRESS DIR",
 		Short: "make the certificate of a host with your own authority",
-		Long: `make-certificate makes a certificate for the calls between the services of hosts. It is for clusters
-without a configuration service, such as pods of Kubernetes. Hosts that were added with add-host have one.
+		Long: `make-certificate makes a host's certificate for the calls between services. You need it only in a
+cluster without a configuration service, for example in Kubernetes. A host that was added with
+add-host already has a certificate.
 
-The directory of --authority has the certificate of the authority, tls.crt, and its private key,
-tls.key. The command writes tls.crt, tls.key and ca.crt to DIR. Give them to the services of the host
-as --tls-cert, --tls-key and --tls-ca.
+--authority names a directory with the certificate (tls.crt) and the private key (tls.key) of your
+certificate authority. The command writes tls.crt, tls.key and ca.crt to the last argument, DIR.
+Pass these files to the host's services as --tls-cert, --tls-key and --tls-ca.
 
 ` + exitCodes,
 		Example: `  ostor ctl make-certificate --authority /etc/ostor/authority -a 10.0.0.1 /etc/ostor/tls`,

@@ -31,9 +31,12 @@ func setStorageClassCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set-storage-class -s STORAGE -V VOLUME -C CLASS -O NUMBER --vstorage-attr ATTRIBUTES",
 		Short: "add a storage class to a volume",
-		Long: `set-storage-class gives a volume a storage class with NUMBER new object servers. The file system keeps
-their files as ATTRIBUTES say. Clients choose the class of a new object with x-amz-storage-class, and
-change it by copying the object. Its bytes are then on these object servers only.
+		Long: `set-storage-class adds a storage class to a volume, with NUMBER new object servers. Use it to store
+some objects with a different redundancy, or on other disks. Only these new servers hold the
+contents of objects in that class.
+
+A client chooses the class of a new object with the header x-amz-storage-class. To change an
+object's class, the client copies the object.
 
 ` + classNames + attributes.Help + `
 
@@ -98,13 +101,13 @@ func cfgStorageCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cfg-storage -V VOLUME [-C CLASS --vstorage-attr ATTRIBUTES]",
 		Short: "show storage classes, and change their number of copies",
-		Long: `cfg-storage shows the storage classes of a volume. With --vstorage-attr it changes attributes of all
-files of a storage class. Attributes that you don't name stay. Class 0 includes the name servers.
-Services go on meanwhile. The file system makes or removes copies in the background. An erasure code
-(encoding) can't be changed.
+		Long: `cfg-storage shows the storage classes of a volume. With --vstorage-attr, it changes the redundancy
+of all files of one storage class. Attributes that you do not name keep their values. Class 0
+includes the files of the name servers. You cannot change an erasure code (encoding).
 
-Virtuozzo Storage and MooseFS can do it. On CephFS change the data pool first: ceph osd pool set POOL
-size N. Then cfg-storage records the new attributes.
+Services keep running, while the file system adds or removes copies in the background. This works on
+Virtuozzo Storage and MooseFS. On CephFS, first change the data pool with "ceph osd pool set POOL
+size N". Then run cfg-storage to record the new attributes.
 
 ` + classNames + attributes.Help + `
 

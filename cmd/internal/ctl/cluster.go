@@ -23,9 +23,12 @@ func Cluster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "make a cluster, and add, list or remove its hosts",
-		Long: `A cluster is a set of hosts that serve one store on a shared file system. When a host fails, the others
-take over its work. Install the package and mount the file system on each host. Then run create on the
-first host, and join on the others, as root.
+		Long: `A cluster is a set of hosts that serve one store from a shared file system. When a host fails, the
+other hosts take over its work.
+
+To set up a cluster, install the package and mount the file system on each host. Then, as root, run
+ostor cluster create on the first host, and ostor cluster join on each other host. The guide is
+docs/cluster.md.
 
 ` + exitCodes,
 		Example: `  ostor cluster create /mnt/cluster/ostor    on the first host
@@ -46,9 +49,9 @@ func clusterHostsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hosts [DIR]",
 		Short: "list the hosts with their state and version",
-		Long: `hosts lists the hosts of the cluster: how many servers and gateways work on each, and which hosts keep
-a replica of the configuration. It needs no configuration service. ostor status says what to do about a
-host that is not up.
+		Long: `hosts lists the hosts of the cluster. It shows how many servers and gateways run on each host, and
+which hosts keep a replica of the cluster's configuration. It works even while the configuration
+service is down. If a host is not up, ostor status says what to do.
 
 STATE        meaning
 up           it works
@@ -99,11 +102,14 @@ func clusterLeaveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "leave [DIR]",
 		Short: "take this host out of its cluster",
-		Long: `leave hands the servers of this host to the other hosts, and removes its gateways, its replica of the
-configuration and its heartbeats. It disables the units, and deletes the host's certificate. All
-objects stay in the store. Take the host out of your load balancer or DNS first.
+		Long: `leave takes this host out of its cluster. All objects stay in the store. Before you run it, take the
+host out of your load balancer or DNS.
 
-A cluster without a configuration service needs DIR, or OSTOR_MOUNT.
+The command hands this host's servers over to the other hosts. It removes the host's gateways, its
+replica of the configuration and its heartbeats. Then it disables the systemd units, and deletes the
+host's certificate.
+
+If the cluster has no configuration service, name the store with DIR or OSTOR_MOUNT.
 
 ` + repeatHelp,
 		Example: `  ostor cluster leave
@@ -138,13 +144,16 @@ func clusterRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove [DIR] HOST",
 		Short: "take a dead host out of the cluster",
-		Long: `remove takes out a host that will not come back, with its gateways, its replica of the configuration and
-its heartbeats. HOST is its name, address or id. remove refuses a host that still sends heartbeats: run
-ostor cluster leave there instead.
+		Long: `remove takes a host that will not come back out of the cluster. Run it on one of the remaining
+hosts. HOST is the name, address or id of the dead host. The command also removes that host's
+gateways, its replica of the configuration and its heartbeats.
 
-If most replicas have died with their hosts, run remove on a host that still has one. The configuration
-then continues with that replica alone. A cluster without a configuration service needs DIR, or
-OSTOR_MOUNT.
+remove refuses a host that still sends heartbeats. Run ostor cluster leave on such a host instead.
+
+If most replicas of the configuration were lost with their hosts, run remove on a host that still
+has a replica. The configuration service then continues with that replica alone.
+
+If the cluster has no configuration service, name the store with DIR or OSTOR_MOUNT.
 
 ` + repeatHelp,
 		Example: `  ostor cluster remove host3

@@ -20,11 +20,14 @@ func clusterCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create DIR",
 		Short: "make a cluster, with this host as its first",
-		Long: `create makes a cluster whose store is in DIR, a directory on the shared file system. It checks the host
-and the mount, enables the units, and waits until S3 answers. Then it prints the addresses, and the keys
-of the operator's account. Add the other hosts with ostor cluster join.
+		Long: `create sets up a cluster with this host as its first member. Run it as root. DIR is a directory on
+the shared file system, and will hold the store.
 
-If DIR has a store of ostor serve or ostor restore, the cluster keeps its data and keys.
+The command checks the host and the mount, enables the systemd units, and waits until S3 answers.
+Then it prints the addresses, and the keys of the operator's account. Add the other hosts with
+ostor cluster join.
+
+If DIR already holds a store from ostor serve or ostor restore, the cluster keeps its data and keys.
 
 ` + attributes.Help + "\n\n" + repeatHelp,
 		Example: `  ostor cluster create /mnt/cluster/ostor
@@ -35,7 +38,7 @@ If DIR has a store of ostor serve or ostor restore, the cluster keeps its data a
 	cmd.Flag("ns").DefValue = strconv.Itoa(hosts.DefaultNames)
 	cmd.Flag("os").DefValue = strconv.Itoa(hosts.DefaultObjects)
 	cmd.Flag("new").Usage = "use DIR although its mount seems to be missing"
-	cmd.Flag("takeover").Usage = "take the store from hosts that are gone for good"
+	cmd.Flag("takeover").Usage = "take the store over from former hosts that will never return"
 	var store hosts.NewStore
 	cmd.Flags().StringVar(&store.Attributes, "vstorage-attr", "", "`ATTRIBUTES` for the redundancy of a new store")
 	return withSetup(cmd, settings, func(ctx context.Context, o hosts.Options, w hosts.Wishes) (*hosts.Setup, error) {
@@ -53,13 +56,18 @@ func clusterJoinCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join DIR",
 		Short: "add this host to a cluster",
-		Long: `join adds this host to the cluster whose store is in DIR. It checks the mount, the user ostor, the
-clocks, and the ports in both directions. Then it enables the units, and waits until S3 answers on this
-host. The host gets a replica of the configuration if the cluster has fewer than three.
+		Long: `join adds this host to the cluster whose store is in DIR. Run it as root, after you have mounted the
+shared file system.
 
-join needs no password. The host proves that it may write to DIR: see docs/security.md.
+The command checks the mount, the system user ostor, the clocks, and that the hosts reach each
+other's ports. Then it enables the systemd units, and waits until S3 answers on this host. If the
+cluster has fewer than three replicas of its configuration, this host gets one.
 
-On a host that has joined, join adds only what is missing, and applies --listen and --console.
+join needs no password, because the host proves that it can write to DIR. docs/reference/security.md
+explains this.
+
+You can run join again on a host that has already joined. It then adds only what is missing, and
+applies --listen and --console.
 
 ` + repeatHelp,
 		Example: `  ostor cluster join /mnt/cluster/ostor

@@ -14,16 +14,17 @@ func newClusterKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new-cluster-key [DIR]",
 		Short: "replace a lost cluster key, and the access keys of all users",
-		Long: `new-cluster-key makes a new cluster key for the ostor directory DIR (or OSTOR_MOUNT), because
-control/cluster.key is lost or damaged. The old key encrypted the secret keys of all users, so nobody
-can read them any more. Each user gets a new access key and secret key, which are printed. Users,
-buckets and objects stay as they are. Objects that were encrypted with SSE-S3 cannot be read without
-the old key.
+		Long: `new-cluster-key replaces a cluster key that is lost or damaged: the file control/cluster.key in DIR
+(or OSTOR_MOUNT). It is the last resort. If you have a copy of the old key, put that copy back
+instead, and all access keys work again. To replace a key that you still have, use ostor ctl
+rotate-cluster-key.
 
-With --cluster-key FILE the new key is the content of FILE, 32 random bytes.
+The old key encrypted all secret keys, so they cannot be recovered. The command gives each account
+and user a new access key and secret key, and prints them. Users, buckets and objects stay. However,
+objects that were encrypted with SSE-S3 cannot be read without the old key.
 
-Stop the volume first. If you have a copy of the old key, put it back instead. Then all access keys
-work again.
+Stop all services of the volume first. To supply the new key yourself, put 32 random bytes into a
+file, and name it with --cluster-key.
 
 ` + exitCodes,
 		Example: `  ostor ctl new-cluster-key /mnt/cluster/ostor`,
@@ -63,18 +64,20 @@ func rotateClusterKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rotate-cluster-key [DIR]",
 		Short: "replace the cluster key while the cluster runs",
-		Long: `rotate-cluster-key makes a new cluster key for the running cluster in the ostor directory DIR (or
-OSTOR_MOUNT), and encrypts the secret keys of all users with it. Users keep their keys, and their
-requests go on. After an error, repeat the command.
+		Long: `rotate-cluster-key makes a new cluster key for the running store in DIR (or OSTOR_MOUNT), and
+encrypts all secret keys with it. Users keep their access keys, and clients keep working. If the
+command fails, run it again.
 
-The new key has its own file: control/cluster.key-2, and so on. Copy it to your backup. Never delete
-the old files: backups from before need them.
+The new key gets its own file: control/cluster.key-2, then control/cluster.key-3, and so on. Keep a
+copy of it in a safe place. Never delete the old key files, because earlier backups need them.
 
-If the old key may be stolen, give --end-sessions, so that all temporary keys end within 5 seconds. If
-files of name servers may be stolen too, give your users new access keys.
+If the old key may have been stolen, add --end-sessions, which ends all temporary keys within 5
+seconds. If files of the name servers may have been stolen too, also give your users new access
+keys.
 
-With --cluster-key FILE, first copy a new key, 32 random bytes, to FILE-2 on all hosts. The next time
-it is FILE-3, and so on. Never overwrite a key.
+If you keep the key outside the store with --cluster-key FILE, you supply the new key yourself.
+Before you run the command, put the same 32 random bytes into FILE-2 on all hosts. Next time use
+FILE-3, and so on. Never overwrite a key file.
 
 ` + exitCodes,
 		Example: `  ostor ctl rotate-cluster-key /mnt/cluster/ostor`,

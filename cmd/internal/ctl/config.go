@@ -19,8 +19,8 @@ func getConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get-config [-n ADDRESS] [-V]",
 		Short: "show the services, hosts and volumes of the cluster",
-		Long: `get-config shows the configuration of the cluster: its services, hosts and volumes. ostor ctl
-agent-status shows what runs.
+		Long: `get-config shows the services, hosts and volumes that the cluster is configured to have. To see what
+is actually running, use ostor ctl agent-status.
 
 ` + exitCodes,
 		Example: `  ostor ctl get-config

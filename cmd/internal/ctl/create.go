@@ -18,9 +18,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-const secretHelp = `The password is read from the terminal, or from the standard input if that is no terminal. If
-ostor cluster create has made the cluster, hosts with a replica have the password in
-` + daemon.ConfigurationDir + `/password, and use it without asking.
+const secretHelp = `When the command needs the cluster's password, it asks on the terminal, or reads the
+password from standard input. In a cluster that ostor cluster create has made, a host with a replica
+of the configuration does not ask, but reads ` + daemon.ConfigurationDir + `/password.
 
 ` + exitCodes
 
@@ -28,9 +28,11 @@ func createCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create -r DIR -n ADDRESS",
 		Short: "create the configuration of a new cluster",
-		Long: `create makes the configuration of a new cluster on this host, in the directory DIR. ADDRESS is the IP
-address of this host at which other hosts reach the configuration service, in the internal network. It
-asks twice for a new password. You need the password to add hosts.
+		Long: `create makes the configuration of a new cluster, and keeps its first replica in DIR on this host. It
+is the first step in setting up a cluster by hand. ostor cluster create does all the steps for you.
+
+ADDRESS is the IP address of this host in the internal network. Other hosts reach the configuration
+service there. The command asks twice for a new password, which you will need to add hosts.
 
 Then start the service: systemctl start ostor-cfgd.service
 
@@ -96,9 +98,12 @@ func joinCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join -n REMOTE -a LOCAL",
 		Short: "add a replica of the configuration on this host",
-		Long: `join adds a replica of the cluster's configuration on this host. REMOTE is the address of a host that
-has one already, and LOCAL the address of this host in the internal network. Make three replicas or
-more, so that one of them can be away.
+		Long: `join adds a replica of the cluster's configuration on this host. To add a whole host to a cluster,
+use ostor cluster join instead.
+
+REMOTE is the address of a host that already has a replica. LOCAL is the address of this host in the
+internal network. Keep at least three replicas, so that the configuration service keeps working when
+one of them fails.
 
 Then start the service: systemctl start ostor-cfgd.service
 
@@ -129,8 +134,11 @@ func leaveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "leave HOST",
 		Short: "remove a replica of the configuration",
-		Long: `leave removes the replica of the cluster's configuration on a host, by its id or address. Stop
-ostor-cfgd.service there afterwards, and remove its directory.
+		Long: `leave removes one replica of the cluster's configuration. HOST is the id or address of the host that
+has the replica. Afterwards, stop ostor-cfgd.service on that host, and delete the replica's
+directory.
+
+To take a whole host out of a cluster, use ostor cluster leave instead.
 
 ` + exitCodes,
 		Example: `  ostor ctl leave 10.0.0.3`,
@@ -151,10 +159,12 @@ func initStorageCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init-storage -n ADDRESS -s MOUNT",
 		Short: "prepare a mounted file system for object storage",
-		Long: `init-storage makes a directory for object storage in the root of the cluster file system that is
-mounted on MOUNT, and adds it to the configuration. ADDRESS is the address of the configuration
-service. It is written to the file control/name in the new directory. Hosts find the service there. If
-that host is lost, write the address of another replica into the file.
+		Long: `init-storage creates the store's directory in the root of the cluster file system that is mounted on
+MOUNT, and adds it to the cluster's configuration.
+
+ADDRESS is the address of the configuration service. The command writes it to the file control/name
+in the new directory, where other hosts look it up. If the host with that address is lost, write the
+address of another replica into the file.
 
 ` + secretHelp,
 		Example: `  ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster`,
@@ -188,17 +198,19 @@ func rebuildCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebuild-config [DIR] [-r DIR] [-a ADDRESS]",
 		Short: "make the configuration service again after most of its replicas were lost",
-		Long: `rebuild-config makes the configuration service work again when most of its replicas are lost. The new
-service has one replica, on this host. It continues with the newest configuration that it finds in this
-host's replica and on the mounted storages.
+		Long: `rebuild-config makes the configuration service work again after most of its replicas were lost. The
+rebuilt service has one replica, on this host. It starts from the newest configuration that the
+command finds in this host's replica or on the mounted storages.
 
-Stop ostor-cfgd.service on this host first. If this host has no replica, -a names the address of this host,
-and the command asks for the password of the cluster. DIR or -s names a store that is not found by
-itself. All storages of the cluster should be mounted here, because one of them can have a newer
-configuration. --incomplete continues without them.
+First stop ostor-cfgd.service on this host. Mount all storages of the cluster here, because any of
+them may hold the newest configuration. If you cannot mount them all, add --incomplete. If the
+command does not find a store by itself, name the store with DIR or -s.
 
-Then start ostor-cfgd.service, and add new replicas with ostor ctl join. Lost replicas that return end by
-themselves.
+If this host has no replica, give the host's address with -a. The command then asks for the
+cluster's password.
+
+Afterwards, start ostor-cfgd.service, and add new replicas with ostor ctl join. If a lost replica
+comes back, it stops by itself.
 
 ` + secretHelp,
 		Example: `  ostor ctl rebuild-config

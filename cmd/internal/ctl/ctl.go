@@ -19,18 +19,28 @@ func root() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ostor-ctl",
 		Short: "make, change, inspect and repair a cluster",
-		Long: `ostor ctl changes, inspects and repairs a cluster. It also has the single steps that make one, which
-ostor cluster takes for you.
+		Long: `ostor ctl changes, inspects and repairs a cluster. It also has the individual steps for setting up a
+cluster by hand, but ostor cluster is the easier way to do that.
 
-Many commands work on the ostor directory of the cluster, for example /mnt/cluster/ostor. Without the
-argument DIR or --mount they use OSTOR_MOUNT, or the directory of the cluster to which this host
-was added. Those that only look, such as status, also find ./ostor-data.
+Many commands work on the store's directory, DIR, such as /mnt/cluster/ostor. Without DIR or
+--mount, they use OSTOR_MOUNT, or else the store of this host. Commands that only read, such as
+status, also try ./ostor-data.
+
+The help uses these terms:
+
+  name server     keeps the names and metadata of objects
+  object server   keeps the contents of objects
+  gateway         answers S3 requests
+  service         any of these three
+  volume          the name servers and object servers of one set of buckets
+  agent           runs the services of one host
+  storage         a shared file system that holds volumes
 
 Exit codes: 0 done, no problem found; 1 failed, or found a problem, the message says what; 2 wrong
-usage. The help of some commands says more.`,
+usage. Some commands have their own exit codes, which their help lists.`,
 		Example: `  ostor ctl status                                   is the cluster healthy? What should I do?
-  ostor ctl top                                      what happens now, and who causes the load
-  ostor ctl jobs                                     background jobs, and which of them fail
+  ostor ctl top                                      show the current load, and who causes it
+  ostor ctl jobs                                     show background jobs, and which of them fail
   ostor ctl agent-status                             show which host runs which service
   ostor ctl inspect check /mnt/cluster/ostor         verify every file, while services run or not
   ostor ctl fsck /mnt/cluster/ostor                  verify the services of a stopped volume together`,

@@ -35,14 +35,20 @@ func Backup() *cobra.Command {
 	cmd, settings := newBackupCommand(true)
 	cli.TakeMount(cmd)
 	cmd.Use, cmd.Short = "backup [DIR] REPOSITORY", "save a snapshot of the whole store, while it runs"
-	cmd.Long = `backup saves a snapshot of the store in DIR while clients work: objects with their contents and
-versions, buckets, accounts, keys and settings. The next backups cost what has changed, and an
-interrupted one continues. ostor restore brings the store or a bucket back.
+	cmd.Long = `backup saves a snapshot of the store in DIR to a repository, while clients keep working. A snapshot
+holds the whole store as of one moment: objects with their contents and versions, buckets, accounts,
+keys and settings. ostor restore brings the store or a single bucket back from a snapshot.
 
-REPOSITORY is a directory on another disk, or s3://BUCKET/PREFIX. backup makes the directory, unless
-its disk seems not to be mounted. A repository that had snapshots and is empty now is refused.
+Each backup after the first copies only what has changed. If a backup is interrupted, the next one
+continues its work.
 
-Without --key-file or OSTOR_BACKUP_PASSPHRASE, whoever can read the repository has all data and keys.
+REPOSITORY is where the snapshots are kept: a directory on another disk, or s3://BUCKET/PREFIX.
+backup creates the directory, unless its disk seems not to be mounted, for example because the
+parent directory is missing or empty. It also refuses a repository that had snapshots and is now
+empty. To start over in such a repository, add --new-repository.
+
+To encrypt the repository, give --key-file or set OSTOR_BACKUP_PASSPHRASE. Otherwise, anyone who can
+read the repository can read all objects and secret keys.
 
 ` + everydayDefaults + `backup.
 
@@ -54,12 +60,12 @@ Without --key-file or OSTOR_BACKUP_PASSPHRASE, whoever can read the repository h
   ostor backup --verify ./backup
   ostor backup ./data /mnt/old-disk/ostor --forget`
 	shorten(cmd, map[string]string{
-		"every":          "go on, and begin a backup in each `INTERVAL`, such as 1m",
+		"every":          "keep running, and start a backup every `INTERVAL`, such as 1m",
 		"list":           "list the snapshots in REPOSITORY",
-		"verify":         "check that each snapshot can be restored; with DIR, its status shows the result",
+		"verify":         "check that each snapshot can be restored; with DIR, ostor status shows the result",
 		"running":        "fail if the store is stopped, instead of reading its files",
 		"forget":         "",
-		"new-repository": "begin afresh in a repository whose snapshots are gone",
+		"new-repository": "start over in a repository whose snapshots are gone",
 		"backup-keep":    "remove snapshots older than `AGE`, such as 30d (default never)",
 		"backup-rate":    "",
 		"backup-profile": "",
@@ -84,14 +90,18 @@ func Restore() *cobra.Command {
 	cmd, settings := newRestoreCommand(true)
 	cli.TakeMount(cmd)
 	cmd.Use, cmd.Short = "restore REPOSITORY [DIR]", "bring the whole store or a bucket back from a snapshot"
-	cmd.Long = `restore brings the whole store back from REPOSITORY into DIR, which must be new or empty. It needs only
-the repository and its passphrase.
+	cmd.Long = `restore brings back the whole store, or a single bucket, from a snapshot that ostor backup has saved
+in REPOSITORY. It uses the newest snapshot. With --at, it uses the last snapshot made at or before
+that time. If a restore is interrupted, run the same command again.
 
---bucket brings one bucket or prefix back into the running store in DIR, with --as under another name.
-Deleted objects and versions return, and overwritten objects become current again: without
-versioning, that REPLACES the newer ones. Keys that the snapshot lacks stay. Try --dry-run first.
+Without --bucket, restore rebuilds the whole store in DIR, which must be new or empty. It needs only
+the repository, and the passphrase if the repository is encrypted.
 
-Both use the newest snapshot, or the newest up to --at. If one is interrupted, run it again.
+With --bucket, restore copies one bucket or prefix back into the running store in DIR. Deleted
+objects and versions return, and objects that were added after the snapshot stay. An object that was
+overwritten gets its old contents back. In a bucket without versioning, this REPLACES the newer
+contents, so try --dry-run first. To leave the bucket as it is, restore it under another name with
+--as.
 
 ` + everydayDefaults + `restore.
 
@@ -102,8 +112,8 @@ Both use the newest snapshot, or the newest up to --at. If one is interrupted, r
   ostor restore ./backup ./data --bucket photos --as photos-monday --at 2026-12-21`
 	shorten(cmd, map[string]string{"at": "", "bucket": "", "as": "", "dry-run": "", "keep-newer": "",
 		"skip-damaged": "", "backup-profile": "", "new": "restore into DIR although its mount seems to be missing",
-		"ns": "name servers of the restored store (default: as many as it had)",
-		"os": "object servers of the restored store (default: as many as it had)"})
+		"ns": "how many name servers the restored store gets (default: as many as it had)",
+		"os": "how many object servers the restored store gets (default: as many as it had)"})
 	for _, name := range []string{"ns", "os"} {
 		cmd.Flag(name).DefValue = "0" // the help leaves that out
 	}
@@ -124,9 +134,11 @@ Both use the newest snapshot, or the newest up to --at. If one is interrupted, r
 	return cmd
 }
 
-const everydayDefaults = `The default of DIR is OSTOR_MOUNT, or the store of this host. The settings backup-dir,
-backup-key-file and so on are the defaults of REPOSITORY and of the flags. For the services of other
-hosts and for more flags, see ostor ctl `
+const everydayDefaults = `Without DIR, the command uses OSTOR_MOUNT, or else the store of this host.
+If you leave out both arguments, the setting backup-dir names the repository. Settings such as
+backup-key-file are the defaults of the flags.
+
+The guide is docs/backup.md. For rarely needed flags, see the help of ostor ctl `
 
 // shorten gives a command two arguments and the short names of flags. Its help shows the flags of
 // usages, with another text if there is one, and those that backup and restore share.

@@ -30,27 +30,31 @@ func fsckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fsck [DIR]",
 		Short: "verify the services of a stopped volume together, and repair them",
-		Long: `fsck verifies all services of a volume in the ostor directory DIR (or OSTOR_MOUNT) against each other,
-and prints one line for each problem. The services must be stopped: if one runs, fsck names it and
-ends. It verifies that
+		Long: `fsck checks that the services of a volume agree with each other, and prints one line for each
+problem. The store is in DIR (or OSTOR_MOUNT). Stop all services first. If a service is still
+running, fsck names it and exits. fsck verifies that
 
 - each used block belongs to one object, and the bitmaps of the regions match the object trees;
 - the tables of the name servers match each other;
 - each name has its bytes, of the right size;
 - no object older than --orphan-age is without a name.
 
---repair writes wrong bitmaps again, and moves objects without a name to the trash, where they stay
-for a week (see ostor ctl trash). If more than ten objects and more than a tenth of the volume have no
-name, a name server has probably lost names. Then --repair leaves them alone, unless you add
---believe-orphans. It also leaves objects alone that are older than the names of a name server (see
-ostor ctl confirm-names). It never removes a name.
+--repair corrects wrong bitmaps, and moves objects without a name to the trash, where they stay for
+a week (see ostor ctl trash). It never removes a name. In two cases it leaves objects without a name
+alone, because their names may still return:
 
---repair also repairs objects that are damaged or lost, from the backups in --backup-dir. Add
---payloads to find the damage that nobody has read yet. If no backup has an object, delete it or
+- More than ten objects, and more than a tenth of the volume, have no name. A name server has then
+  probably lost names. If you are sure that the objects are garbage, add --believe-orphans.
+- The objects could belong to names that a name server lacks after a restore or a loss. See
+  ostor ctl confirm-names.
+
+--repair also restores damaged or lost objects from the snapshots in --backup-dir. Add --payloads to
+find damage in objects that nobody has read yet. If no snapshot has an object, delete the object or
 upload it again.
 
-After a restore, --repair and --rebuild give names the objects that ostor has moved since the backup.
-Each check of a whole volume tells ostor status which contents are lost.
+After a restore, a name may point to a place from which ostor has since moved the object. --repair
+and --rebuild point such names to the new place. Each check of a whole volume also updates the list
+of lost objects that ostor status shows.
 
 --rebuild makes a new object tree from the headers of the blocks, for each object server
 
@@ -59,13 +63,14 @@ Each check of a whole volume tells ostor status which contents are lost.
   may still have them;
 - that --object-server names.
 
-All name servers must be complete, because their names decide which objects are made. Every payload is
-read and verified. fsck prints bucket and key of each object that is not complete. A rebuild writes
-only new files, which become valid together at its end. After an interruption run it again: the
-service does not start before.
+A rebuild needs complete name servers, because their names decide which objects it recovers. It
+reads and verifies the contents of every object, and prints the bucket and key of each incomplete
+object. It writes only new files, which all become valid at its end. If a rebuild is interrupted,
+run it again, because the service does not start until the rebuild has finished.
 
-With --service fsck checks only one service: its files and tables, but not whether names and objects
-match. The service can run meanwhile. It reads its files in the background, with one processor.
+With --service, fsck checks only the files and tables of one service, and not whether names and
+objects match. That service may keep running. It then reads its files in the background, on one
+processor.
 
 Exit codes: 0 no problems, or all were repaired or rebuilt; 1 problems remain, or the check
 failed; 2 wrong usage.`,

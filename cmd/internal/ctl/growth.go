@@ -19,17 +19,20 @@ func addServicesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-services [DIR] [-V VOLUME] [--os-count N] [--ns-count N] [-C CLASS]",
 		Short: "add object servers and name servers to a volume",
-		Long: `add-services adds object servers to a storage class of a volume, and name servers to the volume, while
-clients work. It prints their ids. Their files get the same attributes as the other servers' files.
+		Long: `add-services adds object servers or name servers to a volume, while clients keep working, and prints
+their ids. The object servers join the storage class that -C names. The new servers' files get the
+same redundancy as the files of the existing servers.
 
 The agents start the new servers within seconds. Object servers get new objects at once. Old objects
 stay where they are, until you run ostor ctl balance-objects.
 
-Name servers get their share of the slots from the others: see ostor ctl slots. That can take long. The
-ids are on the screen by then, and you may interrupt the command: ostor ctl slots balance continues. If
-you see no ids, run the same command again.
+New name servers take over a share of the slots from the others (see ostor ctl slots), which can
+take a long time. Once the command has printed the ids, you may interrupt it, and continue later
+with ostor ctl slots balance. If it was interrupted before it printed the ids, run the same command
+again.
 
-Without agents, start ostor serve again afterwards. Only then it runs the new servers.
+If the store runs under ostor serve, restart ostor serve afterwards, so that it runs the new
+servers.
 
 ` + classNames + secretHelp,
 		Example: `  ostor ctl add-services -V 0100000000000001 --os-count 3 --ns-count 3
@@ -44,7 +47,7 @@ Without agents, start ostor serve again afterwards. Only then it runs the new se
 	cmd.Flags().IntVar(&g.Objects, "os-count", 0, "`NUMBER` of object servers to add")
 	cmd.Flags().IntVar(&g.Names, "ns-count", 0, "`NUMBER` of name servers to add")
 	cmd.Flags().Uint8VarP(&g.Class, "class", "C", 0, "`CLASS` of the object servers: 0 to 3")
-	keep := cmd.Flags().Bool("no-balance", false, "leave all names where they are, until ostor ctl slots balance")
+	keep := cmd.Flags().Bool("no-balance", false, "move no names now; run ostor ctl slots balance later")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if g.Names < 0 || g.Objects < 0 || g.Names+g.Objects == 0 {
 			return cli.Usage(fault.New(fault.Invalid,

@@ -21,11 +21,12 @@ func addHostCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-host [-r DIR | -n ADDRESS] [--hostname NAME] [--roles OBJ] [-H ADDRESS]",
 		Short: "add this host to the cluster",
-		Long: `add-host adds this host to the cluster, or changes what the cluster knows of it. The host gets a
-certificate for the calls between services, and its commands and services need no more settings.
+		Long: `add-host adds this host to the cluster, or updates the cluster's record of it. It is one of the
+steps that ostor cluster join does for you. The host gets a certificate for the calls between
+services. After that, its commands and services need no further settings.
 
-The host must mount a storage of the cluster. With --roles OBJ it runs name servers and object servers.
-Without a role it has only gateways.
+The host must have a storage of the cluster mounted. With --roles OBJ, it runs name servers and
+object servers. Without a role, it runs only gateways.
 
 Then start the agent: systemctl start ostor-agentd.service
 
@@ -66,13 +67,14 @@ func removeHostCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove-host HOST [DIR]",
 		Short: "remove a host from the cluster",
-		Long: `remove-host removes a host, by its id or name, with its gateways. A running agent hands its services over
-to the other hosts, and starts none any more. Drain the host first, and wait until ostor ctl
-agent-status shows no service there.
+		Long: `remove-host removes a host and its gateways from the cluster. HOST is the host's id or name. First
+run ostor ctl drain-host, and wait until ostor ctl agent-status shows no service on the host. If the
+host's agent is still running, it hands its services over to other hosts and starts no new ones.
 
-A cluster without a configuration service, as that of the Helm chart, knows its hosts only from the
-ostor directory DIR (or OSTOR_MOUNT). There remove-host removes a host that sends no heartbeats and
-owns no service, so that ostor status stops reporting it. If the host comes back, it joins again.
+A cluster without a configuration service, such as the Helm chart's cluster, knows its hosts only
+from the store's directory DIR (or OSTOR_MOUNT). In such a cluster, use remove-host to make ostor
+status stop reporting a dead host. The host must send no heartbeats and own no service. If the host
+comes back, it joins again.
 
 ` + exitCodes,
 		Example: `  ostor ctl remove-host host510
@@ -128,9 +130,11 @@ func drainCommand(verb string, drained bool) *cobra.Command {
 	if cmd.Short = "let a host run services again"; drained {
 		cmd.Short = "move all services away from a host"
 	}
-	cmd.Long = `drain-host hands the name servers and object servers of a host over to other hosts, one after the other,
-for maintenance. Requests wait some seconds for each of them. ostor ctl agent-status shows what is left.
-undrain-host lets the host run services again.
+	cmd.Long = `drain-host moves the name servers and object servers of a host to other hosts, one at a time. Use it
+before maintenance. Requests wait a few seconds during each move. ostor ctl agent-status shows which
+services are still on the host.
+
+After the maintenance, undrain-host lets the host run services again.
 
 ` + exitCodes
 	flags, out := addCfgFlags(cmd), addResult(cmd)
@@ -153,9 +157,9 @@ func bindCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bind -H HOST -S SERVICE [-S SERVICE ...]",
 		Short: "choose the host that runs a service",
-		Long: `bind makes a host run some name servers and object servers. The host must mount the storage of their
-volume. While the host is away, other hosts run them. Without a binding, the agents share the services
-among the hosts. --remove ends the bindings of the services.
+		Long: `bind assigns name servers and object servers to a host of your choice. Without a binding, the agents
+spread the services over the hosts. The host must have the storage of the services' volume mounted.
+While the host is down, other hosts run its services. --remove ends a binding.
 
 ` + exitCodes,
 		Example: `  ostor ctl bind -H 4f0038db65274507 -S 0800000000000001 -S 1000000000000003

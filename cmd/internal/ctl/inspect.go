@@ -18,12 +18,15 @@ func inspectCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inspect",
 		Short: "show and verify the files of services",
-		Long: `inspect shows and verifies the files of services: logs, trees, pools, manifests, claims and the small
-control files. It only reads, takes no lock, and needs no running service. If the service of a file
-runs, damage can be a file that is being written: run the command again when the service is stopped.
+		Long: `inspect shows and verifies the files of services: logs, trees, pools, manifests, claims and the
+small control files. Use it when you suspect damage. It only reads, takes no lock, and needs no
+running service.
 
-A PATH is a file, which may be a copy in another place, or the directory of a generation, a service
-or the whole store. Secrets are never printed.
+A file that a running service is writing can look damaged. If inspect reports damage in such a file,
+stop the service and run the command again.
+
+PATH is a single file, or the directory of a generation, a service or the whole store. A copy of a
+file in another place works too. inspect never prints secrets.
 
 ` + inspectCodes,
 	}
@@ -37,7 +40,7 @@ func dumpCommand() *cobra.Command {
 		Use:   "dump PATH...",
 		Short: "print the content of files",
 		Long: `dump prints one line for each header, record, change, page, entry and block, with its file and
-offset. Keys are quoted as in Go. It prints as damage what it cannot decode.
+offset. Keys are quoted as in Go. Anything that it cannot decode is reported as damage.
 
 ` + inspectCodes,
 		Example: `  ostor ctl inspect dump /mnt/ostor/services/0800000000000000/gen/0000000001/log-00000000
@@ -56,13 +59,15 @@ func checkCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check PATH...",
 		Short: "verify the content of files",
-		Long: `check verifies every header, record, page and block. For each damage it prints the place, what should
-be there, and what is there.
+		Long: `check verifies every header, record, page and block in PATH. For each damaged spot, it prints the
+location, what it expected, and what it found.
 
-If PATH contains the whole directory of a service, check also reads the log and the tree together, as
-a start of the service does. It reports missing records, entries that do not decode, and used blocks
-without their object. Leftovers that nothing refers to, such as a torn end of a log, are notes and not
-damage. What a newer ostor wrote is no damage either: its lines have the kind "newer".
+If PATH contains the whole directory of a service, check also reads the log and the tree together,
+as the service does when it starts. It then reports missing records, entries that it cannot decode,
+and used blocks that belong to no object.
+
+Leftovers that nothing refers to, such as the torn end of a log, are reported as notes, not as
+damage. Data that a newer version of ostor wrote is reported with the kind "newer".
 
 ` + inspectCodes,
 		Example: `  ostor ctl inspect check /mnt/ostor

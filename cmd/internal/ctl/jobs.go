@@ -26,15 +26,17 @@ func jobsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "jobs [DIR]",
 		Short: "show the background jobs, and which of them fail",
-		Long: `jobs lists the background jobs of all processes, such as garbage collection, lifecycle rules, scrub,
-replication and inventories. It asks all hosts of the ostor directory DIR (or OSTOR_MOUNT), and needs no
-configuration of metrics. It does not find a gateway that has neither an agent nor servers in its process.
+		Long: `jobs lists the background jobs of the store in DIR (or OSTOR_MOUNT), such as garbage collection,
+lifecycle rules, scrub, replication and inventories. It asks all hosts directly, so you need not set
+up metrics. It does not see a gateway that you started by hand with ostor s3gw.
 
-A job works in rounds. It is idle until there is work, waiting for the time of its next round, running,
-failing or stopped. A failing job retries by itself. Its last error stays after it has recovered.
-Progress counts from the start of the process, or of the current scrub.
+A job works in rounds. Its state is idle (it has no work), waiting (for its next round), running,
+failing or stopped. A failing job retries by itself, and its last error stays visible after it has
+recovered. Progress counts from the start of the process. For the scrub, it counts from the start of
+the current pass.
 
-Exit codes: 0 no job is failing; 1 a job is failing, a host does not answer, or nothing runs; 2 wrong usage.`,
+Exit codes: 0 no job is failing; 1 a job is failing, a host does not answer, or nothing runs;
+2 wrong usage.`,
 		Example: `  ostor ctl jobs
   ostor ctl jobs /mnt/cluster/ostor --failing
   ostor ctl jobs --json | jq '.jobs[] | select(.name == "scrub") | .progress'`,

@@ -21,25 +21,28 @@ func acceptLossCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "accept-loss [DIR] --service ID",
 		Short: "start a service although data of it is lost",
-		Long: `accept-loss is for a name server or object server that does not start, because
+		Long: `accept-loss lets a name server or object server start although some of its data is lost. It is the
+last resort. Use it only when there is nothing left to restore, and no other host runs the service.
 
-- its directory is missing or empty, or lacks files. Usually the file system is not mounted, or a
-  restore was not complete. Mount or restore it instead. If a name server is lost and you have a
-  backup, use ostor ctl restore;
-- its log ends before a record that was once durable. If the service starts on another host, then
-  this host reads old data from its mount: mount it again, and nothing is lost. If the files were
+A service refuses to start in the following cases. Try the remedy first:
+
+- Its directory is missing, empty or incomplete. Usually the file system is not mounted, or a
+  restore did not finish. Mount the file system, or finish the restore. If a name server is lost and
+  you have a backup, use ostor ctl restore.
+- Its log ends before a record that was once durable. If the service starts on another host, this
+  host is reading stale data. Mount the file system again, and nothing is lost. If the files were
   copied while the service ran, look for a better copy.
 
-It is also for an object server that keeps its old files, because a rebuild left objects out.
+You also need accept-loss for an object server that keeps its old files because a rebuild left
+objects out.
 
-Use accept-loss when there is nothing left to restore, and no other host runs the service. Then the
-service starts with the content of its directory. Names that a name server has lost disappear from
-listings, and their bytes stay until you run ostor ctl confirm-names. ostor ctl fsck lists the names
-whose bytes an object server has lost.
+After accept-loss, the service starts with whatever its directory holds. Names that a name server
+has lost disappear from listings. Their contents stay on disk until you run ostor ctl confirm-names.
+If an object server has lost contents, ostor ctl fsck lists the affected names.
 
---unfinished-restore is for a restore --all that was interrupted and can't be finished, because its
-backups are gone. Then services start again, although some name servers have names of the earlier time
-and others have current names. Objects that moved from one to another meanwhile can be missing.
+--unfinished-restore gives up an interrupted restore --all that you cannot finish because its
+backups are gone. Services can then start again, although some name servers hold restored names and
+others hold current names. Objects whose names moved between these name servers may be missing.
 
 ` + exitCodes,
 		Example: `  ostor ctl accept-loss /mnt/cluster/ostor --service 1000000000000003
@@ -105,13 +108,16 @@ func confirmCommand(e *daemon.Env) string {
 func confirmNamesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "confirm-names [DIR] [--service ID]",
-		Short: "allow that objects without a name are deleted after a restore",
-		Long: `After a restore or a loss, a name server may lack names. Until you run confirm-names, ostor frees no
-object that could belong to such a name. confirm-names says that no newer copy of the names will
-return. Then object servers find the objects without a name within two days, keep them in the trash
-for a week, and delete them. See ostor ctl trash.
+		Short: "after a restore, let ostor delete objects that have no name",
+		Long: `confirm-names tells ostor that the names it has now are final, so that it may free the space of
+objects without a name. Run it after a restore or a loss, once you are sure that you will not
+restore a newer copy of the names. Until then, ostor keeps every object that could belong to a
+missing name.
 
-Without --service it confirms the names of all name servers of the volume. They may run or be stopped.
+After you confirm, object servers find the objects without a name within two days. They keep these
+objects in the trash for a week, and then delete them. See ostor ctl trash.
+
+Without --service, the command applies to all name servers of the volume, running or stopped.
 
 ` + exitCodes,
 		Example: `  ostor ctl confirm-names /mnt/cluster/ostor

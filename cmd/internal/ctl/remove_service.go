@@ -21,29 +21,33 @@ func removeServiceCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove-service [DIR] ID",
 		Short: "remove an object server or a name server from its volume while clients work",
-		Long: `remove-service moves all objects of an object server to the other object servers of its storage class.
-Clients read and write meanwhile. When no name refers to the server any more, it is removed from the
-volume, its process stops, and its files are deleted. Its id is never used again.
+		Long: `remove-service takes an object server or a name server out of its volume, while clients keep
+working. If you only want to stop using a host, use ostor ctl drain-host instead. Do not start a
+removal while a name server is waiting to be restored.
 
-It removes name servers too, if ostor ctl add-services has added them. Their names move to the other name
-servers. That takes at least 20 minutes. The name servers that a volume was made with have the records of
-buckets and users, and stay. To stop using a host, move its services with ostor ctl drain-host.
+For an object server, the command moves all objects to the other object servers of the same storage
+class. When no name refers to the server any more, the server stops and its files are deleted. Its
+id is never used again.
 
-You may interrupt the command at any time. Run it again, and it continues. --cancel ends the removal:
-the server gets new objects again, and keeps the objects that were not moved.
+For a name server, the command moves all names to the other name servers, which takes at least 20
+minutes. You can remove only name servers that ostor ctl add-services has added, because a volume's
+original name servers hold the records of buckets and users.
 
-At the end it waits for running uploads, for at most an hour, and some minutes for the name servers to
-delete garbage. If names have just moved between name servers, that takes 20 minutes.
+Near the end, the command waits up to an hour for running uploads, and a few minutes for the name
+servers to delete garbage. If names have just moved between name servers, that last wait takes 20
+minutes.
 
-Don't begin while a name server waits for a restore.
+You may interrupt the command at any time, and run it again to continue. To give up the removal, use
+--cancel. The server then gets new objects again, and keeps the objects that were not moved.
 
-If objects are damaged, the server stays, and the command lists them. --accept-loss NUMBER removes it
-although that many names refer to objects that cannot be read. A server that does not answer need not be
-lost: its files are on the cluster file system. Start it, or repair it with ostor ctl fsck --rebuild.
+If some objects cannot be read, the command lists them and keeps the server. A server that does not
+answer is not necessarily lost, because its files are on the cluster file system. Start it, or
+repair it with ostor ctl fsck --rebuild. As a last resort, --accept-loss NUMBER removes the server
+and loses up to NUMBER objects.
 
-If the server has objects without a name at the end, the command keeps its files. They can be the last
-copies of objects whose names are lost, or somebody has restored them from the trash. Delete them with
---delete-orphans.
+If objects without a name remain at the end, the command keeps the server's files. These objects may
+be the last copies of objects whose names were lost, or someone may have restored them from the
+trash. To delete them, add --delete-orphans.
 
 ` + exitCodes,
 		Example: `  ostor ctl remove-service 1000000000000003

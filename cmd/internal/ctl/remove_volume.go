@@ -19,15 +19,17 @@ func removeVolumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove-vol [DIR] VOLUME [--delete-everything-in VOLUME]",
 		Short: "delete a volume with all its buckets and objects",
-		Long: `remove-vol deletes a volume: all its buckets, objects and users, and the files of its services. Nothing
-can bring them back, except a snapshot of ostor backup or a copy of the whole store.
+		Long: `remove-vol deletes a volume with all its buckets, objects and accounts, and the files of its
+services. Only a snapshot from ostor backup, or a copy of the whole store, can bring them back.
 
-Without --delete-everything-in it only says what would be lost. With this option, whose value must be
-the id of the volume again, it deletes. Remove the gateways of the volume first, with ostor ctl
-remove-s3gw. Stop ostor serve, and gateways that you started by hand.
+First remove the volume's gateways with ostor ctl remove-s3gw. Also stop ostor serve, and any
+gateway that you started by hand.
 
-You may interrupt the command. The volume stays unusable then. Run the same command again to free the
-rest of the space. Ids of removed volumes and services are never used again.
+By default, the command only says what would be lost. To really delete the volume, repeat its id in
+--delete-everything-in.
+
+If you interrupt the command, the volume stays unusable. Run the same command again to free the rest
+of the space. The ids of removed volumes and services are never used again.
 
 ` + exitCodes,
 		Example: `  ostor ctl remove-vol 0100000000000002

@@ -21,43 +21,53 @@ import (
 	"ostor/internal/text/parse"
 )
 
-const restoreHelp = `From a snapshot, for which ostor restore REPOSITORY DIR is the short form:
+const restoreHelp = `restore brings back a store or a bucket from a snapshot, or name servers from a name backup. For
+snapshots, ostor restore REPOSITORY DIR is the simpler command. If a restore is interrupted, run the
+same command again.
 
---all brings the whole store back into DIR, which must be empty or new. It needs only the repository
-and the passphrase. The store gets as many servers as it had, unless you name --ns or --os.
+From a snapshot:
 
---bucket brings one bucket or prefix back into the running store, with --as under another name.
-Deleted objects and versions return, and overwritten objects become current again: without
-versioning, that REPLACES the newer ones. Keys that the snapshot lacks stay. Try --dry-run first.
+restore uses the newest snapshot. With --at, it uses the last snapshot made at or before that time.
 
-Both use the newest snapshot, or the newest up to --at. If one is interrupted, run it again.
-After an attack on a repository in a bucket with versioning, --repository-at reads it as it was before.
+--all rebuilds the whole store in DIR, which must be new or empty. It needs only the repository, and
+the passphrase if the repository is encrypted. The store gets as many servers as it had, unless you
+give --ns or --os.
 
-From a name backup, which has no contents:
+--bucket copies one bucket or prefix back into the running store. Deleted objects and versions
+return, and objects that were added after the snapshot stay. An object that was overwritten gets its
+old contents back. In a bucket without versioning, this REPLACES the newer contents, so try
+--dry-run first. To leave the bucket as it is, restore it under another name with --as.
 
-restore replaces everything that name servers store by a backup that ostor ctl backup made of them.
-Stop all services first. restore verifies the backup before it changes anything, and the result
-afterwards. If it is interrupted, run it again. After an interrupted --all, no service starts before
-that. If the directory of a name server was lost, restore makes a new one.
+If an attacker has overwritten or deleted a repository in a bucket with versioning, --repository-at
+reads the repository as it was before the attack.
 
-With --all it restores all name servers to the newest backup in --backup-dir, or with --at to the
-newest one up to that time. With --service it restores one name server, from --backup-dir or from the
-file --input. If names have moved to it since, it takes them from the other files in --backup-dir.
-If it does not find them, the exit code is 1.
+From a name backup:
 
-It has only the contents of objects up to 2 KiB that were uploaded in one piece to the class STANDARD,
-so the object servers must still have all others.
-restore compares the names with the objects. It finds the objects that have moved since the backup,
-for example to another storage class, and says how many names have no bytes.
+restore replaces everything in the name servers with a name backup from ostor ctl backup. Stop all
+services first. restore verifies the backup before it changes anything, and verifies the result
+afterwards. If a name server's directory was lost, restore creates a new one.
 
-Names that are newer than the backup are gone. Names that were deleted after the backup return, but
-their bytes may have been freed: that happens after --garbage-delay, a minute by default. So run
-ostor ctl fsck --rebuild before you start any service: it recovers the bytes whose blocks were not
-reused, and lists the names whose bytes are lost. It also finds the objects that have moved, if
-restore could not open all services.
+--all restores all name servers from the newest backup in --backup-dir, or from the last backup up
+to --at. If it is interrupted, no service starts until you have run it again.
 
-After a restore, ostor frees no bytes that a newer copy of the names might need. When there will be
-no newer copy, run ostor ctl confirm-names. Until then the volume grows.
+--service restores one name server, from --backup-dir or from the file that --input names. If names
+have moved to that server since the backup, restore takes them from the other files in --backup-dir.
+If it cannot find them, the exit code is 1.
+
+A name backup holds the contents only of objects of up to 2 KiB that were uploaded in one piece to
+the class STANDARD. The object servers must still have all other contents. restore compares the
+names with the objects, and says how many names have no contents. It also finds objects that have
+moved since the backup, for example to another storage class.
+
+Names that were created after the backup are gone. Names that were deleted after the backup return,
+but their contents may have been freed, which happens a minute after a deletion (--garbage-delay).
+Therefore run ostor ctl fsck --rebuild before you start any service. It recovers contents whose
+blocks were not reused, and lists the names whose contents are lost. It also finds moved objects
+that restore missed because it could not open all services.
+
+After the restore, ostor frees no contents that a newer copy of the names might need, so the volume
+keeps growing. Once you are sure that you will not restore a newer copy, run ostor ctl
+confirm-names.
 
 `
 
@@ -87,8 +97,8 @@ func newRestoreCommand(noNames bool) (*cobra.Command, func() (daemon.Config, err
 	settings := config.Add(cmd, slices.Concat(repositoryFlags, []string{"ns", "os", "new", "cluster-key"}, allFlags)...)
 	out := addResult(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "restore the whole store, or all name servers, from --backup-dir")
-	cmd.Flags().StringVar(&at, "at", "", "return to `TIME`: 2026-12-22T10:00:00Z, 2026-12-22, or how long ago, "+
-		"such as 12h or 3d (default: the newest)")
+	cmd.Flags().StringVar(&at, "at", "", "use the last snapshot up to `TIME`: 2026-12-22T10:00:00Z, "+
+		"2026-12-22, or a time ago such as 12h or 3d (default: the newest)")
 	cmd.Flags().StringVarP(&input, "input", "i", "", "read the backup of --service from `FILE`")
 	cmd.MarkFlagsMutuallyExclusive("all", "input")
 	cmd.MarkFlagsMutuallyExclusive("at", "input")

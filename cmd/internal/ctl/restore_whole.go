@@ -37,7 +37,8 @@ func (f *contentFlags) add(cmd *cobra.Command) {
 	set.BoolVar(&f.dryRun, "dry-run", false, "with --bucket: change nothing, and list what would change")
 	set.BoolVar(&f.keepNewer, "keep-newer", false,
 		"with --bucket: bring back deleted objects, but not overwritten ones")
-	set.BoolVar(&f.skipDamaged, "skip-damaged", false, "restore the rest if contents in the snapshot are damaged")
+	set.BoolVar(&f.skipDamaged, "skip-damaged", false,
+		"skip objects that are damaged in the snapshot, and restore the rest")
 	addRepositoryAt(cmd)
 	cmd.MarkFlagsMutuallyExclusive("bucket", "all")
 	cmd.MarkFlagsMutuallyExclusive("bucket", "input")

@@ -20,10 +20,13 @@ func slotsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "slots",
 		Short: "show and change which name server has which names",
-		Long: `The directories of all buckets are divided into 4096 slots, and each slot has a name server. A new
-bucket begins with one or two name servers. When a name server becomes large, it moves a part of its
-slots to the smallest one by itself, while clients read and write. Switch that off with
-ostor ctl put-settings DIR ostor.balance.enabled=0.
+		Long: `Slots decide which name server keeps which object names. The directories of all buckets are divided
+among 4096 slots, and each slot belongs to one name server. A new bucket begins on one or two name
+servers.
+
+You rarely need these commands. When a name server becomes large, it moves some of its slots to the
+smallest name server by itself, while clients keep working. To turn that off, run ostor ctl
+put-settings DIR ostor.balance.enabled=0.
 
 ` + exitCodes,
 	}
@@ -96,7 +99,7 @@ func slotsMoveCommand() *cobra.Command {
 Without --count it moves half of them. It shows the progress until the move has ended. The move
 continues when you interrupt the command.
 
-Nobody answers for the slots for a moment at the end, usually less than 0.1 s. Requests wait for it.
+At the end of the move, requests for these slots wait briefly, usually for less than 0.1 seconds.
 
 ` + exitCodes,
 		Example: `  ostor ctl slots move /mnt/cluster/ostor --service 0800000000000000 --to 0800000000000001
@@ -150,12 +153,12 @@ func slotsBalanceCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "balance [DIR]",
 		Short: "give all name servers the same number of slots",
-		Long: `balance moves slots, while clients read and write, until all name servers of a volume have about the
-same number. It moves as few as possible, and one move runs at a time. Name servers that are being
-removed get none.
+		Long: `balance moves slots until all name servers of a volume have about the same number. Clients keep
+working meanwhile. It moves as few slots as possible, one move at a time. A name server that is
+being removed gets no slots. ostor ctl add-services does the same when it adds name servers.
 
-ostor ctl add-services does the same for new name servers. When you interrupt the command, the move
-that runs ends by itself. Run the command again for the others.
+If you interrupt the command, the current move still finishes. Run the command again for the
+remaining moves.
 
 ` + exitCodes,
 		Example: `  ostor ctl slots balance /mnt/cluster/ostor

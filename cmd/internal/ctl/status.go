@@ -73,9 +73,9 @@ The store is in DIR. Without DIR, status uses OSTOR_MOUNT or the store of this h
 The report can be a few seconds old. ostor ctl agent-status shows each service, and
 docs/reference/status.md lists the problems that status detects.
 
-Exit codes: 0 healthy; 1 degraded: clients can use all data, but something is wrong; 2 wrong
-usage; 3 down: clients can't use a part of their data, or can't write; 4 unknown: a part does not answer,
-or the mount hangs.`,
+Exit codes: 0 healthy; 1 degraded: clients can use all data, but something is wrong;
+2 wrong usage; 3 down: clients cannot use some of their data, or cannot write; 4 unknown: a host
+or service does not answer, or the mount hangs.`,
 		Example: `  ostor ctl status
   ostor ctl status /mnt/cluster/ostor --json
   ostor ctl status >/dev/null || echo "look at the cluster"`,

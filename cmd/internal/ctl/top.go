@@ -22,19 +22,21 @@ func topCommand() *cobra.Command {
 	every, by := 2*time.Second, "requests"
 	cmd := &cobra.Command{
 		Use:   "top [DIR]",
-		Short: "show what happens now, the busiest first",
-		Long: `top shows requests, bytes, latencies and errors per second, by service, host, bucket, account and user.
-It asks all hosts of the ostor directory DIR (or OSTOR_MOUNT), and needs no configuration of metrics.
-While requests wait for a service or for the file system, a line says how many, and for what.
+		Short: "show the current load, and who causes it",
+		Long: `top shows the current load of the store in DIR (or OSTOR_MOUNT), and who causes it. It shows
+requests, bytes and errors per second, and latencies, by service, host, bucket, account and user. It
+asks all hosts directly, so you need not set up metrics. If requests are waiting for a service or
+for the file system, an extra line says how many are waiting, and for what.
 
-Keys: s services, h hosts, b buckets, a accounts, u users; r i o l e p sort by a column; q ends.
+Press s, h, b, a or u to show services, hosts, buckets, accounts or users. Press r, i, o, l, e or p
+to sort by requests, bytes in, bytes out, latency, errors or processors. Press q to quit.
 
-The latency is the time until the reply begins. 95 % of the requests take less. Name servers and
-object servers count the requests that gateways send them. Their latency covers only objects and ranges
-up to 128 KiB. A user is shown as ACCOUNT/NAME, and a root user as the address of the account.
+The latency is the 95th percentile of the time until a reply begins. Name servers and object servers
+count the requests that gateways send to them, and measure latency only for objects and ranges of up
+to 128 KiB. A user appears as ACCOUNT/NAME, and a root user as the account's e-mail address.
 
-When its output is not a terminal, or with --once, top looks for one interval, prints all tables
-and ends.
+With --once, or when the output is not a terminal, top measures for one interval, prints all tables,
+and exits.
 
 ` + exitCodes,
 		Example: `  ostor ctl top
@@ -45,7 +47,7 @@ and ends.
 	settings := config.Add(cmd, clientFlags...)
 	cmd.Flags().BoolVar(&once, "once", false, "print all tables once")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object once")
-	cmd.Flags().DurationVar(&every, "interval", every, "`TIME` between two looks")
+	cmd.Flags().DurationVar(&every, "interval", every, "`TIME` between two updates")
 	cmd.Flags().StringVar(&by, "sort", by, "`COLUMN` to sort by: requests, in, out, latency, errors or processors")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !top.IsColumn(by) || every < 100*time.Millisecond {

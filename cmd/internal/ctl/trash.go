@@ -20,23 +20,31 @@ func trashCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trash",
 		Short: "list, restore or delete objects that have no name",
-		Long: `The trash has the bytes of objects that no name server knows. Object servers search for them once a
-day, and delete them after a week (--trash-for). If the name of such an object returns, for example
-because you restore a name server, the object can be read again and leaves the trash.
+		Long: `The trash holds the contents of objects that have no name, for example because a name server lost
+data. It is not a recycle bin: objects that clients delete do not go there. To bring back a deleted
+object, use ostor restore --bucket.
 
-The commands work while object servers run, and when they are stopped.
+Object servers look for objects without a name once a day, and delete them after a week in the trash
+(--trash-for). If an object's name returns, for example because you restore a name server, the
+object becomes readable again and leaves the trash.
+
+These commands work whether the object servers are running or stopped.
 
 ` + exitCodes,
 	}
 	cmd.AddCommand(trashListCommand(), trashReadCommand(), trashChangeCommand(
 		"restore", "keep objects although they have no name",
-		"restore takes objects out of the trash. ostor keeps them until you delete them with\n"+
-			"ostor ctl trash empty and their ids.",
+		`restore protects objects in the trash from deletion. ostor keeps them until you pass their ids to
+ostor ctl trash empty. They do not get a name again: to save their contents, use
+ostor ctl trash read.`,
 		cluster.Trash.RestoreTrash,
 	), trashChangeCommand(
 		"empty", "delete objects in the trash now",
-		"empty deletes objects in the trash, but none that you have restored. Object servers ask all name\n"+
-			"servers again before they delete. A stopped object server deletes within minutes of its start.",
+		`empty deletes objects from the trash without waiting for the week to end. --all leaves out the
+objects that you have restored. To delete such an object, give its id.
+
+Before an object server deletes an object, it checks again that no name server knows the object. A
+stopped object server deletes the objects within minutes of its next start.`,
 		cluster.Trash.EmptyTrash,
 	))
 	return cmd
@@ -47,9 +55,12 @@ func trashListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [DIR] [--service ID]",
 		Short: "list the objects in the trash",
-		Long: `list prints a line for each object in the trash: its id, its object server, its size in bytes, the
-time when it was moved there, and the reason. The reason is found (no name server knows it), believed
-(an operator said that such objects are garbage) or kept (an operator restored it).
+		Long: `list prints a line for each object in the trash: its id, its object server, its size in bytes, when
+it was moved to the trash, and one of these reasons:
+
+  found      no name server knows the object
+  believed   an operator has declared the object to be garbage
+  kept       an operator restored the object
 
 ` + exitCodes,
 		Example: `  ostor ctl trash list /mnt/cluster/ostor
@@ -97,8 +108,8 @@ func trashReadCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "read DIR --service ID OBJECT",
 		Short: "write the bytes of an object to standard output",
-		Long: `read writes the bytes of an object to standard output, whether it is in the trash or not. So you can
-upload an object again whose name is lost.
+		Long: `read writes the contents of an object to standard output, whether or not the object is in the trash.
+Use it to save an object whose name is lost, so that you can upload it again.
 
 ` + exitCodes,
 		Example: `  ostor ctl trash read /mnt/ostor --service 1000000000000000 01a20a7ccbee65ae0b93eb87e20d769e > f`,

@@ -16,8 +16,9 @@ func addVolCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-vol --type OBJ -s MOUNT --os-count N --ns-count N [--vstorage-attr ATTRIBUTES]",
 		Short: "create a volume with name servers and object servers",
-		Long: `add-vol creates an S3 volume on the storage that is mounted on MOUNT, and prints its id. The agents share
-its name servers and object servers among the hosts. 10 of each for each host are a good start.
+		Long: `add-vol creates a volume on the storage that is mounted on MOUNT, and prints the volume's id. The
+agents spread its name servers and object servers over the hosts. A good start is 10 name servers
+and 10 object servers for each host.
 
 ` + attributes.Help + `
 
@@ -102,7 +103,8 @@ func removeGatewayCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove-s3gw ID",
 		Short: "remove an S3 gateway",
-		Long: `remove-s3gw removes an S3 gateway. Its agent stops it within seconds, after its requests.
+		Long: `remove-s3gw removes an S3 gateway. Within seconds, its agent lets it finish its current requests,
+and stops it.
 
 ` + exitCodes,
 		Example: `  ostor ctl remove-s3gw 8000000000000002`,
