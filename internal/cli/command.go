@@ -29,8 +29,8 @@ const (
 
 // ExitCodes is the text for --help.
 const ExitCodes = `Exit codes: 0 done, or stopped by a signal; 1 failed, the message says why; 2 wrong usage;
-3 a service lost its ownership, its storage failed, or the file system was mounted again: restart
-it, nothing acknowledged is lost.`
+3 another process took over a service, its storage failed, or the file system was mounted again.
+After exit code 3, start the program again. No acknowledged write is lost.`
 
 // stopDeadline is how long a program may take to stop cleanly.
 const stopDeadline = 30 * time.Second

@@ -23,8 +23,8 @@ import (
 )
 
 // ReloadHelp is the paragraph about SIGHUP in the help of a [Service].
-const ReloadHelp = `SIGHUP reads the configuration files again. A new log level applies at once, and the log names each
-changed setting that needs a restart. A file with a mistake changes nothing.
+const ReloadHelp = `On SIGHUP, the program reads its configuration files again. A new log level applies at once, and the
+log names each changed setting that needs a restart. If a file has a mistake, the old settings stay.
 
 `
 

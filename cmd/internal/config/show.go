@@ -23,17 +23,20 @@ func Command(servers ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config [DIR]",
 		Short: "check the settings of this host, and print where each comes from",
-		Long: `config prints each setting as a program would read it now, for this user and with this environment.
-Its source is a flag, a variable, a file with its line, or the default. Passwords, tokens and the parts
-of URLs that can hold them are hidden. config takes the flag of every setting, and changes nothing.
+		Long: `config checks the settings of this host, and prints each setting with its source: a flag, an
+environment variable, a line of a file, or the default. Run it after you edit a configuration file,
+and before you restart the server. It changes nothing, and it hides passwords and tokens, also
+inside URLs.
 
-It passes the settings with which a server starts: it reads the certificates, keys and other files that
-they name, and checks the addresses. A port that is in use is no mistake. The server is that of --for.
-It also checks the ostor directory DIR (for serve, by default ./ostor-data), and the settings that
-depend on it. It warns of settings and files that have no effect.
+config makes the checks that a server makes when it starts. --for chooses the server. config reads
+the certificates, keys and other files that the settings name, and checks the addresses. A port that
+is already in use does not count as a mistake. It also checks the store's directory DIR (for serve,
+./ostor-data by default), and warns about settings and files that have no effect. To try a value,
+give it as a flag: config accepts the flag of every setting.
 
-It does not ask running services, which may have other flags and variables. For the settings of the
-whole cluster, see ostor ctl get-settings.
+The output is what a program would read if you started it now, as this user and with this
+environment. A service that is already running may have other flags and variables. For the settings
+of the whole cluster, see ostor ctl get-settings.
 
 Exit codes: 0 the settings are valid; 1 the output failed; 2 wrong usage, or a mistake in a setting.`,
 		Example: `  ostor config

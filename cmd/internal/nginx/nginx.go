@@ -27,8 +27,8 @@ func root() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ostor-configure-nginx",
 		Short: "put nginx in front of the S3 gateways of this host",
-		Long: `ostor configure-nginx writes the configuration with which nginx serves S3 through the gateways of this
-host, keeps it up to date, and removes it.
+		Long: `ostor configure-nginx puts nginx in front of the S3 gateways of this host. Its commands write
+nginx's configuration file, update it when the gateways change, and remove it.
 
 ` + exitCodes,
 		Example: `  ostor configure-nginx create -D s3.example.com -p 80
@@ -65,20 +65,20 @@ func createCommand() *cobra.Command {
 		Long: `create writes /etc/nginx/conf.d/ostor-s3.conf. nginx then serves S3 on PORT, for DOMAIN and for the
 buckets at BUCKET.DOMAIN, and passes the requests to the S3 gateways of this host.
 
-The gateways notice it within a second: they use the domain too, and trust forwarding headers
-from the programs of this host.
+Within a second, the gateways start to use the domain too, and to trust forwarding headers from
+programs on this host.
 
-nginx talks HTTP to the gateways. With --fastcgi it talks FastCGI. That makes reads slower, and some
-clients cannot use metadata with "_" in its name then.
+nginx talks HTTP to the gateways. With --fastcgi it talks FastCGI instead, which makes reads slower.
+With FastCGI, some clients also cannot use metadata that has "_" in its name.
 
-With --website-domain, the websites of buckets are at BUCKET.WEBSITE-DOMAIN. For websites at the
-domains of customers, add these to server_name.
+With --website-domain, nginx serves the website of a bucket at BUCKET.WEBSITE-DOMAIN. To serve a
+website at a customer's own domain, add that domain to server_name in the file.
 
-With --console-domain, the web console is at that domain, on the same port. Its address on this host is
-the setting console.
+With --console-domain, nginx serves the web console at that domain, on the same port. It passes
+these requests to the address in the setting console.
 
-The certificate must be for DOMAIN and *.DOMAIN, for *.WEBSITE-DOMAIN, and for the domain of the console.
-nginx reads it again after systemctl reload nginx.
+The certificate must cover DOMAIN and *.DOMAIN. If you use the two flags above, it must also cover
+*.WEBSITE-DOMAIN and the console's domain. After you renew it, run systemctl reload nginx.
 
 ` + exitCodes,
 		Example: `  ostor configure-nginx create -D s3.mydomain.com -p 80
@@ -116,9 +116,11 @@ func updateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update",
 		Short: "write the current gateways of this host into the configuration of nginx",
-		Long: `update adds and removes gateways in /etc/nginx/conf.d/ostor-s3.conf, and raises its own timeouts
-if the setting hold-for needs it. Everything else in the file stays as it is, also what you have
-changed. Run it after ostor ctl add-s3gw and remove-s3gw, a change of hold-for, and an upgrade.
+		Long: `update writes the current gateways of this host into /etc/nginx/conf.d/ostor-s3.conf. It also raises
+the timeouts that it has written there, if the setting hold-for needs longer ones. The rest of the
+file stays as it is, including your own changes.
+
+Run update after ostor ctl add-s3gw or remove-s3gw, after you change hold-for, and after an upgrade.
 
 ` + exitCodes,
 		Example: `  ostor configure-nginx update && systemctl reload nginx.service`,
@@ -139,7 +141,7 @@ changed. Run it after ostor ctl add-s3gw and remove-s3gw, a change of hold-for, 
 func removeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove",
-		Short: "remove the configuration of nginx, and the trust of the gateways in this host",
+		Short: "remove the configuration of nginx, and stop trusting its headers",
 		Long: `remove deletes /etc/nginx/conf.d/ostor-s3.conf. The gateways stop using its domain, and ignore
 forwarding headers from this host.
 

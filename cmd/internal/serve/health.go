@@ -23,10 +23,11 @@ func healthCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "ask the S3 endpoint of this host whether it can serve",
-		Long: `health asks the endpoint in --listen, or in the same settings that serve reads, whether it can serve
-requests. It is for the health checks of containers.
+		Long: `health asks the S3 endpoint of this host whether it can serve requests, and reports the answer in
+its exit code. Use it as the health check of a container, or to wait for a store that is starting.
+It finds the endpoint through --listen, or through the same settings that serve reads.
 
-Exit codes: 0 it can serve; 1 it can't, or there is none; 2 wrong usage.`,
+Exit codes: 0 the endpoint can serve; 1 it cannot, or nothing answers; 2 wrong usage.`,
 		Example: `  ostor health
   ostor health --listen 127.0.0.1:9000`,
 		Args: func(_ *cobra.Command, args []string) error {

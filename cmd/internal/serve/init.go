@@ -20,11 +20,15 @@ func initCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init DIR",
 		Short: "make a volume for services that run as separate processes",
-		Long: `init makes a volume in DIR: its slot table, the directories of its name servers and object servers,
-and the cluster key when there is none. It starts nothing.
+		Long: `init creates an empty volume in DIR, and starts nothing. A volume is a set of name servers and
+object servers with their buckets. You need init only if you start each service by hand, because
+ostor serve and ostor cluster create make their own volume.
 
-It refuses when DIR has a volume, unless --add or --once is given. It also refuses when DIR seems to be the
-mount point of a file system that is not mounted, unless --new is given.
+The command writes the volume's slot table and the directories of its servers. It also creates the
+cluster key if there is none.
+
+If DIR already has a volume, init refuses, unless you give --add or --once. It also refuses if DIR
+seems to be the mount point of a file system that is not mounted, unless you give --new.
 
 ` + cli.ExitCodes,
 		Example: `  ostor init /mnt/cluster/ostor --ns 1 --os 1
@@ -35,7 +39,7 @@ mount point of a file system that is not mounted, unless --new is given.
 	}
 	settings := config.Add(cmd, "ns", "os", "cluster-key", "local-dir", "run-dir", "profile", "new")
 	asJSON := cmd.Flags().Bool("json", false, "print the ids as one line of JSON")
-	add := cmd.Flags().Bool("add", false, "make one more volume in a directory that has one; "+
+	add := cmd.Flags().Bool("add", false, "add another volume to a directory that has one; "+
 		"gateways without --volume serve the first one")
 	once := cmd.Flags().Bool("once", false, "do nothing in a directory that has a volume; several hosts may begin "+
 		"at the same time")

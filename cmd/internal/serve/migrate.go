@@ -35,30 +35,34 @@ func migrateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrate SOURCE",
 		Short: "copy buckets from MinIO, its drive, another S3 store or a folder",
-		Long: `migrate copies the buckets of the S3 endpoint SOURCE into ostor, with all versions, delete markers,
-metadata, tags and locks. Version ids, times and ETags stay the same. Then it copies the
-configurations of the buckets, compares both stores, and lists what is different or does not fit.
+		Long: `migrate copies the buckets of another store into ostor, with all versions, delete markers, metadata,
+tags and locks. Version ids, times and ETags stay the same. Then it copies the configuration of each
+bucket, compares the two stores, and lists what differs or what ostor cannot hold. You can stop it
+at any time. Run the same command again to continue.
 
-SOURCE can also be a directory. From the single drive of a stopped MinIO it copies the users and quotas
-too; set MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY as they were for MinIO. In a
-folder of plain files, each directory is a bucket, unless --into names one for the whole folder.
+SOURCE is one of these:
 
-It needs the keys of a system account of ostor, which becomes the owner of the buckets:
-  --aws-profile NAME       a profile of ~/.aws, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
-The keys of the source come from
-  --source-profile NAME    a profile of ~/.aws, or
-  SOURCE_ACCESS_KEY_ID and SOURCE_SECRET_ACCESS_KEY, or a prompt
-A private CA comes from AWS_CA_BUNDLE, or else from ca_bundle in the profile of that server.
+- The URL of an S3 endpoint.
+- The directory of a stopped MinIO with a single drive. migrate then copies the users and quotas
+  too. Set MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY as they were set for MinIO.
+- A folder of plain files. Each directory in the folder becomes a bucket. To copy the whole folder
+  into one bucket, use --into.
 
-If ostor runs with the root key of MinIO, --iam makes the account with this key the owner of the buckets.
+For ostor, migrate needs the keys of a system account, which becomes the owner of the buckets. Name
+a profile in ~/.aws with --aws-profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. If you
+use --iam and ostor runs with MinIO's root key, the account with that key becomes the owner instead.
 
-Stop it at any time, and start the same command again to continue.
+For the source, name a profile with --source-profile, or set SOURCE_ACCESS_KEY_ID and
+SOURCE_SECRET_ACCESS_KEY. Otherwise migrate asks for the keys. If a server uses a private
+certificate authority, set AWS_CA_BUNDLE, or set ca_bundle in that server's profile.
 
-With --follow it goes on after the first copy: it copies what changes at the source, and also deletes
-what is deleted there. MinIO reports its changes, so they arrive after seconds. Other stores are listed
-again and again. To switch, stop the applications that write to the source, and press Ctrl-C: the
-command compares all keys a last time, copies the differences, and ends. Press Ctrl-C again to end it
-at once.
+With --follow, migrate keeps running after the first copy. It copies what changes at the source, and
+deletes what is deleted there. MinIO reports its changes, so they arrive within seconds. With other
+stores, migrate finds the changes by listing the source repeatedly.
+
+To switch over, stop the applications that write to the source, and press Ctrl-C. migrate then
+compares all keys one last time, copies the differences, and exits. A second Ctrl-C ends it at once.
+The guide is docs/migration.md.
 
 Exit codes: 0 everything is copied; 1 an object or a user is missing or different, or it failed;
 2 wrong usage.`,
@@ -79,19 +83,20 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 	config.Rename(f, "profile", "aws-profile")
 	f.StringVar(&o.sourceProfile, "source-profile", "", "`NAME` of the profile with the keys of the source")
 	f.StringVar(&o.sourceRegion, "source-region", "", "`REGION` of the source (default us-east-1)")
-	f.StringArrayVar(&o.buckets, "bucket", nil, "copy only this bucket, also one of another owner; can be given "+
-		"several times")
+	f.StringArrayVar(&o.buckets, "bucket", nil,
+		"copy only this `BUCKET`, even if it has another owner; may be repeated")
 	f.StringVar(&o.into, "into", "", "copy a whole folder into this `BUCKET`")
 	f.IntVar(&o.workers, "workers", 16, "how many objects to copy at the same time")
 	f.BoolVar(&o.dryRun, "dry-run", false, "change nothing: count, and list what will not fit")
 	f.BoolVar(&o.compare, "compare", false, "change nothing: only compare both stores")
-	f.BoolVar(&o.anyETag, "any-etag", false, "also copy objects whose bytes do not have the MD5 that their ETag says")
+	f.BoolVar(&o.anyETag, "any-etag", false, "also copy objects whose ETag does not match the MD5 of their bytes")
 	f.BoolVar(&o.readBack, "read-back", false, "read all copies again at the end, and compare their bytes")
 	f.BoolVar(&o.acls, "acls", false, "also copy ACLs that let everybody read; for sources with ACLs, unlike MinIO")
-	f.BoolVar(&o.follow, "follow", false, "after the copy, go on to copy what changes at the source")
+	f.BoolVar(&o.follow, "follow", false, "keep running, and copy what changes at the source")
 	f.DurationVar(&o.every, "every", 10*time.Second, "with --follow: time between two reports, or between the "+
 		"beginnings of two listings of a source that does not report its changes")
-	f.StringVar(&o.state, "state", "", "`FILE` that says how far the copy is (default: one in ~/.local/state/ostor)")
+	f.StringVar(&o.state, "state", "",
+		"`FILE` that records the progress of the copy (default: one in ~/.local/state/ostor)")
 	f.StringVar(&o.iam, "iam", "", "first import the users, groups and policies in `FILE`, which "+
 		"\"mc admin cluster iam export\" has written")
 	f.BoolVar(&o.json, "json", false, "print each finding and the report as one line of JSON")

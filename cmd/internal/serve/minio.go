@@ -38,17 +38,20 @@ var idleFlags = []struct {
 func serverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server [DIR]",
-		Short: "serve, with the command line of MinIO",
-		Long: `server is serve for compose files and scripts that were written for MinIO. It takes one directory.
-Each empty directory in it becomes a bucket, also while it runs.
+		Short: "like serve, but with MinIO's command line",
+		Long: `server does the same as ostor serve, but accepts MinIO's command line. Use it to keep compose files
+and scripts that were written for MinIO. It takes a single directory, DIR. Each empty directory in
+DIR becomes a bucket, even if you create it while the server runs.
 
-If DIR is the single drive of a stopped MinIO, the first start imports its buckets, objects and users
-into DIR/.ostor.sys, and then serves them. MinIO's files stay as they are. An import that is stopped
-continues at the next start. What cannot be imported is named, and stops it. Encrypted objects need
-MINIO_KMS_SECRET_KEY, or the older MINIO_KMS_MASTER_KEY.
+If DIR is the single drive of a stopped MinIO, the first start imports its buckets, objects and
+users into DIR/.ostor.sys, and then serves them. MinIO's files stay as they are. An interrupted
+import continues at the next start. If something cannot be imported, the server names it and stops;
+--import-skip continues without it. To import encrypted objects, set MINIO_KMS_SECRET_KEY or the
+older MINIO_KMS_MASTER_KEY. The guide is docs/minio-drive.md.
 
-The settings of serve come from the environment or from --config. In the container image, a new store
-without MINIO_ROOT_USER gets MinIO's well-known keys.
+To use the other settings of ostor serve, put them in the environment or in the file that --config
+names. In the container image, a new store gets MinIO's well-known default keys unless you set
+MINIO_ROOT_USER.
 
 ` + config.ReloadHelp + cli.ExitCodes,
 		Example: `  ostor server /data --address :9000 --console-address :9001

@@ -14,8 +14,11 @@ func Command() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "ostor",
 		Short: "an S3-compatible object store in a directory",
-		Long: `ostor keeps S3 buckets and objects in the files of one directory: on a laptop, or on the mount of a
-cluster file system.
+		Long: `ostor is an object store with the S3 API. It keeps buckets and objects in the files of one
+directory, which can be on a local disk or on a cluster file system. The commands call this
+directory DIR.
+
+To try ostor, run the first example below, and follow docs/tutorial.md in the manual.
 
 ` + cli.ExitCodes,
 		Example: `  ostor serve ./data                serve S3 on http://127.0.0.1:9000

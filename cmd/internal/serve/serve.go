@@ -39,31 +39,40 @@ func serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [DIR]",
 		Short: "serve S3 from a directory, all services in this process",
-		Long: `serve starts the name servers, object servers and an S3 gateway of the volume in DIR (default
-OSTOR_MOUNT, or ./ostor-data). A directory that is empty or does not exist becomes a new volume with
-one user. An existing volume keeps its users, keys and data.
+		Long: `serve runs a complete store in one process, and serves S3 and the web console. Use it on a single
+host. For several hosts, see ostor cluster.
 
-It prints the endpoint once it serves. On a terminal it prints the secret key of the first user, at the
-first start that succeeds. ostor account show --secrets shows it later, and to services, whose
-output ends in a log. --json prints the secret key at every start, unless the settings have it:
-don't use --json in a service.
+The store is in DIR. Without DIR, serve uses OSTOR_MOUNT, or else ./ostor-data. If the directory is
+empty or does not exist, serve creates a new store with one account, admin@ostor.local. An existing
+store keeps its accounts, keys and data.
 
-The environment can choose the first user's keys, and buckets to make:
+serve prints the endpoint when it is ready. On a terminal, the first successful start also prints
+the secret key of the first account. When the output is not a terminal, serve leaves the secret key
+out, because that output often ends up in a log. This command shows the key at any time:
+
+  ostor account show DIR admin@ostor.local --secrets
+
+Do not use --json in a service: it prints the secret key at every start, unless you have chosen the
+key in the settings.
+
+These variables choose the keys of the first account, and the buckets to create:
   OSTOR_ROOT_USER, OSTOR_ROOT_PASSWORD             access key and secret key
   OSTOR_ROOT_USER_FILE, OSTOR_ROOT_PASSWORD_FILE   files that contain them
-  OSTOR_DEFAULT_BUCKETS                            names with commas between them; NAME:download,
-                                                   NAME:upload and NAME:public open a new bucket to all
-The names that MinIO uses for them (MINIO_ROOT_USER and so on) work too.
+  OSTOR_DEFAULT_BUCKETS                            bucket names, separated by commas. NAME:download,
+                                                   NAME:upload and NAME:public allow anonymous
+                                                   access to a new bucket
+MinIO's names for these variables, such as MINIO_ROOT_USER, work too.
 
-An empty directory can also be the mount point of a file system that is not mounted. So serve makes
-no new store where this host has served one before, nor where /etc/fstab or a systemd unit has a
-mount that is missing. --new makes it all the same.
+An empty directory may be the mount point of a file system that is not mounted. Therefore serve
+refuses to create a store where this host has served one before, or where /etc/fstab or a systemd
+unit names a mount that is missing. If you do want a new store there, add --new.
 
-With --backup-dir, serve repairs damaged objects from the backups there. With --backup-every it also
-makes them, removes old ones, and verifies a sample each day: see ostor ctl jobs.
+With --backup-dir, serve repairs damaged objects from the snapshots in that repository. If you add
+--backup-every, serve also makes the snapshots, removes old ones, and verifies a sample each day.
+ostor ctl jobs shows this work.
 
-It stops cleanly on SIGINT and SIGTERM. After kill -9 or a power cut, start it again: everything that
-was acknowledged is there.
+serve stops cleanly on SIGINT and SIGTERM. After kill -9 or a power cut, just start it again. No
+acknowledged write is lost.
 
 ` + config.ReloadHelp + cli.ExitCodes,
 		Example: `  ostor serve ~/s3

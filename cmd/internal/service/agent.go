@@ -16,21 +16,25 @@ func Agent() *cobra.Command {
 	return config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-agentd DIR",
 		Short: "run the services of this host, and take over the services of lost hosts",
-		Long: `ostor agentd runs name servers and object servers of the ostor directory DIR (or OSTOR_MOUNT) as child
-processes and restarts them. With --gateway it also runs S3 gateways. Run one agent on each host.
+		Long: `ostor agentd is the agent that runs a host's services in a cluster. Run one agent on each host;
+ostor cluster create and ostor cluster join set that up for you. The agent starts name servers and
+object servers for the store in DIR (or OSTOR_MOUNT) as child processes, and restarts them if they
+exit. With --gateway, it also runs S3 gateways.
 
-The agents share all services of all volumes among the hosts that are alive. When nothing was heard
-from a host for 10 s (with the default --lease-profile), the others take over its services. The agents need
-only the directory for that. docs/reference/guarantees.md says how long clients wait.
+The agents spread the services of all volumes over the hosts that are alive. If a host is silent for
+10 seconds (with the default --lease-profile), the other agents take over its services. For that,
+they need only the shared directory. docs/reference/guarantees.md says how long clients wait.
+ostor ctl agent-status shows which host runs which service.
 
-With --backup-dir, the object servers of this host repair damage from the backups there. Of the
-agents with --backup-every, one at a time makes these backups.
+With --backup-dir, the object servers of this host repair damage from the snapshots in that
+repository. If several agents have --backup-every, only one of them at a time makes the snapshots.
 
-First it checks its settings, its certificate and the mount. If one is wrong, it takes no services,
-and ends with exit code 2. It prints "ready ADDRESS" once it works. SIGTERM stops the services
-cleanly; other hosts then take them over at once. Don't run ostor ns, ostor os or ostor serve by hand
-on the same directory: the agents would take the services over. ostor ctl agent-status DIR shows
-which host runs which service.
+At its start, the agent checks its settings, its certificate and the mount. If a check fails, it
+takes no services and exits with code 2. Otherwise it prints "ready ADDRESS". On SIGTERM it stops
+its services cleanly, and other hosts take them over at once.
+
+Do not run ostor ns, ostor os or ostor serve by hand on the same directory, because the agents would
+take their services over.
 
 ` + config.ReloadHelp + cli.ExitCodes,
 		Example: `On a host that has joined a cluster:

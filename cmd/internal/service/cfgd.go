@@ -17,11 +17,14 @@ func ConfigService() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ostor-cfgd [DIR]",
 		Short: "serve a replica of the cluster's configuration",
-		Long: `ostor cfgd serves the replica of the cluster's configuration in the directory DIR. ostor ctl create or
-ostor ctl join makes that directory. It must be on a disk of this host, not on the cluster file system.
+		Long: `ostor cfgd runs one replica of the configuration service, which records the hosts, volumes and
+gateways of a cluster. ostor cluster create and ostor cluster join set it up for you.
 
-The configuration service is only needed to change the configuration. S3 and the takeover of services
-go on while it is down. Run three replicas, so that one of them can be away.
+DIR holds the replica, and is made by ostor ctl create or ostor ctl join. It must be on a local disk
+of this host, not on the cluster file system.
+
+The service is needed only to change the configuration. S3 requests and takeovers continue while it
+is down. Run three replicas, so that the service keeps working when one of them fails.
 
 It prints "ready ADDRESS" once it knows the configuration.
 

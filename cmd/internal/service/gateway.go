@@ -20,9 +20,11 @@ func Gateway() *cobra.Command {
 	return config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-s3gw DIR",
 		Short: "run an S3 gateway",
-		Long: `ostor s3gw answers S3 requests for a volume of the ostor directory DIR (or OSTOR_MOUNT). It finds the
-name servers and object servers through that directory, also when they move or restart. It prints
-"ready URL" once it serves.
+		Long: `ostor s3gw runs one gateway, which answers S3 requests for a volume of the store in DIR (or
+OSTOR_MOUNT). Normally an agent starts it for you.
+
+The gateway finds the name servers and object servers through the store's directory, even after they
+move or restart. It prints "ready URL" once it serves.
 
 ` + config.ReloadHelp + cli.ExitCodes,
 		Example: `  ostor s3gw /mnt/cluster/ostor --listen 127.0.0.1:9000

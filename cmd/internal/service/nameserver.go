@@ -16,9 +16,12 @@ func NameServer() *cobra.Command {
 	return config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-ns DIR --service ID",
 		Short: "run one name server",
-		Long: `ostor ns keeps the names and metadata of a part of the namespace, in services/<ID> of the ostor
-directory DIR (or OSTOR_MOUNT). It prints "ready ADDRESS" once it serves. Gateways find it through
-that directory. It refuses to start while another process owns the service.
+		Long: `ostor ns runs one name server, which keeps the names and metadata of a share of the objects.
+Normally an agent starts it for you.
+
+Its files are in services/ID in the store's directory DIR (or OSTOR_MOUNT), and gateways find it
+through that directory. It prints "ready ADDRESS" once it serves. It refuses to start while another
+process owns the service.
 
 ` + config.ReloadHelp + cli.ExitCodes,
 		Example: `  ostor ns /mnt/cluster/ostor --service 0800000000000000

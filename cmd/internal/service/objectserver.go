@@ -16,10 +16,13 @@ func ObjectServer() *cobra.Command {
 	return config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-os DIR --service ID",
 		Short: "run one object server",
-		Long: `ostor os keeps the bytes of objects in 12 pools, in services/<ID> of the ostor directory DIR (or
-OSTOR_MOUNT). It prints "ready ADDRESS" once it serves. Gateways find it through that directory. It
-refuses to start while another process owns the service. It repairs damaged objects from the backups
-in --backup-dir.
+		Long: `ostor os runs one object server, which keeps the contents of objects. Normally an agent starts it
+for you.
+
+Its files are in services/ID in the store's directory DIR (or OSTOR_MOUNT), and gateways find it
+through that directory. It prints "ready ADDRESS" once it serves. It refuses to start while another
+process owns the service. With --backup-dir, it repairs damaged objects from the snapshots in that
+repository.
 
 ` + config.ReloadHelp + cli.ExitCodes,
 		Example: `  ostor os /mnt/cluster/ostor --service 1000000000000000
