@@ -70,8 +70,8 @@ func errorFor(err error) *s3.Error {
 }
 
 // missingContent returns the error for a version whose bytes were not found. They are lost only if
-// the version still exists (docs/recovery.md). The status for that is not 5xx, because clients
-// would repeat the request.
+// the version still exists (docs/reference/repair.md). The status for that is not 5xx, because
+// clients would repeat the request.
 func (g *Gateway) missingContent(ctx context.Context, bucket cluster.BucketID, e *cluster.Entry, cause error) error {
 	_, err := g.content.LookupAgain(ctx, bucket, e)
 	switch {

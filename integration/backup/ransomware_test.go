@@ -17,7 +17,7 @@ import (
 
 // recipe returns the blocks of commands in the manual's section against ransomware.
 func recipe(t *testing.T) []string {
-	page, err := os.ReadFile("../../docs/backup.md")
+	page, err := os.ReadFile("../../docs/reference/backups.md")
 	harness.Must(t, err)
 	_, section, _ := strings.Cut(string(page), "## Against ransomware\n")
 	section, _, _ = strings.Cut(section, "\n## ")

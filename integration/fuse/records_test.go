@@ -36,7 +36,7 @@ type oneAway struct {
 
 // TestOneNameServerAway creates, changes, lists and uses users and buckets while their name server
 // is killed, frozen or destroyed. All of them must be there when it is back. The commands are from
-// docs/recovery.md.
+// docs/reference/repair.md.
 func TestOneNameServerAway(t *testing.T) {
 	t.Parallel()
 	a := newOneAway(t)

@@ -60,7 +60,8 @@ func TestWholeBackup(t *testing.T) {
 	m.expect(continuous, "Result=success", "ExecMainStatus=0")
 
 	m.run("systemctl stop ostor", "rm -r /var/lib/ostor/*",
-		strings.Join(blocks(t, "backup.md", "Daily backups")[2], "\n")+"\nostor-ctl restore /var/lib/ostor/data --all",
+		strings.Join(commands(t, backupReference, "Where the services find secrets"), "\n")+
+			"\nostor-ctl restore /var/lib/ostor/data --all",
 		"systemctl start ostor "+continuous)
 	u.check("first", "one")
 	u.check("first", "two")

@@ -3,7 +3,6 @@
 package packages
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,9 +15,12 @@ const (
 	packagedStore = "/var/lib/ostor/data"
 	clusterStore  = "/mnt/cluster/ostor"
 	photos        = "photos"
+
+	backupReference = "reference/backups.md"
+	repairReference = "reference/repair.md"
 )
 
-// drill is a store on which root follows docs/recovery.md.
+// drill is a store on which root follows the manual after an accident.
 type drill struct {
 	*testing.T
 	site    *site
@@ -30,7 +32,7 @@ type drill struct {
 	own []string
 }
 
-// newDrill sets up ostor.service on one host, or a cluster on more, with objects and daily backups.
+// newDrill sets up ostor.service on one host, or a cluster on more, with objects.
 func newDrill(t *testing.T, hosts int) *drill {
 	t.Helper()
 	s := newSite(t, hosts)
@@ -49,14 +51,17 @@ func newDrill(t *testing.T, hosts int) *drill {
 	for _, dir := range "abcdefghijklmnopqrstuvwx" { // so that all servers get some
 		d.put(string(dir) + "/1")
 	}
-	d.follow("Back up the whole store", 0, 1)
-	d.scheduleBackups()
 	return d
 }
 
-func (d *drill) scheduleBackups() {
+// backUpDaily makes a backup by hand, and lets the timer continue in the same repository.
+func (d *drill) backUpDaily() {
 	d.Helper()
-	daily := blocks(d.T, "backup.md", "Daily backups")
+	for _, block := range blocks(d.T, backupReference, "Back up by hand or from cron") {
+		d.sh(0, block...)
+		d.checkOwners()
+	}
+	daily := blocks(d.T, backupReference, "Daily backups")
 	d.hosts[0].add(settings, append(daily[0], "backup-key-file: /etc/ostor/backup.key")...)
 	d.hosts[0].run(daily[1]...)
 }
@@ -75,10 +80,11 @@ func (d *drill) put(key string) {
 	d.objects = append(d.objects, key)
 }
 
-// sh runs lines in a new shell that has the variables of the page, and checks its exit code.
+// sh runs lines in a new shell that has the variables of the repair reference, and checks its exit code.
 func (d *drill) sh(want int, lines ...string) string {
 	d.Helper()
-	variables := strings.ReplaceAll(strings.Join(commands(d.T, "recovery.md", "# Recovery"), "\n"), clusterStore, d.dir)
+	variables := strings.Join(commands(d.T, repairReference, "# Repair reference"), "\n")
+	variables = strings.ReplaceAll(variables, clusterStore, d.dir)
 	script := strings.NewReplacer(d.own...).Replace(strings.Join(lines, "\n"))
 	out, err := d.hosts[0].try(variables + "\n" + script)
 	if harness.ExitCode(err) != want {
@@ -89,7 +95,7 @@ func (d *drill) sh(want int, lines ...string) string {
 
 func (d *drill) block(title string, n int) []string {
 	d.Helper()
-	return blocks(d.T, "recovery.md", title)[n]
+	return blocks(d.T, repairReference, title)[n]
 }
 
 // follow runs blocks of a section, and checks after each that the services can use all files.
@@ -153,13 +159,9 @@ func (d *drill) find(out, pattern string) []string {
 	return found
 }
 
-// replaceHost cuts the power of a host, and puts a new one in its place. Root copies the key there.
+// replaceHost cuts the power of a host, and puts a new one in its place.
 func (d *drill) replaceHost(i int) {
 	d.Helper()
-	const key = "/etc/ostor/backup.key"
-	saved, err := os.ReadFile(d.site.hosts[0].dir + key)
-	harness.Must(d, err)
 	d.hosts[i].cutPower()
 	d.hosts[i] = d.site.addHost()
-	harness.Must(d, os.WriteFile(d.hosts[i].dir+key, saved, 0o600))
 }

@@ -16,22 +16,22 @@ import (
 
 const (
 	exampleTime = "2026-12-22T10:00:00Z"
-	nameBackup  = "Back up metadata and keys"
+	nameBackup  = "Make a name backup"
 	lostNames   = "A name server is damaged or gone"
-	lostStore   = "The whole store is gone"
 	confirm     = "Confirm the names"
 	services    = "$OSTOR_MOUNT/services/"
 )
 
-// TestRecovery lets one store suffer the accidents of docs/recovery.md, one after the other. It is
-// about the units, the owners of files and several hosts. Package worstday checks the details of
-// each repair.
+// TestRecovery lets one store suffer the accidents of docs/reference/repair.md, one after the
+// other. It is about the units, the owners of files and several hosts. Package worstday checks the
+// details of each repair.
 func TestRecovery(t *testing.T) {
 	begin(t)
 	for _, hosts := range []int{1, 3} {
 		t.Run(fmt.Sprint("hosts=", hosts), func(t *testing.T) {
 			t.Parallel()
 			d := newDrill(t, hosts)
+			d.backUpDaily()
 			for _, accident := range []func(){
 				d.deleteObject, d.returnToCopy, d.damageObjectServer, d.loseObjectServer, d.damageObject,
 				d.loseNameServer, d.rollBack, d.interruptRestore, d.copyWhileRunning, d.damageLogAndVersion,
@@ -42,10 +42,7 @@ func TestRecovery(t *testing.T) {
 			}
 			d.hosts[0].run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
 			if hosts > 1 {
-				d.hosts[2].cutPower()
-				d.hosts = d.hosts[:2]
-				d.follow("A host is gone", 0)
-				d.check()
+				d.removeDeadHost()
 			}
 		})
 	}
@@ -61,7 +58,8 @@ func (d *drill) deleteFirst() {
 
 func (d *drill) deleteObject() {
 	d.deleteFirst()
-	contains(d.T, d.follow("Bring back a bucket or prefix", 0), "1 added")
+	contains(d.T, d.sh(0, commands(d.T, backupReference, "Restore a bucket or prefix")...), "1 added")
+	d.checkOwners()
 	d.follow("Check a store", 1)
 	d.check()
 }
@@ -126,7 +124,7 @@ func (d *drill) poolOf(key string) string {
 }
 
 func (d *drill) damageObject() {
-	const title = "Objects are damaged"
+	const title = "Find all damaged objects"
 	d.put("victim")
 	d.hosts[0].run("systemctl start ostor-backup")
 	d.stop()
@@ -152,7 +150,7 @@ func (d *drill) rollBack() {
 	d.deleteFirst()
 	d.user(d.hosts[0]).put(photos, "orphan")
 	d.stop()
-	d.follow("Objects were deleted or overwritten", 0, 1, 2)
+	d.follow("Roll back to a name backup", 0, 1, 2)
 	d.follow(confirm, 0)
 	d.sh(0, "ostor ctl fsck --repair --believe-orphans --orphan-age 1ms")
 	d.start()
@@ -221,86 +219,4 @@ func (d *drill) loseClusterKey() {
 		}
 		d.start()
 	}
-}
-
-// TestLostStore loses the files of ostor.service, then its disk, then its host, and then both.
-func TestLostStore(t *testing.T) {
-	begin(t)
-	d := newDrill(t, 1)
-	restore := func() {
-		t.Helper()
-		contains(t, d.follow(lostStore, 0), "start it: "+d.block(lostStore, 1)[0])
-		d.follow(lostStore, 1)
-	}
-	d.sh(0, "touch /run/ostor/command.sock")
-	d.empty()
-	restore()
-	d.sh(0, "rm /run/ostor/command.sock") // the failing unit has left the sockets of commands alone
-	d.check()
-
-	const mountDisk = "mkdir -p /mnt/cluster/disk $OSTOR_MOUNT; mount --bind /mnt/cluster/disk $OSTOR_MOUNT"
-	d.stop()
-	d.sh(0, mountDisk, "! systemctl start ostor")
-	d.hosts[0].awaitLog("ostor", "there is no store in "+d.dir+" any more")
-	restore()
-	d.check()
-
-	d.replaceHost(0)
-	d.sh(0, mountDisk)
-	d.follow("A host is gone", 2)
-	d.check()
-
-	d.replaceHost(0)
-	restore()
-	d.follow("Back up the whole store", 0)
-	d.scheduleBackups()
-	d.check()
-}
-
-// empty deletes all files of the running store, but not its directory.
-func (d *drill) empty() { d.sh(0, "until rm -rf $OSTOR_MOUNT/*; do :; done") }
-
-// TestLostCluster restores a cluster on its own hosts, on a mix, and on new hosts. Nobody stops the
-// units of a surviving host.
-func TestLostCluster(t *testing.T) {
-	begin(t)
-	d := newDrill(t, 3)
-	restore := func(advice string) {
-		t.Helper()
-		var out string
-		for _, line := range d.block("A cluster is lost", 0) {
-			for i, h := range d.hosts {
-				if command, ok := strings.CutPrefix(line, fmt.Sprintf("host%d# ", i+1)); ok {
-					out += h.run(command)
-					d.checkOwners()
-				}
-			}
-		}
-		contains(t, out, advice)
-		d.check()
-		contains(t, d.sh(0, "ostor status"), "3 of 3 work")
-	}
-	const remove = "until rm -rf $OSTOR_MOUNT; do :; done"
-
-	d.empty()
-	d.sh(0, "until test -d $OSTOR_MOUNT/control/hosts; do sleep 0.2; done") // the agents write on
-	d.sh(0, "ostor restore $BACKUP $OSTOR_MOUNT --key-file $KEY &",
-		"until test -e $OSTOR_MOUNT/unfinished-restore; do kill -0 $!; sleep 0.1; done", "kill -9 $!")
-	contains(t, d.sh(1, "ostor cluster create $OSTOR_MOUNT"), "is not finished")
-	restore("make it a cluster again")
-	d.put("after")
-	d.hosts[0].run("systemctl start ostor-backup")
-
-	d.replaceHost(0) // the two others still have a quorum of the lost cluster
-	d.sh(0, remove)
-	restore("to make it a cluster")
-
-	for i := range d.hosts {
-		d.replaceHost(i)
-	}
-	d.sh(0, remove)
-	restore("to make it a cluster")
-	d.follow("Back up the whole store", 0)
-	d.scheduleBackups()
-	d.check()
 }

@@ -13,7 +13,7 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// accident ends a round. The repairs follow docs/recovery.md.
+// accident ends a round. The repairs follow docs/reference/repair.md.
 type accident struct {
 	name   string
 	happen func(u *run, t *testing.T)

@@ -14,11 +14,13 @@ import (
 )
 
 const (
-	namesAndKey = "Back up metadata and keys"
-	wholeStore  = "Back up the whole store"
-	restore     = "A name server is damaged or gone"
-	copyWarning = "the files of this service are a copy"
-	objects     = 60
+	namesAndKey   = "Make a name backup"
+	wholeStore    = "Back up by hand or from cron"
+	restoreStore  = "Restore a whole store"
+	restoreBucket = "Restore a bucket or prefix"
+	restore       = "A name server is damaged or gone"
+	copyWarning   = "the files of this service are a copy"
+	objects       = 60
 )
 
 // accidents has a function for each section of the page. It causes the accident, runs the commands
@@ -47,7 +49,7 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 	},
 
-	"The whole store is gone": func(s *store, commands []string) {
+	restoreStore: func(s *store, commands []string) {
 		s.up()
 		s.put("a", objects)
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
@@ -58,7 +60,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.all(objects)
 	},
 
-	"Bring back a bucket or prefix": func(s *store, commands []string) {
+	restoreBucket: func(s *store, commands []string) {
 		s.up()
 		s.put("a", objects)
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
@@ -109,7 +111,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.all(objects)
 	},
 
-	"A host is gone": func(s *store, commands []string) {
+	"Serve a store on another host": func(s *store, commands []string) {
 		s.up()
 		s.put("a", objects)
 		s.end(syscall.SIGKILL)
@@ -209,7 +211,7 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 	},
 
-	"Objects were deleted or overwritten": func(s *store, commands []string) {
+	"Roll back to a name backup": func(s *store, commands []string) {
 		const keeps = serve + " --garbage-delay 336h" // the other commands of the test have 10 ms
 		up := func() {
 			s.Helper()
@@ -358,7 +360,7 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 	},
 
-	"Objects are damaged": func(s *store, commands []string) {
+	"Find all damaged objects": func(s *store, commands []string) {
 		s.up()
 		s.put("a", objects)
 		s.down()
@@ -393,9 +395,8 @@ var accidents = map[string]func(s *store, commands []string){
 	// fuse.TestOneNameServerAway.
 	"A name server is down": testedElsewhere,
 
-	// These need systemd: packages.TestRecovery and packages.TestLostCluster.
+	// This section needs systemd: packages.TestRecovery.
 	"Stop and start ostor": testedElsewhere,
-	"A cluster is lost":    testedElsewhere,
 
 	"A version number is damaged": func(s *store, commands []string) {
 		s.up()

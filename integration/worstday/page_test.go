@@ -1,12 +1,13 @@
 //go:build linux
 
-// Package worstday tests docs/recovery.md. It causes each accident of the page and runs the
+// Package worstday tests docs/reference/repair.md. It causes each accident of the page and runs the
 // commands as they are written there, on real processes. Each section needs an accident here, and
 // each accident a section.
 package worstday
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -17,12 +18,22 @@ type section struct {
 	commands []string // each block of commands
 }
 
-// readPage returns the sections of the page. Lines with four spaces in front are commands. The
-// commands before the first section set variables, which the tests set themselves.
-// integration/packages runs these commands too, and also the blocks between fences.
+// readPage returns the sections of the page, and the sections of the backup reference that back up
+// and restore a store without the packages.
 func readPage(t *testing.T) []section {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/recovery.md")
+	backups := slices.DeleteFunc(readSections(t, "reference/backups.md"), func(s section) bool {
+		return s.title != wholeStore && s.title != restoreStore && s.title != restoreBucket
+	})
+	return append(readSections(t, "reference/repair.md"), backups...)
+}
+
+// readSections reads a page in docs. Lines with four spaces in front are commands. The commands
+// before the first section set variables, which the tests set themselves. integration/packages
+// runs the commands of the repair reference too, and also the blocks between fences.
+func readSections(t *testing.T, name string) []section {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -269,7 +269,7 @@ func TestNewerServiceData(t *testing.T) {
 	}
 }
 
-// TestPlaceOfNewerPage checks the offset at which docs/recovery.md sets a flipped version back.
+// TestPlaceOfNewerPage checks the offset at which docs/reference/repair.md resets a version.
 func TestPlaceOfNewerPage(t *testing.T) {
 	t.Parallel()
 	s := &newerStore{ctlHost: &ctlHost{t, t.TempDir()}, dir: storetest.Copy(t), backups: t.TempDir()}

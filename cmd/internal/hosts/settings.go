@@ -78,7 +78,7 @@ func (s *Setup) checkKeyFiles() error {
 	_, err := daemon.ClusterKeys(s.fs, s.Settings)
 	if errors.Is(err, fault.NotFound) && s.Settings.Key == "" {
 		return refuse("the cluster key is not in the store: give this host the setting cluster-key and its files, " +
-			"as the other hosts have them. If the key is lost, see docs/recovery.md")
+			"as the other hosts have them. If the key is lost, see docs/reference/repair.md")
 	}
 	return err
 }

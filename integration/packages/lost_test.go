@@ -1,0 +1,291 @@
+//go:build linux
+
+package packages
+
+import (
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
+)
+
+// The repositories of docs/backup.md.
+const (
+	onDisk = "/backup/ostor"
+	onS3   = "s3://backups/ostor"
+)
+
+// TestLostStore follows docs/backup.md and docs/recovery.md on one host. The store loses objects,
+// then its files, then its disk, then its host, and then both. At last it returns from an S3 server.
+func TestLostStore(t *testing.T) {
+	begin(t)
+	d := newGuidedDrill(t, 1)
+	d.backUpTo(onDisk)
+	d.loseInvoices()
+	d.damageTwoObjects()
+
+	d.sh(0, "touch /run/ostor/command.sock")
+	d.empty()
+	d.restoreOneHost()
+	d.sh(0, "rm /run/ostor/command.sock") // the failing unit has left the sockets of commands alone
+
+	const mountDisk = "mkdir -p /mnt/cluster/disk $OSTOR_MOUNT; mount --bind /mnt/cluster/disk $OSTOR_MOUNT"
+	d.stop()
+	d.sh(0, mountDisk, "! systemctl start ostor")
+	d.hosts[0].awaitLog("ostor", "there is no store in "+d.dir+" any more")
+	d.restoreOneHost()
+
+	d.replaceHost(0)
+	d.sh(0, mountDisk)
+	d.reader.Follow("recovery.md", "A single host whose disk has survived")
+	d.check()
+	d.putSettingsBack(0)
+	d.sh(0, "systemctl restart ostor")
+	d.backUpNow()
+
+	d.replaceHost(0)
+	d.putSettingsBack(0)
+	d.restoreOneHost()
+
+	d.backUpTo(onS3)
+	d.sh(0, "rm -r "+onDisk+"/*")
+	d.replaceHost(0)
+	d.putSettingsBack(0)
+	d.restoreOneHost()
+}
+
+// TestLostCluster restores a cluster on its own hosts, on a mix, and from an S3 server on new hosts.
+// Nobody stops the units of a surviving host.
+func TestLostCluster(t *testing.T) {
+	begin(t)
+	d := newGuidedDrill(t, 3)
+	d.backUpTo(onDisk)
+	const remove = "until rm -rf $OSTOR_MOUNT; do :; done"
+
+	d.empty()
+	d.sh(0, "until test -d $OSTOR_MOUNT/control/hosts; do sleep 0.2; done") // the agents write on
+	d.sh(0, "ostor restore $BACKUP $OSTOR_MOUNT --key-file $KEY &",
+		"until test -e $OSTOR_MOUNT/unfinished-restore; do kill -0 $!; sleep 0.1; done", "kill -9 $!")
+	contains(t, d.sh(1, "ostor cluster create $OSTOR_MOUNT"), "is not finished")
+	d.restoreCluster("make it a cluster again")
+	d.put("after")
+	d.backUpNow()
+
+	d.replaceHost(0) // the two others still have a quorum of the lost cluster
+	d.sh(0, remove)
+	d.putSettingsBack(0)
+	d.restoreCluster("to make it a cluster")
+
+	d.backUpTo(onS3)
+	for i := range d.hosts {
+		d.replaceHost(i)
+	}
+	d.sh(0, remove, "rm -r "+onDisk+"/*")
+	for i := range d.hosts {
+		d.putSettingsBack(i)
+	}
+	d.restoreCluster("to make it a cluster")
+}
+
+// empty deletes all files of the running store, but not its directory.
+func (d *drill) empty() { d.sh(0, "until rm -rf $OSTOR_MOUNT/*; do :; done") }
+
+// newReader returns a reader for whom host1 is the first host that serves the store at the moment.
+func (d *drill) newReader() *transcript.Reader {
+	return newReader(d.T, func() (all []*machine) {
+		for _, h := range d.hosts {
+			all = append(all, h.machine)
+		}
+		return all
+	}).Vary(`\S+ ago`, `(?:\S+Z \S+ \S+ the whole store, with contents\n)+`, `[\d.]+ [kKM]i?B`,
+		`services/\S+`, `\d+ (?:backups?|changes?)`, `\d+ buckets?, \d+ objects`, `none \d+ none`)
+}
+
+func (d *drill) removeDeadHost() {
+	d.Helper()
+	d.hosts[2].cutPower()
+	d.hosts = d.hosts[:2]
+	steps := transcript.Read(d.T, "recovery.md", "In a cluster")
+	reader := d.newReader()
+	reader.Type(steps[0]...)
+	reader.Await(steps[1]...)
+	d.check()
+}
+
+// guidedDrill is a store that is backed up and restored as the guides say.
+type guidedDrill struct {
+	*drill
+	reader     *transcript.Reader
+	repository string
+}
+
+func newGuidedDrill(t *testing.T, hosts int) *guidedDrill {
+	t.Helper()
+	d := &guidedDrill{drill: newDrill(t, hosts)}
+	d.reader = d.newReader()
+	key := transcript.Read(t, "backup.md", "Create the encryption key")
+	d.reader.Type(key[0]...)
+	d.typeOnEach(key[1])
+	return d
+}
+
+// typeOn types steps of root on one host, with the changes that the guides name for a cluster.
+func (d *guidedDrill) typeOn(i int, steps []transcript.Step) {
+	d.Helper()
+	for _, s := range steps {
+		s.Prompt = []string{"host1#", "host2#", "host3#"}[i]
+		s.Command = strings.Replace(s.Command, "restart ostor", "restart "+d.unit(), 1)
+		d.reader.Type(s)
+	}
+}
+
+func (d *guidedDrill) typeOnEach(steps []transcript.Step) {
+	d.Helper()
+	for i := range d.hosts {
+		d.typeOn(i, steps)
+	}
+}
+
+// inRepository returns steps whose output names the repository that is in use.
+func (d *guidedDrill) inRepository(blocks [][]transcript.Step) []transcript.Step {
+	steps := slices.Concat(blocks...)
+	for i := range steps {
+		steps[i].Shown = strings.ReplaceAll(steps[i].Shown, onDisk, d.repository)
+	}
+	return steps
+}
+
+// backUpTo sets the schedule up, and waits for its first backup.
+func (d *guidedDrill) backUpTo(repository string) {
+	d.Helper()
+	d.repository = repository
+	if repository == onDisk {
+		d.typeOnEach(transcript.Read(d.T, "backup.md", "Back up to another disk")[0])
+	} else {
+		d.startVault()
+		d.typeOnEach(slices.Concat(transcript.Read(d.T, "backup.md", "Back up to an S3 server")...))
+		d.sh(0, "ostor backup "+onDisk+" --forget")
+	}
+	d.reader.Await(d.inRepository(transcript.Read(d.T, "backup.md", "See that it works"))...)
+	d.reader.Type(d.inRepository(transcript.Read(d.T, "backup.md", "Verify the backups"))...)
+	d.backUpNow()
+	contains(d.T, d.sh(1, "ostor ctl backup --list --backup-key-file= --backup-dir "+onDisk), "encrypted")
+	d.check()
+}
+
+// startVault starts the S3 server for the backups, on a host of its own.
+func (d *guidedDrill) startVault() {
+	d.Helper()
+	vault := d.site.addHost()
+	vault.add("/etc/ostor/secret", "vault-secret")
+	vault.add(settings, "listen: 0.0.0.0:9000", "default-buckets: [backups]", "root-user: vault",
+		"root-password-file: /etc/ostor/secret")
+	vault.run("systemctl start ostor")
+	d.reader.Fill("https://vault.example.com", "http://"+vault.ip+":9000").
+		Fill("YOUR-ACCESS-KEY", "vault").Fill("YOUR-SECRET-KEY", "vault-secret")
+}
+
+// backUpNow waits if the server is making a backup.
+func (d *guidedDrill) backUpNow() {
+	d.Helper()
+	d.reader.Await(d.inRepository(transcript.Read(d.T, "backup.md", "Make a backup now"))...)
+}
+
+func (d *guidedDrill) putSettingsBack(i int) {
+	d.Helper()
+	blocks := transcript.Read(d.T, "recovery.md", "Step 1: Put the key and the settings back")
+	if d.repository == onDisk {
+		d.typeOn(i, slices.Concat(blocks[0], blocks[1]))
+		return
+	}
+	d.typeOn(i, slices.Concat(blocks[0], blocks[2], transcript.Read(d.T, "recovery.md", "Recovery")[0]))
+}
+
+func (d *guidedDrill) restoreOneHost() {
+	d.Helper()
+	d.restore(transcript.Read(d.T, "recovery.md", "Step 2 on one host: Restore and start"))
+}
+
+func (d *guidedDrill) restoreCluster(advice string) {
+	d.Helper()
+	contains(d.T, d.restore(transcript.Read(d.T, "recovery.md", "Step 2 in a cluster: Restore and join")), advice)
+	contains(d.T, d.sh(0, "ostor status"), "3 of 3 work")
+}
+
+// restore types the steps of a restore, and then those that check it. The server must go on to make
+// backups.
+func (d *guidedDrill) restore(blocks [][]transcript.Step) (out string) {
+	d.Helper()
+	begun := time.Now()
+	for _, step := range blocks[0] {
+		out += d.reader.Type(step)
+		d.checkOwners()
+	}
+	d.reader.Await(blocks[1]...)
+	d.check()
+	await(d.T, "a backup of the restored store", func() (string, bool) {
+		status, _ := d.hosts[0].try("ostor status --json 2>/dev/null")
+		return status, hasBackupAfter(status, begun)
+	})
+	return out
+}
+
+// loseInvoices deletes a bucket, and then loses its two objects.
+func (d *guidedDrill) loseInvoices() {
+	const bucket, first, second = "invoices", "2026/01.pdf", "2026/02.pdf"
+	u := d.user(d.hosts[0])
+	u.makeBucket(bucket)
+	u.put(bucket, first)
+	u.put(bucket, second)
+	d.backUpNow()
+	d.sh(0, "ostor bucket delete --force "+bucket)
+	d.backUpNow()
+	d.reader.Follow("recovery.md", "A bucket was deleted")
+	u.check(bucket, first)
+
+	before := d.find(d.sh(0, "ostor backup"), `backup of (\S+)`)[1]
+	_, err := u.client().DeleteObject(d.Context(), &s3.DeleteObjectInput{Bucket: new(bucket), Key: new(first)})
+	harness.Must(d, err)
+	_, err = u.client().PutObject(d.Context(),
+		&s3.PutObjectInput{Bucket: new(bucket), Key: new(second), Body: strings.NewReader("other")})
+	harness.Must(d, err)
+	d.backUpNow()
+	const added, replaced = "add invoices/" + first + "\n", "replace invoices/" + second + "\n" // in any order
+	d.newReader().Fill("2026-12-22T10:00:00.412Z", before).Vary(added+replaced+"|"+replaced+added).
+		Follow("recovery.md", "Objects were deleted or overwritten")
+	u.check(bucket, first)
+	u.check(bucket, second)
+}
+
+// damageTwoObjects damages an object that the backup has, and a newer one.
+func (d *guidedDrill) damageTwoObjects() {
+	const newer = "new.jpg"
+	d.put(newer)
+	d.stop() // a start makes no backup while the last one is fresh
+	for _, key := range []string{d.objects[0], newer} {
+		at := d.find(d.poolOf(key), `(.*):(\d+)`)
+		d.sh(0, "printf X | dd bs=1 conv=notrunc of="+at[1]+" seek="+at[2])
+	}
+	d.switchAll(1)
+	u := d.user(d.hosts[0])
+	u.check(photos, d.objects[0])
+	got, err := u.client().GetObject(d.Context(), &s3.GetObjectInput{Bucket: new(photos), Key: new(newer)})
+	if err == nil { // the headers can leave before the damage is found
+		_, err = io.Copy(io.Discard, got.Body)
+		_ = got.Body.Close()
+	}
+	if err == nil {
+		d.Error("a damaged object is served")
+	}
+	blocks := transcript.Read(d.T, "recovery.md", "Objects are damaged")
+	d.newReader().MayFail("ostor status").Await(blocks[0]...)
+	u.put(photos, newer)
+	d.reader.Await(blocks[1]...)
+	d.backUpNow()
+}
