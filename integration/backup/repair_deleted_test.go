@@ -64,7 +64,7 @@ func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 	}
 }
 
-// TestManualFindsWhat040HasHarmed runs the commands of docs/upgrade.md.
+// TestManualFindsWhat040HasHarmed runs the commands of docs/reference/upgrades.md.
 func TestManualFindsWhat040HasHarmed(t *testing.T) {
 	begin(t)
 	h := newHost(t)
@@ -76,7 +76,7 @@ func TestManualFindsWhat040HasHarmed(t *testing.T) {
 	if h.serve().do(200, "GET", "photos/film", "").Body == film {
 		t.Fatal("0.4.0 has not harmed the film")
 	}
-	page, err := os.ReadFile("../../docs/upgrade.md")
+	page, err := os.ReadFile("../../docs/reference/upgrades.md")
 	harness.Must(t, err)
 	_, section, _ := strings.Cut(string(page), "### Objects that a repair may have harmed")
 	shell := exec.CommandContext(t.Context(), "sh", "-ec", regexp.MustCompile("(?m:^    .*\n)+").FindString(section))

@@ -1,0 +1,111 @@
+//go:build linux
+
+package packages
+
+import (
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/releases"
+	"ostor/integration/internal/transcript"
+)
+
+// TestUpgradeGuide follows docs/upgrade.md from the deb of the last release.
+func TestUpgradeGuide(t *testing.T) {
+	begin(t)
+	all := releases.All(t)
+	old := released(t, all[len(all)-1], debFile)
+
+	t.Run("one host", func(t *testing.T) {
+		t.Parallel()
+		m := newMachine(t, old, built(t, debFile))
+		u := m.firstObject("apt install ./"+filepath.Base(old), "systemctl enable --now ostor",
+			"ostor admin query-user-info -e admin@ostor.local")
+		r := upgradeReader(t, m.reader())
+		r.Follow("upgrade.md", "Before you begin")
+		r.Follow("upgrade.md", "Upgrade one host")
+		m.run("cmp /usr/bin/ostor /proc/" + m.property("ostor", "MainPID") + "/exe")
+		u.check("first", "one")
+		r.Follow("reference/configuration.md", "Change a setting")
+		u.put("first", "two")
+
+		r.Follow("upgrade.md", "Go back")
+		m.run("cmp /usr/bin/ostor /proc/" + m.property("ostor", "MainPID") + "/exe")
+		u.check("first", "one")
+		u.check("first", "two")
+	})
+	t.Run("cluster", func(t *testing.T) {
+		t.Parallel()
+		s := newSite(t, 0)
+		s.deb = old
+		k := s.setUpReleasedCluster()
+		s.hosts[0].s3(k).makeBucket("first")
+		s.hosts[0].s3(k).put("first", "one")
+		r := upgradeReader(t, s.reader())
+		follow := func(blocks [][]transcript.Step) {
+			for _, block := range blocks {
+				for _, step := range block {
+					if step.Command != "ostor status" {
+						r.Type(step)
+						continue
+					}
+					r.Await(step)
+					for _, h := range s.hosts {
+						h.s3(k).check("first", "one")
+						h.s3(k).put("first", h.hostname)
+					}
+				}
+			}
+		}
+		follow(transcript.Read(t, "upgrade.md", "Upgrade a cluster"))
+		s.hosts[0].awaitHosts("host1 up replica, host2 up replica, host3 up replica")
+
+		// The first host goes back. Its status also names the versions of the other hosts.
+		back := transcript.Read(t, "upgrade.md", "Go back")
+		back[0][len(back[0])-1].Shown += "...\n"
+		follow(back)
+	})
+}
+
+// upgradeReader lets a reader use the packages of this machine. The new one has a suffix such as
+// ~dev until it is released.
+func upgradeReader(t *testing.T, r *transcript.Reader) *transcript.Reader {
+	t.Helper()
+	file := filepath.Base(built(t, debFile))
+	version := strings.Split(file, "_")[1]
+	release, _, _ := strings.Cut(version, "~")
+	return r.Fill("ostor_"+release+"_amd64.deb", file).Fill("amd64", runtime.GOARCH).
+		Vary(`\(`+release+`[^)]*\)`, `\d+ changes, .* written`, `line \d+`)
+}
+
+// setUpReleasedCluster boots three hosts, and makes a cluster with commands that 0.4.0 has. Each
+// host also gets the file of today's package. It returns the keys of an account.
+func (s *site) setUpReleasedCluster() keys {
+	s.Helper()
+	for range 3 {
+		h := s.addHost()
+		onHost(s.T, "cp", built(s.T, debFile), h.dir)
+	}
+	one := s.hosts[0]
+	one.run("ostor ctl create -r /var/lib/ostor/configuration -n 10.0.0.1", "systemctl enable --now ostor-cfgd")
+	for _, h := range s.hosts[1:] {
+		h.run("ostor ctl join -n 10.0.0.1 -a "+h.ip, "systemctl enable --now ostor-cfgd")
+	}
+	one.run("ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster")
+	for _, h := range s.hosts {
+		h.run("ostor ctl add-host --roles OBJ --hostname " + h.hostname)
+	}
+	one.run("ostor ctl add-vol --type OBJ -s /mnt/cluster --os-count 2 --ns-count 2")
+	for _, h := range s.hosts {
+		h.run(fmt.Sprintf("ostor ctl add-s3gw -a %s:9000 -V 0100000000000001", h.ip),
+			"systemctl enable --now ostor-agentd")
+	}
+	await(s.T, "a healthy cluster", func() (string, bool) {
+		out, err := one.try("ostor status")
+		return out, err == nil
+	})
+	return parseKeys(s.T, one.run("ostor admin create-user -e user@example.com"))
+}
