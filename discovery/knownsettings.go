@@ -52,26 +52,29 @@ var KnownSettings = []KnownSetting{
 	{SettingGrow, 0, 1, 0, "storage classes get new object servers automatically"},
 	{SettingGrowAtOnce, 1, 100, 1, "how many object servers a storage class gets at a time"},
 	{SettingAnyClass, 0, 1, 0, "objects with a storage class that the volume does not have go to STANDARD"},
-	{SettingBalance, 0, 1, 1, "large name servers move names to smaller ones"},
+	{SettingBalance, 0, 1, 1, "name servers that have many names move some of them to name servers that have " +
+		"fewer"},
 	{SettingBlockPublic, 0, 1, 0, "every bucket blocks all public access, whatever its owner sets"},
-	{SettingLogEvery, 1, 86400, 300, "how many seconds the access logs of buckets wait for their delivery"},
-	{SettingDefaultCORS, 0, 1, 1, "buckets without a CORS configuration allow pages of all origins"},
+	{SettingLogEvery, 1, 86400, 300, "how many seconds pass between two deliveries of the access logs of " +
+		"buckets"},
+	{SettingDefaultCORS, 0, 1, 1, "buckets without a CORS configuration allow web pages of all origins"},
 	{SettingEncryption, 0, 1, 0, "buckets without a default encryption encrypt new objects with SSE-S3"},
-	{SettingMaxEvents, 1000, 100_000_000, 1_000_000, "how many events each name server keeps for unreachable " +
-		"targets (about 400 bytes each); further events are lost"},
-	{SettingLifecycleDay, 1, 86400, 86400, "how many seconds a day of the lifecycle rules lasts: for tests only, " +
-		"because a shorter day deletes objects too early"},
-	{SettingLocalIssuers, 0, 1, 0, "OpenID providers of customers can have private addresses, which lets customers " +
-		"send requests into your network"},
-	{SettingLocalTargets, 0, 1, 0, "buckets can replicate to private addresses, which lets their owners send " +
-		"requests into your network"},
+	{SettingMaxEvents, 1000, 100_000_000, 1_000_000, "how many events each name server keeps for targets " +
+		"that it cannot reach. Each takes about 400 bytes, and further events are lost"},
+	{SettingLifecycleDay, 1, 86400, 86400, "how many seconds count as a day in lifecycle rules. Change it " +
+		"only for tests, because a shorter day deletes objects too early"},
+	{SettingLocalIssuers, 0, 1, 0, "customers can use OpenID providers with private addresses. That lets " +
+		"customers send requests into your network"},
+	{SettingLocalTargets, 0, 1, 0, "buckets can replicate to servers with private addresses. That lets their " +
+		"owners send requests into your network"},
 	{SettingSelfService, 0, 1, 1, "customers manage their own users, keys and policies"},
 	{SettingMaxPolicies, 0, 10_000, 1000, "how many managed policies each customer can have"},
 	{SettingMaxMembers, 0, 10_000, 1000, "how many users, and how many roles, each customer can have"},
 	{SettingSigV2, 0, 1, 1, "signature version 2 is accepted"},
-	{SettingUnsigned, 0, 1, 0, "signature version 2 is accepted for ?ostor-..., over TLS and loopback only"},
-	{SettingUsageDays, 1, 3660, 92, "how many days the counted requests and bytes are kept"},
-	{SettingUsage, 0, 1, 1, "requests and bytes of users and buckets are counted"},
+	{SettingUnsigned, 0, 1, 0, "the management API accepts signature version 2, although that leaves its " +
+		"parameters unsigned. Such requests must use TLS or come from the same host"},
+	{SettingUsageDays, 1, 3660, 92, "for how many days ostor keeps its counts of requests and bytes"},
+	{SettingUsage, 0, 1, 1, "ostor counts the requests and bytes of each user and bucket"},
 }
 
 // foreignSettings are settings of other object stores with the same commands. They have no meaning

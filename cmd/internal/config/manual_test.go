@@ -21,14 +21,17 @@ const manualPage = "../../../docs/reference/configuration.md"
 // withoutFlag describes the settings that help lacks. They are secrets, which the list of processes
 // would show, or come from the environment of a container.
 var withoutFlag = map[string]string{
-	"backup-contents":    "ostor ctl backup --all makes a backup, and not a name backup",
-	"backup-passphrase":  "passphrase of the repository, instead of --backup-key-file",
-	"audit-token":        "bearer token for --audit-webhook",
-	"default-buckets":    "buckets that ostor serve creates when it starts, [also public ones](minio.md#variables)",
-	"root-user":          "access key of the first account of ostor serve (default random)",
-	"root-user-file":     "file with root-user",
-	"root-password":      "secret key of the first account; only as a variable (default random)",
-	"root-password-file": "file with root-password",
+	"backup-contents": "let ostor ctl backup --all, and so the daily timer, save the whole store. Without " +
+		"it, that command makes only a name backup",
+	"backup-passphrase": "passphrase that encrypts the repository. Use either this or --backup-key-file",
+	"audit-token":       "bearer token for --audit-webhook",
+	"default-buckets": "buckets that ostor serve creates when it starts. They can also be " +
+		"[public](minio.md#variables)",
+	"root-user":      "access key of the first account, which ostor serve creates (default random)",
+	"root-user-file": "file that contains the value of root-user",
+	"root-password": "secret key of the first account. Set it only as a variable, because all users may be " +
+		"able to read a configuration file (default random)",
+	"root-password-file": "file that contains the value of root-password",
 }
 
 var describedDefault = regexp.MustCompile(` \(default:? (.*)\)$`)
