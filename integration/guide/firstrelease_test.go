@@ -56,7 +56,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	forgotten.run("systemctl start ostor-agentd.service")
 	l.work()
 	t.Logf("all hosts are upgraded, longest wait %.1f s", l.reset().Seconds())
-	s.do(steps(t, "upgrade.md", "From 0.1.0")...)
+	s.do(steps(t, "reference/upgrades.md", "From 0.1.0")...)
 	for _, h := range s.hosts {
 		h.run("chown -R ostor: /etc/ostor")
 		h.installUnits()
