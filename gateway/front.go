@@ -13,7 +13,7 @@ import (
 // once a gateway has it.
 type Front struct {
 	domains []domain // longest first
-	// customers says that other host names belong to websites (docs/administration.md).
+	// customers says that other host names belong to websites (docs/reference/websites.md).
 	customers bool
 	proxies   proxies.Trusted
 	URL       string // where clients reach S3 through the proxy; "" = not known

@@ -381,7 +381,7 @@ func (m *Migration) examine(ctx context.Context, bucket string, all bool) error 
 		}
 	}
 	for name, rules := range map[string][]struct{ text, reason string }{
-		"notification": {{"<Event>", "create its targets first, with the same ARNs: docs/administration.md"}},
+		"notification": {{"<Event>", "create its targets first, with the same ARNs: docs/events.md"}},
 		"policy":       {{`"arn:aws:iam:`, "it names users: they must exist at the target with the same names"}},
 		"lifecycle":    {{"Transition>", "the target must have the storage classes of its transitions"}},
 		"encryption":   {{"aws:kms", "the target needs a key management service with the same key ids"}},

@@ -21,6 +21,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
 )
 
 // startProvider runs testdata/provider.mjs in a directory, into which it writes cert.pem and
@@ -49,9 +50,8 @@ func startProvider(t *testing.T, dir, callback string) (issuer string) {
 // another site than the console, which is below a path of nginx.
 func TestConsoleSignOn(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/sign-on.md")
-	harness.Must(t, err)
-	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(page))[1]
+	_, config, _ := strings.Cut(transcript.Read(t, "sign-on.md", "Set it up")[2][0].Command, "\n")
+	config = strings.TrimSuffix(config, "END")
 	for name, home := range map[string]string{"TLS and path": "https://tls-path.test:SECURE/tools/ostor",
 		"path passed on": "http://passed.test:PLAIN/console"} {
 		t.Run(name, func(t *testing.T) {

@@ -4,18 +4,65 @@ package e2e
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"testing"
+	"time"
 
+	"ostor/daemon"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
 )
 
-// TestCustomersPage runs the commands of docs/customers.md.
+// TestCustomersPage follows docs/customers.md, and then the examples of its reference.
 func TestCustomersPage(t *testing.T) {
 	t.Parallel()
-	home := t.TempDir()
 	s := serveSite(t).customer(t, "customer@example.com")
-	readPage(t, s.clientPage(t, "../customers"), home).run(t, home, nil)
+	r := accountReader(t, s).Fill("YOUR_ACCESS_KEY", s.access).Fill("YOUR_SECRET_KEY", s.secret).
+		MayFail("aws s3 rm", "aws s3 ls")
+	r.FollowPage("customers.md")
+	r.FollowPage("reference/iam.md")
+}
+
+// TestUsageForABill follows the one section of docs/administration.md that needs an hour to end.
+// integration/packages follows the others.
+func TestUsageForABill(t *testing.T) {
+	t.Parallel()
+	local := t.TempDir()
+	s := serveAt(t, newProcs(t), t.TempDir(), local)
+	r := accountReader(t, s)
+	r.Follow("administration.md", "Create an account for a customer")
+	r.Follow("administration.md", "Add a user for one bucket")
+
+	c := daemon.Defaults()
+	c.Run, c.Log = filepath.Join(local, "run"), "error"
+	running, err := daemon.FindRunning(c, s.dir)
+	harness.Must(t, err)
+	afterTheHour := func() time.Time { return time.Now().Truncate(time.Hour).Add(time.Hour + 3*time.Minute) }
+	env := &daemon.Env{Path: s.dir, FS: running.Store.FS, Log: running.Log}
+	harness.Must(t, daemon.NewRecorder(env, running.Topology, "test", afterTheHour).Record(t.Context()))
+	harness.Must(t, running.Close())
+
+	day := func(n int) string { return time.Now().UTC().AddDate(0, 0, n).Format(time.DateOnly) }
+	printed := r.Fill("--from 2027-01-01 --to 2027-02-01", "--from "+day(-20)+" --to "+day(10)).
+		Vary(`\d+ B \d+ \d+ \d+ B [\d.]+ k?B`).Follow("administration.md", "Get the usage for a bill")
+	if !regexp.MustCompile(`\d +6 B +1 `).MatchString(printed) {
+		t.Errorf("want one object of 6 bytes, got\n%s", printed)
+	}
+}
+
+// accountReader returns a reader whose server and own computer are both the host of the site.
+func accountReader(t *testing.T, s *site) *transcript.Reader {
+	home := t.TempDir()
+	env := append(clientEnvironment(t, home), "OSTOR_MOUNT="+s.dir, "OSTOR_LOCAL_DIR="+s.common[1],
+		"OSTOR_RUN_DIR="+s.common[3])
+	return transcript.NewReader(t, func(step transcript.Step) (string, error) {
+		shell := exec.CommandContext(t.Context(), "bash", "-ec", transcript.InSession(home+"/.session", step.Command))
+		shell.Dir, shell.Env = home, env
+		out, err := shell.CombinedOutput()
+		return string(out), err
+	}).Fill("127.0.0.1:9000", s.host(t))
 }
 
 // TestClientTerraformIAM: the AWS provider makes, changes and destroys the resources of

@@ -21,7 +21,8 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// vault is a real HashiCorp Vault with a transit engine, and the policy of docs/administration.md.
+// vault is a real HashiCorp Vault with a transit engine, and the policy that
+// docs/reference/encryption.md gives.
 type vault struct {
 	t                 *testing.T
 	url, root, unseal string

@@ -74,5 +74,5 @@ func TestManualActions(t *testing.T) {
 		slices.Sort(byTopic[topic])
 		rows = append(rows, []string{topic, strings.Join(byTopic[topic], ", ")})
 	}
-	manualtest.Table(t, "../../docs/customers.md", "iam-actions", rows)
+	manualtest.Table(t, "../../docs/reference/iam.md", "iam-actions", rows)
 }

@@ -123,27 +123,36 @@ func (u user) signIn(console string, paths ...string) {
 // networkOf connects to IP addresses in the network namespace of a process.
 func networkOf(pid int) *http.Transport {
 	return &http.Transport{DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			runtime.LockOSThread()
-			home, err := os.Open("/proc/thread-self/ns/net")
-			if err != nil {
-				return nil, err
-			}
-			defer home.Close()
-			there, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
-			if err != nil {
-				return nil, err
-			}
-			defer there.Close()
-			if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
-				return nil, err
-			}
-			conn, err := new(net.Dialer).DialContext(ctx, network, address)
-			// The thread must return and live on: its end would stop the machines that it started.
-			if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-				return nil, errors.Join(err, back)
-			}
-			runtime.UnlockOSThread()
+		DialContext: func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+			err = inNetworkOf(pid, func() error {
+				conn, err = new(net.Dialer).DialContext(ctx, network, address)
+				return err
+			})
 			return conn, err
 		}}
+}
+
+// inNetworkOf calls open in the network of a process. The sockets that it opens stay there.
+func inNetworkOf(pid int, open func() error) error {
+	runtime.LockOSThread()
+	home, err := os.Open("/proc/thread-self/ns/net")
+	if err != nil {
+		return err
+	}
+	defer home.Close()
+	there, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
+	if err != nil {
+		return err
+	}
+	defer there.Close()
+	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
+		return err
+	}
+	err = open()
+	// The thread must return and live on: its end would stop the machines that it started.
+	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
+		return errors.Join(err, back)
+	}
+	runtime.UnlockOSThread()
+	return err
 }

@@ -34,9 +34,9 @@ func TestDocument(t *testing.T) {
 	}
 }
 
-// TestFirstSteps applies the file with which docs/administration.md begins.
-func TestFirstSteps(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/administration.md")
+// TestDeclaredAccounts applies the file customers.yaml of docs/reference/management.md.
+func TestDeclaredAccounts(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/management.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -159,11 +159,11 @@ func TestDeleteOnlyEmpty(t *testing.T) {
 	}
 }
 
-// TestAdministration runs the commands of docs/administration.md that have a prompt, and compares
-// their output. Three dots stand for any text.
-func TestAdministration(t *testing.T) {
+// TestAccountsReference runs the commands of docs/reference/accounts.md that have a prompt, and
+// compares their output. Three dots stand for any text.
+func TestAccountsReference(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/administration.md")
+	page, err := os.ReadFile("../../../docs/reference/accounts.md")
 	if err != nil {
 		t.Fatal(err)
 	}

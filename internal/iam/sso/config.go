@@ -20,7 +20,7 @@ import (
 	"ostor/internal/text/yamldoc"
 )
 
-// Config is the content of the operator's file. docs/sign-on.md describes it.
+// Config is the content of the operator's file. docs/reference/sign-on.md describes it.
 type Config struct {
 	Name       string // of the provider, on the button
 	Issuer     string

@@ -1,0 +1,135 @@
+//go:build linux
+
+package packages
+
+import (
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/transcript"
+)
+
+// adoption is the time within which the manual promises that all gateways apply a change.
+const adoption = 5 * time.Second
+
+// TestAccountGuides follows the guides for accounts, for the console, and for the features of
+// buckets that need the operator.
+func TestAccountGuides(t *testing.T) {
+	t.Parallel()
+	m := newServer(t)
+	followAdministration(m)
+
+	r := m.reader()
+	r.FollowPage("console.md")
+	owner := m.newBucketOwner("owner@example.com", "photos")
+	r.Type(transcript.Step{Prompt: "$", Command: `aws() { command aws --endpoint-url http://127.0.0.1:9000 "$@"; }
+		export AWS_ACCESS_KEY_ID=` + owner.AccessKey + " AWS_SECRET_ACCESS_KEY=" + owner.SecretKey})
+	followReplication(m, r)
+	followEvents(m, r)
+	r.Follow("encryption.md", "Save the key")
+	typeAndCheck(r, transcript.Read(t, "encryption.md", "Turn encryption on"))
+	followEncryptionReference(m, r)
+
+	r.Fill("https://console.example.com", "http://127.0.0.1:9001").FollowPage("sign-on.md")
+}
+
+// followAdministration leaves out the usage for a bill, which integration/e2e follows.
+func followAdministration(m *machine) {
+	r := m.reader().MayFail("aws s3") // its output says whether it has failed
+	for _, section := range [][][]transcript.Step{
+		transcript.Read(m, "administration.md", "Create an account for a customer"),
+		transcript.Read(m, "administration.md", "Add a user for one bucket"),
+		transcript.Read(m, "administration.md", "Add a user for one folder"),
+		transcript.Read(m, "administration.md", "Set a quota"),
+		transcript.Read(m, "administration.md", "Limit requests and bandwidth"),
+		transcript.Read(m, "administration.md", "Rotate an access key"),
+		transcript.Read(m, "administration.md", "Lock out or delete an account"),
+	} {
+		typeAndCheck(r, section)
+	}
+}
+
+// typeAndCheck runs transcripts, and waits as the manual says between a change and a client's check.
+func typeAndCheck(r *transcript.Reader, transcripts [][]transcript.Step) {
+	changed := false
+	for _, step := range slices.Concat(transcripts...) {
+		if changed && step.Prompt == "$" {
+			time.Sleep(adoption)
+		}
+		r.Type(step)
+		changed = step.Prompt == "#"
+	}
+}
+
+// newBucketOwner creates an account that has a bucket with versioning.
+func (m *machine) newBucketOwner(address, bucket string) (k harness.Keys) {
+	m.Helper()
+	harness.Must(m, json.Unmarshal([]byte(m.run("ostor account create --json "+address)), &k))
+	m.run("ostor bucket create --versioning " + bucket + " --account " + address)
+	return k
+}
+
+// followReplication lets the machine be its own other server.
+func followReplication(m *machine, r *transcript.Reader) {
+	other := m.newBucketOwner("other@example.com", "photos-copy")
+	r.Type(transcript.Step{Prompt: "$", Command: "echo old | aws s3 cp - s3://photos/old.txt"})
+	m.run("ostor ctl put-settings ostor.local_replication.enabled=1")
+	time.Sleep(adoption)
+	r.Fill("https://s3.example.com", "http://127.0.0.1:9000").Fill("OTHER_ACCESS_KEY", other.AccessKey).
+		Fill("OTHER_SECRET_KEY", other.SecretKey)
+	r.Follow("replication.md", "Name the destination")
+	r.Follow("replication.md", "Turn replication on")
+	check := transcript.Read(m, "replication.md", "Check a copy")[0]
+	r.Type(check[0])
+	r.Await(check[1])
+	m.run("ostor admin replicate-bucket -b photos")
+	r.Await(transcript.Step{Prompt: "#", Command: "ostor bucket show photos-copy",
+		Shown: "...\nstores 10 B in 2 objects\n...\n"})
+}
+
+// followEvents serves a webhook in the machine, and compares its last event with the page's.
+func followEvents(m *machine, r *transcript.Reader) {
+	var mu sync.Mutex
+	var last string
+	hook := &httptest.Server{Config: &http.Server{ReadHeaderTimeout: patience,
+		Handler: http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
+			body, _ := io.ReadAll(request.Body) // a part of an event does not match
+			mu.Lock()
+			defer mu.Unlock()
+			last = string(body)
+		})}}
+	harness.Must(m, inNetworkOf(m.pid, func() (err error) {
+		hook.Listener, err = net.Listen("tcp", "127.0.0.1:0")
+		return err
+	}))
+	hook.Start()
+	m.Cleanup(hook.Close)
+	r.Fill("https://example.com", hook.URL).FollowPage("events.md")
+	sections := transcript.Sections(m, "events.md")
+	shown := sections[len(sections)-1].Blocks[1]
+	await(m.T, "the event of the page", func() (string, bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		_, ok := transcript.Match(shown, last)
+		return last, ok
+	})
+}
+
+// followEncryptionReference moves the cluster key and adds a file with keys. Objects stay readable.
+func followEncryptionReference(m *machine, r *transcript.Reader) {
+	r.Follow("reference/encryption.md", "Keep the cluster key apart from the data")
+	r.Follow("reference/encryption.md", "Keys in a file")
+	r.Type(transcript.Step{Prompt: "$", Command: "aws s3 cp s3://photos/secret.txt -", Shown: "hello\n"})
+	if left := m.run("ls /var/lib/ostor/data/control"); strings.Contains(left, "cluster.key") {
+		m.Errorf("the store still has a key:\n%s", left)
+	}
+}
