@@ -37,7 +37,7 @@ func newSite(t *testing.T, m manual, namespace string) *site {
 	s := &site{T: t, manual: m, namespace: namespace, dir: t.TempDir(), values: map[string]map[string]any{}}
 	// The same commands run for one pod and for clusters of several sizes.
 	s.reader = transcript.NewReader(t, s.typeStep).MayFail("ostor status", "--set image.tag").
-		Vary(`\d+ (?:new pods|of \d+ work|objects)`, `\([\d.]+ \w*B\)`)
+		Vary(`\d+ (?:new pods|of \d+ work|objects)`, `added(?:, \d+ unchanged)?`, `\([\d.]+ \w*B\)`)
 	s.env = append(os.Environ(), "KUBECONFIG="+s.dir+"/kubeconfig")
 	s.sh(`ln -s %q/{contrib,dist} . && cp %q kubeconfig`, releases.Root(t), os.Getenv("KUBECONFIG"))
 	s.sh(`kubectl create namespace %s && kubectl config set-context --current --namespace %[1]s
