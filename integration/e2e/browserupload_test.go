@@ -8,6 +8,7 @@ import (
 	"io"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,24 +21,43 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// TestClientInBrowser runs docs/clients/browser.md: Chromium uploads files from a page of another
-// origin, to links of the SDK for JavaScript. Every other link has expired, so the page must read a
-// refusal before each upload.
+// TestClientInBrowser runs both examples of the manual in which Chromium uploads files from a page
+// of another origin, to links of the SDK for JavaScript.
 func TestClientInBrowser(t *testing.T) {
 	t.Parallel()
+	const small, valid = "a small+file ü.txt", "expiresIn: 600"
+	t.Run("guide", func(t *testing.T) {
+		if problems := uploadInBrowser(t, "browser", valid, map[string]int{small: 1234}); len(problems) != 0 {
+			t.Errorf("the browser has logged %q", problems)
+		}
+	})
+	// Every other link has expired, so the page must read a refusal before each upload.
+	t.Run("reference", func(t *testing.T) {
+		problems := uploadInBrowser(t, "../reference/clients",
+			valid+", signingDate: new Date(Date.now() - 3600e3 * (globalThis.late = !globalThis.late))",
+			map[string]int{small: 1234, "two parts.bin": 9 << 20})
+		if all := strings.Join(problems, "\n"); len(problems) != 3 || strings.Count(all, "status of 403") != 3 {
+			t.Errorf("want a refusal of the file and of each part, but the browser has logged:\n%s", all)
+		}
+	})
+}
+
+// uploadInBrowser follows a page of the manual, with these options for its links. It uploads files
+// of some sizes, and returns the problems that the browser has logged.
+func uploadInBrowser(t *testing.T, manual, options string, sizes map[string]int) []string {
+	t.Helper()
 	home := t.TempDir()
 	env := withNPM(t, home)
 	s := serveSite(t)
 	origin := fmt.Sprint("http://app.test:", harness.FreePort(t))
-	page := strings.NewReplacer("http://localhost:8080", origin, "expiresIn: 600",
-		"expiresIn: 600, signingDate: new Date(Date.now() - 3600e3 * (globalThis.late = !globalThis.late))",
-	).Replace(s.clientPage(t, "browser"))
+	page := strings.NewReplacer("http://localhost:8080", origin, "expiresIn: 600", options).
+		Replace(s.clientPage(t, manual))
 	server := readPage(t, page, home).shell(t, home, env)
 	harness.Start(t, server, syscall.SIGKILL).Ready(t, "^Open "+regexp.QuoteMeta(origin)+"$", 10*time.Minute)
 
 	c := openTab(t)
 	c.do("open", chromedp.Navigate(origin))
-	for name, size := range map[string]int{"a small+file ü.txt": 1234, "two parts.bin": 9 << 20} {
+	for name, size := range sizes {
 		content := make([]byte, size)
 		rand.Read(content)
 		file := filepath.Join(home, name)
@@ -57,7 +77,5 @@ func TestClientInBrowser(t *testing.T) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if all := strings.Join(c.problems, "\n"); len(c.problems) != 3 || strings.Count(all, "status of 403") != 3 {
-		t.Errorf("want a refusal of the file and of each part, but the browser has logged:\n%s", all)
-	}
+	return slices.Clone(c.problems)
 }
