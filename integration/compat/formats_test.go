@@ -291,7 +291,7 @@ func TestFormatTable(t *testing.T) {
 		}
 	}
 	for _, page := range source.pages {
-		if !strings.Contains(table.page, "](../"+page) {
+		if !strings.Contains(table.page, "](../../"+page) {
 			t.Errorf("docs/reference/formats.md has no link to %s", page)
 		}
 	}
