@@ -229,7 +229,7 @@ func TestStatusWithoutAgents(t *testing.T) {
 		t.Errorf("services hang: exit code %d\n%s", code, text)
 	}
 	_ = l.Close()
-	if _, text, code := statusOf(t, dir); code != 3 || !strings.Contains(text, "ostor serve "+dir+" ") {
+	if _, text, code := statusOf(t, dir); code != 3 || !strings.Contains(text, "Run ostor serve "+dir+", ") {
 		t.Errorf("nothing runs: exit code %d\n%s", code, text)
 	}
 }
