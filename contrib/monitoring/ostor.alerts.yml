@@ -403,7 +403,7 @@ groups:
           description: >-
             If you have set up backups, look for the cause in journalctl -u ostor-backup. Otherwise
             set them up. If you copy the whole store in another way, remove this alert.
-          runbook: docs/backup.md
+          runbook: docs/reference/status.md#a-store-without-backups
       - alert: OstorBackupOverdue
         expr: >-
           max(time() - (ostor_backup_time_seconds != 0) > ostor_backup_max_age_seconds)
