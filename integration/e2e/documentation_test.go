@@ -24,7 +24,7 @@ import (
 var questions = map[string]string{
 	"how do I delete a user":         "administration.html",
 	"make an access key":             "management.html",
-	"disk is full":                   "file-systems.html",
+	"disk is full":                   "reference/file-systems.html",
 	"share a file by a link":         "console.html",
 	"upload with the aws cli":        "clients/aws-cli.html",
 	"terraform state lock":           "clients/terraform.html",
