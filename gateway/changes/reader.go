@@ -3,6 +3,7 @@ package changes
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -76,6 +77,7 @@ type Reader struct {
 	jobs   worker.Group   // the search
 	tasks  sync.WaitGroup // workers
 	begun  atomic.Bool    // Start was called
+	missed bool           // the last search has missed a name server; only the search uses it
 
 	reporting atomic.Int64 // keys at this moment
 	reported  atomic.Int64 // changes
@@ -313,11 +315,24 @@ func (r *Reader) search(busy chan struct{}) error {
 		return nil
 	}
 	var servers sync.WaitGroup
+	var missed atomic.Bool
 	err := r.o.Topology.EachNameServer(func(ns cluster.NameServer) error {
-		servers.Go(func() { r.warn(r.searchServer(ns, busy)) })
+		servers.Go(func() {
+			err := r.searchServer(ns, busy)
+			// A name server that moves is back for the next search. Until then, status reports the
+			// server, and must not blame the targets.
+			if errors.Is(err, fault.Unavailable) {
+				missed.Store(true)
+				if !r.missed {
+					return
+				}
+			}
+			r.warn(err)
+		})
 		return nil
 	})
 	servers.Wait()
+	r.missed = missed.Load()
 	r.warn(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()

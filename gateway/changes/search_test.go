@@ -30,3 +30,19 @@ func TestSearchGoesOn(t *testing.T) {
 		expect(t, "during the large one", v.take(), "photos/small 2")
 	})
 }
+
+// TestSearchMissesNameServer keeps ostor status from blaming the targets for a takeover.
+func TestSearchMissesNameServer(t *testing.T) {
+	t.Parallel()
+	run(t, func(t *testing.T, v *volume, r *Reader) {
+		time.Sleep(time.Second)
+		for i, round := range []struct{ away, fails bool }{{true, false}, {false, false}, {true, false}, {true, true},
+			{false, false}} {
+			v.away.Store(round.away)
+			time.Sleep(cluster.TakenFor)
+			if err := r.describe().Trouble; (err != nil) != round.fails {
+				t.Errorf("search %d: %v", i, err)
+			}
+		}
+	})
+}
