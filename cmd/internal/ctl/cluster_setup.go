@@ -124,6 +124,9 @@ func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
 func describeSetup(s *hosts.Setup, facts fields) string {
 	facts["host"], facts["address"], facts["endpoint"] = s.Name, s.Address, s.URL(s.Listen)
 	text := escape.Sprintf("%s serves S3 from %s\n\n  endpoint    %s\n", s.Name, s.Dir, s.URL(s.Listen))
+	if public := s.Settings.PublicURL; public != "" { // a certificate covers this name, and not the address
+		text += escape.Sprintf("  public URL  %s\n", public)
+	}
 	if console := s.URL(s.Console); console != "" {
 		facts["console"] = console
 		text += escape.Sprintf("  console     %s\n", console)
