@@ -30,7 +30,7 @@
 #root-password-file: /etc/ostor/root-password
 
 # The address at which Prometheus can fetch metrics.
-#metrics: 127.0.0.1:9100
+#metrics: 127.0.0.1:9110
 
 # A file that gets one line for each S3 request.
 #access-log: /var/log/ostor/access.log

@@ -31,8 +31,8 @@ func tableRows(t *testing.T, name string) [][]string {
 	return rows
 }
 
-// TestOperationsAreDocumented: docs/reference/s3.md has a row for each operation that this server has, with
-// "yes" or "partly", and names no other operation there.
+// TestOperationsAreDocumented: docs/reference/s3.md has a row for each operation that this server
+// has, with "yes" or "partly", and names no other operation there.
 func TestOperationsAreDocumented(t *testing.T) {
 	t.Parallel()
 	const doc = "../docs/reference/s3.md"

@@ -149,8 +149,8 @@ func TestReadersOfRealSockets(t *testing.T) {
 	}
 }
 
-// TestSlowestClients moves objects at the lowest rate of docs/reference/s3.md, with the real limits and the
-// clock of synctest.
+// TestSlowestClients moves objects at the lowest rate of docs/reference/s3.md, with the real limits
+// and the clock of synctest.
 func TestSlowestClients(t *testing.T) {
 	t.Parallel()
 	const large, perSecond = 1 << 20, 2 << 10

@@ -13,8 +13,8 @@ const (
 	expiredHidden = "LifecycleExpiration:DeleteMarkerCreated"
 )
 
-// events are the events for which rules can ask. Some of them never happen here (docs/reference/s3.md). The
-// last ones come from other S3 servers.
+// events are the events for which rules can ask. Some of them never happen here
+// (docs/reference/s3.md). The last ones come from other S3 servers.
 var events = []string{
 	"ObjectCreated:*", "ObjectCreated:Put", "ObjectCreated:Post", "ObjectCreated:Copy",
 	"ObjectCreated:CompleteMultipartUpload",

@@ -264,8 +264,8 @@ func versionsIn(cells ...string) []string {
 	return strings.Fields(strings.ReplaceAll(strings.Join(cells, " "), ",", " "))
 }
 
-// TestFormatTable checks that docs/reference/formats.md has every version of every format of today's source,
-// and that each format has a golden file.
+// TestFormatTable checks that docs/reference/formats.md has every version of every format of
+// today's source, and that each format has a golden file.
 func TestFormatTable(t *testing.T) {
 	t.Parallel()
 	root, table := releases.Root(t), readFormatTable(t)
@@ -287,7 +287,8 @@ func TestFormatTable(t *testing.T) {
 	}
 	for probe := range unlisted {
 		if !slices.Contains(unstoredVersions, probe) {
-			t.Errorf("%s is the version of a format that docs/reference/formats.md and storedFormats do not have", probe)
+			t.Errorf("%s is the version of a format that docs/reference/formats.md and storedFormats do not have",
+				probe)
 		}
 	}
 	for _, page := range source.pages {
@@ -297,8 +298,8 @@ func TestFormatTable(t *testing.T) {
 	}
 }
 
-// TestFormatTableOfReleases checks each column of docs/reference/formats.md against the source of its
-// release. The column after the last release describes today's source.
+// TestFormatTableOfReleases checks each column of docs/reference/formats.md against the source of
+// its release. The column after the last release describes today's source.
 func TestFormatTableOfReleases(t *testing.T) {
 	longtest.Only(t, "it reads the source of the releases")
 	t.Parallel()
@@ -322,7 +323,8 @@ func TestFormatTableOfReleases(t *testing.T) {
 				listed = versionsIn(table.cells[name][column])
 			}
 			if !slices.Equal(listed, first) {
-				t.Errorf("docs/reference/formats.md says that %s first wrote the versions %v of %q, and its source says %v",
+				t.Errorf("docs/reference/formats.md says that %s first wrote the versions %v of %q, "+
+					"and its source says %v",
 					release, listed, name, first)
 			}
 		}

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"ostor/integration/internal/transcript"
 )
 
 // large are the pages whose clients only `make clients` installs. Each function returns the
@@ -138,25 +140,11 @@ func (p pageCommands) run(t *testing.T, home string, env []string) {
 		t.Fatalf("%v\n%s\n%s%s", err, commands[min(len(printed), len(commands))-1], printed[len(printed)-1], &errOut)
 	}
 	for i, want := range shown {
-		if !matches(want, printed[i]) {
+		if _, ok := transcript.Match(want, printed[i]); !ok {
 			t.Errorf("%s\nprinted\n%s\nThe page shows\n%s", commands[i], printed[i], want)
 		}
 	}
 }
-
-var times = regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d(\.\d+)?)?`)
-
-// matches compares what a page shows with what a command printed. Times may differ. A line with
-// three dots stands for any lines.
-func matches(shown, printed string) bool {
-	shown, printed = accountIDs.ReplaceAllString(shown, "ACCOUNT"), accountIDs.ReplaceAllString(printed, "ACCOUNT")
-	pattern := regexp.QuoteMeta(times.ReplaceAllString(shown, "TIME"))
-	pattern = strings.ReplaceAll(pattern, regexp.QuoteMeta("...\n"), "(?s:.*)")
-	return regexp.MustCompile("^" + pattern + "$").MatchString(times.ReplaceAllString(printed, "TIME"))
-}
-
-// accountIDs finds the accounts in ARNs, which differ between stores.
-var accountIDs = regexp.MustCompile(`iam::[0-9a-f]{16}`)
 
 // clientEnvironment is the environment of a user without any settings. Go gets its modules as from
 // the internet, but in the versions that ostor itself uses.

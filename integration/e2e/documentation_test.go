@@ -23,7 +23,7 @@ import (
 // first five sections.
 var questions = map[string]string{
 	"how do I delete a user":         "administration.html",
-	"make an access key":             "management.html",
+	"make an access key":             "administration.html",
 	"disk is full":                   "reference/file-systems.html",
 	"share a file by a link":         "console.html",
 	"upload with the aws cli":        "clients/aws-cli.html",
@@ -31,11 +31,15 @@ var questions = map[string]string{
 	"docker":                         "install.html",
 	"quota for a user":               "administration.html",
 	"moving from minio":              "migration.html",
-	"when do lifecycle rules expire": "s3.html",
+	"when do lifecycle rules expire": "reference/s3.html",
 	"https certificate":              "https.html",
-	"what does NoSuchBucket mean":    "s3.html",
+	"what does NoSuchBucket mean":    "reference/s3.html",
 	"prometheus metrics":             "monitoring.html",
 	"how do I make a backup":         "backup.html",
+	"access denied":                  "denied.html",
+	"downloads are slow":             "slow.html",
+	"restore a deleted bucket":       "recovery.html",
+	"user for one folder":            "administration.html",
 }
 
 // TestDocumentation hosts the documentation site on ostor, and reads it with Chromium.
@@ -73,7 +77,7 @@ func TestDocumentation(t *testing.T) {
 	_, port, _ := strings.Cut(s.host(t), ":")
 	home := "http://docs." + conform.WebsiteDomain + ":" + port + "/"
 	b := openTab(t)
-	for _, name := range []string{"", "s3.html", "clients/aws-cli.html"} {
+	for _, name := range []string{"", "reference/s3.html", "clients/aws-cli.html"} {
 		b.open(home + name)
 		b.accessible(name)
 	}

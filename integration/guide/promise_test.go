@@ -18,8 +18,8 @@ import (
 	"ostor/integration/internal/promise"
 )
 
-// clusterFault is a row of a table in docs/reference/status.md, with the way to cause it and to end it.
-// Host 1 looks at the cluster.
+// clusterFault is a row of a table in docs/reference/status.md, with the way to cause it and to end
+// it. Host 1 looks at the cluster.
 type clusterFault struct {
 	promise.Row
 	cause  func(c *watched)

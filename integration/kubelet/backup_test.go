@@ -46,7 +46,8 @@ func (s *site) awaitBackup() {
 	})
 }
 
-// restoreBucket deletes an object, and gets it back with a command in the pod that makes the backups.
+// restoreBucket deletes an object, and gets it back with a command in the pod that makes the
+// backups.
 func (s *site) restoreBucket(pod string) {
 	s.checkObjects()
 	s.awaitBackup()

@@ -10,7 +10,8 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// TestPage plays the guide and the reference in several namespaces at once, because each mostly waits.
+// TestPage plays the guide and the reference in several namespaces at once, because each mostly
+// waits.
 func TestPage(t *testing.T) {
 	if os.Getenv("OSTOR_KUBELET") == "" {
 		t.Skip("needs a kubelet: run `make kubelet`")

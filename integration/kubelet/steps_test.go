@@ -104,7 +104,8 @@ func (s *site) removeLostHost() {
 	advice, _, _ = strings.Cut(advice, "\n")
 	id := regexp.MustCompile(`[0-9a-f]{16}`)
 	remove := s.steps("reference/helm.md", "When a pod dies", "is removed")[0]
-	if command := id.ReplaceAllString(remove.Command, id.FindString(advice)); !strings.HasSuffix(command, " -- "+advice) {
+	command := id.ReplaceAllString(remove.Command, id.FindString(advice))
+	if !strings.HasSuffix(command, " -- "+advice) {
 		s.Fatalf("the status advises %q, and the page %q", advice, command)
 	}
 	s.reader.Type(remove)

@@ -58,7 +58,8 @@ func followAdministration(m *machine) {
 	}
 }
 
-// typeAndCheck runs transcripts, and waits as the manual says between a change and a client's check.
+// typeAndCheck runs transcripts, and waits as the manual says between a change and a client's
+// check.
 func typeAndCheck(r *transcript.Reader, transcripts [][]transcript.Step) {
 	changed := false
 	for _, step := range slices.Concat(transcripts...) {

@@ -80,10 +80,11 @@ func (d *drill) put(key string) {
 	d.objects = append(d.objects, key)
 }
 
-// sh runs lines in a new shell that has the variables of the repair reference, and checks its exit code.
+// sh runs lines in a new shell that has the variables of the repair reference, and checks its exit
+// code.
 func (d *drill) sh(want int, lines ...string) string {
 	d.Helper()
-	variables := strings.Join(commands(d.T, repairReference, "# Repair reference"), "\n")
+	variables := strings.Join(commands(d.T, repairReference, "Repair reference"), "\n")
 	variables = strings.ReplaceAll(variables, clusterStore, d.dir)
 	script := strings.NewReplacer(d.own...).Replace(strings.Join(lines, "\n"))
 	out, err := d.hosts[0].try(variables + "\n" + script)

@@ -22,7 +22,8 @@ const (
 )
 
 // TestLostStore follows docs/backup.md and docs/recovery.md on one host. The store loses objects,
-// then its files, then its disk, then its host, and then both. At last it returns from an S3 server.
+// then its files, then its disk, then its host, and then both. At last it returns from an S3
+// server.
 func TestLostStore(t *testing.T) {
 	begin(t)
 	d := newGuidedDrill(t, 1)
@@ -60,8 +61,8 @@ func TestLostStore(t *testing.T) {
 	d.restoreOneHost()
 }
 
-// TestLostCluster restores a cluster on its own hosts, on a mix, and from an S3 server on new hosts.
-// Nobody stops the units of a surviving host.
+// TestLostCluster restores a cluster on its own hosts, on a mix, and from an S3 server on new
+// hosts. Nobody stops the units of a surviving host.
 func TestLostCluster(t *testing.T) {
 	begin(t)
 	d := newGuidedDrill(t, 3)

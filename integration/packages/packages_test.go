@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/transcript"
 )
 
 // patience is how long a test waits for anything. All tests share a machine that may be busy.
@@ -72,34 +72,24 @@ func onlyFile(t *testing.T, dir, pattern string) string {
 	return found[0]
 }
 
-var (
-	heading = regexp.MustCompile(`(?m)^##+ `)
-	// block matches a code block: between fences, or indented.
-	block = regexp.MustCompile("(?ms:^```\\w*\n(.*?)^```$)|(?m:((?:^    .*\n)+))")
-)
-
 // blocks returns the lines of each code block in a section of a page in docs. The documents name
 // the files for amd64, and the result names the files for this machine.
 func blocks(t *testing.T, page, title string) (all [][]string) {
 	t.Helper()
-	here := strings.NewReplacer("amd64", runtime.GOARCH, "x86_64", rpmArch, "\n    ", "\n")
+	here := strings.NewReplacer("amd64", runtime.GOARCH, "x86_64", rpmArch)
 	for _, text := range blocksAsWritten(t, page, title) {
 		all = append(all, strings.Split(here.Replace(text), "\n"))
 	}
 	return all
 }
 
-// blocksAsWritten returns the text of each code block in a section, with its indentation.
+// blocksAsWritten returns the text of each code block in a section.
 func blocksAsWritten(t *testing.T, page, title string) (all []string) {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/" + page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, section := range heading.Split(string(text), -1) {
-		if strings.HasPrefix(section, title+"\n") {
-			for _, m := range block.FindAllStringSubmatch(section, -1) {
-				all = append(all, strings.TrimSpace(m[1]+m[2]))
+	for _, section := range transcript.Sections(t, page) {
+		if section.Title == title {
+			for _, text := range section.Blocks {
+				all = append(all, strings.TrimSpace(text))
 			}
 		}
 	}

@@ -1,8 +1,8 @@
 package config
 
 // help has the text of each setting that is also a flag. `make docs` copies it to
-// docs/reference/configuration.md. A default that daemon.Defaults does not have stands at the end of the
-// text, in parentheses.
+// docs/reference/configuration.md. A default that daemon.Defaults does not have stands at the end
+// of the text, in parentheses.
 var help = map[string]string{
 	"local-dir": "`DIR` on this host's own disk that holds the host's identity and locks. Never share it " +
 		"with another host, and never clone it (default /var/lib/ostor/local, or ~/.local/state/ostor when not " +

@@ -17,8 +17,8 @@ func addVolCommand() *cobra.Command {
 		Use:   "add-vol --type OBJ -s MOUNT --os-count N --ns-count N [--vstorage-attr ATTRIBUTES]",
 		Short: "create a volume with name servers and object servers",
 		Long: `add-vol creates a volume on the storage that is mounted on MOUNT, and prints the volume's id. The
-agents spread its name servers and object servers over the hosts. A good start is 10 name servers
-and 10 object servers for each host.
+agents spread its name servers and object servers over the hosts. For three hosts, 3 name servers and
+6 object servers are a good start. docs/sizing.md says when you need more.
 
 ` + attributes.Help + `
 
@@ -59,7 +59,8 @@ func addGatewayCommand() *cobra.Command {
 		Use:   "add-s3gw -a ADDRESS:PORT -V VOLUME",
 		Short: "add an S3 gateway on this host",
 		Long: `add-s3gw adds an S3 gateway that listens on an internal address of this host, and prints its id. The
-agent starts it within seconds. 4 gateways for each host are a good start. Put nginx in front of them.
+agent starts it within seconds. One gateway on each host is a good start. Put a load balancer in
+front of the gateways.
 
 ` + exitCodes,
 		Example: `  ostor ctl add-s3gw -a 10.0.0.1:9000 -V 0100000000000001`,

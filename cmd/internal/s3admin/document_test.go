@@ -24,7 +24,8 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "update the output in docs/reference/management.md and testdata/transcript.md")
+var rewrite = flag.Bool("rewrite", false,
+	"update the output in docs/reference/management.md and testdata/transcript.md")
 
 // TestDocument plays the examples of the manual, and a transcript of the whole interface.
 func TestDocument(t *testing.T) {

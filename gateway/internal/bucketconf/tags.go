@@ -44,8 +44,8 @@ func DecodeTags(b []byte) (tags []s3.Tag, err error) {
 }
 
 // Tags of a bucket whose keys begin with ownTags are settings that Amazon S3 does not have. As
-// tags, they can be set with every client, and need no operation of their own (docs/reference/s3.md,
-// "Random ETags").
+// tags, they can be set with every client, and need no operation of their own
+// (docs/reference/s3.md, "Random ETags").
 const ownTags = "ostor:"
 
 // randomETagTag saves the MD5 of each body. See s3.Body.RandomETag.

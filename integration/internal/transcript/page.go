@@ -1,9 +1,10 @@
 // Package transcript runs the commands of the manual, and compares what they print with what the
 // manual shows.
 //
-// A transcript is a block of code whose first line has a prompt. "# " is root on a server, "host2# "
-// is root on that host, "each# " is root on every host, and "$ " is a user's own computer. A command
-// goes on after a backslash, and to the end of a here-document. All other lines are its output.
+// A transcript is a block of code whose first line has a prompt. "# " is root on a server, "host2#
+// " is root on that host, "each# " is root on every host, and "$ " is a user's own computer. A
+// command goes on after a backslash, and to the end of a here-document. All other lines are its
+// output.
 package transcript
 
 import (

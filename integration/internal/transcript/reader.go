@@ -115,8 +115,9 @@ func (r *Reader) try(s Step) (string, error) {
 	return out, nil
 }
 
-// InSession returns a script for bash -e that runs a command as if it were typed into the shell that
-// has run the earlier ones. The file state keeps that shell's variables, functions and directory.
+// InSession returns a script for bash -e that runs a command as if it were typed into the shell
+// that has run the earlier ones. The file state keeps that shell's variables, functions and
+// directory.
 func InSession(state, command string) string {
 	return fmt.Sprintf(`[ ! -e %[1]q ] || . %[1]q
 trap '{ export -p; declare -f; printf "cd %%q\n" "$PWD"; } >%[1]q' EXIT

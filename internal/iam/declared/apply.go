@@ -213,7 +213,7 @@ func (r *run) checkPaths(rights *Rights) error {
 		}
 		b, err := r.operator.Bucket(r.ctx, name)
 		if errors.Is(err, fault.NoBucket) || err == nil && b.Owner != r.root.ID {
-			return invalid("the account has no bucket %s: add it to buckets, or create it", name)
+			return invalid("the account has no bucket %s: create it first, or declare it in a file", name)
 		}
 		if err != nil {
 			return err

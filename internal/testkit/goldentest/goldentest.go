@@ -19,7 +19,8 @@ import (
 func Check(t testing.TB, name string, encoded []byte) {
 	t.Helper()
 	if want := Read(t, name, func() []byte { return encoded }); !bytes.Equal(encoded, want) {
-		t.Errorf("the format of %s has changed: give it a new version and a new golden file (docs/reference/formats.md)\n"+
+		t.Errorf("the format of %s has changed: give it a new version and a new golden file "+
+			"(docs/reference/formats.md)\n"+
 			"got  %q\nwant %q", name, encoded, want)
 	}
 }

@@ -131,7 +131,8 @@ func (s *site) rewrite(p *page, n ast.Node) {
 	if file != p.source {
 		to = p.link(address(file))
 	}
-	// A link that shows the name of a file, such as docs/reference/s3.md, shows the title of the page.
+	// A link that shows the name of a file, such as docs/reference/s3.md, shows the title of the
+	// page.
 	if l, ok := n.(*ast.Link); ok && s.pages[file] != nil {
 		name, _, _ := strings.Cut(string(l.Destination), "#")
 		if plain(l, p.text) == name {

@@ -205,12 +205,13 @@ func (s *site) chain() {
 			continue
 		}
 		list := s.pages[path.Dir(name)+"/README.md"]
-		if _, err := fs.Stat(s.dir, path.Dir(name)+"/README.md"); err != nil && list != nil {
+		if list != nil && list.linksTo(name) {
 			p.Above, p.Group = list, list.Title
 			orders[list] = append(orders[list], p)
 		} else if strings.HasPrefix(name, "docs/") {
 			s.problems = append(s.problems, fmt.Errorf(
-				"%s is not in the navigation: add a link to the table of documents in README.md", name))
+				"%s is not in the navigation: add a link to the table of documents in README.md, "+
+					"or to the README.md of its folder", name))
 		}
 	}
 	for _, order := range orders {
@@ -218,6 +219,15 @@ func (s *site) chain() {
 			order[i].Next, order[i+1].Previous = order[i+1], order[i]
 		}
 	}
+}
+
+func (p *page) linksTo(name string) (found bool) {
+	_ = ast.Walk(p.root, func(n ast.Node, _ bool) (ast.WalkStatus, error) {
+		file, _ := p.target(n)
+		found = found || file == name
+		return ast.WalkContinue, nil
+	})
+	return found
 }
 
 // target returns the file that a link or a picture names, and the anchor in it. It is "" for other

@@ -28,6 +28,8 @@ func (s *site) searchData() ([]byte, error) {
 		p := s.pages[name]
 		weight := 1.0
 		switch {
+		case strings.HasPrefix(name, "docs/reference/"): // a guide comes first, if one has the answer
+			weight = 0.6
 		case !p.listed || name == "CHANGELOG.md": // decisions and old changes answer few questions
 			weight = 0.3
 		case p.Group == s.groups[len(s.groups)-1].Name: // how it works, and not how to do something

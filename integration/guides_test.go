@@ -1,0 +1,67 @@
+package integration
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/transcript"
+)
+
+// maxGuideWords can be read in two hours.
+const maxGuideWords = 20000
+
+// notFollowed has the sections of guides whose commands no test can run, with the reason.
+var notFollowed = map[string]string{}
+
+// TestGuides checks that the guides stay short, and that tests follow their transcripts. Such a
+// test names the page and the title of the section, or follows the whole page.
+func TestGuides(t *testing.T) {
+	t.Parallel()
+	words := 0
+	for _, text := range readAll(t, "../docs/*.md", "../docs/clients/*.md") {
+		words += len(strings.Fields(text))
+	}
+	if words > maxGuideWords {
+		t.Errorf("the guides have %d words, want at most %d: move a topic to docs/reference", words, maxGuideWords)
+	}
+
+	var tests string
+	for _, text := range readAll(t, "*/*_test.go") {
+		tests += strings.Join(strings.Fields(text), " ")
+	}
+	for file := range readAll(t, "../docs/*.md") {
+		page := filepath.Base(file)
+		if strings.Contains(tests, fmt.Sprintf("FollowPage(%q)", page)) {
+			continue
+		}
+		for _, s := range transcript.Sections(t, page) {
+			if s.Transcripts() != nil && notFollowed[page+": "+s.Title] == "" &&
+				!strings.Contains(tests, fmt.Sprintf("%q, %q", page, s.Title)) {
+				t.Errorf("no test follows the section %q of docs/%s", s.Title, page)
+			}
+		}
+	}
+}
+
+// readAll returns the text of each file that matches a pattern.
+func readAll(t *testing.T, patterns ...string) map[string]string {
+	t.Helper()
+	texts := map[string]string{}
+	for _, pattern := range patterns {
+		files, err := filepath.Glob(pattern)
+		if err != nil || files == nil {
+			t.Fatalf("no file matches %s: %v", pattern, err)
+		}
+		for _, file := range files {
+			b, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			texts[file] = string(b)
+		}
+	}
+	return texts
+}
