@@ -71,8 +71,7 @@
 //   - The memory of a request does not depend on the size of the object or bucket. Bodies are
 //     streamed, and a listing holds one page of each name server.
 //   - An operation that is not implemented answers NotImplemented (docs/reference/s3.md), never
-//     something
-//     else.
+//     something else.
 //   - A key is opaque bytes. It comes from the escaped path and is never cleaned or used as a file
 //     name.
 //
