@@ -68,8 +68,9 @@ func followDenied(m *machine, r *transcript.Reader) {
 	r.MayFail("aws s3 cp").Follow("denied.md", "Find the cause")
 
 	blocks := transcript.Read(m, "denied.md", "No policy allows it")
-	r.Type(blocks[0]...)
-	r.Await(blocks[1]...)
+	r.MayFail("query-policy").Type(blocks[0]...)
+	r.Type(blocks[1]...)
+	r.Await(blocks[2]...)
 	contains(m.T, m.run("ostor admin query-policy --who web"), "s3:PutObject")
 	contains(m.T, m.run("ostor user explain web GetObject s3://photos/beach.jpg"), "allowed")
 

@@ -25,7 +25,7 @@ func Leave(ctx context.Context, o Options) (*Plan, error) {
 		return nil, daemon.AddSentence(err, "If the store is lost, add --lost")
 	}
 	if (&daemon.Env{Config: s.Settings, Path: s.Dir}).Supervisor() == agent.Kubernetes {
-		return nil, refuse("Kubernetes would start this pod again: lower the chart's value replicas instead")
+		return nil, refuse("Kubernetes would start this pod again: lower the chart's value cluster.hosts instead")
 	}
 	if s.member.Address != "" && !parse.SamePath(s.member.Mount, s.Dir) {
 		return nil, refuse("this host belongs to the cluster in %s, not to one in %s", s.member.Mount, s.Dir)

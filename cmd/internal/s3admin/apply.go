@@ -48,8 +48,9 @@ ${NAME} in a value stands for the environment variable NAME, which must be set a
 contains a secret.
 
 Removing an entry from the file deletes nothing. To delete a user, group, policy or key that apply
-has created, add "delete: true" to its entry. To let apply change something that was created in
-another way, add "adopt: true". apply never deletes a bucket or an account.`
+has created, add "delete: true" to its entry. To let apply change a user, group, policy or key that
+was created in another way, add "adopt: true". Accounts and buckets need no such permission. apply
+never deletes a bucket or an account.`
 
 // Apply returns ostor apply, which is ostor admin apply with the file as an argument.
 func Apply() *cobra.Command {

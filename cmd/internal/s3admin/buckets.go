@@ -123,7 +123,9 @@ func changeOwner(open opener) *cobra.Command {
 		Use:   "change-bucket-owner -b BUCKET -i ID [-V ID]",
 		Short: "give a bucket to another account",
 		Long: `change-bucket-owner gives a bucket to another account. The new owner also gets the objects that the
-former owner has written.`,
+former owner has written.
+
+It removes the bucket's policy, ACL and replication, because the former owner chose them.`,
 		Example: "  ostor admin change-bucket-owner -b bucket1 -i bf0b3b15eb7c9019",
 	}).withUser()
 	name := s.withBucket()

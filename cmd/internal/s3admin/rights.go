@@ -183,7 +183,8 @@ func queryPolicy(open opener) *cobra.Command {
 			return writeJSON(h.OutOrStdout(), p)
 		}
 		if p.Policy == nil {
-			return fault.New(fault.NotFound, "there is no policy")
+			return fault.New(fault.NotFound, "there is no policy from set-policy. "+
+				"Rights from ostor user create, the console or aws iam are not shown here")
 		}
 		var text bytes.Buffer
 		if err := json.Indent(&text, p.Policy, "", "  "); err != nil {

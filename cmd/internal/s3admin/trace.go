@@ -32,7 +32,8 @@ restart.
 
 On a host that has the store's directory, name it with DIR, --mount or OSTOR_MOUNT. From another
 machine, give an endpoint and keys with --aws-profile or --endpoint-url. The keys of a system
-account show all requests. Other keys show only their own requests.`,
+account show all requests. The keys of any other root user show the requests of that account, and
+a user's keys show their own requests.`,
 		Example: `  ostor trace
   ostor trace --user web --bucket s3://photos/2026/
   ostor trace --failed --since 1h

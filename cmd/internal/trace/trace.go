@@ -113,7 +113,7 @@ func (t *tracer) lookBack(ctx context.Context) error {
 	case a.Omitted > 0:
 		t.remark("%s not shown. Use --limit or a filter.", parse.FormatCount(int(a.Omitted), "older request"))
 	case len(a.Requests) == 0 && len(a.Gateways) > 0:
-		t.remark("Gateways keep only their recent requests that failed or took at least a second. None of these fits.")
+		t.remark("No request matches. Gateways keep only their recent requests that failed or took at least a second.")
 	}
 	if len(a.Requests) == 0 && started.After(t.Query.Since) {
 		t.remark("A gateway started at %s, and knows no older requests.", started.Local().Format(time.DateTime))
