@@ -187,10 +187,13 @@ func (h *Health) checkReplicas(replicas []configuration.Replica, errs []error, h
 		failed++
 		r := replicas[i]
 		if !slices.ContainsFunc(hosts, func(host *hostHealth) bool { return host.Host == r.Host && !host.works() }) {
+			gone := "If the replica is gone for good, run ostor ctl leave " + r.Address
+			if name := h.names[r.Host]; name != "" {
+				gone = "If the host is gone for good, run ostor cluster remove " + name
+			}
 			h.add(false, fmt.Sprintf("the replica of the configuration on %s does not answer",
 				cmp.Or(h.names[r.Host], r.Address)),
-				"on that host, run systemctl restart ostor-cfgd. If the replica is gone for good, run ostor ctl "+
-					"leave "+r.Address)
+				"on that host, run systemctl restart ostor-cfgd. "+gone)
 		}
 	}
 	if failed > 0 && 2*failed >= len(errs) {

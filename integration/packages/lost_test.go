@@ -56,8 +56,11 @@ func TestLostStore(t *testing.T) {
 
 	d.backUpTo(onS3)
 	d.sh(0, "rm -r "+onDisk+"/*")
+	d.reader.Follow("backup.md", "Keep what a restore needs")
+	d.sh(0, "mv /root/ostor-settings.tar.gz /backup")
 	d.replaceHost(0)
-	d.putSettingsBack(0)
+	d.sh(0, "mv /backup/ostor-settings.tar.gz /root")
+	d.reader.Follow("recovery.md", "Step 1: Put the key and the settings back")
 	d.restoreOneHost()
 }
 
@@ -200,7 +203,7 @@ func (d *guidedDrill) backUpNow() {
 
 func (d *guidedDrill) putSettingsBack(i int) {
 	d.Helper()
-	blocks := transcript.Read(d.T, "recovery.md", "Step 1: Put the key and the settings back")
+	blocks := transcript.Read(d.T, "recovery.md", "If you have only the backup key")
 	if d.repository == onDisk {
 		d.typeOn(i, slices.Concat(blocks[0], blocks[1]))
 		return

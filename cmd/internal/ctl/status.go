@@ -101,7 +101,11 @@ or service does not answer, or the mount hangs.`,
 				return err
 			}
 			code := map[string]int{agent.Degraded: exitDegraded, agent.Down: exitDown, agent.Unknown: exitUnknown}
-			return exitError{fmt.Errorf("the cluster is %s: %s", s.Status, parse.FormatCount(len(s.Problems),
+			subject := "the cluster"
+			if s.Status == agent.Unknown {
+				subject = "the state of the cluster"
+			}
+			return exitError{fmt.Errorf("%s is %s: %s", subject, s.Status, parse.FormatCount(len(s.Problems),
 				"problem")), code[s.Status]}
 		},
 	}
@@ -173,7 +177,10 @@ func printReport(w io.Writer, s *status.Report) error {
 			line(c.name, fmt.Sprintf("%d of %d work", c.Well, c.All))
 		}
 	}
-	if s.Unmanaged > 0 {
+	switch {
+	case s.Unmanaged > 0 && s.Hosts.All == 0: // a single host has no agents
+		line("", s.Supervisor.Restarts())
+	case s.Unmanaged > 0:
 		line("", parse.FormatCount(s.Unmanaged, "service")+" without an agent: "+s.Supervisor.Restarts())
 	}
 	if s.Size == 0 {
