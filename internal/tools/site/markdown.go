@@ -225,7 +225,7 @@ func writeCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.
 		default:
 			fmt.Fprintf(w, `<span class="printed">%s</span>`, command)
 		}
-		if file := hereDocument.FindStringSubmatch(line); sign != "" && file != nil {
+		if file := hereDocument.FindStringSubmatch(line); (sign != "" || continued) && file != nil {
 			end = file[1] + "\n"
 		} else if line == end {
 			end = ""

@@ -20,6 +20,11 @@ host1# ostor-ctl status \
   --json
 all is well
 each# systemctl start ostor
+# ostor apply \
+  - <<'END'
+buckets: [a]
+END
+1 created
 ` + "```\n"
 	const want = `install ostor
 cat >ostor.yaml <<'END'
@@ -29,6 +34,10 @@ END
 ostor-ctl status \
   --json
 systemctl start ostor
+ostor apply \
+  - <<'END'
+buckets: [a]
+END
 `
 	var b bytes.Buffer
 	if err := markdown.Convert([]byte(page), &b); err != nil {
