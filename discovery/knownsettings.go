@@ -74,7 +74,7 @@ var KnownSettings = []KnownSetting{
 	{SettingUnsigned, 0, 1, 0, "the management API accepts signature version 2, although that leaves its " +
 		"parameters unsigned. Such requests must use TLS or come from the same host"},
 	{SettingUsageDays, 1, 3660, 92, "for how many days ostor keeps its counts of requests and bytes"},
-	{SettingUsage, 0, 1, 1, "ostor counts the requests and bytes of each user and bucket"},
+	{SettingUsage, 0, 1, 1, "ostor counts the requests and bytes of each account and bucket"},
 }
 
 // foreignSettings are settings of other object stores with the same commands. They have no meaning

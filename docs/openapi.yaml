@@ -1807,7 +1807,7 @@ components:
           format: int64
           type: integer
         user:
-          description: "Who sent the requests. Missing: anonymous."
+          description: "The sending account. Missing: anonymous."
           type: string
       required:
         - get

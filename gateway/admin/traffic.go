@@ -32,7 +32,7 @@ type PeriodPage struct {
 type Traffic struct {
 	Bucket        string    `json:"bucket,omitempty" doc:"Missing for requests without a bucket."`
 	BucketCreated time.Time `json:"bucketCreated,omitzero" doc:"Tells buckets with the same name apart."`
-	User          string    `json:"user,omitempty" doc:"Who sent the requests. Missing: anonymous."`
+	User          string    `json:"user,omitempty" doc:"The sending account. Missing: anonymous."`
 	Get           int64     `json:"get"`
 	Put           int64     `json:"put"`
 	List          int64     `json:"list"`

@@ -91,7 +91,8 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 	f.BoolVar(&o.compare, "compare", false, "change nothing: only compare both stores")
 	f.BoolVar(&o.anyETag, "any-etag", false, "also copy objects whose ETag does not match the MD5 of their bytes")
 	f.BoolVar(&o.readBack, "read-back", false, "read all copies again at the end, and compare their bytes")
-	f.BoolVar(&o.acls, "acls", false, "also copy ACLs that let everybody read; for sources with ACLs, unlike MinIO")
+	f.BoolVar(&o.acls, "acls", false,
+		"also copy ACLs that let everybody, or every account, read. MinIO has no ACLs")
 	f.BoolVar(&o.follow, "follow", false, "keep running, and copy what changes at the source")
 	f.DurationVar(&o.every, "every", 10*time.Second, "with --follow: time between two reports, or between the "+
 		"beginnings of two listings of a source that does not report its changes")

@@ -99,7 +99,8 @@ func newConverter(list []Statement) *converter {
 }
 
 // Convert returns the statements of a policy that do the same in ostor, and what it could not
-// translate. What allows the administration of MinIO is left out.
+// translate. What allows the administration of MinIO is left out, except for the rights to
+// trace the account's requests and to set its replication targets.
 func Convert(doc json.RawMessage) ([]Statement, []string) {
 	list, elements, err := parse(doc)
 	if err != nil {
