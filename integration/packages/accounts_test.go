@@ -24,7 +24,7 @@ const adoption = 5 * time.Second
 // TestAccountGuides follows the guides for accounts, for the console, and for the features of
 // buckets that need the operator.
 func TestAccountGuides(t *testing.T) {
-	t.Parallel()
+	begin(t)
 	m := newServer(t)
 	followAdministration(m)
 

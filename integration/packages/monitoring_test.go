@@ -12,7 +12,7 @@ import (
 
 // TestMonitoringGuides follows the guides about the status, denied requests and slow requests.
 func TestMonitoringGuides(t *testing.T) {
-	t.Parallel()
+	begin(t)
 	deb := built(t, debFile)
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("needs Prometheus: contrib/install-packages-deps.sh installs it")

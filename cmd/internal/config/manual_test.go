@@ -29,8 +29,8 @@ var withoutFlag = map[string]string{
 		"[public](minio.md#variables)",
 	"root-user":      "access key of the first account, which ostor serve creates (default random)",
 	"root-user-file": "file that contains the value of root-user",
-	"root-password": "secret key of the first account. Use the variable or root-password-file, since all users may be " +
-		"able to read a configuration file (default random)",
+	"root-password": "secret key of the first account. Use the variable or root-password-file, since all users may " +
+		"be able to read a configuration file (default random)",
 	"root-password-file": "file that contains the value of root-password",
 }
 

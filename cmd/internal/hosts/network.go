@@ -78,8 +78,8 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 		default:
 			defer func() { _ = l.Close() }() // only at the end, so that two equal addresses are found
 			if l.Addr().(*net.TCPAddr).Port < 1024 && !mayBind {
-				problems = append(problems, refuse("the user ostor may not listen on %s: allow that as \"In a cluster\" "+
-					"in docs/https.md shows, or give %s a port from 1024 on", p.address, p.otherwise))
+				problems = append(problems, refuse("the user ostor may not listen on %s: allow that as "+
+					"\"In a cluster\" in docs/https.md shows, or give %s a port from 1024 on", p.address, p.otherwise))
 			}
 		}
 	}
