@@ -4,12 +4,16 @@ package main
 
 import (
 	"os"
+	"runtime"
 
 	"ostor/cmd/internal/program"
 	"ostor/cmd/internal/toolbox"
 	"ostor/cmd/internal/unitguard"
 	"ostor/internal/cli"
 )
+
+// This keeps main on the main thread for certain, which cli.MainOf needs for signals.
+func init() { runtime.LockOSThread() }
 
 func main() {
 	if code, ok := toolbox.Run(os.Args); ok {

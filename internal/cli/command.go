@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -69,7 +70,12 @@ func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, parse.StopWaiting)
-	os.Exit(execute(ctx, root, family))
+	// The kernel gives a signal to the main thread, even if that waits for a file system that hangs.
+	// The signal would then never arrive. So this goroutine keeps that thread idle.
+	runtime.LockOSThread()
+	code := make(chan int)
+	go func() { code <- execute(ctx, root, family) }()
+	os.Exit(<-code)
 }
 
 // execute runs a command, prints its error, and returns the exit code.

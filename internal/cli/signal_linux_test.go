@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"runtime"
+	"syscall"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+// asCommand makes the test program a command that occupies many threads.
+const asCommand = "CLI_TEST_THREADS"
+
+func init() {
+	if os.Getenv(asCommand) == "" {
+		return
+	}
+	Main(&cobra.Command{Use: "threads", RunE: func(*cobra.Command, []string) error {
+		threads := make(chan int)
+		for range 50 {
+			go func() {
+				runtime.LockOSThread()
+				threads <- syscall.Gettid()
+				select {}
+			}()
+			if <-threads == os.Getpid() || syscall.Gettid() == os.Getpid() {
+				return errors.New("the command runs on the main thread")
+			}
+		}
+		return nil
+	}})
+}
+
+// TestMainThreadStaysIdle checks that no work of a command can block the thread that gets signals.
+func TestMainThreadStaysIdle(t *testing.T) {
+	t.Parallel()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(self)
+	cmd.Env = append(os.Environ(), asCommand+"=1")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
