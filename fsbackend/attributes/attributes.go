@@ -14,22 +14,18 @@ import (
 	"ostor/internal/fault"
 )
 
-// Help explains the text for --help.
-const Help = `--vstorage-attr takes ATTRIBUTES, which tell the file system how redundantly to store the servers'
-files. Separate them with commas or spaces:
-
-  replicas=N[:MIN]         keep N copies, 1 to 15. A write needs at least MIN of them
-  encoding=M+N[/X]         instead of copies, keep M data pieces and N parity pieces. Writes
-                           continue while X pieces are missing
-  failure-domain=DOMAIN    never put two copies in the same disk, host, rack, row or room.
-                           The numbers 0 to 4 work too
-  tier=T                   use this group of disks, 0 to 3
-  policy=NAME              instead of the above, use an existing data pool of CephFS, or an
-                           existing storage class of MooseFS
-
-Virtuozzo Storage supports every attribute except policy. On CephFS, the command looks for a data
-pool that has the attributes. On MooseFS, it looks for such a storage class. Other file systems
-support no attributes.`
+// Help explains the text of attributes. Its value is part of the released API.
+const Help = `ATTRIBUTES say how the file system keeps the files of the new servers. Separate them by commas or
+blanks:
+  replicas=N[:MIN]         copies of the data, 1 to 15, and how many a write needs
+  encoding=M+N[/X]         or M pieces of data with N pieces of redundancy. Writes go on while X pieces
+                           are missing
+  failure-domain=DOMAIN    no two copies in the same disk, host, rack, row or room (or 0 to 4)
+  tier=T                   group of disks, 0 to 3
+  policy=NAME              or what the file system's administrator has prepared: a data pool of
+                           CephFS, or a storage class of MooseFS
+Virtuozzo Storage knows all but policy. On CephFS, the command finds a data pool with these
+attributes, and on MooseFS a storage class. Other file systems have no attributes.`
 
 // Attributes are what a file system should do with the files of a directory. Zero values leave the
 // choice to the file system.

@@ -70,8 +70,8 @@ func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, parse.StopWaiting)
-	// The kernel gives a signal to the main thread, even if that waits for a file system that hangs.
-	// The signal would then never arrive. So this goroutine keeps that thread idle.
+	// The kernel gives a signal to the main thread, even if that waits for a file system that
+	// hangs. The signal would then never arrive. So this goroutine keeps that thread idle.
 	runtime.LockOSThread()
 	code := make(chan int)
 	go func() { code <- execute(ctx, root, family) }()

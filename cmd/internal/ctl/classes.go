@@ -38,7 +38,7 @@ contents of objects in that class.
 A client chooses the class of a new object with the header x-amz-storage-class. To change an
 object's class, the client copies the object.
 
-` + classNames + attributes.Help + `
+` + classNames + attributesHelp + `
 
 ` + secretHelp,
 		Example: `  ostor ctl set-storage-class -s /mnt/cluster -V 0100000000000001 -C 1 -O 6 \
@@ -109,7 +109,7 @@ Services keep running, while the file system adds or removes copies in the backg
 Virtuozzo Storage and MooseFS. On CephFS, first change the data pool with "ceph osd pool set POOL
 size N". Then run cfg-storage to record the new attributes.
 
-` + classNames + attributes.Help + `
+` + classNames + attributesHelp + `
 
 ` + secretHelp,
 		Example: `  ostor ctl cfg-storage -V 0100000000000001

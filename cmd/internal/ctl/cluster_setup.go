@@ -12,7 +12,6 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/cmd/internal/hosts"
 	"ostor/daemon"
-	"ostor/fsbackend/attributes"
 	"ostor/internal/text/escape"
 )
 
@@ -29,7 +28,7 @@ ostor cluster join.
 
 If DIR already holds a store from ostor serve or ostor restore, the cluster keeps its data and keys.
 
-` + attributes.Help + "\n\n" + repeatHelp,
+` + attributesHelp + "\n\n" + repeatHelp,
 		Example: `  ostor cluster create /mnt/cluster/ostor
   ostor cluster create /mnt/cluster/ostor --dry-run
   ostor cluster create /mnt/cluster/ostor --address 10.0.0.1 --listen 0.0.0.0:9000 --ns 4 --os 8`,

@@ -6,7 +6,6 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/discovery/configuration"
-	"ostor/fsbackend/attributes"
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -20,7 +19,7 @@ func addVolCommand() *cobra.Command {
 agents spread its name servers and object servers over the hosts. For three hosts, 3 name servers and
 6 object servers are a good start. docs/sizing.md says when you need more.
 
-` + attributes.Help + `
+` + attributesHelp + `
 
 ` + secretHelp,
 		Example: `  ostor ctl add-vol --type OBJ -s /mnt/cluster --os-count 30 --ns-count 30 \
@@ -125,3 +124,19 @@ and stops it.
 	}
 	return cmd
 }
+
+const attributesHelp = `--vstorage-attr takes ATTRIBUTES, which tell the file system how redundantly to
+store the servers' files. Separate them with commas or spaces:
+
+  replicas=N[:MIN]         keep N copies, 1 to 15. A write needs at least MIN of them
+  encoding=M+N[/X]         instead of copies, keep M data pieces and N parity pieces. Writes
+                           continue while X pieces are missing
+  failure-domain=DOMAIN    never put two copies in the same disk, host, rack, row or room.
+                           The numbers 0 to 4 work too
+  tier=T                   use this group of disks, 0 to 3
+  policy=NAME              instead of the above, use an existing data pool of CephFS, or an
+                           existing storage class of MooseFS
+
+Virtuozzo Storage supports every attribute except policy. On CephFS, the command looks for a data
+pool that has the attributes. On MooseFS, it looks for such a storage class. Other file systems
+support no attributes.`
