@@ -87,17 +87,18 @@ var denies = regexp.MustCompile(`"Effect"\s*:\s*"Deny"`)
 // translatePolicy returns the policy of a bucket as it is, unless the source is a MinIO and the
 // policy would allow more here. It returns nil if nothing is left of it.
 func (m *Migration) translatePolicy(ctx context.Context, bucket string, doc []byte) ([]byte, error) {
-	if m.From.drive != nil && denies.Match(doc) {
-		m.find(Finding{Bucket: bucket, What: "policy", Reason: "MinIO applies its Deny only to anonymous requests. " +
-			"Here it also stops the root user and all others: to spare them, add the condition " +
-			`"StringEquals": {"aws:PrincipalType": "Anonymous"}`})
-	}
 	translation, notes := miniopolicy.ConvertBucket(doc, bucket)
-	if bytes.Equal(translation, doc) {
+	hasDeny := denies.Match(doc)
+	if !hasDeny && bytes.Equal(translation, doc) {
 		return doc, nil
 	}
 	if isMinIO, err := m.From.isMinIO(ctx, bucket); !isMinIO {
 		return doc, err
+	}
+	if hasDeny {
+		m.find(Finding{Bucket: bucket, What: "policy", Reason: "MinIO applies its Deny only to anonymous requests. " +
+			"Here it also stops the root user and all others: to spare them, add the condition " +
+			`"StringEquals": {"aws:PrincipalType": "Anonymous"}`})
 	}
 	for _, text := range notes {
 		m.find(Finding{Bucket: bucket, What: "policy", Reason: text})

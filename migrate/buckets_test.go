@@ -150,3 +150,21 @@ func TestSizeOfBucketPages(t *testing.T) {
 		}
 	}
 }
+
+// TestDenyOfMinIO: a Deny stops more users here than at MinIO, so a migration from there says so.
+func TestDenyOfMinIO(t *testing.T) {
+	t.Parallel()
+	const deny = `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
+		`"Resource":"arn:aws:s3:::b/*"}]}`
+	for grantee, want := range map[string]int{"<Type>CanonicalUser</Type>": 1, "<ID>amazon</ID>": 0} {
+		acl := "<P><AccessControlList><Grant><Grantee>" + grantee + "</Grantee></Grant></AccessControlList></P>"
+		warnings := 0
+		m := Migration{From: storeOf(t, &settings{docs: map[string]string{"acl": acl}}), Found: func(f Finding) {
+			warnings += strings.Count(f.Reason, "Deny only to anonymous requests")
+		}}
+		doc, err := m.translatePolicy(t.Context(), "b", []byte(deny))
+		if err != nil || !denies.Match(doc) || warnings != want {
+			t.Errorf("%s: got %s, %v and %d warnings, want %d", grantee, doc, err, warnings, want)
+		}
+	}
+}
