@@ -17,6 +17,7 @@ func TestNothingIsIgnoredWithoutAWord(t *testing.T) {
 		{"../ostor.yaml", "region: eu", "serve", "name it with --config"},
 		{"ostor.yaml", "log: error\nkms-token: /token", "serve", "set kms"},
 		{"ostor.yaml", "metrics-token: /token", "serve", "set metrics"},
+		{"ostor.yaml", "backup-dir: off", "serve", "does not switch backups off"},
 		{"ostor.yaml", "audit-token: secret", "serve", "set audit-webhook"},
 		{"ostor.yaml", "sign-on: /sign-on.yaml\nconsole: none", "serve", "set console"},
 		{"ostor.yaml", "gateway: ['127.0.0.1:1']", "serve", "only ostor agentd"},

@@ -83,6 +83,10 @@ func (l *loader) text(name string, v value) (string, error) {
 	if d, err := parse.Duration(text); name == "backup-keep" && err == nil && d < time.Hour {
 		l.note(name, v, "each backup removes nearly all older ones", minutesAdvice)
 	}
+	if name == "backup-dir" && parse.IsOff(text) {
+		l.note(name, v, "this word names a directory, and does not switch backups off",
+			"to make no backups, remove the setting")
+	}
 	return read, err
 }
 
