@@ -31,7 +31,7 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 		cred, err := g.accounts.Identity(ctx, q.User)
 		if errors.Is(err, s3.ErrInvalidAccessKeyID) {
 			return admin.Explanation{Rule: "UserDisabled",
-				Reason: "the user does not exist, or the user or their owner is disabled"}, nil
+				Reason: "the user does not exist, or the user or their account is disabled"}, nil
 		}
 		if err != nil {
 			return admin.Explanation{}, err
@@ -113,9 +113,9 @@ var reasons = map[access.Rule]string{
 	access.NeedsSignature:     "anonymous requests can never do it",
 	access.OwnerManagesPolicy: "an owner can always manage the policy of their bucket",
 	access.EmptyACL:           "the ACL of the bucket is empty",
-	access.BucketOwner:        "the bucket belongs to the user or to their owner",
+	access.BucketOwner:        "the bucket belongs to the user or to their account",
 	access.BucketACL:          "the ACL of the bucket allows it",
-	access.ObjectOwner:        "the object belongs to the user or to their owner",
+	access.ObjectOwner:        "the object belongs to the user or to their account",
 	access.ObjectACL:          "the ACL of the object allows it",
 	access.ImplicitDeny:       "neither the policy of the bucket nor an ACL allows it",
 }

@@ -163,7 +163,9 @@ func userList(open opener) *cobra.Command {
 }
 
 func userShow(open opener) *cobra.Command {
-	v := newVerb(open, "show USER", "show a user with their keys", "",
+	v := newVerb(open, "show USER", "show a user with their keys",
+		`show prints a user's account, state and keys. To see their policies, open the user in the console.
+To ask whether they may do something, use ostor user explain.`,
 		"ostor user show web", "ostor user show ./data "+exampleAccount+"/web --secrets")
 	secrets := v.secretsFlag()
 	return v.do(func(ctx context.Context, c *client) error {

@@ -74,6 +74,8 @@ MINIO_ROOT_USER.
 			flags.StringP(idle.name, idle.short, "", "has no effect")
 		}
 	}
+	flags.Lookup("config-dir").Usage = "in the container image, a new store takes its root keys from " +
+		"`DIR`/config.json; otherwise it has no effect"
 	var variables config.MinIOVariables
 	cmd.PreRunE = func(*cobra.Command, []string) error { return cli.Usage(f.takeVariables(&variables)) }
 	run := func(args []string, c daemon.Config, log *slog.Logger) error {
