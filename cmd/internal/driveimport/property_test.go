@@ -105,7 +105,7 @@ func (s *site) reportsTheSame(found []migrate.Finding) {
 		planned = append(planned, f.String())
 	}
 	if want, got := subjects(planned), subjects(strings.Split(s.report(), "\n")); !slices.Equal(got, want) {
-		s.Errorf("the dry run names\n%s\nand the import\n%.9000s", strings.Join(want, "\n"), s.report())
+		s.Errorf("only the dry run names %.200q, and only the import %.200q", without(want, got), without(got, want))
 	}
 }
 
@@ -174,4 +174,15 @@ func (s *site) checkVersion(path string, v *stored, named string) {
 			s.Errorf("%.80q has lost %s=%.40q in silence", path, name, value)
 		}
 	}
+}
+
+// without removes from a list one entry for each of others.
+func without(list, others []string) []string {
+	list = slices.Clone(list)
+	for _, other := range others {
+		if i := slices.Index(list, other); i >= 0 {
+			list = slices.Delete(list, i, i+1)
+		}
+	}
+	return list
 }

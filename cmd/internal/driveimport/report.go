@@ -14,15 +14,19 @@ import (
 // maxLogged is how many findings of a kind also go to the log.
 const maxLogged = 50
 
+// maxKnown is how many lines of earlier runs are remembered. Later ones may appear twice.
+const maxKnown = 10_000
+
 // report has what is different from MinIO. It needs no lock: one migration runs at a time, and it
 // reports one finding at a time.
 type report struct {
 	log     *slog.Logger
 	file    *os.File
 	lines   *bufio.Writer
-	earlier *os.File       // the lines that the next run would not find again
-	err     error          // of earlier
-	counts  map[string]int // by migrate.NotCopied, migrate.LeftBehind, and "" for all others
+	earlier *os.File        // the lines that the next run might not find again
+	known   map[string]bool // the first lines of earlier
+	err     error           // of earlier
+	counts  map[string]int  // by migrate.NotCopied, migrate.LeftBehind, and "" for all others
 }
 
 // newReport begins the report again while objects are missing, because each run names these.
@@ -39,15 +43,28 @@ func (i *Import) newReport() (*report, error) {
 	if err != nil {
 		return nil, errors.Join(err, earlier.Close())
 	}
-	r := &report{log: i.options.Log, file: f, lines: bufio.NewWriter(f), earlier: earlier, counts: map[string]int{}}
+	r := &report{log: i.options.Log, file: f, lines: bufio.NewWriter(f), earlier: earlier, known: map[string]bool{},
+		counts: map[string]int{}}
 	if !i.notes.Copied {
-		_, r.err = io.Copy(r.lines, earlier)
+		r.err = r.repeatEarlier()
 	}
 	return r, nil
 }
 
+// repeatEarlier begins the report with the lines of earlier runs.
+func (r *report) repeatEarlier() error {
+	first := bufio.NewScanner(io.TeeReader(r.earlier, r.lines))
+	for len(r.known) < maxKnown && first.Scan() {
+		r.known[first.Text()] = true
+	}
+	_, err := io.Copy(r.lines, r.earlier) // what the scanner has not read, also after its error
+	return err
+}
+
 func (r *report) add(f migrate.Finding) {
-	_, _ = fmt.Fprintln(r.lines, f) // sync returns the error
+	if !r.known[f.String()] {
+		_, _ = fmt.Fprintln(r.lines, f) // sync returns the error
+	}
 	kind := f.What
 	if kind != migrate.NotCopied && kind != migrate.LeftBehind {
 		kind = ""
@@ -61,7 +78,7 @@ func (r *report) add(f migrate.Finding) {
 
 // addForGood is add for the copy, which does not look again at the objects that it has copied.
 func (r *report) addForGood(f migrate.Finding) {
-	if r.add(f); f.What != migrate.NotCopied && r.err == nil {
+	if r.add(f); f.What != migrate.NotCopied && !r.known[f.String()] && r.err == nil {
 		_, r.err = fmt.Fprintln(r.earlier, f)
 	}
 }

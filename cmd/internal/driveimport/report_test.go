@@ -164,7 +164,8 @@ func TestCopyOfEncryptedObject(t *testing.T) {
 	}
 }
 
-// TestReportOfTwoRuns stops an import after a finding about an object that the next run skips.
+// TestReportOfTwoRuns stops an import after a finding about an object that the next run skips,
+// and one about a bucket that it finds again.
 func TestReportOfTwoRuns(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withFormat(true)
@@ -174,11 +175,12 @@ func TestReportOfTwoRuns(t *testing.T) {
 	}
 	s.writeXL("early/key", version(false))
 	s.writeXL("late/key", version(true))
+	s.writeSettings("late", true, map[string]any{"Name": "late", "ObjectLockConfigXML": []byte("<")})
 	s.stops("late/key: not copied")
 	must(t, os.RemoveAll(s.dir+"/late/key"))
 	must(t, s.start())
-	if got := s.report(); !strings.HasPrefix(got, "early/key: storage class: the target does not have REDUCED_") ||
-		strings.Contains(got, migrate.NotCopied) {
+	if got := s.report(); !strings.Contains(got, "\nearly/key: storage class: the target does not have REDUCED_") ||
+		strings.Contains(got, migrate.NotCopied) || strings.Count(got, "late: object-lock") != 1 {
 		t.Error(got)
 	}
 }
