@@ -11,6 +11,7 @@ import (
 	"ostor/gateway/sigv4"
 	"ostor/internal/iam"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/testhttp"
 )
 
 // wantStatus sends a request without a body to S3.
@@ -27,7 +28,7 @@ func wantStatus(t *testing.T, access, secret string, want int, method, path, que
 	if err := sigv4.Sign(r, access, secret, "us-east-1", time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	reply, err := http.DefaultClient.Do(r)
+	reply, err := testhttp.Client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,7 @@ import (
 	"ostor"
 	"ostor/daemon"
 	"ostor/gateway/account"
+	"ostor/internal/testkit/testhttp"
 )
 
 // server is a store with a console. All tests share it, with buckets of their own.
@@ -73,7 +74,7 @@ func newBrowser(t *testing.T) *browser {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &browser{t, &http.Client{Jar: jar}, server.Console}
+	return &browser{t, &http.Client{Transport: testhttp.Transport, Jar: jar}, server.Console}
 }
 
 // signedIn returns a browser with the session of a user.
@@ -451,7 +452,7 @@ func TestUpload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reply, err := http.DefaultClient.Do(r)
+	reply, err := testhttp.Client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}

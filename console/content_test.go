@@ -12,6 +12,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/internal/testkit/testhttp"
 )
 
 // TestContentCannotRun checks the headers that keep downloads and previews from running on the
@@ -147,7 +149,7 @@ func fetch(t *testing.T, link string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reply, err := http.DefaultClient.Do(r)
+	reply, err := testhttp.Client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}

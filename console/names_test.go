@@ -8,6 +8,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/testhttp"
 )
 
 // TestImportedNames uses buckets whose names Amazon refuses, or its SDK takes for other services.
@@ -17,7 +18,7 @@ func TestImportedNames(t *testing.T) {
 	b.must("created", "/buckets", "name", "new--x-s3")
 	endpoint, err := url.Parse(store.Endpoint)
 	noError(t, err)
-	c := s3client.Client{Endpoint: *endpoint, Send: http.DefaultClient.Do,
+	c := s3client.Client{Endpoint: *endpoint, Send: testhttp.Client.Do,
 		Keys: s3client.Static(s3client.Keys{AccessKey: store.AccessKey, SecretKey: store.SecretKey})}
 	imported := http.Header{s3.ImportHeader: {time.Unix(1e9, 0).UTC().Format(time.RFC3339)},
 		s3.ImportVersionHeader: {s3.NullVersion}}

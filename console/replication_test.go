@@ -2,7 +2,6 @@ package console_test
 
 import (
 	"encoding/json"
-	"net/http"
 	"net/url"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"ostor"
 	"ostor/gateway/admin"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/testhttp"
 )
 
 // awaits opens a page until it has a text.
@@ -107,7 +107,7 @@ func TestReplicationToAnotherServer(t *testing.T) {
 	target := `{"bucket":"far","endpoint":"` + server.Endpoint + `","accessKey":"` + server.AccessKey +
 		`","secretKey":"` + server.SecretKey + `"}`
 	c := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: strings.TrimPrefix(store.Endpoint, "http://")},
-		Region: "us-east-1", Clock: time.Now, Send: http.DefaultClient.Do,
+		Region: "us-east-1", Clock: time.Now, Send: testhttp.Client.Do,
 		Keys: s3client.Static(s3client.Keys{AccessKey: store.AccessKey, SecretKey: store.SecretKey})}
 	_, _, err := admin.Call[json.RawMessage](t.Context(), c.Forward, "PUT", "/buckets/own/replication-target", "",
 		json.RawMessage(target))

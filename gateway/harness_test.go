@@ -20,6 +20,7 @@ import (
 	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/testhttp"
 )
 
 // site is a gateway with a fake cluster, behind a real HTTP server.
@@ -110,7 +111,7 @@ func (s *site) do(a ask) answer {
 		cred, _ := s.gateway.lookup(s.t.Context(), a.key)
 		sign(req, path, query, a.key, cred, a.body)
 	}
-	resp, err := http.DefaultTransport.RoundTrip(req)
+	resp, err := testhttp.Transport.RoundTrip(req)
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", a.method, a.target, err)
 	}

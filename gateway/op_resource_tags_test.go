@@ -20,6 +20,7 @@ import (
 	"ostor/gateway/policy"
 	"ostor/gateway/proxies"
 	"ostor/gateway/s3"
+	"ostor/internal/testkit/testhttp"
 )
 
 const (
@@ -111,7 +112,7 @@ func TestResourceTags(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp, err := http.DefaultTransport.RoundTrip(req)
+	resp, err := testhttp.Transport.RoundTrip(req)
 	if err != nil {
 		t.Fatal(err)
 	}

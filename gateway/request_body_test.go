@@ -3,6 +3,8 @@ package gateway
 import (
 	"net/http"
 	"testing"
+
+	"ostor/internal/testkit/testhttp"
 )
 
 // TestBodyTakenAway sends a signed CreateBucket without the configuration that was signed.
@@ -20,7 +22,7 @@ func TestBodyTakenAway(t *testing.T) {
 	sign(
 		req, "/box", "", alice, cred,
 		"<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags></CreateBucketConfiguration>")
-	resp, err := http.DefaultTransport.RoundTrip(req)
+	resp, err := testhttp.Transport.RoundTrip(req)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/programs"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testhttp"
 )
 
 const reloadPatience = time.Minute
@@ -76,7 +77,7 @@ func reloadServe(h reloadHost) {
 	}
 	h.reload(p, "log: error\ncache: lots", h.file()+", line 2")
 	reply, err := harness.Request{Method: http.MethodGet, URL: served.Endpoint + "/", Keys: served.Keys}.Send(
-		h.Context(), http.DefaultTransport)
+		h.Context(), testhttp.Transport)
 	if err != nil || reply.Status != http.StatusOK {
 		h.Errorf("after the reloads: %+v, %v", reply, err)
 	}

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // cliSession runs command lines with the programs of one version, and keeps what they print. In a
@@ -313,7 +314,7 @@ func (s *cliSession) request(method, resource, body string, header http.Header) 
 	r, err := http.NewRequest(method, s.vars["ENDPOINT"]+resource, strings.NewReader(body))
 	harness.Must(s.t, err)
 	r.Header, r.Close = header, true
-	reply, err := harness.Exchange(http.DefaultTransport, r)
+	reply, err := harness.Exchange(testhttp.Transport, r)
 	harness.Must(s.t, err)
 	return reply.Status, reply.Body
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // metricStep is work after which TestMetrics compares.
@@ -104,7 +105,7 @@ func (s *metricStore) request(t *testing.T, status int, line, body string, heade
 	if header != nil {
 		q.Header = append(q.Header, header[0]+": "+header[1])
 	}
-	reply, err := q.Send(t.Context(), http.DefaultTransport)
+	reply, err := q.Send(t.Context(), testhttp.Transport)
 	if err != nil || reply.Status != status {
 		t.Fatalf("%s: %s: status %d, want %d: %v\n%.500s", s.bin, line, reply.Status, status, err, reply.Body)
 	}

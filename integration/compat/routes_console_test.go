@@ -12,6 +12,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testhttp"
 )
 
 // consolePage matches a row of the table of pages in the source.
@@ -107,7 +108,7 @@ func (s *consoleSession) must(status int, service string, q harness.Request) har
 	s.t.Helper()
 	r, err := q.SignedFor(s.t.Context(), service)
 	harness.Must(s.t, err)
-	got, err := harness.Exchange(http.DefaultTransport, r)
+	got, err := harness.Exchange(testhttp.Transport, r)
 	harness.Must(s.t, err)
 	if got.Status != status {
 		s.t.Fatalf("%s %s: status %d, want %d: %s", q.Method, q.URL, got.Status, status, got.Body)
@@ -121,11 +122,11 @@ func (s *consoleSession) open(call apiCall) apiReply {
 		"{group}", "staff").Replace(call.target)
 	q := harness.Request{Method: call.method, URL: s.Console + target,
 		Header: []string{"Cookie: " + strings.Join(s.cookies, "; ")}}
-	got, err := q.Send(s.t.Context(), http.DefaultTransport)
+	got, err := q.Send(s.t.Context(), testhttp.Transport)
 	harness.Must(s.t, err)
 	if moved := got.Header.Get("Location"); strings.HasPrefix(moved, "../") && !strings.Contains(moved, "login") {
 		q.URL = s.Console + "/" + strings.TrimLeft(moved, "./") // it leads up to the first page
-		got, err = q.Send(s.t.Context(), http.DefaultTransport)
+		got, err = q.Send(s.t.Context(), testhttp.Transport)
 		harness.Must(s.t, err)
 	}
 	mediaType, _, _ := strings.Cut(got.Header.Get("Content-Type"), ";")

@@ -20,6 +20,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testhttp"
 )
 
 // minioCalls has each call of MinIO's admin API, in an order in which all succeed.
@@ -138,7 +139,7 @@ func (s *apiServer) sendAsMC(call apiCall, row string) apiReply {
 	}
 	got, err := harness.Request{Method: call.method, URL: s.Endpoint + call.target, Keys: s.Keys,
 		Body: string(body), Header: []string{"User-Agent: MinIO (linux; amd64) madmin-go/3.0.70"},
-	}.Send(s.t.Context(), http.DefaultTransport)
+	}.Send(s.t.Context(), testhttp.Transport)
 	harness.Must(s.t, err)
 	reply := apiReply{status: got.Status, body: []byte(got.Body)}
 	reply.mediaType, _, _ = strings.Cut(got.Header.Get("Content-Type"), ";")

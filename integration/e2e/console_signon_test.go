@@ -5,7 +5,6 @@ package e2e
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/testhttp"
 )
 
 // startProvider runs testdata/provider.mjs in a directory, into which it writes cert.pem and
@@ -109,7 +109,7 @@ func signOnJourney(c *tab, home, dir string) {
 	}
 	link := c.await("document.querySelector('#link input').value").(string)
 	works := func() bool {
-		reply, err := http.Get(link)
+		reply, err := testhttp.Client.Get(link)
 		harness.Must(t, err)
 		defer func() { _ = reply.Body.Close() }()
 		body, err := io.ReadAll(reply.Body)

@@ -29,6 +29,7 @@ import (
 
 	"ostor/gateway/sigv4"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // tab is a tab of Chromium.
@@ -250,7 +251,7 @@ func TestConsoleLargeUpload(t *testing.T) {
 	if _, err := io.Copy(want, io.NewSectionReader(f, 0, size)); err != nil {
 		t.Fatal(err)
 	}
-	reply, err := http.Get(strings.TrimSpace(s.aws(t, "s3", "presign", "s3://large/large.img")))
+	reply, err := testhttp.Client.Get(strings.TrimSpace(s.aws(t, "s3", "presign", "s3://large/large.img")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -390,7 +391,7 @@ func TestConsoleOnPhone(t *testing.T) {
 	if err := sigv4.Sign(r, s.access, s.secret, "us-east-1", time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	reply, err := http.DefaultClient.Do(r)
+	reply, err := testhttp.Client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // TestCyberduckPage stands in for Cyberduck, which our package sources lack. It connects as the
@@ -36,7 +37,7 @@ func TestCyberduckPage(t *testing.T) {
 		method, target, _ := strings.Cut(request, " ")
 		reply, err := harness.Request{Method: method, URL: endpoint + target, Body: body, Header: header,
 			Keys: harness.Keys{AccessKey: s.access, SecretKey: s.secret}, Region: profile["s3.location"],
-			SignBody: true}.Send(t.Context(), http.DefaultTransport)
+			SignBody: true}.Send(t.Context(), testhttp.Transport)
 		harness.Must(t, err)
 		found := regexp.MustCompile("(?s)" + want).FindStringSubmatch(reply.Body)
 		if reply.Status/100 != 2 || found == nil {

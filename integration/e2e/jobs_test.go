@@ -20,6 +20,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/testhttp"
 )
 
 // jobs runs ostor-ctl jobs, and returns its output and its exit code.
@@ -45,7 +46,7 @@ func (s *site) awaitJobs(t *testing.T, code int, flags ...string) (list daemon.J
 // mustSend returns the body of a successful reply.
 func mustSend(t *testing.T, q harness.Request) string {
 	t.Helper()
-	reply, err := q.Send(t.Context(), http.DefaultTransport)
+	reply, err := q.Send(t.Context(), testhttp.Transport)
 	if err != nil || reply.Status/100 != 2 {
 		t.Fatalf("%s %s: %v, %+v", q.Method, q.URL, err, reply)
 	}

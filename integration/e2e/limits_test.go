@@ -21,6 +21,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // TestMemory streams objects that are larger than the allowed memory. The server must stay small.
@@ -108,7 +109,7 @@ func putStream(t *testing.T, c sdk, key string, seed uint64, size int64) (uint32
 		return 0, err
 	}
 	req.ContentLength = size
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := testhttp.Client.Do(req)
 	if err != nil {
 		return 0, err
 	}
@@ -146,7 +147,7 @@ func TestFullDisk(t *testing.T) {
 		if err != nil {
 			return 0, err
 		}
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := testhttp.Client.Do(req)
 		if err != nil {
 			return 0, err
 		}

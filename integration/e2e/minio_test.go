@@ -23,6 +23,7 @@ import (
 
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // startMove starts a real MinIO and an ostor. It puts the keys of both into the environment, where
@@ -153,7 +154,7 @@ func TestMinIOExtras(t *testing.T) {
 func awaitHealth(t *testing.T, url string) {
 	t.Helper()
 	harness.Within(time.Minute).For(t, url, func() error {
-		reply, err := harness.Request{Method: http.MethodGet, URL: url}.Send(t.Context(), http.DefaultTransport)
+		reply, err := harness.Request{Method: http.MethodGet, URL: url}.Send(t.Context(), testhttp.Transport)
 		if err == nil && reply.Status != http.StatusOK {
 			err = fmt.Errorf("status %d", reply.Status)
 		}

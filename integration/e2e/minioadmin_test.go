@@ -5,7 +5,6 @@ package e2e
 import (
 	"encoding/xml"
 	"maps"
-	"net/http"
 	"net/url"
 	"os"
 	"regexp"
@@ -16,6 +15,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/testkit/manualtest"
+	"ostor/internal/testkit/testhttp"
 )
 
 // mcStep is a line of a script for mc. testdata/mc-admin.txt explains the signs.
@@ -115,7 +115,7 @@ func assumeAsAtMinIO(t *testing.T, s *site, user harness.Keys, more string) harn
 		Body:   "Action=AssumeRole&Version=2011-06-15&RoleArn=arn:xxx:xxx:xxx:xxxx&RoleSessionName=anything" + more,
 	}.SignedForSTS(t.Context())
 	harness.Must(t, err)
-	reply, err := harness.Exchange(http.DefaultTransport, r)
+	reply, err := harness.Exchange(testhttp.Transport, r)
 	var keys struct {
 		AccessKey    string `xml:"AssumeRoleResult>Credentials>AccessKeyId"`
 		SecretKey    string `xml:"AssumeRoleResult>Credentials>SecretAccessKey"`

@@ -23,6 +23,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/stores"
+	"ostor/internal/testkit/testhttp"
 )
 
 // twin is a MinIO or an ostor that was started with MinIO's command line. It is mc's alias s.
@@ -103,7 +104,7 @@ func (w *twin) anonymous(method, path string) (status int, body string) {
 	w.t.Helper()
 	r, err := http.NewRequestWithContext(w.t.Context(), method, "http://"+w.Address+path, nil)
 	harness.Must(w.t, err)
-	reply, err := http.DefaultClient.Do(r)
+	reply, err := testhttp.Client.Do(r)
 	harness.Must(w.t, err)
 	defer reply.Body.Close()
 	b, err := io.ReadAll(reply.Body)

@@ -32,6 +32,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // TestMinIOLibraries calls every method of minio-go and minio-js at MinIO and at ostor. The results
@@ -236,7 +237,7 @@ func (g *goCalls) fetch(label, method string, u *url.URL, h http.Header, body io
 	r, err := http.NewRequestWithContext(g.t.Context(), method, u.String(), body)
 	harness.Must(g.t, err)
 	maps.Copy(r.Header, h)
-	reply, err := http.DefaultClient.Do(r)
+	reply, err := testhttp.Client.Do(r)
 	harness.Must(g.t, err)
 	defer reply.Body.Close()
 	g.note(label, reply.StatusCode, reply.Body)

@@ -21,6 +21,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 const (
@@ -178,7 +179,7 @@ func postPublicForm(t *testing.T, s *site, keys harness.Keys, path string) bool 
 	harness.Must(t, err)
 	harness.Must(t, w.Close())
 	reply, err := harness.Request{Method: http.MethodPost, URL: s.endpoint + "/" + bucket, Body: body.String(),
-		Header: []string{"Content-Type: " + w.FormDataContentType()}}.Send(t.Context(), http.DefaultTransport)
+		Header: []string{"Content-Type: " + w.FormDataContentType()}}.Send(t.Context(), testhttp.Transport)
 	harness.Must(t, err)
 	return reply.Status < 300
 }

@@ -20,6 +20,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // statement returns a statement of a policy. Spaces separate the actions and the resources.
@@ -342,9 +343,9 @@ func sendShort(t *testing.T, s *site, keys harness.Keys, request string) harness
 	}
 	q := harness.Request{Method: method, URL: s.endpoint + path, Header: append(header, harness.ContentMD5(body)),
 		Body: body, SignBody: true, Keys: keys}
-	reply, err := q.Send(t.Context(), http.DefaultTransport)
+	reply, err := q.Send(t.Context(), testhttp.Transport)
 	if err != nil { // MinIO closes some connections without notice
-		reply, err = q.Send(t.Context(), http.DefaultTransport)
+		reply, err = q.Send(t.Context(), testhttp.Transport)
 	}
 	if err != nil || reply.Status >= 500 && reply.Status != http.StatusNotImplemented ||
 		strings.Contains(reply.Body, "SignatureDoesNotMatch") {

@@ -24,6 +24,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 const monitoring = "../../contrib/monitoring/"
@@ -192,7 +193,7 @@ func startPrometheus(t *testing.T, target, token string) *prometheus {
 // starts.
 func (p *prometheus) get(path string, data any) bool {
 	p.t.Helper()
-	resp, err := http.Get(p.url + path)
+	resp, err := testhttp.Client.Get(p.url + path)
 	if err != nil {
 		p.t.Fatal(err)
 	}

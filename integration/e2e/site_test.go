@@ -8,7 +8,6 @@ package e2e
 import (
 	"bytes"
 	"context"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // site is a running ostor.
@@ -180,7 +180,7 @@ func (s *site) host(t *testing.T) string {
 
 func httpStatus(t *testing.T, url string) int {
 	t.Helper()
-	resp, err := http.Get(url)
+	resp, err := testhttp.Client.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,13 +20,14 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/observe/requests"
+	"ostor/internal/testkit/testhttp"
 )
 
 // send sends a request with the keys of the site.
 func (s *site) send(t *testing.T, method, path, body string) harness.Reply {
 	t.Helper()
 	reply, err := harness.Request{Method: method, URL: s.endpoint + path, Body: body, Keys: s.keys()}.Send(t.Context(),
-		http.DefaultTransport)
+		testhttp.Transport)
 	harness.Must(t, err)
 	return reply
 }
@@ -96,7 +97,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	r, err := upload.Signed(t.Context())
 	harness.Must(t, err)
 	r.Body = io.NopCloser(io.MultiReader(io.LimitReader(r.Body, 1<<20), sleeper(wait), r.Body))
-	reply, err := harness.Exchange(http.DefaultTransport, r)
+	reply, err := harness.Exchange(testhttp.Transport, r)
 	harness.Must(t, err)
 	if got := spent(reply, "waiting for the client"); got.Client < least || got.Limit+got.Held > 0 {
 		t.Errorf("a slow client: %+v", got)
@@ -114,7 +115,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	replies := make(chan harness.Reply)
 	go func() {
 		reply, _ := harness.Request{Method: "GET", URL: s.endpoint + "/box/live-1", Keys: keys}.Send(t.Context(),
-			http.DefaultTransport) // without a reply, spent fails
+			testhttp.Transport) // without a reply, spent fails
 		replies <- reply
 	}()
 	time.Sleep(2 * wait)

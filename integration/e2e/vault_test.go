@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // vault is a real HashiCorp Vault with a transit engine, and the policy that
@@ -76,7 +77,7 @@ func (v *vault) ask(path, body string) (answer vaultAnswer) {
 		v.t.Fatal(err)
 	}
 	r.Header.Set("X-Vault-Token", v.root)
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := testhttp.Client.Do(r)
 	if err != nil {
 		v.t.Fatal(err)
 	}

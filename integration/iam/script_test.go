@@ -38,6 +38,7 @@ import (
 	"ostor/daemon"
 	"ostor/gateway/admin"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 func TestScripts(t *testing.T) {
@@ -183,7 +184,7 @@ func (s *store) send(words []string) harness.Reply {
 	}
 	r, err := q.SignedFor(s.t.Context(), service)
 	harness.Must(s.t, err)
-	reply, err := harness.Exchange(http.DefaultTransport, r)
+	reply, err := harness.Exchange(testhttp.Transport, r)
 	harness.Must(s.t, err)
 	return reply
 }

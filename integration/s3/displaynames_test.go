@@ -2,7 +2,6 @@ package s3
 
 import (
 	"io"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"ostor/gateway/admin"
+	"ostor/internal/testkit/testhttp"
 )
 
 // TestAddressNeedsOwnKey: what a user gives to other people does not show them the user's address.
@@ -55,7 +55,7 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 	url, _, err := signer().PresignHTTP(ctx, credentials(&s.alice), list, "UNSIGNED-PAYLOAD", "s3", "us-east-1",
 		time.Now())
 	s.must(err)
-	resp, err := http.Get(url)
+	resp, err := testhttp.Client.Get(url)
 	s.must(err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)

@@ -23,6 +23,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
+	"ostor/internal/testkit/testhttp"
 )
 
 // sts returns a client of the Security Token Service with static keys.
@@ -80,7 +81,7 @@ func TestSessionToken(t *testing.T) {
 	wantCode(t, "temporary keys", err, "")
 	presigned, err := s3.NewPresignClient(temporary).PresignGetObject(ctx, in)
 	s.must(err)
-	reply, err := http.Get(presigned.URL) //nolint:noctx // a URL for people
+	reply, err := testhttp.Client.Get(presigned.URL) //nolint:noctx // a URL for people
 	s.must(err)
 	_ = reply.Body.Close()
 	if reply.StatusCode != 200 {
@@ -261,7 +262,8 @@ func (s *site) provider() *mockoidc.MockOIDC {
 func (s *site) login(p *mockoidc.MockOIDC, subject string) string {
 	s.t.Helper()
 	p.QueueUser(&mockoidc.MockUser{Subject: subject})
-	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := &http.Client{Transport: testhttp.Transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	page, err := client.PostForm(p.AuthorizationEndpoint(), url.Values{ //nolint:noctx // a test
 		"client_id": {p.ClientID}, "redirect_uri": {"http://localhost/callback"}, "scope": {"openid profile email"},
 		"response_type": {"code"}, "nonce": {"n"}, "state": {"s"}})

@@ -25,6 +25,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
+	"ostor/internal/testkit/testhttp"
 )
 
 const (
@@ -284,7 +285,7 @@ func (s *store) configure(name, document string) {
 	harness.Within(time.Minute).Every(time.Second).For(s, "the "+name+" of the bucket", func() error {
 		r, err := harness.Request{Method: http.MethodPut, URL: *s.s3.Options().BaseEndpoint + "/" + bucket + "?" + name,
 			Header: []string{harness.ContentMD5(document)}, Body: document, Keys: s.keys,
-		}.Send(s.Context(), http.DefaultTransport)
+		}.Send(s.Context(), testhttp.Transport)
 		if err == nil && r.Status != http.StatusOK {
 			err = fmt.Errorf("status %d: %s", r.Status, r.Body)
 		}

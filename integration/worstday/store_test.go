@@ -27,6 +27,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/programs"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testhttp"
 )
 
 // commands builds the programs of the page.
@@ -147,7 +148,7 @@ type countingClient struct{ n *int }
 
 func (c countingClient) Do(r *http.Request) (*http.Response, error) {
 	*c.n++
-	return http.DefaultClient.Do(r)
+	return testhttp.Client.Do(r)
 }
 
 func (s *store) up() {

@@ -5,4 +5,5 @@
 //   - longtest divides tests into quick and long ones, and testseed gives random tests their seed.
 //   - goldentest compares stored formats with golden files, and manualtest the manual with code.
 //   - storetest builds a small store, and seccomptest runs a test without newer system calls.
+//   - testhttp has an HTTP client that the servers of parallel tests do not disturb.
 package testkit

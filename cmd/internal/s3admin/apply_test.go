@@ -25,6 +25,7 @@ import (
 	"ostor/discovery"
 	"ostor/internal/fault"
 	"ostor/internal/iam/declared"
+	"ostor/internal/testkit/testhttp"
 )
 
 // declaring is a server, and a directory with the sample of package apply.
@@ -177,7 +178,7 @@ func TestApplyIAM(t *testing.T) {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		d.must(v4.NewSigner().SignHTTP(t.Context(), aws.Credentials{AccessKeyID: key, SecretAccessKey: otherSecret}, r,
 			fmt.Sprintf("%x", sha256.Sum256([]byte(form))), "iam", "us-east-1", time.Now()))
-		reply, err := http.DefaultClient.Do(r)
+		reply, err := testhttp.Client.Do(r)
 		d.must(err)
 		if reply.Body.Close(); reply.StatusCode != http.StatusOK {
 			t.Errorf("%s: %s", key, reply.Status)

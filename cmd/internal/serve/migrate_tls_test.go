@@ -27,6 +27,7 @@ import (
 	"ostor"
 	"ostor/gateway/admin"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/testhttp"
 )
 
 func must(t *testing.T, err error) {
@@ -91,7 +92,7 @@ func TestMigrateWithPrivateCAs(t *testing.T) {
 	// With --iam the copy changes from this user to the one who has the key of the source.
 	u, err := url.Parse(target.Endpoint)
 	must(t, err)
-	root := &s3client.Client{Endpoint: *u, Send: http.DefaultClient.Do,
+	root := &s3client.Client{Endpoint: *u, Send: testhttp.Client.Do,
 		Keys: s3client.Static(s3client.Keys{AccessKey: rootKey, SecretKey: rootSecret})}
 	_, _, err = admin.Call[admin.User](t.Context(), root.Forward, http.MethodPost, "/users", "", admin.NewUser{
 		Email: "migration@example.com", System: true,

@@ -28,6 +28,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/iam"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/testhttp"
 )
 
 type claims = map[string]any
@@ -167,7 +168,7 @@ type browser struct {
 func (w *world) browser() *browser {
 	jar, err := cookiejar.New(nil)
 	w.must(err)
-	return &browser{w, http.Client{Jar: jar,
+	return &browser{w, http.Client{Transport: testhttp.Transport, Jar: jar,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
 
