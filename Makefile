@@ -181,7 +181,7 @@ one-client: build ## the page of the AWS CLI in docs/clients, with the real one 
 # With TEST_NOTES it leaves out the pages that make e2e runs.
 clients: build $(TOFU)/tofu $(ARROW)/python3 $(BIN)/npm/package-lock.json ## the pages of docs/clients, also Terraform's AWS provider, uploads from Chromium and Delta Lake (needs npm, and micromamba or TOFU=DIR ARROW=DIR)
 	@OSTOR_CLIENTS=$(abspath $(TOFU)) OSTOR_ARROW=$(abspath $(ARROW)) OSTOR_NPM=$(abspath $(BIN)/npm) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
-	  $(TEST) -parallel 3 -timeout 30m -run '^TestClient(Pages|Terraform|TerraformIAM|InBrowser)$$$(if $(TEST_NOTES),/^(terraform|javascript|deltalake))' $(call IN,./integration/e2e) $(REPORT) -v
+	  $(TEST) -parallel 3 -timeout 30m -run '^TestClient(Pages|Terraform|TerraformIAM|InBrowser)$$$(if $(TEST_NOTES),/^(terraform|javascript|deltalake|guide|reference))' $(call IN,./integration/e2e) $(REPORT) -v
 
 brokers: ## events to real message brokers, which stop meanwhile (needs contrib/install-e2e-deps.sh)
 	@OSTOR_BROKERS=1 $(TEST) $(call IN,./integration/brokers) $(REPORT) -v
