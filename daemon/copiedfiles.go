@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
@@ -10,6 +11,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/ops/loss"
 )
 
 // A copy of a running service has files of different moments. The copy can start, because each file
@@ -38,11 +40,15 @@ func (e *Env) findOrigin(id cluster.ServiceID) (now discovery.Origin, changed bo
 	return now, true, err
 }
 
-// noteOrigin writes the note of a service that this process owns, and warns when the files are a
-// copy that needs a check. Errors are only logged: nothing depends on the note.
-func (e *Env) noteOrigin(id cluster.ServiceID, o discovery.Origin, changed bool, err error) {
+// noteOrigin writes the note of a service that this process owns. If the files are a copy that
+// needs a check, it warns, and marks the volume for its status. Errors are only logged: the service
+// does not depend on the note.
+func (e *Env) noteOrigin(volume, id cluster.ServiceID, o discovery.Origin, changed bool, err error) {
 	if err == nil && changed {
 		err = discovery.PublishOrigin(e.FS, id, e.Host.ID, o)
+	}
+	if o.Suspect {
+		err = errors.Join(err, marksOf(e.FS, volume).Add(loss.Mark{Kind: loss.Copied, Service: volume}))
 	}
 	if err != nil {
 		e.Log.Warn("cannot check whether the files are a copy", logkey.Service, id.String(), logkey.Error, err)
@@ -68,5 +74,5 @@ func (e *Env) TrustCopies(v discovery.Volume) error {
 			}
 		}
 	}
-	return nil
+	return marksOf(e.FS, v.ID).Remove(loss.Mark{Kind: loss.Copied, Service: v.ID})
 }

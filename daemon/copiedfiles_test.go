@@ -48,7 +48,11 @@ func TestCopiedFiles(t *testing.T) {
 		if err := errors.Join(err, l.Close()); err != nil {
 			t.Fatal(err)
 		}
-		return strings.Contains(log.String(), "are a copy")
+		warned = strings.Contains(log.String(), "are a copy")
+		if marks, err := marksOf(e.FS, v.ID).List(); err != nil || warned != (len(marks) == 1) {
+			t.Errorf("the log warns: %t, but the marks for the status are %v, %v", warned, marks, err)
+		}
+		return warned
 	}
 	copied := func(name string) *Env {
 		t.Helper()

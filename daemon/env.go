@@ -265,7 +265,7 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 			return nil, errors.Join(err, l.Abandon(ctx, err))
 		}
 	}
-	e.noteOrigin(id, origin, changed, originErr)
+	e.noteOrigin(past.Volume, id, origin, changed, originErr)
 	return l, nil
 }
 

@@ -139,7 +139,7 @@ func (r *run) noteDamaged(l cluster.Link) {
 func (r *run) replaceMarks(missing []loss.Mark) error {
 	checked := func(m loss.Mark) bool {
 		switch {
-		case r.missing:
+		case r.missing, m.Kind == loss.Copied: // that mark ends together with the notes of the services
 			return false
 		case m.Kind == loss.Restored:
 			return r.searched || len(missing) == 0

@@ -22,7 +22,8 @@ func (h *Health) checkLosses(fsys fsbackend.FS, volume cluster.ServiceID) {
 	for _, m := range marks {
 		services[m.Kind] = append(services[m.Kind], m.Service)
 	}
-	if len(marks) > 0 {
+	copied := services[loss.Copied]
+	if len(marks) > len(copied) { // a copy alone does not keep space from being freed
 		h.explained["garbage"], h.explained["orphans"] = true, true
 	}
 	const replace = "Upload these objects again, or delete them"
@@ -39,6 +40,11 @@ func (h *Health) checkLosses(fsys fsbackend.FS, volume cluster.ServiceID) {
 		h.add(true, contentOf(n, volume)+" is damaged: reads fail",
 			"find the names of the damaged objects in the log, or stop ostor and run "+
 				"ostor ctl fsck --payloads DIR. "+replace)
+	}
+	if len(copied) > 0 {
+		h.add(false, fmt.Sprintf("the files of volume %s are a copy, perhaps made while ostor ran, so some objects "+
+			"may have no contents", volume),
+			h.supervisor.whileStopped(rebuildCommand)+". This warning ends when fsck finds no problem")
 	}
 	if ids := services[loss.Restored]; len(ids) > 0 {
 		h.add(false, fmt.Sprintf("the object names on %s were restored from an earlier time, so some of them may "+

@@ -20,6 +20,7 @@ const (
 	restoreBucket = "Restore a bucket or prefix"
 	restore       = "A name server is damaged or gone"
 	copyWarning   = "the files of this service are a copy"
+	copyProblem   = "are a copy, perhaps made while ostor ran"
 	objects       = 60
 )
 
@@ -303,6 +304,9 @@ var accidents = map[string]func(s *store, commands []string){
 		s.no(os.RemoveAll(s.dir))
 		s.no(os.Rename(filepath.Join(s.backup, "store"), s.dir))
 		s.up()
+		if said := s.status(); strings.Count(said, copyProblem) != 1 {
+			s.Errorf("the status does not name the copy once:\n%s", said)
+		}
 		if said := s.down(); strings.Count(said, copyWarning) != 5 {
 			s.Errorf("no warning for each of the five services:\n%s", said)
 		}
@@ -318,7 +322,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.run(commands[0], 0)
 		s.up()
 		s.all(len(whole))
-		if said := s.down(); strings.Contains(said, copyWarning) {
+		if said := s.status() + s.down(); strings.Contains(said, copyWarning) || strings.Contains(said, copyProblem) {
 			s.Errorf("a store that was checked is suspected:\n%s", said)
 		}
 	},

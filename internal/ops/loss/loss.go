@@ -34,6 +34,9 @@ const (
 	Restored Kind = "restored"
 	// Unconfirmed: a name server frees nothing until an administrator confirms its names.
 	Unconfirmed Kind = "unconfirmed"
+	// Copied: files of the volume were copied while their service may have run, and fsck has not
+	// found them whole since. The Service of this mark is the volume.
+	Copied Kind = "copied"
 )
 
 // MaxObjects is how many objects of a volume get marks, about.
@@ -67,7 +70,7 @@ func parse(name string) (m Mark, ok bool) {
 		if err == nil {
 			m.Object, err = cluster.ParseObjectID(object)
 		}
-	case Incomplete, Restored, Unconfirmed:
+	case Incomplete, Restored, Unconfirmed, Copied:
 	default:
 		return m, false
 	}
