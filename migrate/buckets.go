@@ -302,6 +302,32 @@ func (m *Migration) configure(ctx context.Context, bucket string) error {
 	return nil
 }
 
+// rehearse reports the configurations of a bucket that configure would change or leave out.
+func (m *Migration) rehearse(ctx context.Context, bucket string) error {
+	for _, name := range []string{"policy", "object-lock", "notification", "lifecycle"} {
+		doc, err := m.From.get(ctx, bucket, name)
+		if codeOf(err) != "" {
+			continue // examine reports it
+		}
+		if doc != nil && name == "policy" {
+			doc, err = m.translatePolicy(ctx, bucket, doc)
+		}
+		if err != nil {
+			return err
+		}
+		doc = m.fit(bucket, name, adapt(name, doc))
+		// Check knows no storage classes, but a running target may have them.
+		needsClasses := name == "lifecycle" && m.From.drive == nil && bytes.Contains(doc, []byte("Transition>"))
+		if doc == nil || m.Check == nil || needsClasses {
+			continue
+		}
+		if err := m.Check(bucket, name, doc); err != nil {
+			m.refused(bucket, name, err)
+		}
+	}
+	return nil
+}
+
 // fit returns a configuration for a new store, which has neither targets nor, usually, a KMS.
 func (m *Migration) fit(bucket, name string, doc []byte) []byte {
 	switch {

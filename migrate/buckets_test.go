@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -165,6 +166,50 @@ func TestDenyOfMinIO(t *testing.T) {
 		doc, err := m.translatePolicy(t.Context(), "b", []byte(deny))
 		if err != nil || !denies.Match(doc) || warnings != want {
 			t.Errorf("%s: got %s, %v and %d warnings, want %d", grantee, doc, err, warnings, want)
+		}
+	}
+}
+
+// TestDryRunOfServer: a dry run names what the real run would change or leave out.
+func TestDryRunOfServer(t *testing.T) {
+	t.Parallel()
+	const (
+		acl = "<P><AccessControlList><Grant><Grantee><Type>CanonicalUser</Type></Grantee></Grant>" +
+			"</AccessControlList></P>"
+		deny = `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
+			`"Resource":"arn:aws:s3:::bucket/*"}]}`
+		rule = "<LifecycleConfiguration><Rule><Status>Enabled</Status>%s</Rule></LifecycleConfiguration>"
+	)
+	for _, tc := range []struct{ name, doc, want string }{
+		{"policy", deny, "Deny only to anonymous requests"},
+		{"policy", "403 AccessDenied", "may not read policy"},
+		{"lifecycle", fmt.Sprintf(rule, "<Expiration><Days>0</Days></Expiration>"), "left out: a bad rule"},
+		{"lifecycle", fmt.Sprintf(rule, "<Transition><Days>1</Days></Transition>"), "must have the storage classes"},
+	} {
+		bucket := &settings{docs: map[string]string{"acl": acl, tc.name: tc.doc}}
+		from := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch q := r.URL.Query(); {
+			case r.URL.Path == "/":
+				fmt.Fprint(w, "<ListAllMyBucketsResult><Buckets><Bucket><Name>bucket</Name></Bucket></Buckets>"+
+					"</ListAllMyBucketsResult>")
+			case q.Has("versions"):
+				fmt.Fprint(w, "<ListVersionsResult><IsTruncated>false</IsTruncated></ListVersionsResult>")
+			case q.Has("list-type"):
+				fmt.Fprint(w, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
+			default:
+				bucket.ServeHTTP(w, r)
+			}
+		}))
+		var found []string
+		m := Migration{From: from, Found: func(f Finding) { found = append(found, f.Reason) },
+			Check: func(_, name string, _ []byte) error {
+				if name == "lifecycle" {
+					return errors.New("a bad rule")
+				}
+				return nil
+			}}
+		if _, err := m.DryRun(t.Context()); err != nil || len(found) != 1 || !strings.Contains(found[0], tc.want) {
+			t.Errorf("got %q and %v, want %q", found, err, tc.want)
 		}
 	}
 }

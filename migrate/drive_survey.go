@@ -158,23 +158,3 @@ func (m *Migration) dryRunDrive(ctx context.Context, buckets []string) (Report, 
 	}
 	return s.Report, err
 }
-
-// rehearse reports the configurations of a bucket that configure would change or leave out.
-func (m *Migration) rehearse(ctx context.Context, bucket string) error {
-	for _, name := range []string{"policy", "object-lock", "notification", "lifecycle"} {
-		doc, err := m.From.get(ctx, bucket, name)
-		if doc != nil && name == "policy" {
-			doc, err = m.translatePolicy(ctx, bucket, doc)
-		}
-		if err != nil {
-			return err
-		}
-		if doc = m.fit(bucket, name, adapt(name, doc)); doc == nil || m.Check == nil {
-			continue
-		}
-		if err := m.Check(bucket, name, doc); err != nil {
-			m.refused(bucket, name, err)
-		}
-	}
-	return nil
-}

@@ -40,8 +40,8 @@ type Migration struct {
 	Bar *progress.Bar
 	// Found hears of everything that the copy does not have, while Run works. Nil: nobody listens.
 	Found func(Finding)
-	// Check is gateway.CheckConfiguration. With it, a dry run of a drive names the configurations
-	// that ostor refuses, and one refused lifecycle rule does not take the others along. It may be
+	// Check is gateway.CheckConfiguration. With it, a dry run names the configurations that ostor
+	// refuses, and one refused lifecycle rule of a drive does not take the others along. It may be
 	// nil.
 	Check func(bucket, name string, doc []byte) error
 
@@ -136,6 +136,9 @@ func (m *Migration) DryRun(ctx context.Context) (Report, error) {
 	}
 	for _, b := range buckets {
 		if err := m.examine(ctx, b, true); err != nil {
+			return Report{}, err
+		}
+		if err := m.rehearse(ctx, b); err != nil {
 			return Report{}, err
 		}
 		if err := s3.CheckExistingBucketName(b); err != nil {
