@@ -30,10 +30,9 @@ type minioFlags struct {
 
 // idleFlags are accepted, and get a line in the log.
 var idleFlags = []struct {
-	name, short string
-	isSwitch    bool
-}{{"anonymous", "", true}, {"compat", "", true}, {"no-compat", "", true}, {"config-dir", "C", false},
-	{"ftp", "", false}, {"sftp", "", false}}
+	name     string
+	isSwitch bool
+}{{"anonymous", true}, {"compat", true}, {"no-compat", true}, {"ftp", false}, {"sftp", false}}
 
 func serverCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -71,11 +70,11 @@ MINIO_ROOT_USER.
 		if idle.isSwitch {
 			flags.Bool(idle.name, false, "has no effect")
 		} else {
-			flags.StringP(idle.name, idle.short, "", "has no effect")
+			flags.String(idle.name, "", "has no effect")
 		}
 	}
-	flags.Lookup("config-dir").Usage = "in the container image, a new store takes its root keys from " +
-		"`DIR`/config.json; otherwise it has no effect"
+	flags.StringP("config-dir", "C", "", "in the container image, a new store takes its root keys from "+
+		"`DIR`/config.json; otherwise it has no effect")
 	var variables config.MinIOVariables
 	cmd.PreRunE = func(*cobra.Command, []string) error { return cli.Usage(f.takeVariables(&variables)) }
 	run := func(args []string, c daemon.Config, log *slog.Logger) error {
@@ -208,6 +207,9 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 	configDir, _ := cmd.Flags().GetString("config-dir")
 	if err := s.chooseKeys(s.isNew(), configDir); err != nil {
 		return err
+	}
+	if configDir != "" && !s.defaultKeys { // only the search for default keys looks there
+		log.Warn("ignoring a flag of MinIO", "flag", "--config-dir", "advice", "ostor has no such setting")
 	}
 	s.bucketDirs = true
 	return s.run(cmd)
