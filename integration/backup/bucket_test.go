@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // backedUp returns a running store with one backup, and what that backup has.
@@ -113,7 +114,7 @@ func (h *host) deleteBucket(name string) {
 	h.Helper()
 	for version := range h.view().below(name + "/") {
 		_, err := harness.Request{Method: "DELETE", URL: h.endpoint + "/" + name + "/" + version, Keys: h.keys}.
-			Send(h.Context(), transport)
+			Send(h.Context(), testhttp.Transport)
 		harness.Must(h.T, err)
 	}
 	h.delete(name)

@@ -11,7 +11,6 @@ import (
 	"hash/crc32"
 	"maps"
 	"math/rand/v2"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // client sends S3 requests. A target is a path without its first slash, and may have a query.
@@ -27,8 +27,6 @@ type client struct {
 	endpoint, region string
 	keys             harness.Keys
 }
-
-var transport = &http.Transport{}
 
 func (c client) try(status int, method, target, body string, header ...string) (harness.Reply, error) {
 	header = slices.Clone(header)
@@ -41,7 +39,7 @@ func (c client) try(status int, method, target, body string, header ...string) (
 	ctx, cancel := context.WithTimeout(c.Context(), patience)
 	defer cancel()
 	r, err := harness.Request{Method: method, URL: c.endpoint + "/" + target, Body: body, Header: header, Keys: c.keys,
-		Region: c.region}.Send(ctx, transport)
+		Region: c.region}.Send(ctx, testhttp.Transport)
 	if err == nil && r.Status != status {
 		err = fmt.Errorf("%s %s: status %d, want %d: %.300q", method, target, r.Status, status, r.Body)
 	}
