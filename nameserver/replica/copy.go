@@ -139,8 +139,8 @@ func (m *Member) callOK(msg cluster.ReplicaMessage) error {
 	return err
 }
 
-// startTerm begins a term after the partner has received all records. As soon as this member is a
-// primary it needs its backup. So if a later step fails, the term is ended like any other.
+// startTerm begins a term after the partner has received all records. If the partner does not
+// confirm that, it may follow all the same. So the term is then ended like any other.
 func (m *Member) startTerm(id uint64) error {
 	m.busy <- struct{}{}
 	defer func() { <-m.busy }()
@@ -153,20 +153,32 @@ func (m *Member) startTerm(id uint64) error {
 	m.setStartingTerm(true)
 	defer m.setStartingTerm(false)
 	next := state{role: primary, term: m.currentState().term + 1}
-	if err := m.setState(next); err != nil {
+	if err := m.enterTermLocked(next); err != nil {
 		return err
 	}
-	err := m.terms.begin(next.term) // invariant 4
-	if err == nil {
-		err = m.callOK(cluster.ReplicaMessage{Kind: cluster.ReplicaBegin, Term: next.term, Copy: id})
-	}
-	if err != nil {
+	if err := m.callOK(cluster.ReplicaMessage{Kind: cluster.ReplicaBegin, Term: next.term, Copy: id}); err != nil {
 		_ = m.endTermLocked(next.term) // if this fails, maintenanceJob tries again
 		return err
 	}
 	m.mu.Lock()
 	m.confirmed = true
 	m.mu.Unlock()
+	return nil
+}
+
+// enterTermLocked stores this member's role in a new term, of which the partner does not know yet.
+// Only then it marks the term on the mount, so that it knows each term it has begun (invariant 4).
+//
+// If the mark fails, this member continues alone. The partner will never hear of the term, so no
+// file has to decide that. A disk that has refused the mark would refuse that file too, and neither
+// member could answer.
+func (m *Member) enterTermLocked(next state) error {
+	if err := m.setState(next); err != nil {
+		return err
+	}
+	if err := m.terms.begin(next.term); err != nil {
+		return errors.Join(err, m.setState(state{role: alone, term: next.term}))
+	}
 	return nil
 }
 
@@ -208,11 +220,7 @@ func (m *Member) becomeBackup(term uint64) error {
 	if !won {
 		return m.endTermLocked(term)
 	}
-	if err := m.setState(state{role: backup, term: term + 1}); err != nil {
-		return err
-	}
-	// After the state, because a member must know the terms that it has begun (invariant 4).
-	return m.terms.begin(term + 1)
+	return m.enterTermLocked(state{role: backup, term: term + 1})
 }
 
 // digest returns a hash of entries.

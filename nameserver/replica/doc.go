@@ -35,9 +35,10 @@
 //     follows. It replies only if the backup agrees, or after it has ended the term. A backup that
 //     takes over stops agreeing before it changes any record. So a primary that was frozen for a
 //     while does not reply with old records. This does not depend on clocks.
-//  3. A member is alone only after it has ended its last term, or if there was none. There is one
-//     exception: a home that was restored from a backup, or that has old files, is alone when its
-//     partner has no valid copy. A member stores that it is alone before it answers requests.
+//  3. A member is alone only after it has ended the last term of which its partner may know, or if
+//     there was none. There is one exception: a home that was restored from a backup, or that has
+//     old files, is alone when its partner has no valid copy. A member stores that it is alone
+//     before it answers requests.
 //  4. The file that marks the beginning of a term is durable before a backup follows the primary.
 //     If the files of a member are replaced by an old copy, the member finds a later term on the
 //     mount. It does not use its records then, with the exception above.

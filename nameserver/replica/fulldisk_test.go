@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -27,4 +28,41 @@ func TestLateStartOnFullDisk(t *testing.T) {
 			t.Errorf("the counter is %d, want %d: %v", n, want, err)
 		}
 	})
+}
+
+// TestReturnOnFullDisk brings a side back while the disk has few inodes or none. A term that cannot
+// begin must not stop the side that has answered alone. With new inodes, both get the records.
+func TestReturnOnFullDisk(t *testing.T) {
+	for down := range 2 {
+		for inodes := range 4 {
+			t.Run(fmt.Sprintf("side %d, %d inodes", down, inodes), func(t *testing.T) {
+				inBubble(t, func(t *testing.T, p *pair) {
+					p.stop()
+					disk := faultfs.New(p.fs, 1)
+					p.fs = disk
+					for _, s := range p.sides {
+						s.start()
+					}
+					p.settle()
+					p.sides[down].kill()
+					want := p.add()
+					disk.Add(faultfs.Rule{Ops: faultfs.OpCreate | faultfs.OpMkdir, Name: Dir + "/*/*", Skip: inodes,
+						Err: fault.NoSpace})
+					p.sides[down].start()
+					for range 3 {
+						time.Sleep(10 * patience)
+						if want++; p.add() != want || p.get() != want {
+							t.Fatalf("the counter is %d, want %d", p.get(), want)
+						}
+					}
+					disk.Clear()
+					p.compare()
+					p.sides[1-down].destroy()
+					if n := p.get(); n != want {
+						t.Errorf("the side that came back has %d, want %d", n, want)
+					}
+				})
+			})
+		}
+	}
 }
