@@ -185,6 +185,8 @@ func (c *client) read(ctx context.Context, k *key) error {
 }
 
 func (c *client) deleteDrafts(ctx context.Context) error {
+	c.u.changingBuckets.RLock()
+	defer c.u.changingBuckets.RUnlock()
 	if _, err := c.s3.DeleteBucket(ctx, &awss3.DeleteBucketInput{Bucket: &c.drafts.name}); err == nil {
 		return fmt.Errorf("bucket %s has an object, and was deleted", c.drafts.name)
 	}

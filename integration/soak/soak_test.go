@@ -82,6 +82,8 @@ type run struct {
 	backup  period // of the last backup of names
 	whole   *wholeBackups
 
+	changingBuckets sync.RWMutex // clients hold it for reading while they change a bucket
+
 	backupFailed bool
 	forgotten    map[string]bool // keys and version ids that were reported as wrong
 }

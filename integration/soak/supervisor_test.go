@@ -135,9 +135,15 @@ func (s *supervisor) reviewLog() {
 		}
 	}
 	if s.t.Failed() {
-		lines := slices.DeleteFunc(slices.Collect(bytes.Lines(log)), func(line []byte) bool {
-			return bytes.Contains(line, []byte("level=INFO"))
-		})
-		s.t.Logf("the last warnings and commands:\n%s", bytes.Join(lines[max(0, len(lines)-60):], nil))
+		s.t.Log(s.lastWarnings())
 	}
+}
+
+// lastWarnings returns the end of the log.
+func (s *supervisor) lastWarnings() string {
+	log, _ := os.ReadFile(s.log.Name())
+	lines := slices.DeleteFunc(slices.Collect(bytes.Lines(log)), func(line []byte) bool {
+		return bytes.Contains(line, []byte("level=INFO"))
+	})
+	return "the last warnings and commands:\n" + string(bytes.Join(lines[max(0, len(lines)-60):], nil))
 }

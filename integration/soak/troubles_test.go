@@ -88,10 +88,16 @@ func exhaustion(name string, option func(*syscall.Statfs_t) string, content []by
 		begin()
 		time.Sleep(3 * time.Second)
 		worst()
-		u.endAll(syscall.SIGKILL)
+		if len(content) > 0 {
+			u.endAll(syscall.SIGKILL)
+		} else { // a kill in a change of a bucket costs an inode: see docs/design/storage.md
+			u.changingBuckets.Lock()
+			u.endAll(syscall.SIGKILL)
+			u.changingBuckets.Unlock()
+		}
 		u.startAll()
 		if err := u.readSettled(t); err != nil {
-			t.Errorf("after kill -9 on a full disk: %v", err)
+			t.Errorf("after kill -9 on a full disk: %v\n%s", err, u.lastWarnings())
 		}
 	}}
 }
