@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"ostor/gateway/s3"
@@ -52,20 +51,6 @@ func (f Finding) String() string {
 // objects while others are being copied. configureAccess copies the policy and its guard.
 var configurations = []string{"tagging", "cors", "encryption", "ownershipControls", "website", "notification",
 	"requestPayment", "lifecycle"}
-
-// manual are parts of configurations that need a decision. They name other places, or only MinIO
-// has them.
-var manual = []struct{ name, element, reason string }{
-	{"replication", "Rule", "its targets need keys: see ostor admin set-replication-target"},
-	{"logging", "LoggingEnabled", "set it again when the target bucket exists"},
-	{"inventory", "InventoryConfiguration", "set it again when the target bucket exists"},
-	{"lifecycle", "ExpiredObjectAllVersions", "only MinIO has ExpiredObjectAllVersions" + expireOldVersions},
-	{"lifecycle", "DelMarkerExpiration", "only MinIO has DelMarkerExpiration" + expireOldVersions},
-	{"versioning", "ExcludedPrefixes", "only MinIO excludes prefixes: ostor keeps versions of all objects"},
-	{"versioning", "ExcludeFolders", "only MinIO excludes folders: ostor keeps versions of all objects"},
-}
-
-const expireOldVersions = ", so it is left out: add a rule with NoncurrentVersionExpiration, or old versions stay"
 
 // get returns a configuration of a bucket, nil if it has none.
 func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
@@ -302,32 +287,6 @@ func (m *Migration) configure(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// rehearse reports the configurations of a bucket that configure would change or leave out.
-func (m *Migration) rehearse(ctx context.Context, bucket string) error {
-	for _, name := range []string{"policy", "object-lock", "notification", "lifecycle"} {
-		doc, err := m.From.get(ctx, bucket, name)
-		if codeOf(err) != "" {
-			continue // examine reports it
-		}
-		if doc != nil && name == "policy" {
-			doc, err = m.translatePolicy(ctx, bucket, doc)
-		}
-		if err != nil {
-			return err
-		}
-		doc = m.fit(bucket, name, adapt(name, doc))
-		// Check knows no storage classes, but a running target may have them.
-		needsClasses := name == "lifecycle" && m.From.drive == nil && bytes.Contains(doc, []byte("Transition>"))
-		if doc == nil || m.Check == nil || needsClasses {
-			continue
-		}
-		if err := m.Check(bucket, name, doc); err != nil {
-			m.refused(bucket, name, err)
-		}
-	}
-	return nil
-}
-
 // fit returns a configuration for a new store, which has neither targets nor, usually, a KMS.
 func (m *Migration) fit(bucket, name string, doc []byte) []byte {
 	switch {
@@ -366,57 +325,4 @@ func (m *Migration) leftOut(bucket, name string, err error) error {
 
 func (m *Migration) refused(bucket, name string, err error) {
 	m.find(Finding{Bucket: bucket, What: name, Reason: "the whole configuration is left out: " + err.Error()})
-}
-
-// examine reports configurations of a bucket that need a decision, or that the key of the source
-// may not read. With all it also reports what the target will probably refuse.
-func (m *Migration) examine(ctx context.Context, bucket string, all bool) error {
-	docs := map[string][]byte{}
-	var forbidden []string
-	for _, name := range slices.Concat([]string{"versioning", "object-lock", blockName, "policy"}, configurations,
-		[]string{"replication", "logging", "inventory"}) {
-		var err error
-		switch docs[name], err = m.From.get(ctx, bucket, name); {
-		case s3client.IsForbidden(err):
-			forbidden = append(forbidden, name)
-		case err != nil && codeOf(err) == "":
-			return err
-		case err != nil && all: // else configure reports it
-			m.find(Finding{Bucket: bucket, What: name, Reason: err.Error()})
-		}
-	}
-	if len(forbidden) > 0 {
-		m.find(Finding{Bucket: bucket, What: "configurations", Reason: "the key of the source may not read " +
-			strings.Join(forbidden, ", ") + ": ask the owner of the bucket, and set them in ostor"})
-	}
-	for _, c := range manual {
-		if hasElement(docs[c.name], c.element) {
-			m.find(Finding{Bucket: bucket, What: c.name, Reason: c.reason})
-		}
-	}
-	if !all {
-		return nil
-	}
-	if m.To != nil {
-		targets, err := m.To.buckets(ctx)
-		if err != nil {
-			return err
-		}
-		if slices.Contains(targets, bucket) {
-			m.find(Finding{Bucket: bucket, What: "bucket", Reason: "it exists at the target, and gets what it lacks"})
-		}
-	}
-	for name, rules := range map[string][]struct{ text, reason string }{
-		"notification": {{"<Event>", "create its targets first, with the same ARNs: docs/events.md"}},
-		"policy":       {{`"arn:aws:iam:`, "it names users: they must exist at the target with the same names"}},
-		"lifecycle":    {{"Transition>", "the target must have the storage classes of its transitions"}},
-		"encryption":   {{"aws:kms", "the target needs a key management service with the same key ids"}},
-	} {
-		for _, r := range rules {
-			if strings.Contains(string(docs[name]), r.text) && (name != "lifecycle" || m.From.drive == nil) {
-				m.find(Finding{Bucket: bucket, What: name, Reason: r.reason})
-			}
-		}
-	}
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -187,6 +188,7 @@ func TestDryRunOfServer(t *testing.T) {
 		{"lifecycle", fmt.Sprintf(rule, "<Transition><Days>1</Days></Transition>"), "must have the storage classes"},
 	} {
 		bucket := &settings{docs: map[string]string{"acl": acl, tc.name: tc.doc}}
+		var reads atomic.Int32
 		from := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			switch q := r.URL.Query(); {
 			case r.URL.Path == "/":
@@ -196,6 +198,9 @@ func TestDryRunOfServer(t *testing.T) {
 				fmt.Fprint(w, "<ListVersionsResult><IsTruncated>false</IsTruncated></ListVersionsResult>")
 			case q.Has("list-type"):
 				fmt.Fprint(w, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
+			case q.Has(tc.name):
+				reads.Add(1)
+				fallthrough
 			default:
 				bucket.ServeHTTP(w, r)
 			}
@@ -210,6 +215,9 @@ func TestDryRunOfServer(t *testing.T) {
 			}}
 		if _, err := m.DryRun(t.Context()); err != nil || len(found) != 1 || !strings.Contains(found[0], tc.want) {
 			t.Errorf("got %q and %v, want %q", found, err, tc.want)
+		}
+		if n := reads.Load(); n != 1 {
+			t.Errorf("the %s was read %d times, want once", tc.name, n)
 		}
 	}
 }

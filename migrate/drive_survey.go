@@ -145,7 +145,7 @@ func (m *Migration) beginNaming(ctx context.Context, buckets []string) error {
 // dryRunDrive is DryRun for a drive.
 func (m *Migration) dryRunDrive(ctx context.Context, buckets []string) (Report, error) {
 	for _, b := range buckets {
-		if err := errors.Join(m.examine(ctx, b, true), m.rehearse(ctx, b)); err != nil {
+		if err := m.examine(ctx, b, true); err != nil {
 			return Report{}, err
 		}
 	}

@@ -138,9 +138,6 @@ func (m *Migration) DryRun(ctx context.Context) (Report, error) {
 		if err := m.examine(ctx, b, true); err != nil {
 			return Report{}, err
 		}
-		if err := m.rehearse(ctx, b); err != nil {
-			return Report{}, err
-		}
 		if err := s3.CheckExistingBucketName(b); err != nil {
 			m.find(Finding{Bucket: b, What: "bucket", Reason: err.Error()})
 		}

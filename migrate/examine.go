@@ -1,0 +1,105 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strings"
+
+	"ostor/internal/s3client"
+)
+
+// manual are parts of configurations that need a decision. They name other places, or only MinIO
+// has them.
+var manual = []struct{ name, element, reason string }{
+	{"replication", "Rule", "its targets need keys: see ostor admin set-replication-target"},
+	{"logging", "LoggingEnabled", "set it again when the target bucket exists"},
+	{"inventory", "InventoryConfiguration", "set it again when the target bucket exists"},
+	{"lifecycle", "ExpiredObjectAllVersions", "only MinIO has ExpiredObjectAllVersions" + expireOldVersions},
+	{"lifecycle", "DelMarkerExpiration", "only MinIO has DelMarkerExpiration" + expireOldVersions},
+	{"versioning", "ExcludedPrefixes", "only MinIO excludes prefixes: ostor keeps versions of all objects"},
+	{"versioning", "ExcludeFolders", "only MinIO excludes folders: ostor keeps versions of all objects"},
+}
+
+const expireOldVersions = ", so it is left out: add a rule with NoncurrentVersionExpiration, or old versions stay"
+
+// needs are parts of configurations that work only if the target has something else.
+var needs = []struct{ name, text, reason string }{
+	{"notification", "<Event>", "create its targets first, with the same ARNs: docs/events.md"},
+	{"policy", `"arn:aws:iam:`, "it names users: they must exist at the target with the same names"},
+	{"encryption", "aws:kms", "the target needs a key management service with the same key ids"},
+}
+
+// examine reports configurations of a bucket that need a decision, or that the key of the source
+// may not read. In a dry run it also reports what the real run would change or leave out.
+func (m *Migration) examine(ctx context.Context, bucket string, dry bool) error {
+	docs := map[string][]byte{}
+	var forbidden []string
+	for _, name := range slices.Concat([]string{"versioning", "object-lock", blockName, "policy"}, configurations,
+		[]string{"replication", "logging", "inventory"}) {
+		var err error
+		switch docs[name], err = m.From.get(ctx, bucket, name); {
+		case s3client.IsForbidden(err):
+			forbidden = append(forbidden, name)
+		case err != nil && codeOf(err) == "":
+			return err
+		case err != nil && dry: // else configure reports it
+			m.find(Finding{Bucket: bucket, What: name, Reason: err.Error()})
+		}
+	}
+	if len(forbidden) > 0 {
+		m.find(Finding{Bucket: bucket, What: "configurations", Reason: "the key of the source may not read " +
+			strings.Join(forbidden, ", ") + ": ask the owner of the bucket, and set them in ostor"})
+	}
+	for _, c := range manual {
+		if hasElement(docs[c.name], c.element) {
+			m.find(Finding{Bucket: bucket, What: c.name, Reason: c.reason})
+		}
+	}
+	if !dry {
+		return nil
+	}
+	if m.To != nil {
+		targets, err := m.To.buckets(ctx)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(targets, bucket) {
+			m.find(Finding{Bucket: bucket, What: "bucket", Reason: "it exists at the target, and gets what it lacks"})
+		}
+	}
+	return m.rehearse(ctx, bucket, docs)
+}
+
+// rehearse reports what the configurations of a bucket need at the target, and those that configure
+// would change or leave out. docs has them by name.
+func (m *Migration) rehearse(ctx context.Context, bucket string, docs map[string][]byte) (err error) {
+	for _, n := range needs {
+		if bytes.Contains(docs[n.name], []byte(n.text)) {
+			m.find(Finding{Bucket: bucket, What: n.name, Reason: n.reason})
+		}
+	}
+	checked := []string{"policy", "object-lock", "notification"}
+	if m.From.drive == nil && bytes.Contains(docs["lifecycle"], []byte("Transition>")) {
+		// Check knows no storage classes, but a running target may have them.
+		m.find(Finding{Bucket: bucket, What: "lifecycle",
+			Reason: "the target must have the storage classes of its transitions"})
+	} else {
+		checked = append(checked, "lifecycle")
+	}
+	for _, name := range checked {
+		doc := docs[name]
+		if doc != nil && name == "policy" {
+			if doc, err = m.translatePolicy(ctx, bucket, doc); err != nil {
+				return err
+			}
+		}
+		if doc = m.fit(bucket, name, adapt(name, doc)); doc == nil || m.Check == nil {
+			continue
+		}
+		if err := m.Check(bucket, name, doc); err != nil {
+			m.refused(bucket, name, err)
+		}
+	}
+	return nil
+}
