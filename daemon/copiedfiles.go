@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"errors"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
@@ -47,15 +46,17 @@ func (e *Env) noteOrigin(volume, id cluster.ServiceID, o discovery.Origin, chang
 	if err == nil && changed {
 		err = discovery.PublishOrigin(e.FS, id, e.Host.ID, o)
 	}
-	if o.Suspect {
-		err = errors.Join(err, marksOf(e.FS, volume).Add(loss.Mark{Kind: loss.Copied, Service: volume}))
-	}
 	if err != nil {
 		e.Log.Warn("cannot check whether the files are a copy", logkey.Service, id.String(), logkey.Error, err)
 	}
-	if o.Suspect {
-		e.Log.Warn("the files of this service are a copy, perhaps made while it ran: objects may be unreadable; "+
-			"stop ostor and run ostor ctl fsck", logkey.Service, id.String())
+	if !o.Suspect {
+		return
+	}
+	e.Log.Warn("the files of this service are a copy, perhaps made while it ran: objects may be unreadable; "+
+		"stop ostor and run ostor ctl fsck", logkey.Service, id.String())
+	if err := marksOf(e.FS, volume).Add(loss.Mark{Kind: loss.Copied, Service: volume}); err != nil {
+		e.Log.Warn("cannot mark the store as a copy, so the status does not report it until the next start",
+			logkey.Service, id.String(), logkey.Error, err)
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ostor/discovery"
 )
 
 // A start on files that were copied from a running service warns, until they were checked. The
@@ -72,6 +74,25 @@ func TestCopiedFiles(t *testing.T) {
 	}
 	if own(e, false) { // killed: it looks like one that runs
 		t.Error(log.String())
+	}
+	e = copied("unmarked")
+	blocker := filepath.Join(e.Path, discovery.VolumeDir(v.ID), "lost") // the directory of the marks
+	if err := os.WriteFile(blocker, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	log.Reset()
+	l, err := e.Own(t.Context(), v.Names[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(l.Close(), os.Remove(blocker)); err != nil {
+		t.Fatal(err)
+	}
+	if said := log.String(); !strings.Contains(said, "cannot mark") || strings.Contains(said, "cannot check") {
+		t.Errorf("the mark cannot be written, and the log says:\n%s", said)
+	}
+	if !own(e, true) { // which also checks that this start has set the mark
+		t.Errorf("the next start has forgotten the copy:\n%s", log.String())
 	}
 	e = copied("running")
 	for range 2 { // a clean stop does not make the files whole
