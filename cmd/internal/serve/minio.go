@@ -209,7 +209,8 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 		return err
 	}
 	if configDir != "" && !s.defaultKeys { // only the search for default keys looks there
-		log.Warn("ignoring a flag of MinIO", "flag", "--config-dir", "advice", "ostor has no such setting")
+		log.Warn("ignoring a flag of MinIO", "flag", "--config-dir", "advice",
+			"ostor reads it only in the container image, for a new store that is given no root keys")
 	}
 	s.bucketDirs = true
 	return s.run(cmd)
