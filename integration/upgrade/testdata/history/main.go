@@ -22,7 +22,7 @@ func main() {
 		log.Fatal(err)
 	}
 	env := &daemon.Env{Config: config, Path: mount, FS: running.Store.FS, Log: running.Log}
-	later := func() time.Time { return time.Now().Add(time.Hour + 3*time.Minute) }
+	later := func() time.Time { return time.Now().Truncate(time.Hour).Add(time.Hour + 3*time.Minute) }
 	if err := daemon.NewRecorder(env, running.Topology, "test", later).Record(context.Background()); err != nil {
 		log.Fatal(err)
 	}
