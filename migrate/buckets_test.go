@@ -221,3 +221,41 @@ func TestDryRunOfServer(t *testing.T) {
 		}
 	}
 }
+
+// TestDryRunWithTarget: a dry run names the buckets that the target has, and lists them only once.
+func TestDryRunWithTarget(t *testing.T) {
+	t.Parallel()
+	withBuckets := func(listings *atomic.Int32, names ...string) *Store {
+		return storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch q := r.URL.Query(); {
+			case r.URL.Path == "/":
+				listings.Add(1)
+				fmt.Fprintf(w, "<ListAllMyBucketsResult><Buckets><Bucket><Name>%s</Name></Bucket></Buckets>"+
+					"</ListAllMyBucketsResult>", strings.Join(names, "</Name></Bucket><Bucket><Name>"))
+			case q.Has("versions"):
+				fmt.Fprint(w, "<ListVersionsResult><IsTruncated>false</IsTruncated></ListVersionsResult>")
+			case q.Has("list-type"):
+				fmt.Fprint(w, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
+			default:
+				w.WriteHeader(http.StatusNotFound)
+			}
+		}))
+	}
+	var listings atomic.Int32
+	var existing []string
+	m := Migration{
+		From: withBuckets(new(atomic.Int32), "logs", "photos", "videos"),
+		To:   withBuckets(&listings, "logs", "music", "videos"),
+		Found: func(f Finding) {
+			if strings.Contains(f.Reason, "exists at the target") {
+				existing = append(existing, f.Bucket)
+			}
+		},
+	}
+	if _, err := m.DryRun(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"logs", "videos"}; !slices.Equal(existing, want) || listings.Load() != 1 {
+		t.Errorf("got %q after %d listings, want %q after 1", existing, listings.Load(), want)
+	}
+}

@@ -59,16 +59,24 @@ func (m *Migration) examine(ctx context.Context, bucket string, dry bool) error 
 	if !dry {
 		return nil
 	}
-	if m.To != nil {
-		targets, err := m.To.buckets(ctx)
-		if err != nil {
-			return err
-		}
-		if slices.Contains(targets, bucket) {
-			m.find(Finding{Bucket: bucket, What: "bucket", Reason: "it exists at the target, and gets what it lacks"})
+	return m.rehearse(ctx, bucket, docs)
+}
+
+// findExisting reports those of the buckets that the target has already.
+func (m *Migration) findExisting(ctx context.Context, buckets []string) error {
+	if m.To == nil {
+		return nil
+	}
+	targets, err := m.To.buckets(ctx)
+	if err != nil {
+		return err
+	}
+	for _, b := range buckets {
+		if slices.Contains(targets, b) {
+			m.find(Finding{Bucket: b, What: "bucket", Reason: "it exists at the target, and gets what it lacks"})
 		}
 	}
-	return m.rehearse(ctx, bucket, docs)
+	return nil
 }
 
 // rehearse reports what the configurations of a bucket need at the target, and those that configure

@@ -131,6 +131,9 @@ func (m *Migration) DryRun(ctx context.Context) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	if err := m.findExisting(ctx, buckets); err != nil {
+		return Report{}, err
+	}
 	if m.From.drive != nil {
 		return m.dryRunDrive(ctx, buckets)
 	}
