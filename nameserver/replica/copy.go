@@ -167,7 +167,8 @@ func (m *Member) startTerm(id uint64) error {
 }
 
 // enterTermLocked stores this member's role in a new term, of which the partner does not know yet.
-// Only then it marks the term on the mount, so that it knows each term it has begun (invariant 4).
+// Then it marks the term on the mount. In this order, a member never finds the mark of a term that
+// it has begun itself and forgotten, which would make its own files look old (invariant 4).
 //
 // If the mark fails, this member continues alone. The partner will never hear of the term, so no
 // file has to decide that. A disk that has refused the mark would refuse that file too, and neither
