@@ -27,10 +27,10 @@ type recipe struct {
 	name       string
 	proxy      conform.Proxy
 	setUp      func(*transcript.Reader)
-	program    string // where its program from OSTOR_PROXIES goes; "" = it is Debian's
-	mtime      string // how boto3 sees the metadata mtime
-	tlsVersion bool   // policies see s3:TlsVersion
-	renewal    renewal
+	program    string  // where its program from OSTOR_PROXIES goes; "" = it is Debian's
+	mtime      string  // how boto3 sees the metadata mtime
+	tlsVersion bool    // policies see s3:TlsVersion
+	renewal    renewal // while all gateways are up
 }
 
 var recipes = []recipe{
@@ -68,7 +68,7 @@ func TestHTTPSByProxy(t *testing.T) {
 			p.step("boto3", proxied.checkBoto3)
 			p.step("conformance", proxied.checkConformance)
 			p.step("broken gateway", proxied.checkBrokenGateway)
-			p.step("renewal", func(p proxied) { p.duringRenewal(p.m, p.m.renewByTimer, p.renewal) })
+			p.step("renewal", proxied.checkRenewal)
 			if err := upload.Wait(); err != nil {
 				t.Errorf("a slow upload: %v", err)
 			}
@@ -264,4 +264,17 @@ func (p proxied) checkBrokenGateway() {
 		return err
 	})
 	p.m.run("systemctl stop broken")
+}
+
+// checkRenewal renews the certificate while two gateways are down. Short requests may fail then,
+// because a proxy that reloads forgets which gateways are down. If the recipe promises a seamless
+// renewal, it is checked too, after the two addresses have begun to forward to the real gateway.
+func (p proxied) checkRenewal() {
+	p.duringRenewal(p.m, p.m.renewByTimer, needsRetries)
+	if p.renewal != seamless {
+		return
+	}
+	p.m.run("systemd-run --unit forward --socket-property ListenStream=10.0.0.2:9000 " +
+		"--socket-property ListenStream=10.0.0.3:9000 /lib/systemd/systemd-socket-proxyd 10.0.0.1:9000")
+	p.duringRenewal(p.m, p.m.renewByTimer, seamless)
 }
