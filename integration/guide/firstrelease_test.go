@@ -58,7 +58,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	t.Logf("all hosts are upgraded, longest wait %.1f s", l.reset().Seconds())
 	s.do(steps(t, "reference/upgrades.md", "From 0.1.0")...)
 	for _, h := range s.hosts {
-		h.run("chown -R ostor: /etc/ostor")
+		h.run("chown ostor /etc/ostor/k.pem")
 		h.installUnits()
 		h.run("systemctl stop ostor-agentd.service; systemctl start ostor-agentd.service")
 		s.awaitServices(h, 11, "OS", "NS", "S3GW")
