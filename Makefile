@@ -328,12 +328,13 @@ bench-peers: program $(if $(findstring minio,$(PEERS)),$(MINIO)/minio) $(if $(fi
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers $(PEERS) -minio $(MINIO) -stores $(STORES) -rounds 5 -time 300ms \
 	  -only '$(value ONLY)' $(if $(OLD),-against $(OLD))
 
-bench-fs: build-clusterfs ## the same on a real cluster file system, with 7 services, and transfers on one connection: FS=ceph|gluster|moosefs, OLD=FILE (needs root and contrib/install-clusterfs-deps.sh)
-	@$(GO) build -o $(BIN)/bench ./integration/bench
-	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command \
-	  '$(BIN)/bench -dir "$$DIR" -bin $(BIN)/ostor -serve "--ns 4 --os 3" -only PUT-4K-16,GET-4K-16,PUT-1M-16,GET-1M-16 $(if $(OLD),-against $(OLD) -time 2s -rounds 5,-time 10s)'
-	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command \
-	  '$(BIN)/bench -dir "$$DIR" -bin $(BIN)/ostor -transfers none -wirings one -rounds 3 $(if $(OLD),-against $(OLD))'
+bench-fs: PEERS = ostor,cluster,no-md5,floor,minio$(FS_PEERS_$(FS))
+FS_PEERS_ceph = ,radosgw
+bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO and a bare program on FS=ceph|moosefs|gluster; PEERS=NAMES, ONLY=ROWS, OLD=FILE, PAGECACHE=1 (needs root, 35 GB and contrib/install-clusterfs-deps.sh)
+	@$(GO) build -o $(BIN)/ ./integration/bench ./integration/bench/floor
+	@$$([ "$$(id -u)" = 0 ] || echo sudo) env ONLY='$(value ONLY)' CEPH_ARGS=--fuse_disable_pagecache=$(if $(PAGECACHE),false,true) \
+	  $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command '$(BIN)/bench -dir "$$DIR" -fs "$$SCRIPT" -bin $(BIN)/ostor \
+	  -peers $(PEERS) -minio $(MINIO) -rounds 4 -time 1500ms -only "$$ONLY" $(if $(OLD),-against $(OLD))'
 
 bench-scale: build ## the table of large buckets: lists, versions, deletions, parts among NAMES (1000000) names
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"

@@ -8,7 +8,7 @@ install() { "$contrib/install-debs.sh" iproute2 procps "$@"; }
 
 case ${1:-} in
 "")
-  install attr ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse \
+  install attr ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse radosgw \
     moosefs-master moosefs-metalogger moosefs-chunkserver moosefs-client haproxy iputils-arping \
     glusterfs-server glusterfs-client
   ;;

@@ -37,7 +37,7 @@ func newClient(c config) *client {
 	}
 	d := &net.Dialer{Timeout: 5 * time.Second}
 	return &client{c: c, host: u.Host, http: &http.Client{Transport: &http.Transport{DialContext: d.DialContext,
-		MaxIdleConns:        256,
+		TLSClientConfig: c.https.trust(), MaxIdleConns: 256,
 		MaxIdleConnsPerHost: 256, DisableCompression: true, WriteBufferSize: 64 << 10, ReadBufferSize: 64 << 10}}}
 }
 

@@ -8,7 +8,8 @@
 //
 // With -space it measures how fast the space of deleted objects comes back. With -transfers it
 // measures uploads and downloads on one connection. With -peers it measures ostor beside MinIO,
-// SeaweedFS, Garage and nginx. With -backup it measures backups with contents.
+// SeaweedFS, Garage and nginx, or with -fs on a cluster file system beside Ceph's gateway. With
+// -backup it measures backups with contents.
 //
 // With -against OLD it compares two versions of ostor. Both servers run, and each row measures them
 // in turns. So a machine that is faster for some seconds favours neither. OLD can also be the URL
@@ -62,6 +63,8 @@ type config struct {
 	transfers, wirings string
 	// compare these servers; minio and stores are the directories of their programs
 	peers, minio, stores string
+	fs                   clusterFS
+	https                certDir
 	interrupted          <-chan struct{} // once it is closed, all requests fail
 	backup               backupConfig
 }
@@ -96,7 +99,9 @@ func main() {
 		"`DELAYS` of each read, write and sync (0s,5ms,20ms); none runs directly in -dir")
 	flag.StringVar(&c.wirings, "wirings", "one,separate,remote", "the `wirings` for -transfers")
 	flag.BoolVar(&c.processes, "processes", false, "compare one process with separate processes on one host")
-	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,minio,seaweedfs,garage,nginx")
+	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,cluster,no-md5,minio,seaweedfs,"+
+		"garage,nginx,radosgw,floor")
+	flag.StringVar((*string)(&c.fs), "fs", "", "for -peers: -dir is a mount of the cluster file system of this `SCRIPT`")
 	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
 	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")
 	c.backup.addFlags()
@@ -224,15 +229,25 @@ type row struct {
 	objects int   // to read or delete; 0: objectsOf chooses
 	uploads int64 // > 0: end early after this many PUTs
 	warm    bool  // the caller has uploaded the objects to read, and warms up the server
-	pass    int   // > 0: each object is read once, for the first, second or third time
-	rests   bool  // the memory is also measured when the load has ended
+	passes  int   // > 0: the caches are emptied, and then each object is read so often
+	pass    int   // the one of these that is measured, from 1
+	random  bool  // the passes have random keys, and one result together
+	https   bool
+	rests   bool // the memory is also measured when the load has ended
 }
 
 func (r row) name() string {
-	if r.pass > 0 {
-		return fmt.Sprintf("%s-%s-%d-pass%d", r.op, bytesName(r.size), r.conns, r.pass)
+	name := fmt.Sprintf("%s-%s-%d", r.op, bytesName(r.size), r.conns)
+	if r.https {
+		name += "-https"
 	}
-	return fmt.Sprintf("%s-%s-%d", r.op, bytesName(r.size), r.conns)
+	if r.random {
+		return name + "-random"
+	}
+	if r.passes > 0 {
+		name += fmt.Sprint("-pass", max(r.pass, 1))
+	}
+	return name
 }
 
 func (r row) prefix() string {
@@ -284,6 +299,7 @@ type result struct {
 	keys          int64
 	rss           int64
 	switches      int64
+	fs            fsLoad
 }
 
 func (r *result) print(out table, row row) {
@@ -516,7 +532,7 @@ func startIn(c *config, dir, host string) (*harness.Process, error) {
 	addr := harness.Loopback(port)
 	args := append([]string{"serve", dir, "--json", "--listen", "127.0.0.1:0", "--metrics", addr, "--local-dir",
 		host + "/local", "--run-dir", host + "/run", "--log", "warn"}, strings.Fields(c.extra)...)
-	server, err := launch(c.bin, args...)
+	server, err := launch(c.bin, append(args, c.https.flags()...)...)
 	if err != nil {
 		return nil, err
 	}

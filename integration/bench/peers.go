@@ -33,9 +33,10 @@ var peerRows = []row{
 	{op: "GET", size: 16 << 20, conns: 4, objects: 16, rests: true},
 	{op: "PUT", size: 256 << 20, conns: 1},
 	{op: "GET", size: 256 << 20, conns: 1, objects: 2},
-	{op: "GET", size: 1 << 20, conns: 8, pass: 1},
-	{op: "GET", size: 16 << 20, conns: 4, pass: 1},
-	{op: "GET", size: 256 << 20, conns: 1, pass: 1},
+	{op: "GET", size: 1 << 20, conns: 8, objects: 2048, passes: 3},
+	{op: "GET", size: 16 << 20, conns: 4, objects: 128, passes: 3},
+	{op: "GET", size: 16 << 20, conns: 4, objects: 64, passes: 3, random: true},
+	{op: "GET", size: 256 << 20, conns: 1, objects: 8, passes: 3},
 }
 
 const (
@@ -49,7 +50,7 @@ func runPeers(c config) error {
 	if err != nil {
 		return err
 	}
-	report, err := newPeerReport(peers)
+	report, err := newPeerReport(peers, c.fs != "")
 	if err != nil {
 		return err
 	}
@@ -58,15 +59,27 @@ func runPeers(c config) error {
 		all[i] = &contestant{peer: p}
 		defer all[i].stopSpare()
 	}
-	for _, r := range peerRows {
+	certs, err := newCertDir()
+	defer func() { _ = os.RemoveAll(string(certs)) }()
+	if err != nil {
+		return err
+	}
+	rows, perTurn := peerRows, turnSpace
+	if c.fs != "" {
+		rows, perTurn = clusterRows, turnSpace/2 // it keeps two copies
+	}
+	for _, r := range rows {
 		if !wanted(c.only, r.name()) {
 			continue
 		}
 		r.time, r.warm = c.time, true
+		if c.https = ""; r.https {
+			c.https = certs
+		}
 		scores := make([]score, len(peers))
 		var servers []*contestant
 		for i, s := range all {
-			if !s.static || r.op == "GET" || r.op == "HEAD" {
+			if s.only == nil || s.only(r) {
 				s.score = &scores[i]
 				servers = append(servers, s)
 			}
@@ -74,7 +87,7 @@ func runPeers(c config) error {
 		if servers == nil {
 			continue
 		}
-		if r.pass > 0 {
+		if r.passes > 0 {
 			if err := measurePasses(c, servers, r, func(r row) {
 				report.add(r, slices.Clone(scores))
 				clear(scores)
@@ -85,7 +98,7 @@ func runPeers(c config) error {
 		}
 		batch := c.rounds
 		if r.op == "PUT" {
-			r.uploads = int64(turnSpace / r.size)
+			r.uploads = int64(perTurn / r.size)
 			batch = max(1, peersSpace/turnSpace/len(servers)-1) // one turn warms up
 		}
 		for from := 0; from < c.rounds; from += batch {
@@ -167,15 +180,15 @@ func measureRest(c config, servers []*contestant) error {
 // contestant is a peer with the server and the score of the current row.
 type contestant struct {
 	peer
-	cl    *client
-	score *score
-	spare *instance // settles for the next row, which saves the wait
+	server *instance
+	cl     *client
+	score  *score
+	spare  *instance // settles for the next row, which saves the wait
 }
 
-// instance is an empty server that runs.
+// instance is a server that runs.
 type instance struct {
-	config
-	stop    func()
+	*deployment
 	settled time.Time
 }
 
@@ -197,18 +210,23 @@ func (s *contestant) start(c config) (stop func(), err error) {
 	case <-time.After(time.Until(server.settled)):
 	case <-c.interrupted: // the next request fails
 	}
-	s.cl = newClient(server.config)
+	s.server = server
+	s.connect()
 	return server.stop, nil
 }
 
+func (s *contestant) connect() {
+	s.server.c.metrics = "" // only ostor would pay for them
+	s.cl = newClient(*s.server.c)
+}
+
 func (s *contestant) newInstance(c config) (*instance, error) {
-	c.bin = s.program
-	stop, err := deploy(&c, s.run)
+	c.bin, c.randomETags = s.program, c.randomETags || s.randomETags
+	d, err := newDeployment(&c, s.run)
 	if err != nil {
 		return nil, err
 	}
-	c.metrics = "" // only ostor would pay for them
-	return &instance{c, stop, time.Now().Add(s.settles)}, nil
+	return &instance{d, time.Now().Add(s.settles)}, nil
 }
 
 func (s *contestant) stopSpare() {
@@ -273,10 +291,15 @@ func (s *contestant) resetPeak() error {
 
 func (s *contestant) measureTurn(r row) error {
 	syscall.Sync() // or this server would wait for the dirty pages of the previous one
-	res, err := measure(s.cl.c, s.cl, r)
+	var res *result
+	load, err := s.cl.c.fs.during(func() (err error) {
+		res, err = measure(s.cl.c, s.cl, r)
+		return err
+	})
 	if err != nil {
 		return err
 	}
+	res.fs = load
 	return s.record(res)
 }
 

@@ -4,48 +4,49 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"syscall"
 	"time"
 )
 
 // This file measures downloads of more than a server keeps in its own memory, as in a restore or a
-// scan of a data lake. Each pass reads every object once. Before the first one, the page cache has
-// none of them.
+// scan of a data lake. Each pass reads every object once, in a random order. Before the first pass,
+// no cache has any of them.
 
-const (
-	passBytes = 2 << 30
-	passTurns = 8 // in which the servers read a pass
-)
+const passTurns = 8 // in which the servers read a pass
 
 var passNames = [...]string{"", ", first read", ", second read", ", third read"}
 
 // measurePasses calls done when the servers have their scores for a pass. A score is the mean of
 // the whole pass, because a cache makes some turns cheaper than others.
 func measurePasses(c config, servers []*contestant, r row, done func(row)) error {
-	r.objects = passBytes / r.size
 	stop, err := startFilled(c, servers, r)
 	defer stop()
 	if err != nil {
 		return err
 	}
 	syscall.Sync()
+	if err := emptyCaches(c, servers); err != nil {
+		return err
+	}
 	for _, s := range servers {
-		if err := dropCachedPages(s.cl.c.dir); err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
-		}
 		if err := s.resetPeak(); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
-	for r.pass = 1; r.pass < len(passNames); r.pass++ {
+	for pass, keys := range keysOfPasses(r) {
+		r.pass = pass + 1
 		sums := make([]result, len(servers))
 		for r.round = range passTurns {
+			part := keys[r.round*len(keys)/passTurns : (r.round+1)*len(keys)/passTurns]
 			for turn := range servers {
 				i := (turn + r.round) % len(servers)
-				if err := servers[i].readTurn(r, &sums[i]); err != nil {
+				load, err := c.fs.during(func() error { return servers[i].readTurn(r, part, &sums[i]) })
+				if err != nil {
 					return fmt.Errorf("%s: %w", servers[i].name, err)
 				}
+				sums[i].fs.add(load)
 			}
 		}
 		for i, s := range servers {
@@ -58,16 +59,44 @@ func measurePasses(c config, servers []*contestant, r row, done func(row)) error
 	return nil
 }
 
+func emptyCaches(c config, servers []*contestant) error {
+	if c.fs != "" {
+		return c.fs.restartCold(c.mount, servers)
+	}
+	for _, s := range servers {
+		if err := dropCachedPages(s.cl.c.dir); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+	}
+	return nil
+}
+
+// keysOfPasses returns the numbers of the objects to read, for each result of a row.
+func keysOfPasses(r row) (passes [][]int) {
+	random := rand.New(rand.NewPCG(1, 1))
+	if r.random {
+		keys := make([]int, r.passes*r.objects)
+		for i := range keys {
+			keys[i] = random.IntN(r.objects)
+		}
+		return [][]int{keys}
+	}
+	for range r.passes {
+		passes = append(passes, random.Perm(r.objects))
+	}
+	return passes
+}
+
 // readTurn reads the objects of one turn, and adds the cost to sum.
-func (s *contestant) readTurn(r row, sum *result) error {
-	latency := make([]time.Duration, r.objects/passTurns)
+func (s *contestant) readTurn(r row, keys []int, sum *result) error {
+	latency := make([]time.Duration, len(keys))
 	server, client, err := s.cpuTimes()
 	if err != nil {
 		return err
 	}
 	begin := time.Now()
 	if err := parallel(r.conns, len(latency), func(i int) error {
-		path, sent := objectPath(r.prefix(), int64(r.round*len(latency)+i)), time.Now()
+		path, sent := objectPath(r.prefix(), int64(keys[i])), time.Now()
 		err := s.cl.get(context.Background(), path, r.size, io.Discard)
 		latency[i] = time.Since(sent)
 		return err

@@ -11,6 +11,7 @@ import (
 // peerReport prints the results of -peers: each row at once, and all of them as Markdown.
 type peerReport struct {
 	peers  []peer
+	onFS   bool // on a cluster file system
 	out    table
 	rows   []row
 	scores [][]score // by row and peer
@@ -19,7 +20,9 @@ type peerReport struct {
 // score is the result of a server in a row. It is empty if the server did not take part.
 type score struct {
 	rate        []float64 // requests per second, in each round
-	cpu, client []float64 // µs per request, in each round
+	cpu, client []float64 // µs per request, in each round. cpu includes a cluster file system.
+	requests    int64
+	fs          fsLoad // of these requests
 	latency     []time.Duration
 	memory      int64 // the sum of the peaks of its processes
 	rested      int64 // their memory restTime after the load; 0 = not measured
@@ -28,7 +31,9 @@ type score struct {
 func (s *score) add(res *result, memory int64) {
 	n := float64(max(res.ops, 1))
 	s.rate = append(s.rate, n/res.elapsed.Seconds())
-	s.cpu = append(s.cpu, res.cpu.Seconds()*1e6/n)
+	s.cpu = append(s.cpu, (res.cpu+res.fs.cpu).Seconds()*1e6/n)
+	s.requests += res.ops
+	s.fs.add(res.fs)
 	s.client = append(s.client, res.client.Seconds()*1e6/n)
 	s.latency = append(s.latency, res.latency...)
 	s.memory = max(s.memory, memory)
@@ -39,7 +44,7 @@ func (s *score) milliseconds(q float64) string {
 }
 
 // newPeerReport prints the versions and settings of the servers, and the titles.
-func newPeerReport(peers []peer) (*peerReport, error) {
+func newPeerReport(peers []peer, onFS bool) (*peerReport, error) {
 	for _, p := range peers {
 		version, err := p.version()
 		if err != nil {
@@ -48,8 +53,12 @@ func newPeerReport(peers []peer) (*peerReport, error) {
 		fmt.Printf("- %s: %s\n  %s\n", p.name, version, p.settings)
 	}
 	fmt.Println()
-	return &peerReport{peers: peers, out: newTable("         request\t   server\top/s\tMiB/s\tp50 ms\tp99 ms\t" +
-		"CPU µs/op\tCPU/" + peers[0].name + "\tclient µs/op\tpeak MiB\tat rest")}, nil
+	last := "at rest"
+	if onFS {
+		last = "file system µs/op\tOSD ops/op\tOSD bytes/byte"
+	}
+	return &peerReport{peers: peers, onFS: onFS, out: newTable("              request\t   server\top/s\tMiB/s\t" +
+		"p50 ms\tp99 ms\tCPU µs/op\tCPU/" + peers[0].name + "\tclient µs/op\tpeak MiB\t" + last)}, nil
 }
 
 func (p *peerReport) add(r row, scores []score) {
@@ -65,9 +74,16 @@ func (p *peerReport) add(r row, scores []score) {
 		if scores[0].cpu != nil {
 			ratio = figure(medianRatio(s.cpu, scores[0].cpu))
 		}
+		last := mebibytes(s.rested)
+		if n := float64(s.requests); p.onFS {
+			last = figure(s.fs.cpu.Seconds() * 1e6 / n)
+			if s.fs.ops > 0 {
+				last += "\t" + figure(float64(s.fs.ops)/n) + "\t" + figure(float64(s.fs.bytes)/n/float64(r.size))
+			}
+		}
 		p.out.row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s", r.name(), p.peers[i].name, figure(median(s.rate)),
 			throughput, s.milliseconds(.5), s.milliseconds(.99), figure(median(s.cpu)), ratio,
-			figure(median(s.client)), s.memory>>20, mebibytes(s.rested))
+			figure(median(s.client)), s.memory>>20, last)
 	}
 }
 
@@ -101,7 +117,14 @@ func (p *peerReport) markdown(w io.Writer, title string, cell func(score) string
 	fmt.Fprintf(w, "\n|---|%s\n", strings.Repeat("--:|", len(p.peers)))
 	for i, r := range p.rows {
 		size := strings.NewReplacer("K", " KiB", "M", " MiB").Replace(bytesName(r.size))
-		fmt.Fprintf(w, "| %s %s × %d%s |", r.op, size, r.conns, passNames[r.pass])
+		how := passNames[r.pass]
+		if r.random {
+			how = ", random keys"
+		}
+		if r.https {
+			how += ", HTTPS"
+		}
+		fmt.Fprintf(w, "| %s %s × %d%s |", r.op, size, r.conns, how)
 		for _, s := range p.scores[i] {
 			text := "-"
 			if s.rate != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -23,9 +24,11 @@ type peer struct {
 	name, program string
 	run           func(*deployment) error
 	versionArg    string
-	settings      string        // and what it syncs
-	missing       string        // what to do if there is no program
-	static        bool          // it serves files, and only GET and HEAD
+	settings      string         // and what it syncs
+	missing       string         // what to do if there is no program
+	static        bool           // it serves files
+	only          func(row) bool // the rows that it takes part in; nil = all
+	randomETags   bool
 	settles       time.Duration // between its start and the first upload
 }
 
@@ -38,6 +41,16 @@ func choosePeers(c config) (chosen []peer, err error) {
 			settings: "one process" + syncs},
 		{name: "separate", program: c.bin, run: (*deployment).separate, versionArg: "--version", missing: build,
 			settings: "agent, gateway, name server and object server" + syncs},
+		{name: "cluster", program: c.bin, run: (*deployment).remote, versionArg: "--version", missing: build,
+			settings: "separate processes, and the gateway sends and gets all bytes over TLS" + syncs},
+		{name: "no-md5", program: c.bin, run: (*deployment).serve, versionArg: "--version", missing: build,
+			randomETags: true, only: func(r row) bool { return r.op == "PUT" && isLarge(r) },
+			settings: "one process with random ETags" + syncs},
+		{name: "radosgw", program: "radosgw", run: (*deployment).radosGW, versionArg: "--version",
+			missing: "install it (apt install radosgw)", settings: "on the same OSDs, with tcp_nodelay" + syncs},
+		{name: "floor", program: filepath.Join(filepath.Dir(c.bin), "floor"), run: (*deployment).floor,
+			versionArg: "-version", missing: "make bench-fs builds it", only: isLarge,
+			settings: "only moves bytes between HTTP and the mount; syncs them before the reply"},
 		{name: "minio", program: filepath.Join(c.minio, "minio"), run: (*deployment).minIO, versionArg: "--version",
 			missing: conda, settings: "one drive; syncs files before the reply, but not their directories"},
 		{name: "seaweedfs", program: filepath.Join(c.stores, "weed"), run: (*deployment).seaweedFS,
@@ -48,13 +61,14 @@ func choosePeers(c config) (chosen []peer, err error) {
 			versionArg: "--version", missing: conda,
 			settings: "one node, LMDB, data_fsync and metadata_fsync off by default; does not sync before the reply"},
 		{name: "nginx", program: findNginx(), run: (*deployment).nginx, versionArg: "-v", static: true,
+			only:     func(r row) bool { return (r.op == "GET" || r.op == "HEAD") && !r.https },
 			missing:  "install it (apt install nginx-light)",
 			settings: "static files with sendfile, a worker for each processor; checks no signatures"},
 	}
 	for name := range strings.SplitSeq(c.peers, ",") {
 		i := slices.IndexFunc(known, func(p peer) bool { return p.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("-peers: %q is not ostor, separate, minio, seaweedfs, garage or nginx", name)
+			return nil, fmt.Errorf("-peers: there is no server %q: see -help", name)
 		}
 		if name == "ostor" {
 			chosen = slices.Insert(chosen, 0, known[i])
@@ -78,6 +92,8 @@ func choosePeers(c config) (chosen []peer, err error) {
 	}
 	return chosen, nil
 }
+
+func isLarge(r row) bool { return r.size >= 256<<10 }
 
 func findNginx() string {
 	if path, err := exec.LookPath("nginx"); err == nil {
@@ -105,9 +121,23 @@ func (d *deployment) minIO() error {
 	if err != nil {
 		return err
 	}
-	if _, err := d.launchStore(site.MinIO(context.Background(), d.c.bin)); err != nil {
+	certs := cmp.Or(string(d.c.https), d.host)
+	if _, err := d.launchStore(site.MinIO(context.Background(), d.c.bin, "--certs-dir", certs)); err != nil {
 		return err
 	}
+	return d.awaitS3()
+}
+
+func (d *deployment) floor() error {
+	site, err := d.site()
+	if err != nil {
+		return err
+	}
+	server, err := launch(d.c.bin, append(d.c.https.flags(), "-dir", site.Dir, "-listen", site.Address)...)
+	if err != nil {
+		return err
+	}
+	d.add(server, end)
 	return d.awaitS3()
 }
 
@@ -203,7 +233,7 @@ func (d *deployment) site() (stores.Site, error) {
 		return stores.Site{}, err
 	}
 	s := stores.Site{Address: harness.Loopback(port), Keys: stores.GarageKeys} // the others accept any keys
-	d.c.endpoint, d.c.access, d.c.secret = "http://"+s.Address, s.Keys.AccessKey, s.Keys.SecretKey
+	d.c.endpoint, d.c.access, d.c.secret = d.c.https.url(s.Address), s.Keys.AccessKey, s.Keys.SecretKey
 	s.Dir, err = filepath.Abs(d.dir)
 	return s, err
 }

@@ -38,9 +38,18 @@ type deployment struct {
 	host     string // for files that belong to this host
 	running  []*harness.Process
 	cleanups []func() // run in reverse order
+	purge    func()   // removes objects that are not in dir; may be nil
 }
 
 func deploy(c *config, run func(*deployment) error) (stop func(), err error) {
+	d, err := newDeployment(c, run)
+	if err != nil {
+		return nil, err
+	}
+	return d.stop, nil
+}
+
+func newDeployment(c *config, run func(*deployment) error) (_ *deployment, err error) {
 	d := &deployment{c: c}
 	defer func() {
 		if err != nil {
@@ -53,14 +62,19 @@ func deploy(c *config, run func(*deployment) error) (stop func(), err error) {
 	if d.host, err = os.MkdirTemp("", "ostor-host-"); err != nil {
 		return nil, err
 	}
+	return d, d.boot(run)
+}
+
+// boot starts the processes, for the first time or after halt.
+func (d *deployment) boot(run func(*deployment) error) error {
 	if err := run(d); err != nil {
-		return nil, err
+		return err
 	}
-	c.dir, c.pids = d.dir, nil
+	d.c.dir, d.c.pids = d.dir, nil
 	for _, p := range d.running {
-		c.pids = append(c.pids, family(p.Pid())...)
+		d.c.pids = append(d.c.pids, family(p.Pid())...)
 	}
-	return d.stop, nil
+	return nil
 }
 
 // add notes a process of the server, and how to end it.
@@ -69,9 +83,18 @@ func (d *deployment) add(p *harness.Process, end func(*harness.Process)) {
 	d.cleanups = append(d.cleanups, func() { end(p) })
 }
 
-func (d *deployment) stop() {
+// halt ends the processes, and keeps their data.
+func (d *deployment) halt() {
 	for _, clean := range slices.Backward(d.cleanups) {
 		clean()
+	}
+	d.running, d.cleanups = nil, nil
+}
+
+func (d *deployment) stop() {
+	d.halt()
+	if d.purge != nil {
+		d.purge()
 	}
 	_ = os.RemoveAll(d.dir)
 	_ = os.RemoveAll(d.host)
@@ -90,7 +113,8 @@ func (d *deployment) separate() error {
 	if err != nil {
 		return err
 	}
-	if err := d.launch("ostor-agentd", d.host, append(strings.Fields(d.c.extra), "--gateway", address)); err != nil {
+	if err := d.launch("ostor-agentd", d.host,
+		slices.Concat(strings.Fields(d.c.extra), d.c.https.flags(), []string{"--gateway", address})); err != nil {
 		return err
 	}
 	return d.awaitS3()
@@ -110,7 +134,8 @@ func (d *deployment) remote() error {
 		slices.Concat(secure, []string{"--rpc", "127.0.0.1:0"}, strings.Fields(d.c.extra))); err != nil {
 		return err
 	}
-	if err := d.launch("ostor-s3gw", d.host+"/other", append(secure, "--listen", address)); err != nil {
+	if err := d.launch("ostor-s3gw", d.host+"/other",
+		slices.Concat(secure, d.c.https.flags(), []string{"--listen", address})); err != nil {
 		return err
 	}
 	return d.awaitS3()
@@ -118,14 +143,16 @@ func (d *deployment) remote() error {
 
 // initVolume makes the volume and its first user, and chooses the address of the gateway.
 func (d *deployment) initVolume() (address string, err error) {
-	server, err := startIn(d.c, d.dir, d.host)
-	if err != nil {
-		return "", err
+	if d.c.dir != d.dir { // or this is a restart
+		server, err := startIn(d.c, d.dir, d.host)
+		if err != nil {
+			return "", err
+		}
+		end(server)
 	}
-	end(server)
 	port, err := harness.FindPort()
 	address = harness.Loopback(port)
-	d.c.endpoint, d.c.metrics = "http://"+address, ""
+	d.c.endpoint, d.c.metrics = d.c.https.url(address), ""
 	return address, err
 }
 
@@ -152,9 +179,10 @@ func (d *deployment) awaitS3() error {
 			return err
 		})
 	}
-	err := put("/ready", nil)
+	bucket := fmt.Sprint("/ready", time.Now().UnixNano()) // new also after a restart
+	err := put(bucket, nil)
 	if err == nil {
-		err = put("/ready/object", make([]byte, 64<<10))
+		err = put(bucket+"/object", make([]byte, 64<<10))
 	}
 	if err != nil {
 		return fmt.Errorf("the server does not serve: %w", err)

@@ -23,6 +23,7 @@ keyring = $BASE/keyring
 osd pool default size = 2
 osd pool default min size = 1
 osd pool default pg autoscale mode = off
+osd pool default pg num = 8
 osd crush chooseleaf type = 0
 mon data avail crit = 1
 mon data avail warn = 2
@@ -43,7 +44,7 @@ mds data = $BASE/mds
 osd data = $BASE/osd\$id
 osd objectstore = bluestore
 osd memory target = 939524096
-bluestore block size = 8589934592
+bluestore block size = 17179869184
 [client]
 fuse default permissions = false
 E
@@ -71,6 +72,7 @@ E
 
 # Each client has a pid file of its own, because one that was killed may still hold the lock of its file.
 mount_host() { ceph-fuse $c --id admin --pid-file="$BASE/run/client$$.pid" "$1"; }
+drop_caches() { umount "$1" && ceph $c tell 'osd.*' cache drop && mount_host "$1"; }
 signal_metadata() { kill -"$1" "$(cat "$BASE/run/mds.m.pid")"; }
 lose_storage() { kill -9 "$(cat "$BASE/run/osd.1.pid")"; }
 return_storage() { ceph-osd $c -i 1; }

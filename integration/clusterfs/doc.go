@@ -67,6 +67,7 @@
 //
 //	up                      start all servers
 //	mount_host DIR          mount the file system
+//	drop_caches DIR         mount it again, and empty the caches of the storage servers (not NFS)
 //	signal_metadata SIGNAL  send a signal to the metadata server, if there is one
 //	lose_storage            kill a storage server
 //	return_storage          start it again

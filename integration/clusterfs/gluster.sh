@@ -18,6 +18,11 @@ mount_host() {
   glusterfs --volfile-server="$IP" --volfile-id=gv0 --log-file="$BASE/log/mount.log" "$1"
   until mountpoint "$1"; do sleep 0.1; done
 }
+drop_caches() {
+  umount "$1"
+  find "$BASE"/brick? -type f -size +3k -exec dd if={} iflag=nocache count=0 status=none ';'
+  mount_host "$1"
+}
 lose_storage() { kill -9 "$(pgrep -f "brick-name $BASE/brick3")"; }
 return_storage() { $g volume start gv0 force; }
 used() { du -s -B1 "$1" | cut -f1; }

@@ -41,6 +41,11 @@ E
 }
 
 mount_host() { mfsmount -H "$IP" -P 9421 "$1"; }
+drop_caches() {
+  umount "$1"
+  find "$BASE"/hdd? -name '*.mfs' -exec dd if={} iflag=nocache count=0 status=none ';'
+  mount_host "$1"
+}
 signal_metadata() { kill -"$1" "$(pgrep -f "$BASE/mfsmaster.cfg")"; }
 lose_storage() { kill -9 "$(pgrep -f mfschunkserver2.cfg)"; }
 return_storage() { mfschunkserver -c "$BASE/mfschunkserver2.cfg" start; }

@@ -1,0 +1,195 @@
+//go:build linux
+
+// Command floor moves bytes between HTTP and a mount, and does nothing else. It shows what a large
+// PUT or GET costs at least. It checks no signature, computes no checksum, and keeps its names in
+// memory until it stops. It syncs the bytes of a PUT before it replies.
+//
+// These ways were the cheapest on ceph-fuse:
+//
+//   - All writes go through the mount's cache, with one sync at the end.
+//   - A large object has its own file, and is read in order. So the mount reads ahead, but never in
+//     vain.
+//   - Smaller objects are appended to open files, which saves calls to the metadata server. They
+//     are read with O_DIRECT, which reads nothing ahead.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"log"
+	"net/http"
+	"os"
+	"os/signal"
+	"runtime"
+	"strconv"
+	"sync"
+	"syscall"
+
+	"ostor/fsbackend"
+)
+
+const (
+	pieceBytes   = 1 << 20
+	ownFileBytes = 4 << 20
+	sharedFiles  = 16
+)
+
+func main() {
+	dir := flag.String("dir", "", "the `directory` for the objects")
+	listen := flag.String("listen", "", "the `address` to serve")
+	cert := flag.String("https-cert", "", "serve HTTPS with this certificate `file`")
+	key := flag.String("https-key", "", "the `file` with its key")
+	version := flag.Bool("version", false, "print the version of Go")
+	flag.Parse()
+	if *version {
+		fmt.Println(runtime.Version())
+	} else if err := run(*dir, *listen, *cert, *key); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(dir, listen, cert, key string) error {
+	s, err := open(dir)
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	server := &http.Server{Addr: listen, Handler: s}
+	context.AfterFunc(ctx, func() { _ = server.Close() })
+	if cert == "" {
+		err = server.ListenAndServe()
+	} else {
+		err = server.ListenAndServeTLS(cert, key)
+	}
+	if !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return s.saveNames()
+}
+
+type store struct {
+	dir     string
+	writers chan *os.File       // shared files that no PUT uses
+	readers map[string]*os.File // of the shared files
+
+	mu    sync.Mutex
+	names map[string]place
+}
+
+type place struct {
+	File         string
+	Offset, Size int64
+}
+
+func open(dir string) (*store, error) {
+	s := &store{dir: dir, writers: make(chan *os.File, sharedFiles), readers: map[string]*os.File{},
+		names: map[string]place{}}
+	for i := range sharedFiles {
+		f, err := os.OpenFile(fmt.Sprint(dir, "/shared", i), os.O_WRONLY|os.O_CREATE, 0o600)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := f.Seek(0, io.SeekEnd); err != nil {
+			return nil, err
+		}
+		s.writers <- f
+		if s.readers[f.Name()], err = os.OpenFile(f.Name(), os.O_RDONLY|syscall.O_DIRECT, 0); err != nil {
+			return nil, err
+		}
+	}
+	names, err := os.ReadFile(dir + "/names")
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return s, json.Unmarshal(names, &s.names)
+}
+
+func (s *store) saveNames() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	names, err := json.Marshal(s.names)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(s.dir+"/names", names, 0o600)
+}
+
+func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var err error
+	if r.Method == http.MethodPut {
+		err = s.put(r.URL.Path, r.Body, r.ContentLength)
+	} else {
+		err = s.get(r.URL.Path, w)
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+}
+
+func (s *store) put(name string, body io.Reader, size int64) (err error) {
+	var f *os.File
+	if size < ownFileBytes {
+		f = <-s.writers
+		defer func() { s.writers <- f }()
+	} else {
+		if f, err = os.CreateTemp(s.dir, "own"); err != nil {
+			return err
+		}
+		defer f.Close()
+	}
+	offset, err := f.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return err
+	}
+	if err := copyPieces(f, body, size); err != nil {
+		return err
+	}
+	if err := syscall.Fdatasync(int(f.Fd())); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.names[name] = place{f.Name(), offset, size}
+	return nil
+}
+
+func (s *store) get(name string, w http.ResponseWriter) (err error) {
+	s.mu.Lock()
+	p := s.names[name]
+	s.mu.Unlock()
+	f := s.readers[p.File]
+	if f == nil {
+		if f, err = os.Open(p.File); err != nil {
+			return err
+		}
+		defer f.Close()
+	}
+	w.Header().Set("Content-Length", strconv.FormatInt(p.Size, 10))
+	return copyPieces(w, io.NewSectionReader(f, p.Offset, p.Size), p.Size)
+}
+
+var buffers = sync.Pool{New: func() any { return new(fsbackend.AlignedBuffer(pieceBytes)) }}
+
+// copyPieces is io.CopyN with full buffers.
+func copyPieces(w io.Writer, r io.Reader, size int64) error {
+	buf := buffers.Get().(*[]byte)
+	defer buffers.Put(buf)
+	for ; size > 0; size -= pieceBytes {
+		b := (*buf)[:min(size, pieceBytes)]
+		if _, err := io.ReadFull(r, b); err != nil {
+			return err
+		}
+		if _, err := w.Write(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
