@@ -32,6 +32,7 @@ type conn struct {
 	nc     net.Conn
 	rw     net.Conn // nc, for reading and for writing single buffers
 	tls    bool
+	below  *socket.Conn    // carries TLS; nil = something else does
 	plain  bool            // payloads need no checksum, because this is a unix socket or TLS
 	raw    syscall.RawConn // nil: we cannot ask whether there is something to read
 	br     *bufio.Reader
@@ -54,9 +55,10 @@ var writeBuffers = sync.Pool{New: func() any { return new([writeBufferBytes]byte
 
 func newConn(nc net.Conn) *conn {
 	c := &conn{nc: nc, rw: nc, poll: make([]unix.PollFd, 1)}
-	switch nc.(type) {
+	switch t := nc.(type) {
 	case *tls.Conn:
 		c.tls, c.plain = true, true
+		c.below, _ = t.NetConn().(*socket.Conn)
 	case *net.UnixConn:
 		c.rw, c.plain = socket.Wrap(nc), true
 	}
@@ -159,6 +161,9 @@ func (c *conn) writeOut(payload []byte) (err error) {
 	case len(payload) == 0:
 		_, err = c.rw.Write(c.wbuf[:c.wlen])
 	case c.tls:
+		if c.below != nil {
+			c.below.Expect(c.wlen + len(payload))
+		}
 		if _, err = c.nc.Write(c.wbuf[:c.wlen]); err == nil {
 			_, err = c.nc.Write(payload)
 		}

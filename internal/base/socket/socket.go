@@ -30,6 +30,10 @@ type Conn struct {
 	tcp     *net.TCPConn    // nil = another kind
 	in, out call
 	waiting atomic.Bool // the kernel keeps bytes back: see WriteMore
+
+	// See Expect. out.mu guards these.
+	expected int
+	gathered []byte
 }
 
 // call has the arguments and results of a system call. So it needs no allocation.
@@ -107,9 +111,16 @@ func (s *Conn) write(p []byte, more bool) (int, error) {
 		return s.Conn.Write(p)
 	}
 	s.waiting.Store(false)
+	s.out.mu.Lock()
+	defer s.out.mu.Unlock()
+	if s.expected > 0 {
+		return s.gatherLocked(p)
+	}
+	return s.writeLocked(p, more)
+}
+
+func (s *Conn) writeLocked(p []byte, more bool) (int, error) {
 	c := &s.out
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	if c.needsOrdinary(p) {
 		return s.Conn.Write(p)
 	}

@@ -1,0 +1,42 @@
+package socket
+
+import "sync"
+
+// gatherBytes holds eight full records of TLS, and a short one.
+const gatherBytes = 132 << 10
+
+var gatherBuffers = sync.Pool{New: func() any { return new([gatherBytes]byte) }}
+
+// Expect promises that writes of at least n bytes follow at once. The connection joins them, and
+// has sent them all when the write of the last promised byte returns. This is for TLS, which writes
+// each 16 KiB on its own.
+func (s *Conn) Expect(n int) {
+	s.out.mu.Lock()
+	defer s.out.mu.Unlock()
+	s.expected = n
+}
+
+// gatherLocked writes p, or keeps it while more is expected.
+func (s *Conn) gatherLocked(p []byte) (int, error) {
+	if s.gathered == nil {
+		s.gathered = gatherBuffers.Get().(*[gatherBytes]byte)[:0]
+	}
+	s.expected -= len(p)
+	var err error
+	for rest := p; len(rest) > 0 && err == nil; {
+		n := min(len(rest), gatherBytes-len(s.gathered))
+		s.gathered, rest = append(s.gathered, rest[:n]...), rest[n:]
+		if len(rest) > 0 || s.expected <= 0 {
+			_, err = s.writeLocked(s.gathered, false)
+			s.gathered = s.gathered[:0]
+		}
+	}
+	if err != nil || s.expected <= 0 {
+		gatherBuffers.Put((*[gatherBytes]byte)(s.gathered[:gatherBytes]))
+		s.gathered, s.expected = nil, 0
+	}
+	if err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
