@@ -48,6 +48,7 @@ type Body struct {
 	crc64     uint64
 
 	sumMD5    [md5.Size]byte // random bytes when md5 is nil
+	owesMD5   bool           // sumMD5 is left to ETag, so that the bytes are stored while they are hashed
 	sumSHA256 [sha256.Size]byte
 	value     []byte // the computed checksum
 }
@@ -275,10 +276,12 @@ func (b *Body) Compute(a ChecksumAlgorithm) error {
 // before the first Read. When a Content-MD5 or a checksum needs the MD5, it changes nothing: the
 // MD5 is the ETag.
 func (b *Body) RandomETag() {
-	if !b.hasMD5 && b.algorithm != ChecksumMD5 {
+	if !b.verifiesMD5() {
 		b.md5 = nil
 	}
 }
+
+func (b *Body) verifiesMD5() bool { return b.hasMD5 || b.algorithm == ChecksumMD5 }
 
 // UseMD5 makes the Body compute its MD5 with h, a new hash. It changes nothing after the first
 // bytes, or when the Body needs no MD5.
@@ -379,10 +382,13 @@ func (b *Body) finish() error {
 			b.want = c.Value
 		}
 	}
-	if b.md5 != nil {
-		b.md5.Sum(b.sumMD5[:0])
-	} else {
+	switch {
+	case b.md5 == nil:
 		rand.Read(b.sumMD5[:]) // never fails
+	case b.verifiesMD5():
+		b.md5.Sum(b.sumMD5[:0])
+	default:
+		b.owesMD5 = true
 	}
 	if b.sha256 != nil {
 		b.sha256.Sum(b.sumSHA256[:0])
@@ -420,7 +426,11 @@ func (b *Body) finish() error {
 // ETag returns the ETag of an object with this body, without quotes: its MD5 in hex, or a random
 // ETag.
 func (b *Body) ETag() string {
-	etag := hex.EncodeToString(b.sumMD5[:])
+	sum := b.sumMD5[:]
+	if b.owesMD5 {
+		sum = b.md5.Sum(nil)
+	}
+	etag := hex.EncodeToString(sum)
 	if b.md5 == nil {
 		etag += randomSuffix
 	}

@@ -129,7 +129,7 @@ func (r ETagRule) Of(body *s3.Body) string {
 }
 
 // hashApartBytes is the size from which package md5lanes saves more than its copy costs.
-const hashApartBytes = 1 << 20
+const hashApartBytes = 256 << 10
 
 // HashApart lets other goroutines compute the MD5 of a body of about size bytes, if that is faster.
 // Call it before the first read, and end after the last.
