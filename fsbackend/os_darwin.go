@@ -84,3 +84,6 @@ func fileSystemType(int) string { return "" }
 
 // asUser is not available, so root gives a new name away in a second step.
 func asUser(int, int, func() error) error { return errors.ErrUnsupported }
+
+// bypassPageCache is only needed for a mount that checkMount refuses.
+func bypassPageCache(int) error { return unix.ENOTSUP }

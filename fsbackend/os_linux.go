@@ -100,3 +100,11 @@ func openDirect(_ *osHandle, fd int) (int, error) {
 	mode = mode&(unix.O_ACCMODE|unix.O_DSYNC) | unix.O_DIRECT | unix.O_CLOEXEC
 	return unix.Open(fmt.Sprintf("/proc/self/fd/%d", fd), mode, 0)
 }
+
+// bypassPageCache keeps a file of ceph-fuse out of the kernel's cache. ceph-fuse goes on using its
+// own cache, because it looks only at the flags with which the file was opened. FUSE demands no
+// alignment.
+func bypassPageCache(fd int) error {
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_DIRECT)
+	return err
+}

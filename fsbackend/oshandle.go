@@ -25,6 +25,9 @@ type osHandle struct {
 func (o *osFS) newHandle(fd int, name string, writable bool) (*osHandle, error) {
 	f := os.NewFile(uintptr(fd), name)
 	raw, err := f.SyscallConn()
+	if err == nil && o.kind == cephFUSE {
+		err = bypassPageCache(fd)
+	}
 	if err != nil {
 		_ = f.Close()
 		return nil, pathError("open", name, err)

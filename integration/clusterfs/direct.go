@@ -23,8 +23,8 @@ func reportDirectWrites(mount string) int {
 }
 
 // checkDirectWrites overwrites a part of a file past the cache and reads it through the cache,
-// several times. On ceph-fuse such a read always returns the old bytes, unless fsbackend notices it
-// and writes through the cache.
+// several times. On ceph-fuse such a read always returns the old bytes, so fsbackend must write
+// through the cache there.
 func checkDirectWrites(mount string) (hidden bool, err error) {
 	fsys, err := fsbackend.NewOS(mount)
 	if err != nil {

@@ -139,7 +139,9 @@ func TestOnClusterFileSystem(t *testing.T) {
 	}
 	if filepath.Base(script) == "ceph.sh" { // DIR is a mount with the default options
 		s.mounts = []string{filepath.Join(os.Getenv("DIR"), filepath.Base(s.mounts[0]))}
-		s.addHost().refuses(joinCommand, "--fuse_disable_pagecache=true")
+		if out := s.addHost().run(joinCommand + " --dry-run 2>&1"); !strings.Contains(out, "fuse_disable_pagecache") {
+			t.Errorf("no advice about the page cache:\n%s", out)
+		}
 	}
 	s.hosts[0].awaitHosts("host1 up replica, host2 up replica, host3 up replica")
 }

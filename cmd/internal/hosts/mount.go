@@ -76,8 +76,8 @@ func (s *Setup) tryFile(dir, kind string, user *serviceUser) error {
 			time.Since(info.ModTime()).Abs().Round(time.Second))
 	}
 	if strings.Contains(kind, "ceph-fuse") && usesPageCache(f) {
-		problems = append(problems, refuse("ceph-fuse uses the page cache, which can deadlock the mount: mount it "+
-			"again with --fuse_disable_pagecache=true"))
+		s.note("ceph-fuse uses the page cache. ostor bypasses it, but another program that reads the store's files " +
+			"can deadlock the mount. To prevent that, mount it with --fuse_disable_pagecache=true.")
 	}
 	if err := f.Chown(int(user.Uid), -1); err != nil {
 		problems = append(problems, refuse("root cannot give files in %s to the user ostor (%v): export the file "+

@@ -1,0 +1,74 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/fsbackend"
+)
+
+// checkNoDeadlock reads files on one mount while the other mount opens them for writing. Reads
+// through the page cache deadlock ceph-fuse within a few dozen files.
+func checkNoDeadlock(writerMount, readerMount string) error {
+	writer, err := fsbackend.NewOS(writerMount)
+	if err != nil {
+		return err
+	}
+	reader, err := fsbackend.NewOS(readerMount)
+	if err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	go func() { // a read that hangs ends with the namespaces
+		var files errgroup.Group
+		files.SetLimit(4)
+		for i := range 100 {
+			files.Go(func() error { return readWhileOpened(writer, reader, fmt.Sprint("deadlock", i)) })
+		}
+		ended <- files.Wait()
+	}()
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(patience):
+		return errors.New("a read hangs since another host has opened its file")
+	}
+}
+
+func readWhileOpened(writer, reader fsbackend.FS, name string) error {
+	const size = 4 << 20
+	writeLastByte := func(f fsbackend.File, err error) error {
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		if _, err := f.WriteAt([]byte{1}, size-1); err != nil {
+			return err
+		}
+		return f.Sync()
+	}
+	if err := writeLastByte(writer.Create(name)); err != nil {
+		return err
+	}
+	f, err := reader.OpenRead(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var both errgroup.Group
+	both.Go(func() error {
+		time.Sleep(rand.N(20 * time.Millisecond))
+		return writeLastByte(writer.Open(name))
+	})
+	both.Go(func() error {
+		_, err := f.ReadAt(make([]byte, size), 0)
+		return err
+	})
+	return both.Wait()
+}
