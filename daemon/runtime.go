@@ -94,9 +94,9 @@ func (c *Config) spoolBytes() int64 {
 }
 
 // bufferBytes returns the memory of an object server for reads and writes that are under way. A
-// network has longer waits to cover than a disk.
+// network has longer waits to cover than a disk, but ceph-fuse covers them with its own cache.
 func (e *Env) bufferBytes() int64 {
-	if fsbackend.OnLocalDisk(e.FS) && e.Config.Memory == 0 {
+	if (fsbackend.OnLocalDisk(e.FS) || fsbackend.OnCephFUSE(e.FS)) && e.Config.Memory == 0 {
 		return 48 << 20
 	}
 	return min(max(e.Config.memoryLimit()/32, 48<<20), 128<<20)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ostor/fsbackend/store"
-	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
@@ -47,13 +46,7 @@ func (s *Server) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 func (s *Server) createSmall(ctx context.Context, id cluster.ObjectID, size int64,
 	body io.Reader) (cluster.ObjectInfo, error) {
 	data := make([]byte, size)
-	if err := readBody(body, data); err != nil {
-		return cluster.ObjectInfo{}, err
-	}
-	if err := expectEnd(body); err != nil {
-		return cluster.ObjectInfo{}, err
-	}
-	if err := ctx.Err(); err != nil {
+	if err := readWhole(ctx, body, data); err != nil {
 		return cluster.ObjectInfo{}, err
 	}
 	rec, err := s.buildSmall(data, time.Now())
@@ -79,13 +72,7 @@ func (s *Server) buildSmall(data []byte, created time.Time) (*recordBuilder, err
 		rec.addBlock(a)
 		block := rest[:min(int64(len(rest)), k.BlockBytes())]
 		rest = rest[len(block):]
-		for len(block) > 0 {
-			c := block[:min(len(block), pools.ChunkBytes)]
-			block = block[len(c):]
-			crc := checksum.CRC32C(c)
-			rec.addChecksum(crc)
-			rec.head.CRC = pools.AppendChunkCRC(rec.head.CRC, crc, c)
-		}
+		rec.addPayload(0, block)
 	}
 	return rec, nil
 }
@@ -183,6 +170,17 @@ func (s *Server) commitBlocks(ctx context.Context, free func(), fn func(*store.T
 		free()
 	}
 	return err
+}
+
+// readWhole reads a body that must have exactly the length of b.
+func readWhole(ctx context.Context, body io.Reader, b []byte) error {
+	if err := readBody(body, b); err != nil {
+		return err
+	}
+	if err := expectEnd(body); err != nil {
+		return err
+	}
+	return ctx.Err()
 }
 
 // readBody fills b. It returns fault.Truncated when the body ends before that.

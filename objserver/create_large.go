@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/trace"
@@ -35,6 +33,11 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	}
 	if err := s.checkNew(ctx, id); err != nil {
 		return cluster.ObjectInfo{}, err
+	}
+	if s.isMedium(size) {
+		if buf := s.bufs.tryBig(0); buf != nil {
+			return s.createMedium(ctx, id, size, body, buf)
+		}
 	}
 	shape := head{Size: size, Striped: size >= minStriped && s.stripes.pay()}
 	split := shape.split()
@@ -116,8 +119,13 @@ func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Rea
 	return headers, expectEnd(body)
 }
 
+// mountFlushes reports whether a write only copies to a bounded cache, which the mount sends on by
+// itself. Writes in order then reach its servers in the largest pieces, and an early sync would only
+// cut these. Uploads still need different files, because a sync blocks the writes of its file.
+func (w *largeWriter) mountFlushes() bool { return w.s.mount.cephFUSE != nil }
+
 func (w *largeWriter) reserve(k pools.Pool) (a pools.Addr, started func(), err error) {
-	if k.BlockBytes() >= bigBuffer && w.s.writes.slow() {
+	if k.BlockBytes() >= bigBuffer && (w.s.writes.slow() || w.mountFlushes()) {
 		return w.s.pools.ReserveApart(k)
 	}
 	a, err = w.s.pools.Reserve(k)
@@ -140,12 +148,7 @@ func (w *largeWriter) writeBlock(ctx context.Context, a pools.Addr, length int64
 			w.s.bufs.put(buf)
 			return 0, err
 		}
-		for c := range slices.Chunk(b, pools.ChunkBytes) {
-			sum := checksum.CRC32C(c)
-			w.rec.addChecksum(sum)
-			crc = pools.AppendChunkCRC(crc, sum, c)
-			w.rec.head.CRC = pools.AppendChunkCRC(w.rec.head.CRC, sum, c)
-		}
+		crc = w.rec.addPayload(crc, b)
 		if err := w.writePiece(a, off, buf, len(b)); err != nil {
 			return 0, err
 		}
@@ -183,7 +186,7 @@ func (w *largeWriter) writePiece(a pools.Addr, off int64, buf *[]byte, n int) er
 		}
 		w.s.bufs.put(buf)
 	}
-	if !w.s.writes.slow() {
+	if !w.s.writes.slow() || w.mountFlushes() {
 		defer written()
 		return w.out.WriteBlock(a, off, (*buf)[:n])
 	}
@@ -218,7 +221,7 @@ func (w *largeWriter) waitAll() (first error) {
 // them and the last flush has ended. In the last block it would only delay the last sync.
 func (w *largeWriter) flushIfDue(n int) {
 	w.dirty, w.left = w.dirty+int64(n), w.left-int64(n)
-	if w.dirty < flushBytes || w.left < pools.MaxBlockBytes {
+	if w.dirty < flushBytes || w.left < pools.MaxBlockBytes || w.mountFlushes() {
 		return
 	}
 	if w.flush != nil {

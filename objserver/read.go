@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ostor/fsbackend"
 	"ostor/fsbackend/store"
 	"ostor/internal/base/checksum"
 	"ostor/internal/base/verified"
@@ -298,7 +299,8 @@ type reader struct {
 
 // blockReader is a *pools.Pools or a *pools.Reader.
 type blockReader interface {
-	Load(c pools.Cache, a pools.Addr, o cluster.ObjectID, off int64, b, crcs []byte) (verified.Bytes, error)
+	LoadBy(first fsbackend.ReadFunc, a pools.Addr, o cluster.ObjectID, off int64, b, crcs []byte) (
+		verified.Bytes, error)
 }
 
 // write writes b to a client. It is the only way out for the bytes of an object.
@@ -319,6 +321,7 @@ type piece struct {
 	crcs       []byte
 	skip, take int // the requested bytes are the take bytes behind the first skip bytes
 	cache      pools.Cache
+	turn       *spanRead // nil = it is in no span
 }
 
 // rangeReader writes one range of an object to a client.
@@ -330,6 +333,9 @@ type rangeReader struct {
 	at, end int64 // rest of the range, in the object
 	sent    int64 // run has written the bytes before this one
 	failed  bool  // run could not read the next ones
+
+	span      *span         // of the last piece, or nil
+	lastWrite time.Duration // that the client took for a piece
 }
 
 // source is the part of a rangeReader that its goroutines need.

@@ -15,7 +15,8 @@ import (
 )
 
 // Pieces of minFrameBytes or more are read past the page cache, which saves one copy of two. Only
-// those that were read before go through it, unless the mount is a fast disk (mountSpeed).
+// those that were read before go through it, unless the mount is a fast disk (mountSpeed) or
+// ceph-fuse (read_span.go).
 
 // pieceBytes is how many bytes are read from the page cache, verified and written at a time while
 // the mount is fast. They stay in the second-level cache of the processor between these steps.
@@ -30,6 +31,7 @@ type fetch struct {
 	buf   *[]byte
 	frame *frame
 
+	span    *span           // that the read is in, or nil
 	fills   bool            // the frame is new, and the read fills it
 	result  readResult      // has only the bytes for a frame that was cached
 	running chan readResult // has the result instead if another goroutine reads; capacity 1
@@ -57,7 +59,7 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 	defer func() { r.abandon(queue) }()
 	r.sent = r.at
 	for first := true; ; first = false {
-		for r.at < r.end && (len(queue) == 0 || r.at-r.sent < int64(window) && r.reading.hasRoom()) {
+		for r.at < r.end && (len(queue) == 0 || r.mayReadAhead(window)) {
 			f, ok, err := r.begin(window >= pieceBytes, len(queue) > 0)
 			if err != nil {
 				return err
@@ -79,15 +81,24 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 		if r.sent += int64(f.take); r.sent == r.end {
 			return nil
 		}
+		r.lastWrite = time.Since(begin)
 		if !first || window <= readahead.Start { // the first write of a later part waits for its turn
-			window.Observe(f.take, f.result.took, time.Since(begin))
+			window.Observe(f.take, f.result.took, r.lastWrite)
 		}
 		r.release(f)
+		r.leaveSpan(f.span)
 		queue = slices.Delete(queue, 0, 1)
 		if err := interrupted(ctx); err != nil {
 			return err
 		}
 	}
+}
+
+func (r *rangeReader) mayReadAhead(window readahead.Window) bool {
+	if r.span != nil {
+		window = min(window, readahead.Start) // ceph-fuse reads ahead itself
+	}
+	return r.at-r.sent < int64(window) && r.reading.hasRoom()
 }
 
 // begin fetches the next bytes of the range. With overlap it does not wait for the mount. ahead
@@ -109,10 +120,11 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	if skip, length := r.restOfFrame(); len(b) == frameBytes && min(length, r.end-r.at) >= minFrameBytes {
 		key := r.frameKey(r.at - skip)
 		again := r.cache.seenBefore(key)
-		if !again || r.mount.isFast() {
+		if !again || r.mount.isFast() || r.mount.cephFUSE != nil {
 			cache = pools.Direct
 		}
-		if skip == 0 && length <= r.end-r.at {
+		// ceph-fuse keeps a first read in its own cache.
+		if skip == 0 && length <= r.end-r.at && (again || r.mount.cephFUSE == nil) {
 			f.frame = r.cache.admit(key, again)
 		}
 	}
@@ -121,12 +133,16 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	} else if cache == pools.Cached && !elsewhere {
 		b = b[:min(len(b), pieceBytes)]
 	}
+	at := r.at
 	p, err := r.next(int64(len(b)))
 	if err != nil {
 		r.release(&f)
 		return f, false, err
 	}
 	f.skip, f.take, p.cache = p.skip, p.take, cache
+	if p.turn = r.joinSpan(at - int64(p.skip)); p.turn != nil {
+		f.span = p.turn.span
+	}
 	if elsewhere {
 		f.running = make(chan readResult, 1)
 		r.reading.begin(p.length)
@@ -172,11 +188,19 @@ func (r *rangeReader) frameKey(offset int64) frameKey {
 
 // readPiece reads a piece into the start of b, and verifies it.
 func (s source) readPiece(p piece, b []byte) readResult {
+	read := p.cache.ReadFunc()
+	if p.turn != nil {
+		read = p.turn.readAt
+		p.turn.wait()
+		defer close(p.turn.done)
+	} else if p.cache == pools.Cached && s.mount.cephFUSE != nil {
+		read = readBackwards
+	}
 	begin := time.Now()
 	if p.cache == pools.Direct {
 		s.mount.begin(begin)
 	}
-	data, err := s.blocks.Load(p.cache, p.addr, s.id, p.off, b[:p.length], p.crcs)
+	data, err := s.blocks.LoadBy(read, p.addr, s.id, p.off, b[:p.length], p.crcs)
 	if p.cache == pools.Direct {
 		s.mount.end(p.length)
 	}
@@ -234,12 +258,15 @@ func (r *reader) release(f *fetch) {
 	}
 }
 
-func (r *reader) abandon(queue []fetch) {
+func (r *rangeReader) abandon(queue []fetch) {
 	for _, f := range queue {
 		if f.running != nil && r.patience > 0 {
-			go func(f fetch) { r.release(&f) }(f) // ends when the mount answers
+			go func(r *reader, f fetch) { r.release(&f) }(r.reader, f) // ends when the mount answers
 		} else {
 			r.release(&f)
 		}
+		r.leaveSpan(f.span)
 	}
+	r.leaveSpan(r.span)
+	r.span = nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
@@ -434,4 +435,16 @@ func (o *objectRecord) countedAt(i int) bool { return i == 0 && o.head.Sharing !
 // equal reports whether two records of the same object are equal.
 func (o *objectRecord) equal(p *objectRecord) bool {
 	return o.head == p.head && slices.EqualFunc(o.extentData, p.extentData, bytes.Equal)
+}
+
+// addPayload adds the checksums of the next bytes of the last block. It continues crc, the checksum
+// of the block so far, and returns it.
+func (rec *recordBuilder) addPayload(crc uint32, data []byte) uint32 {
+	for c := range slices.Chunk(data, pools.ChunkBytes) {
+		sum := checksum.CRC32C(c)
+		rec.addChecksum(sum)
+		crc = pools.AppendChunkCRC(crc, sum, c)
+		rec.head.CRC = pools.AppendChunkCRC(rec.head.CRC, sum, c)
+	}
+	return crc
 }

@@ -87,6 +87,7 @@ const (
 // page cache, but a network and its servers take more.
 type mountSpeed struct {
 	local     bool
+	cephFUSE  fsbackend.FS // the mount if it is one of ceph-fuse, or nil
 	transfers atomic.Int32 // large reads of clients that are under way
 	slow      verdict
 
@@ -97,7 +98,13 @@ type mountSpeed struct {
 	bytes   int           // that were read in that time
 }
 
-func speedOf(fs fsbackend.FS) *mountSpeed { return &mountSpeed{local: fsbackend.OnLocalDisk(fs)} }
+func speedOf(fs fsbackend.FS) *mountSpeed {
+	m := &mountSpeed{local: fsbackend.OnLocalDisk(fs)}
+	if fsbackend.OnCephFUSE(fs) {
+		m.cephFUSE = fs
+	}
+	return m
+}
 
 func (m *mountSpeed) isFast() bool { return m.local && !m.slow.holds() }
 

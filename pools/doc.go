@@ -15,8 +15,8 @@
 //
 //  1. Reserve marks a free block as busy, in memory only. After a crash the block is free again.
 //  2. A Writer writes the payload and the header of the block, and syncs the file. Sweep does the
-//     same for many small payloads together. The headers of a striped object are written beside
-//     step 3.
+//     same for many small payloads together, and WriteTogether for concurrent callers. The headers
+//     of a striped object are written beside step 3.
 //  3. The object server sets the block's bit in the region record. Now it belongs to the object.
 //  4. A later batch clears the bit. The object server calls Free when that batch is durable, when
 //     its lease was checked after that, and when no reader can know the address of the block. Then
@@ -41,7 +41,7 @@
 // All goroutines end before the call that started them returns. The exceptions are Writer.Flush and
 // Writer.StartBlock, whose callers wait for them.
 //
-// Lock order: pool.mu, then file.mu or filesMu. deferMu is never held together with another lock.
+// Lock order: pool.mu, then file.mu or filesMu. deferMu and groups.mu are always held alone.
 // pool.mu is held while a new file of the pool is created, because all callers that wait for the
 // lock need that file. The map of files is never changed but replaced by a new one, so that readers
 // need no lock.

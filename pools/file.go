@@ -43,6 +43,7 @@ type file struct {
 
 	load     atomic.Int32 // writes and syncs that run or will come: see ReserveApart
 	sync     groupSync
+	groups   groups
 	inFlight inFlightWrites
 	refusals atomic.Uint64 // how often a full file system refused a write or sync: see Writer.Sync
 }

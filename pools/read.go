@@ -25,6 +25,14 @@ const (
 	Direct Cache = false
 )
 
+// ReadFunc returns the function that reads in this way.
+func (c Cache) ReadFunc() fsbackend.ReadFunc {
+	if c == Cached {
+		return fsbackend.File.ReadAt
+	}
+	return readWholePages
+}
+
 // Load fills b with the bytes of a block from offset off on, verifies them, and returns them. The
 // block belongs to object o, and the caller keeps it busy.
 //
@@ -34,11 +42,17 @@ const (
 // Load returns a *fault.Corruption when bytes are missing or do not match their checksum. Then the
 // content of b is undefined.
 func (p *Pools) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (verified.Bytes, error) {
+	return p.LoadBy(c.ReadFunc(), a, o, off, b, crcs)
+}
+
+// LoadBy is Load with a given function for the first attempt.
+func (p *Pools) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (
+	verified.Bytes, error) {
 	f, h, err := p.openForRead(a.FileID)
 	if err != nil {
 		return verified.Bytes{}, err
 	}
-	return p.read(f, h, c, a, o, off, b, crcs)
+	return p.read(f, h, first, a, o, off, b, crcs)
 }
 
 // Read is a Cached Load for callers that only check a block.
@@ -60,15 +74,11 @@ func readWholePages(f fsbackend.File, b []byte, off int64) (int, error) {
 }
 
 // read reads again from the storage itself if it gets the wrong bytes at first.
-func (p *Pools) read(f *file, h fsbackend.File, c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (
-	verified.Bytes, error) {
+func (p *Pools) read(f *file, h fsbackend.File, first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64,
+	b, crcs []byte) (verified.Bytes, error) {
 	at := f.geo.BlockOffset(a.Pool, a.Block) + off
 	if a.Block >= f.geo.Blocks() {
 		return verified.Bytes{}, f.corrupt(a, o, at, "a block of the file", "number "+strconv.Itoa(int(a.Block)))
-	}
-	first := readWholePages
-	if c == Cached {
-		first = fsbackend.File.ReadAt
 	}
 	return fsbackend.ReadVerifiedBy(first, func(readAt fsbackend.ReadFunc) (verified.Bytes, error) {
 		if err := p.readPayload(f, h, readAt, a, o, at, b); err != nil {

@@ -45,6 +45,12 @@ func (r *Reader) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byt
 
 // Load is Pools.Load. A block that another object has got meanwhile has the wrong checksum.
 func (r *Reader) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (verified.Bytes, error) {
+	return r.LoadBy(c.ReadFunc(), a, o, off, b, crcs)
+}
+
+// LoadBy is Pools.LoadBy.
+func (r *Reader) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (
+	verified.Bytes, error) {
 	r.mu.Lock()
 	f := r.files[a.FileID]
 	r.mu.Unlock()
@@ -54,7 +60,7 @@ func (r *Reader) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []
 			return verified.Bytes{}, fault.Wrap(fault.Unavailable, err, "pools: open %s", a.FileID)
 		}
 	}
-	return r.pools.read(f, f.h, c, a, o, off, b, crcs)
+	return r.pools.read(f, f.h, first, a, o, off, b, crcs)
 }
 
 func (r *Reader) open(id FileID) (*file, error) {

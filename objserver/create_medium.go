@@ -1,0 +1,67 @@
+package objserver
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/observe/trace"
+	"ostor/pools"
+)
+
+// isMedium reports whether to try createMedium. Where a write waits for the mount's servers, blocks
+// of 1 MiB are faster in different files.
+func (s *Server) isMedium(size int64) bool {
+	if s.mount.cephFUSE != nil {
+		return size <= bigBuffer
+	}
+	return s.stripes.queues && size <= bigBuffer*7/8 // three smaller blocks hold so much
+}
+
+// createMedium stores an object that fits into buf, on FUSE. It receives the whole payload before
+// it reserves blocks. So objects that arrive together lie side by side, and share their writes and
+// their sync. It gives buf back.
+func (s *Server) createMedium(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader, buf *[]byte) (
+	cluster.ObjectInfo, error) {
+	rec, err := s.writeMedium(ctx, id, (*buf)[:size], body)
+	s.bufs.put(buf)
+	if err != nil {
+		return cluster.ObjectInfo{}, err
+	}
+	return s.commitNew(ctx, id, rec, nil)
+}
+
+// writeMedium reads body into data, and makes it durable in new blocks.
+func (s *Server) writeMedium(ctx context.Context, id cluster.ObjectID, data []byte, body io.Reader) (
+	*recordBuilder, error) {
+	if err := readWhole(ctx, body, data); err != nil {
+		return nil, err
+	}
+	size := int64(len(data))
+	split := pools.Split(nil, size)
+	rec := newRecordBuilder(size, false, time.Now(), len(split))
+	items := make([]pools.Payload, len(split))
+	done := int64(0)
+	for i, k := range split {
+		a, err := s.pools.Reserve(k)
+		if err != nil {
+			s.pools.Free(rec.addrs...)
+			return nil, err
+		}
+		rec.addBlock(a)
+		b := data[done:min(size, done+k.BlockBytes())]
+		header := pools.Header{Object: id, SizeBytes: size, Offset: done, Part: uint32(i), Length: uint32(len(b)),
+			CRC: rec.addPayload(0, b)}
+		items[i] = pools.Payload{BlockHeader: pools.BlockHeader{Addr: a, Header: header}, Data: b}
+		done += int64(len(b))
+	}
+	_, sync := trace.Start(ctx, "sync pool files")
+	err := s.pools.WriteTogether(items)
+	sync.End(err)
+	if err != nil {
+		s.pools.Free(rec.addrs...)
+		return nil, err
+	}
+	return rec, nil
+}

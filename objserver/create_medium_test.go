@@ -1,0 +1,93 @@
+package objserver
+
+import (
+	"bytes"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// TestMediumObjectsAreDurable rebuilds each object from what was durable at its reply.
+func TestMediumObjectsAreDurable(t *testing.T) {
+	withStripes(t, func(t *testing.T, s stripedSite) {
+		sizes := []int{64<<10 + 1, 100_000, 250_000, 256 << 10, 256 << 10, 700_001, 896 << 10}
+		ids, crashed := make([]cluster.ObjectID, len(sizes)), make([]*memfs.FS, len(sizes))
+		var clients sync.WaitGroup
+		for i, size := range sizes {
+			clients.Go(func() {
+				ids[i] = create(t, s.Server, content(i, size))
+				crashed[i] = s.disk.CrashClone(memfs.Nothing)
+			})
+		}
+		clients.Wait()
+		for i, size := range sizes {
+			destroy(t, crashed[i], "tree", "log", "manifest")
+			if r := rebuildOf(t, crashed[i], 2, map[cluster.ObjectID]int64{ids[i]: int64(size)}); len(r.Lost) > 0 {
+				t.Fatalf("%d bytes: %v", size, r.Lost)
+			}
+			wantBytes(t, openChecked(t, testOptions(crashed[i], &owner{generation: 3})), ids[i], content(i, size))
+		}
+	})
+}
+
+func TestMediumObjectsShareSyncs(t *testing.T) {
+	onCeph(t, func(t *testing.T, s *Server, _ *likeCeph, faults *faultfs.FS) {
+		faults.Add(faultfs.Rule{Ops: faultfs.Syncs, Delay: roundTrip})
+		data := content(1, 128<<10)
+		var clients sync.WaitGroup
+		for i := range 8 {
+			clients.Go(func() {
+				time.Sleep(time.Duration(i) * roundTrip)
+				for range 20 {
+					create(t, s, data)
+					time.Sleep(roundTrip) // for the name
+				}
+			})
+		}
+		clients.Wait()
+		if syncs := s.pools.Stats().Datasyncs; syncs > 48 { // 60 or more if no group waits
+			t.Errorf("20 rounds of 8 clients took %d syncs", syncs)
+		}
+		for range 10 {
+			create(t, s, data)
+		}
+		begin := time.Now()
+		if create(t, s, data); time.Since(begin) != 2*roundTrip {
+			t.Errorf("a single client waits for %v, want two syncs", time.Since(begin))
+		}
+	})
+}
+
+// TestMediumObjectsOnFullDisk: all members of a group hear of its error, and the next group works.
+func TestMediumObjectsOnFullDisk(t *testing.T) {
+	onCeph(t, func(t *testing.T, s *Server, _ *likeCeph, faults *faultfs.FS) {
+		data := content(1, 200_000)
+		create(t, s, data)
+		for _, op := range []faultfs.Op{faultfs.OpWrite, faultfs.Syncs} {
+			faults.Add(faultfs.Rule{Ops: op, Name: "pool-05*", Err: syscall.ENOSPC, Delay: roundTrip})
+			var refused atomic.Int32
+			var clients sync.WaitGroup
+			for range 8 {
+				clients.Go(func() {
+					_, err := s.CreateObject(t.Context(), cluster.NewObjectID(), int64(len(data)), bytes.NewReader(data))
+					if errors.Is(err, fault.NoSpace) {
+						refused.Add(1)
+					}
+				})
+			}
+			if clients.Wait(); refused.Load() != 8 {
+				t.Errorf("%v: %d of 8 uploads were refused", op, refused.Load())
+			}
+			faults.Clear()
+			wantBytes(t, s, create(t, s, data), data)
+		}
+	})
+}
