@@ -334,7 +334,7 @@ bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO a
 	@$(GO) build -o $(BIN)/ ./integration/bench ./integration/bench/floor
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) env ONLY='$(value ONLY)' CEPH_ARGS=--fuse_disable_pagecache=$(if $(PAGECACHE),false,true) \
 	  $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command '$(BIN)/bench -dir "$$DIR" -fs "$$SCRIPT" -bin $(BIN)/ostor \
-	  -peers $(PEERS) -minio $(MINIO) -rounds 4 -time 1500ms -only "$$ONLY" $(if $(OLD),-against $(OLD))'
+	  -peers $(PEERS) -minio $(MINIO) -rounds 5 -time 1s -only "$$ONLY" $(if $(OLD),-against $(OLD))'
 
 bench-scale: build ## the table of large buckets: lists, versions, deletions, parts among NAMES (1000000) names
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"

@@ -149,7 +149,11 @@ func startFilled(c config, servers []*contestant, r row) (stop func(), err error
 			}
 		}
 	}
-	return stop, parallel(len(servers), len(servers), func(i int) (err error) {
+	atOnce := len(servers)
+	if c.fs != "" {
+		atOnce = 2 // more would overload the mount until leases are late
+	}
+	return stop, parallel(atOnce, len(servers), func(i int) (err error) {
 		s := servers[i]
 		if stops[i], err = s.start(c); err != nil {
 			return fmt.Errorf("start %s: %w", s.name, err)
