@@ -36,8 +36,8 @@ func (d *directFile) grow(end int64) (before int64) {
 // WriteDirectAt implements [DirectWriter]. All later writes of the file are buffered in two cases:
 //
 //   - The mount refuses a direct write (EINVAL).
-//   - The cache does not show a direct write. Later buffered reads on the same host could return the
-//     old bytes forever.
+//   - The cache does not show a direct write. Later buffered reads on the same host could return
+//     the old bytes forever.
 func (f *osHandle) WriteDirectAt(p []byte, off int64) (int, error) {
 	if !isAligned(p, off) || f.fs.kind == cephFUSE || f.fs.staleAfterDirect.Load() {
 		return f.WriteAt(p, off)

@@ -120,7 +120,7 @@ func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Rea
 }
 
 // mountFlushes reports whether a write only copies to a bounded cache, which the mount sends on by
-// itself. Writes in order then reach its servers in the largest pieces, and an early sync would only
+// itself. Writes in order then reach its servers in the largest pieces, and an early sync would
 // cut these. Uploads still need different files, because a sync blocks the writes of its file.
 func (w *largeWriter) mountFlushes() bool { return w.s.mount.cephFUSE != nil }
 

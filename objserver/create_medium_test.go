@@ -77,7 +77,8 @@ func TestMediumObjectsOnFullDisk(t *testing.T) {
 			var clients sync.WaitGroup
 			for range 8 {
 				clients.Go(func() {
-					_, err := s.CreateObject(t.Context(), cluster.NewObjectID(), int64(len(data)), bytes.NewReader(data))
+					_, err := s.CreateObject(t.Context(), cluster.NewObjectID(), int64(len(data)),
+						bytes.NewReader(data))
 					if errors.Is(err, fault.NoSpace) {
 						refused.Add(1)
 					}

@@ -166,7 +166,8 @@ func TestSpansWithFaults(t *testing.T) {
 				faults.Add(faultfs.Rule{Ops: faultfs.OpRead, Delay: roundTrip})
 				var got bytes.Buffer
 				err := from.ReadObject(t.Context(), id, 0, int64(len(data)), &got)
-				if !errors.Is(err, c.want) || !bytes.HasPrefix(data, got.Bytes()) || err == nil && got.Len() < len(data) {
+				if !errors.Is(err, c.want) || !bytes.HasPrefix(data, got.Bytes()) ||
+					err == nil && got.Len() < len(data) {
 					t.Errorf("%T with %s: %d bytes and %v, want %v", from, name, got.Len(), err, c.want)
 				}
 			}

@@ -101,7 +101,7 @@ func main() {
 	flag.BoolVar(&c.processes, "processes", false, "compare one process with separate processes on one host")
 	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,cluster,no-md5,minio,seaweedfs,"+
 		"garage,nginx,radosgw,floor")
-	flag.StringVar((*string)(&c.fs), "fs", "", "for -peers: -dir is a mount of the cluster file system of this `SCRIPT`")
+	flag.StringVar((*string)(&c.fs), "fs", "", "for -peers: -dir is on the cluster file system of this `SCRIPT`")
 	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
 	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")
 	c.backup.addFlags()
