@@ -59,7 +59,7 @@ func (s *Server) janitorJob() worker.Job {
 			return minRest, nil //nolint:nilerr // the round itself has succeeded
 		case err == nil && more:
 			return max(minRest, time.Since(begin)), nil
-		case err == nil, ctx.Err() != nil, fault.KindOf(err) == fault.Busy:
+		case err == nil, s.interrupted(ctx) != nil, fault.KindOf(err) == fault.Busy:
 			return s.opts.JanitorEvery, nil //nolint:nilerr // requests come first
 		case fault.KindOf(err) == fault.NoSpace:
 			s.log.Warn("janitor round failed because the file system is full", logkey.Error, err.Error())
@@ -166,7 +166,7 @@ func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (ho
 	}
 	holes, err = s.pools.PunchFree(ctx, punchHoles, s.opts.Owner.Check)
 	j.punchedAll, j.punchedAt = holes < punchHoles, freed
-	if err != nil && ctx.Err() == nil && s.opts.Owner.Check() == nil { // the other steps may work
+	if err != nil && s.interrupted(ctx) == nil && s.opts.Owner.Check() == nil { // the other steps may work
 		s.log.Warn("could not free the space of free blocks", logkey.Error, err.Error())
 		return 0, nil
 	}

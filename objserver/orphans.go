@@ -472,7 +472,7 @@ func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err erro
 		s.uncountedSince = time.Time{}
 	}
 	switch {
-	case ctx.Err() != nil:
+	case s.interrupted(ctx) != nil:
 	case fault.KindOf(err) == fault.Precondition:
 		s.log.Error("too many orphans, none was put into the trash", logkey.Count, r.Kept, logkey.Error, err.Error())
 	case errors.Is(err, cluster.ErrNotCounted):

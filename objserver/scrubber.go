@@ -441,7 +441,7 @@ func (s *Server) scrubJob() worker.Job {
 			s.opts.ScrubEnded(err == nil)
 		}
 		switch {
-		case ctx.Err() != nil:
+		case s.interrupted(ctx) != nil:
 		case err != nil:
 			s.log.Error("scrub failed, will be repeated", logkey.Error, err.Error())
 		default:
