@@ -58,21 +58,29 @@ func (s *Server) createSmall(ctx context.Context, id cluster.ObjectID, size int6
 
 // buildSmall reserves blocks for a pending payload, and returns the record of its object.
 func (s *Server) buildSmall(data []byte, created time.Time) (*recordBuilder, error) {
-	size := int64(len(data))
+	return s.buildWhole(data, true, created, func(pools.Payload) {})
+}
+
+// buildWhole reserves blocks for a payload in memory, and returns the record of its object. It
+// calls placed for each block, with a header that lacks only the id of the object.
+func (s *Server) buildWhole(data []byte, pending bool, created time.Time,
+	placed func(pools.Payload)) (*recordBuilder, error) {
+	size, done := int64(len(data)), int64(0)
 	var room [4]pools.Pool
 	split := pools.Split(room[:0], size)
-	rec := newRecordBuilder(size, true, created, len(split))
-	for rest := data; len(rest) > 0; {
-		k := split[len(rec.addrs)]
+	rec := newRecordBuilder(size, pending, created, len(split))
+	for i, k := range split {
 		a, err := s.pools.Reserve(k)
 		if err != nil {
 			s.pools.Free(rec.addrs...)
 			return nil, err
 		}
 		rec.addBlock(a)
-		block := rest[:min(int64(len(rest)), k.BlockBytes())]
-		rest = rest[len(block):]
-		rec.addPayload(0, block)
+		block := data[done:min(size, done+k.BlockBytes())]
+		header := pools.Header{SizeBytes: size, Offset: done, Part: uint32(i), Length: uint32(len(block)),
+			CRC: rec.addPayload(0, block)}
+		placed(pools.Payload{BlockHeader: pools.BlockHeader{Addr: a, Header: header}, Data: block})
+		done += int64(len(block))
 	}
 	return rec, nil
 }

@@ -16,7 +16,7 @@ func (s *Server) isMedium(size int64) bool {
 	if s.mount.cephFUSE != nil {
 		return size <= bigBuffer
 	}
-	return s.stripes.queues && size <= bigBuffer*7/8 // three smaller blocks hold so much
+	return s.mount.queuesWrites && size <= bigBuffer*7/8 // three smaller blocks hold so much
 }
 
 // createMedium stores an object that fits into buf, on FUSE. It receives the whole payload before
@@ -38,26 +38,16 @@ func (s *Server) writeMedium(ctx context.Context, id cluster.ObjectID, data []by
 	if err := readWhole(ctx, body, data); err != nil {
 		return nil, err
 	}
-	size := int64(len(data))
-	split := pools.Split(nil, size)
-	rec := newRecordBuilder(size, false, time.Now(), len(split))
-	items := make([]pools.Payload, len(split))
-	done := int64(0)
-	for i, k := range split {
-		a, err := s.pools.Reserve(k)
-		if err != nil {
-			s.pools.Free(rec.addrs...)
-			return nil, err
-		}
-		rec.addBlock(a)
-		b := data[done:min(size, done+k.BlockBytes())]
-		header := pools.Header{Object: id, SizeBytes: size, Offset: done, Part: uint32(i), Length: uint32(len(b)),
-			CRC: rec.addPayload(0, b)}
-		items[i] = pools.Payload{BlockHeader: pools.BlockHeader{Addr: a, Header: header}, Data: b}
-		done += int64(len(b))
+	var items []pools.Payload
+	rec, err := s.buildWhole(data, false, time.Now(), func(item pools.Payload) {
+		item.Header.Object = id
+		items = append(items, item)
+	})
+	if err != nil {
+		return nil, err
 	}
 	_, sync := trace.Start(ctx, "sync pool files")
-	err := s.pools.WriteTogether(items)
+	err = s.pools.WriteTogether(items)
 	sync.End(err)
 	if err != nil {
 		s.pools.Free(rec.addrs...)

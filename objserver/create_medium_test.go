@@ -53,7 +53,7 @@ func TestMediumObjectsShareSyncs(t *testing.T) {
 			})
 		}
 		clients.Wait()
-		if syncs := s.pools.Stats().Datasyncs; syncs > 48 { // 60 or more if no group waits
+		if syncs := s.pools.Stats().Datasyncs; syncs > 48 { // about 80 if no group waits
 			t.Errorf("20 rounds of 8 clients took %d syncs", syncs)
 		}
 		for range 10 {

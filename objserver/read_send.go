@@ -123,7 +123,7 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		if !again || r.mount.isFast() || r.mount.cephFUSE != nil {
 			cache = pools.Direct
 		}
-		// ceph-fuse keeps a first read in its own cache.
+		// On ceph-fuse only a repeated read gets a frame, whose new memory costs processor time.
 		if skip == 0 && length <= r.end-r.at && (again || r.mount.cephFUSE == nil) {
 			f.frame = r.cache.admit(key, again)
 		}

@@ -199,7 +199,7 @@ func newServer(ctx context.Context, opts Options) *Server {
 		opts:           opts,
 		log:            opts.Logger.With("component", "objserver", logkey.Service, opts.ID.String()),
 		pins:           newPins(),
-		stripes:        stripeGauge{queues: fsbackend.QueuesWrites(opts.FS) && !fsbackend.OnCephFUSE(opts.FS)},
+		stripes:        stripeGauge{mayPay: fsbackend.QueuesWrites(opts.FS) && !fsbackend.OnCephFUSE(opts.FS)},
 		reader:         reader{bufs: newBuffers(opts.BufferBytes), cache: opts.ReadCache, mount: speedOf(opts.FS)},
 		calls:          semaphore.NewWeighted(maxCalls),
 		janitorMu:      make(chan struct{}, 1),

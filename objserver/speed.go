@@ -44,7 +44,7 @@ func (g *writeGauge) observe(took time.Duration) {
 
 // stripeGauge tells whether to stripe new objects.
 type stripeGauge struct {
-	queues bool // the files of the mount take one write at a time
+	mayPay bool // the files of the mount take one write at a time, which waits for its servers
 	slow   atomic.Bool
 	noRoom verdict
 }
@@ -67,7 +67,7 @@ func (g *stripeGauge) foundNoRoom(striped bool) {
 // observe takes the time of the fastest large write of an upload, or 0. The others may have waited
 // for each other, or for a processor. It reports whether stripes have begun to pay.
 func (g *stripeGauge) observe(fastest time.Duration) (begun bool) {
-	if !g.queues || fastest == 0 {
+	if !g.mayPay || fastest == 0 {
 		return false
 	}
 	slow := fastest >= stripeWait
@@ -86,10 +86,11 @@ const (
 // is so only for a fast local disk: a direct read takes less processor time than a copy out of the
 // page cache, but a network and its servers take more.
 type mountSpeed struct {
-	local     bool
-	cephFUSE  fsbackend.FS // the mount if it is one of ceph-fuse, or nil
-	transfers atomic.Int32 // large reads of clients that are under way
-	slow      verdict
+	local        bool
+	queuesWrites bool         // a file takes one write or sync at a time
+	cephFUSE     fsbackend.FS // the mount if it is one of ceph-fuse, or nil
+	transfers    atomic.Int32 // large reads of clients that are under way
+	slow         verdict
 
 	mu      sync.Mutex
 	running int           // direct reads
@@ -99,7 +100,7 @@ type mountSpeed struct {
 }
 
 func speedOf(fs fsbackend.FS) *mountSpeed {
-	m := &mountSpeed{local: fsbackend.OnLocalDisk(fs)}
+	m := &mountSpeed{local: fsbackend.OnLocalDisk(fs), queuesWrites: fsbackend.QueuesWrites(fs)}
 	if fsbackend.OnCephFUSE(fs) {
 		m.cephFUSE = fs
 	}
