@@ -29,6 +29,8 @@ var pageTemplate = template.Must(template.New("page").Parse(layout))
 
 var markdown = goldmark.New(goldmark.WithExtensions(extension.GFM),
 	goldmark.WithParserOptions(parser.WithAutoHeadingID()),
+	// The security policy of the pages forbids the attribute style.
+	goldmark.WithRendererOptions(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
 	goldmark.WithRendererOptions(renderer.WithNodeRenderers(util.Prioritized(blocks{}, 1))))
 
 func parse(p *page) {

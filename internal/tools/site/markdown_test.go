@@ -52,3 +52,13 @@ END
 		t.Errorf("the commands are\n%s\nwant\n%s", got.String(), want)
 	}
 }
+
+func TestColumnsAlignWithoutInlineStyles(t *testing.T) {
+	var b strings.Builder
+	if err := markdown.Convert([]byte("| a | b |\n|:-:|--:|\n| 1 | 2 |\n"), &b); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.String(); strings.Contains(got, "style=") || !strings.Contains(got, `<td align="right">2`) {
+		t.Errorf("the table is\n%s", got)
+	}
+}
