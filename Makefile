@@ -330,7 +330,7 @@ bench-peers: program $(if $(findstring minio,$(PEERS)),$(MINIO)/minio) $(if $(fi
 
 bench-fs: PEERS = ostor,cluster,no-md5,floor,minio$(FS_PEERS_$(FS))
 FS_PEERS_ceph = ,radosgw
-bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO and a bare program on FS=ceph|moosefs|gluster; PEERS=NAMES, ONLY=ROWS, OLD=FILE, PAGECACHE=1 (needs root, 35 GB and contrib/install-clusterfs-deps.sh)
+bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO and a bare program on FS=ceph|moosefs|gluster; PEERS=NAMES, ONLY=ROWS, OLD=FILE, PAGECACHE=1 (needs root, contrib/install-clusterfs-deps.sh, and 35 GB, or 75 GB for MooseFS)
 	@$(GO) build -o $(BIN)/ ./integration/bench ./integration/bench/floor
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) env ONLY='$(value ONLY)' CEPH_ARGS=--fuse_disable_pagecache=$(if $(PAGECACHE),false,true) \
 	  $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command '$(BIN)/bench -dir "$$DIR" -fs "$$SCRIPT" -bin $(BIN)/ostor \
