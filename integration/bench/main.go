@@ -67,6 +67,7 @@ type config struct {
 	https                certDir
 	interrupted          <-chan struct{} // once it is closed, all requests fail
 	backup               backupConfig
+	growth               growthConfig
 }
 
 func main() {
@@ -105,6 +106,7 @@ func main() {
 	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
 	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")
 	c.backup.addFlags()
+	c.growth.addFlags()
 	echo := flag.String("echo", "", "only send back what arrives on this unix socket `FILE`; for -processes")
 	flag.Parse()
 	if *echo != "" {
@@ -133,6 +135,9 @@ func run(c config) error {
 	}
 	if c.backup.parts != "" {
 		return interruptibly(c, runBackup)
+	}
+	if c.growth.objects > 0 {
+		return runGrowth(c)
 	}
 	if c.transfers != "" {
 		return interruptibly(c, runTransfers)

@@ -1,0 +1,197 @@
+package main
+
+import (
+	"context"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/crc64nvme"
+
+	"ostor/daemon"
+	"ostor/internal/cluster"
+	"ostor/nameserver"
+)
+
+// keptStore is a stopped store that takes long to fill, so that later runs use it again.
+type keptStore struct {
+	home           string // has the store, the files of its host, and keptFile
+	Access, Secret string
+}
+
+// keptFile has the keys of a keptStore. It is written when the store is full.
+const keptFile = "filled.json"
+
+func (k *keptStore) dir() string  { return filepath.Join(k.home, "store") }
+func (k *keptStore) host() string { return filepath.Join(k.home, "host") }
+
+// keepStore returns the store in home. If home does not exist, fill creates the store.
+func keepStore(home string, fill func(*keptStore) error) (*keptStore, error) {
+	k := &keptStore{home: home}
+	text, err := os.ReadFile(filepath.Join(home, keptFile))
+	if err == nil {
+		return k, json.Unmarshal(text, k)
+	}
+	if !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	if _, err := os.Stat(home); err == nil {
+		return nil, fmt.Errorf("%s was not filled to its end: remove it", home)
+	}
+	if err := os.MkdirAll(home, 0o700); err != nil {
+		return nil, err
+	}
+	if err := fill(k); err != nil {
+		return nil, fmt.Errorf("fill %s: %w", home, err)
+	}
+	if text, err = json.Marshal(k); err != nil {
+		return nil, err
+	}
+	return k, os.WriteFile(filepath.Join(home, keptFile), text, 0o600)
+}
+
+// serve runs the store while f does.
+func (k *keptStore) serve(c config, f func(config) error) error {
+	c.access, c.secret = k.Access, k.Secret
+	server, err := startIn(&c, k.dir(), k.host())
+	if err != nil {
+		return err
+	}
+	defer end(server)
+	k.Access, k.Secret = c.access, c.secret
+	return f(c)
+}
+
+// countName returns a short form of a round number, such as 50m.
+func countName(n int) string {
+	switch {
+	case n%1e6 == 0:
+		return fmt.Sprint(n/1e6, "m")
+	case n%1e3 == 0:
+		return fmt.Sprint(n/1e3, "k")
+	}
+	return fmt.Sprint(n)
+}
+
+// hashedBytes is the size of the objects of a hashStore.
+const hashedBytes = 100
+
+// hashedObject returns object i of a store that is addressed by content.
+func hashedObject(i int) (key string, body []byte) {
+	body = hashedBody(i)
+	sum := sha256.Sum256(body)
+	return "blobs/" + hex.EncodeToString(sum[:]), body
+}
+
+func hashedBody(i int) []byte { return fmt.Appendf(nil, "%0*d", hashedBytes, i) }
+
+// hashStore returns a store below parent whose bucket "bench" has the first n of hashedObject.
+func hashStore(c config, parent string, n int) (*keptStore, error) {
+	return keepStore(filepath.Join(parent, countName(n)), func(k *keptStore) error {
+		var b cluster.Bucket
+		c.extra = "--console none"
+		err := k.serve(c, func(c config) error {
+			direct, err := newScale(c, newClient(c))
+			if err != nil {
+				return err
+			}
+			b, err = direct.bucket("bench", false)
+			return errors.Join(err, direct.close())
+		})
+		if err != nil {
+			return err
+		}
+		return k.withNames(func(ns *nameserver.Server) error { return fillHashes(ns, b, n) })
+	})
+}
+
+// withNames opens the only name server of the stopped store, without syncs.
+func (k *keptStore) withNames(f func(*nameserver.Server) error) error {
+	o := daemon.Defaults()
+	o.Local, o.Run = k.host()+"/local", k.host()+"/run"
+	if err := o.Complete(true); err != nil {
+		return err
+	}
+	env, err := daemon.OpenEnv(o, k.dir(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	env.FS = quickFS{env.FS}
+	v, err := daemon.FindVolume(env.FS, "")
+	if err != nil {
+		return err
+	}
+	return env.WithName(context.Background(), v.Names[0], f)
+}
+
+// fillHashes makes the calls that n PUTs make to a name server.
+//
+// In random order, each of them would write a page. In the order of their keys, they would leave
+// full pages, which no real store has. So it fills one range of keys after the other: most of a
+// range in order, and the rest at random, with checkpoints that change few of its leaves, as those
+// of a large tree do. One difference remains: the bodies of neighbouring keys are neighbours too.
+func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int) error {
+	const rangeKeys = 100_000
+	defer debug.SetGCPercent(debug.SetGCPercent(300))
+	ranges := make([][]uint32, (n+rangeKeys-1)/rangeKeys)
+	for i := range n {
+		sum := sha256.Sum256(hashedBody(i))
+		r := uint64(binary.BigEndian.Uint32(sum[:])) * uint64(len(ranges)) >> 32
+		ranges[r] = append(ranges[r], uint32(i))
+	}
+	begun, done := time.Now(), 0
+	for r, numbers := range ranges {
+		if err := fillRange(ns, b, numbers); err != nil {
+			return err
+		}
+		if done += len(numbers); r%10 == 9 || done == n {
+			fmt.Fprintf(os.Stderr, "%d of %d objects after %s\n", done, n, time.Since(begun).Round(time.Second))
+		}
+	}
+	return nil
+}
+
+func fillRange(ns *nameserver.Server, b cluster.Bucket, numbers []uint32) error {
+	const scatteredKeys = 400 // of one checkpoint
+	type object struct {
+		key  string
+		body []byte
+	}
+	objects := make([]object, len(numbers))
+	for i, number := range numbers {
+		objects[i].key, objects[i].body = hashedObject(int(number))
+	}
+	ordered := objects[:len(objects)*4/5]
+	slices.SortFunc(ordered, func(a, b object) int { return strings.Compare(a.key, b.key) })
+	for _, some := range slices.AppendSeq([][]object{ordered}, slices.Chunk(objects[len(ordered):], scatteredKeys)) {
+		err := parallel(scatteredKeys, len(some), func(i int) error { return embed(ns, b, some[i].key, some[i].body) })
+		if err != nil {
+			return err
+		}
+		if err := ns.Flush(context.Background()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// embed stores a tiny object as a gateway does.
+func embed(ns *nameserver.Server, b cluster.Bucket, key string, body []byte) error {
+	etag := md5.Sum(body)
+	_, err := ns.CreateEmbedded(context.Background(), cluster.CreateEntryRequest{Bucket: b.ID, Entry: cluster.Entry{
+		Key: key, Modified: time.Now(), Owner: b.Owner, Size: int64(len(body)), ETag: hex.EncodeToString(etag[:]),
+		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumCRC64NVME,
+			Value: binary.BigEndian.AppendUint64(nil, crc64nvme.Checksum(body))}}}, body)
+	return err
+}
