@@ -80,7 +80,7 @@ func (s *Server) emptyOldRegion(ctx context.Context) (found bool, err error) {
 	return false, nil
 }
 
-// emptyRegion moves the objects in the busy blocks of a region to other blocks, which reserve
+// emptyRegion moves the objects in some busy blocks of a region to other blocks, which reserve
 // returns. Blocks that cannot be read stay.
 func (s *Server) emptyRegion(ctx context.Context, region pools.RegionID, busy []pools.Addr,
 	reserve func(pools.Pool) (pools.Addr, error)) error {
@@ -96,8 +96,8 @@ func (s *Server) emptyRegion(ctx context.Context, region pools.RegionID, busy []
 	}
 	slices.SortFunc(ids, compareIDs)
 	err = s.move(ctx, slices.Compact(ids), relocation{reserve: reserve, shouldMove: func(a pools.Addr) bool {
-		r, _, err := s.pools.Region(a)
-		return err == nil && r == region
+		_, found := slices.BinarySearchFunc(busy, a, pools.Addr.Compare)
+		return found
 	}})
 	if slices.ContainsFunc(busy, s.pools.Busy) {
 		wait := min(max(minStuck, 2*s.janitor.stuck[region].wait), maxStuck)

@@ -14,9 +14,9 @@ import (
 	"ostor/pools"
 )
 
-// defragOptions returns options for pool files with 4 regions of 8 blocks.
+// defragOptions returns options for pool files with 4 regions of 8 blocks, and without holes.
 func defragOptions(fs *memfs.FS, generation uint64) Options {
-	opts := testOptions(fs, &owner{generation: generation})
+	opts := testOptions(noHoles.mount(fs), &owner{generation: generation})
 	opts.SmallBytes = -1 // write payloads directly to blocks
 	opts.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 4} }
 	return opts

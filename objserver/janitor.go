@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	idleRounds   = 3   // number of rounds for which an empty file is kept for new objects
-	punchRegions = 32  // largest number of empty regions freed per round
-	punchHoles   = 256 // largest number of holes per round in files of earlier generations
+	idleRounds = 3   // number of rounds for which an empty file is kept for new objects
+	roundHoles = 256 // largest number of holes per round
+	fewHoles   = 32  // the same while objects are moved, which may make small holes needless
+	roundFiles = 16  // largest number of files that a round truncates, or that it unlinks
 
 	// With less free space, the space of all free blocks is given back. The reserves and logs of a
 	// few services need about as much. A janitor without work looks in one of quietLook rounds.
@@ -36,10 +37,11 @@ type janitor struct {
 	payloadsMoved bool             // all pending payloads of earlier generations were looked at
 	payloadsFrom  []byte           // key of the next one
 	aged          time.Time        // last call of Pools.Age
-	freed         int64            // value of Pools.Freed at the start of the last round
-	quiet         int              // rounds in a row that found nothing to do, and before which no block was freed
+	changes       int64            // blocks freed and objects created until the start of the last round
+	quiet         int              // rounds in a row that found nothing to do, and before which nothing changed
 	old           []pools.RegionID // regions of earlier generations to be emptied
 	next          pools.Pool       // pool of which a region is emptied next
+	onlyHoles     bool             // the last round has left holes to punch, and has moved nothing
 	punchedAll    bool             // relieveFullDisk has looked at all blocks
 	punchedAt     int64            // value of Pools.Freed then
 	stuck         map[pools.RegionID]stuckRegion
@@ -47,18 +49,20 @@ type janitor struct {
 
 // janitorJob does rounds.
 //
-// As long as there is something to do, it works for half of the time, so that other calls get at
-// least half of the disk. If the disk is slow, each round takes longer, and so does the rest after
-// it. It rests only shortly while the file system is full.
+// As long as there is something to do, it works for a third of the time, so that requests get most
+// of the disk. If the disk is slow, each round takes longer, and so does the rest after it. It
+// rests only shortly while there are no requests, and while the file system is full.
 func (s *Server) janitorJob() worker.Job {
+	var requests int64 // until the end of the last round
 	round := func(ctx context.Context) (time.Duration, error) {
-		begin := time.Now()
+		begin, before := time.Now(), requests
 		more, err := s.janitorRound(ctx, idleRounds)
+		requests = s.n.creates.Load() + s.n.reads.Load()
 		switch {
-		case err == nil && more && s.store.Room() != nil:
+		case err == nil && more && (requests == before || s.store.Room() != nil):
 			return minRest, nil //nolint:nilerr // the round itself has succeeded
 		case err == nil && more:
-			return max(minRest, time.Since(begin)), nil
+			return max(minRest, 2*time.Since(begin)), nil
 		case err == nil, s.interrupted(ctx) != nil, fault.KindOf(err) == fault.Busy:
 			return s.opts.JanitorEvery, nil //nolint:nilerr // requests come first
 		case fault.KindOf(err) == fault.NoSpace:
@@ -91,7 +95,7 @@ func (s *Server) Collect(ctx context.Context) error {
 // janitorRound frees some space. more says that there may be more to do. idle is the number of
 // rounds after which an empty file is unlinked.
 //
-// A round does nothing if the last rounds found nothing to do, and no block was freed since then.
+// A round does nothing if the last rounds found nothing to do, and nothing has changed since then.
 func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err error) {
 	s.janitorMu <- struct{}{}
 	defer func() { <-s.janitorMu }()
@@ -105,8 +109,9 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 		}
 	}()
 	freed := s.pools.Freed()
-	if j.quiet++; freed != j.freed || s.forgetStuck(time.Now()) {
-		j.freed, j.quiet = freed, 0
+	changes := freed + s.n.creates.Load()
+	if j.quiet++; s.forgetStuck(time.Now()) || changes != j.changes {
+		j.changes, j.quiet = changes, 0
 	}
 	if holes, err := s.relieveFullDisk(ctx, freed, idle); holes > 0 || err != nil {
 		return holes > 0, err
@@ -134,22 +139,30 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 		s.pools.Age()
 	}
 
-	// 3. Give the space of empty files, empty regions and free blocks back to the file system.
-	if err := s.unlinkEmpty(ctx, idle); err != nil {
-		return false, err
+	// 3. Give the space of empty files and free blocks back to the file system.
+	empty := s.pools.RetireEmpty(idle)
+	n := min(len(empty), roundFiles)
+	s.pools.Unretire(empty[n:])
+	if err := s.unlink(ctx, empty[:n]); err != nil || n < len(empty) {
+		return true, err
 	}
-	regions, err := s.pools.PunchEmpty(ctx, punchRegions, s.opts.Owner.Check)
+	limit := fewHoles
+	if j.onlyHoles {
+		limit = roundHoles
+	}
+	holes, err := s.pools.PunchSpare(ctx, limit, s.opts.Owner.Check)
 	if err != nil {
 		return false, err
 	}
-	holes, err := s.pools.PunchOld(ctx, punchHoles, s.opts.Owner.Check)
+	cut, err := s.pools.Truncate(ctx, roundFiles, s.opts.Owner.Check)
 	if err != nil {
 		return false, err
 	}
 
-	// 4. Move objects out of sparse regions.
-	emptied, err := s.defragment(ctx)
-	return regions+holes > 0 || emptied, err
+	// 4. Move objects where that is not enough.
+	moved, err := s.defragment(ctx)
+	j.onlyHoles = holes == limit && !moved
+	return holes == limit || cut == roundFiles || moved, err
 }
 
 // relieveFullDisk gives the space of free blocks back if the file system is full, or nearly so. It
@@ -164,18 +177,13 @@ func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (ho
 			return 0, nil
 		}
 	}
-	holes, err = s.pools.PunchFree(ctx, punchHoles, s.opts.Owner.Check)
-	j.punchedAll, j.punchedAt = holes < punchHoles, freed
-	if err != nil && s.interrupted(ctx) == nil && s.opts.Owner.Check() == nil { // the other steps may work
-		s.log.Warn("could not free the space of free blocks", logkey.Error, err.Error())
-		return 0, nil
-	}
+	holes, err = s.pools.PunchFree(ctx, roundHoles, s.opts.Owner.Check)
+	j.punchedAll, j.punchedAt = holes < roundHoles, freed
 	return holes, err
 }
 
-// unlinkEmpty removes pool files that were empty in the last idle rounds.
-func (s *Server) unlinkEmpty(ctx context.Context, idle int) error {
-	files := s.pools.RetireEmpty(idle)
+// unlink removes retired pool files.
+func (s *Server) unlink(ctx context.Context, files []pools.FileID) error {
 	if len(files) == 0 {
 		return nil
 	}
@@ -213,6 +221,7 @@ func (s *Server) unlinkEmpty(ctx context.Context, idle int) error {
 			return err
 		}
 		if err := s.pools.Unlink(f); err != nil {
+			s.pools.Unretire(files[i+1:])
 			return err
 		}
 		s.log.Debug("unlinked empty pool file", logkey.File, f.String())

@@ -358,7 +358,8 @@ func TestOldPayloads(t *testing.T) {
 	}
 }
 
-// TestEvacuate checks that sparse files of an earlier generation are emptied and unlinked.
+// TestEvacuate checks that sparse files of an earlier generation are emptied and unlinked, where
+// their lengths count.
 func TestEvacuate(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine moves 115 MiB")
@@ -369,7 +370,7 @@ func TestEvacuate(t *testing.T) {
 		ids = append(ids, create(t, s, content(i, 1<<20)))
 	}
 	big := create(t, s, content(100, 75<<20))
-	if err := s.DeleteObjects(t.Context(), ids[3:]); err != nil {
+	if err := s.DeleteObjects(t.Context(), append(ids[:13:13], ids[16:]...)); err != nil {
 		t.Fatal(err)
 	}
 	kept := fs.CrashClone(memfs.Keep{})
@@ -385,15 +386,15 @@ func TestEvacuate(t *testing.T) {
 	if got := kept.Used(); got > used+10<<20 {
 		t.Errorf("objects of kept files were copied: %d bytes are used, %d before", got, used)
 	}
-	s = openChecked(t, testOptions(fs, &owner{generation: 2}))
+	s = openChecked(t, testOptions(hiddenHoles.mount(fs), &owner{generation: 2}))
 	for range 6 {
 		if err := s.Collect(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		check(t, s)
 	}
-	for i, id := range ids[:3] {
-		wantBytes(t, s, id, content(i, 1<<20))
+	for i, id := range ids[13:16] {
+		wantBytes(t, s, id, content(13+i, 1<<20))
 	}
 	wantBytes(t, s, big, content(100, 75<<20))
 	if ps := s.Stats().Pools.Pools[8]; ps.OldFiles != 0 {

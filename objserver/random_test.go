@@ -7,17 +7,27 @@ import (
 
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
 // TestRandom compares the results of random operations, restarts and crashes with a model.
 func TestRandom(t *testing.T) {
 	t.Parallel()
+	one := holeKinds[testseed.New(t)%uint64(len(holeKinds))]
+	for _, kind := range holeKinds {
+		if kind == one || longtest.On(t) {
+			t.Run(string(kind), func(t *testing.T) { testRandom(t, kind) })
+		}
+	}
+}
+
+func testRandom(t *testing.T, kind holeKind) {
 	seed := testseed.New(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	fs := newFS(t)
 	generation := uint64(1)
-	s := open(t, testOptions(fs, &owner{generation: generation}))
+	s := open(t, testOptions(kind.mount(fs), &owner{generation: generation}))
 	clones := 0
 	model := map[cluster.ObjectID]past{}
 	pick := func() (cluster.ObjectID, past, bool) {
@@ -76,18 +86,18 @@ func TestRandom(t *testing.T) {
 			if err := s.Close(t.Context()); err != nil {
 				t.Fatalf("step %d: close: %v", i, err)
 			}
-			s = open(t, testOptions(fs, &owner{generation: generation + 1, prior: generation}))
+			s = open(t, testOptions(kind.mount(fs), &owner{generation: generation + 1, prior: generation}))
 			generation++
 		case n < 99: // restart without inheriting
 			if err := s.Close(t.Context()); err != nil {
 				t.Fatalf("step %d: close: %v", i, err)
 			}
 			generation++
-			s = open(t, testOptions(fs, &owner{generation: generation}))
+			s = open(t, testOptions(kind.mount(fs), &owner{generation: generation}))
 		default: // power cut
 			fs = fs.CrashClone(memfs.Some(seed + uint64(i)))
 			generation++
-			s = open(t, testOptions(fs, &owner{generation: generation}))
+			s = open(t, testOptions(kind.mount(fs), &owner{generation: generation}))
 		}
 	}
 	for id, o := range model {

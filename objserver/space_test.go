@@ -21,6 +21,7 @@ type callCounter struct {
 	fsbackend.FS
 	calls   atomic.Int64
 	noHoles bool // punching holes is not supported
+	lengths bool // Stat shows the length of a file as its space
 }
 
 func (c *callCounter) count() *callCounter { c.calls.Add(1); return c }
@@ -34,12 +35,19 @@ func (c *callCounter) Open(name string) (fsbackend.File, error) {
 func (c *callCounter) OpenRead(name string) (fsbackend.File, error) {
 	return c.count().file(c.FS.OpenRead(name))
 }
-func (c *callCounter) Rename(from, to string) error             { return c.count().FS.Rename(from, to) }
-func (c *callCounter) Remove(name string) error                 { return c.count().FS.Remove(name) }
-func (c *callCounter) MkdirAll(name string) error               { return c.count().FS.MkdirAll(name) }
-func (c *callCounter) List(dir string) ([]string, error)        { return c.count().FS.List(dir) }
-func (c *callCounter) Stat(name string) (fsbackend.Info, error) { return c.count().FS.Stat(name) }
-func (c *callCounter) SyncDir(dir string) error                 { return c.count().FS.SyncDir(dir) }
+func (c *callCounter) Rename(from, to string) error      { return c.count().FS.Rename(from, to) }
+func (c *callCounter) Remove(name string) error          { return c.count().FS.Remove(name) }
+func (c *callCounter) MkdirAll(name string) error        { return c.count().FS.MkdirAll(name) }
+func (c *callCounter) List(dir string) ([]string, error) { return c.count().FS.List(dir) }
+func (c *callCounter) SyncDir(dir string) error          { return c.count().FS.SyncDir(dir) }
+
+func (c *callCounter) Stat(name string) (fsbackend.Info, error) {
+	info, err := c.count().FS.Stat(name)
+	if c.lengths {
+		info.Alloc = info.Size
+	}
+	return info, err
+}
 
 func (c *callCounter) file(f fsbackend.File, err error) (fsbackend.File, error) {
 	if err != nil {
@@ -212,7 +220,7 @@ func TestSpaceAfterKill(t *testing.T) {
 }
 
 // TestSpaceAfterKillWithoutHoles checks that old files are emptied and removed on a mount that does
-// not support holes, as soon as less than half of them is in use.
+// not support holes.
 func TestSpaceAfterKillWithoutHoles(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -240,7 +248,7 @@ func TestSpaceAfterKillWithoutHoles(t *testing.T) {
 }
 
 // poolBytes returns the space that the pool files take.
-func poolBytes(t testing.TB, fs *memfs.FS) (n int64) {
+func poolBytes(t testing.TB, fs fsbackend.FS) (n int64) {
 	t.Helper()
 	gen := testDir + "/" + fsbackend.GenDir
 	generations, err := fs.List(gen)

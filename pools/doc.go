@@ -21,6 +21,9 @@
 //  4. A later batch clears the bit. The object server calls Free when that batch is durable, when
 //     its lease was checked after that, and when no reader can know the address of the block. Then
 //     the block can be reserved again.
+//  5. Unless it is reserved soon, its space goes back to the file system: by a hole (punch.go),
+//     with the end of its file (truncate.go), or with its whole file (empty.go). Where none of
+//     these works, the object server first moves other blocks away (drain.go, old.go).
 //
 // DeferFrees postpones step 4. A sweep uses it because it writes to blocks that it looked up
 // earlier, and a check uses it to compare the blocks with the records.
@@ -35,6 +38,7 @@
 //  4. No block is reserved in a file that is known to be missing or damaged (lost.go).
 //  5. After a failed write or sync nothing is written any more, unless the error was a lack of
 //     space.
+//  6. No block is reserved while its space is being given back.
 //
 // # Goroutines and locks
 //
@@ -43,6 +47,6 @@
 //
 // Lock order: pool.mu, then file.mu or filesMu. deferMu and groups.mu are always held alone.
 // pool.mu is held while a new file of the pool is created, because all callers that wait for the
-// lock need that file. The map of files is never changed but replaced by a new one, so that readers
-// need no lock.
+// lock need that file. It is also held while a writable file is truncated. The map of files is
+// never changed but replaced by a new one, so that readers need no lock.
 package pools

@@ -1,20 +1,19 @@
 package pools
 
-// BeginDrain chooses the region of a pool that the caller should empty, so that its space can be
-// freed. It returns the busy blocks of the region, in order. Until EndDrain no block of the region
-// is reserved. ok is false when there is no suitable region.
+// BeginDrain chooses blocks of a pool that the caller should move, because no hole can free the
+// space around them. It returns their region, and the blocks in order. Until EndDrain no block from
+// the first of them to the end of the region is reserved. ok is false when there are none.
 //
-// The region is the least filled one in the files of the home generation. It is less than half
-// full, its blocks fit into free blocks before it, it was not used lately (see Age), and skip
-// returns false for it.
+// The blocks are in a file of the home generation, and fit into free blocks before them. They are
+// the end of a file that is too long, or a region that consists largely of headers. The region was
+// not used lately (see Age), and skip returns false for it.
 //
-// Blocks are only moved forward, to lower addresses. So draining comes to an end, and the empty
-// regions gather at the end of the pool.
+// Blocks are only moved forward, to lower addresses. So draining comes to an end.
 func (p *Pools) BeginDrain(k Pool, skip func(RegionID) bool) (region RegionID, busy []Addr, ok bool) {
 	pl := &p.pools[k]
 	pl.mu <- struct{}{}
 	defer func() { <-pl.mu }()
-	region, f := pl.leastFilledRegion(skip)
+	f, first := p.lastToDrain(pl, skip)
 	if f == nil {
 		return region, nil, false
 	}
@@ -23,33 +22,36 @@ func (p *Pools) BeginDrain(k Pool, skip func(RegionID) bool) (region RegionID, b
 	if f.retired {
 		return region, nil, false
 	}
+	region = RegionID{f.id, first / f.geo.BlocksPerRegion}
 	f.draining = newBitset(f.geo.Blocks())
-	first := region.Region * f.geo.BlocksPerRegion
-	for b := first; b < first+f.geo.BlocksPerRegion; b++ {
+	for b := first; b/f.geo.BlocksPerRegion == region.Region; b++ {
 		f.draining.set(b)
 	}
-	return region, f.busyAddrs(region.Region), true
+	return region, f.busyAddrs(first), true
 }
 
-// leastFilledRegion returns the region that BeginDrain chooses, and its file. The file is nil when
+// lastToDrain returns the file and the first block that BeginDrain chooses. The file is nil when
 // there is none. The caller holds pl.mu.
-func (pl *pool) leastFilledRegion(skip func(RegionID) bool) (region RegionID, in *file) {
-	least := ^uint32(0)
+func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first uint32) {
 	freeBefore := uint64(0)
 	for _, f := range pl.files {
 		f.mu.Lock()
-		for r := uint32(0); r < f.geo.Regions && !f.retired; r++ {
-			n := f.busyIn(r)
-			id := RegionID{f.id, r}
-			sparse := n > 0 && 2*n < f.geo.BlocksPerRegion && r*f.geo.BlocksPerRegion+2*n < f.reached
-			if sparse && f.isQuiet(r) && n <= least && uint64(n) <= freeBefore && !skip(id) {
-				least, region, in = n, id, f
+		per, busy := f.geo.BlocksPerRegion, f.geo.Blocks()-f.free
+		may := func(region uint32) bool { return f.isQuiet(region) && !skip(RegionID{f.id, region}) }
+		for r := uint32(0); r*per < f.reached && busy < f.reached && !f.retired; r++ {
+			n, written := f.busyIn(r), min(per, f.reached-r*per)
+			if n > 0 && 2*n < written && f.mostlyHeaders(n) && uint64(n) <= freeBefore && may(r) {
+				in, first = f, r*per
 			}
-			freeBefore += uint64(f.geo.BlocksPerRegion - n)
+			freeBefore += uint64(written - min(n, written))
+		}
+		// The blocks from the number busy on fit exactly into the gaps before them.
+		if end := f.busyEnd(); p.holes.tooLong(f) && end > busy && may((end-1)/per) {
+			in, first = f, max(busy, (end-1)/per*per)
 		}
 		f.mu.Unlock()
 	}
-	return region, in
+	return in, first
 }
 
 // EndDrain allows blocks of the region to be reserved again.
@@ -65,8 +67,8 @@ func (p *Pools) EndDrain(id RegionID) {
 	p.pools[id.Pool].rewind()
 }
 
-// ReserveBefore reserves a block that lies before a region, in an existing file. ok is false when
-// there is no free one.
+// ReserveBefore reserves a block that lies before a region, or before the part of it that is being
+// drained. It makes no file longer. ok is false when there is no such free block.
 func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 	if p.Err() != nil {
 		return a, false
@@ -79,15 +81,26 @@ func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 		if c > 0 {
 			break
 		}
-		limit := f.geo.Blocks()
+		limit := f.reachedBlocks()
 		if c == 0 {
-			limit = id.Region * f.geo.BlocksPerRegion
+			limit = f.drainBegin(id.Region)
 		}
 		if b, ok := p.reserveIn(f, limit); ok {
 			return Addr{f.id, b}, true
 		}
 	}
 	return a, false
+}
+
+// drainBegin returns the first block of a region that is being drained, or else its first block.
+func (f *file) drainBegin(region uint32) uint32 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	first, end := region*f.geo.BlocksPerRegion, (region+1)*f.geo.BlocksPerRegion
+	if f.draining == nil || region >= f.geo.Regions || !f.draining.has(end-1) {
+		return first
+	}
+	return f.draining.next(first, end, true)
 }
 
 // busyIn returns the number of busy blocks in a region. The caller holds mu.

@@ -31,12 +31,16 @@ type file struct {
 	missing     error          // not nil if the file has disappeared since Open: see lost.go
 	spoiled     error          // not nil if its system block was damaged since Open
 	emptyPasses int            // calls of RetireEmpty in a row that found the file empty
-	draining    bitset         // blocks of the region that is being emptied: not to be reserved. nil if none.
+	draining    bitset         // blocks that are being emptied: not to be reserved. nil if none.
 
-	reached   uint32 // no block from this one on was ever reserved: see markUnreached
-	allocated bitset // regions that may have space in the file system. For writable files only.
-	holes     bitset // free blocks without space in the file system. nil if not known yet.
-	changed   bitset // regions in which PunchEmpty or PunchOld may find something: blocks were freed there
+	// The space of free blocks: see spare.go.
+	found        fsbackend.Info // at Open
+	reached      uint32         // no block from this one on is busy or has space
+	spare        bitset         // free blocks that have space in the file system
+	spareCount   uint32
+	spareSince   []uint32 // value of clock when each region got its first spare block
+	refusedUntil uint32   // value of clock until which no space is given back
+	demand       demand
 
 	clock     *atomic.Uint32 // Pools.clock
 	changedAt []uint32       // value of clock when a block of each region was last reserved or freed
@@ -50,20 +54,12 @@ type file struct {
 
 func newFile(id FileID, name string, geo Geometry) *file {
 	n := geo.Blocks()
-	f := &file{id: id, name: name, geo: geo, busy: newBitset(n), free: n, reached: n, allocated: newBitset(geo.Regions)}
-	f.changed, f.changedAt = newBitset(geo.Regions), make([]uint32, geo.Regions)
-	f.lookEverywhere()
+	f := &file{id: id, name: name, geo: geo, busy: newBitset(n), free: n, spare: newBitset(n)}
+	f.spareSince, f.changedAt = make([]uint32, geo.Regions), make([]uint32, geo.Regions)
 	if n%64 != 0 {
 		f.busy[len(f.busy)-1] = ^uint64(0) << (n % 64) // bits beyond the last block are never free
 	}
 	return f
-}
-
-// lookEverywhere makes PunchEmpty and PunchOld look at all regions.
-func (f *file) lookEverywhere() {
-	for r := range f.geo.Regions {
-		f.changed.set(r)
-	}
 }
 
 // damage returns the error that affects the whole file, or nil.
@@ -95,12 +91,10 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 		f.busy.set(block)
 		f.free--
 		f.emptyPasses, f.reached = 0, max(f.reached, block+1)
-		if f.holes != nil {
-			f.holes.clear(block)
-		}
-		region := block / f.geo.BlocksPerRegion
-		f.allocated.set(region)
-		f.changedAt[region] = f.clock.Load()
+		f.clearSpare(block)
+		f.demand.advance(f.clock.Load())
+		f.demand.now++
+		f.changedAt[block/f.geo.BlocksPerRegion] = f.demand.clock
 		return block, true
 	}
 	return 0, false
@@ -132,9 +126,8 @@ func (f *file) unmark(block uint32) bool {
 	f.busy.clear(block)
 	f.free++
 	f.searchFrom = min(f.searchFrom, int(block/64))
-	region := block / f.geo.BlocksPerRegion
-	f.changed.set(region)
-	f.changedAt[region] = f.clock.Load()
+	f.setSpare(block)
+	f.changedAt[block/f.geo.BlocksPerRegion] = f.clock.Load()
 	return true
 }
 
@@ -155,6 +148,28 @@ func (f *file) freeBlocks() uint32 {
 }
 
 func (f *file) busyBlocks() uint32 { return f.geo.Blocks() - f.freeBlocks() }
+
+func (f *file) reachedBlocks() uint32 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.reached
+}
+
+// busyEnd returns the number of the last busy block plus one, or 0. The caller holds mu.
+func (f *file) busyEnd() uint32 {
+	end := f.geo.Blocks()
+	for end > 0 && !f.busy.has(end-1) {
+		if end--; f.busy[end/64] == 0 {
+			end -= end % 64
+		}
+	}
+	return end
+}
+
+// endOffset returns the offset behind block end-1.
+func (f *file) endOffset(end uint32) int64 {
+	return f.geo.BlockOffset(f.id.Pool, end-1) + f.id.Pool.BlockBytes()
+}
 
 // handle returns the open file. A writable file is opened for writing.
 func (f *file) handle(fs fsbackend.FS) (fsbackend.File, error) {

@@ -54,6 +54,7 @@ func Open(ctx context.Context, opts Options, records iter.Seq2[RegionID, RegionR
 	p.clock.Store(2) // all regions are quiet
 	for _, f := range files {
 		f.clock = &p.clock
+		f.findSpare()
 	}
 	p.files.Store(&files)
 	p.logDamage()
@@ -155,16 +156,19 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 		return nil, err
 	}
 	name := id.Name(p.opts.Dir)
-	sys, err := readSystem(p.opts.FS, name)
+	var sys System
+	var info fsbackend.Info
+	err := together.Do(func() (err error) {
+		sys, err = readSystem(p.opts.FS, name)
+		return err
+	}, func() error {
+		info, _ = p.opts.FS.Stat(name) // only for findSpare
+		return nil
+	})
 	switch {
 	case err == nil && sys.File == id && sys.Service == p.opts.Service:
 		f := newFile(id, name, sys.Geometry)
-		if id.Generation == p.opts.Home {
-			f.writable = true
-			for i := range f.allocated { // not known, so any region may have space
-				f.allocated[i] = ^uint64(0)
-			}
-		}
+		f.writable, f.found = id.Generation == p.opts.Home, info
 		return f, nil
 	case err == nil:
 		return p.newUnreadableFile(id, &fault.Corruption{

@@ -52,10 +52,10 @@ type Pools struct {
 
 	deferredCount atomic.Int64 // length of deferred
 
-	failed           atomic.Pointer[error]
-	punchUnsupported atomic.Bool
-	clock            atomic.Uint32 // calls of Age, and 2
-	n                counters
+	failed atomic.Pointer[error]
+	holes  holeSupport
+	clock  atomic.Uint32 // calls of Age, and 2
+	n      counters
 }
 
 // pool reserves blocks of one size.
@@ -193,9 +193,9 @@ func (p *Pools) free(addrs []Addr) {
 // and no region becomes empty or sparse.
 func (p *Pools) Freed() int64 { return p.n.freed.Load() }
 
-// Age tells the pools that some time has passed. The space of a region is only given back, and its
-// objects are only moved, if no block in it was reserved or freed between the last two calls, and
-// since then. Otherwise new objects may need the space, or the objects may soon be deleted anyway.
+// Age tells the pools that some time has passed. "Lately" means since the call before the last one.
+// The objects of a region are not moved if a block in it was reserved or freed lately. New objects
+// may need the space then, or the objects may soon be deleted anyway.
 func (p *Pools) Age() { p.clock.Add(1) }
 
 // DeferFrees postpones all calls of Free until release is called. So blocks that are busy now stay

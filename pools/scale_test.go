@@ -47,12 +47,9 @@ func BenchmarkFindSpace(b *testing.B) {
 	defer p.Close()
 	owned := func() error { return nil }
 	for b.Loop() {
-		for range 4096 {
-			(*p.files.Load())[files[rng.IntN(len(files))]].changed.set(rng.Uint32N(geo.Regions))
-		}
 		p.RetireEmpty(3)
-		n, err1 := p.PunchEmpty(b.Context(), 1000, owned)
-		m, err2 := p.PunchOld(b.Context(), 1000, owned)
+		n, err1 := p.PunchSpare(b.Context(), 1000, owned)
+		m, err2 := p.Truncate(b.Context(), 1000, owned)
 		old := p.OldRegions()
 		_, _, found := p.BeginDrain(0, func(RegionID) bool { return false })
 		if n+m > 0 || err1 != nil || err2 != nil || len(old) > 0 || found {

@@ -61,9 +61,6 @@ func (p *Pools) Spread(k Pool) {
 // error fails the next write as well. The caller holds pl.mu.
 func (p *Pools) addApart(k Pool, pl *pool, n int) []*file {
 	added, _ := p.create(k, pl, n)
-	for _, f := range added {
-		f.markUnreached()
-	}
 	return added
 }
 
@@ -89,14 +86,6 @@ func (pl *pool) leastLoaded(limit int) (least *file, open int) {
 		}
 	}
 	return least, open
-}
-
-// markUnreached tells a new file that its blocks have no space yet. Otherwise its last region would
-// look sparse, and the janitor would move the end of each upload to the first file.
-func (f *file) markUnreached() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.reached = 0
 }
 
 // StartBlock is WriteBlock in another goroutine, which calls done with the result. The caller must

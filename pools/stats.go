@@ -19,6 +19,11 @@ type Stats struct {
 	FilesMade, FilesUnlinked           int64
 	PunchedRegions                     int64 // regions and smaller pieces whose space was given back
 	DeferredBlocks                     int64 // blocks that Free was called for, but that DeferFrees keeps busy
+
+	// Free blocks before the ends of their files. On CephFS holes cannot be seen, so after Open
+	// they count as spare until they are punched again.
+	SpareBytes int64 // they have space in the file system
+	HoleBytes  int64 // they have none
 }
 
 // PoolStats describes one pool.
@@ -42,7 +47,11 @@ func (s *Stats) BusyBytes() (n int64) {
 func (p *Pools) Stats() (s Stats) {
 	for _, f := range *p.files.Load() {
 		ps := &s.Pools[f.id.Pool]
-		free := int64(f.freeBlocks())
+		f.mu.Lock()
+		free, spare, unreached := int64(f.free), int64(f.spareCount), int64(f.geo.Blocks()-f.reached)
+		f.mu.Unlock()
+		s.SpareBytes += spare * f.id.Pool.BlockBytes()
+		s.HoleBytes += max(free-spare-unreached, 0) * f.id.Pool.BlockBytes()
 		ps.Files++
 		ps.BusyBlocks += int64(f.geo.Blocks()) - free
 		if f.writable {

@@ -1,0 +1,124 @@
+package objserver
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testseed"
+	"ostor/pools"
+)
+
+// holeKind says what a mount makes of holes.
+type holeKind string
+
+const (
+	shownHoles  holeKind = "ext4"
+	hiddenHoles holeKind = "CephFS"
+	noHoles     holeKind = "MooseFS"
+)
+
+var holeKinds = []holeKind{shownHoles, hiddenHoles, noHoles}
+
+func (k holeKind) mount(fs *memfs.FS) *callCounter {
+	return &callCounter{FS: fs, noHoles: k == noHoles, lengths: k != shownHoles}
+}
+
+func collect(t *testing.T, s *Server) {
+	t.Helper()
+	if err := s.Collect(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestIdleSpace deletes a share of objects of mixed sizes. The pool files must then take little
+// more than the rest, and nothing may be copied where holes are enough.
+func TestIdleSpace(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "writes 40 MiB for each case")
+	for _, kind := range holeKinds {
+		for _, killed := range []bool{false, true} {
+			for _, percent := range []int{15, 40, 80} {
+				t.Run(fmt.Sprintf("%s/killed=%v/%d", kind, killed, percent), func(t *testing.T) {
+					testIdleSpace(t, kind, killed, percent)
+				})
+			}
+		}
+	}
+}
+
+func testIdleSpace(t *testing.T, kind holeKind, killed bool, percent int) {
+	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
+	fs := newFS(t)
+	s := open(t, spaceOptions(kind.mount(fs), 1))
+	left, live := map[cluster.ObjectID]int{}, 0
+	var gone []cluster.ObjectID
+	for i := range 500 {
+		size := int(float64(16<<10)*math.Pow(15, rng.Float64())) &^ 4095
+		if id := create(t, s, content(size, size)); i*37%100 < percent {
+			gone = append(gone, id)
+		} else {
+			left[id], live = size, live+size
+		}
+	}
+	if err := s.Checkpoint(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.DeleteObjects(t.Context(), gone); err != nil {
+		t.Fatal(err)
+	}
+	if killed {
+		fs = fs.CrashClone(memfs.Nothing)
+		_ = s.Close(t.Context())
+		s = open(t, spaceOptions(kind.mount(fs), 2))
+	}
+	defer s.Close(t.Context())
+	written := s.Stats().Pools.WrittenBytes
+	collect(t, s)
+	shown, stored := float64(poolBytes(t, kind.mount(fs)))/float64(live), float64(poolBytes(t, fs))/float64(live)
+	most := map[holeKind][2]float64{shownHoles: {1.1, 1.1}, hiddenHoles: {2.2, 1.1}, noHoles: {1.25, 1.25}}[kind]
+	if shown > most[0] || stored > most[1] {
+		t.Errorf("the files show %.2f and take %.2f of the live bytes, want at most %v", shown, stored, most)
+	}
+	st := s.Stats().Pools
+	if kind == shownHoles && !killed && st.WrittenBytes > written {
+		t.Errorf("%d bytes were copied", st.WrittenBytes-written)
+	}
+	if kind != noHoles && st.SpareBytes > 0 {
+		t.Errorf("%d spare bytes are left", st.SpareBytes)
+	}
+	for id, size := range left {
+		wantBytes(t, s, id, content(size, size))
+	}
+	check(t, s)
+}
+
+// TestFilesAfterManyKills checks that the files of killed servers are merged.
+func TestFilesAfterManyKills(t *testing.T) {
+	t.Parallel()
+	fs := newFS(t)
+	var ids []cluster.ObjectID
+	for generation := uint64(1); generation <= 12; generation++ {
+		opts := testOptions(fs, &owner{generation: generation})
+		opts.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 4, Regions: 32} }
+		s := open(t, opts)
+		for range 4 {
+			ids = append(ids, create(t, s, content(len(ids), 128<<10)))
+		}
+		if generation%4 == 0 {
+			collect(t, s)
+			if files := s.pools.Files(); len(files) > 2 {
+				t.Errorf("generation %d has the files %v", generation, files)
+			}
+			for i, id := range ids {
+				wantBytes(t, s, id, content(i, 128<<10))
+			}
+		}
+		fs = fs.CrashClone(memfs.Nothing)
+		_ = s.Close(t.Context())
+	}
+}

@@ -1,0 +1,76 @@
+package pools
+
+import (
+	"context"
+	"errors"
+
+	"ostor/fsbackend"
+)
+
+// Truncate cuts the free blocks off the ends of files, if the mount has no holes or does not show
+// them. It returns the number of these files, at most limit. It leaves out the same blocks as
+// PunchSpare, and uses checkOwner in the same way.
+func (p *Pools) Truncate(ctx context.Context, limit int, checkOwner func() error) (n int, err error) {
+	if !p.holes.lengthsCount() {
+		return 0, nil
+	}
+	for _, f := range p.shrinkableFiles() {
+		if _, ok := f.neededEnd(); !ok || n == limit {
+			continue
+		}
+		if err := errors.Join(ctx.Err(), checkOwner()); err != nil {
+			return n, err
+		}
+		if err := p.truncate(f); p.Err() != nil {
+			return n, p.Err()
+		} else if err != nil {
+			p.refused(f, err)
+			continue
+		}
+		n++
+	}
+	return n, nil
+}
+
+// truncate shortens a file. Nobody reserves a block of it meanwhile. If the call fails, it could
+// still take effect after a later write. So it counts as a failed write.
+func (p *Pools) truncate(f *file) error {
+	if pl := &p.pools[f.id.Pool]; f.writable {
+		pl.mu <- struct{}{}
+		defer func() { <-pl.mu }()
+	}
+	end, ok := f.neededEnd()
+	if !ok {
+		return nil
+	}
+	h := resizer{fs: p.opts.FS, f: f}
+	defer h.close()
+	err := h.do(func(h fsbackend.File) error {
+		if size, err := h.Size(); err != nil || size <= f.endOffset(end) {
+			return err
+		}
+		err := h.Truncate(f.endOffset(end))
+		if err != nil && f.writable {
+			return p.writeFailed(err, "truncate "+f.name)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for ; f.reached > end; f.reached-- {
+		f.clearSpare(f.reached - 1)
+	}
+	return nil
+}
+
+// neededEnd returns the number of blocks to which the file can be cut. ok is false if that gains
+// nothing, or if the file is empty, and will be unlinked.
+func (f *file) neededEnd() (end uint32, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	end = max(f.busyEnd(), f.wantedEnd())
+	return end, end > 0 && end < f.reached && f.clock.Load() >= f.refusedUntil
+}
