@@ -64,7 +64,9 @@ func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.C
 		case cluster.CutPause:
 			err = c.pause(ctx, s.store, min(r.Pause, cluster.MaxCutPause))
 		case cluster.CutTake:
-			reply.Taken, err = s.takeCut(c, r.Since)
+			if reply.Taken, err = s.takeCut(c, r.Since); err == nil {
+				s.journal.anchor(ctx, s.store)
+			}
 		case cluster.CutClose:
 			s.cuts.end(r.ID)
 		case cluster.CutRenew:

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -109,25 +108,6 @@ func TestCutGoesOnAfterEachItem(t *testing.T) {
 				t.Errorf("after %q: %q", item.Key, rest)
 			}
 		}
-	}
-}
-
-func TestJournalForgets(t *testing.T) {
-	t.Parallel()
-	j := journal{id: 1}
-	const last = journalSegments * journalSegmentBytes / 1000
-	for lsn := range uint64(last) {
-		j.note(lsn+1, table.NameKey(table.TagHead, 1, strings.Repeat("k", 1000), 0))
-	}
-	knows := func(journal, since uint64) bool {
-		_, _, known := j.between(cluster.CutMark{Journal: journal, LSN: since}, last+1)
-		return known
-	}
-	if knows(1, 0) || knows(2, last) || !knows(1, last-10) || len(j.segments) != journalSegments {
-		t.Error("a full journal must know its own last changes, and no others")
-	}
-	if j.note(last+1, table.SlotsKey); knows(1, last) || !knows(1, last+1) {
-		t.Error("the journal goes on across a move of slots")
 	}
 }
 

@@ -46,7 +46,7 @@ type Server struct {
 	feed         feed
 	cuts         cutTable
 	downloads    downloadTable
-	journal      journal
+	journal      *journal
 	completeness atomic.Pointer[completeness]
 
 	run  context.Context // ends when Close begins
@@ -158,11 +158,12 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	}
 	o := opts.storeOptions()
 	o.Served = opts.Served
-	st, err := store.Open(ctx, o)
+	changed := &journal{}
+	st, err := changed.openStore(ctx, o)
 	if err != nil {
 		return nil, fmt.Errorf("nameserver: open %s: %w", opts.Dir, err)
 	}
-	s := &Server{store: st, opts: opts, log: opts.Logger.With("component", "nameserver"),
+	s := &Server{store: st, journal: changed, opts: opts, log: opts.Logger.With("component", "nameserver"),
 		generation: opts.Owner.Generation(),
 		gc:         collector{pass: make(chan struct{}, 1)}, readers: semaphore.NewWeighted(maxReaders)}
 	s.guards.init()

@@ -221,6 +221,9 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 	}
 	invariant.Assert(m.last <= s.redo.Durable(), "store: checkpoint up to record %d, durable is %d", m.last,
 		s.redo.Durable())
+	if s.opts.BeforeCheckpoint != nil {
+		s.opts.BeforeCheckpoint(Position{s.home, m.last})
+	}
 	if s.opts.Sweep != nil {
 		if err := s.opts.Sweep(ctx, m.last, m.liveVolatile()); err != nil {
 			return fault.Wrap(fault.KindOf(err), err, "store: sweep up to LSN %d", m.last)

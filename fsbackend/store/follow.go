@@ -2,6 +2,10 @@ package store
 
 import "context"
 
+// Position identifies a checkpoint: the generation in whose directory its root lies, and the last
+// log record that it contains.
+type Position struct{ Home, LSN uint64 }
+
 // Follow is like Watch, and independent of it. fn also gets the number of the batch's log record,
 // which can be compared with Snapshot.LSN. It hears of every record after last.
 func (s *Store) Follow(ctx context.Context, fn func(lsn uint64, key []byte)) (last uint64, err error) {

@@ -526,6 +526,9 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 	if r.mem != nil {
 		in := newReplayer(s, r.mem)
 		defer in.wait()
+		if s.opts.Replay != nil {
+			in.follow = s.opts.Replay(Position{r.root.Generation, r.root.LSN})
+		}
 		apply = func(rec *redolog.Record) error {
 			if rec.LSN <= r.root.LSN {
 				return nil

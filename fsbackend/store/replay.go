@@ -28,6 +28,8 @@ type replayer struct {
 	last uint64
 	full chan []entry
 	done chan struct{}
+
+	follow func(lsn uint64, key []byte) // see Options.Replay
 }
 
 func newReplayer(s *Store, m *memtable) *replayer {
@@ -55,6 +57,9 @@ func (r *replayer) add(rec *redolog.Record) (err error) {
 	for i := range r.ops[first:] {
 		e := &r.ops[first+i]
 		e.volatile = r.s.volatile(e.key)
+		if r.follow != nil {
+			r.follow(rec.LSN, e.key)
+		}
 	}
 	r.last = rec.LSN
 	if len(r.ops) > replayOps-8 {

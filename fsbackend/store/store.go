@@ -64,6 +64,13 @@ type Options struct {
 	// fault.NoSpace it is called again later; any other error fails the store.
 	Sweep func(ctx context.Context, lsn uint64, entries iter.Seq2[[]byte, []byte]) error
 
+	// Replay is called when a recovery begins to read the log above a root, which it may do several
+	// times. The result hears of these records, as with [Store.Follow]. May be nil.
+	Replay func(root Position) (follow func(lsn uint64, key []byte))
+	// BeforeCheckpoint is called before each try to write a checkpoint, whose records are durable
+	// by then. May be nil.
+	BeforeCheckpoint func(Position)
+
 	// Unswept is the prefix of keys that were volatile for an earlier owner, and that the caller
 	// has to store elsewhere itself. While the tree has such a key, the logs of older generations
 	// stay, so that Salvage finds its value if the tree is lost. nil = there are none.

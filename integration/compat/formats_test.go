@@ -90,6 +90,7 @@ var storedFormats = map[string]storedFormat{
 	"change":               {"nameserver:formatChange", "nameserver/change"},
 	"order":                {"nameserver:formatRefused", "nameserver/order"},
 	"receipt":              {"nameserver:formatReceipt", "nameserver/receipt"},
+	"journal":              {"nameserver:journalVersion", "nameserver/journal"},
 	"slot state":           {"nameserver:formatSlots", "nameserver/slots"},
 	"backup notes":         {"nameserver:formatBackups", "nameserver/backups"},
 	"replica state":        {"nameserver/replica:stateFormat", "nameserver/replica/states"},

@@ -190,6 +190,9 @@ func (in *inspector) dispatch(f *file) error {
 	case strings.HasSuffix(up, "/"+discovery.RepairsDir) && idOf(note) != 0:
 		in.line(f.abs, 0, "repairs", field{"service", note})
 		return nil
+	case filepath.Base(up) == "journal" && idOf(filepath.Base(filepath.Dir(up))) != 0:
+		in.line(f.abs, 0, "backup", field{"what", "journal"}, field{"name", f.name})
+		return nil
 	case isLog:
 		f.number = segment
 		return in.log(f)

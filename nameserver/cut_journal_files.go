@@ -1,0 +1,218 @@
+package nameserver
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/store"
+	"ostor/internal/base/checksum"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/backupfile"
+	"ostor/nameserver/internal/table"
+)
+
+// journalFiles is the directory of a journal (FORMAT.md, "Journal"). Each file has the changes
+// between two checkpoints, and never changes. Only the chain of files that leads to the root of the
+// store counts. So nobody reads what a failed checkpoint or a former owner has left.
+type journalFiles struct {
+	fs    fsbackend.FS
+	dir   string
+	limit int // bytes of all files, about
+}
+
+// journalSpan is the name of a file.
+type journalSpan struct{ from, to store.Position }
+
+const (
+	journalDir     = "journal"
+	journalName    = "%d.%d-%d.%d"
+	journalMagic   = "ostorJNL"
+	journalVersion = 1
+	// A file with less than this part of the limit is joined with the next one.
+	journalParts = 64
+)
+
+func (s journalSpan) String() string {
+	return fmt.Sprintf(journalName, s.from.Home, s.from.LSN, s.to.Home, s.to.LSN)
+}
+
+func (d journalFiles) path(s journalSpan) string { return path.Join(d.dir, s.String()) }
+
+// makeDir tells later owners that there is a journal.
+func (d journalFiles) makeDir() error {
+	if err := d.fs.MkdirAll(d.dir); err != nil {
+		return err
+	}
+	return d.fs.SyncDir(path.Dir(d.dir))
+}
+
+// list returns the files that lead to a checkpoint, the newest first, and all other files.
+func (d journalFiles) list(end store.Position) (chain, others []journalSpan, _ error) {
+	names, err := d.fs.List(d.dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, name := range names {
+		var s journalSpan
+		_, err := fmt.Sscanf(name, journalName, &s.from.Home, &s.from.LSN, &s.to.Home, &s.to.LSN)
+		if err == nil && s.String() == name {
+			others = append(others, s)
+		}
+	}
+	for {
+		i := slices.IndexFunc(others, func(s journalSpan) bool { return s.to == end })
+		if i < 0 {
+			return chain, others, nil
+		}
+		chain, end = append(chain, others[i]), others[i].from
+		others = slices.Delete(others, i, i+1)
+	}
+}
+
+// between returns at least the changes after a log record and up to a checkpoint, or nil.
+func (d journalFiles) between(lsn uint64, end store.Position) (all []journalChanges, _ error) {
+	chain, _, err := d.list(end)
+	if err != nil {
+		return nil, err
+	}
+	oldest := slices.IndexFunc(chain, func(s journalSpan) bool { return s.from.LSN <= lsn })
+	for _, s := range chain[:oldest+1] {
+		changes, err := d.read(s)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, changes)
+	}
+	return all, nil
+}
+
+// add writes a file, and removes the oldest ones. A small file that it has joined stays until the
+// next call, because the checkpoint may still fail.
+func (d journalFiles) add(s journalSpan, changes journalChanges) error {
+	chain, needless, err := d.list(s.from)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = d.makeDir()
+	}
+	if err != nil {
+		return err
+	}
+	size := len(changes)
+	for i, old := range chain {
+		info, err := d.fs.Stat(d.path(old))
+		if err != nil || size >= d.limit {
+			needless = append(needless, chain[i:]...)
+			break
+		}
+		if size += int(info.Size); i == 0 && int(info.Size) < d.limit/journalParts {
+			if before, err := d.read(old); err == nil {
+				s.from, changes = old.from, slices.Concat(before, changes)
+			}
+		}
+	}
+	if err := d.remove(needless, s.to.Home); err != nil {
+		return err
+	}
+	return d.write(s, changes)
+}
+
+// remove spares the files of later owners.
+func (d journalFiles) remove(files []journalSpan, home uint64) error {
+	for _, s := range files {
+		if s.to.Home > home {
+			continue
+		}
+		if err := d.fs.Remove(d.path(s)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d journalFiles) removeAll(home uint64) error {
+	_, files, err := d.list(store.Position{})
+	if err != nil {
+		return err
+	}
+	if err := d.remove(files, home); err != nil {
+		return err
+	}
+	return d.fs.Remove(d.dir)
+}
+
+func (d journalFiles) write(s journalSpan, changes journalChanges) error {
+	f, err := d.fs.Create(d.path(s))
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(encodeJournal(s, changes), 0); err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, d.fs.Remove(d.path(s))) // the checkpoint may need the room
+	}
+	return d.fs.SyncDir(d.dir)
+}
+
+func (d journalFiles) read(s journalSpan) (journalChanges, error) {
+	b, err := fsbackend.ReadFile(d.fs, d.path(s), 2*journalBytes)
+	if err != nil {
+		return nil, err
+	}
+	return decodeJournal(s, b)
+}
+
+func journalHeader(s journalSpan) []byte {
+	return table.AppendString(append([]byte(journalMagic), journalVersion), s.String())
+}
+
+func encodeJournal(s journalSpan, changes journalChanges) []byte {
+	b := append(journalHeader(s), changes...)
+	return binary.LittleEndian.AppendUint32(b, checksum.CRC32C(b))
+}
+
+func decodeJournal(s journalSpan, b []byte) (journalChanges, error) {
+	if end := len(b) - 4; end > 0 && checksum.CRC32C(b[:end]) == binary.LittleEndian.Uint32(b[end:]) {
+		changes, ok := bytes.CutPrefix(b[:end], journalHeader(s))
+		if ok && len(journalChanges(changes).after(s.to.LSN)) == 0 {
+			return changes, nil
+		}
+	}
+	return nil, fault.New(fault.Corrupt, "the file %s/%s is damaged, or has another version", journalDir, s)
+}
+
+// journalChanges has for each change the number of its log record, a length and a store key.
+type journalChanges []byte
+
+func (c journalChanges) add(lsn uint64, key []byte) journalChanges {
+	return table.AppendString(binary.AppendUvarint(c, lsn), key)
+}
+
+// first returns no key at the end, and for a malformed change.
+func (c journalChanges) first() (lsn uint64, key []byte, rest journalChanges) {
+	lsn, n := binary.Uvarint(c)
+	if n <= 0 {
+		return 0, nil, nil
+	}
+	key, rest, _ = backupfile.CutBytes(c[n:])
+	return lsn, key, rest
+}
+
+// after skips the changes up to a log record.
+func (c journalChanges) after(lsn uint64) journalChanges {
+	for at, key, rest := c.first(); len(key) > 0 && at <= lsn; at, key, rest = c.first() {
+		c = rest
+	}
+	return c
+}
+
+func (c journalChanges) all(yield func(lsn uint64, key []byte) bool) {
+	for at, key, rest := c.first(); len(key) > 0 && yield(at, key); {
+		at, key, rest = rest.first()
+	}
+}

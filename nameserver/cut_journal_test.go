@@ -1,0 +1,201 @@
+package nameserver
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/testkit/goldentest"
+	"ostor/internal/testkit/testseed"
+	"ostor/nameserver/internal/table"
+)
+
+// journalSite is a name server that is backed up.
+type journalSite struct {
+	*testing.T
+	*site
+	s *Server
+}
+
+func newJournalSite(t *testing.T) *journalSite {
+	t.Parallel()
+	st := newSite(memfs.New())
+	return &journalSite{t, st, st.mustOpen(t, false)}
+}
+
+func (j *journalSite) no(err error) {
+	j.Helper()
+	if err != nil {
+		j.Fatal(err)
+	}
+}
+
+func (j *journalSite) put(key string) { put(j.T, j.site, j.s, 1, key, cluster.Unversioned) }
+
+// restart is a takeover without a checkpoint, unless it is clean.
+func (j *journalSite) restart(clean bool) {
+	if j.owner.lost.Store(!clean); j.s.Close(ctxb) != nil && clean {
+		j.Fatal("the server does not close")
+	}
+	j.s = j.mustOpen(j.T, clean)
+}
+
+// cut also returns the keys that have changed.
+func (j *journalSite) cut(since cluster.CutMark) (taken *cluster.TakenCut, keys []string) {
+	taken = newCut(j.T, j.s, 1, since)
+	defer cutSteps(j.T, j.s, cluster.CutRequest{ID: 1}, cluster.CutClose)
+	for _, item := range cutItems(j.T, j.s, cluster.ReadCutRequest{ID: 1, Changes: true}) {
+		it, err := DecodeItem(item.Key, item.Value)
+		j.no(err)
+		keys = append(keys, it.Entry.Key)
+	}
+	return taken, keys
+}
+
+func (j *journalSite) mark() cluster.CutMark {
+	taken, _ := j.cut(cluster.CutMark{})
+	return taken.Mark
+}
+
+func (j *journalSite) knows(since cluster.CutMark) bool {
+	taken, _ := j.cut(since)
+	return taken.Continues
+}
+
+func (j *journalSite) files() []string {
+	names, _ := j.fs.List(j.s.journal.files.dir)
+	return names
+}
+
+// TestJournalOutlivesItsServer has a frequent backup and a rare one.
+func TestJournalOutlivesItsServer(t *testing.T) {
+	j, rnd := newJournalSite(t), testseed.Rand(t)
+	marks, changed := [2]cluster.CutMark{j.mark(), j.mark()}, [2]map[string]bool{{}, {}}
+	for range 400 {
+		switch n := rnd.IntN(20); {
+		case n < 10:
+			key := fmt.Sprint("key", rnd.IntN(50))
+			j.put(key)
+			changed[0][key], changed[1][key] = true, true
+		case n < 12:
+			j.no(j.s.Flush(ctxb))
+		case n < 15:
+			j.restart(n == 12)
+		default:
+			i := n / 19
+			taken, keys := j.cut(marks[i])
+			if want := slices.Sorted(maps.Keys(changed[i])); !taken.Continues || !slices.Equal(keys, want) {
+				t.Fatalf("the cut continues: %v, with %q, want %q", taken.Continues, keys, want)
+			}
+			marks[i], changed[i] = taken.Mark, map[string]bool{}
+		}
+	}
+	if len(j.files()) > 2 {
+		t.Errorf("a few changes take the files %q", j.files())
+	}
+}
+
+func TestJournalWithAGap(t *testing.T) {
+	t.Parallel()
+	for name, harm := range map[string]func(*journalSite, *cluster.CutMark){
+		"a mark of another history": func(_ *journalSite, m *cluster.CutMark) { m.Journal++ },
+		"a mark of an undone cut":   func(_ *journalSite, m *cluster.CutMark) { m.LSN += 2 },
+		"a damaged file": func(j *journalSite, _ *cluster.CutMark) {
+			f, err := j.fs.Open(j.s.journal.files.dir + "/" + j.files()[0])
+			j.no(err)
+			defer f.Close()
+			_, err = f.WriteAt([]byte("damage"), 30)
+			j.no(err)
+		},
+		"a checkpoint of an older release": func(j *journalSite, _ *cluster.CutMark) {
+			j.s.journal.reset(false, store.Position{})
+		},
+		"a file that cannot be written": func(j *journalSite, _ *cluster.CutMark) {
+			j.s.journal.files.fs = faultfs.New(j.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate})
+		},
+		"a move of slots": func(j *journalSite, _ *cluster.CutMark) {
+			j.no(j.s.store.Update(ctxb, func(tx *store.Tx) error {
+				tx.Delete(table.SlotsKey)
+				return nil
+			}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := newJournalSite(t)
+			mark := j.mark()
+			j.put("a")
+			j.restart(true)
+			if !j.knows(mark) {
+				t.Fatal("the intact journal has no answer")
+			}
+			harm(j, &mark)
+			j.put("b")
+			j.restart(true)
+			if j.knows(mark) {
+				t.Error("the journal answers")
+			}
+			mark = j.mark()
+			if j.restart(true); !j.knows(mark) {
+				t.Error("the journal does not recover")
+			}
+		})
+	}
+}
+
+func TestJournalForgets(t *testing.T) {
+	j := newJournalSite(t)
+	j.s.journal.files.limit = 10_000
+	change := func() {
+		j.put(strings.Repeat("k", 1000))
+		j.no(j.s.Flush(ctxb))
+	}
+	var marks []cluster.CutMark
+	for range 20 {
+		marks = append(marks, j.mark())
+		change()
+	}
+	if j.knows(marks[5]) || !j.knows(marks[12]) || len(j.files()) > 11 {
+		t.Errorf("a full journal must know its last changes, and no others; it has %q", j.files())
+	}
+	for range 12 {
+		change()
+	}
+	if len(j.files()) > 0 || j.knows(marks[19]) {
+		t.Errorf("a journal that nobody reads goes on, with %q", j.files())
+	}
+	mark := j.mark()
+	if change(); !j.knows(mark) {
+		t.Error("the journal does not begin again")
+	}
+}
+
+var (
+	goldenSpan    = journalSpan{store.Position{Home: 1, LSN: 2}, store.Position{Home: 3, LSN: 400}}
+	goldenJournal = journalChanges{}.add(3, anchorKey(7)).add(300, table.NameKey(table.TagHead, 1, "key", 0))
+)
+
+func TestGoldenJournal(t *testing.T) {
+	t.Parallel()
+	goldentest.Check(t, "journal", encodeJournal(goldenSpan, goldenJournal))
+}
+
+func FuzzJournal(f *testing.F) {
+	f.Add([]byte(goldenJournal))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		_, _ = decodeJournal(goldenSpan, b)
+		changes, err := decodeJournal(goldenSpan, encodeJournal(goldenSpan, b))
+		if err == nil && !bytes.Equal(changes, b) {
+			t.Errorf("%x becomes %x", b, changes)
+		}
+		for _, key := range changes.all {
+			_, _ = itemKeyOf(key)
+		}
+	})
+}
