@@ -5,7 +5,8 @@
 //     time, fair orders requests, hold lets them wait for a service, cache keeps results, and
 //     stall gives up on a file system that hangs.
 //   - Transfers: readahead sizes reads, frames has large buffers, socket sends small messages,
-//     sendbuffer bounds what the kernel keeps for a slow reader, and inprocess needs no connection.
+//     sendbuffer bounds what the kernel keeps for a slow reader, inprocess needs no connection,
+//     and hostdisk has temporary files.
 //   - Integrity: checksum, verified (bytes that have matched one), setsum (compares large sets),
 //     invariant, and atomicfile, which writes a file of a host whole or not at all.
 //   - Safety: outbound guards connections to addresses that customers choose, and passwordcost sets

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ostor/internal/base/checksum"
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/fault"
 )
 
@@ -64,7 +63,7 @@ func (s *Spool) newFile(size int64) (*file, error) {
 	}
 	sp := s.takeSpare()
 	if sp == nil {
-		f, err := createUnnamed(s.opts.Dir)
+		f, err := hostdisk.CreateUnnamed(s.opts.Dir)
 		if err != nil {
 			return nil, err
 		}
@@ -122,36 +121,10 @@ func (s *Spool) fileLimit() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if d.isMemory {
+	if d.IsMemory {
 		return 0, errors.New("the local directory is in memory, not on a disk")
 	}
-	return min(maxFileBytes, (d.free+s.inFiles.Load())/2), nil
-}
-
-// disk describes a file system.
-type disk struct {
-	free     int64
-	isMemory bool
-}
-
-func diskOf(dir string) (disk, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return disk{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
-	}
-	return disk{free: int64(st.Bavail * uint64(st.Bsize)), isMemory: isMemory(&st)}, nil
-}
-
-// createUnlinked creates a file and removes its name.
-func createUnlinked(dir string) (*os.File, error) {
-	f, err := os.CreateTemp(dir, "upload-")
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Remove(f.Name()); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
+	return min(maxFileBytes, (d.Free+s.inFiles.Load())/2), nil
 }
 
 // append writes p. After an error the file can only be closed.

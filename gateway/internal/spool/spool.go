@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"ostor/internal/base/frames"
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/observe/logkey"
 )
 
@@ -62,10 +63,10 @@ type Options struct {
 // Spool has the room for copies. It is safe for concurrent use.
 type Spool struct {
 	opts     Options
-	disk     func() (disk, error) // of Dir
-	inMemory atomic.Int64         // bytes
-	inFiles  atomic.Int64         // bytes
-	warned   atomic.Int64         // time of the last warning, in seconds since 1970
+	disk     func() (hostdisk.Disk, error) // of Dir
+	inMemory atomic.Int64                  // bytes
+	inFiles  atomic.Int64                  // bytes
+	warned   atomic.Int64                  // time of the last warning, in seconds since 1970
 
 	mu     sync.Mutex
 	spares []*space // files between two bodies
@@ -73,7 +74,7 @@ type Spool struct {
 
 // New returns a Spool. It does not look at the directory yet.
 func New(o Options) *Spool {
-	return &Spool{opts: o, disk: func() (disk, error) { return diskOf(o.Dir) }}
+	return &Spool{opts: o, disk: func() (hostdisk.Disk, error) { return hostdisk.Of(o.Dir) }}
 }
 
 // Body reads a source and keeps what it has read. It is not safe for concurrent use.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ostor/internal/base/frames"
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/fault"
 )
 
@@ -31,7 +32,9 @@ func newFixture(t *testing.T, memory int64) *fixture {
 	f, dir := &fixture{free: 1 << 40}, t.TempDir()
 	f.Spool = New(Options{Memory: memory, Dir: dir, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
 		Lost: func() { f.lost++ }})
-	f.disk = func() (disk, error) { return disk{free: f.free - f.inFiles.Load(), isMemory: f.isMemory}, nil }
+	f.disk = func() (hostdisk.Disk, error) {
+		return hostdisk.Disk{Free: f.free - f.inFiles.Load(), IsMemory: f.isMemory}, nil
+	}
 	t.Cleanup(func() {
 		f.dropSpares(func(*space) bool { return true })
 		if f.inMemory.Load() != 0 || f.inFiles.Load() != 0 {
@@ -196,19 +199,5 @@ func TestDamagedFile(t *testing.T) {
 			t.Errorf("%s: got %d bytes and %v, then %v", name, len(got), err, again)
 		}
 		b.Close()
-	}
-}
-
-func TestUnlinked(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	f, err := createUnlinked(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if names, _ := os.ReadDir(dir); err != nil || len(names) > 0 || info.Mode().Perm() != 0o600 {
-		t.Errorf("the directory has %v; %v, %v", names, info, err)
 	}
 }

@@ -1,4 +1,4 @@
-package spool
+package hostdisk
 
 import (
 	"os"
@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func createUnnamed(dir string) (*os.File, error) {
+// CreateUnnamed creates a file in a directory that disappears when it is closed.
+func CreateUnnamed(dir string) (*os.File, error) {
 	if f, err := os.OpenFile(dir, os.O_RDWR|os.O_EXCL|unix.O_TMPFILE, 0o600); err == nil {
 		return f, nil
 	}
