@@ -84,7 +84,8 @@ var arrows = map[string]string{
 	"internal/backup/...": "internal/backup/... internal/ops/... daemon backups discovery nameserver/... " +
 		"fsbackend/... gateway/*/... internal/cli/... internal/cluster/... base",
 	// A repository does not know what it stores, and a backend not what its files mean.
-	"internal/backup/repository": "internal/backup/backend fsbackend internal/cluster base",
+	"internal/backup/repository": "internal/backup/backend internal/backup/spill fsbackend internal/cluster base",
+	"internal/backup/spill":      "fsbackend base",
 	"internal/backup/backend":    "fsbackend gateway/s3 internal/s3client/... base",
 	"internal/ops/...": "internal/ops/... discovery/... fsbackend/... nameserver/namerpc objserver/objrpc " +
 		"gateway/account gateway/audit internal/cluster base",

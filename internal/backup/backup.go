@@ -14,13 +14,14 @@ import (
 	"ostor/discovery"
 	"ostor/internal/backup/backend"
 	"ostor/internal/backup/repository"
+	"ostor/internal/backup/spill"
 	"ostor/internal/cli/progress"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
 
-// Backup makes snapshots of one store in one repository. It keeps the index of the contents from
-// one Run to the next.
+// Backup makes snapshots of one store in one repository. It keeps the index of the contents and
+// the listing of the repository from one Run to the next.
 type Backup struct {
 	Env           *daemon.Env     // of the store
 	Backend       backend.Backend // of the repository
@@ -79,8 +80,18 @@ type run struct {
 const flushTime = 5 * time.Second
 
 // Run makes a snapshot, and removes those before keepSince, unless that is zero. With Every, it
-// does not remove snapshots each time. There can be a new snapshot and an error.
-func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err error) {
+// does not remove snapshots each time, and looks at the files of the repository in turns. There can
+// be a new snapshot and an error.
+func (b *Backup) Run(ctx context.Context, keepSince time.Time) (Report, error) {
+	r, err := b.try(ctx, keepSince)
+	if errors.Is(err, spill.ErrDamaged) {
+		r, err = b.try(ctx, keepSince)
+		r.Notes = append(r.Notes, "the index in "+b.Env.Config.Local+" was damaged, and is built again: check that disk")
+	}
+	return r, err
+}
+
+func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err error) {
 	r := &run{Backup: b, pace: newPacer(b.Rate), volumes: map[cluster.ServiceID]*volume{}}
 	defer func() {
 		for _, v := range r.volumes {
@@ -88,10 +99,7 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 				err = closing
 			}
 		}
-		// The backend may get another repository in place of one that is gone or refused.
-		if errors.Is(err, repository.ErrGone) || errors.Is(err, fault.Exists) || errors.Is(err, fault.Denied) {
-			b.repo, b.pruned = nil, time.Time{}
-		}
+		b.closeAfter(err)
 	}()
 	if err := b.open(ctx); err != nil {
 		return Report{}, err
@@ -121,6 +129,7 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 	}
 	r.report.Repository, r.report.KeepsAll = b.repo.ID(), keepSince.IsZero()
 	UseStore(b.repo, b.Env.Path)
+	UseHost(b.repo, b.Env.Config)
 	if err := forgetBegunPlaces(b.Env.FS); err != nil {
 		r.note("a host with ostor 0.4.0 may remove old snapshots without backup-keep: %v", err)
 	}
@@ -140,9 +149,25 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 		err = context.Cause(ctx)
 	}
 	r.publishCatalog(ctx)
+	if warning := b.repo.Local.Warning(); warning != nil && err == nil {
+		r.note("%v", warning)
+	}
 	readNow, writtenNow := b.repo.Traffic()
 	r.report.Read, r.report.Written = r.read.Load()+readNow-read, writtenNow-written
 	return r.report, err
+}
+
+// closeAfter frees what the next Run cannot use after an error.
+func (b *Backup) closeAfter(err error) {
+	if b.repo == nil {
+		return
+	}
+	// The backend may get another repository in place of one that is gone or refused.
+	if errors.Is(err, repository.ErrGone) || errors.Is(err, fault.Exists) || errors.Is(err, fault.Denied) ||
+		b.repo.Local.Err() != nil {
+		b.repo.Close()
+		b.repo, b.pruned = nil, time.Time{}
+	}
 }
 
 // open opens the repository, if there is one.
@@ -221,6 +246,9 @@ func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
 	if r.writer, err = r.repo.NewWriter(ctx, lock); err != nil {
 		return err
 	}
+	if r.Every > 0 {
+		r.writer.TakeTurns()
+	}
 	unread, err := records(r.Env.FS, unreadPrefix)
 	r.asked = slices.ContainsFunc(r.repo.IDs(), func(id string) bool { return slices.Contains(unread, id) })
 	if r.asked {
@@ -280,7 +308,16 @@ func (b *Backup) pruneDue(keepSince time.Time) bool {
 	if keepSince.IsZero() {
 		return false
 	}
-	return b.Every == 0 || time.Since(b.pruned) >= min(time.Since(keepSince)/10, 24*time.Hour)
+	pause := min(time.Since(keepSince)/10, 24*time.Hour)
+	if b.Every == 0 || b.Every >= pause {
+		return true
+	}
+	if !b.pruned.IsZero() {
+		return time.Since(b.pruned) >= pause
+	}
+	// A restart is no reason for it. The oldest snapshot shows when it was last done.
+	isOverdue := func(n repository.SnapshotName) bool { return keepSince.Sub(n.Time) >= pause }
+	return slices.ContainsFunc(b.repo.Snapshots(), isOverdue)
 }
 
 func (r *run) prune(ctx context.Context, keepSince time.Time) error {

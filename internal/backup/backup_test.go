@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -43,6 +44,8 @@ type store struct {
 var StartStore func(context.Context, string, *daemon.Config) (_ io.Closer, endpoint string, _ s3client.Keys)
 
 var quiet = slog.New(slog.DiscardHandler)
+
+func init() { localBatch = 8 }
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -175,10 +178,15 @@ func TestChangesAcrossARestart(t *testing.T) {
 		s.do(fmt.Sprint("PUT bucket/", n), padded(n))
 	}
 	first := s.backup()
-	for n, share := range []int64{30, 6} { // with the journal, and without
+	for n, share := range []int64{30, 30, 6} { // with the journal, also after a restart, and without
 		s.do(fmt.Sprint("DELETE bucket/", n), "")
-		if want[fmt.Sprint("bucket/", n)] = "NoSuchKey"; n == 1 {
+		if want[fmt.Sprint("bucket/", n)] = "NoSuchKey"; n > 0 {
 			must(0, s.server.Close())
+			for _, dir := range must(filepath.Glob(s.Env.Path + "/services/*/journal")) {
+				if n == 2 {
+					must(0, os.RemoveAll(dir))
+				}
+			}
 			s.start()
 		}
 		if r := s.backup(); r.Read > first.Read/share || r.Written > first.Written/30 {
@@ -186,6 +194,41 @@ func TestChangesAcrossARestart(t *testing.T) {
 		}
 	}
 	restored(t, restoreOf(t, s.Backend, "")).has(want)
+}
+
+// spoilIndex damages a file of the local index, if there is one.
+func (s *store) spoilIndex(choose func(n int) int) {
+	if names := must(filepath.Glob(filepath.Join(s.Env.Config.Local, indexDir, "*.run"))); len(names) > 0 {
+		name := names[choose(len(names))]
+		b := must(os.ReadFile(name))
+		b[choose(len(b))] ^= 1
+		must(0, os.WriteFile(name, b, 0o600))
+	}
+}
+
+func TestDamagedIndexIsBuiltAgain(t *testing.T) {
+	t.Parallel()
+	s, body := serve(t, t.TempDir()), strings.Repeat(padded(1), 100)
+	s.do("PUT bucket", "")
+	s.do("PUT bucket/a", body)
+	s.backup()
+	s.spoilIndex(func(int) int { return 0 })
+	s.do("PUT bucket/b", body)
+	if r := s.backup(); len(r.Notes) != 1 || r.Written > int64(len(body))/10 {
+		t.Errorf("%+v", r)
+	}
+	restored(t, restoreOf(t, s.Backend, "")).has(map[string]string{"bucket/b": body})
+}
+
+func TestRestartIsNoReasonToPrune(t *testing.T) {
+	t.Parallel()
+	s := serve(t, t.TempDir())
+	s.Every = time.Nanosecond
+	first := s.backup().Snapshot.Name.Time
+	time.Sleep(time.Millisecond) // its time is rounded up
+	if s.backup(); s.pruneDue(first.Add(time.Nanosecond)) || !s.pruneDue(first.Add(time.Since(first)*9/10)) {
+		t.Error("a new process must prune exactly if a snapshot is overdue")
+	}
 }
 
 // lose deletes the content of an object behind the back of its name.

@@ -11,6 +11,7 @@
 //   - Package repository knows the format: snapshots, packs, encryption, prune and repair. Keys and
 //     values are only bytes to it.
 //   - Package backend stores the files of a repository, in a directory or an S3 bucket.
+//   - Package spill keeps the tables that grow with a repository on a local disk.
 //   - Package names makes and restores name backups. These have no contents and cannot bring a lost
 //     store back: they repair name servers. They use no repository. Their directory is kept by the
 //     public package ostor/backups.
@@ -43,6 +44,7 @@
 //     Why: a checksum that is computed after a wrong read only confirms the wrong bytes.
 //
 //  6. A snapshot is reported only after a listing of the backend has shown that it can be restored.
+//     A backup with [Backup.Every] may rely on listings of the last day.
 //
 //     Why: it builds on old packs, and these can disappear while it is made.
 //

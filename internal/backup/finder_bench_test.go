@@ -82,7 +82,9 @@ func saveObjects(b testing.TB, e *daemon.Env, n int) {
 	ctx, dir := b.Context(), e.Config.BackupDir
 	lock := must(repository.TakeLock(ctx, backend.Dir(dir), 1, b.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
-	w := must(must(repository.Create(ctx, lock, repository.NewID(), must(identify(e.FS)), "")).NewWriter(ctx, lock))
+	repo := must(repository.Create(ctx, lock, repository.NewID(), must(identify(e.FS)), ""))
+	repo.Local.Path = b.TempDir()
+	w := must(repo.NewWriter(ctx, lock))
 	var tree repository.Tree
 	for first := range 8 {
 		run := w.NewRun()

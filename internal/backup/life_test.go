@@ -20,10 +20,11 @@ import (
 )
 
 // TestLifeOfARepository mixes writes, backups, damage and restores at random, with faults that
-// overlap. After each step these rules hold:
+// overlap. The servers restart, and all tables are on the disk. After each step these rules hold:
 //
 //  1. No wrong byte enters or leaves a backup.
-//  2. A backup that reports success can be restored.
+//  2. A backup that reports success can be restored. One that takes turns may overlook the damage
+//     since the last backup that did not.
 //  3. A backup harms no other one, and never removes the last whole one.
 //  4. Each command ends.
 //  5. A restore keeps what is newer, changes nobody's rights, and reports what is true.
@@ -47,9 +48,10 @@ func TestLifeOfARepository(t *testing.T) {
 
 type life struct {
 	*model
-	world  *world
-	states map[string]state // of the snapshots, by id
-	whole  map[string]bool  // the snapshots that could be restored after the last step
+	world   *world
+	states  map[string]state // of the snapshots, by id
+	whole   map[string]bool  // the snapshots that could be restored after the last step
+	spoiled bool             // since a backup has listed all files
 }
 
 func newLife(t *testing.T, seed uint64) *life {
@@ -62,6 +64,16 @@ func newLife(t *testing.T, seed uint64) *life {
 
 func (l *life) step() {
 	switch n := l.rand.IntN(100); {
+	case n < 5:
+		l.Log("restart")
+		must(0, l.server.Close())
+		l.start()
+		l.use(l.store)
+		return
+	case n < 6:
+		l.Log("spoil the local index")
+		l.spoilIndex(l.rand.IntN)
+		return
 	case n < 34:
 		bucket, key := pick(l.rand, bucketNames[:2]), pick(l.rand, keyNames)
 		for range 1 + l.rand.IntN(6) {
@@ -74,6 +86,7 @@ func (l *life) step() {
 		l.backUp(l.someFaults(), l.someLimit())
 	case n < 71:
 		l.Log("spoil", l.world.spoil(false))
+		l.spoiled = true
 	case n < 73: // only a verification can find this
 		l.Log("flip a bit in", l.world.spoil(true))
 		l.verify(faults{})
@@ -114,7 +127,15 @@ func (l *life) someFaults() (f faults) {
 	return f
 }
 
-func (l *life) open() *repository.Repository { return must(repository.Open(l.Context(), l.world, "")) }
+func (l *life) open() *repository.Repository { return must(l.tryOpen(l.Context())) }
+
+func (l *life) tryOpen(ctx context.Context) (*repository.Repository, error) {
+	repo, err := repository.Open(ctx, l.world, "")
+	if err == nil {
+		UseHost(repo, l.Env.Config)
+	}
+	return repo, err
+}
 
 func (l *life) someSnapshot() repository.SnapshotName {
 	snapshots := l.open().Snapshots()
@@ -161,9 +182,11 @@ func (l *life) someWhole(is bool) bool {
 
 func (l *life) backUp(f faults, keepSince time.Time) {
 	l.Helper()
-	if l.rand.IntN(2) == 0 {
+	if l.rand.IntN(3) == 0 {
 		l.repo = nil // as in a new process
 	}
+	l.Every, l.spoiled = pick(l.rand, []time.Duration{0, time.Hour}), l.spoiled || f.sabotageAt > 0
+	listsAll := l.repo == nil || l.Every == 0 || !keepSince.IsZero()
 	before, now := l.whole, l.look()
 	var r Report
 	err := l.run(f, func(ctx context.Context) (err error) {
@@ -177,7 +200,8 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 		}
 	}
 	time.Sleep(2 * time.Millisecond) // snapshots and versions get different times
-	if l.survey(); r.Snapshot != nil && r.Snapshot.Lost == 0 && err == nil && !l.whole[r.Snapshot.Name.ID] {
+	l.spoiled = l.spoiled && (!listsAll || err != nil)
+	if l.survey(); r.Snapshot != nil && r.Snapshot.Lost == 0 && err == nil && !l.spoiled && !l.whole[r.Snapshot.Name.ID] {
 		l.Fatal("rule 2: the backup cannot be restored")
 	}
 	if f == (faults{}) && (r.Snapshot == nil || err != nil && fault.KindOf(err) != fault.Corrupt) {
@@ -200,7 +224,7 @@ func (l *life) verify(f faults) {
 	l.survey()
 	var found *repository.Findings
 	err := l.run(f, func(ctx context.Context) error {
-		repo, err := repository.Open(ctx, l.world, "")
+		repo, err := l.tryOpen(ctx)
 		if err != nil {
 			return err
 		}
@@ -276,7 +300,7 @@ func (l *life) restore(f faults, at time.Time, run func(context.Context, *Restor
 	f.sabotageAt = 0
 	var result *Result
 	err := l.run(f, func(ctx context.Context) error {
-		repo, err := repository.Open(ctx, l.world, "")
+		repo, err := l.tryOpen(ctx)
 		if err != nil {
 			return err
 		}

@@ -254,7 +254,7 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 		return err
 	}
 	for _, m := range all {
-		one.marked[cluster.Link{Server: m.Service, Object: m.Object}] = true
+		one.marked.Add(markOf(cluster.Link{Server: m.Service, Object: m.Object}))
 	}
 	return one.learnOwners(p.from.ID, p.to)
 }

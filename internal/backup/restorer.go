@@ -10,6 +10,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/internal/backup/repository"
+	"ostor/internal/backup/spill"
 	"ostor/internal/cli/progress"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/lifecycle"
@@ -107,9 +108,9 @@ type restorer struct {
 
 	buffers chan *[2][]byte // one for each large object that is being written
 	copies  sharedCopies
+	marked  *spill.Table // markOf the objects that are known to be damaged in the store
 
 	mu     sync.Mutex
-	marked map[cluster.Link]bool // objects that are known to be damaged in the store
 	result *Result
 }
 
@@ -117,7 +118,7 @@ func (r *Restore) newRestorer(v *volume, tree repository.Tree, result *Result) *
 	if r.opened != nil {
 		r.opened(v)
 	}
-	return &restorer{Restore: r, volume: v, tree: tree, result: result, marked: map[cluster.Link]bool{},
+	return &restorer{Restore: r, volume: v, tree: tree, result: result, marked: r.Repository.Local.NewTable(),
 		owners: map[cluster.BucketID]*access.Settings{},
 		namer:  namer{v.Volume().ID, map[cluster.BucketID]string{}}}
 }

@@ -3,9 +3,11 @@ package backup
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 
+	"ostor/internal/backup/spill"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/ops/relocate"
@@ -101,20 +103,24 @@ func withSameTime(old cluster.ObjectID) cluster.ObjectID {
 
 // isLost reads an object of the store, but not again in the pass that writes.
 func (r *restorer) isLost(ctx context.Context, o *object) (bool, error) {
-	r.mu.Lock()
-	marked := r.marked[*o.link]
-	r.mu.Unlock()
-	if marked {
+	if r.marked.Has(markOf(*o.link)) {
 		return true, nil
+	}
+	if err := r.Repository.Local.Err(); err != nil {
+		return false, err
 	}
 	err := r.probe(ctx, o)
 	if !errors.Is(err, errLost) {
 		return false, err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.marked[*o.link] = true
+	r.marked.Add(markOf(*o.link))
 	return true, nil
+}
+
+// markOf mixes the server into the random half of the object's id.
+func markOf(l cluster.Link) spill.Pair {
+	id := l.Object[:]
+	return spill.Pair{Key: binary.BigEndian.Uint64(id), Value: binary.BigEndian.Uint64(id[8:]) ^ uint64(l.Server)}
 }
 
 // probe returns errLost for an object that the store cannot read. The pass that writes only asks

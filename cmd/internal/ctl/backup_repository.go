@@ -43,7 +43,7 @@ func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (p backend.Ba
 
 // findBackend returns --backup-dir, and its key.
 func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key passphrase.Key, err error) {
-	if os.Getenv("GOGC") == "" { // most of the heap is the index and buffers, which cost the collector little
+	if os.Getenv("GOGC") == "" { // most of the heap is buffers and filters, which cost the collector little
 		debug.SetGCPercent(40)
 	}
 	if c.BackupDir, err = backupDir(c); err != nil {
@@ -85,7 +85,7 @@ func openRepository(cmd *cobra.Command, c daemon.Config) (*repository.Repository
 			return nil, cli.Usage(err)
 		}
 	}
-	return unlock(cmd, p, key)
+	return unlock(cmd, c, p, key)
 }
 
 // adviseRepositoryAt is for an error that an attack on the backend can cause.
@@ -102,19 +102,23 @@ func looksAttacked(err error) bool {
 }
 
 // unlock asks for a missing passphrase on a terminal.
-func unlock(cmd *cobra.Command, p backend.Backend, key passphrase.Key) (*repository.Repository, error) {
+func unlock(cmd *cobra.Command, c daemon.Config, p backend.Backend, key passphrase.Key) (*repository.Repository,
+	error) {
 	warn := progressOf(result{cmd: cmd})
 	a, _, err := key.Open(cmd.Context(), p, repository.Open, warn)
 	in, ok := cmd.InOrStdin().(*os.File)
-	if !errors.Is(err, repository.ErrEncrypted) || !ok || !term.IsTerminal(int(in.Fd())) {
-		return a, err
+	if errors.Is(err, repository.ErrEncrypted) && ok && term.IsTerminal(int(in.Fd())) {
+		typed, readErr := readPassword(cmd, "Passphrase of the backups: ")
+		if readErr != nil {
+			return nil, readErr
+		}
+		a, _, err = passphrase.Typed(typed).Open(cmd.Context(), p, repository.Open, warn)
 	}
-	typed, err := readPassword(cmd, "Passphrase of the backups: ")
 	if err != nil {
 		return nil, err
 	}
-	a, _, err = passphrase.Typed(typed).Open(cmd.Context(), p, repository.Open, warn)
-	return a, err
+	backup.UseHost(a, c)
+	return a, nil
 }
 
 // mayHaveContents is false for a directory that has at most backups of names.

@@ -92,7 +92,7 @@ func sameInThePast(cmd *cobra.Command, c daemon.Config, at time.Time) *repositor
 	if err != nil {
 		return nil
 	}
-	a, err := unlock(cmd, past, key)
+	a, err := unlock(cmd, c, past, key)
 	if err != nil {
 		return nil
 	}

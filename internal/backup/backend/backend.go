@@ -46,6 +46,45 @@ type Backend interface {
 	String() string
 }
 
+// Scan calls fn for the files of [Backend.List], and returns its first error. The backends of this
+// package do not hold the whole listing in memory for that.
+func Scan(ctx context.Context, be Backend, dir string, fn func(File) error) error {
+	switch be := be.(type) {
+	case Dir:
+		return be.scan(ctx, dir, fn)
+	case *bucket:
+		return be.scan(ctx, dir, fn)
+	case *past:
+		return be.scan(ctx, dir, fn)
+	}
+	files, err := be.List(ctx, dir)
+	if err != nil {
+		return err
+	}
+	return eachFile(files, fn)
+}
+
+func eachFile(files []File, fn func(File) error) error {
+	for _, f := range files {
+		if err := fn(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// collect makes a List from a Scan.
+func collect(ctx context.Context, be Backend, dir string) (files []File, _ error) {
+	err := Scan(ctx, be, dir, func(f File) error {
+		files = append(files, f)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return files, nil
+}
+
 // File is an entry of a listing.
 type File struct {
 	Name     string

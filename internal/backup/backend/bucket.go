@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"net/url"
 	"path"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -146,16 +148,25 @@ func readRange(reply *http.Response, p []byte, offset int64) error {
 	return nil
 }
 
-func (b *bucket) List(ctx context.Context, dir string) ([]File, error) {
-	all, err := b.list(ctx, url.Values{"list-type": {"2"}}, b.key(dir+"/"))
-	if err != nil {
-		return nil, b.explainListing(err)
+func (b *bucket) List(ctx context.Context, dir string) ([]File, error) { return collect(ctx, b, dir) }
+
+func (b *bucket) scan(ctx context.Context, dir string, fn func(File) error) error {
+	for part, err := range b.list(ctx, url.Values{"list-type": {"2"}}, b.key(dir+"/")) {
+		if err != nil {
+			return b.explainListing(err)
+		}
+		if err := eachFile(b.files(newest(part, nil), false), fn); err != nil {
+			return err
+		}
 	}
-	return b.files(newest(all, nil), false), nil
+	return nil
 }
 
-// list returns a whole listing of the keys with a prefix.
-func (b *bucket) list(ctx context.Context, query url.Values, prefix string) (all []s3client.Entry, _ error) {
+// listing has parts that are not empty, and ends with the first error.
+type listing = iter.Seq2[[]s3client.Entry, error]
+
+// list lists the keys with a prefix. All entries of a key are in one part.
+func (b *bucket) list(ctx context.Context, query url.Values, prefix string) listing {
 	query.Set("prefix", prefix)
 	pages := s3client.NewPager("the server", query, func(ctx context.Context, query url.Values, doc any) error {
 		q := b.request(http.MethodGet, "", query)
@@ -164,19 +175,29 @@ func (b *bucket) list(ctx context.Context, query url.Values, prefix string) (all
 			return s3client.ReadDocument(q, reply, doc)
 		})
 	})
-	for !pages.Done {
-		page, err := pages.Next(ctx)
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range page {
-			if !strings.HasPrefix(e.Key, prefix) {
-				return nil, fault.New(fault.Corrupt, "the server lists %q, which does not begin with %q", e.Key, prefix)
+	isForeign := func(e s3client.Entry) bool { return !strings.HasPrefix(e.Key, prefix) }
+	return func(yield func([]s3client.Entry, error) bool) {
+		var held []s3client.Entry // of the last key, which the next page may continue
+		for !pages.Done {
+			page, err := pages.Next(ctx)
+			if i := slices.IndexFunc(page, isForeign); i >= 0 {
+				err = fault.New(fault.Corrupt, "the server lists %q, which does not begin with %q", page[i].Key, prefix)
+			}
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			page = slices.Concat(held, page)
+			slices.SortStableFunc(page, func(x, y s3client.Entry) int { return strings.Compare(x.Key, y.Key) })
+			n := len(page)
+			for !pages.Done && n > 0 && page[n-1].Key == page[len(page)-1].Key {
+				n--
+			}
+			if held = page[n:]; n > 0 && !yield(page[:n], nil) {
+				return
 			}
 		}
-		all = append(all, page...)
 	}
-	return all, nil
 }
 
 // files returns either the delete markers or the objects.

@@ -118,12 +118,16 @@ func (d Dir) ReadAt(ctx context.Context, name string, p []byte, offset int64) er
 }
 
 // List implements Backend. It skips a file that is removed while it works.
-func (d Dir) List(ctx context.Context, dir string) (files []File, err error) {
-	err = fs.WalkDir(os.DirFS(string(d)), dir, func(name string, e fs.DirEntry, err error) error {
+func (d Dir) List(ctx context.Context, dir string) ([]File, error) { return collect(ctx, d, dir) }
+
+func (d Dir) scan(ctx context.Context, dir string, fn func(File) error) error {
+	return fs.WalkDir(os.DirFS(string(d)), dir, func(name string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
 			var f File
 			if f, err = d.stat(name); err == nil {
-				files = append(files, f)
+				if err := fn(f); err != nil {
+					return err
+				}
 			}
 		}
 		if err = d.explain(err); err == nil || fault.KindOf(err) == fault.NotFound {
@@ -131,7 +135,6 @@ func (d Dir) List(ctx context.Context, dir string) (files []File, err error) {
 		}
 		return err
 	})
-	return files, err
 }
 
 // stat leaves the inode number out of the stamp, because some file systems change it at each mount.

@@ -43,22 +43,29 @@ func Hidden(ctx context.Context, be Backend, dir string) ([]File, error) {
 	if !ok {
 		return nil, nil
 	}
-	all, err := b.list(ctx, url.Values{"versions": {""}}, b.key(dir+"/"))
-	if s3client.LacksListing(err) {
-		return nil, nil
+	var files []File
+	for part, err := range b.list(ctx, url.Values{"versions": {""}}, b.key(dir+"/")) {
+		if s3client.LacksListing(err) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, b.explainListing(err)
+		}
+		files = append(files, b.files(newest(part, nil), true)...)
 	}
-	if err != nil {
-		return nil, b.explainListing(err)
-	}
-	return b.files(newest(all, nil), true), nil
+	return files, nil
 }
 
 // past is a bucket as it was at a time.
 type past struct {
 	bucket *bucket
 	at     time.Time
-	known  sync.Map // the s3client.Entry of each key that a listing has shown
+
+	mu    sync.Mutex
+	known map[string]s3client.Entry // some keys that listings have shown; each other key costs a request
 }
+
+const maxKnown = 64 << 10
 
 func (v *past) String() string { return v.bucket.String() }
 
@@ -70,20 +77,30 @@ func (v *past) readOnly() error {
 	return fmt.Errorf("%s: %w", v, ErrPast)
 }
 
-func (v *past) List(ctx context.Context, dir string) ([]File, error) {
-	entries, err := v.list(ctx, v.bucket.key(dir+"/"))
-	return v.bucket.files(entries, false), err
+func (v *past) List(ctx context.Context, dir string) ([]File, error) { return collect(ctx, v, dir) }
+
+func (v *past) scan(ctx context.Context, dir string, fn func(File) error) error {
+	return v.list(ctx, v.bucket.key(dir+"/"), func(part []s3client.Entry) error {
+		return eachFile(v.bucket.files(part, false), fn)
+	})
 }
 
 func (v *past) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
 	key := v.bucket.key(name)
-	if _, ok := v.known.Load(key); !ok {
-		if _, err := v.list(ctx, key); err != nil {
+	v.mu.Lock()
+	e, ok := v.known[key]
+	v.mu.Unlock()
+	if !ok {
+		err := v.list(ctx, key, func(part []s3client.Entry) error {
+			if i := slices.IndexFunc(part, func(e s3client.Entry) bool { return e.Key == key }); i >= 0 {
+				e, ok = part[i], true
+			}
+			return nil
+		})
+		if err != nil {
 			return err
 		}
 	}
-	found, _ := v.known.Load(key)
-	e, ok := found.(s3client.Entry)
 	if !ok || e.Marker {
 		return fault.New(fault.NotFound, "a file of the backups was not in %s at %s", v, v.at.Format(time.RFC3339))
 	}
@@ -94,32 +111,57 @@ func (v *past) ReadAt(ctx context.Context, name string, p []byte, offset int64) 
 	return v.bucket.explain(err)
 }
 
-// list returns the version or the delete marker that each key with a prefix had.
-func (v *past) list(ctx context.Context, prefix string) ([]s3client.Entry, error) {
-	all, err := v.bucket.list(ctx, url.Values{"versions": {""}}, prefix)
-	if otherReply := errors.Is(err, s3client.ErrOtherReply); otherReply || err == nil && len(all) == 0 {
-		// Some servers list no versions in a bucket without versioning, and Google's empty listing
-		// of versions looks like one of objects.
-		objects, objectsErr := v.bucket.list(ctx, url.Values{"list-type": {"2"}}, prefix)
-		if !otherReply || len(objects) == 0 {
-			all, err = objects, objectsErr
+// list calls fn with the version or the delete marker that each key with a prefix had.
+func (v *past) list(ctx context.Context, prefix string, fn func([]s3client.Entry) error) error {
+	var otherReply error
+	// Some servers list no versions in a bucket without versioning, and Google's empty listing of
+	// versions looks like one of objects.
+	for _, query := range [...]url.Values{{"versions": {""}}, {"list-type": {"2"}}} {
+		found := false
+		for part, err := range v.bucket.list(ctx, query, prefix) {
+			if errors.Is(err, s3client.ErrOtherReply) && query.Has("versions") && !found {
+				otherReply = err
+				break
+			}
+			if err != nil {
+				return v.explainListing(err)
+			}
+			if found = true; otherReply != nil { // so that was no empty listing
+				return v.explainListing(otherReply)
+			}
+			if err := fn(v.remember(newest(part, &v.at))); err != nil {
+				return err
+			}
+		}
+		if found {
+			break
 		}
 	}
+	return nil
+}
+
+func (v *past) remember(entries []s3client.Entry) []s3client.Entry {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.known == nil || len(v.known) >= maxKnown {
+		v.known = map[string]s3client.Entry{}
+	}
+	for _, e := range entries {
+		v.known[e.Key] = e
+	}
+	return entries
+}
+
+func (v *past) explainListing(err error) error {
 	switch {
 	case s3client.IsForbidden(err):
-		return nil, fault.Wrap(fault.Denied, err, "the keys need s3:ListBucketVersions and s3:ListBucket to read an "+
+		return fault.Wrap(fault.Denied, err, "the keys need s3:ListBucketVersions and s3:ListBucket to read an "+
 			"earlier state of %s", v)
 	case s3client.LacksListing(err):
-		return nil, fault.New(fault.NotSupported, "the server of %s does not list versions, so it cannot show an "+
+		return fault.New(fault.NotSupported, "the server of %s does not list versions, so it cannot show an "+
 			"earlier state: %v", v, err)
-	case err != nil:
-		return nil, v.bucket.explainListing(err)
 	}
-	all = newest(all, &v.at)
-	for _, e := range all {
-		v.known.Store(e.Key, e)
-	}
-	return all, nil
+	return v.bucket.explainListing(err)
 }
 
 // newest returns the newest entry of each key, up to a time unless that is nil. Of entries with the

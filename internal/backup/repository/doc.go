@@ -39,10 +39,15 @@
 //     old names. And one lost block of names breaks every snapshot that has its run.
 //
 //  6. A [Writer] reads each file that has changed since it was written, before it relies on it
-//     (health.go).
+//     (health.go). One that takes turns may notice the change up to a day later (turns.go).
 //
 //     Why: a backup writes only what is new. It would report success for months on top of a pack
 //     that somebody has removed.
+//
+//  7. What grows with the number of blobs or packs is in tables of [Repository.Local]. After one of
+//     them has failed, nothing is written or removed.
+//
+//     Why: a set that cannot be read makes needed blobs look unused.
 //
 // Only the holder of the [Lock] removes files, and adds any but a note of damage or a [Pin]. A pin
 // keeps the snapshots of a reader. Readers without one list the packs again when one has gone.
@@ -57,5 +62,5 @@
 //
 // A Lock and a Pin renew themselves until Release. A [Writer] writes some packs in the background
 // until Flush. Other goroutines end with the call that started them. The order of locks is
-// packer.mu, index.mu, Repository.mu.
+// packer.mu, index.mu, Repository.listing, packList.mu, Repository.mu. Those of tables come last.
 package repository

@@ -58,13 +58,13 @@ func Create(ctx context.Context, l *Lock, id, store, passphrase string) (repo *R
 	if err := repo.writeHeader(ctx, h, copies); err != nil {
 		return nil, err
 	}
-	if err := repo.Refresh(ctx); err != nil {
+	if repo.heads, err = repo.listHeaders(ctx); err != nil {
 		return nil, err
 	}
 	return repo, nil
 }
 
-// Open opens a repository. It changes nothing.
+// Open opens a repository. It changes nothing. The packs are listed when they are needed.
 //
 // A backend has several headers if it was begun again while its files were away. Names of files and
 // numbers of blobs follow the clock, so all of them together are one repository.
@@ -73,7 +73,10 @@ func Open(ctx context.Context, be backend.Backend, passphrase string) (*Reposito
 	if err != nil {
 		return nil, err
 	}
-	if err := repo.Refresh(ctx); err != nil {
+	if repo.snapshots, err = repo.ListSnapshots(ctx); err != nil {
+		return nil, err
+	}
+	if repo.heads, err = repo.listHeaders(ctx); err != nil {
 		return nil, err
 	}
 	return repo, nil
@@ -123,8 +126,8 @@ func (h *header) open(be backend.Backend, passphrase string) (masterKey, error) 
 // Exists reports whether a backend is seen to have a repository, which may be damaged.
 func Exists(ctx context.Context, be backend.Backend) bool {
 	return slices.ContainsFunc([]string{headerDir, snapshotsDir}, func(dir string) bool {
-		files, _ := newRepository(be).list(ctx, dir)
-		return len(files) > 0
+		found, _ := hasFiles(ctx, be, dir)
+		return found
 	})
 }
 
@@ -139,7 +142,7 @@ func ListIDs(ctx context.Context, be backend.Backend) (ids []string, _ error) {
 
 // ListUsedIDs is ListIDs, but returns none for a backend without snapshots.
 func ListUsedIDs(ctx context.Context, be backend.Backend) ([]string, error) {
-	if files, err := newRepository(be).list(ctx, snapshotsDir); err != nil || len(files) == 0 {
+	if found, err := hasFiles(ctx, be, snapshotsDir); !found {
 		return nil, err
 	}
 	return ListIDs(ctx, be)
@@ -148,8 +151,8 @@ func ListUsedIDs(ctx context.Context, be backend.Backend) ([]string, error) {
 // HasRemains reports whether a backend without a repository has some other files of one.
 func HasRemains(ctx context.Context, be backend.Backend) (bool, error) {
 	for _, dir := range [...]string{inventoryDir, names.dir(), contents.dir()} {
-		if files, err := newRepository(be).list(ctx, dir); len(files) > 0 || err != nil {
-			return len(files) > 0, err
+		if found, err := hasFiles(ctx, be, dir); found || err != nil {
+			return found, err
 		}
 	}
 	return false, nil

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zeebo/xxh3"
 
@@ -56,12 +57,13 @@ type health struct {
 	since   int64           // 0: no file is known to be intact
 	damaged map[string]bool // no new snapshot refers to their blobs
 
+	inventory   file // the newest one, if it is intact
 	inventories []file
 	notes       []file
 	noted       bool // a note is newer than found
 
 	found    *Findings // of the last check that saw a change
-	doubtful RefSet    // of all checks: see Blob.Doubtful
+	doubtful *RefSet   // of all checks: see Blob.Doubtful
 	changed  bool      // there was such a check
 	repaired *Findings // the last ones that Repair has left
 }
@@ -75,7 +77,7 @@ func (r *Repository) Note(ctx context.Context, f *Findings) error {
 // readHealth reads the newest inventory. If that is missing or damaged, no file is known to be
 // intact, and the next check reads them all.
 func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
-	h = &health{damaged: map[string]bool{}, found: &Findings{}}
+	h = &health{damaged: map[string]bool{}, found: &Findings{Lost: r.newRefSet()}, doubtful: r.newRefSet()}
 	h.repaired = h.found
 	if h.inventories, err = r.list(ctx, inventoryDir); err != nil {
 		return nil, err
@@ -91,7 +93,7 @@ func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 		return nil, err
 	}
 	if inv := (inventory{}); err == nil && json.Unmarshal(text, &inv) == nil {
-		h.sum, h.since = inv.Sum, inv.Since
+		h.inventory, h.sum, h.since = last, inv.Sum, inv.Since
 		for _, name := range inv.Damaged {
 			h.damaged[name] = true
 		}
@@ -126,56 +128,85 @@ func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 // Distrust lets the next Repair or Prune read all files.
 func (w *Writer) Distrust() { w.health.since, w.health.noted = 0, true }
 
-// check lists the files again. If they are not as this Writer expects them, or if Verify has left a
-// note, it reads all names and the packs that were touched, and reports true.
-func (w *Writer) check(ctx context.Context) (changed bool, err error) {
-	repo, h := w.repo, w.health
-	if err := repo.Refresh(ctx); err != nil {
-		return false, err
-	}
-	if err := h.readNotes(ctx, repo); err != nil {
-		return false, err
-	}
-	var newest file // was written before the listing
-	sum, archived := uint64(0), false
-	for f := range repo.neededFiles {
-		if sum, archived = sum+f.term(), archived || f.archived; f.serial > newest.serial {
-			newest = f
+// check lists the files again, or some of them (turns.go). If they are not as this Writer expects
+// them, or if Verify has left a note, it reads all names and the packs that were touched.
+func (w *Writer) check(ctx context.Context) error {
+	if w.inTurns {
+		if same, err := w.seemsUnchanged(ctx); err != nil || same {
+			return err
 		}
 	}
-	if changed = sum != repo.expected.Load() || archived || h.noted; changed {
+	repo, h := w.repo, w.health
+	w.inTurns, w.turns = false, nil
+	repo.takeFresh() // the listing shows them
+	if err := repo.Refresh(ctx); err != nil {
+		return err
+	}
+	if err := h.readNotes(ctx, repo); err != nil {
+		return err
+	}
+	packs, listed := repo.packs.Load(), total(repo.tallies())
+	if listed.sum != repo.expected.Load() || listed.archived || h.noted {
 		found, err := repo.verify(ctx, func(p pack) bool { return p.touched >= h.since || h.damaged[p.name] },
-			&h.doubtful, func(int64) {})
+			h.doubtful, func(int64) {})
 		if err != nil {
-			return false, err
+			return err
 		}
 		h.found, h.changed, h.noted = found, true, false
 		clear(h.damaged)
 		for _, name := range found.Damaged {
 			h.damaged[name] = true
 		}
-		repo.expected.Store(sum)
+		repo.expected.Store(listed.sum)
 	}
-	h.sum, h.since = sum, newest.touched
-	return changed, nil
+	h.sum, h.since = listed.sum, listed.newest.touched
+	w.turns = &turns{packs: packs, last: time.Now(), newest: listed.newest, begun: h.since}
+	return nil
 }
 
-// neededFiles yields the headers, snapshots and packs of the last listing.
-func (r *Repository) neededFiles(yield func(file) bool) {
-	small := slices.Clone(r.heads)
+// tally sums up some files.
+type tally struct {
+	files    int
+	sum      uint64 // of their terms
+	newest   file
+	archived bool // one of them is
+}
+
+func (t tally) with(f file) tally { return t.plus(tally{1, f.term(), f, f.archived}) }
+
+func (t tally) plus(u tally) tally {
+	return tally{t.files + u.files, t.sum + u.sum, newer(t.newest, u.newest), t.archived || u.archived}
+}
+
+func newer(f, g file) file {
+	if g.serial > f.serial {
+		return g
+	}
+	return f
+}
+
+func total(dirs map[string]tally) (all tally) {
+	for _, t := range dirs {
+		all = all.plus(t)
+	}
+	return all
+}
+
+// tallies sums up the known headers, snapshots and packs, by their directories.
+func (r *Repository) tallies() map[string]tally {
+	packs := r.packs.Load()
+	packs.mu.Lock()
+	dirs := maps.Clone(packs.dirs)
+	packs.mu.Unlock()
+	for _, f := range r.heads {
+		dirs[headerDir] = dirs[headerDir].with(f)
+	}
 	for _, name := range r.Snapshots() {
-		small = append(small, name.files...)
-	}
-	for _, f := range small {
-		if !yield(f) {
-			return
+		for _, f := range name.files {
+			dirs[snapshotsDir] = dirs[snapshotsDir].with(f)
 		}
 	}
-	for _, p := range r.allPacks() {
-		if !yield(p.file) {
-			return
-		}
-	}
+	return dirs
 }
 
 // term is the share of a file in the sum of an inventory. It is zero for those that no snapshot
@@ -200,7 +231,7 @@ func (w *Writer) writeInventory(ctx context.Context) error {
 		return err
 	}
 	obsolete := slices.Concat(h.inventories, h.notes)
-	h.inventories = []file{f}
+	h.inventory, h.inventories = f, []file{f}
 	return w.tidy(ctx, obsolete...)
 }
 
@@ -236,5 +267,8 @@ func (w *Writer) CanRestore(ctx context.Context, snap *Snapshot) (bool, error) {
 		}
 		return nil
 	})
+	if err == nil {
+		err = w.repo.Local.Err()
+	}
 	return err == nil, unlessDamage(err)
 }

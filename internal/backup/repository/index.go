@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"slices"
@@ -8,23 +9,30 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"ostor/internal/backup/spill"
 	"ostor/internal/base/cache"
 )
 
 // index finds a content by its origin or its hash. It keeps only a fingerprint of each, with the
-// page of labels that decides: 16 bytes of memory for each blob. Its files only save reading the
-// labels of all packs, so losing them loses nothing.
+// page of labels that decides, in a table on the local disk. Its files in the repository only save
+// reading the labels of all packs, and the table only saves reading these files. So losing either
+// loses nothing.
 //
 // Only backups need it. A restore finds a blob by the names of the packs.
 type index struct {
-	repo  *Repository
-	pages cache.Cache[labelPage, []label]
+	repo *Repository
+	name string // of the table
+
+	// load sets these. The table has a pair for each fingerprint (see printKey) with the first blob
+	// of its pack, and the packMark of each pack.
+	table  *spill.Table
+	listed *packList // all of whose packs are in the table
+	pages  *cache.Cache[labelPage, []label]
 
 	mu      sync.Mutex
-	loaded  bool
-	shards  [1 << 16][]uint64 // by the first 16 bits of a fingerprint; ascending: its other 24, a labelPage
-	packs   []indexedPack
-	known   map[string]bool  // their names
+	packs   int              // in the table, with those that are gone
+	files   []file           // their records are in the table
+	changed bool             // since the table was saved
 	pending map[indexKey]Ref // blobs whose packs are not written yet
 	unsaved []byte           // records for the next file
 	stale   []file           // to remove when that is written
@@ -42,43 +50,46 @@ func (k indexKey) appendFingerprint(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, xxh3.Hash(k[:]))[:len(b)+fingerprintBytes]
 }
 
-func splitFingerprint(f []byte) (shard uint16, rest uint64) {
-	return binary.BigEndian.Uint16(f), uint64(binary.BigEndian.Uint32(f[1:])) << labelPageBits
+// printKey returns a fingerprint (40 bits), the number of labels of its pack (16), and its page (8).
+func printKey(fingerprint []byte, labels, page int) uint64 {
+	return uint64(fingerprint[4])<<56 | uint64(binary.LittleEndian.Uint32(fingerprint))<<24 | uint64(labels<<8|page)
 }
 
-// labelPage is a position in index.packs (32 bits), and a page of that pack (8 bits).
-type labelPage uint64
+// packMark has a value that is no number of a content.
+func packMark(p pack) spill.Pair {
+	return spill.Pair{Key: p.first.serial(), Value: p.id() | uint64(names.firstRef())}
+}
 
-type indexedPack struct {
-	pack
-	labels int
+func (f *file) id() uint64 { return xxh3.HashStringSeed(f.name, uint64(f.size)) }
+
+// labelPage is a page of a pack that has so many labels.
+type labelPage struct {
+	file
+	labels, page int
 }
 
 const (
-	fingerprintBytes = 5
-	labelPageBits    = 40
+	fingerprintBytes = spill.HashBits / 8
 	indexFileBytes   = 2 << 20
 	maxSmallFiles    = 16 // more are joined
 )
-
-func newIndex(repo *Repository) *index {
-	return &index{repo: repo, known: map[string]bool{},
-		pages:   cache.Cache[labelPage, []label]{Limit: 1024, Lasts: isDamage},
-		pending: map[indexKey]Ref{}}
-}
 
 // find returns a zero Blob if no intact pack has the key. Fingerprints are short and collide, so
 // they only choose the pages of labels, and the whole key in a label decides. The newest pack comes
 // first.
 func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool) (Blob, error) {
-	pending, pages, packs := x.candidates(key)
-	for _, page := range slices.Backward(pages) {
-		p := packs[page>>8]
-		if damaged[p.name] || !x.repo.has(p.pack) {
+	x.mu.Lock()
+	pending := x.pending[key]
+	x.mu.Unlock()
+	if pending != 0 {
+		return Blob{Ref: pending}, nil
+	}
+	for _, p := range slices.Backward(x.candidates(key)) {
+		if damaged[p.name] {
 			continue
 		}
-		labels, err := x.pages.Get(ctx, page, func() ([]label, error) {
-			return x.repo.readLabels(ctx, p.file, p.labels, int(uint8(page)), labelsPerPage)
+		labels, err := x.pages.Get(ctx, p, func() ([]label, error) {
+			return x.repo.readLabels(ctx, p.file, p.labels, p.page, labelsPerPage)
 		})
 		if unlessDamage(err) != nil {
 			return Blob{}, err
@@ -89,21 +100,22 @@ func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool)
 			}
 		}
 	}
-	return Blob{Ref: pending}, nil
+	return Blob{}, x.repo.Local.Err()
 }
 
-func (x *index) candidates(key indexKey) (pending Ref, pages []labelPage, packs []indexedPack) {
-	shard, rest := splitFingerprint(key.appendFingerprint(make([]byte, 0, 8)))
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if ref := x.pending[key]; ref != 0 {
-		return ref, nil, nil
+// candidates returns pages in the order of their age. Another pack may begin with the same blob and
+// have another number of labels. The seal of its page then does not open.
+func (x *index) candidates(key indexKey) (pages []labelPage) {
+	fingerprint := key.appendFingerprint(make([]byte, 0, 8))
+	for found := range x.table.Between(printKey(fingerprint, 0, 0), printKey(fingerprint, packBlobs+1, 0)) {
+		for _, p := range x.repo.covering(Ref(found.Value)) {
+			if p.first == Ref(found.Value) && p.first.kind() == contents {
+				pages = append(pages, labelPage{p.file, int(uint16(found.Key >> 8)), int(uint8(found.Key))})
+			}
+		}
 	}
-	s := x.shards[shard]
-	for i, _ := slices.BinarySearch(s, rest); i < len(s) && s[i]-rest < 1<<labelPageBits; i++ {
-		pages = append(pages, labelPage(s[i]-rest))
-	}
-	return 0, pages, x.packs
+	slices.SortStableFunc(pages, func(p, q labelPage) int { return cmp.Compare(p.serial, q.serial) })
+	return pages
 }
 
 // announce lets find return a blob before it is written. It returns the number of the first blob
@@ -143,22 +155,19 @@ type indexRecord struct {
 
 // insert reports whether the pack is new.
 func (x *index) insert(r indexRecord) bool {
+	n := len(r.prints) / fingerprintBytes
+	pairs := make([]spill.Pair, n)
+	for i := range pairs {
+		pairs[i].Key = printKey(r.prints[i*fingerprintBytes:], n/2, i/2/labelsPerPage)
+		pairs[i].Value = uint64(r.pack.first)
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.known[r.pack.name] {
+	if x.table.Has(packMark(r.pack)) {
 		return false
 	}
-	n := len(r.prints) / fingerprintBytes
-	for i := range n {
-		shard, v := splitFingerprint(r.prints[i*fingerprintBytes:])
-		v |= uint64(len(x.packs))<<8 | uint64(i/2/labelsPerPage)
-		s := x.shards[shard]
-		if len(s) == cap(s) { // append would double it
-			s = append(slices.Grow([]uint64(nil), len(s)+len(s)/8+4), s...)
-		}
-		at, _ := slices.BinarySearch(s, v)
-		x.shards[shard] = slices.Insert(s, at, v)
-	}
-	x.packs, x.known[r.pack.name] = append(x.packs, indexedPack{r.pack, n / 2}), true
+	x.table.Add(pairs...)
+	x.table.Add(packMark(r.pack))
+	x.packs, x.changed = x.packs+1, true
 	return true
 }

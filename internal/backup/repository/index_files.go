@@ -4,30 +4,74 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+
+	"ostor/internal/base/cache"
 )
 
-// load reads the files of the index once. Then it adds the packs that they lack: those of a backup
-// that was interrupted, of another host, or of a repair.
+// load brings the table up to the last listing. It reads the files of the index that the saved table
+// lacks. Then it adds the packs that they lack: those of a backup that was interrupted, or of a
+// repair.
 func (x *index) load(ctx context.Context) error {
-	if !x.loaded {
-		files, err := x.repo.list(ctx, indexDir)
-		if err == nil {
-			err = each(ctx, files, x.loadFile)
-		}
-		if err != nil {
-			return err
-		}
-		x.loaded = true
+	// Each backup reads the labels anew, which shows that their pack is still there.
+	x.pages = &cache.Cache[labelPage, []label]{Limit: 1024, Lasts: isDamage}
+	if err := x.repo.needPacks(ctx); err != nil || x.listed == x.repo.packs.Load() {
+		return err
 	}
-	all := slices.Concat(x.repo.groups(contents)...)
-	missing := slices.DeleteFunc(all, func(p pack) bool { return x.known[p.name] })
-	return each(ctx, missing, func(ctx context.Context, p pack) error {
+	files, err := x.repo.list(ctx, indexDir)
+	if err != nil {
+		return err
+	}
+	x.unload()
+	x.listed, x.files = x.repo.packs.Load(), slices.Clone(files)
+	if err := each(ctx, x.openTable(files), x.loadFile); err != nil {
+		return err
+	}
+	missing := only(x.listed.all(contents), func(p pack) bool { return !x.table.Has(packMark(p)) })
+	return eachOf(ctx, missing, func(ctx context.Context, p pack) error {
 		labels, err := x.repo.allLabels(ctx, p)
 		if err != nil {
 			return unlessDamage(err)
 		}
 		return x.add(ctx, p, labels)
 	})
+}
+
+func (x *index) unload() {
+	if x.table != nil {
+		x.table.Close()
+	}
+	x.table, x.listed, x.packs, x.changed = nil, nil, 0, false
+}
+
+// openTable returns the files that the table lacks. It begins afresh if many of the table's packs
+// are gone. It also does if one of the table's files is gone, so that its records are written again.
+func (x *index) openTable(files []file) (unread []file) {
+	unread = files
+	secret := slices.Concat(x.repo.keys[0], []byte(x.repo.ID()))
+	x.table = x.repo.Local.OpenTable(x.name, secret, func(note []byte) bool {
+		d, read := decoder{rest: note}, map[uint64]bool{}
+		packs := int(d.number())
+		for d.more() {
+			read[d.number()] = true
+		}
+		others := slices.DeleteFunc(slices.Clone(files), func(f file) bool { return read[f.id()] })
+		if len(read)+len(others) != len(files) || packs-packs/4 > x.listed.len(contents) {
+			return false
+		}
+		x.packs, unread = packs, others
+		return true
+	})
+	return unread
+}
+
+// saveTable notes what openTable needs. The files must have all records of the table.
+func (x *index) saveTable() {
+	note := binary.AppendUvarint(nil, uint64(x.packs))
+	for _, f := range x.files {
+		note = binary.AppendUvarint(note, f.id())
+	}
+	x.table.Save(note)
+	x.changed = false
 }
 
 // loadFile also replaces a file of which less than half is of use.
@@ -78,24 +122,30 @@ func (x *index) write(ctx context.Context, enough int, records ...indexRecord) e
 	}
 	x.unsaved = nil
 	x.mu.Unlock()
-	_, err := x.repo.writeSealed(ctx, indexDir, "index", b)
-	return err
+	f, err := x.repo.writeSealed(ctx, indexDir, "index", b)
+	if err != nil {
+		return err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.files = append(x.files, f)
+	return nil
 }
 
 // save writes the remaining records, and joins small files. It returns the files to remove. Each
 // backup with new contents adds a file, and load would otherwise need a request for each of them.
 func (x *index) save(ctx context.Context) (obsolete []file, err error) {
-	files, err := x.repo.list(ctx, indexDir)
-	if err != nil {
-		return nil, err
+	if !x.changed && len(x.stale) == 0 {
+		return nil, nil
 	}
-	small := slices.DeleteFunc(files, func(f file) bool { return f.size >= indexFileBytes/4 })
+	small := slices.DeleteFunc(slices.Clone(x.files), func(f file) bool { return f.size >= indexFileBytes/4 })
 	if len(small) <= maxSmallFiles {
 		small = nil
 	}
-	joined := map[string]bool{}
+	joined, intact := map[string]bool{}, true
 	for _, f := range small {
-		records, _, err := x.readFile(ctx, f)
+		records, total, err := x.readFile(ctx, f)
+		intact = intact && total > 0
 		for _, r := range records {
 			if err == nil && !joined[r.pack.name] {
 				joined[r.pack.name], err = true, x.write(ctx, indexFileBytes, r)
@@ -105,6 +155,15 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 			return nil, err
 		}
 	}
+	if err := x.write(ctx, 1); err != nil {
+		return nil, err
+	}
 	obsolete, x.stale = slices.Concat(x.stale, small), nil
-	return obsolete, x.write(ctx, 1)
+	x.files = slices.DeleteFunc(x.files, func(f file) bool { return slices.Contains(obsolete, f) })
+	if intact {
+		x.saveTable()
+	} else {
+		x.unload()
+	}
+	return obsolete, nil
 }

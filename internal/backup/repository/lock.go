@@ -3,6 +3,7 @@ package repository
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
@@ -53,6 +54,7 @@ import (
 type Lock struct {
 	backend backend.Backend
 	local   *os.File
+	id      string // of the host and the backend
 	prefix  string // of the files of all holders of that local lock
 	name    string
 	stop    func()
@@ -80,12 +82,12 @@ func IsLocked(err error) bool { return errors.As(err, new(lockedError)) }
 func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, localDir string, lost func(error)) (
 	*Lock, error) {
 	sum := sha256.Sum256([]byte(host.String() + be.String()))
-	name := filepath.Join(localDir, fmt.Sprintf("backup-%x.lock", sum[:8]))
-	local, err := fsbackend.OpenHostFile(name)
+	id := hex.EncodeToString(sum[:8])
+	local, err := fsbackend.OpenHostFile(filepath.Join(localDir, "backup-"+id+".lock"))
 	if err != nil {
 		return nil, err
 	}
-	l := &Lock{backend: be, local: local, prefix: fmt.Sprintf("%s/%x-", locksDir, sum[:8]), stop: func() {}}
+	l := &Lock{backend: be, local: local, id: id, prefix: locksDir + "/" + id + "-", stop: func() {}}
 	if err := l.take(ctx); err != nil {
 		l.Release(ctx)
 		return nil, err

@@ -8,8 +8,8 @@ import (
 	"ostor/internal/backup/backend"
 )
 
-// Open lists all packs, which takes seconds and much memory for some TB. To fetch a few objects,
-// OpenSparse lists none. The number of a blob tells in which directory its pack probably is.
+// After Open, the first read lists all packs, which takes seconds for some TB. To fetch a few
+// objects, OpenSparse lists none. The number of a blob tells in which directory its pack probably is.
 
 const (
 	packDirs     = 256
@@ -45,15 +45,14 @@ func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 			var mu sync.Mutex
 			var found []pack
 			err := each(ctx, positions(min(n, packDirs-before)), func(ctx context.Context, i int) error {
-				files, err := r.backend.List(ctx, packDir(ref, before+i))
-				mu.Lock()
-				defer mu.Unlock()
-				for _, f := range parseFiles(files) {
-					if p, ok := parsePack(f); ok && p.first.kind() == ref.kind() && p.first <= ref && ref <= p.last {
+				return r.scan(ctx, packDir(ref, before+i), func(f file) error {
+					if p, ok := parsePack(f); ok && p.first <= ref && ref <= p.last {
+						mu.Lock()
+						defer mu.Unlock()
 						found = append(found, p)
 					}
-				}
-				return err
+					return nil
+				})
 			})
 			if err != nil {
 				return nil, err
@@ -72,15 +71,12 @@ func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 
 // learn adds packs of one kind to those that a sparse repository knows.
 func (r *Repository) learn(packs []pack) {
-	r.mu.Lock()
-	if known := &r.packs[packs[0].first.kind()]; len(*known) >= sparsePacks {
-		*known = nil
+	if r.packs.Load().len(packs[0].first.kind()) >= sparsePacks {
+		r.packs.Store(newPackList(r.Local, 0))
 	}
-	r.mu.Unlock()
 	for _, p := range packs {
-		if r.tables.Drop(p.name); !r.has(p) { // its file may have been away
-			r.addPack(p)
-		}
+		r.tables.Drop(p.name) // its file may have been away
+		r.addPack(p)
 	}
 }
 

@@ -2,10 +2,6 @@ package repository
 
 import (
 	"context"
-	"maps"
-	"math/bits"
-	"slices"
-	"sync"
 	"sync/atomic"
 
 	"ostor/internal/cluster"
@@ -29,63 +25,6 @@ import (
 //
 //     Why: its names may become readable again, and then its contents must still be there.
 
-// RefSet is a set of blobs. It is safe for concurrent use. The blobs of a pack have consecutive
-// numbers, so it needs few bits for each.
-type RefSet struct {
-	mu    sync.Mutex
-	words map[Ref]uint64 // by number / 64
-}
-
-// add reports whether the blob is new.
-func (s *RefSet) add(ref Ref) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.words == nil {
-		s.words = map[Ref]uint64{}
-	}
-	before := s.words[ref/64]
-	s.words[ref/64] |= 1 << (ref % 64)
-	return before&(1<<(ref%64)) == 0
-}
-
-// Has reports whether a blob is in the set.
-func (s *RefSet) Has(ref Ref) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.words[ref/64]&(1<<(ref%64)) != 0
-}
-
-// Empty reports whether the set has no blobs.
-func (s *RefSet) Empty() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.words) == 0
-}
-
-// without returns the blobs that another set lacks, ascending. Neither set may change meanwhile.
-func (s *RefSet) without(other *RefSet) (refs []Ref) {
-	for _, at := range slices.Sorted(maps.Keys(s.words)) {
-		for w := s.words[at] &^ other.words[at]; w != 0; w &= w - 1 {
-			refs = append(refs, at*64+Ref(bits.TrailingZeros64(w)))
-		}
-	}
-	return refs
-}
-
-// between returns the blobs from first to last, in any order. It looks at the whole set.
-func (s *RefSet) between(first, last Ref) (refs []Ref) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for at, w := range s.words {
-		for ; w != 0 && first/64 <= at && at <= last/64; w &= w - 1 {
-			if ref := at*64 + Ref(bits.TrailingZeros64(w)); first <= ref && ref <= last {
-				refs = append(refs, ref)
-			}
-		}
-	}
-	return refs
-}
-
 // Visit gets an entry with the oldest snapshot that has it. volume is 0 for a file.
 type Visit func(snap *Snapshot, volume cluster.ServiceID, e *Entry) error
 
@@ -108,7 +47,7 @@ func (r *Repository) Walk(ctx context.Context, visit Visit) error {
 			walked = ""
 		}
 	}
-	return nil
+	return r.Local.Err() // visit may have asked a RefSet
 }
 
 // walkSnapshot visits the entries that may not be in the snapshot with the id known.
@@ -127,20 +66,20 @@ func (r *Repository) walkSnapshot(ctx context.Context, snap *Snapshot, known str
 
 // marks has the blobs that some snapshots need. It is not complete if a snapshot is broken.
 type marks struct {
-	live    RefSet
+	live    *RefSet
 	broken  []SnapshotName
 	lacking atomic.Bool // see Findings.Lacking
 }
 
 // mark also passes the entries to see, several at a time.
 func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*Entry) error) (*marks, error) {
-	m := &marks{}
+	m := &marks{live: r.newRefSet()}
 	broken := make([]bool, len(names))
 	markOne := func(i int, known string) error {
 		snap, err := r.Snapshot(ctx, names[i])
 		if err == nil {
 			m.lacking.CompareAndSwap(false, snap.Lost > 0)
-			err = r.markSnapshot(ctx, snap, known, &m.live, see)
+			err = r.markSnapshot(ctx, snap, known, m.live, see)
 		}
 		broken[i] = err != nil
 		return unlessDamage(err)
@@ -170,15 +109,11 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 func (r *Repository) markSnapshot(ctx context.Context, snap *Snapshot, known string, live *RefSet,
 	see func(*Entry) error) error {
 	for run := range snap.runs {
-		if !live.add(run.Pages[0]) { // most runs are in many snapshots
+		if !live.addNew(run.Pages[0]) { // most runs are in many snapshots
 			continue
 		}
-		refs, err := r.refsOf(ctx, run)
-		if err != nil {
+		if err := r.eachRefOf(ctx, run, live.add); err != nil {
 			return err
-		}
-		for _, ref := range refs {
-			live.add(ref)
 		}
 	}
 	return r.walkSnapshot(ctx, snap, known, func(_ *Snapshot, _ cluster.ServiceID, e *Entry) error {
@@ -191,17 +126,19 @@ func (r *Repository) markSnapshot(ctx context.Context, snap *Snapshot, known str
 	})
 }
 
-// refsOf returns the pages and blocks of a run.
-func (r *Repository) refsOf(ctx context.Context, run Run) ([]Ref, error) {
-	blocks, err := r.blocksOf(ctx, run)
-	if err != nil {
-		return nil, err
+// eachRefOf calls fn for the pages and blocks of a run.
+func (r *Repository) eachRefOf(ctx context.Context, run Run, fn func(Ref)) error {
+	for _, page := range run.Pages {
+		blocks, err := r.readPage(ctx, page)
+		if err != nil {
+			return err
+		}
+		fn(page)
+		for _, b := range blocks {
+			fn(b.Blobs[0].Ref)
+		}
 	}
-	refs := slices.Clone(run.Pages)
-	for _, b := range blocks {
-		refs = append(refs, b.Blobs[0].Ref)
-	}
-	return refs, nil
+	return nil
 }
 
 // mayNeed reports whether a snapshot is known to need a blob, or nobody can tell.

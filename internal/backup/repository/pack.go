@@ -18,7 +18,11 @@ import (
 // written together are read together.
 type Ref uint64
 
-const countBits = 16
+const (
+	countBits = 16
+	countMask = 1<<countBits - 1
+	lastRef   = ^Ref(0)
+)
 
 func (r Ref) kind() kind     { return kind(r >> 63) }
 func (r Ref) serial() uint64 { return uint64(r) << 1 >> (countBits + 1) }
@@ -32,8 +36,10 @@ const (
 	kinds
 )
 
-func (k kind) dir() string { return [...]string{"contents", "names"}[k] }
-func (k kind) copies() int { return [...]int{1, copies}[k] }
+func (k kind) dir() string   { return [...]string{"contents", "names"}[k] }
+func (k kind) copies() int   { return [...]int{1, copies}[k] }
+func (k kind) firstRef() Ref { return Ref(k) << 63 }
+func (k kind) lastRef() Ref  { return k.firstRef() | lastRef>>1 }
 
 // pack is a file with some of the blobs from first to last.
 type pack struct {

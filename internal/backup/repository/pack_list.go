@@ -3,41 +3,76 @@ package repository
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
+	"iter"
+	"math/bits"
+	"path"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
+	"sync"
+
+	"ostor/internal/backup/backend"
+	"ostor/internal/backup/spill"
 )
 
-// packList has the packs of one kind, ascending by their first blob. Their ranges can overlap.
-//
-// They do after a repair has put lost blobs back, after a rewrite was killed, and for the two
-// copies of names. Any intact copy of a blob will do.
-type packList []listedPack
+// packList has the packs of one listing, and those that were written since. Their ranges can
+// overlap. They do after a repair has put lost blobs back, after a rewrite was killed, and for the
+// two copies of names. Any intact copy of a blob will do.
+type packList struct {
+	number  int64          // of its listing; 0 = there was none
+	byFirst *spill.Records // all packs
+	// byPrefix has the packs with blobs of several serials, by the bits that all their blobs begin
+	// with. So few lookups find all that cover a blob, however far before it they begin.
+	byPrefix *spill.Records
 
-type listedPack struct {
-	pack
-	reach Ref // the highest last of this pack and all before
+	mu     sync.Mutex
+	widths []int          // of prefixKey
+	recent map[Ref][]pack // results of ofSerial
+	count  [kinds]int
+	dirs   map[string]tally
 }
 
+const recentSerials = 8192
+
+func newPackList(local *spill.Dir, number int64) *packList {
+	return &packList{number: number, byFirst: local.NewRecords(), byPrefix: local.NewRecords(),
+		recent: map[Ref][]pack{}, dirs: map[string]tally{}}
+}
+
+// refreshPacks lists the packs again. Callers that wait share the next listing.
 func (r *Repository) refreshPacks(ctx context.Context) error {
+	return r.listPacks(ctx, r.listings.Load())
+}
+
+// needPacks lists the packs, unless that was done.
+func (r *Repository) needPacks(ctx context.Context) error {
+	if r.sparse || r.packs.Load().number > 0 {
+		return nil
+	}
+	return r.listPacks(ctx, 0)
+}
+
+// listPacks makes sure that the packs are from a later listing than one.
+func (r *Repository) listPacks(ctx context.Context, after int64) error {
+	r.listing <- struct{}{}
+	defer func() { <-r.listing }()
+	if r.packs.Load().number > after {
+		return nil
+	}
+	l := newPackList(r.Local, r.listings.Add(1))
 	for k := range kinds {
-		files, err := r.list(ctx, k.dir())
+		err := r.scan(ctx, k.dir(), func(f file) error {
+			if p, ok := parsePack(f); ok {
+				l.add(p)
+			}
+			return r.Local.Err()
+		})
 		if err != nil {
 			return err
 		}
-		var l packList
-		for _, f := range files {
-			if p, ok := parsePack(f); ok && p.first.kind() == k {
-				l = append(l, listedPack{pack: p})
-			}
-		}
-		slices.SortFunc(l, func(x, y listedPack) int { return cmp.Compare(x.first, y.first) })
-		l.update(0)
-		r.mu.Lock()
-		r.packs[k] = l
-		r.mu.Unlock()
 	}
+	r.packs.Store(l)
 	return nil
 }
 
@@ -45,43 +80,92 @@ func parsePack(f file) (p pack, ok bool) {
 	from, to, _ := strings.Cut(f.stem, "-")
 	first, err1 := strconv.ParseUint(from, 16, 64)
 	last, err2 := strconv.ParseUint(to, 16, 64)
-	return pack{f, Ref(first), Ref(last)}, err1 == nil && err2 == nil && first <= last
+	return pack{f, Ref(first), Ref(last)},
+		err1 == nil && err2 == nil && first <= last && strings.HasPrefix(f.name, Ref(first).kind().dir())
 }
 
-// update computes reach from a position on. It tells covering where to stop its search backwards.
-func (l packList) update(from int) {
-	for i := from; i < len(l); i++ {
-		if l[i].reach = l[i].last; i > 0 {
-			l[i].reach = max(l[i].last, l[i-1].reach)
-		}
+// addPack waits for a running listing, which may have passed the pack's directory.
+func (r *Repository) addPack(p pack) {
+	r.listing <- struct{}{}
+	defer func() { <-r.listing }()
+	if !r.has(p) {
+		r.packs.Load().add(p)
 	}
 }
 
-// after returns the position of the first pack that begins after a blob.
-func (l packList) after(ref Ref) int {
-	return sort.Search(len(l), func(i int) bool { return l[i].first > ref })
+func (l *packList) add(p pack) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	record, dir := p.encode(), path.Dir(p.name)
+	l.byFirst.Add(uint64(p.first), record)
+	delete(l.recent, p.first&^countMask)
+	if width := bits.Len64(uint64(p.first ^ p.last)); width > countBits {
+		if l.byPrefix.Add(prefixKey(p.first, width), record); !slices.Contains(l.widths, width) {
+			l.widths = append(l.widths, width)
+		}
+		clear(l.recent)
+	}
+	l.count[p.first.kind()]++
+	l.dirs[dir] = l.dirs[dir].with(p.file)
 }
 
-func (r *Repository) addPack(p pack) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	l := &r.packs[p.first.kind()]
-	at := l.after(p.first)
-	*l = slices.Insert(*l, at, listedPack{pack: p})
-	l.update(at)
+// prefixKey stands for all numbers that differ from one only in so many low bits.
+func prefixKey(ref Ref, width int) uint64 { return uint64(ref)>>width<<width | 1<<(width-1) }
+
+func (p *pack) encode() []byte {
+	b := appendField(appendField(make([]byte, 0, 160), []byte(p.name)), []byte(p.stamp))
+	return binary.AppendVarint(binary.AppendVarint(b, p.size), p.touched)
+}
+
+func decodePack(b []byte) pack {
+	d := decoder{rest: b}
+	name, stamp := string(d.field()), backend.Stamp(d.field())
+	f, _ := parseFile(name, d.signed())
+	f.stamp, f.touched = stamp, d.signed()
+	p, _ := parsePack(f)
+	return p
+}
+
+func (l *packList) len(k kind) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.count[k]
+}
+
+// ofSerial returns the packs that may have blobs with the serial of one, the newest first.
+func (l *packList) ofSerial(ref Ref) []pack {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first := ref &^ countMask
+	packs, known := l.recent[first]
+	if known {
+		return packs
+	}
+	for b := range l.byFirst.Between(uint64(first), uint64(first|countMask)) {
+		packs = append(packs, decodePack(b))
+	}
+	for _, width := range l.widths {
+		for b := range l.byPrefix.Between(prefixKey(ref, width), prefixKey(ref, width)) {
+			if p := decodePack(b); p.first < first && first <= p.last && p.first.kind() == ref.kind() {
+				packs = append(packs, p)
+			}
+		}
+	}
+	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(y.serial, x.serial) })
+	if len(l.recent) >= recentSerials {
+		clear(l.recent)
+	}
+	l.recent[first] = packs
+	return packs
 }
 
 // covering returns the packs that may have a blob, the newest first.
 func (r *Repository) covering(ref Ref) (packs []pack) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	l := r.packs[ref.kind()]
-	for i := l.after(ref) - 1; i >= 0 && l[i].reach >= ref; i-- {
-		if l[i].last >= ref {
-			packs = append(packs, l[i].pack)
+	for _, p := range r.packs.Load().ofSerial(ref) {
+		if p.first <= ref && ref <= p.last {
+			packs = append(packs, p)
 		}
 	}
-	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(y.serial, x.serial) })
 	return packs
 }
 
@@ -90,21 +174,37 @@ func (r *Repository) has(p pack) bool {
 	return slices.ContainsFunc(r.covering(p.first), func(q pack) bool { return q.name == p.name && q.size == p.size })
 }
 
-// groups returns the packs of a kind in order. Packs whose ranges overlap are in one group. A group
-// is rewritten or removed as a whole, because only all its packs together show which blobs have a
-// copy.
-func (r *Repository) groups(k kind) (groups [][]pack) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	for i, p := range r.packs[k] {
-		if i == 0 || r.packs[k][i-1].reach < p.first {
-			groups = append(groups, nil)
+// all yields the packs of some kinds, ascending by their first blob.
+func (l *packList) all(of ...kind) iter.Seq[pack] {
+	return func(yield func(pack) bool) {
+		for _, k := range of {
+			for b := range l.byFirst.Between(uint64(k.firstRef()), uint64(k.lastRef())) {
+				if !yield(decodePack(b)) {
+					return
+				}
+			}
 		}
-		groups[len(groups)-1] = append(groups[len(groups)-1], p.pack)
 	}
-	return groups
 }
 
-func (r *Repository) allPacks() []pack {
-	return slices.Concat(append(r.groups(contents), r.groups(names)...)...)
+// groups yields the packs of a kind in order. Packs whose ranges overlap are in one group. A group
+// is rewritten or removed as a whole, because only all its packs together show which blobs have a
+// copy.
+func (l *packList) groups(k kind) iter.Seq[[]pack] {
+	return func(yield func([]pack) bool) {
+		var group []pack
+		var reach Ref
+		for p := range l.all(k) {
+			if len(group) > 0 && reach < p.first {
+				if !yield(group) {
+					return
+				}
+				group = nil
+			}
+			group, reach = append(group, p), max(reach, p.last)
+		}
+		if len(group) > 0 {
+			yield(group)
+		}
+	}
 }

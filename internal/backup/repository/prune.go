@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"ostor/internal/backup/spill"
 )
 
 // A prune is the only step that destroys data on purpose. These rules keep it from destroying more.
@@ -75,6 +77,7 @@ var ErrLacking = errors.New("old backups stay, because they may have what the st
 // the number of these snapshots. It never removes the last snapshot that can be restored.
 func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err error) {
 	repo := w.repo
+	w.inTurns = false
 	snapshots, old, err := w.needless(ctx, limit)
 	if err == nil && len(old) > 0 && !w.committed { // no new snapshot has the contents of the store
 		w.Distrust()
@@ -95,10 +98,6 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 		}
 		removed++
 	}
-	// The next backup loads the index without the removed packs.
-	unsaved, stale := repo.index.unsaved, repo.index.stale
-	repo.index = newIndex(repo)
-	repo.index.unsaved, repo.index.stale = unsaved, stale
 	m, err := repo.mark(ctx, snapshots[len(old):], func(*Entry) error { return nil })
 	if err != nil {
 		return removed, err
@@ -137,7 +136,7 @@ func (w *Writer) unpinned(ctx context.Context, old []SnapshotName) ([]SnapshotNa
 
 // needless returns all snapshots, and those that may go.
 func (w *Writer) needless(ctx context.Context, limit time.Time) (snapshots, old []SnapshotName, err error) {
-	if _, err := w.check(ctx); err != nil {
+	if err := w.check(ctx); err != nil {
 		return nil, nil, err
 	}
 	snapshots = w.repo.Snapshots()
@@ -184,34 +183,41 @@ func (g *group) wasteful() bool { return g.needed < g.bytes-g.bytes/10 }
 
 // sweep removes the packs that nobody needs, and returns the wasteful ones. newest is the serial of
 // the newest snapshot (rule 6).
-func (w *Writer) sweep(ctx context.Context, m *marks, newest uint64) (rewrites []*group, _ error) {
+func (w *Writer) sweep(ctx context.Context, m *marks, newest uint64) (*rewritePlan, error) {
+	plan := &rewritePlan{packs: w.repo.Local.NewRecords()}
+	isOld := func(packs []pack) bool { return packs[0].first.serial() < newest }
 	for k := range kinds {
-		var groups []*group
-		for _, packs := range w.repo.groups(k) {
-			if packs[0].first.serial() < newest {
-				groups = append(groups, &group{packs: packs})
+		for some := range chunks(only(w.repo.packs.Load().groups(k), isOld), 1024) {
+			groups := make([]*group, len(some))
+			for i, packs := range some {
+				groups[i] = &group{packs: packs}
 			}
-		}
-		// What nobody needs goes first, because that takes no space.
-		err := each(ctx, groups, func(ctx context.Context, g *group) error {
-			if err := w.repo.measure(ctx, g, &m.live); err != nil || g.needed > 0 || g.unreadable {
-				return err
+			// What nobody needs goes first, because that takes no space.
+			err := each(ctx, groups, func(ctx context.Context, g *group) error {
+				if err := w.repo.measure(ctx, g, m.live); err != nil || g.needed > 0 || g.unreadable {
+					return err
+				}
+				return w.removePacks(ctx, g.packs)
+			})
+			if err != nil {
+				return nil, err
 			}
-			return w.removePacks(ctx, g.packs)
-		})
-		if err != nil {
-			return nil, err
+			plan.add(groups)
 		}
-		rewrites = append(rewrites, planRewrites(groups)...)
+		plan.end()
 	}
-	return rewrites, w.repo.refreshPacks(ctx)
+	return plan, w.repo.refreshPacks(ctx)
 }
 
 // compact rewrites packs until a reader comes. A rewrite needs room for its new pack first, so this
 // step is the last one.
-func (w *Writer) compact(ctx context.Context, rewrites []*group, m *marks) error {
-	for _, g := range rewrites {
-		copied, err := w.copyPacks(ctx, g.packs, m.live.Has, m)
+func (w *Writer) compact(ctx context.Context, plan *rewritePlan, m *marks) error {
+	for i := range plan.rewrites {
+		var packs []pack
+		for b := range plan.packs.Between(i, i) {
+			packs = append(packs, decodePack(b))
+		}
+		copied, err := w.copyPacks(ctx, packs, m.live.Has, m)
 		if err != nil {
 			return err
 		}
@@ -221,7 +227,7 @@ func (w *Writer) compact(ctx context.Context, rewrites []*group, m *marks) error
 		if pins, err := w.repo.readPins(ctx); err != nil || len(pins) > 0 {
 			return err
 		}
-		if err := w.removePacks(ctx, g.packs); err != nil {
+		if err := w.removePacks(ctx, packs); err != nil {
 			return err
 		}
 	}
@@ -231,15 +237,15 @@ func (w *Writer) compact(ctx context.Context, rewrites []*group, m *marks) error
 // measure fills in a group. A pack whose table cannot be read makes it unreadable if a snapshot
 // needs a blob in its range. Such a group stays as it is.
 func (r *Repository) measure(ctx context.Context, g *group, live *RefSet) error {
-	var seen RefSet
+	seen := r.newRefSet()
 	for _, p := range g.packs {
 		slots, err := r.table(ctx, p)
 		if unlessDamage(err) != nil {
 			return err
 		}
-		g.unreadable = g.unreadable || err != nil && len(live.between(p.first, p.last)) > 0
+		g.unreadable = g.unreadable || err != nil && !isEmpty(live.between(p.first, p.last, nil))
 		for _, s := range slots {
-			if g.bytes += int64(s.length); live.Has(s.ref) && seen.add(s.ref) {
+			if g.bytes += int64(s.length); live.Has(s.ref) && (len(g.packs) == 1 || seen.addNew(s.ref)) {
 				g.needed += int64(s.length) * int64(s.ref.kind().copies())
 			}
 		}
@@ -247,31 +253,41 @@ func (r *Repository) measure(ctx context.Context, g *group, live *RefSet) error 
 	return nil
 }
 
-// planRewrites joins neighbours that are wasteful or small, as those of frequent backups are.
-func planRewrites(groups []*group) (rewrites []*group) {
-	const small, many = packBytes / 8, 8
-	joined := &group{}
-	wasteful := false
-	end := func() {
-		if wasteful || len(joined.packs) >= many {
-			rewrites = append(rewrites, joined)
-		}
-		joined, wasteful = &group{}, false
-	}
+// rewritePlan joins neighbours that are wasteful or small, as those of frequent backups are.
+type rewritePlan struct {
+	packs    *spill.Records // by the number of their rewrite
+	rewrites uint64
+
+	joined   group // may become the next rewrite
+	wasteful bool
+}
+
+// add gets the groups in their order.
+func (p *rewritePlan) add(groups []*group) {
+	const small = packBytes / 8
 	for _, g := range groups {
 		switch {
 		case g.unreadable || !g.wasteful() && g.bytes >= small:
-			end()
+			p.end()
 		case g.needed > 0:
-			if joined.needed+g.needed > packBytes {
-				end()
+			if p.joined.needed+g.needed > packBytes {
+				p.end()
 			}
-			joined.packs, joined.needed = append(joined.packs, g.packs...), joined.needed+g.needed
-			wasteful = wasteful || g.wasteful()
+			p.joined.packs, p.joined.needed = append(p.joined.packs, g.packs...), p.joined.needed+g.needed
+			p.wasteful = p.wasteful || g.wasteful()
 		}
 	}
-	end()
-	return rewrites
+}
+
+func (p *rewritePlan) end() {
+	const many = 8
+	if p.wasteful || len(p.joined.packs) >= many {
+		for _, old := range p.joined.packs {
+			p.packs.Add(p.rewrites, old.encode())
+		}
+		p.rewrites++
+	}
+	p.joined, p.wasteful = group{}, false
 }
 
 func (w *Writer) removePacks(ctx context.Context, packs []pack) error {

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
 	"ostor/internal/base/checksum"
 	"ostor/internal/fault"
 )
@@ -61,6 +59,9 @@ func (r *Repository) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([
 // A reader has no lock, so a prune can remove a pack under it. The replacement is durable by then
 // (guarantee 3). So a missing pack leads to a new listing, and is not yet a loss.
 func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) ([][]byte, error) {
+	if err := r.needPacks(ctx); err != nil {
+		return nil, err
+	}
 	rd := reading{repo: r, refs: slices.Compact(slices.Sorted(slices.Values(refs))), buffer: buffer}
 	rd.blobs = make([][]byte, len(rd.refs))
 	for choice, listings := 0, 0; ; choice++ {
@@ -78,6 +79,9 @@ func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) 
 		if !more {
 			break
 		}
+	}
+	if err := r.Local.Err(); err != nil { // otherwise a blob would seem to have no pack
+		return nil, err
 	}
 	blobs := make([][]byte, len(refs))
 	for i, ref := range refs {
@@ -165,22 +169,4 @@ func (r *reading) note(err error) error {
 		r.gone.Store(true)
 	}
 	return unlessDamage(err)
-}
-
-// each calls fn for all elements, several at a time, until one fails.
-func each[T any](ctx context.Context, all []T, fn func(context.Context, T) error) error {
-	if len(all) == 1 {
-		return fn(ctx, all[0])
-	}
-	g, running := errgroup.WithContext(ctx)
-	g.SetLimit(atOnce)
-	for _, v := range all {
-		if running.Err() == nil {
-			g.Go(func() error { return fn(running, v) })
-		}
-	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	return ctx.Err()
 }

@@ -44,7 +44,7 @@ type Repaired struct {
 // again. The rest comes from its second copy.
 func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err error) {
 	h := w.health
-	if _, err := w.check(ctx); err != nil || h.found == h.repaired {
+	if err := w.check(ctx); err != nil || h.found == h.repaired {
 		return r, err
 	}
 	if r.Before = h.found; !h.found.Clean() || h.found.Single {
@@ -58,7 +58,7 @@ func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err err
 			return r, err
 		}
 		h.noted = true // so the new files are read back
-		if _, err := w.check(ctx); err != nil {
+		if err := w.check(ctx); err != nil {
 			return r, err
 		}
 	}
@@ -75,7 +75,7 @@ func (f *Findings) isDamaged(of file) bool {
 
 // refill returns the number of entries for which it has got contents.
 func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err error) {
-	lost := &w.health.found.Lost
+	lost := w.health.found.Lost
 	if lost.Empty() {
 		return 0, nil
 	}
@@ -92,7 +92,7 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 		size = 0
 		return nil
 	}
-	var supplied RefSet
+	supplied := w.repo.newRefSet()
 	err = w.repo.Walk(ctx, func(_ *Snapshot, volume cluster.ServiceID, e *Entry) error {
 		healed := 0
 		for i, b := range e.Blobs {
@@ -126,14 +126,12 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 
 // repairPacks rewrites damaged packs, and names that have only one copy.
 func (w *Writer) repairPacks(ctx context.Context, f *Findings) error {
-	weak := map[string]bool{}
-	for _, ref := range f.singleNames() {
-		if packs := w.repo.covering(ref); len(packs) > 0 {
-			weak[packs[0].name] = true
-		}
-	}
-	for _, packs := range append(w.repo.groups(contents), w.repo.groups(names)...) {
-		if slices.ContainsFunc(packs, func(p pack) bool { return weak[p.name] || f.isDamaged(p.file) }) {
+	needsRewrite := func(p pack) bool { return f.isDamaged(p.file) || !isEmpty(f.singleNames(p.first, p.last)) }
+	for k := range kinds {
+		for packs := range w.repo.packs.Load().groups(k) {
+			if !slices.ContainsFunc(packs, needsRewrite) {
+				continue
+			}
 			if err := w.rewrite(ctx, packs, func(Ref) bool { return true }, f.marks); err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"ostor/internal/backup/backend"
+	"ostor/internal/backup/spill"
 	"ostor/internal/base/cache"
 	"ostor/internal/fault"
 )
@@ -27,6 +29,9 @@ type Repository struct {
 	// StorePins is a directory of the store, for the pins of readers that may not write to the
 	// repository. May be nil.
 	StorePins backend.Backend
+	// Local takes all that grows with the repository. Set it before the first read. Once it has
+	// failed, no file of the repository is read, written or removed.
+	Local *spill.Dir
 
 	backend backend.Backend
 	headers []header    // that the passphrase opens; several if the repository was begun twice
@@ -35,6 +40,11 @@ type Repository struct {
 	ids     []string    // in the names of all headers
 	tables  cache.Cache[string, []slot]
 	index   *index // stays loaded from one backup to the next; nil before
+	turns   *turns // of the last backup; nil unless it has come to its end
+
+	listing  chan struct{} // a lock, capacity 1: held while the packs are listed, or one is added
+	listings atomic.Int64  // that have begun
+	packs    atomic.Pointer[packList]
 
 	sparse bool                      // see OpenSparse
 	blocks cache.Cache[Ref, []Entry] // only if sparse: its callers change no entry
@@ -43,8 +53,8 @@ type Repository struct {
 	expected      atomic.Uint64 // the sum of the files, if only this process has changed them
 
 	mu        sync.RWMutex
-	serial    uint64 // the highest one in use
-	packs     [kinds]packList
+	serial    uint64         // the highest one in use
+	fresh     []file         // see takeFresh
 	snapshots []SnapshotName // the oldest first
 	heads     []file         // copies of the header
 }
@@ -69,12 +79,14 @@ func Dirs() []string {
 const atOnce = 8
 
 func newRepository(be backend.Backend) *Repository {
-	return &Repository{backend: be,
+	r := &Repository{backend: be, Local: &spill.Dir{}, listing: make(chan struct{}, 1),
 		// A broken table is not read again for each blob. But the pack of a block may come back.
 		tables: cache.Cache[string, []slot]{Limit: 128, Lasts: isDamage},
 		blocks: cache.Cache[Ref, []Entry]{Limit: sparseBlocks},
 		Pace:   func(context.Context, int) error { return nil },
 		Judge:  func(context.Context, *Entry) ([]Ref, error) { return nil, nil }}
+	r.packs.Store(newPackList(r.Local, 0))
+	return r
 }
 
 // String returns the path or the URL of the backend.
@@ -139,24 +151,51 @@ const (
 
 // list returns the files below a directory, sorted by name. It ignores files of others.
 func (r *Repository) list(ctx context.Context, dir string) (files []file, err error) {
-	all, err := r.backend.List(ctx, dir)
+	err = r.scan(ctx, dir, func(f file) error {
+		files = append(files, f)
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	files = parseFiles(all)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, f := range files {
-		r.serial = max(r.serial, f.serial)
-	}
+	slices.SortFunc(files, func(x, y file) int { return cmp.Compare(x.name, y.name) })
 	return files, nil
+}
+
+// scan is list in any order, for directories that may not fit into memory.
+func (r *Repository) scan(ctx context.Context, dir string, fn func(file) error) error {
+	return backend.Scan(ctx, r.backend, dir, func(found backend.File) error {
+		f, ok := parseListed(found)
+		if !ok {
+			return nil
+		}
+		r.mu.Lock()
+		r.serial = max(r.serial, f.serial)
+		r.mu.Unlock()
+		return fn(f)
+	})
+}
+
+// hasFiles lists no more than it must.
+func hasFiles(ctx context.Context, be backend.Backend, dir string) (bool, error) {
+	found := errors.New("found")
+	err := newRepository(be).scan(ctx, dir, func(file) error { return found })
+	if errors.Is(err, found) {
+		return true, nil
+	}
+	return false, err
+}
+
+func parseListed(found backend.File) (f file, ok bool) {
+	f, ok = parseFile(found.Name, found.Size)
+	f.stamp, f.archived = found.Stamp, found.Archived
+	f.touched = cmp.Or(found.Touched, found.Modified).UnixNano()
+	return f, ok
 }
 
 func parseFiles(all []backend.File) (files []file) {
 	for _, found := range all {
-		if f, ok := parseFile(found.Name, found.Size); ok {
-			f.stamp, f.archived = found.Stamp, found.Archived
-			f.touched = cmp.Or(found.Touched, found.Modified).UnixNano()
+		if f, ok := parseListed(found); ok {
 			files = append(files, f)
 		}
 	}
@@ -195,16 +234,23 @@ func random(n int) []byte {
 }
 
 func (r *Repository) write(ctx context.Context, f *file, data []byte) (err error) {
+	if err := r.Local.Err(); err != nil {
+		return err
+	}
 	f.size = int64(len(data))
 	r.written.Add(f.size)
 	if f.stamp, err = r.backend.Write(ctx, f.name, data); err != nil {
 		return err
 	}
 	r.expected.Add(f.term())
+	r.noteFresh(*f)
 	return nil
 }
 
 func (r *Repository) readAt(ctx context.Context, f file, p []byte, offset int64) error {
+	if err := r.Local.Err(); err != nil {
+		return err
+	}
 	if offset < 0 {
 		return damaged(f)
 	}

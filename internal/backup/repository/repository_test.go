@@ -230,6 +230,7 @@ func TestReadersSurviveAPrune(t *testing.T) {
 
 func TestContentsAreStoredOnce(t *testing.T) {
 	s := newSite(t)
+	s.batch = 1000
 	for i := range packBlobs + 4000 { // several packs and blocks
 		s.now[fmt.Sprint("a", i)] = fmt.Sprint("content", i)
 	}

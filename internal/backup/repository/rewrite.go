@@ -27,7 +27,7 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 	for _, p := range packs {
 		slots, err := w.repo.table(ctx, p)
 		if isDamage(err) && len(m.broken) == 0 {
-			refs = append(refs, m.live.between(p.first, p.last)...)
+			refs = slices.AppendSeq(refs, m.live.between(p.first, p.last, nil))
 			continue
 		} else if err != nil {
 			return false, unlessDamage(err)
@@ -42,7 +42,9 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 			return false, err
 		}
 		for _, l := range found {
-			labels[l.ref] = l
+			if wanted(l.ref) { // thousands of nearly unused packs can become one
+				labels[l.ref] = l
+			}
 		}
 	}
 	slices.Sort(refs)

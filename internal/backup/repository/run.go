@@ -191,20 +191,13 @@ func (r *Repository) readBlock(ctx context.Context, ref Ref) ([]Entry, error) {
 	return r.blocks.Get(ctx, ref, read)
 }
 
-// blocksOf returns the entries of all pages of a run.
-func (r *Repository) blocksOf(ctx context.Context, run Run) (blocks []Entry, err error) {
-	for _, ref := range run.Pages {
-		page, err := r.readBlock(ctx, ref)
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range page {
-			if blocks = append(blocks, e); len(e.Blobs) != 1 {
-				return nil, ErrNames
-			}
-		}
+// readPage returns an entry for each block that a page of a run names.
+func (r *Repository) readPage(ctx context.Context, ref Ref) ([]Entry, error) {
+	blocks, err := r.readBlock(ctx, ref)
+	if slices.ContainsFunc(blocks, func(e Entry) bool { return len(e.Blobs) != 1 }) {
+		return nil, ErrNames
 	}
-	return blocks, nil
+	return blocks, err
 }
 
 // readRun returns the entries from a key on.
@@ -215,7 +208,7 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 	var err error
 	page := func(ref Ref) (blocks []Entry) {
 		if err == nil {
-			blocks, err = r.blocksOf(ctx, Run{Pages: []Ref{ref}})
+			blocks, err = r.readPage(ctx, ref)
 		}
 		return blocks
 	}

@@ -28,6 +28,10 @@ type memory struct {
 	stamps  map[string]int       // how often each file was touched
 	reads   int                  // until one fails; 0 = none does
 	changes int                  // until it stops; negative = never
+
+	listed   int // files
+	read     []string
+	removing func(name string) // may be nil
 }
 
 var errKilled = fault.New(fault.Unavailable, "killed")
@@ -55,6 +59,9 @@ func (m *memory) Write(_ context.Context, name string, data []byte) (backend.Sta
 }
 
 func (m *memory) Remove(_ context.Context, name string) error {
+	if m.removing != nil {
+		m.removing(name)
+	}
 	return m.change(func() { delete(m.files, name) })
 }
 
@@ -64,6 +71,7 @@ func (m *memory) ReadAt(_ context.Context, name string, p []byte, offset int64) 
 	if m.reads--; m.reads == 0 {
 		return errKilled
 	}
+	m.read = append(m.read, name)
 	b, ok := m.files[name]
 	if !ok {
 		return fault.New(fault.NotFound, "no %s", name)
@@ -83,6 +91,7 @@ func (m *memory) List(_ context.Context, dir string) (files []backend.File, _ er
 				Stamp: backend.Stamp(fmt.Sprint(m.stamps[name]))})
 		}
 	}
+	m.listed += len(files)
 	return files, nil
 }
 
@@ -97,7 +106,10 @@ type site struct {
 	key     masterKey // encrypts without the cost of scrypt
 	rand    *rand.Rand
 	now     state
-	states  []state // by Snapshot.Changed
+	states  []state     // by Snapshot.Changed
+	first   time.Time   // of the snapshots
+	batch   int         // see spill.Dir
+	kept    *Repository // of a process that makes one backup after the other; nil = each has its own
 }
 
 const testStore = "0123456789abcdef"
@@ -106,7 +118,7 @@ func newSite(t *testing.T) *site {
 	t.Parallel()
 	s := &site{T: t, backend: &memory{files: map[string][]byte{}, times: map[string]time.Time{},
 		stamps: map[string]int{}, changes: -1},
-		local: t.TempDir(), rand: testseed.Rand(t), now: state{}}
+		local: t.TempDir(), rand: testseed.Rand(t), now: state{}, first: time.Now().Add(-time.Hour), batch: 8}
 	return s
 }
 
@@ -141,8 +153,12 @@ func (s *site) open() *Repository {
 	repo, err := Open(s.Context(), s.backend, "")
 	s.no(err)
 	repo.keys[0] = s.key
+	s.useDisk(repo)
+	s.no(repo.Refresh(s.Context()))
 	return repo
 }
+
+func (s *site) useDisk(repo *Repository) { repo.Local.Path, repo.Local.Batch = s.local, s.batch }
 
 // churn changes or removes n of some keys.
 func (s *site) churn(n, keys int) {
@@ -160,7 +176,7 @@ func originOf(content string) Origin {
 	return Origin(sum[:])
 }
 
-// backup works like a new process. It keeps so many earlier snapshots, or all if that is negative.
+// backup keeps so many earlier snapshots, or all if that is negative.
 func (s *site) backup(keep int) error {
 	ctx := s.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
@@ -168,12 +184,15 @@ func (s *site) backup(keep int) error {
 		return err
 	}
 	defer l.Release(ctx)
-	repo, err := Open(ctx, s.backend, "")
-	if errors.Is(err, ErrNone) {
-		repo, err = Create(ctx, l, NewID(), testStore, "")
-	}
-	if err != nil {
-		return err
+	repo := s.kept
+	if repo == nil {
+		if repo, err = Open(ctx, s.backend, ""); errors.Is(err, ErrNone) {
+			repo, err = Create(ctx, l, NewID(), testStore, "")
+		}
+		if err != nil {
+			return err
+		}
+		s.useDisk(repo)
 	}
 	repo.keys[0], repo.tables.Limit = s.key, 1 // as if there were many packs
 	w, err := repo.NewWriter(ctx, l)
@@ -181,6 +200,7 @@ func (s *site) backup(keep int) error {
 		return err
 	}
 	defer func() { _ = w.Flush() }()
+	w.TakeTurns()
 	if err := s.addSnapshot(w); err != nil {
 		return err
 	}
@@ -194,8 +214,6 @@ func (s *site) backup(keep int) error {
 	}
 	return w.Finish(ctx)
 }
-
-var firstTime = time.Now().Add(-time.Hour)
 
 func (s *site) supply(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (Origin, []byte, error) {
 	if content := s.now[string(e.Key)]; originOf(content) == Origin(e.Value) {
@@ -225,7 +243,7 @@ func (s *site) addSnapshot(w *Writer) error {
 		return err
 	}
 	s.states = append(s.states, maps.Clone(s.now))
-	return w.Commit(ctx, snap, firstTime.Add(time.Duration(snap.Changed)*time.Second))
+	return w.Commit(ctx, snap, s.first.Add(time.Duration(snap.Changed)*time.Second))
 }
 
 func (s *site) writeChanges(w *Writer, before state) (_ Run, err error) {

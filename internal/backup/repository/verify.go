@@ -2,6 +2,7 @@ package repository
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -17,12 +18,12 @@ type Findings struct {
 	Snapshots int            // that were checked
 	Damaged   []string       // files
 	Broken    []SnapshotName // snapshots whose names cannot be read
-	Lost      RefSet         // blobs that a snapshot needs, and of which no copy is intact
+	Lost      *RefSet        // blobs that a snapshot needs, and of which no copy is intact
 	Lacking   bool           // a snapshot has entries whose contents the store had lost
 	Single    bool           // a file or blob that should have two copies has one
 
 	marks  *marks
-	intact [copies]RefSet  // blobs with at least one copy, and with two
+	intact [copies]*RefSet // blobs with at least one copy, and names with two
 	wrong  map[string]bool // entries with a blob that has other bytes than they say
 }
 
@@ -40,10 +41,9 @@ func (f *Findings) Restorable() bool { return len(f.Broken) == 0 && !f.harmsEntr
 // Clean reports whether all snapshots can be restored, and no file is damaged.
 func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && f.Restorable() }
 
-func (f *Findings) singleNames() []Ref {
-	return slices.DeleteFunc(f.marks.live.between(Ref(names)<<63, ^Ref(0)), func(ref Ref) bool {
-		return !f.intact[0].Has(ref) || f.intact[1].Has(ref)
-	})
+// singleNames yields the needed names in a range that have one intact copy.
+func (f *Findings) singleNames(first, last Ref) iter.Seq[Ref] {
+	return only(f.marks.live.between(max(first, names.firstRef()), last, f.intact[1]), f.intact[0].Has)
 }
 
 // Verify reads all names and the tables of all packs, so it knows whether each snapshot has all its
@@ -60,28 +60,44 @@ func (r *Repository) Verify(ctx context.Context, share float64, planned func(byt
 	if err := h.readNotes(ctx, r); err != nil {
 		return nil, err
 	}
-	whole := h.damaged
-	others := slices.DeleteFunc(slices.Concat(r.groups(contents)...), func(p pack) bool { return whole[p.name] })
-	for _, i := range rand.Perm(len(others))[:int(math.Ceil(share*float64(len(others))))] {
-		whole[others[i].name] = true
+	if err := r.needPacks(ctx); err != nil {
+		return nil, err
 	}
-	return r.verify(ctx, func(p pack) bool { return whole[p.name] }, &h.doubtful, planned)
+	sample := r.sample(share, h.damaged)
+	return r.verify(ctx, func(p pack) bool { return h.damaged[p.name] || sample.Has(p.first) }, h.doubtful, planned)
+}
+
+// sample returns the first blobs of a random share of the packs of contents, without some packs.
+func (r *Repository) sample(share float64, without map[string]bool) *RefSet {
+	others, left := only(r.packs.Load().all(contents), func(p pack) bool { return !without[p.name] }), 0
+	for range others {
+		left++
+	}
+	chosen, wanted := r.newRefSet(), int(math.Ceil(share*float64(left)))
+	for p := range others {
+		if wanted > 0 && rand.IntN(left) < wanted {
+			chosen.add(p.first)
+			wanted--
+		}
+		left--
+	}
+	return chosen
 }
 
 // verify reads the chosen packs of contents. It adds the doubtful blobs in them to a set.
 func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtful *RefSet, planned func(int64)) (
 	*Findings, error) {
-	v := verifier{repo: r, found: &Findings{}, damaged: map[string]bool{},
-		sums: sumCheck{repo: r, doubtful: doubtful, sums: map[uint64][]uint32{}, entries: map[string]bool{}}}
+	v := verifier{repo: r, found: &Findings{intact: [copies]*RefSet{r.newRefSet(), r.newRefSet()}},
+		damaged: map[string]bool{}, sums: newSumCheck(r, doubtful)}
 	whole := func(p pack) bool { return p.first.kind() == names || chosen(p) }
-	snapshots, packs, total := r.Snapshots(), r.allPacks(), int64(0)
-	for _, p := range packs {
+	snapshots, packs, total := r.Snapshots(), r.packs.Load().all(contents, names), int64(0)
+	for p := range packs {
 		if whole(p) {
 			total += p.size
 		}
 	}
 	planned(total)
-	err := each(ctx, packs, func(ctx context.Context, p pack) error {
+	err := eachOf(ctx, packs, func(ctx context.Context, p pack) error {
 		return v.note(p.file, v.checkPack(ctx, p, whole(p)))
 	})
 	if err != nil {
@@ -93,13 +109,16 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 	if err := v.checkSnapshots(ctx, snapshots); err != nil {
 		return nil, err
 	}
-	for _, ref := range v.sums.wrong.without(&RefSet{}) {
+	for ref := range v.sums.wrong.between(0, lastRef, nil) {
 		if !v.sums.right.Has(ref) { // so it may get other bytes
 			v.found.Lost.add(ref)
 		}
 		for _, p := range r.covering(ref) {
 			v.damaged[p.name] = true
 		}
+	}
+	if err := r.Local.Err(); err != nil {
+		return nil, err
 	}
 	v.found.Damaged, v.found.wrong = slices.Sorted(maps.Keys(v.damaged)), v.sums.entries
 	return v.found, nil
@@ -110,7 +129,7 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 type verifier struct {
 	repo  *Repository
 	found *Findings
-	sums  sumCheck
+	sums  *sumCheck
 
 	mu      sync.Mutex
 	damaged map[string]bool
@@ -148,6 +167,7 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 			return damage
 		}
 	}
+	var read []Blob
 	sealer := v.repo.sealerOf(p.file)
 	for _, s := range slots {
 		if whole {
@@ -157,13 +177,16 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 				continue
 			}
 			if s.ref.kind() == contents {
-				v.sums.saw(s.ref, blob)
+				read = append(read, v.sums.sumOf(s.ref, blob))
 			}
 		}
-		if !v.found.intact[0].add(s.ref) {
+		if s.ref.kind() == contents {
+			v.found.intact[0].add(s.ref)
+		} else if !v.found.intact[0].addNew(s.ref) {
 			v.found.intact[1].add(s.ref)
 		}
 	}
+	v.sums.keep(read)
 	return damage
 }
 
@@ -194,14 +217,14 @@ func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName)
 	if err != nil {
 		return err
 	}
-	f.Snapshots, f.Broken, f.marks, f.Lost.words = len(snapshots), m.broken, m, nil
+	f.Snapshots, f.Broken, f.marks, f.Lost = len(snapshots), m.broken, m, v.repo.newRefSet()
 	f.Lacking = m.lacking.Load()
 	hasOneCopy := func(h header) bool { return len(h.files(v.repo.heads)) < copies }
 	f.Single = slices.ContainsFunc(v.repo.headers, hasOneCopy) ||
 		slices.ContainsFunc(snapshots, func(name SnapshotName) bool { return len(name.files) < copies }) ||
-		len(f.singleNames()) > 0
-	unseen := m.live.without(&f.intact[0])
-	if len(unseen) == 0 && len(m.broken) == 0 {
+		!isEmpty(f.singleNames(0, lastRef))
+	unseen := m.live.between(0, lastRef, f.intact[0])
+	if isEmpty(unseen) && len(m.broken) == 0 {
 		return nil
 	}
 	if err := v.findLost(ctx, unseen); err != nil {
@@ -218,11 +241,11 @@ func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName)
 }
 
 // findLost reads blobs that may have moved to packs that are newer than the listing.
-func (v *verifier) findLost(ctx context.Context, unseen []Ref) error {
+func (v *verifier) findLost(ctx context.Context, unseen iter.Seq[Ref]) error {
 	if err := v.repo.refreshPacks(ctx); err != nil {
 		return err
 	}
-	for refs := range slices.Chunk(unseen, 32) {
+	for refs := range chunks(unseen, 32) {
 		blobs, err := v.repo.readRefs(ctx, refs, nil)
 		if err != nil {
 			return err
@@ -240,9 +263,9 @@ func (v *verifier) findLost(ctx context.Context, unseen []Ref) error {
 // first snapshot that has it, so it does not find all of them.
 func (v *verifier) findBroken(ctx context.Context, snapshots []SnapshotName) error {
 	runs := cache.Cache[Ref, bool]{Limit: 1 << 16, Lasts: isDamage}
-	lacks := func(run Run) (bool, error) {
-		refs, err := v.repo.refsOf(ctx, run)
-		return err != nil || slices.ContainsFunc(refs, v.found.Lost.Has), unlessDamage(err)
+	lacks := func(run Run) (lost bool, _ error) {
+		err := v.repo.eachRefOf(ctx, run, func(ref Ref) { lost = lost || v.found.Lost.Has(ref) })
+		return err != nil || lost, unlessDamage(err)
 	}
 	broken := map[string]bool{}
 	for _, name := range v.found.Broken {

@@ -2,10 +2,12 @@ package repository
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"sync"
 
+	"ostor/internal/backup/spill"
 	"ostor/internal/base/checksum"
 )
 
@@ -13,34 +15,71 @@ import (
 // that a blob is as it was written.
 type sumCheck struct {
 	repo     *Repository
-	padded   RefSet  // they end in zeros
+	padded   *RefSet // they end in zeros
 	doubtful *RefSet // those of them that an entry without a sum has
 	// Entries can disagree: a backup may have taken wrongly healed zeros for those of another
 	// object.
-	wrong, right RefSet
+	wrong, right *RefSet
+	sums         *spill.Records // by number / sumGroup; for each blob the rest of its number (1) and its sum (4)
 
 	mu      sync.Mutex
-	sums    map[uint64][]uint32 // by serial and count; 0 = not read
-	entries map[string]bool     // with a wrong blob
+	groups  map[Ref]*[sumGroup]uint32 // some of sums; 0 or nil = not read
+	entries map[string]bool           // with a wrong blob
 }
 
-// saw notes the sum of a content that was read.
-func (c *sumCheck) saw(ref Ref, data []byte) {
+const sumGroup = 64
+
+func newSumCheck(r *Repository, doubtful *RefSet) *sumCheck {
+	return &sumCheck{repo: r, padded: r.newRefSet(), doubtful: doubtful, wrong: r.newRefSet(), right: r.newRefSet(),
+		sums: r.Local.NewRecords(), groups: map[Ref]*[sumGroup]uint32{}, entries: map[string]bool{}}
+}
+
+// sumOf looks at a content that was read.
+func (c *sumCheck) sumOf(ref Ref, data []byte) Blob {
 	if endsInZeros(data) {
 		c.padded.add(ref)
 	}
-	sum := checksum.CRC32C(data)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	sums := c.sums[ref.serial()]
-	sums = append(sums, make([]uint32, max(int(uint16(ref))+1-len(sums), 0))...)
-	sums[uint16(ref)], c.sums[ref.serial()] = sum, sums
+	return Blob{ref, checksum.CRC32C(data)}
+}
+
+// keep notes the sums of ascending blobs.
+func (c *sumCheck) keep(blobs []Blob) {
+	var record []byte
+	for i, b := range blobs {
+		record = binary.LittleEndian.AppendUint32(append(record, byte(b.Ref%sumGroup)), b.Sum)
+		if i == len(blobs)-1 || blobs[i+1].Ref/sumGroup != b.Ref/sumGroup {
+			c.sums.Add(uint64(b.Ref/sumGroup), record)
+			record = record[:0]
+		}
+	}
 }
 
 // differs must not be called before all packs are read.
 func (c *sumCheck) differs(b Blob) bool {
-	sums, i := c.sums[b.Ref.serial()], int(uint16(b.Ref))
-	return b.Sum != 0 && i < len(sums) && sums[i] != 0 && sums[i] != b.Sum
+	sums, i := c.group(b.Ref/sumGroup), b.Ref%sumGroup
+	return b.Sum != 0 && sums != nil && sums[i] != 0 && sums[i] != b.Sum
+}
+
+func (c *sumCheck) group(at Ref) *[sumGroup]uint32 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sums, known := c.groups[at]
+	if known {
+		return sums
+	}
+	for record := range c.sums.Between(uint64(at), uint64(at)) {
+		if sums == nil {
+			sums = new([sumGroup]uint32)
+		}
+		for blob := range slices.Chunk(record, 5) {
+			sums[blob[0]] = binary.LittleEndian.Uint32(blob[1:])
+		}
+	}
+	if len(c.groups) >= c.repo.Local.Limit()/2 {
+		clear(c.groups)
+	}
+	c.groups[at] = sums
+	return sums
 }
 
 // check compares an entry with the blobs that were read. For a doubtful blob it asks Judge.

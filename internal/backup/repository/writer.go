@@ -25,6 +25,8 @@ type Writer struct {
 	loadIndex func() error
 	failure   atomic.Pointer[error]
 	health    *health
+	turns     *turns // nil = the next check must list everything
+	inTurns   bool   // see TakeTurns
 	committed bool
 	pinned    int // see Pinned
 }
@@ -53,17 +55,18 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 		return nil, fault.New(fault.Denied, "%s also has backups that need another passphrase, or none: they can "+
 			"be restored, but new backups need another repository", r)
 	}
-	w := &Writer{repo: r, lock: l, ctx: ctx}
+	w := &Writer{repo: r, lock: l, ctx: ctx, turns: r.turns}
 	for k, n := range [kinds]int{contents: contentDrafts, names: 1} {
 		w.packers[k].free = make(chan *draft, n)
 		for range n {
 			w.packers[k].free <- &draft{}
 		}
 	}
-	if r.index == nil {
-		r.index = newIndex(r)
+	if r.turns == nil { // the index may have blobs that were never written
+		r.Close()
+		r.index = &index{repo: r, name: l.id, pending: map[indexKey]Ref{}}
 	}
-	clear(r.index.pending)
+	r.turns = nil
 	w.loadIndex = sync.OnceValue(func() error { return r.index.load(ctx) })
 	left, err := r.backend.List(ctx, backend.Unfinished)
 	if err != nil {
@@ -134,7 +137,7 @@ func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 	defer p.mu.Unlock()
 	if p.open == nil {
 		p.open = <-p.free
-		p.next, p.since = Ref(k)<<63|Ref(w.repo.nextSerial())<<countBits, time.Now()
+		p.next, p.since = k.firstRef()|Ref(w.repo.nextSerial())<<countBits, time.Now()
 	}
 	if l.ref = p.next; k == contents {
 		if ref := w.repo.index.announce(l); ref != l.ref { // another goroutine had the same bytes
@@ -237,13 +240,29 @@ func (w *Writer) Finish(ctx context.Context) error {
 	if err := w.tidy(ctx, obsolete...); err != nil {
 		return err
 	}
-	return w.writeInventory(ctx)
+	if err := w.writeInventory(ctx); err != nil {
+		return err
+	}
+	if w.turns != nil {
+		w.turns.inventory, w.repo.turns = w.health.inventory, w.turns
+	}
+	return nil
+}
+
+// Close frees the local index, as far as no Writer has saved it. No Writer may be at work.
+func (r *Repository) Close() {
+	if r.turns = nil; r.index != nil {
+		r.index.unload()
+	}
 }
 
 // remove checks the lock for each file, because a prune can take longer than the lock lasts.
 func (w *Writer) remove(ctx context.Context, files ...file) error {
 	return each(ctx, files, func(ctx context.Context, f file) error {
 		if err := w.lock.check(); err != nil {
+			return err
+		}
+		if err := w.repo.Local.Err(); err != nil { // the file may only seem needless
 			return err
 		}
 		if err := w.repo.backend.Remove(ctx, f.name); err != nil {

@@ -62,6 +62,7 @@ func (s *schedule) verify(ctx context.Context, repo *repository.Repository) erro
 	v := backup.Verification{Share: verifyShare, Rate: s.backup.Rate.Steady(), Bar: &progress.Bar{},
 		Affected: func(backup.Object, repository.SnapshotName) { affected++ },
 		Lacking:  func(backup.Object, repository.SnapshotName) {}}
+	backup.UseHost(repo, s.backup.Env.Config)
 	found, err := v.Run(ctx, repo)
 	if err != nil {
 		return err

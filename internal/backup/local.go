@@ -1,0 +1,24 @@
+package backup
+
+import (
+	"path/filepath"
+
+	"ostor/daemon"
+	"ostor/internal/backup/repository"
+)
+
+const (
+	indexDir = "backup-index" // in local-dir
+	// spareDir is for a user without a local directory. Unlike /tmp, it is seldom in memory.
+	spareDir = "/var/tmp"
+)
+
+// localBatch is spill.Dir.Batch. Tests lower it, so that their few blobs go to the disk.
+var localBatch int
+
+// UseHost lets a repository keep its index, and all else that grows with it, on this host's disk.
+func UseHost(repo *repository.Repository, c daemon.Config) {
+	if repo.Local.Spare, repo.Local.Batch = spareDir, localBatch; c.Local != "" {
+		repo.Local.Path = filepath.Join(c.Local, indexDir)
+	}
+}

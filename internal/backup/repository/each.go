@@ -1,0 +1,64 @@
+package repository
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// each calls fn for all elements, several at a time, until one fails.
+func each[T any](ctx context.Context, all []T, fn func(context.Context, T) error) error {
+	if len(all) == 1 {
+		return fn(ctx, all[0])
+	}
+	return eachOf(ctx, slices.Values(all), fn)
+}
+
+// eachOf is each for a sequence.
+func eachOf[T any](ctx context.Context, all iter.Seq[T], fn func(context.Context, T) error) error {
+	g, running := errgroup.WithContext(ctx)
+	g.SetLimit(atOnce)
+	for v := range all {
+		if running.Err() != nil {
+			break
+		}
+		g.Go(func() error { return fn(running, v) })
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+// chunks is slices.Chunk for a sequence.
+func chunks[T any](all iter.Seq[T], n int) iter.Seq[[]T] {
+	return func(yield func([]T) bool) {
+		var chunk []T
+		for v := range all {
+			if chunk = append(chunk, v); len(chunk) < n {
+				continue
+			}
+			if !yield(chunk) {
+				return
+			}
+			chunk = nil
+		}
+		if len(chunk) > 0 {
+			yield(chunk)
+		}
+	}
+}
+
+// only yields the wanted elements.
+func only[T any](all iter.Seq[T], wanted func(T) bool) iter.Seq[T] {
+	return func(yield func(T) bool) { all(func(v T) bool { return !wanted(v) || yield(v) }) }
+}
+
+func isEmpty[T any](all iter.Seq[T]) bool {
+	for range all {
+		return false
+	}
+	return true
+}

@@ -1,0 +1,121 @@
+package repository
+
+import (
+	"iter"
+	"math/bits"
+	"sync"
+
+	"ostor/internal/backup/spill"
+)
+
+// RefSet is a set of blobs. It is safe for concurrent use. The blobs of a pack have consecutive
+// numbers, so it keeps a word of bits for each 64 numbers.
+type RefSet struct {
+	local *spill.Dir
+
+	mu     sync.Mutex
+	recent map[Ref]uint64 // by number / 64
+	older  *spill.Table   // the same, but a word can be in several parts; nil = none
+	read   map[Ref]uint64 // some words of older
+}
+
+func (r *Repository) newRefSet() *RefSet {
+	return &RefSet{local: r.Local, recent: map[Ref]uint64{}, read: map[Ref]uint64{}}
+}
+
+func (s *RefSet) add(ref Ref) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.addLocked(ref)
+}
+
+// addNew reports whether the blob is new. Unlike add, it may have to read the disk.
+func (s *RefSet) addNew(ref Ref) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	had := s.hasLocked(ref)
+	s.addLocked(ref)
+	return !had
+}
+
+func (s *RefSet) addLocked(ref Ref) {
+	if s.recent[ref/64] |= 1 << (ref % 64); len(s.recent) >= s.local.Limit() {
+		s.moveRecent()
+	}
+}
+
+func (s *RefSet) moveRecent() {
+	if s.older == nil && len(s.recent) > 0 {
+		s.older = s.local.NewTable()
+	}
+	for at, word := range s.recent {
+		s.older.Add(spill.Pair{Key: uint64(at), Value: word})
+		delete(s.read, at)
+	}
+	s.recent = map[Ref]uint64{}
+}
+
+// Has reports whether a blob is in the set.
+func (s *RefSet) Has(ref Ref) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.hasLocked(ref)
+}
+
+func (s *RefSet) hasLocked(ref Ref) bool { return s.wordLocked(ref/64)&(1<<(ref%64)) != 0 }
+
+func (s *RefSet) wordLocked(at Ref) uint64 {
+	word, known := s.read[at]
+	if !known && s.older != nil {
+		for part := range s.older.Between(uint64(at), uint64(at)) {
+			word |= part.Value
+		}
+		if len(s.read) >= s.local.Limit()/4 {
+			clear(s.read)
+		}
+		s.read[at] = word
+	}
+	return word | s.recent[at]
+}
+
+// Empty reports whether the set has no blobs.
+func (s *RefSet) Empty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.recent) == 0 && s.older == nil
+}
+
+// between yields each blob from first to last once, unless another set has it. They roughly ascend.
+// without may be nil.
+func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
+	return func(yield func(Ref) bool) {
+		s.mu.Lock()
+		s.moveRecent()
+		table := s.older
+		s.mu.Unlock()
+		if table == nil {
+			return
+		}
+		at, done := lastRef, uint64(0)
+		for part := range table.Between(uint64(first/64), uint64(last/64)) {
+			if Ref(part.Key) != at {
+				at, done = Ref(part.Key), without.word(Ref(part.Key))
+			}
+			for w := part.Value &^ done; w != 0; w &= w - 1 {
+				if ref := at*64 + Ref(bits.TrailingZeros64(w)); first <= ref && ref <= last && !yield(ref) {
+					return
+				}
+			}
+			done |= part.Value
+		}
+	}
+}
+
+func (s *RefSet) word(at Ref) uint64 {
+	if s == nil {
+		return 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.wordLocked(at)
+}

@@ -1,0 +1,158 @@
+package repository
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// scheduled makes a backup with one new content, in the process that has made the last one.
+func (s *site) scheduled(repo *Repository, after time.Duration) (listed int) {
+	s.Helper()
+	time.Sleep(after)
+	s.now[fmt.Sprint("key", len(s.states))] = fmt.Sprint("content", len(s.states))
+	s.backend.listed, s.kept = 0, repo
+	s.no(s.backup(-1))
+	s.kept = nil
+	return s.backend.listed
+}
+
+// inTurns runs a test on a repository with files in many directories, and with a simulated clock.
+func inTurns(t *testing.T, test func(*site, *Repository)) {
+	s := newSite(t)
+	synctest.Test(t, func(t *testing.T) {
+		s.T, s.batch, s.first = t, 0, time.Now().Add(-time.Hour)
+		s.no(s.backup(-1))
+		repo := s.open()
+		for range 60 {
+			s.scheduled(repo, time.Minute)
+		}
+		test(s, repo)
+	})
+}
+
+func TestTurnsListLittle(t *testing.T) {
+	inTurns(t, func(s *site, repo *Repository) {
+		listed, listings := 0, repo.listings.Load()
+		for range 20 {
+			listed += s.scheduled(repo, time.Minute)
+		}
+		if listed/20 > len(s.backend.files)/4 || repo.listings.Load() != listings {
+			s.Errorf("a backup lists %d of %d files", listed/20, len(s.backend.files))
+		}
+		s.backend.read = nil
+		if s.no(s.backup(-1)); len(s.backend.read) > 8 {
+			s.Errorf("another process does not trust the inventory, and reads %q", s.backend.read)
+		}
+		s.whole("at the end")
+	})
+}
+
+func TestTurnsFindEachLoss(t *testing.T) {
+	inTurns(t, func(s *site, repo *Repository) {
+		for i, dir := range slices.Repeat([]string{"contents/", "names/", "points/"}, 4) {
+			s.scheduled(repo, time.Minute)
+			files, _ := s.below(dir)
+			name := files[s.rand.IntN(len(files))]
+			if s.touch(name, 0); i%2 == 0 {
+				delete(s.backend.files, name)
+			}
+			for backups, n := 1+i/6*4, 0; n < backups; n++ {
+				s.scheduled(repo, 24*time.Hour/time.Duration(backups))
+			}
+			if f := s.verify(1); !f.Clean() || f.Single {
+				s.Fatalf("%s is not healed after a day", name)
+			}
+		}
+	})
+}
+
+// TestTurnsAfterAnotherPrune needs contents again that another process was removing when it ended.
+func TestTurnsAfterAnotherPrune(t *testing.T) {
+	inTurns(t, func(s *site, repo *Repository) {
+		for _, changes := range []int{150, -1} {
+			all := maps.Clone(s.now)
+			clear(s.now)
+			s.scheduled(repo, time.Minute)
+			if s.backend.changes = changes; (s.backup(0) == nil) != (changes < 0) {
+				s.Fatal("the prune does not end as planned")
+			}
+			s.backend.changes, s.now = -1, all
+			listings := repo.listings.Load()
+			if s.scheduled(repo, time.Second); repo.listings.Load() == listings {
+				s.Error("the backup has not noticed the prune")
+			}
+			s.whole("after the prune")
+		}
+	})
+}
+
+func TestIndexOutlivesItsProcess(t *testing.T) {
+	bothKinds(t, func(s *site) {
+		readsIndex := func() bool {
+			s.now[fmt.Sprint("copy", len(s.now))], s.now[fmt.Sprint(len(s.now))] = "same", fmt.Sprint(len(s.now))
+			s.backend.read = nil
+			s.no(s.backup(-1))
+			return slices.ContainsFunc(s.backend.read, func(name string) bool { return strings.HasPrefix(name, indexDir) })
+		}
+		first, second := s.local, s.TempDir()
+		for i, host := range []string{first, first, second, first, first} {
+			if s.local = host; readsIndex() != (i == 2 || i == 3) {
+				s.Errorf("backup %d reads %q", i, s.backend.read)
+			}
+		}
+		maps.DeleteFunc(s.backend.files, func(name string, _ []byte) bool { return strings.HasPrefix(name, indexDir) })
+		readsIndex()
+		found, err := s.open().FindOrigins(s.Context(), []Origin{originOf("same")})
+		if packs := slices.Collect(s.open().packs.Load().all(contents)); err != nil || found[0].Ref == 0 ||
+			found[0].Ref > packs[0].last {
+			s.Errorf("the content is stored again, or the lost files of the index are not: %v, %v", found, err)
+		}
+	})
+}
+
+func TestFailedLocalDiskRemovesNothing(t *testing.T) {
+	s := newSite(t)
+	for range 3 {
+		s.churn(20, 20)
+		s.no(s.backup(-1))
+	}
+	s.kept = s.open()
+	s.kept.Local.Path = ""
+	s.backend.removing = func(name string) { // between the checks of the prune and its marking
+		r := s.kept.Local.NewRecords()
+		for strings.HasPrefix(name, snapshotsDir) && s.kept.Local.Err() == nil {
+			r.Add(0, make([]byte, 1<<19))
+		}
+	}
+	before, _ := s.below("contents/")
+	err := s.backup(2)
+	if after, _ := s.below("contents/"); err == nil || isDamage(err) || !slices.Equal(before, after) {
+		t.Errorf("%v, packs %q, before %q", err, after, before)
+	}
+	s.whole("at the end")
+}
+
+func TestCovering(t *testing.T) {
+	s := newSite(t)
+	repo := newRepository(s.backend)
+	s.useDisk(repo)
+	var all []pack
+	for range 300 {
+		first := Ref(s.rand.IntN(1 << 24))
+		last := first + Ref(s.rand.IntN(1<<s.rand.IntN(24)))
+		p := pack{repo.newFile(packDir(first, 0), fmt.Sprintf("%016x-%016x", first, last)), first, last}
+		repo.addPack(p)
+		all = slices.Insert(all, 0, p)
+		for _, ref := range []Ref{first, last, last + 1, Ref(s.rand.IntN(1 << 24))} {
+			want := slices.DeleteFunc(slices.Clone(all), func(p pack) bool { return ref < p.first || p.last < ref })
+			if got := repo.covering(ref); !slices.Equal(got, want) {
+				t.Fatalf("blob %x is in %v, want %v", ref, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,122 @@
+// Package spill keeps sorted tables that can outgrow the memory, on a disk of this host. They hold
+// only what can be computed again from a repository.
+//
+// # Guarantees
+//
+//  1. The memory of a table is bounded. A small table does not touch the disk until it is saved.
+//
+//  2. All files are encrypted and authenticated.
+//
+//     Why: hashes of contents would show what an encrypted repository has. And a flipped bit in the
+//     set of needed blobs would let a prune remove one.
+//
+//  3. Only the files of [Dir.OpenTable] have names. The others disappear when their table is closed
+//     or collected as garbage, and when the process is killed.
+//
+//  4. After a failure, tables give incomplete answers and [Dir.Err] returns the error for good. The
+//     caller must check it before acting on an answer.
+//
+//  5. Files leave some room on their disk.
+//
+//     Why: the host needs it, and in a container it is the disk of the store.
+//
+// The package runs no goroutines. Records.mu comes before Table.mu.
+package spill
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+
+	"ostor/fsbackend"
+	"ostor/internal/base/hostdisk"
+	"ostor/internal/fault"
+)
+
+// Dir is where tables keep their files. The zero value has no disk, and fails if a table gets large.
+type Dir struct {
+	Path string // is made when it is needed, if its parent exists
+	// Spare takes the files for which Path has no room, without their names. May be "".
+	Spare string
+	// Batch is how many elements a table collects in memory. 0 = the default; tests set few.
+	Batch int
+
+	failure, warning atomic.Pointer[error]
+}
+
+const (
+	defaultBatch = 256 << 10
+	leaveFree    = 256 << 20
+)
+
+// ErrDamaged is the cause of [Dir.Err] if a file could not be read. A new Dir does not use that file.
+var ErrDamaged = errors.New("a local file of the backups is damaged: run the command again, and check the disk")
+
+// Limit returns how many elements a table collects in memory.
+func (d *Dir) Limit() int { return cmp.Or(d.Batch, defaultBatch) }
+
+// Err returns the first failure of a table. Its kind is fault.Unavailable, so that nobody takes it
+// for a damaged or full repository.
+func (d *Dir) Err() error { return errorAt(d.failure.Load()) }
+
+// Warning returns why a large table was not on the disk of Path, once.
+func (d *Dir) Warning() error { return errorAt(d.warning.Swap(nil)) }
+
+func errorAt(p *error) error {
+	if p == nil {
+		return nil
+	}
+	return *p
+}
+
+func (d *Dir) fail(err error) { d.failure.CompareAndSwap(nil, &err) }
+
+func (d *Dir) unusable(cause error) error {
+	return fault.New(fault.Unavailable, "the backups need room for their index in %s (%v): free some space there, or "+
+		"mount a disk on that directory", d.Path, cause)
+}
+
+// create makes a file in Path that will have so many bytes. The name may be "".
+func (d *Dir) create(name string, size int64) (*os.File, error) {
+	if d.Path == "" {
+		return nil, errors.New("there is no local directory")
+	}
+	if err := fsbackend.MakeHostDir(d.Path); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, err
+	}
+	if err := fsbackend.FinishHostDir(d.Path); err != nil {
+		return nil, err
+	}
+	if name == "" {
+		return d.createUnnamed(d.Path, size)
+	}
+	if err := d.checkRoom(d.Path, size); err != nil {
+		return nil, err
+	}
+	return fsbackend.OpenHostFile(filepath.Join(d.Path, name))
+}
+
+func (d *Dir) createUnnamed(dir string, size int64) (*os.File, error) {
+	if err := d.checkRoom(dir, size); err != nil {
+		return nil, err
+	}
+	return hostdisk.CreateUnnamed(dir)
+}
+
+func (d *Dir) checkRoom(dir string, size int64) error {
+	disk, err := hostdisk.Of(dir)
+	if err != nil {
+		return err
+	}
+	if disk.Free < size+leaveFree {
+		return fmt.Errorf("%d MiB are free, and %d MiB are needed", disk.Free>>20, (size+leaveFree)>>20+1)
+	}
+	if disk.IsMemory && size > maxUnwritten {
+		d.warning.Store(new(fmt.Errorf("the index of the backups takes memory, because %s is not on a disk", dir)))
+	}
+	return nil
+}

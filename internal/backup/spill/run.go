@@ -1,0 +1,196 @@
+package spill
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"slices"
+	"sort"
+)
+
+// run is a file of ascending pairs, followed by its samples. It never changes once it is finished.
+type run struct {
+	file
+	pairs   int64
+	samples []uint64 // the first key of some blocks, and the last key of all
+	filter  filter
+	saved   bool // the state of its table names it
+}
+
+const (
+	pairBytes  = 16
+	blockPairs = blockBytes / pairBytes
+	maxSamples = 32 << 10
+)
+
+func (r *run) pairBlocks() int64 { return (r.pairs + blockPairs - 1) / blockPairs }
+
+// stride returns the number of blocks from one sample to the next.
+func (r *run) stride() int64 { return r.pairBlocks()/maxSamples + 1 }
+
+func pairAt(b []byte, i int) Pair {
+	b = b[i*pairBytes:][:pairBytes]
+	return Pair{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
+}
+
+// fill merges sources that have r.pairs pairs together.
+func (r *run) fill(sources []*cursor) {
+	le, last := binary.LittleEndian, uint64(0)
+	for n, sample := int64(0), int64(0); n < r.pairs && r.dir.Err() == nil; n++ {
+		least := 0
+		for i := 1; i < len(sources); i++ {
+			if sources[i].head.less(sources[least].head) {
+				least = i
+			}
+		}
+		p := sources[least].head
+		if !sources[least].next() {
+			sources = slices.Delete(sources, least, least+1)
+		}
+		if last = p.Key; n == sample {
+			r.samples, sample = append(r.samples, p.Key), n+r.stride()*blockPairs
+		}
+		r.filter.add(p.Key)
+		r.unwritten = le.AppendUint64(le.AppendUint64(r.unwritten, p.Key), p.Value)
+		if len(r.unwritten)%(writeBlocks*blockBytes) == 0 {
+			r.flush()
+		}
+	}
+	r.samples = append(r.samples, last)
+	r.unwritten, _ = binary.Append(r.unwritten, le, r.samples) // the type is right
+	r.unwritten = append(r.unwritten, make([]byte, blockBytes-len(r.unwritten)%blockBytes)...)
+	if r.flush(); len(r.unwritten) == 0 {
+		r.unwritten = nil
+	}
+}
+
+// readSamples prepares a run that another process has written.
+func (r *run) readSamples() {
+	r.samples = make([]uint64, (r.pairBlocks()+r.stride()-1)/r.stride()+1)
+	b := make([]byte, 8*len(r.samples))
+	r.blocks = (r.pairs*pairBytes+int64(len(b)))/blockBytes + 1
+	if r.readAt(b, r.pairs*pairBytes) {
+		_, _ = binary.Decode(b, binary.LittleEndian, r.samples) // the length is right
+	}
+}
+
+// read returns the pairs from a position on that fit into b. It returns none after a failure.
+func (r *run) read(b []byte, at int64) []byte {
+	if b = b[:min(int64(len(b)), max(r.pairs-at, 0)*pairBytes)]; len(b) == 0 || !r.readAt(b, at*pairBytes) {
+		return nil
+	}
+	return b
+}
+
+// collect appends up to batchPairs pairs, from one on and up to a key.
+func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
+	if !r.filter.mayHave(from.Key, last) || last < r.samples[0] || from.Key > r.samples[len(r.samples)-1] {
+		return found
+	}
+	var room [blockBytes]byte
+	before := len(found)
+	for block, b := r.seek(room[:], from); len(b) > 0; block++ {
+		n := len(b) / pairBytes
+		for i := sort.Search(n, func(i int) bool { return !pairAt(b, i).less(from) }); i < n; i++ {
+			p := pairAt(b, i)
+			if p.Key > last || len(found)-before == batchPairs {
+				return found
+			}
+			if len(found) == before || p != found[len(found)-1] { // a merge keeps repetitions
+				found = append(found, p)
+			}
+		}
+		b = r.read(room[:], (block+1)*blockPairs)
+	}
+	return found
+}
+
+// seek reads a block before which all pairs are less than one. Between two samples it guesses the
+// place from the keys, which takes one or two reads if they are hashes. Then it bisects.
+func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
+	i, _ := slices.BinarySearch(r.samples[1:], to.Key)
+	low, high := int64(i)*r.stride(), min(int64(i+1)*r.stride(), r.pairBlocks())-1
+	lowKey, highKey := min(r.samples[i], to.Key), r.samples[i+1]
+	for try := 0; ; try++ {
+		if block = (low + high) / 2; try < 3 {
+			share := float64(to.Key-lowKey) / (float64(highKey-lowKey) + 1)
+			block = min(low+int64(share*float64(high-low+1)), high)
+		}
+		if pairs = r.read(room, block*blockPairs); len(pairs) == 0 {
+			return block, nil
+		}
+		switch first, last := pairAt(pairs, 0), pairAt(pairs, len(pairs)/pairBytes-1); {
+		case block > low && !first.less(to):
+			high, highKey = block-1, first.Key
+		case block < high && last.less(to):
+			low, lowKey = block+1, last.Key
+		default:
+			return block, pairs
+		}
+	}
+}
+
+// cursor goes through a run, or through pairs in memory.
+type cursor struct {
+	head Pair
+	rest []Pair
+	more func() []Pair
+}
+
+func (c *cursor) next() bool {
+	if len(c.rest) == 0 {
+		if c.rest = c.more(); len(c.rest) == 0 {
+			return false
+		}
+	}
+	c.head, c.rest = c.rest[0], c.rest[1:]
+	return true
+}
+
+func (r *run) cursor() *cursor {
+	room, at := make([]byte, min(r.pairBlocks(), 64)*blockBytes), int64(0)
+	var pairs []Pair
+	return &cursor{more: func() []Pair {
+		b := r.read(room, at)
+		for pairs = pairs[:0]; len(pairs) < len(b)/pairBytes; at++ {
+			pairs = append(pairs, pairAt(b, len(pairs)))
+		}
+		return pairs
+	}}
+}
+
+// filter is a Bloom filter of the first HashBits of keys. It saves most reads for keys that a run
+// lacks. An empty one knows nothing.
+type filter []uint64
+
+// HashBits is how many high bits of the keys should be random in a table of [Dir.OpenTable].
+const HashBits = 40
+
+// newFilter returns none for so many pairs that it would let most keys pass.
+func newFilter(pairs int64) filter {
+	const maxWords = 3 << 20
+	if pairs > 32*maxWords {
+		return nil
+	}
+	return make(filter, min(pairs/8+1, maxWords))
+}
+
+func (f filter) place(key uint64) (word, mask uint64) {
+	key >>= 64 - HashBits
+	word, _ = bits.Mul64(key<<(64-HashBits), uint64(len(f))) // ascends with the keys, so filling is fast
+	return word, 1<<(key%64) | 1<<(key>>6%64) | 1<<(key>>12%64)
+}
+
+func (f filter) add(key uint64) {
+	if len(f) > 0 {
+		word, mask := f.place(key)
+		f[word] |= mask
+	}
+}
+
+func (f filter) mayHave(first, last uint64) bool {
+	if len(f) == 0 || (first^last)>>(64-HashBits) != 0 {
+		return true
+	}
+	word, mask := f.place(first)
+	return f[word]&mask == mask
+}

@@ -1,0 +1,135 @@
+package spill
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/internal/base/atomicfile"
+)
+
+// A saved table is the file NAME.state, and the files NAME.RANDOM.run that it names. The state is a
+// line of random text, from which its key comes, and sealed JSON. It is replaced after its runs are
+// durable, so a kill leaves the table as it was last saved.
+
+type state struct {
+	Runs []savedRun `json:"runs"`
+	Note []byte     `json:"note"`
+}
+
+type savedRun struct {
+	Name  string `json:"name"`
+	Pairs int64  `json:"pairs"`
+}
+
+const (
+	namePrefix  = "table-"
+	stateSuffix = ".state"
+	runSuffix   = ".run"
+	// abandonedAfter is when a table that nobody saves is removed.
+	abandonedAfter = 60 * 24 * time.Hour
+)
+
+// OpenTable returns the table that was saved with a name and a secret, if accept takes its note.
+// Otherwise the table is empty. The name has no period. Only one process at a time may work with it.
+func (d *Dir) OpenTable(name string, secret []byte, accept func(note []byte) bool) *Table {
+	t := d.NewTable()
+	t.name, t.secret, t.filter = namePrefix+name, secret, newFilter(int64(d.Limit()))
+	if d.Path == "" {
+		return t
+	}
+	if s, ok := t.readState(); !ok || !t.openRuns(s.Runs) || !accept(s.Note) {
+		t.drop(0)
+	}
+	t.sweep()
+	return t
+}
+
+func (t *Table) statePath() string { return filepath.Join(t.dir.Path, t.name+stateSuffix) }
+
+func (t *Table) readState() (s state, ok bool) {
+	b, err := os.ReadFile(t.statePath())
+	if err != nil {
+		return s, false
+	}
+	salt, b, _ := bytes.Cut(b, []byte("\n"))
+	b, err = newGCM(t.secret, string(salt)).Open(nil, new(buffer).nonceOf(0), b, nil)
+	ok = err == nil && json.Unmarshal(b, &s) == nil
+	return s, ok
+}
+
+func (t *Table) openRuns(saved []savedRun) bool {
+	for _, s := range saved {
+		f, err := os.Open(filepath.Join(t.dir.Path, s.Name))
+		if err != nil {
+			return false
+		}
+		r := &run{pairs: s.Pairs, saved: true,
+			file: file{dir: t.dir, name: s.Name, gcm: newGCM(t.secret, s.Name), disk: f, in: t.dir.Path}}
+		r.readSamples()
+		t.runs = append(t.runs, r)
+	}
+	return true
+}
+
+// Save keeps a table of OpenTable for the next process, if the disk allows that.
+func (t *Table) Save(note []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.spill()
+	unwritten := func(r *run) bool { return r.name == "" || r.refusal != nil }
+	if t.dir.Err() != nil || len(t.runs) == 0 || slices.ContainsFunc(t.runs, unwritten) {
+		return
+	}
+	if err := t.writeState(note); err != nil {
+		t.dir.warning.Store(new(t.dir.unusable(err)))
+		return
+	}
+	t.sweep()
+}
+
+func (t *Table) writeState(note []byte) error {
+	s := state{Note: note}
+	for _, r := range t.runs {
+		if !r.saved {
+			if err := r.disk.Sync(); err != nil {
+				return err
+			}
+		}
+		s.Runs, r.saved = append(s.Runs, savedRun{r.name, r.pairs}), true
+	}
+	text, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	salt := rand.Text()
+	sealed := newGCM(t.secret, salt).Seal([]byte(salt+"\n"), new(buffer).nonceOf(0), text, nil)
+	return atomicfile.Replace(t.statePath(), sealed, 0o600)
+}
+
+// sweep removes the runs that this table does not use, and abandoned tables. What it cannot remove
+// only takes space.
+func (t *Table) sweep() {
+	isFresh := func(name string) bool {
+		info, err := os.Stat(filepath.Join(t.dir.Path, name))
+		return err == nil && time.Since(info.ModTime()) < abandonedAfter
+	}
+	entries, _ := os.ReadDir(t.dir.Path)
+	for _, e := range entries {
+		name, suffix := e.Name(), filepath.Ext(e.Name())
+		var needless bool
+		if table, _, _ := strings.Cut(name, "."); table == t.name {
+			needless = suffix == runSuffix && !slices.ContainsFunc(t.runs, func(r *run) bool { return r.name == name })
+		} else if suffix == runSuffix || suffix == stateSuffix {
+			needless = !isFresh(table+stateSuffix) && !isFresh(name)
+		}
+		if needless && strings.HasPrefix(name, namePrefix) {
+			_ = os.Remove(filepath.Join(t.dir.Path, name))
+		}
+	}
+}

@@ -1,0 +1,184 @@
+package spill
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"ostor/internal/fault"
+	"ostor/internal/testkit/testseed"
+)
+
+func open(path, secret string) *Table {
+	return (&Dir{Path: path, Batch: 100}).OpenTable("t", []byte(secret), func([]byte) bool { return true })
+}
+
+func fill(t *Table, from, to uint64) *Table {
+	for i := from; i < to; i++ {
+		t.Add(Pair{i, i})
+	}
+	return t
+}
+
+func count(t *Table) int { return len(slices.Collect(t.Between(0, math.MaxUint64))) }
+
+func files(path, pattern string) []string {
+	names, _ := filepath.Glob(filepath.Join(path, pattern))
+	return names
+}
+
+func no(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestTableIsASet also saves the table, and kills its process.
+func TestTableIsASet(t *testing.T) {
+	t.Parallel()
+	rnd, path := testseed.Rand(t), t.TempDir()
+	key := func() uint64 { return []uint64{rnd.Uint64(), rnd.Uint64N(50), 7, math.MaxUint64}[rnd.IntN(4)] }
+	table, want, saved := open(path, "s"), map[Pair]bool{}, map[Pair]bool{}
+	for range 100 {
+		for range rnd.IntN(300) {
+			p := Pair{key(), rnd.Uint64N(1000)}
+			if table.Has(p) != want[p] {
+				t.Fatalf("%v: want %v", p, want[p])
+			}
+			table.Add(p)
+			want[p] = true
+		}
+		switch rnd.IntN(8) {
+		case 0, 1:
+			table.Save(nil)
+			saved = maps.Clone(want)
+		case 2:
+			if table, want = open(path, "s"), maps.Clone(saved); len(files(path, "*.run")) != len(table.runs) {
+				t.Fatalf("%d runs have the files %q", len(table.runs), files(path, "*"))
+			}
+		}
+		first, last := key(), key()
+		in := slices.DeleteFunc(slices.SortedFunc(maps.Keys(want), Pair.compare),
+			func(p Pair) bool { return p.Key < first || p.Key > last })
+		if got := slices.Collect(table.Between(first, last)); !slices.Equal(got, in) || table.dir.Err() != nil {
+			t.Fatalf("%d to %d has %d pairs, want %d; %v", first, last, len(got), len(in), table.dir.Err())
+		}
+	}
+}
+
+// TestLongRun has several blocks for each sample, and keys that are far from even.
+func TestLongRun(t *testing.T) {
+	t.Parallel()
+	const n = 4*maxSamples*blockPairs + 5
+	pair := func(i uint64) Pair { return Pair{i/1000<<40 + i%1000/150, 2 * i} }
+	table, next, one := (&Dir{Path: t.TempDir()}).NewTable(), uint64(0), make([]Pair, 1)
+	defer table.Close()
+	r := &run{pairs: n, file: file{dir: table.dir, gcm: newGCM(nil, "")}}
+	r.fill([]*cursor{{more: func() []Pair { next++; one[0] = pair(next); return one }}})
+	table.runs = []*run{r}
+	samples, blocks := r.samples, r.blocks
+	if r.readSamples(); !slices.Equal(samples, r.samples) || blocks != r.blocks || len(samples) > maxSamples+1 {
+		t.Errorf("%d samples are written, and %d are read", len(samples), len(r.samples))
+	}
+	for i := int64(n - 1); i >= 0; i -= 997 {
+		if p := pair(uint64(i)); !table.Has(p) || table.Has(Pair{p.Key, p.Value + 1}) {
+			t.Fatalf("wrong answer near %v", p)
+		}
+	}
+}
+
+func TestRecords(t *testing.T) {
+	t.Parallel()
+	d := &Dir{Path: t.TempDir(), Batch: 10}
+	r, want := d.NewRecords(), [7][][]byte{}
+	for i := range 300 {
+		value := bytes.Repeat([]byte{byte(i)}, i*i%3000)
+		r.Add(uint64(i%7), value)
+		want[i%7] = append(want[i%7], value)
+	}
+	if !slices.EqualFunc(slices.Collect(r.Between(1, 5)), slices.Concat(want[1:6]...), bytes.Equal) {
+		t.Error("the values differ")
+	}
+	if r.values.blocks == 0 || len(files(d.Path, "*")) > 0 {
+		t.Errorf("%d blocks are on the disk, with the names %q", r.values.blocks, files(d.Path, "*"))
+	}
+}
+
+func TestFilesAreSecretAndChecked(t *testing.T) {
+	t.Parallel()
+	const key = 0x1122334455667788
+	path := t.TempDir()
+	fill(open(path, "s"), key, key+1000).Save([]byte("a note"))
+	for _, name := range files(path, "*.run") {
+		b, err := os.ReadFile(name)
+		if err != nil || bytes.Contains(b, binary.LittleEndian.AppendUint64(nil, key)) {
+			t.Errorf("%s shows a key; %v", name, err)
+		}
+		b[5] ^= 1
+		no(t, os.WriteFile(name, b, 0o600))
+	}
+	table := open(path, "s")
+	if count(table); !errors.Is(table.dir.Err(), ErrDamaged) || fault.KindOf(table.dir.Err()) != fault.Unavailable {
+		t.Errorf("a flipped bit gives %v", table.dir.Err())
+	}
+	if table = open(path, "s"); count(table) > 0 || table.dir.Err() != nil {
+		t.Errorf("the damaged table is used again: %v", table.dir.Err())
+	}
+	if fill(table, 0, 5).Save(nil); count(open(path, "s")) != 5 || count(open(path, "another secret")) != 0 {
+		t.Error("exactly the right secret must open the table")
+	}
+}
+
+func TestDiskThatRefuses(t *testing.T) {
+	t.Parallel()
+	for _, spare := range []string{t.TempDir(), ""} {
+		d := &Dir{Path: filepath.Join(t.TempDir(), "missing", "dir"), Spare: spare, Batch: 100}
+		table := fill(d.OpenTable("t", nil, nil), 0, 1000)
+		if table.Save(nil); count(table) != 1000 || d.Err() != nil {
+			t.Errorf("a small table has %d pairs; %v", count(table), d.Err())
+		}
+		r, value := d.NewRecords(), make([]byte, maxUnwritten/64)
+		for range 80 {
+			r.Add(0, value)
+		}
+		if (d.Err() == nil) != (spare != "") || len(r.values.unwritten) > maxUnwritten+len(value) {
+			t.Errorf("with the spare %q, %d bytes are in memory; %v", spare, len(r.values.unwritten), d.Err())
+		}
+	}
+}
+
+func TestAbandonedTablesGo(t *testing.T) {
+	t.Parallel()
+	d, long := &Dir{Path: t.TempDir()}, time.Now().Add(-abandonedAfter)
+	used := fill(d.OpenTable("used", nil, nil), 0, 5)
+	used.Save(nil)
+	fill(d.OpenTable("abandoned", nil, nil), 0, 5).Save(nil)
+	no(t, os.WriteFile(filepath.Join(d.Path, "foreign.run"), nil, 0o600))
+	for _, name := range files(d.Path, "*") {
+		no(t, os.Chtimes(name, long, long))
+	}
+	used.Save(nil)
+	if open(d.Path, "s"); len(files(d.Path, "*")) != 3 || len(files(d.Path, "*abandoned*")) > 0 {
+		t.Errorf("the files are %q", files(d.Path, "*"))
+	}
+}
+
+func FuzzState(f *testing.F) {
+	f.Add(fmt.Appendf(nil, "salt\n%40s", ""))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		path := t.TempDir()
+		no(t, os.WriteFile(open(path, "s").statePath(), b, 0o600))
+		if table := open(path, "s"); count(table) > 0 || table.dir.Err() != nil {
+			t.Errorf("%q is not ignored", b)
+		}
+	})
+}

@@ -1,0 +1,147 @@
+package spill
+
+import (
+	"cmp"
+	"crypto/rand"
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/tidwall/btree"
+)
+
+// Table is a sorted set of pairs that only grows. New pairs collect in memory, and then become a run
+// on the disk. Runs of similar size are merged. A Table is safe for concurrent use.
+type Table struct {
+	dir    *Dir
+	name   string // see OpenTable; "" = its files have no names
+	secret []byte
+
+	mu     sync.RWMutex
+	recent *btree.BTreeG[Pair]
+	filter filter // of recent
+	runs   []*run // the largest first
+}
+
+// Pair is an element of a table. A key can have several values.
+type Pair struct{ Key, Value uint64 }
+
+func (p Pair) less(q Pair) bool { return p.Key < q.Key || p.Key == q.Key && p.Value < q.Value }
+
+func (p Pair) compare(q Pair) int {
+	return cmp.Or(cmp.Compare(p.Key, q.Key), cmp.Compare(p.Value, q.Value))
+}
+
+const (
+	// Each run is more than mergeRatio times as large as the next. A higher number means fewer reads
+	// for a lookup, and more writes.
+	mergeRatio = 2
+	batchPairs = 512
+)
+
+// NewTable returns an empty table that lasts no longer than the process.
+func (d *Dir) NewTable() *Table {
+	return &Table{dir: d, secret: []byte(rand.Text()),
+		recent: btree.NewBTreeGOptions(Pair.less, btree.Options{NoLocks: true})}
+}
+
+// Add adds pairs.
+func (t *Table) Add(pairs ...Pair) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, p := range pairs {
+		t.filter.add(p.Key)
+		if t.recent.Set(p); t.recent.Len() >= t.dir.Limit() {
+			t.spill()
+		}
+	}
+}
+
+// spill merges the recent pairs and the small runs into a new run.
+func (t *Table) spill() {
+	r := &run{pairs: int64(t.recent.Len())}
+	sources := []*cursor{{rest: t.recent.Items(), more: func() []Pair { return nil }}}
+	t.recent.Clear()
+	if clear(t.filter); r.pairs == 0 || t.dir.Err() != nil {
+		return
+	}
+	keep := len(t.runs)
+	for ; keep > 0 && t.runs[keep-1].pairs <= mergeRatio*r.pairs; keep-- {
+		old := t.runs[keep-1]
+		sources, r.pairs, old.filter = append(sources, old.cursor()), r.pairs+old.pairs, nil
+	}
+	name := t.name + "." + rand.Text() + runSuffix
+	r.file = file{dir: t.dir, gcm: newGCM(t.secret, name), expected: r.pairBlocks() * sealedBytes}
+	if t.name != "" {
+		r.name, r.filter = name, newFilter(r.pairs)
+	}
+	for _, c := range sources {
+		c.next()
+	}
+	r.fill(sources)
+	t.drop(keep)
+	if t.runs = append(t.runs, r); t.dir.Err() != nil {
+		t.drop(keep)
+	}
+}
+
+// drop ends the runs from a position on. A saved one stays until the next Save.
+func (t *Table) drop(from int) {
+	for _, r := range t.runs[from:] {
+		if r.close(); !r.saved {
+			r.remove()
+		}
+	}
+	t.runs = slices.Delete(t.runs, from, len(t.runs))
+}
+
+// Close gives up all that is not saved.
+func (t *Table) Close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.recent.Clear()
+	t.drop(0)
+}
+
+// Between yields the pairs with the keys from first to last, ascending. The table may grow
+// meanwhile. Such new pairs may be left out.
+func (t *Table) Between(first, last uint64) iter.Seq[Pair] {
+	return func(yield func(Pair) bool) {
+		for from, more := (Pair{Key: first}), true; more; {
+			pairs := t.collect(from, last)
+			if more = len(pairs) >= batchPairs; more {
+				pairs, from = pairs[:batchPairs-1], pairs[batchPairs-1]
+			}
+			for _, p := range pairs {
+				if !yield(p) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// collect returns ascending pairs, of which the first batchPairs have no gaps.
+func (t *Table) collect(from Pair, last uint64) (found []Pair) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, r := range t.runs {
+		before := len(found)
+		if found = r.collect(found, from, last); len(found)-before == batchPairs {
+			last = found[len(found)-1].Key
+		}
+	}
+	if limit := len(found) + batchPairs; t.filter.mayHave(from.Key, last) {
+		t.recent.Ascend(from, func(p Pair) bool {
+			if p.Key <= last {
+				found = append(found, p)
+			}
+			return p.Key <= last && len(found) < limit
+		})
+	}
+	slices.SortFunc(found, Pair.compare)
+	return slices.Compact(found)
+}
+
+// Has reports whether a pair was added.
+func (t *Table) Has(p Pair) bool { return slices.Contains(t.collect(p, p.Key), p) }
