@@ -32,15 +32,22 @@ func (s *Server) CountNames(ctx context.Context) (names int64, err error) {
 	return names, err
 }
 
-// sumNames adds up the counters of all slots for which this server answers.
 func (s *Server) sumNames(ctx context.Context, snap *store.Snapshot) (names int64, err error) {
+	err = s.eachCounters(ctx, snap, func(_ int, row *usageRow) { names += row.names() })
+	return names, err
+}
+
+// eachCounters calls fn with the counters of all slots for which this server answers. fn must not
+// keep the row.
+func (s *Server) eachCounters(ctx context.Context, snap *store.Snapshot, fn func(slot int, row *usageRow)) error {
 	if st, err := getUsageState(snap); err != nil {
-		return 0, err
+		return err
 	} else if !st.complete() {
-		return 0, errCounting
+		return errCounting
 	}
+	var row usageRow
 	slots, cancel := s.slots.state.Load(), cancelCheck{ctx: ctx}
-	err = scan(snap, []byte{table.TagUsage}, func(k, v []byte) error {
+	return scan(snap, []byte{table.TagUsage}, func(k, v []byte) error {
 		slot, ok := table.SlotOfUsageKey(k)
 		if !ok {
 			return table.ErrMalformed
@@ -48,17 +55,21 @@ func (s *Server) sumNames(ctx context.Context, snap *store.Snapshot) (names int6
 		if slots != nil && slots.closed.Has(slot) {
 			return cancel.err()
 		}
-		var row usageRow
+		row = usageRow{}
 		if err := row.decode(v); err != nil {
 			return err
 		}
-		for i := range row.classes {
-			c := &row.classes[i]
-			names += c.Objects + c.OldVersions + c.DeleteMarkers
-		}
+		fn(slot, &row)
 		return cancel.err()
 	})
-	return names, err
+}
+
+func (u *usageRow) names() (n int64) {
+	for i := range u.classes {
+		c := &u.classes[i]
+		n += c.Objects + c.OldVersions + c.DeleteMarkers
+	}
+	return n
 }
 
 // entries returns about how many entries all tables have. If a page cannot be read, it returns the

@@ -5,12 +5,10 @@ import (
 	"time"
 
 	"ostor/fsbackend/store"
-	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
-	"ostor/nameserver/internal/table"
 )
 
 // A new bucket has all its keys on one or two name servers. When a name server has become large, it
@@ -99,35 +97,13 @@ func (s *Server) chooseSlots(ctx context.Context, share float64) (slots cluster.
 	return slots, nil
 }
 
-// countKeys returns the number of keys in each slot.
+// countKeys returns the number of names in each slot. It reads the counters, and not the names.
 func (s *Server) countKeys(ctx context.Context) (keys [cluster.Slots]int64, total int64, err error) {
-	placement := s.opts.Moves.Placement
-	for next := []byte{table.TagHead}; next != nil; {
-		begun := time.Now()
-		err := s.view(func(snap *store.Snapshot) error { // a snapshot keeps old pages, so it must not live long
-			it := snap.Iter(next, []byte{table.TagHead + 1})
-			defer it.Close()
-			next = nil
-			for rows := 0; it.Next(); rows++ {
-				if rows == pageRows {
-					next = append([]byte(nil), it.Key()...)
-					break
-				}
-				bucket, key, _, ok := table.SplitName(it.Key())
-				if !ok {
-					return table.ErrMalformed
-				}
-				keys[placement.SlotOf(bucket, key)]++
-				total++
-			}
-			return it.Err()
+	err = s.view(func(snap *store.Snapshot) error {
+		return s.eachCounters(ctx, snap, func(slot int, row *usageRow) {
+			keys[slot] += row.names()
+			total += row.names()
 		})
-		if err == nil {
-			err = pause.For(ctx, moveRest*time.Since(begun))
-		}
-		if err != nil {
-			return keys, total, err
-		}
-	}
-	return keys, total, nil
+	})
+	return keys, total, err
 }

@@ -183,7 +183,10 @@ func findImported(r reader, bucket cluster.BucketID, key string, h table.Head, i
 // ostor clusters are in the range of the ids that this server makes. It makes no ids of earlier
 // generations, so the next version gets a later one.
 func (s *Server) raiseVersions(ctx context.Context, e *cluster.Entry) error {
-	from, _ := cluster.ImportOf(e.Attrs)
+	from, imported := cluster.ImportOf(e.Attrs)
+	if !imported {
+		return nil
+	}
 	v, err := cluster.ParseVersionID(from.ID)
 	if err != nil || v.Generation < s.versions.Load() {
 		return nil //nolint:nilerr // an id of another kind of store
