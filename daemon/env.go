@@ -72,6 +72,11 @@ type Env struct {
 	jobs    *worker.Group       // see processJobs
 	files   *gatewayFiles       // nil before ReadGatewayFiles
 
+	// jobMetrics is metrics for those who only want the jobs. It lacks the thousands of counters of
+	// a gateway's buckets and users. jobRegistry is the part of this process.
+	jobMetrics  prometheus.Gatherer
+	jobRegistry *prometheus.Registry
+
 	requests *atomic.Pointer[requests.Log] // of the gateway of this process; nil without OpenEnv
 
 	pausesUntil context.Context // nil before SurvivePauses

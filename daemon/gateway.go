@@ -150,6 +150,9 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	}
 	describer.started.Store(g)
 	reg.MustRegister(jobCollector{jobs: g.Jobs}) // it describes no metric, so none can collide
+	if e.jobRegistry != nil && e.Host != nil {
+		volumeRegisterer(e.GatewayRegisterer(e.jobRegistry), t.Volume().ID).MustRegister(jobCollector{jobs: g.Jobs})
+	}
 	return g, nil
 }
 

@@ -51,6 +51,9 @@ func (e *Env) withMetrics(h rpc.Handler) rpc.Handler {
 		if c.Op != wire.OpMetrics || e.metrics == nil {
 			return h(ctx, c)
 		}
+		if string(c.Request) == jobDetails {
+			return writeMetrics(c, e.jobMetrics, jobDetails)
+		}
 		return writeMetrics(c, e.metrics, string(c.Request))
 	}
 }

@@ -45,7 +45,9 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		mountCollector{e.Mount}, newSpaceCollector(e.Path), certificateCollector{&e.Config}, buildInfo(), m,
 		jobCollector{jobs: e.processJobs().Status})
-	e.metrics = m.all(reg)
+	e.jobRegistry = prometheus.NewRegistry()
+	e.jobRegistry.MustRegister(m, jobCollector{jobs: e.processJobs().Status})
+	e.metrics, e.jobMetrics = m.all(reg), m.all(e.jobRegistry)
 	addr := e.Config.Metrics
 	if addr == "" {
 		return m, nil
@@ -102,9 +104,9 @@ func buildInfo() prometheus.Collector {
 func (m *Metrics) all(reg prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		m.mu.Lock()
-		all := prometheus.Gatherers{reg}
+		all := reg
 		if m.others != nil {
-			all = append(all, m.others)
+			all = prometheus.Gatherers{reg, m.others}
 		}
 		m.mu.Unlock()
 		return all.Gather()
