@@ -341,7 +341,7 @@ func (s *Server) findKeys(ctx context.Context, accounts *account.Accounts) error
 	u, err := accounts.FindEmail(ctx, FirstUser)
 	if errors.Is(err, fault.NotFound) {
 		var others []account.User
-		if others, err = accounts.List(ctx); err != nil || len(others) > 0 {
+		if others, _, err = accounts.Page(ctx, 0, 1, false); err != nil || len(others) > 0 {
 			return err // an administrator has deleted the first user
 		}
 		u, err = s.makeFirstUser(ctx, accounts)

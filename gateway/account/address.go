@@ -165,6 +165,9 @@ func FoldEmail(email string) (string, error) {
 
 // folded returns the same text for all spellings of an address.
 func folded(email string) string {
+	if isASCII(email) {
+		return strings.ToLower(email)
+	}
 	return norm.NFKD.String(strings.Map(func(r rune) rune {
 		if unicode.In(r, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point) {
 			return -1

@@ -65,7 +65,9 @@ func (a *Accounts) userAt(ctx context.Context, r cluster.Record, s Search) (*use
 	if err != nil {
 		return nil, fault.Wrap(fault.Corrupt, err, "account: record %s", r.Name)
 	}
-	address = folded(address)
+	if address = folded(address); !strings.Contains(address, s.Find) {
+		return nil, nil
+	}
 	name := innerAddress.ReplaceAllString(address, "")
 	if address != s.Find && (!strings.Contains(name, s.Find) || name != address && !s.Inner) {
 		return nil, nil

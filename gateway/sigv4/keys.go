@@ -53,7 +53,7 @@ type keyCache struct {
 	young, old map[keyID]*cachedKey
 }
 
-const maxKeys = 4096
+const maxKeys = 16384
 
 type keyID struct{ accessKey, date, region, service string }
 
