@@ -12,14 +12,12 @@ const otherRows = 50
 
 // readOthers adds the next buckets of other accounts to the operator's list.
 func (v *visit) readOthers(p *bucketsPage, after string) error {
-	own, limit := fmt.Sprintf("%016x", v.who.UserID), otherRows
-	if p.Find != "" {
-		limit = listPage
-	}
+	own := fmt.Sprintf("%016x", v.who.UserID)
 	p.Names = fullNames{}
-	for read := 0; read < maxRead && len(p.Others) < otherRows; read += limit {
+	for read := 0; read < maxRead && len(p.Others) < otherRows; read += otherRows {
 		var page admin.BucketPage
-		err := v.manage("GET", withParams("/buckets", "after", after, "limit", fmt.Sprint(limit)), nil, &page)
+		err := v.manage("GET", withParams("/buckets", "after", after, "limit", fmt.Sprint(otherRows),
+			"find", folded(p.Find)), nil, &page)
 		if fault.KindOf(err) == fault.Denied { // the key is restricted
 			return nil
 		}
@@ -32,13 +30,16 @@ func (v *visit) readOthers(p *bucketsPage, after string) error {
 				after = p.Others[otherRows-1].Name
 				break
 			}
-			if b.Owner != own && hasPart(b.Name, p.Find) {
+			if b.Owner != own {
 				p.Others = append(p.Others, b)
 				p.Names.ofID(v, b.Owner)
 			}
 		}
 		if after == "" {
 			return nil
+		}
+		if len(page.Buckets) < otherRows { // the gateway has searched as much as one request may
+			break
 		}
 	}
 	p.Next = withParams("./", "find", p.Find, "others", after)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/csv"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,79 +33,15 @@ func (p *usagePage) CSV() string {
 	return withParams("./admin/usage", "range", p.Range, "user", p.User, "bucket", p.Bucket, "format", "csv")
 }
 
+// Fresh returns the same page with figures that are counted for it.
+func (p *usagePage) Fresh() string {
+	return withParams("./admin/usage", "range", p.Range, "fresh", "1")
+}
+
 // spacePart says who uses most space.
 type spacePart struct {
-	Accounts  []consumer
-	Buckets   []admin.Bucket
-	Total     admin.Usage // of all buckets that were counted
-	Number    int64       // of buckets
-	Truncated bool        // there are more buckets
-	Names     fullNames   // of the shown accounts
-}
-
-// consumer is an account with what its buckets use.
-type consumer struct {
-	ID      string
-	Usage   admin.Usage
-	Buckets int64
-}
-
-// addUsage adds the figures that pages show.
-func addUsage(sum, u *admin.Usage) {
-	sum.TotalBytes += u.TotalBytes
-	sum.Objects += u.Objects
-	sum.OldVersions += u.OldVersions
-	sum.OldBytes += u.OldBytes
-	sum.Uploads += u.Uploads
-	sum.UploadBytes += u.UploadBytes
-}
-
-const (
-	// maxCounted bounds the buckets that are read for the page. It takes 20 requests.
-	maxCounted = 20_000
-	shownTop   = 20
-)
-
-// countSpace reads the usage of all buckets, up to maxCounted.
-func (v *visit) countSpace() (p *spacePart, accounts []consumer, err error) {
-	p = &spacePart{Names: fullNames{}}
-	sums := map[string]*consumer{}
-	for after := ""; ; {
-		var page admin.BucketPage
-		if err := v.manage("GET", withParams("/buckets", "after", after, "limit", "1000"), nil, &page); err != nil {
-			return nil, nil, err
-		}
-		for _, b := range page.Buckets {
-			if b.Usage == nil {
-				b.Usage = &admin.Usage{}
-			}
-			c := sums[b.Owner]
-			if c == nil {
-				c = &consumer{ID: b.Owner}
-				sums[b.Owner] = c
-			}
-			addUsage(&c.Usage, b.Usage)
-			addUsage(&p.Total, b.Usage)
-			c.Buckets, p.Number = c.Buckets+1, p.Number+1
-			p.Buckets = append(p.Buckets, b)
-		}
-		largest := func(a, b admin.Bucket) int {
-			return cmp.Or(cmp.Compare(b.Usage.TotalBytes, a.Usage.TotalBytes), cmp.Compare(a.Name, b.Name))
-		}
-		slices.SortFunc(p.Buckets, largest)
-		p.Buckets = slices.Clip(p.Buckets[:min(len(p.Buckets), shownTop)])
-		if after = page.Next; after == "" || p.Number >= maxCounted {
-			p.Truncated = after != ""
-			break
-		}
-	}
-	for _, c := range sums {
-		accounts = append(accounts, *c)
-	}
-	slices.SortFunc(accounts, func(a, b consumer) int {
-		return cmp.Or(cmp.Compare(b.Usage.TotalBytes, a.Usage.TotalBytes), cmp.Compare(a.ID, b.ID))
-	})
-	return p, accounts, nil
+	admin.UsageSummary
+	Names fullNames // of the shown accounts
 }
 
 func (v *visit) showUsage() error {
@@ -142,7 +79,7 @@ func (v *visit) showUsage() error {
 		p.Title = fullNames{}.of(v, &u)
 	}
 	if p.User == "" && p.Bucket == "" {
-		if p.Space, err = v.topSpace(); err != nil {
+		if p.Space, err = v.topSpace(q.Has("fresh")); err != nil {
 			return err
 		}
 	}
@@ -170,17 +107,14 @@ func (v *visit) readHistory(ctx context.Context, p *usagePage) (admin.UsageHisto
 	return read(week)
 }
 
-func (v *visit) topSpace() (*spacePart, error) {
-	p, accounts, err := v.countSpace()
+func (v *visit) topSpace(fresh bool) (*spacePart, error) {
+	p := &spacePart{Names: fullNames{}}
+	err := v.manage("GET", withParams("/usage-summary", "fresh", strconv.FormatBool(fresh)), nil, &p.UsageSummary)
 	if err != nil {
 		return nil, err
 	}
-	p.Accounts = accounts[:min(len(accounts), shownTop)]
-	for _, b := range p.Buckets {
-		p.Names.ofID(v, b.Owner)
-	}
-	for _, a := range p.Accounts {
-		p.Names.ofID(v, a.ID)
+	for _, c := range slices.Concat(p.Buckets, p.Accounts) {
+		p.Names.ofID(v, c.Owner)
 	}
 	return p, nil
 }
@@ -192,17 +126,21 @@ func (v *visit) csv(name string) {
 
 // usageOfAccounts sends the usage of all accounts as CSV.
 func (v *visit) usageOfAccounts() error {
-	_, accounts, err := v.countSpace()
-	if err != nil {
+	var all admin.UsageSummary
+	if err := v.manage("GET", "/usage-summary?all=true", nil, &all); err != nil {
 		return err
+	}
+	if all.Incomplete { // the file could not say so
+		return &problem{http.StatusServiceUnavailable, "The usage of some buckets is not known",
+			"A name server does not answer, or still counts its names. Try again later."}
 	}
 	v.csv("users.csv")
 	w := csv.NewWriter(v.w)
 	rows := [][]string{{"user", "bytes", "objects", "buckets", "email"}}
 	names := fullNames{}
-	for _, u := range accounts {
-		rows = append(rows, []string{u.ID, strconv.FormatInt(u.Usage.TotalBytes, 10),
-			strconv.FormatInt(u.Usage.Objects, 10), strconv.FormatInt(u.Buckets, 10), asCell(names.ofID(v, u.ID))})
+	for _, u := range all.Accounts {
+		rows = append(rows, []string{u.Owner, strconv.FormatInt(u.TotalBytes, 10),
+			strconv.FormatInt(u.Objects, 10), strconv.FormatInt(u.Buckets, 10), asCell(names.ofID(v, u.Owner))})
 	}
 	return w.WriteAll(rows)
 }

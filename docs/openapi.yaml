@@ -318,6 +318,54 @@ components:
         - services
         - work
       type: object
+    Consumer:
+      properties:
+        bucket:
+          type: string
+        buckets:
+          format: int64
+          type: integer
+        bytes:
+          format: int64
+          type: integer
+        deleteMarkers:
+          format: int64
+          type: integer
+        objects:
+          description: Current versions, without delete markers.
+          format: int64
+          type: integer
+        oldBytes:
+          format: int64
+          type: integer
+        oldVersions:
+          format: int64
+          type: integer
+        owner:
+          description: Id of a user.
+          type: string
+        totalBytes:
+          description: Bytes of all versions and unfinished uploads.
+          format: int64
+          type: integer
+        uploadBytes:
+          format: int64
+          type: integer
+        uploads:
+          description: Unfinished multipart uploads.
+          format: int64
+          type: integer
+      required:
+        - buckets
+        - totalBytes
+        - objects
+        - bytes
+        - oldVersions
+        - oldBytes
+        - deleteMarkers
+        - uploads
+        - uploadBytes
+      type: object
     DeclaredAccount:
       additionalProperties: false
       properties:
@@ -1967,6 +2015,37 @@ components:
         - bytesIn
         - bytesOut
       type: object
+    UsageSummary:
+      properties:
+        accounts:
+          description: The 20 largest owners of buckets, or all. The largest comes first.
+          items:
+            $ref: "#/components/schemas/Consumer"
+          type: array
+        buckets:
+          description: The 20 largest buckets. The largest comes first.
+          items:
+            $ref: "#/components/schemas/Consumer"
+          type: array
+        counted:
+          format: date-time
+          type: string
+        incomplete:
+          description: A name server cannot say what some buckets use. They count as empty.
+          type: boolean
+        recorded:
+          description: The figures are from the daily count of a store with many buckets.
+          type: boolean
+        total:
+          $ref: "#/components/schemas/Consumer"
+      required:
+        - counted
+        - recorded
+        - incomplete
+        - total
+        - accounts
+        - buckets
+      type: object
     User:
       properties:
         accounts:
@@ -2572,6 +2651,13 @@ paths:
           schema:
             description: Count all buckets. This takes longer when there are many.
             type: boolean
+        - description: A part of the name. With it, a page can be empty although there are more.
+          explode: false
+          in: query
+          name: find
+          schema:
+            description: A part of the name. With it, a page can be empty although there are more.
+            type: string
       responses:
         "200":
           content:
@@ -4556,6 +4642,74 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: "Stored bytes, objects, requests and traffic over time: by hour for up to 7 days, otherwise by day"
+  /usage-summary:
+    get:
+      operationId: get-usage-summary
+      parameters:
+        - description: Count now, also if there are more than 10,000 buckets.
+          explode: false
+          in: query
+          name: fresh
+          schema:
+            description: Count now, also if there are more than 10,000 buckets.
+            type: boolean
+        - description: List all accounts that have buckets. This implies fresh.
+          explode: false
+          in: query
+          name: all
+          schema:
+            description: List all accounts that have buckets. This implies fresh.
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UsageSummary"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: What all buckets use together, and the largest accounts and buckets
   /users:
     get:
       operationId: list-users

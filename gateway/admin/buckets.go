@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -100,6 +101,14 @@ type ListBucketsInput struct {
 
 // ListBuckets returns a page of buckets, with what they use.
 func (m *Manager) ListBuckets(ctx context.Context, in *ListBucketsInput) (page BucketPage, err error) {
+	return m.findBuckets(ctx, in, "")
+}
+
+// maxSearched bounds the buckets that one call of findBuckets looks at.
+const maxSearched = 10_000
+
+// findBuckets is ListBuckets for the buckets that have a part in their names.
+func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part string) (page BucketPage, err error) {
 	r := cluster.ListBucketsRequest{Prefix: in.Prefix, After: in.After}
 	if in.Owner != "" {
 		if r.Owner, err = userID(in.Owner); err != nil {
@@ -113,13 +122,17 @@ func (m *Manager) ListBuckets(ctx context.Context, in *ListBucketsInput) (page B
 		}
 		page.Total = &n
 	}
-	walk, err := cluster.WalkBuckets(m.Topology, r, in.Limit)
+	needed := in.Limit
+	if part = strings.ToLower(part); part != "" {
+		needed = cluster.AllBuckets
+	}
+	walk, err := cluster.WalkBuckets(m.Topology, r, needed)
 	if err != nil {
 		return page, err
 	}
 	page.Buckets = []Bucket{}
 	var ids []cluster.BucketID
-	for {
+	for searched, last := 0, ""; ; searched++ {
 		b, err := walk.Next(ctx)
 		if err != nil {
 			return page, err
@@ -127,9 +140,12 @@ func (m *Manager) ListBuckets(ctx context.Context, in *ListBucketsInput) (page B
 		if b == nil {
 			break
 		}
-		if len(ids) == in.Limit {
-			page.Next = page.Buckets[len(ids)-1].Name
+		if len(ids) == in.Limit || part != "" && searched == maxSearched {
+			page.Next = last
 			break
+		}
+		if last = b.Name; !strings.Contains(strings.ToLower(b.Name), part) {
+			continue
 		}
 		out, err := bucketOf(b)
 		if err != nil {
@@ -425,8 +441,11 @@ func (m *Manager) bucketReply(ctx context.Context, name string) (*bucketReply, e
 
 func (m *Manager) registerBuckets(api huma.API) {
 	operation(api, "list-buckets", http.MethodGet, "/buckets", "List buckets of all users", http.StatusOK,
-		func(ctx context.Context, in *ListBucketsInput) (*struct{ Body BucketPage }, error) {
-			page, err := m.ListBuckets(ctx, in)
+		func(ctx context.Context, in *struct {
+			ListBucketsInput
+			Find string `query:"find" doc:"A part of the name. With it, a page can be empty although there are more."`
+		}) (*struct{ Body BucketPage }, error) {
+			page, err := m.findBuckets(ctx, &in.ListBucketsInput, in.Find)
 			return &struct{ Body BucketPage }{page}, err
 		})
 	operation(api, "get-bucket", http.MethodGet, "/buckets/{bucket}", "Get a bucket", http.StatusOK,

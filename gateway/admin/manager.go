@@ -124,6 +124,7 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 	m.registerBackups(api)
 	m.registerAudit(api)
 	m.registerHistory(api)
+	m.registerSummary(api)
 	m.registerTraffic(api)
 	m.registerTargets(api)
 	m.registerApply(api)

@@ -15,7 +15,8 @@
 //
 // Lifecycle rules change buckets without a request. Therefore the first pass of a day reads the
 // usage of all buckets, as inventories and lifecycle rules do. Small volumes get that every hour.
-// It also corrects the sums of users when a gateway was killed in the middle of a pass.
+// It also corrects the sums of users when a gateway was killed in the middle of a pass. In a volume
+// with many buckets it also records the largest buckets and accounts, for the console.
 //
 // # Goroutines and locks
 //

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"encoding/json"
 	"testing"
 
 	"ostor/internal/testkit/goldentest"
@@ -8,5 +9,12 @@ import (
 
 func TestGoldenFields(t *testing.T) {
 	t.Parallel()
-	goldentest.CheckJSON[state](t, "state")
+	goldentest.CheckJSON[state](t, "state-0.5.0")
+	small := goldentest.Full[state]()
+	small.Census = nil
+	b, err := json.Marshal(small)
+	if err != nil {
+		t.Fatal(err)
+	}
+	goldentest.Check(t, "state", b)
 }

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ostor/gateway/internal/census"
 	"ostor/gateway/traffic"
 	"ostor/gateway/turn"
 	"ostor/internal/base/pause"
@@ -47,6 +48,10 @@ const (
 	atOnce      = 16              // calls to name servers
 	mostHours   = 7 * 24          // of traffic that one pass reads, when no gateway has worked for long
 )
+
+// A volume with more than censusFrom times Options.Small buckets keeps the census of its last full
+// pass. A smaller one is counted whenever somebody asks.
+const censusFrom = 10
 
 // Recorder writes the histories. [Recorder.Start] starts its job, and Close waits for it.
 type Recorder struct {
@@ -105,10 +110,10 @@ func (r *Recorder) Jobs() []worker.Status { return r.jobs.Status() }
 
 // sums are what a pass has found for users and for the volume.
 type sums struct {
-	full    bool                        // all buckets are read
-	users   map[cluster.UserID]*userSum // full: what they use. Otherwise: how that has changed
-	total   userSum                     // the same for all users
-	buckets int64
+	full   bool                        // all buckets are read
+	users  map[cluster.UserID]*userSum // full: what they use. Otherwise: how that has changed
+	total  userSum                     // the same for all users
+	census census.Counter
 }
 
 type userSum struct {
@@ -175,7 +180,10 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 		if err := r.buckets(ctx, s, next, used); err != nil {
 			return err
 		}
-		s.Day, s.Buckets = s.Hour/24, r.sum.buckets
+		s.Census = r.sum.census.Result(r.o.Clock(), census.Top)
+		if s.Day, s.Buckets = s.Hour/24, s.Census.Total.Buckets; s.Buckets <= censusFrom*r.o.Small {
+			s.Census = nil
+		}
 		if err := r.findDeleted(ctx, s, used); err != nil {
 			return err
 		}
@@ -248,17 +256,11 @@ func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Cont
 	used map[string]hourly) error {
 	for more := true; more; {
 		begin := time.Now()
-		var page []*cluster.Bucket
-		var ids []cluster.BucketID
-		for more && len(page) < cluster.MaxUsageBuckets {
-			b, err := next(ctx)
-			if err != nil {
-				return err
-			}
-			if more = b != nil; more {
-				page, ids = append(page, b), append(ids, b.ID)
-			}
+		page, ids, err := census.NextPage(ctx, next)
+		if err != nil {
+			return err
 		}
+		more = len(page) == cluster.MaxUsageBuckets
 		sizes, err := cluster.ReadUsage(ctx, r.o.Topology, ids)
 		if err != nil {
 			return err
@@ -308,7 +310,7 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, hour int64, si
 	}
 	r.sum.of(owner).traffic.addAll(traffic)
 	if b.ID != 0 {
-		r.sum.buckets++
+		r.sum.census.Add(b, size)
 		r.sum.add(owner, bytes, objects)
 	}
 	if !r.sum.full {

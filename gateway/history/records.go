@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"ostor/gateway/internal/census"
 	"ostor/gateway/turn"
 	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
@@ -12,7 +13,7 @@ import (
 
 const (
 	directory    = "/history/"
-	stateName    = directory + "state"
+	stateName    = census.RecordName
 	usersDir     = directory + "user/"
 	bucketsDir   = directory + "bucket/"
 	directories  = 64 // of users, and of buckets, so that all name servers have some
@@ -41,6 +42,7 @@ type state struct {
 	Day     int64  `json:"day"`     // of the last pass over all buckets, counted from 1970 UTC
 	Buckets int64  `json:"buckets"` // that it has found
 	Gateway string `json:"gateway"`
+	census.Record
 }
 
 // Reader reads histories.

@@ -2,10 +2,13 @@ package s3
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"ostor/gateway/admin"
 	"ostor/gateway/history"
@@ -72,4 +75,57 @@ func TestUsageHistory(t *testing.T) {
 	manage[problem](s, 404, "GET", "/usage-history?user=1", "")
 	manage[problem](s, 400, "GET", "/usage-history?user=1&bucket=box", "")
 	manage[problem](s, 400, "GET", "/usage-history?to=2020-01-01T00:00:00Z&from=2020-01-01T00:00:00Z", "")
+}
+
+// TestSummaryAndSearchOfManyBuckets has more buckets than one request searches.
+func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
+	t.Parallel()
+	const many, owners = 10_000, 50
+	s := newSite(t, 1, 1)
+	record := func(later time.Duration) {
+		s.must(history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.fs},
+			Logger: slog.New(slog.DiscardHandler), Clock: func() time.Time { return time.Now().Add(later) },
+			Space: func() (free, size uint64, err error) { return 60, 100, nil }}).Record(t.Context()))
+	}
+	check := func(query string, recorded bool, buckets, bytes int64, accounts int) {
+		t.Helper()
+		got, _ := manage[admin.UsageSummary](s, 200, "GET", "/usage-summary"+query, "")
+		if got.Recorded != recorded || got.Incomplete || got.Total.Buckets != buckets || got.Total.Bytes != bytes ||
+			len(got.Accounts) != accounts || got.Accounts[0].TotalBytes != bytes ||
+			len(got.Buckets) != min(20, int(buckets)) || got.Buckets[0].Bucket != "the-last" ||
+			got.Buckets[0].Owner != got.Accounts[0].Owner {
+			t.Errorf("got %+v", got)
+		}
+	}
+	s.bucket("the-last")
+	record(0)
+	s.want(200, "", ask{method: "PUT", target: "/the-last/a", body: "12345"})
+	check("", false, 1, 5, 1)
+
+	ns, err := s.topology.NameServerOfBucket("any")
+	s.must(err)
+	var work errgroup.Group
+	work.SetLimit(500)
+	for i := range many {
+		work.Go(func() error {
+			_, err := ns.CreateBucket(t.Context(), cluster.Bucket{Name: fmt.Sprint("bucket", i),
+				ID: cluster.BucketID(1 + i), Owner: cluster.UserID(1 + i%owners), Created: time.Now()})
+			return err
+		})
+	}
+	s.must(work.Wait())
+	check("", false, many+1, 5, 20)
+	record(time.Hour)
+	s.want(200, "", ask{method: "PUT", target: "/the-last/b", body: "67"})
+	check("", true, many+1, 5, 20)
+	check("?fresh=true", false, many+1, 7, 20)
+	check("?all=true", false, many+1, 7, owners+1)
+	record(25 * time.Hour)
+	check("", true, many+1, 7, 20)
+
+	first, _ := manage[admin.BucketPage](s, 200, "GET", "/buckets?find=LAST", "")
+	second, _ := manage[admin.BucketPage](s, 200, "GET", "/buckets?after="+first.Next+"&find=LAST", "")
+	if len(first.Buckets) != 0 || len(second.Buckets) != 1 || second.Next != "" {
+		t.Errorf("the search found %+v, and then %+v", first, second)
+	}
 }

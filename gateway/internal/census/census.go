@@ -1,0 +1,138 @@
+// Package census adds up what all buckets of a volume use, and finds the largest buckets and
+// accounts. Its memory grows with the accounts only. It has no goroutines and no locks.
+package census
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"ostor/gateway/turn"
+	"ostor/internal/cluster"
+)
+
+// Top is the number of buckets in a Census, and of accounts in a recorded one.
+const Top = 20
+
+// Census is the result of a count. gateway/history/FORMAT.md describes its JSON.
+type Census struct {
+	Time     time.Time  `json:"time"`
+	Total    Consumer   `json:"total"`
+	Accounts []Consumer `json:"accounts"` // the largest first
+	Buckets  []Consumer `json:"buckets"`  // likewise
+}
+
+// Consumer is a bucket, an account or the volume, with what it uses.
+type Consumer struct {
+	Bucket  string         `json:"bucket,omitempty"`
+	Owner   cluster.UserID `json:"owner,omitzero"`
+	Buckets int64          `json:"buckets"`
+	Usage
+}
+
+// Usage is [cluster.ClassUsage] as it is stored.
+type Usage struct {
+	Objects       int64 `json:"objects"`
+	Bytes         int64 `json:"bytes"`
+	OldVersions   int64 `json:"old_versions"`
+	OldBytes      int64 `json:"old_bytes"`
+	DeleteMarkers int64 `json:"delete_markers"`
+	Uploads       int64 `json:"uploads"`
+	UploadBytes   int64 `json:"upload_bytes"`
+}
+
+// TotalBytes returns the bytes of all versions and parts.
+func (u *Usage) TotalBytes() int64 { return (*cluster.ClassUsage)(u).TotalBytes() }
+
+func (c Consumer) with(bucket *cluster.ClassUsage) Consumer {
+	c.Buckets++
+	(*cluster.ClassUsage)(&c.Usage).Add(bucket)
+	return c
+}
+
+func largestFirst(a, b Consumer) int {
+	return cmp.Or(cmp.Compare(b.TotalBytes(), a.TotalBytes()), cmp.Compare(a.Bucket, b.Bucket),
+		cmp.Compare(a.Owner, b.Owner))
+}
+
+// Counter takes a Census. Its zero value is ready for use.
+type Counter struct {
+	total    Consumer
+	accounts map[cluster.UserID]Consumer
+	buckets  []Consumer
+}
+
+// Add counts a bucket.
+func (c *Counter) Add(b *cluster.Bucket, used *cluster.ClassUsage) {
+	if c.accounts == nil {
+		c.accounts = map[cluster.UserID]Consumer{}
+	}
+	account := c.accounts[b.Owner].with(used)
+	account.Owner = b.Owner
+	c.total, c.accounts[b.Owner] = c.total.with(used), account
+	bucket := Consumer{Bucket: b.Name, Owner: b.Owner}.with(used)
+	at, _ := slices.BinarySearchFunc(c.buckets, bucket, largestFirst)
+	c.buckets = slices.Insert(c.buckets, at, bucket)
+	c.buckets = c.buckets[:min(len(c.buckets), Top)]
+}
+
+// Result returns the Census, with at most so many accounts.
+func (c *Counter) Result(now time.Time, accounts int) *Census {
+	all := slices.SortedFunc(maps.Values(c.accounts), largestFirst)
+	return &Census{now.UTC().Truncate(time.Second), c.total, all[:min(len(all), accounts)], c.buckets}
+}
+
+// AddAll counts all buckets of a volume. read returns what some of them use.
+func (c *Counter) AddAll(ctx context.Context, t cluster.Topology,
+	read func([]cluster.BucketID) ([]cluster.Usage, error)) error {
+	walk, err := cluster.WalkBuckets(t, cluster.ListBucketsRequest{}, cluster.AllBuckets)
+	if err != nil {
+		return err
+	}
+	for {
+		page, ids, err := NextPage(ctx, walk.Next)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		used, err := read(ids)
+		if err != nil {
+			return err
+		}
+		for i, b := range page {
+			c.Add(b, new(used[i].Total()))
+		}
+	}
+}
+
+// NextPage returns as many buckets of a walk as one request for usage may have. A shorter page is
+// the last one.
+func NextPage(ctx context.Context, next func(context.Context) (*cluster.Bucket, error)) (
+	page []*cluster.Bucket, ids []cluster.BucketID, _ error) {
+	for len(page) < cluster.MaxUsageBuckets {
+		b, err := next(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		if b == nil {
+			break
+		}
+		page, ids = append(page, b), append(ids, b.ID)
+	}
+	return page, ids, nil
+}
+
+// RecordName is the record in which package history keeps its state. That state has a [Record].
+const RecordName = "/history/state"
+
+// Record has the daily Census of a volume with many buckets.
+type Record struct {
+	Census *Census `json:"census,omitempty"`
+}
+
+// Recorded returns the daily Census, or nil if there is none.
+func Recorded(ctx context.Context, t cluster.Topology) (*Census, error) {
+	r, _, err := turn.Read[Record](ctx, t, RecordName)
+	return r.Census, err
+}
