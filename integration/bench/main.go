@@ -9,7 +9,8 @@
 // With -space it measures how fast the space of deleted objects comes back. With -transfers it
 // measures uploads and downloads on one connection. With -peers it measures ostor beside MinIO,
 // SeaweedFS, Garage and nginx, or with -fs on a cluster file system beside Ceph's gateway. With
-// -backup it measures backups with contents.
+// -backup it measures backups with contents. With -hashes and -buckets it compares a large store
+// with a small one.
 //
 // With -against OLD it compares two versions of ostor. Both servers run, and each row measures them
 // in turns. So a machine that is faster for some seconds favours neither. OLD can also be the URL
@@ -35,6 +36,7 @@ import (
 	"syscall"
 	"time"
 
+	"ostor/fsbackend/btree"
 	"ostor/integration/internal/harness"
 )
 
@@ -42,7 +44,7 @@ type config struct {
 	bin, endpoint, access, secret, metrics, only string
 	pids                                         []int // of the server
 	time                                         time.Duration
-	sign, mount                                  string
+	sign, mount, console                         string
 	extra                                        string
 	randomETags                                  bool
 	// > 0: print the table of large buckets, with this number of names in each
@@ -136,8 +138,8 @@ func run(c config) error {
 	if c.backup.parts != "" {
 		return interruptibly(c, runBackup)
 	}
-	if c.growth.objects > 0 {
-		return runGrowth(c)
+	if c.growth.objects > 0 || c.growth.buckets > 0 {
+		return interruptibly(c, runGrowth)
 	}
 	if c.transfers != "" {
 		return interruptibly(c, runTransfers)
@@ -547,6 +549,7 @@ func startIn(c *config, dir, host string) (*harness.Process, error) {
 		return nil, err
 	}
 	c.dir, c.endpoint, c.metrics, c.pids = dir, hello.Endpoint, "http://"+addr+"/metrics", []int{server.Pid()}
+	c.console = hello.Console
 	if hello.SecretKey != "" { // only the first start prints it
 		c.access, c.secret = hello.AccessKey, hello.SecretKey
 	}
@@ -558,6 +561,8 @@ type counters struct {
 	cpu                    time.Duration
 	syncs, preads, written float64
 	steps                  float64 // entries that name servers have read in listings
+	checkpoints, frozen    float64 // of name servers: finished ones, and bytes of running ones
+	treeWritten            float64 // bytes, by name servers
 	rss                    int64
 	switches               int64 // of the processor, because a thread had to wait
 }
@@ -609,6 +614,12 @@ func sample(c config) (s counters, err error) {
 			s.preads += v
 		case "ostor_ns_store_steps_total":
 			s.steps += v
+		case "ostor_ns_store_checkpoints_total":
+			s.checkpoints += v
+		case "ostor_ns_store_frozen_bytes":
+			s.frozen += v
+		case "ostor_ns_store_tree_written_pages_total":
+			s.treeWritten += v * btree.PageBytes
 		case "ostor_mount_written_bytes_total":
 			s.written += v
 		}

@@ -112,7 +112,7 @@ func hashStore(c config, parent string, n int) (*keptStore, error) {
 		if err != nil {
 			return err
 		}
-		return k.withNames(func(ns *nameserver.Server) error { return fillHashes(ns, b, n) })
+		return k.withNames(func(ns *nameserver.Server) error { return fillHashes(ns, b, n, c.interrupted) })
 	})
 }
 
@@ -141,7 +141,7 @@ func (k *keptStore) withNames(f func(*nameserver.Server) error) error {
 // full pages, which no real store has. So it fills one range of keys after the other: most of a
 // range in order, and the rest at random, with checkpoints that change few of its leaves, as those
 // of a large tree do. One difference remains: the bodies of neighbouring keys are neighbours too.
-func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int) error {
+func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-chan struct{}) error {
 	const rangeKeys = 100_000
 	defer debug.SetGCPercent(debug.SetGCPercent(300))
 	ranges := make([][]uint32, (n+rangeKeys-1)/rangeKeys)
@@ -152,6 +152,11 @@ func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int) error {
 	}
 	begun, done := time.Now(), 0
 	for r, numbers := range ranges {
+		select {
+		case <-interrupted:
+			return errInterrupted
+		default:
+		}
 		if err := fillRange(ns, b, numbers); err != nil {
 			return err
 		}

@@ -1,19 +1,279 @@
 package main
 
-import "flag"
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// This file prints the tables of growth: the CPU time of the same work in a small and in a large
+// store. Both servers run with the default settings, and take turns.
 
 // growthConfig has the flags of the tables of growth.
 type growthConfig struct {
-	objects int
-	keep    string
+	objects, buckets int
+	keep             string
 }
 
 func (g *growthConfig) addFlags() {
-	flag.IntVar(&g.objects, "hashes", 0, "fill a store with this many objects whose keys are hashes")
+	flag.IntVar(&g.objects, "hashes", 0, "compare a bucket of this many keys that are hashes with one of 100,000")
+	flag.IntVar(&g.buckets, "buckets", 0, "compare a store of this many buckets, ten in each account, with one of 1,000")
 	flag.StringVar(&g.keep, "keep", "", "keep the filled stores in this `DIR`, and use those that it has")
 }
 
-func runGrowth(c config) error {
-	_, err := hashStore(c, c.growth.keep, c.growth.objects)
+// The sizes of the small stores. Their lists fill a page of the console.
+const fewObjects, fewBuckets = 100_000, 1000
+
+func runGrowth(c config) (err error) {
+	scratch, err := os.MkdirTemp(c.mount, "ostor-bench-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	if c.growth.keep == "" {
+		c.growth.keep = scratch + "/large"
+	}
+	if c.growth.objects > 0 {
+		// The small store is not kept, because it grows while it is measured.
+		err := compareStores(c, "objects", hashStore, &grown{parent: scratch, load: hashLoad(fewObjects)},
+			&grown{parent: c.growth.keep, load: hashLoad(c.growth.objects)})
+		if err != nil {
+			return err
+		}
+	}
+	if c.growth.buckets == 0 {
+		return nil
+	}
+	return compareStores(c, "buckets", bucketStore, &grown{parent: c.growth.keep, load: bucketLoad(fewBuckets)},
+		&grown{parent: c.growth.keep, load: bucketLoad(c.growth.buckets)})
+}
+
+// workload makes requests at random places of a filled store. cl has the operator's keys.
+type workload interface {
+	size() int
+	put(cl *client) error
+	get(cl *client) error
+	list(cl *client) error
+	// firstObject returns the owner and the bucket of hashedObject(0).
+	firstObject(cl *client) (owner *client, bucket string)
+}
+
+// hashLoad is the workload of a hashStore with so many objects. Its PUTs add keys.
+type hashLoad int
+
+func (n hashLoad) size() int                              { return int(n) }
+func (hashLoad) firstObject(cl *client) (*client, string) { return cl, "bench" }
+
+func (hashLoad) put(cl *client) error {
+	key, body := hashedObject(rand.Int())
+	_, err := cl.do(context.Background(), "PUT", "/bench/"+key, "", body, io.Discard)
 	return err
+}
+
+func (n hashLoad) get(cl *client) error {
+	key, _ := hashedObject(rand.IntN(int(n)))
+	return cl.get(context.Background(), "/bench/"+key, hashedBytes, io.Discard)
+}
+
+func (hashLoad) list(cl *client) error {
+	key, _ := hashedObject(rand.Int())
+	_, err := cl.do(context.Background(), "GET", "/bench", "list-type=2&start-after="+url.QueryEscape(key), nil,
+		io.Discard)
+	return err
+}
+
+// grown is one of the two stores of a table.
+type grown struct {
+	parent string
+	load   workload
+
+	store  *keptStore
+	c      config
+	server *harness.Process
+	cl     *client
+}
+
+func (g *grown) start() error {
+	server, err := startIn(&g.c, g.store.dir(), g.store.host())
+	if err == nil {
+		g.server, g.cl = server, newClient(g.c)
+	}
+	return err
+}
+
+// growth is one table.
+type growth struct {
+	stores [2]*grown // the small and the large one
+	only   string
+	out    table
+}
+
+func compareStores(c config, unit string, fill func(c config, parent string, n int) (*keptStore, error),
+	small, large *grown) (err error) {
+	t := growth{stores: [2]*grown{small, large}, only: c.only}
+	for _, g := range t.stores {
+		if g.store, err = fill(c, g.parent, g.load.size()); err != nil {
+			return err
+		}
+	}
+	c.extra += " --console 127.0.0.1:0"
+	for _, g := range t.stores {
+		g.c = c
+		g.c.access, g.c.secret = g.store.Access, g.store.Secret
+		if err := g.start(); err != nil {
+			return err
+		}
+		defer func() { end(g.server) }()
+	}
+	t.out = newTable(fmt.Sprintf("%48s\t%9s\t%9s\tratio", "CPU µs with so many "+unit, countName(small.load.size()),
+		countName(large.load.size())))
+	for _, rows := range []func() error{t.restarts, t.reads, t.pages, t.upkeep, t.writes, t.memory} {
+		if err := rows(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rows lets the stores take turns at f, which returns a figure for each title. It prints medians.
+func (t *growth) rows(titles []string, rounds int, f func(*grown) ([]float64, error)) error {
+	if !wanted(t.only, titles[0]) {
+		return nil
+	}
+	results := make([][2][]float64, len(titles))
+	for range rounds {
+		for side, g := range t.stores {
+			figures, err := f(g)
+			if err != nil {
+				return fmt.Errorf("%s: %w", titles[0], err)
+			}
+			for i, figure := range figures {
+				results[i][side] = append(results[i][side], figure)
+			}
+		}
+	}
+	for i, r := range results {
+		small, large := median(r[0]), median(r[1])
+		t.out.row("%s\t%.0f\t%.0f\t%.2f", titles[i], small, large, large/small)
+	}
+	return nil
+}
+
+// cpuRow prints the server's CPU time for one call of f. Each round has n calls.
+func (t *growth) cpuRow(title string, conns, n int, f func(*grown) error) error {
+	return t.rows([]string{title}, 5, func(g *grown) ([]float64, error) {
+		before, err := cpuOf(g.c.pids)
+		if err != nil {
+			return nil, err
+		}
+		if err := parallel(conns, n, func(int) error { return f(g) }); err != nil {
+			return nil, err
+		}
+		after, err := cpuOf(g.c.pids)
+		return []float64{float64((after - before).Microseconds()) / float64(n)}, err
+	})
+}
+
+// restarts measures the whole life of a process that answers one GET.
+func (t *growth) restarts() error {
+	return t.rows([]string{"restart"}, 5, func(g *grown) ([]float64, error) {
+		if err := g.load.get(g.cl); err != nil {
+			return nil, err
+		}
+		end(g.server)
+		return []float64{usedMicros(g.server.Cmd)}, g.start()
+	})
+}
+
+func usedMicros(ended *exec.Cmd) float64 {
+	return float64((ended.ProcessState.UserTime() + ended.ProcessState.SystemTime()).Microseconds())
+}
+
+const growthConns = 16
+
+func (t *growth) reads() error {
+	if err := t.cpuRow("GET", growthConns, 20_000, func(g *grown) error { return g.load.get(g.cl) }); err != nil {
+		return err
+	}
+	return t.cpuRow("page of a listing", 1, 300, func(g *grown) error { return g.load.list(g.cl) })
+}
+
+// upkeep measures what monitoring asks for, and what the server does by itself.
+func (t *growth) upkeep() error {
+	err := t.cpuRow("metrics", 1, 20, func(g *grown) error { return fetch(http.DefaultClient, g.c.metrics) })
+	if err != nil {
+		return err
+	}
+	err = t.cpuRow("status", 1, 2, func(g *grown) error {
+		out, err := exec.Command(g.c.bin, "status", g.store.dir(), "--local-dir",
+			g.store.host()+"/local").CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return t.cpuRow("idle second", 1, 3, func(*grown) error {
+		time.Sleep(time.Second)
+		return nil
+	})
+}
+
+func (t *growth) writes() error {
+	return t.rows([]string{"PUT", "bytes that a PUT writes", "of these, to the tree"}, 3, (*grown).putCheckpoint)
+}
+
+// putCheckpoint sends PUTs until a checkpoint begins, and waits for its end. Only the metrics tell
+// of it, so their cost is subtracted.
+func (g *grown) putCheckpoint() ([]float64, error) {
+	const burst = 2500
+	first, err := sample(g.c)
+	if err != nil {
+		return nil, err
+	}
+	before, err := sample(g.c)
+	now, puts, watching := before, 0.0, time.Duration(0)
+	for ; err == nil && now.checkpoints == before.checkpoints; now, err = sample(g.c) {
+		watching += before.cpu - first.cpu
+		if now.frozen > 0 {
+			time.Sleep(time.Second)
+			continue
+		}
+		if err := parallel(growthConns, burst, func(int) error { return g.load.put(g.cl) }); err != nil {
+			return nil, err
+		}
+		puts += burst
+	}
+	return []float64{float64((now.cpu - before.cpu - watching).Microseconds()) / puts,
+		(now.written - before.written) / puts, (now.treeWritten - before.treeWritten) / puts}, err
+}
+
+// memory prints the peak since the restarts. The load does not pause for checkpoints, so that both
+// memtables fill.
+func (t *growth) memory() error {
+	return t.rows([]string{"peak of memory, MiB"}, 1, func(g *grown) ([]float64, error) {
+		err := parallel(growthConns, 150_000, func(i int) error {
+			if i%5 == 0 {
+				return g.load.get(g.cl)
+			}
+			return g.load.put(g.cl)
+		})
+		if err != nil {
+			return nil, err
+		}
+		peak, err := memoryOf(g.c.pids, "VmHWM")
+		return []float64{float64(peak >> 20)}, err
+	})
 }

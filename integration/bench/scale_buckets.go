@@ -1,0 +1,126 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ostor/daemon"
+	"ostor/gateway/admin"
+	"ostor/gateway/history"
+	"ostor/gateway/traffic"
+)
+
+const bucketsOfAccount = 10
+
+// bucketLoad is the workload of a bucketStore with so many buckets. Its PUTs replace objects.
+type bucketLoad int
+
+func (n bucketLoad) size() int    { return int(n) }
+func (n bucketLoad) objects() int { return max(int(n), fewObjects) }
+
+// place returns the owner and the bucket of hashedObject(i).
+func (n bucketLoad) place(cl *client, i int) (*client, string) {
+	i %= int(n)
+	owner := &client{c: cl.c, http: cl.http, host: cl.host}
+	owner.c.access, owner.c.secret = fmt.Sprintf("CUSTOMER%012d", i/bucketsOfAccount), cl.c.secret
+	return owner, fmt.Sprintf("bucket-%07d", i)
+}
+
+func (n bucketLoad) firstObject(cl *client) (*client, string) { return n.place(cl, 0) }
+func (n bucketLoad) put(cl *client) error                     { return n.putObject(cl, rand.IntN(n.objects())) }
+
+func (n bucketLoad) putObject(cl *client, i int) error {
+	owner, bucket := n.place(cl, i)
+	key, body := hashedObject(i)
+	_, err := owner.do(context.Background(), "PUT", "/"+bucket+"/"+key, "", body, io.Discard)
+	return err
+}
+
+func (n bucketLoad) get(cl *client) error {
+	i := rand.IntN(n.objects())
+	owner, bucket := n.place(cl, i)
+	key, _ := hashedObject(i)
+	return owner.get(context.Background(), "/"+bucket+"/"+key, hashedBytes, io.Discard)
+}
+
+// list lists the buckets of an account.
+func (n bucketLoad) list(cl *client) error {
+	owner, _ := n.place(cl, rand.IntN(int(n)))
+	_, err := owner.do(context.Background(), "GET", "/", "", nil, io.Discard)
+	return err
+}
+
+// bucketStore returns a store below parent with n buckets. Requests fill it.
+func bucketStore(c config, parent string, n int) (*keptStore, error) {
+	c.extra = "--console none"
+	return keepStore(filepath.Join(parent, countName(n)+"-buckets"), func(k *keptStore) error {
+		return k.serve(c, bucketLoad(n).fill)
+	})
+}
+
+func (n bucketLoad) fill(c config) error {
+	cl, begun := newClient(c), time.Now()
+	for _, step := range []struct {
+		what  string
+		count int
+		make  func(i int) error
+	}{
+		{"accounts", (int(n) + bucketsOfAccount - 1) / bucketsOfAccount, func(i int) error {
+			owner, _ := n.place(cl, i*bucketsOfAccount)
+			_, err := manage[admin.User](cl, "POST", "/users", admin.NewUser{Email: fmt.Sprintf("customer-%06d", i),
+				Keys: []admin.NewKey{{AccessKey: owner.c.access, SecretKey: owner.c.secret}}})
+			return err
+		}},
+		{"buckets", int(n), func(i int) error {
+			owner, bucket := n.place(cl, i)
+			_, err := owner.do(context.Background(), "PUT", "/"+bucket, "", nil, io.Discard)
+			return err
+		}},
+		{"objects", n.objects(), func(i int) error { return n.putObject(cl, i) }},
+		{"hour of the history", 1, func(int) error { return recordHistory(c.dir) }},
+	} {
+		if err := parallel(growthConns, step.count, step.make); err != nil {
+			return fmt.Errorf("%s: %w", step.what, err)
+		}
+		fmt.Fprintf(os.Stderr, "%d %s after %s\n", step.count, step.what, time.Since(begun).Round(time.Second))
+	}
+	return nil
+}
+
+// recordHistory does at once what a gateway does five minutes after its start.
+func recordHistory(dir string) error {
+	o := daemon.Defaults()
+	o.Log = "warn"
+	r, err := daemon.FindRunning(o, dir)
+	if err != nil {
+		return err
+	}
+	err = history.New(history.Options{Topology: r.Topology, Traffic: traffic.Periods{FS: r.Store.FS}, Logger: r.Log,
+		Space: func() (free, size uint64, err error) { return daemon.ReadSpace(dir) }}).Record(context.Background())
+	return errors.Join(err, r.Close())
+}
+
+// manage sends a request to the management API.
+func manage[R any](cl *client, method, path string, request any) (R, error) {
+	reply, _, err := admin.Call[R](context.Background(), func(r *http.Request) (*http.Response, error) {
+		content, err := r.GetBody()
+		if err != nil {
+			return nil, err
+		}
+		body, err := io.ReadAll(content)
+		if err != nil {
+			return nil, err
+		}
+		signer := &client{c: cl.c, http: cl.http, host: cl.host}
+		signer.c.sign, r.URL.Scheme, r.URL.Host = "signed", "http", cl.host
+		return signer.open(r, r.URL.RawQuery, body)
+	}, method, path, "", request)
+	return reply, err
+}

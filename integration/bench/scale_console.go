@@ -1,0 +1,124 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"strings"
+
+	"ostor/gateway/admin"
+)
+
+// The pages of the console. Words in capitals are replaced. A search for zzz finds nothing, and so
+// reads as much as one request may.
+var (
+	accountPages = []string{"/", "/?find=zzz", "/buckets/B", "/buckets/B?prefix=blobs/", "/buckets/B?find=zzz",
+		"/buckets/B?prefix=blobs/&sort=size", "/buckets/B/object?key=KEY", "/buckets/B/download?key=KEY",
+		"/buckets/B/access", "/buckets/B/destinations", "/buckets/B/uploads", "/buckets/B/settings", "/requests",
+		"/account/keys", "/account/users", "/account/user?name=bench", "/account/groups", "/account/group?name=bench",
+		"/account/roles", "/account/role?name=bench", "/account/policies", "/account/policy?name=bench"}
+	operatorPages = []string{"/", "/?find=zzz", "/requests", "/admin", "/admin/jobs", "/admin/accounts",
+		"/admin/accounts?find=zzz", "/admin/accounts/ID", "/admin/accounts/ID/users", "/admin/operator-groups",
+		"/admin/operator-groups/bench", "/admin/usage", "/admin/usage?user=ID", "/admin/usage?bucket=B",
+		"/admin/users.csv", "/admin/backups", "/admin/events", "/admin/audit", "/admin/settings"}
+)
+
+// visitors are signed in to the console of one store.
+type visitors struct {
+	account, operator *http.Client
+	words             *strings.Replacer
+}
+
+func (t *growth) pages() error {
+	of := map[*grown]*visitors{}
+	for _, g := range t.stores {
+		v, err := newVisitors(g)
+		if err != nil {
+			return err
+		}
+		of[g] = v
+	}
+	row := func(who, page string, browser func(*visitors) *http.Client) error {
+		return t.cpuRow(who+" "+page, 1, 5, func(g *grown) error {
+			return fetch(browser(of[g]), g.c.console+of[g].words.Replace(page))
+		})
+	}
+	for _, page := range accountPages {
+		if err := row("account", page, func(v *visitors) *http.Client { return v.account }); err != nil {
+			return err
+		}
+	}
+	for _, page := range operatorPages {
+		if err := row("operator", page, func(v *visitors) *http.Client { return v.operator }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func newVisitors(g *grown) (*visitors, error) {
+	owner, bucket := g.load.firstObject(g.cl)
+	b, err := manage[admin.Bucket](g.cl, "GET", "/buckets/"+bucket, nil)
+	if err != nil {
+		return nil, err
+	}
+	key, _ := hashedObject(0)
+	v := &visitors{words: strings.NewReplacer("B", bucket, "ID", b.Owner, "KEY", key)}
+	if v.operator, err = signIn(g.c); err != nil {
+		return nil, err
+	}
+	if v.account, err = signIn(owner.c); err != nil {
+		return nil, err
+	}
+	const statement = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",%s}]}`
+	for _, e := range []struct{ page, list, policy string }{
+		{"user", "users", ""}, {"group", "groups", ""},
+		{"role", "roles", fmt.Sprintf(statement, `"Action":"sts:AssumeRole","Principal":{"AWS":"`+b.Owner+`"}`)},
+		{"policy", "policies", fmt.Sprintf(statement, `"Action":"s3:GetObject","Resource":"*"`)},
+	} {
+		if fetch(v.account, g.c.console+"/account/"+e.page+"?name=bench") == nil {
+			continue // an earlier run has made it
+		}
+		err := submit(v.account, g.c.console+"/account/"+e.list, url.Values{"name": {"bench"}, "policy": {e.policy}})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return v, nil
+}
+
+func signIn(c config) (*http.Client, error) {
+	jar, err := cookiejar.New(nil)
+	if err != nil {
+		return nil, err
+	}
+	browser := &http.Client{Jar: jar}
+	return browser, submit(browser, c.console+"/login", url.Values{"access-key": {c.access}, "secret-key": {c.secret}})
+}
+
+func submit(browser *http.Client, page string, form url.Values) error {
+	resp, err := browser.PostForm(page, form)
+	if err != nil {
+		return err
+	}
+	return readPage(resp)
+}
+
+func fetch(browser *http.Client, page string) error {
+	resp, err := browser.Get(page)
+	if err != nil {
+		return err
+	}
+	return readPage(resp)
+}
+
+func readPage(resp *http.Response) error {
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK || resp.Request.URL.Path == "/login" {
+		return fmt.Errorf("ended at %s with %s", resp.Request.URL, resp.Status)
+	}
+	_, err := io.Copy(io.Discard, resp.Body)
+	return err
+}
