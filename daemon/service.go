@@ -220,6 +220,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 		return nil, err
 	}
 	e.rememberStore()
+	s.lease.RemoveOldClaims()
 	pause.Wake(e.started)
 	s.log.Debug("serving", logkey.Generation, s.lease.Generation(), logkey.Addr, s.Addr)
 	return s, nil

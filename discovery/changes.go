@@ -27,8 +27,9 @@ import (
 const changesDir = "control/changes"
 
 const (
-	keptChanges = 32 // the list is this long; a reader that missed more looks at everything
-	settingsID  = cluster.ServiceID(0)
+	keptChanges  = 32 // the list is this long; a reader that missed more looks at everything
+	keptOutdated = 12 // the same for an entry that a newer one with its id replaces
+	settingsID   = cluster.ServiceID(0)
 	// configurationID stands for the configuration of the cluster.
 	configurationID = cluster.ServiceID(1)
 )
@@ -60,7 +61,9 @@ func announce(fsys fsbackend.FS, c change) {
 	}
 	_ = f.Close()
 	for _, n := range names {
-		if at, _, ok := parseChange(n); ok && at+keptChanges <= last+1 {
+		at, old, ok := parseChange(n)
+		outdated := old.id == c.id && old.number < c.number && at+keptOutdated <= last+1
+		if ok && (outdated || at+keptChanges <= last+1) {
 			_ = fsys.Remove(changesDir + "/" + n)
 		}
 	}

@@ -304,10 +304,16 @@ func TestChanges(t *testing.T) {
 		}
 	}
 	for i := range uint64(2 * keptChanges) {
+		announce(fsys, change{os0 + cluster.ServiceID(i), 1})
+	}
+	if list, missed, err := r.next(); err != nil || !missed || len(list) != keptChanges {
+		t.Errorf("after changes of %d services: got %d, %t, %v", 2*keptChanges, len(list), missed, err)
+	}
+	for i := range uint64(2 * keptChanges) {
 		announce(fsys, change{ns0, i + 1})
 	}
 	list, missed, err := r.next()
-	if err != nil || !missed || len(list) != keptChanges || !slices.Contains(list, change{ns0, 2 * keptChanges}) {
+	if err != nil || !missed || len(list) != keptOutdated || !slices.Contains(list, change{ns0, 2 * keptChanges}) {
 		t.Errorf("after %d changes: got %d, %t, %v", 2*keptChanges, len(list), missed, err)
 	}
 	if list, missed, err := r.next(); len(list) != 0 || missed || err != nil {

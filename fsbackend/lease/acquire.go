@@ -11,6 +11,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/base/pause"
+	"ostor/internal/base/together"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
@@ -39,7 +40,7 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	l := &Lease{opts: o, renewNow: make(chan struct{}, 1), done: make(chan struct{})}
+	l := &Lease{opts: o, renewNow: make(chan struct{}, 1), opened: make(chan struct{}, 1), done: make(chan struct{})}
 	defer func() {
 		if err != nil {
 			_ = closeFiles(l.files)
@@ -51,7 +52,15 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	if err := o.Local.MkdirAll(localDir); err != nil {
 		return nil, err
 	}
-	if _, err := o.FS.Stat(o.Dir); err != nil {
+	err = together.Do(func() error {
+		_, err := o.FS.Stat(o.Dir)
+		return err
+	}, func() error {
+		space, _ := fsbackend.SpaceOf(o.FS)
+		l.local = space.Local
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	if err := o.FS.MkdirAll(o.gen()); err != nil {
@@ -95,7 +104,7 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	l.tidied = make(chan struct{})
 	go func() { // it reads many claims, and no request needs it
 		defer close(l.tidied)
-		l.opts.removeOldLocks(s)
+		l.tidy(l.running, s)
 	}()
 	return l.handOut(ctx)
 }
@@ -229,8 +238,7 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 	if err != nil {
 		// An empty claim would keep every later process from resuming. Its generation has done
 		// nothing, so this is like a power cut before the sync.
-		space, _ := fsbackend.SpaceOf(o.FS)
-		withdrawn := errors.Is(err, errEmptyRecord) && space.Local && o.FS.Remove(o.claimName(g)) == nil
+		withdrawn := errors.Is(err, errEmptyRecord) && l.local && o.FS.Remove(o.claimName(g)) == nil
 		if errors.Is(err, fs.ErrExist) || withdrawn {
 			l.files = l.files[:len(l.files)-1]
 			_, _ = lock.Close(), o.Local.Remove(lock.Name()) // no claim refers to it
@@ -249,6 +257,7 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 // start renews the lease for the first time, and starts the goroutine for all other renewals.
 func (l *Lease) start(ctx context.Context) error {
 	ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	l.running = ctx
 	l.deadline.Store(int64(l.opts.Clock.Now() + l.opts.Profile.Validity()))
 	l.mu.Lock()
 	l.watchdog = time.AfterFunc(l.opts.Profile.Validity(), l.watchDeadline)

@@ -2,9 +2,9 @@
 // whatever the locks and clocks of the mount do.
 //
 // Every owner has a generation, a number that it gets by creating the file gen/<g>.claim below the
-// service's directory exclusively. These names are never deleted or reused. The owner with the
-// highest number counts. A file is written only by the generation that created it, or by the next
-// one under rule 5, or by a later one under rule 8.
+// service's directory exclusively. The owner with the highest number counts, and no number counts
+// twice. A file is written only by the generation that created it, or by the next one under rule 5,
+// or by a later one under rule 8.
 //
 // # Rules
 //
@@ -124,6 +124,17 @@
 //     Why: a mount that hangs may come back, but one that answers with errors has usually lost its
 //     client. Only a new process gets the new mount. And a process that is told to stop must end.
 //
+//  12. An owner with a durable manifest removes the claims and releases before the manifest that it
+//     started from, the oldest first. On a shared file system it first waits as long as in rule 2.
+//     On a local one it does not, and there each renewal looks for its own claim after its listing.
+//
+//     Why that is safe: a process that has slept may create a removed claim again. But its first
+//     renewal finds a higher one, because the highest claim is never removed.
+//
+//     Why the wait, or the second look: a slow listing may miss both the claims that are made and
+//     those that are removed while it runs. After the wait, such a listing is too old to give a
+//     deadline. And whoever has removed a higher claim has removed the lister's claim before.
+//
 // # Clocks
 //
 // A process measures time with a local clock that continues while the machine sleeps
@@ -140,7 +151,7 @@
 //
 // # Goroutines
 //
-// Each lease has a goroutine that renews it, and at first one that removes old host-local files.
+// Each lease has a goroutine that renews it, and at first one that removes old files.
 // Close waits for them. A timer notices a passed deadline when nobody calls Check. OnLost is called
 // in a goroutine of its own. Lease.mu is the only lock. It is not held during I/O, or while Check
 // waits. A renewal needs nothing from the callers of Check, so they may hold their own locks while

@@ -133,6 +133,7 @@ type Lease struct {
 	claim     record
 	claimFile fsbackend.File // one of files
 	inherits  bool
+	local     bool // fsbackend.Space.Local
 	// afterRelease says that the generation before this one has left a release.
 	afterRelease bool
 	// resumedFrom is the generation whose files this owner continues under rule 8; 0 = it has made
@@ -151,10 +152,12 @@ type Lease struct {
 	files    []fsbackend.File
 	closed   bool
 
-	renewNow chan struct{} // cuts the wait of the renewal goroutine short
+	renewNow chan struct{}   // cuts the wait of the renewal goroutine short
+	opened   chan struct{}   // capacity 1: RemoveOldClaims was called
+	running  context.Context // ends with cancel
 	cancel   context.CancelFunc
 	done     chan struct{} // closed when the renewal goroutine has returned
-	tidied   chan struct{} // closed when removeOldLocks has returned; nil if it was not started
+	tidied   chan struct{} // closed when tidy has returned; nil if it was not started
 }
 
 const endedAt = math.MinInt64
@@ -315,7 +318,7 @@ func (l *Lease) lookForSuccessor(lapsed bool) error {
 	case !own:
 		return l.errClaimGone()
 	}
-	return nil
+	return l.confirmListing()
 }
 
 // renewUntilEnd renews the lease until it ends or ctx is cancelled.
@@ -444,7 +447,7 @@ func (l *Lease) Close() error {
 	if err == nil && l.tidied != nil {
 		select {
 		case <-l.tidied:
-		case <-limit: // it only reads the mount
+		case <-limit: // it only removes what nobody needs
 		}
 	}
 	return errors.Join(err, closeFiles(files))

@@ -168,6 +168,7 @@ func (p *process) openCluster(l *lease.Lease) (err error) {
 	if err := discovery.PublishServed(p.fs, p.w.site.volume.ID, id, cluster.Generation(p.gen.Load())); err != nil {
 		return err
 	}
+	l.RemoveOldClaims()
 	addr := fmt.Sprintf("sim:%s-%d", id, p.gen.Load())
 	ln := p.w.net.listen(p, addr)
 	p.rpc = rpc.NewServer(rpc.ServerOptions{})

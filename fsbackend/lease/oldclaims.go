@@ -1,0 +1,75 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"ostor/fsbackend"
+	"ostor/internal/base/pause"
+	"ostor/internal/observe/logkey"
+)
+
+// foreignClaims is for how many generations the claim of another host stays. That host needs it to
+// find its host-local file, if it owns the service again.
+const foreignClaims = 6
+
+// RemoveOldClaims lets the lease remove the claims and releases that nobody needs any more, in the
+// background (rule 12). Call it when the manifest of this generation is durable.
+func (l *Lease) RemoveOldClaims() { pause.Wake(l.opened) }
+
+// tidy removes what the owners before s.manifest have left.
+func (l *Lease) tidy(ctx context.Context, s generations) {
+	o := &l.opts
+	o.removeOldLocks(s)
+	select {
+	case <-l.opened:
+	case <-ctx.Done():
+		return
+	}
+	if !l.local && pause.For(ctx, s.wait(o.Profile)) != nil {
+		return
+	}
+	if err := l.removeClaims(ctx, s.manifest); err != nil && ctx.Err() == nil {
+		o.Logger.Debug("cannot remove old claims", logkey.Error, err) // the next owner tries again
+	}
+}
+
+// removeClaims removes the files of gen/ that belong to generations before end, the oldest first.
+func (l *Lease) removeClaims(ctx context.Context, end uint64) error {
+	o := &l.opts
+	names, err := o.FS.List(o.gen())
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		g, ok := generationOf(name)
+		suffix := strings.TrimPrefix(name, fsbackend.GenerationName(g))
+		if !ok || g >= end || suffix != claimSuffix && suffix != releaseSuffix && suffix != awakeSuffix {
+			continue
+		}
+		if suffix == claimSuffix && g+foreignClaims >= l.claim.generation && !o.claimedHere(g, g+1) {
+			return nil
+		}
+		if err := errors.Join(ctx.Err(), l.await(ctx)); err != nil {
+			return err
+		}
+		if err := o.FS.Remove(o.gen() + "/" + name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// confirmListing checks that the claim of this owner has outlasted a listing of gen/ (rule 12).
+func (l *Lease) confirmListing() error {
+	if !l.local {
+		return nil
+	}
+	_, err := l.opts.FS.Stat(l.opts.claimName(l.claim.generation))
+	if errors.Is(err, fs.ErrNotExist) {
+		return l.errClaimGone()
+	}
+	return err
+}

@@ -1,0 +1,121 @@
+package lease
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/fault"
+)
+
+// localFS is a local file system. listed changes its listings, if it is set.
+type localFS struct {
+	fsbackend.FS
+	listed func([]string) []string
+}
+
+func (localFS) Space() (fsbackend.Space, bool) { return fsbackend.Space{Local: true}, true }
+
+func (f localFS) List(dir string) ([]string, error) {
+	names, err := f.FS.List(dir)
+	if f.listed != nil {
+		names = f.listed(names)
+	}
+	return names, err
+}
+
+// serve owns the service for some time, and stops cleanly.
+func (w *world) serve(o Options, d time.Duration) {
+	w.t.Helper()
+	l, took := w.timeAcquire(o)
+	w.writeManifest(l)
+	l.RemoveOldClaims()
+	time.Sleep(d)
+	if err := errors.Join(l.Release(w.t.Context()), l.Close()); err != nil || took > 0 {
+		w.t.Fatalf("generation %d has waited %v: %v", l.Generation(), took, err)
+	}
+}
+
+func (w *world) wantRecords(n int) {
+	w.t.Helper()
+	names, err := w.fs.List(dir + "/gen")
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, ".") })
+	if len(names) != n || err != nil {
+		w.t.Errorf("want %d claims and releases, got %v, %v", n, names, err)
+	}
+}
+
+func TestOldClaims(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for range 10 {
+			w.serve(w.options(1), wait-time.Second)
+		}
+		w.wantRecords(20)
+		w.serve(w.options(1), wait+time.Second)
+		w.wantRecords(4)
+
+		local := w.options(1)
+		local.FS = localFS{FS: w.fs}
+		for range 10 {
+			w.serve(local, time.Millisecond)
+		}
+		w.wantRecords(4)
+
+		for i := range uint64(30) {
+			w.serve(w.options(1+i%3), time.Minute)
+		}
+		w.wantRecords(6)
+		for host, fs := range w.local {
+			if locks, err := fs.List(localDir); len(locks) > 2 || err != nil {
+				t.Errorf("host %d keeps %d locks: %v", host, len(locks), err)
+			}
+		}
+	})
+}
+
+// TestRemovedClaimIsMadeAgain lets a claimer sleep until its number is free again.
+func TestRemovedClaimIsMadeAgain(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.serve(w.options(1), time.Minute)
+		o := w.options(2)
+		o.FS = faultfs.New(w.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "*.claim", Delay: time.Hour})
+		result := make(chan error, 1)
+		go func() {
+			_, err := Acquire(t.Context(), o)
+			result <- err
+		}()
+		synctest.Wait()
+		for range 4 {
+			w.serve(w.options(1), time.Minute)
+		}
+		l := w.acquire(w.options(1))
+		if w.exists(o.claimName(2)) {
+			t.Error("the claim was not removed")
+		}
+		if err := <-result; !errors.Is(err, fault.Stale) || !w.exists(o.claimName(2)) {
+			t.Errorf("the sleeper got %v", err)
+		}
+		check(t, l, nil)
+	})
+}
+
+// TestListingMissesHigherClaims has a listing that shows the own claim, and then misses all others.
+func TestListingMissesHigherClaims(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		o, begin := w.options(1), time.Now()
+		o.FS = localFS{w.fs, func(names []string) []string {
+			if time.Since(begin) > 0 {
+				_ = w.fs.Remove(o.claimName(1))
+			}
+			return names
+		}}
+		l := w.acquire(o)
+		time.Sleep(Default.Renewal() + time.Second)
+		check(t, l, fault.Stale)
+	})
+}
