@@ -92,6 +92,7 @@ type Log struct {
 	collecting bool   // it waits for FlushEvery after the first count
 	name       string // of the present period, without extension; "" = none
 	end        time.Time
+	crowded    bool           // Close leaves the log to the next gateway: see pause.go
 	file       fsbackend.File // its log; nil: it must be opened again
 	size       int64
 	total      map[Key]Counts // of the period; nil: too many
@@ -140,12 +141,15 @@ func (l *Log) Count(k Key, c Counts) {
 	}
 }
 
-// Close writes the last counts and ends the period.
+// Close writes the last counts and ends the period, unless the next gateway should continue it.
 func (l *Log) Close() {
 	l.once.Do(func() {
 		l.jobs.Stop()
 		if err := l.flush(); err != nil {
 			l.o.Logger.Warn(flushWarning, logkey.Error, err)
+		} else if l.name != "" && l.crowded {
+			l.pause()
+			return
 		}
 		l.endPeriod()
 	})
@@ -251,6 +255,9 @@ func (l *Log) beginPeriod() error {
 		return err
 	}
 	now := l.o.Now().UTC()
+	if l.resume(now) {
+		return nil
+	}
 	for start := now.Truncate(time.Second); ; start = start.Add(time.Second) {
 		end := start.Truncate(l.o.Period).Add(l.o.Period)
 		name := fmt.Sprintf("%s/%s-%d", l.dir(), start.Format(timeForm), int(end.Sub(start).Seconds()))

@@ -1,0 +1,40 @@
+package traffic
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+)
+
+// TestRestarts checks that many restarts leave few files, and lose no count. Two gateways with the
+// same id run at the same time.
+func TestRestarts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys, key := memfs.New(), Key{Bucket: "a"}
+		for range 200 {
+			a, b := open(fsys, yes), open(fsys, yes)
+			a.Count(key, Counts{Get: 1})
+			time.Sleep(time.Second)
+			b.Count(key, Counts{Put: 1})
+			time.Sleep(2 * FlushEvery)
+			a.Close()
+			b.Close()
+		}
+		last := open(fsys, yes)
+		last.Count(key, Counts{List: 1})
+		time.Sleep(time.Hour) // it writes the sums of the log that it has continued
+		last.Close()
+		got, periods := totals(t, fsys)
+		if want := (Counts{Get: 200, Put: 200, List: 1}); got[key] != want || periods != crowdedFiles+2 {
+			t.Errorf("%+v in %d periods", got, periods)
+		}
+		var history Counts
+		err := Periods{fsys}.Each(time.Time{}, time.Now(), func(p *Period) { history.Add(p.Items[0].Counts) })
+		if history != got[key] || err != nil {
+			t.Errorf("the history gets %+v, %v", history, err)
+		}
+	})
+}
