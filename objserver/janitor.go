@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"ostor/fsbackend"
@@ -26,6 +27,8 @@ const (
 	// few services need about as much. A janitor without work looks in one of quietLook rounds.
 	lowSpaceBytes = 128 << 20
 	quietLook     = 5
+
+	crowdedGenerations = 4 // see firstRound
 
 	minRest = 10 * time.Millisecond // between two rounds when there is more to do
 
@@ -74,8 +77,23 @@ func (s *Server) janitorJob() worker.Job {
 		}
 		return s.opts.JanitorEvery, err
 	}
-	return worker.Job{Name: "janitor", First: s.opts.JanitorEvery, Run: round,
+	return worker.Job{Name: "janitor", First: s.firstRound(), Run: round,
 		Report: func() worker.Report { return worker.Count(s.n.moved.Load(), "objects moved") }}
+}
+
+// firstRound returns the time until the first round. Requests have waited for the start, so they
+// come first. But servers that each end within seconds must not pile up files.
+func (s *Server) firstRound() time.Duration {
+	recent := map[uint64]bool{}
+	for _, f := range s.pools.Files() {
+		if f.Generation+2*crowdedGenerations >= s.home {
+			recent[f.Generation] = true
+		}
+	}
+	if len(recent) >= crowdedGenerations {
+		return 0
+	}
+	return s.opts.JanitorEvery
 }
 
 // Collect does rounds of the janitor until there is nothing left to do. Unlike the regular rounds,
@@ -122,7 +140,9 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 
 	// 1. Find blocks for the pending payloads of earlier generations.
 	if !j.payloadsMoved {
-		j.payloadsMoved, err = s.moveOldPayloads(ctx)
+		if j.payloadsMoved, err = s.moveOldPayloads(ctx); j.payloadsMoved && s.n.moved.Load() > 0 {
+			s.store.Tidy()
+		}
 		if fault.KindOf(err) != fault.NoSpace { // otherwise the next steps may make the room
 			return true, err
 		}
@@ -225,6 +245,9 @@ func (s *Server) unlink(ctx context.Context, files []pools.FileID) error {
 			return err
 		}
 		s.log.Debug("unlinked empty pool file", logkey.File, f.String())
+	}
+	if slices.ContainsFunc(files, func(f pools.FileID) bool { return f.Generation != s.home }) {
+		s.store.Tidy()
 	}
 	return nil
 }

@@ -32,6 +32,11 @@ type Change struct {
 func (t *Tree) Apply(ctx context.Context, lsn uint64, changes iter.Seq[Change]) error {
 	t.applying <- struct{}{}
 	defer func() { <-t.applying }()
+	return t.apply(ctx, lsn, changes, false)
+}
+
+// apply is Apply, or with moves a step of Compact. applying must be held.
+func (t *Tree) apply(ctx context.Context, lsn uint64, changes iter.Seq[Change], moves bool) error {
 	if t.failed != nil {
 		return t.failed
 	}
@@ -42,11 +47,15 @@ func (t *Tree) Apply(ctx context.Context, lsn uint64, changes iter.Seq[Change]) 
 	if err := t.reclaim(); err != nil {
 		return fmt.Errorf("btree: reuse pages: %w", err)
 	}
-	a := &applier{t: t, ctx: ctx, tx: old.TxID + 1, entries: old.Entries, space: t.space}
+	a := &applier{t: t, ctx: ctx, tx: old.TxID + 1, entries: old.Entries, space: t.space, moves: moves}
 	for l := range a.levels {
 		a.levels[l].level = l
 	}
 	t.space.begin()
+	if moves {
+		t.space.moveMaps()
+	}
+	t.compaction.peak = max(t.compaction.peak, old.Entries)
 	written := t.written.Load()
 	root, err := a.run(old, changes)
 	if err == nil {
@@ -55,6 +64,7 @@ func (t *Tree) Apply(ctx context.Context, lsn uint64, changes iter.Seq[Change]) 
 	}
 	t.writeBuf = t.writeBuf[:0]
 	if err != nil {
+		t.endCompaction() // the next try may need all free pages
 		if held := t.space.abort(a.quarantine); len(held) > 0 {
 			t.pending = append(t.pending, release{tx: a.tx, pages: held})
 		}
@@ -80,6 +90,7 @@ type applier struct {
 	ctx   context.Context
 	tx    TxID
 	space *space
+	moves bool // the changes only name leaves: see moveLeaf
 
 	next  func() (Change, bool)
 	cur   Change // the next change; valid when more is true
@@ -166,6 +177,9 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 		}
 		if err != nil {
 			return err
+		}
+		if a.moves {
+			return a.moveLeaf(e, p)
 		}
 		return a.mergeLeaf(e, p, hi, bounded)
 	}

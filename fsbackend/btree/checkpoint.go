@@ -217,6 +217,9 @@ func (t *Tree) unlink(k fileKey) (settled bool) {
 	}
 	t.space.removeFile(k)
 	t.pager.forget(k)
+	if h, err := t.opts.FS.Open(k.name(t.opts.Dir)); err == nil { // MooseFS would keep its space in the trash
+		_, _ = h.Truncate(0), h.Close()
+	}
 	t.remove(k.name(t.opts.Dir))
 	return true
 }

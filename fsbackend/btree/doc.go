@@ -22,6 +22,7 @@
 //
 // Free pages are reused. When there are more of them than checkpoints need, [Tree.Trim] gives their
 // space back to the file system by punching holes. [Tree.Shrink] does so for single pages.
+// [Tree.Compact] empties files that still waste space, and packs leaves after many deletions.
 //
 // Each file of the home generation has a map page with one bit for each page, which is set when the
 // durable root reaches the page. A checkpoint writes the maps of the files that it changed, and the

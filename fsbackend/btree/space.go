@@ -40,8 +40,9 @@ const bitsetWords = (maxFilePages + 63) / 64
 
 // fileSpace says which pages of one file are in use.
 type fileSpace struct {
-	key  fileKey
-	home bool
+	key     fileKey
+	home    bool
+	leaving bool // it gets no new pages: see Compact
 
 	liveCount         int
 	busyCount         int // home generation only, like the bitsets
@@ -127,7 +128,7 @@ func (s *space) begin() {
 func (s *space) take(n int) (id PageID, ok bool) {
 	for ; s.at < len(s.files); s.at, s.pos = s.at+1, 0 {
 		f := s.files[s.at]
-		if !f.home || f.busyCount+n > s.perFile {
+		if !f.home || f.leaving || f.busyCount+n > s.perFile {
 			continue
 		}
 		if i := f.find(s.pos, n, s.perFile); i >= 0 {

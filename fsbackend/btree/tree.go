@@ -72,6 +72,8 @@ type Tree struct {
 	recent   int    // pages that an Apply has written; falls by a quarter with each that wrote fewer
 	writeBuf []byte // of the running Apply
 
+	compaction compaction
+
 	mu   sync.Mutex // guards root and pins
 	root Root
 	pins map[TxID]int // number of snapshots for each root

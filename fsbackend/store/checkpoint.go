@@ -33,10 +33,10 @@ type checkpointer struct {
 	wg     sync.WaitGroup
 
 	// Used by the goroutine only.
-	finished time.Time // when the last checkpoint ended
-	cleaned  bool      // the files of older generations are removed
-	ahead    uint64    // the tree may have changes up to this LSN, beyond its root's LSN (pieces.go)
-	shrunk   uint64    // transaction of the last root after which the tree was shrunk
+	tidy    tidier
+	cleaned bool   // the files of older generations are removed
+	ahead   uint64 // the tree may have changes up to this LSN, beyond its root's LSN (pieces.go)
+	shrunk  uint64 // transaction of the last root after which the tree was shrunk
 
 	reserveFile chan struct{} // a lock: holds a token while the reserve's file is created or removed; capacity 1
 
@@ -58,14 +58,6 @@ type checkpointer struct {
 const (
 	firstRetry = 200 * time.Millisecond
 	lastRetry  = 5 * time.Second
-)
-
-// After a checkpoint, the tree gives space back to the file system. When there is more to give
-// back, it goes on after trimPause. After trimIdle without a checkpoint it gives back all that it
-// can.
-const (
-	trimPause = time.Second
-	trimIdle  = time.Minute
 )
 
 // damagedDelay is the pause after a checkpoint that met damage, which seldom goes away.
@@ -100,7 +92,8 @@ func (c *checkpointer) wake() {
 // checkpointLoop is the checkpoint goroutine.
 func (s *Store) checkpointLoop() {
 	defer s.ckpt.wg.Done()
-	timer := time.NewTimer(trimIdle)
+	s.ckpt.tidy.looked = time.Now()
+	timer := time.NewTimer(tidyEvery)
 	defer timer.Stop()
 	retry := worker.Backoff{First: firstRetry, Max: lastRetry}
 	for {
@@ -122,11 +115,12 @@ func (s *Store) checkpointLoop() {
 		if err == nil {
 			retry.Reset()
 		}
+		if err == nil && !again {
+			pause, err = s.tidy(s.ckpt.stop)
+		}
 		switch {
-		case err == nil && again:
-			timer.Reset(pause)
 		case err == nil:
-			s.trim(timer)
+			timer.Reset(pause)
 		case s.ckpt.stop.Err() != nil && (errors.Is(err, context.Canceled) || stuckKind(err) != fault.Other):
 			return // Close cancelled the checkpoint: the store has not failed
 		case stuckKind(err) == fault.NoSpace:
@@ -140,23 +134,6 @@ func (s *Store) checkpointLoop() {
 			s.fail(err)
 			return
 		}
-	}
-}
-
-// trim gives unused space of the tree back to the file system, unless another checkpoint waits. It
-// sets the timer for the next call.
-func (s *Store) trim(timer *time.Timer) {
-	s.mu.Lock()
-	busy := s.frozen != nil
-	s.mu.Unlock()
-	if busy {
-		return
-	}
-	quiet := time.Since(s.ckpt.finished)
-	if s.tree.Trim(quiet >= trimIdle) {
-		timer.Reset(trimPause)
-	} else if quiet < trimIdle {
-		timer.Reset(trimIdle - quiet)
 	}
 }
 
@@ -250,7 +227,6 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 	if err := s.removeOldGenerations(m.last); err != nil {
 		return err
 	}
-	s.ckpt.finished = time.Now()
 	s.counters.checkpoints.Add(1)
 	s.counters.checkpointNanos.Add(uint64(time.Since(start)))
 	s.log.Debug("checkpoint", logkey.LSN, m.last, logkey.Count, m.tree.Len(), logkey.Duration, time.Since(start))

@@ -44,8 +44,8 @@
 //     crash comes later, recovery starts from the new root and skips the records that the tree has.
 //  10. After another check of the owner's right, log segments whose records are all in the tree are
 //     recycled, and reads use the new tree instead of the frozen memtable. Files of older
-//     generations are removed. After a crash in between, the next owner does that. Last, the tree
-//     gives the space of unused pages back to the file system, unless the next checkpoint waits.
+//     generations are removed. After a crash in between, the next owner does that. Until the next
+//     checkpoint, the store gives unused space back to the file system (tidy.go).
 //
 // # A full file system
 //

@@ -373,6 +373,7 @@ func (o *Options) checkServed(prior *Manifest) error {
 // Call it before the service answers requests. Then every home that has served has a log, and
 // Options.Served can tell a lost log from an empty store.
 func (s *Store) Begin(ctx context.Context) error {
+	defer s.tidyIfCrowded()
 	if s.begun { // keep the segments: their records may still be needed for a salvage
 		return nil
 	}

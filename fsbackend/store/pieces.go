@@ -111,18 +111,29 @@ func (s *Store) usePiece() {
 }
 
 // freezeDeletions begins a checkpoint if the active memtable has deletions, so that their space
-// comes back while the reserve is missing. It does nothing while an update runs: the checkpointer
-// must not wait for the writer lock.
+// comes back while the reserve is missing.
 func (s *Store) freezeDeletions() {
+	s.mu.Lock()
+	deletions := s.active.deletions
+	s.mu.Unlock()
+	if deletions {
+		s.tryFreeze()
+	}
+}
+
+// tryFreeze begins a checkpoint if there is something to write. It returns false while an update
+// runs: the checkpointer must not wait for the writer lock.
+func (s *Store) tryFreeze() bool {
 	select {
 	case s.writer <- struct{}{}:
 		defer func() { <-s.writer }()
 	default:
-		return
+		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.frozen == nil && s.active.last != 0 && s.active.deletions && !s.closed {
+	if s.frozen == nil && s.active.last != 0 && !s.closed {
 		s.freezeLocked()
 	}
+	return true
 }

@@ -385,7 +385,7 @@ func TestTrimIdle(t *testing.T) {
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * trimIdle)
+		time.Sleep(2 * time.Minute)
 		if freed := full - fsys.Used(); freed < keys*1000 {
 			t.Errorf("%d KiB came back after %d of %d values of 1500 bytes were deleted", freed>>10, keys-10, keys)
 		}
