@@ -59,7 +59,7 @@ PACKAGED = $(shell awk '/^[0-9]/ && $$1 != "0.1.0" {print $$1 "=" $$2}' RELEASES
 RETRY = contrib/retry.sh
 
 .DEFAULT_GOAL := help
-.PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-backup bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
+.PHONY: help run program build test test-long skips hosts bench-age bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-backup bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
 .PHONY: seed download tools compile compile-race workflows stores one-client debian deb-test kubelet kubelet-tools
 
 help: ## this list
@@ -345,8 +345,15 @@ bench-slow: build ## requests on a mount whose reads take DELAYS (0s,5ms,20ms), 
 bench-transfers: build ## PUT and GET on one connection, on a mount whose reads, writes and syncs take DELAYS (0s,5ms,20ms, or none); ONLY=ROWS, OLD=FILE
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -transfers $(DELAYS) -rounds 5 -only '$(value ONLY)' $(if $(OLD),-against $(OLD))
 
-bench-space: build ## how fast the space of deleted objects comes back, with and without kill -9; OLD=FILE adds an older ostor
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -space 256 $(if $(OLD),-against $(OLD))
+AGE = $(BIN)/bench -bin $(BIN)/ostor -age -only "$(ONLY)" $(if $(OLD),-against $(OLD)) $(FLAGS)
+ON_FS = $(filter-out file,$(origin FS))
+bench-age: program $(if $(ON_FS),build-clusterfs) ## space after overwrites and deletions, how fast it returns, files after 500 restarts; ONLY=mixed,small,tiny,rate,restarts, OLD=FILE, FS=ceph|moosefs (needs 8 GB and 30 minutes)
+	@$(GO) build -o $(BIN)/ ./integration/bench
+	@$(if $(ON_FS),$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) \
+	  -command '$(AGE) -dir "$$DIR" -fs "$$SCRIPT"',$(AGE))
+
+bench-space: ONLY = rate
+bench-space: bench-age ## only how fast space returns
 
 bench-idle: build ## what the processes of an idle host cost in clusters of 2 to 2000 SERVICES
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -idle $(SERVICES) -time 20s -dir /dev/shm

@@ -1,156 +1,271 @@
 package main
 
 import (
-	"bytes"
-	"context"
-	"errors"
+	"cmp"
+	"flag"
 	"fmt"
-	"io"
-	"io/fs"
+	"math"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
-const watchDisk = 20 * time.Second
+// ageConfig has the flags of -age.
+type ageConfig struct {
+	on                     bool
+	objects, mib, restarts int
+}
 
-// measureSpace prints how fast the space of deleted objects comes back to the file system. Each row
-// uses a new directory: it writes objects, deletes two of three at random, and watches the disk.
-// Then it writes the deleted ones again. With "kill -9" the server is killed after the deletions,
-// and started again.
-func measureSpace(c config) error {
-	out := newTable("ostor\tobjects\tkill -9\tdeleted MiB\tdisk before\t20 s later\tMiB/s\twritten again")
-	c.extra += " --garbage-delay 500ms" // with a second or more, a new server first waits for gateways
-	for i, bin := range []string{c.against, c.bin} {
-		for _, size := range []int{4 << 10, 1 << 20} {
-			for _, kill := range []bool{false, true} {
-				if bin == "" {
-					continue
-				}
-				c.bin = bin
-				r, err := spaceRow(c, size, kill)
-				if err != nil {
-					return fmt.Errorf("%s, %d bytes, kill %v: %w", bin, size, kill, err)
-				}
-				out.row("%s\t%s\t%v\t%d\t%d\t%d\t%.1f\t%d", []string{"old", "new"}[i],
-					bytesName(size), kill, r.deleted>>20, r.full>>20, r.later>>20, r.rate/(1<<20), r.again>>20)
+func (a *ageConfig) addFlags() {
+	flag.BoolVar(&a.on, "age", false, "print the tables of an ageing store; -only chooses among mixed, small, tiny, "+
+		"rate and restarts")
+	flag.IntVar(&a.objects, "age-objects", 2000, "with -age: objects of mixed sizes, and a 25th of the small ones")
+	flag.IntVar(&a.mib, "space", 0, "`MIB` of large objects whose space comes back (4096); without -age, only that")
+	flag.IntVar(&a.restarts, "restarts", 500, "with -age: number of restarts")
+}
+
+// runAge prints what becomes of the space and the files of a store over time.
+func runAge(c config) error {
+	if !c.age.on {
+		c.only = "rate"
+	}
+	c.age.mib = cmp.Or(c.age.mib, 4096)
+	c.extra = "--garbage-delay 500ms " + c.extra // with a second or more, a new server first waits for gateways
+	for _, part := range []struct {
+		name string
+		run  func(config) error
+	}{
+		{"mixed", func(c config) error { return ageSpace(c, c.age.objects, 1<<10, 8<<20) }},
+		{"small", func(c config) error { return ageSpace(c, 25*c.age.objects, 4<<10, 4<<10) }},
+		{"tiny", func(c config) error { return ageSpace(c, 25*c.age.objects, 1<<10, 1<<10) }},
+		{"rate", ageRate},
+		{"restarts", ageRestarts},
+	} {
+		for _, bin := range []string{c.against, c.bin} {
+			if bin == "" || !wanted(c.only, part.name) {
+				continue
+			}
+			fmt.Printf("\n%s: %s\n", bin, part.name)
+			one := c
+			one.bin = bin
+			if err := part.run(one); err != nil {
+				return fmt.Errorf("%s: %w", part.name, err)
 			}
 		}
 	}
 	return nil
 }
 
-// spaceResult has bytes on the disk.
-type spaceResult struct {
-	deleted, full, later, again int64
-	rate                        float64 // per second, until nine tenths of the freed space were back
+// sizeBetween returns a size whose logarithm is evenly distributed.
+func sizeBetween(least, most int) int {
+	return int(float64(least) * math.Pow(float64(most)/float64(least), rand.Float64()))
 }
 
-func spaceRow(c config, size int, kill bool) (r spaceResult, err error) {
-	dir, err := os.MkdirTemp(c.mount, "ostor-bench-")
-	if err != nil {
-		return r, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	server, err := startIn(&c, dir, dir)
-	if err != nil {
-		return r, err
-	}
-	defer func() { server.Kill() }()
-	cl := newClient(c)
-	if err := createBucket(cl); err != nil {
-		return r, err
-	}
-
-	// 1. Write objects, and delete some.
-	body := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{1}).Read(body)
-	n := c.space << 20 / size
-	if err := prepare(cl, "/bench/", body, n); err != nil {
-		return r, err
-	}
-	if r.full, err = diskUse(dir); err != nil {
-		return r, err
-	}
-	rng := rand.New(rand.NewPCG(1, 2))
-	gone := rng.Perm(n)[:n*2/3]
-	r.deleted = int64(len(gone)) * int64(size)
-	for len(gone) > 0 {
-		some := gone[:min(1000, len(gone))]
-		gone = gone[len(some):]
-		var b bytes.Buffer
-		b.WriteString("<Delete><Quiet>true</Quiet>")
-		for _, i := range some {
-			fmt.Fprintf(&b, "<Object><Key>o%07d</Key></Object>", i)
+// ageSpace prints the space of a store beside its logs and reserves, after each step of its life.
+func ageSpace(c config, objects, least, most int) error {
+	out := newTable("                          after\tlive MiB\tspace/live\treached in s\twritten MiB")
+	return withAgedStore(c, objects, func(s *agedStore) error {
+		write := func(keys []int) error { return s.put(keys, func(int) int { return sizeBetween(least, most) }) }
+		restarts := func(stop syscall.Signal) func() error {
+			return func() error {
+				for range 2 {
+					if err := write(s.some(25)); err != nil {
+						return err
+					}
+					if err := s.restart(stop); err != nil {
+						return err
+					}
+				}
+				return nil
+			}
 		}
-		b.WriteString("</Delete>")
-		if _, err := cl.do(context.Background(), "POST", "/bench", "delete=", b.Bytes(), io.Discard); err != nil {
-			return r, err
+		overwrite := func() error {
+			peak := 0.0
+			for range 100 {
+				if err := write(s.some(1)); err != nil {
+					return err
+				}
+				u, err := s.use()
+				if err != nil {
+					return err
+				}
+				peak = max(peak, float64(u.data)/float64(s.live()))
+				time.Sleep(300 * time.Millisecond)
+			}
+			out.row("the peak of steady overwrites\t%d\t%.2f", s.live()>>20, peak)
+			return nil
 		}
-	}
-
-	// 2. Kill the server when it has freed the blocks.
-	if kill {
-		time.Sleep(3 * time.Second)
-		server.Kill()
-		next, err := startIn(&c, dir, dir)
-		if err != nil {
-			return r, err
-		}
-		server, cl = next, newClient(c)
-	}
-
-	// 3. Watch the disk.
-	begin := time.Now()
-	type sample struct {
-		at   time.Duration
-		used int64
-	}
-	var samples []sample
-	for time.Since(begin) < watchDisk {
-		used, err := diskUse(dir)
-		if err != nil {
-			return r, err
-		}
-		samples = append(samples, sample{time.Since(begin), used})
-		r.later = used
-		time.Sleep(100 * time.Millisecond)
-	}
-	for _, s := range samples {
-		if back := r.full - s.used; back > 0 && 10*back >= 9*(r.full-r.later) {
-			r.rate = float64(back) / s.at.Seconds()
-			break
-		}
-	}
-
-	// 4. Write as many objects again.
-	if err := prepare(cl, "/bench/again/", body, n*2/3); err != nil {
-		return r, err
-	}
-	time.Sleep(3 * time.Second)
-	r.again, err = diskUse(dir)
-	return r, err
-}
-
-// diskUse returns the space that the files of a directory take.
-func diskUse(dir string) (n int64, err error) {
-	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		info, err := d.Info()
-		if err != nil {
-			return err
-		}
-		if st, ok := info.Sys().(*syscall.Stat_t); ok {
-			n += st.Blocks * 512
+		for _, step := range []struct {
+			name string
+			do   func() error
+		}{
+			{"filling", func() error { return write(rand.Perm(objects)) }},
+			{"overwrites and 2 restarts", restarts(syscall.SIGTERM)},
+			{"overwrites and 2 kills", restarts(syscall.SIGKILL)},
+			{"steady overwrites", overwrite},
+			{"deleting 40 %", func() error { return s.remove(s.some(40)) }},
+			{"deleting 80 % of the rest", func() error { return s.remove(s.some(80)) }},
+		} {
+			if err := step.do(); err != nil {
+				return err
+			}
+			r, err := s.rest()
+			if err != nil {
+				return err
+			}
+			out.row("%s\t%d\t%.2f\t%.0f\t%.0f", step.name, s.live()>>20, float64(r.data)/float64(s.live()),
+				r.reached.Seconds(), r.written/(1<<20))
 		}
 		return nil
 	})
-	if errors.Is(err, fs.ErrNotExist) { // a file was removed meanwhile
-		return diskUse(dir)
+}
+
+// ageRate deletes two of three large objects at random. It prints how fast nine tenths of their
+// space come back, counted from the deletion, and which share of their rate clients keep meanwhile.
+func ageRate(c config) error {
+	out := newTable("objects\t    clients\tfreed MiB\tMiB/s\tclients keep")
+	for _, tc := range []struct {
+		size    int
+		clients row
+	}{
+		{16 << 20, row{}},
+		{1 << 20, row{}},
+		{16 << 20, row{op: "PUT", size: 4 << 10, conns: 16}},
+		{16 << 20, row{op: "PUT", size: 1 << 20, conns: 4}},
+		{16 << 20, row{op: "GET", size: 16 << 20, conns: 4, objects: 32}},
+	} {
+		n := c.age.mib << 20 / tc.size
+		err := withAgedStore(c, n, func(s *agedStore) error {
+			if err := s.put(rand.Perm(n), func(int) int { return tc.size }); err != nil {
+				return err
+			}
+			return s.rateRow(out, tc.size, &sideLoad{row: tc.clients})
+		})
+		if err != nil {
+			return err
+		}
 	}
-	return n, err
+	return nil
+}
+
+func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
+	for _, d := range []time.Duration{time.Second, 4 * time.Second} { // the first only warms up
+		clients.ops, clients.elapsed = 0, 0
+		if err := clients.run(s, d); err != nil {
+			return err
+		}
+	}
+	alone, gone := clients.rate(), s.some(67)
+	full, err := s.use()
+	if err != nil {
+		return err
+	}
+	if err := s.remove(gone); err != nil {
+		return err
+	}
+	clients.stored = 0
+	begin, freed, deleted := time.Now(), int64(0), int64(len(gone))*int64(size)
+	for freed < deleted/10*9 && time.Since(begin) < 30*time.Second {
+		if freed < deleted/20 { // the work has not begun
+			clients.ops, clients.elapsed = 0, 0
+		}
+		if err := clients.run(s, 250*time.Millisecond); err != nil {
+			return err
+		}
+		now, err := s.use()
+		if err != nil {
+			return err
+		}
+		freed = full.data + clients.stored - now.data
+	}
+	name, kept := "none", "-"
+	if clients.op != "" {
+		name, kept = clients.name(), fmt.Sprintf("%.2f", clients.rate()/alone)
+	}
+	out.row("%s\t%s\t%d\t%.0f\t%s", bytesName(size), name, freed>>20, float64(freed>>20)/time.Since(begin).Seconds(),
+		kept)
+	return nil
+}
+
+// sideLoad is clients that work while space comes back. Without an operation there are none.
+type sideLoad struct {
+	row
+	ops, stored int64
+	elapsed     time.Duration
+}
+
+func (l *sideLoad) run(s *agedStore, d time.Duration) error {
+	if l.op == "" {
+		time.Sleep(d)
+		return nil
+	}
+	l.time = d
+	r, err := measure(s.c, s.cl, l.row)
+	if err != nil {
+		return err
+	}
+	l.round, l.warm = l.round+1, true
+	l.ops, l.stored, l.elapsed = l.ops+r.ops, l.stored+r.stored, l.elapsed+r.elapsed
+	return nil
+}
+
+func (l *sideLoad) rate() float64 { return float64(l.ops) / l.elapsed.Seconds() }
+
+// ageRestarts compares stores that got four objects before each restart with one that got the same
+// objects at once.
+func ageRestarts(c config) error {
+	out := newTable("restarts\t   stop by\tfiles at once\tfiles when idle\tMiB\tstart ms\tits CPU ms")
+	sizes := make([]int, 4*(c.age.restarts+1))
+	for i := range sizes {
+		sizes[i] = sizeBetween(1<<10, 1<<20)
+	}
+	for _, stop := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		for _, lives := range []int{1, c.age.restarts + 1} {
+			err := withAgedStore(c, len(sizes), func(s *agedStore) error {
+				keys, each := rand.Perm(len(sizes)), len(sizes)/lives
+				for i := range lives {
+					if i > 0 {
+						if err := s.restart(stop); err != nil {
+							return err
+						}
+					}
+					if err := s.put(keys[i*each:][:each], func(key int) int { return sizes[key] }); err != nil {
+						return err
+					}
+				}
+				return s.restartRow(out, lives-1, stop)
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *agedStore) restartRow(out table, restarts int, stop syscall.Signal) error {
+	atOnce, err := s.use()
+	if err != nil {
+		return err
+	}
+	idle, err := s.rest()
+	if err != nil {
+		return err
+	}
+	var took, cpu []time.Duration
+	for range 5 {
+		if err := s.restart(stop); err != nil {
+			return err
+		}
+		used, err := cpuOf(s.c.pids)
+		if err != nil {
+			return err
+		}
+		took, cpu = append(took, s.started), append(cpu, used)
+	}
+	out.row("%d\t%s\t%d\t%d\t%d\t%d\t%d", restarts, unix.SignalName(stop), atOnce.files, idle.files, idle.all>>20,
+		median(took).Milliseconds(), median(cpu).Milliseconds())
+	return nil
 }

@@ -6,7 +6,7 @@
 // clock, and the counters are from its metrics. With -endpoint it measures a server that is already
 // running, and -pid gives its CPU time.
 //
-// With -space it measures how fast the space of deleted objects comes back. With -transfers it
+// With -age it measures the space and the files of a store that grows older. With -transfers it
 // measures uploads and downloads on one connection. With -peers it measures ostor beside MinIO,
 // SeaweedFS, Garage and nginx, or with -fs on a cluster file system beside Ceph's gateway. With
 // -backup it measures backups with contents. With -hashes and -buckets it compares a large store
@@ -49,7 +49,7 @@ type config struct {
 	randomETags                                  bool
 	// > 0: print the table of large buckets, with this number of names in each
 	names int
-	space int    // > 0: print the table of freed space, with this many MiB of objects
+	age   ageConfig
 	idle  string // print the table of idle clusters, with these numbers of services
 	here  int    // services on the measured host of an idle cluster, at most
 	check string // print the table of checks, with these numbers of objects
@@ -88,7 +88,7 @@ func main() {
 	flag.StringVar(&c.extra, "serve", "", "more arguments for ostor serve, separated by blanks")
 	flag.BoolVar(&c.randomETags, "random-etags", false, "create the bucket with the tag ostor:etag=random")
 	flag.IntVar(&c.names, "names", 0, "print the table of large buckets instead, with this many names in each")
-	flag.IntVar(&c.space, "space", 0, "print the table of freed space instead, with this many `MIB` of objects")
+	c.age.addFlags()
 	flag.StringVar(&c.idle, "idle", "", "print the cost of an idle host in clusters with these `numbers` of services")
 	flag.IntVar(&c.here, "here", 20, "with -idle: at most this many of the services run on the host")
 	flag.StringVar(&c.check, "check", "", "print the cost of fsck and inspect check with these `numbers` of objects")
@@ -144,8 +144,8 @@ func run(c config) error {
 	if c.transfers != "" {
 		return interruptibly(c, runTransfers)
 	}
-	if c.space > 0 {
-		return measureSpace(c)
+	if c.age.on || c.age.mib > 0 {
+		return interruptibly(c, runAge)
 	}
 	if c.processes {
 		return compareProcesses(c)

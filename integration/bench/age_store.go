@@ -1,0 +1,203 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// agedStore is a running store whose objects are known.
+type agedStore struct {
+	c       config
+	host    string // directory of the host's own files
+	server  *harness.Process
+	started time.Duration // how long its start took
+	cl      *client
+	sizes   []int // by key; 0 = no object
+	content []byte
+}
+
+// withAgedStore calls f with a new store for so many keys. At the end it reads all objects.
+func withAgedStore(c config, keys int, f func(*agedStore) error) (err error) {
+	s := &agedStore{c: c, sizes: make([]int, keys), content: randomBytes(16<<20 + keys)}
+	if s.host, err = os.MkdirTemp("", "ostor-bench-"); err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(s.host) }()
+	if s.c.dir, err = os.MkdirTemp(c.mount, "ostor-bench-"); err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(s.c.dir) }()
+	if err := s.start(); err != nil {
+		return err
+	}
+	defer func() { s.server.Kill() }()
+	if err := createBucket(s.cl); err != nil {
+		return err
+	}
+	if err := f(s); err != nil {
+		return err
+	}
+	return s.verify()
+}
+
+func (s *agedStore) start() error {
+	begin := time.Now()
+	server, err := startIn(&s.c, s.c.dir, s.host)
+	if err == nil {
+		s.server, s.started, s.cl = server, time.Since(begin), newClient(s.c)
+	}
+	return err
+}
+
+func (s *agedStore) restart(stop syscall.Signal) error {
+	if stop == syscall.SIGKILL {
+		s.server.Kill()
+	} else if err := s.server.Stop(stop, patience); err != nil {
+		return err
+	}
+	return s.start()
+}
+
+func (s *agedStore) body(key int) []byte { return s.content[key:][:s.sizes[key]] }
+
+func (s *agedStore) put(keys []int, size func(key int) int) error {
+	return parallel(8, len(keys), func(i int) error {
+		key := keys[i]
+		s.sizes[key] = size(key)
+		_, err := s.cl.do(context.Background(), "PUT", objectPath("/bench/", int64(key)), "", s.body(key), io.Discard)
+		return err
+	})
+}
+
+func (s *agedStore) remove(keys []int) error {
+	for some := range slices.Chunk(keys, 1000) {
+		b := []byte("<Delete><Quiet>true</Quiet>")
+		for _, key := range some {
+			b, s.sizes[key] = fmt.Appendf(b, "<Object><Key>%s</Key></Object>", objectPath("", int64(key))), 0
+		}
+		b = append(b, "</Delete>"...)
+		if _, err := s.cl.do(context.Background(), "POST", "/bench", "delete=", b, io.Discard); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *agedStore) verify() error {
+	keys := s.some(100)
+	return parallel(4, len(keys), func(i int) error {
+		var got bytes.Buffer
+		path, want := objectPath("/bench/", int64(keys[i])), s.body(keys[i])
+		if err := s.cl.get(context.Background(), path, len(want), &got); err != nil {
+			return err
+		}
+		if !bytes.Equal(got.Bytes(), want) {
+			return fmt.Errorf("%s has other bytes than were written", path)
+		}
+		return nil
+	})
+}
+
+// some returns the keys of a random share of the objects.
+func (s *agedStore) some(percent int) []int {
+	keys := slices.DeleteFunc(rand.Perm(len(s.sizes)), func(key int) bool { return s.sizes[key] == 0 })
+	return keys[:len(keys)*percent/100]
+}
+
+func (s *agedStore) live() (bytes int64) {
+	for _, size := range s.sizes {
+		bytes += int64(size)
+	}
+	return bytes
+}
+
+// rested is what an idle store has come to.
+type rested struct {
+	dirUse
+	reached time.Duration // when its space last changed by a hundredth
+	written float64       // bytes
+}
+
+// rest leaves the store idle for two minutes, or until its space has not changed for 50 s.
+func (s *agedStore) rest() (r rested, err error) {
+	before, err := sample(s.c)
+	if err != nil {
+		return r, err
+	}
+	var level int64
+	for begin := time.Now(); time.Since(begin) < min(r.reached+50*time.Second, 2*time.Minute); {
+		if r.dirUse, err = s.use(); err != nil {
+			return r, err
+		}
+		if max(r.data-level, level-r.data) > level/100 {
+			level, r.reached = r.data, time.Since(begin)
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-s.c.interrupted:
+			return r, errInterrupted
+		}
+	}
+	after, err := sample(s.c)
+	r.written = after.written - before.written
+	return r, err
+}
+
+// use returns what the store takes. The files of CephFS do not show their holes, so there it asks
+// the whole file system, which has nothing else.
+func (s *agedStore) use() (dirUse, error) {
+	u, err := useOf(s.c.dir)
+	if err != nil || filepath.Base(string(s.c.fs)) != "ceph.sh" {
+		return u, err
+	}
+	var st syscall.Statfs_t
+	err = syscall.Statfs(s.c.dir, &st)
+	holes := u.all - int64(st.Blocks-st.Bfree)*int64(st.Bsize) //nolint:unconvert // Bsize differs between systems
+	return dirUse{u.all - holes, u.data - holes, u.files}, err
+}
+
+// dirUse is what a directory takes.
+type dirUse struct {
+	all, data int64 // bytes; data is without logs and reserves
+	files     int   // with directories
+}
+
+func useOf(dir string) (u dirUse, err error) {
+	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		var st syscall.Stat_t
+		if err == nil {
+			err = syscall.Lstat(path, &st)
+		}
+		if err != nil {
+			if path != dir && errors.Is(err, fs.ErrNotExist) { // it was removed meanwhile
+				return nil
+			}
+			return err
+		}
+		u.all, u.files = u.all+st.Blocks*512, u.files+1
+		if d.Name() != "reserve" && !strings.HasPrefix(d.Name(), "log-") {
+			u.data += st.Blocks * 512
+		}
+		return nil
+	})
+	return u, err
+}
+
+// diskUse returns the space that the files of a directory take.
+func diskUse(dir string) (int64, error) {
+	u, err := useOf(dir)
+	return u.all, err
+}
