@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"runtime"
@@ -18,6 +19,7 @@ type Inspected struct {
 	Block  uint32
 	Header Header // zero if the header is damaged
 	Err    error  // a *fault.Corruption if the header or the payload is damaged, fault.ErrNewer, or nil
+	Blank  bool   // Err is for a payload of which no byte is left, as in a free block whose space was given back
 }
 
 // Inspect reads one pool file, without any other file, and calls fn for every block that was ever
@@ -173,6 +175,7 @@ func inspectBlock(h fsbackend.File, sys System, a Addr, b []byte, payload bool) 
 	for _, readAt := range [...]fsbackend.ReadFunc{fsbackend.File.ReadUncachedAt, fsbackend.File.ReadAt} {
 		short, err := readFull(h, readAt, data, off)
 		sum := checksum.CRC32C(data)
+		in.Blank = err == nil && bytes.Count(data, []byte{0}) == len(data)
 		switch {
 		case err != nil:
 			corrupt(off, "payload", "to be read", err.Error())
@@ -181,7 +184,7 @@ func inspectBlock(h fsbackend.File, sys System, a Addr, b []byte, payload bool) 
 		case sum != in.Header.CRC:
 			corrupt(off, "payload", fmt.Sprintf("crc %08x", in.Header.CRC), fmt.Sprintf("crc %08x", sum))
 		default:
-			in.Err = nil
+			in.Err, in.Blank = nil, false
 			return in, true
 		}
 	}

@@ -62,7 +62,7 @@ moved since the backup, for example to another storage class.
 Names that were created after the backup are gone. Names that were deleted after the backup return,
 but their contents may have been freed, which happens a minute after a deletion (--garbage-delay).
 Therefore run ostor ctl fsck --rebuild before you start any service. It recovers contents whose
-blocks were not reused, and lists the names whose contents are lost. It also finds moved objects
+blocks are still there, and lists the names whose contents are lost. It also finds moved objects
 that restore missed because it could not open all services.
 
 After the restore, ostor frees no contents that a newer copy of the names might need, so the volume

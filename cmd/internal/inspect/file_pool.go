@@ -47,15 +47,18 @@ func (in *inspector) pool(f *file) error {
 		field{"block_bytes", sys.File.Pool.BlockBytes()}, field{"blocks", sys.Geometry.Blocks()},
 		field{"blocks_per_region", sys.Geometry.BlocksPerRegion}, field{"regions", sys.Geometry.Regions},
 		field{"created_ms", sys.CreatedMs}, crcField(binary.LittleEndian.Uint32(b[pools.SystemBytes-4:])))
-	free := 0
+	free, blank := 0, 0
 	var seen bitmap
 	left := slices.Clone(blocks.owners) // without the headers that were found
 	_, err = pools.Inspect(in.ctx, f.fs, name, true, func(x pools.Inspected) error {
 		seen.set(x.Block)
 		if x.Err != nil {
-			if known && !blocks.written(x.Block) && !fault.IsNewer(x.Err) {
+			switch {
+			case known && !blocks.written(x.Block) && !fault.IsNewer(x.Err):
 				free++
-			} else {
+			case !known && x.Blank:
+				blank++
+			default:
 				in.failed(f.base(), f.abs, "block", x.Err)
 			}
 			return nil
@@ -90,6 +93,10 @@ func (in *inspector) pool(f *file) error {
 		if err := in.wrongOwners(f, sys, name, differing); err != nil {
 			return err
 		}
+	}
+	if blank > 0 {
+		in.note(f.abs, 0, fmt.Sprintf("%s without any payload, as after a deletion: only a check of the whole "+
+			"service shows whether an object needs them", parse.FormatCount(blank, "block")))
 	}
 	if free > 0 {
 		in.note(f.abs, 0, fmt.Sprintf("%s without an object and without a valid payload: this is no damage",

@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/btree"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/storetest"
+	"ostor/pools"
 	"ostor/internal/text/escape"
 )
 
@@ -302,5 +303,31 @@ func TestForeignText(t *testing.T) {
 	line := strings.TrimSuffix(b.String(), "\n")
 	if !strings.Contains(line, escape.Line(evil)) || strings.ContainsAny(line, "\x1b\n") {
 		t.Errorf("printed %q", line)
+	}
+}
+
+// TestBlankBlocks cuts a pool file behind its headers. Only its service knows that this is damage.
+func TestBlankBlocks(t *testing.T) {
+	t.Parallel()
+	dir := storetest.Copy(t)
+	name, alone := storetest.First(t, dir, "services/"+osID+"/gen/*/pool-*"), filepath.Join(t.TempDir(), "pool")
+	b, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sys, err := pools.DecodeSystem(b[:pools.SystemBytes])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, to := range []string{name, alone} {
+		if err := os.WriteFile(to, b[:sys.Geometry.BlockOffset(sys.File.Pool, 0)], 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, err := run(t, check, alone); err != nil || !strings.Contains(out, "without any payload") {
+		t.Errorf("the file by itself: %v\n%s", err, out)
+	}
+	if out, err := run(t, check, dir); err == nil || !strings.Contains(out, " DAMAGE ") {
+		t.Errorf("the file in its service: %v\n%s", err, out)
 	}
 }
