@@ -59,9 +59,22 @@ func (s *Server) emptyHomeRegion(ctx context.Context) (found bool, err error) {
 			return a, nil
 		})
 		s.pools.EndDrain(region)
+		if err == nil && s.isStuck(region) && k.BlockBytes() <= MaxSmallBytes {
+			err = s.sweepForMove(ctx)
+		}
 		return true, err
 	}
 	return false, nil
+}
+
+// sweepForMove writes the pending payloads to their blocks. Until then no header says whose these
+// blocks are, so one of them can keep a whole file from shrinking.
+func (s *Server) sweepForMove(ctx context.Context) error {
+	if time.Since(s.janitor.swept) < 2*minStuck {
+		return nil
+	}
+	s.janitor.swept = time.Now()
+	return s.store.Checkpoint(ctx)
 }
 
 // emptyOldRegion empties a region of an earlier generation, into files of the home generation.

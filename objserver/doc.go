@@ -43,8 +43,8 @@
 //
 // From Open to Close (jobs.go):
 //
-//   - the janitor moves objects out of old and sparse places, unlinks empty files and frees the
-//     space of empty regions, and of all free blocks on a full file system (janitor.go)
+//   - the janitor gives the space of free blocks and empty files back, and moves objects where
+//     that is needed for it (janitor.go)
 //   - the orphan search looks for objects without a name, if the name servers are known
 //     (orphans.go)
 //   - the scrub verifies all objects (scrubber.go)

@@ -40,6 +40,7 @@ type janitor struct {
 	payloadsMoved bool             // all pending payloads of earlier generations were looked at
 	payloadsFrom  []byte           // key of the next one
 	aged          time.Time        // last call of Pools.Age
+	swept         time.Time        // last checkpoint of sweepForMove
 	changes       int64            // blocks freed and objects created until the start of the last round
 	quiet         int              // rounds in a row that found nothing to do, and before which nothing changed
 	old           []pools.RegionID // regions of earlier generations to be emptied

@@ -2,9 +2,13 @@ package objserver
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
@@ -95,6 +99,28 @@ func testIdleSpace(t *testing.T, kind holeKind, killed bool, percent int) {
 		wantBytes(t, s, id, content(size, size))
 	}
 	check(t, s)
+}
+
+// TestPendingPayloadAtTheEnd checks that a file shrinks although its last block is not written yet.
+func TestPendingPayloadAtTheEnd(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const size = 64 << 10
+		mount := noHoles.mount(newFS(t))
+		opts := spaceOptions(mount, 1)
+		opts.JanitorEvery = 0
+		s := openChecked(t, opts)
+		gone := slices.Collect(maps.Keys(keepSome(t, s, 40, size, func() bool { return true })))
+		last := create(t, s, content(1, size))
+		if err := s.DeleteObjects(t.Context(), gone); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if got := poolBytes(t, mount); got > 3*size {
+			t.Errorf("the file has %d blocks for one object", got/size)
+		}
+		wantBytes(t, s, last, content(1, size))
+	})
 }
 
 // TestFilesAfterManyKills checks that the files of killed servers are merged.

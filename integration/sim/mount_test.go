@@ -508,6 +508,9 @@ func (f *simFile) Allocate(off, length int64) error {
 }
 
 func (f *simFile) PunchHole(off, length int64) error {
+	if f.m.p.w.seed%3 == 0 { // so that the janitor moves objects and truncates files
+		return fault.New(fault.NotSupported, "this mount has no holes")
+	}
 	return f.m.change(func() error {
 		return f.at(func() error {
 			f.m.p.h.cache.Drop(f.id, off, length)
