@@ -10,6 +10,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/base/setsum"
+	"ostor/internal/base/turns"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/nameserver/internal/table"
@@ -50,6 +51,11 @@ func (s *Server) Check(ctx context.Context) error {
 	defer cancel()
 	storeErr := make(chan error, 1)
 	go func() { storeErr <- s.store.Check(ctx) }()
+	err := s.checkTables(ctx)
+	return cmp.Or(<-storeErr, err) // a damaged page explains the rest
+}
+
+func (s *Server) checkTables(ctx context.Context) error {
 	err := s.view(func(snap *store.Snapshot) error {
 		err := newChecker(ctx, s, snap).run()
 		if errors.Is(err, fault.Corrupt) {
@@ -57,10 +63,10 @@ func (s *Server) Check(ctx context.Context) error {
 		}
 		return err
 	})
-	if err == nil {
-		err = s.checkGuards(ctx)
+	if err != nil {
+		return err
 	}
-	return cmp.Or(<-storeErr, err) // a damaged page explains the rest
+	return s.checkGuards(ctx)
 }
 
 // checker checks one snapshot. The references of names and the link index come in different orders,
@@ -190,7 +196,7 @@ func violated(invariant int, format string, args ...any) error {
 // scan calls fn for every entry whose key begins with prefix, in order. It is for small tables.
 func (c *checker) scan(prefix []byte, fn func(k, v []byte) error) error {
 	return scan(c.snap, prefix, func(k, v []byte) error {
-		if err := c.ctx.Err(); err != nil {
+		if err := turns.Wait(c.ctx, 1); err != nil {
 			return err
 		}
 		return fn(k, v)
@@ -215,7 +221,7 @@ func (c *checker) eachRange(tag byte, fn func(it *store.Iter, next func() bool) 
 	each := func(ctx context.Context, it *store.Iter) error {
 		canceled := cancelCheck{ctx: ctx}
 		next := func() bool {
-			for canceled.err() == nil && it.Next() {
+			for canceled.err() == nil && it.Next() && turns.Wait(ctx, 1) == nil {
 				if !c.isAway(it.Key(), it.Value()) {
 					return true
 				}

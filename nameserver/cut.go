@@ -21,7 +21,8 @@ import (
 //     object that a snapshot refers to joins the queue later.
 //  3. A pause and a cut end by themselves, so a backup that dies holds nothing for long.
 type cut struct {
-	life *time.Timer
+	life     *time.Timer
+	forCheck bool // no later cut continues it, so it leaves the journal alone
 
 	mu      sync.RWMutex // held for reading while the snapshot is used
 	ended   bool
@@ -50,11 +51,14 @@ var (
 func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.CutReply, err error) {
 	reply.Requests = s.counters.keyRequests.Load()
 	err = s.view(func(*store.Snapshot) error { // keeps Close away, and checks the lease
+		if r.Step == cluster.CutOpenForCheck {
+			return s.cuts.add(r)
+		}
 		if r.Step == cluster.CutOpen {
 			if err := s.journal.start(ctx, s.store); err != nil {
 				return err
 			}
-			return s.cuts.add(r.ID)
+			return s.cuts.add(r)
 		}
 		c, err := s.cuts.use(r.ID)
 		if err != nil {
@@ -64,7 +68,7 @@ func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.C
 		case cluster.CutPause:
 			err = c.pause(ctx, s.store, min(r.Pause, cluster.MaxCutPause))
 		case cluster.CutTake:
-			if reply.Taken, err = s.takeCut(c, r.Since); err == nil {
+			if reply.Taken, err = s.takeCut(c, r.Since); err == nil && !c.forCheck {
 				s.journal.anchor(ctx, s.store)
 			}
 		case cluster.CutClose:
@@ -111,7 +115,9 @@ func (s *Server) takeCut(c *cut, since cluster.CutMark) (t *cluster.TakenCut, er
 		return nil, errCutLate
 	}
 	t = &cluster.TakenCut{}
-	t.Mark, c.changed, t.Continues = s.journal.between(since, c.snap.LSN())
+	if !c.forCheck {
+		t.Mark, c.changed, t.Continues = s.journal.between(since, c.snap.LSN())
+	}
 	if t.OwnRecords, err = s.member.AnsweredIn(c.snap); err != nil {
 		return nil, err
 	}
@@ -132,7 +138,8 @@ func (s *Server) takeCut(c *cut, since cluster.CutMark) (t *cluster.TakenCut, er
 	return t, nil
 }
 
-func (t *cutTable) add(id cluster.CutID) error {
+func (t *cutTable) add(r cluster.CutRequest) error {
+	id := r.ID
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.open) >= maxCuts || t.open[id] != nil {
@@ -141,7 +148,8 @@ func (t *cutTable) add(id cluster.CutID) error {
 	if t.open == nil {
 		t.open = map[cluster.CutID]*cut{}
 	}
-	t.open[id] = &cut{life: time.AfterFunc(cluster.CutLife, func() { t.end(id) })}
+	t.open[id] = &cut{forCheck: r.Step == cluster.CutOpenForCheck,
+		life: time.AfterFunc(cluster.CutLife, func() { t.end(id) })}
 	return nil
 }
 

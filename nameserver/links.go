@@ -167,7 +167,7 @@ func (s *Server) EachLink(ctx context.Context,
 	fn func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error) error {
 	return s.view(func(snap *store.Snapshot) error {
 		for _, tag := range referenceTables {
-			links := func(ctx context.Context, it *store.Iter) error { return s.linksOf(ctx, snap, it, tag, fn) }
+			links := func(ctx context.Context, it *store.Iter) error { return s.linksOf(ctx, snap, it, it.Next, fn) }
 			err := snap.EachRange(ctx, []byte{tag}, []byte{tag + 1}, 0, links)
 			if err != nil {
 				return err
@@ -177,17 +177,18 @@ func (s *Server) EachLink(ctx context.Context,
 	})
 }
 
-// linksOf is EachLink for a range of one table.
-func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.Iter, tag byte,
+// linksOf is EachLink for a range of one table. next moves the iterator.
+func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.Iter, next func() bool,
 	fn func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error) error {
 	canceled := cancelCheck{ctx: ctx}
 	var upload []byte // store key of the upload of the last part
 	running := false  // that upload has not ended
 	encrypted := false
-	for it.Next() {
+	for next() {
 		if err := canceled.err(); err != nil {
 			return err
 		}
+		tag := it.Key()[0]
 		bucket, key, rest, ok := table.SplitName(it.Key())
 		if !ok {
 			continue

@@ -13,6 +13,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/store"
+	"ostor/internal/base/turns"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -57,6 +58,8 @@ type Server struct {
 	readers *semaphore.Weighted
 
 	counters counters
+
+	checks turns.Table[cluster.CheckPartRequest, []error]
 }
 
 var _ cluster.NameServer = (*Server)(nil)

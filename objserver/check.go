@@ -1,6 +1,7 @@
 package objserver
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/fsbackend/store"
+	"ostor/internal/base/turns"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
@@ -97,6 +99,8 @@ type checker struct {
 	payloads    bool // read and verify payloads, too
 	allSuspects bool // go on examining suspects when maxProblems are known
 
+	from, to *pools.RegionID // only the regions in [from, to) are added up; nil = no limit
+
 	// Sums over the object records, to be compared with other records.
 	regions       *regionSums
 	pending       atomic.Int64 // pending payloads
@@ -149,6 +153,11 @@ func (c *checker) run(ctx context.Context) error {
 			return err
 		}
 	}
+	return c.checkOtherRecords()
+}
+
+// checkOtherRecords compares the other records with the sums of checkObjects.
+func (c *checker) checkOtherRecords() error {
 	for _, step := range []func() error{c.checkRegions, c.checkTrash, c.checkPending, c.checkCloneKeys} {
 		if err := step(); err != nil {
 			return err
@@ -199,11 +208,22 @@ func (c *checker) eachObject(ctx context.Context, fn func(key, value []byte) err
 
 // interrupted returns an error when the check must end.
 func (c *checker) interrupted(ctx context.Context) error {
-	if n := c.s.pools.Deferred(); n > maxDeferred {
+	if n := c.s.pools.Deferred(); c.blocks && n > maxDeferred {
 		return fault.New(fault.Unavailable,
 			"objserver: check: clients have deleted %d blocks meanwhile, which must be reused now: try again later", n)
 	}
+	if err := turns.Wait(ctx, 1); err != nil {
+		return err
+	}
 	return c.s.interrupted(ctx)
+}
+
+func (c *checker) hasRegion(id pools.RegionID) bool {
+	before := func(limit *pools.RegionID) bool {
+		var a, b [regionKeyBytes]byte
+		return bytes.Compare(appendRegionKey(a[:0], id), appendRegionKey(b[:0], *limit)) < 0
+	}
+	return (c.from == nil || !before(c.from)) && (c.to == nil || before(c.to))
 }
 
 // decode decodes an object record and reads its continuations.
@@ -254,6 +274,9 @@ func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool
 			c.reportf(fault.Corrupt, "block %d of object %v with %d bytes is in %v", i, id, o.head.Size, e.Addr.Pool)
 		}
 		if e.isFreed() {
+			continue
+		}
+		if region, _, err := c.regions.pools.Region(e.Addr); err == nil && !c.hasRegion(region) {
 			continue
 		}
 		var want *pools.Header
@@ -485,6 +508,9 @@ func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) e
 func (c *checker) checkRegions() error {
 	var failed error
 	for id, got := range regionRecords(c.sn, &failed) {
+		if !c.hasRegion(id) {
+			continue
+		}
 		want := c.regions.regions[id]
 		if want == nil {
 			c.reportf(fault.Corrupt, "region %v/%d: %d blocks are in use, but belong to no object",

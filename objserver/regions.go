@@ -145,7 +145,7 @@ func (b *regionBatch) flush() {
 // headers that the blocks should have with those that they have. A region needs about 300 bytes,
 // and two bits for each block. It is safe for concurrent use.
 type regionSums struct {
-	pools *pools.Pools
+	pools pools.Layout
 	seed  maphash.Seed
 
 	mu      sync.RWMutex

@@ -99,7 +99,7 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 			return err
 		}
 		after = ids[len(ids)-1]
-		errs, err := p.scrubSmall(ctx, small)
+		errs, err := p.withBlocks(ctx, small, p.scrubTogether)
 		if err != nil {
 			return err
 		}
@@ -196,10 +196,11 @@ type scrubbedBlock struct {
 	extent
 }
 
-// scrubSmall verifies small objects together, in the order of their blocks. It returns an error for
+// withBlocks pins objects, and calls verify with all their blocks in order. It returns an error for
 // each object, or nil. It ignores objects that are deleted or moved meanwhile. err is not nil if
 // the scrub must end.
-func (p *scrubber) scrubSmall(ctx context.Context, ids []cluster.ObjectID) (errs []error, err error) {
+func (p *scrubber) withBlocks(ctx context.Context, ids []cluster.ObjectID,
+	verify func(context.Context, []scrubbedBlock, []error) error) (errs []error, err error) {
 	s := p.s
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -211,7 +212,7 @@ func (p *scrubber) scrubSmall(ctx context.Context, ids []cluster.ObjectID) (errs
 	}
 	errs = make([]error, len(ids))
 	var blocks []scrubbedBlock
-	_ = s.store.View(func(sn *store.Snapshot) error {
+	err = s.store.View(func(sn *store.Snapshot) error {
 		for n, id := range ids {
 			var list []scrubbedBlock
 			list, errs[n] = p.blocksOf(sn, id, n)
@@ -219,8 +220,11 @@ func (p *scrubber) scrubSmall(ctx context.Context, ids []cluster.ObjectID) (errs
 		}
 		return nil
 	})
+	if err != nil {
+		return nil, err
+	}
 	slices.SortFunc(blocks, func(a, b scrubbedBlock) int { return a.Addr.Compare(b.Addr) })
-	return errs, p.scrubTogether(ctx, blocks, errs)
+	return errs, verify(ctx, blocks, errs)
 }
 
 // blocksOf returns the blocks of object number n. If the payload is pending, it verifies the

@@ -14,6 +14,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/store"
+	"ostor/internal/base/turns"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -146,6 +147,8 @@ type Server struct {
 	pinLonger          time.Duration // tests add this to pinFor
 	objects, liveBytes atomic.Int64  // sums over the region records
 	n                  counters
+
+	checks turns.Table[cluster.CheckPartRequest, []error]
 }
 
 // Open recovers the object server in opts.Dir, and starts to serve. opts.Owner has claimed the

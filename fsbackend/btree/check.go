@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/internal/base/invariant"
+	"ostor/internal/base/turns"
 	"ostor/internal/fault"
 )
 
@@ -207,6 +208,9 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 			}
 		}
 		return nil
+	}
+	if err := turns.Wait(ctx, len(items)); err != nil {
+		return err
 	}
 	return c.leaf(p, items)
 }

@@ -48,6 +48,8 @@ const (
 	CutTake  CutStep = 3
 	CutRenew CutStep = 4
 	CutClose CutStep = 5
+
+	CutOpenForCheck CutStep = 6 // CutOpen for a cut that no later one continues, so it needs no journal
 )
 
 // CutRequest is the request of Cut.

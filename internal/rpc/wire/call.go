@@ -200,6 +200,8 @@ func serveName(ctx context.Context, srv cluster.NameServer, op uint16, request, 
 	switch s := operations[op].server.(type) {
 	case server[cluster.NameServer]:
 		return s.serve(ctx, srv, request, reply)
+	case server[any]:
+		return s.serve(ctx, srv, request, reply)
 	case server[cluster.Records]:
 		return s.serve(ctx, srv, request, reply)
 	}
@@ -210,7 +212,10 @@ func serveName(ctx context.Context, srv cluster.NameServer, op uint16, request, 
 // read from and written to data.
 func ServeObject(ctx context.Context, srv cluster.ObjectServer, data Data, op uint16, request, reply []byte) (
 	[]byte, error) {
-	if s, ok := operations[op].server.(server[objectServer]); ok {
+	switch s := operations[op].server.(type) {
+	case server[any]:
+		return s.serve(ctx, srv, request, reply)
+	case server[objectServer]:
 		return s.serve(ctx, objectServer{srv, data}, request, reply)
 	}
 	return reply, fault.New(fault.NotSupported, "an object server does not know operation %d (%s)", op, OpName(op))

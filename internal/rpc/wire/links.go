@@ -59,16 +59,16 @@ func (s NameServer) ListLinks(ctx context.Context, server cluster.ServiceID, aft
 	return listLinks.send(ctx, s.To, linkRange{server, after, last})
 }
 
+func linkHolder(c *codec, v *cluster.LinkHolder) {
+	id(c, &v.Object)
+	u64(c, &v.Bucket)
+	c.string(&v.Key)
+	version(c, &v.Version)
+	u32(c, &v.Part)
+}
+
 var findLinks = newCall(32, "FIND_LINKS", idempotent, linksFields,
-	func(c *codec, v *[]cluster.LinkHolder) {
-		list(c, v, func(c *codec, v *cluster.LinkHolder) {
-			id(c, &v.Object)
-			u64(c, &v.Bucket)
-			c.string(&v.Key)
-			version(c, &v.Version)
-			u32(c, &v.Part)
-		})
-	},
+	func(c *codec, v *[]cluster.LinkHolder) { list(c, v, linkHolder) },
 	func(srv cluster.NameServer, ctx context.Context, r linksRequest) ([]cluster.LinkHolder, error) {
 		return srv.FindLinks(ctx, r.Server, r.Objects)
 	})

@@ -1,0 +1,75 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"time"
+
+	"ostor/fsbackend/btree"
+	"ostor/internal/base/pause"
+	"ostor/internal/fault"
+)
+
+// CheckFiles verifies the files that the next start would read: the manifest, the log, and each
+// page of the tree. It opens them anew, so it also notices a file that has lost its name. Other
+// calls may run at the same time. err is a failure of the check itself.
+func (s *Store) CheckFiles(ctx context.Context) (damage []error, err error) {
+	if damage, err = s.checkLog(ctx); err != nil {
+		return nil, err
+	}
+	err = s.View(func(sn *Snapshot) error {
+		_, err := btree.Inspect(ctx, s.opts.FS, s.opts.Dir, sn.tree.snap.Root())
+		return err
+	})
+	if isDamage(err) {
+		return append(damage, err), nil
+	}
+	return damage, err
+}
+
+func isDamage(err error) bool {
+	return fault.KindOf(err) == fault.Corrupt || errors.Is(err, fs.ErrNotExist)
+}
+
+// checkLog reads the manifest and the log as a recovery does. A segment that is written or reused
+// just then can look damaged, but not at the same place in several looks.
+func (s *Store) checkLog(ctx context.Context) (lasting []error, err error) {
+	const looks, between = 4, 50 * time.Millisecond
+	durable := s.redo.Durable()
+	for look := range looks {
+		found, err := s.lookAtLog(ctx, durable)
+		if isDamage(err) {
+			found = append(found, err)
+		} else if err != nil {
+			return nil, err
+		}
+		lasting = slices.DeleteFunc(found, func(now error) bool {
+			return look > 0 && !slices.ContainsFunc(lasting, func(e error) bool { return e.Error() == now.Error() })
+		})
+		if len(lasting) == 0 {
+			break
+		}
+		if err := pause.For(ctx, between); err != nil {
+			return nil, err
+		}
+	}
+	return lasting, nil
+}
+
+func (s *Store) lookAtLog(ctx context.Context, durable uint64) (found []error, err error) {
+	var in Inspected
+	if in.Manifest, err = ReadManifest(s.opts.FS, s.opts.Dir, s.manifest); err != nil {
+		return nil, err
+	}
+	err = in.read(ctx, s.opts.FS, s.opts.Dir, nil, func(err error) { found = append(found, err) })
+	if err == nil && len(found) == 0 && in.Last < durable {
+		found = append(found, &ShortLog{s.home, in.Last, durable})
+	}
+	return found, err
+}
+
+// HeldBytes returns the size of the old pages that cannot be reused yet. It grows with each
+// checkpoint while a snapshot is open.
+func (s *Store) HeldBytes() int64 { return s.tree.Stats().PendingPages * btree.PageBytes }

@@ -1,0 +1,126 @@
+// Package turns runs long work only during the turns that a remote caller gives it. So the caller
+// sets the pace, may come back after an interruption, and leaves nothing behind if it never does.
+//
+// Each piece of work has a goroutine. It ends with the work, or when the work has had no turn for
+// [Life]. Work must also end by itself when its server closes, and the server must wait for it.
+package turns
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+const (
+	// Life is how long work waits for its next turn, and how long its result is kept.
+	Life = 2 * time.Minute
+
+	maxRunning = 8
+)
+
+// Table has the work of one server. The zero value is ready for use.
+type Table[Key comparable, Result any] struct {
+	mu      sync.Mutex
+	work    map[Key]*work[Result]
+	running atomic.Int32
+}
+
+type work[Result any] struct {
+	gate
+	life   *time.Timer
+	ended  chan struct{} // closed when result and err are set
+	result Result
+	err    error
+}
+
+// gate lets the goroutines of one piece of work pass during a turn.
+type gate struct {
+	pass chan struct{} // Table.Give sends on it for the length of a turn
+	done atomic.Int64
+}
+
+type gateKey struct{}
+
+// Give lets the work of key run for d. If there is no such work, it starts fn. It returns the sum
+// of what the work has told [Wait], and its result once it has ended. Work that has failed starts
+// anew in its next turn.
+func (t *Table[Key, Result]) Give(ctx context.Context, key Key, d time.Duration,
+	fn func(context.Context) (Result, error)) (done int64, result *Result, err error) {
+	w, err := t.find(key, fn)
+	if err != nil {
+		return 0, nil, err
+	}
+	turn, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	for {
+		select {
+		case w.pass <- struct{}{}:
+		case <-turn.Done():
+			return w.done.Load(), nil, ctx.Err()
+		case <-w.ended:
+			if w.err != nil {
+				t.remove(key, w)
+				return 0, nil, w.err
+			}
+			return w.done.Load(), &w.result, nil
+		}
+	}
+}
+
+func (t *Table[Key, Result]) find(key Key, fn func(context.Context) (Result, error)) (*work[Result], error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if w := t.work[key]; w != nil && w.life.Stop() {
+		w.life.Reset(Life)
+		return w, nil
+	}
+	if t.running.Load() >= maxRunning {
+		return nil, fault.New(fault.Busy, "%d others are running, or were interrupted less than %v ago",
+			maxRunning, Life)
+	}
+	w := &work[Result]{gate: gate{pass: make(chan struct{})}, ended: make(chan struct{})}
+	ctx, cancel := context.WithCancel(context.WithValue(context.Background(), gateKey{}, &w.gate))
+	w.life = time.AfterFunc(Life, func() {
+		t.remove(key, w)
+		cancel()
+	})
+	if t.work == nil {
+		t.work = map[Key]*work[Result]{}
+	}
+	t.work[key] = w
+	t.running.Add(1)
+	go func() {
+		defer close(w.ended)
+		defer t.running.Add(-1)
+		w.result, w.err = fn(ctx)
+	}()
+	return w, nil
+}
+
+func (t *Table[Key, Result]) remove(key Key, w *work[Result]) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.work[key] == w {
+		delete(t.work, key)
+	}
+}
+
+// stride is how much work may be done between two looks at the gate.
+const stride = 1024
+
+// Wait counts n units of work, and returns when the work may go on. The caller must hold no lock
+// that others need. Outside of a [Table] it only returns the error of ctx.
+func Wait(ctx context.Context, n int) error {
+	if g, ok := ctx.Value(gateKey{}).(*gate); ok && g.done.Add(int64(n))%stride < int64(n) {
+		select {
+		case <-g.pass:
+			runtime.Gosched() // requests would otherwise wait for up to 10 ms
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,68 @@
+package turns
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// tenSeconds works for ten seconds, and returns when it began.
+func tenSeconds(ctx context.Context) (time.Time, error) {
+	begun := time.Now()
+	for range 10 {
+		if err := Wait(ctx, stride); err != nil {
+			return begun, err
+		}
+		time.Sleep(time.Second)
+	}
+	return begun, nil
+}
+
+func TestWorkWaitsForItsTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var table Table[int, time.Time]
+		begun := time.Now()
+		for turn := range 5 { // the last one repeats the result
+			done, result, err := table.Give(t.Context(), 1, 2500*time.Millisecond, tenSeconds)
+			if err != nil || done != int64(min(3*turn+3, 10))*stride || (result != nil) != (turn >= 3) ||
+				result != nil && !result.Equal(begun) {
+				t.Fatalf("turn %d: %d done, %v, %v", turn, done, result, err)
+			}
+			time.Sleep(Life / 2)
+		}
+	})
+}
+
+func TestAbandonedWorkEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var table Table[int, time.Time]
+		for key := range maxRunning + 1 {
+			_, _, err := table.Give(t.Context(), key, time.Second, tenSeconds)
+			if errors.Is(err, fault.Busy) != (key == maxRunning) {
+				t.Errorf("work %d: %v", key, err)
+			}
+		}
+		time.Sleep(Life)
+		synctest.Wait()
+		if n := table.running.Load(); n > 0 || len(table.work) > 0 {
+			t.Errorf("%d are running, and %d are kept", n, len(table.work))
+		}
+	})
+}
+
+func TestFailedWorkBeginsAnew(t *testing.T) {
+	t.Parallel()
+	var table Table[int, int]
+	for _, want := range []error{fault.Unavailable, nil} {
+		_, _, err := table.Give(t.Context(), 1, time.Hour, func(context.Context) (int, error) { return 0, want })
+		if !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}

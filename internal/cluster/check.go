@@ -1,0 +1,150 @@
+package cluster
+
+import (
+	"context"
+	"time"
+)
+
+// These are the calls with which fsck checks a running volume. None of them changes what a server
+// stores, and each one works for about [CheckTurn]. So the caller sets the pace.
+
+// CheckTurn is how long one call of a check works.
+const CheckTurn = 40 * time.Millisecond
+
+// Checker is a name server or an object server that can be checked while it runs.
+type Checker interface {
+	// CheckStatus reads no files.
+	CheckStatus(ctx context.Context) (CheckStatus, error)
+	// CheckPart begins or continues the check of one part of the server, on one snapshot. The
+	// server forgets that work when it stops, and after turns.Life without a call. It returns
+	// fault.Corrupt for damage that ends the part.
+	CheckPart(ctx context.Context, r CheckPartRequest) (CheckPartReply, error)
+}
+
+// NameChecker is the Checker of a name server.
+type NameChecker interface {
+	Checker
+	Cutter
+	NameCounter
+	BucketLister
+	// CutLinks returns a page of the links of the names in a cut. It ignores r.Changes, and r.After
+	// is the Next of an earlier page. That page may be from another cut and another name server.
+	CutLinks(ctx context.Context, r ReadCutRequest) (CutLinkPage, error)
+	// ListNamed and Unnamed are ListLinks and UnknownLinks of [NameServer] for reports. They also
+	// answer while names may be missing, so their results must not be used to delete anything.
+	ListNamed(ctx context.Context, server ServiceID, after, last ObjectID) (LinkPage, error)
+	Unnamed(ctx context.Context, server ServiceID, ids []ObjectID) ([]ObjectID, error)
+	FindLinks(ctx context.Context, server ServiceID, ids []ObjectID) ([]LinkHolder, error)
+}
+
+// ObjectChecker is the Checker of an object server.
+type ObjectChecker interface {
+	Checker
+	// CheckBlocks verifies the blocks of the next objects, in the order of their ids.
+	CheckBlocks(ctx context.Context, r CheckBlocksRequest) (CheckBlocksReply, error)
+	// ObjectSizes returns a result for each id.
+	ObjectSizes(ctx context.Context, ids []ObjectID) ([]ObjectSize, error)
+}
+
+// CheckStatus says how large and how busy a server is.
+type CheckStatus struct {
+	Time           time.Time
+	Requests       uint64 // grows with the requests of clients
+	Entries        int64  // of all tables, about
+	HeldBytes      int64  // of old pages that snapshots keep from being reused
+	Objects, Trash int64  // of an object server. Objects includes Trash.
+}
+
+// CheckedPart is a part of a server that must be checked on one snapshot.
+type CheckedPart uint8
+
+// The parts. The numbers are sent: only append new ones.
+const (
+	CheckFiles  CheckedPart = 1 // the manifest, the log, and each page of the tree
+	CheckTables CheckedPart = 2 // the invariants of the tables
+)
+
+// CheckPartRequest is the request of CheckPart.
+type CheckPartRequest struct {
+	Check uint64 // random
+	Part  CheckedPart
+}
+
+// CheckPartReply is the reply of CheckPart.
+type CheckPartReply struct {
+	Entries  int64 // read since the part began
+	Done     bool
+	Problems []string // when it is done
+}
+
+// NewCheckPartReply returns a reply. problems is nil until the part is done.
+func NewCheckPartReply(entries int64, problems *[]error) CheckPartReply {
+	r := CheckPartReply{Entries: entries, Done: problems != nil}
+	if r.Done {
+		for _, p := range *problems {
+			r.Problems = append(r.Problems, p.Error())
+		}
+	}
+	return r
+}
+
+// CutLinkPage is the reply of CutLinks. It can be empty although more follow.
+type CutLinkPage struct {
+	Links []NamedLink
+	Rows  int64  // that were read for it
+	Next  []byte // nil at the end
+}
+
+// NamedLink is what a name says about an object.
+type NamedLink struct {
+	LinkHolder
+	Server ServiceID
+	Size   int64
+}
+
+// BlockCursor is the position of CheckBlocks. The zero value is the beginning.
+type BlockCursor struct {
+	Object ObjectID `json:"object"`          // the last one that was begun
+	Block  int32    `json:"block,omitempty"` // its next block; 0 = it is done
+}
+
+// CheckBlocksRequest is the request of CheckBlocks.
+type CheckBlocksRequest struct {
+	From      BlockCursor
+	Payloads  bool // otherwise only the headers are read
+	Skip      Period
+	OrphanAge time.Duration
+}
+
+// Period is the time since a check has begun. The check leaves out the objects of that time, so
+// that it ends however fast clients write.
+type Period struct{ From, To time.Time }
+
+// Has reports whether an object was made in the period.
+func (p Period) Has(id ObjectID) bool { return id.Made().After(p.From) && id.Made().Before(p.To) }
+
+// CheckBlocksReply is the reply of CheckBlocks.
+type CheckBlocksReply struct {
+	Objects []CheckedObject // that were begun, ascending
+	Damaged []DamagedObject
+	Next    BlockCursor
+	Done    bool
+}
+
+// CheckedObject is an object that CheckBlocks has found.
+type CheckedObject struct {
+	ID        ObjectID
+	NeedsName bool // it is older than OrphanAge, and not in the trash
+}
+
+// DamagedObject is an object with a damaged record or block.
+type DamagedObject struct {
+	Problem string
+	IDs     []ObjectID // of the object and its clones
+}
+
+// ObjectSize is a result of ObjectSizes.
+type ObjectSize struct {
+	Size    int64  // 0 = there is no such object
+	Problem string // why its record cannot be read
+}

@@ -1,0 +1,107 @@
+package nameserver
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
+)
+
+var _ cluster.NameChecker = (*Server)(nil)
+
+// CheckStatus implements [cluster.Checker].
+func (s *Server) CheckStatus(context.Context) (st cluster.CheckStatus, err error) {
+	err = s.view(func(snap *store.Snapshot) error {
+		st = cluster.CheckStatus{Time: time.Now(), Requests: s.counters.keyRequests.Load(),
+			Entries: int64(snap.Entries()), HeldBytes: s.store.HeldBytes()}
+		return nil
+	})
+	return st, err
+}
+
+// CheckPart implements [cluster.Checker].
+func (s *Server) CheckPart(ctx context.Context, r cluster.CheckPartRequest) (cluster.CheckPartReply, error) {
+	entries, problems, err := s.checks.Give(ctx, r, cluster.CheckTurn, func(ctx context.Context) ([]error, error) {
+		return s.checkPart(ctx, r.Part)
+	})
+	return cluster.NewCheckPartReply(entries, problems), err
+}
+
+func (s *Server) checkPart(ctx context.Context, part cluster.CheckedPart) (problems []error, err error) {
+	ctx, cancel := s.untilClose(ctx)
+	defer cancel()
+	err = s.view(func(*store.Snapshot) (err error) { // Close waits for it
+		switch part {
+		case cluster.CheckFiles:
+			problems, err = s.store.CheckFiles(ctx)
+			return err
+		case cluster.CheckTables:
+			return s.checkTables(ctx)
+		}
+		return fault.New(fault.NotSupported, "a check has no part %d", part)
+	})
+	if ctx.Err() != nil {
+		return nil, fault.New(fault.Unavailable, "nameserver: closed")
+	}
+	return problems, err
+}
+
+// The caller looks up each link of a page of CutLinks, which takes longer than to read it.
+const cutLinksPerPage = 4096
+
+// CutLinks implements [cluster.NameChecker].
+func (s *Server) CutLinks(ctx context.Context, r cluster.ReadCutRequest) (p cluster.CutLinkPage, err error) {
+	c, err := s.cuts.use(r.ID)
+	if err != nil {
+		return p, err
+	}
+	err = s.view(func(*store.Snapshot) error {
+		c.mu.RLock()
+		defer c.mu.RUnlock()
+		if c.snap == nil {
+			return errCutEnded
+		}
+		// In this order a link stays ahead of the cursor when its version or its upload gets older.
+		for _, tag := range [...]byte{table.TagHead, table.TagPart, table.TagTable, table.TagVersion} {
+			if err := s.addCutLinks(ctx, c.snap, tag, &r, &p); err != nil || p.Next != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return p, err
+}
+
+// addCutLinks adds the links of one table to a page, and sets p.Next if the page is full.
+func (s *Server) addCutLinks(ctx context.Context, snap *store.Snapshot, tag byte, r *cluster.ReadCutRequest,
+	p *cluster.CutLinkPage) error {
+	it := snap.Iter([]byte{tag}, []byte{tag + 1})
+	defer it.Close()
+	it.Seek(r.After)
+	begun, placement := time.Now(), s.newSlotState().placement
+	next := func() bool {
+		if !it.Next() {
+			return false
+		}
+		if len(p.Links) >= cutLinksPerPage || p.Rows%64 == 63 && time.Since(begun) >= cluster.CheckTurn {
+			p.Next = bytes.Clone(it.Key())
+			return false
+		}
+		p.Rows++
+		return true
+	}
+	err := s.linksOf(ctx, snap, it, next, func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+		if r.Slots.Has(placement.SlotOf(h.Bucket, h.Key)) {
+			p.Links = append(p.Links, cluster.NamedLink{LinkHolder: h, Server: server, Size: size})
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return it.Err()
+}

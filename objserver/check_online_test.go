@@ -1,0 +1,95 @@
+package objserver
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/base/turns"
+	"ostor/internal/cluster"
+)
+
+// TestCheckOutlivesFiles pauses a check of the records, and meanwhile removes all pool files that
+// its snapshot refers to. The check must neither prevent that, nor take it for damage.
+func TestCheckOutlivesFiles(t *testing.T) {
+	t.Parallel()
+	s := openChecked(t, testOptions(newFS(t), &owner{generation: 1}))
+	var ids []cluster.ObjectID
+	for i := range 1100 { // more than turns.Wait lets pass
+		ids = append(ids, create(t, s, content(i, 100)))
+	}
+	var work turns.Table[int, []error]
+	records := func(ctx context.Context) ([]error, error) { return s.checkRecords(ctx, regionsPerPass) }
+	for read := int64(0); read == 0; {
+		read, _, _ = work.Give(t.Context(), 0, 0, records)
+	}
+	files := len(s.pools.Files())
+	if err := s.DeleteObjects(t.Context(), ids); err != nil {
+		t.Fatal(err)
+	}
+	for round := 0; len(s.pools.Files()) > files/2; round++ {
+		if err := s.Collect(t.Context()); err != nil || round == 1000 {
+			t.Fatalf("round %d leaves %d of %d files: %v", round, len(s.pools.Files()), files, err)
+		}
+	}
+	if read, problems, err := work.Give(t.Context(), 0, time.Hour, records); err != nil || len(*problems) > 0 ||
+		read != int64(len(ids)) {
+		t.Errorf("%d records: %v, %v", read, problems, err)
+	}
+}
+
+// TestCheckInPasses removes each region record in turn. One of the passes must miss it.
+func TestCheckInPasses(t *testing.T) {
+	t.Parallel()
+	s := openChecked(t, testOptions(newFS(t), &owner{generation: 1}))
+	for i := range 40 {
+		create(t, s, content(i, 3000<<(i%4)))
+	}
+	records := map[string][]byte{}
+	update := func(fn func(*store.Tx)) {
+		if err := s.store.Update(t.Context(), func(tx *store.Tx) error { fn(tx); return nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	update(func(tx *store.Tx) {
+		it := tx.Iter([]byte{prefixRegion}, []byte{prefixRegion + 1})
+		defer it.Close()
+		for it.Next() {
+			records[string(it.Key())] = slices.Clone(it.Value())
+		}
+	})
+	if len(records) < 6 {
+		t.Fatalf("only %d regions", len(records))
+	}
+	for key, value := range records {
+		update(func(tx *store.Tx) { tx.Delete([]byte(key)) })
+		if problems, err := s.checkRecords(t.Context(), 2); err != nil || len(problems) != 1 {
+			t.Errorf("without %x: %v, %v", key, problems, err)
+		}
+		update(func(tx *store.Tx) { tx.Put([]byte(key), value) })
+	}
+}
+
+// TestCheckBlocksReadsAll has an object that needs several pins between two small ones.
+func TestCheckBlocksReadsAll(t *testing.T) {
+	t.Parallel()
+	s := openChecked(t, testOptions(newFS(t), &owner{generation: 1}))
+	var want int64
+	for i, size := range []int{900 << 10, scrubPinned + 9<<20, 900 << 10} {
+		create(t, s, content(i, size))
+		want += int64(size)
+	}
+	var reply cluster.CheckBlocksReply
+	objects := 0
+	for err := error(nil); !reply.Done; objects += len(reply.Objects) {
+		reply, err = s.CheckBlocks(t.Context(), cluster.CheckBlocksRequest{From: reply.Next, Payloads: true})
+		if err != nil || len(reply.Damaged) > 0 {
+			t.Fatal(reply.Damaged, err)
+		}
+	}
+	if got := s.Stats().ScrubbedBytes; got != want || objects != 3 {
+		t.Errorf("%d bytes of %d objects were read, want %d of 3", got, objects, want)
+	}
+}
