@@ -358,8 +358,8 @@ bench-space: bench-age ## only how fast space returns
 bench-idle: build ## what the processes of an idle host cost in clusters of 2 to 2000 SERVICES
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -idle $(SERVICES) -time 20s -dir /dev/shm
 
-bench-check: build ## time, CPU and memory of fsck and inspect check with NAMES (1000000) objects, or several numbers: 1000000,3000000
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -check $(NAMES)
+bench-check: build ## time, CPU and memory of fsck, stopped and beside clients, and of inspect check with NAMES (1000000) objects, or several numbers: 1000000,3000000
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -check $(NAMES) -rounds 3 -time 4s
 
 bench-backup: program ## backups beside cp -a and rclone; ONLY=large,small,changes,memory,clients, FLAGS="-backup-mib 512 ..." (needs 45 GB and rclone)
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -backup $(or $(ONLY),all) -rounds 3 -time 4s $(FLAGS)

@@ -39,6 +39,13 @@ func (e *Env) findOrigin(id cluster.ServiceID) (now discovery.Origin, changed bo
 	return now, true, err
 }
 
+// IsUnservedCopy reports whether the files of a service were copied while it ran, and have had no
+// owner since.
+func (e *Env) IsUnservedCopy(id cluster.ServiceID) bool {
+	o, changed, err := e.findOrigin(id)
+	return err == nil && changed && o.Suspect
+}
+
 // noteOrigin writes the note of a service that this process owns. If the files are a copy that
 // needs a check, it warns, and marks the volume for its status. Errors are only logged: the service
 // does not depend on the note.

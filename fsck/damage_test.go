@@ -27,6 +27,11 @@ type spot struct {
 	what    string
 }
 
+func (x spot) isNamedIn(report string) bool {
+	return strings.Contains(report, fmt.Sprintf("%s+%d", x.file, x.at)) ||
+		x.what == "manifest" && strings.Contains(report, x.file)
+}
+
 // TestDamageAnywhere damages one byte in each kind of file: each page of the trees, a payload, a
 // header and the system block of a pool file, a record of a log that is needed, a manifest, and a
 // root. Each time fsck must name file and offset, and no read may return wrong bytes. Other objects
@@ -90,8 +95,7 @@ func TestDamageAnywhere(t *testing.T) {
 				st.last, st.released = maps.Clone(tc.of.last), maps.Clone(tc.of.released)
 				st.damage(x.file, x.off)
 				_, got := st.check(Options{Payloads: true})
-				if all := strings.Join(got, "\n"); !strings.Contains(all, fmt.Sprintf("%s+%d", x.file, x.at)) &&
-					!(tc.what == "manifest" && strings.Contains(all, x.file)) {
+				if all := strings.Join(got, "\n"); !x.isNamedIn(all) {
 					t.Errorf("fsck does not name %s+%d:\n%.2000s", x.file, x.at, all)
 				} else if tc.what == "payload" && !strings.Contains(all, "object") {
 					t.Errorf("fsck does not name the object:\n%.2000s", all)

@@ -1,5 +1,6 @@
-// Package fsck verifies and repairs the services of a stopped volume together. It owns them all
-// meanwhile. It verifies that
+// Package fsck verifies the services of a volume together. [RunOnline] calls the servers of a
+// running volume, and changes nothing (online.go). [Run] owns all services of a stopped volume, and
+// can repair them. Both verify that
 //
 //   - the files of each server keep their invariants: each used block belongs to one object,
 //     bitmaps match the object tree, and tables match each other;

@@ -49,6 +49,7 @@ type site struct {
 	held     cluster.ServiceID // by somebody else
 	links    []cluster.Link    // of the objects, by key k0, k1, ...
 	orphan   cluster.Link
+	running  *run // the servers, on running.o.FS. Those of a killed site go on there.
 }
 
 func (st *site) own(_ context.Context, id cluster.ServiceID) (Owner, error) {
@@ -115,6 +116,7 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 	st.orphan = put("orphan", nil)
 	if killed {
 		running := r
+		st.running = r
 		t.Cleanup(func() { _ = running.close(ctx) })
 		st.fs = st.fs.CrashClone(memfs.Everything)
 		return st

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"sync"
 	"sync/atomic"
 
@@ -65,7 +66,7 @@ type names struct {
 	mu   sync.Mutex
 	held map[cluster.Link]struct{} // objects of the names that were examined
 
-	buckets func() map[cluster.BucketID]string
+	buckets bucketCache
 }
 
 // nameOf is a name of an object: its name server, and where the bytes are.
@@ -147,13 +148,15 @@ func (n *names) compare(ctx context.Context) error {
 
 // where describes a name in reports.
 func (n *names) where(ctx context.Context, name nameOf) string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.buckets == nil {
-		n.buckets = sync.OnceValue(func() map[cluster.BucketID]string { return n.bucketNames(ctx) })
+	return n.buckets.describe(ctx, name.LinkHolder, n.bucketListers)
+}
+
+func (r *run) bucketListers(yield func(cluster.BucketLister) bool) {
+	for _, n := range r.names {
+		if !yield(n) {
+			return
+		}
 	}
-	return fmt.Sprintf("bucket %s, key %q, version %s, part %d",
-		cmp.Or(n.buckets()[name.Bucket], name.Bucket.String()), name.Key, name.Version, name.Part)
 }
 
 // examineSome examines the names of the next cells that differ: about limit names at most. It
@@ -221,11 +224,23 @@ func (n *names) read(ctx context.Context, name nameOf) error {
 // maxBucketNames is the number of buckets whose names reports know. The others have only their ids.
 const maxBucketNames = 1 << 18
 
+// bucketCache describes names in reports. It lists the buckets when the first report needs them.
+type bucketCache struct {
+	once  sync.Once
+	names map[cluster.BucketID]string
+}
+
+func (c *bucketCache) describe(ctx context.Context, h cluster.LinkHolder, from iter.Seq[cluster.BucketLister]) string {
+	c.once.Do(func() { c.names = bucketNames(ctx, from) })
+	return fmt.Sprintf("bucket %s, key %q, version %s, part %d", cmp.Or(c.names[h.Bucket], h.Bucket.String()), h.Key,
+		h.Version, h.Part)
+}
+
 // bucketNames returns the names of buckets, for reports. It leaves out buckets of name servers that
 // are damaged or cannot be opened.
-func (r *run) bucketNames(ctx context.Context) map[cluster.BucketID]string {
+func bucketNames(ctx context.Context, servers iter.Seq[cluster.BucketLister]) map[cluster.BucketID]string {
 	names := map[cluster.BucketID]string{}
-	for _, n := range r.names {
+	for n := range servers {
 		walk := cluster.WalkBucketsOf([]cluster.BucketLister{n}, cluster.ListBucketsRequest{}, cluster.AllBuckets)
 		for b, err := range walk.All(ctx) {
 			if err != nil || len(names) >= maxBucketNames {

@@ -22,7 +22,7 @@ func (r *run) refillMissing(ctx context.Context) error {
 	since, buckets := time.Now(), map[cluster.BucketID]string(nil)
 	return r.eachLost(ctx, func(lost []nameOf) error {
 		if buckets == nil {
-			buckets = r.bucketNames(ctx)
+			buckets = bucketNames(ctx, r.bucketListers)
 		}
 		for _, n := range lost {
 			if r.objects[n.link.Server] == nil {

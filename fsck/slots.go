@@ -72,8 +72,13 @@ func (r *run) shareSlots() {
 // or a rebuild corrects the table.
 func (r *run) checkSlots(ctx context.Context) error {
 	r.begin("compare the slot table with the name servers")
-	v := &r.o.Volume
 	owners, reports := r.slotOwners()
+	return r.compareSlots(ctx, owners, reports)
+}
+
+func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
+	reports map[cluster.ServiceID]*cluster.SlotReport) error {
+	v := &r.o.Volume
 	var wrong []Problem
 	for _, id := range v.Names {
 		own, owned := reports[id], owners.SlotsOf(id)

@@ -91,7 +91,7 @@ var arrows = map[string]string{
 		"gateway/account gateway/audit internal/cluster base",
 	// Of its group, only this package opens servers.
 	"internal/ops/repair": "daemon fsck discovery fsbackend nameserver objserver internal/cli/progress internal/rpc " +
-		"internal/cluster base",
+		"internal/rpc/wire internal/cluster base",
 	"backups": "nameserver discovery fsbackend internal/cluster base",
 	// It verifies checksums and opens encrypted objects, to identify those that have moved.
 	"fsck": "nameserver objserver discovery fsbackend fsbackend/store internal/ops/loss internal/ops/relocate " +

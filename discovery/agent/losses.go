@@ -38,8 +38,7 @@ func (h *Health) checkLosses(fsys fsbackend.FS, volume cluster.ServiceID) {
 	}
 	if n := len(services[loss.Damaged]); n > 0 {
 		h.add(true, contentOf(n, volume)+" is damaged: reads fail",
-			"find the names of the damaged objects in the log, or stop ostor and run "+
-				"ostor ctl fsck --payloads DIR. "+replace)
+			"find the names of the damaged objects in the log, or run ostor ctl fsck --payloads DIR. "+replace)
 	}
 	if len(copied) > 0 {
 		h.add(false, fmt.Sprintf("the files of volume %s are a copy, perhaps made while ostor ran, so some objects "+

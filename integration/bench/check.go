@@ -24,7 +24,7 @@ import (
 
 // This file prints the table of checks: what `ostor-ctl fsck` and `ostor-ctl inspect check` cost
 // with very many objects. The servers create the objects themselves, without requests, and the
-// checks run on the stopped volume.
+// checks run on the stopped volume. check_running.go has the tables for a running volume.
 
 // checkedBytes is the size of each object. All bytes are zero, so that quickFS can leave them out.
 const checkedBytes = 100
@@ -61,7 +61,10 @@ func runCheck(c config) (err error) {
 			}
 		}
 	}
-	return nil
+	if !wanted(c.only, "running") {
+		return nil
+	}
+	return withBackupSite(c, func(s *backupSite) error { return s.checkRunning(have) })
 }
 
 // measureCheck runs a command and prints what it has cost.

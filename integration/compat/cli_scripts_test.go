@@ -135,7 +135,7 @@ func cliUsers(s *cliSession) {
 	s.fails("ostor-ctl put-settings ostor.nothing=1")
 	s.fails("ostor-ctl put-settings ostor.sigv2.enabled=maybe")
 	s.fails("ostor-ctl get-settings $TMP/nothing")
-	s.fails("ostor-ctl fsck")
+	s.fails("ostor-ctl fsck --repair")
 	s.fails("ostor serve --config $TMP/nothing.yaml")
 	s.shape("ostor config")
 	stop()

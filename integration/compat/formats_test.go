@@ -68,6 +68,7 @@ var storedFormats = map[string]storedFormat{
 		"objserver:recordVersion objserver:stripedVersion objserver:hollowVersion", "objserver/s[mpt]*"},
 	"clone, clones record": {"objserver:clonesVersion", "objserver/clone*"},
 	"sources record":       {"objserver:sourcesVersion", "objserver/sources"},
+	"state of a check":     {"fsck:stateVersion", "fsck/state"},
 	"trash record":         {"objserver:trashVersion", "objserver/trash"},
 	"search state":         {"objserver:searchVersion", "objserver/search"},
 	"entry":                {"nameserver:formatEntry", "nameserver/entry"},

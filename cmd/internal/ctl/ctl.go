@@ -43,7 +43,7 @@ usage. Some commands have their own exit codes, which their help lists.`,
   ostor ctl jobs                                     show background jobs, and which of them fail
   ostor ctl agent-status                             show which host runs which service
   ostor ctl inspect check /mnt/cluster/ostor         verify every file, while services run or not
-  ostor ctl fsck /mnt/cluster/ostor                  verify the services of a stopped volume together`,
+  ostor ctl fsck /mnt/cluster/ostor                  verify the services of a volume together`,
 	}
 	cmd.AddCommand(
 		statusCommand(),

@@ -27,17 +27,23 @@ func fsckCommand() *cobra.Command {
 	var o fsck.Options
 	var only []string
 	var asJSON bool
+	var online onlineFlags
 	cmd := &cobra.Command{
 		Use:   "fsck [DIR]",
-		Short: "verify the services of a stopped volume together, and repair them",
+		Short: "verify a running or stopped volume, and repair a stopped one",
 		Long: `fsck checks that the services of a volume agree with each other, and prints one line for each
-problem. The store is in DIR (or OSTOR_MOUNT). Stop all services first. If a service is still
-running, fsck names it and exits. fsck verifies that
+problem. The store is in DIR (or OSTOR_MOUNT). fsck verifies that
 
 - each used block belongs to one object, and the bitmaps of the regions match the object trees;
 - the tables of the name servers match each other;
 - each name has its bytes, of the right size;
 - no object older than --orphan-age is without a name.
+
+If the volume is running, fsck lets its servers do the reading, and changes nothing. While clients
+send requests, it works for only --share percent of the time. It waits for a server that restarts or
+moves to another host. If fsck is interrupted, run the same command on the same host to continue.
+
+--repair, --rebuild and --takeover need a stopped volume.
 
 --repair corrects wrong bitmaps, and moves objects without a name to the trash, where they stay for
 a week (see ostor ctl trash). It never removes a name. In two cases it leaves objects without a name
@@ -53,8 +59,8 @@ find damage in objects that nobody has read yet. If no snapshot has an object, d
 upload it again.
 
 After a restore, a name may point to a place from which ostor has since moved the object. --repair
-and --rebuild point such names to the new place. Each check of a whole volume also updates the list
-of lost objects that ostor status shows.
+and --rebuild point such names to the new place. Each check of a stopped volume also updates the
+list of lost objects that ostor status shows.
 
 --rebuild makes a new object tree from the headers of the blocks, for each object server
 
@@ -76,6 +82,7 @@ Exit codes: 0 no problems, or all were repaired or rebuilt; 1 problems remain, o
 failed; 2 wrong usage.`,
 		Example: `  ostor ctl fsck /mnt/cluster/ostor
   ostor ctl fsck /mnt/cluster/ostor --payloads
+  ostor ctl fsck /mnt/cluster/ostor --running --share 50
   ostor ctl fsck /mnt/cluster/ostor --service 0800000000000000
   ostor ctl fsck /mnt/cluster/ostor --repair
   ostor ctl fsck /mnt/cluster/ostor --payloads --repair --backup-dir /backup/ostor
@@ -97,6 +104,11 @@ failed; 2 wrong usage.`,
 		"with --rebuild: rebuild the object server `ID` even if it can be opened; may be repeated")
 	f.BoolVar(&o.SkipUnreadable, "skip-unreadable", false,
 		"with --rebuild: leave out objects with blocks that the file system cannot read")
+	f.IntVar(&online.share, "share", fsck.DefaultShare,
+		"on a running volume: work for this `PERCENT` of the time while clients send requests")
+	f.BoolVar(&online.restart, "restart", false, "on a running volume: begin anew, even if a check was interrupted")
+	f.BoolVar(&online.only, "running", false,
+		"fail if the volume is stopped, so that the check never keeps a service from starting")
 	f.BoolVar(&asJSON, "json", false, "print one JSON object a line")
 	f.DurationVar(&o.OrphanAge, "orphan-age", 48*time.Hour,
 		"ignore younger objects without a name: their upload may still run")
@@ -114,6 +126,13 @@ failed; 2 wrong usage.`,
 		if o.OrphanAge <= 0 {
 			return cli.Usage(fault.New(fault.Invalid, "--orphan-age is %s: want more than 0", o.OrphanAge))
 		}
+		err = needs(cmd, "a stopped volume: leave out --running", !online.only, "repair", "rebuild", "takeover")
+		if err != nil {
+			return err
+		}
+		if online.share < 1 || online.share > 100 {
+			return cli.Usage(fault.New(fault.Invalid, "--share is %d: want 1 to 100", online.share))
+		}
 		e, err := openEnv(cmd, args, settings)
 		if err != nil {
 			return err
@@ -121,22 +140,49 @@ failed; 2 wrong usage.`,
 		defer func() { err = explainOwner(err, e.Config, args) }()
 		limitMemory()
 		if e.Config.Service == "" {
-			return printNewer(cmd.OutOrStdout(), asJSON, runFsck(cmd, e, o, asJSON))
+			return printNewer(cmd.OutOrStdout(), asJSON, runFsck(cmd, e, o, online, asJSON))
+		}
+		err = needs(cmd, "the whole volume: leave out --service", false, "share", "restart", "running")
+		if err != nil {
+			return err
 		}
 		if o.Payloads || o.Repair || o.Rebuild {
 			return cli.Usage(fault.New(fault.Invalid, "--payloads, --repair and --rebuild need the whole volume: "+
-				"stop its services, and leave out --service"))
+				"leave out --service"))
 		}
 		return printNewer(cmd.OutOrStdout(), asJSON, checkService(cmd, e, asJSON))
 	}
 	return cmd
 }
 
-func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) error {
+func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, online onlineFlags, asJSON bool) error {
 	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
 	if err != nil {
 		return err
 	}
+	o.Volume = v
+	if e.Config.Takeover && !online.only {
+		return checkStopped(cmd, e, o, asJSON)
+	}
+	running, unasked := repair.IsRunning(cmd.Context(), e, v)
+	switch {
+	case running && !o.Repair && !o.Rebuild:
+		return checkRunning(cmd, e, o, online, asJSON)
+	case running:
+		return fault.New(fault.Exists, "volume %s is running, and --repair and --rebuild need a stopped volume: "+
+			"stop ostor on all hosts, or check without these flags", v.ID)
+	case online.only:
+		return cmp.Or(unasked, fault.New(fault.Unavailable, "no server of volume %s answers: is ostor running?", v.ID))
+	}
+	err = checkStopped(cmd, e, o, asJSON)
+	if unasked != nil && (errors.Is(err, fault.Exists) || errors.Is(err, fault.Unavailable)) {
+		return fmt.Errorf("%w\nIf the volume is running: %w", err, unasked)
+	}
+	return err
+}
+
+func checkStopped(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) error {
+	v := o.Volume
 	bar := progress.Start(cmd.ErrOrStderr(), "starting", progress.Bytes)
 	defer bar.Finish()
 	if profile, err := e.Config.LeaseProfile(); err == nil && e.Config.Takeover {
@@ -144,7 +190,7 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) err
 			"no longer reply\n", profile.Wait().Round(time.Second), len(v.Objects())+len(v.Names))
 	}
 	out := printer(bar.Above(cmd.OutOrStdout()), asJSON)
-	o.Volume, o.Rebuilt = v, out.rebuilt
+	o.Rebuilt = out.rebuilt
 	e.Config.BackupRate = cmp.Or(e.Config.BackupRate, "unlimited") // no client waits
 	e.Backups = backup.NewFinder(e)
 	s, err := repair.CheckVolume(cmd.Context(), e, o, bar, out.problem)

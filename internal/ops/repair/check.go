@@ -39,6 +39,7 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 	}
 	o.Backups, o.RepairLog = e.Backups, func(id cluster.ServiceID) objserver.RepairLog { return logs[id] }
 	err = withVolume(ctx, &counted, o, func(o fsck.Options) error {
+		forgetChecks(e, o.Volume.ID)
 		s, err := fsck.Run(ctx, o, found)
 		if err != nil {
 			return err
@@ -90,11 +91,7 @@ func withVolume(ctx context.Context, e *daemon.Env, o fsck.Options, fn func(fsck
 // CheckService lets a running service check itself, or opens the files of a stopped one.
 func CheckService(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (
 	problems []string, running bool, err error) {
-	dial := func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialObject(ctx, id) }
-	if id.Type() == cluster.TypeName {
-		dial = func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialName(ctx, id) }
-	}
-	c, running, err := DialRunning(ctx, dial, id)
+	c, running, err := dialChecker(ctx, e, id)
 	if err != nil {
 		return nil, false, err
 	}
@@ -117,6 +114,14 @@ func CheckService(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (
 		err = e.WithObject(ctx, id, func(s *objserver.Server) error { return check(s) })
 	}
 	return problems, false, err
+}
+
+func dialChecker(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (c checker, running bool, err error) {
+	dial := func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialObject(ctx, id) }
+	if id.Type() == cluster.TypeName {
+		dial = func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialName(ctx, id) }
+	}
+	return DialRunning(ctx, dial, id)
 }
 
 // checker is a service that checks itself.

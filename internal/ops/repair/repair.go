@@ -2,10 +2,11 @@
 // service, the trash, and the confirmation of names after a restore.
 //
 // A function for one service calls the service if it runs. Otherwise it takes the lease and opens
-// the files, and the service cannot start meanwhile. A function for a volume takes the leases of
-// all its services. All leases are released when the function returns. Package fsck has the checks.
+// the files, and the service cannot start meanwhile. A function for a stopped volume takes the
+// leases of all its services. All leases are released when the function returns. CheckRunning takes
+// none. Package fsck has the checks.
 //
-// The package has no goroutines or locks of its own.
+// No goroutine outlives the function that has started it.
 package repair
 
 import (

@@ -1,0 +1,73 @@
+package ctl
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/daemon"
+	"ostor/fsck"
+	"ostor/internal/cli/progress"
+	"ostor/internal/ops/repair"
+	"ostor/internal/text/escape"
+)
+
+// onlineFlags are the flags of fsck for a running volume.
+type onlineFlags struct {
+	share   int
+	restart bool
+	only    bool // never open the files of a stopped volume
+}
+
+func checkRunning(cmd *cobra.Command, e *daemon.Env, o fsck.Options, flags onlineFlags, asJSON bool) error {
+	p := &fsckProgress{w: cmd.ErrOrStderr(), bar: progress.Start(cmd.ErrOrStderr(), "starting", progress.Items)}
+	online := fsck.OnlineOptions{Volume: o.Volume.ID, Payloads: o.Payloads, OrphanAge: o.OrphanAge, Share: flags.share,
+		Progress: p.show}
+	s, err := repair.CheckRunning(cmd.Context(), e, online, flags.restart, p.note, func(x fsck.Problem) {
+		printer(p.bar.Above(cmd.OutOrStdout()), asJSON).problem(x)
+	})
+	p.bar.Finish()
+	if s != nil {
+		printer(cmd.OutOrStdout(), asJSON).summary(o.Volume.ID, *s)
+	}
+	return err
+}
+
+// fsckProgress shows a bar for each step on a terminal, and otherwise writes lines.
+type fsckProgress struct {
+	w       io.Writer
+	bar     *progress.Bar
+	step    int
+	done    int64
+	worked  time.Time // when a round has last succeeded
+	printed time.Time
+}
+
+const fsckLineEvery = 10 * time.Second
+
+func (p *fsckProgress) show(now fsck.Progress) {
+	title := fmt.Sprintf("step %d of %d, %s", now.Step, now.Steps, now.What)
+	if now.Step != p.step {
+		p.bar.Finish()
+		*p = fsckProgress{w: p.w, bar: progress.Start(p.w, title, progress.Items), step: now.Step, worked: time.Now()}
+	}
+	p.bar.SetTotal(now.Total, true)
+	p.bar.Add(now.Done - p.done)
+	if p.done = now.Done; now.Waiting == nil {
+		p.worked = time.Now()
+	}
+	switch {
+	case time.Since(p.printed) < fsckLineEvery:
+	case time.Since(p.worked) > time.Second:
+		p.note(fmt.Sprintf("waiting: %v", now.Waiting))
+	case !p.bar.Shown():
+		p.note(fmt.Sprintf("%s: %d of about %d", title, now.Done, now.Total))
+	}
+}
+
+func (p *fsckProgress) note(text string) {
+	p.printed = time.Now()
+	escape.Printf(p.bar.Above(p.w), "%s\n", text)
+}

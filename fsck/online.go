@@ -1,0 +1,387 @@
+package fsck
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/base/pause"
+	"ostor/internal/base/together"
+	"ostor/internal/base/worker"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// The check of a running volume has four steps. Each step has a task for each server, and goes in
+// rounds: every task gets a short turn, and then the check rests if clients are busy.
+//
+//  1. Only a turn that has succeeded changes the State. So a turn can be repeated after a restart
+//     of its server, and a saved State neither skips nor repeats a finding.
+//  2. A server compares its tables on one snapshot. Names are compared with objects on a cut
+//     (online_names.go), and objects with names by the rules of the search for orphans
+//     (online_objects.go). So the work of clients never looks like damage.
+//  3. Whatever a server holds for the check ends by itself when the turns stop.
+
+// OnlineOptions are the options of [RunOnline]. FS, Volume and Servers are required.
+type OnlineOptions struct {
+	FS      fsbackend.FS
+	Volume  cluster.ServiceID
+	Servers Servers
+
+	Payloads  bool          // as in Options
+	OrphanAge time.Duration // as in Options
+	Share     int           // percent of the time that it works while clients are busy; 0 = DefaultShare
+
+	// Progress is called after each round, when the State may be saved. May be nil.
+	Progress func(Progress)
+}
+
+// Servers finds the running servers of a volume. It is safe for concurrent use.
+type Servers interface {
+	Name(id cluster.ServiceID) cluster.NameChecker
+	Object(id cluster.ServiceID) cluster.ObjectChecker
+	// Disconnect lets the next calls look for the present owners. No call may be running.
+	Disconnect()
+}
+
+// Progress says how far RunOnline is.
+type Progress struct {
+	Step, Steps int    // Step counts from 1
+	What        string // the step checks
+	Done, Total int64  // of this step; Total is an estimate
+	Waiting     error  // why the last round has failed; nil = it has not
+}
+
+// DefaultShare is the default of OnlineOptions.Share.
+const DefaultShare = 10
+
+const (
+	tasksAtOnce = 16
+	lookEvery   = 200 * time.Millisecond // at the volume, and at the load of its servers
+	busyFor     = 2 * time.Second        // after the last requests of clients
+	maxRest     = cluster.CutLife / 3
+	roundLimit  = 30 * time.Second // then a host is taken for dead
+	patience    = 2 * time.Minute  // with a server that restarts or moves
+	clockSkew   = 5 * time.Second  // by which gateways may be ahead of the servers
+
+	// While a snapshot holds more old pages than hurryBytes, the check takes at least hurryShare.
+	hurryBytes = 1 << 30
+	hurryShare = 50
+)
+
+// step is a step of the check. The numbers are stored.
+type step int
+
+const (
+	stepFiles step = iota + 1
+	stepTables
+	stepNames
+	stepObjects
+)
+
+var stepTitles = [...]string{stepFiles: "files", stepTables: "tables", stepNames: "names", stepObjects: "objects"}
+
+// online is one run of RunOnline.
+type online struct {
+	OnlineOptions
+	state  *State
+	report func(Problem)
+
+	volume    discovery.Volume
+	status    map[cluster.ServiceID]cluster.CheckStatus
+	now       time.Time // of the server whose clock is ahead
+	looked    time.Time
+	busyUntil time.Time
+	cut       *cut // nil outside of stepNames
+	buckets   bucketCache
+}
+
+// turn is a task, and what its present turn has found.
+type turn struct {
+	task
+	done           bool
+	findings       []finding
+	links, orphans int64
+}
+
+func (t *turn) found(id cluster.ServiceID, format string, args ...any) {
+	t.findings = append(t.findings, finding{id, fmt.Sprintf(format, args...)})
+}
+
+// RunOnline checks a running volume, and calls report for each problem. It changes nothing but st,
+// which is a zero State, or that of a call with the same options that has failed. In that case it
+// first reports the problems that st has kept.
+func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Problem)) (Summary, error) {
+	r := &online{OnlineOptions: o, state: st, report: report}
+	defer o.Servers.Disconnect()
+	defer r.closeCut(ctx)
+	if err := r.look(ctx); fault.KindOf(err) == fault.Unavailable {
+		return Summary{}, fmt.Errorf("only a part of the volume answers. Start or stop all its services, or check one "+
+			"of them with --service: %w", err)
+	} else if err != nil {
+		return Summary{}, err
+	}
+	if st.Step == 0 {
+		*st = State{ID: cluster.RandomID(), Begun: r.now}
+	}
+	for _, f := range st.Findings {
+		report(f.problem())
+	}
+	for st.Step < stepObjects || len(st.Tasks) > 0 {
+		took, err := r.patiently(ctx, r.round)
+		if err != nil {
+			return Summary{}, err
+		}
+		if err := pause.For(ctx, r.restAfter(took)); err != nil {
+			return Summary{}, err
+		}
+	}
+	s := Summary{Services: int64(len(r.status)), Links: st.Links, Problems: st.Problems}
+	s.Orphans.Kept = st.Orphans
+	for _, server := range r.status {
+		s.Objects += server.Objects - server.Trash
+		s.Trash += server.Trash
+	}
+	return s, nil
+}
+
+// patiently repeats a round while servers are down. It returns how long the last attempt took.
+func (r *online) patiently(ctx context.Context, round func(context.Context) error) (time.Duration, error) {
+	retry := worker.Backoff{First: 20 * time.Millisecond, Max: time.Second}
+	for first := time.Now(); ; {
+		begun := time.Now()
+		limited, cancel := context.WithTimeout(ctx, roundLimit)
+		err := round(limited)
+		cancel()
+		took := time.Since(begun)
+		if ctx.Err() != nil {
+			return 0, ctx.Err()
+		}
+		r.progress(err)
+		if !passes(err) || time.Since(first) > patience {
+			return took, err
+		}
+		r.closeCut(ctx)
+		r.Servers.Disconnect()
+		r.looked = time.Time{}
+		if err := pause.For(ctx, retry.Next()); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// passes reports whether an error may end by itself. fault.NotFound is a cut that has ended.
+func passes(err error) bool {
+	return slices.Contains([]fault.Kind{fault.Unavailable, fault.Busy, fault.Stale, fault.NotFound}, fault.KindOf(err))
+}
+
+func (r *online) restAfter(work time.Duration) time.Duration {
+	if time.Now().After(r.busyUntil) {
+		return 0
+	}
+	share := time.Duration(cmp.Or(r.Share, DefaultShare))
+	for _, t := range r.state.Tasks {
+		if r.state.Step <= stepTables && r.status[t.Service].HeldBytes > hurryBytes {
+			share = max(share, hurryShare)
+		}
+	}
+	return min(work*(100-share)/share, maxRest)
+}
+
+func (r *online) progress(waiting error) {
+	st := r.state
+	if r.Progress != nil && st.Step > 0 {
+		r.Progress(Progress{Step: int(st.Step), Steps: int(stepObjects), What: stepTitles[st.Step], Done: st.Done,
+			Total: max(st.Total, st.Done), Waiting: waiting})
+	}
+}
+
+// round gives a turn to the first tasks.
+func (r *online) round(ctx context.Context) error {
+	if err := r.prepare(ctx); err != nil {
+		return err
+	}
+	st := r.state
+	turns := make([]*turn, min(len(st.Tasks), tasksAtOnce))
+	err := together.Each(len(turns), len(turns), func(i int) (err error) {
+		turns[i], err = r.takeTurn(ctx, st.Tasks[i])
+		return err
+	})
+	var left []task
+	for i, old := range st.Tasks {
+		if i >= len(turns) || turns[i] == nil {
+			left = append(left, old)
+			continue
+		}
+		t := turns[i]
+		st.Done, st.Links, st.Orphans = st.Done+t.Read-old.Read, st.Links+t.links, st.Orphans+t.orphans
+		st.add(t.findings, r.report)
+		if !t.done {
+			left = append(left, t.task)
+		}
+	}
+	st.Tasks = left
+	return err
+}
+
+// prepare brings the tasks up to date.
+func (r *online) prepare(ctx context.Context) error {
+	if time.Since(r.looked) >= lookEvery {
+		if err := r.look(ctx); err != nil {
+			return err
+		}
+	}
+	if len(r.state.Tasks) == 0 && r.state.Step < stepObjects {
+		r.closeCut(ctx)
+		if err := r.begin(ctx, r.state.Step+1); err != nil {
+			return err
+		}
+	}
+	if r.state.Step == stepNames {
+		return r.refreshCut(ctx)
+	}
+	return nil
+}
+
+// look reads the descriptor of the volume, and the status of all its servers.
+func (r *online) look(ctx context.Context) (err error) {
+	if r.volume, err = discovery.LoadVolume(r.FS, r.Volume); err != nil {
+		return err
+	}
+	ids := r.services()
+	all := make([]cluster.CheckStatus, len(ids))
+	err = askEach(ids, func(i int, id cluster.ServiceID) (err error) {
+		if all[i], err = r.checker(id).CheckStatus(ctx); fault.KindOf(err) == fault.NotSupported {
+			return fault.New(fault.NotSupported, "its release of ostor is too old to be checked while it runs: "+
+				"update ostor on all hosts, or stop ostor for the check")
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	before := r.status
+	r.status, r.looked = map[cluster.ServiceID]cluster.CheckStatus{}, time.Now()
+	for i, id := range ids {
+		if old, ok := before[id]; ok && all[i].Requests > old.Requests+1 { // a single request is no load
+			r.busyUntil = time.Now().Add(busyFor)
+		}
+		if r.status[id] = all[i]; all[i].Time.After(r.now) {
+			r.now = all[i].Time
+		}
+	}
+	return nil
+}
+
+// begin makes the tasks of a step.
+func (r *online) begin(ctx context.Context, next step) error {
+	var tasks []task
+	var total int64
+	switch next {
+	case stepFiles, stepTables:
+		for _, id := range r.services() {
+			tasks, total = append(tasks, task{Service: id}), total+r.status[id].Entries
+		}
+	case stepNames:
+		if err := r.checkSlotTable(ctx); err != nil {
+			return err
+		}
+		for _, id := range r.volume.Names {
+			names, _ := r.Servers.Name(id).CountNames(ctx) // only an estimate
+			tasks, total = append(tasks, task{Service: id, Slots: r.volume.KeySlotsOf(id)}), total+names
+		}
+	case stepObjects:
+		for _, id := range r.volume.Objects() {
+			tasks, total = append(tasks, task{Service: id}), total+r.status[id].Objects
+		}
+	}
+	r.state.Step, r.state.Tasks, r.state.Done, r.state.Total = next, tasks, 0, total
+	return nil
+}
+
+func (r *online) takeTurn(ctx context.Context, of task) (t *turn, err error) {
+	t = &turn{task: of}
+	switch _, present := r.status[t.Service]; {
+	case !present: // it was removed from the volume
+		t.done = true
+	case r.state.Step == stepFiles:
+		err = r.checkFiles(ctx, t)
+	case r.state.Step == stepTables:
+		err = r.checkPart(ctx, t, cluster.CheckTables)
+	case r.state.Step == stepNames:
+		err = r.checkLinks(ctx, t)
+	default:
+		err = r.checkBlocks(ctx, t)
+	}
+	if kind := fault.KindOf(err); kind == fault.Corrupt || kind == fault.Internal {
+		t.found(t.Service, "the check of its %s has ended at this damage: %v", stepTitles[r.state.Step], err)
+		t.done = true
+	} else if err != nil {
+		return nil, fmt.Errorf("check the %s of service %s: %w", stepTitles[r.state.Step], t.Service, err)
+	}
+	return t, nil
+}
+
+func (r *online) checkFiles(ctx context.Context, t *turn) error {
+	if err := r.checkPart(ctx, t, cluster.CheckFiles); err != nil || !t.done {
+		return err
+	}
+	_, err := discovery.CheckService(r.FS, t.Service)
+	if !errors.Is(err, fault.Precondition) {
+		return err
+	}
+	t.found(t.Service, "it would not start again: %v", err)
+	return r.checkUnchanged() // it may just have been removed
+}
+
+func (r *online) checkPart(ctx context.Context, t *turn, part cluster.CheckedPart) error {
+	reply, err := r.checker(t.Service).CheckPart(ctx, cluster.CheckPartRequest{Check: r.state.ID, Part: part})
+	if err != nil {
+		return err
+	}
+	t.Read, t.done = reply.Entries, reply.Done
+	for _, p := range reply.Problems {
+		t.found(t.Service, "%s", p)
+	}
+	return nil
+}
+
+// checkUnchanged makes the round fail if the volume has other servers or slots than r.volume says.
+func (r *online) checkUnchanged() error {
+	now, err := discovery.LoadVolume(r.FS, r.Volume)
+	if err == nil && now.Epoch != r.volume.Epoch {
+		return fault.New(fault.Unavailable, "the servers or the slots of the volume are changing")
+	}
+	return err
+}
+
+// skipped returns the period whose objects are too new for the check.
+func (r *online) skipped() cluster.Period {
+	return cluster.Period{From: r.state.Begun.Add(clockSkew), To: r.now.Add(clockSkew)}
+}
+
+func (r *online) services() []cluster.ServiceID {
+	return slices.Concat(r.volume.Names, r.volume.Objects())
+}
+
+func (r *online) checker(id cluster.ServiceID) cluster.Checker {
+	if id.Type() == cluster.TypeName {
+		return r.Servers.Name(id)
+	}
+	return r.Servers.Object(id)
+}
+
+// askEach calls all these servers at the same time.
+func askEach(ids []cluster.ServiceID, ask func(i int, id cluster.ServiceID) error) error {
+	return together.Each(len(ids), len(ids), func(i int) error {
+		if err := ask(i, ids[i]); err != nil {
+			return fmt.Errorf("service %s: %w", ids[i], err)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,203 @@
+package fsck
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// The names of a running volume are read from a cut (cluster.Cutter). It holds back garbage, so an
+// object that a name of the cut lacks is really lost. A new cut replaces it after cutFor, and when
+// a server or the volume has changed. The tasks go on there from their last keys.
+const (
+	cutFor     = 30 * time.Second
+	firstPause = 100 * time.Millisecond // clients wait so long only if a server or the check fails just then
+)
+
+// cut is the state of all name servers at one moment.
+type cut struct {
+	id      cluster.CutID
+	taken   time.Time
+	epoch   cluster.Epoch
+	names   []cluster.ServiceID
+	reports map[cluster.ServiceID]*cluster.SlotReport
+}
+
+// refreshCut renews the cut, or takes another one. Then it gives the slots of each task to the name
+// servers that have them in the new cut.
+func (r *online) refreshCut(ctx context.Context) error {
+	if c := r.cut; c != nil && c.epoch == r.volume.Epoch && time.Since(c.taken) < cutFor {
+		return r.sendCut(ctx, cluster.CutRenew)
+	}
+	if err := r.takeCut(ctx); err != nil {
+		return err
+	}
+	owners := r.volume.Owners(r.cut.reports)
+	var tasks []task
+	for _, id := range r.volume.Names {
+		owned := owners.SlotsOf(id)
+		owned.RemoveAll(&owners.Incomplete) // checkSlotTable reports them
+		for _, t := range r.state.Tasks {
+			if t.Slots.KeepAll(&owned); !t.Slots.Empty() {
+				t.Service = id
+				tasks = append(tasks, t)
+			}
+		}
+	}
+	r.state.Tasks = tasks
+	return nil
+}
+
+// takeCut replaces the cut. Unlike a backup, it accepts name servers that contradict each other.
+func (r *online) takeCut(ctx context.Context) error {
+	for limit := firstPause; ; limit *= 2 {
+		r.closeCut(ctx)
+		if err := r.tryCut(ctx, limit); fault.KindOf(err) != fault.Busy || limit >= cluster.MaxCutPause {
+			return err
+		}
+	}
+}
+
+func (r *online) tryCut(ctx context.Context, limit time.Duration) error {
+	c := &cut{id: cluster.CutID(cluster.RandomID()), taken: time.Now(), epoch: r.volume.Epoch, names: r.volume.Names,
+		reports: map[cluster.ServiceID]*cluster.SlotReport{}}
+	for _, id := range c.names {
+		c.reports[id] = &cluster.SlotReport{}
+	}
+	r.cut = c
+	for _, step := range [...]cluster.CutStep{cluster.CutOpenForCheck, cluster.CutPause, cluster.CutTake} {
+		err := askEach(c.names, func(_ int, id cluster.ServiceID) error {
+			reply, err := r.Servers.Name(id).Cut(ctx, cluster.CutRequest{ID: c.id, Step: step, Pause: limit})
+			if reply.Taken != nil {
+				*c.reports[id] = reply.Taken.Slots
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return r.checkUnchanged()
+}
+
+func (r *online) sendCut(ctx context.Context, step cluster.CutStep) error {
+	return askEach(r.cut.names, func(_ int, id cluster.ServiceID) error {
+		_, err := r.Servers.Name(id).Cut(ctx, cluster.CutRequest{ID: r.cut.id, Step: step})
+		return err
+	})
+}
+
+// closeCut ends the cut, also when ctx has ended.
+func (r *online) closeCut(ctx context.Context) {
+	if r.cut == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_ = r.sendCut(ctx, cluster.CutClose) // otherwise it ends by itself
+	r.cut = nil
+}
+
+// checkSlotTable compares the slot table with the name servers, as for a stopped volume.
+func (r *online) checkSlotTable(ctx context.Context) error {
+	const mountLag = 3 * time.Second // after which this host's mount shows a new descriptor
+	defer r.closeCut(ctx)
+	if err := r.takeCut(ctx); err != nil {
+		return err
+	}
+	var t turn
+	reader := &run{o: Options{Volume: r.volume}, report: func(p Problem) { t.found(p.Service, "%v", p.Err) }}
+	err := reader.compareSlots(ctx, r.volume.Owners(r.cut.reports), r.cut.reports)
+	if err != nil || len(t.findings) == 0 {
+		return err
+	}
+	if err := pause.For(ctx, mountLag); err != nil {
+		return err
+	}
+	if err := r.checkUnchanged(); err != nil {
+		return err
+	}
+	r.state.add(t.findings, r.report)
+	return nil
+}
+
+// checkLinks verifies that the next names of the cut have their objects, of the right size.
+func (r *online) checkLinks(ctx context.Context, t *turn) error {
+	page, err := r.Servers.Name(t.Service).CutLinks(ctx, cluster.ReadCutRequest{ID: r.cut.id, Slots: t.Slots,
+		After: t.Key})
+	if err != nil {
+		return err
+	}
+	t.Key, t.done, t.Read = page.Next, page.Next == nil, t.Read+page.Rows
+	links := map[cluster.ServiceID][]cluster.NamedLink{}
+	for _, l := range page.Links {
+		if !r.skipped().Has(l.Object) {
+			links[l.Server] = append(links[l.Server], l)
+			t.links++
+		}
+	}
+	servers := slices.Sorted(maps.Keys(links))
+	wrong := make([][]finding, len(servers))
+	err = askEach(servers, func(i int, id cluster.ServiceID) (err error) {
+		wrong[i], err = r.compareSizes(ctx, t.Service, id, links[id])
+		return err
+	})
+	if t.findings = slices.Concat(wrong...); err != nil || len(t.findings) == 0 {
+		return err
+	}
+	// The findings count only if every name server has held back its garbage until now.
+	if err := r.checkUnchanged(); err != nil {
+		return err
+	}
+	return r.sendCut(ctx, cluster.CutRenew)
+}
+
+// compareSizes looks up links of one name server on one object server.
+func (r *online) compareSizes(ctx context.Context, from, server cluster.ServiceID, links []cluster.NamedLink) (
+	[]finding, error) {
+	var t turn
+	if !slices.Contains(r.volume.Objects(), server) {
+		for _, l := range links {
+			t.found(from, "%s: its bytes are on %s, which is not in the volume", r.where(ctx, l.LinkHolder), server)
+		}
+		return t.findings, nil
+	}
+	slices.SortFunc(links, func(a, b cluster.NamedLink) int { return bytes.Compare(a.Object[:], b.Object[:]) })
+	ids := make([]cluster.ObjectID, len(links))
+	for i, l := range links {
+		ids[i] = l.Object
+	}
+	sizes, err := r.Servers.Object(server).ObjectSizes(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	for i, l := range links {
+		switch got := sizes[i]; {
+		case got.Problem != "":
+			t.found(from, "%s: object %s on %s: %s", r.where(ctx, l.LinkHolder), l.Object, server, got.Problem)
+		case got.Size == 0:
+			t.found(from, "%s: its bytes are lost: no object %s on %s", r.where(ctx, l.LinkHolder), l.Object, server)
+		case got.Size != l.Size:
+			t.found(from, "%s: object %s on %s has %d bytes, not %d", r.where(ctx, l.LinkHolder), l.Object, server,
+				got.Size, l.Size)
+		}
+	}
+	return t.findings, nil
+}
+
+// where describes a name in reports.
+func (r *online) where(ctx context.Context, h cluster.LinkHolder) string {
+	return r.buckets.describe(ctx, h, func(yield func(cluster.BucketLister) bool) {
+		for _, id := range r.volume.Names {
+			if !yield(r.Servers.Name(id)) {
+				return
+			}
+		}
+	})
+}

@@ -1,0 +1,161 @@
+package fsck
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// checkBlocks lets an object server verify its next objects, and verifies that each has one name.
+func (r *online) checkBlocks(ctx context.Context, t *turn) error {
+	reply, err := r.Servers.Object(t.Service).CheckBlocks(ctx, cluster.CheckBlocksRequest{From: t.Blocks,
+		Payloads: r.Payloads, Skip: r.skipped(), OrphanAge: cmp.Or(r.OrphanAge, 48*time.Hour)})
+	if err != nil {
+		return err
+	}
+	if err := r.nameDamaged(ctx, t, reply.Damaged); err != nil {
+		return err
+	}
+	if err := r.checkNamed(ctx, t, reply.Objects); fault.KindOf(err) == fault.Corrupt {
+		t.found(t.Service, "the names of some objects cannot be looked up: %v", err)
+	} else if err != nil {
+		return err
+	}
+	t.Blocks, t.done, t.Read = reply.Next, reply.Done, t.Read+int64(len(reply.Objects))
+	if t.Orphans += t.orphans; t.done && t.Orphans > 0 {
+		t.found(t.Service, "%d objects have no name", t.Orphans)
+	}
+	return nil
+}
+
+// nameDamaged reports damaged objects, and the names that they have.
+func (r *online) nameDamaged(ctx context.Context, t *turn, damaged []cluster.DamagedObject) error {
+	var ids []cluster.ObjectID
+	for _, d := range damaged {
+		ids = append(ids, d.IDs...)
+	}
+	names, err := r.namesOf(ctx, t.Service, ids)
+	if err != nil && fault.KindOf(err) != fault.Corrupt { // an earlier step has reported that
+		return err
+	}
+	for _, d := range damaged {
+		t.found(t.Service, "%s", d.Problem)
+		for _, id := range d.IDs {
+			for _, n := range names[id] {
+				t.found(n.server, "%s: its bytes are damaged: %s", r.where(ctx, n.LinkHolder), d.Problem)
+			}
+		}
+	}
+	return nil
+}
+
+// checkNamed compares objects with the link indexes of all name servers. Only an object that none
+// or several of them list needs a closer look.
+func (r *online) checkNamed(ctx context.Context, t *turn, objects []cluster.CheckedObject) error {
+	if len(objects) == 0 {
+		return nil
+	}
+	listed, err := r.countListed(ctx, t, objects)
+	if err != nil {
+		return err
+	}
+	var unlisted, shared []cluster.ObjectID
+	for _, o := range objects {
+		if listed[o.ID] > 1 {
+			shared = append(shared, o.ID)
+		} else if listed[o.ID] == 0 && o.NeedsName {
+			unlisted = append(unlisted, o.ID)
+		}
+	}
+	names, err := r.namesOf(ctx, t.Service, shared)
+	if err != nil {
+		return err
+	}
+	for _, id := range shared {
+		for _, n := range names[id] {
+			if first := names[id][0]; n.Bucket != first.Bucket || n.Key != first.Key { // else its slot is moving
+				t.found(n.server, "%s: object %s of %s also belongs to another name: %s", r.where(ctx, n.LinkHolder),
+					id, t.Service, r.where(ctx, first.LinkHolder))
+			}
+		}
+	}
+	return r.countOrphans(ctx, t, unlisted)
+}
+
+// countListed returns for each object how many name servers list it.
+func (r *online) countListed(ctx context.Context, t *turn, objects []cluster.CheckedObject) (
+	map[cluster.ObjectID]int, error) {
+	var mu sync.Mutex
+	listed := make(map[cluster.ObjectID]int, len(objects))
+	for _, o := range objects {
+		listed[o.ID] = 0
+	}
+	return listed, askEach(r.volume.Names, func(_ int, id cluster.ServiceID) error {
+		for after := t.Blocks.Object; ; {
+			page, err := r.Servers.Name(id).ListNamed(ctx, t.Service, after, objects[len(objects)-1].ID)
+			if err != nil {
+				return err
+			}
+			mu.Lock()
+			for _, after = range page.Objects {
+				if n, wanted := listed[after]; wanted {
+					listed[after] = n + 1
+				}
+			}
+			mu.Unlock()
+			if len(page.Objects) < cluster.MaxListLinks {
+				return nil
+			}
+		}
+	})
+}
+
+// countOrphans counts the objects that no name server knows, and that still exist afterwards. A
+// name server knows an object from its guard until it is deleted, and keeps the names of a slot
+// until the slot table has changed.
+func (r *online) countOrphans(ctx context.Context, t *turn, ids []cluster.ObjectID) (err error) {
+	for _, id := range r.volume.Names {
+		if len(ids) == 0 {
+			return nil
+		}
+		if ids, err = r.Servers.Name(id).Unnamed(ctx, t.Service, ids); err != nil {
+			return err
+		}
+	}
+	sizes, err := r.Servers.Object(t.Service).ObjectSizes(ctx, ids)
+	if err != nil {
+		return err
+	}
+	for _, s := range sizes {
+		if s.Size > 0 {
+			t.orphans++
+		}
+	}
+	if t.orphans == 0 {
+		return nil
+	}
+	return r.checkUnchanged()
+}
+
+// namesOf returns the present names of objects. After an error it returns those that it has found.
+func (r *online) namesOf(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
+	map[cluster.ObjectID][]nameOf, error) {
+	names := map[cluster.ObjectID][]nameOf{}
+	for some := range slices.Chunk(ids, cluster.MaxFindLinks) {
+		for _, id := range r.volume.Names {
+			holders, err := r.Servers.Name(id).FindLinks(ctx, server, some)
+			if err != nil {
+				return names, err
+			}
+			for _, h := range holders {
+				names[h.Object] = append(names[h.Object], nameOf{server: id, LinkHolder: h})
+			}
+		}
+	}
+	return names, nil
+}

@@ -1,0 +1,87 @@
+package fsck
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"ostor/internal/base/checksum"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// State is how far the check of a running volume has come. FORMAT.md describes its fields.
+type State struct {
+	ID    uint64    `json:"id,string"`
+	Begun time.Time `json:"begun"`
+	Step  step      `json:"step"` // 0 = it has not begun
+	Tasks []task    `json:"tasks"`
+	Done  int64     `json:"done"`
+	Total int64     `json:"total"`
+
+	Links    int64     `json:"links"`
+	Orphans  int64     `json:"orphans"`
+	Problems int64     `json:"problems"`
+	Findings []finding `json:"findings"` // the first maxFindings of the problems
+}
+
+// task is what is left of a step on one server.
+type task struct {
+	Service cluster.ServiceID `json:"service"`
+	Read    int64             `json:"read"`
+
+	Slots cluster.SlotSet `json:"slots,omitzero"` // stepNames
+	Key   []byte          `json:"key,omitempty"`
+
+	Blocks  cluster.BlockCursor `json:"blocks,omitzero"` // stepObjects
+	Orphans int64               `json:"orphans,omitempty"`
+}
+
+type finding struct {
+	Service cluster.ServiceID `json:"service"`
+	Text    string            `json:"text"`
+}
+
+func (f finding) problem() Problem {
+	return Problem{Service: f.Service, Err: fault.New(fault.Corrupt, "%s", f.Text)}
+}
+
+const (
+	stateVersion = 1
+	maxFindings  = 1000
+)
+
+// add reports the findings that are new.
+func (st *State) add(findings []finding, report func(Problem)) {
+	for _, f := range findings {
+		if slices.Contains(st.Findings, f) {
+			continue
+		}
+		if st.Problems++; len(st.Findings) < maxFindings {
+			st.Findings = append(st.Findings, f)
+		}
+		report(f.problem())
+	}
+}
+
+// Encode returns the contents of a file.
+func (st *State) Encode() ([]byte, error) {
+	body, err := json.Marshal(st)
+	return append([]byte(stateHeader(body)+"\n"), body...), err
+}
+
+func stateHeader(body []byte) string {
+	return fmt.Sprintf("ostor fsck %d %08x", stateVersion, checksum.CRC32C(body))
+}
+
+// DecodeState returns fault.Corrupt for anything but the result of Encode.
+func DecodeState(b []byte) (*State, error) {
+	header, body, _ := bytes.Cut(b, []byte("\n"))
+	var st State
+	if string(header) != stateHeader(body) || json.Unmarshal(body, &st) != nil || st.Step < 0 || st.Step > stepObjects {
+		return nil, fault.New(fault.Corrupt, "it is damaged, or another release of ostor wrote it")
+	}
+	return &st, nil
+}

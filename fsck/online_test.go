@@ -1,0 +1,361 @@
+package fsck
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/goldentest"
+	"ostor/nameserver"
+)
+
+func (st *site) Name(id cluster.ServiceID) cluster.NameChecker     { return st.running.names[id] }
+func (st *site) Object(id cluster.ServiceID) cluster.ObjectChecker { return st.running.objects[id] }
+func (st *site) Disconnect()                                       {}
+
+// start opens the servers until the test ends, or until stop is called.
+func (st *site) start() (stop func()) {
+	r := &run{o: Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions},
+		report:  func(p Problem) { st.Fatal(p.Err) },
+		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
+	st.no(r.openNames(st.Context()))
+	st.no(r.openObjects(st.Context()))
+	st.running = r
+	stop = func() { _ = r.close(context.Background()); r.names = nil } // damage may make it fail
+	st.Cleanup(stop)
+	return stop
+}
+
+// newEvenSite returns a stopped site whose slot table leads to the names with even numbers.
+func newEvenSite(t *testing.T) *site {
+	st := newSite(t)
+	(&movedSite{site: st}).setTable(0)
+	return st
+}
+
+func (st *site) tryOnline(ctx context.Context, o OnlineOptions, state *State) (s Summary, all string, err error) {
+	if o.FS, o.Volume = st.fs, st.volume.ID; o.Servers == nil {
+		o.Servers = st
+	}
+	s, err = RunOnline(ctx, o, state, func(p Problem) { all += fmt.Sprintln(p.Service, p.Err) })
+	return s, all, err
+}
+
+// checkOnline returns a line for each problem of the running site.
+func (st *site) checkOnline(o OnlineOptions) string {
+	st.Helper()
+	s, all, err := st.tryOnline(st.Context(), o, &State{})
+	st.no(err)
+	if int(s.Problems) != strings.Count(all, "\n") {
+		st.Errorf("%d problems are counted:\n%s", s.Problems, all)
+	}
+	return all
+}
+
+// TestOnlineDamageAnywhere damages the places of TestDamageAnywhere under running servers, whose
+// caches hide that. The check must name each place that the check of a stopped copy names.
+func TestOnlineDamageAnywhere(t *testing.T) {
+	t.Parallel()
+	for _, what := range []string{"leaf", "branch", "map", "directory", "payload", "header", "system block",
+		"manifest", "log record"} {
+		t.Run(what, func(t *testing.T) {
+			t.Parallel()
+			st := newSiteOf(t, 480, what == "log record")
+			if st.running == nil {
+				st.start()
+			}
+			st.fs = st.running.o.FS.(*memfs.FS)
+			if got := st.checkOnline(OnlineOptions{Payloads: true}); got != "" {
+				t.Fatalf("without damage:\n%s", got)
+			}
+			spots, named := st.spots(t, what), 0
+			for i, x := range spots {
+				if len(spots) > 10 && i%(len(spots)/5) != 0 {
+					continue
+				}
+				st.damage(x.file, x.off)
+				stopped := &site{T: t, fs: st.fs.CrashClone(memfs.Everything), volume: st.volume,
+					last: maps.Clone(st.last), released: maps.Clone(st.released)}
+				_, want := stopped.check(Options{Payloads: true})
+				got := st.checkOnline(OnlineOptions{Payloads: what == "payload"})
+				if x.isNamedIn(got) {
+					named++
+				} else if x.isNamedIn(strings.Join(want, "\n")) {
+					t.Errorf("%s+%d is not named:\n%.2000s\nstopped: %.300q", x.file, x.at, got, want)
+				}
+				if what == "payload" && !strings.Contains(got, `key "k`) {
+					t.Errorf("the key is not named:\n%s", got)
+				}
+				st.damage(x.file, x.off) // back
+			}
+			if named == 0 {
+				t.Errorf("none of %d places is named", len(spots))
+			}
+		})
+	}
+}
+
+func TestOnlineFindsUnlinkedFiles(t *testing.T) {
+	t.Parallel()
+	for _, prefix := range []string{"pool-", "tree-", "log-", "manifest"} {
+		st := newSite(t)
+		st.start()
+		st.checkOnline(OnlineOptions{Payloads: true}) // opens them
+		st.no(st.running.objects[st.orphan.Server].DeleteObjects(t.Context(), []cluster.ObjectID{st.orphan.Object}))
+		st.spoil(st.volume.Objects()[0], func(name string) bool { return strings.HasPrefix(name, prefix) })
+		if got := st.checkOnline(OnlineOptions{}); !strings.Contains(got, strings.TrimSuffix(prefix, "-")) {
+			t.Errorf("without %s:\n%s", prefix, got)
+		}
+	}
+}
+
+func (st *site) addName(key string, l cluster.Link, size int64) {
+	st.no(st.with(st.volume.Names[0], func(ns *nameserver.Server) error {
+		st.no(ns.Guard(st.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+		_, err := ns.CreateEntry(st.Context(), cluster.CreateEntryRequest{Bucket: 1,
+			Entry: cluster.Entry{Key: key, Size: size, ETag: "x", Content: l}})
+		return err
+	}))
+}
+
+// deleteFirst removes the first entry with a prefix from a stopped service.
+func (st *site) deleteFirst(id cluster.ServiceID, prefix ...byte) {
+	st.change(id, func(tx *store.Tx) error {
+		it := tx.Iter(prefix, nil)
+		defer it.Close()
+		if !it.Next() || !bytes.HasPrefix(it.Key(), prefix) {
+			return fmt.Errorf("no key begins with %q", prefix)
+		}
+		tx.Delete(bytes.Clone(it.Key()))
+		return nil
+	})
+}
+
+func (st *site) loseObject(n int) {
+	st.deleteFirst(st.links[n].Server, append([]byte{'O'}, st.links[n].Object[:]...)...)
+}
+
+// TestOnlineContradictions expects the same finding from both checks.
+func TestOnlineContradictions(t *testing.T) {
+	t.Parallel()
+	for want, accident := range map[string]func(*site){
+		"1 objects have no name":       func(*site) {},
+		"its bytes are lost":           func(st *site) { st.loseObject(4) },
+		"there is no record, but":      func(st *site) { st.deleteFirst(st.orphan.Server, 'R') },
+		"the link index does not fit":  func(st *site) { st.deleteFirst(st.volume.Names[1], 'l') },
+		"also belongs to another name": func(st *site) { st.addName("thief", st.links[3], 6000) },
+		"both refer to object":         func(st *site) { st.addName("thief", st.links[2], 6000) },
+		"has 18000 bytes, not 7":       func(st *site) { st.addName("short", st.orphan, 7) },
+		"that the slot table gives to": func(st *site) {
+			moved := newMovedSite(st.T, true)
+			moved.setTable(0)
+			*st = *moved.site
+		},
+		"which is not in the volume": func(st *site) {
+			st.addName("far", cluster.Link{Server: st.orphan.Server + 9, Object: cluster.NewObjectID()}, 7)
+		},
+		"the counters say": func(st *site) {
+			st.change(st.volume.Names[0], func(tx *store.Tx) error {
+				tx.Put([]byte{'A'}, append(binary.LittleEndian.AppendUint64([]byte{1}, 1), 0, 0))
+				return nil
+			})
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			st := newEvenSite(t)
+			accident(st)
+			stop := st.start()
+			if got := st.checkOnline(OnlineOptions{OrphanAge: old}); !strings.Contains(got, want) {
+				t.Errorf("running:\n%s", got)
+			}
+			stop()
+			if _, got := st.check(Options{OrphanAge: old}); !strings.Contains(strings.Join(got, "\n"), want) {
+				t.Errorf("stopped: %q", got)
+			}
+		})
+	}
+}
+
+func TestOnlineChangesNothing(t *testing.T) {
+	t.Parallel()
+	st := newEvenSite(t)
+	st.start()
+	facts := func() (all []any) {
+		for _, s := range []store.Stats{st.running.names[st.volume.Names[0]].Stats().Store,
+			st.running.objects[st.orphan.Server].Stats().Store} {
+			all = append(all, s.Log.Records)
+		}
+		return all
+	}
+	before := facts()
+	st.checkOnline(OnlineOptions{Payloads: true, OrphanAge: old})
+	if after := facts(); !slices.Equal(before, after) {
+		t.Errorf("log records: %v before, %v after", before, after)
+	}
+}
+
+func TestOnlineLeavesOutTheTrash(t *testing.T) {
+	t.Parallel()
+	st := newEvenSite(t)
+	st.check(Options{OrphanAge: old, Repair: true})
+	st.start()
+	s, got, err := st.tryOnline(t.Context(), OnlineOptions{OrphanAge: old}, &State{})
+	if want := (Summary{Services: 3, Objects: 20, Links: 10, Trash: 1}); err != nil || s != want {
+		t.Errorf("%+v, %v\n%s", s, err, got)
+	}
+}
+
+// TestOnlineContinues interrupts the check after each round. From the names on, it also restarts
+// the servers each time.
+func TestOnlineContinues(t *testing.T) {
+	t.Parallel()
+	st := newEvenSite(t)
+	st.loseObject(4)
+	stop := st.start()
+	for i := range 5000 { // more than a page
+		l, key := cluster.Link{Server: st.orphan.Server, Object: cluster.NewObjectID()}, fmt.Sprint("more/", i)
+		_, err := st.running.objects[l.Server].CreateObject(t.Context(), l.Object, 1, strings.NewReader("x"))
+		st.no(err)
+		ns := st.running.names[st.volume.Names[0]]
+		st.no(ns.Guard(t.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+		_, err = ns.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: 1,
+			Entry: cluster.Entry{Key: key, Size: 1, ETag: "x", Content: l}})
+		st.no(err)
+	}
+	st.header(st.orphan.Server, st.links[6].Object)
+	o := OnlineOptions{Payloads: true, OrphanAge: old}
+	want, wantLines, err := st.tryOnline(t.Context(), o, &State{})
+	st.no(err)
+	for state, restarts := (&State{}), 0; ; {
+		ctx, cancel := context.WithCancel(t.Context())
+		o.Progress = func(Progress) { cancel() }
+		got, lines, err := st.tryOnline(ctx, o, state)
+		if cancel(); err == nil {
+			if got != want || lines != wantLines || got.Links != 5010 || got.Problems < 4 || restarts < 3 {
+				t.Errorf("after %d restarts: %+v\n%s\nwant %+v\n%s", restarts, got, lines, want, wantLines)
+			}
+			return
+		}
+		if !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
+		saved, err := state.Encode()
+		st.no(err)
+		state, err = DecodeState(saved)
+		st.no(err)
+		if state.Step >= stepNames {
+			stop()
+			stop, restarts = st.start(), restarts+1
+		}
+	}
+}
+
+// hookedSite calls a function before an object server looks up sizes.
+type hookedSite struct {
+	*site
+	cluster.ObjectChecker
+	before func()
+}
+
+func (h hookedSite) Object(cluster.ServiceID) cluster.ObjectChecker { return h }
+
+func (h hookedSite) ObjectSizes(ctx context.Context, ids []cluster.ObjectID) ([]cluster.ObjectSize, error) {
+	h.before()
+	return h.ObjectChecker.ObjectSizes(ctx, ids)
+}
+
+// TestOnlineDistrustsAnEndedCut restarts a name server after the check has read its names. Then a
+// client deletes one, and nothing holds its object back.
+func TestOnlineDistrustsAnEndedCut(t *testing.T) {
+	t.Parallel()
+	st := newEvenSite(t)
+	st.start()
+	objects, lookups := st.running.objects[st.orphan.Server], 0
+	got := st.checkOnline(OnlineOptions{Servers: hookedSite{st, objects, func() {
+		if lookups++; lookups > 1 {
+			return
+		}
+		for id, n := range st.running.names {
+			st.no(end(t.Context(), id, n.Server, n.owner))
+		}
+		st.no(st.running.openNames(t.Context()))
+		_, err := st.running.names[st.volume.Names[0]].DeleteEntry(t.Context(),
+			cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k4"}})
+		st.no(err)
+		st.no(objects.DeleteObjects(t.Context(), []cluster.ObjectID{st.links[4].Object}))
+	}}})
+	if got != "" || lookups < 2 {
+		t.Errorf("after %d lookups:\n%s", lookups, got)
+	}
+}
+
+// TestOnlineFollowsSlots continues a check whose slots have moved since it was interrupted.
+func TestOnlineFollowsSlots(t *testing.T) {
+	t.Parallel()
+	for _, published := range []bool{true, false} {
+		st := newMovedSite(t, published)
+		st.start()
+		var all cluster.SlotSet
+		for slot := range discovery.Slots {
+			all.Add(slot)
+		}
+		state := &State{Begun: time.Now(), Step: stepNames, Tasks: []task{{Service: st.volume.Names[0], Slots: all}}}
+		if s, got, err := st.tryOnline(t.Context(), OnlineOptions{}, state); err != nil || got != "" || s.Links != 1 {
+			t.Errorf("published %t: %+v, %v\n%s", published, s, err, got)
+		}
+	}
+}
+
+func TestOnlineRests(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		busy  time.Duration
+		share int
+		held  int64
+		want  time.Duration
+	}{{-time.Hour, 0, 0, 0}, {time.Hour, 0, 0, 9 * time.Second}, {time.Hour, 100, 0, 0}, {time.Hour, 1, 0, maxRest},
+		{time.Hour, 0, 2 * hurryBytes, time.Second}} {
+		r := online{OnlineOptions: OnlineOptions{Share: tc.share}, busyUntil: time.Now().Add(tc.busy),
+			state:  &State{Step: stepTables, Tasks: []task{{Service: 1}}},
+			status: map[cluster.ServiceID]cluster.CheckStatus{1: {HeldBytes: tc.held}}}
+		if got := r.restAfter(time.Second); got != tc.want {
+			t.Errorf("%+v: a rest of %v", tc, got)
+		}
+	}
+}
+
+func FuzzState(f *testing.F) {
+	st := &State{ID: 1, Begun: time.Unix(2, 0).UTC(), Step: stepNames, Done: 3, Total: 4, Links: 5, Orphans: 6,
+		Problems: 7, Findings: []finding{{8, "lost"}}, Tasks: []task{{Service: 9, Read: 10, Slots: cluster.SlotSet{11},
+			Key: []byte("key"), Blocks: cluster.BlockCursor{Object: cluster.ObjectID{12}, Block: 13}, Orphans: 14}}}
+	golden, err := st.Encode()
+	if err != nil {
+		f.Fatal(err)
+	}
+	goldentest.Check(f, "state", golden)
+	_, body, _ := bytes.Cut(golden, []byte("\n"))
+	f.Add(body)
+	f.Add([]byte(`{"step":5}`))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		file := slices.Concat([]byte(stateHeader(body)+"\n"), body)
+		if st, err := DecodeState(file); err == nil && int(st.Step) >= len(stepTitles) {
+			t.Errorf("step %d", st.Step)
+		}
+		if _, err := DecodeState(append(file, ' ')); !errors.Is(err, fault.Corrupt) {
+			t.Errorf("a changed file: %v", err)
+		}
+	})
+}

@@ -1,0 +1,135 @@
+package backup
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testseed"
+)
+
+// TestFsckBesideEverything checks a running store again and again, while all else changes it.
+func TestFsckBesideEverything(t *testing.T) {
+	begin(t)
+	flags := []string{"--ns", "2", "--os", "2", "--memtable", "1"}
+	h, repo, seed := newHost(t).serve(flags...), newDirectory(t), testseed.New(t)
+	h.fill()
+	h.putMany("photos/old/", 200, 70_000)
+	h.server.Kill() // so that the janitor has files of an old generation to empty
+	h.serve(flags...)
+
+	var others sync.WaitGroup
+	var stop atomic.Bool
+	defer others.Wait()
+	defer stop.Store(true)
+	repeat := func(work func(n int64)) *atomic.Int64 {
+		var n atomic.Int64
+		others.Go(func() {
+			for ; !stop.Load(); n.Add(1) {
+				work(n.Load())
+			}
+		})
+		return &n
+	}
+	for i := range uint64(3) {
+		r := rand.New(rand.NewPCG(seed, i))
+		repeat(func(int64) { h.changeSomething(r, fmt.Sprint("client", i)) })
+	}
+	backups := repeat(func(int64) { h.backUp(repo) })
+	moves := repeat(func(n int64) {
+		if n < 30 {
+			h.ctl("slots move", "--service", "0800000000000000", "--to", "0800000000000001", "--count", "64")
+		} else {
+			h.ctl("slots list")
+		}
+	})
+	for n := 0; !t.Failed() && (n < 40 || moves.Load() < 10 || backups.Load() < 3); n++ {
+		h.ctl("fsck", "--share", "50", "--orphan-age", "10s", fmt.Sprint("--payloads=", n%2 == 0))
+	}
+}
+
+// changeSomething changes a key or a bucket that only this client uses.
+func (c client) changeSomething(r *rand.Rand, name string) {
+	key := fmt.Sprintf("photos/%d/%s", r.IntN(40), name)
+	body := content(key, []int{100, 5000, 70_000, 1500_000}[r.IntN(4)])
+	switch r.IntN(7) {
+	case 0:
+		c.delete(key)
+		c.delete(fmt.Sprint("photos/old/", r.IntN(200)))
+	case 1:
+		c.upload(key, body)(c)
+	case 2:
+		c.put(key, body)
+		c.put(key+"-copy", "", "X-Amz-Copy-Source: "+key)
+	case 3:
+		c.copyRange("photos/holiday/large", key, r.IntN(1000), 1400_000)
+	case 4:
+		c.put(name, "")
+		c.upload(name+"/unfinished", body)
+		c.delete(name)
+	case 5:
+		c.put("ledger/"+key, body[:min(len(body), 5000)])
+	default:
+		c.put(key, body)
+	}
+}
+
+// TestFsckContinues ends a slow check with signals, and kills the server under it.
+func TestFsckContinues(t *testing.T) {
+	begin(t)
+	h := newHost(t).serve()
+	h.fill()
+	want := h.ctl("fsck")
+	h.exits(1, "need a stopped volume", h.command("ostor-ctl", "fsck", h.dir, "--repair"))
+	h.exits(2, "want 1 to 100", h.command("ostor-ctl", "fsck", h.dir, "--share", "0"))
+
+	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
+		if err := h.strandedFsck().Stop(sig, patience); err == nil {
+			t.Errorf("exit code 0 after %v", sig)
+		}
+		h.serve()
+		h.exits(0, "(?s)continuing the check.*"+want, h.command("ostor-ctl", "fsck", h.dir))
+	}
+	waiting := h.strandedFsck()
+	h.serve()
+	if err := waiting.Wait(); err != nil || waiting.Printed() != want || strings.Contains(waiting.Log(), "continuing") {
+		t.Errorf("after a restart: %v\n%s%s", err, waiting.Log(), waiting.Printed())
+	}
+}
+
+// strandedFsck returns a check that waits for the server, which was killed in the middle of it.
+func (h *host) strandedFsck() (p *harness.Process) {
+	wait.Until(h.T, "a check that is slower than the kill", func() bool {
+		p = harness.Start(h.T, h.command("ostor-ctl", "fsck", h.dir, "--share", "1"), syscall.SIGKILL)
+		says := func(text string) func() bool {
+			return func() bool { return !p.Running() || strings.Contains(p.Log(), text) }
+		}
+		wait.Every(1).Until(h.T, "the first step", says("step 1"))
+		h.server.Kill()
+		if wait.Until(h.T, "the check to notice", says("waiting: ")); !p.Running() {
+			h.serve()
+			return false
+		}
+		return true
+	})
+	return p
+}
+
+// TestFsckOfACopy must not reach the servers of the original, whose addresses the copy has.
+func TestFsckOfACopy(t *testing.T) {
+	begin(t)
+	h := newHost(t).serve()
+	h.server.Signal(syscall.SIGSTOP)
+	h.run(exec.Command("cp", "-a", h.dir, h.path("copy")))
+	h.server.Signal(syscall.SIGCONT)
+	h.fill()
+	if out, _ := h.command("ostor-ctl", "fsck", h.path("copy")).Output(); string(out) == h.ctl("fsck") {
+		t.Errorf("the empty copy has the result of the original: %s", out)
+	}
+}

@@ -1,0 +1,141 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsck"
+	"ostor/internal/base/atomicfile"
+	"ostor/internal/base/checksum"
+	"ostor/internal/base/together"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/text/parse"
+)
+
+const (
+	saveEvery = time.Second
+	stateLife = 7 * 24 * time.Hour // after which an interrupted check begins anew
+)
+
+// IsRunning reports whether any server of a volume answers. If none does, the error says why one
+// could not be asked.
+func IsRunning(ctx context.Context, e *daemon.Env, v discovery.Volume) (bool, error) {
+	var running atomic.Bool
+	ids := append(v.Objects(), v.Names...)
+	err := together.Each(len(ids), len(ids), func(i int) error {
+		if e.IsUnservedCopy(ids[i]) { // its address leads to the original
+			return nil
+		}
+		c, ok, err := dialChecker(ctx, e, ids[i])
+		if !ok {
+			return err
+		}
+		running.Store(true)
+		return c.Close()
+	})
+	if running.Load() {
+		return true, nil
+	}
+	return false, err
+}
+
+// CheckRunning is CheckVolume for a running volume. It continues an interrupted check of this host
+// with the same options, unless restart is set. note gets sentences for the user.
+func CheckRunning(ctx context.Context, e *daemon.Env, o fsck.OnlineOptions, restart bool, note func(string),
+	found func(fsck.Problem)) (*fsck.Summary, error) {
+	name := filepath.Join(e.Config.Local, statePrefix(e, o.Volume)+hashOf(o.Payloads, o.OrphanAge))
+	file := stateFile{name: name, note: note}
+	st := &fsck.State{}
+	if !restart {
+		st = file.load()
+	}
+	show := o.Progress
+	o.FS, o.Servers = e.FS, &servers{env: e}
+	o.Progress = func(p fsck.Progress) {
+		if time.Since(file.tried) >= saveEvery {
+			file.save(st)
+		}
+		show(p)
+	}
+	s, err := fsck.RunOnline(ctx, o, st, found)
+	if err != nil {
+		if st.Step > 0 && file.save(st) {
+			note("the check is not finished. Run the same command again to continue it")
+		}
+		return nil, err
+	}
+	if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		note(err.Error())
+	}
+	if s.Problems > 0 {
+		return &s, fault.New(fault.Corrupt, "%d problems remain. Repairs with fsck need a stopped volume", s.Problems)
+	}
+	return &s, nil
+}
+
+// stateFile keeps a fsck.State. A check does not fail for it, because it must work on a full disk.
+type stateFile struct {
+	name   string
+	note   func(string)
+	tried  time.Time // to save it
+	warned bool
+}
+
+func (f *stateFile) load() *fsck.State {
+	if info, err := os.Stat(f.name); err != nil || time.Since(info.ModTime()) > stateLife {
+		return &fsck.State{}
+	}
+	var st *fsck.State
+	b, err := parse.ReadFile(f.name, parse.StateLimit)
+	if err == nil {
+		st, err = fsck.DecodeState(b)
+	}
+	if err != nil {
+		f.note(fmt.Sprintf("beginning anew, because %s cannot be read: %v", f.name, err))
+		return &fsck.State{}
+	}
+	f.note(fmt.Sprintf("continuing the check of %s, which has found %d problems so far. --restart begins anew",
+		st.Begun.UTC().Format(time.RFC3339), st.Problems))
+	return st
+}
+
+func (f *stateFile) save(st *fsck.State) (ok bool) {
+	b, err := st.Encode()
+	if err == nil {
+		err = atomicfile.Replace(f.name, b, 0o600)
+	}
+	if f.tried = time.Now(); err != nil && !f.warned {
+		f.warned = true
+		f.note(fmt.Sprintf("cannot save the progress of this check: %v", err))
+	}
+	return err == nil
+}
+
+// forgetChecks removes the states of interrupted checks, whose findings a repair outdates.
+func forgetChecks(e *daemon.Env, volume cluster.ServiceID) {
+	files, _ := os.ReadDir(e.Config.Local)
+	for _, f := range files {
+		if strings.HasPrefix(f.Name(), statePrefix(e, volume)) {
+			_ = os.Remove(filepath.Join(e.Config.Local, f.Name())) // --restart still helps
+		}
+	}
+}
+
+func statePrefix(e *daemon.Env, volume cluster.ServiceID) string {
+	path, _ := filepath.Abs(e.Path) // the store was opened by this path
+	return "fsck-" + hashOf(path, volume) + "-"
+}
+
+func hashOf(values ...any) string {
+	return fmt.Sprintf("%08x", checksum.CRC32C(fmt.Appendln(nil, values...)))
+}

@@ -1,0 +1,71 @@
+package repair
+
+import (
+	"context"
+	"io"
+	"sync"
+
+	"ostor/daemon"
+	"ostor/internal/cluster"
+	"ostor/internal/rpc/wire"
+)
+
+// servers implements fsck.Servers. Unlike a discovery.Topology it never waits or repeats a call,
+// because a check must notice that a server has changed.
+type servers struct {
+	env *daemon.Env
+	all sync.Map // a *connection for each service
+}
+
+func (s *servers) Name(id cluster.ServiceID) cluster.NameChecker { return wire.NewNameServer(s.to(id)) }
+
+func (s *servers) Object(id cluster.ServiceID) cluster.ObjectChecker {
+	return wire.ObjectChecker{To: s.to(id)}
+}
+
+func (s *servers) to(id cluster.ServiceID) *connection {
+	c, _ := s.all.LoadOrStore(id, &connection{env: s.env, id: id})
+	return c.(*connection)
+}
+
+func (s *servers) Disconnect() {
+	for _, v := range s.all.Range {
+		if c := v.(*connection); c.client != nil {
+			_ = c.client.Close()
+		}
+	}
+	s.all.Clear()
+}
+
+// connection dials a service at its first call.
+type connection struct {
+	env *daemon.Env
+	id  cluster.ServiceID
+
+	once   sync.Once
+	client io.Closer
+	caller wire.Caller
+	err    error
+}
+
+func (c *connection) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
+	if c.once.Do(func() { c.err = c.dial(ctx) }); c.err != nil {
+		return nil, c.err
+	}
+	return c.caller.Call(ctx, op, request, reply)
+}
+
+func (c *connection) dial(ctx context.Context) error {
+	if c.id.Type() == cluster.TypeName {
+		client, err := c.env.DialName(ctx, c.id)
+		if err == nil {
+			c.client, c.caller = client, client
+		}
+		return err
+	}
+	client, err := c.env.DialObject(ctx, c.id)
+	if err == nil {
+		c.client, c.caller = client, client.To
+	}
+	return err
+}
