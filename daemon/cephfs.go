@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // cephMaps are the files in which the kernel's CephFS client shows the settings of its file
@@ -54,4 +56,30 @@ func sessionTimeout(name string) time.Duration {
 		}
 	}
 	return 0
+}
+
+// withinCephQuotas returns the room and the size of the tightest quota on dir or above it, or else
+// free and size. statfs shows only a quota on the root of the mount. attribute is numberAttribute.
+func withinCephQuotas(dir string, free, size uint64, attribute func(dir, name string) uint64) (uint64, uint64) {
+	for below := ""; dir != below; below, dir = dir, filepath.Dir(dir) {
+		quota := attribute(dir, "ceph.quota.max_bytes")
+		if quota == 0 {
+			continue
+		}
+		if room := quota - min(quota, attribute(dir, "ceph.dir.rbytes")); room < free {
+			free, size = room, quota
+		}
+	}
+	return free, size
+}
+
+// numberAttribute returns the number in an extended attribute, or 0 if there is none.
+func numberAttribute(dir, name string) uint64 {
+	var text [32]byte
+	length, err := unix.Getxattr(dir, name, text[:])
+	if err != nil {
+		return 0
+	}
+	n, _ := strconv.ParseUint(string(text[:length]), 10, 64)
+	return n
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -18,11 +19,24 @@ import (
 )
 
 // ReadSpace returns the free and the whole size of the file system of a directory in bytes. Both
-// are 0 when the file system does not say it.
+// are 0 when the file system does not say it. A quota of CephFS counts if it leaves less room.
 func ReadSpace(dir string) (free, size uint64, err error) {
 	var st unix.Statfs_t
-	err = unix.Statfs(dir, &st)
-	return st.Bavail * uint64(st.Bsize), st.Blocks * uint64(st.Bsize), err
+	if err := unix.Statfs(dir, &st); err != nil {
+		return 0, 0, err
+	}
+	free, size = st.Bavail*uint64(st.Bsize), st.Blocks*uint64(st.Bsize)
+	if SchemeOf(dir) != "cephfs" {
+		return free, size, nil
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return 0, 0, err
+	}
+	if dir, err = filepath.EvalSymlinks(dir); err != nil {
+		return 0, 0, err
+	}
+	free, size = withinCephQuotas(dir, free, size, numberAttribute)
+	return free, size, nil
 }
 
 // With less room than this, a local disk counts as full: a new generation could not make its first
