@@ -15,9 +15,10 @@ import (
 // clusterPage shows how the cluster is.
 type clusterPage struct {
 	admin.Cluster
-	Shown   []admin.Service // services that need attention come first
-	Hidden  int             // services that are not shown
-	Used    float64         // part of the storage, in percent
+	Shown   []admin.Service   // services that need attention come first
+	Hidden  int               // services that are not shown
+	Used    float64           // part of the storage, in percent
+	Parts   []admin.SpaceLine // of the space that the store uses
 	Storage *chart
 	Work    []field
 }
@@ -43,6 +44,9 @@ func (v *visit) showCluster() error {
 	}
 	if c := p.Capacity; c != nil && c.TotalBytes > 0 {
 		p.Used = float64(c.UsedBytes) / float64(c.TotalBytes) * 100
+	}
+	if p.Space != nil {
+		p.Parts = p.Space.Lines(parse.DecimalSize.Format)
 	}
 	for _, w := range []struct {
 		name  string

@@ -29,6 +29,8 @@ type Describer struct {
 	asked    time.Time     // when the services were asked last
 	sizes    map[cluster.ServiceID]int64
 	work     admin.Work
+	space    *admin.Space
+	spaceDue time.Time  // when space is too old
 	hosts    knownHosts // for Requests
 }
 
@@ -41,6 +43,7 @@ const (
 	askEvery    = time.Minute     // services are asked for their sizes and their work
 	askTimeout  = 2 * time.Second // for all answers together
 	askedAtOnce = 16
+	spaceRest   = 50 // an account of the space lasts so many times as long as it took
 )
 
 // typeNames are the types of services as the management API names them.
@@ -50,6 +53,9 @@ var typeNames = map[cluster.ServiceType]string{
 
 // Describe implements admin.Options.Cluster.
 func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
+	var space sync.WaitGroup
+	space.Go(func() { d.renewSpace(ctx) })
+	defer space.Wait()
 	d.recheckLosses(ctx)
 	now := time.Now()
 	o, err := d.env.Inquiry(d.patience, nil).Overview(ctx, d.env.FS, now)
@@ -100,7 +106,17 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 		c.Services = append([]admin.Service{g}, c.Services...)
 	}
 	d.addManualHosts(&c)
+	space.Wait()
+	c.Space = d.space
 	return c, nil
+}
+
+// renewSpace asks where the space is, if that is due. The longer it takes, the rarer it is.
+func (d *Describer) renewSpace(ctx context.Context) {
+	if begun := time.Now(); begun.After(d.spaceDue) {
+		s := d.env.UsedSpace(ctx)
+		d.space, d.spaceDue = &s, begun.Add(min(spaceRest*time.Since(begun), askEvery))
+	}
 }
 
 func describeRepairs(r *discovery.Repairs) *admin.Repairs {

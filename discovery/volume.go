@@ -367,6 +367,22 @@ func Volumes(fsys fsbackend.FS) ([]cluster.ServiceID, error) {
 	}), nil
 }
 
+// Servers returns the name servers and the object servers of all volumes.
+func Servers(fsys fsbackend.FS) (names, objects []cluster.ServiceID, err error) {
+	ids, err := Volumes(fsys)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, id := range ids {
+		v, err := LoadVolume(fsys, id)
+		if err != nil {
+			return nil, nil, err
+		}
+		names, objects = append(names, v.Names...), append(objects, v.Objects()...)
+	}
+	return names, objects, nil
+}
+
 // LoadVolume returns the newest valid descriptor. It skips damaged ones, because their writer may
 // have been interrupted. It returns
 //   - fault.NotFound when there is no volume of this id, when it was removed, or its first

@@ -293,6 +293,9 @@ components:
           items:
             $ref: "#/components/schemas/Service"
           type: array
+        space:
+          $ref: "#/components/schemas/Space"
+          description: Where the space of the store is. Unknown figures are missing.
         state:
           description: "As ostor status says it. degraded: clients can use all data, but see the problems. down: clients can't use a part of their data, or can't write. unknown: the storage does not answer."
           enum:
@@ -1532,6 +1535,53 @@ components:
         - bytes
         - writtenBytes
         - lost
+      type: object
+    Space:
+      properties:
+        currentBytes:
+          description: Current versions of objects.
+          format: int64
+          type: integer
+        holeBytes:
+          description: Freed space that du and quotas still count, as on CephFS.
+          format: int64
+          type: integer
+        moreWaiting:
+          description: A part of overheadBytes may be waiting to be freed, too.
+          type: boolean
+        notes:
+          description: Why figures are missing or not exact.
+          items:
+            type: string
+          type: array
+        oldVersionBytes:
+          description: Noncurrent versions.
+          format: int64
+          type: integer
+        overheadBytes:
+          description: Names, logs, reserves, padding and all other files.
+          format: int64
+          type: integer
+        sharedBytes:
+          description: What copies save by sharing blocks. Subtract it from the sum.
+          format: int64
+          type: integer
+        totalBytes:
+          description: All files of the store, as du shows them.
+          format: int64
+          type: integer
+        trashBytes:
+          description: Objects without a name. See ostor ctl trash.
+          format: int64
+          type: integer
+        uploadBytes:
+          description: Parts of unfinished uploads, and bodies that are arriving.
+          format: int64
+          type: integer
+        waitingBytes:
+          description: Deleted contents whose space will be freed or reused.
+          format: int64
+          type: integer
       type: object
     Target:
       properties:

@@ -36,13 +36,14 @@ var arrows = map[string]string{
 	"fsbackend/...":        "fsbackend base",
 	"fsbackend/store":      "fsbackend fsbackend/redolog fsbackend/btree fsbackend/lease base",
 	"fsbackend/fstest/...": "fsbackend fsbackend/fstest/faultfs internal/testkit/testseed base",
+	"internal/space/...":   "fsbackend fsbackend/store internal/cluster base",
 
 	// The servers know each other only through the contracts in internal/cluster.
 	"pools":            "fsbackend internal/cluster base",
-	"objserver":        "pools fsbackend fsbackend/store discovery internal/cluster base",
+	"objserver":        "pools fsbackend fsbackend/store discovery internal/space/... internal/cluster base",
 	"objserver/objrpc": "internal/cluster internal/rpc internal/rpc/wire base",
 	"nameserver": "nameserver/internal/... nameserver/replica fsbackend fsbackend/store discovery " +
-		"internal/ops/relocate internal/cluster/... base",
+		"internal/ops/relocate internal/space/... internal/cluster/... base",
 	"nameserver/internal/...": "internal/cluster base", // keys, values and files; they read no store
 	"nameserver/replica":      "fsbackend fsbackend/store internal/cluster base",
 	"nameserver/namerpc":      "internal/cluster internal/rpc internal/rpc/wire base",

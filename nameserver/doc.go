@@ -34,7 +34,8 @@
 // which has jobs of its own. Close stops all of them and waits for them. Then it closes the store.
 //
 // A pass of the collector or of the lifecycle rules, and Check, start a bounded number of further
-// goroutines, and wait for them.
+// goroutines, and wait for them. A question about the space may start those of packages tally and
+// du.
 //
 // # Locks
 //

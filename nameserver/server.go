@@ -41,6 +41,7 @@ type Server struct {
 	gc           collector
 	indexer      indexer
 	usage        usageCounter
+	space        space
 	rates        rateTable
 	slots        slotTable
 	changes      changeLog
@@ -188,6 +189,7 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	s.changes.inherit(inheritance{below: cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence + 1},
 		since: s.now()})
 	s.run, s.stop = context.WithCancel(context.Background())
+	s.initSpace()
 	s.startJobs()
 	return s, nil
 }

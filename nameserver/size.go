@@ -10,31 +10,26 @@ import (
 
 var _ cluster.NameCounter = (*Server)(nil)
 
-// nameTotal is the number of names in the state after a log record.
-type nameTotal struct {
-	lsn   uint64
-	names int64
+// CountNames implements [cluster.NameCounter].
+func (s *Server) CountNames(ctx context.Context) (int64, error) {
+	u, err := s.totalUsage(ctx)
+	return u.Objects + u.OldVersions + u.DeleteMarkers, err
 }
 
-// CountNames implements [cluster.NameCounter]. It reads nothing if nothing has changed since the
-// last call.
-func (s *Server) CountNames(ctx context.Context) (names int64, err error) {
-	err = s.view(func(snap *store.Snapshot) error {
-		if last := s.usage.total.Load(); last != nil && last.lsn == snap.LSN() {
-			names = last.names
-			return nil
-		}
-		if names, err = s.sumNames(ctx, snap); err == nil {
-			s.usage.total.Store(&nameTotal{snap.LSN(), names})
-		}
-		return err
-	})
-	return names, err
+// totalUsage returns what all buckets use here. It reads their counters only at the first call,
+// after slots have moved, and after the names were counted again.
+func (s *Server) totalUsage(ctx context.Context) (cluster.ClassUsage, error) {
+	type epoch struct {
+		slots  *slotState
+		resets uint64
+	}
+	return s.space.usage.Get(ctx, epoch{s.slots.state.Load(), s.usage.resets.Load()})
 }
 
-func (s *Server) sumNames(ctx context.Context, snap *store.Snapshot) (names int64, err error) {
-	err = s.eachCounters(ctx, snap, func(_ int, row *usageRow) { names += row.names() })
-	return names, err
+// sumUsage adds up the counters of all slots for which this server answers.
+func (s *Server) sumUsage(snap *store.Snapshot) (sum cluster.ClassUsage, err error) {
+	err = s.eachCounters(s.run, snap, func(_ int, row *usageRow) { sum.Add(new(row.total())) })
+	return sum, err
 }
 
 // eachCounters calls fn with the counters of all slots for which this server answers. fn must not

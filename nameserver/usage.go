@@ -51,6 +51,22 @@ func (u *usageRow) bytes() (n uint64) {
 	return n
 }
 
+func (u *usageRow) total() (sum cluster.ClassUsage) {
+	for i := range u.classes {
+		sum.Add(&u.classes[i])
+	}
+	return sum
+}
+
+// usageChange returns after minus before.
+func usageChange(before, after cluster.ClassUsage) cluster.ClassUsage {
+	for _, n := range usageFieldsOf(&before) {
+		*n = -*n
+	}
+	after.Add(&before)
+	return after
+}
+
 // advance adds the time since the last change to the hours. It comes before a change.
 func (u *usageRow) advance(now int64) {
 	bytes := u.bytes()
@@ -163,8 +179,6 @@ type usageCounter struct {
 	counting, resets atomic.Uint64
 	unknown          bool          // a tool has opened the store, and nobody has counted before
 	wake             chan struct{} // capacity 1: names must be counted
-
-	total atomic.Pointer[nameTotal] // the last result of CountNames
 }
 
 // usageEditor changes the counters of one key's slot in a transaction. Call store after the last
@@ -176,7 +190,8 @@ type usageEditor struct {
 	key    string
 	rowKey []byte // nil: nothing was counted yet
 	row    usageRow
-	passed usageState // while names are counted
+	stored cluster.ClassUsage // the total of row as tx has it
+	passed usageState         // while names are counted
 	err    error
 }
 
@@ -198,6 +213,7 @@ func (u *usageEditor) open() {
 		u.passed, u.err = getUsageState(u.tx)
 	}
 	u.row.advance(u.s.now())
+	u.stored = u.row.total()
 }
 
 // version counts a version n times: 1 adds it, -1 removes it.
@@ -229,6 +245,9 @@ func (u *usageEditor) store() error {
 	}
 	u.row.hour.peak = max(u.row.hour.peak, u.row.bytes())
 	u.tx.Put(u.rowKey, u.row.encode())
+	total := u.row.total()
+	u.s.space.usage.Change(u.tx, usageChange(u.stored, total))
+	u.stored = total
 	return nil
 }
 
@@ -260,7 +279,13 @@ func (u *usageRow) addUpload(class uint8, uploads, bytes int64) {
 // dropUsage removes the counters of a bucket that is sealed in tx. They say nothing about content
 // that the collector will remove.
 func (s *Server) dropUsage(tx *store.Tx, bucket cluster.BucketID) error {
-	return scan(tx, table.AppendBucketPrefix(nil, table.TagUsage, bucket), func(k, _ []byte) error {
+	slots := s.slots.state.Load()
+	return scan(tx, table.AppendBucketPrefix(nil, table.TagUsage, bucket), func(k, v []byte) error {
+		var row usageRow
+		slot, ok := table.SlotOfUsageKey(k)
+		if ok && (slots == nil || !slots.closed.Has(slot)) && row.decode(v) == nil {
+			s.space.usage.Change(tx, usageChange(row.total(), cluster.ClassUsage{}))
+		}
 		tx.Delete(append([]byte(nil), k...))
 		return nil
 	})

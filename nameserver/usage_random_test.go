@@ -55,6 +55,7 @@ func TestRandomCounts(t *testing.T) {
 				_ = s.SweepSlots(ctxb)
 			case 3:
 				_, _ = s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{bucket}, Counted: true})
+				_, _ = s.CountNames(ctxb)
 			}
 		}
 	})
@@ -116,6 +117,7 @@ func TestRandomCounts(t *testing.T) {
 			if err := s.Check(ctxb); err != nil {
 				t.Errorf("round %d, server %d: %v", round, i, err)
 			}
+			checkTotal(t, s)
 		}
 	}
 	v.spared.Store(true)

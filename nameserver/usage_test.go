@@ -35,6 +35,7 @@ func TestUsage(t *testing.T) {
 		if got := usageOf(t, s, 1); got != u {
 			t.Errorf("%s: got %+v, want %+v", what, got, u)
 		}
+		checkTotal(t, s)
 	}
 	want("nothing", cluster.ClassUsage{})
 	put(t, st, s, 1, "a/1", cluster.Unversioned)

@@ -91,6 +91,24 @@ func TestLargeClones(t *testing.T) {
 	}
 
 	ids := []cluster.ObjectID{from}
+	checkShared := func() { // the running sum and a new count
+		t.Helper()
+		sn := s.store.Snapshot()
+		defer sn.Close()
+		counted, countErr := s.countShared(sn)
+		kept, keptErr := s.space.shared.Get(t.Context(), nil)
+		sizes, _, err := s.sizeOfAll(t.Context(), append(ids[:len(ids):len(ids)], from))
+		want := sizes - s.liveBytes.Load()
+		for _, id := range ids {
+			if id != from {
+				want += originBytes
+			}
+		}
+		if err := errors.Join(err, countErr, keptErr); err != nil || kept != want || counted != want {
+			t.Fatalf("shared bytes: %d kept, %d counted, %v, want %d", kept, counted, err, want)
+		}
+	}
+	checkShared()
 	for i := range 60 {
 		id := newID()
 		offset := rng.Int64N(size/pools.ChunkBytes-1) * pools.ChunkBytes // whole chunks need not be read
@@ -113,6 +131,7 @@ func TestLargeClones(t *testing.T) {
 			t.Fatal(err)
 		}
 		ids = ids[n:]
+		checkShared()
 		var want int64
 		for _, blocks := range neededBlocks(t, s) {
 			for _, b := range blocks {

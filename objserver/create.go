@@ -145,6 +145,7 @@ func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *record
 			if err := addClone(tx, id, rec.source, rec.head.Origin); err != nil {
 				return err
 			}
+			s.space.shared.Change(tx, rec.head.Origin.Size)
 		}
 		rec.put(tx, id)
 		if data != nil {

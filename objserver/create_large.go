@@ -45,6 +45,7 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	rec.head.Striped = shape.Striped
 	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, left: size,
 		io: trace.Of(ctx).IO("write pool files")}
+	defer func() { s.space.arriving.Add(w.left - size) }()
 	headers, err := w.write(ctx, split, body)
 	if err == nil && !shape.Striped {
 		err = w.out.WriteHeaders(headers)
@@ -221,6 +222,7 @@ func (w *largeWriter) waitAll() (first error) {
 // them and the last flush has ended. In the last block it would only delay the last sync.
 func (w *largeWriter) flushIfDue(n int) {
 	w.dirty, w.left = w.dirty+int64(n), w.left-int64(n)
+	w.s.space.arriving.Add(int64(n))
 	if w.dirty < flushBytes || w.left < pools.MaxBlockBytes || w.mountFlushes() {
 		return
 	}

@@ -169,7 +169,14 @@ func (s *Server) deleteOne(tx *store.Tx, batch *regionBatch,
 	if r.trashed {
 		tx.Delete(appendTrashKey(nil, id))
 	}
+	shared := o.head.Sharing // free changes it
 	r.freed[0], err = o.free(tx, batch, list, c)
+	switch shared {
+	case isClone:
+		s.space.shared.Change(tx, r.freed[1].bytes-r.size)
+	case isOrigin:
+		s.space.shared.Change(tx, r.freed[0].bytes-r.size)
+	}
 	return r, err == nil, err
 }
 

@@ -54,7 +54,8 @@
 //
 // On a slow mount, reads and creates use one goroutine for each piece that is under way
 // (read_send.go, create_large.go, backlog.go). A striped object has one more for its headers
-// (create_striped.go). They end before the call returns.
+// (create_striped.go). They end before the call returns. A question about the space may start the
+// goroutines of packages tally and du.
 //
 // # Locks
 //

@@ -121,6 +121,7 @@ type Server struct {
 	writes  writeGauge
 	writing backlog
 	stripes stripeGauge
+	space   space
 	repairs *repairer // nil without Options.Repairs
 	reader
 
@@ -181,6 +182,7 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	close(s.poolsReady)
 
 	// 3. Begin to write.
+	s.initSpace()
 	err = s.countTrash()
 	if err == nil {
 		err = s.store.Begin(ctx)

@@ -149,6 +149,9 @@ func TestTrash(t *testing.T) {
 		after.s.Stats().TrashedBytes != 5000 {
 		t.Errorf("after a restart: %+v, %+v", r, after.s.Stats())
 	}
+	if got := after.s.blockSpace(true); got.Trash != 5000 {
+		t.Errorf("the space after a restart: %+v", got)
+	}
 	after.s.opts.TrashFor = -1
 	if r := after.free(); r != (OrphanReport{Examined: 31, Freed: 1, FreedBytes: 5000}) || exists(t, after.s, id) ||
 		len(after.trash()) != 0 {

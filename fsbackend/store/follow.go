@@ -30,3 +30,17 @@ func (s *Store) Pause(ctx context.Context) (resume func(), err error) {
 		return nil, ctx.Err()
 	}
 }
+
+// Settle returns when readers see the batches of all Update functions that have begun. Unlike an
+// Update without changes, it is not refused on a full file system.
+func (s *Store) Settle(ctx context.Context) error {
+	resume, err := s.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	last := s.redo.LastLocked()
+	s.mu.Unlock()
+	resume()
+	return s.waitDurable(ctx, last)
+}

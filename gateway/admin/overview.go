@@ -17,6 +17,7 @@ type Cluster struct {
 	State    string    `json:"state" enum:"well,degraded,down,unknown"`
 	Problems []Problem `json:"problems" doc:"What an administrator should do, the worst first."`
 	Capacity *Capacity `json:"capacity,omitempty" doc:"Missing if the file system does not say its size."`
+	Space    *Space    `json:"space,omitempty" doc:"Where the space of the store is. Unknown figures are missing."`
 	Hosts    []Host    `json:"hosts"`
 	Services []Service `json:"services"`
 	Work     Work      `json:"work"`

@@ -41,7 +41,7 @@ func onPC(command string) transcript.Step {
 }
 
 func followMonitoring(m *machine) {
-	r := m.reader().Vary(`[\d.]+ [MG]iB`, `\d+ %`, `@\[[\d.]+\]`)
+	r := m.reader().Vary(`[\d.]+ [KMG]iB`, `\d+ %`, `@\[[\d.]+\]`)
 	r.Follow("monitoring.md", "Check the health of the store")
 
 	m.run("mount -o remount,size=$(($(df -k --output=used /var/lib/ostor | tail -1) + 100000))k /var/lib/ostor",

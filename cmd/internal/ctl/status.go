@@ -18,6 +18,7 @@ import (
 	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/discovery/agent"
+	"ostor/gateway/admin"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
 	"ostor/internal/text/escape"
@@ -61,6 +62,8 @@ The store is in DIR. Without DIR, status uses OSTOR_MOUNT or the store of this h
 
 - Hosts: their versions, waiting requests, failing jobs, and certificates that expire soon. If a
   host does not answer, the status is unknown.
+- Space: what the store takes, as du shows it, and how much of that is current objects, old
+  versions, unfinished uploads, trash, waiting to be freed, and overhead.
 - Backups: when the whole store was last backed up and verified. The store is degraded if a backup
   has failed or is overdue, if a repository is missing or damaged, or if there are only name
   backups, which lack the objects' contents. A store that has never had a backup counts as healthy.
@@ -189,6 +192,7 @@ func printReport(w io.Writer, s *status.Report) error {
 		line("free space", fmt.Sprintf("%s of %s (%d %%)", parse.ColumnSize.Format(int64(s.Free)),
 			parse.ColumnSize.Format(int64(s.Size)), agent.PercentFree(s.Free, s.Size)))
 	}
+	printSpace(&b, admin.Space(s.Used))
 	if len(s.Held) > 0 {
 		line("held requests", s.Held)
 	}
@@ -214,6 +218,21 @@ func printReport(w io.Writer, s *status.Report) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// printSpace prints where the space of the store is.
+func printSpace(w io.Writer, s admin.Space) {
+	total := "unknown"
+	if s.Total != nil {
+		total = parse.ColumnSize.Format(*s.Total)
+	}
+	fmt.Fprintf(w, "%-16s %s\n", "used space", total)
+	for _, l := range s.Lines(parse.ColumnSize.Format) {
+		fmt.Fprintln(w, strings.TrimRight(fmt.Sprintf("  %-19s %11s  %s", l.Name, l.Size, l.Remark), " "))
+	}
+	for _, note := range s.Notes {
+		escape.Printf(w, "  (%s)\n", note)
+	}
 }
 
 // shownHosts is how many hosts status names for each version.

@@ -2,13 +2,14 @@
 // answers of its processes. It needs no configuration service. Package agent knows the problems and
 // the advice for each of them.
 //
-// The package has no goroutines and no locks. A read can hang with the mount, so callers set their
-// own time limit.
+// The package has no locks, and Read waits for its goroutine. A read can hang with the mount, so
+// callers set their own time limit.
 package status
 
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"ostor/daemon"
@@ -23,11 +24,28 @@ type Report struct {
 	Dir    string `json:"directory"`
 	Free   uint64 `json:"free_bytes"`
 	Size   uint64 `json:"size_bytes"`
+	Used   Space  `json:"space"`
 	agent.Health
 	Held    Held   `json:"held"`    // by the gateways that have answered
 	Version string `json:"version"` // of this program
 
 	Supervisor agent.Supervisor `json:"-"`
+}
+
+// Space is admin.Space with the names that status has in JSON. An unknown figure is null.
+type Space struct {
+	Total    *int64 `json:"total_bytes"`
+	Current  *int64 `json:"current_bytes"`
+	Old      *int64 `json:"old_version_bytes"`
+	Uploads  *int64 `json:"upload_bytes"`
+	Trash    *int64 `json:"trash_bytes"`
+	Waiting  *int64 `json:"waiting_bytes"`
+	Overhead *int64 `json:"overhead_bytes"`
+	Holes    *int64 `json:"hole_bytes"`
+	Shared   *int64 `json:"shared_bytes"`
+
+	MoreWaiting bool     `json:"more_waiting"`
+	Notes       []string `json:"notes,omitempty"`
 }
 
 // Options say which cluster Read looks at.
@@ -52,6 +70,9 @@ func Read(ctx context.Context, o Options) (*Report, error) {
 		_ = daemon.RecheckLosses(ctx, *o.Config, o.FS) // without an answer, the marks stay
 		e := &daemon.Env{Config: *o.Config, FS: o.FS, Path: o.Dir}
 		q = e.Inquiry(o.HeartbeatWait, func(hosts []daemon.HostMetrics) { r.Held = HeldIn(hosts) })
+		var space sync.WaitGroup // beside the inquiry, so that a server that hangs delays Read only once
+		space.Go(func() { r.Used = Space(e.UsedSpace(ctx)) })
+		defer space.Wait()
 	}
 	r.Supervisor = q.Supervisor
 	var err error

@@ -27,10 +27,7 @@ func usage(c *codec, v *cluster.Usage) {
 	}
 	list(c, &used, func(c *codec, v *classUsage) {
 		u8(c, &v.Class)
-		for _, n := range []*int64{&v.Objects, &v.Bytes, &v.OldVersions, &v.OldBytes, &v.DeleteMarkers, &v.Uploads,
-			&v.UploadBytes} {
-			u64(c, n)
-		}
+		counters(c, &v.ClassUsage)
 	})
 	if !c.decoding {
 		return
@@ -42,6 +39,13 @@ func usage(c *codec, v *cluster.Usage) {
 			return
 		}
 		v.Classes[u.Class], next = u.ClassUsage, int(u.Class)+1
+	}
+}
+
+func counters(c *codec, v *cluster.ClassUsage) {
+	for _, n := range []*int64{&v.Objects, &v.Bytes, &v.OldVersions, &v.OldBytes, &v.DeleteMarkers, &v.Uploads,
+		&v.UploadBytes} {
+		u64(c, n)
 	}
 }
 

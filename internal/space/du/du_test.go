@@ -1,0 +1,63 @@
+package du
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"testing"
+
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// flat is a directory whose files take 10 bytes each. A listing hangs while hang is locked.
+type flat struct {
+	fsbackend.FS
+	files int
+	hang  sync.Mutex
+}
+
+func (f *flat) Stat(name string) (fsbackend.Info, error) {
+	if name == "" {
+		return fsbackend.Info{Dir: true}, nil
+	}
+	return fsbackend.Info{Size: 10, Alloc: 10}, nil
+}
+
+func (f *flat) List(string) (names []string, err error) {
+	f.hang.Lock()
+	defer f.hang.Unlock()
+	for i := range f.files {
+		names = append(names, strconv.Itoa(i))
+	}
+	return names, nil
+}
+
+func TestMeter(t *testing.T) {
+	t.Parallel()
+	dir, expected := &flat{files: 3}, int64(500)
+	m := Meter{FS: dir, Life: t.Context(), Expected: func(bool) int64 { return expected },
+		Except: func() (map[string]bool, error) { return map[string]bool{"0": true}, nil }}
+	want := func(when string, bytes int64, fresh bool) {
+		t.Helper()
+		if r, err := m.Read(t.Context()); err != nil || r.Bytes != bytes || (r.Age == 0) != fresh || r.Sparse {
+			t.Errorf("%s: %+v, %v, want %d bytes", when, r, err, bytes)
+		}
+	}
+	ended, end := context.WithCancel(t.Context())
+	end()
+	dir.hang.Lock()
+	if r, err := m.Read(ended); !errors.Is(err, fault.Busy) {
+		t.Errorf("before the first measurement: %+v, %v", r, err)
+	}
+	dir.hang.Unlock()
+	want("few files", 20, true)
+	dir.files = 2*fewFiles + 1
+	want("they have become many", 20*fewFiles, true)
+
+	dir.hang.Lock()
+	defer dir.hang.Unlock()
+	expected += 7
+	want("a reader does not wait for many files", 20*fewFiles+7, false)
+}

@@ -1,0 +1,112 @@
+package nameserver
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// checkTotal compares the total in memory with the counters. No names may change meanwhile.
+func checkTotal(t testing.TB, s *Server) {
+	t.Helper()
+	var want cluster.ClassUsage
+	got, err := s.totalUsage(ctxb)
+	if err == nil {
+		err = s.view(func(snap *store.Snapshot) (err error) { want, err = s.sumUsage(snap); return err })
+	}
+	if !errors.Is(err, fault.Busy) && (err != nil || got != want) {
+		t.Errorf("the total is %+v, %v; the counters have %+v", got, err, want)
+	}
+}
+
+// TestTotalUnderWrites lets the count begin while batches are on their way. Later calls must read
+// no counters.
+func TestTotalUnderWrites(t *testing.T) {
+	t.Parallel()
+	for range 10 {
+		st, s := delayed(t)
+		var writers sync.WaitGroup
+		for w := range 8 {
+			writers.Go(func() {
+				for i := range 20 {
+					put(t, st, s, cluster.BucketID(1+20*w+i), "k", cluster.Unversioned)
+					if w == 0 && i == 5 {
+						_, _ = s.CountNames(ctxb)
+					}
+				}
+			})
+		}
+		writers.Wait()
+		s.space.usage.Count = func(*store.Snapshot) (cluster.ClassUsage, error) {
+			return cluster.ClassUsage{}, errors.New("the counters were read again")
+		}
+		if n, err := s.CountNames(ctxb); n != 160 || err != nil {
+			t.Fatalf("%d names, %v, want 160", n, err)
+		}
+	}
+}
+
+// TestGarbageList makes each kind of garbage. The list must have what the collector then deletes.
+func TestGarbageList(t *testing.T) {
+	t.Parallel()
+	st, s := delayed(t)
+	no := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.gc.pass <- struct{}{} // a deleted bucket is due at once
+	var all []cluster.Link
+	for _, bucket := range []cluster.BucketID{1, 1, 2} {
+		all = append(all, put(t, st, s, bucket, "k", cluster.Unversioned).Content)
+	}
+	for i := range byte(4) { // it goes on, is aborted, is completed, is completed and deleted
+		id, key := cluster.UploadID{1, i}, fmt.Sprint("up", i)
+		no(s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}))
+		for _, number := range []int32{1, 1, 2} {
+			l := st.links.Make(1)
+			all = append(all, l)
+			no(s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Minute}))
+			no(s.PutPart(ctxb, 1, key, id,
+				cluster.Part{Number: number, Size: 1, Content: l, ETag: "e", Modified: when}))
+		}
+		if i == 1 {
+			no(s.AbortUpload(ctxb, 1, key, id))
+		} else if i > 1 {
+			_, err := s.CompleteUpload(ctxb, cluster.CompleteUploadRequest{Bucket: 1, Key: key, ID: id, Modified: when,
+				Parts: []cluster.CompletePart{{Number: 2, ETag: "e"}}, ETag: "e-1"})
+			no(err)
+		}
+	}
+	remove(t, s, 1, "up3")
+	no(s.SealBucket(ctxb, 2, 1, true))
+
+	whole, short := garbageList{s: s, left: 100}, garbageList{s: s, left: 3}
+	no(s.view(func(snap *store.Snapshot) error { return errors.Join(whole.read(ctxb, snap), short.read(ctxb, snap)) }))
+	if whole.more || !short.more || len(short.links) > 3 {
+		t.Errorf("more: %v; with a limit of 3: %v, %d links", whole.more, short.more, len(short.links))
+	}
+	<-s.gc.pass
+	st.clock.Advance(time.Hour)
+	collectNow(t, s)
+	listed, deleted := map[cluster.Link]bool{}, map[cluster.Link]bool{}
+	for _, l := range whole.links {
+		listed[l] = true
+	}
+	for _, l := range all {
+		if !st.links.Has(l) {
+			deleted[l] = true
+		}
+	}
+	if len(deleted) != 11 || !maps.Equal(listed, deleted) {
+		t.Errorf("listed %v, deleted %v, want the same 11", listed, deleted)
+	}
+}

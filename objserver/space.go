@@ -1,0 +1,134 @@
+package objserver
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/space/du"
+	"ostor/internal/space/tally"
+)
+
+var _ cluster.ObjectSpacer = (*Server)(nil)
+
+// space is the part of a Server that knows where its space is.
+type space struct {
+	shared   tally.Tally[int64] // the sizes of all clones, less the blocks that deleted origins keep for them
+	files    du.Meter
+	arriving atomic.Int64 // bytes that running calls of createLarge have written
+}
+
+func (s *Server) initSpace() {
+	s.space = space{
+		shared: tally.Tally[int64]{Store: s.store, View: s.viewAsCall, Count: s.countShared,
+			Add: func(a, b int64) int64 { return a + b }},
+		files: du.Meter{FS: s.opts.FS, Dir: s.opts.Dir, Life: s.closing, Expected: func(sparse bool) int64 {
+			b := s.blockSpace(sparse)
+			return b.Live + b.Arriving + b.Spare + b.Holes
+		}},
+	}
+}
+
+// ObjectSpace implements [cluster.ObjectSpacer].
+func (s *Server) ObjectSpace(ctx context.Context, garbage []cluster.ObjectID) (cluster.ObjectSpace, error) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.SpaceWait)
+	defer cancel()
+	var (
+		files           du.Reading
+		shared, deleted int64
+		more            bool
+		work            errgroup.Group
+	)
+	work.Go(func() (err error) { files, err = s.space.files.Read(ctx); return err })
+	work.Go(func() (err error) { shared, err = s.space.shared.Get(ctx, nil); return err })
+	work.Go(func() (err error) { deleted, more, err = s.sizeOfAll(ctx, garbage); return err })
+	if err := work.Wait(); err != nil {
+		return cluster.ObjectSpace{}, err
+	}
+	r := s.blockSpace(files.Sparse)
+	r.Files, r.Shared, r.Garbage, r.MoreGarbage = files.Files, shared, deleted, more
+	// The end of a block may never have been written.
+	r.Spare = max(0, min(r.Spare, r.Files.Bytes-r.Live-r.Arriving-r.Holes))
+	return r, nil
+}
+
+// blockSpace returns the figures that are in memory. sparse says that du leaves out holes.
+func (s *Server) blockSpace(sparse bool) cluster.ObjectSpace {
+	blocks := s.pools.Stats()
+	r := cluster.ObjectSpace{Live: s.liveBytes.Load(), Arriving: s.space.arriving.Load(),
+		Trash: s.trashedBytes.Load(), Spare: blocks.SpareBytes}
+	if !sparse {
+		r.Holes = blocks.HoleBytes
+	}
+	return r
+}
+
+// sizeOfAll adds up the sizes of the objects that exist. more says that ctx has ended before that
+// was done.
+func (s *Server) sizeOfAll(ctx context.Context, ids []cluster.ObjectID) (size int64, more bool, err error) {
+	ids = slices.Compact(slices.SortedFunc(slices.Values(ids), compareIDs))
+	err = s.viewAsCall(func(sn *store.Snapshot) error {
+		for _, id := range ids {
+			if more = ctx.Err() != nil; more {
+				break
+			}
+			h, _, ok, err := loadExisting(sn, id)
+			if err != nil {
+				return err
+			}
+			if ok {
+				size += h.info().Size
+			}
+		}
+		return nil
+	})
+	return size, more, err
+}
+
+// countShared counts space.shared. It reads only the records of clones and their origins.
+func (s *Server) countShared(sn *store.Snapshot) (shared int64, err error) {
+	it := sn.Iter([]byte{prefixClone}, []byte{prefixClone + 1})
+	defer it.Close()
+	for it.Next() && s.closing.Err() == nil {
+		k := it.Key()
+		if len(k) != clonesKeyBytes && len(k) != cloneKeyBytes { // Check reports it
+			continue
+		}
+		o, _, err := loadRecord(sn, cluster.ObjectID(k[len(k)-len(cluster.ObjectID{}):]))
+		if err != nil {
+			return 0, err
+		}
+		if o.head.Sharing == isClone {
+			shared += o.head.Origin.Size
+		}
+		if o.head.Sharing != isDeleted {
+			continue
+		}
+		list, err := o.extents()
+		if err != nil {
+			return 0, err
+		}
+		for _, e := range list {
+			if !e.isFreed() {
+				shared -= e.Length
+			}
+		}
+	}
+	if err := it.Err(); err != nil {
+		return 0, err
+	}
+	return shared, s.closing.Err()
+}
+
+// viewAsCall is store.View as a call, for which Close waits.
+func (s *Server) viewAsCall(fn func(*store.Snapshot) error) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
+	return s.store.View(fn)
+}
