@@ -68,6 +68,30 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 	h.restored(repo).shows(h.view())
 }
 
+// TestChangesSurviveKills has more names than a backup may read.
+func TestChangesSurviveKills(t *testing.T) {
+	begin(t)
+	h, repo := newHost(t).serve("--ns", "2"), newDirectory(t)
+	h.put("photos", "")
+	h.putMany("photos/", 1000, 100)
+	first := h.backUp(repo)
+	for i := range 4 {
+		h.delete(fmt.Sprint("photos/", i))
+		for _, kill := range []bool{i&1 == 0, i&2 == 0} {
+			if h.put(fmt.Sprint("photos/new", i, kill), content(fmt.Sprint(i, kill), 600)); kill {
+				h.server.Kill()
+			} else {
+				h.stop()
+			}
+			h.serve()
+		}
+		if made := h.backUp(repo); made.Read > first.Read/5 {
+			t.Errorf("backup %d: %+v, the first: %+v", i, made, first)
+		}
+	}
+	h.restored(repo).shows(h.view())
+}
+
 const tagging = "<Tagging><TagSet><Tag><Key>new</Key><Value>tag</Value></Tag></TagSet></Tagging>"
 
 // moveSlots moves most slots of the first name server to the second.

@@ -64,7 +64,7 @@ type cutServer struct {
 	id       cluster.ServiceID
 	taken    *cluster.TakenCut
 	requests uint64
-	stop     func() // ends the renewals
+	stop     func() // ends the renewals, and the read of the next page
 }
 
 const (
@@ -230,19 +230,29 @@ func (c *cut) entries(ctx context.Context, after []byte) repository.Cursor {
 	return repository.Merge(cursors...)
 }
 
+// entries reads the next page while the caller works on one.
 func (s *cutServer) entries(ctx context.Context, r cluster.ReadCutRequest) repository.Cursor {
+	var reading sync.WaitGroup // sets the next two
+	var page cluster.CutPage
+	var err error
+	ctx, cancel := context.WithCancel(ctx)
+	read, stopRenewals := func() { page, err = s.ReadCut(ctx, r) }, s.stop
+	s.stop = func() {
+		cancel()
+		reading.Wait()
+		stopRenewals()
+	}
+	reading.Go(read)
 	var items []cluster.CutItem
 	more := true
 	return func() (*repository.Entry, error) {
 		for len(items) == 0 {
-			if !more {
-				return nil, nil
-			}
-			page, err := s.ReadCut(ctx, r)
-			if err != nil {
+			if reading.Wait(); !more || err != nil {
 				return nil, s.explain(err)
 			}
-			items, r.After, more = page.Items, page.Next, page.Next != nil
+			if items, r.After, more = page.Items, page.Next, page.Next != nil; more {
+				reading.Go(read)
+			}
 		}
 		item := &items[0]
 		items = items[1:]

@@ -4,9 +4,9 @@ package config
 // docs/reference/configuration.md. A default that daemon.Defaults does not have stands at the end
 // of the text, in parentheses.
 var help = map[string]string{
-	"local-dir": "`DIR` on this host's own disk that holds the host's identity and locks. Never share it " +
-		"with another host, and never clone it (default /var/lib/ostor/local, or ~/.local/state/ostor when not " +
-		"root)",
+	"local-dir": "`DIR` on this host's own disk that holds the host's identity, locks and the index of its " +
+		"backups. Never share it with another host, and never clone it (default /var/lib/ostor/local, or " +
+		"~/.local/state/ostor when not root)",
 	"run-dir": "`DIR` on this host for the unix sockets of the services (default /run/ostor, or a private " +
 		"directory of the user)",
 	"profile": "how soon a silent host loses its services to other hosts: test, fast, default or safe. Use " +

@@ -41,10 +41,13 @@ func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (p backend.Ba
 	return p, text, err
 }
 
+// maxBackupMemory keeps a command with its garbage below the 512 MiB that the manual promises.
+const maxBackupMemory = 384 << 20
+
 // findBackend returns --backup-dir, and its key.
 func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key passphrase.Key, err error) {
-	if os.Getenv("GOGC") == "" { // most of the heap is buffers and filters, which cost the collector little
-		debug.SetGCPercent(40)
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(maxBackupMemory)
 	}
 	if c.BackupDir, err = backupDir(c); err != nil {
 		return nil, key, err

@@ -175,6 +175,7 @@ type group struct {
 	packs      []pack
 	bytes      int64 // of all blobs
 	needed     int64 // of those that snapshots need, with their copies
+	blobs      int   // that snapshots need
 	unreadable bool
 }
 
@@ -246,6 +247,7 @@ func (r *Repository) measure(ctx context.Context, g *group, live *RefSet) error 
 		g.unreadable = g.unreadable || err != nil && !isEmpty(live.between(p.first, p.last, nil))
 		for _, s := range slots {
 			if g.bytes += int64(s.length); live.Has(s.ref) && (len(g.packs) == 1 || seen.addNew(s.ref)) {
+				g.blobs++
 				g.needed += int64(s.length) * int64(s.ref.kind().copies())
 			}
 		}
@@ -264,17 +266,16 @@ type rewritePlan struct {
 
 // add gets the groups in their order.
 func (p *rewritePlan) add(groups []*group) {
-	const small = packBytes / 8
 	for _, g := range groups {
-		switch {
-		case g.unreadable || !g.wasteful() && g.bytes >= small:
+		switch small := g.bytes < packBytes/8 && g.blobs < packBlobs/8; {
+		case g.unreadable || !g.wasteful() && !small:
 			p.end()
 		case g.needed > 0:
-			if p.joined.needed+g.needed > packBytes {
+			if p.joined.needed+g.needed > packBytes || p.joined.blobs+g.blobs > packBlobs { // a rewrite is in memory
 				p.end()
 			}
 			p.joined.packs, p.joined.needed = append(p.joined.packs, g.packs...), p.joined.needed+g.needed
-			p.wasteful = p.wasteful || g.wasteful()
+			p.joined.blobs, p.wasteful = p.joined.blobs+g.blobs, p.wasteful || g.wasteful()
 		}
 	}
 }

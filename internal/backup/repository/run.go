@@ -156,7 +156,9 @@ func decodeBlock(b []byte) (entries []Entry, err error) {
 			}
 			e.Blobs = append(e.Blobs, blob)
 		}
-		entries = append(entries, e)
+		if entries = append(entries, e); len(entries) == 64 { // append would copy them many times
+			entries = slices.Grow(entries, 72*min(len(d.rest), blockBytes)/(len(b)-len(d.rest)))
+		}
 	}
 	if d.failed {
 		return nil, ErrNames

@@ -155,11 +155,12 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 		return err
 	}
 	var data []byte
+	var read []Blob
 	if whole {
 		if err := v.repo.Pace(ctx, int(p.size)); err != nil {
 			return err
 		}
-		data = make([]byte, (&span{slots: slots}).end())
+		data, read = make([]byte, (&span{slots: slots}).end()), make([]Blob, 0, len(slots))
 		if err := v.repo.readAt(ctx, p.file, data, 0); err != nil {
 			return err
 		}
@@ -167,7 +168,6 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 			return damage
 		}
 	}
-	var read []Blob
 	sealer := v.repo.sealerOf(p.file)
 	for _, s := range slots {
 		if whole {

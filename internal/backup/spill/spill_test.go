@@ -18,7 +18,7 @@ import (
 )
 
 func open(path, secret string) *Table {
-	return (&Dir{Path: path, Batch: 100}).OpenTable("t", []byte(secret), func([]byte) bool { return true })
+	return (&Dir{Path: path, Batch: 700}).OpenTable("t", []byte(secret), func([]byte) bool { return true })
 }
 
 func fill(t *Table, from, to uint64) *Table {

@@ -6,8 +6,6 @@ import (
 	"iter"
 	"slices"
 	"sync"
-
-	"github.com/tidwall/btree"
 )
 
 // Table is a sorted set of pairs that only grows. New pairs collect in memory, and then become a run
@@ -18,7 +16,7 @@ type Table struct {
 	secret []byte
 
 	mu     sync.RWMutex
-	recent *btree.BTreeG[Pair]
+	recent recent
 	filter filter // of recent
 	runs   []*run // the largest first
 }
@@ -41,8 +39,7 @@ const (
 
 // NewTable returns an empty table that lasts no longer than the process.
 func (d *Dir) NewTable() *Table {
-	return &Table{dir: d, secret: []byte(rand.Text()),
-		recent: btree.NewBTreeGOptions(Pair.less, btree.Options{NoLocks: true})}
+	return &Table{dir: d, secret: []byte(rand.Text())}
 }
 
 // Add adds pairs.
@@ -51,7 +48,7 @@ func (t *Table) Add(pairs ...Pair) {
 	defer t.mu.Unlock()
 	for _, p := range pairs {
 		t.filter.add(p.Key)
-		if t.recent.Set(p); t.recent.Len() >= t.dir.Limit() {
+		if t.recent.add(p); t.recent.len >= t.dir.Limit() {
 			t.spill()
 		}
 	}
@@ -59,9 +56,8 @@ func (t *Table) Add(pairs ...Pair) {
 
 // spill merges the recent pairs and the small runs into a new run.
 func (t *Table) spill() {
-	r := &run{pairs: int64(t.recent.Len())}
-	sources := []*cursor{{rest: t.recent.Items(), more: func() []Pair { return nil }}}
-	t.recent.Clear()
+	r := &run{pairs: int64(t.recent.len)}
+	sources := []*cursor{t.recent.take()}
 	if clear(t.filter); r.pairs == 0 || t.dir.Err() != nil {
 		return
 	}
@@ -99,7 +95,7 @@ func (t *Table) drop(from int) {
 func (t *Table) Close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.recent.Clear()
+	t.recent = recent{}
 	t.drop(0)
 }
 
@@ -131,13 +127,8 @@ func (t *Table) collect(from Pair, last uint64) (found []Pair) {
 			last = found[len(found)-1].Key
 		}
 	}
-	if limit := len(found) + batchPairs; t.filter.mayHave(from.Key, last) {
-		t.recent.Ascend(from, func(p Pair) bool {
-			if p.Key <= last {
-				found = append(found, p)
-			}
-			return p.Key <= last && len(found) < limit
-		})
+	if t.filter.mayHave(from.Key, last) {
+		found = t.recent.collect(found, from, last)
 	}
 	slices.SortFunc(found, Pair.compare)
 	return slices.Compact(found)

@@ -1,0 +1,155 @@
+//go:build linux
+
+package repository
+
+import (
+	"context"
+	"encoding/binary"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/internal/backup/backend"
+	"ostor/internal/cluster"
+)
+
+var (
+	benchBlobs = flag.Int("blobs", 1_000_000, "contents for BenchmarkManyBlobs; each takes 200 bytes of TMPDIR")
+	benchPacks = flag.Int("packs", 6_000_000, "packs for BenchmarkManyPacks; each takes 250 bytes of TMPDIR")
+)
+
+// step prints the CPU time and the peak memory of some work, with the collector of the commands.
+func step(name string, work func()) {
+	cpu := func() time.Duration {
+		var u syscall.Rusage
+		must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(40))
+	debug.FreeOSMemory()
+	must(0, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak
+	before, peak := cpu(), 0
+	work()
+	_, text, _ := strings.Cut(string(must(os.ReadFile("/proc/self/status"))), "VmHWM:")
+	must(fmt.Sscan(text, &peak))
+	fmt.Printf("%44s  %8.3f s of CPU  %5d MiB\n", name, (cpu() - before).Seconds(), peak>>10)
+}
+
+// blobSite has contents of 8 bytes and no store, so that it costs only what their number does.
+type blobSite struct {
+	*testing.B
+	lock  *Lock
+	local string
+	blobs uint64
+	last  Snapshot
+}
+
+func (s *blobSite) open() *Repository {
+	repo := must(Open(s.Context(), s.lock.backend, ""))
+	repo.Local.Path = s.local
+	return repo
+}
+
+func (s *blobSite) backup(repo *Repository, n int, prune bool) {
+	ctx := s.Context()
+	supply := func(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (Origin, []byte, error) {
+		return Origin(e.Value), e.Key, nil
+	}
+	w := must(repo.NewWriter(ctx, s.lock))
+	w.TakeTurns()
+	must(w.Repair(ctx, supply))
+	run := w.NewRun()
+	for range n {
+		s.blobs++
+		var origin Origin
+		key := binary.BigEndian.AppendUint64(origin[:0], s.blobs)
+		must(w.Find(origin))
+		must(0, run.Add(&Entry{key, origin[:], []Blob{must(w.Put(origin, key))}}))
+	}
+	s.last = Snapshot{Parent: s.last.Name.ID, Files: must(w.Extend(ctx, s.last.Files, must(run.Close())))}
+	must(0, w.Commit(ctx, &s.last, time.Now()))
+	if prune {
+		must(w.Prune(ctx, time.Now()))
+	}
+	must(w.Repair(ctx, supply))
+	must(0, w.Finish(ctx))
+}
+
+func (s *blobSite) readAll() {
+	repo, batch := s.open(), []Blob(nil)
+	must(0, repo.Below(s.Context(), s.last.Files, nil).Each(func(e *Entry) error {
+		if batch = append(batch, e.Blobs...); len(batch) == 1024 {
+			if must(repo.Read(s.Context(), batch, nil))[0] == nil {
+				s.Fatal("a content is lost")
+			}
+			batch = batch[:0]
+		}
+		return nil
+	}))
+}
+
+// BenchmarkManyBlobs has more different contents than a store on the same disk could have.
+func BenchmarkManyBlobs(b *testing.B) {
+	for b.Loop() {
+		ctx, dir := b.Context(), b.TempDir()
+		s := &blobSite{B: b, local: b.TempDir()}
+		s.lock = must(TakeLock(ctx, backend.Dir(dir), 1, s.local, func(error) {}))
+		must(Create(ctx, s.lock, NewID(), testStore, ""))
+		step(fmt.Sprint("first backup of ", *benchBlobs, " contents"), func() { s.backup(s.open(), *benchBlobs, false) })
+		repo := s.open()
+		step("1,000 more, in a new process", func() { s.backup(repo, 1000, false) })
+		step("20 scheduled backups of 1,000 more", func() {
+			for range 20 {
+				s.backup(repo, 1000, false)
+			}
+		})
+		repo.Close()
+		must(0, os.RemoveAll(s.local))
+		step("1,000 more, without the local index", func() { s.backup(s.open(), 1000, false) })
+		step("1,000 more, and a prune", func() { s.backup(s.open(), 1000, true) })
+		must(0, os.Remove(must(filepath.Glob(dir + "/contents/*/*"))[0]))
+		step("1,000 more, and a lost pack is healed", func() { s.backup(s.open(), 1000, false) })
+		step("verify", func() {
+			if !must(s.open().Verify(ctx, 1, func(int64) {})).Clean() {
+				b.Fatal("the repository is damaged")
+			}
+		})
+		step("read all contents", s.readAll)
+		s.lock.Release(ctx)
+	}
+}
+
+// BenchmarkManyPacks has the list of packs and the marks of 100 TB, without their files.
+func BenchmarkManyPacks(b *testing.B) {
+	const blobs = 160 // of a pack
+	for b.Loop() {
+		repo := newRepository(nil)
+		repo.Local.Path = b.TempDir()
+		packs, live := repo.packs.Load(), repo.newRefSet()
+		firstOf := func(i int) Ref { return Ref(i+1) << 8 << countBits }
+		step(fmt.Sprint("list ", *benchPacks, " packs"), func() {
+			for i := range *benchPacks {
+				first, last := firstOf(i), firstOf(i)+blobs-1
+				packs.add(pack{repo.newFile(packDir(first, 0), fmt.Sprintf("%016x-%016x", first, last)), first, last})
+			}
+		})
+		step(fmt.Sprint("mark ", *benchPacks*blobs, " contents"), func() {
+			for i := range *benchPacks * blobs {
+				live.add(firstOf(i/blobs) + Ref(i%blobs))
+			}
+		})
+		step("find each pack, and its marks", func() {
+			for group := range packs.groups(contents) {
+				if p := group[0]; !repo.has(p) || !live.Has(p.last) {
+					b.Fatalf("%s is not found: %v", p.name, repo.Local.Err())
+				}
+			}
+		})
+	}
+}

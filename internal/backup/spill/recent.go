@@ -1,0 +1,68 @@
+package spill
+
+import "slices"
+
+// recent is a sorted set of pairs in memory, in short slices. With a general B-tree, which calls a
+// function for each comparison, building an index takes about twice as long (BenchmarkManyBlobs).
+type recent struct {
+	parts [][]Pair
+	lasts []Pair // of all parts but the last
+	len   int
+}
+
+const partPairs = 64
+
+// search returns how many ascending pairs are less than one.
+func search(pairs []Pair, p Pair) (low int) {
+	for high := len(pairs); low < high; {
+		if middle := (low + high) / 2; pairs[middle].less(p) {
+			low = middle + 1
+		} else {
+			high = middle
+		}
+	}
+	return low
+}
+
+func (r *recent) add(p Pair) {
+	if r.parts == nil {
+		r.parts = make([][]Pair, 1)
+	}
+	i := search(r.lasts, p)
+	part := r.parts[i]
+	at := search(part, p)
+	if at < len(part) && part[at] == p {
+		return
+	}
+	if part = slices.Insert(part, at, p); len(part) == 2*partPairs {
+		r.parts = slices.Insert(r.parts, i+1, append(make([]Pair, 0, 2*partPairs), part[partPairs:]...))
+		part, r.lasts = part[:partPairs], slices.Insert(r.lasts, i, part[partPairs-1])
+	}
+	r.parts[i], r.len = part, r.len+1
+}
+
+// collect is like that of a run.
+func (r *recent) collect(found []Pair, from Pair, last uint64) []Pair {
+	limit := len(found) + batchPairs
+	for _, part := range r.parts[search(r.lasts, from):] {
+		for _, p := range part[search(part, from):] {
+			if p.Key > last || len(found) == limit {
+				return found
+			}
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// take empties the set, and returns its pairs.
+func (r *recent) take() *cursor {
+	parts := r.parts
+	*r = recent{}
+	return &cursor{more: func() (part []Pair) {
+		if len(parts) > 0 {
+			part, parts = parts[0], parts[1:]
+		}
+		return part
+	}}
+}
