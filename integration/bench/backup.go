@@ -35,7 +35,8 @@ const (
 )
 
 func (b *backupConfig) addFlags() {
-	flag.StringVar(&b.parts, "backup", "", "print these `tables` of backups instead: all, or some of "+backupParts)
+	flag.StringVar(&b.parts, "backup", "", "print these `tables` of backups instead: all, or some of "+backupParts+
+		"; or growth, which compares -backup-objects with -hashes")
 	flag.IntVar(&b.mib, "backup-mib", 4096, "`MIB` in objects of 16 MiB, for the tables large and clients")
 	flag.IntVar(&b.small, "backup-small", 100_000, "objects of 4 KiB, for the tables small and clients")
 	flag.IntVar(&b.objects, "backup-objects", 1_000_000, "objects of 4 KiB, for the table changes")
@@ -47,6 +48,9 @@ func (b *backupConfig) addFlags() {
 }
 
 func runBackup(c config) error {
+	if c.backup.parts == "growth" {
+		return backupGrowth(c)
+	}
 	large, small := c.backup.mib<<20/largeObject, c.backup.small
 	type measurement = func(*backupSite) error
 	parts := map[string][]measurement{
@@ -228,9 +232,8 @@ func (s *backupSite) memory() error {
 			show("first backup", func() (cost, error) { return s.firstBackup(encrypted) }),
 			show("later backup", func() (cost, error) { return later() }),
 			show("backup that prunes", func() (cost, error) { return later("--backup-keep", "1s") }),
-			show("verify", func() (cost, error) {
-				return s.measure(s.ctl(encrypted, "host", "backup", "--verify"), nil)
-			}),
+			show("backup that heals", func() (cost, error) { return s.heal(encrypted) }),
+			show("verify", func() (cost, error) { return s.verify(encrypted) }),
 		); err != nil {
 			return err
 		}

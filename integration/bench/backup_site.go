@@ -36,8 +36,11 @@ const (
 	encrypted   passphrase = "the passphrase of the benchmark"
 )
 
+// quietServer keeps the reads of the scrubber from counting as the backup's.
+const quietServer = " --scrub-rate 0 --console none"
+
 func withBackupSite(c config, f func(*backupSite) error) (err error) {
-	c.extra += " --scrub-rate 0 --console none" // the reads of the scrubber would count as the backup's
+	c.extra += quietServer
 	s := &backupSite{c: c, rng: rand.New(rand.NewPCG(1, 2))}
 	if s.home, err = os.MkdirTemp(c.mount, "ostor-bench-"); err != nil {
 		return err
@@ -111,6 +114,22 @@ func (s *backupSite) firstBackup(p passphrase) (cost, error) {
 func (s *backupSite) backup(p passphrase, flags ...string) *exec.Cmd {
 	return s.ctl(p, "host",
 		append([]string{"backup", s.path("store"), "--all", "--contents", "--running"}, flags...)...)
+}
+
+func (s *backupSite) verify(p passphrase) (cost, error) {
+	return s.measure(s.ctl(p, "host", "backup", "--verify"), nil)
+}
+
+// heal measures a backup after the loss of a pack.
+func (s *backupSite) heal(p passphrase) (cost, error) {
+	packs, _ := filepath.Glob(s.path("place/contents/*/*")) // the pattern is right
+	if len(packs) == 0 {
+		return cost{}, errors.New("the repository has no contents")
+	}
+	if err := os.Remove(packs[0]); err != nil {
+		return cost{}, err
+	}
+	return s.measure(s.backup(p), s.c.pids)
 }
 
 // restore measures a restore on a new host. Then it checks that the new store lists n objects.

@@ -1,0 +1,221 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// This file prints what the same backups cost in a store of a million objects, and in a larger one.
+
+// grownBackups measures the backups of one hashStore.
+type grownBackups struct {
+	*backupSite
+	objects int
+	out     table
+	small   map[string]time.Duration // the CPU time of each row in the first store
+}
+
+func backupGrowth(c config) (err error) {
+	scratch, err := os.MkdirTemp(c.mount, "ostor-bench-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	fmt.Printf("backups after %d new objects; the CPU time includes the server\n", c.backup.changed)
+	g := grownBackups{small: map[string]time.Duration{},
+		out: newTable(fmt.Sprintf("objects\t%30s\t seconds\t   CPU s\tCPU/first\t MiB read\tpeak MiB", "backup"))}
+	sizes := []int{c.backup.objects}
+	if c.growth.objects > c.backup.objects {
+		sizes = append(sizes, c.growth.objects)
+	}
+	for _, g.objects = range sizes {
+		k, err := hashStore(c, cmp.Or(c.growth.keep, scratch), g.objects)
+		if err != nil {
+			return err
+		}
+		g.backupSite = &backupSite{c: c, home: k.home}
+		g.c.access, g.c.secret, g.c.backup.warm = k.Access, k.Secret, true
+		g.c.extra += quietServer
+		if err := g.withRecords(g.rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withRecords runs the store while f does. Its repository stays for the next run, but other tables
+// get a store that knows of no backups.
+func (g *grownBackups) withRecords(f func() error) error {
+	records, aside := g.path("store/control/backups"), g.path("backup-records")
+	if err := os.Rename(aside, records); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.MkdirAll(g.path("place"), 0o700); err != nil {
+		return err
+	}
+	if err := g.start(); err != nil {
+		return err
+	}
+	err := f()
+	end(g.server)
+	journals, _ := filepath.Glob(g.path("store/services/*/journal")) // the pattern is right
+	for _, dir := range journals {
+		err = errors.Join(err, os.RemoveAll(dir))
+	}
+	return errors.Join(err, os.Rename(records, aside))
+}
+
+func (g *grownBackups) rows() error {
+	backup := func(flags ...string) (cost, error) {
+		if err := g.change(); err != nil {
+			return cost{}, err
+		}
+		return g.measure(g.backup(unencrypted, flags...), g.c.pids)
+	}
+	first, err := backup()
+	if err != nil {
+		return err
+	}
+	g.show("that reads all names", first)
+	if err := g.scheduledRows(); err != nil {
+		return err
+	}
+	for _, r := range []struct {
+		name   string
+		rounds int
+		run    func() (cost, error)
+	}{
+		{"in a new process", g.c.rounds, func() (cost, error) { return backup() }},
+		{"that prunes", 1, func() (cost, error) { return backup("--backup-keep", "1s") }},
+		{"verify", 1, func() (cost, error) { return g.verify(unencrypted) }},
+		{"that heals a lost file", 1, func() (cost, error) { return g.heal(unencrypted) }},
+	} {
+		if err := g.row(r.name, r.rounds, r.run); err != nil {
+			return err
+		}
+	}
+	if 2*g.objects > g.c.backup.distinct {
+		return nil
+	}
+	return g.row("restore", 1, func() (cost, error) {
+		n, err := g.cl.listAll(context.Background(), "/bench", "")
+		if err != nil {
+			return cost{}, err
+		}
+		return g.restore(unencrypted, n)
+	})
+}
+
+// change adds objects that are too large to stay with their names in a backup.
+func (g *grownBackups) change() error {
+	return parallel(16, g.c.backup.changed, func(int) error {
+		i := rand.Int()
+		key, _ := hashedObject(i)
+		_, err := g.cl.do(context.Background(), "PUT", "/bench/"+key, "", distinctBytes(i, 600), io.Discard)
+		return err
+	})
+}
+
+// row prints the mean of some rounds, because some backups merge runs or list a large directory.
+func (g *grownBackups) row(name string, rounds int, run func() (cost, error)) error {
+	if !wanted(g.c.only, name) {
+		return nil
+	}
+	var mean cost
+	for range rounds {
+		c, err := run()
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		mean.took, mean.cpu = mean.took+c.took/time.Duration(rounds), mean.cpu+c.cpu/time.Duration(rounds)
+		mean.command[callReads] += c.command.plus(c.server)[callReads] / int64(rounds)
+		mean.peak = max(mean.peak, c.peak)
+	}
+	g.show(name, mean)
+	return nil
+}
+
+func (g *grownBackups) show(name string, c cost) {
+	g.small[name] = cmp.Or(g.small[name], c.cpu)
+	g.out.row("%s\t%s\t%.3f\t%.3f\t%.2f\t%.1f\t%d", countName(g.objects), name, c.took.Seconds(), c.cpu.Seconds(),
+		c.cpu.Seconds()/g.small[name].Seconds(), mib(c.command.plus(c.server)[callReads]), c.peak>>20)
+}
+
+// scheduleEvery is longer than a backup of the changes takes.
+const scheduleEvery = 3 * time.Second
+
+func (g *grownBackups) scheduledRows() error {
+	p, err := harness.Launch(g.backup(unencrypted, "--every", scheduleEvery.String()))
+	if err != nil {
+		return err
+	}
+	defer p.Kill()
+	if err := stopAfterBackup(p); err != nil {
+		return err
+	}
+	for _, r := range []struct {
+		name   string
+		rounds int
+		event  func() error
+	}{
+		{"scheduled", 4 * g.c.rounds, func() error { return nil }},
+		{"scheduled, after a restart", g.c.rounds, g.restart},
+		{"scheduled, after kill -9", g.c.rounds, func() error { g.server.Kill(); return g.start() }},
+	} {
+		if err := g.row(r.name, r.rounds, func() (cost, error) { return g.nextBackup(p, r.event) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextBackup lets a stopped schedule make one backup, after some changes and an event.
+func (g *grownBackups) nextBackup(p *harness.Process, event func() error) (c cost, err error) {
+	if err := g.change(); err != nil {
+		return c, err
+	}
+	if err := event(); err != nil {
+		return c, err
+	}
+	time.Sleep(scheduleEvery) // the backup is due, and the server has done its own work
+	pids := append([]int{p.Pid()}, g.c.pids...)
+	before, err := costSoFar(pids)
+	if err != nil {
+		return c, err
+	}
+	begun := time.Now()
+	if err := stopAfterBackup(p); err != nil {
+		return c, err
+	}
+	after, err := costSoFar(pids)
+	if err != nil {
+		return c, err
+	}
+	c = cost{took: time.Since(begun), cpu: after.cpu - before.cpu, server: after.server.minus(before.server)}
+	c.peak, err = p.PeakMemory()
+	return c, err
+}
+
+// stopAfterBackup lets a process run until it reports a backup.
+func stopAfterBackup(p *harness.Process) error {
+	printed := p.Printed()
+	for p.Signal(syscall.SIGCONT); p.Printed() == printed; time.Sleep(time.Millisecond) {
+		if !p.Running() || strings.Contains(p.Log(), "backup failed") {
+			return fmt.Errorf("%s: %s", p, p.Log())
+		}
+	}
+	p.Signal(syscall.SIGSTOP)
+	return nil
+}
