@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -63,6 +64,22 @@ func (b *boundedBackend) List(ctx context.Context, dir string) ([]backend.File, 
 	return request(ctx, b, 0, func(ctx context.Context, be backend.Backend) ([]backend.File, error) {
 		return be.List(ctx, dir)
 	})
+}
+
+// Scan implements backend.Scanner. A request that outlives the call does not get to fn any more.
+func (b *boundedBackend) Scan(ctx context.Context, dir string, fn func(backend.File) error) error {
+	var mu sync.Mutex // guards fn
+	_, err := request(ctx, b, 0, func(ctx context.Context, be backend.Backend) (none struct{}, _ error) {
+		return none, backend.Scan(ctx, be, dir, func(f backend.File) error {
+			mu.Lock()
+			defer mu.Unlock()
+			return fn(f)
+		})
+	})
+	mu.Lock()
+	defer mu.Unlock()
+	fn = func(backend.File) error { return context.Canceled }
+	return err
 }
 
 func (b *boundedBackend) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {

@@ -24,6 +24,7 @@ package backend
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,6 +47,11 @@ type Backend interface {
 	String() string
 }
 
+// Scanner is a Backend of another package that has its own way to [Scan].
+type Scanner interface {
+	Scan(ctx context.Context, dir string, fn func(File) error) error
+}
+
 // Scan calls fn for the files of [Backend.List], and returns its first error. The backends of this
 // package do not hold the whole listing in memory for that.
 func Scan(ctx context.Context, be Backend, dir string, fn func(File) error) error {
@@ -54,6 +60,8 @@ func Scan(ctx context.Context, be Backend, dir string, fn func(File) error) erro
 		return be.scan(ctx, dir, fn)
 	case *bucket:
 		return be.scan(ctx, dir, fn)
+	case Scanner:
+		return be.Scan(ctx, dir, fn)
 	case *past:
 		return be.scan(ctx, dir, fn)
 	}
@@ -82,6 +90,7 @@ func collect(ctx context.Context, be Backend, dir string) (files []File, _ error
 	if err != nil {
 		return nil, err
 	}
+	slices.SortFunc(files, func(x, y File) int { return strings.Compare(x.Name, y.Name) })
 	return files, nil
 }
 

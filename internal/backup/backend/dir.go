@@ -120,21 +120,47 @@ func (d Dir) ReadAt(ctx context.Context, name string, p []byte, offset int64) er
 // List implements Backend. It skips a file that is removed while it works.
 func (d Dir) List(ctx context.Context, dir string) ([]File, error) { return collect(ctx, d, dir) }
 
+// scan reads a directory in parts, unlike fs.WalkDir.
 func (d Dir) scan(ctx context.Context, dir string, fn func(File) error) error {
-	return fs.WalkDir(os.DirFS(string(d)), dir, func(name string, e fs.DirEntry, err error) error {
-		if err == nil && !e.IsDir() {
-			var f File
-			if f, err = d.stat(name); err == nil {
-				if err := fn(f); err != nil {
-					return err
-				}
+	open, err := os.OpenFile(d.path(dir), os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if errors.Is(err, syscall.ENOTDIR) {
+		return d.scanFile(ctx, dir, fn)
+	} else if err != nil {
+		return d.unlessRemoved(ctx, err)
+	}
+	defer open.Close()
+	for {
+		entries, err := open.ReadDir(1024)
+		for _, e := range entries {
+			scan := d.scanFile
+			if e.IsDir() {
+				scan = d.scan
+			}
+			if err := scan(ctx, path.Join(dir, e.Name()), fn); err != nil {
+				return err
 			}
 		}
-		if err = d.explain(err); err == nil || fault.KindOf(err) == fault.NotFound {
+		if errors.Is(err, io.EOF) {
 			return ctx.Err()
+		} else if err != nil {
+			return d.unlessRemoved(ctx, err)
 		}
-		return err
-	})
+	}
+}
+
+func (d Dir) scanFile(ctx context.Context, name string, fn func(File) error) error {
+	f, err := d.stat(name)
+	if err != nil || ctx.Err() != nil {
+		return d.unlessRemoved(ctx, err)
+	}
+	return fn(f)
+}
+
+func (d Dir) unlessRemoved(ctx context.Context, err error) error {
+	if err = d.explain(err); err == nil || fault.KindOf(err) == fault.NotFound {
+		return ctx.Err()
+	}
+	return err
 }
 
 // stat leaves the inode number out of the stamp, because some file systems change it at each mount.
