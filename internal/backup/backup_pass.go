@@ -42,6 +42,11 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 			for _, class := range p.first.desc.Classes {
 				v.ObjectServers[class.Class] = len(class.Servers)
 			}
+			// Without a parent, nobody reads Tree.Added. Merging all passes for it would write each
+			// name a second time.
+			if snapshot.Parent == "" && n > 0 && changes[0].Bytes > 0 {
+				v.Tree, changes = repository.Tree{Runs: changes[:1]}, changes[1:]
+			}
 			v.Tree, err = r.writer.Extend(ctx, v.Tree, changes...)
 			return p.first.time, err
 		}

@@ -196,6 +196,32 @@ func TestChangesAcrossARestart(t *testing.T) {
 	restored(t, restoreOf(t, s.Backend, "")).has(want)
 }
 
+func TestFirstBackupWritesNamesOnce(t *testing.T) {
+	t.Parallel()
+	s := serve(t, t.TempDir())
+	s.do("PUT bucket", "")
+	for n := range 30 {
+		s.do(fmt.Sprint("PUT bucket/", n), padded(n))
+	}
+	// The first pass has taken its cut when it asks for an object server.
+	change := sync.OnceFunc(func() { s.do("DELETE bucket/0", "") })
+	s.cutAge, s.opened = 20*time.Microsecond, func(v *volume) { v.objects = hookedServers{v.objects, change} }
+	if runs := s.backup().Snapshot.Volumes[0].Tree.Runs; len(runs) != 2 {
+		t.Errorf("the passes have become the runs %v", runs)
+	}
+	restored(t, restoreOf(t, s.Backend, "")).has(map[string]string{"bucket/0": "NoSuchKey", "bucket/1": padded(1)})
+}
+
+type hookedServers struct {
+	cluster.ObjectServers
+	before func()
+}
+
+func (h hookedServers) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error) {
+	h.before()
+	return h.ObjectServers.ObjectServer(id)
+}
+
 // spoilIndex damages a file of the local index, if there is one.
 func (s *store) spoilIndex(choose func(n int) int) {
 	if names := must(filepath.Glob(filepath.Join(s.Env.Config.Local, indexDir, "*.run"))); len(names) > 0 {

@@ -31,7 +31,7 @@ func step(name string, work func()) {
 		must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(40))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(384 << 20))
 	debug.FreeOSMemory()
 	must(0, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak
 	before, peak := cpu(), 0
