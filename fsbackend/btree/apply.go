@@ -100,7 +100,8 @@ type applier struct {
 	levels  [maxLevels + 1]builder
 	begun   [maxLevels + 1]bool // the level already has an entry, so its next page is not the leftmost
 	entries uint64
-	scratch []item
+	scratch [maxLevels][]item // entries of the old page that is being merged at each level
+	leafBuf []byte            // for each new leaf; nil = new leaves go into the cache
 
 	out        output
 	dirPages   []PageID
@@ -114,6 +115,9 @@ func (a *applier) run(old Root, changes iter.Seq[Change]) (Root, error) {
 	defer stop()
 	a.next = next
 	a.out.init(a)
+	if a.t.pager.cache.dwarfedBy(old.Pages) {
+		a.leafBuf = make([]byte, PageBytes)
+	}
 	root := Root{Generation: a.t.opts.Home, TxID: a.tx, Page: old.Page, pageCRC: old.pageCRC, Height: old.Height,
 		Directory: old.Directory, dirCRC: old.dirCRC}
 	if err := a.advance(); err != nil {
@@ -188,7 +192,9 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 		return err
 	}
 	a.space.free(e.child.id)
-	children := p.items(make([]item, 0, p.n), e.key)
+	p.retire()
+	children := p.items(a.scratch[level][:0], e.key)
+	a.scratch[level] = children
 	for i, c := range children {
 		h, b := hi, bounded
 		if i+1 < len(children) {
@@ -234,8 +240,8 @@ func (a *applier) mergeItems(p *page, low, hi []byte, bounded bool) error {
 	}
 	var items []item
 	if p != nil {
-		items = p.items(a.scratch[:0], low)
-		a.scratch = items[:0]
+		items = p.items(a.scratch[0][:0], low)
+		a.scratch[0] = items[:0]
 	}
 	for a.inRange(hi, bounded) {
 		c := 1 // compares the next old key with the change's key
@@ -394,11 +400,19 @@ func (a *applier) emit(level, n int) error {
 	if err != nil {
 		return err
 	}
-	p := b.encode(n, id, a.tx)
+	buf, cached := a.leafBuf, level > 0 || a.leafBuf == nil
+	if cached {
+		buf = make([]byte, PageBytes)
+	} else {
+		clear(buf)
+	}
+	p := b.encode(buf, n, id, a.tx)
 	if err := a.out.write(id, p.buf); err != nil {
 		return err
 	}
-	a.t.pager.cache.put(p)
+	if cached {
+		a.t.pager.cache.put(p)
+	}
 	up := item{key: b.low, child: ref{id, p.crc}}
 	if level > 0 {
 		up.key = b.items[0].key

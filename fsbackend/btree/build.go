@@ -168,15 +168,14 @@ func (b *builder) widen(i, n, lcp, keys, raw int) (int, int, int) {
 	return lcp, keys + 1, raw + len(key)
 }
 
-// encode returns a page with the first n items, which must fit.
-func (b *builder) encode(n int, id PageID, tx TxID) *page {
+// encode returns a page with the first n items, which must fit. buf has PageBytes zeroes.
+func (b *builder) encode(buf []byte, n int, id PageID, tx TxID) *page {
 	items, skip, le := b.items[:n], b.skip(), binary.LittleEndian
 	var prefix []byte
 	if n > skip {
 		first := items[skip].key
 		prefix = first[:commonPrefix(first, items[n-1].key)]
 	}
-	buf := make([]byte, PageBytes)
 	copy(buf[pageHeaderBytes:], prefix)
 	p := &page{
 		buf:   buf,

@@ -90,6 +90,13 @@ func (c *cache) put(p *page) {
 	s.hand = (s.hand + 1) % len(s.ring)
 }
 
+// retire makes a page the first one to be evicted, unless somebody uses it again.
+func (p *page) retire() { p.stay.Store(0) }
+
+// dwarfedBy reports whether a tree of so many pages is much larger than the cache. Then the leaves
+// that a checkpoint writes would only push out the branches.
+func (c *cache) dwarfedBy(pages uint64) bool { return pages > 4*cacheShards*uint64(c.shards[0].limit) }
+
 // bytes returns the size of all pages in the cache.
 func (c *cache) bytes() int64 {
 	n := 0

@@ -171,6 +171,10 @@ const readsAtOnce = 16
 // parallel calls read with each number below n, at most readsAtOnce calls at the same time. On a
 // slow mount n pages take hardly longer than one.
 func parallel(n int, read func(i int)) {
+	if n == 1 {
+		read(0)
+		return
+	}
 	var reads errgroup.Group
 	reads.SetLimit(readsAtOnce)
 	for i := range n {
