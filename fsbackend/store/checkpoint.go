@@ -51,6 +51,7 @@ type checkpointer struct {
 	pauses   worker.Backoff // gives the next pause
 	done     uint64         // epoch of the last memtable that the tree contains
 	started  time.Time      // when the frozen memtable was frozen; zero = there is none
+	extra    int64          // bytes by which the active memtable may exceed its size: see planNext
 }
 
 // A checkpoint that met a full file system is tried again after firstRetry. The pause doubles each
@@ -69,7 +70,7 @@ func (s *Store) maybeFreezeLocked() {
 	if s.frozen != nil || s.active.last == 0 {
 		return
 	}
-	if s.active.bytes >= s.opts.MemtableBytes || s.logBytesLocked() > s.opts.LogBytes/2 {
+	if s.active.bytes >= s.opts.MemtableBytes+s.ckpt.extra || s.logBytesLocked() > s.opts.LogBytes/2 {
 		s.freezeLocked()
 	}
 }
@@ -208,6 +209,7 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 	}
 
 	// Step 9: merge the other entries into the tree.
+	written := s.tree.Stats().PagesWritten
 	if err := s.applyToTree(ctx, m); err != nil {
 		return fault.Wrap(fault.KindOf(err), err, "store: write the tree up to LSN %d", m.last)
 	}
@@ -223,6 +225,7 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 	if err := s.redo.Recycle(m.last); err != nil {
 		return err
 	}
+	s.planNext(m, (s.tree.Stats().PagesWritten-written)*btree.PageBytes)
 	s.useNewTree(m)
 	if err := s.removeOldGenerations(m.last); err != nil {
 		return err
@@ -231,6 +234,22 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 	s.counters.checkpointNanos.Add(uint64(time.Since(start)))
 	s.log.Debug("checkpoint", logkey.LSN, m.last, logkey.Count, m.tree.Len(), logkey.Duration, time.Since(start))
 	return nil
+}
+
+// A checkpoint is scattered if it writes more than scatteredFrom times the bytes of its memtable.
+const scatteredFrom = 4
+
+// planNext lets the memtable after a scattered checkpoint grow to twice its size, so that more
+// changes share a page. It stays smaller if writers would be paced during its longer checkpoint.
+func (s *Store) planNext(m *memtable, written int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ckpt.extra = 0
+	if size := s.opts.MemtableBytes; m.bytes >= size/2 && written > scatteredFrom*m.bytes {
+		// Pacing begins when half a memtable has arrived during a checkpoint.
+		factor := float64(m.bytes) / float64(2*s.active.bytes+1)
+		s.ckpt.extra = int64(float64(size) * min(max(factor-1, 0), 1))
+	}
 }
 
 // applyToTree is step 9. It works in pieces when there is no room for all changes at once, and no

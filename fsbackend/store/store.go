@@ -41,7 +41,7 @@ type Options struct {
 
 	SegmentBytes  int64 // of one log segment; 0 = LogBytes/8 rounded to 1 MiB, 16 MiB at most
 	LogBytes      int64 // bound of the log since the last checkpoint, and so of recovery; 0 = 64 MiB
-	MemtableBytes int64 // of one memtable, two may exist; 0 = 32 MiB
+	MemtableBytes int64 // of one memtable; two may exist, one of them up to twice as large; 0 = 32 MiB
 	CacheBytes    int64 // of tree pages; 0 = 64 MiB
 
 	// StallFor is how long updates wait for a checkpoint. After that they return fault.Busy, until

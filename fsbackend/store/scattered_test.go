@@ -1,0 +1,44 @@
+package store
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+)
+
+// TestScatteredChangesShareCheckpoints makes the same number of changes in one place, all over a
+// large tree, and in one place again.
+func TestScatteredChangesShareCheckpoints(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const keys, changes = 20_000, 2000
+		o := smallOptions(newFS(t), &owner{generation: 1})
+		o.SegmentBytes, o.LogBytes, o.MemtableBytes = 8<<20, 64<<20, 32<<10
+		s := mustOpen(t, o)
+		defer mustClose(t, s)
+		set := func(from, n, stride int, suffix string) {
+			mustUpdate(t, s, func(tx *Tx) error {
+				for i := from; i < from+n; i++ {
+					tx.Put(fmt.Appendf(nil, "%08d%s", i*stride%keys, suffix), make([]byte, 150))
+				}
+				return nil
+			})
+			synctest.Wait()
+		}
+		checkpoints := func(stride int, suffix string) uint64 {
+			before := s.Stats().Checkpoints
+			for i := 0; i < changes; i += 5 {
+				set(i, 5, stride, suffix)
+				if got := s.Stats().MemtableBytes; got > 2*o.MemtableBytes {
+					t.Fatalf("the memtable has %d bytes", got)
+				}
+			}
+			return s.Stats().Checkpoints - before
+		}
+		set(0, keys, 1, "")
+		together, scattered, again := checkpoints(1, "a"), checkpoints(7919, "b"), checkpoints(1, "c")
+		if scattered > together/2+2 || again < together-3 {
+			t.Errorf("%d checkpoints, %d for scattered changes, and then %d", together, scattered, again)
+		}
+	})
+}
