@@ -22,6 +22,7 @@ func (e *Env) TuneRuntime() (stop func()) {
 	e.Config.tuneHeap()
 	limit, cached := e.Config.memoryLimit(), int64(0)
 	t, begun := threads{mount: e.Mount}, time.Now()
+	garbage := e.Config.newGarbageShare()
 	stopJob := e.processJobs().Start(context.Background(), worker.Job{Name: "thread-tuning", First: idleLook,
 		Run: func(context.Context) (time.Duration, error) {
 			// Frames count against the limit, but are not part of the heap.
@@ -29,6 +30,7 @@ func (e *Env) TuneRuntime() (stop func()) {
 				cached = n
 				debug.SetMemoryLimit(max(limit-cached, limit/4))
 			}
+			garbage.tune()
 			busy := os.Getenv("GOMAXPROCS") == "" && t.tune(time.Since(begun))
 			if begun = time.Now(); busy {
 				return busyLook, nil
@@ -51,7 +53,7 @@ func (c *Config) tuneHeap() {
 		debug.SetMemoryLimit(c.memoryLimit())
 	}
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(200)
+		debug.SetGCPercent(mostGarbage)
 	}
 }
 
