@@ -19,6 +19,9 @@ FUZZTIME ?= 30s
 FUZZCOUNT ?= 2000x
 BENCHTIME ?= 2s
 NAMES ?= 1000000
+# With NAMES on the command line, bench-scale prints only that table unless these are given too.
+HASHES ?= $(if $(filter file 0,$(origin NAMES) $(NAMES)),50000000,0)
+BUCKETS ?= $(if $(filter file 0,$(origin NAMES) $(NAMES)),100000,0)
 DELAYS ?= 0s,5ms,20ms
 PEERS ?= ostor,separate,minio,seaweedfs,garage,nginx
 SERVICES ?= 2,40,400,2000
@@ -336,8 +339,10 @@ bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO a
 	  $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command '$(BIN)/bench -dir "$$DIR" -fs "$$SCRIPT" -bin $(BIN)/ostor \
 	  -peers $(PEERS) -minio $(MINIO) -rounds 5 -time 1s -only "$$ONLY" $(if $(OLD),-against $(OLD))'
 
-bench-scale: build ## the table of large buckets: lists, versions, deletions, parts among NAMES (1000000) names
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"
+bench-scale: build ## lists, versions and parts among NAMES (1000000) names; then HASHES (50000000) keys and BUCKETS (100000) beside small stores; 0 skips a table, KEEP=DIR reuses the stores (needs 25 GB)
+	@[ $(NAMES) = 0 ] || $(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"
+	@[ $(HASHES)$(BUCKETS) = 00 ] || $(GO) run ./integration/bench -bin $(BIN)/ostor -hashes $(HASHES) -buckets $(BUCKETS) \
+	  -keep '$(KEEP)' -only '$(value ONLY)'
 
 bench-slow: build ## requests on a mount whose reads take DELAYS (0s,5ms,20ms), with NAMES (1000000) names in the bucket
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -names $(NAMES) -slow $(DELAYS) -time 10s

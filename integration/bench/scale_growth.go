@@ -202,7 +202,7 @@ func usedMicros(ended *exec.Cmd) float64 {
 const growthConns = 16
 
 func (t *growth) reads() error {
-	if err := t.cpuRow("GET", growthConns, 20_000, func(g *grown) error { return g.load.get(g.cl) }); err != nil {
+	if err := t.cpuRow("GET", growthConns, 10_000, func(g *grown) error { return g.load.get(g.cl) }); err != nil {
 		return err
 	}
 	return t.cpuRow("page of a listing", 1, 300, func(g *grown) error { return g.load.list(g.cl) })
@@ -232,29 +232,38 @@ func (t *growth) upkeep() error {
 }
 
 func (t *growth) writes() error {
-	return t.rows([]string{"PUT", "bytes that a PUT writes", "of these, to the tree"}, 3, (*grown).putCheckpoint)
+	return t.rows([]string{"PUT", "bytes that a PUT writes", "of these, to the tree"}, 3,
+		func(g *grown) ([]float64, error) { return g.putCheckpoints(0) })
 }
 
-// putCheckpoint sends PUTs until a checkpoint begins, and waits for its end. Only the metrics tell
-// of it, so their cost is subtracted.
-func (g *grown) putCheckpoint() ([]float64, error) {
+// putCheckpoints sends n PUTs, and more until a checkpoint begins. Then it waits for its end. Only
+// the metrics tell of it, so their cost is subtracted.
+func (g *grown) putCheckpoints(n int) ([]float64, error) {
 	const burst = 2500
 	first, err := sample(g.c)
 	if err != nil {
 		return nil, err
 	}
 	before, err := sample(g.c)
+	if err != nil {
+		return nil, err
+	}
 	now, puts, watching := before, 0.0, time.Duration(0)
-	for ; err == nil && now.checkpoints == before.checkpoints; now, err = sample(g.c) {
-		watching += before.cpu - first.cpu
-		if now.frozen > 0 {
-			time.Sleep(time.Second)
-			continue
+	step := func(n int) (err error) {
+		if err := parallel(growthConns, n, func(int) error { return g.load.put(g.cl) }); err != nil {
+			return err
 		}
-		if err := parallel(growthConns, burst, func(int) error { return g.load.put(g.cl) }); err != nil {
-			return nil, err
+		puts += float64(n)
+		for ; ; time.Sleep(time.Second) {
+			watching += before.cpu - first.cpu
+			if now, err = sample(g.c); err != nil || now.frozen == 0 {
+				return err
+			}
 		}
-		puts += burst
+	}
+	err = step(n)
+	for done := now.checkpoints; err == nil && now.checkpoints == done; {
+		err = step(burst)
 	}
 	return []float64{float64((now.cpu - before.cpu - watching).Microseconds()) / puts,
 		(now.written - before.written) / puts, (now.treeWritten - before.treeWritten) / puts}, err
@@ -263,17 +272,13 @@ func (g *grown) putCheckpoint() ([]float64, error) {
 // memory prints the peak since the restarts. The load does not pause for checkpoints, so that both
 // memtables fill.
 func (t *growth) memory() error {
-	return t.rows([]string{"peak of memory, MiB"}, 1, func(g *grown) ([]float64, error) {
-		err := parallel(growthConns, 150_000, func(i int) error {
-			if i%5 == 0 {
-				return g.load.get(g.cl)
-			}
-			return g.load.put(g.cl)
-		})
+	titles := []string{"peak of memory, MiB", "bytes that a PUT writes at full load"}
+	return t.rows(titles, 1, func(g *grown) ([]float64, error) {
+		costs, err := g.putCheckpoints(120_000)
 		if err != nil {
 			return nil, err
 		}
 		peak, err := memoryOf(g.c.pids, "VmHWM")
-		return []float64{float64(peak >> 20)}, err
+		return []float64{float64(peak >> 20), costs[1]}, err
 	})
 }
