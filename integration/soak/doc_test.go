@@ -5,7 +5,7 @@
 // does a chore (a slot move, growth, the removal of a server, a new key) while there is trouble
 // (kills, an outage, a full disk). Most rounds end with an accident and its repair. After each
 // round the test compares bytes, listings, uploads, replicas and usage with what the clients
-// remember.
+// remember. fsck checks the running volume all the time.
 //
 // During the troubles, backups with contents are killed and repeated. At the end the test
 // deletes the store and the state of the host, and restores and compares each point.

@@ -3,14 +3,18 @@
 package soak
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"ostor/integration/programs"
+	"ostor/internal/base/pause"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
@@ -129,6 +133,11 @@ func (u *run) play(t *testing.T, r round) {
 		}
 	}
 	u.underLoad(t, func() {
+		var checking sync.WaitGroup
+		defer checking.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		checking.Go(func() { u.checkRunning(ctx, t) })
 		u.awaitWrites(t, 120)
 		backupAt(beforeChore)
 		var working sync.WaitGroup
@@ -154,4 +163,21 @@ func (u *run) play(t *testing.T, r round) {
 	u.check(t)
 	u.whole.remember()
 	r.accident.happen(u, t)
+}
+
+// checkRunning runs fsck again and again. Trouble may end a check, but none may find a problem.
+func (u *run) checkRunning(ctx context.Context, t *testing.T) {
+	finished := 0
+	for ctx.Err() == nil {
+		out, err := u.output(ctx, "ostor-ctl", "fsck", "--running", "--payloads", "--share", "30")
+		if strings.Contains(out, "problem\t") {
+			t.Errorf("fsck of the running volume:\n%.2000s", out)
+			return
+		}
+		if err == nil {
+			finished++
+		}
+		_ = pause.For(ctx, 500*time.Millisecond)
+	}
+	t.Logf("fsck has checked the running volume %d times", finished)
 }
