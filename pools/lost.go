@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/turns"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
@@ -82,7 +83,7 @@ func (p *Pools) FindMissing() error {
 // CheckSystemBlocks reads the system blocks again, and notes those that are damaged.
 func (p *Pools) CheckSystemBlocks(ctx context.Context) error {
 	for _, f := range *p.files.Load() {
-		if err := ctx.Err(); err != nil {
+		if err := turns.Wait(ctx, 16); err != nil { // a read counts for as much as a small page
 			return err
 		}
 		if f.damage() != nil || f.busyBlocks() == 0 {
