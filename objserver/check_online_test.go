@@ -83,7 +83,8 @@ func TestCheckBlocksReadsAll(t *testing.T) {
 	}
 	var reply cluster.CheckBlocksReply
 	objects := 0
-	for err := error(nil); !reply.Done; objects += len(reply.Objects) {
+	for ; !reply.Done; objects += len(reply.Objects) {
+		var err error
 		reply, err = s.CheckBlocks(t.Context(), cluster.CheckBlocksRequest{From: reply.Next, Payloads: true})
 		if err != nil || len(reply.Damaged) > 0 {
 			t.Fatal(reply.Damaged, err)

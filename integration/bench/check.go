@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -17,6 +18,7 @@ import (
 
 	"ostor/daemon"
 	"ostor/fsbackend"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/nameserver"
 	"ostor/objserver"
@@ -69,6 +71,10 @@ func runCheck(c config) (err error) {
 
 // measureCheck runs a command and prints what it has cost.
 func measureCheck(out table, bin string, n int, args []string) error {
+	debug.FreeOSMemory() // a child inherits the peak memory of this process
+	if err := harness.ResetPeakMemory(os.Getpid()); err != nil {
+		return err
+	}
 	cmd := exec.Command(bin, args...)
 	var text bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &text, os.Stderr

@@ -171,8 +171,10 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, online onlineFla
 	case running:
 		return fault.New(fault.Exists, "volume %s is running, and --repair and --rebuild need a stopped volume: "+
 			"stop ostor on all hosts, or check without these flags", v.ID)
+	case online.only && unasked != nil:
+		return unasked
 	case online.only:
-		return cmp.Or(unasked, fault.New(fault.Unavailable, "no server of volume %s answers: is ostor running?", v.ID))
+		return fault.New(fault.Unavailable, "no server of volume %s answers: is ostor running?", v.ID)
 	}
 	err = checkStopped(cmd, e, o, asJSON)
 	if unasked != nil && (errors.Is(err, fault.Exists) || errors.Is(err, fault.Unavailable)) {
