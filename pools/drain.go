@@ -5,7 +5,7 @@ package pools
 // the first of them to the end of the region is reserved. ok is false when there are none.
 //
 // The blocks are in a file of the home generation, and fit into free blocks before them. They are
-// the end of a file that is too long, or a region that consists largely of headers. The region was
+// the end of a file that is too long, or a region with much padding or many headers. The region was
 // not used lately (see Age), and skip returns false for it.
 //
 // Blocks are only moved forward, to lower addresses. So draining comes to an end.
@@ -33,7 +33,7 @@ func (p *Pools) BeginDrain(k Pool, skip func(RegionID) bool) (region RegionID, b
 // lastToDrain returns the file and the first block that BeginDrain chooses. The file is nil when
 // there is none. The caller holds pl.mu.
 func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first uint32) {
-	freeBefore := uint64(0)
+	var freeBefore, roomBefore uint64 // blocks in gaps, and all free blocks of earlier files
 	for _, f := range pl.files {
 		f.mu.Lock()
 		per, busy := f.geo.BlocksPerRegion, f.geo.Blocks()-f.free
@@ -45,10 +45,13 @@ func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first
 			}
 			freeBefore += uint64(written - min(n, written))
 		}
-		// The blocks from the number busy on fit exactly into the gaps before them.
-		if end := f.busyEnd(); p.holes.tooLong(f) && end > busy && may((end-1)/per) {
-			in, first = f, max(busy, (end-1)/per*per)
+		switch end := f.busyEnd(); {
+		case p.holes.tooLong(f) && end > busy && may((end-1)/per):
+			in, first = f, max(busy, (end-1)/per*per) // the blocks from busy on fit exactly into the gaps
+		case p.holes.mostlyPadding(f) && uint64(busy) <= roomBefore && may((end-1)/per):
+			in, first = f, (end-1)/per*per
 		}
+		roomBefore += uint64(f.free)
 		f.mu.Unlock()
 	}
 	return in, first
@@ -68,7 +71,7 @@ func (p *Pools) EndDrain(id RegionID) {
 }
 
 // ReserveBefore reserves a block that lies before a region, or before the part of it that is being
-// drained. It makes no file longer. ok is false when there is no such free block.
+// drained. It makes a file longer only if there is no gap. ok is false without a free block.
 func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 	if p.Err() != nil {
 		return a, false
@@ -86,6 +89,14 @@ func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 			limit = f.drainBegin(id.Region)
 		}
 		if b, ok := p.reserveIn(f, limit); ok {
+			return Addr{f.id, b}, true
+		}
+	}
+	for _, f := range pl.files {
+		if f.id.Compare(id.FileID) >= 0 {
+			break
+		}
+		if b, ok := p.reserveIn(f, f.geo.Blocks()); ok {
 			return Addr{f.id, b}, true
 		}
 	}

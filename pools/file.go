@@ -38,6 +38,7 @@ type file struct {
 	reached      uint32         // no block from this one on is busy or has space
 	spare        bitset         // free blocks that have space in the file system
 	spareCount   uint32
+	thinned      bool     // it has had a spare block
 	spareSince   []uint32 // value of clock when each region got its first spare block
 	refusedUntil uint32   // value of clock until which no space is given back
 	demand       demand

@@ -131,3 +131,39 @@ func TestShrinkBesideWrites(t *testing.T) {
 		}
 	}
 }
+
+// TestDrainPadding checks that thin files side by side are joined, but only after a deletion.
+func TestDrainPadding(t *testing.T) {
+	opts := testOptions(newFS(t, 3), 3)
+	opts.Geometry = nil
+	p, err := Open(t.Context(), opts, records())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	p.holes.missing.Store(true)
+	p.Spread(StripePool)
+	var last Addr
+	for range 2 * spreadFiles {
+		f, _ := p.pools[StripePool].leastLoaded(spreadFiles)
+		f.load.Add(1)
+		block, _ := p.reserveIn(f, f.geo.Blocks())
+		last = Addr{f.id, block}
+	}
+	drain := func() (RegionID, []Addr, bool) {
+		p.Age()
+		p.Age()
+		return p.BeginDrain(StripePool, func(RegionID) bool { return false })
+	}
+	if id, _, ok := drain(); ok {
+		t.Fatalf("%v is drained, although nothing was deleted", id)
+	}
+	p.Free(last)
+	id, busy, _ := drain()
+	if !slices.Equal(busy, []Addr{{last.FileID, 0}}) {
+		t.Fatalf("the blocks %v are drained", busy)
+	}
+	if to, ok := p.ReserveBefore(id); !ok || to.Number != 1 || to.Block != 2 {
+		t.Errorf("they move to %v, %v", to, ok)
+	}
+}

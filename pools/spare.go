@@ -37,6 +37,15 @@ func (h *holeSupport) tooLong(f *file) bool {
 	return h.unseen.Load() && f.reached > 2*busy
 }
 
+// mostlyPadding reports whether deletions have left so little in a file that its padding matters.
+// A slow mount has dozens of such files side by side. The caller holds f.mu.
+func (h *holeSupport) mostlyPadding(f *file) bool {
+	busy := f.geo.Blocks() - f.free
+	bytes := int64(busy) * f.id.Pool.BlockBytes()
+	return h.missing.Load() && f.thinned && busy > 0 && 2*busy < f.geo.BlocksPerRegion &&
+		f.endOffset(f.reached) > bytes+bytes/6
+}
+
 // mostlyHeaders reports whether a region has so few busy blocks that its table of headers adds more
 // than 5 % to them. No hole can free that space. The caller holds mu.
 func (f *file) mostlyHeaders(busy uint32) bool {
@@ -77,7 +86,7 @@ func (f *file) setSpare(block uint32) {
 		f.spareSince[region] = f.clock.Load()
 	}
 	f.spare.set(block)
-	f.spareCount++
+	f.spareCount, f.thinned = f.spareCount+1, true
 }
 
 // clearSpare notes that a block is not spare. The caller holds mu.

@@ -44,7 +44,7 @@ func Probe(fsys fsbackend.FS, dir, name string) []Finding {
 		{"a cache that shows direct writes", false, probeDirect(fsys, f),
 			"ostor writes large objects through the cache"},
 		{"punching holes", false, f.PunchHole(0, 1<<16),
-			"ostor frees space by moving blocks and removing whole files"},
+			"ostor frees space by moving blocks and shortening files"},
 	}
 }
 
