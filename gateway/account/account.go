@@ -80,6 +80,7 @@ type Accounts struct {
 	now      func() time.Time
 	cache    lookupCache // by access key
 	users    lookupCache // by user id; without secrets
+	decoded  decodedUsers
 	policies policyCache
 	rights   rightsCache
 	written  customerPolicies
@@ -251,6 +252,11 @@ func (a *Accounts) secretOf(u *userRecord, k keyRecord) (string, error) {
 
 // read returns a user's record, or fault.NotFound.
 func (a *Accounts) read(ctx context.Context, id cluster.UserID) (*userRecord, error) {
+	return a.readWith(ctx, id, a.userOf)
+}
+
+func (a *Accounts) readWith(ctx context.Context, id cluster.UserID,
+	decode func(context.Context, cluster.Record) (*userRecord, error)) (*userRecord, error) {
 	r, err := a.record(ctx, userName(id))
 	if errors.Is(err, fault.NotFound) {
 		return nil, fault.New(fault.NotFound, "account: there is no user %s", id)
@@ -258,5 +264,5 @@ func (a *Accounts) read(ctx context.Context, id cluster.UserID) (*userRecord, er
 	if err != nil {
 		return nil, fmt.Errorf("account: read user %s: %w", id, err)
 	}
-	return a.userOf(ctx, r)
+	return decode(ctx, r)
 }

@@ -175,6 +175,7 @@ func (a *Accounts) FindKey(ctx context.Context, accessKey string) (cluster.UserI
 
 // userWithKey returns the record of the user who has an access key, or fault.NotFound. The id in a
 // key proves nothing, because anybody can write it. Only the record does.
+// The caller must not modify the record.
 func (a *Accounts) userWithKey(ctx context.Context, accessKey string) (*userRecord, error) {
 	id := userInKey(accessKey)
 	if id == 0 {
@@ -186,7 +187,7 @@ func (a *Accounts) userWithKey(ctx context.Context, accessKey string) (*userReco
 			return nil, err
 		}
 	}
-	u, err := a.read(ctx, id)
+	u, err := a.readWith(ctx, id, a.sharedUserOf)
 	if err != nil {
 		return nil, err
 	}
