@@ -43,16 +43,16 @@ func (n bucketLoad) putObject(cl *client, i int) error {
 	return err
 }
 
-func (n bucketLoad) get(cl *client) error {
-	i := rand.IntN(n.objects())
+func (n bucketLoad) get(cl *client, place int) error {
+	i := place % n.objects()
 	owner, bucket := n.place(cl, i)
 	key, _ := hashedObject(i)
 	return owner.get(context.Background(), "/"+bucket+"/"+key, hashedBytes, io.Discard)
 }
 
 // list lists the buckets of an account.
-func (n bucketLoad) list(cl *client) error {
-	owner, _ := n.place(cl, rand.IntN(int(n)))
+func (n bucketLoad) list(cl *client, place int) error {
+	owner, _ := n.place(cl, place)
 	_, err := owner.do(context.Background(), "GET", "/", "", nil, io.Discard)
 	return err
 }

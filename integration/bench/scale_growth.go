@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -58,12 +59,12 @@ func runGrowth(c config) (err error) {
 		&grown{parent: c.growth.keep, load: bucketLoad(c.growth.buckets)})
 }
 
-// workload makes requests at random places of a filled store. cl has the operator's keys.
+// workload makes requests to a filled store. cl has the operator's keys, and place is any number.
 type workload interface {
 	size() int
 	put(cl *client) error
-	get(cl *client) error
-	list(cl *client) error
+	get(cl *client, place int) error
+	list(cl *client, place int) error
 	// firstObject returns the owner and the bucket of hashedObject(0).
 	firstObject(cl *client) (owner *client, bucket string)
 }
@@ -80,13 +81,13 @@ func (hashLoad) put(cl *client) error {
 	return err
 }
 
-func (n hashLoad) get(cl *client) error {
-	key, _ := hashedObject(rand.IntN(int(n)))
+func (n hashLoad) get(cl *client, place int) error {
+	key, _ := hashedObject(place % int(n))
 	return cl.get(context.Background(), "/bench/"+key, hashedBytes, io.Discard)
 }
 
-func (hashLoad) list(cl *client) error {
-	key, _ := hashedObject(rand.Int())
+func (hashLoad) list(cl *client, place int) error {
+	key, _ := hashedObject(place)
 	_, err := cl.do(context.Background(), "GET", "/bench", "list-type=2&start-after="+url.QueryEscape(key), nil,
 		io.Discard)
 	return err
@@ -172,22 +173,27 @@ func (t *growth) rows(titles []string, rounds int, f func(*grown) ([]float64, er
 // cpuRow prints the server's CPU time for one call of f. Each round has n calls.
 func (t *growth) cpuRow(title string, conns, n int, f func(*grown) error) error {
 	return t.rows([]string{title}, 5, func(g *grown) ([]float64, error) {
-		before, err := cpuOf(g.c.pids)
-		if err != nil {
-			return nil, err
-		}
-		if err := parallel(conns, n, func(int) error { return f(g) }); err != nil {
-			return nil, err
-		}
-		after, err := cpuOf(g.c.pids)
-		return []float64{float64((after - before).Microseconds()) / float64(n)}, err
+		cost, err := g.cpuOfEach(conns, n, func(int) error { return f(g) })
+		return []float64{cost}, err
 	})
+}
+
+func (g *grown) cpuOfEach(conns, n int, f func(i int) error) (micros float64, _ error) {
+	before, err := cpuOf(g.c.pids)
+	if err != nil {
+		return 0, err
+	}
+	if err := parallel(conns, n, f); err != nil {
+		return 0, err
+	}
+	after, err := cpuOf(g.c.pids)
+	return float64((after - before).Microseconds()) / float64(n), err
 }
 
 // restarts measures the whole life of a process that answers one GET.
 func (t *growth) restarts() error {
 	return t.rows([]string{"restart"}, 5, func(g *grown) ([]float64, error) {
-		if err := g.load.get(g.cl); err != nil {
+		if err := g.load.get(g.cl, 0); err != nil {
 			return nil, err
 		}
 		end(g.server)
@@ -202,10 +208,29 @@ func usedMicros(ended *exec.Cmd) float64 {
 const growthConns = 16
 
 func (t *growth) reads() error {
-	if err := t.cpuRow("GET", growthConns, 10_000, func(g *grown) error { return g.load.get(g.cl) }); err != nil {
+	if err := t.readTwice("GET", growthConns, 10_000, workload.get); err != nil {
 		return err
 	}
-	return t.cpuRow("page of a listing", 1, 300, func(g *grown) error { return g.load.list(g.cl) })
+	return t.readTwice("page of a listing", 1, 300, workload.list)
+}
+
+// readTwice reads at random places, and at the same places again. In a large bucket their pages are
+// too many for the server's cache, but the second pass finds them in the page cache of the kernel.
+func (t *growth) readTwice(title string, conns, n int, read func(workload, *client, int) error) error {
+	return t.rows([]string{title, title + ", repeated"}, 5, func(g *grown) (costs []float64, _ error) {
+		places := make([]int, n)
+		for i := range places {
+			places[i] = rand.Int()
+		}
+		for range 2 {
+			cost, err := g.cpuOfEach(conns, n, func(i int) error { return read(g.load, g.cl, places[i]) })
+			if err != nil {
+				return nil, err
+			}
+			costs = append(costs, cost)
+		}
+		return costs, nil
+	})
 }
 
 // upkeep measures what monitoring asks for, and what the server does by itself.
@@ -217,7 +242,7 @@ func (t *growth) upkeep() error {
 	err = t.cpuRow("status", 1, 2, func(g *grown) error {
 		out, err := exec.Command(g.c.bin, "status", g.store.dir(), "--local-dir",
 			g.store.host()+"/local").CombinedOutput()
-		if err != nil {
+		if err != nil && !bytes.HasPrefix(out, []byte("DEGRADED")) { // a large store may leave little space
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		return nil
