@@ -91,8 +91,9 @@ var help = map[string]string{
 		"With auto, they slow down while clients are busy (default auto)",
 	"backup-keep": "remove snapshots and name backups that are older than `AGE`, such as 30d (default: 7d if " +
 		"backup-every created the repository, and otherwise keep all)",
-	"cache":    "`MIB` of memory in which each service caches the pages of its B-tree",
-	"memtable": "`MIB` of changes that each service collects in memory before it writes a checkpoint",
+	"cache": "`MIB` of memory in which each service caches the pages of its B-tree",
+	"memtable": "`MIB` of changes that each service collects in memory before it writes a checkpoint; " +
+		"up to twice as much if they are scattered over a large store",
 	"log-size": "`MIB` of redo log after which a service writes a checkpoint. A smaller log shortens the " +
 		"recovery after a crash",
 	"trash-for": "how long an object that no name refers to stays in the trash before it is deleted",
