@@ -28,7 +28,7 @@ type growthConfig struct {
 
 func (g *growthConfig) addFlags() {
 	flag.IntVar(&g.objects, "hashes", 0, "compare a bucket of this many keys that are hashes with one of 100,000")
-	flag.IntVar(&g.buckets, "buckets", 0, "compare a store of this many buckets, ten in each account, with one of 1,000")
+	flag.IntVar(&g.buckets, "buckets", 0, "compare a store of this many buckets, ten per account, with one of 1,000")
 	flag.StringVar(&g.keep, "keep", "", "keep the filled stores in this `DIR`, and use those that it has")
 }
 
