@@ -339,7 +339,7 @@ bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO a
 	  $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command '$(BIN)/bench -dir "$$DIR" -fs "$$SCRIPT" -bin $(BIN)/ostor \
 	  -peers $(PEERS) -minio $(MINIO) -rounds 5 -time 1s -only "$$ONLY" $(if $(OLD),-against $(OLD))'
 
-bench-scale: build ## lists, versions and parts among NAMES (1000000) names; then HASHES (50000000) keys and BUCKETS (100000) beside small stores; 0 skips a table, KEEP=DIR reuses the stores (needs 25 GB)
+bench-scale: build ## lists, versions and parts among NAMES (1000000) names; then HASHES (50000000) keys and BUCKETS (100000) beside small stores; 0 skips a table, KEEP=DIR reuses the stores, ONLY=backups has their backups (needs 35 GB)
 	@[ $(NAMES) = 0 ] || $(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"
 	@[ $(HASHES)$(BUCKETS) = 00 ] || $(GO) run ./integration/bench -bin $(BIN)/ostor -hashes $(HASHES) -buckets $(BUCKETS) \
 	  -keep '$(KEEP)' -only '$(value ONLY)'

@@ -19,8 +19,8 @@ import (
 )
 
 // journal remembers which keys have changed, so that a backup need not read the others. It begins
-// with the first cut. The changes since the last checkpoint are in memory, and a recovery finds them
-// in the log again. Each checkpoint moves them to a file, so a request writes nothing more.
+// with the first cut. The changes since the last checkpoint are in memory, and a recovery finds
+// them in the log again. Each checkpoint moves them to a file, so a request writes nothing more.
 //
 //  1. The journal answers only if its files and its memory reach back to the mark without a gap.
 //

@@ -51,6 +51,9 @@ func runGrowth(c config) (err error) {
 		if err != nil {
 			return err
 		}
+		if err := backupGrowth(c); err != nil {
+			return err
+		}
 	}
 	if c.growth.buckets == 0 {
 		return nil

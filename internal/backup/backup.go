@@ -86,7 +86,8 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (Report, error) {
 	r, err := b.try(ctx, keepSince)
 	if errors.Is(err, spill.ErrDamaged) {
 		r, err = b.try(ctx, keepSince)
-		r.Notes = append(r.Notes, "the index in "+b.Env.Config.Local+" was damaged, and is built again: check that disk")
+		r.Notes = append(r.Notes,
+			"the index in "+b.Env.Config.Local+" was damaged, and is built again: check that disk")
 	}
 	return r, err
 }

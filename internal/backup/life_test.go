@@ -201,7 +201,8 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 	}
 	time.Sleep(2 * time.Millisecond) // snapshots and versions get different times
 	l.spoiled = l.spoiled && (!listsAll || err != nil)
-	if l.survey(); r.Snapshot != nil && r.Snapshot.Lost == 0 && err == nil && !l.spoiled && !l.whole[r.Snapshot.Name.ID] {
+	if l.survey(); r.Snapshot != nil && r.Snapshot.Lost == 0 && err == nil && !l.spoiled &&
+		!l.whole[r.Snapshot.Name.ID] {
 		l.Fatal("rule 2: the backup cannot be restored")
 	}
 	if f == (faults{}) && (r.Snapshot == nil || err != nil && fault.KindOf(err) != fault.Corrupt) {

@@ -101,7 +101,8 @@ func BenchmarkManyBlobs(b *testing.B) {
 		s := &blobSite{B: b, local: b.TempDir()}
 		s.lock = must(TakeLock(ctx, backend.Dir(dir), 1, s.local, func(error) {}))
 		must(Create(ctx, s.lock, NewID(), testStore, ""))
-		step(fmt.Sprint("first backup of ", *benchBlobs, " contents"), func() { s.backup(s.open(), *benchBlobs, false) })
+		step(fmt.Sprint("first backup of ", *benchBlobs, " contents"),
+			func() { s.backup(s.open(), *benchBlobs, false) })
 		repo := s.open()
 		step("1,000 more, in a new process", func() { s.backup(repo, 1000, false) })
 		step("20 scheduled backups of 1,000 more", func() {

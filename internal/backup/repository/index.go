@@ -50,7 +50,8 @@ func (k indexKey) appendFingerprint(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, xxh3.Hash(k[:]))[:len(b)+fingerprintBytes]
 }
 
-// printKey returns a fingerprint (40 bits), the number of labels of its pack (16), and its page (8).
+// printKey returns a fingerprint (40 bits), the number of labels of its pack (16), and its page
+// (8).
 func printKey(fingerprint []byte, labels, page int) uint64 {
 	return uint64(fingerprint[4])<<56 | uint64(binary.LittleEndian.Uint32(fingerprint))<<24 | uint64(labels<<8|page)
 }

@@ -8,9 +8,9 @@ import (
 	"ostor/internal/base/cache"
 )
 
-// load brings the table up to the last listing. It reads the files of the index that the saved table
-// lacks. Then it adds the packs that they lack: those of a backup that was interrupted, or of a
-// repair.
+// load brings the table up to the last listing. It reads the files of the index that the saved
+// table lacks. Then it adds the packs that they lack: those of a backup that was interrupted, or of
+// a repair.
 func (x *index) load(ctx context.Context) error {
 	// Each backup reads the labels anew, which shows that their pack is still there.
 	x.pages = &cache.Cache[labelPage, []label]{Limit: 1024, Lasts: isDamage}
@@ -44,7 +44,8 @@ func (x *index) unload() {
 }
 
 // openTable returns the files that the table lacks. It begins afresh if many of the table's packs
-// are gone. It also does if one of the table's files is gone, so that its records are written again.
+// are gone. It also does if one of the table's files is gone, so that its records are written
+// again.
 func (x *index) openTable(files []file) (unread []file) {
 	unread = files
 	secret := slices.Concat(x.repo.keys[0], []byte(x.repo.ID()))

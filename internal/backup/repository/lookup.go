@@ -9,7 +9,8 @@ import (
 )
 
 // After Open, the first read lists all packs, which takes seconds for some TB. To fetch a few
-// objects, OpenSparse lists none. The number of a blob tells in which directory its pack probably is.
+// objects, OpenSparse lists none. The number of a blob tells in which directory its pack probably
+// is.
 
 const (
 	packDirs     = 256

@@ -97,7 +97,8 @@ func TestIndexOutlivesItsProcess(t *testing.T) {
 			s.now[fmt.Sprint("copy", len(s.now))], s.now[fmt.Sprint(len(s.now))] = "same", fmt.Sprint(len(s.now))
 			s.backend.read = nil
 			s.no(s.backup(-1))
-			return slices.ContainsFunc(s.backend.read, func(name string) bool { return strings.HasPrefix(name, indexDir) })
+			return slices.ContainsFunc(s.backend.read,
+				func(name string) bool { return strings.HasPrefix(name, indexDir) })
 		}
 		first, second := s.local, s.TempDir()
 		for i, host := range []string{first, first, second, first, first} {

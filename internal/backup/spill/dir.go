@@ -37,7 +37,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Dir is where tables keep their files. The zero value has no disk, and fails if a table gets large.
+// Dir is where tables keep their files. The zero value has no disk, and fails if a table gets
+// large.
 type Dir struct {
 	Path string // is made when it is needed, if its parent exists
 	// Spare takes the files for which Path has no room, without their names. May be "".
@@ -53,7 +54,8 @@ const (
 	leaveFree    = 256 << 20
 )
 
-// ErrDamaged is the cause of [Dir.Err] if a file could not be read. A new Dir does not use that file.
+// ErrDamaged is the cause of [Dir.Err] if a file could not be read. A new Dir does not use that
+// file.
 var ErrDamaged = errors.New("a local file of the backups is damaged: run the command again, and check the disk")
 
 // Limit returns how many elements a table collects in memory.

@@ -36,7 +36,8 @@ const (
 )
 
 // OpenTable returns the table that was saved with a name and a secret, if accept takes its note.
-// Otherwise the table is empty. The name has no period. Only one process at a time may work with it.
+// Otherwise the table is empty. The name has no period. Only one process at a time may work with
+// it.
 func (d *Dir) OpenTable(name string, secret []byte, accept func(note []byte) bool) *Table {
 	t := d.NewTable()
 	t.name, t.secret, t.filter = namePrefix+name, secret, newFilter(int64(d.Limit()))

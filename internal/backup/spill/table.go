@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// Table is a sorted set of pairs that only grows. New pairs collect in memory, and then become a run
-// on the disk. Runs of similar size are merged. A Table is safe for concurrent use.
+// Table is a sorted set of pairs that only grows. New pairs collect in memory, and then become a
+// run on the disk. Runs of similar size are merged. A Table is safe for concurrent use.
 type Table struct {
 	dir    *Dir
 	name   string // see OpenTable; "" = its files have no names
@@ -31,8 +31,8 @@ func (p Pair) compare(q Pair) int {
 }
 
 const (
-	// Each run is more than mergeRatio times as large as the next. A higher number means fewer reads
-	// for a lookup, and more writes.
+	// Each run is more than mergeRatio times as large as the next. A higher number means fewer
+	// reads for a lookup, and more writes.
 	mergeRatio = 2
 	batchPairs = 512
 )
