@@ -2,8 +2,8 @@ package spill
 
 import "slices"
 
-// recent is a sorted set of pairs in memory, in short slices. With a general B-tree, which calls a
-// function for each comparison, building an index takes about twice as long (BenchmarkManyBlobs).
+// recent is a sorted set of pairs in memory, in short slices. A general B-tree calls a function for
+// each comparison, and took more than half of the time to build an index (BenchmarkManyBlobs).
 type recent struct {
 	parts [][]Pair
 	lasts []Pair // of all parts but the last

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ostor/internal/base/atomicfile"
+	"ostor/internal/text/parse"
 )
 
 // A saved table is the file NAME.state, and the files NAME.RANDOM.run that it names. The state is a
@@ -54,7 +55,7 @@ func (d *Dir) OpenTable(name string, secret []byte, accept func(note []byte) boo
 func (t *Table) statePath() string { return filepath.Join(t.dir.Path, t.name+stateSuffix) }
 
 func (t *Table) readState() (s state, ok bool) {
-	b, err := os.ReadFile(t.statePath())
+	b, err := parse.ReadFile(t.statePath(), parse.StateLimit)
 	if err != nil {
 		return s, false
 	}
