@@ -130,7 +130,7 @@ func (s *Store) compact(ctx context.Context, idle bool) (more bool, err error) {
 	more, err = s.tree.Compact(ctx, idle)
 	if stuckKind(err) != fault.Other || errors.Is(err, fs.ErrNotExist) || fault.IsNewer(err) {
 		s.log.Warn("cannot compact the tree", logkey.Error, err)
-		return false, nil
+		return false, nil //nolint:nilerr // see above
 	}
 	if s.tree.Root().TxID == before {
 		return more, err
