@@ -12,8 +12,8 @@ import (
 	"ostor/fsbackend/btree"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/storetest"
-	"ostor/pools"
 	"ostor/internal/text/escape"
+	"ostor/pools"
 )
 
 func TestMain(m *testing.M) { storetest.Main(m) }
