@@ -28,8 +28,7 @@ const (
 	lowSpaceBytes = 128 << 20
 	quietLook     = 5
 
-	crowdedGenerations = 8 // see catchUp
-	catchUpTime        = time.Second
+	crowdedGenerations = 4 // see firstRound
 
 	minRest = 10 * time.Millisecond // between two rounds when there is more to do
 
@@ -79,27 +78,23 @@ func (s *Server) janitorJob() worker.Job {
 		}
 		return s.opts.JanitorEvery, err
 	}
-	return worker.Job{Name: "janitor", First: s.opts.JanitorEvery, Run: round,
+	return worker.Job{Name: "janitor", First: s.firstRound(), Run: round,
 		Report: func() worker.Report { return worker.Count(s.n.moved.Load(), "objects moved") }}
 }
 
-// catchUp does the janitor's work before the server answers, if many servers in a row have ended
-// too soon for it. Otherwise a crash loop would fill the disk with their logs and files.
-func (s *Server) catchUp(ctx context.Context) {
-	behind := map[uint64]bool{}
-	for _, r := range s.pools.OldRegions() {
-		if r.Generation+2*crowdedGenerations >= s.home {
-			behind[r.Generation] = true
+// firstRound returns the time until the first round. Requests have waited for the start, so they
+// come first. But servers that each end within seconds must not pile up files.
+func (s *Server) firstRound() time.Duration {
+	recent := map[uint64]bool{}
+	for _, f := range s.pools.Files() {
+		if f.Generation+2*crowdedGenerations >= s.home {
+			recent[f.Generation] = true
 		}
 	}
-	if len(behind) < crowdedGenerations || s.opts.JanitorEvery < 0 || s.store.Room() != nil {
-		return
+	if len(recent) >= crowdedGenerations {
+		return 0
 	}
-	for _, step := range []func(context.Context) error{s.Collect, s.store.Checkpoint} {
-		ctx, cancel := context.WithTimeout(ctx, catchUpTime)
-		_ = step(ctx) // the jobs go on with it, and report its errors
-		cancel()
-	}
+	return s.opts.JanitorEvery
 }
 
 // Collect does rounds of the janitor until there is nothing left to do. Unlike the regular rounds,

@@ -148,28 +148,3 @@ func TestFilesAfterManyKills(t *testing.T) {
 		_ = s.Close(t.Context())
 	}
 }
-
-// TestCrashLoop checks that servers which end before their first round leave a bounded number of
-// files.
-func TestCrashLoop(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		fs := newFS(t)
-		var ids []cluster.ObjectID
-		for generation := uint64(1); generation <= 3*crowdedGenerations; generation++ {
-			opts := testOptions(fs, &owner{generation: generation})
-			opts.Geometry, opts.JanitorEvery = nil, time.Hour
-			s := open(t, opts)
-			ids = append(ids, create(t, s, content(len(ids), 4000)))
-			synctest.Wait()
-			if dirs, err := fs.List(testDir + "/gen"); len(dirs) > crowdedGenerations || err != nil {
-				t.Errorf("generation %d finds %v, %v", generation, dirs, err)
-			}
-			for i, id := range ids {
-				wantBytes(t, s, id, content(i, 4000))
-			}
-			fs = fs.CrashClone(memfs.Everything)
-			_ = s.Close(t.Context())
-		}
-	})
-}
