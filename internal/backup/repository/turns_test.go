@@ -24,6 +24,9 @@ func (s *site) scheduled(repo *Repository, after time.Duration) (listed int) {
 // inTurns runs a test on a repository with files in many directories, and with a simulated clock.
 func inTurns(t *testing.T, test func(*site, *Repository)) {
 	s := newSite(t)
+	// All tests share these two. Channels that they first make in a bubble would work only there.
+	_, err := expander().DecodeAll(compressor().EncodeAll([]byte("names"), nil), nil)
+	s.no(err)
 	synctest.Test(t, func(t *testing.T) {
 		s.T, s.batch, s.first = t, 0, time.Now().Add(-time.Hour)
 		s.no(s.backup(-1))
