@@ -27,8 +27,7 @@ const (
 // CheckStatus implements [cluster.Checker].
 func (s *Server) CheckStatus(context.Context) (st cluster.CheckStatus, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
-		requests := s.n.creates.Load() + s.n.reads.Load() + (s.n.createdBytes.Load()+s.readBytes.Load())>>20
-		st = cluster.CheckStatus{Time: time.Now(), Requests: uint64(requests), Entries: int64(sn.Entries()),
+		st = cluster.CheckStatus{Time: time.Now(), Requests: uint64(s.load()), Entries: int64(sn.Entries()),
 			HeldBytes: s.store.HeldBytes(), Objects: s.objects.Load(), Trash: s.trashed.Load()}
 		return nil
 	})

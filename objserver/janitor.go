@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"time"
 
@@ -30,7 +31,9 @@ const (
 
 	crowdedGenerations = 4 // see firstRound
 
-	minRest = 10 * time.Millisecond // between two rounds when there is more to do
+	minRest   = 10 * time.Millisecond  // between two rounds when there is more to do
+	restRatio = 5                      // of a rest to the round before it, while clients work
+	punchTurn = 100 * time.Millisecond // after which a round begins no further hole
 
 	payloadBatch = 4 * moveObjects // pending payloads of earlier generations moved per round
 )
@@ -53,7 +56,7 @@ type janitor struct {
 
 // janitorJob does rounds.
 //
-// As long as there is something to do, it works for a third of the time, so that requests get most
+// As long as there is something to do, it works for a sixth of the time, so that requests get most
 // of the disk. If the disk is slow, each round takes longer, and so does the rest after it. It
 // rests only shortly while there are no requests, and while the file system is full.
 func (s *Server) janitorJob() worker.Job {
@@ -61,12 +64,12 @@ func (s *Server) janitorJob() worker.Job {
 	round := func(ctx context.Context) (time.Duration, error) {
 		begin, before := time.Now(), requests
 		more, err := s.janitorRound(ctx, idleRounds)
-		requests = s.n.creates.Load() + s.n.reads.Load()
+		requests = s.load()
 		switch {
 		case err == nil && more && (requests == before || s.store.Room() != nil):
 			return minRest, nil //nolint:nilerr // the round itself has succeeded
 		case err == nil && more:
-			return max(minRest, 2*time.Since(begin)), nil
+			return max(minRest, restRatio*time.Since(begin)), nil
 		case err == nil, s.interrupted(ctx) != nil, fault.KindOf(err) == fault.Busy:
 			return s.opts.JanitorEvery, nil //nolint:nilerr // requests come first
 		case fault.KindOf(err) == fault.NoSpace:
@@ -80,6 +83,11 @@ func (s *Server) janitorJob() worker.Job {
 	}
 	return worker.Job{Name: "janitor", First: s.firstRound(), Run: round,
 		Report: func() worker.Report { return worker.Count(s.n.moved.Load(), "objects moved") }}
+}
+
+// load counts the requests of clients so far, and each MiB of them as a further request.
+func (s *Server) load() int64 {
+	return s.n.creates.Load() + s.n.reads.Load() + (s.n.createdBytes.Load()+s.readBytes.Load())>>20
 }
 
 // firstRound returns the time until the first round. Requests have waited for the start, so they
@@ -167,11 +175,7 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	if err := s.unlink(ctx, empty[:n]); err != nil || n < len(empty) {
 		return true, err
 	}
-	limit := fewHoles
-	if j.onlyHoles {
-		limit = roundHoles
-	}
-	holes, err := s.pools.PunchSpare(ctx, limit, s.opts.Owner.Check)
+	moreHoles, err := s.punchSpare(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -182,8 +186,32 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 
 	// 4. Move objects where that is not enough.
 	moved, err := s.defragment(ctx)
-	j.onlyHoles = holes == limit && !moved
-	return holes == limit || cut == roundFiles || moved, err
+	j.onlyHoles = moreHoles && !moved
+	return moreHoles || cut == roundFiles || moved, err
+}
+
+var errTurnOver = errors.New("objserver: the turn for holes is over")
+
+// punchSpare punches the holes of one round. Their time is limited, because a disk may serve no
+// other request while it discards blocks.
+func (s *Server) punchSpare(ctx context.Context) (more bool, _ error) {
+	limit := fewHoles
+	if s.janitor.onlyHoles {
+		limit = roundHoles
+	}
+	var first time.Time
+	holes, err := s.pools.PunchSpare(ctx, limit, func() error {
+		if first.IsZero() {
+			first = time.Now()
+		} else if time.Since(first) >= punchTurn {
+			return errTurnOver
+		}
+		return s.opts.Owner.Check()
+	})
+	if errors.Is(err, errTurnOver) {
+		return true, ctx.Err()
+	}
+	return holes == limit, err
 }
 
 // relieveFullDisk gives the space of free blocks back if the file system is full, or nearly so. It

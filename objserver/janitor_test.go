@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/longtest"
@@ -147,4 +148,37 @@ func TestFilesAfterManyKills(t *testing.T) {
 		fs = fs.CrashClone(memfs.Nothing)
 		_ = s.Close(t.Context())
 	}
+}
+
+// TestSlowHolesYield counts which share of the time a disk spends on holes.
+func TestSlowHolesYield(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const size, holeTime = 4 << 10, 50 * time.Millisecond
+		mount := faultfs.New(newFS(t), 1)
+		mount.Add(faultfs.Rule{Ops: faultfs.OpPunch, Delay: holeTime})
+		opts := spaceOptions(mount, 1)
+		opts.JanitorEvery = 0
+		s := openChecked(t, opts)
+		keep := false
+		left := keepSome(t, s, 600, size, func() bool { keep = !keep; return keep })
+		id := slices.Collect(maps.Keys(left))[0]
+		shareBeside := func(client func()) float64 {
+			begin, before := time.Now(), s.Stats().Pools.PunchedRegions
+			for ; time.Since(begin) < 3*time.Second; time.Sleep(holeTime) {
+				client()
+			}
+			return float64(s.Stats().Pools.PunchedRegions-before) * float64(holeTime) / float64(time.Since(begin))
+		}
+		for i := range 6 {
+			if share := shareBeside(func() { wantBytes(t, s, id, content(left[id], size)) }); share > 0.2 ||
+				i == 5 && share < 0.1 {
+				t.Errorf("holes take %.2f of period %d beside a client", share, i)
+			}
+		}
+		if share := shareBeside(func() {}); share < 0.6 {
+			t.Errorf("holes take only %.2f of the time without clients", share)
+		}
+		collect(t, s)
+	})
 }

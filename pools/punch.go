@@ -75,15 +75,16 @@ func (p *Pools) punch(ctx context.Context, limit int, checkOwner func() error, r
 			break
 		}
 		holes, err := p.punchFile(f, limit-n, rule, owned)
-		switch n += holes; {
+		if n += holes; holes > 0 {
+			p.holes.observe(p.opts.FS, f.name)
+		}
+		switch {
 		case lost != nil:
 			return n, lost
 		case errors.Is(err, fault.NotSupported):
 			p.holes.missing.Store(true)
 		case err != nil:
 			p.refused(f, err)
-		case holes > 0:
-			p.holes.observe(p.opts.FS, f.name)
 		}
 	}
 	return n, nil
