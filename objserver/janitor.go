@@ -29,8 +29,6 @@ const (
 	lowSpaceBytes = 128 << 20
 	quietLook     = 5
 
-	crowdedGenerations = 4 // see firstRound
-
 	minRest   = 10 * time.Millisecond  // between two rounds when there is more to do
 	restRatio = 5                      // of a rest to the round before it, while clients work
 	punchTurn = 100 * time.Millisecond // after which a round begins no further hole
@@ -88,21 +86,6 @@ func (s *Server) janitorJob() worker.Job {
 // load counts the requests of clients so far, and each MiB of them as a further request.
 func (s *Server) load() int64 {
 	return s.n.creates.Load() + s.n.reads.Load() + (s.n.createdBytes.Load()+s.readBytes.Load())>>20
-}
-
-// firstRound returns the time until the first round. Requests have waited for the start, so they
-// come first. But servers that each end within seconds must not pile up files.
-func (s *Server) firstRound() time.Duration {
-	recent := map[uint64]bool{}
-	for _, f := range s.pools.Files() {
-		if f.Generation+2*crowdedGenerations >= s.home {
-			recent[f.Generation] = true
-		}
-	}
-	if len(recent) >= crowdedGenerations {
-		return 0
-	}
-	return s.opts.JanitorEvery
 }
 
 // Collect does rounds of the janitor until there is nothing left to do. Unlike the regular rounds,

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
@@ -180,5 +181,38 @@ func TestSlowHolesYield(t *testing.T) {
 			t.Errorf("holes take only %.2f of the time without clients", share)
 		}
 		collect(t, s)
+	})
+}
+
+// TestShortLives checks that servers which end before their first round leave few files.
+func TestShortLives(t *testing.T) {
+	t.Parallel()
+	fs, err := fsbackend.NewOS(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !fsbackend.OnLocalDisk(fs) {
+		t.Skip("the temporary directory is not on a local disk")
+	}
+	if err := fs.MkdirAll(testDir); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		var ids []cluster.ObjectID
+		for generation := uint64(1); generation <= 3*crowdedGenerations; generation++ {
+			opts := testOptions(fs, &owner{generation: generation})
+			opts.Geometry, opts.JanitorEvery = nil, time.Hour
+			s := open(t, opts)
+			if files := s.pools.Files(); len(files) >= crowdedGenerations {
+				t.Errorf("generation %d begins with %v", generation, files)
+			}
+			ids = append(ids, create(t, s, content(len(ids), 4000)))
+			for i, id := range ids {
+				wantBytes(t, s, id, content(i, 4000))
+			}
+			if err := s.Close(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
 	})
 }

@@ -191,6 +191,7 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 		_ = s.Close(context.WithoutCancel(ctx)) // the first error is more useful
 		return nil, err
 	}
+	s.catchUp(ctx)
 	s.startJobs()
 	return s, nil
 }
