@@ -9,8 +9,10 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -156,17 +158,19 @@ func (s *agedStore) rest() (r rested, err error) {
 	return r, err
 }
 
-// use returns what the store takes. The files of CephFS do not show their holes, so there it asks
-// the whole file system, which has nothing else.
+// use returns what the store takes. On CephFS, du and df count holes. So there it asks the storage
+// servers, which have nothing else, and report every few seconds.
 func (s *agedStore) use() (dirUse, error) {
 	u, err := useOf(s.c.dir)
 	if err != nil || filepath.Base(string(s.c.fs)) != "ceph.sh" {
 		return u, err
 	}
-	var st syscall.Statfs_t
-	err = syscall.Statfs(s.c.dir, &st)
-	holes := u.all - int64(st.Blocks-st.Bfree)*int64(st.Bsize) //nolint:unconvert // Bsize differs between systems
-	return dirUse{u.all - holes, u.data - holes, u.files}, err
+	out, err := harness.Output(exec.Command("bash", string(s.c.fs), "stored"))
+	if err != nil {
+		return u, err
+	}
+	stored, err := strconv.ParseInt(strings.TrimSpace(out), 10, 64)
+	return dirUse{stored, stored - (u.all - u.data), u.files}, err
 }
 
 // dirUse is what a directory takes.

@@ -77,6 +77,7 @@ signal_metadata() { kill -"$1" "$(cat "$BASE/run/mds.m.pid")"; }
 lose_storage() { kill -9 "$(cat "$BASE/run/osd.1.pid")"; }
 return_storage() { ceph-osd $c -i 1; }
 used() { getfattr --only-values -n ceph.dir.rbytes "$1"; }
+stored() { ceph $c df --format json | sed -n 's/.*"name":"data"[^}]*"stored":\([0-9]*\).*/\1/p'; }
 quota() { setfattr -n ceph.quota.max_bytes -v "$2" "$1"; }
 
 "$@"

@@ -72,5 +72,6 @@
 //	lose_storage            kill a storage server
 //	return_storage          start it again
 //	used DIR                print the lowest quota that would not be full now
+//	stored                  print the bytes of all files without their holes (only CephFS)
 //	quota DIR BYTES         limit a directory; 0 for no limit
 package main
