@@ -170,13 +170,14 @@ func (s *agedStore) use() (dirUse, error) {
 		return u, err
 	}
 	stored, err := strconv.ParseInt(strings.TrimSpace(out), 10, 64)
-	return dirUse{stored, stored - (u.all - u.data), u.files}, err
+	u.all, u.data = stored, stored-u.logs // reserves are only lengths there
+	return u, err
 }
 
 // dirUse is what a directory takes.
 type dirUse struct {
-	all, data int64 // bytes; data is without logs and reserves
-	files     int   // with directories
+	all, logs, data int64 // bytes; data is without logs and reserves
+	files           int   // with directories
 }
 
 func useOf(dir string) (u dirUse, err error) {
@@ -192,7 +193,9 @@ func useOf(dir string) (u dirUse, err error) {
 			return err
 		}
 		u.all, u.files = u.all+st.Blocks*512, u.files+1
-		if d.Name() != "reserve" && !strings.HasPrefix(d.Name(), "log-") {
+		if strings.HasPrefix(d.Name(), "log-") {
+			u.logs += st.Blocks * 512
+		} else if d.Name() != "reserve" {
 			u.data += st.Blocks * 512
 		}
 		return nil
