@@ -184,6 +184,7 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 	var upload []byte // store key of the upload of the last part
 	running := false  // that upload has not ended
 	encrypted := false
+	var tables usedTables
 	for next() {
 		if err := canceled.err(); err != nil {
 			return err
@@ -199,6 +200,10 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 			} else if v.Sealed() {
 				continue
 			}
+		}
+		if tag == table.TagTable && len(rest) >= 16 &&
+			tables.isGarbage(snap, bucket, key, cluster.ObjectID(rest[:16])) {
+			continue
 		}
 		if tag == table.TagPart && len(rest) == 20 {
 			k := table.UploadKey(bucket, key, cluster.UploadID(rest[:16]))

@@ -1,0 +1,48 @@
+package nameserver
+
+import (
+	"bytes"
+
+	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
+)
+
+// usedTables has the part tables of the versions of one key. The table of a deleted version stays
+// until its garbage is due.
+type usedTables struct {
+	head  []byte // store key
+	ids   map[cluster.ObjectID]bool
+	known bool // false if a version cannot be read, or if there are too many
+}
+
+const maxUsedTables = 10_000
+
+// isGarbage reports whether it is certain that no version of a key has a table.
+func (u *usedTables) isGarbage(r reader, bucket cluster.BucketID, key string, id cluster.ObjectID) bool {
+	if head := table.NameKey(table.TagHead, bucket, key, 0); !bytes.Equal(head, u.head) {
+		u.head, u.ids = head, map[cluster.ObjectID]bool{}
+		u.known = u.read(r, bucket, key)
+	}
+	return u.known && !u.ids[id]
+}
+
+func (u *usedTables) read(r reader, bucket cluster.BucketID, key string) (complete bool) {
+	h, err := getHead(r, u.head)
+	if err != nil {
+		return false
+	}
+	if h.Entry != nil {
+		u.ids[h.Entry.Table()] = true
+	}
+	prefix := table.NameKey(table.TagVersion, bucket, key, 0)
+	it := r.Iter(prefix, table.Successor(prefix))
+	defer it.Close()
+	for n := 0; it.Next(); n++ {
+		e, err := table.RawEntryOf(it.Value())
+		if err != nil || n == maxUsedTables {
+			return false
+		}
+		u.ids[e.Table()] = true
+	}
+	return it.Err() == nil
+}
