@@ -210,6 +210,7 @@ var (
 		{regexp.MustCompile(`("downloaded"|"bytesOut"):\d+`), "$1:17389"},
 		{regexp.MustCompile(`"state":"\w+","problems":\[.*?\],"capacity":\{.*?\}`), `"state":"well","problems":[],` +
 			`"capacity":{"totalBytes":96000000000000,"usedBytes":24000000000000,"freeBytes":72000000000000}`},
+		{regexp.MustCompile(`"space":\{"totalBytes":\d+,"currentBytes":10,.*?\}`), `"space":"..."`},
 		{regexp.MustCompile(`("address":"\w+:)[^"]*`), "${1}/run/ostor/..."},
 		{regexp.MustCompile(`("address":")[\d.]+:\d+`), "${1}192.0.2.1:43210"},
 		{regexp.MustCompile(`("name":"|"hostName":")` + hostname()), "${1}host1"},
