@@ -141,7 +141,11 @@ func TestMoveTogether(t *testing.T) {
 			t.Fatal(err)
 		}
 		moved := s.Stats().Moved
-		calls := counted.calls.Load()
+		holes := s.Stats().Pools.PunchedRegions
+		calls := counted.calls.Load() - holes
+		if holes > int64(len(left))/2 { // three of four objects follow a gap
+			t.Errorf("killed %v: %d holes, although most objects are moved", killed, holes)
+		}
 		t.Logf("killed %v: %d objects moved with %d syncs and %d calls", killed, moved, syncs.Load(), calls)
 		if moved < 400 || syncs.Load()*20 > moved || calls > moved {
 			t.Errorf("killed %v: %d objects moved with %d syncs and %d calls", killed, moved, syncs.Load(), calls)
