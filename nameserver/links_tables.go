@@ -34,15 +34,17 @@ func (u *usedTables) read(r reader, bucket cluster.BucketID, key string) (comple
 	if h.Entry != nil {
 		u.ids[h.Entry.Table()] = true
 	}
-	prefix := table.NameKey(table.TagVersion, bucket, key, 0)
-	it := r.Iter(prefix, table.Successor(prefix))
-	defer it.Close()
-	for n := 0; it.Next(); n++ {
-		e, err := table.RawEntryOf(it.Value())
-		if err != nil || n == maxUsedTables {
-			return false
+	left := maxUsedTables
+	err = scan(r, table.NameKey(table.TagVersion, bucket, key, 0), func(_, v []byte) error {
+		if left--; left < 0 {
+			return errEnough
+		}
+		e, err := table.RawEntryOf(v)
+		if err != nil {
+			return err
 		}
 		u.ids[e.Table()] = true
-	}
-	return it.Err() == nil
+		return nil
+	})
+	return err == nil
 }

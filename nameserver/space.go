@@ -76,7 +76,8 @@ type garbageList struct {
 	more  bool
 }
 
-var errEnough = errors.New("enough garbage was read")
+// errEnough ends a scan at its limit.
+var errEnough = errors.New("enough entries were read")
 
 // read ends early when ctx does.
 func (l *garbageList) read(ctx context.Context, r reader) error {
