@@ -28,12 +28,6 @@ type grownBackups struct {
 }
 
 func backupGrowth(c config) (err error) {
-	if c.backup.parts == "" { // as one of the tables of growth
-		if !wanted(c.only, "backups") {
-			return nil
-		}
-		c.only, c.rounds, c.backup.objects = "", 3, min(c.backup.objects, c.growth.objects)
-	}
 	scratch, err := os.MkdirTemp(c.mount, "ostor-bench-")
 	if err != nil {
 		return err

@@ -51,7 +51,11 @@ func runGrowth(c config) (err error) {
 		if err != nil {
 			return err
 		}
-		if err := backupGrowth(c); err != nil {
+	}
+	if c.growth.objects > 0 && wanted(c.only, "backups") {
+		allRows := c
+		allRows.only, allRows.rounds, allRows.backup.objects = "", 3, min(c.backup.objects, c.growth.objects)
+		if err := backupGrowth(allRows); err != nil {
 			return err
 		}
 	}
