@@ -216,3 +216,34 @@ func TestShortLives(t *testing.T) {
 		}
 	})
 }
+
+// TestInterruptedMerges gives each server too few rounds to merge the files of all pools.
+func TestInterruptedMerges(t *testing.T) {
+	t.Parallel()
+	const usedPools, rounds = 7, 5
+	fs := newFS(t)
+	var ids []cluster.ObjectID
+	object := func(i int) []byte { return content(i, 4000<<(i%usedPools)) }
+	for generation := uint64(1); generation <= 20; generation++ {
+		opts := testOptions(fs, &owner{generation: generation})
+		opts.Geometry = nil
+		s := open(t, opts)
+		for range rounds {
+			if _, err := s.janitorRound(t.Context(), 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n := len(s.pools.Files()); n > 2*usedPools {
+			t.Errorf("generation %d has %d files", generation, n)
+		}
+		for range 2 {
+			ids = append(ids, create(t, s, object(len(ids))))
+		}
+		for i, id := range ids {
+			wantBytes(t, s, id, object(i))
+		}
+		if err := s.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

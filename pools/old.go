@@ -1,6 +1,9 @@
 package pools
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Free blocks of earlier generations are never reserved, even if their owner is proven to have
 // ended: the storage may still perform a write that this owner has issued (rule 5 of package
@@ -18,6 +21,7 @@ import "slices"
 func (p *Pools) OldRegions() (ids []RegionID) {
 	files := p.oldFiles()
 	surplus := surplusFiles(files)
+	sortByGain(files, surplus)
 	for _, f := range files {
 		f.mu.Lock()
 		all := surplus[f] || p.holes.tooLong(f)
@@ -30,6 +34,20 @@ func (p *Pools) OldRegions() (ids []RegionID) {
 	}
 	slices.Reverse(ids)
 	return ids
+}
+
+// sortByGain puts the files last that are best emptied first: the emptiest ones of the pool with
+// the most surplus files. In a fixed order, owners that end early would copy the same objects again
+// and again, and never reach the other pools.
+func sortByGain(files []*file, surplus map[*file]bool) {
+	var crowd [PoolCount]int
+	for f := range surplus {
+		crowd[f.id.Pool]++
+	}
+	slices.SortStableFunc(files, func(f, g *file) int {
+		return cmp.Or(cmp.Compare(crowd[f.id.Pool], crowd[g.id.Pool]), cmp.Compare(f.id.Pool, g.id.Pool),
+			cmp.Compare(g.busyBlocks(), f.busyBlocks()))
+	})
 }
 
 // surplusFiles returns the files that are nearly empty, and those that their owner has filled to at
