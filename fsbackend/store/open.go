@@ -160,7 +160,7 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		s.published.active = r.mem.tree.Copy()
 	}
 	s.live.refs.Add(1)
-	s.ckpt.kick = make(chan struct{}, 1)
+	s.ckpt.kick, s.ckpt.tidy.finished = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.restartPauses(firstRestore)
 	s.ckpt.reserveFile = make(chan struct{}, 1)
 	s.ckpt.stop, s.ckpt.cancel = context.WithCancel(context.Background())
@@ -373,7 +373,7 @@ func (o *Options) checkServed(prior *Manifest) error {
 // Call it before the service answers requests. Then every home that has served has a log, and
 // Options.Served can tell a lost log from an empty store.
 func (s *Store) Begin(ctx context.Context) error {
-	defer s.tidyIfCrowded()
+	defer s.tidyIfCrowded(ctx)
 	if s.begun { // keep the segments: their records may still be needed for a salvage
 		return nil
 	}

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ostor/fsbackend"
+	"ostor/internal/base/pause"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
@@ -24,12 +26,14 @@ const (
 	worthEntries = 512
 	worthShare   = 32
 
-	crowdedStarts = 4 // after so many starts without a cleanup, the next one does not wait
+	crowdedStarts = 4           // after so many starts without a cleanup, the next one does not wait
+	catchUpTime   = time.Second // for which a start waits for the cleanup
 )
 
-// tidier is the state of tidy. Only the checkpointer uses it, except for asked.
+// tidier is the state of tidy. Only the checkpointer uses it, except for the first two fields.
 type tidier struct {
-	asked atomic.Bool // by Store.Tidy
+	asked    atomic.Bool   // by Store.Tidy
+	finished chan struct{} // gets a token when all steps are done; capacity 1
 
 	looked  time.Time // when the memtable had this epoch and so many entries
 	epoch   uint64
@@ -47,16 +51,26 @@ func (s *Store) Tidy() {
 	s.ckpt.wake()
 }
 
-// tidyIfCrowded keeps owners that each end within seconds from piling up files.
-func (s *Store) tidyIfCrowded() {
+// tidyIfCrowded keeps owners that each end within seconds from piling up files. After several
+// crashes it waits for the cleanup, except on a cluster mount, where that would delay a failover.
+func (s *Store) tidyIfCrowded(ctx context.Context) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	oldest := s.home
-	if len(s.sealed) > 0 {
-		oldest = s.sealed[0].Header.Home
+	oldest, crashed := s.home, map[uint64]bool{}
+	for _, seg := range s.sealed {
+		oldest, crashed[seg.Header.Home] = min(oldest, seg.Header.Home), true
 	}
-	if s.manifest >= oldest+crowdedStarts {
-		s.Tidy()
+	s.mu.Unlock()
+	if s.manifest < oldest+crowdedStarts {
+		return
+	}
+	s.Tidy()
+	if len(crashed) < crowdedStarts || !fsbackend.OnLocalDisk(s.opts.FS) {
+		return
+	}
+	select {
+	case <-s.ckpt.tidy.finished:
+	case <-time.After(catchUpTime):
+	case <-ctx.Done():
 	}
 }
 
@@ -90,8 +104,8 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 	// 2. Remove older generations. Their logs must be in the tree for that.
 	asked, files := t.asked.Swap(false), s.tree.Stats().Files
 	s.ckpt.cleaned = s.ckpt.cleaned && !asked && files >= t.treeFiles
-	t.treeFiles = files
-	if (asked || due) && s.manifest > 1 && Resumed(s.opts.Owner) == 0 {
+	t.treeFiles, t.compacting = files, t.compacting || asked
+	if (due || t.compacting) && s.manifest > 1 && Resumed(s.opts.Owner) == 0 {
 		root := s.tree.Root()
 		if err := s.removeOldGenerations(root.LSN); err != nil && stuckKind(err) == fault.Other {
 			return 0, err
@@ -116,6 +130,7 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 	t.compacting, err = s.compact(ctx, idle)
 	switch {
 	case !t.compacting:
+		pause.Wake(t.finished)
 		return next, err
 	case idle:
 		return 0, nil

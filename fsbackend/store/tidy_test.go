@@ -2,11 +2,13 @@ package store
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 )
 
@@ -46,6 +48,45 @@ func TestTidyAfterRestarts(t *testing.T) {
 				mustClose(t, s)
 			}
 		})
+	}
+}
+
+// TestTidyInCrashLoop gives the owners no time after their only update. Each continues with a copy
+// of the files, as a kill would have left them.
+func TestTidyInCrashLoop(t *testing.T) {
+	t.Parallel()
+	dir, want := t.TempDir(), map[string]string{}
+	for g := uint64(1); g <= 6*crowdedStarts; g++ {
+		fsys, err := fsbackend.NewOS(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !fsbackend.OnLocalDisk(fsys) {
+			t.Skip("the temporary directory is not on a local disk")
+		}
+		if err := fsys.MkdirAll(testDir); err != nil {
+			t.Fatal(err)
+		}
+		next := t.TempDir()
+		synctest.Test(t, func(t *testing.T) {
+			s := mustOpen(t, smallOptions(fsys, &owner{generation: g}))
+			defer mustClose(t, s)
+			if err := s.Begin(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if gens, err := generations(fsys, testDir); len(gens) > crowdedStarts || err != nil {
+				t.Errorf("generation %d finds the directories %v, %v", g, gens, err)
+			}
+			key := fmt.Sprint("key", g)
+			want[key] = strings.Repeat(key, 1000)
+			mustUpdate(t, s, put(key, want[key]))
+			wantContents(t, s, want)
+			synctest.Wait()
+			if err := os.CopyFS(next, os.DirFS(dir)); err != nil {
+				t.Fatal(err)
+			}
+		})
+		dir = next
 	}
 }
 
