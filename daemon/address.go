@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
+	"time"
 
 	"ostor/internal/fault"
 	"ostor/internal/rpc"
@@ -66,6 +68,26 @@ func listenRPC(ctx context.Context, addr string, security *tls.Config) (net.List
 func removeSocket(addr string) {
 	if path, ok := strings.CutPrefix(addr, "unix:"); ok {
 		_ = os.Remove(path)
+	}
+}
+
+// removeDeadSockets removes the sockets with a prefix that killed processes have left in the run
+// directory. A new socket stays, because its process may be about to listen.
+func (h *Host) removeDeadSockets(ctx context.Context, prefix string) {
+	files, _ := os.ReadDir(h.Run) // then there is nothing to remove
+	for _, f := range files {
+		if f.Type() != os.ModeSocket || !strings.HasPrefix(f.Name(), prefix) {
+			continue
+		}
+		if info, err := f.Info(); err != nil || time.Since(info.ModTime()) < time.Minute {
+			continue
+		}
+		path := filepath.Join(h.Run, f.Name())
+		if c, err := new(net.Dialer).DialContext(ctx, "unix", path); err == nil {
+			_ = c.Close()
+		} else if errors.Is(err, syscall.ECONNREFUSED) {
+			_ = os.Remove(path)
+		}
 	}
 }
 

@@ -63,6 +63,7 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	if err != nil {
 		return err
 	}
+	p.Host.removeDeadSockets(ctx, "agent-")
 	l, addr, err := listenRPC(ctx, addr, security)
 	if err != nil {
 		return err

@@ -243,6 +243,7 @@ func (e *Env) shareRequests(log *requests.Log) (stop func()) {
 	if e.requests != nil {
 		e.requests.Store(log)
 	}
+	e.Host.removeDeadSockets(context.Background(), e.gatewaySockets())
 	address := "unix:" + filepath.Join(e.Host.Run, e.gatewaySockets()+log.Name()+".sock")
 	server := rpc.NewServer(rpc.ServerOptions{Logger: e.Log})
 	err := server.Register(rpc.Service{ID: gatewayService, Generation: gatewayService,

@@ -244,6 +244,7 @@ func (s *Service) listen(ctx context.Context, e *Env, handler rpc.Handler) error
 	if err != nil {
 		return err
 	}
+	e.Host.removeDeadSockets(ctx, s.ID.String()+"-")
 	l, addr, err := listenRPC(ctx, addr, security)
 	if err != nil {
 		return err
