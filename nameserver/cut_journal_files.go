@@ -44,8 +44,12 @@ func (s journalSpan) String() string {
 
 func (d journalFiles) path(s journalSpan) string { return path.Join(d.dir, s.String()) }
 
-// makeDir tells later owners that there is a journal.
+// makeDir tells later owners that there is a journal. It does not bring back the directory of a
+// lost service, which a restore would take for a store.
 func (d journalFiles) makeDir() error {
+	if _, err := d.fs.Stat(path.Dir(d.dir)); err != nil {
+		return err
+	}
 	if err := d.fs.MkdirAll(d.dir); err != nil {
 		return err
 	}

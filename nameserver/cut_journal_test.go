@@ -199,3 +199,13 @@ func FuzzJournal(f *testing.F) {
 		}
 	})
 }
+
+// TestJournalOfLostStore: a restore refuses a directory in which a survivor has made services/.
+func TestJournalOfLostStore(t *testing.T) {
+	t.Parallel()
+	d := journalFiles{fs: memfs.New(), dir: "services/0800000000000000/" + journalDir, limit: 1 << 20}
+	err := d.add(journalSpan{to: store.Position{Home: 1, LSN: 1}}, nil)
+	if names, _ := d.fs.List(""); err == nil || len(names) > 0 {
+		t.Errorf("the journal has made %q, with the error %v", names, err)
+	}
+}
