@@ -60,7 +60,9 @@ func (d *drill) deleteObject() {
 	d.deleteFirst()
 	contains(d.T, d.sh(0, commands(d.T, backupReference, "Restore a bucket or prefix")...), "1 added")
 	d.checkOwners()
-	d.follow("Check a store", 1)
+	d.follow("Check one service", 0)
+	d.sh(0, "ostor ctl fsck --running --payloads")
+	d.checkOwners()
 	d.check()
 }
 
