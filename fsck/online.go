@@ -67,6 +67,7 @@ const (
 	maxRest     = cluster.CutLife / 3
 	roundLimit  = 30 * time.Second // then a host is taken for dead
 	patience    = 2 * time.Minute  // with a server that restarts or moves
+	firstWait   = 15 * time.Second // the same at the beginning, when it may be stopped on purpose
 	clockSkew   = 5 * time.Second  // by which gateways may be ahead of the servers
 
 	// While a snapshot holds more old pages than hurryBytes, the check takes at least hurryShare.
@@ -120,7 +121,7 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 	r := &online{OnlineOptions: o, state: st, report: report}
 	defer o.Servers.Disconnect()
 	defer r.closeCut(ctx)
-	if err := r.look(ctx); fault.KindOf(err) == fault.Unavailable {
+	if _, err := r.patiently(ctx, firstWait, r.look); fault.KindOf(err) == fault.Unavailable {
 		return Summary{}, fmt.Errorf("only a part of the volume answers. Start or stop all its services, or check one "+
 			"of them with --service: %w", err)
 	} else if err != nil {
@@ -133,7 +134,7 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 		report(f.problem())
 	}
 	for st.Step < stepObjects || len(st.Tasks) > 0 {
-		took, err := r.patiently(ctx, r.round)
+		took, err := r.patiently(ctx, patience, r.round)
 		if err != nil {
 			return Summary{}, err
 		}
@@ -151,7 +152,8 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 }
 
 // patiently repeats a round while servers are down. It returns how long the last attempt took.
-func (r *online) patiently(ctx context.Context, round func(context.Context) error) (time.Duration, error) {
+func (r *online) patiently(ctx context.Context, wait time.Duration,
+	round func(context.Context) error) (time.Duration, error) {
 	retry := worker.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 	for first := time.Now(); ; {
 		begun := time.Now()
@@ -163,7 +165,7 @@ func (r *online) patiently(ctx context.Context, round func(context.Context) erro
 			return 0, ctx.Err()
 		}
 		r.progress(err)
-		if !passes(err) || time.Since(first) > patience {
+		if !passes(err) || time.Since(first) > wait {
 			return took, err
 		}
 		r.closeCut(ctx)

@@ -107,6 +107,36 @@ func TestOnlineDamageAnywhere(t *testing.T) {
 	}
 }
 
+// movingNames is a site whose name servers have left the addresses that are known at first.
+type movingNames struct {
+	*site
+	found bool
+}
+
+type silentName struct{ cluster.NameChecker }
+
+func (silentName) CheckStatus(context.Context) (cluster.CheckStatus, error) {
+	return cluster.CheckStatus{}, fault.New(fault.Unavailable, "nobody listens")
+}
+
+func (m *movingNames) Disconnect() { m.found = true }
+
+func (m *movingNames) Name(id cluster.ServiceID) cluster.NameChecker {
+	if !m.found {
+		return silentName{}
+	}
+	return m.site.Name(id)
+}
+
+func TestOnlineBeginsDuringMove(t *testing.T) {
+	t.Parallel()
+	st := newSite(t)
+	st.start()
+	if got := st.checkOnline(OnlineOptions{Servers: &movingNames{site: st}}); got != "" {
+		t.Error(got)
+	}
+}
+
 func TestOnlineFindsUnlinkedFiles(t *testing.T) {
 	t.Parallel()
 	for _, prefix := range []string{"pool-", "tree-", "log-", "manifest"} {
