@@ -85,7 +85,7 @@ func (s *site) readInventory(client *s3.Client, bucket, prefix string) *inventor
 }
 
 // TestInventory configures inventories with the AWS SDK. Two gateways look for work, and days last
-// some seconds.
+// some minutes.
 func TestInventory(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 2)
@@ -146,10 +146,14 @@ func TestInventory(t *testing.T) {
 	configure("current", "lists", types.InventoryIncludedObjectVersionsCurrent, "dir/")
 	configure("refused", "closed", types.InventoryIncludedObjectVersionsCurrent, "")
 
+	// A day of this length has just begun. The next one could overwrite a manifest while it is read,
+	// because folders are named by the minute.
+	now := time.Duration(time.Now().UnixNano())
+	day := now / (now / (4 * time.Minute))
 	for range 2 {
 		gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts, KMS: s.kms,
 			Logger:       slog.New(slog.NewTextHandler(testLog{}, nil)),
-			LifecycleDay: func() time.Duration { return 20 * time.Second }})
+			LifecycleDay: func() time.Duration { return day }})
 		s.must(err)
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		s.must(err)
