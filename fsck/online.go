@@ -138,6 +138,7 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 		if err != nil {
 			return Summary{}, err
 		}
+		r.progress(nil)
 		if err := pause.For(ctx, r.restAfter(took)); err != nil {
 			return Summary{}, err
 		}
@@ -163,6 +164,9 @@ func (r *online) patiently(ctx context.Context, wait time.Duration,
 		took := time.Since(begun)
 		if ctx.Err() != nil {
 			return 0, ctx.Err()
+		}
+		if err == nil {
+			return took, nil
 		}
 		r.progress(err)
 		if !passes(err) || time.Since(first) > wait {
