@@ -146,7 +146,7 @@ func TestInventory(t *testing.T) {
 	configure("current", "lists", types.InventoryIncludedObjectVersionsCurrent, "dir/")
 	configure("refused", "closed", types.InventoryIncludedObjectVersionsCurrent, "")
 
-	// A day of this length has just begun. The next one could overwrite a manifest while it is read,
+	// Such a day has just begun. The next one could overwrite a manifest while it is read,
 	// because folders are named by the minute.
 	now := time.Duration(time.Now().UnixNano())
 	day := now / (now / (4 * time.Minute))
