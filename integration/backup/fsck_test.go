@@ -72,12 +72,25 @@ func (c client) changeSomething(r *rand.Rand, name string) {
 	case 4:
 		c.put(name, "")
 		c.upload(name+"/unfinished", body)
-		c.delete(name)
+		c.deleteMovingBucket(name)
 	case 5:
 		c.put("ledger/"+key, body[:min(len(body), 5000)])
 	default:
 		c.put(key, body)
 	}
+}
+
+// deleteMovingBucket repeats the deletion of a bucket while its uploads move to another name
+// server, as S3 clients do. Any other refusal fails the test.
+func (c client) deleteMovingBucket(name string) {
+	wait.Until(c.T, "the end of a move", func() bool {
+		r, err := c.try(204, "DELETE", name, "")
+		if strings.Contains(r.Body, "<Code>SlowDown</Code>") {
+			return false
+		}
+		harness.Must(c.T, err)
+		return true
+	})
 }
 
 // TestFsckContinues ends a slow check with signals, and kills the server under it.
