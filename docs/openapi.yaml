@@ -2358,7 +2358,7 @@ info:
     identifier: Apache-2.0
     name: Apache 2.0
   title: ostor management API
-  version: 0.5.0-dev
+  version: 0.6.0-dev
 openapi: 3.1.0
 paths:
   /accounts:
