@@ -56,10 +56,27 @@ func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want tabl
 		if old.Sealed() || !next.Sealed() {
 			return nil
 		}
-		s.enqueue(tx, 0, table.Garbage{Kind: table.GarbageBucket, Origin: table.OriginVersion, Due: s.now(),
-			Bucket: id})
+		if err := s.enqueueBucket(tx, id); err != nil {
+			return err
+		}
 		return s.dropUsage(tx, id)
 	})
+}
+
+// enqueueBucket makes the content of a sealed bucket garbage. If the bucket still has versions, a
+// download of one of them may have just begun. Then the garbage delay applies, so that the gateway
+// has time to report that download.
+func (s *Server) enqueueBucket(tx *store.Tx, id cluster.BucketID) error {
+	empty, err := isEmpty(tx, table.AppendBucketPrefix(nil, table.TagHead, id))
+	if err != nil {
+		return err
+	}
+	g := table.Garbage{Kind: table.GarbageBucket, Origin: table.OriginVersion, Due: s.now(), Bucket: id}
+	if !empty {
+		g.Due += s.delayMs()
+	}
+	s.enqueue(tx, 0, g)
+	return nil
 }
 
 // checkContent looks for content of a bucket before it is sealed. It returns fault.NotEmpty when

@@ -120,6 +120,47 @@ func TestDownloadsKeepTheirBytes(t *testing.T) {
 	}
 }
 
+// TestDownloadsOutliveTheirBucket deletes a bucket in each way while a download has just begun. The
+// gateway reports the download only afterwards, and then asks for the next page of parts.
+func TestDownloadsOutliveTheirBucket(t *testing.T) {
+	t.Parallel()
+	for name, deleteBucket := range map[string]func(*downloading) error{
+		"held": func(d *downloading) error {
+			remove(d.t, d.s, 1, "k")
+			return d.s.HoldBucket(ctxb, 1, 1)
+		},
+		"sealed": func(d *downloading) error {
+			remove(d.t, d.s, 1, "k")
+			return d.s.SealBucket(ctxb, 1, 1, false)
+		},
+		"forced": func(d *downloading) error { return d.s.SealBucket(ctxb, 1, 1, true) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDownloads(t, func(t *testing.T, d *downloading) {
+				d.pass(2 * maxListWait)
+				e := putParts(t, d.site, d.s, 3)
+				if err := deleteBucket(d); err != nil {
+					t.Fatal(err)
+				}
+				d.pass(2 * idlePoll)
+				d.list(1, e)
+				d.pass(2 * time.Minute)
+				d.wantObjects("during the download", 3)
+				parts, err := d.s.Parts(ctxb, 1, "k", e.Table, cluster.MinPartBytes, 0)
+				if err != nil || len(parts) != 2 || parts[0].Number != 2 {
+					t.Fatalf("the later parts are %+v, %v", parts, err)
+				}
+				d.list(1)
+				d.pass(2 * idlePoll)
+				d.wantObjects("after the download", 0)
+				if _, err := d.s.Parts(ctxb, 1, "k", e.Table, 0, 0); !errors.Is(err, fault.NoBucket) {
+					t.Errorf("the parts after the download: %v", err)
+				}
+			})
+		})
+	}
+}
+
 // TestDownloadsKeepNothingForEver has the three ends of a download that its gateway does not tell.
 func TestDownloadsKeepNothingForEver(t *testing.T) {
 	t.Parallel()

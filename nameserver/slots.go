@@ -158,11 +158,19 @@ func (s *Server) isAway(bucket cluster.BucketID, key string) bool {
 // checkKey returns fault.Elsewhere when another name server has a key, and fault.NoBucket when the
 // bucket is sealed in the state that r shows. In an Update its result holds for the whole batch.
 func (s *Server) checkKey(r reader, bucket cluster.BucketID, key string) error {
+	if err := s.checkKeyIsHere(bucket, key); err != nil {
+		return err
+	}
+	return s.checkNotSealed(r, bucket)
+}
+
+// checkKeyIsHere is checkKey for a request that is also answered in a held or sealed bucket.
+func (s *Server) checkKeyIsHere(bucket cluster.BucketID, key string) error {
 	s.counters.keyRequests.Add(1)
 	if s.isAway(bucket, key) {
 		return errElsewhere
 	}
-	return s.checkNotSealed(r, bucket)
+	return nil
 }
 
 var errElsewhere = fault.New(fault.Elsewhere, "the key has moved to another name server, or is just moving")

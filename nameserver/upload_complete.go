@@ -203,6 +203,9 @@ func tableParts(r reader, bucket cluster.BucketID, key string, tableID cluster.O
 // Parts implements [cluster.NameServer]. It returns fault.NotFound when the table or its part at
 // offset is gone, and no parts when offset is at or after the end. With offset 0 the first part is
 // included, even if it is empty.
+//
+// It also answers for a bucket that is held or sealed, as long as the table is there. A download
+// asks for the parts in pages, and it may outlive its bucket.
 func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string, tableID cluster.ObjectID, offset int64,
 	limit int) (parts []cluster.Part, err error) {
 	if err := checkName(bucket, key); err != nil {
@@ -215,7 +218,7 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 		return nil, fault.New(fault.Invalid, "offset %d is out of range", offset)
 	}
 	err = s.view(func(snap *store.Snapshot) error {
-		if err := s.checkKey(snap, bucket, key); err != nil {
+		if err := s.checkKeyIsHere(bucket, key); err != nil {
 			return err
 		}
 		if parts, err = partsFrom(snap, bucket, key, tableID, offset, limit); err != nil {
@@ -227,10 +230,13 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 		} else {
 			gone, err = isEmpty(snap, table.TablePrefix(bucket, key, tableID))
 		}
-		if err == nil && gone {
-			err = fault.New(fault.NotFound, "no part table %s of %q", tableID, key)
+		if err != nil || !gone {
+			return err
 		}
-		return err
+		if err := s.checkNotSealed(snap, bucket); err != nil {
+			return err
+		}
+		return fault.New(fault.NotFound, "no part table %s of %q", tableID, key)
 	})
 	if err != nil {
 		return nil, err

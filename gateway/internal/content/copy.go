@@ -42,6 +42,7 @@ type Copied struct {
 // It returns fault.NotFound when the content is gone.
 func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, a s3.ChecksumAlgorithm) (Copied, error) {
 	e, to := c.From.Entry, c.To
+	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, e)) // clones need the source too
 	if a == s3.ChecksumNone {
 		a = s3.ChecksumAlgorithm(e.Checksum.Algorithm)
 		if a == s3.ChecksumNone || to.Part != 0 && !a.FullObject() {

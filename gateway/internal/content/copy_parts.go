@@ -15,6 +15,8 @@ import (
 // It returns fault.NotFound when a part is gone.
 func (s *Store) CopyParts(ctx context.Context, c Copy) (Copied, error) {
 	e, to := c.From.Entry, c.To
+	// The whole copy counts as one download. The read of a single part is too short to be reported.
+	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, e))
 	parts, err := s.allParts(ctx, c.From.Bucket, e)
 	if err != nil {
 		return Copied{}, err
