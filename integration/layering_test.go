@@ -110,6 +110,7 @@ var arrows = map[string]string{
 	"integration/...":            "all",
 	"internal/testkit/...":       "",
 	"internal/testkit/storetest": "daemon internal/cluster",
+	"internal/testkit/latetest":  "fsbackend fsbackend/fstest/faultfs internal/testkit/...",
 }
 
 const base = "internal/fault internal/version internal/text/... internal/observe/... internal/base/..."

@@ -28,25 +28,6 @@ const objectService = cluster.ServiceID(0x1000000000000001)
 
 var objectDir = discovery.ServiceDir(objectService)
 
-// keepOpen is a file system that does not close its files. So writes can land after their process
-// has ended.
-type keepOpen struct{ fsbackend.FS }
-
-type openFile struct{ fsbackend.File }
-
-func (openFile) Close() error { return nil }
-
-func keep(f fsbackend.File, err error) (fsbackend.File, error) {
-	if err != nil {
-		return nil, err
-	}
-	return openFile{f}, nil
-}
-
-func (k keepOpen) Create(name string) (fsbackend.File, error)   { return keep(k.FS.Create(name)) }
-func (k keepOpen) Open(name string) (fsbackend.File, error)     { return keep(k.FS.Open(name)) }
-func (k keepOpen) OpenRead(name string) (fsbackend.File, error) { return keep(k.FS.OpenRead(name)) }
-
 // bubbleClock is the clock of a synctest bubble.
 type bubbleClock struct{ since time.Time }
 
@@ -249,7 +230,7 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 				s := newSite(t)
 				stuck := new(faultfs.Stuck)
 				rule := faultfs.Rule{Ops: k.ops, Name: k.glob, Stuck: stuck}
-				old := faultfs.New(keepOpen{s.mount}, 1)
+				old := faultfs.New(s.mount, 1)
 				first := s.mustStart(1, old)
 				s.fill(first)
 				if k.provoke != nil {

@@ -5,5 +5,6 @@
 //   - longtest divides tests into quick and long ones, and testseed gives random tests their seed.
 //   - goldentest compares stored formats with golden files, and manualtest the manual with code.
 //   - storetest builds a small store, and seccomptest runs a test without newer system calls.
+//   - latetest lets each call of a service fail, and happen later.
 //   - testhttp has an HTTP client that the servers of parallel tests do not disturb.
 package testkit

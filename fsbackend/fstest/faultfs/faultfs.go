@@ -245,9 +245,14 @@ func (r *Rule) passes() bool {
 	return r.Err == nil && r.Stuck == nil && !r.Lie && (r.Delay > 0 || r.Flip > 0)
 }
 
-// do runs any operation except reads and writes under the rules. land does the operation.
+// do runs an operation on a name under the rules. land does the operation.
 func (f *FS) do(op Op, verb, name string, land func() error, more ...string) error {
-	r := f.hit(op, append(more, name)...)
+	return f.hit(op, append(more, name)...).apply(nil, verb, name, land)
+}
+
+// apply runs any operation except reads and writes. r is nil if no rule affects it, and of is nil
+// for an operation on a name.
+func (r *Rule) apply(of *file, verb, name string, land func() error) error {
 	if r == nil {
 		return land()
 	}
@@ -263,7 +268,7 @@ func (f *FS) do(op Op, verb, name string, land func() error, more ...string) err
 	case r.Lie:
 		return nil
 	case r.Stuck != nil:
-		return r.Stuck.hold(r, r.failure(verb, name), land)
+		return r.Stuck.hold(of, r.failure(verb, name), land)
 	case r.Land == Whole:
 		_ = land()
 	}

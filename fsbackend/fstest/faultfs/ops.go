@@ -2,6 +2,7 @@ package faultfs
 
 import (
 	"io/fs"
+	"sync"
 	"syscall"
 	"time"
 
@@ -79,6 +80,15 @@ func (f *FS) SyncDir(dir string) error {
 type file struct {
 	fs    *FS
 	under fsbackend.File
+
+	mu      sync.Mutex
+	delayed int  // operations that a Stuck holds
+	closed  bool // under is closed as soon as delayed is 0
+}
+
+// do runs any operation except reads and writes under the rules. land does the operation.
+func (f *file) do(op Op, verb string, land func() error) error {
+	return f.fs.hit(op, f.Name()).apply(f, verb, f.Name(), land)
 }
 
 func (f *file) Name() string { return f.under.Name() }
@@ -87,22 +97,22 @@ func (f *file) Name() string { return f.under.Name() }
 func (f *file) Unwrap() fsbackend.File { return f.under }
 
 func (f *file) Datasync() error {
-	return f.fs.do(OpDatasync, "datasync", f.Name(), f.under.Datasync)
+	return f.do(OpDatasync, "datasync", f.under.Datasync)
 }
 
-func (f *file) Sync() error { return f.fs.do(OpSync, "sync", f.Name(), f.under.Sync) }
+func (f *file) Sync() error { return f.do(OpSync, "sync", f.under.Sync) }
 
 func (f *file) Size() (n int64, err error) {
-	err = f.fs.do(OpSize, "stat", f.Name(), func() (err error) { n, err = f.under.Size(); return err })
+	err = f.do(OpSize, "stat", func() (err error) { n, err = f.under.Size(); return err })
 	return n, err
 }
 
 func (f *file) Truncate(size int64) error {
-	return f.fs.do(OpTruncate, "truncate", f.Name(), func() error { return f.under.Truncate(size) })
+	return f.do(OpTruncate, "truncate", func() error { return f.under.Truncate(size) })
 }
 
 func (f *file) Allocate(off, length int64) error {
-	return f.fs.do(OpAllocate, "allocate", f.Name(), func() error {
+	return f.do(OpAllocate, "allocate", func() error {
 		if f.fs.spend(length) < length {
 			return noSpace("allocate", f.Name())
 		}
@@ -111,12 +121,36 @@ func (f *file) Allocate(off, length int64) error {
 }
 
 func (f *file) PunchHole(off, length int64) error {
-	return f.fs.do(OpPunch, "punch hole", f.Name(), func() error { return f.under.PunchHole(off, length) })
+	return f.do(OpPunch, "punch hole", func() error { return f.under.PunchHole(off, length) })
 }
 
-func (f *file) Lock() error { return f.fs.do(OpLock, "lock", f.Name(), f.under.Lock) }
+func (f *file) Lock() error { return f.do(OpLock, "lock", f.under.Lock) }
 
-func (f *file) Close() error { return f.under.Close() }
+func (f *file) Close() error {
+	f.mu.Lock()
+	f.closed = true
+	delayed := f.delayed
+	f.mu.Unlock()
+	if delayed > 0 {
+		return nil
+	}
+	return f.under.Close()
+}
+
+// keepOpen postpones Close until end is called.
+func (f *file) keepOpen() (end func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.delayed++
+	return func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.delayed--
+		if f.delayed == 0 && f.closed {
+			_ = f.under.Close()
+		}
+	}
+}
 
 func (f *file) ReadAt(p []byte, off int64) (int, error) { return f.read(p, off, f.under.ReadAt) }
 
@@ -138,7 +172,7 @@ func (f *file) read(p []byte, off int64, readAt func(p []byte, off int64) (int, 
 	switch {
 	case r.Stuck != nil:
 		var n int
-		err := r.Stuck.hold(r, r.failure("read", f.Name()), func() (err error) {
+		err := r.Stuck.hold(f, r.failure("read", f.Name()), func() (err error) {
 			if r.Stuck.Hang { // otherwise the caller has returned already and may reuse its buffer
 				n, err = readAt(p, off)
 			}
@@ -213,7 +247,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	case r.Stuck != nil:
 		kept := append([]byte(nil), p...) // the caller may reuse its buffer before the write is done
 		n := 0
-		err := r.Stuck.hold(r, failure, func() error {
+		err := r.Stuck.hold(f, failure, func() error {
 			m, err := f.under.WriteAt(kept, off)
 			if r.Stuck.Hang {
 				n = m

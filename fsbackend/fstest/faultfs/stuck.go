@@ -3,8 +3,8 @@ package faultfs
 import "sync"
 
 // Stuck delays operations until Release, as a lost connection to the storage does. By then, another
-// process may own the file. If the file was closed in the meantime, the operation fails, so a test
-// must keep it open.
+// process may own the file. A change that has returned its error is done even if its file was
+// closed in the meantime.
 type Stuck struct {
 	Hang bool // the caller waits until Release. Otherwise it gets the error of the rule at once
 
@@ -15,12 +15,17 @@ type Stuck struct {
 
 type heldOp struct {
 	land func() error
+	end  func() // called when the operation was done or dropped
 	done chan error
 }
 
-// hold keeps an operation until Release or Drop.
-func (s *Stuck) hold(_ *Rule, failure error, land func() error) error {
-	op := &heldOp{land: land, done: make(chan error, 1)}
+// hold keeps an operation until Release or Drop. The file of the operation stays open that long. It
+// is nil for an operation on a name.
+func (s *Stuck) hold(of *file, failure error, land func() error) error {
+	op := &heldOp{land: land, end: func() {}, done: make(chan error, 1)}
+	if of != nil && !s.Hang {
+		op.end = of.keepOpen()
+	}
 	s.mu.Lock()
 	s.held = append(s.held, op)
 	if s.more != nil {
@@ -68,6 +73,7 @@ func (s *Stuck) Release() []error {
 	errs := make([]error, len(held))
 	for i, op := range held {
 		errs[i] = op.land()
+		op.end()
 		op.done <- errs[i]
 	}
 	return errs
@@ -80,6 +86,7 @@ func (s *Stuck) Drop(err error) {
 	s.held = nil
 	s.mu.Unlock()
 	for _, op := range held {
+		op.end()
 		op.done <- err
 	}
 }

@@ -1,0 +1,238 @@
+// Package latetest checks that a service keeps the rule of package fsbackend for failed calls.
+//
+// [Run] lets several processes of a service work, one after the other. One call fails, and the
+// storage performs it later: in the same process, after its end, or in one of its successors. That
+// is repeated for each kind of call on each kind of file. Nothing acknowledged may be lost, and
+// only the process that got the error may fail.
+package latetest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testseed"
+)
+
+// Service is a service with a record of what it has acknowledged.
+type Service interface {
+	// Start starts a process. It inherits the files of the last one if that has stopped cleanly.
+	Start(mount fsbackend.FS) error
+	// Work does the round with a number. Rounds should free space and names, and use them again.
+	Work(round int) error
+	// Verify returns an error unless the running process has everything that was acknowledged.
+	Verify() error
+	// Stop ends the process, as cleanly as it can.
+	Stop() error
+}
+
+// Options describe a test.
+type Options struct {
+	// New returns a service that has not run yet, and its mount. Equal seeds give equal work.
+	New func(t *testing.T, seed uint64) (Service, fsbackend.FS)
+	// Files has a pattern of faultfs.Rule for each kind of file. "" stands for all names.
+	Files []string
+	// Needed are the kinds of calls that the work must cause, so that none drops out unnoticed.
+	Needed faultfs.Op
+	// Calls is how many calls of each kind on each kind of file fail in a long run. 0 = 6.
+	Calls int
+	// Wrap runs one case, for example synctest.Test. May be nil.
+	Wrap func(*testing.T, func(*testing.T))
+}
+
+// kinds are all calls that change a file or a name.
+var kinds = []struct {
+	name string
+	op   faultfs.Op
+}{
+	{"write", faultfs.OpWrite}, {"truncate", faultfs.OpTruncate}, {"allocate", faultfs.OpAllocate},
+	{"punch", faultfs.OpPunch}, {"create", faultfs.OpCreate}, {"rename", faultfs.OpRename},
+	{"remove", faultfs.OpRemove}, {"mkdir", faultfs.OpMkdir}, {"datasync", faultfs.OpDatasync},
+	{"sync", faultfs.OpSync}, {"dirsync", faultfs.OpSyncDir},
+}
+
+const (
+	rounds           = 9
+	roundsPerProcess = 3
+)
+
+// delays are the numbers of steps after which a call lands. A step is a start, a round or a stop.
+// The last delay is beyond the end of the work.
+var delays = []int{0, 1, 2, 3, 5, 8, 100}
+
+// Run runs the cases. A quick run takes one for each kind of call on each kind of file.
+func Run(t *testing.T, o Options) {
+	if o.Wrap == nil {
+		o.Wrap = func(t *testing.T, run func(*testing.T)) { run(t) }
+	}
+	if o.Calls == 0 {
+		o.Calls = 6
+	}
+	seed, long := testseed.New(t), longtest.On(t)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	var made faultfs.Op
+	for _, c := range o.countCalls(t, seed) {
+		made |= c.op
+		calls, after := rng.Perm(c.count), delays
+		calls = calls[:min(len(calls), o.Calls)]
+		if !long {
+			calls, after = calls[:1], []int{delays[rng.IntN(len(delays))]}
+		}
+		for _, skip := range calls {
+			for _, delay := range after {
+				t.Run(fmt.Sprintf("%s %d lands after %d steps", c.name, skip+1, delay), func(t *testing.T) {
+					t.Parallel()
+					o.play(t, seed, delay, faultfs.Rule{Ops: c.op, Name: c.files, Skip: skip, Count: 1})
+				})
+			}
+		}
+	}
+	for _, k := range kinds {
+		if o.Needed&k.op != 0 && made&k.op == 0 {
+			t.Errorf("the work causes no call of the kind %s", k.name)
+		}
+	}
+}
+
+// class is one kind of call on one kind of file.
+type class struct {
+	name  string
+	op    faultfs.Op
+	files string
+	count int
+}
+
+// countCalls returns the classes that occur in a run without a failure.
+func (o *Options) countCalls(t *testing.T, seed uint64) (found []class) {
+	var all []class
+	for _, k := range kinds {
+		for _, files := range o.Files {
+			all = append(all, class{name: k.name + " " + files, op: k.op, files: files})
+		}
+	}
+	counts := make([]atomic.Int64, len(all))
+	o.Wrap(t, func(t *testing.T) {
+		s, mount := o.New(t, seed)
+		// Each class has its own layer, because only one rule of a layer affects a call. Flip lets
+		// every change pass as it is.
+		for i, c := range all {
+			counting := faultfs.Rule{Ops: c.op, Name: c.files, Flip: 1, Then: func() { counts[i].Add(1) }}
+			mount = faultfs.New(mount, seed, counting)
+		}
+		r := run{t: t, service: s, mount: faultfs.New(mount, seed), stuck: new(faultfs.Stuck)}
+		r.play()
+	})
+	for i, c := range all {
+		c.count = int(counts[i].Load())
+		if c.count > 0 {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// play runs one case.
+func (o *Options) play(t *testing.T, seed uint64, delay int, failing faultfs.Rule) {
+	o.Wrap(t, func(t *testing.T) {
+		s, mount := o.New(t, seed)
+		failing.Stuck = new(faultfs.Stuck)
+		r := run{t: t, service: s, mount: faultfs.New(mount, seed, failing), stuck: failing.Stuck, delay: delay}
+		r.play()
+	})
+}
+
+// run is one case.
+type run struct {
+	t       *testing.T
+	service Service
+	mount   *faultfs.FS
+	stuck   *faultfs.Stuck
+	delay   int // steps that are left until the call lands
+
+	running     bool
+	failedEarly bool // the call had failed before the last process started
+}
+
+func (r *run) play() {
+	defer func() {
+		if r.running {
+			_ = r.service.Stop() // the test has failed
+		}
+	}()
+	for round := range rounds {
+		r.start()
+		r.landIfDue()
+		if err := r.service.Work(round); err != nil {
+			r.excuse("work", err)
+			r.stop()
+		}
+		r.landIfDue()
+		if round%roundsPerProcess == roundsPerProcess-1 {
+			r.stop()
+			r.landIfDue()
+		}
+	}
+	r.mount.Clear()
+	r.stuck.Release()
+	r.verify()
+	r.stop()
+}
+
+// excuse fails the test unless the running process is the one whose call has failed.
+func (r *run) excuse(step string, err error) {
+	if r.failedEarly || r.mount.Fired() == 0 {
+		r.t.Fatalf("%s, in a process without a failed call: %v", step, err)
+	}
+}
+
+// start makes sure that a process runs.
+func (r *run) start() {
+	for !r.running {
+		r.failedEarly = r.mount.Fired() > 0
+		err := r.service.Start(r.mount)
+		if err != nil {
+			r.excuse("start", err)
+		}
+		r.running = err == nil
+	}
+}
+
+func (r *run) stop() {
+	if !r.running {
+		return
+	}
+	r.running = false
+	if err := r.service.Stop(); err != nil {
+		r.excuse("stop", err)
+	}
+}
+
+// landIfDue ends a step.
+func (r *run) landIfDue() {
+	if r.stuck.Held() == 0 {
+		return
+	}
+	if r.delay > 0 {
+		r.delay--
+		return
+	}
+	r.stuck.Release()
+	r.verify()
+}
+
+// verify asks the next process if the running one has failed. It leaves a process running.
+func (r *run) verify() {
+	for {
+		r.start()
+		err := r.service.Verify()
+		if err == nil {
+			return
+		}
+		r.excuse("verify", err)
+		r.stop()
+	}
+}
