@@ -26,6 +26,16 @@
 // bytes that this host wrote to the file since its last successful sync may be lost. Nothing else
 // is lost. So write all of these bytes again, then sync. A sync without the writes proves nothing.
 //
+// # Failed calls
+//
+// An error may only mean that the mount has stopped waiting. The storage can still perform the
+// call, at any later time, also after the process has ended. Such a call is in doubt. Only a
+// refusal, such as a full disk or a missing file, says that it will not happen ([MayStillHappen]).
+//
+// So one rule holds for every call that changes a file or a name: nothing is stored where a call
+// that is in doubt could destroy it. A [Quarantine] enforces that within a process. An owner that
+// has a call in doubt leaves no release, so its successor writes new files (package lease).
+//
 // # Other hosts
 //
 // Other mounts of the same tree see a new name as soon as its creation returned. When several

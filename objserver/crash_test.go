@@ -142,6 +142,16 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 // verify checks that a server is consistent, and that it has all objects that were acknowledged.
 func verify(t *testing.T, s *Server, objects map[cluster.ObjectID]past, what string) {
 	t.Helper()
+	if err := compareObjects(s, objects); err != nil {
+		t.Fatalf("%s: %v", what, err)
+	}
+	if check(t, s); t.Failed() {
+		t.Fatalf("%s: the server is not consistent", what)
+	}
+}
+
+// compareObjects returns an error unless each object is as its fate requires.
+func compareObjects(s *Server, objects map[cluster.ObjectID]past) error {
 	for id, p := range objects {
 		var b bytes.Buffer
 		err := s.ReadObject(context.Background(), id, 0, int64(p.size), &b)
@@ -150,12 +160,10 @@ func verify(t *testing.T, s *Server, objects map[cluster.ObjectID]past, what str
 		case err == nil && bytes.Equal(b.Bytes(), p.bytes()) && p.fate != gone:
 		case missing && p.fate != live:
 		default:
-			t.Fatalf("%s: object of %d bytes, fate %d: read %d bytes, %v", what, p.size, p.fate, b.Len(), err)
+			return errors.Join(fmt.Errorf("object of %d bytes, fate %d: read %d bytes", p.size, p.fate, b.Len()), err)
 		}
 	}
-	if check(t, s); t.Failed() {
-		t.Fatalf("%s: the server is not consistent", what)
-	}
+	return nil
 }
 
 func crashOptions(fs fsbackend.FS, o *owner) Options {

@@ -38,7 +38,8 @@
 //  4. No block is reserved in a file that is known to be missing or damaged (lost.go).
 //  5. After a failed write or sync nothing is written any more, unless the error was a lack of
 //     space.
-//  6. No block is reserved while its space is being given back.
+//  6. No block is reserved while its space is being given back, or after a hole for it has failed
+//     and may still happen.
 //
 // # Goroutines and locks
 //

@@ -32,6 +32,7 @@ type file struct {
 	spoiled     error          // not nil if its system block was damaged since Open
 	emptyPasses int            // calls of RetireEmpty in a row that found the file empty
 	draining    bitset         // blocks that are being emptied: not to be reserved. nil if none.
+	inDoubt     bitset         // free blocks whose hole may still be punched: never reserved. nil if none.
 
 	// The space of free blocks: see spare.go.
 	found        fsbackend.Info // at Open
@@ -81,6 +82,9 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 		unavailable := f.busy[f.searchFrom]
 		if f.draining != nil {
 			unavailable |= f.draining[f.searchFrom] // EndDrain resets searchFrom
+		}
+		if f.inDoubt != nil {
+			unavailable |= f.inDoubt[f.searchFrom]
 		}
 		if unavailable == ^uint64(0) {
 			continue
@@ -146,6 +150,16 @@ func (f *file) freeBlocks() uint32 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.free
+}
+
+// hasRoom reports whether a block is neither busy nor in doubt.
+func (f *file) hasRoom() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.inDoubt == nil {
+		return f.free > 0
+	}
+	return f.free > f.inDoubt.count(0, f.geo.Blocks())
 }
 
 func (f *file) busyBlocks() uint32 { return f.geo.Blocks() - f.freeBlocks() }

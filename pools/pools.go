@@ -17,6 +17,8 @@ import (
 
 // Options says where the pool files are and how new ones are created.
 type Options struct {
+	// FS should be the fsbackend.Quarantine of the owner. Then no later process continues to write
+	// files in which a hole or a removal is in doubt.
 	FS      fsbackend.FS
 	Dir     string // directory of the service
 	Service cluster.ServiceID

@@ -27,8 +27,8 @@ const (
 // new objects will soon fill them.
 //
 // It returns the number of holes, at most limit. Before each hole it calls checkOwner, which
-// returns an error when the service is no longer owned. If the file system refuses a hole, that is
-// only logged. On a mount without holes it does nothing.
+// returns an error when the service is no longer owned. If a hole fails, that is only logged, and
+// its blocks stay unused if it may still happen. On a mount without holes it does nothing.
 func (p *Pools) PunchSpare(ctx context.Context, limit int, checkOwner func() error) (n int, err error) {
 	return p.punch(ctx, limit, checkOwner, punchRule{keepsWanted: true, due: func(f *file, region uint32) bool {
 		now := f.clock.Load()
@@ -122,7 +122,13 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 			off = f.geo.regionOffset(f.id.Pool, first/f.geo.BlocksPerRegion)
 		}
 		if err = owned(); err == nil {
-			err = h.do(func(h fsbackend.File) error { return h.PunchHole(off, to-off) })
+			err = h.do(func(h fsbackend.File) error {
+				err := h.PunchHole(off, to-off)
+				if fsbackend.MayStillHappen(err) {
+					f.markInDoubt(first, end)
+				}
+				return err
+			})
 		}
 		f.releaseRun(first, end, err == nil)
 		if f.writable {
@@ -169,6 +175,19 @@ func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 	}
 	f.free -= end - first
 	return first, end
+}
+
+// markInDoubt keeps the blocks of a run from ever being reserved, because their hole has failed and
+// may still be punched. Further holes do no harm there, so their space can go back later.
+func (f *file) markInDoubt(first, end uint32) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.inDoubt == nil {
+		f.inDoubt = newBitset(f.geo.Blocks())
+	}
+	for b := first; b < end; b++ {
+		f.inDoubt.set(b)
+	}
 }
 
 // releaseRun undoes reserveRun. punched says that the blocks have no space any more.

@@ -75,7 +75,7 @@ func mostOpen(k Pool) int {
 // too. The caller holds pl.mu.
 func (pl *pool) leastLoaded(limit int) (least *file, open int) {
 	for _, f := range pl.files[min(pl.searchFrom, len(pl.files)):] {
-		if f.freeBlocks() == 0 || f.damage() != nil {
+		if !f.hasRoom() || f.damage() != nil {
 			continue
 		}
 		if least == nil || f.load.Load() < least.load.Load() {

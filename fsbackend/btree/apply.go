@@ -26,7 +26,8 @@ type Change struct {
 // After an error the tree has its old root, and a later Apply may succeed: after fault.NoSpace when
 // there is room again, after fault.Invalid with valid changes. Errors of SyncDir are final, and so
 // are errors of Datasync except for lack of space, because then the state of the disk is unknown.
-// Every later Apply fails, and reads continue from the old root.
+// Every later Apply fails, and reads continue from the old root. After a write that may still
+// happen, another Apply is safe only if Options.FS is a fsbackend.Quarantine.
 //
 // ctx can end an Apply until it begins to write its root. One Apply runs at a time, others wait.
 func (t *Tree) Apply(ctx context.Context, lsn uint64, changes iter.Seq[Change]) error {

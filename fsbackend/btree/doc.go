@@ -17,6 +17,8 @@
 //  5. Every page has its own address and checksum, and the reference to a page has the same
 //     checksum. So damaged, misdirected, lost and stale writes are reported as a fault.Corruption
 //     with their place. They never look like valid data.
+//  6. The pages of a hole that has failed and may still happen stay unused until Close. For other
+//     calls and later processes, the owner needs a fsbackend.Quarantine.
 //
 // # Space
 //

@@ -69,7 +69,7 @@ func (t *Tree) shrinkFile(ctx context.Context, f *fileSpace, keep *int) error {
 		if err := errors.Join(ctx.Err(), t.opts.Check()); err != nil {
 			return err
 		}
-		if err := file.PunchHole(int64(first)*PageBytes, int64(i-first)*PageBytes); err != nil {
+		if err := f.punch(file, first, i-first); err != nil {
 			return err
 		}
 		for ; first < i; first++ {

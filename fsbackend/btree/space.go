@@ -20,6 +20,7 @@ import (
 //  4. liveCount is the number of live pages. In the home generation it equals the bits that are
 //     set.
 //  5. When the holes of a file are known (sized), no busy page is in one.
+//  6. No page is allocated whose hole has failed and may still be punched.
 
 // bitset has one bit for each page of a file.
 type bitset []uint64
@@ -53,6 +54,8 @@ type fileSpace struct {
 	// For Trim, in the home generation only.
 	holes bitset // groups of pages without space in the file system: never written, or given back
 	sized bool   // holes is right; false for a file that an earlier process has written
+
+	inDoubt bitset // free pages whose hole has failed, and may still be punched; nil = none
 
 	// For Shrink; nil until they are needed.
 	punched bitset // free pages whose space it has given back
@@ -175,7 +178,7 @@ func (f *fileSpace) find(from, n, limit int) int {
 			i += 64
 			continue
 		}
-		if f.busy.has(i) {
+		if f.busy.has(i) || f.inDoubt != nil && f.inDoubt.has(i) {
 			run = 0
 		} else if run++; run == n {
 			return i - n + 1

@@ -3,6 +3,7 @@ package btree
 import (
 	"errors"
 
+	"ostor/fsbackend"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
@@ -17,7 +18,7 @@ const maxHoles = 64
 // Trim gives the space of unused pages back to the file system. It punches holes into the files of
 // the home generation, under the same rules by which Apply may write to these pages: no durable
 // root, no snapshot and no interrupted attempt reaches them, and Options.Check has passed after
-// that. So it does no harm when a crash undoes a hole, or when the hole is punched late.
+// that. So it does no harm when a crash undoes a hole.
 //
 // The next Apply needs pages, too. So Trim leaves the space of as many unused pages as recent ones
 // have written, unless idle is set. It reports whether there is more to give back, since the number
@@ -65,8 +66,7 @@ func (t *Tree) punchHoles(idle bool) (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		err = file.PunchHole(int64(first)*groupPages*PageBytes, int64(n)*groupPages*PageBytes)
-		if err != nil {
+		if err := f.punch(file, first*groupPages, n*groupPages); err != nil {
 			return false, err
 		}
 		for g := first; g < first+n; g++ {
@@ -75,6 +75,22 @@ func (t *Tree) punchHoles(idle bool) (more bool, err error) {
 		spare -= n * groupPages
 	}
 	return true, nil
+}
+
+// punch gives the space of n free pages back. If the hole fails and may still happen, the pages are
+// never used again.
+func (f *fileSpace) punch(file fsbackend.File, first, n int) error {
+	err := file.PunchHole(int64(first)*PageBytes, int64(n)*PageBytes)
+	if !fsbackend.MayStillHappen(err) {
+		return err
+	}
+	if f.inDoubt == nil {
+		f.inDoubt = make(bitset, bitsetWords)
+	}
+	for i := first; i < first+n; i++ {
+		f.inDoubt.set(i)
+	}
+	return err
 }
 
 // findHoles finds out how long the files are that an earlier process has written. Their free pages

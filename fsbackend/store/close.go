@@ -3,14 +3,17 @@ package store
 import (
 	"context"
 
+	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
 
 // Close refuses new updates, waits for those in progress, makes a last checkpoint unless the file
 // system is full or PrepareClose was called, and ends the store. After Close without error all I/O
-// has ended well, and the owner may leave a clean release. Snapshots must be closed before. When
-// ctx ends first, Close gives up the checkpoint but still writes the log, so the next recovery
-// reads more. A second call returns the store's error.
+// has ended well, and the owner may leave a clean release. That includes all I/O through
+// [Store.FS], even if its caller has ignored an error.
+//
+// Snapshots must be closed before. When ctx ends first, Close gives up the checkpoint but still
+// writes the log, so the next recovery reads more. A second call returns the store's error.
 func (s *Store) Close(ctx context.Context) error {
 	s.writer <- struct{}{}
 	again := s.closed
@@ -39,6 +42,10 @@ func (s *Store) Close(ctx context.Context) error {
 	s.live.release()
 	if err := s.tree.Close(); err != nil {
 		s.fail(err)
+	}
+	if err := s.quarantine.Err(); err != nil {
+		s.fail(fault.Wrap(fault.Unavailable, err,
+			"a call has failed earlier and may still happen, so the next start will write new files"))
 	}
 	return s.Err()
 }

@@ -16,6 +16,9 @@
 //     is full.
 //  4. Memory is bounded by two memtables, the tree's cache and the log's queue. Recovery time is
 //     bounded by Options.LogBytes.
+//  5. A call that has failed destroys nothing if it happens later (fsbackend.Quarantine). The store
+//     goes on after a hole that has failed, but then [Store.Close] returns an error, so that no
+//     later owner inherits the files.
 //
 // # A write, step by step
 //

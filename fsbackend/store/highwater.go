@@ -128,7 +128,10 @@ func (s *Store) publishHighWater() {
 	if lsn <= s.highWater || s.Err() != nil {
 		return
 	}
-	f, err := s.opts.FS.Create(path.Join(dir, highWaterName(lsn)))
+	// A mark that appears late is true, and one that disappears late only proves less. So a call
+	// that is in doubt need not cost the owner its release.
+	marks := s.quarantine.Unwrap()
+	f, err := marks.Create(path.Join(dir, highWaterName(lsn)))
 	if err == nil {
 		err = f.Close()
 	}
@@ -138,7 +141,7 @@ func (s *Store) publishHighWater() {
 	}
 	s.highWater = lsn
 	for _, name := range s.highWaterNames {
-		if err := s.opts.FS.Remove(path.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := marks.Remove(path.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.log.Debug("cannot remove an old high-water mark", logkey.Error, err)
 		}
 	}

@@ -55,10 +55,12 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
-	opts.FS = fsbackend.FinalDirSyncs(opts.FS)
+	quarantine := fsbackend.NewQuarantine(fsbackend.FinalDirSyncs(opts.FS))
+	opts.FS = quarantine
 	s := &Store{opts: opts, log: opts.Logger.With("component", "store"), check: opts.Owner.Check,
-		changed: make(chan struct{}),
-		writer:  make(chan struct{}, 1)}
+		quarantine: quarantine,
+		changed:    make(chan struct{}),
+		writer:     make(chan struct{}, 1)}
 	r, err := s.recoverAll(ctx)
 	if err == nil {
 		err = ctx.Err()
@@ -91,10 +93,11 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 
 // failOwner tells the owner of an error in writing, so that there is no clean release. It ignores
 // three kinds of errors, after which the files are as they should be: a full file system, and a
-// file that is missing, damaged or of a newer ostor.
+// file that is missing, damaged or of a newer ostor. It ignores none after a call in doubt.
 func (s *Store) failOwner(err error) error {
-	if !errors.Is(err, fault.NoSpace) && !errors.Is(err, fault.Corrupt) && !errors.Is(err, fs.ErrNotExist) &&
-		!fault.IsNewer(err) {
+	harmless := errors.Is(err, fault.NoSpace) || errors.Is(err, fault.Corrupt) || errors.Is(err, fs.ErrNotExist) ||
+		fault.IsNewer(err)
+	if !harmless || s.quarantine.Err() != nil {
 		s.opts.Owner.Fail(err)
 	}
 	return err

@@ -144,6 +144,8 @@ type Store struct {
 	begun bool         // the home already had a log segment in use at Open
 	check func() error // Owner.Check
 
+	quarantine *fsbackend.Quarantine // the same as opts.FS
+
 	// manifest is the generation whose manifest describes the files: the owner's, unless that has
 	// resumed a generation without one.
 	manifest uint64
@@ -189,7 +191,7 @@ func (s *Store) volatile(key []byte) bool { return s.opts.Volatile != nil && s.o
 func (s *Store) SealedHome() uint64 { return s.home }
 
 // FS returns the mount as the store uses it. Packages that create files in the home must use it,
-// too, so that nobody misses a failed sync of the directory.
+// too, so that nobody misses a failed sync of the directory, or a call that is in doubt.
 func (s *Store) FS() fsbackend.FS { return s.opts.FS }
 
 // errClosed is the error of every call after Close.

@@ -1,0 +1,148 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/testkit/latetest"
+)
+
+// TestFailedCallsLandLate lets each kind of call on each kind of file fail, and happen later.
+func TestFailedCallsLandLate(t *testing.T) {
+	t.Parallel()
+	latetest.Run(t, latetest.Options{
+		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
+			return &lateStore{t: t, rand: rand.New(rand.NewPCG(seed, 1)), allowed: map[string][]string{}}, newFS(t)
+		},
+		Files:  []string{"log-*", "tree-*", rootsName, reserveName, fsbackend.ManifestName, highWaterPrefix + "*", ""},
+		Needed: faultfs.Changes &^ faultfs.OpRename,
+		Wrap:   synctest.Test,
+	})
+}
+
+// lateStore is a latetest.Service.
+type lateStore struct {
+	t       *testing.T
+	rand    *rand.Rand
+	allowed map[string][]string // the values that each key may have; "" = none
+
+	s          *Store
+	generation uint64
+	released   bool
+}
+
+func (l *lateStore) Start(mount fsbackend.FS) (err error) {
+	own := &owner{generation: l.generation + 1}
+	if l.released {
+		own.prior = l.generation
+	}
+	l.generation, l.released = own.generation, false
+	o := smallOptions(mount, own)
+	o.SegmentBytes, o.LogBytes = 256<<10, 4<<20
+	o.MemtableBytes = maxReserveBytes / 4 // so the reserve has a stub, and is truncated
+	l.s, err = Open(l.t.Context(), o)
+	return err
+}
+
+// Work fills hundreds of pages and frees most of them. Then it gives their space back in one of the
+// ways that a store has.
+func (l *lateStore) Work(round int) error {
+	const keys = 32
+	for i := range keys {
+		if err := l.set(i, strings.Repeat(fmt.Sprintf("%016x", l.rand.Uint64()), 3000)); err != nil {
+			return err
+		}
+	}
+	if err := l.s.Checkpoint(l.t.Context()); err != nil {
+		return err
+	}
+	if round%2 == 1 { // these values stay in the pages that the round before has freed
+		time.Sleep(2 * l.s.opts.HighWaterEvery)
+		return l.s.Err()
+	}
+	for i := range keys - 2 {
+		if err := l.set(i, ""); err != nil {
+			return err
+		}
+	}
+	if err := l.s.Checkpoint(l.t.Context()); err != nil {
+		return err
+	}
+	switch round % 3 {
+	case 0:
+		l.s.tree.Trim(true)
+	case 1:
+		l.s.tree.Shrink(l.t.Context())
+	case 2:
+		l.s.onFull(nil)
+		time.Sleep(4 * tidyEvery) // the reserve comes back, and the idle store compacts its tree
+	}
+	return l.s.Err()
+}
+
+// set gives a key a value, or deletes it.
+func (l *lateStore) set(i int, value string) error {
+	key := fmt.Sprintf("key%02d", i)
+	if l.allowed[key] == nil {
+		l.allowed[key] = []string{""}
+	}
+	l.allowed[key] = append(l.allowed[key], value)
+	change := put(key, value)
+	if value == "" {
+		change = func(tx *Tx) error { tx.Delete([]byte(key)); return nil }
+	}
+	if err := l.s.Update(l.t.Context(), change); err != nil {
+		return err
+	}
+	l.allowed[key] = []string{value}
+	return nil
+}
+
+func (l *lateStore) Verify() error {
+	err := l.s.View(func(sn *Snapshot) error {
+		for key, values := range l.allowed {
+			got, _, err := sn.Get([]byte(key))
+			if err != nil {
+				return err
+			}
+			if !slices.Contains(values, string(got)) {
+				return fmt.Errorf("%s is %.16q, want one of %.16q", key, got, values)
+			}
+		}
+		return nil
+	})
+	return errors.Join(err, l.s.Check(l.t.Context()))
+}
+
+func (l *lateStore) Stop() error {
+	err := l.s.Close(l.t.Context())
+	l.released = err == nil
+	return err
+}
+
+// TestNoReleaseAfterCallInDoubt checks that the store goes on after a failed call whose caller
+// ignores the error, and that only a call in doubt costs the owner its release.
+func TestNoReleaseAfterCallInDoubt(t *testing.T) {
+	t.Parallel()
+	for _, refusal := range []error{nil, errors.ErrUnsupported} {
+		f, own := faultfs.New(newFS(t), 1), &owner{generation: 1}
+		s := mustOpen(t, smallOptions(f, own))
+		f.Add(faultfs.Rule{Ops: faultfs.OpRemove, Name: "other", Err: refusal})
+		if err := s.FS().Remove(fsbackend.GenerationDir(testDir, 1) + "/other"); err == nil {
+			t.Fatal("the removal did not fail")
+		}
+		mustUpdate(t, s, put("a", "1"))
+		err, inDoubt := s.Close(t.Context()), refusal == nil
+		if (err != nil) != inDoubt || (own.failure() != nil) != inDoubt {
+			t.Errorf("in doubt: %v. Close returned %v, and the owner was told %v", inDoubt, err, own.failure())
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package crash
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/testkit/latetest"
+	"ostor/internal/testkit/longtest"
+)
+
+// TestFailedCallsLandLate lets each kind of call on each kind of file fail, and happen later. Here
+// real leases decide who inherits the files, and the control files take part.
+func TestFailedCallsLandLate(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "runs a cluster for each failing operation")
+	calls := 1
+	if long() {
+		calls = 8
+	}
+	latetest.Run(t, latetest.Options{
+		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
+			m, fs := newMachine(t)
+			h := newHistory()
+			for _, b := range buckets {
+				h.setBucket(b, false) // a start that fails may have made it
+			}
+			return &lateCluster{t: t, m: m, h: h, seed: seed}, fs
+		},
+		Files: []string{"pool-*", "log-*", "tree-*", "*.claim", "*.release", fsbackend.ManifestName,
+			fsbackend.OwnerName, "host*", ""},
+		Needed: faultfs.Changes,
+		Calls:  calls,
+	})
+}
+
+// lateCluster is a latetest.Service.
+type lateCluster struct {
+	t    *testing.T
+	m    machine
+	h    *history
+	seed uint64
+	w    *world
+}
+
+// Start also settles the requests that the last process has not answered.
+func (l *lateCluster) Start(mount fsbackend.FS) (err error) {
+	l.m.mount = mount
+	l.m.boot++
+	l.w, err = start(l.t.Context(), l.m, worldOptions{unit: 2 * time.Second, lazy: true})
+	if err != nil {
+		return err
+	}
+	if err := l.Verify(); err != nil {
+		_ = l.w.kill()
+		return err
+	}
+	return nil
+}
+
+func (l *lateCluster) Work(round int) error {
+	k := newWorker(&client{l.w.gateway, l.h.user}, l.h, l.seed+uint64(round), 0)
+	k.keys, k.faulty = 4, true
+	for range 6 {
+		if err := k.step(); err != nil {
+			l.t.Fatal(err) // no failure of a call excuses a wrong reply
+		}
+		if k.failed > 0 {
+			return fmt.Errorf("a request has failed\nlog:\n%s", l.w.log.tail())
+		}
+	}
+	return l.w.collect(l.t.Context())
+}
+
+func (l *lateCluster) Verify() error {
+	settled, err := l.w.verify(l.t.Context(), l.h)
+	if err != nil {
+		return err
+	}
+	l.h = settled
+	return nil
+}
+
+func (l *lateCluster) Stop() error { return l.w.end(true) }

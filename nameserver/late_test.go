@@ -1,0 +1,122 @@
+package nameserver
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/latetest"
+)
+
+// TestFailedCallsLandLate lets each kind of call on each kind of file fail, and happen later. That
+// includes the files of the journal, which must not hide a change from a backup.
+func TestFailedCallsLandLate(t *testing.T) {
+	t.Parallel()
+	latetest.Run(t, latetest.Options{
+		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
+			st := newSite(memfs.New())
+			st.opts.SegmentBytes, st.opts.LogBytes, st.opts.MemtableBytes = 256<<10, 1<<20, 16<<10
+			return &lateServer{t: t, st: st, rand: rand.New(rand.NewPCG(seed, 1)), allowed: map[string][]string{}}, st.fs
+		},
+		Files:  []string{"log-*", "tree-*", testDir + "/" + journalDir + "/*", ""},
+		Needed: faultfs.OpWrite | faultfs.OpCreate | faultfs.OpRemove | faultfs.OpMkdir | faultfs.Syncs,
+	})
+}
+
+// lateServer is a latetest.Service.
+type lateServer struct {
+	t       *testing.T
+	st      *site
+	rand    *rand.Rand
+	allowed map[string][]string // the ETags that each key may have; "" = none
+
+	first   cluster.CutMark // of the first cut
+	changed []string        // keys that were acknowledged after it
+
+	s        *Server
+	released bool
+}
+
+func (l *lateServer) Start(mount fsbackend.FS) (err error) {
+	l.st.fs = mount
+	l.s, err = l.st.open(ctxb, l.released)
+	l.released = false
+	return err
+}
+
+func (l *lateServer) Work(int) error {
+	if l.first == (cluster.CutMark{}) {
+		if err := l.s.journal.start(ctxb, l.s.store); err != nil {
+			return err
+		}
+		sn := l.s.store.Snapshot()
+		l.first = cluster.CutMark{Journal: l.s.journal.id, LSN: sn.LSN()}
+		sn.Close()
+		l.s.journal.anchor(ctxb, l.s.store)
+	}
+	for range 12 {
+		etag := fmt.Sprintf("%016x", l.rand.Uint64())
+		if err := l.put(fmt.Sprint("key", l.rand.IntN(60)), etag); err != nil {
+			return err
+		}
+	}
+	return l.s.store.Checkpoint(ctxb)
+}
+
+func (l *lateServer) put(key, etag string) error {
+	if l.allowed[key] == nil {
+		l.allowed[key] = []string{""}
+	}
+	l.allowed[key] = append(l.allowed[key], etag)
+	entry := cluster.Entry{Key: key, Modified: when, ETag: etag}
+	if _, err := l.s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1, Entry: entry}); err != nil {
+		return err
+	}
+	l.allowed[key], l.changed = []string{etag}, append(l.changed, key)
+	return nil
+}
+
+func (l *lateServer) Verify() error {
+	for key, etags := range l.allowed {
+		got, err := l.s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: key})
+		if err != nil && fault.KindOf(err) != fault.NotFound {
+			return err
+		}
+		if !slices.Contains(etags, got.ETag) {
+			return fmt.Errorf("%s has the ETag %q, want one of %q", key, got.ETag, etags)
+		}
+	}
+	if err := l.verifyJournal(); err != nil {
+		return err
+	}
+	return l.s.Check(ctxb)
+}
+
+// verifyJournal accepts a journal that does not know the changes, but none that leaves one out.
+func (l *lateServer) verifyJournal() error {
+	sn := l.s.store.Snapshot()
+	defer sn.Close()
+	_, items, known := l.s.journal.between(l.first, sn.LSN())
+	if !known {
+		return nil
+	}
+	for _, key := range l.changed {
+		if !slices.ContainsFunc(items, func(item string) bool { return strings.Contains(item, key+"\x00") }) {
+			return fmt.Errorf("the journal lacks the change of %s", key)
+		}
+	}
+	return nil
+}
+
+func (l *lateServer) Stop() error {
+	err := l.s.Close(ctxb)
+	l.released = err == nil
+	return err
+}

@@ -1,0 +1,118 @@
+package objserver
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/latetest"
+)
+
+// TestFailedCallsLandLate lets each kind of call on each kind of file fail, and happen later.
+func TestFailedCallsLandLate(t *testing.T) {
+	t.Parallel()
+	for _, holes := range []bool{true, false} { // without holes, the janitor truncates files
+		t.Run(fmt.Sprint("holes ", holes), func(t *testing.T) {
+			t.Parallel()
+			o := latetest.Options{
+				New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
+					mount := faultfs.New(newFS(t), seed)
+					if !holes {
+						mount.Add(faultfs.Rule{Ops: faultfs.OpPunch, Err: fault.NotSupported})
+					}
+					return &lateServer{t: t, h: newHistory(), rng: rand.New(rand.NewPCG(seed, 1))}, mount
+				},
+				Files:  []string{"pool-*"},
+				Needed: faultfs.OpWrite | faultfs.OpTruncate | faultfs.OpPunch | faultfs.OpCreate | faultfs.OpRemove,
+				Calls:  12,
+				Wrap:   synctest.Test,
+			}
+			if holes {
+				o.Files = append(o.Files, "log-*", "tree-*", "")
+			}
+			latetest.Run(t, o)
+		})
+	}
+}
+
+// lateServer is a latetest.Service.
+type lateServer struct {
+	t     *testing.T
+	h     *history
+	rng   *rand.Rand
+	seeds int
+
+	s          *Server
+	generation uint64
+	released   bool
+}
+
+func (l *lateServer) Start(mount fsbackend.FS) (err error) {
+	own := &owner{generation: l.generation + 1}
+	if l.released {
+		own.prior = l.generation
+	}
+	l.generation, l.released = own.generation, false
+	l.s, err = Open(l.t.Context(), crashOptions(mount, own))
+	return err
+}
+
+// Work frees blocks in the middle and at the end of a file, and a whole file. The next round needs
+// blocks of the same sizes.
+func (l *lateServer) Work(int) error {
+	var doomed []cluster.ObjectID
+	for i, size := range []int{32 << 10, 32 << 10, 32 << 10, 32 << 10, 4 << 10, 4 << 10, 4 << 10, 512 << 10} {
+		l.seeds++
+		id, p := cluster.NewObjectID(), past{seed: l.seeds, size: size, fate: creating}
+		l.h.set(id, p)
+		if _, err := l.s.CreateObject(l.t.Context(), id, int64(size), bytes.NewReader(p.bytes())); err != nil {
+			return err
+		}
+		p.fate = live
+		l.h.set(id, p)
+		if i%2 == 1 {
+			doomed = append(doomed, id)
+		}
+	}
+	for range 4 {
+		l.seeds++
+		if err := l.h.step(l.s, l.rng, l.seeds); err != nil {
+			return err
+		}
+	}
+	if err := l.s.Checkpoint(l.t.Context()); err != nil {
+		return err
+	}
+	l.setFate(doomed, deleting)
+	if err := l.s.DeleteObjects(l.t.Context(), doomed); err != nil {
+		return err
+	}
+	l.setFate(doomed, gone)
+	return l.s.Collect(l.t.Context())
+}
+
+func (l *lateServer) setFate(ids []cluster.ObjectID, f fate) {
+	all := l.h.now()
+	for _, id := range ids {
+		p := all[id]
+		p.fate = f
+		l.h.set(id, p)
+	}
+}
+
+func (l *lateServer) Verify() error {
+	return errors.Join(compareObjects(l.s, l.h.now()), l.s.Scrub(l.t.Context()))
+}
+
+func (l *lateServer) Stop() error {
+	err := l.s.Close(l.t.Context())
+	l.released = err == nil
+	return err
+}

@@ -1,0 +1,145 @@
+package pools
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+	"testing"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/testkit/latetest"
+)
+
+// TestFailedHoleLandsLate checks that the blocks of a hole that may still happen are not used
+// again, not even after a second hole has succeeded. Those of a refused hole are.
+func TestFailedHoleLandsLate(t *testing.T) {
+	for _, failure := range []syscall.Errno{syscall.EIO, syscall.ETIMEDOUT, syscall.ENOSPC} {
+		for _, freed := range [][]int{{1}, {0, 1, 2, 3}} { // a block, and a region with its headers
+			stuck := new(faultfs.Stuck)
+			p := open(t, faultfs.New(newFS(t, 3), 1,
+				faultfs.Rule{Ops: faultfs.OpPunch, Count: 1, Err: failure, Stuck: stuck}), 3)
+			old := fill(t, p, 0, 5)
+			for _, i := range freed {
+				p.Free(old[i].Addr)
+			}
+			for try := range 2 {
+				if n, err := p.PunchFree(t.Context(), 9, stillOwned); n != try || err != nil {
+					t.Fatalf("%v: %d holes in try %d, %v", failure, n, try+1, err)
+				}
+			}
+			items := fill(t, p, 0, 12)
+			reused := items[0].Addr == old[freed[0]].Addr
+			if reused != (failure == syscall.ENOSPC) {
+				t.Fatalf("%v: the block was used again: %v", failure, reused)
+			}
+			if !reused {
+				stuck.Release()
+			}
+			for _, it := range items {
+				wantRead(t, p, it)
+			}
+		}
+	}
+}
+
+// TestFailedCallsLandLate lets each kind of call fail, and happen later.
+func TestFailedCallsLandLate(t *testing.T) {
+	latetest.Run(t, latetest.Options{
+		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
+			return &latePools{t: t, rng: rand.New(rand.NewPCG(seed, 1))}, newFS(t, 1, 2, 3)
+		},
+		Files: []string{""},
+		Needed: faultfs.OpWrite | faultfs.OpTruncate | faultfs.OpPunch | faultfs.OpCreate | faultfs.OpRemove |
+			faultfs.OpDatasync | faultfs.OpSyncDir,
+		Calls: 40,
+	})
+}
+
+// latePools is a latetest.Service. It forgets the numbers of unlinked files when it stops, so their
+// names are used again.
+type latePools struct {
+	t    *testing.T
+	rng  *rand.Rand
+	kept []Payload
+
+	p          *Pools
+	quarantine *fsbackend.Quarantine
+	home       uint64
+	released   bool
+}
+
+func (l *latePools) Start(mount fsbackend.FS) (err error) {
+	if !l.released {
+		l.home++
+	}
+	var inUse []Addr
+	for _, it := range l.kept {
+		inUse = append(inUse, it.Addr)
+	}
+	l.quarantine, l.released = fsbackend.NewQuarantine(mount), false
+	l.p, err = Open(l.t.Context(), testOptions(l.quarantine, l.home), records(inUse...))
+	if err != nil {
+		return err
+	}
+	l.p.holes.seen.Store(true)
+	l.p.holes.unseen.Store(true) // so files get holes, and are truncated too
+	return nil
+}
+
+// Work writes more than a file. It frees some blocks among the first ones, and all the last ones.
+func (l *latePools) Work(int) error {
+	var items []Payload
+	for range 14 {
+		a, err := l.p.Reserve(0)
+		if err != nil {
+			return err
+		}
+		items = append(items, payload(a, MinBlockBytes, byte(1+l.rng.IntN(255))))
+	}
+	if err := l.p.Sweep(l.t.Context(), items); err != nil {
+		return err
+	}
+	for i, it := range items {
+		if i < 5 && i%2 == 0 {
+			l.kept = append(l.kept, it)
+		} else {
+			l.p.Free(it.Addr)
+		}
+	}
+	l.p.Age()
+	l.p.Age()
+	for _, id := range l.p.RetireEmpty(1) {
+		if err := l.p.Unlink(id); err != nil {
+			return err
+		}
+	}
+	if _, err := l.p.PunchFree(l.t.Context(), 100, stillOwned); err != nil {
+		return err
+	}
+	_, err := l.p.Truncate(l.t.Context(), 100, stillOwned)
+	return err
+}
+
+func (l *latePools) Verify() error {
+	for _, it := range l.kept {
+		if err := l.p.Read(it.Addr, it.Header.Object, 0, slices.Clone(it.Data), crcsOf(it.Data)); err != nil {
+			return err
+		}
+		if h, _, err := l.p.Header(it.Addr, nil); err != nil || h != it.Header {
+			return errors.Join(err, fmt.Errorf("%v has the header %+v", it.Addr, h))
+		}
+	}
+	if err := l.p.FindMissing(); err != nil {
+		return err
+	}
+	return errors.Join(l.p.Damaged()...)
+}
+
+func (l *latePools) Stop() error {
+	err := errors.Join(l.p.Err(), l.quarantine.Err(), l.p.Close())
+	l.released = err == nil
+	return err
+}
