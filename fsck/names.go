@@ -49,11 +49,42 @@ func (r *run) checkNames(ctx context.Context) error {
 			return err
 		}
 	}
-	if !r.o.Payloads || len(r.damaged) == 0 {
+	if len(r.damaged) == 0 {
 		return nil
 	}
 	n.begin("find the names of damaged objects")
-	return n.each(ctx, func(name nameOf) error { return n.read(ctx, name) })
+	isSuspect, err := r.suspects(ctx)
+	if err != nil {
+		return err
+	}
+	return n.each(ctx, func(name nameOf) error {
+		if !isSuspect(name.link) {
+			return nil
+		}
+		return n.read(ctx, name)
+	})
+}
+
+// suspects returns a function that says which objects must be read to find the damaged names. With
+// Options.Payloads these are all objects of the servers that have damage. Otherwise they are only
+// the objects whose block or file has shown damage without a read, and their clones.
+func (r *run) suspects(ctx context.Context) (func(cluster.Link) bool, error) {
+	if r.o.Payloads {
+		return func(l cluster.Link) bool { return r.damaged[l.Server] }, nil
+	}
+	found := map[cluster.ServiceID]map[cluster.ObjectID]bool{}
+	for id, s := range r.openedObjects {
+		if !r.damaged[id] {
+			continue
+		}
+		damaged, _ := s.FindDamage(ctx, false) // checkServers has reported the problems
+		objects, err := s.WithClones(damaged)
+		if err != nil && fault.KindOf(err) != fault.Corrupt {
+			return nil, fmt.Errorf("service %s: %w", id, err)
+		}
+		found[id] = objects
+	}
+	return func(l cluster.Link) bool { return found[l.Server][l.Object] }, ctx.Err()
 }
 
 // names compares the names of all name servers with the objects of all object servers.
@@ -206,10 +237,10 @@ func (n *names) examine(ctx context.Context, name nameOf) error {
 	return nil
 }
 
-// read reads the bytes of a name if a check of their object server has found damage.
+// read reads the bytes of a name, and reports the name if they are damaged.
 func (n *names) read(ctx context.Context, name nameOf) error {
 	s := n.objects[name.link.Server]
-	if s == nil || !n.damaged[name.link.Server] {
+	if s == nil {
 		return nil
 	}
 	err := s.ReadObject(ctx, name.link.Object, 0, name.size, io.Discard)

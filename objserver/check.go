@@ -33,9 +33,10 @@ const maxProblems = 100
 //   - the clones of an object are those that its clones record counts
 //   - the region records match the objects
 //   - the header of every block describes the object that the block belongs to
+//   - no pool file was cut short
 //
-// It does not read payloads. Other calls may run at the same time, but freed blocks are not reused
-// until Check returns. It returns all problems joined, up to 100.
+// It reads only the payloads that a file seems to lack. Other calls may run at the same time, but
+// freed blocks are not reused until Check returns. It returns all problems joined, up to 100.
 func (s *Server) Check(ctx context.Context) error { return s.check(ctx, &checker{}) }
 
 // Scrub is a Check that also reads and verifies every payload.
@@ -56,6 +57,24 @@ func (s *Server) FindDamage(ctx context.Context, payloads bool) (damaged []clust
 		}
 	}
 	return slices.SortedFunc(maps.Keys(found), compareIDs), problems
+}
+
+// WithClones returns a set of some objects and all their clones.
+func (s *Server) WithClones(ids []cluster.ObjectID) (map[cluster.ObjectID]bool, error) {
+	all := make(map[cluster.ObjectID]bool, len(ids))
+	return all, s.store.View(func(sn *store.Snapshot) error {
+		for _, id := range ids {
+			all[id] = true
+			err := eachClone(sn, id, func(clone cluster.ObjectID) bool {
+				all[clone] = true
+				return true
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // check runs a checker, in which the caller has set what it wants, on a snapshot of the server.
@@ -387,8 +406,16 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 	for i := range headers {
 		left -= c.regions.hashHeader(blocks[i], &headers[i])
 	}
-	if left != 0 || !c.payloads {
-		return left == 0, nil
+	if left != 0 {
+		return false, nil
+	}
+	if !c.payloads {
+		stored := make([]pools.Stored, len(blocks))
+		for i, h := range headers {
+			stored[i] = pools.Stored{Addr: blocks[i], Length: int64(h.Length)}
+		}
+		gaps, err := c.s.pools.FindGaps(stored)
+		return len(gaps) == 0, err
 	}
 	buf := c.s.bufs.get(bigBuffer)
 	defer c.s.bufs.put(buf)
@@ -446,10 +473,8 @@ func (c *checker) examineSuspects(ctx context.Context) error {
 				if !o.head.Early {
 					c.checkHeader(o.id, o.head, i, e)
 				}
-				if c.payloads {
-					if err := c.checkPayload(ctx, &o, e); err != nil {
-						return err
-					}
+				if err := c.checkPayloadIfNeeded(ctx, &o, e); err != nil {
+					return err
 				}
 			}
 			return nil
@@ -478,6 +503,17 @@ func (c *checker) checkHeader(id cluster.ObjectID, o head, i int, e extent) {
 		return
 	}
 	c.reportBlock(id, err)
+}
+
+// checkPayloadIfNeeded reads a payload if the caller wants all payloads, or if its file may lack it.
+func (c *checker) checkPayloadIfNeeded(ctx context.Context, o *objectRecord, e extent) error {
+	if !c.payloads {
+		gaps, err := c.s.pools.FindGaps([]pools.Stored{{Addr: e.Addr, Length: e.Length}})
+		if err != nil || len(gaps) == 0 {
+			return err
+		}
+	}
+	return c.checkPayload(ctx, o, e)
 }
 
 func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) error {

@@ -218,7 +218,7 @@ func (c *blockChecker) checkLargeObject(ctx context.Context) error {
 	return c.note(ctx, at.Object, err)
 }
 
-// checkHeaders is scrubTogether without the payloads.
+// checkHeaders is scrubTogether without the payloads, except for those that seem to be missing.
 func (c *blockChecker) checkHeaders(ctx context.Context, blocks []scrubbedBlock, errs []error) error {
 	addrs := make([]pools.Addr, len(blocks))
 	for i, b := range blocks {
@@ -231,6 +231,24 @@ func (c *blockChecker) checkHeaders(ctx context.Context, blocks []scrubbedBlock,
 	for i, b := range blocks {
 		if want := expectedHeader(b.record, b.i, b.extent); errs[b.object] == nil && headers[i] != want {
 			errs[b.object] = c.s.verifyHeader(b.record, b.extent, want)
+		}
+	}
+	return c.checkGaps(ctx, blocks, errs)
+}
+
+// checkGaps reads the payloads that their files seem to lack.
+func (c *blockChecker) checkGaps(ctx context.Context, blocks []scrubbedBlock, errs []error) error {
+	stored := make([]pools.Stored, len(blocks))
+	for i, b := range blocks {
+		stored[i] = pools.Stored{Addr: b.Addr, Length: b.Length}
+	}
+	gaps, err := c.s.pools.FindGaps(stored)
+	if err != nil {
+		return err
+	}
+	for _, i := range gaps {
+		if b := blocks[i]; errs[b.object] == nil {
+			errs[b.object] = c.scrubBlock(ctx, b.record, b.i, b.extent)
 		}
 	}
 	return nil

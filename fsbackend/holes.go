@@ -1,0 +1,44 @@
+package fsbackend
+
+import (
+	"errors"
+
+	"golang.org/x/sys/unix"
+)
+
+// NextHole returns where the first hole at or after an offset begins. The end of the file counts as
+// a hole. Holes within a file are found only on a local disk, because elsewhere each call could
+// cost a round trip. A hole is no proof of damage: a file system may store zeros as one.
+func NextHole(file File, off int64) (int64, error) {
+	for {
+		wrapper, wraps := file.(interface{ Unwrap() File })
+		if !wraps {
+			break
+		}
+		file = wrapper.Unwrap()
+	}
+	if f, ok := file.(*osFile); ok {
+		if hole, known := f.seekHole(off); known {
+			return hole, nil
+		}
+	}
+	size, err := file.Size()
+	return max(size, off), err
+}
+
+// seekHole moves the offset of the descriptor, which no other operation uses.
+func (f *osFile) seekHole(off int64) (hole int64, known bool) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	if !OnLocalDisk(f.h.fs) {
+		return 0, false
+	}
+	err := f.h.call("seek", func(fd int) (err error) {
+		hole, err = unix.Seek(fd, off, unix.SEEK_HOLE)
+		if errors.Is(err, unix.ENXIO) { // The file ends before off.
+			hole, err = off, nil
+		}
+		return err
+	})
+	return hole, err == nil
+}

@@ -1,0 +1,37 @@
+package pools
+
+import (
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// FindGaps returns the indexes of the blocks whose payload reaches beyond the end of its file, or
+// into a hole. A file that was cut short has such blocks, although their headers may be intact. It
+// has holes in their place once later blocks were written.
+//
+// The blocks are sorted by address, and need no CRCs. FindGaps reads no payload, so only a read can
+// confirm the damage. It leaves out files that cannot be opened.
+func (p *Pools) FindGaps(blocks []Stored) (gaps []int, err error) {
+	var current FileID
+	var dataEnd int64 // The current file has no hole from the last block up to here.
+	for i, b := range blocks {
+		f, h, err := p.openForRead(b.Addr.FileID)
+		if err != nil {
+			continue
+		}
+		if b.Addr.FileID != current {
+			current, dataEnd = b.Addr.FileID, 0
+		}
+		start := f.geo.BlockOffset(b.Addr.Pool, b.Addr.Block)
+		if start+b.Length <= dataEnd {
+			continue
+		}
+		if dataEnd, err = fsbackend.NextHole(h, start); err != nil {
+			return nil, fault.Wrap(fault.Unavailable, err, "pools: find the end of %s", f.name)
+		}
+		if start+b.Length > dataEnd {
+			gaps = append(gaps, i)
+		}
+	}
+	return gaps, nil
+}
