@@ -265,19 +265,19 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 		return err
 	}
 	defer r.recordDamage()
-	snap, err := r.save(ctx)
-	if fault.KindOf(err) == fault.NoSpace {
-		if _ = r.prune(ctx, keepSince); r.report.Removed == 0 { // it may have freed enough before it failed
-			return err
-		}
-		if err := begin(); err != nil {
-			return err
-		}
-		snap, err = r.save(ctx)
-	}
+	snap, err := r.saveMakingRoom(ctx, keepSince, begin)
 	if err != nil {
 		return err
 	}
+	err = r.finish(ctx, snap, keepSince)
+	if isFull(err) {
+		r.reclaim(ctx)
+	}
+	return err
+}
+
+// finish records a new snapshot, removes the old ones if that is due, and ends the writer.
+func (r *run) finish(ctx context.Context, snap *repository.Snapshot, keepSince time.Time) error {
 	r.report.Snapshot, r.NewRepository = snap, false
 	r.recordSnapshot(snap)
 	var pruning error

@@ -56,7 +56,7 @@
 //
 // writer.go has the steps of a backup, read.go the way back, and lookup.go the way to single
 // objects. snapshot.go, tree.go, run.go and pack.go have the format, from the top down. verify.go
-// finds damage, and repair.go heals it.
+// finds damage, and repair.go heals it. prune.go and reclaim.go free space.
 //
 // # Goroutines and locks
 //

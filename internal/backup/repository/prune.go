@@ -32,7 +32,8 @@ import (
 //
 //  6. Packs that are newer than the newest snapshot stay.
 //
-//     Why: they are from an interrupted backup, and the next one continues with them.
+//     Why: they are from an interrupted backup, and the next one continues with them. Only a full
+//     backend is a reason to remove them (reclaim.go).
 //
 //  7. After a long gap between backups, the snapshots before the gap stay for another period.
 //

@@ -55,6 +55,9 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 		return nil, fault.New(fault.Denied, "%s also has backups that need another passphrase, or none: they can "+
 			"be restored, but new backups need another repository", r)
 	}
+	if r.tenure.lock != l {
+		r.tenure = tenure{lock: l, began: r.nextSerial()}
+	}
 	w := &Writer{repo: r, lock: l, ctx: ctx, turns: r.turns}
 	for k, n := range [kinds]int{contents: contentDrafts, names: 1} {
 		w.packers[k].free = make(chan *draft, n)
@@ -221,6 +224,7 @@ func (w *Writer) Commit(ctx context.Context, snap *Snapshot, at time.Time) error
 	for range copies {
 		f, err := w.repo.writeSealed(ctx, snapshotsDir, name.ID, text)
 		if err != nil {
+			w.repo.tenure.unsure = append(w.repo.tenure.unsure, snap)
 			return err
 		}
 		name.files = append(name.files, f)

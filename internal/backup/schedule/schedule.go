@@ -192,6 +192,9 @@ func (s *schedule) round(ctx context.Context) (wait time.Duration, err error) {
 	return wait, err
 }
 
+// restAfterFull is how many times as long as a backup that did not fit the schedule waits.
+const restAfterFull = 10
+
 var errLacks = fault.New(fault.Corrupt, "see ostor status")
 
 func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
@@ -227,6 +230,8 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 		s.ready = false
 	case fault.KindOf(err) == fault.Denied: // the key file may be corrected meanwhile
 		s.ready = false
+	case fault.KindOf(err) == fault.NoSpace: // each attempt fills the backend, and empties it again
+		retry = max(retry, min(restAfterFull*time.Since(begun), max(every, time.Hour)))
 	}
 	return retry, err
 }

@@ -1,0 +1,62 @@
+package backup
+
+import (
+	"context"
+	"time"
+
+	"ostor/internal/backup/repository"
+	"ostor/internal/fault"
+)
+
+func isFull(err error) bool { return fault.KindOf(err) == fault.NoSpace }
+
+// saveMakingRoom is save for a backend that may be full. It then frees space in two steps, and
+// tries again after each step that has helped. begin makes a new writer.
+//
+// The expired snapshots go first, so that the next try can continue with the packs that are there.
+// Then the packs of failed and killed backups go. If the snapshot still does not fit, its own packs
+// go too: they would keep out a later snapshot that is smaller, and all else that uses the disk.
+func (r *run) saveMakingRoom(ctx context.Context, keepSince time.Time, begin func() error) (
+	*repository.Snapshot, error) {
+	saveAgain := func() (*repository.Snapshot, error) {
+		if err := begin(); err != nil {
+			return nil, err
+		}
+		return r.save(ctx)
+	}
+	snap, err := r.save(ctx)
+	if !isFull(err) {
+		return snap, err
+	}
+
+	_ = r.prune(ctx, keepSince) // It may have freed enough before it failed.
+	if r.report.Removed > 0 {
+		snap, err = saveAgain()
+		if !isFull(err) {
+			return snap, err
+		}
+	}
+
+	if earlier := r.reclaim(ctx); !earlier {
+		return nil, err
+	}
+	snap, err = saveAgain()
+	if isFull(err) {
+		r.reclaim(ctx)
+	}
+	return snap, err
+}
+
+// reclaim removes the packs that no snapshot needs, and reports whether some were from earlier
+// backups. Its failure is only a note, because the caller reports that the backend is full.
+func (r *run) reclaim(ctx context.Context) (earlier bool) {
+	if r.writer == nil { // The last attempt has failed before it had a writer.
+		return false
+	}
+	r.bar.Title("removing unfinished backups")
+	earlier, err := r.writer.Reclaim(ctx)
+	if err != nil {
+		r.note("the files of unfinished backups still take space in %s: %v", r.repo, err)
+	}
+	return earlier
+}

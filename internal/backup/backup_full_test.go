@@ -1,0 +1,190 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/internal/backup/backend"
+	"ostor/internal/backup/repository"
+	"ostor/internal/fault"
+)
+
+const mebibyte = 1 << 20
+
+// interruptedWorld is a backend that takes the contents of a backup, but not its snapshot. Without
+// lands, the snapshot is lost. With it, the write is kept for later.
+type interruptedWorld struct {
+	*world
+	err   error
+	lands *func()
+}
+
+func (w interruptedWorld) Write(ctx context.Context, name string, data []byte) (backend.Stamp, error) {
+	if !strings.HasPrefix(name, "points/") {
+		return w.world.Write(ctx, name, data)
+	}
+	if w.lands != nil {
+		data := slices.Clone(data)
+		*w.lands = func() { w.put(name, data) }
+	}
+	return "", w.err
+}
+
+// interruptBackup leaves the packs of a backup without a snapshot, as a kill does.
+func (s *store) interruptBackup(w *world) {
+	s.Helper()
+	s.Backend, s.repo = interruptedWorld{world: w, err: fault.New(fault.Unavailable, "killed")}, nil
+	if _, err := s.Backup.Run(s.Context(), time.Time{}); err == nil {
+		s.Fatal("the backup was not interrupted")
+	}
+	s.Backend, s.repo = w, nil
+}
+
+// packs returns the names of all packs.
+func (w *world) packs() []string { return slices.Concat(w.below("contents"), w.below("names")) }
+
+func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
+	for name, keepSince := range map[string]time.Time{"all snapshots stay": {}, "with a limit": time.Now()} {
+		t.Run(name, func(t *testing.T) {
+			s, w := inWorld(t)
+			s.do("PUT bucket/small", padded(1))
+			s.backup()
+			before := w.packs()
+			for n := range 5 {
+				s.do(fmt.Sprint("PUT bucket/big", n), noise(byte(n), 8*mebibyte))
+			}
+			full := faults{room: 28 * mebibyte} // for one pack of 16 MiB, and the last one of 8 MiB
+			if _, err := s.backupWith(w, full, keepSince); !isFull(err) {
+				t.Fatalf("the backup returns %v", err)
+			}
+			if left := w.packs(); !slices.Equal(left, before) {
+				t.Errorf("the repository has the packs %q, want %q", left, before)
+			}
+			restored(t, restoreOf(t, w, "")).has(map[string]string{"bucket/small": padded(1)})
+
+			// The same process goes on, as a schedule does. It must not refer to the removed packs.
+			for n := range 3 {
+				s.do(fmt.Sprint("DELETE bucket/big", n+2), "")
+			}
+			must(s.backupWith(w, full, keepSince))
+			restored(t, restoreOf(t, w, "")).has(map[string]string{"bucket/small": padded(1),
+				"bucket/big0": noise(0, 8*mebibyte), "bucket/big1": noise(1, 8*mebibyte)})
+		})
+	}
+}
+
+func TestFullRepositoryGivesUpKilledBackups(t *testing.T) {
+	for name, prepare := range map[string]func(*store, *world){
+		"before the first snapshot": func(s *store, w *world) {
+			s.interruptBackup(w)
+			s.do("DELETE bucket/big", "")
+		},
+		"after the newest snapshot": func(s *store, w *world) {
+			s.do("DELETE bucket/big", "")
+			s.backup()
+			s.do("PUT bucket/big", noise(1, mebibyte))
+			s.interruptBackup(w)
+			s.do("DELETE bucket/big", "")
+		},
+		"before the newest snapshot": func(s *store, w *world) {
+			s.interruptBackup(w)
+			s.do("DELETE bucket/big", "")
+			s.backup()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, w := inWorld(t)
+			s.do("PUT bucket/big", noise(1, mebibyte))
+			prepare(s, w)
+			s.do("PUT bucket/new", noise(2, mebibyte))
+			r, err := s.backupWith(w, faults{room: 3 * mebibyte / 2}, time.Time{})
+			if err != nil || r.Removed > 0 {
+				t.Fatalf("%d snapshots are removed: %v", r.Removed, err)
+			}
+			if affected := s.verify(); len(affected) > 0 {
+				t.Errorf("%q are damaged", affected)
+			}
+			restored(t, restoreOf(t, w, "")).has(map[string]string{"bucket/new": noise(2, mebibyte)})
+		})
+	}
+}
+
+func TestBackupContinuesWhileThereIsRoom(t *testing.T) {
+	s, w := inWorld(t)
+	s.do("PUT bucket/big", noise(1, mebibyte))
+	s.interruptBackup(w)
+	if r := must(s.backupWith(w, faults{room: 3 * mebibyte / 2}, time.Time{})); r.Written > mebibyte/4 {
+		t.Errorf("the next backup has written %d bytes", r.Written)
+	}
+}
+
+// TestFullRepositoryKeepsWhatMayBeNeeded has packs that no readable snapshot refers to.
+func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
+	for name, hide := range map[string]func(*store, *world, repository.SnapshotName){
+		"a snapshot is broken": func(_ *store, w *world, first repository.SnapshotName) {
+			for _, name := range w.below("points/" + first.ID) {
+				w.put(name, []byte("junk"))
+			}
+		},
+		"a reader has a removed snapshot": func(s *store, w *world, first repository.SnapshotName) {
+			w.clock += int64(5 * time.Minute) // The next command begins at this time.
+			pin := must(must(repository.Open(s.Context(), w, "")).Pin(s.Context(), first))
+			w.clock -= int64(5 * time.Minute)
+			s.Cleanup(func() { pin.Release(context.Background()) })
+			w.remove("points/" + first.ID)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, w := inWorld(t)
+			s.do("PUT bucket/a", padded(1))
+			first := s.backup().Snapshot.Name
+			s.do("PUT bucket/a", padded(2))
+			s.backup()
+			before := w.packs()
+			s.do("PUT bucket/big", noise(1, mebibyte))
+			s.interruptBackup(w)
+			hide(s, w, first)
+			if _, err := s.backupWith(w, faults{room: 1}, time.Time{}); !isFull(err) {
+				t.Fatalf("the backup returns %v", err)
+			}
+			if left := w.packs(); !slices.Equal(left, before) {
+				t.Errorf("the repository has the packs %q, want %q", left, before)
+			}
+		})
+	}
+}
+
+func TestSnapshotThatLandsLateHasItsPacks(t *testing.T) {
+	s, w := inWorld(t)
+	s.do("PUT bucket/a", padded(1))
+	s.backup()
+	s.do("PUT bucket/a", padded(2))
+	var land func()
+	s.Backend, s.repo = interruptedWorld{w, fault.New(fault.NoSpace, "full"), &land}, nil
+	if _, err := s.Backup.Run(t.Context(), time.Time{}); !isFull(err) {
+		t.Fatalf("the backup returns %v", err)
+	}
+	land()
+	restored(t, restoreOf(t, w, "")).has(map[string]string{"bucket/a": padded(2)})
+}
+
+func TestFullRepositoryOfAnotherBackupStaysAsItIs(t *testing.T) {
+	s, w := inWorld(t)
+	s.do("PUT bucket/big", noise(1, mebibyte))
+	s.interruptBackup(w) // These packs stand for the work of the backup that holds the lock.
+	lock := must(repository.TakeLock(t.Context(), w, s.Env.Host.ID+1, t.TempDir(), func(error) {}))
+	defer lock.Release(t.Context())
+	before := slices.Sorted(maps.Keys(w.files))
+	w.room = 1
+	if _, err := s.Backup.Run(t.Context(), time.Time{}); !repository.IsLocked(err) {
+		t.Errorf("the backup returns %v", err)
+	}
+	if after := slices.Sorted(maps.Keys(w.files)); !slices.Equal(after, before) {
+		t.Errorf("the repository has %q, want %q", after, before)
+	}
+}
