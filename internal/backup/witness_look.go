@@ -26,7 +26,8 @@ func (w *Witness) Look(ctx context.Context, limit time.Duration) error {
 }
 
 // Glance is Look for a command that must end. It leaves out repositories of continuous backups, and
-// those that are known to hang: a process that waits behind the lookup of another one cannot exit.
+// those that are known to hang: a process that waits behind the lookup of another one cannot exit,
+// so each call would leave one behind.
 func (w *Witness) Glance(ctx context.Context, limit time.Duration) error {
 	failures, err := discovery.ReadBackupFailures(w.FS)
 	if err != nil {

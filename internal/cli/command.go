@@ -56,7 +56,7 @@ func Main(root *cobra.Command) {
 // MainOf is Main for one of several programs. family returns all of them, for the message about an
 // unknown command.
 func MainOf(root *cobra.Command, family func() []*cobra.Command) {
-	self.started = started
+	self.started = startedLine[0]
 	self.file, _ = os.Executable() // without it, hints stay as they are written
 	typeFlags(root)
 	useLinkInHelp(root)
@@ -67,15 +67,25 @@ func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 		}
 		return
 	}
+	codePipe := takeCodePipe()
+	if codePipe == nil {
+		if code, ran := runDetached(root); ran {
+			os.Exit(code)
+		}
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, parse.StopWaiting)
 	// The kernel gives a signal to the main thread, even if that waits for a file system that
 	// hangs. The signal would then never arrive. So this goroutine keeps that thread idle.
 	runtime.LockOSThread()
-	code := make(chan int)
-	go func() { code <- execute(ctx, root, family) }()
-	os.Exit(<-code)
+	result := make(chan int)
+	go func() { result <- execute(ctx, root, family) }()
+	code := <-result
+	if codePipe != nil {
+		reportAndExit(codePipe, code)
+	}
+	os.Exit(code)
 }
 
 // execute runs a command, prints its error, and returns the exit code.

@@ -36,8 +36,8 @@ type process struct {
 }
 
 var (
-	self    process      // Main sets it
-	started = os.Args[0] // a program may change os.Args before it calls Main
+	self        process                 // Main sets it
+	startedLine = slices.Clone(os.Args) // a program may change os.Args before it calls Main
 )
 
 // Hint returns a text of our own with its commands spelt so that a shell of this host finds them.

@@ -37,6 +37,8 @@ const (
 	shownRepairs  = 3
 	shownProblems = 8                // so that the status fits on one screen
 	statusLimit   = 25 * time.Second // a host that seems to be silent takes 7 s, and one that does not answer 9 s
+	// detachedLimit ends a status that hangs outside of statusLimit, as on the file of its settings.
+	detachedLimit = statusLimit + daemon.AskFor + 10*time.Second
 )
 
 // exitError is an error with an exit code of its own.
@@ -114,6 +116,7 @@ or service does not answer, or the mount hangs.`,
 	}
 	settings = config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
+	cli.Detach(cmd, detachedLimit, exitUnknown)
 	return cmd
 }
 
