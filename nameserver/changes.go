@@ -173,6 +173,9 @@ func (s *Server) note(tx *store.Tx, notes []cluster.Note, kind cluster.ChangeKin
 		}
 		c := cluster.Change{Kind: kind, BucketName: n.Bucket, Time: table.FromMillis(s.now()), Note: n.Text,
 			Version: e.Version, Null: e.Null, Size: e.Size, ETag: e.ETag, StorageClass: e.StorageClass}
+		if n.Queue == cluster.QueueEvents {
+			c.Version = versionInEvents(e)
+		}
 		tx.Put(table.ChangeKey(bucket, e.Key, n.Queue, s.nextVersion()), newChange(&c))
 		putWaiting(tx, n.Queue, waiting+1)
 	}

@@ -9,6 +9,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/cluster/replicaorder"
 	"ostor/internal/fault"
 	"ostor/nameserver/internal/table"
 )
@@ -274,7 +275,12 @@ func (w *lifecycleWalk) noncurrent(e *cluster.Entry, at *versionsWalk) (expired 
 	if w.lacksCopy(e) {
 		return false, 0
 	}
-	v := versionOf(e, at.since, len(at.newer))
+	since := at.since
+	// A replica that came late stands behind older versions, whose times say nothing about it.
+	if r, _ := replicaorder.RecordOf(e.Attrs); r.Hidden.After(since) {
+		since = r.Hidden
+	}
+	v := versionOf(e, since, len(at.newer))
 	if w.rules.RemovesNoncurrent(&v, w.now, w.day) && removable(e, w.now) {
 		return true, 0
 	}

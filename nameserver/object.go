@@ -7,6 +7,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/replicaorder"
 	"ostor/internal/fault"
 	"ostor/nameserver/internal/table"
 )
@@ -80,8 +81,8 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 	if parts != nil {
 		e.PartCount, e.Table = int32(len(parts)), cluster.NewObjectID()
 	}
+	e.Modified = table.FromMillis(table.Millis(e.Modified))
 	encoded := table.EncodeHead(&e)
-	null := r.Versioning != cluster.VersioningEnabled
 	if err := s.raiseVersions(ctx, &e); err != nil {
 		return cluster.Entry{}, err
 	}
@@ -97,12 +98,18 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		if err := checkConditions(&r.Condition, k.head.Entry); err != nil {
 			return err
 		}
-		if err := k.put(&e, encoded, null); err != nil {
+		if e.DeleteMarker && replicaorder.IsOrdered(&e) {
+			tx.Frees() // like any other deletion, it works on a full disk
+		}
+		added, err := k.put(&e, encoded, r.Versioning, r.Notes)
+		if err != nil || !added {
 			return err
 		}
-		s.publish(tx, cluster.FeedCreated, r.Bucket, &e)
-		return k.noteRaw(r.Notes, cluster.ChangeCreated, table.RawEntry(encoded[table.HeadPrefixBytes:]))
+		return k.announce(&e, r.Notes)
 	}, func() cluster.Receipt {
+		if cluster.IsReplica(e.Attrs) { // the stored version can differ from the request
+			return receiptWith(&e)
+		}
 		return cluster.Receipt{Deleted: cluster.Deleted{Found: e.Latest, Version: e.Version, Null: e.Null}}
 	})
 	if parts != nil && fault.KindOf(err) == fault.TooLarge { // the batch is
@@ -112,7 +119,6 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		return cluster.Entry{}, err
 	}
 	s.guards.remove(used...)
-	e.Modified = table.FromMillis(table.Millis(e.Modified))
 	return e, nil
 }
 
@@ -142,8 +148,7 @@ func checkCreate(r *cluster.CreateEntryRequest, e *cluster.Entry) error {
 	if err := checkVersioning(r.Versioning); err != nil {
 		return err
 	}
-	_, imported := cluster.ImportOf(e.Attrs)
-	if e.DeleteMarker && !imported || e.PartCount != 0 || !e.Table.IsZero() {
+	if e.DeleteMarker && !isCopiedMarker(r) || e.PartCount != 0 || !e.Table.IsZero() {
 		return fault.New(fault.Invalid, "CreateEntry cannot create a delete marker or an object of parts")
 	}
 	if err := checkCondition(&r.Condition); err != nil {
@@ -154,6 +159,15 @@ func checkCreate(r *cluster.CreateEntryRequest, e *cluster.Entry) error {
 	}
 	e.Version, e.Null, e.Latest = cluster.VersionID{}, false, false
 	return checkMetadata(e)
+}
+
+// isCopiedMarker reports whether a request may create a delete marker, because it copies one from
+// elsewhere.
+func isCopiedMarker(r *cluster.CreateEntryRequest) bool {
+	if _, imported := cluster.ImportOf(r.Entry.Attrs); imported {
+		return true
+	}
+	return r.Versioning != cluster.Unversioned && replicaorder.IsOrdered(&r.Entry)
 }
 
 // Lookup implements [cluster.NameServer].
@@ -260,10 +274,16 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 		if e, err = table.DecodeEntry(raw, r.Key, table.DetailAll); err != nil {
 			return err
 		}
-		if err := cluster.CheckUpdate(e.Attrs, set, table.FromMillis(s.now()), r.Bypass); err != nil {
+		e.Latest = current
+		now := table.FromMillis(s.now())
+		stamped, outdated := stampUpdate(&e, set, now)
+		if outdated {
+			return nil
+		}
+		if err := cluster.CheckUpdate(e.Attrs, set, now, r.Bypass); err != nil {
 			return err
 		}
-		e.Attrs, e.Latest = mergeAttrs(e.Attrs, set), current
+		e.Attrs = mergeAttrs(e.Attrs, stamped)
 		if err := checkEntryBytes(&e); err != nil {
 			return err
 		}
@@ -404,7 +424,16 @@ func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.
 	repeated := k.head.Entry != nil && !d.Found
 	d.DeleteMarker = true
 	d.Null = r.Versioning != cluster.VersioningEnabled
-	encoded := table.EncodeHead(&cluster.Entry{DeleteMarker: true, Modified: r.Modified, Owner: r.Owner})
+	marker := cluster.Entry{DeleteMarker: true, Modified: r.Modified, Owner: r.Owner}
+	if kind == cluster.ChangeExpiredHidden {
+		err = k.orderLikeCurrent(&marker)
+	} else {
+		_, err = k.orderAfterCurrent(&marker, r.Notes)
+	}
+	if err != nil {
+		return d, err
+	}
+	encoded := table.EncodeHead(&marker)
 	if d.Version, err = k.add(encoded, d.Null); err != nil {
 		return d, err
 	}

@@ -17,6 +17,7 @@ import (
 	"ostor/internal/base/hold"
 	"ostor/internal/base/hold/holdtest"
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/replicaorder"
 	"ostor/internal/fault"
 	"ostor/internal/rpc/wire"
 	"ostor/nameserver/internal/table"
@@ -158,8 +159,11 @@ func changeCases(v *farVolume) map[string]changeCase {
 		return e, err
 	}
 	type server = cluster.NameServer
+	late := create // a replica that goes behind the current version, with an id that the server chooses
+	late.Entry = replicaAt("late", now.Add(-time.Hour), replicaorder.Position{Time: now.Add(-time.Hour)})
 	return map[string]changeCase{
-		"create": {func(ctx context.Context, ns server) (any, error) { return ns.CreateEntry(ctx, whole) }, overwrite},
+		"replica": {func(ctx context.Context, ns server) (any, error) { return ns.CreateEntry(ctx, late) }, overwrite},
+		"create":  {func(ctx context.Context, ns server) (any, error) { return ns.CreateEntry(ctx, whole) }, overwrite},
 		"embed": {func(ctx context.Context, ns server) (any, error) {
 			return named(ns.CreateEmbedded(ctx, create, []byte("x")))
 		}, overwrite},

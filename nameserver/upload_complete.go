@@ -16,7 +16,6 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 	if err := checkComplete(&r); err != nil {
 		return e, err
 	}
-	null := r.Versioning != cluster.VersioningEnabled
 	err = s.change(ctx, func(tx *store.Tx) error {
 		k, err := s.editKey(tx, r.Bucket, r.Key)
 		if err != nil {
@@ -48,11 +47,11 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 		if err := s.endUpload(tx, &k.usage, r.ID, u.Template.StorageClass); err != nil {
 			return err
 		}
-		if err := k.put(&e, table.EncodeHead(&e), null); err != nil {
+		added, err := k.put(&e, table.EncodeHead(&e), r.Versioning, r.Notes)
+		if err != nil || !added {
 			return err
 		}
-		s.publish(tx, cluster.FeedCreated, r.Bucket, &e)
-		return s.note(tx, r.Notes, cluster.ChangeCreated, r.Bucket, &e)
+		return k.announce(&e, r.Notes)
 	}, func() cluster.Receipt { return receiptWith(&e) })
 	if err != nil {
 		return cluster.Entry{}, err

@@ -3,6 +3,7 @@ package nameserver
 import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/replicaorder"
 	"ostor/internal/fault"
 	"ostor/nameserver/internal/table"
 )
@@ -37,6 +38,50 @@ func getHead(r reader, headKey []byte) (table.Head, error) {
 		return table.Head{}, err
 	}
 	return table.DecodeHead(v)
+}
+
+// put adds an entry at its place among the versions of the key, and sets its Version, Null and
+// Latest. encoded is the result of table.EncodeHead, and notes are those of the request. added is
+// false for a replica that the key has already. Then e is the stored version.
+func (k *keyEditor) put(e *cluster.Entry, encoded []byte, versioning cluster.Versioning, notes []cluster.Note) (
+	added bool, err error) {
+	if from, imported := cluster.ImportOf(e.Attrs); imported {
+		return true, k.putImported(e, encoded, from)
+	}
+	null := versioning != cluster.VersioningEnabled
+	switch {
+	case versioning == cluster.Unversioned: // replication needs versioning
+	case replicaorder.IsOrdered(e):
+		return k.putReplica(e, null)
+	case !cluster.IsReplica(e.Attrs):
+		changed, err := k.orderAfterCurrent(e, notes)
+		if err != nil {
+			return false, err
+		}
+		if changed {
+			encoded = table.EncodeHead(e)
+		}
+	}
+	return true, k.putCurrent(e, encoded, null)
+}
+
+// putCurrent is put for an entry that becomes the current version.
+func (k *keyEditor) putCurrent(e *cluster.Entry, encoded []byte, null bool) (err error) {
+	e.Null, e.Latest = null, true
+	e.Version, err = k.add(encoded, null)
+	return err
+}
+
+// announce tells listeners, and the readers of the notes, of a version that put has added.
+func (k *keyEditor) announce(e *cluster.Entry, notes []cluster.Note) error {
+	k.s.publish(k.tx, cluster.FeedCreated, k.bucket, e)
+	if !e.DeleteMarker {
+		return k.s.note(k.tx, notes, cluster.ChangeCreated, k.bucket, e)
+	}
+	if !e.Latest { // the delete marker hides nothing
+		return nil
+	}
+	return k.s.note(k.tx, notes, cluster.ChangeHidden, k.bucket, e)
 }
 
 // add makes an entry, encoded by table.EncodeHead, the current version, and returns its id. If null

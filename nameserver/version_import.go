@@ -24,14 +24,8 @@ const (
 	importNumberMask = 1<<importNumberBits - 1
 )
 
-// put adds an entry with its place among the versions of the key. It sets Version, Null and Latest.
-func (k *keyEditor) put(e *cluster.Entry, encoded []byte, null bool) (err error) {
-	from, imported := cluster.ImportOf(e.Attrs)
-	if !imported {
-		e.Null, e.Latest = null, true
-		e.Version, err = k.add(encoded, null)
-		return err
-	}
+// putImported is put for an imported version.
+func (k *keyEditor) putImported(e *cluster.Entry, encoded []byte, from cluster.Imported) (err error) {
 	if e.Null = from.ID == ""; e.Null {
 		err = k.replaceImportedNull(e, from.Order)
 	} else {

@@ -4,6 +4,7 @@ package cluster
 const (
 	copyPending = "\x01\x01"
 	copyFailed  = "\x01\x03"
+	copyReplica = "\x01\x04"
 )
 
 // CopyPending reports whether a version with these attributes has the replication status PENDING.
@@ -15,6 +16,9 @@ func CopyPending(attrs []Attribute) bool {
 
 // CopyFailed reports whether a version with these attributes has the replication status FAILED.
 func CopyFailed(attrs []Attribute) bool { return hasCopyStatus(attrs, copyFailed) }
+
+// IsReplica reports whether a version with these attributes has the replication status REPLICA.
+func IsReplica(attrs []Attribute) bool { return hasCopyStatus(attrs, copyReplica) }
 
 func hasCopyStatus(attrs []Attribute, status string) bool {
 	v := GetAttribute(attrs, AttrReplica)

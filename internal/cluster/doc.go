@@ -46,5 +46,6 @@
 // # In this folder
 //
 // What gateways and servers must understand alike belongs here: lifecycle has the rules of buckets,
-// and clustertest the suites that every implementation of a contract passes.
+// replicaorder the order of replicated versions, and clustertest the suites that every
+// implementation of a contract passes.
 package cluster

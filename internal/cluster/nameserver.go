@@ -114,6 +114,11 @@ type Keys interface {
 	// none, or only an imported one that is older. The same holds for all calls that create a
 	// version.
 	//
+	// In a bucket with versioning, a replica with AttrOrder follows the rules of package
+	// replicaorder. If it is older than the current version, it is stored like an imported version.
+	// If it repeats a stored replica, its content becomes garbage, and the call returns the stored
+	// one. It can be a delete marker, which a name server before 0.6.0 refuses with fault.Invalid.
+	//
 	// It returns fault.GuardGone when the content has no guard, fault.Precondition when the
 	// condition does not hold, and fault.NotFound when IfMatch is set and there is no current
 	// object.
@@ -134,8 +139,11 @@ type Keys interface {
 	// data is nil. data must not be modified.
 	ReadEntry(ctx context.Context, r LookupRequest) (e Entry, data []byte, err error)
 	// UpdateEntry replaces the attributes of a version that are in r.Set; a nil value removes an
-	// attribute. It changes nothing else. It returns fault.Denied when that would weaken a
-	// retention, or change the encryption of a protected version (see CheckUpdate).
+	// attribute. It returns fault.Denied when that would weaken a retention, or change the
+	// encryption of a protected version (see CheckUpdate).
+	//
+	// If the version has AttrReplica, a change of its tags, locks or ACL also gets a
+	// replicaorder.Stamp. If r.Set has a stamp that is older than the stored one, nothing changes.
 	UpdateEntry(ctx context.Context, r UpdateEntryRequest) (Entry, error)
 	// DeleteEntry removes a version or adds a delete marker, as S3 demands for the versioning of
 	// the bucket. It is no error if there is nothing to delete. It returns fault.Denied for a

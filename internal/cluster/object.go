@@ -12,7 +12,7 @@ type Entry struct {
 	Version      VersionID
 	Null         bool      // this is the null version, which was written while versioning was not enabled
 	Latest       bool      // this is the current version of the key; only set in results
-	DeleteMarker bool      // then all fields below Owner are zero, except AttrImported
+	DeleteMarker bool      // then all fields below Owner are zero, except Attrs
 	Modified     time.Time // in UTC, with milliseconds
 	Owner        UserID
 
@@ -115,8 +115,9 @@ const (
 )
 
 // Attribute is a value that the gateway stores with an entry or a bucket, in its own encoding. Name
-// servers understand only AttrTags, AttrRetention, AttrLegalHold, AttrLifecycle, AttrImported and
-// AttrBegun. Of AttrNotification they only see whether a bucket has one.
+// servers understand only AttrTags, AttrRetention, AttrLegalHold, AttrLifecycle, AttrImported,
+// AttrBegun, AttrReplica and the attributes of package replicaorder. Of AttrNotification they only
+// see whether a bucket has one.
 type Attribute struct {
 	ID    uint16
 	Value []byte
@@ -156,12 +157,18 @@ const (
 	AttrPrincipals   uint16 = 28 // of a bucket: the members that names in its policy mean
 	AttrBegun        uint16 = 29 // of an entry: see Entry.MoveTo
 	AttrAddressees   uint16 = 30 // the grantees of AttrACL that were named by e-mail address
+
+	AttrOrder          uint16 = 31 // of an entry or upload: see replicaorder.Record
+	AttrACLStamp       uint16 = 32 // of an entry, like the next three: see replicaorder.Stamp
+	AttrTagsStamp      uint16 = 33
+	AttrRetentionStamp uint16 = 34
+	AttrLegalHoldStamp uint16 = 35
 )
 
 // IsListed reports whether listings have an attribute of an entry.
 func IsListed(id uint16) bool {
 	return id == AttrACL || id == AttrRetention || id == AttrLegalHold || id == AttrSSE || id == AttrReplica ||
-		id == AttrImported || id == AttrBegun
+		id == AttrImported || id == AttrBegun || id == AttrOrder
 }
 
 // GetAttribute returns the value of an attribute, nil when it is not set.

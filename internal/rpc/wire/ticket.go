@@ -85,6 +85,9 @@ func (c *call[S, Q, R]) fromReceipt(request *Q, err error) (reply R, ok bool) {
 
 // created returns the version that a request has created.
 func created(r *cluster.CreateEntryRequest, done *cluster.Receipt) cluster.Entry {
+	if done.Entry != nil { // the name server may have answered with the first copy of a replica
+		return entryOf(r.Entry.Key, done)
+	}
 	e := r.Entry
 	e.Version, e.Null, e.Latest, e.Modified = done.Version, done.Null, done.Found, inMillis(e.Modified)
 	e.Attrs = sortedAttrs(e.Attrs)

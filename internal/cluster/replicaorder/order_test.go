@@ -1,0 +1,153 @@
+package replicaorder
+
+import (
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+const here cluster.BucketID = 5
+
+var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
+
+func at(seconds int) time.Time { return noon.Add(time.Duration(seconds) * time.Second) }
+
+func id(n uint64) cluster.VersionID { return cluster.VersionID{Generation: 1, Sequence: n} }
+
+// written returns a version that a client has written here.
+func written(seconds int) *cluster.Entry {
+	return &cluster.Entry{Version: id(1), Modified: at(seconds)}
+}
+
+// unrecorded returns a replica as a release before 0.6.0 has stored it.
+func unrecorded(bucket string, n uint64, seconds int) *cluster.Entry {
+	of := "\x01\x04" + `{"":"` + bucket + "/" + id(n).String() + `"}`
+	return &cluster.Entry{Modified: at(seconds), ETag: "e", Size: 1,
+		Attrs: []cluster.Attribute{{ID: cluster.AttrReplica, Value: []byte(of)}}}
+}
+
+// replica returns the replica of version n of a source. Source 0 is a sender before 0.6.0.
+func replica(source cluster.BucketID, n uint64, seconds int) *cluster.Entry {
+	return with(unrecorded("far", n, seconds), Record{Position: Position{at(seconds), source, id(n)}, Writer: 7})
+}
+
+func with(e *cluster.Entry, r Record) *cluster.Entry {
+	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, r.Encode())
+	return e
+}
+
+func TestCompare(t *testing.T) {
+	t.Parallel()
+	imported := written(1)
+	imported.Attrs = []cluster.Attribute{cluster.Imported{ID: "x", Order: at(3)}.Attribute()}
+	for name, tc := range map[string]struct {
+		replica, current *cluster.Entry
+		want             int
+	}{
+		"later":                       {replica(9, 1, 2), written(1), 1},
+		"earlier":                     {replica(9, 9, 1), written(2), -1},
+		"same time, higher bucket":    {replica(9, 1, 1), written(1), 1},
+		"same time, lower bucket":     {replica(3, 9, 1), written(1), -1},
+		"before a corrected write":    {replica(9, 1, 2), with(written(1), Record{Position: Position{Time: at(3)}}), -1},
+		"before an import's order":    {replica(9, 1, 2), imported, -1},
+		"itself":                      {replica(9, 1, 1), replica(9, 1, 1), 0},
+		"earlier, but a higher id":    {replica(9, 2, 1), replica(9, 1, 2), 1},
+		"the same of an old sender":   {replica(0, 2, 1), replica(9, 1, 2), 1},
+		"the same after an upgrade":   {replica(9, 2, 1), unrecorded("far", 1, 2), 1},
+		"higher id of another source": {replica(8, 2, 1), replica(9, 1, 2), -1},
+		"higher id of another name":   {replica(0, 2, 1), unrecorded("other", 1, 2), -1},
+		"later, from a restore":       {replica(9, 1, 2), replica(9, 2, 1), 1},
+		"earlier, and a lower id":     {replica(9, 1, 1), replica(9, 2, 2), -1},
+	} {
+		if got := Compare(here, tc.replica, tc.current); got != tc.want {
+			t.Errorf("%s: got %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
+func TestRepeats(t *testing.T) {
+	t.Parallel()
+	changed := func(change func(*cluster.Entry, *Record)) *cluster.Entry {
+		e := replica(9, 1, 1)
+		r, _ := RecordOf(e.Attrs)
+		change(e, &r)
+		return with(e, r)
+	}
+	random := func(etag string) *cluster.Entry {
+		return changed(func(e *cluster.Entry, r *Record) { e.ETag, r.RandomETag = etag, true })
+	}
+	first := replica(9, 1, 1)
+	for name, tc := range map[string]struct {
+		replica, stored *cluster.Entry
+		want            bool
+	}{
+		"the same":                 {replica(9, 1, 1), first, true},
+		"from an upgraded sender":  {first, replica(0, 1, 1), true},
+		"stored before an upgrade": {first, unrecorded("far", 1, 1), true},
+		"random ETags":             {random("a"), random("b"), true},
+		"one random ETag":          {random("a"), first, false},
+		"another version":          {replica(9, 2, 1), first, false},
+		"the id of a lost version": {replica(9, 1, 2), first, false},
+		"another source":           {replica(8, 1, 1), first, false},
+		"a client's write":         {first, written(1), false},
+		"another writer":           {changed(func(_ *cluster.Entry, r *Record) { r.Writer++ }), first, false},
+		"another owner":            {changed(func(e *cluster.Entry, _ *Record) { e.Owner++ }), first, false},
+		"another size":             {changed(func(e *cluster.Entry, _ *Record) { e.Size++ }), first, false},
+		"other content":            {changed(func(e *cluster.Entry, _ *Record) { e.ETag = "f" }), first, false},
+		"other content, no record": {random("f"), unrecorded("far", 1, 1), false},
+		"a delete marker":          {changed(func(e *cluster.Entry, _ *Record) { e.DeleteMarker = true }), first, false},
+	} {
+		if got := Repeats(tc.replica, tc.stored); got != tc.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestHeaders(t *testing.T) {
+	t.Parallel()
+	const position = "1772625600000 0000000000000009 00000000000000010000000000000002"
+	p := Position{noon, 9, id(2)}
+	if got, err := ParsePosition(position + " later"); got != p || err != nil || p.String() != position {
+		t.Errorf("got %v, %v, and the header %q", got, err, p)
+	}
+	const stamp = "1772625600000 00000000000000ff"
+	s := Stamp{noon, 255}
+	if got, err := ParseStamp(stamp + " later"); got != s || err != nil || s.String() != stamp {
+		t.Errorf("got %v, %v, and the header %q", got, err, s)
+	}
+	for _, bad := range []string{"", "1", "-1 9 " + id(1).String(), "1 g " + id(1).String(),
+		"999999999999999999 9 " + id(1).String()} {
+		if _, err := ParsePosition(bad); fault.KindOf(err) != fault.Invalid {
+			t.Errorf("the position %q: got %v", bad, err)
+		}
+		if _, err := ParseStamp(bad); fault.KindOf(err) != fault.Invalid {
+			t.Errorf("the stamp %q: got %v", bad, err)
+		}
+	}
+}
+
+// FuzzAttributes decodes any bytes as each attribute. What it accepts must survive its encoding.
+func FuzzAttributes(f *testing.F) {
+	f.Add(Record{Position{noon, 9, id(2)}, 7, true, at(1)}.Encode())
+	f.Add(Stamp{noon, 255}.Attribute(cluster.AttrTags).Value)
+	f.Add([]byte("\x01\x04" + `{"":"far/null"}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		e := &cluster.Entry{Attrs: []cluster.Attribute{{ID: cluster.AttrReplica, Value: b},
+			{ID: cluster.AttrOrder, Value: b}, {ID: cluster.AttrTagsStamp, Value: b}}}
+		if got := Compare(here, e, e); got != 0 {
+			t.Errorf("a version compares with itself as %d", got)
+		}
+		if s, ok := StampOf(e.Attrs, cluster.AttrTags); ok {
+			if again, _ := StampOf([]cluster.Attribute{s.Attribute(cluster.AttrTags)}, cluster.AttrTags); again != s {
+				t.Errorf("got %v, want %v", again, s)
+			}
+		}
+		if r, ok := RecordOf(e.Attrs); ok {
+			if again, _ := RecordOf(with(e, r).Attrs); again != r {
+				t.Errorf("got %v, want %v", again, r)
+			}
+		}
+	})
+}

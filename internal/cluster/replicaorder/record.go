@@ -1,0 +1,95 @@
+package replicaorder
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"ostor/internal/cluster"
+)
+
+// Record is the value of cluster.AttrOrder. Every replica has one. Any other version has one only
+// if its position has another time than the version itself, and then only that time counts.
+type Record struct {
+	Position
+	// Writer is the user or role that has written the replica.
+	Writer cluster.UserID
+	// RandomETag says that the same content would get another ETag the next time.
+	RandomETag bool
+	// Hidden is set if the replica came too late to become the current version. It is the time of
+	// the version that was current then. Lifecycle rules count from it.
+	Hidden time.Time
+}
+
+const (
+	recordBytes    = 2 + 6*8 // the format, the flags, and six numbers
+	flagRandomETag = 1
+)
+
+// Encode returns the value of cluster.AttrOrder.
+func (r Record) Encode() []byte {
+	b := append(make([]byte, 0, recordBytes), formatOrder, 0)
+	if r.RandomETag {
+		b[1] = flagRandomETag
+	}
+	b = appendTime(b, r.Time)
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.Source))
+	b = binary.LittleEndian.AppendUint64(b, r.Version.Generation)
+	b = binary.LittleEndian.AppendUint64(b, r.Version.Sequence)
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.Writer))
+	return appendTime(b, r.Hidden)
+}
+
+// RecordOf returns the record in the attributes of a version. A record of an unknown format counts
+// as missing, and the version is then ordered by its own time.
+func RecordOf(attrs []cluster.Attribute) (r Record, ok bool) {
+	b := cluster.GetAttribute(attrs, cluster.AttrOrder)
+	if len(b) != recordBytes || b[0] != formatOrder {
+		return r, false
+	}
+	r.RandomETag = b[1]&flagRandomETag != 0
+	r.Time = timeAt(b[2:])
+	r.Source = cluster.BucketID(binary.LittleEndian.Uint64(b[10:]))
+	r.Version.Generation = binary.LittleEndian.Uint64(b[18:])
+	r.Version.Sequence = binary.LittleEndian.Uint64(b[26:])
+	r.Writer = cluster.UserID(binary.LittleEndian.Uint64(b[34:]))
+	r.Hidden = timeAt(b[42:])
+	return r, true
+}
+
+// IsOrdered reports whether a version is a replica with a record. A gateway before 0.6.0 writes
+// replicas without one, and expects each of them to become the current version.
+func IsOrdered(e *cluster.Entry) bool {
+	_, recorded := RecordOf(e.Attrs)
+	return recorded && cluster.IsReplica(e.Attrs)
+}
+
+// Repeats reports whether a replica that arrives is a second copy of a stored version (rule 4).
+func Repeats(replica, stored *cluster.Entry) bool {
+	if !bytes.Equal(cluster.GetAttribute(replica.Attrs, cluster.AttrReplica),
+		cluster.GetAttribute(stored.Attrs, cluster.AttrReplica)) {
+		return false
+	}
+	if !replica.Modified.Equal(stored.Modified) || replica.DeleteMarker != stored.DeleteMarker ||
+		replica.Size != stored.Size || replica.Owner != stored.Owner {
+		return false
+	}
+	first, recorded := RecordOf(stored.Attrs)
+	if !recorded { // a release before 0.6.0 has stored it, and has not noted its writer
+		return replica.ETag == stored.ETag
+	}
+	second, _ := RecordOf(replica.Attrs)
+	if first.Writer != second.Writer {
+		return false
+	}
+	if first.Source != 0 && second.Source != 0 && first.Source != second.Source {
+		return false
+	}
+	return replica.ETag == stored.ETag || first.RandomETag && second.RandomETag
+}
+
+func appendTime(b []byte, t time.Time) []byte {
+	return binary.LittleEndian.AppendUint64(b, uint64(t.UnixMilli()))
+}
+
+func timeAt(b []byte) time.Time { return time.UnixMilli(int64(binary.LittleEndian.Uint64(b))).UTC() }

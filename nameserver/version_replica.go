@@ -1,0 +1,248 @@
+package nameserver
+
+import (
+	"slices"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/replicaorder"
+	"ostor/nameserver/internal/table"
+)
+
+// This file keeps the rules of package replicaorder, so that two stores which replicate to each
+// other end with the same current version.
+//
+// The versions of a key are ordered by their ids, and there is no free id between two of them. So a
+// replica that is older than the current version is stored as an imported version, behind all that
+// have been current here (version_import.go). Clients know it by an ordinary id.
+
+// The search for the first copy of a replica holds the write lock, so it reads only the newest
+// versions of the key. If it misses the first copy, the key gets a second one.
+const (
+	// searchedForLate is the limit for a replica that is not newer than the current version.
+	searchedForLate = 10_000
+	// searchedForNew is the limit for the usual replica. That can be a repeat only if the current
+	// version has no correct position, for example because a release before 0.6.0 wrote it.
+	searchedForNew = 16
+)
+
+// putReplica is put for a replica with a position. If the key has this replica already, putReplica
+// frees the content of e, replaces e by the first copy, and returns false.
+func (k *keyEditor) putReplica(e *cluster.Entry, null bool) (added bool, err error) {
+	if k.head.Entry == nil {
+		return true, k.putCurrent(e, table.EncodeHead(e), null)
+	}
+	current, err := k.current()
+	if err != nil {
+		return false, err
+	}
+	last := replicaorder.PositionOf(k.bucket, &current).Time
+	trusted := replicaorder.IsPlausible(last, table.FromMillis(k.s.now()))
+	order := 1
+	if trusted {
+		order = replicaorder.Compare(k.bucket, e, &current)
+	}
+
+	first, err := k.findFirstCopy(e, order > 0)
+	if err != nil {
+		return false, err
+	}
+	// A release before 0.6.0 may have put an older replica in front of the first copy. The sender
+	// then repeats the newer replica on purpose, to make it the current version again.
+	covered := first != nil && !first.Latest && order > 0 && cluster.IsReplica(current.Attrs)
+	if first != nil && !covered {
+		k.discardRepeat(e)
+		*e = *first
+		return false, k.usage.store()
+	}
+
+	if order < 0 {
+		return true, k.putBehind(e, &current)
+	}
+	if r, _ := replicaorder.RecordOf(e.Attrs); trusted && r.Time.Before(last) {
+		r.Time = last.Add(time.Millisecond)
+		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, r.Encode())
+	}
+	return true, k.putCurrent(e, table.EncodeHead(e), null)
+}
+
+// current returns the current version, as a listing has it. The key must have one.
+func (k *keyEditor) current() (cluster.Entry, error) {
+	return table.DecodeEntry(k.head.Entry, k.key, table.DetailListing)
+}
+
+// findFirstCopy returns the version that a replica repeats, or nil. seemsNew says that the replica
+// is newer than the current version.
+func (k *keyEditor) findFirstCopy(replica *cluster.Entry, seemsNew bool) (*cluster.Entry, error) {
+	first, err := k.asFirstCopy(k.head.Entry, replica)
+	if first != nil || err != nil {
+		return first, err
+	}
+	limit := searchedForLate
+	if seemsNew {
+		limit = searchedForNew
+	}
+	prefix := table.NameKey(table.TagVersion, k.bucket, k.key, 0)
+	it := k.tx.Iter(prefix, table.Successor(prefix))
+	defer it.Close()
+	for n := 0; n < limit && it.Next(); n++ {
+		raw, err := table.RawEntryOf(it.Value())
+		if err != nil {
+			return nil, err
+		}
+		if first, err := k.asFirstCopy(raw, replica); first != nil || err != nil {
+			return first, err
+		}
+	}
+	return nil, it.Err()
+}
+
+// asFirstCopy returns a stored version if a replica repeats it, and otherwise nil.
+func (k *keyEditor) asFirstCopy(stored table.RawEntry, replica *cluster.Entry) (*cluster.Entry, error) {
+	if !stored.Modified().Equal(replica.Modified) { // this saves decoding nearly all versions
+		return nil, nil
+	}
+	e, err := table.DecodeEntry(stored, k.key, table.DetailAll)
+	if err != nil || !replicaorder.Repeats(replica, &e) {
+		return nil, err
+	}
+	e.Latest = e.Version == k.head.Entry.Version()
+	return &e, nil
+}
+
+// discardRepeat frees the content of a repeated replica, as if it had been a version for a moment.
+func (k *keyEditor) discardRepeat(e *cluster.Entry) {
+	raw := table.RawEntry(table.AppendEntry(nil, e))
+	raw.SetVersion(k.s.nextVersion(), false)
+	k.discard(raw)
+}
+
+// putBehind adds a replica as a noncurrent version.
+func (k *keyEditor) putBehind(e, current *cluster.Entry) (err error) {
+	r, _ := replicaorder.RecordOf(e.Attrs)
+	r.Hidden = current.Modified
+	ms := table.Millis(r.Time)
+	if current.Version.Generation == 0 { // the current version has the id of an imported one too
+		ms = min(ms, int64(current.Version.Sequence>>importNumberBits)-1)
+	}
+	ms = max(ms, 0)
+	alias := cluster.Imported{ID: k.s.nextVersion().String(), Order: table.FromMillis(ms)}.Attribute()
+	e.Attrs = cluster.SetAttribute(e.Attrs, alias.ID, alias.Value)
+	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, r.Encode())
+	if err := checkEntryBytes(e); err != nil {
+		return err
+	}
+	e.Version, err = k.importedVersion(ms)
+	if err != nil {
+		return err
+	}
+	return k.insert(e, table.EncodeHead(e))
+}
+
+// orderAfterCurrent gives a client's write a position after the current version, if replication
+// concerns either of them. It reports whether that has changed the attributes of e.
+func (k *keyEditor) orderAfterCurrent(e *cluster.Entry, notes []cluster.Note) (changed bool, err error) {
+	if cluster.GetAttribute(e.Attrs, cluster.AttrOrder) != nil { // a restore has copied an old version
+		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, nil)
+		changed = true
+	}
+	last, ok, err := k.timeOfCurrent(isReplicated(notes))
+	if err != nil || !ok || table.Millis(e.Modified) > table.Millis(last) {
+		return changed, err
+	}
+	setOrder(e, last.Add(time.Millisecond))
+	return true, checkEntryBytes(e)
+}
+
+// orderLikeCurrent gives the delete marker of a lifecycle rule the time of the version that it
+// hides. Such a marker is not replicated, so it must not hide a newer replica that is on its way.
+func (k *keyEditor) orderLikeCurrent(marker *cluster.Entry) error {
+	last, ok, err := k.timeOfCurrent(false)
+	if ok {
+		setOrder(marker, last)
+	}
+	return err
+}
+
+// timeOfCurrent returns the time in the position of the current version. ok is false if that time
+// is not plausible, or if neither the current version nor the new one takes part in replication.
+func (k *keyEditor) timeOfCurrent(newIsReplicated bool) (t time.Time, ok bool, err error) {
+	if k.head.Entry == nil {
+		return t, false, nil
+	}
+	current, err := k.current()
+	if err != nil {
+		return t, false, err
+	}
+	if !newIsReplicated && !takesPartInReplication(&current) {
+		return t, false, nil
+	}
+	t = replicaorder.PositionOf(k.bucket, &current).Time
+	return t, replicaorder.IsPlausible(t, table.FromMillis(k.s.now())), nil
+}
+
+func setOrder(e *cluster.Entry, t time.Time) {
+	r := replicaorder.Record{Position: replicaorder.Position{Time: t}}
+	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, r.Encode())
+}
+
+func takesPartInReplication(e *cluster.Entry) bool {
+	return cluster.GetAttribute(e.Attrs, cluster.AttrReplica) != nil ||
+		cluster.GetAttribute(e.Attrs, cluster.AttrOrder) != nil
+}
+
+// isReplicated reports whether a change with these notes goes to another bucket.
+func isReplicated(notes []cluster.Note) bool {
+	return slices.ContainsFunc(notes, func(n cluster.Note) bool { return n.Queue == cluster.QueueReplication })
+}
+
+// stampUpdate orders a change of the tags, a lock or the ACL of a version. set has the new
+// attributes, sorted. A change that comes from another store has its stamp among them, and is
+// outdated if the version has a later stamp. For a client's change, stampUpdate adds the stamp.
+func stampUpdate(e *cluster.Entry, set []cluster.Attribute, now time.Time) (
+	stamped []cluster.Attribute, outdated bool) {
+	i := slices.IndexFunc(set, func(a cluster.Attribute) bool { return replicaorder.IsStamped(a.ID) })
+	if i < 0 || cluster.GetAttribute(e.Attrs, cluster.AttrReplica) == nil {
+		return set, false
+	}
+	changed := set[i]
+	last, ok := replicaorder.StampOf(e.Attrs, changed.ID)
+	if !ok || !replicaorder.IsPlausible(last.Time, now) {
+		last = replicaorder.Stamp{}
+	}
+	if given, ok := replicaorder.StampOf(set, changed.ID); ok {
+		return set, given.Before(last) && !strengthensCompliance(e, changed, now)
+	}
+	next := replicaorder.Stamp{Time: now, Random: cluster.RandomID()}
+	if !now.After(last.Time) {
+		next.Time = last.Time.Add(time.Millisecond)
+	}
+	a := next.Attribute(changed.ID)
+	return cluster.SetAttribute(set, a.ID, a.Value), false
+}
+
+// strengthensCompliance reports whether an attribute is a retention in compliance mode that the
+// version can take without a bypass. Such a change is never outdated: the store that it comes from
+// cannot take it back, and will refuse the later change.
+func strengthensCompliance(e *cluster.Entry, changed cluster.Attribute, now time.Time) bool {
+	if changed.ID != cluster.AttrRetention {
+		return false
+	}
+	r, err := cluster.ParseRetention(changed.Value)
+	if err != nil || !r.Compliance || !now.Before(r.Until) {
+		return false
+	}
+	return cluster.CheckRetention(e.Attrs, []cluster.Attribute{changed}, now, false) == nil
+}
+
+// versionInEvents returns the id that the events of a version show. A replica that was stored
+// behind other versions shows the id by which clients know it.
+func versionInEvents(e *cluster.Entry) cluster.VersionID {
+	if e.Version.Generation != 0 || !replicaorder.IsOrdered(e) {
+		return e.Version
+	}
+	if alias, err := cluster.ParseVersionID(e.ClientID()); err == nil {
+		return alias
+	}
+	return e.Version
+}

@@ -1,0 +1,386 @@
+package nameserver
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/cluster/replicaorder"
+	"ostor/internal/testkit/testseed"
+)
+
+// replicaSite is a name server with one key, which gets replicas. A version has its name as ETag,
+// and a delete marker has none.
+type replicaSite struct {
+	*lifecycleSite
+	t *testing.T
+}
+
+func newReplicaSite(t *testing.T) replicaSite {
+	return replicaSite{newLifecycleSite(t, cluster.VersioningEnabled), t}
+}
+
+func (r replicaSite) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// replicaAt returns the replica of a version with a position.
+func replicaAt(name string, written time.Time, p replicaorder.Position) cluster.Entry {
+	of := "\x01\x04" + `{"":"far/` + p.Version.String() + `"}`
+	return cluster.Entry{Key: "k", ETag: name, DeleteMarker: name == "", Modified: written, Attrs: []cluster.Attribute{
+		{ID: cluster.AttrReplica, Value: []byte(of)},
+		{ID: cluster.AttrOrder, Value: replicaorder.Record{Position: p}.Encode()}}}
+}
+
+// replica returns the replica of version n of another bucket, which was written after a delay.
+func (r replicaSite) replica(name string, n uint64, delay time.Duration) cluster.Entry {
+	written := r.clock.Now().Add(delay)
+	return replicaAt(name, written,
+		replicaorder.Position{Time: written, Source: 9, Version: cluster.VersionID{Generation: 1, Sequence: n}})
+}
+
+func (r replicaSite) request(e cluster.Entry) cluster.CreateEntryRequest {
+	return cluster.CreateEntryRequest{Bucket: r.bucket.ID, Versioning: r.bucket.Versioning, Entry: e}
+}
+
+func (r replicaSite) create(e cluster.Entry) cluster.Entry {
+	r.t.Helper()
+	e, err := r.s.CreateEntry(r.t.Context(), r.request(e))
+	r.must(err)
+	return e
+}
+
+// write is the write of a client whose gateway has a clock that is ahead by skew.
+func (r replicaSite) write(name string, skew time.Duration, notes ...cluster.Note) cluster.Entry {
+	r.t.Helper()
+	at, written := cluster.LookupRequest{Bucket: r.bucket.ID, Key: "k"}, r.clock.Now().Add(skew)
+	var err error
+	if name == "" {
+		_, err = r.s.DeleteEntry(r.t.Context(), cluster.DeleteEntryRequest{LookupRequest: at,
+			Versioning: r.bucket.Versioning, Modified: written, Notes: notes})
+	} else {
+		q := r.request(cluster.Entry{Key: "k", ETag: name, Modified: written})
+		q.Notes = notes
+		_, err = r.s.CreateEntry(r.t.Context(), q)
+	}
+	r.must(err)
+	e, err := r.s.Lookup(r.t.Context(), at)
+	r.must(err)
+	return e
+}
+
+func (r replicaSite) names() (names []string) {
+	for _, e := range r.list(r.t) {
+		names = append(names, e.ETag)
+	}
+	return names
+}
+
+func (r replicaSite) has(want ...string) {
+	r.t.Helper()
+	if got := r.names(); !slices.Equal(got, want) {
+		r.t.Errorf("the key has the versions %q, want %q", got, want)
+	}
+}
+
+// byClientID returns the request that a gateway makes of the id which clients know.
+func (r replicaSite) byClientID(e cluster.Entry) cluster.LookupRequest {
+	v, err := cluster.ParseVersionID(e.ClientID())
+	r.must(err)
+	return cluster.LookupRequest{Bucket: r.bucket.ID, Key: "k", Version: v}
+}
+
+func (r replicaSite) removeVersion(e cluster.Entry) {
+	r.t.Helper()
+	d, err := r.s.DeleteEntry(r.t.Context(), cluster.DeleteEntryRequest{LookupRequest: r.byClientID(e),
+		Versioning: r.bucket.Versioning})
+	if err != nil || !d.Found {
+		r.t.Fatalf("got %+v, %v", d, err)
+	}
+}
+
+// TestRepeatedReplicas repeats a replica with each kind of content. The name server must answer
+// with the first copy, and free the bytes of the second one.
+func TestRepeatedReplicas(t *testing.T) {
+	t.Parallel()
+	type send func(r replicaSite, e cluster.Entry, content func() cluster.Link) (cluster.Entry, error)
+	part := func(l cluster.Link) cluster.Part { return cluster.Part{Number: 1, Size: 1, ETag: "p", Content: l} }
+	for name, send := range map[string]send{
+		"whole": func(r replicaSite, e cluster.Entry, content func() cluster.Link) (cluster.Entry, error) {
+			e.Content = content()
+			return r.s.CreateEntry(ctxb, r.request(e))
+		},
+		"embedded": func(r replicaSite, e cluster.Entry, _ func() cluster.Link) (cluster.Entry, error) {
+			return r.s.CreateEmbedded(ctxb, r.request(e), []byte("x"))
+		},
+		"parts": func(r replicaSite, e cluster.Entry, content func() cluster.Link) (cluster.Entry, error) {
+			return r.s.CreateFromParts(ctxb, r.request(e), []cluster.Part{part(content())})
+		},
+		"upload": func(r replicaSite, e cluster.Entry, content func() cluster.Link) (cluster.Entry, error) {
+			u := cluster.Upload{ID: cluster.NewUploadID(), Key: "k", Template: cluster.Entry{Attrs: e.Attrs}}
+			r.must(r.s.CreateUpload(ctxb, r.bucket.ID, u))
+			r.must(r.s.PutPart(ctxb, r.bucket.ID, "k", u.ID, part(content())))
+			return r.s.CompleteUpload(ctxb, cluster.CompleteUploadRequest{Bucket: r.bucket.ID, Key: "k", ID: u.ID,
+				Versioning: r.bucket.Versioning, Modified: e.Modified, ETag: e.ETag,
+				Parts: []cluster.CompletePart{{Number: 1, ETag: "p"}}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newReplicaSite(t)
+			var links []cluster.Link
+			content := func() cluster.Link {
+				l := r.links.Make(1)
+				r.must(r.s.Guard(ctxb, cluster.Guard{Bucket: r.bucket.ID, Key: "k", Content: l, Timeout: time.Hour}))
+				links = append(links, l)
+				return l
+			}
+			e := r.replica("old", 1, 0)
+			e.Size = 1
+			first, err := send(r, e, content)
+			r.must(err)
+			for _, current := range []bool{true, false} {
+				again, err := send(r, e, content)
+				if err != nil || again.Version != first.Version || again.Latest != current {
+					t.Errorf("got %+v, %v for a repeat of %s", again, err, first.Version)
+				}
+				r.write("new", 0)
+			}
+			r.has("new", "new", "old")
+			r.must(r.s.Check(ctxb))
+			r.must(r.s.CollectNow(ctxb))
+			for i, l := range links {
+				if r.links.Has(l) != (i == 0) {
+					t.Errorf("the bytes of copy %d are kept: %t", i, r.links.Has(l))
+				}
+			}
+		})
+	}
+}
+
+func TestRepeatsThatRace(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSite(t)
+	var all sync.WaitGroup
+	for range 8 {
+		for _, e := range []cluster.Entry{r.replica("a", 1, 0), r.replica("", 2, 1e9), r.replica("c", 3, 2e9)} {
+			all.Go(func() {
+				if _, err := r.s.CreateEntry(ctxb, r.request(e)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+	}
+	all.Wait()
+	if got := r.names(); len(got) != 3 || got[0] != "c" {
+		t.Errorf("the key has the versions %q", got)
+	}
+}
+
+// TestLateReplicas stores replicas that are older than the current version.
+func TestLateReplicas(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSite(t)
+	newest := r.write("new", 0)
+	b, marker := r.create(r.replica("b", 2, -time.Minute)), r.create(r.replica("", 1, -time.Hour))
+	r.has("new", "b", "")
+	for _, e := range []cluster.Entry{b, marker} {
+		got, err := r.s.Lookup(ctxb, r.byClientID(e))
+		if err != nil || got.Version != e.Version || e.Latest || r.byClientID(e).Version.Generation == 0 {
+			t.Errorf("got %+v, %v for %+v", got, err, e)
+		}
+	}
+
+	// A late replica can become the current version, and others of its millisecond stay behind it.
+	r.removeVersion(newest)
+	r.create(r.replica("a", 1, -time.Minute))
+	r.has("b", "a", "")
+
+	// A repeat brings a deleted copy back, but not in front of a newer version.
+	r.write("newer", 0)
+	r.removeVersion(b)
+	r.create(r.replica("b", 2, -time.Minute))
+	r.has("newer", "b", "a", "")
+}
+
+// TestReplicasWithSuspendedVersioning repeats a replica that a client has overwritten for good.
+func TestReplicasWithSuspendedVersioning(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSite(t)
+	r.bucket.Versioning = cluster.VersioningSuspended
+	r.create(r.replica("old", 1, 0))
+	r.write("new", 0)
+	r.has("new")
+	r.create(r.replica("old", 1, 0))
+	r.has("new", "old")
+}
+
+// TestReplicasAndWrongClocks has a source whose clock is ahead, and one whose clock is far off.
+func TestReplicasAndWrongClocks(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSite(t)
+	first := r.create(r.replica("ahead", 1, 10*time.Minute))
+	r.write("", 0)
+	r.write("mine", 0)
+	r.removeVersion(first)
+	r.create(r.replica("ahead", 1, 10*time.Minute))
+	r.has("mine", "", "ahead")
+
+	r.write("future", 1000*day)
+	r.create(r.replica("next", 2, 0))
+	r.has("next", "future", "mine", "", "ahead")
+}
+
+// TestReplicasOfOldGateways has an old version that a gateway before 0.6.0 has put in front. Its
+// sender then repeats the newest version, which must become current again.
+func TestReplicasOfOldGateways(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSite(t)
+	r.create(r.replica("new", 2, 0))
+	old := r.replica("old", 1, -time.Second)
+	old.Attrs = cluster.SetAttribute(old.Attrs, cluster.AttrOrder, nil)
+	r.create(old)
+	r.create(r.replica("new", 2, 0))
+	r.create(r.replica("old", 1, -time.Second))
+	r.has("new", "old", "new")
+}
+
+// TestReplicaBehindExpiry sends a replica that was written before a rule expired its predecessor.
+func TestReplicaBehindExpiry(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSite(t)
+	r.setRules(t, rule("", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}))
+	old := r.replica("old", 1, 0)
+	r.create(old)
+	r.clock.Advance(3 * day)
+	r.pass(t)
+	r.create(old)
+	r.has("", "old")
+	r.create(r.replica("new", 2, -time.Minute))
+	r.has("new", "", "old")
+}
+
+// TestLateReplicaDoesNotExpireEarly stores a replica behind a version that is much older.
+func TestLateReplicaDoesNotExpireEarly(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSite(t)
+	r.setRules(t, rule("", lifecycle.Rule{NoncurrentExpiration: &lifecycle.NoncurrentExpiration{Days: ptr(10)}}))
+	r.write("first", -100*day)
+	r.write("new", 0)
+	r.create(r.replica("late", 1, -50*day))
+	r.clock.Advance(9 * day)
+	r.pass(t)
+	r.has("new", "first", "late")
+	r.clock.Advance(3 * day)
+	r.pass(t)
+	r.has("new")
+}
+
+// TestOutdatedUpdates sends changes from another store that are older than the one made here.
+func TestOutdatedUpdates(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSite(t)
+	r.create(r.replica("a", 1, 0))
+	now := r.clock.Now()
+	retention := func(compliance bool, days time.Duration) string {
+		return string(cluster.Retention{Compliance: compliance, Until: now.Add(days * day)}.Encode())
+	}
+	const local = 0
+	on, off := string(cluster.EncodeLegalHold(true)), string(cluster.EncodeLegalHold(false))
+	for i, step := range []struct {
+		id      uint16
+		value   string
+		delay   time.Duration // of the stamp
+		applies bool
+	}{
+		{cluster.AttrTags, "mine", local, true},
+		{cluster.AttrTags, "earlier", -time.Second, false},
+		{cluster.AttrACL, "another attribute", -time.Second, true},
+		{cluster.AttrTags, "ahead", time.Minute, true},
+		{cluster.AttrTags, "mine again", local, true},
+		{cluster.AttrTags, "ahead", time.Minute, false},
+		{cluster.AttrTags, "far off", 100 * day, true},
+		{cluster.AttrTags, "after that", time.Second, true},
+		{cluster.AttrLegalHold, on, local, true},
+		{cluster.AttrLegalHold, off, -time.Second, false},
+		{cluster.AttrRetention, retention(false, 5), local, true},
+		{cluster.AttrRetention, retention(false, 9), -time.Second, false},
+		{cluster.AttrRetention, retention(true, 5), local, true},
+		{cluster.AttrRetention, retention(true, 2), -time.Second, false},
+		{cluster.AttrRetention, retention(true, 9), -time.Second, true},
+	} {
+		set := []cluster.Attribute{{ID: step.id, Value: []byte(step.value)}}
+		if step.delay != local {
+			set = append(set, replicaorder.Stamp{Time: now.Add(step.delay)}.Attribute(step.id))
+		}
+		at := cluster.LookupRequest{Bucket: r.bucket.ID, Key: "k", Bypass: true}
+		_, err := r.s.UpdateEntry(ctxb, cluster.UpdateEntryRequest{LookupRequest: at, Set: set})
+		r.must(err)
+		e, err := r.s.Lookup(ctxb, at)
+		r.must(err)
+		if got := string(cluster.GetAttribute(e.Attrs, step.id)); (got == step.value) != step.applies {
+			t.Errorf("after step %d with %q, the version has %q", i, step.value, got)
+		}
+	}
+}
+
+// TestReplicasConverge lets three buckets with different clocks write one key, and delivers their
+// versions to the others in any order, and often more than once.
+func TestReplicasConverge(t *testing.T) {
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(testseed.New(t), 0))
+	for range 20 {
+		replicateAtRandom(t, rng)
+	}
+}
+
+func replicateAtRandom(t *testing.T, rng *rand.Rand) {
+	type message struct {
+		to      replicaSite
+		replica cluster.Entry
+	}
+	var sites []replicaSite
+	for i := range 3 {
+		r := newReplicaSite(t)
+		r.bucket.ID += cluster.BucketID(i)
+		sites = append(sites, r)
+	}
+	var sent []message
+	const writes = 20
+	for n := 0; n < writes; {
+		if len(sent) > 0 && rng.IntN(3) > 0 {
+			m := sent[rng.IntN(len(sent))]
+			m.to.create(m.replica)
+			continue
+		}
+		n++
+		from, name := sites[rng.IntN(len(sites))], fmt.Sprint(n)
+		if rng.IntN(4) == 0 {
+			name = ""
+		}
+		skew := time.Duration(rng.IntN(8)) * time.Millisecond // so that many times are equal
+		e := from.write(name, skew, cluster.Note{Queue: cluster.QueueReplication, Bucket: "box"})
+		for _, to := range sites {
+			if to != from {
+				sent = append(sent, message{to, replicaAt(name, e.Modified, replicaorder.PositionOf(from.bucket.ID, &e))})
+			}
+		}
+	}
+	for _, i := range rng.Perm(len(sent)) {
+		sent[i].to.create(sent[i].replica)
+	}
+	current := func(r replicaSite) replicaorder.Position { return replicaorder.PositionOf(r.bucket.ID, &r.list(t)[0]) }
+	for _, r := range sites {
+		if len(r.names()) != writes || current(r) != current(sites[0]) {
+			t.Fatalf("one bucket has %q with the current version %v, and another %q with %v", r.names(), current(r),
+				sites[0].names(), current(sites[0]))
+		}
+	}
+}
