@@ -16,6 +16,7 @@ import (
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/cluster/replicaorder"
 	"ostor/internal/testkit/goldentest"
 )
 
@@ -49,6 +50,10 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 			_, err := kind.Get(&cluster.Bucket{Attrs: cluster.SetAttribute(nil, b.Attrs[0].ID, v)}, "a")
 			return err
 		}}
+	}
+	stamp := func(of uint16) storedAttribute {
+		a := goldentest.Full[replicaorder.Stamp]().Attribute(of)
+		return storedAttribute{a.ID, a.Value, nil}
 	}
 	grants := acl.ACL{{Grantee: acl.Grantee{Kind: acl.User, User: 7}, Permission: acl.Read}}
 	encryption := bucketconf.Encryption{Method: sse.KMS, BucketKey: true, Blocked: true, KeyID: "key"}
@@ -95,9 +100,14 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 			}},
 		"replication": {cluster.AttrReplication, must(goldentest.Full[replication.Configuration]().Encode()),
 			errorOf(replication.Decode)},
-		"replica":  {cluster.AttrReplica, replication.ReplicaOf("bucket/version"), nil},
-		"imported": {cluster.AttrImported, goldentest.Full[cluster.Imported]().Attribute().Value, nil},
-		"begun":    {cluster.AttrBegun, moved.Attrs[0].Value, nil},
+		"replica":          {cluster.AttrReplica, replication.ReplicaOf("bucket/version"), nil},
+		"imported":         {cluster.AttrImported, goldentest.Full[cluster.Imported]().Attribute().Value, nil},
+		"begun":            {cluster.AttrBegun, moved.Attrs[0].Value, nil},
+		"order":            {cluster.AttrOrder, goldentest.Full[replicaorder.Record]().Encode(), nil},
+		"stamp-acl":        stamp(cluster.AttrACL),
+		"stamp-tags":       stamp(cluster.AttrTags),
+		"stamp-retention":  stamp(cluster.AttrRetention),
+		"stamp-legal-hold": stamp(cluster.AttrLegalHold),
 		"addressees": {cluster.AttrAddressees,
 			bucketconf.EncodeAddressees([]bucketconf.Addressee{{Grantee: 7, NamedBy: 9}}),
 			errorOf(bucketconf.DecodeAddressees)},

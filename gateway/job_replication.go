@@ -138,10 +138,6 @@ func (c *call) replicateMarker(key string) []cluster.Note {
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name}}
 }
 
-// updates are the subresources whose changes are replicated.
-var updates = map[uint16]string{cluster.AttrTags: "tagging", cluster.AttrRetention: "retention",
-	cluster.AttrLegalHold: "legal-hold", cluster.AttrACL: "acl"}
-
 // replicateUpdate returns the note for a changed attribute of a version, nil if it has no copies.
 func (c *call) replicateUpdate(id uint16) []cluster.Note {
 	if c.isReplica() {
@@ -151,7 +147,7 @@ func (c *call) replicateUpdate(id uint16) []cluster.Note {
 	if conf == nil || !conf.Covers(c.key) {
 		return nil
 	}
-	n := replication.Note{Update: updates[id]}
+	n := replication.Note{Update: replication.Subresource(id)}
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: n.Encode()}}
 }
 

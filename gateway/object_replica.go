@@ -1,12 +1,18 @@
 package gateway
 
 import (
+	"context"
+	"strconv"
+	"strings"
 	"time"
 
 	"ostor/gateway/access"
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
+	"ostor/gateway/sse"
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/replicaorder"
+	"ostor/internal/fault"
 )
 
 // This file has the receiving side of replication: requests with s3.ReplicaHeader.
@@ -14,18 +20,88 @@ import (
 // fromReplica is the [origin] of a replica.
 type fromReplica struct {
 	fromClient
-	time time.Time // when the original was written
+	time     time.Time // when the original was written
+	position replicaorder.Position
+	stamp    replicaorder.Stamp // of new tags, locks or grants; zero if the sender has given none
 }
 
 func (r fromReplica) written() time.Time { return r.time }
 
-// mark notes that the version is a replica. Replicas are not replicated again.
-func (fromReplica) mark(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
-	return cluster.SetAttribute(e.Attrs, cluster.AttrReplica, replication.ReplicaOf(c.header(s3.ReplicaOfHeader))), nil
+// mark notes that the version is a replica. Replicas are not replicated again. The name server
+// finds the place of the replica by these attributes, and recognises a repeat by them.
+func (r fromReplica) mark(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
+	record := replicaorder.Record{Position: r.position, Writer: c.who.self(), RandomETag: c.getsRandomETag(&e)}
+	attrs := cluster.SetAttribute(e.Attrs, cluster.AttrReplica, replication.ReplicaOf(c.header(s3.ReplicaOfHeader)))
+	return cluster.SetAttribute(attrs, cluster.AttrOrder, record.Encode()), nil
 }
 
-// maxClockSkew is the limit that signatures have too.
-const maxClockSkew = 15 * time.Minute
+// getsRandomETag reports whether a new version has another ETag than the MD5 of its content.
+func (c *call) getsRandomETag(e *cluster.Entry) bool {
+	if c.randomETags() {
+		return true
+	}
+	envelope := attr(e.Attrs, cluster.AttrSSE)
+	if envelope == nil {
+		return false
+	}
+	how, err := sse.DecodeEnvelope(envelope)
+	return err == nil && how.Method != sse.Managed
+}
+
+// replicaHeader tells the sender of a replica whether e has become the current version.
+func (c *call) replicaHeader(e *cluster.Entry) {
+	if _, ok := c.origin.(fromReplica); ok {
+		c.set(s3.ReplicaCurrentHeader, strconv.FormatBool(e.Latest))
+	}
+}
+
+// withStamp returns the attributes that a request sets. A change from another store also gets the
+// stamp of the first attribute.
+func (c *call) withStamp(set ...cluster.Attribute) []cluster.Attribute {
+	r, ok := c.origin.(fromReplica)
+	if !ok || r.stamp.Time.IsZero() {
+		return set
+	}
+	return append(set, r.stamp.Attribute(set[0].ID))
+}
+
+// deleteOrReplicate is deleteEntry for the request of DeleteObject. If that request is the replica
+// of a delete marker, the marker is ordered like any other replica.
+func (c *call) deleteOrReplicate(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
+	from, ok := c.origin.(fromReplica)
+	if !ok || !addsPlainMarker(&r) {
+		return c.g.deleteEntry(ctx, r)
+	}
+	ns, err := c.names()
+	if err != nil {
+		return cluster.Deleted{}, err
+	}
+	marker := cluster.Entry{Key: r.Key, DeleteMarker: true, Modified: r.Modified, Owner: r.Owner}
+	marker.Attrs, _ = from.mark(c, marker)
+	e, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: r.Bucket, Versioning: r.Versioning, Entry: marker,
+		Notes: r.Notes})
+	if fault.KindOf(err) == fault.Invalid { // the name server runs a release before 0.6.0
+		return c.g.deleteEntry(ctx, r)
+	}
+	if err != nil {
+		return cluster.Deleted{}, nameLock(err)
+	}
+	c.g.report(r.Notes, r.Bucket, r.Key)
+	c.replicaHeader(&e)
+	d := cluster.Deleted{DeleteMarker: true, Null: e.Null, Version: e.Version}
+	if alias, err := cluster.ParseVersionID(e.ClientID()); err == nil { // a late marker has an internal id too
+		d.Version = alias
+	}
+	return d, nil
+}
+
+// addsPlainMarker reports whether a deletion adds a delete marker without any condition.
+func addsPlainMarker(r *cluster.DeleteEntryRequest) bool {
+	if !r.Version.IsZero() || r.Null {
+		return false
+	}
+	return r.Versioning != cluster.Unversioned && r.Condition == cluster.Condition{}
+}
 
 var (
 	replicateObject = only("s3:ReplicateObject")
@@ -51,11 +127,45 @@ func (c *call) authorizeReplica(t *target) error {
 			return err
 		}
 	}
-	written, err := c.timeOfOriginal(s3.ReplicaHeader, c.g.clock().Add(maxClockSkew))
-	if err == nil {
-		c.origin = fromReplica{time: written}
+	from, err := c.readReplica()
+	if err != nil {
+		return err
 	}
-	return err
+	c.origin = from
+	return nil
+}
+
+// readReplica reads the times in the headers of a replica. None of them can lie further in the
+// future than the clock of a sender can.
+func (c *call) readReplica() (r fromReplica, err error) {
+	latest := c.g.clock().Add(replicaorder.MaxClockSkew)
+	r.time, err = c.timeOfOriginal(s3.ReplicaHeader, latest)
+	if err != nil {
+		return r, err
+	}
+	r.position = replicaorder.Guess(r.time, c.header(s3.ReplicaOfHeader))
+	if v := c.header(s3.ReplicaPositionHeader); v != "" {
+		r.position, err = replicaorder.ParsePosition(v)
+		if err != nil {
+			return r, badArgument(strings.ToLower(s3.ReplicaPositionHeader), v,
+				"The header must have the position of the original.")
+		}
+	}
+	if v := c.header(s3.ReplicaStampHeader); v != "" {
+		r.stamp, err = replicaorder.ParseStamp(v)
+		if err != nil {
+			return r, badArgument(strings.ToLower(s3.ReplicaStampHeader), v,
+				"The header must have the stamp of the change.")
+		}
+	}
+	// The sender may have taken these times over from a third store. A refusal would lose the copy.
+	if r.position.Time.After(latest) {
+		r.position.Time = latest
+	}
+	if r.stamp.Time.After(latest) {
+		r.stamp.Time = latest
+	}
+	return r, nil
 }
 
 // replicationFor returns the action that stands for a in the request of a replica. The policy of a

@@ -107,8 +107,8 @@ func (g *Gateway) putObjectACL(c *call) error {
 	notes := append(c.note(changes.ACLPut, c.key), c.replicateUpdate(cluster.AttrACL)...)
 	updated, err := ns.UpdateEntry(ctx, cluster.UpdateEntryRequest{
 		LookupRequest: cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key, Version: e.Version},
-		Set: []cluster.Attribute{{ID: cluster.AttrACL, Value: encodeACL(grants, owner)},
-			{ID: cluster.AttrAddressees, Value: c.addressees(grants, e.Attrs)}},
+		Set: c.withStamp(cluster.Attribute{ID: cluster.AttrACL, Value: encodeACL(grants, owner)},
+			cluster.Attribute{ID: cluster.AttrAddressees, Value: c.addressees(grants, e.Attrs)}),
 		Notes: notes,
 	})
 	if err != nil {

@@ -43,7 +43,7 @@ func (g *Gateway) deleteObject(c *call) error {
 	r.Notes = c.noteVersion(deletionEvent(&r), &r.LookupRequest)
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
-	d, err := g.deleteEntry(ctx, r)
+	d, err := c.deleteOrReplicate(ctx, r)
 	if r.Condition.IfMatch == "*" && errors.Is(err, s3.ErrNoSuchKey) && c.isDeleteMarker(r.LookupRequest) {
 		return s3.ErrPreconditionFailed // S3 User Guide, "How to perform conditional deletes"
 	}

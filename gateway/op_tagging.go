@@ -92,7 +92,7 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 	}
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
-	update := cluster.UpdateEntryRequest{LookupRequest: r, Set: []cluster.Attribute{set}}
+	update := cluster.UpdateEntryRequest{LookupRequest: r, Set: c.withStamp(set)}
 	if cond := c.conditionsOfWrite(); !cond.IsZero() { // change the version for which they hold
 		e, err := c.lookupVersion()
 		if err != nil {

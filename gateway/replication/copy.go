@@ -18,6 +18,7 @@ import (
 	"ostor/gateway/acl"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/replicaorder"
 	"ostor/internal/s3client"
 	"ostor/internal/text/encodedword"
 )
@@ -29,23 +30,19 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	if err != nil {
 		return "", err
 	}
-	written := c.entry.Modified
-	if now := d.r.o.Clock().UTC(); written.After(now.Add(maxClockSkew / 2)) { // only an import may be of the future
-		written = now
-	}
 	known := c.Version.String()
 	if c.Version.Generation == 0 { // requests do not find an imported version by its own id
 		known = cmp.Or(c.entry.ClientID(), s3.NullVersion)
 	}
-	h := http.Header{s3.ReplicaHeader: {written.Format(time.RFC3339Nano)},
-		s3.ReplicaOfHeader: {d.bucket.Name + "/" + known}}
-	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + escape(known), mark: h,
-		locks: cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil}
+	h := d.replicaHeaders(c, known)
+	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + escape(known), mark: h, attrs: c.entry.Attrs,
+		locks: cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil, keepsACL: d.conf.keepsACL(rule)}
 	if err := v.checkKey(ctx); err != nil {
 		return "", err
 	}
 	if c.entry.DeleteMarker {
-		_, err := to.send(ctx, http.MethodDelete, c.Key, "", h, nil, nil)
+		reply, err := to.send(ctx, http.MethodDelete, c.Key, "", h, nil, nil)
+		c.arrival = arrivalOf(reply)
 		return "", err
 	}
 	if v.from, err = d.r.source(ctx, d.bucket, d.bucket.Name); err != nil {
@@ -53,7 +50,7 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	}
 	if rule.To.Translation != nil {
 		v.grants = http.Header{s3.ReplicaOwnerHeader: {rule.To.Translation.Owner}}
-	} else if d.conf.keepsACL(rule) {
+	} else if v.keepsACL {
 		if v.grants, err = grantHeaders(cluster.GetAttribute(c.entry.Attrs, cluster.AttrACL)); err != nil {
 			return "", unreadable{err}
 		}
@@ -63,11 +60,13 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	case c.Update != "":
 		err = v.update(ctx, c.Update, id)
 	case c.Retry && id != "":
-		err = v.refresh(ctx, c, d.conf.keepsACL(rule), id)
+		err = v.refresh(ctx, c, id)
 	case c.Made[at] != "":
 		id, err = c.Made[at], v.finishUpload(ctx, rule, c.Made[at])
 	default:
-		if id, err = v.create(ctx, rule, c); id != "" && err != nil {
+		id, err = v.create(ctx, rule, c)
+		c.arrival = v.arrival
+		if id != "" && err != nil {
 			if c.Made == nil {
 				c.Made = Copies{}
 			}
@@ -95,6 +94,11 @@ func (v *version) create(ctx context.Context, rule *Rule, c *change) (id string,
 	if err != nil {
 		return id, err
 	}
+	if c.Retry && v.arrival != arrivedUnordered {
+		if err := v.sendChanges(ctx, id); err != nil {
+			return "", err // the next attempt begins anew, and the destination recognises its copy
+		}
+	}
 	return id, v.checkContent(ctx, id, c.Size)
 }
 
@@ -114,10 +118,13 @@ type version struct {
 	r        *Replicator
 	from, to *bucket
 	key      string
+	attrs    []cluster.Attribute
+	arrival  arrival     // of a new copy
 	query    string      // of requests for this version
 	mark     http.Header // of requests that change its copy
 	grants   http.Header // say who may access a new copy
 	locks    bool        // its bucket has object lock
+	keepsACL bool        // its copy has the same ACL
 	endsSoon bool        // its retention was sent, but may have passed by the clock of the destination
 }
 
@@ -164,6 +171,7 @@ func (v *version) copyWhole(ctx context.Context, rule *Rule, sum []byte) (id str
 		}
 	}
 	h, err = v.to.send(ctx, http.MethodPut, v.key, "", h, body, nil)
+	v.arrival = arrivalOf(h)
 	return headerOf(h, "X-Amz-Version-Id"), err
 }
 
@@ -257,9 +265,6 @@ func isAmazon(host string) bool {
 	return strings.HasSuffix(host, ".amazonaws.com") || strings.HasSuffix(host, ".amazonaws.com.cn")
 }
 
-// maxClockSkew is how far the clock of a server that accepts a signature can be ahead.
-const maxClockSkew = 15 * time.Minute
-
 // retains reports whether a retention is still in force. S3 refuses one that has passed. So retains
 // puts that one in a header that only ostor reads.
 func (v *version) retains(h http.Header, mode, until string) bool {
@@ -272,7 +277,7 @@ func (v *version) retains(h http.Header, mode, until string) bool {
 		h.Set(s3.ReplicaRetainedHeader, mode+" "+until)
 		return false
 	}
-	v.endsSoon = err == nil && left < maxClockSkew
+	v.endsSoon = err == nil && left < replicaorder.MaxClockSkew
 	return true
 }
 
@@ -301,7 +306,7 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 	if err != nil {
 		return unreadable{err}
 	}
-	h, passed := v.mark.Clone(), false
+	h, passed := v.updateHeaders(what), false
 	if what == "retention" {
 		var doc struct{ Mode, RetainUntilDate string }
 		if err := xml.Unmarshal(text, &doc); err != nil {
@@ -361,6 +366,9 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 		v.abortUpload(ctx, u.query)
 		return "", err
 	}
+	if v.arrival != arrivedUnordered { // ostor ignores nothing, and its copy may have newer tags
+		return id, nil
+	}
 	return id, v.addIgnored(ctx, h, id)
 }
 
@@ -405,6 +413,7 @@ func (v *version) fillUpload(ctx context.Context, query string, size int64) (id 
 	if err != nil {
 		return "", err
 	}
+	v.arrival = arrivalOf(h)
 	return headerOf(h, "X-Amz-Version-Id"), nil
 }
 

@@ -9,8 +9,8 @@
 // # Guarantees
 //
 //   - Every change reaches its destinations at least once. After a crash, the last one can come
-//     twice, and then the destination has two equal versions. A server of this cluster that moves
-//     doubles nothing.
+//     twice. ostor recognises the repeat (order.go), and another server gets two equal versions. A
+//     server of this cluster that moves doubles nothing.
 //   - The changes of a key reach a destination in their order. When a destination does not answer,
 //     the others get the changes nevertheless.
 //   - A copy that fails holds up only the later changes of its key. Trouble that passes never makes

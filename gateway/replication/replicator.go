@@ -143,11 +143,12 @@ func (n *Note) Shorten(c *Configuration) {
 type change struct {
 	*cluster.Change
 	Note
-	entry  cluster.Entry
-	copies Copies // of the version
-	gone   bool   // the version does not exist any more, or the change repeats an earlier one
-	sent   bool   // all destinations have the change, or cannot get it
-	ended  bool   // its status is stored, and its events are made
+	entry   cluster.Entry
+	copies  Copies  // of the version
+	arrival arrival // of the copy that the last attempt has made
+	gone    bool    // the version does not exist any more, or the change repeats an earlier one
+	sent    bool    // all destinations have the change, or cannot get it
+	ended   bool    // its status is stored, and its events are made
 }
 
 // delivery has what the changes of one key share.
@@ -306,6 +307,7 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	to := rule.To.BucketName()
 	at := d.conf.place(to)
+	c.arrival = arrivedUnordered
 	id, err := d.copy(ctx, rule, c)
 	if isUnreadable(err) {
 		if _, missing := d.r.o.Entry(ctx, c.Change); fault.KindOf(missing) == fault.NotFound {
@@ -331,8 +333,12 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	id = cmp.Or(id, c.Made[at])
 	delete(c.Made, at)
 	c.Done[at] = cmp.Or(id, c.copies[at])
+	if c.arrival == arrivedBehind { // it hides nothing
+		return true
+	}
 	if arrived := err == nil || id != ""; arrived && c.Update == "" && (!c.Retry || c.copies[at] == "") {
-		if d.sent[at] = c.Version; c.Retry && !c.entry.Latest {
+		d.sent[at] = c.Version
+		if c.Retry && !c.entry.Latest {
 			c.Hides = append(c.Hides, at)
 		}
 	}

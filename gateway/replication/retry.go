@@ -9,8 +9,8 @@ import (
 
 // This file has what is special about copies that are tried again (Note.Retry).
 //
-// A destination orders versions by their arrival, so a late copy of a noncurrent version becomes
-// the current one there. Therefore the newest version that the destination had is sent once more.
+// Other servers order versions by their arrival, so a late copy of a noncurrent version becomes the
+// current one there. Therefore the newest version that the destination had is sent once more.
 
 // Again returns the value of cluster.AttrReplica for a version that is tried again: PENDING, with
 // the copies that it has.
@@ -35,7 +35,7 @@ func Lacking(value []byte) (places []string) {
 // refresh sends the tags, locks and ACL of a version to a copy that exists. One of them may be the
 // reason why the version is FAILED. If there is another reason, it does not send what the version
 // does not have: the key of the destination may lack the rights for that.
-func (v *version) refresh(ctx context.Context, c *change, keepsACL bool, copied string) error {
+func (v *version) refresh(ctx context.Context, c *change, copied string) error {
 	has := func(id uint16) bool { return cluster.GetAttribute(c.entry.Attrs, id) != nil }
 	onlyReason := len(Lacking(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))) == 0
 	for _, u := range []struct {
@@ -45,7 +45,7 @@ func (v *version) refresh(ctx context.Context, c *change, keepsACL bool, copied 
 		{"tagging", has(cluster.AttrTags) || onlyReason},
 		{"legal-hold", has(cluster.AttrLegalHold)},
 		{"retention", has(cluster.AttrRetention) || onlyReason && v.locks},
-		{"acl", keepsACL && (has(cluster.AttrACL) || onlyReason)},
+		{"acl", v.keepsACL && (has(cluster.AttrACL) || onlyReason)},
 	} {
 		if !u.needed {
 			continue

@@ -166,6 +166,15 @@ const (
 	// ReplicaRetainedHeader has a retention of the original that has passed: MODE DATE. The headers
 	// of S3 take only future dates. It counts if the caller has s3:PutObjectRetention.
 	ReplicaRetainedHeader = "X-Ostor-Replica-Retained"
+	// ReplicaPositionHeader has the position of the original among the versions of its key. It
+	// decides whether the replica becomes the current version.
+	ReplicaPositionHeader = "X-Ostor-Replica-Position"
+	// ReplicaStampHeader says when the tags, the lock or the ACL in a request were set. The request
+	// changes nothing if the version has a later change of them.
+	ReplicaStampHeader = "X-Ostor-Replica-Stamp"
+	// ReplicaCurrentHeader is in the reply to a new replica. It is "true" if the replica is the
+	// current version, and otherwise "false".
+	ReplicaCurrentHeader = "X-Ostor-Replica-Current"
 )
 
 // Shown returns a name as text that browsers show completely: with visible symbols for control

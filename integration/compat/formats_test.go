@@ -120,6 +120,7 @@ var storedFormats = map[string]storedFormat{
 	"replication, replica": {"gateway/replication:format", "gateway/replica*"},
 	"imported":             {"internal/cluster:formatImported", "gateway/imported"},
 	"begun":                {"internal/cluster:formatBegun", "gateway/begun"},
+	"position, stamp":      {"internal/cluster/replicaorder:formatOrder", "gateway/order"},
 	"addressees":           {"gateway:formatAddressees", "gateway/addressees"},
 	"envelope, encrypted content": {
 		"gateway/sse:envelopeVersion gateway/sse:movedVersion", "gateway/sse/*.envelope"},

@@ -129,7 +129,7 @@ func TestRetryFailedCopies(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	s.wait("/box/k?versionId="+old, "COMPLETED")
-	if got := s.versions("copies", "k"); !slices.Equal(got, []string{etagOf("new"), etagOf("old"), etagOf("new")}) {
+	if got := s.versions("copies", "k"); !slices.Equal(got, []string{etagOf("new"), etagOf("old")}) {
 		t.Errorf("the destination has %q", got)
 	}
 	s.wait("/box/locked", "COMPLETED")

@@ -37,8 +37,10 @@ type replicatingSite struct {
 	*site
 	now  atomic.Pointer[gateway.Gateway]
 	away atomic.Bool
+	mute atomic.Bool // its replies to replicas are lost
 
-	events changes.Handler // nil: the gateway's handler
+	events changes.Handler  // nil: the gateway's handler
+	clock  func() time.Time // of the next gateway; nil: the real one
 }
 
 func newReplicatingSite(t *testing.T) *replicatingSite {
@@ -47,6 +49,9 @@ func newReplicatingSite(t *testing.T) *replicatingSite {
 	s.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.away.Load() {
 			panic(http.ErrAbortHandler)
+		}
+		if s.mute.Load() && isCommit(r) {
+			serveUnheard(s.now.Load(), r)
 		}
 		s.now.Load().ServeHTTP(w, r)
 	}))
@@ -60,7 +65,7 @@ func newReplicatingSite(t *testing.T) *replicatingSite {
 // restart replaces the gateway by one that remembers nothing.
 func (s *replicatingSite) restart() {
 	gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts, KMS: s.kms,
-		LocalTargets: func() bool { return true }, Events: s.events,
+		LocalTargets: func() bool { return true }, Events: s.events, Clock: s.clock,
 		Manage: &admin.Options{Volume: s.topology.Volume().ID, Accounts: s.accounts, Settings: settings{s.fs}},
 		Logger: slog.New(slog.NewTextHandler(testLog{}, nil))})
 	s.must(err)

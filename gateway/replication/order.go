@@ -1,0 +1,111 @@
+package replication
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/replicaorder"
+)
+
+// This file has what a destination that runs ostor needs to order copies and their changes, and to
+// recognise a repeat (package replicaorder). Other servers ignore these headers.
+
+// replicaHeaders returns the headers of all requests that make or change the copy of a version.
+// known is the id by which clients know the version.
+func (d *delivery) replicaHeaders(c *change, known string) http.Header {
+	now := d.r.o.Clock()
+	// An imported version can have a time in the future, which the destination would refuse. The
+	// time of the change takes its place, because that is the same in each attempt.
+	substitute := now
+	if !c.Time.IsZero() && c.Time.Before(now) {
+		substitute = c.Time
+	}
+	written := c.entry.Modified
+	if written.After(now.Add(replicaorder.MaxClockSkew / 2)) {
+		written = substitute.UTC()
+	}
+	position := replicaorder.PositionOf(d.bucket.ID, &c.entry)
+	if !replicaorder.IsPlausible(position.Time, now) {
+		position.Time = substitute
+	}
+	return http.Header{
+		s3.ReplicaHeader:         {written.Format(time.RFC3339Nano)},
+		s3.ReplicaOfHeader:       {d.bucket.Name + "/" + known},
+		s3.ReplicaPositionHeader: {position.String()},
+	}
+}
+
+// arrival is what a destination has said about a new copy.
+type arrival uint8
+
+const (
+	arrivedUnordered arrival = iota // it has said nothing, so it orders versions by their arrival
+	arrivedInFront                  // the copy is the current version
+	arrivedBehind                   // the destination has a newer version
+)
+
+// arrivalOf reads the headers of the reply to a new copy.
+func arrivalOf(reply http.Header) arrival {
+	switch headerOf(reply, s3.ReplicaCurrentHeader) {
+	case "true":
+		return arrivedInFront
+	case "false":
+		return arrivedBehind
+	}
+	return arrivedUnordered
+}
+
+// replicated has the attributes whose changes are replicated, with their subresources.
+var replicated = []struct {
+	id          uint16
+	subresource string
+}{
+	{cluster.AttrTags, "tagging"},
+	{cluster.AttrLegalHold, "legal-hold"},
+	{cluster.AttrRetention, "retention"},
+	{cluster.AttrACL, "acl"},
+}
+
+// Subresource returns the value of Note.Update for a change of an attribute.
+func Subresource(id uint16) string {
+	for _, r := range replicated {
+		if r.id == id {
+			return r.subresource
+		}
+	}
+	return ""
+}
+
+// updateHeaders returns the headers of a request that changes a subresource of the copy.
+//
+// The stamp was read before the value that is sent with it, so the value can be newer. That does no
+// harm: the newer change has a later stamp, and reaches the destination too.
+func (v *version) updateHeaders(subresource string) http.Header {
+	h := v.mark.Clone()
+	for _, r := range replicated {
+		if stamp, ok := replicaorder.StampOf(v.attrs, r.id); ok && r.subresource == subresource {
+			h.Set(s3.ReplicaStampHeader, stamp.String())
+		}
+	}
+	return h
+}
+
+// sendChanges sends all that has changed since the version was written. A retry needs that, because
+// the destination may have answered with a copy from an earlier attempt whose reply was lost.
+func (v *version) sendChanges(ctx context.Context, copied string) error {
+	for _, r := range replicated {
+		if r.id == cluster.AttrACL && !v.keepsACL {
+			continue
+		}
+		if _, changed := replicaorder.StampOf(v.attrs, r.id); !changed {
+			continue
+		}
+		if err := v.update(ctx, r.subresource, copied); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,339 @@
+//go:build linux
+
+package kill
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/gateway/s3"
+	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testseed"
+)
+
+// TestTwoStoresAgree has two stores that replicate a bucket to each other, while clients on both
+// sides write, delete and tag the same keys. In each round, a sender is killed when the other store
+// has executed one of its requests, before it has the reply. The receiver is often killed too.
+//
+// In the end both stores must have each version once, with the same tags, and the same current
+// version. No write may have lost to one that had ended before it began.
+func TestTwoStoresAgree(t *testing.T) {
+	longtest.Only(t, "waits a minute until the gateways find the changes that were left behind")
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(testseed.New(t), 0))
+	sides := []*side{newSide(t), newSide(t)}
+	sides[0].replicateTo(sides[1])
+	sides[1].replicateTo(sides[0])
+
+	const rounds = 12
+	h := &history{}
+	first := 0
+	for round := range rounds {
+		sender, receiver := sides[first], sides[1-first]
+		killed := receiver.killAfter(5+rng.IntN(30), sender.process)
+		var clients sync.WaitGroup
+		var stop atomic.Bool
+		for _, s := range sides {
+			rng := rand.New(rand.NewPCG(rng.Uint64(), 0))
+			clients.Go(func() {
+				for n := 0; n < 300 && !stop.Load(); n++ {
+					// A restarted store holds the changes of its old keys back for a while.
+					s.act(h, rng, fmt.Sprintf("k%d-%d", round, rng.IntN(4)))
+				}
+			})
+		}
+		harness.Within(time.Minute).Every(time.Millisecond).Until(t, "replicas", killed.Load)
+		time.Sleep(time.Duration(rng.IntN(30)) * time.Millisecond) // the receiver's client goes on alone
+		both := rng.IntN(2) == 0
+		if both {
+			receiver.process.Kill()
+		}
+		stop.Store(true)
+		clients.Wait()
+		sender.start()
+		if both { // otherwise the receiver sends nothing for a while, as if its link were down
+			receiver.start()
+			first = 1 - first
+		}
+	}
+
+	harness.Within(10*time.Minute).Every(2*time.Second).For(t, "agreement", func() error {
+		return h.compare(sides[0], sides[1])
+	})
+	for _, s := range sides {
+		s.process.Kill()
+		checkFiles(t, s.dir)
+	}
+	t.Logf("%d writes to %d keys in %d rounds", h.count.Load(), len(h.writes), rounds)
+}
+
+// side is one of two stores. The other one reaches it through a link, whose address stays the same.
+type side struct {
+	t       *testing.T
+	dir     string
+	link    *httptest.Server
+	process *harness.Process
+	served  atomic.Pointer[harness.Served]
+	// executed is called when the store has answered a request that makes or changes a replica.
+	executed atomic.Pointer[func()]
+}
+
+func newSide(t *testing.T) *side {
+	s := &side{t: t, dir: filepath.Join(harness.ShortDir(t), "d")}
+	s.start()
+	s.process.Kill()
+	files, err := fsbackend.NewOS(s.dir)
+	harness.Must(t, err)
+	_, err = discovery.PutSettings(files, discovery.Setting{Key: discovery.SettingLocalTargets, Value: "1"})
+	harness.Must(t, err)
+	s.start()
+	s.link = httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) { // the signature covers the host, so that stays
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(s.served.Load().Endpoint, "http://")
+		},
+		ModifyResponse: func(reply *http.Response) error {
+			q := reply.Request
+			if f := s.executed.Load(); f != nil && q.Header.Get(s3.ReplicaHeader) != "" && !q.URL.Query().Has("uploads") {
+				(*f)()
+			}
+			return nil
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
+	})
+	t.Cleanup(s.link.Close)
+	s.must("PUT", "", "")
+	s.must("PUT", "?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	return s
+}
+
+func (s *side) start() {
+	s.process = harness.Start(s.t, command(s.dir), syscall.SIGKILL)
+	served := s.process.Served(s.t, 10*time.Minute)
+	if first := s.served.Load(); first != nil {
+		served.Keys = first.Keys
+	}
+	s.served.Store(&served)
+}
+
+func (s *side) replicateTo(other *side) {
+	keys := other.served.Load().Keys
+	s.must("PUT", "?replication", "<ReplicationConfiguration><Role>r</Role><Rule><Priority>1</Priority><Filter/>"+
+		"<Status>Enabled</Status><DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>"+
+		"<SourceSelectionCriteria><ReplicaModifications><Status>Enabled</Status></ReplicaModifications>"+
+		"</SourceSelectionCriteria><Destination><Bucket>arn:aws:s3:::box</Bucket></Destination></Rule>"+
+		"</ReplicationConfiguration>", "X-Amz-Geo-Endpoint: "+other.link.URL, "X-Amz-Geo-Access-Key: "+keys.AccessKey,
+		"X-Amz-Geo-Access-Secret: "+keys.SecretKey)
+}
+
+// killAfter kills the other store when this one has executed a number of its requests.
+func (s *side) killAfter(requests int, other *harness.Process) (killed *atomic.Bool) {
+	var seen atomic.Int64
+	killed = new(atomic.Bool)
+	f := func() {
+		if seen.Add(1) == int64(requests) {
+			other.Kill()
+			killed.Store(true)
+		}
+	}
+	s.executed.Store(&f)
+	return killed
+}
+
+// send sends a request for the bucket. A reply with the status of an error is an error.
+func (s *side) send(method, target, body string, header ...string) (harness.Reply, error) {
+	served := s.served.Load()
+	reply, err := harness.Request{Method: method, URL: served.Endpoint + "/box/" + target, Body: body,
+		Header: append(header, harness.ContentMD5(body)), Keys: served.Keys}.Send(s.t.Context(), http.DefaultTransport)
+	if err == nil && reply.Status >= 300 {
+		err = fmt.Errorf("%s %s: %d %s", method, target, reply.Status, reply.Body)
+	}
+	return reply, err
+}
+
+func (s *side) must(method, target, body string, header ...string) {
+	s.t.Helper()
+	_, err := s.send(method, target, body, header...)
+	harness.Must(s.t, err)
+}
+
+// act makes one random change of a key. It may fail, because the store can be killed at any time.
+func (s *side) act(h *history, rng *rand.Rand, key string) {
+	w := write{name: fmt.Sprint(h.count.Add(1)), begun: time.Now()}
+	var err error
+	switch rng.IntN(8) {
+	case 0, 1:
+		_, _ = s.send("PUT", key+"?tagging", // the key may have no object
+			"<Tagging><TagSet><Tag><Key>n</Key><Value>"+w.name+"</Value></Tag></TagSet></Tagging>")
+		return
+	case 2:
+		w.name = deleteMarker
+		_, err = s.send("DELETE", key, "")
+	case 3:
+		err = s.upload(key, w.name)
+	case 4:
+		_, err = s.send("PUT", key, w.name+strings.Repeat(" ", 200_000))
+	default:
+		_, err = s.send("PUT", key, w.name)
+	}
+	if err == nil {
+		w.acknowledged = time.Now()
+	}
+	h.add(key, w)
+	time.Sleep(time.Duration(rng.IntN(5)) * time.Millisecond) // this paces the load
+}
+
+var uploadID = regexp.MustCompile(`<UploadId>(\w+)`)
+
+func (s *side) upload(key, body string) error {
+	begun, err := s.send("POST", key+"?uploads", "")
+	if err != nil {
+		return err
+	}
+	target := key + "?uploadId=" + uploadID.FindStringSubmatch(begun.Body)[1]
+	part, err := s.send("PUT", target+"&partNumber=1", body)
+	if err != nil {
+		return err
+	}
+	_, err = s.send("POST", target, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+
+		part.Header.Get("Etag")+"</ETag></Part></CompleteMultipartUpload>")
+	return err
+}
+
+// deleteMarker is the name of all writes that add a delete marker. Other writes have their name as
+// their content.
+const deleteMarker = "marker"
+
+// storedVersion is all that two stores must agree on.
+type storedVersion struct{ name, modified, tags string }
+
+var listedVersion = regexp.MustCompile(`<(Version|DeleteMarker)>.*?<VersionId>(\w+)<.*?<LastModified>(.*?)<`)
+
+// versions returns the versions of a key, the current one first. It fails if one still waits.
+func (s *side) versions(key string) (all []storedVersion, err error) {
+	list, err := s.send("GET", "?versions&prefix="+url.QueryEscape(key), "")
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range listedVersion.FindAllStringSubmatch(list.Body, -1) {
+		if m[1] == "DeleteMarker" {
+			all = append(all, storedVersion{name: deleteMarker, modified: m[3]})
+			continue
+		}
+		object, err := s.send("GET", key+"?versionId="+m[2], "")
+		if err != nil {
+			return nil, err
+		}
+		if status := object.Header.Get("X-Amz-Replication-Status"); status != "COMPLETED" && status != "REPLICA" {
+			return nil, fmt.Errorf("a version of %s is %s", key, status)
+		}
+		tags, err := s.send("GET", key+"?tagging&versionId="+m[2], "")
+		if err != nil {
+			return nil, err
+		}
+		_, value, _ := strings.Cut(tags.Body, "<Value>")
+		value, _, _ = strings.Cut(value, "<")
+		all = append(all, storedVersion{strings.TrimSpace(object.Body), m[3], value})
+	}
+	return all, nil
+}
+
+// history has the writes of all clients.
+type history struct {
+	count  atomic.Int64
+	mu     sync.Mutex
+	writes map[string][]write // by key
+}
+
+type write struct {
+	name                string
+	begun, acknowledged time.Time // a write without an answer has no second time
+}
+
+func (h *history) add(key string, w write) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.writes == nil {
+		h.writes = map[string][]write{}
+	}
+	h.writes[key] = append(h.writes[key], w)
+}
+
+// compare returns nil if two stores agree with each other, and with the writes.
+func (h *history) compare(a, b *side) error {
+	for _, key := range slices.Sorted(maps.Keys(h.writes)) {
+		here, errHere := a.versions(key)
+		there, errThere := b.versions(key)
+		if err := errors.Join(errHere, errThere); err != nil {
+			return err
+		}
+		if !maps.Equal(counted(here), counted(there)) || len(here) > 0 && here[0] != there[0] {
+			return fmt.Errorf("%s has the versions %v in one store, and %v in the other", key, here, there)
+		}
+		if err := checkWrites(h.writes[key], here); err != nil {
+			return fmt.Errorf("%s has the versions %v: %w", key, here, err)
+		}
+	}
+	return nil
+}
+
+func counted(versions []storedVersion) map[storedVersion]int {
+	counts := map[storedVersion]int{}
+	for _, v := range versions {
+		counts[v]++
+	}
+	return counts
+}
+
+// checkWrites compares the versions of a key with its writes.
+func checkWrites(writes []write, versions []storedVersion) error {
+	stored, acknowledged, sent := map[string]int{}, map[string]int{}, map[string]int{}
+	for _, v := range versions {
+		stored[v.name]++
+	}
+	var last time.Time // when the last acknowledged write began
+	for _, w := range writes {
+		sent[w.name]++
+		if w.acknowledged.IsZero() {
+			continue
+		}
+		acknowledged[w.name]++
+		if w.begun.After(last) {
+			last = w.begun
+		}
+	}
+	for name, n := range sent {
+		if stored[name] < acknowledged[name] || stored[name] > n {
+			return fmt.Errorf("write %s is there %d times", name, stored[name])
+		}
+	}
+	if len(versions) == 0 {
+		return nil
+	}
+	// Writes of one millisecond get positions that are a little ahead of the clock.
+	const drift = 20 * time.Millisecond
+	mayWin := func(w write) bool {
+		return w.name == versions[0].name && (w.acknowledged.IsZero() || w.acknowledged.Add(drift).After(last))
+	}
+	if !slices.ContainsFunc(writes, mayWin) {
+		return errors.New("the current version hides a write that began later")
+	}
+	return nil
+}

@@ -1,0 +1,393 @@
+package s3
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/gateway"
+	"ostor/gateway/changes"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// newTwoWaySites returns two clusters that replicate the bucket box to each other, with the changes
+// of replicas. Their changes wait until the test calls deliver.
+func newTwoWaySites(t *testing.T) (a, b *replicatingSite) {
+	a, b = newReplicatingSite(t), newReplicatingSite(t)
+	for _, s := range []*replicatingSite{a, b} {
+		s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
+	}
+	for s, other := range map[*replicatingSite]*replicatingSite{a: b, b: a} {
+		s.replicate("box", "box", other)
+		s.want(200, "", ask{method: "PUT", target: "/box?replication", body: replicaRule("box",
+			"<SourceSelectionCriteria><ReplicaModifications><Status>Enabled</Status></ReplicaModifications>"+
+				"<SseKmsEncryptedObjects><Status>Enabled</Status></SseKmsEncryptedObjects></SourceSelectionCriteria>",
+			"<EncryptionConfiguration><ReplicaKmsKeyID>s3</ReplicaKmsKeyID></EncryptionConfiguration>")})
+		closeReaders(s.now.Load())
+	}
+	return a, b
+}
+
+// deliver lets a new gateway make one attempt with the waiting changes of /box/k.
+func (s *replicatingSite) deliver() {
+	s.t.Helper()
+	s.restart()
+	ns, err := s.topology.NameServerOfBucket("box")
+	s.must(err)
+	b, err := ns.GetBucket(s.t.Context(), "box")
+	s.must(err)
+	s.now.Load().Changes()[1].Add(b.ID, "k")
+	closeReaders(s.now.Load())
+}
+
+// deliverUnheard is deliver with a destination whose replies are lost.
+func (s *replicatingSite) deliverUnheard(to *replicatingSite) {
+	to.mute.Store(true)
+	s.deliver()
+	to.mute.Store(false)
+}
+
+func (s *replicatingSite) write(body string, header ...string) {
+	s.t.Helper()
+	s.want(200, "", ask{method: "PUT", target: "/box/k", body: body, header: append(header, md5Header(body))})
+}
+
+// shows checks the current version of /box/k, "" for a delete marker, and the number of versions.
+func (s *site) shows(body string, versions int) {
+	s.t.Helper()
+	got := s.do(ask{method: "GET", target: "/box/k"})
+	if got.header.Get("X-Amz-Delete-Marker") == "true" {
+		got.body = ""
+	}
+	all := s.want(200, "", ask{method: "GET", target: "/box?versions"}).body
+	if n := strings.Count(all, "<VersionId>"); got.body != body || n != versions {
+		s.t.Errorf("got %.20q in %d versions, want %.20q in %d", got.body, n, body, versions)
+	}
+}
+
+// replicatedWrites are the kinds of versions. Each returns what the key shows afterwards.
+var replicatedWrites = map[string]func(s *replicatingSite, body string) string{
+	"small": func(s *replicatingSite, body string) string {
+		s.write(body)
+		return body
+	},
+	"large": func(s *replicatingSite, body string) string {
+		body = strings.Repeat(body, 100_000)
+		s.write(body)
+		return body
+	},
+	"parts": func(s *replicatingSite, body string) string {
+		s.putInParts("/box/k", body)
+		return body
+	},
+	"random ETag": func(s *replicatingSite, body string) string {
+		s.putInParts("/box/k", body, "X-Amz-Server-Side-Encryption: aws:kms")
+		return body
+	},
+	"delete marker": func(s *replicatingSite, _ string) string {
+		s.want(204, "", ask{method: "DELETE", target: "/box/k"})
+		return ""
+	},
+}
+
+// TestRepeatedReplicaHidesNothing loses the reply to a replica. Before the sender repeats it, a
+// client replaces it at the destination, whose clock is behind.
+func TestRepeatedReplicaHidesNothing(t *testing.T) {
+	t.Parallel()
+	for name, write := range replicatedWrites {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b := newTwoWaySites(t)
+			a.clock = func() time.Time { return time.Now().Add(5 * time.Minute) }
+			a.deliver()
+			old := write(a, "old")
+			for range 2 {
+				a.deliverUnheard(b)
+				b.shows(old, 1)
+			}
+			b.write("new")
+			a.deliver()
+			b.deliver()
+			a.shows("new", 2)
+			b.shows("new", 2)
+			if got := b.want(200, "", ask{method: "GET", target: "/box?uploads"}); got.between("UploadId") != "" {
+				t.Errorf("an upload was left behind: %s", got.body)
+			}
+		})
+	}
+}
+
+// TestWritesOnBothSides writes on each side before the other side's version has arrived.
+func TestWritesOnBothSides(t *testing.T) {
+	t.Parallel()
+	for name, write := range replicatedWrites {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b := newTwoWaySites(t)
+			nextMillisecond := func() { time.Sleep(5 * time.Millisecond) }
+			write(a, "earlier")
+			nextMillisecond()
+			b.write("later")
+			a.deliver()
+			b.deliver()
+			a.shows("later", 2)
+			b.shows("later", 2)
+
+			b.write("earlier")
+			nextMillisecond()
+			want := write(a, "later")
+			a.deliver()
+			b.deliver()
+			a.shows(want, 4)
+			b.shows(want, 4)
+		})
+	}
+}
+
+// TestLateReplicaIsAVersion reads, changes and deletes a replica that has never been current.
+func TestLateReplicaIsAVersion(t *testing.T) {
+	t.Parallel()
+	a, b := newTwoWaySites(t)
+	a.clock = func() time.Time { return time.Now().Add(-time.Minute) }
+	a.deliver()
+	a.write("late")
+	b.write("new")
+	a.deliver()
+	all := b.want(200, "", ask{method: "GET", target: "/box?versions"}).body
+	id := answer{body: all[strings.LastIndex(all, "<VersionId>"):]}.between("VersionId")
+	got := b.want(200, "", ask{method: "GET", target: "/box/k?versionId=" + id})
+	if got.body != "late" || got.header.Get("X-Amz-Replication-Status") != "REPLICA" {
+		t.Errorf("got %q with the headers %v", got.body, got.header)
+	}
+
+	a.want(200, "", ask{method: "PUT", target: "/box/k?tagging", body: tagXML("a", "there")})
+	a.deliver()
+	b.hasTag("&versionId="+id, "there")
+	b.want(200, "", ask{method: "PUT", target: "/box/k?tagging&versionId=" + id, body: tagXML("a", "back")})
+	b.deliver()
+	all = a.want(200, "", ask{method: "GET", target: "/box?versions"}).body
+	a.hasTag("&versionId="+answer{body: all[strings.LastIndex(all, "<VersionId>"):]}.between("VersionId"), "back")
+
+	b.want(204, "", ask{method: "DELETE", target: "/box/k?versionId=" + id})
+	b.shows("new", 1)
+}
+
+func (s *site) hasTag(query, want string) {
+	s.t.Helper()
+	if got := s.want(200, "", ask{method: "GET", target: "/box/k?tagging" + query}).between("Value"); got != want {
+		s.t.Errorf("the tag is %q, want %q", got, want)
+	}
+}
+
+// TestChangesOnBothSides repeats the change of a version after a newer one, and lets two changes
+// cross each other.
+func TestChangesOnBothSides(t *testing.T) {
+	t.Parallel()
+	until := time.Now().Add(time.Hour).UTC()
+	for subresource, document := range map[string]func(n int) string{
+		"tagging": func(n int) string { return tagXML("a", fmt.Sprint(n)) },
+		"legal-hold": func(n int) string {
+			return "<LegalHold><Status>" + []string{"ON", "OFF"}[n%2] + "</Status></LegalHold>"
+		},
+		"retention": func(n int) string {
+			return "<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>" + until.AddDate(0, 0, n).Format(time.RFC3339) +
+				"</RetainUntilDate></Retention>"
+		},
+	} {
+		t.Run(subresource, func(t *testing.T) {
+			t.Parallel()
+			a, b := newTwoWaySites(t)
+			target := "/box/k?" + subresource
+			get := func(s *replicatingSite) string { return s.want(200, "", ask{method: "GET", target: target}).body }
+			set := func(s *replicatingSite, n int) string {
+				s.want(200, "", ask{method: "PUT", target: target, body: document(n),
+					header: []string{md5Header(document(n))}})
+				return get(s)
+			}
+			agree := func(want string) {
+				t.Helper()
+				a.deliver()
+				b.deliver()
+				if get(a) != want || get(b) != want {
+					t.Errorf("got %s and %s, want %s", get(a), get(b), want)
+				}
+			}
+			a.write("x")
+			a.deliver()
+
+			set(a, 0)
+			a.deliverUnheard(b)
+			agree(set(b, 1))
+
+			set(a, 2)
+			time.Sleep(5 * time.Millisecond) // so that the next change has a later time
+			agree(set(b, 3))
+		})
+	}
+}
+
+// TestRepeatKeepsNewerTags repeats an upload with tags after a client has changed them.
+func TestRepeatKeepsNewerTags(t *testing.T) {
+	t.Parallel()
+	a, b := newTwoWaySites(t)
+	a.putInParts("/box/k", "x", "X-Amz-Tagging: a=old&b=old")
+	a.deliverUnheard(b)
+	b.want(200, "", ask{method: "PUT", target: "/box/k?tagging", body: tagXML("a", "new")})
+	a.deliver()
+	b.deliver()
+	a.hasTag("", "new")
+	b.hasTag("", "new")
+}
+
+// TestRetryFindsEarlierCopy retries a FAILED version whose first attempt has made a copy. The copy
+// must get the tags that were set meanwhile.
+func TestRetryFindsEarlierCopy(t *testing.T) {
+	t.Parallel()
+	a, b := newTwoWaySites(t)
+	a.write("x")
+	a.deliverUnheard(b)
+	b.want(204, "", ask{method: "PUT", target: "/box?policy", body: `{"Statement":[` +
+		`{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::box/*"}]}`})
+	a.want(200, "", ask{method: "PUT", target: "/box/k?tagging", body: tagXML("a", "new")})
+	a.deliver()
+	a.wait("/box/k", "FAILED")
+	b.want(204, "", ask{method: "DELETE", target: "/box?policy"})
+	manage[struct{}](a.site, 200, "POST", "/buckets/box/failed-copies/retry", "")
+	a.deliver()
+	a.wait("/box/k", "COMPLETED")
+	b.shows("x", 1)
+	b.hasTag("", "new")
+}
+
+// TestEventsOfReplicas hears of each replica once, by the id that clients know. A delete marker
+// that hides nothing has no event.
+func TestEventsOfReplicas(t *testing.T) {
+	t.Parallel()
+	s := newReplicatingSite(t)
+	heard := make(heardEvents, 100)
+	s.events = heard
+	s.versionedBucket("box")
+	s.notify("box")
+	s.restart()
+	send := func(status int, method string, n int) string {
+		return s.want(status, "", ask{method: method, target: "/box/k", header: replicaOf(n)}).
+			header.Get("X-Amz-Version-Id")
+	}
+	var want []string
+	for range 2 {
+		want = []string{changes.ObjectPut + send(200, "PUT", 3), changes.ObjectPut + send(200, "PUT", 2)}
+		send(204, "DELETE", 1)
+		want = append(want, changes.ObjectHidden+send(204, "DELETE", 4))
+	}
+	closeReaders(s.now.Load())
+	var got []string
+	for len(heard) > 0 {
+		e := <-heard
+		got = append(got, e.Event+e.Version.String())
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// replicaOf returns the headers with which a release before 0.6.0 sends its version n.
+func replicaOf(n int) []string {
+	return []string{fmt.Sprintf("%s: 2020-01-02T03:04:0%dZ", s3.ReplicaHeader, n),
+		fmt.Sprintf("%s: far/%016x%016x", s3.ReplicaOfHeader, 1, n)}
+}
+
+// TestForgedReplicas sends the headers of replicas by hand. They must not keep a real replica or a
+// client's write out, and must count for nothing without the right to replicate.
+func TestForgedReplicas(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	s.bucket("box")
+	s.want(200, "", ask{method: "PUT", target: "/box?versioning", body: versioningXML("Enabled")})
+	s.want(204, "", ask{method: "PUT", target: "/box?policy", body: fmt.Sprintf(`{"Statement":[
+		{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":"s3:ReplicateObject","Resource":"arn:aws:s3:::box/*"},
+		{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":["s3:PutObject","s3:PutObjectTagging"],
+			"Resource":"arn:aws:s3:::box/*"}]}`, s.bob.ID, s.carol.ID)})
+	put := func(q ask, body string, header ...string) string {
+		t.Helper()
+		q.method, q.target, q.body, q.header = "PUT", "/box/k", body, header
+		return s.want(200, "", q).header.Get("X-Amz-Version-Id")
+	}
+	alice, bob, carol := ask{}, ask{who: &s.bob}, ask{who: &s.carol}
+
+	// Bob claims a version before it arrives. Later he tries to learn the id of the real one.
+	put(bob, "fake", replicaOf(1)...)
+	genuine := put(alice, "real", replicaOf(1)...)
+	s.shows("real", 2)
+	if put(bob, "real", replicaOf(1)...) == genuine {
+		t.Error("bob has got the version of another writer")
+	}
+	put(alice, "diff", replicaOf(1)...)
+	s.shows("diff", 4)
+
+	// A position far in the future does not keep a client's write from becoming current.
+	const future = ": 99999999999999 ffffffffffffffff 00000000000000010000000000000001"
+	put(bob, "future", append(replicaOf(2), s3.ReplicaPositionHeader+future)...)
+	put(alice, "mine")
+	s.shows("mine", 6)
+	for _, name := range []string{s3.ReplicaPositionHeader, s3.ReplicaStampHeader} {
+		s.want(400, "InvalidArgument", ask{method: "PUT", target: "/box/k", who: &s.bob,
+			header: append(replicaOf(3), name+": soon")})
+	}
+	s.want(403, "AccessDenied", ask{method: "DELETE", target: "/box/k", who: &s.bob, header: replicaOf(3)})
+
+	// Carol may write, but may not replicate.
+	s.want(403, "AccessDenied", ask{method: "PUT", target: "/box/k", who: &s.carol, header: replicaOf(3)})
+	put(carol, "plain", replicaOf(1)[1], s3.ReplicaPositionHeader+": 0 1 00000000000000010000000000000001")
+	got := s.want(200, "", ask{method: "GET", target: "/box/k", who: &s.carol})
+	if got.body != "plain" || got.header.Get("X-Amz-Replication-Status") != "" {
+		t.Errorf("got %q with the headers %v", got.body, got.header)
+	}
+}
+
+// markerless is a topology whose name servers create no delete markers of replicas, as in 0.5.0.
+type markerless struct{ cluster.Topology }
+
+func (t markerless) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
+	keys, err := t.Topology.KeysFor(b, key)
+	return markerlessKeys{keys}, err
+}
+
+type markerlessKeys struct{ cluster.Keys }
+
+func (k markerlessKeys) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
+	if r.Entry.DeleteMarker {
+		return cluster.Entry{}, fault.Invalid
+	}
+	return k.Keys.CreateEntry(ctx, r)
+}
+
+// TestMarkerAtOldNameServer sends the replica of a delete marker during a rolling upgrade.
+func TestMarkerAtOldNameServer(t *testing.T) {
+	t.Parallel()
+	s := newReplicatingSite(t)
+	s.versionedBucket("box")
+	s.write("x")
+	gw, err := gateway.New(gateway.Options{Topology: markerless{s.topology}, Accounts: s.accounts})
+	s.must(err)
+	closeReaders(s.now.Swap(gw))
+	s.want(204, "", ask{method: "DELETE", target: "/box/k", header: replicaOf(1)})
+	s.shows("", 2)
+}
+
+// isCommit reports whether a request makes or changes a replica, and does not only begin an upload.
+func isCommit(r *http.Request) bool {
+	return r.Header.Get(s3.ReplicaHeader) != "" && !r.URL.Query().Has("uploads")
+}
+
+// serveUnheard carries a request out, and ends the connection in place of a reply.
+func serveUnheard(h http.Handler, r *http.Request) {
+	h.ServeHTTP(httptest.NewRecorder(), r)
+	panic(http.ErrAbortHandler)
+}
