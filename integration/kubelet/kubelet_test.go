@@ -18,8 +18,10 @@ func TestPage(t *testing.T) {
 	}
 	p := readManual(t)
 	s := newSite(t, p, "shop")
-	s.sh(`docker load -i %q/ostor-*-image-*.tar && docker push ostor registry.example.com/ostor:0.4.0`,
-		oldRelease(t).Dist(t))
+	for _, r := range []releases.Release{firstRelease(t), lastRelease(t)} {
+		s.sh(`docker load -i %q/ostor-*-image-*.tar && docker push ostor registry.example.com/ostor:%s`,
+			r.Dist(t), r.Version)
+	}
 	s.run("kubernetes.md", "Push the image", "docker")
 	s.sh("docker push ostor registry.example.com/ostor:next")
 	s.sh("kubectl create serviceaccount web")
@@ -41,8 +43,13 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// oldRelease is the first one whose chart has all values of the page.
-func oldRelease(t *testing.T) releases.Release { return releases.Since(t, "0.4.0")[0] }
+// firstRelease is the first one whose chart has all values of the page.
+func firstRelease(t *testing.T) releases.Release { return releases.Since(t, "0.4.0")[0] }
+
+func lastRelease(t *testing.T) releases.Release {
+	all := releases.All(t)
+	return all[len(all)-1]
+}
 
 // newPod takes one pod through the page, and at last restores its backup as a cluster.
 func newPod(s *site) {
@@ -84,10 +91,10 @@ func newPod(s *site) {
 	s.uninstall()
 }
 
-// oldPod upgrades one pod of the old release, ends it in each way, and restores it from a volume.
+// oldPod upgrades one pod of an old release, ends it in each way, and restores it from a volume.
 func oldPod(s *site) {
 	s.declare()
-	s.installOld()
+	s.installOld(firstRelease(s.T))
 	s.refuse("-f values.yaml --set cluster.enabled=true", "one pod into a cluster")
 	s.refuse("-f values.yaml --set storage.storageClass=other", "storage.storageClass")
 	s.refuse("--set image.tag=next", "image.repository")
@@ -146,15 +153,15 @@ func newCluster(s *site) {
 	s.uninstall()
 }
 
-// oldCluster upgrades a cluster of the old release, and restores a CronJob's backup as one pod.
+// oldCluster upgrades a cluster of the last release, and restores a CronJob's backup as one pod.
 func oldCluster(s *site) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.declare()
-	s.installOld()
+	s.installOld(lastRelease(s.T))
 	s.refuse("--set image.tag=next", "a cluster into one pod")
 	s.backUpToVolume()
 	s.set("backup: {schedule: '@yearly'}")
-	if errors.Is(s.underLoad(s.upgrade), errReply) { // the old pods close connections without notice
+	if errors.Is(s.underLoad(s.upgrade), errReply) { // old pods may close connections without notice
 		s.Error("clients have got wrong replies")
 	}
 	s.redeclare()

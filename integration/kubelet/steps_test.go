@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/releases"
 )
 
 const (
@@ -24,11 +25,11 @@ func (s *site) podIDs() string { return s.pods("metadata.uid") }
 
 func (s *site) install() { s.run("kubernetes.md", "Install", "helm install") }
 
-// installOld installs the chart and the image of the old release. values.yaml gets the new tag.
-func (s *site) installOld() {
-	s.sh(`helm install ostor %q/contrib/helm/ostor -f values.yaml --set image.tag=0.4.0
+// installOld installs the chart and the image of a release. values.yaml gets the new tag.
+func (s *site) installOld(r releases.Release) {
+	s.sh(`helm install ostor %[1]q/contrib/helm/ostor -f values.yaml --set image.tag=%[2]s
 		kubectl rollout status statefulset/ostor
-		kubectl exec ostor-0 -- ostor --version | grep -F 0.4.0`, oldRelease(s.T).Source(s.T))
+		kubectl exec ostor-0 -- ostor --version | grep -F %[2]s`, r.Source(s.T), r.Version)
 	s.checkObjects()
 }
 
