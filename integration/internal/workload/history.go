@@ -36,6 +36,7 @@ type register struct {
 	sums       map[string][md5.Size]byte // of all bytes, for each value that a client has tried to write
 	versions   []string                  // that acknowledged changes have made
 	unknown    int                       // changes without an answer
+	unreadable error                     // why an audit could not read the key
 }
 
 // step is a request for a key. A deletion writes the value "".
@@ -170,15 +171,29 @@ func (h *history) judge(versions map[string]harness.Listing) []error {
 	defer h.mu.Unlock()
 	wrong := slices.Clone(h.wrong)
 	for o, r := range h.keys {
-		if !porcupine.CheckOperations(model, r.operations) {
-			wrong = append(wrong, fmt.Errorf("the history of %s is not linearizable:%s", o, h.describe(r)))
-		} else if isVersioned(o.bucket) && !r.explains(versions[o.bucket].Of(o.key)) {
-			e := versions[o.bucket].Of(o.key)
-			wrong = append(wrong, fmt.Errorf("%s has %d versions and %d delete markers, want one for each change:%s",
-				o, len(e.Versions), len(e.Markers), h.describe(r)))
+		if err := h.judgeKey(o, r, versions); err != nil {
+			wrong = append(wrong, err)
 		}
 	}
 	return wrong[:min(len(wrong), 10)]
+}
+
+// judgeKey returns what is wrong with the history of one key. The caller holds the lock.
+func (h *history) judgeKey(o object, r *register, versions map[string]harness.Listing) error {
+	if r.unreadable != nil {
+		return r.unreadable
+	}
+	if !porcupine.CheckOperations(model, r.operations) {
+		return fmt.Errorf("the history of %s is not linearizable:%s", o, h.describe(r))
+	}
+	if !isVersioned(o.bucket) {
+		return nil
+	}
+	if e := versions[o.bucket].Of(o.key); !r.explains(e) {
+		return fmt.Errorf("%s has %d versions and %d delete markers, want one for each change:%s",
+			o, len(e.Versions), len(e.Markers), h.describe(r))
+	}
+	return nil
 }
 
 // explains reports whether each acknowledged change has made one version, and others at most one.

@@ -14,10 +14,16 @@
 // [Workload.Check] proves that the history of each key is linearizable, and that each acknowledged
 // change in a versioned bucket has made exactly one version.
 //
+// # Power cuts
+//
+// [Workload.Write] is a second load, for faults that end all gateways. Its clients only write and
+// delete, and mostly use new keys, so that few changes are hidden by later ones. [Workload.Audit]
+// then counts the keys that have lost an acknowledged change.
+//
 // # Goroutines
 //
-// A [Run] has one for each client and each transfer. Stop waits for them. No lock is taken while
-// another is held.
+// A [Run] has one for each client and each transfer. Stop waits for them. Write, Check and Audit
+// wait for their own. No lock is taken while another is held.
 package workload
 
 import (
@@ -51,6 +57,12 @@ func isVersioned(bucket string) bool { return strings.HasPrefix(bucket, "version
 // patience is the time after which a request counts as never answered. It is longer than any hold.
 const patience = 5 * time.Minute
 
+// insist repeats the requests of a check.
+var insist = harness.Within(patience).Every(time.Second)
+
+// readers is the number of keys that a check reads at a time.
+const readers = 8
+
 // Options say where the requests go, and how many.
 type Options struct {
 	Endpoints []string // of the gateways, whose numbers are the indexes
@@ -69,6 +81,7 @@ type Workload struct {
 	gateways []*awss3.Client
 	history  *history
 	runs     int
+	written  [][]object // the keys of each client of Write
 }
 
 // New makes the buckets and the first large objects. Gateways may still be starting.
@@ -137,29 +150,15 @@ func (w *Workload) Delete(ctx context.Context, gateway int, key string) error {
 func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	insist := harness.Within(patience).Every(time.Second)
 	all := w.history.objects()
-	versions := map[string]harness.Listing{}
+	var versions map[string]harness.Listing
 	for _, g := range gateways {
-		c := w.client(g, 0)
-		if err := insist.Retry(ctx, func() (err error) {
-			for _, bucket := range Buckets {
-				if err := c.list(ctx, bucket, "", all); err != nil {
-					return err
-				}
-				if !isVersioned(bucket) {
-					continue
-				}
-				if versions[bucket], err = harness.ListAll(ctx, c.s3, bucket, 1000); err != nil {
-					return err
-				}
-			}
-			return nil
-		}); err != nil {
-			return fmt.Errorf("list through gateway %d: %w", g, err)
+		var err error
+		versions, err = w.listBuckets(ctx, g, all)
+		if err != nil {
+			return err
 		}
 	}
-	const readers = 8
 	failed := make([]error, readers)
 	var reading sync.WaitGroup
 	for r := range readers {
@@ -172,4 +171,31 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 	}
 	reading.Wait()
 	return errors.Join(slices.Concat(failed, w.history.judge(versions))...)
+}
+
+// listBuckets adds to the history what the listings of a gateway show for some keys. It returns all
+// that the versioned buckets have.
+func (w *Workload) listBuckets(ctx context.Context, gateway int, keys []object) (map[string]harness.Listing, error) {
+	c := w.client(gateway, 0)
+	versions := map[string]harness.Listing{}
+	err := insist.Retry(ctx, func() error {
+		for _, bucket := range Buckets {
+			if err := c.list(ctx, bucket, "", keys); err != nil {
+				return err
+			}
+			if !isVersioned(bucket) {
+				continue
+			}
+			listing, err := harness.ListAll(ctx, c.s3, bucket, 1000)
+			if err != nil {
+				return err
+			}
+			versions[bucket] = listing
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list through gateway %d: %w", gateway, err)
+	}
+	return versions, nil
 }

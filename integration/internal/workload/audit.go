@@ -1,0 +1,84 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/internal/base/together"
+)
+
+// ErrInvented says that a gateway has delivered something that nobody wrote.
+var ErrInvented = errors.New("a reply is wrong")
+
+// Audit is like [Workload.Check], but goes on after a loss. It returns an error for each key that
+// has lost an acknowledged change, or cannot be read. Such a key counts in all later audits too.
+// err is [ErrInvented], or says why the audit could not be completed.
+func (w *Workload) Audit(ctx context.Context, gateway int) (lost []error, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	defer cancel()
+	all := w.history.objects()
+	versions, err := w.listBuckets(ctx, gateway, all)
+	if err != nil {
+		return nil, err
+	}
+	err = together.Each(len(all), readers, func(i int) error {
+		c := w.client(gateway, 0)
+		// The gateway itself waits for servers that are not back yet.
+		err := harness.Within(time.Second).Every(time.Second).Retry(ctx, func() error { return c.get(ctx, all[i]) })
+		if ctx.Err() != nil {
+			return fmt.Errorf("read all keys: %w", ctx.Err())
+		}
+		if err != nil {
+			w.history.cannotRead(all[i], err)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return w.history.losses(versions)
+}
+
+func (h *history) cannotRead(o object, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.of(o).unreadable = err
+}
+
+// losses returns the result of an audit, given all that the versioned buckets have.
+func (h *history) losses(versions map[string]harness.Listing) (lost []error, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.wrong) > 0 {
+		return nil, fmt.Errorf("%w: %w", ErrInvented, errors.Join(h.wrong...))
+	}
+	for o, r := range h.keys {
+		if err := h.judgeKey(o, r, versions); err != nil {
+			lost = append(lost, err)
+		}
+	}
+	return lost, nil
+}
+
+// Acknowledged returns how many writes and deletions of objects have succeeded so far.
+func (w *Workload) Acknowledged() (writes, deletions int) {
+	w.history.mu.Lock()
+	defer w.history.mu.Unlock()
+	for _, r := range w.history.keys {
+		for _, operation := range r.operations {
+			s := operation.Input.(step)
+			if s.kind == read || operation.Output != done {
+				continue
+			}
+			if s.value == "" {
+				deletions++
+			} else {
+				writes++
+			}
+		}
+	}
+	return writes, deletions
+}

@@ -1,0 +1,47 @@
+package workload
+
+import (
+	"crypto/md5"
+	"errors"
+	"testing"
+)
+
+func TestAuditCounts(t *testing.T) {
+	t.Parallel()
+	h := newHistory()
+	write := func(key, value string, out outcome) {
+		h.changed(object{Bucket, key}, h.now(), step{put, value, ""}, out, nil)
+	}
+	see := func(key, value string) { h.saw(object{Bucket, key}, h.now(), value) }
+	write("kept", "a", done)
+	write("missing", "a", done)
+	write("unreadable", "a", done)
+	write("old", "a", done)
+	write("deleted", "a", done)
+	write("back", "a", done)
+	write("unanswered", "a", unknown)
+	h.begin = h.begin.Add(-1) // even a coarse clock now shows a later time
+	write("old", "b", done)
+	write("deleted", "", done)
+	write("back", "", done)
+	h.begin = h.begin.Add(-1)
+	see("kept", "a")
+	see("missing", "")
+	h.cannotRead(object{Bucket, "unreadable"}, errors.New("status 500"))
+	see("old", "a")
+	see("deleted", "")
+	see("back", "a")
+	see("unanswered", "")
+	if lost, err := h.losses(nil); err != nil || len(lost) != 4 {
+		t.Errorf("got %v and %v, want 4 lost keys", lost, err)
+	}
+	w := Workload{history: h}
+	if writes, deletions := w.Acknowledged(); writes != 7 || deletions != 2 {
+		t.Errorf("got %d writes and %d deletions, want 7 and 2", writes, deletions)
+	}
+
+	h.compare(object{Bucket, "kept"}, "a", md5.Sum([]byte("other bytes")))
+	if _, err := h.losses(nil); !errors.Is(err, ErrInvented) {
+		t.Errorf("after wrong bytes: got %v, want %v", err, ErrInvented)
+	}
+}
