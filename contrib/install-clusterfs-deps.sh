@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs the cluster file systems that `make clusterfs` starts, from Debian's packages. Run as root.
-# Without an argument: CephFS, GlusterFS and MooseFS. With the argument nfs: NFS, on amd64.
+# Without an argument: CephFS, GlusterFS, MooseFS, and the local ones of `make power`.
+# With the argument nfs: NFS, on amd64.
 set -euo pipefail
 contrib=$(cd "$(dirname "$0")" && pwd)
 
@@ -8,12 +9,12 @@ install() { "$contrib/install-debs.sh" iproute2 procps "$@"; }
 
 case ${1:-} in
 "")
-  install attr ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse radosgw \
+  install attr btrfs-progs e2fsprogs xfsprogs ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse radosgw \
     moosefs-master moosefs-metalogger moosefs-chunkserver moosefs-client haproxy iputils-arping \
     glusterfs-server glusterfs-client
   ;;
 nfs)
-  install nfs-ganesha nfs-ganesha-vfs rpcbind qemu-system-x86 busybox-static cpio e2fsprogs openssl
+  install nfs-ganesha nfs-ganesha-vfs rpcbind qemu-system-x86 busybox-static cpio e2fsprogs xfsprogs openssl
   # The kernel of the virtual machines is only unpacked: this machine must not boot it.
   mkdir -p /var/cache/ostor-clusterfs
   cd /var/cache/ostor-clusterfs

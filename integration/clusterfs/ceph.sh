@@ -4,6 +4,8 @@
 set -euo pipefail
 c="-c $BASE/ceph.conf"
 
+disks() { printf "%s ${DISKS:-xfs}\n" mon osd0 osd1; } # the manager and the MDS store nothing
+
 up() {
   mkdir -p "$BASE"/{mon,mgr,mds,log,run}
   local id fsid; fsid=$(cat /proc/sys/kernel/random/uuid)
@@ -40,6 +42,8 @@ mgr data = $BASE/mgr
 mgr initial modules =
 [mds]
 mds data = $BASE/mds
+# After a power cut, the MDS waits so long for the clients that it had.
+mds reconnect timeout = 2
 [osd]
 osd data = $BASE/osd\$id
 osd objectstore = bluestore
@@ -55,7 +59,7 @@ E
   ceph-mon $c -i a
   ceph-mgr $c -i x
   for id in 0 1; do
-    mkdir "$BASE/osd$id"
+    mkdir -p "$BASE/osd$id"
     fsid=$(cat /proc/sys/kernel/random/uuid)
     ceph $c osd new "$fsid" "$id"
     ceph-osd $c -i "$id" --mkfs --osd-uuid "$fsid"
@@ -68,6 +72,16 @@ E
   ceph $c fs set cfs max_file_size 17592186044416
   ceph $c fs set cfs session_timeout 30 # until the MDS gives up a client that is silent
   until ceph $c mds stat | grep -q active; do sleep 0.2; done
+}
+
+boot() {
+  ceph-mon $c -i a
+  ceph-mgr $c -i x
+  ceph-osd $c -i 0
+  ceph-osd $c -i 1
+  ceph-mds $c -i m
+  # Ask the MDS itself, because the monitor may still have the state from before the cut.
+  until ceph --admin-daemon "$BASE/run/mds.m.$(cat "$BASE/run/mds.m.pid").asok" status | grep up:active; do sleep 1; done
 }
 
 # Each client has a pid file of its own, because one that was killed may still hold the lock of its file.

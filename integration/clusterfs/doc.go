@@ -2,7 +2,8 @@
 
 // Command clusterfs runs ostor on two hosts over a real cluster file system, breaks things under
 // load, and checks that nothing acknowledged is lost and that no request fails. `make clusterfs
-// FS=ceph` starts it. It needs root and the packages of contrib/install-clusterfs-deps.sh.
+// FS=ceph` starts it. It needs root and the packages of contrib/install-clusterfs-deps.sh. `make power`
+// runs its second test, which cuts the power of the storage itself.
 //
 // # The run
 //
@@ -54,6 +55,29 @@
 // hangs, the result does not count: the run says so and starts again. If that happens twice, it
 // says NOT TESTED and exits with 0.
 //
+// # Power cuts
+//
+// With -cuts, which `make power FS=gluster` gives, the faults above do not happen. Instead all
+// disks lose power at one moment, again and again. So do the servers of the file system, the
+// clients of its mounts, and ostor. FS may also be ext4, xfs or btrfs, on which one host runs ostor
+// serve. NFS has one host too, with an agent. The file systems have the settings of the manual.
+// Each server and each host has disks of its own, and disks.go says how they lose all that was not
+// synced, even their write caches.
+//
+// Clients write, overwrite and delete objects of all sizes, also in parts and in versioned buckets.
+// Each cut follows an acknowledgement at once. Afterwards the store must start, every acknowledged
+// change must be there, and fsck --payloads must find no problem. Controls prove for each cut and
+// each disk that a file without a sync is lost. A last cut comes after ostor has stopped, and shows
+// whether the sync of a directory makes its names durable.
+//
+// The run ends with a line that has the acknowledged and the lost objects. MooseFS may lose objects
+// or the whole store, as the manual says. There the test requires only that ostor has warned, and
+// that no reply has wrong bytes. A failure of the file system itself fails this test.
+//
+// DISKS replaces the file system and the mount options of the storage's disks. The test must fail
+// with FS=ext4 DISKS="ext4 barrier=0", which never flushes the write cache, and with FS=gluster
+// DISKS=xfs, which lacks dirsync.
+//
 // # How it cleans up
 //
 // Everything runs in its own namespaces for processes, mounts and the network. The kernel ends all
@@ -64,8 +88,12 @@
 //
 // ceph.sh, gluster.sh, moosefs.sh and nfs.sh start the file systems. They work in the directory
 // BASE, and servers listen on the address IP. FS names the file system, and BIN has the programs.
+// local.sh is for power cuts, and has only the first four functions.
 //
-//	up                      start all servers
+//	disks                   print the directories that are disks in a test of power cuts, each with
+//	                        its file system and its mount options
+//	up                      make the file system, and start all servers
+//	boot                    start all servers after a power cut
 //	mount_host DIR          mount the file system
 //	drop_caches DIR         mount it again, and empty the caches of the storage servers (not NFS)
 //	signal_metadata SIGNAL  send a signal to the metadata server, if there is one

@@ -18,7 +18,7 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-//go:embed ceph.sh gluster.sh moosefs.sh nfs.sh
+//go:embed ceph.sh gluster.sh local.sh moosefs.sh nfs.sh
 var scripts embed.FS
 
 // serverIP is an address of the loopback device, because GlusterFS refuses 127.0.0.1.
@@ -30,36 +30,63 @@ const hang = 60 * time.Second
 // errFileSystem is a failure of the file system itself. Such a result does not count.
 var errFileSystem = errors.New("the file system itself failed")
 
-// filesystem is a running cluster file system with a mount for each host.
+// filesystem is a file system with a mount for each host.
 type filesystem struct {
 	name    string
 	base    string
+	hosts   int            // that mount it
 	daemons map[int]string // pid and command of daemons that must run until a fault ends them
 }
 
-func startFilesystem(name, base string) (*filesystem, error) {
-	fs := &filesystem{name: name, base: base}
+// newFilesystem puts the script of a file system into base. It starts nothing.
+func newFilesystem(name, base string) (*filesystem, error) {
+	fs := &filesystem{name: name, base: base, hosts: hosts}
 	text, err := scripts.ReadFile(filepath.Base(fs.scriptFile()))
 	if err != nil {
-		return nil, fmt.Errorf("there is no file system %q: want ceph, gluster, moosefs, nfs or nfs3", name)
+		return nil, fmt.Errorf("there is no file system %q: want ceph, gluster, moosefs, nfs or nfs3, "+
+			"or for power cuts also ext4, xfs or btrfs", name)
 	}
-	if err := os.WriteFile(fs.scriptFile(), text, 0o600); err != nil {
+	return fs, os.WriteFile(fs.scriptFile(), text, 0o600)
+}
+
+// startFilesystem makes and starts a cluster file system.
+func startFilesystem(name, base string) (*filesystem, error) {
+	fs, err := newFilesystem(name, base)
+	if err != nil {
 		return nil, err
 	}
-	if err := fs.script(5*time.Minute, "up"); err != nil {
-		return nil, err
+	if fs.local() {
+		return nil, fmt.Errorf("%s is a local file system, and is only for power cuts: use make power", name)
 	}
-	for n := range hosts {
-		if err := os.Mkdir(fs.mount(n), 0o700); err != nil {
-			return nil, err
+	return fs, fs.start("up")
+}
+
+// start starts the servers with the script's function up or boot, and mounts the file system for
+// each host.
+func (fs *filesystem) start(function string) error {
+	if err := fs.script(5*time.Minute, function); err != nil {
+		return err
+	}
+	for n := range fs.hosts {
+		if err := os.MkdirAll(fs.mount(n), 0o700); err != nil {
+			return err
 		}
 		if err := fs.script(patience, "mount_host", fs.mount(n)); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	fs.remember()
-	return fs, fs.healthy()
+	return fs.healthy()
 }
+
+// local reports whether only one host can mount the file system.
+func (fs *filesystem) local() bool {
+	return fs.name == "ext4" || fs.name == "xfs" || fs.name == "btrfs"
+}
+
+// durable reports whether the manual promises that the file system survives a power cut. MooseFS
+// acknowledges a sync before its chunkservers have the data on their disks.
+func (fs *filesystem) durable() bool { return fs.name != "moosefs" }
 
 // virtual reports whether each host is a virtual machine, because the client is a part of Linux.
 func (fs *filesystem) virtual() bool { return fs.name == "nfs" || fs.name == "nfs3" }
@@ -75,6 +102,9 @@ func (fs *filesystem) machine(host int) machine {
 func (fs *filesystem) scriptFile() string {
 	if fs.virtual() {
 		return fs.base + "/nfs.sh"
+	}
+	if fs.local() {
+		return fs.base + "/local.sh"
 	}
 	return fs.base + "/" + fs.name + ".sh"
 }
@@ -170,7 +200,7 @@ func (fs *filesystem) healthy() error {
 			return fmt.Errorf("%w: %s has ended", errFileSystem, args)
 		}
 	}
-	for n := range hosts {
+	for n := range fs.hosts {
 		if err := fs.writable(n, hang); err != nil {
 			return fmt.Errorf("%w: a plain write on the mount of host %d: %w", errFileSystem, n+1, err)
 		}
@@ -238,7 +268,7 @@ func command(limit time.Duration, name string, args ...string) (string, error) {
 	}
 	out, log := read(files[0]), read(files[1])
 	if err != nil {
-		return "", fmt.Errorf("%s: %w: %s", filepath.Base(name), err, lastLines(log, 5))
+		return "", fmt.Errorf("%s: %w: %s", filepath.Base(name), err, lastLines(strings.TrimSpace(out+"\n"+log), 10))
 	}
 	return out, nil
 }

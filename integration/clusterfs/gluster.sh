@@ -4,14 +4,29 @@
 set -euo pipefail
 g="gluster --mode=script"
 
+disks() {
+  echo state xfs
+  printf "%s ${DISKS:-xfs dirsync}\n" brick{1,2,3}
+}
+
 up() {
   mkdir -p "$BASE"/{state,log} "$BASE"/brick{1,2,3}
   mount --bind "$BASE/log" /var/log/glusterfs # bricks log there whatever one says
   sed "s#/var/lib/glusterd#$BASE/state#" /etc/glusterfs/glusterd.vol >"$BASE/glusterd.vol"
+  start_glusterd
+  $g volume create gv0 replica 3 "$IP:$BASE"/brick{1,2,3} force
+  $g volume set gv0 performance.quick-read off
+  $g volume start gv0
+}
+
+boot() {
+  start_glusterd
+  until [ "$($g volume status gv0 detail | grep -c '^Online *: Y')" = 3 ]; do sleep 0.2; done
+}
+
+start_glusterd() {
   glusterd --volfile="$BASE/glusterd.vol" -p "$BASE/glusterd.pid" -l "$BASE/log/glusterd.log"
   until $g pool list; do sleep 0.1; done
-  $g volume create gv0 replica 3 "$IP:$BASE"/brick{1,2,3} force
-  $g volume start gv0
 }
 
 mount_host() {

@@ -17,18 +17,20 @@ import (
 	"ostor/integration/internal/workload"
 )
 
-// hosts is the number of hosts.
+// hosts is the number of hosts on a cluster file system.
 const hosts = 2
 
 // host is a mount and the processes of ostor on it: an agent, which runs services and a gateway. If
-// the agent ends, the host starts it again after a second, as systemd does.
+// the agent ends, the host starts it again after a second, as systemd does. On a local file system,
+// ostor serve takes the place of the agent.
 type host struct {
 	number  int
 	machine machine
 	id      string   // in the table of services
 	profile string   // of leases
 	tls     []string // flags with its certificate, if the other host is another machine
-	holdFor []string // flags, if the file system makes takeovers longer than the default hold
+	alone   bool     // it runs ostor serve
+	flags   []string // of the agent or ostor serve, for this file system and test
 	dir     string   // of ostor on the mount
 	local   string   // host-local directory; an argument of all its processes
 	bin     string
@@ -54,15 +56,21 @@ func (h *host) address() string { return fmt.Sprintf("%s:%d", h.machine.ip(), 90
 func (h *host) start() {
 	off, ended := make(chan struct{}), make(chan struct{})
 	h.off, h.ended = off, ended
-	args := h.on("--gateway", h.address(), "--garbage-delay", "1s", "--log", "info")
-	args = append(args, h.holdFor...)
+	args := h.on(append([]string{"--garbage-delay", "1s", "--log", "info"}, h.flags...)...)
 	if h.tls != nil {
 		args = slices.Concat(args, h.tls, []string{"--rpc", h.machine.ip() + ":2530"})
+	}
+	program := "ostor-agentd"
+	if h.alone {
+		program = "ostor"
+		args = slices.Concat([]string{"serve"}, args, []string{"--listen", h.address(), "--console", "none"})
+	} else {
+		args = append(args, "--gateway", h.address())
 	}
 	go func() {
 		defer close(ended)
 		for {
-			err := h.machine.serve(h.log, filepath.Join(h.bin, "ostor-agentd"), args...)
+			err := h.machine.serve(h.log, filepath.Join(h.bin, program), args...)
 			fmt.Fprintf(h.log, "%s agent of host %d ended: %v\n", time.Now().Format(time.TimeOnly), h.number+1, err)
 			select {
 			case <-off:
@@ -76,7 +84,7 @@ func (h *host) start() {
 // processes returns the pids of the host's agent, and of the processes that it has started.
 func (h *host) processes() (agents, services []int) {
 	for pid, args := range h.machine.processes() {
-		if strings.Contains(args, "ostor-agentd "+h.dir+" ") {
+		if strings.Contains(args, "ostor-agentd "+h.dir+" ") || strings.Contains(args, "ostor serve "+h.dir+" ") {
 			agents = append(agents, pid)
 		} else if strings.Contains(args, h.local+" ") {
 			services = append(services, pid)
@@ -127,24 +135,27 @@ func (h *host) awaitEnd() error {
 // cluster is ostor on all hosts.
 type cluster struct {
 	fs     *filesystem
-	hosts  [hosts]*host
+	hosts  []*host
 	load   *workload.Workload // its gateways have the numbers of the hosts
 	result *result            // of the present fault
 }
 
 // startCluster makes a volume with a user and buckets, and starts the agents.
 func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
-	c := &cluster{fs: fs}
+	c := &cluster{fs: fs, hosts: make([]*host, fs.hosts)}
 	for n := range c.hosts {
 		c.hosts[n] = &host{number: n, machine: fs.machine(n), profile: cfg.profile, dir: fs.mount(n) + "/ostor",
-			local: fmt.Sprintf("%s/local%d", fs.base, n+1), bin: cfg.bin, log: log}
+			local: fmt.Sprintf("%s/local%d", fs.base, n+1), bin: cfg.bin, log: log, alone: fs.local()}
 		if fs.virtual() {
 			c.hosts[n].profile = "default" // emulated processors are too slow for short leases
 		}
 		// MooseFS locks the chunks that a lost client was writing for 120 s. CephFS blocks the
 		// claim of a successor for 30 s.
 		if fs.name == "moosefs" || fs.name == "ceph" {
-			c.hosts[n].holdFor = []string{"--hold-for", "3m"}
+			c.hosts[n].flags = []string{"--hold-for", "3m"}
+		}
+		if cfg.cuts > 0 { // with the defaults, the load would cause no checkpoints
+			c.hosts[n].flags = append(c.hosts[n].flags, "--memtable", "1", "--log-size", "16")
 		}
 	}
 	if fs.virtual() {
@@ -160,7 +171,7 @@ func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
 	for _, h := range c.hosts {
 		h.start()
 	}
-	if err := c.await("the start", func([]service) bool { return true }); err != nil {
+	if err := c.awaitStart(); err != nil {
 		return nil, err
 	}
 	out, err := first.run(patience, "ostor-s3-admin", append([]string{"create-user", "-e", "clusterfs@example.com",
@@ -173,6 +184,9 @@ func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
 		return nil, err
 	}
 	load := workload.Options{Keys: user.Keys, Seed: cfg.seed, Sharers: 5, Transfers: 2, Rest: c.rest()}
+	if cfg.cuts > 0 {
+		load.Transfers = 0
+	}
 	if fs.virtual() { // emulated processors need many seconds for one large upload
 		load.Sharers, load.Transfers = 1, 0
 	}
@@ -184,6 +198,21 @@ func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
 	}
 	c.load, err = workload.New(context.Background(), load)
 	return c, err
+}
+
+// awaitStart waits until all servers are active, and all gateways are ready.
+func (c *cluster) awaitStart() error {
+	if !c.fs.local() {
+		if err := c.await("the start", func([]service) bool { return true }); err != nil {
+			return err
+		}
+	}
+	for _, h := range c.hosts {
+		if err := c.serves(h); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // rest returns the longest pause of a client, which leaves CPU time to the servers. Looks at the

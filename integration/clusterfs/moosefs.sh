@@ -3,6 +3,8 @@
 # doc.go says what each function does and where it runs.
 set -euo pipefail
 
+disks() { printf "%s ${DISKS:-ext4}\n" master cs{1,2} hdd{1,2}; }
+
 up() {
   mkdir -p "$BASE/master"
   printf 'MFSM NEW' >"$BASE/master/metadata.mfs"
@@ -20,6 +22,8 @@ MATOCL_LISTEN_HOST = $IP
 CHUNKS_LOOP_MIN_TIME = 10
 REPLICATIONS_DELAY_INIT = 0
 E
+  # The recipe syncs each change of the metadata. That matters only on disks that can lose power.
+  ! mountpoint -q "$BASE/master" || echo 'CHANGELOG_SAVE_MODE = 2' >>"$BASE/mfsmaster.cfg"
   mfsmaster -c "$BASE/mfsmaster.cfg" start
   local i
   for i in 1 2; do
@@ -38,6 +42,12 @@ HDD_FSYNC_BEFORE_CLOSE = 1
 E
     mfschunkserver -c "$BASE/mfschunkserver$i.cfg" start
   done
+}
+
+boot() {
+  mfsmaster -a -c "$BASE/mfsmaster.cfg" start
+  mfschunkserver -c "$BASE/mfschunkserver1.cfg" start
+  mfschunkserver -c "$BASE/mfschunkserver2.cfg" start
 }
 
 mount_host() { mfsmount -H "$IP" -P 9421 "$1"; }

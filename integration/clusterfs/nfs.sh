@@ -8,14 +8,18 @@ modules="virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_p
   virtio_net sunrpc grace lockd netfs fscache nfs nfs_acl nfsv3 dns_resolver nfsv4"
 export=$BASE/disk/export
 
+disks() { printf "%s ${DISKS:-ext4}\n" disk recovery; }
+
 up() {
   [ -d $kernel ] || { echo "$kernel is missing: run contrib/install-clusterfs-deps.sh nfs" >&2; exit 1; }
   ip link add name hosts type bridge
   ip addr add "$IP/24" dev hosts
   ip link set hosts up
-  mkdir -p "$BASE"/{disk,recovery} /run/rpcbind
-  mkfs.ext4 -q -m 0 "$BASE/disk.img" 8G
-  mount -o loop "$BASE/disk.img" "$BASE/disk"
+  mkdir -p "$BASE"/{disk,images,recovery}
+  if ! mountpoint -q "$BASE/disk"; then
+    mkfs.ext4 -q -m 0 "$BASE/disk.img" 8G
+    mount -o loop "$BASE/disk.img" "$BASE/disk"
+  fi
   mkdir "$export"
   cat >"$BASE/ganesha.conf" <<E
 NFS_CORE_PARAM { Protocols = 3, 4; MNT_Port = 20048; Enable_NLM = false; Enable_RQUOTA = false; }
@@ -25,9 +29,14 @@ EXPORT {
   Access_Type = RW; Squash = No_Root_Squash; FSAL { Name = VFS; }
 }
 E
+  boot
+  make_images
+}
+
+boot() {
+  mkdir -p /run/rpcbind
   rpcbind
   return_storage
-  make_images
 }
 
 # make_images makes what all machines share: a disk with the programs, and the first file system.
@@ -65,8 +74,8 @@ mount_host() {
   nfs) options+=,vers=4.2,addr=$IP,clientaddr=$address ;;
   nfs3) options+=,vers=3,nolock,addr=$IP,proto=tcp,port=2049,mountproto=tcp,mountport=20048 ;;
   esac
-  if [ ! -e "$BASE/local$number.img" ]; then
-    mkfs.ext4 -q "$BASE/local$number.img" 64M
+  if [ ! -e "$BASE/images/local$number.img" ]; then
+    mkfs.ext4 -q "$BASE/images/local$number.img" 64M
     ip tuntap add dev "host$number" mode tap
     ip link set "host$number" master hosts up
   fi
@@ -74,7 +83,7 @@ mount_host() {
     -serial "file:$BASE/console$number" -kernel $kernel/boot/vmlinuz-* -initrd "$BASE/initrd" \
     -append "console=ttyS0 quiet mitigations=off no_timer_check number=$number address=$address options=$options" \
     -drive "file=$BASE/programs.img,format=raw,if=virtio,readonly=on" \
-    -drive "file=$BASE/local$number.img,format=raw,if=virtio" \
+    -drive "file=$BASE/images/local$number.img,format=raw,if=virtio" \
     -nic "tap,ifname=host$number,script=no,downscript=no,model=virtio-net-pci,mac=52:54:00:00:00:0$number" \
     -name "$1"
   until timeout 2 bash -c ": </dev/tcp/$address/23" 2>/dev/null; do

@@ -1,0 +1,211 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"ostor/fsbackend"
+	"ostor/integration/internal/harness"
+)
+
+// disk is a file system on a loop device.
+type disk struct {
+	dir     string // where it is mounted
+	kind    string // ext4, xfs or btrfs
+	options string // of the mount
+	image   string
+}
+
+// rack is a set of disks that lose power at the same moment.
+//
+// The images of the disks are files in one more file system, an XFS. A loop device writes to the
+// page cache of its image, and syncs the image when it is told to flush. So that page cache acts as
+// the volatile write cache of a real disk. Shutting the XFS down drops these caches, and keeps all
+// later writes away from the images. That works for each kind of file system on the disks.
+type rack struct {
+	images disk
+	disks  []disk
+	idle   disk // one of disks, which only the controls use
+}
+
+// newRack makes and mounts disks in base. Each line of the list has the directory of a disk, its
+// file system, and optionally its mount options.
+func newRack(base, list string) (*rack, error) {
+	r := &rack{images: disk{dir: base + "/images", kind: "xfs", image: base + "/images.img"}}
+	if err := r.images.create("256G"); err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines("idle xfs\n" + list) {
+		name, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+		kind, options, _ := strings.Cut(rest, " ")
+		d := disk{dir: filepath.Join(base, name), kind: kind, options: options,
+			image: filepath.Join(r.images.dir, name+".img")}
+		if err := d.create("24G"); err != nil {
+			return nil, err
+		}
+		r.disks = append(r.disks, d)
+	}
+	r.idle = r.disks[0]
+	return r, nil
+}
+
+func (d disk) create(size string) error {
+	if err := os.Mkdir(d.dir, 0o700); err != nil {
+		return err
+	}
+	if _, err := command(hang, "truncate", "-s", size, d.image); err != nil {
+		return err
+	}
+	if _, err := command(patience, "mkfs."+d.kind, "-q", d.image); err != nil {
+		return err
+	}
+	return d.mount()
+}
+
+func (d disk) mount() error {
+	_, err := command(patience, "mount", "-t", d.kind, "-o", "loop,"+d.options, d.image, d.dir)
+	return err
+}
+
+// unmount waits until the processes that were killed have closed their files.
+func (d disk) unmount() error {
+	err := harness.Within(hang).Retry(context.Background(), func() error { return unix.Unmount(d.dir, 0) })
+	if err != nil {
+		return fmt.Errorf("unmount %s: %w", d.dir, err)
+	}
+	return nil
+}
+
+// settle makes all that the disks have durable, as on storage that was set up long ago. That
+// includes the files of the controls.
+func (r *rack) settle() error {
+	for _, d := range r.disks {
+		if err := os.WriteFile(filepath.Join(d.dir, syncedControl), oldBytes, 0o600); err != nil {
+			return err
+		}
+	}
+	for _, d := range append(slices.Clone(r.disks), r.images) {
+		if _, err := command(patience, "sync", "-f", d.dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// The ioctl XFS_IOC_GOINGDOWN shuts a file system down. With the flag XFS_FSOP_GOING_FLAGS_NOLOGFLUSH
+// it writes neither data nor its log before that (ioctl_xfs_goingdown(2)).
+const (
+	goingDown  = 0x8004587d
+	noLogFlush = 2
+)
+
+// loopMajor is the major number of loop devices.
+const loopMajor = 7
+
+// cut drops all that the disks have not made durable. They fail from then on.
+func (r *rack) cut() error {
+	dir, err := os.Open(r.images.dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	var own, above unix.Stat_t
+	if err := errors.Join(unix.Fstat(int(dir.Fd()), &own), unix.Stat(r.images.image, &above)); err != nil {
+		return err
+	}
+	// If the mount were gone, the directory would belong to a disk of this machine.
+	if own.Dev == above.Dev || unix.Major(own.Dev) != loopMajor {
+		return fmt.Errorf("%s is not mounted from a loop device of this run", r.images.dir)
+	}
+	if err := unix.IoctlSetPointerInt(int(dir.Fd()), goingDown, noLogFlush); err != nil {
+		return fmt.Errorf("shut %s down: %w", r.images.dir, err)
+	}
+	return nil
+}
+
+// restore mounts all disks again after a cut. Their file systems then replay their journals.
+func (r *rack) restore() error {
+	for _, d := range append(slices.Clone(r.disks), r.images) {
+		if err := d.unmount(); err != nil {
+			return err
+		}
+	}
+	for _, d := range append([]disk{r.images}, r.disks...) {
+		if err := d.mount(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// The controls are files that show that a cut is real.
+const (
+	syncedControl   = "control-synced"
+	unsyncedControl = "control-unsynced"
+)
+
+var (
+	oldBytes = bytes.Repeat([]byte("o"), 4096)
+	newBytes = bytes.Repeat([]byte("n"), 4096)
+)
+
+// writeControls makes changes that the next cut must drop. Each disk gets a file that is not
+// synced. The idle disk also gets a direct write, which reaches the disk but only its write cache.
+// On the other disks, a server's next sync would flush such a write.
+func (r *rack) writeControls() error {
+	for _, d := range r.disks {
+		if err := os.WriteFile(filepath.Join(d.dir, unsyncedControl), newBytes, 0o600); err != nil {
+			return err
+		}
+	}
+	f, err := os.OpenFile(filepath.Join(r.idle.dir, syncedControl), os.O_WRONLY|unix.O_DIRECT, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	aligned := fsbackend.AlignedBuffer(len(newBytes))
+	copy(aligned, newBytes)
+	_, err = f.Write(aligned)
+	return err
+}
+
+// checkControls returns an error unless the last cut has dropped the changes of writeControls, and
+// has kept the files that settle has synced.
+func (r *rack) checkControls() error {
+	for _, d := range r.disks {
+		synced, err := os.ReadFile(filepath.Join(d.dir, syncedControl))
+		if err != nil {
+			return err
+		}
+		if !bytes.Equal(synced, oldBytes) {
+			return fmt.Errorf("after the cut, a file on %s does not have the bytes of its last sync", d.dir)
+		}
+		name := filepath.Join(d.dir, unsyncedControl)
+		unsynced, err := os.ReadFile(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if bytes.Equal(unsynced, newBytes) {
+			return fmt.Errorf("the cut has not dropped a file on %s that was not synced", d.dir)
+		}
+		// A file system may write a file early if it replaces the contents of an existing one.
+		if err := os.Remove(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}

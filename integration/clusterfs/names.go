@@ -1,0 +1,28 @@
+//go:build linux
+
+package main
+
+import "fmt"
+
+// changeNames makes a directory, renames a file and removes a file on the mount, and then syncs
+// only the directory that has these names. ostor needs that to make them durable. Under load, a
+// file system that ignores the sync of a directory can pass by luck, because the next sync of any
+// file usually commits the whole journal of a disk.
+func (fs *filesystem) changeNames() error {
+	const script = `mkdir "$0"; cd "$0"; echo 1 >old; echo 2 >removed; sync old removed . ..
+		mkdir made; mv old renamed; rm removed; sync .`
+	_, err := fs.machine(0).run(hang, "sh", "-ec", script, fs.mount(0)+"/names")
+	return err
+}
+
+// checkNames returns an error unless the changes of changeNames have survived a cut.
+func (fs *filesystem) checkNames() error {
+	got, err := fs.machine(0).run(patience, "sh", "-ec", `cd "$0"; echo *`, fs.mount(0)+"/names")
+	if err != nil {
+		return err
+	}
+	if want := "made renamed"; got != want {
+		return fmt.Errorf("a directory that was synced has the names %q after the cut, want %q", got, want)
+	}
+	return nil
+}

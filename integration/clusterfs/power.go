@@ -1,0 +1,282 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"os"
+	"syscall"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/workload"
+)
+
+// powerTest cuts the power of all hosts and all disks of the storage, again and again.
+type powerTest struct {
+	cluster *cluster
+	rack    *rack
+	rng     *mathrand.Rand
+	cuts    int     // so far
+	audited int     // the number of cuts at the last audit
+	lost    []error // one for each key, from the last audit
+}
+
+// errDamage says that the store has not survived a cut whole. All other errors are about the test
+// itself, or break a promise that holds on every file system.
+var errDamage = errors.New("the store is damaged")
+
+// damage marks an error as errDamage. It returns nil for nil.
+func damage(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %s: %w", errDamage, what, err)
+}
+
+// runPowerCuts runs the test, prints its table, and returns the exit code.
+func (c *config) runPowerCuts() int {
+	t, err := c.startPowerTest()
+	if err != nil {
+		fmt.Println("FAILED:", err)
+		return exitFailed
+	}
+	err = t.run(c.cuts)
+	t.printTable()
+	if err == nil && len(t.lost) > 0 {
+		err = fmt.Errorf("%w: acknowledged changes are lost", errDamage)
+	}
+	if errors.Is(err, errDamage) && !t.cluster.fs.durable() {
+		fmt.Printf("The manual warns of this on %s: %v\n", c.fs, err)
+		return exitPassed
+	}
+	if err != nil {
+		fmt.Println("FAILED:", err)
+		return exitFailed
+	}
+	return exitPassed
+}
+
+func (t *powerTest) printTable() {
+	for _, err := range t.lost[:min(len(t.lost), 5)] {
+		fmt.Println("lost:", err)
+	}
+	lost := fmt.Sprint(len(t.lost))
+	if t.audited < t.cuts {
+		lost = "unknown"
+	}
+	writes, deletions := t.cluster.load.Acknowledged()
+	const row = "%-12v %10v %21v %23v %13v\n"
+	fmt.Printf(row, "file system", "power cuts", "objects acknowledged", "deletions acknowledged", "objects lost")
+	fmt.Printf(row, t.cluster.fs.name, t.cuts, writes, deletions, lost)
+}
+
+// startPowerTest starts the file system on disks of its own, and makes a store on it.
+func (c *config) startPowerTest() (*powerTest, error) {
+	if err := c.prepare(); err != nil {
+		return nil, err
+	}
+	log, err := os.OpenFile(c.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	fs, err := newFilesystem(c.fs, c.base)
+	if err != nil {
+		return nil, err
+	}
+	if fs.local() || fs.virtual() { // a second emulated machine would double the time of a run
+		fs.hosts = 1
+	}
+	disks, err := command(hang, "bash", fs.scriptFile(), "disks")
+	if err != nil {
+		return nil, err
+	}
+	if !fs.virtual() { // nfs.sh puts the disks of its machines into the rack
+		for n := range fs.hosts {
+			disks += fmt.Sprintf("\nlocal%d ext4", n+1)
+		}
+	}
+	t := &powerTest{rng: mathrand.New(mathrand.NewPCG(c.seed, 0))}
+	t.rack, err = newRack(c.base, disks)
+	if err != nil {
+		return nil, err
+	}
+	say("%s starts", c.fs)
+	if err := fs.start("up"); err != nil {
+		return nil, err
+	}
+	if err := t.rack.settle(); err != nil {
+		return nil, err
+	}
+	say("ostor starts")
+	t.cluster, err = startCluster(fs, c, log)
+	return t, err
+}
+
+// run cuts the power so many times. Short and long loads alternate. A short load has one client
+// for each host, and begins as soon as the store serves. Its cut thus finds the files of that start
+// before the file system writes them by itself, and few other syncs cover for a missing one. A long
+// load has many clients, and lasts for checkpoints and the reuse of freed blocks.
+func (t *powerTest) run(cuts int) error {
+	for t.cuts < cuts {
+		short := t.cuts%2 == 0
+		clients, changes := 1, 1+t.rng.IntN(8)
+		if !short {
+			clients, changes = 8/len(t.cluster.hosts), 300+t.rng.IntN(600)
+		}
+		if t.cluster.fs.virtual() { // emulated processors are slow
+			changes = min(changes, 150)
+		}
+		if err := t.load(clients, changes); err != nil {
+			return err
+		}
+		say("cut %d, after %d changes", t.cuts, changes)
+		if err := t.boot(); err != nil {
+			return err
+		}
+		if !short && t.cuts < cuts {
+			continue // the check after the next cut covers this one too
+		}
+		if err := t.check(); err != nil {
+			return err
+		}
+	}
+	return t.cutStopped()
+}
+
+// load lets clients work, and cuts the power as soon as so many changes are acknowledged.
+func (t *powerTest) load(clients, changes int) error {
+	var cutErr error
+	err := t.cluster.load.Write(context.Background(), clients, changes, func() {
+		for _, h := range t.cluster.hosts {
+			close(h.off) // the host must not start its agent again
+		}
+		cutErr = t.cut()
+		t.cuts++
+	})
+	if err != nil && t.cuts > 0 {
+		return damage("a request has failed", err)
+	}
+	return errors.Join(err, cutErr)
+}
+
+// everybody is the pid with which a signal goes to all other processes of the run's namespace.
+const everybody = -1
+
+// cut cuts the power. It stops all processes first and with one call, so that none of them
+// acknowledges or syncs anything afterwards.
+func (t *powerTest) cut() error {
+	if os.Getpid() != 1 {
+		return errors.New("the run is not in a namespace of its own")
+	}
+	if err := syscall.Kill(everybody, syscall.SIGSTOP); err != nil {
+		return err
+	}
+	if err := t.rack.writeControls(); err != nil {
+		return err
+	}
+	return errors.Join(t.rack.cut(), syscall.Kill(everybody, syscall.SIGKILL))
+}
+
+// boot starts everything after a cut, and waits until the store serves.
+func (t *powerTest) boot() error {
+	if err := t.bootStorage(); err != nil {
+		return err
+	}
+	for _, h := range t.cluster.hosts {
+		if err := h.awaitEnd(); err != nil {
+			return err
+		}
+		h.start()
+	}
+	return damage("it does not start", t.cluster.awaitStart())
+}
+
+// bootStorage starts the disks and the file system after a cut.
+func (t *powerTest) bootStorage() error {
+	c := t.cluster
+	for n := range c.hosts {
+		if err := c.fs.release(n); err != nil {
+			return fmt.Errorf("unmount: %w", err)
+		}
+	}
+	if !harness.Within(hang).Reached(func() bool {
+		send([]int{everybody}, syscall.SIGKILL) // a host may just have started its agent again
+		return len(processes()) == 0
+	}) {
+		return fmt.Errorf("processes have survived the cut: %v", processes())
+	}
+	if err := t.rack.restore(); err != nil {
+		return err
+	}
+	if err := t.rack.checkControls(); err != nil {
+		return err
+	}
+	if err := newBoot(); err != nil {
+		return err
+	}
+	return c.fs.start("boot")
+}
+
+// newBoot gives the processes that start next an empty /run and another boot id.
+func newBoot() error {
+	if err := syscall.Mount("tmpfs", "/run", "tmpfs", 0, "mode=755"); err != nil {
+		return fmt.Errorf("mount /run: %w", err)
+	}
+	if err := os.WriteFile("/run/boot_id", []byte(rand.Text()+"\n"), 0o444); err != nil {
+		return err
+	}
+	if err := syscall.Mount("/run/boot_id", "/proc/sys/kernel/random/boot_id", "", syscall.MS_BIND, ""); err != nil {
+		return fmt.Errorf("mount the boot id: %w", err)
+	}
+	return nil
+}
+
+// check reads every key, and lets fsck verify the running store.
+func (t *powerTest) check() error {
+	lost, err := t.cluster.load.Audit(context.Background(), t.rng.IntN(len(t.cluster.hosts)))
+	if errors.Is(err, workload.ErrInvented) {
+		return err
+	}
+	if err != nil {
+		return damage("it cannot be read", err)
+	}
+	t.lost = lost
+	t.audited = t.cuts
+	say("all keys were read, and %d are lost", len(lost))
+	return t.fsck("--running", "--share", "100")
+}
+
+// cutStopped stops the store, and cuts the power once more while the storage is quiet. Then it lets
+// fsck verify the files of the store.
+func (t *powerTest) cutStopped() error {
+	for _, h := range t.cluster.hosts {
+		if err := h.stop(); err != nil {
+			return err
+		}
+	}
+	if err := t.cluster.fs.changeNames(); err != nil {
+		return err
+	}
+	if err := t.cut(); err != nil {
+		return err
+	}
+	say("a cut after ostor has stopped")
+	if err := t.bootStorage(); err != nil {
+		return err
+	}
+	if err := t.cluster.fs.checkNames(); err != nil {
+		return err
+	}
+	return t.fsck()
+}
+
+func (t *powerTest) fsck(flags ...string) error {
+	first := t.cluster.hosts[0]
+	flags = append(flags, first.tls...)
+	_, err := first.run(2*patience, "ostor-ctl", append([]string{"fsck", "--payloads"}, first.on(flags...)...)...)
+	return damage("fsck fails", err)
+}
