@@ -180,16 +180,19 @@ func (r *rack) writeControls() error {
 	return err
 }
 
-// checkControls returns an error unless the last cut has dropped the changes of writeControls, and
-// has kept the files that settle has synced.
-func (r *rack) checkControls() error {
+// checkControls reports whether the last cut has dropped all changes of writeControls, and removes
+// what is left of them. It returns an error if the cut has harmed a file that was synced.
+func (r *rack) checkControls() (dropped bool, err error) {
+	dropped = true
 	for _, d := range r.disks {
 		synced, err := os.ReadFile(filepath.Join(d.dir, syncedControl))
 		if err != nil {
-			return err
+			return false, err
 		}
-		if !bytes.Equal(synced, oldBytes) {
-			return fmt.Errorf("after the cut, a file on %s does not have the bytes of its last sync", d.dir)
+		if d == r.idle && bytes.Equal(synced, newBytes) {
+			dropped = false
+		} else if !bytes.Equal(synced, oldBytes) {
+			return false, fmt.Errorf("the cut has changed a file on %s that was synced", d.dir)
 		}
 		name := filepath.Join(d.dir, unsyncedControl)
 		unsynced, err := os.ReadFile(name)
@@ -197,15 +200,18 @@ func (r *rack) checkControls() error {
 			continue
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 		if bytes.Equal(unsynced, newBytes) {
-			return fmt.Errorf("the cut has not dropped a file on %s that was not synced", d.dir)
+			dropped = false
 		}
 		// A file system may write a file early if it replaces the contents of an existing one.
 		if err := os.Remove(name); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	if !dropped {
+		return false, r.settle()
+	}
+	return true, nil
 }

@@ -67,8 +67,8 @@
 // Clients write, overwrite and delete objects of all sizes, also in parts and in versioned buckets.
 // Each cut follows an acknowledgement at once. Afterwards the store must start, every acknowledged
 // change must be there, and fsck --payloads must find no problem. Controls prove for each cut and
-// each disk that a file without a sync is lost. A last cut comes after ostor has stopped, and shows
-// whether the sync of a directory makes its names durable.
+// each disk that a file without a sync is lost, or else the cut is repeated. One more cut comes
+// after ostor has stopped, and shows whether the sync of a directory makes its names durable.
 //
 // The run ends with a line that has the acknowledged and the lost objects. MooseFS may lose objects
 // or the whole store, as the manual says. There the test requires only that ostor has warned, and

@@ -233,7 +233,11 @@ type service struct {
 
 // services returns the servers of the cluster as a host sees them, without gateways.
 func (c *cluster) services(from *host) ([]service, error) {
-	out, err := from.run(20*time.Second, "ostor-ctl", "agent-status", from.dir, "--json")
+	limit := 20 * time.Second
+	if c.fs.virtual() {
+		limit = hang
+	}
+	out, err := from.run(limit, "ostor-ctl", "agent-status", from.dir, "--json")
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import "fmt"
 // file system that ignores the sync of a directory can pass by luck, because the next sync of any
 // file usually commits the whole journal of a disk.
 func (fs *filesystem) changeNames() error {
-	const script = `mkdir "$0"; cd "$0"; echo 1 >old; echo 2 >removed; sync old removed . ..
+	const script = `rm -rf "$0"; mkdir "$0"; cd "$0"; echo 1 >old; echo 2 >removed; sync old removed . ..
 		mkdir made; mv old renamed; rm removed; sync .`
 	_, err := fs.machine(0).run(hang, "sh", "-ec", script, fs.mount(0)+"/names")
 	return err

@@ -21,9 +21,13 @@ type powerTest struct {
 	rack    *rack
 	rng     *mathrand.Rand
 	cuts    int     // so far
-	audited int     // the number of cuts at the last audit
+	spoiled int     // further cuts, which do not count
+	audited bool    // no load has run since the last audit
 	lost    []error // one for each key, from the last audit
 }
+
+// mostSpoiled is how many cuts that do not count a run may have.
+const mostSpoiled = 3
 
 // errDamage says that the store has not survived a cut whole. All other errors are about the test
 // itself, or break a promise that holds on every file system.
@@ -65,7 +69,7 @@ func (t *powerTest) printTable() {
 		fmt.Println("lost:", err)
 	}
 	lost := fmt.Sprint(len(t.lost))
-	if t.audited < t.cuts {
+	if !t.audited {
 		lost = "unknown"
 	}
 	writes, deletions := t.cluster.load.Acknowledged()
@@ -133,7 +137,7 @@ func (t *powerTest) run(cuts int) error {
 		if err := t.load(clients, changes); err != nil {
 			return err
 		}
-		say("cut %d, after %d changes", t.cuts, changes)
+		say("cut %d, after %d changes", t.cuts+1, changes)
 		if err := t.boot(); err != nil {
 			return err
 		}
@@ -149,13 +153,13 @@ func (t *powerTest) run(cuts int) error {
 
 // load lets clients work, and cuts the power as soon as so many changes are acknowledged.
 func (t *powerTest) load(clients, changes int) error {
+	t.audited = false
 	var cutErr error
 	err := t.cluster.load.Write(context.Background(), clients, changes, func() {
 		for _, h := range t.cluster.hosts {
 			close(h.off) // the host must not start its agent again
 		}
 		cutErr = t.cut()
-		t.cuts++
 	})
 	if err != nil && t.cuts > 0 {
 		return damage("a request has failed", err)
@@ -212,13 +216,32 @@ func (t *powerTest) bootStorage() error {
 	if err := t.rack.restore(); err != nil {
 		return err
 	}
-	if err := t.rack.checkControls(); err != nil {
+	if err := t.countCut(); err != nil {
 		return err
 	}
 	if err := newBoot(); err != nil {
 		return err
 	}
 	return c.fs.start("boot")
+}
+
+// countCut counts the last cut if it has dropped the controls. They survive if the kernel has just
+// then written its caches, by itself or because another program on this machine has called sync(2).
+func (t *powerTest) countCut() error {
+	dropped, err := t.rack.checkControls()
+	if err != nil {
+		return err
+	}
+	if dropped {
+		t.cuts++
+		return nil
+	}
+	t.spoiled++
+	if t.spoiled > mostSpoiled {
+		return fmt.Errorf("%d cuts have not dropped the changes that were not synced", t.spoiled)
+	}
+	say("that cut does not count, because a change that was not synced has survived it")
+	return nil
 }
 
 // newBoot gives the processes that start next an empty /run and another boot id.
@@ -245,7 +268,7 @@ func (t *powerTest) check() error {
 		return damage("it cannot be read", err)
 	}
 	t.lost = lost
-	t.audited = t.cuts
+	t.audited = true
 	say("all keys were read, and %d are lost", len(lost))
 	return t.fsck("--running", "--share", "100")
 }
@@ -258,18 +281,20 @@ func (t *powerTest) cutStopped() error {
 			return err
 		}
 	}
-	if err := t.cluster.fs.changeNames(); err != nil {
-		return err
-	}
-	if err := t.cut(); err != nil {
-		return err
-	}
-	say("a cut after ostor has stopped")
-	if err := t.bootStorage(); err != nil {
-		return err
-	}
-	if err := t.cluster.fs.checkNames(); err != nil {
-		return err
+	for before := t.cuts; t.cuts == before; {
+		if err := t.cluster.fs.changeNames(); err != nil {
+			return err
+		}
+		if err := t.cut(); err != nil {
+			return err
+		}
+		say("cut %d, after ostor has stopped", t.cuts+1)
+		if err := t.bootStorage(); err != nil {
+			return err
+		}
+		if err := t.cluster.fs.checkNames(); err != nil {
+			return err
+		}
 	}
 	return t.fsck()
 }
