@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"ostor/internal/base/atomicfile"
+	"ostor/internal/base/mountinfo"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/text/parse"
@@ -28,7 +29,7 @@ type mountTables struct {
 	units   string // directory of the administrator's systemd units
 }
 
-var systemTables = mountTables{"/proc/self/mountinfo", "/etc/fstab", "/etc/systemd/system"}
+var systemTables = mountTables{mountinfo.File, "/etc/fstab", "/etc/systemd/system"}
 
 // IsStore returns fault.NotFound when dir holds no store. It creates nothing.
 func IsStore(dir string) error {
@@ -109,37 +110,28 @@ func (t mountTables) mountPoints() ([]string, error) {
 	}
 	points := []string{"/"} // the table of a process in a chroot lacks it
 	for _, m := range all {
-		points = append(points, m.point)
+		points = append(points, m.Point)
 	}
 	return points, nil
 }
 
-// mountEntry says that the directory root of a device is mounted on point.
-type mountEntry struct{ id, parent, device, root, point string }
-
-func (t mountTables) mounts() (all []mountEntry, err error) {
+func (t mountTables) mounts() ([]mountinfo.Mount, error) {
 	table, err := os.ReadFile(t.mounted)
 	if err != nil {
 		return nil, fmt.Errorf("read what is mounted: %w", err)
 	}
-	for line := range strings.Lines(string(table)) {
-		// 36 35 98:0 /root /mnt/point rw,noatime master:1 - ext4 /dev/sda1 rw
-		f := strings.Fields(line)
-		dash := slices.Index(f, "-")
-		// autofs mounts nothing until a program opens the path
-		if dash < 5 || dash+1 >= len(f) || f[dash+1] == "autofs" {
-			continue
-		}
-		all = append(all, mountEntry{f[0], f[1], f[2], unescape(f[3]), unescape(f[4])})
-	}
-	return all, nil
+	return slices.DeleteFunc(mountinfo.Parse(string(table)), func(m mountinfo.Mount) bool {
+		return m.Type == "autofs" // it mounts nothing until a program opens the path
+	}), nil
 }
 
 // repeats reports whether m only binds a directory of its parent onto itself. The sandbox of a
 // systemd unit has such mounts, and a shell on the same host does not see them.
-func (m mountEntry) repeats(parent mountEntry) bool {
-	return m.parent == parent.id && m.device == parent.device &&
-		m.root == filepath.Join(parent.root, strings.TrimPrefix(m.point, parent.point))
+func repeats(m mountinfo.Mount, all []mountinfo.Mount) bool {
+	return slices.ContainsFunc(all, func(parent mountinfo.Mount) bool {
+		return m.Parent == parent.ID && m.Device == parent.Device &&
+			m.Root == filepath.Join(parent.Root, strings.TrimPrefix(m.Point, parent.Point))
+	})
 }
 
 // expectedMount is a configured mount, with the file that configures it.
@@ -151,7 +143,7 @@ func (t mountTables) expected() (all []expectedMount) {
 	table, _ := os.ReadFile(t.fstab)
 	for line := range strings.Lines(string(table)) {
 		if f := strings.Fields(line); len(f) >= 3 && f[0][0] != '#' && f[1][0] == '/' {
-			all = append(all, expectedMount{filepath.Clean(unescape(f[1])), t.fstab})
+			all = append(all, expectedMount{filepath.Clean(mountinfo.Unescape(f[1])), t.fstab})
 		}
 	}
 	units, _ := filepath.Glob(filepath.Join(t.units, "*.mount"))
@@ -165,11 +157,6 @@ func (t mountTables) expected() (all []expectedMount) {
 		}
 	}
 	return all
-}
-
-// unescape replaces the four octal escapes of mount tables.
-func unescape(s string) string {
-	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
 }
 
 // servedFile returns the host-local file which notes that this host has served the store in a
@@ -214,8 +201,8 @@ func rememberStore(local, dir string, t mountTables) error {
 	}
 	on := "/"
 	for _, m := range mounted {
-		if within(dir, m.point) && len(m.point) > len(on) && !slices.ContainsFunc(mounted, m.repeats) {
-			on = m.point
+		if within(dir, m.Point) && len(m.Point) > len(on) && !repeats(m, mounted) {
+			on = m.Point
 		}
 	}
 	if last, err := servedMount(local, dir); err == nil && last == on {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/mountinfo"
 	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/fault"
@@ -101,7 +102,7 @@ func (m mountPoint) mounts() string {
 	table, _ := os.ReadFile(m.table)
 	var found strings.Builder
 	for line := range strings.Lines(string(table)) {
-		if f := strings.Fields(line); len(f) > 4 && within(m.real, unescape(f[4])) {
+		if f := strings.Fields(line); len(f) > 4 && within(m.real, mountinfo.Unescape(f[4])) {
 			found.WriteString(line)
 		}
 	}

@@ -77,11 +77,6 @@ func openDirect(f *osHandle, fd int) (int, error) {
 	return direct, nil
 }
 
-// TypeOf returns "": the type of the file system is unknown.
-func TypeOf(string) string { return "" }
-
-func fileSystemType(int) string { return "" }
-
 // asUser is not available, so root gives a new name away in a second step.
 func asUser(int, int, func() error) error { return errors.ErrUnsupported }
 

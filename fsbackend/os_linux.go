@@ -2,8 +2,6 @@ package fsbackend
 
 import (
 	"fmt"
-	"os"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -24,47 +22,6 @@ func checkMount(_ int, kind string) (writeFlags int, err error) {
 		return unix.O_DSYNC, nil
 	}
 	return 0, nil
-}
-
-// TypeOf returns the type of the file system at a path, as in /proc/self/mountinfo. It returns ""
-// when the type is unknown.
-func TypeOf(path string) string {
-	f, err := os.Open(path)
-	if err != nil {
-		return ""
-	}
-	defer func() { _ = f.Close() }()
-	return fileSystemType(int(f.Fd()))
-}
-
-// fileSystemType returns the type of the mount to which a descriptor belongs, as in
-// /proc/self/mountinfo. It returns "" when the type is unknown.
-func fileSystemType(fd int) string {
-	info, err := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", fd))
-	if err != nil {
-		return ""
-	}
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return ""
-	}
-	return typeOfMount(string(info), string(mounts))
-}
-
-func typeOfMount(fdinfo, mountinfo string) string {
-	_, id, _ := strings.Cut(fdinfo, "mnt_id:")
-	id, _, _ = strings.Cut(strings.TrimSpace(id), "\n")
-	for line := range strings.Lines(mountinfo) {
-		if strings.HasPrefix(line, id+" ") {
-			_, after, _ := strings.Cut(line, " - ")
-			kind, source, _ := strings.Cut(after, " ")
-			if kind == "fuse" && strings.HasPrefix(source, `mfs\043`) { // mfs#
-				return "fuse.mfs" // MooseFS 3 gives no type
-			}
-			return kind
-		}
-	}
-	return ""
 }
 
 func (f *osHandle) Datasync() error { return f.call("fdatasync", unix.Fdatasync) }

@@ -107,22 +107,3 @@ func TestReopenAfterNoSpace(t *testing.T) {
 		t.Error("the descriptor of a locked file was replaced, so the lock has ended")
 	}
 }
-
-func TestTypeOfMount(t *testing.T) {
-	const mounts = `22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw
-128 22 0:51 / /mnt/gv0 rw,relatime - fuse.glusterfs server:gv0 rw,user_id=0
-12 22 0:52 / /mnt/mfs rw shared:7 master:1 - fuse.mfs mfsmaster:9421 rw
-70 22 0:42 / /mnt/m1 rw,nosuid - fuse mfs\04310.99.0.1:9421 rw,user_id=0
-`
-	for info, want := range map[string]string{
-		"pos:\t0\nflags:\t0100000\nmnt_id:\t128\nino:\t1\n": "fuse.glusterfs",
-		"pos:\t0\nmnt_id:\t12\n":                            "fuse.mfs",
-		"pos:\t0\nmnt_id:\t22\n":                            "ext4",
-		"pos:\t0\nmnt_id:\t2\n":                             "",
-		"pos:\t0\n":                                         "",
-	} {
-		if got := typeOfMount(info, mounts); got != want {
-			t.Errorf("%q: %q, want %q", info, got, want)
-		}
-	}
-}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ostor/internal/base/mountinfo"
 	"ostor/internal/fault"
 )
 
@@ -49,7 +50,8 @@ func NewOS(root string) (FS, error) {
 	if err != nil {
 		return nil, pathError("open", root, err)
 	}
-	o := &osFS{root: os.NewFile(uintptr(fd), root), path: root, openBeneath: chooseOpener(fd), kind: fileSystemType(fd)}
+	o := &osFS{root: os.NewFile(uintptr(fd), root), path: root, openBeneath: chooseOpener(fd),
+		kind: mountinfo.OfDescriptor(fd).Type}
 	syncFlags, err := checkMount(fd, o.kind)
 	if err != nil {
 		return nil, pathError("use", root, err)
@@ -62,6 +64,10 @@ func NewOS(root string) (FS, error) {
 	_ = unix.Close(probe)
 	return o, nil
 }
+
+// TypeOf returns the type of the file system at a path, as in /proc/self/mountinfo. It returns ""
+// when the type is unknown, which it always is on macOS.
+func TypeOf(path string) string { return mountinfo.Of(path).Type }
 
 // ValidName reports whether name follows the rules of the package comment.
 func ValidName(name string) bool {

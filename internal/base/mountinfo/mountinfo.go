@@ -1,0 +1,105 @@
+// Package mountinfo reads the kernel's table of mounts, /proc/self/mountinfo. It has no goroutines
+// and no locks.
+package mountinfo
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+)
+
+// File is the table of the mounts that this process sees.
+const File = "/proc/self/mountinfo"
+
+// Mount is a line of the table, as proc_pid_mountinfo(5) describes it.
+type Mount struct {
+	ID, Parent string
+	Device     string   // major:minor
+	Root       string   // the directory of the file system that is mounted
+	Point      string   // where it is mounted
+	Type       string   // such as ext4 or fuse.sshfs
+	Source     string   // a device, a server, or whatever the file system shows there
+	Options    []string // the options of the file system, without those of this one mount
+}
+
+// Parse returns the mounts of a table. It skips lines that it does not understand.
+func Parse(table string) (all []Mount) {
+	for line := range strings.Lines(table) {
+		// 36 35 98:0 /root /mnt/point rw,noatime master:1 - ext4 /dev/sda1 rw,nobarrier
+		f := strings.Fields(line)
+		dash := slices.Index(f, "-")
+		if dash < 5 || dash+1 >= len(f) {
+			continue
+		}
+		m := Mount{ID: f[0], Parent: f[1], Device: f[2], Root: Unescape(f[3]), Point: Unescape(f[4]), Type: f[dash+1]}
+		rest := f[dash+2:]
+		if len(rest) > 0 {
+			m.Options = strings.Split(rest[len(rest)-1], ",")
+		}
+		if len(rest) > 1 { // the source can be empty
+			m.Source = Unescape(rest[0])
+		}
+		if m.Type == "fuse" && strings.HasPrefix(m.Source, "mfs#") {
+			m.Type = "fuse.mfs" // MooseFS 3 gives no type
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+var escapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043`, "#", `\134`, `\`)
+
+// Unescape replaces the octal escapes that mount tables and /etc/fstab use.
+func Unescape(s string) string { return escapes.Replace(s) }
+
+// Of returns the mount that has a path. The result is empty if the path can't be opened, or if the
+// system has no such table.
+func Of(path string) Mount {
+	f, err := os.Open(path)
+	if err != nil {
+		return Mount{}
+	}
+	defer func() { _ = f.Close() }()
+	return OfDescriptor(int(f.Fd()))
+}
+
+// OfDescriptor is like [Of], for an open file.
+func OfDescriptor(fd int) Mount {
+	info, err := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", fd))
+	if err != nil {
+		return Mount{}
+	}
+	return ByID(idIn(string(info)))
+}
+
+// idIn returns the id of the mount in the description of a descriptor.
+func idIn(fdinfo string) string {
+	_, id, _ := strings.Cut(fdinfo, "mnt_id:")
+	id, _, _ = strings.Cut(strings.TrimSpace(id), "\n")
+	return id
+}
+
+// ByID returns a mount of this process. The result is empty if there is none with that id.
+func ByID(id string) Mount {
+	table, err := os.ReadFile(File)
+	if err != nil {
+		return Mount{}
+	}
+	return find(string(table), id)
+}
+
+func find(table, id string) Mount {
+	for _, m := range Parse(table) {
+		if m.ID == id {
+			return m
+		}
+	}
+	return Mount{}
+}
+
+// Has reports whether the file system has one of some options. An option with a value is written
+// NAME=VALUE.
+func (m Mount) Has(options ...string) bool {
+	return slices.ContainsFunc(options, func(option string) bool { return slices.Contains(m.Options, option) })
+}
