@@ -25,6 +25,8 @@ const localDir = "lease" // directory of the lock files in Options.Local
 //   - fault.Unavailable if an owner on another host may still be running and Takeover is not set,
 //     if another process won the race for the same generation, or if the newest generation is not
 //     Over;
+//   - Options.NoTakeover or fault.NotSupported if a takeover is needed, and the mount is not safe
+//     for it;
 //   - fs.ErrNotExist if the service's directory does not exist;
 //   - fault.Stale if a higher claim appeared during the wait;
 //   - the error of ctx if it ended.
@@ -170,7 +172,11 @@ func (l *Lease) claimNext(ctx context.Context) (generations, time.Duration, erro
 		if err := ctx.Err(); err != nil {
 			return s, 0, err
 		}
-		claimed, err := l.createClaim(max(s.highest, l.opts.After) + 1)
+		var claimed time.Duration
+		err = l.opts.checkMountForTakeover(s)
+		if err == nil {
+			claimed, err = l.createClaim(max(s.highest, l.opts.After) + 1)
+		}
 		if !errors.Is(err, fs.ErrExist) {
 			return s, claimed, err
 		}

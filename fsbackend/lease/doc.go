@@ -135,6 +135,21 @@
 //     those that are removed while it runs. After the wait, such a listing is too old to give a
 //     deadline. And whoever has removed a higher claim has removed the lister's claim before.
 //
+//  13. On a mount that may cache ([Options.MayCache]), each renewal creates and removes a name in
+//     gen/ before it lists. It also looks up the claim of generation g+1 by its name.
+//
+//     Why both: most mounts drop their cached listing of a directory that they change. Others keep
+//     it, but ask the server for a name that the listing lacks. A mount that does neither gives a
+//     service two owners.
+//
+//  14. Before a process takes the service from another host whose owner may still be running, it
+//     tests its own mount. It looks up a new name in gen/, and creates that name. A listing and a
+//     second look-up must show the name, and the listing must have no newer generation. Where the
+//     mount is known to cache listings ([Options.NoTakeover]), it takes nothing over.
+//
+//     Why before the claim: the claim would end an owner that works. Why this is no full proof: a
+//     mount can show its own names at once, and still hide those of other hosts.
+//
 // # Clocks
 //
 // A process measures time with a local clock that continues while the machine sleeps

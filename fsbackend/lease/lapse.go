@@ -141,15 +141,7 @@ func (l *Lease) confirmClaim() error {
 // because it may have lost a name that the store has made.
 func (l *Lease) refreshListing() error {
 	o := &l.opts
-	name := o.gen() + "/" + fsbackend.GenerationName(l.claim.generation) + awakeSuffix
-	h, err := o.FS.Create(name)
-	if err == nil {
-		err = h.Close()
-	}
-	if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fault.NoSpace) {
-		return err
-	}
-	if err := o.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fault.NoSpace) {
+	if err := l.changeDirectory(); err != nil {
 		return err
 	}
 	if err := o.FS.SyncDir(o.gen()); err != nil && !errors.Is(err, fault.NoSpace) {

@@ -57,6 +57,14 @@ type Options struct {
 	// unless this host has claimed the service after that owner.
 	Takeover bool
 
+	// NoTakeover says why the mount is not safe for a takeover. If it is not nil, Acquire returns it
+	// instead of taking the service from another host whose owner may still be running (rule 14).
+	NoTakeover error
+
+	// MayCache is set for a mount that is not known to show the new names of other hosts at once.
+	// Each renewal then takes the additional steps of rule 13.
+	MayCache bool
+
 	// Over is the newest generation that the caller has seen. If there is another one by now,
 	// Acquire returns fault.Unavailable and claims nothing. Suppose that two hosts decide to take a
 	// service over from the same dead owner: without Over, the second one would take it from the
@@ -300,7 +308,7 @@ func (l *Lease) lookForSuccessor(lapsed bool) error {
 			return err
 		}
 	}
-	names, err := l.opts.FS.List(l.opts.gen())
+	names, err := l.listPastCache()
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (l *Lease) removeClaims(ctx context.Context, end uint64) error {
 	for _, name := range names {
 		g, ok := generationOf(name)
 		suffix := strings.TrimPrefix(name, fsbackend.GenerationName(g))
-		if !ok || g >= end || suffix != claimSuffix && suffix != releaseSuffix && suffix != awakeSuffix {
+		if !ok || g >= end || !isLeaseFile(suffix) {
 			continue
 		}
 		if suffix == claimSuffix && g+foreignClaims >= l.claim.generation && !o.claimedHere(g, g+1) {
@@ -60,6 +60,11 @@ func (l *Lease) removeClaims(ctx context.Context, end uint64) error {
 		}
 	}
 	return nil
+}
+
+// isLeaseFile reports whether this package makes the names in gen/ that have a suffix.
+func isLeaseFile(suffix string) bool {
+	return suffix == claimSuffix || suffix == releaseSuffix || strings.HasSuffix(suffix, awakeSuffix)
 }
 
 // confirmListing checks that the claim of this owner has outlasted a listing of gen/ (rule 12).

@@ -1,0 +1,121 @@
+package lease
+
+import (
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// Ownership needs a mount that shows new names at once. This file has the defences against mounts
+// that answer from a cache instead (rules 13 and 14).
+
+// listPastCache returns the names in gen/ for a renewal (rule 13).
+func (l *Lease) listPastCache() ([]string, error) {
+	o := &l.opts
+	if !o.MayCache {
+		return o.FS.List(o.gen())
+	}
+	if err := l.changeDirectory(); err != nil {
+		return nil, err
+	}
+	names, err := o.FS.List(o.gen())
+	if err != nil {
+		return nil, err
+	}
+	next := o.claimName(l.claim.generation + 1)
+	_, err = o.FS.Stat(next)
+	if errors.Is(err, fs.ErrNotExist) {
+		return names, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return append(names, path.Base(next)), nil
+}
+
+// changeDirectory creates and removes a name in gen/, so that the mount drops its cached listing. A
+// full disk is no error.
+func (l *Lease) changeDirectory() error {
+	o := &l.opts
+	name := o.gen() + "/" + fsbackend.GenerationName(l.claim.generation) + awakeSuffix
+	h, err := o.FS.Create(name)
+	if err == nil {
+		err = h.Close()
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fault.NoSpace) {
+		return err
+	}
+	if err := o.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fault.NoSpace) {
+		return err
+	}
+	return nil
+}
+
+// checkMountForTakeover applies rule 14 if the next claim would be a takeover. It returns
+// fs.ErrExist if there is a newer generation than s shows.
+func (o *Options) checkMountForTakeover(s generations) error {
+	needed, err := o.needsTakeover(s)
+	if err != nil || !needed {
+		return err
+	}
+	if o.NoTakeover != nil {
+		return o.NoTakeover
+	}
+	names, err := o.listWithNewName(fsbackend.GenerationName(s.highest) + "." + rand.Text() + awakeSuffix)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if g, ok := generationOf(name); ok && g > s.highest {
+			return fs.ErrExist
+		}
+	}
+	return nil
+}
+
+// needsTakeover reports whether a former owner on another host may still be running.
+func (o *Options) needsTakeover(s generations) (bool, error) {
+	for _, f := range s.old {
+		if !f.readable || f.hadRelease || f.claim.host == o.Host {
+			continue
+		}
+		p, err := o.findProof(f)
+		if err != nil {
+			return false, err
+		}
+		if p == unproven {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// listWithNewName returns the names in gen/ while that directory has a new file. It returns
+// fault.NotSupported if the mount does not show the file at once.
+func (o *Options) listWithNewName(name string) ([]string, error) {
+	file := o.gen() + "/" + name
+	_, _ = o.FS.Stat(file) // a mount that caches absent names now has this one
+	h, err := o.FS.Create(file)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = o.FS.Remove(file) }() // a later owner removes a file that stays
+	if err := h.Close(); err != nil {
+		return nil, err
+	}
+	names, err := o.FS.List(o.gen())
+	if err != nil {
+		return nil, err
+	}
+	_, err = o.FS.Stat(file)
+	if errors.Is(err, fs.ErrNotExist) || !slices.Contains(names, name) {
+		return nil, fault.New(fault.NotSupported, "lease: cannot take over %s, because the mount does not show a "+
+			"new name at once: turn off its caches of names and listings", o.Dir)
+	}
+	return names, err
+}

@@ -1,0 +1,182 @@
+package lease
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// cachingMount is a host's view of gen/ through caches that never expire.
+type cachingMount struct {
+	fsbackend.FS
+	keepsListing bool // even when this host creates a name
+	addsOwnNames bool // to the listing that it keeps
+	keepsAbsent  bool // a name that was absent once stays absent
+
+	mu      sync.Mutex
+	listing []string // nil = none is cached
+	absent  []string
+}
+
+func (m *cachingMount) List(name string) (names []string, err error) {
+	if name != dir+"/gen" {
+		return m.FS.List(name)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.listing == nil {
+		m.listing, err = m.FS.List(name)
+	}
+	return slices.Clone(m.listing), err
+}
+
+func (m *cachingMount) Create(name string) (fsbackend.File, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.keepsListing {
+		m.listing = nil
+	}
+	if m.addsOwnNames {
+		m.listing = append(m.listing, path.Base(name))
+	}
+	return m.FS.Create(name)
+}
+
+func (m *cachingMount) Stat(name string) (fsbackend.Info, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if slices.Contains(m.absent, name) {
+		return fsbackend.Info{}, fs.ErrNotExist
+	}
+	info, err := m.FS.Stat(name)
+	if m.keepsAbsent && errors.Is(err, fs.ErrNotExist) {
+		m.absent = append(m.absent, name)
+	}
+	return info, err
+}
+
+func (w *world) takeoverOptions(host uint64) Options {
+	o := w.options(host)
+	o.Takeover = true
+	return o
+}
+
+func (w *world) wantInGen(want string) {
+	w.t.Helper()
+	names, err := w.fs.List(dir + "/gen")
+	if got := strings.Join(names, " "); got != want || err != nil {
+		w.t.Errorf("gen/ has %q (%v), want %q", got, err, want)
+	}
+}
+
+// TestOwnerSeesPastCache checks rule 13. The last row shows that the cache would hide the claim.
+func TestOwnerSeesPastCache(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		mount    *cachingMount
+		mayCache bool
+		want     error
+	}{
+		"a change drops the listing": {&cachingMount{keepsAbsent: true}, true, fault.Stale},
+		"look-ups ask the server":    {&cachingMount{keepsListing: true, addsOwnNames: true}, true, fault.Stale},
+		"the mount is trusted":       {&cachingMount{}, false, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				o := w.options(1)
+				c.mount.FS = w.fs
+				o.FS, o.MayCache = c.mount, c.mayCache
+				first := w.acquire(o)
+				time.Sleep(time.Minute)
+				check(t, first, nil)
+
+				second := w.acquire(w.takeoverOptions(2))
+				check(t, second, nil)
+				check(t, first, c.want)
+				w.wantInGen("0000000001.claim 0000000002.claim")
+			})
+		})
+	}
+}
+
+// TestUnsafeTakeoverIsRefused checks rule 14: the owner goes on, and nothing is left behind.
+func TestUnsafeTakeoverIsRefused(t *testing.T) {
+	t.Parallel()
+	errKnown := errors.New("the mount is known to cache listings")
+	for name, c := range map[string]struct {
+		mount      *cachingMount
+		noTakeover error
+		want       error
+	}{
+		"known to cache":      {&cachingMount{}, errKnown, errKnown},
+		"listing stays":       {&cachingMount{keepsListing: true}, nil, fault.NotSupported},
+		"a name stays absent": {&cachingMount{keepsAbsent: true}, nil, fault.NotSupported},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				first := w.acquire(w.options(1))
+				o := w.takeoverOptions(2)
+				c.mount.FS = w.fs
+				o.FS, o.NoTakeover = c.mount, c.noTakeover
+				if _, err := Acquire(t.Context(), o); !errors.Is(err, c.want) {
+					t.Errorf("got %v, want %v", err, c.want)
+				}
+				time.Sleep(time.Minute)
+				check(t, first, nil)
+				w.wantInGen("0000000001.claim")
+			})
+		})
+	}
+}
+
+// TestNoTakeoverPermitsProvenEnd checks that a mount that caches can still be used by one host after
+// the other, as the Helm chart does it.
+func TestNoTakeoverPermitsProvenEnd(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		start := func(host uint64) *Lease {
+			o := w.takeoverOptions(host)
+			o.NoTakeover = errors.New("the mount is known to cache listings")
+			l := w.acquire(o)
+			w.writeManifest(l)
+			return l
+		}
+		if err := start(1).Close(); err != nil { // as if it was killed
+			t.Fatal(err)
+		}
+		if err := start(1).Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		check(t, start(2), nil)
+	})
+}
+
+// TestTakeoverFromOldListing lets a host see only generation 1 in its cache, while generation 6 owns
+// the service. The host must not claim generation 2.
+func TestTakeoverFromOldListing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.acquire(w.options(1))
+		mount := &cachingMount{FS: w.fs}
+		if _, err := mount.List(dir + "/gen"); err != nil {
+			t.Fatal(err)
+		}
+		later := w.takeoverOptions(2)
+		later.After = 5
+		owner := w.acquire(later)
+
+		o := w.takeoverOptions(3)
+		o.FS = mount
+		if _, err := Acquire(t.Context(), o); !errors.Is(err, fault.Unavailable) {
+			t.Errorf("got %v, want the refusal that names the new owner", err)
+		}
+		check(t, owner, nil)
+		w.wantInGen("0000000001.claim 0000000006.claim")
+	})
+}
