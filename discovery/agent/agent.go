@@ -52,7 +52,8 @@ type Stats struct {
 	Heartbeats        int64 // published
 	HeartbeatFailures int64 // that could not be published
 	LookFailures      int64 // failed reads of the states of hosts and services
-	LateNames         int64 // durable heartbeats that the mount did not show: the mount is not safe
+	LateNames         int64 // new names of other hosts that the mount did not show
+	NamesAreLate      int64 // 1 while the mount is known to show such names late: it is not safe
 	Suspicions        int64 // suspected hosts
 	Starts            int64 // of processes
 	FailedStarts      int64 // processes that ended before they served, or could not be started
@@ -97,6 +98,7 @@ type Agent struct {
 	blind     bool                                // the last look is too old: the mount hangs or fails
 	trials    startTrials
 	network   network
+	names     newNames
 	reported  bool // publishUnreachable has replaced the report of a former agent; only it uses this
 	stats     Stats
 
@@ -125,6 +127,7 @@ func New(o Options) (*Agent, error) {
 		accepted: map[cluster.ServiceID]serviceState{},
 		jobs:     map[cluster.ServiceID]*job{},
 		ended:    map[cluster.ServiceID]time.Duration{},
+		names:    newNames{testsDue: 1},
 	}
 	a.placement = newPlacement(o.Host, o.Unit, a.now())
 	a.network = network{unit: o.Unit, peers: map[cluster.HostID]*peer{}}
@@ -191,6 +194,9 @@ func (a *Agent) Stats() Stats {
 	s := a.stats
 	s.Suspicions, s.Hosts = int64(a.placement.suspicions), int64(len(a.placement.living()))
 	s.Unable = int64(a.placement.unable())
+	if a.names.late {
+		s.NamesAreLate = 1
+	}
 	lost, never := a.network.unreachable()
 	s.Unreachable = int64(len(lost) + len(never))
 	for _, h := range a.placement.hosts {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -174,9 +175,7 @@ func (a *Agent) ping(ctx context.Context, hosts []discovery.Heartbeat) {
 			a.placement.hear(a.now(), h)
 			a.placement.hosts[h.Host].asked = true
 			if err == nil && shows < h.Seq {
-				a.stats.LateNames++
-				a.log.Error("the mount shows a new name late: a service could get two owners",
-					logkey.Host, h.Host.String(), "shown", shows, "published", h.Seq)
+				a.noteLateNameLocked(h.Host, fmt.Sprintf("heartbeat %d", h.Seq))
 			}
 		}()
 	}

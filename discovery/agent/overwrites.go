@@ -123,21 +123,37 @@ func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (Vi
 	return view, nil
 }
 
-// tryMountWithOthers calls tryOverwrites with the first host that answers, and logs the result.
+// tryMountWithOthers tests new names whenever that is due. It tries overwrites until some host has
+// answered, and logs the result.
 func (a *Agent) tryMountWithOthers(ctx context.Context) {
+	triedOverwrites := false
 	for a.opts.Overwrite != nil && pause.For(ctx, 2*a.opts.Unit) == nil {
-		for _, last := range a.others() {
-			limited, cancel := context.WithTimeout(ctx, 4*a.opts.Unit)
-			view, err := a.tryOverwrites(limited, last)
-			cancel()
+		a.testNewNames(ctx)
+		if triedOverwrites {
+			continue
+		}
+		a.withAnyOther(ctx, func(ctx context.Context, last discovery.Heartbeat) error {
+			view, err := a.tryOverwrites(ctx, last)
 			if err != nil {
-				a.log.Debug("cannot try the mount with another host", logkey.Host, last.Host.String(),
-					logkey.Error, err)
-				continue
+				return err
 			}
 			a.logView(view, last.Host)
+			triedOverwrites = true
+			return nil
+		})
+	}
+}
+
+// withAnyOther calls try for one living host after the other, until it returns nil.
+func (a *Agent) withAnyOther(ctx context.Context, try func(context.Context, discovery.Heartbeat) error) {
+	for _, last := range a.others() {
+		limited, cancel := context.WithTimeout(ctx, 4*a.opts.Unit)
+		err := try(limited, last)
+		cancel()
+		if err == nil {
 			return
 		}
+		a.log.Debug("cannot try the mount with another host", logkey.Host, last.Host.String(), logkey.Error, err)
 	}
 }
 

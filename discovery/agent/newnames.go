@@ -1,0 +1,104 @@
+package agent
+
+import (
+	"context"
+	"path"
+	"slices"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+)
+
+// Ownership needs a mount that shows the new names of other hosts at once. One host cannot test
+// that, but two can: an agent asks another agent to create a file, and then lists its directory. It
+// does so once after its start. It also notices a late name when a ping returns a heartbeat that the
+// mount does not show.
+//
+// From a late name on, the agent reports that its mount is not safe, and repeats the test. The
+// report ends when the mount has passed several tests in a row.
+
+// passesAfterLateName is that number of tests. A single one can pass by chance, if a cached listing
+// expires at the right moment.
+const passesAfterLateName = 3
+
+// newNames is what an agent knows about new names on its mount.
+type newNames struct {
+	testsDue int // how many tests the mount still has to pass
+	late     bool
+}
+
+// noteLateNameLocked records that the mount has not shown a name that another host had made.
+func (a *Agent) noteLateNameLocked(maker cluster.HostID, name string) {
+	a.stats.LateNames++
+	if !a.names.late {
+		a.log.Error("the mount shows a new name late: a service could get two owners",
+			logkey.Host, maker.String(), "name", name)
+	}
+	a.names = newNames{testsDue: passesAfterLateName, late: true}
+}
+
+// testNewNames makes a test with the first host that answers, if a test is due.
+func (a *Agent) testNewNames(ctx context.Context) {
+	a.mu.Lock()
+	isDue := a.names.testsDue > 0
+	a.mu.Unlock()
+	if !isDue {
+		return
+	}
+	a.withAnyOther(ctx, func(ctx context.Context, last discovery.Heartbeat) error {
+		shown, err := a.showsNewName(ctx, last)
+		if err != nil {
+			return err
+		}
+		a.noteTest(last.Host, shown)
+		return nil
+	})
+}
+
+func (a *Agent) noteTest(other cluster.HostID, shown bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !shown {
+		a.noteLateNameLocked(other, overwrittenName(other, a.opts.Host))
+		return
+	}
+	a.names.testsDue--
+	if a.names.late && a.names.testsDue == 0 {
+		a.names.late = false
+		a.log.Info("the mount shows new names at once again")
+	}
+}
+
+// showsNewName reports whether a listing shows a file that another host has just created. last is a
+// heartbeat of that host.
+func (a *Agent) showsNewName(ctx context.Context, last discovery.Heartbeat) (bool, error) {
+	file := overwrittenName(last.Host, a.opts.Host)
+	isListed := func() (bool, error) {
+		names, err := a.opts.FS.List(path.Dir(file))
+		return slices.Contains(names, path.Base(file)), err
+	}
+	defer func() { _ = a.opts.Overwrite(ctx, last, 0) }()
+
+	// This listing fills the cache, if the mount has one.
+	listed, err := isListed()
+	if err != nil {
+		return false, err
+	}
+	if listed {
+		_ = a.opts.Overwrite(ctx, last, 1) // an agent removes only files that it has open
+		return false, fault.New(fault.Exists, "%s is still listed from an earlier test", file)
+	}
+	// An agent that stops removes the file by itself, so one listing without it proves nothing.
+	for range 2 {
+		if err := a.opts.Overwrite(ctx, last, 1); err != nil {
+			return false, err
+		}
+		listed, err := isListed()
+		if err != nil || listed {
+			return listed, err
+		}
+	}
+	return false, nil
+}
