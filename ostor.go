@@ -133,6 +133,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err := env.ReadGatewayFiles(); err != nil {
 		return nil, err
 	}
+	env.WarnOfMount()
 	if err := env.Probe(ctx); err != nil {
 		return nil, err
 	}

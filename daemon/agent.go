@@ -274,9 +274,11 @@ var agentTable = []metric[agent.Stats]{
 		func(s *agent.Stats) float64 { return number(s.HeartbeatFailures) }},
 	{"look_failures_total", counter, "failed attempts to read the state of hosts and services",
 		func(s *agent.Stats) float64 { return number(s.LookFailures) }},
-	{"late_names_total", counter, "heartbeats of other hosts that the mount failed to show; any of these means that " +
+	{"late_names_total", counter, "new files of other hosts that the mount failed to show; any of these means that " +
 		"the mount is not safe",
 		func(s *agent.Stats) float64 { return number(s.LateNames) }},
+	{"names_late", gauge, "1 while the agent knows that its mount shows new files of other hosts late",
+		func(s *agent.Stats) float64 { return number(s.NamesAreLate) }},
 	{"suspicions_total", counter, "times that this host suspected another host of being down",
 		func(s *agent.Stats) float64 { return number(s.Suspicions) }},
 	{"starts_total", counter, "processes started", func(s *agent.Stats) float64 { return number(s.Starts) }},

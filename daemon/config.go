@@ -45,6 +45,9 @@ type Config struct {
 	Objects int    `mapstructure:"os"`          // object servers of a new volume
 	New     bool   `mapstructure:"new"`         // make or serve a store although its mount seems to be missing
 
+	// AcceptUnsafeMount says that the operator knows why the mount is not safe, and bears the risk.
+	AcceptUnsafeMount bool `mapstructure:"accept-unsafe-mount"`
+
 	// The import of a drive of MinIO.
 	ImportSkip bool `mapstructure:"import-skip"` // serve without what cannot be imported
 	ImportMove bool `mapstructure:"import-move"` // remove each object from the drive after its copy

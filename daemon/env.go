@@ -21,6 +21,7 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/mounts"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/observe/requests"
 	"ostor/internal/observe/trace"
@@ -79,6 +80,9 @@ type Env struct {
 
 	requests *atomic.Pointer[requests.Log] // of the gateway of this process; nil without OpenEnv
 
+	verdict   mounts.Verdict // on the mount of Path
+	inCluster bool           // this is a Process
+
 	pausesUntil context.Context // nil before SurvivePauses
 
 	started chan struct{} // capacity 1: a service has started; for TuneRuntime
@@ -108,7 +112,7 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	}
 	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Log: log,
 		reads: objserver.NewReadCache(c.readCacheBytes()), started: make(chan struct{}, 1),
-		requests: new(atomic.Pointer[requests.Log])}
+		requests: new(atomic.Pointer[requests.Log]), verdict: mounts.Judge(path)}
 	var secrets sync.WaitGroup
 	secrets.Go(e.closeSecrets)
 	defer secrets.Wait()
@@ -257,6 +261,7 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 		FS: e.FS, Dir: discovery.ServiceDir(id), After: uint64(past.Generation),
 		Host: uint64(e.Host.ID), Boot: e.Boot, Local: e.Host.Local, Profile: profile,
 		Takeover: e.Config.Takeover, Over: e.Config.Over, Resume: resume, MayLapse: e.pausesUntil != nil,
+		MayCache: e.verdict.MayCacheListings(), NoTakeover: e.noTakeover(),
 		Info:   fmt.Sprintf("%s pid %d on %s", filepath.Base(os.Args[0]), os.Getpid(), hostname),
 		Logger: log, OnLost: func(err error) { e.lost(id, err) }})
 	if err != nil {

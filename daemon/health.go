@@ -39,7 +39,7 @@ const HeartbeatWait = 7 * time.Second
 var healthMetrics = []string{"ostor_ns_guards", "ostor_os_objects", "ostor_s3gw_in_flight", "ostor_build_info",
 	"ostor_s3gw_held_requests", OutlookMetric, jobDetails, "ostor_certificate_end_seconds", lifetimeMetric,
 	"ostor_ns_store_damaged", "ostor_os_store_damaged", "ostor_ns_store_failed", "ostor_os_store_failed",
-	"ostor_ns_store_full", "ostor_os_store_full", "ostor_cluster_key_missing"}
+	"ostor_ns_store_full", "ostor_os_store_full", "ostor_cluster_key_missing", hazardMetric, lateNamesMetric}
 
 // Inquiry returns an inquiry that asks all processes of the cluster. seen gets their metrics each
 // time, and may be nil.
@@ -126,13 +126,13 @@ func answerOf(m HostMetrics, s agent.Supervisor) agent.Answer {
 	}
 	slices.Sort(versions)
 	a.Version = cmp.Or(strings.Join(slices.Compact(versions), " and "), "0.2.0") // the last without the metric
-	host, log := "host "+cmp.Or(m.Name, m.Host.String()), s.Log(m.Name)
+	host := "host " + cmp.Or(m.Name, m.Host.String())
 	for _, name := range healthMetrics {
 		for _, x := range m.Families[name].GetMetric() {
 			if id, err := cluster.ParseID(labelOf(x, serviceLabel)); err == nil {
 				a.Services = append(a.Services, cluster.ServiceID(id))
 			}
-			if p := m.problemIn(name, x, host, log); p.What != "" {
+			if p := m.problemIn(name, x, host, s); p.What != "" {
 				a.Problems = append(a.Problems, p)
 			}
 		}
@@ -186,7 +186,7 @@ func (m *HostMetrics) certificateWarning(use string) time.Duration {
 }
 
 // problemIn returns the problem that a series shows. Its What is "" if there is none.
-func (m *HostMetrics) problemIn(name string, x *dto.Metric, host, log string) (p agent.Problem) {
+func (m *HostMetrics) problemIn(name string, x *dto.Metric, host string, s agent.Supervisor) (p agent.Problem) {
 	value, service := x.GetGauge().GetValue(), "service "+labelOf(x, serviceLabel)+" on "+host
 	switch {
 	case value == 0:
@@ -210,6 +210,10 @@ func (m *HostMetrics) problemIn(name string, x *dto.Metric, host, log string) (p
 	case name == OutlookMetric && labelOf(x, "state") != discovery.Connected.String():
 		p = agent.Problem{Unknown: true, What: "the gateway on " + host + " can't reach the storage or the servers",
 			Advice: "check the mount and the network of that host"}
+	case name == hazardMetric:
+		p = hazardProblem(labelOf(x, "hazard"), host, m.Name, s)
+	case name == lateNamesMetric:
+		p = lateNamesProblem(host)
 	case name == "ostor_cluster_key_missing":
 		p = agent.Problem{What: "the cluster key is missing or damaged for " + host + ": no gateway can start there",
 			Advice: "put a copy back before ostor restarts. The file is control/cluster.key in DIR, and " +
@@ -220,7 +224,7 @@ func (m *HostMetrics) problemIn(name string, x *dto.Metric, host, log string) (p
 				"id begins with 10). docs/reference/repair.md has the steps"}
 	case strings.HasSuffix(name, "_store_failed"):
 		p = agent.Problem{Down: true, What: service + " has stopped answering, because it could not write to its files",
-			Advice: "repair the file system. For the error, see " + log}
+			Advice: "repair the file system. For the error, see " + s.Log(m.Name)}
 	case strings.HasSuffix(name, "_store_full"):
 		p = agent.Problem{Down: true, What: "the storage is full for " + host + ": clients can't write",
 			Advice: "delete objects, or add disks or quota. No restart is needed afterwards"}

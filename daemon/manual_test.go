@@ -22,6 +22,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/discovery/agent"
+	"ostor/internal/mounts"
 	"ostor/internal/testkit/manualtest"
 )
 
@@ -87,6 +88,7 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 	atEnd := func(stop func(context.Context) error) { t.Cleanup(func() { check(stop(context.Background())) }) }
 	e, reg := testHost(t, t.TempDir(), t.TempDir()), prometheus.NewRegistry()
 	e.Config.OldMetricNames = new(false)
+	e.verdict = mounts.Verdict{FileSystem: mounts.FileSystem{Hazards: []mounts.Hazard{{ID: "example"}}}}
 	v, err := InitVolume(e.FS, e.Config)
 	check(err)
 	metrics, err := ServeMetrics(e, reg)

@@ -44,7 +44,7 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	m := &Metrics{reg: reg}
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		mountCollector{e.Mount}, newSpaceCollector(e.Path), certificateCollector{&e.Config}, buildInfo(), m,
-		jobCollector{jobs: e.processJobs().Status})
+		jobCollector{jobs: e.processJobs().Status}, hazardCollector{e})
 	e.jobRegistry = prometheus.NewRegistry()
 	e.jobRegistry.MustRegister(m, jobCollector{jobs: e.processJobs().Status})
 	e.metrics, e.jobMetrics = m.all(reg), m.all(e.jobRegistry)

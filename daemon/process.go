@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ostor/internal/observe/logkey"
+	"ostor/internal/observe/loglevel"
 )
 
 // ExitLost is the exit code of a process that lost its ownership, its storage or its mount. It lost
@@ -55,6 +56,10 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	env, err := OpenEnv(c, dir, log)
 	if err != nil {
 		return err
+	}
+	env.inCluster = true
+	if !loglevel.IsChild() { // its agent has warned
+		env.WarnOfMount()
 	}
 	defer env.TuneRuntime()()
 	env.OnLost = func(err error) {

@@ -129,6 +129,9 @@ func (r *runner) variables() []string {
 		"OSTOR_SIGV2=" + strconv.FormatBool(allows(c.SigV2)),
 		"OSTOR_DEFAULT_CORS=" + strconv.FormatBool(allows(c.DefaultCORS)),
 		"OSTOR_OLD_METRIC_NAMES=" + strconv.FormatBool(allows(c.OldMetricNames))}
+	if c.AcceptUnsafeMount {
+		all = append(all, "OSTOR_ACCEPT_UNSAFE_MOUNT=true")
+	}
 	backups := map[string]string{"DIR": c.BackupDir, "KEY_FILE": c.BackupKeyFile, "PROFILE": c.BackupProfile,
 		"RATE": c.BackupRate}
 	if c.UnclearPassphrase == nil { // otherwise the service needs the line as it stands in the file

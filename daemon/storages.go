@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"ostor/gateway/traffic"
 	"ostor/internal/base/atomicfile"
 	"ostor/internal/fault"
+	"ostor/internal/mounts"
 	"ostor/internal/text/parse"
 )
 
@@ -212,21 +214,8 @@ func IsMountPoint(path string) (bool, error) {
 	return slices.Contains(points, path), nil
 }
 
-// schemes has the scheme of a storage's URI by the type of its file system.
-var schemes = []struct{ fs, scheme string }{
-	{"vstorage", "vstorage"}, {"ceph", "cephfs"}, {"mfs", "moosefs"}, {"gluster", "glusterfs"}, {"nfs", "nfs"},
-}
-
 // SchemeOf returns the scheme for the storage in a directory.
-func SchemeOf(path string) string {
-	kind := fsbackend.TypeOf(path)
-	for _, s := range schemes {
-		if strings.Contains(kind, s.fs) {
-			return s.scheme
-		}
-	}
-	return "file"
-}
+func SchemeOf(path string) string { return cmp.Or(mounts.Judge(path).Scheme, "file") }
 
 // GiveToServices gives a store to the user of the services, if this process is root's and the host
 // has that user. Other files in the directory keep their owners.

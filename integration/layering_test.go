@@ -23,6 +23,7 @@ var arrows = map[string]string{
 	"internal/base/...":        "base",
 	"internal/base/atomicfile": "fsbackend", // for the owner of a file, and the sync of a directory
 	"internal/cli/...":         "base",
+	"internal/mounts":          "base",
 
 	// Vocabulary, formats and calls.
 	"internal/cluster/...":  "internal/cluster internal/testkit/longtest base",

@@ -104,8 +104,8 @@ func (s *cliSession) isolate() {
 			unix.Unmount(point, unix.MNT_DETACH) // the copy of another test's mount would keep it alive
 		}
 	}
-	point := s.expand("$TMP/mount")
-	err = errors.Join(err, os.Mkdir(point, 0o755), unix.Mount("tmpfs", point, "tmpfs", 0, "mode=755"))
+	point := s.expand("$TMP/mount") // it stays on the disk, because a cluster in memory is not safe
+	err = errors.Join(err, os.Mkdir(point, 0o755), unix.Mount(point, point, "", unix.MS_BIND, ""))
 	s.t.Cleanup(func() { unix.Unmount(point, unix.MNT_DETACH) })
 	socket, serr := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	defer unix.Close(socket)

@@ -132,6 +132,12 @@ func TestOnClusterFileSystem(t *testing.T) {
 	}
 	t.Setenv("OSTOR_MOUNTS", strings.Join(mounts, ":"))
 	s := newSite(t, 3)
+	if filepath.Base(script) == "moosefs.sh" {
+		s.hosts[0].refuses(createCommand, "a power cut can lose acknowledged writes")
+		for _, h := range s.hosts {
+			h.add(settings, "accept-unsafe-mount: true")
+		}
+	}
 	k := s.storeFirstObject(s.reader().Vary(fileSystemType))
 	for _, h := range s.hosts {
 		h.s3(k).check("first", "one")

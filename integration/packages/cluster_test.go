@@ -20,6 +20,7 @@ func TestCluster(t *testing.T) {
 	m.addAddress("10.0.0.1")
 	install := installDeb(t)[0]
 	m.run(install, "mkdir /mnt/cluster", "mount -t tmpfs -o mode=755 cluster /mnt/cluster")
+	m.add(settings, "accept-unsafe-mount: true")
 	r := m.reader()
 	k := parseKeys(t, r.Type(slices.DeleteFunc(stepsByHand(t), func(s transcript.Step) bool {
 		return s.Prompt != "host1#"

@@ -100,6 +100,22 @@ var storeFaults = []fault{
 		},
 	},
 	{
+		Row: degraded("the mount has an option that is not safe", "is not safe", "OstorDegraded"),
+		prepare: func(s *store) {
+			if os.Geteuid() != 0 {
+				s.Skip("mounts need root")
+			}
+			s.run(`truncate -s 2G disk && mkfs.ext4 -q disk && mount -o loop disk "$OSTOR_MOUNT"`, 0)
+			s.Cleanup(func() { s.no(syscall.Unmount(s.dir, syscall.MNT_DETACH)) })
+			s.filled()
+		},
+		cause: func(s *store) { s.run(`mount -o remount,nobarrier "$OSTOR_MOUNT"`, 0) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("mount it without nobarrier")
+			s.run(`mount -o remount,barrier "$OSTOR_MOUNT"`, 0)
+		},
+	},
+	{
 		Row:    ended("`ostor serve` is killed, or its host reboots", "unavailable: requests"),
 		cause:  func(s *store) { s.end(syscall.SIGKILL) },
 		follow: func(s *store, a promise.Advice) { s.upAs("unset OSTOR_MOUNT; exec " + a.Command("serve")) },

@@ -11,6 +11,8 @@ var help = map[string]string{
 		"directory of the user)",
 	"profile": "how soon a silent host loses its services to other hosts: test, fast, default or safe. Use " +
 		"the same value on all hosts",
+	"accept-unsafe-mount": "use a mount although ostor knows that it is not safe, and do not report that in " +
+		"ostor status. Each start still logs what can be lost",
 	"metrics": "serve Prometheus metrics on `ADDR`, which is HOST:PORT or unix:PATH (default off)",
 	"metrics-token": "`FILE` with a bearer token that requests for metrics must send, unless they use a unix " +
 		"socket. You can replace the file while ostor runs (default none)",

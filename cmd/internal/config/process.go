@@ -16,7 +16,7 @@ import (
 
 // processSettings are the settings of each program that serves a part of a cluster.
 var processSettings = []string{"local-dir", "run-dir", "profile", "metrics", "metrics-token", "old-metric-names",
-	"traces", "log", "log-json", "memory", "tls-cert", "tls-key", "tls-ca"}
+	"traces", "log", "log-json", "memory", "tls-cert", "tls-key", "tls-ca", "accept-unsafe-mount"}
 
 // Process makes cmd the command of a program that serves a part of a cluster. Its argument is the
 // ostor directory, or OSTOR_MOUNT. run starts the servers, prints "ready", and returns when ctx has

@@ -26,6 +26,8 @@ The command checks the host and the mount, enables the systemd units, and waits 
 Then it prints the addresses, and the keys of the operator's account. Add the other hosts with
 ostor cluster join.
 
+The command refuses a mount that ostor knows to be unsafe, and says which option mends it.
+
 If DIR already holds a store from ostor serve or ostor restore, the cluster keeps its data and keys.
 
 ` + attributesHelp + "\n\n" + repeatHelp,
@@ -33,7 +35,7 @@ If DIR already holds a store from ostor serve or ostor restore, the cluster keep
   ostor cluster create /mnt/cluster/ostor --dry-run
   ostor cluster create /mnt/cluster/ostor --address 10.0.0.1 --listen 0.0.0.0:9000 --ns 4 --os 8`,
 	}
-	settings := config.Add(cmd, "local-dir", "run-dir", "ns", "os", "new", "takeover")
+	settings := config.Add(cmd, "local-dir", "run-dir", "ns", "os", "new", "takeover", "accept-unsafe-mount")
 	cmd.Flag("ns").DefValue = strconv.Itoa(hosts.DefaultNames)
 	cmd.Flag("os").DefValue = strconv.Itoa(hosts.DefaultObjects)
 	cmd.Flag("new").Usage = "use DIR although its mount seems to be missing"
@@ -66,13 +68,13 @@ join needs no password, because the host proves that it can write to DIR. docs/r
 explains this.
 
 You can run join again on a host that has already joined. It then adds only what is missing, and
-applies --listen and --console.
+applies --listen, --console and --accept-unsafe-mount.
 
 ` + repeatHelp,
 		Example: `  ostor cluster join /mnt/cluster/ostor
   ostor cluster join /mnt/cluster/ostor --address eth1 --listen 0.0.0.0:9000`,
 	}
-	return withSetup(cmd, config.Add(cmd, "local-dir", "run-dir"), hosts.Join)
+	return withSetup(cmd, config.Add(cmd, "local-dir", "run-dir", "accept-unsafe-mount"), hosts.Join)
 }
 
 // withSetup gives a command the flags and the output that create and join share.

@@ -8,11 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ostor/daemon"
 	"ostor/discovery/cfgd"
 	"ostor/internal/fault"
+	"ostor/internal/mounts"
 )
 
 // integration/packages runs the commands under systemd. These tests have what its machines lack.
@@ -39,20 +38,38 @@ func TestLikelyNetworks(t *testing.T) {
 	}
 }
 
-func TestOptionsOfNFS(t *testing.T) {
+func TestSafetyOfMount(t *testing.T) {
 	t.Parallel()
-	const noAttributes = "acregmin=0,acregmax=0,acdirmin=0,acdirmax=0,"
-	for options, want := range map[string]string{
-		noAttributes + "hard,lookupcache=none":    "<nil>",
-		noAttributes + "hard,lookupcache=pos":     "caches names",
-		noAttributes + "softerr,lookupcache=none": "is soft",
-		"hard,lookupcache=none":                   "caches names",
-		"hard":                                    "caches names",
+	soft, _ := mounts.HazardByID("nfs-soft")
+	unsafe := mounts.FileSystem{Basis: mounts.Tested, Hazards: []mounts.Hazard{soft}}
+	for _, c := range []struct {
+		system      mounts.FileSystem
+		accept      bool
+		refusal     string
+		note        string
+		keepsAccept bool
+	}{
+		{mounts.FileSystem{Basis: mounts.Tested}, true, "<nil>", "", false},
+		{mounts.FileSystem{Basis: mounts.Read}, false, "<nil>", "untested on the file system some-type", false},
+		{mounts.FileSystem{Basis: mounts.Tested, Unseen: "sync"}, false, "<nil>", "needs: sync", false},
+		{unsafe, false, "mount it with hard\nto use the mount as it is, add --accept-unsafe-mount", "", false},
+		{unsafe, true, "<nil>", "", true},
 	} {
-		table := "21 1 0:5 / / rw - ext4 /dev/vda rw\n" +
-			`40 21 0:52 / /mnt/a\040b rw shared:1 - nfs4 10.0.0.9:/ rw,vers=4.2,` + options + ",addr=10.0.0.9\n"
-		if got := fmt.Sprint(checkNFS(optionsOf(table, unix.Mkdev(0, 52)))); !strings.Contains(got, want) {
-			t.Errorf("%s: got %s, want %s", options, got, want)
+		s := &Setup{site: &site{Options: Options{Settings: daemon.Config{AcceptUnsafeMount: c.accept}}}}
+		verdict := mounts.Verdict{Type: "some-type", FileSystem: c.system}
+		err := s.checkSafety(verdict)
+		if err == nil {
+			s.chooseForMount(verdict)
+		}
+		notes := strings.Join(s.Notes, "\n")
+		if !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%+v: got the error %v", c, err)
+		}
+		if !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
+			t.Errorf("%+v: got the notes %q", c, notes)
+		}
+		if s.chosen.AcceptUnsafeMount != c.keepsAccept {
+			t.Errorf("%+v: the host's settings get accept-unsafe-mount: %t", c, s.chosen.AcceptUnsafeMount)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"ostor/discovery/agent"
 	"ostor/fsbackend"
 	"ostor/internal/cli"
+	"ostor/internal/mounts"
 	"ostor/internal/text/parse"
 )
 
@@ -36,14 +36,9 @@ func (s *Setup) checkMount(ctx context.Context, user *serviceUser) error {
 	if err := unix.Stat(dir, &st); err != nil {
 		return refuse("%s: %v: mount the cluster file system, and name a directory in it", dir, err)
 	}
-	kind := fsbackend.TypeOf(dir)
-	s.choose("store", s.Dir, "on "+kind)
-	problems := []error{checkSandbox(ctx, s.Dir), s.tryFile(dir, kind, user)}
-	if strings.HasPrefix(kind, "nfs") {
-		mounts, err := os.ReadFile("/proc/self/mountinfo")
-		device := uint64(st.Dev) //nolint:unconvert // it has another type on macOS
-		problems = append(problems, err, checkNFS(optionsOf(string(mounts), device)))
-	}
+	verdict := mounts.Judge(dir)
+	s.choose("store", s.Dir, "on "+verdict.Type)
+	problems := []error{checkSandbox(ctx, s.Dir), s.tryFile(dir, verdict.Type, user), s.checkSafety(verdict)}
 	switch {
 	case s.state != nil && st.Uid == 0:
 		problems = append(problems, refuse("the store belongs to root, but the units run as ostor: run "+
@@ -56,6 +51,26 @@ func (s *Setup) checkMount(ctx context.Context, user *serviceUser) error {
 			"above, and give a FUSE mount the option allow_other", s.Dir))
 	}
 	return errors.Join(problems...)
+}
+
+// checkSafety refuses a mount that is known to be unsafe, unless the operator accepts it. It notes
+// what ostor cannot know.
+func (s *Setup) checkSafety(v mounts.Verdict) error {
+	if v.IsUntested() {
+		s.note("ostor is untested on the file system %s. Make sure that it does what ostor needs: see "+
+			"docs/reference/guarantees.md.", v.Type)
+	}
+	if v.Unseen != "" {
+		s.note("ostor cannot check all that the file system needs: %s.", v.Unseen)
+	}
+	if s.Settings.AcceptUnsafeMount || len(v.Hazards) == 0 {
+		return nil
+	}
+	var problems []error
+	for _, h := range v.Hazards {
+		problems = append(problems, refuse("the mount is not safe: %s. Advice: %s", h, h.Remedy))
+	}
+	return errors.Join(append(problems, refuse("to use the mount as it is, add --accept-unsafe-mount"))...)
 }
 
 // checkPrefix begins the names of the files of tryFile. A store ignores them (fsbackend.IsClutter).
@@ -117,29 +132,6 @@ func removeOldChecks(dir string) {
 func usesPageCache(f *os.File) bool {
 	page, err := unix.Mmap(int(f.Fd()), 0, 1, unix.PROT_READ, unix.MAP_SHARED)
 	return err == nil && unix.Munmap(page) == nil
-}
-
-// optionsOf returns the options of the file system on a device, from /proc/self/mountinfo.
-func optionsOf(mountinfo string, device uint64) []string {
-	id := fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
-	for line := range strings.Lines(mountinfo) {
-		if f := strings.Fields(line); len(f) > 2 && f[2] == id {
-			return strings.Split(f[len(f)-1], ",")
-		}
-	}
-	return nil
-}
-
-// checkNFS takes the options of a mount as the kernel shows them.
-func checkNFS(options []string) error {
-	const advice = "unmount it, and mount it with hard,lookupcache=none,actimeo=0"
-	switch has := func(option string) bool { return slices.Contains(options, option) }; {
-	case !has("lookupcache=none") || !has("acdirmax=0") || !has("acregmax=0"):
-		return refuse("NFS caches names or attributes on this host, which makes takeovers unsafe: %s", advice)
-	case !has("hard"):
-		return refuse("the NFS mount is soft, so services would end while its server is away: %s", advice)
-	}
-	return nil
 }
 
 // checkSandbox refuses a directory that the units in contrib hide, or make read-only.

@@ -20,6 +20,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/mounts"
 	"ostor/internal/text/parse"
 )
 
@@ -31,12 +32,11 @@ type defaults struct {
 	Gateway string `yaml:"gateway,omitempty"`
 	Console string `yaml:"console,omitempty"`
 	HoldFor string `yaml:"hold-for,omitempty"`
+	// AcceptUnsafeMount is only set for a mount that needs it.
+	AcceptUnsafeMount bool `yaml:"accept-unsafe-mount,omitempty"`
 }
 
 const defaultsHeader = "# ostor cluster has chosen these settings, and rewrites this file. Those in ostor.yaml win.\n"
-
-// slowTakeovers has the file systems that block the files of a dead host for minutes.
-var slowTakeovers = map[string]string{"cephfs": "CephFS", "moosefs": "MooseFS"}
 
 // checkSettings returns the settings of this host that would keep its agent from working.
 func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
@@ -104,15 +104,26 @@ func (s *Setup) chooseSettings() error {
 		return err
 	}
 	chosen.Listen, chosen.Console = s.Listen, s.Console
-	if name := slowTakeovers[daemon.SchemeOf(s.nearestDir())]; name != "" {
-		chosen.HoldFor = "3m"
-		if own := parse.FormatDuration(s.Settings.HoldFor); own != chosen.HoldFor && s.places["hold-for"] != "" {
-			s.choose("hold-for", own, "from your settings; "+name+" needs "+chosen.HoldFor)
-		} else {
-			s.choose("hold-for", chosen.HoldFor, "a takeover on "+name+" can take that long")
-		}
-	}
+	s.chooseForMount(mounts.Judge(s.nearestDir()))
 	return nil
+}
+
+// chooseForMount chooses the settings that depend on the file system. A mount with hazards has only
+// come this far if the operator accepts them.
+func (s *Setup) chooseForMount(v mounts.Verdict) {
+	for _, h := range v.Hazards {
+		s.chosen.AcceptUnsafeMount = true
+		s.choose("risk", h.String(), "--accept-unsafe-mount")
+	}
+	if !v.BlocksFiles {
+		return
+	}
+	s.chosen.HoldFor = "3m"
+	if own := parse.FormatDuration(s.Settings.HoldFor); own != s.chosen.HoldFor && s.places["hold-for"] != "" {
+		s.choose("hold-for", own, "from your settings; "+v.Name+" needs "+s.chosen.HoldFor)
+	} else {
+		s.choose("hold-for", s.chosen.HoldFor, "a takeover on "+v.Name+" can take that long")
+	}
 }
 
 // chooseListen sets s.Listen, and s.chosen.Gateway if the configuration cannot hold that address.

@@ -28,7 +28,8 @@ var serveSettings = []string{"listen", "domain", "website-domain", "region", "ac
 	"log", "log-json", "local-dir", "run-dir", "profile", "new", "takeover", "memory", "cluster-key",
 	"garbage-delay", "cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for", "sigv2",
 	"default-cors", "old-metric-names", "sign-on", "hold-for", "backup-dir", "backup-every",
-	"backup-keep", "backup-key-file", "backup-profile", "backup-rate", "import-skip", "import-move"}
+	"backup-keep", "backup-key-file", "backup-profile", "backup-rate", "import-skip", "import-move",
+	"accept-unsafe-mount"}
 
 var importSettings = []string{"import-skip", "import-move"}
 
