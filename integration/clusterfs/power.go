@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -83,7 +84,10 @@ func (c *config) startPowerTest() (*powerTest, error) {
 	if err := c.prepare(); err != nil {
 		return nil, err
 	}
-	log, err := os.OpenFile(c.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if c.log == os.DevNull { // the test reads the log
+		c.log = c.base + "/ostor.log"
+	}
+	log, err := os.OpenFile(c.log, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +121,28 @@ func (c *config) startPowerTest() (*powerTest, error) {
 	}
 	say("ostor starts")
 	t.cluster, err = startCluster(fs, c, log)
-	return t, err
+	if err != nil {
+		return nil, err
+	}
+	return t, checkWarning(fs, c.log)
+}
+
+// checkWarning requires that ostor has warned of the mount if a power cut can harm the store, and
+// otherwise has not.
+func checkWarning(fs *filesystem, logFile string) error {
+	log, err := os.ReadFile(logFile)
+	if err != nil {
+		return err
+	}
+	const warning = `level=WARN msg="the mount is not safe"`
+	warned := bytes.Contains(log, []byte(warning))
+	if fs.durable() && warned {
+		return fmt.Errorf("%s is set up as the manual says, but ostor's log has %s", fs.name, warning)
+	}
+	if !fs.durable() && !warned {
+		return fmt.Errorf("%s can lose objects, but ostor's log lacks %s", fs.name, warning)
+	}
+	return nil
 }
 
 // run cuts the power so many times. Short and long loads alternate. A short load has one client
@@ -167,22 +192,28 @@ func (t *powerTest) load(clients, changes int) error {
 	return errors.Join(err, cutErr)
 }
 
-// everybody is the pid with which a signal goes to all other processes of the run's namespace.
-const everybody = -1
-
 // cut cuts the power. It stops all processes first and with one call, so that none of them
 // acknowledges or syncs anything afterwards.
 func (t *powerTest) cut() error {
-	if os.Getpid() != 1 {
-		return errors.New("the run is not in a namespace of its own")
-	}
-	if err := syscall.Kill(everybody, syscall.SIGSTOP); err != nil {
+	if err := signalAll(syscall.SIGSTOP); err != nil {
 		return err
 	}
 	if err := t.rack.writeControls(); err != nil {
 		return err
 	}
-	return errors.Join(t.rack.cut(), syscall.Kill(everybody, syscall.SIGKILL))
+	return errors.Join(t.rack.cut(), signalAll(syscall.SIGKILL))
+}
+
+// signalAll sends a signal to all other processes in the namespace of the run, if there are any.
+func signalAll(sig syscall.Signal) error {
+	if os.Getpid() != 1 {
+		return errors.New("the run is not in a namespace of its own")
+	}
+	err := syscall.Kill(-1, sig)
+	if errors.Is(err, syscall.ESRCH) {
+		return nil
+	}
+	return err
 }
 
 // boot starts everything after a cut, and waits until the store serves.
@@ -208,8 +239,8 @@ func (t *powerTest) bootStorage() error {
 		}
 	}
 	if !harness.Within(hang).Reached(func() bool {
-		send([]int{everybody}, syscall.SIGKILL) // a host may just have started its agent again
-		return len(processes()) == 0
+		// A host may just have started its agent again.
+		return signalAll(syscall.SIGKILL) == nil && len(processes()) == 0
 	}) {
 		return fmt.Errorf("processes have survived the cut: %v", processes())
 	}
