@@ -223,6 +223,13 @@ clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faul
 clusterfs-%: build-clusterfs
 	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -profile "$(or $(PROFILE),fast)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
 
+.PHONY: power
+POWERED = $(if $(filter file,$(origin FS)),ceph gluster moosefs ext4 xfs btrfs,$(FS))
+power: $(addprefix power-,$(POWERED)) ## cut the power of the storage under load: all file systems but NFS, or FS=ext4|xfs|btrfs|ceph|gluster|moosefs|nfs|nfs3; CUTS=3 (needs root and contrib/install-clusterfs-deps.sh)
+
+power-%: build-clusterfs
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=DISKS,NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -cuts "$(or $(CUTS),3)" -profile "$(or $(PROFILE),default)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/power-$*,/dev/null)"
+
 # Static, because it also runs in the virtual machines that mount NFS.
 build-clusterfs: build
 	@$(GO) build -o $(BIN)/test-clusterfs ./integration/clusterfs
