@@ -60,7 +60,7 @@
 // With -cuts, which `make power FS=gluster` gives, the faults above do not happen. Instead all
 // disks lose power at one moment, again and again. So do the servers of the file system, the
 // clients of its mounts, and ostor. FS may also be ext4, xfs or btrfs, on which one host runs ostor
-// serve. NFS has one host too, with an agent. The file systems have the settings of the manual.
+// serve. NFS has only one such host too. The file systems have the settings of the manual.
 // Each server and each host has disks of its own, and disks.go says how they lose all that was not
 // synced, even their write caches.
 //

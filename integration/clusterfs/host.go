@@ -21,8 +21,8 @@ import (
 const hosts = 2
 
 // host is a mount and the processes of ostor on it: an agent, which runs services and a gateway. If
-// the agent ends, the host starts it again after a second, as systemd does. On a local file system,
-// ostor serve takes the place of the agent.
+// the agent ends, the host starts it again after a second, as systemd does. A host that is alone runs
+// ostor serve instead of an agent.
 type host struct {
 	number  int
 	machine machine
@@ -145,7 +145,7 @@ func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
 	c := &cluster{fs: fs, hosts: make([]*host, fs.hosts)}
 	for n := range c.hosts {
 		c.hosts[n] = &host{number: n, machine: fs.machine(n), profile: cfg.profile, dir: fs.mount(n) + "/ostor",
-			local: fmt.Sprintf("%s/local%d", fs.base, n+1), bin: cfg.bin, log: log, alone: fs.local()}
+			local: fmt.Sprintf("%s/local%d", fs.base, n+1), bin: cfg.bin, log: log, alone: fs.hosts == 1}
 		if fs.virtual() {
 			c.hosts[n].profile = "default" // emulated processors are too slow for short leases
 		}
@@ -158,7 +158,7 @@ func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
 			c.hosts[n].flags = append(c.hosts[n].flags, "--memtable", "1", "--log-size", "16")
 		}
 	}
-	if fs.virtual() {
+	if fs.virtual() && fs.hosts > 1 {
 		if err := c.connect(); err != nil {
 			return nil, err
 		}
@@ -202,7 +202,7 @@ func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
 
 // awaitStart waits until all servers are active, and all gateways are ready.
 func (c *cluster) awaitStart() error {
-	if !c.fs.local() {
+	if len(c.hosts) > 1 {
 		if err := c.await("the start", func([]service) bool { return true }); err != nil {
 			return err
 		}
@@ -233,11 +233,7 @@ type service struct {
 
 // services returns the servers of the cluster as a host sees them, without gateways.
 func (c *cluster) services(from *host) ([]service, error) {
-	limit := 20 * time.Second
-	if c.fs.virtual() {
-		limit = hang
-	}
-	out, err := from.run(limit, "ostor-ctl", "agent-status", from.dir, "--json")
+	out, err := from.run(20*time.Second, "ostor-ctl", "agent-status", from.dir, "--json")
 	if err != nil {
 		return nil, err
 	}

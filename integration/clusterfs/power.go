@@ -332,7 +332,6 @@ func (t *powerTest) cutStopped() error {
 
 func (t *powerTest) fsck(flags ...string) error {
 	first := t.cluster.hosts[0]
-	flags = append(flags, first.tls...)
 	_, err := first.run(2*patience, "ostor-ctl", append([]string{"fsck", "--payloads"}, first.on(flags...)...)...)
 	return damage("fsck fails", err)
 }
