@@ -11,7 +11,7 @@ case ${1:-} in
 "")
   install attr btrfs-progs e2fsprogs xfsprogs ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse radosgw \
     moosefs-master moosefs-metalogger moosefs-chunkserver moosefs-client haproxy iputils-arping \
-    glusterfs-server glusterfs-client
+    glusterfs-server glusterfs-client xfsprogs
   ;;
 nfs)
   install nfs-ganesha nfs-ganesha-vfs rpcbind qemu-system-x86 busybox-static cpio e2fsprogs xfsprogs openssl

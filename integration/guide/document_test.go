@@ -20,6 +20,7 @@ import (
 var pages = []string{
 	"cluster.md",
 	"file-systems.md",
+	"glusterfs.md",
 	"moosefs.md",
 	"sizing.md",
 	"monitoring.md",

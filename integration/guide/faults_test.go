@@ -21,32 +21,40 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// trial is a site whose two gateways have the clients of package workload. They run on the last
-// host.
+// trial is a site whose two gateways have the clients of package workload.
 type trial struct {
 	*site
-	user  string
-	load  *workload.Workload
-	table []string
+	user     string
+	gateways int // of the cluster, also those without clients
+	load     *workload.Workload
+	table    []string
 }
 
 // trialHold is the setting hold-for. On a busy machine a takeover can outlast the default, so only
 // the table says whether that was enough.
 const trialHold = 3 * time.Minute
 
-// newTrial makes a cluster as the manual says. The test ends with a table of its faults.
+// newTrial makes a cluster as the manual says. Its clients run on the last host.
 func newTrial(t *testing.T, hostCount int) *trial {
 	t.Helper()
-	tr := &trial{site: newSite(t, hostCount), table: []string{workload.Header}}
-	for _, h := range tr.hosts {
+	s := newSite(t, hostCount)
+	for _, h := range s.hosts {
 		h.run(fmt.Sprintf("mkdir /etc/ostor/conf.d && echo 'hold-for: %v' >/etc/ostor/conf.d/hold.yaml", trialHold))
 	}
-	tr.user = tr.follow()
+	return s.trial(s.follow(), 2, s.hosts[hostCount-1])
+}
+
+// trial puts the clients of a user on one host of a running cluster. The test ends with a table
+// of its faults.
+func (s *site) trial(user string, gateways int, clients *host) *trial {
+	t := s.t
+	t.Helper()
+	tr := &trial{site: s, user: user, gateways: gateways, table: []string{workload.Header}}
 	t.Cleanup(func() { t.Log("\n" + strings.Join(tr.table, "\n")) })
 	var err error
 	tr.load, err = workload.New(t.Context(), workload.Options{
 		Endpoints: []string{"http://10.0.0.1:9000", "http://10.0.0.2:9000"},
-		Keys:      harness.UserIn(t, tr.user).Keys, Dial: tr.hosts[hostCount-1].dial, Seed: testseed.New(t),
+		Keys:      harness.UserIn(t, tr.user).Keys, Dial: clients.dial, Seed: testseed.New(t),
 		Sharers: 5, Transfers: 3, Rest: 400 * time.Millisecond})
 	tr.must(err)
 	return tr
@@ -97,7 +105,7 @@ func (tr *trial) regain(h *host, repair func()) {
 // awaitHost waits until all services are active, and the gateway of a host is ready.
 func (tr *trial) awaitHost(h *host) {
 	tr.t.Helper()
-	tr.awaitServices(h, 11, "OS", "NS", "S3GW")
+	tr.awaitServices(h, 9+tr.gateways, "OS", "NS", "S3GW")
 	if h.number <= 2 {
 		h.awaitReady(http.StatusOK)
 	}
@@ -267,7 +275,12 @@ func (tr *trial) stall() {
 func (h *host) services(seenBy *host) (n int) {
 	h.site.t.Helper()
 	id := strings.Fields(h.run("cat /var/lib/ostor/local/host-id"))[0]
-	for line := range strings.Lines(seenBy.run("ostor-ctl agent-status")) {
+	var status string
+	harness.Within(hang).For(h.site.t, "the status of the agents", func() (err error) {
+		status, err = seenBy.try("ostor-ctl agent-status") // it fails while the file system stalls
+		return err
+	})
+	for line := range strings.Lines(status) {
 		if strings.Contains(line, id) && (strings.HasPrefix(line, "NS") || strings.HasPrefix(line, "OS")) {
 			n++
 		}

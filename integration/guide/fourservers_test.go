@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,34 +19,12 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// systemUnits starts and stops the daemons of Debian's packages as their units say, with the
-// changes in /etc/systemd/system. The systemctl of the tests calls it.
-const systemUnits = `set -e
-action=$1 name=${2%.service}
-if [ $name = haproxy ]; then exec haproxy -D -f /etc/haproxy/haproxy.cfg; fi
-settings() {
-	cat /lib/systemd/system/$name.service /etc/systemd/system/$name.service.d/*.conf 2>/dev/null | sed -n "s/^$1=//p"
-}
-log=/run/$name
-if [ $action = stop ]; then
-	pid=$(cat $log.pid)
-	kill $pid
-	while readlink /proc/$pid/exe >/dev/null; do sleep 0.1; done
-	exit 0
-fi
-while read -r line; do [ -z "$line" ] || $line; done <<<"$(settings ExecStartPre)"
-$(settings ExecStart | tail -n 1) >$log.log 2>&1 </dev/null &
-echo $! >$log.pid
-`
-
-// ownFiles gives a host the files that belong to it and not to this machine.
-const ownFiles = `
-for d in /etc/mfs /etc/haproxy /etc/systemd/system; do mount -t tmpfs none $d; done
-mount --bind %s /srv && mkdir /srv/disk
+// mooseFiles gives a host its own files of MooseFS and HAProxy, and a directory for its disk.
+const mooseFiles = `
+for d in /etc/mfs /etc/haproxy; do mount -t tmpfs none $d; done
+mkdir /srv/disk
 cp /var/lib/mfs/metadata.mfs.empty /run/
-mount -t tmpfs none /var/lib/mfs && chown mfs: /var/lib/mfs && mv /run/metadata.mfs.empty /var/lib/mfs/
-touch /run/fstab && mount --bind /run/fstab /etc/fstab
-cat >/run/system-units`
+mount -t tmpfs none /var/lib/mfs && chown mfs: /var/lib/mfs && mv /run/metadata.mfs.empty /var/lib/mfs/`
 
 // TestFourServers follows the recipe of docs/moosefs.md with a real MooseFS. Then one host
 // loses its power, and after that the metadata server of MooseFS is lost with its files.
@@ -54,11 +33,9 @@ func TestFourServers(t *testing.T) {
 		t.Skip("needs MooseFS: run `make guide`")
 	}
 	t.Parallel()
-	s := (&site{t: t, bare: true, copies: true}).start(4)
+	s := newPlainServers(t, 4)
 	for _, h := range s.hosts {
-		s.must(os.Mkdir(s.path("srv", h.number), 0o755)) //nolint:gosec // as /srv
-		h.run(fmt.Sprintf(ownFiles, s.path("srv", h.number)) + " <<'END'\n" + systemUnits + "END")
-		h.run(fmt.Sprintf("hostname host%d", h.number))
+		h.run(mooseFiles)
 		h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // takeovers take 15 s instead of 35
 	}
 	s.do(steps(t, "moosefs.md", "Start the metadata server")...)
@@ -85,7 +62,7 @@ func TestFourServers(t *testing.T) {
 
 	lost := s.hosts[3]
 	s.must(s.command(s.bridge, "ip link set h4 down"))
-	lost.run("kill -9 -1")
+	lost.signal(syscall.SIGKILL)
 	d.use("host4 is lost")
 	// Clients can succeed before the host has been silent for long enough.
 	harness.Within(2*time.Minute).Every(time.Second).For(t, "the status to miss a host", func() error {

@@ -141,7 +141,7 @@ if [ "$2" = --now ]; then
 	case $1 in enable) set start "$3.service" ;; disable) set stop "$3.service" ;; esac
 fi
 case $2 in ostor-cfgd|ostor-agentd) set $1 $2.service ;; esac
-case $2 in moosefs-*|haproxy) exec bash /run/system-units "$1" "$2" ;; esac
+case $2 in moosefs-*|glusterd.service|mnt-cluster.mount|haproxy) exec bash /run/system-units "$1" "$2" ;; esac
 if [ "$2" = nginx.service ]; then
 	[ "$1" != start ] || nginx
 	exit 0

@@ -1,0 +1,104 @@
+//go:build linux
+
+package guide
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// diskImage is the file that stands for the disk of a host. mount(8) puts it on a loop device.
+const diskImage = "/srv/disk.img"
+
+// glusterFiles gives a host its own files of GlusterFS, and an empty disk.
+const glusterFiles = `
+for d in /var/lib/glusterd /var/log/glusterfs; do mkdir -p $d /srv/own$d; mount --bind /srv/own$d $d; done
+truncate -s 4G ` + diskImage
+
+// TestThreeServers follows the recipe of docs/glusterfs.md with a real GlusterFS. Then all hosts
+// and their disks lose power under load. After that one host loses power and returns, and no
+// request to another host fails. Nothing that was acknowledged is lost.
+func TestThreeServers(t *testing.T) {
+	if os.Getenv("OSTOR_GLUSTERFS") == "" {
+		t.Skip("needs GlusterFS: run `make guide`")
+	}
+	t.Parallel()
+	s := newPlainServers(t, 3)
+	for _, h := range s.hosts {
+		h.run(glusterFiles)
+	}
+	s.reader.Fill("/dev/disk/by-id/DISK", diskImage)
+	s.do(steps(t, "glusterfs.md", "Prepare the servers")...)
+	s.do(steps(t, "glusterfs.md", "Create the volume")...)
+	s.do(steps(t, "glusterfs.md", "Create the cluster")...)
+	one, three := s.hosts[0], s.hosts[2]
+	one.await("ostor status")
+	tr := s.trial(one.run("ostor-s3-admin create-user -e user@example.com"), len(s.hosts), one)
+
+	l := s.load(tr.user)
+	l.work()
+	s.cutPower(s.hosts...)
+	s.restorePower(s.hosts...)
+	l.work()
+	l.check(one)
+
+	harness.Within(hang).Every(time.Second).Until(t, "a server on host3",
+		func() bool { return three.services(one) > 0 })
+	tr.lose("loses its power", three, func() { s.cutPower(three) })
+	tr.regain(three, func() { s.restorePower(three) })
+	s.reader.Await(steps(t, "glusterfs.md", "When a server fails")...)
+
+	s.must(tr.load.Check(t.Context(), 0, 1))
+	one.await("ostor status")
+	one.run("ostor ctl fsck --payloads")
+}
+
+// cutPower takes the network from hosts, drops what their disks have not written, and ends their
+// processes.
+func (s *site) cutPower(hosts ...*host) {
+	s.t.Helper()
+	var unplug strings.Builder
+	for _, h := range hosts {
+		fmt.Fprintf(&unplug, "ip link set h%d nomaster\n", h.number)
+	}
+	s.must(s.command(s.bridge, unplug.String()))
+	for _, h := range hosts {
+		h.signal(syscall.SIGSTOP)
+		// Without a mount on /srv/disk, xfs_io would shut a file system of this machine down.
+		h.run("mountpoint -q /srv/disk; xfs_io -x -c shutdown /srv/disk")
+	}
+	for _, h := range hosts {
+		h.signal(syscall.SIGKILL)
+		h.run("umount -l /mnt/cluster")
+		h.await("umount /srv/disk")
+		h.run("rm -rf /run/gluster /run/glusterd.* /run/ostor/*")
+	}
+}
+
+// startOstor starts the units of ostor as systemd does at a boot. The agent's unit has
+// Restart=always, so the command that the guide has added to it is repeated until it succeeds.
+const startOstor = `
+until sed -n 's/^ExecStartPre=+//p' /etc/systemd/system/ostor-agentd.service.d/*.conf | bash -e; do
+	[ $SECONDS -lt 180 ]
+	sleep 1
+done
+systemctl start ostor-cfgd
+systemctl start ostor-agentd`
+
+// restorePower boots hosts after cutPower.
+func (s *site) restorePower(hosts ...*host) {
+	s.t.Helper()
+	for _, h := range hosts {
+		s.must(s.command(s.bridge, fmt.Sprintf("ip link set h%d master br0", h.number)))
+		h.run("mount /srv/disk; systemctl start glusterd")
+	}
+	for _, h := range hosts {
+		h.run(startOstor)
+	}
+}
