@@ -210,10 +210,10 @@ migration: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules $(ST
 hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/reference/cluster.md (needs root and contrib/install-e2e-deps.sh)
 	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 45m $(call IN,$(addprefix ostor/,$(HOSTS))) $(REPORT) -v
 
-guide: build-clusterfs ## the commands of docs/reference/cluster-by-hand.md and docs/moosefs.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
+guide: build-clusterfs ## the commands of docs/reference/cluster-by-hand.md and docs/moosefs.md on a real MooseFS, and those of docs/glusterfs.md with power cuts (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -vet=off -o $(BIN)/test-guide ./integration/guide
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
-	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "^$(or $(RUN),Test(Guide|FourServers))$$"' | \
+	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_GLUSTERFS=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "^$(or $(RUN),Test(Guide|ThreeServers|FourServers))$$"' | \
 	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
 
 clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=kill,freeze,..., PROFILE=default (needs root and contrib/install-clusterfs-deps.sh)

@@ -185,6 +185,7 @@ func (s *site) mount(hostCount int) {
 	}
 	if realFS() != "" {
 		s.connectStorage()
+		s.env = append(s.env, "OSTOR_ACCEPT_UNSAFE_MOUNT=true") // MooseFS is not safe in a power cut
 		return
 	}
 	s.must(os.Mkdir(s.path("source"), 0o700))
