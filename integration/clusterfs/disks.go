@@ -103,8 +103,8 @@ func (r *rack) settle() error {
 	return nil
 }
 
-// The ioctl XFS_IOC_GOINGDOWN shuts a file system down. With the flag XFS_FSOP_GOING_FLAGS_NOLOGFLUSH
-// it writes neither data nor its log before that (ioctl_xfs_goingdown(2)).
+// The ioctl XFS_IOC_GOINGDOWN shuts a file system down. With the flag NOLOGFLUSH it writes neither
+// data nor its log before that (ioctl_xfs_goingdown(2)).
 const (
 	goingDown  = 0x8004587d
 	noLogFlush = 2

@@ -2,8 +2,8 @@
 
 // Command clusterfs runs ostor on two hosts over a real cluster file system, breaks things under
 // load, and checks that nothing acknowledged is lost and that no request fails. `make clusterfs
-// FS=ceph` starts it. It needs root and the packages of contrib/install-clusterfs-deps.sh. `make power`
-// runs its second test, which cuts the power of the storage itself.
+// FS=ceph` starts it. It needs root and the packages of contrib/install-clusterfs-deps.sh.
+// `make power` runs its second test, which cuts the power of the storage itself.
 //
 // # The run
 //
@@ -76,7 +76,7 @@
 //
 // DISKS replaces the file system and the mount options of the storage's disks. The test must fail
 // with FS=ext4 DISKS="ext4 barrier=0", which never flushes the write cache, and with FS=gluster
-// DISKS=xfs, which lacks dirsync.
+// DISKS=xfs or FS=nfs DISKS=ext4, which lack dirsync.
 //
 // # How it cleans up
 //
@@ -90,7 +90,7 @@
 // BASE, and servers listen on the address IP. FS names the file system, and BIN has the programs.
 // local.sh is for power cuts, and has only the first four functions.
 //
-//	disks                   print the directories that are disks in a test of power cuts, each with
+//	disks                   print the directories that are disks during power cuts, each with
 //	                        its file system and its mount options
 //	up                      make the file system, and start all servers
 //	boot                    start all servers after a power cut

@@ -21,8 +21,8 @@ import (
 const hosts = 2
 
 // host is a mount and the processes of ostor on it: an agent, which runs services and a gateway. If
-// the agent ends, the host starts it again after a second, as systemd does. A host that is alone runs
-// ostor serve instead of an agent.
+// the agent ends, the host starts it again after a second, as systemd does. A host that is alone
+// runs ostor serve instead of an agent.
 type host struct {
 	number  int
 	machine machine

@@ -8,7 +8,7 @@ modules="virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_p
   virtio_net sunrpc grace lockd netfs fscache nfs nfs_acl nfsv3 dns_resolver nfsv4"
 export=$BASE/disk/export
 
-disks() { printf "%s ${DISKS:-ext4}\n" disk recovery; }
+disks() { printf "%s ${DISKS:-ext4 dirsync}\n" disk recovery; }
 
 up() {
   [ -d $kernel ] || { echo "$kernel is missing: run contrib/install-clusterfs-deps.sh nfs" >&2; exit 1; }
