@@ -96,7 +96,7 @@ func (s *site) restorePower(hosts ...*host) {
 	s.t.Helper()
 	for _, h := range hosts {
 		s.must(s.command(s.bridge, fmt.Sprintf("ip link set h%d master br0", h.number)))
-		h.run("mount /srv/disk; systemctl start glusterd")
+		h.run("mount /srv/disk; systemctl start glusterd.service")
 	}
 	for _, h := range hosts {
 		h.run(startOstor)
