@@ -10,7 +10,8 @@ import (
 
 // ownFiles may read whole files: these are of the system, or ostor alone names and writes them.
 var ownFiles = []string{"cmd/internal/serve/health.go", "daemon/boot.go", "daemon/host.go", "daemon/membership.go",
-	"daemon/missingmount.go", "daemon/remount.go", "discovery/cfgd/files.go", "internal/iam/sso/withdraw_files.go"}
+	"daemon/missingmount.go", "daemon/remount.go", "discovery/cfgd/files.go", "internal/iam/sso/withdraw_files.go",
+	"internal/base/mountinfo/mountinfo.go", "internal/mounts/client.go"}
 
 // TestReadsHaveLimits keeps out the calls that read a file of any size into memory.
 func TestReadsHaveLimits(t *testing.T) {

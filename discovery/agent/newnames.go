@@ -13,8 +13,8 @@ import (
 
 // Ownership needs a mount that shows the new names of other hosts at once. One host cannot test
 // that, but two can: an agent asks another agent to create a file, and then lists its directory. It
-// does so once after its start. It also notices a late name when a ping returns a heartbeat that the
-// mount does not show.
+// does so once after its start. It also notices a late name when a ping returns a heartbeat that
+// the mount does not show.
 //
 // From a late name on, the agent reports that its mount is not safe, and repeats the test. The
 // report ends when the mount has passed several tests in a row.

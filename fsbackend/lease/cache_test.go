@@ -137,8 +137,8 @@ func TestUnsafeTakeoverIsRefused(t *testing.T) {
 	}
 }
 
-// TestNoTakeoverPermitsProvenEnd checks that a mount that caches can still be used by one host after
-// the other, as the Helm chart does it.
+// TestNoTakeoverPermitsProvenEnd checks that a mount that caches can still be used by one host
+// after the other, as the Helm chart does it.
 func TestNoTakeoverPermitsProvenEnd(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		start := func(host uint64) *Lease {
@@ -158,8 +158,8 @@ func TestNoTakeoverPermitsProvenEnd(t *testing.T) {
 	})
 }
 
-// TestTakeoverFromOldListing lets a host see only generation 1 in its cache, while generation 6 owns
-// the service. The host must not claim generation 2.
+// TestTakeoverFromOldListing lets a host see only generation 1 in its cache, while generation 6
+// owns the service. The host must not claim generation 2.
 func TestTakeoverFromOldListing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.acquire(w.options(1))

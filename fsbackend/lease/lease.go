@@ -57,8 +57,8 @@ type Options struct {
 	// unless this host has claimed the service after that owner.
 	Takeover bool
 
-	// NoTakeover says why the mount is not safe for a takeover. If it is not nil, Acquire returns it
-	// instead of taking the service from another host whose owner may still be running (rule 14).
+	// NoTakeover says why the mount is not safe for a takeover. If it is not nil, Acquire returns
+	// it instead of taking the service from another host whose owner may still run (rule 14).
 	NoTakeover error
 
 	// MayCache is set for a mount that is not known to show the new names of other hosts at once.

@@ -23,7 +23,8 @@ import (
 const (
 	mountPatience = 3 * time.Minute
 	acceptUnsafe  = "--accept-unsafe-mount"
-	// unknownType makes sshfs stand for a file system that caches listings, and is not in the table.
+	// unknownType makes sshfs stand for a file system that caches listings, and that ostor
+	// does not know.
 	unknownType = "subtype=unheardof"
 )
 

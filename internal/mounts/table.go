@@ -33,7 +33,7 @@ var FileSystems = []FileSystem{
 			Cause:  "MooseFS acknowledges a sync before the data is on its disks",
 			Remedy: "no option mends that. Give its servers a UPS and keep backups, or move to CephFS or GlusterFS"}}},
 	{Name: "NFS", Types: []string{"nfs", "nfs4"}, Basis: Tested, Scheme: "nfs", FreshListings: true,
-		Unseen: "the server must export it with sync",
+		Unseen: "the server must export it with sync, and NFS-Ganesha's disk must be mounted with dirsync",
 		Hazards: []Hazard{
 			{ID: "nfs-nocto", Risk: StaleListings, applies: nfsCachesListings,
 				Cause:  "NFS caches listings with the option nocto",
