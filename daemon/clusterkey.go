@@ -84,6 +84,9 @@ func RotateClusterKey(ctx context.Context, c Config, dir string, endSessions boo
 // name servers must be stopped. With --cluster-key, the new key is in the files of that flag. After
 // an interruption, the next call continues with the same key.
 func ReplaceClusterKey(ctx context.Context, e *Env, v discovery.Volume) ([]account.User, error) {
+	if err := refuseIfRescued(e.FS, KeyFile); err != nil {
+		return nil, err
+	}
 	log, done := e.Config.CommandAudit(e.FS)
 	defer done()
 	keys := maintain.Keys{Store: e.Config.keyStore(e.FS), Audit: log, Caller: Commander()}

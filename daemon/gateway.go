@@ -48,6 +48,7 @@ type Gateway struct {
 	hook      *audit.Webhook // nil = none
 	keys      *kmsMonitor
 	alarms    *alarms
+	watch     *fileWatch
 	endSignOn func() // ends the single sign-on of the console
 	files     *gatewayFiles
 
@@ -142,6 +143,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	g := &Gateway{URL: url, handler: gw, front: files.front, log: e.Log,
 		accessLog: closer, accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook,
 		endSignOn: func() {}, keys: keys, files: files, alarms: startAlarms(e, keys, gw.FailingTargets)}
+	g.watch = e.watchGateway(t)
 	g.endRequests = e.shareRequests(answered)
 	if e.Closed {
 		g.Server, g.Open = gateway.ServeClosed(l, gw)
@@ -169,7 +171,7 @@ func (g *Gateway) Jobs() []worker.Status {
 		all = append(all, failingJob(accessLogJob, q.trouble())...)
 	}
 	all = append(all, failingJob("download-reports", g.handler.DownloadTrouble())...)
-	return all
+	return append(all, g.watch.status()...)
 }
 
 // NewRecorder returns a recorder of the usage of the volume. gateway is its name for people.
@@ -220,6 +222,7 @@ func (g *Gateway) Shutdown(ctx context.Context) error {
 		g.endSignOn()
 		g.keys.stop()
 		g.alarms.stop()
+		g.watch.stop()
 		g.history.Close()
 		g.traffic.Close()
 		g.accounts.Close()

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -53,10 +54,15 @@ type Service struct {
 
 	serverJobs func() []worker.Status
 	jobs       worker.Group // that this package adds to the jobs of the server
+
+	looks []func(context.Context) error // at files that the next start needs: see watchService
+	watch *fileWatch                    // nil = nobody looks at them
 }
 
 // Jobs describes the background jobs of the service.
-func (s *Service) Jobs() []worker.Status { return append(s.serverJobs(), s.jobs.Status()...) }
+func (s *Service) Jobs() []worker.Status {
+	return slices.Concat(s.serverJobs(), s.jobs.Status(), s.watch.status())
+}
 
 // stallFor is how long requests wait for a checkpoint. Then clients get 503, and the header
 // Retry-After.
@@ -89,6 +95,7 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		names := newTimedNames(srv, s)
 		s.Name, s.close, s.serverJobs = names, srv.Close, srv.Jobs
 		s.prepare, s.announce = srv.PrepareClose, srv.AnnounceClose
+		s.looks = append(s.looks, engineLook(id, srv.WatchFiles().Look), e.volumeLook(s, t))
 		s.metrics = func() []sample {
 			all := nameMetrics(srv.Stats(), allows(e.Config.OldMetricNames))
 			return append(all, sample{name: "ostor_ns_backups_total", kind: counter,
@@ -145,6 +152,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 		}
 		objects := newTimedObjects(srv, s)
 		s.Bytes, s.prepare, s.serverJobs = objects, srv.PrepareClose, srv.Jobs
+		s.looks = append(s.looks, engineLook(id, srv.WatchFiles().Look))
 		s.close = func(ctx context.Context) error {
 			defer damage.Close()
 			return srv.Close(ctx)
@@ -220,6 +228,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 		return nil, err
 	}
 	e.rememberStore()
+	e.watchService(s)
 	s.lease.RemoveOldClaims()
 	pause.Wake(e.started)
 	s.log.Debug("serving", logkey.Generation, s.lease.Generation(), logkey.Addr, s.Addr)

@@ -43,6 +43,10 @@ func InitVolumeWith(fs fsbackend.FS, c Config, spec discovery.VolumeSpec) (disco
 	if err := makeDirs(fs, "control", "volumes", "services"); err != nil {
 		return discovery.Volume{}, err
 	}
+	// A volume whose descriptor is missing looks like no volume, and a new one would hide it.
+	if err := refuseIfRescued(fs, "volumes/"); err != nil {
+		return discovery.Volume{}, err
+	}
 	if spec.Once {
 		// A volume that exists has had its key. If that is lost, a new one would only hide it.
 		if v, err := GatewayVolume(fs, ""); !errors.Is(err, fault.NotFound) {

@@ -23,6 +23,9 @@ func (s *Server) CheckStatus(context.Context) (st cluster.CheckStatus, err error
 	return st, err
 }
 
+// WatchFiles returns a watch of the server's log and tree. End its use before Close.
+func (s *Server) WatchFiles() *store.FileWatch { return s.store.WatchFiles() }
+
 // CheckPart implements [cluster.Checker].
 func (s *Server) CheckPart(ctx context.Context, r cluster.CheckPartRequest) (cluster.CheckPartReply, error) {
 	entries, problems, err := s.checks.Give(ctx, r, cluster.CheckTurn, func(ctx context.Context) ([]error, error) {

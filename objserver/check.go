@@ -505,7 +505,7 @@ func (c *checker) checkHeader(id cluster.ObjectID, o head, i int, e extent) {
 	c.reportBlock(id, err)
 }
 
-// checkPayloadIfNeeded reads a payload if the caller wants all payloads, or if its file may lack it.
+// checkPayloadIfNeeded reads a payload if the caller wants them all, or if its file may lack it.
 func (c *checker) checkPayloadIfNeeded(ctx context.Context, o *objectRecord, e extent) error {
 	if !c.payloads {
 		gaps, err := c.s.pools.FindGaps([]pools.Stored{{Addr: e.Addr, Length: e.Length}})

@@ -176,6 +176,7 @@ func (q Inquiry) read(ctx context.Context, fsys fsbackend.FS, now time.Time) (h 
 	asking.Wait()
 	h.checkReplicas(plan.Replicas, replicaErrs, hosts)
 	h.checkAlarms(fsys, now)
+	h.checkRescued(fsys)
 	for _, id := range h.Volumes {
 		h.checkLosses(fsys, id)
 	}

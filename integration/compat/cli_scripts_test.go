@@ -265,6 +265,9 @@ func cliRepair(s *cliSession) {
 	}
 	s.fails("ostor-ctl inspect check $DIR --json")
 	s.fails("ostor-ctl fsck --payloads --json")
+	if s.has("ostor-ctl restore-files") {
+		s.exact("ostor-ctl restore-files")
+	}
 	if s.has("ostor-ctl new-cluster-key") {
 		os.Remove(s.expand("$DIR/control/cluster.key"))
 		s.exact("ostor-ctl new-cluster-key")

@@ -145,7 +145,7 @@ func startChild() (*child, error) {
 	return c, nil
 }
 
-// collect returns the end of a pipe for the child. passOutputOn writes what arrives there to a file.
+// collect returns a pipe for the child. passOutputOn writes what arrives there to a file.
 func (c *child) collect(to *os.File) (*os.File, error) {
 	reader, writer, err := os.Pipe()
 	if err != nil {

@@ -57,6 +57,7 @@ usage. Some commands have their own exit codes, which their help lists.`,
 		confirmNamesCommand(),
 		acceptLossCommand(),
 		trashCommand(),
+		restoreFilesCommand(),
 		newClusterKeyCommand(),
 		rotateClusterKeyCommand(),
 		getSettingsCommand(),
@@ -90,8 +91,8 @@ usage. Some commands have their own exit codes, which their help lists.`,
 	cli.Group(cmd, "Make a cluster", "create join init-storage add-host add-vol add-s3gw make-certificate")
 	cli.Group(cmd, "Change it", "put-settings bind drain-host undrain-host remove-host remove-s3gw remove-service "+
 		"remove-vol leave rebuild-config set-storage-class cfg-storage add-services balance-objects")
-	cli.Group(cmd, "Back up and repair", "backup restore confirm-names accept-loss fsck trash new-cluster-key "+
-		"rotate-cluster-key")
+	cli.Group(cmd, "Back up and repair", "backup restore confirm-names accept-loss fsck trash restore-files "+
+		"new-cluster-key rotate-cluster-key")
 	cli.Group(cmd, "For scripts that were written for other stores", "add-acc")
 	for _, path := range []string{"top", "jobs", "agent-status", "audit", "get-settings", "slots list",
 		"trash list"} { // they change nothing, so a guess does no harm

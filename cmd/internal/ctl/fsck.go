@@ -140,7 +140,8 @@ failed; 2 wrong usage.`,
 		defer func() { err = explainOwner(err, e.Config, args) }()
 		limitMemory()
 		if e.Config.Service == "" {
-			return printNewer(cmd.OutOrStdout(), asJSON, runFsck(cmd, e, o, online, asJSON))
+			err := runFsck(cmd, e, o, online, asJSON)
+			return printNewer(cmd.OutOrStdout(), asJSON, daemon.WithRescued(err, e.Path))
 		}
 		err = needs(cmd, "the whole volume: leave out --service", false, "share", "restart", "running")
 		if err != nil {

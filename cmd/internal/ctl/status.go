@@ -37,7 +37,7 @@ const (
 	shownRepairs  = 3
 	shownProblems = 8                // so that the status fits on one screen
 	statusLimit   = 25 * time.Second // a host that seems to be silent takes 7 s, and one that does not answer 9 s
-	// detachedLimit ends a status that hangs outside of statusLimit, as on the file of its settings.
+	// detachedLimit ends a status that hangs outside of statusLimit, as on its settings.
 	detachedLimit = statusLimit + daemon.AskFor + 10*time.Second
 )
 
@@ -128,15 +128,16 @@ func readStatus(ctx context.Context, args []string, settings func() (daemon.Conf
 	}
 	fs, err := openCluster(args)
 	if err != nil {
-		return nil, err
+		return nil, daemon.WithRescued(err, dir)
 	}
 	lookAtBackups(ctx, fs, dir)
 	c, err := settings()
 	if err != nil { // wrong settings of this host must not hide the state of the cluster
 		c = daemon.Defaults()
 	}
-	return status.Read(ctx, status.Options{FS: fs, Dir: dir, Config: &c, HeartbeatWait: heartbeatLimit,
+	report, err := status.Read(ctx, status.Options{FS: fs, Dir: dir, Config: &c, HeartbeatWait: heartbeatLimit,
 		Space: readSpace, Version: cli.Version()})
+	return report, daemon.WithRescued(err, dir)
 }
 
 // withHeldHere adds to the error of a mount that hangs what the gateways of this host hold. Only

@@ -60,5 +60,6 @@ func runAgent(ctx context.Context, p *daemon.Process) error {
 	}
 	stop := schedule.Start(ctx, p.Env)
 	defer stop()
+	p.WatchHostFiles(ctx)
 	return daemon.RunAgent(ctx, p)
 }

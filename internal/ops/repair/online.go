@@ -77,6 +77,10 @@ func CheckRunning(ctx context.Context, e *daemon.Env, o fsck.OnlineOptions, rest
 	if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		note(err.Error())
 	}
+	for _, err := range e.CheckStartFiles(ctx, o.Volume) {
+		s.Problems++
+		found(fsck.Problem{Service: o.Volume, Err: err})
+	}
 	if s.Problems > 0 {
 		return &s, fault.New(fault.Corrupt, "%d problems remain. Repairs with fsck need a stopped volume", s.Problems)
 	}

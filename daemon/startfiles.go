@@ -1,0 +1,278 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/base/stall"
+	"ostor/internal/base/worker"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+)
+
+// A process reads some files only when it starts. If one of them is damaged later, the process may
+// have the last good copy. So each process looks at its files while it runs:
+//
+//   - A service looks at its identity, its claim, its manifest and its engine's files.
+//   - The first name server of a volume also looks at the descriptor and the cluster's settings.
+//   - A gateway looks at the cluster keys (startfiles_keys.go).
+//   - Gateways and agents look at the files of their host (startfiles_host.go).
+//
+// The right content of a small file on the mount becomes a copy there, which ostor status and fsck
+// find (discovery.Rescued). All other damage appears as the failure of the job startFilesJob.
+
+const startFilesJob = "start-files"
+
+// Times between two looks.
+const (
+	serviceFilesEvery = 20 * time.Second
+	hostFilesEvery    = 10 * time.Second
+	lookAgainAfter    = time.Second // after the first look that has found something
+)
+
+// fileWatch repeats a look. Only what two looks in a row have found is trouble, because an operator
+// or a checkpoint may be replacing a file.
+type fileWatch struct {
+	look  func(context.Context) error
+	every time.Duration
+	log   *slog.Logger
+	jobs  worker.Group
+
+	failures int // looks in a row
+
+	mu      sync.Mutex
+	trouble error
+}
+
+// startFileWatch makes the first look after a time. It ends with ctx, or with stop.
+func startFileWatch(ctx context.Context, log *slog.Logger, first, every time.Duration,
+	look func(context.Context) error) *fileWatch {
+	w := &fileWatch{look: look, every: every, log: log}
+	w.jobs.Start(ctx, worker.Job{Name: startFilesJob, First: first, Run: w.round})
+	return w
+}
+
+func (w *fileWatch) round(ctx context.Context) (time.Duration, error) {
+	err := w.look(ctx)
+	if ctx.Err() != nil {
+		return worker.Done, nil
+	}
+	if err == nil {
+		w.failures = 0
+		w.setTrouble(nil)
+		return w.every, nil
+	}
+	w.failures++
+	if w.failures == 1 {
+		w.log.Warn("a file that the next start needs seems to be damaged", logkey.Error, err)
+		return lookAgainAfter, err
+	}
+	w.setTrouble(err)
+	return w.every / 2, err
+}
+
+func (w *fileWatch) setTrouble(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.trouble = err
+}
+
+// status returns the job while it has trouble. w may be nil.
+func (w *fileWatch) status() []worker.Status {
+	if w == nil {
+		return nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return failingJob(startFilesJob, w.trouble)
+}
+
+// stop waits for a running look, and so for the mount.
+func (w *fileWatch) stop() { w.jobs.Stop() }
+
+// mountFiles are the start files on the mount whose content a process knows.
+type mountFiles struct {
+	env    *Env
+	logged map[string]bool // files whose damage is in the log
+}
+
+// rescue saves a copy of each file that is damaged. It returns only the damage of which there is no
+// copy. mayWrite is called before each write.
+func (m *mountFiles) rescue(files []discovery.StartFile, mayWrite func() error) (errs error) {
+	for _, f := range files {
+		errs = errors.Join(errs, m.rescueOne(f, mayWrite))
+	}
+	return errs
+}
+
+func (m *mountFiles) rescueOne(f discovery.StartFile, mayWrite func() error) error {
+	e := m.env
+	damage, err := f.Damage(e.FS)
+	if err != nil {
+		return err
+	}
+	if damage == "" {
+		delete(m.logged, f.Name)
+		return nil
+	}
+	if err := mayWrite(); err != nil {
+		return err
+	}
+	if err := f.Rescue(e.FS, e.Host.ID); err != nil {
+		return fmt.Errorf("%s is %s, and ostor cannot save its content in the store yet: %w", f.Name, damage, err)
+	}
+	if !m.logged[f.Name] {
+		m.logged[f.Name] = true
+		e.Log.Error("a file that the next start needs is missing or damaged", logkey.File, f.Name,
+			"advice", "run "+AdviceFor(discovery.RestoreFilesCommand, e.Path))
+	}
+	return nil
+}
+
+func (e *Env) newMountFiles() *mountFiles { return &mountFiles{env: e, logged: map[string]bool{}} }
+
+// watchService begins to look at the files of a service that has just started.
+func (e *Env) watchService(s *Service) {
+	if e.Passive || e.Restores {
+		return
+	}
+	files, err := discovery.ServiceStartFiles(e.FS, s.ID, s.past, cluster.Generation(s.lease.Generation()))
+	if err != nil {
+		s.log.Warn("cannot read the files that the next start needs", logkey.Error, err)
+	}
+	mount := e.newMountFiles()
+	s.watch = startFileWatch(context.Background(), s.log, serviceFilesEvery, serviceFilesEvery,
+		func(ctx context.Context) error {
+			errs := mount.rescue(files, s.lease.Check)
+			for _, look := range s.looks {
+				errs = errors.Join(errs, look(ctx))
+			}
+			return errs
+		})
+	closeServer := s.close
+	s.close = func(ctx context.Context) error {
+		s.watch.stop()
+		return closeServer(ctx)
+	}
+}
+
+// engineLook adds advice to the damage that look finds in the log or the tree of a service.
+func engineLook(id cluster.ServiceID, look func(context.Context) error) func(context.Context) error {
+	remedy := "Then stop ostor and run ostor ctl fsck. If that finds damage, run ostor ctl fsck --rebuild"
+	if id.Type() == cluster.TypeName {
+		remedy = "Then make a name backup too, stop ostor and run ostor ctl fsck. If that finds damage, restore " +
+			"this name server from the name backup, as docs/reference/repair.md says"
+	}
+	return func(ctx context.Context) error {
+		err := look(ctx)
+		if !errors.Is(err, fault.Corrupt) {
+			return err
+		}
+		return fmt.Errorf("service %s: %w. Make a backup while the service still runs. %s", id, err, remedy)
+	}
+}
+
+// volumeLook returns a look at the descriptor of the volume and at the settings of the cluster,
+// which does nothing unless s is the first name server. It also removes the copies that have become
+// needless.
+func (e *Env) volumeLook(s *Service, t *discovery.Topology) func(context.Context) error {
+	mount := e.newMountFiles()
+	// A topology may return to an older epoch when the newest file is damaged.
+	volume, settings := t.Volume(), t.Settings()
+	return func(context.Context) error {
+		if v := t.Volume(); v.Epoch >= volume.Epoch {
+			volume = v
+		}
+		if now := t.Settings(); now.Epoch >= settings.Epoch {
+			settings = now
+		}
+		if volume.Names[0] != s.ID {
+			return nil
+		}
+		files := []discovery.StartFile{discovery.VolumeStartFile(volume)}
+		if settings.Epoch > 0 {
+			files = append(files, discovery.SettingsStartFile(settings))
+		}
+		return errors.Join(mount.rescue(files, s.lease.Check), discovery.RemoveNeedlessCopies(e.FS))
+	}
+}
+
+// CheckStartFiles returns the damage of start files of a running store that the servers' own checks
+// do not find. It adds what it can see at once to what the processes have found.
+func (e *Env) CheckStartFiles(ctx context.Context, volume cluster.ServiceID) (problems []error) {
+	add := func(err error) {
+		if err != nil {
+			problems = append(problems, err)
+		}
+	}
+	damaged, err := discovery.RescuedFiles(e.FS)
+	add(err)
+	for _, r := range damaged {
+		add(fault.New(fault.Corrupt, "%s: run %s", r, AdviceFor(discovery.RestoreFilesCommand, e.Path)))
+	}
+	if len(damaged) == 0 { // Otherwise these checks would only repeat the same damage.
+		_, err := discovery.LoadSettings(e.FS)
+		add(keepRunning(err))
+		add(keepRunning(e.checkClusterKeys(ctx, volume)))
+	}
+	jobs, _ := e.Jobs(ctx) // The check of the servers has reported those that do not answer.
+	for _, j := range jobs.Jobs {
+		if j.Name == startFilesJob && j.State == worker.StateFailing {
+			add(fault.New(fault.Corrupt, "host %s: %s", cmp.Or(j.HostName, j.Host.String()), j.LastError))
+		}
+	}
+	return problems
+}
+
+// keepRunning adds advice to damage that no process has found yet.
+func keepRunning(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w. Keep ostor running, and see ostor status in half a minute", err)
+}
+
+// WithRescued adds to an error that the store in dir has a damaged file which can be put back. It
+// returns err itself if there is none.
+func WithRescued(err error, dir string) error {
+	if err == nil {
+		return nil
+	}
+	damaged, _ := stall.Call(dir, func() ([]discovery.Rescued, error) { // err says more than this error
+		fsys, err := fsbackend.NewOS(dir)
+		if err != nil {
+			return nil, err
+		}
+		return discovery.RescuedFiles(fsys)
+	})
+	if len(damaged) == 0 {
+		return err
+	}
+	return fmt.Errorf("%s. ostor has saved its content: run %s. Without it: %w", damaged[0],
+		AdviceFor(discovery.RestoreFilesCommand, dir), err)
+}
+
+// refuseIfRescued returns fault.Exists if a damaged file whose name has a prefix can be put back.
+// It guards the steps that would give such a file up.
+func refuseIfRescued(fsys fsbackend.FS, prefix string) error {
+	damaged, err := discovery.RescuedFiles(fsys)
+	if err != nil {
+		return err
+	}
+	for _, r := range damaged {
+		if strings.HasPrefix(r.Name, prefix) {
+			return fault.New(fault.Exists, "%s is %s, but ostor has saved its content: run %s", r.Name, r.Damage,
+				discovery.RestoreFilesCommand)
+		}
+	}
+	return nil
+}

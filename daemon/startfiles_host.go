@@ -1,0 +1,228 @@
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"ostor/internal/base/atomicfile"
+	"ostor/internal/base/stall"
+	"ostor/internal/cli"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/iam/sso"
+	"ostor/internal/text/parse"
+)
+
+// goodSuffix ends the name of the copy of a host's file, which lies beside that file. The copy of
+// a key must not be on the mount, from which the operator has kept the key away.
+const goodSuffix = ".good"
+
+// hostFiles are files of this host that a start reads together.
+type hostFiles struct {
+	paths []string
+	// check reads the files as a start does. It is called only when they have changed. nil = they
+	// must not change.
+	check func() error
+	saves bool // a damaged file gets a copy of its last good content
+
+	known map[string][]byte // the last good contents; nil = the files have not been good yet
+	saved []string          // copies that this process has written
+}
+
+// startFilesOfHost returns the files that each process of this host reads when it starts.
+func (e *Env) startFilesOfHost() []*hostFiles {
+	c := e.Config
+	local := func(name string) string { return filepath.Join(c.Local, name) }
+	id := local(hostIDFile)
+	all := []*hostFiles{
+		{paths: []string{id}, saves: true, known: map[string][]byte{id: []byte(e.Host.ID.String() + "\n")},
+			check: func() error { return hasHostID(id, e.Host.ID) }},
+	}
+	if store, err := parse.RealPath(e.Path); err == nil {
+		boots := noteFile(c.Local, "boots", store)
+		all = append(all, &hostFiles{paths: []string{boots}, saves: true, check: func() error {
+			_, err := readBoot(boots)
+			return err
+		}})
+	}
+	switch c.TLSCert {
+	case "":
+	case local(memberIdentity):
+		all = append(all, &hostFiles{paths: []string{local(memberFile), c.TLSCert, c.TLSCA}, saves: true,
+			check: c.checkMemberFiles})
+	default:
+		all = append(all, &hostFiles{paths: []string{c.TLSCert, c.TLSKey, c.TLSCA}, check: func() error {
+			_, err := c.TLS()
+			return err
+		}})
+	}
+	return all
+}
+
+func hasHostID(name string, want cluster.HostID) error {
+	id, err := readHostID(name)
+	if err == nil && id != want {
+		return fault.New(fault.Corrupt, "it has the id %s, but this host is %s", id, want)
+	}
+	return err
+}
+
+func (c *Config) checkMemberFiles() error {
+	m, err := ReadMembership(c.Local)
+	if err != nil {
+		return err
+	}
+	security, err := c.TLS()
+	if err != nil {
+		return err
+	}
+	return checkCertificate(security, m.Address)
+}
+
+// startFilesOfGateway returns the files of settings that a gateway needs for its start, although it
+// goes on when they become unusable.
+func (e *Env) startFilesOfGateway() (all []*hostFiles) {
+	c := e.Config
+	if c.HTTPSCert != "" {
+		all = append(all, &hostFiles{paths: []string{c.HTTPSCert, c.HTTPSKey}, check: func() error {
+			_, err := parse.KeyPair(c.HTTPSCert, c.HTTPSKey)
+			return err
+		}})
+	}
+	if c.SignOn != "" && c.Console != "" && c.Console != NoConsole {
+		all = append(all, &hostFiles{paths: []string{c.SignOn}, check: func() error {
+			_, err := sso.Load(c.SignOn)
+			return err
+		}})
+	}
+	return all
+}
+
+// watchGateway begins to look at the files that the next start of a gateway needs.
+func (e *Env) watchGateway(t cluster.Topology) *fileWatch {
+	keys := e.newKeyWatch(t)
+	files := slices.Concat(e.startFilesOfHost(), e.startFilesOfGateway())
+	return startFileWatch(context.Background(), e.Log, 0, hostFilesEvery, func(ctx context.Context) error {
+		return errors.Join(lookAtAll(files), keys.look(ctx))
+	})
+}
+
+// WatchHostFiles looks at the files of this host that the next start needs, until ctx ends. It is
+// for a process without a gateway. Nothing waits for it, because a file may hang.
+func (p *Process) WatchHostFiles(ctx context.Context) {
+	files := p.startFilesOfHost()
+	w := startFileWatch(ctx, p.Log, 0, hostFilesEvery, func(context.Context) error { return lookAtAll(files) })
+	p.Registry.MustRegister(jobCollector{jobs: w.status})
+	p.jobRegistry.MustRegister(jobCollector{jobs: w.status})
+}
+
+func lookAtAll(all []*hostFiles) (errs error) {
+	for _, h := range all {
+		// A file that hangs does not keep a process from starting.
+		if err := h.look(); !errors.Is(err, stall.ErrNoAnswer) {
+			errs = errors.Join(errs, err)
+		}
+	}
+	return errs
+}
+
+func (h *hostFiles) look() error {
+	now, err := stall.Call(h.paths[0], h.read)
+	if err != nil {
+		return err
+	}
+	if !maps.EqualFunc(now, h.known, bytes.Equal) {
+		err = h.verify()
+	}
+	switch {
+	case errors.Is(err, stall.ErrNoAnswer):
+		return err
+	case err != nil && h.known == nil: // They are no regular files, or the process has started without them.
+		return nil
+	case err != nil:
+		return h.report(now, err)
+	}
+	if len(now) > 0 {
+		h.known = now
+	}
+	return h.removeCopies()
+}
+
+// read returns the contents of those files that are regular, and can be read.
+func (h *hostFiles) read() (map[string][]byte, error) {
+	contents := map[string][]byte{}
+	for _, name := range h.paths {
+		info, err := os.Stat(name)
+		if err != nil {
+			continue
+		}
+		if !info.Mode().IsRegular() {
+			return nil, stall.ErrNoAnswer // A pipe can be read only once.
+		}
+		if b, err := parse.ReadFile(name, parse.StateLimit); err == nil {
+			contents[name] = b
+		}
+	}
+	return contents, nil
+}
+
+func (h *hostFiles) verify() error {
+	if h.check == nil {
+		return fault.New(fault.Corrupt, "it must never change")
+	}
+	return stall.Do(h.paths[0], h.check)
+}
+
+// report saves the copies, and describes the files that have changed.
+func (h *hostFiles) report(now map[string][]byte, cause error) (errs error) {
+	for _, name := range slices.Sorted(maps.Keys(h.known)) {
+		content, exists := now[name]
+		if exists && bytes.Equal(content, h.known[name]) {
+			continue
+		}
+		what := fmt.Sprintf("%s has changed (%v)", name, cause)
+		if !exists {
+			what = name + " is missing or cannot be read"
+		}
+		errs = errors.Join(errs, fault.New(fault.Corrupt, "%s. %s", what, h.save(name)))
+	}
+	return errs
+}
+
+// save returns the advice for a damaged file.
+func (h *hostFiles) save(name string) string {
+	if !h.saves {
+		return "Put a good file there"
+	}
+	good := name + goodSuffix
+	content := h.known[name]
+	err := stall.Do(good, func() error {
+		if there, err := os.ReadFile(good); err == nil && bytes.Equal(there, content) {
+			return nil
+		}
+		return atomicfile.Replace(good, content, 0o600)
+	})
+	if err != nil {
+		return fmt.Sprintf("Put your own copy back, or let ostor save the right content, which has failed: %v", err)
+	}
+	if !slices.Contains(h.saved, good) {
+		h.saved = append(h.saved, good)
+	}
+	return "ostor has saved the right content. On that host, run mv " + cli.Quote(good) + " " + cli.Quote(name)
+}
+
+func (h *hostFiles) removeCopies() error {
+	for _, good := range h.saved {
+		if err := stall.Do(good, func() error { return os.RemoveAll(good) }); err != nil {
+			return err
+		}
+	}
+	h.saved = nil
+	return nil
+}

@@ -1,0 +1,396 @@
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/gateway/account"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+)
+
+// watchedStore is a running store whose looks the test makes by itself.
+type watchedStore struct {
+	*testing.T
+	root string // with the directories store and local
+	key  string // the setting cluster-key
+
+	env      *Env
+	topology *discovery.Topology
+	services []*Service
+	accounts *account.Accounts
+	watches  []*fileWatch
+	stop     func() error
+
+	user account.User
+}
+
+// newWatchedStore returns a store that has been restarted once, with a user, a setting, and two
+// epochs of its descriptor. With localKey, the cluster key is a file of the host.
+func newWatchedStore(t *testing.T, localKey bool) *watchedStore {
+	root, err := os.MkdirTemp("", "watch") // short enough for sockets
+	s := &watchedStore{T: t, root: root}
+	s.no(err)
+	t.Cleanup(func() { _ = os.RemoveAll(root) })
+	s.no(os.Mkdir(s.path("store"), 0o700))
+	if localKey {
+		s.key = s.path("cluster.key")
+		s.no(os.WriteFile(s.key, []byte(rand.Text() + rand.Text())[:account.KeyBytes], 0o600))
+	}
+	e := s.host()
+	v, err := InitVolume(e.FS, e.Config)
+	s.no(err)
+	_, err = discovery.ChangeVolume(e.FS, v.ID, func(*discovery.Volume) error { return nil })
+	s.no(err)
+	_, err = discovery.PutSettings(e.FS, discovery.Setting{Key: discovery.SettingBlockPublic, Value: "1"})
+	s.no(err)
+	s.no(s.start())
+	s.user, err = s.accounts.Create(t.Context(), account.CreateOptions{Email: "a@example.com"})
+	s.no(err)
+	s.no(s.stop())
+	s.no(s.start())
+	s.wantNoReport()
+	return s
+}
+
+func (s *watchedStore) no(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *watchedStore) path(name string) string { return filepath.Join(s.root, name) }
+
+func (s *watchedStore) host() *Env {
+	e := testHost(s.T, s.path("store"), s.path("local"))
+	e.Config.Key = s.key
+	return e
+}
+
+func (s *watchedStore) start() (err error) {
+	e := s.host()
+	v, err := FindVolume(e.FS, "")
+	if err != nil {
+		return err
+	}
+	topology, err := e.Topology(v)
+	if err != nil {
+		return err
+	}
+	var services []*Service
+	var gateway *Gateway
+	stopped := false
+	stop := func() (err error) {
+		if stopped {
+			return nil
+		}
+		stopped = true
+		if gateway != nil {
+			err = gateway.Shutdown(context.Background())
+		}
+		return errors.Join(err, topology.Close(), StopAll(context.Background(), services))
+	}
+	s.Cleanup(func() { _ = stop() }) // Damage may make it fail.
+	objects, err := StartObject(s.Context(), e, v.Objects()[0])
+	if err != nil {
+		return err
+	}
+	services = append(services, objects)
+	names, err := e.StartNames(s.Context(), v, topology)
+	services = append(services, names...)
+	if err != nil {
+		return err
+	}
+	accounts, err := OpenAccounts(e.FS, e.Config, topology)
+	if err != nil {
+		return err
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	s.no(err)
+	if gateway, err = StartGateway(e, topology, accounts, l, prometheus.NewRegistry()); err != nil {
+		return err
+	}
+	s.env, s.topology, s.services, s.accounts, s.stop = e, topology, services, accounts, stop
+	s.watches = []*fileWatch{gateway.watch, services[0].watch, services[1].watch}
+	for _, w := range s.watches {
+		w.stop()
+	}
+	return nil
+}
+
+// look makes two rounds of looks. It returns the copies on the mount, and the trouble of the jobs.
+func (s *watchedStore) look() (rescued []discovery.Rescued, trouble string) {
+	for _, w := range s.watches {
+		for range 2 {
+			_, _ = w.round(s.Context())
+		}
+		for _, job := range w.status() {
+			trouble += job.LastError
+		}
+	}
+	rescued, err := discovery.RescuedFiles(s.env.FS)
+	s.no(err)
+	return rescued, trouble
+}
+
+func (s *watchedStore) wantNoReport() {
+	s.Helper()
+	if rescued, trouble := s.look(); len(rescued) > 0 || trouble != "" {
+		s.Fatalf("a false alarm: %v %s", rescued, trouble)
+	}
+}
+
+// wantRestart checks that the next start works, and has lost nothing.
+func (s *watchedStore) wantRestart() {
+	s.Helper()
+	host, epoch := s.env.Host.ID, s.topology.Volume().Epoch
+	s.no(s.stop())
+	s.no(s.start())
+	u, err := s.accounts.Get(s.Context(), s.user.ID)
+	s.no(err)
+	if u.Keys[0].Secret != s.user.Keys[0].Secret || s.env.Host.ID != host || s.topology.Volume().Epoch != epoch ||
+		!s.topology.Settings().On(discovery.SettingBlockPublic) {
+		s.Error("the store has started with another secret, host, descriptor or setting")
+	}
+	s.wantNoReport()
+}
+
+// followAdvice puts the copies back, and reports whether there were any.
+func (s *watchedStore) followAdvice(rescued []discovery.Rescued, trouble string) bool {
+	for _, r := range rescued {
+		_, err := r.Restore(s.env.FS)
+		s.no(err)
+	}
+	_, command, found := strings.Cut(trouble, " run mv ")
+	if found {
+		names := strings.Fields(strings.ReplaceAll(command, "'", ""))
+		s.no(os.Rename(names[0], names[1]))
+	}
+	return found || len(rescued) > 0
+}
+
+// files returns the names of all files, with * in place of what differs between two stores.
+func (s *watchedStore) files() (patterns []string) {
+	s.no(fs.WalkDir(os.DirFS(s.root), ".", func(name string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() {
+			name = strings.ReplaceAll(name, s.env.Host.ID.String(), "*")
+			if dir := filepath.Dir(name); filepath.Dir(dir) == "local" || dir == "store/control/changes" {
+				name = dir + "/*"
+			}
+			patterns = append(patterns, name)
+		}
+		return err
+	}))
+	return slices.Compact(patterns)
+}
+
+var damages = map[string]func(name string) error{
+	"removed": os.Remove,
+	"emptied": func(name string) error { return os.Truncate(name, 0) },
+	"flipped": func(name string) error {
+		f, err := os.OpenFile(name, os.O_RDWR, 0)
+		if err != nil {
+			return err
+		}
+		var b [1]byte
+		if n, _ := f.ReadAt(b[:], 14); n == 1 {
+			_, err = f.WriteAt([]byte{b[0] ^ 1}, 14)
+		}
+		return errors.Join(err, f.Close())
+	},
+}
+
+func (s *watchedStore) damage(pattern, how string) {
+	names, err := filepath.Glob(s.path(pattern))
+	s.no(err)
+	for _, name := range names {
+		s.no(damages[how](name))
+	}
+}
+
+const (
+	nameServerDir = "store/services/0800000000000000/"
+	volumeDir     = "store/volumes/01*/"
+)
+
+func TestDamagedStartFilesCanBePutBack(t *testing.T) {
+	t.Parallel()
+	s := newWatchedStore(t, false)
+	for _, pattern := range []string{"store/control/cluster.key", "store/control/settings/*", "local/host-id",
+		volumeDir + "0000000002", nameServerDir + "volume", nameServerDir + "gen/0000000002/manifest",
+		nameServerDir + "gen/0000000002/owner"} {
+		for how := range damages {
+			s.damage(pattern, how)
+			if rescued, trouble := s.look(); !s.followAdvice(rescued, trouble) {
+				t.Fatalf("%s is %s, and there is no copy: %s", pattern, how, trouble)
+			}
+			s.wantNoReport()
+		}
+	}
+	for pattern, how := range map[string]string{volumeDir + "served/*": "removed",
+		nameServerDir + "gen/0000000002.claim": "flipped"} {
+		s.damage(pattern, how)
+		if !s.followAdvice(s.look()) {
+			t.Fatalf("%s is %s, and there is no copy", pattern, how)
+		}
+	}
+	s.wantRestart()
+}
+
+// TestDamageOfEachFile finds the files that a start needs by trying them all. Damage must be
+// harmless, or be reported.
+func TestDamageOfEachFile(t *testing.T) {
+	longtest.Only(t, "starts a store three times for each of its files")
+	t.Parallel()
+	for _, pattern := range newWatchedStore(t, false).files() {
+		for how := range damages {
+			if strings.HasSuffix(pattern, ".claim") && how == "removed" {
+				continue // The lease ends the service.
+			}
+			t.Run(strings.ReplaceAll(pattern, "*", "X")+" "+how, func(t *testing.T) {
+				t.Parallel()
+				s := newWatchedStore(t, false)
+				s.damage(pattern, how)
+				rescued, trouble := s.look()
+				if !s.followAdvice(rescued, trouble) && trouble != "" {
+					if !strings.Contains(trouble, filepath.Base(pattern)) || !strings.Contains(trouble, "backup") {
+						t.Errorf("the report lacks the file or the advice: %s", trouble)
+					}
+					return
+				}
+				s.wantRestart()
+			})
+		}
+	}
+}
+
+func TestRescuedKeyOutlastsItsProcess(t *testing.T) {
+	t.Parallel()
+	s := newWatchedStore(t, false)
+	s.damage("store/control/cluster.key", "flipped")
+	volume := s.topology.Volume()
+	if err := s.env.checkClusterKeys(t.Context(), volume.ID); !errors.Is(err, errWrongKeys) {
+		t.Errorf("fsck before the first look: %v", err)
+	}
+	s.look()
+	health, err := agent.ReadHealth(t.Context(), s.env.FS, volume.Created, 0)
+	s.no(err)
+	if !slices.ContainsFunc(health.Problems, func(p agent.Problem) bool {
+		return strings.Contains(p.What, KeyFile) && strings.Contains(p.Advice, discovery.RestoreFilesCommand)
+	}) {
+		t.Errorf("the status has the problems %v", health.Problems)
+	}
+	s.no(s.stop())
+	if _, err := ReplaceClusterKey(t.Context(), s.env, volume); !errors.Is(err, fault.Exists) ||
+		!strings.Contains(err.Error(), "restore-files") {
+		t.Errorf("a new cluster key: %v", err)
+	}
+
+	// This gateway starts with the damaged key. It must not take the right one for damage.
+	s.no(s.start())
+	rescued, trouble := s.look()
+	if len(rescued) != 1 || !strings.Contains(trouble, "do not decrypt") {
+		t.Fatalf("after the restart: %v, %s", rescued, trouble)
+	}
+	s.followAdvice(rescued, trouble)
+	s.wantNoReport()
+	s.wantRestart()
+}
+
+func TestMissingDescriptorGetsNoNewVolume(t *testing.T) {
+	t.Parallel()
+	s := newWatchedStore(t, false)
+	s.damage(volumeDir+"0*", "removed")
+	rescued, _ := s.look()
+	if _, err := InitVolume(s.env.FS, s.env.Config); !errors.Is(err, fault.Exists) {
+		t.Errorf("a new volume: %v", err)
+	}
+	s.followAdvice(rescued, "")
+	s.wantRestart()
+}
+
+func TestLocalKeyStaysOffTheMount(t *testing.T) {
+	t.Parallel()
+	s := newWatchedStore(t, true)
+	key, err := os.ReadFile(s.key)
+	s.no(err)
+	s.damage("cluster.key", "flipped")
+	rescued, trouble := s.look()
+	if len(rescued) > 0 || !s.followAdvice(nil, trouble) {
+		t.Fatalf("the copies are %v, and the trouble is %q", rescued, trouble)
+	}
+	if now, _ := os.ReadFile(s.key); !bytes.Equal(now, key) {
+		t.Error("the advice has not brought the key back")
+	}
+	s.wantRestart()
+}
+
+// TestChangesAreNoDamage replaces each kind of start file in the regular way.
+func TestChangesAreNoDamage(t *testing.T) {
+	t.Parallel()
+	s := newWatchedStore(t, false)
+	e, volume := s.env, s.topology.Volume().ID
+	c := e.Config
+	c.Log = "error"
+	s.no(RotateClusterKey(t.Context(), c, e.Path, false, func(string) {}))
+	for range 12 { // more than the epochs that stay
+		_, err := discovery.ChangeVolume(e.FS, volume, func(*discovery.Volume) error { return nil })
+		s.no(err)
+		_, err = discovery.PutSettings(e.FS, discovery.Setting{Key: discovery.SettingBlockPublic, Value: "1"})
+		s.no(err)
+	}
+	s.wantNoReport()
+
+	// The old key stays needed, and the new one is watched too.
+	s.damage("store/control/cluster.key*", "removed")
+	rescued, _ := s.look()
+	if len(rescued) != 3 {
+		t.Fatalf("there are copies of %v, want both keys and the mark of the second", rescued)
+	}
+	s.followAdvice(rescued, "")
+
+	// A former owner finds its files removed by the next one.
+	var former []discovery.StartFile
+	for _, service := range s.services {
+		files, err := discovery.ServiceStartFiles(e.FS, service.ID, service.past,
+			cluster.Generation(service.lease.Generation()))
+		s.no(err)
+		former = append(former, files...)
+	}
+	for range 3 {
+		s.no(s.stop())
+		s.no(s.start())
+	}
+	s.no(s.env.newMountFiles().rescue(former, func() error { return errors.New("a copy of a needless file") }))
+	s.wantNoReport()
+	if left, _ := os.ReadDir(s.path("store/control/rescued")); len(left) > 0 {
+		t.Errorf("needless copies are left: %v", left)
+	}
+}
+
+func TestRemovedStoreGetsNoCopies(t *testing.T) {
+	t.Parallel()
+	s := newWatchedStore(t, false)
+	for _, dir := range []string{"control", "services", "volumes"} {
+		s.no(os.Rename(s.path("store/"+dir), s.path(dir)))
+	}
+	s.look()
+	if _, err := os.Stat(s.path("store/control/rescued")); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the directory of copies: %v", err)
+	}
+}

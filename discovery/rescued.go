@@ -1,0 +1,175 @@
+package discovery
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// A process that finds one of its start files damaged saves the right content in rescuedDir.
+//
+//  1. The process never writes to the file itself. Only a command of the operator does.
+//
+//     Why: a cluster key has no checksum, so a process cannot tell damage from a change on purpose.
+//
+//  2. The copy is on the mount, and says by its name which file it is.
+//
+//     Why: it must outlast the process, and ostor status must find it although the damage may keep
+//     the status from calling any process.
+//
+//  3. A copy counts only while [StartFile.Damage] says so. Any process may remove it afterwards.
+
+const rescuedDir = "control/rescued"
+
+// RestoreFilesCommand puts rescued files back. DIR stands for the ostor directory.
+const RestoreFilesCommand = "ostor ctl restore-files DIR"
+
+// Rescued is a start file of which there is a copy.
+type Rescued struct {
+	StartFile
+	Damage string // as of StartFile.Damage
+}
+
+// String describes the damage.
+func (r Rescued) String() string {
+	return fmt.Sprintf("the file %s is %s, and the next start needs it", r.Name, r.Damage)
+}
+
+func (f StartFile) copyBase() string { return strings.ReplaceAll(f.Name, "/", "+") }
+
+// Rescue saves the content durably. host is this host. It refuses a directory from which the whole
+// store was removed, because a restore needs that directory empty.
+func (f StartFile) Rescue(fsys fsbackend.FS, host cluster.HostID) error {
+	services, err := Services(fsys)
+	if err != nil {
+		return err
+	}
+	restoring, err := fsbackend.Exists(fsys, UnfinishedRestore)
+	if err != nil {
+		return err
+	}
+	if len(services) == 0 || restoring {
+		return fault.New(fault.Precondition, "the store is gone")
+	}
+	if _, err := listOrMake(fsys, rescuedDir); err != nil {
+		return fmt.Errorf("discovery: %s: %w", rescuedDir, err)
+	}
+	return replaceFile(fsys, rescuedDir, f.copyBase(), host, f.Content)
+}
+
+// RescuedFiles returns the files that are damaged, and of which there is a copy. It costs one
+// listing if there are no copies.
+func RescuedFiles(fsys fsbackend.FS) (damaged []Rescued, _ error) {
+	all, err := readCopies(fsys)
+	for _, r := range all {
+		if r.Damage != "" {
+			damaged = append(damaged, r)
+		}
+	}
+	return damaged, err
+}
+
+// RemoveNeedlessCopies removes the copies of files that are intact again, or were replaced.
+func RemoveNeedlessCopies(fsys fsbackend.FS) error {
+	all, err := readCopies(fsys)
+	if err != nil {
+		return err
+	}
+	for _, r := range all {
+		if r.Damage != "" {
+			continue
+		}
+		// The operator may have put the file back a moment ago, and without a sync.
+		if err := syncIfExists(fsys, r.Name); err != nil {
+			return fmt.Errorf("discovery: sync %s: %w", r.Name, err)
+		}
+		if err := removeIfExists(fsys, rescuedDir+"/"+r.copyBase()); err != nil {
+			return fmt.Errorf("discovery: %s: %w", rescuedDir, err)
+		}
+	}
+	return nil
+}
+
+func syncIfExists(fsys fsbackend.FS, name string) error {
+	f, err := fsys.OpenRead(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	return fsys.SyncDir(path.Dir(name))
+}
+
+func readCopies(fsys fsbackend.FS) (all []Rescued, _ error) {
+	bases, err := listIfExists(fsys, rescuedDir)
+	if err != nil {
+		return nil, fmt.Errorf("discovery: %s: %w", rescuedDir, err)
+	}
+	for _, base := range bases {
+		r := Rescued{StartFile: StartFile{Name: strings.ReplaceAll(base, "+", "/")}}
+		if _, known := replacementRule(r.Name); !known {
+			continue
+		}
+		r.Content, err = readFile(fsys, rescuedDir+"/"+base)
+		if errors.Is(err, fault.NotFound) {
+			continue
+		}
+		if err != nil {
+			return all, fmt.Errorf("discovery: copy of %s: %w", r.Name, err)
+		}
+		if r.Damage, err = r.StartFile.Damage(fsys); err != nil {
+			return all, err
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// Restore writes the content to the file, durably. It keeps the bytes that it overwrites beside the
+// copy, and returns the name of that file, or "". It writes in place, because the lease and the
+// origin of a service know their files by the inode. After an error, call it again.
+func (r Rescued) Restore(fsys fsbackend.FS) (replaced string, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("discovery: restore %s: %w", r.Name, err)
+		}
+	}()
+	old, err := readFile(fsys, r.Name)
+	if errors.Is(err, fault.NotFound) {
+		return "", r.create(fsys)
+	}
+	if err != nil {
+		return "", err
+	}
+	replaced = fmt.Sprintf("%s/%s.replaced-%016x", rescuedDir, r.copyBase(), cluster.RandomID())
+	if err := createFile(fsys, replaced, old); err != nil {
+		return "", err
+	}
+	f, err := fsys.Open(r.Name)
+	if err != nil {
+		return "", err
+	}
+	if err := f.Truncate(int64(len(r.Content))); err != nil {
+		return "", errors.Join(err, f.Close())
+	}
+	return replaced, writeNewFile(fsys, f, path.Dir(r.Name), r.Content)
+}
+
+// create makes no directory of a service, which may only be unmounted.
+func (r Rescued) create(fsys fsbackend.FS) error {
+	if strings.HasPrefix(r.Name, servicesDir+"/") {
+		return createFile(fsys, r.Name, r.Content)
+	}
+	return createWithDir(fsys, path.Dir(r.Name), r.Name, r.Content)
+}

@@ -1,0 +1,207 @@
+package discovery
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// StartFile is a small file on the mount that the next start reads, with its right content. Such a
+// file is written once. A running process does not read it again, so it has the last copy if the
+// file is damaged: see [StartFile.Rescue].
+type StartFile struct {
+	Name    string
+	Content []byte
+}
+
+// VolumeStartFile returns the file of a descriptor.
+func VolumeStartFile(v Volume) StartFile {
+	return StartFile{descriptorName(v.ID, uint64(v.Epoch)), v.Append(nil)}
+}
+
+// SettingsStartFile returns the file of settings whose epoch is not 0.
+func SettingsStartFile(s Settings) StartFile { return StartFile{s.File(), s.Append(nil)} }
+
+// ServiceStartFiles reads the start files of a service that has just begun to serve in generation
+// g. If it has resumed g, some of them belong to the generation that has served before.
+func ServiceStartFiles(fsys fsbackend.FS, id cluster.ServiceID, past Past, g cluster.Generation) (
+	files []StartFile, _ error) {
+	genDir := func(g cluster.Generation) string { return fsbackend.GenerationDir(ServiceDir(id), uint64(g)) }
+	served := func(g cluster.Generation) string {
+		return VolumeDir(past.Volume) + "/" + servedDir + "/" + numberedName(id, uint64(g))
+	}
+	manifest := "/" + fsbackend.ManifestName
+	for _, choices := range [][]string{
+		{VolumeFile(id)},
+		{genDir(g) + claimSuffix},
+		{genDir(g) + "/" + fsbackend.OwnerName},
+		{genDir(g) + manifest, genDir(past.Generation) + manifest},
+		{served(g), served(past.Generation)},
+	} {
+		for _, name := range choices {
+			content, err := readFile(fsys, name)
+			if errors.Is(err, fault.NotFound) {
+				continue
+			}
+			if err != nil {
+				return files, fmt.Errorf("discovery: %s: %w", name, err)
+			}
+			files = append(files, StartFile{name, content})
+			break
+		}
+	}
+	return files, nil
+}
+
+// Damage returns "missing" or "damaged" if the next start needs the file, and would not find its
+// content. Otherwise it returns "".
+func (f StartFile) Damage(fsys fsbackend.FS) (string, error) {
+	isReplaced, known := replacementRule(f.Name)
+	if !known {
+		return "", fault.New(fault.Invalid, "discovery: %s is no start file", f.Name)
+	}
+	found, err := readFile(fsys, f.Name)
+	damage := "damaged"
+	switch {
+	case err == nil && bytes.Equal(found, f.Content):
+		return "", nil
+	case errors.Is(err, fault.NotFound):
+		damage = "missing"
+	case err != nil && !errors.Is(err, fault.Corrupt):
+		return "", fmt.Errorf("discovery: %s: %w", f.Name, err)
+	}
+	// The file is read first, because ostor removes a file only after it has written the next one.
+	replaced, err := isReplaced(fsys)
+	if err != nil || replaced {
+		return "", err
+	}
+	return damage, nil
+}
+
+const idPattern = "([0-9a-f]{16})"
+
+// startFileKinds has the names of all start files. isReplaced gets the groups of the pattern, and
+// reports whether a start can do without the remembered content.
+var startFileKinds = []struct {
+	name       *regexp.Regexp
+	isReplaced func(fsys fsbackend.FS, groups []string) (bool, error)
+}{
+	{regexp.MustCompile(`^control/cluster\.key(-\d+(\.ready)?)?$`),
+		func(fsbackend.FS, []string) (bool, error) { return false, nil }}, // Old objects need old keys.
+	{regexp.MustCompile(`^` + settingsDir + `/(\d+)$`), hasSettings},
+	{regexp.MustCompile(`^` + volumesDir + `/` + idPattern + `/(\d+)$`), hasDescriptor},
+	{regexp.MustCompile(`^` + volumesDir + `/[0-9a-f]{16}/` + servedDir + `/` + idPattern + `\.(\d+)$`), hasSuccessor},
+	{regexp.MustCompile(`^` + servicesDir + `/` + idPattern + `/` + volumeName + `$`), isGivenUp},
+	{regexp.MustCompile(`^` + servicesDir + `/` + idPattern + `/gen/(\d+)(\.claim|/manifest)$`), hasSuccessor},
+	{regexp.MustCompile(`^` + servicesDir + `/` + idPattern + `/gen/(\d+)/` + fsbackend.OwnerName + `$`), hasOwner},
+}
+
+func replacementRule(name string) (isReplaced func(fsbackend.FS) (bool, error), known bool) {
+	for _, kind := range startFileKinds {
+		if match := kind.name.FindStringSubmatch(name); match != nil {
+			return func(fsys fsbackend.FS) (bool, error) { return kind.isReplaced(fsys, match[1:]) }, true
+		}
+	}
+	return nil, false
+}
+
+// idOf and numberOf convert groups of a pattern. A number that is too large becomes the largest.
+func idOf(group string) cluster.ServiceID {
+	id, _ := cluster.ParseID(group)
+	return cluster.ServiceID(id)
+}
+
+func numberOf(group string) uint64 {
+	n, _ := strconv.ParseUint(group, 10, 64)
+	return n
+}
+
+// unlessLost returns err unless it only says that a file is missing or cannot be decoded.
+func unlessLost(err error) error {
+	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt) || isUnfinished(err) {
+		return nil
+	}
+	return err
+}
+
+// hasSettings reports whether the settings of an epoch, or later ones, can be read.
+func hasSettings(fsys fsbackend.FS, groups []string) (bool, error) {
+	s, err := LoadSettings(fsys)
+	return err == nil && uint64(s.Epoch) >= numberOf(groups[0]), unlessLost(err)
+}
+
+// hasDescriptor reports whether the descriptor of an epoch, or a later one, can be read, or whether
+// the volume was removed.
+func hasDescriptor(fsys fsbackend.FS, groups []string) (bool, error) {
+	id := idOf(groups[0])
+	if removed, err := IsRemoved(fsys, id); err != nil || removed {
+		return removed, err
+	}
+	v, err := LastDescriptor(fsys, id)
+	return err == nil && uint64(v.Epoch) >= numberOf(groups[1]), unlessLost(err)
+}
+
+// isGivenUp reports whether a service was removed, alone or with its volume.
+func isGivenUp(fsys fsbackend.FS, groups []string) (bool, error) {
+	volumes, err := listIDs(fsys, volumesDir)
+	if err != nil {
+		return false, err
+	}
+	id := idOf(groups[0])
+	for _, volume := range volumes {
+		if left, err := HasLeft(fsys, volume, id); err != nil || left {
+			return left, err
+		}
+		removed, err := IsRemoved(fsys, volume)
+		if err != nil {
+			return false, err
+		}
+		if !removed {
+			continue
+		}
+		v, err := LastDescriptor(fsys, volume)
+		if unlessLost(err) != nil {
+			return false, err
+		}
+		if slices.Contains(v.Names, id) || slices.Contains(v.Objects(), id) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// hasSuccessor reports whether a later generation of a service has served, or whether the service
+// was removed.
+func hasSuccessor(fsys fsbackend.FS, groups []string) (bool, error) {
+	volumes, err := listIDs(fsys, volumesDir)
+	if err != nil {
+		return false, err
+	}
+	for _, volume := range volumes {
+		past, err := readPast(fsys, volume, idOf(groups[0]))
+		if err != nil {
+			return false, err
+		}
+		if uint64(past.Generation) > numberOf(groups[1]) {
+			return true, nil
+		}
+	}
+	return isGivenUp(fsys, groups)
+}
+
+// hasOwner is hasSuccessor for the owner file, which a process that resumes the generation
+// overwrites.
+func hasOwner(fsys fsbackend.FS, groups []string) (bool, error) {
+	_, err := readOwnerOf(fsys, ServiceDir(idOf(groups[0])), cluster.Generation(numberOf(groups[1])))
+	if err == nil {
+		return true, nil
+	}
+	return hasSuccessor(fsys, groups)
+}

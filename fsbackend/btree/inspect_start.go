@@ -1,0 +1,87 @@
+package btree
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/bits"
+
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// InspectRing returns fault.Corrupt unless the ring of roots of a home generation is there, and has
+// root or a later one. The caller has an open tree in that home, and root is from a snapshot.
+func InspectRing(fsys fsbackend.FS, dir string, home uint64, root Root) error {
+	slots, err := ReadRing(fsys, dir, home)
+	if err != nil {
+		return err
+	}
+	name := ringName(dir, home)
+	if len(slots) == 0 {
+		return fault.Wrap(fault.Corrupt, fs.ErrNotExist, "%s is missing or empty", name)
+	}
+	if root.Generation != home {
+		return nil // The manifest has this root.
+	}
+	for _, s := range slots {
+		if s.Err == nil && s.Root.TxID >= root.TxID {
+			return nil
+		}
+	}
+	return &fault.Corruption{File: name, Offset: int64(slotOf(root.TxID)) * RingSlotBytes, What: "root",
+		Want: fmt.Sprintf("transaction %d", root.TxID), Got: "none"}
+}
+
+// InspectFiles is the part of [Inspect] whose cost depends only on the number of files. It reads
+// the pages that Open reads. It also verifies that each file is there, and is not too short for the
+// pages that it is known to have. It returns fault.Corrupt for damage.
+func InspectFiles(fsys fsbackend.FS, dir string, root Root) error {
+	g := newPager(fsys, dir, noHome, 1)
+	defer func() { _ = g.close() }()
+	err := g.inspectFiles(root)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fault.Wrap(fault.Corrupt, err, "a file of the tree is missing")
+	}
+	return err
+}
+
+func (g *pager) inspectFiles(root Root) error {
+	entries, _, err := g.directory(root.directory())
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if e.live == 0 {
+			continue
+		}
+		pages := int64(e.live) // Files of older generations have no map that says more.
+		if e.bits.id != 0 {
+			p, err := g.read(e.bits, kindMap, 0)
+			if err != nil {
+				return err
+			}
+			pages = int64(decodeMap(p.buf[pageHeaderBytes:]).lastSet() + 1)
+		}
+		name := e.key.name(g.dir)
+		info, err := g.fs.Stat(name)
+		if err != nil {
+			return err
+		}
+		if info.Size < pages*PageBytes {
+			return &fault.Corruption{File: name, Offset: info.Size, What: "tree file",
+				Want: fmt.Sprintf("%d pages", pages), Got: "end of file"}
+		}
+	}
+	return nil
+}
+
+// lastSet returns the highest bit that is set, or -1.
+func (b bitset) lastSet() int {
+	for w := len(b) - 1; w >= 0; w-- {
+		if b[w] != 0 {
+			return w*64 + bits.Len64(b[w]) - 1
+		}
+	}
+	return -1
+}

@@ -1,0 +1,90 @@
+package redolog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"ostor/internal/fault"
+)
+
+// written is the durable part of a segment in use.
+type written struct {
+	header SegmentHeader
+	last   LSN
+	end    int64 // no durable record reaches beyond this offset
+}
+
+// writtenSegments returns the segments in use that have durable records.
+func (l *Log) writtenSegments() (all []written) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	durable := l.durable.Load()
+	for _, s := range l.used {
+		w := written{header: s.header, last: min(s.last, durable), end: s.sizeBytes}
+		if s == l.cur {
+			w.last, w.end = durable, l.tail
+		}
+		if w.header.First <= w.last {
+			all = append(all, w)
+		}
+	}
+	return all
+}
+
+// VerifyBytes returns about how many bytes Verify reads if it reads the records.
+func (l *Log) VerifyBytes() (n int64) {
+	for _, w := range l.writtenSegments() {
+		n += w.end
+	}
+	return n
+}
+
+// Verify opens the files of the log anew, and compares the segments in use with what the log has
+// written. It reads their headers, and their records if the caller wants that. It returns
+// fault.Corrupt for damage, together with fs.ErrNotExist if a segment is gone. Appends may run at
+// the same time.
+func (l *Log) Verify(records bool) error {
+	before := l.writtenSegments()
+	found, err := List(l.opts.FS, l.opts.Dir, l.opts.Home)
+	if err != nil {
+		return err
+	}
+	for _, w := range before {
+		err := l.verifySegment(w, found, records)
+		if err == nil {
+			continue
+		}
+		// A segment that has been recycled meanwhile may have any content.
+		if slices.ContainsFunc(l.writtenSegments(), func(now written) bool { return now.header == w.header }) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Log) verifySegment(w written, found []Segment, records bool) error {
+	name := l.opts.Dir + "/" + SegmentName(w.header.Number)
+	i := slices.IndexFunc(found, func(s Segment) bool { return s.Number == w.header.Number })
+	if i < 0 {
+		return fault.Wrap(fault.Corrupt, fs.ErrNotExist, "log segment %s", name)
+	}
+	seg := &found[i]
+	if !seg.Valid || seg.Header != w.header {
+		return &fault.Corruption{File: name, What: "segment header",
+			Want: fmt.Sprintf("sequence %d", w.header.Sequence), Got: "another or none"}
+	}
+	if !records {
+		return nil
+	}
+	// Records that are being written can look damaged, so only the last valid record counts.
+	if err := seg.Read(l.opts.FS, w.end, 0, nil); err != nil && !errors.Is(err, fault.Corrupt) {
+		return err
+	}
+	if seg.Last < w.last {
+		return &fault.Corruption{File: name, Offset: seg.End, What: fmt.Sprintf("record of LSN %d", seg.Last+1),
+			Want: "a valid record", Got: "none"}
+	}
+	return nil
+}

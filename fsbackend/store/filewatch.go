@@ -1,0 +1,180 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"ostor/fsbackend/btree"
+	"ostor/fsbackend/redolog"
+	"ostor/internal/fault"
+)
+
+// An open store answers from its memory and from open descriptors. It would not notice that a file
+// is damaged or has lost its name, but its next start would. A FileWatch finds that out earlier.
+//
+//  1. Each look verifies what costs the same in a store of any size: the ring of roots, the headers
+//     of the log, and the names, lengths and maps of the tree's files.
+//
+//  2. The records of the log and the pages of the tree are read at watchRate on average. A tree
+//     above maxWatchedTree is left to CheckFiles.
+//
+//     Why: an idle store must stay cheap, and a long read keeps old pages from being reused.
+//
+//  3. Damage in the log or the ring leads to a checkpoint, unless the ring is missing.
+//
+//     Why: the memtable still has the changes, and a start needs no record below the newest root.
+//     But a checkpoint frees the log that a start without the ring could still use.
+
+const (
+	watchRate      = 32 << 10 // bytes per second
+	maxWatchedTree = 256 << 20
+)
+
+// FileWatch looks at the files of an open store again and again. It leaves the manifest to its
+// caller. It must be used by one goroutine.
+type FileWatch struct {
+	s         *Store
+	log, tree pacedRead
+}
+
+// pacedRead is a read that is repeated at watchRate.
+type pacedRead struct {
+	last   time.Time
+	damage error // that the last read has found
+}
+
+// WatchFiles returns a watch. It reads nothing yet.
+func (s *Store) WatchFiles() *FileWatch {
+	now := time.Now() // The recovery has just read the log.
+	return &FileWatch{s: s, log: pacedRead{last: now}, tree: pacedRead{last: now}}
+}
+
+// Look returns fault.Corrupt if a file is damaged or missing. Other calls of the store may run at
+// the same time.
+func (w *FileWatch) Look(ctx context.Context) error { return w.lookAt(ctx, time.Now()) }
+
+func (w *FileWatch) lookAt(ctx context.Context, now time.Time) error {
+	s := w.s
+	var ringErr, treeErr error
+	err := s.View(func(sn *Snapshot) error {
+		root := sn.tree.snap.Root()
+		ringErr = btree.InspectRing(s.opts.FS, s.opts.Dir, s.home, root)
+		treeErr = w.lookAtTree(ctx, root, now)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if treeErr != nil {
+		return treeErr
+	}
+	if errors.Is(ringErr, fs.ErrNotExist) {
+		return ringErr
+	}
+	if ringErr != nil {
+		return w.replaceRoot(ctx, ringErr)
+	}
+	logErr := w.lookAtLog(now)
+	if errors.Is(logErr, fault.Corrupt) {
+		return errors.Join(logErr, s.Checkpoint(ctx))
+	}
+	return logErr
+}
+
+func (w *FileWatch) lookAtTree(ctx context.Context, root btree.Root, now time.Time) error {
+	fsys, dir := w.s.opts.FS, w.s.opts.Dir
+	if err := btree.InspectFiles(fsys, dir, root); err != nil {
+		return err
+	}
+	bytes := int64(root.Pages) * btree.PageBytes
+	if bytes > maxWatchedTree {
+		return nil
+	}
+	return w.tree.read(now, bytes, func() error {
+		_, err := btree.Inspect(ctx, fsys, dir, root)
+		return err
+	})
+}
+
+func (w *FileWatch) lookAtLog(now time.Time) error {
+	s := w.s
+	if err := s.redo.Verify(false); err != nil {
+		return err
+	}
+	bytes := s.redo.VerifyBytes()
+	sealed := s.sealedSegments()
+	for _, seg := range sealed {
+		bytes += seg.End
+		if err := s.unlessObsolete(seg, s.statSealed(seg)); err != nil {
+			return err
+		}
+	}
+	return w.log.read(now, bytes, func() error {
+		for _, seg := range sealed {
+			err := seg.ReadSealed(s.opts.FS, func(*redolog.Record) error { return nil })
+			if err := s.unlessObsolete(seg, err); err != nil {
+				return err
+			}
+		}
+		return s.redo.Verify(true)
+	})
+}
+
+// read calls verify if so many bytes are due. Otherwise it returns the damage of the last call.
+func (p *pacedRead) read(now time.Time, bytes int64, verify func() error) error {
+	if now.Sub(p.last) < time.Duration(bytes/watchRate)*time.Second {
+		return p.damage
+	}
+	err := verify()
+	if err == nil || errors.Is(err, fault.Corrupt) {
+		p.last, p.damage = now, err
+	}
+	return err
+}
+
+// replaceRoot writes a new root after the newest one was found damaged.
+func (w *FileWatch) replaceRoot(ctx context.Context, damage error) error {
+	if !errors.Is(damage, fault.Corrupt) {
+		return damage
+	}
+	err := w.s.Update(ctx, func(tx *Tx) error {
+		tx.Frees()
+		tx.Delete([]byte{0}) // No table has this key, but a checkpoint needs a change.
+		return nil
+	})
+	if err != nil {
+		return errors.Join(damage, err)
+	}
+	return errors.Join(damage, w.s.Checkpoint(ctx))
+}
+
+func (s *Store) sealedSegments() []redolog.Segment {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.sealed)
+}
+
+func (s *Store) statSealed(seg redolog.Segment) error {
+	info, err := s.opts.FS.Stat(seg.Name())
+	if errors.Is(err, fs.ErrNotExist) {
+		return fault.Wrap(fault.Corrupt, err, "log segment")
+	}
+	if err == nil && info.Size < seg.End {
+		return &fault.Corruption{File: seg.Name(), Offset: info.Size, What: "log segment",
+			Want: fmt.Sprintf("%d bytes", seg.End), Got: "end of file"}
+	}
+	return err
+}
+
+// unlessObsolete returns the error of a sealed segment, unless a checkpoint has made the segment
+// needless meanwhile.
+func (s *Store) unlessObsolete(seg redolog.Segment, err error) error {
+	if err == nil || s.tree.Root().LSN >= seg.Last {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,156 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/btree"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/redolog"
+	"ostor/internal/fault"
+)
+
+// watchedStore returns an open store with keys in its tree, and others only in its log.
+func watchedStore(t *testing.T, fsys fsbackend.FS) (s *Store, want map[string]string) {
+	s = mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	t.Cleanup(func() { _ = s.Close(context.Background()) }) // Damage may make it fail.
+	want = map[string]string{}
+	for i := range 60 {
+		key := fmt.Sprintf("key %02d", i)
+		want[key] = strings.Repeat("v", 300)
+		mustUpdate(t, s, put(key, want[key]))
+		if i != 49 {
+			continue
+		}
+		if err := s.Checkpoint(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s, want
+}
+
+func TestFileWatchFindsDamage(t *testing.T) {
+	t.Parallel()
+	home := fsbackend.GenerationDir(testDir, 1) + "/"
+	ring, tree, log := home+btree.RootsName, home+"tree-001", home+redolog.SegmentName(1)
+	flipRoot := func(t *testing.T, fsys *memfs.FS, s *Store) {
+		slot := int64(s.tree.Root().TxID%btree.RingSlots) * btree.RingSlotBytes
+		flipAt(t, fsys, ring, slot+20)
+		flipAt(t, fsys, ring, slot+btree.RingCopyOffset+20)
+	}
+	flipPage := func(page func(btree.Root) btree.PageID) func(*testing.T, *memfs.FS, *Store) {
+		return func(t *testing.T, fsys *memfs.FS, s *Store) {
+			flipAt(t, fsys, tree, int64(page(s.tree.Root())&0xffff)*btree.PageBytes+100)
+		}
+	}
+	flipLog := func(off int64) func(*testing.T, *memfs.FS, *Store) {
+		return func(t *testing.T, fsys *memfs.FS, _ *Store) { flipAt(t, fsys, log, off) }
+	}
+	remove := func(name string) func(*testing.T, *memfs.FS, *Store) {
+		return func(t *testing.T, fsys *memfs.FS, _ *Store) {
+			if err := fsys.Remove(name); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	cut := func(name string) func(*testing.T, *memfs.FS, *Store) {
+		return func(t *testing.T, fsys *memfs.FS, _ *Store) {
+			f, err := fsys.Open(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := errors.Join(f.Truncate(btree.PageBytes), f.Close()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for name, test := range map[string]struct {
+		damage func(*testing.T, *memfs.FS, *Store)
+		file   string
+		saved  bool // after the look, a crash loses nothing
+	}{
+		"ring is removed":    {remove(ring), ring, false},
+		"root is damaged":    {flipRoot, ring, true},
+		"tree is removed":    {remove(tree), "tree-001", false},
+		"tree is cut":        {cut(tree), tree, false},
+		"directory of files": {flipPage(func(r btree.Root) btree.PageID { return r.Directory }), tree, false},
+		"page of keys":       {flipPage(func(r btree.Root) btree.PageID { return r.Page }), tree, false},
+		"log is removed":     {remove(log), log, false},
+		"log is cut":         {cut(log), log, false},
+		"header of the log":  {flipLog(20), log, false},
+		"record of the log":  {flipLog(redolog.HeaderBytes + 60), log, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fsys := newFS(t)
+			s, want := watchedStore(t, fsys)
+			w, later := s.WatchFiles(), time.Now().Add(time.Hour)
+			if err := w.lookAt(t.Context(), later); err != nil {
+				t.Fatalf("before the damage: %v", err)
+			}
+			test.damage(t, fsys, s)
+			err := w.lookAt(t.Context(), later.Add(time.Hour))
+			if !errors.Is(err, fault.Corrupt) || !strings.Contains(err.Error(), test.file) {
+				t.Fatalf("the look returns %v, want damage in %s", err, test.file)
+			}
+			if test.saved {
+				next := mustOpen(t, smallOptions(fsys.CrashClone(memfs.Everything), &owner{generation: 2}))
+				wantContents(t, next, want)
+				mustClose(t, next)
+			}
+		})
+	}
+}
+
+// TestFileWatchBesideWrites looks all the time while the log is recycled and the tree rewritten.
+func TestFileWatchBesideWrites(t *testing.T) {
+	t.Parallel()
+	s, _ := watchedStore(t, newFS(t))
+	writing, stop := context.WithCancel(t.Context())
+	var looking sync.WaitGroup
+	looking.Go(func() {
+		w := s.WatchFiles()
+		for now := time.Now(); writing.Err() == nil; now = now.Add(time.Hour) {
+			if err := w.lookAt(t.Context(), now); errors.Is(err, fault.Corrupt) {
+				t.Errorf("a false alarm: %v", err)
+				return
+			}
+		}
+	})
+	for i := 0; s.Stats().Checkpoints < 20; i++ {
+		mustUpdate(t, s, put(fmt.Sprint("key ", i%500), strings.Repeat("w", 1000)))
+	}
+	stop()
+	looking.Wait()
+}
+
+// TestFileWatchKeepsItsRate counts the bytes that an idle store reads in an hour.
+func TestFileWatchKeepsItsRate(t *testing.T) {
+	t.Parallel()
+	fsys, counters := fsbackend.Count(newFS(t))
+	s, _ := watchedStore(t, fsys)
+	for i := range 3000 {
+		mustUpdate(t, s, put(fmt.Sprint("large ", i), strings.Repeat("w", 1500)))
+	}
+	if err := s.Checkpoint(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	const every, looks, perLook = 20 * time.Second, 180, 128 << 10
+	w, now, before := s.WatchFiles(), time.Now(), counters.ReadBytes.Load()
+	for range looks {
+		now = now.Add(every)
+		if err := w.lookAt(t.Context(), now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	read, tree := counters.ReadBytes.Load()-before, int64(s.tree.Root().Pages)*btree.PageBytes
+	if limit := int64(2*watchRate*3600 + looks*perLook); read < 10*tree || read > limit {
+		t.Errorf("it has read %d bytes, want its tree of %d bytes ten times, and at most %d", read, tree, limit)
+	}
+}
