@@ -118,7 +118,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	defer func() { err = daemon.ExplainOwner(err, c, o.Dir) }()
+	defer func() { err = daemon.WithRescued(daemon.ExplainOwner(err, c, o.Dir), o.Dir) }()
 	if err := schedule.Check(c, o.Dir); err != nil {
 		return nil, err
 	}

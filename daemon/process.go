@@ -44,7 +44,7 @@ type Process struct {
 // nothing can stop cleanly, and the process exits with ExitLost.
 func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	run func(context.Context, *Process) error) (err error) {
-	defer func() { err = ExplainOwner(err, c, dir) }()
+	defer func() { err = WithRescued(ExplainOwner(err, c, dir), dir) }()
 	profile, err := c.LeaseProfile()
 	if err != nil {
 		return err

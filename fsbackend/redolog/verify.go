@@ -33,6 +33,13 @@ func (l *Log) writtenSegments() (all []written) {
 	return all
 }
 
+// hasOnlyOldUses reports whether the home has had segments in use, and has none now.
+func (l *Log) hasOnlyOldUses() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.used) == 0 && l.sequence > 1
+}
+
 // VerifyBytes returns about how many bytes Verify reads if it reads the records.
 func (l *Log) VerifyBytes() (n int64) {
 	for _, w := range l.writtenSegments() {
@@ -46,10 +53,15 @@ func (l *Log) VerifyBytes() (n int64) {
 // fault.Corrupt for damage, together with fs.ErrNotExist if a segment is gone. Appends may run at
 // the same time.
 func (l *Log) Verify(records bool) error {
-	before := l.writtenSegments()
+	before, wasUsed := l.writtenSegments(), l.hasOnlyOldUses()
 	found, err := List(l.opts.FS, l.opts.Dir, l.opts.Home)
 	if err != nil {
 		return err
+	}
+	// A start takes a home without any valid segment for one that has lost its log.
+	if wasUsed && !slices.ContainsFunc(found, func(s Segment) bool { return s.Valid }) {
+		return &fault.Corruption{File: l.opts.Dir + "/" + SegmentName(1), What: "log",
+			Want: "a segment with a valid header", Got: "none"}
 	}
 	for _, w := range before {
 		err := l.verifySegment(w, found, records)
