@@ -17,7 +17,15 @@ import (
 func TestRestoreFiles(t *testing.T) {
 	t.Parallel()
 	dir, h := storetest.Copy(t), host(t)
-	h.must("no file needs to be restored", "restore-files", dir)
+	restore := func(want string, flags ...string) string {
+		t.Helper()
+		out, err := withoutHost(t, append([]string{"restore-files", dir}, flags...)...)
+		if err != nil || !strings.Contains(out, want) {
+			t.Fatalf("restore-files: %v\n%s", err, out)
+		}
+		return out
+	}
+	restore("no file needs to be restored")
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -33,14 +41,27 @@ func TestRestoreFiles(t *testing.T) {
 	if err := descriptor.Rescue(fsys, 1); err != nil {
 		t.Fatal(err)
 	}
-	h.refused(fault.Corrupt, "restore-files "+dir, "status", dir)
+	if _, err := withoutHost(t, "status", dir); err == nil || !strings.Contains(err.Error(), "restore-files "+dir) {
+		t.Errorf("status: %v", err)
+	}
 	h.refused(fault.Corrupt, "restore-files "+dir, "fsck", dir)
 
-	out := h.must("restored "+descriptor.Name, "restore-files", dir)
+	out := restore("restored " + descriptor.Name)
 	_, replaced, _ := strings.Cut(out, "its damaged bytes are in ")
 	if kept, err := os.ReadFile(filepath.Join(dir, strings.TrimSpace(replaced))); string(kept) != "damage" {
 		t.Errorf("the overwritten bytes are %q, %v", kept, err)
 	}
 	h.must("0 problems", "fsck", dir)
-	h.must(`"restored":[]`, "restore-files", dir, "--json")
+	restore(`"restored":[]`, "--json")
+}
+
+// withoutHost runs a command that has no flags for the host.
+func withoutHost(t *testing.T, args ...string) (string, error) {
+	var out strings.Builder
+	cmd := root()
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	cmd.SetArgs(args)
+	err := cmd.ExecuteContext(t.Context())
+	return out.String(), err
 }
