@@ -42,7 +42,11 @@ func (h *host) repairDeletedFilm() repository {
 // TestDeletedSourceOfACopyComesBack: not by a rebuild, but from the repository. Its id is taken.
 func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 	begin(t)
-	for _, repairer := range []string{"today", "0.4.0"} {
+	repairers := []string{"today"}
+	for _, r := range releases.Since(t, "0.4.0") {
+		repairers = append(repairers, r.Version)
+	}
+	for _, repairer := range repairers {
 		t.Run(repairer, func(t *testing.T) {
 			t.Parallel()
 			h := newHost(t)

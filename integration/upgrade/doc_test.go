@@ -9,7 +9,8 @@
 // that today's programs have made, and those of each release, plain and encrypted.
 //
 // What a release stores only in a special situation has a test of its own: stripes on a slow mount,
-// repaired blocks, a withdrawal of rights that waits, and the import of MinIO's drive.
+// repaired and hollow blocks, journals, a failed backup, a withdrawal of rights that waits, and the
+// import of MinIO's drive. Each release also replicates a bucket to today's programs, and back.
 //
 // A feature that stores something needs a row in features_test.go, with the first version that has
 // it. An answer that changes on purpose needs a row in answers_test.go.

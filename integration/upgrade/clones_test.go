@@ -1,0 +1,73 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"ostor/integration/internal/harness"
+)
+
+// TestClonesOfReleases lets each release store the sources of a copy of a copy, and repair a
+// deleted object for its copies alone, which leaves a hollow block. Today's programs must read the
+// copies, repair them again by these sources, and never take the hollow block for the object.
+func TestClonesOfReleases(t *testing.T) {
+	eachRelease(t, "0.5.0", func(s *store) {
+		h, a := &serve{}, archive{store: s, name: "backups"}
+		h.create(s)
+		h.start(s)
+		c := s.client("clones").manager().create()
+		film := content("film", 4<<20)
+		clip := film[5 : 1<<20]
+		c.put("film", film)
+		part := c.begin("clip")
+		part.add(1, "", c.source("film"), "X-Amz-Copy-Source-Range: bytes=5-1048575")
+		part.complete()
+		c.delete("film")
+		s.awaitRecord("deleted, has clones")
+		a.backUp() // it has only the bytes of the clip
+		c.put("copy", "", c.source("clip"))
+		c.delete("clip")
+		s.awaitRecord("made from")
+		h.stop(s, syscall.SIGTERM)
+		s.damage(film[3<<20:])
+		a.run("fsck", s.mount(), "--payloads", "--repair")
+		s.awaitRecord("with hollow blocks")
+
+		s.bin = s.today
+		s.fsck()
+		s.inspect()
+		h.start(s)
+		c.holds("copy", clip)
+		h.stop(s, syscall.SIGTERM)
+
+		s.damage(clip[1000:])
+		h.startWith(s, "--backup-dir", s.path(a.name))
+		c.holds("copy", clip)
+		wait.For(s.T, "the repair", func() error { // a read does not wait for it
+			_, err := s.output("", "ostor-ctl", "fsck", s.mount(), "--payloads", "--running")
+			return err
+		})
+		c.do(404, "GET film", "")
+		h.stop(s, syscall.SIGTERM)
+		s.fsck()
+		s.awaitRecord("with hollow blocks")
+	})
+}
+
+// awaitRecord waits until an object server has a record whose description contains a text.
+func (s *store) awaitRecord(text string) {
+	s.Helper()
+	var last error
+	found := wait.Reached(func() bool {
+		var dump string
+		dump, last = s.dump("10*")
+		return strings.Contains(dump, text)
+	})
+	if !found {
+		harness.Must(s.T, last)
+		s.Fatalf("no record of an object server says %q", text)
+	}
+}

@@ -1,0 +1,103 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ostor/integration/internal/harness"
+)
+
+// TestJournalsOfReleases lets each release change objects after its last backup. Some of these
+// changes are only in the journals of its name servers, and others only in their logs. Today's
+// next backup must have all of them.
+func TestJournalsOfReleases(t *testing.T) {
+	eachRelease(t, "0.5.0", func(s *store) {
+		s.host = &serve{}
+		s.host.create(s)
+		s.host.start(s)
+		a, c := archive{store: s, name: "backups"}, s.client("journal").manager().create()
+		keys := []string{"same"}
+		for _, r := range []round{inTree, inLog} {
+			keys = append(keys, "changed-"+string(r), "deleted-"+string(r))
+		}
+		for _, key := range keys {
+			c.put(key, content(key, 70_000))
+		}
+		first := a.backUp()
+		change := func(r round) {
+			c.put("changed-"+string(r), "new")
+			c.put("added-"+string(r), "new")
+			c.delete("deleted-" + string(r))
+		}
+		change(inTree)
+		s.host.stop(s, syscall.SIGTERM)
+		s.hasFiles("services/08*/journal/*")
+		s.host.start(s)
+		change(inLog)
+		c.askAll("", "same", "changed-tree", "changed-log", "added-tree", "added-log")
+		s.record()
+		s.host.stop(s, syscall.SIGKILL)
+
+		s.bin = s.today
+		s.inspect()
+		s.host.start(s)
+		a.check([]backup{first, a.backUp()})
+		s.loseAndRestore()
+	})
+}
+
+// TestFailedBackupsOfReleases lets a backup of each release fail. Today's status must report that
+// failure until a backup works again.
+func TestFailedBackupsOfReleases(t *testing.T) {
+	eachRelease(t, "0.5.0", func(s *store) {
+		s.host = &serve{}
+		s.host.create(s)
+		s.host.start(s)
+		a := archive{store: s, name: "backups", secret: "OSTOR_BACKUP_PASSPHRASE=ein grünes Pferd"}
+		a.backUp()
+		s.hasFiles("control/backups/maker.*")
+		wrong := archive{store: s, name: a.name, secret: "OSTOR_BACKUP_PASSPHRASE=ein blaues Pferd"}
+		if out, err := wrong.output("backup", s.mount(), "--all", "--contents", "--running"); err == nil {
+			s.Fatalf("a backup works with the wrong passphrase: %s", out)
+		}
+		s.hasFiles("control/backups/failed.*")
+		s.host.stop(s, syscall.SIGKILL)
+
+		s.bin = s.today
+		s.inspect()
+		s.host.start(s)
+		if !s.reportsProblem("passphrase") {
+			s.Error("status does not report the failed backup")
+		}
+		a.backUp()
+		if s.reportsProblem("passphrase") {
+			s.Error("status still reports the failed backup")
+		}
+	})
+}
+
+// hasFiles checks that the store has files that match a pattern.
+func (s *store) hasFiles(pattern string) {
+	s.Helper()
+	found, err := filepath.Glob(filepath.Join(s.mount(), pattern))
+	if err != nil || len(found) == 0 {
+		s.Fatalf("%s has not stored %s: %v", s.release.Version, pattern, err)
+	}
+}
+
+// reportsProblem reports whether status lists a problem that contains a text.
+func (s *store) reportsProblem(text string) bool {
+	s.Helper()
+	out, _ := s.command(s.Context(), "ostor-ctl", "status", "--json").Output() // a problem is exit code 1
+	var status struct{ Problems []json.RawMessage }
+	harness.Must(s.T, json.Unmarshal(out, &status))
+	return slices.ContainsFunc(status.Problems, func(p json.RawMessage) bool {
+		return strings.Contains(string(p), text)
+	})
+}

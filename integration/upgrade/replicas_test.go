@@ -1,0 +1,155 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"ostor/integration/internal/harness"
+)
+
+// TestReplicasOfReleases lets each release and today's programs replicate a bucket to each other.
+// Then it repeats the requests with which they have made the replicas, oldest last. Today's store
+// must recognise those of the release. After its upgrade, the other store must recognise the
+// replicas that the release has stored.
+func TestReplicasOfReleases(t *testing.T) {
+	eachRelease(t, "0.2.0", func(s *store) {
+		other := newStore(s.T, unreleased, s.today)
+		old, now := startReplicating(s), startReplicating(other)
+		toOld, toNow := now.replicateTo(old), old.replicateTo(now)
+
+		old.put("key", "first")
+		old.delete("key")
+		old.put("key", "second")
+		old.await(200, "HEAD key", "COMPLETED")
+		now.holds("key", "second")
+		now.put("key", "third")
+		now.put("key?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>sent</Value></Tag></TagSet></Tagging>")
+		old.await(200, "GET key?tagging", "sent")
+		now.await(200, "HEAD key", "COMPLETED")
+		old.put("key", "last")
+		old.await(200, "HEAD key", "COMPLETED")
+		toNow.repeat(s.T, 4)
+		now.hasVersions("last", 5)
+
+		s.host.stop(s, syscall.SIGKILL)
+		s.bin = s.today
+		s.host.start(s)
+		toOld.repeat(s.T, 1)
+		old.hasVersions("last", 5)
+	})
+}
+
+// TestLateReplicasAfterGoingBack stores replicas and stamps with today's programs. Each release to
+// which a store can go back must find no damage, and work with these versions.
+func TestLateReplicasAfterGoingBack(t *testing.T) {
+	eachRelease(t, "0.4.0", func(s *store) {
+		s.bin = s.today
+		c := startReplicating(s)
+		const old = "X-Ostor-Replica: 2020-01-02T03:04:05Z"
+		c.put("key", "new")
+		late := "key?versionId=" + c.put("key", "late", old).version()
+		marker := "key?versionId=" + c.delete("key", old).version()
+		c.put(late+"&tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>kept</Value></Tag></TagSet></Tagging>")
+		s.host.stop(s, syscall.SIGKILL)
+
+		s.bin = s.release.Bin(s.T)
+		s.fsck()
+		s.host.start(s)
+		c.hasVersions("new", 3)
+		c.holds(late, "late")
+		c.await(200, "GET "+late+"&tagging", "kept")
+		c.delete(late)
+		c.delete(marker)
+		c.hasVersions("new", 1)
+	})
+}
+
+// startReplicating starts a new store, and returns the client of a bucket with versions.
+func startReplicating(s *store) client {
+	s.host = &serve{}
+	s.host.create(s)
+	s.run("ostor-ctl", "put-settings", s.mount(), "ostor.local_replication.enabled=1")
+	s.host.start(s)
+	return s.client("replicas").manager().versioned()
+}
+
+// hasVersions checks the current version of the key, and the number of all versions.
+func (c client) hasVersions(current string, n int) {
+	c.Helper()
+	c.holds("key", current)
+	if list := c.do(200, "GET ?versions", ""); len(list.elements("VersionId")) != n {
+		c.Errorf("want %d versions, got %s", n, list.body)
+	}
+}
+
+// link carries the requests of replication to a store, and remembers those that make a replica.
+type link struct {
+	mu       sync.Mutex
+	requests []*http.Request
+}
+
+func (c client) replicateTo(to client) *link {
+	l := &link{}
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { // the signed host stays
+		r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(to.store.url(), "http://")
+	}}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("X-Ostor-Replica") != "" && r.URL.RawQuery == "" {
+			l.remember(c.T, r)
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	c.Cleanup(server.Close)
+	c.put("?replication", "<ReplicationConfiguration><Role>arn:aws:iam::1:role/copy</Role><Rule><ID>all</ID>"+
+		"<Status>Enabled</Status><Priority>1</Priority><Filter/><DeleteMarkerReplication><Status>Enabled</Status>"+
+		"</DeleteMarkerReplication><Destination><Bucket>arn:aws:s3:::"+to.bucket+"</Bucket></Destination></Rule>"+
+		"</ReplicationConfiguration>", "X-Amz-Geo-Endpoint: "+server.URL, "X-Amz-Geo-Access-Key: "+to.user.accessKey,
+		"X-Amz-Geo-Access-Secret: "+to.user.secretKey)
+	return l
+}
+
+// remember keeps a copy of a request, with its signature.
+func (l *link) remember(t *testing.T, r *http.Request) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	again, err := http.NewRequest(r.Method, "http://"+r.Host+r.RequestURI, bytes.NewReader(body))
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	again.Header = r.Header.Clone()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.requests = append(l.requests, again)
+}
+
+// repeat sends the requests again, the oldest one last. There must be at least n of them.
+func (l *link) repeat(t *testing.T, n int) {
+	t.Helper()
+	l.mu.Lock()
+	requests := slices.Clone(l.requests)
+	l.mu.Unlock()
+	if len(requests) < n {
+		t.Fatalf("the link has carried %d replicas, want %d", len(requests), n)
+	}
+	for _, r := range slices.Backward(requests) {
+		reply, err := harness.Exchange(transport, r)
+		if err != nil || reply.Status >= 300 {
+			t.Fatalf("%s %s: got %d %s, %v", r.Method, r.URL, reply.Status, reply.Body, err)
+		}
+	}
+}
