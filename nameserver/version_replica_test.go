@@ -367,9 +367,10 @@ func replicateAtRandom(t *testing.T, rng *rand.Rand) {
 		}
 		skew := time.Duration(rng.IntN(8)) * time.Millisecond // so that many times are equal
 		e := from.write(name, skew, cluster.Note{Queue: cluster.QueueReplication, Bucket: "box"})
+		replica := replicaAt(name, e.Modified, replicaorder.PositionOf(from.bucket.ID, &e))
 		for _, to := range sites {
 			if to != from {
-				sent = append(sent, message{to, replicaAt(name, e.Modified, replicaorder.PositionOf(from.bucket.ID, &e))})
+				sent = append(sent, message{to, replica})
 			}
 		}
 	}

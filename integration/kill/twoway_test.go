@@ -110,8 +110,8 @@ func newSide(t *testing.T) *side {
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(s.served.Load().Endpoint, "http://")
 		},
 		ModifyResponse: func(reply *http.Response) error {
-			q := reply.Request
-			if f := s.executed.Load(); f != nil && q.Header.Get(s3.ReplicaHeader) != "" && !q.URL.Query().Has("uploads") {
+			q, f := reply.Request, s.executed.Load()
+			if f != nil && q.Header.Get(s3.ReplicaHeader) != "" && !q.URL.Query().Has("uploads") {
 				(*f)()
 			}
 			return nil

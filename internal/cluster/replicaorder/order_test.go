@@ -40,6 +40,7 @@ func with(e *cluster.Entry, r Record) *cluster.Entry {
 
 func TestCompare(t *testing.T) {
 	t.Parallel()
+	corrected := with(written(1), Record{Position: Position{Time: at(3)}})
 	imported := written(1)
 	imported.Attrs = []cluster.Attribute{cluster.Imported{ID: "x", Order: at(3)}.Attribute()}
 	for name, tc := range map[string]struct {
@@ -50,7 +51,7 @@ func TestCompare(t *testing.T) {
 		"earlier":                     {replica(9, 9, 1), written(2), -1},
 		"same time, higher bucket":    {replica(9, 1, 1), written(1), 1},
 		"same time, lower bucket":     {replica(3, 9, 1), written(1), -1},
-		"before a corrected write":    {replica(9, 1, 2), with(written(1), Record{Position: Position{Time: at(3)}}), -1},
+		"before a corrected write":    {replica(9, 1, 2), corrected, -1},
 		"before an import's order":    {replica(9, 1, 2), imported, -1},
 		"itself":                      {replica(9, 1, 1), replica(9, 1, 1), 0},
 		"earlier, but a higher id":    {replica(9, 2, 1), replica(9, 1, 2), 1},
@@ -79,6 +80,7 @@ func TestRepeats(t *testing.T) {
 		return changed(func(e *cluster.Entry, r *Record) { e.ETag, r.RandomETag = etag, true })
 	}
 	first := replica(9, 1, 1)
+	marker := changed(func(e *cluster.Entry, _ *Record) { e.DeleteMarker = true })
 	for name, tc := range map[string]struct {
 		replica, stored *cluster.Entry
 		want            bool
@@ -97,7 +99,7 @@ func TestRepeats(t *testing.T) {
 		"another size":             {changed(func(e *cluster.Entry, _ *Record) { e.Size++ }), first, false},
 		"other content":            {changed(func(e *cluster.Entry, _ *Record) { e.ETag = "f" }), first, false},
 		"other content, no record": {random("f"), unrecorded("far", 1, 1), false},
-		"a delete marker":          {changed(func(e *cluster.Entry, _ *Record) { e.DeleteMarker = true }), first, false},
+		"a delete marker":          {marker, first, false},
 	} {
 		if got := Repeats(tc.replica, tc.stored); got != tc.want {
 			t.Errorf("%s: got %t", name, got)

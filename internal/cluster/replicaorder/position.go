@@ -14,7 +14,7 @@ import (
 
 // Position is the place of a version among the versions of its key in all stores.
 type Position struct {
-	// Time is when the original was written, or just after the Time of the version that it replaced.
+	// Time is when the original was written, or just after the Time of the version before it.
 	Time time.Time
 	// Source is the bucket of the original. A sender before 0.6.0 does not name it.
 	Source cluster.BucketID
