@@ -280,7 +280,8 @@ packages-test-run: $(DEBIAN) $(MINIO)/minio
 	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) $(call IN,./integration/packages) $(REPORT) -v
 
 kubelet: image kubelet-tools ## the commands of docs/kubernetes.md under a real kubelet, with one pod and with three (needs root and micromamba)
-	@for part in src dist; do $(RELEASE) $(patsubst 0.4.0=%,%,$(filter 0.4.0=%,$(PACKAGED))) $$part >/dev/null || exit 1; done
+	@for r in $(filter 0.4.0=%,$(PACKAGED)) $(lastword $(PACKAGED)); do \
+	  for part in src dist; do $(RELEASE) $${r#*=} $$part >/dev/null || exit 1; done; done
 	@PATH="$(abspath $(HELM)):$(abspath $(KUBERNETES)):$$PATH" OSTOR_KUBELET=$(abspath $(BIN))/kubelet \
 	  $(TEST) -exec $(CURDIR)/integration/kubelet/node.sh -parallel 8 -timeout 30m $(call IN,./integration/kubelet) $(REPORT) -v
 
