@@ -8,11 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/fsbackend/store"
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
@@ -21,11 +20,14 @@ import (
 // ReadSpace returns the free and the whole size of the file system of a directory in bytes. Both
 // are 0 when the file system does not say it. A quota of CephFS counts if it leaves less room.
 func ReadSpace(dir string) (free, size uint64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, 0, err
+	disk, err := hostdisk.Of(dir)
+	if err != nil {
+		return 0, 0, errors.Unwrap(err) // callers name the directory, and may compare the errno
 	}
-	free, size = st.Bavail*uint64(st.Bsize), st.Blocks*uint64(st.Bsize)
+	if disk.Size == 0 {
+		return 0, 0, nil
+	}
+	free, size = uint64(disk.Free), uint64(disk.Size)
 	if SchemeOf(dir) != "cephfs" {
 		return free, size, nil
 	}
@@ -53,11 +55,19 @@ const startBytes = 512 << 10
 // without new files (rule 8 of package lease).
 func (e *Env) onFullDisk(dir string) bool {
 	space, ok := fsbackend.SpaceOf(e.FS)
-	if !ok || !space.Local {
+	if !ok || !space.Local && !space.CopyOnWrite {
 		return false
 	}
 	return space.FreeBytes < fullBelowBytes || space.FreeFiles < fullBelowFiles ||
 		errors.Is(discovery.TryRoom(e.FS, dir, e.Host.ID), fault.NoSpace) // a quota
+}
+
+// makeRoomToResume frees a little of a reserve on a full file system that copies on write. A
+// resumed service makes no new file, but there it needs room to overwrite its claim.
+func (e *Env) makeRoomToResume(dir string) {
+	if space, _ := fsbackend.SpaceOf(e.FS); space.CopyOnWrite {
+		_ = e.withRoom(dir, func() error { return discovery.TryRoom(e.FS, dir, e.Host.ID) }) // the start reports it
+	}
 }
 
 // maxLoans bounds what one call of withRoom takes from the reserves. A quota below the used space,

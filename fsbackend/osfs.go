@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/base/mountinfo"
 	"ostor/internal/fault"
 )
@@ -284,7 +285,8 @@ func (o *osFS) Stat(name string) (Info, error) {
 		return Info{}, pathError("stat", name, err)
 	}
 	kind := st.Mode & unix.S_IFMT
-	in := Info{Size: st.Size, Dir: kind == unix.S_IFDIR, Link: kind == unix.S_IFLNK, Alloc: st.Blocks * 512}
+	in := Info{Size: st.Size, Dir: kind == unix.S_IFDIR, Link: kind == unix.S_IFLNK,
+		Alloc: hostdisk.Allocated(st.Blocks)}
 	if in.Dir {
 		in.Size = 0
 	}

@@ -1,5 +1,12 @@
 package fsbackend
 
+import (
+	"os"
+	"runtime"
+
+	"ostor/internal/base/hostdisk"
+)
+
 // Space says how much room a file system has. It is old as soon as it is known, and leaves out some
 // quotas. So it can only tell that a write is not worth trying, or that space should be saved.
 type Space struct {
@@ -10,6 +17,11 @@ type Space struct {
 	// tmpfs and overlays. Its locks work, and it performs no write of a process after the end of
 	// that process.
 	Local bool
+
+	// CopyOnWrite is set in place of Local for a file system of this kernel that needs free space
+	// even to overwrite bytes: btrfs, ZFS and bcachefs. Its locks and writes are as reliable. Space
+	// that it has just freed may be missing from FreeBytes for half a minute.
+	CopyOnWrite bool
 }
 
 // SpaceOf returns the room of the file system below fsys. ok is false if it does not say.
@@ -26,10 +38,39 @@ func SpaceOf(fsys FS) (s Space, ok bool) {
 	}
 }
 
-// Lacks reports whether a local file system certainly has no room for so many new bytes. Ask before
-// a large allocation that is tried again and again: while it fails, it takes the last bytes from
-// smaller writes.
+// Space is for [SpaceOf].
+func (o *osFS) Space() (Space, bool) {
+	defer runtime.KeepAlive(o)
+	disk, err := hostdisk.OfDescriptor(int(o.root.Fd()))
+	if err != nil || disk.Size == 0 {
+		return Space{}, false
+	}
+	s := Space{FreeBytes: uint64(disk.Free), FreeFiles: disk.FreeFiles}
+	if o.kind == "9p" { // its statfs shows the type of the server's file system
+		return s, true
+	}
+	s.Local = disk.Overwrites == hostdisk.InPlace
+	s.CopyOnWrite = disk.Overwrites == hostdisk.CopyOnWrite
+	if s.Local && os.Geteuid() == 0 { // ext4 keeps some blocks for root
+		s.FreeBytes = uint64(disk.FreeForRoot)
+	}
+	return s, true
+}
+
+// overwriteBytes is what large allocations leave free on a file system that copies on write, so
+// that logs can go on.
+const overwriteBytes = 1 << 20
+
+// Lacks reports whether a local file system has no room for so many new bytes. Ask before a large
+// allocation that is tried again and again: while it fails, it takes the last bytes from smaller
+// writes.
 func Lacks(fsys FS, bytes int64) bool {
 	s, ok := SpaceOf(fsys)
-	return ok && s.Local && s.FreeBytes < uint64(bytes)
+	switch {
+	case !ok:
+		return false
+	case s.CopyOnWrite && bytes > overwriteBytes: // a smaller one may fit into space that was just freed
+		return s.FreeBytes < uint64(bytes+overwriteBytes)
+	}
+	return s.Local && s.FreeBytes < uint64(bytes)
 }

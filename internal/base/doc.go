@@ -6,7 +6,7 @@
 //     lets a remote caller pace long work, and stall gives up on a file system that hangs.
 //   - Transfers: readahead sizes reads, frames has large buffers, socket sends small messages,
 //     sendbuffer bounds what the kernel keeps for a slow reader, inprocess needs no connection,
-//     and hostdisk has temporary files.
+//     and hostdisk has temporary files and the figures of a file system.
 //   - Integrity: checksum, verified (bytes that have matched one), setsum (compares large sets),
 //     invariant, and atomicfile, which writes a file of a host whole or not at all.
 //   - Safety: outbound guards connections to addresses that customers choose, and passwordcost sets

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"ostor/daemon"
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/fault"
 	"ostor/internal/miniodrive"
 	"ostor/internal/text/escape"
@@ -62,7 +63,7 @@ func bytesBelow(dir string) (bytes int64, err error) {
 		if err == nil {
 			var st fs.FileInfo
 			if st, err = e.Info(); err == nil {
-				bytes += st.Sys().(*syscall.Stat_t).Blocks * 512
+				bytes += hostdisk.Allocated(st.Sys().(*syscall.Stat_t).Blocks)
 			}
 		}
 		if errors.Is(err, fs.ErrNotExist) { // the store is running

@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
@@ -79,7 +80,7 @@ func Allocated(paths []string) (bytes int64) {
 			}
 			if info, err := d.Info(); err == nil {
 				if st, ok := info.Sys().(*syscall.Stat_t); ok {
-					bytes += min(info.Size(), st.Blocks*512)
+					bytes += min(info.Size(), hostdisk.Allocated(st.Blocks))
 				}
 			}
 			return nil

@@ -10,3 +10,9 @@ import (
 func CreateUnnamed(dir string) (*os.File, error) { return createUnlinked(dir) }
 
 func isMemory(st *unix.Statfs_t) bool { return unix.ByteSliceToString(st.Fstypename[:]) == "tmpfs" }
+
+// blockBytes returns the unit of the block counts. On macOS that is f_bsize, and the best size for
+// transfers is f_iosize.
+func blockBytes(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
+
+func overwrites(*unix.Statfs_t) Overwrites { return Unknown }
