@@ -15,6 +15,7 @@ import (
 // space again. So is every descriptor that was opened while the first one was open.
 type osFile struct {
 	name    string
+	extents Extents     // nil on most file systems
 	refused atomic.Bool // a write or sync was refused for lack of space
 
 	// Lock order: writes, then mu. Operations that can be refused hold writes shared, and reopen
@@ -31,8 +32,13 @@ func newOSFile(h *osHandle, err error) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{name: h.name, h: h}, nil
+	f := &osFile{name: h.name, h: h}
+	f.extents = newExtents(f)
+	return f, nil
 }
+
+// Extents is for [WriteApart].
+func (f *osFile) Extents() Extents { return f.extents }
 
 func (f *osFile) Name() string { return f.name }
 

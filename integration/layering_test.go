@@ -110,6 +110,7 @@ var arrows = map[string]string{
 	"cmd/...":                    "all",
 	"integration/...":            "all",
 	"internal/testkit/...":       "",
+	"internal/testkit/cowfs":     "fsbackend internal/fault",
 	"internal/testkit/storetest": "daemon internal/cluster",
 	"internal/testkit/latetest":  "fsbackend fsbackend/fstest/faultfs internal/testkit/...",
 }

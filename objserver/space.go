@@ -53,6 +53,9 @@ func (s *Server) ObjectSpace(ctx context.Context, garbage []cluster.ObjectID) (c
 	r.Files, r.Shared, r.Garbage, r.MoreGarbage = files.Files, shared, deleted, more
 	// The end of a block may never have been written.
 	r.Spare = max(0, min(r.Spare, r.Files.Bytes-r.Live-r.Arriving-r.Holes))
+	pinned := s.pools.Stats().PinnedBytes // du does not show them, but df does
+	r.Files.Bytes += pinned
+	r.Spare += pinned
 	return r, nil
 }
 

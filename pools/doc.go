@@ -23,7 +23,8 @@
 //     the block can be reserved again.
 //  5. Unless it is reserved soon, its space goes back to the file system: by a hole (punch.go),
 //     with the end of its file (truncate.go), or with its whole file (empty.go). Where none of
-//     these works, the object server first moves other blocks away (drain.go, old.go).
+//     these works, the object server first moves other blocks away (drain.go, old.go,
+//     extents.go).
 //
 // DeferFrees postpones step 4. A sweep uses it because it writes to blocks that it looked up
 // earlier, and a check uses it to compare the blocks with the records.

@@ -22,6 +22,8 @@ type file struct {
 	unreadable error // not nil if no block can be read: the file is missing or belongs to another service
 	systemErr  error // not nil if the system block is damaged. Then the file is never written.
 
+	sharesExtents bool // its holes may free nothing: see extents.go
+
 	mu          sync.Mutex
 	h           fsbackend.File // nil until first used
 	busy        bitset         // blocks that are in use or reserved

@@ -112,6 +112,13 @@ func (g Geometry) BlockOffset(p Pool, block uint32) int64 {
 	return g.regionOffset(p, block/g.BlocksPerRegion) + g.tableBytes(p) + int64(block%g.BlocksPerRegion)*p.BlockBytes()
 }
 
+// firstBlockOffset returns the offset of the first block of the region that an offset is in.
+func (g Geometry) firstBlockOffset(p Pool, off int64) int64 {
+	first := g.regionOffset(p, 0)
+	region := (off - first) / (g.regionOffset(p, 1) - first)
+	return g.BlockOffset(p, uint32(region)*g.BlocksPerRegion)
+}
+
 // HeaderOffset returns the offset of a block's header in its file.
 func (g Geometry) HeaderOffset(p Pool, block uint32) int64 {
 	return g.regionOffset(p, block/g.BlocksPerRegion) + int64(block%g.BlocksPerRegion)*headerBytes

@@ -11,11 +11,12 @@ import (
 // That wastes the space of one block, and damages nothing.
 
 // OldRegions returns the regions of earlier generations that the caller should empty. Call
-// PunchSpare first. No block of them was freed lately (see Age). They are of three kinds:
+// PunchSpare first. No block of them was freed lately (see Age). They are of four kinds:
 //
 //   - the regions of small files, so that restarts do not add up to many files;
 //   - the regions of files that are too long for their objects, on a mount where holes do not help;
-//   - regions that consist largely of headers.
+//   - regions that consist largely of headers;
+//   - sparse regions of files whose blocks share extents, also in the home generation.
 //
 // The last region of a file comes first, so that Truncate can follow.
 func (p *Pools) OldRegions() (ids []RegionID) {
@@ -26,7 +27,11 @@ func (p *Pools) OldRegions() (ids []RegionID) {
 		f.mu.Lock()
 		all := surplus[f] || p.holes.tooLong(f)
 		for r := range f.geo.Regions {
-			if busy := f.busyIn(r); busy > 0 && f.isQuiet(r) && (all || f.mostlyHeaders(busy)) {
+			busy := f.busyIn(r)
+			if busy == 0 || !f.isQuiet(r) {
+				continue
+			}
+			if all || f.mostlyHeaders(busy) || f.pinsMuch(r) {
 				ids = append(ids, RegionID{f.id, r})
 			}
 		}
@@ -73,14 +78,15 @@ func surplusFiles(old []*file) map[*file]bool {
 	return surplus
 }
 
-// oldFiles returns the readable files of earlier generations, in order. There are none if
-// Options.KeepOld is set.
+// oldFiles returns the readable files that take no new objects, in order: the files of earlier
+// generations, and those whose blocks share extents. There are none if Options.KeepOld is set.
 func (p *Pools) oldFiles() (files []*file) {
 	if p.opts.KeepOld {
 		return nil
 	}
 	for _, f := range *p.files.Load() {
-		if f.id.Generation != p.opts.Home && f.unreadable == nil {
+		isOld := f.id.Generation != p.opts.Home || f.sharesExtents
+		if isOld && f.unreadable == nil {
 			files = append(files, f)
 		}
 	}

@@ -65,7 +65,7 @@ func Open(ctx context.Context, opts Options, records iter.Seq2[RegionID, RegionR
 		if id.Generation == opts.Home {
 			pl.next = max(pl.next, id.Number)
 		}
-		if f := files[id]; f.writable {
+		if f := files[id]; f.writable && !f.sharesExtents {
 			pl.files = append(pl.files, f)
 		}
 	}
@@ -158,8 +158,15 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 	name := id.Name(p.opts.Dir)
 	var sys System
 	var info fsbackend.Info
-	err := together.Do(func() (err error) {
-		sys, err = readSystem(p.opts.FS, name)
+	var shares bool
+	err := together.Do(func() error {
+		h, err := p.opts.FS.OpenRead(name)
+		if err != nil {
+			return err
+		}
+		defer h.Close()
+		shares = sharesExtents(h, id.Pool)
+		sys, err = readSystemOf(h, fsbackend.File.ReadUncachedAt, name)
 		return err
 	}, func() error {
 		info, _ = p.opts.FS.Stat(name) // only for findSpare
@@ -169,6 +176,7 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 	case err == nil && sys.File == id && sys.Service == p.opts.Service:
 		f := newFile(id, name, sys.Geometry)
 		f.writable, f.found = id.Generation == p.opts.Home, info
+		f.sharesExtents = shares
 		return f, nil
 	case err == nil:
 		return p.newUnreadableFile(id, &fault.Corruption{

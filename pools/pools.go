@@ -63,7 +63,7 @@ type Pools struct {
 // pool reserves blocks of one size.
 type pool struct {
 	mu         chan struct{} // lock, capacity 1: held while a file is created
-	files      []*file       // writable files, ordered by number
+	files      []*file       // writable files that take new objects, ordered by number
 	searchFrom int           // no file before this index has a free block
 	next       uint32        // number of the next new file
 }
@@ -134,6 +134,7 @@ func (p *Pools) createFile(f *file) error {
 	}
 	if err == nil {
 		f.h = h
+		fsbackend.MarkApart(h)
 		sys := System{p.opts.Service, f.id, f.geo, time.Now().UnixMilli()}
 		if _, err = h.WriteAt(sys.Encode(), 0); err == nil {
 			err = h.Datasync()

@@ -22,8 +22,9 @@ type Stats struct {
 
 	// Free blocks before the ends of their files. On CephFS holes cannot be seen, so after Open
 	// they count as spare until they are punched again.
-	SpareBytes int64 // they have space in the file system
-	HoleBytes  int64 // they have none
+	SpareBytes  int64 // they have space in the file system
+	HoleBytes   int64 // they have none
+	PinnedBytes int64 // they are holes for du, but may have space all the same (extents.go)
 }
 
 // PoolStats describes one pool.
@@ -49,9 +50,11 @@ func (p *Pools) Stats() (s Stats) {
 		ps := &s.Pools[f.id.Pool]
 		f.mu.Lock()
 		free, spare, unreached := int64(f.free), int64(f.spareCount), int64(f.geo.Blocks()-f.reached)
+		pinned := int64(f.pinnedBlocks())
 		f.mu.Unlock()
+		s.PinnedBytes += pinned * f.id.Pool.BlockBytes()
 		s.SpareBytes += spare * f.id.Pool.BlockBytes()
-		s.HoleBytes += max(free-spare-unreached, 0) * f.id.Pool.BlockBytes()
+		s.HoleBytes += max(free-spare-unreached-pinned, 0) * f.id.Pool.BlockBytes()
 		ps.Files++
 		ps.BusyBlocks += int64(f.geo.Blocks()) - free
 		if f.writable {

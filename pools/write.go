@@ -253,11 +253,16 @@ func (p *Pools) writeAt(f *file, b []byte, off int64) error {
 	defer f.inFlight.begin().Done()
 	p.n.pwrites.Add(1)
 	p.n.writtenBytes.Add(int64(len(b)))
-	write := h.WriteAt
+	write := fsbackend.File.WriteAt
 	if len(b) >= directBytes {
-		write = func(b []byte, off int64) (int, error) { return fsbackend.WriteDirectAt(h, b, off) }
+		write = fsbackend.WriteDirectAt
 	}
-	if _, err := write(b, off); err != nil {
+	if off < f.geo.firstBlockOffset(f.id.Pool, off) {
+		_, err = write(h, b, off) // headers, which many writers share
+	} else {
+		err = fsbackend.WriteApart(h, write, b, off, f.id.Pool.alignBytes())
+	}
+	if err != nil {
 		return p.writeFailed(f.countRefusal(err), "write "+f.name)
 	}
 	return nil

@@ -113,7 +113,11 @@ func (t *Tree) wastefulFiles(idle bool) []*fileSpace {
 		if err != nil {
 			continue // reads report it
 		}
-		waste := int(min(info.Alloc, info.Size)/PageBytes) - max(f.liveCount, f.busyCount)
+		taken := min(info.Alloc, info.Size)
+		if file, err := t.pager.file(f.key); err == nil && fsbackend.SharesExtents(file) {
+			taken = info.Size // its holes may have freed nothing
+		}
+		waste := int(taken/PageBytes) - max(f.liveCount, f.busyCount)
 		if total += waste; waste > f.liveCount/16 {
 			wasteful = append(wasteful, f)
 		}

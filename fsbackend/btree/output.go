@@ -56,7 +56,7 @@ func (o *output) flush() error {
 	if !slices.Contains(o.written, k) {
 		o.written = append(o.written, k)
 	}
-	_, err = f.WriteAt(t.writeBuf, o.start.Offset())
+	err = fsbackend.WriteApart(f, fsbackend.File.WriteAt, t.writeBuf, o.start.Offset(), PageBytes)
 	t.writeBuf = t.writeBuf[:0]
 	if err != nil {
 		return fmt.Errorf("write pages at %v: %w", o.start, err)
@@ -80,6 +80,7 @@ func (o *output) newFile() error {
 	if err != nil {
 		return fmt.Errorf("create tree file: %w", err)
 	}
+	fsbackend.MarkApart(f)
 	t.pager.add(k, f)
 	t.space.addFile(k)
 	t.fileN.Store(int64(len(t.space.files)))

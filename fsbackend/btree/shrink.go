@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"ostor/fsbackend"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
@@ -22,6 +23,9 @@ func (t *Tree) Shrink(ctx context.Context) {
 	err := t.reclaim()
 	t.updateStats()
 	keep := headroomPages
+	if room, _ := fsbackend.SpaceOf(t.opts.FS); room.CopyOnWrite { // the next Apply could not reuse their space
+		keep = 0
+	}
 	for _, f := range t.space.files {
 		if err == nil && (f.home || !t.opts.Keep) {
 			err = t.shrinkFile(ctx, f, &keep)

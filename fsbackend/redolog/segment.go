@@ -290,6 +290,10 @@ func (l *Log) prepareOne(ctx context.Context) error {
 
 var zeroes [1 << 20]byte
 
+// zeroPieceBytes is the size of the extents of a new segment on btrfs. Records go to new space
+// there, and the zeroes of an extent keep theirs until records have replaced all of them.
+const zeroPieceBytes = 256 << 10
+
 // newSegment creates a zero-filled segment and makes it durable. It writes zeroes instead of only
 // reserving the space, so that the fdatasync of a record has no metadata to write.
 func (l *Log) newSegment(ctx context.Context, number uint64, size int64) (s *segment, err error) {
@@ -311,7 +315,8 @@ func (l *Log) newSegment(ctx context.Context, number uint64, size int64) (s *seg
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if _, err := f.WriteAt(zeroes[:min(int64(len(zeroes)), size-off)], off); err != nil {
+		fill := zeroes[:min(int64(len(zeroes)), size-off)]
+		if err := fsbackend.WriteApart(f, fsbackend.File.WriteAt, fill, off, zeroPieceBytes); err != nil {
 			return nil, fault.Wrap(kindOf(err), err, "redolog: fill %s", name)
 		}
 	}

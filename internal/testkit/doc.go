@@ -6,5 +6,6 @@
 //   - goldentest compares stored formats with golden files, and manualtest the manual with code.
 //   - storetest builds a small store, and seccomptest runs a test without newer system calls.
 //   - latetest lets each call of a service fail, and happen later.
+//   - cowfs counts space as btrfs and ZFS do.
 //   - testhttp has an HTTP client that the servers of parallel tests do not disturb.
 package testkit

@@ -1,0 +1,299 @@
+// Package cowfs counts the space of another FS as a file system does that copies on write. It is
+// the stand-in for btrfs and ZFS in quick tests.
+//
+// Each write needs new space, even if it replaces bytes, and pages of zeros need none. One lock
+// guards the accounts. It is not held during calls of the other FS.
+package cowfs
+
+import (
+	"bytes"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+const pageBytes = 4096
+
+// Options says how the file system behaves.
+type Options struct {
+	// WholeExtents makes one extent of each allocation, and of neighbouring writes before a sync.
+	// Its space is free only when the file uses none of it. Otherwise each page is freed alone, and
+	// Allocate only makes the file longer, as on ZFS.
+	WholeExtents bool
+	// Unnamed hides the type of the file system, as FUSE and NFS do.
+	Unnamed bool
+}
+
+// FS is a file system that copies on write.
+type FS struct {
+	fsbackend.FS
+	opts Options
+
+	mu       sync.Mutex
+	files    map[string]*inode
+	used     int64 // pages
+	capacity int64 // pages
+}
+
+// inode is the account of a file.
+type inode struct {
+	pages  map[int64]*extent // by their index in the file
+	marked bool
+	open   *extent // takes the next write if that begins at the page end; nil = none
+	end    int64
+}
+
+type extent struct{ size, referenced int64 } // in pages
+
+// New returns a file system of 1 TiB on an empty FS.
+func New(under fsbackend.FS, opts Options) *FS {
+	return &FS{FS: under, opts: opts, files: map[string]*inode{}, capacity: 1 << 40 / pageBytes}
+}
+
+// Used returns the bytes that df would show.
+func (f *FS) Used() int64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.used * pageBytes
+}
+
+// SetFree changes the capacity so that so many bytes are free.
+func (f *FS) SetFree(bytes int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.capacity = f.used + bytes/pageBytes
+}
+
+// Space is for [fsbackend.SpaceOf].
+func (f *FS) Space() (fsbackend.Space, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return fsbackend.Space{FreeBytes: uint64((f.capacity - f.used) * pageBytes), FreeFiles: math.MaxUint64,
+		CopyOnWrite: !f.opts.Unnamed}, true
+}
+
+// MergeExtents gives a file one extent and takes its mark, as if it had been copied.
+func (f *FS) MergeExtents(name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	in, merged := f.files[name], &extent{}
+	for _, page := range slices.Sorted(maps.Keys(in.pages)) {
+		f.drop(in, page)
+		f.add(in, page, merged)
+	}
+	in.marked = false
+}
+
+// Create implements [fsbackend.FS].
+func (f *FS) Create(name string) (fsbackend.File, error) { return f.wrap(f.FS.Create(name)) }
+
+// Open implements [fsbackend.FS].
+func (f *FS) Open(name string) (fsbackend.File, error) { return f.wrap(f.FS.Open(name)) }
+
+// OpenRead implements [fsbackend.FS].
+func (f *FS) OpenRead(name string) (fsbackend.File, error) { return f.wrap(f.FS.OpenRead(name)) }
+
+func (f *FS) wrap(under fsbackend.File, err error) (fsbackend.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.files[under.Name()] == nil {
+		f.files[under.Name()] = &inode{pages: map[int64]*extent{}}
+	}
+	return &file{File: under, fs: f, in: f.files[under.Name()]}, nil
+}
+
+// Remove implements [fsbackend.FS].
+func (f *FS) Remove(name string) error {
+	if err := f.FS.Remove(name); err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.forget(name)
+	return nil
+}
+
+// Rename implements [fsbackend.FS].
+func (f *FS) Rename(from, to string) error {
+	if err := f.FS.Rename(from, to); err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.forget(to)
+	f.files[to] = f.files[from]
+	delete(f.files, from)
+	return nil
+}
+
+// Stat implements [fsbackend.FS]. Like st_blocks on btrfs, Alloc counts only the pages in use.
+func (f *FS) Stat(name string) (fsbackend.Info, error) {
+	info, err := f.FS.Stat(name)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if in := f.files[name]; in != nil && err == nil {
+		info.Alloc = int64(len(in.pages)) * pageBytes
+	}
+	return info, err
+}
+
+func (f *FS) forget(name string) {
+	if in := f.files[name]; in != nil {
+		f.dropRange(in, 0, math.MaxInt64)
+	}
+	delete(f.files, name)
+}
+
+// dropRange takes the pages from first to end-1 out of a file.
+func (f *FS) dropRange(in *inode, first, end int64) {
+	in.open = nil
+	for page := range in.pages {
+		if first <= page && page < end {
+			f.drop(in, page)
+		}
+	}
+}
+
+func (f *FS) drop(in *inode, page int64) {
+	e := in.pages[page]
+	if e == nil {
+		return
+	}
+	delete(in.pages, page)
+	e.referenced--
+	if e.referenced == 0 {
+		f.used -= e.size
+		e.size = 0
+	}
+}
+
+func (f *FS) add(in *inode, page int64, e *extent) {
+	if !f.opts.WholeExtents {
+		e = &extent{}
+	}
+	in.pages[page] = e
+	e.size++
+	e.referenced++
+	f.used++
+}
+
+var errFull = fault.New(fault.NoSpace, "cowfs: no space left on device")
+
+type file struct {
+	fsbackend.File
+	fs *FS
+	in *inode
+}
+
+func pagesUpTo(end int64) int64 { return (end + pageBytes - 1) / pageBytes }
+
+func (f *file) WriteAt(p []byte, off int64) (int, error) {
+	if err := f.countWrite(p, off); err != nil {
+		return 0, err
+	}
+	return f.File.WriteAt(p, off)
+}
+
+func (f *file) countWrite(p []byte, off int64) error {
+	fs, in := f.fs, f.in
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	first, end := off/pageBytes, pagesUpTo(off+int64(len(p)))
+	if fs.used+end-first > fs.capacity {
+		return errFull
+	}
+	if in.open == nil || in.end != first {
+		in.open = &extent{}
+	}
+	in.end = end
+	for page := first; page < end; page++ {
+		fs.drop(in, page)
+		written := p[max(page*pageBytes-off, 0):min((page+1)*pageBytes-off, int64(len(p)))]
+		if bytes.Count(written, []byte{0}) < pageBytes {
+			fs.add(in, page, in.open)
+		}
+	}
+	return nil
+}
+
+func (f *file) Allocate(off, length int64) error {
+	if err := f.countAllocation(off/pageBytes, pagesUpTo(off+length)); err != nil {
+		return err
+	}
+	return f.File.Allocate(off, length)
+}
+
+func (f *file) countAllocation(first, end int64) error {
+	fs := f.fs
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if fs.used+end-first > fs.capacity {
+		return errFull
+	}
+	e := &extent{}
+	for page := first; page < end && fs.opts.WholeExtents; page++ {
+		if f.in.pages[page] == nil {
+			fs.add(f.in, page, e)
+		}
+	}
+	return nil
+}
+
+func (f *file) Truncate(size int64) error {
+	f.locked(func() { f.fs.dropRange(f.in, pagesUpTo(size), math.MaxInt64) })
+	return f.File.Truncate(size)
+}
+
+func (f *file) PunchHole(off, length int64) error {
+	f.locked(func() { f.fs.dropRange(f.in, pagesUpTo(off), (off+length)/pageBytes) })
+	return f.File.PunchHole(off, length)
+}
+
+func (f *file) Datasync() error {
+	f.endExtent()
+	return f.File.Datasync()
+}
+
+func (f *file) Sync() error {
+	f.endExtent()
+	return f.File.Sync()
+}
+
+func (f *file) endExtent() { f.locked(func() { f.in.open = nil }) }
+
+func (f *file) locked(do func()) {
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	do()
+}
+
+// Extents is for [fsbackend.WriteApart].
+func (f *file) Extents() fsbackend.Extents {
+	if !f.fs.opts.WholeExtents || f.fs.opts.Unnamed {
+		return nil
+	}
+	return f
+}
+
+func (f *file) Isolate(_, _ int64, write func() error) error {
+	f.endExtent()
+	defer f.endExtent()
+	return write()
+}
+
+func (f *file) Mark() error {
+	f.locked(func() { f.in.marked = true })
+	return nil
+}
+
+func (f *file) Marked() (marked bool) {
+	f.locked(func() { marked = f.in.marked })
+	return marked
+}
