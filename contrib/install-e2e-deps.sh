@@ -4,5 +4,5 @@
 # `make migration`, and does not start them. Run as root.
 exec "$(dirname "$0")/install-debs.sh" ca-certificates curl make git awscli s3cmd rclone python3-boto3 restic s3fs \
   sshfs openssh-sftp-server \
-  fuse3 e2fsprogs xfsprogs nginx attr chromium prometheus rabbitmq-server mosquitto redis-server nats-server systemd \
-  radosgw ceph-mon ceph-osd
+  fuse3 e2fsprogs xfsprogs btrfs-progs nginx attr chromium prometheus rabbitmq-server mosquitto redis-server \
+  nats-server systemd radosgw ceph-mon ceph-osd

@@ -228,6 +228,7 @@ func (e *Env) DropOwned(ctx context.Context) (err error) {
 // generation if it can.
 func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.Past) (*lease.Lease, error) {
 	if dir := discovery.ServiceDir(id); e.onFullDisk(dir) {
+		e.makeRoomToResume(dir)
 		l, err := e.acquireBy(ctx, id, past, func() uint64 { return store.Resumable(e.FS, dir) })
 		if !errors.Is(err, lease.ErrCannotResume) {
 			return l, err

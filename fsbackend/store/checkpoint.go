@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ostor/fsbackend/btree"
@@ -38,20 +39,26 @@ type checkpointer struct {
 	ahead   uint64 // the tree may have changes up to this LSN, beyond its root's LSN (pieces.go)
 	shrunk  uint64 // transaction of the last root after which the tree was shrunk
 
-	reserveFile chan struct{} // a lock: holds a token while the reserve's file is created or removed; capacity 1
+	reserveFile reserveFile
+	reserveLock chan struct{} // holds a token while the reserve's file is changed; capacity 1
+	logRefused  atomic.Bool   // the file system has refused a write of the log since Open
+
+	// Used by the log's committer only: see nextLogStep.
+	logStep   int64
+	logStepAt uint64 // durable LSN when the log was last refused
 
 	// Guarded by Store.mu.
 	// Why the last checkpoint must be tried again: fault.NoSpace or fault.Corrupt; nil = it need
 	// not.
-	stuck    error
-	reserve  bool           // the reserve exists (reserve.go)
-	partial  bool           // it does not, but its file has more than the stub
-	restored time.Time      // when the reserve was last used, created, or tried to be created
-	pause    time.Duration  // until the reserve is tried to be created again
-	pauses   worker.Backoff // gives the next pause
-	done     uint64         // epoch of the last memtable that the tree contains
-	started  time.Time      // when the frozen memtable was frozen; zero = there is none
-	extra    int64          // bytes by which the active memtable may exceed its size: see planNext
+	stuck        error
+	reserve      bool           // the reserve exists (reserve.go)
+	reserveBytes int64          // size of its file, also while it is not whole
+	restored     time.Time      // when the reserve was last used, created, or tried to be created
+	pause        time.Duration  // until the reserve is tried to be created again
+	pauses       worker.Backoff // gives the next pause
+	done         uint64         // epoch of the last memtable that the tree contains
+	started      time.Time      // when the frozen memtable was frozen; zero = there is none
+	extra        int64          // bytes by which the active memtable may exceed its size: see planNext
 }
 
 // A checkpoint that met a full file system is tried again after firstRetry. The pause doubles each
@@ -151,9 +158,13 @@ func stuckKind(err error) fault.Kind {
 // back and tries again. It does so in steps, because others may take what the checkpoint does not
 // need. After a successful checkpoint it creates the reserve again where it is missing.
 func (s *Store) checkpointOrReserve(ctx context.Context) error {
+	if err := s.yieldToLog(); err != nil {
+		return err
+	}
+	before := s.counters.checkpoints.Load()
 	err := s.checkpointFrozen(ctx)
 	for bytes := int64(stubBytes); stuckKind(err) == fault.NoSpace; bytes *= 4 {
-		used, e := s.useReserve(bytes)
+		used, e := s.useReserve(bytes, s.ckpt.reserveFile.forLog)
 		if e != nil {
 			return e
 		}
@@ -164,6 +175,11 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if s.counters.checkpoints.Load() > before {
+		if err := s.checkReserve(); err != nil {
+			return err
+		}
 	}
 	s.mu.Lock()
 	due := !s.ckpt.reserve && time.Since(s.ckpt.restored) >= s.ckpt.pause
@@ -259,13 +275,17 @@ func (s *Store) applyToTree(ctx context.Context, m *memtable) error {
 		return s.applyInPieces(ctx, m)
 	}
 	err := s.tree.Apply(ctx, m.last, m.treeChanges())
-	s.mu.Lock()
-	reserve := s.ckpt.reserve || s.ckpt.partial
-	s.mu.Unlock()
-	if stuckKind(err) == fault.NoSpace && !reserve {
-		return s.applyInPieces(ctx, m)
+	if stuckKind(err) != fault.NoSpace {
+		return err
 	}
-	return err
+	s.dropRefusedPages(ctx)
+	s.mu.Lock()
+	hasReserve := s.ckpt.reserveBytes > s.ckpt.reserveFile.forLog
+	s.mu.Unlock()
+	if hasReserve {
+		return err
+	}
+	return s.applyInPieces(ctx, m)
 }
 
 // useNewTree lets readers and writers use the tree that contains m instead of m. It does not take

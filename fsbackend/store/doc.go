@@ -52,8 +52,8 @@
 //
 // # A full file system
 //
-// The store keeps a reserve for its checkpoints (reserve.go), makes them in pieces when that is not
-// enough (pieces.go), and can start without new files (resume.go).
+// The store keeps a reserve for its checkpoints and its log (reserve.go), makes checkpoints in
+// pieces when that is not enough (pieces.go), and can start without new files (resume.go).
 //
 // # Reads
 //

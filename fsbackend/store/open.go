@@ -165,7 +165,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 	s.live.refs.Add(1)
 	s.ckpt.kick, s.ckpt.tidy.finished = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.restartPauses(firstRestore)
-	s.ckpt.reserveFile = make(chan struct{}, 1)
+	s.ckpt.reserveFile = newReserveFile(o.FS, fsbackend.GenerationDir(o.Dir, s.home), o.MemtableBytes)
+	s.ckpt.reserveLock = make(chan struct{}, 1)
 	s.ckpt.stop, s.ckpt.cancel = context.WithCancel(context.Background())
 	logOptions := redolog.Options{
 		FS: o.FS, Dir: fsbackend.GenerationDir(o.Dir, s.home), Home: s.home, Generation: o.Owner.Generation(),
@@ -181,6 +182,10 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		s.redo, err = redolog.Open(ctx, logOptions)
 		return err
 	})
+	// A log that is resumed erases its torn end, for which a file system that copies needs room.
+	for errors.Is(err, fault.NoSpace) && r.resumed && s.ckpt.reserveFile.copyOnWrite && LendReserve(o.FS, o.Dir) {
+		s.redo, err = redolog.Open(ctx, logOptions)
+	}
 	if errors.Is(err, fault.NoSpace) && o.SegmentBytes > smallSegmentBytes {
 		logOptions.FirstBytes = smallSegmentBytes
 		s.redo, err = redolog.Open(ctx, logOptions)

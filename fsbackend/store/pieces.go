@@ -64,7 +64,11 @@ func (s *Store) applySome(ctx context.Context, t *memTree, wanted func(*entry) b
 		if err != nil || len(piece) == 0 {
 			return err
 		}
-		switch err := s.tree.Apply(ctx, s.tree.Root().LSN, slices.Values(piece)); {
+		err = s.tree.Apply(ctx, s.tree.Root().LSN, slices.Values(piece))
+		if errors.Is(err, fault.NoSpace) {
+			s.dropRefusedPages(ctx)
+		}
+		switch {
 		case err == nil:
 			s.usePiece()
 			from, size = piece[len(piece)-1].Key, min(2*size, largestPiece)
@@ -73,6 +77,14 @@ func (s *Store) applySome(ctx context.Context, t *memTree, wanted func(*entry) b
 		default:
 			return err
 		}
+	}
+}
+
+// dropRefusedPages frees the pages that a refused Apply has written, on a file system that copies
+// on write. The next try cannot reuse their space there, and the log needs some too.
+func (s *Store) dropRefusedPages(ctx context.Context) {
+	if s.ckpt.reserveFile.copyOnWrite {
+		s.tree.Shrink(ctx)
 	}
 }
 

@@ -20,9 +20,10 @@ import (
 // On some mounts a quota that is reached also refuses bytes that are overwritten in place. Then
 // every service under the quota removes its reserve, and one that creates it again can fill the
 // quota for the others. So there are pauses between the tries, and they grow.
-
-// reserveName is the reserve's file in the home's directory.
-const reserveName = "reserve"
+//
+// A file system that copies on write needs free space for each write of the log. If a checkpoint
+// took the last byte there, no deletion could be recorded. So a share of the reserve is only for
+// the log, unless the file system is known to overwrite in place.
 
 var errFull = fault.New(fault.NoSpace, "store: the file system is full: only batches that free space are accepted")
 
@@ -32,109 +33,6 @@ const (
 	// After the reserve has existed for this long, the pause is firstRestore again.
 	calmRestore = time.Minute
 )
-
-// maxReserveBytes bounds the reserve. A checkpoint of a full memtable needs about as much space as
-// the memtable, and twice that with the pages above.
-const maxReserveBytes = 16 << 20
-
-// stubBytes is what stays of a reserve of the largest size when it is used. It is for the first
-// small files of the next owner: see LendReserve.
-const stubBytes = 2 * lendBytes
-
-// reserveBytes returns the size of the whole reserve and of its stub.
-func (s *Store) reserveBytes() (whole, stub int64) {
-	if s.opts.MemtableBytes < maxReserveBytes/4 {
-		return s.opts.MemtableBytes, 0
-	}
-	return min(s.opts.MemtableBytes, maxReserveBytes), stubBytes
-}
-
-func (s *Store) reservePath() string {
-	return path.Join(fsbackend.GenerationDir(s.opts.Dir, s.home), reserveName)
-}
-
-// makeReserve creates the reserve unless it exists, and returns the size of its file. It returns
-// fault.NoSpace when there is no room for it. Then the file keeps its size, or grows to a stub.
-func (s *Store) makeReserve() (size int64, err error) {
-	whole, stub := s.reserveBytes()
-	info, err := s.opts.FS.Stat(s.reservePath())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, err
-	}
-	if info.Size >= whole { // larger if the size was configured differently
-		if info.Size > whole {
-			err = cutReserve(s.opts.FS, s.reservePath(), whole)
-		}
-		return whole, err
-	}
-	if err = s.growReserve(info.Size, whole); err == nil {
-		return whole, nil
-	}
-	if errors.Is(err, fault.NoSpace) && info.Size < stub && s.growReserve(info.Size, stub) == nil {
-		return stub, err
-	}
-	return info.Size, err
-}
-
-// growReserve extends the file of the reserve, or creates it. After an error it has its old size.
-func (s *Store) growReserve(from, to int64) (err error) {
-	fsys, name := s.opts.FS, s.reservePath()
-	if fsbackend.Lacks(fsys, to-from) {
-		return fault.New(fault.NoSpace, "allocate %s: no space left on device", name)
-	}
-	f, err := fsys.Create(name)
-	if errors.Is(err, fs.ErrExist) {
-		f, err = fsys.Open(name)
-	}
-	if err != nil {
-		return err
-	}
-	defer func() {
-		f.Close()
-		if err != nil {
-			_ = cutReserve(fsys, name, from)
-		}
-	}()
-	err = f.Allocate(from, to-from)
-	if errors.Is(err, fault.NotSupported) {
-		err = nil
-		zeroes := make([]byte, 256<<10)
-		for off := from; off < to && err == nil; off += int64(len(zeroes)) {
-			_, err = f.WriteAt(zeroes[:min(int64(len(zeroes)), to-off)], off)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return fsys.SyncDir(path.Dir(name))
-}
-
-// cutReserve shortens the file of a reserve. It removes the file if nothing would be left, or if a
-// quota refuses even that.
-func cutReserve(fsys fsbackend.FS, name string, size int64) error {
-	if size > 0 {
-		f, err := fsys.Open(name)
-		if err != nil {
-			return err
-		}
-		if info, _ := fsys.Stat(name); info.Size > size { // somebody may have borrowed from it
-			err = f.Truncate(size)
-		}
-		if err == nil {
-			err = f.Sync()
-		}
-		if f.Close(); !errors.Is(err, fault.NoSpace) {
-			return err
-		}
-	}
-	if err := fsys.Remove(name); err != nil {
-		return err
-	}
-	return fsbackend.SyncRemovals(fsys, path.Dir(name))
-}
 
 // firstReserve is restoreReserve for a start, when older generations may have the space.
 func (s *Store) firstReserve() error {
@@ -160,14 +58,13 @@ func (s *Store) restartPauses(first time.Duration) {
 // restoreReserve creates the reserve when there is room for it, and notes whether it exists. A full
 // file system is not an error.
 func (s *Store) restoreReserve() error {
-	s.ckpt.reserveFile <- struct{}{}
-	defer func() { <-s.ckpt.reserveFile }()
-	size, err := s.makeReserve()
-	_, stub := s.reserveBytes()
+	s.ckpt.reserveLock <- struct{}{}
+	defer func() { <-s.ckpt.reserveLock }()
+	size, err := s.ckpt.reserveFile.complete()
 	full := errors.Is(err, fault.NoSpace)
 	s.mu.Lock()
 	changed := s.ckpt.reserve == full
-	s.ckpt.reserve, s.ckpt.partial = err == nil, err != nil && size > stub
+	s.ckpt.reserve, s.ckpt.reserveBytes = err == nil, size
 	s.ckpt.restored, s.ckpt.pause = time.Now(), s.ckpt.pauses.Next()
 	s.mu.Unlock()
 	if full {
@@ -182,14 +79,27 @@ func (s *Store) restoreReserve() error {
 	return nil
 }
 
-// useReserve frees up to so many bytes of the reserve, so that a write that met a full file system
-// can be repeated. It reports whether there were any. A reserve without a stub is freed whole.
-func (s *Store) useReserve(bytes int64) (bool, error) {
-	s.ckpt.reserveFile <- struct{}{}
-	defer func() { <-s.ckpt.reserveFile }()
+// checkReserve restores a reserve that has become shorter behind the back of the store. Another
+// process may have borrowed from it, or a truncation that had failed may have happened later.
+func (s *Store) checkReserve() error {
 	s.mu.Lock()
-	had := s.ckpt.reserve || s.ckpt.partial
-	s.ckpt.reserve, s.ckpt.partial = false, false
+	exists := s.ckpt.reserve
+	s.mu.Unlock()
+	if !exists || !s.ckpt.reserveFile.isShort() {
+		return nil
+	}
+	return s.restoreReserve()
+}
+
+// useReserve frees up to so many bytes of the reserve, so that a write that met a full file system
+// can be repeated. It leaves at least keep bytes, and reports whether there were more. A reserve
+// without a stub is freed whole.
+func (s *Store) useReserve(bytes, keep int64) (bool, error) {
+	s.ckpt.reserveLock <- struct{}{}
+	defer func() { <-s.ckpt.reserveLock }()
+	s.mu.Lock()
+	had := s.ckpt.reserveBytes > keep
+	s.ckpt.reserve = false
 	if had && time.Since(s.ckpt.restored) > calmRestore {
 		s.restartPauses(firstRestore)
 	}
@@ -200,28 +110,86 @@ func (s *Store) useReserve(bytes int64) (bool, error) {
 	if !had {
 		return false, nil
 	}
-	_, stub := s.reserveBytes()
-	left := stub
-	if stub > 0 {
-		info, _ := s.opts.FS.Stat(s.reservePath()) // cutReserve reports the error
-		left = max(stub, info.Size-bytes)
-	}
-	if err := cutReserve(s.opts.FS, s.reservePath(), left); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	left, err := s.ckpt.reserveFile.free(bytes, keep)
+	s.mu.Lock()
+	s.ckpt.reserveBytes = left
+	s.mu.Unlock()
+	if err != nil {
 		return false, fault.Wrap(fault.Unavailable, err, "store: use the reserve")
 	}
-	s.mu.Lock()
-	s.ckpt.partial = left > stub
-	s.mu.Unlock()
 	s.log.Warn("the file system is full: using the reserve")
 	return true, nil
 }
 
 // onFull makes room for the log when the file system has refused its last group.
 func (s *Store) onFull(error) {
-	if _, err := s.useReserve(maxReserveBytes); err != nil {
+	s.ckpt.logRefused.Store(true)
+	if _, err := s.useReserve(s.nextLogStep(), s.ckpt.reserveFile.stub); err != nil {
 		s.fail(err)
 	}
 	s.ckpt.wake() // it creates the reserve again later
+}
+
+// nextLogStep returns how much of the reserve to free for a group of the log. Others may take what
+// the group does not need, so the steps are small at first, and grow while it is refused.
+func (s *Store) nextLogStep() int64 {
+	c := &s.ckpt
+	durable := s.redo.Durable()
+	if c.logStep > 0 && c.logStepAt == durable {
+		c.logStep = min(2*c.logStep, maxReserveBytes)
+		return c.logStep
+	}
+	c.logStep, c.logStepAt = pieceBytes, durable
+	if c.reserveFile.copyOnWrite {
+		return c.logStep
+	}
+	// A quota may have been exceeded by much before it refuses anything.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(c.logStep, c.reserveBytes-c.reserveFile.forLog)
+}
+
+// overwritesNeedRoom reports whether the file system is known to refuse even bytes that replace
+// others when it is full.
+func (s *Store) overwritesNeedRoom() bool {
+	return s.ckpt.reserveFile.copyOnWrite || s.ckpt.logRefused.Load()
+}
+
+// retryBytes is the free space below which yieldToLog lets no checkpoint run. It is more than the
+// steps that the logs of a few services have freed for themselves.
+const retryBytes = 4 * pieceBytes
+
+// yieldToLog returns the error of a checkpoint that has met a full file system, as long as another
+// try would only take the space that deletions need for the log. Space that has become free goes to
+// the log's share of the reserve first.
+func (s *Store) yieldToLog() error {
+	r := &s.ckpt.reserveFile
+	s.mu.Lock()
+	stuck, size := s.ckpt.stuck, s.ckpt.reserveBytes
+	s.mu.Unlock()
+	if !errors.Is(stuck, fault.NoSpace) || size > r.forLog || !r.hasLogShare() || !s.overwritesNeedRoom() {
+		return nil
+	}
+	space, ok := fsbackend.SpaceOf(s.opts.FS)
+	if !ok {
+		return nil
+	}
+	if space.FreeBytes < retryBytes {
+		return stuck
+	}
+	s.ckpt.reserveLock <- struct{}{}
+	defer func() { <-s.ckpt.reserveLock }()
+	size, err := r.refillLogShare(int64(min(space.FreeBytes-retryBytes/2, maxReserveBytes)))
+	if err != nil {
+		return fault.Wrap(openKind(err), err, "store: make the reserve")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ckpt.reserveBytes = size
+	if size < r.forLog {
+		return stuck
+	}
+	return nil
 }
 
 // Room returns fault.NoSpace while the file system is full. Then only batches that free space are

@@ -257,7 +257,7 @@ func TestReserveInSteps(t *testing.T) {
 		synctest.Wait()
 		fsys.SetCapacity(fsys.Used())
 		mustClose(t, s)
-		if info, err := fsys.Stat(s.reservePath()); info.Size != 3<<20 || s.tree.Root().LSN != 1 {
+		if info, err := fsys.Stat(s.ckpt.reserveFile.name); info.Size != 3<<20 || s.tree.Root().LSN != 1 {
 			t.Errorf("a reserve of %d bytes, a root at %d: %v", info.Size, s.tree.Root().LSN, err)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/integration/internal/harness"
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/rpc"
 	"ostor/internal/testkit/longtest"
 )
@@ -39,9 +41,11 @@ func TestFullDisk(t *testing.T) {
 		t.Skip("mounts need root")
 	}
 	for name, mount := range map[string]string{
-		"ext4":  "truncate -s 100M img && mkfs.ext4 -q -m 0 -b 4096 -N 256 img && mount -o loop img disk",
-		"xfs":   "truncate -s 300M img && mkfs.xfs -q img && mount -o loop img disk",
-		"tmpfs": "mount -t tmpfs -o size=80m,nr_inodes=256,mode=700 none disk",
+		"ext4":            "truncate -s 100M img && mkfs.ext4 -q -m 0 -b 4096 -N 256 img && mount -o loop img disk",
+		"xfs":             loopDisks["xfs"],
+		"btrfs":           loopDisks["btrfs"],
+		"btrfs with zstd": loopDisks["btrfs with zstd"],
+		"tmpfs":           "mount -t tmpfs -o size=80m,nr_inodes=256,mode=700 none disk",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -52,7 +56,7 @@ func TestFullDisk(t *testing.T) {
 
 func restartOnFullDisk(t *testing.T, disk string) {
 	const starts, bucket = 6, "bucket"
-	ctx, body := t.Context(), bytes.Repeat([]byte("full"), 512<<10)
+	ctx, body := t.Context(), randomBytes(2<<20)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -117,24 +121,27 @@ func mountDisk(t *testing.T, command string) string {
 	cmd := exec.Command("sh", "-c", "mkdir disk && "+command+" && mkdir disk/empty && touch disk/other")
 	cmd.Dir = tmp
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Skipf("cannot mount (Debian packages e2fsprogs and xfsprogs): %v: %s", err, out)
+		t.Skipf("cannot mount (Debian packages e2fsprogs, xfsprogs and btrfs-progs): %v: %s", err, out)
 	}
 	return disk
 }
 
-// fillDisk takes all free bytes and inodes.
+// fillDisk takes all free bytes, and all inodes unless they have no limit.
 func fillDisk(t *testing.T, disk string) {
 	f, err := os.OpenFile(filepath.Join(disk, "other"), os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
+	settledUse(t, disk) // otherwise btrfs has free space again a moment later
 	for n := int64(8 << 20); n >= 4096; {
 		if end, _ := f.Seek(0, io.SeekEnd); syscall.Fallocate(int(f.Fd()), 0, end, n) != nil {
 			n /= 2
 		}
 	}
-	for {
+	figures, err := hostdisk.Of(disk)
+	harness.Must(t, err)
+	for figures.FreeFiles != math.MaxUint64 {
 		empty, err := os.CreateTemp(filepath.Join(disk, "empty"), "")
 		if errors.Is(err, syscall.ENOSPC) {
 			return

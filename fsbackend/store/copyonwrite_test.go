@@ -1,0 +1,249 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/cowfs"
+)
+
+var firstReserveName = fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
+
+// onCopyingDisks runs a test on stand-ins for btrfs and ZFS, also behind a mount that hides their
+// type.
+func onCopyingDisks(t *testing.T, test func(*testing.T, *cowfs.FS)) {
+	t.Parallel()
+	for name, opts := range map[string]cowfs.Options{
+		"btrfs":         {WholeExtents: true},
+		"zfs":           {},
+		"unnamed btrfs": {WholeExtents: true, Unnamed: true},
+		"unnamed zfs":   {Unnamed: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { test(t, cowfs.New(newFS(t), opts)) })
+		})
+	}
+}
+
+// withWholeReserve returns options with a reserve of 8 MiB or more.
+func withWholeReserve(fsys fsbackend.FS, o Owner) Options {
+	opts := smallOptions(fsys, o)
+	opts.SegmentBytes, opts.LogBytes, opts.MemtableBytes = 1<<20, 16<<20, 8<<20
+	return opts
+}
+
+// deleteNow deletes a key, and fails the test if the deletion finds no room.
+func deleteNow(t *testing.T, s *Store, key string, want map[string]string) {
+	t.Helper()
+	if _, err := timed(s, deleting(key)); err != nil {
+		s.StopWaiting()
+		s.abandon()
+		t.Fatalf("delete %s: %v", key, err)
+	}
+	delete(want, key)
+}
+
+// TestDeleteOnCopyingDisk lets another program take the last byte. Deletions must work, and writes
+// must resume when there is room again.
+func TestDeleteOnCopyingDisk(t *testing.T) {
+	onCopyingDisks(t, func(t *testing.T, disk *cowfs.FS) {
+		s, want := mustOpen(t, withWholeReserve(disk, &owner{generation: 1})), map[string]string{}
+		fillKeys(t, s, "k", 20, want)
+		for i := range 3 {
+			synctest.Wait()
+			disk.SetFree(0)
+			deleteNow(t, s, fmt.Sprintf("k%04d", i), want)
+			time.Sleep(time.Minute)
+		}
+		disk.SetFree(32 << 20)
+		time.Sleep(time.Minute)
+		fillKeys(t, s, "new", 1, want)
+		wantContents(t, s, want)
+		mustClose(t, s)
+	})
+}
+
+// TestLendOnCopyingDisk checks that a loan from the reserve frees as much as it says.
+func TestLendOnCopyingDisk(t *testing.T) {
+	onCopyingDisks(t, func(t *testing.T, disk *cowfs.FS) {
+		mustClose(t, mustOpen(t, withWholeReserve(disk, &owner{generation: 1})))
+		before := disk.Used()
+		if !LendReserve(disk, testDir) || before-disk.Used() != lendBytes {
+			t.Errorf("the loan has freed %d bytes, want %d", before-disk.Used(), lendBytes)
+		}
+	})
+}
+
+// TestSweepLeavesRoomForLog has a checkpoint that takes every byte that it gets, and never ends.
+// Deletions must go on for a long time all the same, because only they can make room for it.
+func TestSweepLeavesRoomForLog(t *testing.T) {
+	onCopyingDisks(t, func(t *testing.T, disk *cowfs.FS) {
+		pool, err := disk.Create("pool")
+		if err != nil {
+			t.Fatal(err)
+		}
+		o := withWholeReserve(disk, &owner{generation: 1})
+		page, swept := []byte(strings.Repeat("p", 4096)), int64(0)
+		o.Sweep = func(context.Context, uint64, iter.Seq2[[]byte, []byte]) error {
+			for ; swept < 24<<20; swept += 4096 {
+				if _, err := pool.WriteAt(page, swept); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		s, want := mustOpen(t, o), map[string]string{}
+		fillKeys(t, s, "k", 50, want)
+		synctest.Wait()
+		disk.SetFree(0)
+		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.NoSpace) {
+			t.Errorf("checkpoint: %v", err)
+		}
+		for i := range 40 {
+			deleteNow(t, s, fmt.Sprintf("k%04d", i), want)
+			time.Sleep(2 * lastRetry)
+		}
+		disk.SetFree(64 << 20)
+		time.Sleep(time.Minute)
+		fillKeys(t, s, "new", 1, want)
+		wantContents(t, s, want)
+		mustClose(t, s)
+	})
+}
+
+// TestDeletionsMakeRoomOnCopyingDisk deletes keys in all leaves of a tree that is larger than the
+// reserve. Their space must come back, although a copy of the leaves has no room.
+func TestDeletionsMakeRoomOnCopyingDisk(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
+		s, want := mustOpen(t, withWholeReserve(disk, &owner{generation: 1})), map[string]string{}
+		var doomed []string
+		for i := range 300 {
+			mustUpdate(t, s, func(tx *Tx) error {
+				for j := range 100 {
+					tx.Put(fmt.Appendf(nil, "k%03d%02d", i, j), []byte(strings.Repeat("v", 1000)))
+				}
+				return nil
+			})
+			for j := range 100 {
+				if k := fmt.Sprintf("k%03d%02d", i, j); j%5 == 0 {
+					want[k] = strings.Repeat("v", 1000)
+				} else {
+					doomed = append(doomed, k)
+				}
+			}
+		}
+		if err := s.Checkpoint(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		disk.SetFree(0)
+		if _, err := timed(s, deleting(doomed...)); err != nil {
+			t.Error("delete:", err)
+		}
+		time.Sleep(5 * time.Minute)
+		if _, err := timed(s, put("new", "1")); err != nil {
+			t.Error("a write after the deletions:", err)
+		}
+		want["new"] = "1"
+		wantContents(t, s, want)
+		mustClose(t, s)
+	})
+}
+
+// TestUselessReserveIsReplaced starts with reserves as ostor 0.5.0 has made them: one extent on
+// btrfs, and no space at all on ZFS.
+func TestUselessReserveIsReplaced(t *testing.T) {
+	t.Parallel()
+	for _, wholeExtents := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			disk, want := cowfs.New(newFS(t), cowfs.Options{WholeExtents: wholeExtents}), map[string]string{}
+			s := mustOpen(t, withWholeReserve(disk, &owner{generation: 1}))
+			fillKeys(t, s, "k", 2, want)
+			mustClose(t, s)
+			makeOldReserve(t, disk)
+			s = mustOpen(t, withWholeReserve(disk, &owner{generation: 2, prior: 1}))
+			synctest.Wait()
+			disk.SetFree(0)
+			deleteNow(t, s, "k0000", want)
+			if info, err := disk.Stat(firstReserveName); err != nil || info.Alloc < stubBytes {
+				t.Errorf("after one deletion the reserve is %+v: %v", info, err)
+			}
+			mustClose(t, s)
+		})
+	}
+}
+
+// TestOldReserveIsLentWhole has a reserve of one extent, which ostor 0.5.0 has cut in vain.
+func TestOldReserveIsLentWhole(t *testing.T) {
+	t.Parallel()
+	disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
+	mustClose(t, mustOpen(t, withWholeReserve(disk, &owner{generation: 1})))
+	if err := makeOldReserve(t, disk).Truncate(stubBytes); err != nil {
+		t.Fatal(err)
+	}
+	before := disk.Used()
+	if !LendReserve(disk, testDir) || before-disk.Used() != maxReserveBytes {
+		t.Errorf("the loan has freed %d bytes, want %d", before-disk.Used(), maxReserveBytes)
+	}
+}
+
+// makeOldReserve replaces the reserve of generation 1 by a file from one allocation.
+func makeOldReserve(t *testing.T, fsys fsbackend.FS) fsbackend.File {
+	t.Helper()
+	if err := fsys.Remove(firstReserveName); err != nil {
+		t.Fatal(err)
+	}
+	f, err := fsys.Create(firstReserveName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { f.Close() })
+	if err := f.Allocate(0, maxReserveBytes); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// TestReserveIsNotWritten checks that a start costs few calls where allocations take space.
+func TestReserveIsNotWritten(t *testing.T) {
+	t.Parallel()
+	f := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpWrite, Name: reserveName})
+	mustClose(t, mustOpen(t, withWholeReserve(f, &owner{generation: 1})))
+	if n := f.Seen(faultfs.OpAllocate); n > 5 {
+		t.Errorf("%d allocations", n)
+	}
+}
+
+// TestShortenedReserveGrowsAgain cuts the reserve of a running store, as a loan does, or a
+// truncation that happens long after it has failed.
+func TestShortenedReserveGrowsAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newFS(t)
+		s := mustOpen(t, withWholeReserve(fsys, &owner{generation: 1}))
+		if err := cutReserve(fsys, firstReserveName, stubBytes); err != nil {
+			t.Fatal(err)
+		}
+		mustUpdate(t, s, put("a", "1"))
+		if err := s.Checkpoint(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if info, err := fsys.Stat(firstReserveName); err != nil || info.Alloc != s.opts.MemtableBytes {
+			t.Errorf("the reserve is %+v: %v", info, err)
+		}
+		mustClose(t, s)
+	})
+}

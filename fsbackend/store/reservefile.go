@@ -1,0 +1,318 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"path"
+
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// The file of the reserve must really take its space, and give it back when it is cut. Neither
+// depends on knowing the type of the file system:
+//
+//  1. It is allocated in pieces that end where it will be cut, because btrfs frees the space of one
+//     allocation only as a whole.
+//  2. If an allocation takes no space, as on ZFS, the file is filled with random bytes. Zeros would
+//     be compressed to nothing, and repeated bytes would be stored only once.
+//
+// Nobody reads its bytes. So a failed call that happens later can only change its size, which
+// Store.checkReserve mends.
+
+// reserveName is the reserve's file in the home's directory.
+const reserveName = "reserve"
+
+// maxReserveBytes bounds the reserve. A checkpoint of a full memtable needs about as much space as
+// the memtable, and twice that with the pages above.
+const maxReserveBytes = 16 << 20
+
+// stubBytes is what stays of a reserve of the largest size when it is used. It is for the first
+// small files of the next owner: see LendReserve.
+const stubBytes = 2 * lendBytes
+
+// pieceBytes is the smallest part of a reserve that is freed.
+const pieceBytes = lendBytes
+
+// reserveFile is the file of a store's reserve. The methods that change it need
+// checkpointer.reserveLock.
+type reserveFile struct {
+	fs   fsbackend.FS
+	name string
+
+	whole       int64 // its size while there is room
+	forLog      int64 // checkpoints leave this size
+	stub        int64 // the log leaves this size
+	copyOnWrite bool  // see fsbackend.Space
+
+	examined bool // the file that an earlier process has left is known to work, or is gone
+	mustFill bool // Allocate does not reserve space on this mount
+}
+
+// newReserveFile plans the reserve in the directory of a generation.
+func newReserveFile(fsys fsbackend.FS, dir string, memtableBytes int64) reserveFile {
+	space, known := fsbackend.SpaceOf(fsys)
+	r := reserveFile{fs: fsys, name: path.Join(dir, reserveName), copyOnWrite: space.CopyOnWrite}
+	r.whole = min(memtableBytes, maxReserveBytes)
+	if r.copyOnWrite { // the needs of the log do not shrink with the memtable
+		r.whole = maxReserveBytes
+	}
+	if r.whole < maxReserveBytes/4 {
+		return r
+	}
+	r.stub, r.forLog = stubBytes, stubBytes
+	if known && !space.Local {
+		r.forLog += r.whole / 4 / pieceBytes * pieceBytes
+	}
+	return r
+}
+
+func (r *reserveFile) hasLogShare() bool { return r.forLog > r.stub }
+
+// isShort reports whether the file is missing, or is smaller than a whole reserve.
+func (r *reserveFile) isShort() bool {
+	info, err := r.stat()
+	return err == nil && info.Size < r.whole
+}
+
+// stat describes the file. A missing file is empty.
+func (r *reserveFile) stat() (fsbackend.Info, error) {
+	info, err := r.fs.Stat(r.name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fsbackend.Info{}, nil
+	}
+	return info, err
+}
+
+// complete makes the file whole, and returns its size. It returns fault.NoSpace when there is no
+// room for that. Then the file keeps its size, or grows to the log's share or to a stub.
+func (r *reserveFile) complete() (size int64, err error) {
+	info, err := r.stat()
+	if err != nil {
+		return 0, err
+	}
+	atStart := !r.examined
+	if atStart {
+		info, err = r.emptyIfUseless(info)
+		if err != nil {
+			return 0, err
+		}
+		r.examined = true
+	}
+	if info.Size > r.whole { // the size was configured differently
+		return r.whole, cutReserve(r.fs, r.name, r.whole)
+	}
+	if info.Size == r.whole {
+		return r.whole, nil
+	}
+	// If a start has just removed a reserve, a file system that copies on write does not show that
+	// space yet.
+	mayHideSpace := atStart && r.copyOnWrite && info.Size == 0
+	grow := func(to int64) error {
+		if !mayHideSpace && r.lacks(to-info.Size) {
+			return fault.New(fault.NoSpace, "allocate %s: no space left on device", r.name)
+		}
+		return r.grow(info, to)
+	}
+	err = grow(r.whole)
+	if err == nil {
+		return r.whole, nil
+	}
+	if !errors.Is(err, fault.NoSpace) {
+		return info.Size, err
+	}
+	if r.hasLogShare() && info.Size < r.forLog && grow(r.forLog) == nil {
+		return r.forLog, err
+	}
+	if info.Size < r.stub && grow(r.stub) == nil {
+		return r.stub, err
+	}
+	return info.Size, err
+}
+
+// lacks reports whether growing by so many bytes is not worth a try. On a file system that copies
+// on write, it must not take back what was freed for a log or for a start.
+func (r *reserveFile) lacks(bytes int64) bool {
+	if r.copyOnWrite {
+		bytes += retryBytes
+	}
+	return fsbackend.Lacks(r.fs, bytes)
+}
+
+// emptyIfUseless empties a file that takes too little space, or whose end cannot be freed. Such a
+// file comes from ostor 0.5.0 or earlier, from a copy of the store, or from a crash while it grew.
+// It returns what the file is like afterwards.
+func (r *reserveFile) emptyIfUseless(info fsbackend.Info) (fsbackend.Info, error) {
+	hollow := info.Alloc < info.Size-info.Size/4
+	if info.Size == 0 || !hollow && !r.copyOnWrite {
+		return info, nil
+	}
+	f, err := r.fs.Open(r.name)
+	if err != nil {
+		return info, err
+	}
+	defer f.Close()
+	if !hollow && !fsbackend.SharesExtents(f) {
+		return info, nil
+	}
+	if err := f.Truncate(0); err != nil { // unlike a new file, this needs no free inode
+		return info, err
+	}
+	return fsbackend.Info{}, nil
+}
+
+// refillLogShare lets the file grow towards the log's share, by at most so many bytes. It returns
+// the size of the file.
+func (r *reserveFile) refillLogShare(bytes int64) (size int64, err error) {
+	info, err := r.stat()
+	if err != nil {
+		return 0, err
+	}
+	to := min(r.forLog, (info.Size+bytes)/pieceBytes*pieceBytes)
+	if to <= info.Size {
+		return info.Size, nil
+	}
+	if err := r.grow(info, to); err != nil {
+		return info.Size, err
+	}
+	return to, nil
+}
+
+// grow extends the file, or creates it. After an error it has its old size.
+func (r *reserveFile) grow(old fsbackend.Info, to int64) (err error) {
+	f, err := r.fs.Create(r.name)
+	if errors.Is(err, fs.ErrExist) {
+		f, err = r.fs.Open(r.name)
+	}
+	if err != nil {
+		return err
+	}
+	defer func() {
+		f.Close()
+		if err != nil {
+			_ = cutReserve(r.fs, r.name, old.Size)
+		}
+	}()
+	if old.Size == 0 {
+		fsbackend.MarkApart(f)
+	}
+	if !r.mustFill {
+		reserved, err := r.allocate(f, old, to)
+		if err != nil {
+			return err
+		}
+		r.mustFill = !reserved
+	}
+	if r.mustFill {
+		if err := fillRandomly(f, old.Size, to); err != nil {
+			return err
+		}
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	return r.fs.SyncDir(path.Dir(r.name))
+}
+
+// allocate extends the file piece by piece. It reports whether that has reserved the space.
+func (r *reserveFile) allocate(f fsbackend.File, old fsbackend.Info, to int64) (reserved bool, err error) {
+	for off := old.Size; off < to; {
+		end := min(r.pieceEnd(off), to)
+		err := f.Allocate(off, end-off)
+		if errors.Is(err, fault.NotSupported) {
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		off = end
+	}
+	info, err := r.fs.Stat(r.name)
+	if err != nil {
+		return false, err
+	}
+	return info.Alloc-old.Alloc >= (to-old.Size)/2, nil
+}
+
+// pieceEnd returns the end of the piece that an offset is in. Each piece costs a round trip on a
+// network mount. So unless the file system is known to copy on write, pieces end only at the most
+// important cuts.
+func (r *reserveFile) pieceEnd(off int64) int64 {
+	if r.stub == 0 {
+		return r.whole
+	}
+	if r.copyOnWrite {
+		return (off/pieceBytes + 1) * pieceBytes
+	}
+	for _, end := range [...]int64{r.stub - lendBytes, r.stub, r.forLog, r.whole - lendBytes} {
+		if off < end {
+			return end
+		}
+	}
+	return r.whole
+}
+
+// fillRandomly writes bytes to a range of f that no file system can compress or share.
+func fillRandomly(f fsbackend.File, from, to int64) error {
+	var seed [32]byte
+	binary.LittleEndian.PutUint64(seed[:], rand.Uint64())
+	random := rand.NewChaCha8(seed)
+	buf := make([]byte, min(pieceBytes, to-from))
+	for off := from; off < to; off += int64(len(buf)) {
+		piece := buf[:min(int64(len(buf)), to-off)]
+		_, _ = random.Read(piece) // never fails
+		if err := fsbackend.WriteApart(f, fsbackend.File.WriteAt, piece, off, pieceBytes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// free shortens the file by up to so many bytes, but not below keep. It returns the new size. A
+// reserve without a stub is removed.
+func (r *reserveFile) free(bytes, keep int64) (left int64, err error) {
+	if r.stub > 0 {
+		info, _ := r.fs.Stat(r.name) // cutReserve reports the error
+		left = max(keep, info.Size-bytes)
+	}
+	err = cutReserve(r.fs, r.name, left)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	return left, err
+}
+
+// cutReserve shortens the file of a reserve. It removes the file if nothing would be left, if a cut
+// might free nothing, or if a quota refuses the cut.
+func cutReserve(fsys fsbackend.FS, name string, size int64) error {
+	if size > 0 {
+		err := truncateReserve(fsys, name, size)
+		if !errors.Is(err, fault.NoSpace) {
+			return err
+		}
+	}
+	if err := fsys.Remove(name); err != nil {
+		return err
+	}
+	return fsbackend.SyncRemovals(fsys, path.Dir(name))
+}
+
+// truncateReserve returns fault.NoSpace if only the removal of the file can make room.
+func truncateReserve(fsys fsbackend.FS, name string, size int64) error {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if fsbackend.SharesExtents(f) {
+		return fault.New(fault.NoSpace, "truncate %s: the file system frees it only as a whole", name)
+	}
+	if info, _ := fsys.Stat(name); info.Size > size { // somebody may have borrowed from it
+		if err := f.Truncate(size); err != nil {
+			return err
+		}
+	}
+	return f.Sync()
+}
