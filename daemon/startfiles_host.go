@@ -203,7 +203,7 @@ func (h *hostFiles) save(name string) string {
 	good := name + goodSuffix
 	content := h.known[name]
 	err := stall.Do(good, func() error {
-		if there, err := os.ReadFile(good); err == nil && bytes.Equal(there, content) {
+		if there, err := parse.ReadFile(good, parse.StateLimit); err == nil && bytes.Equal(there, content) {
 			return nil
 		}
 		return atomicfile.Replace(good, content, 0o600)
