@@ -78,6 +78,7 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 	if err != nil {
 		return err
 	}
+	e.WarnOfMount()
 	e.Restores, e.Config.Key = true, "" // the keys go to the mount
 	if !dir.continues {
 		if err := r.layOut(ctx, e, to, snap); err != nil {
