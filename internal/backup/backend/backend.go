@@ -18,6 +18,11 @@
 //
 //     Why: a file that is not listed counts as lost.
 //
+//  4. A Write or Remove that has failed may still happen at any later time, unless it was refused
+//     with fault.Denied or fault.NoSpace. So may an attempt that was repeated.
+//
+//     Why: a server or a mount goes on with a request after its client has stopped waiting.
+//
 // Errors name the backend and the cause. The package runs no goroutines, and holds no lock during a
 // request.
 package backend

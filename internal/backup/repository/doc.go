@@ -49,6 +49,11 @@
 //
 //     Why: a set that cannot be read makes needed blobs look unused.
 //
+//  8. A write or a removal that has failed harms no snapshot if it happens later (late_removals.go,
+//     late_snapshots.go).
+//
+//     Why: an error may only mean that the backend has not answered in time.
+//
 // Only the holder of the [Lock] removes files, and adds any but a note of damage or a [Pin]. A pin
 // keeps the snapshots of a reader. Readers without one list the packs again when one has gone.
 //

@@ -142,6 +142,9 @@ func (w *Writer) check(ctx context.Context) error {
 	if err := repo.Refresh(ctx); err != nil {
 		return err
 	}
+	if err := w.removeStrays(ctx); err != nil {
+		return err
+	}
 	if err := h.readNotes(ctx, repo); err != nil {
 		return err
 	}

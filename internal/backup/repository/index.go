@@ -77,8 +77,9 @@ const (
 
 // find returns a zero Blob if no intact pack has the key. Fingerprints are short and collide, so
 // they only choose the pages of labels, and the whole key in a label decides. The newest pack comes
-// first.
-func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool) (Blob, error) {
+// first. find skips the blobs for which usable returns false.
+func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool, usable func(Ref) (bool, error)) (
+	Blob, error) {
 	x.mu.Lock()
 	pending := x.pending[key]
 	x.mu.Unlock()
@@ -96,7 +97,15 @@ func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool)
 			return Blob{}, err
 		}
 		for i := range labels {
-			if l := &labels[i]; l.hash == key || originKey(l.origin) == key {
+			l := &labels[i]
+			if l.hash != key && originKey(l.origin) != key {
+				continue
+			}
+			ok, err := usable(l.ref)
+			if err != nil {
+				return Blob{}, err
+			}
+			if ok {
 				return l.blob(), nil
 			}
 		}

@@ -79,6 +79,7 @@ var ErrLacking = errors.New("old backups stay, because they may have what the st
 func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err error) {
 	repo := w.repo
 	w.inTurns = false
+	defer w.endRemovals(ctx)
 	snapshots, old, err := w.needless(ctx, limit)
 	if err == nil && len(old) > 0 && !w.committed { // no new snapshot has the contents of the store
 		w.Distrust()
@@ -90,7 +91,8 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if old, err = w.unpinned(ctx, old); err != nil {
 		return 0, err
 	}
-	if len(snapshots) == 0 || len(old) == 0 && !w.health.changed { // otherwise an earlier Prune may have been killed
+	unfinished := w.health.changed || len(w.removals.earlier) > 0 // an earlier Prune may have been killed
+	if len(snapshots) == 0 || len(old) == 0 && !unfinished {
 		return 0, nil
 	}
 	for _, name := range old { // the oldest first, so that each snapshot keeps its parent or is the first
@@ -114,7 +116,10 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil || len(pins) > 0 {
 		return removed, err
 	}
-	return removed, w.compact(ctx, rewrites, m)
+	if err := w.compact(ctx, rewrites, m); err != nil {
+		return removed, err
+	}
+	return removed, w.settle(ctx, m)
 }
 
 // Pinned returns how many expired snapshots the last Prune has left to running readers.
@@ -178,10 +183,11 @@ type group struct {
 	needed     int64 // of those that snapshots need, with their copies
 	blobs      int   // that snapshots need
 	unreadable bool
+	suspect    bool // the removal of one of its packs may be in doubt
 }
 
 // wasteful says when a pack is rewritten: a lower share would copy much to free little.
-func (g *group) wasteful() bool { return g.needed < g.bytes-g.bytes/10 }
+func (g *group) wasteful() bool { return g.suspect || g.needed < g.bytes-g.bytes/10 }
 
 // sweep removes the packs that nobody needs, and returns the wasteful ones. newest is the serial of
 // the newest snapshot (rule 6).
@@ -192,7 +198,7 @@ func (w *Writer) sweep(ctx context.Context, m *marks, newest uint64) (*rewritePl
 		for some := range chunks(only(w.repo.packs.Load().groups(k), isOld), 1024) {
 			groups := make([]*group, len(some))
 			for i, packs := range some {
-				groups[i] = &group{packs: packs}
+				groups[i] = &group{packs: packs, suspect: w.removals.suspects(packs, m.live)}
 			}
 			// What nobody needs goes first, because that takes no space.
 			err := each(ctx, groups, func(ctx context.Context, g *group) error {
@@ -290,12 +296,4 @@ func (p *rewritePlan) end() {
 		p.rewrites++
 	}
 	p.joined, p.wasteful = group{}, false
-}
-
-func (w *Writer) removePacks(ctx context.Context, packs []pack) error {
-	files := make([]file, len(packs))
-	for i, p := range packs {
-		files[i] = p.file
-	}
-	return w.remove(ctx, files...)
 }

@@ -34,6 +34,7 @@ type tenure struct {
 func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 	repo := w.repo
 	w.inTurns = false
+	defer w.endRemovals(ctx)
 	if err := w.check(ctx); err != nil {
 		return false, err
 	}
@@ -63,7 +64,10 @@ func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 			earlier = true
 		}
 	}
-	return earlier, repo.refreshPacks(ctx)
+	if err := repo.refreshPacks(ctx); err != nil {
+		return earlier, err
+	}
+	return earlier, w.settle(ctx, m)
 }
 
 // doubtfulBefore returns the serial below which blobs may be needed although they have no mark

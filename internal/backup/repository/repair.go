@@ -44,6 +44,7 @@ type Repaired struct {
 // again. The rest comes from its second copy.
 func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err error) {
 	h := w.health
+	defer w.endRemovals(ctx)
 	if err := w.check(ctx); err != nil || h.found == h.repaired {
 		return r, err
 	}

@@ -57,6 +57,7 @@ type Repository struct {
 	serial    uint64         // the highest one in use
 	fresh     []file         // see takeFresh
 	snapshots []SnapshotName // the oldest first
+	strays    []file         // see late_snapshots.go
 	heads     []file         // copies of the header
 }
 
@@ -111,11 +112,15 @@ func (r *Repository) Traffic() (read, written int64) { return r.read.Load(), r.w
 // would show a snapshot without its packs. The headers come last, so that the files of a disk that
 // is mounted meanwhile do not count as those of this repository.
 func (r *Repository) Refresh(ctx context.Context) error {
-	snapshots, err := r.list(ctx, snapshotsDir) // before the packs that they need
+	listed, err := r.ListSnapshots(ctx) // before the packs that they need
 	if err != nil {
 		return err
 	}
 	if err := r.refreshPacks(ctx); err != nil {
+		return err
+	}
+	snapshots, strays, err := r.splitStrays(ctx, listed)
+	if err != nil {
 		return err
 	}
 	heads, err := r.listHeaders(ctx)
@@ -124,7 +129,7 @@ func (r *Repository) Refresh(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.heads, r.snapshots = heads, snapshotNames(snapshots)
+	r.heads, r.snapshots, r.strays = heads, snapshots, strays
 	return nil
 }
 

@@ -32,6 +32,7 @@ type memory struct {
 	listed   int // files
 	read     []string
 	removing func(name string) // may be nil
+	failed   []func()          // changes that it has answered with an error, and may still do
 }
 
 var errKilled = fault.New(fault.Unavailable, "killed")
@@ -42,6 +43,7 @@ func (m *memory) change(do func()) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.changes == 0 {
+		m.failed = append(m.failed, do)
 		return errKilled
 	}
 	m.changes--
@@ -50,11 +52,12 @@ func (m *memory) change(do func()) error {
 }
 
 func (m *memory) Write(_ context.Context, name string, data []byte) (backend.Stamp, error) {
+	data = bytes.Clone(data)
 	return "0", m.change(func() {
 		if _, used := m.times[name]; used {
 			panic(name + " is written twice")
 		}
-		m.files[name], m.times[name] = bytes.Clone(data), time.Now()
+		m.files[name], m.times[name] = data, time.Now()
 	})
 }
 

@@ -16,7 +16,8 @@ import (
 type Snapshot struct {
 	Name SnapshotName `json:"-"`
 
-	Parent  string   `json:"parent,omitempty"` // id of the snapshot that Tree.Added continues
+	Parent  string   `json:"parent,omitempty"`  // id of the snapshot that Tree.Added continues
+	Follows string   `json:"follows,omitempty"` // id of the newest snapshot at its commit; "" = unknown
 	Volumes []Volume `json:"volumes"`
 	Files   Tree     `json:"files"`
 

@@ -25,6 +25,7 @@ type Writer struct {
 	loadIndex func() error
 	failure   atomic.Pointer[error]
 	health    *health
+	removals  removals
 	turns     *turns // nil = the next check must list everything
 	inTurns   bool   // see TakeTurns
 	committed bool
@@ -83,6 +84,9 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 			return nil, err
 		}
 	}
+	if err := w.readNotices(ctx); err != nil {
+		return nil, err
+	}
 	if w.health, err = r.readHealth(ctx); err != nil {
 		return nil, err
 	}
@@ -98,7 +102,7 @@ func (w *Writer) find(key indexKey) (Blob, error) {
 	if err := w.loadIndex(); err != nil {
 		return Blob{}, err
 	}
-	return w.repo.index.find(w.ctx, key, w.health.damaged)
+	return w.repo.index.find(w.ctx, key, w.health.damaged, w.removals.mayReuse)
 }
 
 // Put stores a content, unless a blob has the same bytes. It looks for the hashes of both versions,
@@ -201,6 +205,10 @@ func (w *Writer) Flush() error {
 // is written (guarantee 2). It fails if the lock has run out, or if the backend has lost the
 // repository.
 func (w *Writer) Commit(ctx context.Context, snap *Snapshot, at time.Time) error {
+	snap.Follows = followsNone
+	if known := w.repo.Snapshots(); len(known) > 0 {
+		snap.Follows = known[len(known)-1].ID
+	}
 	text, err := json.Marshal(snap)
 	if err != nil {
 		return err

@@ -1,0 +1,199 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/internal/backup/backend"
+	"ostor/internal/fault"
+)
+
+// landFailed does the changes that have failed.
+func (m *memory) landFailed() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, do := range m.failed {
+		do()
+	}
+	m.failed = nil
+}
+
+func (s *site) notices() []string {
+	names, _ := s.below(locksDir + "/" + noticeStem)
+	return names
+}
+
+// reclaim is the end of a backup whose snapshot did not fit.
+func (s *site) reclaim(be backend.Backend) error {
+	ctx := s.Context()
+	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
+	if err != nil {
+		return err
+	}
+	defer l.Release(ctx)
+	repo := s.open()
+	repo.backend = be
+	w, err := repo.NewWriter(ctx, l)
+	if err != nil {
+		return err
+	}
+	for _, content := range s.now {
+		if _, err := w.Put(originOf(content), []byte(content)); err != nil {
+			return errors.Join(err, w.Flush())
+		}
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	_, err = w.Reclaim(ctx)
+	return err
+}
+
+// TestFailedChangesLandLate lets the backend fail from each change of a step on. The store then
+// gets all contents back that the step wanted to remove, and the failed changes happen after some
+// later backups.
+func TestFailedChangesLandLate(t *testing.T) {
+	t.Parallel()
+	for name, step := range map[string]func(*site) error{
+		"prune":   func(s *site) error { return s.backup(0) },
+		"reclaim": func(s *site) error { return s.reclaim(s.backend) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			base := newSite(t)
+			for range 3 { // the first pack will be rewritten, and later ones removed
+				base.churn(12, 12)
+				base.no(base.backup(-1))
+			}
+			base.now["stays"] = "in the last pack"
+			base.churn(6, 12)
+			base.no(base.backup(-1))
+			base.now = state{"stays": base.now["stays"], "new": "in no snapshot"}
+			for changes, failed := 0, true; failed; changes++ {
+				for delay := range 4 {
+					s := base.clone()
+					s.backend.changes = changes
+					failed = step(s) != nil
+					s.backend.changes = -1
+					s.goOnUntilLanded(delay, fmt.Sprintf("change %d lands after %d backups", changes+1, delay))
+				}
+			}
+		})
+	}
+}
+
+// goOnUntilLanded makes backups with and without a prune. The failed changes happen after some of
+// them.
+func (s *site) goOnUntilLanded(delay int, when string) {
+	for i, old := range s.states {
+		for key, content := range old {
+			s.now[fmt.Sprint("again", i, key)] = content
+		}
+	}
+	s.now["again"] = s.now["new"]
+	for _, keep := range []int{-1, -1, 2}[:delay] {
+		s.no(s.backup(keep))
+	}
+	saved := s.open().Snapshots()
+	s.backend.landFailed()
+	repo := s.open()
+	if !slices.ContainsFunc(repo.Snapshots(), saved[0].is) { // a prune wanted to remove it
+		saved = saved[1:]
+	}
+	if !s.restores(repo, saved) {
+		s.Fatalf("%s: a snapshot differs", when)
+	}
+	// The second copy of a snapshot that has just expired looks like damage (late_snapshots.go).
+	oldest, err := repo.Snapshot(s.Context(), saved[0])
+	s.no(err)
+	if repo.Snapshots()[0].ID != oldest.Follows {
+		s.whole(when)
+	}
+	s.no(s.backup(0))
+	s.whole(when + ", after a prune")
+	if left := s.notices(); len(left) > 0 {
+		s.Fatalf("%s: %q is left after a prune", when, left)
+	}
+}
+
+// TestNoticeKeepsNeededContents checks that a notice does not make a backup store everything again.
+func TestNoticeKeepsNeededContents(t *testing.T) {
+	s := newSite(t)
+	s.churn(20, 20)
+	s.no(s.backup(-1))
+	before, _ := s.below(contents.dir())
+	_, err := s.backend.Write(t.Context(), s.open().newFile(locksDir, noticeStem).name, nil)
+	s.no(err)
+	for key, content := range maps.Clone(s.now) {
+		s.now["copy of "+key] = content
+	}
+	s.no(s.backup(-1))
+	if after, _ := s.below(contents.dir()); !slices.Equal(after, before) {
+		t.Errorf("the packs are %q, want %q", after, before)
+	}
+}
+
+// noRoomForNotices is a backend that is so full that it refuses an empty file.
+type noRoomForNotices struct{ *memory }
+
+func (b noRoomForNotices) Write(ctx context.Context, name string, data []byte) (backend.Stamp, error) {
+	if strings.HasPrefix(name, locksDir) {
+		return "", fault.New(fault.NoSpace, "full")
+	}
+	return b.memory.Write(ctx, name, data)
+}
+
+func TestRemovalsNeedNoRoom(t *testing.T) {
+	s := newSite(t)
+	s.no(s.backup(-1))
+	s.now["new"] = "in no snapshot"
+	s.no(s.reclaim(noRoomForNotices{s.backend}))
+	if left, _ := s.below(contents.dir()); len(left) > 0 {
+		t.Errorf("%q is left", left)
+	}
+}
+
+// TestOnlyStraysAreIgnored takes the names of a snapshot away that has one copy.
+func TestOnlyStraysAreIgnored(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		t.Run(fmt.Sprint("late ", late), func(t *testing.T) {
+			s := newSite(t)
+			s.now["a"] = "first"
+			s.no(s.backup(-1))
+			kept, _ := s.below(names.dir())
+			s.now["b"] = "second"
+			s.no(s.backup(-1))
+			packs, _ := s.below(names.dir())
+			files := s.open().Snapshots()[1].files
+			text := s.backend.files[files[0].name]
+			if late {
+				delete(s.backend.files, files[0].name)
+				delete(s.backend.files, files[1].name)
+			}
+			s.no(s.backup(-1))
+			s.backend.files[files[0].name] = text
+			delete(s.backend.files, files[1].name)
+			if n := len(s.open().Snapshots()); n != 3 {
+				t.Fatalf("%d snapshots while all can be restored", n)
+			}
+			for _, name := range packs {
+				if !slices.Contains(kept, name) {
+					delete(s.backend.files, name)
+				}
+			}
+			if f := s.verify(1); f.Clean() != late {
+				t.Fatalf("broken: %v", f.Broken)
+			}
+			if late {
+				s.no(s.backup(-1))
+				if _, stays := s.backend.files[files[0].name]; stays {
+					t.Error("a backup has left the stray")
+				}
+			}
+		})
+	}
+}
