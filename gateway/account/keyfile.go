@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"strings"
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
@@ -94,6 +95,7 @@ func LoadOrCreateKey(m fsbackend.FS, name string) ([]byte, error) {
 		return nil, err
 	}
 	f, err := m.Create(name)
+	created := err == nil
 	if errors.Is(err, fs.ErrExist) {
 		f, err = m.Open(name)
 	}
@@ -104,6 +106,13 @@ func LoadOrCreateKey(m fsbackend.FS, name string) ([]byte, error) {
 	if err := f.Lock(); err != nil {
 		return nil, fault.Wrap(fault.Unavailable, err,
 			"account: cluster key %s is being written by another process: try again", name)
+	}
+	current, err := hasName(m, f, name)
+	if err != nil {
+		return nil, fmt.Errorf("account: cluster key: %w", err)
+	}
+	if !current { // another caller has replaced the file
+		return LoadOrCreateKey(m, name)
 	}
 	// The lock is held now. The file has a whole key when another caller was faster. It is short
 	// when a caller crashed before it could use the key.
@@ -117,10 +126,58 @@ func LoadOrCreateKey(m fsbackend.FS, name string) ([]byte, error) {
 		if err := f.Sync(); err != nil { // its creator may have crashed before that
 			return nil, fmt.Errorf("account: sync cluster key: %w", err)
 		}
-	default:
+	case created:
 		if key, err = writeKey(f); err != nil {
+			return nil, err
+		}
+	default:
+		if key, err = replaceKey(m, name); err != nil {
 			return nil, err
 		}
 	}
 	return key, syncKey(m, name)
+}
+
+// hasName reports whether a name still leads to an open file.
+func hasName(m fsbackend.FS, f fsbackend.File, name string) (bool, error) {
+	named, err := m.OpenRead(name)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = named.Close() }()
+	return fsbackend.SameFile(f, named)
+}
+
+// replaceKey puts a file with a new key in place of a short one. It must not write to the short
+// file: a write that has failed there may still happen, and would replace a key that is in use. The
+// caller holds the lock of that file.
+func replaceKey(m fsbackend.FS, name string) ([]byte, error) {
+	// A rename that has failed cannot happen any more when its source is gone.
+	prefix := name + ".new-"
+	others, err := m.List(path.Dir(name))
+	if err != nil {
+		return nil, fmt.Errorf("account: replace cluster key: %w", err)
+	}
+	for _, base := range others {
+		if other := path.Join(path.Dir(name), base); strings.HasPrefix(other, prefix) {
+			if err := m.Remove(other); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, fmt.Errorf("account: replace cluster key: %w", err)
+			}
+		}
+	}
+	temporary := prefix + rand.Text()
+	f, err := m.Create(temporary)
+	if err != nil {
+		return nil, fmt.Errorf("account: replace cluster key: %w", err)
+	}
+	key, err := writeKey(f)
+	err = errors.Join(err, f.Close())
+	if err == nil {
+		err = m.Rename(temporary, name)
+	}
+	if err != nil {
+		_ = m.Remove(temporary) // otherwise the next call does it
+		return nil, fmt.Errorf("account: replace cluster key: %w", err)
+	}
+	return key, nil
 }

@@ -4,7 +4,7 @@ import "sync"
 
 // Stuck delays operations until Release, as a lost connection to the storage does. By then, another
 // process may own the file. A change that has returned its error is done even if its file was
-// closed in the meantime.
+// closed in the meantime, and keeps the lock of that file until then.
 type Stuck struct {
 	Hang bool // the caller waits until Release. Otherwise it gets the error of the rule at once
 

@@ -4,6 +4,9 @@
 //
 // The content goes to a temporary file beside the target, with ".part-" in its name. Only a crash
 // leaves that file behind, and the next Replace or Create removes it once it is a day old.
+//
+// A call that has failed may still happen later (package fsbackend, "Failed calls"), but never
+// undoes a later Replace that has succeeded.
 package atomicfile
 
 import (
@@ -29,7 +32,59 @@ const maxStem = 56
 
 // Replace writes a file that may exist. Under root, the file gets the owner of its directory.
 func Replace(name string, data []byte, mode fs.FileMode) error {
-	return write(name, hidden, content(data, mode), os.Rename)
+	return replace(name, content(data, mode), os.Rename)
+}
+
+// replaceTries bounds how often a Replace begins again, because concurrent ones have cancelled it.
+const replaceTries = 100
+
+func replace(name string, fill func(*os.File) error, rename func(from, to string) error) (err error) {
+	for range replaceTries {
+		err = write(name, hidden, fill, func(from, to string) error { return supersede(from, to, rename) })
+		if !errors.Is(err, errCancelled) {
+			break
+		}
+	}
+	return err
+}
+
+var errCancelled = errors.New("another process keeps replacing the file")
+
+// supersede renames a temporary file to its target. A rename that has failed could happen later,
+// and bring old content back. So the file first gets a name with ".ready-", and each call removes
+// the other files with such names: without its source, a rename cannot happen.
+func supersede(from, to string, rename func(from, to string) error) error {
+	dir, stem := filepath.Dir(to), fmt.Sprintf("%s%.*s.ready-", hidden, maxStem, filepath.Base(to))
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if !isTemporary(e.Name(), stem) {
+			continue
+		}
+		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	ready := filepath.Join(dir, stem+from[strings.LastIndexByte(from, '-')+1:])
+	if err := rename(from, ready); err != nil {
+		return err
+	}
+	err = rename(ready, to)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %w", errCancelled, err)
+	}
+	if err != nil {
+		_ = os.Remove(ready) // otherwise the next call does it
+	}
+	return err
+}
+
+// isTemporary reports whether a name is a stem and a number.
+func isTemporary(name, stem string) bool {
+	number, ok := strings.CutPrefix(name, stem)
+	return ok && number != "" && strings.Trim(number, "0123456789") == ""
 }
 
 // Create writes a new file that only its owner can read, and returns fs.ErrExist if the name is
@@ -82,8 +137,7 @@ func write(name, prefix string, fill func(*os.File) error, publish func(from, to
 func removeAbandoned(dir, stem string) {
 	entries, _ := os.ReadDir(dir) // the write reports a directory that does not work
 	for _, e := range entries {
-		number, ok := strings.CutPrefix(e.Name(), stem)
-		if !ok || number == "" || strings.Trim(number, "0123456789") != "" {
+		if !isTemporary(e.Name(), stem) {
 			continue
 		}
 		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > 24*time.Hour {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -76,5 +78,53 @@ func TestAbandonedFiles(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, f.name)); (err == nil) != f.stays {
 			t.Errorf("%s: %v, want it to stay: %t", f.name, err, f.stays)
 		}
+	}
+}
+
+// TestFailedRenameLandsLate lets each rename of a Replace fail on a mount that refuses the cleanup
+// too. The rename happens after the next Replace.
+func TestFailedRenameLandsLate(t *testing.T) {
+	t.Parallel()
+	for failing := range 2 {
+		name, saved := filepath.Join(t.TempDir(), "file"), filepath.Join(t.TempDir(), "saved")
+		var source, target string
+		calls := 0
+		err := replace(name, content([]byte("old"), 0o600), func(from, to string) error {
+			calls++
+			if calls <= failing {
+				return os.Rename(from, to)
+			}
+			source, target = from, to
+			return errors.Join(syscall.EIO, os.Link(from, saved))
+		})
+		if !errors.Is(err, syscall.EIO) {
+			t.Fatalf("rename %d: %v", failing+1, err)
+		}
+		if err := errors.Join(os.Link(saved, source), Replace(name, []byte("new"), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		_ = os.Rename(source, target)
+		if got, err := os.ReadFile(name); string(got) != "new" {
+			t.Errorf("rename %d: the file has %q, %v", failing+1, got, err)
+		}
+	}
+}
+
+func TestConcurrentReplace(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	var writers sync.WaitGroup
+	for range 4 {
+		writers.Go(func() {
+			for range 10 {
+				if err := Replace(filepath.Join(dir, "file"), []byte("x"), 0o600); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	writers.Wait()
+	if files, err := os.ReadDir(dir); len(files) != 1 {
+		t.Errorf("the directory has %v, %v", files, err)
 	}
 }

@@ -1,0 +1,37 @@
+package account
+
+import (
+	"bytes"
+	"testing"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+)
+
+// TestKeyOutlastsFailedCalls lets the mount fail from each change on, in two starts. These changes
+// happen after the third start has got its key.
+func TestKeyOutlastsFailedCalls(t *testing.T) {
+	t.Parallel()
+	const name, changes = "control/cluster.key", 7
+	for first := range changes {
+		for second := range changes {
+			under, stuck := memfs.New(), new(faultfs.Stuck)
+			if err := under.MkdirAll("control"); err != nil {
+				t.Fatal(err)
+			}
+			for _, skip := range []int{first, second} {
+				failing := faultfs.New(under, 1, faultfs.Rule{Ops: faultfs.Changes, Skip: skip, Stuck: stuck},
+					faultfs.Rule{Ops: faultfs.OpLock, Lie: true}) // or a delayed write would keep the lock
+				_, _ = LoadOrCreateKey(failing, name)
+			}
+			key, err := LoadOrCreateKey(under, name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stuck.Release()
+			if got, err := LoadKey(under, name); !bytes.Equal(got, key) {
+				t.Errorf("changes %d and %d land late: the key has changed, %v", first+1, second+1, err)
+			}
+		}
+	}
+}
