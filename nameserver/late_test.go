@@ -23,7 +23,8 @@ func TestFailedCallsLandLate(t *testing.T) {
 		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
 			st := newSite(memfs.New())
 			st.opts.SegmentBytes, st.opts.LogBytes, st.opts.MemtableBytes = 256<<10, 1<<20, 16<<10
-			return &lateServer{t: t, st: st, rand: rand.New(rand.NewPCG(seed, 1)), allowed: map[string][]string{}}, st.fs
+			rng := rand.New(rand.NewPCG(seed, 1))
+			return &lateServer{t: t, st: st, rand: rng, allowed: map[string][]string{}}, st.fs
 		},
 		Files:  []string{"log-*", "tree-*", testDir + "/" + journalDir + "/*", ""},
 		Needed: faultfs.OpWrite | faultfs.OpCreate | faultfs.OpRemove | faultfs.OpMkdir | faultfs.Syncs,
