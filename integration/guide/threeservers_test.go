@@ -47,12 +47,15 @@ func TestThreeServers(t *testing.T) {
 	s.restorePower(s.hosts...)
 	l.work()
 	l.check(one)
+	// Until the bricks are healed, some files may not be readable without host3.
+	healed := steps(t, "glusterfs.md", "When a server fails")
+	s.reader.Await(healed...)
 
 	harness.Within(hang).Every(time.Second).Until(t, "a server on host3",
 		func() bool { return three.services(one) > 0 })
 	tr.lose("loses its power", three, func() { s.cutPower(three) })
 	tr.regain(three, func() { s.restorePower(three) })
-	s.reader.Await(steps(t, "glusterfs.md", "When a server fails")...)
+	s.reader.Await(healed...)
 
 	s.must(tr.load.Check(t.Context(), 0, 1))
 	one.await("ostor status")
