@@ -73,7 +73,7 @@ func replaceFile(fsys fsbackend.FS, dir, base string, host cluster.HostID, conte
 		return fmt.Errorf("discovery: publish %s: %w", base, err)
 	}
 	if err := fsys.Rename(tmp, name); err != nil {
-		// Without its source, the rename cannot happen later and replace the file of the next owner.
+		// Without its source, the rename cannot happen later and replace the next owner's file.
 		_ = fsys.Remove(tmp)
 		return fmt.Errorf("discovery: publish %s: %w", base, err)
 	}

@@ -74,7 +74,7 @@ func (s *site) cutPower(hosts ...*host) {
 	for _, h := range hosts {
 		h.signal(syscall.SIGSTOP)
 		// Without a mount on /srv/disk, xfs_io would shut a file system of this machine down.
-		h.run("mountpoint -q /srv/disk; xfs_io -x -c shutdown /srv/disk")
+		h.run("mountpoint -q /srv/disk && xfs_io -x -c shutdown /srv/disk")
 	}
 	for _, h := range hosts {
 		h.signal(syscall.SIGKILL)

@@ -16,7 +16,8 @@ type FileSystem struct {
 	// FreshListings is set if a listing always shows the names that other hosts have just made,
 	// unless one of the hazards says otherwise. That holds for every local file system.
 	FreshListings bool
-	// BlocksFiles is set if the files of a dead host stay blocked for a minute or more.
+	// BlocksFiles is set if the loss of a host can block files for so long that a takeover outlasts
+	// the default of hold-for.
 	BlocksFiles bool
 
 	Hazards []Hazard
