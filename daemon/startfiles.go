@@ -64,7 +64,7 @@ func startFileWatch(ctx context.Context, log *slog.Logger, first, every time.Dur
 func (w *fileWatch) round(ctx context.Context) (time.Duration, error) {
 	err := w.look(ctx)
 	if ctx.Err() != nil {
-		return worker.Done, nil
+		return worker.Done, nil //nolint:nilerr // the error of an interrupted look says nothing about the files
 	}
 	if err == nil {
 		w.failures = 0
