@@ -57,6 +57,7 @@ var jobTitles = map[string]string{
 	"slot-balance":         "Balance the name servers",
 	"slot-move":            "Move names to another name server",
 	"slot-sweep":           "Remove names that have moved",
+	"start-files":          "Check the files that the next start needs",
 	"thread-tuning":        "Adjust threads to the load",
 	"memory-trim":          "Return unused memory",
 	"traffic":              "Record traffic statistics",

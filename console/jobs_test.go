@@ -18,6 +18,7 @@ import (
 // computedJobNames has the values of the expressions that stand for a job's name in the source.
 var computedJobNames = map[string][]string{
 	"jobNames[r.o.Queue]": {"events", "replication"},
+	"startFilesJob":       {"start-files"},
 	`m.jobName("sync")`:   {"records-sync", "partner-records-sync"},
 	`m.jobName("term")`:   {"records-term", "partner-records-term"},
 }
