@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 const (
@@ -270,6 +272,24 @@ var accidents = map[string]func(s *store, commands []string){
 			s.up()
 			s.all(objects)
 			s.down()
+		}
+	},
+
+	"A file of the next start is damaged": func(s *store, commands []string) {
+		s.filled()
+		s.flip(filepath.Join(s.dir, "control", "cluster.key"), 0)
+		harness.Within(2*time.Minute).Every(time.Second).Until(s, "the advice", func() bool {
+			return strings.Contains(s.status(), "restore-files")
+		})
+		s.down()
+		if said := s.start(serve); said == "" {
+			s.Fatal("the store starts with a damaged cluster key")
+		}
+		s.run(commands[0], 0)
+		s.up()
+		s.all(objects)
+		if said := s.status(); strings.Contains(said, "cluster.key") {
+			s.Errorf("the status still reports the key:\n%s", said)
 		}
 	},
 
