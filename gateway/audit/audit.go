@@ -68,7 +68,7 @@ type Log struct {
 	turn  chan struct{} // capacity 1: held while a line is written
 	begun atomic.Int64  // when that began, in nanoseconds since 1970; 0 = nobody writes
 	tail  tail          // used while turn is held
-	doubt *failedWrite  // likewise; nil = no write may still happen
+	doubt *pendingWrite // likewise; nil = no write may still happen
 
 	mu      sync.Mutex           // guards the rest; never held during I/O
 	refused map[string]time.Time // when a user's last refused request got a line
@@ -259,7 +259,12 @@ func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	now := l.now().UTC().Truncate(time.Millisecond)
-	if err := l.repeatFailedWrite(); err != nil {
+	pending, err := l.open(pendingName)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = pending.Close() }()
+	if err := l.finishPending(pending); err != nil {
 		return nil, err
 	}
 	if err := l.findTail(now.Format(monthForm) + extension); err != nil {
@@ -278,66 +283,11 @@ func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 		}
 		lines, all, previous = append(lines, line), append(append(all, line...), '\n'), hash(line)
 	}
-	_, err = l.tail.file.WriteAt(all, l.tail.end)
-	if err == nil {
-		err = l.tail.file.Datasync()
-	}
-	if fsbackend.MayStillHappen(err) {
-		l.doubt = &failedWrite{l.tail.name, l.tail.end, all}
-	}
-	if err != nil {
+	if err := l.writeLines(pending, all); err != nil {
 		return nil, errors.Join(err, l.tail.close()) // the next call reads the end of the file again
 	}
 	l.tail.end, l.tail.previous = l.tail.end+int64(len(all)), previous
 	return lines, nil
-}
-
-// failedWrite is lines whose write may still happen.
-type failedWrite struct {
-	name  string
-	off   int64
-	lines []byte
-}
-
-// repeatFailedWrite writes the same lines to the same place again, so that they overwrite no later
-// ones if the failed write happens after all. It gives up if another process of this host has
-// written lines since.
-func (l *Log) repeatFailedWrite() error {
-	w := l.doubt
-	if w == nil {
-		return nil
-	}
-	names, err := files(l.fs, l.dir())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if len(names) == 0 || names[len(names)-1] != w.name {
-		l.doubt = nil
-		return nil
-	}
-	f, err := l.open(w.name)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }()
-	found := make([]byte, len(w.lines))
-	if _, err := f.ReadUncachedAt(found, w.off); err != nil && err != io.EOF {
-		return err
-	}
-	for i, b := range found {
-		if b != 0 && b != w.lines[i] {
-			l.doubt = nil
-			return nil
-		}
-	}
-	if _, err := f.WriteAt(w.lines, w.off); err != nil {
-		return err
-	}
-	if err := f.Datasync(); err != nil {
-		return err
-	}
-	l.doubt = nil
-	return nil
 }
 
 // findTail finds the end of the newest file, and begins a new one for a new month. It is the known

@@ -345,7 +345,7 @@ func TestCost(t *testing.T) {
 	for range changes {
 		change()
 	}
-	if n := (total() - before) / changes / 2; n > 5 {
-		t.Errorf("a line needs %d operations, want 5: open the lock, list, stat, write, sync", n)
+	if n := (total() - before) / changes / 2; n > 7 {
+		t.Errorf("a line needs %d operations, want 7: open the lock and pending, list, stat, write twice, sync", n)
 	}
 }

@@ -1,50 +1,100 @@
 package audit
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"testing"
 
+	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 )
 
-// TestFailedCallsLandLate lets each change of the file fail, also the one that removes a torn line.
-// It happens after some later lines.
+// TestFailedCallsLandLate lets each change of a file fail, also the one that removes a torn line.
+// It happens after some later lines of the same process, or of another one.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
-	for skip := range 6 {
-		for delay := range 3 {
-			mount, stuck := faultfs.New(memfs.New(), 1), new(faultfs.Stuck)
-			l := New(mount, 1, nil, slog.New(slog.DiscardHandler))
-			var acknowledged []string
-			add := func(action string) {
-				if _, err := l.Begin(t.Context(), Entry{Action: action}); err == nil {
-					acknowledged = append(acknowledged, action)
-				}
-			}
-			add("first")
-			if _, err := l.tail.file.WriteAt([]byte(`{"time":"2026-`), l.tail.end); err != nil {
-				t.Fatal(err)
-			}
-			mount.Add(faultfs.Rule{Ops: faultfs.Changes, Name: "*" + extension, Skip: skip, Count: 1, Stuck: stuck})
-			for stuck.Held() == 0 {
-				add("before")
-			}
-			for _, action := range []string{"a", "a longer one"}[:delay] {
-				add(action)
-			}
-			stuck.Release()
-			add("last")
-			all, err := read(t, mount)
-			if err != nil || acknowledged[len(acknowledged)-1] != "last" {
-				t.Fatalf("call %d lands after %d lines: %q were acknowledged, %v", skip+1, delay, acknowledged, err)
-			}
-			for _, action := range acknowledged {
-				if !slices.ContainsFunc(all, func(e Entry) bool { return e.Action == action }) {
-					t.Errorf("call %d lands after %d lines: %q is lost", skip+1, delay, action)
-				}
+	for _, next := range []string{"same", "another"} {
+		for skip := range 12 {
+			for delay := range 3 {
+				t.Run(fmt.Sprintf("call %d lands after %d lines of %s process", skip+1, delay, next),
+					func(t *testing.T) { landLate(t, skip, delay, next == "another") })
 			}
 		}
+	}
+}
+
+func landLate(t *testing.T, skip, delay int, changeProcess bool) {
+	mount := faultfs.New(memfs.New(), 1)
+	l := New(mount, 1, nil, slog.New(slog.DiscardHandler))
+	var acknowledged []string
+	add := func(action string) {
+		if _, err := l.Begin(t.Context(), Entry{Action: action}); err == nil {
+			acknowledged = append(acknowledged, action)
+		}
+	}
+	add("first")
+	if _, err := l.tail.file.WriteAt([]byte(`{"time":"2026-`), l.tail.end); err != nil {
+		t.Fatal(err)
+	}
+	stuck := new(faultfs.Stuck)
+	mount.Add(faultfs.Rule{Ops: faultfs.Changes, Skip: skip, Count: 1, Stuck: stuck})
+	for stuck.Held() == 0 {
+		add("before")
+	}
+	if changeProcess {
+		l = New(mount, 1, nil, slog.New(slog.DiscardHandler))
+	}
+	for _, action := range []string{"a", "a longer one"}[:delay] {
+		add(action)
+	}
+	stuck.Release()
+	add("last")
+	all, err := read(t, mount)
+	if err != nil || acknowledged[len(acknowledged)-1] != "last" {
+		t.Fatalf("%q were acknowledged, and reading gives %v", acknowledged, err)
+	}
+	for _, action := range acknowledged {
+		if !slices.ContainsFunc(all, func(e Entry) bool { return e.Action == action }) {
+			t.Errorf("%q is lost", action)
+		}
+	}
+}
+
+// TestUselessRecords puts records into the file pending that must not change the log.
+func TestUselessRecords(t *testing.T) {
+	t.Parallel()
+	const line = `"eyJhY3Rpb24iOiJ5In0K"` // {"action":"y"}
+	for name, record := range map[string]string{
+		"torn":             `{"file":"%s","offs`,
+		"over other lines": `{"file":"%s","offset":0,"lines":` + line + `}`,
+		"beyond the end":   `{"file":"%s","offset":100000,"lines":` + line + `}`,
+		"before the start": `{"file":"%s","offset":-1,"lines":` + line + `}`,
+		"another file":     `{"file":"../%s","offset":0,"lines":` + line + `}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			fsys := memfs.New()
+			l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+			if err := l.Add(t.Context(), Entry{Action: "x"}); err != nil {
+				t.Fatal(err)
+			}
+			pending, err := l.open(pendingName)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := pending.WriteAt(fmt.Appendf(nil, record+"\n", l.tail.name), 0); err != nil {
+				t.Fatal(err)
+			}
+			if err := l.Add(t.Context(), Entry{Action: "x"}); err != nil {
+				t.Fatal(err)
+			}
+			if all, err := read(t, fsys); err != nil || len(all) != 2 {
+				t.Errorf("got %+v, %v; want two entries", all, err)
+			}
+			if left, err := fsbackend.ReadFile(fsys, l.dir()+"/"+pendingName, maxLine); err != nil || len(left) > 0 {
+				t.Errorf("the file pending has %q, %v; want nothing", left, err)
+			}
+		})
 	}
 }

@@ -1,0 +1,128 @@
+package audit
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+
+	"ostor/fsbackend"
+)
+
+const pendingName = "pending"
+
+// pendingWrite is a write of lines that has not succeeded yet. If it fails, it may still happen
+// later, and would then overwrite other lines in its place. So whichever process of the host comes
+// next first writes the same bytes to the same place.
+//
+// For that, the file pendingName has the write as one line of JSON. It is empty at other times.
+type pendingWrite struct {
+	File   string `json:"file"`
+	Offset int64  `json:"offset"`
+	Lines  []byte `json:"lines"`
+}
+
+// writeLines adds lines to the tail, durably.
+func (l *Log) writeLines(pending fsbackend.File, lines []byte) error {
+	w := &pendingWrite{File: l.tail.name, Offset: l.tail.end, Lines: lines}
+	record, err := encode(w)
+	if err != nil {
+		return err
+	}
+	// This needs no sync, because only processes of this host read it.
+	if _, err := pending.WriteAt(append(record, '\n'), 0); err != nil {
+		return err
+	}
+	err = w.writeTo(l.tail.file)
+	if fsbackend.MayStillHappen(err) {
+		l.doubt = w
+		return err
+	}
+	_ = pending.Truncate(0) // If the record stays, the next writer only repeats the write.
+	return err
+}
+
+func (w *pendingWrite) writeTo(f fsbackend.File) error {
+	if _, err := f.WriteAt(w.Lines, w.Offset); err != nil {
+		return err
+	}
+	return f.Datasync()
+}
+
+// finishPending repeats the writes that may still happen. A process also remembers its own, because
+// an older change of the file pending can happen late too, and remove the record.
+func (l *Log) finishPending(pending fsbackend.File) error {
+	if err := l.repeat(l.doubt); err != nil {
+		return err
+	}
+	l.doubt = nil
+	recorded, err := readPending(pending)
+	if err != nil {
+		return err
+	}
+	return l.repeat(recorded)
+}
+
+// readPending returns nil if the file has no whole record.
+func readPending(pending fsbackend.File) (*pendingWrite, error) {
+	size, err := pending.Size()
+	if err != nil || size == 0 {
+		return nil, err
+	}
+	content := make([]byte, min(size, maxRecord))
+	if _, err := pending.ReadAt(content, 0); err != nil && err != io.EOF {
+		return nil, err
+	}
+	record, _, _ := bytes.Cut(content, []byte("\n"))
+	w := new(pendingWrite)
+	if json.Unmarshal(record, w) != nil || w.Offset < 0 {
+		return nil, nil //nolint:nilerr // The lines are not written before their record is whole.
+	}
+	return w, nil
+}
+
+// maxRecord bounds the memory for a damaged file. Real records have some kilobytes.
+const maxRecord = 16 * maxLine
+
+// repeat writes the lines again, unless the log has gone on without them. w may be nil.
+func (l *Log) repeat(w *pendingWrite) error {
+	if w == nil {
+		return nil
+	}
+	names, err := files(l.fs, l.dir())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if len(names) == 0 || names[len(names)-1] != w.File {
+		return nil
+	}
+	f, err := l.open(w.File)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	fits, err := w.fits(f)
+	if err != nil || !fits {
+		return err
+	}
+	return w.writeTo(f)
+}
+
+// fits reports whether the write would leave no gap in a file, and overwrite no other lines.
+func (w *pendingWrite) fits(f fsbackend.File) (bool, error) {
+	size, err := f.Size()
+	if err != nil || size < w.Offset {
+		return false, err
+	}
+	found := make([]byte, len(w.Lines))
+	if _, err := f.ReadUncachedAt(found, w.Offset); err != nil && err != io.EOF {
+		return false, err
+	}
+	for i, b := range found {
+		if b != 0 && b != w.Lines[i] {
+			return false, nil
+		}
+	}
+	return true, nil
+}
