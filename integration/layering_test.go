@@ -35,6 +35,7 @@ var arrows = map[string]string{
 	// The engine.
 	"fsbackend":            "base",
 	"fsbackend/...":        "fsbackend base",
+	"fsbackend/attributes": "internal/mounts base",
 	"fsbackend/store":      "fsbackend fsbackend/redolog fsbackend/btree fsbackend/lease base",
 	"fsbackend/fstest/...": "fsbackend fsbackend/fstest/faultfs internal/testkit/testseed base",
 	"internal/space/...":   "fsbackend fsbackend/store internal/cluster base",

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/mounts"
 )
 
 // Setter gives attributes to directories of one file system.
@@ -36,18 +36,18 @@ const commandTimeout = 30 * time.Second
 func NewSetter(ctx context.Context, root string, a Attributes) (*Setter, error) {
 	s := &Setter{Attributes: a}
 	var err error
-	switch kind := fsbackend.TypeOf(root); {
-	case strings.Contains(kind, "vstorage"):
+	switch mount := mounts.Judge(root); {
+	case mount.Scheme == "vstorage":
 		err = s.vstorage()
-	case kind == "fuse.ostor":
+	case mount.Type == "fuse.ostor":
 		err = s.simulator()
-	case strings.Contains(kind, "ceph"):
+	case mount.Scheme == "cephfs":
 		err = s.ceph(ctx)
-	case strings.Contains(kind, "mfs"):
+	case mount.Scheme == "moosefs":
 		err = s.moosefs(ctx, root)
 	default:
 		return nil, fault.New(fault.NotSupported, "the file system of %s (%s) has no attributes for directories: "+
-			"configure copies with its own tools, and repeat the command without attributes", root, kind)
+			"configure copies with its own tools, and repeat the command without attributes", root, mount.Type)
 	}
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func NewSetter(ctx context.Context, root string, a Attributes) (*Setter, error) 
 // NewChanger returns a Setter for Change. On CephFS the administrator changes the data pool. Then
 // Change checks that the pool of a directory has the attributes.
 func NewChanger(ctx context.Context, root string, a Attributes) (*Setter, error) {
-	if !strings.Contains(fsbackend.TypeOf(root), "ceph") {
+	if mounts.Judge(root).Scheme != "cephfs" {
 		return NewSetter(ctx, root, a)
 	}
 	return &Setter{Attributes: a, change: func(ctx context.Context, dir string) error {

@@ -1,0 +1,29 @@
+package attributes
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"ostor/internal/fault"
+)
+
+// TestSimilarType mounts a file system whose type contains that of MooseFS, "mfs".
+func TestSimilarType(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := unix.Mount("none", dir, "ramfs", 0, ""); err != nil {
+		t.Skipf("needs the right to mount: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+			t.Error(err)
+		}
+	})
+	_, err := NewSetter(t.Context(), dir, Attributes{Replicas: 3})
+	if !errors.Is(err, fault.NotSupported) || !strings.Contains(err.Error(), "(ramfs) has no attributes") {
+		t.Error(err)
+	}
+}
