@@ -96,14 +96,14 @@ func (m mountPoint) state(opened fsbackend.FS) mountState {
 	return mountKept
 }
 
-// mounts returns the lines of the mount table that are about the path or a directory above it. It
-// does not touch these mounts. It returns "" on a system without the table.
+// mounts returns the mounts of the path and of the directories above it, as a text that changes
+// when they do. It does not touch these mounts. It returns "" on a system without the table.
 func (m mountPoint) mounts() string {
 	table, _ := os.ReadFile(m.table)
 	var found strings.Builder
-	for line := range strings.Lines(string(table)) {
-		if f := strings.Fields(line); len(f) > 4 && within(m.real, mountinfo.Unescape(f[4])) {
-			found.WriteString(line)
+	for _, mount := range mountinfo.Parse(string(table)) {
+		if within(m.real, mount.Point) {
+			fmt.Fprintln(&found, mount)
 		}
 	}
 	return found.String()

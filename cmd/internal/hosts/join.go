@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/mounts"
 )
 
 // Wishes are what the operator has chosen for this host. Setup chooses the empty ones.
@@ -66,7 +67,8 @@ func (s *Setup) planHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.checkMount(ctx, user), s.checkSettings(ctx, user), s.checkOtherCluster(),
+	mount := mounts.Judge(s.nearestDir())
+	if err := errors.Join(s.checkMount(ctx, user, mount), s.checkSettings(ctx, user), s.checkOtherCluster(),
 		s.planEndOfServe(ctx)); err != nil {
 		return err
 	}
@@ -80,6 +82,7 @@ func (s *Setup) planHost(ctx context.Context) error {
 	if err := s.chooseSettings(); err != nil {
 		return err
 	}
+	s.chooseForMount(mount)
 	return s.checkPortsFree(ctx)
 }
 

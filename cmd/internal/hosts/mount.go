@@ -30,13 +30,12 @@ func (s *site) nearestDir() string {
 }
 
 // checkMount returns all that would go wrong with the file system of the store.
-func (s *Setup) checkMount(ctx context.Context, user *serviceUser) error {
+func (s *Setup) checkMount(ctx context.Context, user *serviceUser, verdict mounts.Verdict) error {
 	dir := s.nearestDir()
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil {
 		return refuse("%s: %v: mount the cluster file system, and name a directory in it", dir, err)
 	}
-	verdict := mounts.Judge(dir)
 	s.choose("store", s.Dir, "on "+verdict.Type)
 	problems := []error{checkSandbox(ctx, s.Dir), s.tryFile(dir, verdict.Type, user), s.checkSafety(verdict)}
 	switch {
@@ -90,7 +89,7 @@ func (s *Setup) tryFile(dir, kind string, user *serviceUser) error {
 		s.note("The clocks of this host and of the file system differ by %s. Run NTP on both.",
 			time.Since(info.ModTime()).Abs().Round(time.Second))
 	}
-	if strings.Contains(kind, "ceph-fuse") && usesPageCache(f) {
+	if kind == "fuse.ceph-fuse" && usesPageCache(f) {
 		s.note("ceph-fuse uses the page cache. ostor bypasses it, but another program that reads the store's files " +
 			"can deadlock the mount. To prevent that, mount it with --fuse_disable_pagecache=true.")
 	}

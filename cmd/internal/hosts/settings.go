@@ -83,8 +83,8 @@ func (s *Setup) checkKeyFiles() error {
 	return err
 }
 
-// chooseSettings chooses the addresses of S3 and the console, and hold-for. The operator's
-// settings and the choices of an earlier run stay, unless a flag changes them.
+// chooseSettings chooses the addresses of S3 and the console. The operator's settings and the
+// choices of an earlier run stay, unless a flag changes them.
 func (s *Setup) chooseSettings() error {
 	old, chosen := &s.old, &s.chosen
 	text, err := parse.ReadFile(config.ClusterFile(), parse.SettingsLimit)
@@ -104,7 +104,6 @@ func (s *Setup) chooseSettings() error {
 		return err
 	}
 	chosen.Listen, chosen.Console = s.Listen, s.Console
-	s.chooseForMount(mounts.Judge(s.nearestDir()))
 	return nil
 }
 
