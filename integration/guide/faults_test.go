@@ -75,6 +75,16 @@ func (tr *trial) under(fault string, victim *host, cause func()) {
 	tr.table = append(tr.table, report.String())
 	if err := report.Err(); err != nil {
 		tr.t.Error(err)
+		tr.logOutlooks()
+	}
+}
+
+// logOutlooks shows when the gateways have stopped holding requests, and why.
+func (tr *trial) logOutlooks() {
+	tr.t.Helper()
+	for _, h := range tr.hosts {
+		lines, _ := h.try("grep -E 'this gateway|stands still' /var/lib/ostor/ostor-agentd.service.log")
+		tr.t.Logf("the log of %s:\n%s", h.name(), lines)
 	}
 }
 
@@ -117,7 +127,7 @@ func (tr *trial) awaitBalance() {
 	harness.Within(hang).Every(time.Second).Until(tr.t, "three services on each host", func() bool {
 		return !slices.ContainsFunc(tr.hosts[:3], func(h *host) bool { return h.services(h) != 3 })
 	})
-	tr.awaitServices(tr.hosts[0], 11, "OS", "NS", "S3GW")
+	tr.awaitServices(tr.hosts[0], 9+tr.gateways, "OS", "NS", "S3GW")
 }
 
 // checkCutOff checks that the gateway of a host sends load balancers and clients elsewhere. The

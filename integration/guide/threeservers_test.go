@@ -8,9 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
-
-	"ostor/integration/internal/harness"
 )
 
 // diskImage is the file that stands for the disk of a host. mount(8) puts it on a loop device.
@@ -51,15 +48,15 @@ func TestThreeServers(t *testing.T) {
 	healed := steps(t, "glusterfs.md", "When a server fails")
 	s.reader.Await(healed...)
 
-	harness.Within(hang).Every(time.Second).Until(t, "a server on host3",
-		func() bool { return three.services(one) > 0 })
+	// A gateway asks the servers of other hosts whether the file system stalls there too.
+	tr.awaitBalance()
 	tr.lose("loses its power", three, func() { s.cutPower(three) })
 	tr.regain(three, func() { s.restorePower(three) })
 	s.reader.Await(healed...)
 
 	s.must(tr.load.Check(t.Context(), 0, 1))
 	one.await("ostor status")
-	one.run("ostor ctl fsck --payloads")
+	one.run("ostor ctl fsck --running --payloads --share 100")
 }
 
 // cutPower takes the network from hosts, drops what their disks have not written, and ends their
