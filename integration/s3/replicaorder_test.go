@@ -321,7 +321,7 @@ func TestForgedReplicas(t *testing.T) {
 	}
 	alice, bob, carol := ask{}, ask{who: &s.bob}, ask{who: &s.carol}
 
-	// Bob claims a version before it arrives. Later he tries to learn the id of the real one.
+	// Another user claims a version before it arrives, and later tries to learn the real one's id.
 	put(bob, "fake", replicaOf(1)...)
 	genuine := put(alice, "real", replicaOf(1)...)
 	s.shows("real", 2)
