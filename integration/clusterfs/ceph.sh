@@ -85,7 +85,14 @@ boot() {
 }
 
 # Each client has a pid file of its own, because one that was killed may still hold the lock of its file.
-mount_host() { ceph-fuse $c --id admin --pid-file="$BASE/run/client$$.pid" "$1"; }
+# ceph-fuse gives up at once while the monitor calls the MDS laggy, as it does on a busy machine.
+mount_host() {
+  until ceph-fuse $c --id admin --pid-file="$BASE/run/client$$.pid" "$1"; do
+    ceph $c mds stat >&2
+    ((SECONDS < 120)) || return 1
+    sleep 2
+  done
+}
 drop_caches() { umount "$1" && ceph $c tell 'osd.*' cache drop && mount_host "$1"; }
 signal_metadata() { kill -"$1" "$(cat "$BASE/run/mds.m.pid")"; }
 lose_storage() { kill -9 "$(cat "$BASE/run/osd.1.pid")"; }
