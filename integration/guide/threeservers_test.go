@@ -35,6 +35,7 @@ func TestThreeServers(t *testing.T) {
 	s.do(steps(t, "glusterfs.md", "Create the volume")...)
 	s.do(steps(t, "glusterfs.md", "Create the cluster")...)
 	one, three := s.hosts[0], s.hosts[2]
+	t.Cleanup(three.logHealing)
 	one.await("ostor status")
 	tr := s.trial(one.run("ostor-s3-admin create-user -e user@example.com"), len(s.hosts), one)
 
@@ -57,6 +58,14 @@ func TestThreeServers(t *testing.T) {
 	s.must(tr.load.Check(t.Context(), 0, 1))
 	one.await("ostor status")
 	one.run("ostor ctl fsck --running --payloads --share 100")
+}
+
+// logHealing shows what GlusterFS has not healed, if the test has failed.
+func (h *host) logHealing() {
+	if t := h.site.t; t.Failed() {
+		out, err := h.try("gluster volume heal gv0 info; tail -n 30 /var/log/glusterfs/glustershd.log")
+		t.Log(out, err)
+	}
 }
 
 // cutPower takes the network from hosts, drops what their disks have not written, and ends their
