@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"archive/zip"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -69,8 +70,8 @@ func TestUnfinishedImport(t *testing.T) {
 		if err != nil || len(parts) != 1 {
 			s.Fatalf("the drive has the parts %q, want one: %v", parts, err)
 		}
-		flipBit(s.T, parts[0], 1000)
-		if _, err := s.output("", "ostor", h.args(s)...); err == nil || !strings.Contains(err.Error(), "bitrot") {
+		err = s.importAndDamage(h.args(s), func() { flipBit(s.T, parts[0], 1000) })
+		if err == nil || !strings.Contains(err.Error(), "bitrot") {
 			s.Fatalf("the import must stop at the damaged object: %v", err)
 		}
 		s.hasNotes(`"moved":true,"copied":false`)
@@ -84,6 +85,44 @@ func TestUnfinishedImport(t *testing.T) {
 		s.hasNotes(`"moved":true,"copied":true`)
 		s.goOnWithDrive()
 	})
+}
+
+// importAndDamage runs an import, and returns its error. It calls damage just before the first
+// object is moved, because an import that finds damage in its survey moves nothing.
+//
+// An import reads its progress before the survey and before the move. A pipe in the place of that
+// file makes it wait each time.
+func (s *store) importAndDamage(args []string, damage func()) error {
+	progress := s.importFile("progress.json")
+	harness.Must(s.T, os.MkdirAll(filepath.Dir(progress), 0o700))
+	harness.Must(s.T, syscall.Mkfifo(progress, 0o600))
+	ended := make(chan error, 1)
+	go func() {
+		_, err := s.output("", "ostor", args...)
+		ended <- err
+	}()
+
+	for moves := false; !moves; {
+		var pipe *os.File
+		harness.Within(patience).For(s.T, "a reader of the progress", func() (err error) {
+			if len(ended) > 0 {
+				return harness.Final(fmt.Errorf("the import has ended: %w", <-ended))
+			}
+			pipe, err = os.OpenFile(progress, os.O_WRONLY|syscall.O_NONBLOCK, 0)
+			return err
+		})
+		harness.Must(s.T, os.Remove(progress))
+		moves = strings.Contains(s.notes(), `"moved":true`)
+		if moves {
+			damage()
+		} else {
+			harness.Must(s.T, syscall.Mkfifo(progress, 0o600))
+		}
+		_, err := pipe.WriteString("{}")
+		harness.Must(s.T, err)
+		harness.Must(s.T, pipe.Close())
+	}
+	return <-ended
 }
 
 // The users on the drive. internal/miniodrive/testdata/fill.sh shows all that it has.
@@ -115,12 +154,21 @@ func (s *store) goOnWithDrive() {
 	s.fsck()
 }
 
+func (s *store) importFile(name string) string { return s.mount() + "/.ostor.sys/minio-import/" + name }
+
+// notes returns the notes of the import.
+func (s *store) notes() string {
+	s.Helper()
+	notes, err := os.ReadFile(s.importFile("notes.json"))
+	harness.Must(s.T, err)
+	return string(notes)
+}
+
 // hasNotes checks a part of the notes of the import.
 func (s *store) hasNotes(part string) {
 	s.Helper()
-	notes, err := os.ReadFile(s.mount() + "/.ostor.sys/minio-import/notes.json")
-	if err != nil || !strings.Contains(string(notes), part) {
-		s.Fatalf("the notes of the import are %q, want %s: %v", notes, part, err)
+	if notes := s.notes(); !strings.Contains(notes, part) {
+		s.Fatalf("the notes of the import are %q, want %s", notes, part)
 	}
 }
 
