@@ -255,6 +255,7 @@ type metricSeries struct {
 // chosenLabelValues match, by the name of the label, the values that each store or build chooses.
 var chosenLabelValues = map[string]*regexp.Regexp{
 	"service":   regexp.MustCompile(`^80[0-9a-f]{14}$`), // a gateway
+	"sender":    regexp.MustCompile(`^[0-9a-f]{16}$`),
 	"user":      regexp.MustCompile(`^[0-9a-f]{16}$`),
 	"volume":    regexp.MustCompile(`^[0-9a-f]{16}$`),
 	"version":   regexp.MustCompile(`.+`),

@@ -76,7 +76,8 @@ var apiBodies = map[string]string{
 
 // timedReplies are parts of targets whose replies have more fields as time goes by. TestOpenAPI
 // compares their fields.
-var timedReplies = []string{"/cluster", "/jobs", "/audit", "/usage-history", "/traffic", "ostor-usage", "/openapi."}
+var timedReplies = []string{"/cluster", "/jobs", "/audit", "/usage-history", "/traffic", "ostor-usage", "/openapi.",
+	"/requests"}
 
 // meantInReplies has differences from the replies of a release, each with its reason.
 var meantInReplies = map[string]string{}
