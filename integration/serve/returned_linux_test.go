@@ -54,7 +54,9 @@ func TestRemovedFilesComeBack(t *testing.T) {
 			if back, _ := filepath.Glob(oldData); len(back) == 0 {
 				t.Fatal("no file has come back")
 			}
-			_ = server.Stop(stop, mountPatience) // A kill is an error.
+			if err := server.Stop(stop, mountPatience); stop != syscall.SIGKILL {
+				harness.Must(t, err)
+			}
 			server, client = h.serve()
 			wantObjects(t, client, want)
 			awaitNoFiles(t, oldData)
