@@ -115,7 +115,7 @@ func (tr *trial) regain(h *host, repair func()) {
 // awaitHost waits until all services are active, and the gateway of a host is ready.
 func (tr *trial) awaitHost(h *host) {
 	tr.t.Helper()
-	tr.awaitServices(h, 9+tr.gateways, "OS", "NS", "S3GW")
+	tr.awaitAllServices(h)
 	if h.number <= 2 {
 		h.awaitReady(http.StatusOK)
 	}
@@ -127,7 +127,13 @@ func (tr *trial) awaitBalance() {
 	harness.Within(hang).Every(time.Second).Until(tr.t, "three services on each host", func() bool {
 		return !slices.ContainsFunc(tr.hosts[:3], func(h *host) bool { return h.services(h) != 3 })
 	})
-	tr.awaitServices(tr.hosts[0], 9+tr.gateways, "OS", "NS", "S3GW")
+	tr.awaitAllServices(tr.hosts[0])
+}
+
+// awaitAllServices waits until a host sees the nine servers and each gateway active.
+func (tr *trial) awaitAllServices(h *host) {
+	tr.t.Helper()
+	tr.awaitServices(h, 9+tr.gateways, "OS", "NS", "S3GW")
 }
 
 // checkCutOff checks that the gateway of a host sends load balancers and clients elsewhere. The
