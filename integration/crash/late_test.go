@@ -23,11 +23,7 @@ func TestFailedCallsLandLate(t *testing.T) {
 	latetest.Run(t, latetest.Options{
 		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
 			m, fs := newMachine(t)
-			h := newHistory()
-			for _, b := range buckets {
-				h.setBucket(b, false) // a start that fails may have made it
-			}
-			return &lateCluster{t: t, m: m, h: h, seed: seed}, fs
+			return &lateCluster{t: t, m: m, h: newHistory(), seed: seed}, fs
 		},
 		Files: []string{"pool-*", "log-*", "tree-*", "*.claim", "*.release", fsbackend.ManifestName,
 			fsbackend.OwnerName, "host*", ""},
@@ -74,13 +70,6 @@ func (l *lateCluster) Work(round int) error {
 	return l.w.collect(l.t.Context())
 }
 
-func (l *lateCluster) Verify() error {
-	settled, err := l.w.verify(l.t.Context(), l.h)
-	if err != nil {
-		return err
-	}
-	l.h = settled
-	return nil
-}
+func (l *lateCluster) Verify() error { return l.w.settle(l.t.Context(), l.h) }
 
 func (l *lateCluster) Stop() error { return l.w.end(true) }

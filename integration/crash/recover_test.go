@@ -80,53 +80,61 @@ func (p point) recover(ctx context.Context) (*history, error) {
 
 // verify compares a cluster with the history, and returns the settled history.
 func (w *world) verify(ctx context.Context, told *history) (*history, error) {
-	h := newHistory()
+	h := told.copy()
+	return h, w.settle(ctx, h)
+}
+
+// settle compares a cluster with the history, and notes there what has become of each unanswered
+// request. It notes its own requests too, so the history is still true after an error.
+func (w *world) settle(ctx context.Context, h *history) error {
 	u, err := w.user(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("the user: %w", err)
+		return fmt.Errorf("the user: %w", err)
 	}
-	if len(told.user.Keys) > 0 && (u.ID != told.user.ID || u.Keys[0].Secret != told.user.Keys[0].Secret) {
-		return nil, fmt.Errorf("user %v has become %v", told.user.ID, u.ID)
+	if len(h.user.Keys) > 0 && (u.ID != h.user.ID || u.Keys[0].Secret != h.user.Keys[0].Secret) {
+		return fmt.Errorf("user %v has become %v", h.user.ID, u.ID)
 	}
 	h.user = u
 	c := &client{w.gateway, u}
 	for _, b := range buckets {
-		acked, known := told.buckets[b]
+		acked, known := h.buckets[b]
 		switch a := c.do("HEAD", "/"+b, nil); {
 		case a.status == 200 && known:
 		case a.status == 404 && !acked:
+			h.setBucket(b, false)
 			if a := c.do("PUT", "/"+b, nil); !a.ok() {
-				return nil, fmt.Errorf("make bucket %s: %v", b, a)
+				return fmt.Errorf("make bucket %s: %v", b, a)
 			}
 		default:
-			return nil, fmt.Errorf("bucket %s (acknowledged %v): %v", b, acked, a)
+			return fmt.Errorf("bucket %s (acknowledged %v): %v", b, acked, a)
 		}
 		h.buckets[b] = true
 	}
-	for _, n := range told.names() {
-		s := told.keys[n]
+	for _, n := range h.names() {
+		s := h.keys[n]
 		a := c.do("GET", n.target(), nil)
 		v, ok := s.allows(a)
 		if !ok {
-			return nil, fmt.Errorf("get %v: %d with %d bytes, want %v or one of %v", n, a.status, len(a.body), s.acked,
+			return fmt.Errorf("get %v: %d with %d bytes, want %v or one of %v", n, a.status, len(a.body), s.acked,
 				s.maybe)
 		}
 		if v != nil {
 			if a := c.do("HEAD", n.target(), nil); a.status != 200 ||
 				a.header.Get("Content-Length") != fmt.Sprint(len(v.data)) {
-				return nil, fmt.Errorf("head %v: %d, length %s, want %d", n, a.status, a.header.Get("Content-Length"),
+				return fmt.Errorf("head %v: %d, length %s, want %d", n, a.status, a.header.Get("Content-Length"),
 					len(v.data))
 			}
 		}
 		h.keys[n] = state{acked: v}
 	}
 	if err := h.matchesLists(c); err != nil {
-		return nil, err
+		return err
 	}
-	if err := h.settleUploads(c, told); err != nil {
-		return nil, err
+	if err := h.settleUploads(c); err != nil {
+		return err
 	}
-	return h, w.check(ctx)
+	clear(h.flying)
+	return w.check(ctx)
 }
 
 // matchesLists compares listings with the settled history.
@@ -150,9 +158,9 @@ func (h *history) matchesLists(c *client) error {
 }
 
 // settleUploads completes the uploads whose parts were all acknowledged, and aborts the others.
-func (h *history) settleUploads(c *client, told *history) error {
-	for _, n := range sorted(told.uploads) {
-		m := told.uploads[n]
+func (h *history) settleUploads(c *client) error {
+	for _, n := range sorted(h.uploads) {
+		m := h.uploads[n]
 		if !m.open || len(m.parts) == 0 {
 			continue
 		}
@@ -160,14 +168,13 @@ func (h *history) settleUploads(c *client, told *history) error {
 		if !a.ok() || strings.Count(string(a.body), "<Part>") != len(m.parts) {
 			return fmt.Errorf("list %d parts of an upload to %v: %v", len(m.parts), n, a)
 		}
-		if a := c.do("POST", n.target()+"?uploadId="+m.id, m.document()); !a.ok() {
-			return fmt.Errorf("complete an upload to %v: %v", n, a)
+		completer := worker{client: c, h: h}
+		if err := completer.complete(n, m); err != nil {
+			return fmt.Errorf("%v: %w", n, err)
 		}
-		v := m.value()
-		if a := c.do("GET", n.target(), nil); !v.is(a) {
+		if a := c.do("GET", n.target(), nil); !m.value().is(a) {
 			return fmt.Errorf("get what was completed after the crash: %v: %v", n, a.status)
 		}
-		h.keys[n] = state{acked: v}
 	}
 	for _, b := range buckets {
 		left, err := c.uploads(b)
@@ -180,6 +187,7 @@ func (h *history) settleUploads(c *client, told *history) error {
 			}
 		}
 	}
+	clear(h.uploads)
 	return nil
 }
 
