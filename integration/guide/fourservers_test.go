@@ -51,8 +51,7 @@ func TestFourServers(t *testing.T) {
 		s.do(st)
 	}
 	user := s.hosts[0].run("ostor-s3-admin create-user -e user@example.com")
-	// On a busy machine, a host can answer too late.
-	s.hosts[0].await("ostor-ctl status")
+	s.hosts[0].run("ostor-ctl status")
 	c := awss3.New(s.client(user, 2).Options(), func(o *awss3.Options) { // through HAProxy on host2
 		o.BaseEndpoint = aws.String("http://10.0.0.2")
 		o.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: s.hosts[1].dial}, Timeout: 10 * time.Second}

@@ -21,11 +21,13 @@ truncate -s 4G ` + diskImage
 // TestThreeServers follows the recipe of docs/glusterfs.md with a real GlusterFS. Then all hosts
 // and their disks lose power under load. After that one host loses power and returns, and no
 // request to another host fails. Nothing that was acknowledged is lost.
+//
+// The test is not parallel. On two cores, GlusterFS under load leaves the hosts of other tests so
+// little time that they miss their leases.
 func TestThreeServers(t *testing.T) {
 	if os.Getenv("OSTOR_GLUSTERFS") == "" {
 		t.Skip("needs GlusterFS: run `make guide`")
 	}
-	t.Parallel()
 	s := newPlainServers(t, 3)
 	for _, h := range s.hosts {
 		h.run(glusterFiles)
