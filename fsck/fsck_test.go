@@ -440,10 +440,7 @@ func (st *site) header(id cluster.ServiceID, object cluster.ObjectID) {
 		if at == 0 {
 			continue
 		}
-		h, err := st.fs.Open(dir + f)
-		st.no(err)
-		_, err = h.WriteAt([]byte{0xff}, sys.Geometry.HeaderOffset(sys.File.Pool, uint32(at-1))+20)
-		st.no(errors.Join(err, h.Close()))
+		st.damage(dir+f, sys.Geometry.HeaderOffset(sys.File.Pool, uint32(at-1))+20)
 		return
 	}
 	st.Fatal("the object has no header")
