@@ -1,6 +1,7 @@
 package redolog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -46,6 +47,23 @@ func (l *Log) VerifyBytes() (n int64) {
 		n += w.end
 	}
 	return n
+}
+
+// AwaitWrite waits for the end of the write that is running, whether it succeeds or not. It starts
+// no commit, and does not wait while the storage is full.
+func (l *Log) AwaitWrite(ctx context.Context) error {
+	l.mu.Lock()
+	g := l.inflight
+	l.mu.Unlock()
+	if g == nil || l.full.Load() != nil {
+		return nil
+	}
+	select {
+	case <-g.done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Verify opens the files of the log anew, and compares the segments in use with what the log has

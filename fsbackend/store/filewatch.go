@@ -28,6 +28,11 @@ import (
 //
 //     Why: the memtable still has the changes, and a start needs no record below the newest root.
 //     But a checkpoint frees the log that a start without the ring could still use.
+//
+//  4. A look waits for a running write of the log or the tree before it opens their files.
+//
+//     Why: if the write hangs, the open hangs too. On MooseFS each such call holds one of the ten
+//     threads of the mount, and without a free thread the host loses its leases.
 
 const (
 	watchRate      = 32 << 10 // bytes per second
@@ -59,6 +64,9 @@ func (w *FileWatch) Look(ctx context.Context) error { return w.lookAt(ctx, time.
 
 func (w *FileWatch) lookAt(ctx context.Context, now time.Time) error {
 	s := w.s
+	if err := s.awaitCheckpoint(ctx); err != nil {
+		return err
+	}
 	var ringErr, treeErr error
 	err := s.View(func(sn *Snapshot) error {
 		root := sn.tree.snap.Root()
@@ -78,7 +86,7 @@ func (w *FileWatch) lookAt(ctx context.Context, now time.Time) error {
 	if ringErr != nil {
 		return w.replaceRoot(ctx, ringErr)
 	}
-	logErr := w.lookAtLog(now)
+	logErr := w.lookAtLog(ctx, now)
 	if errors.Is(logErr, fault.Corrupt) {
 		return errors.Join(logErr, s.Checkpoint(ctx))
 	}
@@ -100,8 +108,11 @@ func (w *FileWatch) lookAtTree(ctx context.Context, root btree.Root, now time.Ti
 	})
 }
 
-func (w *FileWatch) lookAtLog(now time.Time) error {
+func (w *FileWatch) lookAtLog(ctx context.Context, now time.Time) error {
 	s := w.s
+	if err := s.redo.AwaitWrite(ctx); err != nil {
+		return err
+	}
 	if err := s.redo.Verify(false); err != nil {
 		return err
 	}
@@ -150,6 +161,18 @@ func (w *FileWatch) replaceRoot(ctx context.Context, damage error) error {
 		return errors.Join(damage, err)
 	}
 	return errors.Join(damage, w.s.Checkpoint(ctx))
+}
+
+// awaitCheckpoint waits until the running checkpoint has succeeded or failed. It does not wait
+// while the storage is full.
+func (s *Store) awaitCheckpoint(ctx context.Context) error {
+	s.mu.Lock()
+	running := s.frozen
+	s.mu.Unlock()
+	if running != nil && s.redo.Full() == nil {
+		_ = s.waitCheckpoint(ctx, running.epoch) // After a failure, the look must find the cause.
+	}
+	return ctx.Err()
 }
 
 func (s *Store) sealedSegments() []redolog.Segment {

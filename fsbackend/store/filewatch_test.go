@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/btree"
+	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/redolog"
 	"ostor/internal/fault"
@@ -128,6 +132,69 @@ func TestFileWatchBesideWrites(t *testing.T) {
 	}
 	stop()
 	looking.Wait()
+}
+
+// TestFileWatchWaitsForWrites lets the sync of a file hang. A look must not open that file
+// meanwhile, but must do so afterwards.
+func TestFileWatchWaitsForWrites(t *testing.T) {
+	t.Parallel()
+	const hang = 2 * time.Minute
+	for _, files := range []string{"log-*", "tree-*", btree.RootsName} {
+		t.Run(files, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				fsys := faultfs.New(newFS(t), 1)
+				s, _ := watchedStore(t, fsys)
+				fsys.Add(faultfs.Rule{Ops: faultfs.Syncs, Name: files, Count: 1, Delay: hang})
+				var work sync.WaitGroup
+				work.Go(func() {
+					if err := errors.Join(s.Update(t.Context(), put("key", "v")), s.Checkpoint(t.Context())); err != nil {
+						t.Error(err)
+					}
+				})
+				time.Sleep(time.Second)
+
+				var opens atomic.Int64
+				fsys.Add(faultfs.Rule{Ops: faultfs.OpOpen, Name: files, Delay: 1, Then: func() { opens.Add(1) }})
+				work.Go(func() {
+					if err := s.WatchFiles().Look(t.Context()); err != nil {
+						t.Error(err)
+					}
+				})
+				time.Sleep(hang / 2)
+				during := opens.Load()
+				work.Wait()
+				if during > 0 || opens.Load() == 0 {
+					t.Errorf("%d of %d opens were during the hang, want none of some", during, opens.Load())
+				}
+			})
+		})
+	}
+}
+
+// TestFileWatchOnAFullDisk checks that a look does not wait for writes that wait for room.
+func TestFileWatchOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	for _, files := range []string{"log-*", "tree-*"} {
+		t.Run(files, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				fsys := faultfs.New(newFS(t), 1)
+				s, _ := watchedStore(t, fsys)
+				fsys.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: files, Err: syscall.ENOSPC})
+				writing, stop := context.WithTimeout(t.Context(), time.Minute)
+				defer stop()
+				if errors.Join(s.Update(writing, put("key", "v")), s.Checkpoint(writing)) == nil {
+					t.Fatal("the disk is not full")
+				}
+				looking, stop := context.WithTimeout(t.Context(), time.Second)
+				defer stop()
+				if err := s.WatchFiles().Look(looking); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
 }
 
 // TestFileWatchKeepsItsRate counts the bytes that an idle store reads in an hour.
