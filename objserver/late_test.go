@@ -68,15 +68,11 @@ func (l *lateServer) Start(mount fsbackend.FS) (err error) {
 // blocks of the same sizes.
 func (l *lateServer) Work(int) error {
 	var doomed []cluster.ObjectID
-	for i, size := range []int{32 << 10, 32 << 10, 32 << 10, 32 << 10, 4 << 10, 4 << 10, 4 << 10, 512 << 10} {
-		l.seeds++
-		id, p := cluster.NewObjectID(), past{seed: l.seeds, size: size, fate: creating}
-		l.h.set(id, p)
-		if _, err := l.s.CreateObject(l.t.Context(), id, int64(size), bytes.NewReader(p.bytes())); err != nil {
+	for i, size := range []int{32 << 10, 32 << 10, 32 << 10, 32 << 10, 4 << 10, 4 << 10, 4 << 10} {
+		id, err := l.create(size)
+		if err != nil {
 			return err
 		}
-		p.fate = live
-		l.h.set(id, p)
 		if i%2 == 1 {
 			doomed = append(doomed, id)
 		}
@@ -87,6 +83,13 @@ func (l *lateServer) Work(int) error {
 			return err
 		}
 	}
+	// This object is alone in its file. It comes after the random steps, because a clone would keep
+	// that file in use.
+	alone, err := l.create(512 << 10)
+	if err != nil {
+		return err
+	}
+	doomed = append(doomed, alone)
 	if err := l.s.Checkpoint(l.t.Context()); err != nil {
 		return err
 	}
@@ -96,6 +99,18 @@ func (l *lateServer) Work(int) error {
 	}
 	l.setFate(doomed, gone)
 	return l.s.Collect(l.t.Context())
+}
+
+func (l *lateServer) create(size int) (cluster.ObjectID, error) {
+	l.seeds++
+	id, p := cluster.NewObjectID(), past{seed: l.seeds, size: size, fate: creating}
+	l.h.set(id, p)
+	if _, err := l.s.CreateObject(l.t.Context(), id, int64(size), bytes.NewReader(p.bytes())); err != nil {
+		return id, err
+	}
+	p.fate = live
+	l.h.set(id, p)
+	return id, nil
 }
 
 func (l *lateServer) setFate(ids []cluster.ObjectID, f fate) {
