@@ -87,7 +87,9 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		return cluster.Entry{}, err
 	}
 	var used []*guardItem
+	requested := e
 	err := s.change(ctx, func(tx *store.Tx) error {
+		e = requested // This function may run several times, and put changes e.
 		k, err := s.editKey(tx, r.Bucket, e.Key)
 		if err != nil {
 			return err

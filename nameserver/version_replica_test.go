@@ -165,6 +165,38 @@ func TestRepeatedReplicas(t *testing.T) {
 	}
 }
 
+// TestLateReplicaInALargeTree stores a late replica while pages of the tree are not in memory. The
+// store then runs the change several times, and each run must begin with the entry of the request.
+func TestLateReplicaInALargeTree(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSite(t)
+	r.must(r.s.Close(ctxb))
+	r.opts.CacheBytes = 256 << 10
+	r.reopen(t)
+	r.write("new", 0)
+	var others []string
+	for i := range 2000 { // In the tree, these keys stand between the bucket's usage and the replica.
+		key := fmt.Sprintf("a%01000d", i)
+		r.create(cluster.Entry{Key: key, ETag: "other", Modified: r.clock.Now()})
+		others = append(others, key)
+	}
+	r.must(r.s.store.Checkpoint(ctxb))
+	for _, key := range slices.Repeat(others[500:1500], 3) { // This fills the cache with other pages.
+		_, err := r.s.Lookup(ctxb, cluster.LookupRequest{Bucket: r.bucket.ID, Key: key})
+		r.must(err)
+	}
+
+	before := r.s.store.Stats().Reruns
+	late := r.create(r.replica("late", 1, -time.Minute))
+	if r.s.store.Stats().Reruns == before {
+		t.Error("all pages were in memory")
+	}
+	got, err := r.s.Lookup(ctxb, r.byClientID(late))
+	if err != nil || got.ETag != "late" {
+		t.Errorf("got %+v, %v by the id %s", got, err, late.ClientID())
+	}
+}
+
 func TestRepeatsThatRace(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
