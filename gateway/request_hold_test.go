@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -343,7 +344,12 @@ func TestHoldingIsFree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		allocations[i] = testing.AllocsPerRun(200, func() { g.ServeHTTP(httptest.NewRecorder(), r) })
+		// The cheapest request counts, because the race detector lets a sync.Pool drop items at random.
+		allocations[i] = math.Inf(1)
+		for range 200 {
+			n := testing.AllocsPerRun(1, func() { g.ServeHTTP(httptest.NewRecorder(), r) })
+			allocations[i] = min(allocations[i], n)
+		}
 	}
 	if allocations[1] > allocations[0] {
 		t.Errorf("%v allocations, and %v without holding", allocations[1], allocations[0])
