@@ -344,7 +344,7 @@ func TestHoldingIsFree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The cheapest request counts, because the race detector lets a sync.Pool drop items at random.
+		// The cheapest request counts, because the race detector empties pools at random.
 		allocations[i] = math.Inf(1)
 		for range 200 {
 			n := testing.AllocsPerRun(1, func() { g.ServeHTTP(httptest.NewRecorder(), r) })

@@ -148,7 +148,8 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 				fsys.Add(faultfs.Rule{Ops: faultfs.Syncs, Name: files, Count: 1, Delay: hang})
 				var work sync.WaitGroup
 				work.Go(func() {
-					if err := errors.Join(s.Update(t.Context(), put("key", "v")), s.Checkpoint(t.Context())); err != nil {
+					err := errors.Join(s.Update(t.Context(), put("key", "v")), s.Checkpoint(t.Context()))
+					if err != nil {
 						t.Error(err)
 					}
 				})
