@@ -15,6 +15,8 @@ import (
 func TestSizeWithoutCheckpoint(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
+	// The collector would remove entries between the count and the checkpoint.
+	st.opts.KeepGarbage = true
 	s := st.mustOpen(t, false)
 	want := func(when string, names int64) {
 		t.Helper()
