@@ -114,14 +114,7 @@ func TestDamageAnywhere(t *testing.T) {
 
 func (st *site) damage(name string, off int64) {
 	st.Helper()
-	f, err := st.fs.Open(name)
-	st.no(err)
-	var b [1]byte
-	_, err = f.ReadAt(b[:], off)
-	st.no(err)
-	b[0] ^= 0x10
-	_, err = f.WriteAt(b[:], off)
-	st.no(errors.Join(err, f.Close()))
+	st.no(st.fs.Flip(name, off, 0x10))
 }
 
 // spots finds the places of one kind.
