@@ -3,6 +3,8 @@
 //	process.go   start a server, wait for its "ready", stop it, and show its log after a failure
 //	signals.go   keep nohup away from the programs under test
 //	run.go       run a command to its end
+//	t.go         what the helpers need of a test
+//	files.go     read and write files, and decode JSON
 //	wait.go      wait for a condition
 //	network.go   free ports, unix sockets and certificates
 //	ostor.go     read what `ostor serve`, `ostor init` and create-user print
@@ -10,10 +12,9 @@
 //	listing.go   list a whole bucket, and count it
 //	proc.go      the children and the memory of a process
 //
-// A function that takes a testing.TB ends the test when it fails, so only the goroutine of the test
+// A function that takes a [T] ends the test when it fails, so only the goroutine of the test
 // may call it. All other functions return errors, and serve programs such as integration/bench too.
-// Callers choose every time limit. The programs come from package programs, or from package
-// releases.
+// Callers choose every time limit. Package rig builds stores and clusters from these parts.
 //
 // # Goroutines
 //

@@ -15,7 +15,6 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 )
 
@@ -59,7 +58,7 @@ func FindPort() (int, error) {
 }
 
 // FreePort is [FindPort] for a test.
-func FreePort(t testing.TB) int {
+func FreePort(t T) int {
 	t.Helper()
 	port, err := FindPort()
 	Must(t, err)
@@ -67,7 +66,7 @@ func FreePort(t testing.TB) int {
 }
 
 // FreeAddress returns 127.0.0.1 with a [FreePort].
-func FreeAddress(t testing.TB) string {
+func FreeAddress(t T) string {
 	t.Helper()
 	return Loopback(FreePort(t))
 }
@@ -76,7 +75,7 @@ func FreeAddress(t testing.TB) string {
 func Loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
 // Listen listens on a port of a host's address, for the time of a test.
-func Listen(t testing.TB, ip string) *net.TCPListener {
+func Listen(t T, ip string) *net.TCPListener {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(ip)})
 	Must(t, err)

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
-	"testing"
 	"time"
 )
 
@@ -15,16 +14,16 @@ type Served struct {
 }
 
 // Served is [Process.WaitServed] for a test.
-func (p *Process) Served(t testing.TB, patience time.Duration) Served {
+func (p *Process) Served(t T, timeout time.Duration) Served {
 	t.Helper()
-	s, err := p.WaitServed(patience)
+	s, err := p.WaitServed(timeout)
 	Must(t, err)
 	return s
 }
 
 // WaitServed waits until `ostor serve --json` is ready.
-func (p *Process) WaitServed(patience time.Duration) (s Served, err error) {
-	line, err := p.WaitLine(AnyLine, patience)
+func (p *Process) WaitServed(timeout time.Duration) (s Served, err error) {
+	line, err := p.WaitLine(AnyLine, timeout)
 	if err != nil {
 		return s, err
 	}
@@ -41,7 +40,7 @@ type Volume struct {
 }
 
 // VolumeIn reads the output of `ostor init --json`.
-func VolumeIn(t testing.TB, output string) (v Volume) {
+func VolumeIn(t T, output string) (v Volume) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(output), &v); err != nil {
 		t.Fatalf("ostor init printed %q: %v", output, err)
@@ -56,7 +55,7 @@ type User struct {
 }
 
 // UserIn is [ParseUser] for a test.
-func UserIn(t testing.TB, output string) User {
+func UserIn(t T, output string) User {
 	t.Helper()
 	u, err := ParseUser(output)
 	Must(t, err)

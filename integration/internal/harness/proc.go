@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"testing"
 	"time"
 )
 
@@ -27,7 +26,7 @@ func Children(parent int) (pids []int) {
 
 // Freeze stops a process and waits until all its threads have stopped. kill(2) does not wait for
 // running threads, and one of them could still answer a request. It needs the /proc of Linux.
-func (p *Process) Freeze(t testing.TB) {
+func (p *Process) Freeze(t T) {
 	t.Helper()
 	p.Signal(syscall.SIGSTOP)
 	Within(time.Minute).Every(time.Millisecond).For(t, "SIGSTOP", func() error {

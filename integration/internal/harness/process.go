@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"testing"
 	"time"
 
 	"ostor/internal/base/pause"
@@ -20,8 +19,8 @@ import (
 // ErrStuck says that a process has ignored a signal, and was killed.
 var ErrStuck = errors.New("it does not stop")
 
-// stopPatience is how long a process may need to stop at the end of a test.
-const stopPatience = time.Minute
+// stopTimeout is how long a process may need to stop at the end of a test.
+const stopTimeout = time.Minute
 
 // logTail is how many bytes of a log a failed test shows.
 const logTail = 8000
@@ -38,12 +37,12 @@ type Process struct {
 
 // Start is [Launch] for a test. At the end of the test the process gets the signal stop, and must
 // end within a minute. A failed test shows the end of the log.
-func Start(t testing.TB, cmd *exec.Cmd, stop syscall.Signal) *Process {
+func Start(t T, cmd *exec.Cmd, stop syscall.Signal) *Process {
 	t.Helper()
 	p, err := Launch(cmd)
 	Must(t, err)
 	t.Cleanup(func() {
-		if err := p.Stop(stop, stopPatience); errors.Is(err, ErrStuck) {
+		if err := p.Stop(stop, stopTimeout); errors.Is(err, ErrStuck) {
 			t.Error(err)
 		}
 		if log := p.Log(); t.Failed() && log != "" {
@@ -91,21 +90,21 @@ func Launch(cmd *exec.Cmd) (*Process, error) {
 const AnyLine = `.+`
 
 // Ready is [Process.WaitLine] for a test.
-func (p *Process) Ready(t testing.TB, pattern string, patience time.Duration) []string {
+func (p *Process) Ready(t T, pattern string, timeout time.Duration) []string {
 	t.Helper()
-	match, err := p.WaitLine(pattern, patience)
+	match, err := p.WaitLine(pattern, timeout)
 	Must(t, err)
 	return match
 }
 
 // WaitLine waits for a line of the standard output that matches a regular expression, and returns
 // the submatches of the first one. It fails as soon as the process has ended without such a line.
-func (p *Process) WaitLine(pattern string, patience time.Duration) ([]string, error) {
+func (p *Process) WaitLine(pattern string, timeout time.Duration) ([]string, error) {
 	re, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil, err
 	}
-	late := time.After(patience)
+	late := time.After(timeout)
 	for closed := false; ; {
 		for line := range strings.Lines(p.Printed()) {
 			line, whole := strings.CutSuffix(line, "\n")
@@ -126,7 +125,7 @@ func (p *Process) WaitLine(pattern string, patience time.Duration) ([]string, er
 		case <-ended:
 			return nil, fmt.Errorf("%s ended before it was ready (%v):\n%s", p, p.Cmd.ProcessState, p.lastWords())
 		case <-late:
-			return nil, fmt.Errorf("%s was not ready in %v:\n%s", p, patience, p.lastWords())
+			return nil, fmt.Errorf("%s was not ready in %v:\n%s", p, timeout, p.lastWords())
 		}
 	}
 }
@@ -145,15 +144,15 @@ func (p *Process) Signal(sig syscall.Signal) {
 }
 
 // Stop sends a signal, and returns the result of [Process.Wait]. A process that outlasts the
-// patience is killed, and the error is [ErrStuck]. Stop may be called again.
-func (p *Process) Stop(sig syscall.Signal, patience time.Duration) error {
+// timeout is killed, and the error is [ErrStuck]. Stop may be called again.
+func (p *Process) Stop(sig syscall.Signal, timeout time.Duration) error {
 	p.Signal(sig)
 	select {
 	case <-p.ended:
 		return p.exit
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		p.Kill()
-		return fmt.Errorf("%s, %v after the signal %q: %w", p, patience, sig, ErrStuck)
+		return fmt.Errorf("%s, %v after the signal %q: %w", p, timeout, sig, ErrStuck)
 	}
 }
 

@@ -6,11 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"testing"
 )
 
 // Must ends the test if there is an error.
-func Must(t testing.TB, err error) {
+func Must(t T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -18,7 +17,7 @@ func Must(t testing.TB, err error) {
 }
 
 // Run is [Output] for a command that must succeed.
-func Run(t testing.TB, cmd *exec.Cmd) string {
+func Run(t T, cmd *exec.Cmd) string {
 	t.Helper()
 	out, err := Output(cmd)
 	Must(t, err)
@@ -26,7 +25,7 @@ func Run(t testing.TB, cmd *exec.Cmd) string {
 }
 
 // RunCombined is [Run], but also returns the standard error, mixed with the standard output.
-func RunCombined(t testing.TB, cmd *exec.Cmd) string {
+func RunCombined(t T, cmd *exec.Cmd) string {
 	t.Helper()
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -61,7 +60,7 @@ func ExitCode(err error) int {
 
 // ShortDir returns a directory for the time of a test. Unlike t.TempDir, its path is short enough
 // for unix sockets.
-func ShortDir(t testing.TB) string {
+func ShortDir(t T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "o")
 	Must(t, err)

@@ -3,7 +3,6 @@ package harness
 import (
 	"context"
 	"errors"
-	"testing"
 	"time"
 
 	"ostor/internal/base/pause"
@@ -19,13 +18,13 @@ type Wait struct {
 }
 
 // Within returns a Wait with a pause that suits conditions which are cheap to check.
-func Within(patience time.Duration) Wait { return Wait{patience, 100 * time.Millisecond} }
+func Within(timeout time.Duration) Wait { return Wait{timeout, 100 * time.Millisecond} }
 
 // Every returns w with another pause.
 func (w Wait) Every(d time.Duration) Wait { return Wait{w.Patience, d} }
 
 // Until ends the test unless done returns true in time.
-func (w Wait) Until(t testing.TB, what string, done func() bool) {
+func (w Wait) Until(t T, what string, done func() bool) {
 	t.Helper()
 	if !w.Reached(done) {
 		t.Fatalf("waited %v in vain for %s", w.Patience, what)
@@ -45,15 +44,15 @@ func (w Wait) Reached(done func() bool) bool {
 var errNotYet = errors.New("not yet")
 
 // For ends the test unless try succeeds in time. The failure shows the last error.
-func (w Wait) For(t testing.TB, what string, try func() error) {
+func (w Wait) For(t T, what string, try func() error) {
 	t.Helper()
 	if err := w.Retry(context.Background(), try); err != nil {
 		t.Fatalf("waited in vain for %s: %v", what, err)
 	}
 }
 
-// Retry calls try until it succeeds. It returns the last error when that is [Final], the patience
-// is used up, or ctx ends. The last try begins after the patience has ended: on a busy machine, the
+// Retry calls try until it succeeds. It returns the last error when that is [Final], the timeout
+// is used up, or ctx ends. The last try begins after the timeout has ended: on a busy machine, the
 // result of an earlier one can be many seconds old.
 func (w Wait) Retry(ctx context.Context, try func() error) error {
 	end, isLast := time.Now().Add(w.Patience), w.Patience <= 0

@@ -1,0 +1,49 @@
+package rig
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"ostor/integration/internal/harness"
+)
+
+// Metrics has the value of each series, by its name with labels, such as `requests{code="200"}`.
+type Metrics map[string]float64
+
+// MetricsAt returns the metrics that a program serves with --metrics unix:SOCKET.
+func MetricsAt(t T, socket string) Metrics {
+	t.Helper()
+	text, err := harness.Metrics(socket)
+	harness.Must(t, err)
+	return MetricsIn(t, text)
+}
+
+// MetricsIn reads the text format of Prometheus.
+func MetricsIn(t T, text string) Metrics {
+	t.Helper()
+	metrics := Metrics{}
+	for line := range strings.SplitSeq(text, "\n") {
+		space := strings.LastIndexByte(line, ' ')
+		if space < 0 || strings.HasPrefix(line, "#") {
+			continue
+		}
+		value, err := strconv.ParseFloat(line[space+1:], 64)
+		harness.Must(t, err)
+		metrics[line[:space]] = value
+	}
+	return metrics
+}
+
+// Sum adds the series of a metric that have all the labels. A label looks like `code="200"`.
+func (m Metrics) Sum(name string, labels ...string) float64 {
+	var sum float64
+	for series, value := range m {
+		itsName, itsLabels, _ := strings.Cut(series, "{")
+		lacks := func(label string) bool { return !strings.Contains(","+itsLabels, ","+label) }
+		if itsName == name && !slices.ContainsFunc(labels, lacks) {
+			sum += value
+		}
+	}
+	return sum
+}

@@ -1,0 +1,71 @@
+package rig
+
+import (
+	"os/exec"
+	"strings"
+	"syscall"
+
+	"ostor/integration/internal/harness"
+)
+
+// Service is a program that runs in the background, and that a test can start again. It is killed
+// at the end of the test. A failed test shows the log of each of its processes.
+type Service struct {
+	*harness.Process        // the latest one
+	Address          string // what it has printed after "ready", if anything
+	MetricsSocket    string // set for the services of a Store
+
+	t       T
+	command func() *exec.Cmd
+}
+
+// StartService starts a program that prints a line when it is ready, and waits for that line. It
+// calls command for each start.
+func StartService(t T, command func() *exec.Cmd) *Service {
+	t.Helper()
+	s := &Service{t: t, command: command}
+	s.Start()
+	return s
+}
+
+// Start starts the service after its end, and waits until it is ready.
+func (s *Service) Start() {
+	s.t.Helper()
+	s.Process = harness.Start(s.t, s.command(), syscall.SIGKILL)
+	line := s.Ready(s.t, harness.AnyLine, Timeout)[0]
+	_, rest, _ := strings.Cut(line, "ready ")
+	s.Address, _, _ = strings.Cut(rest, " ")
+}
+
+// Stop sends SIGTERM. The service must have run until now, and must end with exit code 0.
+func (s *Service) Stop() {
+	s.t.Helper()
+	if !s.Running() {
+		s.t.Fatalf("%s has ended by itself: %v", s, s.Cmd.ProcessState)
+	}
+	if err := s.Process.Stop(syscall.SIGTERM, Timeout); err != nil {
+		s.t.Fatalf("%s does not stop cleanly: %v", s, err)
+	}
+}
+
+// Restart is [Service.Stop] and [Service.Start].
+func (s *Service) Restart() {
+	s.t.Helper()
+	s.Stop()
+	s.Start()
+}
+
+// Freeze stops all threads of the service until [Service.Thaw]. Its connections stay open.
+func (s *Service) Freeze() {
+	s.t.Helper()
+	s.Process.Freeze(s.t)
+}
+
+// Thaw lets a frozen service go on.
+func (s *Service) Thaw() { s.Signal(syscall.SIGCONT) }
+
+// Metrics returns the present metrics of the service.
+func (s *Service) Metrics() Metrics {
+	s.t.Helper()
+	return MetricsAt(s.t, s.MetricsSocket)
+}

@@ -1,0 +1,220 @@
+package rig
+
+import (
+	"cmp"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"ostor/integration/internal/harness"
+)
+
+// Store is a store as one host sees it. It runs as one process after [Store.Serve], or as separate
+// processes after [Store.Init], [Store.StartServers] and [Store.StartGateway].
+type Store struct {
+	// Client has the keys of the first user, and talks to `ostor serve` or to the first gateway.
+	Client
+
+	// A test may change these fields at any time. They apply to the commands that it makes later.
+	Programs Programs
+	Home     string          // for all files of the host; its path is short enough for unix sockets
+	Dir      string          // the directory of the store, which does not exist at first
+	LocalDir string          // --local-dir
+	RunDir   string          // --run-dir
+	Env      []string        // more variables of all commands; the last value of a name wins
+	Flags    []string        // more flags of `ostor serve`
+	Prepare  func(*exec.Cmd) // changes each command, for example its user; may be nil
+
+	// Serve sets these fields.
+	Server  *Service
+	Console string // the URL of the web console, if a flag has asked for it
+
+	// Init and StartServers set these fields.
+	Volume                     harness.Volume
+	NameServers, ObjectServers []*Service
+
+	listen string // the address of `ostor serve`, which stays the same after a restart
+}
+
+// NewStore is [Programs.NewStore] with today's programs.
+func NewStore(t T, env ...string) *Store {
+	t.Helper()
+	return Today(t).NewStore(t, env...)
+}
+
+// NewStore chooses the directories of a store, and starts nothing. env has settings for all its
+// commands, such as "OSTOR_PROFILE=safe".
+func (p Programs) NewStore(t T, env ...string) *Store {
+	t.Helper()
+	home := harness.ShortDir(t)
+	return &Store{
+		Client:   NewClient(t, "", harness.Keys{}),
+		Programs: p,
+		Home:     home,
+		Dir:      filepath.Join(home, "store"),
+		LocalDir: filepath.Join(home, "local"),
+		RunDir:   filepath.Join(home, "run"),
+		Env:      slices.Clone(env),
+		listen:   harness.FreeAddress(t),
+	}
+}
+
+// OnAnotherHost returns the store as a new host sees it. That host has the same settings and keys,
+// but local directories of its own, and it runs nothing yet.
+func (s *Store) OnAnotherHost() *Store {
+	s.t.Helper()
+	other := s.Programs.NewStore(s.t, s.Env...)
+	other.Dir = s.Dir
+	other.Flags = slices.Clone(s.Flags)
+	other.Prepare = s.Prepare
+	other.Keys = s.Keys
+	other.Volume = s.Volume
+	return other
+}
+
+// For returns a copy for a subtest. Its commands and requests fail the subtest, and the processes
+// that it starts end with the subtest.
+func (s *Store) For(t T) *Store {
+	sub := *s
+	sub.t = t
+	sub.Env = slices.Clone(s.Env)
+	sub.Flags = slices.Clone(s.Flags)
+	return &sub
+}
+
+// Serve starts `ostor serve`, waits until it is ready, and returns s. The first call creates the
+// store. If the client has keys already, it keeps them.
+func (s *Store) Serve(flags ...string) *Store {
+	s.t.Helper()
+	s.Server = s.startService(func() *exec.Cmd { return s.ServeCommand(flags...) })
+	served := s.Server.Served(s.t, Timeout)
+	s.Endpoint = served.Endpoint
+	s.Console = served.Console
+	s.Keys = cmp.Or(s.Keys, served.Keys)
+	return s
+}
+
+// ServeCommand returns the command of [Store.Serve], for a test that expects it to fail.
+func (s *Store) ServeCommand(flags ...string) *exec.Cmd {
+	args := slices.Concat([]string{"serve", s.Dir, "--json", "--listen", s.listen}, s.Flags, flags)
+	cmd := s.Command("ostor", args...)
+	setDefault(cmd, "OSTOR_CONSOLE=none") // the first releases would refuse the flag
+	return cmd
+}
+
+// Stop stops `ostor serve`, which must end cleanly.
+func (s *Store) Stop() {
+	s.t.Helper()
+	s.Transport.CloseIdleConnections()
+	s.Server.Stop()
+}
+
+// Kill ends `ostor serve` as kill -9 does.
+func (s *Store) Kill() {
+	s.Server.Kill()
+	s.Transport.CloseIdleConnections()
+}
+
+// Init creates the store with `ostor init`.
+func (s *Store) Init(flags ...string) {
+	s.t.Helper()
+	printed := s.Run("ostor", append([]string{"init", s.Dir, "--json"}, flags...)...)
+	s.Volume = harness.VolumeIn(s.t, printed)
+}
+
+// StartServers starts a process for each object server and each name server of the volume.
+func (s *Store) StartServers(flags ...string) {
+	s.t.Helper()
+	s.ObjectServers = s.startEach("ostor-os", s.Volume.ObjectServers, flags)
+	s.NameServers = s.startEach("ostor-ns", s.Volume.NameServers, flags)
+}
+
+func (s *Store) startEach(program string, ids, flags []string) []*Service {
+	s.t.Helper()
+	var services []*Service
+	for _, id := range ids {
+		services = append(services, s.Start(program, append([]string{s.Dir, "--service", id}, flags...)...))
+	}
+	return services
+}
+
+// Gateway is a gateway in a process of its own, with a client that talks to it.
+type Gateway struct {
+	*Service
+	Client
+}
+
+// StartGateway starts one more gateway. If the store's client has no keys, it creates a user first.
+// If that client has no endpoint, it gets this gateway.
+func (s *Store) StartGateway(flags ...string) *Gateway {
+	s.t.Helper()
+	if s.Keys == (harness.Keys{}) {
+		s.Keys = s.CreateUser("first@example.com").Keys
+	}
+	service := s.Start("ostor-s3gw", append([]string{s.Dir, "--listen", harness.FreeAddress(s.t)}, flags...)...)
+	s.Endpoint = cmp.Or(s.Endpoint, service.Address)
+	return &Gateway{Service: service, Client: NewClient(s.t, service.Address, s.Keys)}
+}
+
+// Start starts any service of ostor on the host, and waits until it is ready.
+func (s *Store) Start(program string, args ...string) *Service {
+	s.t.Helper()
+	return s.startService(func() *exec.Cmd { return s.Command(program, args...) })
+}
+
+// startService is StartService with a socket for the metrics of the service.
+func (s *Store) startService(command func() *exec.Cmd) *Service {
+	s.t.Helper()
+	socket := filepath.Join(harness.ShortDir(s.t), "metrics")
+	service := StartService(s.t, func() *exec.Cmd {
+		cmd := command()
+		setDefault(cmd, "OSTOR_METRICS=unix:"+socket)
+		return cmd
+	})
+	service.MetricsSocket = socket
+	return service
+}
+
+// setDefault gives a command a variable, which the flags and variables of the test override.
+func setDefault(cmd *exec.Cmd, variable string) { cmd.Env = slices.Insert(cmd.Env, 0, variable) }
+
+// CreateUser creates a user in the running store.
+func (s *Store) CreateUser(email string, flags ...string) harness.User {
+	s.t.Helper()
+	printed := s.Run("ostor-s3-admin", append([]string{"create-user", "-e", email, "--json"}, flags...)...)
+	return harness.UserIn(s.t, printed)
+}
+
+// Run runs a program of ostor that must succeed, and returns its standard output.
+func (s *Store) Run(program string, args ...string) string {
+	s.t.Helper()
+	return harness.Run(s.t, s.Command(program, args...))
+}
+
+// Command returns a command of ostor whose variables lead it to the store.
+func (s *Store) Command(program string, args ...string) *exec.Cmd {
+	return s.onHost(exec.Command(s.Programs.Path(program), args...))
+}
+
+// Shell returns a shell that runs a script in Home, and stops at the first error. The script finds
+// the programs in $PATH, and the store in $OSTOR_MOUNT.
+func (s *Store) Shell(script string) *exec.Cmd {
+	cmd := exec.Command("bash", "-ec", script)
+	cmd.Dir = s.Home
+	return s.onHost(cmd)
+}
+
+func (s *Store) onHost(cmd *exec.Cmd) *exec.Cmd {
+	places := []string{"HOME=" + s.Home, "OSTOR_MOUNT=" + s.Dir, "OSTOR_LOCAL_DIR=" + s.LocalDir,
+		"OSTOR_RUN_DIR=" + s.RunDir}
+	cmd.Env = slices.Concat(s.Programs.Environ(), places, s.Env)
+	harness.EndWithParent(cmd, syscall.SIGKILL)
+	if s.Prepare != nil {
+		s.Prepare(cmd)
+	}
+	return cmd
+}
+
+// Path returns the path of a file in Home.
+func (s *Store) Path(name string) string { return filepath.Join(s.Home, name) }
