@@ -43,6 +43,13 @@ func NewStore(t T, env ...string) *Store {
 	return Today(t).NewStore(t, env...)
 }
 
+// NewSmallStore is [NewStore] with the settings that suit most tests. Its services start quickly,
+// because their logs and reserves are small, and their leases outlast the delays of a busy machine.
+func NewSmallStore(t T, env ...string) *Store {
+	t.Helper()
+	return NewStore(t, append([]string{"OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=4", "OSTOR_PROFILE=safe"}, env...)...)
+}
+
 // NewStore chooses the directories of a store, and starts nothing. env has settings for all its
 // commands, such as "OSTOR_PROFILE=safe".
 func (p Programs) NewStore(t T, env ...string) *Store {
