@@ -1,0 +1,37 @@
+package rig
+
+import "slices"
+
+// FileSystem is what the hosts of a cluster share: a [SharedDirectory], a [Simulator], or a real
+// cluster file system, which integration/clusterfs starts.
+type FileSystem interface {
+	// Mounts returns the directory in which each host sees the file system.
+	Mounts() []string
+}
+
+// FaultyFileSystem is a file system whose mounts can fail. A mount is an index of Mounts.
+type FaultyFileSystem interface {
+	FileSystem
+	// Freeze stops the client of a mount until Thaw. Its calls wait, and happen late.
+	Freeze(mount int) error
+	Thaw(mount int) error
+	// Break lets all calls on a mount fail.
+	Break(mount int) error
+	// Mend makes a mount work again. It leaves a working mount alone.
+	Mend(mount int) error
+	// Stall lets the calls on all mounts wait until EndStall.
+	Stall() error
+	EndStall() error
+}
+
+// Directories is a file system that is mounted already.
+type Directories []string
+
+// Mounts implements [FileSystem].
+func (d Directories) Mounts() []string { return d }
+
+// SharedDirectory returns a new directory as the file system of so many hosts. It needs no root.
+func SharedDirectory(t T, hosts int) Directories {
+	t.Helper()
+	return slices.Repeat(Directories{t.TempDir()}, hosts)
+}

@@ -1,0 +1,114 @@
+package rig
+
+import (
+	"fmt"
+	"syscall"
+
+	"ostor/integration/internal/harness"
+)
+
+// The faults of a host stand here, each with its repair. Those of its network are methods of Link.
+
+// Signal sends a signal to all processes of the host.
+func (h *Host) Signal(sig syscall.Signal) { h.system.signal(sig) }
+
+// Kill ends all processes of the host as kill -9 does. Its mount and its network stay.
+func (h *Host) Kill() { h.system.kill() }
+
+// Start starts ostor after [Host.Kill].
+func (h *Host) Start() { h.system.start() }
+
+// CutPower ends the processes of the host, and takes its network and its mount away. The seed
+// chooses which writes without a sync are lost. It needs the simulator.
+func (h *Host) CutPower(seed uint64) {
+	h.t.Helper()
+	h.cluster.Simulator().Ctl(fmt.Sprintf("power --host %d --keep some --seed %d", h.mount(), seed))
+	if h.Isolated != nil {
+		h.Isolated.Disconnect()
+	}
+	h.Kill()
+}
+
+// Boot undoes [Host.CutPower].
+func (h *Host) Boot() {
+	h.t.Helper()
+	h.cluster.Simulator().Ctl(fmt.Sprint("boot --host ", h.mount()))
+	if h.Isolated != nil {
+		h.Isolated.Connect()
+	}
+	h.Start()
+}
+
+// Freeze stops the processes of the host and the client of its mount.
+func (h *Host) Freeze() {
+	h.t.Helper()
+	h.Signal(syscall.SIGSTOP)
+	harness.Must(h.t, h.cluster.faultyFS().Freeze(h.mount()))
+}
+
+// Thaw undoes [Host.Freeze]. If the file system has given the host up meanwhile, the host mounts it
+// again.
+func (h *Host) Thaw() {
+	h.t.Helper()
+	harness.Must(h.t, h.cluster.faultyFS().Thaw(h.mount()))
+	h.Signal(syscall.SIGCONT)
+	h.MendMount()
+}
+
+// HangMount lets all calls on the host's mount wait, while the host keeps its locks. It needs the
+// simulator.
+func (h *Host) HangMount() {
+	h.t.Helper()
+	h.cluster.Simulator().Ctl(fmt.Sprint("freeze --host ", h.mount()))
+}
+
+// BreakMount lets all calls on the host's mount fail.
+func (h *Host) BreakMount() {
+	h.t.Helper()
+	harness.Must(h.t, h.cluster.faultyFS().Break(h.mount()))
+}
+
+// MendMount undoes [Host.HangMount] and [Host.BreakMount].
+func (h *Host) MendMount() {
+	h.t.Helper()
+	harness.Must(h.t, h.cluster.faultyFS().Mend(h.mount()))
+	// A virtual machine gets a new mount by a reboot, which ends its agent.
+	if h.Plain != nil && h.Plain.Restart && len(h.Plain.agentPids()) == 0 {
+		h.Kill()
+		h.Start()
+	}
+}
+
+// mount returns the index of the host's mount.
+func (h *Host) mount() int { return h.Number - 1 }
+
+// Stall lets the calls of all hosts on the file system wait.
+func (c *Cluster) Stall() {
+	c.t.Helper()
+	harness.Must(c.t, c.faultyFS().Stall())
+}
+
+// EndStall undoes [Cluster.Stall].
+func (c *Cluster) EndStall() {
+	c.t.Helper()
+	harness.Must(c.t, c.faultyFS().EndStall())
+}
+
+// Simulator returns the file system of a cluster that runs on the simulator.
+func (c *Cluster) Simulator() *Simulator {
+	c.t.Helper()
+	simulator, ok := c.FS.(*Simulator)
+	if !ok {
+		c.t.Fatalf("the file system is a %T, want the simulator", c.FS)
+	}
+	return simulator
+}
+
+func (c *Cluster) faultyFS() FaultyFileSystem {
+	c.t.Helper()
+	fs, ok := c.FS.(FaultyFileSystem)
+	if !ok {
+		c.t.Fatalf("the file system is a %T, whose mounts cannot fail", c.FS)
+	}
+	return fs
+}

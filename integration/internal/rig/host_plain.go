@@ -1,0 +1,141 @@
+package rig
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// PlainHost is a host that shares the network and the files of this machine. Only its directories
+// tell it from other hosts. Its cluster has no configuration service.
+type PlainHost struct {
+	*Store // the directories and the settings of the host
+
+	// A test may change these fields before the agent starts.
+	AgentFlags []string
+	LogFile    string
+	Restart    bool // start the agent again if it fails by itself, as systemd does
+	Alone      bool // run `ostor serve` instead of an agent
+
+	Agent *harness.Process // the latest one; with Restart, the shell that supervises it
+
+	host *Host
+}
+
+// ErrUnkillable says that a process has survived kill -9, so its file system does not answer.
+var ErrUnkillable = errors.New("a process hangs on the mount and cannot be killed")
+
+// PlainCluster is [Programs.PlainCluster] with today's programs.
+func PlainCluster(t T, fs FileSystem) *Cluster {
+	t.Helper()
+	return Today(t).PlainCluster(t, fs)
+}
+
+// PlainCluster returns a [PlainHost] for each mount of a file system. It starts nothing.
+func (p Programs) PlainCluster(t T, fs FileSystem) *Cluster {
+	t.Helper()
+	c := newCluster(t, p, fs)
+	for _, mount := range fs.Mounts() {
+		store := p.NewStore(t)
+		store.Dir = filepath.Join(mount, "ostor")
+		h := c.newHost()
+		h.Gateway = harness.FreeAddress(t)
+		h.Plain = &PlainHost{Store: store, LogFile: store.Path("agent.log"), host: h}
+		h.system = h.Plain
+		t.Cleanup(h.Plain.cleanUp)
+	}
+	return c
+}
+
+func (p *PlainHost) shell(script string) *exec.Cmd { return p.Shell(script) }
+func (p *PlainHost) storeDir() string              { return p.Dir }
+func (p *PlainHost) localDir() string              { return p.LocalDir }
+func (p *PlainHost) start()                        { p.startAgent() }
+
+func (p *PlainHost) set(name, value string) {
+	p.Env = append(p.Env, "OSTOR_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+"="+value)
+}
+
+func (p *PlainHost) startAgent() {
+	p.t.Helper()
+	log, err := os.OpenFile(p.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	harness.Must(p.t, err)
+	defer log.Close()
+	script := "exec " + p.agentCommand()
+	if p.Restart {
+		script = fmt.Sprintf(supervise, p.agentCommand())
+	}
+	cmd := p.Shell(script)
+	cmd.Stdout, cmd.Stderr = log, log
+	p.Agent, err = harness.Launch(cmd)
+	harness.Must(p.t, err)
+}
+
+// supervise repeats a command until it succeeds, or a signal ends it.
+const supervise = `until %s; do
+	code=$?
+	echo "the agent has ended with exit code $code"
+	[ $code -lt 128 ]
+	sleep 1
+done`
+
+func (p *PlainHost) agentCommand() string {
+	words := []string{p.Programs.Path("ostor-agentd"), p.Dir}
+	if p.Alone {
+		words = []string{p.Programs.Path("ostor"), "serve", p.Dir, "--listen", p.host.Gateway, "--console", "none"}
+	} else if p.host.Gateway != "" {
+		words = append(words, "--gateway", p.host.Gateway)
+	}
+	// Host.Pids knows the processes of the host by this flag.
+	return Quote(slices.Concat(words, []string{"--local-dir", p.LocalDir}, p.AgentFlags)...)
+}
+
+func (p *PlainHost) agentPids() []int { return p.host.Pids("ostor-agentd", "ostor") }
+
+func (p *PlainHost) stopAgent() {
+	p.t.Helper()
+	p.host.SignalPids(syscall.SIGTERM, p.agentPids()...)
+	Wait.Until(p.t, "the agent of "+p.host.Name+" to stop", func() bool { return !p.Agent.Running() })
+}
+
+// signal stops the agent first, so that it starts nothing meanwhile.
+func (p *PlainHost) signal(sig syscall.Signal) {
+	p.t.Helper()
+	agents := p.agentPids()
+	p.host.SignalPids(syscall.SIGSTOP, agents...)
+	p.host.SignalPids(sig, append(p.host.ServicePids(), agents...)...)
+	if sig != syscall.SIGSTOP && sig != syscall.SIGKILL {
+		p.host.SignalPids(syscall.SIGCONT, agents...)
+	}
+}
+
+func (p *PlainHost) kill() {
+	p.t.Helper()
+	ended := harness.Within(time.Minute).Reached(func() bool {
+		p.signal(syscall.SIGKILL) // again and again, because a restart may have been under way
+		return p.Agent == nil || !p.Agent.Running()
+	})
+	if !ended {
+		p.t.Fatal(fmt.Errorf("%s: %w", p.host.Name, ErrUnkillable))
+	}
+}
+
+func (p *PlainHost) log() (string, error) {
+	log, err := os.ReadFile(p.LogFile)
+	return string(log), err
+}
+
+func (p *PlainHost) cleanUp() {
+	if p.Agent != nil {
+		p.host.showLogAfterFailure()
+		p.kill()
+	}
+}

@@ -1,0 +1,133 @@
+package rig
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"ostor/integration/internal/harness"
+)
+
+// Simulator is a running ostor-fuse, which mounts one directory once for each host. It is a
+// [FaultyFileSystem] if it has a control socket.
+type Simulator struct {
+	Process *harness.Process
+	Options SimulatorOptions
+
+	t T
+}
+
+// SimulatorOptions are the arguments of ostor-fuse.
+type SimulatorOptions struct {
+	Program string   // the file of ostor-fuse
+	Source  string   // the directory that has the files
+	Mounts  []string // a mount point for each host
+	Control string   // the socket for faults; may be ""
+	Flags   []string
+}
+
+// WeakMount has the flags that give the simulator all known weaknesses of real file systems. Stale
+// data lasts for 5 s, because a new owner must see the overwrites of the old one before its wait
+// ends, which takes 9.4 s with the profile fast.
+var WeakMount = []string{"--stale-overwrite", "5s", "--stale-rename", "5s", "--lost-append", "--local-locks",
+	"--no-fallocate", "--no-punch-hole"}
+
+// Simulate mounts an empty file system for so many hosts, with a control socket. Its syncs do not
+// wait for the disk.
+func Simulate(t T, hosts int, flags ...string) *Simulator {
+	t.Helper()
+	NeedFUSE(t)
+	dir := harness.ShortDir(t)
+	o := SimulatorOptions{
+		Program: TodayWithFUSE(t).Path("ostor-fuse"),
+		Source:  filepath.Join(dir, "source"),
+		Control: filepath.Join(dir, "control"),
+		Flags:   append([]string{"--fast-sync"}, flags...),
+	}
+	for i := range hosts {
+		o.Mounts = append(o.Mounts, fmt.Sprintf("%s/mount%d", dir, i))
+	}
+	return MountSimulator(t, o)
+}
+
+// Copies returns flags of the simulator that give it so many disks for the copies of files.
+func Copies(t T, disks int) (flags []string) {
+	t.Helper()
+	for range disks {
+		flags = append(flags, "--store", t.TempDir())
+	}
+	return flags
+}
+
+// NeedFUSE skips the test unless it can mount file systems.
+func NeedFUSE(t T) {
+	t.Helper()
+	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
+		t.Skipf("needs FUSE and root")
+	}
+}
+
+// MountSimulator starts ostor-fuse with exactly these options. It makes missing directories.
+func MountSimulator(t T, o SimulatorOptions) *Simulator {
+	t.Helper()
+	for _, dir := range append([]string{o.Source}, o.Mounts...) {
+		harness.Must(t, os.MkdirAll(dir, 0o700))
+	}
+	args := []string{"--source", o.Source}
+	if o.Control != "" {
+		args = append(args, "--control", o.Control)
+	}
+	cmd := harness.EndWithParent(exec.Command(o.Program, slices.Concat(args, o.Flags, o.Mounts)...), syscall.SIGTERM)
+	s := &Simulator{Process: harness.Start(t, cmd, syscall.SIGTERM), Options: o, t: t}
+	s.Process.Ready(t, "^ready", Timeout)
+	t.Cleanup(func() { // calls that hang would keep the mounts busy
+		s.Process.Signal(syscall.SIGCONT)
+		if o.Control != "" && s.Process.Running() {
+			s.Ctl("boot --host all")
+			s.Ctl("heal --host all")
+		}
+	})
+	return s
+}
+
+// Ctl runs `ostor-fuse ctl` with a request such as "freeze --host 0", and returns what it prints.
+func (s *Simulator) Ctl(request string) string {
+	s.t.Helper()
+	return harness.Run(s.t, s.CtlCommand(request))
+}
+
+// CtlCommand returns the command of [Simulator.Ctl].
+func (s *Simulator) CtlCommand(request string) *exec.Cmd {
+	args := append([]string{"ctl", "--control", s.Options.Control}, strings.Fields(request)...)
+	return exec.Command(s.Options.Program, args...)
+}
+
+// Mounts implements [FileSystem].
+func (s *Simulator) Mounts() []string { return s.Options.Mounts }
+
+// Freeze implements [FaultyFileSystem]. The mount loses its locks, as a silent client does.
+func (s *Simulator) Freeze(mount int) error { return s.ctl("freeze --host %d --drop-locks", mount) }
+
+// Thaw implements [FaultyFileSystem].
+func (s *Simulator) Thaw(mount int) error { return s.Mend(mount) }
+
+// Break implements [FaultyFileSystem].
+func (s *Simulator) Break(mount int) error { return s.ctl("partition --host %d", mount) }
+
+// Mend implements [FaultyFileSystem].
+func (s *Simulator) Mend(mount int) error { return s.ctl("heal --host %d", mount) }
+
+// Stall implements [FaultyFileSystem].
+func (s *Simulator) Stall() error { return s.ctl("freeze --host all") }
+
+// EndStall implements [FaultyFileSystem].
+func (s *Simulator) EndStall() error { return s.ctl("heal --host all") }
+
+func (s *Simulator) ctl(format string, args ...any) error {
+	_, err := harness.Output(s.CtlCommand(fmt.Sprintf(format, args...)))
+	return err
+}
