@@ -28,6 +28,7 @@ type SimulatorOptions struct {
 	Mounts  []string // a mount point for each host
 	Control string   // the socket for faults; may be ""
 	Flags   []string
+	Prepare func(*exec.Cmd) // changes the command; may be nil
 }
 
 // WeakMount has the flags that give the simulator all known weaknesses of real file systems. Stale
@@ -82,6 +83,9 @@ func MountSimulator(t T, o SimulatorOptions) *Simulator {
 		args = append(args, "--control", o.Control)
 	}
 	cmd := harness.EndWithParent(exec.Command(o.Program, slices.Concat(args, o.Flags, o.Mounts)...), syscall.SIGTERM)
+	if o.Prepare != nil {
+		o.Prepare(cmd)
+	}
 	s := &Simulator{Process: harness.Start(t, cmd, syscall.SIGTERM), Options: o, t: t}
 	s.Process.Ready(t, "^ready", Timeout)
 	t.Cleanup(func() { // calls that hang would keep the mounts busy

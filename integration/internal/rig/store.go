@@ -2,6 +2,7 @@ package rig
 
 import (
 	"cmp"
+	"context"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -202,6 +203,11 @@ func (s *Store) Run(program string, args ...string) string {
 // Command returns a command of ostor whose variables lead it to the store.
 func (s *Store) Command(program string, args ...string) *exec.Cmd {
 	return s.onHost(exec.Command(s.Programs.Path(program), args...))
+}
+
+// CommandContext is [Store.Command] for a command that is killed when ctx ends.
+func (s *Store) CommandContext(ctx context.Context, program string, args ...string) *exec.Cmd {
+	return s.onHost(exec.CommandContext(ctx, s.Programs.Path(program), args...))
 }
 
 // Shell returns a shell that runs a script in Home, and stops at the first error. The script finds

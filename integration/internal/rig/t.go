@@ -26,19 +26,38 @@ var Wait = harness.Within(Timeout)
 // failures that they have reported. As in a test, Fatal ends f. The log goes to the standard error.
 // A skip counts as a failure, because the program has not done its work.
 func Run(ctx context.Context, f func(t T)) error {
-	ctx, cancel := context.WithCancel(ctx)
-	t := &programT{ctx: ctx}
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		defer t.cleanUp()
-		defer cancel()
-		f(t)
-	})
-	wg.Wait()
-	return t.err()
+	scope := NewScope(ctx)
+	_ = scope.Do(f) // Close returns these failures too
+	return scope.Close()
 }
 
-// programT is the T of a call of Run.
+// Scope is [Run] in several steps, for processes whose lives overlap.
+type Scope struct {
+	t      *programT
+	cancel context.CancelFunc
+}
+
+// NewScope returns a scope, which the caller must close.
+func NewScope(ctx context.Context) *Scope {
+	ctx, cancel := context.WithCancel(ctx)
+	return &Scope{t: &programT{ctx: ctx}, cancel: cancel}
+}
+
+// Do calls f, and returns all failures so far. What f has started lives until [Scope.Close].
+func (s *Scope) Do(f func(t T)) error {
+	var wg sync.WaitGroup
+	wg.Go(func() { f(s.t) }) // Fatal ends this goroutine
+	wg.Wait()
+	return s.t.err()
+}
+
+// Close calls the cleanups, and returns all failures.
+func (s *Scope) Close() error {
+	s.cancel()
+	return s.Do(func(T) { s.t.cleanUp() })
+}
+
+// programT is the T of a Scope.
 type programT struct {
 	ctx context.Context
 
