@@ -10,7 +10,10 @@ export GOTOOLCHAIN := $(NEWEST_GO)
 endif
 # Programs and tests are compiled alike, so that they share Go's cache, also with other checkouts.
 export CGO_ENABLED := 0
-export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+# The compiler takes a quarter less time without tables for debuggers, and with fewer collections of its own garbage.
+# The machine code stays the same, and so do stack traces and profiles.
+COMPILE := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
+export GOFLAGS := $(filter-out $(COMPILE),$(shell $(GO) env GOFLAGS)) $(COMPILE)
 BIN     := bin
 CMDS    := $(patsubst cmd/%/main.go,%,$(wildcard cmd/*/main.go))
 DIR     ?= ./ostor-data
@@ -70,7 +73,7 @@ help: ## this list
 
 ##@ Run and install
 
-BUILD = $(GO) build -ldflags "-X ostor/internal/cli.version=$(VERSION)" -o $(BIN)/
+BUILD = $(GO) build -ldflags "-w -X ostor/internal/cli.version=$(VERSION)" -o $(BIN)/
 # "$(call LINK,DIR)" gives the program in DIR the names of the other commands.
 LINK = for c in $(filter-out ostor,$(CMDS)); do ln -sf ostor $(1)/$$c || exit 1; done
 
