@@ -16,7 +16,15 @@ import (
 // AlertWithin is how many minutes a fault may last before its alert fires.
 const AlertWithin = 10
 
-const monitoring = "../../contrib/monitoring"
+// monitoring returns the directory with the rules. Tests run in a folder of integration, and
+// programs at the top of the repository.
+func monitoring() string {
+	const dir = "contrib/monitoring"
+	if _, err := os.Stat(dir); err == nil {
+		return dir
+	}
+	return "../../" + dir
+}
 
 // samples has the values of one scrape of all targets, by series.
 type samples map[string]float64
@@ -27,7 +35,7 @@ var sampleLine = regexp.MustCompile(`(?m)^(ostor_\w+)(?:\{(.*)\})? (\S+)$`)
 // become relative to the present.
 func (w *Watch) scrape() samples {
 	all, now := samples{}, float64(time.Now().Unix())
-	rules, err := os.ReadFile(monitoring + "/ostor.alerts.yml")
+	rules, err := os.ReadFile(monitoring() + "/ostor.alerts.yml")
 	harness.Must(w.T, err)
 	for name, metrics := range w.Targets {
 		target := fmt.Sprintf(`job="ostor",instance=%q`, name)
@@ -57,7 +65,7 @@ func (w *Watch) scrape() samples {
 // at first, and then the present ones for AlertWithin minutes. It returns an error unless one of
 // the alerts fires at the end, or none if that is wanted.
 func (w *Watch) fires(present samples, want bool, alerts ...string) error {
-	rules, err := filepath.Abs(monitoring)
+	rules, err := filepath.Abs(monitoring())
 	harness.Must(w.T, err)
 	var b strings.Builder
 	fmt.Fprintf(&b, "rule_files: [%q, %q]\ntests:\n  - interval: 1m\n    input_series:\n",

@@ -2,7 +2,7 @@
 // [Watch.Notice] waits until ostor status, its exit code, the console and an alert say so. The test
 // then follows the printed advice, and [Watch.Well] waits until all four are content again.
 //
-// The faults of one host are in integration/worstday, and those of a cluster in integration/guide.
+// The faults of one host are in integration/worstday, and those of a cluster in package faults.
 // Their tables are in docs/reference/status.md. The package has no goroutines.
 package promise
 
@@ -74,7 +74,7 @@ func Table(t *testing.T, name string, rows []Row) {
 
 // Watch looks at a store as its operator does.
 type Watch struct {
-	T *testing.T
+	T harness.T
 	// Status runs ostor status, and returns both outputs and the exit code.
 	Status func() (string, int)
 	// Console returns the address of the console, and the keys of a system account.
@@ -184,7 +184,7 @@ func text(r *http.Response, err error) (string, error) {
 
 // Advice is what ostor status has printed below a problem.
 type Advice struct {
-	t    *testing.T
+	t    harness.T
 	Text string
 }
 

@@ -73,7 +73,7 @@ func (p *PlainHost) startAgent() {
 	if p.Restart {
 		script = fmt.Sprintf(supervise, p.agentCommand())
 	}
-	cmd := p.Shell(script)
+	cmd := p.Shell("exec 2>&1\n" + script)
 	cmd.Stdout, cmd.Stderr = log, log
 	p.Agent, err = harness.Launch(cmd)
 	harness.Must(p.t, err)

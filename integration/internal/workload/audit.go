@@ -17,7 +17,7 @@ var ErrInvented = errors.New("a reply is wrong")
 // has lost an acknowledged change, or cannot be read. Such a key counts in all later audits too.
 // err is [ErrInvented], or says why the audit could not be completed.
 func (w *Workload) Audit(ctx context.Context, gateway int) (lost []error, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
 	defer cancel()
 	all := w.history.objects()
 	versions, err := w.listBuckets(ctx, gateway, all)

@@ -74,9 +74,14 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 			begin(r.bucketSteps(ctx, g))
 		}
 	}
-	for i := range w.options.Transfers {
+	transfers := 0
+	if !w.NoTransfers {
+		transfers = w.options.Transfers
+		w.uploads++
+	}
+	for i := range transfers {
 		up, down := newClient(survivors[i%len(survivors)]), newClient(survivors[(i+1)%len(survivors)])
-		run := w.runs
+		run := w.uploads
 		begun.Add(2)
 		r.working.Go(func() { up.uploadSlowly(ctx, largeKey(i, run), i%2 == 1, begun.Done) })
 		r.working.Go(func() { down.downloadSlowly(ctx, largeKey(i, run-1), begun.Done) })

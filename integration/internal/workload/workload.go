@@ -54,11 +54,11 @@ var Buckets = []string{Bucket, "versions", "workload-2", "versions-2", "workload
 
 func isVersioned(bucket string) bool { return strings.HasPrefix(bucket, "versions") }
 
-// patience is the time after which a request counts as never answered. It is longer than any hold.
-const patience = 5 * time.Minute
+// timeout is the time after which a request counts as never answered. It is longer than any hold.
+const timeout = 5 * time.Minute
 
 // insist repeats the requests of a check.
-var insist = harness.Within(patience).Every(time.Second)
+var insist = harness.Within(timeout).Every(time.Second)
 
 // readers is the number of keys that a check reads at a time.
 const readers = 8
@@ -77,10 +77,15 @@ type Options struct {
 
 // Workload is the buckets and their history. It has one [Run] at a time.
 type Workload struct {
+	// NoTransfers leaves the large uploads and downloads out of the next runs. They cost most of
+	// the processor time of a short run.
+	NoTransfers bool
+
 	options  Options
 	gateways []*awss3.Client
 	history  *history
 	runs     int
+	uploads  int        // runs with transfers
 	written  [][]object // the keys of each client of Write
 }
 
@@ -91,12 +96,12 @@ func New(ctx context.Context, o Options) (*Workload, error) {
 	transport := &http.Transport{DialContext: o.Dial, DisableKeepAlives: true}
 	for _, endpoint := range o.Endpoints {
 		w.gateways = append(w.gateways, harness.SDK(endpoint, o.Keys, harness.NoRetries,
-			harness.Over(transport, patience), func(o *awss3.Options) {
+			harness.Over(transport, timeout), func(o *awss3.Options) {
 				o.DisableLogOutputChecksumValidationSkipped = true
 			}))
 	}
 	for _, s3 := range w.gateways {
-		if err := harness.Within(patience).Retry(ctx, func() error { return makeBuckets(ctx, s3) }); err != nil {
+		if err := harness.Within(timeout).Retry(ctx, func() error { return makeBuckets(ctx, s3) }); err != nil {
 			return nil, fmt.Errorf("make the buckets: %w", err)
 		}
 	}
@@ -148,7 +153,7 @@ func (w *Workload) Delete(ctx context.Context, gateway int, key string) error {
 // Check lists the buckets through each of some gateways, reads every key that any run has used, and
 // judges the history. It repeats requests that fail, because a gateway may just have come back.
 func (w *Workload) Check(ctx context.Context, gateways ...int) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	all := w.history.objects()
 	var versions map[string]harness.Listing
