@@ -23,37 +23,67 @@ var operatorOfRelease = regexp.MustCompile(`^(soon )?provider `)
 
 // TestScriptsOfReleases runs the scripts of each release, and its list of all actions, on today's
 // gateway. So a change of an answer cannot pass by changing today's script with it.
+//
+// It leaves out a script that a later release or TestScripts has too.
 func TestScriptsOfReleases(t *testing.T) {
 	longtest.Only(t, "needs the source of each release")
 	t.Parallel()
-	for _, r := range releases.Since(t, "0.3.0") {
+	var covered scriptSet
+	for _, file := range scriptsIn(t, ".") {
+		covered.add(linesOf(t, file))
+	}
+	for _, r := range slices.Backward(releases.Since(t, "0.3.0")) {
 		dir := filepath.Join(r.Source(t), "integration/iam")
-		files, err := filepath.Glob(filepath.Join(dir, "testdata/*.txt"))
-		harness.Must(t, err)
-		if len(files) == 0 {
-			t.Fatalf("release %s has no scripts", r.Version)
-		}
-		for _, file := range files {
+		for _, file := range scriptsIn(t, dir) {
+			script := scriptOf(t, r, file)
+			if covered.has(script) {
+				continue
+			}
+			covered.add(script)
 			t.Run(r.Version+"/"+filepath.Base(file), func(t *testing.T) {
 				t.Parallel()
-				s := newStore(t)
-				for _, line := range scriptOf(t, r, file) {
-					s.run(line)
-				}
+				newStore(t).run(script...)
 			})
 		}
+		list := linesOf(t, filepath.Join(dir, actions))
+		if covered.has(list) {
+			continue
+		}
+		covered.add(list)
 		t.Run(r.Version+"/actions", func(t *testing.T) {
 			t.Parallel()
 			s := newStore(t)
 			s.values["owner"] = s.values["alice"]
 			s.run("alice CreateUser UserName=clerk") // the list expects this user
-			for _, line := range linesOf(t, filepath.Join(dir, actions)) {
+			for _, line := range list {
 				if line[0] != '[' {
 					s.run("alice " + line)
 				}
 			}
 		})
 	}
+}
+
+// scriptSet has the lines of some scripts.
+type scriptSet [][]string
+
+func (s *scriptSet) add(script []string) { *s = append(*s, script) }
+
+// has reports whether a script of the set begins with all lines of another script.
+func (s *scriptSet) has(script []string) bool {
+	return slices.ContainsFunc(*s, func(known []string) bool {
+		return len(known) >= len(script) && slices.Equal(known[:len(script)], script)
+	})
+}
+
+// scriptsIn returns the files with the scripts of this package, in today's source or in a release.
+func scriptsIn(t *testing.T, dir string) []string {
+	files, err := filepath.Glob(filepath.Join(dir, "testdata/*.txt"))
+	harness.Must(t, err)
+	if len(files) == 0 {
+		t.Fatalf("%s has no scripts", dir)
+	}
+	return files
 }
 
 // scriptOf returns the lines of a release's script, in the words of today's scripts.

@@ -3,6 +3,7 @@ package s3
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
 )
@@ -70,14 +72,19 @@ var changedReplies = []changedReply{
 	{"0.3.0 0.4.0", `^unsupported/sub-resources: GET \S+\?annotation .*got 200`, "an object lists no annotations"},
 }
 
-// TestConformanceOfReleases runs the conformance table of each release on today's gateway.
+// TestConformanceOfReleases runs the conformance table of each release on today's gateway. A case
+// that is the same in the next release runs only once, and its result counts for both.
 func TestConformanceOfReleases(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds and runs the table of each release")
-	for _, r := range releases.All(t) {
+	next := tableRun{cases: t.TempDir()}
+	for _, r := range slices.Backward(releases.All(t)) {
+		run := tableRun{cases: t.TempDir()}
 		t.Run(r.Version, func(t *testing.T) {
-			t.Parallel()
-			failures := runTableOf(t, r)
+			run.failures = runTableOf(t, r, run.cases, next)
+			next = run
+			failures := slices.Concat(slices.Collect(maps.Values(run.failures))...)
+			slices.Sort(failures)
 			for _, c := range changedReplies {
 				if !slices.Contains(strings.Fields(c.version), r.Version) {
 					continue
@@ -96,61 +103,55 @@ func TestConformanceOfReleases(t *testing.T) {
 	}
 }
 
-// tableRunner is the test that runTableOf adds to the package conform of a release. Its
-// replyContains ignores display names, which 0.1.0 and 0.2.0 each show in their own way.
-const tableRunner = `package conform
-
-import ("encoding/json"; "os"; "regexp"; "strings"; "testing")
-
-var displayName = regexp.MustCompile("<DisplayName>[^<]*</DisplayName>")
-
-func replyContains(body, part string) bool {
-	return strings.Contains(displayName.ReplaceAllString(body, ""), displayName.ReplaceAllString(part, ""))
+// tableRun is the result of a release's table.
+type tableRun struct {
+	cases    string              // a directory with an empty file for each case, named by its hash
+	failures map[string][]string // by the name of the case
 }
-
-func TestRelease(t *testing.T) {
-	var s Site
-	if err := json.Unmarshal([]byte(os.Getenv("CONFORM_SITE")), &s); err != nil {
-		t.Fatal(err)
-	}
-	s.Run(t)
-}
-`
 
 // tableEdits let the table of a release go on after a failure: a change that is meant must not hide
-// the later steps of its case. The tables before 0.3.0 also use replyContains.
+// the later steps of its case. They also make it use the functions in testdata/release_test.go.
 func tableEdits(t *testing.T, r releases.Release) *strings.Replacer {
-	edits := []string{"if t.Failed() {", "if false {"}
+	edits := []string{"if t.Failed() {", "if false {", "s.runCase(t, c)", "s.runChangedCase(t, c)"}
 	if !r.AtLeast(t, "0.3.0") {
 		edits = append(edits, "strings.Contains(got.body, part)", "replyContains(got.body, part)")
 	}
 	return strings.NewReplacer(edits...)
 }
 
-// runTableOf returns what the table of a release reports about a new site.
-func runTableOf(t *testing.T, r releases.Release) (failures []string) {
+// runTableOf returns what the table of a release reports about a new site, by case. It notes its
+// cases in a directory, and takes the results of unchanged cases from the run of the next release.
+func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) map[string][]string {
 	s := newSite(t, 1, 1)
 	sources, err := filepath.Glob(filepath.Join(r.Source(t), "integration/conform/*.go"))
-	s.must(err)
-	scratch, args := t.TempDir(), []string{"test", "-json", "-count=1", "-vet=off", "-run", "^TestRelease$"}
+	harness.Must(t, err)
+	scratch := t.TempDir()
+	// Optimising the table would take longer than running it.
+	args := []string{"test", "-json", "-count=1", "-vet=off", "-gcflags=-N -l", "-run", "^TestRelease$"}
 	add := func(name, text string) {
 		args = append(args, filepath.Join(scratch, name))
-		s.must(os.WriteFile(filepath.Join(scratch, name), []byte(text), 0o600))
+		harness.Must(t, os.WriteFile(filepath.Join(scratch, name), []byte(text), 0o600))
 	}
-	add("release_test.go", tableRunner)
+	runner, err := os.ReadFile("testdata/release_test.go")
+	harness.Must(t, err)
+	add("release_test.go", string(runner))
 	for _, path := range sources {
 		text, err := os.ReadFile(path)
-		s.must(err)
+		harness.Must(t, err)
 		add(filepath.Base(path), tableEdits(t, r).Replace(string(text)))
 	}
 	site, err := json.Marshal(s.conformSite(t))
-	s.must(err)
+	harness.Must(t, err)
 
 	// In today's module, the table finds its dependencies in Go's cache.
 	test := exec.CommandContext(t.Context(), "go", args...)
-	test.Env = append(os.Environ(), "CONFORM_SITE="+string(site))
+	test.Env = append(os.Environ(), "CONFORM_SITE="+string(site), "CONFORM_CASES="+cases,
+		"CONFORM_NEXT_CASES="+next.cases)
 	out, err := test.CombinedOutput()
-	printed, passed, ended := map[string]string{}, 0, false
+	failures := map[string][]string{}
+	printed := map[string]string{}
+	var passed, unchanged int
+	ended := false
 	for line := range bytes.Lines(out) {
 		var e struct{ Action, Test, Output string }
 		if json.Unmarshal(line, &e) != nil {
@@ -163,15 +164,19 @@ func runTableOf(t *testing.T, r releases.Release) (failures []string) {
 			ended = ended || e.Action == "pass" || e.Action == "fail"
 		case e.Action == "pass":
 			passed++
+		case e.Action == "skip":
+			unchanged++
+			failures[name] = next.failures[name]
 		case e.Action == "fail":
 			for _, report := range reportStart.Split(printed[name], -1)[1:] {
-				failures = append(failures, name+": "+report)
+				failures[name] = append(failures[name], name+": "+report)
 			}
 		}
 	}
 	if !ended || passed == 0 || bytes.Contains(out, []byte("panic: ")) {
 		t.Fatalf("the table of %s did not run to its end: %v\n%s", r.Version, err, out[max(len(out)-4000, 0):])
 	}
+	t.Logf("%d cases have passed, and %d are the same as in the next release", passed, unchanged)
 	return failures
 }
 
