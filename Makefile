@@ -56,8 +56,8 @@ MODULES := . internal/tools integration/chart
 CACHE   := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ostor
 # What --version prints, and the version of packages and images.
 VERSION ?= $(shell contrib/packages/version.sh)
-# "$(RELEASE) COMMIT PART" prints the directory with the source, programs or packages of a release.
-RELEASE = GO="$(GO)" integration/internal/releases/build.sh
+# "$(OF_RELEASE) COMMIT PART" prints the directory with the source, programs or packages of a release.
+OF_RELEASE = GO="$(GO)" integration/internal/releases/build.sh
 RELEASED = $(shell awk '/^[0-9]/ {print $$2}' RELEASES)
 # The releases that have packages and a documented Go API, as VERSION=COMMIT.
 PACKAGED = $(shell awk '/^[0-9]/ && $$1 != "0.1.0" {print $$1 "=" $$2}' RELEASES)
@@ -66,7 +66,7 @@ RETRY = contrib/retry.sh
 
 .DEFAULT_GOAL := help
 .PHONY: help run program build test test-long skips hosts bench-age bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-backup bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
-.PHONY: seed download tools compile compile-race workflows stores one-client debian deb-test kubelet kubelet-tools
+.PHONY: seed download tools compile compile-race workflows record stores one-client debian deb-test kubelet kubelet-tools
 
 help: ## this list
 	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9%-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -162,7 +162,7 @@ cross: ## check that everything compiles for macOS, and for Linux on ARM
 api: export GOTOOLCHAIN := $(NEWEST_GO)
 api: ## compare the Go API with each release, and refuse new public packages
 	@mkdir -p $(BIN) && cd internal/tools && $(GO) test -vet=off ./apicheck && $(GO) build -o $(abspath $(BIN))/apicheck ./apicheck
-	@sources=; for r in $(PACKAGED); do sources+=" $${r%=*}=$$($(RELEASE) $${r#*=} src)" || exit 1; done; \
+	@sources=; for r in $(PACKAGED); do sources+=" $${r%=*}=$$($(OF_RELEASE) $${r#*=} src)" || exit 1; done; \
 	  $(BIN)/apicheck $$sources
 
 # A module of its own, because the types of Kubernetes have many dependencies.
@@ -276,7 +276,7 @@ packages-test: ## packages under systemd and the image in Podman, with the comma
 packages-test-dist:
 	@mkdir -p $(BIN) && rm -f $(BIN)/test-key* && ssh-keygen -q -t ed25519 -N "" -C ostor -f $(BIN)/test-key
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
-	@for r in $(PACKAGED); do $(RELEASE) $${r#*=} dist >/dev/null || exit 1; done
+	@for r in $(PACKAGED); do $(OF_RELEASE) $${r#*=} dist >/dev/null || exit 1; done
 
 packages-test-run: FIRST = packages-test-dist $()
 packages-test-run: $(DEBIAN) $(MINIO)/minio
@@ -284,7 +284,7 @@ packages-test-run: $(DEBIAN) $(MINIO)/minio
 
 kubelet: image kubelet-tools ## the commands of docs/kubernetes.md under a real kubelet, with one pod and with three (needs root and micromamba)
 	@for r in $(filter 0.4.0=%,$(PACKAGED)) $(lastword $(PACKAGED)); do \
-	  for part in src dist; do $(RELEASE) $${r#*=} $$part >/dev/null || exit 1; done; done
+	  for part in src dist; do $(OF_RELEASE) $${r#*=} $$part >/dev/null || exit 1; done; done
 	@PATH="$(abspath $(HELM)):$(abspath $(KUBERNETES)):$$PATH" OSTOR_KUBELET=$(abspath $(BIN))/kubelet \
 	  $(TEST) -exec $(CURDIR)/integration/kubelet/node.sh -parallel 8 -timeout 30m $(call IN,./integration/kubelet) $(REPORT) -v
 
@@ -404,6 +404,10 @@ release: $(WEB) ## packages and images for amd64 and arm64 into ./dist, with che
 	@$(PACKAGE) all $(or $(ARCHES),amd64 arm64)
 	@SIGNING_KEY="$(SIGNING_KEY)" contrib/packages/sign.sh
 
+record: ## record the interfaces of RELEASE=VERSION or RELEASE=all for integration/compat (needs root and the git history)
+	@[ -n "$(RELEASE)" ] || { echo "usage: make record RELEASE=VERSION, or RELEASE=all" >&2; exit 2; }
+	@$(GO) test -vet=off -timeout 1h ./integration/compat -run '^TestRecords$$' -record "$(RELEASE)"
+
 site: $(WEB) ## the documentation as a website into ./dist/site (needs npm)
 	@cd internal/tools && $(GO) test -vet=off ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site
 	@echo "The documentation is in dist/site/index.html"
@@ -416,13 +420,13 @@ seed:
 download: ## the toolchain of the packages, and the modules of ostor, its tools and its releases
 	@GOTOOLCHAIN=$(NEWEST_GO) $(RETRY) $(GO) version
 	@for dir in $(MODULES); do $(RETRY) $(GO) -C $$dir mod download || exit 1; done
-	@for commit in $(RELEASED); do source=$$($(RELEASE) $$commit src) && \
+	@for commit in $(RELEASED); do source=$$($(OF_RELEASE) $$commit src) && \
 	  GOTOOLCHAIN=$(NEWEST_GO) $(RETRY) $(GO) -C $$source mod download || exit 1; done
 
 tools: $(HELM)/helm $(TOFU)/tofu $(ARROW)/python3 $(VAULT)/vault $(KUBERNETES)/kube-apiserver $(MINIO)/minio $(OLDER_MINIO) $(STORES)/garage $(WEB) $(BIN)/oidc/node_modules $(BIN)/npm/package-lock.json $(BIN)/minio-js/node_modules ## the clients and services of the long suites (needs npm and micromamba)
 
 compile: ## the programs of each release, and all tests without running them
-	@for commit in $(RELEASED); do $(RELEASE) $$commit bin >/dev/null || exit 1; done
+	@for commit in $(RELEASED); do $(OF_RELEASE) $$commit bin >/dev/null || exit 1; done
 	@$(GO) list -export -test -deps ./... >/dev/null
 	@$(GO) tool -n test2json >/dev/null
 
