@@ -25,13 +25,13 @@ var noAccident = accident{"no-accident", func(*run, *testing.T) {}}
 var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 	u.underLoad(t, func() {
 		u.awaitWrites(t, 60)
-		u.endAll(syscall.SIGKILL)
+		u.processes.EndAll(syscall.SIGKILL)
 	})
 	if err := u.ctl(t.Context(), "fsck"); err != nil {
 		t.Error(err)
 	}
 	server := pick(u.r, u.descriptor().Class(0)...).String()
-	trees, err := filepath.Glob(filepath.Join(u.mount, "services", server, "gen", "*", "tree-*"))
+	trees, err := filepath.Glob(filepath.Join(u.first.Dir, "services", server, "gen", "*", "tree-*"))
 	harness.Must(t, err)
 	for _, tree := range trees {
 		harness.Must(t, os.Remove(tree))
@@ -39,32 +39,32 @@ var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 	if err := u.ctl(t.Context(), "fsck", "--rebuild", "--object-server", server); err != nil {
 		t.Error(err)
 	}
-	u.startAll()
+	u.processes.StartAll()
 	u.check(t)
 }}
 
 var loseNameServer = accident{"lose-name-server", func(u *run, t *testing.T) {
-	u.endAll(syscall.SIGKILL)
+	u.processes.EndAll(syscall.SIGKILL)
 	server := pick(u.r, u.descriptor().Names...).String()
-	harness.Must(t, os.RemoveAll(filepath.Join(u.mount, "services", server)))
+	harness.Must(t, os.RemoveAll(filepath.Join(u.first.Dir, "services", server)))
 	u.restore(t, someKeys, "--service", server)
 }}
 
 var returnToBackup = accident{"return-to-backup", func(u *run, t *testing.T) {
-	u.stopAll()
+	u.processes.EndAll(syscall.SIGTERM)
 	u.restore(t, allKeys, "--all")
 }}
 
 func (u *run) restore(t *testing.T, which extent, args ...string) {
-	u.mustCtl(t, append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...)
+	harness.Must(t, u.ctl(t.Context(), append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...))
 	// It ends with 1 if objects that clients have deleted since the backup are back without their
 	// bytes.
 	var exit *exec.ExitError
 	if err := u.ctl(t.Context(), "fsck", "--rebuild"); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) {
 		t.Fatal(err)
 	}
-	u.mustCtl(t, "confirm-names")
-	u.startAll()
+	harness.Must(t, u.ctl(t.Context(), "confirm-names"))
+	u.processes.StartAll()
 	for _, c := range u.clients {
 		c.returnTo(u.backup, which)
 	}

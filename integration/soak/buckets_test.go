@@ -75,7 +75,7 @@ func (u *run) putReplication(ctx context.Context, b *bucket) error {
 		ReplicationConfiguration: &types.ReplicationConfiguration{Role: aws.String("arn:aws:iam::1:role/copy"),
 			Rules: []types.ReplicationRule{rule}}}, func(o *awss3.Options) {
 		if b.expires {
-			o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("x-amz-geo-endpoint", u.archiveURL),
+			o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("x-amz-geo-endpoint", u.second.Endpoint),
 				smithyhttp.SetHeaderValue("x-amz-geo-access-key", archiveUser),
 				smithyhttp.SetHeaderValue("x-amz-geo-access-secret", archivePassword))
 		}

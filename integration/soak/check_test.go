@@ -247,7 +247,7 @@ func (c *client) checkExpiring(ctx context.Context, k *key, e *harness.Entry, re
 // Replication and lifecycle rules can change the bucket meanwhile, so it tries again.
 func (u *run) checkSummaries(t *testing.T, bucket string) {
 	t.Helper()
-	running, err := daemon.FindRunning(u.config(), u.mount)
+	running, err := daemon.FindRunning(u.config(), u.first.Dir)
 	harness.Must(t, err)
 	defer running.Close()
 	if err := wait.Retry(t.Context(), func() error {

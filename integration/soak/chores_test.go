@@ -56,7 +56,7 @@ var moveSlots = chore{"move-slots", true, func(u *run) []step {
 
 // moveStep moves some slots of a name server. It leaves out slots that the receiver has had,
 // because they cannot return for 20 minutes.
-func (s *site) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool) step {
+func (s *stores) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool) step {
 	s.noteSlots()
 	move := discovery.SlotMove{From: from, To: to}
 	own := s.descriptor().KeySlotsOf(from)
@@ -76,7 +76,7 @@ func (s *site) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool) 
 }
 
 // noteSlots notes which slots the name servers have now.
-func (s *site) noteSlots() {
+func (s *stores) noteSlots() {
 	v := s.descriptor()
 	for _, id := range v.Names {
 		own := v.KeySlotsOf(id)

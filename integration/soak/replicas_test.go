@@ -146,7 +146,7 @@ func (u *run) replicated(t *testing.T, b *bucket, name string, id *string) error
 // backups.
 func (u *run) findPlainText(t *testing.T) {
 	var wrong []error
-	harness.Must(t, filepath.WalkDir(u.home, func(path string, d fs.DirEntry, err error) error {
+	harness.Must(t, filepath.WalkDir(u.first.Home, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}

@@ -17,13 +17,14 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // dial returns a client that never repeats a request, so that each has one outcome.
 func dial(endpoint string, keys harness.Keys) *awss3.Client {
 	return harness.SDK(endpoint, keys, harness.NoRetries, func(o *awss3.Options) {
 		o.Logger = logging.Nop{}
-		o.HTTPClient = tlsProxy{&http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 8}}}
+		o.HTTPClient = tlsProxy{&http.Client{Timeout: rig.Timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 8}}}
 	})
 }
 

@@ -10,16 +10,18 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
-	"ostor/integration/programs"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/base/pause"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
-func TestMain(m *testing.M) { programs.Main(m) }
+func TestMain(m *testing.M) { rig.Main(m, 0) }
 
 // round is a chore during some trouble, and then an accident.
 type round struct {
@@ -79,7 +81,7 @@ func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 // run is the state of the whole test.
 type run struct {
-	*site
+	*stores
 	r       *rand.Rand
 	clients []*client
 	clock   clock
@@ -98,7 +100,7 @@ func TestEverything(t *testing.T) {
 		t.Skip("it needs root to mount a file system")
 	}
 	seed := testseed.New(t)
-	u := &run{site: newSite(t), r: rand.New(rand.NewPCG(seed, 0)), forgotten: map[string]bool{}}
+	u := &run{stores: startStores(t), r: rand.New(rand.NewPCG(seed, 0)), forgotten: map[string]bool{}}
 	u.makeBuckets(t)
 	for i := range 3 {
 		u.clients = append(u.clients, newClient(t, u, i, rand.New(rand.NewPCG(seed, uint64(1+i)))))
@@ -119,9 +121,9 @@ func TestEverything(t *testing.T) {
 		u.completeUploads(t)
 		u.awaitReplicas(t)
 		u.check(t)
-		u.stopAll()
+		u.processes.EndAll(syscall.SIGTERM)
 		u.findPlainText(t)
-		u.mustCtl(t, "fsck", "--payloads")
+		harness.Must(t, u.ctl(t.Context(), "fsck", "--payloads"))
 	})
 	t.Run("disaster", u.whole.restoreEach)
 }

@@ -28,7 +28,7 @@ var kills = trouble{"kills", func(u *run, _ *testing.T, begin, worst func()) {
 	begin()
 	for i := range 6 {
 		time.Sleep(time.Duration(u.r.IntN(800)) * time.Millisecond)
-		u.end(pick(u.r, u.all()...), syscall.SIGKILL)()
+		u.processes.Restart(pick(u.r, u.processes.Names()...), syscall.SIGKILL)
 		if i == 3 {
 			worst()
 		}
@@ -37,19 +37,22 @@ var kills = trouble{"kills", func(u *run, _ *testing.T, begin, worst func()) {
 
 // outage stops an object server, and freezes another process for a part of that time.
 var outage = trouble{"outage", func(u *run, _ *testing.T, begin, worst func()) {
-	defer u.end(process(pick(u.r, u.descriptor().Class(0)...).String()), syscall.SIGTERM)()
+	server := pick(u.r, u.descriptor().Class(0)...).String()
+	u.processes.End(server, syscall.SIGTERM)
+	defer u.processes.Start(server)
 	begin()
-	frozen := pick(u.r, u.all()...)
-	u.signal(frozen, syscall.SIGSTOP)
+	frozen := pick(u.r, u.processes.Names()...)
+	u.processes.Signal(frozen, syscall.SIGSTOP)
 	time.Sleep(2 * time.Second)
-	u.signal(frozen, syscall.SIGCONT)
+	u.processes.Signal(frozen, syscall.SIGCONT)
 	worst()
 	time.Sleep(2 * time.Second)
 }}
 
 // archiveAway stops the second store until lifecycle rules would have deleted what waits for it.
 var archiveAway = trouble{"archive-away", func(u *run, _ *testing.T, begin, worst func()) {
-	defer u.end(archive, syscall.SIGTERM)()
+	u.processes.End(archive, syscall.SIGTERM)
+	defer u.processes.Start(archive)
 	begin()
 	time.Sleep(8 * time.Second)
 	worst()
@@ -89,15 +92,15 @@ func exhaustion(name string, option func(*syscall.Statfs_t) string, content []by
 		time.Sleep(3 * time.Second)
 		worst()
 		if len(content) > 0 {
-			u.endAll(syscall.SIGKILL)
+			u.processes.EndAll(syscall.SIGKILL)
 		} else { // a kill in a change of a bucket costs an inode: see docs/design/storage.md
 			u.changingBuckets.Lock()
-			u.endAll(syscall.SIGKILL)
+			u.processes.EndAll(syscall.SIGKILL)
 			u.changingBuckets.Unlock()
 		}
-		u.startAll()
+		u.processes.StartAll()
 		if err := u.readSettled(t); err != nil {
-			t.Errorf("after kill -9 on a full disk: %v\n%s", err, u.lastWarnings())
+			t.Errorf("after kill -9 on a full disk: %v\n%s", err, u.processes.LastWarnings())
 		}
 	}}
 }

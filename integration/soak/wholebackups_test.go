@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // wholeBackups makes the backups with contents, and remembers what each of them may hold. They are
@@ -40,7 +41,7 @@ func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 	u.underLoad(t, func() {
 		for range 2 {
 			u.awaitWrites(t, 40)
-			harness.Must(t, w.take(t.Context(), patience, time.Time{}, "--running"))
+			harness.Must(t, w.take(t.Context(), rig.Timeout, time.Time{}, "--running"))
 		}
 	})
 	w.remember()
@@ -56,7 +57,7 @@ func (w *wholeBackups) takeUnderKills(t *testing.T) {
 	}
 	attempts := 0
 	if err := wait.Retry(t.Context(), func() error {
-		life := patience
+		life := rig.Timeout
 		if attempts++; attempts <= 2 && w.rounds > 1 {
 			life = time.Duration(w.r.IntN(attempts*500)) * time.Millisecond
 		}
@@ -136,13 +137,13 @@ func (w *wholeBackups) remember() {
 
 // restoreEach adds a point of the stopped store, and then restores all points.
 func (w *wholeBackups) restoreEach(t *testing.T) {
-	w.u.stopAll()
-	harness.Must(t, w.take(t.Context(), patience, time.Time{}))
+	w.u.processes.EndAll(syscall.SIGTERM)
+	harness.Must(t, w.take(t.Context(), rig.Timeout, time.Time{}))
 	w.remember()
 	if w.rounds >= 4 && w.pruned == 0 {
 		t.Error("--backup-keep has removed no point")
 	}
-	w.u.mustCtl(t, "backup", "--verify", "--backup-dir", w.u.path("whole"))
+	harness.Must(t, w.u.ctl(t.Context(), "backup", "--verify", "--backup-dir", w.u.path("whole")))
 	for i, p := range w.points {
 		t.Run(fmt.Sprint("point-", i), func(t *testing.T) { w.restore(t, p) })
 	}
@@ -150,15 +151,15 @@ func (w *wholeBackups) restoreEach(t *testing.T) {
 
 func (w *wholeBackups) restore(t *testing.T, p *point) {
 	u := w.u
-	for _, dir := range []string{u.mount, u.path("local"), u.path("run"), u.path("backups"), u.path(".cache")} {
+	store := u.first.For(t)
+	for _, dir := range []string{store.Dir, store.LocalDir, store.RunDir, u.path("backups"), u.path(".cache")} {
 		harness.Must(t, os.RemoveAll(dir))
 	}
-	u.mustCtl(t, "restore", u.mount, "--all", "--backup-dir", u.path("whole"), "--at", p.time.Format(time.RFC3339Nano),
-		"--ns", fmt.Sprint(1+w.r.IntN(3)), "--os", fmt.Sprint(1+w.r.IntN(3)))
-	u.mustCtl(t, "fsck", "--payloads")
-	server := harness.Start(t, u.command(context.Background(), "ostor", "serve", u.mount, "--json", "--listen",
-		"127.0.0.1:0", "--console", "none", "--trusted-proxy", "127.0.0.0/8"), syscall.SIGKILL)
-	u.s3 = dial(server.Served(t, patience).Endpoint, u.keys)
+	store.Run("ostor-ctl", "restore", store.Dir, "--all", "--backup-dir", u.path("whole"),
+		"--at", p.time.Format(time.RFC3339Nano), "--ns", fmt.Sprint(1+w.r.IntN(3)), "--os", fmt.Sprint(1+w.r.IntN(3)))
+	store.Run("ostor-ctl", "fsck", "--payloads")
+	store.Serve("--trusted-proxy", "127.0.0.0/8")
+	u.s3 = dial(store.Endpoint, store.Keys)
 	for i, c := range u.clients {
 		c.s3, c.keys = u.s3, p.keys[i]
 	}

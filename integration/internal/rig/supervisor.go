@@ -1,0 +1,158 @@
+package rig
+
+import (
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/internal/base/pause"
+)
+
+// Supervisor starts processes, and starts them again when they have ended, as systemd would. Unlike
+// a [Service], such a process may fail at its start, and nobody waits until it is ready. The test
+// fails if one of them panics.
+//
+// Any goroutine may call the methods. The supervisor's own goroutine ends with the test.
+type Supervisor struct {
+	Log *os.File // has the standard error of all processes; the test may add lines
+
+	t      T
+	wanted func() map[string]*exec.Cmd
+
+	mu      sync.Mutex
+	running map[string]*harness.Process // the present or last process with each name
+	held    map[string]bool             // these must not start
+	allHeld bool
+}
+
+// Supervise runs the commands that wanted returns, by their names. It calls wanted several times
+// a second, so the set may grow.
+func Supervise(t T, logPath string, wanted func() map[string]*exec.Cmd) *Supervisor {
+	t.Helper()
+	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	harness.Must(t, err)
+	s := &Supervisor{Log: log, t: t, wanted: wanted, running: map[string]*harness.Process{}, held: map[string]bool{}}
+	stop := pause.Every(250*time.Millisecond, s.startMissing)
+	t.Cleanup(func() {
+		stop()
+		s.EndAll(syscall.SIGKILL)
+		s.reviewLog()
+		harness.Must(t, log.Close())
+	})
+	s.startMissing()
+	return s
+}
+
+func (s *Supervisor) startMissing() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.allHeld {
+		return
+	}
+	for name, cmd := range s.wanted() {
+		if last := s.running[name]; s.held[name] || last != nil && last.Running() {
+			continue
+		}
+		cmd.Stderr = s.Log
+		p, err := harness.Launch(cmd)
+		if err != nil {
+			s.t.Error(err)
+			continue
+		}
+		s.running[name] = p
+	}
+}
+
+// Names returns the sorted names of the processes that should run.
+func (s *Supervisor) Names() []string { return slices.Sorted(maps.Keys(s.wanted())) }
+
+// Signal sends a signal to a process, if it runs.
+func (s *Supervisor) Signal(name string, sig syscall.Signal) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.running[name]; p != nil {
+		p.Signal(sig)
+	}
+}
+
+// End ends a process with a signal. It stays down until [Supervisor.Start].
+func (s *Supervisor) End(name string, sig syscall.Signal) {
+	s.mu.Lock()
+	s.held[name] = true
+	p := s.running[name]
+	s.mu.Unlock()
+	if p != nil {
+		p.Signal(sig)
+		<-p.Ended()
+	}
+}
+
+// Start starts a process after [Supervisor.End].
+func (s *Supervisor) Start(name string) {
+	s.mu.Lock()
+	delete(s.held, name)
+	s.mu.Unlock()
+	s.startMissing()
+}
+
+// Restart is [Supervisor.End] and [Supervisor.Start].
+func (s *Supervisor) Restart(name string, sig syscall.Signal) {
+	s.End(name, sig)
+	s.Start(name)
+}
+
+// EndAll ends all processes at once. They stay down until [Supervisor.StartAll].
+func (s *Supervisor) EndAll(sig syscall.Signal) {
+	s.mu.Lock()
+	s.allHeld = true
+	all := slices.Collect(maps.Values(s.running))
+	s.mu.Unlock()
+	for _, p := range all {
+		p.Signal(sig)
+	}
+	for _, p := range all {
+		<-p.Ended()
+	}
+}
+
+// StartAll starts the processes after [Supervisor.EndAll].
+func (s *Supervisor) StartAll() {
+	s.mu.Lock()
+	s.allHeld = false
+	s.mu.Unlock()
+	s.startMissing()
+}
+
+// LastWarnings returns the end of the log, without the lines of the level INFO.
+func (s *Supervisor) LastWarnings() string {
+	lines := slices.Collect(strings.Lines(s.readLog()))
+	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, "level=INFO") })
+	return "the last warnings and commands:\n" + strings.Join(lines[max(0, len(lines)-60):], "")
+}
+
+// reviewLog fails the test if a process has crashed, and shows the end of the log after a failure.
+func (s *Supervisor) reviewLog() {
+	log := s.readLog()
+	for _, crash := range []string{"\npanic: ", "\nfatal error: "} {
+		if at := strings.Index(log, crash); at >= 0 {
+			s.t.Errorf("a process has crashed:%.4000s", log[at:])
+		}
+	}
+	if s.t.Failed() {
+		s.t.Log(s.LastWarnings())
+	}
+}
+
+func (s *Supervisor) readLog() string {
+	log, err := os.ReadFile(s.Log.Name())
+	if err != nil {
+		s.t.Error(err)
+	}
+	return string(log)
+}

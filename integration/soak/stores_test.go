@@ -1,0 +1,154 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/internal/cluster"
+)
+
+var wait = rig.Wait.Every(500 * time.Millisecond)
+
+const diskSize = "size=4g,nr_inodes=1m" // a tmpfs takes only what is written
+
+// The names of the supervised processes are these, and the ids of the servers.
+const (
+	gateway = "gateway"
+	archive = "archive" // the second store
+)
+
+const archiveUser, archivePassword = "archivist", "archive-password"
+
+// stores is a store whose services are separate processes, and a second store that gets replicas.
+// All files of both are below the home of the first.
+type stores struct {
+	first, second *rig.Store
+	s3, archive   *awss3.Client // their clients
+	processes     *rig.Supervisor
+
+	// These fields are about the first store.
+	disk      string
+	env       *daemon.Env
+	volume    cluster.ServiceID
+	slotsOnce map[cluster.ServiceID]*cluster.SlotSet // the slots that each name server has had
+}
+
+func startStores(t *testing.T) *stores {
+	s := &stores{slotsOnce: map[cluster.ServiceID]*cluster.SlotSet{}}
+	s.createFirst(t)
+	s.second = rig.NewStore(t, s.first.Env...)
+	s.second.Env = append(s.second.Env, "OSTOR_ROOT_USER="+archiveUser, "OSTOR_ROOT_PASSWORD="+archivePassword)
+	s.second.Dir = s.path("archive")
+	s.second.LocalDir = s.path("archive-local")
+	s.first.Endpoint = "http://" + harness.FreeAddress(t)
+	s.second.Endpoint = "http://" + harness.FreeAddress(t)
+
+	s.processes = rig.Supervise(t, s.path("log"), s.commands)
+	wait.For(t, "the first user", func() error {
+		out, err := s.output(t.Context(), "ostor-s3-admin", "create-user", "-e", "soak@example.com", "--json")
+		if err == nil {
+			s.first.Keys = harness.UserIn(t, out).Keys
+		}
+		return err
+	})
+	s.s3 = dial(s.first.Endpoint, s.first.Keys)
+	s.archive = dial(s.second.Endpoint, harness.Keys{AccessKey: archiveUser, SecretKey: archivePassword})
+	s.interleaveSlots(t)
+	s.processes.Restart(gateway, syscall.SIGTERM) // it would avoid object servers that were slow to start
+	return s
+}
+
+// createFirst creates the first store on a disk of its own, with two storage classes.
+func (s *stores) createFirst(t *testing.T) {
+	s.first = rig.NewStore(t, "OSTOR_PROFILE=safe", "OSTOR_MEMTABLE=2", "OSTOR_LOG_SIZE=16")
+	s.first.Env = append(s.first.Env, "OSTOR_KMS="+s.path("kms.keys"), "XDG_CACHE_HOME="+s.path(".cache"))
+	kmsKey := base64.StdEncoding.EncodeToString(public[:32])
+	harness.Must(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+kmsKey+"\n"), 0o600))
+
+	s.disk = s.path("disk")
+	harness.Must(t, os.Mkdir(s.disk, 0o700))
+	harness.Must(t, syscall.Mount("none", s.disk, "tmpfs", 0, diskSize))
+	t.Cleanup(func() { harness.Must(t, syscall.Unmount(s.disk, syscall.MNT_DETACH)) })
+	s.first.Dir = filepath.Join(s.disk, "ostor")
+	s.first.Init("--ns", "2", "--os", "3")
+
+	env, err := daemon.OpenEnv(s.config(), s.first.Dir, slog.New(slog.DiscardHandler))
+	harness.Must(t, err)
+	s.env = env
+	volumes, err := discovery.Volumes(env.FS)
+	harness.Must(t, err)
+	s.volume = volumes[0]
+	_, err = discovery.AddClass(env.FS, s.volume, 1, 1, discovery.Attributes{})
+	harness.Must(t, err)
+	s.first.Run("ostor-ctl", "put-settings", "ostor.lifecycle.day_seconds=1", "ostor.local_replication.enabled=1")
+}
+
+func (s *stores) path(name string) string { return s.first.Path(name) }
+
+// commands returns all that should run. The volume says which servers there are.
+func (s *stores) commands() map[string]*exec.Cmd {
+	listen := func(store *rig.Store) string { return "--listen=" + strings.TrimPrefix(store.Endpoint, "http://") }
+	all := map[string]*exec.Cmd{
+		gateway: s.first.Command("ostor-s3gw", s.first.Dir, listen(s.first), "--trusted-proxy", "127.0.0.0/8"),
+		archive: s.second.ServeCommand(listen(s.second)),
+	}
+	v := s.descriptor()
+	for _, id := range v.Names {
+		all[id.String()] = s.first.Command("ostor-ns", s.first.Dir, "--service", id.String(), "--garbage-delay", "1s")
+	}
+	for _, id := range v.Objects() {
+		all[id.String()] = s.first.Command("ostor-os", s.first.Dir, "--service", id.String())
+	}
+	return all
+}
+
+// descriptor returns the volume as it is. It has no servers if it cannot be read.
+func (s *stores) descriptor() *discovery.Volume {
+	v, _ := discovery.LoadVolume(s.env.FS, s.volume)
+	return &v
+}
+
+func (s *stores) config() daemon.Config {
+	return daemon.Config{Local: s.first.LocalDir, Run: s.first.RunDir, Profile: "safe", RPC: "unix", Log: "error"}
+}
+
+// interleaveSlots gives the name servers every second slot, so that each bucket is on both.
+func (s *stores) interleaveSlots(t *testing.T) {
+	names := s.descriptor().Names
+	for i, from := range names {
+		move := s.moveStep(from, names[1-i], func(slot int) bool { return slot%2 == i })
+		wait.For(t, "the first slot move", func() error { return move(t.Context()) })
+	}
+}
+
+// output runs a command. An error has all that the command has printed.
+func (s *stores) output(ctx context.Context, program string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, rig.Timeout)
+	defer cancel()
+	return harness.Output(s.first.CommandContext(ctx, program, args...))
+}
+
+// ctl runs ostor-ctl, and adds what it prints to the log of the processes.
+func (s *stores) ctl(ctx context.Context, args ...string) error {
+	out, err := s.output(ctx, "ostor-ctl", args...)
+	command := strings.Join(args, " ")
+	fmt.Fprintf(s.processes.Log, "ostor-ctl %s: %.400s (%.400v)\n", command, strings.TrimSpace(out), err)
+	return err
+}
