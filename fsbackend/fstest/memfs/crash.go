@@ -46,14 +46,32 @@ const (
 // fileOp is a change of a file's content.
 type fileOp struct {
 	kind     opKind
-	off, end int64 // the range [off, end). For opTruncate, end is the new size
-	data     []byte
+	off, end int64  // the range [off, end). For opTruncate, end is the new size
+	data     []byte // of opWrite; nil = zeroes. It never changes, because views use it as their pages
+}
+
+// written returns the size of a write, and 0 for other changes.
+func (o fileOp) written() int64 {
+	if o.kind != opWrite {
+		return 0
+	}
+	return o.end - o.off
+}
+
+// writePart applies the part [off, end) of a write.
+func (o fileOp) writePart(v *view, off, end int64) {
+	if o.data == nil {
+		v.punch(off, end)
+		v.reserve(off, end-off)
+		return
+	}
+	v.write(o.data[off-o.off:end-o.off], off)
 }
 
 func (o fileOp) apply(v *view) {
 	switch o.kind {
 	case opWrite:
-		v.write(o.data, o.off)
+		o.writePart(v, o.off, o.end)
 	case opTruncate:
 		v.truncate(o.end)
 	case opAllocate:
@@ -74,7 +92,7 @@ func (o fileOp) applySome(v *view, r *rand.Rand) {
 		for off := o.off; off < o.end; {
 			to := min(o.end, (off/sector+1)*sector)
 			if r.IntN(2) == 0 {
-				v.write(o.data[off-o.off:to-o.off], off)
+				o.writePart(v, off, to)
 			}
 			off = to
 		}
@@ -89,7 +107,7 @@ func (n *node) foldOldest() {
 	i := 0
 	for n.bytes > maxSinceBytes || len(n.since)-i > 1<<16 {
 		n.since[i].apply(n.durable)
-		n.bytes -= int64(len(n.since[i].data))
+		n.bytes -= n.since[i].written()
 		i++
 	}
 	n.since = slices.Delete(n.since, 0, i)

@@ -1,6 +1,7 @@
 package memfs
 
 import (
+	"bytes"
 	"io"
 	"io/fs"
 	"sync/atomic"
@@ -60,8 +61,11 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.usable("write", true, off, int64(len(p))); err != nil || len(p) == 0 {
 		return 0, err
 	}
-	return len(p), f.apply("write", fileOp{kind: opWrite, off: off, end: off + int64(len(p)),
-		data: append([]byte(nil), p...)})
+	write := fileOp{kind: opWrite, off: off, end: off + int64(len(p))}
+	if !isZero(p) { // each server fills megabytes of log with zeroes
+		write.data = bytes.Clone(p)
+	}
+	return len(p), f.apply("write", write)
 }
 
 func (f *file) Truncate(size int64) error {
@@ -109,7 +113,7 @@ func (f *file) apply(op string, o fileOp) error {
 	}
 	o.apply(n.now)
 	n.since = append(n.since, o)
-	n.bytes += int64(len(o.data))
+	n.bytes += o.written()
 	n.foldOldest()
 	return nil
 }
@@ -136,11 +140,13 @@ func (f *file) makeDurable() {
 	defer f.fs.gate.RUnlock()
 	f.n.mu.Lock()
 	defer f.n.mu.Unlock()
-	if len(f.n.since) > 0 {
-		f.n.durable = f.n.now.snapshot()
-		clear(f.n.since)
-		f.n.since, f.n.bytes = f.n.since[:0], 0
+	// Repeating the changes is cheaper than a snapshot, after which each small write to a log would
+	// copy a page and a chunk.
+	for _, o := range f.n.since {
+		o.apply(f.n.durable)
 	}
+	clear(f.n.since)
+	f.n.since, f.n.bytes = f.n.since[:0], 0
 }
 
 // dropUnsynced undoes all changes since the last sync. It reports whether there were any.

@@ -57,7 +57,7 @@ type node struct {
 	now     *view    // content of a file
 	durable *view    // content of a file at its last sync
 	since   []fileOp // changes since the last sync, in order
-	bytes   int64    // size of the data in since
+	bytes   int64    // size of the writes in since
 	lock    *file    // open file that has the advisory lock
 	dead    bool     // has no name and is not open, so used does not include its pages
 	links   int      // number of names: 0 or 1, or 2 after a crash during a rename

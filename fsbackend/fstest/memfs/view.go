@@ -3,6 +3,7 @@ package memfs
 import (
 	"bytes"
 	"maps"
+	"slices"
 )
 
 const (
@@ -16,6 +17,15 @@ type page [pageBytes]byte
 // zeroPage stands for all space that was reserved or filled with zeroes. No view owns it, so a
 // write of other bytes copies it.
 var zeroPage page
+
+func isZero(p []byte) bool {
+	for part := range slices.Chunk(p, pageBytes) {
+		if !bytes.Equal(part, zeroPage[:len(part)]) {
+			return false
+		}
+	}
+	return true
+}
 
 // token identifies the view that may change a page or chunk in place.
 type token struct{ _ byte }
@@ -86,7 +96,8 @@ func (v *view) read(p []byte, off int64) {
 	}
 }
 
-// write writes p at off and increases the size if necessary.
+// write writes p at off and increases the size if necessary. The view may keep whole pages of p
+// instead of copying them, so p must never change.
 func (v *view) write(p []byte, off int64) {
 	for len(p) > 0 {
 		in := off % pageBytes
@@ -97,17 +108,14 @@ func (v *view) write(p []byte, off int64) {
 			v.pages++
 		}
 		switch {
-		case s.p == &zeroPage && bytes.Equal(p[:n], zeroPage[:n]):
-			// Each server fills megabytes of log with zeroes. Package testing keeps the cleanups of
-			// parallel tests, and so their files, until all tests have ended.
+		case s.p == &zeroPage && isZero(p[:n]):
+			// Zeroes need no page of their own.
 		case s.owner == v.own:
 			copy(s.p[in:], p[:n])
+		case n == pageBytes:
+			*s = slot{p: (*page)(p)}
 		default:
-			old := s.p
-			s.p, s.owner = new(page), v.own
-			if n < pageBytes {
-				*s.p = *old
-			}
+			*s = slot{owner: v.own, p: new(*s.p)}
 			copy(s.p[in:], p[:n])
 		}
 		p, off = p[n:], off+int64(n)
@@ -140,7 +148,6 @@ func (v *view) reserve(off, length int64) {
 
 // punch fills [off, end) with zeros and turns its whole pages into holes. The size does not change.
 func (v *view) punch(off, end int64) {
-	var zeroes [pageBytes]byte
 	size := v.size
 	for off < end {
 		n := off / pageBytes
@@ -153,7 +160,7 @@ func (v *view) punch(off, end int64) {
 			*v.slot(n) = slot{}
 			v.pages--
 		default:
-			v.write(zeroes[:to-off], off)
+			v.write(zeroPage[:to-off], off)
 		}
 		off = to
 	}
