@@ -12,6 +12,7 @@ import (
 	"filippo.io/age"
 	"github.com/zeebo/xxh3"
 
+	"ostor/internal/base/passwordcost"
 	"ostor/internal/fault"
 )
 
@@ -39,10 +40,8 @@ import (
 type masterKey []byte
 
 const (
-	keyBytes = 32
-	tagBytes = 16
-	// workFactor gives scrypt 128 MiB. The default of age would take half of a backup's memory.
-	workFactor    = 17
+	keyBytes      = 32
+	tagBytes      = 16
 	maxWorkFactor = 20
 )
 
@@ -52,7 +51,7 @@ func newMasterKey(passphrase, bound string) (key masterKey, sealed []byte, err e
 	if err != nil {
 		return nil, nil, err
 	}
-	to.SetWorkFactor(workFactor)
+	to.SetWorkFactor(passwordcost.ScryptWorkFactor)
 	key = random(keyBytes)
 	r, err := age.EncryptReader(bytes.NewReader(append([]byte(bound), key...)), to)
 	if err == nil {

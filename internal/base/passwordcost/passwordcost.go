@@ -12,3 +12,8 @@ var (
 	// Least is the lowest number that a client accepts from the configuration service.
 	Least = DefaultLeast
 )
+
+// ScryptWorkFactor is the cost of the passphrase of a new backup repository. It gives scrypt
+// 128 MiB. The default of age would take half of a backup's memory. Only tests that make many
+// repositories change it, before they begin.
+var ScryptWorkFactor = 17

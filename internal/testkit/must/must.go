@@ -11,3 +11,17 @@ func Succeed(t testing.TB, err error) {
 		t.Fatal(err)
 	}
 }
+
+// Get returns v, and panics if err is not nil. It takes the results of a call, as in
+// must.Get(os.ReadFile(name)), where Go allows no further argument for the test.
+func Get[T any](v T, err error) T {
+	Do(err)
+	return v
+}
+
+// Do panics if err is not nil. Unlike [Succeed], any goroutine may call it.
+func Do(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
