@@ -7,12 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor/daemon"
 	"ostor/gateway/account"
+	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
+	"ostor/internal/testkit/testhttp"
 )
 
 // TestRootKey starts a store several times with keys and buckets in its settings.
@@ -26,13 +25,13 @@ func TestRootKey(t *testing.T) {
 	}
 	works := func(s *Server, key, secret string, want bool) {
 		t.Helper()
-		client := s3.New(s3.Options{BaseEndpoint: &s.Endpoint, Region: c.Region, UsePathStyle: true,
-			RetryMaxAttempts: 1, Credentials: credentials.NewStaticCredentialsProvider(key, secret, "")})
-		got, err := client.ListBuckets(t.Context(), &s3.ListBucketsInput{})
+		client := &s3api.Client{Endpoint: s.Endpoint, Region: c.Region, Send: testhttp.Client.Do,
+			Keys: s3client.Keys{AccessKey: key, SecretKey: secret}}
+		got, err := client.ListBuckets(t.Context(), "", "", 100)
 		if (err == nil) != want {
 			t.Errorf("%s, %s: %v, want success: %t", key, secret, err, want)
 		}
-		if want && err == nil && (len(got.Buckets) != 2 || aws.ToString(got.Buckets[0].Name) != "pictures") {
+		if want && err == nil && (len(got.Buckets) != 2 || got.Buckets[0].Name != "pictures") {
 			t.Errorf("buckets %v", got.Buckets)
 		}
 	}

@@ -6,9 +6,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor/gateway/s3"
 	"ostor/internal/iam/scopepolicy"
 )
@@ -97,13 +94,13 @@ func (s scope) path() string {
 const bucketButtons = 12
 
 func (v *visit) bucketPicker() picker {
-	out, err := v.s3().ListBuckets(v.r.Context(), &awss3.ListBucketsInput{MaxBuckets: aws.Int32(maxOptions)})
+	out, err := v.s3().ListBuckets(v.r.Context(), "", "", maxOptions)
 	if err != nil { // some users may not list buckets
 		return picker{Partial: true}
 	}
 	p := picker{Partial: len(out.Buckets) > bucketButtons}
 	for i := range out.Buckets {
-		name := aws.ToString(out.Buckets[i].Name)
+		name := out.Buckets[i].Name
 		p.Options = append(p.Options, pickerOption{name, name})
 	}
 	return p

@@ -7,9 +7,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor/internal/s3client"
 )
 
@@ -66,11 +63,9 @@ func (v *visit) clearAnonymous(bucket string) (string, error) {
 
 // changeAnonymous reads the policy of a bucket, and stores it as f has changed it.
 func (v *visit) changeAnonymous(bucket string, f func(*bucketPolicy) error) error {
-	ctx, doc := v.r.Context(), ""
-	switch out, err := v.s3().GetBucketPolicy(ctx, &awss3.GetBucketPolicyInput{Bucket: &bucket}); {
-	case err == nil:
-		doc = aws.ToString(out.Policy)
-	case !s3client.HasCode(err, "NoSuchBucketPolicy"):
+	ctx := v.r.Context()
+	doc, err := v.s3().GetBucketPolicy(ctx, bucket)
+	if err != nil && !s3client.HasCode(err, "NoSuchBucketPolicy") {
 		return err
 	}
 	p, err := parseBucketPolicy(bucket, doc)
@@ -81,13 +76,13 @@ func (v *visit) changeAnonymous(bucket string, f func(*bucketPolicy) error) erro
 		return err
 	}
 	if len(p.statements) == 0 {
-		_, err := v.s3().DeleteBucketPolicy(ctx, &awss3.DeleteBucketPolicyInput{Bucket: &bucket})
+		return v.s3().DeleteBucketPolicy(ctx, bucket)
+	}
+	doc, err = p.text()
+	if err != nil {
 		return err
 	}
-	if doc, err = p.text(); err != nil {
-		return err
-	}
-	_, err = v.s3().PutBucketPolicy(ctx, &awss3.PutBucketPolicyInput{Bucket: &bucket, Policy: &doc})
+	err = v.s3().PutBucketPolicy(ctx, bucket, doc)
 	if s3client.HasCode(err, "AccessDenied") {
 		return errors.Join(errPublicPolicy, err)
 	}

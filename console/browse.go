@@ -9,21 +9,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor/gateway/s3"
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // withParams appends the parameters "name", "value" and so on to a path. Empty values are left out.
 func withParams(path string, params ...string) string {
-	q := url.Values{}
-	for i := 0; i < len(params); i += 2 {
-		if params[i+1] != "" {
-			q.Set(params[i], params[i+1])
-		}
-	}
+	q := s3api.Params(params...)
 	if len(q) == 0 {
 		return path
 	}
@@ -246,8 +239,7 @@ func (v *visit) createFolder() error {
 		return invalid("The folder needs a name", "Folders are parts of the names of objects, up to a slash.")
 	}
 	key := prefix + name + "/"
-	_, err := v.s3().PutObject(v.r.Context(), &awss3.PutObjectInput{Bucket: aws.String(v.bucket()), Key: &key,
-		IfNoneMatch: aws.String("*")})
+	err := v.s3().PutObject(v.r.Context(), v.object(key, ""), nil, s3api.Headers("If-None-Match", "*"))
 	if err != nil && !s3client.HasCode(err, "PreconditionFailed") { // the folder exists
 		return err
 	}

@@ -4,9 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor/internal/s3client"
 )
 
@@ -56,8 +53,7 @@ func (m moment) Local(t time.Time) string {
 
 // mayHaveVersions reports false if the bucket is known never to have had versioning.
 func (v *visit) mayHaveVersions() bool {
-	out, err := v.s3().GetBucketVersioning(v.r.Context(),
-		&awss3.GetBucketVersioningInput{Bucket: aws.String(v.bucket())})
+	out, err := v.s3().Versioning(v.bucket()).Get(v.r.Context())
 	return err != nil || out.Status != ""
 }
 

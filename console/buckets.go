@@ -8,13 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/gateway/access"
 	"ostor/gateway/admin"
+	"ostor/gateway/s3"
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // bucketsPage is the content of the first page.
@@ -114,22 +112,21 @@ func (b ownBucket) Objects() int64 { return b.Versions - b.OldVersions }
 // ownBuckets returns a page of the visitor's buckets. When GetUsage fails, it asks ListBuckets,
 // which needs no figures of the name servers. Then the buckets have no sizes.
 func (v *visit) ownBuckets(prefix, token string) (own ownBuckets, err error) {
-	err = v.getXML("GetUsage", withParams("/", "usage", "1", "max-buckets", strconv.Itoa(bucketRows),
-		"prefix", prefix, "continuation-token", token), &own)
+	query := s3api.Params("usage", "1", "max-buckets", strconv.Itoa(bucketRows), "prefix", prefix,
+		"continuation-token", token)
+	err = v.s3().Get(v.r.Context(), "GetUsage", "", query, &own)
 	if s3client.Code(err) == "" { // not a refusal
 		return own, err
 	}
-	in := &awss3.ListBucketsInput{MaxBuckets: aws.Int32(bucketRows), Prefix: orNil(prefix),
-		ContinuationToken: orNil(token)}
-	out, err := v.s3().ListBuckets(v.r.Context(), in)
+	out, err := v.s3().ListBuckets(v.r.Context(), prefix, token, bucketRows)
 	if err != nil {
 		return own, err
 	}
 	for i := range out.Buckets {
 		b := &out.Buckets[i]
-		own.Buckets = append(own.Buckets, ownBucket{Name: aws.ToString(b.Name), Created: aws.ToTime(b.CreationDate)})
+		own.Buckets = append(own.Buckets, ownBucket{Name: b.Name, Created: b.Created})
 	}
-	own.Next = aws.ToString(out.ContinuationToken)
+	own.Next = out.Next
 	return own, nil
 }
 
@@ -141,23 +138,19 @@ func (v *visit) isPart() bool {
 
 func (v *visit) createBucket() error {
 	name := strings.TrimSpace(v.r.PostFormValue("name"))
-	in := &awss3.CreateBucketInput{Bucket: &name}
 	if name == "" {
 		return invalid("The bucket needs a name", "Use 3 to 63 lower-case letters, digits, dots and hyphens.")
 	}
-	if v.r.PostFormValue("lock") != "" {
-		in.ObjectLockEnabledForBucket = aws.Bool(true)
-	}
+	lock := v.r.PostFormValue("lock") != ""
 	// CreateBucket accepts the name of a bucket that the visitor has already, and changes nothing.
-	if _, err := v.s3().HeadBucket(v.r.Context(), &awss3.HeadBucketInput{Bucket: &name}); err == nil {
+	if err := v.s3().HeadBucket(v.r.Context(), name); err == nil {
 		return &problem{http.StatusConflict, "There is already a bucket " + name, "Choose another name."}
 	}
-	if _, err := v.s3().CreateBucket(v.r.Context(), in); err != nil {
+	if err := v.s3().CreateBucket(v.r.Context(), name, lock); err != nil {
 		return err
 	}
-	if v.r.PostFormValue("versions") != "" && v.r.PostFormValue("lock") == "" { // a lock switches versions on
-		_, err := v.s3().PutBucketVersioning(v.r.Context(), &awss3.PutBucketVersioningInput{Bucket: &name,
-			VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
+	if v.r.PostFormValue("versions") != "" && !lock { // a lock switches versions on
+		err := v.s3().Versioning(name).Put(v.r.Context(), s3.VersioningConfiguration{Status: s3api.Enabled})
 		if err != nil {
 			return &problem{http.StatusBadGateway, "The bucket was created, but versioning is not enabled",
 				problemOf(err).Detail + " Try again in the bucket's settings."}

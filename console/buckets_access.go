@@ -6,10 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/gateway/acl"
 	"ostor/internal/s3client"
 )
@@ -27,13 +23,13 @@ const (
 
 // accessOf asks the gateway, which weighs the policy, the ACL and the public access blocks.
 func (v *visit) accessOf(ctx context.Context, bucket string) *accessLabel {
-	out, err := v.s3().GetBucketPolicyStatus(ctx, &awss3.GetBucketPolicyStatusInput{Bucket: &bucket})
+	public, err := v.s3().GetBucketPolicyStatus(ctx, bucket)
 	switch {
 	case s3client.HasCode(err, "AccessDenied"):
 		return &accessLabel{"access unknown", "Your key lacks the permission s3:GetBucketPolicyStatus."}
-	case err != nil || out.PolicyStatus == nil:
+	case err != nil:
 		return &accessLabel{"access unknown", "The bucket's settings could not be read. Load the page again."}
-	case aws.ToBool(out.PolicyStatus.IsPublic):
+	case public:
 		return &accessLabel{"public", "The bucket's policy or ACL allows something to everybody."}
 	}
 	return &accessLabel{"private",
@@ -63,16 +59,16 @@ var publicGroups = map[string]string{
 
 // readWriters finds those whom the ACL of a bucket lets write. The console cannot change that ACL.
 func (v *visit) readWriters(p *settingsPage) error {
-	out, err := v.s3().GetBucketAcl(v.r.Context(), &awss3.GetBucketAclInput{Bucket: &p.Bucket})
+	out, err := v.s3().GetBucketACL(v.r.Context(), p.Bucket)
 	if err != nil {
 		return err
 	}
 	for _, g := range out.Grants {
-		name, id := publicGroups[aws.ToString(g.Grantee.URI)], aws.ToString(g.Grantee.ID)
-		if id != "" && id != aws.ToString(out.Owner.ID) {
-			name = "the account " + cmp.Or(aws.ToString(g.Grantee.DisplayName), id)
+		name, id := publicGroups[g.Grantee.URI], g.Grantee.ID
+		if id != "" && id != out.Owner.ID {
+			name = "the account " + cmp.Or(g.Grantee.DisplayName, id)
 		}
-		writes := g.Permission == types.PermissionWrite || g.Permission == types.PermissionFullControl
+		writes := g.Permission == "WRITE" || g.Permission == "FULL_CONTROL"
 		if writes && name != "" && !slices.Contains(p.Writers, name) {
 			p.Writers = append(p.Writers, name)
 		}

@@ -9,11 +9,7 @@ import (
 	"time"
 
 	"ostor/internal/base/inprocess"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/smithy-go"
+	"ostor/internal/s3client/s3api"
 )
 
 // Downloads and previews pass through the console, because its address is the only one that the
@@ -53,18 +49,15 @@ func (v *visit) sendContent(preview bool) error {
 	copyHeaders(r.Header, v.r.Header, "Range", "If-Range", "If-Match", "If-Unmodified-Since")
 	w := &contentWriter{browser: v.w, name: path.Base(key), preview: preview}
 	v.Gateway.ServeHTTP(w, r)
-	return w.refusal(actionFor("GetObject", q.Get("version") != ""))
+	return w.refusal(q.Get("version") != "")
 }
 
 // presignRead signs a request with the method of the visitor's request: GET or HEAD.
-func (v *visit) presignRead(key, version string) (*v4.PresignedHTTPRequest, error) {
-	bucket, lasts := aws.String(v.bucket()), awss3.WithPresignExpires(time.Minute)
+func (v *visit) presignRead(key, version string) (string, error) {
 	if v.r.Method == http.MethodHead {
-		return v.presigner().PresignHeadObject(v.r.Context(),
-			&awss3.HeadObjectInput{Bucket: bucket, Key: &key, VersionId: orNil(version)}, lasts)
+		return v.s3().PresignHeadObject(v.r.Context(), v.object(key, version), time.Minute)
 	}
-	return v.presigner().PresignGetObject(v.r.Context(),
-		&awss3.GetObjectInput{Bucket: bucket, Key: &key, VersionId: orNil(version)}, lasts)
+	return v.s3().PresignGetObject(v.r.Context(), v.object(key, version), "", time.Minute)
 }
 
 // contentWriter passes an object from the gateway to the browser, with headers that keep it from
@@ -120,17 +113,14 @@ func (w *contentWriter) Write(p []byte) (int, error) {
 }
 
 // refusal returns the error that the gateway has answered, or nil if it has sent the object.
-func (w *contentWriter) refusal(action string) error {
+func (w *contentWriter) refusal(versioned bool) error {
 	if w.WriteHeader(http.StatusOK); w.isObject() {
 		return nil
 	}
-	e := &smithy.GenericAPIError{Code: http.StatusText(w.gateway.Status)}
-	_ = xml.Unmarshal(w.gateway.Body.Bytes(), e) // a reply to HEAD has no document
-	p := problemOf(e)
-	if p.Status = w.gateway.Status; p.Title == titles["AccessDenied"] {
-		p.Detail = lacking(action, e.Message)
-	}
-	return p
+	doc := struct{ Code, Message string }{Code: http.StatusText(w.gateway.Status)}
+	_ = xml.Unmarshal(w.gateway.Body.Bytes(), &doc) // a reply to HEAD has no document
+	return problemOf(&s3api.Error{Operation: "GetObject", Versioned: versioned, Status: w.gateway.Status,
+		Code: doc.Code, Message: doc.Message})
 }
 
 // dispositionOf returns a Content-Disposition with the name of a file.

@@ -4,11 +4,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/gateway/s3"
+	"ostor/internal/s3client/s3api"
 )
 
 // deletion is the work that is left when many objects are deleted. The page sends it back until
@@ -39,7 +36,7 @@ func (v *visit) deleteObjects() error {
 			d.Keys = d.Keys[1:]
 			continue
 		}
-		found, more, err := v.keysIn(d.Keys[0], int32(1000-len(keys)))
+		found, more, err := v.keysIn(d.Keys[0], 1000-len(keys))
 		if err != nil {
 			return err
 		}
@@ -95,43 +92,41 @@ func (v *visit) askToDelete(d *deletion) error {
 }
 
 // keysIn returns the first keys of a folder and its subfolders.
-func (v *visit) keysIn(prefix string, limit int32) (keys []string, more bool, err error) {
-	out, err := v.s3().ListObjectsV2(v.r.Context(), &awss3.ListObjectsV2Input{Bucket: aws.String(v.bucket()),
-		Prefix: &prefix, MaxKeys: &limit, EncodingType: types.EncodingTypeUrl})
+func (v *visit) keysIn(prefix string, limit int) (keys []string, more bool, err error) {
+	out, err := v.s3().ListObjects(v.r.Context(), v.bucket(), s3api.KeyRange{Prefix: prefix, Limit: limit})
 	if err != nil {
 		return nil, false, err
 	}
-	for i := range out.Contents {
-		keys = append(keys, decoded(out.Contents[i].Key))
+	for _, key := range out.Keys {
+		keys = append(keys, string(key))
 	}
-	return keys, aws.ToBool(out.IsTruncated), nil
+	return keys, out.IsTruncated, nil
 }
 
 func (v *visit) deleteKeys(keys []string) error {
-	ids := make([]types.ObjectIdentifier, len(keys))
+	ids := make([]s3api.Object, len(keys))
 	for i := range keys {
-		ids[i].Key = &keys[i]
+		ids[i] = v.object(keys[i], "")
 	}
 	return v.deleteObjectIDs(ids)
 }
 
-func (v *visit) deleteObjectIDs(ids []types.ObjectIdentifier) error {
+func (v *visit) deleteObjectIDs(ids []s3api.Object) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	out, err := v.s3().DeleteObjects(v.r.Context(), &awss3.DeleteObjectsInput{Bucket: aws.String(v.bucket()),
-		Delete: &types.Delete{Objects: ids, Quiet: aws.Bool(true)}})
+	left, err := v.s3().DeleteObjects(v.r.Context(), v.bucket(), ids)
 	if err != nil {
 		return err
 	}
-	if n := len(out.Errors); n > 0 {
-		e := &out.Errors[0]
-		why := aws.ToString(e.Message)
-		if aws.ToString(e.Code) == "AccessDenied" && why != s3.ErrLocked.Message {
-			why = lacking(actionFor("DeleteObjects", e.VersionId != nil), why)
+	if n := len(left); n > 0 {
+		e := &left[0]
+		why := e.Message
+		if e.Code == "AccessDenied" && why != s3.ErrLocked.Message {
+			why = lacking(actionFor("DeleteObjects", e.Version != ""), why)
 		}
 		return &problem{http.StatusConflict, plural(int64(n), "object") + " could not be deleted",
-			"The first is " + s3.Shown(aws.ToString(e.Key)) + ": " + why}
+			"The first is " + s3.Shown(e.Key) + ": " + why}
 	}
 	return nil
 }

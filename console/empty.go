@@ -2,13 +2,11 @@ package console
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // emptying is the state while a bucket is deleted with everything in it. Like a deletion, it is in
@@ -40,7 +38,7 @@ func (v *visit) deleteBucket() error {
 			return err
 		}
 	}
-	_, err := v.s3().DeleteBucket(v.r.Context(), &awss3.DeleteBucketInput{Bucket: &e.Bucket})
+	err := v.s3().DeleteBucket(v.r.Context(), e.Bucket)
 	if s3client.HasCode(err, "BucketNotEmpty") {
 		return &problem{http.StatusConflict, "The bucket is not empty", "Choose to delete everything in it, too."}
 	}
@@ -52,19 +50,13 @@ func (v *visit) deleteBucket() error {
 
 // deleteVersions deletes the first versions and delete markers of the bucket.
 func (v *visit) deleteVersions() (int, error) {
-	out, err := v.s3().ListObjectVersions(v.r.Context(), &awss3.ListObjectVersionsInput{Bucket: aws.String(v.bucket()),
-		EncodingType: types.EncodingTypeUrl})
+	out, err := v.s3().ListObjectVersions(v.r.Context(), v.bucket(), "", 0)
 	if err != nil {
 		return 0, err
 	}
-	var all []types.ObjectIdentifier
-	for i := range out.Versions {
-		all = append(all, types.ObjectIdentifier{Key: aws.String(decoded(out.Versions[i].Key)),
-			VersionId: out.Versions[i].VersionId})
-	}
-	for i := range out.DeleteMarkers {
-		all = append(all, types.ObjectIdentifier{Key: aws.String(decoded(out.DeleteMarkers[i].Key)),
-			VersionId: out.DeleteMarkers[i].VersionId})
+	var all []s3api.Object
+	for _, o := range slices.Concat(out.Versions, out.DeleteMarkers) {
+		all = append(all, v.object(string(o.Key), o.ID))
 	}
 	return len(all), v.deleteObjectIDs(all)
 }

@@ -4,12 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/gateway/admin"
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // targetsPage lists where events can go.
@@ -93,16 +90,8 @@ var events = []struct{ Event, Text string }{
 	{"s3:LifecycleExpiration:*", "deleted by a lifecycle rule"},
 }
 
-func (v *visit) notifications() (*types.NotificationConfiguration, error) {
-	out, err := v.s3().GetBucketNotificationConfiguration(v.r.Context(),
-		&awss3.GetBucketNotificationConfigurationInput{Bucket: aws.String(v.bucket())})
-	if err != nil {
-		return nil, err
-	}
-	return &types.NotificationConfiguration{TopicConfigurations: out.TopicConfigurations,
-		QueueConfigurations:          out.QueueConfigurations,
-		LambdaFunctionConfigurations: out.LambdaFunctionConfigurations,
-		EventBridgeConfiguration:     out.EventBridgeConfiguration}, nil
+func (v *visit) notifications() (s3api.Notifications, error) {
+	return v.s3().Notifications(v.bucket()).Get(v.r.Context())
 }
 
 func (v *visit) readEvents(p *settingsPage) error {
@@ -124,12 +113,11 @@ func (v *visit) readEvents(p *settingsPage) error {
 }
 
 // describeEvents says which events go to which target.
-func describeEvents(c *types.NotificationConfiguration) (all []rule) {
-	for i := range c.TopicConfigurations {
-		t := &c.TopicConfigurations[i]
+func describeEvents(c s3api.Notifications) (all []rule) {
+	for i := range c.Topics {
+		t := &c.Topics[i]
 		var what []string
-		for _, e := range t.Events {
-			text := string(e)
+		for _, text := range t.Events {
 			for _, known := range events {
 				if known.Event == text {
 					text = known.Text
@@ -138,16 +126,16 @@ func describeEvents(c *types.NotificationConfiguration) (all []rule) {
 			what = append(what, text)
 		}
 		text := "Notified of objects that were " + strings.Join(what, ", ")
-		if t.Filter != nil && t.Filter.Key != nil {
-			for _, f := range t.Filter.Key.FilterRules {
+		if t.Filter != nil {
+			for _, f := range t.Filter.Rules {
 				end := " and end with "
-				if strings.EqualFold(string(f.Name), "prefix") {
+				if strings.EqualFold(f.Name, "prefix") {
 					end = " and begin with "
 				}
-				text += end + aws.ToString(f.Value)
+				text += end + f.Value
 			}
 		}
-		all = append(all, rule{strings.TrimPrefix(aws.ToString(t.TopicArn), targetARN), []string{text + "."}})
+		all = append(all, rule{strings.TrimPrefix(t.ARN, targetARN), []string{text + "."}})
 	}
 	return all
 }
@@ -161,24 +149,21 @@ func (v *visit) addEvents(bucket string) (string, error) {
 	if !strings.HasPrefix(target, "arn:") {
 		target = targetARN + target
 	}
-	t := types.TopicConfiguration{TopicArn: &target}
-	for _, e := range v.r.PostForm["event"] {
-		t.Events = append(t.Events, types.Event(e))
-	}
+	t := s3api.Topic{ARN: target, Events: v.r.PostForm["event"]}
 	if len(t.Events) == 0 {
 		return "", invalid("No event is selected", "Select the events to send to the target.")
 	}
-	var rules []types.FilterRule
-	for _, name := range types.FilterRuleName("").Values() {
-		if value := v.r.PostForm.Get(string(name)); value != "" {
-			rules = append(rules, types.FilterRule{Name: name, Value: &value})
+	var rules []s3api.FilterRule
+	for _, name := range []string{"prefix", "suffix"} {
+		if value := v.r.PostForm.Get(name); value != "" {
+			rules = append(rules, s3api.FilterRule{Name: name, Value: value})
 		}
 	}
 	if len(rules) > 0 {
-		t.Filter = &types.NotificationConfigurationFilter{Key: &types.S3KeyFilter{FilterRules: rules}}
+		t.Filter = &s3api.KeyFilter{Rules: rules}
 	}
-	c.TopicConfigurations = append(c.TopicConfigurations, t)
-	return "Notification rule added.", v.putNotifications(bucket, c)
+	c.Topics = append(c.Topics, t)
+	return "Notification rule added.", v.s3().Notifications(bucket).Put(v.r.Context(), c)
 }
 
 func (v *visit) removeEvents(bucket string) (string, error) {
@@ -190,12 +175,6 @@ func (v *visit) removeEvents(bucket string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	c.TopicConfigurations = slices.Delete(c.TopicConfigurations, i, i+1)
-	return "Notification rule removed.", v.putNotifications(bucket, c)
-}
-
-func (v *visit) putNotifications(bucket string, c *types.NotificationConfiguration) error {
-	_, err := v.s3().PutBucketNotificationConfiguration(v.r.Context(),
-		&awss3.PutBucketNotificationConfigurationInput{Bucket: &bucket, NotificationConfiguration: c})
-	return err
+	c.Topics = slices.Delete(c.Topics, i, i+1)
+	return "Notification rule removed.", v.s3().Notifications(bucket).Put(v.r.Context(), c)
 }

@@ -3,15 +3,12 @@ package console
 import (
 	"cmp"
 	"encoding/xml"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/smithy-go"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
+	"ostor/internal/s3client/s3api"
 )
 
 const (
@@ -44,8 +41,8 @@ type entry struct {
 	Deleted  bool   `xml:"-"` // a delete marker
 }
 
-// listReply is a reply to ListObjectsV2 or ListObjectVersions. The SDK would separate versions from
-// delete markers, and their times do not tell their order.
+// listReply is a reply to ListObjectsV2 or ListObjectVersions. It keeps versions and delete markers
+// in one list, because their times do not tell their order.
 type listReply struct {
 	IsTruncated           bool
 	NextContinuationToken string
@@ -74,7 +71,7 @@ func (l *listing) next(v *visit, limit int) ([]entry, error) {
 		params = append(params, "delimiter", "/")
 	}
 	var page listReply
-	if err := v.getXML(operation, withParams("/"+url.PathEscape(v.bucket()), params...), &page); err != nil {
+	if err := v.s3().Get(v.r.Context(), operation, v.bucket(), s3api.Params(params...), &page); err != nil {
 		return nil, err
 	}
 	page.Elements = slices.DeleteFunc(page.Elements, func(e listElement) bool { return e.Key == "" })
@@ -89,12 +86,12 @@ func (l *listing) next(v *visit, limit int) ([]entry, error) {
 // take chooses the entries of a page, and moves the markers behind it.
 func (l *listing) take(page *listReply) (all []entry) {
 	for _, f := range page.Folders {
-		all = append(all, entry{Key: decoded(&f), Folder: true})
+		all = append(all, entry{Key: decoded(f), Folder: true})
 	}
 	var chosen string // the last key whose version is found. Versions come newest first
 	for i := range page.Elements {
 		e := page.Elements[i].entry
-		e.Key, e.Deleted = decoded(&e.Key), page.Elements[i].XMLName.Local == "DeleteMarker"
+		e.Key, e.Deleted = decoded(e.Key), page.Elements[i].XMLName.Local == "DeleteMarker"
 		if e.Key == chosen || l.at.precedes(e.Modified) {
 			continue
 		}
@@ -109,41 +106,18 @@ func (l *listing) take(page *listReply) (all []entry) {
 		}
 	}
 	l.done = !page.IsTruncated
-	l.after, l.afterVersion = cmp.Or(page.NextContinuationToken, decoded(&page.NextKeyMarker)), page.NextVersionMarker
+	l.after, l.afterVersion = cmp.Or(page.NextContinuationToken, decoded(page.NextKeyMarker)), page.NextVersionMarker
 	if l.after == chosen {
 		l.afterVersion = "" // skips its older versions
 	}
 	return all
 }
 
-// getXML decodes the gateway's reply to a GET. It returns a refusal in the form of the SDK.
-func (v *visit) getXML(operation, path string, out any) error {
-	r, err := http.NewRequestWithContext(v.r.Context(), http.MethodGet, path, http.NoBody)
-	if err != nil {
-		return err
-	}
-	reply, err := v.send(r)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = reply.Body.Close() }() // it is in memory
-	if err := v.r.Context().Err(); err != nil {
-		return err
-	}
-	if reply.StatusCode == http.StatusOK {
-		return xml.NewDecoder(reply.Body).Decode(out)
-	}
-	refusal := &smithy.GenericAPIError{Code: reply.Status}
-	_ = xml.NewDecoder(reply.Body).Decode(refusal) // without a document, the status says it
-	return &smithy.OperationError{ServiceID: "S3", OperationName: operation,
-		Err: &smithyhttp.ResponseError{Response: &smithyhttp.Response{Response: reply}, Err: refusal}}
-}
-
 // decoded returns a name of a listing. XML has no way to write some characters, so names come with
 // the encoding of URLs.
-func decoded(name *string) string {
-	if s, err := url.QueryUnescape(aws.ToString(name)); err == nil {
+func decoded(name string) string {
+	if s, err := url.QueryUnescape(name); err == nil {
 		return s
 	}
-	return aws.ToString(name)
+	return name
 }

@@ -8,9 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor/gateway/s3"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/s3client"
@@ -85,7 +82,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	// Spaces around a secret mostly come from pasting it, but a chosen secret can have them.
 	for _, secret = range slices.Compact([]string{secret, r.PostFormValue("secret-key")}) {
 		v := &visit{Console: c, w: w, r: r, who: s3.Credential{AccessKey: p.AccessKey, Secret: secret}}
-		_, err = v.s3().ListBuckets(r.Context(), &awss3.ListBucketsInput{MaxBuckets: aws.Int32(1)})
+		_, err = v.s3().ListBuckets(r.Context(), "", "", 1)
 		if !s3client.HasCode(err, "SignatureDoesNotMatch") {
 			break
 		}

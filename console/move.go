@@ -12,12 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/gateway/s3"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/s3client/s3api"
 )
 
 // move is the state of a rename or a move. Like a deletion it is in the page, which sends it back
@@ -244,21 +241,20 @@ func (m *mover) moveFolder(ctx context.Context, folder, to string) error {
 	if m.mustPause() {
 		return errPaused
 	}
-	page, err := m.s3().ListObjectsV2(ctx, &awss3.ListObjectsV2Input{Bucket: &m.Bucket, Prefix: &folder,
-		StartAfter: orNil(m.After), ContinuationToken: orNil(m.Token), MaxKeys: aws.Int32(stepCopies),
-		EncodingType: types.EncodingTypeUrl})
+	page, err := m.s3().ListObjects(ctx, m.Bucket,
+		s3api.KeyRange{Prefix: folder, After: m.After, Token: m.Token, Limit: stepCopies})
 	if err != nil {
 		return err
 	}
-	for i := range page.Contents {
-		key := decoded(page.Contents[i].Key)
+	for _, listed := range page.Keys {
+		key := string(listed)
 		if err := m.moveAndCount(ctx, key, to+key[len(folder):]); err != nil {
 			return err
 		}
 		m.After, m.Token = key, ""
 	}
-	if aws.ToBool(page.IsTruncated) {
-		m.Token = aws.ToString(page.NextContinuationToken) // the page may have been empty
+	if page.IsTruncated {
+		m.Token = page.Next // the page may have been empty
 		return errPaused
 	}
 	m.dropParts(ctx) // of an object that somebody deleted between two requests

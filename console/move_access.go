@@ -3,15 +3,12 @@ package console
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"ostor/gateway/s3"
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // A copy is private, and belongs to its writer. So a move sends the ACL with the copy. If the owner
@@ -33,13 +30,13 @@ type grants map[string]string
 
 // grantsOf returns the ACL that the copy of an object must get.
 func (m *mover) grantsOf(ctx context.Context, key string) (grants, error) {
-	acl, err := m.s3().GetObjectAcl(ctx, &awss3.GetObjectAclInput{Bucket: &m.Bucket, Key: &key})
+	acl, err := m.s3().GetObjectACL(ctx, m.object(key, ""))
 	switch own := idText(m.who.UserID); {
 	case s3client.HasCode(err, "AccessDenied"):
 		return nil, errHiddenACL
 	case err != nil:
 		return nil, err
-	case aws.ToString(acl.Owner.ID) != own:
+	case acl.Owner.ID != own:
 		return nil, errOtherOwner
 	case len(acl.Grants) == 0: // no header says that
 		return nil, errRefusedACL
@@ -50,47 +47,42 @@ func (m *mover) grantsOf(ctx context.Context, key string) (grants, error) {
 	}
 	all := grants{}
 	for _, g := range acl.Grants {
-		header := "X-Amz-Grant-" + strings.ReplaceAll(string(g.Permission), "_", "-")
+		header := "X-Amz-Grant-" + strings.ReplaceAll(g.Permission, "_", "-")
 		all[header] = strings.TrimPrefix(all[header]+","+granteeInHeader(g.Grantee), ",")
 	}
 	return all, nil
 }
 
 // granteeInHeader names a user by address if the ACL shows it, so that the copy's ACL shows it too.
-func granteeInHeader(g *types.Grantee) string {
-	name := aws.ToString(g.DisplayName)
+func granteeInHeader(g s3api.Grantee) string {
+	name := g.DisplayName
 	switch {
-	case g.URI != nil:
-		return fmt.Sprintf("uri=%q", *g.URI)
+	case g.URI != "":
+		return fmt.Sprintf("uri=%q", g.URI)
 	case strings.Contains(name, "@") && !strings.Contains(name, `"`):
 		return `emailAddress="` + name + `"`
 	}
-	return fmt.Sprintf("id=%q", aws.ToString(g.ID))
+	return fmt.Sprintf("id=%q", g.ID)
 }
 
-func isPrivate(acl []types.Grant, owner string) bool {
-	return len(acl) == 1 && aws.ToString(acl[0].Grantee.ID) == owner && acl[0].Permission == types.PermissionFullControl
+func isPrivate(acl []s3api.Grant, owner string) bool {
+	return len(acl) == 1 && acl[0].Grantee.ID == owner && acl[0].Permission == "FULL_CONTROL"
 }
 
 // needsOwnBucket reports whether the destination must belong to the visitor's account. A mistyped
 // name can be a stranger's bucket to which everybody may write.
 func (m *move) needsOwnBucket() bool { return m.ToBucket != m.Bucket && !m.Reset }
 
-// withAccess is an option of the request that creates the copy.
-func (m *mover) withAccess(o *original) func(*awss3.Options) {
-	return func(options *awss3.Options) {
-		set := func(header, value string) {
-			options.APIOptions = append(options.APIOptions, smithyhttp.SetHeaderValue(header, value))
-		}
-		for header, grantees := range o.grants {
-			set(header, grantees)
-			set(s3.KeepACLHeader, "true")
-		}
-		if m.Reset {
-			set("X-Amz-Acl", string(types.ObjectCannedACLBucketOwnerFullControl))
-		}
-		if m.needsOwnBucket() {
-			set("X-Amz-Expected-Bucket-Owner", idText(m.who.UserID))
-		}
+// addAccess adds the owner and the ACL to the request that creates the copy.
+func (m *mover) addAccess(h http.Header, o *original) {
+	for header, grantees := range o.grants {
+		h.Set(header, grantees)
+		h.Set(s3.KeepACLHeader, "true")
+	}
+	if m.Reset {
+		h.Set("X-Amz-Acl", "bucket-owner-full-control")
+	}
+	if m.needsOwnBucket() {
+		h.Set("X-Amz-Expected-Bucket-Owner", idText(m.who.UserID))
 	}
 }

@@ -6,16 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
-
 	"ostor/gateway/s3"
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // S3 has no rename, so an object is copied and then deleted. This loses nothing:
@@ -85,38 +82,29 @@ func (m *mover) moveObject(ctx context.Context, key, to string) error {
 
 // original is an object before its copy.
 type original struct {
-	*awss3.HeadObjectOutput
-	target
+	*s3api.Head
+	source s3api.Object
 	tags   string // as in x-amz-tagging
 	grants grants
 	digest string // of the key, the version, the metadata, the tags and the grants
 }
 
-func (o *original) size() int64 { return aws.ToInt64(o.ContentLength) }
-
 func (o *original) onlyKeepsFolder() bool {
-	return isFolder(o.key) && o.size() == 0 && len(o.Metadata) == 0 && o.tags == ""
-}
-
-// bucketKey is false, not nil, for SSE-KMS without a bucket key: a default must not apply.
-func (o *original) bucketKey() *bool {
-	if o.SSEKMSKeyId == nil {
-		return nil
-	}
-	return new(aws.ToBool(o.BucketKeyEnabled))
+	return isFolder(o.source.Key) && o.Size == 0 && len(o.Metadata) == 0 && o.tags == ""
 }
 
 // needsParts reports whether the object is too large for CopyObject, or for one request: the copy
 // of an encrypted object shares no blocks.
 func (o *original) needsParts() bool {
-	return o.size() > 5<<30 || o.ServerSideEncryption != "" && o.size() > 1<<30
+	return o.Size > 5<<30 || o.Encryption != "" && o.Size > 1<<30
 }
 
 func (m *mover) inspect(ctx context.Context, key string) (*original, error) {
-	head, err := m.s3().HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &m.Bucket, Key: &key})
-	o := &original{HeadObjectOutput: head, target: target{bucket: m.Bucket, key: key}}
+	source := m.object(key, "")
+	head, err := m.s3().HeadObject(ctx, source)
+	o := &original{Head: head, source: source}
 	// A key that may not read tags gets no count. CopyObject then fails, but parts would drop them.
-	if err == nil && (aws.ToInt32(head.TagCount) > 0 || o.needsParts()) {
+	if err == nil && (head.HasTags || o.needsParts()) {
 		o.tags, err = m.tagsOf(ctx, key)
 	}
 	if err == nil && !m.Reset {
@@ -133,26 +121,26 @@ func (m *mover) inspect(ctx context.Context, key string) (*original, error) {
 		return nil, err
 	}
 	stable := *head
-	stable.ReplicationStatus, stable.Expiration = "", nil // they change without a write
+	stable.ReplicationStatus = "" // it changes without a write
 	state, err := json.Marshal([]any{key, &stable, o.tags, o.grants})
 	o.digest = fmt.Sprintf("%x", sha256.Sum256(state))
 	return o, err
 }
 
 func (m *mover) tagsOf(ctx context.Context, key string) (string, error) {
-	out, err := m.s3().GetObjectTagging(ctx, &awss3.GetObjectTaggingInput{Bucket: &m.Bucket, Key: &key})
+	tags, err := m.s3().GetObjectTagging(ctx, m.object(key, ""))
 	if err != nil {
 		return "", err
 	}
-	pairs := make([]string, len(out.TagSet))
-	for i, t := range out.TagSet {
-		pairs[i] = s3.URLEncode(aws.ToString(t.Key)) + "=" + s3.URLEncode(aws.ToString(t.Value))
+	pairs := make([]string, len(tags))
+	for i, t := range tags {
+		pairs[i] = s3.URLEncode(t.Key) + "=" + s3.URLEncode(t.Value)
 	}
 	return strings.Join(pairs, "&"), nil
 }
 
 func (m *mover) checkUnchanged(ctx context.Context, o *original) error {
-	now, err := m.inspect(ctx, o.key)
+	now, err := m.inspect(ctx, o.source.Key)
 	if err == nil && now.digest != o.digest {
 		return errChanged
 	}
@@ -164,8 +152,9 @@ func (m *mover) checkUnchanged(ctx context.Context, o *original) error {
 func (m *mover) deleteOriginal(ctx context.Context, o *original) error {
 	err := m.checkUnchanged(ctx, o)
 	if err == nil {
-		_, err = m.s3().DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &o.bucket, Key: &o.key, IfMatch: o.ETag,
-			IfMatchLastModifiedTime: o.LastModified})
+		unchanged := http.Header{"If-Match": {o.ETag},
+			"X-Amz-If-Match-Last-Modified-Time": {o.Modified.Format(http.TimeFormat)}}
+		err = m.s3().DeleteObject(ctx, m.Bucket, o.source.Key, unchanged)
 	}
 	if err == nil || errors.Is(err, errGone) || s3client.HasCode(err, "NoSuchKey") {
 		return nil
@@ -174,17 +163,31 @@ func (m *mover) deleteOriginal(ctx context.Context, o *original) error {
 		return errChangedLate
 	}
 	p := problemOf(err)
-	return errors.Join(&problem{p.Status, s3.Shown(o.key) + " was copied, but could not be deleted", p.Detail}, err)
+	title := s3.Shown(o.source.Key) + " was copied, but could not be deleted"
+	return errors.Join(&problem{p.Status, title, p.Detail}, err)
 }
 
-// copyWhole names only the properties that CopyObject does not take from the source.
 func (m *mover) copyWhole(ctx context.Context, o *original, to string) error {
-	_, err := m.s3().CopyObject(ctx, &awss3.CopyObjectInput{Bucket: &m.ToBucket, Key: &to, IfNoneMatch: aws.String("*"),
-		CopySource: aws.String(copySource(o.target)), CopySourceIfMatch: o.ETag,
-		StorageClass: o.StorageClass, WebsiteRedirectLocation: o.WebsiteRedirectLocation,
-		ServerSideEncryption: o.ServerSideEncryption, SSEKMSKeyId: o.SSEKMSKeyId, BucketKeyEnabled: o.bucketKey()},
-		m.withAccess(o))
-	return err
+	h := m.headersOfCopy(o)
+	h.Set("X-Amz-Copy-Source-If-Match", o.ETag)
+	return m.s3().CopyObject(ctx, o.source, s3api.Object{Bucket: m.ToBucket, Key: to}, h)
+}
+
+// headersOfCopy forbids replacing an object, and names the properties that CopyObject does not take
+// from the source.
+func (m *mover) headersOfCopy(o *original) http.Header {
+	h := o.Storage()
+	h.Set("If-None-Match", "*")
+	if o.KMSKey == "" {
+		h.Del(s3api.BucketKeyHeader)
+	} else if o.BucketKey == "" {
+		h.Set(s3api.BucketKeyHeader, "false") // the default of the destination must not apply
+	}
+	if o.Redirect != "" {
+		h.Set(s3api.RedirectHeader, o.Redirect)
+	}
+	m.addAccess(h, o)
+	return h
 }
 
 // partCopy is the multipart upload that copies a large object, over several requests.
@@ -202,7 +205,7 @@ func (m *mover) copyParts(ctx context.Context, o *original, to string) error {
 			return err
 		}
 	}
-	for c := m.Large; c.Copied < o.size(); m.copies++ {
+	for c := m.Large; c.Copied < o.Size; m.copies++ {
 		if m.mustPause() {
 			return errPaused
 		}
@@ -211,10 +214,9 @@ func (m *mover) copyParts(ctx context.Context, o *original, to string) error {
 			return err
 		}
 		number, end := c.Parts+1, c.Copied+length
-		_, err = m.s3().UploadPartCopy(ctx, &awss3.UploadPartCopyInput{Bucket: &m.ToBucket, Key: &to,
-			UploadId: &c.UploadID, PartNumber: &number, CopySource: aws.String(copySource(o.target)),
-			CopySourceIfMatch: o.ETag, CopySourceRange: aws.String(fmt.Sprintf("bytes=%d-%d", c.Copied, end-1))})
-		if err != nil {
+		h := http.Header{"X-Amz-Copy-Source-If-Match": {o.ETag},
+			"X-Amz-Copy-Source-Range": {fmt.Sprintf("bytes=%d-%d", c.Copied, end-1)}}
+		if err := m.s3().UploadPartCopy(ctx, o.source, m.uploadTo(to), number, h); err != nil {
 			return err
 		}
 		c.Parts, c.Copied = number, end
@@ -222,58 +224,58 @@ func (m *mover) copyParts(ctx context.Context, o *original, to string) error {
 	return m.completeParts(ctx, o, to)
 }
 
+// uploadTo names the upload of the large object that is being copied.
+func (m *move) uploadTo(key string) s3api.Upload {
+	return s3api.Upload{Bucket: m.ToBucket, Key: key, ID: m.Large.UploadID}
+}
+
 // nextPartSize cuts the copy where the original has its parts, so that it shares their ETags and
 // the gateway need not read them.
 func (m *mover) nextPartSize(ctx context.Context, o *original) (int64, error) {
 	c := m.Large
 	if !c.Even {
-		head, err := m.s3().HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &o.bucket, Key: &o.key, IfMatch: o.ETag,
-			PartNumber: aws.Int32(c.Parts + 1)})
+		head, err := m.s3().HeadPart(ctx, o.source, c.Parts+1, http.Header{"If-Match": {o.ETag}})
 		if err == nil {
-			return aws.ToInt64(head.ContentLength), nil
+			return head.Size, nil
 		}
 		if c.Even = s3client.HasCode(err, "RequestedRangeNotSatisfiable", "BadRequest"); !c.Even {
 			return 0, err
 		}
 	}
-	left := o.size() - c.Copied
+	left := o.Size - c.Copied
 	return min(left, max(minPart, left/max(1, maxParts-int64(c.Parts))+1)), nil
 }
 
 func (m *mover) beginParts(ctx context.Context, o *original, to string) error {
-	// The SDK's input lacks the early check of the name, and an Expires that is no date.
-	headers := func(options *awss3.Options) {
-		options.APIOptions = append(options.APIOptions, smithyhttp.SetHeaderValue("If-None-Match", "*"))
-		if o.ExpiresString != nil {
-			options.APIOptions = append(options.APIOptions, smithyhttp.SetHeaderValue("Expires", *o.ExpiresString))
-		}
+	h := m.headersOfCopy(o)
+	maps.Copy(h, o.Content)
+	for name, value := range o.Metadata {
+		h.Set(s3api.MetadataPrefix+name, value)
 	}
-	out, err := m.s3().CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: &m.ToBucket, Key: &to,
-		Metadata: o.Metadata, Tagging: orNil(o.tags), ContentType: o.ContentType, CacheControl: o.CacheControl,
-		ContentDisposition: o.ContentDisposition, ContentEncoding: o.ContentEncoding,
-		ContentLanguage: o.ContentLanguage, StorageClass: o.StorageClass,
-		WebsiteRedirectLocation: o.WebsiteRedirectLocation, ServerSideEncryption: o.ServerSideEncryption,
-		SSEKMSKeyId: o.SSEKMSKeyId, BucketKeyEnabled: o.bucketKey()}, headers, m.withAccess(o))
+	if o.tags != "" {
+		h.Set("X-Amz-Tagging", o.tags)
+	}
+	upload, err := m.s3().CreateMultipartUpload(ctx, s3api.Object{Bucket: m.ToBucket, Key: to}, h)
 	if err == nil {
-		m.Large = &partCopy{Key: to, UploadID: aws.ToString(out.UploadId), Source: o.digest, Size: o.size()}
+		m.Large = &partCopy{Key: to, UploadID: upload.ID, Source: o.digest, Size: o.Size}
 	}
 	return err
 }
 
 func (m *mover) completeParts(ctx context.Context, o *original, to string) error {
-	parts, err := m.listParts(m.ToBucket, to, m.Large.UploadID)
+	parts, err := m.s3().ListParts(m.r.Context(), m.uploadTo(to))
 	if err != nil {
 		return err
 	}
-	list, size := &types.CompletedMultipartUpload{}, int64(0)
+	var size int64
 	for _, p := range parts {
-		list.Parts, size = append(list.Parts, types.CompletedPart{PartNumber: &p.Number, ETag: &p.ETag}), size+p.Size
+		size += p.Size
 	}
-	if size != o.size() {
-		return &problem{http.StatusConflict, "The copy of " + s3.Shown(o.key) + " is not complete", "Move it again."}
+	if size != o.Size {
+		title := "The copy of " + s3.Shown(o.source.Key) + " is not complete"
+		return &problem{http.StatusConflict, title, "Move it again."}
 	}
-	_, err = m.s3().CompleteMultipartUpload(ctx, &awss3.CompleteMultipartUploadInput{Bucket: &m.ToBucket, Key: &to,
-		UploadId: &m.Large.UploadID, MultipartUpload: list, IfNoneMatch: aws.String("*")})
+	err = m.s3().CompleteMultipartUpload(ctx, m.uploadTo(to), parts, s3api.Headers("If-None-Match", "*"))
 	if err == nil {
 		m.Large = nil
 	}
@@ -283,8 +285,7 @@ func (m *mover) completeParts(ctx context.Context, o *original, to string) error
 // dropParts aborts an unfinished copy. If that fails, the bucket's page shows an unfinished upload.
 func (m *mover) dropParts(ctx context.Context) {
 	if m.Large != nil {
-		_, _ = m.s3().AbortMultipartUpload(ctx, &awss3.AbortMultipartUploadInput{Bucket: &m.ToBucket, Key: &m.Large.Key,
-			UploadId: &m.Large.UploadID})
+		_ = m.s3().AbortMultipartUpload(ctx, m.uploadTo(m.Large.Key))
 		m.Large = nil
 	}
 }

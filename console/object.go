@@ -1,8 +1,9 @@
 package console
 
 import (
-	"io"
+	"maps"
 	"mime"
+	"net/http"
 	"path"
 	"slices"
 	"strconv"
@@ -10,12 +11,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/gateway/s3"
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 	"ostor/internal/text/encodedword"
 	"ostor/internal/text/mediatype"
 )
@@ -28,7 +26,7 @@ type objectPage struct {
 	At                moment // of the folder that the visitor came from
 	Crumbs            []crumb
 
-	Head       *awss3.HeadObjectOutput // nil when the object is deleted
+	Head       *s3api.Head // nil when the object is deleted
 	Modified   time.Time
 	Size       int64
 	Tags       []field
@@ -46,7 +44,7 @@ type objectPage struct {
 
 	Versions  []version
 	MoreOld   bool // there are more versions than are shown
-	Retention *types.ObjectLockRetention
+	Retention *s3api.Retention
 	Hold      bool
 	Locked    bool // the bucket has object lock
 }
@@ -82,8 +80,7 @@ func (v *visit) showObject() error {
 	if err := v.readVersions(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
 	}
-	head, err := v.s3().HeadObject(v.r.Context(), &awss3.HeadObjectInput{Bucket: &p.Bucket, Key: &p.Key,
-		VersionId: orNil(p.Version)})
+	head, err := v.s3().HeadObject(v.r.Context(), v.object(p.Key, p.Version))
 	switch {
 	case err == nil:
 		if err := v.describe(p, head); err != nil {
@@ -97,17 +94,11 @@ func (v *visit) showObject() error {
 
 var errNoKey = invalid("The link is not complete", "It names no object.")
 
-// orNil returns nil for "", as the SDK wants it for a parameter that is not sent.
-func orNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
-}
-
 // describe reads what the page shows of an object that exists.
-func (v *visit) describe(p *objectPage, head *awss3.HeadObjectOutput) error {
-	p.Head, p.Size, p.Modified = head, aws.ToInt64(head.ContentLength), aws.ToTime(head.LastModified)
+func (v *visit) describe(p *objectPage, head *s3api.Head) error {
+	p.Head = head
+	p.Size = head.Size
+	p.Modified = head.Modified
 	for name, value := range head.Metadata {
 		if text := encodedword.Decode(value); encodedword.IsLiteral(text) { // an input would drop line ends
 			value = text
@@ -115,20 +106,14 @@ func (v *visit) describe(p *objectPage, head *awss3.HeadObjectOutput) error {
 		p.Metadata = append(p.Metadata, field{name, value})
 	}
 	slices.SortFunc(p.Metadata, func(a, b field) int { return strings.Compare(a.Name, b.Name) })
-	for _, f := range []struct {
-		name  string
-		value *string
-	}{{"Content-Type", head.ContentType}, {"Cache-Control", head.CacheControl},
-		{"Content-Disposition", head.ContentDisposition}, {"Content-Encoding", head.ContentEncoding},
-		{"Content-Language", head.ContentLanguage}} {
-		p.Headers = append(p.Headers, field{f.name, aws.ToString(f.value)})
+	for _, name := range s3api.ContentHeaders {
+		p.Headers = append(p.Headers, field{name, head.Content.Get(name)})
 	}
-	tags, err := v.s3().GetObjectTagging(v.r.Context(), &awss3.GetObjectTaggingInput{Bucket: &p.Bucket, Key: &p.Key,
-		VersionId: orNil(p.Version)})
+	tags, err := v.s3().GetObjectTagging(v.r.Context(), v.object(p.Key, p.Version))
 	if err == nil {
 		p.Tags = []field{}
-		for _, t := range tags.TagSet {
-			p.Tags = append(p.Tags, field{aws.ToString(t.Key), aws.ToString(t.Value)})
+		for _, t := range tags {
+			p.Tags = append(p.Tags, field{t.Key, t.Value})
 		}
 	} else if p.TagsDenied = s3client.HasCode(err, "AccessDenied"); !p.TagsDenied {
 		return err
@@ -143,55 +128,43 @@ func (v *visit) describe(p *objectPage, head *awss3.HeadObjectOutput) error {
 }
 
 // readLock finds out how the object is protected.
-func (v *visit) readLock(p *objectPage, head *awss3.HeadObjectOutput) error {
-	conf, err := v.s3().GetObjectLockConfiguration(v.r.Context(),
-		&awss3.GetObjectLockConfigurationInput{Bucket: &p.Bucket})
+func (v *visit) readLock(p *objectPage, head *s3api.Head) error {
+	conf, err := v.s3().Lock(p.Bucket).Get(v.r.Context())
 	if err != nil {
 		if s3client.HasCode(err, "ObjectLockConfigurationNotFoundError", "AccessDenied") {
 			return nil
 		}
 		return err
 	}
-	p.Locked = conf.ObjectLockConfiguration != nil &&
-		conf.ObjectLockConfiguration.ObjectLockEnabled == types.ObjectLockEnabledEnabled
-	p.Hold = head.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn
-	if head.ObjectLockRetainUntilDate != nil {
-		p.Retention = &types.ObjectLockRetention{Mode: types.ObjectLockRetentionMode(head.ObjectLockMode),
-			RetainUntilDate: head.ObjectLockRetainUntilDate}
-	}
+	p.Locked = conf.Status == s3api.Enabled
+	p.Hold = head.LegalHold == "ON"
+	p.Retention = head.Retention
 	return nil
 }
 
 // readVersions lists the versions of the object, the newest first.
 func (v *visit) readVersions(p *objectPage) error {
-	out, err := v.s3().ListObjectVersions(v.r.Context(), &awss3.ListObjectVersionsInput{Bucket: &p.Bucket,
-		Prefix: &p.Key, MaxKeys: aws.Int32(500), EncodingType: types.EncodingTypeUrl})
+	out, err := v.s3().ListObjectVersions(v.r.Context(), p.Bucket, p.Key, 500)
 	if err != nil {
 		return err
 	}
-	add := func(key, id *string, modified *time.Time, size int64, latest *bool, deleted bool) {
-		if decoded(key) != p.Key {
-			return
+	add := func(listed []s3api.Version, deleted bool) {
+		for _, o := range listed {
+			if string(o.Key) == p.Key {
+				p.Versions = append(p.Versions, version{ID: o.ID, Modified: o.Modified, Size: o.Size, Deleted: deleted,
+					Latest: o.IsLatest, URL: bucketURL(p.Bucket, "object", "key", p.Key, "version", o.ID)})
+			}
 		}
-		p.Versions = append(p.Versions, version{ID: aws.ToString(id), Modified: aws.ToTime(modified), Size: size,
-			Latest: aws.ToBool(latest), Deleted: deleted,
-			URL: bucketURL(p.Bucket, "object", "key", p.Key, "version", aws.ToString(id))})
 	}
-	for i := range out.Versions {
-		o := &out.Versions[i]
-		add(o.Key, o.VersionId, o.LastModified, aws.ToInt64(o.Size), o.IsLatest, false)
-	}
-	for i := range out.DeleteMarkers {
-		m := &out.DeleteMarkers[i]
-		add(m.Key, m.VersionId, m.LastModified, 0, m.IsLatest, true)
-	}
+	add(out.Versions, false)
+	add(out.DeleteMarkers, true)
 	slices.SortStableFunc(p.Versions, func(a, b version) int {
 		if a.Latest != b.Latest {
 			return map[bool]int{true: -1, false: 1}[a.Latest]
 		}
 		return b.Modified.Compare(a.Modified)
 	})
-	p.MoreOld = aws.ToBool(out.IsTruncated) && decoded(out.NextKeyMarker) == p.Key
+	p.MoreOld = out.IsTruncated && string(out.NextKey) == p.Key
 	return nil
 }
 
@@ -233,8 +206,8 @@ func previewOf(stored, name string) string {
 // preview adds what the browser needs to show the content. Texts are shown by the page itself.
 // Everything else comes from sendPreview.
 func (v *visit) preview(p *objectPage) error {
-	p.Preview = previewOf(aws.ToString(p.Head.ContentType), p.Name)
-	if p.Size == 0 || p.Head.SSECustomerAlgorithm != nil {
+	p.Preview = previewOf(p.Head.Content.Get("Content-Type"), p.Name)
+	if p.Size == 0 || p.Head.CustomerKey {
 		p.Preview = ""
 	}
 	if p.Preview == "text" {
@@ -245,17 +218,12 @@ func (v *visit) preview(p *objectPage) error {
 }
 
 func (v *visit) readText(p *objectPage) error {
-	out, err := v.s3().GetObject(v.r.Context(), &awss3.GetObjectInput{Bucket: &p.Bucket, Key: &p.Key,
-		VersionId: orNil(p.Version), Range: aws.String("bytes=0-" + strconv.Itoa(maxText-1))})
+	beginning := s3api.Headers("Range", "bytes=0-"+strconv.Itoa(maxText-1))
+	b, err := v.s3().GetObject(v.r.Context(), v.object(p.Key, p.Version), beginning)
 	if s3client.HasCode(err, "AccessDenied") {
 		p.Preview = ""
 		return nil
 	}
-	if err != nil {
-		return err
-	}
-	defer func() { _ = out.Body.Close() }() // it is in memory
-	b, err := io.ReadAll(out.Body)
 	if err != nil {
 		return err
 	}
@@ -277,101 +245,79 @@ func (v *visit) changeObject() error {
 		return err
 	}
 	form := v.r.PostForm
-	o := target{v.bucket(), form.Get("key"), form.Get("version")}
+	o := v.object(form.Get("key"), form.Get("version"))
 	change, ok := objectChanges[form.Get("do")]
-	if !ok || o.key == "" {
+	if !ok || o.Key == "" {
 		return errOldPage
 	}
 	text, err := change(v, o)
 	if err != nil {
 		return err
 	}
-	back := bucketURL(o.bucket, "object", "key", o.key, "version", o.version)
+	back := bucketURL(o.Bucket, "object", "key", o.Key, "version", o.Version)
 	switch form.Get("do") {
 	case "delete":
-		back = bucketURL(o.bucket, "", "prefix", o.key[:strings.LastIndexByte(o.key, '/')+1])
+		back = bucketURL(o.Bucket, "", "prefix", o.Key[:strings.LastIndexByte(o.Key, '/')+1])
 	case "restore", "delete-version", "metadata":
-		back = bucketURL(o.bucket, "object", "key", o.key)
+		back = bucketURL(o.Bucket, "object", "key", o.Key)
 	}
 	return v.done(back, text)
 }
 
-// target is the object or version that a form is about.
-type target struct{ bucket, key, version string }
-
 // objectChanges return a text about the result.
-var objectChanges = map[string]func(v *visit, o target) (string, error){
-	"delete": func(v *visit, o target) (string, error) {
-		_, err := v.s3().DeleteObject(v.r.Context(), &awss3.DeleteObjectInput{Bucket: &o.bucket, Key: &o.key})
-		return path.Base(o.key) + " deleted.", err
+var objectChanges = map[string]func(v *visit, o s3api.Object) (string, error){
+	"delete": func(v *visit, o s3api.Object) (string, error) {
+		err := v.s3().DeleteObject(v.r.Context(), o.Bucket, o.Key, nil)
+		return path.Base(o.Key) + " deleted.", err
 	},
-	"delete-version": func(v *visit, o target) (string, error) {
-		_, err := v.s3().DeleteObject(v.r.Context(), &awss3.DeleteObjectInput{Bucket: &o.bucket, Key: &o.key,
-			VersionId: &o.version})
+	"delete-version": func(v *visit, o s3api.Object) (string, error) {
+		err := v.s3().DeleteVersion(v.r.Context(), o)
 		return "Version permanently deleted.", err
 	},
 	"restore":  (*visit).restoreVersion,
 	"tags":     (*visit).changeTags,
 	"metadata": (*visit).changeMetadata,
-	"retention": func(v *visit, o target) (string, error) {
+	"retention": func(v *visit, o s3api.Object) (string, error) {
 		until, err := time.Parse("2006-01-02", v.r.PostForm.Get("until"))
 		if err != nil {
 			return "", invalid("The date is not valid", "Choose the day until which the object is protected.")
 		}
-		_, err = v.s3().PutObjectRetention(v.r.Context(), &awss3.PutObjectRetentionInput{Bucket: &o.bucket, Key: &o.key,
-			VersionId: orNil(o.version), Retention: &types.ObjectLockRetention{
-				Mode: types.ObjectLockRetentionMode(v.r.PostForm.Get("mode")), RetainUntilDate: &until}})
+		err = v.s3().PutObjectRetention(v.r.Context(), o, s3api.Retention{Mode: v.r.PostForm.Get("mode"), Until: until})
 		return "Protected until " + until.Format("2 January 2006") + ".", err
 	},
-	"hold": func(v *visit, o target) (string, error) {
-		status, text := types.ObjectLockLegalHoldStatusOff, "Legal hold removed."
-		if v.r.PostForm.Get("on") != "" {
-			status, text = types.ObjectLockLegalHoldStatusOn, "Legal hold set."
+	"hold": func(v *visit, o s3api.Object) (string, error) {
+		if v.r.PostForm.Get("on") == "" {
+			return "Legal hold removed.", v.s3().PutObjectLegalHold(v.r.Context(), o, false)
 		}
-		_, err := v.s3().PutObjectLegalHold(v.r.Context(), &awss3.PutObjectLegalHoldInput{Bucket: &o.bucket,
-			Key: &o.key, VersionId: orNil(o.version), LegalHold: &types.ObjectLockLegalHold{Status: status}})
-		return text, err
+		return "Legal hold set.", v.s3().PutObjectLegalHold(v.r.Context(), o, true)
 	},
 }
 
 // restoreVersion makes an old version the current one. After a deletion it is enough to remove the
 // delete marker.
-func (v *visit) restoreVersion(o target) (string, error) {
-	p := &objectPage{Bucket: o.bucket, Key: o.key}
+func (v *visit) restoreVersion(o s3api.Object) (string, error) {
+	p := &objectPage{Bucket: o.Bucket, Key: o.Key}
 	if err := v.readVersions(p); err != nil {
 		return "", err
 	}
-	if len(p.Versions) > 1 && p.Versions[0].Deleted && p.Versions[1].ID == o.version {
-		_, err := v.s3().DeleteObject(v.r.Context(), &awss3.DeleteObjectInput{Bucket: &o.bucket, Key: &o.key,
-			VersionId: &p.Versions[0].ID})
-		return path.Base(o.key) + " restored.", err
+	if len(p.Versions) > 1 && p.Versions[0].Deleted && p.Versions[1].ID == o.Version {
+		err := v.s3().DeleteVersion(v.r.Context(), v.object(o.Key, p.Versions[0].ID))
+		return path.Base(o.Key) + " restored.", err
 	}
-	return "The old version is the current one again.", v.copyInPlace(o, &awss3.CopyObjectInput{})
+	return "The old version is the current one again.", v.copyInPlace(o, nil)
 }
 
 // copyInPlace makes a copy of a version the current one. The copy keeps the storage class and the
 // encryption, which S3 would take from the bucket.
-func (v *visit) copyInPlace(o target, in *awss3.CopyObjectInput) error {
-	head, err := v.s3().HeadObject(v.r.Context(), &awss3.HeadObjectInput{Bucket: &o.bucket, Key: &o.key,
-		VersionId: orNil(o.version)})
+func (v *visit) copyInPlace(o s3api.Object, changes http.Header) error {
+	head, err := v.s3().HeadObject(v.r.Context(), o)
 	if err != nil {
 		return err
 	}
-	in.Bucket, in.Key, in.CopySource = &o.bucket, &o.key, aws.String(copySource(o))
-	in.CopySourceIfMatch = head.ETag // or somebody else's new content would be lost
-	in.StorageClass = head.StorageClass
-	in.ServerSideEncryption, in.SSEKMSKeyId = head.ServerSideEncryption, head.SSEKMSKeyId
-	in.BucketKeyEnabled = head.BucketKeyEnabled
-	_, err = v.s3().CopyObject(v.r.Context(), in)
-	return err
-}
-
-func copySource(o target) string {
-	s := o.bucket + "/" + s3.URLEncode(o.key)
-	if o.version != "" {
-		s += "?versionId=" + s3.URLEncode(o.version)
-	}
-	return s
+	h := head.Storage()
+	h.Set("X-Amz-Copy-Source-If-Match", head.ETag) // or somebody else's new content would be lost
+	maps.Copy(h, changes)
+	return v.s3().CopyObject(v.r.Context(), o, v.object(o.Key, ""), h)
 }
 
 // fields reads rows of two inputs: "name" and "value". Rows without a name are left out.
@@ -385,38 +331,30 @@ func (v *visit) fields() (all []field) {
 	return all
 }
 
-func (v *visit) tagSet() []types.Tag {
-	tags := []types.Tag{}
+func (v *visit) tagSet() []s3.Tag {
+	var tags []s3.Tag
 	for _, f := range v.fields() {
-		tags = append(tags, types.Tag{Key: &f.Name, Value: &f.Value})
+		tags = append(tags, s3.Tag{Key: f.Name, Value: f.Value})
 	}
 	return tags
 }
 
-func (v *visit) changeTags(o target) (string, error) {
-	_, err := v.s3().PutObjectTagging(v.r.Context(), &awss3.PutObjectTaggingInput{Bucket: &o.bucket, Key: &o.key,
-		VersionId: orNil(o.version), Tagging: &types.Tagging{TagSet: v.tagSet()}})
-	return "Tags saved.", err
+func (v *visit) changeTags(o s3api.Object) (string, error) {
+	return "Tags saved.", v.s3().PutObjectTagging(v.r.Context(), o, v.tagSet())
 }
 
 // changeMetadata copies the object to itself, because metadata can't be changed otherwise.
-func (v *visit) changeMetadata(o target) (string, error) {
-	in := &awss3.CopyObjectInput{MetadataDirective: types.MetadataDirectiveReplace, Metadata: map[string]string{}}
+func (v *visit) changeMetadata(o s3api.Object) (string, error) {
+	h := s3api.Headers("X-Amz-Metadata-Directive", "REPLACE")
 	for _, f := range v.fields() {
-		switch strings.ToLower(f.Name) {
-		case "content-type":
-			in.ContentType = orNil(f.Value)
-		case "cache-control":
-			in.CacheControl = orNil(f.Value)
-		case "content-disposition":
-			in.ContentDisposition = orNil(f.Value)
-		case "content-encoding":
-			in.ContentEncoding = orNil(f.Value)
-		case "content-language":
-			in.ContentLanguage = orNil(f.Value)
+		switch {
+		case !slices.Contains(s3api.ContentHeaders, http.CanonicalHeaderKey(f.Name)):
+			h.Set(s3api.MetadataPrefix+f.Name, f.Value)
+		case f.Value == "":
+			h.Del(f.Name)
 		default:
-			in.Metadata[f.Name] = f.Value
+			h.Set(f.Name, f.Value)
 		}
 	}
-	return "Metadata saved.", v.copyInPlace(o, in)
+	return "Metadata saved.", v.copyInPlace(o, h)
 }

@@ -16,12 +16,11 @@ import (
 	"sync"
 	"time"
 
-	smithyhttp "github.com/aws/smithy-go/transport/http"
-
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/s3client/s3api"
 	"ostor/internal/text/parse"
 )
 
@@ -232,11 +231,8 @@ func problemOf(err error) *problem {
 		p.Detail, _, _ = strings.Cut(admin.Text(err), " (status ")
 		return p
 	}
-	var api interface {
-		ErrorCode() string
-		ErrorMessage() string
-	}
-	if !errors.As(err, &api) {
+	refusal, refused := errors.AsType[*s3api.Error](err)
+	if !refused {
 		var own *s3.Error
 		if errors.As(err, &own) {
 			return &problem{own.Status, cmp.Or(titles[own.Code], "The request failed"), own.Message}
@@ -244,18 +240,13 @@ func problemOf(err error) *problem {
 		return &problem{http.StatusInternalServerError, "Something went wrong",
 			"The gateway's log has the details. Try again."}
 	}
-	status := http.StatusBadRequest
-	var reply *smithyhttp.ResponseError
-	if errors.As(err, &reply) {
-		status = reply.HTTPStatusCode()
-	}
-	code, detail := api.ErrorCode(), api.ErrorMessage()
+	status, code, detail := refusal.Status, refusal.Code, refusal.Message
 	if strings.HasPrefix(detail, s3.ErrLocked.Message) {
 		return &problem{status, "This version is locked", "Object lock protects it with a retention or a legal hold."}
 	}
 	switch code {
 	case "AccessDenied", "Forbidden":
-		code, detail = "AccessDenied", lacking(actionOf(err), detail)
+		code, detail = "AccessDenied", lacking(actionFor(refusal.Operation, refusal.Versioned), detail)
 	case "NotFound": // a reply to HEAD has no text
 		code, detail = "NoSuchKey", "Somebody may have deleted it."
 	}

@@ -4,13 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/smithy-go"
-
 	"ostor/gateway/s3"
+	"ostor/internal/s3client/s3api"
 )
 
 func TestLockIsNoMissingPermission(t *testing.T) {
-	p := problemOf(&smithy.GenericAPIError{Code: s3.ErrLocked.Code, Message: s3.ErrLocked.Message})
+	p := problemOf(&s3api.Error{Code: s3.ErrLocked.Code, Message: s3.ErrLocked.Message})
 	if !strings.Contains(p.Detail, "Object lock") {
 		t.Errorf("got %+v", p)
 	}

@@ -2,27 +2,20 @@ package console
 
 import (
 	"cmp"
-	"errors"
 	"strings"
-
-	"github.com/aws/smithy-go"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
 // lacking explains AccessDenied with the gateway's message. The gateway gives its reason only to
 // callers of the bucket's account, and a reply to HEAD has no text. Then the action stands for it.
 func lacking(action, message string) string {
-	const ask = " Ask the bucket's owner or the operator."
-	switch plain := strings.TrimSuffix(message, "."); {
-	case plain != "" && plain != "Access Denied" && plain != "Forbidden":
-		if action == "" || strings.Contains(message, "s3:") {
-			return message
-		}
-		return plain + ". The action is " + action + "."
-	case action == "":
-		return "Your key lacks this permission." + ask
+	plain := strings.TrimSuffix(message, ".")
+	switch {
+	case plain == "" || plain == "Access Denied" || plain == "Forbidden":
+		return "Your key lacks the permission " + action + ". Ask the bucket's owner or the operator."
+	case strings.Contains(message, "s3:"):
+		return message
 	}
-	return "Your key lacks the permission " + action + "." + ask
+	return plain + ". The action is " + action + "."
 }
 
 // actions are the names in policies of the operations that the console sends, where they differ.
@@ -60,17 +53,7 @@ var versionActions = map[string]string{
 	"DeleteObjectTagging": "DeleteObjectVersionTagging",
 }
 
-// actionOf returns the action that a failed request needs, "" if the error names no operation.
-func actionOf(err error) string {
-	var op *smithy.OperationError
-	if !errors.As(err, &op) {
-		return ""
-	}
-	var reply *smithyhttp.ResponseError
-	hasRequest := errors.As(err, &reply) && reply.Response.Request != nil
-	return actionFor(op.OperationName, hasRequest && reply.Response.Request.URL.Query().Has("versionId"))
-}
-
+// actionFor returns the action that an operation needs.
 func actionFor(operation string, versioned bool) string {
 	action := cmp.Or(actions[operation], operation)
 	if versioned {

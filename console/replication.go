@@ -2,18 +2,13 @@ package console
 
 import (
 	"cmp"
-	"net/url"
+	"net/http"
 	"slices"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
-
 	"ostor/gateway/admin"
 	"ostor/gateway/replication"
+	"ostor/internal/s3client/s3api"
 )
 
 // replicationPart is the replication of a bucket in its settings.
@@ -39,7 +34,7 @@ func (v *visit) readReplication(p *settingsPage) error {
 		v.manage("GET", "/buckets/"+p.Bucket+"/failed-copies?pending=true", nil, &page) == nil {
 		c := &copyCount{Searched: int64(page.Searched), More: page.Next != ""}
 		for i := range page.Copies {
-			if page.Copies[i].Status == string(types.ReplicationStatusFailed) {
+			if page.Copies[i].Status == "FAILED" {
 				c.Failed++
 			} else {
 				c.Pending++
@@ -51,64 +46,60 @@ func (v *visit) readReplication(p *settingsPage) error {
 }
 
 // replicationConf is the configuration of a bucket, which may have no rules.
-type replicationConf struct {
-	types.ReplicationConfiguration
-	servers url.Values // the endpoints of the destinations on other servers, by bucket
-}
+type replicationConf struct{ s3api.Replication }
 
 func (v *visit) replication() (*replicationConf, error) {
-	out, err := v.s3().GetBucketReplication(v.r.Context(),
-		&awss3.GetBucketReplicationInput{Bucket: aws.String(v.bucket())},
-		awss3.WithAPIOptions(smithyhttp.SetHeaderValue(replication.ServersHeader, "true")))
+	out, err := v.s3().GetBucketReplication(v.r.Context(), v.bucket())
 	if err != nil {
 		return nil, err
 	}
-	conf := &replicationConf{ReplicationConfiguration: *out.ReplicationConfiguration}
+	conf := &replicationConf{out}
 	if len(conf.Rules) == 0 { // S3 demands a role, but the copies are made with the rights of the bucket's owner
-		conf.Role = aws.String("console")
+		conf.Role = "console"
 	}
 	for i := range conf.Rules {
 		withFilter(&conf.Rules[i], len(conf.Rules)-i)
 	}
-	reply := awsmiddleware.GetRawResponse(out.ResultMetadata).(*smithyhttp.Response)
-	conf.servers, err = url.ParseQuery(reply.Header.Get(replication.ServersHeader))
-	return conf, err
-}
-
-func destinationOf(r *types.ReplicationRule) string {
-	return strings.TrimPrefix(aws.ToString(r.Destination.Bucket), s3ARN)
+	return conf, nil
 }
 
 // server says where a destination is.
 func (c *replicationConf) server(bucket string) string {
-	return cmp.Or(c.servers.Get(bucket), "this server")
+	return cmp.Or(c.Servers.Get(bucket), "this server")
 }
 
 // withFilter says the same in the second version of the schema, because the versions cannot be
 // mixed. The first one always replicates delete markers, and its first matching rule counts.
-func withFilter(r *types.ReplicationRule, priority int) {
+func withFilter(r *s3api.ReplicationRule, priority int) {
 	if r.Filter != nil {
 		return
 	}
-	r.Filter, r.Prefix = &types.ReplicationRuleFilter{Prefix: r.Prefix}, nil //nolint:staticcheck // old rules have it
-	r.Priority = aws.Int32(int32(priority))
-	r.DeleteMarkerReplication = &types.DeleteMarkerReplication{Status: types.DeleteMarkerReplicationStatusEnabled}
+	r.Filter = &replication.Filter{Prefix: r.Prefix}
+	r.Prefix = nil
+	r.Priority = &priority
+	r.Markers = &s3api.Switch{Status: s3api.Enabled}
 }
 
 func (c *replicationConf) describe() (all []rule) {
 	for i := range c.Rules {
 		r := &c.Rules[i]
-		objects, f := "All objects", r.Filter
-		and := cmp.Or(f.And, &types.ReplicationRuleAndOperator{})
-		if prefix := aws.ToString(cmp.Or(f.Prefix, and.Prefix)); prefix != "" {
+		prefix := valueOf(r.Filter.Prefix)
+		tagged := r.Filter.Tag != nil
+		if and := r.Filter.And; and != nil {
+			prefix = valueOf(and.Prefix)
+			tagged = len(and.Tags) > 0
+		}
+		objects := "All objects"
+		if prefix != "" {
 			objects = "Objects that begin with " + prefix
 		}
-		out := rule{Title: objects + " → " + destinationOf(r) + " on " + c.server(destinationOf(r))}
-		state := string(r.Status) + ". Deletions are not replicated."
-		if r.DeleteMarkerReplication.Status == types.DeleteMarkerReplicationStatusEnabled {
-			state = string(r.Status) + ". Deletions are replicated."
+		out := rule{Title: objects + " → " + r.To.BucketName() + " on " + c.server(r.To.BucketName())}
+		state := r.Status + ". Deletions are not replicated."
+		if r.Markers.Status == s3api.Enabled {
+			state = r.Status + ". Deletions are replicated."
 		}
-		if out.Texts = []string{state}; f.Tag != nil || len(and.Tags) > 0 {
+		out.Texts = []string{state}
+		if tagged {
 			out.Texts = append(out.Texts, "Only objects with certain tags.")
 		}
 		all = append(all, out)
@@ -126,32 +117,34 @@ func (v *visit) addReplication(string) (string, error) {
 	if err := conf.checkServer(destination, endpoint, withKey); err != nil {
 		return "", err
 	}
-	r := types.ReplicationRule{Status: types.ReplicationRuleStatusEnabled, Priority: aws.Int32(1),
-		Filter:                  &types.ReplicationRuleFilter{Prefix: aws.String(v.r.PostForm.Get("prefix"))},
-		Destination:             &types.Destination{Bucket: aws.String(s3ARN + destination)},
-		DeleteMarkerReplication: &types.DeleteMarkerReplication{Status: types.DeleteMarkerReplicationStatusDisabled}}
+	r := s3api.ReplicationRule{Markers: &s3api.Switch{Status: s3api.Disabled}, Rule: replication.Rule{
+		Status:   s3api.Enabled,
+		Priority: new(1),
+		Filter:   &replication.Filter{Prefix: new(v.r.PostForm.Get("prefix"))},
+		To:       replication.Destination{Bucket: s3ARN + destination},
+	}}
 	if v.field("markers") != "" {
-		r.DeleteMarkerReplication.Status = types.DeleteMarkerReplicationStatusEnabled
+		r.Markers.Status = s3api.Enabled
 	}
 	for i := range conf.Rules {
-		*r.Priority = max(*r.Priority, aws.ToInt32(conf.Rules[i].Priority)+1)
+		*r.Priority = max(*r.Priority, valueOf(conf.Rules[i].Priority)+1)
 	}
 	conf.Rules = append(conf.Rules, r)
-	return "Rule added. It copies new objects.", v.putReplication(conf, func(o *awss3.Options) {
-		if withKey {
-			o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("X-Amz-Geo-Endpoint", endpoint),
-				smithyhttp.SetHeaderValue("X-Amz-Geo-Access-Key", key.AccessKey),
-				smithyhttp.SetHeaderValue("X-Amz-Geo-Access-Secret", key.Secret))
-		}
-	})
+	server := http.Header{}
+	if withKey {
+		server.Set("X-Amz-Geo-Endpoint", endpoint)
+		server.Set("X-Amz-Geo-Access-Key", key.AccessKey)
+		server.Set("X-Amz-Geo-Access-Secret", key.Secret)
+	}
+	return "Rule added. It copies new objects.", v.putReplication(conf, server)
 }
 
 // checkServer refuses a new rule that would not copy to its endpoint ("" = this server), or that
 // would move other rules. The gateway has one server for each name of a destination. A request with
 // a key sets the server of all destinations, and a request without one keeps them.
 func (c *replicationConf) checkServer(destination, endpoint string, withKey bool) error {
-	stored := c.servers.Get(destination)
-	isOther := func(r types.ReplicationRule) bool { return destinationOf(&r) != destination }
+	stored := c.Servers.Get(destination)
+	isOther := func(r s3api.ReplicationRule) bool { return r.To.BucketName() != destination }
 	switch {
 	case withKey && slices.ContainsFunc(c.Rules, isOther):
 		return invalid("The other rules have another destination", "A server that you name here would get "+
@@ -175,7 +168,7 @@ func (v *visit) removeReplication(bucket string) (string, error) {
 		return "", err
 	}
 	if conf.Rules = slices.Delete(conf.Rules, i, i+1); len(conf.Rules) > 0 {
-		return "Rule removed.", v.putReplication(conf)
+		return "Rule removed.", v.putReplication(conf, nil)
 	}
 	return v.clearReplication(bucket)
 }
@@ -183,12 +176,9 @@ func (v *visit) removeReplication(bucket string) (string, error) {
 // clearReplication works also when single rules cannot be removed: the gateway checks the
 // destinations of the rules that stay.
 func (v *visit) clearReplication(bucket string) (string, error) {
-	_, err := v.s3().DeleteBucketReplication(v.r.Context(), &awss3.DeleteBucketReplicationInput{Bucket: &bucket})
-	return "Replication removed.", err
+	return "Replication removed.", v.s3().DeleteBucketReplication(v.r.Context(), bucket)
 }
 
-func (v *visit) putReplication(conf *replicationConf, options ...func(*awss3.Options)) error {
-	_, err := v.s3().PutBucketReplication(v.r.Context(), &awss3.PutBucketReplicationInput{
-		Bucket: aws.String(v.bucket()), ReplicationConfiguration: &conf.ReplicationConfiguration}, options...)
-	return err
+func (v *visit) putReplication(conf *replicationConf, server http.Header) error {
+	return v.s3().PutBucketReplication(v.r.Context(), v.bucket(), conf.Replication, server)
 }

@@ -8,12 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/gateway/admin"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster/lifecycle"
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 	"ostor/internal/text/parse"
 )
 
@@ -28,7 +27,7 @@ type settingsPage struct {
 	Versions    string // Enabled, Suspended or ""
 	Locked      bool   // has object lock
 	LockMode    string // default retention of new objects
-	LockDays    int32
+	LockDays    int64
 	Encryption  string
 	KMSKey      string
 	Policy      policyPart
@@ -121,65 +120,66 @@ func (v *visit) readAdmin(p *settingsPage) error {
 }
 
 func (v *visit) readVersioning(p *settingsPage) error {
-	out, err := v.s3().GetBucketVersioning(v.r.Context(), &awss3.GetBucketVersioningInput{Bucket: &p.Bucket})
+	out, err := v.s3().Versioning(p.Bucket).Get(v.r.Context())
 	if err != nil {
 		return err
 	}
-	p.Versions = string(out.Status)
+	p.Versions = out.Status
 	return nil
 }
 
 func (v *visit) readLockDefault(p *settingsPage) error {
-	out, err := v.s3().GetObjectLockConfiguration(v.r.Context(),
-		&awss3.GetObjectLockConfigurationInput{Bucket: &p.Bucket})
-	if err != nil || out.ObjectLockConfiguration == nil {
+	out, err := v.s3().Lock(p.Bucket).Get(v.r.Context())
+	if err != nil {
 		return err
 	}
-	p.Locked = out.ObjectLockConfiguration.ObjectLockEnabled == types.ObjectLockEnabledEnabled
-	if r := out.ObjectLockConfiguration.Rule; r != nil && r.DefaultRetention != nil {
-		p.LockMode = string(r.DefaultRetention.Mode)
-		p.LockDays = aws.ToInt32(r.DefaultRetention.Days) + 365*aws.ToInt32(r.DefaultRetention.Years)
+	p.Locked = out.Status == s3api.Enabled
+	if d := out.Default; d != nil {
+		p.LockMode = d.Mode
+		p.LockDays = valueOf(d.Days) + 365*valueOf(d.Years)
 	}
 	return nil
 }
 
+// valueOf returns an optional element of a document, or the zero value if it is missing.
+func valueOf[T any](element *T) (value T) {
+	if element != nil {
+		value = *element
+	}
+	return value
+}
+
 func (v *visit) readEncryption(p *settingsPage) error {
-	out, err := v.s3().GetBucketEncryption(v.r.Context(), &awss3.GetBucketEncryptionInput{Bucket: &p.Bucket})
-	if err != nil || out.ServerSideEncryptionConfiguration == nil {
+	out, err := v.s3().Encryption(p.Bucket).Get(v.r.Context())
+	if err != nil {
 		return err
 	}
-	for _, r := range out.ServerSideEncryptionConfiguration.Rules {
-		if d := r.ApplyServerSideEncryptionByDefault; d != nil {
-			p.Encryption, p.KMSKey = string(d.SSEAlgorithm), aws.ToString(d.KMSMasterKeyID)
-		}
-	}
+	p.Encryption, p.KMSKey = out.Algorithm, out.KMSKey
 	return nil
 }
 
 func (v *visit) readPolicy(p *settingsPage) error {
 	p.Policy = v.policyPart("")
-	out, err := v.s3().GetBucketPolicy(v.r.Context(), &awss3.GetBucketPolicyInput{Bucket: &p.Bucket})
+	doc, err := v.s3().GetBucketPolicy(v.r.Context(), p.Bucket)
 	if err != nil {
 		return err
 	}
-	p.Policy = v.policyPart(indented(aws.ToString(out.Policy)))
-	return v.readAnonymous(&p.Anonymous, aws.ToString(out.Policy))
+	p.Policy = v.policyPart(indented(doc))
+	return v.readAnonymous(&p.Anonymous, doc)
 }
 
 func (v *visit) readBlock(p *settingsPage) error {
-	out, err := v.s3().GetPublicAccessBlock(v.r.Context(), &awss3.GetPublicAccessBlockInput{Bucket: &p.Bucket})
-	if err != nil || out.PublicAccessBlockConfiguration == nil {
+	out, err := v.s3().PublicAccessBlock(p.Bucket).Get(v.r.Context())
+	if err != nil {
 		return err
 	}
-	c := out.PublicAccessBlockConfiguration
-	p.Blocked = aws.ToBool(c.RestrictPublicBuckets) && aws.ToBool(c.IgnorePublicAcls)
-	p.Anonymous.Blocked = p.Anonymous.Blocked || aws.ToBool(c.RestrictPublicBuckets)
+	p.Blocked = out.RestrictPublicBuckets && out.IgnorePublicACLs
+	p.Anonymous.Blocked = p.Anonymous.Blocked || out.RestrictPublicBuckets
 	return nil
 }
 
-func (v *visit) lifecycle() ([]types.LifecycleRule, error) {
-	out, err := v.s3().GetBucketLifecycleConfiguration(v.r.Context(),
-		&awss3.GetBucketLifecycleConfigurationInput{Bucket: aws.String(v.bucket())})
+func (v *visit) lifecycle() ([]lifecycle.Rule, error) {
+	out, err := v.s3().Lifecycle(v.bucket()).Get(v.r.Context())
 	if s3client.HasCode(err, "NoSuchLifecycleConfiguration") {
 		return nil, nil
 	}
@@ -198,27 +198,19 @@ func (v *visit) readLifecycle(p *settingsPage) error {
 }
 
 // describeLifecycle says what a rule does.
-func describeLifecycle(r *types.LifecycleRule) rule {
+func describeLifecycle(r *lifecycle.Rule) rule {
 	out := rule{Title: "All objects"}
-	prefix := aws.ToString(r.Prefix) //nolint:staticcheck // old rules have it
-	if f := r.Filter; f != nil {
-		if f.And != nil {
-			prefix = aws.ToString(f.And.Prefix)
-		} else if f.Prefix != nil {
-			prefix = *f.Prefix
-		}
-		if f.Tag != nil || f.And != nil && len(f.And.Tags) > 0 {
-			out.Texts = append(out.Texts, "Only objects with certain tags.")
-		}
-		if f.ObjectSizeGreaterThan != nil || f.ObjectSizeLessThan != nil ||
-			f.And != nil && (f.And.ObjectSizeGreaterThan != nil || f.And.ObjectSizeLessThan != nil) {
-			out.Texts = append(out.Texts, "Only objects of certain sizes.")
-		}
+	f := r.Conditions()
+	if len(f.Tags) > 0 {
+		out.Texts = append(out.Texts, "Only objects with certain tags.")
 	}
-	if prefix != "" {
+	if f.GreaterThan != nil || f.LessThan != nil {
+		out.Texts = append(out.Texts, "Only objects of certain sizes.")
+	}
+	if prefix := valueOf(f.Prefix); prefix != "" {
 		out.Title = "Objects that begin with " + prefix
 	}
-	if r.Status != types.ExpirationStatusEnabled {
+	if r.Status != s3api.Enabled {
 		out.Texts = append(out.Texts, "This rule is disabled.")
 	}
 	if e := r.Expiration; e != nil {
@@ -227,34 +219,34 @@ func describeLifecycle(r *types.LifecycleRule) rule {
 			out.Texts = append(out.Texts, "Delete them after "+plural(int64(*e.Days), "day")+".")
 		case e.Date != nil:
 			out.Texts = append(out.Texts, "Delete them on "+e.Date.Format("2 January 2006")+".")
-		case aws.ToBool(e.ExpiredObjectDeleteMarker):
+		case valueOf(e.ExpiredMarker):
 			out.Texts = append(out.Texts, "Remove expired delete markers.")
 		}
 	}
-	if e := r.NoncurrentVersionExpiration; e != nil {
-		days := int64(aws.ToInt32(e.NoncurrentDays))
+	if e := r.NoncurrentExpiration; e != nil {
+		days := int64(valueOf(e.Days))
 		out.Texts = append(out.Texts, "Delete old versions after "+plural(days, "day")+".")
 	}
 	for _, t := range r.Transitions {
-		out.Texts = append(out.Texts, "Move them to "+string(t.StorageClass)+" after "+
-			plural(int64(aws.ToInt32(t.Days)), "day")+".")
+		out.Texts = append(out.Texts, "Move them to "+t.StorageClass+" after "+
+			plural(int64(valueOf(t.Days)), "day")+".")
 	}
-	if a := r.AbortIncompleteMultipartUpload; a != nil {
+	if a := r.AbortUploads; a != nil {
 		out.Texts = append(out.Texts, "Remove unfinished uploads after "+
-			plural(int64(aws.ToInt32(a.DaysAfterInitiation)), "day")+".")
+			plural(int64(valueOf(a.Days)), "day")+".")
 	}
 	return out
 }
 
-func (v *visit) cors() ([]types.CORSRule, error) {
-	out, err := v.s3().GetBucketCors(v.r.Context(), &awss3.GetBucketCorsInput{Bucket: aws.String(v.bucket())})
+func (v *visit) cors() ([]s3.CORSRule, error) {
+	out, err := v.s3().CORS(v.bucket()).Get(v.r.Context())
 	if s3client.HasCode(err, "NoSuchCORSConfiguration") {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	return out.CORSRules, nil
+	return out.Rules, nil
 }
 
 func (v *visit) readCORS(p *settingsPage) error {
@@ -264,21 +256,21 @@ func (v *visit) readCORS(p *settingsPage) error {
 }
 
 // describeCORS says what the rules allow.
-func describeCORS(rules []types.CORSRule) (all []rule) {
+func describeCORS(rules []s3.CORSRule) (all []rule) {
 	for _, r := range rules {
-		all = append(all, rule{strings.Join(r.AllowedOrigins, ", "), []string{
-			"May send " + strings.Join(r.AllowedMethods, ", ") + " requests."}})
+		all = append(all, rule{strings.Join(r.Origins, ", "), []string{
+			"May send " + strings.Join(r.Methods, ", ") + " requests."}})
 	}
 	return all
 }
 
 func (v *visit) readTags(p *settingsPage) error {
-	out, err := v.s3().GetBucketTagging(v.r.Context(), &awss3.GetBucketTaggingInput{Bucket: &p.Bucket})
+	out, err := v.s3().Tags(p.Bucket).Get(v.r.Context())
 	if err != nil {
 		return err
 	}
-	for _, t := range out.TagSet {
-		p.Tags = append(p.Tags, field{aws.ToString(t.Key), aws.ToString(t.Value)})
+	for _, t := range out.Tags {
+		p.Tags = append(p.Tags, field{t.Key, t.Value})
 	}
 	return nil
 }
@@ -307,16 +299,16 @@ func (v *visit) changeSettings() error {
 }
 
 // number reads a number of days, or a duration such as 2w. "" is 0.
-func (v *visit) number(name string) (int32, error) {
+func (v *visit) number(name string) (int, error) {
 	s := strings.TrimSpace(v.r.PostForm.Get(name))
 	if s == "" {
 		return 0, nil
 	}
 	if n, err := parse.Whole[int32](s); err == nil && n >= 0 { // can be too many for a duration
-		return n, nil
+		return int(n), nil
 	}
 	if d, err := parse.Duration(s); err == nil && d%parse.Day == 0 {
-		return int32(d / parse.Day), nil
+		return int(d / parse.Day), nil
 	}
 	return 0, invalid("This is not a number of days", "You entered "+s+". Use whole days, such as 30, 30d or 2w.")
 }
@@ -324,48 +316,41 @@ func (v *visit) number(name string) (int32, error) {
 // settingChanges return a text about the result.
 var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 	"versions": func(v *visit, bucket string) (string, error) {
-		status, text := types.BucketVersioningStatusSuspended, "Versioning suspended."
+		status, text := s3api.Suspended, "Versioning suspended."
 		if v.r.PostForm.Get("on") != "" {
-			status, text = types.BucketVersioningStatusEnabled, "Old versions are kept from now on."
+			status, text = s3api.Enabled, "Old versions are kept from now on."
 		}
-		_, err := v.s3().PutBucketVersioning(v.r.Context(), &awss3.PutBucketVersioningInput{Bucket: &bucket,
-			VersioningConfiguration: &types.VersioningConfiguration{Status: status}})
-		return text, err
+		return text, v.s3().Versioning(bucket).Put(v.r.Context(), s3.VersioningConfiguration{Status: status})
 	},
 	"encryption": func(v *visit, bucket string) (string, error) {
 		algorithm := v.r.PostForm.Get("algorithm")
 		if algorithm == "" {
-			_, err := v.s3().DeleteBucketEncryption(v.r.Context(), &awss3.DeleteBucketEncryptionInput{Bucket: &bucket})
+			err := v.s3().Encryption(bucket).Delete(v.r.Context())
 			return "The server's default applies to new objects.", err
 		}
-		rule := types.ServerSideEncryptionByDefault{SSEAlgorithm: types.ServerSideEncryption(algorithm)}
-		if algorithm == string(types.ServerSideEncryptionAwsKms) {
-			rule.KMSMasterKeyID = orNil(strings.TrimSpace(v.r.PostForm.Get("key")))
+		rule := s3api.Encryption{Algorithm: algorithm}
+		if algorithm == "aws:kms" {
+			rule.KMSKey = strings.TrimSpace(v.r.PostForm.Get("key"))
 		}
-		_, err := v.s3().PutBucketEncryption(v.r.Context(), &awss3.PutBucketEncryptionInput{Bucket: &bucket,
-			ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{
-				Rules: []types.ServerSideEncryptionRule{{ApplyServerSideEncryptionByDefault: &rule}}}})
+		err := v.s3().Encryption(bucket).Put(v.r.Context(), rule)
 		return "New objects are encrypted from now on.", err
 	},
 	"policy": func(v *visit, bucket string) (string, error) {
 		doc := strings.TrimSpace(v.r.PostForm.Get("policy"))
 		if doc == "" {
-			_, err := v.s3().DeleteBucketPolicy(v.r.Context(), &awss3.DeleteBucketPolicyInput{Bucket: &bucket})
+			err := v.s3().DeleteBucketPolicy(v.r.Context(), bucket)
 			return "Bucket policy removed.", err
 		}
-		_, err := v.s3().PutBucketPolicy(v.r.Context(), &awss3.PutBucketPolicyInput{Bucket: &bucket, Policy: &doc})
+		err := v.s3().PutBucketPolicy(v.r.Context(), bucket, doc)
 		return "Policy saved.", err
 	},
 	"block": func(v *visit, bucket string) (string, error) {
 		if v.r.PostForm.Get("on") == "" {
-			_, err := v.s3().DeletePublicAccessBlock(v.r.Context(),
-				&awss3.DeletePublicAccessBlockInput{Bucket: &bucket})
+			err := v.s3().PublicAccessBlock(bucket).Delete(v.r.Context())
 			return "The policy and the ACLs may make objects public.", err
 		}
-		on := aws.Bool(true)
-		_, err := v.s3().PutPublicAccessBlock(v.r.Context(), &awss3.PutPublicAccessBlockInput{Bucket: &bucket,
-			PublicAccessBlockConfiguration: &types.PublicAccessBlockConfiguration{BlockPublicAcls: on,
-				IgnorePublicAcls: on, BlockPublicPolicy: on, RestrictPublicBuckets: on}})
+		err := v.s3().PublicAccessBlock(bucket).Put(v.r.Context(), s3.PublicAccessBlock{BlockPublicACLs: true,
+			IgnorePublicACLs: true, BlockPublicPolicy: true, RestrictPublicBuckets: true})
 		return "Nothing in this bucket is public.", err
 	},
 	"lock": func(v *visit, bucket string) (string, error) {
@@ -373,23 +358,20 @@ var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 		if err != nil {
 			return "", err
 		}
-		conf := &types.ObjectLockConfiguration{ObjectLockEnabled: types.ObjectLockEnabledEnabled}
+		conf := s3api.Lock{Status: s3api.Enabled}
 		if days > 0 {
-			conf.Rule = &types.ObjectLockRule{DefaultRetention: &types.DefaultRetention{Days: &days,
-				Mode: types.ObjectLockRetentionMode(v.r.PostForm.Get("mode"))}}
+			conf.Default = &s3.DefaultRetention{Mode: v.r.PostForm.Get("mode"), Days: new(int64(days))}
 		}
-		_, err = v.s3().PutObjectLockConfiguration(v.r.Context(),
-			&awss3.PutObjectLockConfigurationInput{Bucket: &bucket, ObjectLockConfiguration: conf})
+		err = v.s3().Lock(bucket).Put(v.r.Context(), conf)
 		return "Default retention saved.", err
 	},
 	"tags": func(v *visit, bucket string) (string, error) {
 		tags := v.tagSet()
 		if len(tags) == 0 {
-			_, err := v.s3().DeleteBucketTagging(v.r.Context(), &awss3.DeleteBucketTaggingInput{Bucket: &bucket})
+			err := v.s3().Tags(bucket).Delete(v.r.Context())
 			return "The bucket has no tags.", err
 		}
-		_, err := v.s3().PutBucketTagging(v.r.Context(), &awss3.PutBucketTaggingInput{Bucket: &bucket,
-			Tagging: &types.Tagging{TagSet: tags}})
+		err := v.s3().Tags(bucket).Put(v.r.Context(), s3api.TagSet{Tags: tags})
 		return "Tags saved.", err
 	},
 	"admin": func(v *visit, bucket string) (string, error) {
@@ -440,7 +422,7 @@ func (v *visit) addLifecycle(bucket string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var days [3]int32
+	var days [3]int
 	var given []field
 	for i, name := range []string{"days", "old-days", "upload-days"} {
 		if days[i], err = v.number(name); err != nil {
@@ -448,21 +430,21 @@ func (v *visit) addLifecycle(bucket string) (string, error) {
 		}
 		given = append(given, field{name, v.r.PostForm.Get(name)})
 	}
-	if days == [3]int32{} {
+	if days == [3]int{} {
 		return "", invalid("The rule does nothing", "Enter at least one number of days.")
 	}
-	r := types.LifecycleRule{Status: types.ExpirationStatusEnabled,
-		Filter: &types.LifecycleRuleFilter{Prefix: aws.String(v.r.PostForm.Get("prefix"))}}
+	r := lifecycle.Rule{Status: s3api.Enabled,
+		Filter: &lifecycle.Filter{Prefix: new(v.r.PostForm.Get("prefix"))}}
 	if days[0] > 0 {
-		r.Expiration = &types.LifecycleExpiration{Days: &days[0]}
+		r.Expiration = &lifecycle.Expiration{Days: &days[0]}
 	}
 	if days[1] > 0 {
-		r.NoncurrentVersionExpiration = &types.NoncurrentVersionExpiration{NoncurrentDays: &days[1]}
+		r.NoncurrentExpiration = &lifecycle.NoncurrentExpiration{Days: &days[1]}
 	}
 	if days[2] > 0 {
-		r.AbortIncompleteMultipartUpload = &types.AbortIncompleteMultipartUpload{DaysAfterInitiation: &days[2]}
+		r.AbortUploads = &lifecycle.AbortUploads{Days: &days[2]}
 	}
-	deletes := r.Expiration != nil || r.NoncurrentVersionExpiration != nil
+	deletes := r.Expiration != nil || r.NoncurrentExpiration != nil
 	if deletes && *r.Filter.Prefix == "" && v.r.PostForm.Get("confirm") != bucket {
 		return "", &wholeBucket{bucket, describeLifecycle(&r), given}
 	}
@@ -498,15 +480,12 @@ func (v *visit) removeLifecycle(string) (string, error) {
 	return "Rule removed.", v.putLifecycle(slices.Delete(rules, i, i+1))
 }
 
-func (v *visit) putLifecycle(rules []types.LifecycleRule) error {
-	bucket := v.bucket()
+func (v *visit) putLifecycle(rules []lifecycle.Rule) error {
+	setting := v.s3().Lifecycle(v.bucket())
 	if len(rules) == 0 {
-		_, err := v.s3().DeleteBucketLifecycle(v.r.Context(), &awss3.DeleteBucketLifecycleInput{Bucket: &bucket})
-		return err
+		return setting.Delete(v.r.Context())
 	}
-	_, err := v.s3().PutBucketLifecycleConfiguration(v.r.Context(), &awss3.PutBucketLifecycleConfigurationInput{
-		Bucket: &bucket, LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: rules}})
-	return err
+	return setting.Put(v.r.Context(), lifecycle.Configuration{Rules: rules})
 }
 
 func (v *visit) addCORS(string) (string, error) {
@@ -514,9 +493,9 @@ func (v *visit) addCORS(string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	r := types.CORSRule{AllowedOrigins: strings.Fields(v.r.PostForm.Get("origins")),
-		AllowedMethods: v.r.PostForm["method"], AllowedHeaders: []string{"*"}, ExposeHeaders: []string{"ETag"}}
-	if len(r.AllowedOrigins) == 0 || len(r.AllowedMethods) == 0 {
+	r := s3.CORSRule{Origins: strings.Fields(v.r.PostForm.Get("origins")),
+		Methods: v.r.PostForm["method"], Headers: []string{"*"}, Expose: []string{"ETag"}}
+	if len(r.Origins) == 0 || len(r.Methods) == 0 {
 		return "", invalid("The rule allows nothing",
 			"Enter an origin such as https://www.example.com, and choose methods.")
 	}
@@ -535,13 +514,10 @@ func (v *visit) removeCORS(string) (string, error) {
 	return "Rule removed.", v.putCORS(slices.Delete(rules, i, i+1))
 }
 
-func (v *visit) putCORS(rules []types.CORSRule) error {
-	bucket := v.bucket()
+func (v *visit) putCORS(rules []s3.CORSRule) error {
+	setting := v.s3().CORS(v.bucket())
 	if len(rules) == 0 {
-		_, err := v.s3().DeleteBucketCors(v.r.Context(), &awss3.DeleteBucketCorsInput{Bucket: &bucket})
-		return err
+		return setting.Delete(v.r.Context())
 	}
-	_, err := v.s3().PutBucketCors(v.r.Context(), &awss3.PutBucketCorsInput{Bucket: &bucket,
-		CORSConfiguration: &types.CORSConfiguration{CORSRules: rules}})
-	return err
+	return setting.Put(v.r.Context(), s3.CORSConfiguration{Rules: rules})
 }

@@ -8,9 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor/internal/s3client"
 )
 
@@ -41,23 +38,23 @@ func (v *visit) share() error {
 		return invalid("This object cannot have a link", "Browsers remove the name “"+key+"” from every address. "+
 			"Download the object, and upload it with another name.")
 	}
-	in := &awss3.GetObjectInput{Bucket: &bucket, Key: &key, VersionId: orNil(v.r.PostFormValue("version"))}
+	object := v.object(key, v.r.PostFormValue("version"))
+	disposition := ""
 	if v.r.PostFormValue("save") != "" {
-		in.ResponseContentDisposition = aws.String(dispositionOf("attachment", path.Base(key)))
+		disposition = dispositionOf("attachment", path.Base(key))
 	}
 	p := &sharePart{Until: v.Clock().Add(lasts), Endpoint: v.endpoint(),
 		Climbs: strings.HasPrefix(path.Clean(bucket+"/"+key)+"/", "../")}
 	if p.Session = v.token != ""; p.Session && v.ends.Before(p.Until) {
 		p.Until = v.ends
 	}
-	signed, err := awss3.NewPresignClient(v.clientFor(p.Endpoint.URL)).PresignGetObject(v.r.Context(), in,
-		awss3.WithPresignExpires(lasts))
+	signed, err := v.clientFor(p.Endpoint.URL).PresignGetObject(v.r.Context(), object, disposition, lasts)
 	if err != nil {
 		return err
 	}
-	p.URL = signed.URL
+	p.URL = signed
 	if slices.ContainsFunc(strings.Split(key, "/"), isDots) {
-		p.URL = asOneSegment(signed.URL, p.Endpoint.URL+"/"+bucket+"/")
+		p.URL = asOneSegment(signed, p.Endpoint.URL+"/"+bucket+"/")
 	}
 	return v.fragment("object", "link", p)
 }

@@ -3,11 +3,8 @@ package console
 import (
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // unfinishedPage lists the multipart uploads of a bucket that are neither completed nor aborted.
@@ -37,8 +34,8 @@ func (v *visit) listUnfinished() error {
 	p := &unfinishedPage{Bucket: v.bucket(), Crumbs: crumbs(v.bucket(), "")}
 	for i := range out.Uploads {
 		o := &out.Uploads[i]
-		u := unfinished{Key: decoded(o.Key), ID: aws.ToString(o.UploadId), Begun: aws.ToTime(o.Initiated)}
-		parts, err := v.listParts(v.bucket(), u.Key, u.ID)
+		u := unfinished{Key: string(o.Key), ID: o.ID, Begun: o.Initiated}
+		parts, err := v.s3().ListParts(v.r.Context(), v.upload(u.Key, u.ID))
 		if s3client.HasCode(err, "NoSuchUpload") { // it has just ended
 			continue
 		}
@@ -50,9 +47,8 @@ func (v *visit) listUnfinished() error {
 		}
 		p.Uploads = append(p.Uploads, u)
 	}
-	if aws.ToBool(out.IsTruncated) {
-		p.Next = bucketURL(p.Bucket, "uploads", "after", decoded(out.NextKeyMarker), "after-id",
-			aws.ToString(out.NextUploadIdMarker))
+	if out.IsTruncated {
+		p.Next = bucketURL(p.Bucket, "uploads", "after", string(out.NextKey), "after-id", out.NextID)
 	}
 	if v.isPart() {
 		return v.fragment("unfinished", "rows", p)
@@ -60,10 +56,8 @@ func (v *visit) listUnfinished() error {
 	return v.show("unfinished", "buckets", "Unfinished uploads", p)
 }
 
-func (v *visit) listUploads(afterKey, afterID string, limit int32) (*awss3.ListMultipartUploadsOutput, error) {
-	return v.s3().ListMultipartUploads(v.r.Context(), &awss3.ListMultipartUploadsInput{Bucket: aws.String(v.bucket()),
-		KeyMarker: orNil(afterKey), UploadIdMarker: orNil(afterID), MaxUploads: &limit,
-		EncodingType: types.EncodingTypeUrl})
+func (v *visit) listUploads(afterKey, afterID string, limit int) (s3api.UploadPage, error) {
+	return v.s3().ListMultipartUploads(v.r.Context(), v.upload(afterKey, afterID), limit)
 }
 
 // hasUnfinished reports whether the visitor can see an unfinished upload in the bucket.
@@ -101,7 +95,7 @@ func (v *visit) abortUploads() error {
 			return err
 		}
 		for i := range out.Uploads {
-			if err := v.abort(decoded(out.Uploads[i].Key), aws.ToString(out.Uploads[i].UploadId)); err != nil {
+			if err := v.abort(string(out.Uploads[i].Key), out.Uploads[i].ID); err != nil {
 				return err
 			}
 		}
@@ -110,8 +104,7 @@ func (v *visit) abortUploads() error {
 
 // abort ends an upload and drops its parts, unless it has ended already.
 func (v *visit) abort(key, id string) error {
-	_, err := v.s3().AbortMultipartUpload(v.r.Context(), &awss3.AbortMultipartUploadInput{
-		Bucket: aws.String(v.bucket()), Key: &key, UploadId: &id})
+	err := v.s3().AbortMultipartUpload(v.r.Context(), v.upload(key, id))
 	if s3client.HasCode(err, "NoSuchUpload") {
 		return nil
 	}

@@ -7,13 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
-
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // Uploads go from the browser straight to the gateway. The script of the console asks for presigned
@@ -46,35 +41,29 @@ const (
 )
 
 type uploadRequest struct {
-	Key      string  `json:"key"`
-	Size     int64   `json:"size"`
-	Type     string  `json:"type"`
-	UploadID string  `json:"uploadId"` // of an earlier attempt; "" = none
-	Keep     bool    `json:"keep"`     // an existing object must not be replaced
-	Parts    []part  `json:"parts"`    // to complete
-	Numbers  []int32 `json:"numbers"`  // to sign
+	Key      string       `json:"key"`
+	Size     int64        `json:"size"`
+	Type     string       `json:"type"`
+	UploadID string       `json:"uploadId"` // of an earlier attempt; "" = none
+	Keep     bool         `json:"keep"`     // an existing object must not be replaced
+	Parts    []s3api.Part `json:"parts"`    // to complete
+	Numbers  []int32      `json:"numbers"`  // to sign
 }
 
-// ifNoneMatch returns the header If-None-Match of the upload.
-func (u *uploadRequest) ifNoneMatch() *string {
+// condition returns the header that keeps the upload from replacing an object, if it must not.
+func (u *uploadRequest) condition() http.Header {
 	if u.Keep {
-		return aws.String("*")
+		return s3api.Headers("If-None-Match", "*")
 	}
-	return nil
-}
-
-type part struct {
-	Number int32  `json:"number"`
-	ETag   string `json:"etag"`
-	Size   int64  `json:"size,omitempty"`
+	return http.Header{}
 }
 
 type uploadReply struct {
-	URL      string   `json:"url,omitempty"`
-	UploadID string   `json:"uploadId,omitempty"`
-	PartSize int64    `json:"partSize,omitempty"`
-	Parts    []part   `json:"parts,omitempty"` // that the server has
-	URLs     []string `json:"urls,omitempty"`
+	URL      string       `json:"url,omitempty"`
+	UploadID string       `json:"uploadId,omitempty"`
+	PartSize int64        `json:"partSize,omitempty"`
+	Parts    []s3api.Part `json:"parts,omitempty"` // that the server has
+	URLs     []string     `json:"urls,omitempty"`
 }
 
 func (v *visit) readUpload() (*uploadRequest, error) {
@@ -100,24 +89,22 @@ func (v *visit) beginUpload() error {
 	if err != nil {
 		return err
 	}
-	bucket := v.bucket()
-	kind := aws.String(u.Type)
-	if u.Type == "" {
-		kind = nil
+	object := v.object(u.Key, "")
+	h := u.condition()
+	if u.Type != "" {
+		h.Set("Content-Type", u.Type)
 	}
 	if u.Size <= singlePut {
 		if u.Keep && u.Size > lookFirst {
-			in := &awss3.HeadObjectInput{Bucket: &bucket, Key: &u.Key}
-			if _, err := v.s3().HeadObject(v.r.Context(), in); err == nil {
+			if _, err := v.s3().HeadObject(v.r.Context(), object); err == nil {
 				return &problem{http.StatusPreconditionFailed, "This object exists", "Replace it, or skip the file."}
 			}
 		}
-		r, err := v.presigner().PresignPutObject(v.r.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &u.Key,
-			ContentType: kind, IfNoneMatch: u.ifNoneMatch()}, awss3.WithPresignExpires(urlTime))
+		signed, err := v.s3().PresignPutObject(v.r.Context(), object, h, urlTime)
 		if err != nil {
 			return err
 		}
-		return v.replyJSON(uploadReply{URL: uploadURL(r)})
+		return v.replyJSON(uploadReply{URL: uploadURL(signed)})
 	}
 	out := uploadReply{PartSize: partSize(u.Size)}
 	if u.UploadID != "" {
@@ -132,41 +119,21 @@ func (v *visit) beginUpload() error {
 			return err
 		}
 	}
-	created, err := v.s3().CreateMultipartUpload(v.r.Context(),
-		&awss3.CreateMultipartUploadInput{Bucket: &bucket, Key: &u.Key, ContentType: kind},
-		func(o *awss3.Options) {
-			if u.Keep { // the gateway checks it here too, so the question comes before the parts
-				o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("If-None-Match", "*"))
-			}
-		})
+	// The gateway checks the condition here too, so the question comes before the parts.
+	created, err := v.s3().CreateMultipartUpload(v.r.Context(), object, h)
 	if err != nil {
 		return err
 	}
-	out.UploadID = *created.UploadId
+	out.UploadID = created.ID
 	return v.replyJSON(out)
 }
 
 // partsOf returns the complete parts of an earlier attempt.
-func (v *visit) partsOf(u *uploadRequest) ([]part, error) {
+func (v *visit) partsOf(u *uploadRequest) ([]s3api.Part, error) {
 	want := partSize(u.Size)
-	parts, err := v.listParts(v.bucket(), u.Key, u.UploadID)
-	otherSize := func(p part) bool { return p.Size != min(want, u.Size-int64(p.Number-1)*want) }
+	parts, err := v.s3().ListParts(v.r.Context(), v.upload(u.Key, u.UploadID))
+	otherSize := func(p s3api.Part) bool { return p.Size != min(want, u.Size-int64(p.Number-1)*want) }
 	return slices.DeleteFunc(parts, otherSize), err
-}
-
-func (v *visit) listParts(bucket, key, id string) (parts []part, err error) {
-	pages := awss3.NewListPartsPaginator(v.s3(), &awss3.ListPartsInput{Bucket: &bucket, Key: &key, UploadId: &id})
-	for pages.HasMorePages() {
-		page, err := pages.NextPage(v.r.Context())
-		if err != nil {
-			return nil, err
-		}
-		for i := range page.Parts {
-			o := &page.Parts[i]
-			parts = append(parts, part{aws.ToInt32(o.PartNumber), aws.ToString(o.ETag), aws.ToInt64(o.Size)})
-		}
-	}
-	return parts, nil
 }
 
 func (v *visit) signParts() error {
@@ -177,15 +144,13 @@ func (v *visit) signParts() error {
 	if len(u.Numbers) > signedParts {
 		return invalid("The upload is not valid", "It asks for too many parts at once.")
 	}
-	client := v.presigner()
 	out := uploadReply{URLs: []string{}}
 	for _, n := range u.Numbers {
-		r, err := client.PresignUploadPart(v.r.Context(), &awss3.UploadPartInput{Bucket: aws.String(v.bucket()),
-			Key: &u.Key, UploadId: &u.UploadID, PartNumber: &n}, awss3.WithPresignExpires(urlTime))
+		signed, err := v.s3().PresignUploadPart(v.r.Context(), v.upload(u.Key, u.UploadID), n, urlTime)
 		if err != nil {
 			return err
 		}
-		out.URLs = append(out.URLs, uploadURL(r))
+		out.URLs = append(out.URLs, uploadURL(signed))
 	}
 	return v.replyJSON(out)
 }
@@ -195,14 +160,8 @@ func (v *visit) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(u.Parts, func(a, b part) int { return int(a.Number - b.Number) })
-	parts := make([]types.CompletedPart, len(u.Parts))
-	for i := range u.Parts {
-		parts[i] = types.CompletedPart{PartNumber: &u.Parts[i].Number, ETag: &u.Parts[i].ETag}
-	}
-	_, err = v.s3().CompleteMultipartUpload(v.r.Context(), &awss3.CompleteMultipartUploadInput{
-		Bucket: aws.String(v.bucket()), Key: &u.Key, UploadId: &u.UploadID, IfNoneMatch: u.ifNoneMatch(),
-		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
+	slices.SortFunc(u.Parts, func(a, b s3api.Part) int { return int(a.Number - b.Number) })
+	err = v.s3().CompleteMultipartUpload(v.r.Context(), v.upload(u.Key, u.UploadID), u.Parts, u.condition())
 	if err != nil {
 		return err
 	}
@@ -226,8 +185,8 @@ func (v *visit) abortUpload() error {
 const pathParam = "path="
 
 // uploadURL returns where the browser sends a presigned request, from the root of the console.
-func uploadURL(r *v4.PresignedHTTPRequest) string {
-	path, query, _ := strings.Cut(pathOf(r), "?")
+func uploadURL(signed string) string {
+	path, query, _ := strings.Cut(pathOf(signed), "?")
 	return "/upload?" + pathParam + url.QueryEscape(path) + "&" + query
 }
 
@@ -257,6 +216,6 @@ func (c *Console) serveUpload(w http.ResponseWriter, r *http.Request) {
 }
 
 // pathOf returns the path and the query of a URL that is presigned for the internal host.
-func pathOf(r *v4.PresignedHTTPRequest) string {
-	return r.URL[len("http://"+internalHost):]
+func pathOf(signed string) string {
+	return signed[len("http://"+internalHost):]
 }

@@ -1,21 +1,16 @@
 package console
 
 import (
-	"context"
 	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	endpoints "github.com/aws/smithy-go/endpoints"
 
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
 	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // visit is a request of a visitor with a session.
@@ -29,56 +24,20 @@ type visit struct {
 	ends  time.Time // when the session expires
 
 	account *admin.User // the root user of the account in the operator's address; nil = none
-
-	client *awss3.Client // made by s3
 }
 
-func (v *visit) credentials() aws.Credentials {
-	return aws.Credentials{AccessKeyID: v.who.AccessKey, SecretAccessKey: v.who.Secret, SessionToken: v.token}
+func (v *visit) keys() s3client.Keys {
+	return s3client.Keys{AccessKey: v.who.AccessKey, SecretKey: v.who.Secret, SessionToken: v.token}
 }
 
-// s3 returns a client with the rights of the visitor.
-func (v *visit) s3() *awss3.Client {
-	if v.client == nil {
-		v.client = v.clientFor("http://" + internalHost)
-	}
-	return v.client
-}
-
-func (v *visit) clientFor(endpoint string) *awss3.Client {
-	keys := v.credentials()
-	return awss3.New(awss3.Options{
-		BaseEndpoint: &endpoint, UsePathStyle: true, Region: v.Region, Retryer: aws.NopRetryer{},
-		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return keys, nil }),
-		HTTPClient:  &http.Client{Transport: transport{v.Gateway, v.r}},
-		// A browser can't compute the checksum that the SDK would add to presigned URLs.
-		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
-		EndpointResolverV2:         bucketInPath{},
-	})
-}
-
-// bucketInPath hides the name of a bucket from the rules of the SDK, which take a suffix such as
-// --x-s3 for another service of Amazon.
-type bucketInPath struct{}
-
-var sdkEndpoints = awss3.NewDefaultEndpointResolverV2()
-
-func (bucketInPath) ResolveEndpoint(ctx context.Context, p awss3.EndpointParameters) (endpoints.Endpoint, error) {
-	const plain = "bucket"
-	name := aws.ToString(p.Bucket)
-	if !strings.Contains(name, "--") {
-		return sdkEndpoints.ResolveEndpoint(ctx, p)
-	}
-	p.Bucket = aws.String(plain)
-	e, err := sdkEndpoints.ResolveEndpoint(ctx, p)
-	e.URI.RawPath = strings.TrimSuffix(e.URI.EscapedPath(), plain) + s3client.Segment(name)
-	e.URI.Path = strings.TrimSuffix(e.URI.Path, plain) + name
-	return e, err
-}
-
-// presigner returns a client that presigns requests for the internal host. They are valid under
+// s3 returns a client with the rights of the visitor. The URLs that it presigns are valid under
 // each name and port of the console, and nowhere else.
-func (v *visit) presigner() *awss3.PresignClient { return awss3.NewPresignClient(v.s3()) }
+func (v *visit) s3() *s3api.Client { return v.clientFor("http://" + internalHost) }
+
+func (v *visit) clientFor(endpoint string) *s3api.Client {
+	return &s3api.Client{Endpoint: endpoint, Region: v.Region, Keys: v.keys(),
+		Send: transport{v.Gateway, v.r}.RoundTrip}
+}
 
 // manage sends a request of the management API with the keys of the visitor, and decodes its reply
 // into out. in and out may be nil.
@@ -93,14 +52,22 @@ func (v *visit) manage(method, path string, in, out any) error {
 // send is an admin.Sender.
 func (v *visit) send(r *http.Request) (*http.Response, error) {
 	client := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: internalHost}, Region: v.Region, Clock: v.Clock,
-		Send: transport{v.Gateway, v.r}.RoundTrip,
-		Keys: s3client.Static(s3client.Keys{AccessKey: v.who.AccessKey, SecretKey: v.who.Secret,
-			SessionToken: v.token})}
+		Send: transport{v.Gateway, v.r}.RoundTrip, Keys: s3client.Static(v.keys())}
 	return client.Forward(r)
 }
 
 // bucket returns the bucket in the path of the request.
 func (v *visit) bucket() string { return v.r.PathValue("bucket") }
+
+// object names an object in the visited bucket. The version "" is the current one.
+func (v *visit) object(key, version string) s3api.Object {
+	return s3api.Object{Bucket: v.bucket(), Key: key, Version: version}
+}
+
+// upload names a multipart upload in the visited bucket.
+func (v *visit) upload(key, id string) s3api.Upload {
+	return s3api.Upload{Bucket: v.bucket(), Key: key, ID: id}
+}
 
 // bucketURL returns the page of a bucket, with the parameters "name", "value" and so on. Empty
 // values are left out.

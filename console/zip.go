@@ -2,16 +2,11 @@ package console
 
 import (
 	"archive/zip"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"path"
 	"strings"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
 // zipPart is how much of an object is in memory at a time.
@@ -77,17 +72,16 @@ func (v *visit) addToZip(z *zip.Writer, o *entry, name string) error {
 		return err
 	}
 	for at, size := int64(0), o.Size; at < size; at += zipPart {
-		part, err := v.s3().GetObject(v.r.Context(), &awss3.GetObjectInput{Bucket: aws.String(v.bucket()), Key: &key,
-			VersionId: orNil(o.Version), IfMatch: &o.ETag,
-			Range: aws.String(fmt.Sprintf("bytes=%d-%d", at, at+zipPart-1))})
+		h := http.Header{"If-Match": {o.ETag}, "Range": {fmt.Sprintf("bytes=%d-%d", at, at+zipPart-1)}}
+		part, err := v.s3().GetObject(v.r.Context(), v.object(key, o.Version), h)
 		if err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
-		n, err := io.Copy(w, part.Body)
-		if err = errors.Join(err, part.Body.Close()); err != nil {
+		n, err := w.Write(part)
+		if err != nil {
 			return err
 		}
-		if n != min(zipPart, size-at) {
+		if int64(n) != min(zipPart, size-at) {
 			return fmt.Errorf("%s: got %d bytes at %d", key, n, at)
 		}
 	}

@@ -31,6 +31,8 @@ var arrows = map[string]string{
 	"internal/rpc/...":      "internal/rpc/role internal/rpc/unauthenticated base", // carries bytes
 	"internal/rpc/wire":     "internal/cluster base",                               // gives them a meaning
 	"internal/s3client/...": "internal/s3client gateway/s3 gateway/sigv4 base",
+	"internal/s3client/s3api": "internal/s3client gateway/s3 gateway/sigv4 gateway/replication " +
+		"internal/cluster/lifecycle base",
 
 	// The engine.
 	"fsbackend":            "base",
@@ -100,7 +102,9 @@ var arrows = map[string]string{
 	"fsck": "nameserver objserver discovery fsbackend fsbackend/store internal/ops/loss internal/ops/relocate " +
 		"gateway/s3 gateway/sse internal/cluster base",
 	// These two are clients of the gateway.
-	"console": "gateway/*/... internal/iam/... internal/s3client base",
+	"console": "gateway/*/... internal/iam/... internal/s3client internal/s3client/s3api " +
+		"internal/cluster/lifecycle base",
+	"console/internal/pagetest": "", // has only tests
 	"migrate/...": "gateway/*/... internal/iam/miniopolicy internal/s3client internal/cli/progress " +
 		"internal/miniodrive internal/cluster internal/cluster/lifecycle base",
 	"internal/miniodrive": "gateway/s3 fsbackend internal/iam/miniopolicy internal/iam/minioapi/envelope base",

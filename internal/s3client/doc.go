@@ -6,5 +6,6 @@
 // It runs no goroutines, and repeats a request only to sign it for another region. Callers decide
 // what is worth another try, because they can wait for very different times.
 //
-// Code that acts as a client of S3 belongs here: profile reads the files of the AWS tools.
+// Code that acts as a client of S3 belongs here: profile reads the files of the AWS tools, and
+// s3api has typed calls for the console.
 package s3client

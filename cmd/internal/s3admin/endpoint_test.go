@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor"
 	"ostor/daemon"
 	"ostor/gateway/admin"
+	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testhttp"
 )
 
 // server is a running server and its directories.
@@ -103,18 +105,16 @@ func (s *server) writeProfile(t *testing.T) {
 // store makes buckets of the first user with an object in each.
 func (s *server) store(t *testing.T, buckets ...string) {
 	t.Helper()
-	client := awss3.New(awss3.Options{BaseEndpoint: &s.Endpoint, Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider(s.AccessKey, s.SecretKey, "")})
-	key := "dir/a"
+	client := s.client(s.AccessKey, s.SecretKey)
 	for _, name := range buckets {
-		if _, err := client.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &name}); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := client.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &name, Key: &key,
-			Body: strings.NewReader("12345")}); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, client.CreateBucket(t.Context(), name, false))
+		must.Succeed(t, client.PutObject(t.Context(), s3api.Object{Bucket: name, Key: "dir/a"}, []byte("12345"), nil))
 	}
+}
+
+func (s *server) client(accessKey, secret string) *s3api.Client {
+	return &s3api.Client{Endpoint: s.Endpoint, Send: testhttp.Client.Do,
+		Keys: s3client.Keys{AccessKey: accessKey, SecretKey: secret}}
 }
 
 // TestServer runs each command on a real server: through the directory of the cluster, and through

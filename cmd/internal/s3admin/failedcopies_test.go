@@ -6,41 +6,30 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/gateway/admin"
+	"ostor/gateway/replication"
+	"ostor/internal/s3client/s3api"
+	"ostor/internal/testkit/must"
 )
 
 // TestFailedCopies lets a copy fail because its destination is missing, and tries it again.
 func TestFailedCopies(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)
-	client := awss3.New(awss3.Options{BaseEndpoint: &s.Endpoint, Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider(s.AccessKey, s.SecretKey, "")})
-	must := func(_ any, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+	client := s.client(s.AccessKey, s.SecretKey)
+	ctx := t.Context()
+	const from, to = "from", "copies"
+	create := func(name string) { // object lock brings versioning
+		must.Succeed(t, client.CreateBucket(ctx, name, true))
 	}
-	ctx, from, to := t.Context(), aws.String("from"), aws.String("copies")
-	create := func(name *string) { // object lock brings versioning
-		must(client.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: name,
-			ObjectLockEnabledForBucket: aws.Bool(true)}))
-	}
-	replicate := func(status types.ReplicationRuleStatus) {
-		must(client.PutBucketReplication(ctx, &awss3.PutBucketReplicationInput{Bucket: from,
-			ReplicationConfiguration: &types.ReplicationConfiguration{Role: aws.String("r"),
-				Rules: []types.ReplicationRule{{Status: status, Priority: aws.Int32(1),
-					Filter:                  &types.ReplicationRuleFilter{Prefix: aws.String("")},
-					DeleteMarkerReplication: &types.DeleteMarkerReplication{Status: "Disabled"},
-					Destination:             &types.Destination{Bucket: aws.String("arn:aws:s3:::copies")}}}}}))
+	replicate := func(status string) {
+		rule := replication.Rule{Status: status, Priority: new(1), Filter: &replication.Filter{Prefix: new("")},
+			To: replication.Destination{Bucket: "arn:aws:s3:::copies"}}
+		rules := []s3api.ReplicationRule{{Rule: rule, Markers: &s3api.Switch{Status: s3api.Disabled}}}
+		must.Succeed(t, client.PutBucketReplication(ctx, from, s3api.Replication{Role: "r", Rules: rules}, nil))
 	}
 	run := func(args ...string) (string, error) {
-		return s.run(append(args, "-b", *from, "--profile", "shop")...)
+		return s.run(append(args, "-b", from, "--profile", "shop")...)
 	}
 	waitFor := func(want string, args ...string) {
 		t.Helper()
@@ -57,9 +46,9 @@ func TestFailedCopies(t *testing.T) {
 	create(from)
 	create(to)
 	replicate("Enabled")
-	must(client.DeleteBucket(ctx, &awss3.DeleteBucketInput{Bucket: to}))
+	must.Succeed(t, client.DeleteBucket(ctx, to))
 	const key = "a b+\x1b[2J"
-	must(client.PutObject(ctx, &awss3.PutObjectInput{Bucket: from, Key: aws.String(key), Body: strings.NewReader("x")}))
+	must.Succeed(t, client.PutObject(ctx, s3api.Object{Bucket: from, Key: key}, []byte("x"), nil))
 	waitFor(`  a b+\x1b[2J`+"\n", "list-failed-copies", "--prefix", "a b+")
 	var page admin.FailedCopyPage
 	out, err := run("list-failed-copies", "--json")
@@ -75,5 +64,6 @@ func TestFailedCopies(t *testing.T) {
 	replicate("Enabled")
 	waitFor(`"retried":1`, "retry-failed-copies", "--json")
 	waitFor("No failed copies", "list-failed-copies", "--pending")
-	must(client.HeadObject(ctx, &awss3.HeadObjectInput{Bucket: to, Key: aws.String(key)}))
+	_, err = client.HeadObject(ctx, s3api.Object{Bucket: to, Key: key})
+	must.Succeed(t, err)
 }

@@ -9,11 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/smithy-go"
-
 	"ostor/internal/fault"
+	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 )
 
 // minioExport returns the name of an export of MinIO from that year.
@@ -33,13 +31,12 @@ func minioExport(t *testing.T, year string) string {
 
 // minioClient is an application that was made for MinIO.
 type minioClient struct {
-	*awss3.Client
+	*s3api.Client
 	t *testing.T
 }
 
 func (s *server) minioClient(t *testing.T, accessKey, secret string) minioClient {
-	return minioClient{awss3.New(awss3.Options{BaseEndpoint: &s.Endpoint, Region: "us-east-1", UsePathStyle: true,
-		RetryMaxAttempts: 1, Credentials: credentials.NewStaticCredentialsProvider(accessKey, secret, "")}), t}
+	return minioClient{s.client(accessKey, secret), t}
 }
 
 // try sends a request such as "PUT photos/a", and returns its error code, "" if it succeeds. LIST
@@ -51,28 +48,28 @@ func (c minioClient) try(request string) string {
 	var err error
 	switch {
 	case method == "PUT":
-		_, err = c.PutObject(c.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
-			Body: strings.NewReader("x")})
+		err = c.PutObject(c.t.Context(), s3api.Object{Bucket: bucket, Key: key}, []byte("x"), nil)
 	case method == "GET":
-		_, err = c.GetObject(c.t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
+		_, err = c.GetObject(c.t.Context(), s3api.Object{Bucket: bucket, Key: key}, nil)
 	case method == "DELETE":
-		_, err = c.DeleteObject(c.t.Context(), &awss3.DeleteObjectInput{Bucket: &bucket, Key: &key})
+		err = c.DeleteObject(c.t.Context(), bucket, key, nil)
 	case method == "MAKE":
-		_, err = c.CreateBucket(c.t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
+		err = c.CreateBucket(c.t.Context(), bucket, false)
 	case bucket != "":
-		_, err = c.ListObjectsV2(c.t.Context(), &awss3.ListObjectsV2Input{Bucket: &bucket, Prefix: &key})
+		_, err = c.ListObjects(c.t.Context(), bucket, s3api.KeyRange{Prefix: key, Limit: 1000})
 	default:
-		var out *awss3.ListBucketsOutput
-		if out, err = c.ListBuckets(c.t.Context(), &awss3.ListBucketsInput{}); err == nil {
+		var out s3api.BucketPage
+		out, err = c.ListBuckets(c.t.Context(), "", "", 100)
+		if err == nil {
 			var names []string
 			for _, b := range out.Buckets {
-				names = append(names, *b.Name)
+				names = append(names, b.Name)
 			}
 			return strings.Join(names, " ")
 		}
 	}
-	if e := smithy.APIError(nil); errors.As(err, &e) {
-		return e.ErrorCode()
+	if code := s3client.Code(err); code != "" {
+		return code
 	}
 	if err != nil {
 		return err.Error()

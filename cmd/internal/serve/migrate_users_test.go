@@ -12,14 +12,15 @@ import (
 	"testing/fstest"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor"
 	"ostor/cmd/internal/endpoint"
 	"ostor/daemon"
 	"ostor/gateway/admin"
+	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testhttp"
 	"ostor/migrate"
 )
 
@@ -96,12 +97,12 @@ func TestMigrateWithRootKey(t *testing.T) {
 	}
 	sees := func(key, secret, want string) {
 		t.Helper()
-		client := s3.New(s3.Options{BaseEndpoint: &to.Endpoint, Region: "us-east-1",
-			Credentials: credentials.NewStaticCredentialsProvider(key, secret, "")})
+		client := &s3api.Client{Endpoint: to.Endpoint, Send: testhttp.Client.Do,
+			Keys: s3client.Keys{AccessKey: key, SecretKey: secret}}
 		got := ""
-		if list, err := client.ListBuckets(t.Context(), nil); err == nil {
+		if list, err := client.ListBuckets(t.Context(), "", "", 100); err == nil {
 			for _, b := range list.Buckets {
-				got += *b.Name + " "
+				got += b.Name + " "
 			}
 		}
 		if got != want {

@@ -20,7 +20,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/internal/fault"
 	"ostor/internal/s3client"
@@ -31,11 +30,11 @@ import (
 type Profile struct {
 	Region string // "" if nothing names one
 
-	config  aws.Config
-	options awss3.Options
-	shared  config.SharedConfig
-	named   bool
-	files   *files
+	config    aws.Config
+	variables config.EnvConfig
+	shared    config.SharedConfig
+	named     bool
+	files     *files
 }
 
 // Load reads a profile. Without a name, the variables come first, and then the profile in
@@ -58,10 +57,13 @@ func Load(ctx context.Context, name string) (*Profile, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "read the AWS profile %q from %s", f.profile, f.names[0])
 	}
-	p := &Profile{Region: c.Region, config: c, options: awss3.NewFromConfig(c).Options(), named: name != "", files: f}
+	p := &Profile{Region: c.Region, config: c, named: name != "", files: f}
 	for _, source := range c.ConfigSources {
-		if shared, ok := source.(config.SharedConfig); ok {
-			p.shared = shared
+		switch source := source.(type) {
+		case config.EnvConfig:
+			p.variables = source
+		case config.SharedConfig:
+			p.shared = source
 		}
 	}
 	if p.named {
@@ -91,9 +93,9 @@ func SDKConfig(ctx context.Context, name string) (aws.Config, error) {
 // Endpoint returns the URL of the server, and "" for Amazon S3. An endpoint that is written where
 // it has no effect is an error, because the keys and the data would go to Amazon instead.
 func (p *Profile) Endpoint(ctx context.Context) (string, error) {
-	text := aws.ToString(p.options.BaseEndpoint)
+	text := p.configuredEndpoint(ctx)
 	if p.named {
-		ofS3, _, _ := p.shared.GetServiceBaseEndpoint(ctx, awss3.ServiceID)
+		ofS3, _, _ := p.shared.GetServiceBaseEndpoint(ctx, serviceID)
 		text = cmp.Or(ofS3, p.shared.BaseEndpoint, text)
 	}
 	ignored, _, _ := config.GetIgnoreConfiguredEndpoints(ctx, p.config.ConfigSources)
@@ -155,20 +157,17 @@ func (p *Profile) Client(ctx context.Context, tune func(*http.Transport)) (*s3cl
 	t := p.config.HTTPClient.(*awshttp.BuildableClient).GetTransport()
 	t.DisableCompression = true
 	tune(t)
-	base := awss3.EndpointParameters{
-		UseFIPS:      new(p.options.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled),
-		UseDualStack: new(p.options.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled)}
+	fips := cmp.Or(p.variables.UseFIPSEndpoint, p.shared.UseFIPSEndpoint)
+	dualStack := cmp.Or(p.variables.UseDualStackEndpoint, p.shared.UseDualStackEndpoint)
+	l := locator{endpoint, fips == aws.FIPSEndpointStateEnabled, dualStack == aws.DualStackEndpointStateEnabled}
 	region := p.Region
-	if endpoint != "" {
-		base.Endpoint, base.ForcePathStyle = &endpoint, new(true)
-	} else if strings.Contains(region, "fips") { // fips-us-east-1 and us-east-1-fips
-		base.UseFIPS, region = new(true), strings.NewReplacer("fips-", "", "-fips", "").Replace(region)
+	if endpoint == "" && strings.Contains(region, "fips") { // fips-us-east-1 and us-east-1-fips
+		l.fips = true
+		region = strings.NewReplacer("fips-", "", "-fips", "").Replace(region)
 	}
 	return &s3client.Client{Send: t.RoundTrip, Keys: p.Keys, Region: region, FollowRegion: true,
 		Locate: func(ctx context.Context, bucket, region string) (url.URL, error) {
-			wanted := base
-			wanted.Bucket, wanted.Region = &bucket, &region
-			found, err := p.options.EndpointResolverV2.ResolveEndpoint(ctx, wanted)
-			return found.URI, fault.Wrap(fault.Invalid, err, "find the address of the bucket %s", bucket)
+			found, err := l.locate(ctx, bucket, region)
+			return found, fault.Wrap(fault.Invalid, err, "find the address of the bucket %s", bucket)
 		}}, nil
 }

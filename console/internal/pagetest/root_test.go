@@ -1,4 +1,4 @@
-package console_test
+package pagetest
 
 import (
 	"html"
@@ -11,12 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor"
 	"ostor/daemon"
+	"ostor/internal/s3client/s3api"
+	"ostor/internal/testkit/must"
 )
 
 // TestLinks follows every link that the operator is shown, behind proxies that serve the
@@ -73,15 +71,10 @@ func storeWithCustomer(t *testing.T) *ostor.Server {
 	access, secret := newAccount(t, admin, "email", "customer@example.com")
 	for bucket, keys := range map[string][2]string{"own": {store.AccessKey, store.SecretKey},
 		"theirs": {access, secret}} {
-		client := s3.New(s3.Options{BaseEndpoint: &store.Endpoint, UsePathStyle: true, Region: "us-east-1",
-			Credentials: credentials.NewStaticCredentialsProvider(keys[0], keys[1], "")})
-		if _, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("a/b.png"),
-			Body: strings.NewReader("picture")}); err != nil {
-			t.Fatal(err)
-		}
+		c := clientOf(keys[0], keys[1])
+		c.Endpoint = store.Endpoint
+		must.Succeed(t, c.CreateBucket(t.Context(), bucket, false))
+		must.Succeed(t, c.PutObject(t.Context(), s3api.Object{Bucket: bucket, Key: "a/b.png"}, []byte("picture"), nil))
 	}
 	return store
 }

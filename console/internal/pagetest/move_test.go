@@ -1,11 +1,9 @@
-package console_test
+package pagetest
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"html"
-	"io"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -15,15 +13,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/console"
 	"ostor/gateway/account"
-	gateways3 "ostor/gateway/s3"
+	"ostor/gateway/s3"
+	"ostor/internal/s3client/s3api"
+	"ostor/internal/testkit/must"
 )
 
 const moveState = `name="state" value="([^"]+)"`
@@ -32,7 +27,7 @@ const moveState = `name="state" value="([^"]+)"`
 func (b *browser) moves(want, bucket, query string) (pages string) {
 	b.t.Helper()
 	form, err := url.ParseQuery(query)
-	noError(b.t, err)
+	must.Succeed(b.t, err)
 	for {
 		_, page := b.post("/buckets/"+bucket+"/move", form)
 		pages += page
@@ -59,27 +54,15 @@ func (b *browser) fill(bucket string, all objects) {
 // holds wants exactly these objects in a bucket.
 func holds(t *testing.T, bucket string, want objects) {
 	t.Helper()
-	c, got := client(), objects{}
-	list, err := c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket, EncodingType: "url"})
-	noError(t, err)
-	for i := range list.Contents {
-		key, err := url.QueryUnescape(*list.Contents[i].Key)
-		noError(t, err)
-		got[key] = readObject(t, c, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
+	got := objects{}
+	for _, listed := range found(`<Key>(.*?)</Key>`, get(t, bucket, "list-type=2&encoding-type=url")) {
+		key, err := url.QueryUnescape(listed)
+		must.Succeed(t, err)
+		got[key] = get(t, bucket+"/"+key, "")
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("%s holds %q, want %q", bucket, got, want)
 	}
-}
-
-func readObject(t *testing.T, c *s3.Client, in *s3.GetObjectInput) string {
-	t.Helper()
-	out, err := c.GetObject(t.Context(), in)
-	noError(t, err)
-	defer func() { _ = out.Body.Close() }()
-	text, err := io.ReadAll(out.Body)
-	noError(t, err)
-	return string(text)
 }
 
 func TestMove(t *testing.T) {
@@ -211,7 +194,7 @@ func watched(t *testing.T, before func(*http.Request), editReply func(*http.Resp
 
 type adminOnly struct{ console.Accounts }
 
-func (adminOnly) Lookup(ctx context.Context, _ string) (gateways3.Credential, error) {
+func (adminOnly) Lookup(ctx context.Context, _ string) (s3.Credential, error) {
 	return accounts.Lookup(ctx, server.AccessKey)
 }
 
@@ -233,7 +216,7 @@ func TestMoveKeepsProperties(t *testing.T) {
 	})
 	b.fill(from, objects{"part": "<" + strings.Repeat("x", partBytes-2) + ">"})
 	b.fill(to, nil)
-	joinCopies(t, from, "small", 1, types.ServerSideEncryptionAes256)
+	joinCopies(t, from, "small", 1, "AES256")
 	joinCopies(t, from, "large", 210, "")
 	for _, key := range []string{"small", "large"} {
 		want := propertiesOf(t, from, key)
@@ -247,8 +230,7 @@ func TestMoveKeepsProperties(t *testing.T) {
 	}
 	b.lists("/buckets/"+from, "part")
 	for _, end := range []int64{partBytes, 208 * partBytes, 209 * partBytes} {
-		if got := readObject(t, client(), &s3.GetObjectInput{Bucket: aws.String(to), Key: aws.String("large"),
-			Range: aws.String(fmt.Sprintf("bytes=%d-%d", end-2, end+1))}); got != "x><x" {
+		if got := get(t, to+"/large", "", "Range", fmt.Sprintf("bytes=%d-%d", end-2, end+1)); got != "x><x" {
 			t.Errorf("the copy has %q at %d", got, end)
 		}
 	}
@@ -262,40 +244,33 @@ func TestMoveKeepsProperties(t *testing.T) {
 }
 
 // joinCopies makes an object of copies of "part", which take no space. Its last numbers have a gap.
-func joinCopies(t *testing.T, bucket, key string, parts int32, encryption types.ServerSideEncryption) {
+func joinCopies(t *testing.T, bucket, key string, parts int, encryption string) {
 	t.Helper()
-	c, list := client(), &types.CompletedMultipartUpload{}
-	upload, err := c.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key,
-		ContentType: aws.String("a/b"), CacheControl: aws.String("no-cache"), ContentLanguage: aws.String("de"),
-		ContentDisposition: aws.String("inline"), ContentEncoding: aws.String("br"), Expires: new(time.Now()),
-		WebsiteRedirectLocation: aws.String("/there"), Metadata: map[string]string{"who": "Jörg"},
-		Tagging: aws.String("a%20b=c%2Bd&e="), ServerSideEncryption: encryption})
-	noError(t, err)
-	for i := range parts {
-		number := i + 1
+	c := client()
+	upload, err := c.CreateMultipartUpload(t.Context(), s3api.Object{Bucket: bucket, Key: key}, s3api.Headers(
+		"Content-Type", "a/b", "Cache-Control", "no-cache", "Content-Language", "de", "Content-Disposition", "inline",
+		"Content-Encoding", "br", "Expires", "Thu, 01 Jan 2099 00:00:00 GMT", "X-Amz-Meta-Who", "Jörg",
+		"X-Amz-Website-Redirect-Location", "/there", "X-Amz-Tagging", "a%20b=c%2Bd&e=",
+		"X-Amz-Server-Side-Encryption", encryption))
+	must.Succeed(t, err)
+	inParallel(t, parts, func(i int) error {
+		number := int32(i + 1)
 		if i >= parts-2 {
 			number++
 		}
-		part, err := c.UploadPartCopy(t.Context(), &s3.UploadPartCopyInput{Bucket: &bucket, Key: &key,
-			UploadId: upload.UploadId, PartNumber: &number, CopySource: aws.String(bucket + "/part")})
-		noError(t, err)
-		list.Parts = append(list.Parts, types.CompletedPart{PartNumber: &number, ETag: part.CopyPartResult.ETag})
-	}
-	_, err = c.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{Bucket: &bucket, Key: &key,
-		UploadId: upload.UploadId, MultipartUpload: list})
-	noError(t, err)
+		return c.UploadPartCopy(t.Context(), s3api.Object{Bucket: bucket, Key: "part"}, upload, number, nil)
+	})
+	list, err := c.ListParts(t.Context(), upload)
+	must.Succeed(t, err)
+	must.Succeed(t, c.CompleteMultipartUpload(t.Context(), upload, list, nil))
 }
 
 // propertiesOf includes the checksum of the whole content.
 func propertiesOf(t *testing.T, bucket, key string) string {
 	t.Helper()
-	head, err := client().HeadObject(t.Context(),
-		&s3.HeadObjectInput{Bucket: &bucket, Key: &key, ChecksumMode: types.ChecksumModeEnabled})
-	noError(t, err)
-	tags, err := client().GetObjectTagging(t.Context(), &s3.GetObjectTaggingInput{Bucket: &bucket, Key: &key})
-	noError(t, err)
-	head.LastModified, head.ETag = nil, nil
-	text, err := json.Marshal([]any{head, tags.TagSet})
-	noError(t, err)
-	return string(text)
+	head := headOf(t, bucket, key)
+	for _, name := range []string{"Last-Modified", "Etag", "Date", "X-Amz-Request-Id", "X-Amz-Id-2"} {
+		head.Del(name)
+	}
+	return fmt.Sprint(head, get(t, bucket+"/"+key, "tagging"))
 }

@@ -1,4 +1,4 @@
-package console_test
+package pagetest
 
 import (
 	"archive/zip"
@@ -13,16 +13,16 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"time"
 
 	"ostor"
 	"ostor/daemon"
 	"ostor/gateway/account"
+	"ostor/internal/s3client/s3api"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -138,22 +138,6 @@ func (b *browser) must(want, path string, pairs ...string) string {
 		b.t.Fatalf("%s %v: got %d without %q:\n%s", path, pairs, status, want, page)
 	}
 	return page
-}
-
-// client returns an S3 client of the operator.
-func client() *s3.Client { return clientOf(server.AccessKey, server.SecretKey) }
-
-func clientOf(access, secret string) *s3.Client {
-	return s3.New(s3.Options{BaseEndpoint: &server.Endpoint, UsePathStyle: true, Region: "us-east-1",
-		Credentials: credentials.NewStaticCredentialsProvider(access, secret, "")})
-}
-
-func put(t *testing.T, bucket, key, text string) {
-	t.Helper()
-	if _, err := client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key,
-		Body: strings.NewReader(text)}); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // newAccount makes an account on the operator's page, and returns the keys.
@@ -332,13 +316,9 @@ func TestManyBuckets(t *testing.T) {
 	t.Parallel()
 	access, secret := newAccount(t, asAdmin(t), "email", "many-buckets@example.com")
 	const number = 450
-	for i := range number {
-		name := fmt.Sprintf("many-buckets-%03d", i)
-		_, err := clientOf(access, secret).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	inParallel(t, number, func(i int) error {
+		return clientOf(access, secret).CreateBucket(t.Context(), fmt.Sprintf("many-buckets-%03d", i), false)
+	})
 	b := signedIn(t, access, secret)
 	found, next := 0, "/"
 	for pages := 1; next != ""; pages++ {
@@ -369,10 +349,8 @@ func TestOwnSizes(t *testing.T) {
 		"do", "limits", "quotaBytes", "0.00001")
 	customer, bucket := signedIn(t, access, secret), "own-sizes"
 	customer.must("created", "/buckets", "name", bucket)
-	if _, err := clientOf(access, secret).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket,
-		Key: aws.String("a"), Body: strings.NewReader(strings.Repeat("x", 2500))}); err != nil {
-		t.Fatal(err)
-	}
+	object := s3api.Object{Bucket: bucket, Key: "a"}
+	must.Succeed(t, clientOf(access, secret).PutObject(t.Context(), object, make([]byte, 2500), nil))
 	_, page := customer.get("/")
 	for _, want := range []string{`<td class="num wide">1</td>`, `<td class="num">2.5 kB</td>`,
 		"2.5 kB of 10.0 kB used", `value="25"`} {
@@ -402,12 +380,12 @@ func TestCustomersContent(t *testing.T) {
 			t.Errorf("%s has the policy %q", path, policy)
 		}
 	}
-	presigned, err := s3.NewPresignClient(client()).PresignGetObject(t.Context(),
-		&s3.GetObjectInput{Bucket: aws.String("content"), Key: aws.String(evil + "/" + evil + ".html")})
+	presigned, err := client().PresignGetObject(t.Context(),
+		s3api.Object{Bucket: "content", Key: evil + "/" + evil + ".html"}, "", time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if status, page := b.get(strings.TrimPrefix(presigned.URL, server.Endpoint)); strings.Contains(page, evil) {
+	if status, page := b.get(strings.TrimPrefix(presigned, server.Endpoint)); strings.Contains(page, evil) {
 		t.Errorf("a presigned URL on the port of the console: got %d\n%s", status, page)
 	}
 }
@@ -441,6 +419,9 @@ func TestUpload(t *testing.T) {
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "uploads")
 	small := b.upload("uploads", "", map[string]any{"key": "a b.txt", "size": 5, "type": "text/plain"})
+	if status, _, _ := b.send("PUT", small.URL, "text/html", "hello"); status != http.StatusForbidden {
+		t.Errorf("with another type: got %d, want 403", status)
+	}
 	if status, _, reply := b.send("PUT", small.URL, "text/plain", "hello"); status != http.StatusOK {
 		t.Fatalf("got %d %s", status, reply)
 	}
@@ -486,10 +467,8 @@ func TestUpload(t *testing.T) {
 	sendPart(1)
 	file["parts"] = tags
 	b.upload("uploads", "/complete", file)
-	head, err := client().HeadObject(t.Context(),
-		&s3.HeadObjectInput{Bucket: aws.String("uploads"), Key: aws.String("large")})
-	if err != nil || *head.ContentLength != size {
-		t.Errorf("got %+v, %v", head, err)
+	if got := headOf(t, "uploads", "large").Get("Content-Length"); got != strconv.Itoa(size) {
+		t.Errorf("got %s bytes, want %d", got, size)
 	}
 }
 
@@ -538,9 +517,7 @@ func TestDeleteFolder(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "folders")
-	for i := range 1005 {
-		put(t, "folders", fmt.Sprintf("old/%d/%d", i%3, i), "x")
-	}
+	putMany(t, "folders", 1005, func(i int) (string, int) { return fmt.Sprintf("old/%d/%d", i%3, i), 0 })
 	put(t, "folders", "older", "x")
 	page := b.must("1,000 objects deleted", "/buckets/folders/delete", "key", "old/")
 	form := []string{}

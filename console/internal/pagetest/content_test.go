@@ -1,4 +1,4 @@
-package console_test
+package pagetest
 
 import (
 	"html"
@@ -9,9 +9,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/internal/testkit/testhttp"
 )
@@ -34,11 +31,8 @@ func TestContentCannotRun(t *testing.T) {
 		{"film.mp4", "video/mp4", "video/mp4"},
 		{"paper.pdf", "application/pdf", "application/pdf"},
 	} {
-		if _, err := client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: aws.String("inert"), Key: &test.key,
-			Body: strings.NewReader(text), ContentType: &test.stored, ContentDisposition: aws.String("inline"),
-			CacheControl: aws.String("public, max-age=999")}); err != nil {
-			t.Fatal(err)
-		}
+		put(t, "inert", test.key, text, "Content-Type", test.stored, "Content-Disposition", "inline",
+			"Cache-Control", "public, max-age=999")
 		for route, kind := range map[string]string{"download": bytes, "preview": test.preview} {
 			disposition, policy := "attachment", "default-src 'none'; sandbox"
 			if kind == "application/pdf" {

@@ -1,4 +1,4 @@
-package console_test
+package pagetest
 
 import (
 	"archive/zip"
@@ -13,8 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"golang.org/x/sync/errgroup"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -41,32 +40,6 @@ func (b *browser) lists(path string, want ...string) {
 	}
 	if !slices.Equal(got, want) {
 		b.t.Errorf("%s lists\n%q, want\n%q", path, got, want)
-	}
-}
-
-// putMany stores n objects, and returns their keys.
-func putMany(t *testing.T, bucket string, n int, object func(i int) (key string, size int)) (keys []string) {
-	t.Helper()
-	var puts errgroup.Group
-	puts.SetLimit(10) // the idle connections that the SDK keeps
-	c := client()
-	for i := range n {
-		key, size := object(i)
-		keys = append(keys, key)
-		puts.Go(func() error {
-			_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key,
-				Body: strings.NewReader(strings.Repeat("x", size))})
-			return err
-		})
-	}
-	noError(t, puts.Wait())
-	return keys
-}
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -185,7 +158,7 @@ func TestEarlierTime(t *testing.T) {
 	}
 	_, file := b.get(found(`"below"><a href="\.([^"]+)"`, page)[0])
 	z, err := zip.NewReader(strings.NewReader(file), int64(len(file)))
-	noError(t, err)
+	must.Succeed(t, err)
 	for _, name := range []string{"busy", "gone", "old/file"} {
 		if text, err := fs.ReadFile(z, "earlier/"+name); string(text) != "first" || len(z.File) != 3 {
 			t.Errorf("%s, one of %d files, has %q, %v", name, len(z.File), text, err)
@@ -204,9 +177,7 @@ func TestAccessLabels(t *testing.T) {
 		b.setPolicy(bucket, "Allow", "s3:GetObject")
 	}
 	for _, bucket := range []string{"label-02", "label-03"} {
-		_, err := clientOf(access, secret).PutBucketAcl(t.Context(),
-			&s3.PutBucketAclInput{Bucket: &bucket, ACL: "public-read"})
-		noError(t, err)
+		wantStatus(t, access, secret, 200, "PUT", bucket, "acl", "X-Amz-Acl", "public-read")
 	}
 	for _, bucket := range []string{"label-01", "label-03"} {
 		b.must("Allow public access", "/buckets/"+bucket+"/settings", "do", "block", "on", "1")

@@ -1,23 +1,16 @@
-package console_test
+package pagetest
 
 import (
-	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"ostor/internal/testkit/must"
 )
 
 func aclOf(t *testing.T, bucket, key string) string {
 	t.Helper()
-	out, err := client().GetObjectAcl(t.Context(), &s3.GetObjectAclInput{Bucket: &bucket, Key: &key})
-	noError(t, err)
-	text, err := json.Marshal(out)
-	noError(t, err)
-	return string(text)
+	return get(t, bucket+"/"+key, "acl")
 }
 
 func setACL(t *testing.T, path string, headers ...string) {
@@ -58,11 +51,10 @@ func TestMoveAsksBeforeItDropsACL(t *testing.T) {
 	b.fill(from, objects{"a": "1"})
 	b.fill(to, objects{"private": "2"})
 	b.setPolicy(from, "Allow", "s3:GetObject")
-	shown, err := client().GetBucketAcl(t.Context(), &s3.GetBucketAclInput{Bucket: aws.String(from)})
-	noError(t, err)
-	_, err = client().PutObjectAcl(t.Context(), &s3.PutObjectAclInput{Bucket: aws.String(from), Key: aws.String("a"),
-		AccessControlPolicy: &types.AccessControlPolicy{Owner: shown.Owner, Grants: []types.Grant{}}})
-	noError(t, err)
+	shown, err := client().GetBucketACL(t.Context(), from)
+	must.Succeed(t, err)
+	send(t, "PUT", from+"/a", "acl",
+		"<AccessControlPolicy><Owner><ID>"+shown.Owner.ID+"</ID></Owner><AccessControlList/></AccessControlPolicy>")
 	b.moves("with its ACL", from, "key=a&name=b")
 	newCustomer(t, "asked")
 	const own, other = "emailAddress=admin@ostor.local", "emailAddress=asked@customers.example"
@@ -116,15 +108,11 @@ func TestMoveKeepsKMSKey(t *testing.T) {
 	b := asAdmin(t)
 	b.fill(from, nil)
 	b.fill(to, nil)
-	_, err := client().PutBucketEncryption(t.Context(), &s3.PutBucketEncryptionInput{Bucket: aws.String(to),
-		ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{
-			Rules: []types.ServerSideEncryptionRule{{BucketKeyEnabled: aws.Bool(true),
-				ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: "aws:kms"}}}}})
-	noError(t, err)
-	_, err = client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: aws.String(from), Key: aws.String("a"),
-		Body: strings.NewReader("1"), ServerSideEncryption: "aws:kms", SSEKMSKeyId: aws.String("payroll"),
-		SSEKMSEncryptionContext: aws.String("eyJhIjoiYiJ9")})
-	noError(t, err)
+	send(t, "PUT", to, "encryption", "<ServerSideEncryptionConfiguration><Rule>"+
+		"<ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm></ApplyServerSideEncryptionByDefault>"+
+		"<BucketKeyEnabled>true</BucketKeyEnabled></Rule></ServerSideEncryptionConfiguration>")
+	const sse = "X-Amz-Server-Side-Encryption"
+	put(t, from, "a", "1", sse, "aws:kms", sse+"-Aws-Kms-Key-Id", "payroll", sse+"-Context", "eyJhIjoiYiJ9")
 	want := propertiesOf(t, from, "a")
 	b.moves("1 object moved", from, "key=a&bucket="+to)
 	if got := propertiesOf(t, to, "a"); got != want || !strings.Contains(got, "payroll") {

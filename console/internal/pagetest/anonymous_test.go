@@ -1,4 +1,4 @@
-package console_test
+package pagetest
 
 import (
 	"encoding/json"
@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 	miniopolicy "github.com/minio/minio-go/v7/pkg/policy"
 )
 
@@ -26,11 +24,11 @@ func withoutKey(t *testing.T, want int, method, address string) {
 
 func policyOf(t *testing.T, bucket string) string {
 	t.Helper()
-	out, err := client().GetBucketPolicy(t.Context(), &s3.GetBucketPolicyInput{Bucket: &bucket})
+	out, err := client().GetBucketPolicy(t.Context(), bucket)
 	if err != nil {
 		return err.Error()
 	}
-	return aws.ToString(out.Policy)
+	return out
 }
 
 func TestAnonymousAccess(t *testing.T) {

@@ -1,4 +1,4 @@
-package console_test
+package pagetest
 
 import (
 	"encoding/json"
@@ -6,10 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor"
 	"ostor/gateway/admin"
@@ -38,14 +34,9 @@ func TestReplication(t *testing.T) {
 	for _, name := range []string{"copy-1", "copy-2"} {
 		b.must("created", "/buckets", "name", name, "versions", "1")
 	}
-	old := types.ReplicationRule{Status: "Disabled", Prefix: aws.String("old/"), //nolint:staticcheck // version 1
-		Destination: &types.Destination{Bucket: aws.String("arn:aws:s3:::copy-1")}}
-	_, err := client().PutBucketReplication(t.Context(), &s3.PutBucketReplicationInput{Bucket: aws.String("original"),
-		ReplicationConfiguration: &types.ReplicationConfiguration{Role: aws.String("role"),
-			Rules: []types.ReplicationRule{old}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	send(t, "PUT", "original", "replication", "<ReplicationConfiguration><Role>role</Role><Rule>"+
+		"<Status>Disabled</Status><Prefix>old/</Prefix>"+ // version 1 of the schema
+		"<Destination><Bucket>arn:aws:s3:::copy-1</Bucket></Destination></Rule></ReplicationConfiguration>")
 	b.refuses(400, "must exist", settings, "do", "add-replication", "destination", "missing")
 	b.refuses(400, "another destination", settings, "do", "add-replication", "destination", "copy-2",
 		"endpoint", server.Endpoint, "access-key", server.AccessKey, "secret-key", server.SecretKey)
@@ -129,9 +120,7 @@ func TestReplicationToDeletedBuckets(t *testing.T) {
 		b.must("Rule added", settings, "do", "add-replication", "destination", name)
 	}
 	for _, name := range gone {
-		if _, err := client().DeleteBucket(t.Context(), &s3.DeleteBucketInput{Bucket: &name}); err != nil {
-			t.Fatal(err)
-		}
+		send(t, "DELETE", name, "", "")
 	}
 	b.shows(settings, `value="clear-replication"`)
 	b.must("No objects are copied", settings, "do", "clear-replication")

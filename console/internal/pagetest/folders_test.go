@@ -1,4 +1,4 @@
-package console_test
+package pagetest
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"ostor/internal/testkit/must"
 )
 
 // statement returns a statement about a resource. more has further members, each after a comma.
@@ -87,11 +87,8 @@ func TestOwnFolders(t *testing.T) {
 	owner.must(`class="notice"`, "/account/group?name=team", "do", "create", "name", "own", "policy",
 		document(like("team/*")))
 	owner.must(`class="notice"`, "/account/group?name=team", "do", "join", "other", "member")
-	if _, err := clientOf(access, secret).PutBucketPolicy(t.Context(), &s3.PutBucketPolicyInput{
-		Bucket: new("led-shared"),
-		Policy: new(document(byName("named", "for-named/"), byName("another", "hidden/")))}); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, clientOf(access, secret).PutBucketPolicy(t.Context(), "led-shared",
+		document(byName("named", "for-named/"), byName("another", "hidden/"))))
 	for _, u := range users {
 		b := browsers[u.name]
 		bucket, _, _ := strings.Cut(u.want[0], "/")

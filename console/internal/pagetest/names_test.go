@@ -1,4 +1,4 @@
-package console_test
+package pagetest
 
 import (
 	"net/http"
@@ -8,6 +8,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -17,7 +18,7 @@ func TestImportedNames(t *testing.T) {
 	store, b := startStore(t, t.TempDir())
 	b.must("created", "/buckets", "name", "new--x-s3")
 	endpoint, err := url.Parse(store.Endpoint)
-	noError(t, err)
+	must.Succeed(t, err)
 	c := s3client.Client{Endpoint: *endpoint, Send: testhttp.Client.Do,
 		Keys: s3client.Static(s3client.Keys{AccessKey: store.AccessKey, SecretKey: store.SecretKey})}
 	imported := http.Header{s3.ImportHeader: {time.Unix(1e9, 0).UTC().Format(time.RFC3339)},
@@ -26,8 +27,8 @@ func TestImportedNames(t *testing.T) {
 		for _, q := range []s3client.Request{{Header: imported}, {Key: "a.png", Data: []byte(name)}} {
 			q.Method, q.Bucket = http.MethodPut, name
 			reply, err := c.Do(t.Context(), q)
-			noError(t, err)
-			noError(t, reply.Body.Close())
+			must.Succeed(t, err)
+			must.Succeed(t, reply.Body.Close())
 		}
 		b.shows("/buckets/"+name, "a.png")
 		if _, got := b.get("/buckets/" + name + "/download?key=a.png"); got != name {

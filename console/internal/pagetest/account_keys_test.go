@@ -1,4 +1,4 @@
-package console_test
+package pagetest
 
 import (
 	"net/http"
@@ -11,6 +11,7 @@ import (
 	"ostor/gateway/sigv4"
 	"ostor/internal/iam"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -189,11 +190,11 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 	owner.hides(keysURL, "remove-expired")
 
 	id, err := accounts.FindEmailID(t.Context(), "full@customers.example")
-	noError(t, err)
+	must.Succeed(t, err)
 	service := &iam.Service{Accounts: accounts, Clock: time.Now,
 		Settings: func() iam.Settings { return iam.Defaults }}
 	var end time.Time
-	noError(t, service.AsOperator(id, audit.Entry{}).Do(t.Context(), func(tx *iam.Tx) error {
+	must.Succeed(t, service.AsOperator(id, audit.Entry{}).Do(t.Context(), func(tx *iam.Tx) error {
 		e, err := tx.Keys("")
 		for i := 1; i <= 3 && err == nil; i++ { // the personal key comes first
 			end = time.Now().Add(2 * time.Second)

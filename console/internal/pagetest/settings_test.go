@@ -1,12 +1,8 @@
-package console_test
+package pagetest
 
 import (
 	"strings"
 	"testing"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 // TestDeniedSettings also checks that the action that a page names is the one that is missing.
@@ -45,13 +41,10 @@ func TestWritersOfACL(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "granted")
-	for canned, want := range map[types.BucketCannedACL]bool{
+	for canned, want := range map[string]bool{
 		"private": false, "public-read": false, "log-delivery-write": false, "public-read-write": true,
 	} {
-		_, err := client().PutBucketAcl(t.Context(), &s3.PutBucketAclInput{Bucket: aws.String("granted"), ACL: canned})
-		if err != nil {
-			t.Fatal(err)
-		}
+		setACL(t, "granted", "X-Amz-Acl", canned)
 		_, _, page := b.send("GET", "/buckets/granted/settings", "", "")
 		if strings.Contains(page, "grants WRITE") != want ||
 			strings.Contains(page, "to everybody. Such a grantee can upload objects, and can also replace") != want {

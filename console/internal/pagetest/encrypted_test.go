@@ -1,0 +1,25 @@
+package pagetest
+
+import (
+	"testing"
+)
+
+// TestCopiesStayEncrypted saves metadata and restores a version. Both copy the object.
+func TestCopiesStayEncrypted(t *testing.T) {
+	t.Parallel()
+	b := asAdmin(t)
+	bucket, key := "encrypted-copies", "a.txt"
+	b.must("created", "/buckets", "name", bucket, "versions", "1")
+	put(t, bucket, key, "secret", "X-Amz-Server-Side-Encryption", "AES256")
+	first := headOf(t, bucket, key).Get("X-Amz-Version-Id")
+	for _, form := range [][]string{
+		{"key", key, "do", "metadata", "name", "answer", "value", "42"},
+		{"key", key, "do", "restore", "version", first},
+	} {
+		b.must(key, "/buckets/"+bucket+"/object", form...)
+		head := headOf(t, bucket, key)
+		if head.Get("X-Amz-Version-Id") == first || head.Get("X-Amz-Server-Side-Encryption") != "AES256" {
+			t.Errorf("%s: got %v, want a new version with AES256", form[3], head)
+		}
+	}
+}

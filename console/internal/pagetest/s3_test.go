@@ -1,0 +1,102 @@
+package pagetest
+
+import (
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/internal/s3client"
+	"ostor/internal/s3client/s3api"
+	"ostor/internal/testkit/must"
+)
+
+// writers is how many requests fill a bucket at once. They share the syncs of the store.
+const writers = 64
+
+var s3Transport = &http.Transport{MaxIdleConnsPerHost: 4 * writers, DisableCompression: true}
+
+// client returns an S3 client of the operator.
+func client() *s3api.Client { return clientOf(server.AccessKey, server.SecretKey) }
+
+func clientOf(access, secret string) *s3api.Client {
+	return &s3api.Client{Endpoint: server.Endpoint, Send: s3Transport.RoundTrip,
+		Keys: s3client.Keys{AccessKey: access, SecretKey: secret}}
+}
+
+// try sends a request as the operator. It shares no code with the console's calls, so that a fault
+// in them cannot hide itself.
+func try(t *testing.T, q s3client.Request) (http.Header, string, error) {
+	c := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: strings.TrimPrefix(server.Endpoint, "http://")},
+		Send: s3Transport.RoundTrip, Keys: s3client.Static(client().Keys)}
+	reply, err := c.Do(t.Context(), q)
+	if err != nil {
+		return nil, "", err
+	}
+	defer reply.Body.Close()
+	body, err := io.ReadAll(reply.Body)
+	return reply.Header, string(body), err
+}
+
+// send is try for a request that must succeed. path is a bucket, or a bucket and a key.
+func send(t *testing.T, method, path, query, body string, headers ...string) (http.Header, string) {
+	t.Helper()
+	bucket, key, _ := strings.Cut(path, "/")
+	h, text, err := try(t, s3client.Request{Method: method, Bucket: bucket, Key: key, Query: query,
+		Data: []byte(body), Header: s3api.Headers(headers...)})
+	must.Succeed(t, err)
+	return h, text
+}
+
+// get returns the body of the reply to a GET.
+func get(t *testing.T, path, query string, headers ...string) string {
+	t.Helper()
+	_, text := send(t, http.MethodGet, path, query, "", headers...)
+	return text
+}
+
+// headOf returns the headers of an object, with its checksum.
+func headOf(t *testing.T, bucket, key string) http.Header {
+	t.Helper()
+	h, _ := send(t, http.MethodHead, bucket+"/"+key, "", "", "X-Amz-Checksum-Mode", "ENABLED")
+	return h
+}
+
+func put(t *testing.T, bucket, key, text string, headers ...string) {
+	t.Helper()
+	send(t, http.MethodPut, bucket+"/"+key, "", text, headers...)
+}
+
+// putMany stores n objects, and returns their keys.
+func putMany(t *testing.T, bucket string, n int, object func(i int) (key string, size int)) []string {
+	t.Helper()
+	keys := make([]string, n)
+	inParallel(t, n, func(i int) error {
+		key, size := object(i)
+		keys[i] = key
+		_, _, err := try(t, s3client.Request{Method: http.MethodPut, Bucket: bucket, Key: key,
+			Data: []byte(strings.Repeat("x", size))})
+		return err
+	})
+	return keys
+}
+
+// inParallel calls f with 0 to n-1, and wants no error.
+func inParallel(t *testing.T, n int, f func(i int) error) {
+	t.Helper()
+	var all errgroup.Group
+	for first := range writers {
+		all.Go(func() error {
+			for i := first; i < n; i += writers {
+				if err := f(i); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	must.Succeed(t, all.Wait())
+}

@@ -1,0 +1,148 @@
+package s3api
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"time"
+
+	"ostor/gateway/s3"
+)
+
+// Object names an object, or one of its versions.
+type Object struct {
+	Bucket  string `xml:"-"`
+	Key     string
+	Version string `xml:"VersionId,omitempty"` // "" = the current one
+}
+
+func (o Object) request(operation, method string, h http.Header) *request {
+	q := &request{operation: operation, method: method, bucket: o.Bucket, key: &o.Key,
+		query: Params("versionId", o.Version), header: http.Header{}}
+	maps.Copy(q.header, h)
+	return q
+}
+
+// with adds a sub-resource, such as ?acl.
+func (q *request) with(subresource string) *request {
+	q.query.Set(subresource, "")
+	return q
+}
+
+// withDocument adds an XML body with its checksum.
+func (q *request) withDocument(root string, document any) *request {
+	q.root = root
+	q.document = document
+	q.checksum = true
+	return q
+}
+
+// withSource adds the source of a copy.
+func (q *request) withSource(from Object) *request {
+	source := from.Bucket + "/" + s3.URLEncode(from.Key)
+	if from.Version != "" {
+		source += "?versionId=" + s3.URLEncode(from.Version)
+	}
+	q.header.Set("X-Amz-Copy-Source", source)
+	return q
+}
+
+// GetObject returns the content of an object. A large object needs the header Range.
+func (c *Client) GetObject(ctx context.Context, o Object, h http.Header) ([]byte, error) {
+	got, err := c.send(ctx, o.request("GetObject", http.MethodGet, h))
+	return got.body, err
+}
+
+// PutObject stores an object.
+func (c *Client) PutObject(ctx context.Context, o Object, content []byte, h http.Header) error {
+	q := o.request("PutObject", http.MethodPut, h)
+	q.body = content
+	if q.header.Get("Content-Type") == "" {
+		q.header.Set("Content-Type", "application/octet-stream")
+	}
+	return c.call(ctx, q, nil)
+}
+
+// confirmation is the result of a write that can fail after the status 200. Decoding it makes sure
+// that a reply which has broken off does not count as a success.
+type confirmation struct{ ETag string }
+
+// CopyObject copies an object of up to 5 GiB.
+func (c *Client) CopyObject(ctx context.Context, from, to Object, h http.Header) error {
+	return c.call(ctx, to.request("CopyObject", http.MethodPut, h).withSource(from), &confirmation{})
+}
+
+// DeleteObject deletes an object. In a bucket with versioning, it adds a delete marker.
+func (c *Client) DeleteObject(ctx context.Context, bucket, key string, h http.Header) error {
+	return c.call(ctx, Object{Bucket: bucket, Key: key}.request("DeleteObject", http.MethodDelete, h), nil)
+}
+
+// DeleteVersion deletes a version for ever. It sends the id even if that is empty.
+func (c *Client) DeleteVersion(ctx context.Context, o Object) error {
+	q := o.request("DeleteObject", http.MethodDelete, nil)
+	q.query = url.Values{"versionId": {o.Version}}
+	return c.call(ctx, q, nil)
+}
+
+// Undeleted is an object that DeleteObjects has left, with the reason.
+type Undeleted struct {
+	Object
+	Code, Message string
+}
+
+// DeleteObjects deletes up to 1,000 objects or versions of a bucket.
+func (c *Client) DeleteObjects(ctx context.Context, bucket string, objects []Object) ([]Undeleted, error) {
+	in := struct {
+		Objects []Object `xml:"Object"`
+		Quiet   bool
+	}{objects, true}
+	var out struct {
+		Errors []Undeleted `xml:"Error"`
+	}
+	q := bucketRequest("DeleteObjects", http.MethodPost, bucket).with("delete").withDocument("Delete", in)
+	err := c.call(ctx, q, &out)
+	return out.Errors, err
+}
+
+// GetObjectACL returns the owner and the grants of an object.
+func (c *Client) GetObjectACL(ctx context.Context, o Object) (ACL, error) {
+	var out ACL
+	err := c.call(ctx, o.request("GetObjectAcl", http.MethodGet, nil).with("acl"), &out)
+	return out, err
+}
+
+// GetObjectTagging returns the tags of an object.
+func (c *Client) GetObjectTagging(ctx context.Context, o Object) ([]s3.Tag, error) {
+	var out TagSet
+	err := c.call(ctx, o.request("GetObjectTagging", http.MethodGet, nil).with("tagging"), &out)
+	return out.Tags, err
+}
+
+// PutObjectTagging replaces the tags of an object.
+func (c *Client) PutObjectTagging(ctx context.Context, o Object, tags []s3.Tag) error {
+	q := o.request("PutObjectTagging", http.MethodPut, nil).with("tagging")
+	return c.call(ctx, q.withDocument("Tagging", TagSet{tags}), nil)
+}
+
+// Retention protects a version against deletion.
+type Retention struct {
+	Mode  string    `xml:",omitempty"`
+	Until time.Time `xml:"RetainUntilDate"`
+}
+
+// PutObjectRetention sets the retention of an object.
+func (c *Client) PutObjectRetention(ctx context.Context, o Object, r Retention) error {
+	q := o.request("PutObjectRetention", http.MethodPut, nil).with("retention")
+	return c.call(ctx, q.withDocument("Retention", r), nil)
+}
+
+// PutObjectLegalHold sets or removes the legal hold of an object.
+func (c *Client) PutObjectLegalHold(ctx context.Context, o Object, on bool) error {
+	hold := s3.LegalHold{Status: "OFF"}
+	if on {
+		hold.Status = "ON"
+	}
+	q := o.request("PutObjectLegalHold", http.MethodPut, nil).with("legal-hold")
+	return c.call(ctx, q.withDocument("LegalHold", hold), nil)
+}
