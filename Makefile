@@ -121,7 +121,7 @@ static: ## linters, other platforms, the Go API, the Helm chart and the workflow
 seeded: test test-long race ## the quick tests, the long ones, and the race detector
 
 # Long tests are in the packages of make hosts, and in others whose tests import internal/testkit/longtest or a contract's suite.
-HOSTS = integration/fuse integration/guide integration/soak
+HOSTS = integration/faults integration/guide integration/soak integration/fuse
 LONG = $(filter-out $(addprefix ostor/,$(HOSTS) integration/report),$(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
   awk '/[[ ]ostor\/internal\/(testkit\/longtest|cluster\/clustertest)[] ]/ {print $$1}'))
 
@@ -171,7 +171,7 @@ chart: $(HELM)/helm ## lint and render contrib/helm with helm, and check each fi
 
 docs: ## rewrite the generated tables of settings and metrics in docs
 	@UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -p 1 -run '^TestManual' ./cmd/internal/config ./daemon ./integration/iam ./integration/e2e \
-	  ./internal/mounts ./integration/worstday ./integration/guide
+	  ./internal/mounts ./integration/worstday ./integration/faults
 
 skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
 	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips
@@ -210,8 +210,15 @@ migration: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules $(ST
 
 ##@ Test hosts, file systems and packages (as root)
 
-hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/reference/cluster.md (needs root and contrib/install-e2e-deps.sh)
+hosts: build ## the table of faults, rolling upgrades, all features at once, and the commands of docs/reference/cluster.md (needs root and contrib/install-e2e-deps.sh)
 	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 45m $(call IN,$(addprefix ostor/,$(HOSTS))) $(REPORT) -v
+
+.PHONY: faults upgrades
+faults: build ## only the table of faults, on the simulator: FAULTS=kill,freeze,..., PROFILE=default (needs root and contrib/install-e2e-deps.sh)
+	@FAULTS="$(FAULTS)" PROFILE="$(PROFILE)" OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 45m $(call IN,./integration/faults) $(REPORT) -v
+
+upgrades: build ## a rolling upgrade from each release, where make hosts has the newest and one other (needs root and the git history)
+	@OSTOR_UPGRADES=all OSTOR_LONG=1 OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 45m -run '^TestUpgrade$$' $(call IN,./integration/guide) $(REPORT) -v
 
 guide: build-clusterfs ## the commands of docs/reference/cluster-by-hand.md and docs/moosefs.md on a real MooseFS, and those of docs/glusterfs.md with power cuts (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -vet=off -o $(BIN)/test-guide ./integration/guide

@@ -5,7 +5,7 @@
 set -euo pipefail
 contrib=$(cd "$(dirname "$0")" && pwd)
 
-install() { "$contrib/install-debs.sh" iproute2 procps "$@"; }
+install() { "$contrib/install-debs.sh" iproute2 procps prometheus "$@"; }
 
 case ${1:-} in
 "")

@@ -183,8 +183,7 @@ func silentServer(t *testing.T, write bool) {
 		if took, err := ask(); err != nil || took != 0 {
 			t.Errorf("after the takeover: %v after %v", err, took)
 		}
-		// Now a call to the old owner fails. It must not count against the new owner (found by
-		// integration/fuse TestAgents, freeze).
+		// Now a call to the old owner fails. It must not count against the new owner.
 		time.Sleep(trialPause)
 		servers[id].frozen.Store(true)
 		wg.Go(func() {

@@ -3,41 +3,31 @@
 package main
 
 import (
-	"os"
-	"time"
+	"fmt"
+	"os/exec"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // connect lets the services of hosts on different machines call each other. It makes certificates
 // with the commands of docs/reference/cluster.md, and gives each host its own.
-func (c *cluster) connect() error {
+func connect(t rig.T, cluster *rig.Cluster) {
+	dir := t.TempDir() + "/"
 	newKey := []string{"req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"}
-	openssl := func(args ...string) error {
-		_, err := command(time.Minute, "openssl", append(newKey, args...)...)
-		return err
-	}
-	dir := c.fs.base + "/"
-	if err := openssl("-subj", "/CN=ostor", "-keyout", dir+"ca.key", "-out", dir+"ca.pem"); err != nil {
-		return err
-	}
-	for _, h := range c.hosts {
-		ip := h.machine.ip()
-		if err := openssl("-CA", dir+"ca.pem", "-CAkey", dir+"ca.key", "-subj", "/CN="+ip,
+	openssl := func(args ...string) { harness.Run(t, exec.Command("openssl", append(newKey, args...)...)) }
+	openssl("-subj", "/CN=ostor", "-keyout", dir+"ca.key", "-out", dir+"ca.pem")
+	for n, h := range cluster.Hosts {
+		ip := machineIP(n)
+		openssl("-CA", dir+"ca.pem", "-CAkey", dir+"ca.key", "-subj", "/CN="+ip,
 			"-addext", "subjectAltName=IP:"+ip+",URI:ostor:host", "-addext", "basicConstraints=CA:FALSE",
-			"-keyout", dir+"key.pem", "-out", dir+"cert.pem"); err != nil {
-			return err
-		}
+			"-keyout", dir+"key.pem", "-out", dir+"cert.pem")
 		for _, name := range []string{"ca", "cert", "key"} {
-			text, err := os.ReadFile(dir + name + ".pem")
-			if err != nil {
-				return err
-			}
-			file := h.local + "/" + name + ".pem"
-			if _, err := h.machine.run(time.Minute, "sh", "-c", `umask 77 && echo "$1" >"$0" && sync "$0"`, file,
-				string(text)); err != nil {
-				return err
-			}
-			h.tls = append(h.tls, "--tls-"+name, file)
+			text := harness.ReadFile(t, dir+name+".pem")
+			file := h.Plain.LocalDir + "/" + name + ".pem"
+			h.Run(fmt.Sprintf("umask 77; echo %s >%s; sync %[2]s", rig.Quote(text), rig.Quote(file)))
+			h.Set("tls-"+name, file)
 		}
+		h.Plain.AgentFlags = []string{"--rpc", ip + ":2530"}
 	}
-	return nil
 }

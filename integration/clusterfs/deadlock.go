@@ -36,7 +36,7 @@ func checkNoDeadlock(writerMount, readerMount string) error {
 	select {
 	case err := <-ended:
 		return err
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return errors.New("a read hangs since another host has opened its file")
 	}
 }

@@ -67,14 +67,14 @@ func (d disk) create(size string) error {
 	if _, err := command(hang, "truncate", "-s", size, d.image); err != nil {
 		return err
 	}
-	if _, err := command(patience, "mkfs."+d.kind, "-q", d.image); err != nil {
+	if _, err := command(timeout, "mkfs."+d.kind, "-q", d.image); err != nil {
 		return err
 	}
 	return d.mount()
 }
 
 func (d disk) mount() error {
-	_, err := command(patience, "mount", "-t", d.kind, "-o", "loop,"+d.options, d.image, d.dir)
+	_, err := command(timeout, "mount", "-t", d.kind, "-o", "loop,"+d.options, d.image, d.dir)
 	return err
 }
 
@@ -96,7 +96,7 @@ func (r *rack) settle() error {
 		}
 	}
 	for _, d := range append(slices.Clone(r.disks), r.images) {
-		if _, err := command(patience, "sync", "-f", d.dir); err != nil {
+		if _, err := command(timeout, "sync", "-f", d.dir); err != nil {
 			return err
 		}
 	}

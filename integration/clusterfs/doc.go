@@ -10,26 +10,21 @@
 // It starts CephFS, GlusterFS or MooseFS with all its servers on this machine, and mounts it twice.
 // Each mount is a host: an agent runs there, with servers and a gateway. The clients of package
 // workload use both gateways, and repeat no request. Leases have the profile fast, unless PROFILE
-// names another. One fault after the other happens, in this order:
+// names another. These rows of the table in integration/internal/faults run, in this order:
 //
-//	stall    Stop the metadata server of CephFS or MooseFS for 60 s. Afterwards all processes must
-//	         have the same pids, and all services the same claims.
-//	service  Kill the name servers and object servers of a host. Its agent starts them again.
+//	stall    Stop the metadata server of CephFS or MooseFS for 60 s.
+//	service  Kill the name servers and object servers of a host.
 //	upgrade  Stop and start the agent of one host after the other.
-//	kill     Kill all processes of a host with kill -9. The other host takes over. Then kill
-//	         these processes too, and start them again.
-//	reader   Each host reads all files of all services until the end of the run. Then
-//	         continue as kill.
-//	freeze   Stop a host for 60 s, with the client of its mount. When it is back, stop the
-//	         processes of the other host until they have lost their servers, while their mount
-//	         goes on.
+//	kill     Kill all processes of a host, and after the takeover those of the other host.
+//	reader   As kill, while each host reads all files of all services until the end of the run.
+//	freeze   Stop a host for 60 s, with the client of its mount. Then stop only the processes of a
+//	         host, until they have lost their servers.
 //	mount    Kill the client of a host's mount. Mount the file system again after the takeover.
 //	storage  Kill a storage server of the file system, and start it again after 20 s.
-//	quota    Fill the quota of ostor's directory, then delete objects. After that set the limit to
-//	         1 byte for 30 s: some file systems then refuse every write. Reads must go on.
+//	quota    Fill the quota of ostor's directory. Deletes and reads must go on.
 //
-// After each fault the clients list the buckets through the gateway of each host, and read every
-// key. The history of each key must be linearizable.
+// Package faults says what each row checks. The program must run at the top of the repository,
+// where it finds the rules of the alerts.
 //
 // # NFS
 //
@@ -47,9 +42,8 @@
 // The run ends with a line for each step of a fault: the requests to gateways that the step has
 // spared, how many of them failed, and the longest time until a reply.
 //
-// The exit code is 1 if a history is wrong, if a host did not serve everything within 3 minutes
-// after the fault, or if such a request failed. Requests may fail on NFS, and during storage and
-// quota.
+// The first row that fails ends the run with exit code 1. Requests may fail on NFS, and during
+// storage and quota. On NFS, the status and the alerts are not checked.
 //
 // If a daemon of the file system ends by itself, or a plain write outside of ostor's directory
 // hangs, the result does not count: the run says so and starts again. If that happens twice, it

@@ -5,7 +5,6 @@ package main
 import (
 	"bytes"
 	"embed"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,7 +14,9 @@ import (
 	"syscall"
 	"time"
 
+	"ostor/integration/internal/faults"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 //go:embed ceph.sh gluster.sh local.sh moosefs.sh nfs.sh
@@ -27,8 +28,8 @@ const serverIP = "10.99.0.1"
 // hang is how long a plain write on a healthy mount may take on a busy machine.
 const hang = 60 * time.Second
 
-// errFileSystem is a failure of the file system itself. Such a result does not count.
-var errFileSystem = errors.New("the file system itself failed")
+// timeout is how long a mount or the store may need to start.
+const timeout = 3 * time.Minute
 
 // filesystem is a file system with a mount for each host.
 type filesystem struct {
@@ -36,6 +37,7 @@ type filesystem struct {
 	base    string
 	hosts   int            // that mount it
 	daemons map[int]string // pid and command of daemons that must run until a fault ends them
+	undo    func() error   // ends the present fault; nil = there is none
 }
 
 // newFilesystem puts the script of a file system into base. It starts nothing.
@@ -71,7 +73,7 @@ func (fs *filesystem) start(function string) error {
 		if err := os.MkdirAll(fs.mount(n), 0o700); err != nil {
 			return err
 		}
-		if err := fs.script(patience, "mount_host", fs.mount(n)); err != nil {
+		if err := fs.script(timeout, "mount_host", fs.mount(n)); err != nil {
 			return err
 		}
 	}
@@ -91,12 +93,13 @@ func (fs *filesystem) durable() bool { return fs.name != "moosefs" }
 // virtual reports whether each host is a virtual machine, because the client is a part of Linux.
 func (fs *filesystem) virtual() bool { return fs.name == "nfs" || fs.name == "nfs3" }
 
-// machine returns the machine that has the mount of a host.
-func (fs *filesystem) machine(host int) machine {
+// runAt is command on the machine that has a mount.
+func (fs *filesystem) runAt(mount int, limit time.Duration, name string, args ...string) (string, error) {
+	cmd := exec.Command(name, args...)
 	if fs.virtual() {
-		return virtualMachine(fmt.Sprintf("10.99.0.1%d", host+1))
+		moveToMachine(cmd, mount)
 	}
-	return thisMachine{}
+	return command(limit, cmd.Path, cmd.Args[1:]...)
 }
 
 func (fs *filesystem) scriptFile() string {
@@ -115,23 +118,9 @@ func (fs *filesystem) mount(host int) string { return fmt.Sprintf("%s/m%d", fs.b
 // script calls a function of the file system's script.
 func (fs *filesystem) script(limit time.Duration, args ...string) error {
 	if _, err := command(limit, "bash", append([]string{fs.scriptFile()}, args...)...); err != nil {
-		return fmt.Errorf("%w: %s %s: %w", errFileSystem, fs.name, strings.Join(args, " "), err)
+		return fmt.Errorf("%w: %s %s: %w", faults.ErrStorage, fs.name, strings.Join(args, " "), err)
 	}
 	return nil
-}
-
-// quota sets the limit of ostor's directory to its present size plus free bytes.
-func (fs *filesystem) quota(dir string, more int64) error {
-	used, err := command(time.Minute, "bash", fs.scriptFile(), "used", dir)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errFileSystem, err)
-	}
-	n, err := strconv.ParseInt(used, 10, 64)
-	if err != nil {
-		return fmt.Errorf("%w: the size of %s: %w", errFileSystem, dir, err)
-	}
-	say("quota: %d MiB are used, the limit is %d MiB higher", n>>20, more>>20)
-	return fs.script(time.Minute, "quota", dir, fmt.Sprint(n+more))
 }
 
 // remember notes the running processes, which are the daemons of the file system.
@@ -153,7 +142,7 @@ func (fs *filesystem) client(host int) (int, error) {
 			return pid, nil
 		}
 	}
-	return 0, fmt.Errorf("%w: the mount of host %d has no client", errFileSystem, host+1)
+	return 0, fmt.Errorf("%w: the mount of host %d has no client", faults.ErrStorage, host+1)
 }
 
 // release removes the mount of a host by force. Killing its client is not enough, because ceph-fuse
@@ -171,14 +160,14 @@ func (fs *filesystem) remount(host int) error {
 	if err != nil {
 		return err
 	}
-	send([]int{pid}, syscall.SIGKILL)
+	_ = syscall.Kill(pid, syscall.SIGKILL) // a fault may have ended it
 	if err := fs.release(host); err != nil {
-		return fmt.Errorf("%w: unmount: %w", errFileSystem, err)
+		return fmt.Errorf("%w: unmount: %w", faults.ErrStorage, err)
 	}
 	if !harness.Within(hang).Reached(func() bool { return threads(pid) <= 1 }) { // a zombie has one
-		return fmt.Errorf("%w: the client of host %d cannot be killed", errFileSystem, host+1)
+		return fmt.Errorf("%w: the client of host %d cannot be killed", faults.ErrStorage, host+1)
 	}
-	if err := fs.script(patience, "mount_host", fs.mount(host)); err != nil {
+	if err := fs.script(timeout, "mount_host", fs.mount(host)); err != nil {
 		return err
 	}
 	fs.remember()
@@ -188,7 +177,7 @@ func (fs *filesystem) remount(host int) error {
 // writable writes a small file on a host's mount, outside of ostor's directory.
 func (fs *filesystem) writable(host int, limit time.Duration) error {
 	file := filepath.Join(fs.mount(host), fmt.Sprint("plain", host))
-	_, err := fs.machine(host).run(limit, "dd", "if=/dev/zero", "of="+file, "bs=4k", "count=1", "conv=fsync")
+	_, err := fs.runAt(host, limit, "dd", "if=/dev/zero", "of="+file, "bs=4k", "count=1", "conv=fsync")
 	return err
 }
 
@@ -197,12 +186,12 @@ func (fs *filesystem) healthy() error {
 	alive := processes()
 	for pid, args := range fs.daemons {
 		if _, ok := alive[pid]; !ok {
-			return fmt.Errorf("%w: %s has ended", errFileSystem, args)
+			return fmt.Errorf("%w: %s has ended", faults.ErrStorage, args)
 		}
 	}
 	for n := range fs.hosts {
 		if err := fs.writable(n, hang); err != nil {
-			return fmt.Errorf("%w: a plain write on the mount of host %d: %w", errFileSystem, n+1, err)
+			return fmt.Errorf("%w: a plain write on the mount of host %d: %w", faults.ErrStorage, n+1, err)
 		}
 	}
 	return nil
@@ -240,40 +229,9 @@ func parent(pid int) int {
 // hangs on a dead mount. This process must not use the mounts itself, because a process that hangs
 // in a FUSE request cannot end.
 func command(limit time.Duration, name string, args ...string) (string, error) {
-	cmd := exec.Command(name, args...)
-	read := func(f *os.File) string {
-		b, _ := os.ReadFile(f.Name())
-		_, _ = f.Close(), os.Remove(f.Name())
-		return strings.TrimSpace(string(b))
-	}
-	var files [2]*os.File // no pipes: daemons that the program starts go on writing
-	for i := range files {
-		f, err := os.CreateTemp("", "output")
-		if err != nil {
-			return "", err
-		}
-		files[i] = f
-	}
-	cmd.Stdout, cmd.Stderr = files[0], files[1]
-	err := cmd.Start()
-	if err == nil {
-		ended := make(chan error, 1)
-		go func() { ended <- cmd.Wait() }()
-		select {
-		case err = <-ended:
-		case <-time.After(limit):
-			_ = cmd.Process.Kill()
-			err = fmt.Errorf("no end within %v", limit)
-		}
-	}
-	out, log := read(files[0]), read(files[1])
+	out, err := rig.OutputWithin(limit, exec.Command(name, args...))
 	if err != nil {
-		return "", fmt.Errorf("%s: %w: %s", filepath.Base(name), err, lastLines(strings.TrimSpace(out+"\n"+log), 10))
+		return "", fmt.Errorf("%s: %w", filepath.Base(name), err)
 	}
-	return out, nil
-}
-
-func lastLines(s string, n int) string {
-	lines := strings.Split(s, "\n")
-	return strings.Join(lines[max(0, len(lines)-n):], "\n")
+	return strings.TrimSpace(out), nil
 }

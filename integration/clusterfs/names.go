@@ -11,13 +11,13 @@ import "fmt"
 func (fs *filesystem) changeNames() error {
 	const script = `rm -rf "$0"; mkdir "$0"; cd "$0"; echo 1 >old; echo 2 >removed; sync old removed . ..
 		mkdir made; mv old renamed; rm removed; sync .`
-	_, err := fs.machine(0).run(hang, "sh", "-ec", script, fs.mount(0)+"/names")
+	_, err := fs.runAt(0, hang, "sh", "-ec", script, fs.mount(0)+"/names")
 	return err
 }
 
 // checkNames returns an error unless the changes of changeNames have survived a cut.
 func (fs *filesystem) checkNames() error {
-	got, err := fs.machine(0).run(patience, "sh", "-ec", `cd "$0"; echo *`, fs.mount(0)+"/names")
+	got, err := fs.runAt(0, timeout, "sh", "-ec", `cd "$0"; echo *`, fs.mount(0)+"/names")
 	if err != nil {
 		return err
 	}

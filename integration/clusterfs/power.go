@@ -3,22 +3,25 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"os"
+	"strings"
 	"syscall"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/workload"
 )
 
 // powerTest cuts the power of all hosts and all disks of the storage, again and again.
 type powerTest struct {
-	cluster *cluster
+	fs      *filesystem
+	cluster *rig.Cluster
+	clients *rig.Load
 	rack    *rack
 	rng     *mathrand.Rand
 	cuts    int     // so far
@@ -44,25 +47,29 @@ func damage(what string, err error) error {
 
 // runPowerCuts runs the test, prints its table, and returns the exit code.
 func (c *config) runPowerCuts() int {
-	t, err := c.startPowerTest()
+	err := rig.Run(context.Background(), func(t rig.T) { harness.Must(t, c.cutPower(t)) })
 	if err != nil {
 		fmt.Println("FAILED:", err)
 		return exitFailed
+	}
+	return exitPassed
+}
+
+func (c *config) cutPower(owner rig.T) error {
+	t, err := c.startPowerTest(owner)
+	if err != nil {
+		return err
 	}
 	err = t.run(c.cuts)
 	t.printTable()
 	if err == nil && len(t.lost) > 0 {
 		err = fmt.Errorf("%w: acknowledged changes are lost", errDamage)
 	}
-	if errors.Is(err, errDamage) && !t.cluster.fs.durable() {
+	if errors.Is(err, errDamage) && !t.fs.durable() {
 		fmt.Printf("The manual warns of this on %s: %v\n", c.fs, err)
-		return exitPassed
+		return t.releaseMounts() // servers may hang on chunks that are lost
 	}
-	if err != nil {
-		fmt.Println("FAILED:", err)
-		return exitFailed
-	}
-	return exitPassed
+	return err
 }
 
 func (t *powerTest) printTable() {
@@ -73,22 +80,18 @@ func (t *powerTest) printTable() {
 	if !t.audited {
 		lost = "unknown"
 	}
-	writes, deletions := t.cluster.load.Acknowledged()
+	writes, deletions := t.clients.Acknowledged()
 	const row = "%-12v %10v %21v %23v %13v\n"
 	fmt.Printf(row, "file system", "power cuts", "objects acknowledged", "deletions acknowledged", "objects lost")
-	fmt.Printf(row, t.cluster.fs.name, t.cuts, writes, deletions, lost)
+	fmt.Printf(row, t.fs.name, t.cuts, writes, deletions, lost)
 }
 
 // startPowerTest starts the file system on disks of its own, and makes a store on it.
-func (c *config) startPowerTest() (*powerTest, error) {
+func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	if err := c.prepare(); err != nil {
 		return nil, err
 	}
-	if c.log == os.DevNull { // the test reads the log
-		c.log = c.base + "/ostor.log"
-	}
-	log, err := os.OpenFile(c.log, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
+	if err := os.WriteFile(c.log, nil, 0o600); err != nil { // the test reads the log
 		return nil, err
 	}
 	fs, err := newFilesystem(c.fs, c.base)
@@ -107,7 +110,7 @@ func (c *config) startPowerTest() (*powerTest, error) {
 			disks += fmt.Sprintf("\nlocal%d ext4", n+1)
 		}
 	}
-	t := &powerTest{rng: mathrand.New(mathrand.NewPCG(c.seed, 0))}
+	t := &powerTest{fs: fs, rng: mathrand.New(mathrand.NewPCG(c.seed, 0))}
 	t.rack, err = newRack(c.base, disks)
 	if err != nil {
 		return nil, err
@@ -120,22 +123,25 @@ func (c *config) startPowerTest() (*powerTest, error) {
 		return nil, err
 	}
 	say("ostor starts")
-	t.cluster, err = startCluster(fs, c, log)
-	if err != nil {
-		return nil, err
+	t.cluster = c.newCluster(owner, fs)
+	t.cluster.Set("profile", c.leaseProfile(fs))
+	if fs.name == "ceph" || fs.name == "moosefs" { // as the manual says
+		t.cluster.Set("hold-for", "3m")
 	}
-	return t, checkWarning(fs, c.log)
+	// With the defaults, the load would cause no checkpoints, and use no freed block again.
+	t.cluster.Set("garbage-delay", "1s")
+	t.cluster.Set("memtable", "1")
+	t.cluster.Set("log-size", "16")
+	t.cluster.Start(2, 2)
+	t.clients = t.cluster.LoadWith(workload.Options{Seed: c.seed})
+	return t, checkWarning(fs, t.cluster.Hosts[0].Log())
 }
 
 // checkWarning requires that ostor has warned of the mount if a power cut can harm the store, and
 // otherwise has not.
-func checkWarning(fs *filesystem, logFile string) error {
-	log, err := os.ReadFile(logFile)
-	if err != nil {
-		return err
-	}
+func checkWarning(fs *filesystem, log string) error {
 	const warning = `level=WARN msg="the mount is not safe"`
-	warned := bytes.Contains(log, []byte(warning))
+	warned := strings.Contains(log, warning)
 	if fs.durable() && warned {
 		return fmt.Errorf("%s is set up as the manual says, but ostor's log has %s", fs.name, warning)
 	}
@@ -154,9 +160,9 @@ func (t *powerTest) run(cuts int) error {
 		short := t.cuts%2 == 0
 		clients, changes := 1, 1+t.rng.IntN(8)
 		if !short {
-			clients, changes = 8/len(t.cluster.hosts), 300+t.rng.IntN(600)
+			clients, changes = 8/len(t.cluster.Hosts), 300+t.rng.IntN(600)
 		}
-		if t.cluster.fs.virtual() { // emulated processors are slow
+		if t.fs.virtual() { // emulated processors are slow
 			changes = min(changes, 150)
 		}
 		if err := t.load(clients, changes); err != nil {
@@ -180,12 +186,7 @@ func (t *powerTest) run(cuts int) error {
 func (t *powerTest) load(clients, changes int) error {
 	t.audited = false
 	var cutErr error
-	err := t.cluster.load.Write(context.Background(), clients, changes, func() {
-		for _, h := range t.cluster.hosts {
-			close(h.off) // the host must not start its agent again
-		}
-		cutErr = t.cut()
-	})
+	err := t.clients.Write(context.Background(), clients, changes, func() { cutErr = t.cut() })
 	if err != nil && t.cuts > 0 {
 		return damage("a request has failed", err)
 	}
@@ -221,22 +222,17 @@ func (t *powerTest) boot() error {
 	if err := t.bootStorage(); err != nil {
 		return err
 	}
-	for _, h := range t.cluster.hosts {
-		if err := h.awaitEnd(); err != nil {
-			return err
-		}
-		h.start()
+	for _, h := range t.cluster.Hosts {
+		h.Start()
 	}
-	return damage("it does not start", t.cluster.awaitStart())
+	wait := harness.Within(timeout).Every(t.cluster.Poll.Pause / 2)
+	return damage("it does not start", wait.Retry(context.Background(), t.cluster.CheckServing))
 }
 
 // bootStorage starts the disks and the file system after a cut.
 func (t *powerTest) bootStorage() error {
-	c := t.cluster
-	for n := range c.hosts {
-		if err := c.fs.release(n); err != nil {
-			return fmt.Errorf("unmount: %w", err)
-		}
+	if err := t.releaseMounts(); err != nil {
+		return err
 	}
 	if !harness.Within(hang).Reached(func() bool {
 		// A host may just have started its agent again.
@@ -253,7 +249,16 @@ func (t *powerTest) bootStorage() error {
 	if err := newBoot(); err != nil {
 		return err
 	}
-	return c.fs.start("boot")
+	return t.fs.start("boot")
+}
+
+func (t *powerTest) releaseMounts() error {
+	for n := range t.fs.hosts {
+		if err := t.fs.release(n); err != nil {
+			return fmt.Errorf("unmount: %w", err)
+		}
+	}
+	return nil
 }
 
 // countCut counts the last cut if it has dropped the controls. They survive if the kernel has just
@@ -291,7 +296,7 @@ func newBoot() error {
 
 // check reads every key, and lets fsck verify the running store.
 func (t *powerTest) check() error {
-	lost, err := t.cluster.load.Audit(context.Background(), t.rng.IntN(len(t.cluster.hosts)))
+	lost, err := t.clients.Audit(context.Background(), t.rng.IntN(len(t.cluster.Hosts)))
 	if errors.Is(err, workload.ErrInvented) {
 		return err
 	}
@@ -307,13 +312,11 @@ func (t *powerTest) check() error {
 // cutStopped stops the store, and cuts the power once more while the storage is quiet. Then it lets
 // fsck verify the files of the store.
 func (t *powerTest) cutStopped() error {
-	for _, h := range t.cluster.hosts {
-		if err := h.stop(); err != nil {
-			return err
-		}
+	for _, h := range t.cluster.Hosts {
+		h.StopAgent()
 	}
 	for before := t.cuts; t.cuts == before; {
-		if err := t.cluster.fs.changeNames(); err != nil {
+		if err := t.fs.changeNames(); err != nil {
 			return err
 		}
 		if err := t.cut(); err != nil {
@@ -323,7 +326,7 @@ func (t *powerTest) cutStopped() error {
 		if err := t.bootStorage(); err != nil {
 			return err
 		}
-		if err := t.cluster.fs.checkNames(); err != nil {
+		if err := t.fs.checkNames(); err != nil {
 			return err
 		}
 	}
@@ -331,7 +334,6 @@ func (t *powerTest) cutStopped() error {
 }
 
 func (t *powerTest) fsck(flags ...string) error {
-	first := t.cluster.hosts[0]
-	_, err := first.run(2*patience, "ostor-ctl", append([]string{"fsck", "--payloads"}, first.on(flags...)...)...)
+	_, err := t.cluster.Hosts[0].Try("ostor-ctl fsck --payloads " + rig.Quote(flags...))
 	return damage("fsck fails", err)
 }

@@ -1,15 +1,12 @@
-// Package fuse runs real processes on three simulated hosts (ostor-fuse) and loses one host: it is
-// killed, frozen, cut off, or without power.
+// Package fuse tests agents, servers and commands as real processes, on plain directories and on
+// mounts of the simulator ostor-fuse. The faults of a whole cluster are in integration/faults.
 //
-// In TestAgents each host has an agent, which must take services over. In TestLossOfAHost the test
-// itself starts the lost service on another host with --takeover. In both, the clients of package
-// workload must get no error from a gateway on another host, and their history must be
-// linearizable, also after late writes of the lost host have arrived. The old owner must end by
-// itself. TestThreeCopies loses the disks of two hosts.
+// TestRestartOfAnAgent is the shortest test of a cluster under load. In TestTakeoverByHand there
+// are no agents, and the test itself starts a lost server on another host.
 //
-// The tests of frozen processes and TestOneNameServerAway need no mount. Nobody takes their
-// services over, so their gateways hold no requests, and answer 503.
+// In the tests of frozen processes and in TestOneNameServerAway nobody takes a service over, so
+// their gateways hold no requests, and answer 503.
 //
-// TestMountComesBack kills the client of the file system and mounts it again. In
-// TestHostThatCannotStart the services of one host refuse their configuration.
+// TestMountComesBack kills the client of the file system and mounts it again. TestThreeCopies loses
+// the disks of two hosts. Further tests let the mounts of backups, keys and logs hang.
 package fuse

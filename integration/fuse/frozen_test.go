@@ -8,19 +8,17 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"ostor/fsbackend/fstest/fusesim"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/longtest"
 )
 
 // waits says how long clients waited for replies while a service was frozen.
@@ -29,9 +27,12 @@ type waits struct {
 	later   []time.Duration // of requests for a service that the gateway knew to be frozen
 }
 
-// timedSite is a site that notes how long its requests take.
-type timedSite struct {
-	*site
+// timedStore is a store that notes how long its requests take.
+type timedStore struct {
+	*rig.Store
+	t  testing.TB
+	s3 *awss3.Client
+
 	mu    sync.Mutex
 	waits waits
 }
@@ -55,40 +56,20 @@ func BenchmarkBoundFrozen(b *testing.B) {
 
 // newProcesses starts a name server, two object servers and a gateway on a plain directory, without
 // agents. The gateway holds no requests.
-func newProcesses(t testing.TB) (s *timedSite, objects []*harness.Process) {
+func newProcesses(t testing.TB) *timedStore {
 	t.Helper()
-	s = &timedSite{site: bare(t)}
-	if err := os.Mkdir(s.path("host0"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	// leases are longer than the pauses of the test
-	safe := func(args ...string) []string { return append(s.on(0, args...), "--profile", "safe") }
-	made := s.init(safe("--ns", "1", "--os", "2"))
-	s.name = made.NameServers[0]
-	begin := func(name string, args ...string) *harness.Process {
-		p := s.start(name, safe(args...)...)
-		t.Cleanup(func() { p.Signal(syscall.SIGCONT) })
-		return p
-	}
-	for _, id := range made.ObjectServers {
-		objects = append(objects, begin("ostor-os", "--service", id))
-	}
-	s.services[s.name] = begin("ostor-ns", "--service", s.name)
-	for _, p := range append(objects, s.services[s.name]) {
-		s.await(p, time.Minute)
-	}
-	s.user(made.ID, 0)
-	gw := begin("ostor-s3gw", "--listen", "127.0.0.1:0", "--hold-for", "0")
-	s.s3 = s.client(strings.TrimPrefix(s.await(gw, time.Minute), "ready "))
-	if _, err := s.s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
-		t.Fatal(err)
-	}
-	return s, objects
+	longtest.Only(t, "builds the programs, and waits for timeouts")
+	store := rig.NewStore(t, "OSTOR_PROFILE=safe") // leases are longer than the pauses of the test
+	store.Init("--ns", "1", "--os", "2")
+	store.StartServers()
+	store.StartGateway("--hold-for", "0")
+	store.Put("/"+bucket, "")
+	return &timedStore{Store: store, t: t, s3: store.SDK(harness.NoRetries)}
 }
 
 // timed sends a request and returns the time until the reply. An error must be a 503 with
 // Retry-After.
-func (s *timedSite) timed(what string, request func(ctx context.Context) error) (took time.Duration, ok bool) {
+func (s *timedStore) timed(what string, request func(ctx context.Context) error) (took time.Duration, ok bool) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), hang)
 	defer cancel()
 	begin := time.Now()
@@ -105,7 +86,7 @@ func (s *timedSite) timed(what string, request func(ctx context.Context) error) 
 	return took, err == nil
 }
 
-func (s *timedSite) timedPut(key string, size int) (time.Duration, bool) {
+func (s *timedStore) timedPut(key string, size int) (time.Duration, bool) {
 	return s.timed("PUT "+key, func(ctx context.Context) error {
 		_, err := s.s3.PutObject(ctx, &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 			Body: bytes.NewReader(make([]byte, size))})
@@ -113,7 +94,7 @@ func (s *timedSite) timedPut(key string, size int) (time.Duration, bool) {
 	})
 }
 
-func (s *timedSite) timedGet(key string) (time.Duration, bool) {
+func (s *timedStore) timedGet(key string) (time.Duration, bool) {
 	return s.timed("GET "+key, func(ctx context.Context) error {
 		out, err := s.s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
 		if err == nil {
@@ -129,14 +110,14 @@ func TestFrozenNameServer(t *testing.T)   { t.Parallel(); frozenNameServer(t) }
 // frozenObjectServer stops one of two object servers with SIGSTOP. Reads from it must fail, and
 // writes must go on at the other object server.
 func frozenObjectServer(t testing.TB) waits {
-	s, objects := newProcesses(t)
+	s := newProcesses(t)
 	const keys = 16
 	for i := range keys {
 		if _, ok := s.timedPut(fmt.Sprint("before/", i), 100+i*20_000); !ok {
 			t.Fatal("all is well, and a write failed")
 		}
 	}
-	objects[0].Freeze(t)
+	s.ObjectServers[0].Freeze()
 	// Send all requests together, before the gateway knows that the server is frozen.
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -171,13 +152,13 @@ func frozenObjectServer(t testing.TB) waits {
 	if written < 38 {
 		t.Errorf("%d of 40 writes succeeded, want nearly all", written)
 	}
-	objects[0].Signal(syscall.SIGCONT)
+	s.ObjectServers[0].Thaw()
 	s.again(lost)
 	return s.waits
 }
 
 // again waits until all keys can be read.
-func (s *timedSite) again(keys []string) {
+func (s *timedStore) again(keys []string) {
 	s.t.Helper()
 	begin := time.Now()
 	for _, key := range keys {
@@ -191,11 +172,11 @@ func (s *timedSite) again(keys []string) {
 
 // frozenNameServer stops the name server. All requests must fail until it wakes up.
 func frozenNameServer(t testing.TB) waits {
-	s, _ := newProcesses(t)
+	s := newProcesses(t)
 	if _, ok := s.timedPut("k", 100); !ok {
 		t.Fatal("all is well, and a write failed")
 	}
-	s.services[s.name].Freeze(t)
+	s.NameServers[0].Freeze()
 	var wg sync.WaitGroup
 	requests := []func() (time.Duration, bool){
 		func() (time.Duration, bool) { return s.timedPut("k", 100) },
@@ -236,57 +217,10 @@ func frozenNameServer(t testing.TB) waits {
 			s.waits.later = append(s.waits.later, took)
 		}
 	}
-	s.services[s.name].Signal(syscall.SIGCONT)
+	s.NameServers[0].Thaw()
 	harness.Within(time.Minute).Until(t, "a write after the name server woke up", func() bool {
 		_, ok := s.timedPut("k", 100)
 		return ok
 	})
 	return s.waits
-}
-
-// TestThreeCopies runs the store on three copies (user.vstorage.replicas=3) and loses the disks of
-// two hosts. All objects must be readable, and writes must go on.
-func TestThreeCopies(t *testing.T) {
-	t.Parallel()
-	root := harness.ShortDir(t)
-	var stores []string
-	for i := range 3 {
-		dir := fmt.Sprintf("%s/store%d", root, i)
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		stores = append(stores, "--store", dir)
-	}
-	s := newMounts(t, stores...)
-	if err := os.Mkdir(s.on(0)[0], 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Setxattr(s.on(0)[0], "user.vstorage.replicas", []byte("3:1"), 0); err != nil {
-		t.Skipf("no extended attributes here: %v", err)
-	}
-	s.volume()
-	put := func(key string) {
-		t.Helper()
-		if _, err := s.s3.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
-			Body: strings.NewReader(strings.Repeat(key, 3000))}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for i := range 20 {
-		put(fmt.Sprint("before", i))
-	}
-	for _, store := range []int{0, 2} {
-		s.do(fusesim.Request{Do: "lose", Store: store})
-	}
-	for i := range 20 {
-		put(fmt.Sprint("after", i))
-	}
-	for _, when := range []string{"before", "after"} {
-		for i := range 20 {
-			key := fmt.Sprint(when, i)
-			if got, err := s.get(t.Context(), key); err != nil || string(got) != strings.Repeat(key, 3000) {
-				t.Errorf("%s: %d bytes, %v", key, len(got), err)
-			}
-		}
-	}
 }

@@ -8,28 +8,29 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/cluster"
 	"ostor/nameserver/replica"
 )
 
 // oneAway is a volume of three name servers. The test loses one after the other.
 type oneAway struct {
-	*site
+	*rig.Store
+	t       *testing.T
+	s3      *awss3.Client
 	volume  discovery.Volume
-	flags   []string
 	buckets []string // that were acknowledged
 	users   []string
 }
@@ -38,18 +39,18 @@ type oneAway struct {
 // is killed, frozen or destroyed. All of them must be there when it is back. The commands are from
 // docs/reference/repair.md.
 func TestOneNameServerAway(t *testing.T) {
-	t.Parallel()
+	long(t)
 	a := newOneAway(t)
 	users := a.volume.Names[a.volume.Slots[discovery.SlotOfRecord("/u/")]]
-	backup := a.path("backup")
-	a.run("ostor-ctl", a.command("backup", "--service", users.String(), "--output", backup)...)
+	backup := a.Path("backup")
+	a.Run("ostor-ctl", "backup", a.Dir, "--service", users.String(), "--output", backup)
 	a.work("before") // the keys of a bucket are on one name server: with 12 buckets, no name server has nearly all
 	for _, how := range []string{"killed", "frozen", "destroyed"} {
 		a.settle()
-		p := a.services[users.String()]
+		p := a.nameServer(users)
 		switch how {
 		case "frozen":
-			p.Freeze(t)
+			p.Freeze()
 		default:
 			p.Kill()
 		}
@@ -58,23 +59,23 @@ func TestOneNameServerAway(t *testing.T) {
 		t.Logf("%s: all done in %v", how, time.Since(began))
 		switch how {
 		case "frozen":
-			p.Signal(syscall.SIGCONT)
+			p.Thaw()
 		case "destroyed":
 			a.destroy(users)
-			a.run("ostor-ctl", a.command("restore", "--service", users.String(), "--input", backup)...)
+			a.Run("ostor-ctl", "restore", a.Dir, "--service", users.String(), "--input", backup)
 			fallthrough
 		default:
-			a.name(users.String())
+			p.Start()
 		}
 		a.work("after it was " + how)
 	}
 	for _, id := range a.volume.Names { // and the other services
 		if id != users {
 			a.settle()
-			p := a.services[id.String()]
+			p := a.nameServer(id)
 			p.Kill()
 			a.work(id.String())
-			a.name(id.String())
+			p.Start()
 			a.work("after " + id.String())
 		}
 	}
@@ -82,32 +83,15 @@ func TestOneNameServerAway(t *testing.T) {
 
 func newOneAway(t *testing.T) *oneAway {
 	t.Helper()
-	a := &oneAway{site: bare(t)}
-	if err := os.Mkdir(a.path("host0"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	a.flags = a.on(0)
-	made := a.init(a.on(0, "--ns", "3", "--os", "1"))
-	mount, err := fsbackend.NewOS(a.flags[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	id, err := cluster.ParseID(made.ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if a.volume, err = discovery.LoadVolume(mount, cluster.ServiceID(id)); err != nil {
-		t.Fatal(err)
-	}
-	a.object = a.volume.Objects()[0].String()
-	a.await(a.serve(0, a.object), time.Minute)
-	for _, id := range a.volume.Names {
-		a.name(id.String())
-	}
-	a.user(made.ID, 0)
-	gw := a.start("ostor-s3gw", a.on(0, "--listen", "127.0.0.1:0", "--hold-for", "0")...)
-	a.s3 = a.client(strings.TrimPrefix(a.await(gw, time.Minute), "ready "))
-	return a
+	store := rig.NewStore(t, "OSTOR_PROFILE=fast")
+	store.Init("--ns", "3", "--os", "1")
+	store.StartServers("--takeover", "--profile", "safe") // a lease must outlast a freeze
+	store.StartGateway("--hold-for", "0")
+	mount, err := fsbackend.NewOS(store.Dir)
+	harness.Must(t, err)
+	volume, err := daemon.FindVolume(mount, "")
+	harness.Must(t, err)
+	return &oneAway{Store: store, t: t, s3: store.SDK(harness.NoRetries), volume: volume}
 }
 
 // settle waits until all records are on two name servers: the newest term of each has begun and not
@@ -118,7 +102,7 @@ func (a *oneAway) settle() {
 	harness.Within(time.Minute).Until(a.t, "all records on two name servers", func() bool {
 		two := 0
 		for _, id := range a.volume.Names {
-			entries, _ := os.ReadDir(filepath.Join(a.flags[0], replica.Dir, id.String()))
+			entries, _ := os.ReadDir(filepath.Join(a.Dir, replica.Dir, id.String()))
 			if len(entries) == 0 {
 				continue
 			}
@@ -132,23 +116,14 @@ func (a *oneAway) settle() {
 	})
 }
 
-// name starts a name server.
-func (a *oneAway) name(id string) {
-	a.t.Helper()
-	p := a.serve(0, id, "--takeover", "--profile", "safe") // its lease must outlast a freeze
-	a.t.Cleanup(func() { p.Signal(syscall.SIGCONT) })
-	a.await(p, time.Minute)
-}
-
-// command returns the arguments of a subcommand.
-func (a *oneAway) command(name string, more ...string) []string {
-	return slices.Concat([]string{name}, a.flags, more)
+func (a *oneAway) nameServer(id cluster.ServiceID) *rig.Service {
+	return a.NameServers[slices.Index(a.Volume.NameServers, id.String())]
 }
 
 // destroy removes the directory of a stopped name server, and makes an empty one.
 func (a *oneAway) destroy(id cluster.ServiceID) {
 	a.t.Helper()
-	dir := filepath.Join(a.flags[0], discovery.ServiceDir(id))
+	dir := filepath.Join(a.Dir, discovery.ServiceDir(id))
 	err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700),
 		os.WriteFile(filepath.Join(dir, "volume"), []byte(a.volume.ID.String()+"\n"), 0o600))
 	if err != nil {
@@ -184,8 +159,8 @@ func (a *oneAway) work(when string) {
 		}
 	}
 	setting := fmt.Sprintf("ostor.default_cors.enabled=%d", len(a.users)%2)
-	a.run("ostor-ctl", "put-settings", a.flags[0], setting)
-	if out := a.run("ostor-ctl", "get-settings", a.flags[0]); !strings.Contains(out, setting) {
+	a.Run("ostor-ctl", "put-settings", a.Dir, setting)
+	if out := a.Run("ostor-ctl", "get-settings", a.Dir); !strings.Contains(out, setting) {
 		a.t.Errorf("%s: the settings are %q, want %s", when, out, setting)
 	}
 	for range 6 { // some on each name server
@@ -235,10 +210,10 @@ func (a *oneAway) work(when string) {
 // admin runs ostor-s3-admin until it succeeds, because the name server may just have been lost.
 func (a *oneAway) admin(name string, more ...string) string {
 	a.t.Helper()
-	args := append([]string{name, "-V", a.volume.ID.String(), "--mount", a.flags[0]}, more...)
+	args := append([]string{name, "-V", a.volume.ID.String(), "--mount", a.Dir}, more...)
 	var out []byte
 	harness.Within(time.Minute).Every(200*time.Millisecond).For(a.t, "ostor-s3-admin "+name, func() (err error) {
-		out, err = exec.Command(filepath.Join(a.bin, "ostor-s3-admin"), args...).CombinedOutput()
+		out, err = a.Command("ostor-s3-admin", args...).CombinedOutput()
 		if err != nil && !strings.Contains(string(out), "already") {
 			return fmt.Errorf("%v: %w\n%s", args, err, out)
 		}

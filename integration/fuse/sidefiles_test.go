@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,18 +19,20 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend"
-	"ostor/fsbackend/fstest/fusesim"
 	"ostor/fsbackend/lease"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/cli"
 )
 
-// nas is a site whose store is on a plain directory. The mount of host 0 has every file that a
+// nas is a store on a plain directory. A mount of the simulator has every file that a
 // setting names and serving does not need.
 type nas struct {
-	*site
-	settings string // the configuration file
-	metrics  string // address
+	*rig.Store
+	t         *testing.T
+	simulator *rig.Simulator
+	settings  string // the configuration file
+	metrics   string // address
 }
 
 const signOnFile = `name: Example Corp
@@ -46,15 +47,16 @@ rules:
 `
 
 func newNAS(t *testing.T) *nas {
-	t.Parallel()
-	n := &nas{site: newMounts(t), metrics: harness.FreeAddress(t)}
-	harness.Must(t, os.Mkdir(n.path("source/backup"), 0o700))
+	long(t)
+	n := &nas{Store: rig.NewStore(t, "OSTOR_PROFILE=safe"), t: t, simulator: rig.Simulate(t, 1),
+		metrics: harness.FreeAddress(t)}
+	harness.Must(t, os.Mkdir(n.source("backup"), 0o700))
 	for name, text := range map[string]string{"backup.key": "a passphrase of some words", "secret": "secret",
 		"token": "token", "oidc-token": "token", "sign-on.yaml": signOnFile,
 		"kms": "s3 " + base64.StdEncoding.EncodeToString(make([]byte, 32)) + "\n"} {
-		harness.Must(t, os.WriteFile(n.path("source/"+name), []byte(text), 0o600))
+		harness.Must(t, os.WriteFile(n.source(name), []byte(text), 0o600))
 	}
-	n.settings = n.path("ostor.yaml")
+	n.settings = n.Path("ostor.yaml")
 	text := strings.ReplaceAll(`backup-dir: NAS/backup
 backup-key-file: NAS/backup.key
 backup-every: 1s
@@ -64,14 +66,17 @@ metrics-token: NAS/token
 oidc-issuer: https://localhost:1
 oidc-token: NAS/oidc-token
 sign-on: NAS/sign-on.yaml
-`, "NAS", n.path("host0"))
+`, "NAS", n.mounted(""))
 	harness.Must(t, os.WriteFile(n.settings, []byte(text), 0o600))
 	return n
 }
 
+// A side file has two paths. Only the path on the mount hangs.
+func (n *nas) source(name string) string  { return filepath.Join(n.simulator.Options.Source, name) }
+func (n *nas) mounted(name string) string { return filepath.Join(n.simulator.Mounts()[0], name) }
+
 func (n *nas) args(more ...string) []string {
-	return append([]string{n.path("store"), "--local-dir", n.path("local"), "--run-dir", n.path("run"), "--profile",
-		"safe", "--config", n.settings}, more...)
+	return append([]string{n.Dir, "--config", n.settings}, more...)
 }
 
 func (n *nas) serveArgs(more ...string) []string {
@@ -79,8 +84,8 @@ func (n *nas) serveArgs(more ...string) []string {
 		"--metrics", n.metrics), more)
 }
 
-func (n *nas) freeze() { n.do(fusesim.Request{Do: "freeze", Host: 0}) }
-func (n *nas) heal()   { n.do(fusesim.Request{Do: "heal", Host: 0}) }
+func (n *nas) freeze() { n.simulator.Ctl("freeze --host 0") }
+func (n *nas) heal()   { n.simulator.Ctl("heal --host 0") }
 
 // unreleased returns the services whose newest claim has no release.
 func unreleased(t testing.TB, store string) (dirs []string) {
@@ -90,7 +95,8 @@ func unreleased(t testing.TB, store string) (dirs []string) {
 	harness.Must(t, err)
 	for _, id := range ids {
 		s, err := lease.ReadStatus(fsys, discovery.ServiceDir(id), lease.Status{})
-		if harness.Must(t, err); s.Generation > 0 && !s.Released {
+		harness.Must(t, err)
+		if s.Generation > 0 && !s.Released {
 			dirs = append(dirs, fmt.Sprint(id, ", generation ", s.Generation))
 		}
 	}
@@ -106,13 +112,13 @@ func (n *nas) ends(all ...*harness.Process) {
 	for _, p := range all {
 		harness.Must(n.t, p.Stop(syscall.SIGTERM, hang))
 	}
-	if left := unreleased(n.t, n.path("store")); len(left) > 0 {
+	if left := unreleased(n.t, n.Dir); len(left) > 0 {
 		n.t.Errorf("no release: %q", left)
 	}
 }
 
 func (n *nas) put(sse types.ServerSideEncryption) error {
-	_, err := n.s3.PutObject(n.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: new("key"),
+	_, err := n.SDK(harness.NoRetries).PutObject(n.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: new("key"),
 		Body: strings.NewReader("hello"), ServerSideEncryption: sse}, harness.Over(&http.Transport{}, hang))
 	return err
 }
@@ -130,12 +136,11 @@ func (n *nas) fetch(url string) harness.Reply {
 func TestServeWhileSideFilesHang(t *testing.T) {
 	n := newNAS(t)
 	n.freeze()
-	p := n.start("ostor", n.serveArgs()...)
+	p := launch(t, n.Store, "ostor", n.serveArgs()...)
 	served := p.Served(t, hang)
-	n.keys = served.Keys
-	n.s3 = n.client(served.Endpoint)
-	_, err := n.s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
-	harness.Must(t, err)
+	n.Keys = served.Keys
+	n.Endpoint = served.Endpoint
+	n.Put("/"+bucket, "")
 	whileFrozen := func(reloads int) {
 		t.Helper()
 		harness.Must(t, n.put(""))
@@ -149,7 +154,7 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 			t.Errorf("the console: %d", r.Status)
 		}
 		for _, verb := range []string{"status", "jobs"} { // they may report the trouble
-			harness.Within(hang).Until(t, "the end of "+verb, ended(n.start("ostor-ctl", verb, n.path("store"),
+			harness.Within(hang).Until(t, "the end of "+verb, ended(launch(t, n.Store, "ostor-ctl", verb, n.Dir,
 				"--config", n.settings)))
 		}
 		p.Signal(syscall.SIGHUP)
@@ -165,11 +170,11 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 		"metrics": func() bool { return n.fetch("http://"+n.metrics+"/metrics").Status == http.StatusOK },
 		"sign-on": func() bool { return strings.Contains(n.fetch(served.Console+"/login").Body, "Example Corp") },
 		"the first line of the access log": func() bool {
-			b, _ := os.ReadFile(n.path("source/access.log"))
+			b, _ := os.ReadFile(n.source("access.log"))
 			return strings.Contains(string(b), "CreateBucket")
 		},
 		"a backup": func() bool {
-			snapshots, _ := filepath.Glob(n.path("source/backup/points/*"))
+			snapshots, _ := filepath.Glob(n.source("backup/points/*"))
 			return len(snapshots) > 0
 		},
 	} {
@@ -181,31 +186,25 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 	n.ends(p)
 }
 
-func ended(p *harness.Process) func() bool { return func() bool { return !p.Running() } }
-
 func TestClusterWhileSideFilesHang(t *testing.T) {
 	n := newNAS(t)
-	made := n.init(n.args())
+	n.Init("--config", n.settings)
 	n.freeze()
-	socket := func(name string) string { return "unix:" + n.path("host0/"+name) }
+	socket := func(name string) string { return "unix:" + n.mounted(name) }
 	all := []*harness.Process{
-		n.start("ostor-ns", n.args("--service", made.NameServers[0], "--metrics", socket("ns"))...),
-		n.start("ostor-os", n.args("--service", made.ObjectServers[0], "--metrics", socket("os"))...),
-		n.start("ostor-s3gw", n.args("--listen", "127.0.0.1:0")...)}
-	var endpoint string
-	for _, p := range all {
-		endpoint = strings.TrimPrefix(n.await(p, hang), "ready ")
+		launch(t, n.Store, "ostor-ns", n.args("--service", n.Volume.NameServers[0], "--metrics", socket("ns"))...),
+		launch(t, n.Store, "ostor-os", n.args("--service", n.Volume.ObjectServers[0], "--metrics", socket("os"))...),
+		launch(t, n.Store, "ostor-s3gw", n.args("--listen", "127.0.0.1:0")...)}
+	for _, p := range all { // the last one is the gateway
+		n.Endpoint = strings.TrimPrefix(p.Ready(t, harness.AnyLine, hang)[0], "ready ")
 	}
-	n.keys = harness.UserIn(t, n.run("ostor-s3-admin", "create-user", "-e", "nas@example.com", "--mount",
-		n.path("store"))).Keys
-	n.s3 = n.client(endpoint)
-	_, err := n.s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
-	harness.Must(t, err)
+	n.Keys = n.CreateUser("nas@example.com").Keys
+	n.Put("/"+bucket, "")
 	n.ends(all...)
 
 	address := harness.FreeAddress(t)
-	agent := n.start("ostor-agentd", n.args("--gateway", address)...)
-	n.s3 = n.client("http://" + address)
+	agent := launch(t, n.Store, "ostor-agentd", n.args("--gateway", address)...)
+	n.Endpoint = "http://" + address
 	harness.Within(hang).For(t, "the services of the agent", func() error { return n.put("") })
 	n.ends(agent)
 }
@@ -215,9 +214,10 @@ func TestClusterWhileSideFilesHang(t *testing.T) {
 func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 	n := newNAS(t)
 	harness.Must(t, os.WriteFile(n.settings, nil, 0o600))
-	n.init(n.args())
-	agent := n.start("ostor-agentd", n.args("--backup-dir", n.path("host0/backup"), "--backup-every", "1s")...)
-	t.Cleanup(func() { n.sim.Signal(syscall.SIGCONT) })
+	n.Init("--config", n.settings)
+	agent := launch(t, n.Store, "ostor-agentd",
+		n.args("--backup-dir", n.mounted("backup"), "--backup-every", "1s")...)
+	t.Cleanup(func() { n.simulator.Process.Signal(syscall.SIGCONT) })
 	hasOpenFile := func() bool {
 		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", agent.Pid()))
 		return slices.ContainsFunc(descriptors, func(name string) bool {
@@ -229,12 +229,12 @@ func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 		if !hasOpenFile() {
 			return false
 		}
-		n.sim.Freeze(t)
+		n.simulator.Process.Freeze(t)
 		time.Sleep(100 * time.Millisecond) // the file must stay open
 		if hasOpenFile() {
 			return true
 		}
-		n.sim.Signal(syscall.SIGCONT)
+		n.simulator.Process.Signal(syscall.SIGCONT)
 		return false
 	})
 	active := func() int { return strings.Count(agent.Log(), "service is active") }
@@ -247,7 +247,7 @@ func TestMistakesInSideFilesAreRefused(t *testing.T) {
 	n := newNAS(t)
 	for _, flag := range []string{"--backup-key-file", "--access-log", "--kms", "--metrics-token", "--oidc-token",
 		"--oidc-ca", "--sign-on"} {
-		cmd := exec.Command(filepath.Join(n.bin, "ostor"), n.serveArgs(flag, n.path("host0/missing/file"))...)
+		cmd := n.Command("ostor", n.serveArgs(flag, n.mounted("missing/file"))...)
 		p := harness.Start(t, cmd, syscall.SIGKILL)
 		harness.Within(hang).Until(t, "the refusal of "+flag, ended(p))
 		if code := harness.ExitCode(p.Wait()); code == cli.ExitOK || !strings.Contains(p.Log(), "missing/file") {

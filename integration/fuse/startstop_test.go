@@ -5,39 +5,37 @@ package fuse
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestSignalDuringAStart sends SIGTERM to each program that takes leases, at many moments after its
 // first claim.
 func TestSignalDuringAStart(t *testing.T) {
-	t.Parallel()
-	s := bare(t)
-	harness.Must(t, errors.Join(os.Mkdir(s.path("host0"), 0o700), os.Mkdir(s.path("backup"), 0o700)))
-	on := func(args ...string) []string { return append(s.on(0, args...), "--profile", "safe") }
-	made, store := s.init(on("--ns", "2", "--os", "1")), on()[0]
+	long(t)
+	s := rig.NewStore(t, "OSTOR_PROFILE=safe")
+	s.Init("--ns", "2", "--os", "1")
 	claims := func() int {
-		all, _ := filepath.Glob(filepath.Join(store, "services/*/gen/*.claim"))
+		all, _ := filepath.Glob(filepath.Join(s.Dir, "services/*/gen/*.claim"))
 		return len(all)
 	}
 	for _, command := range [][]string{
-		append([]string{"ostor", "serve"}, on("--listen", "127.0.0.1:0", "--console", "none")...),
-		append([]string{"ostor-ns"}, on("--service", made.NameServers[0])...),
-		append([]string{"ostor-os"}, on("--service", made.ObjectServers[0])...),
-		append([]string{"ostor-agentd"}, on()...),
-		append([]string{"ostor-ctl", "fsck"}, on()...),
-		append([]string{"ostor-ctl", "trash", "list"}, on()...),
-		slices.Concat([]string{"ostor", "backup"}, on(s.path("backup"))),
+		{"ostor", "serve", s.Dir, "--listen", "127.0.0.1:0", "--console", "none"},
+		{"ostor-ns", s.Dir, "--service", s.Volume.NameServers[0]},
+		{"ostor-os", s.Dir, "--service", s.Volume.ObjectServers[0]},
+		{"ostor-agentd", s.Dir},
+		{"ostor-ctl", "fsck", s.Dir},
+		{"ostor-ctl", "trash", "list", s.Dir},
+		{"ostor", "backup", s.Dir, t.TempDir()},
 	} {
 		for delay := time.Duration(0); delay < 300*time.Millisecond; delay += delay + time.Millisecond {
-			before, p := claims(), s.start(command[0], command[1:]...)
+			before := claims()
+			p := launch(t, s, command[0], command[1:]...)
 			harness.Within(hang).Every(time.Millisecond).Until(t, fmt.Sprint("a claim of ", command), func() bool {
 				return claims() > before
 			})
@@ -45,10 +43,10 @@ func TestSignalDuringAStart(t *testing.T) {
 			if err := p.Stop(syscall.SIGTERM, hang); errors.Is(err, harness.ErrStuck) {
 				t.Fatal(err)
 			}
-			if left := unreleased(t, store); len(left) > 0 {
+			if left := unreleased(t, s.Dir); len(left) > 0 {
 				t.Fatalf("%q, stopped %v after its claim, leaves no release of %q:\n%s", command, delay, left, p.Log())
 			}
 		}
 	}
-	s.run("ostor-ctl", append([]string{"fsck"}, on()...)...)
+	s.Run("ostor-ctl", "fsck", s.Dir)
 }

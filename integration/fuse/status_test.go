@@ -12,16 +12,18 @@ import (
 
 	"ostor/fsbackend/fstest/fusesim"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestStatusEndsWhileADiskHangs freezes a mount on which another process waits for a name. The
 // kernel lets a second lookup of that name wait for the first one, and no signal ends that wait.
 // Status must end all the same, and must close the pipes of its output.
 func TestStatusEndsWhileADiskHangs(t *testing.T) {
+	long(t)
 	for name, test := range map[string]struct {
-		// prepare makes the store. It returns a file on host 0 that status looks up, and that the
-		// kernel has not seen yet.
-		prepare func(s *site) (hanging string)
+		// prepare makes the store. It returns a file on the mount that status looks up, and that
+		// the kernel has not seen yet.
+		prepare func(t *testing.T, s *rig.Store, source, mount string) (hanging string)
 		says    string
 	}{
 		"backups":       {withBackupsOnMount, "hangs"},
@@ -30,22 +32,19 @@ func TestStatusEndsWhileADiskHangs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newMounts(t)
-			hanging := test.prepare(s)
-			s.do(fusesim.Request{Do: "freeze", Host: 0})
+			simulator := rig.Simulate(t, 1)
+			s := rig.NewStore(t)
+			hanging := test.prepare(t, s, simulator.Options.Source, simulator.Mounts()[0])
+			simulator.Ctl("freeze --host 0")
 			harness.Start(t, exec.Command("stat", hanging), syscall.SIGKILL)
-			t.Cleanup(func() { s.do(fusesim.Request{Do: "heal", Host: 0}) })
+			t.Cleanup(func() { simulator.Ctl("heal --host 0") })
 			harness.Within(hang).Until(t, "the first lookup", func() bool {
-				var status fusesim.Status
-				harness.Must(t, s.ctl.Do(fusesim.Request{Do: "status"}, &status))
-				return status.Hosts[0].Waiting > 0
+				return harness.Decode[fusesim.Status](t, simulator.Ctl("status")).Hosts[0].Waiting > 0
 			})
 
 			// The shell ends only when status has ended, and cat has seen the end of the pipe.
-			status := harness.Start(t, exec.Command("sh", "-c", `"$@" 2>&1 | cat`, "sh",
-				filepath.Join(s.bin, "ostor"), "status", s.path("store"), "--local-dir", s.path("local")),
-				syscall.SIGKILL)
-			t.Cleanup(func() { s.do(fusesim.Request{Do: "heal", Host: 0}) })
+			status := harness.Start(t, s.Shell("ostor status $OSTOR_MOUNT 2>&1 | cat"), syscall.SIGKILL)
+			t.Cleanup(func() { simulator.Ctl("heal --host 0") })
 			harness.Within(2*hang).Until(t, "the end of status", ended(status))
 			if !strings.Contains(status.Printed(), test.says) {
 				t.Errorf("status does not say %q:\n%s", test.says, status.Printed())
@@ -54,30 +53,27 @@ func TestStatusEndsWhileADiskHangs(t *testing.T) {
 	}
 }
 
-func (s *site) hostArgs(args ...string) []string {
-	return append(args, "--local-dir", s.path("local"), "--run-dir", s.path("run"))
+func withBackupsOnMount(t *testing.T, s *rig.Store, source, mount string) string {
+	s.Init()
+	harness.Must(t, os.Mkdir(source+"/backups", 0o700))
+	harness.Must(t, os.Symlink(source+"/backups", s.Path("backups")))
+	s.Run("ostor", "backup", s.Dir, s.Path("backups"))
+	harness.Must(t, os.Remove(s.Path("backups")))
+	harness.Must(t, os.Symlink(mount+"/backups", s.Path("backups")))
+	return mount + "/backups"
 }
 
-func withBackupsOnMount(s *site) string {
-	s.init(s.hostArgs(s.path("store")))
-	harness.Must(s.t, os.Mkdir(s.path("source/backups"), 0o700))
-	harness.Must(s.t, os.Symlink(s.path("source/backups"), s.path("backups")))
-	s.run("ostor", s.hostArgs("backup", s.path("store"), s.path("backups"))...)
-	harness.Must(s.t, os.Remove(s.path("backups")))
-	harness.Must(s.t, os.Symlink(s.path("host0/backups"), s.path("backups")))
-	return s.path("host0/backups")
+func withStoreOnMount(t *testing.T, s *rig.Store, source, mount string) string {
+	s.Run("ostor", "init", source+"/store")
+	harness.Must(t, os.Symlink(mount+"/store", s.Dir))
+	return mount + "/store"
 }
 
-func withStoreOnMount(s *site) string {
-	s.init(s.hostArgs(s.path("source/store")))
-	harness.Must(s.t, os.Symlink(s.path("host0/store"), s.path("store")))
-	return s.path("host0/store")
-}
-
-func withClassOnMount(s *site) string {
-	dir := filepath.Join(s.path("store/services"), s.init(s.hostArgs(s.path("store"))).ObjectServers[0])
-	harness.Must(s.t, os.CopyFS(s.path("source/class"), os.DirFS(dir)))
-	harness.Must(s.t, syscall.Mount(s.path("host0/class"), dir, "", syscall.MS_BIND, ""))
-	s.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+func withClassOnMount(t *testing.T, s *rig.Store, source, mount string) string {
+	s.Init()
+	dir := filepath.Join(s.Dir, "services", s.Volume.ObjectServers[0])
+	harness.Must(t, os.CopyFS(source+"/class", os.DirFS(dir)))
+	harness.Must(t, syscall.Mount(mount+"/class", dir, "", syscall.MS_BIND, ""))
+	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	return filepath.Join(dir, "volume")
 }

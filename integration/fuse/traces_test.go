@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/observe/trace/tracetest"
 )
 
@@ -41,24 +41,16 @@ s3gw GetObject > s3gw read pool files`
 // each answer must lead to a trace with the steps from the gateway to the files. The agent hands
 // its setting on.
 func TestTraces(t *testing.T) {
-	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50") // milliseconds
+	long(t)
 	collector := tracetest.New(t)
-	a := &agents{site: bare(t), procs: make([]*harness.Process, 1), ids: make([]string, 1), gateways: make([]string, 1)}
-	if err := os.MkdirAll(a.on(0)[0], 0o700); err != nil {
-		t.Fatal(err)
-	}
-	made := a.init(a.on(0))
-	accessLog := filepath.Join(a.root, "access.log")
-	start := func() {
-		a.up(0, "--traces", collector.URL, "--access-log", accessLog)
-		a.settle("begin", func(rows []statusRow) bool { return len(rows) == 3 })
-	}
-	start()
-	a.user(made.ID, 0)
-	c := a.client(a.gateways[0])
-	if _, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
-		t.Fatal(err)
-	}
+	hosts := rig.PlainCluster(t, rig.SharedDirectory(t, 1))
+	h := hosts.Hosts[0]
+	accessLog := h.Plain.Path("access.log")
+	h.Plain.Env = append(h.Plain.Env, "OTEL_BSP_SCHEDULE_DELAY=50") // milliseconds
+	h.Plain.AgentFlags = []string{"--traces", collector.URL, "--access-log", accessLog}
+	hosts.Start(1, 1)
+	h.Client().Put("/"+bucket, "")
+	c := h.Client().SDK(harness.NoRetries)
 	want := map[string]string{} // steps by id of the request
 	note := func(m middleware.Metadata, steps string) {
 		id, _ := awsmiddleware.GetRequestIDMetadata(m)
@@ -75,9 +67,10 @@ func TestTraces(t *testing.T) {
 		}
 		note(put.ResultMetadata, steps)
 	}
-	a.stop(a.procs[0]) // the next processes have nothing in memory
-	start()
-	c = a.client(a.gateways[0])
+	h.StopAgent() // the next processes have nothing in memory
+	h.StartAgent()
+	hosts.AwaitServing()
+	c = h.Client().SDK(harness.NoRetries)
 	for key, steps := range map[string]string{small: getSmallSteps, large: getLargeSteps} {
 		got, err := c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
 		if err != nil {
@@ -113,7 +106,7 @@ func TestTraces(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range all {
-		if text := s.String(); strings.Contains(text, "customer") || strings.Contains(text, a.keys.AccessKey) {
+		if text := s.String(); strings.Contains(text, "customer") || strings.Contains(text, hosts.Keys.AccessKey) {
 			t.Errorf("a span names a key: %s", text)
 		}
 		if id := s.Text("aws.request_id"); want[id] != "" && !strings.Contains(string(log), "trace_id="+s.Trace()) {

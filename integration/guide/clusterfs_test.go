@@ -3,9 +3,13 @@
 package guide
 
 import (
-	"fmt"
 	"os"
+	"os/exec"
+	"strconv"
 	"strings"
+	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // "make guide" runs TestGuide on a real MooseFS. integration/clusterfs starts the file system, and
@@ -16,24 +20,22 @@ import (
 // simulates a file system.
 func realFS() string { return os.Getenv("OSTOR_MOOSEFS") }
 
-// connectStorage connects the network of the hosts with this process's network, where the servers
-// of MooseFS run.
-func (s *site) connectStorage() {
-	s.t.Helper()
-	s.must(s.command(os.Getpid(), fmt.Sprintf("ip link add storage type veth peer name storage netns %d && "+
-		"ip addr add 10.0.0.254/24 dev storage && ip link set storage up", s.bridge)))
-	s.must(s.command(s.bridge, "ip link set storage master br0 up"))
-}
-
-// mountCommand returns the command that mounts the file system on a host.
-func (s *site) mountCommand(host int) string {
-	if s.bare {
-		return "true"
+// newSiteOnMooseFS connects the network of the hosts with this process's network, where the servers
+// of MooseFS run. Then each host mounts MooseFS.
+func newSiteOnMooseFS(t *testing.T, hosts int) *site {
+	t.Helper()
+	s := siteOn(t, nil, hosts)
+	s.copies = true
+	harness.Run(t, exec.Command("sh", "-ec", `ip link add storage type veth peer name storage netns $0
+		ip addr add 10.0.0.254/24 dev storage
+		ip link set storage up`, strconv.Itoa(s.Network.Pid)))
+	s.Network.IP("link set storage master br0 up")
+	for _, h := range s.Hosts {
+		h.Isolated.IP("route add default via 10.0.0.254")
+		h.Run("bash " + realFS() + " mount_host /mnt/cluster")
+		h.Isolated.Env = []string{"OSTOR_ACCEPT_UNSAFE_MOUNT=true"} // MooseFS is not safe in a power cut
 	}
-	if realFS() != "" {
-		return "ip route add default via 10.0.0.254 && bash " + realFS() + " mount_host /mnt/cluster"
-	}
-	return "mount --bind " + s.path("m", host) + " /mnt/cluster"
+	return s
 }
 
 // forMooseFS returns a command of the manual as MooseFS needs it. It makes the storage class that
@@ -44,7 +46,7 @@ func (s *site) forMooseFS(command string) string {
 	if realFS() == "" || !strings.Contains(command, attributes) {
 		return command
 	}
-	s.hosts[0].run("mfsscadmin /mnt/cluster create 2 cheap")
+	s.Hosts[0].Run("mfsscadmin /mnt/cluster create 2 cheap")
 	return strings.Replace(command, attributes, "policy=cheap", 1)
 }
 
@@ -53,9 +55,9 @@ func (s *site) copiesOf(services string) string {
 	s.t.Helper()
 	files := "find /mnt/cluster/ostor/services/" + services + " -type f -exec "
 	if realFS() != "" {
-		return s.hosts[2].run(files + "mfsgetsclass {} + | sed 's/.*: //' | sort -u")
+		return s.Hosts[2].Run(files + "mfsgetsclass {} + | sed 's/.*: //' | sort -u")
 	}
-	return s.hosts[2].run(files + "getfattr --absolute-names --only-values -n user.vstorage.replicas {} ';' " +
+	return s.Hosts[2].Run(files + "getfattr --absolute-names --only-values -n user.vstorage.replicas {} ';' " +
 		"-exec echo ';' | sort -u")
 }
 

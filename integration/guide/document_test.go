@@ -130,17 +130,17 @@ func (s *site) typeStep(st transcript.Step) (out string, err error) {
 	if st.Shown != anyOutput {
 		script = "exec 2>&1\n" + script
 	}
-	for _, h := range s.hosts {
-		if st.Prompt != "each#" && st.Prompt != h.name()+"#" && (h.number != 1 || len(st.Prompt) != 1) {
+	for _, h := range s.Hosts {
+		if st.Prompt != "each#" && st.Prompt != h.Name+"#" && (h.Number != 1 || len(st.Prompt) != 1) {
 			continue
 		}
 		if server.MatchString(st.Command) {
-			h.serve(s.home, st.Command)
+			serve(h, s.home, st.Command)
 			continue
 		}
 		begin := time.Now()
-		out, err = h.try("cd " + s.home + "\n" + script)
-		s.t.Logf("%s# %s (%v)\n%s", h.name(), st.Command, time.Since(begin).Round(time.Millisecond), out)
+		out, err = h.Try("cd " + s.home + "\n" + script)
+		s.t.Logf("%s# %s (%v)\n%s", h.Name, st.Command, time.Since(begin).Round(time.Millisecond), out)
 		if err != nil {
 			break
 		}

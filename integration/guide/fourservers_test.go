@@ -34,39 +34,39 @@ func TestFourServers(t *testing.T) {
 	}
 	t.Parallel()
 	s := newPlainServers(t, 4)
-	for _, h := range s.hosts {
-		h.run(mooseFiles)
-		h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // takeovers take 15 s instead of 35
+	for _, h := range s.Hosts {
+		h.Run(mooseFiles)
+		h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // takeovers take 15 s instead of 35
 	}
 	s.do(steps(t, "moosefs.md", "Start the metadata server")...)
 	s.do(steps(t, "moosefs.md", "Start the other services")...)
 	s.do(steps(t, "moosefs.md", "Create the cluster")...)
-	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
+	s.Hosts[0].AwaitActive(12)
 	s.do(steps(t, "proxy.md", "Prepare the gateways")...)
-	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
+	s.Hosts[0].AwaitActive(12)
 	const lastServer = "  server host3 10.0.0.3:9000\n"
 	for _, st := range steps(t, "proxy.md", "Set up HAProxy") { // on each host, and with a fourth gateway
 		st.Prompt = "each#"
 		st.Command = strings.Replace(st.Command, lastServer, lastServer+"  server host4 10.0.0.4:9000\n", 1)
 		s.do(st)
 	}
-	user := s.hosts[0].run("ostor-s3-admin create-user -e user@example.com")
-	s.hosts[0].run("ostor-ctl status")
-	c := awss3.New(s.client(user, 2).Options(), func(o *awss3.Options) { // through HAProxy on host2
+	s.Keys = s.CreateUser("user@example.com").Keys
+	s.Hosts[0].Run("ostor-ctl status")
+	c := s.Hosts[1].Client().SDK(func(o *awss3.Options) { // through HAProxy on host2
 		o.BaseEndpoint = aws.String("http://10.0.0.2")
-		o.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: s.hosts[1].dial}, Timeout: 10 * time.Second}
+		o.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: s.Hosts[1].Dial}, Timeout: 10 * time.Second}
 		o.RetryMaxAttempts = 1
 	})
 	d := &diner{site: s, c: c}
 	d.use("everything works")
 
-	lost := s.hosts[3]
-	s.must(s.command(s.bridge, "ip link set h4 down"))
-	lost.signal(syscall.SIGKILL)
+	lost := s.Hosts[3]
+	lost.Isolated.Disconnect()
+	lost.Signal(syscall.SIGKILL)
 	d.use("host4 is lost")
 	// Clients can succeed before the host has been silent for long enough.
 	harness.Within(2*time.Minute).Every(time.Second).For(t, "the status to miss a host", func() error {
-		out := s.hosts[0].run("ostor-ctl status || true")
+		out := s.Hosts[0].Run("ostor-ctl status || true")
 		if strings.Contains(out, "3 of 4 work") {
 			return nil
 		}
@@ -74,7 +74,7 @@ func TestFourServers(t *testing.T) {
 	})
 
 	// The disks of host1 stay, because the copies that host4 had are not made again so soon.
-	s.hosts[0].run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
+	s.Hosts[0].Run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
 		"ip address delete 10.0.0.10/24 dev eth0")
 	s.do(steps(t, "moosefs.md", "Fail over the metadata server")...)
 	d.use("host2 has the metadata server")
@@ -94,7 +94,7 @@ func (d *diner) use(when string) {
 	try := func(what string, f func() error) {
 		wait := harness.Within(4*time.Minute - time.Since(begin)).Every(200 * time.Millisecond)
 		if err := wait.Retry(d.t.Context(), f); err != nil {
-			d.t.Fatalf("%s: %s: %v\n%s", when, what, err, d.hosts[1].run("ostor-ctl agent-status"))
+			d.t.Fatalf("%s: %s: %v\n%s", when, what, err, d.Hosts[1].Run("ostor-ctl agent-status"))
 		}
 	}
 	if d.stored == 0 {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // TestGrowth adds object servers and name servers while clients store and read objects. It kills
@@ -19,11 +21,15 @@ func TestGrowth(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	s := newSite(t, 3)
-	l := s.load(s.follow())
-	l.work()
-	l.reset()
+	s.follow()
+	for _, h := range s.Hosts {
+		s.checkStartLog(h)
+	}
+	l := s.RetryingLoad(bucket)
+	l.Work()
+	l.LongestWait()
 	begin := time.Now()
-	out := s.hosts[0].run("ostor-ctl add-services --os-count 3 --ns-count 3 --json")
+	out := s.Hosts[0].Run("ostor-ctl add-services --os-count 3 --ns-count 3 --json")
 	var added struct {
 		Services []string
 		Balance  struct {
@@ -31,20 +37,20 @@ func TestGrowth(t *testing.T) {
 			Closed       int `json:"closed_ms"`
 		}
 	}
-	s.must(json.Unmarshal([]byte(out), &added))
+	harness.Must(t, json.Unmarshal([]byte(out), &added))
 	if b := added.Balance; len(added.Services) != 6 || b.Moves < 3 || b.Slots < 2000 {
 		t.Errorf("add-services printed %s", out)
 	}
-	l.work()
+	l.Work()
 	t.Logf("6 servers after %.1f s: %d slots moved, closed for at most %d ms, longest wait %.1f s",
-		time.Since(begin).Seconds(), added.Balance.Slots, added.Balance.Closed, l.reset().Seconds())
+		time.Since(begin).Seconds(), added.Balance.Slots, added.Balance.Closed, l.LongestWait().Seconds())
 
 	// An interrupted move continues, also when two administrators want it.
-	s.hosts[1].run(`ostor-ctl add-services --ns-count 2 & command=$!
+	s.Hosts[1].Run(`ostor-ctl add-services --ns-count 2 & command=$!
 		until grep -q 0800000100000004 /mnt/cluster/ostor/volumes/*/*; do kill -0 $command; sleep 0.05; done
 		kill -KILL $command || true`)
-	s.hosts[1].run("ostor-ctl slots balance & ostor-ctl slots balance --volume 0100000000000001; wait")
-	list := s.hosts[2].run("ostor-ctl slots list --json")
+	s.Hosts[1].Run("ostor-ctl slots balance & ostor-ctl slots balance --volume 0100000000000001; wait")
+	list := s.Hosts[2].Run("ostor-ctl slots list --json")
 	shares := regexp.MustCompile(`"slots":(\d+)`).FindAllStringSubmatch(list, -1)
 	for _, m := range shares {
 		if n, err := strconv.Atoi(m[1]); err != nil || n < 480 || n > 544 { // a sixteenth more or less than 512
@@ -54,19 +60,19 @@ func TestGrowth(t *testing.T) {
 	if len(shares) != 8 {
 		t.Errorf("want 8 name servers:\n%s", list)
 	}
-	s.awaitServices(s.hosts[0], 19, "OS", "NS", "S3GW")
-	l.work()
-	t.Logf("after two more name servers: longest wait %.1f s", l.reset().Seconds())
-	l.end()
+	s.Hosts[0].AwaitActive(19)
+	l.Work()
+	t.Logf("after two more name servers: longest wait %.1f s", l.LongestWait().Seconds())
+	l.End()
 	name, large := bucket, strings.Repeat("x", 200_000) // gateways place each large object on its own
 	for i := range 100 {
 		key := "large" + strconv.Itoa(i)
-		_, err := l.gateways[i%2].PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &name, Key: &key,
+		_, err := l.Gateways[i%2].PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &name, Key: &key,
 			Body: strings.NewReader(large)})
-		s.must(err)
+		harness.Must(t, err)
 	}
-	l.check(s.hosts[0])
-	used := strings.Fields(s.hosts[0].run(
+	l.Verify()
+	used := strings.Fields(s.Hosts[0].Run(
 		"ls /mnt/cluster/ostor/services/10000001*/gen/*/pool-* | cut -d/ -f6 | sort -u"))
 	if len(used) != 3 {
 		t.Errorf("only the new object servers %v have objects", used)

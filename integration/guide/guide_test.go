@@ -7,23 +7,20 @@ package guide
 import (
 	"encoding/json"
 	"io"
-	"net/http"
 	"os"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
-// follow runs the commands of the manual's section about a new cluster, and returns what
-// create-user has printed.
-func (s *site) follow() (user string) {
+// follow runs the commands of the manual's section about a new cluster. The first two hosts
+// get a gateway, and the clients get the keys of the first account.
+func (s *site) follow() {
 	s.t.Helper()
 	all := steps(s.t, "reference/cluster-by-hand.md", "Set up a cluster by hand")
 	if len(all) < 23 {
@@ -31,36 +28,36 @@ func (s *site) follow() (user string) {
 	}
 	for _, st := range all {
 		if strings.HasPrefix(st.Command, "ostor account") {
-			s.awaitServices(s.hosts[0], 11, "OS", "NS", "S3GW")
+			s.Hosts[0].AwaitActive(11)
 		}
 		if strings.Contains(st.Command, "nginx") && !has(s.t, "nginx", "nginx") {
 			continue
 		}
 		out := s.do(st)
 		if strings.HasPrefix(st.Command, "ostor account") {
-			user = out
+			s.Keys = harness.UserIn(s.t, out).Keys
 		}
 	}
-	return user
+	s.Hosts[2].Gateway = ""
 }
 
 // TestGuide follows the manual, stores an object through one gateway, and reads it through another
 // one.
 func TestGuide(t *testing.T) {
 	t.Parallel()
-	s := makeSite(t, 3, true)
-	user := s.follow()
+	s := newSiteWithCopies(t, 3)
+	s.follow()
 	bucket, key, content := "guide", "step", "by step"
-	one, two := s.client(user, 1), s.client(user, 2)
+	one, two := s.Hosts[0].Client().SDK(), s.Hosts[1].Client().SDK()
 	_, err := one.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
-	s.must(err)
+	harness.Must(t, err)
 	_, err = one.PutObject(
 		t.Context(),
 		&awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader(content)},
 	)
-	s.must(err)
+	harness.Must(t, err)
 	got, err := two.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-	s.must(err)
+	harness.Must(t, err)
 	b, err := io.ReadAll(got.Body)
 	if err != nil || string(b) != content {
 		t.Errorf("got %q, %v", b, err)
@@ -68,22 +65,22 @@ func TestGuide(t *testing.T) {
 	s.checkTrace(one, two, bucket)
 	s.do(steps(t, "reference/cluster.md", "Storage classes")...)
 	services := 13
-	s.awaitServices(s.hosts[0], services, "OS", "NS", "S3GW")
+	s.Hosts[0].AwaitActive(services)
 	s.checkClass(one, two, bucket)
 	if os.Getenv("OSTOR_E2E") != "" { // takes more than a minute, and 20 minutes after names have moved
 		s.removeServer(two, bucket)
 		services--
 	}
 	s.do(steps(t, "reference/cluster.md", "Add servers")...)
-	s.awaitServices(s.hosts[0], services+4, "OS", "NS", "S3GW")
+	s.Hosts[0].AwaitActive(services + 4)
 	s.loseReplicas()
-	s.readThroughNginx(user, bucket, key, content)
-	s.hosts[0].checkOwners("/mnt/cluster/ostor /var/lib/ostor ! -name '*.log' ! -name '*.pid'")
-	if out := s.hosts[2].run("ostor-ctl inspect check /mnt/cluster/ostor"); strings.Contains(out, "unknown file") {
+	s.readThroughNginx(bucket, key, content)
+	checkOwners(s.Hosts[0], "/mnt/cluster/ostor /var/lib/ostor ! -name '*.log' ! -name '*.pid'")
+	if out := s.Hosts[2].Run("ostor-ctl inspect check /mnt/cluster/ostor"); strings.Contains(out, "unknown file") {
 		t.Errorf("inspect does not know all files:\n%s", out)
 	}
 	s.do(steps(t, "reference/cluster-by-hand.md", "Drain or remove a host")...)
-	if out := s.hosts[0].run("ostor-ctl get-config"); strings.Contains(out, "host3") {
+	if out := s.Hosts[0].Run("ostor-ctl get-config"); strings.Contains(out, "host3") {
 		t.Errorf("the removed host is still there:\n%s", out)
 	}
 }
@@ -96,9 +93,9 @@ func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 	key, content := "cheap", strings.Repeat("cheap", 100_000)
 	_, err := one.PutObject(s.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 		Body: strings.NewReader(content), StorageClass: types.StorageClassStandardIa})
-	s.must(err)
+	harness.Must(s.t, err)
 	got, err := two.GetObject(s.t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-	s.must(err)
+	harness.Must(s.t, err)
 	b, err := io.ReadAll(got.Body)
 	if err != nil || string(b) != content || got.StorageClass != types.StorageClassStandardIa {
 		s.t.Errorf("got %d bytes of class %q, %v", len(b), got.StorageClass, err)
@@ -112,7 +109,7 @@ func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 			s.t.Errorf("files of the services %s have %q copies, want %q", services, copies, want)
 		}
 	}
-	pools := strings.Fields(s.hosts[2].run("ls /mnt/cluster/ostor/services/*/gen/*/pool-*"))
+	pools := strings.Fields(s.Hosts[2].Run("ls /mnt/cluster/ostor/services/*/gen/*/pool-*"))
 	for _, name := range pools {
 		if !strings.Contains(name, "/1000000100000000/") && !strings.Contains(name, "/1000000100000001/") {
 			s.t.Errorf("%s has bytes of the object", name)
@@ -126,12 +123,12 @@ func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 // loseReplicas stops two of the three replicas of the configuration, and makes the service again.
 func (s *site) loseReplicas() {
 	s.t.Helper()
-	for _, h := range s.hosts[1:] {
-		h.run("systemctl stop ostor-cfgd.service")
+	for _, h := range s.Hosts[1:] {
+		h.Run("systemctl stop ostor-cfgd.service")
 	}
 	s.do(steps(s.t, "reference/cluster.md", "Most replicas are lost")...)
 	var configuration struct{ Replicas []any }
-	s.must(json.Unmarshal([]byte(s.hosts[0].run("ostor-ctl get-config --json")), &configuration))
+	harness.Must(s.t, json.Unmarshal([]byte(s.Hosts[0].Run("ostor-ctl get-config --json")), &configuration))
 	if n := len(configuration.Replicas); n != 1 {
 		s.t.Errorf("the configuration has %d replicas, want 1", n)
 	}
@@ -142,19 +139,19 @@ func (s *site) loseReplicas() {
 func (s *site) removeServer(c *awss3.Client, bucket string) {
 	s.t.Helper()
 	const id = "1000000100000000"
-	s.t.Log(s.hosts[1].run("ostor-ctl remove-service " + id))
-	if out := s.hosts[2].run("ostor-ctl get-config; ls /mnt/cluster/ostor/services"); strings.Contains(out, id) {
+	s.t.Log(s.Hosts[1].Run("ostor-ctl remove-service " + id))
+	if out := s.Hosts[2].Run("ostor-ctl get-config; ls /mnt/cluster/ostor/services"); strings.Contains(out, id) {
 		s.t.Errorf("the object server is still there:\n%s", out)
 	}
 	for key, size := range map[string]int{"cheap": 500_000, "parts": 400_000} {
 		got, err := c.GetObject(s.t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-		s.must(err)
+		harness.Must(s.t, err)
 		b, err := io.ReadAll(got.Body)
 		if err != nil || len(b) != size {
 			s.t.Errorf("%s has %d bytes, want %d, %v", key, len(b), size, err)
 		}
 	}
-	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
+	s.Hosts[0].AwaitActive(12)
 }
 
 // uploadParts makes an object of class 1 from one part.
@@ -162,43 +159,33 @@ func (s *site) uploadParts(c *awss3.Client, bucket, key string) {
 	s.t.Helper()
 	up, err := c.CreateMultipartUpload(s.t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key,
 		StorageClass: types.StorageClassStandardIa})
-	s.must(err)
+	harness.Must(s.t, err)
 	number := int32(1)
 	part, err := c.UploadPart(s.t.Context(), &awss3.UploadPartInput{Bucket: &bucket, Key: &key, UploadId: up.UploadId,
 		PartNumber: &number, Body: strings.NewReader(strings.Repeat("part", 100_000))})
-	s.must(err)
+	harness.Must(s.t, err)
 	_, err = c.CompleteMultipartUpload(s.t.Context(), &awss3.CompleteMultipartUploadInput{Bucket: &bucket, Key: &key,
 		UploadId: up.UploadId, MultipartUpload: &types.CompletedMultipartUpload{
 			Parts: []types.CompletedPart{{PartNumber: &number, ETag: part.ETag}}}})
-	s.must(err)
+	harness.Must(s.t, err)
 	got, err := c.HeadObject(s.t.Context(), &awss3.HeadObjectInput{Bucket: &bucket, Key: &key})
 	if err != nil || got.StorageClass != types.StorageClassStandardIa {
 		s.t.Errorf("an object of parts: class %v, %v", got, err)
 	}
 }
 
-// awaitServices waits until a host sees that n services of some types are active.
-func (s *site) awaitServices(h *host, n int, types ...string) {
+// checkStartLog checks that a start writes few lines with the default level, and that each line
+// names its writer.
+func (s *site) checkStartLog(h *rig.Host) {
 	s.t.Helper()
-	status := ""
-	if !harness.Within(2 * time.Minute).Every(2 * time.Second).Reached(func() bool {
-		status = h.run("ostor-ctl agent-status /mnt/cluster/ostor || true") // a busy mount may not answer
-		active := 0
-		for line := range strings.Lines(status) {
-			f := strings.Fields(line)
-			if len(f) > 2 && f[2] == "ACTIVE" && slices.Contains(types, f[0]) {
-				active++
-			}
+	log := h.Run("grep time= /var/lib/ostor/ostor-agentd.service.log")
+	for line := range strings.Lines(log) {
+		if !strings.Contains(line, " process=") {
+			s.t.Errorf("a line does not say who wrote it: %s", line)
 		}
-		return active == n
-	}) {
-		s.t.Fatalf("want %d active services:\n%s\n%s", n, status, h.run("tail -n 30 /var/lib/ostor/*.log || true"))
 	}
-}
-
-// client returns an S3 client of the gateway of a host, for the user that create-user has printed.
-func (s *site) client(user string, number int) *awss3.Client {
-	s.t.Helper()
-	return harness.SDK("http://10.0.0."+strconv.Itoa(number)+":9000", harness.UserIn(s.t, user).Keys,
-		harness.Over(&http.Transport{DialContext: s.hosts[len(s.hosts)-1].dial}, 0))
+	processes := 1 + len(h.ServicePids())
+	if lines := strings.Count(log, "\n"); lines > 5*processes {
+		s.t.Errorf("%d processes wrote %d lines, want at most 5 each:\n%s", processes, lines, log)
+	}
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // has reports whether a program of a package of Debian is installed. In CI it must be.
@@ -32,22 +34,22 @@ func has(t *testing.T, program, pkg string) bool {
 
 // readThroughNginx reads an object at the domain of the manual. A policy allows it only for the
 // address of the third host, which is the client.
-func (s *site) readThroughNginx(user, bucket, key, content string) {
+func (s *site) readThroughNginx(bucket, key, content string) {
 	s.t.Helper()
 	if !has(s.t, "nginx", "nginx") {
 		return
 	}
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return s.hosts[2].dial(ctx, "tcp", "10.0.0.1:80")
+		return s.Hosts[2].Dial(ctx, "tcp", "10.0.0.1:80")
 	}}
-	c := s.client(user, 1)
+	c := s.Hosts[0].Client().SDK()
 	policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::` + bucket + `/*","Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.3"}}}]}`
 	_, err := c.PutBucketPolicy(s.t.Context(), &awss3.PutBucketPolicyInput{Bucket: &bucket, Policy: &policy})
-	s.must(err)
+	harness.Must(s.t, err)
 	time.Sleep(1100 * time.Millisecond) // gateways look for ostor-configure-nginx once a second
 	resp, err := (&http.Client{Transport: transport}).Get("http://" + bucket + ".s3.example.com/" + key)
-	s.must(err)
+	harness.Must(s.t, err)
 	b, err := io.ReadAll(resp.Body)
 	if err != nil || string(b) != content {
 		s.t.Errorf("through nginx, a client without credentials got %s %q, %v", resp.Status, b, err)
@@ -58,5 +60,5 @@ func (s *site) readThroughNginx(user, bucket, key, content string) {
 	})
 	_, err = through.PutObject(s.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: aws.String("a+b/%2F"),
 		Body: strings.NewReader(content)})
-	s.must(err)
+	harness.Must(s.t, err)
 }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"ostor/integration/internal/rig"
 )
 
 // separateProcesses starts a volume without an agent, as `ostor init --help` shows it.
@@ -22,12 +24,13 @@ ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9000 &`
 func TestOneHost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
-	h, dir := s.hosts[0], s.home
-	h.serve(dir, "ostor serve DIR --listen 127.0.0.1:9001")
+	h := s.Hosts[0]
+	dir := s.home
+	serve(h, dir, "ostor serve DIR --listen 127.0.0.1:9001")
 	s.do(commandsOf("ostor-s3-admin query-user-info -e admin@ostor.local --mount DIR")...)
 	s.do(commandsOf(separateProcesses)...)
 	s.do(steps(t, "reference/cluster.md", "Certificates")...)
-	if out := h.run("ostor-ctl agent-status /mnt/cluster/ostor"); strings.Count(out, " MANUAL ") != 4 {
+	if out := h.Run("ostor-ctl agent-status /mnt/cluster/ostor"); strings.Count(out, " MANUAL ") != 4 {
 		t.Errorf("want four services that were started by hand:\n%s", out)
 	}
 	s.do(steps(t, "reference/cluster.md", "Replace the cluster key")...)
@@ -37,21 +40,22 @@ func TestOneHost(t *testing.T) {
 		}
 	}
 	s.do(steps(t, "reference/cluster.md", "Balance name servers")...)
-	h.run("ostor init /mnt/cluster/ostor --add") // new gateways must go on to use the first volume
-	h.serve(dir, "ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9003")
+	h.Run("ostor init /mnt/cluster/ostor --add") // new gateways must go on to use the first volume
+	serve(h, dir, "ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9003")
 
 	s = newSite(t, 1)
-	h, s.home = s.hosts[0], dir // with the certificates of the first one
-	h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml")
+	h = s.Hosts[0]
+	s.home = dir // with the certificates of the first one
+	h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml")
 	s.do(steps(t, "reference/proxies.md", "The client address")...)
 	s.do(steps(t, "reference/metrics.md", "The metrics endpoint")...)
 	s.do(steps(t, "reference/cluster.md", "Without the configuration service")...)
-	s.awaitServices(h, 10, "OS", "NS", "S3GW")
-	h.run("ostor ns /mnt/cluster/ostor --dry-run --metrics off --service 0800000000000000")
-	h.run(`ask() { curl -s -o /dev/null -w '%{http_code}\n' -H "Authorization: Bearer $1" http://10.0.0.1:9110/metrics; }
+	h.AwaitActive(10)
+	h.Run("ostor ns /mnt/cluster/ostor --dry-run --metrics off --service 0800000000000000")
+	h.Run(`ask() { curl -so /dev/null -w '%{http_code}\n' -H "Authorization: Bearer $1" http://10.0.0.1:9110/metrics; }
 		[ $(ask wrong) = 401 ] && [ $(ask $(cat /etc/ostor/metrics-token)) = 200 ]`)
 	s.do(steps(t, "reference/configuration.md", "Files")...)
-	h.run("ostor config | grep -E '^log +debug +/etc/ostor/conf.d/50-debug.yaml, line 1$'")
+	h.Run("ostor config | grep -E '^log +debug +/etc/ostor/conf.d/50-debug.yaml, line 1$'")
 }
 
 var settingRow = regexp.MustCompile("(?m)^\\| `(\\w+\\.[\\w.]+)` \\| (\\d+) \\|")
@@ -66,10 +70,9 @@ func documentedSettings(t *testing.T) (text string) {
 }
 
 // serve runs a command in a directory, in the background, until it is ready.
-func (h *host) serve(dir, command string) {
-	h.site.t.Helper()
-	h.run(fmt.Sprintf(`cd %s; log=$(mktemp -p .)
+func serve(h *rig.Host, dir, command string) {
+	h.Run(fmt.Sprintf(`cd %s; log=$(mktemp -p .)
 		bash -c '%s' >$log 2>&1 </dev/null &
-		for i in {1..300}; do grep -Eq '^(ready|ostor serves)' $log && exit; sleep 0.1; done
+		for i in {1..3000}; do grep -Eq '^(ready|ostor serves)' $log && exit; sleep 0.1; done
 		cat $log; exit 1`, dir, command))
 }

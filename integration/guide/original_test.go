@@ -93,25 +93,25 @@ func TestOriginal(t *testing.T) {
 	}
 	t.Parallel()
 	begin := time.Now()
-	s := makeSite(t, 4, true)
+	s := newSiteWithCopies(t, 4)
 	var pairs []string
 	for _, r := range replacements {
 		pairs = append(pairs, r.old, r.new)
 	}
 	replace := strings.NewReplacer(pairs...)
-	s.hosts[0].run(fmt.Sprintf(certificate, "s3.mydomain.com", "file"))
+	s.Hosts[0].Run(fmt.Sprintf(certificate, "s3.mydomain.com", "file"))
 	port := 9000
 	for _, o := range original {
 		for _, n := range o.hosts {
 			for _, command := range o.commands {
 				port++
-				out := s.hosts[n-1].run(fmt.Sprintf("cd /var/lib/ostor; address=10.0.0.%d; name=host%[1]d; port=%d\n%s",
+				out := s.Hosts[n-1].Run(fmt.Sprintf("cd /var/lib/ostor; address=10.0.0.%d; name=host%[1]d; port=%d\n%s",
 					n, port, replace.Replace(command)))
 				t.Logf("step %d, host%d# %s\n%s", o.step, n, command, out)
 			}
 		}
 		if o.step == 12 {
-			s.awaitServices(s.hosts[0], 13, "OS", "NS", "S3GW")
+			s.Hosts[0].AwaitActive(13)
 		}
 	}
 	t.Logf("the store is deployed after %.0f s", time.Since(begin).Seconds())
@@ -128,29 +128,29 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -su
 // fourth host.
 func (s *site) useClients() {
 	s.t.Helper()
-	server, client := s.hosts[0], s.hosts[3]
-	server.run(fmt.Sprintf(certificate, "s3.example.com", "wildcard") + `
+	server, client := s.Hosts[0], s.Hosts[3]
+	server.Run(fmt.Sprintf(certificate, "s3.example.com", "wildcard") + `
 		ostor-configure-nginx create -D s3.example.com -p 443 --ssl --ssl-cert wildcard.cert --ssl-key wildcard.key
 		nginx -s reload`)
-	server.run("ostor-ctl add-acc -V 0100000000000001 -s /mnt/cluster") // before quotas, in the original product
-	user := server.run("ostor-s3-admin create-user -e user@example.com -V 0100000000000001")
+	server.Run("ostor-ctl add-acc -V 0100000000000001 -s /mnt/cluster") // before quotas, in the original product
+	user := server.Run("ostor-s3-admin create-user -e user@example.com -V 0100000000000001")
 	keys := harness.UserIn(s.t, user)
 	config := ""
 	for _, style := range []string{"path", "virtual"} {
 		config += fmt.Sprintf("[profile %s]\nregion = us-east-1\naws_access_key_id = %s\naws_secret_access_key = %s\n"+
 			"s3 =\n  addressing_style = %[1]s\n", style, keys.AccessKey, keys.SecretKey)
 	}
-	s.must(os.WriteFile(s.path("aws"), []byte(config), 0o600))
-	s.must(os.WriteFile(s.path("ca"), []byte(server.run("cat /var/lib/ostor/wildcard.cert")), 0o600))
-	s.must(os.WriteFile(s.path("hosts"), nil, 0o600))
-	client.run("mount --bind " + s.path("hosts") + " /etc/hosts")
+	harness.Must(s.t, os.WriteFile(s.path("aws"), []byte(config), 0o600))
+	harness.Must(s.t, os.WriteFile(s.path("ca"), []byte(server.Run("cat /var/lib/ostor/wildcard.cert")), 0o600))
+	harness.Must(s.t, os.WriteFile(s.path("hosts"), nil, 0o600))
+	client.Run("mount --bind " + s.path("hosts") + " /etc/hosts")
 	for _, c := range []struct{ style, name string }{
 		{"path", "s3.example.com"},
 		{"virtual", "objects-virtual.s3.example.com"},
 	} {
 		// The client finds no other name, so this also checks which style it uses.
-		s.must(os.WriteFile(s.path("hosts"), []byte("10.0.0.1 "+c.name+"\n"), 0o600))
-		out := client.run(fmt.Sprintf("export AWS_CONFIG_FILE=%s AWS_CA_BUNDLE=%s style=%s\n%s",
+		harness.Must(s.t, os.WriteFile(s.path("hosts"), []byte("10.0.0.1 "+c.name+"\n"), 0o600))
+		out := client.Run(fmt.Sprintf("export AWS_CONFIG_FILE=%s AWS_CA_BUNDLE=%s style=%s\n%s",
 			s.path("aws"), s.path("ca"), c.style, clients))
 		want := "['aws-cli', 'boto3'] from aws-cli from boto3\naws-cli\nboto3\nfrom aws-cli\nfrom boto3\n"
 		if out != want {

@@ -5,20 +5,25 @@ package guide
 import (
 	"fmt"
 	"os"
-	"syscall"
+	"path/filepath"
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/longtest"
 )
 
 // newPlainServers returns hosts that have no shared file system, for a recipe that makes one.
 func newPlainServers(t *testing.T, hostCount int) *site {
 	t.Helper()
-	s := (&site{t: t, bare: true, copies: true}).start(hostCount)
-	for _, h := range s.hosts {
-		s.must(os.Mkdir(s.path("srv", h.number), 0o755)) //nolint:gosec // as /srv
-		h.run(fmt.Sprintf(ownFiles, s.path("srv", h.number)) + " <<'END'\n" + systemUnits + "END")
-		h.run("hostname " + h.name())
+	longtest.Only(t, "builds the programs, and starts several hosts")
+	disks := t.TempDir() // it must outlive the hosts
+	s := siteOn(t, nil, hostCount)
+	s.copies = true
+	for _, h := range s.Hosts {
+		srv := filepath.Join(disks, h.Name)
+		harness.Must(t, os.Mkdir(srv, 0o755)) //nolint:gosec // as /srv
+		h.Run(fmt.Sprintf(ownFiles, srv) + " <<'END'\n" + systemUnits + "END")
+		h.Run("hostname " + h.Name)
 	}
 	return s
 }
@@ -53,15 +58,3 @@ while read -r line; do [ -z "$line" ] || $line; done <<<"$(settings ExecStartPre
 $(settings ExecStart | tail -n 1) >$log.log 2>&1 </dev/null &
 echo $! >$log.pid
 `
-
-// signal sends a signal to the daemons of a host, and to their children. Daemons are children of
-// the process that keeps the host's namespaces.
-func (h *host) signal(signal syscall.Signal) {
-	pids := harness.Children(h.pid)
-	for i := 0; i < len(pids); i++ {
-		pids = append(pids, harness.Children(pids[i])...)
-	}
-	for _, pid := range pids {
-		_ = syscall.Kill(pid, signal) // it may have ended by itself
-	}
-}

@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestTwoStorages makes one cluster with two storages, like the example of the original manual: the
@@ -17,39 +20,40 @@ func TestTwoStorages(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	s := newSite(t, 3)
-	first, third := s.hosts[0], s.hosts[2]
-	third.run("mkdir /mnt/cluster/stor2 && mount --bind /mnt/cluster/stor2 /mnt/cluster")
-	first.run("ostor-ctl create -r /var/lib/ostor/configuration -n 10.0.0.1")
-	first.run("systemctl start ostor-cfgd.service")
-	first.run("ostor-ctl init-storage -n 10.0.0.1 -s /mnt/cluster --cluster-name stor1")
-	third.run("ostor-ctl init-storage -n 10.0.0.1 -s /mnt/cluster --cluster-name stor2")
-	for _, h := range s.hosts {
-		h.run(fmt.Sprintf("ostor-ctl add-host --hostname host%d --roles OBJ", h.number))
+	first, third := s.Hosts[0], s.Hosts[2]
+	third.Run("mkdir /mnt/cluster/stor2 && mount --bind /mnt/cluster/stor2 /mnt/cluster")
+	first.Run("ostor-ctl create -r /var/lib/ostor/configuration -n 10.0.0.1")
+	first.Run("systemctl start ostor-cfgd.service")
+	first.Run("ostor-ctl init-storage -n 10.0.0.1 -s /mnt/cluster --cluster-name stor1")
+	third.Run("ostor-ctl init-storage -n 10.0.0.1 -s /mnt/cluster --cluster-name stor2")
+	for _, h := range s.Hosts {
+		h.Run(fmt.Sprintf("ostor-ctl add-host --hostname host%d --roles OBJ", h.Number))
 	}
-	for _, h := range []*host{first, third} {
-		volume := h.run("ostor-ctl add-vol -s /mnt/cluster --os-count 1 --ns-count 1")
-		h.run(fmt.Sprintf("ostor-ctl add-s3gw -a 10.0.0.%d:9000 -V %s", h.number, volume))
+	for _, h := range []*rig.Host{first, third} {
+		volume := h.Run("ostor-ctl add-vol -s /mnt/cluster --os-count 1 --ns-count 1")
+		h.Run(fmt.Sprintf("ostor-ctl add-s3gw -a 10.0.0.%d:9000 -V %s", h.Number, volume))
 	}
 	s.checkTwoStorages()
-	for _, h := range s.hosts {
-		h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml; systemctl start ostor-agentd.service")
+	for _, h := range s.Hosts {
+		h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml; systemctl start ostor-agentd.service")
 	}
 
 	bucket, key := "storages", "key"
-	for _, h := range []*host{first, third} {
-		s.awaitServices(h, 3, "OS", "NS", "S3GW")
-		h.run("ostor-ctl status") // fails when anything is wrong
-		c := s.client(h.run("ostor-s3-admin create-user -e user@example.com"), h.number)
+	for _, h := range []*rig.Host{first, third} {
+		h.AwaitActive(3)
+		h.Run("ostor-ctl status") // fails when anything is wrong
+		user := harness.UserIn(t, h.Run("ostor-s3-admin create-user -e user@example.com"))
+		c := h.Client().As(user.Keys).SDK()
 		_, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}) // one in each volume
-		s.must(err)
-		content := strings.Repeat(fmt.Sprint("host", h.number), 1000)
+		harness.Must(t, err)
+		content := strings.Repeat(fmt.Sprint("host", h.Number), 1000)
 		_, err = c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 			Body: strings.NewReader(content)})
-		s.must(err)
+		harness.Must(t, err)
 		got, err := c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-		s.must(err)
+		harness.Must(t, err)
 		if b, err := io.ReadAll(got.Body); err != nil || string(b) != content {
-			t.Errorf("the gateway of host %d returns %d bytes, %v", h.number, len(b), err)
+			t.Errorf("the gateway of host %d returns %d bytes, %v", h.Number, len(b), err)
 		}
 	}
 }
@@ -58,8 +62,8 @@ func TestTwoStorages(t *testing.T) {
 // only get services and gateways of its own storage.
 func (s *site) checkTwoStorages() {
 	s.t.Helper()
-	for _, h := range s.hosts {
-		out := h.run("ostor-ctl get-config")
+	for _, h := range s.Hosts {
+		out := h.Run("ostor-ctl get-config")
 		for _, want := range []string{
 			"\n0800000000000000     NS  file://stor1/ostor/services/0800000000000000\n",
 			"\n1000000000000000     OS  file://stor1/ostor/services/1000000000000000\n",
@@ -70,7 +74,7 @@ func (s *site) checkTwoStorages() {
 			"  host3:2530  file://stor2/ostor\n",
 		} {
 			if !strings.Contains(out, want) {
-				s.t.Errorf("get-config on host %d lacks %q:\n%s", h.number, want, out)
+				s.t.Errorf("get-config on host %d lacks %q:\n%s", h.Number, want, out)
 			}
 		}
 	}
@@ -82,9 +86,9 @@ func (s *site) checkTwoStorages() {
 		{"ostor-ctl add-s3gw -a 10.0.0.1:9001 -V 0100000000000002",
 			"host host1 does not mount file://stor2/ostor"},
 	} {
-		if out := s.hosts[0].run("! " + c.command + " 2>&1"); !strings.Contains(out, c.want) {
+		if out := s.Hosts[0].Run("! " + c.command + " 2>&1"); !strings.Contains(out, c.want) {
 			s.t.Errorf("%s: got %swant %q", c.command, out, c.want)
 		}
 	}
-	s.hosts[0].run("ostor-ctl bind -H host1 -S 1000000000000000")
+	s.Hosts[0].Run("ostor-ctl bind -H host1 -S 1000000000000000")
 }

@@ -3,11 +3,12 @@
 package guide
 
 import (
-	"fmt"
 	"os"
-	"strings"
 	"syscall"
 	"testing"
+
+	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/testseed"
 )
 
 // diskImage is the file that stands for the disk of a host. mount(8) puts it on a loop device.
@@ -29,66 +30,69 @@ func TestThreeServers(t *testing.T) {
 		t.Skip("needs GlusterFS: run `make guide`")
 	}
 	s := newPlainServers(t, 3)
-	for _, h := range s.hosts {
-		h.run(glusterFiles)
+	for _, h := range s.Hosts {
+		h.Run(glusterFiles)
 	}
 	s.reader.Fill("/dev/disk/by-id/DISK", diskImage)
 	s.do(steps(t, "glusterfs.md", "Prepare the servers")...)
 	s.do(steps(t, "glusterfs.md", "Create the volume")...)
 	s.do(steps(t, "glusterfs.md", "Create the cluster")...)
-	one, three := s.hosts[0], s.hosts[2]
-	t.Cleanup(three.logHealing)
-	one.await("ostor status")
-	tr := s.trial(one.run("ostor-s3-admin create-user -e user@example.com"), len(s.hosts), one)
+	one, three := s.Hosts[0], s.Hosts[2]
+	t.Cleanup(func() { logHealing(t, three) })
+	one.Await("ostor status")
+	s.Keys = s.CreateUser("user@example.com").Keys
+	load := s.Load(testseed.New(t))
 
-	l := s.load(tr.user)
-	l.work()
-	s.cutPower(s.hosts...)
-	s.restorePower(s.hosts...)
-	l.work()
-	l.check(one)
+	l := s.RetryingLoad(bucket)
+	l.Work()
+	s.cutPower(s.Hosts...)
+	s.restorePower(s.Hosts...)
+	l.Work()
+	l.Verify()
 	// Until the bricks are healed, some files may not be readable without host3.
 	healed := steps(t, "glusterfs.md", "When a server fails")
 	s.reader.Await(healed...)
 
 	// A gateway asks the servers of other hosts whether the file system stalls there too.
-	tr.awaitBalance()
-	tr.lose("loses its power", three, func() { s.cutPower(three) })
-	tr.regain(three, func() { s.restorePower(three) })
+	s.AwaitBalance()
+	load.Under("host3 loses its power", three, func() {
+		s.cutPower(three)
+		s.AwaitTakeover(three)
+	})
+	load.Under("host3 is back", three, func() {
+		s.restorePower(three)
+		s.AwaitServing()
+	})
 	s.reader.Await(healed...)
 
-	s.must(tr.load.Check(t.Context(), 0, 1))
-	one.await("ostor status")
-	one.run("ostor ctl fsck --running --payloads --share 100")
+	load.Verify()
+	one.Await("ostor status")
+	one.Run("ostor ctl fsck --running --payloads --share 100")
 }
 
 // logHealing shows what GlusterFS has not healed, if the test has failed.
-func (h *host) logHealing() {
-	if t := h.site.t; t.Failed() {
-		out, err := h.try("gluster volume heal gv0 info; tail -n 30 /var/log/glusterfs/glustershd.log")
+func logHealing(t *testing.T, h *rig.Host) {
+	if t.Failed() {
+		out, err := h.Try("gluster volume heal gv0 info; tail -n 30 /var/log/glusterfs/glustershd.log")
 		t.Log(out, err)
 	}
 }
 
 // cutPower takes the network from hosts, drops what their disks have not written, and ends their
 // processes.
-func (s *site) cutPower(hosts ...*host) {
+func (s *site) cutPower(hosts ...*rig.Host) {
 	s.t.Helper()
-	var unplug strings.Builder
+	s.Network.Isolate(hosts...)
 	for _, h := range hosts {
-		fmt.Fprintf(&unplug, "ip link set h%d nomaster\n", h.number)
-	}
-	s.must(s.command(s.bridge, unplug.String()))
-	for _, h := range hosts {
-		h.signal(syscall.SIGSTOP)
+		h.Signal(syscall.SIGSTOP)
 		// Without a mount on /srv/disk, xfs_io would shut a file system of this machine down.
-		h.run("mountpoint -q /srv/disk && xfs_io -x -c shutdown /srv/disk")
+		h.Run("mountpoint -q /srv/disk && xfs_io -x -c shutdown /srv/disk")
 	}
 	for _, h := range hosts {
-		h.signal(syscall.SIGKILL)
-		h.run("umount -l /mnt/cluster")
-		h.await("umount /srv/disk")
-		h.run("rm -rf /run/gluster /run/glusterd.* /run/ostor/*")
+		h.Signal(syscall.SIGKILL)
+		h.Run("umount -l /mnt/cluster")
+		h.Await("umount /srv/disk")
+		h.Run("rm -rf /run/gluster /run/glusterd.* /run/ostor/*")
 	}
 }
 
@@ -103,13 +107,13 @@ systemctl start ostor-cfgd
 systemctl start ostor-agentd`
 
 // restorePower boots hosts after cutPower.
-func (s *site) restorePower(hosts ...*host) {
+func (s *site) restorePower(hosts ...*rig.Host) {
 	s.t.Helper()
 	for _, h := range hosts {
-		s.must(s.command(s.bridge, fmt.Sprintf("ip link set h%d master br0", h.number)))
-		h.run("mount /srv/disk; systemctl start glusterd.service")
+		h.Isolated.Connect()
+		h.Run("mount /srv/disk; systemctl start glusterd.service")
 	}
 	for _, h := range hosts {
-		h.run(startOstor)
+		h.Run(startOstor)
 	}
 }

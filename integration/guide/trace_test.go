@@ -9,7 +9,7 @@ import (
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // checkTrace lets a request fail at the gateways of the first two hosts. The third host has no
@@ -23,12 +23,12 @@ func (s *site) checkTrace(one, two *awss3.Client, bucket string) {
 		if !errors.As(err, &failed) {
 			s.t.Fatalf("got %v, want an error with a request id", err)
 		}
-		harness.Within(hang).Until(s.t, "the trace of "+key, func() bool {
-			out := s.hosts[2].run("ostor trace --id " + failed.ServiceRequestID() + " || true")
+		rig.Wait.Until(s.t, "the trace of "+key, func() bool {
+			out := s.Hosts[2].Run("ostor trace --id " + failed.ServiceRequestID() + " || true")
 			return strings.Contains(out, bucket+"/"+key) && strings.Contains(out, "404 NoSuchKey")
 		})
 	}
-	out := s.hosts[2].run("ostor trace --failed --since 1h --bucket s3://" + bucket + "/missing- || true")
+	out := s.Hosts[2].Run("ostor trace --failed --since 1h --bucket s3://" + bucket + "/missing- || true")
 	if strings.Count(out, "missing-") != 2 {
 		s.t.Errorf("want the requests of both gateways, each once:\n%s", out)
 	}

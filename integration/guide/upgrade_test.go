@@ -4,12 +4,15 @@ package guide
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/testseed"
 )
 
 // TestUpgrade begins with three hosts that run a release. It installs the present programs on one
@@ -19,7 +22,7 @@ import (
 func TestUpgrade(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	for _, r := range releases.Since(t, "0.2.0") { // 0.1.0 cannot run beside a later version
+	for _, r := range releasesToUpgrade(t) {
 		t.Run(r.Version, func(t *testing.T) {
 			t.Parallel()
 			upgradeHosts(t, r)
@@ -27,91 +30,96 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
+// releasesToUpgrade returns the newest release, and an older one that the seed chooses. So a new
+// release does not make the test longer. Under `make upgrades` it returns all releases.
+func releasesToUpgrade(t *testing.T) []releases.Release {
+	all := releases.Since(t, "0.2.0") // 0.1.0 cannot run beside a later version
+	if os.Getenv("OSTOR_UPGRADES") == "all" {
+		return all
+	}
+	newest := len(all) - 1
+	return []releases.Release{all[newest], all[testseed.Rand(t).IntN(newest)]}
+}
+
 func upgradeHosts(t *testing.T, r releases.Release) {
 	s := newSite(t, 3)
 	s.install(r)
-	l := s.load(s.follow())
-	l.work()
+	s.follow()
+	l := s.RetryingLoad(bucket)
+	l.Work()
 	names := s.pinNameServers()
-	for _, h := range s.hosts {
-		l.reset()
+	for _, h := range s.Hosts {
+		l.LongestWait()
 		begin := time.Now()
-		if h.running(r) == 0 {
-			t.Fatalf("host %d does not run the programs of %s", h.number, r.Version)
+		if s.running(h, r) == 0 {
+			t.Fatalf("host %d does not run the programs of %s", h.Number, r.Version)
 		}
-		h.installPrograms()
-		h.installUnits()
-		h.restart("ostor-cfgd", "ostor-agentd")
-		if n := h.running(r); n != 0 {
-			t.Fatalf("host %d still runs %d processes of %s", h.number, n, r.Version)
+		s.installPrograms(h)
+		s.installUnits(h)
+		s.restart(h, "ostor-cfgd", "ostor-agentd")
+		if n := s.running(h, r); n != 0 {
+			t.Fatalf("host %d still runs %d processes of %s", h.Number, n, r.Version)
 		}
 		s.awaitPinned(names)
-		for _, other := range s.hosts {
-			other.await("ostor-ctl status")
+		for _, other := range s.Hosts {
+			other.Await("ostor-ctl status")
 		}
-		if h.number == 1 {
-			h.await("ostor status | grep '^hosts run .*" + r.Version + ".* on host2, host3;.* on host1$'")
+		if h.Number == 1 {
+			h.Await("ostor status | grep '^hosts run .*" + r.Version + ".* on host2, host3;.* on host1$'")
 		}
-		l.work()
-		t.Logf("host %d is upgraded and has services after %.0f s, longest wait %.1f s", h.number,
-			time.Since(begin).Seconds(), l.reset().Seconds())
-		switch h.number {
+		l.Work()
+		t.Logf("host %d is upgraded and has services after %.0f s, longest wait %.1f s", h.Number,
+			time.Since(begin).Seconds(), l.LongestWait().Seconds())
+		switch h.Number {
 		case 1: // one gateway and one name server are new
-			l.deleteBuckets("one")
+			s.deleteBuckets(l, "one")
 			if r.AtLeast(t, "0.3.0") {
-				l.manageMembers()
-				s.backUpTogether(r, h, s.hosts[2])
+				s.manageMembers(l)
+				s.backUpTogether(r, h, s.Hosts[2])
 			}
 			s.moveUnpublished(l, names[1], names[0])
 		case 2: // one name server is old
-			l.deleteBuckets("two")
-			s.hosts[0].run(s.moveAll(names[0], names[2]))
+			s.deleteBuckets(l, "two")
+			s.Hosts[0].Run(s.moveAll(names[0], names[2]))
 		default:
 			continue
 		}
-		l.compareListings()
-		s.administer(h, s.hosts[2])
+		l.CheckListing(0)
+		l.CheckListing(1)
+		s.administer(h, s.Hosts[2])
 	}
-	l.check(s.hosts[0])
+	l.Verify()
 }
 
 // install lets all hosts see the programs and units of a release.
 func (s *site) install(r releases.Release) {
 	s.t.Helper()
 	s.released = true
-	for _, h := range s.hosts {
-		h.run(fmt.Sprintf("mount -Br %[1]s %[2]s; mount -Br %[1]s /run/bin; mount -Br %[3]s /run/units",
-			r.Bin(s.t), s.bin, filepath.Join(r.Source(s.t), "contrib")))
+	for _, h := range s.Hosts {
+		h.Run(fmt.Sprintf("mount -Br %[1]s %[2]s; mount -Br %[1]s /run/bin; mount -Br %[3]s /run/units",
+			r.Bin(s.t), s.Programs, filepath.Join(r.Source(s.t), "contrib")))
 	}
 }
 
 // installPrograms and installUnits replace the release's files by the present ones.
-func (h *host) installPrograms() { h.run("umount -l " + h.site.bin + " /run/bin") }
-func (h *host) installUnits()    { h.run("umount -l /run/units") }
+func (s *site) installPrograms(h *rig.Host) { h.Run("umount -l " + string(s.Programs) + " /run/bin") }
+func (s *site) installUnits(h *rig.Host)    { h.Run("umount -l /run/units") }
 
 // running returns how many processes on this host run programs of a release.
-func (h *host) running(r releases.Release) int {
-	h.site.t.Helper()
-	out := h.run("for p in $(pgrep ^ostor-); do if [ /proc/$p/exe -ef " + r.Bin(h.site.t) +
+func (s *site) running(h *rig.Host, r releases.Release) int {
+	s.t.Helper()
+	out := h.Run("for p in $(pgrep ^ostor-); do if [ /proc/$p/exe -ef " + r.Bin(s.t) +
 		"/$(cat /proc/$p/comm) ]; then echo $p; fi; done")
 	return len(strings.Fields(out))
 }
 
 // restart starts some units of a host again, and waits until the host has services.
-func (h *host) restart(units ...string) {
-	s := h.site
+func (s *site) restart(h *rig.Host, units ...string) {
 	s.t.Helper()
 	for _, unit := range units {
-		h.run(fmt.Sprintf("systemctl stop %s.service; systemctl start %[1]s.service", unit))
+		h.Run(fmt.Sprintf("systemctl stop %s.service; systemctl start %[1]s.service", unit))
 	}
-	s.awaitServices(h, 11, "OS", "NS", "S3GW")
+	h.AwaitActive(11)
 	// At first the other hosts may have all of them.
-	h.await(`ostor-ctl agent-status | grep -E "^[NO]S .* ACTIVE .* $(head -c 16 /var/lib/ostor/local/host-id)"`)
-}
-
-// await repeats a command until it succeeds.
-func (h *host) await(command string) {
-	h.site.t.Helper()
-	h.run(fmt.Sprintf("while [ $SECONDS -lt 180 ]; do { %s; } >/dev/null 2>&1 && exit; sleep 1; done; "+
-		"ostor-ctl agent-status || true; %[1]s", command))
+	h.Await(`ostor-ctl agent-status | grep -E "^[NO]S .* ACTIVE .* $(head -c 16 /var/lib/ostor/local/host-id)"`)
 }

@@ -35,7 +35,7 @@ start=/run/bin/$(sed -n 's|^ExecStart=/usr/local/bin/||p' $unit)
 unset OSTOR_MOUNT
 for f in $(sed -n 's/^EnvironmentFile=-\?//p' $unit); do [ ! -e $f ] || { set -a; . $f; set +a; }; done
 if grep -q ^User=ostor $unit; then
-	user=$(id -u ostor)
+	user=791 # as in the passwd of the host
 	for d in /var/lib/ostor /run/ostor; do
 		[ $(stat -c %u $d) = $user ] || chown -R $user:$user $d
 	done

@@ -64,7 +64,7 @@ func (l *Load) Verify(away ...*Host) {
 	t.Helper()
 	var gateways []int
 	for i, h := range l.gateways {
-		if !slices.Contains(away, h) {
+		if slices.Contains(l.cluster.Hosts, h) && !slices.Contains(away, h) {
 			gateways = append(gateways, i)
 		}
 	}

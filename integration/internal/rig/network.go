@@ -80,6 +80,15 @@ func (l *Link) Isolate() { l.network.IP("link set " + l.port + " nomaster") }
 // Connect undoes [Link.Disconnect] and [Link.Isolate].
 func (l *Link) Connect() { l.network.IP("link set " + l.port + " master br0 up") }
 
+// Isolate is [Link.Isolate] for several isolated hosts at the same moment.
+func (n *Network) Isolate(hosts ...*Host) {
+	var commands []string
+	for _, h := range hosts {
+		commands = append(commands, "link set "+h.Isolated.port+" nomaster")
+	}
+	n.IP(commands...)
+}
+
 func runIP(t T, pid int, commands []string) {
 	t.Helper()
 	cmd := exec.Command("nsenter", "--target", strconv.Itoa(pid), "--net", "ip", "-batch", "-")

@@ -172,11 +172,14 @@ type Report struct {
 	Longest  time.Duration // of a request that is not slow on purpose
 }
 
-// Header is the line above the [Report.String] of some reports.
-var Header = fmt.Sprintf("%-40s %8s %6s %12s", "fault", "requests", "errors", "longest wait")
-
-func (r Report) String() string {
-	return fmt.Sprintf("%-40s %8d %6d %10.1f s", r.Fault, r.Requests, len(r.Errors), r.Longest.Seconds())
+// Table returns a heading, and a line for each report.
+func Table(reports []Report) string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "%-56s %8s %6s %12s\n", "fault", "requests", "errors", "longest wait")
+	for _, r := range reports {
+		fmt.Fprintf(&text, "%-56s %8d %6d %10.1f s\n", r.Fault, r.Requests, len(r.Errors), r.Longest.Seconds())
+	}
+	return text.String()
 }
 
 // Err returns the first errors, or nil.

@@ -1,0 +1,58 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"ostor/integration/internal/rig"
+)
+
+// hosts is the number of hosts on a cluster file system.
+const hosts = 2
+
+// newCluster returns a plain host for each mount. A host that is alone runs ostor serve.
+func (c *config) newCluster(t rig.T, fs *filesystem) *rig.Cluster {
+	cluster := rig.Programs(c.bin).PlainCluster(t, fs)
+	for n, h := range cluster.Hosts {
+		h.Plain.LocalDir = fmt.Sprintf("%s/local%d", fs.base, h.Number) // the scripts put a disk there
+		h.Plain.RunDir = h.Plain.LocalDir + "/run"
+		h.Plain.Restart = true
+		h.Plain.Alone = fs.hosts == 1
+		if c.log != os.DevNull {
+			h.Plain.LogFile = c.log
+		}
+		h.Plain.Prepare = func(cmd *exec.Cmd) { setHostname(cmd, h.Name) }
+		if fs.virtual() {
+			h.Gateway = machineIP(n) + ":9000"
+			h.Plain.Prepare = func(cmd *exec.Cmd) { moveToMachine(cmd, n) }
+		}
+	}
+	if fs.virtual() {
+		cluster.Poll = rig.Wait.Every(4 * time.Second)
+	}
+	if fs.virtual() && fs.hosts > 1 {
+		connect(t, cluster)
+	}
+	return cluster
+}
+
+// leaseProfile returns the profile of the hosts. Emulated processors are too slow for short leases.
+func (c *config) leaseProfile(fs *filesystem) string {
+	if fs.virtual() {
+		return "default"
+	}
+	return c.profile
+}
+
+// setHostname gives a command a host name of its own. ostor status would take a silent host for a
+// replaced one if a living host had the same name.
+func setHostname(cmd *exec.Cmd, name string) {
+	cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUTS
+	cmd.Args = append([]string{"sh", "-ec", `hostname "$0"; exec "$@"`, name}, cmd.Args...)
+	cmd.Path = "/bin/sh"
+}

@@ -1,0 +1,102 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"syscall"
+	"time"
+
+	"ostor/integration/internal/faults"
+)
+
+// The methods in this file cause the faults of a real file system. Each cause leaves its repair in
+// the field undo, so that a row that fails halfway is not taken for a failure of the file system.
+var _ faults.Storage = (*filesystem)(nil)
+
+func (fs *filesystem) Mounts() (dirs []string) {
+	for n := range fs.hosts {
+		dirs = append(dirs, fs.mount(n))
+	}
+	return dirs
+}
+
+func (fs *filesystem) Freeze(mount int) error {
+	fs.undo = func() error { return fs.remount(mount) }
+	return fs.signalClient(mount, syscall.SIGSTOP)
+}
+
+func (fs *filesystem) Thaw(mount int) error { return fs.signalClient(mount, syscall.SIGCONT) }
+
+// Break kills the client of a mount. The client of NFS is the whole machine, which loses power.
+func (fs *filesystem) Break(mount int) error {
+	fs.undo = func() error { return fs.remount(mount) }
+	return fs.signalClient(mount, syscall.SIGKILL)
+}
+
+func (fs *filesystem) Mend(mount int) error {
+	fs.undo = nil
+	time.Sleep(5 * time.Second) // a client that wakes up sends its late writes, and learns of its eviction
+	if err := fs.writable(mount, 15*time.Second); err != nil {
+		say("host%d has lost its mount, and mounts again: %v", mount+1, err)
+		return fs.remount(mount)
+	}
+	return nil
+}
+
+func (fs *filesystem) signalClient(mount int, sig syscall.Signal) error {
+	pid, err := fs.client(mount)
+	if err != nil {
+		return err
+	}
+	return syscall.Kill(pid, sig)
+}
+
+// canStall reports whether the file system has a metadata server, which Stall stops.
+func (fs *filesystem) canStall() bool { return fs.name == "ceph" || fs.name == "moosefs" }
+
+func (fs *filesystem) Stall() error {
+	fs.undo = fs.EndStall
+	return fs.script(time.Minute, "signal_metadata", "STOP")
+}
+
+func (fs *filesystem) EndStall() error {
+	fs.undo = nil
+	return fs.script(time.Minute, "signal_metadata", "CONT")
+}
+
+func (fs *filesystem) LoseServer() error {
+	fs.undo = fs.ReturnServer
+	return fs.script(time.Minute, "lose_storage")
+}
+
+func (fs *filesystem) ReturnServer() error {
+	fs.undo = nil
+	defer fs.remember()
+	return fs.script(time.Minute, "return_storage")
+}
+
+func (fs *filesystem) Used(dir string) (int64, error) {
+	printed, err := command(time.Minute, "bash", fs.scriptFile(), "used", dir)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", faults.ErrStorage, err)
+	}
+	return strconv.ParseInt(printed, 10, 64)
+}
+
+func (fs *filesystem) SetQuota(dir string, bytes int64) error {
+	fs.undo = nil
+	if bytes != 0 {
+		fs.undo = func() error { return fs.SetQuota(dir, 0) }
+	}
+	return fs.script(time.Minute, "quota", dir, fmt.Sprint(bytes))
+}
+
+// endFault ends the present fault, if there is one.
+func (fs *filesystem) endFault() error {
+	if fs.undo == nil {
+		return nil
+	}
+	return fs.undo()
+}

@@ -1,0 +1,79 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+
+	"ostor/integration/internal/faults"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/integration/internal/workload"
+)
+
+// runTable runs the chosen rows of the table of faults until one fails, and returns the exit code.
+func (c *config) runTable() int {
+	err := rig.Run(context.Background(), func(t rig.T) { c.tryRows(withClock{t}) })
+	if err == nil {
+		return exitPassed
+	}
+	fmt.Println("FAILED:", err)
+	if errors.Is(err, faults.ErrStorage) || errors.Is(err, rig.ErrUnkillable) {
+		return exitFilesystem
+	}
+	return exitFailed
+}
+
+func (c *config) tryRows(t rig.T) {
+	rows, err := faults.Choose(faults.Real, c.faults)
+	harness.Must(t, err)
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Fatal("promtool is not installed: run contrib/install-clusterfs-deps.sh")
+	}
+	harness.Must(t, c.prepare())
+	say("%s starts", c.fs)
+	fs, err := startFilesystem(c.fs, c.base)
+	harness.Must(t, err)
+	if c.fs == "ceph" { // a deadlock is ostor's fault, although it breaks the mount
+		harness.Must(t, checkNoDeadlock(fs.mount(0), fs.mount(1)))
+		say("reads do not deadlock the mount")
+	}
+	defer func() {
+		if t.Failed() { // find out whether the file system is to blame
+			harness.Must(t, fs.endFault())
+			harness.Must(t, fs.healthy())
+		}
+	}()
+	hidden, err := fs.runAt(0, timeout, filepath.Join(c.bin, "test-clusterfs"), "-direct-writes", fs.mount(0))
+	harness.Must(t, err)
+	say("the cache of a mount hides direct writes: %s", hidden)
+
+	say("ostor starts on %d hosts", hosts)
+	cluster := c.newCluster(t, fs)
+	if !fs.durable() {
+		cluster.Set("accept-unsafe-mount", "true")
+	}
+	site := faults.Start(t, cluster, faults.Options{Profile: c.leaseProfile(fs), Seed: c.seed, Emulated: fs.virtual()})
+	defer func() { fmt.Print(workload.Table(site.Load.Reports)) }()
+	for _, row := range rows {
+		if row.Name == "stall" && !fs.canStall() {
+			say("stall: NOT TESTED: %s has no metadata server", c.fs)
+			continue
+		}
+		site.Try(row)
+		if t.Failed() {
+			return
+		}
+		harness.Must(t, fs.healthy())
+		say("%s: passed", row.Name)
+	}
+}
+
+// withClock prints the log of the rig as the progress of the run.
+type withClock struct{ rig.T }
+
+func (withClock) Logf(format string, args ...any) { say(format, args...) }

@@ -1,0 +1,60 @@
+//go:build linux
+
+// Package faults_test runs the table of integration/internal/faults on the simulator.
+package faults_test
+
+import (
+	"cmp"
+	"os"
+	"os/exec"
+	"slices"
+	"sync"
+	"testing"
+
+	"ostor/integration/internal/faults"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/promise"
+	"ostor/integration/internal/rig"
+	"ostor/integration/internal/workload"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testseed"
+)
+
+func TestMain(m *testing.M) { rig.Main(m, 0) }
+
+// clusters is how many clusters share the rows. They run at the same time, and mostly wait.
+const clusters = 3
+
+// TestFaults has a subtest for each row. The variable FAULTS can name some rows, and PROFILE other
+// leases than fast. Every second cluster has a weak mount, and the seed says which.
+func TestFaults(t *testing.T) {
+	longtest.Only(t, "waits for leases")
+	rig.NeedFUSE(t)
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Skip("needs promtool: run contrib/install-e2e-deps.sh")
+	}
+	rows, err := faults.Choose(faults.Simulated, "")
+	harness.Must(t, err)
+	chosen, err := faults.Choose(faults.Simulated, os.Getenv("FAULTS"))
+	harness.Must(t, err)
+	options := faults.Options{Profile: cmp.Or(os.Getenv("PROFILE"), "fast"), Seed: testseed.New(t)}
+
+	reports := make([][]workload.Report, len(rows))
+	var running sync.WaitGroup
+	for n := range clusters {
+		shared := &sharedSite{options: options, weak: (options.Seed+uint64(n))%2 == 0}
+		t.Cleanup(func() { shared.close(t) })
+		running.Go(func() {
+			for i := n; i < len(rows); i += clusters {
+				if slices.ContainsFunc(chosen, func(r faults.Row) bool { return r.Name == rows[i].Name }) {
+					t.Run(rows[i].Name, func(t *testing.T) { reports[i] = shared.try(t, rows[i]) })
+				}
+			}
+		})
+	}
+	running.Wait()
+	t.Log("\n" + workload.Table(slices.Concat(reports...)))
+}
+
+// TestManualFaults checks that the manual lists the faults of the table.
+func TestManualFaults(t *testing.T) { promise.Table(t, "cluster-faults", faults.Manual()) }

@@ -1,0 +1,59 @@
+//go:build linux
+
+package fuse
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+)
+
+// TestInitSurvivesPowerCut cuts the power directly after ostor init, which must have synced even
+// the name of the store's directory.
+func TestInitSurvivesPowerCut(t *testing.T) {
+	long(t)
+	simulator := rig.Simulate(t, 2)
+	c := rig.PlainCluster(t, simulator)
+	c.Hosts[0].Plain.Init("--ns", "1", "--os", "2")
+	simulator.Ctl("power --host all")
+	simulator.Ctl("boot --host all")
+	out := c.Hosts[1].Run("ostor ctl agent-status")
+	if n := strings.Count(out, "STOPPED"); n != 3 {
+		t.Errorf("after the power cut there are %d services, want 3:\n%s", n, out)
+	}
+}
+
+// TestThreeCopies runs the store on three copies (user.vstorage.replicas=3) and loses the disks of
+// two hosts. All objects must be readable, and writes must go on.
+func TestThreeCopies(t *testing.T) {
+	long(t)
+	simulator := rig.Simulate(t, 3, rig.Copies(t, 3)...)
+	c := rig.PlainCluster(t, simulator)
+	s := c.Hosts[0].Plain
+	harness.Must(t, os.Mkdir(s.Dir, 0o700))
+	if err := syscall.Setxattr(s.Dir, "user.vstorage.replicas", []byte("3:1"), 0); err != nil {
+		t.Skipf("no extended attributes here: %v", err)
+	}
+	s.Init()
+	s.StartServers()
+	gateway := c.Hosts[2].Plain.StartGateway()
+	gateway.Put("/copies", "")
+	path := func(i int) string { return fmt.Sprint("/copies/", i) }
+	for i := range 40 {
+		if i == 20 {
+			simulator.Ctl("lose --store 0")
+			simulator.Ctl("lose --store 2")
+		}
+		gateway.Put(path(i), strings.Repeat(path(i), 3000))
+	}
+	for i := range 40 {
+		if got, want := gateway.Get(path(i)), strings.Repeat(path(i), 3000); got != want {
+			t.Errorf("%s: got %d bytes, %.30q, want %d bytes, %.30q", path(i), len(got), got, len(want), want)
+		}
+	}
+}

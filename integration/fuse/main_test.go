@@ -1,0 +1,35 @@
+//go:build linux
+
+package fuse
+
+import (
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/longtest"
+)
+
+func TestMain(m *testing.M) { rig.Main(m, 4) }
+
+// hang is the time after which a request counts as never answered. Benchmarks have tighter bounds.
+const hang = time.Minute
+
+var bucket = "hosts"
+
+// long begins a test of this package.
+func long(t *testing.T) {
+	t.Helper()
+	longtest.Only(t, "builds the programs, and waits for leases")
+	t.Parallel()
+}
+
+// launch starts a program on the host of a store, and does not wait until it is ready.
+func launch(t rig.T, s *rig.Store, program string, args ...string) *harness.Process {
+	t.Helper()
+	return harness.Start(t, s.Command(program, args...), syscall.SIGTERM)
+}
+
+func ended(p *harness.Process) func() bool { return func() bool { return !p.Running() } }

@@ -1,0 +1,67 @@
+package faults
+
+import (
+	"net/http"
+	"regexp"
+	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/integration/internal/workload"
+)
+
+// checkCutOff checks that the victim's gateway sends load balancers and clients elsewhere. The
+// listings of all buckets need all name servers. They may succeed for some time, but must not be
+// held.
+func (x *Trial) checkCutOff() {
+	x.victim.AwaitReadiness(http.StatusServiceUnavailable)
+	const halfOfHold = 90 * time.Second
+	client := x.victim.Client().SDK(harness.NoRetries, harness.Over(rig.TransportOf(x.victim.Isolated.Pid), halfOfHold))
+	tries := 0
+	rig.Wait.Until(x.t, "a 503 from the gateway that is cut off", func() bool {
+		tries++
+		bucket := workload.Buckets[tries%len(workload.Buckets)]
+		_, err := client.ListObjectsV2(x.t.Context(), &awss3.ListObjectsV2Input{Bucket: &bucket})
+		if err != nil && harness.Status(err) != http.StatusServiceUnavailable {
+			x.t.Errorf("the gateway of %s is cut off: got %v, want 503", x.victim.Name, err)
+		}
+		return err != nil
+	})
+}
+
+// repairNetwork connects the victim again. Its gateway must have stayed alive, and the victim
+// itself must know what is wrong.
+func (x *Trial) repairNetwork() {
+	x.advised("repair its network")
+	x.observer.AwaitServices("all services", rig.ServiceTable.AreActive)
+	x.victim.Await("{ ostor status || true; } | grep 'is cut off from the network'")
+	x.victim.Isolated.Connect()
+}
+
+var nameServerPort = regexp.MustCompile(`(?m)^NS .*:(\d+)$`)
+
+// blockReports begins a download through the victim, and closes the ports of all name servers for
+// the gateway there. The client does not read, so the download lasts.
+func (x *Trial) blockReports() {
+	// An agent would restart a name server that it can't reach, which then has a new and open port.
+	x.drain()
+	x.watch.Well()
+	client := x.victim.Client()
+	client.Put("/long", "")
+	client.Put("/long/download", string(make([]byte, 32<<20)))
+	download, err := client.SDK().GetObject(x.t.Context(),
+		&awss3.GetObjectInput{Bucket: new("long"), Key: new("download")})
+	harness.Must(x.t, err)
+	for _, match := range nameServerPort.FindAllStringSubmatch(x.observer.Run("ostor ctl agent-status"), -1) {
+		x.victim.Isolated.IP("rule add pref 50 ipproto tcp dport " + match[1] + " blackhole")
+	}
+	x.victim.Run("ip route flush cache")
+
+	x.undo = func() {
+		x.victim.Run("while ip rule del pref 50 2>/dev/null; do :; done")
+		harness.Must(x.t, download.Body.Close())
+		x.observer.Run("ostor ctl undrain-host " + x.victim.Name)
+	}
+}

@@ -1,0 +1,45 @@
+package faults
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+)
+
+// killServices kills processes of the victim. Its agent starts them again.
+func (x *Trial) killServices(pids []int) {
+	if len(pids) == 0 {
+		x.t.Fatalf("%s has no process to kill", x.victim.Name)
+	}
+	x.victim.SignalPids(syscall.SIGKILL, pids...)
+	x.victim.AwaitEnd(pids...)
+}
+
+// freezeService stops the first of some processes of the victim, and waits until the agent has
+// killed it. Until then, the status must not say that all is well.
+func (x *Trial) freezeService(pids []int) {
+	if len(pids) == 0 {
+		x.t.Fatalf("%s has no process to freeze", x.victim.Name)
+	}
+	x.victim.SignalPids(syscall.SIGSTOP, pids[0])
+	if out, code := x.status(); code == 0 && slices.Contains(x.victim.ServicePids(), pids[0]) {
+		x.t.Errorf("a process is frozen, but the status is:\n%s", out)
+	}
+	x.victim.AwaitEnd(pids[0])
+}
+
+// failSync lets the next sync of a log fail. Its server must end.
+func (x *Trial) failSync() {
+	before := x.describeProcesses()
+	x.Simulator().Ctl("fail --host all --ops datasync --name log-* --count 1")
+	x.Poll.Until(x.t, "the end of a server", func() bool { return x.describeProcesses() != before })
+	x.Simulator().Ctl("clear --host all")
+}
+
+// describeProcesses returns a text that changes when any agent or service ends.
+func (x *Trial) describeProcesses() (text string) {
+	for _, h := range x.Hosts {
+		text += fmt.Sprintln(h.Name, h.Pids("ostor-agentd", "ostor-ns", "ostor-os", "ostor-s3gw"))
+	}
+	return text
+}

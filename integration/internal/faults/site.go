@@ -1,0 +1,100 @@
+package faults
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"time"
+
+	"ostor/fsbackend/lease"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/promise"
+	"ostor/integration/internal/rig"
+	"ostor/integration/internal/workload"
+)
+
+// Site is a running cluster with clients and an operator. It takes one fault after the other.
+type Site struct {
+	*rig.Cluster
+	Load *rig.Load
+
+	t        rig.T
+	options  Options
+	unit     time.Duration  // N of the profile; a host is suspected after 4N
+	watch    *promise.Watch // nil if the hosts are emulated
+	observer *rig.Host      // where the operator works
+}
+
+// Options are the choices for a site.
+type Options struct {
+	Profile string // of the leases
+	Seed    uint64
+	// Emulated says that the hosts have emulated processors, and are too slow for the times that
+	// ostor promises. The load is small then, its requests may fail, and nobody checks the status.
+	Emulated bool
+}
+
+var profiles = map[string]lease.Profile{"fast": lease.Fast, "default": lease.Default, "safe": lease.Safe}
+
+// accessLogs is the directory for the access log on an isolated host.
+const accessLogs = "/var/lib/ostor/logs"
+
+// Start starts ostor on the hosts of a cluster, and waits until all is well.
+func Start(t rig.T, c *rig.Cluster, o Options) *Site {
+	t.Helper()
+	profile, ok := profiles[o.Profile]
+	if !ok {
+		t.Fatalf("there is no profile %q: want fast, default or safe", o.Profile)
+	}
+	s := &Site{Cluster: c, t: t, options: o, unit: profile.N, observer: c.Hosts[0]}
+	c.Set("profile", o.Profile)
+	c.Set("garbage-delay", "1s") // so that freed blocks are used again during a fault
+	// MooseFS locks the chunks of a lost client for 120 s, and on a busy machine any takeover can
+	// outlast the default. The reports say how long requests have really waited.
+	c.Set("hold-for", "3m")
+	if o.Emulated {
+		c.Start(2, 2)
+		s.Load = c.LoadWith(workload.Options{Seed: o.Seed, Sharers: 1, Rest: 2 * time.Second})
+		return s
+	}
+
+	s.watch = &promise.Watch{T: t, Status: s.status, Targets: map[string]func() (string, error){}}
+	consoles := map[*rig.Host]string{}
+	for _, h := range c.Hosts {
+		consoles[h] = harness.FreeAddress(t)
+		h.Set("console", consoles[h])
+		s.watch.Targets[h.Name] = s.serveMetrics(h)
+		if h.Isolated != nil {
+			h.Run("mkdir -m 777 " + accessLogs)
+			h.Set("access-log", accessLogs+"/access")
+		}
+	}
+	c.Start(len(c.Hosts), len(c.Hosts))
+	operator := c.CreateUser("operator@example.com", "-S")
+	s.watch.Console = func() (string, harness.Keys) { return "http://" + consoles[s.observer], operator.Keys }
+	s.watch.Transport = &http.Transport{DialContext: s.dialFromObserver, DisableKeepAlives: true}
+	s.Load = c.Load(o.Seed)
+	s.watch.Well()
+	return s
+}
+
+// serveMetrics turns on the metrics of a host, and returns a function that reads them.
+func (s *Site) serveMetrics(h *rig.Host) func() (string, error) {
+	address := harness.FreeAddress(s.t)
+	h.Set("metrics", address)
+	transport := &http.Transport{DialContext: h.Dial, DisableKeepAlives: true, ResponseHeaderTimeout: 10 * time.Second}
+	return func() (string, error) {
+		request := harness.Request{Method: http.MethodGet, URL: "http://" + address + "/metrics"}
+		reply, err := request.Send(s.t.Context(), transport)
+		return reply.Body, err
+	}
+}
+
+func (s *Site) dialFromObserver(ctx context.Context, network, address string) (net.Conn, error) {
+	return s.observer.Dial(ctx, network, address)
+}
+
+func (s *Site) status() (printed string, exitCode int) {
+	printed, err := s.observer.Try("ostor status 2>&1")
+	return printed, harness.ExitCode(err)
+}

@@ -1,0 +1,143 @@
+package faults
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/integration/internal/promise"
+	"ostor/integration/internal/rig"
+	"ostor/integration/internal/workload"
+)
+
+// Trial is one fault at a site. The functions of a row get it.
+type Trial struct {
+	*Site
+	victim *rig.Host
+	third  *rig.Host      // neither the victim nor the observer, if there are three hosts
+	advice promise.Advice // of ostor status, for the repair
+	undo   func()         // a cause may leave it for its repair
+
+	formerOwners []int // the processes of the servers that the victim loses
+}
+
+// Try causes the fault of a row, repairs it, and checks all that the package comment lists.
+func (s *Site) Try(row Row) {
+	s.t.Helper()
+	s.Load.MayFail = row.MayFail || s.options.Emulated
+	s.Load.NoTransfers = row.NoTransfers
+	if row.Balanced {
+		s.AwaitBalance()
+	}
+	victim := s.Busiest()
+	turns := 1
+	if row.EachHost {
+		turns = len(s.Hosts)
+	}
+	for range turns {
+		s.observer = s.nextGateway(victim)
+		trial := &Trial{Site: s, victim: victim, third: s.After(s.observer)}
+		trial.run(row)
+		victim = s.observer
+	}
+
+	if s.watch != nil {
+		s.watch.Well(row.Status.Alert)
+	}
+	s.Load.Verify()
+	s.Gateways()[0].CheckUsage(workload.Bucket)
+	if row.Then != nil {
+		next := *row.Then
+		next.Name = row.Name
+		s.Try(next)
+	}
+}
+
+// nextGateway returns the next host that has a gateway, and thus a console.
+func (s *Site) nextGateway(h *rig.Host) *rig.Host {
+	next := s.After(h)
+	for next.Gateway == "" {
+		next = s.After(next)
+	}
+	return next
+}
+
+func (x *Trial) run(row Row) {
+	x.t.Logf("%s: %s; the victim is %s", row.Name, row.Fault, x.victim.Name)
+	if row.Effect == HostLost {
+		x.loseHost(row)
+		return
+	}
+	var doomed *rig.Host
+	if row.Effect == GatewayLost {
+		doomed = x.victim
+	}
+	x.Load.Under(row.Name+": "+row.Fault, doomed, func() {
+		x.cause(row)
+		x.repair(row)
+	})
+}
+
+// loseHost has two runs of the load. The first one must end while the victim is still away.
+func (x *Trial) loseHost(row Row) {
+	report := x.Load.Under(row.Name+": "+row.Fault, x.victim, func() {
+		x.formerOwners = x.victim.ServerPids()
+		if len(x.formerOwners) == 0 {
+			x.t.Errorf("%s has no servers to lose", x.victim.Name)
+		}
+		x.cause(row)
+		x.AwaitTakeover(x.victim)
+	})
+	if report.Longest < 4*x.unit && !x.options.Emulated {
+		x.t.Errorf("the longest wait is %v, want at least %v: nobody has waited for the former owners",
+			report.Longest, 4*x.unit)
+	}
+	x.Load.Verify(x.victim)
+
+	x.Load.NoTransfers = true
+	x.Load.Under(row.Name+": the repair", x.victim, func() { x.repair(row) })
+}
+
+func (x *Trial) cause(row Row) {
+	begin := time.Now()
+	row.Cause(x)
+	if x.watch != nil && row.Status.State != "" {
+		x.advice = x.watch.Notice(row.statusFor(x.victim.Name))
+		x.t.Logf("%s: reported after %.0f s: %s", row.Name, time.Since(begin).Seconds(), x.advice.Text)
+	}
+}
+
+func (x *Trial) repair(row Row) {
+	if row.Repair != nil {
+		row.Repair(x)
+	}
+	x.awaitReturn()
+}
+
+// advised ends the test unless the advice contains some words.
+func (x *Trial) advised(words string) {
+	x.t.Helper()
+	if x.watch != nil {
+		x.advice.Says(words)
+	}
+}
+
+// runAdvisedSystemctl runs the systemctl command of the advice on the victim.
+func (x *Trial) runAdvisedSystemctl() { x.victim.Run(x.advice.Command("systemctl")) }
+
+// checkNotWell checks that not even the first status after the loss of a host says that all is
+// well, or that all hosts work.
+func (x *Trial) checkNotWell() {
+	x.t.Helper()
+	out, code := x.status()
+	if code == 0 || strings.Contains(out, fmt.Sprintf("%d of %[1]d work\nname", len(x.Hosts))) {
+		x.t.Errorf("right after the fault, ostor status misses no host, and has the exit code %d:\n%s", code, out)
+	}
+}
+
+// forgetVictim takes the victim out of the cluster, and out of the targets of Prometheus.
+func (x *Trial) forgetVictim() {
+	x.Hosts = slices.DeleteFunc(x.Hosts, func(h *rig.Host) bool { return h == x.victim })
+	delete(x.watch.Targets, x.victim.Name)
+}
