@@ -15,7 +15,7 @@ import (
 
 // restic makes two backups of a tree, checks all data, restores both, forgets the first one and
 // prunes its data.
-func restic(t *testing.T, s *site) {
+func restic(t *testing.T, s *remote) {
 	tree, cache := makeTree(t), t.TempDir()
 	secret := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(secret, []byte("not a secret\n"), 0o600); err != nil {
@@ -68,7 +68,7 @@ func restic(t *testing.T, s *site) {
 
 // lockedRestic makes a backup in a bucket whose objects nobody can delete for a day. Somebody who
 // has the keys removes it, and it can still be restored.
-func lockedRestic(t *testing.T, s *site) {
+func lockedRestic(t *testing.T, s *remote) {
 	const bucket = "restic-locked"
 	tree, cache := t.TempDir(), t.TempDir()
 	secret := filepath.Join(t.TempDir(), "password")

@@ -48,7 +48,7 @@ func uploadInBrowser(t *testing.T, manual, options string, sizes map[string]int)
 	t.Helper()
 	home := t.TempDir()
 	env := withNPM(t, home)
-	s := serveSite(t)
+	s := onServe(t)
 	origin := fmt.Sprint("http://app.test:", harness.FreePort(t))
 	page := strings.NewReplacer("http://localhost:8080", origin, "expiresIn: 600", options).
 		Replace(s.clientPage(t, manual))

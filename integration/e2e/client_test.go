@@ -61,9 +61,9 @@ func (c oneByOne) removeAll(t *testing.T, bucket string, files []file) {
 }
 
 // awscli is Debian's aws.
-type awscli struct{ s *site }
+type awscli struct{ s *remote }
 
-func (s *site) aws(t *testing.T, args ...string) string {
+func (s *remote) aws(t *testing.T, args ...string) string {
 	t.Helper()
 	return s.tool(t, "aws", append([]string{"--endpoint-url", s.endpoint}, args...)...)
 }
@@ -95,11 +95,11 @@ func (c awscli) count(t *testing.T, b, prefix string) int {
 
 // s3cmd is Debian's s3cmd.
 type s3cmd struct {
-	s    *site
+	s    *remote
 	conf string
 }
 
-func newS3cmd(t *testing.T, s *site) s3cmd {
+func newS3cmd(t *testing.T, s *remote) s3cmd {
 	t.Helper()
 	conf := filepath.Join(t.TempDir(), "s3cfg")
 	text := fmt.Sprintf("[default]\naccess_key = %s\nsecret_key = %s\nhost_base = %s\nhost_bucket = %s\nuse_https = "+
@@ -139,11 +139,11 @@ func (c s3cmd) count(t *testing.T, b, prefix string) int {
 
 // rclone is Debian's rclone.
 type rclone struct {
-	s    *site
+	s    *remote
 	conf string
 }
 
-func newRclone(t *testing.T, s *site) rclone {
+func newRclone(t *testing.T, s *remote) rclone {
 	t.Helper()
 	conf := filepath.Join(t.TempDir(), "rclone.conf")
 	text := fmt.Sprintf("[o]\ntype = s3\nprovider = Other\naccess_key_id = %s\nsecret_access_key = %s\nendpoint = "+
@@ -172,7 +172,7 @@ func (c rclone) count(t *testing.T, b, prefix string) int {
 // sdk is aws-sdk-go-v2 with its defaults: checksums in trailers, multipart by the manager.
 type sdk struct{ c *awss3.Client }
 
-func newSDK(s *site) sdk { return sdk{harness.SDK(s.endpoint, s.keys())} }
+func newSDK(s *remote) sdk { return sdk{harness.SDK(s.endpoint, s.keys())} }
 func (c sdk) makeBucket(t *testing.T, b string) {
 	t.Helper()
 	if _, err := c.c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &b}); err != nil {
@@ -216,7 +216,7 @@ func (c sdk) count(t *testing.T, b, prefix string) int {
 // mc is minio-go with its defaults: streaming signatures, multipart above 16 MiB.
 type mc struct{ c *minio.Client }
 
-func newMinio(t *testing.T, s *site) mc {
+func newMinio(t *testing.T, s *remote) mc {
 	t.Helper()
 	c, err := minio.New(s.host(t), &minio.Options{Creds: miniocreds.NewStaticV4(s.access, s.secret, ""),
 		Region: "us-east-1", BucketLookup: minio.BucketLookupPath})

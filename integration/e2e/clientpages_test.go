@@ -46,14 +46,14 @@ func TestClientPages(t *testing.T) {
 			if with := large[name]; with != nil {
 				env = with(t, home)
 			}
-			page := serveSite(t).clientPage(t, name)
+			page := onServe(t).clientPage(t, name)
 			readPage(t, page, home).run(t, home, env)
 		})
 	}
 }
 
-// clientPage returns a page as a reader uses it: with the address and the keys of the site.
-func (s *site) clientPage(t *testing.T, name string) string {
+// clientPage returns a page as a reader uses it: with the address and the keys of the store.
+func (s *remote) clientPage(t *testing.T, name string) string {
 	t.Helper()
 	b, err := os.ReadFile("../../docs/clients/" + name + ".md")
 	if err != nil {
@@ -157,7 +157,7 @@ func clientEnvironment(t *testing.T, home string) []string {
 	env := strings.Split(string(out), "\n")
 	proxy := httptest.NewServer(modules(t, env[1]))
 	t.Cleanup(proxy.Close)
-	path := "/usr/bin:/bin:" + env[0] + "/bin:" + os.Getenv("OSTOR_BIN")
+	path := "/usr/bin:/bin:" + env[0] + "/bin:" + string(programs(t))
 	return []string{"PATH=" + path, "LANG=C.UTF-8", "HOME=" + home,
 		"TMPDIR=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true", "GOMODCACHE=" + env[1], "GOCACHE=" + env[2],
 		"GOPROXY=" + proxy.URL + "," + env[3], "GOSUMDB=off", "GOTOOLCHAIN=local"}

@@ -32,15 +32,15 @@ const (
 	treeFiles = 2000  // small files that are synced: more than a page of a listing
 )
 
-func TestClientsOnServe(t *testing.T) { clients(t, serveSite) }
-func TestClientsOnFUSE(t *testing.T)  { clients(t, fuseSite) }
+func TestClientsOnServe(t *testing.T) { clients(t, onServe) }
+func TestClientsOnFUSE(t *testing.T)  { clients(t, onFUSE) }
 
 // clients runs all clients in parallel, with as many tests at a time as there are cores.
-func clients(t *testing.T, start func(*testing.T) *site) {
+func clients(t *testing.T, start func(*testing.T) *remote) {
 	t.Parallel()
 	s := start(t)
 	used := sizes
-	if s.name == "serve" { // TestMemory sends it a larger object
+	if s.store.Server != nil { // TestMemory sends `ostor serve` a larger object
 		used = slices.DeleteFunc(slices.Clone(sizes), func(n int64) bool { return n == largest })
 	}
 	files := makeFiles(t, used)
@@ -154,7 +154,7 @@ func digest(t *testing.T, name string) string {
 }
 
 // fill puts n very small objects with 32 writers.
-func fill(t *testing.T, s *site, bucket string, n int) {
+func fill(t *testing.T, s *remote, bucket string, n int) {
 	t.Helper()
 	c := newSDK(s).c
 	if _, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
@@ -185,7 +185,7 @@ func fill(t *testing.T, s *site, bucket string, n int) {
 }
 
 // syncTree uploads and downloads a tree with three clients, and compares.
-func syncTree(t *testing.T, s *site, tree string) {
+func syncTree(t *testing.T, s *remote, tree string) {
 	s3cmd, rclone := newS3cmd(t, s), newRclone(t, s)
 	for _, tc := range []struct {
 		name     string
@@ -225,7 +225,7 @@ func syncTree(t *testing.T, s *site, tree string) {
 }
 
 // ranges reads parts of a large object across the borders of blocks, with a client and with curl.
-func ranges(t *testing.T, s *site) {
+func ranges(t *testing.T, s *remote) {
 	c := newSDK(s).c
 	body := make([]byte, 20<<20+12345)
 	_, _ = rand.NewChaCha8([32]byte{9}).Read(body)

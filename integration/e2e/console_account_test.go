@@ -21,9 +21,9 @@ import (
 
 // customerTab signs in as a customer who has the buckets photos and reports. It stays on the
 // loopback address, because aws and rclone must reach the endpoint that the pages show.
-func customerTab(t *testing.T) (*tab, *site) {
+func customerTab(t *testing.T) (*tab, *remote) {
 	t.Helper()
-	s := serveSite(t).customer(t, "ada@example.com")
+	s := onServe(t).customer(t, "ada@example.com")
 	newSDK(s).makeBucket(t, "photos")
 	newSDK(s).makeBucket(t, "reports")
 	c := openTab(t)

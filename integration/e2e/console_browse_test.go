@@ -21,7 +21,7 @@ import (
 // time before these changes.
 func TestConsoleFileBrowser(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	fillForBrowsing(t, newSDK(s))
 	before := time.Now().Truncate(time.Second)
 	c := openConsole(t, s)

@@ -3,9 +3,6 @@
 package e2e
 
 import (
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -67,7 +64,7 @@ func (c *tab) legible(where string) {
 // backups.
 func TestConsoleOperator(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	ada := s.customer(t, "ada@example.com")
 	ada.aws(t, "iam", "create-user", "--user-name", "app.user@example.com")
 	ada.aws(t, "iam", "create-group", "--group-name", "developers")
@@ -99,15 +96,11 @@ func TestConsoleOperator(t *testing.T) {
 	visit("Public address")
 
 	repository := t.TempDir()
-	backup := slices.Concat([]string{"backup", "--all", "--contents", s.dir, "--backup-dir", repository}, s.common[:4])
 	for _, step := range []struct{ flag, want string }{
 		{"--backup-keep=1d", "1 snapshot since"}, {"--backup-keep=1d", "2 snapshots since"},
 		{"--backup-keep=1ms", "1 snapshot since"},
 	} {
-		cmd := exec.CommandContext(t.Context(), filepath.Join(s.procs.bin, "ostor-ctl"), append(backup, step.flag)...)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+		s.store.Run("ostor-ctl", "backup", "--all", "--contents", s.store.Dir, "--backup-dir", repository, step.flag)
 		if text := c.open(s.console + "/admin/backups"); !strings.Contains(text, step.want) ||
 			!strings.Contains(text, repository) {
 			t.Errorf("the page lacks %q:\n%s", step.want, text)

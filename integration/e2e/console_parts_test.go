@@ -9,7 +9,7 @@ import (
 // TestConsoleParts uses what console/static/hx.js does, and never loads another document.
 func TestConsoleParts(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	for _, name := range []string{"one", "two"} {
 		newSDK(s).makeBucket(t, name)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
 	"ostor/internal/testkit/testhttp"
 )
@@ -42,7 +43,7 @@ func startProvider(t *testing.T, dir, callback string) (issuer string) {
 	issuer = "https://" + l.Addr().String()
 	cmd := exec.Command("node", script, installed(t, "OSTOR_PROVIDER"), issuer, callback)
 	cmd.Dir, cmd.ExtraFiles = dir, []*os.File{socket}
-	harness.Start(t, harness.EndWithParent(cmd, syscall.SIGKILL), syscall.SIGKILL).Ready(t, "listening", patience)
+	harness.Start(t, harness.EndWithParent(cmd, syscall.SIGKILL), syscall.SIGKILL).Ready(t, "listening", rig.Timeout)
 	return issuer
 }
 
@@ -55,7 +56,9 @@ func TestConsoleSignOn(t *testing.T) {
 	for name, home := range map[string]string{"TLS and path": "https://tls-path.test:SECURE/tools/ostor",
 		"path passed on": "http://passed.test:PLAIN/console"} {
 		t.Run(name, func(t *testing.T) {
-			p, dir, address := newProcs(t), t.TempDir(), harness.FreeAddress(t)
+			needClients(t)
+			dir := t.TempDir()
+			address := harness.FreeAddress(t)
 			plain, secure := startProxy(t, "http://"+address, "http://"+address)
 			home := strings.NewReplacer("PLAIN", plain, "SECURE", secure).Replace(home)
 			issuer, file := startProvider(t, dir, home+"/callback"), filepath.Join(dir, "sign-on.yaml")
@@ -63,7 +66,7 @@ func TestConsoleSignOn(t *testing.T) {
 				"https://login.example.com/realms/staff", issuer, "it@example.com",
 				"admin@ostor.local").Replace(config))
 			s3 := harness.FreeAddress(t)
-			s := serveAt(t, p, t.TempDir(), t.TempDir(), "--console", address, "--sign-on", file, "--listen", s3,
+			s := serve(t, "--console", address, "--sign-on", file, "--listen", s3,
 				"--public-url", "http://"+s3)
 			newSDK(s).makeBucket(t, "team")
 			_, err := newSDK(s).c.PutBucketVersioning(t.Context(), &awss3.PutBucketVersioningInput{Bucket: new("team"),

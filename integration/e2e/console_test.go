@@ -29,6 +29,7 @@ import (
 
 	"ostor/gateway/sigv4"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -41,8 +42,8 @@ type tab struct {
 	problems []string // that the browser has logged: errors of scripts, and content that a policy blocked
 }
 
-// openConsole opens the console of a site, and signs in.
-func openConsole(t *testing.T, s *site) *tab {
+// openConsole opens the console of a store, and signs in.
+func openConsole(t *testing.T, s *remote) *tab {
 	t.Helper()
 	c := openTab(t)
 	// Browsers trust loopback addresses as they trust HTTPS. Under a name they behave as they do on
@@ -52,8 +53,8 @@ func openConsole(t *testing.T, s *site) *tab {
 	return c
 }
 
-// signIn opens a page, and signs in with the keys of a site.
-func (c *tab) signIn(url string, s *site) {
+// signIn opens a page, and signs in with the keys of a store.
+func (c *tab) signIn(url string, s *remote) {
 	c.t.Helper()
 	c.do("sign in", chromedp.Navigate(url), chromedp.SendKeys(css("[name=access-key]"), s.access),
 		chromedp.SendKeys(css("[name=secret-key]"), s.secret), chromedp.Click(css("button.primary")),
@@ -163,7 +164,7 @@ func (c *tab) accessible(where string) {
 // TestConsolePages opens each page in Chromium, with previews of all kinds.
 func TestConsolePages(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	dir := t.TempDir()
 	const script = "<script>parent.stolen = 1</script>"
 	const svg = `<svg xmlns="http://www.w3.org/2000/svg" width="64" height="48">` + script + "</svg>"
@@ -221,7 +222,7 @@ func TestConsolePages(t *testing.T) {
 // TestConsoleLargeUpload uploads 2 GiB through the page, and reloads it in the middle.
 func TestConsoleLargeUpload(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	name := filepath.Join(t.TempDir(), "large.img")
 	const size = 2 << 30
 	f, err := os.Create(name)
@@ -265,7 +266,7 @@ func TestConsoleLargeUpload(t *testing.T) {
 func TestConsoleLargeFolder(t *testing.T) {
 	t.Parallel()
 	const number = 100_000
-	s := serveSite(t)
+	s := onServe(t)
 	newSDK(s).makeBucket(t, "many")
 	var puts errgroup.Group
 	puts.SetLimit(32)
@@ -331,7 +332,7 @@ func TestConsoleLargeFolder(t *testing.T) {
 // TestConsoleBack goes back to an object that was deleted.
 func TestConsoleBack(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	newSDK(s).makeBucket(t, "back")
 	name := filepath.Join(t.TempDir(), "a.txt")
 	if err := os.WriteFile(name, []byte("text"), 0o600); err != nil {
@@ -353,7 +354,7 @@ func TestConsoleBack(t *testing.T) {
 // has ended, and when another user has signed in in another tab.
 func TestConsoleForms(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	newSDK(s).makeBucket(t, "taken")
 	c := openConsole(t, s)
 	const name = "#new-bucket [name=name]"
@@ -380,7 +381,7 @@ func TestConsoleForms(t *testing.T) {
 // TestConsoleOnPhone opens pages at the width of a small phone, and checks that nothing is wider.
 func TestConsoleOnPhone(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	newSDK(s).makeBucket(t, "phone")
 	c := openConsole(t, s)
 	url := s.endpoint + "/phone/" + strings.Repeat("x", 1000)
@@ -415,8 +416,7 @@ func TestConsoleOnPhone(t *testing.T) {
 // TestConsoleUploadOverRestart restarts the server in the middle of an upload.
 func TestConsoleUploadOverRestart(t *testing.T) {
 	t.Parallel()
-	p, dir, local := newProcs(t), t.TempDir(), t.TempDir()
-	s := serveAt(t, p, dir, local)
+	s := serve(t)
 	newSDK(s).makeBucket(t, "restart")
 	name := filepath.Join(t.TempDir(), "file.img")
 	if err := os.WriteFile(name, nil, 0o600); err != nil {
@@ -429,12 +429,10 @@ func TestConsoleUploadOverRestart(t *testing.T) {
 	c.do("begin", chromedp.Navigate(s.console+"/buckets/restart"),
 		chromedp.SetUploadFiles(css("[data-files]"), []string{name}))
 	c.await("+(document.querySelector('#uploads progress') || {}).value > 50e6")
-	if err := s.server.Stop(syscall.SIGTERM, time.Minute); errors.Is(err, harness.ErrStuck) {
+	if err := s.store.Server.Process.Stop(syscall.SIGTERM, rig.Timeout); errors.Is(err, harness.ErrStuck) {
 		t.Error(err)
 	}
 	c.await("document.querySelector('#uploads').textContent.includes('waiting for the server')")
-	flags := []string{"--listen", strings.TrimPrefix(s.endpoint, "http://"), "--console",
-		strings.Replace(s.console, "http://nas.test", "127.0.0.1", 1)}
-	serveAt(t, p, dir, local, flags...)
+	s.store.Server.Start()
 	c.await("[...document.querySelectorAll('#rows .name')].some((e) => e.textContent.includes('file.img'))")
 }

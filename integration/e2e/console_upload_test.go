@@ -63,7 +63,7 @@ func (c *tab) holdUploads() {
 func TestConsoleUploadQuestions(t *testing.T) {
 	t.Parallel()
 	const large = 17 << 20
-	s := serveSite(t).customer(t, "ada@example.com")
+	s := onServe(t).customer(t, "ada@example.com")
 	newSDK(s).makeBucket(t, "photos")
 	s.aws(t, "iam", "create-user", "--user-name", "ann")
 	s.aws(t, "iam", "put-user-policy", "--user-name", "ann", "--policy-name", "inbox", "--policy-document",
@@ -80,7 +80,7 @@ func TestConsoleUploadQuestions(t *testing.T) {
 		}
 	}
 	c := openTab(t)
-	c.signIn(s.console, &site{access: keys[0], secret: keys[1]})
+	c.signIn(s.console, &remote{access: keys[0], secret: keys[1]})
 	c.usable("own folders")
 	c.click("#rows .name a")
 	c.awaitNames("inbox/")

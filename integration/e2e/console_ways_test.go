@@ -26,7 +26,7 @@ const drawing = `<svg xmlns="http://www.w3.org/2000/svg" width="64" height="48">
 // ostor has no setting for any of them.
 func TestConsoleWays(t *testing.T) {
 	t.Parallel()
-	s := serveAt(t, newProcs(t), t.TempDir(), t.TempDir())
+	s := serve(t)
 	newSDK(s).makeBucket(t, "ways")
 	file := filepath.Join(t.TempDir(), "a.svg")
 	if err := os.WriteFile(file, []byte(drawing), 0o600); err != nil {
@@ -120,7 +120,7 @@ func (c *tab) awaitFile(url, want string) {
 // The browser must save them, and run nothing.
 func TestConsoleHostileFiles(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	newSDK(s).makeBucket(t, "hostile")
 	files := map[string]string{"a.svg": drawing, "b.html": "<script>localStorage.stolen = 1</script>"}
 	saved := t.TempDir()
@@ -174,7 +174,7 @@ func (c *tab) awaitSaved(expression string) {
 // default. The page must say what is wrong, and abort the upload.
 func TestConsoleFailedUpload(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	newSDK(s).makeBucket(t, "failed")
 	file := filepath.Join(t.TempDir(), "large.img")
 	if err := os.WriteFile(file, make([]byte, 17<<20), 0o600); err != nil {

@@ -18,7 +18,7 @@ import (
 // TestCustomersPage follows docs/customers.md, and then the examples of its reference.
 func TestCustomersPage(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t).customer(t, "customer@example.com")
+	s := onServe(t).customer(t, "customer@example.com")
 	r := accountReader(t, s).Fill("YOUR_ACCESS_KEY", s.access).Fill("YOUR_SECRET_KEY", s.secret).
 		MayFail("aws s3 rm", "aws s3 ls")
 	r.FollowPage("customers.md")
@@ -29,18 +29,18 @@ func TestCustomersPage(t *testing.T) {
 // integration/packages follows the others.
 func TestUsageForABill(t *testing.T) {
 	t.Parallel()
-	local := t.TempDir()
-	s := serveAt(t, newProcs(t), t.TempDir(), local)
+	s := serve(t)
 	r := accountReader(t, s)
 	r.Follow("administration.md", "Create an account for a customer")
 	r.Follow("administration.md", "Add a user for one bucket")
 
 	c := daemon.Defaults()
-	c.Run, c.Log = filepath.Join(local, "run"), "error"
-	running, err := daemon.FindRunning(c, s.dir)
+	c.Run = s.store.RunDir
+	c.Log = "error"
+	running, err := daemon.FindRunning(c, s.store.Dir)
 	harness.Must(t, err)
 	afterTheHour := func() time.Time { return time.Now().Truncate(time.Hour).Add(time.Hour + 3*time.Minute) }
-	env := &daemon.Env{Path: s.dir, FS: running.Store.FS, Log: running.Log}
+	env := &daemon.Env{Path: s.store.Dir, FS: running.Store.FS, Log: running.Log}
 	harness.Must(t, daemon.NewRecorder(env, running.Topology, "test", afterTheHour).Record(t.Context()))
 	harness.Must(t, running.Close())
 
@@ -52,11 +52,11 @@ func TestUsageForABill(t *testing.T) {
 	}
 }
 
-// accountReader returns a reader whose server and own computer are both the host of the site.
-func accountReader(t *testing.T, s *site) *transcript.Reader {
+// accountReader returns a reader whose server and own computer are both the host of the store.
+func accountReader(t *testing.T, s *remote) *transcript.Reader {
 	home := t.TempDir()
-	env := append(clientEnvironment(t, home), "OSTOR_MOUNT="+s.dir, "OSTOR_LOCAL_DIR="+s.common[1],
-		"OSTOR_RUN_DIR="+s.common[3])
+	env := append(clientEnvironment(t, home), "OSTOR_MOUNT="+s.store.Dir, "OSTOR_LOCAL_DIR="+s.store.LocalDir,
+		"OSTOR_RUN_DIR="+s.store.RunDir)
 	return transcript.NewReader(t, func(step transcript.Step) (string, error) {
 		shell := exec.CommandContext(t.Context(), "bash", "-ec", transcript.InSession(home+"/.session", step.Command))
 		shell.Dir, shell.Env = home, env
@@ -71,7 +71,7 @@ func TestClientTerraformIAM(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	env := withTofu(t, home)
-	s := serveSite(t).customer(t, "customer@example.com")
+	s := onServe(t).customer(t, "customer@example.com")
 	config, err := os.ReadFile("testdata/terraform-iam/main.tf")
 	harness.Must(t, err)
 	writeClientFile(t, filepath.Join(home, "main.tf"), string(config))

@@ -27,7 +27,7 @@ func TestCyberduckPage(t *testing.T) {
 		profile["s3.bucket.virtualhost.disable"] != "true" {
 		t.Fatalf("the profile lacks a required key, or path style: %v", profile)
 	}
-	s := serveAt(t, newProcs(t), t.TempDir(), t.TempDir(), "--region", "us-east-1")
+	s := serve(t, "--region", "us-east-1")
 	endpoint := profile["Scheme"] + "://" + strings.Replace(
 		net.JoinHostPort(profile["Default Hostname"], profile["Default Port"]), "127.0.0.1:9000", s.host(t), 1)
 

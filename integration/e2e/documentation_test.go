@@ -45,7 +45,7 @@ var questions = map[string]string{
 // TestDocumentation hosts the documentation site on ostor, and reads it with Chromium.
 func TestDocumentation(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	c := newSDK(s).c
 	bucket := ptr("docs")
 	if _, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: bucket,

@@ -40,7 +40,7 @@ func encryptionFlags(t *testing.T) (flags []string, cert string) {
 func TestEncryption(t *testing.T) {
 	t.Parallel()
 	flags, cert := encryptionFlags(t)
-	s := serveAt(t, newProcs(t), t.TempDir(), t.TempDir(), flags...)
+	s := serve(t, flags...)
 	customer := strings.Repeat("0123456789abcdef", 2)
 	keyFile := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(keyFile, []byte(customer), 0o600); err != nil {
@@ -159,7 +159,7 @@ func TestEncryption(t *testing.T) {
 	}
 	must(cli("s3", "cp", "--only-show-errors", plain, "s3://box/plain"))
 	for text, found := range map[string]bool{marker: false, open: true} {
-		out, _ := exec.Command("grep", "-rslF", text, s.dir).Output() // it also fails when a file has just gone
+		out, _ := exec.Command("grep", "-rslF", text, s.store.Dir).Output() // it also fails when a file has just gone
 		if (len(out) > 0) != found {
 			t.Errorf("%q is in these files: %q, want some: %v", text, out, found)
 		}

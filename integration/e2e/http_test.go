@@ -21,21 +21,21 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // These tests need no S3 client, only curl: forms and URLs that another program has signed, and
 // public buckets.
 
 // curl returns the status and the body. args end with the URL.
-func (s *site) curl(t *testing.T, args ...string) (status, body string) {
+func (s *remote) curl(t *testing.T, args ...string) (status, body string) {
 	t.Helper()
 	out := s.tool(t, "curl", append([]string{"-sS", "-w", "\n%{http_code}"}, args...)...)
 	i := strings.LastIndexByte(out, '\n')
 	return out[i+1:], out[:i]
 }
 
-func (s *site) want(t *testing.T, wantStatus, wantBody string, args ...string) {
+func (s *remote) want(t *testing.T, wantStatus, wantBody string, args ...string) {
 	t.Helper()
 	if status, body := s.curl(t, args...); status != wantStatus || !strings.Contains(body, wantBody) {
 		t.Errorf("curl %s: status %s, want %s and %q in\n%s", strings.Join(args, " "), status, wantStatus, wantBody,
@@ -44,7 +44,7 @@ func (s *site) want(t *testing.T, wantStatus, wantBody string, args ...string) {
 }
 
 // forms uploads files with HTML forms (POST Object), whose policies have both signature versions.
-func forms(t *testing.T, s *site) {
+func forms(t *testing.T, s *remote) {
 	c := newSDK(s)
 	c.makeBucket(t, "forms")
 	dir := t.TempDir()
@@ -128,7 +128,7 @@ func sum256(key []byte, text string) []byte {
 }
 
 // signedURLs uses the presigned URLs of each SDK and tool with curl.
-func signedURLs(t *testing.T, s *site) {
+func signedURLs(t *testing.T, s *remote) {
 	c := newSDK(s)
 	const bucket, key, text = "signed-urls", "a b/ü+%41", "through a presigned URL"
 	c.makeBucket(t, bucket)
@@ -197,7 +197,7 @@ func signedURLs(t *testing.T, s *site) {
 }
 
 // openBucket reads a public bucket as a browser does.
-func openBucket(t *testing.T, s *site) {
+func openBucket(t *testing.T, s *remote) {
 	c := newSDK(s)
 	c.makeBucket(t, "open")
 	for key, body := range map[string]string{"index.html": "<h1>hello</h1>", "img/ü 1.svg": "<svg/>",
@@ -226,7 +226,7 @@ func openBucket(t *testing.T, s *site) {
 		t.Fatal(err)
 	}
 	// Gateways may cache the old state for up to five seconds.
-	harness.Within(time.Minute).Until(t, "the public listing", func() bool {
+	rig.Wait.Until(t, "the public listing", func() bool {
 		status, _ := s.curl(t, base+"/")
 		return status == "200"
 	})

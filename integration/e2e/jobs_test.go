@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,22 +16,22 @@ import (
 
 	"ostor/daemon"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/testhttp"
 )
 
 // jobs runs ostor-ctl jobs, and returns its output and its exit code.
-func (s *site) jobs(flags ...string) (string, int) {
-	args := slices.Concat([]string{"jobs", s.dir}, s.common[:4], flags)
-	out, err := exec.Command(filepath.Join(s.procs.bin, "ostor-ctl"), args...).Output()
+func (s *remote) jobs(flags ...string) (string, int) {
+	out, err := s.store.Command("ostor-ctl", append([]string{"jobs", s.store.Dir}, flags...)...).Output()
 	return string(out), harness.ExitCode(err)
 }
 
 // awaitJobs waits until ostor-ctl jobs ends with an exit code, and returns its list.
-func (s *site) awaitJobs(t *testing.T, code int, flags ...string) (list daemon.JobList) {
+func (s *remote) awaitJobs(t *testing.T, code int, flags ...string) (list daemon.JobList) {
 	t.Helper()
-	harness.Within(patience).For(t, "the jobs", func() error {
+	rig.Wait.For(t, "the jobs", func() error {
 		out, got := s.jobs(append(flags, "--json")...)
 		if got != code {
 			return fmt.Errorf("exit code %d:\n%s", got, out)
@@ -43,8 +41,8 @@ func (s *site) awaitJobs(t *testing.T, code int, flags ...string) (list daemon.J
 	return list
 }
 
-// mustSend returns the body of a successful reply.
-func mustSend(t *testing.T, q harness.Request) string {
+// sendOK returns the body of a successful reply.
+func sendOK(t *testing.T, q harness.Request) string {
 	t.Helper()
 	reply, err := q.Send(t.Context(), testhttp.Transport)
 	if err != nil || reply.Status/100 != 2 {
@@ -65,12 +63,12 @@ func TestFailingJob(t *testing.T) {
 	}))
 	t.Cleanup(hook.Close)
 	address := harness.FreeAddress(t)
-	s := serveAt(t, newProcs(t), t.TempDir(), t.TempDir(), "--audit-webhook", hook.URL+"/?key=hush",
+	s := serve(t, "--audit-webhook", hook.URL+"/?key=hush",
 		"--metrics", address)
 	s.awaitJobs(t, 0)
 
 	api := s.endpoint + "/-/admin/v1"
-	mustSend(t, harness.Request{Method: "POST", URL: api + "/users", Keys: s.keys(), SignBody: true,
+	sendOK(t, harness.Request{Method: "POST", URL: api + "/users", Keys: s.keys(), SignBody: true,
 		Header: []string{"Content-Type: application/json"}, Body: `{"email":"ann@example.com"}`})
 	failing := s.awaitJobs(t, 1, "--failing").Jobs
 	if len(failing) != 1 || failing[0].Name != "audit-webhook" || failing[0].Service.Type() != cluster.TypeGateway {
@@ -79,9 +77,9 @@ func TestFailingJob(t *testing.T) {
 	table, _ := s.jobs()
 	for pattern, text := range map[string]string{
 		`audit-webhook +failing +entries: 0 .*answers 503`: table,
-		`"name":"audit-webhook","state":"failing"`: mustSend(t,
+		`"name":"audit-webhook","state":"failing"`: sendOK(t,
 			harness.Request{Method: "GET", URL: api + "/jobs", Keys: s.keys()}),
-		`ostor_job_failing{name="audit-webhook",.*} 1`: mustSend(t,
+		`ostor_job_failing{name="audit-webhook",.*} 1`: sendOK(t,
 			harness.Request{Method: "GET", URL: "http://" + address + "/metrics"}),
 	} {
 		if !regexp.MustCompile(pattern).MatchString(text) || strings.Contains(text, "hush") {
@@ -104,10 +102,10 @@ func TestFailingTargets(t *testing.T) {
 	t.Parallel()
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(hook.Close)
-	s := serveSite(t)
+	s := onServe(t)
 	put := func(path, body string, header ...string) {
 		t.Helper()
-		mustSend(t, harness.Request{Method: "PUT", URL: s.endpoint + path, Keys: s.keys(), SignBody: true, Body: body,
+		sendOK(t, harness.Request{Method: "PUT", URL: s.endpoint + path, Keys: s.keys(), SignBody: true, Body: body,
 			Header: append(header, harness.ContentMD5(body))})
 	}
 	for _, bucket := range []string{"/source", "/copy"} {
@@ -120,10 +118,10 @@ func TestFailingTargets(t *testing.T) {
 	put("/source?replication", "<ReplicationConfiguration><Role>role</Role><Rule><Status>Enabled</Status><Prefix/>"+
 		"<Destination><Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule></ReplicationConfiguration>")
 	hook.Close()
-	mustSend(t, harness.Request{Method: "DELETE", URL: s.endpoint + "/copy", Keys: s.keys()})
+	sendOK(t, harness.Request{Method: "DELETE", URL: s.endpoint + "/copy", Keys: s.keys()})
 	put("/source/key", "text")
 	want := regexp.MustCompile(`(?s)events +failing .*event target hook: .*replication +failing .*NoSuchBucket`)
-	harness.Within(patience).For(t, "the failing jobs", func() error {
+	rig.Wait.For(t, "the failing jobs", func() error {
 		if table, code := s.jobs("--failing"); code != 1 || !want.MatchString(table) {
 			return fmt.Errorf("exit code %d:\n%s", code, table)
 		}
@@ -134,8 +132,8 @@ func TestFailingTargets(t *testing.T) {
 // TestJobsOfAgent finds the jobs of an agent, and of each process that it runs.
 func TestJobsOfAgent(t *testing.T) {
 	t.Parallel()
-	s, address, _ := agentSite(t)
-	harness.Within(patience).For(t, "the jobs of all processes", func() (err error) {
+	s, address, _ := onAgent(t)
+	rig.Wait.For(t, "the jobs of all processes", func() (err error) {
 		all := s.awaitJobs(t, 0).Jobs
 		for name, owner := range map[string]cluster.ServiceType{"garbage": cluster.TypeName,
 			"lifecycle": cluster.TypeName, "scrub": cluster.TypeObject, "growth": cluster.TypeObject,
@@ -147,7 +145,7 @@ func TestJobsOfAgent(t *testing.T) {
 		}
 		return err
 	})
-	metrics := mustSend(t, harness.Request{Method: "GET", URL: "http://" + address + "/metrics?agent",
+	metrics := sendOK(t, harness.Request{Method: "GET", URL: "http://" + address + "/metrics?agent",
 		Header: []string{"Authorization: Bearer secret"}})
 	if !strings.Contains(metrics, `ostor_job_rounds_total{name="garbage"`) || strings.Contains(metrics, "job_details") {
 		t.Errorf("the metrics lack the jobs, or have their details:\n%s", metrics)

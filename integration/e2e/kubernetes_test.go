@@ -22,6 +22,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // kubernetes is a real API server with its etcd.
@@ -51,22 +52,21 @@ func startKubernetes(t *testing.T) *kubernetes {
 	}
 	dir := t.TempDir()
 	keyFile := secretFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})))
-	p := &procs{t, bin}
 	etcd, peers := "http://"+harness.FreeAddress(t), "http://"+harness.FreeAddress(t)
 	address := harness.FreeAddress(t)
 	_, port, _ := net.SplitHostPort(address)
-	p.start("etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd,
+	startProgram(t, bin+"/etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd,
 		"--advertise-client-urls", etcd, "--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers,
 		"--initial-cluster", "default="+peers)
 	// Its jwks_uri has the external name, which is neither the issuer nor the address for ostor.
-	p.start("kube-apiserver", "--etcd-servers", etcd, "--bind-address", "127.0.0.1", "--secure-port", port,
+	startProgram(t, bin+"/kube-apiserver", "--etcd-servers", etcd, "--bind-address", "127.0.0.1", "--secure-port", port,
 		"--advertise-address", "127.0.0.1", "--external-hostname", "localhost", "--endpoint-reconciler-type", "none",
 		"--service-cluster-ip-range", "127.1.0.0/24", "--cert-dir", dir, "--authorization-mode", "RBAC",
 		"--token-auth-file", secretFile(t, kubernetesAdmin+",admin,1,system:masters\n"),
 		"--service-account-issuer", kubernetesIssuer, "--service-account-key-file", keyFile,
 		"--service-account-signing-key-file", keyFile)
 	k := &kubernetes{t: t, url: "https://" + address, ca: filepath.Join(dir, "apiserver.crt")}
-	harness.Within(3*time.Minute).Every(200*time.Millisecond).Until(t, "the API server", func() bool {
+	rig.Wait.Every(200*time.Millisecond).Until(t, "the API server", func() bool {
 		_, ok := k.ask("GET", "/readyz", "")
 		return ok
 	})
@@ -120,17 +120,16 @@ func secretFile(t *testing.T, content string) string {
 func TestKubernetes(t *testing.T) {
 	k := startKubernetes(t)
 	flags := []string{"--oidc-issuer", kubernetesIssuer, "--oidc-url", k.url, "--oidc-ca", k.ca}
-	p := newProcs(t)
 	own := secretFile(t, k.token("ostor", "[]"))
-	s := serveAt(t, p, t.TempDir(), t.TempDir(), append(flags, "--oidc-token", own)...)
-	p.run("ostor-s3-admin", "create-user", "-e", "shop@example.com", "--mount", s.dir)
-	role := strings.Fields(p.run("ostor-s3-admin", "add-trust", "-e", "shop@example.com", "--mount", s.dir,
+	s := serve(t, append(flags, "--oidc-token", own)...)
+	s.store.CreateUser("shop@example.com")
+	role := strings.Fields(s.store.Run("ostor-s3-admin", "add-trust", "-e", "shop@example.com",
 		"--issuer", kubernetesIssuer, "--audience", "ostor", "--claim", "kubernetes.io.serviceaccount.name=shop"))[1]
 	for _, tc := range []struct{ endpoint, account, audiences, want string }{
 		{s.endpoint, "shop", `["ostor"]`, ""},
 		{s.endpoint, "shop", `[]`, "InvalidIdentityToken"},
 		{s.endpoint, "blog", `["ostor"]`, "AccessDenied"},
-		{s.gateway(flags...), "shop", `["ostor"]`, "IDPCommunicationError"}, // it has no token
+		{s.store.StartGateway(flags...).Endpoint, "shop", `["ostor"]`, "IDPCommunicationError"}, // it has no token
 	} {
 		token := k.token(tc.account, tc.audiences)
 		client := sts.New(sts.Options{BaseEndpoint: &tc.endpoint, Region: "us-east-1", RetryMaxAttempts: 1})

@@ -38,7 +38,7 @@ func TestMemory(t *testing.T) {
 		{"16 of 64 MiB at once", 16, 64 << 20, 400},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := serveSite(t)
+			s := onServe(t)
 			c := newSDK(s)
 			c.makeBucket(t, "big")
 			begin := time.Now()
@@ -63,7 +63,7 @@ func TestMemory(t *testing.T) {
 				}
 				return err
 			})
-			peak, err := s.server.PeakMemory()
+			peak, err := s.store.Server.PeakMemory()
 			harness.Must(t, err)
 			peak >>= 20
 			t.Logf("%d uploads of %d MiB in %v, downloads in %v; peak memory of the whole process %d MiB", tc.uploads,
@@ -125,15 +125,17 @@ func putStream(t *testing.T, c sdk, key string, seed uint64, size int64) (uint32
 // nothing acknowledged is lost. When there is space again, writes must work without a restart.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	p := newProcs(t)
+	store := programs(t).NewStore(t)
 	if os.Getuid() != 0 {
 		t.Skip("mounting a tmpfs needs root")
 	}
-	dir, local := t.TempDir(), t.TempDir()
+	dir := t.TempDir()
 	harness.Run(t, exec.Command("mount", "-t", "tmpfs", "-o", "size=320m", "tmpfs", dir))
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
-	s := serveAt(t, p, filepath.Join(dir, "s3"), local, "--log-size", "16", "--memtable", "4", "--garbage-delay",
-		"100ms")
+	store.Dir = filepath.Join(dir, "s3")
+	store.Serve("--log-size", "16", "--memtable", "4", "--garbage-delay", "100ms")
+	stopAtEnd(t, store.Server)
+	s := remoteOf(store)
 	c := newSDK(s)
 	c.makeBucket(t, "full")
 	put := func(key string, n int) (int, error) {

@@ -7,24 +7,25 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // TestMigrate moves a store with `ostor migrate`, together with the users of a MinIO. An
 // application goes on with the key that it had there.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
-	old := serveSite(t)
-	now := serveAt(t, old.procs, t.TempDir(), t.TempDir())
+	old := onServe(t)
+	now := serve(t)
 	old.aws(t, "s3", "mb", "s3://photos")
-	old.aws(t, "s3", "cp", "--only-show-errors", "site_test.go", "s3://photos/2025/a.go")
+	old.aws(t, "s3", "cp", "--only-show-errors", "e2e_test.go", "s3://photos/2025/a.go")
 
 	export := zipOf(t, os.DirFS("../../migrate/iam/testdata/2025"))
-	out := old.procs.runWith([]string{"SOURCE_ACCESS_KEY_ID=" + old.access, "SOURCE_SECRET_ACCESS_KEY=" + old.secret,
-		"AWS_ACCESS_KEY_ID=" + now.access, "AWS_SECRET_ACCESS_KEY=" + now.secret, "AWS_DEFAULT_REGION=us-east-1",
-		"HOME=" + t.TempDir()}, "ostor", "migrate", old.endpoint, "--to", now.endpoint, "--iam", export)
+	out := harness.Run(t, migration(old, now, "--to", now.endpoint, "--iam", export))
 	for _, want := range []string{"service accounts", "both stores have the same"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the report has no %q:\n%s", want, out)
@@ -35,6 +36,15 @@ func TestMigrate(t *testing.T) {
 	if got := app.aws(t, "s3", "ls", "s3://photos/2025/"); !strings.Contains(got, "a.go") {
 		t.Errorf("the application sees %q", got)
 	}
+}
+
+// migration returns `ostor migrate` with the keys of both stores in its variables.
+func migration(from, to *remote, flags ...string) *exec.Cmd {
+	cmd := to.store.Programs.Command("ostor", append([]string{"migrate", from.endpoint}, flags...)...)
+	cmd.Env = append(cmd.Env, "HOME="+to.store.Home, "XDG_STATE_HOME=", "AWS_DEFAULT_REGION=us-east-1",
+		"SOURCE_ACCESS_KEY_ID="+from.access, "SOURCE_SECRET_ACCESS_KEY="+from.secret,
+		"AWS_ACCESS_KEY_ID="+to.access, "AWS_SECRET_ACCESS_KEY="+to.secret)
+	return cmd
 }
 
 // zipOf returns the name of a zip file with these files.

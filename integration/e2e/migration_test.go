@@ -25,6 +25,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // sourceKind says how a store starts, and what it can hold.
@@ -100,7 +101,9 @@ func TestMigrationFrom(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := move{otherStore: newOtherStore(t), sourceKind: kind, objects: map[string]map[string]string{}}
-			m.to = serveAt(t, newProcs(t), filepath.Join(m.dir, "ostor"), t.TempDir())
+			store := programs(t).NewStore(t)
+			store.Dir = filepath.Join(m.dir, "ostor")
+			m.to = remoteOf(store.Serve())
 			kind.start(m.otherStore)
 			m.fill()
 			m.copy()
@@ -115,12 +118,12 @@ func TestMigrationFrom(t *testing.T) {
 type move struct {
 	*otherStore
 	sourceKind
-	to      *site
+	to      *remote
 	objects map[string]map[string]string // what was written, by bucket and key
 }
 
-// must sends a request to the source, and returns the ETag and the body of the reply.
-func (m *move) must(method, path, query, body string, headers ...string) (etag, text string) {
+// ask sends a request to the source, and returns the ETag and the body of the reply.
+func (m *move) ask(method, path, query, body string, headers ...string) (etag, text string) {
 	m.t.Helper()
 	h, text, err := m.insist(method, path, query, body, headers...)
 	if err != nil {
@@ -132,7 +135,7 @@ func (m *move) must(method, path, query, body string, headers ...string) (etag, 
 // insist repeats a request after errors of the server. SeaweedFS has them until it has made the
 // volumes of a bucket.
 func (m *move) insist(method, path, query, body string, headers ...string) (h http.Header, text string, err error) {
-	harness.Within(5 * time.Minute).Every(200 * time.Millisecond).Reached(func() bool {
+	rig.Wait.Every(200 * time.Millisecond).Reached(func() bool {
 		h, text, err = m.request(m.t, m.region, method, path, query, body, headers...)
 		return !errors.Is(err, errServer)
 	})
@@ -142,7 +145,7 @@ func (m *move) insist(method, path, query, body string, headers ...string) (h ht
 // store makes a bucket whose objects contain their keys. Folders are empty.
 func (m *move) store(bucket string, keys ...string) {
 	m.t.Helper()
-	m.must("PUT", bucket, "", "")
+	m.ask("PUT", bucket, "", "")
 	m.objects[bucket] = map[string]string{}
 	var puts errgroup.Group
 	puts.SetLimit(4)
@@ -165,7 +168,7 @@ func (m *move) store(bucket string, keys ...string) {
 func (m *move) fill() {
 	m.store("shared", "key")
 	if m.sharesByPolicy {
-		m.must("PUT", "shared", "policy", readableByAll("shared"))
+		m.ask("PUT", "shared", "policy", readableByAll("shared"))
 	}
 	m.store("awkward", awkwardKeys...)
 	m.store("odd", m.oddKeys...)
@@ -176,12 +179,12 @@ func (m *move) fill() {
 	m.store("many", many...)
 
 	m.store("kinds", "nothing/")
-	etag, _ := m.must("PUT", "kinds/headers", "", "text", "X-Amz-Meta-Colour: dark red", "Cache-Control: no-store",
+	etag, _ := m.ask("PUT", "kinds/headers", "", "text", "X-Amz-Meta-Colour: dark red", "Cache-Control: no-store",
 		"Content-Type: text/x-test", `Content-Disposition: attachment; filename="a b"`, "Content-Language: de")
 	if isMD5 := etag == fmt.Sprintf(`"%x"`, md5.Sum([]byte("text"))); isMD5 == m.noMD5 {
 		m.t.Errorf("the source gives the ETag %s", etag)
 	}
-	m.must("PUT", "kinds/empty", "", "")
+	m.ask("PUT", "kinds/empty", "", "")
 	m.objects["kinds"]["headers"], m.objects["kinds"]["empty"] = "text", ""
 	m.upload("parts", 1, 2)
 	m.upload("parts with gaps", 2, 7)
@@ -189,17 +192,17 @@ func (m *move) fill() {
 
 	const xmlns = ` xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`
 	if m.versions {
-		m.must("PUT", "versions", "", "")
-		m.must("PUT", "versions/a key+", "", "before versioning")
-		m.must("PUT", "versions", "versioning",
+		m.ask("PUT", "versions", "", "")
+		m.ask("PUT", "versions/a key+", "", "before versioning")
+		m.ask("PUT", "versions", "versioning",
 			"<VersioningConfiguration"+xmlns+"<Status>Enabled</Status></VersioningConfiguration>")
 		for i, key := range []string{"a key+", "a key+", "a key+", "dir/gone", "dir/gone", "z"} {
-			m.must("PUT", "versions/"+key, "", fmt.Sprint("version ", i), fmt.Sprint("X-Amz-Tagging: n=", i),
+			m.ask("PUT", "versions/"+key, "", fmt.Sprint("version ", i), fmt.Sprint("X-Amz-Tagging: n=", i),
 				fmt.Sprint("X-Amz-Meta-Number: ", i), "Content-Type: text/x-test")
 		}
-		m.must("DELETE", "versions/dir/gone", "", "")
+		m.ask("DELETE", "versions/dir/gone", "", "")
 	}
-	m.must("PUT", "settings", "", "",
+	m.ask("PUT", "settings", "", "",
 		fmt.Sprint("X-Amz-Bucket-Object-Lock-Enabled: ", strings.Contains(m.settings, "object-lock")))
 	// SeaweedFS now and then loses a setting when the next one follows at once.
 	kept := harness.Within(time.Minute).Every(200 * time.Millisecond).Reached(func() bool {
@@ -209,7 +212,7 @@ func (m *move) fill() {
 				continue
 			}
 			if _, text, err := m.insist("GET", "settings", s.name, ""); err != nil || !strings.Contains(text, s.want) {
-				m.must("PUT", "settings", s.name, strings.Replace(s.doc, ">", xmlns, 1))
+				m.ask("PUT", "settings", s.name, strings.Replace(s.doc, ">", xmlns, 1))
 				all = false
 			}
 		}
@@ -224,7 +227,7 @@ func (m *move) fill() {
 func (m *move) upload(key string, numbers ...int) {
 	m.t.Helper()
 	var upload struct{ UploadId string }
-	_, text := m.must("POST", "kinds/"+key, "uploads", "", "X-Amz-Meta-Colour: blue", "Content-Type: text/x-test")
+	_, text := m.ask("POST", "kinds/"+key, "uploads", "", "X-Amz-Meta-Colour: blue", "Content-Type: text/x-test")
 	if err := xml.Unmarshal([]byte(text), &upload); err != nil {
 		m.t.Fatal(err)
 	}
@@ -234,21 +237,18 @@ func (m *move) upload(key string, numbers ...int) {
 		if i < len(numbers)-1 {
 			body = strings.Repeat(body, 1<<20)
 		}
-		etag, _ := m.must("PUT", "kinds/"+key, fmt.Sprintf("partNumber=%d&%s", n, query), body)
+		etag, _ := m.ask("PUT", "kinds/"+key, fmt.Sprintf("partNumber=%d&%s", n, query), body)
 		parts += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", n, etag)
 		m.objects["kinds"][key] += body
 	}
-	m.must("POST", "kinds/"+key, query, "<CompleteMultipartUpload>"+parts+"</CompleteMultipartUpload>")
+	m.ask("POST", "kinds/"+key, query, "<CompleteMultipartUpload>"+parts+"</CompleteMultipartUpload>")
 }
 
 // copy runs the command in several ways. It is not told the region of the source.
 func (m *move) copy() {
-	migrate := func(from *site, want string, args ...string) {
+	migrate := func(from *remote, want string, args ...string) {
 		m.t.Helper()
-		out := m.to.procs.runWith([]string{"SOURCE_ACCESS_KEY_ID=" + from.access, "HOME=" + m.dir, "XDG_STATE_HOME=",
-			"SOURCE_SECRET_ACCESS_KEY=" + from.secret, "AWS_ACCESS_KEY_ID=" + m.to.access, "AWS_REGION=us-east-1",
-			"AWS_SECRET_ACCESS_KEY=" + m.to.secret, "AWS_EC2_METADATA_DISABLED=true"},
-			"ostor", append([]string{"migrate", from.endpoint, "--to", m.to.endpoint}, args...)...)
+		out := harness.Run(m.t, migration(from, m.to, append([]string{"--to", m.to.endpoint}, args...)...))
 		if !strings.Contains(out, want) || strings.Contains(out, "left out") {
 			m.t.Errorf("migrate %s does not say %q, or leaves something out:\n%s", args, want, out)
 		}
@@ -261,13 +261,13 @@ func (m *move) copy() {
 		paged = append(paged, "--bucket", "versions")
 	}
 	migrate(m.withSmallPages(), "both stores have the same", paged...)
-	migrate(&m.site, "both stores have the same")
-	migrate(&m.site, "both stores have the same\ncopied 0 versions")
+	migrate(&m.remote, "both stores have the same")
+	migrate(&m.remote, "both stores have the same\ncopied 0 versions")
 }
 
 // withSmallPages returns a proxy that asks the source for two keys at a time. So pages end at
 // awkward keys, and between the versions of a key.
-func (m *move) withSmallPages() *site {
+func (m *move) withSmallPages() *remote {
 	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: m.host(m.t)})
 		if q := r.Out.URL.Query(); q.Has("max-keys") && q.Get("max-keys") != "1" {
@@ -279,7 +279,7 @@ func (m *move) withSmallPages() *site {
 		}
 	}, ErrorLog: log.New(io.Discard, "", 0)}) // the command cancels listings that it does not need
 	m.t.Cleanup(proxy.Close)
-	return &site{endpoint: proxy.URL, access: m.access, secret: m.secret}
+	return &remote{endpoint: proxy.URL, access: m.access, secret: m.secret}
 }
 
 // compareObjects checks that ostor has exactly what was written, with the headers of the source.
@@ -321,7 +321,7 @@ func (m *move) compareObjects() {
 	if !m.versions {
 		return
 	}
-	want, got := seenOf(t, newSDK(&m.site), "versions"), seenOf(t, newSDK(m.to), "versions")
+	want, got := seenOf(t, newSDK(&m.remote), "versions"), seenOf(t, newSDK(m.to), "versions")
 	for i := range want { // SeaweedFS calls a null version the latest, also below newer ones
 		want[i] = strings.Replace(want[i], " null true ", " null false ", 1)
 	}

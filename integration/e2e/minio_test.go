@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,49 +24,49 @@ import (
 
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/testhttp"
 )
 
-// startMove starts a real MinIO and an ostor. It puts the keys of both into the environment, where
-// `ostor migrate` looks for them.
-func startMove(t *testing.T) (old, now *site) {
+// startMove starts a real MinIO and an ostor. mc knows the MinIO as "old".
+func startMove(t *testing.T) (old, now *remote) {
 	t.Helper()
-	bin := os.Getenv("OSTOR_MINIO")
-	if bin == "" {
-		t.Skip("needs a MinIO: run `make minio`")
-	}
-	now = serveAt(t, newProcs(t), t.TempDir(), t.TempDir())
+	program := minioProgram(t, "minio")
+	now = serve(t)
 
 	address := harness.FreeAddress(t)
-	old = &site{endpoint: "http://" + address, access: "minio-root", secret: "minio-secret", dir: t.TempDir(),
-		procs: &procs{t, bin}}
+	old = &remote{endpoint: "http://" + address, access: "minio-root", secret: "minio-secret"}
 	for name, value := range map[string]string{
 		"MINIO_ROOT_USER": old.access, "MINIO_ROOT_PASSWORD": old.secret, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
 		"MINIO_KMS_SECRET_KEY": "finance:" + base64.StdEncoding.EncodeToString(make([]byte, 32)),
 		"MINIO_CI_CD":          "on", "MC_HOST_old": "http://" + old.access + ":" + old.secret + "@" + address,
-		"SOURCE_ACCESS_KEY_ID": old.access, "SOURCE_SECRET_ACCESS_KEY": old.secret, "HOME": t.TempDir(),
-		"AWS_ACCESS_KEY_ID": now.access, "AWS_SECRET_ACCESS_KEY": now.secret, "AWS_DEFAULT_REGION": "us-east-1",
-		"AWS_EC2_METADATA_DISABLED": "true",
+		"HOME": t.TempDir(), "AWS_EC2_METADATA_DISABLED": "true",
 	} {
 		t.Setenv(name, value)
 	}
-	old.procs.start("minio", "server", "--quiet", "--address", address, old.dir)
+	startProgram(t, program, "server", "--quiet", "--address", address, t.TempDir())
 	awaitHealth(t, old.endpoint+"/minio/health/cluster")
 	return old, now
+}
+
+// runMC runs a command of mc that must succeed.
+func runMC(t *testing.T, args ...string) {
+	t.Helper()
+	harness.Run(t, exec.Command(minioProgram(t, "mc"), args...))
 }
 
 // TestMinIO moves the buckets of a real MinIO to ostor with the command, and compares what clients
 // see at both.
 func TestMinIO(t *testing.T) {
 	old, now := startMove(t)
-	p, from := now.procs, newSDK(old)
+	from := newSDK(old)
 	fillMinIO(t, from)
 
-	if plan := p.run("ostor", "migrate", old.endpoint, "--dry-run"); !strings.HasSuffix(plan,
+	if plan := harness.Run(t, migration(old, now, "--dry-run")); !strings.HasSuffix(plan,
 		"; 0 things need attention\n") {
 		t.Errorf("the dry run finds what MinIO does not have: %s", plan)
 	}
-	out := p.run("ostor", "migrate", old.endpoint, "--to", now.endpoint, "--read-back")
+	out := harness.Run(t, migration(old, now, "--to", now.endpoint, "--read-back"))
 	if t.Log(out); !strings.Contains(out, "both stores have the same") {
 		t.Error("the command reports differences")
 	}
@@ -76,14 +77,14 @@ func TestMinIO(t *testing.T) {
 			t.Errorf("bucket %s: got\n%s\nwant\n%s", b, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
-	again := p.run("ostor", "migrate", old.endpoint, "--to", now.endpoint)
+	again := harness.Run(t, migration(old, now, "--to", now.endpoint))
 	if !strings.Contains(again, "copied 0 versions") {
 		t.Errorf("the second run copied something: %s", again)
 	}
 
 	// The command follows the changes. ^C makes it compare everything a last time.
-	follower := p.start("ostor", "migrate", old.endpoint, "--to", now.endpoint, "--follow")
-	follower.Ready(t, "ostor has everything", patience)
+	follower := harness.Start(t, migration(old, now, "--to", now.endpoint, "--follow"), syscall.SIGTERM)
+	follower.Ready(t, "ostor has everything", rig.Timeout)
 	for _, key := range []string{"dir0/000", "new"} {
 		if _, err := from.c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: aws.String("plain"), Key: &key,
 			Body: strings.NewReader("later")}); err != nil {
@@ -111,7 +112,7 @@ func TestMinIO(t *testing.T) {
 // stay encrypted.
 func TestMinIOExtras(t *testing.T) {
 	old, now := startMove(t)
-	mc := func(args string) { t.Helper(); old.procs.run("mc", strings.Fields(args)...) }
+	mc := func(args string) { t.Helper(); runMC(t, strings.Fields(args)...) }
 	mc("mb old/secret old/rules")
 	mc("version enable old/rules --excluded-prefixes tmp/ --exclude-folders")
 	mc("ilm rule add old/rules --expire-days 300 --expire-all-object-versions")
@@ -129,11 +130,10 @@ func TestMinIOExtras(t *testing.T) {
 	if err := os.WriteFile(keys, []byte(conform.KMSKeys), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	withKey := serveAt(t, now.procs, t.TempDir(), t.TempDir(), "--kms", keys)
+	withKey := serve(t, "--kms", keys)
 	withKey.access, withKey.secret = old.access, old.secret // ostor reads MINIO_ROOT_USER too
-	for to, want := range map[*site]types.ServerSideEncryption{now: "AES256", withKey: "aws:kms"} {
-		out := to.procs.runWith([]string{"AWS_ACCESS_KEY_ID=" + to.access, "AWS_SECRET_ACCESS_KEY=" + to.secret},
-			"ostor", "migrate", old.endpoint, "--to", to.endpoint, "--read-back")
+	for to, want := range map[*remote]types.ServerSideEncryption{now: "AES256", withKey: "aws:kms"} {
+		out := harness.Run(t, migration(old, to, "--to", to.endpoint, "--read-back"))
 		for text, isWanted := range map[string]bool{"ExpiredObjectAllVersions": true, "excludes prefixes": true,
 			"excludes folders": true, "both stores have the same": true, "does not have the key finance": to == now} {
 			if n := strings.Count(out, text); n > 1 || (n == 1) != isWanted {
@@ -153,7 +153,7 @@ func TestMinIOExtras(t *testing.T) {
 // awaitHealth waits until a server answers 200.
 func awaitHealth(t *testing.T, url string) {
 	t.Helper()
-	harness.Within(time.Minute).For(t, url, func() error {
+	rig.Wait.For(t, url, func() error {
 		reply, err := harness.Request{Method: http.MethodGet, URL: url}.Send(t.Context(), testhttp.Transport)
 		if err == nil && reply.Status != http.StatusOK {
 			err = fmt.Errorf("status %d", reply.Status)

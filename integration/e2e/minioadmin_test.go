@@ -44,7 +44,7 @@ var scriptKeys = strings.Fields("app home readonly writeonly deputy usual athome
 // scripted is a store in which mc-admin.txt runs.
 type scripted struct {
 	*twin
-	site    *site
+	remote  *remote
 	version string // of box/key
 	keys    map[string]harness.Keys
 }
@@ -53,8 +53,8 @@ func newScripted(t *testing.T, program string) *scripted {
 	t.Helper()
 	w := newTwin(t).start(program)
 	s := &scripted{twin: w, keys: map[string]harness.Keys{},
-		site: &site{endpoint: "http://" + w.Address, access: w.Keys.AccessKey, secret: w.Keys.SecretKey}}
-	s.version = fillForUsers(t, newSDK(s.site))
+		remote: &remote{endpoint: "http://" + w.Address, access: w.Keys.AccessKey, secret: w.Keys.SecretKey}}
+	s.version = fillForUsers(t, newSDK(s.remote))
 	for name, statements := range minioPolicies {
 		harness.Must(t, os.WriteFile(w.Dir+"/"+name+".json", policyOf(statements...), 0o600))
 	}
@@ -85,8 +85,8 @@ func TestMinIOAdmin(t *testing.T) {
 			}
 		}
 		for _, s := range []*scripted{theirs, ours} {
-			s.keys["session"] = assumeAsAtMinIO(t, s.site, s.keys["app"], "")
-			s.keys["session-usual"] = assumeAsAtMinIO(t, s.site, s.keys["app"], "&Policy="+
+			s.keys["session"] = assumeAsAtMinIO(t, s.remote, s.keys["app"], "")
+			s.keys["session-usual"] = assumeAsAtMinIO(t, s.remote, s.keys["app"], "&Policy="+
 				url.QueryEscape(string(policyOf(minioPolicies["usual"]...))))
 		}
 		compareKeys(t, i, theirs, ours)
@@ -108,7 +108,7 @@ func (s *scripted) run(step mcStep) string {
 }
 
 // assumeAsAtMinIO gets temporary keys with the RoleArn of MinIO's manual.
-func assumeAsAtMinIO(t *testing.T, s *site, user harness.Keys, more string) harness.Keys {
+func assumeAsAtMinIO(t *testing.T, s *remote, user harness.Keys, more string) harness.Keys {
 	t.Helper()
 	r, err := harness.Request{Method: "POST", URL: s.endpoint + "/", Keys: user,
 		Header: []string{"Content-Type: application/x-www-form-urlencoded"},
@@ -133,7 +133,7 @@ func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 	for key := range theirs.keys {
 		for _, r := range minioRequests {
 			may := func(s *scripted) bool {
-				return keysMayDo(t, s.site, s.keys[key], strings.ReplaceAll(r, "$V", s.version))
+				return keysMayDo(t, s.remote, s.keys[key], strings.ReplaceAll(r, "$V", s.version))
 			}
 			want, got := may(theirs), may(ours)
 			if got != want && (got || !isStricter(r, key)) {

@@ -22,6 +22,7 @@ import (
 	"testing/fstest"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/stores"
 	"ostor/internal/testkit/testhttp"
 )
@@ -60,7 +61,7 @@ func newTwin(t *testing.T) *twin {
 func (w *twin) command(name string, env ...string) *exec.Cmd {
 	program := minioProgram(w.t, name)
 	if name == "ostor" {
-		program = filepath.Join(newProcs(w.t).bin, name)
+		program = programs(w.t).Path(name)
 	}
 	cmd := w.MinIO(context.WithoutCancel(w.t.Context()), program)
 	cmd.Env = slices.Concat(cmd.Env,
@@ -187,7 +188,7 @@ func TestMinIOVariables(t *testing.T) {
 		}
 	}
 	w.do("rb s/made", "anonymous set none s/public")
-	harness.Must(t, w.server.Stop(syscall.SIGTERM, patience))
+	harness.Must(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	for text, want := range map[string]int{`MINIO_SERVER_URL advice="set OSTOR_PUBLIC_URL"`: 1, "hidden": 0, "_KEY": 0,
 		`MINIO_COMPRESSION_ENABLE advice="ostor has no such setting"`: 1, w.Keys.SecretKey: 0} {
 		if got := strings.Count(w.server.Log()+w.server.Printed(), text); got != want {
@@ -202,7 +203,7 @@ func TestMinIOVariables(t *testing.T) {
 	}
 
 	// For serve, the older variables belong to some application.
-	harness.Must(t, w.server.Stop(syscall.SIGTERM, patience))
+	harness.Must(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	serve := w.command("ostor", "MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD=", "MINIO_ACCESS_KEY=of-an-app",
 		"MINIO_SECRET_KEY=is-not-root")
 	serve.Args = []string{serve.Path, "serve", w.Dir + "/data", "--listen", w.Address, "--console", "none"}

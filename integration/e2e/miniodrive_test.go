@@ -27,6 +27,7 @@ import (
 
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 var driveVariables = []string{"MINIO_KMS_SECRET_KEY=finance:" + base64.StdEncoding.EncodeToString(make([]byte, 32)),
@@ -46,7 +47,7 @@ func TestMinIODrive(t *testing.T) {
 				cmd.Path, cmd.Args[0] = program, program
 				w.server = harness.Start(t, cmd, syscall.SIGTERM)
 				awaitHealth(t, "http://"+w.Address+"/minio/health/cluster")
-				harness.Within(patience).For(t, "the users", func() error { return w.mc("admin user list s").Run() })
+				rig.Wait.For(t, "the users", func() error { return w.mc("admin user list s").Run() })
 			}
 			startMinIO()
 			keys := w.fillDrive()
@@ -101,7 +102,7 @@ var partsChecksum = regexp.MustCompile(`"\S+==-2"`)
 
 func (w *twin) stop() {
 	w.t.Helper()
-	harness.Must(w.t, w.server.Stop(syscall.SIGTERM, patience))
+	harness.Must(w.t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 }
 
 // refuses checks that ostor ends at its start, and leaves no store.
@@ -198,7 +199,7 @@ func (w *twin) answers(keys []string) (all []string) {
 	t, ctx, c := w.t, w.t.Context(), harness.SDK("http://"+w.Address, w.Keys)
 	buckets, err := c.ListBuckets(ctx, &awss3.ListBucketsInput{})
 	harness.Must(t, err)
-	at := &site{endpoint: "http://" + w.Address}
+	at := &remote{endpoint: "http://" + w.Address}
 	texts := regexp.MustCompile(`>[^<\s][^<]*<`)
 	for _, b := range buckets.Buckets {
 		all = append(all, fmt.Sprint(*b.Name, " ", b.CreationDate.UnixMilli()))
@@ -316,7 +317,7 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 		tier.Address+" --access-key "+tier.Keys.AccessKey+" --secret-key "+tier.Keys.SecretKey,
 		"ilm rule add s/box --prefix old --transition-days 0 --transition-tier COLD",
 		"cp src/a.txt s/box/old", "cp src/a.txt s/box/old-and-deleted")
-	harness.Within(patience).Until(t, "the transitions", func() bool {
+	rig.Wait.Until(t, "the transitions", func() bool {
 		return strings.Count(harness.Run(t, w.mc("ls s/box")), "COLD") == 2
 	})
 	tier.stop() // so the deleted version stays in xl.meta
@@ -365,7 +366,7 @@ func TestMinIOEvents(t *testing.T) {
 			if !strings.HasPrefix(got, want) || !strings.Contains(got, `"eventName":"s3:ObjectCreated:Put"`) {
 				t.Errorf("%s sends %s", name, got)
 			}
-		case <-time.After(patience):
+		case <-time.After(rig.Timeout):
 			t.Errorf("%s sends nothing", name)
 		}
 	}
@@ -384,7 +385,7 @@ func TestMinIOUnseen(t *testing.T) {
 		[]string{"--address", harness.FreeAddress(t)})
 	cmd.Path = "/usr/bin/unshare"
 	ostor := harness.Start(t, cmd, syscall.SIGKILL)
-	harness.Within(patience).Until(t, "a refusal", func() bool { return !ostor.Running() })
+	rig.Wait.Until(t, "a refusal", func() bool { return !ostor.Running() })
 	if !strings.Contains(ostor.Log(), "a MinIO is using") {
 		t.Errorf("got %s", ostor.Log())
 	}
@@ -397,7 +398,7 @@ func TestMinIOEnvironmentFile(t *testing.T) {
 		harness.Must(t, os.WriteFile(w.Dir+"/config.env", []byte("# keys\r\nexport MINIO_ROOT_USER=of-the-file\r\n\r\n"+
 			"MINIO_ROOT_PASSWORD=\"pa$word#1\"\r\nMINIO_DOMAIN='one.test,two.test'\r\n"), 0o600))
 		w.start(name, "MINIO_CONFIG_ENV_FILE=config.env")
-		at := &site{endpoint: "http://" + w.Address}
+		at := &remote{endpoint: "http://" + w.Address}
 		keys := harness.Keys{AccessKey: "of-the-file", SecretKey: "pa$word#1"}
 		var got []int
 		for _, r := range []string{"PUT /box", "PUT /key Host:box.two.test", "GET /box/key"} {

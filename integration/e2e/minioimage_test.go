@@ -19,7 +19,7 @@ import (
 func TestMinIOImageCopiesAsMC(t *testing.T) {
 	w := newTwin(t).start("ostor")
 	own := filepath.Join(t.TempDir(), "mc")
-	harness.Must(t, os.Symlink(filepath.Join(newProcs(t).bin, "ostor"), own))
+	harness.Must(t, os.Symlink(programs(t).Path("ostor"), own))
 	harness.Must(t, os.CopyFS(w.Dir+"/src", fstest.MapFS{"empty": {}, ".hidden": {}, "ä +%#?.MOV": {Data: []byte("x")},
 		"link.md": {Data: []byte("a.txt"), Mode: os.ModeSymlink}, "linked": {Data: []byte("dir"), Mode: os.ModeSymlink},
 		"broken": {Data: []byte("nothing"), Mode: os.ModeSymlink}, "nothing-inside": {Mode: os.ModeDir}}))

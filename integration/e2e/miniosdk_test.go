@@ -32,6 +32,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -150,7 +151,7 @@ func (g *goCalls) call(label string, args ...any) any {
 	if short, ok := strings.CutPrefix(name, "Core."); ok {
 		m = reflect.ValueOf(g.core).MethodByName(short)
 	}
-	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(g.t.Context(), rig.Timeout)
 	defer cancel()
 	if m.Type().In(0) == reflect.TypeFor[context.Context]() {
 		args = append([]any{ctx}, args...)
@@ -395,7 +396,7 @@ func (g *goCalls) objects(dir string) {
 // listen notes the event of an object that is written once: a replaced one has no metadata to show.
 // The library does not say when it is connected, so a probe is written until an event arrives.
 func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix string) <-chan notification.Info) {
-	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(g.t.Context(), rig.Timeout)
 	defer cancel()
 	put := func(key string) {
 		_, err := g.core.Client.PutObject(ctx, "box", key, strings.NewReader("text"), 4, minio.PutObjectOptions{})

@@ -72,12 +72,12 @@ func TestMinIOSequences(t *testing.T) {
 	delete(imported, "excepted") // MinIO cannot export NotAction
 	users := addUserForEachPolicy(t, old, imported)
 	export := filepath.Join(t.TempDir(), "old-iam-info.zip")
-	old.procs.run("mc", "admin", "cluster", "iam", "export", "old", "--output", export)
-	now.procs.run("ostor", "migrate", old.endpoint, "--to", now.endpoint, "--iam", export)
+	runMC(t, "admin", "cluster", "iam", "export", "old", "--output", export)
+	harness.Run(t, migration(old, now, "--to", now.endpoint, "--iam", export))
 
-	keys := map[*site]map[string]harness.Keys{}
-	for alias, s := range map[string]*site{"old": old, "now": now} {
-		keys[s] = addSharingKeys(t, old.procs, alias, s)
+	keys := map[*remote]map[string]harness.Keys{}
+	for alias, s := range map[string]*remote{"old": old, "now": now} {
+		keys[s] = addSharingKeys(t, alias, s)
 		for _, name := range users {
 			keys[s]["imported "+name] = harness.Keys{AccessKey: name, SecretKey: secretOf(name)}
 		}
@@ -85,7 +85,7 @@ func TestMinIOSequences(t *testing.T) {
 	opened := 0
 	for _, name := range slices.Sorted(maps.Keys(keys[old])) {
 		for _, q := range minioSequences {
-			play := func(s *site) [2]bool {
+			play := func(s *remote) [2]bool {
 				defer succeeds(t, s, harness.Keys{AccessKey: s.access, SecretKey: s.secret}, q[2])
 				return [2]bool{succeeds(t, s, keys[s][name], q[0]), succeeds(t, s, harness.Keys{}, q[1])}
 			}
@@ -107,10 +107,10 @@ func TestMinIOSequences(t *testing.T) {
 }
 
 // addSharingKeys gives each of sharingPolicies to a user, a service account and a session.
-func addSharingKeys(t *testing.T, p *procs, alias string, s *site) map[string]harness.Keys {
+func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Keys {
 	t.Helper()
 	all := map[string]harness.Keys{}
-	admin := func(args string) { t.Helper(); p.run("mc", strings.Fields("admin "+args)...) }
+	admin := func(args string) { t.Helper(); runMC(t, strings.Fields("admin "+args)...) }
 	user := func(name, policy string) {
 		t.Helper()
 		admin("user add " + alias + " " + name + " " + secretOf(name))
@@ -139,7 +139,7 @@ func addSharingKeys(t *testing.T, p *procs, alias string, s *site) map[string]ha
 }
 
 // succeeds sends a request of minioSequences.
-func succeeds(t *testing.T, s *site, keys harness.Keys, request string) bool {
+func succeeds(t *testing.T, s *remote, keys harness.Keys, request string) bool {
 	t.Helper()
 	switch method, path, _ := strings.Cut(request, " "); method {
 	case "FORM":
@@ -158,7 +158,7 @@ func succeeds(t *testing.T, s *site, keys harness.Keys, request string) bool {
 	return sendShort(t, s, keys, request).Status < 300
 }
 
-func postPublicForm(t *testing.T, s *site, keys harness.Keys, path string) bool {
+func postPublicForm(t *testing.T, s *remote, keys harness.Keys, path string) bool {
 	t.Helper()
 	bucket, key, _ := strings.Cut(path[1:], "/")
 	client := awss3.New(awss3.Options{BaseEndpoint: &s.endpoint, Region: "us-east-1", UsePathStyle: true,
@@ -210,7 +210,7 @@ func TestMinIOBucketPolicies(t *testing.T) {
 			}
 		}
 	}
-	now.procs.run("ostor", "migrate", old.endpoint, "--to", now.endpoint)
+	harness.Run(t, migration(old, now, "--to", now.endpoint))
 	for name, b := range buckets {
 		for i, r := range []string{b[0], upload + publicRead, "GET /B/new", "GET /B", download, "GET /B?acl",
 			download + "?versionId=$V", download + "?acl", "PUT /B/key?acl" + publicRead, download,

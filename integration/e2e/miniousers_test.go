@@ -181,8 +181,8 @@ func TestMinIOUsers(t *testing.T) {
 	version := fillForUsers(t, newSDK(old))
 	keys := addMinIOUsers(t, old)
 	export := filepath.Join(t.TempDir(), "old-iam-info.zip")
-	old.procs.run("mc", "admin", "cluster", "iam", "export", "old", "--output", export)
-	t.Log(now.procs.run("ostor", "migrate", old.endpoint, "--to", now.endpoint, "--iam", export))
+	runMC(t, "admin", "cluster", "iam", "export", "old", "--output", export)
+	t.Log(harness.Run(t, migration(old, now, "--to", now.endpoint, "--iam", export)))
 
 	allowed := 0
 	for _, key := range keys {
@@ -232,9 +232,9 @@ func fillForUsers(t *testing.T, s sdk) (version string) {
 func secretOf(key string) string { return "secret-" + key[:min(len(key), 30)] }
 
 // addMinIOUsers makes policies, users, groups and service accounts. It returns their access keys.
-func addMinIOUsers(t *testing.T, old *site) (keys []string) {
+func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 	t.Helper()
-	admin := func(args ...string) { t.Helper(); old.procs.run("mc", append([]string{"admin"}, args...)...) }
+	admin := func(args ...string) { t.Helper(); runMC(t, append([]string{"admin"}, args...)...) }
 	user := func(name string, policies ...string) {
 		t.Helper()
 		admin("user", "add", "old", name, secretOf(name))
@@ -297,7 +297,7 @@ func addMinIOUsers(t *testing.T, old *site) (keys []string) {
 
 // addUserForEachPolicy makes policies and their users with one import, because MinIO needs half a
 // second for each command that adds a user.
-func addUserForEachPolicy(t *testing.T, old *site, all map[string][]string) (names []string) {
+func addUserForEachPolicy(t *testing.T, old *remote, all map[string][]string) (names []string) {
 	t.Helper()
 	policies, users, mappings := map[string]any{}, map[string]any{}, map[string]any{}
 	for name, statements := range all {
@@ -313,24 +313,24 @@ func addUserForEachPolicy(t *testing.T, old *site, all map[string][]string) (nam
 		}
 		files["iam-assets/"+name+".json"] = &fstest.MapFile{Data: b}
 	}
-	old.procs.run("mc", "admin", "cluster", "iam", "import", "old", zipOf(t, files))
+	runMC(t, "admin", "cluster", "iam", "import", "old", zipOf(t, files))
 	return slices.Sorted(maps.Keys(users))
 }
 
 // mayDo sends one of minioRequests, and reports whether the store accepts the key for it.
-func mayDo(t *testing.T, s *site, key, request string) bool {
+func mayDo(t *testing.T, s *remote, key, request string) bool {
 	t.Helper()
 	return keysMayDo(t, s, harness.Keys{AccessKey: key, SecretKey: secretOf(key)}, request)
 }
 
-func keysMayDo(t *testing.T, s *site, keys harness.Keys, request string) bool {
+func keysMayDo(t *testing.T, s *remote, keys harness.Keys, request string) bool {
 	t.Helper()
 	reply := sendShort(t, s, keys, request)
 	return reply.Status != http.StatusForbidden && !refusedKey.MatchString(reply.Body)
 }
 
 // sendShort sends a request that is written like minioRequests.
-func sendShort(t *testing.T, s *site, keys harness.Keys, request string) harness.Reply {
+func sendShort(t *testing.T, s *remote, keys harness.Keys, request string) harness.Reply {
 	t.Helper()
 	method, rest, _ := strings.Cut(request, " ")
 	path, body, _ := strings.Cut(rest, " ")

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 func (w *twin) background(line string) *harness.Process {
@@ -21,7 +22,7 @@ func (w *twin) background(line string) *harness.Process {
 // connected, and some builds of MinIO send events only when others follow.
 func (w *twin) mark(p *harness.Process, name string) {
 	w.t.Helper()
-	harness.Within(patience).Until(w.t, name, func() bool {
+	rig.Wait.Until(w.t, name, func() bool {
 		w.do("cp src/a.txt s/box/mark-" + name)
 		return strings.Contains(p.Printed(), "mark-"+name)
 	})
@@ -67,14 +68,18 @@ func TestMinIOWatch(t *testing.T) {
 func TestMinIOMirror(t *testing.T) {
 	t.Parallel()
 	w, to := newTwin(t).start("ostor"), newTwin(t).start("minio")
+	store := programs(t).NewStore(t)
+	store.Dir = w.Dir + "/data"
+	store.LocalDir = w.Dir + "/local"
+	store.RunDir = w.Dir + "/run"
+	store.Keys = w.Keys
 	gateway := *w
-	gateway.Address = strings.TrimPrefix(newProcs(t).service("ostor-s3gw", w.Dir+"/data", "--listen", "127.0.0.1:0",
-		"--local-dir", w.Dir+"/local", "--run-dir", w.Dir+"/run"), "http://")
+	gateway.Address = strings.TrimPrefix(store.StartGateway().Endpoint, "http://")
 	w.aliases = []string{"MC_HOST_from=" + gateway.url(), "MC_HOST_to=" + to.url()}
 	awaitCopy := func() {
 		t.Helper()
 		want := w.essence(harness.Run(t, w.mc("ls --recursive s")))
-		harness.Within(patience).Until(t, "a copy of "+want, func() bool {
+		rig.Wait.Until(t, "a copy of "+want, func() bool {
 			got, _ := harness.Output(to.mc("ls --recursive s"))
 			return to.essence(got) == want
 		})
@@ -91,10 +96,10 @@ func TestMinIOMirror(t *testing.T) {
 	// A restart of the name server loses its feed. mc must hear of that.
 	own := w.background("watch s/box")
 	w.mark(own, "own")
-	harness.Must(t, w.server.Stop(syscall.SIGTERM, patience))
+	harness.Must(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	w.start("ostor").do("cp src/a.txt s/box/after")
 	for _, p := range []*harness.Process{watch, own} {
-		harness.Within(patience).Until(t, "an error", func() bool { return strings.Contains(p.Log(), "<ERROR>") })
+		rig.Wait.Until(t, "an error", func() bool { return strings.Contains(p.Log(), "<ERROR>") })
 	}
 	awaitCopy()
 }

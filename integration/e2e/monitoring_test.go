@@ -24,6 +24,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -34,7 +35,7 @@ const monitoring = "../../contrib/monitoring/"
 // recording rule must return data, and no alert may have an error.
 func TestMonitoring(t *testing.T) {
 	t.Parallel()
-	s, target, token := agentSite(t)
+	s, target, token := onAgent(t)
 	p := startPrometheus(t, target, token)
 	c := newSDK(s)
 	c.makeBucket(t, "watched")
@@ -62,7 +63,7 @@ func TestMonitoring(t *testing.T) {
 	for _, name := range []string{"overview", "host"} {
 		queries = append(queries, dashboardQueries(t, name, target)...)
 	}
-	harness.Within(2 * time.Minute).Reached(func() bool {
+	rig.Wait.Reached(func() bool {
 		load()
 		queries = slices.DeleteFunc(queries, func(q query) bool { return p.hasData(q) })
 		return len(queries) == 0
@@ -75,18 +76,14 @@ func TestMonitoring(t *testing.T) {
 }
 
 // checkTop runs the commands of docs/reference/status.md with ostor ctl top, while clients work.
-func checkTop(t *testing.T, s *site, work func()) {
+func checkTop(t *testing.T, s *remote, work func()) {
 	t.Helper()
 	document, err := os.ReadFile("../../docs/reference/status.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	commands := regexp.MustCompile(`(?m)^    ostor ctl top .*$`).FindAllString(string(document), -1)
-	cmd := exec.Command("bash", "-ec",
-		strings.ReplaceAll(strings.Join(commands, "\n"), "/mnt/cluster/ostor", s.dir))
-	cmd.Dir = t.TempDir()
-	cmd.Env = []string{"PATH=" + s.procs.bin + ":/usr/bin:/bin", "OSTOR_LOCAL_DIR=" + s.common[1],
-		"OSTOR_RUN_DIR=" + s.common[3]}
+	cmd := s.store.Shell(strings.ReplaceAll(strings.Join(commands, "\n"), "/mnt/cluster/ostor", s.store.Dir))
 	var out []byte
 	done := make(chan struct{})
 	go func() {
@@ -124,31 +121,26 @@ func checkTop(t *testing.T, s *site, work func()) {
 	}
 }
 
-// agentSite is an agent with its services. It returns the address of its metrics, and the file with
-// their token.
-func agentSite(t *testing.T) (s *site, metrics, token string) {
+// onAgent starts an agent with its services. It also returns the address of its metrics, and the
+// file with their token.
+func onAgent(t *testing.T) (s *remote, metrics, token string) {
 	t.Helper()
-	p := newProcs(t)
-	dir, local := t.TempDir(), t.TempDir()
-	common := []string{"--local-dir", local, "--run-dir", filepath.Join(local, "run"), "--profile", "fast"}
-	p.run("ostor", append([]string{"init", dir, "--ns", "1", "--os", "1"}, common...)...)
-	token = filepath.Join(local, "metrics-token")
-	if err := os.WriteFile(token, []byte("secret\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	metrics, listen := harness.FreeAddress(t), harness.FreeAddress(t)
-	p.service("ostor-agentd", append([]string{dir, "--gateway", listen, "--metrics", metrics,
-		"--metrics-token", token}, common...)...)
-	s = &site{name: "agent", endpoint: "http://" + listen, dir: dir, common: common, procs: p}
-	harness.Within(time.Minute).For(t, "the services", func() error {
-		if status := p.run("ostor-ctl", "agent-status", dir); strings.Count(status, " ACTIVE ") != 3 {
+	store := programs(t).NewStore(t, "OSTOR_PROFILE=safe")
+	store.Init("--ns", "1", "--os", "1")
+	token = secretFile(t, "secret\n")
+	metrics = harness.FreeAddress(t)
+	listen := harness.FreeAddress(t)
+	agent := store.Start("ostor-agentd", store.Dir, "--gateway", listen, "--metrics", metrics, "--metrics-token", token)
+	stopAtEnd(t, agent)
+	rig.Wait.For(t, "the services", func() error {
+		if status := store.Run("ostor-ctl", "agent-status"); strings.Count(status, " ACTIVE ") != 3 {
 			return errors.New(status)
 		}
 		return nil
 	})
-	user := harness.UserIn(t, p.run("ostor-s3-admin", "create-user", "-e", "e2e@example.com", "--mount", dir))
-	s.access, s.secret = user.AccessKey, user.SecretKey
-	return s, metrics, token
+	store.Endpoint = "http://" + listen
+	store.Keys = store.CreateUser("e2e@example.com").Keys
+	return remoteOf(store), metrics, token
 }
 
 // prometheus is a running Prometheus.

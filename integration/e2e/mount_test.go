@@ -15,7 +15,7 @@ import (
 
 // s3fs mounts a bucket with Debian's s3fs and copies a tree to it and back. It also renames and
 // removes files through the mount.
-func s3fs(t *testing.T, s *site) {
+func s3fs(t *testing.T, s *remote) {
 	if _, err := os.Stat("/dev/fuse"); errors.Is(err, os.ErrNotExist) {
 		t.Skip("needs /dev/fuse")
 	}

@@ -22,7 +22,7 @@ import (
 // testdata/pages.html has the checks.
 func TestPagesInBrowser(t *testing.T) {
 	t.Parallel()
-	sdk := newSDK(serveSite(t))
+	sdk := newSDK(onServe(t))
 	sdk.makeBucket(t, "open")
 	sdk.makeBucket(t, "closed")
 	_, err := sdk.c.PutBucketPolicy(t.Context(), &awss3.PutBucketPolicyInput{Bucket: aws.String("open"),

@@ -22,7 +22,7 @@ import (
 // blob arrives in pieces of a resumable upload, and each request finds the upload by listing. A
 // complete blob moves from the name of its upload to its digest, with UploadPartCopy or CopyObject.
 // Manifests are small objects, which are listed.
-func registry(t *testing.T, s *site) {
+func registry(t *testing.T, s *remote) {
 	r := registryStore{t, newSDK(s), "registry"}
 	r.c.makeBucket(t, r.bucket)
 	const root = "docker/registry/v2/"
@@ -73,14 +73,12 @@ type registryStore struct {
 	bucket string
 }
 
-func (r registryStore) must(err error) { r.t.Helper(); harness.Must(r.t, err) }
-
 // running finds the upload of a name and its parts. The id is empty if there is none.
 func (r registryStore) running(name string) (id string, parts []types.CompletedPart, lastSize int64) {
 	r.t.Helper()
 	out, err := r.c.c.ListMultipartUploads(r.t.Context(), &awss3.ListMultipartUploadsInput{Bucket: &r.bucket,
 		Prefix: &name})
-	r.must(err)
+	harness.Must(r.t, err)
 	for _, u := range out.Uploads {
 		if *u.Key != name {
 			continue
@@ -88,7 +86,7 @@ func (r registryStore) running(name string) (id string, parts []types.CompletedP
 		for p := awss3.NewListPartsPaginator(r.c.c, &awss3.ListPartsInput{Bucket: &r.bucket, Key: &name,
 			UploadId: u.UploadId}); p.HasMorePages(); {
 			page, err := p.NextPage(r.t.Context())
-			r.must(err)
+			harness.Must(r.t, err)
 			for _, part := range page.Parts {
 				parts, lastSize = append(parts, types.CompletedPart{PartNumber: part.PartNumber, ETag: part.ETag,
 					ChecksumCRC32: part.ChecksumCRC32}), *part.Size
@@ -106,13 +104,13 @@ func (r registryStore) append(name string, b []byte) {
 	if id == "" {
 		out, err := r.c.c.CreateMultipartUpload(r.t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &r.bucket,
 			Key: &name, ContentType: ptr("application/octet-stream")})
-		r.must(err)
+		harness.Must(r.t, err)
 		id = *out.UploadId
 	}
 	number := int32(len(parts) + 1)
 	_, err := r.c.c.UploadPart(r.t.Context(), &awss3.UploadPartInput{Bucket: &r.bucket, Key: &name, UploadId: &id,
 		PartNumber: &number, Body: bytes.NewReader(b)})
-	r.must(err)
+	harness.Must(r.t, err)
 }
 
 // commit completes the upload of a name.
@@ -121,23 +119,23 @@ func (r registryStore) commit(name string) {
 	id, parts, _ := r.running(name)
 	_, err := r.c.c.CompleteMultipartUpload(r.t.Context(), &awss3.CompleteMultipartUploadInput{Bucket: &r.bucket,
 		Key: &name, UploadId: &id, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
-	r.must(err)
+	harness.Must(r.t, err)
 }
 
 // move copies and deletes, because S3 cannot rename.
 func (r registryStore) move(from, to string, threshold int64) {
 	r.t.Helper()
 	head, err := r.c.c.HeadObject(r.t.Context(), &awss3.HeadObjectInput{Bucket: &r.bucket, Key: &from})
-	r.must(err)
+	harness.Must(r.t, err)
 	source := r.bucket + "/" + url.PathEscape(from)
 	if size := *head.ContentLength; size <= threshold {
 		_, err := r.c.c.CopyObject(r.t.Context(), &awss3.CopyObjectInput{Bucket: &r.bucket, Key: &to,
 			CopySource: &source})
-		r.must(err)
+		harness.Must(r.t, err)
 	} else {
 		up, err := r.c.c.CreateMultipartUpload(r.t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &r.bucket,
 			Key: &to})
-		r.must(err)
+		harness.Must(r.t, err)
 		parts := make([]types.CompletedPart, (size+threshold-1)/threshold)
 		parallel(r.t, len(parts), func(i int) error {
 			number, first := int32(i+1), int64(i)*threshold
@@ -152,7 +150,7 @@ func (r registryStore) move(from, to string, threshold int64) {
 		})
 		_, err = r.c.c.CompleteMultipartUpload(r.t.Context(), &awss3.CompleteMultipartUploadInput{Bucket: &r.bucket,
 			Key: &to, UploadId: up.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
-		r.must(err)
+		harness.Must(r.t, err)
 	}
 	r.c.remove(r.t, r.bucket, from)
 }
@@ -161,7 +159,7 @@ func (r registryStore) put(name string, b []byte) {
 	r.t.Helper()
 	_, err := r.c.c.PutObject(r.t.Context(), &awss3.PutObjectInput{Bucket: &r.bucket, Key: &name,
 		Body: bytes.NewReader(b)})
-	r.must(err)
+	harness.Must(r.t, err)
 }
 
 func (r registryStore) get(name, byteRange string) []byte {
@@ -171,10 +169,10 @@ func (r registryStore) get(name, byteRange string) []byte {
 		in.Range = &byteRange
 	}
 	out, err := r.c.c.GetObject(r.t.Context(), in)
-	r.must(err)
+	harness.Must(r.t, err)
 	defer out.Body.Close()
 	b, err := io.ReadAll(out.Body)
-	r.must(err)
+	harness.Must(r.t, err)
 	return b
 }
 
@@ -184,7 +182,7 @@ func (r registryStore) list(dir string) (dirs, files []string) {
 	for p := awss3.NewListObjectsV2Paginator(r.c.c, &awss3.ListObjectsV2Input{Bucket: &r.bucket, Prefix: &dir,
 		Delimiter: ptr("/"), MaxKeys: ptr(int32(3))}); p.HasMorePages(); {
 		page, err := p.NextPage(r.t.Context())
-		r.must(err)
+		harness.Must(r.t, err)
 		for _, c := range page.CommonPrefixes {
 			dirs = append(dirs, *c.Prefix)
 		}
@@ -201,7 +199,7 @@ func (r registryStore) removeAll(dir string) {
 	for {
 		page, err := r.c.c.ListObjectsV2(r.t.Context(), &awss3.ListObjectsV2Input{Bucket: &r.bucket, Prefix: &dir,
 			MaxKeys: ptr(int32(3))})
-		r.must(err)
+		harness.Must(r.t, err)
 		if len(page.Contents) == 0 {
 			return
 		}
@@ -211,7 +209,7 @@ func (r registryStore) removeAll(dir string) {
 		}
 		out, err := r.c.c.DeleteObjects(r.t.Context(), &awss3.DeleteObjectsInput{Bucket: &r.bucket,
 			Delete: &types.Delete{Objects: ids, Quiet: ptr(true)}})
-		r.must(err)
+		harness.Must(r.t, err)
 		if len(out.Errors) > 0 {
 			r.t.Fatalf("DeleteObjects: %+v", out.Errors)
 		}

@@ -12,12 +12,12 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // replication replicates a bucket with the AWS CLI, first to a bucket of the same cluster. Then the
 // administrator sets another server as the destination, which is the same one here.
-func replication(t *testing.T, s *site) {
+func replication(t *testing.T, s *remote) {
 	const from, near, far = "repl-from", "repl-near", "repl-far"
 	c := newSDK(s) // for the other buckets and for waiting, because each start of the AWS CLI takes a second
 	c.makeBucket(t, from)
@@ -37,7 +37,7 @@ func replication(t *testing.T, s *site) {
 		s.aws(t, "s3api", "put-bucket-replication", "--bucket", from, "--replication-configuration", rule)
 		s.aws(t, "s3", "cp", "--only-show-errors", "tools_test.go", "s3://"+from+"/to "+to)
 		key := "to " + to
-		harness.Within(2*time.Minute).Every(200*time.Millisecond).Until(t, "the copy in "+to, func() bool {
+		rig.Wait.Every(200*time.Millisecond).Until(t, "the copy in "+to, func() bool {
 			head, err := c.c.HeadObject(t.Context(), &awss3.HeadObjectInput{Bucket: ptr(from), Key: &key})
 			return err == nil && head.ReplicationStatus == "COMPLETED"
 		})
@@ -57,8 +57,8 @@ func replication(t *testing.T, s *site) {
 	if err := os.WriteFile(secret, []byte(s.secret+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.procs.run("ostor-ctl", "put-settings", s.dir, "ostor.local_replication.enabled=1")
-	s.procs.run("ostor-s3-admin", "set-replication-target", "-b", from, "--to", far, "--endpoint", s.endpoint,
-		"--access-key", s.access, "--secret-file", secret, "--mount", s.dir)
+	s.store.For(t).Run("ostor-ctl", "put-settings", s.store.Dir, "ostor.local_replication.enabled=1")
+	s.store.For(t).Run("ostor-s3-admin", "set-replication-target", "-b", from, "--to", far, "--endpoint", s.endpoint,
+		"--access-key", s.access, "--secret-file", secret)
 	replicate(far)
 }

@@ -21,7 +21,7 @@ import (
 // with If-None-Match: * and deletes afterwards. Writers compete for many rounds. Each round must
 // have exactly one winner, which adds one to the document. Then they compete without a lock, with
 // If-Match on the ETag of the document.
-func state(t *testing.T, s *site) {
+func state(t *testing.T, s *remote) {
 	const writers, rounds, increments = 2, 60, 25
 	c := newSDK(s)
 	c.makeBucket(t, "state")

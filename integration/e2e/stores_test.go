@@ -18,16 +18,18 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/stores"
 	"ostor/internal/s3client"
 )
 
 // otherStore is a running S3 store of another maker. The tests only run these programs.
 type otherStore struct {
-	site
+	remote
+	dir     string
 	t       *testing.T
 	region  string
-	reader  *site // the keys of a user who may only read the bucket "shared"; nil = none
+	reader  *remote // the keys of a user who may only read the bucket "shared"; nil = none
 	servers []*harness.Process
 }
 
@@ -39,7 +41,7 @@ func newOtherStore(t *testing.T) *otherStore {
 		dir = t.TempDir()
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return &otherStore{t: t, region: "us-east-1", site: site{dir: dir,
+	return &otherStore{t: t, region: "us-east-1", dir: dir, remote: remote{
 		endpoint: "http://" + harness.FreeAddress(t), access: "store-root", secret: "store-secret"}}
 }
 
@@ -82,7 +84,7 @@ func (s *otherStore) write(name, text string) {
 // await repeats try until it succeeds, or a server ends.
 func (s *otherStore) await(try func() error) {
 	s.t.Helper()
-	harness.Within(5*time.Minute).Every(200*time.Millisecond).For(s.t, "the store", func() error {
+	rig.Wait.Every(200*time.Millisecond).For(s.t, "the store", func() error {
 		err := try()
 		for _, p := range s.servers {
 			if err != nil && !p.Running() {
@@ -102,8 +104,8 @@ func (s *otherStore) awaitS3() {
 	})
 }
 
-// sign signs a request with the keys of a site.
-func (s *site) sign(r *http.Request, region string) error {
+// sign signs a request with the keys of a store.
+func (s *remote) sign(r *http.Request, region string) error {
 	r.URL.RawPath = escapePath(r.URL.Path)
 	return s3client.Sign(r, s.keys(), "UNSIGNED-PAYLOAD", region, time.Now())
 }
@@ -119,7 +121,7 @@ var errServer = errors.New("the server has failed")
 
 // request sends a plain request, which old stores understand too. A header is "Name: value". A
 // reply that is not 2xx is an error.
-func (s *site) request(t *testing.T, region, method, path, query, body string, headers ...string) (
+func (s *remote) request(t *testing.T, region, method, path, query, body string, headers ...string) (
 	http.Header, string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -158,7 +160,7 @@ func (s *otherStore) startGarage(bin string) {
 
 func (s *otherStore) startSeaweedFS(bin string) {
 	reader := stores.SeaweedFSReader
-	s.reader = &site{endpoint: s.endpoint, access: reader.AccessKey, secret: reader.SecretKey}
+	s.reader = &remote{endpoint: s.endpoint, access: reader.AccessKey, secret: reader.SecretKey}
 	cmd, clean, err := s.place().SeaweedFS(s.t.Context(), filepath.Join(bin, "weed"), "-master.volumeSizeLimitMB=64")
 	harness.Must(s.t, err)
 	s.t.Cleanup(clean)
@@ -170,7 +172,7 @@ func (s *otherStore) startSeaweedFS(bin string) {
 // startCeph starts a monitor, an OSD that has its data in memory, and radosgw.
 func (s *otherStore) startCeph() {
 	const cluster, osd = "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"
-	s.reader = &site{endpoint: s.endpoint, access: "reader", secret: "reader-secret"}
+	s.reader = &remote{endpoint: s.endpoint, access: "reader", secret: "reader-secret"}
 	monitor := "[v2:" + harness.FreeAddress(s.t) + "]"
 	s.write("ceph.conf", fmt.Sprintf(`[global]
 fsid = %s
@@ -217,7 +219,7 @@ debug rgw = 0
 	run("ceph -c ceph.conf osd new " + osd) // it waits for the monitor
 	run("ceph-osd -c ceph.conf -i 0 --mkfs --osd-uuid " + osd)
 	s.serve(s.command("/usr/bin/ceph-osd", "-c", "ceph.conf", "-i", "0", "-f"))
-	for _, u := range []*site{&s.site, s.reader} {
+	for _, u := range []*remote{&s.remote, s.reader} {
 		run(fmt.Sprintf("radosgw-admin -c ceph.conf user create --uid %s --display-name %[1]s --access-key %[1]s "+
 			"--secret %s", u.access, u.secret))
 	}

@@ -19,10 +19,10 @@ func TestClientTerraform(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	env := withTofu(t, home)
-	s := serveSite(t)
+	s := onServe(t)
 	hooks := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(hooks.Close)
-	s.procs.run("ostor-s3-admin", "add-target", "-n", "hooks", "--url", hooks.URL, "--mount", s.dir)
+	s.store.Run("ostor-s3-admin", "add-target", "-n", "hooks", "--url", hooks.URL)
 	older := "older"
 	newSDK(s).makeBucket(t, older)
 	for _, key := range []string{"a//b", "<&> +%41", "line\nbreak", "bell\a"} { // for force_destroy

@@ -13,13 +13,13 @@ import (
 )
 
 // These tests use S3 as people do every day. Each creates its own buckets, so that all run in
-// parallel on one site. One that reads all buckets of its account needs its own account.
+// parallel on one store. One that reads all buckets of its account needs its own account.
 var tools = []struct {
 	name string
-	run  func(t *testing.T, s *site)
+	run  func(t *testing.T, s *remote)
 }{
-	{"boto3 SigV4", func(t *testing.T, s *site) { boto3(t, s, "s3v4", 100) }},
-	{"boto3 SigV2", func(t *testing.T, s *site) { boto3(t, s, "s3", 20) }},
+	{"boto3 SigV4", func(t *testing.T, s *remote) { boto3(t, s, "s3v4", 100) }},
+	{"boto3 SigV2", func(t *testing.T, s *remote) { boto3(t, s, "s3", 20) }},
 	{"restic", restic},
 	{"restic with object lock", lockedRestic},
 	{"registry", registry},
@@ -30,14 +30,14 @@ var tools = []struct {
 	{"s3fs", s3fs},
 	{"lifecycle", lifecycle},
 	{"replication", replication},
-	{"s3cmd SigV2", func(t *testing.T, s *site) { s3cmdAll(t, s, "2") }},
-	{"s3cmd SigV4", func(t *testing.T, s *site) { s3cmdAll(t, s, "4") }},
+	{"s3cmd SigV2", func(t *testing.T, s *remote) { s3cmdAll(t, s, "2") }},
+	{"s3cmd SigV4", func(t *testing.T, s *remote) { s3cmdAll(t, s, "4") }},
 }
 
-func TestToolsOnServe(t *testing.T) { runTools(t, serveSite) }
-func TestToolsOnFUSE(t *testing.T)  { runTools(t, fuseSite) }
+func TestToolsOnServe(t *testing.T) { runTools(t, onServe) }
+func TestToolsOnFUSE(t *testing.T)  { runTools(t, onFUSE) }
 
-func runTools(t *testing.T, start func(*testing.T) *site) {
+func runTools(t *testing.T, start func(*testing.T) *remote) {
 	t.Parallel()
 	s := start(t)
 	for _, tool := range tools {
@@ -49,7 +49,7 @@ func runTools(t *testing.T, start func(*testing.T) *site) {
 }
 
 // boto3 runs testdata/boto3_check.py with Debian's python3-boto3.
-func boto3(t *testing.T, s *site, signature string, atLeast int) {
+func boto3(t *testing.T, s *remote, signature string, atLeast int) {
 	out := s.tool(t, "python3", "testdata/boto3_check.py", s.endpoint, "boto-"+signature, signature)
 	n, err := strconv.Atoi(strings.TrimSpace(out))
 	if err != nil || n < atLeast {
@@ -60,8 +60,8 @@ func boto3(t *testing.T, s *site, signature string, atLeast int) {
 
 // lifecycle sets a rule with the AWS CLI, and waits until it has deleted an object, and until a
 // webhook has heard of that. A day lasts a second.
-func lifecycle(t *testing.T, s *site) {
-	s.procs.run("ostor-ctl", "put-settings", s.dir, "ostor.lifecycle.day_seconds=1")
+func lifecycle(t *testing.T, s *remote) {
+	s.store.For(t).Run("ostor-ctl", "put-settings", s.store.Dir, "ostor.lifecycle.day_seconds=1")
 	const bucket = "lifecycle"
 	newSDK(s).makeBucket(t, bucket)
 	heard := make(chan string, 100)
@@ -70,7 +70,7 @@ func lifecycle(t *testing.T, s *site) {
 		heard <- string(body)
 	}))
 	t.Cleanup(hook.Close)
-	s.procs.run("ostor-s3-admin", "add-target", "-n", "hooks", "--url", hook.URL, "--mount", s.dir)
+	s.store.For(t).Run("ostor-s3-admin", "add-target", "-n", "hooks", "--url", hook.URL)
 	s.aws(t, "s3api", "put-bucket-notification-configuration", "--bucket", bucket, "--notification-configuration",
 		"QueueConfigurations=[{QueueArn=arn:aws:sqs:::hooks,Events=[s3:LifecycleExpiration:*]}]")
 	if e := <-heard; !strings.Contains(e, "s3:TestEvent") {

@@ -8,9 +8,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,12 +16,13 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/observe/requests"
 	"ostor/internal/testkit/testhttp"
 )
 
-// send sends a request with the keys of the site.
-func (s *site) send(t *testing.T, method, path, body string) harness.Reply {
+// send sends a request with the keys of the store.
+func (s *remote) send(t *testing.T, method, path, body string) harness.Reply {
 	t.Helper()
 	reply, err := harness.Request{Method: method, URL: s.endpoint + path, Body: body, Keys: s.keys()}.Send(t.Context(),
 		testhttp.Transport)
@@ -34,11 +32,10 @@ func (s *site) send(t *testing.T, method, path, body string) harness.Reply {
 
 // trace runs ostor trace for the store until its output has a text, and returns the output. A
 // gateway records a request a moment after its reply.
-func (s *site) trace(t *testing.T, want string, flags ...string) (out string) {
+func (s *remote) trace(t *testing.T, want string, flags ...string) (out string) {
 	t.Helper()
-	harness.Within(patience).For(t, "ostor trace "+strings.Join(flags, " "), func() (err error) {
-		out, err = harness.Output(exec.Command(filepath.Join(s.procs.bin, "ostor"), slices.Concat(
-			[]string{"trace", s.dir, "--run-dir", s.common[3]}, flags)...))
+	rig.Wait.For(t, "ostor trace "+strings.Join(flags, " "), func() (err error) {
+		out, err = harness.Output(s.store.Command("ostor", append([]string{"trace", s.store.Dir}, flags...)...))
 		if err == nil && !strings.Contains(out, want) {
 			err = fmt.Errorf("%q is missing in\n%s", want, out)
 		}
@@ -50,36 +47,26 @@ func (s *site) trace(t *testing.T, want string, flags ...string) (out string) {
 // TestTraceOfSlowRequests causes each kind of wait, with two gateways that were started by hand.
 func TestTraceOfSlowRequests(t *testing.T) {
 	t.Parallel()
-	p := newProcs(t)
-	mount, local := t.TempDir(), harness.ShortDir(t)
-	control := filepath.Join(local, "fuse.sock")
-	p.service("ostor-fuse", "--source", t.TempDir(), "--control", control, mount)
-	s := &site{dir: filepath.Join(mount, "ostor"), procs: p,
-		common: []string{"--local-dir", local, "--run-dir", filepath.Join(local, "run"), "--profile", "safe"}}
-	made := harness.VolumeIn(t, p.run("ostor", append([]string{"init", s.dir, "--ns", "1", "--os", "1", "--json"},
-		s.common...)...))
-	startObjects := func() *harness.Process {
-		objects := p.start("ostor-os", append([]string{s.dir, "--service", made.ObjectServers[0]}, s.common...)...)
-		objects.Ready(t, "ready", patience)
-		return objects
-	}
-	objects := startObjects()
-	p.service("ostor-ns", append([]string{s.dir, "--service", made.NameServers[0]}, s.common...)...)
-	keys := harness.UserIn(t, p.run("ostor-s3-admin", "create-user", s.dir, "-e", "ada@example.com")).Keys
-	s.access, s.secret, s.endpoint = keys.AccessKey, keys.SecretKey, s.gateway("--hold-for", "3m")
-	other := *s
-	other.endpoint = s.gateway()
-	live := p.start("ostor", "trace", s.dir, "--user", "ada@example.com", "--bucket", "s3://box/live")
-	harness.Within(patience).Until(t, "the watch", func() bool { return strings.Contains(live.Log(), "2 gateways") })
+	store, simulator := newStoreOnFUSE(t)
+	store.Init("--ns", "1", "--os", "1")
+	store.StartServers()
+	store.Keys = store.CreateUser("ada@example.com").Keys
+	gateway := store.StartGateway("--hold-for", "10m")
+	s := remoteOf(store)
+	other := remoteOf(store)
+	other.endpoint = store.StartGateway().Endpoint
+	watch := store.Command("ostor", "trace", store.Dir, "--user", "ada@example.com", "--bucket", "s3://box/live")
+	live := harness.Start(t, watch, syscall.SIGTERM)
+	rig.Wait.Until(t, "the watch", func() bool { return strings.Contains(live.Log(), "2 gateways") })
 
 	content := strings.Repeat("x", 3<<20)
 	s.send(t, "PUT", "/box", "")
 	s.send(t, "PUT", "/box/live-1", content)
 	s.send(t, "PUT", "/box/other", "")
 	other.send(t, "HEAD", "/box/live-1", "")
-	live.Ready(t, `200 .* PutObject +ada@example.com +box/live-1`, patience)
-	live.Ready(t, `200 .* HeadObject +ada@example.com +box/live-1`, patience)
-	if err := live.Stop(syscall.SIGINT, patience); err != nil || strings.Contains(live.Printed(), "other") {
+	live.Ready(t, `200 .* PutObject +ada@example.com +box/live-1`, rig.Timeout)
+	live.Ready(t, `200 .* HeadObject +ada@example.com +box/live-1`, rig.Timeout)
+	if err := live.Stop(syscall.SIGINT, rig.Timeout); err != nil || strings.Contains(live.Printed(), "other") {
 		t.Errorf("got %v, and\n%s", err, live.Printed())
 	}
 
@@ -93,7 +80,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	}
 	const wait, least = 2 * time.Second, time.Second
 
-	upload := harness.Request{Method: "PUT", URL: s.endpoint + "/box/client", Body: content, Keys: keys}
+	upload := harness.Request{Method: "PUT", URL: s.endpoint + "/box/client", Body: content, Keys: s.keys()}
 	r, err := upload.Signed(t.Context())
 	harness.Must(t, err)
 	r.Body = io.NopCloser(io.MultiReader(io.LimitReader(r.Body, 1<<20), sleeper(wait), r.Body))
@@ -103,29 +90,32 @@ func TestTraceOfSlowRequests(t *testing.T) {
 		t.Errorf("a slow client: %+v", got)
 	}
 
-	p.run("ostor-fuse", "ctl", "--control", control, "fail", "--host", "0", "--ops", "syncs", "--delay-ms", "2000",
-		"--name", "ostor/services/"+made.NameServers[0]+"/gen/*/*")
+	files := "ostor/services/" + store.Volume.NameServers[0] + "/gen/*/*"
+	simulator.Ctl("fail --host 0 --ops syncs --delay-ms 2000 --name " + files)
 	reply = s.send(t, "PUT", "/box/disk", "x")
-	p.run("ostor-fuse", "ctl", "--control", control, "clear", "--host", "0")
+	simulator.Ctl("clear --host 0")
 	if got := spent(reply, "in the servers and their file system"); got.Storage < least || got.Client >= least {
 		t.Errorf("a slow file system: %+v", got)
 	}
 
-	harness.Must(t, objects.Stop(syscall.SIGTERM, patience))
+	store.ObjectServers[0].Stop()
 	replies := make(chan harness.Reply)
 	go func() {
-		reply, _ := harness.Request{Method: "GET", URL: s.endpoint + "/box/live-1", Keys: keys}.Send(t.Context(),
+		reply, _ := harness.Request{Method: "GET", URL: s.endpoint + "/box/live-1", Keys: s.keys()}.Send(t.Context(),
 			testhttp.Transport) // without a reply, spent fails
 		replies <- reply
 	}()
-	time.Sleep(2 * wait)
-	startObjects()
-	if got := spent(<-replies, "held for object server "+made.ObjectServers[0]); got.Held < least {
+	rig.Wait.Until(t, "a held request", func() bool {
+		return gateway.Metrics().Sum("ostor_s3gw_held_requests") > 0
+	})
+	time.Sleep(wait)
+	store.ObjectServers[0].Start()
+	if got := spent(<-replies, "held for object server "+store.Volume.ObjectServers[0]); got.Held < least {
 		t.Errorf("a server that is away: %+v", got)
 	}
 
-	p.run("ostor-s3-admin", "set-limits", s.dir, "-b", "box", "-t", "bandwidth", "-L", "out=1000")
-	harness.Within(patience).Until(t, "the limit", func() bool {
+	store.Run("ostor-s3-admin", "set-limits", s.store.Dir, "-b", "box", "-t", "bandwidth", "-L", "out=1000")
+	rig.Wait.Until(t, "the limit", func() bool {
 		other.send(t, "GET", "/box/live-1", "")
 		return strings.Contains(s.trace(t, "", "--slow", "--since", "1h"), "waiting for the bucket's limit of 1MB/s")
 	})
@@ -142,9 +132,9 @@ func (s sleeper) Read([]byte) (int, error) {
 // TestTraceRights checks who sees which requests through an endpoint.
 func TestTraceRights(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	ada, bob := s.customer(t, "ada@example.com"), s.customer(t, "bob@example.com")
-	member := func(name, statement string) *site {
+	member := func(name, statement string) *remote {
 		ada.aws(t, "iam", "create-user", "--user-name", name)
 		ada.aws(t, "iam", "put-user-policy", "--user-name", name, "--policy-name", "rules", "--policy-document",
 			`{"Version":"2012-10-17","Statement":[{"Sid":"NoInvoices","Effect":"Deny","Action":"s3:*",`+
@@ -163,14 +153,14 @@ func TestTraceRights(t *testing.T) {
 	ada.send(t, "PUT", "/invoices", "")
 	wrong, swapped, stranger := *web, *ada, *ada
 	wrong.secret, swapped.access, swapped.secret, stranger.access = "wrong", ada.secret, ada.access, ""
-	senders := map[string]*site{"ada": ada, "bob": bob, "web": web, "deputy": deputy, "wrong": &wrong,
+	senders := map[string]*remote{"ada": ada, "bob": bob, "web": web, "deputy": deputy, "wrong": &wrong,
 		"swapped": &swapped, "stranger": &stranger}
 	for name, who := range senders {
 		who.send(t, "GET", "/invoices/of-"+name+"%1b%5b2J", "")
 		s.trace(t, "of-"+name, "--since", "1h")
 	}
 	for _, tc := range []struct {
-		who       *site
+		who       *remote
 		sees      string
 		statement bool
 	}{
@@ -181,7 +171,7 @@ func TestTraceRights(t *testing.T) {
 		{bob, "bob", false},
 		{blind, "", false},
 	} {
-		cmd := exec.Command(filepath.Join(s.procs.bin, "ostor"), "trace", "--endpoint-url", s.endpoint,
+		cmd := s.store.Command("ostor", "trace", "--endpoint-url", s.endpoint,
 			"--since", "1h", "-v")
 		cmd.Env = []string{"HOME=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true",
 			"AWS_ACCESS_KEY_ID=" + tc.who.access, "AWS_SECRET_ACCESS_KEY=" + tc.who.secret}
@@ -216,7 +206,7 @@ func TestMinIOTrace(t *testing.T) {
 	app := w.background("admin trace --json app")
 	w.mark(all, "all")
 	w.mark(app, "app")
-	harness.Within(patience).Until(t, "the refusal", func() bool {
+	rig.Wait.Until(t, "the refusal", func() bool {
 		w.anonymous("GET", "/box/private")
 		return strings.Contains(failed.Printed(), "is refused, because")
 	})
@@ -224,12 +214,12 @@ func TestMinIOTrace(t *testing.T) {
 		t.Errorf("mc has printed\n%s\nand for errors\n%s", all.Printed(), failed.Printed())
 	}
 	w.do("admin user disable s app")
-	harness.Within(patience).Until(t, "the end of a disabled user's trace", func() bool { return !app.Running() })
+	rig.Wait.Until(t, "the end of a disabled user's trace", func() bool { return !app.Running() })
 }
 
 func TestConsoleRequests(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	ada := s.customer(t, "ada@example.com")
 	s.send(t, "PUT", "/private", "")
 	s.send(t, "GET", "/private/of-the-operator", "")
@@ -237,7 +227,7 @@ func TestConsoleRequests(t *testing.T) {
 	ada.send(t, "PUT", "/photos", "")
 	c := openConsole(t, s)
 	c.press("No requests since", ".side [href$=requests]")
-	harness.Within(patience).Until(t, "a live request with its rate", func() bool {
+	rig.Wait.Until(t, "a live request with its rate", func() bool {
 		ada.send(t, "PUT", "/photos/beach.jpg", "x")
 		text := c.await("document.querySelector('#requests').innerText").(string)
 		return strings.Contains(text, "photos/beach.jpg") && strings.Contains(text, "median")

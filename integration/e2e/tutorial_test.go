@@ -15,7 +15,7 @@ import (
 // store. They must print what the page shows.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	newProcs(t)
+	needClients(t)
 	b, err := os.ReadFile("../../docs/tutorial.md")
 	harness.Must(t, err)
 	home, local, address := t.TempDir(), harness.ShortDir(t), harness.FreeAddress(t)

@@ -8,17 +8,16 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -57,7 +56,7 @@ func startVault(t *testing.T) *vault {
 		0o600); err != nil {
 		t.Fatal(err)
 	}
-	(&procs{t, bin}).start("vault", "server", "-config", config).Ready(t, "Vault server started", patience)
+	startProgram(t, bin+"/vault", "server", "-config", config).Ready(t, "Vault server started", rig.Timeout)
 	first := v.ask("sys/init", `{"secret_shares":1,"secret_threshold":1}`)
 	v.root, v.unseal = first.Root, `{"key":"`+first.Keys[0]+`"}`
 	v.ask("sys/unseal", v.unseal)
@@ -109,28 +108,28 @@ func (v *vault) use(token string) string {
 	return `{"token":"` + token + `"}`
 }
 
-// vaultSite is an ostor with keys in a Vault, and the bucket "box".
-type vaultSite struct {
-	*site
+// vaultUser is an ostor with keys in a Vault, and the bucket "box".
+type vaultUser struct {
+	*remote
 	t *testing.T
 }
 
-func (s vaultSite) put(key, kmsKey, wantError string) {
+func (s vaultUser) put(key, kmsKey, wantError string) {
 	s.t.Helper()
 	in := &awss3.PutObjectInput{Bucket: aws.String("box"), Key: &key, Body: strings.NewReader("secret " + key),
 		ServerSideEncryption: types.ServerSideEncryptionAwsKms}
 	if kmsKey != "" {
 		in.SSEKMSKeyId = &kmsKey
 	}
-	_, err := newSDK(s.site).c.PutObject(s.t.Context(), in, func(o *awss3.Options) { o.Retryer = aws.NopRetryer{} })
+	_, err := newSDK(s.remote).c.PutObject(s.t.Context(), in, func(o *awss3.Options) { o.Retryer = aws.NopRetryer{} })
 	if (err == nil) != (wantError == "") || err != nil && !strings.Contains(err.Error(), wantError) {
 		s.t.Fatalf("upload of %s: %v, want %q", key, err, wantError)
 	}
 }
 
-func (s vaultSite) read(key string) {
+func (s vaultUser) read(key string) {
 	s.t.Helper()
-	got, err := newSDK(s.site).c.GetObject(s.t.Context(), &awss3.GetObjectInput{Bucket: aws.String("box"), Key: &key})
+	got, err := newSDK(s.remote).c.GetObject(s.t.Context(), &awss3.GetObjectInput{Bucket: aws.String("box"), Key: &key})
 	if err != nil {
 		s.t.Fatalf("%s: %v", key, err)
 	}
@@ -141,10 +140,10 @@ func (s vaultSite) read(key string) {
 }
 
 // awaitStatus waits until ostor-ctl status has a text. With "" it waits until Vault is not named.
-func (s vaultSite) awaitStatus(want string) {
+func (s vaultUser) awaitStatus(want string) {
 	s.t.Helper()
-	harness.Within(2*time.Minute).For(s.t, "the status", func() error {
-		out, _ := exec.Command(filepath.Join(s.procs.bin, "ostor-ctl"), "status", s.dir).Output()
+	rig.Wait.For(s.t, "the status", func() error {
+		out, _ := s.store.Command("ostor-ctl", "status", s.store.Dir).Output()
 		head, problems, _ := strings.Cut(string(out), "\n* ")
 		if head != "" && strings.Contains(problems, want) && strings.Contains(problems, "Vault") == (want != "") {
 			return nil
@@ -157,8 +156,8 @@ func TestVault(t *testing.T) {
 	v := startVault(t)
 	token := v.use(v.newToken(`"period":"1h"`))
 	flags := []string{"--kms", v.url + "/v1/transit", "--kms-token", v.tokenFile}
-	s := vaultSite{serveAt(t, newProcs(t), t.TempDir(), t.TempDir(), flags...), t}
-	newSDK(s.site).makeBucket(t, "box")
+	s := vaultUser{serve(t, flags...), t}
+	newSDK(s.remote).makeBucket(t, "box")
 	s.put("first", "", "")
 	s.put("none", "none", "KMS.NotFoundException")
 	s.put("none", "none.", "KMS.NotFoundException")
@@ -170,7 +169,8 @@ func TestVault(t *testing.T) {
 	v.ask("auth/token/revoke", token)
 	s.put("none", "", "StatusCode: 503")
 	s.awaitStatus("Vault refuses the token of host")
-	if log := s.server.Log(); !strings.Contains(log, v.tokenFile+" has expired") || strings.Contains(log, "hvs.") {
+	log := s.store.Server.Log()
+	if !strings.Contains(log, v.tokenFile+" has expired") || strings.Contains(log, "hvs.") {
 		t.Errorf("the log must name the file of the token, and not the token:\n%s", log)
 	}
 
@@ -178,7 +178,7 @@ func TestVault(t *testing.T) {
 	token = v.newToken(`"ttl":"1h"`)
 	v.ask("auth/token/renew", `{"token":"`+token+`","increment":"10m"}`)
 	token = v.use(token)
-	harness.Within(2*time.Minute).Until(t, "the gateway to renew its token", func() bool {
+	rig.Wait.Until(t, "the gateway to renew its token", func() bool {
 		return v.ask("auth/token/lookup", token).Data.Left > 600
 	})
 	s.awaitStatus("")
@@ -193,7 +193,7 @@ func TestVault(t *testing.T) {
 	s.put("none", "forbidden", "AccessDenied")
 	s.awaitStatus("")
 
-	s.endpoint = s.gateway(flags...) // it remembers no keys, so it asks Vault for both
+	s.endpoint = s.store.StartGateway(flags...).Endpoint // it remembers no keys, so it asks Vault for both
 	s.read("first")
 	s.read("second")
 }

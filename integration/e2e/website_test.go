@@ -16,7 +16,7 @@ import (
 // script that reads the other ones, and writes what it got.
 func TestWebsite(t *testing.T) {
 	t.Parallel()
-	s := serveSite(t)
+	s := onServe(t)
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"index.html": `<!DOCTYPE html><link rel="stylesheet" href="css/style.css"><pre id="out"></pre><script>
@@ -55,7 +55,7 @@ func TestWebsite(t *testing.T) {
 }
 
 // chromium opens a URL, and returns the page after its scripts have ended.
-func (s *site) chromium(t *testing.T, url string) string {
+func (s *remote) chromium(t *testing.T, url string) string {
 	t.Helper()
 	args := []string{"--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync",
