@@ -74,9 +74,7 @@ func ageSpace(c config, objects, least, most int) error {
 					if err := write(s.some(25)); err != nil {
 						return err
 					}
-					if err := s.restart(stop); err != nil {
-						return err
-					}
+					s.restart(stop)
 				}
 				return nil
 			}
@@ -227,9 +225,7 @@ func ageRestarts(c config) error {
 				keys, each := rand.Perm(len(sizes)), len(sizes)/lives
 				for i := range lives {
 					if i > 0 {
-						if err := s.restart(stop); err != nil {
-							return err
-						}
+						s.restart(stop)
 					}
 					if err := s.put(keys[i*each:][:each], func(key int) int { return sizes[key] }); err != nil {
 						return err
@@ -256,14 +252,12 @@ func (s *agedStore) restartRow(out table, restarts int, stop syscall.Signal) err
 	}
 	var took, cpu []time.Duration
 	for range 5 {
-		if err := s.restart(stop); err != nil {
-			return err
-		}
+		took = append(took, s.restart(stop))
 		used, err := cpuOf(s.c.pids)
 		if err != nil {
 			return err
 		}
-		took, cpu = append(took, s.started), append(cpu, used)
+		cpu = append(cpu, used)
 	}
 	out.row("%d\t%s\t%d\t%d\t%d\t%d\t%d", restarts, unix.SignalName(stop), atOnce.files, idle.files, idle.all>>20,
 		median(took).Milliseconds(), median(cpu).Milliseconds())

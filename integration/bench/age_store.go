@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -22,55 +21,24 @@ import (
 
 // agedStore is a running store whose objects are known.
 type agedStore struct {
-	c       config
-	host    string // directory of the host's own files
-	server  *harness.Process
-	started time.Duration // how long its start took
-	cl      *client
+	*served
 	sizes   []int // by key; 0 = no object
 	content []byte
 }
 
 // withAgedStore calls f with a new store for so many keys. At the end it reads all objects.
-func withAgedStore(c config, keys int, f func(*agedStore) error) (err error) {
-	s := &agedStore{c: c, sizes: make([]int, keys), content: randomBytes(16<<20 + keys)}
-	if s.host, err = os.MkdirTemp("", "ostor-bench-"); err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(s.host) }()
-	if s.c.dir, err = os.MkdirTemp(c.mount, "ostor-bench-"); err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(s.c.dir) }()
-	if err := s.start(); err != nil {
-		return err
-	}
-	defer func() { s.server.Kill() }()
-	if err := createBucket(s.cl); err != nil {
-		return err
-	}
-	if err := f(s); err != nil {
-		return err
-	}
-	return s.verify()
-}
-
-func (s *agedStore) start() error {
-	begin := time.Now()
-	server, err := startIn(&s.c, s.c.dir, s.host)
-	if err == nil {
-		s.server, s.started, s.cl = server, time.Since(begin), newClient(s.c)
-	}
-	return err
-}
-
-func (s *agedStore) restart(stop syscall.Signal) error {
-	if stop == syscall.SIGKILL {
-		s.server.Kill()
-	} else if err := s.server.Stop(stop, patience); err != nil {
-		return err
-	}
-	return s.start()
+func withAgedStore(c config, keys int, f func(*agedStore) error) error {
+	return inScope(c, func(c config) error {
+		s := &agedStore{sizes: make([]int, keys), content: randomBytes(16<<20 + keys)}
+		s.served = serve(c, c.tempDir(), c.t.TempDir())
+		if err := createBucket(s.cl); err != nil {
+			return err
+		}
+		if err := f(s); err != nil {
+			return err
+		}
+		return s.verify()
+	})
 }
 
 func (s *agedStore) body(key int) []byte { return s.content[key:][:s.sizes[key]] }

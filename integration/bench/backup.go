@@ -52,14 +52,14 @@ func runBackup(c config) error {
 		return backupGrowth(c)
 	}
 	large, small := c.backup.mib<<20/largeObject, c.backup.small
-	type measurement = func(*backupSite) error
+	type measurement = func(*backupStore) error
 	parts := map[string][]measurement{
-		"large":   {func(s *backupSite) error { return s.rates(large, largeObject) }},
-		"small":   {func(s *backupSite) error { return s.rates(small, smallObject) }},
-		"changes": {(*backupSite).changes},
-		"memory":  {(*backupSite).memory},
-		"clients": {func(s *backupSite) error { return s.clients(large, largeObject) },
-			func(s *backupSite) error { return s.clients(small, smallObject) }},
+		"large":   {func(s *backupStore) error { return s.rates(large, largeObject) }},
+		"small":   {func(s *backupStore) error { return s.rates(small, smallObject) }},
+		"changes": {(*backupStore).changes},
+		"memory":  {(*backupStore).memory},
+		"clients": {func(s *backupStore) error { return s.clients(large, largeObject) },
+			func(s *backupStore) error { return s.clients(small, smallObject) }},
 	}
 	if c.backup.parts == "all" {
 		c.backup.parts = backupParts
@@ -70,7 +70,7 @@ func runBackup(c config) error {
 	}
 	for _, name := range names {
 		for _, m := range parts[name] {
-			if err := withBackupSite(c, m); err != nil {
+			if err := withBackupStore(c, m); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 			fmt.Println()
@@ -80,7 +80,7 @@ func runBackup(c config) error {
 }
 
 // rates compares first backups and restores with cp -a and rclone, which take turns.
-func (s *backupSite) rates(n, size int) error {
+func (s *backupStore) rates(n, size int) error {
 	if err := prepare(s.cl, "/bench/", randomBytes(size), n); err != nil {
 		return err
 	}
@@ -123,31 +123,31 @@ func (s *backupSite) rates(n, size int) error {
 func mib(n int64) float64 { return float64(n) / (1 << 20) }
 
 // copyStore stops the server, as an administrator must for such a copy.
-func (s *backupSite) copyStore() (cost, error) {
-	end(s.server)
+func (s *backupStore) copyStore() (cost, error) {
+	s.stop()
 	c, err := s.measure(exec.Command("cp", "-a", "--reflink=never", s.path("store"), s.path("copy")), nil)
-	return c, errors.Join(err, os.RemoveAll(s.path("copy")), s.start())
+	err = errors.Join(err, os.RemoveAll(s.path("copy")))
+	s.start()
+	return c, err
 }
 
-func (s *backupSite) download() (cost, error) {
+func (s *backupStore) download() (cost, error) {
 	return s.measure(s.rclone(s.c, "store:bench", s.path("files")), s.c.pids)
 }
 
 // upload copies the files of download into a new store.
-func (s *backupSite) upload() (cost, error) {
-	target := s.c
-	stop, err := start(&target)
-	if err != nil {
-		return cost{}, err
-	}
-	defer stop()
-	c, err := s.measure(s.rclone(target, s.path("files"), "store:bench"), target.pids)
+func (s *backupStore) upload() (c cost, err error) {
+	err = inScope(s.c, func(inner config) (err error) {
+		target := serve(inner, inner.tempDir(), inner.t.TempDir())
+		c, err = s.measure(s.rclone(target.c, s.path("files"), "store:bench"), target.c.pids)
+		return err
+	})
 	return c, errors.Join(err, os.RemoveAll(s.path("files")))
 }
 
 // changes compares the I/O of later backups with the first one. A restart moves the changes from
 // the memory of the name server into its tree.
-func (s *backupSite) changes() error {
+func (s *backupStore) changes() error {
 	n := s.c.backup.objects
 	if err := s.fill(0, n, func(i int) []byte { return distinctBytes(i, smallObject) }); err != nil {
 		return err
@@ -173,7 +173,13 @@ func (s *backupSite) changes() error {
 		before func() error
 	}{
 		{changed, func() error { return s.overwrite(n) }},
-		{changed + ", restart", func() error { return errors.Join(s.overwrite(n), s.restart()) }},
+		{changed + ", restart", func() error {
+			if err := s.overwrite(n); err != nil {
+				return err
+			}
+			s.restart(syscall.SIGTERM)
+			return nil
+		}},
 		{"nothing changed", func() error { return nil }},
 	} {
 		if err := step.before(); err != nil {
@@ -189,7 +195,7 @@ func (s *backupSite) changes() error {
 }
 
 // overwrite changes random ones of the n objects of fill.
-func (s *backupSite) overwrite(n int) error {
+func (s *backupStore) overwrite(n int) error {
 	chosen := s.rng.Perm(n)[:min(n, s.c.backup.changed)]
 	return parallel(16, len(chosen), func(i int) error {
 		_, err := s.cl.do(context.Background(), "PUT", "/bench/"+filledKey(chosen[i]), "",
@@ -200,7 +206,7 @@ func (s *backupSite) overwrite(n int) error {
 
 // memory prints the peak memory with very many objects. They are tiny, but each has a content on
 // the object server. It restores only a store for which -backup-distinct has room twice.
-func (s *backupSite) memory() error {
+func (s *backupStore) memory() error {
 	out := newTable(" objects\t             command\tseconds\tCPU s\tpeak MiB\tserver's peak MiB\tdisk GB")
 	have := 0
 	show := func(name string, run func() (cost, error)) error {
@@ -246,7 +252,7 @@ func (s *backupSite) memory() error {
 	return nil
 }
 
-func (s *backupSite) tinyContent(i int) []byte {
+func (s *backupStore) tinyContent(i int) []byte {
 	if i >= s.c.backup.distinct {
 		return checkedContent(i)
 	}
@@ -255,7 +261,7 @@ func (s *backupSite) tinyContent(i int) []byte {
 
 // clients compares the rate of requests with and without a backup, in turns. The objects of each
 // row stay in the store.
-func (s *backupSite) clients(n, size int) error {
+func (s *backupStore) clients(n, size int) error {
 	if err := prepare(s.cl, "/bench/", randomBytes(size), n); err != nil {
 		return err
 	}
@@ -296,7 +302,7 @@ func (s *backupSite) clients(n, size int) error {
 
 // duringBackups makes one first backup after the other while f runs. It returns the bytes that they
 // have stored.
-func (s *backupSite) duringBackups(f func() error) (written int64, err error) {
+func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 	if err := s.emptyPlace(); err != nil {
 		return 0, err
 	}
@@ -314,7 +320,7 @@ func (s *backupSite) duringBackups(f func() error) (written int64, err error) {
 			}
 		case err = <-done:
 			working = false
-			_ = p.Stop(syscall.SIGINT, patience) // it reports the interruption
+			_ = p.Stop(syscall.SIGINT, stopTimeout) // it reports the interruption
 		}
 		used, usedErr := diskUse(s.path("place"))
 		if err = errors.Join(err, usedErr, s.emptyPlace()); err != nil {

@@ -21,18 +21,14 @@ import (
 
 // grownBackups measures the backups of one hashStore.
 type grownBackups struct {
-	*backupSite
+	*backupStore
 	objects int
 	out     table
 	small   map[string]time.Duration // the CPU time of each row in the first store
 }
 
-func backupGrowth(c config) (err error) {
-	scratch, err := os.MkdirTemp(c.mount, "ostor-bench-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+func backupGrowth(c config) error {
+	scratch := c.tempDir()
 	fmt.Printf("backups after %d new objects; the CPU time includes the server\n", c.backup.changed)
 	g := grownBackups{small: map[string]time.Duration{},
 		out: newTable(fmt.Sprintf("objects\t%30s\t seconds\t   CPU s\tCPU/first\t MiB read\tpeak MiB", "backup"))}
@@ -40,15 +36,15 @@ func backupGrowth(c config) (err error) {
 	if c.growth.objects > c.backup.objects {
 		sizes = append(sizes, c.growth.objects)
 	}
+	c.backup.warm = true
+	c.extra += quietServer
 	for _, g.objects = range sizes {
 		k, err := hashStore(c, cmp.Or(c.growth.keep, scratch), g.objects)
 		if err != nil {
 			return err
 		}
-		g.backupSite = &backupSite{c: c, home: k.home}
-		g.c.access, g.c.secret, g.c.backup.warm = k.Access, k.Secret, true
-		g.c.extra += quietServer
-		if err := g.withRecords(g.rows); err != nil {
+		g.backupStore = &backupStore{home: k.home}
+		if err := g.withRecords(c, k, g.rows); err != nil {
 			return err
 		}
 	}
@@ -57,7 +53,7 @@ func backupGrowth(c config) (err error) {
 
 // withRecords runs the store while f does. Its repository stays for the next run, but other tables
 // get a store that knows of no backups.
-func (g *grownBackups) withRecords(f func() error) error {
+func (g *grownBackups) withRecords(c config, k *keptStore, f func() error) error {
 	records, aside := g.path("store/control/backups"), g.path("backup-records")
 	if err := os.Rename(aside, records); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -65,11 +61,11 @@ func (g *grownBackups) withRecords(f func() error) error {
 	if err := os.MkdirAll(g.path("place"), 0o700); err != nil {
 		return err
 	}
-	if err := g.start(); err != nil {
-		return err
-	}
-	err := f()
-	end(g.server)
+	err := inScope(c, func(c config) error {
+		g.served = k.serve(c)
+		defer g.stop()
+		return f()
+	})
 	journals, _ := filepath.Glob(g.path("store/services/*/journal")) // the pattern is right
 	for _, dir := range journals {
 		err = errors.Join(err, os.RemoveAll(dir))
@@ -168,11 +164,11 @@ func (g *grownBackups) scheduledRows() error {
 	for _, r := range []struct {
 		name   string
 		rounds int
-		event  func() error
+		event  func()
 	}{
-		{"scheduled", 4 * g.c.rounds, func() error { return nil }},
-		{"scheduled, after a restart", g.c.rounds, g.restart},
-		{"scheduled, after kill -9", g.c.rounds, func() error { g.server.Kill(); return g.start() }},
+		{"scheduled", 4 * g.c.rounds, func() {}},
+		{"scheduled, after a restart", g.c.rounds, func() { g.restart(syscall.SIGTERM) }},
+		{"scheduled, after kill -9", g.c.rounds, func() { g.restart(syscall.SIGKILL) }},
 	} {
 		if err := g.row(r.name, r.rounds, func() (cost, error) { return g.nextBackup(p, r.event) }); err != nil {
 			return err
@@ -182,13 +178,11 @@ func (g *grownBackups) scheduledRows() error {
 }
 
 // nextBackup lets a stopped schedule make one backup, after some changes and an event.
-func (g *grownBackups) nextBackup(p *harness.Process, event func() error) (c cost, err error) {
+func (g *grownBackups) nextBackup(p *harness.Process, event func()) (c cost, err error) {
 	if err := g.change(); err != nil {
 		return c, err
 	}
-	if err := event(); err != nil {
-		return c, err
-	}
+	event()
 	time.Sleep(scheduleEvery) // the backup is due, and the server has done its own work
 	pids := append([]int{p.Pid()}, g.c.pids...)
 	before, err := costSoFar(pids)

@@ -33,12 +33,8 @@ const checkedBytes = 100
 
 func checkedContent(int) []byte { return zeroes[:checkedBytes] }
 
-func runCheck(c config) (err error) {
-	parent, err := os.MkdirTemp(c.mount, "ostor-check-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(parent)) }()
+func runCheck(c config) error {
+	parent := c.tempDir()
 	dir, host := filepath.Join(parent, "ostor"), filepath.Join(parent, "host")
 	out := newTable(" objects\tcommand\tseconds\tCPU s\tpeak MiB")
 	have := 0
@@ -58,7 +54,7 @@ func runCheck(c config) (err error) {
 			if !wanted(c.only, command[0]) {
 				continue
 			}
-			if err := measureCheck(out, filepath.Join(filepath.Dir(c.bin), "ostor-ctl"), n, command); err != nil {
+			if err := measureCheck(out, c.programs().Path("ostor-ctl"), n, command); err != nil {
 				return err
 			}
 		}
@@ -66,7 +62,7 @@ func runCheck(c config) (err error) {
 	if !wanted(c.only, "running") {
 		return nil
 	}
-	return withBackupSite(c, func(s *backupSite) error { return s.checkRunning(have) })
+	return withBackupStore(c, func(s *backupStore) error { return s.checkRunning(have) })
 }
 
 // measureCheck runs a command and prints what it has cost.

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 
 	"ostor/integration/internal/harness"
 )
 
 // checkRunning prints what fsck costs on a running volume of n objects, and what clients keep.
-func (s *backupSite) checkRunning(n int) error {
+func (s *backupStore) checkRunning(n int) error {
 	if err := s.fill(0, n, checkedContent); err != nil {
 		return err
 	}
@@ -50,7 +49,7 @@ func (s *backupSite) checkRunning(n int) error {
 }
 
 // duringChecks runs one check after the other while f runs. The next call continues the last one.
-func (s *backupSite) duringChecks(f func() error) error {
+func (s *backupStore) duringChecks(f func() error) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() {
@@ -65,7 +64,7 @@ func (s *backupSite) duringChecks(f func() error) error {
 	return <-done
 }
 
-func (s *backupSite) fsck(ctx context.Context) *exec.Cmd {
-	return exec.CommandContext(ctx, filepath.Join(filepath.Dir(s.c.bin), "ostor-ctl"), "fsck", s.path("store"),
+func (s *backupStore) fsck(ctx context.Context) *exec.Cmd {
+	return exec.CommandContext(ctx, s.c.programs().Path("ostor-ctl"), "fsck", s.path("store"),
 		"--local-dir", s.path("host/local"), "--run-dir", s.path("host/run"))
 }

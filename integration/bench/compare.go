@@ -21,11 +21,9 @@ func compare(c config) error {
 			sides[i].endpoint = sides[i].bin
 			continue
 		}
-		stop, err := start(&sides[i].config)
-		if err != nil {
+		if _, err := deploy(&sides[i].config, (*deployment).serve); err != nil {
 			return fmt.Errorf("start %s: %w", sides[i].name, err)
 		}
-		defer stop()
 	}
 	return measureSides(c, sides, "old µs/op\tnew µs/op\tnew/old")
 }

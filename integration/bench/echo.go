@@ -6,9 +6,14 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 const echoBytes = 200 // a typical request between services
@@ -50,24 +55,16 @@ func serveEcho(path string) error {
 
 // echoCost returns the CPU time that two processes need together to exchange a message and its
 // echo. No call between processes can cost less.
-func echoCost(conns int) (_ time.Duration, err error) {
-	dir, err := os.MkdirTemp("", "ostor-echo-")
-	if err != nil {
-		return 0, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+func echoCost(t rig.T, conns int) (time.Duration, error) {
+	dir := t.TempDir()
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
 	}
-	server, err := launch(self, "-echo", dir+"/s")
-	if err != nil {
-		return 0, err
-	}
+	server := rig.StartService(t, func() *exec.Cmd {
+		return harness.EndWithParent(exec.Command(self, "-echo", dir+"/s"), syscall.SIGKILL)
+	})
 	defer server.Kill()
-	if _, err := server.WaitLine("ready", patience); err != nil {
-		return 0, err
-	}
 	pids := []int{os.Getpid(), server.Pid()}
 	clients := make([]net.Conn, conns)
 	for i := range clients {

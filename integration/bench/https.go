@@ -6,19 +6,17 @@ import (
 	"os"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // certDir is a directory with a certificate for 127.0.0.1 and its key. "" stands for plain HTTP.
 type certDir string
 
-// newCertDir makes a certificate. The caller removes the directory, also after an error.
-func newCertDir() (certDir, error) {
-	name, err := os.MkdirTemp("", "ostor-certs-")
-	if err != nil {
-		return "", err
-	}
-	d := certDir(name)
-	return d, harness.SelfSigned(d.cert(), d.key(), "IP:127.0.0.1")
+// newCertDir makes a certificate.
+func newCertDir(t rig.T) certDir {
+	d := certDir(t.TempDir())
+	harness.Must(t, harness.SelfSigned(d.cert(), d.key(), "IP:127.0.0.1"))
+	return d
 }
 
 // MinIO demands these names.

@@ -20,6 +20,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/lease"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/rpc"
@@ -44,7 +45,11 @@ func runIdle(c config) error {
 		if err != nil || n < 2 || n%2 != 0 {
 			return fmt.Errorf("-idle %s: want even numbers of services, separated by commas", c.idle)
 		}
-		cost, err := idleCost(c, n)
+		var cost hostCost
+		err = inScope(c, func(c config) (err error) {
+			cost, err = idleCost(c, n)
+			return err
+		})
 		if err != nil {
 			return fmt.Errorf("%d services: %w", n, err)
 		}
@@ -64,11 +69,7 @@ type hostCost struct {
 
 // idleCost measures one host of a cluster with n services.
 func idleCost(c config, n int) (cost hostCost, err error) {
-	dir, err := os.MkdirTemp(c.mount, "ostor-idle-")
-	if err != nil {
-		return cost, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	dir := c.tempDir()
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {
 		return cost, err
@@ -88,14 +89,10 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 	}
 	defer stop()
 
-	agent, err := launch(filepath.Join(filepath.Dir(c.bin), "ostor-agentd"), dir, "--local-dir", dir+"/local",
-		"--run-dir", dir+"/run", "--gateway", "127.0.0.1:0", "--metrics", "unix:"+dir+"/metrics.sock", "--log", "error")
-	if err != nil {
-		return cost, err
-	}
-	defer end(agent)
+	agent := c.storeAt(dir, dir).Start("ostor-agentd", dir, "--gateway", "127.0.0.1:0", "--log", "error")
+	defer end(agent.Process)
 	for _, id := range slices.Concat(v.Names[:here], v.Objects()[:here]) {
-		if err := harness.Within(2*time.Minute).Retry(ctx, func() error {
+		if err := rig.Wait.Retry(ctx, func() error {
 			_, err := discovery.ReadOwner(fsys, discovery.ServiceDir(id))
 			return err
 		}); err != nil {
@@ -103,7 +100,7 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 		}
 	}
 	time.Sleep(settle)
-	return measureHost(agent.Pid(), dir+"/metrics.sock", c.time)
+	return measureHost(agent.Pid(), agent.MetricsSocket, c.time)
 }
 
 // runOthers makes services look as if they ran on other hosts, until stop is called.

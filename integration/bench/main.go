@@ -27,7 +27,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"os/signal"
 	"slices"
 	"strings"
@@ -38,9 +37,12 @@ import (
 
 	"ostor/fsbackend/btree"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 type config struct {
+	t rig.T // the scope, which owns processes and directories
+
 	bin, endpoint, access, secret, metrics, only string
 	pids                                         []int // of the server
 	time                                         time.Duration
@@ -122,7 +124,7 @@ func main() {
 		c.pids = []int{*pid}
 	}
 	c.secret = os.Getenv("AWS_SECRET_ACCESS_KEY")
-	if err := run(c); err != nil {
+	if err := inScope(c, run); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
@@ -163,11 +165,9 @@ func run(c config) error {
 		return runCheck(c)
 	}
 	if c.endpoint == "" {
-		stop, err := start(&c)
-		if err != nil {
+		if _, err := deploy(&c, (*deployment).serve); err != nil {
 			return err
 		}
-		defer stop()
 	}
 	cl := newClient(c)
 	if c.names > 0 {
@@ -197,7 +197,7 @@ func interruptibly(c config, f func(config) error) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	c.interrupted = ctx.Done()
-	err := f(c)
+	err := inScope(c, f)
 	if ctx.Err() != nil {
 		return errInterrupted
 	}
@@ -512,48 +512,6 @@ func prepare(cl *client, prefix string, body []byte, n int) error {
 	default:
 		return nil
 	}
-}
-
-// patience is how long a program may need to start or stop, also with millions of names.
-const patience = 30 * time.Minute
-
-// launch starts a program whose log goes to the terminal. It stops cleanly if the benchmark dies.
-func launch(program string, args ...string) (*harness.Process, error) {
-	cmd := exec.Command(program, args...)
-	cmd.Stderr = os.Stderr
-	harness.EndWithParent(cmd, syscall.SIGTERM)
-	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
-	cmd.SysProcAttr.Setsid = true // Ctrl-C must not end a mount before its server
-	return harness.Launch(cmd)
-}
-
-func end(p *harness.Process) { _ = p.Stop(syscall.SIGINT, patience) } // its log tells of a failure
-
-// startIn runs `ostor serve` on a directory and stores its address and keys in c. host is a
-// directory for files that belong to this host.
-func startIn(c *config, dir, host string) (*harness.Process, error) {
-	port, err := harness.FindPort()
-	if err != nil {
-		return nil, err
-	}
-	addr := harness.Loopback(port)
-	args := append([]string{"serve", dir, "--json", "--listen", "127.0.0.1:0", "--metrics", addr, "--local-dir",
-		host + "/local", "--run-dir", host + "/run", "--log", "warn"}, strings.Fields(c.extra)...)
-	server, err := launch(c.bin, append(args, c.https.flags()...)...)
-	if err != nil {
-		return nil, err
-	}
-	hello, err := server.WaitServed(patience)
-	if err != nil {
-		server.Kill()
-		return nil, err
-	}
-	c.dir, c.endpoint, c.metrics, c.pids = dir, hello.Endpoint, "http://"+addr+"/metrics", []int{server.Pid()}
-	c.console = hello.Console
-	if hello.SecretKey != "" { // only the first start prints it
-		c.access, c.secret = hello.AccessKey, hello.SecretKey
-	}
-	return server, nil
 }
 
 // counters are metrics of the server at one moment.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // This file measures ostor beside other servers. Each row gets new servers, so that it pays for
@@ -59,11 +60,7 @@ func runPeers(c config) error {
 		all[i] = &contestant{peer: p}
 		defer all[i].stopSpare()
 	}
-	certs, err := newCertDir()
-	defer func() { _ = os.RemoveAll(string(certs)) }()
-	if err != nil {
-		return err
-	}
+	certs := newCertDir(c.t)
 	rows, perTurn := peerRows, turnSpace
 	if c.fs != "" {
 		rows, perTurn = clusterRows, turnSpace/2 // it keeps two copies
@@ -190,10 +187,17 @@ type contestant struct {
 	spare  *instance // settles for the next row, which saves the wait
 }
 
-// instance is a server that runs.
+// instance is a server that runs in a scope of its own.
 type instance struct {
 	*deployment
+	scope   *rig.Scope
 	settled time.Time
+}
+
+func (i *instance) stop() {
+	if err := i.scope.Close(); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+	}
 }
 
 // start connects s.cl to an empty server.
@@ -226,11 +230,18 @@ func (s *contestant) connect() {
 
 func (s *contestant) newInstance(c config) (*instance, error) {
 	c.bin, c.randomETags = s.program, c.randomETags || s.randomETags
-	d, err := newDeployment(&c, s.run)
+	server := &instance{scope: rig.NewScope(context.Background())}
+	err := server.scope.Do(func(t rig.T) {
+		c.t = t
+		d, err := deploy(&c, s.run)
+		harness.Must(t, err)
+		server.deployment = d
+	})
 	if err != nil {
-		return nil, err
+		return nil, server.scope.Close() // it returns err too
 	}
-	return &instance{d, time.Now().Add(s.settles)}, nil
+	server.settled = time.Now().Add(s.settles)
+	return server, nil
 }
 
 func (s *contestant) stopSpare() {

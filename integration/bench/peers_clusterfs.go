@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // This file lets -peers run on a cluster file system that the command clusterfs has started.
@@ -161,7 +162,8 @@ func (fs clusterFS) restartCold(mount string, servers []*contestant) error {
 	}
 	return parallel(len(servers), len(servers), func(i int) error {
 		s := servers[i]
-		if err := s.server.boot(s.run); err != nil {
+		err := s.server.scope.Do(func(t rig.T) { harness.Must(t, s.server.boot(s.run)) })
+		if err != nil {
 			return fmt.Errorf("restart %s: %w", s.name, err)
 		}
 		s.connect()
@@ -171,10 +173,7 @@ func (fs clusterFS) restartCold(mount string, servers []*contestant) error {
 
 // radosGW runs Ceph's gateway on the cluster of the file system.
 func (d *deployment) radosGW() error {
-	site, err := d.site()
-	if err != nil {
-		return err
-	}
+	site := d.site()
 	client := []string{"-c", d.c.fs.file("ceph.conf"), "--id", "admin", "--pid-file", "", "--ms-mon-client-mode", "crc"}
 	admin := func(args ...string) error {
 		_, err := harness.Output(exec.Command("radosgw-admin", append(args, client...)...))
@@ -187,15 +186,13 @@ func (d *deployment) radosGW() error {
 		}
 	}
 	// If this fails, the next row fills the same bucket.
-	d.purge = func() { _ = admin("bucket", "rm", "--bucket", "bench", "--purge-objects", "--bypass-gc") }
+	d.c.t.Cleanup(func() { _ = admin("bucket", "rm", "--bucket", "bench", "--purge-objects", "--bypass-gc") })
 	frontend := "beast tcp_nodelay=1 endpoint=" + site.Address
 	if d.c.https != "" {
 		frontend = fmt.Sprintf("beast tcp_nodelay=1 ssl_endpoint=%s ssl_certificate=%s ssl_private_key=%s",
 			site.Address, d.c.https.cert(), d.c.https.key())
 	}
-	if _, err := d.launchStore(exec.Command(d.c.bin, append(client, "-f", "--debug-rgw", "0/0", "--rgw-frontends",
-		frontend)...)); err != nil {
-		return err
-	}
+	d.launchStore(exec.Command(d.c.bin, append(client, "-f", "--debug-rgw", "0/0", "--rgw-frontends",
+		frontend)...))
 	return d.awaitS3()
 }

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"ostor/integration/internal/harness"
@@ -22,7 +23,7 @@ import (
 // peer is a server of the comparison.
 type peer struct {
 	name, program string
-	run           func(*deployment) error
+	run           wiring
 	versionArg    string
 	settings      string         // and what it syncs
 	missing       string         // what to do if there is no program
@@ -117,43 +118,26 @@ func (p peer) version() (string, error) {
 }
 
 func (d *deployment) minIO() error {
-	site, err := d.site()
-	if err != nil {
-		return err
-	}
+	site := d.site()
 	certs := cmp.Or(string(d.c.https), d.host)
-	if _, err := d.launchStore(site.MinIO(context.Background(), d.c.bin, "--certs-dir", certs)); err != nil {
-		return err
-	}
+	d.launchStore(site.MinIO(context.Background(), d.c.bin, "--certs-dir", certs))
 	return d.awaitS3()
 }
 
 func (d *deployment) floor() error {
-	site, err := d.site()
-	if err != nil {
-		return err
-	}
-	server, err := launch(d.c.bin, append(d.c.https.flags(), "-dir", site.Dir, "-listen", site.Address)...)
-	if err != nil {
-		return err
-	}
-	d.add(server, end)
+	site := d.site()
+	d.launch(append(d.c.https.flags(), "-dir", site.Dir, "-listen", site.Address)...)
 	return d.awaitS3()
 }
 
 func (d *deployment) seaweedFS() error {
-	site, err := d.site()
-	if err != nil {
-		return err
-	}
+	site := d.site()
 	cmd, clean, err := site.SeaweedFS(context.Background(), d.c.bin, "-master.peers=none") // no wait for an election
 	if err != nil {
 		return err
 	}
-	d.cleanups = append(d.cleanups, clean)
-	if _, err := d.launchStore(cmd); err != nil {
-		return err
-	}
+	d.c.t.Cleanup(clean)
+	d.launchStore(cmd)
 	cl := newClient(*d.c)
 	return d.await(func() error {
 		_, err := cl.do(context.Background(), "GET", "/", "", nil, io.Discard)
@@ -162,18 +146,12 @@ func (d *deployment) seaweedFS() error {
 }
 
 func (d *deployment) garage() error {
-	site, err := d.site()
-	if err != nil {
-		return err
-	}
+	site := d.site()
 	cmd, err := site.Garage(context.Background(), d.c.bin, "us-east-1", "lmdb")
 	if err != nil {
 		return err
 	}
-	server, err := d.launchStore(cmd)
-	if err != nil {
-		return err
-	}
+	server := d.launchStore(cmd)
 	if err := site.SetUpGarage(context.Background(), server); err != nil {
 		return err
 	}
@@ -202,10 +180,7 @@ http {
 `
 
 func (d *deployment) nginx() error {
-	site, err := d.site()
-	if err != nil {
-		return err
-	}
+	site := d.site()
 	conf := fmt.Appendf(nil, nginxConfig, runtime.NumCPU(), site.Address, site.Dir)
 	if os.Geteuid() == 0 {
 		conf = append(conf, "user root;\n"...) // only its owner can read the directory
@@ -213,11 +188,7 @@ func (d *deployment) nginx() error {
 	if err := os.WriteFile(d.host+"/nginx.conf", conf, 0o600); err != nil {
 		return err
 	}
-	master, err := launch(d.c.bin, "-p", d.host, "-c", "nginx.conf", "-e", "stderr")
-	if err != nil {
-		return err
-	}
-	d.add(master, end)
+	master := d.launch("-p", d.host, "-c", "nginx.conf", "-e", "stderr")
 	return d.await(func() error {
 		if n := len(harness.Children(master.Pid())); n < runtime.NumCPU() {
 			return fmt.Errorf("nginx has only %d workers", n)
@@ -227,22 +198,28 @@ func (d *deployment) nginx() error {
 }
 
 // site chooses the address and the keys of another maker's server.
-func (d *deployment) site() (stores.Site, error) {
-	port, err := harness.FindPort()
-	if err != nil {
-		return stores.Site{}, err
-	}
-	s := stores.Site{Address: harness.Loopback(port), Keys: stores.GarageKeys} // the others accept any keys
-	d.c.endpoint, d.c.access, d.c.secret = d.c.https.url(s.Address), s.Keys.AccessKey, s.Keys.SecretKey
-	s.Dir, err = filepath.Abs(d.dir)
-	return s, err
+func (d *deployment) site() stores.Site {
+	dir, err := filepath.Abs(d.dir)
+	harness.Must(d.c.t, err)
+	keys := stores.GarageKeys // the others accept any keys
+	address := harness.FreeAddress(d.c.t)
+	d.c.endpoint = d.c.https.url(address)
+	d.c.access, d.c.secret = keys.AccessKey, keys.SecretKey
+	return stores.Site{Dir: dir, Address: address, Keys: keys}
+}
+
+// launch starts the program of a peer that stops quickly.
+func (d *deployment) launch(args ...string) *harness.Process {
+	cmd := exec.Command(d.c.bin, args...)
+	detach(cmd)
+	p := harness.Start(d.c.t, cmd, syscall.SIGINT)
+	d.add(p, end)
+	return p
 }
 
 // launchStore starts a server that is killed at the end, because a clean stop can take long.
-func (d *deployment) launchStore(cmd *exec.Cmd) (*harness.Process, error) {
-	p, err := harness.Launch(cmd)
-	if err == nil {
-		d.add(p, (*harness.Process).Kill)
-	}
-	return p, err
+func (d *deployment) launchStore(cmd *exec.Cmd) *harness.Process {
+	p := harness.Start(d.c.t, cmd, syscall.SIGKILL)
+	d.add(p, (*harness.Process).Kill)
+	return p
 }

@@ -18,23 +18,23 @@ import (
 // separate processes, of two versions.
 func compareProcesses(c config) error {
 	sides := [2]side{{"one process", c}, {"separate processes", c}}
-	first, columns := start, "one µs/op\tseparate µs/op\tseparate/one"
+	first := (*deployment).serve
+	columns := "one µs/op\tseparate µs/op\tseparate/one"
 	if c.against != "" {
 		sides[0].name, sides[0].bin = c.against, c.against
-		first, columns = startSeparate, "old µs/op\tnew µs/op\tnew/old"
+		first = (*deployment).separate
+		columns = "old µs/op\tnew µs/op\tnew/old"
 	}
-	for i, start := range []starter{first, startSeparate} {
-		stop, err := start(&sides[i].config)
-		if err != nil {
+	for i, wiring := range []wiring{first, (*deployment).separate} {
+		if _, err := deploy(&sides[i].config, wiring); err != nil {
 			return fmt.Errorf("start %s: %w", sides[i].name, err)
 		}
-		defer stop()
 	}
 	if err := measureSides(c, sides, columns); err != nil {
 		return err
 	}
 	for _, conns := range []int{1, 16} {
-		cost, err := echoCost(conns)
+		cost, err := echoCost(c.t, conns)
 		if err != nil {
 			return fmt.Errorf("echo: %w", err)
 		}

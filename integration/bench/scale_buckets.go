@@ -61,7 +61,9 @@ func (n bucketLoad) list(cl *client, place int) error {
 func bucketStore(c config, parent string, n int) (*keptStore, error) {
 	c.extra = "--console none"
 	return keepStore(filepath.Join(parent, countName(n)+"-buckets"), func(k *keptStore) error {
-		return k.serve(c, bucketLoad(n).fill)
+		s := k.serve(c)
+		defer s.stop()
+		return bucketLoad(n).fill(s.c)
 	})
 }
 

@@ -61,16 +61,12 @@ func keepStore(home string, fill func(*keptStore) error) (*keptStore, error) {
 	return k, os.WriteFile(filepath.Join(home, keptFile), text, 0o600)
 }
 
-// serve runs the store while f does.
-func (k *keptStore) serve(c config, f func(config) error) error {
+// serve starts the store. The caller stops it, so that the next run needs no recovery.
+func (k *keptStore) serve(c config) *served {
 	c.access, c.secret = k.Access, k.Secret
-	server, err := startIn(&c, k.dir(), k.host())
-	if err != nil {
-		return err
-	}
-	defer end(server)
-	k.Access, k.Secret = c.access, c.secret
-	return f(c)
+	s := serve(c, k.dir(), k.host())
+	k.Access, k.Secret = s.c.access, s.c.secret
+	return s
 }
 
 // countName returns a short form of a round number, such as 50m.
@@ -99,16 +95,10 @@ func hashedBody(i int) []byte { return fmt.Appendf(nil, "%0*d", hashedBytes, i) 
 // hashStore returns a store below parent whose bucket "bench" has the first n of hashedObject.
 func hashStore(c config, parent string, n int) (*keptStore, error) {
 	return keepStore(filepath.Join(parent, countName(n)), func(k *keptStore) error {
-		var b cluster.Bucket
 		c.extra = "--console none"
-		err := k.serve(c, func(c config) error {
-			direct, err := newScale(c, newClient(c))
-			if err != nil {
-				return err
-			}
-			b, err = direct.bucket("bench", false)
-			return errors.Join(err, direct.close())
-		})
+		s := k.serve(c)
+		b, err := s.createBucket("bench")
+		s.stop()
 		if err != nil {
 			return err
 		}

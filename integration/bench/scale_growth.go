@@ -3,18 +3,14 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"os"
 	"os/exec"
 	"time"
-
-	"ostor/integration/internal/harness"
 )
 
 // This file prints the tables of growth: the CPU time of the same work in a small and in a large
@@ -35,12 +31,8 @@ func (g *growthConfig) addFlags() {
 // The sizes of the small stores. Their lists fill a page of the console.
 const fewObjects, fewBuckets = 100_000, 1000
 
-func runGrowth(c config) (err error) {
-	scratch, err := os.MkdirTemp(c.mount, "ostor-bench-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+func runGrowth(c config) error {
+	scratch := c.tempDir()
 	if c.growth.keep == "" {
 		c.growth.keep = scratch + "/large"
 	}
@@ -105,18 +97,8 @@ type grown struct {
 	parent string
 	load   workload
 
-	store  *keptStore
-	c      config
-	server *harness.Process
-	cl     *client
-}
-
-func (g *grown) start() error {
-	server, err := startIn(&g.c, g.store.dir(), g.store.host())
-	if err == nil {
-		g.server, g.cl = server, newClient(g.c)
-	}
-	return err
+	kept *keptStore
+	*served
 }
 
 // growth is one table.
@@ -130,18 +112,15 @@ func compareStores(c config, unit string, fill func(c config, parent string, n i
 	small, large *grown) (err error) {
 	t := growth{stores: [2]*grown{small, large}, only: c.only}
 	for _, g := range t.stores {
-		if g.store, err = fill(c, g.parent, g.load.size()); err != nil {
+		g.kept, err = fill(c, g.parent, g.load.size())
+		if err != nil {
 			return err
 		}
 	}
 	c.extra += " --console 127.0.0.1:0"
 	for _, g := range t.stores {
-		g.c = c
-		g.c.access, g.c.secret = g.store.Access, g.store.Secret
-		if err := g.start(); err != nil {
-			return err
-		}
-		defer func() { end(g.server) }()
+		g.served = g.kept.serve(c)
+		defer g.stop()
 	}
 	t.out = newTable(fmt.Sprintf("%48s\t%9s\t%9s\tratio", "CPU µs with so many "+unit, countName(small.load.size()),
 		countName(large.load.size())))
@@ -203,8 +182,10 @@ func (t *growth) restarts() error {
 		if err := g.load.get(g.cl, 0); err != nil {
 			return nil, err
 		}
-		end(g.server)
-		return []float64{usedMicros(g.server.Cmd)}, g.start()
+		g.stop()
+		used := usedMicros(g.store.Server.Cmd)
+		g.start()
+		return []float64{used}, nil
 	})
 }
 
@@ -247,8 +228,7 @@ func (t *growth) upkeep() error {
 		return err
 	}
 	err = t.cpuRow("status", 1, 2, func(g *grown) error {
-		out, err := exec.Command(g.c.bin, "status", g.store.dir(), "--local-dir",
-			g.store.host()+"/local").CombinedOutput()
+		out, err := exec.Command(g.c.bin, "status", g.store.Dir, "--local-dir", g.store.LocalDir).CombinedOutput()
 		if err != nil && !bytes.HasPrefix(out, []byte("DEGRADED")) { // a large store may leave little space
 			return fmt.Errorf("%w: %s", err, out)
 		}

@@ -2,23 +2,20 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"ostor/daemon"
-	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/cluster"
 	"ostor/nameserver"
 )
@@ -40,31 +37,23 @@ type slowRow struct {
 	latency                     []time.Duration
 }
 
-func runSlow(c config) (err error) {
-	parent, err := os.MkdirTemp(c.mount, "ostor-slow-")
+func runSlow(c config) error {
+	parent := c.tempDir()
+	fuse := mountSlow(c, parent)
+	dir := filepath.Join(fuse.Mounts()[0], "ostor")
+	host := filepath.Join(parent, "host")
+	server := serve(c, dir, host)
+	defer server.stop()
+	bucket, err := server.createBucket("slow")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(parent)) }()
-	fuse, err := mountSlow(c.fuse, parent)
-	if err != nil {
-		return err
-	}
-	defer fuse.unmount()
-	dir, host := filepath.Join(fuse.mount, "ostor"), filepath.Join(parent, "host")
-	bucket, err := slowBucket(&c, dir, host)
-	if err != nil {
-		return err
-	}
+	server.stop()
 	if err := fillSlow(c, dir, host, bucket); err != nil {
 		return fmt.Errorf("fill the bucket: %w", err)
 	}
-	server, err := startIn(&c, dir, host)
-	if err != nil {
-		return err
-	}
-	defer end(server)
-	s := &scale{c: c, cl: newClient(c), n: c.names}
+	server.start()
+	s := &scale{c: server.c, cl: server.cl, n: c.names}
 	fmt.Printf("%-10s %6s %8s %6s %8s %8s %8s %7s %9s %9s\n", "operation", "delay", "ops/s", "share", "p50 ms",
 		"p99 ms", "max ms", "503/s", "preads/op", "syncs/op")
 	for _, op := range []string{"PUT", "DELETE", "HEAD"} {
@@ -77,9 +66,7 @@ func runSlow(c config) (err error) {
 			delay := delays[i%len(delays)]
 			d, err := time.ParseDuration(delay)
 			if err == nil {
-				err = fuse.delay("read", d)
-			}
-			if err == nil {
+				setDelay(fuse, "read", d)
 				err = s.slowRow(op, &rows[i%len(delays)])
 			}
 			if err != nil {
@@ -94,22 +81,8 @@ func runSlow(c config) (err error) {
 				n/r.took/base, at(.5), at(.99), at(1), r.refused/r.took, r.reads/n, r.syncs/n)
 		}
 	}
-	return fuse.delay("read", 0)
-}
-
-// slowBucket starts a server, creates the bucket, and stops the server.
-func slowBucket(c *config, dir, host string) (b cluster.Bucket, err error) {
-	server, err := startIn(c, dir, host)
-	if err != nil {
-		return b, err
-	}
-	defer end(server)
-	s, err := newScale(*c, newClient(*c))
-	if err != nil {
-		return b, err
-	}
-	defer func() { _ = s.close() }()
-	return s.bucket("slow", false)
+	setDelay(fuse, "read", 0)
+	return nil
 }
 
 // fillSlow creates the names in the stopped name server, which is ten times faster than requests.
@@ -191,45 +164,18 @@ func (s *scale) slowRow(op string, r *slowRow) error {
 	return err
 }
 
-// slowMount is a running ostor-fuse.
-type slowMount struct {
-	bin, control, mount string
-	process             *harness.Process
+// mountSlow mounts the simulator below parent.
+func mountSlow(c config, parent string) *rig.Simulator {
+	mount := rig.MountSimulator(c.t, rig.SimulatorOptions{Program: c.fuse, Source: parent + "/files",
+		Mounts: []string{parent + "/mount"}, Control: parent + "/control", Prepare: detach})
+	c.t.Cleanup(runtime.GC) // it closes descriptors of this process on the mount
+	return mount
 }
 
-func mountSlow(bin, parent string) (*slowMount, error) {
-	m := &slowMount{bin: bin, control: filepath.Join(parent, "control"), mount: filepath.Join(parent, "mount")}
-	files := filepath.Join(parent, "files")
-	for _, dir := range []string{files, m.mount} {
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			return nil, err
-		}
+// setDelay sets the time that each of the operations takes in addition. Commas separate them.
+func setDelay(mount *rig.Simulator, ops string, d time.Duration) {
+	mount.Ctl("clear --host all")
+	if d > 0 {
+		mount.Ctl(fmt.Sprintf("fail --host all --ops %s --delay-ms %d", ops, d.Milliseconds()))
 	}
-	var err error
-	if m.process, err = launch(bin, "--source", files, "--control", m.control, m.mount); err != nil {
-		return nil, err
-	}
-	if _, err := m.process.WaitLine("ready", patience); err != nil {
-		m.unmount()
-		return nil, err
-	}
-	return m, nil
-}
-
-func (m *slowMount) unmount() {
-	runtime.GC() // closes descriptors of this process on the mount
-	end(m.process)
-}
-
-// delay sets the time that each of the operations takes in addition. Commas separate them.
-func (m *slowMount) delay(ops string, d time.Duration) error {
-	if err := m.ctl("clear", "--host", "all"); err != nil || d == 0 {
-		return err
-	}
-	return m.ctl("fail", "--host", "all", "--ops", ops, "--delay-ms", strconv.Itoa(int(d.Milliseconds())))
-}
-
-func (m *slowMount) ctl(args ...string) error {
-	_, err := harness.Output(exec.Command(m.bin, append([]string{"ctl", "--control", m.control}, args...)...))
-	return err
 }

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"ostor/integration/internal/rig"
 )
 
 // This file prints the table of transfers: how long one connection needs for an object, when each
@@ -119,7 +119,7 @@ type transferRun struct {
 	delays []time.Duration
 	body   []byte
 
-	mount   *slowMount // nil with noMount
+	mount   *rig.Simulator // nil with noMount
 	uploads int
 	seconds map[transferTurn][]float64 // for one object, in each round
 	md5     []float64                  // seconds, in each round
@@ -135,7 +135,8 @@ const transferSpace = 2 << 30
 func (r *transferRun) measure() error {
 	batch := max(1, transferSpace/(r.size*r.objects()*len(r.sides)*len(r.delays)))
 	for from := 0; from < r.c.rounds; from += batch {
-		if err := r.measureRounds(from, min(from+batch, r.c.rounds)); err != nil {
+		err := inScope(r.c, func(c config) error { return r.measureRounds(c, from, min(from+batch, c.rounds)) })
+		if err != nil {
 			return err
 		}
 	}
@@ -143,28 +144,19 @@ func (r *transferRun) measure() error {
 }
 
 // measureRounds runs some rounds on new servers.
-func (r *transferRun) measureRounds(from, to int) (err error) {
-	parent, err := os.MkdirTemp(r.c.mount, "ostor-transfers-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(parent)) }()
-	dir := parent
-	if r.c.transfers != noMount {
-		if r.mount, err = mountSlow(r.c.fuse, parent); err != nil {
-			return err
-		}
-		defer r.mount.unmount()
-		dir = r.mount.mount
+func (r *transferRun) measureRounds(c config, from, to int) error {
+	dir := c.tempDir()
+	if c.transfers != noMount {
+		r.mount = mountSlow(c, dir)
+		dir = r.mount.Mounts()[0]
 	}
 	clients := make([]*client, len(r.sides))
 	for i, s := range r.sides {
 		s.mount = dir
-		stop, err := wirings[r.wiring](&s.config)
-		if err != nil {
+		s.t = c.t
+		if _, err := deploy(&s.config, wirings[r.wiring]); err != nil {
 			return fmt.Errorf("start %s: %w", s.bin, err)
 		}
-		defer stop()
 		clients[i] = newClient(s.config)
 		if err := r.warmUp(clients[i]); err != nil {
 			return fmt.Errorf("%s: %w", s.bin, err)
@@ -231,10 +223,8 @@ func (r *transferRun) measureTurn(cl *client, delay time.Duration) (_ time.Durat
 	}
 	if r.mount != nil {
 		const ops = "read,write,syncs"
-		if err := r.mount.delay(ops, delay); err != nil {
-			return 0, err
-		}
-		defer func() { err = errors.Join(err, r.mount.delay(ops, 0)) }()
+		setDelay(r.mount, ops, delay)
+		defer setDelay(r.mount, ops, 0)
 	}
 	var took []time.Duration
 	for _, path := range paths {

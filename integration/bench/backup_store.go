@@ -18,12 +18,10 @@ import (
 	"ostor/internal/cluster"
 )
 
-// backupSite is a running store with one bucket, and a place for its backups.
-type backupSite struct {
-	c      config
+// backupStore is a running store with one bucket, and a place for its backups.
+type backupStore struct {
+	*served
 	home   string // has all files
-	server *harness.Process
-	cl     *client
 	bucket cluster.Bucket
 	rng    *rand.Rand
 }
@@ -39,50 +37,32 @@ const (
 // quietServer keeps the reads of the scrubber from counting as the backup's.
 const quietServer = " --scrub-rate 0 --console none"
 
-func withBackupSite(c config, f func(*backupSite) error) (err error) {
-	c.extra += quietServer
-	s := &backupSite{c: c, rng: rand.New(rand.NewPCG(1, 2))}
-	if s.home, err = os.MkdirTemp(c.mount, "ostor-bench-"); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(s.home)) }()
-	if err := s.start(); err != nil {
-		return err
-	}
-	defer func() { s.server.Kill() }()
-	direct, err := newScale(s.c, s.cl)
-	if err != nil {
-		return err
-	}
-	s.bucket, err = direct.bucket("bench", false)
-	if err := errors.Join(err, direct.close()); err != nil {
-		return err
-	}
-	return f(s)
+func withBackupStore(c config, f func(*backupStore) error) error {
+	return inScope(c, func(c config) (err error) {
+		s := &backupStore{home: c.tempDir(), rng: rand.New(rand.NewPCG(1, 2))}
+		c.extra += quietServer
+		s.served = serve(c, s.path("store"), s.path("host"))
+		s.bucket, err = s.createBucket("bench")
+		if err != nil {
+			return err
+		}
+		return f(s)
+	})
 }
 
-func (s *backupSite) path(name string) string { return filepath.Join(s.home, name) }
-
-func (s *backupSite) start() error {
-	server, err := startIn(&s.c, s.path("store"), s.path("host"))
-	if err == nil {
-		s.server, s.cl = server, newClient(s.c)
-	}
-	return err
-}
-
-func (s *backupSite) restart() error {
-	end(s.server)
-	return s.start()
-}
+func (s *backupStore) path(name string) string { return filepath.Join(s.home, name) }
 
 // fill adds objects while the server is stopped, which is much faster than requests.
-func (s *backupSite) fill(from, to int, content func(i int) []byte) error {
-	end(s.server)
+func (s *backupStore) fill(from, to int, content func(i int) []byte) error {
+	s.stop()
 	if err := fillVolume(s.path("store"), s.path("host"), s.bucket, from, to, content); err != nil {
 		return err
 	}
-	return errors.Join(s.sync(), s.start())
+	if err := s.sync(); err != nil {
+		return err
+	}
+	s.start()
+	return nil
 }
 
 // distinctBytes returns other random bytes for each i, because a backup stores equal contents once.
@@ -95,7 +75,7 @@ func distinctBytes(i, size int) []byte {
 }
 
 // emptyPlace also lets the store forget its backups, so that older programs need no other flags.
-func (s *backupSite) emptyPlace() error {
+func (s *backupStore) emptyPlace() error {
 	for _, dir := range []string{"store/control/backups", "place"} {
 		if err := os.RemoveAll(s.path(dir)); err != nil {
 			return err
@@ -104,24 +84,24 @@ func (s *backupSite) emptyPlace() error {
 	return os.Mkdir(s.path("place"), 0o700)
 }
 
-func (s *backupSite) firstBackup(p passphrase) (cost, error) {
+func (s *backupStore) firstBackup(p passphrase) (cost, error) {
 	if err := s.emptyPlace(); err != nil {
 		return cost{}, err
 	}
 	return s.measure(s.backup(p), s.c.pids)
 }
 
-func (s *backupSite) backup(p passphrase, flags ...string) *exec.Cmd {
+func (s *backupStore) backup(p passphrase, flags ...string) *exec.Cmd {
 	return s.ctl(p, "host",
 		append([]string{"backup", s.path("store"), "--all", "--contents", "--running"}, flags...)...)
 }
 
-func (s *backupSite) verify(p passphrase) (cost, error) {
+func (s *backupStore) verify(p passphrase) (cost, error) {
 	return s.measure(s.ctl(p, "host", "backup", "--verify"), nil)
 }
 
 // heal measures a backup after the loss of a pack.
-func (s *backupSite) heal(p passphrase) (cost, error) {
+func (s *backupStore) heal(p passphrase) (cost, error) {
 	packs, _ := filepath.Glob(s.path("place/contents/*/*")) // the pattern is right
 	if len(packs) == 0 {
 		return cost{}, errors.New("the repository has no contents")
@@ -133,27 +113,23 @@ func (s *backupSite) heal(p passphrase) (cost, error) {
 }
 
 // restore measures a restore on a new host. Then it checks that the new store lists n objects.
-func (s *backupSite) restore(p passphrase, n int) (c cost, err error) {
+func (s *backupStore) restore(p passphrase, n int) (c cost, err error) {
 	dir, host := s.path("restored"), s.path("host2")
 	defer func() { err = errors.Join(err, os.RemoveAll(dir), os.RemoveAll(host)) }()
 	if c, err = s.measure(s.ctl(p, "host2", "restore", dir, "--all"), nil); err != nil {
 		return c, err
 	}
-	restored := s.c
-	server, err := startIn(&restored, dir, host)
-	if err != nil {
-		return c, err
-	}
-	defer server.Kill()
-	listed, err := newClient(restored).listAll(context.Background(), "/bench", "")
+	restored := serve(s.c, dir, host)
+	defer restored.store.Kill()
+	listed, err := restored.cl.listAll(context.Background(), "/bench", "")
 	if err == nil && listed != n {
 		err = fmt.Errorf("the restored store has %d objects, want %d", listed, n)
 	}
 	return c, err
 }
 
-func (s *backupSite) ctl(p passphrase, host string, args ...string) *exec.Cmd {
-	cmd := exec.Command(filepath.Join(filepath.Dir(s.c.bin), "ostor-ctl"), append(args, "--backup-dir", s.path("place"),
+func (s *backupStore) ctl(p passphrase, host string, args ...string) *exec.Cmd {
+	cmd := exec.Command(s.c.programs().Path("ostor-ctl"), append(args, "--backup-dir", s.path("place"),
 		"--local-dir", s.path(host+"/local"), "--run-dir", s.path(host+"/run"))...)
 	cmd.Env = []string{"HOME=" + s.home}
 	if p != unencrypted {
@@ -163,7 +139,7 @@ func (s *backupSite) ctl(p passphrase, host string, args ...string) *exec.Cmd {
 }
 
 // rclone has four times its default number of transfers. The server is the remote "store".
-func (s *backupSite) rclone(server config, from, to string) *exec.Cmd {
+func (s *backupStore) rclone(server config, from, to string) *exec.Cmd {
 	cmd := exec.Command("rclone", "sync", "--transfers", "16", "--checkers", "16", from, to)
 	const remote = "RCLONE_CONFIG_STORE_"
 	cmd.Env = []string{"HOME=" + s.home, "AWS_EC2_METADATA_DISABLED=true", remote + "TYPE=s3",
@@ -172,7 +148,7 @@ func (s *backupSite) rclone(server config, from, to string) *exec.Cmd {
 	return harness.EndWithParent(cmd, syscall.SIGKILL)
 }
 
-func (s *backupSite) sync() error {
+func (s *backupStore) sync() error {
 	_, err := harness.Output(exec.Command("sync", "-f", s.home))
 	return err
 }
@@ -185,7 +161,7 @@ type cost struct {
 }
 
 // measure runs a command and a sync. server has the processes that work for the command.
-func (s *backupSite) measure(cmd *exec.Cmd, server []int) (c cost, err error) {
+func (s *backupStore) measure(cmd *exec.Cmd, server []int) (c cost, err error) {
 	if err := s.settle(server); err != nil {
 		return c, err
 	}
@@ -217,7 +193,7 @@ func (s *backupSite) measure(cmd *exec.Cmd, server []int) (c cost, err error) {
 }
 
 // settle keeps earlier work out of a measurement. A child inherits the peak memory of this process.
-func (s *backupSite) settle(server []int) error {
+func (s *backupStore) settle(server []int) error {
 	err := s.sync()
 	if !s.c.backup.warm {
 		err = errors.Join(err, dropCachedPages(s.home))

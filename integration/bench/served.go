@@ -1,0 +1,135 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/internal/cluster"
+)
+
+// This file connects the tables to the rig. The rig reports a failure with Fatal, so only the
+// goroutine that inScope has called may start processes with its config.
+
+// inScope calls f. Then it ends the processes that f has started, and removes its directories.
+func inScope(c config, f func(config) error) error {
+	return rig.Run(context.Background(), func(t rig.T) {
+		c.t = t
+		harness.Must(t, f(c))
+	})
+}
+
+// tempDir makes a directory on the measured file system, which lasts until the end of the scope.
+func (c config) tempDir() string {
+	dir, err := os.MkdirTemp(c.mount, "ostor-bench-")
+	harness.Must(c.t, err)
+	c.t.Cleanup(func() { harness.Must(c.t, os.RemoveAll(dir)) })
+	return dir
+}
+
+// programs returns the other commands of the measured version, which are beside c.bin.
+func (c config) programs() rig.Programs { return rig.Programs(filepath.Dir(c.program())) }
+
+// program returns the absolute path of c.bin.
+func (c config) program() string {
+	path, err := exec.LookPath(c.bin)
+	harness.Must(c.t, err)
+	path, err = filepath.Abs(path)
+	harness.Must(c.t, err)
+	return path
+}
+
+// storeAt returns the store in dir, as the host sees it that has its own files in hostDir.
+func (c config) storeAt(dir, hostDir string) *rig.Store {
+	store := c.programs().NewStore(c.t)
+	store.Dir = dir
+	store.LocalDir = filepath.Join(hostDir, "local")
+	store.RunDir = filepath.Join(hostDir, "run")
+	program := c.program()
+	store.Prepare = func(cmd *exec.Cmd) {
+		if filepath.Base(cmd.Path) == "ostor" { // the file of an older version may have any name
+			cmd.Path = program
+		}
+		detach(cmd)
+	}
+	return store
+}
+
+// detach lets a server log to the terminal, and stop cleanly if the benchmark dies. Ctrl-C does not
+// reach it, because a mount must not end before its server.
+func detach(cmd *exec.Cmd) {
+	cmd.Stderr = os.Stderr
+	harness.EndWithParent(cmd, syscall.SIGTERM)
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
+	cmd.SysProcAttr.Setsid = true
+}
+
+// stopTimeout is how long a program may need to stop, also with millions of names.
+const stopTimeout = 30 * time.Minute
+
+// end stops a process in order, unless it has ended. Its log tells of a failure.
+func end(p *harness.Process) { _ = p.Stop(syscall.SIGINT, stopTimeout) }
+
+// served is a store under `ostor serve`. Unless it is stopped, it is killed with its scope.
+type served struct {
+	store *rig.Store
+	c     config // has the address, the keys and the process of the server
+	cl    *client
+}
+
+// serve starts `ostor serve`. If the store exists, c must have its keys.
+func serve(c config, dir, hostDir string) *served {
+	metrics := harness.FreeAddress(c.t)
+	c.dir = dir
+	c.metrics = "http://" + metrics + "/metrics"
+	s := &served{store: c.storeAt(dir, hostDir), c: c}
+	s.store.Env = []string{"OSTOR_CONSOLE=127.0.0.1:0"} // as by default, the console runs
+	s.store.Flags = slices.Concat([]string{"--metrics", metrics, "--log", "warn"}, strings.Fields(c.extra),
+		c.https.flags())
+	s.start()
+	return s
+}
+
+func (s *served) start() {
+	s.store.Serve()
+	s.c.endpoint = s.store.Endpoint
+	s.c.console = s.store.Console
+	s.c.pids = []int{s.store.Server.Pid()}
+	if keys := s.store.Keys; keys.SecretKey != "" { // only the first start prints them
+		s.c.access, s.c.secret = keys.AccessKey, keys.SecretKey
+	}
+	s.cl = newClient(s.c)
+}
+
+func (s *served) stop() { end(s.store.Server.Process) }
+
+// restart ends the server with SIGTERM or SIGKILL. It returns how long the next start has taken.
+func (s *served) restart(stop syscall.Signal) time.Duration {
+	if stop == syscall.SIGKILL {
+		s.store.Kill()
+	} else {
+		s.store.Stop()
+	}
+	begin := time.Now()
+	s.start()
+	return time.Since(begin)
+}
+
+// createBucket creates a bucket, and returns its record.
+func (s *served) createBucket(name string) (cluster.Bucket, error) {
+	direct, err := newScale(s.c, s.cl)
+	if err != nil {
+		return cluster.Bucket{}, err
+	}
+	b, err := direct.bucket(name, false)
+	return b, errors.Join(err, direct.close())
+}
