@@ -102,12 +102,12 @@ func fillVolume(dir, host string, b cluster.Bucket, from, to int, content func(i
 	if err != nil {
 		return err
 	}
-	env.FS = quickFS{env.FS}
 	if isNew {
 		if _, err := daemon.InitVolume(env.FS, o); err != nil {
 			return err
 		}
 	}
+	env.FS = quickFS{env.FS} // InitVolume cannot tell whether two files of a quickFS are the same
 	v, err := daemon.FindVolume(env.FS, "")
 	if err != nil {
 		return err
