@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"ostor/integration/conform"
+	"ostor/integration/internal/harness"
 )
 
 // This file sends odd requests to server processes, while the tenants work.
@@ -62,7 +63,7 @@ var (
 func runTest(s *server, program, name string) (t tally, err error) {
 	pattern := "^" + strings.Join(strings.Split(name, "/"), "$/^") + "$"
 	cmd := politely(program, "-test.v", "-test.run", pattern)
-	cmd.Env = append(os.Environ(), "OSTOR_LONG=1", "OSTOR_SITE="+s.dir, "OSTOR_ENDPOINT=http://"+s.endpoint)
+	cmd.Env = append(os.Environ(), "OSTOR_LONG=1", "OSTOR_SITE="+s.Home, "OSTOR_ENDPOINT=http://"+s.endpoint)
 	out, err := cmd.CombinedOutput()
 	for line := range strings.Lines(string(out)) {
 		if m := sentRequests.FindStringSubmatch(line); m != nil {
@@ -86,23 +87,21 @@ func runTest(s *server, program, name string) (t tally, err error) {
 
 // startForTests runs a server with the options that the tests need. Its log has every request, so
 // that healthy can find secrets there.
-func (s *server) startForTests() error {
-	keys := s.dir + "/kms"
-	if err := os.WriteFile(keys, []byte(conform.KMSKeys), 0o600); err != nil {
-		return err
-	}
-	return s.start("--log", "debug", "--access-log", "-", "--kms", keys, "--domain", "s3.example.com",
+func (s *server) startForTests() {
+	keys := s.Path("kms")
+	harness.Must(s.t, os.WriteFile(keys, []byte(conform.KMSKeys), 0o600))
+	s.start("--log", "debug", "--access-log", "-", "--kms", keys, "--domain", "s3.example.com",
 		"--website-domain", conform.WebsiteDomain)
 }
 
 // sendGarbage sends bytes to the port of a name server: without TLS, without a certificate, with a
 // certificate of another cluster, and with the right one. The server must do nothing for them.
 func sendGarbage(_ config, s *server) (t tally, err error) {
-	other := filepath.Join(s.dir, "other")
+	other := filepath.Join(s.Home, "other")
 	if err := errors.Join(os.Mkdir(other, 0o700), certificate(other)); err != nil {
 		return t, err
 	}
-	ours, err := tls.LoadX509KeyPair(s.dir+"/c.pem", s.dir+"/k.pem")
+	ours, err := tls.LoadX509KeyPair(s.Path("c.pem"), s.Path("k.pem"))
 	if err != nil {
 		return t, err
 	}
@@ -122,7 +121,8 @@ func sendGarbage(_ config, s *server) (t tally, err error) {
 		for i, p := range payloads {
 			for range 10 {
 				t.sent++
-				if got := answerTo(s.names, security, p); got != "" && !strings.Contains(got, "malformed frame") {
+				got := answerTo(s.nameServer(), security, p)
+				if got != "" && !strings.Contains(got, "malformed frame") {
 					t.unexpected = append(t.unexpected, fmt.Sprintf("%s, payload %d: got %.100q", name, i, got))
 				}
 			}
@@ -138,7 +138,7 @@ func answerTo(address string, security *tls.Config, bytes string) string {
 		return err.Error()
 	}
 	defer nc.Close()
-	_ = nc.SetDeadline(time.Now().Add(patience)) // ReadAll returns the error
+	_ = nc.SetDeadline(time.Now().Add(timeout)) // ReadAll returns the error
 	var c io.ReadWriter = nc
 	if security != nil {
 		c = tls.Client(nc, security)
@@ -155,22 +155,20 @@ func answerTo(address string, security *tls.Config, bytes string) string {
 
 // guessPasswords tries to join the configuration service of a cluster with wrong passwords.
 func guessPasswords(_ config, s *server) (t tally, err error) {
-	const address = "127.0.0.1:23531"
+	address := harness.FreeAddress(s.t)
 	ctl := func(host, input string, args ...string) (string, error) {
-		cmd := politely(filepath.Join(s.bin, "ostor-ctl"), append(args, "--local-dir", s.dir+host, "--run-dir",
-			s.dir+host+"/run")...)
+		cmd := politely(s.Programs.Path("ostor-ctl"), append(args, "--local-dir", s.Home+host, "--run-dir",
+			s.Home+host+"/run")...)
 		cmd.Stdin = strings.NewReader(input)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
-	if out, err := ctl("/host", "correct horse\ncorrect horse\n", "create", "-r", s.dir+"/cfg", "-n",
+	if out, err := ctl("/host", "correct horse\ncorrect horse\n", "create", "-r", s.Path("cfg"), "-n",
 		address); err != nil {
 		return t, fmt.Errorf("ostor-ctl create: %w: %s", err, out)
 	}
-	if _, err := s.run("(ready)", "ostor-cfgd", s.dir+"/cfg"); err != nil {
-		return t, err
-	}
-	join := []string{"join", "-n", address, "-a", "127.0.0.2:23532", "-r", s.dir + "/cfg2"}
+	s.running = append(s.running, s.Start("ostor-cfgd", s.Path("cfg")))
+	join := []string{"join", "-n", address, "-a", "127.0.0.2:23532", "-r", s.Path("cfg2")}
 	for _, guess := range []string{"", "ostor", "correct horse ", "CORRECT HORSE", "correct", "\x00", "' or ''='",
 		strings.Repeat("x", 1<<16)} {
 		for range 3 {

@@ -284,7 +284,7 @@ func startCrowd(s *server, a *attack) (stop func() (replies float64, err error),
 	c := crowd{client: client{Endpoint: s.endpoint, User: s.users[len(tenants)], Address: crowdAddress,
 		Proxied: a.proxied}, Attack: a.name, Target: s.endpoint}
 	if a.names {
-		c.Target = s.names
+		c.Target = s.nameServer()
 	}
 	if a.elsewhere {
 		c.Endpoint, c.Target = s.second, s.second

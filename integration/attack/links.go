@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"strings"
 	"syscall"
+
+	"ostor/integration/internal/harness"
 )
 
 var numbers = regexp.MustCompile(`[0-9a-f]{8,}|[0-9]+`)
@@ -20,19 +22,18 @@ var numbers = regexp.MustCompile(`[0-9a-f]{8,}|[0-9]+`)
 // each kind of file and directory there, and some that the server will make next. It may refuse to
 // start, but it must not change anything that the links point to.
 func plantLinks(c config, _ *server) (t tally, err error) {
-	s, err := newServer(c.bin)
-	if err != nil {
-		return t, err
-	}
-	defer s.stop()
-	if err := s.serve(); err != nil {
-		return t, err
-	}
-	if err := s.end(nil); err != nil {
-		return t, err
-	}
-	original := s.dir + "/original"
-	if err := os.Rename(s.store(), original); err != nil {
+	err = c.withServer(func(s *server) (err error) {
+		t, err = s.plantEach()
+		return err
+	})
+	return t, err
+}
+
+func (s *server) plantEach() (t tally, err error) {
+	s.Serve()
+	s.Stop()
+	original := s.Path("original")
+	if err := os.Rename(s.Dir, original); err != nil {
 		return t, err
 	}
 	var places []string
@@ -51,11 +52,11 @@ func plantLinks(c config, _ *server) (t tally, err error) {
 	next := original + "/services/1000000000000000/gen/0000000002"
 	for _, place := range append(places, next, next+".claim", "") {
 		t.sent++
-		if out, err := exec.Command("cp", "-a", original, s.store()).CombinedOutput(); err != nil {
+		if out, err := exec.Command("cp", "-a", original, s.Dir).CombinedOutput(); err != nil {
 			return t, fmt.Errorf("cp: %w: %s", err, out)
 		}
 		changed, err := s.plant(strings.TrimPrefix(place, original))
-		if err := errors.Join(err, os.RemoveAll(s.store()), os.RemoveAll(s.dir+"/outside")); err != nil {
+		if err := errors.Join(err, os.RemoveAll(s.Dir), os.RemoveAll(s.Path("outside"))); err != nil {
 			return t, fmt.Errorf("link at %s: %w", place, err)
 		}
 		if changed != "" {
@@ -65,18 +66,14 @@ func plantLinks(c config, _ *server) (t tally, err error) {
 	return t, nil
 }
 
-// end stops the processes of a server in order, and kills the processes that have not started well.
-func (s *server) end(started error) error {
-	signal := syscall.SIGTERM
-	if started != nil {
-		signal = syscall.SIGKILL
+// startAndStop returns an error unless the server gets ready and stops cleanly.
+func (s *server) startAndStop() error {
+	p := harness.Start(s.t, s.ServeCommand(), syscall.SIGKILL)
+	defer p.Kill()
+	if _, err := p.WaitServed(timeout); err != nil {
+		return err
 	}
-	var errs []error
-	for _, p := range s.running {
-		errs = append(errs, p.Stop(signal, patience))
-	}
-	s.running = nil
-	return errors.Join(errs...)
+	return p.Stop(syscall.SIGTERM, timeout)
 }
 
 // plant moves a file or directory out of the store, and starts the server with a link at its place.
@@ -84,9 +81,9 @@ func (s *server) end(started error) error {
 // server must start. plant returns what the server has changed outside.
 func (s *server) plant(name string) (changed string, err error) {
 	if name == "" {
-		return "", s.end(s.serve())
+		return "", s.startAndStop()
 	}
-	outside, place := s.dir+"/outside", s.store()+name
+	outside, place := s.Path("outside"), s.Dir+name
 	if err = os.Rename(place, outside); errors.Is(err, fs.ErrNotExist) {
 		err = os.Mkdir(outside, 0o700)
 	}
@@ -97,7 +94,7 @@ func (s *server) plant(name string) (changed string, err error) {
 	if err != nil {
 		return "", err
 	}
-	_ = s.end(s.serve()) // it may refuse to start or to work
+	_ = s.startAndStop() // it may refuse to start or to work
 	after, err := contents(outside)
 	for name, text := range after {
 		if old, ok := before[name]; !ok || old != text {

@@ -18,6 +18,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -116,7 +117,11 @@ func (c config) underLoad(r *report) error {
 		if a != none && !c.wants(a.name) {
 			continue
 		}
-		found, err := c.try(a)
+		var found result
+		err := c.withServer(func(s *server) (err error) {
+			found, err = c.try(s, a)
+			return err
+		})
 		if a == none {
 			if err != nil {
 				return err
@@ -142,25 +147,15 @@ type result struct {
 }
 
 // try starts a server, and attacks it while the tenants work.
-func (c config) try(a *attack) (r result, err error) {
-	s, err := newServer(c.bin)
-	if err != nil {
-		return r, err
-	}
-	defer s.stop()
+func (c config) try(s *server, a *attack) (r result, err error) {
 	s.files = a.files
 	if a.separate {
-		err = s.startSeparate()
+		s.startSeparate()
 	} else {
-		err = s.start("--log", "warn")
-	}
-	if err != nil {
-		return r, err
+		s.start("--log", "warn")
 	}
 	if a.elsewhere {
-		if err := s.startSecond(); err != nil {
-			return r, err
-		}
+		_, s.second = s.addGateway()
 	}
 	work, err := moveIn(s, a.proxied)
 	if err != nil {
@@ -170,11 +165,12 @@ func (c config) try(a *attack) (r result, err error) {
 	if err != nil {
 		return r, err
 	}
+	end = sync.OnceValues(end)
+	s.t.Cleanup(func() { _, _ = end() }) // in case the gateway does not start again
+
 	if a.names { // the connections that it had are no help then
-		if err := s.restartGateway(); err != nil {
-			_, _ = end()
-			return r, err
-		}
+		s.gateway.Kill()
+		s.gateway.Start()
 	}
 	stop := work()
 	time.Sleep(c.time)
@@ -217,7 +213,12 @@ Odd requests. The tenants' values are the worst of all three.
 		if !c.wants(t.name) {
 			continue
 		}
-		found, notices, err := c.send(t)
+		var found tally
+		var notices []notice
+		err := c.withServer(func(s *server) (err error) {
+			found, notices, err = c.send(s, t)
+			return err
+		})
 		if err != nil {
 			found.unexpected = append(found.unexpected, err.Error())
 		}
@@ -240,25 +241,18 @@ Odd requests. The tenants' values are the worst of all three.
 }
 
 // send starts a server, and sends it odd requests while the tenants work.
-func (c config) send(t oddCase) (found tally, notices []notice, err error) {
-	s, err := newServer(c.bin)
-	if err != nil {
-		return found, nil, err
-	}
-	defer s.stop()
+func (c config) send(s *server, t oddCase) (found tally, notices []notice, err error) {
 	if t.separate {
-		err = s.startSeparate()
+		s.startSeparate()
 	} else {
-		err = s.startForTests()
-	}
-	if err != nil {
-		return found, nil, err
+		s.startForTests()
 	}
 	work, err := moveIn(s, false)
 	if err != nil {
 		return found, nil, err
 	}
-	stop := work()
+	stop := sync.OnceValue(work())
+	defer stop() // in case a process does not start
 	found, err = t.run(c, s)
 	return found, stop(), errors.Join(err, s.healthy())
 }

@@ -26,8 +26,8 @@ var tenants = []tenant{
 }
 
 const (
-	// patience is how long a tenant waits for a reply before it counts an error.
-	patience = 30 * time.Second
+	// timeout is how long a tenant waits for a reply before it counts an error.
+	timeout = 30 * time.Second
 	// After perConnection requests a tenant opens another connection, because some attacks only
 	// hinder new ones.
 	perConnection = 10
@@ -87,7 +87,7 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 			k, err = c.dial(c.Endpoint)
 		}
 		if err == nil {
-			_ = k.SetDeadline(now.Add(patience)) // do returns the error
+			_ = k.SetDeadline(now.Add(timeout)) // do returns the error
 			status, ended, err = k.do(requests[i%len(requests)])
 		}
 		n.waits = append(n.waits, time.Since(now))

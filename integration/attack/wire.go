@@ -83,7 +83,7 @@ func (c client) dial(to string) (*conn, error) {
 	if c.Proxied {
 		from = proxyAddress
 	}
-	d := net.Dialer{Timeout: patience, LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
+	d := net.Dialer{Timeout: timeout, LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 	nc, err := d.Dial("tcp", to)
 	if err != nil {
 		return nil, err
