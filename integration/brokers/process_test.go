@@ -21,9 +21,9 @@ const (
 	secret = "p@ss/w&rd%41,?"
 )
 
-// patience is how long a broker may need to start or stop. RabbitMQ needs minutes on a busy
+// timeout is how long a broker may need to start or stop. RabbitMQ needs minutes on a busy
 // machine.
-const patience = 10 * time.Minute
+const timeout = 10 * time.Minute
 
 // process is a broker that can be stopped and started again, on the same port and with its data.
 type process struct {
@@ -100,7 +100,7 @@ func (p *process) start() error {
 		return err
 	}
 	listens := func() error { return harness.Accepts(p.address()) }
-	if err := harness.Within(patience).Every(20*time.Millisecond).Retry(context.Background(), listens); err != nil {
+	if err := harness.Within(timeout).Every(20*time.Millisecond).Retry(context.Background(), listens); err != nil {
 		text, _ := os.ReadFile(log.Name())
 		return fmt.Errorf("%s does not listen: %w\n%s", p.args[0], err, text)
 	}
@@ -110,7 +110,7 @@ func (p *process) start() error {
 // stop ends the process and its children.
 func (p *process) stop() {
 	if p.running != nil {
-		_ = p.running.Stop(syscall.SIGTERM, patience)
+		_ = p.running.Stop(syscall.SIGTERM, timeout)
 		p.running = nil
 	}
 }

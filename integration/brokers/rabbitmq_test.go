@@ -47,7 +47,7 @@ func rabbitMQ(t *testing.T) *broker {
 	harness.Must(t, p.start())
 	// It listens before its boot ends. After a stop in between, the boot waits for ever, and
 	// rabbit:start answers ok and does nothing.
-	harness.Within(patience).For(t, "the end of the boot", func() error {
+	harness.Within(timeout).For(t, "the end of the boot", func() error {
 		return p.call("undefined = whereis(rabbit_boot), ok")
 	})
 	_, err := p.channel("/").QueueDeclare("events", true, false, false, false, nil)
@@ -120,20 +120,20 @@ func (p *rabbit) test(t *testing.T) {
 	takes(t, url("amqp", p.port, "%2F?key=events"), "k")
 
 	harness.Must(t, p.call("vm_memory_monitor:set_vm_memory_high_watermark(0.0001)"))
-	for patience := 100 * time.Millisecond; ; patience *= 2 {
-		err := try(t, url("amqp", p.port, "?key=events"), patience)
+	for timeout := 100 * time.Millisecond; ; timeout *= 2 {
+		err := try(t, url("amqp", p.port, "?key=events"), timeout)
 		if err != nil && strings.Contains(err.Error(), "low on memory") {
 			break
 		}
-		if patience > time.Minute {
+		if timeout > time.Minute {
 			t.Fatalf("a broker without memory: %v", err)
 		}
 	}
 }
 
 // try sends a test event, and does not wait for the time-out of a sender.
-func try(t *testing.T, url string, patience time.Duration) error {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+func try(t *testing.T, url string, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	sender, _ := newSender(t, account.Target{})
 	return sender.Try(ctx, &account.Target{URL: url, Secret: secret})

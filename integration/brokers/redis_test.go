@@ -26,7 +26,7 @@ func startRedis(t *testing.T, args ...string) (p *process, do func(command strin
 		harness.Must(t, err)
 		defer func() { _ = c.Close() }()
 		var reply any
-		harness.Within(patience).Until(t, "Redis to read its file", func() bool {
+		harness.Within(timeout).Until(t, "Redis to read its file", func() bool {
 			reply, err = c.Do(command, args...)
 			return err == nil || !strings.HasPrefix(err.Error(), "LOADING")
 		})

@@ -11,21 +11,21 @@ import (
 )
 
 // backUpToS3 prepares the page's backups. Another ostor is the S3 server.
-func (s *site) backUpToS3() {
-	server := newSite(s.T, s.manual, "for-"+s.namespace)
+func (s *operator) backUpToS3() {
+	server := newOperator(s.T, s.manual, "for-"+s.namespace)
 	server.sh(`kubectl create secret generic keys --from-literal={root-user=backup,root-password=its-secret-key}
 		helm install ostor contrib/helm/ostor -f values.yaml --set 'rootUser.existingSecret=keys,buckets={backups}'
 		kubectl rollout status statefulset/ostor`)
 	s.prepareBackups("http://ostor." + server.namespace + ":9000")
 }
 
-func (s *site) backUpToVolume() {
+func (s *operator) backUpToVolume() {
 	s.prepareBackups("")
 	s.createClaim("safe", "ReadWriteOnce")
 	s.set("backup: {s3: '', existingClaim: safe}")
 }
 
-func (s *site) prepareBackups(endpoint string) {
+func (s *operator) prepareBackups(endpoint string) {
 	s.reader.Fill("https://s3.example.net", endpoint)
 	s.run("kubernetes.md", "Make backups", "create secret")
 	s.add("kubernetes.md", "Make backups", "backup:")
@@ -33,10 +33,10 @@ func (s *site) prepareBackups(endpoint string) {
 }
 
 // awaitBackup waits for a backup that has all that is stored now.
-func (s *site) awaitBackup() {
+func (s *operator) awaitBackup() {
 	s.Helper()
 	now := time.Now()
-	patiently.For(s, "a backup", func() error {
+	wait.For(s, "a backup", func() error {
 		out, _ := s.try(status + " --json") // it may report a problem until then
 		var state struct{ Backup struct{ Time time.Time } }
 		if json.NewDecoder(strings.NewReader(out)).Decode(&state) != nil || !state.Backup.Time.After(now) {
@@ -48,7 +48,7 @@ func (s *site) awaitBackup() {
 
 // restoreBucket deletes an object, and gets it back with a command in the pod that makes the
 // backups.
-func (s *site) restoreBucket(pod string) {
+func (s *operator) restoreBucket(pod string) {
 	s.checkObjects()
 	s.awaitBackup()
 	s.run("kubernetes.md", "Make backups", "last backup")
@@ -59,7 +59,7 @@ func (s *site) restoreBucket(pod string) {
 	s.checkObjects()
 }
 
-func (s *site) restore() {
+func (s *operator) restore() {
 	s.run("reference/helm.md", "Restore the store", "helm install")
 	s.run("reference/helm.md", "Restore the store", "helm upgrade")
 	s.checkObjects()
@@ -67,7 +67,7 @@ func (s *site) restore() {
 }
 
 // failToRestore lacks the passphrase. The commands must end, show the reason, and start no pod.
-func (s *site) failToRestore() {
+func (s *operator) failToRestore() {
 	s.set("backup: {existingSecret: ''}")
 	var out string
 	for _, step := range s.steps("reference/helm.md", "Restore the store", "helm install") {

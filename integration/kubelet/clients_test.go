@@ -62,11 +62,11 @@ func (k *keptAlive) close() {
 	}
 }
 
-func (s *site) endpoint() string {
+func (s *operator) endpoint() string {
 	return "http://" + s.sh("kubectl get service ostor -o jsonpath={.spec.clusterIP}") + ":9000"
 }
 
-func (s *site) client() client {
+func (s *operator) client() client {
 	return client{s.endpoint(), harness.Keys{AccessKey: "web", SecretKey: s.sh("cat web.secret")},
 		&http.Transport{DisableKeepAlives: true}}
 }
@@ -76,7 +76,7 @@ var errReply = errors.New("wrong reply")
 
 // do sends a request for an object, whose content follows from its key.
 func (c client) do(method, bucket, key string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patiently.Patience/2)
+	ctx, cancel := context.WithTimeout(context.Background(), wait.Patience/2)
 	defer cancel()
 	content := strings.Repeat(key, 1000)
 	q := harness.Request{Method: method, URL: c.url + "/" + bucket + "/" + key, Keys: c.keys}
@@ -91,15 +91,15 @@ func (c client) do(method, bucket, key string) error {
 }
 
 // upload waits until the client can store an object, and returns its key.
-func (c client) upload(s *site, bucket string) string {
+func (c client) upload(s *operator, bucket string) string {
 	s.Helper()
 	key := rand.Text()
-	patiently.For(s, "an upload to "+bucket, func() error { return c.do(http.MethodPut, bucket, key) })
+	wait.For(s, "an upload to "+bucket, func() error { return c.do(http.MethodPut, bucket, key) })
 	return key
 }
 
 // checkObjects stores one more object, and reads all that were ever acknowledged.
-func (s *site) checkObjects() {
+func (s *operator) checkObjects() {
 	s.Helper()
 	c := s.client()
 	s.stored = append(s.stored, c.upload(s, "photos"))
@@ -110,7 +110,7 @@ func (s *site) checkObjects() {
 
 // underLoad runs a step while clients write and read, and returns their errors. Some keep their
 // connections, and others make one for each request.
-func (s *site) underLoad(step func()) (failures error) {
+func (s *operator) underLoad(step func()) (failures error) {
 	s.Helper()
 	s.checkObjects()
 	var mu sync.Mutex
@@ -153,7 +153,7 @@ func (s *site) underLoad(step func()) (failures error) {
 }
 
 // unnoticed runs a step during which no client may get any error.
-func (s *site) unnoticed(step func()) {
+func (s *operator) unnoticed(step func()) {
 	s.Helper()
 	if s.underLoad(step) != nil {
 		s.Error("clients have got errors")

@@ -17,7 +17,7 @@ func TestPage(t *testing.T) {
 		t.Skip("needs a kubelet: run `make kubelet`")
 	}
 	p := readManual(t)
-	s := newSite(t, p, "shop")
+	s := newOperator(t, p, "shop")
 	for _, r := range []releases.Release{firstRelease(t), lastRelease(t)} {
 		s.sh(`docker load -i %q/ostor-*-image-*.tar && docker push ostor registry.example.com/ostor:%s`,
 			r.Dist(t), r.Version)
@@ -26,7 +26,7 @@ func TestPage(t *testing.T) {
 	s.sh("docker push ostor registry.example.com/ostor:next")
 	s.sh("kubectl create serviceaccount web")
 
-	stories := map[string]func(*site){"new-pod": newPod, "old-pod": oldPod, "new-cluster": newCluster,
+	stories := map[string]func(*operator){"new-pod": newPod, "old-pod": oldPod, "new-cluster": newCluster,
 		"old-cluster": oldCluster, "accidents": accidents}
 	var played atomic.Int64
 	t.Cleanup(func() {
@@ -37,7 +37,7 @@ func TestPage(t *testing.T) {
 	for name, play := range stories {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			play(newSite(t, p, name))
+			play(newOperator(t, p, name))
 			played.Add(1)
 		})
 	}
@@ -52,7 +52,7 @@ func lastRelease(t *testing.T) releases.Release {
 }
 
 // newPod takes one pod through the page, and at last restores its backup as a cluster.
-func newPod(s *site) {
+func newPod(s *operator) {
 	s.install()
 	s.awaitWell()
 	secret := s.sh("kubectl get secret ostor-root -o jsonpath={.data.root-password} | base64 -d")
@@ -92,7 +92,7 @@ func newPod(s *site) {
 }
 
 // oldPod upgrades one pod of an old release, ends it in each way, and restores it from a volume.
-func oldPod(s *site) {
+func oldPod(s *operator) {
 	s.declare()
 	s.installOld(firstRelease(s.T))
 	s.refuse("-f values.yaml --set cluster.enabled=true", "one pod into a cluster")
@@ -122,7 +122,7 @@ func oldPod(s *site) {
 }
 
 // newCluster takes a cluster through all that is planned, which no client may notice.
-func newCluster(s *site) {
+func newCluster(s *operator) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.add("reference/helm.md", "Keys for pods", "issuer:")
 	s.install()
@@ -154,7 +154,7 @@ func newCluster(s *site) {
 }
 
 // oldCluster upgrades a cluster of the last release, and restores a CronJob's backup as one pod.
-func oldCluster(s *site) {
+func oldCluster(s *operator) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.declare()
 	s.installOld(lastRelease(s.T))
@@ -179,7 +179,7 @@ func oldCluster(s *site) {
 }
 
 // accidents kills the pods of a cluster that has its own CA and claim.
-func accidents(s *site) {
+func accidents(s *operator) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.run("reference/helm.md", "Argo CD and other tools that only render", "openssl")
 	s.add("reference/helm.md", "Argo CD and other tools that only render", "existingAuthority")

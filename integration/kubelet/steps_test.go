@@ -17,16 +17,16 @@ const (
 )
 
 // pods returns a field of each pod of the store.
-func (s *site) pods(field string) string {
+func (s *operator) pods(field string) string {
 	return s.sh("kubectl get pods -l app.kubernetes.io/name=ostor -o jsonpath={.items[*].%s}", field)
 }
 
-func (s *site) podIDs() string { return s.pods("metadata.uid") }
+func (s *operator) podIDs() string { return s.pods("metadata.uid") }
 
-func (s *site) install() { s.run("kubernetes.md", "Install", "helm install") }
+func (s *operator) install() { s.run("kubernetes.md", "Install", "helm install") }
 
 // installOld installs the chart and the image of a release. values.yaml gets the new tag.
-func (s *site) installOld(r releases.Release) {
+func (s *operator) installOld(r releases.Release) {
 	s.sh(`helm install ostor %[1]q/contrib/helm/ostor -f values.yaml --set image.tag=%[2]s
 		kubectl rollout status statefulset/ostor
 		kubectl exec ostor-0 -- ostor --version | grep -F %[2]s`, r.Source(s.T), r.Version)
@@ -34,7 +34,7 @@ func (s *site) installOld(r releases.Release) {
 }
 
 // upgrade applies values.yaml, and checks that the commands have waited for each pod.
-func (s *site) upgrade() {
+func (s *operator) upgrade() {
 	s.run("kubernetes.md", "Change values or upgrade", "-f values.yaml")
 	for image := range strings.FieldsSeq(s.pods("spec.containers[0].image")) {
 		if !strings.HasSuffix(image, fmt.Sprint(":", s.values["image"]["tag"])) {
@@ -44,7 +44,7 @@ func (s *site) upgrade() {
 }
 
 // refuse checks that an upgrade fails, and changes nothing.
-func (s *site) refuse(flags, why string) {
+func (s *operator) refuse(flags, why string) {
 	s.Helper()
 	const state = `kubectl get secrets,configmaps,pvc -o jsonpath={.items[*].metadata.resourceVersion}
 		kubectl get statefulsets -o jsonpath={.items[*].metadata.generation}`
@@ -57,21 +57,21 @@ func (s *site) refuse(flags, why string) {
 	}
 }
 
-func (s *site) scale(hosts int) {
+func (s *operator) scale(hosts int) {
 	s.set(fmt.Sprintf("cluster: {hosts: %d}", hosts))
 	s.upgrade()
-	patiently.Until(s, "the number of pods", func() bool { return len(strings.Fields(s.podIDs())) == hosts })
+	wait.Until(s, "the number of pods", func() bool { return len(strings.Fields(s.podIDs())) == hosts })
 	s.awaitWell()
 }
 
-func (s *site) awaitWell() {
+func (s *operator) awaitWell() {
 	s.Helper()
 	s.await(status, "All is well.")
 	s.run("kubernetes.md", "Install", "ostor status")
 }
 
 // checkNoLeaseExpired checks that ostor-0 has got only services that their last owner had released.
-func (s *site) checkNoLeaseExpired() {
+func (s *operator) checkNoLeaseExpired() {
 	starts := s.sh("kubectl logs ostor-0 | grep 'starting a service'")
 	if strings.Contains(starts, "released=false") || !strings.Contains(starts, "released=true") {
 		s.Errorf("a pod has stopped without a release:\n%s", starts)
@@ -79,7 +79,7 @@ func (s *site) checkNoLeaseExpired() {
 }
 
 // crash kills the processes of a pod, which the kubelet starts again.
-func (s *site) crash() {
+func (s *operator) crash() {
 	s.signaller("ostor-0")("SIGKILL")
 	s.await("kubectl get pod ostor-0 -o jsonpath={..lastState.terminated.exitCode}", "137")
 	s.sh("kubectl wait pod/ostor-0 --for=condition=ready --timeout=4m")
@@ -88,7 +88,7 @@ func (s *site) crash() {
 }
 
 // loseNode replaces a pod that does nothing any more. The new one has none of its local files.
-func (s *site) loseNode() {
+func (s *operator) loseNode() {
 	s.signaller("ostor-0")("SIGSTOP")
 	s.run("reference/helm.md", "When a pod dies", "--force")
 	s.checkObjects()
@@ -96,7 +96,7 @@ func (s *site) loseNode() {
 }
 
 // removeLostHost follows the advice of the status for ostor-2, which must be the page's command.
-func (s *site) removeLostHost() {
+func (s *operator) removeLostHost() {
 	s.await(status, "ostor-2 sends no heartbeats")
 	s.await(status, "6 of 6 work")
 	s.await(status, "name servers     3 of 3 work")
@@ -113,25 +113,25 @@ func (s *site) removeLostHost() {
 	s.awaitWell()
 }
 
-func (s *site) uninstall() {
+func (s *operator) uninstall() {
 	s.run("reference/helm.md", "Uninstall", "helm")
 	s.run("reference/helm.md", "Uninstall", "delete pvc")
 	s.await("kubectl get all", "No resources found")
 }
 
-func (s *site) createClaim(name, mode string) {
+func (s *operator) createClaim(name, mode string) {
 	s.sh(`kubectl create -f - <<<'{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": %q},
 		"spec": {"accessModes": [%q], "resources": {"requests": {"storage": "1Gi"}}}}'`, name, mode)
 }
 
 // declare prepares the user web and the bucket photos.
-func (s *site) declare() {
+func (s *operator) declare() {
 	s.run("kubernetes.md", "Give an application a bucket and a key", "create secret")
 	s.add("kubernetes.md", "Give an application a bucket and a key", "declared:")
 }
 
 // redeclare changes a secret key and adds a customer, which must restart no pod.
-func (s *site) redeclare() {
+func (s *operator) redeclare() {
 	before := s.podIDs()
 	s.sh(`openssl rand -hex 20 >web.secret
 		kubectl create secret generic s3-keys --from-file=web=web.secret --from-literal=acme=acme \
@@ -152,7 +152,7 @@ func (s *site) redeclare() {
 }
 
 // exchangeToken gets temporary keys for the token of a service account.
-func (s *site) exchangeToken() {
+func (s *operator) exchangeToken() {
 	s.run("reference/helm.md", "Keys for pods", "--raw")
 	role := regexp.MustCompile(`arn:aws:\S+`).FindString(s.run("reference/helm.md", "Keys for pods", "add-trust"))
 	form := url.Values{"Action": {"AssumeRoleWithWebIdentity"}, "Version": {"2011-06-15"}, "RoleArn": {role},

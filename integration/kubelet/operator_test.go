@@ -15,13 +15,14 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
 )
 
-var patiently = harness.Within(4 * time.Minute).Every(2 * time.Second)
+var wait = rig.Wait.Every(2 * time.Second)
 
-// site is a reader of the page, with a directory and a namespace at the security level restricted.
-type site struct {
+// operator follows the page, with a directory and a namespace at the security level restricted.
+type operator struct {
 	*testing.T
 	manual    manual
 	reader    *transcript.Reader
@@ -32,9 +33,9 @@ type site struct {
 	stored    []string                  // keys in the bucket photos
 }
 
-func newSite(t *testing.T, m manual, namespace string) *site {
+func newOperator(t *testing.T, m manual, namespace string) *operator {
 	t.Helper()
-	s := &site{T: t, manual: m, namespace: namespace, dir: t.TempDir(), values: map[string]map[string]any{}}
+	s := &operator{T: t, manual: m, namespace: namespace, dir: t.TempDir(), values: map[string]map[string]any{}}
 	// The same commands run for one pod and for clusters of several sizes.
 	s.reader = transcript.NewReader(t, s.typeStep).MayFail("ostor status", "--set image.tag").
 		Vary(`\d+ (?:new pods|of \d+ work|objects)`, `added(?:, \d+ unchanged)?`, `\([\d.]+ \w*B\)`)
@@ -43,7 +44,7 @@ func newSite(t *testing.T, m manual, namespace string) *site {
 	s.sh(`kubectl create namespace %s && kubectl config set-context --current --namespace %[1]s
 		kubectl label namespace %[1]s pod-security.kubernetes.io/enforce=restricted`, namespace)
 	s.add("kubernetes.md", "Install", "image:")
-	s.set("resources: {requests: {cpu: 100m, memory: 128Mi}}") // all sites share one small node
+	s.set("resources: {requests: {cpu: 100m, memory: 128Mi}}") // all namespaces share one small node
 	t.Cleanup(func() {
 		if t.Failed() {
 			out, err := s.try(`kubectl get pods,jobs,pvc; kubectl events --types Warning | tail -n 15
@@ -55,11 +56,13 @@ func newSite(t *testing.T, m manual, namespace string) *site {
 }
 
 // try runs commands until one fails, and returns all that they have printed.
-func (s *site) try(script string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patiently.Patience)
+func (s *operator) try(script string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*rig.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
-	cmd.Dir, cmd.Env, cmd.WaitDelay = s.dir, s.env, time.Second
+	cmd.Dir = s.dir
+	cmd.Env = s.env
+	cmd.WaitDelay = time.Minute
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s", script, err, out)
@@ -68,7 +71,7 @@ func (s *site) try(script string) (string, error) {
 }
 
 // sh runs commands that must succeed.
-func (s *site) sh(format string, args ...any) string {
+func (s *operator) sh(format string, args ...any) string {
 	s.Helper()
 	out, err := s.try(fmt.Sprintf(format, args...))
 	harness.Must(s, err)
@@ -76,28 +79,28 @@ func (s *site) sh(format string, args ...any) string {
 }
 
 // typeStep runs a command of the manual, whose namespace is default.
-func (s *site) typeStep(step transcript.Step) (string, error) {
+func (s *operator) typeStep(step transcript.Step) (string, error) {
 	out, err := s.try(step.Command)
 	s.Logf("%s $ %s\n%s", time.Now().Format(time.TimeOnly), step.Command, out)
 	return strings.ReplaceAll(out, s.namespace, "default"), err
 }
 
 // steps returns the commands of the first block below a heading that has some words.
-func (s *site) steps(page, heading, words string) []transcript.Step {
+func (s *operator) steps(page, heading, words string) []transcript.Step {
 	s.Helper()
 	return transcript.Parse(s.manual.find(s.T, page, heading, words).text)
 }
 
 // run runs such a block once, and compares its output with the page's.
-func (s *site) run(page, heading, words string) string {
+func (s *operator) run(page, heading, words string) string {
 	s.Helper()
 	return s.reader.Type(s.steps(page, heading, words)...)
 }
 
 // await repeats commands until they print some words, with any exit code.
-func (s *site) await(script, words string) (out string) {
+func (s *operator) await(script, words string) (out string) {
 	s.Helper()
-	patiently.For(s, words, func() error {
+	wait.For(s, words, func() error {
 		if out, _ = s.try(script); !strings.Contains(out, words) {
 			return fmt.Errorf("%s prints:\n%s", script, out)
 		}
@@ -107,13 +110,13 @@ func (s *site) await(script, words string) (out string) {
 }
 
 // add adds values of the page to values.yaml.
-func (s *site) add(page, heading, words string) {
+func (s *operator) add(page, heading, words string) {
 	s.Helper()
 	s.set(s.manual.find(s.T, page, heading, words).text)
 }
 
 // set changes values.yaml at its second level.
-func (s *site) set(text string) {
+func (s *operator) set(text string) {
 	s.Helper()
 	var changes map[string]map[string]any
 	harness.Must(s, yaml.Unmarshal([]byte(text), &changes))
@@ -128,13 +131,13 @@ func (s *site) set(text string) {
 	s.write("values.yaml", string(all))
 }
 
-func (s *site) write(name, text string) {
+func (s *operator) write(name, text string) {
 	s.Helper()
 	harness.Must(s, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
 }
 
 // signaller returns a function that sends a signal to all processes of the store in a pod.
-func (s *site) signaller(pod string) func(signal string) {
+func (s *operator) signaller(pod string) func(signal string) {
 	s.Helper()
 	id := s.sh(`kubectl get pod %s -o jsonpath='{.status.containerStatuses[?(@.name=="ostor")].containerID}'`, pod)
 	return func(signal string) {
