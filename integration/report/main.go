@@ -1,17 +1,15 @@
 // Command report prints the progress of tests, and finds tests that never ran.
 //
-//	go test -json ./... | report [-v] [-record DIR] [-repeat COMMAND]
+//	go test -json ./... | report [-v] [-packages N] [-record DIR] [-repeat COMMAND]
 //	report -record DIR -allow FILE
-//	report -record DIR -complete
 //
 // The first form prints a line for each package when it is done, and the output of a test as soon
 // as it has failed. Its last lines name each failed test, and the command that repeats it.
+// After a pass they say which tests were skipped, and why.
 // With -record it notes in DIR which tests passed, and which were skipped.
 //
 // The second form reads the notes of all runs. It fails if a test was skipped and passed in no run,
 // unless FILE names the test with a reason.
-//
-// The third form prints a pattern for go test -skip with the tests that need not run again.
 package main
 
 import (
@@ -25,20 +23,16 @@ func main() {
 	verbose := flag.Bool("v", false, "also print a line for each test when it is done")
 	dir := flag.String("record", "", "the `directory` with the notes of all runs")
 	allow := flag.String("allow", "", "check the notes against this `file` of tests that may be skipped")
-	done := flag.Bool("complete", false, "print a pattern of the tests that have passed with all their cases")
+	packages := flag.Int("packages", 0, "the `number` of packages with tests, to show how many are done")
 	repeat := flag.String("repeat", "make test", "the `command` that runs these tests, and takes PACKAGES= and RUN=")
 	flag.Parse()
 	var err error
-	switch {
-	case *allow != "":
+	if *allow != "" {
 		err = checkSkips(os.Stdout, *dir, *allow)
-	case *done:
-		var results []result
-		results, err = readNotes(*dir)
-		fmt.Println(complete(results))
-	default:
+	} else {
 		p := newProgress(os.Stdout, *verbose)
 		p.repeat = *repeat
+		p.packages = *packages
 		err = p.follow(os.Stdin)
 		if *dir != "" {
 			err = errors.Join(err, record(*dir, p.results))

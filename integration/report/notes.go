@@ -4,11 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 )
 
 // result is a test that passed or was skipped.
@@ -49,18 +46,4 @@ func readNotes(dir string) (all []result, err error) {
 		all = append(all, results...)
 	}
 	return all, nil
-}
-
-// complete returns a pattern for go test -skip. It matches the names of tests that have passed with
-// all their cases, in all packages and in all runs.
-func complete(results []result) string {
-	whole := map[string]bool{}
-	for _, r := range results {
-		_, name, _ := strings.Cut(r.Test, " ")
-		name, _, _ = strings.Cut(name, "/")
-		before, seen := whole[name]
-		whole[name] = (before || !seen) && !r.Skipped && !r.Sampled
-	}
-	maps.DeleteFunc(whole, func(_ string, is bool) bool { return !is })
-	return "^(" + strings.Join(slices.Sorted(maps.Keys(whole)), "|") + ")$"
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"ostor/internal/testkit/longtest"
@@ -27,13 +28,20 @@ type line struct{ test, text string }
 type progress struct {
 	out      io.Writer
 	verbose  bool
+	repeat   string // see the flag
+	packages int    // see the flag
+
+	mu       sync.Mutex          // guards out and the fields below while the heartbeat runs
 	output   map[string][]line   // by package: what tests have printed that have not ended
 	running  map[string][]string // by package: the tests that have begun or continued, and not ended
 	failed   map[string][]string // by package: its failed tests, which may be none
-	repeat   string              // see the flag
 	sampled  map[string]bool     // tests that have tried only some of their cases
 	inReport map[string]bool     // packages in which the runtime is printing a report
 	results  []result
+
+	ended        int       // the number of packages that have passed or failed
+	lastEnd      time.Time // when the last of them did
+	lastActivity string    // what the heartbeat has said since then
 }
 
 func newProgress(out io.Writer, verbose bool) *progress {
@@ -44,17 +52,7 @@ func newProgress(out io.Writer, verbose bool) *progress {
 // follow reads events to their end. It fails if a test failed, or if there was none.
 func (p *progress) follow(events io.Reader) error {
 	begin := time.Now()
-	lines := bufio.NewScanner(events)
-	lines.Buffer(nil, 1<<20)
-	for lines.Scan() {
-		var e event
-		if json.Unmarshal(lines.Bytes(), &e) != nil {
-			fmt.Fprintln(p.out, lines.Text())
-			continue
-		}
-		p.handle(e)
-	}
-	if err := lines.Err(); err != nil {
+	if err := p.read(events); err != nil {
 		return fmt.Errorf("read the output of go test: %w", err)
 	}
 	for pkg := range p.output { // go test was killed
@@ -66,18 +64,28 @@ func (p *progress) follow(events io.Reader) error {
 	if len(p.results) == 0 {
 		return errors.New("FAILED: there were no tests")
 	}
-	skipped := 0
-	for _, r := range p.results {
-		if r.Skipped {
-			skipped++
-		}
-	}
-	fmt.Fprintf(p.out, "%d tests passed and %d were skipped, in %v\n", len(p.results)-skipped, skipped,
-		time.Since(begin).Round(time.Second))
+	summarize(p.out, p.results, time.Since(begin).Round(time.Second))
 	return nil
 }
 
+func (p *progress) read(events io.Reader) error {
+	stop := p.startHeartbeat()
+	defer stop()
+	lines := bufio.NewScanner(events)
+	lines.Buffer(nil, 1<<20)
+	for lines.Scan() {
+		var e event
+		if json.Unmarshal(lines.Bytes(), &e) != nil {
+			e = event{Action: "build-output", Output: lines.Text() + "\n"}
+		}
+		p.handle(e)
+	}
+	return lines.Err()
+}
+
 func (p *progress) handle(e event) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	switch e.Action {
 	case "build-output":
 		fmt.Fprint(p.out, e.Output)
@@ -148,14 +156,31 @@ func (p *progress) endTest(e event) {
 // because a panic or a timeout ends tests without an event.
 func (p *progress) endPackage(e event) {
 	defer delete(p.output, e.Package)
+	defer delete(p.running, e.Package)
 	switch e.Action {
 	case "pass":
-		fmt.Fprintf(p.out, "ok    %s %.1fs\n", e.Package, e.Elapsed)
+		p.printEnd("ok", e)
 	case "fail":
 		p.flush(e.Package, func(line) bool { return true })
-		fmt.Fprintf(p.out, "FAIL  %s %.1fs\n", e.Package, e.Elapsed)
+		p.printEnd("FAIL", e)
 		p.failed[e.Package] = append(p.failed[e.Package], p.running[e.Package]...)
 	}
+}
+
+// printEnd counts a package that has ended, and prints its line.
+func (p *progress) printEnd(verdict string, e event) {
+	p.ended++
+	p.lastEnd = time.Now()
+	p.lastActivity = ""
+	count := ""
+	if p.packages > 0 {
+		count = fmt.Sprintf("[%3d/%d] ", p.ended, p.packages)
+	}
+	took := fmt.Sprintf("%.1fs", e.Elapsed)
+	if slices.ContainsFunc(p.output[e.Package], func(l line) bool { return strings.Contains(l.text, "\t(cached)") }) {
+		took = "(cached)"
+	}
+	fmt.Fprintf(p.out, "%-5s %s%s %s\n", verdict, count, e.Package, took)
 }
 
 // flush prints the chosen output of a package, and forgets it.

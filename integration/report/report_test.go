@@ -2,13 +2,18 @@ package main
 
 import (
 	"bytes"
+	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // TestProgress reads what the real go test says about a small module.
@@ -23,7 +28,7 @@ func TestProgress(t *testing.T) {
 		func TestB(t *testing.T) { t.Skip("needs root") }
 		func TestSome(t *testing.T) { t.Run("sub", func(t *testing.T) { t.Attr("`+longtest.Sampled+`", "true") }) }
 		func TestBoth(t *testing.T) {}
-		func TestOnly(t *testing.T) {}`)
+		func TestLong(t *testing.T) { t.Skip("it is slow: `+longtest.Advice+`") }`)
 	write(t, dir, "other/p_test.go", head+`func TestBoth(t *testing.T) { t.Run("sub", (*testing.T).SkipNow) }`)
 	write(t, dir, "bad/p_test.go", head+`func TestA(t *testing.T) { t.Log("chatter") }
 		func TestWaitsForItsTurn(t *testing.T) { t.Parallel() }
@@ -63,12 +68,50 @@ FAILED: m/broken
 		t.Fatal(err)
 	}
 	skipped, err := neverRun(dir)
-	if err != nil || len(skipped) != 2 || !strings.HasSuffix(skipped["m/good TestB"], "needs root") {
+	if err != nil || len(skipped) != 3 || !strings.HasSuffix(skipped["m/good TestB"], "needs root") {
 		t.Errorf("skipped: %q, %v", skipped, err)
 	}
-	if got, want := complete(p.results), "^(TestA|TestOnly)$"; got != want {
-		t.Errorf("complete tests: %s, want %s", got, want)
+	out.Reset()
+	summarize(&out, p.results, time.Minute)
+	const summary = `6 tests passed and 3 were skipped, in 1m0s
+    1 tried a sample of their cases: make test-long tries all
+    1 skipped as long tests: make test-long runs them
+    1 skipped: no reason given (m/other TestBoth/sub)
+    1 skipped: needs root (m/good TestB)
+`
+	if out.String() != summary {
+		t.Errorf("the summary is\n%s\nwant\n%s", &out, summary)
 	}
+}
+
+func TestSlowRunShowsProgress(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		events, goTest := io.Pipe()
+		go func() {
+			defer goTest.Close()
+			time.Sleep(40 * time.Second)
+			fmt.Fprintln(goTest, `{"Action":"run","Package":"m","Test":"TestSlow"}`)
+			time.Sleep(40 * time.Second)
+			fmt.Fprintln(goTest, `{"Action":"pass","Package":"m","Test":"TestSlow"}
+				{"Action":"pass","Package":"m","Elapsed":40}
+				{"Action":"output","Package":"n","Output":"ok  \tn\t(cached)\n"}
+				{"Action":"pass","Package":"n"}`)
+		}()
+		var out strings.Builder
+		p := newProgress(&out, false)
+		p.packages = 2
+		must.Succeed(t, p.follow(events))
+		const want = `...   compiling
+...   running m TestSlow
+ok    [  1/2] m 40.0s
+ok    [  2/2] n (cached)
+1 tests passed and 0 were skipped, in 1m20s
+`
+		if out.String() != want {
+			t.Errorf("got\n%s\nwant\n%s", &out, want)
+		}
+	})
 }
 
 func TestFailureShowsAtOnce(t *testing.T) {

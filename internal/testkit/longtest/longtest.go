@@ -14,6 +14,9 @@ import (
 // Sampled is the attribute of a test that has tried only some of its cases.
 const Sampled = "sampled"
 
+// Advice ends the message with which a long test is skipped.
+const Advice = "set OSTOR_LONG=1"
+
 // On reports whether long tests run. If not, the test gets the attribute [Sampled].
 func On(t testing.TB) bool {
 	if on() {
@@ -42,6 +45,6 @@ func wanted() bool { return os.Getenv("OSTOR_LONG") != "" || os.Getenv("OSTOR_CR
 func skipUnless(t testing.TB, run bool, reason string) {
 	t.Helper()
 	if !run {
-		t.Skipf("%s: set OSTOR_LONG=1", reason)
+		t.Skipf("%s: %s", reason, Advice)
 	}
 }
