@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ostor"
-	"ostor/daemon"
+	"ostor/internal/testkit/storetest"
 )
 
 // uniqueKeys is a log handler that fails a test if a logger or a record repeats an attribute.
@@ -39,8 +39,8 @@ func (h uniqueKeys) Handle(_ context.Context, r slog.Record) error {
 
 func TestLogRepeatsNoAttribute(t *testing.T) {
 	t.Parallel()
-	c := daemon.Defaults()
-	c.Local, c.Run, c.DefaultBuckets = t.TempDir(), t.TempDir(), []string{"pictures"}
+	c := storetest.Config(t)
+	c.DefaultBuckets = []string{"pictures"}
 	s3, err := ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c, Log: slog.New(uniqueKeys{t: t})})
 	if err != nil {
 		t.Fatal(err)

@@ -7,16 +7,13 @@ import (
 	"testing"
 
 	"ostor/daemon"
+	"ostor/internal/testkit/storetest"
 )
 
 // smallStore returns the settings of a store with one name server and one object server, and its
 // directory, which does not exist yet.
 func smallStore(t *testing.T) (c daemon.Config, dir string) {
-	tmp := t.TempDir()
-	c = daemon.Defaults()
-	c.Local, c.Run = filepath.Join(tmp, "local"), filepath.Join(tmp, "run")
-	c.Profile, c.Cache, c.Memtable, c.LogBytes = "safe", 4, 2, 16
-	return c, filepath.Join(tmp, "s3")
+	return storetest.Config(t), filepath.Join(t.TempDir(), "s3")
 }
 
 // startStore starts a store for the time of a test.

@@ -2,7 +2,6 @@ package ostor
 
 import (
 	"log/slog"
-	"path/filepath"
 	"testing"
 
 	"ostor/daemon"
@@ -14,9 +13,7 @@ import (
 // server about its mount, and ostor status asks the gateways of its host without the mount.
 func TestAskedInAFault(t *testing.T) {
 	t.Parallel()
-	dir, c := t.TempDir(), daemon.Defaults()
-	c.Local, c.Run, c.Profile = filepath.Join(dir, "l"), filepath.Join(dir, "r"), "safe"
-	dir = filepath.Join(dir, "s3")
+	c, dir := smallStore(t)
 	s, err := Start(t.Context(), Options{Dir: dir, Config: &c})
 	if err != nil {
 		t.Fatal(err)

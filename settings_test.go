@@ -9,6 +9,7 @@ import (
 
 	"ostor"
 	"ostor/daemon"
+	"ostor/internal/testkit/storetest"
 )
 
 // TestMistakesInFiles checks which files end a server with the exit code 2, after which systemd
@@ -29,8 +30,8 @@ func TestMistakesInFiles(t *testing.T) {
 		"--oidc-issuer": func(c *daemon.Config, file string) { c.OIDCIssuer, c.OIDCCA = "https://127.0.0.1:1", file },
 	} {
 		for file, lasts := range files {
-			c := daemon.Defaults()
-			c.Local, c.Run, c.Profile, c.Console = t.TempDir(), t.TempDir(), "safe", "127.0.0.1:0"
+			c := storetest.Config(t)
+			c.Console = "127.0.0.1:0"
 			set(&c, file)
 			_, err := ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})
 			var coded interface{ ExitCode() int }

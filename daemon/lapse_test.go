@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/lease"
 	"ostor/internal/base/worker"
+	"ostor/internal/testkit/fake"
 )
 
 // TestLapseWatch lets listings hang for ten minutes: all of them, or only those of the service.
@@ -25,7 +26,7 @@ func TestLapseWatch(t *testing.T) {
 			}
 			var lost atomic.Bool
 			l, err := lease.Acquire(t.Context(), lease.Options{FS: fsys, Dir: dir, Host: 1, Boot: 1, Local: memfs.New(),
-				Clock: bubbleClock{time.Now()}, MayLapse: true, OnLost: func(error) { lost.Store(true) }})
+				Clock: fake.RunningClock().Uptime(), MayLapse: true, OnLost: func(error) { lost.Store(true) }})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -46,8 +47,3 @@ func TestLapseWatch(t *testing.T) {
 		})
 	}
 }
-
-// bubbleClock is the simulated time.
-type bubbleClock struct{ began time.Time }
-
-func (c bubbleClock) Now() time.Duration { return time.Since(c.began) }

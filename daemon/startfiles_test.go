@@ -21,6 +21,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // watchedStore is a running store whose looks the test makes by itself.
@@ -44,34 +45,27 @@ type watchedStore struct {
 func newWatchedStore(t *testing.T, localKey bool) *watchedStore {
 	root, err := os.MkdirTemp("", "watch") // short enough for sockets
 	s := &watchedStore{T: t, root: root}
-	s.no(err)
+	must.Succeed(s, err)
 	t.Cleanup(func() { _ = os.RemoveAll(root) })
-	s.no(os.Mkdir(s.path("store"), 0o700))
+	must.Succeed(s, os.Mkdir(s.path("store"), 0o700))
 	if localKey {
 		s.key = s.path("cluster.key")
-		s.no(os.WriteFile(s.key, []byte(rand.Text() + rand.Text())[:account.KeyBytes], 0o600))
+		must.Succeed(s, os.WriteFile(s.key, []byte(rand.Text() + rand.Text())[:account.KeyBytes], 0o600))
 	}
 	e := s.host()
 	v, err := InitVolume(e.FS, e.Config)
-	s.no(err)
+	must.Succeed(s, err)
 	_, err = discovery.ChangeVolume(e.FS, v.ID, func(*discovery.Volume) error { return nil })
-	s.no(err)
+	must.Succeed(s, err)
 	_, err = discovery.PutSettings(e.FS, discovery.Setting{Key: discovery.SettingBlockPublic, Value: "1"})
-	s.no(err)
-	s.no(s.start())
+	must.Succeed(s, err)
+	must.Succeed(s, s.start())
 	s.user, err = s.accounts.Create(t.Context(), account.CreateOptions{Email: "a@example.com"})
-	s.no(err)
-	s.no(s.stop())
-	s.no(s.start())
+	must.Succeed(s, err)
+	must.Succeed(s, s.stop())
+	must.Succeed(s, s.start())
 	s.wantNoReport()
 	return s
-}
-
-func (s *watchedStore) no(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
 }
 
 func (s *watchedStore) path(name string) string { return filepath.Join(s.root, name) }
@@ -121,7 +115,7 @@ func (s *watchedStore) start() (err error) {
 		return err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	s.no(err)
+	must.Succeed(s, err)
 	if gateway, err = StartGateway(e, topology, accounts, l, prometheus.NewRegistry()); err != nil {
 		return err
 	}
@@ -144,7 +138,7 @@ func (s *watchedStore) look() (rescued []discovery.Rescued, trouble string) {
 		}
 	}
 	rescued, err := discovery.RescuedFiles(s.env.FS)
-	s.no(err)
+	must.Succeed(s, err)
 	return rescued, trouble
 }
 
@@ -159,10 +153,10 @@ func (s *watchedStore) wantNoReport() {
 func (s *watchedStore) wantRestart() {
 	s.Helper()
 	host, epoch := s.env.Host.ID, s.topology.Volume().Epoch
-	s.no(s.stop())
-	s.no(s.start())
+	must.Succeed(s, s.stop())
+	must.Succeed(s, s.start())
 	u, err := s.accounts.Get(s.Context(), s.user.ID)
-	s.no(err)
+	must.Succeed(s, err)
 	if u.Keys[0].Secret != s.user.Keys[0].Secret || s.env.Host.ID != host || s.topology.Volume().Epoch != epoch ||
 		!s.topology.Settings().On(discovery.SettingBlockPublic) {
 		s.Error("the store has started with another secret, host, descriptor or setting")
@@ -174,19 +168,19 @@ func (s *watchedStore) wantRestart() {
 func (s *watchedStore) followAdvice(rescued []discovery.Rescued, trouble string) bool {
 	for _, r := range rescued {
 		_, err := r.Restore(s.env.FS)
-		s.no(err)
+		must.Succeed(s, err)
 	}
 	_, command, found := strings.Cut(trouble, " run mv ")
 	if found {
 		names := strings.Fields(strings.ReplaceAll(command, "'", ""))
-		s.no(os.Rename(names[0], names[1]))
+		must.Succeed(s, os.Rename(names[0], names[1]))
 	}
 	return found || len(rescued) > 0
 }
 
 // files returns the names of all files, with * in place of what differs between two stores.
 func (s *watchedStore) files() (patterns []string) {
-	s.no(fs.WalkDir(os.DirFS(s.root), ".", func(name string, d fs.DirEntry, err error) error {
+	must.Succeed(s, fs.WalkDir(os.DirFS(s.root), ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			name = strings.ReplaceAll(name, s.env.Host.ID.String(), "*")
 			if dir := filepath.Dir(name); filepath.Dir(dir) == "local" || dir == "store/control/changes" {
@@ -217,9 +211,9 @@ var damages = map[string]func(name string) error{
 
 func (s *watchedStore) damage(pattern, how string) {
 	names, err := filepath.Glob(s.path(pattern))
-	s.no(err)
+	must.Succeed(s, err)
 	for _, name := range names {
-		s.no(damages[how](name))
+		must.Succeed(s, damages[how](name))
 	}
 }
 
@@ -289,20 +283,20 @@ func TestRescuedKeyOutlastsItsProcess(t *testing.T) {
 	}
 	s.look()
 	health, err := agent.ReadHealth(t.Context(), s.env.FS, volume.Created, 0)
-	s.no(err)
+	must.Succeed(s, err)
 	if !slices.ContainsFunc(health.Problems, func(p agent.Problem) bool {
 		return strings.Contains(p.What, KeyFile) && strings.Contains(p.Advice, discovery.RestoreFilesCommand)
 	}) {
 		t.Errorf("the status has the problems %v", health.Problems)
 	}
-	s.no(s.stop())
+	must.Succeed(s, s.stop())
 	if _, err := ReplaceClusterKey(t.Context(), s.env, volume); !errors.Is(err, fault.Exists) ||
 		!strings.Contains(err.Error(), "restore-files") {
 		t.Errorf("a new cluster key: %v", err)
 	}
 
 	// This gateway starts with the damaged key. It must not take the right one for damage.
-	s.no(s.start())
+	must.Succeed(s, s.start())
 	rescued, trouble := s.look()
 	if len(rescued) != 1 || !strings.Contains(trouble, "do not decrypt") {
 		t.Fatalf("after the restart: %v, %s", rescued, trouble)
@@ -328,7 +322,7 @@ func TestLocalKeyStaysOffTheMount(t *testing.T) {
 	t.Parallel()
 	s := newWatchedStore(t, true)
 	key, err := os.ReadFile(s.key)
-	s.no(err)
+	must.Succeed(s, err)
 	s.damage("cluster.key", "flipped")
 	rescued, trouble := s.look()
 	if len(rescued) > 0 || !s.followAdvice(nil, trouble) {
@@ -347,12 +341,12 @@ func TestChangesAreNoDamage(t *testing.T) {
 	e, volume := s.env, s.topology.Volume().ID
 	c := e.Config
 	c.Log = "error"
-	s.no(RotateClusterKey(t.Context(), c, e.Path, false, func(string) {}))
+	must.Succeed(s, RotateClusterKey(t.Context(), c, e.Path, false, func(string) {}))
 	for range 12 { // more than the epochs that stay
 		_, err := discovery.ChangeVolume(e.FS, volume, func(*discovery.Volume) error { return nil })
-		s.no(err)
+		must.Succeed(s, err)
 		_, err = discovery.PutSettings(e.FS, discovery.Setting{Key: discovery.SettingBlockPublic, Value: "1"})
-		s.no(err)
+		must.Succeed(s, err)
 	}
 	s.wantNoReport()
 
@@ -369,14 +363,15 @@ func TestChangesAreNoDamage(t *testing.T) {
 	for _, service := range s.services {
 		files, err := discovery.ServiceStartFiles(e.FS, service.ID, service.past,
 			cluster.Generation(service.lease.Generation()))
-		s.no(err)
+		must.Succeed(s, err)
 		former = append(former, files...)
 	}
 	for range 3 {
-		s.no(s.stop())
-		s.no(s.start())
+		must.Succeed(s, s.stop())
+		must.Succeed(s, s.start())
 	}
-	s.no(s.env.newMountFiles().rescue(former, func() error { return errors.New("a copy of a needless file") }))
+	refuse := func() error { return errors.New("a copy of a needless file") }
+	must.Succeed(s, s.env.newMountFiles().rescue(former, refuse))
 	s.wantNoReport()
 	if left, _ := os.ReadDir(s.path("store/control/rescued")); len(left) > 0 {
 		t.Errorf("needless copies are left: %v", left)
@@ -387,7 +382,7 @@ func TestRemovedStoreGetsNoCopies(t *testing.T) {
 	t.Parallel()
 	s := newWatchedStore(t, false)
 	for _, dir := range []string{"control", "services", "volumes"} {
-		s.no(os.Rename(s.path("store/"+dir), s.path(dir)))
+		must.Succeed(s, os.Rename(s.path("store/"+dir), s.path(dir)))
 	}
 	s.look()
 	if _, err := os.Stat(s.path("store/control/rescued")); !errors.Is(err, fs.ErrNotExist) {

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-
-	"ostor/integration/internal/harness"
 )
 
 // script runs a script of the repository, and returns its output and its exit code.
@@ -23,7 +21,10 @@ func script(t *testing.T, env []string, name string, args ...string) (string, in
 	cmd := exec.CommandContext(t.Context(), filepath.Join("..", name), args...)
 	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
-	return string(out), harness.ExitCode(err)
+	if cmd.ProcessState == nil {
+		t.Fatal(err)
+	}
+	return string(out), cmd.ProcessState.ExitCode()
 }
 
 // TestDownloadIsTriedAgain lets the real go command ask a module proxy that stalls or fails.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 const viperModule = "github.com/spf13/viper"
@@ -21,12 +21,15 @@ func TestPrescribedModules(t *testing.T) {
 		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`,
 		"./cmd/ostor", "./integration/ostor-fuse")
 	list.Dir = ".."
+	list.Stderr = t.Output()
+	files, err := list.Output()
+	must.Succeed(t, err)
 	users := map[string][]string{"github.com/hanwen/go-fuse/v2": nil, "github.com/dgraph-io/badger/v4": nil,
 		"github.com/gorilla/mux": nil, "github.com/prometheus/client_golang": nil, viperModule: nil}
-	for line := range strings.Lines(harness.Run(t, list)) {
+	for line := range strings.Lines(string(files)) {
 		name := strings.TrimSuffix(line, "\n")
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ImportsOnly)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		for _, imp := range file.Imports {
 			for module := range users {
 				if strings.HasPrefix(strings.Trim(imp.Path.Value, `"`)+"/", module+"/") && imp.Name.String() != "_" {

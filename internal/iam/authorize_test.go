@@ -11,6 +11,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/must"
 )
 
 func switchOff(k *entity.Key) { k.Inactive = true }
@@ -79,9 +80,9 @@ func TestDisabling(t *testing.T) {
 		s.reads("app", true)
 	}
 	id, err := s.Accounts.FindKey(t.Context(), "ann")
-	s.must(err)
+	must.Succeed(s.t, err)
 	s.ok("root", disable(ann, true))
-	s.must(s.Accounts.SetDisabled(t.Context(), id, true))
+	must.Succeed(s.t, s.Accounts.SetDisabled(t.Context(), id, true))
 	s.ok("root", disable(ann, true))
 	s.fails(fault.MethodNotAllowed, "root", disable(ann, false), purge(ann))
 	s.ok("operator", disable(ann, false))
@@ -141,7 +142,7 @@ func TestLinks(t *testing.T) {
 	s.fails(fault.Denied, "root", link("ben"))
 	s.fails(fault.Denied, "ben", find)
 	s.fails(fault.Exists, "operator", link("ben"))
-	s.must(only(s.Accounts.Create(t.Context(), account.CreateOptions{Email: "other@example.com",
+	must.Succeed(s.t, only(s.Accounts.Create(t.Context(), account.CreateOptions{Email: "other@example.com",
 		Keys: []account.NewKey{{AccessKey: "other"}}})))
 	s.fails(fault.NotFound, "other", find)
 	s.ok("root", purge(ann), create(ann))
@@ -165,10 +166,10 @@ func TestNumberIsNoPrincipal(t *testing.T) {
 func TestFaultsWidenNothing(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	s.must(only(s.Accounts.Create(t.Context(), account.CreateOptions{Email: "old", Owner: s.account})))
+	must.Succeed(s.t, only(s.Accounts.Create(t.Context(), account.CreateOptions{Email: "old", Owner: s.account})))
 	p, err := policy.ParseTrust([]byte(`{"Statement":{"Effect":"Allow","Action":"*",
 		"Principal":{"AWS":"arn:aws:iam::` + s.account.String() + `:user/old"}}}`))
-	s.must(err)
+	must.Succeed(s.t, err)
 	s.Settings = func() Settings { return Settings{Users: 1} }
 	for n := range 20 {
 		s.names.failIn = n
@@ -209,7 +210,7 @@ func TestKeyOfRoleIsNoUsersKey(t *testing.T) {
 			Document: entity.Document{Text: `{"Statement":{"Effect":"Allow","Action":"*","Principal":"*"}}`}})
 		return err
 	})
-	s.must(only(s.Accounts.AddKey(t.Context(), role.ID, account.NewKey{AccessKey: "roles"})))
+	must.Succeed(s.t, only(s.Accounts.AddKey(t.Context(), role.ID, account.NewKey{AccessKey: "roles"})))
 	s.fails(fault.NotFound, "root", func(t *Tx) error { return only(t.KeyHolder("DeleteAccessKey", "roles")) })
 	s.ok("root", create(rule))
 	s.fails(fault.Invalid, "root", putRule("Deny", "s3:Typo"))

@@ -14,6 +14,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/internal/fault"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/must"
 )
 
 // TestTwoGateways makes a change on another gateway in the middle of a transaction.
@@ -80,9 +81,9 @@ func TestNothingStaysOfACustomer(t *testing.T) {
 		s.Accounts.Used("ben")
 		s.Accounts.Close()
 		id, err := s.Accounts.FindKey(t.Context(), "ann")
-		s.must(errors.Join(err, s.Accounts.Delete(t.Context(), id)))
+		must.Succeed(s.t, errors.Join(err, s.Accounts.Delete(t.Context(), id)))
 		s.ok("root", purge(ben), purge(staff))
-		s.must(s.Accounts.Delete(t.Context(), s.account))
+		must.Succeed(s.t, s.Accounts.Delete(t.Context(), s.account))
 		if len(s.names.m) > 0 {
 			t.Error(slices.Sorted(maps.Keys(s.names.m)))
 		}
@@ -135,7 +136,7 @@ func TestFullUser(t *testing.T) {
 		}
 	}
 	u, err := s.Accounts.Describe(t.Context(), s.account)
-	s.must(err)
+	must.Succeed(s.t, err)
 	for _, a := range u.Accounts {
 		s.ok("root", updateKey("", a.Keys[0].AccessKey, switchOff))
 	}
@@ -156,7 +157,7 @@ func TestFullUserSwitchesAllKeysOff(t *testing.T) {
 			off = append(off, updateKey("", name, switchOff))
 		}
 		if err := s.do("root", add...); !errors.Is(err, fault.TooLarge) {
-			s.must(err)
+			must.Succeed(s.t, err)
 			all = append(all, off...)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/must"
 )
 
 // records are the records of a name server, whose calls can fail. integration/iam has a real one.
@@ -99,7 +100,7 @@ func newSite(t *testing.T) *site {
 	s := (&site{t: t, names: &records{m: map[string]cluster.Record{}}}).gateway()
 	u, err := s.Accounts.Create(t.Context(), account.CreateOptions{Email: "owner@example.com",
 		Keys: []account.NewKey{{AccessKey: "root"}}})
-	s.must(err)
+	must.Succeed(s.t, err)
 	s.account = u.ID
 	return s
 }
@@ -108,16 +109,9 @@ func newSite(t *testing.T) *site {
 func (s *site) gateway() *site {
 	a, err := account.New(account.Options{Topology: topology{names: s.names},
 		Keys: account.OneKey(make([]byte, account.KeyBytes))})
-	s.must(err)
+	must.Succeed(s.t, err)
 	return &site{&Service{Accounts: a, Clock: time.Now, Settings: func() Settings { return Defaults }}, s.t, s.names,
 		s.account}
-}
-
-func (s *site) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
 }
 
 type step = func(*Tx) error
@@ -144,7 +138,7 @@ func (s *site) do(who string, steps ...step) error {
 
 func (s *site) ok(who string, steps ...step) {
 	s.t.Helper()
-	s.must(s.do(who, steps...))
+	must.Succeed(s.t, s.do(who, steps...))
 }
 
 // fails checks that each step fails, also if any one call to the name server does.

@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"ostor/internal/iam/minioapi/envelope"
+	"ostor/internal/testkit/must"
 )
 
 func wantConfigLeftovers(t *testing.T, d *Drive, want ...string) {
 	t.Helper()
 	got, err := d.configLeftovers()
-	must(t, err)
+	must.Succeed(t, err)
 	if len(got) != len(want) || strings.Contains(fmt.Sprint(got), "hidden") {
 		t.Fatalf("got %q, want %q", got, want)
 	}
@@ -43,7 +44,7 @@ func TestConfigFilesOfReleases(t *testing.T) {
 			"site-replication/state.json/xl.meta": "", "tier-config.bin/xl.meta": "", "tier-config.bin/1/part.1": ""})
 		wantConfigLeftovers(t, d, "state.json | get no changes", "stray | does not know this file",
 			"tier-config.bin | tiers are not imported")
-		must(t, os.RemoveAll(dir+"/"+SystemDir+"/config"))
+		must.Succeed(t, os.RemoveAll(dir+"/"+SystemDir+"/config"))
 		wantConfigLeftovers(t, d)
 	}
 }
@@ -83,7 +84,7 @@ func TestSettingsThatDiffer(t *testing.T) {
 func TestUnfinishedRotation(t *testing.T) {
 	t.Parallel()
 	sealed, err := envelope.Seal("old:old-secret", []byte(`{"region":"hidden"}`))
-	must(t, err)
+	must.Succeed(t, err)
 	o := Options{AccessKey: "new", SecretKey: "new-secret"}
 	wantConfigLeftovers(t, driveWithConfig(t, o, string(sealed)), "config.json | to those of MinIO")
 	o.OldAccessKey, o.OldSecretKey = "old", "old-secret"

@@ -18,34 +18,28 @@ import (
 	"testing"
 
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 )
 
 const testKey = "key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 
 var releases = []string{"2023", "2025"}
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // unpack returns the drive that testdata/fill.sh has made with a release.
 func unpack(t testing.TB, release string) string {
 	t.Helper()
 	z, err := zip.OpenReader("testdata/" + release + ".zip")
-	must(t, err)
+	must.Succeed(t, err)
 	defer z.Close()
 	dir := t.TempDir()
-	must(t, os.CopyFS(dir, z))
+	must.Succeed(t, os.CopyFS(dir, z))
 	return dir
 }
 
 func open(t testing.TB, dir string, o Options) *Drive {
 	t.Helper()
 	d, err := Open(dir, o)
-	must(t, err)
+	must.Succeed(t, err)
 	return d
 }
 
@@ -56,7 +50,7 @@ func keys(t testing.TB, d *Drive, bucket string) map[string]*Key {
 	t.Helper()
 	all := map[string]*Key{}
 	for k, err := range d.Keys(t.Context(), bucket, "") {
-		must(t, err)
+		must.Succeed(t, err)
 		all[k.Name] = k
 	}
 	return all
@@ -74,9 +68,9 @@ func read(v *Version) ([]byte, error) {
 func write(t testing.TB, dir string, files map[string]string) {
 	t.Helper()
 	for name, content := range files {
-		must(t, os.MkdirAll(filepath.Dir(dir+"/"+name), 0o700))
+		must.Succeed(t, os.MkdirAll(filepath.Dir(dir+"/"+name), 0o700))
 		if !strings.HasSuffix(name, "/") {
-			must(t, os.WriteFile(dir+"/"+name, []byte(content), 0o600))
+			must.Succeed(t, os.WriteFile(dir+"/"+name, []byte(content), 0o600))
 		}
 	}
 }
@@ -88,12 +82,12 @@ func TestDrivesOfMinIO(t *testing.T) {
 		var got []string
 		for _, bucket := range []string{"audit", "history"} {
 			for k, err := range d.Keys(t.Context(), bucket, "") {
-				must(t, err)
+				must.Succeed(t, err)
 				for _, v := range k.Versions {
 					b, err := read(v)
-					must(t, err)
+					must.Succeed(t, err)
 					h, err := v.Header()
-					must(t, err)
+					must.Succeed(t, err)
 					sum := md5.Sum(b)
 					if !bytes.Equal(b, lines(v.Size)) {
 						t.Errorf("%s: %s has other bytes", release, k.Name)
@@ -117,7 +111,7 @@ func TestDrivesOfMinIO(t *testing.T) {
 			t.Errorf("%s: %+v, %v", release, b, err)
 		}
 		users, err := d.Users(t.Context())
-		must(t, err)
+		must.Succeed(t, err)
 		if key := string(users["svcaccts.json"]["reader"]); !strings.Contains(key, `"parent":"alice"`) ||
 			!strings.Contains(key, "audit/*") || users["policies.json"]["readwrite"] == nil {
 			t.Errorf("%s: the service account is %s", release, key)
@@ -152,7 +146,7 @@ func TestDamage(t *testing.T) {
 		size := k.Versions[0].Size
 		for _, file := range slices.Compact(files) {
 			good, err := os.ReadFile(file)
-			must(t, err)
+			must.Succeed(t, err)
 			for try := range 8 {
 				bad, at := slices.Clone(good), random.IntN(len(good))
 				if try < 2 {
@@ -161,14 +155,14 @@ func TestDamage(t *testing.T) {
 				if bad[at] ^= 1 << random.IntN(8); try%2 == 0 {
 					bad = bad[:at]
 				}
-				must(t, os.WriteFile(file, bad, 0o600))
+				must.Succeed(t, os.WriteFile(file, bad, 0o600))
 				b, err := read(keys(t, d, "audit")[name].Versions[0])
 				if err == nil && !bytes.Equal(b, lines(size)) || err != nil && !IsUnreadable(err) ||
 					err != nil && size > 0 && int64(len(b)) >= size || err == nil && file != k.entry {
 					t.Errorf("%s, damaged at %d: %d bytes, %v", file, at, len(b), err)
 				}
 			}
-			must(t, os.WriteFile(file, good, 0o600))
+			must.Succeed(t, os.WriteFile(file, good, 0o600))
 		}
 	}
 }
@@ -218,7 +212,7 @@ func TestOpen(t *testing.T) {
 		t.Errorf("a bucket of a drive: %v", err)
 	}
 	dir := unpack(t, "2025")
-	must(t, os.RemoveAll(dir+"/"+SystemDir))
+	must.Succeed(t, os.RemoveAll(dir+"/"+SystemDir))
 	var last error
 	for _, last = range open(t, dir, Options{}).Keys(t.Context(), "audit", "") {
 	}
@@ -232,7 +226,7 @@ func TestOpen(t *testing.T) {
 func TestOrder(t *testing.T) {
 	t.Parallel()
 	meta, err := os.ReadFile(unpack(t, "2025") + "/audit/a/xl.meta")
-	must(t, err)
+	must.Succeed(t, err)
 	random := rand.New(rand.NewPCG(3, 4))
 	for _, format := range []Format{XL, Folder} {
 		d := &Drive{Dir: t.TempDir(), Format: format, settings: new(settingsCache)}
@@ -259,7 +253,8 @@ func TestOrder(t *testing.T) {
 			var got []string
 			w := &walk{Drive: d, ctx: t.Context(), bucket: "box", after: after, window: 1 + i%9,
 				yield: func(k *Key, _ error) bool { got = append(got, k.Name); return true }}
-			if must(t, w.visit(folder{path: d.Dir + "/box"})); !slices.Equal(got, want[i:]) {
+			must.Succeed(t, w.visit(folder{path: d.Dir + "/box"}))
+			if !slices.Equal(got, want[i:]) {
 				t.Fatalf("%s after %q: got %q, want %q", format, after, got, want[i:])
 			}
 		}
@@ -271,7 +266,7 @@ func TestFolder(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, map[string]string{"top": "", "box/a.png": "x", "box/.hidden": "", "box/empty/": "", "box/d/e": "y",
 		"thumbs.db/k": "", "lost+found/": "", ".git/": ""})
-	must(t, errors.Join(os.Symlink("..", dir+"/box/d/up"), os.Symlink("d/e", dir+"/box/link"),
+	must.Succeed(t, errors.Join(os.Symlink("..", dir+"/box/d/up"), os.Symlink("d/e", dir+"/box/link"),
 		os.Symlink("gone", dir+"/box/nowhere"), syscall.Mkfifo(dir+"/box/pipe", 0o600)))
 	d := open(t, dir, Options{})
 	if top, err := d.Contents(); err != nil || fmt.Sprint(top) != "{[box thumbs.db] [top]}" {
@@ -298,7 +293,7 @@ func TestLinkedKeys(t *testing.T) {
 	t.Parallel()
 	dir := unpack(t, "2025")
 	write(t, dir, map[string]string{"audit/file": ""})
-	must(t, errors.Join(os.Symlink("a", dir+"/audit/to-key"), os.Symlink("dir", dir+"/audit/to-folder"),
+	must.Succeed(t, errors.Join(os.Symlink("a", dir+"/audit/to-key"), os.Symlink("dir", dir+"/audit/to-folder"),
 		os.Symlink("file", dir+"/audit/to-file")))
 	all := keys(t, open(t, dir, Options{KMSKey: testKey}), "audit")
 	for name, want := range map[string]bool{"a": false, "dir/empty": false, "to-key": true, "to-folder/empty": true} {
@@ -315,11 +310,11 @@ func TestRemove(t *testing.T) {
 	t.Parallel()
 	d := open(t, unpack(t, "2025"), Options{KMSKey: testKey})
 	meta, err := os.ReadFile(d.Dir + "/audit/a/xl.meta")
-	must(t, err)
+	must.Succeed(t, err)
 	write(t, d.Dir, map[string]string{"audit/dir/blocks/below/xl.meta": string(meta)})
 	for name, k := range keys(t, d, "audit") {
 		if name != "dir/blocks/below" {
-			must(t, k.Remove())
+			must.Succeed(t, k.Remove())
 		}
 	}
 	left, err := filepath.Glob(d.Dir + "/audit/*/*/*")
@@ -346,11 +341,11 @@ func TestSettingsAreReadOnce(t *testing.T) {
 	d := open(t, unpack(t, "2025"), Options{})
 	quota := func(bucket string) int64 {
 		b, err := d.Bucket(bucket)
-		must(t, err)
+		must.Succeed(t, err)
 		return b.Quota
 	}
 	quota("audit")
-	must(t, os.RemoveAll(filepath.Join(d.Dir, SystemDir, "buckets/audit/.metadata.bin")))
+	must.Succeed(t, os.RemoveAll(filepath.Join(d.Dir, SystemDir, "buckets/audit/.metadata.bin")))
 	quota("history")
 	if got := quota("audit"); got != 1<<30 {
 		t.Errorf("the quota is %d: the settings were read again", got)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/minio/sio"
+
+	"ostor/internal/testkit/must"
 )
 
 func TestContextText(t *testing.T) {
@@ -30,12 +32,12 @@ func TestGenerationsOfKeys(t *testing.T) {
 	seal := func(key, plain []byte) []byte {
 		var b bytes.Buffer
 		_, err := sio.Encrypt(&b, bytes.NewReader(plain), sio.Config{Key: key})
-		must(t, err)
+		must.Succeed(t, err)
 		return b.Bytes()
 	}
 	const key, raw, escaped = "a&\fb/", `{"box":"box/a&` + "\f" + `b"}`, `{"box":"box/a\u0026\u000cb"}`
 	aead, err := dataKeyCipher("", secret, iv[:16])
-	must(t, err)
+	must.Succeed(t, err)
 	oldSealing := sha256.Sum256(slices.Concat(dataKey, iv))
 	sealingKeys := map[string][]byte{"DARE-SHA256": oldSealing[:],
 		"DAREv2-HMAC-SHA256": mac(dataKey, slices.Concat(iv, []byte("SSE-S3DAREv2-HMAC-SHA256box/a&\fb")))}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+
+	"ostor/internal/testkit/must"
 )
 
 // seeds adds files of both drives.
@@ -17,7 +19,7 @@ func seeds(f *testing.F, content func(d *Drive, name string) ([]byte, error), na
 		d = open(f, unpack(f, release), Options{KMSKey: testKey})
 		for _, name := range names {
 			b, err := content(d, name)
-			must(f, err)
+			must.Succeed(f, err)
 			f.Add(b)
 		}
 	}
@@ -64,7 +66,7 @@ func FuzzFSMeta(f *testing.F) {
 	f.Add([]byte(`{"version":"1.0.2","meta":{"X-Amz-Tagging":"a=b"},"parts":[{"number":1,"size":4}]}`), []byte("text"))
 	file := f.TempDir() + "/file"
 	f.Fuzz(func(t *testing.T, meta, content []byte) {
-		must(t, os.WriteFile(file, content, 0o600))
+		must.Succeed(t, os.WriteFile(file, content, 0o600))
 		v := &Version{meta: metadata{}, Parts: []Part{{Number: 1, file: file, stored: int64(len(content))}}}
 		if v.Err = v.applyFSMeta(meta, len(content)%2 == 0); v.Err == nil {
 			v.Err = new(Drive).decode(v, "box", "key")

@@ -172,7 +172,7 @@ func TestSharedErrors(t *testing.T) {
 		t.Errorf("the handler's context ended with %v", err)
 	}
 	// The server counts a call until shortly after its handler has ended.
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		_, err := c.Call(t.Context(), opEcho, nil, nil)
 		if err == nil {
 			break

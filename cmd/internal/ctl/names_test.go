@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,19 +9,14 @@ import (
 
 	"ostor"
 	"ostor/cmd/internal/s3admin"
-	"ostor/daemon"
+	"ostor/internal/testkit/storetest"
 )
 
 // TestAuditByName asks the audit log about a user by name, and reads it again from a stopped store.
 func TestAuditByName(t *testing.T) {
 	t.Parallel()
-	runDir, err := os.MkdirTemp("", "ostor") // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(runDir) })
-	dir, c := filepath.Join(t.TempDir(), "data"), daemon.Defaults()
-	c.Local, c.Run, c.Profile = t.TempDir(), runDir, "safe"
+	dir := filepath.Join(t.TempDir(), "data")
+	c := storetest.Config(t)
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +28,7 @@ func TestAuditByName(t *testing.T) {
 		root := &cobra.Command{Use: "ostor"}
 		root.AddCommand(append(s3admin.Nouns(), Command())...)
 		root.SetOut(&out)
-		root.SetArgs(append(strings.Fields(line), "--mount", dir, "--run-dir", runDir))
+		root.SetArgs(append(strings.Fields(line), "--mount", dir, "--run-dir", c.Run))
 		if err := root.ExecuteContext(t.Context()); err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}

@@ -29,17 +29,12 @@ import (
 	"ostor/internal/miniodrive"
 	"ostor/internal/s3client"
 	"ostor/internal/testkit/goldentest"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
 	"ostor/migrate"
 )
 
 var root = s3client.Keys{AccessKey: "root-user", SecretKey: "root-secret"}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // site is a drive, and the ostor that a test starts on it.
 type site struct {
@@ -52,11 +47,8 @@ type site struct {
 }
 
 func newSite(t testing.TB) *site {
-	local, err := os.MkdirTemp("", "drive") //nolint:usetesting // the paths of sockets must be short
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(local)) })
-	s := &site{TB: t, dir: t.TempDir(), config: daemon.Defaults()}
-	s.config.Local, s.config.Run, s.config.New = local, local+"/run", true
+	s := &site{TB: t, dir: t.TempDir(), config: storetest.Config(t)}
+	s.config.New = true
 	s.config.RootUser, s.config.RootPassword = root.AccessKey, root.SecretKey
 	s.options = Options{NoKMS: true, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Drive: miniodrive.Options{
 		KMSKey:    "key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
@@ -67,17 +59,17 @@ func newSite(t testing.TB) *site {
 // withXL fills the drive with one that a real MinIO has written.
 func (s *site) withXL() *site {
 	z, err := zip.OpenReader("../../../internal/miniodrive/testdata/2025.zip")
-	must(s, err)
+	must.Succeed(s, err)
 	defer z.Close()
-	must(s, os.CopyFS(s.dir, z))
+	must.Succeed(s, os.CopyFS(s.dir, z))
 	return s
 }
 
 func (s *site) write(files map[string]string) *site {
 	for name, content := range files {
-		must(s, os.MkdirAll(filepath.Dir(s.dir+"/"+name), 0o700))
+		must.Succeed(s, os.MkdirAll(filepath.Dir(s.dir+"/"+name), 0o700))
 		if !strings.HasSuffix(name, "/") {
-			must(s, os.WriteFile(s.dir+"/"+name, []byte(content), 0o600))
+			must.Succeed(s, os.WriteFile(s.dir+"/"+name, []byte(content), 0o600))
 		}
 	}
 	return s
@@ -92,7 +84,7 @@ func (s *site) start() error {
 	}
 	s.server, err = ostor.Start(s.Context(), ostor.Options{Dir: i.Store, Config: &s.config, Fill: i.Fill})
 	if server := s.server; err == nil {
-		s.Cleanup(func() { must(s, server.Close()) })
+		s.Cleanup(func() { must.Succeed(s, server.Close()) })
 	}
 	return errors.Join(err, i.Close())
 }
@@ -111,7 +103,7 @@ func (s *site) stops(texts ...string) {
 // get returns the status, some headers and the beginning of the body.
 func (s *site) get(keys s3client.Keys, path string, headers ...string) string {
 	u, err := url.Parse(s.server.Endpoint + path)
-	must(s, err)
+	must.Succeed(s, err)
 	c := &s3client.Client{Endpoint: url.URL{Scheme: "http", Host: u.Host}, Send: http.DefaultClient.Do}
 	if keys.AccessKey != "" {
 		c.Keys = s3client.Static(keys)
@@ -122,7 +114,7 @@ func (s *site) get(keys s3client.Keys, path string, headers ...string) string {
 	}
 	defer reply.Body.Close()
 	b, err := io.ReadAll(reply.Body)
-	must(s, err)
+	must.Succeed(s, err)
 	text := fmt.Sprint(len(b))
 	for _, name := range headers {
 		text += " " + reply.Header.Get(name)
@@ -140,18 +132,18 @@ func (s *site) wants(keys s3client.Keys, path, want string, headers ...string) {
 // damage changes a byte of the first part of a key.
 func (s *site) damage(key string) {
 	files, err := filepath.Glob(s.dir + "/" + key + "/*/part.1")
-	must(s, err)
+	must.Succeed(s, err)
 	b, err := os.ReadFile(files[0])
-	must(s, err)
+	must.Succeed(s, err)
 	b[len(b)-1]++
-	must(s, os.WriteFile(files[0], b, 0o600))
+	must.Succeed(s, os.WriteFile(files[0], b, 0o600))
 }
 
 func TestImport(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL()
 	s.config.DefaultBuckets = []string{"history:public"}
-	must(t, s.start())
+	must.Succeed(t, s.start())
 	reader := s3client.Keys{AccessKey: "reader", SecretKey: "reader-secret"}
 	s.wants(root, "/audit/sse-s3.txt", "17000000 AES256 0123456789", "X-Amz-Server-Side-Encryption")
 	s.wants(root, "/audit/sse-kms", "100 AES256 0123456789", "X-Amz-Server-Side-Encryption")
@@ -182,7 +174,7 @@ func TestDamagedObject(t *testing.T) {
 		}
 
 		s.options.Skip = true
-		must(t, s.start())
+		must.Succeed(t, s.start())
 		s.wants(root, "/history/key", "NoSuchKey") // and not an older version
 		s.wants(root, "/history?versions", "<Size>100</Size>")
 		s.wants(root, "/audit/dir/blocks", "2500000 ")
@@ -206,7 +198,7 @@ func TestRefusalLeavesNothing(t *testing.T) {
 		"rename the directory": func(s *site) { s.write(map[string]string{"Old Files/": ""}) },
 		"no such file": func(s *site) {
 			parts, _ := filepath.Glob(s.dir + "/audit/dir/blocks/*/part.1")
-			must(t, os.Remove(parts[0]))
+			must.Succeed(t, os.Remove(parts[0]))
 		},
 	} {
 		s := newSite(t).withXL()
@@ -215,7 +207,7 @@ func TestRefusalLeavesNothing(t *testing.T) {
 			t.Errorf("%s: a store is left", want)
 		}
 		s.options.Skip = true
-		must(t, s.start())
+		must.Succeed(t, s.start())
 		s.wants(root, "/audit/a.b", "100 ")
 	}
 }
@@ -236,10 +228,10 @@ func TestMinIOInBetween(t *testing.T) {
 	s.damage("history/key")
 	s.stops("bitrot")
 	later := time.Now().Add(-time.Minute)
-	must(t, errors.Join(os.RemoveAll(s.dir+"/history/key"), os.RemoveAll(s.dir+"/audit/a"),
+	must.Succeed(t, errors.Join(os.RemoveAll(s.dir+"/history/key"), os.RemoveAll(s.dir+"/audit/a"),
 		os.RemoveAll(s.dir+"/.minio.sys/config/iam/service-accounts/reader"),
 		os.Chtimes(s.dir+"/.minio.sys/tmp", later, later.Add(time.Minute))))
-	must(t, s.start())
+	must.Succeed(t, s.start())
 	s.wants(root, "/audit/a", "NoSuchKey")
 	s.wants(s3client.Keys{AccessKey: "reader", SecretKey: "reader-secret"}, "/audit/a.b", "InvalidAccessKeyId")
 }
@@ -248,19 +240,19 @@ func TestClosedMeanwhile(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, errors.Join(err, l.Close()))
+	must.Succeed(t, errors.Join(err, l.Close()))
 	var got []int
 	look := func() {
 		for _, path := range []string{"/minio/health/live", "/-/healthy", "/minio/health/ready", "/-/ready", "/box"} {
 			reply, err := http.Get("http://" + l.Addr().String() + path)
-			must(t, err)
+			must.Succeed(t, err)
 			got = append(got, reply.StatusCode)
 			reply.Body.Close()
 		}
 	}
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: s.dir, Config: &s.config, Listen: l.Addr().String(),
 		Fill: func(context.Context, *ostor.Server, http.Handler) error { look(); return nil }})
-	must(t, err)
+	must.Succeed(t, err)
 	defer server.Close()
 	if look(); fmt.Sprint(got) != "[200 200 503 503 503 200 200 200 200 404]" {
 		t.Error(got)
@@ -272,10 +264,10 @@ func (s *site) withFS() *site {
 	var packed bytes.Buffer
 	w := s2.NewWriter(&packed)
 	_, err := w.Write(bytes.Repeat([]byte("text"), 1000))
-	must(s, errors.Join(err, w.Close()))
+	must.Succeed(s, errors.Join(err, w.Close()))
 	sealed := func(text string) string {
 		b, err := envelope.Seal(root.AccessKey+":"+root.SecretKey, []byte(text))
-		must(s, err)
+		must.Succeed(s, err)
 		return string(b)
 	}
 	meta := func(fields, parts string) string {
@@ -325,15 +317,15 @@ func TestOlderFormat(t *testing.T) {
 		s := newSite(t).withFS()
 		s.options.Move = move
 		format, err := os.Open(s.dir + "/.minio.sys/format.json")
-		must(t, errors.Join(err, syscall.Flock(int(format.Fd()), syscall.LOCK_SH)))
+		must.Succeed(t, errors.Join(err, syscall.Flock(int(format.Fd()), syscall.LOCK_SH)))
 		s.stops("has locked the drive")
-		must(t, syscall.Flock(int(format.Fd()), syscall.LOCK_UN))
-		must(t, format.Close())
+		must.Succeed(t, syscall.Flock(int(format.Fd()), syscall.LOCK_UN))
+		must.Succeed(t, format.Close())
 
 		s.options.Drive.SecretKey = "another"
 		s.stops("other root keys")
 		s.options.Drive.SecretKey = root.SecretKey
-		must(t, s.start())
+		must.Succeed(t, s.start())
 		s.hasFS()
 		bob := s3client.Keys{AccessKey: "bob", SecretKey: "bob-secret"}
 		s.wants(bob, "/local/random", "second")
@@ -347,11 +339,11 @@ func TestOlderFormat(t *testing.T) {
 func TestEditedFile(t *testing.T) {
 	t.Parallel()
 	s, old := newSite(t).withFS().write(map[string]string{"local/a/file": "other"}), time.Now().Add(-time.Hour)
-	must(t, os.Chtimes(s.dir+"/local/a/file", old, old))
-	must(t, os.Chtimes(s.dir+"/.minio.sys/buckets/local/a/file/fs.json", old, old))
+	must.Succeed(t, os.Chtimes(s.dir+"/local/a/file", old, old))
+	must.Succeed(t, os.Chtimes(s.dir+"/.minio.sys/buckets/local/a/file/fs.json", old, old))
 	s.stops("does not have the MD5 of its ETag", "touch it")
-	must(t, os.Chtimes(s.dir+"/local/a/file", time.Now(), time.Now()))
-	must(t, s.start())
+	must.Succeed(t, os.Chtimes(s.dir+"/local/a/file", time.Now(), time.Now()))
+	must.Succeed(t, s.start())
 	s.wants(root, "/local/a/file", fmt.Sprintf(`"%x" other`, md5.Sum([]byte("other"))), "ETag")
 }
 
@@ -361,20 +353,20 @@ func TestToAnotherServer(t *testing.T) {
 	s := newSite(t)
 	var err error
 	s.server, err = ostor.Start(t.Context(), ostor.Options{Dir: s.dir, Config: &s.config})
-	must(t, err)
+	must.Succeed(t, err)
 	defer s.server.Close()
 	to, err := migrate.NewStore(s.server.Endpoint, "", func(context.Context) (migrate.Keys, error) {
 		return migrate.Keys(root), nil
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	damaged, folder := newSite(t).withXL(), newSite(t).write(map[string]string{"top.txt": "top", "a/b": "below"})
 	damaged.damage("audit/dir/blocks")
 	folder.options.Drive.Into = "files"
 	for from, failed := range map[*site]int64{damaged: 1, folder: 0, newSite(t).withFS(): 0} {
 		d, err := miniodrive.Open(from.dir, from.options.Drive)
-		must(t, err)
+		must.Succeed(t, err)
 		plan, err := (&migrate.Migration{From: migrate.DriveStore(d, migrate.Keys{})}).DryRun(t.Context())
-		must(t, err)
+		must.Succeed(t, err)
 		for _, copied := range []int64{plan.Versions - failed, 0} {
 			m := &migrate.Migration{From: migrate.DriveStore(d, migrate.Keys{}), To: to, ReadBack: true}
 			r, err := m.Run(t.Context())

@@ -17,6 +17,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/minio/highwayhash"
 	"github.com/tinylib/msgp/msgp"
+
+	"ostor/internal/testkit/must"
 )
 
 // This file writes drives from internal/miniodrive/FORMAT.md, with all that no client should send.
@@ -108,13 +110,13 @@ func (s *site) writeFS(path string, v *stored) {
 		}
 	}
 	meta, err := json.Marshal(map[string]any{"version": "1.0.2", "meta": v.meta, "parts": parts})
-	must(s, err)
+	must.Succeed(s, err)
 	content := v.content()
 	if v.damaged {
 		content[0]++
 	}
 	s.write(map[string]string{path: string(content), ".minio.sys/buckets/" + path + "/fs.json": string(meta)})
-	must(s, os.Chtimes(s.dir+"/"+path, v.modified, v.modified))
+	must.Succeed(s, os.Chtimes(s.dir+"/"+path, v.modified, v.modified))
 }
 
 // writeSettings writes the .metadata.bin of a bucket.

@@ -19,6 +19,7 @@ import (
 	"ostor/internal/miniodrive"
 	"ostor/internal/s3client"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 	"ostor/migrate"
 )
@@ -45,7 +46,7 @@ func TestOddDrives(t *testing.T) {
 				}
 				s.options.Skip = true
 			}
-			must(t, s.start())
+			must.Succeed(t, s.start())
 			s.reportsTheSame(found)
 			for path, versions := range keys {
 				s.checkKey(path, versions, found)
@@ -56,17 +57,17 @@ func TestOddDrives(t *testing.T) {
 
 func (s *site) dryRun() (plan migrate.Report, found []migrate.Finding) {
 	d, err := miniodrive.Open(s.dir, s.options.Drive)
-	must(s, err)
+	must.Succeed(s, err)
 	m := &migrate.Migration{From: migrate.DriveStore(d, migrate.Keys{}), Check: gateway.CheckConfiguration,
 		Found: func(f migrate.Finding) { found = append(found, f) }}
 	plan, err = m.DryRun(s.Context())
-	must(s, err)
+	must.Succeed(s, err)
 	return plan, found
 }
 
 // files returns the files of MinIO.
 func (s *site) files() (all []string) {
-	must(s, filepath.WalkDir(s.dir, func(name string, e fs.DirEntry, err error) error {
+	must.Succeed(s, filepath.WalkDir(s.dir, func(name string, e fs.DirEntry, err error) error {
 		if err == nil && e.Name() == cli.DriveStore {
 			return fs.SkipDir
 		}
@@ -80,7 +81,7 @@ func (s *site) files() (all []string) {
 
 func (s *site) report() string {
 	b, err := os.ReadFile(cli.StoreIn(s.dir) + "/" + reportFile)
-	must(s, err)
+	must.Succeed(s, err)
 	return string(b)
 }
 
@@ -137,7 +138,7 @@ func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding
 
 func (s *site) checkVersion(path string, v *stored, named string) {
 	u, err := url.Parse(s.server.Endpoint)
-	must(s, err)
+	must.Succeed(s, err)
 	c := &s3client.Client{Endpoint: *u, Keys: s3client.Static(root), Send: http.DefaultTransport.RoundTrip}
 	bucket, key, _ := strings.Cut(path, "/")
 	reply, err := c.Do(s.Context(), s3client.Request{Method: "GET", Bucket: bucket, Key: key,

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"ostor/internal/testkit/must"
 	"ostor/migrate"
 )
 
@@ -31,7 +32,7 @@ func TestDriveOfMinIOLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL()
 	s.options.Move = true
-	must(t, s.start())
+	must.Succeed(t, s.start())
 	if left, _ := filepath.Glob(s.dir + "/[ah]*/*"); len(left) > 0 || strings.Contains(s.report(), migrate.LeftBehind) {
 		t.Errorf("the drive has %q, and the report\n%s", left, s.report())
 	}
@@ -53,7 +54,7 @@ func TestOtherFiles(t *testing.T) {
 		".minio.sys/buckets/renamed/.metadata.bin/xl.meta": "", beside + "/xl.meta.bkp": ""})
 	_, found := s.dryRun()
 	s.options.Move = true
-	must(t, s.start())
+	must.Succeed(t, s.start())
 	for _, name := range files {
 		if s.names(found, name+": left behind"); !slices.Contains(s.files(), name) {
 			t.Errorf("%s is gone", name)
@@ -87,7 +88,7 @@ func TestSettingsOfBuckets(t *testing.T) {
 			rule("few", "<NoncurrentVersionExpiration><NewerNoncurrentVersions>2</NewerNoncurrentVersions>"+
 				"</NoncurrentVersionExpiration>") + "</LifecycleConfiguration>")})
 	_, found := s.dryRun()
-	must(t, s.start())
+	must.Succeed(t, s.start())
 	s.names(found, `its setting "NewConfigXML"`, "its remote targets", "fifo", `"cold" does not move`,
 		`"few" is left out`, "its Deny only to anonymous")
 	if len(found) != 6 {
@@ -104,7 +105,7 @@ func TestWhatOldReleasesServed(t *testing.T) {
 	var packed bytes.Buffer
 	w := s2.NewWriter(&packed)
 	_, err := w.Write(bytes.Repeat([]byte("text"), 1000))
-	must(t, errors.Join(err, w.Close()))
+	must.Succeed(t, errors.Join(err, w.Close()))
 	const of = ".minio.sys/buckets/box/"
 	etag := fmt.Sprintf("%x", md5.Sum(packed.Bytes()))
 	s := newSite(t).withFormat(false).write(map[string]string{
@@ -124,7 +125,7 @@ func TestWhatOldReleasesServed(t *testing.T) {
 	}
 	_, found := s.dryRun()
 	s.options.Move = true
-	must(t, s.start())
+	must.Succeed(t, s.start())
 	s.wants(root, "/box/packed", `4000 "`+etag+`" text`, "ETag")
 	s.wants(root, "/box/backup/.minio.sys/format.json", "2 {}")
 	s.wants(root, "/box/of-2016", `"0f-1" a`, "ETag")
@@ -143,12 +144,12 @@ func TestKilledMove(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withFormat(false).write(map[string]string{"box/emptied/file": "x", "box/empty/": ""})
 	old := time.Now().Add(-time.Hour)
-	must(t, os.Chtimes(s.dir+"/box/empty", old, old))
+	must.Succeed(t, os.Chtimes(s.dir+"/box/empty", old, old))
 	i, err := Begin(s.dir, s.options)
-	must(t, err)
+	must.Succeed(t, err)
 	i.isEmpty = false
-	must(t, errors.Join((&run{Import: i}).beginMove(), i.Close(), os.Remove(s.dir+"/box/emptied/file")))
-	must(t, s.start())
+	must.Succeed(t, errors.Join((&run{Import: i}).beginMove(), i.Close(), os.Remove(s.dir+"/box/emptied/file")))
+	must.Succeed(t, s.start())
 	s.wants(root, "/box/emptied/", "NoSuchKey")
 	s.wants(root, "/box/empty/", "0 ")
 }
@@ -177,8 +178,8 @@ func TestReportOfTwoRuns(t *testing.T) {
 	s.writeXL("late/key", version(true))
 	s.writeSettings("late", true, map[string]any{"Name": "late", "ObjectLockConfigXML": []byte("<")})
 	s.stops("late/key: not copied")
-	must(t, os.RemoveAll(s.dir+"/late/key"))
-	must(t, s.start())
+	must.Succeed(t, os.RemoveAll(s.dir+"/late/key"))
+	must.Succeed(t, s.start())
 	if got := s.report(); !strings.Contains(got, "\nearly/key: storage class: the target does not have REDUCED_") ||
 		strings.Contains(got, migrate.NotCopied) || strings.Count(got, "late: object-lock") != 1 {
 		t.Error(got)

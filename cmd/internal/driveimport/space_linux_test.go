@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // TestMoreThanHalfFull imports 400 MiB on a file system of 640.
@@ -17,17 +18,17 @@ func TestMoreThanHalfFull(t *testing.T) {
 	if err := syscall.Mount("tmpfs", s.dir, "tmpfs", 0, "size=640m"); err != nil {
 		t.Skipf("needs root: %v", err)
 	}
-	t.Cleanup(func() { must(t, syscall.Unmount(s.dir, syscall.MNT_DETACH)) })
+	t.Cleanup(func() { must.Succeed(t, syscall.Unmount(s.dir, syscall.MNT_DETACH)) })
 	s.withFS()
 	for i := range 20 {
 		s.write(map[string]string{fmt.Sprint("large/", i): strings.Repeat("x", 20<<20)})
 	}
 	s.stops("make room", "--import-move")
 	s.options.Move = true
-	must(t, os.Symlink("0", s.dir+"/large/link"))
+	must.Succeed(t, os.Symlink("0", s.dir+"/large/link"))
 	s.stops("symbolic link")
-	must(t, os.Remove(s.dir+"/large/link"))
-	must(t, s.start())
+	must.Succeed(t, os.Remove(s.dir+"/large/link"))
+	must.Succeed(t, s.start())
 	s.hasFS()
 	s.wants(root, "/large/19", "20971520 xxx")
 }

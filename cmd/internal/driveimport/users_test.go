@@ -18,6 +18,7 @@ import (
 	"ostor/internal/miniodrive"
 	"ostor/internal/s3client"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 	"ostor/migrate"
 )
@@ -81,7 +82,7 @@ func (s *site) withUsers(f iamFiles) *site {
 		".minio.sys/format.json": `{"version":"1","format":"fs","fs":{"version":"2"}}`}
 	for name, content := range f {
 		b, err := json.Marshal(content)
-		must(s, err)
+		must.Succeed(s, err)
 		files[".minio.sys/config/iam/"+name] = string(b)
 	}
 	return s.write(files)
@@ -90,16 +91,16 @@ func (s *site) withUsers(f iamFiles) *site {
 // checkUsers does what a dry run without ostor does.
 func (s *site) checkUsers() (r usermove.Result, notes string) {
 	d, err := miniodrive.Open(s.dir, s.options.Drive)
-	must(s, err)
+	must.Succeed(s, err)
 	export, err := usermove.OfDrive(s.Context(), d)
 	if miniodrive.IsUnreadable(err) {
 		return usermove.Result{Failed: 1}, err.Error()
 	}
-	must(s, err)
+	must.Succeed(s, err)
 	from := migrate.DriveStore(d, migrate.Keys{AccessKey: cmp.Or(s.options.Drive.AccessKey, DefaultKey),
 		SecretKey: s.options.Drive.SecretKey})
 	r, err = usermove.Check(s.Context(), &migrate.Migration{From: from}, export, ostor.FirstUser)
-	must(s, err)
+	must.Succeed(s, err)
 	for _, n := range r.Report.Notes {
 		notes += migrate.Finding{What: n.Subject, Reason: n.Text}.String() + "\n"
 	}
@@ -111,7 +112,7 @@ func (s *site) checkUsers() (r usermove.Result, notes string) {
 func (s *site) importUsers(accepted, refused string, texts ...string) {
 	s.Helper()
 	_, notes := s.checkUsers()
-	must(s, s.start())
+	must.Succeed(s, s.start())
 	if report := s.report(); !strings.Contains(report, notes) || strings.Contains(notes, "secret-") {
 		s.Errorf("the dry run says\n%s\nand the import\n%s", notes, report)
 	}

@@ -25,6 +25,7 @@ import (
 	"ostor/discovery"
 	"ostor/internal/fault"
 	"ostor/internal/iam/declared"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -40,31 +41,24 @@ type declaring struct {
 func startDeclaring(t *testing.T) *declaring {
 	dir := t.TempDir()
 	d := &declaring{T: t, server: startServer(t), file: filepath.Join(dir, "store.yaml")}
-	d.must(os.CopyFS(dir, os.DirFS("../apply/testdata")))
+	must.Succeed(d, os.CopyFS(dir, os.DirFS("../apply/testdata")))
 	sample, err := os.ReadFile(d.file)
-	d.must(err)
+	must.Succeed(d, err)
 	d.useProfile(t)
 	d.endpoint, err = endpoint.Find(t.Context(), "", "shop")
-	d.must(err)
+	must.Succeed(d, err)
 	d.sample, d.via = string(sample), []string{"--profile", "shop"}
 	return d
 }
 
 func (d *declaring) onMount() []string { return []string{"--mount", d.dir, "--run-dir", d.runDir} }
 
-func (d *declaring) must(err error) {
-	d.Helper()
-	if err != nil {
-		d.Fatal(err)
-	}
-}
-
-func (d *declaring) write(text string) { d.must(os.WriteFile(d.file, []byte(text), 0o600)) }
+func (d *declaring) write(text string) { must.Succeed(d, os.WriteFile(d.file, []byte(text), 0o600)) }
 
 func (d *declaring) command(line string) string {
 	d.Helper()
 	out, err := d.run(append(strings.Fields(line), d.via...)...)
-	d.must(err)
+	must.Succeed(d, err)
 	return out
 }
 
@@ -112,9 +106,9 @@ func (d *declaring) expect(secret string, lines ...string) {
 	for _, line := range lines {
 		f := strings.Fields(line)
 		r, err := http.NewRequestWithContext(d.Context(), f[1], f[2], strings.NewReader(""))
-		d.must(err)
+		must.Succeed(d, err)
 		reply, err := d.endpoint.As(aws.Credentials{AccessKeyID: f[0], SecretAccessKey: secret})(r)
-		d.must(err)
+		must.Succeed(d, err)
 		if reply.Body.Close(); !strings.HasPrefix(reply.Status, f[3]) {
 			d.Errorf("%s: got %s", line, reply.Status)
 		}
@@ -174,12 +168,13 @@ func TestApplyIAM(t *testing.T) {
 	const form = "Action=CreateUser&Version=2010-05-08&UserName=mine"
 	for _, key := range []string{"acme", "boss"} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, d.Endpoint+"/", strings.NewReader(form))
-		d.must(err)
+		must.Succeed(d, err)
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		d.must(v4.NewSigner().SignHTTP(t.Context(), aws.Credentials{AccessKeyID: key, SecretAccessKey: otherSecret}, r,
+		keys := aws.Credentials{AccessKeyID: key, SecretAccessKey: otherSecret}
+		must.Succeed(d, v4.NewSigner().SignHTTP(t.Context(), keys, r,
 			fmt.Sprintf("%x", sha256.Sum256([]byte(form))), "iam", "us-east-1", time.Now()))
 		reply, err := testhttp.Client.Do(r)
-		d.must(err)
+		must.Succeed(d, err)
 		if reply.Body.Close(); reply.StatusCode != http.StatusOK {
 			t.Errorf("%s: %s", key, reply.Status)
 		}
@@ -271,7 +266,7 @@ func TestApplyTogether(t *testing.T) {
 	text := strings.Replace(d.sample, "\nusers:\n", users, 1)
 	d.write(text)
 	file, err := apply.Read(d.file, nil)
-	d.must(err)
+	must.Succeed(d, err)
 	before := d.audit()
 	_, err = file.Apply(t.Context(), func(r *http.Request) (*http.Response, error) {
 		reply, err := d.endpoint.As(d.admin)(r)
@@ -285,7 +280,7 @@ func TestApplyTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	var plan apply.Report
-	d.must(json.Unmarshal([]byte(d.command("apply --json --dry-run -f "+d.file)), &plan))
+	must.Succeed(d, json.Unmarshal([]byte(d.command("apply --json --dry-run -f "+d.file)), &plan))
 	var runs sync.WaitGroup
 	var outs [4]string
 	for i, via := range [][]string{d.via, d.onMount(), d.onMount(), d.onMount()} {
@@ -335,9 +330,9 @@ func watchFile(t *testing.T, kubernetes string) {
 		}
 	}
 	await("waiting:")
-	d.must(os.Symlink(d.dir, later))
+	must.Succeed(d, os.Symlink(d.dir, later))
 	await("15 created")
-	d.must(os.WriteFile(filepath.Join(filepath.Dir(d.file), "secrets/web"), []byte("a-new-secret"), 0o600))
+	must.Succeed(d, os.WriteFile(filepath.Join(filepath.Dir(d.file), "secrets/web"), []byte("a-new-secret"), 0o600))
 	await("0 created, 1 changed")
 	d.expect("a-new-secret", "web GET /photos 200")
 	d.write("bucket: [photos]")

@@ -12,11 +12,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"ostor"
-	"ostor/daemon"
 	"ostor/gateway/admin"
 	"ostor/internal/s3client"
 	"ostor/internal/s3client/s3api"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -31,18 +31,13 @@ type server struct {
 
 func startServer(t *testing.T) *server {
 	t.Helper()
-	runDir, err := os.MkdirTemp("", "ostor") // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(runDir) })
 	dir := filepath.Join(t.TempDir(), "data")
-	c := daemon.Defaults()
-	c.Local, c.Run, c.Profile, c.Names, c.Objects = t.TempDir(), runDir, "safe", 2, 1
-	s := &server{dir: dir, runDir: runDir, options: ostor.Options{Dir: dir, Config: &c}}
-	if s.Server, err = ostor.Start(t.Context(), s.options); err != nil {
-		t.Fatal(err)
-	}
+	c := storetest.Config(t)
+	c.Names = 2
+	s := &server{dir: dir, runDir: c.Run, options: ostor.Options{Dir: dir, Config: &c}}
+	var err error
+	s.Server, err = ostor.Start(t.Context(), s.options)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return s
 }

@@ -27,20 +27,14 @@ import (
 	"ostor"
 	"ostor/gateway/admin"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func tempFile(t *testing.T, name, text string) string {
 	t.Helper()
 	name = filepath.Join(t.TempDir(), name)
-	must(t, os.WriteFile(name, []byte(text), 0o600))
+	must.Succeed(t, os.WriteFile(name, []byte(text), 0o600))
 	return name
 }
 
@@ -49,18 +43,18 @@ func tempFile(t *testing.T, name, text string) string {
 func behindTLS(t *testing.T, s *ostor.Server) (address, authority string) {
 	t.Helper()
 	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	must.Succeed(t, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	must.Succeed(t, err)
 	ca := &x509.Certificate{Subject: pkix.Name{CommonName: "CA of " + s.Endpoint}, IsCA: true,
 		BasicConstraintsValid: true, NotAfter: time.Now().AddDate(1, 0, 0)}
 	root, err := x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
-	must(t, err)
+	must.Succeed(t, err)
 	leaf := &x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: ca.NotAfter}
 	own, err := x509.CreateCertificate(rand.Reader, leaf, ca, key.Public(), caKey)
-	must(t, err)
+	must.Succeed(t, err)
 	u, err := url.Parse(s.Endpoint)
-	must(t, err)
+	must.Succeed(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(u)
 	proxy.Transport, proxy.ErrorLog = &http.Transport{DisableKeepAlives: true}, log.New(io.Discard, "", 0)
 	server := httptest.NewUnstartedServer(proxy)
@@ -91,17 +85,17 @@ func TestMigrateWithPrivateCAs(t *testing.T) {
 
 	// With --iam the copy changes from this user to the one who has the key of the source.
 	u, err := url.Parse(target.Endpoint)
-	must(t, err)
+	must.Succeed(t, err)
 	root := &s3client.Client{Endpoint: *u, Send: testhttp.Client.Do,
 		Keys: s3client.Static(s3client.Keys{AccessKey: rootKey, SecretKey: rootSecret})}
 	_, _, err = admin.Call[admin.User](t.Context(), root.Forward, http.MethodPost, "/users", "", admin.NewUser{
 		Email: "migration@example.com", System: true,
 		Keys: []admin.NewKey{{AccessKey: "migration", SecretKey: "migration-secret"}}})
-	must(t, err)
+	must.Succeed(t, err)
 	var export strings.Builder
 	z := zip.NewWriter(&export)
-	must(t, z.AddFS(os.DirFS("../../../migrate/iam/testdata/2025")))
-	must(t, z.Close())
+	must.Succeed(t, z.AddFS(os.DirFS("../../../migrate/iam/testdata/2025")))
+	must.Succeed(t, z.Close())
 	iam := tempFile(t, "iam.zip", export.String())
 
 	const (

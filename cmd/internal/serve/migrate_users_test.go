@@ -15,11 +15,11 @@ import (
 
 	"ostor"
 	"ostor/cmd/internal/endpoint"
-	"ostor/daemon"
 	"ostor/gateway/admin"
 	"ostor/internal/s3client"
 	"ostor/internal/s3client/s3api"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/storetest"
 	"ostor/internal/testkit/testhttp"
 	"ostor/migrate"
 )
@@ -29,13 +29,7 @@ const rootKey, rootSecret = "minioadmin", "root-secret"
 // startWithRootKey starts a store whose first user has the root key of MinIO.
 func startWithRootKey(t *testing.T, buckets ...string) *ostor.Server {
 	t.Helper()
-	runDir, err := os.MkdirTemp("", "ostor") // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(runDir) })
-	c := daemon.Defaults()
-	c.Local, c.Run, c.Profile, c.Names, c.Objects = t.TempDir(), runDir, "safe", 1, 1
+	c := storetest.Config(t)
 	c.RootUser, c.RootPassword, c.DefaultBuckets = rootKey, rootSecret, buckets
 	s, err := ostor.Start(t.Context(), ostor.Options{Dir: filepath.Join(t.TempDir(), "data"), Config: &c})
 	if err != nil {

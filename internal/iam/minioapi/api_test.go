@@ -19,6 +19,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/internal/iam/minioapi"
+	"ostor/internal/testkit/must"
 	"ostor/migrate/iam"
 )
 
@@ -113,14 +114,14 @@ func (c client) iam(form string, status int) string {
 	c.t.Helper()
 	form = "Version=2010-05-08&Action=" + form
 	r, err := http.NewRequestWithContext(c.t.Context(), http.MethodPost, c.endpoint+"/", strings.NewReader(form))
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	must(c.t, v4.NewSigner().SignHTTP(r.Context(), aws.Credentials{AccessKeyID: c.keys.AccessKey,
+	must.Succeed(c.t, v4.NewSigner().SignHTTP(r.Context(), aws.Credentials{AccessKeyID: c.keys.AccessKey,
 		SecretAccessKey: secret}, r, fmt.Sprintf("%x", sha256.Sum256([]byte(form))), "iam", "north", time.Now()))
 	reply, err := http.DefaultTransport.RoundTrip(r)
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	body, err := io.ReadAll(reply.Body)
-	must(c.t, errors.Join(err, reply.Body.Close()))
+	must.Succeed(c.t, errors.Join(err, reply.Body.Close()))
 	if reply.StatusCode != status {
 		c.t.Errorf("%s: got %d, want %d", form, reply.StatusCode, status)
 	}
@@ -154,13 +155,13 @@ func importUsers(root client, rootUser string) {
 	root.t.Helper()
 	var b bytes.Buffer
 	z := zip.NewWriter(&b)
-	must(root.t, z.AddFS(os.DirFS("../../../migrate/iam/testdata/2025")))
-	must(root.t, z.Close())
+	must.Succeed(root.t, z.AddFS(os.DirFS("../../../migrate/iam/testdata/2025")))
+	must.Succeed(root.t, z.Close())
 	export, err := iam.Read(bytes.NewReader(b.Bytes()), int64(b.Len()))
-	must(root.t, err)
+	must.Succeed(root.t, err)
 	_, err = iam.Import(root.t.Context(), root.s3().send, export,
 		iam.Options{Owner: rootUser, Root: "old-root", RootSecret: secret})
-	must(root.t, err)
+	must.Succeed(root.t, err)
 }
 
 func TestImportedUsersOfSystemAccount(t *testing.T) {
@@ -204,7 +205,7 @@ func TestImportedUsersOfCustomer(t *testing.T) {
 	c.run(addUser("alice"))
 	c.as("alice").want(addKey("", "", ""), 403, "")
 	manual, err := os.ReadFile("../../../docs/reference/minio.md")
-	must(t, err)
+	must.Succeed(t, err)
 	_, doc, _ := strings.Cut(string(manual), "--policy-document '")
 	doc, _, _ = strings.Cut(doc, "'")
 	c.iam("CreatePolicy&PolicyName=own-keys&PolicyDocument="+url.QueryEscape(doc), 200)

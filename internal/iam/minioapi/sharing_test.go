@@ -9,17 +9,18 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/must"
 )
 
 // publish sends a request of S3 with the ACL public-read, and returns its status.
 func (c client) publish(path string) int {
 	c.t.Helper()
 	r, err := http.NewRequestWithContext(c.t.Context(), http.MethodPut, path, nil)
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	r.Header.Set("X-Amz-Acl", "public-read")
 	reply, err := c.s3().send(r)
-	must(c.t, err)
-	must(c.t, reply.Body.Close())
+	must.Succeed(c.t, err)
+	must.Succeed(c.t, reply.Body.Close())
 	return reply.StatusCode
 }
 
@@ -40,7 +41,7 @@ func TestNothingGetsPublic(t *testing.T) {
 		_, _, err := admin.Call[admin.User](t.Context(), root.s3().send, "POST", "/users", "", admin.NewUser{
 			Email: address, Owner: id, Policy: json.RawMessage(ofOldImport),
 			Keys: []admin.NewKey{{AccessKey: key, SecretKey: secret}}})
-		must(t, err)
+		must.Succeed(t, err)
 	}
 
 	for _, name := range []string{"named", "canned", "inline", "imported", "of-root"} {

@@ -3,17 +3,17 @@ package minioapi_test
 import (
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"ostor"
-	"ostor/daemon"
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
 	"ostor/internal/iam/minioapi"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
 )
 
 const secret = "the-secret" // of all keys that the tests make
@@ -28,23 +28,13 @@ type client struct {
 // startStore returns the client of a system account.
 func startStore(t *testing.T) client {
 	t.Helper()
-	local, err := os.MkdirTemp("", "minio") //nolint:usetesting // the paths of sockets must be short
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(local)) })
-	c := daemon.Defaults()
-	c.Local, c.Run, c.Region = local, local+"/run", "north"
+	c := storetest.Config(t)
+	c.Region = "north"
 	s, err := ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})
-	must(t, err)
-	t.Cleanup(func() { must(t, s.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, s.Close()) })
 	return client{t: t, endpoint: s.Endpoint, agent: "MinIO (linux; amd64) madmin-go/3.0.70",
 		keys: s3client.Keys{AccessKey: s.AccessKey, SecretKey: s.SecretKey}}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (c client) as(accessKey string) client {
@@ -63,7 +53,7 @@ func (c client) newAccount(name string) string {
 	c.t.Helper()
 	u, _, err := admin.Call[admin.User](c.t.Context(), c.s3().send, "POST", "/users", "",
 		admin.NewUser{Email: name + "@example.com", Keys: []admin.NewKey{{AccessKey: name, SecretKey: secret}}})
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	return u.ID
 }
 
@@ -71,7 +61,7 @@ func (c client) send(r *http.Request) (*http.Response, error) {
 	r.URL.Scheme, r.URL.Host, _ = strings.Cut(c.endpoint, "://")
 	r.Header.Set("User-Agent", c.agent)
 	if c.keys.AccessKey != "" {
-		must(c.t, s3client.Sign(r, c.keys, s3.UnsignedPayload, c.region, time.Now()))
+		must.Succeed(c.t, s3client.Sign(r, c.keys, s3.UnsignedPayload, c.region, time.Now()))
 	}
 	return http.DefaultTransport.RoundTrip(r)
 }
@@ -94,19 +84,19 @@ func (c client) do(request string) (status int, reply string) {
 	}
 	if sealedBody {
 		b, err := minioapi.Seal(c.keys.SecretKey, []byte(body))
-		must(c.t, err)
+		must.Succeed(c.t, err)
 		body = string(b)
 	}
 	r, err := http.NewRequestWithContext(c.t.Context(), method, path, strings.NewReader(body))
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	got, err := c.send(r)
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	defer got.Body.Close()
 	b, err := io.ReadAll(got.Body)
 	if err == nil && sealedReply && got.StatusCode == http.StatusOK {
 		b, err = minioapi.Unseal(c.keys.SecretKey, b)
 	}
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	return got.StatusCode, string(b)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"ostor/internal/iam/entity"
 	"ostor/internal/iam/sso"
+	"ostor/internal/testkit/must"
 )
 
 const rules = `create-users: true
@@ -66,7 +67,7 @@ func TestRules(t *testing.T) {
 	}
 	last = w.signOn(alice("sales"), welcome)
 	accountID, err := w.tenants.Accounts.FindEmailID(t.Context(), "sales@example.com")
-	w.must(err)
+	must.Succeed(w.t, err)
 	w.admin().send("POST", "/admin/users/"+accountID.String(), "do=disable")
 	if w.signOn(alice("sales"), "account is disabled"); last.hasSession() {
 		t.Error("a member of a disabled owner has a session")
@@ -168,7 +169,7 @@ func TestSession(t *testing.T) {
 	}
 
 	console, err := url.Parse(w.server.Console)
-	w.must(err)
+	must.Succeed(w.t, err)
 	for kind, two := range map[string][2]*browser{"sign-on": {b, w.signOn(good.token, welcome)},
 		"keys": {w.admin(), w.admin()}} {
 		copied := w.browser()

@@ -8,6 +8,7 @@ import (
 
 	"ostor/internal/iam"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/must"
 )
 
 // posts sends a form, follows a redirect, and wants a text.
@@ -35,7 +36,7 @@ func (b *browser) makeKey() *browser {
 func (w *world) activeKeys(user string) (n int) {
 	w.in(home, func(t *iam.Tx) error {
 		e, err := t.Keys(user)
-		w.must(err)
+		must.Succeed(w.t, err)
 		for _, k := range e.Keys {
 			if !k.Inactive {
 				n++

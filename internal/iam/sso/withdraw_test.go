@@ -16,6 +16,7 @@ import (
 	"ostor/internal/iam"
 	"ostor/internal/iam/entity"
 	"ostor/internal/iam/sso"
+	"ostor/internal/testkit/must"
 )
 
 func TestFailedSignInEndsOtherRights(t *testing.T) {
@@ -89,9 +90,9 @@ func (g *gateway) start() {
 	w := g.world
 	var err error
 	g.accounts, err = account.New(account.Options{Topology: &g.store, Keys: account.OneKey(make([]byte, 32))})
-	w.must(err)
+	must.Succeed(w.t, err)
 	config, err := sso.Load(w.config)
-	w.must(err)
+	must.Succeed(w.t, err)
 	g.Service = sso.New(sso.Options{Config: config, Accounts: g.accounts, Logger: slog.New(slog.DiscardHandler),
 		IAM: &iam.Service{Accounts: g.accounts, Clock: time.Now, Settings: w.tenants.Settings}, Dir: g.dir})
 	w.t.Cleanup(g.Close)
@@ -101,17 +102,17 @@ func (g *gateway) start() {
 func (g *gateway) enter(who claims) (use func() (session, key error)) {
 	ctx := g.t.Context()
 	id, err := g.Admit(ctx, who)
-	g.must(err)
+	must.Succeed(g.t, err)
 	session, err := g.accounts.CreateSession(ctx, account.NewSession{User: id, Duration: time.Hour, SignedIn: true})
-	g.must(err)
+	must.Succeed(g.t, err)
 	key, err := g.accounts.AddAccount(ctx, id, account.NewAccount{Name: session.AccessKey})
-	g.must(err)
+	must.Succeed(g.t, err)
 	use = func() (sessionErr, keyErr error) {
 		_, sessionErr = g.accounts.Session(ctx, session.AccessKey, session.Token)
 		_, keyErr = g.accounts.Lookup(ctx, key.Keys[0].AccessKey)
 		return sessionErr, keyErr
 	}
-	g.must(errors.Join(use()))
+	must.Succeed(g.t, errors.Join(use()))
 	return use
 }
 
@@ -175,7 +176,7 @@ func TestOutageTakesNothingThatTheRulesGive(t *testing.T) {
 	during(alice(), alice("writers"))
 	later := g.enter(alice("writers"))
 	g.await(use, s3.ErrInvalidAccessKeyID)
-	g.must(errors.Join(later()))
+	must.Succeed(g.t, errors.Join(later()))
 }
 
 func TestWithdrawalOutlastsTheProcess(t *testing.T) {

@@ -28,6 +28,8 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/iam"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -57,36 +59,30 @@ const home = "admin@ostor.local" // an account that every store has
 func newWorld(t *testing.T, config string) *world {
 	w, dir := &world{t: t}, t.TempDir()
 	w.startIdentityProvider()
-	w.must(os.WriteFile(dir+"/ca.pem",
+	must.Succeed(w.t, os.WriteFile(dir+"/ca.pem",
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: w.idp.Certificate().Raw}), 0o600))
-	c := daemon.Defaults()
-	c.Console, c.Local, c.Run, c.SignOn = "127.0.0.1:0", dir+"/local", dir+"/run", dir+"/sign-on.yaml"
-	w.must(os.WriteFile(c.SignOn, fmt.Appendf(nil, "issuer: %s\nclient-id: ostor\nca-file: ca.pem\n"+
+	c := storetest.Config(t)
+	c.Console = "127.0.0.1:0"
+	c.SignOn = dir + "/sign-on.yaml"
+	must.Succeed(w.t, os.WriteFile(c.SignOn, fmt.Appendf(nil, "issuer: %s\nclient-id: ostor\nca-file: ca.pem\n"+
 		"console-url: http://console.test\n%s", w.idp.URL, strings.ReplaceAll(config, "HOME", home)), 0o600))
 	var err error
 	w.server, err = ostor.Start(t.Context(), ostor.Options{Dir: dir + "/store", Config: &c})
-	w.must(err)
+	must.Succeed(w.t, err)
 	t.Cleanup(func() { _ = w.server.Close() })
 	running, err := daemon.FindRunning(c, dir+"/store")
-	w.must(err)
+	must.Succeed(w.t, err)
 	t.Cleanup(func() { _ = running.Close() })
 	w.topology, w.config = running.Topology, c.SignOn
 	w.tenants = &iam.Service{Clock: time.Now, Settings: func() iam.Settings { return iam.Defaults }}
 	w.tenants.Accounts, err = running.Accounts()
-	w.must(err)
+	must.Succeed(w.t, err)
 	return w
-}
-
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
 }
 
 func (w *world) startIdentityProvider() {
 	public, private, err := ed25519.GenerateKey(nil)
-	w.must(err)
+	must.Succeed(w.t, err)
 	w.idp = httptest.NewTLSServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		issuer := "https://" + r.Host + "/"
 		code := r.PostFormValue("code") + strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -126,8 +122,8 @@ func (w *world) startIdentityProvider() {
 func (w *world) in(account string, f func(*iam.Tx) error) {
 	w.t.Helper()
 	accountID, err := w.tenants.Accounts.FindEmailID(w.t.Context(), account)
-	w.must(err)
-	w.must(w.tenants.AsOperator(accountID, audit.Entry{}).Do(w.t.Context(), f))
+	must.Succeed(w.t, err)
+	must.Succeed(w.t, w.tenants.AsOperator(accountID, audit.Entry{}).Do(w.t.Context(), f))
 }
 
 func (w *world) create(k entity.Kind, name string) (e *entity.Entity) {
@@ -144,7 +140,7 @@ func (w *world) users(account string) string {
 		users, _, err := t.List(entity.User, iam.Query{})
 		for _, u := range users {
 			rights, err := t.Resolve(append(u.Groups, u.Attached...)...)
-			w.must(err)
+			must.Succeed(w.t, err)
 			var names []string
 			for _, e := range rights {
 				names = append(names, e.Name)
@@ -167,7 +163,7 @@ type browser struct {
 
 func (w *world) browser() *browser {
 	jar, err := cookiejar.New(nil)
-	w.must(err)
+	must.Succeed(w.t, err)
 	return &browser{w, http.Client{Transport: testhttp.Transport, Jar: jar,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
@@ -182,13 +178,13 @@ func (w *world) admin() *browser {
 func (b *browser) send(method, path, form string) (status int, h http.Header, page string) {
 	b.t.Helper()
 	r, err := http.NewRequestWithContext(b.t.Context(), method, b.server.Console+path, strings.NewReader(form))
-	b.must(err)
+	must.Succeed(b.t, err)
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	reply, err := b.Do(r)
-	b.must(err)
+	must.Succeed(b.t, err)
 	defer func() { _ = reply.Body.Close() }()
 	body, err := io.ReadAll(reply.Body)
-	b.must(err)
+	must.Succeed(b.t, err)
 	return reply.StatusCode, reply.Header, html.UnescapeString(string(body))
 }
 
@@ -200,7 +196,7 @@ func (b *browser) begin(a answer, next string) (callback string) {
 		b.t.Errorf("browsers drop a cookie of %d bytes", n)
 	}
 	to, err := url.Parse(h.Get("Location"))
-	b.must(err)
+	must.Succeed(b.t, err)
 	a.request = to.Query()
 	state := a.request.Get("state")
 	b.answers.Store("for-"+state, a)

@@ -21,6 +21,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -137,10 +138,14 @@ func fill(r *rand.Rand, v reflect.Value, full, withMore bool) {
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	s := testseed.New(t)
+	rounds := 10
+	if longtest.On(t) {
+		rounds = 200
+	}
 	for _, m := range messages() {
 		t.Run(m.name, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(s, 0))
-			for i := range 200 {
+			for i := range rounds {
 				v := m.zero()
 				fill(r, reflect.ValueOf(v).Elem(), i == 0, m.hasMore())
 				b := m.encode([]byte("before"), v)

@@ -1,5 +1,5 @@
 // Package storetest gives the tests of tools a small store on disk, which it builds once for each
-// test program.
+// test program. It also has the settings for tests that start a store of their own.
 package storetest
 
 import (

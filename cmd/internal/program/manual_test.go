@@ -1,4 +1,4 @@
-package integration
+package program
 
 import (
 	"os"
@@ -7,12 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"ostor/integration/programs"
-	"ostor/internal/testkit/longtest"
 )
-
-func TestMain(m *testing.M) { programs.Main(m) }
 
 // withoutJSON are commands that can't print JSON, with the reason.
 var withoutJSON = map[string]string{
@@ -24,19 +19,20 @@ var withoutJSON = map[string]string{
 // explain its exit codes. Commands that print something must also print JSON, and services log it.
 func TestManual(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "builds all programs")
-	bin, err := programs.Build("ostor/cmd/...")
+	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	mains, err := filepath.Glob("../cmd/*/main.go")
+	mains, err := filepath.Glob("../../*/main.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	pages := t.TempDir()
 	for _, file := range mains {
 		program := filepath.Base(filepath.Dir(file))
-		out, err := exec.Command(filepath.Join(bin, program), "--write-manual-pages", pages).CombinedOutput()
+		cmd := exec.Command(self, "--write-manual-pages", pages)
+		cmd.Args[0] = program
+		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", program, err, out)
 		}

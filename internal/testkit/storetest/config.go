@@ -1,0 +1,31 @@
+package storetest
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"ostor/daemon"
+	"ostor/internal/testkit/must"
+)
+
+// Config returns the settings for a store that a test starts in its own process. The host's local
+// directories are new, and go away with the test.
+//
+// The store has the smallest log and a small reserve, because each start of a service writes them.
+// It has the longest leases, so that it keeps them on a busy machine.
+func Config(t testing.TB) daemon.Config {
+	t.Helper()
+	host, err := os.MkdirTemp("", "host") // the path of t.TempDir can be too long for a socket
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, os.RemoveAll(host)) })
+
+	c := daemon.Defaults()
+	c.Local = filepath.Join(host, "local")
+	c.Run = filepath.Join(host, "run")
+	c.Profile = "safe"
+	c.Cache = 4
+	c.Memtable = 2
+	c.LogBytes = 16
+	return c
+}
