@@ -47,7 +47,8 @@ TEST_SEED = $(or $(SEED),$(shell printf %d 0x$$( (git rev-parse HEAD 2>/dev/null
 # Tests run as "$(TEST) ARGUMENTS $(call IN,PACKAGES) $(REPORT)", which prints each package when it is done. With
 # TEST_NOTES=DIR it notes there which tests ran, for make skips. The linters include go vet.
 # PACKAGES=PATH and RUN=TEST narrow a target to one test, as in the command that a failure prints.
-TEST    = SEED=$(TEST_SEED) $(GO) test -json -vet=off -count=1
+TEST    = SEED=$(TEST_SEED) $(GO) test -json -vet=off $(FRESH)
+FRESH   = -count=1
 IN      = $(or $(PACKAGES),$(1)) $(if $(RUN),-run '^$(RUN)$$')
 REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)" -repeat "SEED=$(TEST_SEED) make $(FIRST)$@"
 LINT    := $(BIN)/golangci-lint
@@ -66,7 +67,7 @@ RETRY = contrib/retry.sh
 
 .DEFAULT_GOAL := help
 .PHONY: help run program build test test-long skips hosts bench-age bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-backup bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
-.PHONY: seed download tools compile compile-race workflows record stores one-client debian deb-test kubelet kubelet-tools
+.PHONY: seed download tools compile workflows record stores one-client debian deb-test kubelet kubelet-tools
 
 help: ## this list
 	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9%-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -104,10 +105,32 @@ clean: ## remove what was built
 
 ##@ Check a change
 
-# Many tests wait for timers, so more of them run at a time than there are processors.
-test: ## the quick tests of all packages, in less than three minutes; SEED=n replays
+# "$(call TESTED,PATTERNS)" lists the packages that have tests.
+TESTED = $(shell $(GO) list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(1))
+ALL    = $(call TESTED,./...)
+# The tests of these packages need Amazon's SDK, real programs, or a second build of the whole server.
+INTEGRATION = ostor/integration/% ostor/internal/iam/minioapi ostor/internal/iam/sso
+# These run clusters of real processes, and have the target hosts.
+HOSTS = $(addprefix ostor/integration/,faults guide soak fuse)
+# These test deployments and other people's programs, and each has its own targets.
+DEPLOYMENTS = $(addprefix ostor/integration/,e2e brokers kubelet packages)
+# These run the servers only as separate programs, into which the race detector does not see.
+BLACK_BOX = $(HOSTS) $(DEPLOYMENTS) $(addprefix ostor/integration/,backup compat held nginx upgrade worstday)
+# Many tests wait for timers, so more packages run at a time than there are processors.
+JOBS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 12 ? n + 4 : 16)))
+# "$(call COUNTED,PACKAGES)" is IN and REPORT, with a count of the packages that are done.
+COUNTED = $(call IN,$(1)) $(REPORT) $(if $(PACKAGES),,-packages $(words $(1)))
+
+.PHONY: test-integration
+# Go's cache of results does not know the programs that a test starts, so only this target uses it.
+test: FRESH = $(if $(CI)$(SEED)$(RUN),-count=1)
+test: ## the quick tests of the packages, in less than three minutes, as any user; SEED=n replays
 	@echo "Building and running the tests with SEED=$(TEST_SEED). Each package prints a line when it is done."
-	@$(TEST) -p 4 -parallel 8 $(call IN,./...) $(REPORT)
+	@$(TEST) -p $(JOBS) -parallel 8 $(call COUNTED,$(filter-out $(INTEGRATION),$(ALL)))
+	@$(if $(PACKAGES),,echo "Left out, because they take long to build: the tests of make test-integration.")
+
+test-integration: ## the quick tests of whole stores: S3 and IAM conformance, crashes, the simulation
+	@$(TEST) -p $(JOBS) -parallel 8 $(call COUNTED,$(filter $(INTEGRATION),$(ALL)))
 
 check: static seeded ## both of the next two
 
@@ -118,25 +141,18 @@ static: ## linters, other platforms, the Go API, the Helm chart and the workflow
 	@$(MAKE) --no-print-directory chart
 	@$(MAKE) --no-print-directory workflows
 
-seeded: test test-long race ## the quick tests, the long ones, and the race detector
+seeded: test-long race ## the quick tests, the long ones, and the race detector
 
-# Long tests are in the packages of make hosts, and in others whose tests import internal/testkit/longtest or a contract's suite.
-HOSTS = integration/faults integration/guide integration/soak integration/fuse
-LONG = $(filter-out $(addprefix ostor/,$(HOSTS) integration/report),$(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
-  awk '/[[ ]ostor\/internal\/(testkit\/longtest|cluster\/clustertest)[] ]/ {print $$1}'))
+test-long: build ## the quick and the long tests, with all their cases (some need root, FUSE and contrib/install-e2e-deps.sh)
+	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 4 -parallel 4 -timeout 30m \
+	  $(call COUNTED,$(filter-out $(HOSTS) $(DEPLOYMENTS),$(ALL)))
 
-# With TEST_NOTES it does not repeat the tests that make test has run with all their cases.
-test-long: ## the packages with long tests, with all their cases (some need root, FUSE and contrib/install-e2e-deps.sh)
-	@OSTOR_LONG=1 $(TEST) -parallel 4 -timeout 30m \
-	  $(if $(TEST_NOTES),-skip "$$($(GO) run ./integration/report -record $(TEST_NOTES) -complete)") \
-	  $(call IN,$(LONG)) $(REPORT)
-
-RACE ?= ./...
+RACE ?= $(filter-out $(BLACK_BOX),$(ALL))
 
 # By default the detector maps new pages for each large buffer, which takes a third of the time, and sleeps at each exit.
 race: ## the quick tests, and long ones of concurrent code, under the race detector; RACE=./pools/... for some
 	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=1000000000 atexit_sleep_ms=0" OSTOR_LONG=1 \
-	  $(TEST) -race -short -timeout 45m $(call IN,$(RACE)) $(REPORT)
+	  $(TEST) -race -short -p 3 -timeout 45m $(call COUNTED,$(call TESTED,$(RACE)))
 
 lint: $(LINT) ## gofmt, and golangci-lint, built from internal/tools
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
@@ -144,7 +160,7 @@ lint: $(LINT) ## gofmt, and golangci-lint, built from internal/tools
 
 workflows: $(BIN)/actionlint/bin/actionlint ## check .github/workflows with actionlint, and the scripts of CI with shellcheck (needs micromamba)
 	@PATH=$(abspath $(<D)):$$PATH && actionlint .github/workflows/* && \
-	  shellcheck --external-sources .ci/{run,full} contrib/{retry,completions,install-*}.sh integration/kubelet/node.sh
+	  shellcheck --external-sources .ci/{run,full,nightly,concerned} contrib/{retry,completions,install-*}.sh integration/kubelet/node.sh
 
 stores: build ## open the stores that each release writes (needs root and the git history)
 	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' $(call IN,./integration/upgrade) $(REPORT) -v
@@ -173,8 +189,8 @@ docs: ## rewrite the generated tables of settings and metrics in docs
 	@UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -p 1 -run '^TestManual' ./cmd/internal/config ./daemon ./integration/iam ./integration/e2e \
 	  ./internal/mounts ./integration/worstday ./integration/faults
 
-skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
-	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips
+skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless the file ALLOWED (.ci/full.skips) names it
+	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow $(or $(ALLOWED),.ci/full.skips)
 
 ##@ Test with real clients and services
 
@@ -211,7 +227,7 @@ migration: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules $(ST
 ##@ Test hosts, file systems and packages (as root)
 
 hosts: build ## the table of faults, rolling upgrades, all features at once, and the commands of docs/reference/cluster.md (needs root and contrib/install-e2e-deps.sh)
-	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 45m $(call IN,$(addprefix ostor/,$(HOSTS))) $(REPORT) -v
+	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 45m $(call IN,$(HOSTS)) $(REPORT) -v
 
 .PHONY: faults upgrades
 faults: build ## only the table of faults, on the simulator: FAULTS=kill,freeze,..., PROFILE=default (needs root and contrib/install-e2e-deps.sh)
@@ -436,9 +452,6 @@ compile: ## the programs of each release, and all tests without running them
 	@for commit in $(RELEASED); do $(OF_RELEASE) $$commit bin >/dev/null || exit 1; done
 	@$(GO) list -export -test -deps ./... >/dev/null
 	@$(GO) tool -n test2json >/dev/null
-
-compile-race:
-	@CGO_ENABLED=1 $(GO) list -race -export -test -deps $(RACE) >/dev/null
 
 # Tools, which the targets above install when they need them.
 

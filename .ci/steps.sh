@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What .ci/run and .ci/full share. They source it at the top of the repository.
+# What .ci/run, .ci/full and .ci/nightly share. They source it at the top of the repository.
 
 [ "$(id -u)" = 0 ] || exec sudo --preserve-env PATH="$PATH" ".ci/${0##*/}" "$@"
 command -v micromamba >/dev/null || { echo "install micromamba: tests need programs of conda-forge" >&2; exit 1; }

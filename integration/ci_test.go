@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"ostor/internal/testkit/must"
 )
 
 // script runs a script of the repository, and returns its output and its exit code.
@@ -67,21 +69,32 @@ func TestDownloadIsTriedAgain(t *testing.T) {
 	}
 }
 
-// TestStepsOfFullRun checks that a run of .ci/full cannot pass without doing what was asked.
-func TestStepsOfFullRun(t *testing.T) {
+// TestStepsOfTiers checks that a tier cannot pass without doing what was asked.
+func TestStepsOfTiers(t *testing.T) {
 	t.Parallel()
-	help, exit := script(t, nil, ".ci/full", "--help")
+	for _, tier := range []string{"full", "nightly"} {
+		t.Run(tier, func(t *testing.T) { checkSteps(t, ".ci/"+tier) })
+	}
+}
+
+// stepsOf returns the steps that the help of a tier lists, in the order of the alphabet.
+func stepsOf(t *testing.T, tier string) []string {
+	t.Helper()
+	help, exit := script(t, nil, tier, "--help")
 	listed := regexp.MustCompile(`(?m)^Steps: (.+)$`).FindStringSubmatch(help)
 	if exit != 0 || listed == nil {
 		t.Fatalf("exit code %d:\n%s", exit, help)
 	}
+	return slices.Sorted(strings.FieldsSeq(listed[1]))
+}
+
+func checkSteps(t *testing.T, tier string) {
 	var suites []string
 	calls := regexp.MustCompile(`\bsuite ([a-z0-9]+) (?:make|run|faults) `)
-	for _, call := range calls.FindAllStringSubmatch(readDocument(t, ".ci/full"), -1) {
+	for _, call := range calls.FindAllStringSubmatch(readDocument(t, tier), -1) {
 		suites = append(suites, call[1])
 	}
-	steps := strings.Fields(listed[1])
-	slices.Sort(steps)
+	steps := stepsOf(t, tier)
 	slices.Sort(suites)
 	if !slices.Equal(steps, suites) {
 		t.Errorf("--help lists %q, and the script runs %q", steps, suites)
@@ -92,9 +105,43 @@ func TestStepsOfFullRun(t *testing.T) {
 			t.Errorf("docs/reference/testing.md lacks the step %s", step)
 		}
 	}
-	for _, name := range []string{"rac", "", "cross chart", "*"} {
-		if out, exit := script(t, nil, ".ci/full", "race", name); exit != 2 || !strings.Contains(out, "no step") {
+	for _, name := range []string{"rac", "", "cross long", "chart upgrades", "*"} {
+		if out, exit := script(t, nil, tier, steps[0], name); exit != 2 || !strings.Contains(out, "no step") {
 			t.Errorf("the step %q: exit code %d, want 2:\n%s", name, exit, out)
+		}
+	}
+}
+
+// TestConcernedSteps checks which steps of the second tier a change runs. Each step must have paths,
+// and each path must exist, so that a moved folder does not lose its step.
+func TestConcernedSteps(t *testing.T) {
+	t.Parallel()
+	_, table, _ := strings.Cut(readDocument(t, ".ci/concerned"), "table='\n")
+	table, _, _ = strings.Cut(table, "'")
+	var all strings.Builder
+	for row := range strings.Lines(table) {
+		for _, path := range strings.Fields(row)[1:] {
+			files, err := filepath.Glob("../" + path + "*")
+			must.Succeed(t, err)
+			if len(files) == 0 {
+				t.Errorf(".ci/concerned names %s, and no path begins like that", path)
+			}
+			all.WriteString(path + "\n")
+		}
+	}
+	for changed, want := range map[string]string{
+		"": "",
+		"nameserver/cut.go\ndocs/design/names.md\n": "",
+		"docs/backup.md\n":                          "packages",
+		"contrib/helm/a\ngateway/kms/b\n":           "chart kubelet vault",
+		all.String():                                strings.Join(stepsOf(t, ".ci/nightly"), " "),
+	} {
+		cmd := exec.CommandContext(t.Context(), "../.ci/concerned")
+		cmd.Stdin = strings.NewReader(changed)
+		out, err := cmd.Output()
+		must.Succeed(t, err)
+		if got := strings.TrimSpace(string(out)); got != want {
+			t.Errorf("a change of %q: got the steps %q, want %q", changed, got, want)
 		}
 	}
 }

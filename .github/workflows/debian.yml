@@ -1,4 +1,4 @@
-# The machine that .ci/run and .ci/full expect: root on Debian 12, with Go and micromamba.
+# The machine that the scripts in .ci expect: root on Debian 12, with Go and micromamba.
 name: debian
 
 on:
@@ -41,7 +41,7 @@ jobs:
           key: ${{ inputs.script }}-${{ hashFiles('**/go.sum', 'RELEASES') }}-${{ github.sha }}
           restore-keys: ${{ inputs.script }}-${{ hashFiles('**/go.sum', 'RELEASES') }}-
       - name: Hand the controllers of cgroups down, for the kubelet
-        if: inputs.script == '.ci/full'
+        if: inputs.script == '.ci/nightly'
         working-directory: /sys/fs/cgroup
         shell: bash
         run: |

@@ -1,8 +1,9 @@
 name: full
 
 on:
-  schedule:
-    - cron: "17 2 * * *"
+  push:
+    branches: [main]
+  pull_request:
   workflow_dispatch:
     inputs:
       steps:
@@ -12,25 +13,14 @@ on:
 permissions:
   contents: read
 
+concurrency:
+  group: full-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
 jobs:
   run:
     uses: ./.github/workflows/debian.yml
     with:
       script: .ci/full
       arguments: ${{ inputs.steps || '' }}
-      minutes: 240
-
-  govulncheck:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 20
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      # It installs the toolchain that go.mod names, whose standard library is in the packages.
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: go.mod
-      - run: contrib/retry.sh go install golang.org/x/vuln/cmd/govulncheck@v1.10.0
-      - run: contrib/retry.sh go mod download
-      - run: govulncheck ./...
+      minutes: 120 # with empty caches
