@@ -22,6 +22,7 @@ func TestMain(m *testing.M) {
 		root, line := Select(os.Args)
 		os.Args = line
 		cli.MainOf(root, All)
+		return
 	}
 	m.Run()
 }
