@@ -1,68 +1,78 @@
 package gateway
 
 import (
-	"context"
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"reflect"
+	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
-	"time"
-
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/testkit/must"
 )
 
-// TestDocumentsOfSDK lets the AWS SDK write each request document with every member of its model.
-// Each element and each value of an enumeration must reach the handler, unless a table here says
-// that it is refused. Each element is then misspelled, repeated and given stray content.
+// TestDocumentsOfSDK reads each request document as the AWS SDK writes it with every member of its
+// model. Each element and each value of an enumeration must reach the handler, unless a table here
+// says that it is refused. Each element is then misspelled, repeated and given stray content.
+//
+// TestRecordedDocuments in integration/s3 records the documents. In them, lists have two items, and
+// enumerations all their values with "|" between.
 func TestDocumentsOfSDK(t *testing.T) {
 	t.Parallel()
-	for _, d := range []sdkDocument{
-		documentOf[s3.CompleteMultipartUpload]((*awss3.Client).CompleteMultipartUpload),
-		documentOf[s3.CreateBucketConfiguration]((*awss3.Client).CreateBucket),
-		documentOf[s3.Delete]((*awss3.Client).DeleteObjects),
-		documentOf[bucketconf.ABAC]((*awss3.Client).PutBucketAbac),
-		documentOf[bucketconf.Accelerate]((*awss3.Client).PutBucketAccelerateConfiguration),
-		documentOf[anyACL]((*awss3.Client).PutBucketAcl),
-		documentOf[bucketconf.AnalyticsConfiguration]((*awss3.Client).PutBucketAnalyticsConfiguration),
-		documentOf[s3.CORSConfiguration]((*awss3.Client).PutBucketCors),
-		documentOf[s3.BucketEncryption]((*awss3.Client).PutBucketEncryption),
-		documentOf[bucketconf.TieringConfiguration]((*awss3.Client).PutBucketIntelligentTieringConfiguration),
-		documentOf[bucketconf.InventoryConfiguration]((*awss3.Client).PutBucketInventoryConfiguration),
-		documentOf[lifecycle.Configuration]((*awss3.Client).PutBucketLifecycleConfiguration),
-		documentOf[s3.BucketLoggingStatus]((*awss3.Client).PutBucketLogging),
-		documentOf[bucketconf.MetricsConfiguration]((*awss3.Client).PutBucketMetricsConfiguration),
-		documentOf[bucketconf.Notification]((*awss3.Client).PutBucketNotificationConfiguration),
-		documentOf[s3.OwnershipControls]((*awss3.Client).PutBucketOwnershipControls),
-		documentOf[replication.Configuration]((*awss3.Client).PutBucketReplication),
-		documentOf[s3.RequestPaymentConfiguration]((*awss3.Client).PutBucketRequestPayment),
-		documentOf[s3.Tagging]((*awss3.Client).PutBucketTagging),
-		documentOf[s3.VersioningConfiguration]((*awss3.Client).PutBucketVersioning),
-		documentOf[s3.WebsiteConfiguration]((*awss3.Client).PutBucketWebsite),
-		documentOf[s3.LegalHold]((*awss3.Client).PutObjectLegalHold),
-		documentOf[s3.LockConfiguration]((*awss3.Client).PutObjectLockConfiguration),
-		documentOf[s3.ObjectRetention]((*awss3.Client).PutObjectRetention),
-		documentOf[s3.PublicAccessBlock]((*awss3.Client).PutPublicAccessBlock),
-		documentOf[restoreRequest]((*awss3.Client).RestoreObject),
-		documentOf[objectEncryption]((*awss3.Client).UpdateObjectEncryption),
-	} {
-		t.Run(d.empty().XMLRoot(), func(t *testing.T) {
-			for member := range d.unionMembers() {
-				root := parseNode(t, d.write(t, member))
-				root.walk(nil, func(path []*node) { d.check(t, path) })
+	text, err := os.ReadFile("testdata/sdk-documents.txt")
+	must.Succeed(t, err)
+	recorded := map[string][]string{}
+	for line := range strings.Lines(string(text)) {
+		operation, document, _ := strings.Cut(line, " ")
+		recorded[operation] = append(recorded[operation], document)
+	}
+	got, want := slices.Sorted(maps.Keys(recorded)), slices.Sorted(maps.Keys(documentsOfSDK))
+	if !slices.Equal(got, want) {
+		t.Fatalf("documents are recorded for %v, want %v", got, want)
+	}
+	for operation, d := range documentsOfSDK {
+		t.Run(operation, func(t *testing.T) {
+			for _, document := range recorded[operation] {
+				parseNode(t, []byte(document)).walk(nil, func(path []*node) { d.check(t, path) })
 			}
 		})
 	}
+}
+
+var documentsOfSDK = map[string]sdkDocument{
+	"CompleteMultipartUpload":                  documentOf[s3.CompleteMultipartUpload](),
+	"CreateBucket":                             documentOf[s3.CreateBucketConfiguration](),
+	"DeleteObjects":                            documentOf[s3.Delete](),
+	"PutBucketAbac":                            documentOf[bucketconf.ABAC](),
+	"PutBucketAccelerateConfiguration":         documentOf[bucketconf.Accelerate](),
+	"PutBucketAcl":                             documentOf[anyACL](),
+	"PutBucketAnalyticsConfiguration":          documentOf[bucketconf.AnalyticsConfiguration](),
+	"PutBucketCors":                            documentOf[s3.CORSConfiguration](),
+	"PutBucketEncryption":                      documentOf[s3.BucketEncryption](),
+	"PutBucketIntelligentTieringConfiguration": documentOf[bucketconf.TieringConfiguration](),
+	"PutBucketInventoryConfiguration":          documentOf[bucketconf.InventoryConfiguration](),
+	"PutBucketLifecycleConfiguration":          documentOf[lifecycle.Configuration](),
+	"PutBucketLogging":                         documentOf[s3.BucketLoggingStatus](),
+	"PutBucketMetricsConfiguration":            documentOf[bucketconf.MetricsConfiguration](),
+	"PutBucketNotificationConfiguration":       documentOf[bucketconf.Notification](),
+	"PutBucketOwnershipControls":               documentOf[s3.OwnershipControls](),
+	"PutBucketReplication":                     documentOf[replication.Configuration](),
+	"PutBucketRequestPayment":                  documentOf[s3.RequestPaymentConfiguration](),
+	"PutBucketTagging":                         documentOf[s3.Tagging](),
+	"PutBucketVersioning":                      documentOf[s3.VersioningConfiguration](),
+	"PutBucketWebsite":                         documentOf[s3.WebsiteConfiguration](),
+	"PutObjectLegalHold":                       documentOf[s3.LegalHold](),
+	"PutObjectLockConfiguration":               documentOf[s3.LockConfiguration](),
+	"PutObjectRetention":                       documentOf[s3.ObjectRetention](),
+	"PutPublicAccessBlock":                     documentOf[s3.PublicAccessBlock](),
+	"RestoreObject":                            documentOf[restoreRequest](),
+	"UpdateObjectEncryption":                   documentOf[objectEncryption](),
 }
 
 // Where ostor differs from the model. The names are the ends of paths, with "=" and a value.
@@ -87,13 +97,6 @@ var (
 		"TargetObjectKeyFormat":         {"SimplePrefix", "PartitionedPrefix"},
 		"Destination/Encryption":        {"SSE-S3", "SSE-KMS"},
 	}
-	unionsOfSDK = map[reflect.Type][]any{
-		reflect.TypeFor[types.MetricsFilter](): {types.MetricsFilterMemberPrefix{}, types.MetricsFilterMemberTag{},
-			types.MetricsFilterMemberAnd{}},
-		reflect.TypeFor[types.AnalyticsFilter](): {types.AnalyticsFilterMemberPrefix{},
-			types.AnalyticsFilterMemberTag{}, types.AnalyticsFilterMemberAnd{}},
-		reflect.TypeFor[types.ObjectEncryption](): {types.ObjectEncryptionMemberSSEKMS{}},
-	}
 )
 
 // anyACL has the schema of the document that [s3.ParseACL] reads.
@@ -101,91 +104,11 @@ type anyACL struct{}
 
 func (*anyACL) XMLRoot() string { return "AccessControlPolicy" }
 
-// sdkDocument is an operation of the SDK, and the type into which the gateway reads its document.
-type sdkDocument struct {
-	empty func() s3.Document
-	send  func(ctx context.Context, c *awss3.Client, member int) error
-}
+// sdkDocument is the type into which the gateway reads the document of an operation.
+type sdkDocument struct{ empty func() s3.Document }
 
-func documentOf[Doc, In, Out any](
-	operation func(*awss3.Client, context.Context, *In, ...func(*awss3.Options)) (Out, error),
-) sdkDocument {
-	return sdkDocument{
-		empty: func() s3.Document { return any(new(Doc)).(s3.Document) },
-		send: func(ctx context.Context, c *awss3.Client, member int) error {
-			in := new(In)
-			for f, v := range reflect.ValueOf(in).Elem().Fields() {
-				isBody := f.Type.Kind() == reflect.Interface ||
-					f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct
-				if isBody || slices.Contains([]string{"Bucket", "Key", "Id", "UploadId"}, f.Name) {
-					fill(v, member)
-				}
-			}
-			_, err := operation(c, ctx, in)
-			return err
-		},
-	}
-}
-
-func (d sdkDocument) unionMembers() int {
-	switch d.empty().(type) {
-	case *bucketconf.MetricsConfiguration, *bucketconf.AnalyticsConfiguration:
-		return 3
-	}
-	return 1
-}
-
-// fill sets everything in v. Lists get two items, and enumerations all values with "|" between.
-func fill(v reflect.Value, member int) {
-	switch v.Kind() {
-	case reflect.Pointer:
-		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem(), member)
-	case reflect.Interface:
-		chosen := reflect.New(reflect.TypeOf(unionsOfSDK[v.Type()][member]))
-		fill(chosen.Elem(), member)
-		v.Set(chosen)
-	case reflect.Struct:
-		if t, ok := v.Addr().Interface().(*time.Time); ok {
-			*t = time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)
-		}
-		for f, field := range v.Fields() {
-			if f.IsExported() {
-				fill(field, member)
-			}
-		}
-	case reflect.Slice:
-		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
-		fill(v.Index(0), member)
-		fill(v.Index(1), member)
-	case reflect.String:
-		v.SetString("text")
-		if values := v.MethodByName("Values"); values.IsValid() {
-			v.SetString(strings.ReplaceAll(strings.Trim(fmt.Sprint(values.Call(nil)[0]), "[]"), " ", "|"))
-		}
-	case reflect.Bool:
-		v.SetBool(true)
-	default:
-		v.SetInt(7)
-	}
-}
-
-// bodyCatcher is an HTTP client that sends nothing.
-type bodyCatcher struct{ body []byte }
-
-func (c *bodyCatcher) Do(r *http.Request) (_ *http.Response, err error) {
-	c.body, err = io.ReadAll(r.Body)
-	return nil, errors.Join(err, context.Canceled)
-}
-
-func (d sdkDocument) write(t *testing.T, member int) []byte {
-	var c bodyCatcher
-	err := d.send(t.Context(), awss3.New(awss3.Options{Region: "us-east-1", HTTPClient: &c, RetryMaxAttempts: 1}),
-		member)
-	if len(c.body) == 0 {
-		t.Fatalf("the SDK wrote no document: %v", err)
-	}
-	return c.body
+func documentOf[Doc any]() sdkDocument {
+	return sdkDocument{empty: func() s3.Document { return any(new(Doc)).(s3.Document) }}
 }
 
 // check tries the last element of a path.

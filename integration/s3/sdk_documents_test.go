@@ -1,0 +1,154 @@
+package s3
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/internal/testkit/must"
+)
+
+// recordedDocuments is the input of gateway.TestDocumentsOfSDK, which so needs no SDK. Each line
+// has the name of an operation and a document.
+const recordedDocuments = "../../gateway/testdata/sdk-documents.txt"
+
+// TestRecordedDocuments lets the AWS SDK write each request document with every member of its
+// model, and compares the result with the recorded documents. UPDATE_DOCS=1 records them again.
+func TestRecordedDocuments(t *testing.T) {
+	t.Parallel()
+	var catcher bodyCatcher
+	client := awss3.New(awss3.Options{Region: "us-east-1", HTTPClient: &catcher, RetryMaxAttempts: 1})
+	var written bytes.Buffer
+	for _, d := range []struct {
+		operation string
+		variants  int // one for each member of a union
+		send      sender
+	}{
+		{"CompleteMultipartUpload", 1, senderOf(client.CompleteMultipartUpload)},
+		{"CreateBucket", 1, senderOf(client.CreateBucket)},
+		{"DeleteObjects", 1, senderOf(client.DeleteObjects)},
+		{"PutBucketAbac", 1, senderOf(client.PutBucketAbac)},
+		{"PutBucketAccelerateConfiguration", 1, senderOf(client.PutBucketAccelerateConfiguration)},
+		{"PutBucketAcl", 1, senderOf(client.PutBucketAcl)},
+		{"PutBucketAnalyticsConfiguration", 3, senderOf(client.PutBucketAnalyticsConfiguration)},
+		{"PutBucketCors", 1, senderOf(client.PutBucketCors)},
+		{"PutBucketEncryption", 1, senderOf(client.PutBucketEncryption)},
+		{"PutBucketIntelligentTieringConfiguration", 1, senderOf(client.PutBucketIntelligentTieringConfiguration)},
+		{"PutBucketInventoryConfiguration", 1, senderOf(client.PutBucketInventoryConfiguration)},
+		{"PutBucketLifecycleConfiguration", 1, senderOf(client.PutBucketLifecycleConfiguration)},
+		{"PutBucketLogging", 1, senderOf(client.PutBucketLogging)},
+		{"PutBucketMetricsConfiguration", 3, senderOf(client.PutBucketMetricsConfiguration)},
+		{"PutBucketNotificationConfiguration", 1, senderOf(client.PutBucketNotificationConfiguration)},
+		{"PutBucketOwnershipControls", 1, senderOf(client.PutBucketOwnershipControls)},
+		{"PutBucketReplication", 1, senderOf(client.PutBucketReplication)},
+		{"PutBucketRequestPayment", 1, senderOf(client.PutBucketRequestPayment)},
+		{"PutBucketTagging", 1, senderOf(client.PutBucketTagging)},
+		{"PutBucketVersioning", 1, senderOf(client.PutBucketVersioning)},
+		{"PutBucketWebsite", 1, senderOf(client.PutBucketWebsite)},
+		{"PutObjectLegalHold", 1, senderOf(client.PutObjectLegalHold)},
+		{"PutObjectLockConfiguration", 1, senderOf(client.PutObjectLockConfiguration)},
+		{"PutObjectRetention", 1, senderOf(client.PutObjectRetention)},
+		{"PutPublicAccessBlock", 1, senderOf(client.PutPublicAccessBlock)},
+		{"RestoreObject", 1, senderOf(client.RestoreObject)},
+		{"UpdateObjectEncryption", 1, senderOf(client.UpdateObjectEncryption)},
+	} {
+		for member := range d.variants {
+			catcher.body = nil
+			err := d.send(t.Context(), member)
+			if len(catcher.body) == 0 {
+				t.Fatalf("the SDK wrote no document for %s: %v", d.operation, err)
+			}
+			fmt.Fprintf(&written, "%s %s\n", d.operation, catcher.body)
+		}
+	}
+	if os.Getenv("UPDATE_DOCS") != "" {
+		must.Succeed(t, os.WriteFile(recordedDocuments, written.Bytes(), 0o644))
+	}
+	recorded, err := os.ReadFile(recordedDocuments)
+	must.Succeed(t, err)
+	if !bytes.Equal(written.Bytes(), recorded) {
+		t.Errorf("the SDK writes other documents than %s has: run this test with UPDATE_DOCS=1, and then "+
+			"gateway.TestDocumentsOfSDK", recordedDocuments)
+	}
+}
+
+// sender calls an operation of the SDK with a full document. Unions get their member of that index.
+type sender func(ctx context.Context, member int) error
+
+func senderOf[In, Out any](operation func(context.Context, *In, ...func(*awss3.Options)) (Out, error)) sender {
+	return func(ctx context.Context, member int) error {
+		in := new(In)
+		for f, v := range reflect.ValueOf(in).Elem().Fields() {
+			isBody := f.Type.Kind() == reflect.Interface ||
+				f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct
+			if isBody || slices.Contains([]string{"Bucket", "Key", "Id", "UploadId"}, f.Name) {
+				fill(v, member)
+			}
+		}
+		_, err := operation(ctx, in)
+		return err
+	}
+}
+
+var unionsOfSDK = map[reflect.Type][]any{
+	reflect.TypeFor[types.MetricsFilter](): {types.MetricsFilterMemberPrefix{}, types.MetricsFilterMemberTag{},
+		types.MetricsFilterMemberAnd{}},
+	reflect.TypeFor[types.AnalyticsFilter](): {types.AnalyticsFilterMemberPrefix{},
+		types.AnalyticsFilterMemberTag{}, types.AnalyticsFilterMemberAnd{}},
+	reflect.TypeFor[types.ObjectEncryption](): {types.ObjectEncryptionMemberSSEKMS{}},
+}
+
+// fill sets everything in v. Lists get two items, and enumerations all values with "|" between.
+func fill(v reflect.Value, member int) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem(), member)
+	case reflect.Interface:
+		chosen := reflect.New(reflect.TypeOf(unionsOfSDK[v.Type()][member]))
+		fill(chosen.Elem(), member)
+		v.Set(chosen)
+	case reflect.Struct:
+		if t, ok := v.Addr().Interface().(*time.Time); ok {
+			*t = time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)
+		}
+		for f, field := range v.Fields() {
+			if f.IsExported() {
+				fill(field, member)
+			}
+		}
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
+		fill(v.Index(0), member)
+		fill(v.Index(1), member)
+	case reflect.String:
+		v.SetString("text")
+		if values := v.MethodByName("Values"); values.IsValid() {
+			v.SetString(strings.ReplaceAll(strings.Trim(fmt.Sprint(values.Call(nil)[0]), "[]"), " ", "|"))
+		}
+	case reflect.Bool:
+		v.SetBool(true)
+	default:
+		v.SetInt(7)
+	}
+}
+
+// bodyCatcher is an HTTP client that sends nothing.
+type bodyCatcher struct{ body []byte }
+
+func (c *bodyCatcher) Do(r *http.Request) (_ *http.Response, err error) {
+	c.body, err = io.ReadAll(r.Body)
+	return nil, errors.Join(err, context.Canceled)
+}
