@@ -17,20 +17,13 @@ import (
 	"time"
 
 	"ostor/discovery"
-	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/testcluster"
 	"ostor/internal/testkit/testseed"
 	"ostor/nameserver"
 )
-
-type owner struct{}
-
-func (owner) Generation() uint64       { return 1 }
-func (owner) Inherits() (uint64, bool) { return 0, false }
-func (owner) Check() error             { return nil }
-func (owner) Fail(error)               {}
 
 const day = 24 * time.Hour
 
@@ -40,7 +33,7 @@ type volume struct {
 	rng     *rand.Rand
 	path    string // of the backups
 	desc    discovery.Volume
-	servers map[cluster.ServiceID]*nameserver.Server
+	servers *testcluster.Cluster
 	now     time.Time
 	fail    map[cluster.ServiceID]int // how many bytes of its backup arrive before an error
 	keys    map[string][]byte
@@ -48,22 +41,11 @@ type volume struct {
 
 func newVolume(t *testing.T, names int) *volume {
 	t.Helper()
-	fsys := memfs.New()
-	desc, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: names, Objects: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := &volume{T: t, rng: testseed.Rand(t), path: t.TempDir(), desc: desc,
-		servers: map[cluster.ServiceID]*nameserver.Server{}, now: time.Date(2026, 1, 1, 2, 30, 0, 5, time.UTC),
+	c := testcluster.Start(t, testcluster.Options{Names: names, Standalone: true, FakeObjects: clustertest.NewLinks()})
+	v := &volume{T: t, rng: testseed.Rand(t), path: t.TempDir(), desc: c.Volume, servers: c,
+		now:  time.Date(2026, 1, 1, 2, 30, 0, 5, time.UTC),
 		fail: map[cluster.ServiceID]int{}, keys: map[string][]byte{"cluster.key": []byte("one")}}
-	for _, id := range desc.Names {
-		s, err := nameserver.Open(t.Context(), nameserver.Options{FS: fsys, Dir: discovery.ServiceDir(id),
-			Owner: owner{}, Objects: clustertest.NewLinks(), SegmentBytes: 1 << 20, LogBytes: 4 << 20})
-		if err != nil {
-			t.Fatal(err)
-		}
-		v.servers[id] = s
-		t.Cleanup(func() { _ = s.Close(context.Background()) })
+	for _, id := range c.Volume.Names {
 		v.change(id, 0, 1000)
 		v.change(id, 1000, 1000)
 	}
@@ -81,7 +63,7 @@ func (v *volume) change(id cluster.ServiceID, from, n int) {
 		}
 		changes = append(changes, c)
 	}
-	if err := v.servers[id].ApplyRecords(v.Context(), changes); err != nil {
+	if err := v.servers.Name(id).ApplyRecords(v.Context(), changes); err != nil {
 		v.Fatal(err)
 	}
 }
@@ -96,7 +78,7 @@ func (v *volume) run(ctx context.Context, keep time.Duration) (Report, error) {
 		Now:    func() time.Time { return v.now },
 		Backup: func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
 			if n, ok := v.fail[id]; ok {
-				_, _ = v.servers[id].BackupSince(ctx, id, base, writerFunc(func(b []byte) (int, error) {
+				_, _ = v.servers.Name(id).BackupSince(ctx, id, base, writerFunc(func(b []byte) (int, error) {
 					k, _ := w.Write(b[:min(n, len(b))])
 					if n -= k; n == 0 {
 						return k, errLost
@@ -105,7 +87,7 @@ func (v *volume) run(ctx context.Context, keep time.Duration) (Report, error) {
 				}))
 				return errLost
 			}
-			_, err := v.servers[id].BackupSince(ctx, id, base, w)
+			_, err := v.servers.Name(id).BackupSince(ctx, id, base, w)
 			return err
 		},
 	}, v.now.Add(-keep), func(int) {})
@@ -124,7 +106,7 @@ func (v *volume) mustRun() Report {
 func (v *volume) state(id cluster.ServiceID) string {
 	v.Helper()
 	var b bytes.Buffer
-	if _, err := v.servers[id].Backup(v.Context(), id, &b); err != nil {
+	if _, err := v.servers.Name(id).Backup(v.Context(), id, &b); err != nil {
 		v.Fatal(err)
 	}
 	return content(v, &b)
@@ -348,7 +330,7 @@ func TestFullFileSystem(t *testing.T) {
 				if len(v.open().Points()) == len(before) {
 					return full
 				}
-				_, err := v.servers[id].BackupSince(ctx, id, base, w)
+				_, err := v.servers.Name(id).BackupSince(ctx, id, base, w)
 				return err
 			},
 		}, v.now.Add(-keep), func(int) {})
@@ -453,7 +435,7 @@ func TestMovedNames(t *testing.T) {
 		return d, nil
 	}
 	backup := func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
-		_, err := v.servers[id].BackupSince(ctx, id, base, w)
+		_, err := v.servers.Name(id).BackupSince(ctx, id, base, w)
 		return err
 	}
 	r, err := Run(t.Context(), v.path, Source{Volume: volume, Backup: backup}, time.Time{}, func(int) {})
@@ -507,7 +489,7 @@ func TestOneRunAtATime(t *testing.T) {
 			if _, err := Hold(v.path); !errors.Is(err, fault.Busy) {
 				t.Errorf("a restore: %v", err)
 			}
-			_, err := v.servers[id].BackupSince(ctx, id, base, w)
+			_, err := v.servers.Name(id).BackupSince(ctx, id, base, w)
 			return err
 		},
 	}, time.Time{}, func(int) {})

@@ -12,9 +12,10 @@ import (
 	"time"
 
 	"ostor/discovery"
-	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 	"ostor/nameserver"
 )
 
@@ -38,89 +39,63 @@ type move struct {
 	files         [moments][2][]byte
 }
 
-func (m *move) must(err error) {
-	m.Helper()
-	if err != nil {
-		m.Fatal(err)
-	}
-}
-
 func movedKey(i int) (cluster.BucketID, string) { return cluster.BucketID(1 + i), "dir/key" }
 
-type laterOwner struct {
-	owner
-	generation uint64
-}
-
-func (o laterOwner) Generation() uint64 { return o.generation }
-
-func nameOptions(fsys *memfs.FS, id cluster.ServiceID, generation uint64) nameserver.Options {
-	return nameserver.Options{FS: fsys, Dir: discovery.ServiceDir(id), Owner: laterOwner{generation: generation},
-		Objects: clustertest.NewLinks(), SegmentBytes: 256 << 10, LogBytes: 1 << 20}
-}
-
 func newMove(t *testing.T) *move {
-	m, fsys, ctx := &move{T: t}, memfs.New(), t.Context()
-	v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 2, Objects: 1})
-	m.must(err)
-	top, err := discovery.New(discovery.Options{FS: fsys, Volume: v.ID})
-	m.must(err)
-	defer top.Close()
-	var servers [2]*nameserver.Server
+	m := &move{T: t}
+	ctx := t.Context()
+	var c *testcluster.Cluster
 	backUp := func(moment int) {
-		for i, s := range servers {
+		for i, s := range c.Names {
 			var b bytes.Buffer
-			if _, err := s.BackupSince(ctx, v.Names[i], nameserver.BackupID{}, &b); err != nil {
+			if _, err := s.BackupSince(ctx, c.Volume.Names[i], nameserver.BackupID{}, &b); err != nil {
 				t.Error(err)
 			}
 			m.files[moment][i] = b.Bytes()
 		}
 	}
 	room := make(chan struct{})
-	for i, id := range v.Names {
-		o := nameOptions(fsys, id, 1)
-		o.Moves = nameserver.MovesOf(top, id)
+	interrupt := func(o *nameserver.Options) {
+		o.Partners = nil
 		o.Moves.Send = func(_ context.Context, to cluster.ServiceID, msg cluster.SlotMessage) (
 			cluster.SlotReply, error) {
 			if msg.Step == cluster.SlotsTake {
 				backUp(copying)
 				defer backUp(taken)
 			}
-			return top.SendSlots(ctx, to, msg)
+			return c.Topology.SendSlots(ctx, to, msg)
 		}
+		publish := o.Moves.Publish
 		o.Moves.Publish = func(slots cluster.SlotSet, check func() error) error {
 			select {
 			case <-room:
 			case <-ctx.Done():
 			}
-			return top.AssignSlots(slots, id, check)
+			return publish(slots, check)
 		}
-		s, err := nameserver.Open(ctx, o)
-		m.must(err)
-		t.Cleanup(func() { _ = s.Close(context.Background()) })
-		servers[i] = s
-		top.SetLocalName(id, s)
 	}
+	c = testcluster.Start(t, testcluster.Options{Names: 2, FakeObjects: clustertest.NewLinks(), Name: interrupt})
+	v := c.Volume
 	for i := range movedKeys {
 		bucket, key := movedKey(i)
-		keys, err := top.KeysFor(bucket, key)
-		m.must(err)
+		keys, err := c.Topology.KeysFor(bucket, key)
+		must.Succeed(t, err)
 		_, err = keys.CreateEmbedded(ctx, cluster.CreateEntryRequest{Bucket: bucket,
 			Entry: cluster.Entry{Key: key, Size: 1, ETag: "x"}}, []byte{byte(i)})
-		m.must(err)
+		must.Succeed(t, err)
 	}
 	backUp(beforeMove)
-	m.must(servers[0].MoveSlots(ctx, v.KeySlotsOf(v.Names[0]), v.Names[1]))
-	for servers[0].SlotReport().Lacks.Empty() {
+	must.Succeed(t, c.Names[0].MoveSlots(ctx, v.KeySlotsOf(v.Names[0]), v.Names[1]))
+	for c.Names[0].SlotReport().Lacks.Empty() {
 		time.Sleep(time.Millisecond)
 	}
 	backUp(ended)
 	close(room)
-	for !servers[0].SlotReport().Rest.Empty() || !servers[1].SlotReport().Unpublished.Empty() {
+	for !c.Names[0].SlotReport().Rest.Empty() || !c.Names[1].SlotReport().Unpublished.Empty() {
 		time.Sleep(time.Millisecond)
 	}
 	backUp(swept)
-	m.before, m.after = v, top.Volume()
+	m.before, m.after = v, c.Topology.Volume()
 	return m
 }
 
@@ -139,38 +114,40 @@ func (m *move) run(source, receiver int) (*Dir, Report) {
 			return err
 		},
 	}, time.Time{}, func(int) {})
-	m.must(err)
+	must.Succeed(m, err)
 	d, err := Open(path)
-	m.must(err)
+	must.Succeed(m, err)
 	return d, r
 }
 
 // restore restores a name server as a command does, starts it in a volume, and counts its keys.
 func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (keys int, lacks bool) {
 	m.Helper()
-	fsys, ctx, slots := memfs.New(), m.Context(), v.KeySlotsOf(id)
-	m.must(fsys.MkdirAll(discovery.ServiceDir(id)))
-	r, err := nameserver.RestoreWith(ctx, nameOptions(fsys, id, 2), id,
+	ctx := m.Context()
+	slots := v.KeySlotsOf(id)
+	var moves *nameserver.Moves // a command has none
+	c := testcluster.New(m, testcluster.Options{FakeObjects: clustertest.NewLinks(), Generation: 2,
+		Name: func(o *nameserver.Options) {
+			o.Moves = moves
+			o.Tool = moves == nil
+		}})
+	o, err := c.NameOptions(ctx, 0)
+	must.Succeed(m, err)
+	r, err := nameserver.RestoreWith(ctx, o, id,
 		func() (io.ReadCloser, error) { return s.Open(func(int) {}) }, &s.Moved)
-	m.must(err)
-	o := nameOptions(fsys, id, 3)
-	o.Tool = true
-	tool, err := nameserver.Open(ctx, o)
-	m.must(err)
-	m.must(errors.Join(tool.BuildLinks(ctx), tool.Check(ctx), tool.Close(ctx)))
+	must.Succeed(m, err)
+	must.Succeed(m, c.StartAll(ctx))
+	must.Succeed(m, errors.Join(c.Names[0].BuildLinks(ctx), c.Names[0].Check(ctx), c.Abandon()))
 
-	o = nameOptions(fsys, id, 4)
-	o.Moves = &nameserver.Moves{Self: id, Placement: v.BucketSlots, Assigned: func() cluster.SlotSet { return slots }}
-	srv, err := nameserver.Open(ctx, o)
-	m.must(err)
+	moves = &nameserver.Moves{Self: id, Placement: v.BucketSlots, Assigned: func() cluster.SlotSet { return slots }}
+	must.Succeed(m, c.StartAll(ctx))
 	for i := range movedKeys {
 		bucket, key := movedKey(i)
-		_, data, err := srv.ReadEntry(ctx, cluster.LookupRequest{Bucket: bucket, Key: key})
+		_, data, err := c.Names[0].ReadEntry(ctx, cluster.LookupRequest{Bucket: bucket, Key: key})
 		if err == nil && slots.Has(v.BucketSlots.SlotOf(bucket, key)) && bytes.Equal(data, []byte{byte(i)}) {
 			keys++
 		}
 	}
-	m.must(errors.Join(srv.SweepSlots(ctx), srv.Check(ctx), srv.Close(ctx)))
 	return keys, r.Lacks.Overlaps(&slots)
 }
 
@@ -178,7 +155,7 @@ func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (key
 func (m *move) restoreAll(d *Dir) (keys int, lacks bool) {
 	m.Helper()
 	p, states, err := d.All(time.Now().Add(day))
-	m.must(err)
+	must.Succeed(m, err)
 	for i, id := range p.Volume.Names {
 		n, missing := m.restore(p.Volume, id, &states[i])
 		keys, lacks = keys+n, lacks || missing
@@ -203,15 +180,15 @@ func TestBackupDuringMove(t *testing.T) {
 			}
 			if complete {
 				s, err := d.OneIn(t.Context(), &m.after, m.after.Names[1], r.Point.Time)
-				m.must(err)
+				must.Succeed(t, err)
 				if keys, lacks := m.restore(&m.after, m.after.Names[1], &s); keys != movedKeys || lacks {
 					t.Errorf("the receiver alone has %d keys after the move; it lacks slots: %t", keys, lacks)
 				}
 			}
 			// Releases have stored the descriptor as it was, and called such a point complete.
-			m.must(os.WriteFile(filepath.Join(r.Point.dir, volumeName), m.before.Append(nil), 0o600))
+			must.Succeed(t, os.WriteFile(filepath.Join(r.Point.dir, volumeName), m.before.Append(nil), 0o600))
 			d, err := Open(d.path)
-			m.must(err)
+			must.Succeed(t, err)
 			keys, lacks := m.restoreAll(d)
 			if lost := at == [2]int{swept, beforeMove}; (keys < movedKeys) != lost || lacks == complete {
 				t.Errorf("%d of %d keys are restored; slots are reported as lacking: %t", keys, movedKeys, lacks)
@@ -228,8 +205,8 @@ func TestRestoreAfterRemoval(t *testing.T) {
 	now := m.before
 	now.Names = now.Names[1:]
 	p, states, err := d.AllIn(&now, r.Point.Time)
-	m.must(err)
-	m.must(now.CanRestoreSlots(p.Volume))
+	must.Succeed(t, err)
+	must.Succeed(t, now.CanRestoreSlots(p.Volume))
 	if keys, lacks := m.restore(p.Volume, now.Names[0], &states[1]); keys != movedKeys || lacks {
 		t.Errorf("the name server that stays has %d keys; it lacks slots: %t", keys, lacks)
 	}

@@ -39,7 +39,7 @@ func (v *volume) runAfter(keep time.Duration, step func() error) (Report, error)
 			if err := step(); err != nil {
 				return err
 			}
-			_, err := v.servers[id].BackupSince(ctx, id, base, w)
+			_, err := v.servers.Name(id).BackupSince(ctx, id, base, w)
 			return err
 		},
 	}, v.now.Add(-keep), func(int) {})

@@ -2,20 +2,20 @@ package discovery_test
 
 import (
 	"context"
-	"log/slog"
 	"path/filepath"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"ostor/discovery"
 	"ostor/fsbackend"
-	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/rpc"
 	"ostor/internal/rpc/wire"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 	"ostor/nameserver"
 	"ostor/nameserver/namerpc"
 	"ostor/objserver"
@@ -25,37 +25,38 @@ import (
 // volume is a volume whose services are reached as separate processes reach them: each call looks
 // up the owner of the service on the mount and goes through a socket.
 type volume struct {
-	t        *testing.T
-	fs       fsbackend.FS
-	sockets  string
-	made     discovery.Volume
-	topology *discovery.Topology
+	*testcluster.Cluster
+	t       *testing.T
+	sockets string
 }
 
-func newVolume(t *testing.T, names int) *volume {
+func newVolume(t *testing.T, o testcluster.Options) *volume {
 	t.Helper()
-	v := &volume{t: t, fs: memfs.New(), sockets: t.TempDir()}
-	var err error
-	if v.made, err = discovery.CreateVolume(v.fs, discovery.VolumeSpec{Names: names, Objects: 1}); err != nil {
-		t.Fatal(err)
+	o.Routing = dialSockets
+	v := &volume{Cluster: testcluster.Start(t, o), t: t, sockets: t.TempDir()}
+	for i, id := range v.Volume.Names {
+		v.serve(id, namerpc.Handler(v.Names[i]))
+		v.Topology.SetLocalName(id, nil)
 	}
+	if o.FakeObjects == nil {
+		id := v.Volume.Objects()[0]
+		v.serve(id, objrpc.Handler(v.Objects[0]))
+		v.Topology.SetLocalObject(id, nil)
+	}
+	return v
+}
+
+// dialSockets lets a topology connect to the address that an owner has published.
+func dialSockets(r *discovery.Options) {
 	options := func(o discovery.Owner, id cluster.ServiceID) rpc.ClientOptions {
 		return rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(id), Generation: uint64(o.Generation)}
 	}
-	v.topology, err = discovery.New(discovery.Options{
-		FS: v.fs, Volume: v.made.ID,
-		DialName: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (wire.Caller, error) {
-			return namerpc.Dial(ctx, options(o, id))
-		},
-		DialObject: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (cluster.ObjectServer, error) {
-			return objrpc.Dial(ctx, options(o, id))
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
+	r.DialName = func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (wire.Caller, error) {
+		return namerpc.Dial(ctx, options(o, id))
 	}
-	t.Cleanup(func() { _ = v.topology.Close() })
-	return v
+	r.DialObject = func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (cluster.ObjectServer, error) {
+		return objrpc.Dial(ctx, options(o, id))
+	}
 }
 
 // serve publishes a service and answers its calls with h until the test ends.
@@ -77,55 +78,32 @@ func (v *volume) serve(id cluster.ServiceID, h rpc.Handler) {
 		_ = s.Close(ctx)
 	})
 	dir := discovery.ServiceDir(id)
-	f, err := v.fs.Create(dir + "/" + fsbackend.GenDir + "/" + fsbackend.GenerationName(1) + ".claim")
+	f, err := v.FS.Create(dir + "/" + fsbackend.GenDir + "/" + fsbackend.GenerationName(1) + ".claim")
 	if err != nil {
 		v.t.Fatal(err)
 	}
 	_ = f.Close()
 	owner := discovery.Owner{Service: id, Host: 1, Generation: 1, Addresses: []string{address}}
-	if err := discovery.PublishOwner(v.fs, dir, owner); err != nil {
+	if err := discovery.PublishOwner(v.FS, dir, owner); err != nil {
 		v.t.Fatal(err)
 	}
 }
-
-// firstOwner owns the first generation of a service.
-type firstOwner struct{}
-
-func (firstOwner) Generation() uint64       { return 1 }
-func (firstOwner) Inherits() (uint64, bool) { return 0, false }
-func (firstOwner) Fail(error)               {}
-func (firstOwner) Check() error             { return nil }
 
 // TestNameServerContract runs the contract suite of name servers through a topology. The volume has
 // two name servers, so calls about records also look for their primary.
 func TestNameServerContract(t *testing.T) {
 	t.Parallel()
 	clustertest.NameServer(t, func(t *testing.T) clustertest.NameServerSetup {
-		v, links := newVolume(t, 2), clustertest.NewLinks()
-		var advanced atomic.Int64
-		clock := func() time.Time { return time.Unix(1_700_000_000, advanced.Load()) }
-		servers := make([]*nameserver.Server, len(v.made.Names))
-		for i, id := range v.made.Names {
-			s, err := nameserver.Open(context.Background(), nameserver.Options{
-				FS: v.fs, Dir: discovery.ServiceDir(id), Owner: firstOwner{}, Objects: links,
-				Partners: nameserver.PartnersOf(v.topology, id), GarbageDelay: -1, Clock: clock,
-				SegmentBytes: 1 << 20, LogBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler),
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = s.Close(context.Background()) })
-			servers[i] = s
-			v.serve(id, namerpc.Handler(s))
-		}
-		all, err := v.topology.NameServers()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return clustertest.NameServerSetup{
-			Server: all[0], Links: links, Collect: servers[0].CollectNow,
-			Advance: func(d time.Duration) { advanced.Add(int64(d)) },
-		}
+		links := clustertest.NewLinks()
+		clock := fake.NewClock()
+		v := newVolume(t, testcluster.Options{Names: 2, FakeObjects: links, Name: func(o *nameserver.Options) {
+			o.Clock = clock.Now
+			o.Moves = nil // the suite sends all keys to the first name server
+		}})
+		all, err := v.Topology.NameServers()
+		must.Succeed(t, err)
+		return clustertest.NameServerSetup{Server: all[0], Links: links, Collect: v.Names[0].CollectNow,
+			Advance: clock.Advance}
 	})
 }
 
@@ -134,22 +112,9 @@ func TestObjectServerContract(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "runs many cases")
 	clustertest.RunObjectServer(t, func(t *testing.T) cluster.ObjectServer {
-		v := newVolume(t, 1)
-		id := v.made.Objects()[0]
-		s, err := objserver.Open(context.Background(), objserver.Options{
-			FS: v.fs, Dir: discovery.ServiceDir(id), Owner: firstOwner{}, ID: id, JanitorEvery: -1,
-			SegmentBytes: 1 << 20, LogBytes: 8 << 20, MemtableBytes: 1 << 20, CacheBytes: 1 << 20,
-			Logger: slog.New(slog.DiscardHandler),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = s.Close(context.Background()) })
-		v.serve(id, objrpc.Handler(s))
-		server, err := v.topology.ObjectServer(id)
-		if err != nil {
-			t.Fatal(err)
-		}
+		v := newVolume(t, testcluster.Options{Object: func(o *objserver.Options) { o.JanitorEvery = -1 }})
+		server, err := v.Topology.ObjectServer(v.Volume.Objects()[0])
+		must.Succeed(t, err)
 		return server
 	})
 }

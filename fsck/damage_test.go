@@ -13,8 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/nameserver"
-	"ostor/objserver"
+	"ostor/internal/testkit/must"
 	"ostor/pools"
 )
 
@@ -72,7 +71,7 @@ func TestDamageAnywhere(t *testing.T) {
 					continue
 				}
 				st := &site{T: t, orphan: tc.of.orphan, fs: tc.of.fs.CrashClone(memfs.Everything), volume: tc.of.volume,
-					last: maps.Clone(tc.of.last), released: maps.Clone(tc.of.released), links: tc.of.links}
+					owners: maps.Clone(tc.of.owners), links: tc.of.links}
 				st.damage(x.file, x.off)
 				lost, refused := st.readAll(x)
 				if lost > tc.lost || refused > tc.refused {
@@ -92,7 +91,7 @@ func TestDamageAnywhere(t *testing.T) {
 					continue // a page that nothing reaches
 				}
 				st.fs = tc.of.fs.CrashClone(memfs.Everything)
-				st.last, st.released = maps.Clone(tc.of.last), maps.Clone(tc.of.released)
+				st.owners = maps.Clone(tc.of.owners)
 				st.damage(x.file, x.off)
 				_, got := st.check(Options{Payloads: true})
 				if all := strings.Join(got, "\n"); !x.isNamedIn(all) {
@@ -114,7 +113,7 @@ func TestDamageAnywhere(t *testing.T) {
 
 func (st *site) damage(name string, off int64) {
 	st.Helper()
-	st.no(st.fs.Flip(name, off, 0x10))
+	must.Succeed(st.T, st.fs.Flip(name, off, 0x10))
 }
 
 // spots finds the places of one kind.
@@ -123,7 +122,7 @@ func (st *site) spots(t *testing.T, what string) (list []spot) {
 	for _, id := range append(st.volume.Objects(), st.volume.Names...) {
 		root := discovery.ServiceDir(id) + "/gen"
 		gens, err := st.fs.List(root)
-		st.no(err)
+		must.Succeed(t, err)
 		for _, g := range gens {
 			files, err := st.fs.List(root + "/" + g)
 			if err != nil {
@@ -131,7 +130,7 @@ func (st *site) spots(t *testing.T, what string) (list []spot) {
 			}
 			var generation uint64
 			_, err = fmt.Sscanf(g, "%d", &generation)
-			st.no(err)
+			must.Succeed(t, err)
 			for _, f := range files {
 				list = append(list, st.spotsOf(t, what, spot{service: id, file: root + "/" + g + "/" + f, what: what},
 					f, generation)...)
@@ -150,7 +149,7 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 	number, isTree := btree.ParseFileName(base)
 	switch {
 	case isTree:
-		st.no(btree.ScanFile(t.Context(), st.fs, discovery.ServiceDir(x.service), generation, number,
+		must.Succeed(t, btree.ScanFile(t.Context(), st.fs, discovery.ServiceDir(x.service), generation, number,
 			func(p btree.PageInfo, _ []btree.PageEntry, err error) error {
 				if p.Kind == what {
 					add(p.ID.Offset()+40, p.ID.Offset())
@@ -160,8 +159,8 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 	case strings.HasPrefix(base, "pool-"):
 		first := true
 		sys, err := pools.Inspect(t.Context(), st.fs, x.file, false, func(in pools.Inspected) error { return in.Err })
-		st.no(err)
-		st.no(ignore(pools.Inspect(t.Context(), st.fs, x.file, false, func(in pools.Inspected) error {
+		must.Succeed(t, err)
+		must.Succeed(t, ignore(pools.Inspect(t.Context(), st.fs, x.file, false, func(in pools.Inspected) error {
 			if !first || in.Header.Object == st.orphan.Object {
 				return nil
 			}
@@ -190,10 +189,10 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 		}
 	case strings.HasPrefix(base, "log-") && what == "log record":
 		h, err := st.fs.OpenRead(x.file)
-		st.no(err)
+		must.Succeed(t, err)
 		defer h.Close()
 		size, err := h.Size()
-		st.no(err)
+		must.Succeed(t, err)
 		b := make([]byte, size)
 		_, _ = h.ReadAt(b, 0)
 		var at []int64
@@ -223,26 +222,18 @@ func (st *site) readAll(x spot) (lost, refused int) {
 		}
 		refused++
 	}
-	id := st.volume.Objects()[0]
-	o, err := st.own(ctx, id)
-	st.no(err)
-	opts := objectOptions()
-	opts.FS, opts.Dir, opts.Owner, opts.ID, opts.JanitorEvery, opts.ScrubEvery = st.fs, discovery.ServiceDir(id), o, id,
-		-1, -1
-	os, err := objserver.Open(ctx, opts)
-	if err != nil {
+	objects := st.cluster(nil)
+	defer func() { _ = objects.Abandon() }() // the damage may make it fail
+	if err := objects.StartObject(ctx, 0); err != nil {
 		refuse(err)
-	} else {
-		defer func() { _ = os.Close(ctx) }()
 	}
-	for i, id := range st.volume.Names {
-		o, err := st.own(ctx, id)
-		st.no(err)
-		ns, err := nameserver.Open(ctx, nameserver.Options{FS: st.fs, Dir: discovery.ServiceDir(id), Owner: o,
-			Objects: noObjects{}})
-		if err != nil {
+	os := objects.Objects[0]
+	names := st.cluster(nil)
+	for i := range names.Names {
+		if err := names.StartName(ctx, i); err != nil {
 			refuse(err)
 		}
+		ns := names.Names[i]
 		for k := i; k < len(st.links); k += 2 {
 			key := fmt.Sprintf("k%d", k)
 			if ns == nil || os == nil {
@@ -263,9 +254,7 @@ func (st *site) readAll(x spot) (lost, refused int) {
 				st.Errorf("%s+%d: %s: %d bytes, %v", x.file, x.off, key, got.Len(), err)
 			}
 		}
-		if ns != nil {
-			st.no(ns.Close(ctx))
-		}
 	}
+	must.Succeed(st.T, names.Abandon())
 	return lost, refused
 }

@@ -2,10 +2,12 @@ package fsck
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,53 +17,56 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 	"ostor/nameserver"
 	"ostor/objserver"
 	"ostor/pools"
 )
 
-// owner is a lease that is never lost. Each start gets the next generation of its service. It is a
-// clean start if the generation before was released.
-type owner struct {
-	st         *site
-	id         cluster.ServiceID
-	generation uint64
-	prior      uint64
-}
-
-func (o *owner) Generation() uint64       { return o.generation }
-func (o *owner) Inherits() (uint64, bool) { return o.prior, o.prior != 0 }
-func (o *owner) Check() error             { return nil }
-func (o *owner) Fail(error)               {}
-func (o *owner) Close() error             { return nil }
-func (o *owner) Release(context.Context) error {
-	o.st.released[o.id] = o.generation
-	return nil
-}
-
 // site is a volume of two name servers and one object server, all stopped.
 type site struct {
 	*testing.T
-	fs       *memfs.FS
-	volume   discovery.Volume
-	last     map[cluster.ServiceID]uint64
-	released map[cluster.ServiceID]uint64
-	held     cluster.ServiceID // by somebody else
-	links    []cluster.Link    // of the objects, by key k0, k1, ...
-	orphan   cluster.Link
-	running  *run // the servers, on running.o.FS. Those of a killed site go on there.
+	fs      *memfs.FS
+	volume  discovery.Volume
+	owners  map[cluster.ServiceID]*fake.Owner // the latest of each service
+	held    cluster.ServiceID                 // by somebody else
+	links   []cluster.Link                    // of the objects, by key k0, k1, ...
+	orphan  cluster.Link
+	running *run // the servers, on running.o.FS. Those of a killed site go on there.
 }
 
+// own returns the owner of the next generation of a service.
 func (st *site) own(_ context.Context, id cluster.ServiceID) (Owner, error) {
 	if id == st.held {
 		return nil, fault.New(fault.Exists, "held by another process")
 	}
-	st.last[id]++
-	o := &owner{st: st, id: id, generation: st.last[id]}
-	if st.released[id] == st.last[id]-1 {
-		o.prior = st.released[id]
-	}
-	return o, nil
+	st.owners[id] = cmp.Or(st.owners[id], &fake.Owner{}).Next()
+	return st.owners[id], nil
+}
+
+func (st *site) ownInCluster(ctx context.Context, id cluster.ServiceID) (testcluster.Owner, error) {
+	return st.own(ctx, id)
+}
+
+// cluster returns the site as a cluster in which no server runs yet. Nothing runs in the background
+// of its object server. name changes the options of name servers, and may be nil.
+func (st *site) cluster(name func(*nameserver.Options)) *testcluster.Cluster {
+	st.Helper()
+	return testcluster.New(st.T, testcluster.Options{FS: st.fs, Existing: true, Standalone: true,
+		FakeObjects: noObjects{},
+		Own:         st.ownInCluster,
+		Name: func(o *nameserver.Options) {
+			o.GarbageDelay = time.Minute
+			if name != nil {
+				name(o)
+			}
+		},
+		Object: func(o *objserver.Options) {
+			o.Geometry = objectOptions().Geometry
+			o.JanitorEvery, o.ScrubEvery = -1, -1
+		}})
 }
 
 func objectOptions() objserver.Options {
@@ -69,44 +74,37 @@ func objectOptions() objserver.Options {
 		Geometry: func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 2} }}
 }
 
-func (st *site) no(err error) {
-	st.Helper()
-	if err != nil {
-		st.Fatal(err)
-	}
-}
-
 func newSite(t *testing.T) *site { return newSiteOf(t, 20, false) }
 
 // newSiteOf makes a site with n names, and stops or kills it.
 func newSiteOf(t *testing.T, n int, killed bool) *site {
-	st := &site{T: t, fs: memfs.New(), last: map[cluster.ServiceID]uint64{}, released: map[cluster.ServiceID]uint64{}}
+	st := &site{T: t, fs: memfs.New(), owners: map[cluster.ServiceID]*fake.Owner{}}
 	for _, d := range []string{"control", "volumes", "services"} {
-		st.no(st.fs.MkdirAll(d))
+		must.Succeed(t, st.fs.MkdirAll(d))
 	}
 	var err error
 	st.volume, err = discovery.CreateVolume(st.fs, discovery.VolumeSpec{Names: 2, Objects: 1})
-	st.no(err)
+	must.Succeed(t, err)
 	r := &run{o: Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions},
 		report:  func(p Problem) { t.Error(p.Err) },
 		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
 	ctx := context.Background()
-	st.no(r.openNames(ctx))
-	st.no(r.openObjects(ctx))
+	must.Succeed(t, r.openNames(ctx))
+	must.Succeed(t, r.openObjects(ctx))
 	for _, ns := range r.names {
-		st.no(ns.ConfirmNames(ctx)) // else they know of no orphan on their first day
+		must.Succeed(t, ns.ConfirmNames(ctx)) // else they know of no orphan on their first day
 	}
 	os := r.objects[st.volume.Objects()[0]]
 	put := func(key string, ns *nameserver.Server) cluster.Link {
 		l := cluster.Link{Server: st.volume.Objects()[0], Object: cluster.NewObjectID()}
 		data := []byte(strings.Repeat(key, 3000))
 		_, err := os.CreateObject(ctx, l.Object, int64(len(data)), bytes.NewReader(data))
-		st.no(err)
+		must.Succeed(t, err)
 		if ns != nil {
-			st.no(ns.Guard(ctx, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+			must.Succeed(t, ns.Guard(ctx, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
 			_, err = ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: 1,
 				Entry: cluster.Entry{Key: key, Modified: time.Now(), Size: int64(len(data)), ETag: "x", Content: l}})
-			st.no(err)
+			must.Succeed(t, err)
 		}
 		return l
 	}
@@ -121,7 +119,7 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 		st.fs = st.fs.CrashClone(memfs.Everything)
 		return st
 	}
-	st.no(r.close(ctx))
+	must.Succeed(t, r.close(ctx))
 	return st
 }
 
@@ -133,7 +131,7 @@ func (st *site) check(o Options) (Summary, []string) {
 	s, err := Run(context.Background(), o, func(p Problem) {
 		got = append(got, fmt.Sprintf("%v %s %v", p.Repaired, p.Service, p.Err))
 	})
-	st.no(err)
+	must.Succeed(st.T, err)
 	if int(s.Problems) != len(got) {
 		st.Errorf("%d problems are counted, %d were reported", s.Problems, len(got))
 	}
@@ -144,12 +142,12 @@ func (st *site) check(o Options) (Summary, []string) {
 func (st *site) change(id cluster.ServiceID, fn func(tx *store.Tx) error) {
 	st.Helper()
 	o, err := st.own(context.Background(), id)
-	st.no(err)
+	must.Succeed(st.T, err)
 	s, err := store.Open(context.Background(), store.Options{FS: st.fs, Dir: discovery.ServiceDir(id), Owner: o})
-	st.no(err)
-	st.no(s.Update(context.Background(), fn))
-	st.no(s.Close(context.Background()))
-	st.no(o.Release(context.Background()))
+	must.Succeed(st.T, err)
+	must.Succeed(st.T, s.Update(context.Background(), fn))
+	must.Succeed(st.T, s.Close(context.Background()))
+	must.Succeed(st.T, o.Release(context.Background()))
 }
 
 const old = -time.Minute // every object is old enough for an orphan
@@ -257,9 +255,9 @@ func TestNameServerLost(t *testing.T) {
 	for dir, f := range st.files(st.volume.Names[1]) {
 		if strings.HasPrefix(f, "manifest") || strings.Contains(f, "root") {
 			h, err := st.fs.Open(dir + f)
-			st.no(err)
+			must.Succeed(t, err)
 			_, err = h.WriteAt(bytes.Repeat([]byte{0xaa}, 4096), 0)
-			st.no(errors.Join(err, h.Close()))
+			must.Succeed(t, errors.Join(err, h.Close()))
 		}
 	}
 	s, got := st.check(Options{Repair: true, OrphanAge: old, BelieveOrphans: true})
@@ -267,18 +265,11 @@ func TestNameServerLost(t *testing.T) {
 	if s.Orphans.Freed != 0 || !strings.Contains(all, "cannot be opened") {
 		t.Errorf("%+v\n%s", s, all)
 	}
-	os, err := objserver.Open(t.Context(), func() objserver.Options {
-		o := objectOptions()
-		own, _ := st.own(nil, st.volume.Objects()[0]) //nolint:staticcheck // the site needs no context
-		o.FS, o.Dir, o.Owner, o.ID, o.JanitorEvery, o.ScrubEvery = st.fs, discovery.ServiceDir(st.volume.Objects()[0]),
-			own, st.volume.Objects()[0], -1, -1
-		return o
-	}())
-	st.no(err)
-	if n := os.Stats().Objects; n != 21 {
+	c := st.cluster(nil)
+	must.Succeed(t, c.StartObject(t.Context(), 0))
+	if n := c.Objects[0].Stats().Objects; n != 21 {
 		t.Errorf("%d objects are left of 21", n)
 	}
-	st.no(os.Close(t.Context()))
 }
 
 // TestRebuild removes the log and tree of the object server. A rebuild must bring back the object
@@ -287,7 +278,7 @@ func TestRebuild(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
 	os, gone := st.volume.Objects()[0], st.links[6]
-	st.no(st.with(st.volume.Names[0], func(ns *nameserver.Server) error { // k6: of the even ones
+	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error { // k6: of the even ones
 		_, err := ns.DeleteEntry(t.Context(), cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1,
 			Key: "k6"}})
 		return err
@@ -336,16 +327,11 @@ func TestRebuildFreed(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
 	id := st.volume.Objects()[0]
-	opts := objectOptions()
-	own, err := st.own(t.Context(), id)
-	st.no(err)
-	opts.FS, opts.Dir, opts.Owner, opts.ID = st.fs, discovery.ServiceDir(id), own, id
-	opts.JanitorEvery, opts.ScrubEvery = -1, -1
-	os, err := objserver.Open(t.Context(), opts)
-	st.no(err)
-	st.no(os.DeleteObjects(t.Context(), []cluster.ObjectID{st.links[4].Object, st.links[7].Object}))
-	st.no(os.Close(t.Context()))
-	st.no(own.Release(t.Context()))
+	c := st.cluster(nil)
+	must.Succeed(t, c.StartObject(t.Context(), 0))
+	deleted := []cluster.ObjectID{st.links[4].Object, st.links[7].Object}
+	must.Succeed(t, c.Objects[0].DeleteObjects(t.Context(), deleted))
+	must.Succeed(t, c.Stop())
 
 	if s, got := st.check(Options{}); len(got) != 2 || s.Objects != 19 {
 		t.Fatalf("without the bytes of two names: %+v, %q", s, got)
@@ -379,14 +365,10 @@ func TestRebuildNeedsNames(t *testing.T) {
 
 // with opens a name server for fn.
 func (st *site) with(id cluster.ServiceID, fn func(*nameserver.Server) error) error {
-	o, err := st.own(st.Context(), id)
-	st.no(err)
-	ns, err := nameserver.Open(st.Context(), nameserver.Options{FS: st.fs, Dir: discovery.ServiceDir(id), Owner: o,
-		Objects: noObjects{}})
-	st.no(err)
-	err = fn(ns)
-	st.no(ns.Close(st.Context()))
-	st.no(o.Release(st.Context()))
+	c := st.cluster(nil)
+	must.Succeed(st.T, c.StartName(st.Context(), slices.Index(st.volume.Names, id)))
+	err := fn(c.Name(id))
+	must.Succeed(st.T, c.Stop())
 	return err
 }
 
@@ -395,7 +377,7 @@ func (st *site) spoil(id cluster.ServiceID, which func(name string) bool) {
 	st.Helper()
 	for dir, f := range st.files(id) {
 		if which(f) {
-			st.no(st.fs.Remove(dir + f))
+			must.Succeed(st.T, st.fs.Remove(dir+f))
 		}
 	}
 }
@@ -406,7 +388,7 @@ func (st *site) files(id cluster.ServiceID) iter.Seq2[string, string] {
 	return func(yield func(dir, name string) bool) {
 		st.Helper()
 		gens, err := st.fs.List(discovery.ServiceDir(id) + "/gen")
-		st.no(err)
+		must.Succeed(st.T, err)
 		for _, g := range gens {
 			dir := discovery.ServiceDir(id) + "/gen/" + g
 			files, err := st.fs.List(dir)
@@ -436,7 +418,7 @@ func (st *site) header(id cluster.ServiceID, object cluster.ObjectID) {
 			}
 			return nil
 		})
-		st.no(err)
+		must.Succeed(st.T, err)
 		if at == 0 {
 			continue
 		}

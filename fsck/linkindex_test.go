@@ -11,6 +11,8 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
 )
 
 // TestLinkIndex removes an object from the link index of its name server. A repair makes the index
@@ -51,18 +53,19 @@ func TestLinkIndexThatCannotBeBuilt(t *testing.T) {
 			}
 			return nil
 		})
-		delete(st.released, id) // so the next owner needs a new reserve, and takes no writes without it
+		// Without a release, the next owner needs a new reserve, and takes no writes without it.
+		st.owners[id] = &fake.Owner{Gen: st.owners[id].Gen}
 		disk := faultfs.New(st.fs, 1, faultfs.Rule{Ops: faultfs.OpAllocate, Name: "reserve", Err: syscall.ENOSPC})
 		r := &run{o: Options{FS: disk, Volume: st.volume, Own: st.own}, report: func(p Problem) { t.Error(p.Err) },
 			names: map[cluster.ServiceID]*name{}}
-		st.no(r.openNames(t.Context()))
+		must.Succeed(t, r.openNames(t.Context()))
 		if err := r.names[id].checkLinks(t.Context()); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("wrong counters: %t: %v, want a full disk", wrongCounters, err)
 		}
-		st.no(r.close(t.Context()))
+		must.Succeed(t, r.close(t.Context()))
 		r.o.FS = st.fs
-		st.no(r.openNames(t.Context()))
-		st.no(r.names[id].checkLinks(t.Context()))
-		st.no(r.close(t.Context()))
+		must.Succeed(t, r.openNames(t.Context()))
+		must.Succeed(t, r.names[id].checkLinks(t.Context()))
+		must.Succeed(t, r.close(t.Context()))
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/nameserver"
 	"ostor/objserver"
 )
@@ -25,10 +26,10 @@ func (st *site) empty(id cluster.ServiceID, keep ...string) {
 	st.spoil(id, func(string) bool { return true })
 	for _, d := range []string{gen, dir} {
 		names, err := st.fs.List(d)
-		st.no(err)
+		must.Succeed(st.T, err)
 		for _, name := range names {
 			if !slices.Contains(keep, name) {
-				st.no(st.fs.Remove(d + "/" + name))
+				must.Succeed(st.T, st.fs.Remove(d+"/"+name))
 			}
 		}
 	}
@@ -40,8 +41,8 @@ func (st *site) served() {
 	for _, id := range append(st.volume.Objects(), st.volume.Names...) {
 		gen := discovery.ServiceDir(id) + "/" + fsbackend.GenDir
 		f, err := st.fs.Create(gen + "/" + fsbackend.GenerationName(1) + ".claim")
-		st.no(err)
-		st.no(errors.Join(f.Close(), discovery.PublishServed(st.fs, st.volume.ID, id, 1)))
+		must.Succeed(st.T, err)
+		must.Succeed(st.T, errors.Join(f.Close(), discovery.PublishServed(st.fs, st.volume.ID, id, 1)))
 	}
 }
 
@@ -85,12 +86,9 @@ func TestAcceptedLoss(t *testing.T) {
 	st := newSiteOf(t, 100, false)
 	id := st.volume.Names[0]
 	st.empty(id, "volume")
-	o, err := st.own(t.Context(), id)
-	st.no(err)
-	ns, err := nameserver.Open(t.Context(), nameserver.Options{FS: st.fs, Dir: discovery.ServiceDir(id), Owner: o,
-		Objects: noObjects{}, NamesLost: true})
-	st.no(err)
-	st.no(errors.Join(ns.Close(t.Context()), o.Release(t.Context())))
+	c := st.cluster(func(o *nameserver.Options) { o.NamesLost = true })
+	must.Succeed(t, c.StartName(t.Context(), 0))
+	must.Succeed(t, c.Stop())
 	if s, got := st.check(Options{Repair: true, BelieveOrphans: true, OrphanAge: old}); s.Orphans.Trashed != 0 ||
 		s.Orphans.Kept != 51 || !strings.Contains(strings.Join(got, "\n"), "until an administrator confirms") {
 		t.Errorf("not confirmed: %+v, %q", s, got)
@@ -106,7 +104,7 @@ func TestAcceptedLoss(t *testing.T) {
 	if _, err := Run(t.Context(), rebuild, func(Problem) {}); err != nil || rebuilt != len(st.volume.Objects()) {
 		t.Errorf("rebuild before the names are confirmed: %d, %v", rebuilt, err)
 	}
-	st.no(st.with(id, func(ns *nameserver.Server) error { return ns.ConfirmNames(t.Context()) }))
+	must.Succeed(t, st.with(id, func(ns *nameserver.Server) error { return ns.ConfirmNames(t.Context()) }))
 	if s, got := st.check(Options{Repair: true, OrphanAge: old}); s.Orphans.Trashed != 0 || s.Orphans.Kept != 51 ||
 		!strings.Contains(strings.Join(got, "\n"), "too many to be believed") {
 		t.Errorf("confirmed: %+v, %q", s, got)
@@ -145,8 +143,8 @@ func TestRebuildOfShortLog(t *testing.T) {
 	id := st.volume.Objects()
 	home := fsbackend.GenerationDir(discovery.ServiceDir(id[0]), 1)
 	f, err := st.fs.Create(home + "/durable-00000000000000999999")
-	st.no(err)
-	st.no(f.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, f.Close())
 	_, err = Run(t.Context(), Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions, Rebuild: true,
 		Only: id}, func(Problem) {})
 	if short := (*store.ShortLog)(nil); !errors.As(err, &short) {

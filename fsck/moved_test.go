@@ -14,6 +14,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/ops/loss"
 	"ostor/internal/ops/relocate"
+	"ostor/internal/testkit/must"
 	"ostor/objserver"
 )
 
@@ -30,9 +31,9 @@ func (st *site) open() *openSite {
 	st.Helper()
 	r, err := newRun(Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions},
 		func(p Problem) { st.Error(p.Err) })
-	st.no(err)
-	st.no(r.openNames(st.Context()))
-	st.no(r.openObjects(st.Context()))
+	must.Succeed(st.T, err)
+	must.Succeed(st.T, r.openNames(st.Context()))
+	must.Succeed(st.T, r.openObjects(st.Context()))
 	return &openSite{site: st, r: r, bytes: r.objects[st.volume.Objects()[0]]}
 }
 
@@ -50,13 +51,14 @@ func (o *openSite) nameOfKey(key string) *name {
 func (o *openSite) store(id cluster.ObjectID, data []byte) cluster.Link {
 	o.Helper()
 	_, err := o.bytes.CreateObject(o.Context(), id, int64(len(data)), bytes.NewReader(data))
-	o.no(err)
+	must.Succeed(o.T, err)
 	return cluster.Link{Server: o.volume.Objects()[0], Object: id}
 }
 
 func (o *openSite) guard(key string, l cluster.Link) {
 	o.Helper()
-	o.no(o.nameOfKey(key).Guard(o.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+	err := o.nameOfKey(key).Guard(o.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour})
+	must.Succeed(o.T, err)
 }
 
 func (o *openSite) name(e cluster.Entry) {
@@ -64,7 +66,7 @@ func (o *openSite) name(e cluster.Entry) {
 	o.guard(e.Key, e.Content)
 	e.Modified = time.Now()
 	_, err := o.nameOfKey(e.Key).CreateEntry(o.Context(), cluster.CreateEntryRequest{Bucket: 1, Entry: e})
-	o.no(err)
+	must.Succeed(o.T, err)
 }
 
 // TestFindMoved gives a name without its object some candidates. It must get the right bytes or
@@ -87,12 +89,12 @@ func TestFindMoved(t *testing.T) {
 			prepare: func(o *openSite) { o.store(next(next(o.lost.Object)), right) }},
 		{what: "moved, then deleted", etag: "x", found: true, prepare: func(o *openSite) {
 			l := o.store(next(o.lost.Object), right)
-			o.no(o.bytes.DeleteObjects(o.Context(), []cluster.ObjectID{l.Object}))
+			must.Succeed(t, o.bytes.DeleteObjects(o.Context(), []cluster.ObjectID{l.Object}))
 		}},
 		{what: "the copy is queued as garbage", etag: "x", found: true, prepare: func(o *openSite) {
 			l := o.store(next(o.lost.Object), right)
 			o.guard("k", l)
-			o.no(o.nameOfKey("k").DropGuard(o.Context(), []cluster.Link{l}))
+			must.Succeed(t, o.nameOfKey("k").DropGuard(o.Context(), []cluster.Link{l}))
 		}},
 		{what: "the copy has another name", etag: "x", found: true, prepare: func(o *openSite) {
 			o.name(cluster.Entry{Key: "other", Size: int64(len(right)), ETag: "x",
@@ -125,11 +127,11 @@ func TestFindMoved(t *testing.T) {
 			o.name(cluster.Entry{Key: "k", Size: int64(len(right)), ETag: c.etag, Checksum: c.checksum,
 				Content: o.lost})
 			c.prepare(o)
-			st.no(o.r.close(t.Context()))
+			must.Succeed(t, o.r.close(t.Context()))
 
 			s, said := st.check(Options{Rebuild: true})
 			marks, err := loss.In(st.fs, discovery.VolumeDir(st.volume.ID)).List()
-			st.no(err)
+			must.Succeed(t, err)
 			if s.Problems != 1 || (s.Repaired == 1) != c.found || (len(marks) == 0) != c.found {
 				t.Fatalf("%+v, marks %v\n%s", s, marks, strings.Join(said, "\n"))
 			}
@@ -137,11 +139,11 @@ func TestFindMoved(t *testing.T) {
 				return
 			}
 			o = st.open()
-			defer func() { st.no(o.r.close(t.Context())) }()
+			defer func() { must.Succeed(t, o.r.close(t.Context())) }()
 			e, err := o.nameOfKey("k").Lookup(t.Context(), cluster.LookupRequest{Bucket: 1, Key: "k"})
-			st.no(err)
+			must.Succeed(t, err)
 			var got bytes.Buffer
-			st.no(o.bytes.ReadObject(t.Context(), e.Content.Object, 0, e.Size, &got))
+			must.Succeed(t, o.bytes.ReadObject(t.Context(), e.Content.Object, 0, e.Size, &got))
 			if !bytes.Equal(got.Bytes(), right) {
 				t.Errorf("the name has the bytes %.10q", got.Bytes())
 			}
@@ -158,9 +160,9 @@ func TestMovedWithoutTree(t *testing.T) {
 	r, err := newRun(Options{FS: st.fs, Volume: st.volume, Own: st.own,
 		Objects: func() objserver.Options { o := objectOptions(); o.SmallBytes = 0; return o }},
 		func(p Problem) { t.Error(p.Err) })
-	st.no(err)
-	st.no(r.openNames(t.Context()))
-	st.no(r.openObjects(t.Context()))
+	must.Succeed(t, err)
+	must.Succeed(t, r.openNames(t.Context()))
+	must.Succeed(t, r.openObjects(t.Context()))
 	t.Cleanup(func() { _ = r.close(t.Context()) })
 	o := &openSite{site: st, r: r, bytes: r.objects[server]}
 	for key, size := range map[string]int{"small": 3000, "large": 100_000} {
@@ -168,11 +170,11 @@ func TestMovedWithoutTree(t *testing.T) {
 		o.name(cluster.Entry{Key: key, Size: int64(size), ETag: "x", Content: lost})
 		o.store(relocate.Successor(lost.Object), make([]byte, size))
 	}
-	st.no(r.marks().Add(loss.Mark{Kind: loss.Restored, Service: st.volume.Names[0]}))
+	must.Succeed(t, r.marks().Add(loss.Mark{Kind: loss.Restored, Service: st.volume.Names[0]}))
 	st.fs = st.fs.CrashClone(memfs.Everything)
 	for dir, f := range st.files(server) {
 		if strings.HasPrefix(f, "tree-") || f == "roots" {
-			st.no(st.fs.Remove(dir + f))
+			must.Succeed(t, st.fs.Remove(dir+f))
 		}
 	}
 	if _, said := st.check(Options{}); !strings.Contains(strings.Join(said, "\n"), "may only have moved") {

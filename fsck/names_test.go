@@ -8,6 +8,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/base/setsum"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 	"ostor/nameserver"
 )
 
@@ -28,16 +29,16 @@ func TestNamesMemory(t *testing.T) {
 		report:  func(p Problem) { reported[p.Err.Error()] = true },
 		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
 	ctx := context.Background()
-	st.no(r.openNames(ctx))
-	st.no(r.openObjects(ctx))
-	defer func() { st.no(r.close(ctx)) }()
+	must.Succeed(t, r.openNames(ctx))
+	must.Succeed(t, r.openObjects(ctx))
+	defer func() { must.Succeed(t, r.close(ctx)) }()
 	n := &names{run: r, sums: setsum.New(count)}
-	st.no(n.compare(ctx))
+	must.Succeed(t, n.compare(ctx))
 	passes := 0
 	for more := true; more; passes++ {
 		var err error
 		more, err = n.examineSome(ctx, limit)
-		st.no(err)
+		must.Succeed(t, err)
 		if len(n.held) > 2*limit {
 			t.Errorf("a pass has %d names in memory, the limit is %d", len(n.held), limit)
 		}
@@ -52,7 +53,7 @@ func TestNamesMemory(t *testing.T) {
 func TestSharedObject(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
-	st.no(st.with(st.volume.Names[0], func(ns *nameserver.Server) error { // k3: of the odd ones
+	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error { // k3: of the odd ones
 		l := st.links[3]
 		if err := ns.Guard(t.Context(), cluster.Guard{Bucket: 1, Key: "thief", Content: l, Timeout: 1e9}); err != nil {
 			return err

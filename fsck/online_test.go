@@ -18,6 +18,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/goldentest"
+	"ostor/internal/testkit/must"
 	"ostor/nameserver"
 )
 
@@ -30,8 +31,8 @@ func (st *site) start() (stop func()) {
 	r := &run{o: Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions},
 		report:  func(p Problem) { st.Fatal(p.Err) },
 		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
-	st.no(r.openNames(st.Context()))
-	st.no(r.openObjects(st.Context()))
+	must.Succeed(st.T, r.openNames(st.Context()))
+	must.Succeed(st.T, r.openObjects(st.Context()))
 	st.running = r
 	stop = func() { _ = r.close(context.Background()); r.names = nil } // damage may make it fail
 	st.Cleanup(stop)
@@ -57,7 +58,7 @@ func (st *site) tryOnline(ctx context.Context, o OnlineOptions, state *State) (s
 func (st *site) checkOnline(o OnlineOptions) string {
 	st.Helper()
 	s, all, err := st.tryOnline(st.Context(), o, &State{})
-	st.no(err)
+	must.Succeed(st.T, err)
 	if int(s.Problems) != strings.Count(all, "\n") {
 		st.Errorf("%d problems are counted:\n%s", s.Problems, all)
 	}
@@ -87,7 +88,7 @@ func TestOnlineDamageAnywhere(t *testing.T) {
 				}
 				st.damage(x.file, x.off)
 				stopped := &site{T: t, fs: st.fs.CrashClone(memfs.Everything), volume: st.volume,
-					last: maps.Clone(st.last), released: maps.Clone(st.released)}
+					owners: maps.Clone(st.owners)}
 				_, want := stopped.check(Options{Payloads: true})
 				got := st.checkOnline(OnlineOptions{Payloads: what == "payload"})
 				if x.isNamedIn(got) {
@@ -143,7 +144,8 @@ func TestOnlineFindsUnlinkedFiles(t *testing.T) {
 		st := newSite(t)
 		st.start()
 		st.checkOnline(OnlineOptions{Payloads: true}) // opens them
-		st.no(st.running.objects[st.orphan.Server].DeleteObjects(t.Context(), []cluster.ObjectID{st.orphan.Object}))
+		err := st.running.objects[st.orphan.Server].DeleteObjects(t.Context(), []cluster.ObjectID{st.orphan.Object})
+		must.Succeed(t, err)
 		st.spoil(st.volume.Objects()[0], func(name string) bool { return strings.HasPrefix(name, prefix) })
 		if got := st.checkOnline(OnlineOptions{}); !strings.Contains(got, strings.TrimSuffix(prefix, "-")) {
 			t.Errorf("without %s:\n%s", prefix, got)
@@ -152,8 +154,8 @@ func TestOnlineFindsUnlinkedFiles(t *testing.T) {
 }
 
 func (st *site) addName(key string, l cluster.Link, size int64) {
-	st.no(st.with(st.volume.Names[0], func(ns *nameserver.Server) error {
-		st.no(ns.Guard(st.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+	must.Succeed(st.T, st.with(st.volume.Names[0], func(ns *nameserver.Server) error {
+		must.Succeed(st.T, ns.Guard(st.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
 		_, err := ns.CreateEntry(st.Context(), cluster.CreateEntryRequest{Bucket: 1,
 			Entry: cluster.Entry{Key: key, Size: size, ETag: "x", Content: l}})
 		return err
@@ -258,17 +260,17 @@ func TestOnlineContinues(t *testing.T) {
 	for i := range 5000 { // more than a page
 		l, key := cluster.Link{Server: st.orphan.Server, Object: cluster.NewObjectID()}, fmt.Sprint("more/", i)
 		_, err := st.running.objects[l.Server].CreateObject(t.Context(), l.Object, 1, strings.NewReader("x"))
-		st.no(err)
+		must.Succeed(t, err)
 		ns := st.running.names[st.volume.Names[0]]
-		st.no(ns.Guard(t.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+		must.Succeed(t, ns.Guard(t.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
 		_, err = ns.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: 1,
 			Entry: cluster.Entry{Key: key, Size: 1, ETag: "x", Content: l}})
-		st.no(err)
+		must.Succeed(t, err)
 	}
 	st.header(st.orphan.Server, st.links[6].Object)
 	o := OnlineOptions{Payloads: true, OrphanAge: old}
 	want, wantLines, err := st.tryOnline(t.Context(), o, &State{})
-	st.no(err)
+	must.Succeed(t, err)
 	for state, restarts := (&State{}), 0; ; {
 		ctx, cancel := context.WithCancel(t.Context())
 		o.Progress = func(Progress) { cancel() }
@@ -283,9 +285,9 @@ func TestOnlineContinues(t *testing.T) {
 			t.Fatal(err)
 		}
 		saved, err := state.Encode()
-		st.no(err)
+		must.Succeed(t, err)
 		state, err = DecodeState(saved)
-		st.no(err)
+		must.Succeed(t, err)
 		if state.Step >= stepNames {
 			stop()
 			stop, restarts = st.start(), restarts+1
@@ -319,13 +321,13 @@ func TestOnlineDistrustsAnEndedCut(t *testing.T) {
 			return
 		}
 		for id, n := range st.running.names {
-			st.no(end(t.Context(), id, n.Server, n.owner))
+			must.Succeed(t, end(t.Context(), id, n.Server, n.owner))
 		}
-		st.no(st.running.openNames(t.Context()))
+		must.Succeed(t, st.running.openNames(t.Context()))
 		_, err := st.running.names[st.volume.Names[0]].DeleteEntry(t.Context(),
 			cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k4"}})
-		st.no(err)
-		st.no(objects.DeleteObjects(t.Context(), []cluster.ObjectID{st.links[4].Object}))
+		must.Succeed(t, err)
+		must.Succeed(t, objects.DeleteObjects(t.Context(), []cluster.ObjectID{st.links[4].Object}))
 	}}})
 	if got != "" || lookups < 2 {
 		t.Errorf("after %d lookups:\n%s", lookups, got)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // cutPoolFile shortens the first pool file of the site, which holds only objects with names.
@@ -19,10 +20,10 @@ func (st *site) cutPoolFile(newSize func(size int64) int64) {
 			continue
 		}
 		f, err := st.fs.Open(dir + name)
-		st.no(err)
+		must.Succeed(st.T, err)
 		size, err := f.Size()
-		st.no(err)
-		st.no(errors.Join(f.Truncate(newSize(size)), f.Close()))
+		must.Succeed(st.T, err)
+		must.Succeed(st.T, errors.Join(f.Truncate(newSize(size)), f.Close()))
 		return
 	}
 	st.Fatal("there is no pool file")
@@ -35,7 +36,7 @@ func (st *site) wantNamed(report string) {
 	for i, l := range st.links {
 		s := st.running.objects[l.Server]
 		info, err := s.StatObject(st.Context(), l.Object)
-		st.no(err)
+		must.Succeed(st.T, err)
 		damaged := s.ReadObject(st.Context(), l.Object, 0, info.Size, io.Discard) != nil
 		if damaged {
 			unreadable++
@@ -84,18 +85,18 @@ func TestShortPoolFileNamesClones(t *testing.T) {
 	const size = 200 << 10
 	s := st.running.objects[clone.Server]
 	_, err := s.CreateObject(context.Background(), large, size, strings.NewReader(strings.Repeat("x", size)))
-	st.no(err)
+	must.Succeed(t, err)
 	_, err = s.CloneObject(context.Background(), clone.Object, large, 0, size)
-	st.no(err)
+	must.Succeed(t, err)
 	stop()
 	st.addName("copy", clone, size)
 	for dir, name := range st.files(clone.Server) {
 		if strings.HasPrefix(name, "pool-") && name >= "pool-04" {
 			f, err := st.fs.Open(dir + name)
-			st.no(err)
+			must.Succeed(t, err)
 			length, err := f.Size()
-			st.no(err)
-			st.no(errors.Join(f.Truncate(length-(60<<10)), f.Close()))
+			must.Succeed(t, err)
+			must.Succeed(t, errors.Join(f.Truncate(length-(60<<10)), f.Close()))
 		}
 	}
 	if _, got := st.check(Options{}); !strings.Contains(strings.Join(got, "\n"), `key "copy"`) {

@@ -2,7 +2,6 @@ package fsck
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"slices"
@@ -12,6 +11,8 @@ import (
 
 	"ostor/discovery"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 	"ostor/nameserver"
 )
 
@@ -25,40 +26,29 @@ type movedSite struct {
 func newMovedSite(t *testing.T, published bool) *movedSite {
 	st, ctx := &movedSite{site: newSiteOf(t, 1, false)}, t.Context()
 	st.setTable(0)
-	top, err := discovery.New(discovery.Options{FS: st.fs, Volume: st.volume.ID})
-	st.no(err)
-	defer top.Close()
-	var servers [2]*nameserver.Server
-	for i, id := range st.volume.Names {
-		o := st.nameOptions(id)
-		o.Moves = nameserver.MovesOf(top, id)
-		if !published {
-			o.Moves.Publish = func(cluster.SlotSet, func() error) error { return errors.New("no space") }
-		}
-		s, err := nameserver.Open(ctx, o)
-		st.no(err)
-		defer func() { st.no(end(ctx, id, s, o.Owner.(Owner))) }()
-		st.no(s.CountUsage(ctx))
-		_, err = s.Backup(ctx, id, &st.backups[i])
-		st.no(err)
-		servers[i] = s
-		top.SetLocalName(id, s)
+	c := testcluster.Start(t, testcluster.Options{FS: st.fs, Existing: true, FakeObjects: noObjects{},
+		Own: st.ownInCluster,
+		Name: func(o *nameserver.Options) {
+			o.Partners = nil
+			if !published {
+				o.Moves.Publish = func(cluster.SlotSet, func() error) error { return errors.New("no space") }
+			}
+		}})
+	for i, s := range c.Names {
+		must.Succeed(t, s.CountUsage(ctx))
+		_, err := s.Backup(ctx, st.volume.Names[i], &st.backups[i])
+		must.Succeed(t, err)
 	}
-	st.no(servers[0].MoveSlots(ctx, st.volume.KeySlotsOf(st.volume.Names[0]), st.volume.Names[1]))
+	must.Succeed(t, c.Names[0].MoveSlots(ctx, st.volume.KeySlotsOf(st.volume.Names[0]), st.volume.Names[1]))
 	for ; ; time.Sleep(time.Millisecond) {
-		source, receiver := servers[0].SlotReport(), servers[1].SlotReport()
+		source, receiver := c.Names[0].SlotReport(), c.Names[1].SlotReport()
 		if !source.Lacks.Empty() && (!published || source.Rest.Empty() && receiver.Unpublished.Empty()) {
 			break
 		}
 	}
-	st.volume = top.Volume()
+	st.volume = c.Topology.Volume()
+	must.Succeed(t, c.Stop())
 	return st
-}
-
-func (st *movedSite) nameOptions(id cluster.ServiceID) nameserver.Options {
-	o, err := st.own(context.Background(), id)
-	st.no(err)
-	return nameserver.Options{FS: st.fs, Dir: discovery.ServiceDir(id), Owner: o, Objects: noObjects{}}
 }
 
 // setTable gives all slots to one name server.
@@ -68,16 +58,17 @@ func (st *movedSite) setTable(server uint16) {
 		v.KeySlots = slices.Repeat([]uint16{server}, discovery.Slots)
 		return nil
 	})
-	st.no(err)
+	must.Succeed(st.T, err)
 }
 
 func (st *movedSite) restore(i int) {
 	id := st.volume.Names[i]
-	o := st.nameOptions(id)
-	_, err := nameserver.Restore(st.Context(), o, id, func() (io.ReadCloser, error) {
+	o, err := st.cluster(nil).NameOptions(st.Context(), i)
+	must.Succeed(st.T, err)
+	_, err = nameserver.Restore(st.Context(), o, id, func() (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(st.backups[i].Bytes())), nil
 	})
-	st.no(errors.Join(err, o.Owner.(Owner).Release(st.Context())))
+	must.Succeed(st.T, errors.Join(err, o.Owner.(Owner).Release(st.Context())))
 }
 
 // TestSlots lets the slot table and the name servers disagree.
@@ -113,7 +104,7 @@ func TestSlots(t *testing.T) {
 			}
 			var err error
 			st.volume, err = discovery.LoadVolume(st.fs, st.volume.ID)
-			st.no(err)
+			must.Succeed(t, err)
 			if s, got := st.check(Options{}); !tc.lost && (len(got) > 0 || s.Links != 1) {
 				t.Errorf("after the repair: %d names, %q", s.Links, got)
 			}

@@ -119,6 +119,10 @@ var arrows = map[string]string{
 	"internal/testkit/fake":      "internal/fault",
 	"internal/testkit/storetest": "daemon internal/cluster",
 	"internal/testkit/latetest":  "fsbackend fsbackend/fstest/faultfs internal/testkit/...",
+	// A test that needs no gateway must not link one.
+	"internal/testkit/testcluster": "nameserver objserver discovery fsbackend/... internal/cluster " +
+		"internal/testkit/fake internal/testkit/must",
+	"internal/testkit/testgateway": "gateway gateway/account internal/cluster internal/testkit/...",
 }
 
 const base = "internal/fault internal/version internal/text/... internal/observe/... internal/base/..."

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -20,8 +19,9 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 	"ostor/internal/testkit/testseed"
-	"ostor/nameserver"
 	"ostor/objserver"
 	"ostor/pools"
 )
@@ -31,92 +31,39 @@ const (
 	hour   = time.Hour
 )
 
-// owner is the owner of all services of a site.
-type owner uint64
-
-func (o owner) Generation() uint64     { return uint64(o) }
-func (owner) Inherits() (uint64, bool) { return 0, false }
-func (owner) Fail(error)               {}
-func (owner) Check() error             { return nil }
-
 // site is a volume whose servers run in this process.
 type site struct {
 	*discovery.Topology
 	fs      *memfs.FS
-	names   map[cluster.ServiceID]*nameserver.Server
-	objects map[cluster.ServiceID]*objserver.Server
-	close   func()
-}
-
-// open opens the servers of the volume in fs, as the owner of a generation.
-func open(t *testing.T, fs *memfs.FS, generation owner) *site {
-	t.Helper()
-	all, err := discovery.Volumes(fs)
-	if err != nil || len(all) != 1 {
-		t.Fatalf("volumes %v, %v", all, err)
-	}
-	s := &site{fs: fs, names: map[cluster.ServiceID]*nameserver.Server{},
-		objects: map[cluster.ServiceID]*objserver.Server{}}
-	if s.Topology, err = discovery.New(discovery.Options{FS: fs, Volume: all[0], PollEvery: hour}); err != nil {
-		t.Fatal(err)
-	}
-	v := s.Volume()
-	log := slog.New(slog.DiscardHandler)
-	for _, id := range v.Objects() {
-		o, err := objserver.Open(t.Context(),
-			objserver.Options{FS: fs, Dir: discovery.ServiceDir(id), Owner: generation,
-				ID: id, Logger: log, JanitorEvery: -1, ScrubEvery: -1, SegmentBytes: 1 << 20, LogBytes: 4 << 20,
-				MemtableBytes: 256 << 10, CacheBytes: 1 << 20,
-				Geometry: func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 2} }})
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.objects[id] = o
-		s.SetLocalObject(id, o)
-	}
-	for _, id := range v.Names {
-		n, err := nameserver.Open(t.Context(), nameserver.Options{FS: fs, Dir: discovery.ServiceDir(id),
-			Owner: generation, Objects: s, HasObjects: s.HasObjects, GarbageDelay: -1, LogBytes: 8 << 20, Logger: log})
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.names[id] = n
-		s.SetLocalName(id, n)
-	}
-	s.close = sync.OnceFunc(func() {
-		ctx := context.WithoutCancel(t.Context())
-		for _, n := range s.names {
-			if err := n.Check(ctx); err != nil {
-				t.Error(err)
-			}
-			if err := n.Close(ctx); err != nil {
-				t.Error(err)
-			}
-		}
-		for _, o := range s.objects {
-			if err := o.Close(ctx); err != nil {
-				t.Error(err)
-			}
-		}
-		if err := s.Topology.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	t.Cleanup(s.close)
-	return s
+	servers *testcluster.Cluster
 }
 
 // newSite makes a volume with 2 name servers and 3 object servers.
 func newSite(t *testing.T) *site {
 	t.Helper()
 	fs := memfs.New()
-	if err := fs.MkdirAll("control"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := discovery.CreateVolume(fs, discovery.VolumeSpec{Names: 2, Objects: 3}); err != nil {
-		t.Fatal(err)
-	}
-	return open(t, fs, 1)
+	c := testcluster.Start(t, testcluster.Options{Names: 2, Objects: 3, FS: fs, Standalone: true,
+		Routing: func(o *discovery.Options) { o.PollEvery = hour },
+		Object: func(o *objserver.Options) {
+			o.JanitorEvery, o.ScrubEvery = -1, -1
+			o.MemtableBytes = 256 << 10
+			o.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 2} }
+		}})
+	return &site{Topology: c.Topology, fs: fs, servers: c}
+}
+
+// recover starts a site on the files that a power cut of s has left.
+func (s *site) recover(t *testing.T, fs *memfs.FS) *site {
+	t.Helper()
+	c := s.servers.Recover(t, fs)
+	return &site{Topology: c.Topology, fs: fs, servers: c}
+}
+
+// stop checks and stops the servers.
+func (s *site) stop(t *testing.T) {
+	t.Helper()
+	must.Succeed(t, s.servers.Check(t.Context()))
+	must.Succeed(t, s.servers.Stop())
 }
 
 func body(n int) []byte { return bytes.Repeat([]byte{byte(n), byte(n >> 8), 3}, 1+n*n*7%60_000) }
@@ -130,9 +77,8 @@ func (s *site) write(t *testing.T, key string, n int, server cluster.ServiceID) 
 		t.Fatal(err)
 	}
 	b := body(n)
-	if _, err := s.objects[server].CreateObject(t.Context(), l.Object, int64(len(b)), bytes.NewReader(b)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.servers.Object(server).CreateObject(t.Context(), l.Object, int64(len(b)), bytes.NewReader(b))
+	must.Succeed(t, err)
 	return l
 }
 
@@ -216,9 +162,9 @@ func TestCrash(t *testing.T) {
 	}
 	s.fs.OnSync(nil)
 	s.check(t, objects)
-	s.close()
+	s.stop(t)
 	for i, fs := range crashed {
-		after := open(t, fs, 2)
+		after := s.recover(t, fs)
 		after.check(t, objects)
 		v := after.Volume()
 		p, err := removal.Server(t.Context(), after.options(id))
@@ -227,7 +173,7 @@ func TestCrash(t *testing.T) {
 		}
 		after.check(t, objects)
 		t.Logf("crash %d: moved %d objects afterwards", i, p.Moved)
-		after.close()
+		after.stop(t)
 	}
 	if syncs < 20 || len(crashed) < 3 {
 		t.Errorf("only %d syncs and %d crashes", syncs, len(crashed))
@@ -242,9 +188,8 @@ func TestFrozenGateway(t *testing.T) {
 	id := s.Volume().Objects()[0]
 	guarded := s.write(t, "guarded", 1, id)
 	late := cluster.Link{Server: id, Object: cluster.NewObjectID()}
-	if _, err := s.objects[id].CreateObject(t.Context(), late.Object, 3, strings.NewReader("abc")); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.servers.Object(id).CreateObject(t.Context(), late.Object, 3, strings.NewReader("abc"))
+	must.Succeed(t, err)
 	o := s.options(id)
 	waits := make(chan struct{}, 1000)
 	o.Report = func(p removal.Progress) {
@@ -297,7 +242,7 @@ func TestDamaged(t *testing.T) {
 	if err := s.name(t.Context(), "lost", 1, lost); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.objects[id].DeleteObjects(t.Context(), []cluster.ObjectID{lost.Object}); err != nil {
+	if err := s.servers.Object(id).DeleteObjects(t.Context(), []cluster.ObjectID{lost.Object}); err != nil {
 		t.Fatal(err)
 	}
 	p, err := removal.Server(t.Context(), s.options(id))
@@ -387,7 +332,7 @@ func TestDeleteFiles(t *testing.T) {
 	if _, err := removal.Server(t.Context(), s.options(id)); err != nil {
 		t.Fatal(err)
 	}
-	s.close()
+	s.stop(t)
 	if volume, err := discovery.LeftVolume(s.fs, id); err != nil || volume != v.ID {
 		t.Errorf("the server has left volume %s, %v", volume, err)
 	}
@@ -420,7 +365,7 @@ func TestVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-stopping.Done()
-	s.close()
+	s.stop(t)
 	var mu sync.Mutex // services are deleted at the same time
 	var crashed []*memfs.FS
 	s.fs.OnSync(func(_, _ string) {
@@ -475,7 +420,7 @@ func TestAway(t *testing.T) {
 	s := newSite(t)
 	s.fill(t, 30)
 	id := s.Volume().Objects()[0]
-	server := &away{ObjectServer: s.objects[id]}
+	server := &away{ObjectServer: s.servers.Object(id)}
 	s.SetLocalObject(id, server)
 	o := s.options(id)
 	server.calls.Store(1000)
@@ -518,7 +463,7 @@ func TestDamagedTarget(t *testing.T) {
 	s := newSite(t)
 	s.fill(t, 30)
 	all := s.Volume().Objects()
-	s.SetLocalObject(all[1], damaged{s.objects[all[1]]})
+	s.SetLocalObject(all[1], damaged{s.servers.Object(all[1])})
 	if p, err := removal.Server(t.Context(), s.options(all[0])); err != nil || p.Lost != 0 || p.Moved != 10 {
 		t.Errorf("got %+v, %v", p, err)
 	}
@@ -591,7 +536,9 @@ func TestBalance(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	used := func(ctx context.Context, id cluster.ServiceID) (int64, error) { return s.objects[id].UsedBytes(ctx) }
+	used := func(ctx context.Context, id cluster.ServiceID) (int64, error) {
+		return s.servers.Object(id).UsedBytes(ctx)
+	}
 	total, err := used(t.Context(), v.Objects()[0])
 	if err != nil {
 		t.Fatal(err)

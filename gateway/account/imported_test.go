@@ -6,6 +6,7 @@ import (
 
 	"ostor/gateway/policy"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/must"
 )
 
 // TestImportStaysCorrected replaces the key by which an imported user is recognised.
@@ -21,14 +22,14 @@ func TestImportStaysCorrected(t *testing.T) {
 	} {
 		w := newTeam(t)
 		_, err := w.admin.PutGroup(t.Context(), "team", 0, imported)
-		w.must(err)
+		must.Succeed(t, err)
 		u, err := w.admin.Create(t.Context(), CreateOptions{Email: "app", Owner: w.root, Policy: imported,
 			Groups: []string{"team"}, Keys: []NewKey{{AccessKey: "app", Secret: "app's secret"}, {}}})
-		w.must(err)
+		must.Succeed(t, err)
 		w.iamUser = u.ID
 		check := func(when string) {
 			c, err := open(t, w.fake).Identity(t.Context(), u.ID)
-			w.must(err)
+			must.Succeed(t, err)
 			for action, want := range map[string]policy.Decision{"s3:ListBucket": policy.Allow,
 				"s3:PutBucketWebsite": policy.None} {
 				if got, _ := c.Identity.Decide(&policy.Request{Action: action, Resource: "box"}); got != want {
@@ -41,7 +42,7 @@ func TestImportStaysCorrected(t *testing.T) {
 			}
 		}
 		check("before")
-		w.must(revoke(w))
+		must.Succeed(t, revoke(w))
 		check("after")
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/must"
 )
 
 // team is an account whose IAM user has an application key that they have chosen, and a role of
@@ -28,32 +29,25 @@ func newTeam(t *testing.T) *team {
 	w.root, w.host = create(t, w.admin, "owner@example.com").ID, create(t, w.admin, "host@example.com").ID
 	w.iamUser, w.role = w.add(w.root, entity.User, "member"), w.add(w.host, entity.Role, "role")
 	_, err := w.admin.AddAccount(t.Context(), w.iamUser, NewAccount{Name: "app", Keys: []NewKey{chosen}})
-	w.must(err)
+	must.Succeed(t, err)
 	return w
-}
-
-func (w *team) must(err error) {
-	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
 }
 
 func (w *team) add(root entity.ID, k entity.Kind, name string) entity.ID {
 	tx, err := w.admin.Begin(w.Context(), root)
-	w.must(err)
+	must.Succeed(w, err)
 	e := tx.Add(entity.Details{Kind: k, Name: name, Path: "/"})
-	w.must(tx.Commit(w.Context()))
+	must.Succeed(w, tx.Commit(w.Context()))
 	return e.ID
 }
 
 // edit changes the IAM user as a customer does.
 func (w *team) edit(change func(*Tx, *entity.Entity) error) error {
 	tx, err := w.admin.Begin(w.Context(), w.root)
-	w.must(err)
+	must.Succeed(w, err)
 	e, err := tx.ByID(w.Context(), w.iamUser)
-	w.must(err)
-	w.must(change(tx, e))
+	must.Succeed(w, err)
+	must.Succeed(w, change(tx, e))
 	return tx.Commit(w.Context())
 }
 
@@ -69,7 +63,7 @@ func (w *team) works(key Temporary) bool {
 	w.Helper()
 	_, err := open(w.T, w.fake).Session(w.Context(), key.AccessKey, key.Token)
 	if !errors.Is(err, s3.ErrInvalidAccessKeyID) {
-		w.must(err)
+		must.Succeed(w, err)
 	}
 	return err == nil
 }
@@ -140,14 +134,14 @@ func TestEndedKeysStayEnded(t *testing.T) {
 						var err error
 						n.Duration = time.Hour
 						keys[kind], err = open(t, w.fake).CreateSession(t.Context(), n)
-						w.must(err)
+						must.Succeed(t, err)
 					}
 					return keys
 				}
 				old := issue()
 				for _, off := range []bool{true, false} {
 					time.Sleep(time.Millisecond)
-					w.must(c.turn(w, off))
+					must.Succeed(t, c.turn(w, off))
 					for kind, key := range old {
 						if got := w.works(key); got != (c.ends&kind == 0) {
 							t.Errorf("off: %v; key %d works: %v", off, kind, got)
@@ -183,15 +177,15 @@ func TestConsoleSessionEndsWithItsKey(t *testing.T) {
 		time.Sleep(time.Second)
 		began := w.admin.now()
 		who, err := w.admin.Lookup(t.Context(), chosen.AccessKey)
-		w.must(err)
-		w.must(w.admin.CheckSignIn(t.Context(), &who, began))
+		must.Succeed(t, err)
+		must.Succeed(t, w.admin.CheckSignIn(t.Context(), &who, began))
 		for _, off := range []bool{true, false} {
-			w.must(w.editKey(func(k *entity.Key) { k.Inactive = off }))
+			must.Succeed(t, w.editKey(func(k *entity.Key) { k.Inactive = off }))
 		}
 		if w.admin.CheckSignIn(t.Context(), &who, began) == nil {
 			t.Error("the session is back")
 		}
-		w.must(w.admin.RevokeKey(t.Context(), w.iamUser, chosen.AccessKey))
+		must.Succeed(t, w.admin.RevokeKey(t.Context(), w.iamUser, chosen.AccessKey))
 		if _, left := w.fake.users.records[keyMarkName(w.iamUser, chosen.AccessKey)]; left {
 			t.Error("the mark of a revoked key is left")
 		}

@@ -12,11 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ostor/fsbackend/fstest/memfs"
-	"ostor/fsbackend/store"
+	"ostor/discovery"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 	"ostor/nameserver"
 )
 
@@ -24,10 +25,10 @@ import (
 type volume struct {
 	cluster.Topology // the other methods are not called
 	*nameserver.Server
-	calls atomic.Int64 // of EachNameServer
-	fs    *memfs.FS
-	moved atomic.Pointer[nameserver.Server] // the successor of Server; nil: none
-	away  atomic.Bool
+	calls   atomic.Int64 // of EachNameServer
+	servers *testcluster.Cluster
+	moved   atomic.Pointer[nameserver.Server] // the successor of Server; nil: none
+	away    atomic.Bool
 
 	mu      sync.Mutex
 	idle    bool                                             // Active returns false
@@ -58,11 +59,10 @@ func (absent) FinishChanges(context.Context, cluster.FinishChangesRequest) (bool
 // move replaces the name server by a successor, which answers after a time.
 func (v *volume) move(t *testing.T, after time.Duration) {
 	v.away.Store(true)
-	if err := v.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, v.servers.Abandon())
 	time.Sleep(after)
-	v.moved.Store(openServer(t, v.fs, successor{}))
+	must.Succeed(t, v.servers.StartAll(t.Context()))
+	v.moved.Store(v.servers.Names[0])
 	v.away.Store(false)
 }
 
@@ -114,37 +114,16 @@ func (v *volume) take() []string {
 	return heard
 }
 
-type owner struct{}
-
-func (owner) Generation() uint64       { return 1 }
-func (owner) Inherits() (uint64, bool) { return 0, false }
-func (owner) Fail(error)               {}
-func (owner) Check() error             { return nil }
-
-type successor struct{ owner }
-
-func (successor) Generation() uint64 { return 2 }
-
-func openServer(t *testing.T, fsys *memfs.FS, o store.Owner) *nameserver.Server {
-	const dir = "services/0800000000000000"
-	if err := fsys.MkdirAll(dir); err != nil {
-		t.Fatal(err)
-	}
-	s, err := nameserver.Open(t.Context(), nameserver.Options{FS: fsys, Dir: dir, Owner: o,
-		Objects: clustertest.NewLinks(), SegmentBytes: 1 << 20, LogBytes: 8 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
 const bucketID = 7
 
 // run runs a test in a bubble of its own, where waiting takes no time.
 func run(t *testing.T, test func(t *testing.T, v *volume, r *Reader)) {
 	synctest.Test(t, func(t *testing.T) {
-		v := &volume{fs: memfs.New()}
-		v.Server = openServer(t, v.fs, owner{})
+		c := testcluster.Start(t, testcluster.Options{Standalone: true, FakeObjects: clustertest.NewLinks(),
+			// Frequent polls would be costly in tests that let hours pass.
+			Name:    func(o *nameserver.Options) { o.GarbageDelay = time.Minute },
+			Routing: func(o *discovery.Options) { o.PollEvery = time.Hour }})
+		v := &volume{Server: c.Names[0], servers: c}
 		r := New(Options{Topology: v, Queue: cluster.QueueEvents, Handler: v, Logger: slog.New(slog.DiscardHandler),
 			Bucket: func(_ context.Context, name string) (*cluster.Bucket, error) {
 				if name != "photos" {
@@ -155,9 +134,6 @@ func run(t *testing.T, test func(t *testing.T, v *volume, r *Reader)) {
 		r.Start()
 		test(t, v, r)
 		r.Close(t.Context())
-		if err := cmp.Or(v.moved.Load(), v.Server).Close(t.Context()); err != nil {
-			t.Error(err)
-		}
 	})
 }
 

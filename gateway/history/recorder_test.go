@@ -14,17 +14,10 @@ import (
 	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 	"ostor/internal/testkit/testseed"
-	"ostor/nameserver"
 )
-
-// owner is an ownership that never ends.
-type owner struct{ t *testing.T }
-
-func (owner) Generation() uint64       { return 1 }
-func (owner) Inherits() (uint64, bool) { return 0, false }
-func (owner) Check() error             { return nil }
-func (o owner) Fail(err error)         { o.t.Error(err) }
 
 // dying is the topology of a gateway that is killed before it changes its next record but `left`.
 type dying struct {
@@ -59,29 +52,9 @@ type store struct {
 
 func newStore(t *testing.T) *store {
 	t.Helper()
-	s := &store{t: t, fs: memfs.New(), now: time.Date(2026, 12, 21, 20, 0, 0, 0, time.UTC)}
-	v, err := discovery.CreateVolume(s.fs, discovery.VolumeSpec{Names: 2, Objects: 1})
-	s.must(err)
-	s.Topology, err = discovery.New(discovery.Options{FS: s.fs, Volume: v.ID, PollEvery: time.Hour})
-	s.must(err)
-	t.Cleanup(func() { s.must(s.Close()) })
-	for _, id := range v.Names {
-		s.must(s.fs.MkdirAll(discovery.ServiceDir(id) + "/gen/1"))
-		n, err := nameserver.Open(t.Context(), nameserver.Options{FS: s.fs, Dir: discovery.ServiceDir(id),
-			Owner: owner{t}, Objects: s, Moves: nameserver.MovesOf(s.Topology, id), GarbageDelay: -1,
-			Logger: slog.New(slog.DiscardHandler)})
-		s.must(err)
-		t.Cleanup(func() { s.must(n.Close(context.Background())) })
-		s.SetLocalName(id, n)
-	}
-	return s
-}
-
-func (s *store) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	fs := memfs.New()
+	c := testcluster.Start(t, testcluster.Options{Names: 2, FS: fs})
+	return &store{Topology: c.Topology, t: t, fs: fs, now: time.Date(2026, 12, 21, 20, 0, 0, 0, time.UTC)}
 }
 
 // recorder returns a new gateway. It reads all buckets only once a day, and after another one died.
@@ -135,32 +108,32 @@ func TestRecorder(t *testing.T) {
 			name := fmt.Sprint("bucket", r.IntN(8))
 			b := buckets[name]
 			ns, err := s.NameServerOfBucket(name)
-			s.must(err)
+			must.Succeed(t, err)
 			switch {
 			case b == nil:
 				next++
 				made, err := ns.CreateBucket(ctx, cluster.Bucket{Name: name, ID: next, Created: s.now,
 					Owner: cluster.UserID(1 + r.IntN(3))})
-				s.must(err)
+				must.Succeed(t, err)
 				buckets[name] = &bucket{Bucket: made}
 			case r.IntN(6) == 0: // with all its content
-				s.must(s.EachNameServer(func(n cluster.NameServer) error {
+				must.Succeed(t, s.EachNameServer(func(n cluster.NameServer) error {
 					return n.SealBucket(ctx, b.ID, b.Epoch, true)
 				}))
-				s.must(ns.DeleteBucket(ctx, name, b.ID, b.Epoch))
+				must.Succeed(t, ns.DeleteBucket(ctx, name, b.ID, b.Epoch))
 				delete(buckets, name)
 			case r.IntN(6) == 0:
 				b.Owner = b.Owner%3 + 1
 				b.Bucket, err = ns.UpdateBucket(ctx, b.Bucket)
-				s.must(err)
+				must.Succeed(t, err)
 			default:
 				size := 1 + r.Int64N(1000)
 				key := fmt.Sprint("key", b.objects)
 				keys, err := s.KeysFor(b.ID, key)
-				s.must(err)
+				must.Succeed(t, err)
 				_, err = keys.CreateEmbedded(ctx, cluster.CreateEntryRequest{Bucket: b.ID,
 					Entry: cluster.Entry{Key: key, Size: size, Modified: s.now, Owner: b.Owner}}, make([]byte, size))
-				s.must(err)
+				must.Succeed(t, err)
 				b.objects++
 				b.bytes += size
 			}
@@ -170,9 +143,9 @@ func TestRecorder(t *testing.T) {
 		count.Close()
 		if r.IntN(3) == 0 { // a billing system has read the traffic
 			periods, _, err := traffic.Periods{FS: s.fs}.List("", 0, true)
-			s.must(err)
+			must.Succeed(t, err)
 			for _, p := range periods {
-				s.must(traffic.Periods{FS: s.fs}.Delete(p.Name()))
+				must.Succeed(t, traffic.Periods{FS: s.fs}.Delete(p.Name()))
 			}
 		}
 		s.now = s.now.Add(time.Hour + 3*time.Minute)
@@ -182,12 +155,12 @@ func TestRecorder(t *testing.T) {
 			_ = s.recorder(dying{s.Topology, left}).Record(ctx) // an error, unless it had little to do
 		}
 		for _, g := range gateways {
-			s.must(g.Record(ctx))
+			must.Succeed(t, g.Record(ctx))
 		}
 		s.now = s.now.Add(-3 * time.Minute)
 		reader := Reader{s}
 		if last, err := reader.LastHour(ctx); err != nil || last != s.now.Unix()/3600-1 {
-			s.must(err)
+			must.Succeed(t, err)
 			continue // it waits for the gateway that was killed
 		}
 		recorded++
@@ -203,20 +176,20 @@ func TestRecorder(t *testing.T) {
 			total.Bytes += want.Bytes
 			total.Objects += want.Objects
 			got, err := reader.User(ctx, user)
-			s.must(err)
+			must.Succeed(t, err)
 			if p := got.last(); p.Bytes != want.Bytes || p.Objects != want.Objects {
 				t.Fatalf("hour %d: user %d has %+v, want %+v", hour, user, p, want)
 			}
 		}
 		for _, b := range buckets {
 			got, err := reader.Bucket(ctx, &b.Bucket)
-			s.must(err)
+			must.Succeed(t, err)
 			if p := got.last(); p.Bytes != b.bytes || p.Objects != b.objects {
 				t.Fatalf("hour %d: bucket %s has %+v, want %+v", hour, b.Name, p, b)
 			}
 		}
 		volume, err := reader.Volume(ctx)
-		s.must(err)
+		must.Succeed(t, err)
 		var sum Traffic
 		for _, p := range volume.Points {
 			sum.Add(p.Traffic)
@@ -230,7 +203,7 @@ func TestRecorder(t *testing.T) {
 		t.Errorf("only %d hours were recorded at once", recorded)
 	}
 	storage, err := Reader{s}.Storage(ctx)
-	s.must(err)
+	must.Succeed(t, err)
 	if p := storage.last(); p.Bytes != 400 || p.Objects != 1000 {
 		t.Errorf("storage %+v", p)
 	}
@@ -238,18 +211,19 @@ func TestRecorder(t *testing.T) {
 	// A user without buckets keeps their history for 400 days.
 	for name, b := range buckets {
 		ns, err := s.NameServerOfBucket(name)
-		s.must(err)
-		s.must(s.EachNameServer(func(n cluster.NameServer) error { return n.SealBucket(ctx, b.ID, b.Epoch, true) }))
-		s.must(ns.DeleteBucket(ctx, name, b.ID, b.Epoch))
+		must.Succeed(t, err)
+		err = s.EachNameServer(func(n cluster.NameServer) error { return n.SealBucket(ctx, b.ID, b.Epoch, true) })
+		must.Succeed(t, err)
+		must.Succeed(t, ns.DeleteBucket(ctx, name, b.ID, b.Epoch))
 	}
 	for _, days := range []int{1, 397, 4} { // it is kept in whole days
 		s.now = s.now.AddDate(0, 0, days)
 		for range 2 { // the first call may still wait for a gateway that was killed
 			s.now = s.now.Add(time.Hour)
-			s.must(gateways[0].Record(ctx))
+			must.Succeed(t, gateways[0].Record(ctx))
 		}
 		got, err := Reader{s}.User(ctx, 1)
-		s.must(err)
+		must.Succeed(t, err)
 		if p := got.last(); p.Bytes != 0 || (len(got.Points) > 0) != (days != 4) {
 			t.Errorf("%d days later: %d points, the last one is %+v", days, len(got.Points), p)
 		}

@@ -190,7 +190,7 @@ func runLoad(ctx context.Context, m machine, h *history, seed uint64, l workload
 	if err == nil {
 		err = w.check(ctx)
 	}
-	if e := w.end(true); err == nil {
+	if e := w.end(); err == nil {
 		err = e
 	}
 	return h.copy().acked, err
@@ -224,7 +224,7 @@ func recoverTwice(ctx context.Context, p point, again *atomic.Int64) error {
 	if err == nil {
 		err = w.collect(ctx)
 		s.watch(false)
-		_ = w.kill()
+		_ = w.Close()
 	}
 	if err != nil {
 		return fmt.Errorf("recover and collect: %w", err)

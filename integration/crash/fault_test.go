@@ -127,7 +127,7 @@ func faultRun(ctx context.Context, m machine, seed uint64) (h *history, refused 
 		return h, 1, nil // a refused start loses nothing
 	}
 	defer func() {
-		_ = w.kill() // errors of a failed service at its end do not matter
+		_ = w.Close() // errors of a failed service at its end do not matter
 		if e := w.log.problem(); e != nil && err == nil {
 			err = e
 		}

@@ -50,7 +50,7 @@ func (l *lateCluster) Start(mount fsbackend.FS) (err error) {
 		return err
 	}
 	if err := l.Verify(); err != nil {
-		_ = l.w.kill()
+		_ = l.w.Close()
 		return err
 	}
 	return nil
@@ -72,4 +72,4 @@ func (l *lateCluster) Work(round int) error {
 
 func (l *lateCluster) Verify() error { return l.w.settle(l.t.Context(), l.h) }
 
-func (l *lateCluster) Stop() error { return l.w.end(true) }
+func (l *lateCluster) Stop() error { return l.w.end() }

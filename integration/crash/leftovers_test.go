@@ -13,14 +13,15 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"ostor/gateway/account"
 	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // shutBody ends after some bytes, like a connection that is cut.
@@ -39,42 +40,34 @@ type yard struct {
 	t      *testing.T
 	w      *world
 	c      *client
-	ahead  atomic.Int64 // nanoseconds by which the clock of the name servers is ahead
+	clock  *fake.Clock // of the name servers
 	before usage
 }
 
 func newYard(t *testing.T) *yard {
 	t.Helper()
-	y := &yard{t: t}
+	y := &yard{t: t, clock: fake.RunningClock()}
 	m, _ := newMachine(t)
-	w, err := start(t.Context(), m, worldOptions{unit: time.Minute, lazy: true,
-		clock: func() time.Time { return time.Now().Add(time.Duration(y.ahead.Load())) }})
-	y.must(err)
+	w, err := start(t.Context(), m, worldOptions{unit: time.Minute, lazy: true, clock: y.clock.Now})
+	must.Succeed(t, err)
 	y.w = w
 	t.Cleanup(func() {
-		y.must(w.check(context.Background()))
-		y.must(w.end(true))
+		must.Succeed(t, w.check(context.Background()))
+		must.Succeed(t, w.end())
 	})
 	u, err := w.user(t.Context())
-	y.must(err)
+	must.Succeed(t, err)
 	y.c = &client{w.gateway, u}
 	y.want(200, y.c.do("PUT", "/box", nil))
 	for i, size := range []int{4097, 60 << 10, 200 << 10, hugeBytes} {
 		y.want(200, y.c.do("PUT", fmt.Sprintf("/box/kept-%d", i), content(uint64(i), size).data))
 	}
-	y.must(w.collect(t.Context()))
+	must.Succeed(t, w.collect(t.Context()))
 	y.before = w.usage()
 	if y.before.objects != 4 || y.before.live != 4097+60<<10+200<<10+hugeBytes || y.before.allocated < y.before.live {
 		t.Fatalf("usage is %+v", y.before)
 	}
 	return y
-}
-
-func (y *yard) must(err error) {
-	y.t.Helper()
-	if err != nil {
-		y.t.Fatal(err)
-	}
 }
 
 func (y *yard) want(status int, a answer) answer {
@@ -90,18 +83,18 @@ func (y *yard) clean(what string) {
 	y.t.Helper()
 	// A server that has just replied can still hold blocks.
 	harness.Within(time.Minute).Every(10 * time.Millisecond).Reached(func() bool {
-		y.must(y.w.collect(y.t.Context()))
+		must.Succeed(y.t, y.w.collect(y.t.Context()))
 		return y.w.usage() == y.before
 	})
 	if got := y.w.usage(); got != y.before {
 		y.t.Errorf("%s: usage is %+v, was %+v", what, got, y.before)
 	}
 	all, err := y.c.list("box", 1000)
-	y.must(err)
+	must.Succeed(y.t, err)
 	if len(all) != 4 {
 		y.t.Errorf("%s: %v is listed", what, all)
 	}
-	for _, n := range y.w.names {
+	for _, n := range y.w.Names {
 		if s := n.Stats(); s.Guards != 0 {
 			y.t.Errorf("%s: %d guards are left", what, s.Guards)
 		}
@@ -241,7 +234,7 @@ func TestAbortedUploads(t *testing.T) {
 	}
 	y.want(200, y.c.do("POST", target+"?uploadId="+id,
 		[]byte("<CompleteMultipartUpload>"+parts[0]+parts[2]+"</CompleteMultipartUpload>")))
-	y.must(y.w.collect(t.Context()))
+	must.Succeed(t, y.w.collect(t.Context()))
 	if got := y.w.usage(); got.live != y.before.live+2*partBytes || got.objects != y.before.objects+2 {
 		t.Errorf("after a completion with two of three parts usage is %+v, was %+v", got, y.before)
 	}
@@ -276,14 +269,14 @@ func TestExpiredGuards(t *testing.T) {
 	for i, size := range bodySizes {
 		key := fmt.Sprintf("dead-%d", i)
 		bucket, link := y.abandon(key, size)
-		y.must(y.w.collect(ctx))
+		must.Succeed(t, y.w.collect(ctx))
 		if got := y.w.usage(); got.live != y.before.live+int64(size) {
 			t.Errorf("guarded bytes are gone: usage is %+v, was %+v", got, y.before)
 		}
-		y.ahead.Add(int64(25 * time.Hour))
+		y.clock.Advance(25 * time.Hour)
 		y.clean("an expired guard")
-		ns, err := y.w.topology.KeysFor(bucket, key)
-		y.must(err)
+		ns, err := y.w.Topology.KeysFor(bucket, key)
+		must.Succeed(t, err)
 		_, err = ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: bucket,
 			Entry: cluster.Entry{Key: key, Size: int64(size), Content: link, Modified: time.Now()}})
 		if err == nil {
@@ -297,20 +290,20 @@ func TestExpiredGuards(t *testing.T) {
 func (y *yard) abandon(key string, size int) (cluster.BucketID, cluster.Link) {
 	y.t.Helper()
 	ctx := y.t.Context()
-	bns, err := y.w.topology.NameServerOfBucket("box")
-	y.must(err)
+	bns, err := y.w.Topology.NameServerOfBucket("box")
+	must.Succeed(y.t, err)
 	b, err := bns.GetBucket(ctx, "box")
-	y.must(err)
-	ns, err := y.w.topology.KeysFor(b.ID, key)
-	y.must(err)
-	server, err := y.w.topology.PlaceObject(0, 0)
-	y.must(err)
-	os, err := y.w.topology.ObjectServer(server)
-	y.must(err)
+	must.Succeed(y.t, err)
+	ns, err := y.w.Topology.KeysFor(b.ID, key)
+	must.Succeed(y.t, err)
+	server, err := y.w.Topology.PlaceObject(0, 0)
+	must.Succeed(y.t, err)
+	os, err := y.w.Topology.ObjectServer(server)
+	must.Succeed(y.t, err)
 	link := cluster.Link{Server: server, Object: cluster.NewObjectID()}
-	y.must(ns.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: link, Timeout: 24 * time.Hour}))
+	must.Succeed(y.t, ns.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: link, Timeout: 24 * time.Hour}))
 	_, err = os.CreateObject(ctx, link.Object, int64(size), bytes.NewReader(content(7, size).data))
-	y.must(err)
+	must.Succeed(y.t, err)
 	return b.ID, link
 }
 

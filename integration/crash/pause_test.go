@@ -11,16 +11,10 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/lease"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
-
-// sleepyClock is the clock of the leases of a machine that can sleep.
-type sleepyClock struct {
-	start time.Time
-	slept atomic.Int64
-}
-
-func (c *sleepyClock) Now() time.Duration { return time.Since(c.start) + time.Duration(c.slept.Load()) }
 
 // pausedRun is a cluster under load whose machine and mount can stand still.
 type pausedRun struct {
@@ -28,7 +22,7 @@ type pausedRun struct {
 	fs      *memfs.FS
 	local   *memfs.FS
 	mount   *faultfs.FS
-	clock   *sleepyClock
+	clock   *fake.Clock // of the leases
 	told    *history
 	steps   atomic.Int64
 	ending  atomic.Bool
@@ -39,13 +33,12 @@ type pausedRun struct {
 func startPausedRun(t *testing.T, seed uint64, faulty bool) *pausedRun {
 	m, fs := newMachine(t)
 	r := &pausedRun{fs: fs, local: m.local.(*memfs.FS), mount: faultfs.New(fs, seed),
-		clock: &sleepyClock{start: time.Now()}, told: newHistory()}
+		clock: fake.RunningClock(), told: newHistory()}
 	m.mount = r.mount
 	var err error
-	if r.world, err = start(t.Context(), m, worldOptions{unit: pauseProfile.N, leaseClock: r.clock}); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { r.endLoad(); _ = r.kill() })
+	r.world, err = start(t.Context(), m, worldOptions{unit: pauseProfile.N, leaseClock: r.clock.Uptime()})
+	must.Succeed(t, err)
+	t.Cleanup(func() { r.endLoad(); _ = r.Close() })
 	u, err := r.user(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +82,7 @@ func (r *pausedRun) endLoad() {
 func (r *pausedRun) pause(d time.Duration) (end func()) {
 	thaw := make(chan struct{})
 	r.mount.Add(faultfs.Rule{Delay: 1, Then: func() { <-thaw }})
-	r.clock.slept.Add(int64(d))
+	r.clock.Advance(d)
 	return sync.OnceFunc(func() { r.mount.Clear(); close(thaw) })
 }
 
@@ -148,21 +141,21 @@ func TestSuccessorDuringAPause(t *testing.T) {
 			end := r.pause(d)
 			defer end()
 			m := machine{r.fs, memfs.New(), 1}
-			next, err := start(ctx, m, worldOptions{unit: pauseProfile.N, leaseClock: &sleepyClock{start: time.Now()},
+			next, err := start(ctx, m, worldOptions{unit: pauseProfile.N, leaseClock: fake.RunningClock().Uptime(),
 				otherHost: true})
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer func() { _ = next.kill() }()
+			defer func() { _ = next.Close() }()
 			end()
 			r.running.Wait() // until each client has got an error
-			for _, l := range r.leases {
-				if l.Check() == nil {
+			for _, id := range r.services() {
+				if l := r.Owner(id); l.Check() == nil {
 					t.Errorf("generation %d goes on", l.Generation())
 				}
 			}
 			told, err := next.verify(ctx, r.told)
-			if err := errors.Join(err, next.end(true)); err != nil {
+			if err := errors.Join(err, next.end()); err != nil {
 				t.Fatalf("the successor: %v", err)
 			}
 			p := point{fs: r.fs.CrashClone(memfs.Some(seed)), boot: 2, told: told, seed: seed, loose: true}

@@ -55,11 +55,11 @@ func (p point) recover(ctx context.Context) (*history, error) {
 		err = w.workOn(ctx, h, p.seed)
 	}
 	if err != nil {
-		_ = w.kill()
+		_ = w.Close()
 		return nil, fmt.Errorf("%w\nlog:\n%s", err, w.log.tail())
 	}
 	if p.seed%3 == 0 { // a clean end, so that the next owner inherits the files
-		if err := w.end(true); err != nil {
+		if err := w.end(); err != nil {
 			return nil, fmt.Errorf("stop: %w", err)
 		}
 		m := p.machine()
@@ -68,11 +68,11 @@ func (p point) recover(ctx context.Context) (*history, error) {
 			return nil, fmt.Errorf("start after a clean end: %w", err)
 		}
 		if h, err = w.verify(ctx, h); err != nil {
-			_ = w.kill()
+			_ = w.Close()
 			return nil, fmt.Errorf("after a clean end: %w", err)
 		}
 	}
-	if err := w.kill(); err != nil {
+	if err := w.Close(); err != nil {
 		return nil, fmt.Errorf("end: %w", err)
 	}
 	return h, w.log.problem()
@@ -203,7 +203,7 @@ func (w *world) tidy(ctx context.Context, h *history, p point) error {
 		return fmt.Errorf("collect: %w", err)
 	}
 	var sizes atomic.Int64 // of all names
-	for _, n := range w.names {
+	for _, n := range w.Names {
 		err := n.EachLink(ctx, func(_ cluster.ServiceID, _ cluster.LinkHolder, size int64) error {
 			sizes.Add(size)
 			return nil
@@ -213,7 +213,7 @@ func (w *world) tidy(ctx context.Context, h *history, p point) error {
 		}
 	}
 	var stored atomic.Int64
-	for _, o := range w.objects {
+	for _, o := range w.Objects {
 		err := o.EachObject(ctx, func(_ cluster.ObjectID, size int64) error { stored.Add(size); return nil })
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,8 @@ import (
 	"ostor/gateway/account"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/testcluster"
+	"ostor/internal/testkit/testgateway"
 	"ostor/nameserver"
 	"ostor/objserver"
 	"ostor/pools"
@@ -53,11 +56,8 @@ type worldOptions struct {
 
 // world is a running cluster.
 type world struct {
+	*testcluster.Cluster
 	log      *logSink
-	names    []*nameserver.Server
-	objects  []*objserver.Server
-	leases   []*lease.Lease
-	topology *discovery.Topology
 	accounts *account.Accounts
 	gateway  *gateway.Gateway
 }
@@ -77,89 +77,74 @@ func newMachine(t testing.TB) (machine, *memfs.FS) {
 func tiny(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 4} }
 
 // start runs the cluster on m. After an error it stops everything that it has started.
-func start(ctx context.Context, m machine, o worldOptions) (w *world, err error) {
-	w = &world{log: &logSink{}}
-	logger := slog.New(w.log)
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, w.log.problem())
-			_ = w.kill()
-			w = nil
-		}
-	}()
-	all, err := discovery.Volumes(m.mount)
-	if err != nil || len(all) != 1 {
-		return w, fmt.Errorf("%d volumes: %w", len(all), err)
-	}
-	v, err := discovery.LoadVolume(m.mount, all[0])
+func start(ctx context.Context, m machine, o worldOptions) (*world, error) {
+	log := &logSink{}
+	c, err := testcluster.Open(o.cluster(m, slog.New(log)))
 	if err != nil {
-		return w, err
+		return nil, err
 	}
-	if w.topology, err = discovery.New(discovery.Options{FS: m.mount, Volume: v.ID, PollEvery: time.Hour,
-		RetryFor: time.Millisecond}); err != nil {
-		return w, err
+	w := &world{Cluster: c, log: log}
+	if err := w.serve(ctx); err != nil {
+		_ = w.Close()
+		return nil, errors.Join(err, log.problem())
 	}
-	own := func(id cluster.ServiceID) (*lease.Lease, error) {
-		host := uint64(hostID)
-		if o.otherHost {
-			host++
-		}
-		l, err := lease.Acquire(ctx, lease.Options{FS: m.mount, Dir: discovery.ServiceDir(id), Host: host,
-			Boot: m.boot, Local: m.local, Takeover: o.otherHost, Clock: o.leaseClock, MayLapse: o.leaseClock != nil,
-			Profile: lease.Profile{N: o.unit}, Logger: logger})
-		if err == nil {
-			w.leases = append(w.leases, l)
-		}
-		return l, err
-	}
-	for _, id := range v.Objects() {
-		l, err := own(id)
-		if err != nil {
-			return w, err
-		}
-		janitor := 50 * time.Millisecond
-		if o.lazy {
-			janitor = -1
-		}
-		s, err := objserver.Open(ctx, objserver.Options{FS: m.mount, Dir: discovery.ServiceDir(id), Owner: l, ID: id,
-			JanitorEvery: janitor, Geometry: tiny,
-			SegmentBytes: 256 << 10, LogBytes: 1 << 20, MemtableBytes: 128 << 10, CacheBytes: 1 << 20, Logger: logger})
-		if err != nil {
-			return w, err
-		}
-		w.objects = append(w.objects, s)
-		w.topology.SetLocalObject(id, s)
-		if err := publish(m.mount, id, l); err != nil {
-			return w, err
-		}
-	}
-	for _, id := range v.Names {
-		l, err := own(id)
-		if err != nil {
-			return w, err
-		}
-		s, err := nameserver.Open(ctx, nameserver.Options{FS: m.mount, Dir: discovery.ServiceDir(id), Owner: l,
-			Objects: w.topology, Partners: nameserver.PartnersOf(w.topology, id), GarbageDelay: -1, Clock: o.clock,
-			SegmentBytes: 256 << 10, LogBytes: 1 << 20, MemtableBytes: 16 << 10, CacheBytes: 1 << 20, Logger: logger})
-		if err != nil {
-			return w, err
-		}
-		w.names = append(w.names, s)
-		w.topology.SetLocalName(id, s)
-		if err := publish(m.mount, id, l); err != nil {
-			return w, err
-		}
-	}
-	if w.accounts, err = account.New(account.Options{Topology: w.topology,
-		Keys: account.OneKey(make([]byte, account.KeyBytes))}); err != nil {
-		return w, err
-	}
-	w.gateway, err = gateway.New(gateway.Options{Topology: w.topology, Accounts: w.accounts, Logger: logger,
-		ServiceID: cluster.NewServiceID(cluster.TypeGateway, 1)})
-	return w, err
+	return w, nil
 }
 
-func publish(fs fsbackend.FS, id cluster.ServiceID, l *lease.Lease) error {
+// cluster describes servers with real leases, whose logs and memtables are full all the time.
+func (o worldOptions) cluster(m machine, logger *slog.Logger) testcluster.Options {
+	host := uint64(hostID)
+	if o.otherHost {
+		host++
+	}
+	return testcluster.Options{FS: m.mount, Existing: true, Standalone: true, Logger: logger,
+		Own: func(ctx context.Context, id cluster.ServiceID) (testcluster.Owner, error) {
+			return lease.Acquire(ctx, lease.Options{FS: m.mount, Dir: discovery.ServiceDir(id), Host: host,
+				Boot: m.boot, Local: m.local, Takeover: o.otherHost, Clock: o.leaseClock, MayLapse: o.leaseClock != nil,
+				Profile: lease.Profile{N: o.unit}, Logger: logger})
+		},
+		Routing: func(r *discovery.Options) {
+			r.PollEvery = time.Hour
+			r.RetryFor = time.Millisecond
+		},
+		Name: func(s *nameserver.Options) {
+			s.SegmentBytes, s.LogBytes, s.MemtableBytes = 256<<10, 1<<20, 16<<10
+			s.Clock = o.clock
+		},
+		Object: func(s *objserver.Options) {
+			s.SegmentBytes, s.LogBytes, s.MemtableBytes = 256<<10, 1<<20, 128<<10
+			s.Geometry = tiny
+			s.JanitorEvery = 50 * time.Millisecond
+			if o.lazy {
+				s.JanitorEvery = -1
+			}
+		}}
+}
+
+// serve starts the servers, publishes their owners, and starts a gateway.
+func (w *world) serve(ctx context.Context) (err error) {
+	if err := w.StartAll(ctx); err != nil {
+		return err
+	}
+	for _, id := range w.services() {
+		if err := publish(w.FS, id, w.Owner(id)); err != nil {
+			return err
+		}
+	}
+	w.accounts, err = testgateway.Accounts(w.Topology, nil)
+	if err != nil {
+		return err
+	}
+	w.gateway, err = testgateway.New(w.Topology, gateway.Options{Accounts: w.accounts, Logger: slog.New(w.log),
+		ServiceID: cluster.NewServiceID(cluster.TypeGateway, 1)})
+	return err
+}
+
+func (w *world) services() []cluster.ServiceID {
+	return slices.Concat(w.Volume.Objects(), w.Volume.Names)
+}
+
+func publish(fs fsbackend.FS, id cluster.ServiceID, l testcluster.Owner) error {
 	dir := discovery.ServiceDir(id)
 	return errors.Join(discovery.PublishHost(fs, dir, hostID),
 		discovery.PublishOwner(fs, dir, discovery.Owner{Service: id, Host: hostID,
@@ -175,31 +160,19 @@ func (w *world) user(ctx context.Context) (account.User, error) {
 	return u, err
 }
 
-// check verifies every invariant of all services.
-func (w *world) check(ctx context.Context) (err error) {
-	for i, n := range w.names {
-		if e := n.Check(ctx); e != nil {
-			err = errors.Join(err, fmt.Errorf("check of name server %d: %w", i, e))
-		}
-	}
-	for i, o := range w.objects {
-		if e := o.Check(ctx); e != nil {
-			err = errors.Join(err, fmt.Errorf("check of object server %d: %w", i, e))
-		}
-	}
-	return errors.Join(err, w.log.problem())
-}
+// check verifies every invariant of all services, and that none has logged a panic.
+func (w *world) check(ctx context.Context) error { return errors.Join(w.Check(ctx), w.log.problem()) }
 
 // collect expires guards, empties the garbage queues, moves small objects to their blocks, and runs
 // the janitors.
 func (w *world) collect(ctx context.Context) error {
 	var err error
 	for range 2 { // the second round deletes the links that the first one adds
-		for _, n := range w.names {
+		for _, n := range w.Names {
 			err = errors.Join(err, n.CollectNow(ctx))
 		}
 	}
-	for _, o := range w.objects {
+	for _, o := range w.Objects {
 		err = errors.Join(err, o.Checkpoint(ctx), o.Collect(ctx))
 	}
 	return err
@@ -209,37 +182,15 @@ func (w *world) collect(ctx context.Context) error {
 type usage struct{ objects, live, allocated int64 }
 
 func (w *world) usage() (u usage) {
-	for _, o := range w.objects {
+	for _, o := range w.Objects {
 		s := o.Stats()
 		u.objects, u.live, u.allocated = u.objects+s.Objects, u.live+s.LiveBytes, u.allocated+s.Allocated
 	}
 	return u
 }
 
-// end stops the cluster. If clean is true it releases the leases, so that the next owners inherit.
-// Otherwise its errors do not matter: it only frees resources that the kernel would free for a
-// killed process.
-func (w *world) end(clean bool) (err error) {
-	ctx := context.Background()
-	if w.topology != nil {
-		err = w.topology.Close()
-	}
-	for _, n := range w.names {
-		err = errors.Join(err, n.Close(ctx))
-	}
-	for _, o := range w.objects {
-		err = errors.Join(err, o.Close(ctx))
-	}
-	for _, l := range w.leases {
-		if clean && err == nil {
-			err = errors.Join(err, l.Release(ctx))
-		}
-		err = errors.Join(err, l.Close())
-	}
-	return err
-}
-
-func (w *world) kill() error { return w.end(false) }
+// end stops the cluster and releases the leases, so that the next owners inherit.
+func (w *world) end() error { return errors.Join(w.Stop(), w.Close()) }
 
 // logSink keeps panics, for which a test must fail.
 type logSink struct {

@@ -13,6 +13,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // attack changes a valid request, either before it is signed or after.
@@ -218,7 +219,7 @@ func TestAttacks(t *testing.T) {
 				samples = append(samples, sample{op: "Management",
 					ask: ask{method: "GET", target: "/?ostor-users", who: &s.root}, status: 200})
 			}
-			s.must(s.accounts.SetDisabled(t.Context(), s.carol.ID, true))
+			must.Succeed(t, s.accounts.SetDisabled(t.Context(), s.carol.ID, true))
 			unchanged := s.contents()
 			tried := 0
 			for i := range samples {
@@ -335,10 +336,10 @@ func (s *site) contents() (unchanged func()) {
 // writes returns how many transactions the servers have made. It is always the same after joinSite.
 func (s *site) writes() string {
 	var names, objects uint64
-	for _, n := range s.names {
+	for _, n := range s.cluster.Names {
 		names += n.Stats().Store.Updates
 	}
-	for _, o := range s.objects {
+	for _, o := range s.cluster.Objects {
 		objects += o.Stats().Store.Updates
 	}
 	return fmt.Sprintf("%d writes of names, %d of objects", names, objects)
@@ -351,7 +352,7 @@ func (s *site) allServed(samples []sample) {
 		return
 	}
 	families, err := s.metrics.Gather()
-	s.must(err)
+	must.Succeed(s.t, err)
 	served, sampled := map[string]float64{"None": 1}, map[string]bool{"None": true}
 	for i := range samples {
 		sampled[samples[i].op] = true

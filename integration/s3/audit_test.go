@@ -29,7 +29,7 @@ func TestAudit(t *testing.T) {
 		t.Errorf("a customer: %d", got.status)
 	}
 	var got []string
-	_, err := audit.Read(s.fs, func(_ string, e *audit.Entry) error {
+	_, err := audit.Read(s.cluster.FS, func(_ string, e *audit.Entry) error {
 		if e.State != audit.Begun {
 			got = append(got, string(e.State)+" "+e.Action+" "+e.Subject)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // benchmark measures requests over HTTP, including the client, on a file system in memory. It is
@@ -32,7 +33,7 @@ func benchmark(b *testing.B, method, target string, size int) {
 		rest := strings.TrimPrefix(req.URL.Opaque, "//")
 		req.URL.Opaque = rest[strings.IndexByte(rest, '/'):]
 		resp, err := transport.RoundTrip(req)
-		s.must(err)
+		must.Succeed(b, err)
 		if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode >= 300 {
 			b.Fatalf("got %d, %v", resp.StatusCode, err)
 		}
@@ -64,9 +65,9 @@ func BenchmarkListTree(b *testing.B) {
 func (s *site) createEmptyObjects(bucket string, n int, name func(i int) string) {
 	s.t.Helper()
 	ns, err := s.topology.NameServerOfBucket(bucket)
-	s.must(err)
+	must.Succeed(s.t, err)
 	box, err := ns.GetBucket(s.t.Context(), bucket)
-	s.must(err)
+	must.Succeed(s.t, err)
 	work, done := make(chan int), make(chan error)
 	const workers = 64
 	for range workers {
@@ -90,6 +91,6 @@ func (s *site) createEmptyObjects(bucket string, n int, name func(i int) string)
 	}
 	close(work)
 	for range workers {
-		s.must(<-done)
+		must.Succeed(s.t, <-done)
 	}
 }

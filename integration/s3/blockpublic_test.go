@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 
@@ -15,11 +14,7 @@ func TestNothingIsPublic(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	var blocked atomic.Bool
-	gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts, BlockPublic: blocked.Load,
-		Websites: []string{conform.WebsiteDomain}})
-	s.must(err)
-	s.server = httptest.NewServer(gw)
-	t.Cleanup(s.server.Close)
+	s = s.with(gateway.Options{BlockPublic: blocked.Load, Websites: []string{conform.WebsiteDomain}})
 
 	put := func(target, body string, header ...string) ask {
 		return ask{method: "PUT", target: target, body: body, header: header}

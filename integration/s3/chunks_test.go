@@ -15,6 +15,7 @@ import (
 	miniosigner "github.com/minio/minio-go/v7/pkg/signer"
 
 	"ostor/gateway/s3"
+	"ostor/internal/testkit/must"
 )
 
 // minioSHA256 has the type that the signer needs.
@@ -41,7 +42,7 @@ func (s *site) streamed(target string, content []byte, trailer bool) (*http.Requ
 		time.Now().UTC(), minioSHA256{sha256.New()})
 	req.URL.Opaque = opaque
 	wire, err := io.ReadAll(req.Body)
-	s.must(err)
+	must.Succeed(s.t, err)
 	var parts []string
 	for rest := string(wire); rest != ""; {
 		line, _, _ := strings.Cut(rest, "\r\n")

@@ -3,12 +3,10 @@ package s3
 import (
 	"context"
 	"math/rand/v2"
-	"net"
 	"net/http/httptest"
 	"testing"
 	"time"
 
-	"ostor/gateway"
 	"ostor/gateway/account"
 	"ostor/integration/conform"
 	"ostor/internal/cluster"
@@ -44,7 +42,7 @@ func TestConformanceDuringMoves(t *testing.T) {
 					some.Add(slot)
 				}
 			}
-			if err := s.names[i].MoveSlots(ctx, some, v.Names[1-i]); err == nil {
+			if err := s.cluster.Names[i].MoveSlots(ctx, some, v.Names[1-i]); err == nil {
 				left[i].RemoveAll(&some)
 				moves++
 			}
@@ -69,12 +67,9 @@ func (s *site) conformSite(t *testing.T) *conform.Site {
 		return conform.User{ID: u.ID.String(), Email: u.Email, AccessKey: u.Keys[0].AccessKey,
 			SecretKey: u.Keys[0].Secret}
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	s.must(err)
-	server := gateway.Serve(l, s.gateway) // with the settings that the commands use
-	t.Cleanup(func() { s.must(server.Shutdown(context.Background())) })
+	plain := s.withJobs().gateway
 	secure := httptest.NewTLSServer(s.gateway)
 	t.Cleanup(secure.Close)
-	return &conform.Site{Endpoint: "http://" + l.Addr().String(), Secure: secure.URL, Main: user(&s.alice),
+	return &conform.Site{Endpoint: plain.URL, Secure: secure.URL, Main: user(&s.alice),
 		Alt: user(&s.bob), Other: user(&s.carol)}
 }

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 
 	"ostor/gateway"
 	"ostor/gateway/account"
+	"ostor/internal/testkit/must"
 )
 
 // TestCORSWithoutDefault has a gateway whose buckets allow no pages without a CORS configuration.
@@ -17,11 +17,7 @@ func TestCORSWithoutDefault(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
-	off := func() bool { return false }
-	gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts, DefaultCORS: off})
-	s.must(err)
-	s.server = httptest.NewServer(gw)
-	t.Cleanup(s.server.Close)
+	s = s.with(gateway.Options{DefaultCORS: func() bool { return false }})
 	allowed := func(got answer, origin, methods string) {
 		t.Helper()
 		if v := got.header.Get("Access-Control-Allow-Origin"); v != origin {
@@ -36,7 +32,7 @@ func TestCORSWithoutDefault(t *testing.T) {
 		signed, _, err := signer().PresignHTTP(t.Context(), credentials(&s.alice), req, "UNSIGNED-PAYLOAD", "s3",
 			"us-east-1",
 			time.Now())
-		s.must(err)
+		must.Succeed(t, err)
 		_, query, _ := strings.Cut(signed, "?")
 		page := []string{"Origin: example", "Access-Control-Request-Method: " + method}
 		preflight := ask{method: "OPTIONS", target: "/box/foo?" + query, anonymous: true, header: page}
@@ -86,7 +82,8 @@ func TestSTSForPages(t *testing.T) {
 	fromPage := func(service string, who *account.User, form string) answer {
 		req := s.request(ask{method: "POST", target: "/", body: form,
 			header: []string{"Origin: https://app.test", "Content-Type: application/x-www-form-urlencoded"}})
-		s.must(signer().SignHTTP(t.Context(), credentials(who), req, hashOf(form), service, "us-east-1", time.Now()))
+		err := signer().SignHTTP(t.Context(), credentials(who), req, hashOf(form), service, "us-east-1", time.Now())
+		must.Succeed(t, err)
 		return s.send(req)
 	}
 	const header = "Access-Control-Allow-Origin"

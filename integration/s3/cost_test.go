@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // Limits of what a request may cost when it stores nothing. CPU time depends on the machine, so
@@ -147,7 +148,7 @@ func processTime() time.Duration {
 
 // recordsRead returns how many records the name servers have read.
 func (s *site) recordsRead() (n uint64) {
-	for _, ns := range s.names {
+	for _, ns := range s.cluster.Names {
 		n += ns.Stats().Store.Steps
 	}
 	return n
@@ -197,8 +198,8 @@ func (s *site) direct(a *ask) *http.Request {
 	if !a.anonymous {
 		r = s.signed(*a)
 	}
-	u, err := r.URL.Parse(s.server.URL + a.target)
-	s.must(err)
+	u, err := r.URL.Parse(s.gateway.URL + a.target)
+	must.Succeed(s.t, err)
 	r.URL, r.Host, r.RequestURI, r.RemoteAddr = u, u.Host, a.target, "192.0.2.1:1"
 	return r
 }

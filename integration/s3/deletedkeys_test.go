@@ -12,6 +12,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // TestManyDeletedKeys lists a bucket in which so many deleted keys follow each other that a page
@@ -46,7 +47,7 @@ func TestManyDeletedKeys(t *testing.T) {
 			Delimiter: aws.String(delimiter)})
 		for pages.HasMorePages() {
 			page, err := pages.NextPage(t.Context())
-			s.must(err)
+			must.Succeed(t, err)
 			if len(page.Contents)+len(page.CommonPrefixes) == 0 {
 				empty++
 			}
@@ -62,7 +63,7 @@ func TestManyDeletedKeys(t *testing.T) {
 		for marker, more := "", true; more; {
 			page, err := client.ListObjects(t.Context(), &s3.ListObjectsInput{Bucket: aws.String("box"),
 				Delimiter: aws.String(delimiter), Marker: aws.String(marker)})
-			s.must(err)
+			must.Succeed(t, err)
 			if len(page.Contents)+len(page.CommonPrefixes) == 0 {
 				empty++
 			}
@@ -86,9 +87,9 @@ func (s *site) fill(
 	bucket string, n int, key func(int) string, put func(cluster.Keys, cluster.BucketID, string) error,
 ) {
 	ns, err := s.topology.NameServerOfBucket(bucket)
-	s.must(err)
+	must.Succeed(s.t, err)
 	b, err := ns.GetBucket(s.t.Context(), bucket)
-	s.must(err)
+	must.Succeed(s.t, err)
 	var all sync.WaitGroup
 	for from := range 64 {
 		all.Go(func() {

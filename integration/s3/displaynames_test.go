@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"ostor/gateway/admin"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -23,7 +24,7 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "x"})
 	session, err := s.stsOf(&s.alice).GetSessionToken(ctx, &sts.GetSessionTokenInput{})
-	s.must(err)
+	must.Succeed(t, err)
 	temporary := session.Credentials
 	member := s.newUser("member@example.com", `,"owner":"`+id+`"`)
 	s.allow("/users/"+member.ID.String(), `"s3:*"`, "*")
@@ -45,7 +46,7 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 		{"of a session", s.s3With(temporary.AccessKeyId, temporary.SecretAccessKey, temporary.SessionToken), id},
 	} {
 		out, err := tc.client.ListBuckets(ctx, &s3.ListBucketsInput{})
-		s.must(err)
+		must.Succeed(t, err)
 		if got := aws.ToString(out.Owner.DisplayName); got != tc.want {
 			t.Errorf("a key %s sees the display name %q, want %q", tc.key, got, tc.want)
 		}
@@ -54,12 +55,12 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 	list := s.request(ask{method: "GET", target: "/box?X-Amz-Expires=600"})
 	url, _, err := signer().PresignHTTP(ctx, credentials(&s.alice), list, "UNSIGNED-PAYLOAD", "s3", "us-east-1",
 		time.Now())
-	s.must(err)
+	must.Succeed(t, err)
 	resp, err := testhttp.Client.Get(url)
-	s.must(err)
+	must.Succeed(t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	s.must(err)
+	must.Succeed(t, err)
 	if !strings.Contains(string(body), "<DisplayName>"+id+"<") {
 		t.Errorf("a presigned URL shows %s", body)
 	}
@@ -83,7 +84,7 @@ func TestGrantToAddress(t *testing.T) {
 	check := func(name string) {
 		t.Helper()
 		out, err := client.GetBucketAcl(ctx, &s3.GetBucketAclInput{Bucket: box})
-		s.must(err)
+		must.Succeed(t, err)
 		g, id := out.Grants[0].Grantee, friend.ID.String()
 		if g.Type != types.TypeCanonicalUser || *g.ID != id || aws.ToString(g.DisplayName) != name ||
 			g.EmailAddress != nil {

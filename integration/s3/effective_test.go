@@ -2,7 +2,6 @@ package s3
 
 import (
 	"fmt"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -10,22 +9,20 @@ import (
 	"ostor/gateway"
 	"ostor/gateway/account"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testgateway"
 )
 
 // another returns the site behind the gateway of another host. It has its own caches and a clock
 // that the test sets.
-func (s *site) another(w *watch) *site {
+func (s *site) another(clock *fake.Clock) *site {
 	s.t.Helper()
+	accounts, err := testgateway.Accounts(s.topology, clock.Now)
+	must.Succeed(s.t, err)
 	other := *s
-	var err error
-	other.accounts, err = account.New(account.Options{Topology: s.topology, Keys: clusterKey, Now: w.read})
-	s.must(err)
-	other.gateway, err = gateway.New(gateway.Options{Topology: s.topology, Accounts: other.accounts, Clock: w.read,
-		ServiceID: cluster.NewServiceID(cluster.TypeGateway, 2)})
-	s.must(err)
-	other.server = httptest.NewServer(other.gateway)
-	s.t.Cleanup(other.server.Close)
-	return &other
+	other.accounts = accounts
+	return other.with(gateway.Options{Clock: clock.Now, ServiceID: cluster.NewServiceID(cluster.TypeGateway, 2)})
 }
 
 // TestChangesAreEffective changes permissions at one gateway. That gateway must apply them
@@ -48,7 +45,7 @@ func TestChangesAreEffective(t *testing.T) {
 	dave := func() *account.User { // a user for one case
 		email := fmt.Sprintf("dave-%d@example.com", time.Now().UnixNano())
 		u, err := s.accounts.Create(ctx, account.CreateOptions{Email: email})
-		s.must(err)
+		must.Succeed(t, err)
 		return &u
 	}
 	for i, tc := range []struct {
@@ -81,14 +78,14 @@ func TestChangesAreEffective(t *testing.T) {
 			}
 		}
 		change(tc.before(bucket, ""))
-		w := &watch{now: time.Now()}
-		other := s.another(w)
+		clock := fake.ClockAt(time.Now())
+		other := s.another(clock)
 		get := ask{method: "GET", target: "/" + bucket + "/key", who: tc.who, anonymous: tc.who == nil}
 		if got := other.do(get); got.status != 200 {
 			t.Errorf("%s: before the change: got %d %s, want 200", tc.name, got.status, got.body)
 		}
 		if tc.account != nil {
-			s.must(tc.account(tc.who))
+			must.Succeed(t, tc.account(tc.who))
 		} else {
 			change(tc.change(bucket, ""))
 		}
@@ -96,7 +93,7 @@ func TestChangesAreEffective(t *testing.T) {
 			t.Errorf("%s: at the gateway that made the change: got %d, want 403", tc.name, got.status)
 		}
 		other.do(get) // may use the caches
-		w.add(account.MaxTTL)
+		clock.Advance(account.MaxTTL)
 		if got := other.do(get); got.status != 403 {
 			t.Errorf("%s: at another gateway %v later: got %d, want 403", tc.name, account.MaxTTL, got.status)
 		}

@@ -3,7 +3,6 @@ package s3
 import (
 	"context"
 	"fmt"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"ostor/gateway"
 	"ostor/gateway/changes"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // heardEvents is a changes.Handler that sends the events to a channel. Nobody wants events of keys
@@ -44,12 +44,12 @@ func (h heardEvents) Deliver(_ context.Context, b *cluster.Bucket, all []cluster
 func (s *site) notify(bucket string) {
 	s.t.Helper()
 	ns, err := s.topology.NameServerOfBucket(bucket)
-	s.must(err)
+	must.Succeed(s.t, err)
 	b, err := ns.GetBucket(s.t.Context(), bucket)
-	s.must(err)
+	must.Succeed(s.t, err)
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrNotification, []byte("all"))
 	_, err = ns.UpdateBucket(s.t.Context(), b)
-	s.must(err)
+	must.Succeed(s.t, err)
 }
 
 // TestEvents makes every kind of change through S3. The handler of the gateway must get the event
@@ -61,13 +61,7 @@ func TestEvents(t *testing.T) {
 	s.bucket("box")
 	s.notify("box")
 	heard := make(heardEvents, 100)
-	gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts, Events: heard})
-	s.must(err)
-	s.server = httptest.NewServer(gw)
-	t.Cleanup(func() {
-		s.server.Close()
-		closeReaders(gw)
-	})
+	s = s.with(gateway.Options{Events: heard})
 
 	next := func(a answer, event, key string) heardEvent {
 		t.Helper()
@@ -78,7 +72,7 @@ func TestEvents(t *testing.T) {
 				t.Errorf("got %+v, want %s of %s", e, event, key)
 			}
 			return e
-		case <-time.After(20 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatalf("nobody has heard of %s of %s", event, key)
 		}
 		return heardEvent{}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // expensive returns the requests of TestCosts. It stores what they need.
@@ -44,7 +45,7 @@ func (s *site) expensiveListings() []expensive {
 
 	upload := s.want(200, "", ask{method: "POST", target: "/box/parts?uploads"}).between("UploadId")
 	id, err := cluster.ParseUploadID(upload)
-	s.must(err)
+	must.Succeed(s.t, err)
 	numbers := make(chan int32, cluster.MaxParts)
 	for i := range cluster.MaxParts {
 		numbers <- int32(i) + 1
@@ -209,7 +210,8 @@ func (s *site) expensiveHeaders() []expensive {
 	names := append(signV2(&s.alice, policy(time.Hour, inBox, anyKey)), "key", strings.Repeat("${filename}", 800))
 	return []expensive{
 		{name: "OPTIONS: 128 headers, 100 rules with 15 patterns", status: 403, code: "AccessForbidden",
-			ask: ask{method: "OPTIONS", target: "/box/key", anonymous: true, header: []string{"Origin: https://a.example",
+			ask: ask{method: "OPTIONS", target: "/box/key", anonymous: true, header: []string{
+				"Origin: https://a.example",
 				"Access-Control-Request-Method: GET", "Access-Control-Request-Headers: " + asked}}},
 		expensiveGet("ListBuckets: 50 buckets with 400 lifecycle rules", "/"),
 		expensiveGet("GetObject: 400 lifecycle rules", "/bucket-0/key"),

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/internal/testkit/must"
 	"ostor/migrate"
 )
 
@@ -70,7 +71,7 @@ func (r *reporter) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 // report reports a change to all who listen.
 func (r *reporter) report(what, bucket, key, version string) {
 	name, err := json.Marshal(key)
-	r.must(err)
+	must.Succeed(r.t, err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for s := range r.streams {
@@ -214,7 +215,7 @@ func TestMigrateListens(t *testing.T) {
 	do(204, "DELETE", "/plain/lost", "")
 	do(204, "PUT", "/later?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>")
 	stop()
-	from.must(<-ended)
+	must.Succeed(t, <-ended)
 	to.same(from.site, "plain", "box", "later")
 	to.want(200, "", ask{method: "GET", target: "/later?tagging", who: &to.root})
 	if p := <-passes; !p.Last || p.Copied != 1 || p.Deleted != 1 || p.Failed > 0 {

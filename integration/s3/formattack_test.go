@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ostor/internal/testkit/must"
 )
 
 // TestFormAttacks changes a valid form, as TestAttacks does with other requests.
@@ -13,7 +15,7 @@ func TestFormAttacks(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.setUp()
-	s.must(s.accounts.SetDisabled(t.Context(), s.carol.ID, true))
+	must.Succeed(t, s.accounts.SetDisabled(t.Context(), s.carol.ID, true))
 	field := func(f *form, name string) *string {
 		for i := 0; i < len(f.fields); i += 2 {
 			if strings.EqualFold(f.fields[i], name) {

@@ -14,6 +14,7 @@ import (
 	"ostor/gateway/history"
 	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // TestUsageHistory stores an object, and reads the usage after the hour has ended.
@@ -28,17 +29,17 @@ func TestUsageHistory(t *testing.T) {
 		t.Errorf("before the end of the hour: %s", before.body)
 	}
 	s.traffic.Close()
-	periods, _, err := traffic.Periods{FS: s.fs}.List("", 0, false)
-	s.must(err)
+	periods, _, err := traffic.Periods{FS: s.cluster.FS}.List("", 0, false)
+	must.Succeed(t, err)
 	end := periods[0].Start.Add(periods[0].Length) // of the hour, which may have ended meanwhile
-	r := history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.fs},
+	r := history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.cluster.FS},
 		Logger: slog.New(slog.DiscardHandler), Clock: func() time.Time { return end.Add(3 * time.Minute) },
 		Space: func() (free, size uint64, err error) { return 60, 100, nil },
 		Buckets: func() (func(context.Context) (*cluster.Bucket, error), error) {
 			walk, err := admin.WalkBuckets(s.topology, cluster.ListBucketsRequest{}, 1000)
 			return walk.Next, err
 		}})
-	s.must(r.Record(t.Context()))
+	must.Succeed(t, r.Record(t.Context()))
 	from := "&from=" + end.Add(-2*time.Hour).UTC().Format(time.RFC3339)
 	for _, of := range []string{"bucket=box", "user=" + s.alice.ID.String()} {
 		h, _ := manage[admin.UsageHistory](s, 200, "GET", "/usage-history?"+of+from, "")
@@ -83,7 +84,7 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 	const many, owners = 10_000, 50
 	s := newSite(t, 1, 1)
 	record := func(later time.Duration) {
-		s.must(history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.fs},
+		must.Succeed(t, history.New(history.Options{Topology: s.topology, Traffic: traffic.Periods{FS: s.cluster.FS},
 			Logger: slog.New(slog.DiscardHandler), Clock: func() time.Time { return time.Now().Add(later) },
 			Space: func() (free, size uint64, err error) { return 60, 100, nil }}).Record(t.Context()))
 	}
@@ -103,7 +104,7 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 	check("", false, 1, 5, 1)
 
 	ns, err := s.topology.NameServerOfBucket("any")
-	s.must(err)
+	must.Succeed(t, err)
 	var work errgroup.Group
 	work.SetLimit(500)
 	for i := range many {
@@ -113,7 +114,7 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 			return err
 		})
 	}
-	s.must(work.Wait())
+	must.Succeed(t, work.Wait())
 	check("", false, many+1, 5, 20)
 	record(time.Hour)
 	s.want(200, "", ask{method: "PUT", target: "/the-last/b", body: "67"})

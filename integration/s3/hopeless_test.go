@@ -1,24 +1,11 @@
 package s3
 
 import (
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"ostor/gateway"
 )
-
-// with returns the site behind a gateway with other options.
-func (s *site) with(o gateway.Options) *site {
-	s.t.Helper()
-	o.Topology, o.Accounts = s.topology, s.accounts
-	gw, err := gateway.New(o)
-	s.must(err)
-	other := *s
-	other.server = httptest.NewServer(gw)
-	s.t.Cleanup(other.server.Close)
-	return &other
-}
 
 // TestHopelessReplication puts rules whose destination would refuse every copy, in this cluster and
 // in another one.
@@ -29,7 +16,7 @@ func TestHopelessReplication(t *testing.T) {
 	for from, to := range map[string]*replicatingSite{"/near": s, "/far": far} {
 		var geo []string
 		if key := far.alice.Keys[0]; to == far {
-			geo = []string{"X-Amz-Geo-Endpoint: " + far.server.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
+			geo = []string{"X-Amz-Geo-Endpoint: " + far.gateway.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
 				"X-Amz-Geo-Access-Secret: " + key.Secret}
 		}
 		put := func(doc string) ask { return ask{method: "PUT", target: from + "?replication", header: geo, body: doc} }
@@ -65,7 +52,7 @@ func TestHopelessReplication(t *testing.T) {
 		body: replicaRule("copies", "", infrequent)})
 	key := far.alice.Keys[0]
 	s.want(200, "", ask{method: "PUT", target: "/far?replication", body: replicaRule("copies", "", infrequent),
-		header: []string{"X-Amz-Geo-Endpoint: " + far.with(anyClass).server.URL,
+		header: []string{"X-Amz-Geo-Endpoint: " + far.with(anyClass).gateway.URL,
 			"X-Amz-Geo-Access-Key: " + key.AccessKey, "X-Amz-Geo-Access-Secret: " + key.Secret}})
 	if got := far.want(200, "", ask{method: "GET", target: "/copies?uploads"}); got.between("UploadId") != "" {
 		t.Errorf("an upload was left behind: %s", got.body)

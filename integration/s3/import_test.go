@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -223,13 +222,7 @@ func TestImportedEvents(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box?versioning", who: &s.root, body: versioningXML("Enabled")})
 	s.notify("box")
 	heard := make(heardEvents, 10)
-	gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts, Events: heard})
-	s.must(err)
-	s.server = httptest.NewServer(gw)
-	t.Cleanup(func() {
-		s.server.Close()
-		closeReaders(gw)
-	})
+	s = s.with(gateway.Options{Events: heard})
 	s.want(200, "", s.imported("PUT", "/box/key", minioID, "05", "x"))
 	s.want(204, "", s.imported("DELETE", "/box/key", minioID2, "06", ""))
 	s.want(204, "", ask{method: "DELETE", target: "/box/key?versionId=" + minioID, who: &s.root})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,51 +14,31 @@ import (
 	"ostor/gateway"
 	"ostor/gateway/intent"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // through returns the site behind another gateway, which uses the topology t.
 func (s *site) through(t cluster.Topology) *site {
 	s.t.Helper()
-	gw, err := gateway.New(gateway.Options{Topology: t, Accounts: s.accounts, Domains: []string{domain},
+	return s.with(gateway.Options{Topology: t, Domains: []string{domain},
 		ServiceID: cluster.NewServiceID(cluster.TypeGateway, 2)})
-	s.must(err)
-	other := *s
-	other.gateway, other.server = gw, httptest.NewServer(gw)
-	return &other
-}
-
-// watch is a clock that a test sets.
-type watch struct {
-	mu  sync.Mutex
-	now time.Time
-}
-
-func (w *watch) read() time.Time {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.now
-}
-
-func (w *watch) add(d time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.now = w.now.Add(d)
 }
 
 // finishInterrupted finishes interrupted operations, as another gateway does within intent.Bound.
 func (s *site) finishInterrupted() {
 	s.t.Helper()
-	w := &watch{now: time.Unix(1e9, 0)}
-	f := intent.NewFinisher(intent.New(s.topology, nil), w.read)
+	clock := fake.ClockAt(time.Unix(1e9, 0))
+	f := intent.NewFinisher(intent.New(s.topology, nil), clock.Now)
 	for elapsed := time.Duration(0); elapsed <= intent.Bound; elapsed += intent.Interval {
 		if _, err := f.Pass(s.t.Context()); err != nil {
 			s.t.Errorf("cannot finish the interrupted operations: %v", err)
 		}
-		w.add(intent.Interval)
+		clock.Advance(intent.Interval)
 	}
 	ns, err := s.topology.NameServerOfRecord("/tmp/")
-	s.must(err)
+	must.Succeed(s.t, err)
 	if left, _, err := ns.ListRecords(s.t.Context(), "/tmp/", "", 0); err != nil || len(left) > 0 {
 		s.t.Errorf("after %v there are still records of operations: %v, %v", intent.Bound, left, err)
 	}
@@ -201,7 +180,7 @@ func TestGatewayKilledBetweenSteps(t *testing.T) {
 					view := killed(s.topology, n, after)
 					dying := s.through(view)
 					dying.do(in.ask(bucket, u)) // any reply is possible
-					dying.server.Close()
+					dying.gateway.Stop()
 					over = over && view.taken() < n
 					s.finishInterrupted()
 					if got := s.state(bucket); got != old && got != done && !in.partly {
@@ -314,17 +293,17 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 		return nil
 	}}
 	b := s.through(other)
-	defer b.server.Close()
+	defer b.gateway.Stop()
 	act := func() { b.do(ask{method: "DELETE", target: "/" + in.bucket}) }
 	if finisher {
 		act = func() {
-			w := &watch{now: time.Unix(1e9, 0)}
-			f := intent.NewFinisher(intent.New(other, nil), w.read)
+			clock := fake.ClockAt(time.Unix(1e9, 0))
+			f := intent.NewFinisher(intent.New(other, nil), clock.Now)
 			for range 2 {
 				if _, err := f.Pass(context.Background()); err != nil {
 					s.t.Errorf("steps %d and %d: %v", in.n, in.m, err)
 				}
-				w.add(intent.Patience)
+				clock.Advance(intent.Patience)
 			}
 		}
 	}
@@ -346,7 +325,7 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 		return nil
 	}}
 	a := s.through(one)
-	defer a.server.Close()
+	defer a.gateway.Stop()
 	a.do(ask{method: "DELETE", target: "/" + in.bucket})
 	first = one.taken() >= in.n
 	if first {
@@ -393,20 +372,20 @@ func TestFinishersRace(t *testing.T) {
 				s.want(200, "", ask{method: "PUT", target: "/" + bucket + "/k/x", body: "x"})
 			}
 			home, err := s.topology.NameServerOfBucket(bucket)
-			s.must(err)
+			must.Succeed(t, err)
 			record, err := home.GetBucket(t.Context(), bucket)
-			s.must(err)
+			must.Succeed(t, err)
 			view := killed(s.topology, n, n%2 == 0)
 			_ = intent.New(view, nil).DeleteBucket(t.Context(), record, forced) // fails, because the gateway is killed
-			w := &watch{now: time.Unix(1e9, 0)}
+			clock := fake.ClockAt(time.Unix(1e9, 0))
 			var wg sync.WaitGroup
 			for range 3 {
-				f := intent.NewFinisher(intent.New(s.topology, nil), w.read)
+				f := intent.NewFinisher(intent.New(s.topology, nil), clock.Now)
 				_, err := f.Pass(t.Context())
-				s.must(err)
+				must.Succeed(t, err)
 				wg.Go(func() {
 					for range 3 {
-						w.add(intent.Patience)
+						clock.Advance(intent.Patience)
 						if _, err := f.Pass(context.Background()); err != nil {
 							t.Errorf("step %d: %v", n, err)
 						}
@@ -432,13 +411,13 @@ func TestFinisherWaits(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/patient"})
 	dying := s.through(killed(s.topology, 4, true))
 	dying.do(ask{method: "DELETE", target: "/patient"})
-	dying.server.Close()
+	dying.gateway.Stop()
 	s.want(503, "ServiceUnavailable", ask{method: "GET", target: "/patient?list-type=2"})
 
 	away := errors.New("away")
 	view := &steps{Topology: s.topology}
-	w := &watch{now: time.Unix(1e9, 0)}
-	f := intent.NewFinisher(intent.New(view, nil), w.read)
+	clock := fake.ClockAt(time.Unix(1e9, 0))
+	f := intent.NewFinisher(intent.New(view, nil), clock.Now)
 	pass := func(want int, failing bool) {
 		t.Helper()
 		if left, err := f.Pass(t.Context()); left != want || (err != nil) != failing {
@@ -446,7 +425,7 @@ func TestFinisherWaits(t *testing.T) {
 		}
 	}
 	pass(1, false)
-	w.add(intent.Patience - 1)
+	clock.Advance(intent.Patience - 1)
 	pass(1, false)
 	begun := view.taken()
 	view.before = func(n int) error {
@@ -455,11 +434,11 @@ func TestFinisherWaits(t *testing.T) {
 		}
 		return nil
 	}
-	w.add(1)
+	clock.Advance(1)
 	pass(1, true)
 	view.before = nil
 	pass(1, false) // the claim has changed the record
-	w.add(intent.Patience)
+	clock.Advance(intent.Patience)
 	pass(0, false)
 	s.want(200, "", ask{method: "GET", target: "/patient?list-type=2"})
 	pass(0, false)

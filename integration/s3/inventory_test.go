@@ -3,13 +3,10 @@ package s3
 import (
 	"bytes"
 	"compress/gzip"
-	"context"
 	"encoding/base64"
 	"encoding/csv"
 	"encoding/json"
 	"io"
-	"log/slog"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -22,6 +19,7 @@ import (
 
 	"ostor/gateway"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // inventory is a manifest with the rows of its files.
@@ -43,13 +41,13 @@ func (s *site) readInventory(client *s3.Client, bucket, prefix string) *inventor
 	ctx := s.t.Context()
 	get := func(key string) []byte {
 		got, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
-		s.must(err)
+		must.Succeed(s.t, err)
 		b, err := io.ReadAll(got.Body)
-		s.must(err)
+		must.Succeed(s.t, err)
 		return b
 	}
 	list, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: &prefix})
-	s.must(err)
+	must.Succeed(s.t, err)
 	at := slices.IndexFunc(list.Contents, func(o types.Object) bool {
 		return strings.HasSuffix(*o.Key, "/manifest.checksum")
 	})
@@ -62,7 +60,7 @@ func (s *site) readInventory(client *s3.Client, bucket, prefix string) *inventor
 		s.t.Errorf("the checksum of the manifest is %q, want %q", got, want)
 	}
 	found := new(inventory)
-	s.must(json.Unmarshal(text, found))
+	must.Succeed(s.t, json.Unmarshal(text, found))
 	columns := strings.Split(found.Schema, ", ")
 	for _, f := range found.Files {
 		body := get(f.Key)
@@ -70,9 +68,9 @@ func (s *site) readInventory(client *s3.Client, bucket, prefix string) *inventor
 			s.t.Errorf("%s has %d bytes, the manifest says %d, or another MD5", f.Key, len(body), f.Size)
 		}
 		r, err := gzip.NewReader(bytes.NewReader(body))
-		s.must(err)
+		must.Succeed(s.t, err)
 		rows, err := csv.NewReader(r).ReadAll()
-		s.must(err)
+		must.Succeed(s.t, err)
 		for _, fields := range rows {
 			row := map[string]string{}
 			for i, name := range columns {
@@ -96,12 +94,12 @@ func TestInventory(t *testing.T) {
 	source := aws.String("source")
 	_, err := client.PutBucketVersioning(ctx, &s3.PutBucketVersioningInput{Bucket: source,
 		VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
-	s.must(err)
+	must.Succeed(t, err)
 	const special = `dir/a "b",c+ü`
 	put := func(in s3.PutObjectInput) string {
 		in.Bucket, in.Body = source, strings.NewReader("12345")
 		out, err := client.PutObject(ctx, &in)
-		s.must(err)
+		must.Succeed(t, err)
 		return aws.ToString(out.VersionId)
 	}
 	old := put(s3.PutObjectInput{Key: aws.String("dir/plain")})
@@ -110,14 +108,14 @@ func TestInventory(t *testing.T) {
 		Tagging: aws.String("a=b")})
 	put(s3.PutObjectInput{Key: aws.String("gone")})
 	_, err = client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: source, Key: aws.String("gone")})
-	s.must(err)
+	must.Succeed(t, err)
 
 	_, err = client.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: aws.String("lists"), Policy: aws.String(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"Service":"s3.amazonaws.com"},
 		"Action":"s3:PutObject","Resource":"arn:aws:s3:::lists/*","Condition":{
 		"ArnLike":{"aws:SourceArn":"arn:aws:s3:::source"},"StringEquals":{"aws:SourceAccount":"` +
 			s.alice.ID.String() + `","s3:x-amz-acl":"bucket-owner-full-control"}}}]}`)})
-	s.must(err)
+	must.Succeed(t, err)
 	configure := func(id, target string, versions types.InventoryIncludedObjectVersions, prefix string,
 		fields ...types.InventoryOptionalField) {
 		c := &types.InventoryConfiguration{
@@ -133,14 +131,14 @@ func TestInventory(t *testing.T) {
 		}
 		_, err := client.PutBucketInventoryConfiguration(ctx, &s3.PutBucketInventoryConfigurationInput{Bucket: source,
 			Id: &id, InventoryConfiguration: c})
-		s.must(err)
+		must.Succeed(t, err)
 	}
 	_, err = client.PutBucketLifecycleConfiguration(ctx, &s3.PutBucketLifecycleConfigurationInput{Bucket: source,
 		LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
 			Status: types.ExpirationStatusEnabled, ID: aws.String("x"),
 			Expiration: &types.LifecycleExpiration{Date: aws.Time(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))},
 			Filter:     &types.LifecycleRuleFilter{Tag: &types.Tag{Key: aws.String("a"), Value: aws.String("b")}}}}}})
-	s.must(err)
+	must.Succeed(t, err)
 	all := types.InventoryOptionalField("").Values()
 	configure("all", "lists", types.InventoryIncludedObjectVersionsAll, "", all...)
 	configure("current", "lists", types.InventoryIncludedObjectVersionsCurrent, "dir/")
@@ -151,14 +149,7 @@ func TestInventory(t *testing.T) {
 	now := time.Duration(time.Now().UnixNano())
 	day := now / (now / (4 * time.Minute))
 	for range 2 {
-		gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts, KMS: s.kms,
-			Logger:       slog.New(slog.NewTextHandler(testLog{}, nil)),
-			LifecycleDay: func() time.Duration { return day }})
-		s.must(err)
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		s.must(err)
-		server := gateway.Serve(l, gw)
-		defer func() { s.must(server.Shutdown(context.Background())) }()
+		s.with(gateway.Options{KMS: s.kms, LifecycleDay: func() time.Duration { return day }}).withJobs()
 	}
 	var current *inventory // it comes after the other one
 	harness.Within(time.Minute).Until(t, "an inventory", func() bool {
@@ -175,7 +166,7 @@ func TestInventory(t *testing.T) {
 	row := func(key, latest string) map[string]string {
 		i := slices.IndexFunc(found.rows, func(r map[string]string) bool {
 			name, err := url.PathUnescape(r["Key"])
-			s.must(err)
+			must.Succeed(t, err)
 			return name == key && r["IsLatest"] == latest
 		})
 		if i < 0 {
@@ -205,12 +196,12 @@ func TestInventory(t *testing.T) {
 		}
 	}
 	list, err := base64.StdEncoding.DecodeString(row("dir/plain", "true")["ObjectAccessControlList"])
-	s.must(err)
+	must.Succeed(t, err)
 	if !strings.Contains(string(list), `"uri":"http://acs.amazonaws.com/groups/global/AllUsers"`) {
 		t.Errorf("the ACL is %s", list)
 	}
 	closed, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: aws.String("closed")})
-	s.must(err)
+	must.Succeed(t, err)
 	if len(closed.Contents) != 0 {
 		t.Errorf("a bucket that does not allow it got %d objects", len(closed.Contents))
 	}

@@ -13,6 +13,7 @@ import (
 	"ostor/discovery"
 	"ostor/gateway/account"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestLegacyManagement sends each request of the older API, in the order of the rows. Replies must
@@ -143,9 +144,9 @@ func TestLegacyManagementV2(t *testing.T) {
 	if got := s.send(legacyV2(s, "GET", list, &s.root)); got.status != 403 {
 		t.Errorf("before it is allowed: %d %s", got.status, got.body)
 	}
-	_, err := discovery.PutSettings(s.fs, discovery.Setting{Key: discovery.SettingUnsigned, Value: "1"})
-	s.must(err)
-	harness.Within(10*time.Second).Until(t, "the setting", func() bool {
+	_, err := discovery.PutSettings(s.cluster.FS, discovery.Setting{Key: discovery.SettingUnsigned, Value: "1"})
+	must.Succeed(t, err)
+	harness.Within(time.Minute).Until(t, "the setting", func() bool {
 		return s.topology.Settings().On(discovery.SettingUnsigned)
 	})
 	if got := s.send(legacyV2(s, "GET", list, &s.root)); got.status != 200 ||

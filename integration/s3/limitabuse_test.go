@@ -12,6 +12,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 )
 
 // TestStrangersUseNoLimits lets strangers send requests to a bucket with limits. They are refused,
@@ -112,11 +113,11 @@ func overwriteWithoutNameServer(t testing.TB) (slowest time.Duration) {
 	s.bucket("box")
 	manage[any](s, 200, "PATCH", "/users/"+s.alice.ID.String(), `{"limits":{"quotaBytes":1000000}}`)
 	for n, id := range s.topology.Volume().Names {
-		b, err := s.names[n].ListBuckets(t.Context(), cluster.ListBucketsRequest{Limit: 10})
-		s.must(err)
+		b, err := s.cluster.Names[n].ListBuckets(t.Context(), cluster.ListBucketsRequest{Limit: 10})
+		must.Succeed(t, err)
 		if len(b.Buckets) == 0 {
-			s.topology.SetLocalName(id, away{s.names[n]})
-			defer s.topology.SetLocalName(id, s.names[n])
+			s.topology.SetLocalName(id, away{s.cluster.Names[n]})
+			defer s.topology.SetLocalName(id, s.cluster.Names[n])
 			break
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // memberWith makes a member of alice whose policy has some statements.
@@ -64,7 +65,8 @@ func TestListenEndsWithSecretOrBucket(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	keyOf := func(u account.User, accessKey, secret string) *account.User {
-		s.must(s.accounts.SetChosenKey(t.Context(), u.ID, account.NewKey{AccessKey: accessKey, Secret: secret}))
+		err := s.accounts.SetChosenKey(t.Context(), u.ID, account.NewKey{AccessKey: accessKey, Secret: secret})
+		must.Succeed(t, err)
 		u.Keys = []account.KeyPair{{AccessKey: accessKey, Secret: secret}}
 		return &u
 	}
@@ -126,7 +128,7 @@ func TestListenOfSlowClient(t *testing.T) {
 			s.want(200, "", ask{method: "PUT", target: "/box/first"})
 			s.want(200, "", ask{method: "PUT", target: "/box/second"})
 		} else if strings.Contains(text, "first") {
-			s.must(s.accounts.RevokeKey(t.Context(), m.ID, m.Keys[0].AccessKey))
+			must.Succeed(t, s.accounts.RevokeKey(t.Context(), m.ID, m.Keys[0].AccessKey))
 			time.Sleep(time.Second) // a check of rights holds for so long
 		}
 	}}, s.direct(&ask{method: "GET", target: "/box" + putEvents, who: m}))
@@ -193,13 +195,13 @@ func TestListedDetailsOfStrangers(t *testing.T) {
 	addQuery(link, "metadata=true")
 	check(s.send(link), "InvalidRequest")
 
-	b, err := s.names[0].GetBucket(t.Context(), "box")
-	s.must(err)
+	b, err := s.cluster.Names[0].GetBucket(t.Context(), "box")
+	must.Succeed(t, err)
 	for name, unreadable := range map[string]cluster.Attribute{"private": {ID: cluster.AttrACL, Value: []byte("?")},
 		"sse-c": {ID: cluster.AttrSSE, Value: []byte("?")}} {
-		_, err := s.names[0].UpdateEntry(t.Context(), cluster.UpdateEntryRequest{
+		_, err := s.cluster.Names[0].UpdateEntry(t.Context(), cluster.UpdateEntryRequest{
 			LookupRequest: cluster.LookupRequest{Bucket: b.ID, Key: name}, Set: []cluster.Attribute{unreadable}})
-		s.must(err)
+		must.Succeed(t, err)
 		s.want(503, "ServiceUnavailable",
 			ask{method: "GET", target: "/box?metadata=true&prefix=" + name, anonymous: true})
 	}

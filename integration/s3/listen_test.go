@@ -14,6 +14,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/notification"
 
 	"ostor/gateway/account"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
 )
 
 const allEvents = "?events=s3%3ABucketCreated%3A%2A&events=s3%3ABucketRemoved%3A%2A" +
@@ -39,7 +41,7 @@ func (s *site) listenTo(target string, who *account.User) eventStream {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	s.t.Cleanup(cancel)
 	reply, err := transport.RoundTrip(s.signed(ask{method: "GET", target: target, who: who}).WithContext(ctx))
-	s.must(err)
+	must.Succeed(s.t, err)
 	s.t.Cleanup(func() { _ = reply.Body.Close() })
 	if reply.StatusCode != 200 {
 		s.t.Fatalf("%s: %s", target, reply.Status)
@@ -79,7 +81,7 @@ func TestListenInCluster(t *testing.T) {
 	s := newSite(t, 2, 1)
 	s.bucket("box")
 	events := s.listenTo("/box"+allEvents+"&prefix=in%2F&suffix=.txt", nil)
-	other := s.another(&watch{now: time.Now()})
+	other := s.another(fake.ClockAt(time.Now()))
 	other.want(200, "", ask{method: "PUT", target: "/box/out.txt"})
 	other.want(200, "", ask{method: "PUT", target: "/box/in/a.png"})
 	other.want(404, "NoSuchKey", ask{method: "PUT", target: "/box/in/no.txt", header: []string{"If-Match: x"}})
@@ -94,7 +96,8 @@ func TestListenInCluster(t *testing.T) {
 		other.want(200, "", ask{method: "PUT", target: "/box/in/a.txt"})
 		want = append(want, "Put box/in/a.txt")
 		if round < 2 { // the servers swap their slots
-			s.must(s.names[round].MoveSlots(t.Context(), v.KeySlotsOf(v.Names[round]), v.Names[1-round]))
+			err := s.cluster.Names[round].MoveSlots(t.Context(), v.KeySlotsOf(v.Names[round]), v.Names[1-round])
+			must.Succeed(t, err)
 		}
 	}
 	events.want(want...)
@@ -150,14 +153,14 @@ func TestListenFollowsRights(t *testing.T) {
 
 	s.allow(path, `["s3:ListBucket","s3:ListenNotification"]`, "*")
 	one.want("Put box/a map[]", "AccessDenied", "unexpected EOF")
-	s.must(s.accounts.RevokeKey(t.Context(), m.ID, m.Keys[0].AccessKey))
+	must.Succeed(t, s.accounts.RevokeKey(t.Context(), m.ID, m.Keys[0].AccessKey))
 	all.want("key", "unexpected EOF")
 }
 
 func TestListenIsBounded(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
-	stop := s.serve()
+	stop := s.withJobs().gateway.Stop
 	for _, never := range []string{"s3%3AObjectAccessed%3A%2A", "s3%3AObjectCreated%3ACopy", "typo"} {
 		s.want(400, "InvalidArgument", ask{method: "GET", target: "/?events=" + never})
 	}
@@ -170,7 +173,7 @@ func TestListenIsBounded(t *testing.T) {
 	last.close()
 	s.eventually("a free seat", func() bool {
 		reply, err := transport.RoundTrip(s.signed(ask{method: "GET", target: "/" + allEvents}))
-		s.must(err)
+		must.Succeed(t, err)
 		defer reply.Body.Close()
 		return reply.StatusCode == 200
 	})

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"context"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 	"ostor/gateway/intent"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 )
 
 // TestDefaultRetention checks how long the default retention of a bucket keeps objects, copies and
@@ -106,17 +106,13 @@ func TestLockDuringChangeOfKey(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x",
 		header: []string{"X-Amz-Server-Side-Encryption: AES256"}})
 	var updates atomic.Int32
-	gw, err := gateway.New(gateway.Options{Accounts: s.accounts, KMS: s.kms,
+	slow := s.with(gateway.Options{KMS: s.kms,
 		Topology: interposed{s.topology, func(string) error {
 			updates.Add(1)
 			s.want(200, "", ask{method: "PUT", target: "/box/k?legal-hold",
 				body: "<LegalHold><Status>ON</Status></LegalHold>"})
 			return nil
 		}}})
-	s.must(err)
-	slow := *s
-	slow.server = httptest.NewServer(gw)
-	defer slow.server.Close()
 	for range 2 {
 		slow.want(403, "AccessDenied", ask{method: "PUT", target: "/box/k?encryption", body: "<ObjectEncryption>" +
 			"<SSE-KMS><KMSKeyArn>arn:aws:kms:us-east-1:0:key/s3</KMSKeyArn></SSE-KMS></ObjectEncryption>"})
@@ -142,9 +138,9 @@ func TestLockDuringForcedDeletion(t *testing.T) {
 	}
 	remove := func(bucket string, before func(call string) error) error {
 		ns, err := s.topology.NameServerOfBucket(bucket)
-		s.must(err)
+		must.Succeed(t, err)
 		b, err := ns.GetBucket(t.Context(), bucket)
-		s.must(err)
+		must.Succeed(t, err)
 		return intent.New(interposed{s.topology, before}, nil).DeleteBucket(t.Context(), b, true)
 	}
 

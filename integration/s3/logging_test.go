@@ -1,9 +1,7 @@
 package s3
 
 import (
-	"context"
 	"io"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,8 +12,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"ostor/gateway"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // logLine is the pattern that Amazon gives for Athena (S3 User Guide, "Using Amazon S3 server
@@ -54,26 +52,17 @@ const (
 	logByACL
 )
 
-// serve lets the gateway also run what it does between requests. The returned function stops that:
-// it delivers all access logs.
-func (s *site) serve() (stop func()) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	s.must(err)
-	server := gateway.Serve(l, s.gateway)
-	return func() { s.must(server.Shutdown(context.Background())) }
-}
-
 // readLogs returns the lines of all log objects below a prefix, and the names of the objects.
 func (s *site) readLogs(client *s3.Client, bucket, prefix string) (lines [][]string, keys []string) {
 	s.t.Helper()
 	ctx := s.t.Context()
 	list, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: &prefix})
-	s.must(err)
+	must.Succeed(s.t, err)
 	for _, o := range list.Contents {
 		got, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: o.Key})
-		s.must(err)
+		must.Succeed(s.t, err)
 		b, err := io.ReadAll(got.Body)
-		s.must(err)
+		must.Succeed(s.t, err)
 		if aws.ToString(got.ContentType) != "text/plain" || len(b) == 0 || b[len(b)-1] != '\n' {
 			s.t.Errorf("%s: %s, %q", *o.Key, aws.ToString(got.ContentType), b)
 		}
@@ -94,7 +83,7 @@ func (s *site) readLogs(client *s3.Client, bucket, prefix string) (lines [][]str
 func TestAccessLogs(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 2)
-	stop := s.serve()
+	stop := s.withJobs().gateway.Stop
 	ctx, client, alice := t.Context(), s.aws(), s.alice.ID.String()
 	for _, name := range []string{"source", "other", "logs"} {
 		s.bucket(name)
@@ -105,7 +94,7 @@ func TestAccessLogs(t *testing.T) {
 		"Condition":{"StringEquals":{"aws:SourceAccount":"` + alice + `"}}},{"Effect":"Deny","Principal":"*",
 		"Action":"s3:*","Resource":"arn:aws:s3:::logs/*","Condition":{"Bool":{"aws:SecureTransport":"false",
 		"aws:PrincipalIsAWSService":"true"}}}]}`)})
-	s.must(err)
+	must.Succeed(t, err)
 	for _, name := range []string{"source", "other"} {
 		_, err = client.PutBucketLogging(ctx, &s3.PutBucketLoggingInput{Bucket: aws.String(name),
 			BucketLoggingStatus: &types.BucketLoggingStatus{LoggingEnabled: &types.LoggingEnabled{
@@ -114,22 +103,22 @@ func TestAccessLogs(t *testing.T) {
 					Grantee: &types.Grantee{Type: types.TypeCanonicalUser, ID: aws.String(s.bob.ID.String())}}},
 				TargetObjectKeyFormat: &types.TargetObjectKeyFormat{PartitionedPrefix: &types.PartitionedPrefix{
 					PartitionDateSource: types.PartitionDateSourceEventTime}}}}})
-		s.must(err)
+		must.Succeed(t, err)
 	}
 
 	source, key := aws.String("source"), aws.String("dir/a b+ü")
 	_, err = client.PutObject(ctx, &s3.PutObjectInput{Bucket: source, Key: key, Body: strings.NewReader("12345")})
-	s.must(err)
+	must.Succeed(t, err)
 	_, err = client.GetObject(ctx, &s3.GetObjectInput{Bucket: source, Key: key, Range: aws.String("bytes=1-2")})
-	s.must(err)
+	must.Succeed(t, err)
 	presigned, err := s3.NewPresignClient(client).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: source, Key: key})
-	s.must(err)
+	must.Succeed(t, err)
 	if got := s.plain("GET", presigned.URL, "", nil); got.status != 200 {
 		t.Errorf("presigned: %d", got.status)
 	}
 	_, err = client.CopyObject(ctx, &s3.CopyObjectInput{Bucket: aws.String("other"), Key: aws.String("copy"),
 		CopySource: aws.String("source/dir/a%20b%2B%C3%BC")})
-	s.must(err)
+	must.Succeed(t, err)
 	s.want(404, "NoSuchVersion", ask{method: "GET", target: "/source/none?versionId=null"})
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/source/none", anonymous: true})
 	s.want(200, "", ask{method: "PUT", target: "/source/public", header: []string{"X-Amz-Acl: public-read"}})
@@ -141,7 +130,7 @@ func TestAccessLogs(t *testing.T) {
 	s.want(403, "SignatureDoesNotMatch", ask{method: "DELETE", target: "/source/public", who: &stranger})
 	_, err = client.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: source, Delete: &types.Delete{
 		Objects: []types.ObjectIdentifier{{Key: key}, {Key: aws.String("public"), ETag: aws.String("x")}}}})
-	s.must(err)
+	must.Succeed(t, err)
 	stop()
 
 	lines, keys := s.readLogs(client, "logs", "access/"+alice+"/us-east-1/source/")
@@ -174,7 +163,7 @@ func TestAccessLogs(t *testing.T) {
 				(l[logSent] == want.sent || want.sent == "") && l[logSize] == want.size &&
 				l[logAuthType] == want.auth &&
 				l[logIP] == "127.0.0.1" && (l[logSignature] == "SigV4") == (want.auth != "-") &&
-				"http://"+l[logHost] == s.server.URL
+				"http://"+l[logHost] == s.gateway.URL
 		}) {
 			t.Errorf("no line for %v in", want)
 			for _, l := range lines {
@@ -212,7 +201,7 @@ func TestLogsOfLogs(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	client := s.aws()
-	stop := s.serve()
+	stop := s.withJobs().gateway.Stop
 	s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Acl: log-delivery-write"}})
 	s.want(200, "", ask{method: "PUT", target: "/box?logging",
 		body: strings.Replace(loggingXML, ">logs<", ">box<", 1)})
@@ -228,7 +217,7 @@ func TestLogsOfLogs(t *testing.T) {
 	s.want(200, "", ask{method: "GET", target: "/box"})
 	stop()
 	families, err := s.metrics.Gather()
-	s.must(err)
+	must.Succeed(t, err)
 	for _, f := range families {
 		if f.GetName() == "ostor_s3gw_bucket_log_dropped_total" && f.GetMetric()[0].GetCounter().GetValue() == 0 {
 			t.Error("lines were delivered without permission")

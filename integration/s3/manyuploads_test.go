@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // bucketOn creates a bucket whose keys are on so many of two name servers. That depends on its id,
@@ -15,21 +16,21 @@ func (s *site) bucketOn(servers int, name string) {
 	s.t.Helper()
 	find := func(name string) cluster.NameServer {
 		ns, err := s.topology.NameServerOfBucket(name)
-		s.must(err)
+		must.Succeed(s.t, err)
 		return ns
 	}
 	s.bucket("like-" + name)
 	b, err := find("like-"+name).GetBucket(s.t.Context(), "like-"+name)
-	s.must(err)
+	must.Succeed(s.t, err)
 	b.Name, b.Epoch = name, 0
 	for n := 0; n != servers; { // one id of 33 is on both
 		b.ID = cluster.BucketID(cluster.RandomID())
 		shares, err := s.topology.Shares(b.ID)
-		s.must(err)
+		must.Succeed(s.t, err)
 		n = len(shares)
 	}
 	_, err = find(name).CreateBucket(s.t.Context(), b)
-	s.must(err)
+	must.Succeed(s.t, err)
 }
 
 // startUpload returns a function for fill that begins an upload without parts.

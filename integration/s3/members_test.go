@@ -9,6 +9,8 @@ import (
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testgateway"
 )
 
 // newUser makes a user with the management API. fields are further fields of the request.
@@ -16,7 +18,7 @@ func (s *site) newUser(email, fields string) *account.User {
 	s.t.Helper()
 	u, _ := manage[admin.User](s, 201, "POST", "/users", fmt.Sprintf(`{"email":%q%s}`, email, fields))
 	out, err := s.accounts.FindEmail(s.t.Context(), u.Email)
-	s.must(err)
+	must.Succeed(s.t, err)
 	return &out
 }
 
@@ -298,8 +300,8 @@ func TestRightsReachOtherGateways(t *testing.T) {
 	manage[any](s, 200, "PATCH", "/users/"+m.ID.String(), `{"groups":["readers"]}`)
 	get := ask{method: "GET", target: "/box/a", who: m}
 	s.want(200, "", get)
-	other, err := account.New(account.Options{Topology: s.topology, Keys: clusterKey})
-	s.must(err)
+	other, err := testgateway.Accounts(s.topology, nil)
+	must.Succeed(t, err)
 	_, err = other.PutGroup(t.Context(), "readers", 1, // joining has stored the group again
 		[]byte(`{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"*"}]}`))
 	if err == nil {
@@ -307,7 +309,7 @@ func TestRightsReachOtherGateways(t *testing.T) {
 	}
 	_, err = other.PutGroup(t.Context(), "readers", 2,
 		[]byte(`{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"*"}]}`))
-	s.must(err)
+	must.Succeed(t, err)
 	for changed := time.Now(); ; time.Sleep(50 * time.Millisecond) {
 		if asked := time.Now(); s.do(get).status != 200 {
 			break

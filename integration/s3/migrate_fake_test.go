@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/internal/testkit/must"
 	"ostor/migrate"
 )
 
@@ -166,7 +167,7 @@ func newForeignMigration(t *testing.T, to *site, f *foreignStore) *foreignMigrat
 	from, err := migrate.NewStore(server.URL, "", func(context.Context) (migrate.Keys, error) {
 		return migrate.Keys{AccessKey: "a", SecretKey: "s"}, nil
 	})
-	to.must(err)
+	must.Succeed(t, err)
 	return &foreignMigration{site: to, from: from}
 }
 
@@ -181,7 +182,7 @@ func (m *foreignMigration) run(readBack bool) migrate.Report {
 	run := m.migration()
 	run.ReadBack = readBack
 	r, err := run.Run(m.t.Context())
-	m.must(err)
+	must.Succeed(m.t, err)
 	return r
 }
 

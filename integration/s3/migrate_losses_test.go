@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/internal/testkit/must"
 	"ostor/migrate"
 )
 
@@ -19,7 +20,7 @@ func (m *foreignMigration) follow() (last migrate.Report) {
 	m.t.Helper()
 	ctx, stop := context.WithCancel(m.t.Context())
 	defer stop()
-	m.must(m.migration().Follow(ctx, migrate.Following{Every: time.Hour, Note: func(string) {},
+	must.Succeed(m.t, m.migration().Follow(ctx, migrate.Following{Every: time.Hour, Note: func(string) {},
 		Behind: func(migrate.Behind) {}, Synced: func(p migrate.Pass) {
 			last = p.Report
 			stop()

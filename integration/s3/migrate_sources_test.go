@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/migrate"
 )
 
@@ -102,8 +103,8 @@ func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 	f.set(objects...)
 	run := m.migration()
 	run.State = filepath.Join(t.TempDir(), "state")
-	m.must(os.WriteFile(run.State, fmt.Appendf(nil, `{"between":"%s %s","buckets":{"box":{"after":"a/3"}}}`, run.From,
-		run.To), 0o600))
+	state := fmt.Appendf(nil, `{"between":"%s %s","buckets":{"box":{"after":"a/3"}}}`, run.From, run.To)
+	must.Succeed(t, os.WriteFile(run.State, state, 0o600))
 	if r, err := run.Run(t.Context()); err != nil || r.Copied != 3 || r.Different > 0 {
 		t.Fatalf("the resumed run: %+v, %v\n%s", r, err, m.findings)
 	}
@@ -120,7 +121,7 @@ func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 			stop()
 		}
 	}
-	m.must(run.Follow(ctx, migrate.Following{Every: time.Millisecond, Note: func(string) {},
+	must.Succeed(t, run.Follow(ctx, migrate.Following{Every: time.Millisecond, Note: func(string) {},
 		Behind: func(migrate.Behind) {}, Synced: func(migrate.Pass) { broken.Store(!failed) }}))
 	m.has(changed)
 	m.has(objects[3])

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/migrate"
 )
 
@@ -24,13 +25,13 @@ import (
 func (s *site) store(at string) *migrate.Store {
 	s.t.Helper()
 	if at == "" {
-		at = s.server.URL
+		at = s.gateway.URL
 	}
 	k := s.root.Keys[0]
 	st, err := migrate.NewStore(at, "", func(context.Context) (migrate.Keys, error) {
 		return migrate.Keys{AccessKey: k.AccessKey, SecretKey: k.Secret}, nil
 	})
-	s.must(err)
+	must.Succeed(s.t, err)
 	return st
 }
 
@@ -146,10 +147,10 @@ func TestMigrate(t *testing.T) {
 
 	// A customer cannot import, and the copy does not begin.
 	k := to.alice.Keys[0]
-	customer, err := migrate.NewStore(to.server.URL, "", func(context.Context) (migrate.Keys, error) {
+	customer, err := migrate.NewStore(to.gateway.URL, "", func(context.Context) (migrate.Keys, error) {
 		return migrate.Keys{AccessKey: k.AccessKey, SecretKey: k.Secret}, nil
 	})
-	from.must(err)
+	must.Succeed(t, err)
 	refused := &migrate.Migration{From: from.store(""), To: customer, Buckets: []string{"locked"}}
 	if r, err := refused.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "system user") || r.Failed > 0 {
 		t.Errorf("a migration with the keys of a customer: %+v, %v", r, err)
@@ -169,8 +170,8 @@ func TestMigrate(t *testing.T) {
 	// A kill can also leave an upload at the target. The next run ends it.
 	to.want(200, "", ask{method: "POST", target: "/plain/n/0001?uploads", who: &to.root})
 	text, err := os.ReadFile(killed.State)
-	from.must(err)
-	from.must(os.WriteFile(killed.State, []byte(strings.Replace(string(text), "{",
+	must.Succeed(t, err)
+	must.Succeed(t, os.WriteFile(killed.State, []byte(strings.Replace(string(text), "{",
 		`{"uploads":[{"bucket":"plain","key":"n/0001"}],`, 1)), 0o600))
 
 	again := m(middle.URL)
@@ -271,7 +272,7 @@ func TestMigrateFollows(t *testing.T) {
 		}
 		pass++
 	}
-	from.must(m.Follow(ctx, following))
+	must.Succeed(t, m.Follow(ctx, following))
 	if pass < len(steps)+2 {
 		t.Errorf("stopped after %d passes", pass)
 	}
@@ -285,6 +286,6 @@ func TestMigrateFollows(t *testing.T) {
 	ctx, stop = context.WithCancel(t.Context())
 	defer stop()
 	following.Synced = func(migrate.Pass) { stop() }
-	from.must(m.Follow(ctx, following))
+	must.Succeed(t, m.Follow(ctx, following))
 	put(to, 200, "GET", "/plain/here", "") // only copies are deleted
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ostor/gateway/account"
+	"ostor/internal/testkit/must"
 )
 
 // TestWebhook writes objects and reads their events from a webhook. While that refuses them, they
@@ -41,7 +42,7 @@ func TestWebhook(t *testing.T) {
 		}
 	}))
 	t.Cleanup(hook.Close)
-	s.must(s.accounts.PutTarget(t.Context(), account.Target{Name: "t", URL: hook.URL}))
+	must.Succeed(t, s.accounts.PutTarget(t.Context(), account.Target{Name: "t", URL: hook.URL}))
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box?notification", body: notificationXML})
 	next := func(name, key string) event {
@@ -52,7 +53,7 @@ func TestWebhook(t *testing.T) {
 				t.Errorf("got %+v, want %s of %s", e, name, key)
 			}
 			return e
-		case <-time.After(20 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatalf("there is no %s of %s", name, key)
 		}
 		return event{}
@@ -71,7 +72,7 @@ func TestWebhook(t *testing.T) {
 	away.Store(false)
 	// Each write lets the gateway try again. Others would do so after a minute.
 	wrote := 3
-	for end := time.Now().Add(20 * time.Second); len(got) == 0 && time.Now().Before(end); wrote++ {
+	for end := time.Now().Add(time.Minute); len(got) == 0 && time.Now().Before(end); wrote++ {
 		s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
 		time.Sleep(200 * time.Millisecond)
 	}

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -9,9 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"ostor/discovery"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/lease"
-	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 )
 
 // countingOwner is a real lease that counts its checks.
@@ -30,14 +34,14 @@ func (o countingOwner) Check() error {
 func BenchmarkOwnership(b *testing.B) {
 	var checks atomic.Int64
 	var one *lease.Lease
-	s := newOwnedSite(b, 1, 1, func(s *site, dir string) store.Owner {
-		l, err := lease.Acquire(b.Context(),
-			lease.Options{FS: s.fs, Dir: dir, Host: 1, Boot: 1, Local: memfs.New(),
-				Profile: lease.Profile{N: time.Minute}})
-		s.must(err)
+	fs := memfs.New()
+	own := func(ctx context.Context, id cluster.ServiceID) (testcluster.Owner, error) {
+		l, err := lease.Acquire(ctx, lease.Options{FS: fs, Dir: discovery.ServiceDir(id), Host: 1, Boot: 1,
+			Local: memfs.New(), Profile: lease.Profile{N: time.Minute}})
 		one = l
-		return countingOwner{l, &checks}
-	})
+		return countingOwner{l, &checks}, err
+	}
+	s := newSiteWith(b, testcluster.Options{FS: fs, FullSize: true, Own: own})
 	s.bucket("box")
 	body := strings.Repeat("x", 4096)
 	put := func(n int) {
@@ -45,7 +49,7 @@ func BenchmarkOwnership(b *testing.B) {
 		rest := strings.TrimPrefix(req.URL.Opaque, "//")
 		req.URL.Opaque = rest[strings.IndexByte(rest, '/'):]
 		resp, err := transport.RoundTrip(req)
-		s.must(err)
+		must.Succeed(b, err)
 		if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode != 200 {
 			b.Fatalf("got %d, %v", resp.StatusCode, err)
 		}
@@ -62,7 +66,7 @@ func BenchmarkOwnership(b *testing.B) {
 	const calls = 1_000_000
 	begin = cpuTime(b)
 	for range calls {
-		s.must(one.Check())
+		must.Succeed(b, one.Check())
 	}
 	perCheck := float64(cpuTime(b)-begin) / calls
 	b.ReportMetric(asked, "checks/op")

@@ -11,6 +11,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // faulty is a topology with faults in copies: of clones, and of parts that get their names.
@@ -138,7 +139,7 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 			// 1. Copy the range, first while the step fails, then again.
 			f := &faulty{Topology: s.topology, onClone: tc.onClone, onPart: tc.onPart}
 			other := s.through(f)
-			defer other.server.Close()
+			defer other.gateway.Stop()
 			id = s.want(200, "", ask{method: "POST", target: "/box/to?uploads"}).between("UploadId")
 			part := ask{method: "PUT", target: "/box/to?partNumber=1&uploadId=" + id, header: []string{
 				"X-Amz-Copy-Source: /box/from", fmt.Sprintf("X-Amz-Copy-Source-Range: bytes=100-%d", 3*len(body)-101)}}
@@ -187,15 +188,15 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 func (s *site) compareObjects() (n int) {
 	s.t.Helper()
 	var sizes sync.Map
-	for _, o := range s.objects {
-		s.must(o.EachObject(s.t.Context(), func(id cluster.ObjectID, size int64) error {
+	for _, o := range s.cluster.Objects {
+		must.Succeed(s.t, o.EachObject(s.t.Context(), func(id cluster.ObjectID, size int64) error {
 			sizes.Store(id, size)
 			return nil
 		}))
 	}
 	var found atomic.Int64
-	for _, ns := range s.names {
-		s.must(ns.EachLink(s.t.Context(), func(_ cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+	for _, ns := range s.cluster.Names {
+		must.Succeed(s.t, ns.EachLink(s.t.Context(), func(_ cluster.ServiceID, h cluster.LinkHolder, size int64) error {
 			if got, _ := sizes.LoadAndDelete(h.Object); got != size {
 				s.t.Errorf("an object of part %d of %q has %v bytes, want %d", h.Part, h.Key, got, size)
 			}

@@ -8,6 +8,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"ostor/internal/testkit/must"
 )
 
 // TestPoliciesAboutTemporaryKeys: the keys about a session have no value for a permanent key.
@@ -16,7 +18,7 @@ func TestPoliciesAboutTemporaryKeys(t *testing.T) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	out, err := s.stsOf(&s.alice).GetSessionToken(t.Context(), &sts.GetSessionTokenInput{})
-	s.must(err)
+	must.Succeed(t, err)
 	temporary := s.s3With(out.Credentials.AccessKeyId, out.Credentials.SecretAccessKey, out.Credentials.SessionToken)
 	before := func(d time.Duration) string {
 		return `"DateLessThan":{"aws:TokenIssueTime":"` + time.Now().Add(d).UTC().Format(time.RFC3339) + `"}`

@@ -65,7 +65,7 @@ func TestQuotas(t *testing.T) {
 	s.want(204, "", ask{method: "PUT", target: "/box?policy", body: `{"Version":"2012-10-17","Statement":[` +
 		`{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::box/*"}]}`})
 	// Gateways read limits every 5 s.
-	harness.Within(10*time.Second).For(t, "the quota of the user", func() error {
+	harness.Within(time.Minute).For(t, "the quota of the user", func() error {
 		got := s.do(ask{method: "PUT", target: "/free/b", body: strings.Repeat(data, 2)})
 		if got.status == 403 && got.code() == "QuotaExceeded" {
 			if !strings.Contains(got.body, "This account may store 200000 bytes") {

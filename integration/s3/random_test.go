@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ostor/gateway/account"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -258,7 +259,7 @@ func wellFormed(method string, got answer) string {
 func (s *site) noPanics() {
 	s.t.Helper()
 	families, err := s.metrics.Gather()
-	s.must(err)
+	must.Succeed(s.t, err)
 	for _, f := range families {
 		if f.GetName() == "ostor_s3gw_panics_total" && f.GetMetric()[0].GetCounter().GetValue() != 0 {
 			s.t.Error("a request has caused a panic")

@@ -1,16 +1,13 @@
 package s3
 
 import (
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"ostor/gateway"
 	"ostor/gateway/admin"
-	"ostor/internal/cluster"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -44,11 +41,7 @@ func loadAtLimit(t testing.TB) (int64, time.Duration) {
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "12345"})
 	manage[admin.User](s, 200, "PATCH", "/users/"+s.alice.ID.String(), `{"limits":{"get":50}}`)
-	gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts,
-		ServiceID: cluster.NewServiceID(cluster.TypeGateway, 2)})
-	s.must(err)
-	second := httptest.NewServer(gw)
-	t.Cleanup(second.Close)
+	gateways := []*site{s, s.through(s.topology)}
 	time.Sleep(5100 * time.Millisecond) // until all gateways have read the limits
 
 	var served, refused atomic.Int64
@@ -56,12 +49,8 @@ func loadAtLimit(t testing.TB) (int64, time.Duration) {
 	begin := time.Now()
 	for i := range 8 {
 		clients.Go(func() {
-			other := *s
-			if i%2 == 0 {
-				other.server = second
-			}
 			for served.Load() < 4*50 && !t.Failed() {
-				got := other.do(ask{method: "GET", target: "/box/a"})
+				got := gateways[i%2].do(ask{method: "GET", target: "/box/a"})
 				switch {
 				case got.status == 200:
 					served.Add(1)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ostor/internal/testkit/must"
 )
 
 // raw sends bytes and returns the first reply. The status is 0 if the server closes the connection
@@ -16,10 +18,10 @@ import (
 func (s *site) raw(text string) (status int, body string) {
 	s.t.Helper()
 	sent.Add(1)
-	conn, err := net.Dial("tcp", strings.TrimPrefix(s.server.URL, "http://"))
-	s.must(err)
+	conn, err := net.Dial("tcp", strings.TrimPrefix(s.gateway.URL, "http://"))
+	must.Succeed(s.t, err)
 	defer func() { _ = conn.Close() }()
-	s.must(conn.SetDeadline(time.Now().Add(time.Minute)))
+	must.Succeed(s.t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	if _, err := io.WriteString(conn, text); err != nil {
 		return 0, ""
 	}
@@ -49,16 +51,16 @@ func TestEarlyEnd(t *testing.T) {
 	for _, size := range []int{100, 1 << 20} {
 		body := strings.Repeat("x", size)
 		req := s.signed(ask{method: "PUT", target: "/box/key", body: body})
-		conn, err := net.Dial("tcp", strings.TrimPrefix(s.server.URL, "http://"))
-		s.must(err)
+		conn, err := net.Dial("tcp", strings.TrimPrefix(s.gateway.URL, "http://"))
+		must.Succeed(t, err)
 		text := fmt.Sprintf("PUT /box/key HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n",
-			strings.TrimPrefix(s.server.URL, "http://"), size)
+			strings.TrimPrefix(s.gateway.URL, "http://"), size)
 		for name, v := range req.Header {
 			text += name + ": " + v[0] + "\r\n"
 		}
 		_, err = io.WriteString(conn, text+"\r\n"+body[:size/2])
-		s.must(err)
-		s.must(conn.(*net.TCPConn).CloseWrite())
+		must.Succeed(t, err)
+		must.Succeed(t, conn.(*net.TCPConn).CloseWrite())
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err == nil {
 			b, _ := io.ReadAll(resp.Body) // checked below
@@ -84,16 +86,16 @@ func TestFormEndsEarly(t *testing.T) {
 		f.file = string(content(size))
 		a := f.ask("/box")
 		for end := 0; end < len(a.body); end += 1 + min(end, len(a.body)-end)/8 {
-			conn, err := net.Dial("tcp", strings.TrimPrefix(s.server.URL, "http://"))
-			s.must(err)
+			conn, err := net.Dial("tcp", strings.TrimPrefix(s.gateway.URL, "http://"))
+			must.Succeed(t, err)
 			_, err = fmt.Fprintf(conn, "POST /box HTTP/1.1\r\nHost: localhost\r\n%s\r\nContent-Length: %d\r\n\r\n%s",
 				a.header[0], len(a.body), a.body[:end])
-			s.must(err)
-			s.must(conn.(*net.TCPConn).CloseWrite())
+			must.Succeed(t, err)
+			must.Succeed(t, conn.(*net.TCPConn).CloseWrite())
 			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
-			s.must(err)
+			must.Succeed(t, err)
 			b, _ := io.ReadAll(resp.Body) // checked below
-			s.must(conn.Close())
+			must.Succeed(t, conn.Close())
 			if code := (answer{body: string(b)}).code(); resp.StatusCode != 400 || code != "IncompleteBody" {
 				t.Errorf("%d of %d bytes: got %d %s", end, len(a.body), resp.StatusCode, b)
 			}
@@ -107,10 +109,10 @@ func TestFormEndsEarly(t *testing.T) {
 func (s *site) replies(text string) (statuses []int, bodies string) {
 	s.t.Helper()
 	sent.Add(1)
-	conn, err := net.Dial("tcp", strings.TrimPrefix(s.server.URL, "http://"))
-	s.must(err)
+	conn, err := net.Dial("tcp", strings.TrimPrefix(s.gateway.URL, "http://"))
+	must.Succeed(s.t, err)
 	defer func() { _ = conn.Close() }()
-	s.must(conn.SetDeadline(time.Now().Add(time.Minute)))
+	must.Succeed(s.t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	go func() { _, _ = io.WriteString(conn, text) }() // the server may close the connection early
 	r := bufio.NewReader(conn)
 	for {

@@ -8,6 +8,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // TestRefusedDeleteKeepsUploads disturbs the deletion of a bucket that has uploads on several name
@@ -35,7 +36,7 @@ func TestRefusedDeleteKeepsUploads(t *testing.T) {
 			id, uploads := s.bucketWithUploads(bucket)
 			other := s.through(disturb(bucket, n))
 			a := other.do(ask{method: "DELETE", target: "/" + bucket})
-			other.server.Close()
+			other.gateway.Stop()
 			s.finishInterrupted()
 			if s.do(ask{method: "GET", target: "/" + bucket + "?uploads"}).status == 404 {
 				s.checkNoUploads(id)
@@ -66,7 +67,7 @@ func newSpreadSite(t *testing.T) *site {
 				moved.Add(slot)
 			}
 		}
-		s.must(s.names[from].MoveSlots(t.Context(), moved, v.Names[1-from]))
+		must.Succeed(t, s.cluster.Names[from].MoveSlots(t.Context(), moved, v.Names[1-from]))
 		harness.Within(10*time.Minute).Every(time.Millisecond).Until(t, "the slots to move", func() bool {
 			now := s.topology.Volume()
 			here = now.KeySlotsOf(id)
@@ -87,9 +88,9 @@ func (s *site) bucketWithUploads(bucket string) (id cluster.BucketID, uploads []
 		uploads = append(uploads, u)
 	}
 	home, err := s.topology.NameServerOfBucket(bucket)
-	s.must(err)
+	must.Succeed(s.t, err)
 	b, err := home.GetBucket(s.t.Context(), bucket)
-	s.must(err)
+	must.Succeed(s.t, err)
 	return b.ID, uploads
 }
 
@@ -97,11 +98,11 @@ func (s *site) bucketWithUploads(bucket string) (id cluster.BucketID, uploads []
 func (s *site) checkNoUploads(id cluster.BucketID) {
 	s.t.Helper()
 	shares, err := s.topology.Shares(id)
-	s.must(err)
+	must.Succeed(s.t, err)
 	for _, ns := range shares {
-		s.must(ns.UnsealBucket(s.t.Context(), id, 100))
+		must.Succeed(s.t, ns.UnsealBucket(s.t.Context(), id, 100))
 		page, err := ns.ListUploads(s.t.Context(), cluster.ListUploadsRequest{Bucket: id, Slots: ns.Slots})
-		s.must(err)
+		must.Succeed(s.t, err)
 		if len(page.Uploads) > 0 {
 			s.t.Errorf("deleted bucket %s has left %d uploads", id, len(page.Uploads))
 		}
@@ -115,9 +116,9 @@ func TestRefusedDeleteOnlyReads(t *testing.T) {
 	s.bucketWithUploads("used")
 	s.want(200, "", ask{method: "PUT", target: "/used/dir1/object", body: "x"})
 	home, err := s.topology.NameServerOfBucket("used")
-	s.must(err)
+	must.Succeed(t, err)
 	before, err := home.GetBucket(t.Context(), "used")
-	s.must(err)
+	must.Succeed(t, err)
 	s.want(409, "BucketNotEmpty", ask{method: "DELETE", target: "/used"})
 	if after, err := home.GetBucket(t.Context(), "used"); err != nil || after.Epoch != before.Epoch {
 		t.Errorf("the record has epoch %d after %d, %v", after.Epoch, before.Epoch, err)

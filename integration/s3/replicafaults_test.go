@@ -12,6 +12,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // putInParts stores an object with one part.
@@ -150,17 +151,17 @@ func TestFailedCopiesInPages(t *testing.T) {
 	s := newReplicatingSite(t)
 	s.versionedBucket("box")
 	records, err := s.topology.NameServerOfBucket("box")
-	s.must(err)
+	must.Succeed(t, err)
 	b, err := records.GetBucket(t.Context(), "box")
-	s.must(err)
+	must.Succeed(t, err)
 	for key, n := range map[string]int{"a": 2, "b": 1001, "c": 1} {
 		ns, err := s.topology.KeysFor(b.ID, key)
-		s.must(err)
+		must.Succeed(t, err)
 		for range n {
 			_, err := ns.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: b.ID, Versioning: b.Versioning,
 				Entry: cluster.Entry{Key: key, Modified: time.Now(), Attrs: []cluster.Attribute{
 					{ID: cluster.AttrReplica, Value: []byte("\x01\x03" + `{"/copies":""}`)}}}})
-			s.must(err)
+			must.Succeed(t, err)
 		}
 	}
 	var sizes []int

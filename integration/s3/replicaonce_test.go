@@ -2,8 +2,6 @@ package s3
 
 import (
 	"context"
-	"net"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +11,8 @@ import (
 	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testgateway"
 )
 
 // moveTime is how long the name servers of a moving topology are away.
@@ -74,20 +74,18 @@ func TestReplicasOnceDuringMoves(t *testing.T) {
 	s.versionedBucket("box")
 	s.versionedBucket("copies")
 	s.replicate("box", "copies", nil)
-	closeReaders(s.now.Load()) // the changes wait for the other gateway
+	testgateway.CloseReaders(s.now.Load()) // the changes wait for the other gateway
 	large := string(content(300_000))
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "small"})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: large})
 	s.want(204, "", ask{method: "DELETE", target: "/box/k"})
 	s.putInParts("/box/k", "part")
-	gw, err := gateway.New(gateway.Options{Topology: moving{s.topology}, Accounts: s.accounts})
-	s.must(err)
-	defer closeReaders(gw)
+	other := s.with(gateway.Options{Topology: moving{s.topology}})
 	ns, err := s.topology.NameServerOfBucket("box")
-	s.must(err)
+	must.Succeed(t, err)
 	b, err := ns.GetBucket(t.Context(), "box")
-	s.must(err)
-	gw.Changes()[1].Add(b.ID, "k")
+	must.Succeed(t, err)
+	other.gateway.Changes()[1].Add(b.ID, "k")
 	s.wait("/box/k", "COMPLETED")
 	if got, want := s.versions("copies", "k"), s.versions("box", "k"); !slices.Equal(got, want) {
 		t.Errorf("the destination has %q, want %q", got, want)
@@ -106,17 +104,12 @@ func TestLogOnceDuringMoves(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/logs", header: []string{"X-Amz-Acl: log-delivery-write"}})
 	s.want(200, "", ask{method: "PUT", target: "/box?logging", body: "<BucketLoggingStatus><LoggingEnabled>" +
 		"<TargetBucket>logs</TargetBucket><TargetPrefix/></LoggingEnabled></BucketLoggingStatus>"})
-	gw, err := gateway.New(gateway.Options{Topology: moving{s.topology}, Accounts: s.accounts,
-		LogEvery: func() time.Duration { return time.Millisecond }})
-	s.must(err)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	s.must(err)
-	server, other := gateway.Serve(l, gw), *s
-	other.server = &httptest.Server{URL: "http://" + l.Addr().String()}
+	other := s.with(gateway.Options{Topology: moving{s.topology},
+		LogEvery: func() time.Duration { return time.Millisecond }}).withJobs()
 	other.want(404, "NoSuchKey", ask{method: "GET", target: "/box/none"})
 	logs := func() int { return strings.Count(s.want(200, "", ask{method: "GET", target: "/logs"}).body, "<Key>") }
 	s.eventually("there is no log", func() bool { return logs() > 0 })
-	s.must(server.Shutdown(t.Context()))
+	other.gateway.Stop()
 	if n := logs(); n != 1 {
 		t.Errorf("one request has %d log objects", n)
 	}

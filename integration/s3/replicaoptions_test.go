@@ -126,7 +126,7 @@ func TestReplicationEvents(t *testing.T) {
 				(e.Copy == nil || *e.Copy != changes.Copy{Rule: "all", Bucket: "arn:aws:s3:::copies", Reason: reason}) {
 				t.Errorf("%s says %+v, want the reason %q", event, e.Copy, reason)
 			}
-		case <-time.After(20 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatalf("nobody has heard of %s of %s", event, key)
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testgateway"
 )
 
 // newTwoWaySites returns two clusters that replicate the bucket box to each other, with the changes
@@ -30,7 +32,7 @@ func newTwoWaySites(t *testing.T) (a, b *replicatingSite) {
 			"<SourceSelectionCriteria><ReplicaModifications><Status>Enabled</Status></ReplicaModifications>"+
 				"<SseKmsEncryptedObjects><Status>Enabled</Status></SseKmsEncryptedObjects></SourceSelectionCriteria>",
 			"<EncryptionConfiguration><ReplicaKmsKeyID>s3</ReplicaKmsKeyID></EncryptionConfiguration>")})
-		closeReaders(s.now.Load())
+		testgateway.CloseReaders(s.now.Load())
 	}
 	return a, b
 }
@@ -40,11 +42,11 @@ func (s *replicatingSite) deliver() {
 	s.t.Helper()
 	s.restart()
 	ns, err := s.topology.NameServerOfBucket("box")
-	s.must(err)
+	must.Succeed(s.t, err)
 	b, err := ns.GetBucket(s.t.Context(), "box")
-	s.must(err)
+	must.Succeed(s.t, err)
 	s.now.Load().Changes()[1].Add(b.ID, "k")
-	closeReaders(s.now.Load())
+	testgateway.CloseReaders(s.now.Load())
 }
 
 // deliverUnheard is deliver with a destination whose replies are lost.
@@ -286,7 +288,7 @@ func TestEventsOfReplicas(t *testing.T) {
 		send(204, "DELETE", 1)
 		want = append(want, changes.ObjectHidden+send(204, "DELETE", 4))
 	}
-	closeReaders(s.now.Load())
+	testgateway.CloseReaders(s.now.Load())
 	var got []string
 	for len(heard) > 0 {
 		e := <-heard
@@ -374,9 +376,9 @@ func TestMarkerAtOldNameServer(t *testing.T) {
 	s := newReplicatingSite(t)
 	s.versionedBucket("box")
 	s.write("x")
-	gw, err := gateway.New(gateway.Options{Topology: markerless{s.topology}, Accounts: s.accounts})
-	s.must(err)
-	closeReaders(s.now.Swap(gw))
+	gw, err := testgateway.New(markerless{s.topology}, gateway.Options{Accounts: s.accounts})
+	must.Succeed(t, err)
+	testgateway.CloseReaders(s.now.Swap(gw))
 	s.want(204, "", ask{method: "DELETE", target: "/box/k", header: replicaOf(1)})
 	s.shows("", 2)
 }

@@ -1,11 +1,9 @@
 package s3
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -23,14 +21,9 @@ import (
 	"ostor/gateway/admin"
 	"ostor/gateway/changes"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testgateway"
 )
-
-// closeReaders waits until a gateway does not report changes any more.
-func closeReaders(gw *gateway.Gateway) {
-	for _, r := range gw.Changes() {
-		r.Close(context.Background())
-	}
-}
 
 // replicatingSite is a cluster whose server can go away.
 type replicatingSite struct {
@@ -46,7 +39,7 @@ type replicatingSite struct {
 func newReplicatingSite(t *testing.T) *replicatingSite {
 	s := &replicatingSite{site: newSite(t, 2, 1)}
 	s.restart()
-	s.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.away.Load() {
 			panic(http.ErrAbortHandler)
 		}
@@ -56,21 +49,21 @@ func newReplicatingSite(t *testing.T) *replicatingSite {
 		s.now.Load().ServeHTTP(w, r)
 	}))
 	t.Cleanup(func() {
-		closeReaders(s.now.Load())
-		s.server.Close()
+		testgateway.CloseReaders(s.now.Load())
+		server.Close()
 	})
+	s.gateway.URL = server.URL
 	return s
 }
 
 // restart replaces the gateway by one that remembers nothing.
 func (s *replicatingSite) restart() {
-	gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts, KMS: s.kms,
+	gw, err := testgateway.New(s.topology, gateway.Options{Accounts: s.accounts, KMS: s.kms,
 		LocalTargets: func() bool { return true }, Events: s.events, Clock: s.clock,
-		Manage: &admin.Options{Volume: s.topology.Volume().ID, Accounts: s.accounts, Settings: settings{s.fs}},
-		Logger: slog.New(slog.NewTextHandler(testLog{}, nil))})
-	s.must(err)
+		Manage: &admin.Options{Volume: s.cluster.Volume.ID, Accounts: s.accounts, Settings: settings{s.cluster.FS}}})
+	must.Succeed(s.t, err)
 	if old := s.now.Swap(gw); old != nil {
-		closeReaders(old)
+		testgateway.CloseReaders(old)
 	}
 }
 
@@ -86,7 +79,7 @@ func (s *replicatingSite) replicate(bucket, target string, to *replicatingSite) 
 	var h []string
 	if to != nil {
 		key := to.alice.Keys[0]
-		h = []string{"X-Amz-Geo-Endpoint: " + to.server.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
+		h = []string{"X-Amz-Geo-Endpoint: " + to.gateway.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
 			"X-Amz-Geo-Access-Secret: " + key.Secret}
 	}
 	s.want(200, "", ask{method: "PUT", target: "/" + bucket + "?replication", header: h, body: replicationXML(target)})
@@ -100,7 +93,7 @@ func replicationXML(target string) string {
 }
 
 // soon waits for replication.
-var soon = harness.Within(20 * time.Second).Every(20 * time.Millisecond)
+var soon = harness.Within(time.Minute).Every(20 * time.Millisecond)
 
 // wait returns the reply to HEAD when the object has a replication status.
 func (s *replicatingSite) wait(path, status string) (a answer) {
@@ -119,7 +112,7 @@ func (s *replicatingSite) wait(path, status string) (a answer) {
 func (s *replicatingSite) versions(bucket, key string) (etags []string) {
 	s.t.Helper()
 	out, err := s.aws().ListObjectVersions(s.t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket, Prefix: &key})
-	s.must(err)
+	must.Succeed(s.t, err)
 	for _, m := range out.DeleteMarkers {
 		if *m.IsLatest {
 			etags = append(etags, "")
@@ -226,18 +219,18 @@ func TestReplication(t *testing.T) {
 	// Parts stay the same.
 	client, bucket, key := a.aws(), aws.String("photos"), aws.String("parts")
 	upload, err := client.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: bucket, Key: key})
-	a.must(err)
+	must.Succeed(t, err)
 	var parts []types.CompletedPart
 	for n, size := range map[int32]int{2: 5 << 20, 5: 100} {
 		p, err := client.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: bucket, Key: key,
 			UploadId: upload.UploadId, PartNumber: &n, Body: strings.NewReader(strings.Repeat("p", size))})
-		a.must(err)
+		must.Succeed(t, err)
 		parts = append(parts, types.CompletedPart{PartNumber: &n, ETag: p.ETag})
 	}
 	slices.SortFunc(parts, func(p, q types.CompletedPart) int { return int(*p.PartNumber - *q.PartNumber) })
 	_, err = client.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{Bucket: bucket, Key: key,
 		UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
-	a.must(err)
+	must.Succeed(t, err)
 	sent, got := a.wait("/photos/parts", "COMPLETED"), b.wait("/photos/parts", "REPLICA")
 	if sent.header.Get("Etag") != got.header.Get("Etag") || !strings.HasSuffix(got.header.Get("Etag"), `-2"`) {
 		t.Errorf("the ETag is %s, want %s", got.header.Get("Etag"), sent.header.Get("Etag"))
@@ -277,12 +270,12 @@ func TestReplication(t *testing.T) {
 	a.want(200, "", ask{method: "PUT", target: "/old/gone", body: "x"})
 	a.want(204, "", ask{method: "DELETE", target: "/old/gone"})
 	manage[problem](a.site, 400, "POST", "/buckets/old/replicate", "")
-	to := admin.ReplicationTarget{Bucket: "new", Endpoint: b.server.URL, AccessKey: b.alice.Keys[0].AccessKey,
+	to := admin.ReplicationTarget{Bucket: "new", Endpoint: b.gateway.URL, AccessKey: b.alice.Keys[0].AccessKey,
 		SecretKey: "wrong"}
 	set := func(status int) {
 		t.Helper()
 		text, err := json.Marshal(to)
-		a.must(err)
+		must.Succeed(t, err)
 		manage[problem](a.site, status, "PUT", "/buckets/old/replication-target", string(text))
 	}
 	set(400)

@@ -7,6 +7,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/integration/conform"
+	"ostor/internal/testkit/must"
 )
 
 // sample is a valid request of one operation by alice. TestAttacks fails if an operation of the
@@ -239,7 +240,7 @@ func (s *site) setUp() fixture {
 	var err error
 	s.member, err = s.accounts.Create(s.t.Context(),
 		account.CreateOptions{Email: "member@example.com", Owner: s.alice.ID})
-	s.must(err)
+	must.Succeed(s.t, err)
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/", who: &s.member})
 	for _, name := range []string{"box", "empty", "ruled"} {
 		s.bucket(name)
@@ -284,7 +285,8 @@ func (s *site) signedFor(service, form string) ask {
 	a := ask{method: "POST", target: "/", body: form, anonymous: true,
 		header: []string{"Content-Type: application/x-www-form-urlencoded"}}
 	r := s.request(a)
-	s.must(signer().SignHTTP(s.t.Context(), credentials(&s.alice), r, hashOf(form), service, "us-east-1", time.Now()))
+	err := signer().SignHTTP(s.t.Context(), credentials(&s.alice), r, hashOf(form), service, "us-east-1", time.Now())
+	must.Succeed(s.t, err)
 	for _, name := range []string{"Authorization", "X-Amz-Date"} {
 		a.header = append(a.header, name+": "+r.Header.Get(name))
 	}

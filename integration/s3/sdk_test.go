@@ -26,6 +26,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // sizes are near the limits of blocks and of bodies that the gateway buffers.
@@ -34,7 +35,7 @@ var sizes = []int{0, 1, 4095, 4096, 4097, 128 << 10, 128<<10 + 1, 5 << 20}
 func (s *site) aws(options ...func(*s3.Options)) *s3.Client {
 	key := s.alice.Keys[0]
 	return s3.New(s3.Options{
-		BaseEndpoint: aws.String(s.server.URL), Region: "us-east-1", UsePathStyle: true,
+		BaseEndpoint: aws.String(s.gateway.URL), Region: "us-east-1", UsePathStyle: true,
 		Credentials:                awscredentials.NewStaticCredentialsProvider(key.AccessKey, key.Secret, ""),
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenSupported,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenSupported, // the defaults of config.Load
@@ -60,7 +61,7 @@ func TestAWS(t *testing.T) {
 	// Over TLS the SDK sends the checksum in a trailer (STREAMING-UNSIGNED-PAYLOAD-TRAILER).
 	trailing := s.aws(func(o *s3.Options) { o.BaseEndpoint, o.HTTPClient = aws.String(secure.URL), secure.Client() })
 	_, err := client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("box")})
-	s.must(err)
+	must.Succeed(t, err)
 	for _, size := range sizes {
 		body := content(size)
 		key := aws.String(fmt.Sprintf("dir//%d", size))
@@ -102,7 +103,7 @@ func TestAWS(t *testing.T) {
 		got, err := client.GetObject(ctx,
 			&s3.GetObjectInput{Bucket: aws.String("box"), Key: aws.String("sums"),
 				ChecksumMode: types.ChecksumModeEnabled})
-		s.must(err)
+		must.Succeed(t, err)
 		if b, err := io.ReadAll(got.Body); err != nil || string(b) != string(a) {
 			t.Errorf("get with %s: %q, %v", a, b, err)
 		}
@@ -110,7 +111,7 @@ func TestAWS(t *testing.T) {
 	// The SDK for Go can send an XXHASH128, but does not compute it.
 	given, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: aws.String("box"), Key: aws.String("sums"),
 		Body: strings.NewReader("123456789"), ChecksumXXHASH128: aws.String("MxGUd+3l3NXpcWQnaB1YYA==")})
-	s.must(err)
+	must.Succeed(t, err)
 	if aws.ToString(given.ChecksumXXHASH128) != "MxGUd+3l3NXpcWQnaB1YYA==" {
 		t.Errorf("a put with XXHASH128 gave %+v", given)
 	}
@@ -134,7 +135,7 @@ func TestAWS(t *testing.T) {
 		&s3.ListObjectsV2Input{Bucket: aws.String("box"), MaxKeys: aws.Int32(3)})
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
-		s.must(err)
+		must.Succeed(t, err)
 		for _, o := range page.Contents {
 			ids = append(ids, types.ObjectIdentifier{Key: o.Key})
 		}
@@ -144,12 +145,12 @@ func TestAWS(t *testing.T) {
 	}
 	deleted, err := client.DeleteObjects(ctx,
 		&s3.DeleteObjectsInput{Bucket: aws.String("box"), Delete: &types.Delete{Objects: ids}})
-	s.must(err)
+	must.Succeed(t, err)
 	if len(deleted.Deleted) != len(ids) || len(deleted.Errors) != 0 {
 		t.Errorf("%d deleted, %d errors", len(deleted.Deleted), len(deleted.Errors))
 	}
 	_, err = client.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: aws.String("box")})
-	s.must(err)
+	must.Succeed(t, err)
 	s.nothingLeft()
 }
 
@@ -157,12 +158,12 @@ func TestAWS(t *testing.T) {
 func (s *site) nothingLeft() {
 	s.t.Helper()
 	s.collect()
-	for _, o := range s.objects {
+	for _, o := range s.cluster.Objects {
 		err := o.Objects(context.Background(), cluster.ObjectID{}, func(id cluster.ObjectID, size, _ int64) bool {
 			s.t.Errorf("object %s of %d bytes still exists", id, size)
 			return true
 		})
-		s.must(err)
+		must.Succeed(s.t, err)
 	}
 }
 
@@ -173,13 +174,13 @@ func TestAWSMultipart(t *testing.T) {
 	ctx := t.Context()
 	client := s.aws()
 	_, err := client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("box")})
-	s.must(err)
+	must.Succeed(t, err)
 	body := content(17<<20 + 5)
 	//nolint:staticcheck // many clients still use it
 	up := manager.NewUploader(client, func(u *manager.Uploader) { u.PartSize = 5 << 20 })
 	_, err = up.Upload(ctx, &s3.PutObjectInput{Bucket: aws.String("box"), Key: aws.String("big"),
 		Body: io.MultiReader(bytes.NewReader(body))})
-	s.must(err)
+	must.Succeed(t, err)
 	buf := manager.NewWriteAtBuffer(nil)
 	//nolint:staticcheck // many clients still use it
 	n, err := manager.NewDownloader(client, func(d *manager.Downloader) { d.PartSize = 3 << 20 }).
@@ -189,15 +190,15 @@ func TestAWSMultipart(t *testing.T) {
 	}
 	_, err = client.CopyObject(ctx, &s3.CopyObjectInput{Bucket: aws.String("box"), Key: aws.String("copy"),
 		CopySource: aws.String("box/big")})
-	s.must(err)
+	must.Succeed(t, err)
 	got, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: aws.String("box"), Key: aws.String("copy")})
-	s.must(err)
+	must.Succeed(t, err)
 	if b, err := io.ReadAll(got.Body); err != nil || !bytes.Equal(b, body) {
 		t.Errorf("the copy has %d bytes: %v", len(b), err)
 	}
 	for _, key := range []string{"big", "copy"} {
 		_, err = client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: aws.String("box"), Key: aws.String(key)})
-		s.must(err)
+		must.Succeed(t, err)
 	}
 	s.nothingLeft()
 }
@@ -209,14 +210,14 @@ func TestAWSPresigned(t *testing.T) {
 	ctx := t.Context()
 	presign := s3.NewPresignClient(s.aws())
 	put, err := presign.PresignPutObject(ctx, &s3.PutObjectInput{Bucket: aws.String("box"), Key: aws.String("a b/ü")})
-	s.must(err)
+	must.Succeed(t, err)
 	if got := s.plain("PUT", put.URL, "hello", put.SignedHeader); got.status != 200 {
 		t.Errorf("presigned PUT: got %d %s", got.status, got.body)
 	}
 	get, err := presign.PresignGetObject(ctx,
 		&s3.GetObjectInput{Bucket: aws.String("box"), Key: aws.String("a b/ü"),
 			ResponseContentType: aws.String("text/z")})
-	s.must(err)
+	must.Succeed(t, err)
 	if got := s.plain("GET", get.URL, "", nil); got.body != "hello" || got.header.Get("Content-Type") != "text/z" {
 		t.Errorf("presigned GET: got %d %q", got.status, got.body)
 	}
@@ -245,7 +246,7 @@ func TestAWSPresigned(t *testing.T) {
 func (s *site) plain(method, url, body string, header http.Header) answer {
 	s.t.Helper()
 	req, err := http.NewRequestWithContext(s.t.Context(), method, url, strings.NewReader(body))
-	s.must(err)
+	must.Succeed(s.t, err)
 	for name, v := range header {
 		if name != "Host" && name != "Content-Length" {
 			req.Header[name] = v
@@ -265,10 +266,10 @@ func TestMinio(t *testing.T) {
 		"v2": miniocredentials.NewStaticV2(key.AccessKey, key.Secret, ""),
 	} {
 		t.Run(name, func(t *testing.T) {
-			client, err := minio.New(strings.TrimPrefix(s.server.URL, "http://"), &minio.Options{Creds: creds})
-			s.must(err)
+			client, err := minio.New(strings.TrimPrefix(s.gateway.URL, "http://"), &minio.Options{Creds: creds})
+			must.Succeed(t, err)
 			bucket := "box-" + name
-			s.must(client.MakeBucket(ctx, bucket, minio.MakeBucketOptions{}))
+			must.Succeed(t, client.MakeBucket(ctx, bucket, minio.MakeBucketOptions{}))
 			for _, size := range sizes {
 				body := content(size)
 				object := fmt.Sprintf("dir/ü %d", size)
@@ -278,7 +279,7 @@ func TestMinio(t *testing.T) {
 					t.Fatalf("put %d bytes: %v", size, err)
 				}
 				got, err := client.GetObject(ctx, bucket, object, minio.GetObjectOptions{})
-				s.must(err)
+				must.Succeed(t, err)
 				b, err := io.ReadAll(got)
 				if err != nil || !bytes.Equal(b, body) {
 					t.Errorf("get %d bytes: got %d, %v", size, len(b), err)
@@ -303,7 +304,7 @@ func TestMinio(t *testing.T) {
 				t.Errorf("the composed object: %v, %v", info.Size, err)
 			}
 			link, err := client.PresignedGetObject(ctx, bucket, "copy", time.Minute, nil)
-			s.must(err)
+			must.Succeed(t, err)
 			if got := s.plain("GET", link.String(), "", nil); got.body != string(big) {
 				t.Errorf("a presigned link: got %d and %d bytes", got.status, len(got.body))
 			}
@@ -326,7 +327,7 @@ func TestMinio(t *testing.T) {
 			if count != len(sizes)+3 {
 				t.Errorf("%d objects listed, want %d", count, len(sizes)+3)
 			}
-			s.must(client.RemoveBucket(ctx, bucket))
+			must.Succeed(t, client.RemoveBucket(ctx, bucket))
 		})
 	}
 	s.nothingLeft()
@@ -347,10 +348,10 @@ func TestAWSConfigurations(t *testing.T) {
 				Bucket: aws.String("arn:aws:s3:::box"), Format: types.AnalyticsS3ExportFileFormatCsv}}}}}
 	_, err := client.PutBucketAnalyticsConfiguration(ctx,
 		&s3.PutBucketAnalyticsConfigurationInput{Bucket: box, Id: id, AnalyticsConfiguration: &analytics})
-	s.must(err)
+	must.Succeed(t, err)
 	got, err := client.GetBucketAnalyticsConfiguration(ctx,
 		&s3.GetBucketAnalyticsConfigurationInput{Bucket: box, Id: id})
-	s.must(err)
+	must.Succeed(t, err)
 	if !reflect.DeepEqual(got.AnalyticsConfiguration, &analytics) {
 		t.Errorf("got %+v", got.AnalyticsConfiguration)
 	}
@@ -359,10 +360,10 @@ func TestAWSConfigurations(t *testing.T) {
 	_, err = client.PutBucketIntelligentTieringConfiguration(ctx,
 		&s3.PutBucketIntelligentTieringConfigurationInput{Bucket: box, Id: id,
 			IntelligentTieringConfiguration: &tiering})
-	s.must(err)
+	must.Succeed(t, err)
 	list, err := client.ListBucketIntelligentTieringConfigurations(ctx,
 		&s3.ListBucketIntelligentTieringConfigurationsInput{Bucket: box})
-	s.must(err)
+	must.Succeed(t, err)
 	if !reflect.DeepEqual(list.IntelligentTieringConfigurationList, []types.IntelligentTieringConfiguration{tiering}) {
 		t.Errorf("got %+v", list.IntelligentTieringConfigurationList)
 	}

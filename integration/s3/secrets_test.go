@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"ostor/gateway"
 	"ostor/gateway/account"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // lockedBuffer can be read while the server writes its log.
@@ -42,12 +42,7 @@ func TestSecretsStayInside(t *testing.T) {
 	var logs lockedBuffer
 	all := slog.New(slog.NewJSONHandler(&logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s.metrics = prometheus.NewRegistry()
-	gw, err := gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts, Domains: []string{domain},
-		Logger: all, AccessLog: all, Metrics: s.metrics})
-	s.must(err)
-	s.server.Close()
-	s.server = httptest.NewServer(gw)
-	t.Cleanup(s.server.Close)
+	s = s.with(gateway.Options{Domains: []string{domain}, Logger: all, AccessLog: all, Metrics: s.metrics})
 	samples := s.samples()
 	var signatures []string
 	for i := range samples {
@@ -73,7 +68,7 @@ func TestSecretsStayInside(t *testing.T) {
 	}
 	s.do(s.goodForm("V4", &s.alice).ask("/box"))
 	families, err := s.metrics.Gather()
-	s.must(err)
+	must.Succeed(t, err)
 	var text bytes.Buffer
 	for _, f := range families {
 		text.WriteString(f.String())
@@ -105,7 +100,7 @@ func TestRevokedKeys(t *testing.T) {
 	s := newSite(t, 1, 1)
 	ctx := t.Context()
 	second, err := s.accounts.GenerateKey(ctx, s.bob.ID)
-	s.must(err)
+	must.Succeed(t, err)
 	with := s.bob
 	with.Keys = []account.KeyPair{second}
 	list := func(status int, code string, u *account.User) {
@@ -119,12 +114,12 @@ func TestRevokedKeys(t *testing.T) {
 	}
 	list(200, "", &s.bob)
 	list(200, "", &with)
-	s.must(s.accounts.RevokeKey(ctx, s.bob.ID, s.bob.Keys[0].AccessKey))
+	must.Succeed(t, s.accounts.RevokeKey(ctx, s.bob.ID, s.bob.Keys[0].AccessKey))
 	list(403, "InvalidAccessKeyId", &s.bob)
 	list(200, "", &with)
-	s.must(s.accounts.SetDisabled(ctx, s.bob.ID, true))
+	must.Succeed(t, s.accounts.SetDisabled(ctx, s.bob.ID, true))
 	list(403, "InvalidAccessKeyId", &with)
-	s.must(s.accounts.SetDisabled(ctx, s.bob.ID, false))
+	must.Succeed(t, s.accounts.SetDisabled(ctx, s.bob.ID, false))
 	list(200, "", &with)
 	list(200, "", &s.alice)
 }

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"bytes"
-	"context"
 	"crypto/md5"
 	"crypto/sha256"
 	"encoding/base64"
@@ -10,12 +9,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"hash/crc32"
-	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,8 +25,7 @@ import (
 
 	"ostor/daemon"
 	"ostor/discovery"
-	"ostor/fsbackend/fstest/memfs"
-	"ostor/fsbackend/store"
+	"ostor/fsbackend"
 	"ostor/gateway"
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
@@ -39,20 +34,19 @@ import (
 	"ostor/gateway/traffic"
 	"ostor/integration/conform"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
+	"ostor/internal/testkit/testgateway"
 	"ostor/nameserver"
-	"ostor/objserver"
 )
 
 // site is a cluster on a file system in memory, with an HTTP server and three users.
 type site struct {
 	t                 testing.TB
-	fs                *memfs.FS
-	names             []*nameserver.Server
-	objects           []*objserver.Server
+	cluster           *testcluster.Cluster // has no servers with OSTOR_SITE
 	topology          *discovery.Topology
 	accounts          *account.Accounts
-	gateway           *gateway.Gateway
-	server            *httptest.Server
+	gateway           *testgateway.Server
 	metrics           *prometheus.Registry
 	alice, bob, carol account.User
 	root              account.User // may use the management API
@@ -61,17 +55,7 @@ type site struct {
 	kms               kms.File
 }
 
-// owner is an ownership that never ends.
-type owner struct{ t testing.TB }
-
-func (owner) Generation() uint64       { return 1 }
-func (owner) Inherits() (uint64, bool) { return 0, false }
-func (owner) Check() error             { return nil }
-func (o owner) Fail(err error)         { o.t.Errorf("a service lost its ownership: %v", err) }
-
 const domain = "s3.example.com"
-
-var clusterKey = account.OneKey(make([]byte, account.KeyBytes))
 
 // newSite starts a cluster in this process. With OSTOR_SITE it joins one that runs.
 func newSite(t testing.TB, names, objects int) *site {
@@ -79,7 +63,9 @@ func newSite(t testing.TB, names, objects int) *site {
 	if dir := os.Getenv("OSTOR_SITE"); dir != "" {
 		return joinSite(t, dir)
 	}
-	return newOwnedSite(t, names, objects, func(*site, string) store.Owner { return owner{t} })
+	// Partners would write in the background, while tests check that a request writes nothing.
+	return newSiteWith(t, testcluster.Options{Names: names, Objects: objects, FullSize: true,
+		Name: func(o *nameserver.Options) { o.Partners = nil }})
 }
 
 // sent counts the requests of this process.
@@ -90,83 +76,72 @@ var sent atomic.Int64
 // servers.
 func joinSite(t testing.TB, dir string) *site {
 	t.Helper()
-	s := &site{t: t}
+	s := &site{t: t, cluster: &testcluster.Cluster{}}
 	c := daemon.Defaults()
 	c.Run, c.Log = dir+"/run", "error"
 	running, err := daemon.FindRunning(c, dir+"/s3")
-	s.must(err)
+	must.Succeed(t, err)
 	s.topology = running.Topology
-	t.Cleanup(s.close)
+	t.Cleanup(func() { must.Succeed(t, s.topology.Close()) })
 	s.accounts, err = running.Accounts()
-	s.must(err)
+	must.Succeed(t, err)
 	s.createUsers()
-	s.server = &httptest.Server{URL: os.Getenv("OSTOR_ENDPOINT")}
+	s.gateway = &testgateway.Server{URL: os.Getenv("OSTOR_ENDPOINT")}
 	t.Cleanup(func() { t.Logf("sent %d requests", sent.Load()) })
 	return s
 }
 
-// newOwnedSite gets the ownership of each service directory from own.
-func newOwnedSite(t testing.TB, names, objects int, own func(s *site, dir string) store.Owner) *site {
+// newSiteWith starts a cluster, and a gateway with all features.
+func newSiteWith(t testing.TB, o testcluster.Options) *site {
 	t.Helper()
-	s := &site{t: t, fs: memfs.New(), metrics: prometheus.NewRegistry()}
-	log := slog.New(slog.NewTextHandler(testLog{}, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	v := s.startServers(discovery.VolumeSpec{Names: names, Objects: objects},
-		objserver.Options{FS: s.fs, Logger: log}, own)
-	s.traffic = traffic.Open(traffic.Options{FS: s.fs, Gateway: cluster.NewServiceID(cluster.TypeGateway, 1),
-		Period: time.Hour, On: func() bool { return true }, Keep: func() time.Duration { return time.Hour },
-		Logger: log})
+	s := newSiteWithoutGateway(t, o)
+	fs := s.cluster.FS
+	id := cluster.NewServiceID(cluster.TypeGateway, 1)
+	s.metrics = prometheus.NewRegistry()
+	s.traffic = traffic.Open(traffic.Options{FS: fs, Gateway: id, Period: time.Hour, Logger: testcluster.Logger(),
+		On: func() bool { return true }, Keep: func() time.Duration { return time.Hour }})
 	t.Cleanup(s.traffic.Close)
-	keys := filepath.Join(t.TempDir(), "keys")
-	s.must(os.WriteFile(keys, []byte(conform.KMSKeys), 0o600))
-	s.kms = kms.File{Path: keys}
-	gw, err := gateway.New(gateway.Options{KMS: s.kms,
-		Topology: s.topology, Accounts: s.accounts, Domains: []string{domain},
-		Websites: []string{conform.WebsiteDomain},
-		Manage: &admin.Options{Volume: v.ID, Accounts: s.accounts, Settings: settings{s.fs},
-			Traffic: traffic.Periods{FS: s.fs}, Audit: audit.New(s.fs, 1, nil, log)},
+	s.kms = kms.File{Path: filepath.Join(t.TempDir(), "keys")}
+	must.Succeed(t, os.WriteFile(s.kms.Path, []byte(conform.KMSKeys), 0o600))
+	return s.with(gateway.Options{KMS: s.kms, Domains: []string{domain}, Websites: []string{conform.WebsiteDomain},
+		Manage: &admin.Options{Volume: s.cluster.Volume.ID, Accounts: s.accounts, Settings: settings{fs},
+			Traffic: traffic.Periods{FS: fs}, Audit: audit.New(fs, 1, nil, testcluster.Logger())},
 		Traffic:  s.traffic,
 		Unsigned: func() bool { return s.topology.Settings().On(discovery.SettingUnsigned) },
 		LogEvery: func() time.Duration { return time.Second },
-		Logger:   log, Metrics: s.metrics, ServiceID: cluster.NewServiceID(cluster.TypeGateway, 1)})
-	s.must(err)
-	s.gateway = gw
-	s.server = httptest.NewServer(gw)
-	t.Cleanup(s.server.Close)
+		Metrics:  s.metrics, ServiceID: id})
+}
+
+// newSiteWithoutGateway starts the servers, and creates the users.
+func newSiteWithoutGateway(t testing.TB, o testcluster.Options) *site {
+	t.Helper()
+	c := testcluster.Start(t, o)
+	accounts, err := testgateway.Accounts(c.Topology, nil)
+	must.Succeed(t, err)
+	s := &site{t: t, cluster: c, topology: c.Topology, accounts: accounts}
+	s.createUsers()
 	return s
 }
 
-// startServers creates a volume with its users. Name servers take the FS and the Logger of opts.
-func (s *site) startServers(spec discovery.VolumeSpec, opts objserver.Options,
-	own func(s *site, dir string) store.Owner) discovery.Volume {
+// with returns the site behind a new gateway. The gateway has the accounts of s, and its topology
+// unless o has one.
+func (s *site) with(o gateway.Options) *site {
 	s.t.Helper()
-	ctx := s.t.Context()
-	v, err := discovery.CreateVolume(s.fs, spec)
-	s.must(err)
-	s.topology, err = discovery.New(discovery.Options{FS: s.fs, Volume: v.ID})
-	s.must(err)
-	// This cleanup runs last, after the HTTP server has stopped.
-	s.t.Cleanup(s.close)
-	for _, id := range v.Objects() {
-		s.mkdirs(discovery.ServiceDir(id))
-		opts.ID, opts.Dir, opts.Owner = id, discovery.ServiceDir(id), own(s, discovery.ServiceDir(id))
-		o, err := objserver.Open(ctx, opts)
-		s.must(err)
-		s.objects = append(s.objects, o)
-		s.topology.SetLocalObject(id, o)
+	if o.Topology == nil {
+		o.Topology = s.topology
 	}
-	for _, id := range v.Names {
-		s.mkdirs(discovery.ServiceDir(id))
-		n, err := nameserver.Open(ctx, nameserver.Options{FS: opts.FS, Dir: discovery.ServiceDir(id),
-			Owner: own(s, discovery.ServiceDir(id)), Objects: s.topology,
-			Moves: nameserver.MovesOf(s.topology, id), GarbageDelay: -1, Logger: opts.Logger})
-		s.must(err)
-		s.names = append(s.names, n)
-		s.topology.SetLocalName(id, n)
-	}
-	s.accounts, err = account.New(account.Options{Topology: s.topology, Keys: clusterKey})
-	s.must(err)
-	s.createUsers()
-	return v
+	o.Accounts = s.accounts
+	other := *s
+	other.gateway = testgateway.Start(s.t, o.Topology, o)
+	return &other
+}
+
+// withJobs returns the site behind the same gateway, served as the commands do.
+func (s *site) withJobs() *site {
+	s.t.Helper()
+	other := *s
+	other.gateway = testgateway.Serve(s.t, s.gateway.Gateway)
+	return &other
 }
 
 func (s *site) createUsers() {
@@ -182,68 +157,17 @@ func (s *site) createUsers() {
 	} {
 		var err error
 		*u.user, err = s.accounts.Create(s.t.Context(), u.CreateOptions)
-		s.must(err)
+		must.Succeed(s.t, err)
 	}
 }
 
 // settings implements admin.Settings.
-type settings struct{ fs *memfs.FS }
+type settings struct{ fs fsbackend.FS }
 
 func (s settings) LoadSettings() (discovery.Settings, error) { return discovery.LoadSettings(s.fs) }
 
 func (s settings) PutSettings(changes ...discovery.Setting) (discovery.Settings, error) {
 	return discovery.PutSettings(s.fs, changes...)
-}
-
-// mkdirs creates the directory of a service and its gen/1. It does not sync them.
-func (s *site) mkdirs(dir string) {
-	s.t.Helper()
-	s.must(s.fs.MkdirAll(dir + "/gen/1"))
-}
-
-// close checks the invariants of all servers and closes them.
-func (s *site) close() {
-	ctx := context.Background()
-	for _, n := range s.names {
-		if err := errors.Join(n.SweepSlots(ctx), n.Check(ctx)); err != nil {
-			s.t.Errorf("a name server's check: %v", err)
-		}
-	}
-	for _, o := range s.objects {
-		if err := o.Check(ctx); err != nil {
-			s.t.Errorf("an object server's check: %v", err)
-		}
-	}
-	for _, n := range s.names {
-		if err := n.Close(ctx); err != nil {
-			s.t.Errorf("close a name server: %v", err)
-		}
-	}
-	for _, o := range s.objects {
-		if err := o.Close(ctx); err != nil {
-			s.t.Errorf("close an object server: %v", err)
-		}
-	}
-	if err := s.topology.Close(); err != nil {
-		s.t.Errorf("close the topology: %v", err)
-	}
-}
-
-func (s *site) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-// testLog prints warnings of the servers if OSTOR_TEST_LOG is set.
-type testLog struct{}
-
-func (testLog) Write(p []byte) (int, error) {
-	if os.Getenv("OSTOR_TEST_LOG") != "" {
-		return os.Stderr.Write(p)
-	}
-	return len(p), nil
 }
 
 // ask is one request. Its target is the escaped path and query.
@@ -294,10 +218,10 @@ func (a answer) between(element string) string {
 
 func (s *site) request(a ask) *http.Request {
 	s.t.Helper()
-	req, err := http.NewRequestWithContext(s.t.Context(), a.method, s.server.URL, bytes.NewReader([]byte(a.body)))
-	s.must(err)
+	req, err := http.NewRequestWithContext(s.t.Context(), a.method, s.gateway.URL, bytes.NewReader([]byte(a.body)))
+	must.Succeed(s.t, err)
 	path, query, _ := strings.Cut(a.target, "?")
-	host := strings.TrimPrefix(s.server.URL, "http://")
+	host := strings.TrimPrefix(s.gateway.URL, "http://")
 	req.URL.Opaque = "//" + host + path // for the signer; send removes the host
 	req.URL.RawQuery = query
 	if a.host != "" {
@@ -328,7 +252,7 @@ func (s *site) signed(a ask) *http.Request {
 	}
 	hash := hashOf(a.body)
 	req.Header.Set("X-Amz-Content-Sha256", hash)
-	s.must(signer().SignHTTP(s.t.Context(), credentials(who), req, hash, "s3", "us-east-1", time.Now()))
+	must.Succeed(s.t, signer().SignHTTP(s.t.Context(), credentials(who), req, hash, "s3", "us-east-1", time.Now()))
 	return req
 }
 
@@ -397,7 +321,7 @@ func crc32Of(body string) string {
 // collect collects garbage on all name servers.
 func (s *site) collect() {
 	s.t.Helper()
-	for _, n := range s.names {
-		s.must(n.CollectNow(s.t.Context()))
+	for _, n := range s.cluster.Names {
+		must.Succeed(s.t, n.CollectNow(s.t.Context()))
 	}
 }

@@ -23,12 +23,13 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
 // sts returns a client of the Security Token Service with static keys.
 func (s *site) sts(accessKey, secret, token string) *sts.Client {
-	return sts.New(sts.Options{BaseEndpoint: aws.String(s.server.URL), Region: "us-east-1", RetryMaxAttempts: 1,
+	return sts.New(sts.Options{BaseEndpoint: aws.String(s.gateway.URL), Region: "us-east-1", RetryMaxAttempts: 1,
 		Credentials: awscredentials.NewStaticCredentialsProvider(accessKey, secret, token)})
 }
 
@@ -65,12 +66,12 @@ func TestSessionToken(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "x"})
 	client := s.stsOf(&s.alice)
 	who, err := client.GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{})
-	s.must(err)
+	must.Succeed(t, err)
 	if id := s.alice.ID.String(); *who.Account != id || *who.UserId != id || *who.Arn != "arn:aws:iam::"+id+":root" {
 		t.Errorf("alice is %v", who)
 	}
 	out, err := client.GetSessionToken(ctx, &sts.GetSessionTokenInput{DurationSeconds: aws.Int32(900)})
-	s.must(err)
+	must.Succeed(t, err)
 	c := out.Credentials
 	if left := time.Until(*c.Expiration); left < 14*time.Minute || left > 15*time.Minute {
 		t.Errorf("the keys expire in %v", left)
@@ -80,20 +81,21 @@ func TestSessionToken(t *testing.T) {
 	_, err = temporary.GetObject(ctx, in)
 	wantCode(t, "temporary keys", err, "")
 	presigned, err := s3.NewPresignClient(temporary).PresignGetObject(ctx, in)
-	s.must(err)
+	must.Succeed(t, err)
 	reply, err := testhttp.Client.Get(presigned.URL) //nolint:noctx // a URL for people
-	s.must(err)
+	must.Succeed(t, err)
 	_ = reply.Body.Close()
 	if reply.StatusCode != 200 {
 		t.Errorf("presigned URL: %d", reply.StatusCode)
 	}
-	mc, err := minio.New(strings.TrimPrefix(s.server.URL, "http://"), &minio.Options{
+	mc, err := minio.New(strings.TrimPrefix(s.gateway.URL, "http://"), &minio.Options{
 		Creds: miniocredentials.NewStaticV4(*c.AccessKeyId, *c.SecretAccessKey, *c.SessionToken), Region: "us-east-1"})
-	s.must(err)
+	must.Succeed(t, err)
 	policy := minio.NewPostPolicy()
-	s.must(errors.Join(policy.SetBucket("box"), policy.SetKey("form"), policy.SetExpires(time.Now().Add(time.Hour))))
+	err = errors.Join(policy.SetBucket("box"), policy.SetKey("form"), policy.SetExpires(time.Now().Add(time.Hour)))
+	must.Succeed(t, err)
 	target, fields, err := mc.PresignedPostPolicy(ctx, policy)
-	s.must(err)
+	must.Succeed(t, err)
 	f := form{file: "content"}
 	for name, value := range fields {
 		f.fields = append(f.fields, name, value)
@@ -102,7 +104,7 @@ func TestSessionToken(t *testing.T) {
 
 	// The token belongs to its access key.
 	other, err := client.GetSessionToken(ctx, &sts.GetSessionTokenInput{})
-	s.must(err)
+	must.Succeed(t, err)
 	for what, token := range map[string]string{"another token": *other.Credentials.SessionToken, "no token": "",
 		"a changed token": (*c.SessionToken)[:40] + "AAAA" + (*c.SessionToken)[44:], "nonsense": "x"} {
 		_, err := s.s3With(c.AccessKeyId, c.SecretAccessKey, &token).GetObject(ctx, in)
@@ -121,10 +123,10 @@ func TestSessionToken(t *testing.T) {
 	_, err = inner.GetSessionToken(ctx, &sts.GetSessionTokenInput{})
 	wantCode(t, "another session", err, "AccessDenied")
 	root, err := s.stsOf(&s.root).GetSessionToken(ctx, &sts.GetSessionTokenInput{})
-	s.must(err)
+	must.Succeed(t, err)
 	signed := s.request(ask{method: "GET", target: admin.Prefix + "/users"})
 	signed.Header.Set("X-Amz-Content-Sha256", hashOf(""))
-	s.must(signer().SignHTTP(ctx, aws.Credentials{AccessKeyID: *root.Credentials.AccessKeyId,
+	must.Succeed(t, signer().SignHTTP(ctx, aws.Credentials{AccessKeyID: *root.Credentials.AccessKeyId,
 		SecretAccessKey: *root.Credentials.SecretAccessKey, SessionToken: *root.Credentials.SessionToken}, signed,
 		hashOf(""), "s3", "us-east-1", time.Now()))
 	if got := s.send(signed); got.status != 403 {
@@ -132,7 +134,7 @@ func TestSessionToken(t *testing.T) {
 	}
 
 	// They end with the key that made them.
-	s.must(s.accounts.RevokeKey(ctx, s.alice.ID, s.alice.Keys[0].AccessKey))
+	must.Succeed(t, s.accounts.RevokeKey(ctx, s.alice.ID, s.alice.Keys[0].AccessKey))
 	_, err = temporary.GetObject(ctx, in)
 	wantCode(t, "after the key was revoked", err, "InvalidAccessKeyId")
 }
@@ -156,7 +158,7 @@ func TestAssumeRole(t *testing.T) {
 	_, err = s.stsOf(&s.carol).AssumeRole(ctx, in)
 	wantCode(t, "another user", err, "AccessDenied")
 	out, err := bob.AssumeRole(ctx, in)
-	s.must(err)
+	must.Succeed(t, err)
 	get := &s3.GetObjectInput{Bucket: aws.String("box"), Key: aws.String("a")}
 	remove := &s3.DeleteObjectInput{Bucket: aws.String("box"), Key: aws.String("a")}
 	c := out.Credentials
@@ -165,7 +167,7 @@ func TestAssumeRole(t *testing.T) {
 	wantCode(t, "as the role", err, "")
 	who, err := s.sts(*c.AccessKeyId, *c.SecretAccessKey, *c.SessionToken).
 		GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{})
-	s.must(err)
+	must.Succeed(t, err)
 	if *who.Account != s.alice.ID.String() || *who.UserId != role.ID.String() {
 		t.Errorf("the role is %v", who)
 	}
@@ -173,7 +175,7 @@ func TestAssumeRole(t *testing.T) {
 	// A policy of the temporary keys takes rights away, and never adds any.
 	in.Policy = aws.String(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
 	out, err = bob.AssumeRole(ctx, in)
-	s.must(err)
+	must.Succeed(t, err)
 	c = out.Credentials
 	limited := s.s3With(c.AccessKeyId, c.SecretAccessKey, c.SessionToken)
 	_, err = limited.GetObject(ctx, get)
@@ -208,13 +210,13 @@ func TestAssumeRole(t *testing.T) {
 	own := s.stsOf(&s.carol)
 	manage[any](s, 200, "PATCH", path, `{"trusts":[{"user":"`+s.carol.ID.String()+`"}]}`)
 	out, err = own.AssumeRole(ctx, &sts.AssumeRoleInput{RoleArn: arn, RoleSessionName: aws.String("test")})
-	s.must(err)
+	must.Succeed(t, err)
 	s.allow(path, `"s3:*"`, "*")
 	c = out.Credentials
 	ofCarol := s.s3With(c.AccessKeyId, c.SecretAccessKey, c.SessionToken)
 	_, err = ofCarol.GetObject(ctx, get)
 	wantCode(t, "as another caller", err, "")
-	s.must(s.accounts.RevokeKey(ctx, s.carol.ID, s.carol.Keys[0].AccessKey))
+	must.Succeed(t, s.accounts.RevokeKey(ctx, s.carol.ID, s.carol.Keys[0].AccessKey))
 	_, err = ofCarol.GetObject(ctx, get)
 	wantCode(t, "the caller's key was revoked", err, "InvalidAccessKeyId")
 	manage[any](s, 200, "PATCH", path, `{"disabled":true}`)
@@ -227,16 +229,16 @@ func TestMinioSTS(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
-	creds, err := miniocredentials.NewSTSAssumeRole(s.server.URL, miniocredentials.STSAssumeRoleOptions{
+	creds, err := miniocredentials.NewSTSAssumeRole(s.gateway.URL, miniocredentials.STSAssumeRoleOptions{
 		AccessKey: s.alice.Keys[0].AccessKey, SecretKey: s.alice.Keys[0].Secret, Location: "us-east-1",
 		Policy: `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:PutObject"],` +
 			`"Resource":["arn:aws:s3:::box/*"]}]}`})
-	s.must(err)
-	client, err := minio.New(strings.TrimPrefix(s.server.URL, "http://"),
+	must.Succeed(t, err)
+	client, err := minio.New(strings.TrimPrefix(s.gateway.URL, "http://"),
 		&minio.Options{Creds: creds, Region: "us-east-1"})
-	s.must(err)
+	must.Succeed(t, err)
 	_, err = client.PutObject(t.Context(), "box", "a", strings.NewReader("x"), 1, minio.PutObjectOptions{})
-	s.must(err)
+	must.Succeed(t, err)
 	err = client.RemoveObject(t.Context(), "box", "a", minio.RemoveObjectOptions{})
 	if minio.ToErrorResponse(err).Code != "AccessDenied" {
 		t.Errorf("not allowed: %v", err)
@@ -247,13 +249,13 @@ func TestMinioSTS(t *testing.T) {
 func (s *site) provider() *mockoidc.MockOIDC {
 	s.t.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	s.must(err)
+	must.Succeed(s.t, err)
 	p, err := mockoidc.NewServer(key)
-	s.must(err)
+	must.Succeed(s.t, err)
 	p.ClientID = "web"
 	l, err := new(net.ListenConfig).Listen(s.t.Context(), "tcp", "127.0.0.1:0")
-	s.must(err)
-	s.must(p.Start(l, nil))
+	must.Succeed(s.t, err)
+	must.Succeed(s.t, p.Start(l, nil))
 	s.t.Cleanup(func() { _ = p.Server.Close() })
 	return p
 }
@@ -267,14 +269,14 @@ func (s *site) login(p *mockoidc.MockOIDC, subject string) string {
 	page, err := client.PostForm(p.AuthorizationEndpoint(), url.Values{ //nolint:noctx // a test
 		"client_id": {p.ClientID}, "redirect_uri": {"http://localhost/callback"}, "scope": {"openid profile email"},
 		"response_type": {"code"}, "nonce": {"n"}, "state": {"s"}})
-	s.must(err)
+	must.Succeed(s.t, err)
 	_ = page.Body.Close()
 	back, err := page.Location()
-	s.must(err)
+	must.Succeed(s.t, err)
 	reply, err := client.PostForm(p.TokenEndpoint(), url.Values{ //nolint:noctx // a test
 		"client_id": {p.ClientID}, "client_secret": {p.ClientSecret}, "grant_type": {"authorization_code"},
 		"code": {back.Query().Get("code")}})
-	s.must(err)
+	must.Succeed(s.t, err)
 	defer func() { _ = reply.Body.Close() }()
 	var tokens struct {
 		ID string `json:"id_token"`
@@ -302,7 +304,7 @@ func TestWebIdentity(t *testing.T) {
 		manage[any](s, 200, "PATCH", path, `{"trusts":[{"issuer":"`+issuer+`","audience":"`+audience+
 			`","claims":{"sub":"`+subject+`"}}]}`)
 	}
-	client := sts.New(sts.Options{BaseEndpoint: aws.String(s.server.URL), Region: "us-east-1", RetryMaxAttempts: 1})
+	client := sts.New(sts.Options{BaseEndpoint: aws.String(s.gateway.URL), Region: "us-east-1", RetryMaxAttempts: 1})
 	assume := func(token string) (*sts.AssumeRoleWithWebIdentityOutput, error) {
 		return client.AssumeRoleWithWebIdentity(ctx, &sts.AssumeRoleWithWebIdentityInput{WebIdentityToken: &token,
 			RoleArn:         aws.String("arn:aws:iam::" + s.alice.ID.String() + ":role/" + role.ID.String()),
@@ -312,7 +314,7 @@ func TestWebIdentity(t *testing.T) {
 	wantCode(t, "without trust", err, "AccessDenied")
 	trust(issuer, "web", "id*")
 	out, err := assume(token)
-	s.must(err)
+	must.Succeed(t, err)
 	if *out.SubjectFromWebIdentityToken != "id2" || *out.Provider != issuer {
 		t.Errorf("got %v", out)
 	}

@@ -12,6 +12,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // TestTenants lets three customers try every administrative request against each other, signed in
@@ -60,7 +61,7 @@ func TestTenants(t *testing.T) {
 func (s *site) attack(a ask, secrets ...string) (refused int) {
 	s.t.Helper()
 	asked, err := url.QueryUnescape(a.host + a.target + a.body)
-	s.must(err)
+	must.Succeed(s.t, err)
 	secrets = slices.DeleteFunc(secrets, func(secret string) bool { return strings.Contains(asked, secret) })
 	for how, reply := range s.signedAllWays(a) {
 		for _, secret := range secrets {
@@ -187,7 +188,7 @@ func (s *site) signedAllWays(a ask) map[string]answer {
 	query.URL.RawQuery = q.Encode()
 	uri, headers, err := signer().PresignHTTP(s.t.Context(), credentials(a.who), query, "UNSIGNED-PAYLOAD", "s3",
 		"us-east-1", time.Now())
-	s.must(err)
+	must.Succeed(s.t, err)
 	_, target, found := strings.Cut(uri, "?")
 	if !found {
 		s.t.Fatal(fmt.Errorf("presigned: %s", uri))

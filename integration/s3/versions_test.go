@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"ostor/internal/testkit/must"
 )
 
 // versioning sets the versioning state of a bucket and checks it.
@@ -86,7 +88,7 @@ func (s *site) versions(bucket, query string, max int) (lines []string) {
 		got := s.want(200, "", ask{method: "GET",
 			target: fmt.Sprintf("/%s?versions&max-keys=%d%s%s", bucket, max, query, marker)})
 		var page versionsPage
-		s.must(xml.Unmarshal([]byte(got.body), &page))
+		must.Succeed(s.t, xml.Unmarshal([]byte(got.body), &page))
 		n := len(page.CommonPrefixes)
 		for _, item := range page.Items {
 			if kind := item.XMLName.Local; kind == "Version" || kind == "DeleteMarker" {

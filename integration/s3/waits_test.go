@@ -11,14 +11,16 @@ import (
 
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
-	"ostor/fsbackend/store"
 	"ostor/gateway"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
+	"ostor/internal/testkit/testgateway"
+	"ostor/nameserver"
 	"ostor/objserver"
 )
 
@@ -96,17 +98,22 @@ func testWaits(t *testing.T, cases []waitCase) {
 type slowSite struct{ *site }
 
 func newSlowSite(t *testing.T, fuse bool) slowSite {
-	s := slowSite{&site{t: t, fs: memfs.New()}}
-	delays := faultfs.New(s.fs, 1)
-	options := objserver.Options{FS: delays, BufferBytes: 128 << 20, JanitorEvery: -1, ScrubEvery: -1}
+	fs := memfs.New()
+	delays := faultfs.New(fs, 1)
+	var mount fsbackend.FS = delays
 	if fuse {
-		options.FS = lockingFS{delays}
+		mount = lockingFS{delays}
 	}
-	s.startServers(discovery.VolumeSpec{Names: 1, Objects: 1}, options,
-		func(*site, string) store.Owner { return owner{t} })
-	var err error
-	s.gateway, err = gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts})
-	s.must(err)
+	s := slowSite{newSiteWithoutGateway(t, testcluster.Options{FS: fs, FullSize: true,
+		Name: func(o *nameserver.Options) { o.FS = mount },
+		Object: func(o *objserver.Options) {
+			o.FS = mount
+			o.BufferBytes = 128 << 20
+			o.JanitorEvery, o.ScrubEvery = -1, -1
+		}})}
+	g, err := testgateway.New(s.topology, gateway.Options{Accounts: s.accounts})
+	must.Succeed(t, err)
+	s.gateway = &testgateway.Server{Gateway: g}
 	s.count("PUT", "/slow", "")
 	delays.Add(faultfs.Rule{Ops: faultfs.OpRead | faultfs.OpWrite | faultfs.Syncs, Delay: mountDelay})
 	t.Cleanup(delays.Clear)
@@ -124,7 +131,8 @@ func (s slowSite) count(method, target, body string, header ...string) (answer, 
 		r.Header.Set(name, value)
 	}
 	begin := time.Now()
-	s.must(v4.NewSigner().SignHTTP(r.Context(), credentials(&s.alice), r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", begin))
+	err := v4.NewSigner().SignHTTP(r.Context(), credentials(&s.alice), r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", begin)
+	must.Succeed(s.t, err)
 	w := httptest.NewRecorder()
 	s.gateway.ServeHTTP(w, r)
 	if w.Code != http.StatusOK {

@@ -14,6 +14,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"ostor/gateway/account"
+	"ostor/internal/testkit/must"
 )
 
 // way is a signature type.
@@ -58,7 +59,7 @@ func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request
 		req.URL.RawQuery = q.Encode()
 		link, _, err := signer.PresignHTTP(s.t.Context(), credentials(who), req, "UNSIGNED-PAYLOAD", "s3", "us-east-1",
 			at)
-		s.must(err)
+		must.Succeed(s.t, err)
 		_, req.URL.RawQuery, _ = strings.Cut(link, "?")
 	default:
 		sum := hashOf(a.body)
@@ -66,7 +67,7 @@ func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request
 			sum = v
 		}
 		req.Header.Set("X-Amz-Content-Sha256", sum)
-		s.must(signer().SignHTTP(s.t.Context(), credentials(who), req, sum, "s3", "us-east-1", at))
+		must.Succeed(s.t, signer().SignHTTP(s.t.Context(), credentials(who), req, sum, "s3", "us-east-1", at))
 	}
 	return req
 }

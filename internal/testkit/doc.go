@@ -5,6 +5,7 @@
 //   - longtest divides tests into quick and long ones, and testseed gives random tests their seed.
 //   - goldentest compares stored formats with golden files, and manualtest the manual with code.
 //   - storetest builds a small store, and seccomptest runs a test without newer system calls.
+//   - testcluster runs the servers of a volume in one process, and testgateway its gateways.
 //   - fake has a lease and a clock that a test controls, and must ends a test at an error.
 //   - latetest lets each call of a service fail, and happen later.
 //   - cowfs counts space as btrfs and ZFS do.

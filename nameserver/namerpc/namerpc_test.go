@@ -14,25 +14,19 @@ import (
 	"testing"
 	"time"
 
-	"ostor/fsbackend/fstest/memfs"
-	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
 	"ostor/internal/rpc"
 	"ostor/internal/rpc/wire"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 	"ostor/nameserver"
 	"ostor/nameserver/namerpc"
 )
 
 const id = cluster.ServiceID(0x0800000000000000)
-
-type owner struct{}
-
-func (owner) Generation() uint64       { return 1 }
-func (owner) Inherits() (uint64, bool) { return 0, false }
-func (owner) Fail(error)               {}
-func (owner) Check() error             { return nil }
 
 // serve returns a client of srv, connected by a socket.
 func serve(t testing.TB, srv cluster.NameServer) (*namerpc.Client, *rpc.Client) {
@@ -68,51 +62,16 @@ func serveHandler(t testing.TB, h rpc.Handler) (*namerpc.Client, *rpc.Client) {
 	return c, rc
 }
 
-// clock is a clock that tests can advance.
-type clock struct {
-	mu  sync.Mutex
-	now time.Time
-}
-
-func (c *clock) Now() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.now
-}
-
-func (c *clock) Advance(d time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.now = c.now.Add(d)
-}
-
 // TestConformance runs the contract's suite through a socket.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	clustertest.NameServer(t, func(t *testing.T) clustertest.NameServerSetup {
-		fsys, links, ck := memfs.New(), clustertest.NewLinks(), &clock{now: time.Date(2025, 1, 2, 3, 4, 5, 0, time.UTC)}
-		dir := "services/" + id.String()
-		if err := fsys.MkdirAll(dir + "/gen"); err != nil {
-			t.Fatal(err)
-		}
-		srv, err := nameserver.Open(
-			context.Background(),
-			nameserver.Options{FS: fsys, Dir: dir, Owner: owner{}, Objects: links, GarbageDelay: -1, Clock: ck.Now,
-				SegmentBytes: 1 << 20, LogBytes: 8 << 20},
-		)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := srv.Check(context.Background()); err != nil {
-				t.Errorf("check: %v", err)
-			}
-			if err := srv.Close(context.Background()); err != nil {
-				t.Errorf("close: %v", err)
-			}
-		})
+		links := clustertest.NewLinks()
+		clock := fake.NewClock()
+		srv := testcluster.Start(t, testcluster.Options{Standalone: true, FakeObjects: links,
+			Name: func(o *nameserver.Options) { o.Clock = clock.Now }}).Names[0]
 		c, _ := serve(t, srv)
-		return clustertest.NameServerSetup{Server: c, Links: links, Advance: ck.Advance, Collect: srv.CollectNow}
+		return clustertest.NameServerSetup{Server: c, Links: links, Advance: clock.Advance, Collect: srv.CollectNow}
 	})
 }
 
@@ -240,26 +199,9 @@ func (c *counting) run(t *testing.T, w int, stop <-chan struct{}) {
 func TestLiveBackup(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	newServer := func(fs *memfs.FS, o store.Owner) nameserver.Options {
-		return nameserver.Options{
-			FS:            fs,
-			Dir:           "services/0800000000000000",
-			Owner:         o,
-			Objects:       clustertest.NewLinks(),
-			SegmentBytes:  1 << 20,
-			LogBytes:      4 << 20,
-			MemtableBytes: 128 << 10,
-		}
-	}
-	fs := memfs.New()
-	if err := fs.MkdirAll("services/0800000000000000/gen"); err != nil {
-		t.Fatal(err)
-	}
-	srv, err := nameserver.Open(ctx, newServer(fs, owner{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = srv.Close(context.Background()) })
+	options := testcluster.Options{Standalone: true, FakeObjects: clustertest.NewLinks(),
+		Name: func(o *nameserver.Options) { o.MemtableBytes = 128 << 10 }}
+	srv := testcluster.Start(t, options).Names[0]
 	c, rc := serveHandler(t, namerpc.WithBackup(namerpc.Handler(srv), srv.AnswerBackup(id)))
 	work := &counting{ns: c}
 	stop := make(chan struct{})
@@ -278,7 +220,7 @@ func TestLiveBackup(t *testing.T) {
 			b.before[w] = work.acked[w].Load()
 		}
 		if n := int64(len(backups)); b.before[2] < 100*n { // let the writers work between two backups
-			runtime.Gosched()
+			time.Sleep(time.Millisecond)
 			continue
 		}
 		var buf bytes.Buffer
@@ -296,21 +238,17 @@ func TestLiveBackup(t *testing.T) {
 	if _, err := rc.Call(ctx, wire.OpBackup, []byte("x"), nil); !errors.Is(err, fault.Invalid) {
 		t.Errorf("a request that is not empty: %v", err)
 	}
+	options.Generation = 2 // a restore needs a later one than the backup has
 	for n, b := range backups {
-		elsewhere := memfs.New()
-		if err := elsewhere.MkdirAll("services/0800000000000000/gen"); err != nil {
-			t.Fatal(err)
-		}
-		opts := newServer(elsewhere, later{})
+		elsewhere := testcluster.New(t, options)
+		opts, err := elsewhere.NameOptions(ctx, 0)
+		must.Succeed(t, err)
 		if _, err := nameserver.Restore(ctx, opts, id,
 			func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b.bytes)), nil }); err != nil {
 			t.Fatalf("backup %d: %v", n, err)
 		}
-		opts.Owner = latest{}
-		s, err := nameserver.Open(ctx, opts)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, elsewhere.StartAll(ctx))
+		s := elsewhere.Names[0]
 		var got [3]int64
 		for w := range got {
 			prefix := fmt.Sprintf("/%c/", 'a'+w)
@@ -336,9 +274,6 @@ func TestLiveBackup(t *testing.T) {
 		if got[1] > got[0] || got[2] > got[1] {
 			t.Errorf("backup %d: %v: a record is there without one that was acknowledged before it was sent", n, got)
 		}
-		if err := errors.Join(s.Check(ctx), s.Close(ctx)); err != nil {
-			t.Error(err)
-		}
 	}
 }
 
@@ -350,11 +285,3 @@ func TestBackupNotSupported(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
-
-type later struct{ owner }
-
-func (later) Generation() uint64 { return 2 }
-
-type latest struct{ owner }
-
-func (latest) Generation() uint64 { return 3 }

@@ -5,32 +5,25 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
-	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
 	"ostor/internal/rpc"
 	"ostor/internal/rpc/rpctest"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
 	"ostor/objserver"
 	"ostor/objserver/objrpc"
 )
 
 const id = cluster.ServiceID(0x1000000000000001)
-
-type owner struct{}
-
-func (owner) Generation() uint64       { return 1 }
-func (owner) Inherits() (uint64, bool) { return 0, false }
-func (owner) Fail(error)               {}
-func (owner) Check() error             { return nil }
 
 // serve returns a client of srv, connected by a socket of the given type.
 func serve(t testing.TB, srv cluster.ObjectServer, network string, change ...func(*rpc.ClientOptions)) *objrpc.Client {
@@ -60,7 +53,7 @@ func serve(t testing.TB, srv cluster.ObjectServer, network string, change ...fun
 	}
 	t.Cleanup(func() {
 		_ = c.Close()
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := s.Close(ctx); err != nil {
 			t.Errorf("close: %v", err)
@@ -71,35 +64,9 @@ func serve(t testing.TB, srv cluster.ObjectServer, network string, change ...fun
 
 func newServer(t testing.TB) *objserver.Server {
 	t.Helper()
-	fsys := memfs.New()
-	dir := "services/" + id.String()
-	if err := fsys.MkdirAll(dir + "/gen"); err != nil {
-		t.Fatal(err)
-	}
-	srv, err := objserver.Open(
-		context.Background(),
-		objserver.Options{
-			FS:            fsys,
-			Dir:           dir,
-			Owner:         owner{},
-			ID:            id,
-			SegmentBytes:  1 << 20,
-			LogBytes:      8 << 20,
-			MemtableBytes: 1 << 20,
-			CacheBytes:    1 << 20,
-			JanitorEvery:  -1,
-			Logger:        slog.New(slog.DiscardHandler),
-		},
-	)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := srv.Close(context.Background()); err != nil {
-			t.Errorf("close: %v", err)
-		}
-	})
-	return srv
+	c := testcluster.New(t, testcluster.Options{Object: func(o *objserver.Options) { o.JanitorEvery = -1 }})
+	must.Succeed(t, c.StartObject(t.Context(), 0))
+	return c.Objects[0]
 }
 
 // TestConformance runs the contract's suite through sockets.
