@@ -3,6 +3,8 @@ package backups
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +22,8 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testcluster"
 	"ostor/internal/testkit/testseed"
 	"ostor/nameserver"
@@ -112,17 +116,20 @@ func (v *volume) state(id cluster.ServiceID) string {
 	return content(v, &b)
 }
 
+// content returns a digest of the keys and values in a backup.
 func content(t testing.TB, r io.Reader) string {
 	t.Helper()
-	var text strings.Builder
+	digest := sha256.New()
+	var record []byte
 	_, err := nameserver.ReadBackup(r, func(k, v []byte) error {
-		_, err := fmt.Fprintf(&text, "%q=%x\n", k, v)
+		record = binary.AppendUvarint(record[:0], uint64(len(k)))
+		record = binary.AppendUvarint(record, uint64(len(v)))
+		record = append(append(record, k...), v...)
+		_, err := digest.Write(record)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return text.String()
+	must.Succeed(t, err)
+	return fmt.Sprintf("%x", digest.Sum(nil))
 }
 
 func (v *volume) open() *Dir {
@@ -150,6 +157,7 @@ func (v *volume) restored(s State) string {
 // before it, of all name servers and of each one.
 func TestEveryDay(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "makes 50 backups and restores 200")
 	const keep = 15 * day
 	v := newVolume(t, 2)
 	type moment struct {
@@ -290,7 +298,8 @@ func TestWrongClock(t *testing.T) {
 		}
 		v.change(v.desc.Names[0], 5, 5)
 	}
-	for range 20 {
+	days := longtest.Size(t, 8, 20)
+	for range days {
 		run(false)
 		v.now = v.now.Add(day)
 	}
@@ -301,12 +310,12 @@ func TestWrongClock(t *testing.T) {
 	run(false)
 	v.now = right
 	run(true)
-	if n := len(v.open().Points()); n != 23 {
+	if n := len(v.open().Points()); n != days+3 {
 		t.Errorf("%d backups are left", n)
 	}
 	// When the later clock was right, the old backups go as soon as the new ones cover the time.
 	v.now = right.Add(3000*day + keep + 2*day)
-	if r, err := v.run(t.Context(), keep); err != nil || r.Removed < 20 {
+	if r, err := v.run(t.Context(), keep); err != nil || r.Removed < days {
 		t.Errorf("%d backups were removed, %v", r.Removed, err)
 	}
 }

@@ -93,6 +93,7 @@ func (v *volume) serve(id cluster.ServiceID, h rpc.Handler) {
 // two name servers, so calls about records also look for their primary.
 func TestNameServerContract(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "repeats the suite that package namerpc runs")
 	clustertest.NameServer(t, func(t *testing.T) clustertest.NameServerSetup {
 		links := clustertest.NewLinks()
 		clock := fake.NewClock()

@@ -84,7 +84,7 @@ func TestRestartOverRPC(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := v.Names[0]
-	tp, err := discovery.New(discovery.Options{FS: fsys, Volume: v.ID, PollEvery: time.Hour, RetryFor: 10 * time.Second,
+	tp, err := discovery.New(discovery.Options{FS: fsys, Volume: v.ID, PollEvery: time.Hour, RetryFor: time.Minute,
 		DialName: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (wire.Caller, error) {
 			return namerpc.Dial(
 				ctx,

@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
 	"ostor/pools"
 )
@@ -39,6 +40,7 @@ func TestDamageAnywhere(t *testing.T) {
 	t.Parallel()
 	const names = 480
 	stopped, killed := newSiteOf(t, names, false), newSiteOf(t, names, true)
+	try := longtest.Sample(t, 5)
 	for _, tc := range []struct {
 		what    string
 		of      *site
@@ -59,6 +61,9 @@ func TestDamageAnywhere(t *testing.T) {
 		{"root", stopped, 0, 0, 0},
 		{"log record", killed, 1, names, 1},
 	} {
+		if !try() {
+			continue
+		}
 		t.Run(tc.what, func(t *testing.T) {
 			t.Parallel()
 			spots := (&site{T: t, fs: tc.of.fs, volume: tc.of.volume, orphan: tc.of.orphan}).spots(t, tc.what)

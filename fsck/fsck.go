@@ -84,6 +84,8 @@ type Options struct {
 
 	Objects func() objserver.Options // base of the options of object servers, for tests; nil = defaults
 	Logger  *slog.Logger             // nil = none
+
+	nameSegmentBytes int64 // of the logs of name servers, for tests; 0 = their default
 }
 
 // Problem is damage or a contradiction. Repaired says that it is gone.
@@ -242,7 +244,8 @@ func (r *run) openNames(ctx context.Context) error {
 		}
 		srv, err := nameserver.Open(ctx, nameserver.Options{FS: r.o.FS, Dir: discovery.ServiceDir(id), Owner: owner,
 			Served: uint64(past.Generation), Objects: noObjects{}, Logger: r.o.Logger, Tool: true,
-			CacheBytes: r.share(cacheBytes, 1<<20), MemtableBytes: r.share(memtableBytes, 4<<20)})
+			CacheBytes: r.share(cacheBytes, 1<<20), MemtableBytes: r.share(memtableBytes, 4<<20),
+			SegmentBytes: r.o.nameSegmentBytes})
 		if err != nil {
 			if err := abandon(ctx, owner, err); err != nil || ctx.Err() != nil {
 				return errors.Join(ctx.Err(), err)

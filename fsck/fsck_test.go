@@ -69,8 +69,21 @@ func (st *site) cluster(name func(*nameserver.Options)) *testcluster.Cluster {
 		}})
 }
 
+// segmentBytes keeps logs small, because each start and each check reads them to their end.
+const segmentBytes = 512 << 10
+
+// options returns o with everything that a check of the site needs.
+func (st *site) options(o Options) Options {
+	o.FS = st.fs
+	o.Volume = st.volume
+	o.Own = st.own
+	o.Objects = objectOptions
+	o.nameSegmentBytes = segmentBytes
+	return o
+}
+
 func objectOptions() objserver.Options {
-	return objserver.Options{SmallBytes: -1, SegmentBytes: 1 << 20, LogBytes: 8 << 20,
+	return objserver.Options{SmallBytes: -1, SegmentBytes: segmentBytes, LogBytes: 8 << 20,
 		Geometry: func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 2} }}
 }
 
@@ -85,7 +98,7 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 	var err error
 	st.volume, err = discovery.CreateVolume(st.fs, discovery.VolumeSpec{Names: 2, Objects: 1})
 	must.Succeed(t, err)
-	r := &run{o: Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions},
+	r := &run{o: st.options(Options{}),
 		report:  func(p Problem) { t.Error(p.Err) },
 		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
 	ctx := context.Background()
@@ -126,9 +139,8 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 // check runs fsck and returns one line for each problem.
 func (st *site) check(o Options) (Summary, []string) {
 	st.Helper()
-	o.FS, o.Volume, o.Own, o.Objects = st.fs, st.volume, st.own, objectOptions
 	var got []string
-	s, err := Run(context.Background(), o, func(p Problem) {
+	s, err := Run(context.Background(), st.options(o), func(p Problem) {
 		got = append(got, fmt.Sprintf("%v %s %v", p.Repaired, p.Service, p.Err))
 	})
 	must.Succeed(st.T, err)
@@ -143,7 +155,8 @@ func (st *site) change(id cluster.ServiceID, fn func(tx *store.Tx) error) {
 	st.Helper()
 	o, err := st.own(context.Background(), id)
 	must.Succeed(st.T, err)
-	s, err := store.Open(context.Background(), store.Options{FS: st.fs, Dir: discovery.ServiceDir(id), Owner: o})
+	s, err := store.Open(context.Background(), store.Options{FS: st.fs, Dir: discovery.ServiceDir(id), Owner: o,
+		SegmentBytes: segmentBytes})
 	must.Succeed(st.T, err)
 	must.Succeed(st.T, s.Update(context.Background(), fn))
 	must.Succeed(st.T, s.Close(context.Background()))

@@ -29,7 +29,7 @@ type openSite struct {
 
 func (st *site) open() *openSite {
 	st.Helper()
-	r, err := newRun(Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions},
+	r, err := newRun(st.options(Options{}),
 		func(p Problem) { st.Error(p.Err) })
 	must.Succeed(st.T, err)
 	must.Succeed(st.T, r.openNames(st.Context()))

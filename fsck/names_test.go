@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"ostor/fsbackend/store"
 	"ostor/internal/base/setsum"
@@ -25,7 +26,7 @@ func TestNamesMemory(t *testing.T) {
 		return nil
 	})
 	reported := map[string]bool{}
-	r := &run{o: Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions},
+	r := &run{o: st.options(Options{}),
 		report:  func(p Problem) { reported[p.Err.Error()] = true },
 		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
 	ctx := context.Background()
@@ -55,7 +56,8 @@ func TestSharedObject(t *testing.T) {
 	st := newSite(t)
 	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error { // k3: of the odd ones
 		l := st.links[3]
-		if err := ns.Guard(t.Context(), cluster.Guard{Bucket: 1, Key: "thief", Content: l, Timeout: 1e9}); err != nil {
+		guard := cluster.Guard{Bucket: 1, Key: "thief", Content: l, Timeout: time.Hour}
+		if err := ns.Guard(t.Context(), guard); err != nil {
 			return err
 		}
 		_, err := ns.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: 1,

@@ -18,6 +18,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/goldentest"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
 	"ostor/nameserver"
 )
@@ -28,7 +29,7 @@ func (st *site) Disconnect()                                       {}
 
 // start opens the servers until the test ends, or until stop is called.
 func (st *site) start() (stop func()) {
-	r := &run{o: Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions},
+	r := &run{o: st.options(Options{}),
 		report:  func(p Problem) { st.Fatal(p.Err) },
 		objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{}}
 	must.Succeed(st.T, r.openNames(st.Context()))
@@ -69,8 +70,12 @@ func (st *site) checkOnline(o OnlineOptions) string {
 // caches hide that. The check must name each place that the check of a stopped copy names.
 func TestOnlineDamageAnywhere(t *testing.T) {
 	t.Parallel()
+	try := longtest.Sample(t, 9)
 	for _, what := range []string{"leaf", "branch", "map", "directory", "payload", "header", "system block",
 		"manifest", "log record"} {
+		if !try() {
+			continue
+		}
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			st := newSiteOf(t, 480, what == "log record")
@@ -254,6 +259,7 @@ func TestOnlineLeavesOutTheTrash(t *testing.T) {
 // the servers each time.
 func TestOnlineContinues(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "needs more than a page of names")
 	st := newEvenSite(t)
 	st.loseObject(4)
 	stop := st.start()

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ostor/internal/testkit/longtest"
 )
 
 // feeds has the header or parameter that gives a value to each key that only some actions have.
@@ -116,9 +118,13 @@ func TestKeysOfOperations(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
+	try := longtest.Sample(t, 8)
 	for i := range operations {
 		op := &operations[i]
 		if op.handle == nil || op.needs.Name == "" {
+			continue
+		}
+		if !try() {
 			continue
 		}
 		listed := strings.Fields(keysOfOperation(op.name))

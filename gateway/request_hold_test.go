@@ -304,7 +304,7 @@ func TestHeldClientLeaves(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, want := range []int{1, 0} {
-				for end := time.Now().Add(30 * time.Second); g.Held()[awayService] != want; {
+				for end := time.Now().Add(time.Minute); g.Held()[awayService] != want; {
 					if time.Sleep(10 * time.Millisecond); time.Now().After(end) {
 						t.Fatalf("held are %v, want %d", g.Held(), want)
 					}

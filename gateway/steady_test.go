@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -68,6 +69,23 @@ func readSteadily(r io.Reader, slowFor time.Duration) (n int64, err error) {
 	return n + rest, err
 }
 
+// errNotSteady means that a busy machine has held a client up, so the server was right to drop it.
+var errNotSteady = errors.New("the client was dropped after a long gap between two reads")
+
+// timedReader notes the longest time from the end of one read to the end of the next.
+type timedReader struct {
+	io.Reader
+	last       time.Time
+	longestGap time.Duration
+}
+
+func (r *timedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.longestGap = max(r.longestGap, time.Since(r.last))
+	r.last = time.Now()
+	return n, err
+}
+
 // TestReadersOfRealSockets has clients that need longer to wake a blocked writer than any client
 // may stall. They get everything. Clients that read nothing are dropped, and clients that leave are
 // no errors of the server.
@@ -117,7 +135,11 @@ func TestReadersOfRealSockets(t *testing.T) {
 		switch client {
 		case "is steady":
 			want = `status=200 code="" `
-			if n, err := readSteadily(conn, limits.Most+limits.Time); n < large || err != nil {
+			r := &timedReader{Reader: conn, last: time.Now()}
+			if n, err := readSteadily(r, limits.Most+limits.Time); n < large || err != nil {
+				if r.longestGap > limits.Time {
+					return errNotSteady
+				}
 				return fmt.Errorf("got %d bytes, error %v", n, err) //nolint:errorlint // it may be nil
 			}
 		case "leaves":
@@ -135,6 +157,9 @@ func TestReadersOfRealSockets(t *testing.T) {
 			started++
 			go func() { // all at once, because they only wait
 				err := check(way, client)
+				for end := time.Now().Add(time.Minute); errors.Is(err, errNotSteady) && time.Now().Before(end); {
+					err = check(way, client)
+				}
 				if err != nil {
 					err = fmt.Errorf("%s, a client that %s: %w", way, client, err)
 				}

@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 )
 
 // TestOwnServicesOnFullStorage has an agent that starts and cannot write heartbeats. If the storage
@@ -106,9 +107,10 @@ func TestBriefRoom(t *testing.T) {
 // TestShortOutage lets the mount refuse the heartbeats of all hosts for 2N to 5N. They return one
 // after another, and the first must not suspect the others.
 func TestShortOutage(t *testing.T) {
+	outages := int64(longtest.Size(t, 30, 120))
 	inCluster(t, 3, 2, 1, func(s *simulation) {
 		s.await("begin", anywhere)
-		for n := range time.Duration(120) {
+		for n := range time.Duration(outages) {
 			for id, h := range s.hosts {
 				h.fs.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: discovery.HostsDir + "/*/[0-9]*", Err: syscall.EIO,
 					Delay: time.Duration(id) * unit / 50}) // shifts the heartbeats of the hosts against each other
@@ -120,9 +122,9 @@ func TestShortOutage(t *testing.T) {
 			time.Sleep(10 * unit)
 		}
 		for id, h := range s.hosts {
-			if st := h.agent.Load().Stats(); st.HeartbeatFailures < 120 || st.Suspicions != 0 {
-				t.Errorf("host %s: %d suspicions after %d failed heartbeats, want none after at least 120",
-					id, st.Suspicions, st.HeartbeatFailures)
+			if st := h.agent.Load().Stats(); st.HeartbeatFailures < outages || st.Suspicions != 0 {
+				t.Errorf("host %s: %d suspicions after %d failed heartbeats, want none after at least %d",
+					id, st.Suspicions, st.HeartbeatFailures, outages)
 			}
 		}
 	})

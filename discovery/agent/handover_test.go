@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 )
 
 // wantGaps checks how many services have started after a release, and the longest time between
@@ -103,8 +104,12 @@ func TestRollingRestart(t *testing.T) {
 // once: an offer could go to the former agent, and requests would wait for two moves.
 func TestQuickRestart(t *testing.T) {
 	t.Parallel()
+	try := longtest.Sample(t, 10)
 	for _, hosts := range []int{2, 3} {
 		for n := range 10 {
+			if !try() {
+				continue
+			}
 			t.Run(fmt.Sprintf("%d hosts, %d", hosts, n), func(t *testing.T) {
 				inCluster(t, hosts, 6, 6, func(s *simulation) {
 					s.await("begin", anywhere)

@@ -277,7 +277,11 @@ func TestDeadHostIsNotUnreachable(t *testing.T) {
 // other hosts run its services soon. It gets its share again when the network is back.
 func TestNetworkIsLost(t *testing.T) {
 	t.Parallel()
+	try := longtest.Sample(t, 3)
 	for _, hosts := range []int{2, 3, 5} {
+		if !try() {
+			continue
+		}
 		t.Run(fmt.Sprint(hosts, " hosts"), func(t *testing.T) {
 			inCluster(t, hosts, hosts, hosts, func(s *simulation) {
 				s.await("begin", anywhere)
@@ -312,6 +316,7 @@ func TestNetworkIsLost(t *testing.T) {
 // TestWholeNetworkIsLost cuts all hosts off from each other. Their services stay, also when the
 // network returns.
 func TestWholeNetworkIsLost(t *testing.T) {
+	rounds := longtest.Size(t, 1, 3)
 	inCluster(t, 3, 2, 2, func(s *simulation) {
 		s.await("begin", anywhere)
 		// All hosts start at the same time, and can take services from each other. Then one has
@@ -321,7 +326,7 @@ func TestWholeNetworkIsLost(t *testing.T) {
 		for id, h := range s.hosts {
 			before[id] = h.agent.Load().Stats()
 		}
-		for range 3 {
+		for range rounds {
 			s.setNetwork(s.hosts[1], s.hosts[2], s.hosts[3])
 			time.Sleep(100 * unit)
 			for id, h := range s.hosts {
@@ -410,6 +415,7 @@ func TestFaultsInARow(t *testing.T) {
 // beginning. No service may move.
 func TestHealthyHostsKeepServices(t *testing.T) {
 	t.Parallel()
+	try := longtest.Sample(t, 4)
 	for _, tc := range []struct {
 		name string
 		run  func(s *simulation)
@@ -423,6 +429,9 @@ func TestHealthyHostsKeepServices(t *testing.T) {
 		{"two pairs", func(s *simulation) { s.cutPairs([2]cluster.HostID{1, 2}, [2]cluster.HostID{3, 4}) }},
 		{"this host can't make calls", func(s *simulation) { s.hosts[1].mute.Store(true) }},
 	} {
+		if !try() {
+			continue
+		}
 		t.Run(tc.name, func(t *testing.T) {
 			inCluster(t, 4, 4, 4, func(s *simulation) {
 				s.await("begin", anywhere)

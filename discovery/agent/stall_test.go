@@ -75,11 +75,12 @@ func TestStall(t *testing.T) {
 				if length != 24 || ops != faultfs.All && ops != faultfs.Changes {
 					longtest.OrRace(t, "simulates many hosts for a long time")
 				}
+				rounds := time.Duration(longtest.Size(t, 4, 12))
 				inCluster(t, 3, 2, 1, func(s *simulation) {
 					s.await("begin", anywhere)
 					time.Sleep(10 * unit)
 					before := s.owners()
-					for round := range min(12, 720/length) {
+					for round := range min(rounds, 720/length) {
 						for n := range time.Duration(3) {
 							time.Sleep(round % 4 * unit * 3 / 10)
 							s.hosts[cluster.HostID((n+round)%3+1)].stall(ops)
@@ -197,7 +198,11 @@ func TestNoHandoverToAwaitedHost(t *testing.T) {
 // TestPause pauses all hosts, and wakes them 3N apart. A paused host answers no calls.
 func TestPause(t *testing.T) {
 	t.Parallel()
+	try := longtest.Sample(t, 5)
 	for _, length := range []time.Duration{2, 4, 10, 24, 240} {
+		if !try() {
+			continue
+		}
 		t.Run(fmt.Sprintf("%dN", length), func(t *testing.T) {
 			inCluster(t, 3, 3, 3, func(s *simulation) {
 				s.await("begin", anywhere)

@@ -24,6 +24,7 @@ import (
 	"ostor/internal/control"
 	"ostor/internal/control/controltest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 )
 
 var (
@@ -270,6 +271,7 @@ func TestRevokedWithin5s(t *testing.T) {
 // keys do not displace the real one.
 func TestLookupSharesReads(t *testing.T) {
 	t.Parallel()
+	invented := longtest.Size(t, 1000, 3*maxCached) // only the long run fills the cache
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		a := open(t, f)
@@ -304,7 +306,7 @@ func TestLookupSharesReads(t *testing.T) {
 		if n := f.users.readCount() - before; n != 1 {
 			t.Errorf("%d reads, want 1", n)
 		}
-		for i := range 3 * maxCached {
+		for i := range invented {
 			if _, err := a.Lookup(t.Context(), fmt.Sprintf("%016xAAAA", i+1)); !errors.Is(err,
 				s3.ErrInvalidAccessKeyID) {
 				t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 )
 
 // TestPages reads the logs of three hosts and three months in pages, with several filters. Together
@@ -104,6 +105,7 @@ func TestPages(t *testing.T) {
 // megabytes only, and together they read everything once.
 func TestPageIsBounded(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "writes and searches 25 MB")
 	fsys := memfs.New()
 	l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
 	for range 50 {

@@ -41,6 +41,17 @@ var algorithms = []algorithm{
 	{"XXHASH128", false, func(s string) []byte { h := xxh3.HashString128(s).Bytes(); return h[:] }},
 }
 
+// remembering returns the algorithm with a cache, for steps that name large bodies many times.
+func (a *algorithm) remembering() *algorithm {
+	sums := map[string][]byte{}
+	return &algorithm{a.name, a.full, func(s string) []byte {
+		if sums[s] == nil {
+			sums[s] = a.sum(s)
+		}
+		return sums[s]
+	}}
+}
+
 func (a *algorithm) text(s string) string { return base64.StdEncoding.EncodeToString(a.sum(s)) }
 
 func (a *algorithm) header(value string) string {
@@ -53,11 +64,15 @@ func (a *algorithm) element(value string) string {
 
 const enabled = "x-amz-checksum-mode: ENABLED"
 
-func checksumCases() section {
+func checksumCases(quick bool) section {
 	var cases []testCase
 	for i := range algorithms {
 		a := &algorithms[i]
-		cases = append(cases, testCase{a.name, a.objectSteps()}, testCase{a.name + " composite", a.uploadSteps(false)})
+		cases = append(cases, testCase{a.name, a.objectSteps()})
+		if quick && i > 0 {
+			continue
+		}
+		cases = append(cases, testCase{a.name + " composite", a.uploadSteps(false)})
 		if a.full {
 			cases = append(cases, testCase{a.name + " full object", a.uploadSteps(true)})
 		}
@@ -186,6 +201,7 @@ func (a *algorithm) uploadSteps(full bool) []step {
 		return nil // CRC64NVME has no composite type
 	}
 	one, two, three := strings.Repeat("A", 5*mib), strings.Repeat("B", 5*mib), strings.Repeat("C", 1024)
+	a = a.remembering()
 	kind := "COMPOSITE"
 	whole := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(one))+string(a.sum(two))+string(a.sum(three)))) + "-3"
 	single := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(three))))

@@ -1,6 +1,7 @@
 package conform
 
 import (
+	"bytes"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -30,6 +31,9 @@ type Site struct {
 	Main, Alt, Other User
 	Proxy            Proxy // "" = none
 	Nginx            bool  // the same as that Proxy
+
+	// Quick leaves out the uploads of 10 MiB with each checksum algorithm but the first.
+	Quick bool
 
 	// Dial connects to a site in another network. It may be nil.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
@@ -70,7 +74,7 @@ func (s *Site) Run(t *testing.T) {
 	t.Run("tables", func(t *testing.T) {
 		for _, sec := range []section{serviceCases(), bucketCases(), objectCases(), readCases(), listCases(),
 			versionListCases(), versionCases(), deleteCases(), conditionCases(), copyCases(),
-			multipartCases(), uploadListCases(), checksumCases(), headerCases(),
+			multipartCases(), uploadListCases(), checksumCases(s.Quick), headerCases(),
 			aclCases(), accessCases(), ownershipCases(), publicCases(), policyCases(), actionCases(),
 			conditionKeyCases(), formCases(), corsCases(), tagCases(), lockCases(), presignedCases(), paymentCases(),
 			lifecycleCases(), configurationCases(), replicationCases(), websiteCases(), redirectCases(), loggingCases(),
@@ -163,7 +167,11 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 	if err != nil {
 		t.Fatalf("%s %s: %v", st.method, st.target, err)
 	}
-	b, err := io.ReadAll(resp.Body)
+	var body bytes.Buffer
+	if st.method != http.MethodHead {
+		body.Grow(int(resp.ContentLength) + bytes.MinRead)
+	}
+	_, err = body.ReadFrom(resp.Body)
 	_ = resp.Body.Close() // the body was read
 	if err != nil {
 		t.Errorf("%s %s: the reply was cut off: %v", st.method, st.target, err)
@@ -171,7 +179,7 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 	if req.Host == host {
 		s.count(st)
 	}
-	return &reply{resp.StatusCode, resp.Header, string(b)}
+	return &reply{resp.StatusCode, resp.Header, body.String()}
 }
 
 func (s *Site) sign(t *testing.T, req *http.Request, st *step, path string) {

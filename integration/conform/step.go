@@ -136,6 +136,9 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 		}
 	}
 	expand := func(v string) string {
+		if !strings.Contains(v, "{") {
+			return v
+		}
 		for name, value := range vars {
 			v = strings.ReplaceAll(v, "{"+name+"}", value)
 		}

@@ -35,7 +35,9 @@ func TestPowerCut(t *testing.T) {
 			case long():
 				l.sample = 1
 			case !longtest.On(t):
-				l.sample *= 4
+				l.steps /= 2
+				l.huge = 0
+				l.sample *= 3
 			}
 			cutPower(t, seed+uint64(l.workers), l)
 		})
@@ -120,7 +122,7 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 	points := make(chan point, 8)
 	var tried, again atomic.Int64
 	var crews sync.WaitGroup
-	for range 4 * runtime.GOMAXPROCS(0) { // a recovery may wait for a lease
+	for range min(4*runtime.GOMAXPROCS(0), 16) { // a recovery may wait for a lease
 		crews.Go(func() {
 			for p := range points {
 				if t.Failed() {

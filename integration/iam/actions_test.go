@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ostor/internal/iam/awsapi"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/manualtest"
 )
 
@@ -24,7 +25,11 @@ var (
 func TestEveryAction(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
+	try := longtest.Sample(t, 3)
 	for _, owner := range customers {
+		if !try() {
+			continue
+		}
 		s.values["owner"] = s.values[owner]
 		s.run(owner+" CreateUser UserName=clerk > clerk", owner+" CreateAccessKey UserName=clerk > clerk")
 		may := owner + " PutUserPolicy UserName=clerk PolicyName=p PolicyDocument="

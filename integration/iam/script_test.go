@@ -75,6 +75,8 @@ func newStore(t *testing.T) *store {
 	t.Helper()
 	c := daemon.Defaults()
 	c.Run, c.Local = harness.ShortDir(t), t.TempDir()
+	c.LogBytes, c.Memtable = 16, 4 // MiB; each start writes a log segment and a reserve
+	c.Profile = "safe"
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})
 	harness.Must(t, err)
 	t.Cleanup(func() { harness.Must(t, server.Close()) })
@@ -119,6 +121,18 @@ var (
 	shorthand = regexp.MustCompile(`<<.*?>>`)
 )
 
+// These are the fields of replies that scripts use.
+var (
+	errorCodeField    = fieldAfter("<Code>")
+	accessKeyField    = fieldAfter(`<AccessKeyId>|"accessKey":"`)
+	secretKeyField    = fieldAfter(`<SecretAccessKey>|"secretKey":"`)
+	sessionTokenField = fieldAfter("<SessionToken>")
+	idOrMarkerField   = fieldAfter(`<Marker>|<UserId>|<RoleId>|"id":"`)
+	arnField          = fieldAfter(`<\w*Arn>`)
+)
+
+func fieldAfter(start string) *regexp.Regexp { return regexp.MustCompile(`(?:` + start + `)([^<"]*)`) }
+
 func (s *store) try(line string) error {
 	line = shorthand.ReplaceAllStringFunc(variable.ReplaceAllStringFunc(line, func(name string) string {
 		if s.values[name[1:]] == "" {
@@ -134,10 +148,8 @@ func (s *store) try(line string) error {
 		return s.makeToken(words[1], words[2])
 	}
 	reply := s.send(words)
-	first := func(pattern string) string {
-		return append(regexp.MustCompile(`(?:`+pattern+`)([^<"]*)`).FindStringSubmatch(reply.Body), "", "")[1]
-	}
-	got := first("<Code>")
+	first := func(field *regexp.Regexp) string { return append(field.FindStringSubmatch(reply.Body), "", "")[1] }
+	got := first(errorCodeField)
 	if reply.Status >= http.StatusMultipleChoices {
 		got = cmp.Or(got, fmt.Sprint(reply.Status))
 	}
@@ -149,13 +161,13 @@ func (s *store) try(line string) error {
 			return fmt.Errorf("wrong about %s: %s", text, reply.Body)
 		}
 	}
-	if key := first(`<AccessKeyId>|"accessKey":"`); key != "" {
+	if key := first(accessKeyField); key != "" {
 		s.values[name+"_key"] = key
-		s.keys[name] = harness.Keys{AccessKey: key, SecretKey: first(`<SecretAccessKey>|"secretKey":"`),
-			SessionToken: first("<SessionToken>")}
+		s.keys[name] = harness.Keys{AccessKey: key, SecretKey: first(secretKeyField),
+			SessionToken: first(sessionTokenField)}
 	}
-	s.values[name] = cmp.Or(first(`<Marker>|<UserId>|<RoleId>|"id":"`), s.values[name])
-	s.values[name+"_arn"] = cmp.Or(first(`<\w*Arn>`), s.values[name+"_arn"])
+	s.values[name] = cmp.Or(first(idOrMarkerField), s.values[name])
+	s.values[name+"_arn"] = cmp.Or(first(arnField), s.values[name+"_arn"])
 	return nil
 }
 

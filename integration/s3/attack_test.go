@@ -222,13 +222,14 @@ func TestAttacks(t *testing.T) {
 			must.Succeed(t, s.accounts.SetDisabled(t.Context(), s.carol.ID, true))
 			unchanged := s.contents()
 			tried := 0
+			try := longtest.Sample(t, 8)
 			for i := range samples {
 				sm := &samples[i]
 				if sm.unsigned || sm.onlyV4 && w.version == 2 {
 					continue
 				}
 				for j := range attacks {
-					if a := &attacks[j]; a.fits == nil || a.fits(w, sm) {
+					if a := &attacks[j]; (a.fits == nil || a.fits(w, sm)) && try() {
 						s.try(w, sm, a)
 						tried++
 					}

@@ -15,6 +15,7 @@ import (
 	miniosigner "github.com/minio/minio-go/v7/pkg/signer"
 
 	"ostor/gateway/s3"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
 )
 
@@ -154,11 +155,15 @@ func TestChunkAttacks(t *testing.T) {
 		}, "MalformedTrailerError"},
 	}
 	tried := 0
+	try := longtest.Sample(t, 4)
 	for _, target := range []string{"/box/key", "/box/parts?partNumber=1&uploadId=" + upload} {
 		for _, size := range []int{100_000, 300_000} { // the small one is read before it is stored
 			for _, trailer := range []bool{false, true} {
 				good := content(size)
 				for _, a := range attacks {
+					if !try() {
+						continue
+					}
 					req, parts := s.streamed(target, good, trailer)
 					s.refused(fmt.Sprintf("%s of %d, trailer %v", a.name, size, trailer),
 						s.sendStream(req, strings.Join(a.change(parts), "")), "PUT", strings.Fields(a.codes))

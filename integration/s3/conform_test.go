@@ -17,7 +17,9 @@ import (
 // TestConformanceTable runs the conformance table on a cluster in this process.
 func TestConformanceTable(t *testing.T) {
 	t.Parallel()
-	newSite(t, 2, 3).conformSite(t).Run(t)
+	table := newSite(t, 2, 3).conformSite(t)
+	table.Quick = !longtest.On(t)
+	table.Run(t)
 }
 
 // TestConformanceDuringMoves runs the table while slots move between two name servers. Each slot

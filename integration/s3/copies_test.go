@@ -76,6 +76,7 @@ func TestCopyOutlivesItsSource(t *testing.T) {
 // empty. All parts are copies of one, so that it needs little memory.
 func TestCopyLargestObject(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "copies 1,000 parts")
 	s := newSite(t, 2, 2)
 	s.bucket("box")
 	body := strings.Repeat("part", cluster.MinPartBytes/4)

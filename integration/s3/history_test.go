@@ -14,6 +14,7 @@ import (
 	"ostor/gateway/history"
 	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
 )
 
@@ -81,6 +82,7 @@ func TestUsageHistory(t *testing.T) {
 // TestSummaryAndSearchOfManyBuckets has more buckets than one request searches.
 func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "creates 10,000 buckets")
 	const many, owners = 10_000, 50
 	s := newSite(t, 1, 1)
 	record := func(later time.Duration) {

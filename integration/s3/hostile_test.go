@@ -4,6 +4,8 @@ import (
 	"html"
 	"strings"
 	"testing"
+
+	"ostor/internal/testkit/longtest"
 )
 
 // TestDocumentBombs sends a harmful document to every operation that takes one: too deep, too long,
@@ -63,6 +65,7 @@ func TestDocumentBombs(t *testing.T) {
 		ask: ask{method: "PUT", target: "/bomb",
 			body: "<CreateBucketConfiguration><LocationConstraint>us-east-1</LocationConstraint>" +
 				"</CreateBucketConfiguration>"}})
+	try := longtest.Sample(t, 5)
 	kinds := 0
 	for i := range samples {
 		sm := &samples[i]
@@ -74,6 +77,9 @@ func TestDocumentBombs(t *testing.T) {
 		}
 		kinds++
 		for _, b := range bombs {
+			if !try() {
+				continue
+			}
 			send(sm, b.name, b.make(sm.body), "MalformedXML", "MalformedACLError", "MaxMessageLengthExceeded")
 		}
 	}
@@ -122,7 +128,11 @@ func TestHostileNames(t *testing.T) {
 		}
 		tried++
 	}
+	chosen := longtest.Sample(t, 6)
 	for _, key := range spellings {
+		if !chosen() {
+			continue
+		}
 		for _, sub := range []string{"", "?acl", "?tagging", "?attributes", "?uploads", "?retention", "?legal-hold",
 			"?partNumber=1&uploadId=00", "?versionId=null"} {
 			for _, method := range []string{"GET", "HEAD", "PUT", "POST", "DELETE"} {

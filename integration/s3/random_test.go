@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ostor/gateway/account"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
@@ -156,10 +157,11 @@ func escapeSpaces(s string) string {
 }
 
 // TestRandomRequests sends odd requests. Every reply must be complete and well-formed, and none may
-// be an error of the server. OSTOR_RANDOM_REQUESTS sets their number (2000).
+// be an error of the server. OSTOR_RANDOM_REQUESTS sets their number.
 func TestRandomRequests(t *testing.T) {
 	t.Parallel()
-	count, seed := 2000, testseed.New(t)
+	seed := testseed.New(t)
+	count := longtest.Size(t, 600, 2000)
 	if v, err := strconv.Atoi(os.Getenv("OSTOR_RANDOM_REQUESTS")); err == nil {
 		count = v
 	}

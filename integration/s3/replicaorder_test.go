@@ -22,7 +22,7 @@ import (
 // newTwoWaySites returns two clusters that replicate the bucket box to each other, with the changes
 // of replicas. Their changes wait until the test calls deliver.
 func newTwoWaySites(t *testing.T) (a, b *replicatingSite) {
-	a, b = newReplicatingSite(t), newReplicatingSite(t)
+	a, b = startReplicatingSite(t, false), startReplicatingSite(t, false)
 	for _, s := range []*replicatingSite{a, b} {
 		s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
 	}
@@ -253,6 +253,7 @@ func TestRepeatKeepsNewerTags(t *testing.T) {
 func TestRetryFindsEarlierCopy(t *testing.T) {
 	t.Parallel()
 	a, b := newTwoWaySites(t)
+	a.managed = true
 	a.write("x")
 	a.deliverUnheard(b)
 	b.want(204, "", ask{method: "PUT", target: "/box?policy", body: `{"Statement":[` +

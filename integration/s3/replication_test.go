@@ -32,12 +32,15 @@ type replicatingSite struct {
 	away atomic.Bool
 	mute atomic.Bool // its replies to replicas are lost
 
-	events changes.Handler  // nil: the gateway's handler
-	clock  func() time.Time // of the next gateway; nil: the real one
+	events  changes.Handler  // nil: the gateway's handler
+	clock   func() time.Time // of the next gateway; nil: the real one
+	managed bool             // the next gateway has the management API, which is slow to set up
 }
 
-func newReplicatingSite(t *testing.T) *replicatingSite {
-	s := &replicatingSite{site: newSite(t, 2, 1)}
+func newReplicatingSite(t *testing.T) *replicatingSite { return startReplicatingSite(t, true) }
+
+func startReplicatingSite(t *testing.T, managed bool) *replicatingSite {
+	s := &replicatingSite{site: newSiteWithoutGateway(t, serversOfSite(2, 1)), managed: managed}
 	s.restart()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.away.Load() {
@@ -52,15 +55,18 @@ func newReplicatingSite(t *testing.T) *replicatingSite {
 		testgateway.CloseReaders(s.now.Load())
 		server.Close()
 	})
-	s.gateway.URL = server.URL
+	s.gateway = &testgateway.Server{URL: server.URL}
 	return s
 }
 
 // restart replaces the gateway by one that remembers nothing.
 func (s *replicatingSite) restart() {
-	gw, err := testgateway.New(s.topology, gateway.Options{Accounts: s.accounts, KMS: s.kms,
-		LocalTargets: func() bool { return true }, Events: s.events, Clock: s.clock,
-		Manage: &admin.Options{Volume: s.cluster.Volume.ID, Accounts: s.accounts, Settings: settings{s.cluster.FS}}})
+	o := gateway.Options{Accounts: s.accounts, KMS: s.kms, LocalTargets: func() bool { return true },
+		Events: s.events, Clock: s.clock}
+	if s.managed {
+		o.Manage = &admin.Options{Volume: s.cluster.Volume.ID, Accounts: s.accounts, Settings: settings{s.cluster.FS}}
+	}
+	gw, err := testgateway.New(s.topology, o)
 	must.Succeed(s.t, err)
 	if old := s.now.Swap(gw); old != nil {
 		testgateway.CloseReaders(old)

@@ -63,9 +63,14 @@ func newSite(t testing.TB, names, objects int) *site {
 	if dir := os.Getenv("OSTOR_SITE"); dir != "" {
 		return joinSite(t, dir)
 	}
-	// Partners would write in the background, while tests check that a request writes nothing.
-	return newSiteWith(t, testcluster.Options{Names: names, Objects: objects, FullSize: true,
-		Name: func(o *nameserver.Options) { o.Partners = nil }})
+	return newSiteWith(t, serversOfSite(names, objects))
+}
+
+// serversOfSite describes name servers without partners. Partners would write in the background,
+// while tests check that a request writes nothing.
+func serversOfSite(names, objects int) testcluster.Options {
+	return testcluster.Options{Names: names, Objects: objects, FullSize: true,
+		Name: func(o *nameserver.Options) { o.Partners = nil }}
 }
 
 // sent counts the requests of this process.
@@ -101,8 +106,6 @@ func newSiteWith(t testing.TB, o testcluster.Options) *site {
 	s.traffic = traffic.Open(traffic.Options{FS: fs, Gateway: id, Period: time.Hour, Logger: testcluster.Logger(),
 		On: func() bool { return true }, Keep: func() time.Duration { return time.Hour }})
 	t.Cleanup(s.traffic.Close)
-	s.kms = kms.File{Path: filepath.Join(t.TempDir(), "keys")}
-	must.Succeed(t, os.WriteFile(s.kms.Path, []byte(conform.KMSKeys), 0o600))
 	return s.with(gateway.Options{KMS: s.kms, Domains: []string{domain}, Websites: []string{conform.WebsiteDomain},
 		Manage: &admin.Options{Volume: s.cluster.Volume.ID, Accounts: s.accounts, Settings: settings{fs},
 			Traffic: traffic.Periods{FS: fs}, Audit: audit.New(fs, 1, nil, testcluster.Logger())},
@@ -119,6 +122,8 @@ func newSiteWithoutGateway(t testing.TB, o testcluster.Options) *site {
 	accounts, err := testgateway.Accounts(c.Topology, nil)
 	must.Succeed(t, err)
 	s := &site{t: t, cluster: c, topology: c.Topology, accounts: accounts}
+	s.kms = kms.File{Path: filepath.Join(t.TempDir(), "keys")}
+	must.Succeed(t, os.WriteFile(s.kms.Path, []byte(conform.KMSKeys), 0o600))
 	s.createUsers()
 	return s
 }
@@ -197,7 +202,7 @@ func (a answer) code() string {
 	switch {
 	case a.status >= 400 && json.Unmarshal([]byte(a.body), &e) == nil: // of MinIO's admin API
 		return e.Code
-	case xml.Unmarshal([]byte(a.body), &e) != nil:
+	case !strings.Contains(a.body, "<Error"), xml.Unmarshal([]byte(a.body), &e) != nil:
 	case e.XMLName.Local == "Error":
 		return e.Code
 	case e.XMLName == xml.Name{Local: "ErrorResponse"}: // of S3 Control; an STS error has a namespace

@@ -2,17 +2,40 @@ package s3
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"ostor/gateway/admin"
-	"ostor/gateway/traffic"
+	"ostor/integration/internal/harness"
 )
+
+// avoidEndOfPeriod waits for the full hour if it is near, so that all requests of a test count in
+// one running period.
+func avoidEndOfPeriod() {
+	if left := time.Until(time.Now().Truncate(time.Hour).Add(time.Hour)); left < 30*time.Second {
+		time.Sleep(left)
+	}
+}
+
+// awaitTraffic waits until the gateway has written the counts of the test's last request.
+func (s *site) awaitTraffic(hasLast func(admin.Traffic) bool) {
+	s.t.Helper()
+	harness.Within(time.Minute).Until(s.t, "the counts of the last request", func() bool {
+		page, _ := manage[admin.PeriodPage](s, 200, "GET", "/traffic", "")
+		if len(page.Periods) == 0 {
+			return false
+		}
+		period, _ := manage[admin.PeriodTraffic](s, 200, "GET", "/traffic/"+page.Periods[0].Name, "")
+		return slices.ContainsFunc(period.Items, hasLast)
+	})
+}
 
 // TestTraffic reads the requests and bytes of users through both management APIs.
 func TestTraffic(t *testing.T) {
 	t.Parallel()
+	avoidEndOfPeriod()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "12345"})
@@ -21,7 +44,7 @@ func TestTraffic(t *testing.T) {
 	}
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/a", who: &s.bob})
 	s.want(204, "", ask{method: "DELETE", target: "/box/a"})
-	time.Sleep(traffic.FlushEvery + time.Second)
+	s.awaitTraffic(func(i admin.Traffic) bool { return i.Delete == 1 })
 	page, _ := manage[admin.PeriodPage](s, 200, "GET", "/traffic", "")
 	if len(page.Periods) != 1 {
 		t.Fatalf("%+v", page)

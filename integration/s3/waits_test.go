@@ -105,7 +105,10 @@ func newSlowSite(t *testing.T, fuse bool) slowSite {
 		mount = lockingFS{delays}
 	}
 	s := slowSite{newSiteWithoutGateway(t, testcluster.Options{FS: fs, FullSize: true,
-		Name: func(o *nameserver.Options) { o.FS = mount },
+		Name: func(o *nameserver.Options) {
+			o.FS = mount
+			o.GarbageDelay = time.Second // without a delay, it polls 3,000 times before each request
+		},
 		Object: func(o *objserver.Options) {
 			o.FS = mount
 			o.BufferBytes = 128 << 20

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"ostor/gateway/admin"
-	"ostor/gateway/traffic"
 	"ostor/integration/conform"
 	"ostor/internal/testkit/longtest"
 )
@@ -16,6 +15,7 @@ import (
 func TestWebsiteLimits(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for the caches of gateways")
+	avoidEndOfPeriod()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box?website", body: websiteXML})
@@ -29,7 +29,7 @@ func TestWebsiteLimits(t *testing.T) {
 			t.Fatalf("got %d %s", got.status, got.body)
 		}
 	}
-	time.Sleep(traffic.FlushEvery + time.Second)
+	s.awaitTraffic(func(i admin.Traffic) bool { return i.Get >= 3 })
 	page, _ := manage[admin.PeriodPage](s, 200, "GET", "/traffic", "")
 	p, _ := manage[admin.PeriodTraffic](s, 200, "GET", "/traffic/"+page.Periods[0].Name, "")
 	var gets, bytes int64
@@ -45,6 +45,7 @@ func TestWebsiteLimits(t *testing.T) {
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/box", `{"limits":{"get":1}}`)
 	time.Sleep(1100 * time.Millisecond) // until the gateway has read the limits
 	refused := 0
+	begun := time.Now()
 	for range 10 {
 		if got := visit(); got.status == 503 && strings.Contains(got.body, "<li>Code: SlowDown</li>") &&
 			got.header.Get("Retry-After") != "" {
@@ -53,7 +54,7 @@ func TestWebsiteLimits(t *testing.T) {
 			t.Errorf("got %d %s", got.status, got.body)
 		}
 	}
-	if refused < 5 {
+	if allowed := 5 + int(time.Since(begun).Seconds()); 10-refused > allowed {
 		t.Errorf("%d of 10 requests were refused, the limit is 1 a second", refused)
 	}
 }

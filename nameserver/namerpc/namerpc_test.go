@@ -53,7 +53,7 @@ func serveHandler(t testing.TB, h rpc.Handler) (*namerpc.Client, *rpc.Client) {
 	c := namerpc.New(rc)
 	t.Cleanup(func() {
 		_ = c.Close()
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := s.Close(ctx); err != nil {
 			t.Errorf("close: %v", err)

@@ -181,6 +181,7 @@ func BenchmarkSmall(b *testing.B) {
 // Another client must still get its object at once, and the slow ones must get theirs in the end.
 func TestSlowReaders(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "sends 280 MiB")
 	const conns, readers = 16, 140 // 128 of them keep a connection
 	c := serve(t, newServer(t), "unix", func(o *rpc.ClientOptions) { o.MaxConns = conns })
 	content := make([]byte, 2<<20)

@@ -17,6 +17,7 @@ import (
 	"ostor/internal/base/frames"
 	"ostor/internal/base/hostdisk"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 )
 
 // fixture is a spool on a disk with 1 TiB free.
@@ -74,11 +75,15 @@ func send(b *Body, limit int, lend bool) (sent []byte, err error) {
 func TestSendAgain(t *testing.T) {
 	t.Parallel()
 	data := random(chunkBytes + 2*frames.Size + 1)
+	try := longtest.Sample(t, 12)
 	for _, size := range []int{1, chunkBytes, chunkBytes + 2*frames.Size, len(data)} {
 		stops := []int{0, 1, chunkBytes, chunkBytes + frames.Size + 7, size, size + 1}
 		for _, memory := range []int64{0, frames.Size, 1 << 30} {
 			f := newFixture(t, memory)
 			for i := range len(stops) * len(stops) {
+				if !try() {
+					continue
+				}
 				b := f.Keep(iotest.HalfReader(bytes.NewReader(data[:size])), int64(size))
 				for _, stop := range []int{stops[i%len(stops)], stops[i/len(stops)], size + 1} {
 					got, err := send(b, stop, (i+stop)%2 == 0)

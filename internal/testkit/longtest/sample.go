@@ -1,0 +1,35 @@
+package longtest
+
+import (
+	"testing"
+
+	"ostor/internal/testkit/testseed"
+)
+
+// Sample returns a function that a test calls before each of its cases, and that reports whether to
+// try the case. A long run tries all. A quick run tries one of each n cases in a row, which the
+// test's seed chooses. The function is not safe for concurrent use.
+func Sample(t testing.TB, n int) (try func() bool) {
+	t.Helper()
+	if On(t) {
+		return func() bool { return true }
+	}
+	random := testseed.Rand(t)
+	var calls, chosen int
+	return func() bool {
+		position := calls % n
+		calls++
+		if position == 0 {
+			chosen = random.IntN(n)
+		}
+		return position == chosen
+	}
+}
+
+// Size returns one of two sizes of a test, such as its number of rounds.
+func Size(t testing.TB, quick, long int) int {
+	if On(t) {
+		return long
+	}
+	return quick
+}
