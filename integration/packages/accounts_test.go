@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
 )
 
@@ -46,13 +47,13 @@ func TestAccountGuides(t *testing.T) {
 func followAdministration(m *machine) {
 	r := m.reader().MayFail("aws s3") // its output says whether it has failed
 	for _, section := range [][][]transcript.Step{
-		transcript.Read(m, "administration.md", "Create an account for a customer"),
-		transcript.Read(m, "administration.md", "Add a user for one bucket"),
-		transcript.Read(m, "administration.md", "Add a user for one folder"),
-		transcript.Read(m, "administration.md", "Set a quota"),
-		transcript.Read(m, "administration.md", "Limit requests and bandwidth"),
-		transcript.Read(m, "administration.md", "Rotate an access key"),
-		transcript.Read(m, "administration.md", "Lock out or delete an account"),
+		transcript.Read(m.t, "administration.md", "Create an account for a customer"),
+		transcript.Read(m.t, "administration.md", "Add a user for one bucket"),
+		transcript.Read(m.t, "administration.md", "Add a user for one folder"),
+		transcript.Read(m.t, "administration.md", "Set a quota"),
+		transcript.Read(m.t, "administration.md", "Limit requests and bandwidth"),
+		transcript.Read(m.t, "administration.md", "Rotate an access key"),
+		transcript.Read(m.t, "administration.md", "Lock out or delete an account"),
 	} {
 		typeAndCheck(r, section)
 	}
@@ -73,9 +74,9 @@ func typeAndCheck(r *transcript.Reader, transcripts [][]transcript.Step) {
 
 // newBucketOwner creates an account that has a bucket with versioning.
 func (m *machine) newBucketOwner(address, bucket string) (k harness.Keys) {
-	m.Helper()
-	harness.Must(m, json.Unmarshal([]byte(m.run("ostor account create --json "+address)), &k))
-	m.run("ostor bucket create --versioning " + bucket + " --account " + address)
+	m.t.Helper()
+	harness.Must(m.t, json.Unmarshal([]byte(m.Run("ostor account create --json "+address)), &k))
+	m.Run("ostor bucket create --versioning " + bucket + " --account " + address)
 	return k
 }
 
@@ -83,16 +84,16 @@ func (m *machine) newBucketOwner(address, bucket string) (k harness.Keys) {
 func followReplication(m *machine, r *transcript.Reader) {
 	other := m.newBucketOwner("other@example.com", "photos-copy")
 	r.Type(transcript.Step{Prompt: "$", Command: "echo old | aws s3 cp - s3://photos/old.txt"})
-	m.run("ostor ctl put-settings ostor.local_replication.enabled=1")
+	m.Run("ostor ctl put-settings ostor.local_replication.enabled=1")
 	time.Sleep(adoption)
 	r.Fill("https://s3.example.com", "http://127.0.0.1:9000").Fill("OTHER_ACCESS_KEY", other.AccessKey).
 		Fill("OTHER_SECRET_KEY", other.SecretKey)
 	r.Follow("replication.md", "Name the destination")
 	r.Follow("replication.md", "Turn replication on")
-	check := transcript.Read(m, "replication.md", "Check a copy")[0]
+	check := transcript.Read(m.t, "replication.md", "Check a copy")[0]
 	r.Type(check[0])
 	r.Await(check[1])
-	m.run("ostor admin replicate-bucket -b photos")
+	m.Run("ostor admin replicate-bucket -b photos")
 	r.Await(transcript.Step{Prompt: "#", Command: "ostor bucket show photos-copy",
 		Shown: "...\nstores 10 B in 2 objects\n...\n"})
 }
@@ -101,23 +102,23 @@ func followReplication(m *machine, r *transcript.Reader) {
 func followEvents(m *machine, r *transcript.Reader) {
 	var mu sync.Mutex
 	var last string
-	hook := &httptest.Server{Config: &http.Server{ReadHeaderTimeout: patience,
+	hook := &httptest.Server{Config: &http.Server{ReadHeaderTimeout: rig.Timeout,
 		Handler: http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
 			body, _ := io.ReadAll(request.Body) // a part of an event does not match
 			mu.Lock()
 			defer mu.Unlock()
 			last = string(body)
 		})}}
-	harness.Must(m, inNetworkOf(m.pid, func() (err error) {
+	harness.Must(m.t, rig.InNetworkOf(m.Pid, func() (err error) {
 		hook.Listener, err = net.Listen("tcp", "127.0.0.1:0")
 		return err
 	}))
 	hook.Start()
-	m.Cleanup(hook.Close)
+	m.t.Cleanup(hook.Close)
 	r.Fill("https://example.com", hook.URL).FollowPage("events.md")
-	sections := transcript.Sections(m, "events.md")
+	sections := transcript.Sections(m.t, "events.md")
 	shown := sections[len(sections)-1].Blocks[1]
-	await(m.T, "the event of the page", func() (string, bool) {
+	await(m.t, "the event of the page", func() (string, bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		_, ok := transcript.Match(shown, last)
@@ -130,7 +131,7 @@ func followEncryptionReference(m *machine, r *transcript.Reader) {
 	r.Follow("reference/encryption.md", "Keep the cluster key apart from the data")
 	r.Follow("reference/encryption.md", "Keys in a file")
 	r.Type(transcript.Step{Prompt: "$", Command: "aws s3 cp s3://photos/secret.txt -", Shown: "hello\n"})
-	if left := m.run("ls /var/lib/ostor/data/control"); strings.Contains(left, "cluster.key") {
-		m.Errorf("the store still has a key:\n%s", left)
+	if left := m.Run("ls /var/lib/ostor/data/control"); strings.Contains(left, "cluster.key") {
+		m.t.Errorf("the store still has a key:\n%s", left)
 	}
 }

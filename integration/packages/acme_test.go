@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // The names and addresses of docs/https.md.
@@ -46,24 +47,24 @@ const pebbleSettings = `{"pebble": {"listenAddress": ":14000", "managementListen
 
 // startInternet runs both servers on a machine, which also gets the public address.
 func startInternet(m *machine) internet {
-	m.Helper()
+	m.t.Helper()
 	i := internet{secret: base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
-	m.addAddress(dnsServer)
-	m.addAddress(publicIP)
-	m.run("rm /etc/bind/named.conf")
-	m.add("/etc/bind/named.conf",
+	m.AddAddress(dnsServer)
+	m.AddAddress(publicIP)
+	m.Run("rm /etc/bind/named.conf")
+	m.Append("/etc/bind/named.conf",
 		`options { directory "/var/cache/bind"; recursion no; dnssec-validation no; notify no; };`,
 		`key certbot { algorithm hmac-sha256; secret "`+i.secret+`"; };`,
 		`zone example.com { type primary; file "zone"; update-policy { grant certbot zonesub TXT; }; };`)
-	m.add("/var/cache/bind/zone", "$TTL 60", "@ SOA dns admin 1 60 60 60 60", "@ NS dns", "dns A "+dnsServer)
-	m.add("/var/cache/bind/zone", commands(m.T, "https.md", "Name the hosts")...)
-	m.add("/srv/pebble.json", pebbleSettings)
-	harness.Must(m, harness.SelfSigned(m.dir+"/srv/pebble.crt", m.dir+"/srv/pebble.key", "IP:"+dnsServer))
-	m.run("systemctl start named", "systemd-run --unit pebble -E PEBBLE_VA_NOSLEEP=1 -E PEBBLE_WFE_NONCEREJECT=0 "+
+	m.Append("/var/cache/bind/zone", "$TTL 60", "@ SOA dns admin 1 60 60 60 60", "@ NS dns", "dns A "+dnsServer)
+	m.Append("/var/cache/bind/zone", commands(m.t, "https.md", "Name the hosts")...)
+	m.Append("/srv/pebble.json", pebbleSettings)
+	harness.Must(m.t, harness.SelfSigned(m.Dir+"/srv/pebble.crt", m.Dir+"/srv/pebble.key", "IP:"+dnsServer))
+	m.Run("systemctl start named", "systemd-run --unit pebble -E PEBBLE_VA_NOSLEEP=1 -E PEBBLE_WFE_NONCEREJECT=0 "+
 		"-E PEBBLE_AUTHZREUSE=0 pebble -config /srv/pebble.json -dnsserver "+dnsServer+":53")
-	await(m.T, "Pebble", func() (string, bool) {
+	await(m.t, "Pebble", func() (string, bool) {
 		var err error
-		i.roots, err = m.try("cat /srv/pebble.crt; curl -fsS --cacert /srv/pebble.crt https://" + dnsServer +
+		i.roots, err = m.Try("cat /srv/pebble.crt; curl -fsS --cacert /srv/pebble.crt https://" + dnsServer +
 			":15000/roots/0")
 		return i.roots, err == nil
 	})
@@ -72,17 +73,17 @@ func startInternet(m *machine) internet {
 
 // connect makes a machine use these servers, so that the commands of the manual need no change.
 func (i internet) connect(m *machine) {
-	m.Helper()
-	m.run("rm -f /etc/resolv.conf", "systemctl stop certbot.timer") // tests choose the time of a renewal
-	m.add("/etc/resolv.conf", "nameserver "+dnsServer)
-	m.add("/etc/ssl/certs/ca-certificates.crt", i.roots)
-	m.add("/etc/letsencrypt/cli.ini", "", "server = https://"+dnsServer+":14000/dir",
+	m.t.Helper()
+	m.Run("rm -f /etc/resolv.conf", "systemctl stop certbot.timer") // tests choose the time of a renewal
+	m.Append("/etc/resolv.conf", "nameserver "+dnsServer)
+	m.Append("/etc/ssl/certs/ca-certificates.crt", i.roots)
+	m.Append("/etc/letsencrypt/cli.ini", "", "server = https://"+dnsServer+":14000/dir",
 		"dns-rfc2136-propagation-seconds = 0", "no-random-sleep-on-renew = true")
 }
 
 // certify follows the manual until certbot has a certificate.
 func (i internet) certify(m *machine) {
-	m.Helper()
+	m.t.Helper()
 	i.connect(m)
 	m.reader().Fill("SECRET", i.secret).Follow("https.md", "Get a certificate")
 }
@@ -92,7 +93,7 @@ func (i internet) certify(m *machine) {
 func (i internet) client(m *machine, ip string) *http.Transport {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(i.roots))
-	inside := networkOf(m.pid)
+	inside := rig.TransportOf(m.Pid)
 	return &http.Transport{DisableKeepAlives: true, DisableCompression: true, ForceAttemptHTTP2: true,
 		TLSClientConfig: &tls.Config{RootCAs: roots},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -20,46 +20,46 @@ func TestWholeBackup(t *testing.T) {
 	)
 	m := newMachine(t, built(t, debFile))
 	u := m.firstObject(installDeb(t)...)
-	m.run("systemd-run --unit ostor-safe --service-type notify -E OSTOR_ROOT_USER=safe " +
+	m.Run("systemd-run --unit ostor-safe --service-type notify -E OSTOR_ROOT_USER=safe " +
 		"-E OSTOR_ROOT_PASSWORD=safe-secret -E OSTOR_DEFAULT_BUCKETS=backups ostor serve /srv/safe " +
 		"--listen 127.0.0.1:9100 --console 127.0.0.1:9101 --local-dir /srv/local --run-dir /run/safe")
-	m.add(settings, "backup-dir: s3://backups/ostor", "backup-contents: true", "backup-profile: safe")
-	m.add(profiles, "[profile safe]", "endpoint_url = http://127.0.0.1:9100", "aws_access_key_id = safe",
+	m.Append(settings, "backup-dir: s3://backups/ostor", "backup-contents: true", "backup-profile: safe")
+	m.Append(profiles, "[profile safe]", "endpoint_url = http://127.0.0.1:9100", "aws_access_key_id = safe",
 		"aws_secret_access_key = safe-secret")
-	m.add(variables, "OSTOR_BACKUP_PASSPHRASE='four words are enough'", "BACKUP_EVERY=2s",
+	m.Append(variables, "OSTOR_BACKUP_PASSPHRASE='four words are enough'", "BACKUP_EVERY=2s",
 		"AWS_EC2_METADATA_DISABLED=true")
-	m.run("chmod 600 " + variables)
-	status := func() string { return m.run("ostor-ctl status || true") } // the disk may be nearly full
+	m.Run("chmod 600 " + variables)
+	status := func() string { return m.Run("ostor-ctl status || true") } // the disk may be nearly full
 	contains(t, status(), "none of the whole store")
 
-	m.run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
+	m.Run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
 	contains(t, status(), "s ago (")
 
-	m.run("cp -p "+variables+" /root/saved.env", "sed -i 's/^OSTOR_/export &/' "+variables,
+	m.Run("cp -p "+variables+" /root/saved.env", "sed -i 's/^OSTOR_/export &/' "+variables,
 		"! systemctl start ostor-backup")
-	m.awaitLog("ostor-backup", "systemd ignores the passphrase")
-	m.run("systemctl stop ostor-backup", "mv /root/saved.env "+variables)
+	m.AwaitJournal("ostor-backup", "systemd ignores the passphrase")
+	m.Run("systemctl stop ostor-backup", "mv /root/saved.env "+variables)
 
 	// systemd removes the run directory of a store that is stopped.
-	m.run("systemctl stop ostor", "! systemctl start ostor-backup")
-	m.awaitLog("ostor-backup", "is ostor running?")
-	m.run("systemctl stop ostor-backup", "systemctl start ostor-backup-verify ostor", "systemctl start ostor-backup")
+	m.Run("systemctl stop ostor", "! systemctl start ostor-backup")
+	m.AwaitJournal("ostor-backup", "is ostor running?")
+	m.Run("systemctl stop ostor-backup", "systemctl start ostor-backup-verify ostor", "systemctl start ostor-backup")
 
 	// The continuous backup replaces the timer, and outlasts a store that is stopped.
-	m.override(continuous+".service", "[Service]", "RestartSec=1")
-	m.run("systemctl enable --now ostor-backup.timer ostor-backup-verify.timer", "systemctl stop ostor",
+	m.Override(continuous+".service", "[Service]", "RestartSec=1")
+	m.Run("systemctl enable --now ostor-backup.timer ostor-backup-verify.timer", "systemctl stop ostor",
 		"systemctl enable --now "+continuous)
-	m.expect("ostor-backup.timer", "ActiveState=inactive")
-	m.awaitLog(continuous, "ostor-ctl[")
-	m.run("systemctl start ostor")
+	m.WantUnit("ostor-backup.timer", "ActiveState=inactive")
+	m.AwaitJournal(continuous, "ostor-ctl[")
+	m.Run("systemctl start ostor")
 	m.awaitBackup()
-	m.run("systemctl restart ostor")
+	m.Run("systemctl restart ostor")
 	u.put("first", "two")
 	m.awaitBackup()
-	m.run("systemctl start ostor-backup-verify", "systemctl stop "+continuous)
-	m.expect(continuous, "Result=success", "ExecMainStatus=0")
+	m.Run("systemctl start ostor-backup-verify", "systemctl stop "+continuous)
+	m.WantUnit(continuous, "Result=success", "ExecMainStatus=0")
 
-	m.run("systemctl stop ostor", "rm -r /var/lib/ostor/*",
+	m.Run("systemctl stop ostor", "rm -r /var/lib/ostor/*",
 		strings.Join(commands(t, backupReference, "Where the services find secrets"), "\n")+
 			"\nostor-ctl restore /var/lib/ostor/data --all",
 		"systemctl start ostor "+continuous)
@@ -67,10 +67,10 @@ func TestWholeBackup(t *testing.T) {
 	u.check("first", "two")
 	m.awaitBackup()
 
-	m.run("apt purge --yes ostor")
-	m.expect(continuous, "ActiveState=inactive")
-	m.expect("ostor-backup-verify.timer", "ActiveState=inactive")
-	if left := m.run("find /etc/systemd -type l -name 'ostor*'"); left != "" {
+	m.Run("apt purge --yes ostor")
+	m.WantUnit(continuous, "ActiveState=inactive")
+	m.WantUnit("ostor-backup-verify.timer", "ActiveState=inactive")
+	if left := m.Run("find /etc/systemd -type l -name 'ostor*'"); left != "" {
 		t.Errorf("the purge has left:\n%s", left)
 	}
 }
@@ -81,14 +81,14 @@ func TestServiceMakesItsBackups(t *testing.T) {
 	const variables = "/etc/ostor/backup.env"
 	m := newMachine(t, built(t, debFile))
 	u := m.firstObject(installDeb(t)...)
-	m.add(variables, "export OSTOR_BACKUP_PASSPHRASE='four words are enough'")
-	m.run("install -d -o ostor -g ostor -m 700 /backup/ostor", "systemctl restart ostor")
-	m.add(settings, "backup-dir: /backup/ostor", "backup-every: 2s")
-	m.run("! systemctl restart ostor")
-	m.awaitLog("ostor", "systemd ignores the passphrase")
-	m.run("sed -i 's/^export //' "+variables, "systemctl restart ostor")
+	m.Append(variables, "export OSTOR_BACKUP_PASSPHRASE='four words are enough'")
+	m.Run("install -d -o ostor -g ostor -m 700 /backup/ostor", "systemctl restart ostor")
+	m.Append(settings, "backup-dir: /backup/ostor", "backup-every: 2s")
+	m.Run("! systemctl restart ostor")
+	m.AwaitJournal("ostor", "systemd ignores the passphrase")
+	m.Run("sed -i 's/^export //' "+variables, "systemctl restart ostor")
 	m.awaitBackup()
-	m.run("systemctl stop ostor", "rm -r /var/lib/ostor/*", "! ostor restore /backup/ostor /var/lib/ostor/data",
+	m.Run("systemctl stop ostor", "rm -r /var/lib/ostor/*", "! ostor restore /backup/ostor /var/lib/ostor/data",
 		"set -a; . "+variables+"; ostor restore /backup/ostor /var/lib/ostor/data", "systemctl start ostor")
 	u.check("first", "one")
 	m.awaitBackup()
@@ -100,22 +100,22 @@ func TestStartWhileTheBackupsHang(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
 	u := m.firstObject(installDeb(t)...)
-	m.add(settings, "backup-dir: /backup/ostor", "backup-every: 2s")
-	m.add("/hang", "exec 9<>/dev/fuse",
+	m.Append(settings, "backup-dir: /backup/ostor", "backup-every: 2s")
+	m.Append("/hang", "exec 9<>/dev/fuse",
 		"mount -icn -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0,allow_other hang /backup", "sleep infinity")
-	m.run("mkdir -p /backup", "test -e /dev/fuse || mknod /dev/fuse c 10 229", "systemd-run --unit hang sh -e /hang",
+	m.Run("mkdir -p /backup", "test -e /dev/fuse || mknod /dev/fuse c 10 229", "systemd-run --unit hang sh -e /hang",
 		"until grep -q ' /backup ' /proc/mounts; do sleep 0.1; done", "! timeout 1 ls /backup")
-	m.run("systemctl restart ostor")
+	m.Run("systemctl restart ostor")
 	u.check("first", "one")
-	m.run("systemctl stop ostor", "systemctl stop hang")
+	m.Run("systemctl stop ostor", "systemctl stop hang")
 }
 
 // awaitBackup waits for a whole-store backup that begins after the call.
 func (m *machine) awaitBackup() {
-	m.Helper()
+	m.t.Helper()
 	called := time.Now()
-	await(m.T, "a new backup", func() (string, bool) {
-		out, _ := m.try("ostor-ctl status --json 2>/dev/null")
+	await(m.t, "a new backup", func() (string, bool) {
+		out, _ := m.Try("ostor-ctl status --json 2>/dev/null")
 		return out, hasBackupAfter(out, called)
 	})
 }

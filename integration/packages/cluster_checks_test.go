@@ -12,49 +12,49 @@ import (
 // TestClusterChecks causes each mistake that create and join must find before they change anything.
 func TestClusterChecks(t *testing.T) {
 	begin(t)
-	s := newSite(t, 2)
+	s := newFleet(t, 2)
 	one, two := s.hosts[0], s.hosts[1]
 	const traces = "find /etc/ostor /etc/systemd/system /var/lib -path '*ostor*' | sort"
-	before := one.run(traces)
-	one.refuses("ostor cluster create /mnt/ostor", "is on the root file system")
-	one.refuses("ostor cluster create /mnt/cluster/typo/ostor", "mount the cluster file system")
-	one.refuses("ostor cluster create /opt/ostor --new", "ReadWritePaths")
-	one.refuses("ostor cluster create /home/ostor --new", "hides /home/ostor")
-	one.refuses("runuser -u ostor -- "+createCommand, "as root")
-	one.refuses(createCommand+" --listen 80", "may not listen")
-	one.refuses(createCommand+" --listen 9001 --console 9001", "is in use")
-	one.refuses(createCommand+" --address 10.0.0.2", "10.0.0.1 on eth0")
-	one.refuses("trap 'chmod 755 /mnt/cluster' EXIT; chmod 700 /mnt/cluster; "+createCommand, "cannot reach")
-	one.refuses(joinCommand, "has no cluster yet")
-	one.network.ip("address add 192.168.7.1/24 dev eth0")
-	one.refuses(createCommand, "several networks: 10.0.0.1 on eth0, 192.168.7.1 on eth0")
-	contains(t, one.run(`printf 'x\n2\n' | script -qec '`+createCommand+` --dry-run' /dev/null`), "192.168.7.1:9000")
-	if after := one.run(traces + "; ls -A /mnt/cluster"); after != before {
+	before := one.Run(traces)
+	one.Refuses("ostor cluster create /mnt/ostor", "is on the root file system")
+	one.Refuses("ostor cluster create /mnt/cluster/typo/ostor", "mount the cluster file system")
+	one.Refuses("ostor cluster create /opt/ostor --new", "ReadWritePaths")
+	one.Refuses("ostor cluster create /home/ostor --new", "hides /home/ostor")
+	one.Refuses("runuser -u ostor -- "+createCommand, "as root")
+	one.Refuses(createCommand+" --listen 80", "may not listen")
+	one.Refuses(createCommand+" --listen 9001 --console 9001", "is in use")
+	one.Refuses(createCommand+" --address 10.0.0.2", "10.0.0.1 on eth0")
+	one.Refuses("trap 'chmod 755 /mnt/cluster' EXIT; chmod 700 /mnt/cluster; "+createCommand, "cannot reach")
+	one.Refuses(joinCommand, "has no cluster yet")
+	one.Link.IP("address add 192.168.7.1/24 dev eth0")
+	one.Refuses(createCommand, "several networks: 10.0.0.1 on eth0, 192.168.7.1 on eth0")
+	contains(t, one.Run(`printf 'x\n2\n' | script -qec '`+createCommand+` --dry-run' /dev/null`), "192.168.7.1:9000")
+	if after := one.Run(traces + "; ls -A /mnt/cluster"); after != before {
 		t.Fatalf("refusals and a dry run have left files:\n%s", after)
 	}
 	// A kill has torn the first configuration, and the cluster key is off the mount.
-	one.add(sharedStore+"/control/configuration/0000000001", "ostor configu")
+	one.Append(sharedStore+"/control/configuration/0000000001", "ostor configu")
 	const makeKey = "head -c 32 /dev/urandom | install -o ostor -m 600 /dev/stdin /etc/ostor/key; " +
 		"echo 'cluster-key: /etc/ostor/key' >>" + settings
-	one.run(makeKey, createCommand+" --address 10.0.0.1 --ns 1 --os 1", "ostor health")
-	one.refuses(joinCommand+" --listen 2531", "10.0.0.1:2531 is in use")
-	two.run("systemctl start ostor")
-	two.refuses(joinCommand, "That store does not become a part of the cluster")
-	two.run("systemctl stop ostor")
-	two.refuses(joinCommand, "give this host the setting cluster-key")
-	two.run(makeKey, "rm -r /var/lib/ostor")
+	one.Run(makeKey, createCommand+" --address 10.0.0.1 --ns 1 --os 1", "ostor health")
+	one.Refuses(joinCommand+" --listen 2531", "10.0.0.1:2531 is in use")
+	two.Run("systemctl start ostor")
+	two.Refuses(joinCommand, "That store does not become a part of the cluster")
+	two.Run("systemctl stop ostor")
+	two.Refuses(joinCommand, "give this host the setting cluster-key")
+	two.Run(makeKey, "rm -r /var/lib/ostor")
 
-	before = two.run(traces)
-	two.network.ip("address add 172.16.0.2/24 dev eth0") // join knows which network is the cluster's
-	two.refuses(createCommand, "run: "+joinCommand)
-	two.refuses("ostor cluster join /mnt/cluster", "Did you mean "+sharedStore)
-	two.refuses(joinCommand+" --hostname host1", "has a host host1 at 10.0.0.1 already")
-	two.refuses("unshare --mount sh -c 'mount -o remount,bind,ro /mnt/cluster; "+joinCommand+"'", "cannot write")
-	two.refuses("install -d -o ostor /srv/copy; cp -a "+sharedStore+"/control /srv/copy || true; "+
+	before = two.Run(traces)
+	two.Link.IP("address add 172.16.0.2/24 dev eth0") // join knows which network is the cluster's
+	two.Refuses(createCommand, "run: "+joinCommand)
+	two.Refuses("ostor cluster join /mnt/cluster", "Did you mean "+sharedStore)
+	two.Refuses(joinCommand+" --hostname host1", "has a host host1 at 10.0.0.1 already")
+	two.Refuses("unshare --mount sh -c 'mount -o remount,bind,ro /mnt/cluster; "+joinCommand+"'", "cannot write")
+	two.Refuses("install -d -o ostor /srv/copy; cp -a "+sharedStore+"/control /srv/copy || true; "+
 		"ostor cluster join /srv/copy", "must mount the same file system")
-	two.refuses("trap 'usermod --uid 791 ostor' EXIT; usermod --uid 990 ostor; "+joinCommand, "usermod --uid 791 ostor")
+	two.Refuses("trap 'usermod --uid 791 ostor' EXIT; usermod --uid 990 ostor; "+joinCommand, "usermod --uid 791 ostor")
 	for _, firewall := range []struct {
-		from, to *host
+		from, to *machine
 		ports    []string
 		advice   string
 	}{
@@ -63,88 +63,89 @@ func TestClusterChecks(t *testing.T) {
 		{two, one, one.serverPorts(), "this host cannot reach host1 at 10.0.0.1:"},
 		{one, two, []string{"2530"}, "10.0.0.1 cannot reach this host at 10.0.0.2:2530"},
 	} {
+		to := firewall.to.Link.Address
 		rules := func(verb string) {
 			for _, port := range firewall.ports {
-				firewall.from.network.ip("rule " + verb + " to " + firewall.to.ip + " dport " + port + " prohibit")
+				firewall.from.Link.IP(fmt.Sprintf("rule %s to %s dport %s prohibit", verb, to, port))
 			}
 		}
 		rules("add")
-		two.refuses(joinCommand, firewall.advice)
+		two.Refuses(joinCommand, firewall.advice)
 		rules("delete")
 	}
-	contains(t, two.run(joinCommand+" --dry-run"), "address   10.0.0.2 on eth0")
-	if after := two.run(traces + "; find /mnt/cluster -maxdepth 3 -name '._*' -o -name 'proof*'"); after != before {
+	contains(t, two.Run(joinCommand+" --dry-run"), "address   10.0.0.2 on eth0")
+	if after := two.Run(traces + "; find /mnt/cluster -maxdepth 3 -name '._*' -o -name 'proof*'"); after != before {
 		t.Fatalf("refusals and a dry run have left files:\n%s", after)
 	}
-	two.add("/var/lib/ostor/local/host-id", one.run("cat /var/lib/ostor/local/host-id"))
-	two.refuses(joinCommand, "If it is a clone")
+	two.Append("/var/lib/ostor/local/host-id", one.Run("cat /var/lib/ostor/local/host-id"))
+	two.Refuses(joinCommand, "If it is a clone")
 	one.awaitHosts("host1 up replica")
-	one.refuses("ostor cluster create /mnt/cluster/other", "run ostor cluster leave first")
-	two.run("rm -r /var/lib/ostor/local")
-	two.refuses(joinCommand, "cannot open the store's secrets")
-	two.expect("ostor-agentd", "ActiveState=inactive")
+	one.Refuses("ostor cluster create /mnt/cluster/other", "run ostor cluster leave first")
+	two.Run("rm -r /var/lib/ostor/local")
+	two.Refuses(joinCommand, "cannot open the store's secrets")
+	two.WantUnit("ostor-agentd", "ActiveState=inactive")
 }
 
 // TestTwoHostsCreate lets two hosts create a cluster in one directory at the same time.
 func TestTwoHostsCreate(t *testing.T) {
 	begin(t)
-	s := newSite(t, 2)
+	s := newFleet(t, 2)
 	var both sync.WaitGroup
 	var outputs [2]string
 	for i, h := range s.hosts {
-		both.Go(func() { outputs[i], _ = h.try(createCommand + " --ns 1 --os 1") })
+		both.Go(func() { outputs[i], _ = h.Try(createCommand + " --ns 1 --os 1") })
 	}
 	both.Wait()
 	if all := outputs[0] + outputs[1]; strings.Count(all, "secret key") != 1 || strings.Count(all, joinCommand) != 2 {
 		t.Fatalf("want one cluster, and the advice to join it:\n%s", all)
 	}
 	for _, h := range s.hosts {
-		h.run(joinCommand)
+		h.Run(joinCommand)
 	}
 	s.hosts[0].awaitHosts("host1 up replica, host2 up replica")
-	s.hosts[0].run("test $(ls " + sharedStore + "/volumes | wc -l) = 1")
+	s.hosts[0].Run("test $(ls " + sharedStore + "/volumes | wc -l) = 1")
 }
 
 // serverPorts returns the ports of all name servers and object servers.
-func (h *host) serverPorts() []string {
-	h.Helper()
-	return strings.Fields(h.run(`ostor ctl agent-status | sed -n 's/^[NO]S .*://p'`))
+func (m *machine) serverPorts() []string {
+	m.t.Helper()
+	return strings.Fields(m.Run(`ostor ctl agent-status | sed -n 's/^[NO]S .*://p'`))
 }
 
 // TestClusterCommandsAreKilled kills create, join and leave in each of their steps.
 func TestClusterCommandsAreKilled(t *testing.T) {
 	begin(t)
-	s := newSite(t, 2)
+	s := newFleet(t, 2)
 	one, two := s.hosts[0], s.hosts[1]
 	k := parseKeys(t, one.killInEachStep(createCommand+" --ns 2 --os 1"))
 	two.killInEachStep(joinCommand)
 	two.awaitHosts("host1 up replica, host2 up replica")
 	two.s3(k).makeBucket("first")
 	two.s3(k).put("first", "one")
-	contains(t, two.run("ostor status --json | tr -d ' \n'"),
+	contains(t, two.Run("ostor status --json | tr -d ' \n'"),
 		`"object_servers":{"well":1,"all":1},"gateways":{"well":2,`)
 	one.killInEachStep("ostor cluster leave " + sharedStore)
 	two.awaitHosts("host2 up replica")
 	two.s3(k).check("first", "one")
-	one.run("! grep -rl 'PRIVATE KEY' /var/lib/ostor")
+	one.Run("! grep -rl 'PRIVATE KEY' /var/lib/ostor")
 }
 
 // killInEachStep kills a command as each step begins, and a moment later. Then it lets it finish.
-func (h *host) killInEachStep(command string) string {
-	h.Helper()
+func (m *machine) killInEachStep(command string) string {
+	m.t.Helper()
 	const kill = `rm -f /out; mkfifo /out; %s >/out 2>&1 &
 		while read -r line; do
 			echo "$line"
 			case "$line" in *"%s") sleep %s; kill -9 $! || true ;; esac
 		done </out
 		wait $! || [ $? = 137 ]`
-	for line := range strings.Lines(h.run(command + " --dry-run")) {
+	for line := range strings.Lines(m.Run(command + " --dry-run")) {
 		_, step, isStep := strings.Cut(strings.TrimSpace(line), "] ")
 		for _, delay := range []string{"0", "0.05", "0.3"} {
-			if isStep && strings.Contains(h.run(command+" --dry-run"), step) {
-				h.run(fmt.Sprintf(kill, command, step, delay))
+			if isStep && strings.Contains(m.Run(command+" --dry-run"), step) {
+				m.Run(fmt.Sprintf(kill, command, step, delay))
 			}
 		}
 	}
-	return h.run(command)
+	return m.Run(command)
 }

@@ -17,59 +17,59 @@ func TestReplicaStaysWhileNeeded(t *testing.T) {
 
 	t.Run("store is not mounted", func(t *testing.T) {
 		t.Parallel()
-		h := newSite(t, 1).hosts[0]
-		h.run(smallCluster, stop, loseCluster, "mv "+sharedStore+" /mnt/cluster/other")
-		h.refuses("ostor cluster create /mnt/cluster/other", "run ostor cluster leave --lost")
-		h.run("ostor cluster leave --lost", "ostor cluster create /mnt/cluster/other")
+		h := newFleet(t, 1).hosts[0]
+		h.Run(smallCluster, stop, loseCluster, "mv "+sharedStore+" /mnt/cluster/other")
+		h.Refuses("ostor cluster create /mnt/cluster/other", "run ostor cluster leave --lost")
+		h.Run("ostor cluster leave --lost", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
 
 		// A stopped replica that is only for the lost store is no obstacle. The copy of it that a
 		// killed command has left is deleted with it.
-		h.run("mkdir /var/lib/.ostor-replica-1")
-		h.run(stop, "rm -r /mnt/cluster/other/control/configuration", "ostor cluster create /mnt/cluster/other")
+		h.Run("mkdir /var/lib/.ostor-replica-1")
+		h.Run(stop, "rm -r /mnt/cluster/other/control/configuration", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
-		h.run("! ls -d /var/lib/.ostor-replica-*")
+		h.Run("! ls -d /var/lib/.ostor-replica-*")
 	})
 	t.Run("second file system", func(t *testing.T) {
 		t.Parallel()
-		h := newSite(t, 1).hosts[0]
-		h.run(smallCluster, "mkdir /backup/ostor /srv/second", "ostor backup "+sharedStore+" /backup/ostor",
+		h := newFleet(t, 1).hosts[0]
+		h.Run(smallCluster, "mkdir /backup/ostor /srv/second", "ostor backup "+sharedStore+" /backup/ostor",
 			"mount -t tmpfs second /srv/second", "ostor ctl init-storage -n 10.0.0.1 -s /srv/second",
 			"ostor ctl add-vol --type OBJ -s /srv/second --os-count 1 --ns-count 1",
 			stop, "rm -r "+sharedStore, "ostor restore /backup/ostor "+sharedStore)
-		before := h.run(files)
-		h.refuses(createCommand, "has further file systems")
-		if after := h.run(files); after != before {
+		before := h.Run(files)
+		h.Refuses(createCommand, "has further file systems")
+		if after := h.Run(files); after != before {
 			t.Fatalf("the replica had\n%s\nand has\n%s", before, after)
 		}
-		h.run("systemctl start ostor-cfgd")
+		h.Run("systemctl start ostor-cfgd")
 		const giveBack = "ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster --directory ostor"
-		h.refuses(createCommand, giveBack)
-		h.run(giveBack, joinCommand, "ostor health")
+		h.Refuses(createCommand, giveBack)
+		h.Run(giveBack, joinCommand, "ostor health")
 	})
 }
 
 // TestJoinAgain changes the settings and the address of a host that has joined.
 func TestJoinAgain(t *testing.T) {
 	begin(t)
-	s := newSite(t, 2)
+	s := newFleet(t, 2)
 	one, two := s.hosts[0], s.hosts[1]
 	for _, h := range s.hosts { // a rotation has retired the first key
-		h.run("printf 0123456789abcdefghijklmnopqrstuv | install -o ostor -m 600 /dev/stdin /etc/ostor/key-2")
-		h.add("/etc/ostor/conf.d/own.yaml",
+		h.Run("printf 0123456789abcdefghijklmnopqrstuv | install -o ostor -m 600 /dev/stdin /etc/ostor/key-2")
+		h.Append("/etc/ostor/conf.d/own.yaml",
 			"gateway: 0.0.0.0:7000\nconsole: 0.0.0.0:7001\ncluster-key: /etc/ostor/key\n")
 	}
-	one.run(smallCluster)
-	one.refuses(joinCommand+" --listen 8000", "change it in /etc/ostor/conf.d/own.yaml, line 1")
-	one.refuses(joinCommand+" --console 8001", "change it in /etc/ostor/conf.d/own.yaml, line 2")
-	two.refuses(joinCommand+" --hostname -", "is no name for a host")
-	two.run(joinCommand, "systemctl stop ostor-agentd ostor-cfgd",
+	one.Run(smallCluster)
+	one.Refuses(joinCommand+" --listen 8000", "change it in /etc/ostor/conf.d/own.yaml, line 1")
+	one.Refuses(joinCommand+" --console 8001", "change it in /etc/ostor/conf.d/own.yaml, line 2")
+	two.Refuses(joinCommand+" --hostname -", "is no name for a host")
+	two.Run(joinCommand, "systemctl stop ostor-agentd ostor-cfgd",
 		"rm -r /var/lib/ostor/local/member.json /var/lib/ostor/configuration")
 
-	two.network.ip("address delete 10.0.0.2/24 dev eth0", "address add 10.0.0.7/24 dev eth0")
+	two.Link.IP("address delete 10.0.0.2/24 dev eth0", "address add 10.0.0.7/24 dev eth0")
 	const remove = "ostor cluster remove " + sharedStore + " host2"
-	two.refuses(joinCommand, remove)
-	one.run(remove)
-	contains(t, two.run(joinCommand), "http://10.0.0.7:7000")
+	two.Refuses(joinCommand, remove)
+	one.Run(remove)
+	contains(t, two.Run(joinCommand), "http://10.0.0.7:7000")
 	one.awaitHosts("host1 up replica, host2 up replica")
 }

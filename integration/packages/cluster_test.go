@@ -5,7 +5,6 @@ package packages
 import (
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -17,10 +16,10 @@ import (
 func TestCluster(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
-	m.addAddress("10.0.0.1")
+	m.AddAddress("10.0.0.1")
 	install := installDeb(t)[0]
-	m.run(install, "mkdir /mnt/cluster", "mount -t tmpfs -o mode=755 cluster /mnt/cluster")
-	m.add(settings, "accept-unsafe-mount: true")
+	m.Run(install, "mkdir /mnt/cluster", "mount -t tmpfs -o mode=755 cluster /mnt/cluster")
+	m.Append(settings, "accept-unsafe-mount: true")
 	r := m.reader()
 	k := parseKeys(t, r.Type(slices.DeleteFunc(stepsByHand(t), func(s transcript.Step) bool {
 		return s.Prompt != "host1#"
@@ -32,33 +31,33 @@ func TestCluster(t *testing.T) {
 	u.put("first", "one")
 	m.backUpByTimer(true)
 
-	m.kill("ostor-cfgd", "KILL")
-	m.kill("ostor-agentd", "KILL")
+	m.KillUnit("ostor-cfgd", "KILL")
+	m.KillUnit("ostor-agentd", "KILL")
 	m.awaitCluster(u)
 	u.check("first", "one")
 
 	r.Type(referenceSteps(t, "reference/cluster.md", "Most replicas are lost")...)
-	contains(t, m.run("ostor-ctl get-config"), gateway)
+	contains(t, m.Run("ostor-ctl get-config"), gateway)
 
 	// A package restarts both services, as in an upgrade.
 	units := []string{"ostor-cfgd", "ostor-agentd"}
 	before := map[string]string{}
 	for _, unit := range units {
-		before[unit] = m.property(unit, "InvocationID")
+		before[unit] = m.Property(unit, "InvocationID")
 	}
-	m.run(install + " --reinstall")
+	m.Run(install + " --reinstall")
 	for _, unit := range units {
-		m.expect(unit, "SubState=running")
-		if m.property(unit, "InvocationID") == before[unit] {
+		m.WantUnit(unit, "SubState=running")
+		if m.Property(unit, "InvocationID") == before[unit] {
 			t.Errorf("%s was not restarted", unit)
 		}
 	}
 	m.awaitCluster(u)
 	u.check("first", "one")
 
-	m.run("apt remove --yes ostor")
+	m.Run("apt remove --yes ostor")
 	for _, unit := range append(units, "ostor-backup.timer") {
-		m.expect(unit, "ActiveState=inactive")
+		m.WantUnit(unit, "ActiveState=inactive")
 	}
 }
 
@@ -87,20 +86,14 @@ func referenceSteps(t *testing.T, page, title string) []transcript.Step {
 
 // awaitCluster waits until all services work, and the gateway of a user answers.
 func (m *machine) awaitCluster(u user) {
-	m.Helper()
-	await(m.T, "the cluster", func() (string, bool) {
-		if status, err := m.try("ostor-ctl status"); err != nil {
+	m.t.Helper()
+	await(m.t, "the cluster", func() (string, bool) {
+		if status, err := m.Try("ostor-ctl status"); err != nil {
 			return status, false
 		}
-		if _, err := u.client().ListBuckets(m.Context(), nil); err != nil {
+		if _, err := u.client().ListBuckets(m.t.Context(), nil); err != nil {
 			return err.Error(), false
 		}
 		return "", true
 	})
-}
-
-// addAddress gives the machine one more IP address.
-func (m *machine) addAddress(ip string) {
-	m.Helper()
-	onHost(m.T, "nsenter", "--target", strconv.Itoa(m.pid), "--net", "ip", "address", "add", ip+"/32", "dev", "lo")
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 const (
@@ -23,8 +24,8 @@ const (
 // drill is a store on which root follows the manual after an accident.
 type drill struct {
 	*testing.T
-	site    *site
-	hosts   []*host // that serve the store; root works on the first
+	fleet   *fleet
+	hosts   []*machine // that serve the store; root works on the first
 	dir     string
 	keys    keys
 	objects []string // in the bucket photos
@@ -35,16 +36,16 @@ type drill struct {
 // newDrill sets up ostor.service on one host, or a cluster on more, with objects.
 func newDrill(t *testing.T, hosts int) *drill {
 	t.Helper()
-	s := newSite(t, hosts)
-	d := &drill{T: t, site: s, hosts: slices.Clone(s.hosts), dir: clusterStore}
+	s := newFleet(t, hosts)
+	d := &drill{T: t, fleet: s, hosts: slices.Clone(s.hosts), dir: clusterStore}
 	if hosts == 1 {
 		d.dir = packagedStore
-		d.hosts[0].add(settings, "ns: 2", "os: 2") // the page names the second ones
-		d.keys = parseKeys(t, d.hosts[0].run(installDeb(t)[1:]...))
+		d.hosts[0].Append(settings, "ns: 2", "os: 2") // the page names the second ones
+		d.keys = parseKeys(t, d.hosts[0].Run(installDeb(t)[1:]...))
 	} else {
-		d.keys = parseKeys(t, d.hosts[0].run("ostor cluster create "+d.dir))
+		d.keys = parseKeys(t, d.hosts[0].Run("ostor cluster create "+d.dir))
 		for _, h := range d.hosts[1:] {
-			h.run("ostor cluster join " + d.dir)
+			h.Run("ostor cluster join " + d.dir)
 		}
 	}
 	d.user(d.hosts[0]).makeBucket(photos)
@@ -62,16 +63,16 @@ func (d *drill) backUpDaily() {
 		d.checkOwners()
 	}
 	daily := blocks(d.T, backupReference, "Daily backups")
-	d.hosts[0].add(settings, append(daily[0], "backup-key-file: /etc/ostor/backup.key")...)
-	d.hosts[0].run(daily[1]...)
+	d.hosts[0].Append(settings, append(daily[0], "backup-key-file: /etc/ostor/backup.key")...)
+	d.hosts[0].Run(daily[1]...)
 }
 
-func (d *drill) user(h *host) user {
+func (d *drill) user(h *machine) user {
 	address := localS3
 	if d.dir == clusterStore {
-		address = h.ip + ":9000"
+		address = h.Link.Address + ":9000"
 	}
-	return user{d.T, networkOf(h.pid), address, d.keys}
+	return user{d.T, rig.TransportOf(h.Pid), address, d.keys}
 }
 
 func (d *drill) put(key string) {
@@ -87,7 +88,7 @@ func (d *drill) sh(want int, lines ...string) string {
 	variables := strings.Join(commands(d.T, repairReference, "Repair reference"), "\n")
 	variables = strings.ReplaceAll(variables, clusterStore, d.dir)
 	script := strings.NewReplacer(d.own...).Replace(strings.Join(lines, "\n"))
-	out, err := d.hosts[0].try(variables + "\n" + script)
+	out, err := d.hosts[0].Try(variables + "\n" + script)
 	if harness.ExitCode(err) != want {
 		d.Fatalf("%s: %v, want exit code %d\n%s", script, err, want, out)
 	}
@@ -112,7 +113,7 @@ func (d *drill) follow(title string, numbers ...int) (out string) {
 func (d *drill) checkOwners() {
 	d.Helper()
 	// Its errors are about files that a running store has removed meanwhile.
-	found := d.hosts[0].run("test -d " + d.dir + "; find " + d.dir + " /backup/ostor " +
+	found := d.hosts[0].Run("test -d " + d.dir + "; find " + d.dir + " /backup/ostor " +
 		"$(find /var/lib/ostor -maxdepth 0 -user ostor 2>/dev/null) ! -user ostor 2>/dev/null || true")
 	if found != "" {
 		d.Fatalf("these files do not belong to ostor:\n%s", found)
@@ -123,7 +124,7 @@ func (d *drill) checkOwners() {
 func (d *drill) switchAll(line int) {
 	d.Helper()
 	for _, h := range d.hosts {
-		h.run(d.block("Stop and start ostor", min(len(d.hosts)-1, 1))[line])
+		h.Run(d.block("Stop and start ostor", min(len(d.hosts)-1, 1))[line])
 	}
 }
 
@@ -163,6 +164,6 @@ func (d *drill) find(out, pattern string) []string {
 // replaceHost cuts the power of a host, and puts a new one in its place.
 func (d *drill) replaceHost(i int) {
 	d.Helper()
-	d.hosts[i].cutPower()
-	d.hosts[i] = d.site.addHost()
+	d.hosts[i].CutPower()
+	d.hosts[i] = d.fleet.addHost()
 }

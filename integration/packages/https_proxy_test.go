@@ -19,6 +19,7 @@ import (
 
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
 )
 
@@ -33,10 +34,12 @@ type recipe struct {
 	renewal    renewal // while all gateways are up
 }
 
+const olderCaddy = "Caddy of Debian"
+
 var recipes = []recipe{
 	{"HAProxy", conform.HAProxy, setUpHAProxy, "", "mtime", true, seamless},
 	{"Caddy", conform.Caddy, setUpCaddy, "/usr/bin/caddy", "Mtime", false, needsRetries},
-	{"Caddy of Debian", conform.Caddy, setUpCaddy, "", "Mtime", false, needsRetries},
+	{olderCaddy, conform.Caddy, setUpCaddy, "", "Mtime", false, needsRetries},
 	{"Traefik", conform.Traefik, setUpTraefik, "/usr/local/bin/traefik", "Mtime", false, needsRetries},
 }
 
@@ -66,7 +69,9 @@ func TestHTTPSByProxy(t *testing.T) {
 			p.step("compression", proxied.checkCompression)
 			p.step("client address", proxied.checkClientAddress)
 			p.step("boto3", proxied.checkBoto3)
-			p.step("conformance", proxied.checkConformance)
+			if r.name != olderCaddy { // the newer Caddy runs the tables with the same recipe
+				p.step("conformance", proxied.checkConformance)
+			}
 			p.step("broken gateway", proxied.checkBrokenGateway)
 			p.step("renewal", proxied.checkRenewal)
 			if err := upload.Wait(); err != nil {
@@ -88,25 +93,25 @@ func startProxy(t *testing.T, r recipe) proxied {
 	t.Helper()
 	m := newMachine(t, built(t, debFile))
 	if r.program != "" {
-		onHost(t, "cp", filepath.Join(os.Getenv("OSTOR_PROXIES"), filepath.Base(r.program)), m.dir+r.program)
+		m.Copy(filepath.Join(os.Getenv("OSTOR_PROXIES"), filepath.Base(r.program)), r.program)
 	}
 	for n := range 3 {
-		m.addAddress("10.0.0." + strconv.Itoa(n+1))
+		m.AddAddress("10.0.0." + strconv.Itoa(n+1))
 	}
 	install := installDeb(t)
-	m.run(install[0])
-	m.add("/etc/ostor/kms.keys", conform.KMSKeys)
-	m.add(settings, "listen: 10.0.0.1:9000", "kms: /etc/ostor/kms.keys", "website-domain: "+conform.WebsiteDomain,
+	m.Run(install[0])
+	m.Append("/etc/ostor/kms.keys", conform.KMSKeys)
+	m.Append(settings, "listen: 10.0.0.1:9000", "kms: /etc/ostor/kms.keys", "website-domain: "+conform.WebsiteDomain,
 		"profile: safe")
-	m.run("chown ostor /etc/ostor/kms.keys; chmod 600 /etc/ostor/kms.keys")
-	k := parseKeys(t, m.run(install[1:]...))
+	m.Run("chown ostor /etc/ostor/kms.keys; chmod 600 /etc/ostor/kms.keys")
+	k := parseKeys(t, m.Run(install[1:]...))
 	i := startInternet(m)
 	i.certify(m)
 	reader := m.reader().Fill("ostor-agentd", "ostor").Fill("10.0.0.5", "10.0.0.0/24")
 	reader.Follow("proxy.md", "Prepare the gateways")
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(m.try("journalctl --lines 30 --unit " + string(r.proxy) + " | cut -c-300"))
+			t.Log(m.Try("journalctl --lines 30 --unit " + string(r.proxy) + " | cut -c-300"))
 		}
 	})
 	r.setUp(reader)
@@ -122,8 +127,8 @@ func startProxy(t *testing.T, r recipe) proxied {
 // step runs a check as a subtest.
 func (p proxied) step(name string, check func(proxied)) {
 	p.Run(name, func(t *testing.T) {
-		m := *p.m
-		p.T, m.T, p.m = t, t, &m
+		p.T = t
+		p.m = &machine{p.m.For(t), t}
 		check(p)
 	})
 }
@@ -216,13 +221,13 @@ END`
 // checkBoto3 uploads in parts, and uses a presigned URL with a raw semicolon. It must learn of
 // uploads that fail, both before and after "100 Continue".
 func (p proxied) checkBoto3() {
-	contains(p.T, p.m.run(boto3Client),
+	contains(p.T, p.m.Run(boto3Client),
 		fmt.Sprintf("{'%s': '1'}\nattachment;filename=a\nNoSuchBucket\nBadDigest\n", p.mtime))
 }
 
 func (p proxied) checkConformance() {
 	account := func(email string) conform.User {
-		u := harness.UserIn(p, p.m.run("ostor admin create-user --json -e "+email))
+		u := harness.UserIn(p, p.m.Run("ostor admin create-user --json -e "+email))
 		return conform.User{ID: u.ID, Email: email, AccessKey: u.AccessKey, SecretKey: u.SecretKey}
 	}
 	(&conform.Site{Proxy: p.proxy, Endpoint: "http://127.0.0.1:80", Secure: secureS3,
@@ -244,26 +249,26 @@ http.server.ThreadingHTTPServer(("10.0.0.2", 9000), Gateway).serve_forever()`
 // checkBrokenGateway checks that the proxy finds a second gateway, repeats no write that this may
 // have done, and leaves it out when it is not ready.
 func (p proxied) checkBrokenGateway() {
-	p.m.add("/srv/broken.py", brokenGateway)
-	p.m.run("systemd-run --unit broken python3 /srv/broken.py")
+	p.m.Append("/srv/broken.py", brokenGateway)
+	p.m.Run("systemd-run --unit broken python3 /srv/broken.py")
 	write := func() error { return wantOK(p.request("PUT", photosURL+"once", "").Send(p.Context(), p.network)) }
 	var last error
-	harness.Within(patience).For(p, "a write to the second gateway", func() error {
+	rig.Wait.For(p, "a write to the second gateway", func() error {
 		last = write()
-		_, err := os.Stat(p.m.dir + "/srv/written")
+		_, err := os.Stat(p.m.Dir + "/srv/written")
 		return err
 	})
 	if last == nil {
 		p.Error("the proxy has repeated a write")
 	}
-	p.m.run("touch /srv/unready")
-	harness.Within(patience).For(p, "writes to avoid the second gateway", func() (err error) {
+	p.m.Run("touch /srv/unready")
+	rig.Wait.For(p, "writes to avoid the second gateway", func() (err error) {
 		for n := 0; n < 30 && err == nil; n++ {
 			err = write()
 		}
 		return err
 	})
-	p.m.run("systemctl stop broken")
+	p.m.Run("systemctl stop broken")
 }
 
 // checkRenewal renews the certificate while two gateways are down. Short requests may fail then,
@@ -274,7 +279,7 @@ func (p proxied) checkRenewal() {
 	if p.renewal != seamless {
 		return
 	}
-	p.m.run("systemd-run --unit forward --socket-property ListenStream=10.0.0.2:9000 " +
+	p.m.Run("systemd-run --unit forward --socket-property ListenStream=10.0.0.2:9000 " +
 		"--socket-property ListenStream=10.0.0.3:9000 /lib/systemd/systemd-socket-proxyd 10.0.0.1:9000")
 	p.duringRenewal(p.m, p.m.renewByTimer, seamless)
 }

@@ -16,13 +16,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestHTTPSOnOneHost follows docs/https.md.
 func TestHTTPSOnOneHost(t *testing.T) {
 	beginHTTPS(t)
 	m := newMachine(t, built(t, debFile))
-	k := parseKeys(t, m.run(installDeb(t)...))
+	k := parseKeys(t, m.Run(installDeb(t)...))
 	i := startInternet(m)
 	i.certify(m)
 	r := m.reader()
@@ -33,20 +34,20 @@ func TestHTTPSOnOneHost(t *testing.T) {
 	u := user{t, i.client(m, publicIP), s3Domain, k}
 	u.signIn("https://console.example.com:9001")
 	u.checkOddKeys()
-	m.run("ostor health", "ostor config", "ostor status", "ostor account create app@example.com")
-	contains(t, m.run("stat -c '%U %a' /etc/ostor/https.pem"), "ostor 600")
+	m.Run("ostor health", "ostor config", "ostor status", "ostor account create app@example.com")
+	contains(t, m.Run("stat -c '%U %a' /etc/ostor/https.pem"), "ostor 600")
 
-	started := m.property("ostor", "InvocationID")
+	started := m.Property("ostor", "InvocationID")
 	u.duringRenewal(m, func() { r.Follow("https.md", "Check the renewal") }, seamless)
 	u.duringRenewal(m, m.renewByTimer, seamless)
 	u.duringRenewal(m, func() {
-		m.run("certbot renew --force-renewal --no-directory-hooks", "cp /etc/letsencrypt/live/ostor/*.pem .")
+		m.Run("certbot renew --force-renewal --no-directory-hooks", "cp /etc/letsencrypt/live/ostor/*.pem .")
 		r.Follow("https.md", "Use a certificate that you have")
 	}, seamless)
 	u.awaitCertificate(m, "https://console.example.com:9001")
-	m.expect("ostor", "InvocationID="+started)
+	m.WantUnit("ostor", "InvocationID="+started)
 
-	m.reboot()
+	m.Reboot()
 	u.network = i.client(m, "127.0.0.1")
 	u.awaitCertificate(m, secureS3)
 }
@@ -54,35 +55,35 @@ func TestHTTPSOnOneHost(t *testing.T) {
 // TestHTTPSInCluster moves a running host to HTTPS, and adds a host that has it from the start.
 func TestHTTPSInCluster(t *testing.T) {
 	beginHTTPS(t)
-	s := newSite(t, 2)
+	s := newFleet(t, 2)
 	first, second := s.hosts[0], s.hosts[1]
-	k := parseKeys(t, second.run("ostor cluster create /mnt/cluster/ostor"))
-	i := startInternet(first.machine)
-	second.network.ip("route add 192.0.2.0/24 via " + first.ip)
+	k := parseKeys(t, second.Run("ostor cluster create /mnt/cluster/ostor"))
+	i := startInternet(first)
+	second.Link.IP("route add 192.0.2.0/24 via " + first.Link.Address)
 	for _, h := range s.hosts {
-		i.certify(h.machine)
+		i.certify(h)
 	}
-	r := s.reader().Fill("host3", second.hostname).Fill("10.0.0.3", second.ip)
+	r := s.reader().Fill("host3", second.Hostname).Fill("10.0.0.3", second.Link.Address)
 	r.Follow("https.md", "Give the certificate to ostor")
 	r.Follow("https.md", "Turn on HTTPS")
 	r.Follow("https.md", "In a cluster")
 	second.tryHTTPS(k)
 	for _, h := range s.hosts {
-		u := user{t, i.client(first.machine, h.ip), s3Domain, k}
+		u := user{t, i.client(first, h.Link.Address), s3Domain, k}
 		contains(t, u.send("GET", photosURL+"hello.txt", "").Body, "Hello")
 		u.signIn("https://console.example.com:9001")
-		u.duringRenewal(h.machine, h.renewByTimer, seamless)
+		u.duringRenewal(h, h.renewByTimer, seamless)
 	}
 	await(t, "a healthy cluster", func() (string, bool) {
-		status, err := first.try("ostor status")
+		status, err := first.Try("ostor status")
 		return status, err == nil
 	})
 }
 
 // tryHTTPS makes the bucket photos with a real client, and leaves the keys to later clients.
 func (m *machine) tryHTTPS(k keys) {
-	m.Helper()
-	m.env = append(m.env, "AWS_ACCESS_KEY_ID="+k.access, "AWS_SECRET_ACCESS_KEY="+k.secret,
+	m.t.Helper()
+	m.Env = append(m.Env, "AWS_ACCESS_KEY_ID="+k.access, "AWS_SECRET_ACCESS_KEY="+k.secret,
 		"AWS_EC2_METADATA_DISABLED=true")
 	m.reader().Follow("https.md", "Try it")
 }
@@ -91,14 +92,14 @@ func (m *machine) tryHTTPS(k keys) {
 const photosURL = "https://photos." + s3Domain + "/"
 
 // renewByTimer does what certbot's timer does.
-func (m *machine) renewByTimer() { m.run("systemctl start certbot.service") }
+func (m *machine) renewByTimer() { m.Run("systemctl start certbot.service") }
 
 // certificate returns certbot's latest certificate.
 func (m *machine) certificate() []byte {
-	m.Helper()
-	block, _ := pem.Decode([]byte(m.run("cat /etc/letsencrypt/live/ostor/cert.pem")))
+	m.t.Helper()
+	block, _ := pem.Decode([]byte(m.Run("cat /etc/letsencrypt/live/ostor/cert.pem")))
 	if block == nil {
-		m.Fatal("certbot has no certificate")
+		m.t.Fatal("certbot has no certificate")
 	}
 	return block.Bytes
 }
@@ -108,7 +109,7 @@ func (u user) awaitCertificate(m *machine, server string) {
 	u.Helper()
 	want := m.certificate()
 	await(u.T, "the certificate at "+server, func() (string, bool) {
-		r, err := (&http.Client{Transport: u.network, Timeout: patience}).Head(server)
+		r, err := (&http.Client{Transport: u.network, Timeout: rig.Timeout}).Head(server)
 		if err != nil {
 			return err.Error(), false
 		}

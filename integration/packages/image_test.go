@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
 )
 
@@ -178,7 +179,7 @@ func (e *engine) awaitHealth() user {
 		}
 		return out, err == nil
 	})
-	return user{e.T, networkOf(pid), localS3, keys{"admin", "choose-a-password"}}
+	return user{e.T, rig.TransportOf(pid), localS3, keys{"admin", "choose-a-password"}}
 }
 
 // remove stops the container and removes it. Its volume stays.

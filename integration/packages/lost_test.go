@@ -39,7 +39,7 @@ func TestLostStore(t *testing.T) {
 	const mountDisk = "mkdir -p /mnt/cluster/disk $OSTOR_MOUNT; mount --bind /mnt/cluster/disk $OSTOR_MOUNT"
 	d.stop()
 	d.sh(0, mountDisk, "! systemctl start ostor")
-	d.hosts[0].awaitLog("ostor", "there is no store in "+d.dir+" any more")
+	d.hosts[0].AwaitJournal("ostor", "there is no store in "+d.dir+" any more")
 	d.restoreOneHost()
 
 	d.replaceHost(0)
@@ -102,18 +102,14 @@ func (d *drill) empty() { d.sh(0, "until rm -rf $OSTOR_MOUNT/*; do :; done") }
 
 // newReader returns a reader for whom host1 is the first host that serves the store at the moment.
 func (d *drill) newReader() *transcript.Reader {
-	return newReader(d.T, func() (all []*machine) {
-		for _, h := range d.hosts {
-			all = append(all, h.machine)
-		}
-		return all
-	}).Vary(`\S+ ago`, `(?:\S+Z \S+ \S+ the whole store, with contents\n)+`, `[\d.]+ [kKM]i?B`,
-		`services/\S+`, `\d+ (?:backups?|changes?)`, `\d+ buckets?, \d+ objects`, `none \d+ none`)
+	return newReader(d.T, func() []*machine { return d.hosts }).
+		Vary(`\S+ ago`, `(?:\S+Z \S+ \S+ the whole store, with contents\n)+`, `[\d.]+ [kKM]i?B`,
+			`services/\S+`, `\d+ (?:backups?|changes?)`, `\d+ buckets?, \d+ objects`, `none \d+ none`)
 }
 
 func (d *drill) removeDeadHost() {
 	d.Helper()
-	d.hosts[2].cutPower()
+	d.hosts[2].CutPower()
 	d.hosts = d.hosts[:2]
 	steps := transcript.Read(d.T, "recovery.md", "In a cluster")
 	reader := d.newReader()
@@ -186,12 +182,12 @@ func (d *guidedDrill) backUpTo(repository string) {
 // startVault starts the S3 server for the backups, on a host of its own.
 func (d *guidedDrill) startVault() {
 	d.Helper()
-	vault := d.site.addHost()
-	vault.add("/etc/ostor/secret", "vault-secret")
-	vault.add(settings, "listen: 0.0.0.0:9000", "default-buckets: [backups]", "root-user: vault",
+	vault := d.fleet.addHost()
+	vault.Append("/etc/ostor/secret", "vault-secret")
+	vault.Append(settings, "listen: 0.0.0.0:9000", "default-buckets: [backups]", "root-user: vault",
 		"root-password-file: /etc/ostor/secret")
-	vault.run("systemctl start ostor")
-	d.reader.Fill("https://vault.example.com", "http://"+vault.ip+":9000").
+	vault.Run("systemctl start ostor")
+	d.reader.Fill("https://vault.example.com", "http://"+vault.Link.Address+":9000").
 		Fill("YOUR-ACCESS-KEY", "vault").Fill("YOUR-SECRET-KEY", "vault-secret")
 }
 
@@ -234,7 +230,7 @@ func (d *guidedDrill) restore(blocks [][]transcript.Step) (out string) {
 	d.reader.Await(blocks[1]...)
 	d.check()
 	await(d.T, "a backup of the restored store", func() (string, bool) {
-		status, _ := d.hosts[0].try("ostor status --json 2>/dev/null")
+		status, _ := d.hosts[0].Try("ostor status --json 2>/dev/null")
 		return status, hasBackupAfter(status, begun)
 	})
 	return out

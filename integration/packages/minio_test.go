@@ -18,14 +18,14 @@ func TestMinIOGuides(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
 	m.installMinIO()
-	m.run("apt install ./" + debFile)
+	m.Run("apt install ./" + debFile)
 	root := keys{"admin", "minio-password"}
 	checkAll := func(address string) {
 		t.Helper()
 		for _, k := range []keys{root, {"web", "web-password"}, {"backup", "backup-password"}} {
 			alias := "MC_HOST_s=http://" + k.access + ":" + k.secret + "@" + address + " "
-			contains(t, m.run(alias+"mc cat s/photos/hello.txt"), "hello")
-			contains(t, m.run(alias+"mc ls --versions s/invoices"), "v2 PUT hello.txt")
+			contains(t, m.Run(alias+"mc cat s/photos/hello.txt"), "hello")
+			contains(t, m.Run(alias+"mc ls --versions s/invoices"), "v2 PUT hello.txt")
 		}
 	}
 
@@ -33,29 +33,29 @@ func TestMinIOGuides(t *testing.T) {
 	r.Follow("minio-drive.md", "Check the drive")
 	r.Follow("minio-drive.md", "Start ostor on the drive")
 	r.Await(transcript.Read(t, "minio-drive.md", "See that everything has arrived")[0]...)
-	contains(t, m.run("journalctl -u ostor"), "the import is complete")
-	m.reboot()
-	m.awaitUnit("ostor", "SubState=running")
-	m.expect("minio", "ActiveState=inactive")
+	contains(t, m.Run("journalctl -u ostor"), "the import is complete")
+	m.Reboot()
+	m.AwaitUnit("ostor", "SubState=running")
+	m.WantUnit("minio", "ActiveState=inactive")
 	checkAll(localS3)
 	u := m.user(localS3, root)
 	if got := u.status("GET", "/minio/health/live"); got != http.StatusOK {
 		t.Errorf("MinIO's health check answers %d", got)
 	}
 	u.put("photos", "only-in-ostor")
-	contains(t, m.run("MC_HOST_s=http://admin:minio-password@"+localS3+" mc admin user list s"), "web")
+	contains(t, m.Run("MC_HOST_s=http://admin:minio-password@"+localS3+" mc admin user list s"), "web")
 	// The backup units name no directory either.
-	m.run("install -d -o ostor -g ostor -m 700 /backup/ostor")
-	m.add(settings, "backup-dir: /backup/ostor", "backup-contents: true")
-	m.run("systemctl start ostor-backup")
+	m.Run("install -d -o ostor -g ostor -m 700 /backup/ostor")
+	m.Append(settings, "backup-dir: /backup/ostor", "backup-contents: true")
+	m.Run("systemctl start ostor-backup")
 
 	r.Follow("minio-drive.md", "Go back to MinIO")
-	m.run("MC_HOST_s=http://" + localS3 + " mc ready s")
+	m.Run("MC_HOST_s=http://" + localS3 + " mc ready s")
 	checkAll(localS3)
 
 	// From here on, the machine plays MinIO's host and a new one.
 	const old = "127.0.0.1:9100"
-	m.run("umount /var/lib/ostor/data; rm -r /var/lib/ostor /etc/systemd/system/ostor.service.d; : >"+settings,
+	m.Run("umount /var/lib/ostor/data; rm -r /var/lib/ostor /etc/systemd/system/ostor.service.d; : >"+settings,
 		"sed -i /ostor/d /etc/fstab; sed -i 's/:9001/:9101 --address :9100/' /etc/default/minio",
 		"systemctl daemon-reload; systemctl restart minio || { journalctl -u minio; false; }; systemctl start ostor",
 		"MC_HOST_s=http://"+old+" mc ready s")
@@ -73,22 +73,22 @@ func TestMinIOGuides(t *testing.T) {
 	r.Type(follow)
 	r.Follow("migration.md", "Switch over")
 	checkAll(localS3)
-	out, _ := m.try("MC_HOST_s=http://admin:minio-password@" + localS3 + " mc admin user list s")
+	out, _ := m.Try("MC_HOST_s=http://admin:minio-password@" + localS3 + " mc admin user list s")
 	contains(t, out, "Access Denied")
 }
 
 // installMinIO sets MinIO up as its package does, and gives it the buckets and users of the guides.
 func (m *machine) installMinIO() {
-	m.Helper()
+	m.t.Helper()
 	for _, program := range []string{"minio", "mc"} {
-		onHost(m.T, "cp", filepath.Join(os.Getenv("OSTOR_MINIO"), program), m.dir+"/usr/local/bin")
+		m.Copy(filepath.Join(os.Getenv("OSTOR_MINIO"), program), "/usr/local/bin")
 	}
-	m.add("/etc/default/minio", `MINIO_VOLUMES="/mnt/data"`, `MINIO_OPTS="--console-address :9001"`,
+	m.Append("/etc/default/minio", `MINIO_VOLUMES="/mnt/data"`, `MINIO_OPTS="--console-address :9001"`,
 		"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=minio-password", "MINIO_UPDATE=off")
-	m.add("/etc/systemd/system/minio.service", "[Service]", "Type=notify", "User=minio-user",
+	m.Append("/etc/systemd/system/minio.service", "[Service]", "Type=notify", "User=minio-user",
 		"EnvironmentFile=/etc/default/minio", "ExecStart=/usr/local/bin/minio server $MINIO_OPTS $MINIO_VOLUMES",
 		"[Install]", "WantedBy=multi-user.target")
-	m.run("useradd --system minio-user; install -d -m 750 -o minio-user -g minio-user /mnt/data",
+	m.Run("useradd --system minio-user; install -d -m 750 -o minio-user -g minio-user /mnt/data",
 		"systemctl enable --now minio", strings.Join([]string{
 			"export MC_HOST_s=http://admin:minio-password@" + localS3,
 			"mc ready s; mc mb s/photos s/invoices; mc version enable s/invoices; echo hello >/hello.txt",

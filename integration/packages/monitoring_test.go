@@ -19,12 +19,12 @@ func TestMonitoringGuides(t *testing.T) {
 	}
 	m := newMachine(t, deb, "/usr/bin/prometheus", "/usr/bin/promtool", "/lib/systemd/system/prometheus.service")
 	// The status must not depend on the free space of the disk below the test.
-	m.run("mkdir /var/lib/ostor", "mount -t tmpfs -o size=4G,mode=755 disk /var/lib/ostor",
+	m.Run("mkdir /var/lib/ostor", "mount -t tmpfs -o size=4G,mode=755 disk /var/lib/ostor",
 		"apt install ./"+debFile, "systemctl enable --now ostor")
 	followMonitoring(m)
 
 	r := m.reader()
-	m.run("ostor bucket create photos", "ostor user create web --read photos",
+	m.Run("ostor bucket create photos", "ostor user create web --read photos",
 		"echo secret-of-web | ostor key create web --access-key web",
 		"echo secret-of-admin | ostor key create admin@ostor.local --access-key admin")
 	r.Type(onPC(`aws() { command aws --endpoint-url http://127.0.0.1:9000 "$@"; }
@@ -44,22 +44,22 @@ func followMonitoring(m *machine) {
 	r := m.reader().Vary(`[\d.]+ [KMG]iB`, `\d+ %`, `@\[[\d.]+\]`)
 	r.Follow("monitoring.md", "Check the health of the store")
 
-	m.run("mount -o remount,size=$(($(df -k --output=used /var/lib/ostor | tail -1) + 100000))k /var/lib/ostor",
+	m.Run("mount -o remount,size=$(($(df -k --output=used /var/lib/ostor | tail -1) + 100000))k /var/lib/ostor",
 		"fallocate -l 93000K /var/lib/ostor/ballast")
 	r.MayFail("ostor status").Follow("monitoring.md", "Act on a problem")
-	m.run("ostor status || [ $? = 1 ]", "rm /var/lib/ostor/ballast", "mount -o remount,size=4G /var/lib/ostor",
+	m.Run("ostor status || [ $? = 1 ]", "rm /var/lib/ostor/ballast", "mount -o remount,size=4G /var/lib/ostor",
 		"ostor status")
 
 	// The machine has no network, so it gets the programs and the unit of the test's own system.
 	r.Fill("apt-get install -y prometheus", `mv /prometheus /promtool /usr/bin/
 		mv /prometheus.service /etc/systemd/system/; useradd --system prometheus
 		install -d -o prometheus /var/lib/prometheus; mkdir /etc/prometheus; touch /etc/default/prometheus`)
-	blocks := transcript.Read(m, "monitoring.md", "Get alerts from Prometheus")
+	blocks := transcript.Read(m.t, "monitoring.md", "Get alerts from Prometheus")
 	r.Type(blocks[0]...)
 	r.Type(blocks[1]...)
 	r.Await(blocks[2]...)
-	contains(m.T, m.run("promtool query instant http://127.0.0.1:9090 ostor_status_problems"), `state="down"} => 0`)
-	m.run("systemctl stop prometheus", "ls /usr/share/ostor/monitoring/dashboards/overview.json")
+	contains(m.t, m.Run("promtool query instant http://127.0.0.1:9090 ostor_status_problems"), `state="down"} => 0`)
+	m.Run("systemctl stop prometheus", "ls /usr/share/ostor/monitoring/dashboards/overview.json")
 
 	r.Follow("monitoring.md", "Read the log")
 }
@@ -67,16 +67,16 @@ func followMonitoring(m *machine) {
 func followDenied(m *machine, r *transcript.Reader) {
 	r.MayFail("aws s3 cp").Follow("denied.md", "Find the cause")
 
-	blocks := transcript.Read(m, "denied.md", "No policy allows it")
+	blocks := transcript.Read(m.t, "denied.md", "No policy allows it")
 	r.MayFail("query-policy").Type(blocks[0]...)
 	r.Type(blocks[1]...)
 	r.Await(blocks[2]...)
-	contains(m.T, m.run("ostor admin query-policy --who web"), "s3:PutObject")
-	contains(m.T, m.run("ostor user explain web GetObject s3://photos/beach.jpg"), "allowed")
+	contains(m.t, m.Run("ostor admin query-policy --who web"), "s3:PutObject")
+	contains(m.t, m.Run("ostor user explain web GetObject s3://photos/beach.jpg"), "allowed")
 
 	r.Type(onPC(`aws --profile admin s3api put-bucket-policy --bucket photos --policy '{"Statement":[{"Sid":"NoRaw",` +
 		`"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::photos/raw/*"}]}'`))
-	blocks = transcript.Read(m, "denied.md", "A statement denies it")
+	blocks = transcript.Read(m.t, "denied.md", "A statement denies it")
 	r.Await(blocks[0]...)
 	r.Type(blocks[1]...)
 	r.Type(onPC("sed -i s/PutObject/DeleteObject/ policy.json"), blocks[2][0])
@@ -86,18 +86,18 @@ func followDenied(m *machine, r *transcript.Reader) {
 func followSlow(m *machine, r *transcript.Reader) {
 	r.Type(onPC(`head -c 5000000 /dev/zero >film.mp4; aws s3 cp film.mp4 s3://photos/`))
 	// The restart applies the limit at once, and forgets what a busy machine has made slow so far.
-	m.run("ostor bucket limits photos --download 1MB/s", "systemctl restart ostor")
+	m.Run("ostor bucket limits photos --download 1MB/s", "systemctl restart ostor")
 	const get = `curl -fs -o /dev/null --aws-sigv4 aws:amz:us-east-1:s3 -u web:secret-of-web ` +
 		`-H x-amz-content-sha256:UNSIGNED-PAYLOAD `
 	r.Type(onPC(get + "http://127.0.0.1:9000/photos/film.mp4"))
 	r.Follow("slow.md", "Rule out a fault")
 	// On a busy machine, other parts of the time are large enough to be listed too.
-	m.reader().Vary(`of 1MB/s(?:, .*)?`).Await(transcript.Read(m, "slow.md", "See where the time goes")[0]...)
+	m.reader().Vary(`of 1MB/s(?:, .*)?`).Await(transcript.Read(m.t, "slow.md", "See where the time goes")[0]...)
 	r.Follow("slow.md", "Raise a limit")
 
 	pid := r.Type(onPC(get + "'http://127.0.0.1:9000/photos/beach.jpg?n=[1-1000000]' --rate 400/s >&- 2>&- & echo $!"))
 	defer r.Type(onPC("kill " + strings.TrimSpace(pid)))
-	blocks := transcript.Read(m, "slow.md", "Find who causes the load")
+	blocks := transcript.Read(m.t, "slow.md", "Find who causes the load")
 	m.reader().Vary(`web [1-9][\d.,]* 0 [\d.]+(?: \w+)?`).Await(blocks[0]...)
 	r.Type(blocks[1]...)
 	r.Await(blocks[2]...)

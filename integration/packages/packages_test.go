@@ -14,11 +14,9 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
 )
-
-// patience is how long a test waits for anything. All tests share a machine that may be busy.
-const patience = 5 * time.Minute
 
 // Patterns for the files of this architecture.
 var (
@@ -114,7 +112,7 @@ func onHost(t *testing.T, command ...string) string {
 // await looks until the condition holds. look also returns what it has seen.
 func await(t *testing.T, what string, look func() (seen string, ok bool)) {
 	t.Helper()
-	harness.Within(patience).Every(time.Second).For(t, what, func() error {
+	rig.Wait.Every(time.Second).For(t, what, func() error {
 		if seen, ok := look(); !ok {
 			return errors.New("\n" + seen)
 		}

@@ -13,22 +13,18 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
 )
 
 // reader returns somebody who follows the manual on this machine.
 func (m *machine) reader() *transcript.Reader {
-	return newReader(m.T, func() []*machine { return []*machine{m} })
+	return newReader(m.t, func() []*machine { return []*machine{m} })
 }
 
-// reader returns somebody who follows the manual on the hosts of the site, also on later ones.
-func (s *site) reader() *transcript.Reader {
-	return newReader(s.T, func() (all []*machine) {
-		for _, h := range s.hosts {
-			all = append(all, h.machine)
-		}
-		return all
-	})
+// reader returns somebody who follows the manual on the hosts of the fleet, also on later ones.
+func (s *fleet) reader() *transcript.Reader {
+	return newReader(s.T, func() []*machine { return s.hosts })
 }
 
 // newReader returns a reader who has a shell of root on each machine, and one on their own
@@ -38,7 +34,7 @@ func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
 	return transcript.NewReader(t, func(s transcript.Step) (out string, err error) {
 		var chosen []*machine
 		for i, m := range machines() {
-			if m.pid != 0 && (!strings.HasPrefix(s.Prompt, "host") || s.Prompt == fmt.Sprintf("host%d#", i+1)) {
+			if m.Pid != 0 && (!strings.HasPrefix(s.Prompt, "host") || s.Prompt == fmt.Sprintf("host%d#", i+1)) {
 				chosen = append(chosen, m)
 			}
 		}
@@ -50,9 +46,10 @@ func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
 		case s.Prompt == "#":
 			chosen = chosen[:1]
 		}
-		script := strings.ReplaceAll(transcript.InSession(state, s.Command), "'", `'\''`)
+		script := rig.Quote(transcript.InSession(state, s.Command))
 		for _, m := range chosen {
-			if out, err = m.try("exec bash -ec '" + script + "'"); err != nil {
+			out, err = m.Try("exec bash -ec " + script)
+			if err != nil {
 				break
 			}
 		}
@@ -64,21 +61,14 @@ func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
 // of the test's own system, and the programs in bin.
 func (m *machine) onClient(home, command string) (string, error) {
 	bin, err := filepath.Abs("../../bin")
-	harness.Must(m, err)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	harness.Must(m.t, err)
+	ctx, cancel := context.WithTimeout(context.Background(), rig.Timeout)
 	defer cancel()
-	shell := exec.CommandContext(ctx, "nsenter", "--target", strconv.Itoa(m.pid), "--net",
+	shell := exec.CommandContext(ctx, "nsenter", "--target", strconv.Itoa(m.Pid), "--net",
 		"bash", "-ec", transcript.InSession(home+"/.session", command))
-	shell.Dir, shell.WaitDelay = home, time.Second
+	shell.Dir = home
+	shell.WaitDelay = time.Minute
 	shell.Env = []string{"PATH=/usr/bin:" + bin, "HOME=" + home, "LANG=C.UTF-8", "AWS_EC2_METADATA_DISABLED=true"}
 	out, err := shell.CombinedOutput()
 	return string(out), err
-}
-
-// newServer boots a machine on which the packaged service runs, as docs/install.md leaves it.
-func newServer(t *testing.T) *machine {
-	t.Helper()
-	m := newMachine(t, built(t, debFile))
-	m.run("apt install ./"+debFile, "systemctl enable --now ostor")
-	return m
 }

@@ -40,7 +40,7 @@ func TestRecovery(t *testing.T) {
 				d.own = nil
 				accident()
 			}
-			d.hosts[0].run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
+			d.hosts[0].Run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
 			if hosts > 1 {
 				d.removeDeadHost()
 			}
@@ -92,12 +92,12 @@ func (d *drill) failToStart(advice string) {
 	d.Helper()
 	since := fmt.Sprint(" --since @", time.Now().Unix())
 	for _, h := range d.hosts {
-		h.run("systemctl start --no-block " + d.unit())
+		h.Run("systemctl start --no-block " + d.unit())
 	}
 	await(d.T, advice, func() (string, bool) {
 		log := d.sh(0, "ostor status || true")
 		for _, h := range d.hosts {
-			log += h.run("journalctl -u " + d.unit() + since)
+			log += h.Run("journalctl -u " + d.unit() + since)
 		}
 		return log, strings.Contains(log, advice)
 	})
@@ -105,7 +105,7 @@ func (d *drill) failToStart(advice string) {
 
 func (d *drill) loseObjectServer() {
 	const title = "The directory of an object server is gone"
-	d.hosts[0].run("systemctl start ostor-backup")
+	d.hosts[0].Run("systemctl start ostor-backup")
 	d.stop()
 	id := d.find(d.poolOf(d.objects[1]), `services/(\w+)`)[1]
 	d.own = []string{"1000000000000001", id}
@@ -128,7 +128,7 @@ func (d *drill) poolOf(key string) string {
 func (d *drill) damageObject() {
 	const title = "Find all damaged objects"
 	d.put("victim")
-	d.hosts[0].run("systemctl start ostor-backup")
+	d.hosts[0].Run("systemctl start ostor-backup")
 	d.stop()
 	at := d.find(d.poolOf("victim"), `(.*):(\d+)`)
 	d.sh(0, "printf X | dd bs=1 conv=notrunc of="+at[1]+" seek="+at[2])
@@ -177,7 +177,7 @@ func (d *drill) interruptRestore() {
 func (d *drill) copyWhileRunning() {
 	signal := func(name string) {
 		for _, h := range d.hosts {
-			h.run("systemctl kill --signal " + name + " " + d.unit())
+			h.Run("systemctl kill --signal " + name + " " + d.unit())
 		}
 	}
 	signal("STOP") // cp fails if a file goes away

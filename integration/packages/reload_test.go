@@ -9,21 +9,21 @@ func TestReload(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
 	u := m.firstObject(installDeb(t)...)
-	pid := m.property("ostor", "MainPID")
+	pid := m.Property("ostor", "MainPID")
 	const dropIn = "/etc/ostor/conf.d/50-test.yaml"
 
-	m.add(dropIn, "log: error", "region: eu-1")
-	contains(t, m.run("ostor config"), dropIn+", line 2")
-	m.run("systemctl reload ostor")
-	contains(t, m.awaitLog("ostor", "need_restart=1"), "setting=region")
+	m.Append(dropIn, "log: error", "region: eu-1")
+	contains(t, m.Run("ostor config"), dropIn+", line 2")
+	m.Run("systemctl reload ostor")
+	contains(t, m.AwaitJournal("ostor", "need_restart=1"), "setting=region")
 
-	m.add(dropIn, "trash-for: 3600")
-	m.run("systemctl reload ostor")
-	contains(t, m.awaitLog("ostor", "nothing has changed"), dropIn+", line 3")
+	m.Append(dropIn, "trash-for: 3600")
+	m.Run("systemctl reload ostor")
+	contains(t, m.AwaitJournal("ostor", "nothing has changed"), dropIn+", line 3")
 
-	m.expect("ostor", "SubState=running", "MainPID="+pid)
+	m.WantUnit("ostor", "SubState=running", "MainPID="+pid)
 	u.check("first", "one")
 	for _, unit := range []string{"ostor-agentd", "ostor-cfgd"} {
-		m.expect(unit, "CanReload=yes")
+		m.WantUnit(unit, "CanReload=yes")
 	}
 }

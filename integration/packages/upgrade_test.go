@@ -27,19 +27,19 @@ func TestUpgradeGuide(t *testing.T) {
 		r := upgradeReader(t, m.reader())
 		r.Follow("upgrade.md", "Before you begin")
 		r.Follow("upgrade.md", "Upgrade one host")
-		m.run("cmp /usr/bin/ostor /proc/" + m.property("ostor", "MainPID") + "/exe")
+		m.Run("cmp /usr/bin/ostor /proc/" + m.Property("ostor", "MainPID") + "/exe")
 		u.check("first", "one")
 		r.Follow("reference/configuration.md", "Change a setting")
 		u.put("first", "two")
 
 		r.Follow("upgrade.md", "Go back")
-		m.run("cmp /usr/bin/ostor /proc/" + m.property("ostor", "MainPID") + "/exe")
+		m.Run("cmp /usr/bin/ostor /proc/" + m.Property("ostor", "MainPID") + "/exe")
 		u.check("first", "one")
 		u.check("first", "two")
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()
-		s := newSite(t, 0)
+		s := newFleet(t, 0)
 		s.deb = old
 		k := s.setUpReleasedCluster()
 		s.hosts[0].s3(k).makeBucket("first")
@@ -55,7 +55,7 @@ func TestUpgradeGuide(t *testing.T) {
 					r.Await(step)
 					for _, h := range s.hosts {
 						h.s3(k).check("first", "one")
-						h.s3(k).put("first", h.hostname)
+						h.s3(k).put("first", h.Hostname)
 					}
 				}
 			}
@@ -83,29 +83,29 @@ func upgradeReader(t *testing.T, r *transcript.Reader) *transcript.Reader {
 
 // setUpReleasedCluster boots three hosts, and makes a cluster with commands that 0.4.0 has. Each
 // host also gets the file of today's package. It returns the keys of an account.
-func (s *site) setUpReleasedCluster() keys {
+func (s *fleet) setUpReleasedCluster() keys {
 	s.Helper()
 	for range 3 {
 		h := s.addHost()
-		onHost(s.T, "cp", built(s.T, debFile), h.dir)
+		h.Copy(built(s.T, debFile), "/")
 	}
 	one := s.hosts[0]
-	one.run("ostor ctl create -r /var/lib/ostor/configuration -n 10.0.0.1", "systemctl enable --now ostor-cfgd")
+	one.Run("ostor ctl create -r /var/lib/ostor/configuration -n 10.0.0.1", "systemctl enable --now ostor-cfgd")
 	for _, h := range s.hosts[1:] {
-		h.run("ostor ctl join -n 10.0.0.1 -a "+h.ip, "systemctl enable --now ostor-cfgd")
+		h.Run("ostor ctl join -n 10.0.0.1 -a "+h.Link.Address, "systemctl enable --now ostor-cfgd")
 	}
-	one.run("ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster")
+	one.Run("ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster")
 	for _, h := range s.hosts {
-		h.run("ostor ctl add-host --roles OBJ --hostname " + h.hostname)
+		h.Run("ostor ctl add-host --roles OBJ --hostname " + h.Hostname)
 	}
-	one.run("ostor ctl add-vol --type OBJ -s /mnt/cluster --os-count 2 --ns-count 2")
+	one.Run("ostor ctl add-vol --type OBJ -s /mnt/cluster --os-count 2 --ns-count 2")
 	for _, h := range s.hosts {
-		h.run(fmt.Sprintf("ostor ctl add-s3gw -a %s:9000 -V 0100000000000001", h.ip),
+		h.Run(fmt.Sprintf("ostor ctl add-s3gw -a %s:9000 -V 0100000000000001", h.Link.Address),
 			"systemctl enable --now ostor-agentd")
 	}
 	await(s.T, "a healthy cluster", func() (string, bool) {
-		out, err := one.try("ostor status")
+		out, err := one.Try("ostor status")
 		return out, err == nil
 	})
-	return parseKeys(s.T, one.run("ostor admin create-user -e user@example.com"))
+	return parseKeys(s.T, one.Run("ostor admin create-user -e user@example.com"))
 }

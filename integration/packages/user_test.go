@@ -3,24 +3,18 @@
 package packages
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
-	"os"
 	"regexp"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"golang.org/x/sys/unix"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // Where the documents say that a store on one host is.
@@ -55,7 +49,7 @@ func parseKeys(t *testing.T, out string) keys {
 
 func (u user) client() *s3.Client {
 	return harness.SDK("http://"+u.address, harness.Keys{AccessKey: u.access, SecretKey: u.secret},
-		harness.Over(u.network, patience))
+		harness.Over(u.network, rig.Timeout))
 }
 
 func (u user) makeBucket(bucket string) {
@@ -97,7 +91,7 @@ func (u user) signIn(console string, paths ...string) {
 	if err != nil {
 		u.Fatal(err)
 	}
-	browser := http.Client{Transport: u.network, Jar: jar, Timeout: patience}
+	browser := http.Client{Transport: u.network, Jar: jar, Timeout: rig.Timeout}
 	read := func(r *http.Response, err error) string {
 		u.Helper()
 		if err != nil {
@@ -118,41 +112,4 @@ func (u user) signIn(console string, paths ...string) {
 	for _, path := range paths {
 		read(browser.Get(console + path))
 	}
-}
-
-// networkOf connects to IP addresses in the network namespace of a process.
-func networkOf(pid int) *http.Transport {
-	return &http.Transport{DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, network, address string) (conn net.Conn, err error) {
-			err = inNetworkOf(pid, func() error {
-				conn, err = new(net.Dialer).DialContext(ctx, network, address)
-				return err
-			})
-			return conn, err
-		}}
-}
-
-// inNetworkOf calls open in the network of a process. The sockets that it opens stay there.
-func inNetworkOf(pid int, open func() error) error {
-	runtime.LockOSThread()
-	home, err := os.Open("/proc/thread-self/ns/net")
-	if err != nil {
-		return err
-	}
-	defer home.Close()
-	there, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
-	if err != nil {
-		return err
-	}
-	defer there.Close()
-	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
-		return err
-	}
-	err = open()
-	// The thread must return and live on: its end would stop the machines that it started.
-	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		return errors.Join(err, back)
-	}
-	runtime.UnlockOSThread()
-	return err
 }

@@ -22,16 +22,16 @@ func TestVersions(t *testing.T) {
 		t.Skipf("make has VERSION=%s, not the version of the source", want)
 	}
 	m := newMachine(t, built(t, debFile), built(t, rpmFile))
-	m.run(installDeb(t)[0])
-	for _, program := range strings.Fields(m.run("cd /usr/bin && ls ostor*")) {
-		contains(t, m.run(program+" --version"), program+" version "+want)
-		contains(t, m.run("zgrep ^.TH /usr/share/man/man1/"+program+".1.gz"), want)
+	m.Run(installDeb(t)[0])
+	for _, program := range strings.Fields(m.Run("cd /usr/bin && ls ostor*")) {
+		contains(t, m.Run(program+" --version"), program+" version "+want)
+		contains(t, m.Run("zgrep ^.TH /usr/share/man/man1/"+program+".1.gz"), want)
 	}
 	contains(t, onHost(t, "head", "-n", "20", built(t, "ostor-*-"+runtime.GOARCH+".cdx.json")), want)
 
 	packaged := strings.Replace(want, "-", "~", 1)
-	contains(t, m.run("dpkg-query --show ostor"), packaged)
-	contains(t, m.run("rpm --query --package "+rpmFile), "ostor-"+packaged+"-")
+	contains(t, m.Run("dpkg-query --show ostor"), packaged)
+	contains(t, m.Run("rpm --query --package "+rpmFile), "ostor-"+packaged+"-")
 	var order []string
 	for _, r := range releases.All(t) {
 		order = append(order, r.Version)
@@ -41,8 +41,8 @@ func TestVersions(t *testing.T) {
 		order = append(order, next)
 	}
 	for i := 1; i < len(order); i++ {
-		m.run("dpkg --compare-versions " + order[i-1] + " lt " + order[i])
-		contains(t, m.run(`rpm --eval '%{lua:print(rpm.vercmp("`+order[i-1]+`", "`+order[i]+`"))}'`), "-1")
+		m.Run("dpkg --compare-versions " + order[i-1] + " lt " + order[i])
+		contains(t, m.Run(`rpm --eval '%{lua:print(rpm.vercmp("`+order[i-1]+`", "`+order[i]+`"))}'`), "-1")
 	}
 }
 

@@ -1,0 +1,60 @@
+package rig
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"ostor/integration/internal/harness"
+)
+
+// makeControlGroups makes a group below the test's group in each hierarchy in which systemd tracks
+// processes. In a common group, machines would take each other's services for their own.
+func makeControlGroups(t T, name string) (groups []string) {
+	t.Helper()
+	own, err := os.ReadFile("/proc/self/cgroup")
+	harness.Must(t, err)
+	for _, hierarchy := range []struct {
+		mount, controllers string
+		magic              int64
+	}{
+		{"/sys/fs/cgroup", "", unix.CGROUP2_SUPER_MAGIC},
+		{"/sys/fs/cgroup/unified", "", unix.CGROUP2_SUPER_MAGIC},
+		{"/sys/fs/cgroup/systemd", "name=systemd", unix.CGROUP_SUPER_MAGIC},
+	} {
+		var mounted unix.Statfs_t
+		path := regexp.MustCompile(`(?m)^\d+:` + hierarchy.controllers + `:(.*)$`).FindSubmatch(own)
+		if path == nil || unix.Statfs(hierarchy.mount, &mounted) != nil || mounted.Type != hierarchy.magic {
+			continue
+		}
+		group := filepath.Join(hierarchy.mount, string(path[1]), name)
+		harness.Must(t, os.Mkdir(group, 0o755))
+		groups = append(groups, group)
+	}
+	if groups == nil {
+		t.Fatal("systemd needs control groups in /sys/fs/cgroup")
+	}
+	return groups
+}
+
+// removeControlGroups also removes the groups that systemd has made below them.
+func removeControlGroups(t T, groups []string) {
+	var dirs []string
+	for _, group := range groups {
+		_ = filepath.WalkDir(group, func(path string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() {
+				dirs = append(dirs, path)
+			}
+			return err
+		})
+	}
+	for _, dir := range slices.Backward(dirs) {
+		if err := os.Remove(dir); err != nil {
+			t.Log(err) // it does no harm
+		}
+	}
+}

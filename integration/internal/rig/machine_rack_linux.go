@@ -1,0 +1,62 @@
+package rig
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"ostor/integration/internal/harness"
+)
+
+// Rack is a network of machines that share /mnt/cluster, and /backup for their backups.
+type Rack struct {
+	// Mounts has the directories that new machines see as /mnt/cluster. They take them in turn.
+	Mounts []string
+
+	t        T
+	network  *Network
+	backups  string
+	machines int
+}
+
+// NewRack returns a rack without machines. They share a new directory on the cluster file system
+// that has these mount points. Without mount points, a local directory stands for it.
+func NewRack(t T, mounts ...string) *Rack {
+	t.Helper()
+	if len(mounts) == 0 {
+		mounts = []string{t.TempDir()}
+	}
+	r := &Rack{t: t, network: NewNetwork(t), backups: publicDir(t, t.TempDir())}
+	name := filepath.Base(publicDir(t, mounts[0]))
+	for _, mount := range mounts {
+		r.Mounts = append(r.Mounts, filepath.Join(mount, name))
+	}
+	return r
+}
+
+// AddMachine is [NewMachine] for the next machine of the rack. The first is host1 at 10.0.0.1.
+func (r *Rack) AddMachine(files ...string) *Machine {
+	r.t.Helper()
+	mount := r.Mounts[r.machines%len(r.Mounts)]
+	r.machines++
+	link := r.network.Join(r.machines) // before the machine, so that it lasts through the shutdown
+
+	m := unpackMachine(r.t, files)
+	m.Link = link
+	m.Hostname = "host" + strconv.Itoa(r.machines)
+	m.options = []string{"--network-namespace-path", link.Path(), "--bind", mount + ":/mnt/cluster",
+		"--bind", r.backups + ":/backup"}
+	harness.Must(r.t, os.WriteFile(m.Dir+"/etc/hostname", []byte(m.Hostname+"\n"), 0o644))
+	m.Boot()
+	return m
+}
+
+// publicDir makes a directory that all users can read, for the time of the test.
+func publicDir(t T, parent string) string {
+	t.Helper()
+	dir, err := os.MkdirTemp(parent, "rack-")
+	harness.Must(t, err)
+	t.Cleanup(func() { harness.Must(t, os.RemoveAll(dir)) })
+	harness.Must(t, os.Chmod(dir, 0o755))
+	return dir
+}
