@@ -14,11 +14,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor"
-	"ostor/daemon"
 	messages "ostor/gateway/s3"
 	"ostor/internal/s3client"
 	"ostor/internal/s3client/s3api"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
 )
 
 var oddKeys = []string{"plain", "/first", "a//b/", "../up", "./.", "..", "a b+c%41&d=e?f#g", `<"ä'>\*~:@$,;(!)`,
@@ -27,12 +27,8 @@ var oddKeys = []string{"plain", "/first", "a//b/", "../up", "./.", "..", "a b+c%
 // TestCalls compares the calls of both clients on a real store.
 func TestCalls(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	c := daemon.Defaults()
-	c.Local = dir + "/local"
-	c.Run = dir + "/run"
-	c.Profile = "safe"
-	store, err := ostor.Start(t.Context(), ostor.Options{Dir: dir + "/store", Config: &c})
+	c := storetest.Config(t)
+	store, err := ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, store.Close()) })
 	for bucket, test := range map[string]func(*testing.T, *pair, string){
