@@ -193,16 +193,24 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 	must.Succeed(t, err)
 	service := &iam.Service{Accounts: accounts, Clock: time.Now,
 		Settings: func() iam.Settings { return iam.Defaults }}
-	var end time.Time
-	must.Succeed(t, service.AsOperator(id, audit.Entry{}).Do(t.Context(), func(tx *iam.Tx) error {
-		e, err := tx.Keys("")
-		for i := 1; i <= 3 && err == nil; i++ { // the personal key comes first
-			end = time.Now().Add(2 * time.Second)
-			err = tx.UpdateKey("", e.Keys[i].AccessKey, func(k *entity.Key) { k.Expires, k.Locked = end, i == 1 })
+	expireAt := func(end time.Time) error {
+		return service.AsOperator(id, audit.Entry{}).Do(t.Context(), func(tx *iam.Tx) error {
+			e, err := tx.Keys("")
+			for i := 1; i <= 3 && err == nil; i++ { // the personal key comes first
+				err = tx.UpdateKey("", e.Keys[i].AccessKey, func(k *entity.Key) { k.Expires, k.Locked = end, i == 1 })
+			}
+			return err
+		})
+	}
+	// An end that has passed is refused, so a busy machine may need a longer life.
+	for life := time.Second; ; life *= 2 {
+		end := time.Now().Add(life).Round(time.Second)
+		if err := expireAt(end); err == nil || time.Now().Before(end) {
+			must.Succeed(t, err)
+			time.Sleep(time.Until(end))
+			break
 		}
-		return err
-	}))
-	time.Sleep(time.Until(end))
+	}
 	owner.shows(keysURL, "Remove 2 expired keys")
 	page := owner.must("Expired keys removed", keysURL, "do", "remove-expired")
 	if left := strings.Count(page, ">application<"); left != fit-2 {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ostor/internal/testkit/longtest"
 )
 
 const (
@@ -279,7 +281,12 @@ func TestThousandUsers(t *testing.T) {
 	const group = "/account/group?name=all"
 	owner.must("created", groupsURL, "name", "all")
 	owner.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	for i := 1000; i < 2000; i++ {
+	from, to := 1670, 1790 // two pages
+	full := longtest.On(t)
+	if full {
+		from, to = 1000, 2000
+	}
+	for i := from; i < to; i++ {
 		name := "User-" + strconv.Itoa(i)
 		for _, path := range []string{usersURL, group} {
 			form := url.Values{"name": {name}, "do": {"join"}, "other": {name}}
@@ -288,12 +295,14 @@ func TestThousandUsers(t *testing.T) {
 			}
 		}
 	}
-	owner.shows(usersURL, "1,000 of at most 1,000", "The limit is reached")
-	owner.refuses(400, "limit of 1000", usersURL, "name", "one-more")
-	owner.shows(group, "1,000 in all", `<input name="other"`)
+	if full {
+		owner.shows(usersURL, "1,000 of at most 1,000", "The limit is reached")
+		owner.refuses(400, "limit of 1000", usersURL, "name", "one-more")
+		owner.shows(group, "1,000 in all", `<input name="other"`)
+	}
 	row, more := regexp.MustCompile(`>User-(\d+)<`), regexp.MustCompile(`class="more" hx-get="\.([^"]+)"`)
 	for first, want := range map[string][2]int{
-		usersURL: {1000, 2000}, group: {1000, 2000},
+		usersURL: {from, to}, group: {from, to},
 		usersURL + "?find=SER-177": {1770, 1780}, group + "&find=SER-177": {1770, 1780},
 	} {
 		next := want[0]

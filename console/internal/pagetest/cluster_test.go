@@ -46,11 +46,7 @@ func TestClusterPageWithoutBackup(t *testing.T) {
 func TestClusterPageShowsSpace(t *testing.T) {
 	t.Parallel()
 	operator := asAdmin(t)
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(time.Second) {
-		if _, page := operator.get("/admin"); strings.Contains(page, "in the files of the store") {
-			break // the servers have counted
-		}
-	}
+	operator.awaits("/admin", "in the files of the store") // the servers have counted
 	operator.shows("/admin", "Used space", "Current objects", "Old versions", "Unfinished uploads", "Trash",
 		"Waiting to be freed", "Overhead")
 }

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"testing"
@@ -35,13 +36,13 @@ var accounts *account.Accounts
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	debug.SetGCPercent(300) // pages make much garbage beside a small heap
 	dir, err := os.MkdirTemp("", "console")
 	if err != nil {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	c := daemon.Defaults()
-	c.Console, c.Local, c.Run = "127.0.0.1:0", dir+"/local", dir+"/run"
+	c := smallConfig(dir)
 	c.KMS = dir + "/kms.keys"
 	keys := "s3 " + strings.Repeat("A", 43) + "=\npayroll " + strings.Repeat("E", 43) + "=\n"
 	if err := os.WriteFile(c.KMS, []byte(keys), 0o600); err != nil {
@@ -60,6 +61,18 @@ func run(m *testing.M) int {
 		panic(err)
 	}
 	return m.Run()
+}
+
+// smallConfig is storetest.Config for the shared store, which outlives each test.
+func smallConfig(dir string) daemon.Config {
+	c := daemon.Defaults()
+	c.Console = "127.0.0.1:0"
+	c.Local = dir + "/local"
+	c.Run = dir + "/run"
+	c.Profile = "safe"
+	c.LogBytes = 16
+	c.Memtable = 4
+	return c
 }
 
 // browser sends requests as the pages of the console do.
@@ -81,7 +94,13 @@ func newBrowser(t *testing.T) *browser {
 func signedIn(t *testing.T, access, secret string) *browser {
 	t.Helper()
 	b := newBrowser(t)
-	status, page := b.post("/login", url.Values{"access-key": {access}, "secret-key": {secret}})
+	// The first page would list the buckets of all tests to the operator, so the login leads to a
+	// cheaper one.
+	form := url.Values{"access-key": {access}, "secret-key": {secret}}
+	if access == server.AccessKey {
+		form.Set("next", "/admin/events")
+	}
+	status, page := b.post("/login", form)
 	if status != http.StatusOK || !strings.Contains(page, "Sign out") {
 		t.Fatalf("the login got %d:\n%s", status, page)
 	}

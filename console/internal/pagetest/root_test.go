@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"ostor"
-	"ostor/daemon"
 	"ostor/internal/s3client/s3api"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
 )
 
 // TestLinks follows every link that the operator is shown, behind proxies that serve the
@@ -82,8 +82,8 @@ func storeWithCustomer(t *testing.T) *ostor.Server {
 // startStore starts a store in dir/store, and signs in as its operator.
 func startStore(t *testing.T, dir string) (*ostor.Server, *browser) {
 	t.Helper()
-	c := daemon.Defaults()
-	c.Console, c.Local, c.Run = "127.0.0.1:0", dir+"/local", dir+"/run"
+	c := storetest.Config(t)
+	c.Console = "127.0.0.1:0"
 	store, err := ostor.Start(t.Context(), ostor.Options{Dir: dir + "/store", Config: &c, MinIONames: true})
 	if err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func startStore(t *testing.T, dir string) (*ostor.Server, *browser) {
 	return store, admin
 }
 
-var urlAttribute = regexp.MustCompile(`(\w*) (href|src|hx-get|data-url|data-go|action|hx-post)="([^"#][^"]*)"`)
+var urlAttribute = regexp.MustCompile(` (href|src|hx-get|data-url|data-go|action|hx-post)="([^"#][^"]*)"`)
 
 // crawl opens the first page and everything that it leads to. It returns the URLs.
 func (b *browser) crawl() map[string]bool {
@@ -103,15 +103,16 @@ func (b *browser) crawl() map[string]bool {
 	seen := map[string]bool{}
 	for todo := []string{b.home + "/"}; len(todo) > 0; todo = todo[1:] {
 		base, page := b.open(todo[0])
-		for _, m := range urlAttribute.FindAllStringSubmatch(page, -1) {
-			u, err := base.Parse(html.UnescapeString(m[3]))
+		for _, at := range urlAttribute.FindAllStringSubmatchIndex(page, -1) {
+			name, value := page[at[2]:at[3]], page[at[4]:at[5]]
+			u, err := base.Parse(html.UnescapeString(value))
 			if err != nil || !strings.HasPrefix(u.String(), b.home+"/") {
-				b.t.Fatalf("%s: %s leads to %v, %v", todo[0], m[0], u, err)
+				b.t.Fatalf("%s: %s leads to %v, %v", todo[0], value, u, err)
 			}
 			switch {
-			case m[1] == "base":
+			case strings.HasSuffix(page[:at[0]], "<base"):
 				base = u
-			case m[2] != "action" && m[2] != "hx-post" && !seen[u.String()]:
+			case name != "action" && name != "hx-post" && !seen[u.String()]:
 				seen[u.String()], todo = true, append(todo, u.String())
 			}
 		}
