@@ -3,6 +3,7 @@ package rig
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -48,14 +49,20 @@ func (c Client) Send(q harness.Request) (harness.Reply, error) {
 	return q.Send(ctx, c.Transport)
 }
 
-// Want is [Client.Send] for a request whose reply must have a status.
+// Try is [Client.Send], and also returns an error if the reply has another status.
+func (c Client) Try(status int, q harness.Request) (harness.Reply, error) {
+	reply, err := c.Send(q)
+	if err == nil && reply.Status != status {
+		err = fmt.Errorf("%s %s: got status %d, want %d: %.500q", q.Method, q.URL, reply.Status, status, reply.Body)
+	}
+	return reply, err
+}
+
+// Want is [Client.Try] for a request that must succeed.
 func (c Client) Want(status int, q harness.Request) harness.Reply {
 	c.t.Helper()
-	reply, err := c.Send(q)
+	reply, err := c.Try(status, q)
 	harness.Must(c.t, err)
-	if reply.Status != status {
-		c.t.Fatalf("%s %s: got status %d, want %d: %.500s", q.Method, q.URL, reply.Status, status, reply.Body)
-	}
 	return reply
 }
 

@@ -11,11 +11,15 @@ import (
 // Metrics has the value of each series, by its name with labels, such as `requests{code="200"}`.
 type Metrics map[string]float64
 
-// MetricsAt returns the metrics that a program serves with --metrics unix:SOCKET.
+// MetricsAt returns the metrics that a program serves with --metrics unix:SOCKET. It asks again
+// after a failure, because the program gives up on a very busy machine.
 func MetricsAt(t T, socket string) Metrics {
 	t.Helper()
-	text, err := harness.Metrics(socket)
-	harness.Must(t, err)
+	var text string
+	Wait.For(t, "the metrics", func() (err error) {
+		text, err = harness.Metrics(socket)
+		return err
+	})
 	return MetricsIn(t, text)
 }
 
