@@ -6,9 +6,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"go.yaml.in/yaml/v3"
 
 	"ostor/integration/internal/harness"
 )
@@ -34,9 +37,8 @@ var sampleLine = regexp.MustCompile(`(?m)^(ostor_\w+)(?:\{(.*)\})? (\S+)$`)
 // scrape reads all targets as Prometheus does. The clock of promtool begins at 0, so Unix times
 // become relative to the present.
 func (w *Watch) scrape() samples {
-	all, now := samples{}, float64(time.Now().Unix())
-	rules, err := os.ReadFile(monitoring() + "/ostor.alerts.yml")
-	harness.Must(w.T, err)
+	all := samples{}
+	now := float64(time.Now().Unix())
 	for name, metrics := range w.Targets {
 		target := fmt.Sprintf(`job="ostor",instance=%q`, name)
 		text, err := metrics()
@@ -51,11 +53,7 @@ func (w *Watch) scrape() samples {
 			if strings.HasSuffix(m[1], "_seconds") && value > now/2 {
 				value -= now
 			}
-			// promtool is slow with all series. Buckets matter only to the alerts about speed.
-			stem := strings.TrimPrefix(strings.TrimPrefix(m[1], "ostor_ns_"), "ostor_os_")
-			if strings.Contains(string(rules), stem) && !strings.HasSuffix(stem, "_bucket") {
-				all[m[1]+"{"+target+","+m[2]+"}"] = value
-			}
+			all[m[1]+"{"+target+","+m[2]+"}"] = value
 		}
 	}
 	return all
@@ -67,10 +65,16 @@ func (w *Watch) scrape() samples {
 func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	rules, err := filepath.Abs(monitoring())
 	harness.Must(w.T, err)
+	dir := w.T.TempDir()
+	chosen := w.rulesOf(alerts)
+	harness.WriteFile(w.T, dir+"/chosen.yml", chosen)
 	var b strings.Builder
 	fmt.Fprintf(&b, "rule_files: [%q, %q]\ntests:\n  - interval: 1m\n    input_series:\n",
-		rules+"/ostor.rules.yml", rules+"/ostor.alerts.yml")
+		rules+"/ostor.rules.yml", dir+"/chosen.yml")
 	for series, value := range present {
+		if !mayUse(chosen, series) {
+			continue
+		}
 		first := "_"
 		if before, found := w.healthy[series]; found {
 			first = fmt.Sprintf("%f", before)
@@ -83,8 +87,38 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	}
 	fmt.Fprintf(&b, "    promql_expr_test:\n      - {expr: %q, eval_time: %dm, exp_samples: [%s]}\n",
 		`group(ALERTS{alertstate="firing",alertname=~"`+strings.Join(alerts, "|")+`"})`, AlertWithin, expected)
-	file := filepath.Join(w.T.TempDir(), "alerts.yml")
-	harness.Must(w.T, os.WriteFile(file, []byte(b.String()), 0o600))
+	file := filepath.Join(dir, "test.yml")
+	harness.WriteFile(w.T, file, b.String())
 	_, err = harness.Output(exec.Command("promtool", "test", "rules", file))
 	return err
+}
+
+// rulesOf returns the file of alerts without the rules of other alerts. promtool is slow with all
+// rules and their series.
+func (w *Watch) rulesOf(alerts []string) string {
+	var file struct {
+		Groups []*struct {
+			Rules  []map[string]any
+			Others map[string]any `yaml:",inline"`
+		}
+	}
+	harness.Must(w.T, yaml.Unmarshal([]byte(harness.ReadFile(w.T, monitoring()+"/ostor.alerts.yml")), &file))
+	for _, group := range file.Groups {
+		group.Rules = slices.DeleteFunc(group.Rules, func(rule map[string]any) bool {
+			name, isAlert := rule["alert"].(string)
+			return isAlert && !slices.Contains(alerts, name)
+		})
+	}
+	text, err := yaml.Marshal(file)
+	harness.Must(w.T, err)
+	return string(text)
+}
+
+// mayUse reports whether some rules may use a series. A rule can match the metrics of both kinds of
+// servers with one pattern. The buckets of histograms matter only to the alerts about speed, which
+// no fault names.
+func mayUse(rules, series string) bool {
+	name, _, _ := strings.Cut(series, "{")
+	stem := strings.TrimPrefix(strings.TrimPrefix(name, "ostor_ns_"), "ostor_os_")
+	return strings.Contains(rules, stem) && !strings.HasSuffix(stem, "_bucket")
 }

@@ -13,7 +13,9 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"os"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -109,19 +111,48 @@ func (w *Watch) Notice(r Row) Advice {
 	w.T.Helper()
 	var advice Advice
 	end := time.Now().Add(r.Within)
-	harness.Within(r.Within).Every(time.Second).For(w.T, "the status after: "+r.Fault, func() (err error) {
+	w.await(r.Within, "the status after: "+r.Fault, func() (err error) {
 		advice, err = w.status(r.State, r.Says)
 		return err
 	})
 	if !r.NoConsole {
-		harness.Within(max(time.Until(end), consoleLag)).Every(time.Second).For(w.T, "the console after: "+r.Fault,
+		w.await(max(time.Until(end), consoleLag), "the console after: "+r.Fault,
 			func() error { return w.console(r.State, r.Says) })
 	}
 	if r.Alert != "" {
-		harness.Within(time.Minute).Every(2*time.Second).For(w.T, "the alert after: "+r.Fault,
+		w.await(time.Minute, "the alert after: "+r.Fault,
 			func() error { return w.fires(w.scrape(), true, r.Alert) })
 	}
 	return advice
+}
+
+// await ends the test unless try succeeds within a promised time. The promise is for a machine that
+// has a processor for ostor, so the time grows with the highest overload during the wait.
+func (w *Watch) await(promised time.Duration, what string, try func() error) {
+	w.T.Helper()
+	begun := time.Now()
+	stretch := 1.0
+	harness.Within(promised+recovery).Every(2*time.Second).For(w.T, what, func() error {
+		stretch = max(stretch, loadPerProcessor())
+		if time.Since(begun).Seconds() > stretch*promised.Seconds() {
+			return harness.Final(try())
+		}
+		return try()
+	})
+}
+
+// loadPerProcessor returns how many threads have wanted each processor in the last minute, or 0 if
+// the system does not tell.
+func loadPerProcessor() float64 {
+	b, err := os.ReadFile("/proc/loadavg")
+	if err != nil {
+		return 0
+	}
+	var load float64
+	if _, err := fmt.Sscan(string(b), &load); err != nil {
+		return 0
+	}
+	return load / float64(runtime.NumCPU())
 }
 
 // consoleLag is how long the console may need from its first visit, which comes after status.
