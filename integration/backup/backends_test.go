@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/integration/internal/stores"
 )
 
@@ -26,7 +27,8 @@ func roundTrip(t *testing.T, repo repository) *host {
 	h := newHost(t).serve("--ns", "2", "--os", "2")
 	h.fill()
 	complete := h.upload("photos/unfinished", content("part", 300_000))
-	first, atFirst := h.backUp(repo), h.view()
+	first := h.backUp(repo)
+	atFirst := h.view()
 	h.delete("photos/holiday/small")
 	h.put("photos/holiday/tiny", content("grown", 20_000))
 	h.put("ledger/hidden", "visible")
@@ -35,10 +37,10 @@ func roundTrip(t *testing.T, repo repository) *host {
 	h.put("photos/too-late", "x")
 	h.lose()
 
-	h.restored(repo, "--at", first.Time, "--ns", "1", "--os", "3").shows(atFirst)
+	h.restores(atFirst, repo, "--at", first.Time, "--ns", "1", "--os", "3")
 	h = h.restored(repo, "--ns", "3", "--os", "1")
 	h.shows(atSecond)
-	if servers, _ := filepath.Glob(h.dir + "/services/08*"); len(servers) != 3 {
+	if servers, _ := filepath.Glob(h.Dir + "/services/08*"); len(servers) != 3 {
 		t.Errorf("the restored store has the name servers %v, want 3", servers)
 	}
 	complete(h.client)
@@ -62,15 +64,16 @@ func now() string { return time.Now().UTC().Format(time.RFC3339Nano) }
 
 func TestBackupToEncryptedDirectory(t *testing.T) {
 	begin(t)
-	repo, keyFile := newDirectory(t), filepath.Join(t.TempDir(), "key")
-	writeFile(t, keyFile, passphrase+"\n")
+	repo := newDirectory(t)
+	keyFile := filepath.Join(t.TempDir(), "key")
+	harness.WriteFile(t, keyFile, passphrase+"\n")
 	h := roundTrip(t, repo.withFlags("--backup-key-file", keyFile))
 	h.run(h.verifyCommand(repo.withPassphrase(passphrase)))
 
-	clusterKey, err := os.ReadFile(h.dir + "/control/cluster.key")
+	clusterKey, err := os.ReadFile(h.Dir + "/control/cluster.key")
 	harness.Must(t, err)
 	for name, text := range filesOf(t, repo.name) {
-		for _, secret := range []string{"photos", "holiday", content("large", 32), h.keys.AccessKey, h.keys.SecretKey,
+		for _, secret := range []string{"photos", "holiday", content("large", 32), h.Keys.AccessKey, h.Keys.SecretKey,
 			string(clusterKey), base64.StdEncoding.EncodeToString(clusterKey), passphrase} {
 			if strings.Contains(name+text, secret) {
 				t.Errorf("%s reveals %q", name, secret)
@@ -90,7 +93,7 @@ func TestBackupToLockedBucket(t *testing.T) {
 		"<DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
 	roundTrip(t, vault.byProfile("s3://vault/site one"))
 
-	listing, err := harness.ListAll(t.Context(), harness.SDK(vault.endpoint, vault.keys), "vault", 1000)
+	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
 	harness.Must(t, err)
 	for key, e := range listing {
 		if len(e.Versions) > 1 || len(e.Uploads) > 0 || !strings.HasPrefix(key, "site one/") {
@@ -100,13 +103,14 @@ func TestBackupToLockedBucket(t *testing.T) {
 }
 
 func TestBackupToOtherStores(t *testing.T) {
-	minio, others := os.Getenv("OSTOR_MINIO"), os.Getenv("OSTOR_STORES")
+	minio := os.Getenv("OSTOR_MINIO")
+	others := os.Getenv("OSTOR_STORES")
 	if minio == "" || others == "" {
 		t.Skip("needs MinIO and Garage: run `make migration`")
 	}
 	newSite := func(t *testing.T, region string) (stores.Site, client) {
 		s := stores.Site{Dir: t.TempDir(), Address: harness.FreeAddress(t), Keys: stores.GarageKeys}
-		return s, client{t, "http://" + s.Address, region, s.Keys}
+		return s, client{T: t, s3: new(rig.NewClient(t, "http://"+s.Address, s.Keys)), region: region}
 	}
 	t.Run("minio", func(t *testing.T) {
 		t.Parallel()
@@ -133,19 +137,21 @@ func TestBackupToOtherStores(t *testing.T) {
 // byProfile returns a repository on the server of the client, with its keys in a profile.
 func (c client) byProfile(name string) repository {
 	file := filepath.Join(c.TempDir(), "config")
-	writeFile(c.T, file, fmt.Sprintf("[profile vault]\nendpoint_url = %s\nregion = %s\naws_access_key_id = %s\n"+
-		"aws_secret_access_key = %s\n", c.endpoint, cmp.Or(c.region, "us-east-1"), c.keys.AccessKey, c.keys.SecretKey))
+	const profile = "[profile vault]\nendpoint_url = %s\nregion = %s\n" +
+		"aws_access_key_id = %s\naws_secret_access_key = %s\n"
+	region := cmp.Or(c.region, "us-east-1")
+	harness.WriteFile(c.T, file, fmt.Sprintf(profile, c.s3.Endpoint, region, c.s3.Keys.AccessKey, c.s3.Keys.SecretKey))
 	return c.repository(name).withFlags("--backup-profile", "vault").withEnv("AWS_CONFIG_FILE=" + file)
 }
 
 func (c client) byVariables(name string) repository {
-	return c.repository(name).withEnv("AWS_ENDPOINT_URL="+c.endpoint, "AWS_ACCESS_KEY_ID="+c.keys.AccessKey,
-		"AWS_SECRET_ACCESS_KEY="+c.keys.SecretKey)
+	return c.repository(name).withEnv("AWS_ENDPOINT_URL="+c.s3.Endpoint, "AWS_ACCESS_KEY_ID="+c.s3.Keys.AccessKey,
+		"AWS_SECRET_ACCESS_KEY="+c.s3.Keys.SecretKey)
 }
 
 // repository has a proxy that refuses all, so a command that ignores the endpoint cannot reach AWS.
 func (c client) repository(name string) repository {
 	proxy := httptest.NewServer(http.NotFoundHandler())
 	c.Cleanup(proxy.Close)
-	return repository{name: name, env: []string{"HTTPS_PROXY=" + proxy.URL}}
+	return repository{name: name, env: []string{"HTTPS_PROXY=" + proxy.URL, "NO_PROXY=127.0.0.1"}}
 }

@@ -11,13 +11,13 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
-	"ostor/internal/testkit/testhttp"
 )
 
 // backedUp returns a running store with one backup, and what that backup has.
 func backedUp(t *testing.T) (*host, repository, facts) {
 	begin(t)
-	h, repo := newHost(t).serve("--ns", "2", "--os", "2"), newDirectory(t)
+	h := newHost(t).serve("--ns", "2", "--os", "2")
+	repo := newDirectory(t)
 	h.fill()
 	h.backUp(repo)
 	return h, repo, h.view()
@@ -25,7 +25,7 @@ func backedUp(t *testing.T) (*host, repository, facts) {
 
 func (h *host) stopAndCheck() {
 	h.Helper()
-	h.stop()
+	h.Stop()
 	h.ctl("fsck", "--payloads")
 }
 
@@ -58,7 +58,7 @@ func TestPrefixReturns(t *testing.T) {
 	same(t, got.below("photos/holiday/").without("new"), want.below("photos/holiday/"))
 	same(t, got.without("photos/holiday/"), damaged.without("photos/holiday/"))
 	h.backUp(repo)
-	h.restored(repo).shows(got)
+	h.restores(got, repo)
 	h.stopAndCheck()
 }
 
@@ -113,8 +113,7 @@ func TestRestoreUnderAnotherName(t *testing.T) {
 func (h *host) deleteBucket(name string) {
 	h.Helper()
 	for version := range h.view().below(name + "/") {
-		_, err := harness.Request{Method: "DELETE", URL: h.endpoint + "/" + name + "/" + version, Keys: h.keys}.
-			Send(h.Context(), testhttp.Transport)
+		_, err := h.Send(harness.Request{Method: "DELETE", URL: "/" + name + "/" + version})
 		harness.Must(h.T, err)
 	}
 	h.delete(name)
@@ -138,9 +137,9 @@ func TestDeletedBucketReturns(t *testing.T) {
 
 func TestLostContentsReturn(t *testing.T) {
 	h, repo, want := backedUp(t)
-	h.stop()
+	h.Stop()
 	for _, server := range []string{"1000000000000000", "1000000000000001"} {
-		harness.Must(t, os.RemoveAll(filepath.Join(h.dir, "services", server)))
+		harness.Must(t, os.RemoveAll(filepath.Join(h.Dir, "services", server)))
 		h.ctl("accept-loss", "--service", server)
 	}
 	h.serve().await(410, "GET", "photos/holiday/large")

@@ -3,7 +3,6 @@
 package backup
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/xml"
@@ -18,14 +17,14 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
-	"ostor/internal/testkit/testhttp"
+	"ostor/integration/internal/rig"
 )
 
 // client sends S3 requests. A target is a path without its first slash, and may have a query.
 type client struct {
 	*testing.T
-	endpoint, region string
-	keys             harness.Keys
+	s3     *rig.Client
+	region string
 }
 
 func (c client) try(status int, method, target, body string, header ...string) (harness.Reply, error) {
@@ -36,14 +35,8 @@ func (c client) try(status int, method, target, body string, header ...string) (
 	if strings.Contains(target, "/sse-c") {
 		header = append(header, customerKey()...)
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), patience)
-	defer cancel()
-	r, err := harness.Request{Method: method, URL: c.endpoint + "/" + target, Body: body, Header: header, Keys: c.keys,
-		Region: c.region}.Send(ctx, testhttp.Transport)
-	if err == nil && r.Status != status {
-		err = fmt.Errorf("%s %s: status %d, want %d: %.300q", method, target, r.Status, status, r.Body)
-	}
-	return r, err
+	return c.s3.Try(status, harness.Request{Method: method, URL: "/" + target, Body: body, Header: header,
+		Region: c.region})
 }
 
 const sse = "X-Amz-Server-Side-Encryption"
@@ -66,7 +59,7 @@ func (c client) do(status int, method, target, body string, header ...string) ha
 // await repeats a request without a body until it has a status.
 func (c client) await(status int, method, target string) {
 	c.Helper()
-	wait.For(c.T, "an answer", func() error {
+	rig.Wait.For(c.T, "an answer", func() error {
 		_, err := c.try(status, method, target, "")
 		return err
 	})
@@ -164,7 +157,8 @@ type facts map[string]string
 // view returns all versions, markers and uploads in all buckets, with headers and checksums.
 func (c client) view() facts {
 	c.Helper()
-	sdk, seen := harness.SDK(c.endpoint, c.keys), facts{}
+	sdk := c.s3.SDK()
+	seen := facts{}
 	all, err := sdk.ListBuckets(c.Context(), nil)
 	harness.Must(c.T, err)
 	for _, b := range all.Buckets {
@@ -238,7 +232,8 @@ func same(t *testing.T, got, want facts) {
 			wrong = append(wrong, name+" is missing")
 		}
 	}
-	if slices.Sort(wrong); len(wrong) > 0 {
+	if len(wrong) > 0 {
+		slices.Sort(wrong)
 		t.Errorf("%d differences, such as:\n%s", len(wrong), strings.Join(wrong[:min(4, len(wrong))], "\n"))
 	}
 }

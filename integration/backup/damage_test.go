@@ -19,7 +19,7 @@ func flip(t *testing.T, name string, at int) {
 	harness.Must(t, err)
 	b[at] ^= 1
 	harness.Must(t, os.Remove(name)) // it may be read-only
-	writeFile(t, name, string(b))
+	harness.WriteFile(t, name, string(b))
 }
 
 func TestDamagedContentHeals(t *testing.T) {
@@ -59,7 +59,7 @@ func TestDamagedContentHeals(t *testing.T) {
 		t.Errorf("the next backup heals nothing: %+v", made)
 	}
 	h.run(h.verifyCommand(repo))
-	h.restored(repo, "--at", first).shows(want)
+	h.restores(want, repo, "--at", first)
 }
 
 // TestAnyFileHeals damages the largest file of each kind, in each way.
@@ -72,7 +72,7 @@ func TestAnyFileHeals(t *testing.T) {
 			"removed": func(name, _ string) { harness.Must(t, os.Remove(name)) },
 			"cut": func(name, text string) {
 				harness.Must(t, os.Remove(name))
-				writeFile(t, name, text[:len(text)/2])
+				harness.WriteFile(t, name, text[:len(text)/2])
 			},
 		} {
 			t.Logf("a file of %s is %s", kind, way)
@@ -83,7 +83,7 @@ func TestAnyFileHeals(t *testing.T) {
 				func(a, b string) int { return len(files[a]) - len(files[b]) })
 			damage(name, files[name])
 			if kind != "contents" && way == "flipped" { // the second copy is enough
-				h.restored(repo).shows(want)
+				h.restores(want, repo)
 			}
 			const incomplete = "lack their second copy"
 			if kind != "contents" && way == "removed" { // a killed backup can leave this too
@@ -96,7 +96,7 @@ func TestAnyFileHeals(t *testing.T) {
 				t.Errorf("after the next backup: %s", report)
 			}
 			if kind == "contents" {
-				h.restored(repo, "--at", first).shows(want)
+				h.restores(want, repo, "--at", first)
 			}
 		}
 	}

@@ -1,3 +1,5 @@
+//go:build linux
+
 package backup
 
 import (
@@ -9,8 +11,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -18,10 +22,12 @@ import (
 func TestFsckBesideEverything(t *testing.T) {
 	begin(t)
 	flags := []string{"--ns", "2", "--os", "2", "--memtable", "1"}
-	h, repo, seed := newHost(t).serve(flags...), newDirectory(t), testseed.New(t)
+	h := newHost(t).serve(flags...)
+	repo := newDirectory(t)
+	seed := testseed.New(t)
 	h.fill()
 	h.putMany("photos/old/", 200, 70_000)
-	h.server.Kill() // so that the janitor has files of an old generation to empty
+	h.Kill() // so that the janitor has files of an old generation to empty
 	h.serve(flags...)
 
 	var others sync.WaitGroup
@@ -47,6 +53,7 @@ func TestFsckBesideEverything(t *testing.T) {
 			h.ctl("slots move", "--service", "0800000000000000", "--to", "0800000000000001", "--count", "64")
 		} else {
 			h.ctl("slots list")
+			time.Sleep(time.Second) // this leaves the processors to the check
 		}
 	})
 	for n := 0; !t.Failed() && (n < 40 || moves.Load() < 10 || backups.Load() < 3); n++ {
@@ -83,7 +90,7 @@ func (c client) changeSomething(r *rand.Rand, name string) {
 // deleteMovingBucket repeats the deletion of a bucket while its uploads move to another name
 // server, as S3 clients do. Any other refusal fails the test.
 func (c client) deleteMovingBucket(name string) {
-	wait.Until(c.T, "the end of a move", func() bool {
+	rig.Wait.Until(c.T, "the end of a move", func() bool {
 		r, err := c.try(204, "DELETE", name, "")
 		if strings.Contains(r.Body, "<Code>SlowDown</Code>") {
 			return false
@@ -99,15 +106,15 @@ func TestFsckContinues(t *testing.T) {
 	h := newHost(t).serve()
 	h.fill()
 	want := h.ctl("fsck")
-	h.exits(1, "need a stopped volume", h.command("ostor-ctl", "fsck", h.dir, "--repair"))
-	h.exits(2, "want 1 to 100", h.command("ostor-ctl", "fsck", h.dir, "--share", "0"))
+	h.exits(1, "need a stopped volume", h.Command("ostor-ctl", "fsck", h.Dir, "--repair"))
+	h.exits(2, "want 1 to 100", h.Command("ostor-ctl", "fsck", h.Dir, "--share", "0"))
 
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
-		if err := h.strandedFsck().Stop(sig, patience); err == nil {
+		if err := h.strandedFsck().Stop(sig, rig.Timeout); err == nil {
 			t.Errorf("exit code 0 after %v", sig)
 		}
 		h.serve()
-		h.exits(0, "(?s)continuing the check.*"+want, h.command("ostor-ctl", "fsck", h.dir))
+		h.exits(0, "(?s)continuing the check.*"+want, h.Command("ostor-ctl", "fsck", h.Dir))
 	}
 	waiting := h.strandedFsck()
 	h.serve()
@@ -118,14 +125,15 @@ func TestFsckContinues(t *testing.T) {
 
 // strandedFsck returns a check that waits for the server, which was killed in the middle of it.
 func (h *host) strandedFsck() (p *harness.Process) {
-	wait.Until(h.T, "a check that is slower than the kill", func() bool {
-		p = harness.Start(h.T, h.command("ostor-ctl", "fsck", h.dir, "--share", "1"), syscall.SIGKILL)
+	rig.Wait.Until(h.T, "a check that is slower than the kill", func() bool {
+		p = harness.Start(h.T, h.Command("ostor-ctl", "fsck", h.Dir, "--share", "1"), syscall.SIGKILL)
 		says := func(text string) func() bool {
 			return func() bool { return !p.Running() || strings.Contains(p.Log(), text) }
 		}
-		wait.Every(1).Until(h.T, "the first step", says("step 1"))
-		h.server.Kill()
-		if wait.Until(h.T, "the check to notice", says("waiting: ")); !p.Running() {
+		rig.Wait.Every(time.Millisecond).Until(h.T, "the first step", says("step 1"))
+		h.Kill()
+		rig.Wait.Until(h.T, "the check to notice", says("waiting: "))
+		if !p.Running() {
 			h.serve()
 			return false
 		}
@@ -138,11 +146,11 @@ func (h *host) strandedFsck() (p *harness.Process) {
 func TestFsckOfACopy(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()
-	h.server.Signal(syscall.SIGSTOP)
-	h.run(exec.Command("cp", "-a", h.dir, h.path("copy")))
-	h.server.Signal(syscall.SIGCONT)
+	h.Server.Freeze()
+	h.run(exec.Command("cp", "-a", h.Dir, h.Path("copy")))
+	h.Server.Thaw()
 	h.fill()
-	if out, _ := h.command("ostor-ctl", "fsck", h.path("copy")).Output(); string(out) == h.ctl("fsck") {
+	if out, _ := h.Command("ostor-ctl", "fsck", h.Path("copy")).Output(); string(out) == h.ctl("fsck") {
 		t.Errorf("the empty copy has the result of the original: %s", out)
 	}
 }

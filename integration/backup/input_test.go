@@ -23,7 +23,7 @@ func (h *host) refusedEverywhere(repo repository, cause string) {
 		running.Go(func() { h.exits(1, cause, cmd) })
 	}
 	running.Wait()
-	same(h.T, filesOf(h.T, next.dir), nil)
+	same(h.T, filesOf(h.T, next.Dir), nil)
 }
 
 func TestWrongPassphrase(t *testing.T) {
@@ -40,19 +40,19 @@ func TestWrongPassphrase(t *testing.T) {
 	same(t, filesOf(t, repo.name), before)
 	h.shows(want)
 
-	unused := newDirectory(t).withFlags("--backup-key-file", h.path("key"))
-	h.exits(2, h.path("key"), h.backupCommand(unused))
-	writeFile(t, h.path("key"), "\n")
+	unused := newDirectory(t).withFlags("--backup-key-file", h.Path("key"))
+	h.exits(2, h.Path("key"), h.backupCommand(unused))
+	harness.WriteFile(t, h.Path("key"), "\n")
 	h.exits(2, "empty", h.backupCommand(unused))
 	same(t, filesOf(t, unused.name), nil)
 }
 
 func TestUnusableDirectory(t *testing.T) {
 	h, repo, want := backedUp(t)
-	missing := repository{name: h.path("unmounted/backups")}
+	missing := repository{name: h.Path("unmounted/backups")}
 	h.refusedEverywhere(missing, "does not exist|no directory")
 	same(t, filesOf(t, missing.name), nil)
-	h.refusedEverywhere(repository{name: h.path("kms")}, "not a directory")
+	h.refusedEverywhere(repository{name: h.Path("kms")}, "not a directory")
 
 	before := filesOf(t, repo.name)
 	other := newHost(t).serve()
@@ -90,16 +90,16 @@ func outgrow(t *testing.T, repo repository, enlarge func()) *host {
 	h.put("photos/film", content("film", 6<<20))
 	h.exits(1, "is full", h.backupCommand(repo, "--backup-keep", now()))
 	h.run(h.verifyCommand(repo))
-	h.restored(repo).shows(want)
+	h.restores(want, repo)
 	enlarge()
 	h.backUp(repo)
-	h.restored(repo).shows(h.view())
+	h.restores(h.view(), repo)
 	return h
 }
 
 func TestUnusableBucket(t *testing.T) {
 	begin(t)
-	vault := newHost(t).serve("--listen", harness.FreeAddress(t))
+	vault := newHost(t).serve()
 	vault.put("vault", "")
 	quota := func(bytes int) {
 		vault.do(200, "PATCH", "-/admin/v1/buckets/vault", fmt.Sprintf(`{"limits":{"quotaBytes":%d}}`, bytes),
@@ -114,7 +114,7 @@ func TestUnusableBucket(t *testing.T) {
 	h.refusedEverywhere(repo.withEnv("AWS_SECRET_ACCESS_KEY=wrong"), "keys")
 	h.exits(2, "profile", h.backupCommand(repo, "--backup-profile", "unknown"))
 	vault.shows(before)
-	vault.stop()
+	vault.Stop()
 	h.refusedEverywhere(repo, "cannot reach")
 }
 
@@ -123,11 +123,11 @@ func TestBadTargetsAndFlags(t *testing.T) {
 	before := filesOf(t, repo.name)
 	next := newHost(t)
 	next.exits(1, "no .*backup", next.restoreCommand(repo, "--at", "2001-01-01T00:00:00Z"))
-	same(t, filesOf(t, next.dir), nil)
-	harness.Must(t, os.MkdirAll(next.dir, 0o700))
-	writeFile(t, next.dir+"/thesis", "the only copy")
+	same(t, filesOf(t, next.Dir), nil)
+	harness.Must(t, os.MkdirAll(next.Dir, 0o700))
+	harness.WriteFile(t, next.Dir+"/thesis", "the only copy")
 	next.exits(1, "not empty", next.restoreCommand(repo))
-	same(t, filesOf(t, next.dir), facts{next.dir + "/thesis": "the only copy"})
+	same(t, filesOf(t, next.Dir), facts{next.Dir + "/thesis": "the only copy"})
 
 	h.exits(1, "not empty", h.restoreCommand(repo))
 	h.exits(1, "fotos", h.bucketCommand(repo, "fotos"))
@@ -137,7 +137,7 @@ func TestBadTargetsAndFlags(t *testing.T) {
 	h.exits(2, "backup-keep", h.backupCommand(repo, "--backup-keep", "30"))
 	h.exits(2, "every", h.backupCommand(repo, "--every", "-1m"))
 	h.exits(2, "sample", h.verifyCommand(repo, "--sample", "200%"))
-	h.stop()
+	h.Stop()
 	h.exits(1, "not empty", h.restoreCommand(repo))
 	same(t, filesOf(t, repo.name), before)
 	h.serve().shows(want)

@@ -5,10 +5,8 @@ package backup
 import (
 	"net/url"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -37,18 +35,12 @@ func TestRansomware(t *testing.T) {
 	}
 	setUp, backUp, restore, goOn := blocks[0], blocks[1], blocks[2], blocks[3]
 	vault := newHost(t).serve()
-	repo := vault.byProfile("s3://vault/ostor").withPassphrase(passphrase)
-	shell := func(h *host, commands string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), "/bin/bash", "-e", "-c", commands)
-		cmd.Env = append(append(h.command("ostor-ctl").Env, repo.env...), "PATH="+h.bin+":/usr/bin:/bin",
-			"OSTOR_MOUNT="+h.dir, "VAULT="+vault.endpoint, "NO_PROXY=127.0.0.1")
-		return harness.EndWithParent(cmd, syscall.SIGKILL)
-	}
+	repo := vault.byProfile("s3://vault/ostor").withPassphrase(passphrase).withEnv("VAULT=" + vault.Endpoint)
 	h := newHost(t).serve()
 	h.fill()
-	h.run(shell(h, setUp+backUp))
+	h.run(h.shell(repo, setUp+backUp))
 	h.put("photos/later", content("later", 20_000))
-	h.run(shell(h, backUp))
+	h.run(h.shell(repo, backUp))
 	want := h.view()
 	before := time.Now().Add(time.Second).UTC().Truncate(time.Second)
 	time.Sleep(time.Until(before) + time.Second) // some servers keep only seconds
@@ -56,39 +48,41 @@ func TestRansomware(t *testing.T) {
 	h.put("photos/later", "pay")
 	h.backUp(repo) // the schedule saves the damage too
 	h.lose()
-	listing, err := harness.ListAll(t.Context(), harness.SDK(vault.endpoint, vault.keys), "vault", 1000)
+	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
 	harness.Must(t, err)
 	n := 0
 	for key, e := range listing {
 		target := "vault/" + (&url.URL{Path: key}).EscapedPath()
 		vault.do(403, "DELETE", target+"?versionId="+*e.Versions[0].VersionId, "")
 		vault.do(403, "DELETE", target+"?versionId="+vault.put(target, "encrypted"), "")
-		if n++; n%2 == 0 {
+		n++
+		if n%2 == 0 {
 			vault.delete(target)
 		}
 	}
 	vault.put("vault/ostor/header/0123456789abcdef.7fffffffffff0123456789abcdef", "pay")
 
 	next := newHost(t)
-	next.keys = h.keys
+	next.Keys = h.Keys
 	next.exits(1, "--repository-at", next.restoreCommand(repo))
 	exports, _, _ := strings.Cut(backUp, "\n")
 	restore = regexp.MustCompile(`before=\S+`).ReplaceAllString(restore, "before="+before.Format(time.RFC3339))
-	next.run(shell(next, exports+"\n"+restore))
+	next.run(next.shell(repo, exports+"\n"+restore))
 	next.serve().shows(want)
 	next.exits(1, "damaged", next.backupCommand(repo))
-	next.run(shell(next, exports+"\n"+goOn))
+	next.run(next.shell(repo, exports+"\n"+goOn))
 	next.run(next.verifyCommand(vault.byProfile("s3://vault/ostor-2").withPassphrase(passphrase)))
 
 	// --at finds the earlier state by itself.
-	next.restored(repo, "--at", before.Format(time.RFC3339)).shows(want)
+	next.restores(want, repo, "--at", before.Format(time.RFC3339))
 }
 
 // TestRepositoryBehindDeleteMarkers is for a store that has no record of its repository, as after
 // an upgrade.
 func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	begin(t)
-	vault, h := newHost(t).serve(), newHost(t).serve()
+	vault := newHost(t).serve()
+	h := newHost(t).serve()
 	vault.put("vault", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
 	repo := vault.byProfile("s3://vault")
 	h.put("photos", "")
@@ -96,7 +90,7 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	first := h.backUp(repo)
 	h.put("photos/a", "saved later")
 	newest := h.backUp(repo)
-	listing, err := harness.ListAll(t.Context(), harness.SDK(vault.endpoint, vault.keys), "vault", 1000)
+	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
 	harness.Must(t, err)
 	hide := func(part string) {
 		for key := range listing {
@@ -112,7 +106,7 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	hide("points/")
 	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
 	hide("")
-	for name := range filesOf(t, h.dir+"/control/backups") {
+	for name := range filesOf(t, h.Dir+"/control/backups") {
 		if strings.Contains(name, "/place.") {
 			harness.Must(t, os.Remove(name))
 		}

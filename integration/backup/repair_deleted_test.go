@@ -5,13 +5,13 @@ package backup
 import (
 	"bytes"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/rig"
 )
 
 var film = content("film", 4<<20)
@@ -20,22 +20,23 @@ var film = content("film", 4<<20)
 // repairs it for the copy alone. Then it restores its name. Only the repository has its bytes.
 func (h *host) repairDeletedFilm() repository {
 	h.Helper()
-	repo, names := newDirectory(h.T), newDirectory(h.T)
+	repo := newDirectory(h.T)
+	names := newDirectory(h.T)
 	h.serve().put("photos", "")
 	h.put("photos/film", film)
 	h.copyRange("photos/film", "photos/clip", 5, 1<<20)
 	h.backUp(repo)
-	h.run(h.at(names, "backup", h.dir, "--all", "--contents=false"))
+	h.run(h.at(names, "backup", h.Dir, "--all", "--contents=false"))
 	h.delete("photos/film")
 	h.backUp(repo)
-	wait.Until(h.T, "the deletion", func() bool {
-		out, _ := h.command("ostor-ctl", "inspect", "dump", h.dir+"/services/1000000000000000").Output()
+	rig.Wait.Until(h.T, "the deletion", func() bool {
+		out, _ := h.Command("ostor-ctl", "inspect", "dump", h.Dir+"/services/1000000000000000").Output()
 		return bytes.Contains(out, []byte("deleted, has clones"))
 	})
-	h.stop()
+	h.Stop()
 	h.rot(film[3<<20:])
 	h.ctl("fsck", "--payloads", "--repair")
-	h.exits(0, "bytes of 1 name are missing", h.at(names, "restore", h.dir, "--all"))
+	h.exits(0, "bytes of 1 name are missing", h.at(names, "restore", h.Dir, "--all"))
 	return repo
 }
 
@@ -50,17 +51,17 @@ func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 		t.Run(repairer, func(t *testing.T) {
 			t.Parallel()
 			h := newHost(t)
-			today := h.bin
+			today := h.Programs
 			if repairer != "today" {
-				h.bin = releases.Since(t, repairer)[0].Bin(t)
+				h.Programs = rig.Programs(releases.Since(t, repairer)[0].Bin(t))
 			}
 			repo := h.repairDeletedFilm()
-			h.bin = today
-			h.exits(1, "damaged after its deletion", h.command("ostor-ctl", "fsck", h.dir, "--rebuild"))
+			h.Programs = today
+			h.exits(1, "damaged after its deletion", h.Command("ostor-ctl", "fsck", h.Dir, "--rebuild"))
 			h.serve().do(410, "GET", "photos/film", "")
 			h.holds("photos/clip", film[5:][:1<<20])
-			h.stop()
-			h.exits(0, "repaired.*photos/film", h.at(repo, "fsck", h.dir, "--repair"))
+			h.Stop()
+			h.exits(0, "repaired.*photos/film", h.at(repo, "fsck", h.Dir, "--repair"))
 			h.ctl("fsck", "--payloads")
 			h.serve().holds("photos/film", film)
 			h.holds("photos/clip", film[5:][:1<<20])
@@ -72,20 +73,18 @@ func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 func TestManualFindsWhat040HasHarmed(t *testing.T) {
 	begin(t)
 	h := newHost(t)
-	today := h.bin
-	h.bin = releases.Since(t, "0.4.0")[0].Bin(t)
+	today := h.Programs
+	h.Programs = rig.Programs(releases.Since(t, "0.4.0")[0].Bin(t))
 	h.repairDeletedFilm()
 	h.ctl("fsck", "--rebuild")
-	h.bin = today
+	h.Programs = today
 	if h.serve().do(200, "GET", "photos/film", "").Body == film {
 		t.Fatal("0.4.0 has not harmed the film")
 	}
 	page, err := os.ReadFile("../../docs/reference/upgrades.md")
 	harness.Must(t, err)
 	_, section, _ := strings.Cut(string(page), "### Objects that a repair may have harmed")
-	shell := exec.CommandContext(t.Context(), "sh", "-ec", regexp.MustCompile("(?m:^    .*\n)+").FindString(section))
-	shell.Dir = h.home
-	shell.Env = append(h.command("ostor").Env, "PATH="+h.bin+":"+os.Getenv("PATH"), "OSTOR_MOUNT="+h.dir)
+	shell := h.Shell(regexp.MustCompile("(?m:^    .*\n)+").FindString(section))
 	if out := h.run(shell); !regexp.MustCompile(`^belongs to ."film." of bucket \w+"\n$`).MatchString(out) {
 		t.Errorf("the commands print %q", out)
 	}

@@ -16,30 +16,29 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"ostor/discovery"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/pools"
 )
 
 // serveWith starts the store, which knows a repository.
 func (h *host) serveWith(repo repository, flags ...string) *host {
 	h.Helper()
-	cmd := h.serveCommand(slices.Concat([]string{"--backup-dir", repo.name, "--metrics", "unix:" + h.path("metrics")},
-		repo.flags, flags)...)
-	cmd.Env = append(cmd.Env, repo.env...)
-	h.server = harness.Start(h.T, cmd, syscall.SIGKILL)
-	served := h.server.Served(h.T, patience)
-	h.endpoint, h.keys = served.Endpoint, served.Keys
+	server := h.For(h.T) // other commands must not get the variables of the repository
+	server.Env = append(server.Env, repo.env...)
+	server.Serve(slices.Concat([]string{"--backup-dir", repo.name}, repo.flags, flags)...)
+	h.Server = server.Server
+	h.Client = server.Client
 	return h
 }
 
 func (h *host) poolFiles() []string {
-	names, err := filepath.Glob(h.dir + "/services/*/gen/*/pool-*")
+	names, err := filepath.Glob(h.Dir + "/services/*/gen/*/pool-*")
 	harness.Must(h.T, err)
 	return names
 }
@@ -54,7 +53,7 @@ func (h *host) rotAll() {
 				page[0] ^= 4
 			}
 		}
-		writeFile(h.T, name, string(b))
+		harness.WriteFile(h.T, name, string(b))
 	}
 }
 
@@ -66,8 +65,8 @@ func (h *host) rot(data string) (file string) {
 		harness.Must(h.T, err)
 		if at := bytes.Index(b, []byte(data[:32])); at >= 0 {
 			b[at] ^= 1
-			writeFile(h.T, name, string(b))
-			file = strings.TrimPrefix(name, h.dir+"/")
+			harness.WriteFile(h.T, name, string(b))
+			file = strings.TrimPrefix(name, h.Dir+"/")
 		}
 	}
 	if file == "" {
@@ -79,14 +78,25 @@ func (h *host) rot(data string) (file string) {
 // awaitOutput runs a command of ostor-ctl until it prints a match, whatever its exit code.
 func (h *host) awaitOutput(pattern string, args ...string) (out string) {
 	h.Helper()
-	wait.For(h.T, pattern, func() error {
-		b, _ := h.command("ostor-ctl", append(args, h.dir)...).CombinedOutput()
-		if out = string(b); !regexp.MustCompile(pattern).Match(b) {
+	rig.Wait.Every(time.Second).For(h.T, pattern, func() error {
+		b, _ := h.Command("ostor-ctl", append(args, h.Dir)...).CombinedOutput()
+		out = string(b)
+		if !regexp.MustCompile(pattern).Match(b) {
 			return fmt.Errorf("ostor-ctl %s prints:\n%s", args, b)
 		}
 		return nil
 	})
 	return out
+}
+
+// awaitSnapshot waits for a snapshot that is newer than a time, and returns its time.
+func (h *host) awaitSnapshot(repo repository, after string) (newest string) {
+	h.Helper()
+	rig.Wait.Every(time.Second).Until(h.T, "a new snapshot", func() bool {
+		newest = slices.Max(append(h.snapshots(repo), ""))
+		return newest > after
+	})
+	return newest
 }
 
 // TestEachKindIsRepaired damages all objects. Nobody but the operator may notice their repair.
@@ -108,7 +118,7 @@ func TestEachKindIsRepaired(t *testing.T) {
 			complete := h.upload("photos/unfinished", content("part", 300_000))
 			h.backUp(repo)
 			want := h.view()
-			h.stop()
+			h.Stop()
 			for _, repair := range []func(){
 				func() { // by reads
 					h.serveWith(repo)
@@ -121,15 +131,15 @@ func TestEachKindIsRepaired(t *testing.T) {
 					h.holds("photos/encrypted", large)
 					h.delete("photos/encrypted")
 					h.shows(want)
-					h.stop()
-					h.run(h.at(repo, "fsck", h.dir, "--payloads", "--repair")) // the upload, and the block of the clone
+					h.Stop()
+					h.run(h.at(repo, "fsck", h.Dir, "--payloads", "--repair")) // the upload, and the block of the clone
 				},
 				func() {
-					h.exits(0, "repaired.*ledger/year .version", h.at(repo, "fsck", h.dir, "--payloads", "--repair"))
+					h.exits(0, "repaired.*ledger/year .version", h.at(repo, "fsck", h.Dir, "--payloads", "--repair"))
 				},
 			} {
 				h.rotAll()
-				h.exits(1, "problems remain", h.command("ostor-ctl", "fsck", h.dir, "--payloads"))
+				h.exits(1, "problems remain", h.Command("ostor-ctl", "fsck", h.Dir, "--payloads"))
 				repair()
 				h.ctl("fsck", "--payloads")
 			}
@@ -152,7 +162,8 @@ func TestRepairIsNoChange(t *testing.T) {
 		}
 	}))
 	t.Cleanup(hook.Close)
-	h, repo := newHost(t).serve(), newDirectory(t)
+	h := newHost(t).serve()
+	repo := newDirectory(t)
 	for _, bucket := range []string{"source", "copy"} {
 		h.put(bucket, "")
 		h.put(bucket+"?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
@@ -166,7 +177,7 @@ func TestRepairIsNoChange(t *testing.T) {
 	h.put("source?replication", "<ReplicationConfiguration><Role>role</Role><Rule><Status>Enabled</Status><Prefix/>"+
 		"<Destination><Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule></ReplicationConfiguration>")
 	h.backUp(repo)
-	h.stop()
+	h.Stop()
 	h.rotAll()
 
 	h.serveWith(repo, "--scrub-rate", "0").holds("source/read", content("read", 300_000))
@@ -174,12 +185,12 @@ func TestRepairIsNoChange(t *testing.T) {
 	h.put("source/later", "text")
 	h.await(200, "HEAD", "copy/later")
 	h.do(404, "HEAD", "copy/read", "")
-	wait.Until(t, "an event", func() bool { return len(events) > 0 })
+	rig.Wait.Until(t, "an event", func() bool { return len(events) > 0 })
 	if first := <-events; !strings.Contains(first, `"later"`) || len(events) > 0 {
 		t.Errorf("the target has got %s, and %d more events", first, len(events))
 	}
 
-	h.run(h.command("ostor", "admin", "replicate-bucket", h.dir, "-b", "source"))
+	h.Run("ostor", "admin", "replicate-bucket", h.Dir, "-b", "source")
 	h.await(200, "HEAD", "copy/unread")
 	h.holds("copy/unread", content("unread", 3_000_000))
 	h.awaitOutput("Repaired: 2 ", "status")
@@ -193,8 +204,9 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	h.put("photos/saved", content("saved", 300_000))
 	h.backUp(repo)
 	h.put("photos/new%1B%5B31m", content("new", 900_000))
-	h.stop()
-	saved, unsaved := h.rot(content("saved", 32)), h.rot(content("new", 32))
+	h.Stop()
+	saved := h.rot(content("saved", 32))
+	unsaved := h.rot(content("new", 32))
 	hostname, err := os.Hostname()
 	harness.Must(t, err)
 
@@ -207,12 +219,12 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	if strings.Contains(out, "\x1b") {
 		t.Errorf("the key has reached the terminal: %q", out)
 	}
-	status := decode[struct{ Repairs discovery.Repairs }](t, h.statusJSON())
+	status := harness.Decode[struct{ Repairs discovery.Repairs }](t, h.statusJSON())
 	if r := status.Repairs; r.Repaired != 1 || r.Files[0].Last != "photos/saved" || len(r.Unrepaired) != 1 {
 		t.Errorf("the status has %+v", r)
 	}
-	wait.For(t, "the metrics", func() error {
-		text, err := harness.Metrics(h.path("metrics"))
+	rig.Wait.For(t, "the metrics", func() error {
+		text, err := harness.Metrics(h.Server.MetricsSocket)
 		for _, want := range []string{`ostor_repaired_objects{file="` + saved + `",host="` + hostname + `".* 1\n`,
 			`ostor_unrepairable_objects{file="` + unsaved + `".* 1\n`, `ostor_os_repaired_objects_total.* 1\n`,
 			`ostor_repair_time_seconds{file="` + saved + `".* 1\.\d+e\+09\n`} {
@@ -231,22 +243,23 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 }
 
 func (h *host) statusJSON() string {
-	out, _ := h.command("ostor-ctl", "status", h.dir, "--json").Output()
+	out, _ := h.Command("ostor-ctl", "status", h.Dir, "--json").Output()
 	return string(out)
 }
 
 // TestKnownDamageIsRepairedAtTheStart: the operator names the backups after status has complained.
 func TestKnownDamageIsRepairedAtTheStart(t *testing.T) {
 	begin(t)
-	h, repo := newHost(t).serve(), newDirectory(t)
+	h := newHost(t).serve()
+	repo := newDirectory(t)
 	h.put("photos", "")
 	h.put("photos/a", content("a", 300_000))
 	h.backUp(repo)
-	h.stop()
+	h.Stop()
 	file := h.rot(content("a", 32))
 	h.serve().do(500, "GET", "photos/a", "")
 	h.awaitOutput("(?s)DOWN.*"+file+".*backup-dir", "status")
-	h.stop()
+	h.Stop()
 	h.serveWith(repo).awaitOutput("(?s)All is well.*Repaired: 1", "status")
 }
 
@@ -260,17 +273,17 @@ func TestFsckFetchesLostObjects(t *testing.T) {
 	h.backUp(repo)
 	h.delete("photos/deleted")
 	want := h.view()
-	h.stop()
+	h.Stop()
 	for _, name := range h.poolFiles() {
 		harness.Must(t, os.Remove(name))
 	}
-	h.exits(0, "is removed: a client has deleted it", h.at(repo, "fsck", h.dir, "--repair"))
+	h.exits(0, "is removed: a client has deleted it", h.at(repo, "fsck", h.Dir, "--repair"))
 	h.ctl("fsck", "--payloads")
 
-	harness.Must(t, os.RemoveAll(h.dir+"/services/1000000000000000"))
+	harness.Must(t, os.RemoveAll(h.Dir+"/services/1000000000000000"))
 	h.ctl("accept-loss", "--service", "1000000000000000")
-	h.exits(1, "its bytes are lost", h.command("ostor-ctl", "fsck", h.dir, "--repair"))
-	h.exits(0, "repaired.*photos/holiday/large", h.at(repo, "fsck", h.dir, "--repair"))
+	h.exits(1, "its bytes are lost", h.Command("ostor-ctl", "fsck", h.Dir, "--repair"))
+	h.exits(0, "repaired.*photos/holiday/large", h.at(repo, "fsck", h.Dir, "--repair"))
 	h.ctl("fsck", "--payloads")
 	h.serve().shows(want)
 	h.ctl("status")
@@ -278,8 +291,8 @@ func TestFsckFetchesLostObjects(t *testing.T) {
 
 // startAgent runs the store on another host of this machine.
 func (h *host) startAgent(name string, repo repository, flags ...string) *harness.Process {
-	args := []string{h.dir, "--local-dir", h.path(name), "--backup-dir", repo.name}
-	cmd := h.command("ostor-agentd", slices.Concat(args, repo.flags, flags)...)
+	args := []string{h.Dir, "--local-dir", h.Path(name), "--backup-dir", repo.name}
+	cmd := h.Command("ostor-agentd", slices.Concat(args, repo.flags, flags)...)
 	cmd.Env = append(cmd.Env, repo.env...)
 	return harness.Start(h.T, cmd, syscall.SIGTERM)
 }
@@ -288,21 +301,21 @@ func (h *host) startAgent(name string, repo repository, flags ...string) *harnes
 // have short time limits. Their keys may only read the repository.
 func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	begin(t)
-	vault, h := newHost(t).serve(), newHost(t).serve()
+	vault := newHost(t).serve()
+	h := newHost(t).serve()
 	vault.put("vault", "")
 	h.put("photos", "")
 	const damaged = 40
 	h.putMany("photos/damaged", damaged, 100_000)
 	h.backUp(vault.byVariables("s3://vault").withPassphrase(passphrase))
-	h.stop()
+	h.Stop()
 	h.rotAll()
 
-	var asked atomic.Int32
 	answer := make(chan struct{})
-	to, err := url.Parse(vault.endpoint)
+	to, err := url.Parse(vault.Endpoint)
 	harness.Must(t, err)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if asked.Add(1); r.Method != http.MethodGet {
+		if r.Method != http.MethodGet {
 			t.Errorf("a repair sends %s %s", r.Method, r.URL)
 		}
 		select {
@@ -312,12 +325,11 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 		}
 	}))
 	t.Cleanup(proxy.Close)
-	slow := vault.client
-	slow.endpoint = proxy.URL
+	slow := client{T: t, s3: new(rig.NewClient(t, proxy.URL, vault.Keys))}
 	address := harness.FreeAddress(t)
 	h.startAgent("local", slow.byVariables("s3://vault").withPassphrase(passphrase), "--gateway", address,
 		"--hold-for", "5m")
-	h.endpoint = "http://" + address
+	h.Endpoint = "http://" + address
 	h.await(200, "HEAD", "photos")
 
 	var readers sync.WaitGroup
@@ -342,17 +354,17 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 
 func TestServeMakesItsBackups(t *testing.T) {
 	begin(t)
-	h, repo := newHost(t), newDirectory(t).withPassphrase(passphrase)
-	h.exits(2, "needs --backup-dir", h.serveCommand("--backup-every", "1m"))
-	h.exits(2, "1s or more", h.serveCommand("--backup-every", "10ms", "--backup-dir", repo.name))
-	h.exits(2, "in the ostor directory", h.serveCommand("--backup-every", "1m", "--backup-dir", h.dir+"/backup"))
+	h := newHost(t)
+	repo := newDirectory(t).withPassphrase(passphrase)
+	h.exits(2, "needs --backup-dir", h.ServeCommand("--backup-every", "1m"))
+	h.exits(2, "1s or more", h.ServeCommand("--backup-every", "10ms", "--backup-dir", repo.name))
+	h.exits(2, "in the ostor directory", h.ServeCommand("--backup-every", "1m", "--backup-dir", h.Dir+"/backup"))
 
 	h.serveWith(repo.withEnv("OSTOR_BACKUP_EVERY=1s"), "--backup-keep", "3s").fill()
 	want := h.view()
 	h.awaitOutput(`(?s)backup +\w+ +snapshots: [1-9].*backup-prune +\w+ +snapshots removed: [1-9].*`+
 		`backup-verify +\w+ +bytes: [1-9]`, "jobs")
-	filled := now()
-	wait.Until(t, "a snapshot", func() bool { return slices.Max(h.snapshots(repo)) > filled })
+	h.awaitSnapshot(repo, now())
 	h.ctl("jobs")
 
 	harness.Must(t, os.Rename(repo.name, repo.name+".away"))
@@ -361,7 +373,7 @@ func TestServeMakesItsBackups(t *testing.T) {
 	harness.Must(t, os.Rename(repo.name+".away", repo.name))
 	h.awaitOutput(`backup +(waiting|running)`, "jobs")
 	h.lose()
-	h.restored(repo).shows(want)
+	h.restores(want, repo)
 }
 
 // TestSnapshotsOfOthersStay: only a repository that the server has begun is pruned unasked.
@@ -369,14 +381,15 @@ func TestSnapshotsOfOthersStay(t *testing.T) {
 	begin(t)
 	const stay = "all snapshots stay"
 	for _, begunByHand := range []bool{true, false} {
-		h, repo := newHost(t).serve(), newDirectory(t)
+		h := newHost(t).serve()
+		repo := newDirectory(t)
 		if begunByHand {
 			h.backUp(repo)
 		}
-		h.stop()
+		h.Stop()
 		h.serveWith(repo, "--backup-every", "1s")
-		wait.Until(t, "a backup", func() bool { return strings.Contains(h.server.Log(), "are not encrypted") })
-		if log := h.server.Log(); strings.Contains(log, stay) != begunByHand {
+		rig.AwaitLog(t, h.Server.Process, "are not encrypted")
+		if log := h.Server.Log(); strings.Contains(log, stay) != begunByHand {
 			t.Errorf("begun by hand: %v, and the log has:\n%s", begunByHand, log)
 		}
 	}
@@ -385,18 +398,17 @@ func TestSnapshotsOfOthersStay(t *testing.T) {
 // TestOneHostMakesTheBackups: the other one takes over when it has stopped.
 func TestOneHostMakesTheBackups(t *testing.T) {
 	begin(t)
-	h, repo := newHost(t).serve("--ns", "2", "--os", "2"), newDirectory(t)
+	h := newHost(t).serve("--ns", "2", "--os", "2")
+	repo := newDirectory(t)
 	h.put("photos", "")
-	h.stop()
+	h.Stop()
 	const leads = "this host makes the backups"
 	first := h.startAgent("local", repo, "--backup-every", "1s")
-	wait.Until(t, "a backup", func() bool { return strings.Contains(first.Log(), leads) })
+	rig.AwaitLog(t, first, leads)
 	second := h.startAgent("other", repo, "--backup-every", "1s")
 	h.awaitOutput(`(?s)backup-verify.*backup-verify`, "jobs")
-	harness.Must(t, first.Stop(syscall.SIGTERM, patience))
-	stopped := now()
-	wait.Until(t, "the takeover", func() bool {
-		return strings.Contains(second.Log(), leads) && slices.Max(h.snapshots(repo)) > stopped
-	})
+	harness.Must(t, first.Stop(syscall.SIGTERM, rig.Timeout))
+	rig.AwaitLog(t, second, leads)
+	h.awaitSnapshot(repo, now())
 	h.run(h.verifyCommand(repo))
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -37,11 +38,12 @@ import (
 func TestRottingStore(t *testing.T) {
 	begin(t)
 	const flips, kills = 1000, 5
-	r := &rotting{host: newHost(t), repo: newDirectory(t), seed: testseed.New(t), address: harness.FreeAddress(t)}
+	r := &rotting{host: newHost(t), repo: newDirectory(t), seed: testseed.New(t)}
 	if dir := os.Getenv("STORE_DIR"); dir != "" {
-		r.dir = dir + "/store"
+		r.Dir = dir + "/store"
 	}
-	r.start()
+	r.serveWith(r.repo, "--ns", "2", "--os", "2", "--backup-every", "1s", "--backup-keep", "5s",
+		"--scrub-rate", "500", "--scrub-reads", "10000")
 	r.save()
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
@@ -63,10 +65,11 @@ func TestRottingStore(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		r.life.Add(1)
-		if r.server.Kill(); kill == 3 {
+		r.Kill()
+		if kill == 3 {
 			r.deleteFile(rnd)
 		}
-		r.start()
+		r.Server.Start()
 		r.life.Add(1)
 	}
 	time.Sleep(5 * time.Second)
@@ -78,9 +81,8 @@ func TestRottingStore(t *testing.T) {
 
 type rotting struct {
 	*host
-	repo    repository
-	seed    uint64
-	address string
+	repo repository
+	seed uint64
 
 	objects []*savedObject
 	films   []string     // that are not deleted yet
@@ -94,15 +96,6 @@ type savedObject struct {
 	target  string
 	body    string
 	renames bool // its copies store the same bytes
-}
-
-func (r *rotting) start() {
-	next := *r.host // the clients keep theirs
-	next.serveWith(r.repo, "--listen", r.address, "--ns", "2", "--os", "2", "--backup-every", "1s",
-		"--backup-keep", "5s", "--scrub-rate", "500", "--scrub-reads", "10000")
-	if r.server = next.server; r.endpoint == "" {
-		r.endpoint, r.keys = next.endpoint, next.keys
-	}
 }
 
 // save writes the objects that must survive, and waits for their backup.
@@ -135,12 +128,11 @@ func (r *rotting) save() {
 	for _, o := range r.objects {
 		r.named[o.target] = o.body
 	}
-	harness.Must(r.T, os.Mkdir(r.path("names"), 0o700))
-	r.ctl("backup", "--all", "--contents=false", "--backup-dir", r.path("names"))
+	harness.Must(r.T, os.Mkdir(r.Path("names"), 0o700))
+	r.ctl("backup", "--all", "--contents=false", "--backup-dir", r.Path("names"))
 	written := time.Now().UTC().Add(time.Second).Format(time.RFC3339)
 	for range 2 { // the first one may have begun too early
-		wait.Until(r.T, "a snapshot", func() bool { return slices.Max(append(r.snapshots(r.repo), "")) > written })
-		written = slices.Max(r.snapshots(r.repo))
+		written = r.awaitSnapshot(r.repo, written)
 	}
 }
 
@@ -148,12 +140,15 @@ func (r *rotting) save() {
 // when its film is deleted.
 func (r *rotting) saveFilms() {
 	for i := range 24 {
-		film, body := fmt.Sprint("photos/film-", i), content(fmt.Sprint("film", i), 2<<20)
+		film := fmt.Sprint("photos/film-", i)
+		body := content(fmt.Sprint("film", i), 2<<20)
 		from := 1 + i*60_001
 		clip := &savedObject{target: fmt.Sprint("photos/clip-", i), body: body[from:][:150_000], renames: i%3 == 0}
 		r.put(film, body)
 		r.copyRange(film, clip.target, from, len(clip.body))
-		r.named[film], r.objects, r.films = body, append(r.objects, clip), append(r.films, film)
+		r.named[film] = body
+		r.objects = append(r.objects, clip)
+		r.films = append(r.films, film)
 	}
 }
 
@@ -176,13 +171,18 @@ func (r *rotting) read(rnd *rand.Rand) {
 	o := r.objects[rnd.IntN(len(r.objects))]
 	o.mu.RLock()
 	defer o.mu.RUnlock()
-	status, from, to, header := 200, 0, len(o.body), []string(nil)
+	status := 200
+	from := 0
+	to := len(o.body)
+	header := []string(nil)
 	if rnd.IntN(2) == 0 {
-		status, from = 206, rnd.IntN(to)
+		status = 206
+		from = rnd.IntN(to)
 		to = from + 1 + rnd.IntN(to-from)
 		header = []string{fmt.Sprintf("Range: bytes=%d-%d", from, to-1)}
 	}
-	if r.reads.Add(1); r.send(status, "GET", o.target, "", header...).Body != o.body[from:to] {
+	r.reads.Add(1)
+	if r.send(status, "GET", o.target, "", header...).Body != o.body[from:to] {
 		r.Errorf("%s has other bytes from %d to %d", o.target, from, to)
 	}
 	time.Sleep(5 * time.Millisecond)
@@ -190,7 +190,8 @@ func (r *rotting) read(rnd *rand.Rand) {
 
 func (r *rotting) rename(rnd *rand.Rand) {
 	o := r.objects[rnd.IntN(len(r.objects))]
-	if time.Sleep(30 * time.Millisecond); !o.renames || len(o.body) > 2<<20 {
+	time.Sleep(30 * time.Millisecond)
+	if !o.renames || len(o.body) > 2<<20 {
 		return
 	}
 	o.mu.Lock()
@@ -204,7 +205,8 @@ func (r *rotting) rename(rnd *rand.Rand) {
 // dropFilm deletes a film while it reads it slowly. Without a garbage-delay that can end the
 // download, but its bytes must be right.
 func (r *rotting) dropFilm(*rand.Rand) {
-	if time.Sleep(300 * time.Millisecond); len(r.films) == 0 {
+	time.Sleep(300 * time.Millisecond)
+	if len(r.films) == 0 {
 		return
 	}
 	film := r.films[0]
@@ -236,7 +238,7 @@ var smallWindow = &http.Transport{DisableKeepAlives: true, DialContext: (&net.Di
 
 func (r *rotting) presign(target string) string {
 	bucket, key, _ := strings.Cut(target, "/")
-	signed, err := s3.NewPresignClient(harness.SDK(r.endpoint, r.keys)).PresignGetObject(r.Context(),
+	signed, err := s3.NewPresignClient(r.SDK()).PresignGetObject(r.Context(),
 		&s3.GetObjectInput{Bucket: &bucket, Key: &key})
 	harness.Must(r.T, err)
 	return signed.URL
@@ -260,8 +262,10 @@ func (r *rotting) flip(rnd *rand.Rand) {
 			continue
 		}
 		if info, err := f.Stat(); err == nil {
-			at, b := rnd.Int64N(max(info.Size(), 1)), []byte{0}
-			if _, _ = f.ReadAt(b, at); b[0] != 0 {
+			at := rnd.Int64N(max(info.Size(), 1))
+			b := []byte{0}
+			_, _ = f.ReadAt(b, at)
+			if b[0] != 0 {
 				_, err = f.WriteAt([]byte{b[0] ^ 1<<rnd.IntN(8)}, at)
 				done = err == nil && f.Sync() == nil
 			}
@@ -285,17 +289,17 @@ func (r *rotting) deleteFile(rnd *rand.Rand) {
 
 func (r *rotting) finish() {
 	if r.Failed() {
-		r.Fatal(harness.Tail(r.server.Log(), 6000))
+		r.Fatal(harness.Tail(r.Server.Log(), 6000))
 	}
 	for i := range hotKeys {
 		r.delete(fmt.Sprint("photos/hot-", i))
 	}
-	wait.Until(r.T, "a scrub of both servers", func() bool {
-		return strings.Count(r.server.Log(), "scrub finished") >= 2
+	rig.Wait.Until(r.T, "a scrub of both servers", func() bool {
+		return strings.Count(r.Server.Log(), "scrub finished") >= 2
 	})
 	r.Log(r.reads.Load(), "reads;", regexp.MustCompile(`Repaired: \d+ damaged objects`).FindString(r.ctl("status")))
 	time.Sleep(3 * time.Second) // the scrub may have found a damaged file
-	r.stop()
+	r.Stop()
 	// A kill can leave an object that has never had a name, and so no backup.
 	for line := range strings.Lines(r.ctl("fsck", "--payloads", "--repair")) {
 		if !strings.HasPrefix(line, "volume") && !strings.Contains(line, "has not finished its upload") {
@@ -314,9 +318,9 @@ func (r *rotting) finish() {
 // goBack restores the names of the beginning, and rebuilds the objects from what is left of their
 // blocks. Those that were never renamed or deleted must be there.
 func (r *rotting) goBack() {
-	r.stop()
-	for _, args := range [][]string{{"restore", "--all", "--backup-dir", r.path("names")}, {"fsck", "--rebuild"}} {
-		out, err := r.command("ostor-ctl", append(args, r.dir)...).CombinedOutput()
+	r.Stop()
+	for _, args := range [][]string{{"restore", "--all", "--backup-dir", r.Path("names")}, {"fsck", "--rebuild"}} {
+		out, err := r.Command("ostor-ctl", append(args, r.Dir)...).CombinedOutput()
 		if harness.ExitCode(err) > 1 {
 			r.Fatalf("%s: %v:\n%s", args, err, out)
 		}

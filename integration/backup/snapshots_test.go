@@ -13,11 +13,13 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 func TestLaterBackupsCostTheChanges(t *testing.T) {
 	begin(t)
-	h, repo := newHost(t).serve("--ns", "2", "--os", "2"), newDirectory(t)
+	h := newHost(t).serve("--ns", "2", "--os", "2")
+	repo := newDirectory(t)
 	const size, little = 4 << 20, 200 << 10
 	h.put("photos", "")
 	h.put("photos/large", content("large", size))
@@ -38,12 +40,20 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 		{"an overwrite", func() { h.put("photos/small/7", content("new", 4096)) }, false},
 		{"new tags", func() { h.put("photos/single?tagging", tagging) }, false},
 		{"a copy", func() { h.put("photos/second", "", "X-Amz-Copy-Source: photos/large") }, true},
-		{"a kill", func() { h.delete("photos/small/8"); h.server.Kill(); h.serve() }, false},
+		{"a kill", func() {
+			h.delete("photos/small/8")
+			h.Kill()
+			h.serve()
+		}, false},
 		{"a slot move", h.moveSlots, false},
-		{"a stop", func() { h.delete("photos/small/9"); h.stop() }, false},
+		{"a stop", func() {
+			h.delete("photos/small/9")
+			h.Stop()
+		}, false},
 	} {
 		step.change()
-		made, after := h.backUp(repo), filesOf(t, repo.name)
+		made := h.backUp(repo)
+		after := filesOf(t, repo.name)
 		grown := after.bytes() - before.bytes()
 		if max(grown, made.Written) > little || !step.reads && made.Read > little {
 			t.Errorf("after %s the repository grows by %d bytes: %+v", step.name, grown, made)
@@ -55,7 +65,7 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 		}
 		before = after
 	}
-	h.restored(repo).shows(h.serve().view())
+	h.restores(h.serve().view(), repo)
 
 	for _, key := range []string{"large", "copy", "second"} {
 		h.delete("photos/" + key)
@@ -65,23 +75,25 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 	if left := filesOf(t, repo.name).bytes(); left > size {
 		t.Errorf("%d bytes are left, although no snapshot needs the large object", left)
 	}
-	h.restored(repo).shows(h.view())
+	h.restores(h.view(), repo)
 }
 
 // TestChangesSurviveKills has more names than a backup may read.
 func TestChangesSurviveKills(t *testing.T) {
 	begin(t)
-	h, repo := newHost(t).serve("--ns", "2"), newDirectory(t)
+	h := newHost(t).serve("--ns", "2")
+	repo := newDirectory(t)
 	h.put("photos", "")
 	h.putMany("photos/", 1000, 100)
 	first := h.backUp(repo)
 	for i := range 4 {
 		h.delete(fmt.Sprint("photos/", i))
 		for _, kill := range []bool{i&1 == 0, i&2 == 0} {
-			if h.put(fmt.Sprint("photos/new", i, kill), content(fmt.Sprint(i, kill), 600)); kill {
-				h.server.Kill()
+			h.put(fmt.Sprint("photos/new", i, kill), content(fmt.Sprint(i, kill), 600))
+			if kill {
+				h.Kill()
 			} else {
-				h.stop()
+				h.Stop()
 			}
 			h.serve()
 		}
@@ -89,7 +101,7 @@ func TestChangesSurviveKills(t *testing.T) {
 			t.Errorf("backup %d: %+v, the first: %+v", i, made, first)
 		}
 	}
-	h.restored(repo).shows(h.view())
+	h.restores(h.view(), repo)
 }
 
 const tagging = "<Tagging><TagSet><Tag><Key>new</Key><Value>tag</Value></Tag></TagSet></Tagging>"
@@ -103,7 +115,7 @@ func (h *host) moveSlots() {
 func (h *host) startSlowBackup(repo repository) *harness.Process {
 	h.Helper()
 	backup := harness.Start(h.T, h.backupCommand(repo, "--backup-rate", "8MiB"), syscall.SIGKILL)
-	wait.Every(10*time.Millisecond).Until(h.T, "the first contents", func() bool {
+	rig.Wait.Every(10*time.Millisecond).Until(h.T, "the first contents", func() bool {
 		return len(packsOf(h.T, repo)) > 0 || !backup.Running()
 	})
 	if !backup.Running() {
@@ -134,7 +146,8 @@ func TestBackupDuringMaintenance(t *testing.T) {
 	for _, chore := range []string{"move-slots", "remove-service"} { // after a move, a removal waits for 20 minutes
 		t.Run(chore, func(t *testing.T) {
 			t.Parallel()
-			h, repo := newHost(t).serve("--ns", "2", "--os", "2"), newDirectory(t)
+			h := newHost(t).serve("--ns", "2", "--os", "2")
+			repo := newDirectory(t)
 			h.fillForSlowBackup()
 			want := h.view()
 			backup := h.startSlowBackup(repo)
@@ -149,18 +162,19 @@ func TestBackupDuringMaintenance(t *testing.T) {
 				h.ctl("remove-service", "1000000000000001")
 			}
 			harness.Must(t, backup.Wait())
-			h.restored(repo).shows(want)
+			h.restores(want, repo)
 			if next := h.backUp(repo); next.Written > 512<<10 {
 				t.Errorf("moved contents are stored again: %+v", next)
 			}
-			h.restored(repo).shows(h.view())
+			h.restores(h.view(), repo)
 		})
 	}
 }
 
 func TestKilledCommandsContinue(t *testing.T) {
 	begin(t)
-	h, repo := newHost(t).serve(), newDirectory(t)
+	h := newHost(t).serve()
+	repo := newDirectory(t)
 	size := h.fillForSlowBackup()
 	h.startSlowBackup(repo).Kill()
 	next := newHost(t)
@@ -170,12 +184,13 @@ func TestKilledCommandsContinue(t *testing.T) {
 	}
 
 	restore := harness.Start(t, next.restoreCommand(repo), syscall.SIGKILL)
-	wait.Every(time.Millisecond).Until(t, "restored contents", func() bool {
-		return poolBytes(next.dir) > 1<<20 || !restore.Running()
+	rig.Wait.Every(time.Millisecond).Until(t, "restored contents", func() bool {
+		return poolBytes(next.Dir) > 1<<20 || !restore.Running()
 	})
-	if restore.Kill(); restore.Wait() != nil { // on a busy machine the kill can be too late
-		server := harness.Start(t, next.serveCommand(), syscall.SIGKILL)
-		if _, err := server.WaitServed(patience); err == nil || !strings.Contains(server.Log(), "restore") {
+	restore.Kill()
+	if restore.Wait() != nil { // on a busy machine the kill can be too late
+		server := harness.Start(t, next.ServeCommand(), syscall.SIGKILL)
+		if _, err := server.WaitServed(rig.Timeout); err == nil || !strings.Contains(server.Log(), "restore") {
 			t.Fatalf("serve after a killed restore: %v", err)
 		}
 		next.run(next.restoreCommand(repo))
@@ -186,16 +201,17 @@ func TestKilledCommandsContinue(t *testing.T) {
 
 func TestKilledBackupReleasesGarbage(t *testing.T) {
 	begin(t)
-	h, repo := newHost(t).serve(), newDirectory(t)
+	h := newHost(t).serve()
+	repo := newDirectory(t)
 	size := h.fillForSlowBackup()
-	full := poolBytes(h.dir)
+	full := poolBytes(h.Dir)
 	h.startSlowBackup(repo).Kill()
 	for version := range h.view() {
 		if strings.Contains(version, "/") {
 			h.delete(version)
 		}
 	}
-	wait.Until(t, "free space", func() bool { return poolBytes(h.dir) < full-int64(size)/4 })
+	rig.Wait.Until(t, "free space", func() bool { return poolBytes(h.Dir) < full-int64(size)/4 })
 }
 
 // poolBytes returns the space that the contents of a store take.
@@ -213,7 +229,8 @@ func poolBytes(dir string) (n int64) {
 // consecutive numbers.
 func TestEvery(t *testing.T) {
 	begin(t)
-	h, repo := newHost(t).serve("--ns", "3"), newDirectory(t)
+	h := newHost(t).serve("--ns", "3")
+	repo := newDirectory(t)
 	const keys = 12
 	written := 0
 	write := func() {
@@ -229,23 +246,24 @@ func TestEvery(t *testing.T) {
 	least := map[int]int{} // writes that were acknowledged before a snapshot began
 	writeForSnapshots := func(n int) {
 		n += printed()
-		wait.Every(time.Millisecond).Until(t, "more snapshots", func() bool {
+		rig.Wait.Every(time.Millisecond).Until(t, "more snapshots", func() bool {
 			write()
 			least[printed()+2] = written // one snapshot may be in the pipe, and the next may have begun
 			return printed() >= n || !backup.Running()
 		})
 	}
 	writeForSnapshots(2)
-	h.server.Kill()
+	h.Kill()
 	h.serve()
 	writeForSnapshots(2)
-	if err := backup.Stop(syscall.SIGTERM, patience); err != nil || printed() < 4 {
+	if err := backup.Stop(syscall.SIGTERM, rig.Timeout); err != nil || printed() < 4 {
 		t.Fatalf("the backup ends with %v after %d snapshots", err, printed())
 	}
 	for i, line := range slices.Collect(strings.Lines(backup.Printed())) {
-		then, numbers := h.restored(repo, "--at", decode[snapshot](t, line).Time), make([]int, keys)
+		then := h.restored(repo, "--at", harness.Decode[snapshot](t, line).Time)
+		numbers := make([]int, keys)
 		for k := range numbers {
-			numbers[k] = decode[int](t, then.do(200, "GET", fmt.Sprint("bucket", k, "/key"), "").Body)
+			numbers[k] = harness.Decode[int](t, then.do(200, "GET", fmt.Sprint("bucket", k, "/key"), "").Body)
 		}
 		if newest := slices.Max(numbers); newest-slices.Min(numbers) != keys-1 || newest+1 < least[i] {
 			t.Errorf("snapshot %d has the writes %v, and began after %d writes", i, numbers, least[i])
@@ -257,15 +275,20 @@ func TestEvery(t *testing.T) {
 // TestTwoVolumes backs up a stopped volume and a running one, which have buckets of the same name.
 func TestTwoVolumes(t *testing.T) {
 	begin(t)
-	h, next, repo := newHost(t), newHost(t), newDirectory(t)
-	keys, views := map[string]harness.Keys{}, map[string]facts{}
+	h := newHost(t)
+	next := newHost(t)
+	repo := newDirectory(t)
+	keys := map[string]harness.Keys{}
+	views := map[string]facts{}
 	for i, flag := range []string{"--ns=2", "--add"} {
-		id := harness.VolumeIn(t, h.run(h.command("ostor", "init", h.dir, "--json", flag))).ID
-		h.keys = harness.Keys{}
+		id := harness.VolumeIn(t, h.Run("ostor", "init", h.Dir, "--json", flag)).ID
+		h.Keys = harness.Keys{}
 		h.serve("--volume", id).fill()
 		h.put("photos/"+id, content(id, 9000))
-		if keys[id], views[id] = h.keys, h.view(); i == 0 {
-			h.stop()
+		keys[id] = h.Keys
+		views[id] = h.view()
+		if i == 0 {
+			h.Stop()
 		}
 	}
 	h.backUp(repo)
@@ -273,11 +296,11 @@ func TestTwoVolumes(t *testing.T) {
 	next.run(next.restoreCommand(repo, "--ns", "3", "--os", "2"))
 	for id, want := range views {
 		next.ctl("fsck", "--payloads", "--volume", id)
-		next.keys = keys[id]
+		next.Keys = keys[id]
 		next.serve("--volume", id).shows(want)
 		next.delete("photos/" + id)
 		next.run(next.bucketCommand(repo, "photos", "--volume", id))
 		next.shows(want)
-		next.stop()
+		next.Stop()
 	}
 }
