@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -33,19 +32,16 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 		t.Skip("waits for half a minute in each round: OSTOR_CRASH=long")
 	}
 	t.Parallel()
-	s := testseed.New(t)
-	rng := rand.New(rand.NewPCG(s, 13))
-	dir := filepath.Join(t.TempDir(), "d")
+	seed := testseed.New(t)
+	rng := rand.New(rand.NewPCG(seed, 13))
+	s := newStore(t)
 	interrupted := 0
 	for round := range 3 {
-		srv, _ := start(t, dir)
+		client := s.Serve().SDK(harness.NoRetries)
 		const buckets, workers = 48, 8
 		name := func(i int) string { return fmt.Sprintf("round-%d-%d", round, i) }
 		for i := range buckets {
-			if _, err := srv.s3.CreateBucket(t.Context(),
-				&awss3.CreateBucketInput{Bucket: aws.String(name(i))}); err != nil {
-				t.Fatal(err)
-			}
+			s.Put("/"+name(i), "")
 		}
 		var gone [buckets]atomic.Bool
 		var acked atomic.Int64
@@ -55,7 +51,7 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 		for w := range workers {
 			wg.Go(func() {
 				for i := w; i < buckets; i += workers {
-					if _, err := srv.s3.DeleteBucket(t.Context(),
+					if _, err := client.DeleteBucket(t.Context(),
 						&awss3.DeleteBucketInput{Bucket: aws.String(name(i))}); err != nil {
 						return // killed
 					}
@@ -67,26 +63,27 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 			})
 		}
 		<-reached
-		srv.Kill()
+		s.Kill()
 		wg.Wait()
 
-		srv, _ = start(t, dir)
+		s.Serve()
 		begun := time.Now()
 		pass := 0
 		wait := harness.Within(4 * intent.Bound).Every(time.Second) // the machine may be slow
-		wait.For(t, fmt.Sprintf("the deletions of seed %d, round %d", s, round), func() error {
+		wait.For(t, fmt.Sprintf("the deletions of seed %d, round %d", seed, round), func() error {
 			closed := 0
 			for i := range buckets {
-				switch state, err := bucketState(t, srv, name(i)); {
+				switch state, err := bucketState(t, client, name(i)); {
 				case err != nil:
-					t.Fatalf("seed %d, round %d: %v", s, round, err)
+					t.Fatalf("seed %d, round %d: %v", seed, round, err)
 				case state == "usable" && gone[i].Load():
-					t.Errorf("seed %d, round %d: bucket %d was acknowledged as deleted and is there", s, round, i)
+					t.Errorf("seed %d, round %d: bucket %d was acknowledged as deleted and is there", seed, round, i)
 				case state == "closed":
 					closed++
 				}
 			}
-			if pass++; pass == 1 {
+			pass++
+			if pass == 1 {
 				interrupted += closed
 			}
 			if closed > 0 {
@@ -95,15 +92,15 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 			return nil
 		})
 		t.Logf("round %d: settled after %v", round, time.Since(begun).Round(time.Second))
-		srv.Kill()
+		s.Kill()
 	}
 	t.Logf("%d deletions were interrupted between their steps", interrupted)
 }
 
 // bucketState returns "gone", "usable" or "closed" (on some name server).
-func bucketState(t *testing.T, srv *server, bucket string) (string, error) {
+func bucketState(t *testing.T, client *awss3.Client, bucket string) (string, error) {
 	for i := range 6 {
-		_, err := srv.s3.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket,
+		_, err := client.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket,
 			Key: aws.String(fmt.Sprintf("dir-%d/x", i)), Body: strings.NewReader("x")})
 		var missing *types.NoSuchBucket
 		var api smithy.APIError

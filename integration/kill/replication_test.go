@@ -7,7 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -31,17 +30,15 @@ func TestKilledWhileReplicating(t *testing.T) {
 	}
 	t.Parallel()
 	seed := testseed.New(t)
-	ctx, dir := t.Context(), filepath.Join(t.TempDir(), "d")
+	ctx := t.Context()
 	from, to := aws.String("source"), aws.String("copies")
 	const workers, rounds = 8, 4
 	// The newest content of each key. Further elements come from writes that got no answer.
 	contents := make([]map[string][]string, workers)
-	var srv *server
+	s := newStore(t).Serve()
+	client := s.SDK(harness.NoRetries)
+	replicate(t, client, from, to)
 	for round := range rounds {
-		srv, _ = start(t, dir)
-		if round == 0 {
-			replicate(t, srv.s3, from, to)
-		}
 		var writing sync.WaitGroup
 		for w := range workers {
 			if contents[w] == nil {
@@ -50,10 +47,11 @@ func TestKilledWhileReplicating(t *testing.T) {
 			writing.Go(func() {
 				rng := rand.New(rand.NewPCG(seed, uint64(round*workers+w)))
 				for n := 0; ; n++ {
-					key, body := fmt.Sprintf("w%d/k%d", w, rng.IntN(20)), fmt.Sprintf("%d %d %d", round, w, n)
+					key := fmt.Sprintf("w%d/k%d", w, rng.IntN(20))
+					body := fmt.Sprintf("%d %d %d", round, w, n)
 					before := contents[w][key]
 					contents[w][key] = append(before[:len(before):len(before)], body)
-					_, err := srv.s3.PutObject(ctx, &awss3.PutObjectInput{Bucket: from, Key: &key,
+					_, err := client.PutObject(ctx, &awss3.PutObjectInput{Bucket: from, Key: &key,
 						Body: strings.NewReader(body)})
 					if err != nil {
 						return // killed
@@ -63,23 +61,22 @@ func TestKilledWhileReplicating(t *testing.T) {
 			})
 		}
 		time.Sleep(time.Second + rand.N(time.Second))
-		srv.Kill()
+		s.Kill()
 		writing.Wait()
+		s.Serve()
 	}
-	srv, _ = start(t, dir)
 	read := func(bucket *string, key string) (body string, status types.ReplicationStatus) {
-		got, err := srv.s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: bucket, Key: &key})
+		got, err := client.GetObject(ctx, &awss3.GetObjectInput{Bucket: bucket, Key: &key})
 		if err != nil {
 			return err.Error(), ""
 		}
 		defer got.Body.Close()
 		b, err := io.ReadAll(got.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 		return string(b), got.ReplicationStatus
 	}
-	begun, keys := time.Now(), 0
+	begun := time.Now()
+	keys := 0
 	for w := range contents {
 		for key, possible := range contents[w] {
 			keys++
@@ -110,9 +107,7 @@ func replicate(t *testing.T, s3 *awss3.Client, from, to *string) {
 			_, err = s3.PutBucketVersioning(t.Context(), &awss3.PutBucketVersioningInput{Bucket: b,
 				VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 	}
 	_, err := s3.PutBucketReplication(t.Context(), &awss3.PutBucketReplicationInput{Bucket: from,
 		ReplicationConfiguration: &types.ReplicationConfiguration{Role: aws.String("arn:aws:iam::1:role/r"),
@@ -121,7 +116,5 @@ func replicate(t *testing.T, s3 *awss3.Client, from, to *string) {
 				DeleteMarkerReplication: &types.DeleteMarkerReplication{
 					Status: types.DeleteMarkerReplicationStatusDisabled},
 				Destination: &types.Destination{Bucket: aws.String("arn:aws:s3:::" + *to)}}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 }

@@ -11,20 +11,18 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"ostor/discovery"
-	"ostor/fsbackend"
 	"ostor/gateway/s3"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
@@ -48,7 +46,7 @@ func TestTwoStoresAgree(t *testing.T) {
 	first := 0
 	for round := range rounds {
 		sender, receiver := sides[first], sides[1-first]
-		killed := receiver.killAfter(5+rng.IntN(30), sender.process)
+		killed := receiver.killAfter(5+rng.IntN(30), sender.Server.Process)
 		var clients sync.WaitGroup
 		var stop atomic.Bool
 		for _, s := range sides {
@@ -60,17 +58,17 @@ func TestTwoStoresAgree(t *testing.T) {
 				}
 			})
 		}
-		harness.Within(time.Minute).Every(time.Millisecond).Until(t, "replicas", killed.Load)
+		rig.Wait.Every(time.Millisecond).Until(t, "replicas", killed.Load)
 		time.Sleep(time.Duration(rng.IntN(30)) * time.Millisecond) // the receiver's client goes on alone
 		both := rng.IntN(2) == 0
 		if both {
-			receiver.process.Kill()
+			receiver.Kill()
 		}
 		stop.Store(true)
 		clients.Wait()
-		sender.start()
+		sender.Server.Start()
 		if both { // otherwise the receiver sends nothing for a while, as if its link were down
-			receiver.start()
+			receiver.Server.Start()
 			first = 1 - first
 		}
 	}
@@ -79,38 +77,33 @@ func TestTwoStoresAgree(t *testing.T) {
 		return h.compare(sides[0], sides[1])
 	})
 	for _, s := range sides {
-		s.process.Kill()
-		checkFiles(t, s.dir)
+		s.Kill()
+		checkFiles(t, s.Store)
 	}
 	t.Logf("%d writes to %d keys in %d rounds", h.count.Load(), len(h.writes), rounds)
 }
 
-// side is one of two stores. The other one reaches it through a link, whose address stays the same.
+// side is one of two stores. The other one reaches it through a link that sees each request.
 type side struct {
-	t       *testing.T
-	dir     string
-	link    *httptest.Server
-	process *harness.Process
-	served  atomic.Pointer[harness.Served]
+	*rig.Store
+	link *httptest.Server
 	// executed is called when the store has answered a request that makes or changes a replica.
 	executed atomic.Pointer[func()]
 }
 
 func newSide(t *testing.T) *side {
-	s := &side{t: t, dir: filepath.Join(harness.ShortDir(t), "d")}
-	s.start()
-	s.process.Kill()
-	files, err := fsbackend.NewOS(s.dir)
-	harness.Must(t, err)
-	_, err = discovery.PutSettings(files, discovery.Setting{Key: discovery.SettingLocalTargets, Value: "1"})
-	harness.Must(t, err)
-	s.start()
+	s := &side{Store: newStore(t)}
+	s.Init()
+	s.Run("ostor-ctl", "put-settings", discovery.SettingLocalTargets+"=1")
+	s.Serve()
 	s.link = httptest.NewServer(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) { // the signature covers the host, so that stays
-			r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(s.served.Load().Endpoint, "http://")
+			r.Out.URL.Scheme = "http"
+			r.Out.URL.Host = strings.TrimPrefix(s.Endpoint, "http://")
 		},
 		ModifyResponse: func(reply *http.Response) error {
-			q, f := reply.Request, s.executed.Load()
+			q := reply.Request
+			f := s.executed.Load()
 			if f != nil && q.Header.Get(s3.ReplicaHeader) != "" && !q.URL.Query().Has("uploads") {
 				(*f)()
 			}
@@ -119,23 +112,14 @@ func newSide(t *testing.T) *side {
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 	})
 	t.Cleanup(s.link.Close)
-	s.must("PUT", "", "")
-	s.must("PUT", "?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	s.Put("/box", "")
+	s.Put("/box?versioning", versioningEnabled)
 	return s
 }
 
-func (s *side) start() {
-	s.process = harness.Start(s.t, command(s.dir), syscall.SIGKILL)
-	served := s.process.Served(s.t, 10*time.Minute)
-	if first := s.served.Load(); first != nil {
-		served.Keys = first.Keys
-	}
-	s.served.Store(&served)
-}
-
 func (s *side) replicateTo(other *side) {
-	keys := other.served.Load().Keys
-	s.must("PUT", "?replication", "<ReplicationConfiguration><Role>r</Role><Rule><Priority>1</Priority><Filter/>"+
+	keys := other.Keys
+	s.Put("/box?replication", "<ReplicationConfiguration><Role>r</Role><Rule><Priority>1</Priority><Filter/>"+
 		"<Status>Enabled</Status><DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>"+
 		"<SourceSelectionCriteria><ReplicaModifications><Status>Enabled</Status></ReplicaModifications>"+
 		"</SourceSelectionCriteria><Destination><Bucket>arn:aws:s3:::box</Bucket></Destination></Rule>"+
@@ -158,20 +142,13 @@ func (s *side) killAfter(requests int, other *harness.Process) (killed *atomic.B
 }
 
 // send sends a request for the bucket. A reply with the status of an error is an error.
-func (s *side) send(method, target, body string, header ...string) (harness.Reply, error) {
-	served := s.served.Load()
-	reply, err := harness.Request{Method: method, URL: served.Endpoint + "/box/" + target, Body: body,
-		Header: append(header, harness.ContentMD5(body)), Keys: served.Keys}.Send(s.t.Context(), http.DefaultTransport)
+func (s *side) send(method, target, body string) (harness.Reply, error) {
+	reply, err := s.Send(harness.Request{Method: method, URL: "/box/" + target, Body: body,
+		Header: []string{harness.ContentMD5(body)}})
 	if err == nil && reply.Status >= 300 {
 		err = fmt.Errorf("%s %s: %d %s", method, target, reply.Status, reply.Body)
 	}
 	return reply, err
-}
-
-func (s *side) must(method, target, body string, header ...string) {
-	s.t.Helper()
-	_, err := s.send(method, target, body, header...)
-	harness.Must(s.t, err)
 }
 
 // act makes one random change of a key. It may fail, because the store can be killed at any time.

@@ -1,0 +1,184 @@
+//go:build linux
+
+package kill
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"sync/atomic"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+)
+
+// worker owns some keys. Only it writes them, so it knows their values.
+type worker struct {
+	id     int
+	bucket *string
+	rng    *rand.Rand
+	state  map[string]*value
+	acked  int          // writes
+	steps  atomic.Int64 // that have succeeded
+}
+
+// value is the acknowledged state of a key. If the last request got no answer, pending is its
+// result.
+type value struct {
+	acked   []byte // nil = absent
+	pending *[]byte
+}
+
+func (w *worker) body() []byte {
+	var n int
+	switch w.rng.IntN(20) {
+	case 0:
+		n = 0
+	case 1:
+		n = 1<<20 + w.rng.IntN(3<<20)
+	case 2, 3, 4:
+		n = 64<<10 + w.rng.IntN(200<<10)
+	default:
+		n = 1 + w.rng.IntN(20<<10)
+	}
+	b := make([]byte, n)
+	var s [32]byte
+	for i := range s {
+		s[i] = byte(w.rng.Uint32())
+	}
+	_, _ = rand.NewChaCha8(s).Read(b)
+	return b
+}
+
+// step sends one request and notes the result. After an error the result is unknown, and the worker
+// stops, because the server was killed.
+func (w *worker) step(ctx context.Context, c *awss3.Client) error {
+	key := fmt.Sprintf("w%d/k%d", w.id, w.rng.IntN(12))
+	v := w.state[key]
+	if v == nil {
+		v = &value{}
+		w.state[key] = v
+	}
+	var next []byte
+	var err error
+	switch op := w.rng.IntN(13); {
+	case op < 6:
+		next = w.body()
+		v.pending = &next
+		_, err = c.PutObject(ctx, &awss3.PutObjectInput{Bucket: w.bucket, Key: &key, Body: bytes.NewReader(next)})
+	case op < 8:
+		v.pending = &next
+		_, err = c.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: w.bucket, Key: &key})
+	case op < 9:
+		next, err = w.multipart(ctx, c, key, v)
+	case op < 12:
+		from := fmt.Sprintf("w%d/k%d", w.id, w.rng.IntN(12))
+		source := w.state[from]
+		if source == nil || source.acked == nil || source.pending != nil || from == key {
+			return w.read(ctx, c, key)
+		}
+		next = source.acked
+		v.pending = &next
+		_, err = c.CopyObject(ctx, &awss3.CopyObjectInput{Bucket: w.bucket, Key: &key,
+			CopySource: aws.String(*w.bucket + "/" + from)})
+	default:
+		return w.read(ctx, c, key)
+	}
+	if err != nil {
+		return err
+	}
+	v.acked = next
+	v.pending = nil
+	w.acked++
+	return nil
+}
+
+func (w *worker) multipart(ctx context.Context, c *awss3.Client, key string, v *value) ([]byte, error) {
+	up, err := c.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: w.bucket, Key: &key})
+	if err != nil {
+		return nil, err
+	}
+	whole := append(bytes.Repeat([]byte{byte(w.rng.Uint32())}, 5<<20), w.body()...)
+	var parts []types.CompletedPart
+	if n := len(v.acked); n > 5<<20 && v.pending == nil { // the first part is a copy of the old object's end
+		copy(whole, v.acked[n-5<<20:])
+		out, err := c.UploadPartCopy(ctx, &awss3.UploadPartCopyInput{Bucket: w.bucket, Key: &key, UploadId: up.UploadId,
+			PartNumber: aws.Int32(1), CopySource: aws.String(*w.bucket + "/" + key),
+			CopySourceRange: aws.String(fmt.Sprintf("bytes=%d-%d", n-5<<20, n-1))})
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, types.CompletedPart{ETag: out.CopyPartResult.ETag, PartNumber: aws.Int32(1)})
+	}
+	for i, p := range [][]byte{whole[:5<<20], whole[5<<20:]} {
+		if i < len(parts) {
+			continue
+		}
+		out, err := c.UploadPart(ctx, &awss3.UploadPartInput{Bucket: w.bucket, Key: &key, UploadId: up.UploadId,
+			PartNumber: aws.Int32(int32(i + 1)), Body: bytes.NewReader(p)})
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, types.CompletedPart{ETag: out.ETag, PartNumber: aws.Int32(int32(i + 1))})
+	}
+	v.pending = &whole
+	_, err = c.CompleteMultipartUpload(ctx, &awss3.CompleteMultipartUploadInput{Bucket: w.bucket, Key: &key,
+		UploadId: up.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
+	return whole, err
+}
+
+// read compares a key with its expected value.
+func (w *worker) read(ctx context.Context, c *awss3.Client, key string) error {
+	v := w.state[key]
+	got, err := get(ctx, c, w.bucket, key)
+	if err != nil {
+		return err
+	}
+	if equal(got, v.acked) {
+		v.pending = nil
+		return nil
+	}
+	if v.pending != nil && equal(got, *v.pending) {
+		v.acked = *v.pending
+		v.pending = nil
+		return nil
+	}
+	return &lost{fmt.Sprintf("%s holds %s, want %s (pending: %v)", key, describe(got), describe(v.acked),
+		v.pending != nil)}
+}
+
+type lost struct{ what string }
+
+func (l *lost) Error() string { return l.what }
+
+// equal compares two values. An absent object (nil) differs from an empty one.
+func equal(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
+
+func describe(b []byte) string {
+	if b == nil {
+		return "nothing"
+	}
+	return fmt.Sprintf("%d bytes with MD5 %x", len(b), md5.Sum(b))
+}
+
+func get(ctx context.Context, c *awss3.Client, bucket *string, key string) ([]byte, error) {
+	out, err := c.GetObject(ctx, &awss3.GetObjectInput{Bucket: bucket, Key: &key})
+	var missing *types.NoSuchKey
+	if errors.As(err, &missing) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer out.Body.Close()
+	b, err := io.ReadAll(out.Body)
+	if b == nil {
+		b = []byte{}
+	}
+	return b, err
+}
