@@ -6,9 +6,7 @@ import (
 	"bytes"
 	"io"
 	"math/rand/v2"
-	"net/http"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -29,32 +28,35 @@ func TestDownloadOfReplacedObject(t *testing.T) {
 	longtest.Only(t, "waits for garbage collection")
 	for name, c := range map[string]struct {
 		partBytes int64
-		fault     func(*site)
+		fault     func(*rig.Store, *rig.Gateway)
 	}{
-		"parts, no fault":     {8 << 20, func(*site) {}},
-		"object server moves": {objectBytes + 1, (*site).restartObjects},
-		"both servers move": {8 << 20, func(s *site) {
-			faults["killed"](s)()
-			s.restartObjects()
+		"parts, no fault": {8 << 20, func(*rig.Store, *rig.Gateway) {}},
+		"object server moves": {objectBytes + 1, func(s *rig.Store, _ *rig.Gateway) {
+			crash(s.ObjectServers[0])
 		}},
-		"the gateway pauses": {objectBytes + 1, func(s *site) {
-			s.gateway.Freeze(s.t)
-			s.restartObjects()
+		"both servers move": {8 << 20, func(s *rig.Store, _ *rig.Gateway) {
+			crash(s.NameServers[0])
+			crash(s.ObjectServers[0])
+		}},
+		"the gateway pauses": {objectBytes + 1, func(s *rig.Store, gateway *rig.Gateway) {
+			gateway.Freeze()
+			crash(s.ObjectServers[0])
 			time.Sleep(10 * time.Second) // for two passes of the collector
-			s.gateway.Signal(syscall.SIGCONT)
+			gateway.Thaw()
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newSite(t, 1, "OSTOR_GARBAGE_DELAY=5s")
-			body, rest := s.beginDownload(c.partBytes)
-			s.awaitCollector(objectBytes)
-			c.fault(s)
-			s.awaitCollector(objectBytes)
+			s := rig.NewSmallStore(t, "OSTOR_GARBAGE_DELAY=5s")
+			gateway := start(s, 1)
+			body, rest := beginDownload(t, s, c.partBytes)
+			awaitCollector(t, s, objectBytes)
+			c.fault(s, gateway)
+			awaitCollector(t, s, objectBytes)
 			if got, err := io.ReadAll(body); err != nil || !bytes.Equal(got, rest) {
 				t.Fatalf("got %d of %d further bytes: %v", len(got), len(rest), err)
 			}
-			s.awaitStored(0)
+			awaitStored(t, s, 0)
 		})
 	}
 }
@@ -64,66 +66,66 @@ func TestDownloadOfReplacedObject(t *testing.T) {
 func TestFreedDownloadIsNoLoss(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the programs")
-	s := newSite(t, 1, "OSTOR_GARBAGE_DELAY=0s")
-	body, _ := s.beginDownload(8 << 20)
-	s.gateway.Freeze(s.t)
-	faults["killed"](s)() // it may have the gateway's list already
-	s.awaitStored(0)
-	s.gateway.Signal(syscall.SIGCONT)
+	s := rig.NewSmallStore(t, "OSTOR_GARBAGE_DELAY=0s")
+	gateway := start(s, 1)
+	body, _ := beginDownload(t, s, 8<<20)
+	gateway.Freeze()
+	crash(s.NameServers[0]) // it may have the gateway's list already
+	awaitStored(t, s, 0)
+	gateway.Thaw()
 	if _, err := io.Copy(io.Discard, body); err == nil {
 		t.Fatal("the download did not break")
 	}
-	harness.Within(patience).Until(t, "the reason in the log", func() bool {
-		return strings.Contains(s.gateway.Log(), "request failed")
-	})
-	if log := s.gateway.Log(); !strings.Contains(log, "replaced or deleted") || strings.Contains(log, "lost") {
+	rig.AwaitLog(t, gateway.Process, "request failed")
+	if log := gateway.Log(); !strings.Contains(log, "replaced or deleted") || strings.Contains(log, "lost") {
 		t.Errorf("the gateway logs:\n%s", log)
 	}
 }
 
 // beginDownload stores an object, reads its first bytes, and replaces it by an empty one. It
 // returns the reply, and the bytes that must follow.
-func (s *site) beginDownload(partBytes int64) (body io.Reader, rest []byte) {
-	s.t.Helper()
+func beginDownload(t *testing.T, s *rig.Store, partBytes int64) (body io.Reader, rest []byte) {
+	t.Helper()
 	content := make([]byte, objectBytes)
 	rand.NewChaCha8([32]byte{}).Read(content)
-	client := harness.SDK(s.endpoint, s.keys, harness.NoRetries)
-	_, err := manager.NewUploader(client, func(u *manager.Uploader) { u.PartSize = partBytes }).Upload(s.t.Context(),
+	client := s.SDK(harness.NoRetries)
+	_, err := manager.NewUploader(client, func(u *manager.Uploader) { u.PartSize = partBytes }).Upload(t.Context(),
 		&awss3.PutObjectInput{Bucket: new("box"), Key: new("key"), Body: bytes.NewReader(content)})
-	harness.Must(s.t, err)
-	out, err := client.GetObject(s.t.Context(), &awss3.GetObjectInput{Bucket: new("box"), Key: new("key")})
-	harness.Must(s.t, err)
-	s.t.Cleanup(func() { out.Body.Close() })
+	harness.Must(t, err)
+	out, err := client.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: new("box"), Key: new("key")})
+	harness.Must(t, err)
+	t.Cleanup(func() { out.Body.Close() })
 	const first = 1000
 	_, err = io.CopyN(io.Discard, out.Body, first)
-	harness.Must(s.t, err)
-	s.want(http.StatusOK, harness.Request{Method: "PUT", URL: "/box/key"})
+	harness.Must(t, err)
+	s.Put("/box/key", "")
 	return out.Body, content[first:]
 }
 
-func (s *site) restartObjects() {
-	s.objects.Kill()
-	s.startObjects()
+// crash kills a server and starts it again.
+func crash(server *rig.Service) {
+	server.Kill()
+	server.Start()
 }
 
 // awaitCollector makes new garbage and waits until only the wanted bytes are left. So the collector
 // has passed all older garbage.
-func (s *site) awaitCollector(wanted int64) {
-	s.t.Helper()
-	s.want(http.StatusOK, harness.Request{Method: "PUT", URL: "/box/marker", Body: strings.Repeat("m", 10000)})
-	s.want(http.StatusNoContent, harness.Request{Method: "DELETE", URL: "/box/marker"})
-	s.awaitStored(wanted)
+func awaitCollector(t *testing.T, s *rig.Store, wanted int64) {
+	t.Helper()
+	s.Put("/box/marker", strings.Repeat("m", 10000))
+	s.Delete("/box/marker")
+	awaitStored(t, s, wanted)
 }
 
 // awaitStored waits until the object server has freed all but so many bytes.
-func (s *site) awaitStored(wanted int64) {
-	s.t.Helper()
+func awaitStored(t *testing.T, s *rig.Store, wanted int64) {
+	t.Helper()
 	var stored int64
-	harness.Within(patience).Until(s.t, "garbage collection", func() bool {
-		stored = int64(s.metricAt(s.path("os-metrics"), "ostor_os_live_bytes"))
+	rig.Wait.Every(500*time.Millisecond).Until(t, "garbage collection", func() bool {
+		stored = int64(s.ObjectServers[0].Metrics().Sum("ostor_os_live_bytes"))
 		return stored <= wanted
 	})
 	if stored != wanted {
-		s.t.Fatalf("%d bytes are stored, want %d", stored, wanted)
+		t.Fatalf("%d bytes are stored, want %d", stored, wanted)
 	}
 }

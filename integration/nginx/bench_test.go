@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // BenchmarkNginx compares HTTP and FastCGI between nginx and a gateway. ms-nginx is the CPU time of
@@ -21,38 +23,38 @@ func BenchmarkNginx(b *testing.B) {
 		name  string
 		flags []string
 	}{{"HTTP", nil}, {"FastCGI", []string{"--fastcgi"}}} {
-		s := newSite(b, false, way.flags)
+		p := startProxy(b, false, way.flags)
 		bucket, key := "bench", "k"
-		c := s.client()
+		c := p.client()
 		_, err := c.CreateBucket(b.Context(), &s3.CreateBucketInput{Bucket: &bucket})
-		s.must(err)
+		harness.Must(b, err)
 		for _, size := range []int{1 << 10, 16 << 20} {
 			body := bytes.Repeat([]byte("x"), size)
 			sign := s3.NewPresignClient(c)
 			put, err := sign.PresignPutObject(b.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key})
-			s.must(err)
+			harness.Must(b, err)
 			get, err := sign.PresignGetObject(b.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
-			s.must(err)
-			client := &http.Client{Transport: s.transport()}
+			harness.Must(b, err)
+			client := &http.Client{Transport: p.transport()}
 			for _, r := range []struct{ method, url string }{{"PUT", put.URL}, {"GET", get.URL}} {
 				b.Run(way.name+"/"+r.method+"/"+strconv.Itoa(size), func(b *testing.B) {
 					b.SetBytes(int64(size))
-					before := s.nginxCPU()
+					before := p.nginxCPU()
 					for b.Loop() {
 						var src io.Reader
 						if r.method == "PUT" {
 							src = bytes.NewReader(body)
 						}
 						req, err := http.NewRequestWithContext(b.Context(), r.method, r.url, src)
-						s.must(err)
+						harness.Must(b, err)
 						resp, err := client.Do(req)
-						s.must(err)
+						harness.Must(b, err)
 						if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode != 200 {
 							b.Fatalf("%s, %v", resp.Status, err)
 						}
 						_ = resp.Body.Close()
 					}
-					b.ReportMetric(float64(s.nginxCPU()-before)*10/float64(b.N), "ms-nginx/op")
+					b.ReportMetric(float64(p.nginxCPU()-before)*10/float64(b.N), "ms-nginx/op")
 				})
 			}
 		}
@@ -60,18 +62,18 @@ func BenchmarkNginx(b *testing.B) {
 }
 
 // nginxCPU returns the CPU time of nginx and its workers, in units of 10 ms.
-func (s *site) nginxCPU() (ticks int) {
-	s.t.Helper()
-	pid := strconv.Itoa(s.nginx)
+func (p *proxy) nginxCPU() (ticks int) {
+	p.t.Helper()
+	pid := strconv.Itoa(p.nginx)
 	children, err := os.ReadFile("/proc/" + pid + "/task/" + pid + "/children")
-	s.must(err)
-	for _, p := range strings.Fields(string(children)) {
-		stat, err := os.ReadFile("/proc/" + p + "/stat")
-		s.must(err)
+	harness.Must(p.t, err)
+	for _, child := range strings.Fields(string(children)) {
+		stat, err := os.ReadFile("/proc/" + child + "/stat")
+		harness.Must(p.t, err)
 		f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 		for _, text := range f[11:13] { // user and system time
 			n, err := strconv.Atoi(text)
-			s.must(err)
+			harness.Must(p.t, err)
 			ticks += n
 		}
 	}

@@ -14,10 +14,10 @@ func TestConformance(t *testing.T) {
 	for name, flags := range map[string][]string{"HTTP": nil, "FastCGI": {"--fastcgi"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newSite(t, true, append(flags, "--website-domain", conform.WebsiteDomain))
-			(&conform.Site{Proxy: conform.Nginx, Endpoint: "http://" + s.addHTTP(), Secure: "https://" + s.address(),
-				Main: s.user("main@example.com"), Alt: s.user("alt@example.com"),
-				Other: s.user("other@example.com")}).Run(t)
+			p := startProxy(t, true, append(flags, "--website-domain", conform.WebsiteDomain))
+			(&conform.Site{Proxy: conform.Nginx, Endpoint: "http://" + p.addHTTP(), Secure: "https://" + p.address(),
+				Main: p.user("main@example.com"), Alt: p.user("alt@example.com"),
+				Other: p.user("other@example.com")}).Run(t)
 		})
 	}
 }

@@ -13,48 +13,51 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // TestConsole signs in through nginx. The session needs HTTPS, a download comes from the console,
 // and a share link leads to the domain of S3 without a warning.
 func TestConsole(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, true, []string{"--console-domain", consoleDomain})
+	p := startProxy(t, true, []string{"--console-domain", consoleDomain})
 	jar, err := cookiejar.New(nil)
-	s.must(err)
-	browser := &http.Client{Transport: s.transport(), Jar: jar}
-	home := fmt.Sprintf("https://%s:%d", consoleDomain, s.port)
+	harness.Must(t, err)
+	browser := &http.Client{Transport: p.transport(), Jar: jar}
+	home := fmt.Sprintf("https://%s:%d", consoleDomain, p.port)
 	ask := func(method, path, body string) (*http.Response, string) {
 		r, err := http.NewRequestWithContext(t.Context(), method, home+path, strings.NewReader(body))
-		s.must(err)
+		harness.Must(t, err)
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		r.Header.Set("Origin", home)
 		reply, err := browser.Do(r)
-		s.must(err)
+		harness.Must(t, err)
 		defer func() { _ = reply.Body.Close() }()
 		text, err := io.ReadAll(reply.Body)
-		s.must(err)
+		harness.Must(t, err)
 		return reply, string(text)
 	}
-	login := url.Values{"access-key": {s.store.AccessKey}, "secret-key": {s.store.SecretKey}}
+	login := url.Values{"access-key": {p.store.Keys.AccessKey}, "secret-key": {p.store.Keys.SecretKey}}
 	if _, page := ask("POST", "/login", login.Encode()); !strings.Contains(page, "Sign out") {
 		t.Fatalf("the login got\n%s", page)
 	}
 	if u, err := url.Parse("http://" + consoleDomain); err != nil || len(jar.Cookies(u)) > 0 {
 		t.Errorf("browsers send the session without TLS: %v, %v", jar.Cookies(u), err)
 	}
-	c, bucket := s.client(), "downloads"
+	c := p.client()
+	bucket := "downloads"
 	_, err = c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
-	s.must(err)
+	harness.Must(t, err)
 	_, err = c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("a"),
 		Body: strings.NewReader("content")})
-	s.must(err)
+	harness.Must(t, err)
 	reply, text := ask("GET", "/buckets/downloads/download?key=a", "")
 	if text != "content" || reply.Request.URL.Hostname() != consoleDomain {
 		t.Errorf("the download from %s got %s", reply.Request.URL, text)
 	}
 	_, text = ask("POST", "/buckets/downloads/share", "key=a&hours=1")
-	if !strings.Contains(text, `value="`+s.endpoint()+"/downloads/a?") || strings.Contains(text, "--public-url") {
+	if !strings.Contains(text, `value="`+p.endpoint()+"/downloads/a?") || strings.Contains(text, "--public-url") {
 		t.Errorf("the share link is\n%s", text)
 	}
 }

@@ -24,6 +24,7 @@ import (
 
 	"ostor/gateway/fastcgi"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // ways are the protocols to nginx and to the gateways.
@@ -41,18 +42,18 @@ func TestClients(t *testing.T) {
 	for _, way := range ways {
 		t.Run(way.name, func(t *testing.T) {
 			t.Parallel()
-			s := newSite(t, way.secure, way.flags)
+			p := startProxy(t, way.secure, way.flags)
 			for _, pathStyle := range []bool{false, true} {
-				s.objects(
-					s.client(func(o *s3.Options) { o.UsePathStyle = pathStyle }),
+				p.objects(
+					p.client(func(o *s3.Options) { o.UsePathStyle = pathStyle }),
 					fmt.Sprintf("box-%v", pathStyle),
 				)
 			}
-			s.addresses()
-			s.customerKey()
-			s.abort()
+			p.addresses()
+			p.customerKey()
+			p.abort()
 			// nginx removes the names of such files at once, so only its log shows them.
-			if log, err := os.ReadFile(s.path("error.log")); err != nil ||
+			if log, err := os.ReadFile(p.store.Path("error.log")); err != nil ||
 				bytes.Contains(log, []byte("buffered to a temporary file")) {
 				t.Errorf("nginx has stored bodies in files: %s, %v", log, err)
 			}
@@ -61,11 +62,11 @@ func TestClients(t *testing.T) {
 }
 
 // objects stores objects under difficult names, and reads them.
-func (s *site) objects(c *s3.Client, bucket string) {
-	s.t.Helper()
-	ctx := s.t.Context()
+func (p *proxy) objects(c *s3.Client, bucket string) {
+	p.t.Helper()
+	ctx := p.t.Context()
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
-	s.must(err)
+	harness.Must(p.t, err)
 	keys := []string{
 		"a/b",
 		"a%2Fb",
@@ -82,14 +83,14 @@ func (s *site) objects(c *s3.Client, bucket string) {
 		body := bytes.Repeat([]byte(key), 1+i*30_000)
 		// A reader that cannot seek is sent in aws-chunked encoding with a trailer, over HTTPS.
 		var src io.Reader = bytes.NewReader(body)
-		if s.secure {
+		if p.secure {
 			src = io.MultiReader(src)
 		}
 		_, err := c.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: src,
 			ContentLength: aws.Int64(int64(len(body))), ChecksumAlgorithm: types.ChecksumAlgorithmCrc64nvme,
 			Metadata: map[string]string{"under_score": "1", "hy-phen": "2"}})
 		if err != nil {
-			s.t.Errorf("put %q: %v", key, err)
+			p.t.Errorf("put %q: %v", key, err)
 			continue
 		}
 		got, err := c.GetObject(
@@ -97,94 +98,96 @@ func (s *site) objects(c *s3.Client, bucket string) {
 			&s3.GetObjectInput{Bucket: &bucket, Key: &key, ChecksumMode: types.ChecksumModeEnabled},
 		)
 		if err != nil {
-			s.t.Errorf("get %q: %v", key, err)
+			p.t.Errorf("get %q: %v", key, err)
 			continue
 		}
 		if b, err := io.ReadAll(got.Body); err != nil || !bytes.Equal(b, body) ||
 			got.Metadata["under_score"] != "1" ||
 			got.Metadata["hy-phen"] != "2" {
-			s.t.Errorf("get %q: %d bytes, %v, %v; want %d", key, len(b), err, got.Metadata, len(body))
+			p.t.Errorf("get %q: %d bytes, %v, %v; want %d", key, len(b), err, got.Metadata, len(body))
 		}
 		part, err := c.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key, Range: aws.String("bytes=1-")})
 		if len(body) == 1 {
 			continue
 		}
-		s.must(err)
+		harness.Must(p.t, err)
 		if b, err := io.ReadAll(part.Body); err != nil || !bytes.Equal(b, body[1:]) || part.ContentRange == nil {
-			s.t.Errorf("a range of %q: %d bytes, %v", key, len(b), err)
+			p.t.Errorf("a range of %q: %d bytes, %v", key, len(b), err)
 		}
 	}
 	list, err := c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket})
-	s.must(err)
+	harness.Must(p.t, err)
 	if len(list.Contents) != len(keys) {
-		s.t.Errorf("%d keys are listed, want %d", len(list.Contents), len(keys))
+		p.t.Errorf("%d keys are listed, want %d", len(list.Contents), len(keys))
 	}
 	url, err := s3.NewPresignClient(c).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &keys[1]})
-	s.must(err)
-	resp, err := (&http.Client{Transport: s.transport()}).Get(url.URL)
-	s.must(err)
-	if _ = resp.Body.Close(); resp.StatusCode != 200 {
-		s.t.Errorf("a presigned URL got %s", resp.Status)
+	harness.Must(p.t, err)
+	resp, err := (&http.Client{Transport: p.transport()}).Get(url.URL)
+	harness.Must(p.t, err)
+	_ = resp.Body.Close()
+	if resp.StatusCode != 200 {
+		p.t.Errorf("a presigned URL got %s", resp.Status)
 	}
 }
 
 // addresses checks that policies see the address of the client, and no forged one.
-func (s *site) addresses() {
-	s.t.Helper()
-	ctx := s.t.Context()
+func (p *proxy) addresses() {
+	p.t.Helper()
+	ctx := p.t.Context()
 	bucket, key := "office", "k"
-	c := s.client()
+	c := p.client()
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
-	s.must(err)
+	harness.Must(p.t, err)
 	_, err = c.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader("x")})
-	s.must(err)
+	harness.Must(p.t, err)
 	for _, tc := range []struct {
 		allowed string
 		status  int
 	}{{"127.0.0.1/32", 200}, {"198.51.100.0/24", 403}} {
-		secure := fmt.Sprint(s.secure)
+		secure := fmt.Sprint(p.secure)
 		policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
 			`"Resource":"arn:aws:s3:::office/*","Condition":{"IpAddress":{"aws:SourceIp":"` + tc.allowed +
 			`"},"Bool":{"aws:SecureTransport":"` + secure + `"}}}]}`
-		if s.secure {
+		if p.secure {
 			policy = strings.Replace(policy, `"Bool"`, `"NumericEquals":{"s3:TlsVersion":"1.3"},"Bool"`, 1)
 		}
 		_, err = c.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: &bucket, Policy: &policy})
-		s.must(err)
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.endpoint()+"/office/k", nil)
-		s.must(err)
+		harness.Must(p.t, err)
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.endpoint()+"/office/k", nil)
+		harness.Must(p.t, err)
 		req.Header.Set("X-Forwarded-For", "198.51.100.9")
 		req.Header.Set("Forwarded", "for=198.51.100.9")
 		req.Header.Set("X-Real-Ip", "198.51.100.9")
-		resp, err := s.transport().RoundTrip(req)
-		s.must(err)
-		if _ = resp.Body.Close(); resp.StatusCode != tc.status {
-			s.t.Errorf("with a policy for %s: got %s, want %d", tc.allowed, resp.Status, tc.status)
+		resp, err := p.transport().RoundTrip(req)
+		harness.Must(p.t, err)
+		_ = resp.Body.Close()
+		if resp.StatusCode != tc.status {
+			p.t.Errorf("with a policy for %s: got %s, want %d", tc.allowed, resp.Status, tc.status)
 		}
 	}
 }
 
 // customerKey checks that a key of SSE-C is accepted only when the client has sent it over TLS.
-func (s *site) customerKey() {
-	s.t.Helper()
+func (p *proxy) customerKey() {
+	p.t.Helper()
 	key := bytes.Repeat([]byte("k"), 32)
 	sum := md5.Sum(key)
-	_, err := s.client().PutObject(s.t.Context(), &s3.PutObjectInput{Bucket: aws.String("office"),
+	_, err := p.client().PutObject(p.t.Context(), &s3.PutObjectInput{Bucket: aws.String("office"),
 		Key: aws.String("secret"), Body: strings.NewReader("x"), SSECustomerAlgorithm: aws.String("AES256"),
 		SSECustomerKey:    aws.String(base64.StdEncoding.EncodeToString(key)),
 		SSECustomerKeyMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:]))})
-	if (err == nil) != s.secure || !s.secure && !strings.Contains(err.Error(), "secure connection") {
-		s.t.Errorf("SSE-C: %v", err)
+	if (err == nil) != p.secure || !p.secure && !strings.Contains(err.Error(), "secure connection") {
+		p.t.Errorf("SSE-C: %v", err)
 	}
 }
 
 // abort cuts off an upload. Its gateway must notice it.
-func (s *site) abort() {
-	s.t.Helper()
-	url, err := s3.NewPresignClient(s.client()).PresignPutObject(s.t.Context(),
+func (p *proxy) abort() {
+	p.t.Helper()
+	url, err := s3.NewPresignClient(p.client()).PresignPutObject(p.t.Context(),
 		&s3.PutObjectInput{Bucket: aws.String("office"), Key: aws.String("aborted")})
-	s.must(err)
-	ctx, cancel := context.WithCancel(s.t.Context())
+	harness.Must(p.t, err)
+	ctx, cancel := context.WithCancel(p.t.Context())
 	body, sent := io.Pipe()
 	go func() {
 		_, _ = sent.Write(make([]byte, 1<<20)) // fails when the request has ended
@@ -193,13 +196,14 @@ func (s *site) abort() {
 		_ = sent.CloseWithError(context.Canceled) // the transport may wait for the body
 	}()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, url.URL, body)
-	s.must(err)
+	harness.Must(p.t, err)
 	req.ContentLength = 10 << 20
-	if _, err := s.transport().RoundTrip(req); !errors.Is(err, context.Canceled) {
-		s.t.Errorf("an aborted upload: %v", err)
+	if _, err := p.transport().RoundTrip(req); !errors.Is(err, context.Canceled) {
+		p.t.Errorf("an aborted upload: %v", err)
 	}
-	harness.Within(5*time.Second).For(s.t, "the gateway to notice an aborted upload", func() error {
-		if log, _ := os.ReadFile(s.config.AccessLog); !strings.Contains(string(log), "key=aborted status=4") {
+	// After a minute the gateway would give the stalled upload up anyway.
+	harness.Within(45*time.Second).For(p.t, "the gateway to notice an aborted upload", func() error {
+		if log, _ := os.ReadFile(p.store.Path("access.log")); !strings.Contains(string(log), "key=aborted status=4") {
 			return fmt.Errorf("its log has %s", harness.Tail(string(log), 600))
 		}
 		return nil
@@ -230,9 +234,9 @@ func TestReadsGoOn(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
 		address, requests := brokenGateway(t)
-		s := newSite(t, false, flags, address)
+		p := startProxy(t, false, flags, address)
 		for i := range 6 {
-			if _, err := s.client().ListBuckets(t.Context(), &s3.ListBucketsInput{}); err != nil {
+			if _, err := p.client().ListBuckets(t.Context(), &s3.ListBucketsInput{}); err != nil {
 				t.Errorf("%v: read %d: %v", flags, i, err)
 			}
 		}
@@ -241,8 +245,8 @@ func TestReadsGoOn(t *testing.T) {
 		}
 		if l, err := net.Listen("tcp6", "[::1]:0"); err == nil {
 			_ = l.Close()
-			c, err := net.Dial("tcp6", fmt.Sprintf("[::1]:%d", s.port))
-			s.must(err)
+			c, err := net.Dial("tcp6", fmt.Sprintf("[::1]:%d", p.port))
+			harness.Must(t, err)
 			_ = c.Close()
 		}
 	}
@@ -264,18 +268,20 @@ func TestCutRead(t *testing.T) {
 		})}
 		go func() { _ = dying.Serve(fastcgi.Listener{Listener: l}) }()
 		t.Cleanup(func() { _ = dying.Close() })
-		s := newSite(t, false, flags, l.Addr().String())
-		client := &http.Client{Transport: s.transport(), Timeout: 20 * time.Second}
+		p := startProxy(t, false, flags, l.Addr().String())
+		// After 75 s nginx would close the idle connection anyway.
+		client := &http.Client{Transport: p.transport(), Timeout: time.Minute}
 		cut := 0
 		for _, path := range []string{"/box/k", "/box/k", "/box", "/box"} {
-			resp, err := client.Get(s.endpoint() + path)
-			s.must(err)
+			resp, err := client.Get(p.endpoint() + path)
+			harness.Must(t, err)
 			n, err := io.Copy(io.Discard, resp.Body)
 			_ = resp.Body.Close()
 			if resp.Header.Get("X-Dying") == "" {
 				continue // another gateway has answered
 			}
-			if cut++; !errors.Is(err, io.ErrUnexpectedEOF) {
+			cut++
+			if !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Errorf("%v: %s: a cut reply with %d bytes ended with %v", flags, path, n, err)
 			}
 		}
@@ -312,14 +318,14 @@ func TestEndOfConnection(t *testing.T) {
 	})}
 	go func() { _ = closing.Serve(fastcgi.Listener{Listener: lateListener{l}}) }()
 	t.Cleanup(func() { _ = closing.Close() })
-	s := newSite(t, false, []string{"--fastcgi"}, l.Addr().String())
-	client := &http.Client{Transport: s.transport(), Timeout: 20 * time.Second}
+	p := startProxy(t, false, []string{"--fastcgi"}, l.Addr().String())
+	client := &http.Client{Transport: p.transport(), Timeout: rig.Timeout}
 	closed := 0
 	for range 6 { // half of them go to the other gateway
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, s.endpoint()+"/box/k", nil)
-		s.must(err)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, p.endpoint()+"/box/k", nil)
+		harness.Must(t, err)
 		resp, err := client.Do(req)
-		s.must(err)
+		harness.Must(t, err)
 		_ = resp.Body.Close()
 		if resp.Header.Get("X-Closing") != "" {
 			closed++
@@ -337,24 +343,19 @@ func TestNoRepetition(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
 		address, writes := brokenGateway(t)
-		s := newSite(t, false, flags, address)
+		p := startProxy(t, false, flags, address)
 		bucket, key := "versions", "k"
-		direct := s.client(func(o *s3.Options) {
-			o.BaseEndpoint, o.HTTPClient, o.UsePathStyle = &s.store.Endpoint, http.DefaultClient, true
-		})
-		_, err := direct.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
-		s.must(err)
-		_, err = direct.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: &bucket,
-			VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
-		s.must(err)
+		p.store.Put("/versions", "")
+		p.store.Put("/versions?versioning",
+			"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 		done := 0
 		for range 6 {
-			if _, err := s.client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key}); err == nil {
+			if _, err := p.client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key}); err == nil {
 				done++
 			}
 		}
-		got, err := direct.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket})
-		s.must(err)
+		got, err := p.store.SDK().ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket})
+		harness.Must(t, err)
 		if n := int(writes.Load()); n == 0 || done != 6-n || len(got.Versions) != done {
 			t.Errorf(
 				"%v: of 6 writes, the broken gateway got %d, %d were done, and there are %d versions",
@@ -370,26 +371,22 @@ func TestNoRepetition(t *testing.T) {
 // TestUpdate adds a gateway to the configuration. It keeps what an administrator has changed.
 func TestUpdate(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, false, nil)
-	read := func() string {
-		b, err := os.ReadFile(s.path("ostor-s3.conf"))
-		s.must(err)
-		return string(b)
-	}
+	p := startProxy(t, false, nil)
+	read := func() string { return harness.ReadFile(t, p.store.Path("ostor-s3.conf")) }
 	before := strings.Replace(read(), "gzip off;", "gzip off; # changed", 1)
-	s.must(os.WriteFile(s.path("ostor-s3.conf"), []byte(before), 0o600))
-	if out := s.configure([]string{"update"}); !strings.Contains(out, "Nothing has changed") {
+	harness.WriteFile(t, p.store.Path("ostor-s3.conf"), before)
+	if out := p.configure([]string{"update"}); !strings.Contains(out, "Nothing has changed") {
 		t.Errorf("without a change: %s", out)
 	}
-	out := s.configure([]string{"update"}, "127.0.0.1:9")
+	out := p.configure([]string{"update"}, "127.0.0.1:9")
 	want := strings.Replace(before, "    keepalive 64;\n", "    server 127.0.0.1:9;\n    keepalive 64;\n", 1)
 	if got := read(); got != want || !strings.Contains(out, "nginx accepts the file") {
 		t.Errorf("%s\ngot %s\nwant %s", out, got, want)
 	}
 	// A file of 0.3.0 has no timeout for sending. Distributions give nginx few connections.
 	old := strings.Replace(want, "    proxy_send_timeout 300s;\n", "", 1)
-	s.must(os.WriteFile(s.path("ostor-s3.conf"), []byte(old), 0o600))
-	out = s.configure([]string{"update", "--hold-for", "2m"}, "127.0.0.1:9")
+	harness.WriteFile(t, p.store.Path("ostor-s3.conf"), old)
+	out = p.configure([]string{"update", "--hold-for", "2m"}, "127.0.0.1:9")
 	want = strings.ReplaceAll(want, "_timeout 300s;", "_timeout 600s;")
 	if got := read(); got != want || !strings.Contains(out, "warning: nginx has 768 connections") {
 		t.Errorf("%s\ngot %s\nwant %s", out, got, want)

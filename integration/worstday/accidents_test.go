@@ -9,10 +9,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 const (
@@ -30,20 +30,18 @@ const (
 // of the section, and checks their effect.
 var accidents = map[string]func(s *store, commands []string){
 	namesAndKey: func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.run(commands[0], 0)
 		backups, err := filepath.Glob(filepath.Join(s.names, "*", "08*.all"))
-		s.no(err)
+		harness.Must(s, err)
 		if len(backups) != 2 {
 			s.Errorf("backups of two name servers: %q", backups)
 		}
-		sameFile(s, filepath.Join(s.names, "cluster.key"), filepath.Join(s.dir, "control", "cluster.key"))
+		sameFile(s, filepath.Join(s.names, "cluster.key"), filepath.Join(s.Dir, "control", "cluster.key"))
 	},
 
 	wholeStore: func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		for range 2 { // the key must stay
 			s.run(commands[0]+commands[1], 0)
 		}
@@ -53,44 +51,42 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	restoreStore: func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
 		s.down()
-		s.no(os.RemoveAll(s.dir))
+		harness.Must(s, os.RemoveAll(s.Dir))
 		s.run(commands[0], 0)
 		s.up()
 		s.all(objects)
 	},
 
 	restoreBucket: func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
 		asTyped := strings.NewReplacer("photos", bucket, "2026-12-22T10:00:00Z", time.Now().Format(time.RFC3339Nano))
 		s.remove(key("a", 1))
-		s.overwrite(key("a", 2))
+		s.upload(key("a", 2), "other bytes")
 		s.put("newer", 3)
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1)+asTyped.Replace(commands[0]), 0)
 		s.all(objects + 3)
 	},
 
 	"Copy a stopped store": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
 		s.run(commands[0], 0)
-		s.no(os.RemoveAll(s.dir))
-		lost := s.dir
-		s.host, s.dir = 1, filepath.Join(s.backup, "store")
+		harness.Must(s, os.RemoveAll(s.Dir))
+		lost := s.Dir
+		s.Store = s.OnAnotherHost()
+		s.Dir = filepath.Join(s.backup, "store")
 		s.up()
 		s.all(objects)
 		if said := s.down(); strings.Contains(said, copyWarning) {
 			s.Errorf("a copy of the stopped store is suspected:\n%s", said)
 		}
-		s.dir = lost
-		s.no(os.Mkdir(s.dir, 0o700))
-		s.host = 2
+		s.Dir = lost
+		harness.Must(s, os.Mkdir(s.Dir, 0o700))
+		s.Store = s.OnAnotherHost()
 		s.run(commands[1], 0)
 		s.up()
 		s.all(objects)
@@ -100,55 +96,52 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"The store is empty": func(s *store, _ []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
-		s.no(os.Rename(s.dir, s.dir+".away")) // as an unmount does
-		s.no(os.Mkdir(s.dir, 0o700))
-		if said := s.start(serve); !strings.Contains(said, "there is no store in "+s.dir+" any more") {
+		harness.Must(s, os.Rename(s.Dir, s.Dir+".away")) // as an unmount does
+		harness.Must(s, os.Mkdir(s.Dir, 0o700))
+		if said := s.refusal(serve); !strings.Contains(said, "there is no store in "+s.Dir+" any more") {
 			s.Errorf("started on an empty mount point: %s", said)
 		}
-		s.no(os.Remove(s.dir)) // it is still empty
-		s.no(os.Rename(s.dir+".away", s.dir))
+		harness.Must(s, os.Remove(s.Dir)) // it is still empty
+		harness.Must(s, os.Rename(s.Dir+".away", s.Dir))
 		s.up()
 		s.all(objects)
 	},
 
 	"Serve a store on another host": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
-		s.end(syscall.SIGKILL)
-		s.host = 1
-		if said := s.start(serve); !strings.Contains(said, "takeover") {
+		s.Env = append(s.Env, "OSTOR_PROFILE=fast")
+		s.filled()
+		s.kill()
+		s.Store = s.OnAnotherHost()
+		if said := s.refusal(serve); !strings.Contains(said, "takeover") {
 			s.Errorf("another host starts without a word: %s", said)
 		}
 		begin := time.Now()
-		if refused := s.start("exec " + commands[0]); refused != "" {
-			s.Fatalf("the other host does not take over:\n%s", refused)
-		}
+		s.upAs("exec " + commands[0])
 		const wait = 9400 * time.Millisecond // of one takeover, with the profile of this test
 		if took := time.Since(begin); took < wait {
 			s.Errorf("the takeover took %v, want a wait of %v", took, wait)
 		}
 		s.all(objects)
-		log := s.end(syscall.SIGTERM)
+		log := s.down()
 		if before, _, _ := strings.Cut(log, "ownership acquired"); strings.Count(before, "waiting until a former") < 5 {
 			s.Errorf("the five services did not wait at the same time:\n%s", log)
 		}
 	},
 
 	"Files of an object server are damaged": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
 		for id, pattern := range map[string]string{
 			"1000000000000000": "tree-*", "1000000000000001": "log-*", "1000000000000002": "manifest",
 		} {
 			for _, f := range s.files(id, pattern) {
-				s.no(os.Remove(f))
+				harness.Must(s, os.Remove(f))
 			}
 		}
-		if said := s.start(serve); !strings.Contains(said, "services/10") || !strings.Contains(said, "fsck --rebuild") {
+		said := s.refusal(serve)
+		if !strings.Contains(said, "services/10") || !strings.Contains(said, "fsck --rebuild") {
 			s.Errorf("the start does not say which file is missing, and what to do: %s", said)
 		}
 		s.run(commands[0], 0)
@@ -160,11 +153,10 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"The directory of an object server is gone": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
-		s.no(os.RemoveAll(s.service("1000000000000001")))
-		if said := s.start(serve); !strings.Contains(said, "accept-loss") {
+		harness.Must(s, os.RemoveAll(s.service("1000000000000001")))
+		if said := s.refusal(serve); !strings.Contains(said, "accept-loss") {
 			s.Errorf("the start does not say what to do: %s", said)
 		}
 		s.run(commands[0], 0)
@@ -195,7 +187,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.remove(deleted...)
 		s.freed(len(deleted))
 		s.down()
-		s.no(os.RemoveAll(s.service("0800000000000001")))
+		harness.Must(s, os.RemoveAll(s.service("0800000000000001")))
 		s.run(commands[0], 0)
 		s.up()
 		whole, lost := s.read("ContentLost")
@@ -215,13 +207,7 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Roll back to a name backup": func(s *store, commands []string) {
-		const keeps = serve + " --garbage-delay 336h" // the other commands of the test have 10 ms
-		up := func() {
-			s.Helper()
-			if said := s.start(keeps); said != "" {
-				s.Fatalf("the store does not start:\n%s", said)
-			}
-		}
+		up := func() { s.upWith("--garbage-delay 336h") } // the other commands of the test have 10 ms
 		backup := s.block(namesAndKey, 0)
 		up()
 		s.put("a", objects)
@@ -232,7 +218,7 @@ var accidents = map[string]func(s *store, commands []string){
 				deleted = append(deleted, key("a", i))
 				continue
 			}
-			s.overwrite(key("a", i))
+			s.upload(key("a", i), "other bytes")
 		}
 		s.remove(deleted...)
 		s.run(backup, 0)
@@ -257,15 +243,14 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"A restore was interrupted": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.run(s.block(namesAndKey, 0), 0)
 		s.down()
 		for _, command := range commands {
-			volumes, err := filepath.Glob(filepath.Join(s.dir, "volumes", "*"))
-			s.no(err)
-			s.no(os.WriteFile(filepath.Join(volumes[0], "restoring.2026-12-22T10-00-00Z"), nil, 0o600))
-			if said := s.start(serve); !strings.Contains(said, "restore DIR --all --at 2026-12-22T10:00:00Z") {
+			volumes, err := filepath.Glob(filepath.Join(s.Dir, "volumes", "*"))
+			harness.Must(s, err)
+			harness.Must(s, os.WriteFile(filepath.Join(volumes[0], "restoring.2026-12-22T10-00-00Z"), nil, 0o600))
+			if said := s.refusal(serve); !strings.Contains(said, "restore DIR --all --at 2026-12-22T10:00:00Z") {
 				s.Errorf("the start does not say what to do: %s", said)
 			}
 			s.run(command, 0)
@@ -277,14 +262,12 @@ var accidents = map[string]func(s *store, commands []string){
 
 	"A file of the next start is damaged": func(s *store, commands []string) {
 		s.filled()
-		s.flip(filepath.Join(s.dir, "control", "cluster.key"), 0)
-		harness.Within(2*time.Minute).Every(time.Second).Until(s, "the advice", func() bool {
+		s.flip(filepath.Join(s.Dir, "control", "cluster.key"), 0)
+		rig.Wait.Every(time.Second).Until(s, "the advice", func() bool {
 			return strings.Contains(s.status(), "restore-files")
 		})
 		s.down()
-		if said := s.start(serve); said == "" {
-			s.Fatal("the store starts with a damaged cluster key")
-		}
+		s.refusal(serve)
 		s.run(commands[0], 0)
 		s.up()
 		s.all(objects)
@@ -294,20 +277,20 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"The cluster key is gone": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.run(s.block(namesAndKey, 0), 0)
 		s.down()
-		key := filepath.Join(s.dir, "control", "cluster.key")
+		key := filepath.Join(s.Dir, "control", "cluster.key")
 		for i, command := range commands {
-			s.no(os.Remove(key))
-			if said := s.start(serve); !strings.Contains(said, "the cluster key is lost") {
+			harness.Must(s, os.Remove(key))
+			if said := s.refusal(serve); !strings.Contains(said, "the cluster key is lost") {
 				s.Errorf("the start does not say what is missing: %s", said)
 			}
 			said := s.run(command, 0)
 			if i == 1 && !strings.Contains(said, "user admin@ostor.local has a new key pair: access key ") {
 				s.Errorf("no new access key: %s", said)
 			}
+			s.Keys = harness.Keys{} // so that the start asks for the present ones
 			s.up()
 			s.all(objects)
 			s.down()
@@ -315,14 +298,13 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"You only have a copy of a running store": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.copyRunning("services/10*")
 		s.put("b", objects) // the copy gets their names, but not their bytes
 		s.copyRunning("services/08* control volumes")
-		s.end(syscall.SIGKILL)
-		s.no(os.RemoveAll(s.dir))
-		s.no(os.Rename(filepath.Join(s.backup, "store"), s.dir))
+		s.kill()
+		harness.Must(s, os.RemoveAll(s.Dir))
+		harness.Must(s, os.Rename(filepath.Join(s.backup, "store"), s.Dir))
 		s.up()
 		if said := s.status(); strings.Count(said, copyProblem) != 1 {
 			s.Errorf("the status does not name the copy once:\n%s", said)
@@ -348,12 +330,11 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"The end of a log is missing": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
 		roots := s.files("0800000000000000", "roots")
-		s.no(os.WriteFile(filepath.Join(filepath.Dir(roots[len(roots)-1]), "durable-00000000000000999999"), nil, 0o600))
-		if said := s.start(serve); !strings.Contains(said, "record 999999 was durable") ||
+		harness.WriteFile(s, filepath.Join(filepath.Dir(roots[len(roots)-1]), "durable-00000000000000999999"), "")
+		if said := s.refusal(serve); !strings.Contains(said, "record 999999 was durable") ||
 			!strings.Contains(said, "accept-loss") {
 			s.Errorf("the start does not say what is missing, and what to do: %s", said)
 		}
@@ -363,12 +344,11 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Contents are lost": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
 		for _, id := range []string{"1000000000000000", "1000000000000001", "1000000000000002"} {
 			for _, f := range slices.Concat(s.files(id, "pool-*"), s.files(id, "tree-*"), s.files(id, "log-*")) {
-				s.no(os.Remove(f))
+				harness.Must(s, os.Remove(f))
 			}
 		}
 		said := s.run(commands[0], 1)
@@ -379,14 +359,13 @@ var accidents = map[string]func(s *store, commands []string){
 		_, lost := s.read("ContentLost")
 		listed(s, said, lost)
 		s.remove(lost...)
-		if said, _ := s.shell(commands[1]).CombinedOutput(); bytes.Contains(said, []byte("is lost")) {
+		if said, _ := s.Shell(commands[1]).CombinedOutput(); bytes.Contains(said, []byte("is lost")) {
 			s.Errorf("status still reports the loss:\n%s", said) // its exit code depends on the free space
 		}
 	},
 
 	"Find all damaged objects": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
 		victim := key("a", 7)
 		damage(s, content(victim))
@@ -401,16 +380,16 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"A service does not start": func(s *store, _ []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
-		dir, away := s.service("1000000000000001"), filepath.Join(s.backup, "away")
-		s.no(os.Rename(dir, away))
-		if said := s.start(serve); !strings.Contains(said, "1000000000000001") {
+		dir := s.service("1000000000000001")
+		away := filepath.Join(s.backup, "away")
+		harness.Must(s, os.Rename(dir, away))
+		if said := s.refusal(serve); !strings.Contains(said, "1000000000000001") {
 			s.Errorf("the start does not name the service: %s", said)
 		}
-		s.no(os.RemoveAll(dir))
-		s.no(os.Rename(away, dir))
+		harness.Must(s, os.RemoveAll(dir))
+		harness.Must(s, os.Rename(away, dir))
 		s.up()
 		s.all(objects)
 	},
@@ -423,14 +402,13 @@ var accidents = map[string]func(s *store, commands []string){
 	"Stop and start ostor": testedElsewhere,
 
 	"A version number is damaged": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
 		manifest := s.files("0800000000000000", "manifest")[0]
 		b, err := os.ReadFile(manifest)
-		s.no(err)
+		harness.Must(s, err)
 		b[8] ^= 0x40
-		s.no(os.WriteFile(manifest, b, 0o600))
+		harness.Must(s, os.WriteFile(manifest, b, 0o600))
 		said := s.run(s.block("Inspect files", 0), 1)
 		if !strings.Contains(said, manifest+"+") || !strings.Contains(said, "the manifest has version") {
 			s.Errorf("inspect does not name the place:\n%s", said)
@@ -441,8 +419,7 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Check a store": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.run(commands[0], 1) // the services run
 		s.run(commands[1], 0)
 		s.down()
@@ -465,8 +442,8 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 		s.run(strings.NewReplacer("OBJECT", found[1], "1000000000000000", found[2]).Replace(commands[1]), 0)
 		s.run(commands[2], 0)
-		saved, err := os.ReadFile(filepath.Join(s.root, "saved"))
-		s.no(err)
+		saved, err := os.ReadFile(s.Path("saved"))
+		harness.Must(s, err)
 		for i := range objects {
 			if bytes.Equal(saved, content(key("a", i))) {
 				return
@@ -476,8 +453,7 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Inspect files": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
+		s.filled()
 		s.down()
 		if said := s.run(commands[0], 0); !strings.Contains(said, "damages=0") {
 			s.Errorf("no summary:\n%s", said)
@@ -497,7 +473,7 @@ func testedElsewhere(s *store, commands []string) {
 
 // status returns what ostor-ctl status prints. Its exit code depends on the free space.
 func (s *store) status() string {
-	said, _ := s.shell("ostor-ctl status").CombinedOutput()
+	said, _ := s.Shell("ostor-ctl status").CombinedOutput()
 	return string(said)
 }
 
@@ -518,10 +494,10 @@ func damage(s *store, content []byte) {
 	for _, id := range []string{"1000000000000000", "1000000000000001", "1000000000000002"} {
 		for _, name := range s.files(id, "pool-*") {
 			b, err := os.ReadFile(name)
-			s.no(err)
+			harness.Must(s, err)
 			if at := bytes.Index(b, content[:64]); at >= 0 {
 				b[at] ^= 1
-				s.no(os.WriteFile(name, b, 0o600))
+				harness.Must(s, os.WriteFile(name, b, 0o600))
 				return
 			}
 		}
@@ -531,11 +507,7 @@ func damage(s *store, content []byte) {
 
 func sameFile(s *store, a, b string) {
 	s.Helper()
-	x, err := os.ReadFile(a)
-	s.no(err)
-	y, err := os.ReadFile(b)
-	s.no(err)
-	if !bytes.Equal(x, y) {
+	if harness.ReadFile(s, a) != harness.ReadFile(s, b) {
 		s.Errorf("%s and %s differ", a, b)
 	}
 }

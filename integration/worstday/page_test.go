@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // section is a section of the page.
@@ -34,9 +36,7 @@ func readPage(t *testing.T) []section {
 func readSections(t *testing.T, name string) []section {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	var all []section
 	inBlock := false
 	for line := range strings.Lines(string(page)) {

@@ -18,6 +18,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
+	"ostor/integration/internal/rig"
 )
 
 const (
@@ -54,7 +55,7 @@ var backupFaults = []fault{
 			s.mountBackup(s.names, "", syscall.MS_BIND, "")
 			backedUp(s)
 		},
-		cause: func(s *store) { s.no(syscall.Unmount(s.backup, syscall.MNT_DETACH)) },
+		cause: func(s *store) { harness.Must(s, syscall.Unmount(s.backup, syscall.MNT_DETACH)) },
 		follow: func(s *store, a promise.Advice) {
 			a.Says("mount its disk")
 			s.mountBackup(s.names, "", syscall.MS_BIND, "")
@@ -127,10 +128,8 @@ var backupFaults = []fault{
 		},
 		follow: func(s *store, a promise.Advice) {
 			a.Says("check its disk")
-			harness.Within(time.Minute).Until(s, "a warning in the log", func() bool {
-				return strings.Contains(s.server.Log(), "the backup repository hangs")
-			})
-			s.no(syscall.Unmount(s.backup, syscall.MNT_FORCE|syscall.MNT_DETACH))
+			rig.AwaitLog(s, s.Server.Process, "the backup repository hangs")
+			harness.Must(s, syscall.Unmount(s.backup, syscall.MNT_FORCE|syscall.MNT_DETACH))
 		},
 	},
 	bucketFault("a backup bucket refuses the keys", "has failed", "the right to read", func(w http.ResponseWriter) {
@@ -171,9 +170,9 @@ var backupFaults = []fault{
 			Within: 10 * time.Second, Alert: "OstorBackupOverdue"},
 		prepare: backedUp,
 		cause: func(s *store) { // nobody waits two days
-			good, err := filepath.Glob(filepath.Join(s.dir, "control/backups/good.*"))
-			s.no(err)
-			s.no(os.Rename(good[0], filepath.Join(s.dir, "control/backups/good.1700000000.0000000000")))
+			good, err := filepath.Glob(filepath.Join(s.Dir, "control/backups/good.*"))
+			harness.Must(s, err)
+			harness.Must(s, os.Rename(good[0], filepath.Join(s.Dir, "control/backups/good.1700000000.0000000000")))
 		},
 		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
 	},
@@ -230,7 +229,7 @@ func TestBackupAdvice(t *testing.T) {
 		},
 		"a catalog of 0.4.0": func(s *store) {
 			s.run(backUp+`; rm "$OSTOR_MOUNT"/control/backups/maker.*; `+status, 0)
-			says(s, `rm -r "$BACKUP"/*; `+status, 1, "are gone", s.dir+" "+s.backup+" --forget", "--keep never")
+			says(s, `rm -r "$BACKUP"/*; `+status, 1, "are gone", s.Dir+" "+s.backup+" --forget", "--keep never")
 			s.run(backUp+" --forget; "+backUp+" && "+status, 0)
 		},
 		"a pod": func(s *store) {
@@ -256,8 +255,8 @@ func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) faul
 			vault := newStore(s.T, s.page)
 			vault.up()
 			vault.put("x", 0)
-			target, err := url.Parse(*vault.s3.Options().BaseEndpoint)
-			s.no(err)
+			target, err := url.Parse(vault.Endpoint)
+			harness.Must(s, err)
 			forward := httputil.NewSingleHostReverseProxy(target)
 			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if broken.Load() {
@@ -268,8 +267,7 @@ func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) faul
 			}))
 			s.Cleanup(proxy.Close)
 			s.scheduled("--backup-dir s3://"+bucket+"/backup", "AWS_ENDPOINT_URL="+proxy.URL, "AWS_REGION=us-east-1",
-				"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID="+vault.keys.AccessKey,
-				"AWS_SECRET_ACCESS_KEY="+vault.keys.SecretKey)
+				"AWS_ACCESS_KEY_ID="+vault.Keys.AccessKey, "AWS_SECRET_ACCESS_KEY="+vault.Keys.SecretKey)
 		},
 		cause: func(*store) { broken.Store(true) },
 		follow: func(_ *store, a promise.Advice) {
@@ -287,15 +285,13 @@ func backedUp(s *store) {
 
 // scheduled starts the store with backup-every, and waits for a backup.
 func (s *store) scheduled(flags string, variables ...string) {
-	if refused := s.start(strings.Join(variables, " ") + " " + serve + " --backup-every 2s " + flags); refused != "" {
-		s.Fatal(refused)
-	}
+	s.upAs(strings.Join(variables, " ") + " " + serve + " --backup-every 2s " + flags)
 	s.awaitBackup()
 }
 
 func (s *store) awaitBackup() {
-	harness.Within(2*time.Minute).Every(time.Second).Until(s, "a verified backup", func() bool {
-		out, _ := s.shell("ostor status").CombinedOutput() // it may be degraded
+	rig.Wait.Every(time.Second).Until(s, "a verified backup", func() bool {
+		out, _ := s.Shell("ostor status").CombinedOutput() // it may be degraded
 		_, verified, _ := strings.Cut(string(out), "last verified")
 		return strings.Contains(verified, " ago (")
 	})

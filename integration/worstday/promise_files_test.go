@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -18,6 +16,7 @@ import (
 	"ostor/fsbackend/btree"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
+	"ostor/integration/internal/rig"
 )
 
 // fileFaults are the faults of the files of a service, for TestPromise.
@@ -36,7 +35,7 @@ var fileFaults = []fault{
 			s.down()
 			s.damageLeaf()
 			s.up()
-			if _, err := s.s3.ListObjectsV2(s.Context(), &awss3.ListObjectsV2Input{Bucket: aws.String(bucket)},
+			if _, err := s.SDK().ListObjectsV2(s.Context(), &awss3.ListObjectsV2Input{Bucket: aws.String(bucket)},
 				harness.NoRetries); err == nil {
 				s.Fatal("the listing has not met the damaged page")
 			}
@@ -53,16 +52,17 @@ var fileFaults = []fault{
 	{
 		Row:     ended("a log record is damaged", "unavailable: requests"),
 		prepare: (*store).filled,
-		cause:   func(s *store) { s.end(syscall.SIGKILL); s.damageRecord() },
+		cause: func(s *store) {
+			s.kill()
+			s.damageRecord()
+		},
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "fsck --rebuild")
 			// The record may have had the only copy of a small object. Then fsck names it.
 			lost := lostKey.FindAllStringSubmatch(s.run("ostor ctl fsck --rebuild || test $? = 1", 0), -1)
 			s.up()
 			if len(lost) == 1 {
-				_, err := s.s3.PutObject(s.Context(), &awss3.PutObjectInput{Bucket: new(bucket), Key: &lost[0][1],
-					Body: bytes.NewReader(content(lost[0][1]))})
-				s.no(err)
+				s.upload(lost[0][1], string(content(lost[0][1])))
 			}
 			s.all(objects)
 		},
@@ -73,7 +73,7 @@ var fileFaults = []fault{
 		cause: func(s *store) {
 			s.down()
 			home := filepath.Dir(s.files("0800000000000000", "roots")[0])
-			s.no(os.WriteFile(filepath.Join(home, "durable-00000000000000999999"), nil, 0o600))
+			harness.Must(s, os.WriteFile(filepath.Join(home, "durable-00000000000000999999"), nil, 0o600))
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "accept-loss")
@@ -86,7 +86,10 @@ var fileFaults = []fault{
 	{
 		Row:     ended("a file has a newer version number", "unavailable: requests"),
 		prepare: (*store).filled,
-		cause:   func(s *store) { s.down(); s.flip(s.files(nameServer, "manifest")[0], 8) },
+		cause: func(s *store) {
+			s.down()
+			s.flip(s.files(nameServer, "manifest")[0], 8)
+		},
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "a newer ostor wrote it")
 			reset := s.block("A version number is damaged", 0)
@@ -96,9 +99,17 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("the directory of a service is an older copy", "the files of service "+objServer+" are lost"),
-		prepare: func(s *store) { s.up(); s.down(); s.run("cp -a "+s.service(objServer)+" older", 0); s.filled() },
-		cause:   func(s *store) { s.down(); s.run("d="+s.service(objServer)+"; mv $d whole; mv older $d", 0) },
+		Row: ended("the directory of a service is an older copy", "the files of service "+objServer+" are lost"),
+		prepare: func(s *store) {
+			s.up()
+			s.down()
+			s.run("cp -a "+s.service(objServer)+" older", 0)
+			s.filled()
+		},
+		cause: func(s *store) {
+			s.down()
+			s.run("d="+s.service(objServer)+"; mv $d whole; mv older $d", 0)
+		},
 		follow: func(s *store, a promise.Advice) {
 			a.Says("put a complete copy back")
 			s.run("d="+s.service(objServer)+"; rm -r $d; mv whole $d", 0)
@@ -111,12 +122,12 @@ var fileFaults = []fault{
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			// The records of a log begin at this offset.
-			s.no(unix.Prlimit(s.server.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 4096, Max: 4096}, nil))
-			if _, err := s.s3.PutObject(s.Context(), &awss3.PutObjectInput{Bucket: aws.String(bucket),
+			harness.Must(s, unix.Prlimit(s.Server.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 4096, Max: 4096}, nil))
+			if _, err := s.SDK().PutObject(s.Context(), &awss3.PutObjectInput{Bucket: aws.String(bucket),
 				Key: aws.String("new"), Body: bytes.NewReader(content("new"))}, harness.NoRetries); err == nil {
 				s.Fatal("a write that has failed is acknowledged")
 			}
-			harness.Within(time.Minute).Until(s, "the end of ostor serve", func() bool { return !s.server.Running() })
+			rig.Wait.Until(s, "the end of ostor serve", func() bool { return !s.Server.Running() })
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.upAs("unset OSTOR_MOUNT; exec " + a.Command("serve"))
@@ -136,15 +147,22 @@ var fileFaults = []fault{
 		follow: func(s *store, _ promise.Advice) { s.all(objects) },
 	},
 	{
-		Row:     promise.Mended("an object is damaged, and a backup has it", "OstorDamageRepaired"),
-		prepare: func(s *store) { s.filled(); s.run(`ostor backup "$OSTOR_MOUNT" "$BACKUP"`, 0) },
+		Row: promise.Mended("an object is damaged, and a backup has it", "OstorDamageRepaired"),
+		prepare: func(s *store) {
+			s.filled()
+			s.run(`ostor backup "$OSTOR_MOUNT" "$BACKUP"`, 0)
+		},
 		cause: func(s *store) {
 			s.down()
 			damage(s, content(key("a", 7)))
 			s.upWith(`--backup-dir "$BACKUP"`)
 			s.all(objects)
 		},
-		follow: func(s *store, _ promise.Advice) { s.down(); s.run("ostor ctl fsck --payloads", 0); s.up() },
+		follow: func(s *store, _ promise.Advice) {
+			s.down()
+			s.run("ostor ctl fsck --payloads", 0)
+			s.up()
+		},
 	},
 }
 
@@ -154,7 +172,7 @@ var longName = strings.Repeat("n", 900)
 // refuses starts the store as the advice says. The start must fail, and name the next step.
 func (s *store) refuses(a promise.Advice, words string) {
 	s.Helper()
-	if refused := s.start("unset OSTOR_MOUNT; exec " + a.Command("serve")); !strings.Contains(refused, words) {
+	if refused := s.refusal("unset OSTOR_MOUNT; exec " + a.Command("serve")); !strings.Contains(refused, words) {
 		s.Fatalf("the start does not say %q: %s", words, refused)
 	}
 }
@@ -163,9 +181,9 @@ func (s *store) refuses(a promise.Advice, words string) {
 func (s *store) flip(file string, at int) {
 	s.Helper()
 	b, err := os.ReadFile(file)
-	s.no(err)
+	harness.Must(s, err)
 	b[at] ^= 0x40
-	s.no(os.WriteFile(file, b, 0o600))
+	harness.Must(s, os.WriteFile(file, b, 0o600))
 }
 
 // damageLeaf damages a page that has only long names, so that the name server does not need it to
@@ -174,7 +192,7 @@ func (s *store) damageLeaf() {
 	const kindAt, leaf = 24, 1
 	file := s.files(nameServer, "tree-*")[0]
 	b, err := os.ReadFile(file)
-	s.no(err)
+	harness.Must(s, err)
 	var leaves []int
 	for at := 0; at+btree.PageBytes <= len(b); at += btree.PageBytes {
 		if b[at+kindAt] == leaf && bytes.Contains(b[at:at+btree.PageBytes], []byte(longName)) {
@@ -193,7 +211,7 @@ var lostKey = regexp.MustCompile(`(?m)^problem\t.* key "([^"]+)".* its bytes are
 func (s *store) damageRecord() {
 	for _, file := range s.files("10*", "log-*") {
 		b, err := os.ReadFile(file)
-		s.no(err)
+		harness.Must(s, err)
 		if records := regexp.MustCompile("oRL1").FindAllIndex(b, -1); len(records) >= 10 {
 			s.flip(file, records[len(records)/2][1])
 			return

@@ -11,21 +11,15 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
-	"ostor/internal/testkit/testhttp"
+	"ostor/integration/internal/rig"
 )
 
 const (
@@ -57,33 +51,37 @@ var storeFaults = []fault{
 		prepare: func(s *store) {
 			s.filled()
 			s.run("ostor ctl put-settings "+localTargets+"; echo secret | ostor admin set-replication-target "+
-				"-b photos --to copy --access-key key --secret-file - --endpoint "+s.peer().URL, 0)
-			_, err := s.s3.PutBucketVersioning(s.Context(), &awss3.PutBucketVersioningInput{Bucket: aws.String(bucket),
-				VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
-			s.no(err)
+				"-b photos --to copy --access-key key --secret-file - --endpoint "+s.peer.URL, 0)
+			s.configure("versioning", versioningEnabled)
 			s.configure("replication", `<ReplicationConfiguration><Role>arn:aws:iam::1:role/r</Role><Rule>
 				<Status>Enabled</Status><Prefix></Prefix><Destination><Bucket>arn:aws:s3:::copy</Bucket></Destination>
 				</Rule></ReplicationConfiguration>`)
 		},
-		cause: func(s *store) { s.peer().fails.Store(true); s.put("b", 1) },
+		cause: func(s *store) {
+			s.peer.fails.Store(true)
+			s.put("b", 1)
+		},
 		follow: func(s *store, a promise.Advice) {
 			a.Says("repair the destination")
-			s.peer().fails.Store(false)
+			s.peer.fails.Store(false)
 		},
 	},
 	{
 		Row: degraded("an event target fails", "events", "OstorDegraded"),
 		prepare: func(s *store) {
 			s.filled()
-			s.run("ostor admin add-target -n hooks --url "+s.peer().URL, 0)
+			s.run("ostor admin add-target -n hooks --url "+s.peer.URL, 0)
 			s.configure("notification", `<NotificationConfiguration><QueueConfiguration>
 				<Event>s3:ObjectCreated:*</Event><Queue>arn:aws:sqs:::hooks</Queue>
 				</QueueConfiguration></NotificationConfiguration>`)
 		},
-		cause: func(s *store) { s.peer().fails.Store(true); s.put("b", 1) },
+		cause: func(s *store) {
+			s.peer.fails.Store(true)
+			s.put("b", 1)
+		},
 		follow: func(s *store, a promise.Advice) {
 			a.Says("repair the target")
-			s.peer().fails.Store(false)
+			s.peer.fails.Store(false)
 		},
 	},
 	{
@@ -106,7 +104,7 @@ var storeFaults = []fault{
 				s.Skip("mounts need root")
 			}
 			s.run(`truncate -s 2G disk && mkfs.ext4 -q disk && mount -o loop disk "$OSTOR_MOUNT"`, 0)
-			s.Cleanup(func() { s.no(syscall.Unmount(s.dir, syscall.MNT_DETACH)) })
+			s.Cleanup(func() { harness.Must(s, syscall.Unmount(s.Dir, syscall.MNT_DETACH)) })
 			s.filled()
 		},
 		cause: func(s *store) { s.run(`mount -o remount,nobarrier "$OSTOR_MOUNT"`, 0) },
@@ -117,26 +115,29 @@ var storeFaults = []fault{
 	},
 	{
 		Row:    ended("`ostor serve` is killed, or its host reboots", "unavailable: requests"),
-		cause:  func(s *store) { s.end(syscall.SIGKILL) },
+		cause:  func(s *store) { s.kill() },
 		follow: func(s *store, a promise.Advice) { s.upAs("unset OSTOR_MOUNT; exec " + a.Command("serve")) },
 	},
 	{
 		Row: promise.Row{Fault: "`ostor serve` hangs", State: promise.Unknown, Says: "no answer from",
 			Within: soon, Alert: "OstorHostDown", NoConsole: true},
-		cause: func(s *store) { s.server.Freeze(s.T) },
+		cause: func(s *store) { s.Server.Freeze() },
 		follow: func(s *store, a promise.Advice) {
 			a.Says("stop ostor on that host, and start it again")
-			s.end(syscall.SIGKILL)
+			s.kill()
 			s.up()
 		},
 	},
 	{
 		Row: promise.Row{Fault: "the store is not mounted", State: promise.Unknown, Says: "has no volume",
 			Within: soon, Alert: "OstorHostDown", NoConsole: true},
-		cause: func(s *store) { s.down(); s.run("mv mnt away; mkdir mnt", 0) },
+		cause: func(s *store) {
+			s.down()
+			s.run("mv store away; mkdir store", 0)
+		},
 		follow: func(s *store, a promise.Advice) {
 			a.Says("mount")
-			s.run("rmdir mnt; mv away mnt", 0)
+			s.run("rmdir store; mv away store", 0)
 			s.up()
 		},
 	},
@@ -155,7 +156,10 @@ var storeFaults = []fault{
 	{
 		Row:     ended("files of an object server are lost", "unavailable: requests"),
 		prepare: (*store).filled,
-		cause:   func(s *store) { s.down(); s.no(os.Remove(s.files(objServer, "manifest")[0])) },
+		cause: func(s *store) {
+			s.down()
+			harness.Must(s, os.Remove(s.files(objServer, "manifest")[0]))
+		},
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "fsck --rebuild")
 			s.run("ostor ctl fsck --rebuild", 0)
@@ -166,15 +170,22 @@ var storeFaults = []fault{
 	{
 		Row:     ended("the directory of an object server is gone", "the files of service "+objServer+" are lost"),
 		prepare: (*store).filled,
-		cause:   func(s *store) { s.down(); s.no(os.RemoveAll(s.service(objServer))) },
-		follow:  func(s *store, a promise.Advice) { s.obey(a, "accept-loss", 0); s.up(); s.put("a", objects) },
+		cause: func(s *store) {
+			s.down()
+			harness.Must(s, os.RemoveAll(s.service(objServer)))
+		},
+		follow: func(s *store, a promise.Advice) {
+			s.obey(a, "accept-loss", 0)
+			s.up()
+			s.put("a", objects)
+		},
 	},
 	{
 		Row:     down("contents are lost", "reads get 410"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
-			s.no(os.RemoveAll(s.service(objServer)))
+			harness.Must(s, os.RemoveAll(s.service(objServer)))
 			s.run("ostor ctl accept-loss --service "+objServer, 0)
 			s.up()
 			s.read("ContentLost")
@@ -190,13 +201,24 @@ var storeFaults = []fault{
 	{
 		Row:     down("an object is damaged, and no backup has it", "is damaged: reads fail"),
 		prepare: (*store).filled,
-		cause:   func(s *store) { s.down(); damage(s, content(key("a", 7))); s.up(); s.read("InternalError") },
-		follow:  func(s *store, a promise.Advice) { a.Says("Upload these objects again"); s.put("a", objects) },
+		cause: func(s *store) {
+			s.down()
+			damage(s, content(key("a", 7)))
+			s.up()
+			s.read("InternalError")
+		},
+		follow: func(s *store, a promise.Advice) {
+			a.Says("Upload these objects again")
+			s.put("a", objects)
+		},
 	},
 	{
 		Row:     ended("a name server is gone", "the files of service "+nameServer+" are lost"),
 		prepare: (*store).withNameBackup,
-		cause:   func(s *store) { s.down(); s.no(os.RemoveAll(s.service(nameServer))) },
+		cause: func(s *store) {
+			s.down()
+			harness.Must(s, os.RemoveAll(s.service(nameServer)))
+		},
 		follow: func(s *store, a promise.Advice) {
 			s.run("unset OSTOR_MOUNT; "+strings.Replace(a.Command("restore"), "NAMES", s.names, 1), 0)
 			s.obey(a, "fsck --rebuild", 0)
@@ -208,8 +230,12 @@ var storeFaults = []fault{
 	{
 		Row:     unconfirmed,
 		prepare: (*store).withNameBackup,
-		cause:   func(s *store) { s.down(); s.run(s.block(restore, 0), 0); s.up() },
-		follow:  func(s *store, a promise.Advice) { s.obey(a, "confirm-names", 0) },
+		cause: func(s *store) {
+			s.down()
+			s.run(s.block(restore, 0), 0)
+			s.up()
+		},
+		follow: func(s *store, a promise.Advice) { s.obey(a, "confirm-names", 0) },
 	},
 	{
 		Row:     ended("a restore of names was interrupted", "is not finished"),
@@ -241,8 +267,11 @@ var storeFaults = []fault{
 			s.certificate(90)
 			s.upWith("--https-cert $PWD/cert.pem --https-key $PWD/key.pem")
 		},
-		cause:  func(s *store) { s.ageCertificate(87) },
-		follow: func(s *store, a promise.Advice) { a.Says("the setting https-cert"); s.certificate(90) },
+		cause: func(s *store) { s.ageCertificate(87) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("the setting https-cert")
+			s.certificate(90)
+		},
 	},
 	{
 		Row:     degraded("the access log hangs", "the access log loses lines", "OstorDegraded"),
@@ -254,37 +283,29 @@ var storeFaults = []fault{
 		follow: func(s *store, a promise.Advice) {
 			a.Says("repair the file that the setting access-log names")
 			s.run("mv access.log pipe", 0)
-			reader, err := os.Open(filepath.Join(s.root, "pipe"))
-			s.no(err)
+			reader, err := os.Open(s.Path("pipe"))
+			harness.Must(s, err)
 			s.Cleanup(func() { _ = reader.Close() })
 		},
 	},
 	{
 		Row:     degraded("a job fails, such as the audit webhook", "the audit webhook fails", "OstorDegraded"),
-		prepare: func(s *store) { s.upWith("--audit-webhook " + s.peer().URL) },
+		prepare: func(s *store) { s.upWith("--audit-webhook " + s.peer.URL) },
 		cause: func(s *store) {
-			s.peer().fails.Store(true)
+			s.peer.fails.Store(true)
 			s.run(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s ostor admin create-user -e a@example.com "+
-				"--endpoint-url %s", s.keys.AccessKey, s.keys.SecretKey, *s.s3.Options().BaseEndpoint), 0)
+				"--endpoint-url %s", s.Keys.AccessKey, s.Keys.SecretKey, s.Endpoint), 0)
 		},
-		follow: func(s *store, a promise.Advice) { a.Says("repair the server"); s.peer().fails.Store(false) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("repair the server")
+			s.peer.fails.Store(false)
+		},
 	},
 }
 
 const localTargets = "ostor.local_replication.enabled=1"
 
 var unconfirmed = degraded("names were restored, and are not confirmed", "are not confirmed", "OstorDegraded")
-
-func (s *store) upWith(flags string) { s.Helper(); s.upAs(serve + " " + flags) }
-
-func (s *store) upAs(script string) {
-	s.Helper()
-	if refused := s.start(script); refused != "" {
-		s.Fatalf("the store does not start:\n%s", refused)
-	}
-}
-
-func (s *store) filled() { s.up(); s.put("a", objects) }
 
 func (s *store) withNameBackup() {
 	s.filled()
@@ -298,13 +319,9 @@ func (s *store) copied() { s.run(`touch "$OSTOR_MOUNT"/control/backups/copied-el
 // configure sets a configuration of the bucket, as soon as the gateway knows its target.
 func (s *store) configure(name, document string) {
 	s.Helper()
-	harness.Within(time.Minute).Every(time.Second).For(s, "the "+name+" of the bucket", func() error {
-		r, err := harness.Request{Method: http.MethodPut, URL: *s.s3.Options().BaseEndpoint + "/" + bucket + "?" + name,
-			Header: []string{harness.ContentMD5(document)}, Body: document, Keys: s.keys,
-		}.Send(s.Context(), testhttp.Transport)
-		if err == nil && r.Status != http.StatusOK {
-			err = fmt.Errorf("status %d: %s", r.Status, r.Body)
-		}
+	rig.Wait.Every(time.Second).For(s, "the "+name+" of the bucket", func() error {
+		_, err := s.Try(http.StatusOK, harness.Request{Method: http.MethodPut, URL: "/" + bucket + "?" + name,
+			Header: []string{harness.ContentMD5(document)}, Body: document})
 		return err
 	})
 }
@@ -318,32 +335,33 @@ func (s *store) certificate(days int) {
 
 // ageCertificate makes the certificate some days older.
 func (s *store) ageCertificate(days int) {
-	pair, err := tls.LoadX509KeyPair(filepath.Join(s.root, "cert.pem"), filepath.Join(s.root, "key.pem"))
-	s.no(err)
+	pair, err := tls.LoadX509KeyPair(s.Path("cert.pem"), s.Path("key.pem"))
+	harness.Must(s, err)
 	c := pair.Leaf
-	c.NotBefore, c.NotAfter = c.NotBefore.AddDate(0, 0, -days), c.NotAfter.AddDate(0, 0, -days)
+	c.NotBefore = c.NotBefore.AddDate(0, 0, -days)
+	c.NotAfter = c.NotAfter.AddDate(0, 0, -days)
 	der, err := x509.CreateCertificate(rand.Reader, c, c, c.PublicKey, pair.PrivateKey)
-	s.no(err)
+	harness.Must(s, err)
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	s.no(os.WriteFile(filepath.Join(s.root, "new.pem"), text, 0o600))
+	harness.Must(s, os.WriteFile(s.Path("new.pem"), text, 0o600))
 	s.run("mv new.pem cert.pem", 0)
 }
 
 // onOwnDisk starts the store on a file system that the test can resize.
 func (s *store) onOwnDisk() {
-	if err := syscall.Mount("none", s.dir, "tmpfs", 0, "size=4g,mode=700"); err != nil {
+	if err := syscall.Mount("none", s.Dir, "tmpfs", 0, "size=4g,mode=700"); err != nil {
 		s.Skipf("needs the right to mount: %v", err)
 	}
-	s.Cleanup(func() { s.no(syscall.Unmount(s.dir, syscall.MNT_DETACH)) })
+	s.Cleanup(func() { harness.Must(s, syscall.Unmount(s.Dir, syscall.MNT_DETACH)) })
 	s.filled()
 }
 
 // resize gives the disk a size in per cent of what is used.
 func (s *store) resize(percent uint64) {
-	harness.Within(time.Minute).For(s, "the new size", func() error { // the store may grow meanwhile
+	rig.Wait.For(s, "the new size", func() error { // the store may grow meanwhile
 		var st syscall.Statfs_t
-		s.no(syscall.Statfs(s.dir, &st))
-		return syscall.Mount("none", s.dir, "tmpfs", syscall.MS_REMOUNT,
+		harness.Must(s, syscall.Statfs(s.Dir, &st))
+		return syscall.Mount("none", s.Dir, "tmpfs", syscall.MS_REMOUNT,
 			fmt.Sprint("nr_blocks=", (st.Blocks-st.Bfree)*percent/100))
 	})
 }
@@ -356,23 +374,20 @@ type peer struct {
 	fails atomic.Bool
 }
 
-var peers sync.Map // by store
-
-func (s *store) peer() *peer {
-	known, found := peers.LoadOrStore(s, new(peer))
-	p, _ := known.(*peer)
-	if !found {
-		p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if p.fails.Load() {
-				w.WriteHeader(http.StatusServiceUnavailable)
-			} else if r.URL.Query().Has("versioning") {
-				fmt.Fprint(w, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
-			}
-		}))
-		s.Cleanup(p.Close)
-	}
+func startPeer(t *testing.T) *peer {
+	p := new(peer)
+	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if p.fails.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		} else if r.URL.Query().Has("versioning") {
+			fmt.Fprint(w, versioningEnabled)
+		}
+	}))
+	t.Cleanup(p.Close)
 	return p
 }
+
+const versioningEnabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 // TestCustomerCannotDegrade lets a bucket refuse its own access logs. The operator could not mend
 // that, so the store stays well.
@@ -385,7 +400,7 @@ func TestCustomerCannotDegrade(t *testing.T) {
 	s.up()
 	s.configure("logging", `<BucketLoggingStatus><LoggingEnabled><TargetBucket>`+bucket+
 		`</TargetBucket><TargetPrefix>logs/</TargetPrefix></LoggingEnabled></BucketLoggingStatus>`)
-	harness.Within(2*time.Minute).Every(time.Second).Until(t, "a failing job", func() bool {
+	rig.Wait.Every(time.Second).Until(t, "a failing job", func() bool {
 		s.put("a", 1)
 		return strings.Contains(s.run("ostor ctl jobs --failing || true", 0), "bucket-logs")
 	})

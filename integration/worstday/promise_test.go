@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"syscall"
@@ -76,14 +75,14 @@ func (s *store) watch() *promise.Watch {
 	return &promise.Watch{T: s.T, Transport: &http.Transport{DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, //nolint:gosec // the test has made the certificate
 		Status: func() (string, int) {
-			out, err := s.shell(`ostor status "$OSTOR_MOUNT"`).CombinedOutput()
+			out, err := s.Shell(`ostor status "$OSTOR_MOUNT"`).CombinedOutput()
 			return string(out), harness.ExitCode(err)
 		},
 		Console: func() (string, harness.Keys) {
-			return consoleAddress.FindStringSubmatch(s.server.Printed())[1], s.keys
+			return consoleAddress.FindStringSubmatch(s.Server.Printed())[1], s.Keys
 		},
 		Targets: map[string]func() (string, error){
-			"store": func() (string, error) { return harness.Metrics(s.path("metrics")) }}}
+			"store": func() (string, error) { return harness.Metrics(s.Path("metrics")) }}}
 }
 
 // obey runs the printed command that contains some words, in a shell that does not know the store.
@@ -97,9 +96,9 @@ func (s *store) obey(a promise.Advice, words string, wantCode int) string {
 func TestBusyStoreStaysWell(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, nil)
-	s.dir = filepath.Join(s.root, "ostor-data")
+	s.Dir = s.Path("ostor-data")
 	s.upAs("unset OSTOR_MOUNT; exec ostor serve")
-	asking := harness.Start(t, s.shell(`unset OSTOR_MOUNT
+	asking := harness.Start(t, s.Shell(`unset OSTOR_MOUNT
 		for i in $(seq 20); do ostor status >&2; done
 		ostor ctl agent-status; ostor ctl get-settings`), syscall.SIGKILL)
 	for asking.Running() {

@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
@@ -31,7 +30,7 @@ func vaultFault(name, says, advice string, fail func(http.ResponseWriter)) fault
 	return fault{
 		Row: promise.Row{Fault: name, State: promise.Down, Says: says, Within: soon, Alert: "OstorKMSProblem"},
 		prepare: func(s *store) {
-			fails := &s.peer().fails
+			fails := &s.peer.fails
 			vault := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				if fails.Load() {
 					fail(w)
@@ -46,21 +45,21 @@ func vaultFault(name, says, advice string, fail func(http.ResponseWriter)) fault
 			s.put("a", 0)
 		},
 		cause: func(s *store) {
-			s.peer().fails.Store(true)
+			s.peer.fails.Store(true)
 			if err := s.putWithKMS(); harness.Status(err) != http.StatusServiceUnavailable {
 				s.Errorf("an upload with SSE-KMS: got %v, want 503", err)
 			}
 		},
 		follow: func(s *store, a promise.Advice) {
 			a.Says(advice)
-			s.peer().fails.Store(false)
-			s.no(s.putWithKMS())
+			s.peer.fails.Store(false)
+			harness.Must(s, s.putWithKMS())
 		},
 	}
 }
 
 func (s *store) putWithKMS() error {
-	_, err := s.s3.PutObject(s.Context(), &awss3.PutObjectInput{Bucket: aws.String(bucket), Key: aws.String("secret"),
+	_, err := s.SDK().PutObject(s.Context(), &awss3.PutObjectInput{Bucket: new(bucket), Key: new("secret"),
 		Body: strings.NewReader("secret"), ServerSideEncryption: types.ServerSideEncryptionAwsKms}, harness.NoRetries)
 	return err
 }

@@ -4,7 +4,6 @@ package worstday
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -25,109 +23,79 @@ import (
 	"github.com/aws/smithy-go"
 
 	"ostor/integration/internal/harness"
-	"ostor/integration/programs"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
-	"ostor/internal/testkit/testhttp"
 )
 
-// commands builds the programs of the page.
-var commands = sync.OnceValues(func() (string, error) {
-	return programs.Build("ostor/cmd/ostor", "ostor/cmd/ostor-ctl", "ostor/cmd/ostor-s3-admin")
-})
-
-func TestMain(m *testing.M) { programs.Main(m) }
+func TestMain(m *testing.M) { rig.Main(m, 12) }
 
 const bucket = "photos"
 
-// patience is how long the server may need to start or stop.
-const patience = 10 * time.Minute
-
-// store is served by `ostor serve`, with two name servers and three object servers.
+// store has two name servers and three object servers. Its operator types all commands into a
+// shell, also `ostor serve`, as the manual and the advice of ostor status have them.
 type store struct {
 	*testing.T
+	*rig.Store
 	page   []section
-	bin    string
-	root   string // short, because of the unix sockets
-	dir    string // $OSTOR_MOUNT
 	backup string // $BACKUP
 	names  string // $NAMES
-	host   int    // another number means another host
-
-	server   *harness.Process
-	keys     harness.Keys // of the first user
-	s3       *awss3.Client
-	requests int // requests that s3 has sent
+	peer   *peer
 }
 
 func newStore(t *testing.T, page []section) *store {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and waits for leases")
-	bin, err := commands()
-	if err != nil {
-		t.Fatal(err)
+	s := &store{T: t, page: page, peer: startPeer(t)}
+	s.Store = rig.NewSmallStore(t, "OSTOR_LISTEN=127.0.0.1:0", "OSTOR_NS=2", "OSTOR_OS=3", "OSTOR_GARBAGE_DELAY=10ms")
+	s.backup = s.Path("backup")
+	s.names = s.Path("names")
+	s.Env = append(s.Env, "BACKUP="+s.backup, "NAMES="+s.names, "COPY="+s.backup+"/store", "KEY="+s.Path("backup.key"),
+		"OSTOR_METRICS=unix:"+s.Path("metrics"))
+	for _, dir := range []string{s.Dir, s.backup, s.names} {
+		harness.Must(t, os.Mkdir(dir, 0o700))
 	}
-	root := harness.ShortDir(t)
-	s := &store{T: t, page: page, bin: bin, root: root, dir: filepath.Join(root, "mnt"),
-		backup: filepath.Join(root, "backup"), names: filepath.Join(root, "names")}
-	s.no(os.Mkdir(s.dir, 0o700))
-	s.no(os.Mkdir(s.backup, 0o700))
-	s.no(os.Mkdir(s.names, 0o700))
 	return s
 }
 
-func (s *store) no(err error) { s.Helper(); harness.Must(s, err) }
-
-// shell returns a shell that runs commands of the page on the present host.
-func (s *store) shell(script string) *exec.Cmd {
-	cmd := exec.Command("bash", "-ec", script)
-	cmd.Dir = s.root
-	harness.EndWithParent(cmd, syscall.SIGKILL)
-	cmd.Env = append(os.Environ(), "PATH="+s.bin+":"+os.Getenv("PATH"), "OSTOR_MOUNT="+s.dir,
-		"BACKUP="+s.backup, "NAMES="+s.names, "COPY="+s.backup+"/store", "KEY="+s.root+"/backup.key",
-		"OSTOR_LOCAL_DIR="+s.path("local"), "OSTOR_RUN_DIR="+s.path("run"), "OSTOR_METRICS=unix:"+s.path("metrics"),
-		"OSTOR_LISTEN=127.0.0.1:0", "OSTOR_NS=2", "OSTOR_OS=3", "OSTOR_PROFILE=fast", "OSTOR_GARBAGE_DELAY=10ms")
-	return cmd
-}
-
-// path returns a host-local path.
-func (s *store) path(name string) string {
-	return filepath.Join(s.root, fmt.Sprintf("%s%d", name, s.host))
-}
-
-// run runs commands of the page and returns their output. It fails if the exit code differs.
+// run runs commands of the page and returns their output. Another exit code ends the test.
 func (s *store) run(script string, want int) string {
 	s.Helper()
-	cmd := s.shell(script)
-	out, err := cmd.CombinedOutput()
-	if code := cmd.ProcessState.ExitCode(); code != want {
-		s.Fatalf("exit code %d, want %d (%v)\n%s\n%s", code, want, err, script, out)
+	out := rig.Exits(s, want, "", s.Shell(script))
+	if s.Failed() {
+		s.FailNow()
 	}
-	return string(out)
+	return out
 }
 
 // copyRunning copies some directories of the running store to $BACKUP/store. The server is frozen
 // meanwhile, because cp fails if a file goes away.
 func (s *store) copyRunning(patterns string) {
 	s.Helper()
-	s.server.Freeze(s.T)
-	defer s.server.Signal(syscall.SIGCONT)
+	s.Server.Freeze()
+	defer s.Server.Thaw()
 	s.run(`mkdir -p "$BACKUP/store" && cd "$OSTOR_MOUNT" && cp -a --parents `+patterns+` "$BACKUP/store"`, 0)
 }
 
 const serve = `exec ostor serve "$OSTOR_MOUNT"`
 
-// start starts the store with a command and waits until it serves. If the store does not start, it
-// returns the output.
-func (s *store) start(script string) (refused string) {
+// up starts the store.
+func (s *store) up() {
 	s.Helper()
-	s.server = harness.Start(s.T, s.shell(script), syscall.SIGKILL)
-	if _, err := s.server.WaitLine("Stop with Ctrl-C", patience); err != nil {
-		if s.server.Running() {
-			s.Fatal(err)
-		}
-		return s.server.Log()
-	}
-	said := s.server.Printed()
+	s.upAs(serve)
+}
+
+// upWith starts the store with more flags.
+func (s *store) upWith(flags string) {
+	s.Helper()
+	s.upAs(serve + " " + flags)
+}
+
+// upAs starts the store with a command, and gives the client what the server has printed.
+func (s *store) upAs(script string) {
+	s.Helper()
+	s.Server = rig.StartService(s, func() *exec.Cmd { return s.Shell(script) })
+	s.Server.Ready(s, serving, rig.Timeout)
+	said := s.Server.Printed()
 	find := func(what string) string {
 		m := regexp.MustCompile(what + `[ =]+(\S+)`).FindStringSubmatch(said)
 		if m == nil {
@@ -135,42 +103,51 @@ func (s *store) start(script string) (refused string) {
 		}
 		return m[1]
 	}
-	endpoint := find("endpoint")
+	s.Endpoint = find("endpoint")
+	if s.Keys != (harness.Keys{}) {
+		return
+	}
 	if !strings.Contains(said, "Try it:") { // the store is not new
 		said += s.run(`ostor-s3-admin query-user-info -e admin@ostor.local --mount "$OSTOR_MOUNT"`, 0)
 	}
-	s.keys = harness.Keys{AccessKey: find("access key"), SecretKey: find("secret (?:access )?key")}
-	s.s3 = harness.SDK(endpoint, s.keys, func(o *awss3.Options) { o.HTTPClient = countingClient{&s.requests} })
-	return ""
+	s.Keys = harness.Keys{AccessKey: find("access key"), SecretKey: find("secret (?:access )?key")}
 }
 
-type countingClient struct{ n *int }
+// serving is in the last line that `ostor serve` prints at its start.
+const serving = "Stop with Ctrl-C"
 
-func (c countingClient) Do(r *http.Request) (*http.Response, error) {
-	*c.n++
-	return testhttp.Client.Do(r)
-}
-
-func (s *store) up() {
+// refusal runs a command that must fail to start the store, and returns its log.
+func (s *store) refusal(script string) string {
 	s.Helper()
-	if refused := s.start(serve); refused != "" {
-		s.Fatalf("the store does not start:\n%s", refused)
+	p := harness.Start(s, s.Shell(script), syscall.SIGKILL)
+	if _, err := p.WaitLine(serving, rig.Timeout); err == nil || p.Running() {
+		s.Fatalf("the start is not refused: %s", script)
 	}
+	return p.Log()
 }
 
-// end ends the server with a signal and returns its log.
-func (s *store) end(sig syscall.Signal) string {
+// down stops the server and returns its log.
+func (s *store) down() string {
 	s.Helper()
-	if !s.server.Running() {
-		s.Fatalf("the server has ended by itself: %v", s.server.Wait())
-	}
-	if err := s.server.Stop(sig, patience); sig == syscall.SIGTERM {
-		s.no(err)
-	}
-	return s.server.Log()
+	s.Stop()
+	return s.Server.Log()
 }
 
-func (s *store) down() string { s.Helper(); return s.end(syscall.SIGTERM) }
+// kill kills the server, which must have run until now.
+func (s *store) kill() {
+	s.Helper()
+	if !s.Server.Running() {
+		s.Fatalf("the server has ended by itself: %v", s.Server.Wait())
+	}
+	s.Kill()
+}
+
+// filled starts the store, and uploads the usual objects.
+func (s *store) filled() {
+	s.Helper()
+	s.up()
+	s.put("a", objects)
+}
 
 // key returns names on both name servers. All names in a directory are on one name server, so each
 // name has its own directory.
@@ -185,30 +162,25 @@ func content(key string) []byte {
 // put uploads n objects.
 func (s *store) put(prefix string, n int) {
 	s.Helper()
-	_, err := s.s3.CreateBucket(context.Background(), &awss3.CreateBucketInput{Bucket: aws.String(bucket)})
+	_, err := s.SDK().CreateBucket(s.Context(), &awss3.CreateBucketInput{Bucket: aws.String(bucket)})
 	if err != nil && !strings.Contains(err.Error(), "BucketAlreadyOwnedByYou") {
 		s.Fatal(err)
 	}
 	for i := range n {
 		k := key(prefix, i)
-		_, err := s.s3.PutObject(context.Background(),
-			&awss3.PutObjectInput{Bucket: aws.String(bucket), Key: &k, Body: bytes.NewReader(content(k))})
-		s.no(err)
+		s.upload(k, string(content(k)))
 	}
 }
 
-func (s *store) overwrite(key string) {
+func (s *store) upload(key, body string) {
 	s.Helper()
-	_, err := s.s3.PutObject(context.Background(),
-		&awss3.PutObjectInput{Bucket: aws.String(bucket), Key: &key, Body: strings.NewReader("other bytes")})
-	s.no(err)
+	s.Put("/"+bucket+"/"+key, body)
 }
 
 func (s *store) remove(keys ...string) {
 	s.Helper()
 	for _, k := range keys {
-		_, err := s.s3.DeleteObject(context.Background(), &awss3.DeleteObjectInput{Bucket: aws.String(bucket), Key: &k})
-		s.no(err)
+		s.Delete("/" + bucket + "/" + k)
 	}
 }
 
@@ -216,12 +188,14 @@ func (s *store) remove(keys ...string) {
 // the code after one request.
 func (s *store) read(code string) (whole, lost []string) {
 	s.Helper()
-	list, err := s.s3.ListObjectsV2(context.Background(), &awss3.ListObjectsV2Input{Bucket: aws.String(bucket)})
-	s.no(err)
+	counter := &countingTransport{next: s.Transport}
+	client := s.SDK(harness.Over(counter, 0))
+	list, err := client.ListObjectsV2(s.Context(), &awss3.ListObjectsV2Input{Bucket: aws.String(bucket)})
+	harness.Must(s, err)
 	for _, o := range list.Contents {
-		before := s.requests
+		before := counter.requests
 		var got []byte
-		out, err := s.s3.GetObject(context.Background(), &awss3.GetObjectInput{Bucket: aws.String(bucket), Key: o.Key})
+		out, err := client.GetObject(s.Context(), &awss3.GetObjectInput{Bucket: aws.String(bucket), Key: o.Key})
 		if err == nil {
 			got, err = io.ReadAll(out.Body)
 			_ = out.Body.Close()
@@ -231,14 +205,26 @@ func (s *store) read(code string) (whole, lost []string) {
 		case err == nil && bytes.Equal(got, content(*o.Key)):
 			whole = append(whole, *o.Key)
 		case api != nil && api.ErrorCode() == code:
-			if lost = append(lost, *o.Key); code == "ContentLost" && s.requests != before+1 {
-				s.Errorf("the client of a lost object sent %d requests, want 1", s.requests-before)
+			lost = append(lost, *o.Key)
+			if code == "ContentLost" && counter.requests != before+1 {
+				s.Errorf("the client of a lost object sent %d requests, want 1", counter.requests-before)
 			}
 		default:
 			s.Errorf("%s: %d bytes, %v", *o.Key, len(got), err)
 		}
 	}
 	return whole, lost
+}
+
+// countingTransport counts the requests of one goroutine.
+type countingTransport struct {
+	next     http.RoundTripper
+	requests int
+}
+
+func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	c.requests++
+	return c.next.RoundTrip(r)
 }
 
 // all checks that there are exactly n objects, with the right bytes.
@@ -252,29 +238,19 @@ func (s *store) all(n int) {
 // freed waits until the bytes of n deleted objects are freed.
 func (s *store) freed(n int) {
 	s.Helper()
-	harness.Within(time.Minute).Until(s, fmt.Sprintf("the bytes of %d deleted objects to be freed", n), func() bool {
-		text, err := harness.Metrics(s.path("metrics"))
-		s.no(err)
-		sum := 0
-		collected := regexp.MustCompile(`(?m)^ostor_ns_garbage_collected_total\S* (\d+)$`)
-		for _, m := range collected.FindAllStringSubmatch(text, -1) {
-			var v int
-			_, err := fmt.Sscan(m[1], &v)
-			s.no(err)
-			sum += v
-		}
-		return sum >= n
+	rig.Wait.Every(time.Second).Until(s, fmt.Sprintf("the collection of %d deleted objects", n), func() bool {
+		return rig.MetricsAt(s, s.Path("metrics")).Sum("ostor_ns_garbage_collected_total") >= float64(n)
 	})
 }
 
 // service returns the directory of a service.
-func (s *store) service(id string) string { return filepath.Join(s.dir, "services", id) }
+func (s *store) service(id string) string { return filepath.Join(s.Dir, "services", id) }
 
 // files returns the files of a service that match a pattern. It fails if there are none.
 func (s *store) files(id, pattern string) []string {
 	s.Helper()
 	files, err := filepath.Glob(filepath.Join(s.service(id), "gen", "*", pattern))
-	s.no(err)
+	harness.Must(s, err)
 	if len(files) == 0 {
 		s.Fatalf("service %s has no file %s", id, pattern)
 	}

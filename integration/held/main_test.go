@@ -1,0 +1,60 @@
+//go:build linux
+
+// Package held kills and freezes servers under a gateway, each in a process of its own.
+// Clients that never retry must get their replies, and others must not feel that thousands wait.
+package held
+
+import (
+	"fmt"
+	"testing"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+)
+
+func TestMain(m *testing.M) { rig.Main(m, 8) }
+
+// memory is what a gateway may use, in MiB.
+const memory = 512
+
+// gatewayFlags make a gateway hold requests for longer than any test waits.
+var gatewayFlags = []string{"--hold-for", "10m", "--memory", fmt.Sprint(memory, "MiB")}
+
+// start runs a store as separate processes, with one object server, and creates the bucket "box".
+func start(s *rig.Store, nameServers int) *rig.Gateway {
+	s.Init("--ns", fmt.Sprint(nameServers))
+	s.StartServers()
+	gateway := s.StartGateway(gatewayFlags...)
+	s.Put("/box", "")
+	return gateway
+}
+
+// outage takes a server away, and brings it back.
+type outage struct {
+	name       string
+	begin, end func(*rig.Service)
+}
+
+var outages = []outage{
+	{"killed", (*rig.Service).Kill, (*rig.Service).Start},
+	{"frozen", (*rig.Service).Freeze, (*rig.Service).Thaw},
+}
+
+// expect is Client.Want for other goroutines than that of the test.
+func expect(t testing.TB, c rig.Client, status int, q harness.Request) {
+	t.Helper()
+	if _, err := c.Try(status, q); err != nil {
+		t.Error(err)
+	}
+}
+
+// awaitHeld waits until a gateway holds n requests, or one of them has failed the test.
+func awaitHeld(t testing.TB, gateway *rig.Gateway, n int) {
+	t.Helper()
+	rig.Wait.For(t, "held requests", func() error {
+		if got := int(gateway.Metrics().Sum("ostor_s3gw_held_requests")); got != n && !t.Failed() {
+			return fmt.Errorf("got %d, want %d", got, n)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,205 @@
+//go:build linux
+
+// Package nginx runs S3 clients through the real nginx, with the configuration that
+// ostor-configure-nginx writes.
+package nginx
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/conform"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/longtest"
+)
+
+const (
+	domain        = "s3.example.com"
+	consoleDomain = "console.example.com"
+)
+
+func TestMain(m *testing.M) { rig.Main(m, 6) }
+
+// proxy is nginx in front of a store.
+type proxy struct {
+	t      testing.TB
+	store  *rig.Store
+	port   int // of nginx
+	pool   *x509.CertPool
+	secure bool
+	nginx  int // pid of its master
+}
+
+// startProxy starts a store, and nginx with the configuration for these flags. other are more
+// addresses of gateways.
+func startProxy(t testing.TB, secure bool, flags []string, other ...string) *proxy {
+	t.Helper()
+	if _, isTest := t.(*testing.T); isTest {
+		longtest.Only(t, "builds a program, and runs nginx")
+	}
+	if _, err := exec.LookPath("nginx"); err != nil {
+		t.Skip("needs nginx: apt-get install nginx")
+	}
+	store := rig.NewSmallStore(t)
+	harness.WriteFile(t, store.Path("kms.keys"), conform.KMSKeys)
+	store.Serve("--access-log", store.Path("access.log"), "--kms", store.Path("kms.keys"),
+		"--console", harness.FreeAddress(t))
+
+	p := &proxy{t: t, store: store, port: harness.FreePort(t), secure: secure}
+	if secure {
+		p.certificate()
+		flags = append(flags, "--ssl", "--ssl-cert", p.store.Path("s3.crt"), "--ssl-key", p.store.Path("s3.key"))
+	}
+	p.configure(append([]string{"create", "-D", domain, "-p", fmt.Sprint(p.port)}, flags...), other...)
+	p.startNginx()
+	return p
+}
+
+// configure runs ostor-configure-nginx for the gateway of the store and others. The nginx that it
+// finds tests the configuration of this proxy.
+func (p *proxy) configure(args []string, other ...string) string {
+	p.t.Helper()
+	if _, err := os.Stat(p.store.Path("bin")); err != nil {
+		harness.Must(p.t, os.Mkdir(p.store.Path("bin"), 0o700))
+		script := fmt.Sprintf("#!/bin/sh\nPATH=${PATH#*:}\nexec nginx -c %s \"$@\"\n", p.store.Path("nginx.conf"))
+		harness.Must(p.t, os.WriteFile(p.store.Path("bin/nginx"), []byte(script), 0o700))
+		harness.WriteFile(p.t, p.store.Path("nginx.conf"), fmt.Sprintf(nginxConf, p.store.Home))
+	}
+	args = append(args, "--file", p.store.Path("ostor-s3.conf"),
+		"--console", strings.TrimPrefix(p.store.Console, "http://"))
+	for _, a := range append([]string{strings.TrimPrefix(p.store.Endpoint, "http://")}, other...) {
+		args = append(args, "--gateway", a)
+	}
+	cmd := p.store.Command("ostor-configure-nginx", args...)
+	cmd.Env = append(cmd.Env, "PATH="+p.store.Path("bin")+":"+os.Getenv("PATH"))
+	return harness.RunCombined(p.t, cmd)
+}
+
+// nginxConf is like the configuration of distributions, with a default server that has the same
+// settings as theirs.
+const nginxConf = `pid %[1]s/nginx.pid;
+error_log %[1]s/error.log warn;
+events { worker_connections 768; }
+http {
+	sendfile on;
+	tcp_nopush on;
+	gzip on;
+	access_log %[1]s/nginx.log;
+	client_body_temp_path %[1]s/temp;
+	proxy_temp_path %[1]s/temp;
+	fastcgi_temp_path %[1]s/temp;
+	uwsgi_temp_path %[1]s/temp;
+	scgi_temp_path %[1]s/temp;
+	include %[1]s/ostor-s3.conf;
+}
+`
+
+func (p *proxy) startNginx() {
+	p.t.Helper()
+	args := []string{"-c", p.store.Path("nginx.conf"), "-g", "daemon off;"}
+	if os.Getuid() == 0 {
+		args[3] += " user root;"
+	}
+	cmd := exec.Command("nginx", args...)
+	harness.EndWithParent(cmd, syscall.SIGTERM)
+	p.nginx = harness.Start(p.t, cmd, syscall.SIGTERM).Pid()
+	p.t.Cleanup(func() {
+		if b, err := os.ReadFile(p.store.Path("error.log")); err == nil && p.t.Failed() {
+			p.t.Logf("the log of nginx:\n%.3000s", b)
+		}
+	})
+	p.waitFor(p.address())
+	time.Sleep(1100 * time.Millisecond) // gateways look for ostor-configure-nginx once a second
+}
+
+// waitFor waits until nginx listens on an address.
+func (p *proxy) waitFor(address string) {
+	p.t.Helper()
+	rig.Wait.For(p.t, "nginx", func() error { return harness.Accepts(address) })
+}
+
+// addHTTP makes nginx serve HTTP beside HTTPS, with a line that an administrator would add. It
+// returns the address.
+func (p *proxy) addHTTP() string {
+	p.t.Helper()
+	address := harness.FreeAddress(p.t)
+	b, err := os.ReadFile(p.store.Path("ostor-s3.conf"))
+	harness.Must(p.t, err)
+	text := strings.Replace(string(b), "server {\n", "server {\n    listen "+address+";\n", 1)
+	harness.WriteFile(p.t, p.store.Path("ostor-s3.conf"), text)
+	harness.Must(p.t, syscall.Kill(p.nginx, syscall.SIGHUP))
+	p.waitFor(address)
+	return address
+}
+
+func (p *proxy) address() string { return harness.Loopback(p.port) }
+
+// certificate makes a wildcard certificate for the API and for websites.
+func (p *proxy) certificate() {
+	p.t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	harness.Must(p.t, err)
+	c := &x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true,
+		DNSNames:  []string{domain, "*." + domain, "*." + conform.WebsiteDomain, consoleDomain},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
+	harness.Must(p.t, err)
+	c, err = x509.ParseCertificate(der)
+	harness.Must(p.t, err)
+	p.pool = x509.NewCertPool()
+	p.pool.AddCert(c)
+	secret, err := x509.MarshalPKCS8PrivateKey(key)
+	harness.Must(p.t, err)
+	for name, b := range map[string]*pem.Block{"s3.crt": {Type: "CERTIFICATE", Bytes: der},
+		"s3.key": {Type: "PRIVATE KEY", Bytes: secret}} {
+		harness.Must(p.t, os.WriteFile(p.store.Path(name), pem.EncodeToMemory(b), 0o600))
+	}
+}
+
+// transport connects to nginx whatever the name of the host is.
+func (p *proxy) transport() *http.Transport {
+	return &http.Transport{DisableCompression: true, TLSClientConfig: &tls.Config{RootCAs: p.pool},
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return (&net.Dialer{}).DialContext(ctx, "tcp", p.address())
+		}}
+}
+
+func (p *proxy) endpoint() string {
+	scheme := "http"
+	if p.secure {
+		scheme = "https"
+	}
+	return fmt.Sprintf("%s://%s:%d", scheme, domain, p.port)
+}
+
+// client returns a client of the first user. It does not repeat requests.
+func (p *proxy) client(options ...func(*s3.Options)) *s3.Client {
+	virtualHosts := func(o *s3.Options) { o.UsePathStyle = false }
+	return harness.SDK(p.endpoint(), p.store.Keys,
+		append([]func(*s3.Options){virtualHosts, harness.NoRetries, harness.Over(p.transport(), 0)}, options...)...)
+}
+
+// user makes another user.
+func (p *proxy) user(email string) conform.User {
+	p.t.Helper()
+	u := p.store.CreateUser(email)
+	return conform.User{ID: u.ID, Email: email, AccessKey: u.AccessKey, SecretKey: u.SecretKey}
+}
