@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -16,6 +15,7 @@ import (
 	"ostor"
 	"ostor/daemon"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/fault"
 )
 
@@ -36,17 +36,13 @@ func TestReplaceClusterKey(t *testing.T) {
 			return s3.AccessKey, s3.Close()
 		}
 		old, err := serve()
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 		if _, err := replaceKey(t, c, dir); !errors.Is(err, fault.Exists) {
 			t.Errorf("while the key is there: %v", err)
 		}
 		if outside {
 			c.Key = filepath.Join(t.TempDir(), "kept.key")
-			if err := os.WriteFile(c.Key, []byte("0123456789abcdef0123456789abcdef"), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			harness.WriteFile(t, c.Key, "0123456789abcdef0123456789abcdef")
 		} else if err := os.Remove(key); err != nil {
 			t.Fatal(err)
 		}
@@ -66,13 +62,9 @@ func TestReplaceClusterKey(t *testing.T) {
 func replaceKey(t *testing.T, c daemon.Config, dir string) (int, error) {
 	t.Helper()
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	v, err := daemon.FindVolume(e.FS, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	changed, err := daemon.ReplaceClusterKey(t.Context(), e, v)
 	return len(changed), err
 }
@@ -84,9 +76,7 @@ func TestLostObjectKey(t *testing.T) {
 	c, dir := smallStore(t)
 	file := filepath.Join(dir, daemon.KeyFile)
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	client := harness.SDK(server.Endpoint, keysOf(server))
 	if _, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String("box")}); err != nil {
 		t.Fatal(err)
@@ -95,16 +85,10 @@ func TestLostObjectKey(t *testing.T) {
 		Body: strings.NewReader("secret"), ServerSideEncryption: types.ServerSideEncryptionAes256}); err != nil {
 		t.Fatal(err)
 	}
-	if err := server.Close(); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, server.Close())
 	old, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Remove(file); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
+	harness.Must(t, os.Remove(file))
 	if _, err := replaceKey(t, c, dir); err != nil {
 		t.Fatal(err)
 	}
@@ -113,11 +97,9 @@ func TestLostObjectKey(t *testing.T) {
 		t.Errorf("without the old key: %v", err)
 	}
 	for name, b := range map[string][]byte{"-2": old, "-2.ready": nil} {
-		if err := os.WriteFile(file+name, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, os.WriteFile(file+name, b, 0o600))
 	}
-	err = harness.Within(20*time.Second).Retry(t.Context(), func() error { return readSecret(server, "k") })
+	err = rig.Wait.Retry(t.Context(), func() error { return readSecret(server, "k") })
 	if err != nil {
 		t.Errorf("with the old key: %v", err)
 	}

@@ -3,15 +3,13 @@ package serve
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"ostor/integration/internal/harness"
-	"ostor/integration/programs"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -20,8 +18,6 @@ import (
 func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program, and starts it many times")
-	bin, err := programs.Build("ostor/cmd/ostor")
-	harness.Must(t, err)
 	for args, want := range map[string]bool{
 		"--backup-dir ostor-data/b --backup-every 1h": false,
 		"--access-log ostor-data/access.log":          true,
@@ -37,19 +33,21 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 	} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel()
-			dir := harness.ShortDir(t)
+			s := rig.NewSmallStore(t)
+			s.Dir = "" // without an argument, the store is ./ostor-data
+			dir := s.Home
 			harness.Must(t, os.Mkdir(dir+"/foreign", 0o700))
 			harness.Must(t, os.WriteFile(dir+"/foreign/file", nil, 0o600))
 			ostor := func(command string) *exec.Cmd {
-				cmd := exec.Command(filepath.Join(bin, "ostor"), append([]string{command, "--listen", "0.0.0.0:0",
-					"--local-dir", dir + "/local", "--run-dir", dir + "/run"}, strings.Fields(args)...)...)
+				cmd := s.Command("ostor", strings.Fields(command+" --listen 0.0.0.0:0 "+args)...)
 				cmd.Dir = dir
 				cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET,
 					UidMappings: []syscall.SysProcIDMap{{ContainerID: 1000, HostID: os.Getuid(), Size: 1}},
 					GidMappings: []syscall.SysProcIDMap{{ContainerID: 1000, HostID: os.Getgid(), Size: 1}}}
 				return cmd
 			}
-			before, config := allPaths(t, dir), ostor("config")
+			before := allPaths(t, dir)
+			config := ostor("config")
 			said, err := config.CombinedOutput()
 			if config.ProcessState == nil {
 				t.Skipf("needs user namespaces: %v", err)
@@ -61,10 +59,10 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 				t.Errorf("config has changed the files from %q to %q", before, after)
 			}
 			p := harness.Start(t, ostor("serve"), syscall.SIGKILL)
-			if _, err := p.WaitLine(`Stop with Ctrl-C`, time.Minute); (err == nil) != want {
+			if _, err := p.WaitLine(`Stop with Ctrl-C`, rig.Timeout); (err == nil) != want {
 				t.Errorf("serve has started: %t, want %t: %s", err == nil, want, p.Log())
 			}
-			_ = p.Stop(syscall.SIGTERM, time.Minute) // it may have ended
+			_ = p.Stop(syscall.SIGTERM, rig.Timeout) // it may have ended
 		})
 	}
 }

@@ -1,21 +1,17 @@
 package serve
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"ostor/integration/internal/harness"
-	"ostor/integration/programs"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 )
-
-func TestMain(m *testing.M) { programs.Main(m) }
 
 // configCases are lines of a configuration file, with the servers that refuse them. $D is a
 // directory with files.
@@ -61,23 +57,26 @@ var configCases = map[string]string{
 func TestConfigAgreesWithTheStart(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program, and starts it many times")
-	bin, err := programs.Build("ostor/cmd/ostor")
+	programs := rig.Today(t)
+	cert, key, err := harness.LoopbackCertificate()
 	harness.Must(t, err)
 	for lines, refusing := range configCases {
 		t.Run(lines, func(t *testing.T) {
 			t.Parallel()
 			dir := harness.ShortDir(t)
 			path := func(name string) string { return filepath.Join(dir, name) }
-			write := func(name, text string) { harness.Must(t, os.WriteFile(path(name), []byte(text), 0o600)) }
+			write := func(name, text string) { harness.WriteFile(t, path(name), text) }
 			write("junk", "isuer: a\nb\n")
 			write("secret", "a token\n")
-			harness.Must(t, harness.SelfSigned(path("cert"), path("key"), "IP:127.0.0.1"))
-			base := []string{"listen: 127.0.0.1:0", "local-dir: $D/local", "run-dir: $D/run", "profile: fast"}
+			write("cert", string(cert))
+			write("key", string(key))
+			base := []string{"listen: 127.0.0.1:0", "local-dir: $D/local", "run-dir: $D/run", "profile: fast",
+				"log-size: 16", "memtable: 4"}
 			write("base.yaml", strings.ReplaceAll(strings.Join(base, "\n"), "$D", dir))
 			base = slices.DeleteFunc(base, func(line string) bool { return strings.HasPrefix(lines, line[:6]) })
 			write("case.yaml", strings.ReplaceAll(strings.Join(append(base, lines), "\n"), "$D", dir))
 			ostor := func(file string, args ...string) *exec.Cmd {
-				return exec.Command(filepath.Join(bin, "ostor"), append(args, path("store"), "--config", path(file))...)
+				return programs.Command("ostor", append(args, path("store"), "--config", path(file))...)
 			}
 			harness.Run(t, ostor("base.yaml", "init"))
 			for _, server := range []string{"s3gw", "serve", "server", "agentd"} {
@@ -95,10 +94,10 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 					cmd.Args = append(cmd.Args, "--address", "127.0.0.1:0")
 				}
 				p := harness.Start(t, cmd, syscall.SIGKILL)
-				if _, err := p.WaitLine(`^ready|Stop with Ctrl-C`, time.Minute); (err == nil) != want {
+				if _, err := p.WaitLine(`^ready|Stop with Ctrl-C`, rig.Timeout); (err == nil) != want {
 					t.Errorf("%s has started: %t, want %t: %s", server, err == nil, want, p.Log())
 				}
-				_ = p.Stop(syscall.SIGTERM, time.Minute) // it may have ended
+				_ = p.Stop(syscall.SIGTERM, rig.Timeout) // it may have ended
 			}
 		})
 	}

@@ -1,4 +1,6 @@
-// Package serve tests whole features of a store that [ostor.Start] runs in the process of the test:
-// keys, lifecycle rules, the removal of servers, settings, traces, and starts after accidents. The
-// tests of unsafe mounts and of files that come back run the real program.
+// Package serve tests whole features of a store on one host.
+//
+// The quick tests run the store in their own process, with [ostor.Start]: keys, lifecycle rules,
+// the removal of servers, settings, traces, and starts after accidents. The long tests run the real
+// program: configuration files, SIGHUP, full disks, unsafe mounts, and files that come back.
 package serve

@@ -1,12 +1,10 @@
 package serve
 
 import (
-	"bytes"
-	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,32 +12,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-
-	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/base/hostdisk"
 	"ostor/internal/rpc"
-	"ostor/internal/testkit/longtest"
 )
-
-// fullDiskVariable makes TestFullDisk the server of the disk that it names.
-const fullDiskVariable = "OSTOR_TEST_FULL_DISK"
 
 // TestFullDisk kills and stops a server on real file systems that also have its local directory and
 // its sockets. Before each start, other files take every byte and every inode. Each process must
 // read and delete, and in the end the deletions must make room for new objects.
 func TestFullDisk(t *testing.T) {
-	if disk := os.Getenv(fullDiskVariable); disk != "" {
-		serveUntilEOF(t, disk)
-		return
-	}
-	longtest.Only(t, "it makes file systems and starts many processes")
-	if os.Geteuid() != 0 {
-		t.Skip("mounts need root")
-	}
+	t.Parallel()
+	needMounts(t)
 	for name, mount := range map[string]string{
 		"ext4":            "truncate -s 100M img && mkfs.ext4 -q -m 0 -b 4096 -N 256 img && mount -o loop img disk",
 		"xfs":             loopDisks["xfs"],
@@ -55,62 +40,55 @@ func TestFullDisk(t *testing.T) {
 }
 
 func restartOnFullDisk(t *testing.T, disk string) {
-	const starts, bucket = 6, "bucket"
-	ctx, body := t.Context(), randomBytes(2<<20)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	s := startOnDisk(t, disk)
-	put := func(key string) (minio.UploadInfo, error) {
-		return s.PutObject(ctx, bucket, key, bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{})
-	}
-	must(s.MakeBucket(ctx, bucket, minio.MakeBucketOptions{}))
-	must(s.EnableVersioning(ctx, bucket))
+	const starts = 6
+	s := rig.NewSmallStore(t, "OSTOR_CACHE=4", "OSTOR_MEMTABLE=1", "OSTOR_GARBAGE_DELAY=0s")
+	s.Dir = filepath.Join(disk, "s3")
+	s.LocalDir = filepath.Join(disk, "local")
+	s.RunDir = filepath.Join(disk, "run")
+	s.Serve()
+	s.Put("/bucket", "")
+	s.Put("/bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	body := string(randomBytes(2 << 20))
 	var versions []string
 	for range starts + 4 {
-		info, err := put("key")
-		must(err)
-		versions = append(versions, info.VersionID)
+		versions = append(versions, s.Put("/bucket/key", body).Header.Get("X-Amz-Version-Id"))
 	}
 	newest := versions[len(versions)-1]
 	for i, version := range versions[:starts] {
-		s.stop(t, i%2 == 0)
-		fillDisk(t, disk)
-		s = startOnDisk(t, disk)
-		object, err := s.GetObject(ctx, bucket, "key", minio.GetObjectOptions{VersionID: version})
-		must(err)
-		if got, err := io.ReadAll(object); err != nil || !bytes.Equal(got, body) {
-			t.Fatalf("start %d: read %d bytes: %v", i, len(got), err)
+		if i%2 == 0 {
+			s.Kill()
+		} else {
+			s.Stop()
 		}
-		must(s.RemoveObject(ctx, bucket, "key", minio.RemoveObjectOptions{VersionID: version}))
+		fillDisk(t, disk)
+		s.Serve()
+		if got := s.Get("/bucket/key?versionId=" + version); got != body {
+			t.Fatalf("start %d: got %d other bytes, want the %d of the upload", i, len(got), len(body))
+		}
+		s.Delete("/bucket/key?versionId=" + version)
 
 		// Processes of one generation must not give out the same version ids.
-		must(s.RemoveObject(ctx, bucket, "key", minio.RemoveObjectOptions{}))
-		for o := range s.ListObjects(ctx, bucket, minio.ListObjectsOptions{WithVersions: true}) {
-			if must(o.Err); !o.IsLatest {
-				continue
-			}
-			if o.VersionID <= newest {
-				t.Errorf("start %d: the delete marker has the id %s after %s", i, o.VersionID, newest)
-			}
-			newest = o.VersionID
+		s.Delete("/bucket/key")
+		listing, err := harness.ListAll(t.Context(), s.SDK(harness.NoRetries), "bucket", 1000)
+		harness.Must(t, err)
+		marker := listing.Of("key").Markers[0]
+		if !*marker.IsLatest || *marker.VersionId <= newest {
+			t.Errorf("start %d: got the delete marker %s, want a current one after %s", i, *marker.VersionId, newest)
 		}
+		newest = *marker.VersionId
 	}
-	s.ping(t, disk)
+	pingNameServer(t, disk)
 
 	// Deleted objects make room for new ones. Only the inodes of others must go.
-	must(os.RemoveAll(filepath.Join(disk, "empty")))
+	harness.Must(t, os.RemoveAll(filepath.Join(disk, "empty")))
 	for _, version := range versions[starts:] {
-		must(s.RemoveObject(ctx, bucket, "key", minio.RemoveObjectOptions{VersionID: version}))
+		s.Delete("/bucket/key?versionId=" + version)
 	}
-	must(harness.Within(lifetime).Retry(s.deadline, func() error {
-		_, err := put("new")
+	rig.Wait.Every(time.Second).For(t, "room for a new object", func() error {
+		_, err := s.Try(http.StatusOK, harness.Request{Method: http.MethodPut, URL: "/bucket/new", Body: body})
 		return err
-	}))
-	s.stop(t, false)
+	})
+	s.Stop()
 }
 
 // mountDisk runs a command that mounts a file system on the directory disk, and returns its path.
@@ -129,9 +107,7 @@ func mountDisk(t *testing.T, command string) string {
 // fillDisk takes all free bytes, and all inodes unless they have no limit.
 func fillDisk(t *testing.T, disk string) {
 	f, err := os.OpenFile(filepath.Join(disk, "other"), os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	defer f.Close()
 	settledUse(t, disk) // otherwise btrfs has free space again a moment later
 	for n := int64(8 << 20); n >= 4096; {
@@ -152,69 +128,17 @@ func fillDisk(t *testing.T, disk string) {
 	}
 }
 
-// lifetime is the time after which a process of serveUntilEOF is killed.
-const lifetime = 2 * time.Minute
-
-// diskServer is a process of serveUntilEOF, and its client.
-type diskServer struct {
-	*minio.Client
-	process  *harness.Process
-	input    io.Closer
-	deadline context.Context // ends the process
-}
-
-func startOnDisk(t *testing.T, disk string) *diskServer {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
-	t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestFullDisk$")
-	cmd.Env = append(os.Environ(), fullDiskVariable+"="+disk)
-	input, err := cmd.StdinPipe()
-	harness.Must(t, err)
-	s := &diskServer{process: harness.Start(t, cmd, syscall.SIGKILL), input: input, deadline: ctx}
-	m := s.process.Ready(t, `^http://(\S+) (\S+) (\S+)`, lifetime)
-	s.Client, err = minio.New(m[1], &minio.Options{Creds: credentials.NewStaticV4(m[2], m[3], ""),
-		Region: "us-east-1", MaxRetries: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-func (s *diskServer) stop(t *testing.T, kill bool) {
-	t.Helper()
-	if kill {
-		s.process.Kill()
-	}
-	s.input.Close()
-	if err := s.process.Wait(); err != nil && !kill {
-		t.Fatal("clean stop:", err)
-	}
-}
-
-// ping checks that other processes find the name server, and that it answers them.
-func (s *diskServer) ping(t *testing.T, disk string) {
+// pingNameServer checks that other processes find the name server, and that it answers them.
+func pingNameServer(t *testing.T, disk string) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(disk, "s3/services/0800000000000000/gen/0000000001/owner"))
-	owner, decodeErr := discovery.DecodeOwner(b)
-	if err = errors.Join(err, decodeErr); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
+	owner, err := discovery.DecodeOwner(b)
+	harness.Must(t, err)
 	c := rpc.NewClient(rpc.ClientOptions{Address: owner.Addresses[0], Service: uint64(owner.Service),
 		Generation: uint64(owner.Generation)})
 	defer c.Close()
-	if err := c.Ping(s.deadline); err != nil {
+	if err := c.Ping(t.Context()); err != nil {
 		t.Error(err)
 	}
-}
-
-// serveUntilEOF serves a store on a disk until standard input ends.
-func serveUntilEOF(t *testing.T, disk string) {
-	c := daemon.Defaults()
-	c.Local, c.Run = filepath.Join(disk, "local"), filepath.Join(disk, "run")
-	c.Profile, c.Cache, c.Memtable, c.LogBytes = "safe", 4, 1, 16
-	c.Garbage = 0
-	s := startStore(t, c, filepath.Join(disk, "s3"))
-	fmt.Println(s.Endpoint, s.AccessKey, s.SecretKey)
-	_, _ = io.Copy(io.Discard, os.Stdin)
 }

@@ -21,6 +21,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestLifecycle applies lifecycle rules to a store with two storage classes, where a day lasts a
@@ -29,26 +30,21 @@ import (
 func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
-	c.Names, c.Garbage = 2, 0
+	c.Names = 2
+	c.Garbage = 0
 	first, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c}) // makes the volume
 	if err == nil {
 		err = first.Close()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	fsys, err := fsbackend.NewOS(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	volumes, err := discovery.Volumes(fsys)
 	if err != nil || len(volumes) != 1 {
 		t.Fatalf("%v, %v", volumes, err)
 	}
 	volume, err := discovery.AddClass(fsys, volumes[0], 1, 2, discovery.Attributes{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	second := discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"}
 	if _, err := discovery.PutSettings(fsys, second); err != nil {
 		t.Fatal(err)
@@ -58,27 +54,22 @@ func TestLifecycle(t *testing.T) {
 	harness.Must(t, err)
 	stop := sync.OnceValue(server.Close)
 	defer stop()
-	ctx, box := t.Context(), aws.String("box")
+	ctx := t.Context()
+	box := aws.String("box")
 	client := harness.SDK(server.Endpoint, keysOf(server))
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	_, err = client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: box})
-	must(err)
+	harness.Must(t, err)
 	data := make([]byte, 6<<20)
 	_, _ = rand.Read(data)
 	contents := map[string][]byte{"keep/small": data[:100], "move/small": data[:100], "move/block": data[:200_000],
 		"tmp/small": data[:100], "tmp/block": data[:200_000]}
 	for key, body := range contents {
 		_, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: box, Key: &key, Body: bytes.NewReader(body)})
-		must(err)
+		harness.Must(t, err)
 	}
 	upload := func(key string) *string {
 		u, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: box, Key: &key})
-		must(err)
+		harness.Must(t, err)
 		return u.UploadId
 	}
 	complete := func(key string, id *string, etags ...*string) {
@@ -88,7 +79,7 @@ func TestLifecycle(t *testing.T) {
 		}
 		_, err := client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{Bucket: box, Key: &key,
 			UploadId: id, MultipartUpload: done})
-		must(err)
+		harness.Must(t, err)
 	}
 	contents["move/parts"] = data
 	id := upload("move/parts")
@@ -96,7 +87,7 @@ func TestLifecycle(t *testing.T) {
 	for i, part := range [][]byte{data[:5<<20], data[5<<20:]} {
 		p, err := client.UploadPart(ctx, &s3.UploadPartInput{Bucket: box, Key: aws.String("move/parts"), UploadId: id,
 			PartNumber: aws.Int32(int32(i + 1)), Body: bytes.NewReader(part)})
-		must(err)
+		harness.Must(t, err)
 		etags = append(etags, p.ETag)
 	}
 	complete("move/parts", id, etags...)
@@ -104,12 +95,13 @@ func TestLifecycle(t *testing.T) {
 	id = upload("move/pieces")
 	copied, err := client.UploadPartCopy(ctx, &s3.UploadPartCopyInput{Bucket: box, Key: aws.String("move/pieces"),
 		UploadId: id, PartNumber: aws.Int32(1), CopySource: aws.String("box/move/parts")})
-	must(err)
+	harness.Must(t, err)
 	complete("move/pieces", id, copied.CopyPartResult.ETag)
 	upload("tmp/never-completed")
 
 	rule := func(prefix string, r types.LifecycleRule) types.LifecycleRule {
-		r.Filter, r.Status = &types.LifecycleRuleFilter{Prefix: &prefix}, types.ExpirationStatusEnabled
+		r.Filter = &types.LifecycleRuleFilter{Prefix: &prefix}
+		r.Status = types.ExpirationStatusEnabled
 		return r
 	}
 	_, err = client.PutBucketLifecycleConfiguration(ctx, &s3.PutBucketLifecycleConfigurationInput{Bucket: box,
@@ -121,18 +113,18 @@ func TestLifecycle(t *testing.T) {
 			rule("move/", types.LifecycleRule{Transitions: []types.Transition{{Days: aws.Int32(1),
 				StorageClass: types.TransitionStorageClassStandardIa}}}),
 		}}})
-	must(err)
+	harness.Must(t, err)
 
-	harness.Within(2*time.Minute).For(t, "the effect of the rules", func() error {
+	rig.Wait.Every(300*time.Millisecond).For(t, "the effect of the rules", func() error {
 		wrong := ""
 		for key, body := range contents {
 			got, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: box, Key: &key})
 			if _, gone := errors.AsType[*types.NoSuchKey](err); gone && key[:3] == "tmp" {
 				continue
 			}
-			must(err)
+			harness.Must(t, err)
 			read, err := io.ReadAll(got.Body)
-			must(errors.Join(err, got.Body.Close()))
+			harness.Must(t, errors.Join(err, got.Body.Close()))
 			if !bytes.Equal(read, body) {
 				t.Fatalf("%s has other bytes", key)
 			}
@@ -142,19 +134,19 @@ func TestLifecycle(t *testing.T) {
 			}
 		}
 		uploads, err := client.ListMultipartUploads(ctx, &s3.ListMultipartUploadsInput{Bucket: box})
-		must(err)
+		harness.Must(t, err)
 		if wrong != "" || len(uploads.Uploads) > 0 {
 			return fmt.Errorf("%q is wrong, and there are %d uploads", wrong, len(uploads.Uploads))
 		}
 		return nil
 	})
-	must(stop())
+	harness.Must(t, stop())
 	links := 0
 	for _, s := range startNameServers(t, c, dir, volume) {
-		must(s.Name.(interface{ Check(context.Context) error }).Check(ctx))
+		harness.Must(t, s.Name.(interface{ Check(context.Context) error }).Check(ctx))
 		for _, id := range volume.Class(1) {
 			page, err := s.Name.ListLinks(ctx, id, [16]byte{}, [16]byte{0xff})
-			must(err)
+			harness.Must(t, err)
 			links += len(page.Objects)
 		}
 	}

@@ -1,23 +1,22 @@
 package serve
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"ostor"
 	"ostor/daemon"
 	"ostor/fsbackend"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/base/hostdisk"
 	"ostor/internal/testkit/longtest"
 )
@@ -40,6 +39,7 @@ func needMounts(t *testing.T) {
 // TestStoreFillsItsDisk uploads small objects until the disk is full, with a sweep that finds no
 // room. The deletion of every second object must work, and must make room for new ones.
 func TestStoreFillsItsDisk(t *testing.T) {
+	t.Parallel()
 	needMounts(t)
 	for name, mount := range loopDisks {
 		t.Run(name, func(t *testing.T) {
@@ -50,10 +50,11 @@ func TestStoreFillsItsDisk(t *testing.T) {
 				stored += 100
 			}
 			harness.Must(t, s.each("DELETE", 0, stored, 2))
-			harness.Within(3*time.Minute).For(t, "room for new objects", func() error {
+			rig.Wait.Every(time.Second).For(t, "room for new objects", func() error {
 				return s.each("PUT", stored, stored+100, 1)
 			})
 			harness.Must(t, s.each("GET", 1, stored, 2))
+			s.Stop()
 		})
 	}
 }
@@ -61,6 +62,7 @@ func TestStoreFillsItsDisk(t *testing.T) {
 // TestSpaceComesBack deletes every second of many small objects. Their space must come back to df,
 // and the status must not claim more than that.
 func TestSpaceComesBack(t *testing.T) {
+	t.Parallel()
 	needMounts(t)
 	for name, mount := range loopDisks {
 		t.Run(name, func(t *testing.T) {
@@ -72,15 +74,16 @@ func TestSpaceComesBack(t *testing.T) {
 			// Further objects push the first ones out of the log, into their blocks.
 			harness.Must(t, s.each("PUT", count, count+200, 1))
 			var said int64
-			harness.Within(time.Minute).For(t, "the used space", func() (err error) {
-				said, err = s.total()
+			rig.Wait.For(t, "the used space", func() (err error) {
+				said, err = s.total(t.Context())
 				return err
 			})
 			used := settledUse(t, disk)
 			harness.Must(t, s.each("DELETE", 0, count, 2))
-			harness.Within(3*time.Minute).For(t, "the space of deleted objects", func() error {
-				total, err := s.total()
-				claimed, freed := said-total, used-settledUse(t, disk)
+			rig.Wait.Every(time.Second).For(t, "the space of deleted objects", func() error {
+				total, err := s.total(t.Context())
+				claimed := said - total
+				freed := used - settledUse(t, disk)
 				if err == nil && (freed < deletedBytes*2/3 || claimed > freed+deletedBytes/5) {
 					return fmt.Errorf("of %d bytes, df has got %d back, and the status says %d", deletedBytes, freed,
 						claimed)
@@ -88,6 +91,7 @@ func TestSpaceComesBack(t *testing.T) {
 				return err
 			})
 			harness.Must(t, s.each("GET", 1, count, 2))
+			s.Stop()
 		})
 	}
 }
@@ -95,11 +99,12 @@ func TestSpaceComesBack(t *testing.T) {
 // TestReserveOfOneExtent starts a store on a full btrfs with reserves as ostor 0.5.0 has left them:
 // cut to 1 MiB, but with all 16 MiB of their extent.
 func TestReserveOfOneExtent(t *testing.T) {
+	t.Parallel()
 	needMounts(t)
 	disk := mountDisk(t, loopDisks["btrfs"])
 	s := startLoopStore(t, disk)
 	harness.Must(t, s.each("PUT", 0, 10, 1))
-	s.stop()
+	s.Stop()
 	reserves, err := filepath.Glob(filepath.Join(disk, "s3/services/*/gen/*/reserve"))
 	if len(reserves) != 2 {
 		t.Fatalf("reserves: %q, %v", reserves, err)
@@ -113,42 +118,28 @@ func TestReserveOfOneExtent(t *testing.T) {
 		harness.Must(t, f.Close())
 	}
 	fillDisk(t, disk)
-	s.start()
+	s.Serve()
 	harness.Must(t, s.each("DELETE", 0, 5, 1))
 	fillDisk(t, disk)
 	harness.Must(t, s.each("DELETE", 5, 9, 1))
 	harness.Must(t, s.each("GET", 9, 10, 1))
 	harness.Must(t, os.Remove(filepath.Join(disk, "other")))
+	s.Stop()
 }
 
 const loopObjectBytes = 64 << 10
 
 // loopStore is a store on a disk of mountDisk, with one bucket.
 type loopStore struct {
-	*ostor.Server
-	t      *testing.T
-	config daemon.Config
-	dir    string
-	body   string // of each object
-	stop   func()
+	*rig.Store
+	body string // of each object
 }
 
 func startLoopStore(t *testing.T, disk string) *loopStore {
-	s := &loopStore{t: t, dir: filepath.Join(disk, "s3"), body: string(randomBytes(loopObjectBytes))}
-	s.config, _ = smallStore(t)
-	s.config.Memtable, s.config.LogBytes, s.config.Garbage = 8, 16, 0
-	s.config.Run = harness.ShortDir(t)
-	s.start()
-	harness.Must(t, s.send("PUT", "", ""))
-	return s
-}
-
-func (s *loopStore) start() {
-	server, err := ostor.Start(s.t.Context(), ostor.Options{Dir: s.dir, Config: &s.config})
-	harness.Must(s.t, err)
-	s.Server = server
-	s.stop = sync.OnceFunc(func() { harness.Must(s.t, server.Close()) })
-	s.t.Cleanup(s.stop)
+	s := rig.NewSmallStore(t, "OSTOR_CACHE=4", "OSTOR_MEMTABLE=8", "OSTOR_GARBAGE_DELAY=0s")
+	s.Dir = filepath.Join(disk, "s3")
+	s.Serve().Put("/box", "")
+	return &loopStore{Store: s, body: string(randomBytes(loopObjectBytes))}
 }
 
 // each sends a request for the objects from first to end-1, in steps.
@@ -166,8 +157,7 @@ func (s *loopStore) each(method string, first, end, step int) error {
 }
 
 func (s *loopStore) send(method, key, body string) error {
-	request := harness.Request{Method: method, URL: s.Endpoint + "/box" + key, Keys: keysOf(s.Server), Body: body}
-	reply, err := request.Send(s.t.Context(), http.DefaultTransport)
+	reply, err := s.Send(harness.Request{Method: method, URL: "/box" + key, Body: body})
 	switch {
 	case err != nil:
 		return err
@@ -180,12 +170,15 @@ func (s *loopStore) send(method, key, body string) error {
 }
 
 // total returns the used space that the status shows.
-func (s *loopStore) total() (int64, error) {
-	fsys, err := fsbackend.NewOS(s.dir)
+func (s *loopStore) total(ctx context.Context) (int64, error) {
+	fsys, err := fsbackend.NewOS(s.Dir)
 	if err != nil {
 		return 0, err
 	}
-	space := (&daemon.Env{Config: s.config, FS: fsys, Path: s.dir}).UsedSpace(s.t.Context())
+	c := daemon.Defaults()
+	c.Local = s.LocalDir
+	c.Run = s.RunDir
+	space := (&daemon.Env{Config: c, FS: fsys, Path: s.Dir}).UsedSpace(ctx)
 	if space.Total == nil {
 		return 0, fmt.Errorf("the total is unknown: %s", strings.Join(space.Notes, "; "))
 	}

@@ -19,63 +19,61 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// lostSite is a small store whose services lose their directories.
-type lostSite struct {
+// linkedStore is a small store, with the link that each of its names must have.
+type linkedStore struct {
 	*testing.T
 	config daemon.Config
 	dir    string
 	links  map[string]cluster.Link
 }
 
-func newLostSite(t *testing.T) *lostSite {
+func newLinkedStore(t *testing.T) *linkedStore {
 	c, dir := smallStore(t)
-	return &lostSite{t, c, dir, map[string]cluster.Link{}}
+	return &linkedStore{t, c, dir, map[string]cluster.Link{}}
 }
 
-func (st *lostSite) serve() (*ostor.Server, error) {
+func (st *linkedStore) serve() (*ostor.Server, error) {
 	return ostor.Start(st.Context(),
 		ostor.Options{Dir: st.dir, Config: &st.config, OnLost: func(err error) { st.Error(err) }})
 }
 
 // with serves while fn runs.
-func (st *lostSite) with(fn func(ns cluster.NameServer, os cluster.ObjectServer)) {
+func (st *linkedStore) with(fn func(ns cluster.NameServer, os cluster.ObjectServer)) {
 	st.Helper()
 	s3, err := st.serve()
 	if err != nil {
 		st.Fatal(err)
 	}
 	running, err := daemon.FindRunning(st.config, st.dir)
-	st.must(err)
+	harness.Must(st, err)
 	names, err := running.NameServers()
-	st.must(err)
+	harness.Must(st, err)
 	objects, err := running.ObjectServer(cluster.NewServiceID(cluster.TypeObject, 0))
-	st.must(err)
+	harness.Must(st, err)
 	fn(names[0], objects)
 	if err := errors.Join(running.Close(), s3.Close()); err != nil {
 		st.Error(err)
 	}
 }
 
-func (st *lostSite) must(err error) { st.Helper(); harness.Must(st, err) }
-
 // fill stores some objects.
-func (st *lostSite) fill(ns cluster.NameServer, os cluster.ObjectServer) {
+func (st *linkedStore) fill(ns cluster.NameServer, os cluster.ObjectServer) {
 	st.Helper()
 	for i := range 20 {
 		key := fmt.Sprint("k", i)
 		l := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 0), Object: cluster.NewObjectID()}
-		st.must(ns.Guard(st.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+		harness.Must(st, ns.Guard(st.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
 		_, err := os.CreateObject(st.Context(), l.Object, int64(len(key)), strings.NewReader(key))
-		st.must(err)
+		harness.Must(st, err)
 		_, err = ns.CreateEntry(st.Context(), cluster.CreateEntryRequest{Bucket: 1, Entry: cluster.Entry{Key: key,
 			Modified: time.Now(), Size: int64(len(key)), ETag: "x", Content: l}})
-		st.must(err)
+		harness.Must(st, err)
 		st.links[key] = l
 	}
 }
 
 // read reads all of them.
-func (st *lostSite) read(ns cluster.NameServer, os cluster.ObjectServer) {
+func (st *linkedStore) read(ns cluster.NameServer, os cluster.ObjectServer) {
 	st.Helper()
 	for key, l := range st.links {
 		e, err := ns.Lookup(st.Context(), cluster.LookupRequest{Bucket: 1, Key: key})
@@ -97,45 +95,46 @@ func (st *lostSite) read(ns cluster.NameServer, os cluster.ObjectServer) {
 func TestStartWithLostDirectory(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store for each directory")
-	st := newLostSite(t)
+	st := newLinkedStore(t)
 	st.with(st.fill)
 	for _, id := range []cluster.ServiceID{cluster.NewServiceID(cluster.TypeName, 0),
 		cluster.NewServiceID(cluster.TypeObject, 0)} {
-		dir, aside := filepath.Join(st.dir, "services", id.String()), filepath.Join(t.TempDir(), "aside")
+		dir := filepath.Join(st.dir, "services", id.String())
+		aside := filepath.Join(t.TempDir(), "aside")
 		refused := func(what string) {
 			t.Helper()
 			if s3, err := st.serve(); !errors.Is(err, fault.Precondition) ||
 				!strings.Contains(err.Error(), "accept-loss DIR --service "+id.String()) {
 				t.Errorf("service %s, %s: %v", id, what, err)
 				if err == nil {
-					st.must(s3.Close())
+					harness.Must(st, s3.Close())
 				}
 			}
 		}
-		st.must(os.Rename(dir, aside))
+		harness.Must(st, os.Rename(dir, aside))
 		refused("no folder")
-		st.must(os.Mkdir(dir, 0o700))
+		harness.Must(st, os.Mkdir(dir, 0o700))
 		refused("an empty folder")
 		b, err := os.ReadFile(filepath.Join(aside, "volume"))
-		st.must(err)
-		st.must(os.WriteFile(filepath.Join(dir, "volume"), b, 0o600))
+		harness.Must(st, err)
+		harness.Must(st, os.WriteFile(filepath.Join(dir, "volume"), b, 0o600))
 		refused("only the volume file")
-		st.must(errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
+		harness.Must(st, errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
 		st.with(st.read)
 
-		st.must(errors.Join(os.Rename(dir, aside), os.Mkdir(dir, 0o700)))
+		harness.Must(st, errors.Join(os.Rename(dir, aside), os.Mkdir(dir, 0o700)))
 		e, err := daemon.OpenEnv(st.config, st.dir, slog.New(slog.DiscardHandler))
-		st.must(err)
-		st.must(e.AcceptLoss(t.Context(), id))
+		harness.Must(st, err)
+		harness.Must(st, e.AcceptLoss(t.Context(), id))
 		st.with(func(ns cluster.NameServer, _ cluster.ObjectServer) {
 			if _, err := ns.Lookup(t.Context(), cluster.LookupRequest{Bucket: 1, Key: "k1"}); errors.Is(err,
 				fault.NotFound) != (id.Type() == cluster.TypeName) {
 				t.Errorf("without service %s: %v", id, err)
 			}
 		})
-		st.must(errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
+		harness.Must(st, errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
 		refused("an older copy")
-		st.must(e.AcceptLoss(t.Context(), id))
+		harness.Must(st, e.AcceptLoss(t.Context(), id))
 		st.with(st.read)
 	}
 }
@@ -143,13 +142,13 @@ func TestStartWithLostDirectory(t *testing.T) {
 // TestStartOldVolume starts a store whose volume does not list the services that have run.
 func TestStartOldVolume(t *testing.T) {
 	t.Parallel()
-	st := newLostSite(t)
+	st := newLinkedStore(t)
 	st.with(st.fill)
 	marks, err := filepath.Glob(filepath.Join(st.dir, "volumes", "*", "served"))
 	if err != nil || len(marks) != 1 {
 		t.Fatalf("%q, %v", marks, err)
 	}
-	st.must(os.RemoveAll(marks[0]))
+	harness.Must(st, os.RemoveAll(marks[0]))
 	st.with(st.read)
 	if _, err := os.Stat(marks[0]); err != nil {
 		t.Errorf("the volume does not remember: %v", err)

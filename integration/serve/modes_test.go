@@ -21,7 +21,8 @@ import (
 // the host.
 func oneVolume(t *testing.T, dir string) daemon.Config {
 	c, _ := smallStore(t)
-	c.Local, c.Run = filepath.Join(dir, "local"), filepath.Join(dir, "run")
+	c.Local = filepath.Join(dir, "local")
+	c.Run = filepath.Join(dir, "run")
 	return c
 }
 
@@ -52,14 +53,11 @@ func TestStartAfterModesWereLost(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	c := oneVolume(t, dir)
-	c.Metrics, c.MetricsToken = "127.0.0.1:0", filepath.Join(c.Local, "token")
-	if err := errors.Join(os.Mkdir(c.Local, 0o700), os.WriteFile(c.MetricsToken, []byte("t"), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	c.Metrics = "127.0.0.1:0"
+	c.MetricsToken = filepath.Join(c.Local, "token")
+	harness.Must(t, errors.Join(os.Mkdir(c.Local, 0o700), os.WriteFile(c.MetricsToken, []byte("t"), 0o600)))
 	first, err := startOnce(t, c, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for _, modes := range []string{"g+rwX", "777", "u=rwX,go=rX"} { // the last as after a copy
 		harness.Run(t, exec.Command("chmod", "-R", modes, dir))
 		again, err := startOnce(t, c, dir)
@@ -90,9 +88,7 @@ func TestStartInClutter(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"#recycle", ".snapshot", ".gitkeep", "._.DS_Store", "$RECYCLE.BIN", ".Trash-1000"} {
-		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, os.Mkdir(filepath.Join(dir, name), 0o700))
 	}
 	for _, wantNew := range []bool{true, false} {
 		for _, path := range allPaths(t, dir) {
@@ -115,13 +111,14 @@ func TestMinIOStaysUntouched(t *testing.T) {
 	top := t.TempDir()
 	drive := filepath.Join(top, "disk1")
 	for _, name := range []string{".minio.sys", "photos", "volumes"} {
-		if err := os.MkdirAll(filepath.Join(drive, name), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, os.MkdirAll(filepath.Join(drive, name), 0o700))
 	}
 	before := allPaths(t, top)
 	apart, elsewhere := smallStore(t)
-	serve := func(c daemon.Config, dir string) error { _, err := startOnce(t, c, dir); return err }
+	serve := func(c daemon.Config, dir string) error {
+		_, err := startOnce(t, c, dir)
+		return err
+	}
 	_, serviceErr := daemon.OpenEnv(apart, drive, nil)
 	for way, err := range map[string]error{
 		"the volume of the image": serve(oneVolume(t, drive), drive),
@@ -147,13 +144,16 @@ func TestVolumeOfAnotherOwner(t *testing.T) {
 	const nobody, variable = 65534, "OSTOR_TEST_VOLUME"
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		dir, want := os.Getenv(variable), "chown -R %d:%d "
+		dir := os.Getenv(variable)
+		want := "chown -R %d:%d "
 		if dir == "" {
-			dir, want = "/ostor-test-volume", "install -d -m 700 -o %d -g %d "
+			dir = "/ostor-test-volume"
+			want = "install -d -m 700 -o %d -g %d "
 		}
 		want = fmt.Sprintf(want, os.Geteuid(), os.Getegid()) + dir
 		c := daemon.Defaults()
-		c.Local, c.Run = filepath.Join(dir, "local"), filepath.Join(dir, "run")
+		c.Local = filepath.Join(dir, "local")
+		c.Run = filepath.Join(dir, "run")
 		if _, err := startOnce(t, c, dir); err == nil || !strings.HasSuffix(err.Error(), ":\n  "+want) {
 			t.Errorf("got %v, want the advice %q", err, want)
 		}
@@ -161,12 +161,11 @@ func TestVolumeOfAnotherOwner(t *testing.T) {
 	}
 	dir := t.TempDir()
 	for _, mode := range []fs.FileMode{0o755, 0o700} {
-		if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, mode)); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, mode)))
 		// The path of the test program leads through directories that only root can enter.
 		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^TestVolumeOfAnotherOwner$")
-		cmd.Dir, cmd.Env = "/", []string{variable + "=" + dir}
+		cmd.Dir = "/"
+		cmd.Env = []string{variable + "=" + dir}
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("mode %o: %v\n%s", mode, err, out)

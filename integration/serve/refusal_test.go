@@ -20,7 +20,8 @@ import (
 func TestHoldersLearnNoReason(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
-	s, ctx := startStore(t, c, dir), t.Context()
+	s := startStore(t, c, dir)
+	ctx := t.Context()
 	client, err := minio.New(strings.TrimPrefix(s.Endpoint, "http://"),
 		&minio.Options{Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, "")})
 	harness.Must(t, err)

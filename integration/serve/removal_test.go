@@ -21,6 +21,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/discovery/removal"
+	"ostor/integration/internal/harness"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/testseed"
 )
@@ -119,37 +120,29 @@ func (c *removalClient) check(ctx context.Context, key string) error {
 func TestRemoveObjectServer(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
-	c.Objects, c.Names, c.Garbage = 3, 2, 200*time.Millisecond
+	c.Objects = 3
+	c.Names = 2
+	c.Garbage = 200 * time.Millisecond
 	s3 := startStore(t, c, dir)
 	seed := testseed.New(t)
 	client := func(name string) *removalClient {
 		core, err := minio.NewCore(strings.TrimPrefix(s3.Endpoint, "http://"),
 			&minio.Options{Creds: credentials.NewStaticV4(s3.AccessKey, s3.SecretKey, ""), MaxRetries: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 		return &removalClient{core, "photos", name, rand.New(rand.NewPCG(seed, uint64(name[0]))),
 			map[string][sha256.Size]byte{}}
 	}
 	clients := []*removalClient{client("a"), client("b"), client("c")}
-	if err := clients[0].s3.MakeBucket(t.Context(), "photos", minio.MakeBucketOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, clients[0].s3.MakeBucket(t.Context(), "photos", minio.MakeBucketOptions{}))
 	unfinished, err := clients[0].s3.NewMultipartUpload(t.Context(), "photos", "running", minio.PutObjectOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	part, sum := clients[0].body(300 << 10)
 	done, err := clients[0].s3.PutObjectPart(t.Context(), "photos", "running", unfinished, 1, bytes.NewReader(part),
 		int64(len(part)), minio.PutObjectPartOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for _, c := range clients {
 		for range 60 {
-			if err := c.step(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			harness.Must(t, c.step(t.Context()))
 		}
 	}
 	working, stop := context.WithCancel(t.Context())
@@ -161,11 +154,13 @@ func TestRemoveObjectServer(t *testing.T) {
 					t.Error(err)
 					return
 				}
+				time.Sleep(10 * time.Millisecond) // this paces the load
 			}
 		})
 	}
 	running := connect(t, c, dir)
-	topology, fsys := running.Topology, running.Store.FS
+	topology := running.Topology
+	fsys := running.Store.FS
 	v := topology.Volume()
 	for _, id := range v.Objects()[:2] {
 		p, err := removal.Server(t.Context(), removal.Options{FS: fsys, Topology: topology, Server: id,
@@ -174,9 +169,7 @@ func TestRemoveObjectServer(t *testing.T) {
 			t.Fatalf("%+v, %v", p, err)
 		}
 		stopping := removal.Stopping{Dead: time.Minute}
-		if err := removal.DeleteFiles(t.Context(), fsys, v.ID, id, stopping); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, removal.DeleteFiles(t.Context(), fsys, v.ID, id, stopping))
 		if _, err := os.Stat(filepath.Join(dir, discovery.ServiceDir(id))); !os.IsNotExist(err) {
 			t.Errorf("the files of %s exist: %v", id, err)
 		}

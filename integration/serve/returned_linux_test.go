@@ -1,9 +1,7 @@
 package serve
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"maps"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +15,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -29,62 +28,58 @@ func TestRemovedFilesComeBack(t *testing.T) {
 	for _, stop := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		t.Run(stop.String(), func(t *testing.T) {
 			t.Parallel()
-			h := newMountHost(t, t.TempDir())
-			store := filepath.Join(h.mount, "store")
-			brick := filepath.Join(t.TempDir(), "brick")
-			oldData := store + "/services/*/gen/0000000001/[lp]*" // logs and pool files
+			s := rig.NewSmallStore(t, "OSTOR_PROFILE=fast", "OSTOR_GARBAGE_DELAY=1s")
+			brick := s.Path("brick")
+			oldData := s.Dir + "/services/*/gen/0000000001/[lp]*" // logs and pool files
 
-			server, client := h.serve()
-			_, err := client.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: aws.String("bucket")})
-			harness.Must(t, err)
-			old := putObjects(t, client, "old")
-			server.Kill()
-			harness.Run(t, exec.Command("cp", "-a", store, brick))
+			s.Serve().Put("/bucket", "")
+			old := putObjects(t, s, "old")
+			s.Kill()
+			harness.Run(t, exec.Command("cp", "-a", s.Dir, brick))
 
-			server, client = h.serve()
-			want := putObjects(t, client, "new")
+			s.Serve()
+			want := putObjects(t, s, "new")
 			for key := range old {
-				_, err := client.DeleteObject(t.Context(),
-					&awss3.DeleteObjectInput{Bucket: aws.String("bucket"), Key: &key})
-				harness.Must(t, err)
+				s.Delete("/bucket/" + key)
 			}
 			awaitNoFiles(t, oldData)
 
-			harness.Run(t, exec.Command("cp", "-a", "--no-clobber", brick+"/.", store))
+			harness.Run(t, exec.Command("cp", "-a", "--no-clobber", brick+"/.", s.Dir))
 			if back, _ := filepath.Glob(oldData); len(back) == 0 {
 				t.Fatal("no file has come back")
 			}
-			if err := server.Stop(stop, mountPatience); stop != syscall.SIGKILL {
-				harness.Must(t, err)
+			if stop == syscall.SIGKILL {
+				s.Kill()
+			} else {
+				s.Stop()
 			}
-			server, client = h.serve()
-			wantObjects(t, client, want)
+			s.Serve()
+			wantObjects(t, s, want)
 			awaitNoFiles(t, oldData)
-			h.awaitStatus(0, "All is well")
-			harness.Must(t, server.Stop(syscall.SIGTERM, mountPatience))
-			harness.Run(t, h.command("ctl", "fsck", "--payloads"))
+			awaitStatus(t, s, 0, "All is well")
+			s.Stop()
+			s.Run("ostor", "ctl", "fsck", "--payloads")
 		})
 	}
 }
 
 // putObjects stores objects of several sizes, and returns their contents by key.
-func putObjects(t *testing.T, client *awss3.Client, prefix string) map[string][]byte {
+func putObjects(t *testing.T, s *rig.Store, prefix string) map[string]string {
 	t.Helper()
-	objects := map[string][]byte{}
+	objects := map[string]string{}
 	for _, repeats := range []int{1, 1000, 10_000, 300_000} {
 		key := fmt.Sprintf("%s/%d", prefix, repeats)
-		objects[key] = []byte(strings.Repeat(key, repeats))
-		_, err := client.PutObject(t.Context(),
-			&awss3.PutObjectInput{Bucket: aws.String("bucket"), Key: &key, Body: bytes.NewReader(objects[key])})
-		harness.Must(t, err)
+		objects[key] = strings.Repeat(key, repeats)
+		s.Put("/bucket/"+key, objects[key])
 	}
 	return objects
 }
 
 // wantObjects fails unless the bucket has exactly these objects.
-func wantObjects(t *testing.T, client *awss3.Client, want map[string][]byte) {
+func wantObjects(t *testing.T, s *rig.Store, want map[string]string) {
 	t.Helper()
-	listed, err := harness.Objects(t.Context(), client, &awss3.ListObjectsV2Input{Bucket: aws.String("bucket")})
+	listed, err := harness.Objects(t.Context(), s.SDK(harness.NoRetries),
+		&awss3.ListObjectsV2Input{Bucket: aws.String("bucket")})
 	harness.Must(t, err)
 	var keys []string
 	for _, o := range listed {
@@ -94,12 +89,7 @@ func wantObjects(t *testing.T, client *awss3.Client, want map[string][]byte) {
 		t.Fatalf("the bucket has %q, want %q", keys, wantKeys)
 	}
 	for key, content := range want {
-		o, err := client.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: aws.String("bucket"), Key: &key})
-		harness.Must(t, err)
-		got, err := io.ReadAll(o.Body)
-		harness.Must(t, err)
-		harness.Must(t, o.Body.Close())
-		if !bytes.Equal(got, content) {
+		if s.Get("/bucket/"+key) != content {
 			t.Errorf("%s has other bytes", key)
 		}
 	}
@@ -107,7 +97,7 @@ func wantObjects(t *testing.T, client *awss3.Client, want map[string][]byte) {
 
 func awaitNoFiles(t *testing.T, pattern string) {
 	t.Helper()
-	harness.Within(mountPatience).Every(time.Second).For(t, "the removal of old files", func() error {
+	rig.Wait.Every(time.Second).For(t, "the removal of old files", func() error {
 		left, err := filepath.Glob(pattern)
 		if len(left) > 0 {
 			return fmt.Errorf("%q are left", left)

@@ -24,6 +24,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/gateway/sse"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -36,26 +37,18 @@ func TestRotateClusterKey(t *testing.T) {
 	c, dir := smallStore(t)
 	c.Names = 2
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	ctx := t.Context()
 	running := connect(t, c, dir)
 	users, err := running.Accounts()
 	harness.Must(t, err)
 	first, err := users.FindEmail(ctx, ostor.FirstUser)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	temporary, err := users.CreateSession(ctx, account.NewSession{User: first.ID, Duration: time.Hour,
 		Parent: server.AccessKey})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	old, err := os.ReadFile(filepath.Join(dir, daemon.KeyFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	permanent := harness.SDK(server.Endpoint, keysOf(server), harness.NoRetries)
 	session := harness.SDK(server.Endpoint, harness.Keys{AccessKey: temporary.AccessKey, SecretKey: temporary.Secret,
 		SessionToken: temporary.Token}, harness.NoRetries)
@@ -67,9 +60,7 @@ func TestRotateClusterKey(t *testing.T) {
 			Body: strings.NewReader("secret"), ServerSideEncryption: types.ServerSideEncryptionAes256})
 		return err
 	}
-	if err := put(permanent, "first"); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, put(permanent, "first"))
 	var clients sync.WaitGroup
 	working, stop := context.WithCancel(ctx)
 	defer stop()
@@ -82,6 +73,7 @@ func TestRotateClusterKey(t *testing.T) {
 					return
 				}
 				requests.Add(1)
+				time.Sleep(5 * time.Millisecond) // this paces the load
 			}
 		})
 	}
@@ -89,10 +81,8 @@ func TestRotateClusterKey(t *testing.T) {
 		t.Helper()
 		before := requests.Load()
 		err := daemon.RotateClusterKey(ctx, c, dir, endSessions, func(text string) { t.Log(text) })
-		if err != nil {
-			t.Fatal(err)
-		}
-		harness.Within(time.Minute).Until(t, "a request after the rotation", func() bool {
+		harness.Must(t, err)
+		rig.Wait.Until(t, "a request after the rotation", func() bool {
 			return working.Err() != nil || requests.Load() > before
 		})
 	}
@@ -105,7 +95,7 @@ func TestRotateClusterKey(t *testing.T) {
 		t.Error("new objects are encrypted with the old key")
 	}
 	rotate(true)
-	harness.Within(time.Minute).For(t, "the end of the temporary keys", func() error {
+	rig.Wait.For(t, "the end of the temporary keys", func() error {
 		switch _, err := session.ListBuckets(ctx, nil); {
 		case err == nil:
 			return errors.New("they work")
@@ -120,15 +110,11 @@ func TestRotateClusterKey(t *testing.T) {
 	}
 	// With the old key alone, no secret opens.
 	before, err := account.New(account.Options{Topology: running, Keys: account.OneKey(old)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	if _, err := before.Get(ctx, first.ID); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("the old key still opens secrets: %v", err)
 	}
-	if err := server.Close(); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, server.Close())
 	again := startStore(t, c, dir)
 	if again.SecretKey != server.SecretKey {
 		t.Error("the first user has other keys after a restart")
@@ -145,27 +131,17 @@ func TestRotateClusterKey(t *testing.T) {
 func keyOf(t *testing.T, running *daemon.Running, key string) sse.KeyID {
 	t.Helper()
 	names, err := running.NameServerOfBucket("box")
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	b, err := names.GetBucket(t.Context(), "box")
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	keys, err := running.KeysFor(b.ID, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	e, err := keys.Lookup(t.Context(), cluster.LookupRequest{Bucket: b.ID, Key: key})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	for _, a := range e.Attrs {
 		if a.ID == cluster.AttrSSE {
 			envelope, err := sse.DecodeEnvelope(a.Value)
-			if err != nil {
-				t.Fatal(err)
-			}
+			harness.Must(t, err)
 			return envelope.Outer
 		}
 	}
@@ -197,9 +173,7 @@ func TestRotateLocalKey(t *testing.T) {
 		t.Helper()
 		key := make([]byte, account.KeyBytes)
 		rand.Read(key)
-		if err := os.WriteFile(name, key, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, os.WriteFile(name, key, 0o600))
 	}
 	write(c.Key)
 	server := startStore(t, c, dir)
@@ -211,14 +185,10 @@ func TestRotateLocalKey(t *testing.T) {
 			t.Errorf("without a new key: %v", err)
 		}
 		write(name)
-		if err := rotate(); err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, rotate())
 	}
 	users, err := connect(t, c, dir).Accounts()
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	if u, err := users.FindEmail(t.Context(), ostor.FirstUser); err != nil || u.Keys[0].Secret != server.SecretKey {
 		t.Errorf("after two rotations: %+v, %v", u, err)
 	}
@@ -245,16 +215,10 @@ func TestLostNewestKey(t *testing.T) {
 		return s3.AccessKey, s3.Close()
 	}
 	first, err := serve()
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	old, err := os.ReadFile(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Remove(key + "-2"); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
+	harness.Must(t, os.Remove(key+"-2"))
 	if _, err := serve(); err == nil || !strings.Contains(err.Error(), "new-cluster-key") {
 		t.Errorf("without the newest key: %v", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestGatewayFollowsSettings switches signature version 2 off and on for the cluster while a
@@ -19,9 +20,7 @@ func TestGatewayFollowsSettings(t *testing.T) {
 	c, dir := smallStore(t)
 	s3 := startStore(t, c, dir)
 	fsys, err := fsbackend.NewOS(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	refused := func() bool {
 		reply, err := harness.Request{Method: http.MethodGet, URL: s3.Endpoint + "/", Header: wrongV2(s3)}.Send(
 			t.Context(), http.DefaultTransport)
@@ -45,7 +44,7 @@ func TestGatewayFollowsSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		begin := time.Now()
-		harness.Within(time.Minute).Until(t, "the gateway to follow the value "+value, func() bool {
+		rig.Wait.Until(t, "the gateway to follow the value "+value, func() bool {
 			return refused() == (value == "0")
 		})
 		t.Logf("%s=%s holds after %v", discovery.SettingSigV2, value, time.Since(begin).Round(time.Millisecond))
@@ -56,7 +55,9 @@ func TestGatewayFollowsSettings(t *testing.T) {
 func TestGatewaySwitches(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
-	c.SigV2, c.DefaultCORS, c.DefaultBuckets = new(false), new(false), []string{"bucket"}
+	c.SigV2 = new(false)
+	c.DefaultCORS = new(false)
+	c.DefaultBuckets = []string{"bucket"}
 	s3 := startStore(t, c, dir)
 	for _, tc := range []struct {
 		method string

@@ -16,6 +16,7 @@ import (
 	"ostor/daemon"
 	"ostor/fsbackend"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestUsedSpace stores each kind of content. Each figure must have the bytes that the client sent,
@@ -43,7 +44,7 @@ func TestUsedSpace(t *testing.T) {
 	var want figures
 	check := func(when string) {
 		t.Helper()
-		harness.Within(time.Minute).For(t, when, func() error {
+		rig.Wait.For(t, when, func() error {
 			u := (&daemon.Env{Config: c, FS: fsys, Path: dir}).UsedSpace(t.Context())
 			if len(u.Notes) > 0 {
 				return fmt.Errorf("notes: %q", u.Notes)
@@ -78,11 +79,14 @@ func TestUsedSpace(t *testing.T) {
 	send(request("DELETE", fmt.Sprint("/box/", small), 0))
 	id := regexp.MustCompile("<UploadId>(.*)</UploadId>").FindStringSubmatch(send(request("POST", "/box/u?uploads", 0)))
 	send(request("PUT", "/box/u?partNumber=1&uploadId="+id[1], large))
-	want.current, want.old, want.uploads = want.current-small, small, large
+	want.current = want.current - small
+	want.old = small
+	want.uploads = large
 	check("an old version and a part")
 
 	send(request("DELETE", "/box/u?uploadId="+id[1], 0))
-	want.uploads, want.waiting = 0, want.waiting+large
+	want.uploads = 0
+	want.waiting = want.waiting + large
 	check("an aborted upload")
 
 	const half = 4 << 20
@@ -92,12 +96,16 @@ func TestUsedSpace(t *testing.T) {
 	defer opener.Close()
 	slow.Body = io.NopCloser(io.MultiReader(io.LimitReader(slow.Body, half+8192), gate, slow.Body))
 	ended := make(chan error, 1)
-	go func() { _, err := harness.Exchange(http.DefaultTransport, slow); ended <- err }()
+	go func() {
+		_, err := harness.Exchange(http.DefaultTransport, slow)
+		ended <- err
+	}()
 	want.uploads = half
 	check("half of a PUT")
 	harness.Must(t, opener.Close())
 	harness.Must(t, <-ended)
-	want.uploads, want.current = 0, want.current+2*half
+	want.uploads = 0
+	want.current = want.current + 2*half
 	check("the whole PUT")
 }
 

@@ -7,16 +7,16 @@ import (
 	"ostor"
 	"ostor/daemon"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/storetest"
 )
+
+func TestMain(m *testing.M) { rig.Main(m, 10) }
 
 // smallStore returns the settings of a store with one name server and one object server, and its
 // directory, which does not exist yet.
 func smallStore(t *testing.T) (c daemon.Config, dir string) {
-	tmp := t.TempDir()
-	c = daemon.Defaults()
-	c.Local, c.Run = filepath.Join(tmp, "local"), filepath.Join(tmp, "run")
-	c.Profile, c.Cache, c.Memtable, c.LogBytes = "safe", 4, 2, 16
-	return c, filepath.Join(tmp, "s3")
+	return storetest.Config(t), filepath.Join(t.TempDir(), "s3")
 }
 
 // startStore starts a store for the time of a test.
@@ -24,9 +24,7 @@ func startStore(t *testing.T, c daemon.Config, dir string) *ostor.Server {
 	t.Helper()
 	s3, err := ostor.Start(t.Context(),
 		ostor.Options{Dir: dir, Config: &c, OnLost: func(err error) { t.Error(err) }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	t.Cleanup(func() {
 		if err := s3.Close(); err != nil {
 			t.Error(err)

@@ -7,6 +7,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"ostor/integration/internal/harness"
 	"ostor/internal/observe/trace/tracetest"
 )
 
@@ -20,12 +21,8 @@ func TestTraceOfFailure(t *testing.T) {
 	s := startStore(t, c, dir)
 	client, err := minio.New(strings.TrimPrefix(s.Endpoint, "http://"),
 		&minio.Options{Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, "")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := client.MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
+	harness.Must(t, client.MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}))
 	if _, err := client.StatObject(t.Context(), "bucket", "missing", minio.StatObjectOptions{}); err == nil {
 		t.Fatal("the object exists")
 	}

@@ -1,0 +1,149 @@
+package serve
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/longtest"
+)
+
+// storeWithFile returns a store whose commands read their settings from a file, which does not
+// exist yet.
+func storeWithFile(t *testing.T) *rig.Store {
+	t.Helper()
+	longtest.Only(t, "builds the program")
+	s := rig.NewSmallStore(t)
+	s.Prepare = func(cmd *exec.Cmd) { cmd.Args = append(cmd.Args, "--config", s.Path(settingsFile)) }
+	return s
+}
+
+const settingsFile = "ostor.yaml"
+
+// reload changes the file, sends SIGHUP, and returns what the process logs up to a text.
+func reload(t *testing.T, s *rig.Store, p *harness.Process, settings, text string) string {
+	t.Helper()
+	harness.WriteFile(t, s.Path(settingsFile), settings)
+	before := len(p.Log())
+	p.Signal(syscall.SIGHUP)
+	rig.Wait.Until(t, text, func() bool { return strings.Contains(p.Log()[before:], text) })
+	return p.Log()[before:]
+}
+
+func TestHangupReloadsServe(t *testing.T) {
+	t.Parallel()
+	s := storeWithFile(t)
+	harness.WriteFile(t, s.Path(settingsFile), "log: error")
+	p := s.Serve().Server.Process
+	log := reload(t, s, p, "log: info\nregion: hush\ngateway: hush:1", "need_restart=1")
+	if !strings.Contains(log, "setting=region") || strings.Contains(log, "hush") {
+		t.Errorf("the log must name only region, and no value:\n%s", log)
+	}
+	reload(t, s, p, "log: error\ncache: lots", s.Path(settingsFile)+", line 2")
+	s.Get("/")
+	before := len(p.Log())
+	s.Stop()
+	if log := p.Log()[before:]; !strings.Contains(log, "level=INFO") {
+		t.Errorf("the stop was not logged at the level info:\n%s", log)
+	}
+}
+
+// TestHangupAtStart sends the signal while the program waits for its settings in a named pipe.
+func TestHangupAtStart(t *testing.T) {
+	t.Parallel()
+	s := storeWithFile(t)
+	harness.Must(t, unix.Mkfifo(s.Path(settingsFile), 0o600))
+	p := harness.Start(t, s.ServeCommand(), syscall.SIGKILL)
+	var pipe *os.File
+	rig.Wait.For(t, "the program to open the pipe", func() (err error) {
+		pipe, err = os.OpenFile(s.Path(settingsFile), os.O_WRONLY|syscall.O_NONBLOCK, 0)
+		return err
+	})
+	p.Signal(syscall.SIGHUP)
+	harness.Must(t, pipe.Close())
+	p.Served(t, rig.Timeout)
+	rig.AwaitLog(t, p, "cannot be read again")
+}
+
+// TestHangupReloadsAgent checks that running services get the level, and also those that start
+// later.
+func TestHangupReloadsAgent(t *testing.T) {
+	t.Parallel()
+	s := storeWithFile(t)
+	s.Env = append(s.Env, "OSTOR_PROFILE=fast")
+	harness.WriteFile(t, s.Path(settingsFile), "log: error")
+	s.Init()
+	agent := s.Start("ostor", "agentd")
+	first := awaitChild(t, agent, "ostor-os", 0)
+	awaitChild(t, agent, "ostor-ns", 0)
+	reload(t, s, agent.Process, "log: info", "need_restart=0")
+	harness.Must(t, syscall.Kill(first, syscall.SIGKILL))
+	awaitChild(t, agent, "ostor-os", first)
+	logs := func(process string) bool {
+		return regexp.MustCompile(`level=INFO.* process=` + process).MatchString(agent.Log())
+	}
+	rig.Wait.Until(t, "the log of the new object server", func() bool { return logs("os/") })
+	agent.Stop()
+	if !logs("ns/") {
+		t.Error("the name server has kept the level error")
+	}
+}
+
+// awaitChild returns the id of a child of an agent that runs a program, and is not the process
+// former.
+func awaitChild(t *testing.T, agent *rig.Service, program string, former int) (pid int) {
+	t.Helper()
+	rig.Wait.Until(t, program, func() bool {
+		if !agent.Running() {
+			t.Fatal("the agent has ended")
+		}
+		for _, child := range harness.Children(agent.Pid()) {
+			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)) // the process may have ended
+			serves := bytes.Contains(line, []byte(program+"\x00")) && !bytes.Contains(line, []byte("dry-run"))
+			if serves && child != former {
+				pid = child
+			}
+		}
+		return pid != 0
+	})
+	return pid
+}
+
+// TestHangupOfTerminal checks that SIGHUP reloads a program on a terminal, until the terminal
+// closes.
+func TestHangupOfTerminal(t *testing.T) {
+	t.Parallel()
+	s := storeWithFile(t)
+	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
+	harness.Must(t, err)
+	defer window.Close()
+	harness.Must(t, unix.IoctlSetPointerInt(int(window.Fd()), unix.TIOCSPTLCK, 0))
+	n, err := unix.IoctlGetInt(int(window.Fd()), unix.TIOCGPTN)
+	harness.Must(t, err)
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|syscall.O_NOCTTY, 0)
+	harness.Must(t, err)
+	defer terminal.Close()
+
+	harness.WriteFile(t, s.Path(settingsFile), "")
+	cmd := s.ServeCommand()
+	cmd.Stdout = terminal
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true, Ctty: 1}
+	p := harness.Start(t, cmd, syscall.SIGKILL)
+	harness.Must(t, terminal.Close()) // so that the read ends with the program
+	_, err = io.ReadFull(window, make([]byte, 1))
+	harness.Must(t, err)
+	reload(t, s, p, "", "reloaded the settings")
+	harness.Must(t, window.Close())
+	rig.AwaitExit(t, p, 0)
+	rig.AwaitLog(t, p, "the terminal has closed")
+}
