@@ -3,6 +3,7 @@ package clustertest
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -63,15 +64,15 @@ type objectSuite struct {
 //
 //go:norace
 func Content(n, size int) []byte {
-	b := make([]byte, size)
-	x := uint64(n)*0x9e3779b97f4a7c15 + 1
-	for i := range b {
+	b := make([]byte, size+7)
+	x := uint64(n)*0x9e3779b97f4a7c15 + 0x6a09e667f3bcc909
+	for i := 0; i < size; i += 8 {
 		x ^= x << 13
 		x ^= x >> 7
 		x ^= x << 17
-		b[i] = byte(x >> 24)
+		binary.LittleEndian.PutUint64(b[i:], x)
 	}
-	return b
+	return b[:size:size]
 }
 
 func (s *objectSuite) create(data []byte) cluster.ObjectID {
