@@ -64,7 +64,8 @@ const (
 // The last delay is beyond the end of the work.
 var delays = []int{0, 1, 2, 3, 5, 8, 100}
 
-// Run runs the cases. A quick run takes one for each kind of call on each kind of file.
+// Run runs the cases. A quick run takes one case each for a third of the combinations of a kind of
+// call and a kind of file.
 func Run(t *testing.T, o Options) {
 	if o.Wrap == nil {
 		o.Wrap = func(t *testing.T, run func(*testing.T)) { run(t) }
@@ -74,9 +75,13 @@ func Run(t *testing.T, o Options) {
 	}
 	seed, long := testseed.New(t), longtest.On(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
+	try := longtest.Sample(t, 3)
 	var made faultfs.Op
 	for _, c := range o.countCalls(t, seed) {
 		made |= c.op
+		if !try() {
+			continue
+		}
 		calls, after := rng.Perm(c.count), delays
 		calls = calls[:min(len(calls), o.Calls)]
 		if !long {

@@ -1,6 +1,8 @@
 package longtest
 
 import (
+	"maps"
+	"slices"
 	"testing"
 
 	"ostor/internal/testkit/testseed"
@@ -32,4 +34,16 @@ func Size(t testing.TB, quick, long int) int {
 		return long
 	}
 	return quick
+}
+
+// Cases returns all cases in a long run. In a quick run it returns one, which the test's seed
+// chooses.
+func Cases[V any](t testing.TB, cases map[string]V) map[string]V {
+	t.Helper()
+	if On(t) {
+		return cases
+	}
+	names := slices.Sorted(maps.Keys(cases))
+	name := names[testseed.Rand(t).IntN(len(names))]
+	return map[string]V{name: cases[name]}
 }
