@@ -12,6 +12,8 @@ import (
 	"ostor/internal/backup/backend"
 	"ostor/internal/backup/repository"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 const mebibyte = 1 << 20
@@ -49,7 +51,10 @@ func (s *store) interruptBackup(w *world) {
 func (w *world) packs() []string { return slices.Concat(w.below("contents"), w.below("names")) }
 
 func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
-	for name, keepSince := range map[string]time.Time{"all snapshots stay": {}, "with a limit": time.Now()} {
+	t.Parallel()
+	longtest.OrRace(t, "fills several packs")
+	cases := map[string]time.Time{"all snapshots stay": {}, "with a limit": time.Now()}
+	for name, keepSince := range longtest.Cases(t, cases) {
 		t.Run(name, func(t *testing.T) {
 			s, w := inWorld(t)
 			s.do("PUT bucket/small", padded(1))
@@ -71,7 +76,7 @@ func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
 			for n := range 3 {
 				s.do(fmt.Sprint("DELETE bucket/big", n+2), "")
 			}
-			must(s.backupWith(w, full, keepSince))
+			must.Get(s.backupWith(w, full, keepSince))
 			restored(t, restoreOf(t, w, "")).has(map[string]string{"bucket/small": padded(1),
 				"bucket/big0": noise(0, 8*mebibyte), "bucket/big1": noise(1, 8*mebibyte)})
 		})
@@ -79,7 +84,9 @@ func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
 }
 
 func TestFullRepositoryGivesUpKilledBackups(t *testing.T) {
-	for name, prepare := range map[string]func(*store, *world){
+	t.Parallel()
+	longtest.Only(t, "starts a store on the disk for each case")
+	cases := map[string]func(*store, *world){
 		"before the first snapshot": func(s *store, w *world) {
 			s.interruptBackup(w)
 			s.do("DELETE bucket/big", "")
@@ -96,7 +103,8 @@ func TestFullRepositoryGivesUpKilledBackups(t *testing.T) {
 			s.do("DELETE bucket/big", "")
 			s.backup()
 		},
-	} {
+	}
+	for name, prepare := range cases {
 		t.Run(name, func(t *testing.T) {
 			s, w := inWorld(t)
 			s.do("PUT bucket/big", noise(1, mebibyte))
@@ -115,17 +123,19 @@ func TestFullRepositoryGivesUpKilledBackups(t *testing.T) {
 }
 
 func TestBackupContinuesWhileThereIsRoom(t *testing.T) {
+	longtest.Only(t, "starts a store on the disk for one rare case")
 	s, w := inWorld(t)
 	s.do("PUT bucket/big", noise(1, mebibyte))
 	s.interruptBackup(w)
-	if r := must(s.backupWith(w, faults{room: 3 * mebibyte / 2}, time.Time{})); r.Written > mebibyte/4 {
+	if r := must.Get(s.backupWith(w, faults{room: 3 * mebibyte / 2}, time.Time{})); r.Written > mebibyte/4 {
 		t.Errorf("the next backup has written %d bytes", r.Written)
 	}
 }
 
 // TestFullRepositoryKeepsWhatMayBeNeeded has packs that no readable snapshot refers to.
 func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
-	for name, hide := range map[string]func(*store, *world, repository.SnapshotName){
+	t.Parallel()
+	cases := map[string]func(*store, *world, repository.SnapshotName){
 		"a snapshot is broken": func(_ *store, w *world, first repository.SnapshotName) {
 			for _, name := range w.below("points/" + first.ID) {
 				w.put(name, []byte("junk"))
@@ -133,12 +143,13 @@ func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
 		},
 		"a reader has a removed snapshot": func(s *store, w *world, first repository.SnapshotName) {
 			w.clock += int64(5 * time.Minute) // The next command begins at this time.
-			pin := must(must(repository.Open(s.Context(), w, "")).Pin(s.Context(), first))
+			pin := must.Get(must.Get(repository.Open(s.Context(), w, "")).Pin(s.Context(), first))
 			w.clock -= int64(5 * time.Minute)
 			s.Cleanup(func() { pin.Release(context.Background()) })
 			w.remove("points/" + first.ID)
 		},
-	} {
+	}
+	for name, hide := range longtest.Cases(t, cases) {
 		t.Run(name, func(t *testing.T) {
 			s, w := inWorld(t)
 			s.do("PUT bucket/a", padded(1))
@@ -160,6 +171,7 @@ func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
 }
 
 func TestSnapshotThatLandsLateHasItsPacks(t *testing.T) {
+	longtest.Only(t, "starts a store on the disk for one rare case")
 	s, w := inWorld(t)
 	s.do("PUT bucket/a", padded(1))
 	s.backup()
@@ -177,7 +189,7 @@ func TestFullRepositoryOfAnotherBackupStaysAsItIs(t *testing.T) {
 	s, w := inWorld(t)
 	s.do("PUT bucket/big", noise(1, mebibyte))
 	s.interruptBackup(w) // These packs stand for the work of the backup that holds the lock.
-	lock := must(repository.TakeLock(t.Context(), w, s.Env.Host.ID+1, t.TempDir(), func(error) {}))
+	lock := must.Get(repository.TakeLock(t.Context(), w, s.Env.Host.ID+1, t.TempDir(), func(error) {}))
 	defer lock.Release(t.Context())
 	before := slices.Sorted(maps.Keys(w.files))
 	w.room = 1

@@ -25,10 +25,14 @@ import (
 	"ostor/daemon"
 	"ostor/internal/backup/backend"
 	"ostor/internal/backup/repository"
+	"ostor/internal/base/passwordcost"
 	"ostor/internal/cli/progress"
 	"ostor/internal/cluster"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/goldentest"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // store is a store of this process, with a backup.
@@ -45,34 +49,48 @@ var StartStore func(context.Context, string, *daemon.Config) (_ io.Closer, endpo
 
 var quiet = slog.New(slog.DiscardHandler)
 
-func init() { localBatch = 8 }
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
+func init() {
+	localBatch = 8
+	passwordcost.ScryptWorkFactor = 4
 }
 
 func newHost(t *testing.T) daemon.Config {
 	c := daemon.Defaults()
-	c.Local, c.Run = t.TempDir(), must(os.MkdirTemp("", "run")) // short enough for sockets
-	c.Names, c.Garbage = 3, 0
+	c.Local, c.Run = t.TempDir(), must.Get(os.MkdirTemp("", "run")) // short enough for sockets
+	// Starting services takes most of the time of these tests. Each one fills a log, and a reserve
+	// of the size of the memtable.
+	c.Names = longtest.Size(t, 1, 3)
+	c.LogBytes, c.Memtable = 16, 1
+	c.Garbage = 0
 	t.Cleanup(func() { _ = os.RemoveAll(c.Run) })
 	return c
 }
 
-func serve(t *testing.T, dir string) *store {
-	s := &store{T: t, Backup: Backup{Backend: backend.Dir(t.TempDir()), Rate: Unlimited, OnlyRunning: true,
-		Env: must(daemon.OpenEnv(newHost(t), dir, quiet))}}
+// newStore returns a store that has not started yet.
+func newStore(t *testing.T, dir string) *store {
+	return &store{T: t, Backup: Backup{Backend: backend.Dir(t.TempDir()), Rate: Unlimited, OnlyRunning: true,
+		Env: must.Get(daemon.OpenEnv(newHost(t), dir, quiet))}}
+}
+
+func serve(t *testing.T, dir string) *store { return newStore(t, dir).serve() }
+
+// serveSpread returns a new store that has three name servers even in a quick run.
+func serveSpread(t *testing.T) *store {
+	s := newStore(t, t.TempDir())
+	s.Env.Config.Names = 3
+	return s.serve()
+}
+
+// serve starts the store, and stops it at the end of the test.
+func (s *store) serve() *store {
 	s.start()
-	t.Cleanup(func() { _ = s.server.Close() })
+	cleanup.Register(s, func() { _ = s.server.Close() })
 	return s
 }
 
 func (s *store) start() {
 	server, endpoint, keys := StartStore(s.Context(), s.Env.Path, &s.Env.Config)
-	s.server, s.keys, s.client = server, keys, &s3client.Client{Endpoint: *must(url.Parse(endpoint)),
+	s.server, s.keys, s.client = server, keys, &s3client.Client{Endpoint: *must.Get(url.Parse(endpoint)),
 		Send: http.DefaultTransport.RoundTrip, Keys: s3client.Static(keys)}
 }
 
@@ -96,7 +114,7 @@ func (s *store) do(request, body string, header ...string) string {
 	if q.Method == http.MethodPut {
 		return reply.Header.Get("ETag")
 	}
-	return string(must(io.ReadAll(reply.Body)))
+	return string(must.Get(io.ReadAll(reply.Body)))
 }
 
 func (s *store) has(objects map[string]string) {
@@ -108,16 +126,16 @@ func (s *store) has(objects map[string]string) {
 	}
 }
 
-func (s *store) backup() Report { return must(s.Backup.Run(s.Context(), time.Time{})) }
+func (s *store) backup() Report { return must.Get(s.Backup.Run(s.Context(), time.Time{})) }
 
 func restoreOf(t *testing.T, be backend.Backend, passphrase string) *Restore {
-	return &Restore{Repository: must(repository.Open(t.Context(), be, passphrase)), Bar: &progress.Bar{},
+	return &Restore{Repository: must.Get(repository.Open(t.Context(), be, passphrase)), Bar: &progress.Bar{},
 		Changed: func(Action, Object) {}}
 }
 
 func restored(t *testing.T, r *Restore) *store {
-	to := NewStore{Dir: t.TempDir(), Config: newHost(t), Log: quiet, Names: 2}
-	must(r.Store(t.Context(), to))
+	to := NewStore{Dir: t.TempDir(), Config: newHost(t), Log: quiet, Names: longtest.Size(t, 1, 2)}
+	must.Get(r.Store(t.Context(), to))
 	return serve(t, to.Dir)
 }
 
@@ -129,7 +147,7 @@ func padded(n int) string { return fmt.Sprintf("%3000d", n) }
 // numbers, also if its passes need many cuts, and although garbage is freed at once.
 func TestOneMoment(t *testing.T) {
 	t.Parallel()
-	s := serve(t, t.TempDir())
+	s := serveSpread(t)
 	const buckets = 12
 	var acknowledged atomic.Int64
 	write := func(n int) {
@@ -148,7 +166,7 @@ func TestOneMoment(t *testing.T) {
 		}
 	})
 	begun := map[time.Time]int{}
-	for _, s.cutAge = range []time.Duration{20 * time.Microsecond, 0, 20 * time.Microsecond, 0} {
+	for _, s.cutAge = range slices.Repeat([]time.Duration{20 * time.Microsecond, 0}, longtest.Size(t, 1, 2)) {
 		before := int(acknowledged.Load())
 		begun[s.backup().Snapshot.Name.Time] = before
 		s.Rate = 300_000
@@ -159,7 +177,7 @@ func TestOneMoment(t *testing.T) {
 	for r.At = range begun {
 		back, numbers := restored(t, r), []int{}
 		for n := range buckets {
-			numbers = append(numbers, must(strconv.Atoi(strings.TrimSpace(back.do(fmt.Sprintf("GET bucket%d/n", n),
+			numbers = append(numbers, must.Get(strconv.Atoi(strings.TrimSpace(back.do(fmt.Sprintf("GET bucket%d/n", n),
 				"")))))
 		}
 		if last := slices.Max(numbers); last-slices.Min(numbers) != buckets-1 || last < begun[r.At] {
@@ -170,7 +188,8 @@ func TestOneMoment(t *testing.T) {
 
 func TestChangesAcrossARestart(t *testing.T) {
 	t.Parallel()
-	s := serve(t, t.TempDir())
+	longtest.OrRace(t, "starts stores on the disk several times")
+	s := serveSpread(t)
 	s.do("PUT bucket", "")
 	want := map[string]string{}
 	for n := range 100 {
@@ -181,10 +200,10 @@ func TestChangesAcrossARestart(t *testing.T) {
 	for n, share := range []int64{30, 30, 6} { // with the journal, also after a restart, and without
 		s.do(fmt.Sprint("DELETE bucket/", n), "")
 		if want[fmt.Sprint("bucket/", n)] = "NoSuchKey"; n > 0 {
-			must(0, s.server.Close())
-			for _, dir := range must(filepath.Glob(s.Env.Path + "/services/*/journal")) {
+			must.Do(s.server.Close())
+			for _, dir := range must.Get(filepath.Glob(s.Env.Path + "/services/*/journal")) {
 				if n == 2 {
-					must(0, os.RemoveAll(dir))
+					must.Do(os.RemoveAll(dir))
 				}
 			}
 			s.start()
@@ -224,11 +243,11 @@ func (h hookedServers) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer,
 
 // spoilIndex damages a file of the local index, if there is one.
 func (s *store) spoilIndex(choose func(n int) int) {
-	if names := must(filepath.Glob(filepath.Join(s.Env.Config.Local, indexDir, "*.run"))); len(names) > 0 {
+	if names := must.Get(filepath.Glob(filepath.Join(s.Env.Config.Local, indexDir, "*.run"))); len(names) > 0 {
 		name := names[choose(len(names))]
-		b := must(os.ReadFile(name))
+		b := must.Get(os.ReadFile(name))
 		b[choose(len(b))] ^= 1
-		must(0, os.WriteFile(name, b, 0o600))
+		must.Do(os.WriteFile(name, b, 0o600))
 	}
 }
 
@@ -260,12 +279,12 @@ func TestRestartIsNoReasonToPrune(t *testing.T) {
 // lose deletes the content of an object behind the back of its name.
 func (s *store) lose(bucket, key string) {
 	ctx := s.Context()
-	v := must(openVolume(ctx, s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
-	b := must(must(v.NameServerOfBucket(bucket)).GetBucket(ctx, bucket))
-	for l := range must(v.lookup(ctx, cluster.LookupRequest{Bucket: b.ID, Key: key})).Objects {
-		must(0, must(v.ObjectServer(l.Server)).DeleteObjects(ctx, []cluster.ObjectID{l.Object}))
+	v := must.Get(openVolume(ctx, s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	b := must.Get(must.Get(v.NameServerOfBucket(bucket)).GetBucket(ctx, bucket))
+	for l := range must.Get(v.lookup(ctx, cluster.LookupRequest{Bucket: b.ID, Key: key})).Objects {
+		must.Do(must.Get(v.ObjectServer(l.Server)).DeleteObjects(ctx, []cluster.ObjectID{l.Object}))
 	}
-	must(0, v.close(ctx))
+	must.Do(v.close(ctx))
 }
 
 var uploadID = regexp.MustCompile(`<UploadId>(\w+)`)
@@ -299,7 +318,7 @@ func TestContentsThatTheStoreHasLost(t *testing.T) {
 			t.Errorf("%d are lost: %v", r.Snapshot.Lost, r.Lost)
 		}
 	}
-	r := must(restoreOf(t, s.Backend, "").Bucket(t.Context(), s.Env, Part{From: Path{Bucket: "bucket"}}))
+	r := must.Get(restoreOf(t, s.Backend, "").Bucket(t.Context(), s.Env, Part{From: Path{Bucket: "bucket"}}))
 	if !maps.Equal(r.Objects, map[Action]int64{Refilled: 3, Damaged: 1}) {
 		t.Error(r.Objects)
 	}
@@ -314,12 +333,15 @@ func TestGolden(t *testing.T) {
 	t.Parallel()
 	for name, passphrase := range map[string]string{"backup": "", "backupgold": "gold", "backup-v2": "",
 		"backupgold-v2": "gold"} {
+		if passphrase != "" && !longtest.On(t) { // scrypt has its full cost for these files
+			continue
+		}
 		large := map[string]string{"": strings.Repeat("large", 500_000), "gold": padded(0)}[passphrase]
 		want := map[string]string{"bucket/empty": "", "bucket/inline": "small", "bucket/embedded": padded(1)[2000:],
 			"bucket/large": large}
 		dir := unzip(t, goldentest.Read(t, name+".zip", func() []byte { return goldenBackup(t, passphrase, want) }))
 		r := restoreOf(t, backend.Dir(dir), passphrase)
-		if f := must(r.Repository.Verify(t.Context(), 1, func(int64) {})); !f.Clean() || f.Snapshots != 2 {
+		if f := must.Get(r.Repository.Verify(t.Context(), 1, func(int64) {})); !f.Clean() || f.Snapshots != 2 {
 			t.Errorf("%d snapshots, damaged: %q", f.Snapshots, f.Damaged)
 		}
 		s := restored(t, r)
@@ -331,8 +353,8 @@ func TestGolden(t *testing.T) {
 			t.Errorf("the unfinished upload has %s", parts)
 		}
 		s.Backend, s.Passphrase = backend.Dir(dir), passphrase
-		before := must(s.Backend.List(t.Context(), "contents"))
-		if s.backup(); len(must(s.Backend.List(t.Context(), "contents"))) != len(before) {
+		before := must.Get(s.Backend.List(t.Context(), "contents"))
+		if s.backup(); len(must.Get(s.Backend.List(t.Context(), "contents"))) != len(before) {
 			t.Error("a backup of the restored store saves contents again")
 		}
 	}
@@ -340,7 +362,7 @@ func TestGolden(t *testing.T) {
 
 func unzip(t *testing.T, file []byte) string {
 	dir := t.TempDir()
-	must(0, os.CopyFS(dir, must(zip.NewReader(bytes.NewReader(file), int64(len(file))))))
+	must.Do(os.CopyFS(dir, must.Get(zip.NewReader(bytes.NewReader(file), int64(len(file))))))
 	return dir
 }
 
@@ -363,8 +385,8 @@ func goldenBackup(t *testing.T, passphrase string, objects map[string]string) []
 	s.backup()
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
-	must(0, w.AddFS(os.DirFS(s.Backend.String())))
-	must(0, w.Close())
+	must.Do(w.AddFS(os.DirFS(s.Backend.String())))
+	must.Do(w.Close())
 	return b.Bytes()
 }
 
@@ -379,7 +401,7 @@ func TestPace(t *testing.T) {
 			p := newPacer(c.rate)
 			for range 1000 { // a second of work
 				p.saw(c.requests)
-				must(0, p.wait(t.Context(), 1000))
+				must.Do(p.wait(t.Context(), 1000))
 				time.Sleep(time.Millisecond)
 			}
 			if took := time.Since(p.begun).Round(time.Second); took/time.Second < c.least || took/time.Second > c.most {

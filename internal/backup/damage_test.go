@@ -19,6 +19,8 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/goldentest"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // inWorld gives a store with the bucket "bucket" a backend with faults.
@@ -41,12 +43,12 @@ func (w *world) remove(dir string) {
 
 // verify returns the objects that a verification names, and leaves its note.
 func (s *store) verify() (affected []string) {
-	repo := must(repository.Open(s.Context(), s.Backend, s.Passphrase))
+	repo := must.Get(repository.Open(s.Context(), s.Backend, s.Passphrase))
 	v := Verification{Share: 1, Rate: Unlimited, Bar: &progress.Bar{},
 		Lacking:  func(Object, repository.SnapshotName) {},
 		Affected: func(o Object, _ repository.SnapshotName) { affected = append(affected, o.Key) }}
-	if found := must(v.Run(s.Context(), repo)); !found.Clean() {
-		must(0, repo.Note(s.Context(), found))
+	if found := must.Get(v.Run(s.Context(), repo)); !found.Clean() {
+		must.Do(repo.Note(s.Context(), found))
 	}
 	return slices.Compact(slices.Sorted(slices.Values(affected)))
 }
@@ -77,26 +79,27 @@ func TestHealingTakesNoWrongBytes(t *testing.T) {
 // blob of each entry gets zeros.
 func healWithZeros(t *testing.T, dir string) {
 	ctx := t.Context()
-	intact := must(repository.Open(ctx, backend.Dir(version1(t)), ""))
-	must(0, os.RemoveAll(filepath.Join(dir, "contents")))
-	lock := must(repository.TakeLock(ctx, backend.Dir(dir), 1, t.TempDir(), func(error) {}))
+	intact := must.Get(repository.Open(ctx, backend.Dir(version1(t)), ""))
+	must.Do(os.RemoveAll(filepath.Join(dir, "contents")))
+	lock := must.Get(repository.TakeLock(ctx, backend.Dir(dir), 1, t.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
-	w := must(must(repository.Open(ctx, backend.Dir(dir), "")).NewWriter(ctx, lock))
-	must(w.Repair(ctx, func(ctx context.Context, _ cluster.ServiceID, e *repository.Entry, i int) (
+	w := must.Get(must.Get(repository.Open(ctx, backend.Dir(dir), "")).NewWriter(ctx, lock))
+	must.Get(w.Repair(ctx, func(ctx context.Context, _ cluster.ServiceID, e *repository.Entry, i int) (
 		repository.Origin, []byte, error) {
-		data := must(intact.Read(ctx, e.Blobs[i:i+1], nil))[0]
+		data := must.Get(intact.Read(ctx, e.Blobs[i:i+1], nil))[0]
 		if i == len(e.Blobs)-1 {
 			clear(data[len(data)/2*(i%2):])
 		}
 		return repository.Origin{}, data, nil
 	}))
-	must(0, os.RemoveAll(filepath.Join(dir, "inventory")))
+	must.Do(os.RemoveAll(filepath.Join(dir, "inventory")))
 }
 
 func version1(t *testing.T) string { return unzip(t, goldentest.Read(t, "backup.zip", nil)) }
 
 func TestZerosOfEarlierHealing(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "starts stores on the disk several times")
 	for _, verifyFirst := range []bool{true, false} {
 		dir := version1(t)
 		s := restored(t, restoreOf(t, backend.Dir(dir), ""))
@@ -114,7 +117,7 @@ func TestZerosOfEarlierHealing(t *testing.T) {
 		}
 		r.SkipDamaged = true
 		part := Part{From: Path{Bucket: "bucket"}, As: Path{Bucket: "copy"}}
-		if done := must(r.Bucket(t.Context(), s.Env, part)); done.Objects[Damaged] != 5 {
+		if done := must.Get(r.Bucket(t.Context(), s.Env, part)); done.Objects[Damaged] != 5 {
 			t.Errorf("a restore of the bucket: %v", done.Objects)
 		}
 		s.backup()
@@ -128,6 +131,7 @@ func TestZerosOfEarlierHealing(t *testing.T) {
 }
 
 func TestRepositoryChangesUnderABackup(t *testing.T) {
+	longtest.OrRace(t, "starts stores on the disk several times")
 	s, w := inWorld(t)
 	s.do("PUT bucket/a", padded(1))
 	s.backup()
@@ -139,7 +143,8 @@ func TestRepositoryChangesUnderABackup(t *testing.T) {
 			t.Fatalf("round %d: %+v, %v", n, r, err)
 		}
 		as := fmt.Sprint("copy", n)
-		must(restoreOf(t, w, "").Bucket(t.Context(), s.Env, Part{From: Path{Bucket: "bucket"}, As: Path{Bucket: as}}))
+		part := Part{From: Path{Bucket: "bucket"}, As: Path{Bucket: as}}
+		must.Get(restoreOf(t, w, "").Bucket(t.Context(), s.Env, part))
 		s.has(map[string]string{as + "/a": padded(1), as + "/b": padded(n)})
 	}
 }
@@ -147,6 +152,7 @@ func TestRepositoryChangesUnderABackup(t *testing.T) {
 // TestTouchedFileIsRead changes a byte in a directory, and sets the time of the file back.
 func TestTouchedFileIsRead(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a store on the disk for one rare case")
 	s := serve(t, t.TempDir())
 	s.do("PUT bucket", "")
 	s.do("PUT bucket/a", strings.Repeat("a", 500_000))
@@ -154,10 +160,10 @@ func TestTouchedFileIsRead(t *testing.T) {
 	if r := s.backup(); r.Read > 50_000 {
 		t.Errorf("a backup of an untouched backend reads %d bytes", r.Read)
 	}
-	f := must(s.Backend.List(t.Context(), "contents"))[0]
+	f := must.Get(s.Backend.List(t.Context(), "contents"))[0]
 	name := filepath.Join(s.Backend.String(), f.Name)
-	must(0, os.WriteFile(name, append([]byte{0}, must(os.ReadFile(name))[1:]...), 0o600))
-	must(0, os.Chtimes(name, f.Modified, f.Modified))
+	must.Do(os.WriteFile(name, append([]byte{0}, must.Get(os.ReadFile(name))[1:]...), 0o600))
+	must.Do(os.Chtimes(name, f.Modified, f.Modified))
 	if r := s.backup(); r.Healed != 1 || s.verify() != nil {
 		t.Errorf("the next backup: %+v", r)
 	}
@@ -172,7 +178,7 @@ func TestEmptiedRepository(t *testing.T) {
 	s.refuses("--new-repository")
 
 	// Only the remains tell a store that has no record of the backend.
-	must(0, s.Env.FS.Remove(recordFile(placePrefix, placeID(w))))
+	must.Do(s.Env.FS.Remove(recordFile(placePrefix, placeID(w))))
 	w.files = files
 	w.remove("header/")
 	w.remove("points/")
@@ -188,9 +194,10 @@ func TestEmptiedRepository(t *testing.T) {
 // TestEmptiedDirectory begins with only the record that 0.3.0 has left on the host.
 func TestEmptiedDirectory(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a store on the disk for one rare case")
 	s := serve(t, t.TempDir())
-	must(identify(s.Env.FS))
-	must(0, daemon.RememberBackupDir(s.Env.Config, s.Backend.String()))
+	must.Get(identify(s.Env.FS))
+	must.Do(daemon.RememberBackupDir(s.Env.Config, s.Backend.String()))
 	s.refuses("--new-repository")
 	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
 	s.Backend = backend.Dir(dir)
@@ -200,13 +207,19 @@ func TestEmptiedDirectory(t *testing.T) {
 	s.Backend, s.repo = backend.Dir(t.TempDir()), nil
 	s.backup()
 	s = restored(t, restoreOf(t, s.Backend, ""))
-	must(0, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700), os.Symlink(dir, link)))
+	must.Do(errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700), os.Symlink(dir, link)))
 	s.Backend = backend.Dir(link)
 	s.refuses("--new-repository")
 }
 
 func TestFullRepositoryKeepsTheLastWholeBackup(t *testing.T) {
+	t.Parallel()
+	longtest.OrRace(t, "starts stores on the disk several times")
+	try := longtest.Sample(t, 3)
 	for _, dir := range []string{"points", "names", "contents"} {
+		if !try() {
+			continue
+		}
 		t.Run(dir, func(t *testing.T) {
 			s, w := inWorld(t)
 			s.do("PUT bucket/a", padded(1))
@@ -243,8 +256,8 @@ func TestRotOnAFullRepository(t *testing.T) {
 	if r, err := s.backupWith(w, faults{room: 1}, time.Now()); r.Removed > 0 || fault.KindOf(err) != fault.NoSpace {
 		t.Errorf("%d backups are removed: %v", r.Removed, err)
 	}
-	must(0, AskToRead(s.Env.FS, s.repo))
-	if r := s.backup(); r.Healed != 1 || len(must(records(s.Env.FS, unreadPrefix))) > 0 {
+	must.Do(AskToRead(s.Env.FS, s.repo))
+	if r := s.backup(); r.Healed != 1 || len(must.Get(records(s.Env.FS, unreadPrefix))) > 0 {
 		t.Errorf("the next backup: %+v", r)
 	}
 }
@@ -252,6 +265,7 @@ func TestRotOnAFullRepository(t *testing.T) {
 // TestUnreadablePoolFile takes the files of real object servers away.
 func TestUnreadablePoolFile(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "starts stores on the disk several times")
 	s := serve(t, t.TempDir())
 	s.opened = func(v *volume) { v.grace = 0 }
 	s.do("PUT bucket", "")
@@ -259,12 +273,12 @@ func TestUnreadablePoolFile(t *testing.T) {
 	for n := range 40 {
 		s.do(fmt.Sprint("PUT bucket/", n), fmt.Sprintf("%300000d", n))
 	}
-	must(0, s.server.Close())
+	must.Do(s.server.Close())
 	s.start()
-	for _, name := range must(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
+	for _, name := range must.Get(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
 		// The janitor may have opened the file since the start, and that outlives its name.
-		must(0, os.Truncate(name, 0))
-		must(0, os.Remove(name))
+		must.Do(os.Truncate(name, 0))
+		must.Do(os.Remove(name))
 	}
 	if r := s.backup(); r.Snapshot.Lost != 40 {
 		t.Errorf("%d objects are lost, want 40", r.Snapshot.Lost)
@@ -304,6 +318,7 @@ func (be archivedBackend) ReadAt(ctx context.Context, name string, b []byte, off
 }
 
 func TestArchivedContents(t *testing.T) {
+	longtest.Only(t, "starts a store on the disk for one rare case")
 	s, w := inWorld(t)
 	s.do("PUT bucket/a", padded(1))
 	s.backup()

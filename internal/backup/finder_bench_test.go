@@ -20,6 +20,7 @@ import (
 	"ostor/internal/base/checksum"
 	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 	"ostor/nameserver"
 )
 
@@ -27,8 +28,8 @@ import (
 // each time with a new Finder. The contents are tiny. Empty files stand for the other packs of a
 // backup of 10 TB, and for a snapshot each minute of 30 days.
 func BenchmarkFind(b *testing.B) {
-	n := must(strconv.Atoi(cmp.Or(os.Getenv("OBJECTS"), "10000000")))
-	e := &daemon.Env{Config: daemon.Config{BackupDir: b.TempDir()}, FS: must(fsbackend.NewOS(b.TempDir()))}
+	n := must.Get(strconv.Atoi(cmp.Or(os.Getenv("OBJECTS"), "10000000")))
+	e := &daemon.Env{Config: daemon.Config{BackupDir: b.TempDir()}, FS: must.Get(fsbackend.NewOS(b.TempDir()))}
 	fillRepository(b, e, n)
 	for _, renamed := range []bool{false, true} {
 		b.Run(fmt.Sprint("renamed=", renamed), func(b *testing.B) {
@@ -45,11 +46,12 @@ func BenchmarkFind(b *testing.B) {
 					holder.Key = "renamed"
 				}
 				f := NewFinder(e).(*Finder)
-				saved := must(f.Find(b.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: begun,
+				saved := must.Get(f.Find(b.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: begun,
 					ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(want)},
 					Anywhere:   true, Written: it.Entry.Modified,
 					Names: []cluster.ObjectName{{LinkHolder: holder}}}))
-				if must(0, saved.ReadAt(b.Context(), got, 0)); string(got) != string(want) {
+				must.Do(saved.ReadAt(b.Context(), got, 0))
+				if string(got) != string(want) {
 					b.Fatal("other bytes")
 				}
 				f.expiry.Stop() // which would keep its memory
@@ -80,11 +82,11 @@ func benchItem(i int) (*nameserver.Item, []byte) {
 // saveObjects saves the objects in 8 runs, as many small backups leave them.
 func saveObjects(b testing.TB, e *daemon.Env, n int) {
 	ctx, dir := b.Context(), e.Config.BackupDir
-	lock := must(repository.TakeLock(ctx, backend.Dir(dir), 1, b.TempDir(), func(error) {}))
+	lock := must.Get(repository.TakeLock(ctx, backend.Dir(dir), 1, b.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
-	repo := must(repository.Create(ctx, lock, repository.NewID(), must(identify(e.FS)), ""))
+	repo := must.Get(repository.Create(ctx, lock, repository.NewID(), must.Get(identify(e.FS)), ""))
 	repo.Local.Path = b.TempDir()
-	w := must(repo.NewWriter(ctx, lock))
+	w := must.Get(repo.NewWriter(ctx, lock))
 	var tree repository.Tree
 	for first := range 8 {
 		run := w.NewRun()
@@ -92,13 +94,13 @@ func saveObjects(b testing.TB, e *daemon.Env, n int) {
 			it, data := benchItem(i)
 			o := object{link: &it.Entry.Content, size: it.Entry.Size}
 			item := it.Version()
-			must(0, run.Add(&repository.Entry{Key: item.Key, Value: item.Value,
-				Blobs: []repository.Blob{must(w.Put(o.origin(0), data))}}))
+			must.Do(run.Add(&repository.Entry{Key: item.Key, Value: item.Value,
+				Blobs: []repository.Blob{must.Get(w.Put(o.origin(0), data))}}))
 		}
-		tree.Runs = append(tree.Runs, must(run.Close()))
+		tree.Runs = append(tree.Runs, must.Get(run.Close()))
 	}
-	must(0, w.Commit(ctx, &repository.Snapshot{Volumes: []repository.Volume{{ID: 1, Tree: tree}}}, time.Now()))
-	must(0, w.Finish(ctx))
+	must.Do(w.Commit(ctx, &repository.Snapshot{Volumes: []repository.Volume{{ID: 1, Tree: tree}}}, time.Now()))
+	must.Do(w.Finish(ctx))
 }
 
 func fillRepository(b *testing.B, e *daemon.Env, n int) {
@@ -106,8 +108,8 @@ func fillRepository(b *testing.B, e *daemon.Env, n int) {
 	dir := e.Config.BackupDir
 	touch := func(format string, args ...any) {
 		name := filepath.Join(dir, fmt.Sprintf(format, args...))
-		must(0, os.MkdirAll(filepath.Dir(name), 0o700))
-		must(0, os.WriteFile(name, nil, 0o600))
+		must.Do(os.MkdirAll(filepath.Dir(name), 0o700))
+		must.Do(os.WriteFile(name, nil, 0o600))
 	}
 	for i := range n / 16 {
 		touch("contents/%02x/%016x-%016[2]x.%028[2]x", byte(i), i+1)

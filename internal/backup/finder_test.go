@@ -21,37 +21,38 @@ import (
 	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // repairing returns a store that knows its backups, and has the bucket b.
 func repairing(t *testing.T) *store {
-	s := serve(t, t.TempDir())
-	must(0, s.server.Close())
+	s := newStore(t, t.TempDir())
 	s.Env.Config.BackupDir = s.Backend.String()
-	s.start()
+	s.serve()
 	s.do("PUT bucket", "")
 	return s
 }
 
 func noise(seed byte, size int) string {
 	b := make([]byte, size)
-	must(rand.NewChaCha8([32]byte{seed}).Read(b))
+	must.Get(rand.NewChaCha8([32]byte{seed}).Read(b))
 	return string(b)
 }
 
 // rot flips a bit wherever the pool files have the beginning of some bytes.
 func (s *store) rot(data string) {
 	s.Helper()
-	must(0, s.server.Close())
+	must.Do(s.server.Close())
 	defer s.start()
 	flipped := 0
-	for _, name := range must(filepath.Glob(s.Env.Path + "/services/*/gen/*/pool-*")) {
-		b := must(os.ReadFile(name))
+	for _, name := range must.Get(filepath.Glob(s.Env.Path + "/services/*/gen/*/pool-*")) {
+		b := must.Get(os.ReadFile(name))
 		for at := bytes.Index(b, []byte(data[:32])); at >= 0; at = bytes.Index(b, []byte(data[:32])) {
 			b[at]++
 			flipped++
 		}
-		must(0, os.WriteFile(name, b, 0o600))
+		must.Do(os.WriteFile(name, b, 0o600))
 	}
 	if flipped == 0 {
 		s.Fatal("no pool file has the bytes")
@@ -67,15 +68,15 @@ func (s *store) rename(from, to string) {
 func TestFindAfterChanges(t *testing.T) {
 	t.Parallel()
 	data := noise(1, 1<<20+5000)
-	for name, change := range map[string]func(*store){
+	cases := map[string]func(*store){
 		"renamed": func(s *store) { s.rename("bucket/a", "bucket/z") },
 		"renamed and saved": func(s *store) {
 			s.rename("bucket/a", "bucket/z")
-			must(s.Backup.Run(s.Context(), time.Now()))
+			must.Get(s.Backup.Run(s.Context(), time.Now()))
 		},
 		"renamed, saved and renamed": func(s *store) {
 			s.rename("bucket/a", "bucket/b")
-			must(s.Backup.Run(s.Context(), time.Now()))
+			must.Get(s.Backup.Run(s.Context(), time.Now()))
 			s.rename("bucket/b", "bucket/z")
 		},
 		"renamed, with bytes that another object had first": func(s *store) {
@@ -88,16 +89,17 @@ func TestFindAfterChanges(t *testing.T) {
 			s.rename("bucket/a", "bucket/z")
 			s.backup()
 			s.do("DELETE bucket/z", "")
-			must(restoreOf(s.T, s.Backend, "").Bucket(s.Context(), s.Env, Part{From: Path{Bucket: "bucket"}}))
+			must.Get(restoreOf(s.T, s.Backend, "").Bucket(s.Context(), s.Env, Part{From: Path{Bucket: "bucket"}}))
 		},
 		"saved with names that are lost": func(s *store) {
 			s.do("PUT bucket/z", noise(2, 3000))
 			s.do("DELETE bucket/a", "")
 			s.do("PUT bucket/z", data[:len(data)-1])
 			s.backup()
-			must(0, os.RemoveAll(s.Backend.String()+"/names"))
+			must.Do(os.RemoveAll(s.Backend.String() + "/names"))
 		},
-	} {
+	}
+	for name, change := range longtest.Cases(t, cases) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, want := repairing(t), data
@@ -128,12 +130,12 @@ func (s *store) copyRange(from, to string, offset, size int) {
 // awaitDeletion returns a function that waits until the first part of a key is freed.
 func (s *store) awaitDeletion(key string) (wait func()) {
 	open := func() *volume {
-		return must(openVolume(s.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+		return must.Get(openVolume(s.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
 	}
 	v := open()
 	defer v.close(s.Context())
-	q := cluster.LookupRequest{Bucket: must(v.getBucket(s.Context(), "bucket")).ID, Key: key}
-	link := must(v.lookup(s.Context(), q)).Parts[0].Content
+	q := cluster.LookupRequest{Bucket: must.Get(v.getBucket(s.Context(), "bucket")).ID, Key: key}
+	link := must.Get(v.lookup(s.Context(), q)).Parts[0].Content
 	return func() {
 		v := open()
 		defer v.close(s.Context())
@@ -152,9 +154,10 @@ func between(text, before, after string) string {
 // TestFindRenamedCopies: no backup has the object that has the blocks, but one has a copy.
 func TestFindRenamedCopies(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "starts stores on the disk several times")
 	film := noise(1, 900_000)
 	clip := film[100_001:600_000]
-	for name, rename := range map[string]func(*store){
+	cases := map[string]func(*store){
 		"as a whole": func(s *store) { s.rename("bucket/clip", "bucket/z") },
 		"as a part": func(s *store) {
 			s.copyRange("bucket/clip", "bucket/z", 0, len(clip))
@@ -174,7 +177,8 @@ func TestFindRenamedCopies(t *testing.T) {
 			}
 			s.Env.Config.BackupDir = s.Backend.String()
 		},
-	} {
+	}
+	for name, rename := range longtest.Cases(t, cases) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := repairing(t)
@@ -200,14 +204,15 @@ func TestFindRenamedCopies(t *testing.T) {
 // TestFindAfterARestore: only an older snapshot has the object, and its bytes were another's first.
 func TestFindAfterARestore(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "starts stores on the disk several times")
 	whole, first, second := noise(1, 300_000), noise(2, 5<<20), noise(3, 70_000)
 	bucket := func(part Part) func(*store, *Restore) (*store, string) {
 		return func(s *store, r *Restore) (*store, string) {
-			must(r.Bucket(s.Context(), s.Env, part))
+			must.Get(r.Bucket(s.Context(), s.Env, part))
 			return s, cmp.Or(part.As.Bucket, "bucket") + "/" + part.As.Prefix
 		}
 	}
-	for name, restore := range map[string]func(*store, *Restore) (next *store, prefix string){
+	cases := map[string]func(*store, *Restore) (next *store, prefix string){
 		"store": func(s *store, r *Restore) (*store, string) {
 			next := restored(s.T, r)
 			next.Env.Config.BackupDir = s.Backend.String()
@@ -215,7 +220,8 @@ func TestFindAfterARestore(t *testing.T) {
 		},
 		"bucket":         bucket(Part{From: Path{Bucket: "bucket"}}),
 		"another bucket": bucket(Part{From: Path{Bucket: "bucket"}, As: Path{Bucket: "other", Prefix: "old/"}}),
-	} {
+	}
+	for name, restore := range longtest.Cases(t, cases) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := repairing(t)
@@ -238,9 +244,9 @@ func TestFindAfterARestore(t *testing.T) {
 			r := restoreOf(t, s.Backend, "")
 			r.At = at
 			s, prefix := restore(s, r)
-			must(0, s.server.Close())
-			for _, file := range must(filepath.Glob(s.Env.Path + "/services/*/gen/*/pool-*")) {
-				must(0, os.Remove(file))
+			must.Do(s.server.Close())
+			for _, file := range must.Get(filepath.Glob(s.Env.Path + "/services/*/gen/*/pool-*")) {
+				must.Do(os.Remove(file))
 			}
 			s.start()
 			s.has(map[string]string{prefix + "whole": whole, prefix + "parts": first + second,
@@ -257,13 +263,14 @@ func TestFindAfterARestore(t *testing.T) {
 // TestFindPartsOfAnOldVersion: the holder of a part does not say that the current version lacks it.
 func TestFindPartsOfAnOldVersion(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a store on the disk for one rare case")
 	s, data := repairing(t), noise(1, 9000)
 	s.do("PUT bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	s.do(s.upload("bucket/a", data))
 	s.do(s.upload("bucket/a", noise(2, 9000)))
 	s.backup()
 	part := Part{From: Path{Bucket: "bucket"}, As: Path{Bucket: "other"}}
-	must(restoreOf(t, s.Backend, "").Bucket(t.Context(), s.Env, part))
+	must.Get(restoreOf(t, s.Backend, "").Bucket(t.Context(), s.Env, part))
 	versions := strings.Split(s.do("GET other?versions", ""), "<Version>")
 	s.rot(data)
 	s.has(map[string]string{"other/a?versionId=" + between(versions[2], "<VersionId>", "<"): data})
@@ -291,8 +298,9 @@ func copyOf(i int, written time.Time) cluster.Sought {
 // TestSearchOfManyObjects seeks copies, of which the index knows nothing, and objects that are new.
 func TestSearchOfManyObjects(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "searches for many objects")
 	const objects = 8*sectionEntries*2 + 100
-	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must(fsbackend.NewOS(t.TempDir()))}
+	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must.Get(fsbackend.NewOS(t.TempDir()))}
 	saveObjects(t, e, objects)
 	for _, room := range []int{sievePrints, 3 * sectionEntries, 0} {
 		f, be := NewFinder(e).(*Finder), &counting{Backend: backend.Dir(e.Config.BackupDir)}
@@ -304,7 +312,7 @@ func TestSearchOfManyObjects(t *testing.T) {
 			if err != nil {
 				t.Fatalf("room for %d: object %d: %v", room, i, err)
 			}
-			got := must(saved.(cluster.VerifiedObject).Load(t.Context(), 0, len(want)))
+			got := must.Get(saved.(cluster.VerifiedObject).Load(t.Context(), 0, len(want)))
 			if !bytes.Equal(got.Data(), want) {
 				t.Errorf("room for %d: object %d has other bytes", room, i)
 			}
@@ -328,7 +336,7 @@ func TestSearchOfManyObjects(t *testing.T) {
 func TestSearchOfNewObjects(t *testing.T) {
 	t.Parallel()
 	const objects = 100
-	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must(fsbackend.NewOS(t.TempDir()))}
+	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must.Get(fsbackend.NewOS(t.TempDir()))}
 	saveObjects(t, e, objects)
 	f := NewFinder(e).(*Finder)
 	f.sievePrints = 0
@@ -357,10 +365,10 @@ func TestAbsenceIsNotFinal(t *testing.T) {
 	s.do("PUT bucket/other", noise(2, 9000))
 	s.backup()
 	without := t.TempDir()
-	must(0, os.CopyFS(without, os.DirFS(dir)))
+	must.Do(os.CopyFS(without, os.DirFS(dir)))
 	etag := strings.Trim(s.do("PUT bucket/a", data), `"`)
 	s.backup()
-	must(0, os.Rename(dir, dir+".away"))
+	must.Do(os.Rename(dir, dir+".away"))
 	finder, id := NewFinder(s.Env), cluster.NewObjectID()
 	finds := func(when string, want fault.Kind) {
 		_, err := finder.Find(t.Context(), cluster.Sought{ID: id, Anywhere: true, Since: time.Now(),
@@ -371,13 +379,13 @@ func TestAbsenceIsNotFinal(t *testing.T) {
 		}
 	}
 	finds("without the directory", fault.Unavailable)
-	must(0, os.Mkdir(dir, 0o700))
+	must.Do(os.Mkdir(dir, 0o700))
 	finds("in an empty directory", fault.Unavailable)
-	must(0, os.CopyFS(dir, os.DirFS(without)))
+	must.Do(os.CopyFS(dir, os.DirFS(without)))
 	finds("in an old copy", fault.NotFound)
-	must(0, os.RemoveAll(dir))
+	must.Do(os.RemoveAll(dir))
 	finds("when that is gone", fault.Unavailable)
-	must(0, os.Rename(dir+".away", dir))
+	must.Do(os.Rename(dir+".away", dir))
 	finds("when the repository is back", fault.KindOf(nil))
 }
 
@@ -386,13 +394,13 @@ func TestFindInAJoinedRepository(t *testing.T) {
 	t.Parallel()
 	s, data := repairing(t), noise(1, 9000)
 	s.Passphrase, s.Env.Config.BackupKeyFile = "a long passphrase", filepath.Join(t.TempDir(), "key")
-	must(0, os.WriteFile(s.Env.Config.BackupKeyFile, []byte(s.Passphrase), 0o600))
+	must.Do(os.WriteFile(s.Env.Config.BackupKeyFile, []byte(s.Passphrase), 0o600))
 	etag := strings.Trim(s.do("PUT bucket/a", data), `"`)
 	s.backup()
 	s.do("DELETE bucket/a", "")
 	dir := s.Backend.String()
-	must(0, os.Rename(dir, dir+".away"))
-	must(0, os.Mkdir(dir, 0o700))
+	must.Do(os.Rename(dir, dir+".away"))
+	must.Do(os.Mkdir(dir, 0o700))
 	s.repo, s.NewRepository = nil, true
 	s.backup()
 	finder, id := NewFinder(s.Env), cluster.NewObjectID()
@@ -405,7 +413,7 @@ func TestFindInAJoinedRepository(t *testing.T) {
 	if err := find(); !errors.Is(err, fault.NotFound) {
 		t.Fatalf("the new repository gives %v", err)
 	}
-	must(0, os.CopyFS(dir, os.DirFS(dir+".away")))
+	must.Do(os.CopyFS(dir, os.DirFS(dir+".away")))
 	if err := find(); err != nil {
 		t.Error(err)
 	}
@@ -414,6 +422,7 @@ func TestFindInAJoinedRepository(t *testing.T) {
 // TestChecksumAloneFindsNothing: all bytes that end with their own checksum have the same one.
 func TestChecksumAloneFindsNothing(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a store on the disk for one rare case")
 	sealed := func(seed byte) string {
 		b := []byte(noise(seed, 9000))
 		return string(binary.LittleEndian.AppendUint32(b, checksum.CRC32C(b)))
@@ -450,26 +459,28 @@ func TestDamageNeverEntersTheBackup(t *testing.T) {
 // TestFindAfterAPrune reads with what it knows of snapshots and packs that are gone.
 func TestFindAfterAPrune(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "starts stores on the disk several times")
 	s := repairing(t)
 	for i := range byte(9) {
 		s.do(fmt.Sprint("PUT bucket/", i), noise(i, 300_000))
 	}
 	s.backup()
 	finder := NewFinder(s.Env)
-	v := must(openVolume(t.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	v := must.Get(openVolume(t.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
 	defer v.close(t.Context())
-	bucket := must(v.getBucket(t.Context(), "bucket")).ID
+	bucket := must.Get(v.getBucket(t.Context(), "bucket")).ID
 	for i := range byte(4) {
-		it := must(v.lookup(t.Context(), cluster.LookupRequest{Bucket: bucket, Key: fmt.Sprint(i)}))
+		it := must.Get(v.lookup(t.Context(), cluster.LookupRequest{Bucket: bucket, Key: fmt.Sprint(i)}))
 		name := cluster.ObjectName{LinkHolder: cluster.LinkHolder{Bucket: bucket, Key: it.Entry.Key}}
-		saved := must(finder.Find(t.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: time.Now(),
+		saved := must.Get(finder.Find(t.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: time.Now(),
 			ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size}, Names: []cluster.ObjectName{name}}))
 		got := make([]byte, 1000)
-		if must(0, saved.ReadAt(t.Context(), got, 5)); string(got) != noise(i, 300_000)[5:1005] {
+		must.Do(saved.ReadAt(t.Context(), got, 5))
+		if string(got) != noise(i, 300_000)[5:1005] {
 			t.Errorf("object %d has other bytes", i)
 		}
 		s.do(fmt.Sprint("DELETE bucket/", i), "")
 		s.do(fmt.Sprint("DELETE bucket/", 8-i), "")
-		must(s.Backup.Run(t.Context(), time.Now()))
+		must.Get(s.Backup.Run(t.Context(), time.Now()))
 	}
 }

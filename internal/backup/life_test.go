@@ -16,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -30,10 +31,9 @@ import (
 //  5. A restore keeps what is newer, changes nobody's rights, and reports what is true.
 func TestLifeOfARepository(t *testing.T) {
 	t.Parallel()
-	lives, steps, seed := 2, 100, testseed.New(t)
-	if longtest.On(t) {
-		lives, steps = 12, 200
-	}
+	seed := testseed.New(t)
+	lives := longtest.Size(t, 1, 12)
+	steps := longtest.Size(t, 50, 200)
 	for i := range uint64(lives) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
@@ -56,7 +56,7 @@ type life struct {
 
 func newLife(t *testing.T, seed uint64) *life {
 	l := &life{world: newWorld(seed), states: map[string]state{}}
-	l.model = newModel(serve(t, t.TempDir()), rand.New(rand.NewPCG(seed, 1)))
+	l.model = newModel(serveSpread(t), rand.New(rand.NewPCG(seed, 1)))
 	l.Backend, l.opened = l.world, l.world.connect
 	l.backUp(faults{}, time.Time{})
 	return l
@@ -66,7 +66,7 @@ func (l *life) step() {
 	switch n := l.rand.IntN(100); {
 	case n < 5:
 		l.Log("restart")
-		must(0, l.server.Close())
+		must.Do(l.server.Close())
 		l.start()
 		l.use(l.store)
 		return
@@ -127,7 +127,7 @@ func (l *life) someFaults() (f faults) {
 	return f
 }
 
-func (l *life) open() *repository.Repository { return must(l.tryOpen(l.Context())) }
+func (l *life) open() *repository.Repository { return must.Get(l.tryOpen(l.Context())) }
 
 func (l *life) tryOpen(ctx context.Context) (*repository.Repository, error) {
 	repo, err := repository.Open(ctx, l.world, "")
@@ -285,7 +285,8 @@ func (l *life) harmStore() {
 	if link := pick(l.rand, links); l.rand.IntN(3) > 0 {
 		l.world.rotten[link.Object] = true
 	} else {
-		must(0, must(l.volume.ObjectServer(link.Server)).DeleteObjects(l.Context(), []cluster.ObjectID{link.Object}))
+		server := must.Get(l.volume.ObjectServer(link.Server))
+		must.Do(server.DeleteObjects(l.Context(), []cluster.ObjectID{link.Object}))
 	}
 }
 
@@ -454,7 +455,7 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 		old, l.store, l.volume = l.store, old, oldVolume
 	}
 	l.world.clock += int64(time.Hour) // the lock of a killed backup of the other host ends
-	must(0, old.server.Close())
+	must.Do(old.server.Close())
 }
 
 // end shows that the repository recovers, once the store has nothing that it cannot read.

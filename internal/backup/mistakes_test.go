@@ -16,6 +16,8 @@ import (
 	"ostor/internal/backup/backend"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 func (s *store) refuses(cause string) {
@@ -30,7 +32,7 @@ func TestWrongClusterKey(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
 	s.Env.Config.Key = filepath.Join(t.TempDir(), "cluster.key")
-	must(0, os.WriteFile(s.Env.Config.Key, []byte(strings.Repeat("k", 32)), 0o600))
+	must.Do(os.WriteFile(s.Env.Config.Key, []byte(strings.Repeat("k", 32)), 0o600))
 	s.refuses("the store's cluster-key")
 }
 
@@ -38,12 +40,12 @@ func TestRepositoryInTheStoreItself(t *testing.T) {
 	s := serve(t, t.TempDir())
 	s.do("PUT vault", "")
 	file := filepath.Join(t.TempDir(), "config")
-	must(0, os.WriteFile(file, fmt.Appendf(nil, "[profile p]\nendpoint_url=%s\naws_access_key_id=%s\n"+
+	must.Do(os.WriteFile(file, fmt.Appendf(nil, "[profile p]\nendpoint_url=%s\naws_access_key_id=%s\n"+
 		"aws_secret_access_key=%s\n", &s.client.Endpoint, s.keys.AccessKey, s.keys.SecretKey), 0o600))
 	t.Setenv("AWS_CONFIG_FILE", file)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	t.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1") // the profile comes first
-	s.Backend = must(backend.Open(t.Context(), "s3://vault/a/", "p"))
+	s.Backend = must.Get(backend.Open(t.Context(), "s3://vault/a/", "p"))
 	s.refuses("in the store itself")
 }
 
@@ -51,13 +53,14 @@ func TestRepositoryInTheStoreItself(t *testing.T) {
 // the ids of another name server can be.
 func TestNewerObjectsWithLowerIDs(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "starts stores on the disk several times")
 	old := serve(t, t.TempDir())
 	old.do("PUT bucket", "")
 	old.do("PUT bucket?versioning", versioned)
 	old.backup()
 	s := restored(t, restoreOf(t, old.Backend, ""))
 	for range 3 {
-		must(0, old.server.Close())
+		must.Do(old.server.Close())
 		old.start()
 	}
 	for _, request := range []string{"PUT bucket/a", "PUT bucket/a", "PUT bucket/b", "DELETE bucket/b"} {
@@ -73,7 +76,8 @@ func TestNewerObjectsWithLowerIDs(t *testing.T) {
 			want, a = map[Action]int64{Covered: 1, Unchanged: 3}, ""
 		}
 		for _, part.DryRun = range []bool{true, false} {
-			if r := must(restoreOf(t, old.Backend, "").Bucket(t.Context(), s.Env, part)); !maps.Equal(r.Objects, want) {
+			r := must.Get(restoreOf(t, old.Backend, "").Bucket(t.Context(), s.Env, part))
+			if !maps.Equal(r.Objects, want) {
 				t.Errorf("%+v: %v, want %v", part, r.Objects, want)
 			}
 		}
@@ -118,17 +122,17 @@ func TestRevertAfterAChangeOfOwner(t *testing.T) {
 	s.do("PUT bucket/stays", padded(2), "X-Amz-Acl", "public-read")
 	saved := s.backup().Snapshot.Name.Time
 	s.do("DELETE bucket/hidden", "")
-	v := must(openVolume(ctx, s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
-	defer func() { must(0, v.close(ctx)) }()
-	b := must(v.getBucket(ctx, "bucket"))
+	v := must.Get(openVolume(ctx, s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	defer func() { must.Do(v.close(ctx)) }()
+	b := must.Get(v.getBucket(ctx, "bucket"))
 	former := access.FormerOwner{User: b.Owner, Until: saved}
 	b.Owner++
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners([]access.FormerOwner{former}))
-	must(must(v.NameServerOfBucket(b.Name)).UpdateBucket(ctx, b))
+	must.Get(must.Get(v.NameServerOfBucket(b.Name)).UpdateBucket(ctx, b))
 
-	r := must(restoreOf(t, s.Backend, "").Bucket(ctx, s.Env, Part{From: Path{Bucket: b.Name}}))
-	e := must(v.lookup(ctx, cluster.LookupRequest{Bucket: b.ID, Key: "hidden"})).Entry
-	grants := must(acl.Decode(cluster.GetAttribute(e.Attrs, cluster.AttrACL)))
+	r := must.Get(restoreOf(t, s.Backend, "").Bucket(ctx, s.Env, Part{From: Path{Bucket: b.Name}}))
+	e := must.Get(v.lookup(ctx, cluster.LookupRequest{Bucket: b.ID, Key: "hidden"})).Entry
+	grants := must.Get(acl.Decode(cluster.GetAttribute(e.Attrs, cluster.AttrACL)))
 	if e.Owner != b.Owner || grants[0].Grantee.User != uint64(b.Owner) ||
 		!maps.Equal(r.Objects, map[Action]int64{Covered: 1, Unchanged: 1}) {
 		t.Errorf("%v: owner %s, grants %v; the former owner is %s", r.Objects, e.Owner, grants, former.User)

@@ -18,6 +18,8 @@ import (
 	"ostor/internal/backup/repository"
 	"ostor/internal/cluster"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/cleanup"
+	"ostor/internal/testkit/must"
 	"ostor/nameserver"
 )
 
@@ -52,17 +54,17 @@ var (
 func newModel(s *store, r *rand.Rand) *model {
 	m := &model{rand: r, bodies: map[string]string{}}
 	m.use(s)
-	accounts := must(daemon.OpenAccounts(s.Env.FS, s.Env.Config, m.volume))
+	accounts := must.Get(daemon.OpenAccounts(s.Env.FS, s.Env.Config, m.volume))
 	for _, name := range []string{"alice", "bob", "carol"} {
-		u := must(accounts.Create(s.Context(), account.CreateOptions{Email: name + "@example.com"}))
+		u := must.Get(accounts.Create(s.Context(), account.CreateOptions{Email: name + "@example.com"}))
 		m.users = append(m.users, u)
 	}
 	return m
 }
 
 func (m *model) use(s *store) {
-	v := must(openVolume(s.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
-	s.Cleanup(func() { _ = v.close(s.Context()) })
+	v := must.Get(openVolume(s.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	cleanup.Register(s, func() { _ = v.close(s.Context()) })
 	m.store, m.volume = s, v
 }
 
@@ -85,7 +87,7 @@ func (m *model) newBody(size int) string {
 	b := make([]byte, size)
 	var seed [32]byte
 	copy(seed[:], fmt.Sprint(m.rand.IntN(60)))
-	must(rand.NewChaCha8(seed).Read(b[:size-size/3*m.rand.IntN(2)]))
+	must.Get(rand.NewChaCha8(seed).Read(b[:size-size/3*m.rand.IntN(2)]))
 	m.bodies[etagOf(string(b))] = string(b)
 	return string(b)
 }
@@ -114,7 +116,7 @@ func (m *model) write(name, key string) string {
 		parts := []string{m.newBody(5 << 20), m.someBody()}[min(m.rand.IntN(4), 1):]
 		sums := ""
 		for _, part := range parts {
-			sums += string(must(hex.DecodeString(etagOf(part))))
+			sums += string(must.Get(hex.DecodeString(etagOf(part))))
 		}
 		m.bodies[fmt.Sprint(etagOf(sums), "-", len(parts))] = strings.Join(parts, "")
 		if request, body := c.upload(path, parts...); n > 21 {
@@ -160,22 +162,22 @@ func (m *model) deleteBucket(name string) {
 // only the time in the id of its content shows that it belongs to the new owner.
 func (m *model) giveAway(b cluster.Bucket, key string) {
 	ctx, body, former := m.Context(), m.newBody(3000), b.Owner
-	link := cluster.Link{Server: must(m.volume.PlaceObject(0, 0)), Object: cluster.NewObjectID()}
-	keys := must(m.volume.KeysFor(b.ID, key))
-	must(0, keys.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: link, Timeout: time.Hour}))
-	must(must(m.volume.ObjectServer(link.Server)).CreateObject(ctx, link.Object, 3000, strings.NewReader(body)))
+	link := cluster.Link{Server: must.Get(m.volume.PlaceObject(0, 0)), Object: cluster.NewObjectID()}
+	keys := must.Get(m.volume.KeysFor(b.ID, key))
+	must.Do(keys.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: link, Timeout: time.Hour}))
+	must.Get(must.Get(m.volume.ObjectServer(link.Server)).CreateObject(ctx, link.Object, 3000, strings.NewReader(body)))
 	for b.Owner == former {
 		b.Owner = pick(m.rand, m.users).ID
 	}
-	owners := slices.DeleteFunc(slices.Clone(must(access.ParseSettings(&b)).FormerOwners),
+	owners := slices.DeleteFunc(slices.Clone(must.Get(access.ParseSettings(&b)).FormerOwners),
 		func(f access.FormerOwner) bool { return f.User == b.Owner })
 	owners = append(owners, access.FormerOwner{User: former, Until: time.Now()})
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners(owners))
-	must(must(m.volume.NameServerOfBucket(b.Name)).UpdateBucket(ctx, b))
+	must.Get(must.Get(m.volume.NameServerOfBucket(b.Name)).UpdateBucket(ctx, b))
 	m.as(b.Owner).do("GET "+b.Name+"?versioning", "") // the gateway reads the record again
 	time.Sleep(2 * time.Millisecond)
-	must(keys.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID, Versioning: b.Versioning, Entry: cluster.Entry{
-		Key: key, Modified: time.Now(), Owner: former, Size: 3000, ETag: etagOf(body), Content: link}}))
+	entry := cluster.Entry{Key: key, Modified: time.Now(), Owner: former, Size: 3000, ETag: etagOf(body), Content: link}
+	must.Get(keys.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID, Versioning: b.Versioning, Entry: entry}))
 }
 
 // look reads the state from the name servers.
@@ -187,9 +189,10 @@ func (m *model) look() state {
 			continue
 		}
 		all[name] = bucketState{b, map[string][]version{}}
-		settings := must(access.ParseSettings(&b))
-		for _, share := range must(m.volume.Shares(b.ID)) {
-			page := must(share.ListVersions(m.Context(), cluster.ListVersionsRequest{Bucket: b.ID, Slots: share.Slots}))
+		settings := must.Get(access.ParseSettings(&b))
+		for _, share := range must.Get(m.volume.Shares(b.ID)) {
+			request := cluster.ListVersionsRequest{Bucket: b.ID, Slots: share.Slots}
+			page := must.Get(share.ListVersions(m.Context(), request))
 			for _, e := range page.Entries {
 				v := version{fingerprintOf(&e), cmp.Or(e.ClientID(), "null"), settings.ObjectOwner(e.Owner, e.Begun())}
 				all[name].keys[e.Key] = append(all[name].keys[e.Key], v)
@@ -202,7 +205,7 @@ func (m *model) look() state {
 // links returns the objects that have the bytes of a version.
 func (m *model) links(b bucketState, key string, v version) (all []cluster.Link) {
 	w := &work{Item: &nameserver.Item{In: b.ID, Entry: cluster.Entry{Key: key}}}
-	for l := range must(m.volume.lookup(m.Context(), byID(w, strings.TrimPrefix(v.id, "null")))).Objects {
+	for l := range must.Get(m.volume.lookup(m.Context(), byID(w, strings.TrimPrefix(v.id, "null")))).Objects {
 		if !l.Embedded() {
 			all = append(all, *l)
 		}
@@ -237,12 +240,12 @@ func (m *model) inspect(repo *repository.Repository,
 	saved, whole = map[string][]fingerprint{}, true
 	files := repo.Below(ctx, snap.Files, nil).Each(func(e *repository.Entry) error {
 		isLost := func(b []byte) bool { return b == nil }
-		whole = whole && !slices.ContainsFunc(must(repo.Read(ctx, e.Blobs, nil)), isLost)
+		whole = whole && !slices.ContainsFunc(must.Get(repo.Read(ctx, e.Blobs, nil)), isLost)
 		return nil
 	})
 	var n namer
 	err = repo.Below(ctx, snap.Volumes[0].Tree, nil).Each(func(e *repository.Entry) error {
-		it := must(nameserver.DecodeItem(e.Key, e.Value))
+		it := must.Get(nameserver.DecodeItem(e.Key, e.Value))
 		if n.see(it); n.buckets[it.In] == "" {
 			return nil
 		}
@@ -258,7 +261,7 @@ func (m *model) inspect(repo *repository.Repository,
 		for i := range blobs {
 			blobs[i].Sum = 0 // so they are as they lie in the backend
 		}
-		data := must(repo.Read(ctx, blobs, nil))
+		data := must.Get(repo.Read(ctx, blobs, nil))
 		if slices.ContainsFunc(data, func(b []byte) bool { return b == nil }) {
 			whole = false
 		} else if got := bytes.Join(append(data, it.Data), nil); !it.Entry.Encrypted && string(got) != want {

@@ -15,6 +15,8 @@ import (
 	"ostor/internal/backup/repository"
 	"ostor/internal/cli/progress"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // mountPoint is a path at which a test shows one disk after the other.
@@ -22,11 +24,11 @@ type mountPoint string
 
 func (m mountPoint) mount(disk string) {
 	_ = os.Remove(string(m))
-	must(0, os.Symlink(disk, string(m)))
+	must.Do(os.Symlink(disk, string(m)))
 }
 
 func countSnapshots(t *testing.T, disk string) int {
-	return len(must(repository.Open(t.Context(), backend.Dir(disk), "")).Snapshots())
+	return len(must.Get(repository.Open(t.Context(), backend.Dir(disk), "")).Snapshots())
 }
 
 // withOldDisk returns a store whose scheduled backups keep only the last snapshot, and a disk with
@@ -63,7 +65,7 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 	}
 	// The same path has the other repository, which a link alone would not show.
 	hidden := filepath.Join(t.TempDir(), "hidden")
-	must(0, errors.Join(os.Rename(below, hidden), os.Rename(old, below)))
+	must.Do(errors.Join(os.Rename(below, hidden), os.Rename(old, below)))
 	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, below) != 5 {
 		t.Errorf("the disk that was mounted late has %d of 5 snapshots", countSnapshots(t, below))
 	}
@@ -71,20 +73,21 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 	if s.backUpTwice(); countSnapshots(t, hidden) != 1 {
 		t.Errorf("after a move, the schedule's repository has %d snapshots", countSnapshots(t, hidden))
 	}
-	must(0, os.CopyFS(hidden, os.DirFS(below)))
+	must.Do(os.CopyFS(hidden, os.DirFS(below)))
 	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, hidden) != 8 {
 		t.Errorf("the merged repositories have %d of 8 snapshots", countSnapshots(t, hidden))
 	}
 }
 
 func TestRecordOfAPathPrunesNothing(t *testing.T) {
+	longtest.Only(t, "starts a store on the disk for one rare case")
 	s, at, old := withOldDisk(t)
 	at.mount(old)
-	must(0, record(s.Env.FS, begunAtPrefix, placeID(s.Backend))) // as 0.4.0 does
+	must.Do(record(s.Env.FS, begunAtPrefix, placeID(s.Backend))) // as 0.4.0 does
 	if s.backUpTwice(); countSnapshots(t, old) != 5 {
 		t.Errorf("%d of 5 snapshots are left", countSnapshots(t, old))
 	}
-	if left := must(records(s.Env.FS, begunAtPrefix)); len(left) > 0 {
+	if left := must.Get(records(s.Env.FS, begunAtPrefix)); len(left) > 0 {
 		t.Errorf("a host with 0.4.0 would still prune %q", left)
 	}
 }
@@ -123,13 +126,14 @@ func (be reading) Write(ctx context.Context, name string, data []byte) (backend.
 // TestPruneBesideAReader replaces all objects and prunes all old snapshots while a reader works.
 func TestPruneBesideAReader(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "starts stores on the disk several times")
 	s := serve(t, t.TempDir())
 	s.do("PUT bucket", "")
 	version := 0
 	replace := func() Report {
 		version++
 		s.do("PUT bucket/a", padded(version))
-		return must(s.Backup.Run(t.Context(), time.Now()))
+		return must.Get(s.Backup.Run(t.Context(), time.Now()))
 	}
 	bucket := func(from string) func(*Restore) error {
 		return func(r *Restore) error {

@@ -9,12 +9,15 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // TestContinuedRestoreLeavesNoOrphans interrupts a restore that has objects without guards, as a
 // kill leaves them. They are more than the search for orphans would believe.
 func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "starts stores on the disk several times")
 	s, want := serve(t, t.TempDir()), map[string]string{}
 	for i := range 16 { // on all name servers
 		bucket := fmt.Sprint("bucket", i)
@@ -27,7 +30,7 @@ func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 	var orphans []cluster.Link
 	left := func(v *volume) (n int) {
 		for _, l := range orphans {
-			if _, err := must(v.ObjectServer(l.Server)).StatObject(t.Context(), l.Object); err == nil {
+			if _, err := must.Get(v.ObjectServer(l.Server)).StatObject(t.Context(), l.Object); err == nil {
 				n++
 			} else if !errors.Is(err, fault.NotFound) {
 				t.Error(err)
@@ -44,7 +47,8 @@ func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 		for _, server := range desc.Objects() {
 			for i := range 12 {
 				id, body := cluster.NewObjectID(), strings.Repeat("x", 1<<(8+i))
-				must(must(v.ObjectServer(server)).CreateObject(ctx, id, int64(len(body)), strings.NewReader(body)))
+				objects := must.Get(v.ObjectServer(server))
+				must.Get(objects.CreateObject(ctx, id, int64(len(body)), strings.NewReader(body)))
 				orphans = append(orphans, cluster.Link{Server: server, Object: id})
 			}
 		}
@@ -60,13 +64,13 @@ func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 			t.Errorf("the second restore finds %d orphans, want 24", n)
 		}
 	}
-	must(r.Store(t.Context(), to))
+	must.Get(r.Store(t.Context(), to))
 
 	next := serve(t, to.Dir)
 	next.has(want)
-	v := must(openVolume(t.Context(), next.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	v := must.Get(openVolume(t.Context(), next.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
 	if n := left(v); n != 0 {
 		t.Errorf("%d orphans are left", n)
 	}
-	must(0, v.close(t.Context()))
+	must.Do(v.close(t.Context()))
 }

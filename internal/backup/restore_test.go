@@ -14,6 +14,8 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 func modelOf(t *testing.T) (*model, *store) {
@@ -49,15 +51,16 @@ func TestTakenIDs(t *testing.T) {
 	alice.do("PUT one?versioning", versioned)
 	b := m.look()["one"]
 	for _, v := range saved[:2] {
-		w := &work{Item: must(m.volume.lookup(t.Context(), cluster.LookupRequest{Bucket: b.ID, Key: "a", Null: true}))}
-		w.Entry.Version, w.Entry.Null, w.Entry.Modified = must(cluster.ParseVersionID(v.id)), false, time.Now()
-		must(0, m.volume.RestoreItem(t.Context(), b.ID, "a", w.Version()))
+		request := cluster.LookupRequest{Bucket: b.ID, Key: "a", Null: true}
+		w := &work{Item: must.Get(m.volume.lookup(t.Context(), request))}
+		w.Entry.Version, w.Entry.Null, w.Entry.Modified = must.Get(cluster.ParseVersionID(v.id)), false, time.Now()
+		must.Do(m.volume.RestoreItem(t.Context(), b.ID, "a", w.Version()))
 	}
 	newer := m.look()["one"].keys["a"]
 	time.Sleep(2 * time.Millisecond)
 
 	for _, want := range []map[Action]int64{{Added: 3, Covered: 1}, {Unchanged: 4}} {
-		if r := must(m.restore(bucketOne, time.Time{})); !maps.Equal(r.Objects, want) {
+		if r := must.Get(m.restore(bucketOne, time.Time{})); !maps.Equal(r.Objects, want) {
 			t.Errorf("%v, want %v", r.Objects, want)
 		}
 	}
@@ -85,7 +88,7 @@ func TestOlderObjectOfAnotherBucket(t *testing.T) {
 	alice.do("PUT one/a", m.newBody(101))
 	time.Sleep(time.Until(m.backup().Snapshot.Name.Time))
 	begun := time.Now()
-	must(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "two"}}, time.Time{}))
+	must.Get(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "two"}}, time.Time{}))
 	has := m.look()["two"].keys["a"]
 	if has[0].size != 101 || has[0].modified < begun.UnixMilli() || has[1].size != 100 {
 		t.Errorf("the key has %v", has)
@@ -109,14 +112,14 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	}
 	m.backup()
 	m.lose("one", "a")
-	if r := must(m.restore(bucketOne, time.Time{})); r.Objects[Refilled] != 1 {
+	if r := must.Get(m.restore(bucketOne, time.Time{})); r.Objects[Refilled] != 1 {
 		t.Error(r.Objects)
 	}
 	check("a repair", m.look()["one"])
-	must(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "copy"}}, early))
+	must.Get(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "copy"}}, early))
 	check("a copy of an earlier backup", m.look()["copy"])
 	m.deleteBucket("one")
-	must(m.restore(bucketOne, early))
+	must.Get(m.restore(bucketOne, early))
 	check("a deletion", m.look()["one"])
 	m.deleteBucket("one")
 	time.Sleep(2 * time.Millisecond)
@@ -131,13 +134,14 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 
 // TestOwnerOfARestoredBucket gives a bucket away that has got another id from a restore.
 func TestOwnerOfARestoredBucket(t *testing.T) {
+	longtest.Only(t, "starts a store on the disk for one rare case")
 	m, alice := modelOf(t)
 	alice.do("PUT one/b", m.newBody(3000))
 	m.backup()
 	m.deleteBucket("one")
-	must(m.restore(bucketOne, time.Time{}))
+	must.Get(m.restore(bucketOne, time.Time{}))
 	m.giveAway(m.look()["one"].Bucket, "a")
-	must(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "copy"}}, time.Time{}))
+	must.Get(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "copy"}}, time.Time{}))
 	if now := m.look(); now["copy"].Owner != now["one"].Owner || now["copy"].keys["b"][0].owner != now["one"].Owner {
 		t.Errorf("the copy belongs to the former owner: %v", now)
 	}
@@ -151,7 +155,7 @@ func TestNewerVersionKeepsItsACL(t *testing.T) {
 	alice.do("PUT one/a", padded(1), "X-Amz-Tagging", "state=signed")
 	newer := "&versionId=" + m.look()["one"].keys["a"][0].id
 	for _, want := range []Action{Covered, Unchanged} {
-		if r := must(m.restore(bucketOne, time.Time{})); r.Objects[want] != 1 {
+		if r := must.Get(m.restore(bucketOne, time.Time{})); r.Objects[want] != 1 {
 			t.Errorf("%v, want %s", r.Objects, want)
 		}
 	}
@@ -171,7 +175,7 @@ func TestLifecycleRulesAfterARestore(t *testing.T) {
 	alice.do("PUT two/a", "newer")
 	b := m.look()["one"]
 	for _, days := range []int{-9, -8} { // only their number protects the first one
-		must(must(m.volume.KeysFor(b.ID, "a")).CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: b.ID,
+		must.Get(must.Get(m.volume.KeysFor(b.ID, "a")).CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: b.ID,
 			Versioning: b.Versioning, Entry: cluster.Entry{Key: "a", Modified: time.Now().AddDate(0, 0, days),
 				Owner: b.Owner, ETag: etagOf("")}}))
 	}
@@ -186,7 +190,7 @@ func TestLifecycleRulesAfterARestore(t *testing.T) {
 	// An object that replaces a newer one must not expire at once.
 	alice.do("PUT two?lifecycle", fmt.Sprintf(expireOldVersions, 1))
 	begun := time.Now()
-	must(m.restore(Part{From: Path{Bucket: "two"}}, time.Time{}))
+	must.Get(m.restore(Part{From: Path{Bucket: "two"}}, time.Time{}))
 	if v := m.look()["two"].keys["a"][0]; v.etag != etagOf("saved") || v.modified < begun.UnixMilli() {
 		t.Errorf("the object is %v", v)
 	}
@@ -202,18 +206,18 @@ func TestFlippedBitIsRepaired(t *testing.T) {
 		s.do("PUT "+path, content)
 	}
 	s.backup()
-	must(0, s.server.Close())
-	for _, name := range must(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
-		f, b := must(os.OpenFile(name, os.O_RDWR, 0)), make([]byte, 32<<20)
+	must.Do(s.server.Close())
+	for _, name := range must.Get(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
+		f, b := must.Get(os.OpenFile(name, os.O_RDWR, 0)), make([]byte, 32<<20)
 		if n, _ := f.Read(b); bytes.Contains(b[:n], []byte("flip here")) {
-			must(f.WriteAt([]byte("g"), int64(bytes.Index(b, []byte("flip here")))))
+			must.Get(f.WriteAt([]byte("g"), int64(bytes.Index(b, []byte("flip here")))))
 		}
-		must(0, f.Close())
+		must.Do(f.Close())
 	}
 	s.start()
 	part := bucketOne
 	for _, part.DryRun = range []bool{true, false} {
-		if r := must(restoreOf(t, s.Backend, "").Bucket(t.Context(), s.Env, part)); fmt.Sprint(r.Objects) !=
+		if r := must.Get(restoreOf(t, s.Backend, "").Bucket(t.Context(), s.Env, part)); fmt.Sprint(r.Objects) !=
 			"map[repair:1 unchanged:1]" {
 			t.Errorf("%+v: %v", part, r.Objects)
 		}

@@ -21,15 +21,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ostor/gateway"
 	"ostor/internal/fault"
 	"ostor/internal/s3client"
 	"ostor/internal/s3client/profile"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
+	"ostor/internal/testkit/testgateway"
 )
 
-// StartStore is set by start_test.go.
-var StartStore func(*testing.T) (endpoint string, _ s3client.Keys)
-
-// site is a bucket of a real ostor behind a proxy.
+// site is a bucket of a real gateway behind a proxy.
 type site struct {
 	*bucket
 	t *testing.T
@@ -40,7 +41,10 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	endpoint, keys := StartStore(t)
+	topology := testcluster.Start(t, testcluster.Options{}).Topology
+	endpoint := testgateway.Start(t, topology, gateway.Options{}).URL
+	key := testgateway.CreateUser(t, topology, "vault@example.com").Keys[0]
+	keys := s3client.Keys{AccessKey: key.AccessKey, SecretKey: key.Secret}
 	s := &site{t: t}
 	to, _ := url.Parse(endpoint)
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
@@ -63,13 +67,14 @@ func newSite(t *testing.T) *site {
 		}})
 	t.Cleanup(proxy.Close)
 	config := filepath.Join(t.TempDir(), "config")
-	s.must(os.WriteFile(config, fmt.Appendf(nil, "[profile vault]\nendpoint_url = %s\naws_access_key_id = %s\n"+
-		"aws_secret_access_key = %s\n", proxy.URL, keys.AccessKey, keys.SecretKey), 0o600))
+	text := fmt.Appendf(nil, "[profile vault]\nendpoint_url = %s\naws_access_key_id = %s\n"+
+		"aws_secret_access_key = %s\n", proxy.URL, keys.AccessKey, keys.SecretKey)
+	must.Succeed(t, os.WriteFile(config, text, 0o600))
 	t.Setenv("AWS_CONFIG_FILE", config)
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	be, err := Open(t.Context(), "s3://vault/my store+%41", "vault")
-	s.must(err)
+	must.Succeed(t, err)
 	s.bucket = be.(*bucket)
 	s.putBucket("", "")
 
@@ -80,24 +85,17 @@ func newSite(t *testing.T) *site {
 			return send(r)
 		}
 		r.URL.RawQuery += "&max-keys=2"
-		s.must(s3client.Sign(r, keys, "UNSIGNED-PAYLOAD", "us-east-1", time.Now()))
+		must.Succeed(t, s3client.Sign(r, keys, "UNSIGNED-PAYLOAD", "us-east-1", time.Now()))
 		return send(r)
 	}
 	return s
-}
-
-func (s *site) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
 }
 
 func (s *site) putBucket(query, doc string) {
 	s.t.Helper()
 	reply, err := s.client.Do(s.t.Context(), s3client.Request{Method: "PUT", Bucket: s.name, Query: query,
 		Data: []byte(doc)})
-	s.must(err)
+	must.Succeed(s.t, err)
 	reply.Body.Close()
 }
 
@@ -105,7 +103,7 @@ func (s *site) write(text string, names ...string) {
 	s.t.Helper()
 	for _, name := range names {
 		_, err := s.Write(s.t.Context(), name, []byte(text))
-		s.must(err)
+		must.Succeed(s.t, err)
 	}
 }
 
@@ -119,11 +117,11 @@ func (s *site) replace(pattern, with string) {
 func (s *site) contents(be Backend) string {
 	s.t.Helper()
 	files, err := be.List(s.t.Context(), "d")
-	s.must(err)
+	must.Succeed(s.t, err)
 	var all []string
 	for _, f := range files {
 		text := make([]byte, f.Size)
-		s.must(be.ReadAt(s.t.Context(), f.Name, text, 0))
+		must.Succeed(s.t, be.ReadAt(s.t.Context(), f.Name, text, 0))
 		all = append(all, f.Name+"="+string(text))
 	}
 	slices.Sort(all)
@@ -134,7 +132,7 @@ func TestStamps(t *testing.T) {
 	s := newSite(t)
 	for _, be := range []Backend{s, Dir(t.TempDir())} {
 		written, err := be.Write(t.Context(), "d/a", bytes.Repeat([]byte("a"), expectBytes+1))
-		s.must(err)
+		must.Succeed(t, err)
 		files, err := be.List(t.Context(), "d")
 		if err != nil || len(files) != 1 || files[0].Stamp != written || written == "" || files[0].Archived {
 			t.Fatalf("%s: wrote %q, and lists %+v, %v", be, written, files, err)
@@ -210,7 +208,7 @@ func TestAsOf(t *testing.T) {
 	}
 	asOf := func(at time.Time) Backend {
 		be, err := AsOf(s.bucket, at)
-		s.must(err)
+		must.Succeed(t, err)
 		return be
 	}
 	empty := now()
@@ -221,10 +219,10 @@ func TestAsOf(t *testing.T) {
 	}
 	s.putBucket("versioning=", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	s.write("good", "d/b", "d/bb", "d/pruned")
-	s.must(s.Remove(t.Context(), "d/pruned"))
+	must.Succeed(t, s.Remove(t.Context(), "d/pruned"))
 	good := now()
 	s.write("bad", "d/a", "d/a", "d/a", "d/b", "d/new")
-	s.must(s.Remove(t.Context(), "d/b"))
+	must.Succeed(t, s.Remove(t.Context(), "d/b"))
 	for at, want := range map[time.Time]string{empty: "", unversioned: "d/a=null",
 		good: "d/a=null d/b=good d/bb=good", now(): "d/a=bad d/bb=good d/new=bad"} {
 		if got := s.contents(asOf(at)); got != want {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"ostor/internal/testkit/longtest"
 )
 
 // TestRootWritesForOwner lets several writers make the same directories at once, in a repository
@@ -19,7 +21,7 @@ func TestRootWritesForOwner(t *testing.T) {
 		t.Skip("needs root")
 	}
 	const user = 4711
-	for round := range 100 {
+	for round := range longtest.Size(t, 10, 100) {
 		dir := t.TempDir()
 		if err := os.Chown(dir, user, user); err != nil {
 			t.Fatal(err)

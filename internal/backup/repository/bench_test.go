@@ -17,6 +17,7 @@ import (
 
 	"ostor/internal/backup/backend"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 var (
@@ -28,16 +29,16 @@ var (
 func step(name string, work func()) {
 	cpu := func() time.Duration {
 		var u syscall.Rusage
-		must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+		must.Do(syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(384 << 20))
 	debug.FreeOSMemory()
-	must(0, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak
+	must.Do(os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak
 	before, peak := cpu(), 0
 	work()
-	_, text, _ := strings.Cut(string(must(os.ReadFile("/proc/self/status"))), "VmHWM:")
-	must(fmt.Sscan(text, &peak))
+	_, text, _ := strings.Cut(string(must.Get(os.ReadFile("/proc/self/status"))), "VmHWM:")
+	must.Get(fmt.Sscan(text, &peak))
 	fmt.Printf("%44s  %8.3f s of CPU  %5d MiB\n", name, (cpu() - before).Seconds(), peak>>10)
 }
 
@@ -51,7 +52,7 @@ type blobSite struct {
 }
 
 func (s *blobSite) open() *Repository {
-	repo := must(Open(s.Context(), s.lock.backend, ""))
+	repo := must.Get(Open(s.Context(), s.lock.backend, ""))
 	repo.Local.Path = s.local
 	return repo
 }
@@ -61,31 +62,31 @@ func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 	supply := func(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (Origin, []byte, error) {
 		return Origin(e.Value), e.Key, nil
 	}
-	w := must(repo.NewWriter(ctx, s.lock))
+	w := must.Get(repo.NewWriter(ctx, s.lock))
 	w.TakeTurns()
-	must(w.Repair(ctx, supply))
+	must.Get(w.Repair(ctx, supply))
 	run := w.NewRun()
 	for range n {
 		s.blobs++
 		var origin Origin
 		key := binary.BigEndian.AppendUint64(origin[:0], s.blobs)
-		must(w.Find(origin))
-		must(0, run.Add(&Entry{key, origin[:], []Blob{must(w.Put(origin, key))}}))
+		must.Get(w.Find(origin))
+		must.Do(run.Add(&Entry{key, origin[:], []Blob{must.Get(w.Put(origin, key))}}))
 	}
-	s.last = Snapshot{Parent: s.last.Name.ID, Files: must(w.Extend(ctx, s.last.Files, must(run.Close())))}
-	must(0, w.Commit(ctx, &s.last, time.Now()))
+	s.last = Snapshot{Parent: s.last.Name.ID, Files: must.Get(w.Extend(ctx, s.last.Files, must.Get(run.Close())))}
+	must.Do(w.Commit(ctx, &s.last, time.Now()))
 	if prune {
-		must(w.Prune(ctx, time.Now()))
+		must.Get(w.Prune(ctx, time.Now()))
 	}
-	must(w.Repair(ctx, supply))
-	must(0, w.Finish(ctx))
+	must.Get(w.Repair(ctx, supply))
+	must.Do(w.Finish(ctx))
 }
 
 func (s *blobSite) readAll() {
 	repo, batch := s.open(), []Blob(nil)
-	must(0, repo.Below(s.Context(), s.last.Files, nil).Each(func(e *Entry) error {
+	must.Do(repo.Below(s.Context(), s.last.Files, nil).Each(func(e *Entry) error {
 		if batch = append(batch, e.Blobs...); len(batch) == 1024 {
-			if must(repo.Read(s.Context(), batch, nil))[0] == nil {
+			if must.Get(repo.Read(s.Context(), batch, nil))[0] == nil {
 				s.Fatal("a content is lost")
 			}
 			batch = batch[:0]
@@ -99,8 +100,8 @@ func BenchmarkManyBlobs(b *testing.B) {
 	for b.Loop() {
 		ctx, dir := b.Context(), b.TempDir()
 		s := &blobSite{B: b, local: b.TempDir()}
-		s.lock = must(TakeLock(ctx, backend.Dir(dir), 1, s.local, func(error) {}))
-		must(Create(ctx, s.lock, NewID(), testStore, ""))
+		s.lock = must.Get(TakeLock(ctx, backend.Dir(dir), 1, s.local, func(error) {}))
+		must.Get(Create(ctx, s.lock, NewID(), testStore, ""))
 		step(fmt.Sprint("first backup of ", *benchBlobs, " contents"),
 			func() { s.backup(s.open(), *benchBlobs, false) })
 		repo := s.open()
@@ -111,13 +112,13 @@ func BenchmarkManyBlobs(b *testing.B) {
 			}
 		})
 		repo.Close()
-		must(0, os.RemoveAll(s.local))
+		must.Do(os.RemoveAll(s.local))
 		step("1,000 more, without the local index", func() { s.backup(s.open(), 1000, false) })
 		step("1,000 more, and a prune", func() { s.backup(s.open(), 1000, true) })
-		must(0, os.Remove(must(filepath.Glob(dir + "/contents/*/*"))[0]))
+		must.Do(os.Remove(must.Get(filepath.Glob(dir + "/contents/*/*"))[0]))
 		step("1,000 more, and a lost pack is healed", func() { s.backup(s.open(), 1000, false) })
 		step("verify", func() {
-			if !must(s.open().Verify(ctx, 1, func(int64) {})).Clean() {
+			if !must.Get(s.open().Verify(ctx, 1, func(int64) {})).Clean() {
 				b.Fatal("the repository is damaged")
 			}
 		})

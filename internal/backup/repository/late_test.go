@@ -11,6 +11,8 @@ import (
 
 	"ostor/internal/backup/backend"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // landFailed does the changes that have failed.
@@ -67,14 +69,18 @@ func TestFailedChangesLandLate(t *testing.T) {
 			base := newSite(t)
 			for range 3 { // the first pack will be rewritten, and later ones removed
 				base.churn(12, 12)
-				base.no(base.backup(-1))
+				must.Succeed(base, base.backup(-1))
 			}
 			base.now["stays"] = "in the last pack"
 			base.churn(6, 12)
-			base.no(base.backup(-1))
+			must.Succeed(base, base.backup(-1))
 			base.now = state{"stays": base.now["stays"], "new": "in no snapshot"}
+			try := longtest.Sample(t, 12)
 			for changes, failed := 0, true; failed; changes++ {
 				for delay := range 4 {
+					if !try() {
+						continue
+					}
 					s := base.clone()
 					s.backend.changes = changes
 					failed = step(s) != nil
@@ -96,7 +102,7 @@ func (s *site) goOnUntilLanded(delay int, when string) {
 	}
 	s.now["again"] = s.now["new"]
 	for _, keep := range []int{-1, -1, 2}[:delay] {
-		s.no(s.backup(keep))
+		must.Succeed(s, s.backup(keep))
 	}
 	saved := s.open().Snapshots()
 	s.backend.landFailed()
@@ -109,11 +115,11 @@ func (s *site) goOnUntilLanded(delay int, when string) {
 	}
 	// The second copy of a snapshot that has just expired looks like damage (late_snapshots.go).
 	oldest, err := repo.Snapshot(s.Context(), saved[0])
-	s.no(err)
+	must.Succeed(s, err)
 	if repo.Snapshots()[0].ID != oldest.Follows {
 		s.whole(when)
 	}
-	s.no(s.backup(0))
+	must.Succeed(s, s.backup(0))
 	s.whole(when + ", after a prune")
 	if left := s.notices(); len(left) > 0 {
 		s.Fatalf("%s: %q is left after a prune", when, left)
@@ -124,14 +130,14 @@ func (s *site) goOnUntilLanded(delay int, when string) {
 func TestNoticeKeepsNeededContents(t *testing.T) {
 	s := newSite(t)
 	s.churn(20, 20)
-	s.no(s.backup(-1))
+	must.Succeed(t, s.backup(-1))
 	before, _ := s.below(contents.dir())
 	_, err := s.backend.Write(t.Context(), s.open().newFile(locksDir, noticeStem).name, nil)
-	s.no(err)
+	must.Succeed(t, err)
 	for key, content := range maps.Clone(s.now) {
 		s.now["copy of "+key] = content
 	}
-	s.no(s.backup(-1))
+	must.Succeed(t, s.backup(-1))
 	if after, _ := s.below(contents.dir()); !slices.Equal(after, before) {
 		t.Errorf("the packs are %q, want %q", after, before)
 	}
@@ -149,9 +155,9 @@ func (b noRoomForNotices) Write(ctx context.Context, name string, data []byte) (
 
 func TestRemovalsNeedNoRoom(t *testing.T) {
 	s := newSite(t)
-	s.no(s.backup(-1))
+	must.Succeed(t, s.backup(-1))
 	s.now["new"] = "in no snapshot"
-	s.no(s.reclaim(noRoomForNotices{s.backend}))
+	must.Succeed(t, s.reclaim(noRoomForNotices{s.backend}))
 	if left, _ := s.below(contents.dir()); len(left) > 0 {
 		t.Errorf("%q is left", left)
 	}
@@ -163,10 +169,10 @@ func TestOnlyStraysAreIgnored(t *testing.T) {
 		t.Run(fmt.Sprint("late ", late), func(t *testing.T) {
 			s := newSite(t)
 			s.now["a"] = "first"
-			s.no(s.backup(-1))
+			must.Succeed(t, s.backup(-1))
 			kept, _ := s.below(names.dir())
 			s.now["b"] = "second"
-			s.no(s.backup(-1))
+			must.Succeed(t, s.backup(-1))
 			packs, _ := s.below(names.dir())
 			files := s.open().Snapshots()[1].files
 			text := s.backend.files[files[0].name]
@@ -174,7 +180,7 @@ func TestOnlyStraysAreIgnored(t *testing.T) {
 				delete(s.backend.files, files[0].name)
 				delete(s.backend.files, files[1].name)
 			}
-			s.no(s.backup(-1))
+			must.Succeed(t, s.backup(-1))
 			s.backend.files[files[0].name] = text
 			delete(s.backend.files, files[1].name)
 			if n := len(s.open().Snapshots()); n != 3 {
@@ -189,7 +195,7 @@ func TestOnlyStraysAreIgnored(t *testing.T) {
 				t.Fatalf("broken: %v", f.Broken)
 			}
 			if late {
-				s.no(s.backup(-1))
+				must.Succeed(t, s.backup(-1))
 				if _, stays := s.backend.files[files[0].name]; stays {
 					t.Error("a backup has left the stray")
 				}

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"ostor/internal/backup/backend"
+	"ostor/internal/testkit/must"
 )
 
 // history makes some snapshots whose packs a prune would remove and rewrite.
 func (s *site) history(snapshots int) {
 	for range snapshots {
 		s.churn(12, 20)
-		s.no(s.backup(-1))
+		must.Succeed(s, s.backup(-1))
 	}
 }
 
@@ -46,11 +47,11 @@ func (w watched) List(ctx context.Context, dir string) ([]backend.File, error) {
 func (s *site) pruneAll(n int, do func()) (reached bool, _ error) {
 	ctx := s.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
-	s.no(err)
+	must.Succeed(s, err)
 	defer l.Release(ctx)
 	repo := s.open()
 	w, err := repo.NewWriter(ctx, l)
-	s.no(err)
+	must.Succeed(s, err)
 	turn := make(chan struct{}, 1)
 	repo.backend = watched{s.backend, func() {
 		turn <- struct{}{}
@@ -76,11 +77,12 @@ func TestPinAtEachStepOfAPrune(t *testing.T) {
 		var err error
 		reached, err = s.pruneAll(n, func() {
 			reader = s.open()
-			pin = must(reader.Pin(s.Context(), reader.Snapshots()[0]))
-			s.no(reader.Refresh(s.Context()))
+			pin = must.Get(reader.Pin(s.Context(), reader.Snapshots()[0]))
+			must.Succeed(t, reader.Refresh(s.Context()))
 			snap, _ = reader.Snapshot(s.Context(), reader.Snapshots()[0])
 		})
-		if s.no(err); !reached {
+		must.Succeed(t, err)
+		if !reached {
 			break
 		}
 		pin.Release(s.Context())
@@ -88,7 +90,7 @@ func TestPinAtEachStepOfAPrune(t *testing.T) {
 			continue
 		}
 		got := state{}
-		s.no(reader.Below(s.Context(), snap.Files, nil).Each(func(e *Entry) error {
+		must.Succeed(t, reader.Below(s.Context(), snap.Files, nil).Each(func(e *Entry) error {
 			blobs, err := reader.Read(s.Context(), e.Blobs, nil)
 			got[string(e.Key)] = string(blobs[0])
 			return err
@@ -104,9 +106,9 @@ func TestPinKeepsOnlyWhatItsReaderNeeds(t *testing.T) {
 	s.history(4)
 	reader := s.open()
 	names := reader.Snapshots()
-	pin := must(reader.Pin(s.Context(), names[2]))
+	pin := must.Get(reader.Pin(s.Context(), names[2]))
 	before, _ := s.below(contents.dir())
-	s.no(s.backup(0))
+	must.Succeed(t, s.backup(0))
 	if left := s.open().Snapshots(); len(left) != 3 || !left[0].is(names[2]) || !s.restores(reader, names[2:]) {
 		t.Errorf("the snapshots %v are left, want those from %v on", left, names[2])
 	}
@@ -115,7 +117,7 @@ func TestPinKeepsOnlyWhatItsReaderNeeds(t *testing.T) {
 		t.Error("packs were rewritten under a reader")
 	}
 	pin.Release(s.Context())
-	s.no(s.backup(0))
+	must.Succeed(t, s.backup(0))
 	if files, _ := s.below(locksDir); len(s.open().Snapshots()) != 1 || len(files) > 0 {
 		t.Errorf("after the release, %v and the files %q are left", s.open().Snapshots(), files)
 	}
@@ -127,15 +129,15 @@ func TestPinLastsAsLongAsItsReader(t *testing.T) {
 	s.history(1) // outside of the bubble, because all tests share the compressor
 	repo := s.open()
 	synctest.Test(t, func(t *testing.T) {
-		pin := must(repo.Pin(t.Context(), SnapshotName{}))
+		pin := must.Get(repo.Pin(t.Context(), SnapshotName{}))
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		if files, _ := s.below(pinPrefix); len(files) != 2 || len(must(repo.readPins(t.Context()))) == 0 {
+		if files, _ := s.below(pinPrefix); len(files) != 2 || len(must.Get(repo.readPins(t.Context()))) == 0 {
 			t.Errorf("after an hour, the pin does not count or has other than two files: %q", files)
 		}
 		pin.stop() // as by a kill
 		time.Sleep(staleAfter)
-		pins := must(repo.readPins(t.Context()))
+		pins := must.Get(repo.readPins(t.Context()))
 		if files, _ := s.below(pinPrefix); len(pins) > 0 || len(files) > 0 {
 			t.Errorf("the pin of a killed reader still counts, or has the files %q", files)
 		}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // TestKilledAtEachStep ends a backup that also prunes after each of its changes to the backend.
@@ -20,10 +22,14 @@ func TestKilledAtEachStep(t *testing.T) {
 	bothKinds(t, func(base *site) {
 		for range 10 {
 			base.churn(20, 40)
-			base.no(base.backup(-1))
+			must.Succeed(base, base.backup(-1))
 		}
 		base.churn(20, 40)
+		try := longtest.Sample(base, 12)
 		for step, done := 0, false; !done; step++ {
+			if !try() {
+				continue
+			}
 			s := base.clone()
 			s.backend.changes = step
 			err := s.backup(2)
@@ -33,7 +39,7 @@ func TestKilledAtEachStep(t *testing.T) {
 			s.backend.changes = -1
 			s.whole(fmt.Sprint("killed after step ", step))
 			maps.Copy(s.now, s.states[0]) // contents that were about to be removed are needed again
-			s.no(s.backup(0))
+			must.Succeed(s, s.backup(0))
 			s.whole(fmt.Sprint("continued after step ", step))
 			if _, size := s.below("contents/"); size > len(s.now)*1250 {
 				s.Fatalf("after step %d, %d contents of 1000 bytes take %d", step, len(s.now), size)
@@ -47,34 +53,39 @@ func TestEachReadFails(t *testing.T) {
 	base := newSite(t)
 	for range 4 {
 		base.churn(20, 40)
-		base.no(base.backup(-1))
+		must.Succeed(t, base.backup(-1))
 	}
 	packs, _ := base.below("contents/")
 	base.flip(packs[3], 0)
-	base.no(base.open().Note(t.Context(), base.verify(1)))
+	must.Succeed(t, base.open().Note(t.Context(), base.verify(1)))
+	try := longtest.Sample(t, 12)
 	for read, done := 1, false; !done; read++ {
+		if !try() {
+			continue
+		}
 		s := base.clone()
 		s.backend.reads = read
 		if err := s.backup(1); (err == nil) != (s.backend.reads > 0) {
 			t.Fatalf("read %d has failed, and the backup returns %v", read, err)
 		}
 		done, s.backend.reads = s.backend.reads > 0, 0
-		s.no(s.backup(2))
+		must.Succeed(t, s.backup(2))
 		s.whole(fmt.Sprint("after read ", read))
 	}
 }
 
 func TestManySnapshotsNeedFewFiles(t *testing.T) {
+	longtest.Only(t, "counts the files of 120 backups")
 	s := newSite(t)
 	s.churn(300, 300)
 	for i := range 120 {
 		s.churn(3, 300)
-		s.no(s.backup([]int{-1, 5}[i%40/39]))
+		must.Succeed(t, s.backup([]int{-1, 5}[i%40/39]))
 	}
 	s.whole("at the end")
 	repo := s.open()
 	snap, err := repo.Snapshot(t.Context(), repo.Snapshots()[5])
-	s.no(err)
+	must.Succeed(t, err)
 	if files, _ := s.below(""); len(files) > 45 || len(snap.Files.Runs) > 12 {
 		t.Errorf("%d runs, files %q", len(snap.Files.Runs), files)
 	}
@@ -84,9 +95,10 @@ func TestEachFileIsHealed(t *testing.T) {
 	bothKinds(t, func(base *site) {
 		for i := range 150 {
 			if base.now[fmt.Sprint(i)] = fmt.Sprint("content", i); i%70 == 9 {
-				base.no(base.backup(-1))
+				must.Succeed(base, base.backup(-1))
 			}
 		}
+		try := longtest.Sample(base, 11)
 		files, _ := base.below("")
 		for _, name := range files {
 			size := len(base.backend.files[name])
@@ -94,14 +106,20 @@ func TestEachFileIsHealed(t *testing.T) {
 				continue
 			}
 			for _, at := range []int{0, size / 3, size / 2, size - 9, size - 8, size - 4, base.rand.IntN(size)} {
+				if !try() {
+					continue
+				}
 				s := base.clone()
 				s.flip(name, at)
 				f, repo := s.verify(1), s.open()
 				if !slices.Equal(f.Damaged, []string{name}) || f.Lost.Empty() != s.restores(repo, repo.Snapshots()) {
 					s.Fatalf("byte %d of %s: verify finds %q", at, name, f.Damaged)
 				}
-				s.no(repo.Note(s.Context(), f))
+				must.Succeed(s, repo.Note(s.Context(), f))
 				s.heals(name)
+			}
+			if !try() {
+				continue
 			}
 			// These need no Verify.
 			short, gone, touched := base.clone(), base.clone(), base.clone()
@@ -122,7 +140,7 @@ func TestEachFileIsHealed(t *testing.T) {
 func (s *site) heals(name string) {
 	s.Helper()
 	s.now["copy"] = s.now["0"]
-	s.no(s.backup(-1))
+	must.Succeed(s, s.backup(-1))
 	s.whole("after damage to " + name)
 	if notes, _ := s.below(damageDir); s.verify(0).Single || len(notes) > 0 {
 		s.Fatalf("after damage to %s, a second copy is missing or %q is left", name, notes)
@@ -132,21 +150,21 @@ func (s *site) heals(name string) {
 func TestDamageThatStays(t *testing.T) {
 	s := newSite(t)
 	s.now = state{"a": "deleted later", "b": "stays"}
-	s.no(s.backup(-1))
+	must.Succeed(t, s.backup(-1))
 	packs, _ := s.below("contents/")
 	s.flip(packs[0], 0)
-	s.no(s.open().Note(t.Context(), s.verify(1)))
+	must.Succeed(t, s.open().Note(t.Context(), s.verify(1)))
 	delete(s.now, "a")
-	s.no(s.backup(-1))
+	must.Succeed(t, s.backup(-1))
 	if s.verify(0).Lost.Empty() {
 		t.Error("a sample forgets known damage")
 	}
 	s.now["c"] = "deleted later"
-	s.no(s.backup(-1))
+	must.Succeed(t, s.backup(-1))
 	if repo := s.open(); !s.restores(repo, repo.Snapshots()[1:]) {
 		t.Error("a new snapshot refers to the damaged blob")
 	}
-	s.no(s.backup(2))
+	must.Succeed(t, s.backup(2))
 	s.whole("without the damaged snapshot")
 }
 
@@ -154,7 +172,7 @@ func TestBrokenSnapshotKeepsAllPacks(t *testing.T) {
 	s := newSite(t)
 	for i := range 3 {
 		s.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
-		s.no(s.backup(-1))
+		must.Succeed(t, s.backup(-1))
 	}
 	for _, f := range s.open().Snapshots()[1].files {
 		s.flip(f.name, 0)
@@ -164,7 +182,7 @@ func TestBrokenSnapshotKeepsAllPacks(t *testing.T) {
 	if after, _ := s.below("contents/"); fault.KindOf(err) != fault.Corrupt || !slices.Equal(before, after) {
 		t.Errorf("%v, packs %q, before %q", err, after, before)
 	}
-	s.no(s.backup(2))
+	must.Succeed(t, s.backup(2))
 	s.whole("without the broken snapshot")
 }
 
@@ -174,7 +192,7 @@ func TestBlobsOfABrokenSnapshot(t *testing.T) {
 	s := newSite(t)
 	for i := range 3 {
 		s.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
-		s.no(s.backup(-1))
+		must.Succeed(t, s.backup(-1))
 	}
 	for _, f := range s.open().Snapshots()[1].files {
 		s.touch(f.name, 0)
@@ -184,7 +202,7 @@ func TestBlobsOfABrokenSnapshot(t *testing.T) {
 	if s.verify(0).Lost.Empty() {
 		t.Error("verify does not miss the content")
 	}
-	s.no(s.backup(-1))
+	must.Succeed(t, s.backup(-1))
 	if repo := s.open(); !s.restores(repo, repo.Snapshots()[2:]) {
 		t.Error("the next backup builds on the lost content")
 	}
@@ -194,7 +212,7 @@ func TestBlobsOfABrokenSnapshot(t *testing.T) {
 func TestUnreadableDiskKeepsItsFiles(t *testing.T) {
 	s := newSite(t)
 	s.churn(20, 40)
-	s.no(s.backup(-1))
+	must.Succeed(t, s.backup(-1))
 	files := maps.Clone(s.backend.files)
 	for name, b := range files {
 		if !strings.HasPrefix(name, headerDir) {
@@ -216,10 +234,10 @@ func TestReadersSurviveAPrune(t *testing.T) {
 	s := newSite(t)
 	for range 6 {
 		s.churn(30, 40)
-		s.no(s.backup(-1))
+		must.Succeed(t, s.backup(-1))
 	}
 	restorer, verifier := s.open(), s.open()
-	s.no(s.backup(1))
+	must.Succeed(t, s.backup(1))
 	if !s.restores(restorer, restorer.Snapshots()[5:]) {
 		t.Error("a restore does not find the blobs that have moved")
 	}
@@ -234,13 +252,13 @@ func TestContentsAreStoredOnce(t *testing.T) {
 	for i := range packBlobs + 4000 { // several packs and blocks
 		s.now[fmt.Sprint("a", i)] = fmt.Sprint("content", i)
 	}
-	s.no(s.backup(-1))
+	must.Succeed(t, s.backup(-1))
 	before, _ := s.below("contents/")
 	for _, prefix := range []string{"with the index", "without it"} {
 		for i := 0; i < packBlobs+4000; i += 37 {
 			s.now[fmt.Sprint(prefix, i)] = fmt.Sprint("content", i)
 		}
-		s.no(s.backup(-1))
+		must.Succeed(t, s.backup(-1))
 		if after, _ := s.below("contents/"); len(before) != 2 || !slices.Equal(before, after) {
 			t.Errorf("%s: packs %q, before %q", prefix, after, before)
 		}
@@ -248,9 +266,9 @@ func TestContentsAreStoredOnce(t *testing.T) {
 	}
 	repo := s.open()
 	snap, err := repo.Snapshot(t.Context(), repo.Snapshots()[2])
-	s.no(err)
+	must.Succeed(t, err)
 	n := 0
-	s.no(repo.Below(t.Context(), snap.Files, []byte("a1")).Each(func(*Entry) error { n++; return nil }))
+	must.Succeed(t, repo.Below(t.Context(), snap.Files, []byte("a1")).Each(func(*Entry) error { n++; return nil }))
 	if n != 11111 || !s.restores(repo, repo.Snapshots()[2:]) {
 		t.Errorf("%d keys begin with a1, or the snapshot differs", n)
 	}
@@ -260,13 +278,13 @@ func TestPassphrase(t *testing.T) {
 	s := newSite(t)
 	ctx := t.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
-	s.no(err)
+	must.Succeed(t, err)
 	repo, err := Create(ctx, l, NewID(), testStore, "right")
-	s.no(err)
+	must.Succeed(t, err)
 	w, err := repo.NewWriter(ctx, l)
-	s.no(err)
+	must.Succeed(t, err)
 	s.now["a secret name"] = "a secret content"
-	s.no(s.addSnapshot(w))
+	must.Succeed(t, s.addSnapshot(w))
 	l.Release(ctx) // its renewals change the files
 	for name, b := range s.backend.files {
 		if bytes.Contains(b, []byte("secret")) || bytes.Contains(b, repo.keys[0]) {
@@ -298,23 +316,23 @@ func TestMixedFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, ctx := newSite(t), t.Context()
 			l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
-			s.no(err)
+			must.Succeed(t, err)
 			defer l.Release(ctx)
 			all := map[string][]byte{}
 			for i, passphrase := range passphrases {
 				time.Sleep(5 * time.Millisecond) // serials follow the clock
 				repo, err := Create(ctx, l, NewID(), testStore, passphrase)
-				s.no(err)
+				must.Succeed(t, err)
 				w, err := repo.NewWriter(ctx, l)
-				s.no(err)
+				must.Succeed(t, err)
 				s.now = state{"key": fmt.Sprint("content", i)}
-				s.no(s.addSnapshot(w))
+				must.Succeed(t, s.addSnapshot(w))
 				maps.Copy(all, s.backend.files)
 				clear(s.backend.files)
 			}
 			s.backend.files = all
 			repo, err := Open(ctx, s.backend, passphrases[0])
-			s.no(err)
+			must.Succeed(t, err)
 			w, err := repo.NewWriter(ctx, l)
 			if name == "different" {
 				_, other := repo.Snapshot(ctx, repo.Snapshots()[1])
@@ -323,9 +341,9 @@ func TestMixedFiles(t *testing.T) {
 				}
 				return
 			}
-			s.no(err)
+			must.Succeed(t, err)
 			s.now["new"] = "content0"
-			s.no(s.addSnapshot(w))
+			must.Succeed(t, s.addSnapshot(w))
 			if f, err := repo.Verify(ctx, 1, func(int64) {}); err != nil || !f.Clean() || f.Snapshots != 3 ||
 				!s.restores(repo, repo.Snapshots()) {
 				t.Errorf("%v, %+v", err, f)
@@ -337,7 +355,7 @@ func TestMixedFiles(t *testing.T) {
 func TestLock(t *testing.T) {
 	s := newSite(t)
 	other, err := TakeLock(t.Context(), s.backend, 2, s.local, func(error) {})
-	s.no(err)
+	must.Succeed(t, err)
 	defer other.Release(t.Context())
 	if _, err := TakeLock(t.Context(), s.backend, 2, s.local, func(error) {}); fault.KindOf(err) != fault.Busy {
 		t.Errorf("on the same host: %v", err)
@@ -348,10 +366,10 @@ func TestLock(t *testing.T) {
 	long := time.Now().Add(-staleAfter)
 	s.backend.times[other.name] = long
 	other.renewed.Store(&long)
-	s.no(s.backup(-1))
-	s.no(other.renew(t.Context()))
+	must.Succeed(t, s.backup(-1))
+	must.Succeed(t, other.renew(t.Context()))
 	w, err := s.open().NewWriter(t.Context(), other)
-	s.no(err)
+	must.Succeed(t, err)
 	if err := s.addSnapshot(w); fault.KindOf(err) != fault.Stale {
 		t.Errorf("a backup that wakes up after its lock has run out: %v", err)
 	}
@@ -362,12 +380,12 @@ func TestLockThatRunsOutEndsTheBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, lose := context.WithCancelCause(t.Context())
 		l, err := TakeLock(ctx, s.backend, 1, s.local, lose)
-		s.no(err)
+		must.Succeed(t, err)
 		defer l.Release(ctx)
 		if time.Sleep(time.Hour + time.Second); ctx.Err() != nil {
 			t.Fatal("a lock that is renewed has run out")
 		}
-		s.no(s.backend.change(func() { s.backend.changes = 0 }))
+		must.Succeed(t, s.backend.change(func() { s.backend.changes = 0 }))
 		if time.Sleep(validFor); fault.KindOf(context.Cause(ctx)) != fault.Stale {
 			t.Errorf("after %v without a renewal: %v", validFor, context.Cause(ctx))
 		}

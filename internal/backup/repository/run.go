@@ -66,11 +66,11 @@ const (
 
 var (
 	compressor = sync.OnceValue(func() *zstd.Encoder {
-		return must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		return orPanic(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 			zstd.WithEncoderCRC(false)))
 	})
 	expander = sync.OnceValue(func() *zstd.Decoder {
-		return must(zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxBlock)))
+		return orPanic(zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxBlock)))
 	})
 
 	// ErrNames says that a tree cannot be read.

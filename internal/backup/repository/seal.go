@@ -104,14 +104,14 @@ func (r *Repository) sealerOf(f file) sealer {
 	}
 	s := sealer{file: f}
 	for _, k := range r.keys {
-		key := must(hkdf.Expand(sha256.New, k, "ostor backup "+f.name, keyBytes))
-		s.gcms = append(s.gcms, must(cipher.NewGCM(must(aes.NewCipher(key)))))
+		key := orPanic(hkdf.Expand(sha256.New, k, "ostor backup "+f.name, keyBytes))
+		s.gcms = append(s.gcms, orPanic(cipher.NewGCM(orPanic(aes.NewCipher(key)))))
 	}
 	return s
 }
 
-// must is for errors that only wrong constants can cause.
-func must[T any](v T, err error) T {
+// orPanic is for errors that only wrong constants can cause.
+func orPanic[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}

@@ -15,10 +15,14 @@ import (
 	"time"
 
 	"ostor/internal/backup/backend"
+	"ostor/internal/base/passwordcost"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
+
+func init() { passwordcost.ScryptWorkFactor = 4 }
 
 // memory is a backend that refuses to change a file, and can stop working after some changes.
 type memory struct {
@@ -136,13 +140,6 @@ func bothKinds(t *testing.T, test func(*site)) {
 	}
 }
 
-func (s *site) no(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}
-
 func (s *site) clone() *site {
 	c := *s
 	c.backend = &memory{files: maps.Clone(s.backend.files), times: maps.Clone(s.backend.times),
@@ -154,10 +151,10 @@ func (s *site) clone() *site {
 func (s *site) open() *Repository {
 	s.Helper()
 	repo, err := Open(s.Context(), s.backend, "")
-	s.no(err)
+	must.Succeed(s, err)
 	repo.keys[0] = s.key
 	s.useDisk(repo)
-	s.no(repo.Refresh(s.Context()))
+	must.Succeed(s, repo.Refresh(s.Context()))
 	return repo
 }
 
@@ -275,9 +272,9 @@ func (s *site) restores(repo *Repository, snapshots []SnapshotName) bool {
 	s.Helper()
 	for _, name := range snapshots {
 		snap, err := repo.Snapshot(s.Context(), name)
-		s.no(err)
+		must.Succeed(s, err)
 		got, want := state{}, s.states[snap.Changed]
-		s.no(repo.Below(s.Context(), snap.Files, nil).Each(func(e *Entry) error {
+		must.Succeed(s, repo.Below(s.Context(), snap.Files, nil).Each(func(e *Entry) error {
 			blobs, err := repo.Read(s.Context(), e.Blobs, nil)
 			if got[string(e.Key)] = string(blobs[0]); blobs[0] != nil && string(blobs[0]) != want[string(e.Key)] {
 				s.Fatalf("%s has a wrong content in %s", e.Key, name)
@@ -294,7 +291,7 @@ func (s *site) restores(repo *Repository, snapshots []SnapshotName) bool {
 func (s *site) verify(share float64) *Findings {
 	s.Helper()
 	f, err := s.open().Verify(s.Context(), share, func(int64) {})
-	s.no(err)
+	must.Succeed(s, err)
 	return f
 }
 

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // scheduled makes a backup with one new content, in the process that has made the last one.
@@ -16,7 +19,7 @@ func (s *site) scheduled(repo *Repository, after time.Duration) (listed int) {
 	time.Sleep(after)
 	s.now[fmt.Sprint("key", len(s.states))] = fmt.Sprint("content", len(s.states))
 	s.backend.listed, s.kept = 0, repo
-	s.no(s.backup(-1))
+	must.Succeed(s, s.backup(-1))
 	s.kept = nil
 	return s.backend.listed
 }
@@ -26,10 +29,10 @@ func inTurns(t *testing.T, test func(*site, *Repository)) {
 	s := newSite(t)
 	// All tests share these two. Channels that they first make in a bubble would work only there.
 	_, err := expander().DecodeAll(compressor().EncodeAll([]byte("names"), nil), nil)
-	s.no(err)
+	must.Succeed(t, err)
 	synctest.Test(t, func(t *testing.T) {
 		s.T, s.batch, s.first = t, 0, time.Now().Add(-time.Hour)
-		s.no(s.backup(-1))
+		must.Succeed(t, s.backup(-1))
 		repo := s.open()
 		for range 60 {
 			s.scheduled(repo, time.Minute)
@@ -39,6 +42,7 @@ func inTurns(t *testing.T, test func(*site, *Repository)) {
 }
 
 func TestTurnsListLittle(t *testing.T) {
+	longtest.Only(t, "makes about a hundred backups")
 	inTurns(t, func(s *site, repo *Repository) {
 		listed, listings := 0, repo.listings.Load()
 		for range 20 {
@@ -48,7 +52,8 @@ func TestTurnsListLittle(t *testing.T) {
 			s.Errorf("a backup lists %d of %d files", listed/20, len(s.backend.files))
 		}
 		s.backend.read = nil
-		if s.no(s.backup(-1)); len(s.backend.read) > 8 {
+		must.Succeed(s, s.backup(-1))
+		if len(s.backend.read) > 8 {
 			s.Errorf("another process does not trust the inventory, and reads %q", s.backend.read)
 		}
 		s.whole("at the end")
@@ -56,6 +61,7 @@ func TestTurnsListLittle(t *testing.T) {
 }
 
 func TestTurnsFindEachLoss(t *testing.T) {
+	longtest.Only(t, "makes about a hundred backups")
 	inTurns(t, func(s *site, repo *Repository) {
 		for i, dir := range slices.Repeat([]string{"contents/", "names/", "points/"}, 4) {
 			s.scheduled(repo, time.Minute)
@@ -99,7 +105,7 @@ func TestIndexOutlivesItsProcess(t *testing.T) {
 		readsIndex := func() bool {
 			s.now[fmt.Sprint("copy", len(s.now))], s.now[fmt.Sprint(len(s.now))] = "same", fmt.Sprint(len(s.now))
 			s.backend.read = nil
-			s.no(s.backup(-1))
+			must.Succeed(s, s.backup(-1))
 			return slices.ContainsFunc(s.backend.read,
 				func(name string) bool { return strings.HasPrefix(name, indexDir) })
 		}
@@ -123,7 +129,7 @@ func TestFailedLocalDiskRemovesNothing(t *testing.T) {
 	s := newSite(t)
 	for range 3 {
 		s.churn(20, 20)
-		s.no(s.backup(-1))
+		must.Succeed(t, s.backup(-1))
 	}
 	s.kept = s.open()
 	s.kept.Local.Path = ""

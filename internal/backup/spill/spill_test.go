@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -35,20 +37,13 @@ func files(path, pattern string) []string {
 	return names
 }
 
-func no(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // TestTableIsASet also saves the table, and kills its process.
 func TestTableIsASet(t *testing.T) {
 	t.Parallel()
 	rnd, path := testseed.Rand(t), t.TempDir()
 	key := func() uint64 { return []uint64{rnd.Uint64(), rnd.Uint64N(50), 7, math.MaxUint64}[rnd.IntN(4)] }
 	table, want, saved := open(path, "s"), map[Pair]bool{}, map[Pair]bool{}
-	for range 100 {
+	for range longtest.Size(t, 30, 100) {
 		for range rnd.IntN(300) {
 			p := Pair{key(), rnd.Uint64N(1000)}
 			if table.Has(p) != want[p] {
@@ -67,8 +62,9 @@ func TestTableIsASet(t *testing.T) {
 			}
 		}
 		first, last := key(), key()
-		in := slices.DeleteFunc(slices.SortedFunc(maps.Keys(want), Pair.compare),
+		in := slices.DeleteFunc(slices.Collect(maps.Keys(want)),
 			func(p Pair) bool { return p.Key < first || p.Key > last })
+		slices.SortFunc(in, Pair.compare)
 		if got := slices.Collect(table.Between(first, last)); !slices.Equal(got, in) || table.dir.Err() != nil {
 			t.Fatalf("%d to %d has %d pairs, want %d; %v", first, last, len(got), len(in), table.dir.Err())
 		}
@@ -78,6 +74,7 @@ func TestTableIsASet(t *testing.T) {
 // TestLongRun has several blocks for each sample, and keys that are far from even.
 func TestLongRun(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "one goroutine writes 126 MiB")
 	const n = 4*maxSamples*blockPairs + 5
 	pair := func(i uint64) Pair { return Pair{i/1000<<40 + i%1000/150, 2 * i} }
 	table, next, one := (&Dir{Path: t.TempDir()}).NewTable(), uint64(0), make([]Pair, 1)
@@ -124,7 +121,7 @@ func TestFilesAreSecretAndChecked(t *testing.T) {
 			t.Errorf("%s shows a key; %v", name, err)
 		}
 		b[5] ^= 1
-		no(t, os.WriteFile(name, b, 0o600))
+		must.Succeed(t, os.WriteFile(name, b, 0o600))
 	}
 	table := open(path, "s")
 	if count(table); !errors.Is(table.dir.Err(), ErrDamaged) || fault.KindOf(table.dir.Err()) != fault.Unavailable {
@@ -162,9 +159,9 @@ func TestAbandonedTablesGo(t *testing.T) {
 	used := fill(d.OpenTable("used", nil, nil), 0, 5)
 	used.Save(nil)
 	fill(d.OpenTable("abandoned", nil, nil), 0, 5).Save(nil)
-	no(t, os.WriteFile(filepath.Join(d.Path, "foreign.run"), nil, 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(d.Path, "foreign.run"), nil, 0o600))
 	for _, name := range files(d.Path, "*") {
-		no(t, os.Chtimes(name, long, long))
+		must.Succeed(t, os.Chtimes(name, long, long))
 	}
 	used.Save(nil)
 	if open(d.Path, "s"); len(files(d.Path, "*")) != 3 || len(files(d.Path, "*abandoned*")) > 0 {
@@ -176,7 +173,7 @@ func FuzzState(f *testing.F) {
 	f.Add(fmt.Appendf(nil, "salt\n%40s", ""))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		path := t.TempDir()
-		no(t, os.WriteFile(open(path, "s").statePath(), b, 0o600))
+		must.Succeed(t, os.WriteFile(open(path, "s").statePath(), b, 0o600))
 		if table := open(path, "s"); count(table) > 0 || table.dir.Err() != nil {
 			t.Errorf("%q is not ignored", b)
 		}
