@@ -13,6 +13,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest"
+	"ostor/internal/testkit/longtest"
 )
 
 func newOS(t *testing.T) (fsbackend.FS, string) {
@@ -254,10 +255,11 @@ func TestOwnerPlantsLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = inside.Close() }()
+	swaps := longtest.Size(t, 2000, 20_000)
 	done := make(chan bool)
 	go func() {
 		defer close(done)
-		for range 20_000 { // the directory and the link change places
+		for range swaps { // the directory and the link change places
 			_ = unix.Renameat2(unix.AT_FDCWD, dir+"/tree/d", unix.AT_FDCWD, dir+"/link", unix.RENAME_EXCHANGE)
 		}
 	}()

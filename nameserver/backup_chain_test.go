@@ -14,6 +14,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 	"ostor/nameserver/internal/backupfile"
 	"ostor/nameserver/internal/table"
@@ -104,7 +105,7 @@ func TestBackupChain(t *testing.T) {
 	all := []*backedUp{{}}
 	var copied *memfs.FS // files of an earlier time
 	parts, events := 0, map[string]int{}
-	for range 50 {
+	for range longtest.Size(t, 15, 50) {
 		changeNames(t, st, s, rng)
 		base := all[len(all)-1]
 		if rng.IntN(4) == 0 {
@@ -154,7 +155,7 @@ func TestBackupChain(t *testing.T) {
 		}
 	}
 	t.Logf("%d of %d backups continue others; %v", parts, len(all)-1, events)
-	if parts < 10 {
+	if longtest.On(t) && parts < 10 { // a short run may have few by chance
 		t.Errorf("only %d backups continue others", parts)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 	"ostor/nameserver/internal/backupfile"
@@ -60,7 +61,7 @@ func backupOf(t testing.TB, s *Server) []byte {
 // restore restores a backup. The server is closed.
 func (st *site) restore(b []byte) (BackupReport, error) {
 	st.generation++
-	st.owner = &testOwner{generation: st.generation}
+	st.owner = &fake.Owner{Gen: st.generation}
 	o := st.opts
 	o.FS, o.Dir, o.Owner, o.Objects = st.fs, testDir, st.owner, st.links
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil }

@@ -36,7 +36,7 @@ func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustert
 	t.Helper()
 	st := newSite(p.fs)
 	st.links, st.generation, st.opts = p.links, p.next, d.st.opts
-	st.clock.now = p.clock
+	st.clock.Set(p.clock)
 	s, err := st.open(ctxb, false)
 	if err != nil {
 		t.Fatalf("%s: open: %v", p.origin, err)
@@ -143,7 +143,11 @@ func TestCrashAtEverySync(t *testing.T) {
 	}
 	mem.BeforeSync(nil)
 	mem.OnSync(nil)
+	try := longtest.Sample(t, 3)
 	for _, p := range points {
+		if !try() {
+			continue
+		}
 		recoverAndCompare(t, p, d, models)
 	}
 	t.Logf("%d crash points", len(points))

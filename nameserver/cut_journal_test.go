@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/goldentest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 	"ostor/nameserver/internal/table"
 )
@@ -30,18 +31,14 @@ func newJournalSite(t *testing.T) *journalSite {
 	return &journalSite{t, st, st.mustOpen(t, false)}
 }
 
-func (j *journalSite) no(err error) {
-	j.Helper()
-	if err != nil {
-		j.Fatal(err)
-	}
-}
-
 func (j *journalSite) put(key string) { put(j.T, j.site, j.s, 1, key, cluster.Unversioned) }
 
 // restart is a takeover without a checkpoint, unless it is clean.
 func (j *journalSite) restart(clean bool) {
-	if j.owner.lost.Store(!clean); j.s.Close(ctxb) != nil && clean {
+	if !clean {
+		j.owner.Lose()
+	}
+	if j.s.Close(ctxb) != nil && clean {
 		j.Fatal("the server does not close")
 	}
 	j.s = j.mustOpen(j.T, clean)
@@ -53,7 +50,7 @@ func (j *journalSite) cut(since cluster.CutMark) (taken *cluster.TakenCut, keys 
 	defer cutSteps(j.T, j.s, cluster.CutRequest{ID: 1}, cluster.CutClose)
 	for _, item := range cutItems(j.T, j.s, cluster.ReadCutRequest{ID: 1, Changes: true}) {
 		it, err := DecodeItem(item.Key, item.Value)
-		j.no(err)
+		must.Succeed(j, err)
 		keys = append(keys, it.Entry.Key)
 	}
 	return taken, keys
@@ -85,7 +82,7 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 			j.put(key)
 			changed[0][key], changed[1][key] = true, true
 		case n < 12:
-			j.no(j.s.Flush(ctxb))
+			must.Succeed(t, j.s.Flush(ctxb))
 		case n < 15:
 			j.restart(n == 12)
 		default:
@@ -109,10 +106,10 @@ func TestJournalWithAGap(t *testing.T) {
 		"a mark of an undone cut":   func(_ *journalSite, m *cluster.CutMark) { m.LSN += 2 },
 		"a damaged file": func(j *journalSite, _ *cluster.CutMark) {
 			f, err := j.fs.Open(j.s.journal.files.dir + "/" + j.files()[0])
-			j.no(err)
+			must.Succeed(j, err)
 			defer f.Close()
 			_, err = f.WriteAt([]byte("damage"), 30)
-			j.no(err)
+			must.Succeed(j, err)
 		},
 		"a checkpoint of an older release": func(j *journalSite, _ *cluster.CutMark) {
 			j.s.journal.reset(false, store.Position{})
@@ -121,7 +118,7 @@ func TestJournalWithAGap(t *testing.T) {
 			j.s.journal.files.fs = faultfs.New(j.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate})
 		},
 		"a move of slots": func(j *journalSite, _ *cluster.CutMark) {
-			j.no(j.s.store.Update(ctxb, func(tx *store.Tx) error {
+			must.Succeed(j, j.s.store.Update(ctxb, func(tx *store.Tx) error {
 				tx.Delete(table.SlotsKey)
 				return nil
 			}))
@@ -154,7 +151,7 @@ func TestJournalForgets(t *testing.T) {
 	j.s.journal.files.limit = 10_000
 	change := func() {
 		j.put(strings.Repeat("k", 1000))
-		j.no(j.s.Flush(ctxb))
+		must.Succeed(t, j.s.Flush(ctxb))
 	}
 	var marks []cluster.CutMark
 	for range 20 {

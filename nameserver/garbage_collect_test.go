@@ -98,7 +98,9 @@ func TestGarbageOfUnavailableServerStays(t *testing.T) {
 	}
 	st.links.Fail(1, true)
 	st.clock.Advance(time.Hour)
+	var lastTry time.Time
 	for range 3 {
+		lastTry = time.Now()
 		if err := s.CollectNow(ctxb); !errors.Is(err, fault.Unavailable) {
 			t.Fatalf("got %v, want %v", err, fault.Unavailable)
 		}
@@ -107,7 +109,7 @@ func TestGarbageOfUnavailableServerStays(t *testing.T) {
 		t.Fatalf("%d entries are left, want the 2 of the server that is down", n)
 	}
 	down := cluster.NewServiceID(cluster.TypeObject, 1)
-	if !s.gc.isPaused(down, time.Now()) || s.gc.isPaused(down, time.Now().Add(2*maxBackoff)) {
+	if !s.gc.isPaused(down, lastTry.Add(time.Millisecond)) || s.gc.isPaused(down, time.Now().Add(2*maxBackoff)) {
 		t.Error("an object server that failed must be left alone for a while, but not forever")
 	}
 	st.kill(s)
@@ -368,7 +370,7 @@ func TestLostOwnerAnswersNothing(t *testing.T) {
 	st := newSite(memfs.New())
 	s := st.mustOpen(t, false)
 	put(t, st, s, 1, "k", 0)
-	st.owner.lost.Store(true)
+	st.owner.Lose()
 	_, lookup := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "k"})
 	_, list := s.List(ctxb, cluster.ListRequest{Bucket: 1})
 	_, del := s.DeleteEntry(ctxb, cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k"}})

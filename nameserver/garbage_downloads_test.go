@@ -199,7 +199,7 @@ func TestCollectorWaitsForLists(t *testing.T) {
 			d.kill(d.s)
 			d.s = d.mustOpen(d.t, false)
 		},
-		"lapse": func(d *downloading) { d.owner.lapsed.Store(new(time.Now())) },
+		"lapse": func(d *downloading) { d.owner.Lapse() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDownloads(t, func(t *testing.T, d *downloading) {

@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/testseed"
 	"ostor/nameserver/internal/table"
 )
@@ -32,7 +33,7 @@ func (o *oneServer) NameServerOfBucket(string) (cluster.NameServer, error) {
 	return o.ns, nil
 }
 
-func lifecycleFor(s *Server, c *clock) *Lifecycle {
+func lifecycleFor(s *Server, c *fake.Clock) *Lifecycle {
 	return &Lifecycle{Topology: &oneServer{ns: s}, Day: func() time.Duration { return day },
 		Now: func(context.Context) (time.Time, error) { return c.Now(), nil }}
 }

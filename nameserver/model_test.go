@@ -13,6 +13,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -295,7 +296,7 @@ func TestModel(t *testing.T) {
 	d := &driver{st: st, r: r, bucket: 77}
 	model := &clustertest.Names{}
 	s := st.mustOpen(t, false)
-	for i := range 1500 {
+	for i := range longtest.Size(t, 400, 1500) {
 		next := d.next(model)
 		v, err := next.do(s)
 		if err != nil {

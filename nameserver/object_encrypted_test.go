@@ -8,6 +8,7 @@ import (
 
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // TestEncryptedSizes: the links of encrypted objects and parts have the sizes of what is stored, so
@@ -17,22 +18,16 @@ func TestEncryptedSizes(t *testing.T) {
 	t.Parallel()
 	s := newSite(memfs.New()).mustOpen(t, false)
 	defer func() { _ = s.Close(ctxb) }()
-	no := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	when := time.Date(2025, 1, 2, 3, 4, 5, 0, time.UTC)
 	guarded := func(key string) cluster.Link {
 		l := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 1), Object: cluster.NewObjectID()}
-		no(s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+		must.Succeed(t, s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
 		return l
 	}
 	sizes := func() map[cluster.ObjectID]int64 {
 		found := map[cluster.ObjectID]int64{}
 		var mu sync.Mutex
-		no(s.EachLink(ctxb, func(_ cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+		must.Succeed(t, s.EachLink(ctxb, func(_ cluster.ServiceID, h cluster.LinkHolder, size int64) error {
 			mu.Lock()
 			defer mu.Unlock()
 			found[h.Object] = size
@@ -46,7 +41,7 @@ func TestEncryptedSizes(t *testing.T) {
 		if got := sizes(); !maps.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", what, got, want)
 		}
-		no(s.Check(ctxb))
+		must.Succeed(t, s.Check(ctxb))
 	}
 	for _, encrypted := range []bool{false, true} {
 		const size = 100_000
@@ -58,26 +53,26 @@ func TestEncryptedSizes(t *testing.T) {
 		one := guarded(key)
 		e := cluster.Entry{Key: key, Modified: when, Size: size, ETag: "x", Content: one, Encrypted: encrypted}
 		_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1, Entry: e})
-		no(err)
+		must.Succeed(t, err)
 		want[one.Object] = stored
 
 		up := cluster.Upload{ID: cluster.NewUploadID(), Key: key + "/parts", Initiated: when,
 			Template: cluster.Entry{Encrypted: encrypted}}
-		no(s.CreateUpload(ctxb, 1, up))
+		must.Succeed(t, s.CreateUpload(ctxb, 1, up))
 		part := guarded(up.Key)
-		no(s.PutPart(ctxb, 1, up.Key, up.ID,
+		must.Succeed(t, s.PutPart(ctxb, 1, up.Key, up.ID,
 			cluster.Part{Number: 1, Size: size, Content: part, ETag: "x", Modified: when}))
 		want[part.Object] = stored
 		check(key + ", running")
 		e, err = s.CompleteUpload(ctxb, cluster.CompleteUploadRequest{Bucket: 1, Key: up.Key, ID: up.ID, ETag: "x",
 			Modified: when, Parts: []cluster.CompletePart{{Number: 1, ETag: "x"}}})
-		no(err)
+		must.Succeed(t, err)
 		if e.Encrypted != encrypted || e.Size != size {
 			t.Errorf("%s has %d bytes, encrypted %v", up.Key, e.Size, e.Encrypted)
 		}
 		check(key + ", completed")
 		moved := guarded(up.Key)
-		no(s.ReplaceLink(ctxb, cluster.ReplaceLinkRequest{Bucket: 1, Key: up.Key, Old: part, New: moved}))
+		must.Succeed(t, s.ReplaceLink(ctxb, cluster.ReplaceLinkRequest{Bucket: 1, Key: up.Key, Old: part, New: moved}))
 		delete(want, part.Object)
 		want[moved.Object] = stored
 		check(key + ", moved")

@@ -20,6 +20,9 @@ import (
 	"ostor/internal/cluster/replicaorder"
 	"ostor/internal/fault"
 	"ostor/internal/rpc/wire"
+	"ostor/internal/testkit/cleanup"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
 	"ostor/nameserver/internal/table"
 	"ostor/nameserver/replica"
 )
@@ -38,7 +41,7 @@ type farVolume struct {
 type line struct {
 	v     *farVolume
 	to    *Server
-	owner *testOwner
+	owner *fake.Owner
 }
 
 type notExecuted struct{ error }
@@ -47,7 +50,7 @@ func (e notExecuted) Unwrap() error   { return e.error }
 func (notExecuted) NotExecuted() bool { return true }
 
 func (l line) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
-	if l.owner.lost.Load() {
+	if l.owner.Lost() {
 		return nil, notExecuted{fault.Unavailable}
 	}
 	if l.v.old && (op > 0x8000 || wire.OpName(op) == "SETTLE") {
@@ -77,17 +80,17 @@ func newFarVolume(t *testing.T, names int) *farVolume {
 			}
 			return line{v, v.servers[id], v.owners[id]}, nil
 		}})
-	v.must(err)
-	t.Cleanup(func() { _ = v.gateway.Close() })
+	must.Succeed(t, err)
+	cleanup.Register(t, func() { _ = v.gateway.Close() })
 	return v
 }
 
 func (v *farVolume) publish(id cluster.ServiceID) {
-	dir, g := discovery.ServiceDir(id), v.owners[id].generation
+	dir, g := discovery.ServiceDir(id), v.owners[id].Gen
 	claim, err := v.fs.Create(dir + "/gen/" + fsbackend.GenerationName(g) + ".claim")
-	v.must(err)
-	v.must(claim.Close())
-	v.must(discovery.PublishOwner(v.fs, dir,
+	must.Succeed(v.t, err)
+	must.Succeed(v.t, claim.Close())
+	must.Succeed(v.t, discovery.PublishOwner(v.fs, dir,
 		discovery.Owner{Service: id, Host: 1, Generation: cluster.Generation(g), Addresses: []string{"line"}}))
 }
 
@@ -122,13 +125,13 @@ func changeCases(v *farVolume) map[string]changeCase {
 	s, now := v.servers[v.ids[0]], v.clock.Now()
 	guarded := func() cluster.Link {
 		l := cluster.Link{Server: v.links.Make(1).Server, Object: cluster.ObjectID{byte(s.guards.len() + 1), 1}}
-		v.must(s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: key, Content: l, Timeout: time.Hour}))
+		must.Succeed(v.t, s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: key, Content: l, Timeout: time.Hour}))
 		return l
 	}
 	create := cluster.CreateEntryRequest{Bucket: bucket, Versioning: cluster.VersioningEnabled,
 		Entry: cluster.Entry{Key: key, Modified: now, ETag: "first"}, Condition: cluster.Condition{IfMatch: "first"}}
 	_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket, Entry: create.Entry})
-	v.must(err)
+	must.Succeed(v.t, err)
 	create.Entry.ETag, create.Entry.Size = "second", 1
 	whole := create
 	whole.Entry.Content = guarded()
@@ -136,11 +139,11 @@ func changeCases(v *farVolume) map[string]changeCase {
 	uploaded := cluster.Part{Number: 1, Size: 1, ETag: "p", Modified: now, Content: guarded()}
 	next := cluster.Part{Number: 2, Size: 1, ETag: "q", Modified: now, Content: guarded()}
 	upload := cluster.Upload{ID: cluster.UploadID{1}, Key: key, Initiated: now, Template: cluster.Entry{Modified: now}}
-	v.must(s.CreateUpload(ctxb, bucket, upload))
-	v.must(s.PutPart(ctxb, bucket, key, upload.ID, uploaded))
+	must.Succeed(v.t, s.CreateUpload(ctxb, bucket, upload))
+	must.Succeed(v.t, s.PutPart(ctxb, bucket, key, upload.ID, uploaded))
 	upload.ID = cluster.UploadID{2}
 	b, err := s.CreateBucket(ctxb, cluster.Bucket{Name: "old", ID: 8, Owner: 1, Created: now})
-	v.must(err)
+	must.Succeed(v.t, err)
 	b.Versioning = cluster.VersioningEnabled
 
 	name := cluster.LookupRequest{Bucket: bucket, Key: key}
@@ -218,7 +221,7 @@ func TestChangesHappenOnce(t *testing.T) {
 			v := newFarVolume(t, 1)
 			cases := changeCases(v)
 			ns, err := v.gateway.NameServerOfBucket("any")
-			v.must(err)
+			must.Succeed(t, err)
 			for n := range cases {
 				if !slices.Contains(names, n) {
 					names = append(names, n)
@@ -232,15 +235,15 @@ func TestChangesHappenOnce(t *testing.T) {
 		run(name, func(_ *testing.T, v *farVolume, c changeCase, ns cluster.NameServer) {
 			var err error
 			usual[name], err = c.do(v.ctx, ns)
-			v.must(err)
+			must.Succeed(t, err)
 		})
 		run(name, func(t *testing.T, v *farVolume, c changeCase, ns cluster.NameServer) {
 			var want []string
 			v.accident = func(send func() error) {
-				v.must(send())
-				v.must(v.servers[v.ids[0]].Flush(ctxb))
+				must.Succeed(t, send())
+				must.Succeed(t, v.servers[v.ids[0]].Flush(ctxb))
 				v.replace(v.ids[0])
-				v.must(c.undo(v.servers[v.ids[0]]))
+				must.Succeed(t, c.undo(v.servers[v.ids[0]]))
 				want = dumpOf(t, v.servers[v.ids[0]])
 			}
 			got, err := c.do(v.ctx, ns)
@@ -258,7 +261,7 @@ func TestChangesHappenOnce(t *testing.T) {
 			if err != nil || !reflect.DeepEqual(got, usual[name]) {
 				t.Errorf("%s whose first try is late: got %+v, %v\nwant %+v", name, got, err, usual[name])
 			}
-			v.must(c.undo(v.servers[v.ids[0]]))
+			must.Succeed(t, c.undo(v.servers[v.ids[0]]))
 			if err := late(); !errors.Is(err, errSettled) {
 				t.Errorf("the late first try of %s: got %v, want it refused", name, err)
 			}
@@ -276,7 +279,7 @@ func TestLateTryAfterRefusal(t *testing.T) {
 		r := cluster.CreateEntryRequest{Bucket: 7, Entry: cluster.Entry{Key: "k", Modified: v.clock.Now()},
 			Condition: cluster.Condition{IfNoneMatch: "*"}}
 		_, err := ns.CreateEntry(v.ctx, r)
-		v.must(err)
+		must.Succeed(t, err)
 		var late func() error
 		v.accident = func(send func() error) { late = send }
 		if _, err := ns.CreateEntry(v.ctx, r); !errors.Is(err, fault.Precondition) {
@@ -297,11 +300,11 @@ func TestSupersededServer(t *testing.T) {
 	id := v.ids[0]
 	ns := wire.NewNameServer(olderServer{v.servers[id]})
 	b, err := ns.CreateBucket(ctxb, cluster.Bucket{Name: "b", ID: 7, Owner: 1, Created: v.clock.Now()})
-	v.must(err)
+	must.Succeed(t, err)
 	if err := ns.DeleteBucket(ctxb, "b", 7, 5); fault.KindOf(err) != fault.Stale {
 		t.Errorf("a wrong epoch: got %v", err)
 	}
-	v.owners[id].lost.Store(true)
+	v.owners[id].Lose()
 	_, updated := ns.UpdateBucket(ctxb, b)
 	for _, err := range []error{updated, ns.SealBucket(ctxb, 7, 1, false), ns.DropGuard(ctxb, []cluster.Link{{}})} {
 		if fault.KindOf(err) != fault.Unavailable {
@@ -319,14 +322,14 @@ func TestPartnerSettles(t *testing.T) {
 			v := newFarVolume(t, 2)
 			v.rest()
 			all, err := v.gateway.RecordServers()
-			v.must(err)
+			must.Succeed(t, err)
 			v.accident = func(send func() error) {
 				if arrives {
-					v.must(send())
+					must.Succeed(t, send())
 				}
 				v.kill(v.ids[0])
 			}
-			v.must(all[0].ApplyRecords(v.ctx, []cluster.RecordChange{{Name: "/u/a", Value: []byte("x")}}))
+			must.Succeed(t, all[0].ApplyRecords(v.ctx, []cluster.RecordChange{{Name: "/u/a", Value: []byte("x")}}))
 			if r, err := all[0].GetRecord(v.ctx, "/u/a"); err != nil || r.Epoch != 1 {
 				t.Errorf("arrives %t: got %+v, %v, want one change", arrives, r, err)
 			}
@@ -345,8 +348,8 @@ func TestOlderServerGetsNoTickets(t *testing.T) {
 		r := cluster.CreateEntryRequest{Bucket: 7, Versioning: cluster.VersioningEnabled,
 			Entry: cluster.Entry{Key: "k", Modified: v.clock.Now()}}
 		_, err := ns.CreateEntry(v.ctx, r)
-		v.must(err)
-		v.accident = func(send func() error) { v.must(send()) }
+		must.Succeed(t, err)
+		v.accident = func(send func() error) { must.Succeed(t, send()) }
 		if _, err := ns.CreateEntry(v.ctx, r); !errors.Is(err, fault.Unavailable) || discovery.NotExecuted(err) {
 			t.Errorf("got %v, want an unknown outcome", err)
 		}
@@ -361,11 +364,13 @@ func TestReceiptsGoAway(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		v := newFarVolume(t, 1)
+		v.garbageDelay = time.Minute // without a delay, the server looks for garbage 50 times a second
+		v.replace(v.ids[0])
 		s := v.servers[v.ids[0]]
 		ns, _ := v.gateway.NameServerOfBucket("any")
 		records, _ := v.topology.NameServerOfRecord("/u/")
 		count := func() (n int) {
-			v.must(s.view(func(snap *store.Snapshot) error {
+			must.Succeed(t, s.view(func(snap *store.Snapshot) error {
 				each := func(_, _ []byte) error { n++; return nil }
 				return errors.Join(scan(snap, []byte{table.TagReceipt}, each), scan(snap, table.ReceiptRecords, each))
 			}))
@@ -374,8 +379,9 @@ func TestReceiptsGoAway(t *testing.T) {
 		for i := range 20 {
 			e := cluster.Entry{Key: fmt.Sprint(i), Modified: v.clock.Now()}
 			_, err := ns.CreateEntry(v.ctx, cluster.CreateEntryRequest{Bucket: 7, Entry: e})
-			v.must(err)
-			v.must(ns.ApplyRecords(v.ctx, []cluster.RecordChange{{Name: fmt.Sprint("/u/", i), Value: []byte("x")}}))
+			must.Succeed(t, err)
+			change := cluster.RecordChange{Name: fmt.Sprint("/u/", i), Value: []byte("x")}
+			must.Succeed(t, ns.ApplyRecords(v.ctx, []cluster.RecordChange{change}))
 		}
 		if n := count(); n != 2 {
 			t.Errorf("changes one after the other have left %d receipts, want one for keys and one for records", n)

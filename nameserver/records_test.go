@@ -17,7 +17,10 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/cleanup"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/nameserver/replica"
 )
 
@@ -26,25 +29,27 @@ type volume struct {
 	t        testing.TB
 	fs       *memfs.FS
 	links    *clustertest.Links
-	clock    *clock
+	clock    *fake.Clock
 	topology *discovery.Topology
 	ids      []cluster.ServiceID
 	servers  map[cluster.ServiceID]*Server
-	owners   map[cluster.ServiceID]*testOwner
+	owners   map[cluster.ServiceID]*fake.Owner
+
+	garbageDelay time.Duration // of the servers that start from now on
 }
 
 const testPatience = 200 * time.Millisecond
 
 func newVolume(t testing.TB, names int) *volume {
 	t.Helper()
-	v := &volume{t: t, fs: memfs.New(), links: clustertest.NewLinks(), clock: newClock(),
-		servers: map[cluster.ServiceID]*Server{}, owners: map[cluster.ServiceID]*testOwner{}}
+	v := &volume{t: t, fs: memfs.New(), links: clustertest.NewLinks(), clock: fake.NewClock(), garbageDelay: -1,
+		servers: map[cluster.ServiceID]*Server{}, owners: map[cluster.ServiceID]*fake.Owner{}}
 	made, err := discovery.CreateVolume(v.fs, discovery.VolumeSpec{Names: names, Objects: 1})
-	v.must(err)
+	must.Succeed(v.t, err)
 	v.ids = made.Names
 	v.topology, err = discovery.New(discovery.Options{FS: v.fs, Volume: made.ID, RetryFor: time.Millisecond})
-	v.must(err)
-	t.Cleanup(func() {
+	must.Succeed(v.t, err)
+	cleanup.Register(t, func() {
 		for _, id := range v.ids {
 			if s := v.servers[id]; s != nil {
 				if err := s.Check(context.Background()); err != nil {
@@ -63,33 +68,26 @@ func newVolume(t testing.TB, names int) *volume {
 	return v
 }
 
-func (v *volume) must(err error) {
-	v.t.Helper()
-	if err != nil {
-		v.t.Fatal(err)
-	}
-}
-
 // options returns the options for the next generation of a name server.
 func (v *volume) options(id cluster.ServiceID) Options {
 	g := uint64(1)
 	if o := v.owners[id]; o != nil {
-		g = o.generation + 1
+		g = o.Gen + 1
 	}
-	v.owners[id] = &testOwner{generation: g}
+	v.owners[id] = &fake.Owner{Gen: g}
 	p := PartnersOf(v.topology, id)
 	if p != nil {
 		p.Patience = testPatience
 	}
 	return Options{FS: v.fs, Dir: discovery.ServiceDir(id), Owner: v.owners[id], Objects: v.links, Partners: p,
 		Clock:        v.clock.Now,
-		SegmentBytes: 1 << 20, LogBytes: 8 << 20, GarbageDelay: -1, Logger: slog.New(slog.DiscardHandler)}
+		SegmentBytes: 1 << 20, LogBytes: 8 << 20, GarbageDelay: v.garbageDelay, Logger: slog.New(slog.DiscardHandler)}
 }
 
 func (v *volume) start(id cluster.ServiceID) {
 	v.t.Helper()
 	s, err := Open(context.Background(), v.options(id))
-	v.must(err)
+	must.Succeed(v.t, err)
 	v.servers[id] = s
 	v.topology.SetLocalName(id, s)
 }
@@ -98,7 +96,7 @@ func (v *volume) start(id cluster.ServiceID) {
 func (v *volume) kill(id cluster.ServiceID) {
 	if s := v.servers[id]; s != nil {
 		v.topology.SetLocalName(id, nil)
-		v.owners[id].lost.Store(true)
+		v.owners[id].Lose()
 		_ = s.Close(context.Background())
 		delete(v.servers, id)
 	}
@@ -132,7 +130,7 @@ func (v *volume) rest() {
 // home returns the i-th name server as clients use it: its partner answers when it is down.
 func (v *volume) home(i int) cluster.NameServer {
 	all, err := v.topology.NameServers()
-	v.must(err)
+	must.Succeed(v.t, err)
 	return all[i]
 }
 
@@ -175,7 +173,7 @@ func oneDown(t *testing.T) {
 	v.settle()
 	var backup bytes.Buffer
 	_, err := v.servers[v.ids[0]].Backup(ctx, v.ids[0], &backup)
-	v.must(err)
+	must.Succeed(t, err)
 	created := map[string]cluster.BucketID{}
 	for i, id := range v.ids {
 		v.rest()
@@ -184,16 +182,16 @@ func oneDown(t *testing.T) {
 			name := fmt.Sprintf("bucket-%d-%d", i, n)
 			b := cluster.Bucket{Name: name, ID: cluster.BucketID(cluster.RandomID()), Owner: 7, Created: time.Now()}
 			ns, err := v.topology.NameServerOfBucket(name)
-			v.must(err)
+			must.Succeed(t, err)
 			b, err = ns.CreateBucket(ctx, b)
-			v.must(err)
+			must.Succeed(t, err)
 			b.Owner = 8
 			_, err = ns.UpdateBucket(ctx, b)
-			v.must(err)
+			must.Succeed(t, err)
 			created[name] = b.ID
 			user, err := v.topology.NameServerOfRecord("/u/")
-			v.must(err)
-			v.must(user.ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/" + name, Value: []byte("x")},
+			must.Succeed(t, err)
+			must.Succeed(t, user.ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/" + name, Value: []byte("x")},
 				{Name: "/u/all", Value: []byte(name), Expect: cluster.AnyEpoch}}))
 		}
 		v.compare(created)
@@ -214,7 +212,7 @@ func (v *volume) compare(created map[string]cluster.BucketID) {
 	found := 0
 	for i := range v.ids {
 		page, err := v.home(i).ListBuckets(v.t.Context(), cluster.ListBucketsRequest{Owner: 8})
-		v.must(err)
+		must.Succeed(v.t, err)
 		for _, b := range page.Buckets {
 			if found++; created[b.Name] != b.ID {
 				v.t.Errorf("bucket %s has id %s, want %s", b.Name, b.ID, created[b.Name])
@@ -222,9 +220,9 @@ func (v *volume) compare(created map[string]cluster.BucketID) {
 		}
 	}
 	ns, err := v.topology.NameServerOfRecord("/u/")
-	v.must(err)
+	must.Succeed(v.t, err)
 	users, _, err := ns.ListRecords(v.t.Context(), "/u/bucket", "", 0)
-	v.must(err)
+	must.Succeed(v.t, err)
 	if found != len(created) || len(users) != len(created) {
 		v.t.Errorf("%d buckets and %d users, want %d of each", found, len(users), len(created))
 	}
@@ -233,7 +231,7 @@ func (v *volume) compare(created map[string]cluster.BucketID) {
 func (v *volume) destroy(id cluster.ServiceID) {
 	v.t.Helper()
 	list, err := v.fs.List(discovery.ServiceDir(id))
-	v.must(err)
+	must.Succeed(v.t, err)
 	for _, n := range list {
 		v.remove(discovery.ServiceDir(id) + "/" + n)
 	}
@@ -246,14 +244,14 @@ func (v *volume) remove(name string) {
 			v.remove(name + "/" + n)
 		}
 	}
-	v.must(v.fs.Remove(name))
+	must.Succeed(v.t, v.fs.Remove(name))
 }
 
 func (v *volume) restore(id cluster.ServiceID, backup []byte) {
 	v.t.Helper()
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(backup)), nil }
 	_, err := Restore(context.Background(), v.options(id), id, open)
-	v.must(err)
+	must.Succeed(v.t, err)
 }
 
 // TestUpgradeWithoutPartners opens a volume whose name servers were written without partners, as
@@ -272,11 +270,11 @@ func upgradeWithoutPartners(t *testing.T) {
 		o := v.options(id)
 		o.Partners = nil
 		s, err := Open(ctx, o)
-		v.must(err)
+		must.Succeed(t, err)
 		_, err = s.CreateBucket(ctx, cluster.Bucket{Name: id.String(), ID: 1, Owner: 7})
-		v.must(err)
-		v.must(s.ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/" + id.String(), Value: []byte("x")}}))
-		v.must(s.Close(ctx))
+		must.Succeed(t, err)
+		must.Succeed(t, s.ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/" + id.String(), Value: []byte("x")}}))
+		must.Succeed(t, s.Close(ctx))
 	}
 	v.removeTerms()
 	for _, id := range v.ids {
@@ -309,18 +307,22 @@ func (v *volume) removeTerms() {
 // of the home are used.
 func TestRestoreBoth(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, restoreBoth)
+}
+
+func restoreBoth(t *testing.T) {
 	ctx := t.Context()
 	v := newVolume(t, 2)
 	v.settle()
-	v.must(v.home(0).ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/1", Value: []byte("old")}}))
+	must.Succeed(t, v.home(0).ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/1", Value: []byte("old")}}))
 	backups := map[cluster.ServiceID][]byte{}
 	for _, id := range v.ids {
 		var b bytes.Buffer
 		_, err := v.servers[id].Backup(ctx, id, &b)
-		v.must(err)
+		must.Succeed(t, err)
 		backups[id] = b.Bytes()
 	}
-	v.must(v.home(0).ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/2", Value: []byte("lost")}}))
+	must.Succeed(t, v.home(0).ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/2", Value: []byte("lost")}}))
 	for _, id := range v.ids {
 		v.kill(id)
 	}

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"flag"
 	"log/slog"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,61 +13,21 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/cleanup"
+	"ostor/internal/testkit/fake"
 )
 
 var rewriteFlag = flag.Bool("rewrite", false, "write the golden files of the current formats")
 
 const testDir = "services/0800000000000000"
 
-// testOwner is an owner of the service until lost is set.
-type testOwner struct {
-	generation, prior uint64
-	lost              atomic.Bool
-	lapsed            atomic.Pointer[time.Time] // when its last lapse ended
-}
-
-func (o *testOwner) Generation() uint64       { return o.generation }
-func (o *testOwner) Inherits() (uint64, bool) { return o.prior, o.prior != 0 }
-func (o *testOwner) Fail(error)               { o.lost.Store(true) }
-func (o *testOwner) Check() error {
-	if o.lost.Load() {
-		return fault.New(fault.Stale, "lost")
-	}
-	return nil
-}
-
-func (o *testOwner) LapsedWithin(d time.Duration) bool {
-	at := o.lapsed.Load()
-	return at != nil && time.Since(*at) < d
-}
-
-// clock is a clock that only the test moves.
-type clock struct {
-	mu  sync.Mutex
-	now time.Time
-}
-
-func newClock() *clock { return &clock{now: time.Date(2025, 1, 2, 3, 4, 5, 0, time.UTC)} }
-
-func (c *clock) Now() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.now
-}
-
-func (c *clock) Advance(d time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.now = c.now.Add(d)
-}
-
 // site is the environment of a name server. It survives restarts of the server.
 type site struct {
 	fs         fsbackend.FS
 	links      *clustertest.Links
-	clock      *clock
+	clock      *fake.Clock
 	generation uint64
-	owner      *testOwner
+	owner      *fake.Owner
 	opts       Options
 }
 
@@ -78,7 +36,7 @@ func newSite(fs fsbackend.FS) *site {
 	_ = fs.MkdirAll(testDir) // if this fails, Open fails too
 	_ = fs.SyncDir("")
 	_ = fs.SyncDir("services")
-	return &site{fs: fs, links: clustertest.NewLinks(), clock: newClock(),
+	return &site{fs: fs, links: clustertest.NewLinks(), clock: fake.NewClock(),
 		opts: Options{SegmentBytes: 1 << 20, LogBytes: 8 << 20, GarbageDelay: -1}}
 }
 
@@ -86,9 +44,9 @@ func newSite(fs fsbackend.FS) *site {
 func (st *site) open(ctx context.Context, clean bool) (*Server, error) {
 	prior := st.generation
 	st.generation++
-	st.owner = &testOwner{generation: st.generation}
+	st.owner = &fake.Owner{Gen: st.generation}
 	if clean {
-		st.owner.prior = prior
+		st.owner.Prior = prior
 	}
 	o := st.opts
 	o.FS, o.Dir, o.Owner, o.Objects, o.Clock = st.fs, testDir, st.owner, st.links, st.clock.Now
@@ -103,7 +61,7 @@ func (st *site) mustOpen(t testing.TB, clean bool) *Server {
 	if err != nil {
 		t.Fatalf("open: %v", err)
 	}
-	t.Cleanup(func() {
+	cleanup.Register(t, func() {
 		err := s.Check(context.Background())
 		closed := errors.Is(err, fault.Unavailable) || errors.Is(err, fault.Stale)
 		if err != nil && !closed {
@@ -116,7 +74,7 @@ func (st *site) mustOpen(t testing.TB, clean bool) *Server {
 
 // kill ends a server like kill -9: it writes nothing more, and answers no more requests.
 func (st *site) kill(s *Server) {
-	st.owner.lost.Store(true)
+	st.owner.Lose()
 	_ = s.Close(context.Background())
 }
 

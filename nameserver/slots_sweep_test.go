@@ -8,6 +8,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/longtest"
 	"ostor/nameserver/internal/table"
 )
 
@@ -15,6 +16,7 @@ import (
 // same. The server must not forget that the slots are away.
 func TestTwoSweeps(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "moves and sweeps 20,000 names")
 	v := newSlotVolume(t, 64)
 	s := v.servers[0].Load()
 	names := func(suffix string) {

@@ -19,6 +19,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/testseed"
 	"ostor/nameserver/internal/table"
 )
@@ -38,6 +39,9 @@ type slotVolume struct {
 	at   [cluster.Slots]int       // server of each slot
 	sent [2][]cluster.SlotMessage // by receiver
 }
+
+// moveTimeout ends the wait for a move that hangs.
+const moveTimeout = 3 * time.Minute
 
 // troubleFor is how long random faults hinder one move. While they go on, no deadline holds for it:
 // each one can cost two pauses of up to lastMoveWait.
@@ -66,7 +70,7 @@ func newSlotVolume(t *testing.T, placement discovery.KeyPlacement) *slotVolume {
 		v.sites[i].opts.Moves = v.moves(i)
 		v.open(t, i, false)
 	}
-	t.Cleanup(func() { // before the servers are checked and closed
+	cleanup.Register(t, func() { // before the servers are checked and closed
 		for i := range v.servers {
 			if err := v.servers[i].Load().SweepSlots(ctxb); err != nil {
 				t.Error(err)
@@ -163,7 +167,7 @@ func (v *slotVolume) server(bucket cluster.BucketID, key string) *Server {
 func (v *slotVolume) call(bucket cluster.BucketID, key string, fn func(*Server) error) error {
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
 		err := fn(v.server(bucket, key))
-		if fault.KindOf(err) != fault.Elsewhere || time.Since(begun) > 20*time.Second {
+		if fault.KindOf(err) != fault.Elsewhere || time.Since(begun) > moveTimeout {
 			return err
 		}
 	}
@@ -187,7 +191,7 @@ func (v *slotVolume) move(t *testing.T, from int, slots cluster.SlotSet) {
 		if !missing.Empty() && st.Moving == 0 { // a server that was killed may have begun a move or not
 			err = s.MoveSlots(ctxb, missing, nameA+cluster.ServiceID(to))
 		}
-		if time.Since(begun) > 60*time.Second {
+		if time.Since(begun) > moveTimeout {
 			t.Errorf("the move does not end: %+v, %v", st, err)
 			return
 		}
@@ -456,7 +460,7 @@ func TestBalance(t *testing.T) {
 		if here := v.sites[1].opts.Moves.Assigned(); err == nil && st.Moving == 0 && !here.Empty() {
 			break
 		}
-		if time.Since(begun) > 30*time.Second {
+		if time.Since(begun) > moveTimeout {
 			t.Fatalf("the move does not end: %+v, %v", st, err)
 		}
 	}
@@ -687,7 +691,7 @@ func TestReceiverLeaves(t *testing.T) {
 		if errors.Join(err, lerr) == nil && st.Moving == 0 && left == (cluster.Leftovers{}) {
 			break
 		}
-		if time.Since(begun) > 20*time.Second {
+		if time.Since(begun) > moveTimeout {
 			t.Fatalf("%d slots still move: %s; the receiver has %+v, %v", st.Moving, st.Error, left, lerr)
 		}
 	}

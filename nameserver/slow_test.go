@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/longtest"
 )
 
 // TestSlowReads checks that 64 clients write at least 90 % as many objects when each read of the
@@ -18,6 +19,7 @@ import (
 // processor works. So only the waits of a PUT count.
 func TestSlowReads(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "writes 100,000 names")
 	synctest.Test(t, func(t *testing.T) {
 		const (
 			names, clients = 60_000, 64

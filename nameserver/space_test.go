@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 )
 
 // checkTotal compares the total in memory with the counters. No names may change meanwhile.
@@ -57,12 +58,6 @@ func TestTotalUnderWrites(t *testing.T) {
 func TestGarbageList(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
-	no := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	s.gc.pass <- struct{}{} // a deleted bucket is due at once
 	var all []cluster.Link
 	for _, bucket := range []cluster.BucketID{1, 1, 2} {
@@ -70,27 +65,29 @@ func TestGarbageList(t *testing.T) {
 	}
 	for i := range byte(4) { // it goes on, is aborted, is completed, is completed and deleted
 		id, key := cluster.UploadID{1, i}, fmt.Sprint("up", i)
-		no(s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}))
+		must.Succeed(t, s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}))
 		for _, number := range []int32{1, 1, 2} {
 			l := st.links.Make(1)
 			all = append(all, l)
-			no(s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Minute}))
-			no(s.PutPart(ctxb, 1, key, id,
+			must.Succeed(t, s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Minute}))
+			must.Succeed(t, s.PutPart(ctxb, 1, key, id,
 				cluster.Part{Number: number, Size: 1, Content: l, ETag: "e", Modified: when}))
 		}
 		if i == 1 {
-			no(s.AbortUpload(ctxb, 1, key, id))
+			must.Succeed(t, s.AbortUpload(ctxb, 1, key, id))
 		} else if i > 1 {
 			_, err := s.CompleteUpload(ctxb, cluster.CompleteUploadRequest{Bucket: 1, Key: key, ID: id, Modified: when,
 				Parts: []cluster.CompletePart{{Number: 2, ETag: "e"}}, ETag: "e-1"})
-			no(err)
+			must.Succeed(t, err)
 		}
 	}
 	remove(t, s, 1, "up3")
-	no(s.SealBucket(ctxb, 2, 1, true))
+	must.Succeed(t, s.SealBucket(ctxb, 2, 1, true))
 
 	whole, short := garbageList{s: s, left: 100}, garbageList{s: s, left: 3}
-	no(s.view(func(snap *store.Snapshot) error { return errors.Join(whole.read(ctxb, snap), short.read(ctxb, snap)) }))
+	must.Succeed(t, s.view(func(snap *store.Snapshot) error {
+		return errors.Join(whole.read(ctxb, snap), short.read(ctxb, snap))
+	}))
 	if whole.more || !short.more || len(short.links) > 3 {
 		t.Errorf("more: %v; with a limit of 3: %v, %d links", whole.more, short.more, len(short.links))
 	}

@@ -99,7 +99,7 @@ func TestUsage(t *testing.T) {
 func TestHours(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
-	st.clock.now = time.Date(2025, 1, 2, 3, 30, 0, 0, time.UTC)
+	st.clock.Set(time.Date(2025, 1, 2, 3, 30, 0, 0, time.UTC))
 	s := st.mustOpen(t, false)
 	hour := func(what string, bytes, peak int64) {
 		t.Helper()

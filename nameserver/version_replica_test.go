@@ -11,6 +11,8 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/lifecycle"
 	"ostor/internal/cluster/replicaorder"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -23,13 +25,6 @@ type replicaSite struct {
 
 func newReplicaSite(t *testing.T) replicaSite {
 	return replicaSite{newLifecycleSite(t, cluster.VersioningEnabled), t}
-}
-
-func (r replicaSite) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
 }
 
 // replicaAt returns the replica of a version with a position.
@@ -54,7 +49,7 @@ func (r replicaSite) request(e cluster.Entry) cluster.CreateEntryRequest {
 func (r replicaSite) create(e cluster.Entry) cluster.Entry {
 	r.t.Helper()
 	e, err := r.s.CreateEntry(r.t.Context(), r.request(e))
-	r.must(err)
+	must.Succeed(r.t, err)
 	return e
 }
 
@@ -71,9 +66,9 @@ func (r replicaSite) write(name string, skew time.Duration, notes ...cluster.Not
 		q.Notes = notes
 		_, err = r.s.CreateEntry(r.t.Context(), q)
 	}
-	r.must(err)
+	must.Succeed(r.t, err)
 	e, err := r.s.Lookup(r.t.Context(), at)
-	r.must(err)
+	must.Succeed(r.t, err)
 	return e
 }
 
@@ -94,7 +89,7 @@ func (r replicaSite) has(want ...string) {
 // byClientID returns the request that a gateway makes of the id which clients know.
 func (r replicaSite) byClientID(e cluster.Entry) cluster.LookupRequest {
 	v, err := cluster.ParseVersionID(e.ClientID())
-	r.must(err)
+	must.Succeed(r.t, err)
 	return cluster.LookupRequest{Bucket: r.bucket.ID, Key: "k", Version: v}
 }
 
@@ -126,8 +121,8 @@ func TestRepeatedReplicas(t *testing.T) {
 		},
 		"upload": func(r replicaSite, e cluster.Entry, content func() cluster.Link) (cluster.Entry, error) {
 			u := cluster.Upload{ID: cluster.NewUploadID(), Key: "k", Template: cluster.Entry{Attrs: e.Attrs}}
-			r.must(r.s.CreateUpload(ctxb, r.bucket.ID, u))
-			r.must(r.s.PutPart(ctxb, r.bucket.ID, "k", u.ID, part(content())))
+			must.Succeed(t, r.s.CreateUpload(ctxb, r.bucket.ID, u))
+			must.Succeed(t, r.s.PutPart(ctxb, r.bucket.ID, "k", u.ID, part(content())))
 			return r.s.CompleteUpload(ctxb, cluster.CompleteUploadRequest{Bucket: r.bucket.ID, Key: "k", ID: u.ID,
 				Versioning: r.bucket.Versioning, Modified: e.Modified, ETag: e.ETag,
 				Parts: []cluster.CompletePart{{Number: 1, ETag: "p"}}})
@@ -138,14 +133,15 @@ func TestRepeatedReplicas(t *testing.T) {
 			var links []cluster.Link
 			content := func() cluster.Link {
 				l := r.links.Make(1)
-				r.must(r.s.Guard(ctxb, cluster.Guard{Bucket: r.bucket.ID, Key: "k", Content: l, Timeout: time.Hour}))
+				guard := cluster.Guard{Bucket: r.bucket.ID, Key: "k", Content: l, Timeout: time.Hour}
+				must.Succeed(t, r.s.Guard(ctxb, guard))
 				links = append(links, l)
 				return l
 			}
 			e := r.replica("old", 1, 0)
 			e.Size = 1
 			first, err := send(r, e, content)
-			r.must(err)
+			must.Succeed(t, err)
 			for _, current := range []bool{true, false} {
 				again, err := send(r, e, content)
 				if err != nil || again.Version != first.Version || again.Latest != current {
@@ -154,8 +150,8 @@ func TestRepeatedReplicas(t *testing.T) {
 				r.write("new", 0)
 			}
 			r.has("new", "new", "old")
-			r.must(r.s.Check(ctxb))
-			r.must(r.s.CollectNow(ctxb))
+			must.Succeed(t, r.s.Check(ctxb))
+			must.Succeed(t, r.s.CollectNow(ctxb))
 			for i, l := range links {
 				if r.links.Has(l) != (i == 0) {
 					t.Errorf("the bytes of copy %d are kept: %t", i, r.links.Has(l))
@@ -170,7 +166,7 @@ func TestRepeatedReplicas(t *testing.T) {
 func TestLateReplicaInALargeTree(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
-	r.must(r.s.Close(ctxb))
+	must.Succeed(t, r.s.Close(ctxb))
 	r.opts.CacheBytes = 256 << 10
 	r.reopen(t)
 	r.write("new", 0)
@@ -180,10 +176,10 @@ func TestLateReplicaInALargeTree(t *testing.T) {
 		r.create(cluster.Entry{Key: key, ETag: "other", Modified: r.clock.Now()})
 		others = append(others, key)
 	}
-	r.must(r.s.store.Checkpoint(ctxb))
+	must.Succeed(t, r.s.store.Checkpoint(ctxb))
 	for _, key := range slices.Repeat(others[500:1500], 3) { // This fills the cache with other pages.
 		_, err := r.s.Lookup(ctxb, cluster.LookupRequest{Bucket: r.bucket.ID, Key: key})
-		r.must(err)
+		must.Succeed(t, err)
 	}
 
 	before := r.s.store.Stats().Reruns
@@ -354,9 +350,9 @@ func TestOutdatedUpdates(t *testing.T) {
 		}
 		at := cluster.LookupRequest{Bucket: r.bucket.ID, Key: "k", Bypass: true}
 		_, err := r.s.UpdateEntry(ctxb, cluster.UpdateEntryRequest{LookupRequest: at, Set: set})
-		r.must(err)
+		must.Succeed(t, err)
 		e, err := r.s.Lookup(ctxb, at)
-		r.must(err)
+		must.Succeed(t, err)
 		if got := string(cluster.GetAttribute(e.Attrs, step.id)); (got == step.value) != step.applies {
 			t.Errorf("after step %d with %q, the version has %q", i, step.value, got)
 		}
@@ -368,7 +364,7 @@ func TestOutdatedUpdates(t *testing.T) {
 func TestReplicasConverge(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testseed.New(t), 0))
-	for range 20 {
+	for range longtest.Size(t, 6, 20) {
 		replicateAtRandom(t, rng)
 	}
 }

@@ -6,12 +6,15 @@ import (
 	"time"
 
 	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/longtest"
 )
 
 // TestNarrowMount moves an object over a mount with 10 MiB/s. No read or write may wait in its
 // queue for nearly as long as a gateway waits for a server.
 func TestNarrowMount(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "uploads 72 MiB")
 	synctest.Test(t, func(t *testing.T) {
 		link, longest := make(chan struct{}, 1), time.Duration(0)
 		opts := testOptions(faultfs.New(newFS(t), 1, faultfs.Rule{
@@ -21,7 +24,7 @@ func TestNarrowMount(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 				longest = max(longest, time.Since(begin))
 				<-link
-			}}), &owner{generation: 1})
+			}}), &fake.Owner{Gen: 1})
 		opts.BufferBytes = 128 << 20
 		s := openChecked(t, opts)
 		data := content(1, 72<<20)

@@ -14,6 +14,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -27,7 +28,7 @@ func diskServer(b testing.TB) *Server {
 	if err := fs.MkdirAll(testDir + "/" + fsbackend.GenDir); err != nil {
 		b.Fatal(err)
 	}
-	s := open(b, Options{FS: fs, Dir: testDir, Owner: &owner{generation: 1}, ID: testID, Logger: quiet()})
+	s := open(b, Options{FS: fs, Dir: testDir, Owner: &fake.Owner{Gen: 1}, ID: testID, Logger: quiet()})
 	b.Cleanup(func() {
 		if err := s.Close(b.Context()); err != nil && b.Context().Err() == nil {
 			b.Error(err)

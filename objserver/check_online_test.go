@@ -9,13 +9,14 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/base/turns"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 )
 
 // TestCheckOutlivesFiles pauses a check of the records, and meanwhile removes all pool files that
 // its snapshot refers to. The check must neither prevent that, nor take it for damage.
 func TestCheckOutlivesFiles(t *testing.T) {
 	t.Parallel()
-	s := openChecked(t, testOptions(newFS(t), &owner{generation: 1}))
+	s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 	var ids []cluster.ObjectID
 	for i := range 1100 { // more than turns.Wait lets pass
 		ids = append(ids, create(t, s, content(i, 100)))
@@ -43,7 +44,7 @@ func TestCheckOutlivesFiles(t *testing.T) {
 // TestCheckInPasses removes each region record in turn. One of the passes must miss it.
 func TestCheckInPasses(t *testing.T) {
 	t.Parallel()
-	s := openChecked(t, testOptions(newFS(t), &owner{generation: 1}))
+	s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 	for i := range 40 {
 		create(t, s, content(i, 3000<<(i%4)))
 	}
@@ -75,7 +76,7 @@ func TestCheckInPasses(t *testing.T) {
 // TestCheckBlocksReadsAll has an object that needs several pins between two small ones.
 func TestCheckBlocksReadsAll(t *testing.T) {
 	t.Parallel()
-	s := openChecked(t, testOptions(newFS(t), &owner{generation: 1}))
+	s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 	var want int64
 	for i, size := range []int{900 << 10, scrubPinned + 9<<20, 900 << 10} {
 		create(t, s, content(i, size))

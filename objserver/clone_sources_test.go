@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // TestRepairFromAFormerSource renames a clone in smaller and smaller parts. The backups have only
@@ -20,7 +21,7 @@ func TestRepairFromAFormerSource(t *testing.T) {
 			id, data = clone(c.T, c.s, source, 1000, data[1000:]), data[1000:]
 			f.delete(source)
 		}
-		c.must(c.s.Checkpoint(c.Context()))
+		must.Succeed(c, c.s.Checkpoint(c.Context()))
 		c.flip(f.id, clipFrom-1, clipFrom+1, 300_000, clipTo)
 		wantBytes(c.T, c.s, id, data)
 		c.isWhole(1)

@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/testseed"
 	"ostor/pools"
 )
@@ -59,7 +60,7 @@ func TestGoldenClones(t *testing.T) {
 func TestLargeClones(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
-	opts := testOptions(newFS(t), &owner{generation: 1})
+	opts := testOptions(newFS(t), &fake.Owner{Gen: 1})
 	opts.Geometry = nil
 	s := open(t, opts)
 	defer s.Close(t.Context())
@@ -155,7 +156,7 @@ func TestLargeClones(t *testing.T) {
 func TestDeleteCloneInDamagedTree(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	s := open(t, testOptions(fs, &owner{generation: 1}))
+	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	data := content(1, 200_000)
 	from, deleted, kept := cluster.ObjectID{1}, cluster.ObjectID{50}, cluster.ObjectID{51}
 	add := func(id cluster.ObjectID, b []byte) {
@@ -178,14 +179,14 @@ func TestDeleteCloneInDamagedTree(t *testing.T) {
 
 	// After a crash, the next generation writes the pending payloads to its tree.
 	fs = fs.CrashClone(memfs.Everything)
-	s = open(t, testOptions(fs, &owner{generation: 2}))
+	s = open(t, testOptions(fs, &fake.Owner{Gen: 2}))
 	if err := errors.Join(s.Checkpoint(t.Context()), s.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 
 	refused := 0
 	try := func(fs *memfs.FS, page int64) {
-		s, err := Open(t.Context(), testOptions(fs, &owner{generation: 3}))
+		s, err := Open(t.Context(), testOptions(fs, &fake.Owner{Gen: 3}))
 		if err != nil {
 			return // the server needs this page to start
 		}
@@ -237,7 +238,7 @@ func TestCloneChecks(t *testing.T) {
 		"no clone": func(tx putter, _, id cluster.ObjectID) { tx.Delete(appendObjectKey(nil, id)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := open(t, testOptions(newFS(t), &owner{generation: 1}))
+			s := open(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 			defer s.Close(t.Context())
 			data := content(1, 200_000)
 			from := create(t, s, data)
@@ -260,7 +261,7 @@ func TestCloneChecks(t *testing.T) {
 func TestRepairWithClones(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	s := open(t, testOptions(fs, &owner{generation: 1}))
+	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	data := content(1, 3<<20)
 	from := create(t, s, data)
 	id := clone(t, s, from, 100_000, data[100_000:300_000])
@@ -285,7 +286,7 @@ func TestRepairWithClones(t *testing.T) {
 	if err := s.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s = openChecked(t, testOptions(fs, &owner{generation: 2}))
+	s = openChecked(t, testOptions(fs, &fake.Owner{Gen: 2}))
 	create(t, s, content(2, 3<<20))
 	wantBytes(t, s, id, data[100_000:300_000])
 }
@@ -295,7 +296,7 @@ func TestRepairWithClones(t *testing.T) {
 func TestDamageOfClones(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	s := open(t, testOptions(fs, &owner{generation: 1}))
+	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	defer s.Close(t.Context())
 	data := content(1, 200_000)
 	from := create(t, s, data)

@@ -20,6 +20,7 @@ import (
 	"ostor/fsbackend/fstest/stalefs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
@@ -166,7 +167,7 @@ func compareObjects(s *Server, objects map[cluster.ObjectID]past) error {
 	return nil
 }
 
-func crashOptions(fs fsbackend.FS, o *owner) Options {
+func crashOptions(fs fsbackend.FS, o *fake.Owner) Options {
 	opts := testOptions(fs, o)
 	opts.MemtableBytes = 64 << 10
 	opts.SmallBytes = 16 << 10
@@ -210,7 +211,7 @@ func TestCrashEverywhere(t *testing.T) {
 	}
 	fs.OnSync(hook("after"))
 	fs.BeforeSync(hook("before"))
-	s := open(t, crashOptions(fs, &owner{generation: 1}))
+	s := open(t, crashOptions(fs, &fake.Owner{Gen: 1}))
 	rng := rand.New(rand.NewPCG(seed, 1))
 	steps := 90
 	if !longtest.On(t) {
@@ -227,7 +228,7 @@ func TestCrashEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, c := range crashes {
-		s := open(t, crashOptions(stalefs.Old(c.fs, c.earlier), &owner{generation: 2}))
+		s := open(t, crashOptions(stalefs.Old(c.fs, c.earlier), &fake.Owner{Gen: 2}))
 		verify(t, s, c.objects, c.what)
 		if i%4 > 0 {
 			_ = s.Close(t.Context())
@@ -252,7 +253,7 @@ func TestCrashEverywhere(t *testing.T) {
 		}
 		again := c.fs.CrashClone(memfs.Some(seed ^ uint64(i)))
 		_ = s.Close(t.Context())
-		s = open(t, crashOptions(stalefs.Old(again, c.earlier), &owner{generation: 3}))
+		s = open(t, crashOptions(stalefs.Old(again, c.earlier), &fake.Owner{Gen: 3}))
 		verify(t, s, h.now(), c.what+", second crash")
 		if err := s.Collect(t.Context()); err != nil {
 			t.Fatal(err)
@@ -260,7 +261,7 @@ func TestCrashEverywhere(t *testing.T) {
 		if err := s.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		s = open(t, crashOptions(again, &owner{generation: 4, prior: 3}))
+		s = open(t, crashOptions(again, &fake.Owner{Gen: 4, Prior: 3}))
 		verify(t, s, h.now(), c.what+", inherited")
 		_ = s.Close(t.Context())
 	}
@@ -274,15 +275,19 @@ func TestFailEverywhere(t *testing.T) {
 	seed := testseed.New(t)
 	for _, land := range []faultfs.Land{faultfs.None, faultfs.Torn} {
 		stride := 1 // every operation
-		if land == faultfs.Torn || !longtest.On(t) {
+		if land == faultfs.Torn {
 			stride = 7
 		}
 		fired := 0
+		try := longtest.Sample(t, 21/stride)
 		for n := 1; ; n += stride {
+			if !try() {
+				continue
+			}
 			mem := newFS(t)
 			ffs := faultfs.New(mem, uint64(n), faultfs.Rule{Ops: faultfs.Changes, Skip: n - 1, Count: 1, Land: land})
 			h := newHistory()
-			o := &owner{generation: 1}
+			o := &fake.Owner{Gen: 1}
 			rng := rand.New(rand.NewPCG(seed, 2))
 			s, err := Open(t.Context(), crashOptions(ffs, o))
 			for i := 0; err == nil && i < 60; i++ {
@@ -300,12 +305,12 @@ func TestFailEverywhere(t *testing.T) {
 				break
 			}
 			fired++
-			if err != nil && o.failed.Load() == nil && s != nil && s.pools.Err() == nil && s.store.Err() == nil {
+			if err != nil && o.Failure() == nil && s != nil && s.pools.Err() == nil && s.store.Err() == nil {
 				t.Logf("operation %d: temporary error %v", n, err)
 			}
 			for i, keep := range []memfs.Keep{memfs.Everything, memfs.Some(seed + uint64(n))} {
 				clone := mem.CrashClone(keep)
-				s := open(t, crashOptions(clone, &owner{generation: 2}))
+				s := open(t, crashOptions(clone, &fake.Owner{Gen: 2}))
 				verify(t, s, h.now(), fmt.Sprintf("operation %d failed, landing %d, keep %d", n, land, i))
 				_ = s.Close(t.Context())
 			}
@@ -319,7 +324,7 @@ func TestFailEverywhere(t *testing.T) {
 func TestReadErrors(t *testing.T) {
 	t.Parallel()
 	ffs := faultfs.New(newFS(t), 1)
-	s := openChecked(t, testOptions(ffs, &owner{generation: 1}))
+	s := openChecked(t, testOptions(ffs, &fake.Owner{Gen: 1}))
 	id := create(t, s, content(1, 3<<20))
 	ffs.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: "pool-*", Skip: 1, Count: 1})
 	var b bytes.Buffer
@@ -352,14 +357,14 @@ func TestFailedSync(t *testing.T) {
 	} {
 		mem := newFS(t)
 		ffs := faultfs.New(mem, 1)
-		o := &owner{generation: 1}
+		o := &fake.Owner{Gen: 1}
 		s := open(t, testOptions(ffs, o))
 		kept := create(t, s, content(1, 2<<20))
 		ffs.Add(rule)
 		id := cluster.NewObjectID()
 		_, err := s.CreateObject(t.Context(), id, 2<<20, bytes.NewReader(content(2, 2<<20)))
-		if !errors.Is(err, fault.Unavailable) || o.failed.Load() == nil {
-			t.Errorf("create: %v, Owner.Fail got %v", err, o.failed.Load())
+		if !errors.Is(err, fault.Unavailable) || o.Failure() == nil {
+			t.Errorf("create: %v, Owner.Fail got %v", err, o.Failure())
 		}
 		ffs.Clear()
 		if err := s.ReadObject(t.Context(), kept, 0, 10, &bytes.Buffer{}); !errors.Is(err, fault.Unavailable) {
@@ -368,7 +373,7 @@ func TestFailedSync(t *testing.T) {
 		if err := s.Close(t.Context()); err == nil {
 			t.Error("Close returned nil, so the lease would be released")
 		}
-		s = openChecked(t, testOptions(mem, &owner{generation: 2}))
+		s = openChecked(t, testOptions(mem, &fake.Owner{Gen: 2}))
 		wantBytes(t, s, kept, content(1, 2<<20))
 		if _, err := s.StatObject(t.Context(), id); !errors.Is(err, fault.NotFound) {
 			t.Errorf("failed create: %v", err)
@@ -381,7 +386,7 @@ func TestFailedSync(t *testing.T) {
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	o := &owner{generation: 1}
+	o := &fake.Owner{Gen: 1}
 	s := openChecked(t, crashOptions(fs, o))
 	ctx := t.Context()
 	var kept, extra []cluster.ObjectID
@@ -420,8 +425,8 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("delete on a full file system: %v", err)
 	}
 	fs.SetCapacity(0)
-	if o.failed.Load() != nil {
-		t.Fatalf("the server called Owner.Fail because of a full file system: %v", *o.failed.Load())
+	if o.Failure() != nil {
+		t.Fatalf("the server called Owner.Fail because of a full file system: %v", o.Failure())
 	}
 	err := s.Checkpoint(ctx)
 	for deadline := time.Now().Add(time.Minute); errors.Is(err, fault.NoSpace) && time.Now().Before(deadline); {
@@ -450,7 +455,7 @@ func TestFullDisk(t *testing.T) {
 func TestCloseWhileFull(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := open(t, testOptions(fsys, &owner{generation: 1}))
+	s := open(t, testOptions(fsys, &fake.Owner{Gen: 1}))
 	create(t, s, []byte("abc")) // creates the pool file
 	fsys.SetRefusing(true)
 	created := make(chan error)
@@ -477,7 +482,7 @@ func TestLateWrites(t *testing.T) {
 	mem := newFS(t)
 	stuck := &faultfs.Stuck{}
 	ffs := faultfs.New(mem, 1)
-	o1 := &owner{generation: 1}
+	o1 := &fake.Owner{Gen: 1}
 	opts := crashOptions(ffs, o1)
 	noCheckpoints(&opts)
 	s1 := open(t, opts)
@@ -494,7 +499,7 @@ func TestLateWrites(t *testing.T) {
 		swept.Store(true)
 	}()
 	stuck.Wait(1) // the sweep hangs in its first write
-	s2 := openChecked(t, crashOptions(mem, &owner{generation: 2}))
+	s2 := openChecked(t, crashOptions(mem, &fake.Owner{Gen: 2}))
 	if err := s2.DeleteObjects(t.Context(), ids[:10]); err != nil {
 		t.Fatal(err)
 	}
@@ -505,7 +510,7 @@ func TestLateWrites(t *testing.T) {
 	if err := s2.Collect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	o1.lost.Store(true)
+	o1.Lose()
 	ffs.Clear()
 	stuck.Release()
 	<-done

@@ -14,6 +14,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
@@ -39,7 +40,7 @@ func TestOverlappingWritesFail(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				disk := newFS(t)
 				fs := faultfs.New(disk, seed)
-				s := open(t, testOptions(fs, &owner{generation: 1}))
+				s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 				defer func() { _ = s.Close(context.Background()) }()
 				fs.Add(faultfs.Rule{Ops: faultfs.OpWrite | faultfs.OpDatasync, Name: "pool-*", Skip: n, Count: 1,
 					Err: cause, Then: func() { fired = true }})
@@ -51,7 +52,7 @@ func TestOverlappingWritesFail(t *testing.T) {
 				}
 				switch {
 				case err == nil: // further files are optional
-					after := openChecked(t, testOptions(disk.CrashClone(memfs.Nothing), &owner{generation: 2}))
+					after := openChecked(t, testOptions(disk.CrashClone(memfs.Nothing), &fake.Owner{Gen: 2}))
 					wantBytes(t, after, id, data)
 				case fault.KindOf(err) != kind || s.Stats().Allocated > 0:
 					t.Errorf("%v at %d: got %v, and %d bytes are allocated", cause, n, err, s.Stats().Allocated)
@@ -70,7 +71,7 @@ func TestOverlappingWritesPowerCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := newFS(t)
 		fs := faultfs.New(disk, seed)
-		s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		var mu sync.Mutex
 		var cuts []*memfs.FS
 		cut := func() {
@@ -85,7 +86,7 @@ func TestOverlappingWritesPowerCut(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		for _, cut := range append(cuts, acknowledged) {
-			after := open(t, testOptions(cut, &owner{generation: 2}))
+			after := open(t, testOptions(cut, &fake.Owner{Gen: 2}))
 			if _, err := after.StatObject(t.Context(), id); cut == acknowledged || !errors.Is(err, fault.NotFound) {
 				wantBytes(t, after, id, data)
 			}
@@ -102,7 +103,7 @@ func TestOverlappingWritesPowerCut(t *testing.T) {
 func TestSpreadBlocks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := openChecked(t, testOptions(faultfs.New(newFS(t), 1, unevenMount(nil)...), &owner{generation: 1}))
+		s := openChecked(t, testOptions(faultfs.New(newFS(t), 1, unevenMount(nil)...), &fake.Owner{Gen: 1}))
 		data := content(1, 24<<20)
 		id := create(t, s, data)
 		_, err := s.CreateObject(t.Context(), cluster.NewObjectID(), 4<<20, bytes.NewReader(data[:3<<20]))

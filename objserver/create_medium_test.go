@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestMediumObjectsAreDurable rebuilds each object from what was durable at its reply.
@@ -33,7 +34,7 @@ func TestMediumObjectsAreDurable(t *testing.T) {
 			if r := rebuildOf(t, crashed[i], 2, map[cluster.ObjectID]int64{ids[i]: int64(size)}); len(r.Lost) > 0 {
 				t.Fatalf("%d bytes: %v", size, r.Lost)
 			}
-			wantBytes(t, openChecked(t, testOptions(crashed[i], &owner{generation: 3})), ids[i], content(i, size))
+			wantBytes(t, openChecked(t, testOptions(crashed[i], &fake.Owner{Gen: 3})), ids[i], content(i, size))
 		}
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/pools"
 )
 
@@ -45,7 +46,7 @@ func withStripes(t *testing.T, test func(t *testing.T, s stripedSite)) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := newFS(t)
 		faults := faultfs.New(disk, 1, slowWrites)
-		s := stripedSite{openChecked(t, testOptions(likeFUSE{faults}, &owner{generation: 1})), disk, faults}
+		s := stripedSite{openChecked(t, testOptions(likeFUSE{faults}, &fake.Owner{Gen: 1})), disk, faults}
 		first := create(t, s.Server, content(0, minStriped))
 		if s.headOf(t, first).Striped {
 			t.Error("an object is striped before any write was slow")
@@ -85,7 +86,7 @@ func TestStripes(t *testing.T) {
 			if r := rebuildOf(t, crashed, 2, map[cluster.ObjectID]int64{id: int64(size)}); len(r.Lost) > 0 {
 				t.Fatalf("%d bytes: %v", size, r.Lost)
 			}
-			wantBytes(t, openChecked(t, testOptions(crashed, &owner{generation: 3})), id, data)
+			wantBytes(t, openChecked(t, testOptions(crashed, &fake.Owner{Gen: 3})), id, data)
 			if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{id}); err != nil {
 				t.Fatal(err)
 			}
@@ -137,7 +138,7 @@ func TestCloneOfStripes(t *testing.T) {
 		crashed := s.disk.CrashClone(memfs.Nothing)
 		destroy(t, crashed, "tree", "log", "manifest")
 		rebuildOf(t, crashed, 2, map[cluster.ObjectID]int64{id: to - from})
-		next := openChecked(t, testOptions(crashed, &owner{generation: 3}))
+		next := openChecked(t, testOptions(crashed, &fake.Owner{Gen: 3}))
 		if err := next.Collect(t.Context()); err != nil { // moves the stripes out of their sparse files
 			t.Fatal(err)
 		}
@@ -166,7 +167,7 @@ func TestCrashInStripes(t *testing.T) {
 		upload.Wait()
 		withoutHeaders := 0
 		for _, crashed := range crashes {
-			next := openChecked(t, testOptions(crashed, &owner{generation: 2}))
+			next := openChecked(t, testOptions(crashed, &fake.Owner{Gen: 2}))
 			if _, err := next.StatObject(t.Context(), id); errors.Is(err, fault.NotFound) {
 				continue
 			}

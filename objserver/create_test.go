@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestAbandonedCreate lets a client give up while its call waits for the store. The call must not
@@ -18,7 +19,7 @@ import (
 func TestAbandonedCreate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := openChecked(t, testOptions(newFS(t), &owner{generation: 1}))
+		s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 		moves := make(chan struct{})
 		time.AfterFunc(time.Minute, func() { close(moves) })
 		go func() { _ = s.store.Update(t.Context(), func(*store.Tx) error { <-moves; return nil }) }()

@@ -9,12 +9,13 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 func TestCorruptBlock(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	s := open(t, testOptions(fs, &owner{generation: 1}))
+	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	small, large := create(t, s, content(1, 3000)), create(t, s, content(2, 3<<20))
 	other := create(t, s, content(3, 3<<20))
 	if err := s.Checkpoint(t.Context()); err != nil {
@@ -68,7 +69,7 @@ func TestCorruptBlock(t *testing.T) {
 // remain.
 func TestDamagedRecord(t *testing.T) {
 	t.Parallel()
-	s := open(t, testOptions(newFS(t), &owner{generation: 1}))
+	s := open(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 	ids := []cluster.ObjectID{create(t, s, content(1, 3000)), create(t, s, content(2, 100_000)),
 		create(t, s, content(3, 3000))}
 	err := s.store.Update(t.Context(), func(tx *store.Tx) error {

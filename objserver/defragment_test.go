@@ -10,13 +10,14 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/testseed"
 	"ostor/pools"
 )
 
 // defragOptions returns options for pool files with 4 regions of 8 blocks, and without holes.
 func defragOptions(fs *memfs.FS, generation uint64) Options {
-	opts := testOptions(noHoles.mount(fs), &owner{generation: generation})
+	opts := testOptions(noHoles.mount(fs), &fake.Owner{Gen: generation})
 	opts.SmallBytes = -1 // write payloads directly to blocks
 	opts.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 4} }
 	return opts
@@ -125,7 +126,7 @@ func TestDefragmentCrash(t *testing.T) {
 func TestDefragmentBesideDamage(t *testing.T) {
 	t.Parallel()
 	st := &orphanSite{t: t, fs: newFS(t)}
-	st.s = open(t, testOptions(st.fs, &owner{generation: 1}))
+	st.s = open(t, testOptions(st.fs, &fake.Owner{Gen: 1}))
 	st.s.opts.SmallBytes = -1
 	var ids []cluster.ObjectID
 	for i := range 48 {

@@ -5,6 +5,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/cowfs"
+	"ostor/internal/testkit/fake"
 	"ostor/pools"
 )
 
@@ -34,17 +35,17 @@ func TestHolesFreeExtents(t *testing.T) {
 func TestSharedExtents(t *testing.T) {
 	t.Parallel()
 	const count, size = 64, 64 << 10
-	for _, next := range []*owner{{generation: 2}, {generation: 2, prior: 1}} {
+	for _, next := range []*fake.Owner{{Gen: 2}, {Gen: 2, Prior: 1}} {
 		disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
-		options := func(o *owner) Options {
-			opts := spaceOptions(disk, o.generation)
+		options := func(o *fake.Owner) Options {
+			opts := spaceOptions(disk, o.Gen)
 			opts.Owner = o
 			opts.Geometry = func(pools.Pool) pools.Geometry { // a full file, which is not moved for being small
 				return pools.Geometry{BlocksPerRegion: count, Regions: 1}
 			}
 			return opts
 		}
-		s := open(t, options(&owner{generation: 1}))
+		s := open(t, options(&fake.Owner{Gen: 1}))
 		left := keepSome(t, s, count, size, func() bool { return true })
 		old := s.pools.Files()[0].Name(testDir)
 		if err := s.Close(t.Context()); err != nil {

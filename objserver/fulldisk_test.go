@@ -6,6 +6,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 )
 
 // TestRebuildAfterTool kills a server whose small objects are only in the log. Processes without a
@@ -14,13 +15,13 @@ import (
 func TestRebuildAfterTool(t *testing.T) {
 	t.Parallel()
 	fs, wanted := newFS(t), map[cluster.ObjectID]int64{}
-	s := open(t, testOptions(fs, &owner{generation: 1}))
+	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	data := content(1, 30_000)
 	for range 5 {
 		wanted[create(t, s, data)] = int64(len(data))
 	}
 	fs = fs.CrashClone(memfs.Everything)
-	for _, next := range []*owner{{generation: 2}, {generation: 3, prior: 2}} {
+	for _, next := range []*fake.Owner{{Gen: 2}, {Gen: 3, Prior: 2}} {
 		if err := s.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +55,7 @@ func TestFullDiskGetsFreeBlocks(t *testing.T) {
 	t.Parallel()
 	const size = 128 << 10
 	fs := newFS(t)
-	s := openChecked(t, testOptions(nearlyFull{fs}, &owner{generation: 1}))
+	s := openChecked(t, testOptions(nearlyFull{fs}, &fake.Owner{Gen: 1}))
 	data := content(1, size)
 	allocated := func() int64 {
 		info, err := fs.Stat(s.pools.Files()[0].Name(testDir))

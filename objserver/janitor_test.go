@@ -14,6 +14,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 	"ostor/pools"
@@ -131,7 +132,7 @@ func TestFilesAfterManyKills(t *testing.T) {
 	fs := newFS(t)
 	var ids []cluster.ObjectID
 	for generation := uint64(1); generation <= 12; generation++ {
-		opts := testOptions(fs, &owner{generation: generation})
+		opts := testOptions(fs, &fake.Owner{Gen: generation})
 		opts.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 4, Regions: 32} }
 		s := open(t, opts)
 		for range 4 {
@@ -200,7 +201,7 @@ func TestShortLives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ids []cluster.ObjectID
 		for generation := uint64(1); generation <= 3*crowdedGenerations; generation++ {
-			opts := testOptions(fs, &owner{generation: generation})
+			opts := testOptions(fs, &fake.Owner{Gen: generation})
 			opts.Geometry, opts.JanitorEvery = nil, time.Hour
 			s := open(t, opts)
 			if files := s.pools.Files(); len(files) >= crowdedGenerations {
@@ -225,7 +226,7 @@ func TestInterruptedMerges(t *testing.T) {
 	var ids []cluster.ObjectID
 	object := func(i int) []byte { return content(i, 4000<<(i%usedPools)) }
 	for generation := uint64(1); generation <= 20; generation++ {
-		opts := testOptions(fs, &owner{generation: generation})
+		opts := testOptions(fs, &fake.Owner{Gen: generation})
 		opts.Geometry = nil
 		s := open(t, opts)
 		for range rounds {

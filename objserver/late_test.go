@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/latetest"
 )
 
@@ -55,11 +56,11 @@ type lateServer struct {
 }
 
 func (l *lateServer) Start(mount fsbackend.FS) (err error) {
-	own := &owner{generation: l.generation + 1}
+	own := &fake.Owner{Gen: l.generation + 1}
 	if l.released {
-		own.prior = l.generation
+		own.Prior = l.generation
 	}
-	l.generation, l.released = own.generation, false
+	l.generation, l.released = own.Gen, false
 	l.s, err = Open(l.t.Context(), crashOptions(mount, own))
 	return err
 }

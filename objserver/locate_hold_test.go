@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 	"ostor/pools"
 )
 
@@ -15,7 +16,7 @@ func TestHold(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fs := newFS(t)
-		s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		whole := content(1, 4<<20)
 		origin, data := create(t, s, whole), whole[777:]
 		id := clone(t, s, origin, 777, data)

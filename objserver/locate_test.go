@@ -15,6 +15,8 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
+	"ostor/internal/testkit/cleanup"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -36,7 +38,7 @@ func (r *remote) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 func connect(t *testing.T, s *Server, fs fsbackend.FS) (*Neighbour, *remote) {
 	r := &remote{Server: s}
 	n := NewNeighbours(fs).Connect(r, testDir, testID)
-	t.Cleanup(func() { _ = n.Close() })
+	cleanup.Register(t, func() { _ = n.Close() })
 	return n, r
 }
 
@@ -45,10 +47,10 @@ func TestNeighbourConformance(t *testing.T) {
 	longtest.OrRace(t, "runs the contract a second time")
 	clustertest.RunObjectServer(t, func(t *testing.T) cluster.ObjectServer {
 		fs := newFS(t)
-		opts := testOptions(fs, &owner{generation: 1})
+		opts := testOptions(fs, &fake.Owner{Gen: 1})
 		opts.Geometry, opts.MemtableBytes = nil, 1<<20
 		s := open(t, opts)
-		t.Cleanup(func() {
+		cleanup.Register(t, func() {
 			if err := s.Close(context.Background()); err != nil {
 				t.Error(err)
 			}
@@ -77,7 +79,7 @@ func TestNeighbour(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fs := newFS(t)
-		s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		n, r := connect(t, s, fs)
 		data := content(1, 3<<20)
 		id := create(t, s, data)
@@ -106,7 +108,7 @@ func TestNeighbourGivesUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fs := newFS(t)
-		s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		data := content(1, 3<<20)
 		id := create(t, s, data)
 		damaged := fs.CrashClone(memfs.Everything)
@@ -155,7 +157,7 @@ func TestNeighbourOnHungMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fs := newFS(t)
-		s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		id := create(t, s, content(1, 3<<20))
 		hung := &hungFS{fs, make(chan struct{})}
 		n, r := connect(t, s, hung)

@@ -8,9 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"slices"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
@@ -19,6 +17,8 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/cleanup"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/pools"
 )
@@ -27,25 +27,6 @@ const (
 	testID  = cluster.ServiceID(0x1000000000000001)
 	testDir = "services/1000000000000001"
 )
-
-// owner is a lease that the test controls.
-type owner struct {
-	generation, prior uint64 // generation to inherit from; 0 = none
-	lost              atomic.Bool
-	failed            atomic.Pointer[error]
-	lapse             atomic.Int64 // how long the next Check waits
-}
-
-func (o *owner) Generation() uint64       { return o.generation }
-func (o *owner) Inherits() (uint64, bool) { return o.prior, o.prior != 0 }
-func (o *owner) Fail(err error)           { o.failed.CompareAndSwap(nil, &err) }
-func (o *owner) Check() error {
-	time.Sleep(time.Duration(o.lapse.Swap(0)))
-	if o.lost.Load() || o.failed.Load() != nil {
-		return fault.New(fault.Stale, "lease lost")
-	}
-	return nil
-}
 
 func newFS(t testing.TB) *memfs.FS {
 	t.Helper()
@@ -68,7 +49,7 @@ func tiny(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8,
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
 // testOptions returns options for a small server with frequent checkpoints and small files.
-func testOptions(fs fsbackend.FS, o *owner) Options {
+func testOptions(fs fsbackend.FS, o *fake.Owner) Options {
 	return Options{
 		FS: fs, Dir: testDir, Owner: o, ID: testID, Geometry: tiny, Logger: quiet(),
 		SegmentBytes: 1 << 20, LogBytes: 4 << 20, MemtableBytes: 256 << 10, CacheBytes: 1 << 20,
@@ -88,7 +69,7 @@ func open(t testing.TB, opts Options) *Server {
 // openChecked opens a server. When the test ends, it checks and closes the server.
 func openChecked(t testing.TB, opts Options) *Server {
 	s := open(t, opts)
-	t.Cleanup(func() {
+	cleanup.Register(t, func() {
 		ctx := context.Background()
 		check(t, s)
 		if err := s.Close(ctx); err != nil {
@@ -185,14 +166,14 @@ func neededBlocks(t testing.TB, s *Server) map[cluster.ObjectID]map[int]neededBl
 func TestCloseLate(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	s := open(t, testOptions(fs, &owner{generation: 1}))
+	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	id := create(t, s, content(1, 5000))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.Close(ctx); err != nil {
 		t.Fatalf("close after the end of its context: %v", err)
 	}
-	s = openChecked(t, testOptions(fs, &owner{generation: 2, prior: 1}))
+	s = openChecked(t, testOptions(fs, &fake.Owner{Gen: 2, Prior: 1}))
 	wantBytes(t, s, id, content(1, 5000))
 }
 
@@ -224,8 +205,8 @@ func create(t testing.TB, s *Server, data []byte) cluster.ObjectID {
 
 func wantBytes(t testing.TB, s *Server, id cluster.ObjectID, want []byte) {
 	t.Helper()
-	var b bytes.Buffer
-	if err := s.ReadObject(context.Background(), id, 0, int64(len(want)), &b); err != nil ||
+	b := bytes.NewBuffer(make([]byte, 0, len(want))) // growing would cost more than the read
+	if err := s.ReadObject(context.Background(), id, 0, int64(len(want)), b); err != nil ||
 		!bytes.Equal(b.Bytes(), want) {
 		t.Fatalf("read object %v of %d bytes: got %d, equal %v, %v", id, len(want), b.Len(),
 			bytes.Equal(b.Bytes(), want), err)
@@ -239,8 +220,11 @@ func TestConformance(t *testing.T) {
 		small int64
 	}{{"small payloads logged", 0}, {"all payloads direct", -1}} {
 		t.Run(tc.name, func(t *testing.T) {
+			if tc.small < 0 {
+				longtest.OrRace(t, "runs the contract a second time")
+			}
 			clustertest.RunObjectServer(t, func(t *testing.T) cluster.ObjectServer {
-				opts := testOptions(newFS(t), &owner{generation: 1})
+				opts := testOptions(newFS(t), &fake.Owner{Gen: 1})
 				opts.SmallBytes, opts.Geometry, opts.MemtableBytes = tc.small, nil, 1<<20
 				return openChecked(t, opts)
 			})
@@ -251,7 +235,7 @@ func TestConformance(t *testing.T) {
 func TestReopen(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	s := open(t, testOptions(fs, &owner{generation: 1}))
+	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	sizes := []int{1, 4096, 5000, 64 << 10, 129 << 10, 3 << 20, 17<<20 + 3}
 	var ids []cluster.ObjectID
 	for i, size := range sizes {
@@ -270,7 +254,7 @@ func TestReopen(t *testing.T) {
 	if err := s.Close(t.Context()); err != nil {
 		t.Errorf("close again: %v", err)
 	}
-	verify := func(o *owner) *Server {
+	verify := func(o *fake.Owner) *Server {
 		t.Helper()
 		s := open(t, testOptions(fs, o))
 		for i, size := range sizes {
@@ -282,7 +266,7 @@ func TestReopen(t *testing.T) {
 		check(t, s)
 		return s
 	}
-	s = verify(&owner{generation: 2, prior: 1}) // this one inherits
+	s = verify(&fake.Owner{Gen: 2, Prior: 1}) // this one inherits
 	a := create(t, s, content(7, 100_000))
 	if s.home != 1 {
 		t.Errorf("home is %d, want the inherited 1", s.home)
@@ -290,7 +274,7 @@ func TestReopen(t *testing.T) {
 	if err := s.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s = verify(&owner{generation: 3}) // this one does not, so it only reads the old files
+	s = verify(&fake.Owner{Gen: 3}) // this one does not, so it only reads the old files
 	wantBytes(t, s, a, content(7, 100_000))
 	if s.home != 3 {
 		t.Errorf("home is %d, want 3", s.home)
@@ -307,7 +291,7 @@ func TestReopen(t *testing.T) {
 func TestOldPayloads(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	opts := testOptions(fs, &owner{generation: 1})
+	opts := testOptions(fs, &fake.Owner{Gen: 1})
 	noCheckpoints(&opts)
 	s := open(t, opts)
 	const n = 300
@@ -324,7 +308,7 @@ func TestOldPayloads(t *testing.T) {
 	}
 	for g := uint64(2); g <= 4; g++ { // three kills in a row, each before a checkpoint
 		fs = fs.CrashClone(memfs.Some(g))
-		opts = testOptions(fs, &owner{generation: g})
+		opts = testOptions(fs, &fake.Owner{Gen: g})
 		noCheckpoints(&opts)
 		s = open(t, opts)
 		for i, id := range ids {
@@ -352,7 +336,7 @@ func TestOldPayloads(t *testing.T) {
 		}
 	}
 	fs = fs.CrashClone(memfs.Keep{})
-	s = openChecked(t, testOptions(fs, &owner{generation: 9}))
+	s = openChecked(t, testOptions(fs, &fake.Owner{Gen: 9}))
 	for i, id := range ids[50:] {
 		wantBytes(t, s, id, content(i+50, size(i+50)))
 	}
@@ -364,7 +348,7 @@ func TestEvacuate(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine moves 115 MiB")
 	fs := newFS(t)
-	s := open(t, testOptions(fs, &owner{generation: 1}))
+	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	var ids []cluster.ObjectID
 	for i := range 40 {
 		ids = append(ids, create(t, s, content(i, 1<<20)))
@@ -379,14 +363,14 @@ func TestEvacuate(t *testing.T) {
 	if err := store.KeepOld(kept, testDir); err != nil { // as a rebuild does when objects are lost
 		t.Fatal(err)
 	}
-	s = openChecked(t, testOptions(kept, &owner{generation: 2}))
+	s = openChecked(t, testOptions(kept, &fake.Owner{Gen: 2}))
 	if err := s.Collect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if got := kept.Used(); got > used+10<<20 {
 		t.Errorf("objects of kept files were copied: %d bytes are used, %d before", got, used)
 	}
-	s = openChecked(t, testOptions(hiddenHoles.mount(fs), &owner{generation: 2}))
+	s = openChecked(t, testOptions(hiddenHoles.mount(fs), &fake.Owner{Gen: 2}))
 	for range 6 {
 		if err := s.Collect(t.Context()); err != nil {
 			t.Fatal(err)
@@ -410,7 +394,7 @@ func TestEvacuate(t *testing.T) {
 func TestSpaceComesBack(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+	s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	var after [2]int64
 	for round := range 12 {
 		var ids []cluster.ObjectID
@@ -508,10 +492,10 @@ func TestPinsLateLookUp(t *testing.T) {
 
 func TestStaleOwner(t *testing.T) {
 	t.Parallel()
-	o := &owner{generation: 1}
+	o := &fake.Owner{Gen: 1}
 	s := open(t, testOptions(newFS(t), o))
 	id := create(t, s, content(1, 5000))
-	o.lost.Store(true)
+	o.Lose()
 	if _, err := s.StatObject(t.Context(), id); !errors.Is(err, fault.Stale) {
 		t.Errorf("stat: %v", err)
 	}
@@ -534,7 +518,7 @@ func TestManyExtents(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "stores 490 MiB in memory")
 	fs := newFS(t)
-	opts := testOptions(fs, &owner{generation: 1})
+	opts := testOptions(fs, &fake.Owner{Gen: 1})
 	opts.Geometry = nil
 	s := openChecked(t, opts)
 	const size = 490<<20 + 77

@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 	"ostor/nameserver"
 )
 
@@ -48,12 +49,12 @@ func searchSite(b *testing.B, n int) (s *Server, reads func() int64) {
 	if err := nameFS.MkdirAll(nameDir); err != nil {
 		b.Fatal(err)
 	}
-	opts := Options{FS: objectFS, Dir: testDir, Owner: &owner{generation: 1}, ID: testID, Logger: quiet(),
+	opts := Options{FS: objectFS, Dir: testDir, Owner: &fake.Owner{Gen: 1}, ID: testID, Logger: quiet(),
 		JanitorEvery: -1, ScrubEvery: -1, OrphanEvery: -1, OrphanAge: -time.Minute}
 	var ns *nameserver.Server
 	opts.Names = func() ([]cluster.NameServer, error) { return []cluster.NameServer{ns}, nil }
 	s = open(b, opts)
-	ns, err := nameserver.Open(ctx, nameserver.Options{FS: nameFS, Dir: nameDir, Owner: &owner{generation: 1},
+	ns, err := nameserver.Open(ctx, nameserver.Options{FS: nameFS, Dir: nameDir, Owner: &fake.Owner{Gen: 1},
 		Objects: onlyServer{s}, Logger: quiet()})
 	if err != nil {
 		b.Fatal(err)

@@ -18,6 +18,8 @@ import (
 	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/cleanup"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/testseed"
 	"ostor/nameserver"
 )
@@ -36,12 +38,12 @@ func openNames(t testing.TB, fs *memfs.FS, generation uint64, objects cluster.Ob
 		t.Fatal(err)
 	}
 	ns, err := nameserver.Open(context.Background(),
-		nameserver.Options{FS: fs, Dir: nameDir, Owner: &owner{generation: generation}, Objects: objects,
+		nameserver.Options{FS: fs, Dir: nameDir, Owner: &fake.Owner{Gen: generation}, Objects: objects,
 			SegmentBytes: 1 << 20, LogBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = ns.Close(context.Background()) })
+	cleanup.Register(t, func() { _ = ns.Close(context.Background()) })
 	return ns
 }
 
@@ -51,12 +53,13 @@ type orphanSite struct {
 	fs    *memfs.FS
 	s     *Server
 	names []cluster.NameServer
-	on    []*memfs.FS // directories of the name servers
+	on    []*memfs.FS  // directories of the name servers
+	lapse atomic.Int64 // the time.Duration that the next check of the object server's lease takes
 }
 
 // orphanOptions returns options with which every object is old enough to be an orphan.
 func orphanOptions(fs *memfs.FS, generation uint64) Options {
-	o := testOptions(fs, &owner{generation: generation})
+	o := testOptions(fs, &fake.Owner{Gen: generation})
 	o.OrphanAge, o.OrphanEvery, o.TrashFor = -time.Minute, -1, -1
 	return o
 }
@@ -64,6 +67,7 @@ func orphanOptions(fs *memfs.FS, generation uint64) Options {
 func newOrphanSite(t testing.TB, names int) *orphanSite {
 	st := &orphanSite{t: t, fs: newFS(t)}
 	opts := orphanOptions(st.fs, 1)
+	opts.Owner = &fake.Owner{Gen: 1, OnCheck: func() { time.Sleep(time.Duration(st.lapse.Swap(0))) }}
 	opts.Names = func() ([]cluster.NameServer, error) { return st.names, nil }
 	st.s = openChecked(t, opts)
 	for range names {

@@ -7,6 +7,7 @@ import (
 
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
@@ -27,7 +28,7 @@ func testRandom(t *testing.T, kind holeKind) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	fs := newFS(t)
 	generation := uint64(1)
-	s := open(t, testOptions(kind.mount(fs), &owner{generation: generation}))
+	s := open(t, testOptions(kind.mount(fs), &fake.Owner{Gen: generation}))
 	clones := 0
 	model := map[cluster.ObjectID]past{}
 	pick := func() (cluster.ObjectID, past, bool) {
@@ -36,7 +37,7 @@ func testRandom(t *testing.T, kind holeKind) {
 		}
 		return cluster.ObjectID{}, past{}, false
 	}
-	for i := range 1200 {
+	for i := range longtest.Size(t, 400, 1200) {
 		switch n := rng.IntN(100); {
 		case n < 30:
 			o := past{seed: i, size: 1 + rng.IntN(1<<(1+rng.IntN(21)))}
@@ -86,18 +87,18 @@ func testRandom(t *testing.T, kind holeKind) {
 			if err := s.Close(t.Context()); err != nil {
 				t.Fatalf("step %d: close: %v", i, err)
 			}
-			s = open(t, testOptions(kind.mount(fs), &owner{generation: generation + 1, prior: generation}))
+			s = open(t, testOptions(kind.mount(fs), &fake.Owner{Gen: generation + 1, Prior: generation}))
 			generation++
 		case n < 99: // restart without inheriting
 			if err := s.Close(t.Context()); err != nil {
 				t.Fatalf("step %d: close: %v", i, err)
 			}
 			generation++
-			s = open(t, testOptions(kind.mount(fs), &owner{generation: generation}))
+			s = open(t, testOptions(kind.mount(fs), &fake.Owner{Gen: generation}))
 		default: // power cut
 			fs = fs.CrashClone(memfs.Some(seed + uint64(i)))
 			generation++
-			s = open(t, testOptions(kind.mount(fs), &owner{generation: generation}))
+			s = open(t, testOptions(kind.mount(fs), &fake.Owner{Gen: generation}))
 		}
 	}
 	for id, o := range model {

@@ -15,6 +15,8 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/longtest"
 )
 
 // likeCeph counts what ceph-fuse would ask of its OSDs for the reads of pool files. It does not
@@ -106,7 +108,7 @@ func onCeph(t *testing.T, test func(*testing.T, *Server, *likeCeph, *faultfs.FS)
 		faults := faultfs.New(newFS(t), 1)
 		fs := &likeCeph{likeFUSE: likeFUSE{faults}}
 		fs.reset()
-		opts := testOptions(fs, &owner{generation: 1})
+		opts := testOptions(fs, &fake.Owner{Gen: 1})
 		opts.Geometry = nil
 		test(t, openChecked(t, opts), fs, faults)
 		faults.Clear()
@@ -119,6 +121,7 @@ func onCeph(t *testing.T, test func(*testing.T, *Server, *likeCeph, *faultfs.FS)
 }
 
 func TestSpansNeedFewReadsAndWasteNone(t *testing.T) {
+	longtest.OrRace(t, "reads an object of 40 MiB many times")
 	onCeph(t, func(t *testing.T, s *Server, fs *likeCeph, faults *faultfs.FS) {
 		data := content(1, 40<<20)
 		id := create(t, s, data)

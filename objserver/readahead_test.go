@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/base/readahead"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/pools"
 )
 
@@ -31,7 +32,7 @@ func TestReadAhead(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			disk := newFS(t)
 			opts := testOptions(faultfs.New(disk, 1, faultfs.Rule{Ops: faultfs.OpRead, Delay: c.delay}),
-				&owner{generation: 1})
+				&fake.Owner{Gen: 1})
 			opts.BufferBytes, opts.ReadCache = c.buffers*bigBuffer, NewReadCache(c.cache*frameBytes)
 			s := openChecked(t, opts)
 			id := create(t, s, data)
@@ -77,7 +78,7 @@ func TestSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 16 << 20
 		fs := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpRead, Delay: roundTrip})
-		s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		id := create(t, s, content(1, size))
 		if err := s.ReadObject(t.Context(), id, 0, size, io.Discard); err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -21,7 +22,7 @@ func withReadCache(t *testing.T, frames int64, test func(t *testing.T, fs *memfs
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fs := newFS(t)
-		opts := testOptions(fs, &owner{generation: 1})
+		opts := testOptions(fs, &fake.Owner{Gen: 1})
 		opts.ReadCache = NewReadCache(frames * frameBytes)
 		s := open(t, opts)
 		test(t, fs, s)
@@ -219,7 +220,7 @@ func TestReadCacheSlowClient(t *testing.T) {
 func TestReadCacheTogether(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
-	opts := testOptions(newFS(t), &owner{generation: 1})
+	opts := testOptions(newFS(t), &fake.Owner{Gen: 1})
 	opts.ReadCache = NewReadCache(3 * frameBytes)
 	s := openChecked(t, opts)
 	var ids []cluster.ObjectID

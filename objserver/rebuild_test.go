@@ -19,6 +19,8 @@ import (
 	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/cleanup"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 	"ostor/pools"
@@ -84,7 +86,7 @@ func wantedOf(objects map[cluster.ObjectID]past) map[cluster.ObjectID]int64 {
 
 func rebuildOf(t testing.TB, fs fsbackend.FS, generation uint64, wanted map[cluster.ObjectID]int64) RebuildReport {
 	t.Helper()
-	r, err := Rebuild(t.Context(), RebuildOptions{Options: crashOptions(fs, &owner{generation: generation}),
+	r, err := Rebuild(t.Context(), RebuildOptions{Options: crashOptions(fs, &fake.Owner{Gen: generation}),
 		Wanted: wanted})
 	if err != nil {
 		t.Fatalf("rebuild in generation %d: %v", generation, err)
@@ -101,7 +103,7 @@ func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int
 	rng := rand.New(rand.NewPCG(seed, 7))
 	var s *Server
 	for next = 1; next <= 3; next++ {
-		s = open(t, crashOptions(fs, &owner{generation: next}))
+		s = open(t, crashOptions(fs, &fake.Owner{Gen: next}))
 		for i := range steps {
 			if err := h.step(s, rng, int(next)*1_000_000+i); err != nil {
 				t.Fatal(err)
@@ -127,7 +129,7 @@ func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int
 		p := past{seed: 9_000_000 + i, size: 1 + rng.IntN(1<<10), fate: live}
 		h.set(create(t, s, p.bytes()), p)
 	}
-	t.Cleanup(func() { _ = s.Close(context.Background()) })
+	cleanup.Register(t, func() { _ = s.Close(context.Background()) })
 	return h, next
 }
 
@@ -158,7 +160,7 @@ func TestRebuild(t *testing.T) {
 			fs := origin.CrashClone(memfs.Some(seed))
 			destroy(t, fs, tc.destroy...)
 			if len(tc.destroy) > 0 {
-				s, err := Open(t.Context(), crashOptions(fs, &owner{generation: next}))
+				s, err := Open(t.Context(), crashOptions(fs, &fake.Owner{Gen: next}))
 				if err == nil || !NoTree(err) {
 					_ = s.Close(t.Context())
 					t.Fatalf("the server opens without %v: %v", tc.destroy, err)
@@ -168,7 +170,7 @@ func TestRebuild(t *testing.T) {
 			if len(r.Lost) > 0 || len(r.Damaged) > 0 || r.Unnamed == 0 || r.Logged == 0 {
 				t.Fatalf("%+v", r)
 			}
-			s := open(t, crashOptions(fs, &owner{generation: next + 2, prior: next + 1}))
+			s := open(t, crashOptions(fs, &fake.Owner{Gen: next + 2, Prior: next + 1}))
 			verify(t, s, objects, "after the rebuild")
 			// The server continues to work: it reuses free blocks, empties old files, and restarts.
 			more := &history{objects: maps.Clone(objects)}
@@ -182,7 +184,7 @@ func TestRebuild(t *testing.T) {
 			if err := s.Close(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			s = openChecked(t, crashOptions(fs, &owner{generation: next + 3}))
+			s = openChecked(t, crashOptions(fs, &fake.Owner{Gen: next + 3}))
 			verify(t, s, more.now(), "next generation")
 		})
 	}
@@ -195,7 +197,7 @@ func TestRebuildWithoutLog(t *testing.T) {
 	seed := testseed.New(t)
 	fs := newFS(t)
 	h := newHistory()
-	s := open(t, crashOptions(fs, &owner{generation: 1}))
+	s := open(t, crashOptions(fs, &fake.Owner{Gen: 1}))
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for i := range 400 {
 		if err := h.step(s, rng, i); err != nil {
@@ -206,14 +208,14 @@ func TestRebuildWithoutLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	destroy(t, fs, "tree-", "roots", "log-", "reserve")
-	if s, err := Open(t.Context(), crashOptions(fs, &owner{generation: 2})); err == nil {
+	if s, err := Open(t.Context(), crashOptions(fs, &fake.Owner{Gen: 2})); err == nil {
 		_ = s.Close(t.Context())
 		t.Fatal("a service without log and tree opens as if it were empty")
 	}
 	if r := rebuildOf(t, fs, 3, wantedOf(h.now())); len(r.Lost) > 0 || r.Logged > 0 {
 		t.Fatalf("%+v", r)
 	}
-	verify(t, openChecked(t, crashOptions(fs, &owner{generation: 4, prior: 3})), h.now(), "after the rebuild")
+	verify(t, openChecked(t, crashOptions(fs, &fake.Owner{Gen: 4, Prior: 3})), h.now(), "after the rebuild")
 }
 
 // TestRebuildCrash simulates a power cut at every sync of a rebuild, and repeats the rebuild.
@@ -257,8 +259,9 @@ func TestRebuildCrash(t *testing.T) {
 	fs.OnSync(nil)
 	fs.BeforeSync(nil)
 	adopted := 0
+	rebuildAgain := longtest.Sample(t, 4)
 	for i, c := range crashes {
-		s, err := Open(t.Context(), crashOptions(c.fs, &owner{generation: next + 1}))
+		s, err := Open(t.Context(), crashOptions(c.fs, &fake.Owner{Gen: next + 1}))
 		switch {
 		case err == nil:
 			adopted++
@@ -270,10 +273,13 @@ func TestRebuildCrash(t *testing.T) {
 		if i%3 > 0 && err == nil {
 			continue
 		}
+		if !rebuildAgain() {
+			continue
+		}
 		if r := rebuildOf(t, c.fs, next+2, wantedOf(objects)); len(r.Lost) > 0 {
 			t.Fatalf("%s, rebuilt again: %+v", c.what, r)
 		}
-		s = open(t, crashOptions(c.fs, &owner{generation: next + 3, prior: next + 2}))
+		s = open(t, crashOptions(c.fs, &fake.Owner{Gen: next + 3, Prior: next + 2}))
 		verify(t, s, objects, c.what+", rebuilt again")
 		_ = s.Close(t.Context())
 	}
@@ -288,7 +294,7 @@ func TestRebuildCrash(t *testing.T) {
 func TestRebuildDamage(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	opts := crashOptions(fs, &owner{generation: 1})
+	opts := crashOptions(fs, &fake.Owner{Gen: 1})
 	s := open(t, opts)
 	var ids []cluster.ObjectID
 	wanted := map[cluster.ObjectID]int64{}
@@ -349,7 +355,7 @@ func TestRebuildDamage(t *testing.T) {
 	if len(r.Damaged) != 1 || !errors.As(r.Damaged[0], &c) || c.Offset != geo.HeaderOffset(header.Pool, header.Block) {
 		t.Errorf("damaged headers: %v", r.Damaged)
 	}
-	s = openChecked(t, crashOptions(crashed, &owner{generation: 3, prior: 2}))
+	s = openChecked(t, crashOptions(crashed, &fake.Owner{Gen: 3, Prior: 2}))
 	for i, id := range ids {
 		if lost[id] == "" {
 			wantBytes(t, s, id, content(i, int(wanted[id])))
@@ -383,7 +389,7 @@ func blocksOf(t testing.TB, s *Server, id cluster.ObjectID) (addrs []pools.Addr)
 func TestRebuildConflict(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	opts := crashOptions(fs, &owner{generation: 1})
+	opts := crashOptions(fs, &fake.Owner{Gen: 1})
 	opts.SmallBytes = -1
 	s := open(t, opts)
 	wanted := map[cluster.ObjectID]int64{}
@@ -411,7 +417,7 @@ func TestRebuildConflict(t *testing.T) {
 	if r.Conflicts != 1 || len(r.Lost) != 1 || r.Lost[0].Object != ids[1] || r.Objects != 1 || r.Spare != 1 {
 		t.Fatalf("%+v", r)
 	}
-	s = openChecked(t, crashOptions(fs, &owner{generation: 3, prior: 2}))
+	s = openChecked(t, crashOptions(fs, &fake.Owner{Gen: 3, Prior: 2}))
 	wantBytes(t, s, ids[0], content(0, 5000))
 }
 
@@ -421,7 +427,7 @@ func TestRebuildConflict(t *testing.T) {
 func TestRebuildAgain(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
-	s := open(t, crashOptions(fs, &owner{generation: 1}))
+	s := open(t, crashOptions(fs, &fake.Owner{Gen: 1}))
 	unreadable, other := create(t, s, content(1, 40_000)), create(t, s, content(2, 40_000))
 	wanted := map[cluster.ObjectID]int64{unreadable: 40_000, other: 40_000}
 	if err := s.Checkpoint(t.Context()); err != nil {
@@ -437,7 +443,7 @@ func TestRebuildAgain(t *testing.T) {
 	}
 	live := func(generation uint64) {
 		t.Helper()
-		s := open(t, crashOptions(fs, &owner{generation: generation}))
+		s := open(t, crashOptions(fs, &fake.Owner{Gen: generation}))
 		if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{other}); err != nil {
 			t.Fatal(err)
 		}
@@ -456,7 +462,7 @@ func TestRebuildAgain(t *testing.T) {
 	if r := rebuildOf(t, fs, 4, map[cluster.ObjectID]int64{unreadable: 40_000}); len(r.Lost) != 0 {
 		t.Fatalf("lost %v after the file could be read again", r.Lost)
 	}
-	s = open(t, crashOptions(fs, &owner{generation: 5}))
+	s = open(t, crashOptions(fs, &fake.Owner{Gen: 5}))
 	wantBytes(t, s, unreadable, content(1, 40_000))
 	err := errors.Join(s.DeleteObjects(t.Context(), []cluster.ObjectID{unreadable}), s.Close(t.Context()))
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 )
 
 // TestRecoveryTime measures how long a killed object server needs from its start to its first
@@ -42,7 +43,7 @@ func recoveryOptions(t testing.TB, dir string, generation uint64, memtable int64
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Options{FS: fs, Dir: testDir, Owner: &owner{generation: generation}, ID: testID, LogBytes: recoveryLog,
+	return Options{FS: fs, Dir: testDir, Owner: &fake.Owner{Gen: generation}, ID: testID, LogBytes: recoveryLog,
 		MemtableBytes: memtable, JanitorEvery: -1, ScrubEvery: -1, Logger: quiet()}
 }
 

@@ -9,6 +9,9 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/pools"
 )
 
@@ -29,25 +32,25 @@ func (c *clinic) film() *film {
 	f.clip = clone(c.T, c.s, f.id, clipFrom, f.data[clipFrom:clipTo])
 	f.sizes = map[cluster.ObjectID]int64{f.id: filmBytes, f.clip: clipTo - clipFrom}
 	c.saved.Store(f.clip, f.data[clipFrom:clipTo])
-	c.must(c.s.Checkpoint(c.Context()))
+	must.Succeed(c, c.s.Checkpoint(c.Context()))
 	return f
 }
 
 func (f *film) delete(id cluster.ObjectID) {
-	f.must(f.s.DeleteObjects(f.Context(), []cluster.ObjectID{id}))
+	must.Succeed(f, f.s.DeleteObjects(f.Context(), []cluster.ObjectID{id}))
 }
 
 func (f *film) repair() {
 	f.Helper()
 	_, err := f.s.Repair(f.Context(), []cluster.ObjectID{f.id})
-	f.must(err)
-	f.must(f.lastOutcome().Failure)
+	must.Succeed(f, err)
+	must.Succeed(f, f.lastOutcome().Failure)
 }
 
 // oldTree returns what a rebuild learns from the old tree, unless that is lost.
 func (f *film) oldTree() map[cluster.ObjectID]uint32 {
 	sums, err := f.s.DeletedSums(f.Context())
-	f.must(err)
+	must.Succeed(f, err)
 	return sums
 }
 
@@ -55,12 +58,12 @@ func (f *film) oldTree() map[cluster.ObjectID]uint32 {
 func (f *film) comesBack(sums map[cluster.ObjectID]uint32) (lost []cluster.ObjectID) {
 	f.Helper()
 	check(f.T, f.s)
-	f.must(f.s.Close(f.Context()))
+	must.Succeed(f, f.s.Close(f.Context()))
 	f.gen++
-	opts := RebuildOptions{Options: testOptions(f.fs, &owner{generation: f.gen}), Sums: sums,
+	opts := RebuildOptions{Options: testOptions(f.fs, &fake.Owner{Gen: f.gen}), Sums: sums,
 		Wanted: f.sizes}
 	report, err := Rebuild(f.Context(), opts)
-	f.must(err)
+	must.Succeed(f, err)
 	f.start(f.gen)
 	check(f.T, f.s)
 	for _, l := range report.Lost {
@@ -78,7 +81,7 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 		"beside the clone":     func(f *film) { f.flip(f.id, clipFrom-1, clipTo) },
 		"without backups":      func(f *film) { f.saved.Clear(); f.flip(f.id, 5) },
 		"file is lost": func(f *film) {
-			f.must(f.fs.Remove(f.firstBlock(f.id).Name(testDir)))
+			must.Succeed(f, f.fs.Remove(f.firstBlock(f.id).Name(testDir)))
 			f.restart()
 		},
 		"twice": func(f *film) {
@@ -91,7 +94,7 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 			f.repair()
 			old := f.firstBlock(f.id).Name(testDir)
 			f.restart()
-			f.must(f.s.move(f.Context(), []cluster.ObjectID{f.id},
+			must.Succeed(f, f.s.move(f.Context(), []cluster.ObjectID{f.id},
 				relocation{shouldMove: func(pools.Addr) bool { return true }, reserve: f.s.pools.Reserve}))
 			_ = f.fs.Remove(old) // unless the janitor was faster
 			f.restart()
@@ -117,7 +120,7 @@ func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		f := c.film()
 		other := clone(c.T, c.s, f.id, 1<<20, f.data[1<<20:])
-		c.must(c.s.Checkpoint(c.Context()))
+		must.Succeed(c, c.s.Checkpoint(c.Context()))
 		f.delete(f.id)
 		f.delete(other)
 		c.flip(f.id, 1_500_000)
@@ -150,10 +153,10 @@ func TestRepairOf040DoesNotComeBack(t *testing.T) {
 		c.flip(f.id, 1_500_000)
 		run := &repairRun{repairer: c.s.repairs, out: c.s.pools.NewWriter(), pacer: scrubber{s: c.s}}
 		o, repair, err := run.copyObject(c.Context(), f.id)
-		c.must(err)
+		must.Succeed(c, err)
 		o.list[0].Hollow, run.moved = false, []*movedObject{o}
-		c.must(run.out.WriteHeaders([]pools.BlockHeader{movedBlock{o, 0}.header()}))
-		c.must(run.commit(c.Context(), []*Repair{repair}))
+		must.Succeed(c, run.out.WriteHeaders([]pools.BlockHeader{movedBlock{o, 0}.header()}))
+		must.Succeed(c, run.commit(c.Context(), []*Repair{repair}))
 		for range 2 {
 			if lost := f.comesBack(f.oldTree()); len(lost) != 1 {
 				c.Errorf("the rebuild has lost %v, want %v", lost, f.id)
@@ -219,6 +222,9 @@ func TestRetries(t *testing.T) {
 		"another one for a day": {fault.NotFound, 24 * time.Hour, retryAbsent},
 		"another one for 20 s":  {fault.NotFound, 20 * time.Second, 20 * time.Second},
 	} {
+		if tc.away > time.Hour && !longtest.On(t) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			inClinic(t, func(c *clinic) {
 				lost, id := create(c.T, c.s, content(1, 300_000)), c.put(content(2, 9000))

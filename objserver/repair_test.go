@@ -19,6 +19,8 @@ import (
 	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
 	"ostor/pools"
 )
 
@@ -54,20 +56,14 @@ func inClinic(t *testing.T, test func(*clinic)) {
 func (c *clinic) start(inherit uint64) {
 	c.gen++
 	c.disk = faultfs.New(c.fs, 1)
-	opts := testOptions(c.disk, &owner{generation: c.gen, prior: inherit})
+	opts := testOptions(c.disk, &fake.Owner{Gen: c.gen, Prior: inherit})
 	opts.Repairs, opts.OrphanEvery = &RepairOptions{Backups: c, Log: c}, -1
 	opts.Names = func() ([]cluster.NameServer, error) { return []cluster.NameServer{c}, nil }
 	c.s = open(c.T, opts)
 }
 
-func (c *clinic) must(err error) {
-	if c.Helper(); err != nil {
-		c.Fatal(err)
-	}
-}
-
 func (c *clinic) restart() {
-	c.must(c.s.Close(c.Context()))
+	must.Succeed(c, c.s.Close(c.Context()))
 	c.start(c.gen)
 }
 
@@ -75,7 +71,7 @@ func (c *clinic) restart() {
 func (c *clinic) put(data []byte) cluster.ObjectID {
 	id := create(c.T, c.s, data)
 	c.saved.Store(id, data)
-	c.must(c.s.Checkpoint(c.Context()))
+	must.Succeed(c, c.s.Checkpoint(c.Context()))
 	return id
 }
 
@@ -88,7 +84,7 @@ func (c *clinic) flip(id cluster.ObjectID, at ...int64) (file string) {
 
 func (c *clinic) firstBlock(id cluster.ObjectID) pools.Addr {
 	loaded, _, err := c.s.loadObjects([]cluster.ObjectID{id}, true)
-	c.must(err)
+	must.Succeed(c, err)
 	return loaded[0].list[0].Addr
 }
 
@@ -192,7 +188,7 @@ func TestReadRepairs(t *testing.T) {
 			id := c.put(data)
 			file := c.flip(id, tc.flips...)
 			var got bytes.Buffer
-			c.must(c.s.ReadObject(c.Context(), id, int64(tc.from), int64(tc.length), &got))
+			must.Succeed(c, c.s.ReadObject(c.Context(), id, int64(tc.from), int64(tc.length), &got))
 			if !bytes.Equal(got.Bytes(), data[tc.from:][:tc.length]) {
 				c.Errorf("%+v: other bytes", tc)
 			}
@@ -232,20 +228,20 @@ func TestRepairOfClones(t *testing.T) {
 		origin := c.put(data)
 		part := data[100_000:700_000]
 		id := clone(c.T, c.s, origin, 100_000, part)
-		c.must(c.s.Checkpoint(c.Context()))
+		must.Succeed(c, c.s.Checkpoint(c.Context()))
 		c.flip(origin, 200_000)
 		c.flip(id, 3) // its own block
 		wantBytes(c.T, c.s, id, part)
 		_, err := c.s.ScrubObjects(c.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { c.Error(d) })
-		c.must(err)
+		must.Succeed(c, err)
 		c.isWhole(2)
 
 		unsaved := clone(c.T, c.s, id, 1000, part[1000:300_000])
 		file := c.firstBlock(origin).Name(testDir)
-		c.must(c.s.DeleteObjects(c.Context(), []cluster.ObjectID{origin}))
+		must.Succeed(c, c.s.DeleteObjects(c.Context(), []cluster.ObjectID{origin}))
 		c.saved.Delete(origin)
 		c.saved.Store(id, content(2, len(part)))
-		c.must(c.fs.Remove(file))
+		must.Succeed(c, c.fs.Remove(file))
 		c.restart()
 		c.fails(id, len(part), fault.Corrupt)
 		c.saved.Store(id, part)
@@ -341,7 +337,8 @@ func TestRepairBringsNothingBack(t *testing.T) {
 		c.flip(id, 5)
 		c.onFind(func(ctx context.Context) error { return c.s.DeleteObjects(ctx, []cluster.ObjectID{id}) })
 		_, err := c.s.Repair(c.Context(), []cluster.ObjectID{id})
-		if c.must(err); !errors.Is(c.lastOutcome().Failure, ErrOvertaken) {
+		must.Succeed(c, err)
+		if !errors.Is(c.lastOutcome().Failure, ErrOvertaken) {
 			c.Errorf("the log has %+v", c.lastOutcome())
 		}
 		c.fails(id, 1, fault.NotFound)
@@ -373,20 +370,20 @@ func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 func TestLostPoolFile(t *testing.T) {
 	for name, lose := range map[string]func(c *clinic, file string){
 		"while stopped": func(c *clinic, file string) {
-			c.must(c.fs.Remove(file))
+			must.Succeed(c, c.fs.Remove(file))
 			c.restart()
 		},
 		"before it is opened": func(c *clinic, file string) {
 			c.restart()
-			c.must(c.fs.Remove(file))
+			must.Succeed(c, c.fs.Remove(file))
 		},
 		"while it is open": func(c *clinic, file string) {
 			c.saved.Clear() // its bytes can still be read
-			c.must(c.fs.Remove(file))
+			must.Succeed(c, c.fs.Remove(file))
 		},
 		"its system block": func(c *clinic, file string) {
 			c.saved.Clear()
-			c.must(c.fs.Flip(file, 100, 1))
+			must.Succeed(c, c.fs.Flip(file, 100, 1))
 			c.s.repairs.beforeScrub(c.Context())
 		},
 	} {
@@ -399,7 +396,7 @@ func TestLostPoolFile(t *testing.T) {
 				lose(c, c.firstBlock(ids[0]).Name(testDir))
 				ids = append(ids, create(c.T, c.s, content(10, 4000))) // it stays pending
 				time.Sleep(time.Minute)
-				c.must(c.s.Checkpoint(c.Context()))
+				must.Succeed(c, c.s.Checkpoint(c.Context()))
 				c.saved.Clear()
 				c.restart()
 				c.isWhole(0)
@@ -416,9 +413,9 @@ func TestScrubRepairsAHeader(t *testing.T) {
 		id := c.put(content(1, 9<<20))
 		a := c.firstBlock(id)
 		c.saved.Clear()
-		c.must(c.fs.Flip(a.Name(testDir), tiny(0).HeaderOffset(a.Pool, a.Block)+20, 1))
+		must.Succeed(c, c.fs.Flip(a.Name(testDir), tiny(0).HeaderOffset(a.Pool, a.Block)+20, 1))
 		_, err := c.s.ScrubObjects(c.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { c.Error(d) })
-		c.must(err)
+		must.Succeed(c, err)
 		c.isWhole(1)
 	})
 }
@@ -446,7 +443,7 @@ func TestPowerCutDuringARepair(t *testing.T) {
 			c.Fatalf("only %d cuts", len(cuts))
 		}
 		for _, fs := range cuts {
-			c.must(c.s.Close(c.Context()))
+			must.Succeed(c, c.s.Close(c.Context()))
 			c.fs, c.gen = fs, 1
 			c.start(0)
 			wantBytes(c.T, c.s, id, data)

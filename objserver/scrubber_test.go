@@ -12,6 +12,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 	"ostor/pools"
@@ -123,7 +124,7 @@ func TestScrubLocates(t *testing.T) {
 func TestScrubInBackground(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		opts := testOptions(newFS(t), &owner{generation: 1})
+		opts := testOptions(newFS(t), &fake.Owner{Gen: 1})
 		opts.ScrubEvery, opts.ScrubRate = time.Hour, 1<<20
 		s := open(t, opts)
 		create(t, s, content(1, 10<<20))
@@ -152,7 +153,7 @@ func TestScrubInBackground(t *testing.T) {
 // reported.
 func TestScrubWhileChanging(t *testing.T) {
 	t.Parallel()
-	opts := testOptions(newFS(t), &owner{generation: 1})
+	opts := testOptions(newFS(t), &fake.Owner{Gen: 1})
 	opts.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 4} }
 	s := openChecked(t, opts)
 	stop := make(chan struct{})

@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 	"ostor/pools"
@@ -91,7 +92,7 @@ func (f *countedFile) PunchHole(off, length int64) error {
 
 // spaceOptions returns options for pool files as users have them, without checkpoints of their own.
 func spaceOptions(fs fsbackend.FS, generation uint64) Options {
-	opts := testOptions(fs, &owner{generation: generation})
+	opts := testOptions(fs, &fake.Owner{Gen: generation})
 	opts.Geometry, opts.MemtableBytes = nil, 32<<20
 	opts.SegmentBytes, opts.LogBytes = 16<<20, 128<<20
 	return opts
@@ -229,7 +230,7 @@ func TestSpaceAfterKillWithoutHoles(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
 	options := func(fs *memfs.FS, generation uint64) Options {
-		opts := testOptions(&callCounter{FS: fs, noHoles: true}, &owner{generation: generation})
+		opts := testOptions(&callCounter{FS: fs, noHoles: true}, &fake.Owner{Gen: generation})
 		opts.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 16, Regions: 4} }
 		return opts
 	}
@@ -278,7 +279,7 @@ func TestSpaceAfterKillCrash(t *testing.T) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	fs := newFS(t)
 	opts := func(fs *memfs.FS, generation uint64) Options {
-		o := testOptions(fs, &owner{generation: generation})
+		o := testOptions(fs, &fake.Owner{Gen: generation})
 		o.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 16, Regions: 4} }
 		return o
 	}

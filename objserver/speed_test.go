@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/internal/testkit/fake"
 )
 
 // directFS counts the bytes of direct reads, each of which takes some time.
@@ -48,7 +49,7 @@ func TestDirectReads(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fs := &directFS{FS: newFS(t), delay: c.delay}
-			s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+			s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 			s.mount.local = c.local
 			data := content(1, size)
 			id := create(t, s, data)

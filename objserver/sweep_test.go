@@ -8,6 +8,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 )
 
 // TestDeleteDuringSweep stops a sweep before its first write. Then it deletes the objects that the
@@ -15,7 +16,7 @@ import (
 func TestDeleteDuringSweep(t *testing.T) {
 	t.Parallel()
 	fs := &gateFS{FS: newFS(t)}
-	opts := testOptions(fs, &owner{generation: 1})
+	opts := testOptions(fs, &fake.Owner{Gen: 1})
 	noCheckpoints(&opts)
 	opts.SmallBytes = 8 << 10
 	s := openChecked(t, opts)

@@ -339,7 +339,7 @@ func TestTrashAfterALapse(t *testing.T) {
 		time.Sleep(time.Second)
 		st.free()
 		st.names = []cluster.NameServer{&restorer{st.names[0], func() {
-			st.s.opts.Owner.(*owner).lapse.Store(int64(cluster.UnknownFor))
+			st.lapse.Store(int64(cluster.UnknownFor))
 		}}}
 		st.s.orphansMu <- struct{}{}
 		defer func() { <-st.s.orphansMu }()

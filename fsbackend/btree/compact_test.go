@@ -55,6 +55,7 @@ func thinned(t *testing.T, fs *memfs.FS, keys int) (*Tree, []model) {
 // snapshot needs the old files.
 func TestCompact(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "builds large trees")
 	fs, fresh := newFS(t), newFS(t)
 	tr, after := thinned(t, fs, 40_000)
 	left := map[string]*string{}

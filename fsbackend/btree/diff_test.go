@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -71,7 +72,7 @@ func TestDiff(t *testing.T) {
 		m  model
 	}
 	past := []state{{0, model{}}}
-	for step := range 60 {
+	for step := range longtest.Size(t, 20, 60) {
 		edits := m.randomEdits(rng)
 		if err := tr.Apply(t.Context(), uint64(step), sorted(edits)); err != nil {
 			t.Fatal(err)
@@ -99,6 +100,7 @@ func TestDiff(t *testing.T) {
 // rest.
 func TestDiffReadsLittle(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "counts the reads of one goroutine in a large tree")
 	tr := openTree(t, newFS(t), func(o *Options) { o.CacheBytes = 1 })
 	edits, value, m := map[string]*string{}, string(make([]byte, 500)), model{}
 	for i := range 40_000 {

@@ -11,6 +11,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -169,7 +170,7 @@ func TestSpaceIsReused(t *testing.T) {
 	}
 	put(1, keys)
 	var peak int64
-	for i := range 100 {
+	for i := range longtest.Size(t, 25, 100) {
 		put(uint64(i)+2, keys/10)
 		peak = max(peak, fsys.Used())
 	}

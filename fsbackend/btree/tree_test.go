@@ -13,6 +13,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
@@ -39,7 +40,7 @@ func openTree(t testing.TB, fs fsbackend.FS, edit func(*Options)) *Tree {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	cleanup.Register(t, func() {
 		tr.applying <- struct{}{}
 		closed := tr.closed
 		<-tr.applying

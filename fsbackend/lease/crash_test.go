@@ -18,6 +18,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -33,7 +34,7 @@ func TestCrashAtEverySync(t *testing.T) {
 			t.Fatal(err)
 		}
 		opts := Options{FS: fsys, Dir: dir, Host: 1, Boot: 1, Local: local,
-			Clock: fakeClock{time.Now().Add(-time.Hour)}}
+			Clock: upForAnHour()}
 		served, releasing := uint64(0), false
 		points := 0
 		turn := make(chan struct{}, 1) // directories are synced at the same time
@@ -106,7 +107,7 @@ func TestNthIOFails(t *testing.T) {
 
 func nthIOFails(t *testing.T, ops faultfs.Op, told bool) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := fakeClock{time.Now().Add(-time.Hour)}
+		clock := upForAnHour()
 		var under, local *memfs.FS
 		hit := faultfs.Each(ops, func() fsbackend.FS {
 			under, local = memfs.New(), memfs.New()
@@ -163,7 +164,7 @@ func hasRelease(f *memfs.FS) bool {
 func TestNeverTwoOwners(t *testing.T) {
 	t.Parallel()
 	base := testseed.New(t)
-	for i := range uint64(30) {
+	for i := range uint64(longtest.Size(t, 8, 30)) {
 		seed := base + i
 		synctest.Test(t, func(t *testing.T) { neverTwoOwners(t, seed) })
 	}
@@ -175,7 +176,7 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	clock := fakeClock{time.Now().Add(-time.Hour)}
+	clock := upForAnHour()
 	type host struct {
 		f     *faultfs.FS
 		stuck *faultfs.Stuck

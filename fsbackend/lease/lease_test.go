@@ -17,21 +17,24 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 const dir = "services/0800000000000001"
 
-// fakeClock returns the simulated time of synctest.
-type fakeClock struct{ start time.Time }
-
-func (c fakeClock) Now() time.Duration { return time.Since(c.start) }
+// upForAnHour returns the clock of a host that has booted an hour ago.
+func upForAnHour() fake.Uptime {
+	clock := fake.RunningClock()
+	clock.Advance(time.Hour)
+	return clock.Uptime()
+}
 
 // world is a mount with its hosts, in simulated time.
 type world struct {
 	t     *testing.T
 	fs    *memfs.FS
 	local map[uint64]*memfs.FS
-	clock fakeClock
+	clock fake.Uptime
 }
 
 // inWorld runs a test in simulated time.
@@ -39,7 +42,7 @@ func inWorld(t *testing.T, run func(t *testing.T, w *world)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, fs: memfs.New(), local: map[uint64]*memfs.FS{1: memfs.New(), 2: memfs.New(), 3: memfs.New()},
-			clock: fakeClock{time.Now().Add(-time.Hour)}}
+			clock: upForAnHour()}
 		if err := w.fs.MkdirAll(dir); err != nil {
 			t.Fatal(err)
 		}

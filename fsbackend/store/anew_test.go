@@ -4,21 +4,23 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // rebuilt is the content of the store that openAnew makes.
 var rebuilt = map[string]string{"a": "1", "!b": "2"}
 
 // openAnew opens a store for a rebuild as generation 2. There is an older store in the directory.
-func openAnew(t *testing.T, fsys fsbackend.FS, own *owner) *Store {
+func openAnew(t *testing.T, fsys fsbackend.FS, own *fake.Owner) *Store {
 	t.Helper()
-	old := mustOpen(t, crashOptions(fsys, &owner{generation: 1}))
+	old := mustOpen(t, crashOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, old, put("old", "1"))
 	old.abandon()
 	o := crashOptions(fsys, own)
@@ -36,7 +38,7 @@ func openAnew(t *testing.T, fsys fsbackend.FS, own *owner) *Store {
 // isAdopted opens the store after a crash. It must have all of the new content, or be unusable.
 func isAdopted(t *testing.T, fsys *memfs.FS) bool {
 	t.Helper()
-	s, err := Open(t.Context(), crashOptions(fsys, &owner{generation: 3}))
+	s, err := Open(t.Context(), crashOptions(fsys, &fake.Owner{Gen: 3}))
 	if err != nil {
 		if !errors.Is(err, fault.Corrupt) {
 			t.Errorf("open: %v", err)
@@ -57,7 +59,7 @@ func isAdopted(t *testing.T, fsys *memfs.FS) bool {
 func TestAdopt(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := openAnew(t, fsys, &owner{generation: 2})
+	s := openAnew(t, fsys, &fake.Owner{Gen: 2})
 	var mu sync.Mutex
 	var crashes []*memfs.FS
 	fsys.OnSync(func(string, string) {
@@ -84,7 +86,7 @@ func TestAdopt(t *testing.T) {
 	if adopted == 0 || adopted == len(crashes) {
 		t.Errorf("adopted after %d of %d power cuts", adopted, len(crashes))
 	}
-	s = mustOpen(t, crashOptions(fsys, &owner{generation: 3, prior: 2}))
+	s = mustOpen(t, crashOptions(fsys, &fake.Owner{Gen: 3, Prior: 2}))
 	if err := s.Adopt(t.Context()); !errors.Is(err, fault.Invalid) {
 		t.Errorf("adopt a store that is in use: %v", err)
 	}
@@ -96,7 +98,7 @@ func TestAdopt(t *testing.T) {
 func TestAdoptFails(t *testing.T) {
 	t.Parallel()
 	for n := 0; ; n++ {
-		under, own := newFS(t), &owner{generation: 2}
+		under, own := newFS(t), &fake.Owner{Gen: 2}
 		f := faultfs.New(under, 1)
 		s := openAnew(t, f, own)
 		f.Add(faultfs.Rule{Ops: faultfs.Changes, Skip: n, Count: 1})
@@ -106,7 +108,7 @@ func TestAdoptFails(t *testing.T) {
 			t.Errorf("operation %d failed: no error, and the store is not in use", n)
 		}
 		s.abandon() // waits for the checkpoint, which may have failed
-		if err != nil && own.failure() == nil {
+		if err != nil && own.Failure() == nil {
 			t.Errorf("operation %d failed: %v, and the owner does not know", n, err)
 		}
 		if !fired {
@@ -125,11 +127,17 @@ func TestRightEnds(t *testing.T) {
 	t.Parallel()
 	for _, anew := range []bool{false, true} {
 		for n := int64(1); ; n++ {
-			under, own := newFS(t), &owner{generation: 2}
+			under, own := newFS(t), &fake.Owner{Gen: 2}
+			var checksLeft atomic.Int64 // the right ends at the check that brings this to 0
+			own.OnCheck = func() {
+				if checksLeft.Add(-1) == 0 {
+					own.Lose()
+				}
+			}
 			f := faultfs.New(under, 1)
 			forbid := func(op faultfs.Op, name string) {
 				f.Add(faultfs.Rule{Ops: op, Name: name, Delay: 1, Then: func() {
-					if own.lost.Load() {
+					if own.Lost() {
 						t.Errorf("anew %v, check %d: %s was changed without the right", anew, n, name)
 					}
 				}})
@@ -142,16 +150,16 @@ func TestRightEnds(t *testing.T) {
 			if anew {
 				s = openAnew(t, f, own)
 				forbid(faultfs.OpCreate, "manifest")
-				own.last = own.checks.Load() + n - 1
+				checksLeft.Store(n)
 				err = s.Adopt(t.Context())
 			} else {
-				old := mustOpen(t, crashOptions(f, &owner{generation: 1}))
+				old := mustOpen(t, crashOptions(f, &fake.Owner{Gen: 1}))
 				mustUpdate(t, old, put("a", strings.Repeat("v", 3000)))
 				old.abandon()
 				forbid(faultfs.OpCreate, "roots")
-				own.last = n - 1
+				checksLeft.Store(n)
 				if n == 1 {
-					own.lost.Store(true)
+					own.Lose()
 				}
 				if s, err = Open(t.Context(), crashOptions(f, own)); err == nil {
 					err = s.Checkpoint(t.Context())
@@ -160,12 +168,12 @@ func TestRightEnds(t *testing.T) {
 			if s != nil {
 				s.abandon()
 			}
-			lost := own.lost.Load()
+			lost := own.Lost()
 			if err != nil && (!lost || !errors.Is(err, fault.Stale)) {
 				t.Errorf("anew %v, check %d: the right was lost: %v, got %v", anew, n, lost, err)
 			}
 			if !anew {
-				next := mustOpen(t, crashOptions(under, &owner{generation: 3}))
+				next := mustOpen(t, crashOptions(under, &fake.Owner{Gen: 3}))
 				if got := contents(t, next); len(got["a"]) != 3000 {
 					t.Errorf("check %d: the next owner finds %d keys", n, len(got))
 				}

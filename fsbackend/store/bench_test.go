@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/internal/testkit/fake"
 )
 
 func cpuTime() time.Duration {
@@ -26,7 +27,7 @@ func benchStore(b *testing.B) *Store {
 	if err := fsys.MkdirAll(testDir + "/" + fsbackend.GenDir); err != nil {
 		b.Fatal(err)
 	}
-	s := mustOpen(b, Options{FS: fsys, Dir: testDir, Owner: &owner{generation: 1}, Logger: quiet()})
+	s := mustOpen(b, Options{FS: fsys, Dir: testDir, Owner: &fake.Owner{Gen: 1}, Logger: quiet()})
 	b.Cleanup(func() { _ = s.Close(context.Background()) })
 	return s
 }

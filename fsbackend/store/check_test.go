@@ -8,6 +8,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestCheckFinds breaks one invariant of an open store at a time. Check must find it.
@@ -33,7 +34,7 @@ func TestCheckFinds(t *testing.T) {
 		}, fault.Internal},
 		"failed store": {func(s *Store, _, _ *entry) { s.fail(fault.Corrupt) }, fault.Unavailable},
 	} {
-		s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 		mustUpdate(t, s, put("tree", "1"))
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
@@ -48,7 +49,7 @@ func TestCheckFinds(t *testing.T) {
 		}
 		s.abandon()
 	}
-	s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustClose(t, s)
 	if err := s.Check(t.Context()); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("closed store: %v", err)

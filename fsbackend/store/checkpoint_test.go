@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestCheckpointIsDue writes until the memtable or the log is large. Then a checkpoint must begin,
@@ -25,7 +26,7 @@ func TestCheckpointIsDue(t *testing.T) {
 		"log":      {64 << 20, 512 << 10, "always the same key"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			o := smallOptions(newFS(t), &owner{generation: 1})
+			o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 			o.MemtableBytes, o.LogBytes = tc.memtable, tc.log
 			s := mustOpen(t, o)
 			limit := min(tc.memtable, tc.log/2)
@@ -58,7 +59,7 @@ func TestCheckpointTriesAgain(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := newFS(t)
 			f := faultfs.New(fsys, 1)
-			o := smallOptions(f, &owner{generation: 1})
+			o := smallOptions(f, &fake.Owner{Gen: 1})
 			s := mustOpen(t, o)
 			mustUpdate(t, s, put("a", "1"))
 			mustClose(t, s)
@@ -66,7 +67,7 @@ func TestCheckpointTriesAgain(t *testing.T) {
 			if kind == fault.Corrupt {
 				flipAt(t, fsys, tree, leaf+100)
 			}
-			o.Owner = &owner{generation: 2, prior: 1}
+			o.Owner = &fake.Owner{Gen: 2, Prior: 1}
 			s = mustOpen(t, o)
 			mustUpdate(t, s, put("a", "2"))
 			synctest.Wait()
@@ -102,7 +103,7 @@ func TestCheckpointTriesAgain(t *testing.T) {
 func TestCheckpointNeedsDurableLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, own := faultfs.New(newFS(t), 1), &owner{generation: 1}
+		f, own := faultfs.New(newFS(t), 1), &fake.Owner{Gen: 1}
 		o := smallOptions(f, own)
 		o.LazyDelay = time.Minute
 		s := mustOpen(t, o)
@@ -112,8 +113,8 @@ func TestCheckpointNeedsDurableLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.Add(faultfs.Rule{Ops: faultfs.OpDatasync, Name: "log-*"})
-		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.Unavailable) || own.failure() == nil {
-			t.Errorf("checkpoint: %v; the owner was told %v", err, own.failure())
+		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.Unavailable) || own.Failure() == nil {
+			t.Errorf("checkpoint: %v; the owner was told %v", err, own.Failure())
 		}
 		if lsn := s.Stats().RootLSN; lsn != 0 {
 			t.Errorf("the tree contains records up to %d", lsn)
@@ -127,15 +128,15 @@ func TestCheckpointNeedsDurableLog(t *testing.T) {
 func TestCheckpointCannotUseReserve(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		fsys, own := newFS(t), &owner{generation: 1}
+		fsys, own := newFS(t), &fake.Owner{Gen: 1}
 		f := faultfs.New(fsys, 1)
 		s := mustOpen(t, smallOptions(f, own))
 		mustLog(t, s, put("a", "1"))
 		synctest.Wait()
 		fsys.SetCapacity(fsys.Used())
 		f.Add(faultfs.Rule{Ops: faultfs.OpRemove, Name: reserveName})
-		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.Unavailable) || own.failure() == nil {
-			t.Errorf("checkpoint: %v, the owner was told %v", err, own.failure())
+		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.Unavailable) || own.Failure() == nil {
+			t.Errorf("checkpoint: %v, the owner was told %v", err, own.Failure())
 		}
 		s.abandon()
 	})

@@ -14,6 +14,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // cleanUp makes generation 1 with logs, and kills it. Then generation 2 makes a checkpoint with
@@ -21,7 +22,7 @@ import (
 func cleanUp(t *testing.T, fsys *memfs.FS, before func(o *Options), faults ...faultfs.Rule) (
 	s *Store, files map[uint64][]string) {
 	t.Helper()
-	o := crashOptions(fsys, &owner{generation: 1})
+	o := crashOptions(fsys, &fake.Owner{Gen: 1})
 	o.SegmentBytes, o.MemtableBytes, o.LogBytes = 64<<10, 1<<20, 1<<20 // no checkpoint
 	old := mustOpen(t, o)
 	for i := range 6 {
@@ -31,7 +32,7 @@ func cleanUp(t *testing.T, fsys *memfs.FS, before func(o *Options), faults ...fa
 	old.abandon()
 	_ = fsys.Remove(fsbackend.GenerationDir(testDir, 1) + "/tree-001") // if there is one, it is empty
 	f := faultfs.New(fsys, 1)
-	o = crashOptions(f, &owner{generation: 2})
+	o = crashOptions(f, &fake.Owner{Gen: 2})
 	before(&o)
 	s = mustOpen(t, o)
 	f.Add(faults...)
@@ -162,7 +163,7 @@ func TestCleanupOfInherited(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 1)
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, openOptions(fsys, &owner{generation: 2, prior: 1}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -183,7 +184,7 @@ func TestCleanupAfterClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
 		for generation := range uint64(2) {
-			s := mustOpen(t, smallOptions(fsys, &owner{generation: generation + 1}))
+			s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: generation + 1}))
 			mustLog(t, s, put("a", "1"))
 			mustClose(t, s)
 		}

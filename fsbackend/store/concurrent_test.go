@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestConcurrent lets writers move amounts between accounts, through many checkpoints, while
@@ -21,7 +22,7 @@ import (
 // one than before.
 func TestConcurrent(t *testing.T) {
 	t.Parallel()
-	o := smallOptions(newFS(t), &owner{generation: 1})
+	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 	o.MemtableBytes = 16 << 10
 	s := mustOpen(t, o)
 	const accounts, writers, moves = 20, 8, 150
@@ -118,7 +119,7 @@ func TestConcurrent(t *testing.T) {
 // TestSnapshotStays checks that a snapshot does not change during later updates and checkpoints.
 func TestSnapshotStays(t *testing.T) {
 	t.Parallel()
-	s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustUpdate(t, s, put("!v", "volatile"))
 	sn := s.Snapshot()
@@ -143,7 +144,7 @@ func TestSnapshotStays(t *testing.T) {
 // The checkpoint must not need a lock that they hold.
 func TestFullLogWaits(t *testing.T) {
 	t.Parallel()
-	o := smallOptions(newFS(t), &owner{generation: 1})
+	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 	o.SegmentBytes, o.LogBytes, o.MemtableBytes = 16<<10, 64<<10, 64<<20
 	var s *Store
 	ready := make(chan struct{})
@@ -184,7 +185,7 @@ func TestFullLogWaits(t *testing.T) {
 // With a lock that lets newcomers overtake, some goroutines wait for seconds.
 func TestWritersTakeTurns(t *testing.T) {
 	t.Parallel()
-	o := smallOptions(newFS(t), &owner{generation: 1})
+	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 	o.LogBytes, o.MemtableBytes = 64<<20, 64<<20
 	s := mustOpen(t, o)
 	const writers, share = 64, 1000
@@ -218,7 +219,7 @@ func TestWritersTakeTurns(t *testing.T) {
 func TestClockRunsWhileWritersWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 		var updates sync.WaitGroup
 		for range 3 {
 			updates.Go(func() {

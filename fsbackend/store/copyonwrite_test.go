@@ -14,6 +14,8 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/cowfs"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/longtest"
 )
 
 var firstReserveName = fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
@@ -57,7 +59,7 @@ func deleteNow(t *testing.T, s *Store, key string, want map[string]string) {
 // must resume when there is room again.
 func TestDeleteOnCopyingDisk(t *testing.T) {
 	onCopyingDisks(t, func(t *testing.T, disk *cowfs.FS) {
-		s, want := mustOpen(t, withWholeReserve(disk, &owner{generation: 1})), map[string]string{}
+		s, want := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1})), map[string]string{}
 		fillKeys(t, s, "k", 20, want)
 		for i := range 3 {
 			synctest.Wait()
@@ -76,7 +78,7 @@ func TestDeleteOnCopyingDisk(t *testing.T) {
 // TestLendOnCopyingDisk checks that a loan from the reserve frees as much as it says.
 func TestLendOnCopyingDisk(t *testing.T) {
 	onCopyingDisks(t, func(t *testing.T, disk *cowfs.FS) {
-		mustClose(t, mustOpen(t, withWholeReserve(disk, &owner{generation: 1})))
+		mustClose(t, mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1})))
 		before := disk.Used()
 		if !LendReserve(disk, testDir) || before-disk.Used() != lendBytes {
 			t.Errorf("the loan has freed %d bytes, want %d", before-disk.Used(), lendBytes)
@@ -92,7 +94,7 @@ func TestSweepLeavesRoomForLog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o := withWholeReserve(disk, &owner{generation: 1})
+		o := withWholeReserve(disk, &fake.Owner{Gen: 1})
 		page, swept := []byte(strings.Repeat("p", 4096)), int64(0)
 		o.Sweep = func(context.Context, uint64, iter.Seq2[[]byte, []byte]) error {
 			for ; swept < 24<<20; swept += 4096 {
@@ -125,9 +127,10 @@ func TestSweepLeavesRoomForLog(t *testing.T) {
 // reserve. Their space must come back, although a copy of the leaves has no room.
 func TestDeletionsMakeRoomOnCopyingDisk(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "one writer stores and deletes 30 MB")
 	synctest.Test(t, func(t *testing.T) {
 		disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
-		s, want := mustOpen(t, withWholeReserve(disk, &owner{generation: 1})), map[string]string{}
+		s, want := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1})), map[string]string{}
 		var doomed []string
 		for i := range 300 {
 			mustUpdate(t, s, func(tx *Tx) error {
@@ -169,11 +172,11 @@ func TestUselessReserveIsReplaced(t *testing.T) {
 	for _, wholeExtents := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			disk, want := cowfs.New(newFS(t), cowfs.Options{WholeExtents: wholeExtents}), map[string]string{}
-			s := mustOpen(t, withWholeReserve(disk, &owner{generation: 1}))
+			s := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1}))
 			fillKeys(t, s, "k", 2, want)
 			mustClose(t, s)
 			makeOldReserve(t, disk)
-			s = mustOpen(t, withWholeReserve(disk, &owner{generation: 2, prior: 1}))
+			s = mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 2, Prior: 1}))
 			synctest.Wait()
 			disk.SetFree(0)
 			deleteNow(t, s, "k0000", want)
@@ -189,7 +192,7 @@ func TestUselessReserveIsReplaced(t *testing.T) {
 func TestOldReserveIsLentWhole(t *testing.T) {
 	t.Parallel()
 	disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
-	mustClose(t, mustOpen(t, withWholeReserve(disk, &owner{generation: 1})))
+	mustClose(t, mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1})))
 	if err := makeOldReserve(t, disk).Truncate(stubBytes); err != nil {
 		t.Fatal(err)
 	}
@@ -220,7 +223,7 @@ func makeOldReserve(t *testing.T, fsys fsbackend.FS) fsbackend.File {
 func TestReserveIsNotWritten(t *testing.T) {
 	t.Parallel()
 	f := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpWrite, Name: reserveName})
-	mustClose(t, mustOpen(t, withWholeReserve(f, &owner{generation: 1})))
+	mustClose(t, mustOpen(t, withWholeReserve(f, &fake.Owner{Gen: 1})))
 	if n := f.Seen(faultfs.OpAllocate); n > 5 {
 		t.Errorf("%d allocations", n)
 	}
@@ -232,7 +235,7 @@ func TestShortenedReserveGrowsAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		s := mustOpen(t, withWholeReserve(fsys, &owner{generation: 1}))
+		s := mustOpen(t, withWholeReserve(fsys, &fake.Owner{Gen: 1}))
 		if err := cutReserve(fsys, firstReserveName, stubBytes); err != nil {
 			t.Fatal(err)
 		}

@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/testkit/fake"
 )
 
 func TestCountEntries(t *testing.T) {
 	t.Parallel()
-	o := crashOptions(memfs.New(), &owner{generation: 1})
+	o := crashOptions(memfs.New(), &fake.Owner{Gen: 1})
 	o.SegmentBytes, o.MemtableBytes, o.LogBytes = 4<<20, 16<<20, 16<<20 // no checkpoint of its own
 	s := mustOpen(t, o)
 	for _, step := range []struct {

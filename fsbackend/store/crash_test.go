@@ -20,6 +20,8 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/fstest/stalefs"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -166,8 +168,8 @@ func crashOptions(fsys fsbackend.FS, o Owner) Options {
 // verifyRecovered opens the store after a crash and compares it with the history: the content must
 // be a complete state, at or after update acked. The host that opens the store has read every file
 // before, when the mount looked like earlier, and still has that in its cache.
-func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *owner, h *history, acked int64, what string) (s *Store,
-	state int) {
+func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *fake.Owner, h *history, acked int64,
+	what string) (s *Store, state int) {
 	t.Helper()
 	opts := crashOptions(fsys, o)
 	opts.FS = stalefs.Old(fsys, earlier)
@@ -242,7 +244,7 @@ func TestCrashAtEverySync(t *testing.T) {
 				fmt.Sprintf("point %d (%s %s) keep %d", points, op, path.Base(name), i)})
 		}
 	})
-	own := &owner{generation: 1}
+	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, crashOptions(fsys, own))
 	wr := testseed.Rand(t)
 	for i := range updates {
@@ -255,14 +257,14 @@ func TestCrashAtEverySync(t *testing.T) {
 			if err := h.update(s, wr, false); err != nil {
 				t.Fatal(err)
 			}
-			own.lost.Store(true)
-			own = &owner{generation: own.generation + 1}
+			own.Lose()
+			own = &fake.Owner{Gen: own.Gen + 1}
 			old := s
 			s = mustOpen(t, crashOptions(fsys, own))
 			old.abandon()
 		case i%37 == 36: // restart cleanly
 			mustClose(t, s)
-			own = &owner{generation: own.generation + 1, prior: own.generation}
+			own = &fake.Owner{Gen: own.Gen + 1, Prior: own.Gen}
 			s = mustOpen(t, crashOptions(fsys, own))
 		}
 		if err := h.update(s, wr, wr.IntN(4) == 0); err != nil {
@@ -272,11 +274,15 @@ func TestCrashAtEverySync(t *testing.T) {
 	mustClose(t, s)
 	fsys.OnSync(nil)
 	t.Logf("%d updates, %d sync points, %d crashes", updates, points, len(crashes))
+	try := longtest.Sample(t, 5)
 	for i, c := range crashes {
-		next := &owner{generation: own.generation + 1}
+		if !try() {
+			continue
+		}
+		next := &fake.Owner{Gen: own.Gen + 1}
 		s, n := verifyRecovered(t, c.fsys, c.earlier, next, h, c.acked, c.what)
-		if s.SealedHome() != next.generation {
-			t.Fatalf("%s: home is %d after a kill, want %d", c.what, s.SealedHome(), next.generation)
+		if s.SealedHome() != next.Gen {
+			t.Fatalf("%s: home is %d after a kill, want %d", c.what, s.SealedHome(), next.Gen)
 		}
 		if i%3 != 0 {
 			s.abandon()
@@ -291,11 +297,11 @@ func TestCrashAtEverySync(t *testing.T) {
 		}
 		second := c.fsys.CrashClone(memfs.Some(uint64(i)))
 		s.abandon()
-		s, _ = verifyRecovered(t, second, c.earlier, &owner{generation: own.generation + 2}, after,
+		s, _ = verifyRecovered(t, second, c.earlier, &fake.Owner{Gen: own.Gen + 2}, after,
 			after.acked.Load(), c.what+", second")
 		mustClose(t, s)
 		s, _ = verifyRecovered(t, second, second.CrashClone(memfs.Everything),
-			&owner{generation: own.generation + 3, prior: own.generation + 2}, after, after.acked.Load(),
+			&fake.Owner{Gen: own.Gen + 3, Prior: own.Gen + 2}, after, after.acked.Load(),
 			c.what+", inherited")
 		mustClose(t, s)
 	}

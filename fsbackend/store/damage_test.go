@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/btree"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestDamagedPage damages each page of a tree in turn. With a damaged leaf, only its keys cannot be
@@ -24,7 +25,7 @@ func TestDamagedPage(t *testing.T) {
 	const keys = 3000
 	key := func(i int) string { return fmt.Sprintf("key%05d", i) }
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	for from := 0; from < keys; from += 100 {
 		mustUpdate(t, s, func(tx *Tx) error {
 			for i := from; i < from+100; i++ {
@@ -69,7 +70,7 @@ func TestDamagedPage(t *testing.T) {
 	for _, p := range pages {
 		c := fsys.CrashClone(memfs.Everything)
 		flipAt(t, c, p.file, p.page.ID.Offset()+100)
-		s, err := Open(t.Context(), smallOptions(c, &owner{generation: 2}))
+		s, err := Open(t.Context(), smallOptions(c, &fake.Owner{Gen: 2}))
 		if err != nil {
 			x, ok := errors.AsType[*fault.Corruption](err)
 			if !ok || x.File != p.file || x.Offset != p.page.ID.Offset() || p.page.Kind == "leaf" {
@@ -119,7 +120,7 @@ func TestDamagedPage(t *testing.T) {
 func TestStartWithoutTreeFile(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
 	file := fsbackend.GenerationDir(testDir, 1) + "/tree-001"
@@ -135,11 +136,11 @@ func TestStartWithoutTreeFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]*memfs.FS{"missing": fsys, "damaged": damaged} {
-		o := &owner{generation: 2, prior: 1}
+		o := &fake.Owner{Gen: 2, Prior: 1}
 		if _, err := Open(t.Context(), smallOptions(c, o)); err == nil || !strings.Contains(err.Error(), file) {
 			t.Errorf("%s: the start does not name the file: %v", name, err)
 		}
-		if err := o.failure(); err != nil {
+		if err := o.Failure(); err != nil {
 			t.Errorf("%s: the owner was told to end: %v", name, err)
 		}
 	}
@@ -191,7 +192,7 @@ func workOnDamaged(t *testing.T, c *memfs.FS, s *Store, damaged []string) {
 	}
 	look() // reads go on
 	s.abandon()
-	s = mustOpen(t, smallOptions(c, &owner{generation: 3}))
+	s = mustOpen(t, smallOptions(c, &fake.Owner{Gen: 3}))
 	look()
 	s.abandon()
 }
@@ -208,14 +209,14 @@ func flipAt(t testing.TB, fsys *memfs.FS, name string, off int64) {
 func TestMissingTree(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
 	if err := fsys.Remove(fsbackend.GenerationDir(testDir, 1) + "/tree-001"); err != nil {
 		t.Fatal(err)
 	}
-	o := &owner{generation: 2}
-	if _, err := Open(t.Context(), smallOptions(fsys, o)); !errors.Is(err, fs.ErrNotExist) || o.failure() != nil {
-		t.Errorf("open: %v; the owner was told: %v", err, o.failure())
+	o := &fake.Owner{Gen: 2}
+	if _, err := Open(t.Context(), smallOptions(fsys, o)); !errors.Is(err, fs.ErrNotExist) || o.Failure() != nil {
+		t.Errorf("open: %v; the owner was told: %v", err, o.Failure())
 	}
 }

@@ -12,19 +12,20 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
 // faultRun opens a store on f twice, updates it and makes checkpoints. The second owner inherits
 // the files of the first. It returns the first error.
-func faultRun(f fsbackend.FS, h *history, owners *[]*owner) error {
+func faultRun(f fsbackend.FS, h *history, owners *[]*fake.Owner) error {
 	r := rand.New(rand.NewPCG(7, 7))
-	var last *owner
+	var last *fake.Owner
 	for g := uint64(2); g <= 3; g++ {
-		own := &owner{generation: g}
+		own := &fake.Owner{Gen: g}
 		if last != nil {
-			own.prior = last.generation
+			own.Prior = last.Gen
 		}
 		*owners = append(*owners, own)
 		s, err := Open(context.Background(), crashOptions(f, own))
@@ -66,7 +67,7 @@ func TestNthIOFails(t *testing.T) {
 	t.Parallel()
 	base := func() (*memfs.FS, *history) { // generation 1 was killed, and must be sealed
 		fsys, h := newFS(t), newHistory()
-		s := mustOpen(t, crashOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, crashOptions(fsys, &fake.Owner{Gen: 1}))
 		r := rand.New(rand.NewPCG(6, 6))
 		for range 20 {
 			if err := h.update(s, r, false); err != nil {
@@ -77,8 +78,9 @@ func TestNthIOFails(t *testing.T) {
 		return fsys, h
 	}
 	for _, land := range []faultfs.Land{faultfs.None, faultfs.Torn, faultfs.Whole} {
+		try := longtest.Sample(t, 18)
 		for n := 0; ; n++ {
-			if !longtest.On(t) && n%6 != int(land) {
+			if !try() {
 				continue
 			}
 			under, h := base()
@@ -86,7 +88,7 @@ func TestNthIOFails(t *testing.T) {
 			f := faultfs.New(under, uint64(n),
 				faultfs.Rule{Ops: faultfs.Changes | faultfs.OpRead | faultfs.OpOpen | faultfs.OpList, Skip: n,
 					Count: 1, Land: land})
-			var owners []*owner
+			var owners []*fake.Owner
 			err := faultRun(f, h, &owners)
 			if f.Fired() == 0 {
 				if err != nil {
@@ -97,7 +99,7 @@ func TestNthIOFails(t *testing.T) {
 			}
 			what := fmt.Sprintf("land %v, operation %d (%v)", land, n, err)
 			for _, keep := range []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(uint64(n))} {
-				s, _ := verifyRecovered(t, under.CrashClone(keep), start, &owner{generation: 9}, h, h.acked.Load(),
+				s, _ := verifyRecovered(t, under.CrashClone(keep), start, &fake.Owner{Gen: 9}, h, h.acked.Load(),
 					what)
 				s.abandon()
 			}
@@ -111,7 +113,7 @@ func TestFailedSyncIsFinal(t *testing.T) {
 	t.Parallel()
 	for _, op := range []faultfs.Op{faultfs.OpDatasync, faultfs.OpWrite} {
 		f := faultfs.New(newFS(t), 1)
-		own := &owner{generation: 1}
+		own := &fake.Owner{Gen: 1}
 		s := mustOpen(t, smallOptions(f, own))
 		mustUpdate(t, s, put("a", "1"))
 		// Wait until the preparer is idle: the test must not stop its writes.
@@ -122,7 +124,7 @@ func TestFailedSyncIsFinal(t *testing.T) {
 		if err := s.Update(t.Context(), put("b", "2")); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("got %v, want Unavailable", err)
 		}
-		if own.failure() == nil {
+		if own.Failure() == nil {
 			t.Error("the owner was not told")
 		}
 		before := f.Seen(faultfs.Changes)
@@ -148,12 +150,12 @@ func TestFailedSyncIsFinal(t *testing.T) {
 func TestStaleOwner(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	own := &owner{generation: 1}
+	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	mustUpdate(t, s, put("a", "1"))
 	fsys.OnSync(func(op, _ string) {
 		if op == "datasync" {
-			own.lost.Store(true)
+			own.Lose()
 		}
 	})
 	if err := s.Update(t.Context(), put("a", "2")); !errors.Is(err, fault.Stale) {
@@ -165,8 +167,8 @@ func TestStaleOwner(t *testing.T) {
 	if err := s.UpdateLazy(t.Context(), put("a", "3")); !errors.Is(err, fault.Stale) {
 		t.Errorf("lazy update: got %v, want Stale", err)
 	}
-	own.lost.Store(false)
-	err := s.View(func(*Snapshot) error { own.lost.Store(true); return nil })
+	own.Regain()
+	err := s.View(func(*Snapshot) error { own.Lose(); return nil })
 	if !errors.Is(err, fault.Stale) {
 		t.Errorf("view that took too long: got %v, want Stale", err)
 	}
@@ -178,7 +180,7 @@ func TestStaleOwner(t *testing.T) {
 func TestNoSpace(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	own := &owner{generation: 1}
+	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	fsys.SetCapacity(fsys.Used() + 300<<10)
 	want := map[string]string{}
@@ -195,7 +197,7 @@ func TestNoSpace(t *testing.T) {
 	if !errors.Is(err, fault.NoSpace) {
 		t.Fatalf("got %v, want NoSpace", err)
 	}
-	if err := own.failure(); err != nil {
+	if err := own.Failure(); err != nil {
 		t.Fatalf("a full file system failed the owner: %v", err)
 	}
 	wantContents(t, s, want)
@@ -222,7 +224,7 @@ func TestNoSpace(t *testing.T) {
 		time.Sleep(10 * time.Millisecond) // the next checkpoint comes after a pause
 	}
 	crash.SetCapacity(0)
-	s2 := mustOpen(t, smallOptions(crash, &owner{generation: 2}))
+	s2 := mustOpen(t, smallOptions(crash, &fake.Owner{Gen: 2}))
 	wantContents(t, s2, want)
 	mustClose(t, s2)
 	want["again"] = "1"
@@ -235,7 +237,7 @@ func TestNoSpace(t *testing.T) {
 func TestCorruptLog(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	for i := range 50 {
 		mustUpdate(t, s, put(fmt.Sprintf("key%d", i), "value"))
 	}
@@ -260,7 +262,7 @@ func TestCorruptLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.Close()
-		s, err := Open(t.Context(), smallOptions(c, &owner{generation: 2}))
+		s, err := Open(t.Context(), smallOptions(c, &fake.Owner{Gen: 2}))
 		if err == nil {
 			got := contents(t, s)
 			s.abandon()
@@ -285,7 +287,7 @@ func TestCorruptLog(t *testing.T) {
 func TestSyncFailsWhileClosing(t *testing.T) {
 	t.Parallel()
 	f := faultfs.New(newFS(t), 1)
-	own := &owner{generation: 1}
+	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(f, own))
 	mustUpdate(t, s, put("a", "1"))
 	stuck := faultfs.Stuck{Hang: true}
@@ -300,7 +302,7 @@ func TestSyncFailsWhileClosing(t *testing.T) {
 	if err := <-closed; err == nil {
 		t.Error("close went well after the failure: the lease would be released")
 	}
-	if own.failure() == nil {
+	if own.Failure() == nil {
 		t.Error("the owner was not told")
 	}
 }
@@ -321,7 +323,7 @@ func meetFullQuota(s *Store, fsys *memfs.FS) <-chan error {
 // updates are refused, and an update in progress waits for room. The owner is not told of an error.
 func TestFullQuota(t *testing.T) {
 	t.Parallel()
-	fsys, own := newFS(t), &owner{generation: 1}
+	fsys, own := newFS(t), &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	mustUpdate(t, s, put("a", "1"))
 	late := meetFullQuota(s, fsys)
@@ -338,12 +340,12 @@ func TestFullQuota(t *testing.T) {
 	if err := <-late; err != nil {
 		t.Errorf("the update that was under way: %v", err)
 	}
-	if err := own.failure(); err != nil {
+	if err := own.Failure(); err != nil {
 		t.Errorf("a full quota failed the owner: %v", err)
 	}
 	crash := fsys.CrashClone(memfs.Nothing)
 	mustClose(t, s)
-	s = mustOpen(t, smallOptions(crash, &owner{generation: 2}))
+	s = mustOpen(t, smallOptions(crash, &fake.Owner{Gen: 2}))
 	wantContents(t, s, map[string]string{"a": "1", "b": "2"})
 	mustClose(t, s)
 }
@@ -352,12 +354,12 @@ func TestFullQuota(t *testing.T) {
 // owner leaves no clean release.
 func TestCloseWhileQuotaIsFull(t *testing.T) {
 	t.Parallel()
-	fsys, own := newFS(t), &owner{generation: 1}
+	fsys, own := newFS(t), &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	mustUpdate(t, s, put("a", "1"))
 	late := meetFullQuota(s, fsys)
-	if err := s.Close(t.Context()); err == nil || own.failure() == nil {
-		t.Errorf("close: %v, the owner was told %v: the lease would be released", err, own.failure())
+	if err := s.Close(t.Context()); err == nil || own.Failure() == nil {
+		t.Errorf("close: %v, the owner was told %v: the lease would be released", err, own.Failure())
 	}
 	if err := <-late; err == nil {
 		t.Error("the update that was under way went well")
@@ -369,7 +371,7 @@ func TestCloseWhileQuotaIsFull(t *testing.T) {
 func TestQuotaFullNowAndThen(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
-	h, fsys, own := newHistory(), newFS(t), &owner{generation: 1}
+	h, fsys, own := newHistory(), newFS(t), &fake.Owner{Gen: 1}
 	s := mustOpen(t, crashOptions(fsys, own))
 	done := make(chan struct{})
 	toggled := make(chan struct{})
@@ -410,18 +412,18 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 			clone := fsys.CrashClone(memfs.Some(r.Uint64()))
 			clone.SetRefusing(false)
 			again := clone.CrashClone(memfs.Everything)
-			c, _ := verifyRecovered(t, clone, again, &owner{generation: 2}, h, acked, "crash")
+			c, _ := verifyRecovered(t, clone, again, &fake.Owner{Gen: 2}, h, acked, "crash")
 			c.abandon()
 			crashes++
 		}
 	}
 	close(done)
 	<-toggled
-	if err := own.failure(); err != nil {
+	if err := own.Failure(); err != nil {
 		t.Errorf("a full quota failed the owner: %v", err)
 	}
 	mustClose(t, s)
-	again, next := fsys.CrashClone(memfs.Everything), &owner{generation: 2, prior: 1}
+	again, next := fsys.CrashClone(memfs.Everything), &fake.Owner{Gen: 2, Prior: 1}
 	c, _ := verifyRecovered(t, fsys, again, next, h, h.acked.Load(), "end")
 	mustClose(t, c)
 	t.Logf("%d updates were refused, %d crashes", refused, crashes)
@@ -432,7 +434,7 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 func TestSyncOfHomeFails(t *testing.T) {
 	t.Parallel()
 	f := faultfs.New(newFS(t), 1)
-	s := mustOpen(t, smallOptions(f, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 	defer s.abandon()
 	mustUpdate(t, s, put("a", "1"))
 	f.Add(faultfs.Rule{Ops: faultfs.OpSyncDir, Count: 1})

@@ -18,11 +18,12 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/redolog"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // watchedStore returns an open store with keys in its tree, and others only in its log.
 func watchedStore(t *testing.T, fsys fsbackend.FS) (s *Store, want map[string]string) {
-	s = mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	t.Cleanup(func() { _ = s.Close(context.Background()) }) // Damage may make it fail.
 	want = map[string]string{}
 	for i := range 60 {
@@ -104,7 +105,7 @@ func TestFileWatchFindsDamage(t *testing.T) {
 				t.Fatalf("the look returns %v, want damage in %s", err, test.file)
 			}
 			if test.saved {
-				next := mustOpen(t, smallOptions(fsys.CrashClone(memfs.Everything), &owner{generation: 2}))
+				next := mustOpen(t, smallOptions(fsys.CrashClone(memfs.Everything), &fake.Owner{Gen: 2}))
 				wantContents(t, next, want)
 				mustClose(t, next)
 			}

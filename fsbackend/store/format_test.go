@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend/redolog"
 	"ostor/internal/base/checksum"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files of the current version anew")
@@ -294,7 +295,7 @@ func (p rawPayload) AppendPayload(b []byte) []byte { return append(b, p...) }
 func TestUnknownBatchInLog(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	s.mu.Lock()
 	lsn, err := s.redo.Append(rawPayload{batchVersion + 1, 0}, false)
@@ -306,7 +307,7 @@ func TestUnknownBatchInLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.abandon()
-	if _, err := Open(t.Context(), smallOptions(fsys, &owner{generation: 2})); !fault.IsNewer(err) {
+	if _, err := Open(t.Context(), smallOptions(fsys, &fake.Owner{Gen: 2})); !fault.IsNewer(err) {
 		t.Errorf("open: %v, want the error about a newer ostor", err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestShortLog checks that a new owner does not serve a log that ends before its high-water mark,
@@ -19,7 +20,7 @@ import (
 func TestShortLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		mustUpdate(t, s, put("a", "1"))
 		old := fsys.CrashClone(memfs.Nothing) // another host still sees this state
 		mustUpdate(t, s, put("b", "2"))
@@ -37,7 +38,7 @@ func TestShortLog(t *testing.T) {
 		_ = f.Close()
 
 		began := time.Now()
-		_, err = Open(t.Context(), smallOptions(old, &owner{generation: 2}))
+		_, err = Open(t.Context(), smallOptions(old, &fake.Owner{Gen: 2}))
 		if !errors.Is(err, fault.Unavailable) || !strings.Contains(fmt.Sprint(err),
 			"ends at record 1, but record 2 was durable") {
 			t.Errorf("open of a short log: %v", err)
@@ -54,7 +55,7 @@ func TestShortLog(t *testing.T) {
 		if err := AcceptLoss(old, testDir); err != nil {
 			t.Errorf("accept the loss: %v", err)
 		}
-		s = mustOpen(t, smallOptions(old, &owner{generation: 3}))
+		s = mustOpen(t, smallOptions(old, &fake.Owner{Gen: 3}))
 		if got := contents(t, s); len(got) != 1 || got["a"] != "1" {
 			t.Errorf("after the loss was accepted: %v", got)
 		}
@@ -78,7 +79,7 @@ func TestHighWaterMark(t *testing.T) {
 				t.Errorf("generation %d: high-water marks %q, %v; want %q", generation, names, err, all)
 			}
 		}
-		s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		time.Sleep(time.Minute)
 		want(1)
 		for i := range uint64(3) {
@@ -89,12 +90,12 @@ func TestHighWaterMark(t *testing.T) {
 		mustUpdate(t, s, put("a", "1"))
 		mustClose(t, s)
 		want(1, 4)
-		s = mustOpen(t, smallOptions(fsys, &owner{generation: 2, prior: 1})) // continues in the same directory
+		s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1})) // continues in the same directory
 		mustUpdate(t, s, put("a", "2"))
 		time.Sleep(time.Minute)
 		want(1, 5)
 		s.abandon()
-		s = mustOpen(t, smallOptions(fsys, &owner{generation: 3}))
+		s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 3}))
 		mustUpdate(t, s, put("a", "3"))
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
@@ -131,7 +132,7 @@ func TestHighWaterErrors(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := faultfs.New(newFS(t), 1)
-			s := mustOpen(t, smallOptions(f, &owner{generation: 1}))
+			s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 			for i := range 2 {
 				synctest.Wait()
 				if i > 0 {
@@ -157,7 +158,7 @@ func TestAcceptLossFails(t *testing.T) {
 	t.Parallel()
 	hit := faultfs.Each(faultfs.Changes|faultfs.OpList|faultfs.OpStat, func() fsbackend.FS {
 		fsys := newFS(t)
-		s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		mustUpdate(t, s, put("a", "1"))
 		mustClose(t, s) // leaves a high-water mark
 		if err := KeepOld(fsys, testDir); err != nil {

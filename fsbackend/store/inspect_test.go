@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/redolog"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestInspect reads the records above the root of a killed owner.
@@ -25,14 +26,14 @@ func TestInspect(t *testing.T) {
 		t.Errorf("empty directory: %+v, %v", in, err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, openOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 1}))
 		mustLog(t, s, put("a", "1"))
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		mustLog(t, s, put("a", "2"))
 		s.abandon()
-		s = mustOpen(t, openOptions(fsys, &owner{generation: 2}))
+		s = mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 2}))
 		mustLog(t, s, func(tx *Tx) error { tx.Delete([]byte("a")); tx.Put([]byte("b"), []byte("3")); return nil })
 		s.abandon()
 	})
@@ -71,7 +72,7 @@ func TestInspect(t *testing.T) {
 
 	// A checkpoint writes all records to the tree.
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, openOptions(fsys, &owner{generation: 3, prior: 2}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 3, Prior: 2}))
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/latetest"
 )
 
@@ -40,11 +41,11 @@ type lateStore struct {
 }
 
 func (l *lateStore) Start(mount fsbackend.FS) (err error) {
-	own := &owner{generation: l.generation + 1}
+	own := &fake.Owner{Gen: l.generation + 1}
 	if l.released {
-		own.prior = l.generation
+		own.Prior = l.generation
 	}
-	l.generation, l.released = own.generation, false
+	l.generation, l.released = own.Gen, false
 	o := smallOptions(mount, own)
 	o.SegmentBytes, o.LogBytes = 256<<10, 4<<20
 	o.MemtableBytes = maxReserveBytes / 4 // so the reserve has a stub, and is truncated
@@ -133,7 +134,7 @@ func (l *lateStore) Stop() error {
 func TestNoReleaseAfterCallInDoubt(t *testing.T) {
 	t.Parallel()
 	for _, refusal := range []error{nil, errors.ErrUnsupported} {
-		f, own := faultfs.New(newFS(t), 1), &owner{generation: 1}
+		f, own := faultfs.New(newFS(t), 1), &fake.Owner{Gen: 1}
 		s := mustOpen(t, smallOptions(f, own))
 		f.Add(faultfs.Rule{Ops: faultfs.OpRemove, Name: "other", Err: refusal})
 		if err := s.FS().Remove(fsbackend.GenerationDir(testDir, 1) + "/other"); err == nil {
@@ -141,8 +142,8 @@ func TestNoReleaseAfterCallInDoubt(t *testing.T) {
 		}
 		mustUpdate(t, s, put("a", "1"))
 		err, inDoubt := s.Close(t.Context()), refusal == nil
-		if (err != nil) != inDoubt || (own.failure() != nil) != inDoubt {
-			t.Errorf("in doubt: %v. Close returned %v, and the owner was told %v", inDoubt, err, own.failure())
+		if (err != nil) != inDoubt || (own.Failure() != nil) != inDoubt {
+			t.Errorf("in doubt: %v. Close returned %v, and the owner was told %v", inDoubt, err, own.Failure())
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // openHeld opens a store in a bubble of synctest. Each checkpoint waits until the test receives
@@ -23,7 +24,7 @@ import (
 func openHeld(t *testing.T, fsys fsbackend.FS) (s *Store, held <-chan struct{}) {
 	t.Helper()
 	ch := make(chan struct{})
-	o := openOptions(fsys, &owner{generation: 1})
+	o := openOptions(fsys, &fake.Owner{Gen: 1})
 	o.Sweep = func(ctx context.Context, _ uint64, _ iter.Seq2[[]byte, []byte]) error {
 		select {
 		case ch <- struct{}{}:
@@ -147,7 +148,7 @@ func checkIter(t *testing.T, iterate func(lo, hi []byte) *Iter, want map[string]
 func TestSweep(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		o := openOptions(newFS(t), &owner{generation: 1})
+		o := openOptions(newFS(t), &fake.Owner{Gen: 1})
 		var got []string
 		var verdict atomic.Value
 		verdict.Store(fault.NoSpace)
@@ -245,7 +246,7 @@ func TestPagesAreReused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		var used int64
 		for i := range 40 {
 			mustLog(t, s, func(tx *Tx) error {

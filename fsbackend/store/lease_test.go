@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/lease"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 var _ Owner = (*lease.Lease)(nil)
@@ -97,15 +98,11 @@ func TestLapsedLease(t *testing.T) {
 	}
 }
 
-type bubbleClock struct{ start time.Time }
-
-func (c bubbleClock) Now() time.Duration { return time.Since(c.start) }
-
 func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 	fsys := newFS(t)
 	acquire := func(mount fsbackend.FS, host uint64) *lease.Lease {
 		l, err := lease.Acquire(t.Context(), lease.Options{FS: mount, Dir: testDir, Host: host, Boot: 1,
-			Local: memfs.New(), Clock: bubbleClock{time.Now()}, Takeover: true, MayLapse: true})
+			Local: memfs.New(), Clock: fake.RunningClock().Uptime(), Takeover: true, MayLapse: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,6 +18,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/redolog"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // openOptions has small segments and large memtables, so that records stay in the log. The store
@@ -42,7 +43,7 @@ func killedOwners(t *testing.T, owners uint64) (fsys *memfs.FS, n int) {
 	fsys = newFS(t)
 	synctest.Test(t, func(t *testing.T) {
 		for generation := range owners {
-			s := mustOpen(t, openOptions(fsys, &owner{generation: generation + 1}))
+			s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: generation + 1}))
 			for range 4 {
 				mustLog(t, s, put(fmt.Sprint("k", n), strings.Repeat("v", 4000)))
 				n++
@@ -64,7 +65,7 @@ func TestOpenFails(t *testing.T) {
 		fresh := func() fsbackend.FS { under = base.CrashClone(memfs.Everything); return under }
 		hit := faultfs.Each(faultfs.All, fresh, func(f *faultfs.FS, op int) {
 			when := fmt.Sprintf("prior generation %d, operation %d failed", prior, op)
-			s, err := Open(t.Context(), openOptions(f, &owner{generation: 3, prior: prior}))
+			s, err := Open(t.Context(), openOptions(f, &fake.Owner{Gen: 3, Prior: prior}))
 			if err == nil {
 				f.Clear()
 				if f.Fired() == 0 { // otherwise the store may fail at any time
@@ -74,7 +75,7 @@ func TestOpenFails(t *testing.T) {
 			} else if f.Fired() == 0 || errors.Is(err, fault.Corrupt) { // an I/O error is no damage
 				t.Errorf("%s: %v", when, err)
 			}
-			s = mustOpen(t, openOptions(under, &owner{generation: 4}))
+			s = mustOpen(t, openOptions(under, &fake.Owner{Gen: 4}))
 			wantUpdates(t, s, n, when+", next owner")
 			s.abandon()
 		})
@@ -92,7 +93,7 @@ func TestInherit(t *testing.T) {
 		fsys, n := killedOwners(t, prior)
 		first := uint64(n + 1)
 		synctest.Test(t, func(t *testing.T) {
-			s := mustOpen(t, openOptions(fsys, &owner{generation: prior + 1, prior: prior}))
+			s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: prior + 1, Prior: prior}))
 			if err := s.Begin(t.Context()); err != nil || s.Stats().Updates != 0 {
 				t.Errorf("begin: %v, %d updates; want none, because there is a log", err, s.Stats().Updates)
 			}
@@ -115,14 +116,14 @@ func TestInherit(t *testing.T) {
 				t.Errorf("the manifest seals %s, which the owner continues to use", seg.Name())
 			}
 		}
-		s := mustOpen(t, openOptions(fsys, &owner{generation: prior + 2}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: prior + 2}))
 		wantUpdates(t, s, n, "after a kill")
 		s.abandon()
 	}
 }
 
 // killedBefore is an owner that knows the generation before it, but may not continue its files.
-type killedBefore struct{ *owner }
+type killedBefore struct{ *fake.Owner }
 
 func (killedBefore) Inherits() (prior uint64, ok bool) { return 1, false }
 
@@ -131,13 +132,13 @@ func (killedBefore) Inherits() (prior uint64, ok bool) { return 1, false }
 func TestInheritOnlyTheLast(t *testing.T) {
 	t.Parallel()
 	killed, _ := killedOwners(t, 1)
-	next := mustOpen(t, openOptions(killed, killedBefore{&owner{generation: 2}}))
+	next := mustOpen(t, openOptions(killed, killedBefore{&fake.Owner{Gen: 2}}))
 	if next.SealedHome() != 2 {
 		t.Errorf("after a kill: home %d, want 2", next.SealedHome())
 	}
 	next.abandon()
 	fsys, n := killedOwners(t, 2)
-	s := mustOpen(t, openOptions(fsys, &owner{generation: 3, prior: 1}))
+	s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 3, Prior: 1}))
 	if s.SealedHome() != 3 {
 		t.Errorf("home %d, want 3", s.SealedHome())
 	}
@@ -151,7 +152,7 @@ func TestSealSyncs(t *testing.T) {
 	t.Parallel()
 	fsys, n := killedOwners(t, 2)
 	f := faultfs.New(fsys, 1)
-	s := mustOpen(t, openOptions(f, &owner{generation: 3}))
+	s := mustOpen(t, openOptions(f, &fake.Owner{Gen: 3}))
 	for range 4 { // the last one begins the second segment
 		mustUpdate(t, s, put(fmt.Sprint("k", n), strings.Repeat("v", 4000)))
 		n++
@@ -164,11 +165,11 @@ func TestSealSyncs(t *testing.T) {
 	s.abandon()
 	f.Clear()
 	f.Add(faultfs.Rule{Ops: faultfs.OpSync, Name: "log-*", Count: 1})
-	if _, err := Open(t.Context(), openOptions(f, &owner{generation: 4})); err == nil {
+	if _, err := Open(t.Context(), openOptions(f, &fake.Owner{Gen: 4})); err == nil {
 		t.Error("open went well, although a log could not be synced")
 	}
 	for generation := uint64(5); generation < 7; generation++ {
-		s = mustOpen(t, openOptions(fsys, &owner{generation: generation}))
+		s = mustOpen(t, openOptions(fsys, &fake.Owner{Gen: generation}))
 		wantUpdates(t, s, n, fmt.Sprint("generation ", generation))
 		s.abandon()
 		fsys = fsys.CrashClone(memfs.Nothing)
@@ -200,7 +201,7 @@ func TestOpenFindsDamage(t *testing.T) {
 		if err := spoil(c); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Open(t.Context(), openOptions(c, &owner{generation: 3})); !errors.Is(err, fault.Corrupt) {
+		if _, err := Open(t.Context(), openOptions(c, &fake.Owner{Gen: 3})); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("%s: open: %v, want Corrupt", name, err)
 		}
 		var damage error
@@ -216,12 +217,12 @@ func TestOpenFindsDamage(t *testing.T) {
 func TestUnreadableRoots(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
 	for _, op := range []faultfs.Op{faultfs.OpOpen, faultfs.OpRead} {
 		f := faultfs.New(fsys, 1, faultfs.Rule{Ops: op, Name: "roots"})
-		if _, err := Open(t.Context(), smallOptions(f, &owner{generation: 2})); !errors.Is(err, syscall.EIO) ||
+		if _, err := Open(t.Context(), smallOptions(f, &fake.Owner{Gen: 2})); !errors.Is(err, syscall.EIO) ||
 			fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("operation %d: open: %v", op, err)
 		}
@@ -237,7 +238,7 @@ func TestCloseFails(t *testing.T) {
 		{Ops: faultfs.OpWrite, Name: "tree-*"}, {Ops: faultfs.OpDatasync, Name: "roots"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f, own := faultfs.New(newFS(t), 1), &owner{generation: 1}
+			f, own := faultfs.New(newFS(t), 1), &fake.Owner{Gen: 1}
 			o := smallOptions(f, own)
 			o.LazyDelay = time.Hour
 			s := mustOpen(t, o)
@@ -247,8 +248,8 @@ func TestCloseFails(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.Add(rule)
-			if err := s.Close(t.Context()); err == nil || own.failure() == nil || s.Close(t.Context()) == nil {
-				t.Errorf("%+v: close: %v, the owner was told %v", rule, err, own.failure())
+			if err := s.Close(t.Context()); err == nil || own.Failure() == nil || s.Close(t.Context()) == nil {
+				t.Errorf("%+v: close: %v, the owner was told %v", rule, err, own.Failure())
 			}
 		})
 	}
@@ -272,10 +273,10 @@ func TestOpenTellsOwner(t *testing.T) {
 		{faultfs.Rule{Ops: faultfs.OpList, Name: "0000000002"}, true},
 		{faultfs.Rule{Ops: faultfs.OpRemove, Name: reserveName}, true}, // of generation 1
 	} {
-		own := &owner{generation: 2}
+		own := &fake.Owner{Gen: 2}
 		_, err := Open(t.Context(), openOptions(faultfs.New(killed.CrashClone(memfs.Everything), 1, tc.rule), own))
-		if err == nil || (own.failure() != nil) != tc.told || (fault.KindOf(err) != fault.NoSpace) != tc.told {
-			t.Errorf("%+v: got %v, the owner was told %v", tc.rule, err, own.failure())
+		if err == nil || (own.Failure() != nil) != tc.told || (fault.KindOf(err) != fault.NoSpace) != tc.told {
+			t.Errorf("%+v: got %v, the owner was told %v", tc.rule, err, own.Failure())
 		}
 	}
 }
@@ -287,13 +288,13 @@ func TestOpenOnFullFileSystem(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		o := smallOptions(fsys, &owner{generation: 1})
+		o := smallOptions(fsys, &fake.Owner{Gen: 1})
 		o.MemtableBytes = 1 << 20 // also the size of the reserve
 		s := mustOpen(t, o)
 		mustUpdate(t, s, put("a", "1"))
 		s.abandon()
-		fsys.SetCapacity(fsys.Used() + 4096)                    // for the manifest
-		o.Owner, o.MemtableBytes = &owner{generation: 2}, 2<<20 // more than the old files can give
+		fsys.SetCapacity(fsys.Used() + 4096)                  // for the manifest
+		o.Owner, o.MemtableBytes = &fake.Owner{Gen: 2}, 2<<20 // more than the old files can give
 		s = mustOpen(t, o)
 		if err := s.Room(); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("room on a full file system: %v", err)
@@ -319,7 +320,7 @@ func TestOldTree(t *testing.T) {
 				return err == nil
 			}
 			for generation := range uint64(3) {
-				o := smallOptions(fsys, &owner{generation: generation + 1})
+				o := smallOptions(fsys, &fake.Owner{Gen: generation + 1})
 				o.Anew = generation == 1
 				s := mustOpen(t, o)
 				mustUpdate(t, s, put("a", "1"))
@@ -380,7 +381,7 @@ func TestOtherGenerations(t *testing.T) {
 			!errors.Is(damage, tc.want) && tc.dir != "0000000009" { // Inspect knows no owner
 			t.Errorf("%s: inspect: %v, damage %v, want %v", name, err, damage, tc.want)
 		}
-		s, err := Open(t.Context(), openOptions(c, &owner{generation: 3}))
+		s, err := Open(t.Context(), openOptions(c, &fake.Owner{Gen: 3}))
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: open: %v, want %v", name, err, tc.want)
 		}
@@ -396,7 +397,7 @@ func TestOtherGenerations(t *testing.T) {
 func TestManifestInTheWrongPlace(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 1)
-	if _, err := Open(t.Context(), openOptions(fsys, &owner{generation: 1})); !errors.Is(err, fault.Exists) {
+	if _, err := Open(t.Context(), openOptions(fsys, &fake.Owner{Gen: 1})); !errors.Is(err, fault.Exists) {
 		t.Errorf("open twice: %v", err)
 	}
 	m, err := ReadManifest(fsys, testDir, 1)
@@ -428,12 +429,12 @@ func TestShortLogEnds(t *testing.T) {
 	}
 	for _, want := range []error{context.DeadlineExceeded, fault.Stale} {
 		synctest.Test(t, func(t *testing.T) {
-			own := &owner{generation: 2}
+			own := &fake.Owner{Gen: 2}
 			ctx, cancel := context.WithCancel(t.Context())
 			if errors.Is(want, context.DeadlineExceeded) {
 				ctx, cancel = context.WithTimeout(t.Context(), time.Second/2)
 			} else {
-				own.lost.Store(true)
+				own.Lose()
 			}
 			defer cancel()
 			begin := time.Now()
@@ -449,7 +450,7 @@ func TestShortLogEnds(t *testing.T) {
 func TestSealGivesUp(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	reads := 0
 	fsys.BeforeSync(func(op, name string) {
@@ -461,7 +462,7 @@ func TestSealGivesUp(t *testing.T) {
 			}
 		}
 	})
-	_, err := Open(t.Context(), smallOptions(fsys, &owner{generation: 2}))
+	_, err := Open(t.Context(), smallOptions(fsys, &fake.Owner{Gen: 2}))
 	fsys.BeforeSync(nil)
 	if !errors.Is(err, fault.Unavailable) || reads != sealTries {
 		t.Errorf("after %d reads: %v", reads, err)
@@ -473,7 +474,7 @@ func TestSealGivesUp(t *testing.T) {
 // newest of the home.
 func TestNewestRoot(t *testing.T) {
 	t.Parallel()
-	s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s) // writes a root
 	written := s.tree.Root()

@@ -11,6 +11,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestEachRange reads the keys of a store in several ranges at the same time. Together they must
@@ -58,7 +59,7 @@ func TestEachRange(t *testing.T) {
 // storeWithKeys has the keys k0000, k0001 and so on in its tree.
 func storeWithKeys(t *testing.T, fsys fsbackend.FS, keys int) *Store {
 	t.Helper()
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, func(tx *Tx) error {
 		for i := range keys {
 			tx.Put(fmt.Appendf(nil, "k%04d", i), nil)
@@ -100,7 +101,7 @@ func TestEachRangeFails(t *testing.T) {
 	}
 
 	flipAt(t, fsys, fsbackend.GenerationDir(testDir, 1)+"/tree-001", leaves(t, fsys)[0].Offset()+100)
-	s = mustOpen(t, smallOptions(fsys, &owner{generation: 2}))
+	s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2}))
 	err := s.View(func(sn *Snapshot) error {
 		return sn.EachRange(t.Context(), nil, nil, 1, func(_ context.Context, it *Iter) error {
 			for it.Next() {

@@ -16,6 +16,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/redolog"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestInvalidOptions has options without which a store can't work.
@@ -25,12 +26,12 @@ func TestInvalidOptions(t *testing.T) {
 		"no file system":    func(o *Options) { o.FS = nil },
 		"no directory":      func(o *Options) { o.Dir = "" },
 		"no owner":          func(o *Options) { o.Owner = nil },
-		"no generation":     func(o *Options) { o.Owner = &owner{} },
+		"no generation":     func(o *Options) { o.Owner = &fake.Owner{} },
 		"short segments":    func(o *Options) { o.SegmentBytes = redolog.MinSegmentBytes - 1 },
 		"negative log":      func(o *Options) { o.LogBytes = -1 },
 		"negative memtable": func(o *Options) { o.MemtableBytes = -1 },
 	} {
-		o := smallOptions(newFS(t), &owner{generation: 1})
+		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 		spoil(&o)
 		if _, err := Open(t.Context(), o); !errors.Is(err, fault.Invalid) {
 			t.Errorf("%s: open: %v, want Invalid", name, err)
@@ -44,7 +45,7 @@ func TestGenerations(t *testing.T) {
 	t.Parallel()
 	fsys, want := memfs.New(), map[string]string{}
 	for _, generation := range []uint64{1, 1000, 100_000, 100_001} {
-		s := mustOpen(t, openOptions(fsys, &owner{generation: generation}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: generation}))
 		wantContents(t, s, want)
 		key := fmt.Sprint(generation)
 		mustUpdate(t, s, put(key, "1"))
@@ -59,10 +60,10 @@ func TestUnreadableFiles(t *testing.T) {
 	t.Parallel()
 	killed, _ := killedOwners(t, 2)
 	closed := newFS(t) // has a root
-	s := mustOpen(t, openOptions(closed, &owner{generation: 1}))
+	s := mustOpen(t, openOptions(closed, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
-	s = mustOpen(t, openOptions(closed, &owner{generation: 2, prior: 1}))
+	s = mustOpen(t, openOptions(closed, &fake.Owner{Gen: 2, Prior: 1}))
 	mustUpdate(t, s, put("a", "2"))
 	s.abandon()
 	torn, _ := killedOwners(t, 1)
@@ -88,7 +89,7 @@ func TestUnreadableFiles(t *testing.T) {
 						_, err := under.Stat(fsbackend.GenerationDir(testDir, 3) + "/" + fsbackend.ManifestName)
 						recovers.Store(errors.Is(err, fs.ErrNotExist))
 					}})
-				s, err := Open(t.Context(), openOptions(f, &owner{generation: 3, prior: prior}))
+				s, err := Open(t.Context(), openOptions(f, &fake.Owner{Gen: 3, Prior: prior}))
 				if s != nil {
 					s.abandon()
 				}
@@ -111,7 +112,7 @@ func TestUnreadableFiles(t *testing.T) {
 func TestLostHome(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 1)
-	mustOpen(t, openOptions(fsys, &owner{generation: 2, prior: 1})).abandon()
+	mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 2, Prior: 1})).abandon()
 	home := fsbackend.GenerationDir(testDir, 1)
 	names, err := fsys.List(home)
 	if err != nil {
@@ -126,7 +127,7 @@ func TestLostHome(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, prior := range []uint64{0, 2} {
-		if s, err := Open(t.Context(), openOptions(fsys, &owner{generation: 3, prior: prior})); err == nil {
+		if s, err := Open(t.Context(), openOptions(fsys, &fake.Owner{Gen: 3, Prior: prior})); err == nil {
 			t.Errorf("prior generation %d: open went well, with %v", prior, contents(t, s))
 		}
 	}
@@ -156,7 +157,7 @@ func TestLostLog(t *testing.T) {
 			!errors.Is(errors.Join(damage...), want) || want == nil && len(damage) > 0 {
 			t.Errorf("%s: inspect: %v, damage %v", name, err, damage)
 		}
-		s, err := Open(t.Context(), openOptions(fsys, &owner{generation: 2}))
+		s, err := Open(t.Context(), openOptions(fsys, &fake.Owner{Gen: 2}))
 		if !errors.Is(err, want) {
 			t.Errorf("%s: open: %v, want %v", name, err, want)
 		}
@@ -172,11 +173,11 @@ func TestLostLog(t *testing.T) {
 func TestKilledWithoutLog(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
 	f := faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "log-*"})
-	o := smallOptions(f, &owner{generation: 2, prior: 1})
+	o := smallOptions(f, &fake.Owner{Gen: 2, Prior: 1})
 	o.SegmentBytes *= 2
 	if s, err := Open(t.Context(), o); err == nil {
 		s.abandon()
@@ -187,7 +188,7 @@ func TestKilledWithoutLog(t *testing.T) {
 	if _, err := Inspect(t.Context(), fsys, testDir, nil, func(err error) { t.Error("inspect:", err) }); err != nil {
 		t.Error(err)
 	}
-	s = mustOpen(t, smallOptions(fsys, &owner{generation: 3}))
+	s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 3}))
 	wantContents(t, s, map[string]string{"a": "1"})
 	mustClose(t, s)
 }
@@ -198,23 +199,23 @@ func TestBeginAfterUnusedSegments(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		synctest.Wait() // for the segments
 		mustClose(t, s)
 		if len(logsOf(t, fsys)) == 0 {
 			t.Fatal("there is no segment")
 		}
-		served := smallOptions(fsys.CrashClone(memfs.Everything), &owner{generation: 2})
+		served := smallOptions(fsys.CrashClone(memfs.Everything), &fake.Owner{Gen: 2})
 		served.Served = 1
 		if _, err := Open(t.Context(), served); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("open after the log was lost: %v, want Corrupt", err)
 		}
-		s = mustOpen(t, smallOptions(fsys, &owner{generation: 2, prior: 1}))
+		s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 		if err := s.Begin(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		s.abandon()
-		o := smallOptions(fsys, &owner{generation: 3})
+		o := smallOptions(fsys, &fake.Owner{Gen: 3})
 		o.Served = 2
 		mustClose(t, mustOpen(t, o))
 	})
@@ -229,7 +230,7 @@ func TestRootsChange(t *testing.T) {
 	roots := fsbackend.GenerationDir(testDir, 1) + "/" + rootsName
 	var rings [2][]byte
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, openOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 1}))
 		for i := range rings {
 			mustLog(t, s, put(fmt.Sprint("k", i), "1"))
 			if err := s.Checkpoint(t.Context()); err != nil {
@@ -256,7 +257,7 @@ func TestRootsChange(t *testing.T) {
 				show(rings[1-first])
 			}
 		})
-		s, err := Open(t.Context(), openOptions(c, &owner{generation: 2, prior: 1}))
+		s, err := Open(t.Context(), openOptions(c, &fake.Owner{Gen: 2, Prior: 1}))
 		if !errors.Is(err, want) {
 			t.Errorf("first ring %d: open: %v, want %v", first, err, want)
 		}
@@ -273,7 +274,7 @@ func TestCheckpointAfterOpen(t *testing.T) {
 	t.Parallel()
 	fsys, n := killedOwners(t, 4)
 	synctest.Test(t, func(t *testing.T) {
-		o := openOptions(fsys, &owner{generation: 5})
+		o := openOptions(fsys, &fake.Owner{Gen: 5})
 		o.LogBytes = 64 << 10
 		s := mustOpen(t, o)
 		synctest.Wait()
@@ -289,10 +290,10 @@ func TestCheckpointAfterOpen(t *testing.T) {
 // must not return a store.
 func TestRightEndsInTheEnd(t *testing.T) {
 	t.Parallel()
-	fsys, own := newFS(t), &owner{generation: 1}
+	fsys, own := newFS(t), &fake.Owner{Gen: 1}
 	fsys.BeforeSync(func(_, name string) {
 		if strings.HasSuffix(name, "/"+reserveName) {
-			own.lost.Store(true)
+			own.Lose()
 		}
 	})
 	if _, err := Open(t.Context(), openOptions(fsys, own)); !errors.Is(err, fault.Stale) {
@@ -306,9 +307,9 @@ func TestOpenEnds(t *testing.T) {
 	fsys, _ := killedOwners(t, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	own := &owner{generation: 2}
-	if _, err := Open(ctx, openOptions(fsys, own)); !errors.Is(err, context.Canceled) || own.failure() != nil {
-		t.Errorf("open: %v; the owner was told %v", err, own.failure())
+	own := &fake.Owner{Gen: 2}
+	if _, err := Open(ctx, openOptions(fsys, own)); !errors.Is(err, context.Canceled) || own.Failure() != nil {
+		t.Errorf("open: %v; the owner was told %v", err, own.Failure())
 	}
 	if _, err := ReadManifest(fsys, testDir, 2); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the owner wrote a manifest: %v", err)
@@ -324,7 +325,7 @@ func TestMarkDisappears(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpOpen, Name: "durable-*", Err: fs.ErrNotExist})
-	s := mustOpen(t, openOptions(f, &owner{generation: 2}))
+	s := mustOpen(t, openOptions(f, &fake.Owner{Gen: 2}))
 	if f.Fired() == 0 {
 		t.Error("the mark was not opened, so the test tests nothing")
 	}
@@ -338,7 +339,7 @@ func TestSweptStaysAway(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, openOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 1}))
 		mustLog(t, s, put("!a", "1"))
 		mustLog(t, s, put("!b", "1"))
 		if err := s.Checkpoint(t.Context()); err != nil {
@@ -350,7 +351,7 @@ func TestSweptStaysAway(t *testing.T) {
 	want := map[string]string{"!c": "1"}
 	for _, prior := range []uint64{1, 0} {
 		c := fsys.CrashClone(memfs.Everything)
-		s := mustOpen(t, openOptions(c, &owner{generation: 2, prior: prior}))
+		s := mustOpen(t, openOptions(c, &fake.Owner{Gen: 2, Prior: prior}))
 		if got := contents(t, s); !maps.Equal(got, want) {
 			t.Errorf("prior generation %d: %v, want %v", prior, got, want)
 		}
@@ -363,12 +364,12 @@ func TestRecordIsNoBatch(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, openOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 1}))
 		mustLog(t, s, put("a", "1"))
 		mustAppend(t, s, junk{})
 		s.abandon()
 	})
-	if _, err := Open(t.Context(), openOptions(fsys, &owner{generation: 2})); !errors.Is(err, fault.Corrupt) {
+	if _, err := Open(t.Context(), openOptions(fsys, &fake.Owner{Gen: 2})); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("open: %v, want Corrupt", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestReserve checks that the reserve occupies its space, on a mount that cannot allocate it, and
@@ -22,7 +23,7 @@ func TestReserve(t *testing.T) {
 	name := fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
 	f := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpAllocate, Name: reserveName, Err: fault.NotSupported})
 	for generation, size := range []int64{600 << 10, 300 << 10, 300 << 10, maxReserveBytes + 1} {
-		o := smallOptions(f, &owner{generation: uint64(generation + 1), prior: uint64(generation)})
+		o := smallOptions(f, &fake.Owner{Gen: uint64(generation + 1), Prior: uint64(generation)})
 		o.MemtableBytes = size
 		s := mustOpen(t, o)
 		info, err := f.Stat(name)
@@ -42,7 +43,7 @@ func TestReserveFails(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fsys := newFS(t)
 				f := faultfs.New(fsys, 1, faultfs.Rule{Ops: op, Name: reserveName, Err: err})
-				s, got := Open(t.Context(), smallOptions(f, &owner{generation: 1}))
+				s, got := Open(t.Context(), smallOptions(f, &fake.Owner{Gen: 1}))
 				name := fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
 				if _, err := fsys.Stat(name); !errors.Is(err, fs.ErrNotExist) {
 					t.Errorf("operation %d with %v: a part of the reserve takes space: %v", op, err, err)
@@ -73,7 +74,7 @@ func TestReserveIsDurable(t *testing.T) {
 	fsys := newFS(t)
 	f := faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "log-*", Skip: 1,
 		Err: fault.NoSpace})
-	s := mustOpen(t, smallOptions(f, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 	name := fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
 	if info, err := fsys.CrashClone(memfs.Nothing).Stat(name); err != nil || info.Size != s.opts.MemtableBytes {
 		t.Errorf("%+v, %v", info, err)
@@ -88,7 +89,7 @@ func TestReserveIsIncomplete(t *testing.T) {
 	f := faultfs.New(newFS(t), 1,
 		faultfs.Rule{Ops: faultfs.OpAllocate, Name: reserveName, Err: fault.NotSupported},
 		faultfs.Rule{Ops: faultfs.OpWrite, Name: reserveName, Count: 1, Err: fault.NoSpace})
-	o := smallOptions(f, &owner{generation: 1})
+	o := smallOptions(f, &fake.Owner{Gen: 1})
 	o.MemtableBytes = 600 << 10
 	s := mustOpen(t, o)
 	if err := s.Room(); !errors.Is(err, fault.NoSpace) {
@@ -105,7 +106,7 @@ func TestReserveMakesRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
 		f := faultfs.New(fsys, 1)
-		s := mustOpen(t, smallOptions(f, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 		want := map[string]string{}
 		for i := range 20 {
 			k, v := fmt.Sprint(i), strings.Repeat("v", 1000)
@@ -153,7 +154,7 @@ func TestReserveComesBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := faultfs.New(newFS(t), 1)
-		s := mustOpen(t, smallOptions(f, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 		for i, tc := range []struct{ quiet, pause time.Duration }{
 			{2 * calmRestore, firstRestore},
 			{time.Second, 2 * firstRestore},
@@ -189,13 +190,13 @@ func TestReserveStays(t *testing.T) {
 		"log-*":  {faultfs.OpDatasync, func(s *Store) error { return s.Update(t.Context(), put("a", "2")) }},
 		"tree-*": {faultfs.OpWrite, func(s *Store) error { return s.Checkpoint(t.Context()) }},
 	} {
-		f, own := faultfs.New(newFS(t), 1), &owner{generation: 1}
+		f, own := faultfs.New(newFS(t), 1), &fake.Owner{Gen: 1}
 		s := mustOpen(t, smallOptions(f, own))
 		mustUpdate(t, s, put("a", "1"))
 		f.Add(faultfs.Rule{Ops: faultfs.OpRemove, Name: reserveName},
 			faultfs.Rule{Ops: tc.op, Name: name, Count: 1, Err: fault.NoSpace})
-		if err := tc.work(s); !errors.Is(err, fault.Unavailable) || own.failure() == nil {
-			t.Errorf("%s: %v; the owner was told %v", name, err, own.failure())
+		if err := tc.work(s); !errors.Is(err, fault.Unavailable) || own.Failure() == nil {
+			t.Errorf("%s: %v; the owner was told %v", name, err, own.Failure())
 		}
 		s.abandon()
 	}
@@ -206,7 +207,7 @@ func TestStopWaiting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		mustUpdate(t, s, put("a", "1"))
 		late := meetFullQuota(s, fsys)
 		s.StopWaiting()

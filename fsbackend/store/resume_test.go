@@ -13,10 +13,11 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // resumer is an owner that has resumed its generation.
-type resumer struct{ *owner }
+type resumer struct{ *fake.Owner }
 
 func (resumer) Resumed() uint32 { return 1 }
 
@@ -25,7 +26,7 @@ func (resumer) Resumed() uint32 { return 1 }
 func resumeOptions(fsys *memfs.FS, generation uint64) Options {
 	fsys.SetCapacity(1)
 	return smallOptions(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Err: fault.NoSpace}),
-		resumer{&owner{generation: generation, prior: Resumable(fsys, testDir)}})
+		resumer{&fake.Owner{Gen: generation, Prior: Resumable(fsys, testDir)}})
 }
 
 func deleting(keys ...string) func(*Tx) error {
@@ -53,7 +54,7 @@ func TestResumeOften(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys, want := newFS(t), map[string]string{}
-		s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		fillKeys(t, s, "k", 150, want)
 		for i := range 40 {
 			if i%3 == 0 {
@@ -70,7 +71,7 @@ func TestResumeOften(t *testing.T) {
 		}
 		s.abandon()
 		fsys.SetCapacity(0)
-		o := smallOptions(fsys, &owner{generation: 3})
+		o := smallOptions(fsys, &fake.Owner{Gen: 3})
 		o.Served = 1
 		s = mustOpen(t, o)
 		wantContents(t, s, want)
@@ -86,7 +87,7 @@ func TestResumeAfterTornTail(t *testing.T) {
 	for _, before := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys, want := newFS(t), map[string]string{}
-			s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+			s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 			synctest.Wait()
 			fillKeys(t, s, "k", before, want)
 			for _, k := range []string{"a", "b"} {
@@ -122,7 +123,7 @@ func TestSealOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys, want := newFS(t), map[string]string{}
 		options := func(g uint64) Options {
-			o := smallOptions(fsys, &owner{generation: g})
+			o := smallOptions(fsys, &fake.Owner{Gen: g})
 			o.SegmentBytes, o.LogBytes, o.MemtableBytes = 1<<20, 8<<20, 4<<20
 			return o
 		}
@@ -154,7 +155,7 @@ func TestDeletionsMakeRoom(t *testing.T) {
 	for _, prior := range []uint64{1, 0} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys, want := newFS(t), map[string]string{}
-			s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+			s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 			for i := range 100 {
 				mustUpdate(t, s, func(tx *Tx) error {
 					for j := range 20 {
@@ -166,7 +167,7 @@ func TestDeletionsMakeRoom(t *testing.T) {
 				})
 			}
 			mustClose(t, s)
-			s = mustOpen(t, smallOptions(fsys, &owner{generation: 2, prior: prior}))
+			s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: prior}))
 			synctest.Wait()
 			fsys.SetCapacity(fsys.Used())
 			for i := 0; ; i++ {
@@ -201,7 +202,7 @@ func TestDeletionsMakeRoom(t *testing.T) {
 			mustClose(t, s)
 			for _, cut := range cuts {
 				cut.SetCapacity(0)
-				s = mustOpen(t, smallOptions(cut, &owner{generation: 3}))
+				s = mustOpen(t, smallOptions(cut, &fake.Owner{Gen: 3}))
 				wantContents(t, s, then)
 				s.abandon()
 			}
@@ -216,7 +217,7 @@ func TestSmallFirstSegment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
 		fsys.SetCapacity(2 * smallSegmentBytes)
-		o := smallOptions(fsys, &owner{generation: 1})
+		o := smallOptions(fsys, &fake.Owner{Gen: 1})
 		o.SegmentBytes, o.LogBytes = 1<<20, 8<<20
 		s := mustOpen(t, o)
 		want := map[string]string{"a": "1"}
@@ -237,7 +238,7 @@ func TestSmallFirstSegment(t *testing.T) {
 		time.Sleep(time.Minute)
 		mustUpdate(t, s, large)
 		s.abandon()
-		o.Owner = &owner{generation: 2}
+		o.Owner = &fake.Owner{Gen: 2}
 		s = mustOpen(t, o)
 		wantContents(t, s, want)
 		mustClose(t, s)
@@ -250,7 +251,7 @@ func TestReserveInSteps(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		o := smallOptions(fsys, &owner{generation: 1})
+		o := smallOptions(fsys, &fake.Owner{Gen: 1})
 		o.MemtableBytes = 4 << 20
 		s := mustOpen(t, o)
 		mustUpdate(t, s, put("a", "1"))

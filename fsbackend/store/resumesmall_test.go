@@ -3,6 +3,8 @@ package store
 import (
 	"testing"
 	"testing/synctest"
+
+	"ostor/internal/testkit/fake"
 )
 
 // TestResumeInFullSmallSegment starts a store whose only segment is a small one without room. Begin
@@ -12,7 +14,7 @@ func TestResumeInFullSmallSegment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
 		fsys.SetCapacity(2 * smallSegmentBytes)
-		o := smallOptions(fsys, &owner{generation: 1})
+		o := smallOptions(fsys, &fake.Owner{Gen: 1})
 		o.SegmentBytes, o.LogBytes = 1<<20, 8<<20
 		s := mustOpen(t, o)
 		for size := smallSegmentBytes / 2; size > 0; size /= 2 {

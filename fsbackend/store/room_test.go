@@ -12,6 +12,7 @@ import (
 
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // holdCheckpoints makes each checkpoint wait until the test sends its result.
@@ -76,7 +77,7 @@ func reading(key string) func(*Tx) error {
 func TestFullMemtables(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		o := smallOptions(newFS(t), &owner{generation: 1})
+		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 		results := holdCheckpoints(&o)
 		s := mustOpen(t, o)
 		defer s.abandon()
@@ -112,14 +113,14 @@ func TestPauses(t *testing.T) {
 	for _, stallFor := range []time.Duration{0, time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := newFS(t)
-			o := smallOptions(fsys, &owner{generation: 1})
+			o := smallOptions(fsys, &fake.Owner{Gen: 1})
 			o.MaxDelay = -1
 			s := mustOpen(t, o)
 			for i := range 100 {
 				mustUpdate(t, s, put(fmt.Sprintf("cold%02d", i), strings.Repeat("v", 1000)))
 			}
 			mustClose(t, s)
-			o.Owner, o.StallFor = &owner{generation: 2, prior: 1}, stallFor
+			o.Owner, o.StallFor = &fake.Owner{Gen: 2, Prior: 1}, stallFor
 			results := holdCheckpoints(&o)
 			s = mustOpen(t, o)
 			check := func(when string, fn func(*Tx) error, atLeast, atMost time.Duration) {
@@ -175,7 +176,7 @@ func TestPauses(t *testing.T) {
 func TestFullLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		o := smallOptions(newFS(t), &owner{generation: 1})
+		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 		o.LogBytes, o.MemtableBytes = 256<<10, 64<<20
 		results := holdCheckpoints(&o)
 		s := mustOpen(t, o)
@@ -208,11 +209,6 @@ func TestFullLog(t *testing.T) {
 	})
 }
 
-// slowOwner needs time for each check of its right.
-type slowOwner struct{ *owner }
-
-func (o slowOwner) Check() error { time.Sleep(time.Millisecond); return o.owner.Check() }
-
 // TestNoNewSegments has a file system without room for more files of the log. Updates must go on,
 // because checkpoints make room in the old ones. An update that waits must not get an error when
 // the checkpoint is nearly done, but has not recycled the files yet.
@@ -232,7 +228,8 @@ func TestNoNewSegments(t *testing.T) {
 			if !tc.reserve {
 				f.Add(faultfs.Rule{Ops: faultfs.OpCreate, Name: reserveName, Err: fault.NoSpace})
 			}
-			o := smallOptions(f, slowOwner{&owner{generation: 1}})
+			slow := &fake.Owner{Gen: 1, OnCheck: func() { time.Sleep(time.Millisecond) }}
+			o := smallOptions(f, slow)
 			o.MemtableBytes = 64 << 20
 			s := mustOpen(t, o)
 			synctest.Wait()
@@ -256,7 +253,7 @@ func TestOnlySegment(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "log-*", Skip: 1, Err: fault.NoSpace})
-		s := mustOpen(t, smallOptions(f, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 		synctest.Wait()
 		if took, err := timed(s, put("a", "1")); !errors.Is(err, fault.NoSpace) || took > 0 {
 			t.Errorf("an update: %v after %s", err, took)
@@ -293,14 +290,14 @@ func TestRoomOnDamagedTree(t *testing.T) {
 			if tc.newFile > 0 {
 				f.Add(faultfs.Rule{Ops: faultfs.OpCreate, Name: "log-*", Delay: tc.newFile})
 			}
-			o := smallOptions(f, &owner{generation: 1})
+			o := smallOptions(f, &fake.Owner{Gen: 1})
 			o.MemtableBytes, o.LogBytes = tc.memtable, tc.log
 			s := mustOpen(t, o)
 			mustUpdate(t, s, put("a", "1"))
 			mustClose(t, s)
 			tree, leaf := leafOf(t, fsys)
 			flipAt(t, fsys, tree, leaf+100)
-			o.Owner = &owner{generation: 2, prior: 1}
+			o.Owner = &fake.Owner{Gen: 2, Prior: 1}
 			s = mustOpen(t, o)
 			defer s.abandon()
 			mustUpdate(t, s, put("a", "2"))

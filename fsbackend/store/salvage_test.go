@@ -17,6 +17,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/redolog"
+	"ostor/internal/testkit/fake"
 )
 
 // TestSalvage reads every value in the logs and trees of two generations, also after damage.
@@ -24,7 +25,7 @@ func TestSalvage(t *testing.T) {
 	t.Parallel()
 	base := newFS(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, openOptions(base, &owner{generation: 1}))
+		s := mustOpen(t, openOptions(base, &fake.Owner{Gen: 1}))
 		mustLog(t, s, put("a", "1"))
 		mustLog(t, s, func(tx *Tx) error { tx.Put([]byte("a"), []byte("2")); tx.Put([]byte("x"), nil); return nil })
 		if err := s.Checkpoint(t.Context()); err != nil {
@@ -36,7 +37,7 @@ func TestSalvage(t *testing.T) {
 		if err := (&Manifest{Generation: 2, Home: 2, First: 1}).write(base, testDir); err != nil { // it starts anew
 			t.Fatal(err)
 		}
-		s = mustOpen(t, openOptions(base, &owner{generation: 3}))
+		s = mustOpen(t, openOptions(base, &fake.Owner{Gen: 3}))
 		mustLog(t, s, put("c", "3"))
 		s.abandon()
 	})
@@ -115,7 +116,7 @@ func TestSalvage(t *testing.T) {
 func TestSalvageLongValue(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("long", strings.Repeat("v", 30_000)))
 	mustClose(t, s)
 	for name := range logsOf(t, fsys) {

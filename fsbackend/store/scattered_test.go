@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+
+	"ostor/internal/testkit/fake"
 )
 
 // TestScatteredChangesShareCheckpoints makes the same number of changes in one place, all over a
@@ -12,7 +14,7 @@ func TestScatteredChangesShareCheckpoints(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const keys, changes = 20_000, 2000
-		o := smallOptions(newFS(t), &owner{generation: 1})
+		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 		o.SegmentBytes, o.LogBytes, o.MemtableBytes = 8<<20, 64<<20, 32<<10
 		s := mustOpen(t, o)
 		defer mustClose(t, s)

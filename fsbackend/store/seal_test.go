@@ -12,6 +12,8 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/redolog"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/longtest"
 )
 
 // TestSealWhileOwnerGoesOn lets the former owner continue to write while its log is sealed: between
@@ -21,7 +23,7 @@ import (
 func TestSealWhileOwnerGoesOn(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	var states []*memfs.FS // after each update
 	for i := range 60 {
 		mustUpdate(t, s, put(fmt.Sprint("k", i), strings.Repeat("v", 3000)))
@@ -36,7 +38,7 @@ func TestSealWhileOwnerGoesOn(t *testing.T) {
 				replaceLogs(at, later)
 			}
 		})
-		o := smallOptions(at, &owner{generation: 2})
+		o := smallOptions(at, &fake.Owner{Gen: 2})
 		next, err := Open(context.Background(), o)
 		if err != nil {
 			t.Fatalf("after update %d: %v", i, err)
@@ -108,9 +110,9 @@ func (h openHook) OpenRead(name string) (fsbackend.File, error) {
 func TestPowerCutDuringSeal(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	before, cuts := fsys, 0
-	for i := range 30 {
+	for i := range longtest.Size(t, 8, 30) {
 		mustUpdate(t, s, put(fmt.Sprint("k", i), strings.Repeat("v", 3000)))
 		after := fsys.CrashClone(memfs.Everything)
 		for step, cut := 1, i > 0; cut; step++ {
@@ -118,7 +120,7 @@ func TestPowerCutDuringSeal(t *testing.T) {
 			var durable atomic.Bool // the first read is over; goroutines of the store sync later
 			cut = false
 			at.BeforeSync(func(_, _ string) { durable.Store(true) })
-			o := smallOptions(at, &owner{generation: 2})
+			o := smallOptions(at, &fake.Owner{Gen: 2})
 			o.FS = openHook{at, inTurn(func() {
 				if durable.Load() {
 					return
@@ -139,8 +141,8 @@ func TestPowerCutDuringSeal(t *testing.T) {
 		before = after
 	}
 	s.abandon()
-	if cuts < 100 {
-		t.Errorf("%d power cuts, want more", cuts)
+	if want := longtest.Size(t, 15, 100); cuts < want {
+		t.Errorf("%d power cuts, want at least %d", cuts, want)
 	}
 }
 
@@ -151,7 +153,7 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 	var states []*memfs.FS // after each update
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		s := mustOpen(t, openOptions(fsys, &owner{generation: 1}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 1}))
 		for i := range 10 {
 			mustUpdate(t, s, put(fmt.Sprint("k", i), strings.Repeat("v", 4000)))
 			synctest.Wait() // for the next segment
@@ -173,7 +175,7 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 				}
 			})
 			done = true
-			o := openOptions(at, &owner{generation: 2})
+			o := openOptions(at, &fake.Owner{Gen: 2})
 			o.FS = openHook{at, inTurn(func() {
 				if !second.Load() {
 					return
@@ -207,7 +209,7 @@ func TestNewSegmentDuringSeal(t *testing.T) {
 	var at *memfs.FS
 	later := map[string]string{}
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, openOptions(fsys, &owner{generation: 2}))
+		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 2}))
 		for range 3 { // they fill the first segment
 			mustLog(t, s, put(fmt.Sprint("k", n), strings.Repeat("v", 4000)))
 			n++
@@ -226,10 +228,10 @@ func TestNewSegmentDuringSeal(t *testing.T) {
 			replaceLogs(at, later)
 		}
 	})
-	s := mustOpen(t, openOptions(at, &owner{generation: 3}))
+	s := mustOpen(t, openOptions(at, &fake.Owner{Gen: 3}))
 	at.BeforeSync(nil)
 	s.abandon()
-	s = mustOpen(t, openOptions(at.CrashClone(memfs.Nothing), &owner{generation: 4}))
+	s = mustOpen(t, openOptions(at.CrashClone(memfs.Nothing), &fake.Owner{Gen: 4}))
 	wantUpdates(t, s, n, "after a power cut")
 	s.abandon()
 }

@@ -10,6 +10,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/redolog"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestServed checks that a directory is damaged, not empty, when it lacks the manifest or the log
@@ -17,17 +18,17 @@ import (
 func TestServed(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	first := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	first := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	if err := first.Begin(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	mustUpdate(t, first, put("a", "1"))
 	killed := fsys.CrashClone(memfs.Everything)
 	unused := fsys.CrashClone(memfs.Everything) // generation 2 ends before it serves
-	mustOpen(t, smallOptions(unused, &owner{generation: 2})).abandon()
+	mustOpen(t, smallOptions(unused, &fake.Owner{Gen: 2})).abandon()
 	mustClose(t, first)
 	inherits := func(fsys fsbackend.FS) Options { // with another segment length, so that the old segments are removed
-		o := smallOptions(fsys, &owner{generation: 2, prior: 1})
+		o := smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1})
 		o.SegmentBytes, o.Served = 128<<10, 1
 		return o
 	}
@@ -74,7 +75,7 @@ func TestServed(t *testing.T) {
 			}
 		}
 		_ = fsys.Remove(dir) // it is empty, or stays
-		o := smallOptions(fsys, &owner{generation: 3})
+		o := smallOptions(fsys, &fake.Owner{Gen: 3})
 		o.Served = tc.served
 		s, err := Open(t.Context(), o)
 		if (err == nil) != (tc.want == nil) || !errors.Is(err, tc.want) || err != nil &&
@@ -95,10 +96,10 @@ func TestServed(t *testing.T) {
 func TestServedUnreadable(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	s.abandon()
-	o := smallOptions(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpList}), &owner{generation: 2})
+	o := smallOptions(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpList}), &fake.Owner{Gen: 2})
 	o.Served = 1
 	if err := o.checkServed(&Manifest{Generation: 1, Home: 1}); err == nil || errors.Is(err, fault.Corrupt) {
 		t.Errorf("got %v", err)

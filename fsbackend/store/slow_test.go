@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestSlowReads checks that updates and checkpoints don't wait for one read after the other when
@@ -24,7 +25,7 @@ func TestSlowReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys, delay = 20_000, 5 * time.Millisecond
 		fsys := faultfs.New(newFS(t), 1)
-		o := smallOptions(fsys, &owner{generation: 1})
+		o := smallOptions(fsys, &fake.Owner{Gen: 1})
 		o.SegmentBytes, o.LogBytes, o.MemtableBytes = 8<<20, 64<<20, 64<<20
 		o.CacheBytes = 256 << 10 // the cache has 32 of about 800 pages
 		s := mustOpen(t, o)
@@ -100,7 +101,7 @@ func TestSlowReads(t *testing.T) {
 func TestPace(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		o := smallOptions(newFS(t), &owner{generation: 1})
+		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 		o.StallFor = time.Second
 		o.Sweep = func(context.Context, uint64, iter.Seq2[[]byte, []byte]) error {
 			time.Sleep(time.Second) // a checkpoint takes this long
@@ -128,7 +129,7 @@ func TestPace(t *testing.T) {
 func TestBusy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		o := smallOptions(newFS(t), &owner{generation: 1})
+		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 		o.StallFor = time.Second
 		release := make(chan struct{})
 		o.Sweep = func(context.Context, uint64, iter.Seq2[[]byte, []byte]) error {
@@ -191,7 +192,7 @@ func TestStallIsNotBusy(t *testing.T) {
 	for _, patience := range []time.Duration{time.Hour, 5 * time.Second, 100 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := stalledFS{newFS(t), new(atomic.Pointer[chan struct{}])}
-			o := smallOptions(fsys, &owner{generation: 1})
+			o := smallOptions(fsys, &fake.Owner{Gen: 1})
 			o.StallFor = time.Second
 			checkpoints := holdCheckpoints(&o)
 			s := mustOpen(t, o)
@@ -231,7 +232,7 @@ func TestStallIsNotBusy(t *testing.T) {
 // updates reach the next owner.
 func TestPrepareClose(t *testing.T) {
 	t.Parallel()
-	o := smallOptions(newFS(t), &owner{generation: 1})
+	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 	s := mustOpen(t, o)
 	mustUpdate(t, s, put("early", "1"))
 	if err := s.PrepareClose(t.Context()); err != nil {
@@ -243,7 +244,7 @@ func TestPrepareClose(t *testing.T) {
 	if all := s.counters.checkpoints.Load(); early != 1 || all != 1 {
 		t.Errorf("%d checkpoints before Close and %d after it, want 1", early, all)
 	}
-	o.Owner = &owner{generation: 2}
+	o.Owner = &fake.Owner{Gen: 2}
 	s = mustOpen(t, o)
 	defer mustClose(t, s)
 	sn := s.Snapshot()

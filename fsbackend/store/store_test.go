@@ -10,8 +10,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,44 +17,12 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
 const testDir = "services/0800000000000000"
-
-// owner is an Owner whose right ends when a test sets lost, or after Fail.
-type owner struct {
-	generation uint64
-	prior      uint64 // 0 = does not inherit
-	lost       atomic.Bool
-	mu         sync.Mutex
-	failed     error
-	checks     atomic.Int64
-	last       int64 // the right ends at the check after this number of them; 0 = it does not
-}
-
-func (o *owner) Generation() uint64       { return o.generation }
-func (o *owner) Inherits() (uint64, bool) { return o.prior, o.prior != 0 }
-func (o *owner) Fail(err error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.failed = err
-	o.lost.Store(true)
-}
-func (o *owner) failure() error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.failed
-}
-func (o *owner) Check() error {
-	if n := o.checks.Add(1); o.last > 0 && n > o.last {
-		o.lost.Store(true)
-	}
-	if o.lost.Load() {
-		return fault.Stale
-	}
-	return nil
-}
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
@@ -157,7 +123,7 @@ func wantContents(t testing.TB, s *Store, want map[string]string) {
 func TestUpdateAndView(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, func(tx *Tx) error {
 		tx.Put([]byte("b"), []byte("2"))
 		tx.Put([]byte("a"), []byte("1"))
@@ -199,7 +165,7 @@ func TestUpdateAndView(t *testing.T) {
 	if err := s.Update(t.Context(), put("f", "")); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("update after close: got %v", err)
 	}
-	s = mustOpen(t, smallOptions(fsys, &owner{generation: 2, prior: 1}))
+	s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 	wantContents(t, s, want)
 	if s.SealedHome() != 1 {
 		t.Errorf("home: got %d, want 1", s.SealedHome())
@@ -209,7 +175,7 @@ func TestUpdateAndView(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	o := smallOptions(newFS(t), &owner{generation: 1})
+	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 	o.SegmentBytes, o.LogBytes = 4<<20, 16<<20
 	s := mustOpen(t, o)
 	defer mustClose(t, s)
@@ -260,10 +226,10 @@ func TestModel(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
 	fsys := newFS(t)
-	own := &owner{generation: 1}
+	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	model := map[string]string{}
-	for step := range 3000 {
+	for step := range longtest.Size(t, 1000, 3000) {
 		switch n := r.IntN(1000); {
 		case n < 900:
 			changes := map[string]string{}
@@ -302,15 +268,15 @@ func TestModel(t *testing.T) {
 			}
 		case n < 990:
 			mustClose(t, s)
-			own = &owner{generation: own.generation + 1, prior: own.generation}
+			own = &fake.Owner{Gen: own.Gen + 1, Prior: own.Gen}
 			s = mustOpen(t, smallOptions(fsys, own))
 			wantContents(t, s, model)
 		default:
 			clone := fsys.CrashClone(memfs.Nothing)
-			own.lost.Store(true)
+			own.Lose()
 			_ = s.Close(t.Context())
 			fsys = clone
-			own = &owner{generation: own.generation + 1}
+			own = &fake.Owner{Gen: own.Gen + 1}
 			s = mustOpen(t, smallOptions(fsys, own))
 			wantContents(t, s, model)
 		}
@@ -360,7 +326,7 @@ func TestTrimIdle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		o := smallOptions(fsys, &owner{generation: 1})
+		o := smallOptions(fsys, &fake.Owner{Gen: 1})
 		o.SegmentBytes, o.LogBytes, o.MemtableBytes = 16<<20, 64<<20, 64<<20
 		s := mustOpen(t, o)
 		const keys = 5000

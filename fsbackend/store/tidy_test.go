@@ -10,6 +10,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/testkit/fake"
 )
 
 // TestTidyAfterRestarts checks that owners which write too little for a checkpoint leave no files.
@@ -20,9 +21,9 @@ func TestTidyAfterRestarts(t *testing.T) {
 			fsys, want := newFS(t), map[string]string{}
 			const last = 30
 			for g := uint64(1); g <= last; g++ {
-				o := &owner{generation: g}
+				o := &fake.Owner{Gen: g}
 				if !killed {
-					o.prior = g - 1
+					o.Prior = g - 1
 				}
 				s := mustOpen(t, smallOptions(fsys, o))
 				if err := s.Begin(t.Context()); err != nil {
@@ -69,7 +70,7 @@ func TestTidyInCrashLoop(t *testing.T) {
 		}
 		next := t.TempDir()
 		synctest.Test(t, func(t *testing.T) {
-			s := mustOpen(t, smallOptions(fsys, &owner{generation: g}))
+			s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: g}))
 			defer mustClose(t, s)
 			if err := s.Begin(t.Context()); err != nil {
 				t.Fatal(err)
@@ -95,7 +96,7 @@ func TestTidyDeletions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys, want := newFS(t), map[string]string{}
-		o := smallOptions(fsys, &owner{generation: 1})
+		o := smallOptions(fsys, &fake.Owner{Gen: 1})
 		o.SegmentBytes, o.LogBytes, o.MemtableBytes = 16<<20, 64<<20, 64<<20
 		s := mustOpen(t, o)
 		defer mustClose(t, s)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ostor/internal/observe/trace/tracetest"
+	"ostor/internal/testkit/fake"
 )
 
 // TestTracedSteps checks what the trace of a request shows of the store: the pages that it reads
@@ -14,7 +15,7 @@ func TestTracedSteps(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	mustClose(t, storeWithKeys(t, fsys, 4000))
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 2, prior: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 	defer mustClose(t, s)
 	collector := tracetest.New(t)
 	tracer := collector.Tracer("test")

@@ -12,13 +12,14 @@ import (
 
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // TestTxSeesItsChanges has a function that changes many keys, some of them again, and compares what
 // it reads with a map after each change.
 func TestTxSeesItsChanges(t *testing.T) {
 	t.Parallel()
-	s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, func(tx *Tx) error {
 		for i := range 10 {
 			tx.Put(fmt.Appendf(nil, "%02d", 3*i), []byte("old"))
@@ -70,7 +71,7 @@ func TestTxSeesItsChanges(t *testing.T) {
 // TestEmptyValue checks that an empty value is never nil. Callers take nil for a deleted key.
 func TestEmptyValue(t *testing.T) {
 	t.Parallel()
-	s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, func(tx *Tx) error { tx.Put([]byte("a"), nil); return nil })
 	for _, where := range []string{"memtable", "tree"} {
 		sn := s.Snapshot()
@@ -90,7 +91,7 @@ func TestEmptyValue(t *testing.T) {
 // TestFirstErrorOfTx checks that an update returns the error of its first impossible change.
 func TestFirstErrorOfTx(t *testing.T) {
 	t.Parallel()
-	o := smallOptions(newFS(t), &owner{generation: 1})
+	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 	o.Volatile = nil
 	s := mustOpen(t, o)
 	noKey := func(tx *Tx) { tx.Put(nil, nil) }
@@ -116,13 +117,13 @@ func TestSlowPage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := faultfs.New(newFS(t), 1)
-		o := smallOptions(f, &owner{generation: 1})
+		o := smallOptions(f, &fake.Owner{Gen: 1})
 		s := mustOpen(t, o)
 		for i := range 100 {
 			mustUpdate(t, s, put(fmt.Sprintf("cold%02d", i), strings.Repeat("v", 1000)))
 		}
 		mustClose(t, s)
-		o.Owner, o.CacheBytes = &owner{generation: 2, prior: 1}, 1
+		o.Owner, o.CacheBytes = &fake.Owner{Gen: 2, Prior: 1}, 1
 		s = mustOpen(t, o)
 		synctest.Wait()
 		f.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: "tree-*", Delay: time.Hour})
@@ -156,7 +157,7 @@ func TestSlowPage(t *testing.T) {
 // Otherwise many small entries would take several times the memory that the options allow.
 func TestMemoryOfSmallEntries(t *testing.T) {
 	t.Parallel()
-	s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	const keys = 500
 	mustUpdate(t, s, func(tx *Tx) error {
 		for i := range keys {

@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 )
 
 // ways has all ways to make an update and wait for its result.
@@ -38,7 +39,7 @@ func TestVerdict(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fsys := newFS(t)
 				f := faultfs.New(fsys, 1)
-				o := smallOptions(f, &owner{generation: 1})
+				o := smallOptions(f, &fake.Owner{Gen: 1})
 				o.LazyDelay = time.Hour
 				s := mustOpen(t, o)
 				mustUpdate(t, s, put("a", "1"))
@@ -62,7 +63,7 @@ func TestVerdict(t *testing.T) {
 				}
 				crash := fsys.CrashClone(memfs.Nothing)
 				s.abandon()
-				next := mustOpen(t, smallOptions(crash, &owner{generation: 2}))
+				next := mustOpen(t, smallOptions(crash, &fake.Owner{Gen: 2}))
 				if got := contents(t, next); !lost && got["b"] != "2" {
 					t.Errorf("%s: after a power cut there is %q", name, got)
 				}
@@ -76,7 +77,7 @@ func TestVerdict(t *testing.T) {
 func TestRefusedUpdates(t *testing.T) {
 	t.Parallel()
 	for name, update := range ways {
-		own := &owner{generation: 1}
+		own := &fake.Owner{Gen: 1}
 		o := smallOptions(newFS(t), own)
 		o.Volatile = nil
 		s := mustOpen(t, o)
@@ -87,7 +88,7 @@ func TestRefusedUpdates(t *testing.T) {
 		if err := update(s, func(tx *Tx) error { tx.Put(nil, nil); return verdict }); !errors.Is(err, verdict) {
 			t.Errorf("%s, two errors: %v", name, err)
 		}
-		own.lost.Store(true)
+		own.Lose()
 		if err := update(s, func(*Tx) error { t.Errorf("%s: the function runs", name); return nil }); !errors.Is(err,
 			fault.Stale) {
 			t.Errorf("%s without the right: %v", name, err)
@@ -102,7 +103,7 @@ func TestRefusedUpdates(t *testing.T) {
 // TestWatch checks that the store shows every key of a batch before readers can see it.
 func TestWatch(t *testing.T) {
 	t.Parallel()
-	s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	var keys []string
 	s.Watch(func(key []byte) {
 		keys = append(keys, string(key))
@@ -127,7 +128,7 @@ func TestReadersSeeDurableGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := faultfs.New(newFS(t), 1)
-		s := mustOpen(t, smallOptions(f, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 		defer s.abandon()
 		mustUpdate(t, s, put("a", "1"))
 		f.Add(faultfs.Rule{Ops: faultfs.OpDatasync, Name: "log-*", Delay: time.Hour})
@@ -159,7 +160,7 @@ func TestReadersDontSeeFrozenRecords(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := faultfs.New(newFS(t), 1)
-		s := mustOpen(t, smallOptions(f, &owner{generation: 1}))
+		s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 		synctest.Wait()
 		f.Add(faultfs.Rule{Ops: faultfs.OpDatasync, Name: "log-*", Delay: time.Hour})
 		for i, key := range []string{"a", "b"} { // b comes while the disk writes a
@@ -187,7 +188,7 @@ func TestReadersDontSeeFrozenRecords(t *testing.T) {
 // TestLargestBatch has a batch of exactly MaxBatchBytes, and one that is a byte longer.
 func TestLargestBatch(t *testing.T) {
 	t.Parallel()
-	o := smallOptions(newFS(t), &owner{generation: 1})
+	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 	o.SegmentBytes, o.LogBytes, o.MemtableBytes = 2*MaxBatchBytes, 8*MaxBatchBytes, 64<<20
 	s := mustOpen(t, o)
 	for more, want := range []error{nil, fault.TooLarge} {
@@ -211,7 +212,7 @@ func TestLargestBatch(t *testing.T) {
 // TestUpdateWithoutChanges checks that an update that only reads does not write to the log.
 func TestUpdateWithoutChanges(t *testing.T) {
 	t.Parallel()
-	s := mustOpen(t, smallOptions(newFS(t), &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	before := s.Stats().Log.Records
 	mustUpdate(t, s, func(tx *Tx) error { _, _, err := tx.Get([]byte("a")); return err })
@@ -228,12 +229,12 @@ func TestUpdateIsGivenUp(t *testing.T) {
 	for _, op := range []faultfs.Op{faultfs.OpRead, faultfs.OpDatasync} {
 		synctest.Test(t, func(t *testing.T) {
 			f := faultfs.New(newFS(t), 1)
-			s := mustOpen(t, smallOptions(f, &owner{generation: 1}))
+			s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 			for i := range 100 {
 				mustUpdate(t, s, put(fmt.Sprintf("cold%02d", i), strings.Repeat("v", 1000)))
 			}
 			mustClose(t, s)
-			s = mustOpen(t, smallOptions(f, &owner{generation: 2, prior: 1}))
+			s = mustOpen(t, smallOptions(f, &fake.Owner{Gen: 2, Prior: 1}))
 			synctest.Wait()
 			f.Add(faultfs.Rule{Ops: op, Delay: time.Hour})
 			if took, err := timed(s, reading("cold50")); !errors.Is(err, context.DeadlineExceeded) {
@@ -254,12 +255,12 @@ func TestUpdateIsGivenUp(t *testing.T) {
 func TestUpdateReadsDamage(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
-	s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
 	tree, leaf := leafOf(t, fsys)
 	flipAt(t, fsys, tree, leaf+100)
-	s = mustOpen(t, smallOptions(fsys, &owner{generation: 2, prior: 1}))
+	s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 	defer s.abandon()
 	if err := s.Update(t.Context(), reading("a")); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("got %v, want Corrupt", err)

@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/lease"
 	"ostor/fsck"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/fake"
 	"ostor/objserver"
 	"ostor/pools"
 )
@@ -99,10 +100,12 @@ func (w *world) collect(ctx context.Context, live []*process) (err error) {
 func (w *world) fsck(ctx context.Context) {
 	fs := w.storage.fs.CrashClone(memfs.Nothing)
 	local := memfs.New()
+	clock := fake.RunningClock()
+	clock.Advance(time.Since(w.start))
 	sum, err := fsck.Run(ctx, fsck.Options{FS: fs, Volume: w.site.volume, Payloads: true, OrphanAge: time.Millisecond,
 		Own: func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) {
 			return lease.Acquire(ctx, lease.Options{FS: fs, Dir: discovery.ServiceDir(id), Host: 99, Boot: 1,
-				Local: local, Profile: lease.Profile{N: unit}, Clock: bubbleClock{w.start}, Takeover: true,
+				Local: local, Profile: lease.Profile{N: unit}, Clock: clock.Uptime(), Takeover: true,
 				Logger: quiet})
 		},
 		Objects: func() objserver.Options {

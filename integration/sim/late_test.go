@@ -17,6 +17,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/objserver"
 	"ostor/pools"
 )
@@ -28,16 +29,11 @@ const objectService = cluster.ServiceID(0x1000000000000001)
 
 var objectDir = discovery.ServiceDir(objectService)
 
-// bubbleClock is the clock of a synctest bubble.
-type bubbleClock struct{ since time.Time }
-
-func (c bubbleClock) Now() time.Duration { return time.Since(c.since) }
-
 // site is an object service on a mount that several hosts share.
 type site struct {
 	t      *testing.T
 	mount  *memfs.FS
-	clock  bubbleClock
+	clock  fake.Uptime
 	local  map[uint64]*memfs.FS
 	want   map[cluster.ObjectID][]byte // acknowledged objects
 	gone   []cluster.ObjectID          // deleted objects, and unacknowledged ones that a later owner has not seen
@@ -45,7 +41,7 @@ type site struct {
 }
 
 func newSite(t *testing.T) *site {
-	s := &site{t: t, mount: memfs.New(), clock: bubbleClock{time.Now()}, local: make(map[uint64]*memfs.FS),
+	s := &site{t: t, mount: memfs.New(), clock: fake.RunningClock().Uptime(), local: make(map[uint64]*memfs.FS),
 		want: make(map[cluster.ObjectID][]byte)}
 	for _, d := range []string{"", "control", "control/hosts", "services", objectDir,
 		objectDir + "/" + fsbackend.GenDir} {
@@ -332,7 +328,8 @@ func TestWallClockJumps(t *testing.T) {
 		if began.Year() != 2000 {
 			t.Fatalf("the clock of the bubble is at %v, want the year 2000", began)
 		}
-		second := acquire(t, 2, bubbleClock{began})
+		uptime := fake.RunningClock().Uptime()
+		second := acquire(t, 2, uptime)
 		if waited, want := time.Since(began), lease.Fast.Wait(); waited < want || waited > want+lease.Fast.N {
 			t.Errorf("taken over after %v, want %v", waited, want)
 		}
@@ -343,7 +340,7 @@ func TestWallClockJumps(t *testing.T) {
 		}
 		_ = second.Close()
 		now := time.Now()
-		third := acquire(t, 2, bubbleClock{began})
+		third := acquire(t, 2, uptime)
 		if took := time.Since(now); took > lease.Fast.N {
 			t.Errorf("the takeover took %v after a proven exit", took)
 		}

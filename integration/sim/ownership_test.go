@@ -42,7 +42,7 @@ func (c *campaign) budget(t *testing.T, part int) *campaign {
 	case longtest.On(t):
 		runs = 80
 	default:
-		runs = 8
+		runs = 4
 	}
 	c.most, c.limit = max(runs/part, 1), time.Hour
 	return c

@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 const unit = time.Second // N of all leases
@@ -287,11 +288,6 @@ func newWorld(s settings) *world {
 		w.wild /= 8 // suspected owners must stay alive
 	}
 	w.storage = &storage{fs: memfs.New(), ids: make(map[string]uint64)}
-	must := func(err error) {
-		if err != nil {
-			panic(err)
-		}
-	}
 	dirs := []string{"", "control", "control/hosts", "services"}
 	for i := range s.hosts {
 		h := &host{w: w, id: uint64(i + 1), up: true, local: memfs.New(), procs: make(map[*service]*process),
@@ -314,10 +310,10 @@ func newWorld(s settings) *world {
 		dirs = append(dirs, sv.dir, sv.dir+"/"+fsbackend.GenDir)
 	}
 	for _, d := range dirs {
-		must(w.storage.fs.MkdirAll(d))
+		must.Do(w.storage.fs.MkdirAll(d))
 	}
 	for _, d := range dirs {
-		must(w.storage.fs.SyncDir(d))
+		must.Do(w.storage.fs.SyncDir(d))
 	}
 	for _, h := range w.hosts {
 		h.registerBoot()

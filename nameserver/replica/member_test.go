@@ -21,7 +21,9 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 = from the clock")
@@ -52,23 +54,11 @@ type process struct {
 	side  *side
 	store *store.Store
 	*Member
-
-	generation uint64
-	lost       atomic.Bool
+	owner *fake.Owner
 
 	mu     sync.Mutex
 	frozen chan struct{} // closed when the process continues; nil = it is not frozen
 	cut    bool          // it cannot reach its partner
-}
-
-func (p *process) Generation() uint64       { return p.generation }
-func (p *process) Inherits() (uint64, bool) { return 0, false }
-func (p *process) Fail(error)               { p.lost.Store(true) }
-func (p *process) Check() error {
-	if p.lost.Load() {
-		return fault.New(fault.Stale, "lost")
-	}
-	return nil
 }
 
 // pause waits while the process is frozen.
@@ -167,13 +157,13 @@ func (f frozenFS) do(work func() error) error {
 // start starts the next process of a side.
 func (s *side) start() *process {
 	s.generation++
-	p := &process{side: s, generation: s.generation}
+	p := &process{side: s, owner: &fake.Owner{Gen: s.generation}}
 	log := slog.New(slog.DiscardHandler)
 	if *seedFlag != 0 { // replay a run with a trace
 		log = slog.New(slog.NewTextHandler(s.pair.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 		log = log.With("side", s.at, "generation", s.generation)
 	}
-	st, err := store.Open(context.Background(), store.Options{FS: s.pair.fs, Dir: s.dir(), Owner: p,
+	st, err := store.Open(context.Background(), store.Options{FS: s.pair.fs, Dir: s.dir(), Owner: p.owner,
 		SegmentBytes: 1 << 20, LogBytes: 4 << 20, Logger: log})
 	if err != nil {
 		s.pair.t.Fatalf("open store: %v", err)
@@ -201,7 +191,7 @@ func (s *side) start() *process {
 // kill ends the process of a side like kill -9.
 func (s *side) kill() {
 	if p := s.process.Swap(nil); p != nil {
-		p.lost.Store(true)
+		p.owner.Lose()
 		p.thaw()
 		p.Close()
 		_ = p.store.Close(context.Background())
@@ -659,35 +649,29 @@ func TestNoHandBackBeforeAgreement(t *testing.T) {
 // copyTree copies a directory from one file system to another.
 func copyTree(t *testing.T, from, to fsbackend.FS, name string) {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	info, err := from.Stat(name)
-	must(err)
+	must.Succeed(t, err)
 	if info.Dir {
-		must(to.MkdirAll(name))
+		must.Succeed(t, to.MkdirAll(name))
 		list, err := from.List(name)
-		must(err)
+		must.Succeed(t, err)
 		for _, n := range list {
 			copyTree(t, from, to, name+"/"+n)
 		}
-		must(to.SyncDir(name))
+		must.Succeed(t, to.SyncDir(name))
 		return
 	}
 	f, err := from.OpenRead(name)
-	must(err)
+	must.Succeed(t, err)
 	b := make([]byte, info.Size)
 	if len(b) > 0 {
 		_, err = f.ReadAt(b, 0)
-		must(err)
+		must.Succeed(t, err)
 	}
 	g, err := to.Create(name)
-	must(err)
+	must.Succeed(t, err)
 	_, err = g.WriteAt(b, 0)
-	must(errors.Join(err, g.Sync(), g.Close(), f.Close()))
+	must.Succeed(t, errors.Join(err, g.Sync(), g.Close(), f.Close()))
 }
 
 // callUntilOK calls f on one process until it succeeds.
@@ -763,7 +747,7 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 				if random(2) == 0 {
 					n, err := q.add(ctx)
 					q.pause() // a frozen process sends no reply
-					if e := q.Check(); err == nil && e == nil {
+					if e := q.owner.Check(); err == nil && e == nil {
 						mu.Lock()
 						if acked[n] {
 							p.t.Errorf("the counter was set to %d twice", n)
@@ -832,7 +816,7 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 		case 5: // replace a frozen process, which does not know that when it continues
 			q.freeze()
 			time.Sleep(pause)
-			q.lost.Store(true)
+			q.owner.Lose()
 			s.start()
 			time.Sleep(time.Duration(random(int(2 * patience))))
 			q.thaw()

@@ -20,6 +20,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 )
 
 // world is a simulated cluster with its control socket.
@@ -71,21 +72,14 @@ func (w *world) power(host int, keep Keep, seed uint64) Lost {
 func (w *world) file(host int, name, content string) fsbackend.File {
 	w.t.Helper()
 	h := write(w.t, w.hosts[host], name, content)
-	w.must(h.Sync(), w.hosts[host].SyncDir(parentOf(name)))
+	must.Succeed(w.t, errors.Join(h.Sync(), w.hosts[host].SyncDir(parentOf(name))))
 	return h
-}
-
-func (w *world) must(errs ...error) {
-	w.t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		w.t.Fatal(err)
-	}
 }
 
 func (w *world) put(h fsbackend.File, content string, off int64) {
 	w.t.Helper()
 	_, err := h.WriteAt([]byte(content), off)
-	w.must(err)
+	must.Succeed(w.t, err)
 }
 
 func (w *world) want(host int, name, content string) {
@@ -101,7 +95,7 @@ func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 	f := w.hosts[0]
 	h := w.file(0, "kept", "durable")
 	w.put(h, "DUR", 0)
-	w.must(h.Truncate(5), h.Allocate(0, 8192), h.PunchHole(0, 4096))
+	must.Succeed(t, errors.Join(h.Truncate(5), h.Allocate(0, 8192), h.PunchHole(0, 4096)))
 	w.put(h, "tail", 8192)
 	other := w.file(1, "other", "abc")
 	w.put(other, "unsynced of host 1", 1)
@@ -109,11 +103,11 @@ func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 	w.file(0, "removed", "comes back")
 	w.file(0, "from", "renamed")
 	w.file(0, "target", "replaced")
-	w.must(f.Remove("removed"), f.Rename("from", "target"), f.MkdirAll("dir/sub"))
+	must.Succeed(t, errors.Join(f.Remove("removed"), f.Rename("from", "target"), f.MkdirAll("dir/sub")))
 	write(t, f, "dir/sub/file", "x")
 	write(t, f, "new", "never synced")
 	synced := write(t, f, "new-synced-file", "the file is durable, its name is not")
-	w.must(synced.Sync())
+	must.Succeed(t, synced.Sync())
 
 	lost := w.power(0, KeepNothing, 1)
 	if lost.Files < 1 || lost.Names < 7 {
@@ -142,11 +136,11 @@ func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 	// After the boot, everything works again.
 	h = w.file(0, "after", "1")
 	w.put(h, "2", 0)
-	w.must(h.Datasync())
+	must.Succeed(t, h.Datasync())
 	w.power(AllHosts, KeepNothing, 1)
 	w.want(1, "after", "2")
 	var st Status
-	w.must(w.ctl.Do(Request{Do: "status"}, &st))
+	must.Succeed(t, w.ctl.Do(Request{Do: "status"}, &st))
 	if st.JournalBytes != 0 || st.Unsynced != 0 || st.UnsyncedOps != 0 {
 		t.Errorf("the journal is not empty after a power cut of all hosts: %+v", st)
 	}
@@ -171,8 +165,8 @@ func TestPowerCutOfSome(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{PowerCuts: true})
 	run := func(dir string, seed uint64) (shape string) {
-		w.must(w.hosts[0].MkdirAll(dir))
-		w.must(w.hosts[0].SyncDir(""))
+		must.Succeed(t, w.hosts[0].MkdirAll(dir))
+		must.Succeed(t, w.hosts[0].SyncDir(""))
 		h := w.file(0, dir+"/f", strings.Repeat("0", 32*sector))
 		for i := range 8 {
 			w.put(h, strings.Repeat(fmt.Sprint(i+1), 4*sector), int64(i)*4*sector)
@@ -182,7 +176,7 @@ func TestPowerCutOfSome(t *testing.T) {
 		}
 		w.power(AllHosts, KeepSome, seed)
 		b, err := os.ReadFile(filepath.Join(w.root, "source", dir, "f"))
-		w.must(err)
+		must.Succeed(t, err)
 		for i := 0; i < len(b); i += sector {
 			s := b[i:min(i+sector, len(b))]
 			if bytes.Count(s, s[:1]) != sector || s[0] != '0' && s[0] != byte('1'+i/sector/4) {
@@ -191,7 +185,7 @@ func TestPowerCutOfSome(t *testing.T) {
 			shape += string(b[i])
 		}
 		names, err := w.hosts[0].List(dir)
-		w.must(err)
+		must.Succeed(t, err)
 		return shape + " " + strings.Join(names, " ")
 	}
 	a, again, b := run("a", 7), run("b", 7), run("c", 8)
@@ -244,15 +238,15 @@ func TestFreezeLandsLate(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{PowerCuts: true})
 	h := w.file(0, "f", "owner A")
-	w.must(h.Lock())
+	must.Succeed(t, h.Lock())
 	hb, err := w.hosts[1].Open("f")
-	w.must(err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = hb.Close() })
 	if err := hb.Lock(); !errors.Is(err, fault.Exists) {
 		t.Fatalf("lock of host 0 seen from host 1: %v", err)
 	}
 	w.do(Request{Do: "freeze", Host: 0, Locks: "drop"})
-	w.must(hb.Lock())
+	must.Succeed(t, hb.Lock())
 	done := make(chan error, 1)
 	go func() { _, err := h.WriteAt([]byte("late"), 0); done <- err }()
 	select {
@@ -261,11 +255,26 @@ func TestFreezeLandsLate(t *testing.T) {
 	case <-time.After(50 * time.Millisecond):
 	}
 	w.put(hb, "owner B", 0)
-	w.must(hb.Datasync())
+	must.Succeed(t, hb.Datasync())
 	w.want(1, "f", "owner B")
 	w.do(Request{Do: "heal", Host: 0})
-	w.must(<-done)
+	must.Succeed(t, <-done)
 	w.want(1, "f", "later B")
+}
+
+// awaitWrite waits until the status of host 0 shows what a write does.
+func (w *world) awaitWrite(what string, seen func(HostStatus) bool) {
+	w.t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+		var st Status
+		must.Succeed(w.t, w.ctl.Do(Request{Do: "status"}, &st))
+		if seen(st.Hosts[0]) {
+			return
+		}
+		if time.Now().After(deadline) {
+			w.t.Fatalf("no write %s: %+v", what, st.Hosts[0])
+		}
+	}
 }
 
 // TestKilledOnFrozenHost: a process can be killed while its host is frozen. Its write is still done
@@ -279,27 +288,15 @@ func TestKilledOnFrozenHost(t *testing.T) {
 	cmd.expect("open")
 	w.do(Request{Do: "freeze", Host: 0})
 	cmd.say("go")
-	await := func(what string, seen func(HostStatus) bool) {
-		t.Helper()
-		for deadline := time.Now().Add(time.Minute); ; {
-			var st Status
-			if w.must(w.ctl.Do(Request{Do: "status"}, &st)); seen(st.Hosts[0]) {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("no write %s: %+v", what, st.Hosts[0])
-			}
-		}
-	}
-	await("waits", func(h HostStatus) bool { return h.Waiting > 0 })
+	w.awaitWrite("waits", func(h HostStatus) bool { return h.Waiting > 0 })
 	_ = cmd.Process.Kill()
 	if err := cmd.Wait(); err == nil {
 		t.Error("the process ended by itself")
 	}
 	w.want(1, "f", "......")
 	var n landed
-	await("is stuck", func(h HostStatus) bool { return h.Stuck > 0 })
-	w.must(w.ctl.Do(Request{Do: "heal", Host: 0}, &n))
+	w.awaitWrite("is stuck", func(h HostStatus) bool { return h.Stuck > 0 })
+	must.Succeed(t, w.ctl.Do(Request{Do: "heal", Host: 0}, &n))
 	if n.Landed == 0 {
 		t.Error("no write was done late")
 	}
@@ -311,7 +308,7 @@ func TestFailTheNth(t *testing.T) {
 	w := newWorld(t, 2, Options{})
 	h := w.file(0, "f", "")
 	hb, err := w.hosts[1].Open("f")
-	w.must(err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = hb.Close() })
 	w.rule(Rule{Host: 0, Ops: "write", Name: "f", Skip: 1, Count: 1, Errno: "EIO"})
 	w.rule(Rule{Host: AllHosts, Ops: "datasync", Count: 1, Errno: "EDQUOT"})
@@ -324,10 +321,10 @@ func TestFailTheNth(t *testing.T) {
 	if err := hb.Datasync(); !errors.Is(err, syscall.EDQUOT) {
 		t.Errorf("first datasync: %v", err)
 	}
-	w.must(h.Datasync())
+	must.Succeed(t, h.Datasync())
 	w.want(1, "f", "x\x00x\x00\x00\x00\x00\x00\x00\x00b")
 	var st Status
-	w.must(w.ctl.Do(Request{Do: "status"}, &st))
+	must.Succeed(t, w.ctl.Do(Request{Do: "status"}, &st))
 	if len(st.Rules) != 2 || st.Rules[0].Fired != 1 || st.Rules[1].Fired != 1 {
 		t.Errorf("rules %+v, want two that fired once", st.Rules)
 	}
@@ -350,7 +347,7 @@ func TestFailingWriteLands(t *testing.T) {
 			t.Errorf("%s: %v", land, err)
 		}
 		b, err := os.ReadFile(filepath.Join(w.root, "source", land))
-		w.must(err)
+		must.Succeed(t, err)
 		n := bytes.Count(b, []byte("x"))
 		if n%sector != 0 || !ok(n/sector) || len(b) != len(zero) {
 			t.Errorf("%s: %d bytes were written", land, n)
@@ -390,7 +387,7 @@ func TestDelay(t *testing.T) {
 	h := w.file(0, "f", "x")
 	w.rule(Rule{Ops: "datasync", DelayMS: 80})
 	start := time.Now()
-	w.must(h.Datasync())
+	must.Succeed(t, h.Datasync())
 	if d := time.Since(start); d < 80*time.Millisecond {
 		t.Errorf("datasync took %v, want at least 80 ms", d)
 	}
@@ -420,13 +417,14 @@ func TestStuckLandsAtRelease(t *testing.T) {
 		}
 	}
 	var n landed
-	w.must(w.ctl.Do(Request{Do: "release", Host: 0}, &n))
+	must.Succeed(t, w.ctl.Do(Request{Do: "release", Host: 0}, &n))
 	if n.Landed != 5 {
 		t.Errorf("%d operations done late, want 5", n.Landed)
 	}
 	w.want(1, "f", "late..")
 	names, err := w.hosts[1].List("")
-	if w.must(err); strings.Join(names, " ") != "claim dir f" {
+	must.Succeed(t, err)
+	if strings.Join(names, " ") != "claim dir f" {
 		t.Errorf("names %q", names)
 	}
 	_, _ = h.WriteAt([]byte("never"), 0)
@@ -441,13 +439,14 @@ func TestStuckHangs(t *testing.T) {
 	w.rule(Rule{Ops: "write", Stuck: "hang", Count: 1})
 	done := make(chan error, 1)
 	go func() { _, err := h.WriteAt([]byte("x"), 0); done <- err }()
+	w.awaitWrite("waits", func(h HostStatus) bool { return h.Waiting > 0 })
 	select {
 	case err := <-done:
 		t.Fatalf("the operation returned: %v", err)
 	case <-time.After(30 * time.Millisecond):
 	}
 	w.do(Request{Do: "release", Host: 0})
-	w.must(<-done)
+	must.Succeed(t, <-done)
 	w.want(0, "f", "x.")
 }
 
@@ -472,7 +471,7 @@ func TestFlipAndLie(t *testing.T) {
 	}
 	w.do(Request{Do: "flip", Name: "f", Bits: 3, Off: 10, Len: 5, Seed: 1})
 	b, err := os.ReadFile(filepath.Join(w.root, "source", "f"))
-	w.must(err)
+	must.Succeed(t, err)
 	changed := 0
 	for i := range b {
 		if n := bits.OnesCount8(b[i] ^ '.'); n > 0 && (i < 10 || i >= 15) {
@@ -491,11 +490,11 @@ func TestLocalLocks(t *testing.T) {
 	w := newWorld(t, 2, Options{LocalLocks: true})
 	h := w.file(0, "f", "x")
 	same, err := w.hosts[0].Open("f")
-	w.must(err)
+	must.Succeed(t, err)
 	other, err := w.hosts[1].Open("f")
-	w.must(err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _, _ = same.Close(), other.Close() })
-	w.must(h.Lock(), other.Lock())
+	must.Succeed(t, errors.Join(h.Lock(), other.Lock()))
 	if err := same.Lock(); !errors.Is(err, fault.Exists) {
 		t.Errorf("a lock of the same host: %v, want fault.Exists", err)
 	}
@@ -523,7 +522,7 @@ func TestStaleRename(t *testing.T) {
 	w.file(0, "f", "old")
 	w.file(0, "new", "new!")
 	start := time.Now()
-	w.must(w.hosts[0].Rename("new", "f"))
+	must.Succeed(t, w.hosts[0].Rename("new", "f"))
 	w.want(0, "f", "new!")
 	got := read(t, w.hosts[1], "f")
 	if time.Since(start) < 250*time.Millisecond && got != "old" {
@@ -543,14 +542,14 @@ func TestAppend(t *testing.T) {
 			for i := range 2 {
 				f, err := os.OpenFile(filepath.Join(w.root, fmt.Sprint("host", i), "f"),
 					os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-				w.must(err)
+				must.Succeed(t, err)
 				t.Cleanup(func() { _ = f.Close() })
 				fds = append(fds, f)
 			}
 			for range 5 {
 				for i, f := range fds {
 					_, err := fmt.Fprint(f, i)
-					w.must(err)
+					must.Succeed(t, err)
 				}
 			}
 			if want := map[bool]string{false: "0101010101", true: "11111"}[lost]; read(t, w.hosts[0], "f") != want {
@@ -596,7 +595,7 @@ func TestControlRefuses(t *testing.T) {
 		}
 	}
 	conn, err := DialControl(filepath.Join(w.root, "control"))
-	w.must(err)
+	must.Succeed(t, err)
 	defer func() { _ = conn.Close() }()
 	for line, want := range map[string]string{"nonsense\n": "invalid",
 		`{"v":9,"do":"status"}` + "\n": "not supported"} {

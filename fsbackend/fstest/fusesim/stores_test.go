@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ostor/fsbackend"
+	"ostor/internal/testkit/must"
 )
 
 func setReplicas(t *testing.T, dir, value string) {
@@ -37,12 +38,12 @@ func storeWorld(t *testing.T, n int, replicas string) (*world, func() int) {
 		o.Stores = append(o.Stores, fmt.Sprint("store", i))
 	}
 	w := newWorld(t, n, o)
-	w.must(w.hosts[0].MkdirAll("d"))
+	must.Succeed(t, w.hosts[0].MkdirAll("d"))
 	setReplicas(t, filepath.Join(w.root, "host0", "d"), replicas)
-	w.must(w.hosts[0].SyncDir(""))
+	must.Succeed(t, w.hosts[0].SyncDir(""))
 	return w, func() int {
 		all, err := filepath.Glob(filepath.Join(w.root, "store*", "*"))
-		w.must(err)
+		must.Succeed(t, err)
 		return len(all)
 	}
 }
@@ -51,7 +52,7 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	t.Parallel()
 	w, count := storeWorld(t, 4, "3:1")
 	content := strings.Repeat("three copies ", 50)
-	w.must(w.hosts[0].MkdirAll("d/sub")) // inherits the attribute
+	must.Succeed(t, w.hosts[0].MkdirAll("d/sub")) // inherits the attribute
 	h := w.file(0, "d/sub/f", content)
 	if got := count(); got != 3 {
 		t.Fatalf("%d copies, want 3", got)
@@ -69,12 +70,12 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	w.do(Request{Do: "lose", Store: holds[1]})
 	w.want(1, "d/sub/f", content)
 	w.put(h, "THREE", 0)
-	w.must(h.Datasync())
+	must.Succeed(t, h.Datasync())
 	content = "THREE" + content[5:]
 	w.want(2, "d/sub/f", content)
 
 	var m mended
-	w.must(w.ctl.Do(Request{Do: "mend", Store: holds[0]}, &m))
+	must.Succeed(t, w.ctl.Do(Request{Do: "mend", Store: holds[0]}, &m))
 	if m.Copies != 2 || m.Lost != 0 { // one in the new store, and one in the store that had none
 		t.Errorf("mended %+v, want 2 copies", m)
 	}
@@ -83,7 +84,7 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	w.put(h, "again", 0) // open files continue to work
 	w.want(0, "d/sub/f", "again"+content[5:])
 
-	w.must(h.Close(), w.hosts[0].Remove("d/sub/f"), w.hosts[0].SyncDir("d/sub"))
+	must.Succeed(t, errors.Join(h.Close(), w.hosts[0].Remove("d/sub/f"), w.hosts[0].SyncDir("d/sub")))
 	for deadline := time.Now().Add(time.Minute); count() > 0; { // the kernel closes files a little later
 		if time.Now().After(deadline) {
 			t.Fatalf("%d copies of a removed file still exist", count())
@@ -108,7 +109,7 @@ func TestLossOfEveryCopyIsAnError(t *testing.T) {
 		}
 	}
 	var m mended
-	w.must(w.ctl.Do(Request{Do: "mend", Store: 0}, &m))
+	must.Succeed(t, w.ctl.Do(Request{Do: "mend", Store: 0}, &m))
 	if m.Lost != 2 {
 		t.Errorf("mend found %d files without a copy, want 2", m.Lost)
 	}
@@ -124,9 +125,9 @@ func TestReadRepairs(t *testing.T) {
 	w.do(Request{Do: "flip", Name: "d/f", Store: 1, Bits: 5, Seed: 2})
 	copyOf := func(store int) string {
 		m, err := filepath.Glob(filepath.Join(w.root, fmt.Sprint("store", store), "*"))
-		w.must(err)
+		must.Succeed(t, err)
 		b, err := os.ReadFile(m[0])
-		w.must(err)
+		must.Succeed(t, err)
 		return string(b)
 	}
 	if copyOf(1) == clean {
@@ -137,14 +138,14 @@ func TestReadRepairs(t *testing.T) {
 		t.Error("the read did not repair the copy")
 	}
 	var st Status
-	w.must(w.ctl.Do(Request{Do: "status"}, &st))
+	must.Succeed(t, w.ctl.Do(Request{Do: "status"}, &st))
 	if len(st.Stores) != 3 || st.Stores[0].Repaired == 0 {
 		t.Errorf("status of the stores: %+v", st.Stores)
 	}
 	w.do(Request{Do: "lose", Store: 0})
 	w.do(Request{Do: "flip", Name: "d/f", Store: 1, Bits: 5, Seed: 2})
 	h, err := w.hosts[0].OpenRead("d/f")
-	w.must(err)
+	must.Succeed(t, err)
 	defer func() { _ = h.Close() }()
 	if _, err := h.ReadAt(make([]byte, 900), 0); !errors.Is(err, syscall.EIO) {
 		t.Errorf("two copies that differ: %v, want EIO", err)
@@ -172,7 +173,7 @@ func TestAttributes(t *testing.T) {
 			t.Errorf("%s: %v, want %v", value, err, want)
 		}
 	}
-	w.must(w.hosts[0].MkdirAll("d/x"))
+	must.Succeed(t, w.hosts[0].MkdirAll("d/x"))
 	for name, want := range map[string]string{"replicas": "3:2", "failure-domain": "host", "tier": "0"} {
 		b := make([]byte, 20)
 		n, err := unix.Getxattr(filepath.Join(w.root, "host2", "d/x"), attrPrefix+name, b)

@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -27,24 +28,17 @@ func TestConformanceClone(t *testing.T) {
 	fstest.Run(t, func(*testing.T) fsbackend.FS { return New().CrashClone(Some(1)) })
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func create(t *testing.T, f *FS, name string) fsbackend.File {
 	t.Helper()
 	h, err := f.Create(name)
-	must(t, err)
+	must.Succeed(t, err)
 	return h
 }
 
 func write(t *testing.T, h fsbackend.File, off int64, s string) {
 	t.Helper()
 	_, err := h.WriteAt([]byte(s), off)
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 // read returns the content of a file, or "-" if it does not exist.
@@ -54,14 +48,14 @@ func read(t *testing.T, f *FS, name string) string {
 	if errors.Is(err, syscall.ENOENT) {
 		return "-"
 	}
-	must(t, err)
+	must.Succeed(t, err)
 	size, err := h.Size()
-	must(t, err)
+	must.Succeed(t, err)
 	b := make([]byte, size)
 	if _, err := h.ReadAt(b, 0); err != nil && err != io.EOF {
 		t.Fatal(err)
 	}
-	must(t, h.Close())
+	must.Succeed(t, h.Close())
 	return string(b)
 }
 
@@ -93,9 +87,9 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	f := New()
 	h := create(t, f, "a")
 	write(t, h, 0, "one")
-	must(t, h.Datasync())
+	must.Succeed(t, h.Datasync())
 	wantOutcomes(t, outcomes(t, f, "a"), "-", "one") // the content is durable, but not the name
-	must(t, f.SyncDir(""))
+	must.Succeed(t, f.SyncDir(""))
 	wantOutcomes(t, outcomes(t, f, "a"), "one")
 	write(t, h, 0, "two")
 	wantOutcomes(t, outcomes(t, f, "a"), "one", "two")
@@ -105,7 +99,7 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	if got := read(t, f.CrashClone(Everything), "a"); got != "two" {
 		t.Errorf("Everything kept %q", got)
 	}
-	must(t, h.Sync())
+	must.Succeed(t, h.Sync())
 	wantOutcomes(t, outcomes(t, f, "a"), "two")
 }
 
@@ -114,15 +108,15 @@ func TestCrashKeepsAnySubset(t *testing.T) {
 	f := New()
 	h := create(t, f, "a")
 	write(t, h, 0, "....")
-	must(t, h.Datasync())
-	must(t, f.SyncDir(""))
+	must.Succeed(t, h.Datasync())
+	must.Succeed(t, f.SyncDir(""))
 	write(t, h, 0, "A")
 	write(t, h, 2, "B")
 	write(t, h, 0, "C")
 	wantOutcomes(t, outcomes(t, f, "a"), "....", "A...", "..B.", "C...", "A.B.", "C.B.")
-	must(t, h.Datasync())
-	must(t, h.Truncate(2))
-	must(t, h.Truncate(4))
+	must.Succeed(t, h.Datasync())
+	must.Succeed(t, h.Truncate(2))
+	must.Succeed(t, h.Truncate(4))
 	wantOutcomes(t, outcomes(t, f, "a"), "C.B.", "C.", "C.\x00\x00")
 }
 
@@ -132,8 +126,8 @@ func TestCrashTearsAtSectors(t *testing.T) {
 	h := create(t, f, "a")
 	old, new := strings.Repeat("o", 2048), strings.Repeat("n", 1536)
 	write(t, h, 0, old)
-	must(t, h.Datasync())
-	must(t, f.SyncDir(""))
+	must.Succeed(t, h.Datasync())
+	must.Succeed(t, f.SyncDir(""))
 	write(t, h, 256, new) // parts of sectors 0 and 3, and all of 1 and 2
 	torn := 0
 	for got := range outcomes(t, f, "a") {
@@ -158,18 +152,18 @@ func TestCrashTearsAtSectors(t *testing.T) {
 func TestCrashNames(t *testing.T) {
 	t.Parallel()
 	f := New()
-	must(t, f.MkdirAll("d/e"))
+	must.Succeed(t, f.MkdirAll("d/e"))
 	h := create(t, f, "d/e/a")
 	write(t, h, 0, "x")
-	must(t, h.Sync())
-	must(t, f.SyncDir("d/e"))
+	must.Succeed(t, h.Sync())
+	must.Succeed(t, f.SyncDir("d/e"))
 	wantOutcomes(t, outcomes(t, f, "d/e/a"), "-", "x") // the names of the parents are not durable
-	must(t, f.SyncDir("d"))
-	must(t, f.SyncDir(""))
+	must.Succeed(t, f.SyncDir("d"))
+	must.Succeed(t, f.SyncDir(""))
 	wantOutcomes(t, outcomes(t, f, "d/e/a"), "x")
-	must(t, f.Remove("d/e/a"))
+	must.Succeed(t, f.Remove("d/e/a"))
 	wantOutcomes(t, outcomes(t, f, "d/e/a"), "-", "x")
-	must(t, f.SyncDir("d/e"))
+	must.Succeed(t, f.SyncDir("d/e"))
 	wantOutcomes(t, outcomes(t, f, "d/e/a"), "-")
 }
 
@@ -181,17 +175,17 @@ func TestCrashRename(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		h := create(t, f, name)
 		write(t, h, 0, name)
-		must(t, h.Sync())
+		must.Succeed(t, h.Sync())
 	}
-	must(t, f.SyncDir(""))
-	must(t, f.Rename("a", "b"))
+	must.Succeed(t, f.SyncDir(""))
+	must.Succeed(t, f.Rename("a", "b"))
 	got := make(map[string]int)
 	for seed := range uint64(100) {
 		g := f.CrashClone(Some(seed))
 		got[read(t, g, "a")+read(t, g, "b")]++
 	}
 	wantOutcomes(t, got, "ab", "-a")
-	must(t, f.SyncDir(""))
+	must.Succeed(t, f.SyncDir(""))
 	wantOutcomes(t, outcomes(t, f, "a"), "-")
 }
 
@@ -204,7 +198,7 @@ func TestCrashSameSeedSameResult(t *testing.T) {
 	}
 	dump := func(g *FS) string {
 		names, err := g.List("")
-		must(t, err)
+		must.Succeed(t, err)
 		var b strings.Builder
 		for _, n := range names {
 			b.WriteString(n + "=" + read(t, g, n) + ";")
@@ -225,16 +219,16 @@ func TestCloneIsApart(t *testing.T) {
 	f := New()
 	h := create(t, f, "a")
 	write(t, h, 0, strings.Repeat("x", 9000))
-	must(t, h.Sync())
-	must(t, f.SyncDir(""))
-	must(t, h.Lock())
+	must.Succeed(t, h.Sync())
+	must.Succeed(t, f.SyncDir(""))
+	must.Succeed(t, h.Lock())
 	g := f.CrashClone(Nothing)
 	gh, err := g.Open("a")
-	must(t, err)
-	must(t, gh.Lock()) // locks do not survive a crash
+	must.Succeed(t, err)
+	must.Succeed(t, gh.Lock()) // locks do not survive a crash
 	write(t, gh, 4000, "clone")
 	write(t, h, 8000, "origin")
-	must(t, h.Truncate(8500))
+	must.Succeed(t, h.Truncate(8500))
 	if a := read(t, f, "a"); strings.Contains(a, "clone") || len(a) != 8500 {
 		t.Error("a write to the clone changed the original")
 	}
@@ -258,14 +252,14 @@ func TestHooks(t *testing.T) {
 	f.BeforeSync(note("before"))
 	f.OnSync(note("after"))
 	h := create(t, f, "a")
-	must(t, f.SyncDir(""))
+	must.Succeed(t, f.SyncDir(""))
 	write(t, h, 0, "1")
-	must(t, h.Datasync())
+	must.Succeed(t, h.Datasync())
 	write(t, h, 1, "2")
-	must(t, h.Sync())
+	must.Succeed(t, h.Sync())
 	f.BeforeSync(nil)
 	f.OnSync(nil)
-	must(t, h.Sync())
+	must.Succeed(t, h.Sync())
 	want := []string{`before syncdir "" -`, `after syncdir "" `, `before datasync "a" `, `after datasync "a" 1`,
 		`before sync "a" 1`, `after sync "a" 12`}
 	if fmt.Sprint(log) != fmt.Sprint(want) {
@@ -287,16 +281,16 @@ func TestCapacity(t *testing.T) {
 		t.Errorf("allocate over the capacity: %v", err)
 	}
 	write(t, h, 0, strings.Repeat("y", 60<<10)) // existing pages can be overwritten
-	must(t, h.PunchHole(0, 32<<10))
+	must.Succeed(t, h.PunchHole(0, 32<<10))
 	write(t, h, 60<<10, strings.Repeat("z", 8<<10))
 	if got := f.Used(); got != 36<<10 {
 		t.Errorf("used %d, want %d", got, 36<<10)
 	}
-	must(t, f.Remove("a"))
+	must.Succeed(t, f.Remove("a"))
 	if got := f.Used(); got != 36<<10 {
 		t.Errorf("the pages of an open file were freed: used %d", got)
 	}
-	must(t, h.Close())
+	must.Succeed(t, h.Close())
 	if got := f.Used(); got != 0 {
 		t.Errorf("used %d after the last file was removed", got)
 	}
@@ -311,7 +305,7 @@ func TestFoldOldest(t *testing.T) {
 	p := bytes.Repeat([]byte("p"), 1<<20)
 	for i := range int64(80) {
 		_, err := h.WriteAt(p, i<<20)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	if n := f.root.names["a"].bytes; n > maxSinceBytes {
 		t.Errorf("%d bytes of unsynced changes in memory, want at most %d", n, maxSinceBytes)
@@ -343,21 +337,21 @@ func TestUsedProperty(t *testing.T) {
 		case 2:
 			_ = h.Allocate(off, n)
 		case 3:
-			must(t, h.PunchHole(off, n))
+			must.Succeed(t, h.PunchHole(off, n))
 		case 4:
-			must(t, h.Truncate(off))
+			must.Succeed(t, h.Truncate(off))
 		case 5:
 			_ = h.Datasync()
 			if r.IntN(4) == 0 {
-				must(t, h.Close())
-				must(t, f.Remove(name))
+				must.Succeed(t, h.Close())
+				must.Succeed(t, f.Remove(name))
 				delete(open, name)
 			}
 		}
 		var want int64
 		for name := range open {
 			in, err := f.Stat(name)
-			must(t, err)
+			must.Succeed(t, err)
 			want += in.Alloc
 		}
 		if got := f.Used(); got != want || got > 1<<20 {
