@@ -33,6 +33,7 @@ import (
 	"ostor/internal/testkit/goldentest"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
 )
 
 // store is a store of this process, with a backup.
@@ -55,14 +56,9 @@ func init() {
 }
 
 func newHost(t *testing.T) daemon.Config {
-	c := daemon.Defaults()
-	c.Local, c.Run = t.TempDir(), must.Get(os.MkdirTemp("", "run")) // short enough for sockets
-	// Starting services takes most of the time of these tests. Each one fills a log, and a reserve
-	// of the size of the memtable.
-	c.Names = longtest.Size(t, 1, 3)
-	c.LogBytes, c.Memtable = 16, 1
+	c := storetest.Config(t)
+	c.Names = longtest.Size(t, 1, 3) // starting services takes most of the time of these tests
 	c.Garbage = 0
-	t.Cleanup(func() { _ = os.RemoveAll(c.Run) })
 	return c
 }
 

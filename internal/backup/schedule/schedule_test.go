@@ -13,17 +13,15 @@ import (
 	"ostor/internal/backup"
 	"ostor/internal/backup/backend"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
 )
 
 // TestAnotherRepositoryAtTheSamePath swaps the disk between two starts. The last backup and the
 // last verification of the first disk do not count for the second one.
 func TestAnotherRepositoryAtTheSamePath(t *testing.T) {
-	run, err := os.MkdirTemp("", "run") // short enough for sockets
-	must.Succeed(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(run) })
-	c, dir, other := daemon.Defaults(), t.TempDir(), t.TempDir()
-	c.Local, c.Run, c.BackupDir, c.BackupEvery = t.TempDir(), run, t.TempDir(), time.Hour
-	c.LogBytes, c.Memtable = 16, 1 // each start fills a log, and a reserve of the size of the memtable
+	dir, other := t.TempDir(), t.TempDir()
+	c := storetest.Config(t)
+	c.BackupDir, c.BackupEvery = t.TempDir(), time.Hour
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
 	must.Succeed(t, err)
 	serveUntil := func(verified func() time.Time) {
