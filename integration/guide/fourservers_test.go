@@ -51,7 +51,7 @@ func TestFourServers(t *testing.T) {
 		s.do(st)
 	}
 	s.Keys = s.CreateUser("user@example.com").Keys
-	s.Hosts[0].Run("ostor-ctl status")
+	s.Hosts[0].Await("ostor-ctl status")
 	c := s.Hosts[1].Client().SDK(func(o *awss3.Options) { // through HAProxy on host2
 		o.BaseEndpoint = aws.String("http://10.0.0.2")
 		o.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: s.Hosts[1].Dial}, Timeout: 10 * time.Second}

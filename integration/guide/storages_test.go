@@ -41,7 +41,7 @@ func TestTwoStorages(t *testing.T) {
 	bucket, key := "storages", "key"
 	for _, h := range []*rig.Host{first, third} {
 		h.AwaitActive(3)
-		h.Run("ostor-ctl status") // fails when anything is wrong
+		h.Await("ostor-ctl status") // fails when anything is wrong
 		user := harness.UserIn(t, h.Run("ostor-s3-admin create-user -e user@example.com"))
 		c := h.Client().As(user.Keys).SDK()
 		_, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}) // one in each volume
