@@ -46,9 +46,12 @@ func TestFaults(t *testing.T) {
 		t.Cleanup(func() { shared.close(t) })
 		running.Go(func() {
 			for i := n; i < len(rows); i += clusters {
-				if slices.ContainsFunc(chosen, func(r faults.Row) bool { return r.Name == rows[i].Name }) {
-					t.Run(rows[i].Name, func(t *testing.T) { reports[i] = shared.try(t, rows[i]) })
+				row := rows[i]
+				if !slices.ContainsFunc(chosen, func(r faults.Row) bool { return r.Name == row.Name }) {
+					continue
 				}
+				row.Final = row.Final || i+clusters >= len(rows) // an idle cluster would cost processor time
+				t.Run(row.Name, func(t *testing.T) { reports[i] = shared.try(t, row) })
 			}
 		})
 	}

@@ -3,6 +3,7 @@
 package fuse
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -45,12 +46,14 @@ func BenchmarkBoundLossOfAHost(b *testing.B) {
 var mountLosses = map[string]string{
 	"freeze":    "freeze --host 0 --drop-locks",
 	"partition": "partition --host 0",
+	"power":     "power --host 0 --keep some",
 }
 
 // takeOver loses the first host with a name server and an object server. It returns the longest
 // time that a client has waited.
 func takeOver(t testing.TB, loss string) time.Duration {
-	simulator := rig.Simulate(t, 2)
+	// The new owner must see the overwrites of the old one before its wait of 9.4 s ends.
+	simulator := rig.Simulate(t, 2, append([]string{"--stale-overwrite", "5s"}, rig.WeakMount...)...)
 	c := rig.PlainCluster(t, simulator)
 	c.Set("profile", "fast")
 	c.Set("hold-for", "3m")
@@ -60,16 +63,18 @@ func takeOver(t testing.TB, loss string) time.Duration {
 	old.StartServers()
 	lost.Gateway = ""
 	c.Keys = other.Plain.StartGateway("--listen", other.Gateway).Keys
-	load := c.Load(testseed.New(t))
+	seed := testseed.New(t)
+	load := c.Load(seed)
 
 	report := load.Under(loss, nil, func() {
-		simulator.Ctl(loss)
+		simulator.Ctl(fmt.Sprint(loss, " --seed ", seed))
 		s := other.Plain.Store
 		names := launch(t, s, "ostor-ns", s.Dir, "--takeover", "--service", old.Volume.NameServers[0])
 		s.Start("ostor-os", s.Dir, "--takeover", "--service", old.Volume.ObjectServers[0])
 		names.Ready(t, harness.AnyLine, rig.Timeout)
 	})
 	load.Verify()
+	simulator.Ctl("boot --host 0")
 	lost.MendMount()
 	rig.AwaitExit(t, old.NameServers[0].Process, daemon.ExitLost)
 	rig.AwaitExit(t, old.ObjectServers[0].Process, daemon.ExitLost)

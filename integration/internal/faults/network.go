@@ -35,9 +35,16 @@ func (x *Trial) checkCutOff() {
 // itself must know what is wrong.
 func (x *Trial) repairNetwork() {
 	x.advised("repair its network")
-	x.observer.AwaitServices("all services", rig.ServiceTable.AreActive)
-	x.victim.Await("{ ostor status || true; } | grep 'is cut off from the network'")
+	x.observer.AwaitActive(3 * len(x.Hosts)) // two servers and a gateway for each host
+	x.victim.Await("{ ostor status --json || true; } | grep 'is cut off from the network'")
 	x.victim.Isolated.Connect()
+}
+
+// breakLink drops the packets from the victim to the third host. The observer reaches both.
+func (x *Trial) breakLink() {
+	route := "blackhole " + x.third.Isolated.Address
+	x.victim.Isolated.IP("route add " + route)
+	x.undo = func() { x.victim.Isolated.IP("route del " + route) }
 }
 
 var nameServerPort = regexp.MustCompile(`(?m)^NS .*:(\d+)$`)

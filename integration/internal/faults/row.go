@@ -25,6 +25,7 @@ type Row struct {
 	Balanced    bool // the fault must not begin while servers move between hosts
 	EachHost    bool // each host is the victim in turn
 	NoTransfers bool // the load has no large transfers, which cost much processor time
+	Idle        bool // there is no load, because held requests would turn the status to UNKNOWN
 	MayFail     bool // requests may fail at all gateways
 	Final       bool // the cluster has other hosts afterwards, so it serves no further row
 

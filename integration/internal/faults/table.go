@@ -84,19 +84,27 @@ var table = []Row{
 
 	// Parts of the network.
 	{
-		Name: "link", Fault: "the link between two hosts breaks", Only: Simulated, NoTransfers: true,
+		Name: "link", Fault: "the link between two hosts breaks", Only: Simulated, Idle: true,
 		Status: degraded("can't reach host", 90*time.Second, "OstorDegraded"),
-		Cause:  func(x *Trial) { x.victim.Isolated.IP("route add blackhole " + x.third.Isolated.Address) },
+		Cause:  (*Trial).breakLink,
 		Repair: func(x *Trial) {
 			x.advised("check the network and the firewall between them")
-			x.victim.Isolated.IP("route del blackhole " + x.third.Isolated.Address)
+			x.undo()
+		},
+		Then: &Row{
+			Fault: "the link breaks under load", NoTransfers: true,
+			Status: promise.Row{State: promise.Unknown, Says: "holds requests", Within: 90 * time.Second},
+			Cause:  (*Trial).breakLink,
+			Repair: func(x *Trial) {
+				x.advised("check the mount and the network")
+				x.undo()
+			},
 		},
 	},
 	{
-		Name: "firewall", Fault: "a gateway can't report its downloads", Only: Simulated, Effect: GatewayLost,
-		NoTransfers: true,
-		Status:      degraded("downloads are not protected", 30*time.Second, "OstorDegraded"),
-		Cause:       (*Trial).blockReports,
+		Name: "firewall", Fault: "a gateway can't report its downloads", Only: Simulated, Idle: true,
+		Status: degraded("downloads are not protected", 30*time.Second, "OstorDegraded"),
+		Cause:  (*Trial).blockReports,
 		Repair: func(x *Trial) {
 			x.advised("all TCP ports must be open")
 			// The status must use the host's name in the cluster, not the name of its system.

@@ -69,6 +69,11 @@ func (x *Trial) run(row Row) {
 		x.loseHost(row)
 		return
 	}
+	if row.Idle {
+		x.cause(row)
+		x.repair(row)
+		return
+	}
 	var doomed *rig.Host
 	if row.Effect == GatewayLost {
 		doomed = x.victim

@@ -31,11 +31,12 @@ type SimulatorOptions struct {
 	Prepare func(*exec.Cmd) // changes the command; may be nil
 }
 
-// WeakMount has the flags that give the simulator all known weaknesses of real file systems. Stale
-// data lasts for 5 s, because a new owner must see the overwrites of the old one before its wait
-// ends, which takes 9.4 s with the profile fast.
-var WeakMount = []string{"--stale-overwrite", "5s", "--stale-rename", "5s", "--lost-append", "--local-locks",
-	"--no-fallocate", "--no-punch-hole"}
+// WeakMount has the flags that give the simulator the weaknesses of real file systems.
+//
+// It lacks --stale-overwrite, which hides new bytes even from reads past the cache. Agents log an
+// error on such a mount. A server that is handed over there does not wait, so its reads of the
+// newest objects can fail.
+var WeakMount = []string{"--stale-rename", "5s", "--lost-append", "--local-locks", "--no-fallocate", "--no-punch-hole"}
 
 // Simulate mounts an empty file system for so many hosts, with a control socket. Its syncs do not
 // wait for the disk.
