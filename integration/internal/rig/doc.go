@@ -16,6 +16,20 @@
 //		}
 //	}
 //
+// A test of a cluster under load, which is fuse.TestRestartOfAnAgent, looks like this:
+//
+//	c := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
+//	c.Start(1, 3) // one name server, three object servers
+//	load := c.Load(testseed.New(t))
+//	victim := c.Busiest()
+//	load.Under("an agent restarts", victim, func() {
+//		victim.StopAgent()
+//		c.AwaitTakeover(victim)
+//		victim.StartAgent()
+//		c.AwaitServing()
+//	})
+//	load.Verify()
+//
 // # Parts
 //
 // Choose the simplest part that can show the behaviour. A test that needs no process is quicker
