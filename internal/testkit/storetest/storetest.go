@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ostor/daemon"
+	"ostor/internal/base/passwordcost"
 	"ostor/internal/cluster"
 )
 
@@ -36,6 +37,7 @@ func CopyLocal(t *testing.T, dir string) {
 
 // Main builds the store, runs the tests and ends the process. Call it from TestMain.
 func Main(m *testing.M) {
+	passwordcost.ScryptWorkFactor = 4 // each use of a passphrase would take half a second
 	code, err := func() (int, error) {
 		// Each start of a service writes and syncs 40 MiB, and these tests start hundreds.
 		if free, _, err := daemon.ReadSpace("/dev/shm"); err == nil && free > 8<<30 && os.Getenv("TMPDIR") == "" {
