@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"net/http"
-	"net/url"
 	"time"
 
 	"ostor/gateway/s3"
@@ -71,38 +70,6 @@ type confirmation struct{ ETag string }
 // CopyObject copies an object of up to 5 GiB.
 func (c *Client) CopyObject(ctx context.Context, from, to Object, h http.Header) error {
 	return c.call(ctx, to.request("CopyObject", http.MethodPut, h).withSource(from), &confirmation{})
-}
-
-// DeleteObject deletes an object. In a bucket with versioning, it adds a delete marker.
-func (c *Client) DeleteObject(ctx context.Context, bucket, key string, h http.Header) error {
-	return c.call(ctx, Object{Bucket: bucket, Key: key}.request("DeleteObject", http.MethodDelete, h), nil)
-}
-
-// DeleteVersion deletes a version for ever. It sends the id even if that is empty.
-func (c *Client) DeleteVersion(ctx context.Context, o Object) error {
-	q := o.request("DeleteObject", http.MethodDelete, nil)
-	q.query = url.Values{"versionId": {o.Version}}
-	return c.call(ctx, q, nil)
-}
-
-// Undeleted is an object that DeleteObjects has left, with the reason.
-type Undeleted struct {
-	Object
-	Code, Message string
-}
-
-// DeleteObjects deletes up to 1,000 objects or versions of a bucket.
-func (c *Client) DeleteObjects(ctx context.Context, bucket string, objects []Object) ([]Undeleted, error) {
-	in := struct {
-		Objects []Object `xml:"Object"`
-		Quiet   bool
-	}{objects, true}
-	var out struct {
-		Errors []Undeleted `xml:"Error"`
-	}
-	q := bucketRequest("DeleteObjects", http.MethodPost, bucket).with("delete").withDocument("Delete", in)
-	err := c.call(ctx, q, &out)
-	return out.Errors, err
 }
 
 // GetObjectACL returns the owner and the grants of an object.

@@ -1,0 +1,41 @@
+package pagetest
+
+import (
+	"slices"
+	"testing"
+
+	"ostor/internal/s3client/s3api"
+	"ostor/internal/testkit/must"
+)
+
+// TestDeleteKeysThatXMLCannotName deletes keys with characters that an XML encoder replaces by
+// U+FFFD. The key that really has that character must stay.
+func TestDeleteKeysThatXMLCannotName(t *testing.T) {
+	t.Parallel()
+	const bucket = "unnameable"
+	b := asAdmin(t)
+	b.must("created", "/buckets", "name", bucket, "versions", "1")
+	for _, key := range []string{"a\x01", "a\ufffd", "a\uffff", "dir/\x00", "dir/\r", "dir/\ufffe"} {
+		put(t, bucket, key, "text")
+	}
+
+	b.must("5 objects deleted", "/buckets/"+bucket+"/delete", "key", "a\x01", "key", "a\uffff", "key", "dir/")
+	page, err := client().ListObjects(t.Context(), bucket, s3api.KeyRange{Limit: 10})
+	must.Succeed(t, err)
+	if want := []s3api.ListedKey{"a\ufffd"}; !slices.Equal(page.Keys, want) {
+		t.Fatalf("the bucket has %+q, want %+q", page.Keys, want)
+	}
+
+	// A bucket can only be deleted when the versions of such keys are gone too.
+	versions, err := client().ListObjectVersions(t.Context(), bucket, "", 0)
+	must.Succeed(t, err)
+	var all []s3api.Object
+	for _, v := range slices.Concat(versions.Versions, versions.DeleteMarkers) {
+		all = append(all, s3api.Object{Key: string(v.Key), Version: v.ID})
+	}
+	left, err := client().DeleteObjects(t.Context(), bucket, all)
+	if err != nil || len(left) > 0 {
+		t.Fatalf("deleting all versions: %v, and %v are left", err, left)
+	}
+	must.Succeed(t, client().DeleteBucket(t.Context(), bucket))
+}
