@@ -102,7 +102,7 @@ type css = chromedp.CSS
 
 func (c *tab) do(what string, steps ...chromedp.Action[chromedp.Void]) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.ctx, 3*time.Minute)
+	ctx, cancel := context.WithTimeout(c.ctx, rig.Timeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
 		text, _ := chromedp.Run(c.ctx, chromedp.Text(css("body")))
@@ -124,7 +124,7 @@ func (c *tab) open(url string) string {
 // await waits until a JavaScript expression has a value that counts as true, and returns that.
 func (c *tab) await(expression string) any {
 	c.t.Helper()
-	value, err := chromedp.Run(c.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(3*time.Minute)))
+	value, err := chromedp.Run(c.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(rig.Timeout)))
 	if err != nil {
 		text, _ := chromedp.Run(c.ctx, chromedp.Text(css("body")))
 		c.t.Fatalf("wait for %s: %v\nproblems: %q\nthe page: %s", expression, err, c.problems, text)
@@ -245,7 +245,11 @@ func TestConsoleLargeUpload(t *testing.T) {
 	c.do("begin", choose)
 	c.await("+(document.querySelector('#uploads progress') || {}).value > 200e6")
 	c.do("reload", choose) // it goes on where it was: the first part that it sends is not part 1
-	c.await("[...document.querySelectorAll('#rows .name')].some((e) => e.textContent.includes('large.img'))")
+	const listed = "[...document.querySelectorAll('#rows .name')].some((e) => e.textContent.includes('large.img'))"
+	for sent := 400e6; sent < size; sent += 200e6 { // each step has its own timeout
+		c.await(fmt.Sprintf("%s || +(document.querySelector('#uploads progress') || {}).value > %.0f", listed, sent))
+	}
+	c.await(listed)
 	c.check("the upload")
 
 	want, got := sha256.New(), sha256.New()

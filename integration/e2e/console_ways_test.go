@@ -11,11 +11,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/chromedp"
+
+	"ostor/integration/internal/rig"
 )
 
 // drawing is an image that leaves a mark if its script runs.
@@ -155,7 +156,7 @@ func (c *tab) saveFilesIn(dir string) {
 // awaitSaved evaluates an expression, and waits until the browser has saved a file.
 func (c *tab) awaitSaved(expression string) {
 	c.t.Helper()
-	ctx, done := context.WithTimeout(c.ctx, 3*time.Minute)
+	ctx, done := context.WithTimeout(c.ctx, rig.Timeout)
 	defer done()
 	if err := chromedp.Listen(ctx, func(event any) {
 		if e, ok := event.(*browser.EventDownloadProgress); ok && e.State == "completed" {
