@@ -21,6 +21,7 @@ import (
 // TestUsageHistory stores an object, and reads the usage after the hour has ended.
 func TestUsageHistory(t *testing.T) {
 	t.Parallel()
+	avoidEndOfPeriod()
 	s := newSite(t, 2, 1)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "12345"})

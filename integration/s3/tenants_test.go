@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -29,7 +30,7 @@ func TestTenants(t *testing.T) {
 	state := func() (all string) {
 		for _, path := range []string{"/users", "/buckets", "/defaults", "/settings"} {
 			_, got := manage[any](s, 200, "GET", path, "")
-			all += got.body
+			all += lastHour.ReplaceAllString(got.body, "")
 		}
 		return all
 	}
@@ -55,6 +56,9 @@ func TestTenants(t *testing.T) {
 		t.Errorf("they have changed something:\n%s\n%s", before, after)
 	}
 }
+
+// lastHour is the part of a bucket's usage that changes by itself, at each full hour.
+var lastHour = regexp.MustCompile(`"lastHour":\{[^}]*\}`)
 
 // attack sends a request with all kinds of signatures. The replies must have none of the secrets
 // that are not in the request. It returns how many were refused with 403.
