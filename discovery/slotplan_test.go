@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -13,7 +14,7 @@ import (
 func TestPlanSlots(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
-	for range 500 {
+	for range longtest.Size(t, 100, 500) {
 		v := randomVolume(r, 1+r.IntN(30))
 		for _, id := range v.Names {
 			if r.IntN(5) == 0 {

@@ -201,11 +201,7 @@ func largeCopies() []step {
 // copiesOfParts copy ranges that lie in several parts of an object, and copy these copies. Then the
 // sources are deleted.
 func copiesOfParts() []step {
-	var text strings.Builder
-	for i := range 1_540_000 {
-		fmt.Fprintf(&text, "%06d,", i)
-	}
-	all := text.String()
+	all := digits(11_320_000)
 	one, two, three := all[:5*mib], all[5*mib:10*mib+1000], all[10*mib+1000:]
 	copied := func(to string, from, end int) step {
 		return put(to, "").with("x-amz-copy-source: {b}/from",

@@ -4,6 +4,7 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -58,11 +59,11 @@ func encryptedReads(target, content string, headers ...string) (steps []step) {
 }
 
 func digits(size int) string {
-	var b strings.Builder
-	for i := 0; b.Len() < size; i++ {
-		fmt.Fprintf(&b, "%d ", i)
+	b := make([]byte, 0, size+20)
+	for i := int64(0); len(b) < size; i++ {
+		b = append(strconv.AppendInt(b, i, 10), ' ')
 	}
-	return b.String()[:size]
+	return string(b[:size])
 }
 
 // encryptionDoc is the document of PutBucketEncryption.

@@ -35,9 +35,9 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"ostor"
-	"ostor/daemon"
 	"ostor/gateway/admin"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/storetest"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -73,10 +73,7 @@ type store struct {
 
 func newStore(t *testing.T) *store {
 	t.Helper()
-	c := daemon.Defaults()
-	c.Run, c.Local = harness.ShortDir(t), t.TempDir()
-	c.LogBytes, c.Memtable = 16, 4 // MiB; each start writes a log segment and a reserve
-	c.Profile = "safe"
+	c := storetest.Config(t)
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})
 	harness.Must(t, err)
 	t.Cleanup(func() { harness.Must(t, server.Close()) })
