@@ -122,7 +122,7 @@ var arrows = map[string]string{
 	"internal/testkit/latetest":  "fsbackend fsbackend/fstest/faultfs internal/testkit/...",
 	// A test that needs no gateway must not link one.
 	"internal/testkit/testcluster": "nameserver objserver discovery fsbackend/... internal/cluster " +
-		"internal/testkit/fake internal/testkit/must",
+		"internal/testkit/cleanup internal/testkit/fake internal/testkit/must",
 	"internal/testkit/testgateway": "gateway gateway/account internal/cluster internal/testkit/...",
 }
 

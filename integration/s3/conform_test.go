@@ -10,6 +10,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/integration/conform"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
@@ -54,7 +55,7 @@ func TestConformanceDuringMoves(t *testing.T) {
 			}
 		}
 	}()
-	t.Cleanup(func() { // the table runs in parallel subtests
+	cleanup.Register(t, func() { // the table runs in parallel subtests
 		cancel()
 		if n := <-moved; n < 10 {
 			t.Errorf("slots moved only %d times", n)
@@ -71,7 +72,7 @@ func (s *site) conformSite(t *testing.T) *conform.Site {
 	}
 	plain := s.withJobs().gateway
 	secure := httptest.NewTLSServer(s.gateway)
-	t.Cleanup(secure.Close)
+	cleanup.Register(t, secure.Close)
 	return &conform.Site{Endpoint: plain.URL, Secure: secure.URL, Main: user(&s.alice),
 		Alt: user(&s.bob), Other: user(&s.carol)}
 }

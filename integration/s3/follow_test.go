@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/must"
 	"ostor/migrate"
 )
@@ -31,7 +32,7 @@ func newReporter(t *testing.T) (r *reporter, url string) {
 	t.Helper()
 	r = &reporter{site: newSite(t, 1, 1), streams: map[chan string]bool{}}
 	server := httptest.NewServer(r)
-	t.Cleanup(server.Close)
+	cleanup.Register(t, server.Close)
 	return r, server.URL
 }
 

@@ -21,6 +21,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/gateway/changes"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testgateway"
 )
@@ -51,7 +52,7 @@ func startReplicatingSite(t *testing.T, managed bool) *replicatingSite {
 		}
 		s.now.Load().ServeHTTP(w, r)
 	}))
-	t.Cleanup(func() {
+	cleanup.Register(t, func() {
 		testgateway.CloseReaders(s.now.Load())
 		server.Close()
 	})

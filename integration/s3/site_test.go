@@ -34,6 +34,7 @@ import (
 	"ostor/gateway/traffic"
 	"ostor/integration/conform"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testcluster"
 	"ostor/internal/testkit/testgateway"
@@ -87,12 +88,12 @@ func joinSite(t testing.TB, dir string) *site {
 	running, err := daemon.FindRunning(c, dir+"/s3")
 	must.Succeed(t, err)
 	s.topology = running.Topology
-	t.Cleanup(func() { must.Succeed(t, s.topology.Close()) })
+	cleanup.Register(t, func() { must.Succeed(t, s.topology.Close()) })
 	s.accounts, err = running.Accounts()
 	must.Succeed(t, err)
 	s.createUsers()
 	s.gateway = &testgateway.Server{URL: os.Getenv("OSTOR_ENDPOINT")}
-	t.Cleanup(func() { t.Logf("sent %d requests", sent.Load()) })
+	cleanup.Register(t, func() { t.Logf("sent %d requests", sent.Load()) })
 	return s
 }
 
@@ -105,7 +106,7 @@ func newSiteWith(t testing.TB, o testcluster.Options) *site {
 	s.metrics = prometheus.NewRegistry()
 	s.traffic = traffic.Open(traffic.Options{FS: fs, Gateway: id, Period: time.Hour, Logger: testcluster.Logger(),
 		On: func() bool { return true }, Keep: func() time.Duration { return time.Hour }})
-	t.Cleanup(s.traffic.Close)
+	cleanup.Register(t, s.traffic.Close)
 	return s.with(gateway.Options{KMS: s.kms, Domains: []string{domain}, Websites: []string{conform.WebsiteDomain},
 		Manage: &admin.Options{Volume: s.cluster.Volume.ID, Accounts: s.accounts, Settings: settings{fs},
 			Traffic: traffic.Periods{FS: fs}, Audit: audit.New(fs, 1, nil, testcluster.Logger())},

@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/must"
 	"ostor/nameserver"
@@ -45,7 +46,7 @@ func New(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	c, err := Open(o)
 	must.Succeed(t, err)
-	t.Cleanup(func() {
+	cleanup.Register(t, func() {
 		if err := errors.Join(c.Check(context.Background()), c.Stop(), c.Close()); err != nil {
 			t.Errorf("the cluster at the end of the test: %v", err)
 		}

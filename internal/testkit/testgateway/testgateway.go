@@ -12,6 +12,7 @@ import (
 	"ostor/gateway"
 	"ostor/gateway/account"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testcluster"
 )
@@ -34,7 +35,7 @@ func Start(t testing.TB, topology cluster.Topology, o gateway.Options) *Server {
 		server.Close()
 		CloseReaders(g)
 	})
-	t.Cleanup(stop)
+	cleanup.Register(t, stop)
 	return &Server{Gateway: g, URL: server.URL, Stop: stop}
 }
 
@@ -45,7 +46,7 @@ func Serve(t testing.TB, g *gateway.Gateway) *Server {
 	must.Succeed(t, err)
 	server := gateway.Serve(l, g)
 	stop := sync.OnceFunc(func() { must.Succeed(t, server.Shutdown(context.Background())) })
-	t.Cleanup(stop)
+	cleanup.Register(t, stop)
 	return &Server{Gateway: g, URL: "http://" + l.Addr().String(), Stop: stop}
 }
 
