@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"html"
 	"io"
@@ -33,7 +34,18 @@ var server *ostor.Server
 // accounts are the users of server.
 var accounts *account.Accounts
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+// parallelTests bounds the load on the shared store. An overloaded gateway refuses requests, and
+// the console does not repeat them.
+const parallelTests = 4
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	wanted := flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int)
+	if err := flag.Set("test.parallel", strconv.Itoa(min(wanted, parallelTests))); err != nil {
+		panic(err)
+	}
+	os.Exit(run(m))
+}
 
 func run(m *testing.M) int {
 	debug.SetGCPercent(300) // pages make much garbage beside a small heap

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -15,9 +16,9 @@ import (
 )
 
 // writers is how many requests fill a bucket at once. They share the syncs of the store.
-const writers = 64
+const writers = 12
 
-var s3Transport = &http.Transport{MaxIdleConnsPerHost: 4 * writers, DisableCompression: true}
+var s3Transport = &http.Transport{MaxIdleConnsPerHost: parallelTests * writers, DisableCompression: true}
 
 // client returns an S3 client of the operator.
 func client() *s3api.Client { return clientOf(server.AccessKey, server.SecretKey) }
@@ -45,10 +46,24 @@ func try(t *testing.T, q s3client.Request) (http.Header, string, error) {
 func send(t *testing.T, method, path, query, body string, headers ...string) (http.Header, string) {
 	t.Helper()
 	bucket, key, _ := strings.Cut(path, "/")
-	h, text, err := try(t, s3client.Request{Method: method, Bucket: bucket, Key: key, Query: query,
-		Data: []byte(body), Header: s3api.Headers(headers...)})
-	must.Succeed(t, err)
+	q := s3client.Request{Method: method, Bucket: bucket, Key: key, Query: query, Data: []byte(body),
+		Header: s3api.Headers(headers...)}
+	var h http.Header
+	var text string
+	must.Succeed(t, retrySlowDown(func() (err error) {
+		h, text, err = try(t, q)
+		return err
+	}))
 	return h, text
+}
+
+// retrySlowDown repeats a request that the gateway of a busy machine has refused, as S3 clients do.
+func retrySlowDown(request func() error) error {
+	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		if err := request(); !s3client.HasCode(err, "SlowDown") || time.Now().After(end) {
+			return err
+		}
+	}
 }
 
 // get returns the body of the reply to a GET.
@@ -91,7 +106,7 @@ func inParallel(t *testing.T, n int, f func(i int) error) {
 	for first := range writers {
 		all.Go(func() error {
 			for i := first; i < n; i += writers {
-				if err := f(i); err != nil {
+				if err := retrySlowDown(func() error { return f(i) }); err != nil {
 					return err
 				}
 			}
