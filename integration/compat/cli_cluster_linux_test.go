@@ -10,7 +10,6 @@ import (
 	"os"
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +22,7 @@ func cliCluster(s *cliSession) {
 	s.isolate()
 	s.stdin = "a-long-password\na-long-password\n"
 	s.vars["DIR"] = s.expand("$TMP/mount/ostor")
-	s.env = slices.DeleteFunc(s.env, func(pair string) bool { return strings.HasPrefix(pair, "OSTOR_MOUNT=") })
+	s.store.Env = append(s.store.Env, "OSTOR_MOUNT=") // the commands must find the storage themselves
 	const ctl, replica = "ostor-ctl ", " -r $TMP/replica"
 	s.shape(ctl + "create -n 127.0.0.1" + replica)
 	_, stopReplica := s.start("ostor-cfgd $TMP/replica")
@@ -71,16 +70,16 @@ func cliHosts(s *cliSession) {
 		os.Chmod(s.expand("$TMP/systemctl"), 0o755), os.Chmod(s.vars["TMP"], 0o755)); err != nil {
 		s.t.Fatal(err)
 	}
-	s.env = append(s.env, s.expand("PATH=$TMP:/usr/bin"))
+	s.store.Env = append(s.store.Env, s.expand("PATH=$TMP:/usr/bin"))
 	s.stdin = "a-long-password\na-long-password\n"
 	s.vars["DIR"] = s.expand("$TMP/mount/ostor")
 	s.shape("ostor cluster create $DIR --address 127.0.0.1 --dry-run", "dry_run")
 	const replica = " -r $TMP/replica"
-	s.must("ostor ctl create -n 127.0.0.2" + replica)
+	s.output("ostor ctl create -n 127.0.0.2" + replica)
 	s.start("ostor-cfgd $TMP/replica")
-	s.must("ostor ctl init-storage -n 127.0.0.2 -s $TMP/mount" + replica)
-	s.must("ostor ctl add-host --hostname one --roles OBJ -H 127.0.0.1" + replica)
-	s.must("ostor ctl add-vol -s $TMP/mount" + replica)
+	s.output("ostor ctl init-storage -n 127.0.0.2 -s $TMP/mount" + replica)
+	s.output("ostor ctl add-host --hostname one --roles OBJ -H 127.0.0.1" + replica)
+	s.output("ostor ctl add-vol -s $TMP/mount" + replica)
 	s.shape("ostor cluster join $DIR --address 127.0.0.1 --dry-run")
 	s.shape("ostor cluster hosts $DIR")
 	s.shape("ostor cluster remove $DIR one --local-dir $TMP/local2 --dry-run")
@@ -100,7 +99,7 @@ func (s *cliSession) isolate() {
 	mounts, err := os.ReadFile("/proc/thread-self/mounts")
 	for line := range strings.Lines(string(mounts)) {
 		if point := strings.Fields(line)[1]; strings.HasPrefix(point, os.TempDir()+"/") &&
-			!strings.HasPrefix(s.version.programs["ostor"], point) {
+			!strings.HasPrefix(string(s.store.Programs), point) {
 			unix.Unmount(point, unix.MNT_DETACH) // the copy of another test's mount would keep it alive
 		}
 	}

@@ -1,106 +1,137 @@
 package compat
 
 import (
+	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
-	"ostor/integration/internal/releases"
-	"ostor/integration/programs"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
-// cliVersion is a release, or this checkout, as its commands show it.
-type cliVersion struct {
-	name     string // "today", or a number such as 0.2.0
-	commit   string // of a release
-	src      string
-	helps    map[string]string      // by the words of the command
-	programs map[string]string      // paths
-	commands map[string]*cliCommand // by their words, such as "ostor-ctl trash list"
-}
-
-const cliToday = "today"
+// cliCommands has the commands of a version by their words, such as "ostor-ctl trash list".
+type cliCommands map[string]*cliCommand
 
 // cliCommand is what --help says about a command.
 type cliCommand struct {
-	help    string
-	usage   string // what follows the words of the command
-	aliases []string
-	flags   map[string]cliFlag
+	Usage     string   // what follows the words of the command
+	Aliases   []string `yaml:",omitempty"`
+	Flags     map[string]cliFlag
+	ExitCodes []string          `yaml:"exit-codes,omitempty"`
+	Settings  map[string][2]int `yaml:",omitempty"` // the lowest and the highest value of each
+	Variables []string          `yaml:",omitempty"` // that the help mentions
+
+	// Only records have what a command takes although its help does not say so.
+	HiddenCommands []string `yaml:"hidden-commands,omitempty"`
+	HiddenFlags    []string `yaml:"hidden-flags,omitempty"`
+
+	help string
 }
 
 type cliFlag struct {
-	shorthand string
-	value     string // "none", "optional" or "required"
-	preset    string // the default; "" if it is zero, or only described
+	Short   string `yaml:",omitempty"`
+	Value   string // "none", "optional" or "required"
+	Default string `yaml:",omitempty"` // "" if it is zero, or only described
 }
 
-// cliVersions keeps the versions for all tests, because reading one starts a hundred processes.
-var cliVersions struct {
+// commandsTopic finds what is hidden by trying each hidden name of the source on each command.
+var commandsTopic = topic[cliCommands]{"commands", "0.1.0", func(t *testing.T, v *version) cliCommands {
+	help := cliHelpOf(t, v)
+	source := cliReadSource(t, v)
+	all := cliCommands{}
+	for name, listed := range help.commands {
+		c := *listed
+		program := source.Programs[strings.Fields(name)[0]]
+		for _, hidden := range sortedSet(program.hiddenCommands) {
+			if hidden != "" && help.runs(name+" "+hidden) {
+				c.HiddenCommands = append(c.HiddenCommands, hidden)
+			}
+		}
+		for _, hidden := range sortedSet(program.hiddenFlags) {
+			if hidden != "" && help.runs(name, "--"+hidden+"=0") {
+				c.HiddenFlags = append(c.HiddenFlags, hidden)
+			}
+		}
+		all[name] = &c
+	}
+	return all
+}}
+
+func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+
+// cliHelp is the help of a version.
+type cliHelp struct {
+	programs rig.Programs
+	commands cliCommands
+	texts    sync.Map // the results of textOf, by command line
+}
+
+// cliHelps keeps the help for all tests, because reading it starts a process for each command.
+var cliHelps = struct {
 	sync.Mutex
-	today    *cliVersion
-	releases []*cliVersion
-}
+	byVersion map[string]*cliHelp
+}{byVersion: map[string]*cliHelp{}}
 
-func cliAllVersions(t *testing.T) (now *cliVersion, released []*cliVersion) {
+func cliHelpOf(t *testing.T, v *version) *cliHelp {
 	t.Helper()
-	cliVersions.Lock()
-	defer cliVersions.Unlock()
-	if cliVersions.today == nil {
-		for _, r := range releases.All(t) {
-			released = append(released, cliReadVersion(t, r, r.Source(t), r.Bin(t)))
+	cliHelps.Lock()
+	defer cliHelps.Unlock()
+	if cliHelps.byVersion[v.name] == nil {
+		h := &cliHelp{programs: v.programs(t), commands: cliCommands{}}
+		for program := range cliPrograms(t, v) {
+			h.readCommand(t, program)
 		}
-		bin := today(t)
-		if _, err := programs.Build("ostor/integration/ostor-fuse"); err != nil { // into the same directory
-			t.Fatal(err)
-		}
-		now = cliReadVersion(t, releases.Release{Version: cliToday}, releases.Root(t), bin)
-		cliVersions.today, cliVersions.releases = now, released
+		cliHelps.byVersion[v.name] = h
 	}
-	return cliVersions.today, cliVersions.releases
+	return cliHelps.byVersion[v.name]
 }
 
-func cliReadVersion(t *testing.T, r releases.Release, src, bin string) *cliVersion {
-	v := &cliVersion{name: r.Version, commit: r.Commit, src: src, helps: map[string]string{},
-		programs: map[string]string{}, commands: map[string]*cliCommand{}}
-	if helps, ok := cliRecall[map[string]string](t, v, "help"); ok {
-		v.helps = helps
-	}
-	paths, _ := filepath.Glob(filepath.Join(bin, "ostor*"))
-	for _, path := range paths {
-		if program := filepath.Base(path); v.sourceOf(program) != "" {
-			v.programs[program] = path
-			v.readCommand(t, program)
+// cliPrograms returns the directory in the source for each program of a version.
+func cliPrograms(t *testing.T, v *version) map[string]string {
+	files, err := fs.Glob(os.DirFS(string(v.programs(t))), "ostor*")
+	harness.Must(t, err)
+	dirs := map[string]string{}
+	for _, program := range files {
+		for _, dir := range []string{"cmd/" + program, "integration/" + program} {
+			if _, err := os.Stat(filepath.Join(v.source, dir, "main.go")); err == nil {
+				dirs[program] = dir
+			}
 		}
 	}
-	if len(v.programs) == 0 {
-		t.Fatalf("%s has no programs in %s", v.name, bin)
+	if len(dirs) == 0 {
+		t.Fatalf("%s has no programs in %s", v.name, v.programs(t))
 	}
-	cliKeep(t, v, "help", v.helps)
-	return v
+	return dirs
 }
 
-// sourceOf returns the directory of a program below src, or "".
-func (v *cliVersion) sourceOf(program string) string {
-	for _, dir := range []string{"cmd/" + program, "integration/" + program} {
-		if _, err := os.Stat(filepath.Join(v.src, dir, "main.go")); err == nil {
-			return dir
-		}
+// textOf returns what a command line prints with --help, or "" if the program refuses the line.
+func (h *cliHelp) textOf(line string) string {
+	if text, ok := h.texts.Load(line); ok {
+		return text.(string)
 	}
-	return ""
-}
-
-// helpOf returns what a command line prints with --help, and whether the program takes the line.
-func (v *cliVersion) helpOf(words ...string) (string, bool) {
-	cmd := exec.Command(v.programs[words[0]], append(slices.Clone(words[1:]), "--help")...)
+	words := strings.Fields(line + " --help")
+	cmd := h.programs.Command(words[0], words[1:]...)
 	cmd.Env = []string{}
-	out, err := cmd.Output()
-	return string(out), err == nil
+	text, err := harness.Output(cmd)
+	if err != nil {
+		text = ""
+	}
+	h.texts.Store(line, text)
+	return text
+}
+
+// runs reports whether a version takes a command line that may have hidden or other names.
+func (h *cliHelp) runs(command string, flags ...string) bool {
+	words := strings.Fields(command)
+	text := h.textOf(strings.Join(slices.Concat(words, flags), " "))
+	parent := h.commands[strings.Join(words[:len(words)-1], " ")]
+	return text != "" && (parent == nil || text != parent.help)
 }
 
 var (
@@ -108,31 +139,30 @@ var (
 	cliCommandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) +\S`)
 	// cliDefault is a default as pflag prints it, and not a description such as "(default off)".
 	cliDefault = regexp.MustCompile(`\(default (".*"|\[.*\]|-?\d[\w.]*|true)\)$`)
+	// cliNanoseconds is a default that comes from the clock, and would differ in each record.
+	cliNanoseconds = regexp.MustCompile(`^[12]\d{18}$`)
 )
 
 // readCommand reads the help of a command and of all commands below it.
-func (v *cliVersion) readCommand(t *testing.T, name string) {
-	help, ok := v.helps[name]
-	if !ok {
-		help, ok = v.helpOf(strings.Fields(name)...)
-		v.helps[name] = help
-	}
+func (h *cliHelp) readCommand(t *testing.T, name string) {
+	help := h.textOf(name)
 	at := strings.LastIndex(help, "Usage:\n")
-	if !ok || at < 0 {
-		t.Fatalf("%s --help of %s fails, or has no usage:\n%s", name, v.name, help)
+	if at < 0 {
+		t.Fatalf("%s --help in %s fails, or has no usage:\n%s", name, h.programs, help)
 	}
-	c := &cliCommand{help: help, flags: map[string]cliFlag{}}
-	v.commands[name] = c
+	c := &cliCommand{Flags: map[string]cliFlag{}, ExitCodes: cliExitCodes(help), Settings: cliSettingRanges(help),
+		Variables: sortedSet(cliVariable.FindAllString(help, -1)), help: help}
+	h.commands[name] = c
 	for section := range strings.SplitSeq(help[at:], "\n\n") {
 		switch title, body, _ := strings.Cut(section, ":\n"); title {
 		case "Usage":
 			line, _, _ := strings.Cut(strings.TrimSpace(body), "\n")
-			c.usage = strings.TrimPrefix(line, name)
+			c.Usage = strings.TrimSpace(strings.TrimPrefix(line, name))
 		case "Aliases":
-			c.aliases = strings.Split(strings.TrimSpace(body), ", ")[1:]
+			c.Aliases = strings.Split(strings.TrimSpace(body), ", ")[1:]
 		case "Flags", "Global Flags":
 			for _, m := range cliFlagLine.FindAllStringSubmatch(body, -1) {
-				c.flags[m[2]] = cliParseFlag(m)
+				c.Flags[m[2]] = cliParseFlag(m)
 			}
 		default: // a group of commands, or examples
 			for _, m := range cliCommandLine.FindAllStringSubmatch(body, -1) {
@@ -143,7 +173,7 @@ func (v *cliVersion) readCommand(t *testing.T, name string) {
 				// "ostor ctl" and its like are read under their own names. help and completion are
 				// cobra's.
 				if !strings.HasPrefix(title, "The other commands") && m[1] != "help" && m[1] != "completion" {
-					v.readCommand(t, name+" "+m[1])
+					h.readCommand(t, name+" "+m[1])
 				}
 			}
 		}
@@ -151,36 +181,62 @@ func (v *cliVersion) readCommand(t *testing.T, name string) {
 }
 
 func cliParseFlag(m []string) cliFlag {
-	f := cliFlag{shorthand: m[1], value: "none"}
+	f := cliFlag{Short: m[1], Value: "none"}
 	if m[4] != "" {
-		f.value = "optional"
+		f.Value = "optional"
 	} else if m[3] != "" {
-		f.value = "required"
+		f.Value = "required"
 	}
 	if d := cliDefault.FindStringSubmatch(m[5]); d != nil {
-		f.preset = strings.Trim(d[1], `"`)
+		f.Default = strings.Trim(d[1], `"`)
+	}
+	if cliNanoseconds.MatchString(f.Default) {
+		f.Default = "TIME"
 	}
 	return f
 }
 
+func cliExitCodes(help string) (codes []string) {
+	_, text, _ := strings.Cut(help, "Exit codes")
+	text, _, _ = strings.Cut(text, "\n\n")
+	for _, m := range regexp.MustCompile(`[:;]\s(\d+)\s`).FindAllStringSubmatch(text, -1) {
+		codes = append(codes, m[1])
+	}
+	return codes
+}
+
+// cliSettingRanges returns the lowest and the highest value of the cluster's settings in a help.
+// TestScripts compares their defaults.
+func cliSettingRanges(help string) map[string][2]int {
+	ranges := map[string][2]int{}
+	for _, m := range regexp.MustCompile(`(?m)^  (\w+\.\S+) +(\d+)\.\.(\d+) `).FindAllStringSubmatch(help, -1) {
+		low, _ := strconv.Atoi(m[2])
+		high, _ := strconv.Atoi(m[3])
+		ranges[m[1]] = [2]int{low, high}
+	}
+	return ranges
+}
+
+var cliVariable = regexp.MustCompile(`\b(OSTOR|MINIO|AWS|SOURCE)_[A-Z_]+\b`)
+
 // commandOf returns the command that a line runs. It is "" if the version lacks the command, or one
 // of the flags.
-func (v *cliVersion) commandOf(words []string) string {
+func (all cliCommands) commandOf(words []string) string {
 	name := words[0]
 	for _, word := range words[1:] {
-		if v.commands[name+" "+word] == nil {
+		if all[name+" "+word] == nil {
 			break
 		}
 		name += " " + word
 	}
-	c := v.commands[name]
-	if c == nil || strings.TrimSpace(c.usage) == "[command]" {
+	c := all[name]
+	if c == nil || c.Usage == "[command]" {
 		return ""
 	}
 	for _, word := range words {
 		flag, isFlag := strings.CutPrefix(word, "--")
 		flag, _, _ = strings.Cut(flag, "=")
-		if _, has := c.flags[flag]; isFlag && !has {
+		if _, has := c.Flags[flag]; isFlag && !has {
 			return ""
 		}
 	}
@@ -200,9 +256,9 @@ func newCLIDifferences(t *testing.T, meant map[string]string) *cliDifferences {
 }
 
 // add fails the test, unless a row excuses the difference.
-func (d *cliDifferences) add(release *cliVersion, difference string) (excused bool) {
+func (d *cliDifferences) add(release, difference string) (excused bool) {
 	d.t.Helper()
-	text := release.name + ": " + difference
+	text := release + ": " + difference
 	for pattern := range d.meant {
 		if regexp.MustCompile(pattern).MatchString(text) {
 			d.used[pattern] = true

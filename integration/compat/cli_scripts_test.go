@@ -5,12 +5,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"ostor/integration/internal/harness"
@@ -45,72 +47,107 @@ var cliScriptsMeant = map[string]string{
 	`^0.1.0: ostor-ctl fsck: the line .* were freed`:                    "0.2.0 prints the trash there",
 }
 
-// TestScripts runs the same command lines with each release and with today's programs, on real
-// stores. It compares exit codes, the fields of --json with their types and values, and text.
+// cliTranscripts has the results of scripts, by the name of the script and the command line.
+type cliTranscripts map[string]map[string]cliResult
+
+var scriptsTopic = topic[cliTranscripts]{"scripts", "0.1.0", func(t *testing.T, v *version) cliTranscripts {
+	transcripts, complete := cliRunScripts(t, v)
+	if !complete {
+		t.Fatal("a record needs all scripts")
+	}
+	return transcripts
+}}
+
+// TestScripts runs the command lines that each release has run for its record, on real stores. It
+// compares exit codes, the fields of --json with their types and values, and text.
 func TestScripts(t *testing.T) {
-	longtest.Only(t, "runs all commands of all releases")
+	longtest.Only(t, "runs all commands")
 	t.Parallel()
-	now, released := cliAllVersions(t)
-	versions := append([]*cliVersion{now}, released...)
-	records := make([][]cliRecord, len(cliScripts)*len(versions))
-	ran := make([]bool, len(records))
-	t.Run("run", func(t *testing.T) {
-		for i := range records {
-			script, v := cliScripts[i/len(versions)], versions[i%len(versions)]
-			records[i], ran[i] = cliRecall[[]cliRecord](t, v, script.name)
-			if ran[i] = ran[i] || v != now && v.commands[script.needs] == nil; ran[i] {
+	now, complete := cliRunScripts(t, today(t))
+	commands := maps.Collect(commandsTopic.records(t))
+	d := newCLIDifferences(t, cliScriptsMeant)
+	for release, old := range scriptsTopic.records(t) {
+		for _, script := range cliScripts {
+			results := now[script.name]
+			if results == nil || commands[release][script.needs] == nil {
 				continue
 			}
-			t.Run(script.name+"/"+v.name, func(t *testing.T) {
-				t.Parallel()
+			for line := range results {
+				if _, ok := old[script.name][line]; !ok && commands[release].commandOf(strings.Fields(line)) != "" {
+					t.Errorf("%s has no record of %q: run %s", release, line, recordCommand(release))
+				}
+			}
+			cliCompareResults(d, release, old[script.name], results)
+		}
+	}
+	if complete {
+		d.checkRows()
+	}
+}
+
+func cliCompareResults(d *cliDifferences, release string, old, now map[string]cliResult) {
+	for _, line := range slices.Sorted(maps.Keys(old)) {
+		was := old[line]
+		is, ran := now[line]
+		if !ran {
+			d.t.Errorf("no script runs %q any more: bring it back, or run %s", line, recordCommand(release))
+			continue
+		}
+		if is.Code != was.Code {
+			d.add(release, fmt.Sprintf("%s: the exit code is %d, not %d", line, is.Code, was.Code))
+		}
+		excused := true
+		for _, fact := range is.lacks(was) {
+			if !d.add(release, fmt.Sprintf("%s: %s is gone", line, fact)) {
+				excused = false
+			}
+		}
+		if !excused {
+			d.t.Logf("today it prints:\n%.1500s", is.output)
+		}
+	}
+}
+
+// cliRunScripts runs all scripts that a version can run, at the same time. The result is not
+// complete if a script has failed, or needs root.
+func cliRunScripts(t *testing.T, v *version) (all cliTranscripts, complete bool) {
+	commands := cliHelpOf(t, v).commands
+	all = cliTranscripts{}
+	covered := map[string]bool{}
+	started := 0
+	var mu sync.Mutex
+	var running sync.WaitGroup
+	for _, script := range cliScripts {
+		if v.name != todayName && commands[script.needs] == nil {
+			continue
+		}
+		started++
+		running.Go(func() {
+			t.Run(script.name, func(t *testing.T) {
 				s := newCLISession(t, v)
 				script.run(s)
-				records[i], ran[i] = s.records, true
+				mu.Lock()
+				defer mu.Unlock()
+				all[script.name] = s.results
+				maps.Copy(covered, s.printedJSON)
 			})
-		}
-	})
-	d := newCLIDifferences(t, cliScriptsMeant)
-	covered := map[string]bool{}
-	for i, list := range records {
-		v, first := versions[i%len(versions)], i-i%len(versions)
-		for _, old := range list {
-			covered[v.name+" "+old.Command] = true
-			at := slices.IndexFunc(records[first], func(r cliRecord) bool { return r.Line == old.Line })
-			if v == now || at < 0 { // then today's script has failed
-				continue
-			}
-			r := records[first][at]
-			if r.Code != old.Code {
-				d.add(v, fmt.Sprintf("%s: the exit code is %d, not %d", old.Line, r.Code, old.Code))
-			}
-			excused := true
-			for _, fact := range r.lacks(old) {
-				excused = d.add(v, fmt.Sprintf("%s: %s is gone", old.Line, fact)) && excused
-			}
-			if !excused {
-				t.Logf("%s prints:\n%.1500s\ntoday:\n%.1500s", v.name, old.Output, r.Output)
-			}
+		})
+	}
+	running.Wait()
+	if len(all) < started {
+		return all, false
+	}
+	for name, c := range commands {
+		if _, has := c.Flags["json"]; has && !covered[name] {
+			t.Errorf("%s: no script sees what %s --json prints. Add a line to one of cliScripts", v.name, name)
 		}
 	}
-	if slices.Contains(ran, false) { // a script has failed, or it needs root
-		return
-	}
-	d.checkRows()
-	for _, v := range versions {
-		for name, c := range v.commands {
-			if _, has := c.flags["json"]; has && !covered[v.name+" "+name] {
-				t.Errorf("%s: no script sees what %s --json prints. Add a line to one of cliScripts", v.name, name)
-			}
-		}
-	}
-	for i, list := range records {
-		cliKeep(t, versions[i%len(versions)], cliScripts[i/len(versions)].name, list)
-	}
+	return all, true
 }
 
 // cliUsers manages the users and the settings of one process.
 func cliUsers(s *cliSession) {
-	stop := s.serve("")
+	stop := s.serve()
 	const admin, user = "ostor-s3-admin ", " -e user@example.com"
 	s.text(admin + "query-users -a -X")
 	s.vars["ID"] = s.exact(admin + "create-user" + user + " --mount $DIR -V $VOLUME").field("UserId")
@@ -139,7 +176,7 @@ func cliUsers(s *cliSession) {
 	s.fails("ostor serve --config $TMP/nothing.yaml")
 	s.shape("ostor config")
 	stop()
-	s.serve("")
+	s.serve()
 }
 
 // cliDeclared starts a store as MinIO's scripts do, and applies a file to it.
@@ -157,7 +194,7 @@ func cliDeclared(s *cliSession) {
 
 // cliContents makes encrypted backups with contents, and restores a bucket and the whole store.
 func cliContents(s *cliSession) {
-	stop := s.serve("")
+	stop := s.serve()
 	s.put("/bucket", "")
 	s.put("/bucket/large", strings.Repeat("contents", 40_000))
 	s.write("key", "a passphrase\n")
@@ -177,7 +214,7 @@ func cliContents(s *cliSession) {
 
 // cliEveryday uses the short forms of commands.
 func cliEveryday(s *cliSession) {
-	stop := s.serve("")
+	stop := s.serve()
 	s.write("store.yaml", "buckets: [photos]\n")
 	s.write("key", "a passphrase\n")
 	s.exact("ostor apply $DIR store.yaml")
@@ -193,7 +230,7 @@ func cliEveryday(s *cliSession) {
 
 // cliNouns uses ostor account, user, key, bucket and trace.
 func cliNouns(s *cliSession) {
-	stop := s.serve("")
+	stop := s.serve()
 	for line := range strings.SplitSeq(`account create a@example.com --quota 1GB
 		account quota a@example.com --objects 7
 		account limits a@example.com --get 100
@@ -234,7 +271,7 @@ func cliNouns(s *cliSession) {
 // cliRepair restores names that are older than some objects, repairs the store, and damages it.
 func cliRepair(s *cliSession) {
 	large := strings.Repeat("contents", 40_000)
-	stop := s.serve("")
+	stop := s.serve()
 	s.put("/bucket", "")
 	s.put("/bucket/large", large)
 	s.text("ostor-ctl backup $DIR --service $NS --output $TMP/names")
@@ -311,12 +348,12 @@ func cliServices(s *cliSession) {
 	s.start("ostor-agentd --gateway $FREE")
 	s.await("ostor-ctl agent-status", "ACTIVE", 3)
 	s.shape("ostor-ctl agent-status $DIR", "type", "status", "svc_id")
-	header, _, _ := strings.Cut(s.must("ostor-ctl agent-status"), "\n")
+	header, _, _ := strings.Cut(s.output("ostor-ctl agent-status"), "\n")
 	s.recordText("ostor-ctl agent-status", header)
 	s.fails("ostor-ctl agent-status $TMP/nothing")
-	if _, ok := s.version.commands["ostor"].flags["version"]; ok || s.version.name == cliToday {
-		s.recordText("ostor --version", strings.Join(strings.Fields(s.must("ostor --version"))[:2], " "))
-		s.must("ostor --write-manual-pages $TMP")
+	if _, ok := s.commands["ostor"].Flags["version"]; ok || s.version.name == todayName {
+		s.recordText("ostor --version", strings.Join(strings.Fields(s.output("ostor --version"))[:2], " "))
+		s.output("ostor --write-manual-pages $TMP")
 	}
 }
 
@@ -329,9 +366,9 @@ func cliManagement(s *cliSession) {
 		"Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}`)
 	s.write("nginx", "#!/bin/sh\n")
 	s.write("iam.zip", cliMinIOExport(s.t))
-	s.must("ostor init $DIR --ns 2 --os 2")
-	s.must("ostor-ctl put-settings ostor.local_replication.enabled=1")
-	stop := s.serve("")
+	s.output("ostor init $DIR --ns 2 --os 2")
+	s.output("ostor-ctl put-settings ostor.local_replication.enabled=1")
+	stop := s.serve()
 	for _, bucket := range []string{"/bucket", "/given", "/deleted"} {
 		s.put(bucket, "")
 		s.put(bucket+"/key", "value")
@@ -374,7 +411,8 @@ func cliManagement(s *cliSession) {
 	s.shape(admin + "list-failed-copies -b bucket")
 	s.shape(admin + "retry-failed-copies -b bucket")
 
-	s.env = append(s.env, s.expand("SOURCE_ACCESS_KEY_ID=$ACCESS"), s.expand("SOURCE_SECRET_ACCESS_KEY=$SECRET"),
+	s.store.Env = append(s.store.Env, s.expand("SOURCE_ACCESS_KEY_ID=$ACCESS"),
+		s.expand("SOURCE_SECRET_ACCESS_KEY=$SECRET"),
 		"AWS_ACCESS_KEY_ID="+other.field("AWSAccessKeyId"), "AWS_SECRET_ACCESS_KEY="+other.field("AWSSecretAccessKey"))
 	s.shape("ostor migrate $ENDPOINT --dry-run --bucket bucket")
 	s.shape("ostor-ctl top --interval 1s")

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha1"
 	"encoding/base64"
@@ -15,12 +16,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -28,21 +28,25 @@ import (
 // line, $NAME stands for an entry of vars. A release leaves out the lines whose command or flags it
 // does not have.
 type cliSession struct {
-	t       *testing.T
-	version *cliVersion
-	vars    map[string]string
-	env     []string
-	stdin   string
-	records []cliRecord
+	t        *testing.T
+	version  *version
+	commands cliCommands
+	store    *rig.Store
+	vars     map[string]string
+	stdin    string
+
+	results     map[string]cliResult // by the line, with its number among equal lines
+	printedJSON map[string]bool      // by command
 }
 
-// cliRecord is what a script can rely on in the output of a line.
-type cliRecord struct {
-	Line    string // with its number among equal lines
-	Command string // that has printed JSON, or ""
-	Code    int
-	Facts   map[string]bool // such as "the field .users[].id (string)"
-	Output  string
+// cliResult is what a script can rely on in the output of a line.
+type cliResult struct {
+	Code   int      `yaml:",omitempty"`
+	Lines  []string `yaml:",omitempty"` // of text
+	Fields textSets `yaml:",omitempty"` // the types in JSON by their paths, such as ".users[].id"
+	Values textSets `yaml:",omitempty"` // of some of these fields
+
+	output string
 }
 
 type cliOutput struct {
@@ -50,15 +54,14 @@ type cliOutput struct {
 	code           int
 }
 
-func newCLISession(t *testing.T, v *cliVersion) *cliSession {
-	tmp := harness.ShortDir(t)
-	return &cliSession{t: t, version: v,
-		vars: map[string]string{"TMP": tmp, "DIR": tmp + "/store", "VOLUME": "0100000000000001",
+func newCLISession(t *testing.T, v *version) *cliSession {
+	store := v.newStore(t, "USER=tester")
+	// The output must not depend on the other programs of this machine.
+	store.Env = append(store.Env, "PATH="+store.Home+":"+string(store.Programs))
+	return &cliSession{t: t, version: v, commands: cliHelpOf(t, v).commands, store: store,
+		vars: map[string]string{"TMP": store.Home, "DIR": store.Dir, "VOLUME": "0100000000000001",
 			"NS": "0800000000000000", "NS1": "0800000000000001", "OS": "1000000000000000"},
-		env: []string{"PATH=" + tmp + ":" + filepath.Dir(v.programs["ostor"]), // as installed, for their hints
-			"HOME=" + tmp, "USER=tester", "OSTOR_MOUNT=" + tmp + "/store",
-			"OSTOR_LOCAL_DIR=" + tmp + "/local", "OSTOR_RUN_DIR=" + tmp + "/run", "OSTOR_PROFILE=safe",
-			"AWS_EC2_METADATA_DISABLED=true"}}
+		results: map[string]cliResult{}, printedJSON: map[string]bool{}}
 }
 
 func (s *cliSession) expand(text string) string {
@@ -74,13 +77,14 @@ func (s *cliSession) write(name, text string) {
 
 // has reports whether the session runs a line.
 func (s *cliSession) has(line string) bool {
-	return s.version.name == cliToday || s.version.commandOf(strings.Fields(line)) != ""
+	return s.version.name == todayName || s.commands.commandOf(strings.Fields(line)) != ""
 }
 
 func (s *cliSession) command(line string) *exec.Cmd {
 	words := strings.Fields(s.expand(line))
-	cmd := exec.Command(s.version.programs[words[0]], words[1:]...)
-	cmd.Dir, cmd.Env, cmd.Stdin = s.vars["TMP"], s.env, strings.NewReader(s.stdin)
+	cmd := s.store.Command(words[0], words[1:]...)
+	cmd.Dir = s.store.Home
+	cmd.Stdin = strings.NewReader(s.stdin)
 	return cmd
 }
 
@@ -96,7 +100,8 @@ func (s *cliSession) run(line string) cliOutput {
 	return cliOutput{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 
-func (s *cliSession) must(line string) string {
+// output returns what a line prints, and records nothing. The line must succeed.
+func (s *cliSession) output(line string) string {
 	s.t.Helper()
 	out := s.run(line)
 	if out.code != 0 {
@@ -109,10 +114,11 @@ func (s *cliSession) must(line string) string {
 // the named fields.
 func (s *cliSession) shape(line string, values ...string) cliOutput {
 	s.t.Helper()
-	if line += " --json"; !s.has(line) {
+	line += " --json"
+	if !s.has(line) {
 		return cliOutput{}
 	}
-	out := cliOutput{stdout: s.must(line)}
+	out := cliOutput{stdout: s.output(line)}
 	s.recordJSON(line, out, values)
 	return out
 }
@@ -127,7 +133,7 @@ func (s *cliSession) exact(line string) cliOutput {
 func (s *cliSession) text(line string) {
 	s.t.Helper()
 	if s.has(line) {
-		s.recordText(line, s.must(line))
+		s.recordText(line, s.output(line))
 	}
 }
 
@@ -150,7 +156,7 @@ func (s *cliSession) fails(line string) {
 // await runs a line until its output has a text so many times.
 func (s *cliSession) await(line, text string, times int) {
 	s.t.Helper()
-	harness.Within(3*time.Minute).Every(time.Second).For(s.t, line, func() error {
+	rig.Wait.Every(time.Second).For(s.t, line, func() error {
 		if out := s.run(line); strings.Count(out.stdout, text) != times {
 			return fmt.Errorf("it does not print %s %d times:\n%s%s", text, times, out.stdout, out.stderr)
 		}
@@ -161,16 +167,17 @@ func (s *cliSession) await(line, text string, times int) {
 // start starts a server, and returns its first line. stop ends it, and returns its log.
 func (s *cliSession) start(line string) (first cliOutput, stop func() string) {
 	s.t.Helper()
-	const patience = 10 * time.Minute
-	p := harness.Start(s.t, s.command(line), syscall.SIGTERM)
-	stop = sync.OnceValue(func() string {
-		if err := p.Stop(syscall.SIGTERM, patience); err != nil {
-			s.t.Errorf("%s: %v", line, err)
+	service := rig.StartService(s.t, func() *exec.Cmd { return s.command(line) })
+	stopped := false
+	stop = func() string {
+		if !stopped {
+			stopped = true
+			service.Stop()
 		}
-		return p.Log()
-	})
+		return service.Log()
+	}
 	s.t.Cleanup(func() { stop() })
-	first.stdout = p.Ready(s.t, ".*", patience)[0] + "\n"
+	first.stdout = service.Ready(s.t, ".*", rig.Timeout)[0] + "\n"
 	if strings.Contains(line, "--json") {
 		s.recordJSON(line, first, nil)
 	} else {
@@ -180,9 +187,9 @@ func (s *cliSession) start(line string) (first cliOutput, stop func() string) {
 }
 
 // serve starts ostor serve, and sets $ENDPOINT, $ACCESS and $SECRET.
-func (s *cliSession) serve(flags string) (stop func() string) {
+func (s *cliSession) serve() (stop func() string) {
 	s.t.Helper()
-	first, stop := s.start("ostor serve $DIR --listen 127.0.0.1:0 --json " + flags)
+	first, stop := s.start("ostor serve $DIR --listen 127.0.0.1:0 --json")
 	s.vars["ENDPOINT"], s.vars["ACCESS"] = first.field("endpoint"), first.field("accessKey")
 	if secret := first.field("secretKey"); secret != "" {
 		s.vars["SECRET"] = secret
@@ -198,32 +205,28 @@ func (o cliOutput) field(name string) string {
 	return ""
 }
 
-func (s *cliSession) record(r cliRecord) {
-	equal := 1
-	for _, earlier := range s.records {
-		if earlier.Line == r.Line || strings.HasPrefix(earlier.Line, r.Line+" #") {
-			equal++
+func (s *cliSession) record(line string, r cliResult) {
+	key := line
+	for n := 2; ; n++ {
+		if _, taken := s.results[key]; !taken {
+			s.results[key] = r
+			return
 		}
+		key = fmt.Sprintf("%s #%d", line, n)
 	}
-	if equal > 1 {
-		r.Line += fmt.Sprintf(" #%d", equal)
-	}
-	s.records = append(s.records, r)
 }
 
-const cliLineFact = "the line "
-
 func (s *cliSession) recordText(line, output string) {
-	r := cliRecord{Line: line, Facts: map[string]bool{}, Output: output}
+	var lines []string
 	for text := range strings.Lines(output) {
-		r.Facts[cliLineFact+strings.Join(strings.Fields(s.mask(text)), " ")] = true
+		lines = append(lines, strings.Join(strings.Fields(s.mask(text)), " "))
 	}
-	s.record(r)
+	s.record(line, cliResult{Lines: sortedSet(lines), output: output})
 }
 
 func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 	s.t.Helper()
-	r := cliRecord{Line: line, Code: out.code, Facts: map[string]bool{}, Output: out.stdout}
+	r := cliResult{Code: out.code, Fields: textSets{}, Values: textSets{}, output: out.stdout}
 	var walk func(path string, v any)
 	walk = func(path string, v any) {
 		kind := fmt.Sprintf("%T", v)
@@ -245,10 +248,10 @@ func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 			}
 		default:
 			if slices.Contains(values, "") || slices.Contains(values, path[strings.LastIndex(path, ".")+1:]) {
-				r.Facts[fmt.Sprintf("the value %s = %s", path, s.mask(fmt.Sprint(v)))] = true
+				r.Values.add(cmp.Or(path, "."), s.mask(fmt.Sprint(v)))
 			}
 		}
-		r.Facts[fmt.Sprintf("the field %s (%s)", path, strings.Replace(kind, "float64", "number", 1))] = true
+		r.Fields.add(cmp.Or(path, "."), strings.Replace(kind, "float64", "number", 1))
 	}
 	for d := json.NewDecoder(strings.NewReader(out.stdout)); ; {
 		var v any
@@ -259,10 +262,10 @@ func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 		}
 		walk("", v)
 	}
-	if out.code == 0 && (len(r.Facts) > 0 || slices.Contains(values, "")) { // exact may expect silence
-		r.Command = s.version.commandOf(strings.Fields(line))
+	if out.code == 0 && (len(r.Fields) > 0 || slices.Contains(values, "")) { // exact may expect silence
+		s.printedJSON[s.commands.commandOf(strings.Fields(line))] = true
 	}
-	s.record(r)
+	s.record(line, r)
 }
 
 // cliMasks match what differs from one run to the next.
@@ -287,15 +290,24 @@ func (s *cliSession) mask(text string) string {
 	return text
 }
 
-// lacks returns the facts of an old record that r does not have.
-func (r cliRecord) lacks(old cliRecord) (facts []string) {
-	now := slices.Collect(maps.Keys(r.Facts))
-	for _, fact := range slices.Sorted(maps.Keys(old.Facts)) {
-		grown := func(line string) bool { return strings.HasPrefix(line, fact) }
-		if !r.Facts[fact] && (!strings.HasPrefix(fact, cliLineFact) || !slices.ContainsFunc(now, grown)) {
-			facts = append(facts, fact)
+// lacks describes what an old result has, and r does not. A line of text may have grown.
+func (r cliResult) lacks(old cliResult) (facts []string) {
+	for _, was := range old.Lines {
+		if !slices.ContainsFunc(r.Lines, func(is string) bool { return strings.HasPrefix(is, was) }) {
+			facts = append(facts, "the line "+was)
 		}
 	}
+	compare := func(format string, was, is textSets) {
+		for _, path := range slices.Sorted(maps.Keys(was)) {
+			for _, item := range was[path] {
+				if !slices.Contains(is[path], item) {
+					facts = append(facts, fmt.Sprintf(format, path, item))
+				}
+			}
+		}
+	}
+	compare("the field %s (%s)", old.Fields, r.Fields)
+	compare("the value %s = %s", old.Values, r.Values)
 	return facts
 }
 

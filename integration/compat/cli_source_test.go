@@ -6,8 +6,6 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io/fs"
-	"os"
 	"path"
 	"reflect"
 	"regexp"
@@ -16,25 +14,37 @@ import (
 	"strings"
 	"testing"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 )
 
 // cliSource has what the source of a version says, and its help does not.
 type cliSource struct {
-	keys      map[string]string // of the configuration file, with their kinds
-	variables map[string]bool   // that are read by their names
-	// fields has the kinds of the JSON fields of exported types, by "folder.Type field". A program
-	// prints some of them only when they are not empty, or after an error.
-	fields   map[string]string
-	programs map[string]*cliProgramSource // by their directories
+	Keys      map[string]string // of the configuration file, with their kinds
+	Variables map[string]bool   // that are read by their names
+	// Types has the kinds of the JSON fields of exported types, by "folder.Type" and field. A
+	// program prints some of them only when they are not empty, or after an error.
+	Types    map[string]map[string]string
+	Programs map[string]*cliProgramSource // by their names
 }
 
 type cliProgramSource struct {
-	flags          map[string][]string // kinds; commands may use a name for different things
-	hiddenFlags    []string
-	hiddenCommands []string
-	fields         map[string][]string // kinds of the JSON fields that the program makes itself
+	Flags  textSets // their kinds; commands may use a name for different things
+	Fields textSets // the kinds of the JSON fields that the program makes itself
+
+	hiddenFlags, hiddenCommands []string
 }
+
+// textSets has a sorted set of texts for each name.
+type textSets map[string][]string
+
+func (s textSets) add(name, text string) {
+	if name != "" && !slices.Contains(s[name], text) {
+		s[name] = sortedSet(append(s[name], text))
+	}
+}
+
+var sourceTopic = topic[*cliSource]{"source", "0.1.0", cliReadSource}
 
 // cliParts has the directories and files that hold the flags and the output of a program, besides
 // the directory of its main function.
@@ -48,45 +58,40 @@ var cliParts = map[string]string{
 	"cmd/internal/service/objectserver.go": "cmd/ostor-os",
 }
 
-// cliRenamed has the types with JSON fields that releases called by another name.
+// cliRenamed has the types with JSON fields that releases called by another name. After adding a
+// row, run make record RELEASE=all.
 var cliRenamed = map[string]string{"internal/backup/repository.Point": "internal/backup/repository.Snapshot"}
 
 // cliWorthParsing matches the files outside of programs that have something for a cliSource.
 var cliWorthParsing = []string{`json:"`, `mapstructure:"`, "os.Getenv(", "os.LookupEnv("}
 
-func cliReadSource(t *testing.T, v *cliVersion) *cliSource {
-	s := &cliSource{keys: map[string]string{}, variables: map[string]bool{}, fields: map[string]string{},
-		programs: map[string]*cliProgramSource{}}
-	for program := range v.programs {
-		s.programs[v.sourceOf(program)] = &cliProgramSource{flags: map[string][]string{}, fields: map[string][]string{}}
+func cliReadSource(t *testing.T, v *version) *cliSource {
+	s := &cliSource{Keys: map[string]string{}, Variables: map[string]bool{}, Types: map[string]map[string]string{},
+		Programs: map[string]*cliProgramSource{}}
+	byDirectory := map[string]*cliProgramSource{}
+	for program, dir := range cliPrograms(t, v) {
+		s.Programs[program] = &cliProgramSource{Flags: textSets{}, Fields: textSets{}}
+		byDirectory[dir] = s.Programs[program]
 	}
-	src := os.DirFS(v.src)
-	err := fs.WalkDir(src, ".", func(name string, d fs.DirEntry, err error) error {
-		if name == "internal/tools" || path.Base(name) == "testdata" || name == ".git" && d.IsDir() {
-			return fs.SkipDir
+	v.walk(t, func(name string) {
+		moved := releases.Today(name)
+		p := byDirectory[cmp.Or(cliParts[moved], cliParts[path.Dir(moved)], path.Dir(moved))]
+		if !isCode(name) || p == nil && strings.HasPrefix(name, "integration/") {
+			return
 		}
-		today := releases.Today(name)
-		p := s.programs[cmp.Or(cliParts[today], cliParts[path.Dir(today)], path.Dir(today))]
-		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") ||
-			p == nil && strings.HasPrefix(name, "integration/") {
-			return err
-		}
-		b, err := fs.ReadFile(src, name)
-		text := string(b)
+		text := v.read(t, name)
 		if p == nil && !slices.ContainsFunc(cliWorthParsing, func(w string) bool { return strings.Contains(text, w) }) {
-			return err
+			return
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
-		if err == nil {
-			s.read(today, file)
-			if p != nil {
-				ast.Inspect(file, p.read)
-			}
+		harness.Must(t, err)
+		s.read(moved, file)
+		if p != nil {
+			ast.Inspect(file, p.read)
 		}
-		return err
 	})
-	if err != nil || len(s.keys) == 0 || len(s.variables) == 0 {
-		t.Fatalf("the source of %s has %d keys and %d variables: %v", v.name, len(s.keys), len(s.variables), err)
+	if len(s.Keys) == 0 || len(s.Variables) == 0 {
+		t.Fatalf("the source of %s has %d keys and %d variables", v.name, len(s.Keys), len(s.Variables))
 	}
 	return s
 }
@@ -98,16 +103,16 @@ func (s *cliSource) read(name string, file *ast.File) {
 		case *ast.CallExpr:
 			f := types.ExprString(n.Fun)
 			if (f == "os.Getenv" || f == "os.LookupEnv") && !forTests && cliLiteral(n.Args[0]) != "" {
-				s.variables[cliLiteral(n.Args[0])] = true
+				s.Variables[cliLiteral(n.Args[0])] = true
 			}
 		case *ast.TypeSpec:
 			if record, ok := n.Type.(*ast.StructType); ok && n.Name.IsExported() && file.Name.Name != "main" {
 				for key, kind := range cliTagged(record, "mapstructure") {
-					s.keys[key] = kind
+					s.Keys[key] = kind
 				}
-				for field, kind := range cliTagged(record, "json") {
+				if fields := cliTagged(record, "json"); len(fields) > 0 {
 					typ := path.Dir(name) + "." + n.Name.Name
-					s.fields[cmp.Or(cliRenamed[typ], typ)+" "+field] = kind
+					s.Types[cmp.Or(cliRenamed[typ], typ)] = fields
 				}
 			}
 		}
@@ -119,21 +124,16 @@ func (s *cliSource) read(name string, file *ast.File) {
 var cliFlagMethod = regexp.MustCompile(`^(Bool|String|Duration|Float|Int|Uint|)\d*(Slice|Array|Func)?(Var)?P?$`)
 
 func (p *cliProgramSource) read(n ast.Node) bool {
-	field := func(name, kind string) {
-		if name != "" {
-			p.fields[name] = append(p.fields[name], kind)
-		}
-	}
 	switch n := n.(type) {
 	case *ast.CallExpr:
 		p.readCall(n)
 	case *ast.StructType:
 		for name, kind := range cliTagged(n, "json") {
-			field(name, kind)
+			p.Fields.add(name, kind)
 		}
 	case *ast.AssignStmt: // facts["name"] = value
 		if index, ok := n.Lhs[0].(*ast.IndexExpr); ok {
-			field(cliLiteral(index.Index), "")
+			p.Fields.add(cliLiteral(index.Index), "")
 		}
 	case *ast.CompositeLit:
 		kind, elements := "", map[string]ast.Expr{}
@@ -144,14 +144,14 @@ func (p *cliProgramSource) read(n ast.Node) bool {
 			if pair, ok := e.(*ast.KeyValueExpr); ok {
 				elements[types.ExprString(pair.Key)] = pair.Value
 				if kind == "fields" || kind == "map[string]any" {
-					field(cliLiteral(pair.Key), "")
+					p.Fields.add(cliLiteral(pair.Key), "")
 				}
 			} else if inner, ok := e.(*ast.CompositeLit); ok && kind == "[]field" {
-				field(cliLiteral(inner.Elts[0]), "")
+				p.Fields.add(cliLiteral(inner.Elts[0]), "")
 			}
 		}
 		if kind == "field" && len(n.Elts) > 0 {
-			field(cliLiteral(n.Elts[0]), "")
+			p.Fields.add(cliLiteral(n.Elts[0]), "")
 		}
 		if kind == "cobra.Command" && (elements["Hidden"] != nil || elements["Deprecated"] != nil) {
 			name, _, _ := strings.Cut(cliLiteral(elements["Use"]), " ")
@@ -184,9 +184,7 @@ func (p *cliProgramSource) readCall(call *ast.CallExpr) {
 	case "Array": // takes commas as a part of the value
 		kind = "repeated text"
 	}
-	if name != "" {
-		p.flags[name] = append(p.flags[name], kind)
-	}
+	p.Flags.add(name, kind)
 }
 
 // cliTagged returns the kinds of the fields of a struct by their names in a format. It is empty if

@@ -10,20 +10,20 @@ import (
 )
 
 // TestGatewaySwitches sends real requests to gateways with sigv2 and default-cors from each source.
-// Each release that has these settings must give the same answers as today's programs.
+// Each release that has these settings must give the same answers when it is recorded.
 func TestGatewaySwitches(t *testing.T) {
 	longtest.Only(t, "starts many gateways")
+	checkSwitches(t, []*version{today(t)})
+}
+
+func checkSwitches(t *testing.T, versions []*version) {
 	t.Parallel()
-	now, released := cliAllVersions(t)
-	for _, v := range append([]*cliVersion{now}, released...) {
-		_, done := cliRecall[bool](t, v, "switches")
-		if s := (cliSession{version: v}); s.has("ostor-s3gw --sigv2") && !done {
-			t.Run(v.name, func(t *testing.T) {
-				t.Parallel()
-				cliSwitches(newCLISession(t, v))
-				cliKeep(t, v, "switches", true)
-			})
-		}
+	for _, v := range versions {
+		t.Run(v.name, func(t *testing.T) {
+			if s := newCLISession(t, v); s.has("ostor-s3gw --sigv2") {
+				cliSwitches(s)
+			}
+		})
 	}
 }
 
@@ -35,11 +35,12 @@ func cliSwitches(s *cliSession) {
 	// try starts a gateway with variables, and checks which features it has.
 	try := func(variables, line, want string) {
 		s.t.Helper()
-		defer func(env []string) { s.env = env }(s.env)
-		s.env = append(strings.Fields(variables), s.env...)
+		defer func(env []string) { s.store.Env = env }(s.store.Env)
+		s.store.Env = append(strings.Fields(variables), s.store.Env...)
 		s.vars["FREE"] = harness.FreeAddress(s.t)
 		first, stop := s.start(line)
-		if s.vars["ENDPOINT"] = "http://" + s.vars["FREE"]; strings.HasPrefix(line, "ostor-agentd") {
+		if strings.HasPrefix(line, "ostor-agentd") {
+			s.vars["ENDPOINT"] = "http://" + s.vars["FREE"]
 			s.await("ostor-ctl agent-status $DIR", "ACTIVE", 3)
 		} else {
 			_, address, _ := strings.Cut(first.stdout, "http://")
@@ -53,7 +54,7 @@ func cliSwitches(s *cliSession) {
 		}
 	}
 	const gateway, serve = "ostor-s3gw $DIR --listen 127.0.0.1:0 ", "ostor serve $DIR --json --listen 127.0.0.1:0 "
-	stop := s.serve("")
+	stop := s.serve()
 	s.put("/bucket", "")
 	try("", gateway, "sigv2 cors")
 	try("", gateway+"--sigv2=false --default-cors=false", "")
@@ -66,7 +67,7 @@ func cliSwitches(s *cliSession) {
 	stop()
 	try("OSTOR_SIGV2=false", serve+"--default-cors=false", "")
 	try("", "ostor-agentd $DIR --gateway $FREE --config c.yaml --default-cors=false", "")
-	s.must("ostor-ctl put-settings $DIR ostor.sigv2.enabled=0 ostor.default_cors.enabled=0")
+	s.output("ostor-ctl put-settings $DIR ostor.sigv2.enabled=0 ostor.default_cors.enabled=0")
 	try("", serve+"--sigv2=true --default-cors=true", "")
 }
 

@@ -8,10 +8,18 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"ostor/integration/internal/releases"
-	"ostor/internal/testkit/longtest"
 )
+
+// chart has the values of the Helm chart.
+type chart struct {
+	Schema   *jsonSchema
+	Defaults any
+}
+
+var chartTopic = topic[chart]{"chart", "0.2.0", func(t *testing.T, v *version) chart {
+	dir := v.source + "/contrib/helm/ostor/"
+	return chart{readDocument[*jsonSchema](t, dir+"values.schema.json"), readDocument[any](t, dir+"values.yaml")}
+}}
 
 // meantInChart has differences from the chart of a release, each with its reason.
 var meantInChart = map[string]string{}
@@ -19,18 +27,14 @@ var meantInChart = map[string]string{}
 // TestChartValues checks that the Helm chart takes the values of each release, and that their
 // defaults are the same.
 func TestChartValues(t *testing.T) {
-	longtest.Only(t, "needs the source of each release")
 	t.Parallel()
-	const chart = "/contrib/helm/ostor/"
+	now := chartTopic.observe(t, today(t))
 	breaks := map[string][]string{}
-	for _, r := range releases.Since(t, "0.2.0") { // the first with a chart
-		old, now := r.Source(t)+chart, releases.Root(t)+chart
-		was := readDocument[*jsonSchema](t, old+"values.schema.json")
-		is := readDocument[*jsonSchema](t, now+"values.schema.json")
-		c := schemaComparison{old: was.Definitions, now: is.Definitions}
-		c.compare("values", fromUser, was, is)
-		c.compareDefaults("values", readDocument[any](t, old+"values.yaml"), readDocument[any](t, now+"values.yaml"))
-		breaks[r.Version] = c.breaks
+	for release, old := range chartTopic.records(t) {
+		c := schemaComparison{old: old.Schema.Definitions, now: now.Schema.Definitions}
+		c.compare("values", fromUser, old.Schema, now.Schema)
+		c.compareDefaults("values", old.Defaults, now.Defaults)
+		breaks[release] = c.breaks
 	}
 	reportBreaks(t, breaks, meantInChart)
 }
@@ -47,6 +51,8 @@ func (c *schemaComparison) compareDefaults(where string, old, now any) {
 	}
 }
 
+var unitsTopic = topic[map[string][]string]{"units", "0.1.0", unitsOf}
+
 // meantInUnits has differences from the units of a release, each with its reason.
 var meantInUnits = map[string]string{}
 
@@ -56,19 +62,18 @@ var unitSettings = regexp.MustCompile(`(?m)^(EnvironmentFile|StateDirectory|Logs
 
 // TestUnitNames checks that each unit of systemd that a release had exists, with the same paths.
 func TestUnitNames(t *testing.T) {
-	longtest.Only(t, "needs the source of each release")
 	t.Parallel()
-	now := unitsOf(t, releases.Root(t))
+	now := unitsOf(t, today(t))
 	breaks := map[string][]string{}
-	for _, r := range releases.All(t) {
-		for unit, settings := range unitsOf(t, r.Source(t)) {
+	for release, old := range unitsTopic.records(t) {
+		for unit, settings := range old {
 			if _, ok := now[unit]; !ok {
-				breaks[r.Version] = append(breaks[r.Version], "contrib/"+unit+": is gone")
+				breaks[release] = append(breaks[release], "contrib/"+unit+": is gone")
 				continue
 			}
 			for _, s := range settings {
 				if !slices.Contains(now[unit], s) {
-					breaks[r.Version] = append(breaks[r.Version], "contrib/"+unit+": "+s+" is gone")
+					breaks[release] = append(breaks[release], "contrib/"+unit+": "+s+" is gone")
 				}
 			}
 		}
@@ -77,11 +82,11 @@ func TestUnitNames(t *testing.T) {
 }
 
 // unitsOf returns the unitSettings of each unit in the source of ostor, by the unit's name.
-func unitsOf(t *testing.T, source string) map[string][]string {
+func unitsOf(t *testing.T, v *version) map[string][]string {
 	t.Helper()
 	units := map[string][]string{}
 	for _, kind := range []string{"service", "timer", "socket", "target"} {
-		files, _ := filepath.Glob(source + "/contrib/*." + kind)
+		files, _ := filepath.Glob(v.source + "/contrib/*." + kind)
 		for _, file := range files {
 			text, err := os.ReadFile(file)
 			if err != nil {
@@ -97,7 +102,7 @@ func unitsOf(t *testing.T, source string) map[string][]string {
 		}
 	}
 	if len(units) == 0 {
-		t.Fatalf("%s/contrib has no units", source)
+		t.Fatalf("%s/contrib has no units", v.source)
 	}
 	return units
 }

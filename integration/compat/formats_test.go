@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"ostor/integration/internal/releases"
-	"ostor/internal/testkit/longtest"
 )
 
 // storedFormat says where the source has the versions of a format in docs/reference/formats.md.
@@ -153,34 +152,39 @@ var (
 	listedFormat    = regexp.MustCompile(`^(.+?)(?:\\\*)?(?: \(([\d, ]+)\))?$`) // name\* (2, 3)
 )
 
+// formatVersions has the versions that the probes find in a source tree, by probe.
+type formatVersions map[string][]string
+
+var formatsTopic = topic[formatVersions]{"formats", "0.1.0", func(t *testing.T, v *version) formatVersions {
+	return readFormatSource(t, v).versions
+}}
+
 // formatSource is what a source tree says about formats.
 type formatSource struct {
-	versions map[string][]string // by probe
-	code     map[string][]string // the files of each package, without tests
+	versions formatVersions
+	words    map[string][]string // that the probes look for, by package
 	pages    []string            // paths of the FORMAT.md files
 }
 
-func readFormatSource(t *testing.T, root string) formatSource {
+func readFormatSource(t *testing.T, v *version) formatSource {
 	t.Helper()
-	s := formatSource{versions: map[string][]string{}, code: map[string][]string{}}
-	err := fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && (name == "integration" || name == "internal/tools" || name != "." && name[0] == '.'):
-			return fs.SkipDir
-		case d.Name() == "FORMAT.md":
-			s.pages = append(s.pages, name)
-		case path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go"):
-			b, err := os.ReadFile(filepath.Join(root, name))
-			s.add(releases.Today(path.Dir(name)), string(b))
-			return err
+	s := formatSource{versions: formatVersions{}, words: map[string][]string{}}
+	for _, f := range storedFormats {
+		for probe := range strings.FieldsSeq(f.probes) {
+			if pkg, word, ok := strings.Cut(probe, ":="); ok {
+				s.words[pkg] = append(s.words[pkg], word)
+			}
 		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
+	v.walk(t, func(name string) {
+		switch {
+		case strings.HasPrefix(name, "integration/"):
+		case path.Base(name) == "FORMAT.md":
+			s.pages = append(s.pages, name)
+		case isCode(name):
+			s.add(releases.Today(path.Dir(name)), v.read(t, name))
+		}
+	})
 	return s
 }
 
@@ -188,7 +192,11 @@ func readFormatSource(t *testing.T, root string) formatSource {
 // there as the unexported one, so that a probe also fits the source of releases.
 func (s formatSource) add(pkg, code string) {
 	pkg, _, internal := strings.Cut(pkg, "/internal/")
-	s.code[pkg] = append(s.code[pkg], code)
+	for _, word := range s.words[pkg] {
+		if strings.Contains(code, word) {
+			s.versions[pkg+":="+word] = []string{"1"}
+		}
+	}
 	for line := range strings.Lines(code) {
 		if !strings.Contains(line, "ersion") && !strings.Contains(line, "ormat") {
 			continue
@@ -205,14 +213,10 @@ func (s formatSource) add(pkg, code string) {
 	}
 }
 
-// versionsOf returns the versions of a format that the source writes.
-func (s formatSource) versionsOf(f storedFormat) (versions []string) {
+// of returns the versions of a format that the source writes.
+func (v formatVersions) of(f storedFormat) (versions []string) {
 	for probe := range strings.FieldsSeq(f.probes) {
-		versions = append(versions, s.versions[probe]...)
-		pkg, word, ok := strings.Cut(probe, ":=")
-		if ok && slices.ContainsFunc(s.code[pkg], func(code string) bool { return strings.Contains(code, word) }) {
-			versions = append(versions, "1")
-		}
+		versions = append(versions, v[probe]...)
 	}
 	slices.Sort(versions)
 	return slices.Compact(versions)
@@ -272,10 +276,10 @@ func versionsIn(cells ...string) []string {
 func TestFormatTable(t *testing.T) {
 	t.Parallel()
 	root, table := releases.Root(t), readFormatTable(t)
-	source := readFormatSource(t, root)
+	source := readFormatSource(t, today(t))
 	unlisted := maps.Clone(source.versions)
 	for name, f := range storedFormats {
-		for _, v := range source.versionsOf(f) {
+		for _, v := range source.versions.of(f) {
 			if !slices.Contains(versionsIn(table.cells[name]...), v) {
 				t.Errorf("docs/reference/formats.md lacks version %s of %q: add it to the last column", v, name)
 			}
@@ -301,25 +305,16 @@ func TestFormatTable(t *testing.T) {
 	}
 }
 
-// TestFormatTableOfReleases checks each column of docs/reference/formats.md against the source of
+// TestFormatTableOfReleases checks each column of docs/reference/formats.md against the record of
 // its release. The column after the last release describes today's source.
 func TestFormatTableOfReleases(t *testing.T) {
-	longtest.Only(t, "it reads the source of the releases")
 	t.Parallel()
-	table, all := readFormatTable(t), releases.All(t)
+	table := readFormatTable(t)
 	written := map[string][]string{} // by the releases so far
-	for i := range len(all) + 1 {
-		root, release, column := releases.Root(t), "the coming release", -1
-		if i < len(all) {
-			root, release, column = all[i].Source(t), all[i].Version, slices.Index(table.releases, all[i].Version)
-		} else if last := len(table.releases) - 1; table.releases[last] != all[i-1].Version {
-			column = last
-		}
-		source := readFormatSource(t, root)
+	check := func(release string, versions formatVersions) {
+		column := slices.Index(table.releases, release)
 		for name, f := range storedFormats {
-			first := slices.DeleteFunc(source.versionsOf(f), func(v string) bool {
-				return slices.Contains(written[name], v)
-			})
+			first := slices.DeleteFunc(versions.of(f), func(v string) bool { return slices.Contains(written[name], v) })
 			written[name] = append(written[name], first...)
 			var listed []string
 			if column >= 0 {
@@ -327,9 +322,16 @@ func TestFormatTableOfReleases(t *testing.T) {
 			}
 			if !slices.Equal(listed, first) {
 				t.Errorf("docs/reference/formats.md says that %s first wrote the versions %v of %q, "+
-					"and its source says %v",
-					release, listed, name, first)
+					"and its source says %v", release, listed, name, first)
 			}
 		}
 	}
+	coming := table.releases[len(table.releases)-1]
+	for release, versions := range formatsTopic.records(t) {
+		check(release, versions)
+		if release == coming {
+			coming = "the coming release" // it has no column yet
+		}
+	}
+	check(coming, formatsTopic.observe(t, today(t)))
 }

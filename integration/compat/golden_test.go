@@ -1,16 +1,14 @@
 package compat
 
 import (
-	"bytes"
-	"io/fs"
-	"os"
+	"crypto/sha256"
+	"fmt"
 	"path"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"ostor/integration/internal/releases"
-	"ostor/internal/testkit/longtest"
 )
 
 const goldenDir = "/testdata/golden/"
@@ -25,35 +23,38 @@ var goldenColumns = map[string]struct{ upTo, reason string }{
 		"the other columns chose the object server of a new object, which its name stores"},
 }
 
+// goldenFile has hashes of a golden file.
+type goldenFile struct {
+	Hash string
+	// Lines has the hash of each line of a text file, because such a file may get more lines.
+	Lines []string `yaml:",omitempty"`
+	// Beginnings is like Lines, for the part of each line that counts in a file of goldenColumns.
+	Beginnings []string `yaml:",omitempty"`
+}
+
+var goldenTopic = topic[map[string]goldenFile]{"golden", "0.1.0", goldenFiles}
+
 // TestGoldenFilesOfReleases checks that each golden file of each release is still there, with the
 // same bytes. The tests of its package compare it with today's code. So a format that changes fails
 // there, or here if the file was written again.
 func TestGoldenFilesOfReleases(t *testing.T) {
-	longtest.Only(t, "it reads the source of the releases")
 	t.Parallel()
-	today, excused := os.DirFS(releases.Root(t)), map[string]bool{}
-	for _, r := range releases.All(t) {
-		files := goldenFiles(t, r.Source(t))
-		if len(files) == 0 {
-			t.Fatalf("release %s has no golden files", r.Version)
-		}
+	now := goldenFiles(t, today(t))
+	excused := map[string]bool{}
+	for release, files := range goldenTopic.records(t) {
 		for name, was := range files {
-			is, err := fs.ReadFile(today, releases.Today(name))
-			moved, _ := fs.ReadFile(today, path.Join(oldGoldenFiles, path.Base(name)))
-			if c, ok := goldenColumns[r.Version+" "+name]; ok && !hasLines(is, was, "") {
-				excused[r.Version+" "+name] = true
-				if hasLines(is, was, c.upTo) {
-					continue
-				}
-			}
+			is, exists := now[name]
+			moved := now[path.Join(oldGoldenFiles, path.Base(name))]
 			switch {
-			case bytes.Equal(is, was), bytes.Equal(moved, was):
-			case err != nil:
+			case is.Hash == was.Hash, moved.Hash == was.Hash, is.hasLines(was.Lines):
+			case is.hasLines(was.Beginnings):
+				excused[release+" "+name] = true
+			case !exists:
 				t.Errorf("the golden file %s of release %s is gone: bring it back, and keep the reader of its format",
-					name, r.Version)
-			case path.Ext(name) != ".txt" || !hasLines(is, was, ""):
+					name, release)
+			default:
 				t.Errorf("the golden file %s has other bytes than in release %s: take the change back, and give "+
-					"the format a new version with a new golden file (docs/reference/formats.md)", name, r.Version)
+					"the format a new version with a new golden file (docs/reference/formats.md)", name, release)
 			}
 		}
 	}
@@ -64,36 +65,37 @@ func TestGoldenFilesOfReleases(t *testing.T) {
 	}
 }
 
-// goldenFiles returns the golden files of a source tree, by their paths in it.
-func goldenFiles(t *testing.T, source string) map[string][]byte {
+// hasLines reports whether there are such lines, and the file has all of them.
+func (f goldenFile) hasLines(hashes []string) bool {
+	lacks := func(hash string) bool { return !slices.Contains(f.Lines, hash) }
+	return len(hashes) > 0 && !slices.ContainsFunc(hashes, lacks)
+}
+
+// goldenFiles returns the golden files of a version, by their paths in today's source.
+func goldenFiles(t *testing.T, v *version) map[string]goldenFile {
 	t.Helper()
-	files := map[string][]byte{}
-	err := fs.WalkDir(os.DirFS(source), ".", func(name string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() && strings.Contains(name, goldenDir) {
-			files[name], err = os.ReadFile(filepath.Join(source, name))
+	files := map[string]goldenFile{}
+	v.walk(t, func(name string) {
+		if !strings.Contains(name, goldenDir) {
+			return
 		}
-		return err
+		text := v.read(t, name)
+		file := goldenFile{Hash: shortHash(text)}
+		if path.Ext(name) == ".txt" {
+			for line := range strings.SplitSeq(text, "\n") {
+				file.Lines = append(file.Lines, shortHash(line))
+				if columns, ok := goldenColumns[v.name+" "+name]; ok {
+					beginning, _, _ := strings.Cut(line, columns.upTo)
+					file.Beginnings = append(file.Beginnings, shortHash(beginning))
+				}
+			}
+		}
+		files[releases.Today(name)] = file
 	})
-	if err != nil {
-		t.Fatal(err)
+	if len(files) == 0 {
+		t.Fatalf("%s has no golden files", v.name)
 	}
 	return files
 }
 
-// hasLines reports whether text has every line of part. Unless upTo is empty, a line of part ends
-// before it.
-func hasLines(text, part []byte, upTo string) bool {
-	lines := map[string]bool{}
-	for line := range strings.SplitSeq(string(text), "\n") {
-		lines[line] = true
-	}
-	for line := range strings.SplitSeq(string(part), "\n") {
-		if upTo != "" {
-			line, _, _ = strings.Cut(line, upTo)
-		}
-		if !lines[line] {
-			return false
-		}
-	}
-	return true
-}
+func shortHash(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text))) }

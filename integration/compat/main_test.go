@@ -1,24 +1,20 @@
 // Package compat compares the interfaces of today's programs with each release's interfaces: what
 // was written against a release must keep working.
+//
+// A release never changes, so its interfaces are recorded once, in testdata/VERSION. The tests
+// observe today's programs and source once, and compare the result with each record. They need
+// neither the old programs nor the git history.
+//
+// `make record RELEASE=VERSION` writes a record from the real programs and source of a release. Run
+// it for each new line of RELEASES. Run it with RELEASE=all after changing what the tests observe,
+// such as a script or a request. Never edit a record: each test has a table for the differences
+// that are meant.
 package compat
 
 import (
-	"sync"
 	"testing"
 
-	"ostor/integration/programs"
+	"ostor/integration/internal/rig"
 )
 
-func TestMain(m *testing.M) { programs.Main(m) }
-
-var buildToday = sync.OnceValues(func() (string, error) { return programs.Build("ostor/cmd/...") })
-
-// today returns a directory with all programs of this checkout.
-func today(t *testing.T) string {
-	t.Helper()
-	bin, err := buildToday()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return bin
-}
+func TestMain(m *testing.M) { rig.Main(m, 8) }

@@ -4,35 +4,35 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io/fs"
-	"maps"
-	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/releases"
+	"ostor/integration/internal/harness"
 )
 
-// compareUnseen compares the metrics that the release's source has, but that its programs did not
-// export in this test: they appear only after a rare event, or with other settings.
+var declaredMetricsTopic = topic[map[string]string]{"declared-metrics", "0.1.0", declaredMetrics}
+
+// compareUnseen compares the metrics that a release's source has, but that its programs did not
+// export for its record: they appear only after a rare event, or with other settings.
 func (c *metricComparison) compareUnseen(t *testing.T) {
-	was, is := declaredMetrics(t, c.release.Source(t)), declaredMetrics(t, releases.Root(t))
-	for _, name := range slices.Sorted(maps.Keys(was)) {
-		declaration, ok := is[name]
-		if c.seen[name] || ok && declaration == was[name] {
-			continue
+	now := declaredMetrics(t, today(t))
+	var changes []metricChange
+	for release, old := range declaredMetricsTopic.records(t) {
+		for name, was := range old {
+			is, ok := now[name]
+			if is == was || c.records[release].Metrics[name] != nil {
+				continue
+			}
+			difference := metricDifference{what: metricGone}
+			if ok {
+				difference = metricDifference{"has another declaration", is + ", was " + was}
+			}
+			changes = append(changes, metricChange{release, "the source", name, difference})
 		}
-		change := metricChange{what: metricGone}
-		if ok {
-			change = metricChange{"has another declaration", declaration + ", was " + was[name]}
-		}
-		if e, ok := c.excuse(name, change, "", metricSteps); ok {
-			c.used[e] = true
-		} else {
-			t.Errorf("%s of the source of %s %s\n%s", name, c.release.Version, change, metricAdvice)
-		}
+	}
+	if err := c.judge(changes, "", metricSteps); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -44,36 +44,29 @@ var (
 // declaredMetrics returns the metrics whose whole names are in a source tree, each with what the
 // source says there about its type and labels. It leaves out tests, commands and the status,
 // which only read metrics.
-func declaredMetrics(t *testing.T, root string) map[string]string {
+func declaredMetrics(t *testing.T, v *version) map[string]string {
 	t.Helper()
-	all, tree := map[string]string{}, os.DirFS(root)
-	err := fs.WalkDir(tree, ".", func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && (path == "cmd" || path == "integration" || path != "." && path[0] == '.'):
-			return fs.SkipDir
-		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || path == "daemon/health.go":
-			return nil
+	all := map[string]string{}
+	v.walk(t, func(name string) {
+		top, _, _ := strings.Cut(name, "/")
+		if !isCode(name) || top == "cmd" || top == "integration" || name == "daemon/health.go" {
+			return
 		}
-		text, err := fs.ReadFile(tree, path)
-		if err != nil || !quotedMetricName.Match(text) {
-			return err
+		text := v.read(t, name)
+		if !quotedMetricName.MatchString(text) {
+			return
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
+		harness.Must(t, err)
 		ast.PreorderStack(file, nil, func(n ast.Node, stack []ast.Node) bool {
 			if s, ok := n.(*ast.BasicLit); ok && quotedMetricName.FindString(s.Value) == s.Value {
 				all[strings.Trim(s.Value, `"`)] = metricDeclaration(stack)
 			}
 			return true
 		})
-		return nil
 	})
-	if err != nil || len(all) == 0 {
-		t.Fatalf("cannot find metrics in %s: %v", root, err)
+	if len(all) == 0 {
+		t.Fatalf("cannot find metrics in the source of %s", v.name)
 	}
 	return all
 }

@@ -1,11 +1,7 @@
 package compat
 
 import (
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,112 +10,67 @@ import (
 	"github.com/prometheus/common/model"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
-// metricPatience is how long the tests of metrics wait for a condition.
-const metricPatience = time.Minute
+// metricWait is how the tests of metrics wait for a condition.
+var metricWait = harness.Within(90 * time.Second).Every(time.Second)
 
-// metricWiring is one way to run a store.
+// metricWiring is one way to run a store. Each program is in only one wiring.
 type metricWiring struct {
 	name string
-	run  func(*testing.T, *metricStore) // starts the processes; all but agents set the endpoint
+	run  func(t *testing.T, s *metricStore, flags []string) // starts the processes, and sets the endpoint
 }
 
 var metricWirings = []metricWiring{
-	{"serve", func(t *testing.T, s *metricStore) {
-		s.endpoint = s.launch(t, loopbackURL, "ostor", "serve", s.dir, "--listen", "127.0.0.1:0", "--json")
+	{"serve", func(_ *testing.T, s *metricStore, flags []string) {
+		s.services["ostor"] = s.Serve(flags...).Server
+		s.Keys = s.CreateUser("metrics@example.com").Keys
 	}},
-	{"processes", func(t *testing.T, s *metricStore) {
-		s.output(t, "ostor", "init", s.dir)
-		s.launch(t, saysReady, "ostor-os", s.dir, "--service", "1000000000000000")
-		s.launch(t, saysReady, "ostor-ns", s.dir, "--service", "0800000000000000")
-		s.endpoint = s.launch(t, loopbackURL, "ostor-s3gw", s.dir, "--listen", "127.0.0.1:0")
+	{"processes", func(_ *testing.T, s *metricStore, flags []string) {
+		s.Init()
+		s.StartServers(flags...)
+		s.services["ostor-os"] = s.ObjectServers[0]
+		s.services["ostor-ns"] = s.NameServers[0]
+		s.services["ostor-s3gw"] = s.StartGateway(flags...).Service
 	}},
-	{"agent", func(t *testing.T, s *metricStore) {
-		s.output(t, "ostor", "init", s.dir)
-		s.launch(t, saysReady, "ostor-agentd", s.dir, "--gateway", "127.0.0.1:0")
+	{"agent", func(t *testing.T, s *metricStore, flags []string) {
+		s.Init()
+		address := harness.FreeAddress(t)
+		s.Endpoint = "http://" + address
+		agent := s.Start("ostor-agentd", append([]string{s.Dir, "--gateway", address}, flags...)...)
+		s.services["ostor-agentd"] = agent
+		t.Cleanup(agent.Stop) // it stops its services
+		metricWait.Until(t, "the services of the agent", func() bool {
+			return strings.Count(s.Run("ostor-ctl", "agent-status", s.Dir), " ACTIVE ") == 3
+		})
+		s.Keys = s.CreateUser("metrics@example.com").Keys
 	}},
 }
-
-const (
-	loopbackURL = `http://127\.0\.0\.1:[1-9]\d*`
-	saysReady   = `ready`
-)
 
 // metricStore is a running store.
 type metricStore struct {
-	bin, home, dir string
-	flags          []string          // of each process that serves
-	sockets        map[string]string // where metrics are, by program
-	endpoint       string
-	keys           harness.Keys
+	*rig.Store
+	services map[string]*rig.Service // by program
 }
 
-// start runs a new store with the programs in bin.
-func (w metricWiring) start(t *testing.T, bin string, flags ...string) *metricStore {
+// start runs a new store. Each process that serves gets the flags.
+func (w metricWiring) start(t *testing.T, v *version, flags ...string) *metricStore {
 	t.Helper()
-	home := harness.ShortDir(t)
-	s := &metricStore{bin: bin, home: home, dir: filepath.Join(home, "store"), flags: flags,
-		sockets: map[string]string{}}
-	w.run(t, s)
+	s := &metricStore{v.newStore(t, "OSTOR_GARBAGE_DELAY=0s"), map[string]*rig.Service{}}
+	w.run(t, s, flags)
 	return s
-}
-
-// makeUser makes the user of all requests. It first waits until an agent has started its services.
-func (s *metricStore) makeUser(t *testing.T) {
-	t.Helper()
-	s.await(t, "the services of the agent", func() bool {
-		if s.endpoint == "" {
-			if status := s.output(t, "ostor-ctl", "agent-status", s.dir); strings.Count(status, " ACTIVE ") == 3 {
-				s.endpoint = regexp.MustCompile(loopbackURL).FindString(status)
-			}
-		}
-		return s.endpoint != ""
-	})
-	s.keys = harness.UserIn(t, s.output(t, "ostor-s3-admin", "create-user", "-e", "metrics@example.com")).Keys
-}
-
-func (s *metricStore) command(program string, args ...string) *exec.Cmd {
-	cmd := exec.Command(filepath.Join(s.bin, program), args...)
-	cmd.Env = []string{"HOME=" + s.home, "OSTOR_MOUNT=" + s.dir, "OSTOR_LOCAL_DIR=" + filepath.Join(s.home, "local"),
-		"OSTOR_RUN_DIR=" + filepath.Join(s.home, "run"), "OSTOR_PROFILE=safe", "OSTOR_GARBAGE_DELAY=0s",
-		"OSTOR_CONSOLE=none"}
-	return cmd
-}
-
-func (s *metricStore) output(t *testing.T, program string, args ...string) string {
-	t.Helper()
-	return harness.RunCombined(t, s.command(program, args...))
-}
-
-func (s *metricStore) hasAdminCommand(t *testing.T, name string) bool {
-	t.Helper()
-	return strings.Contains(s.output(t, "ostor-s3-admin", "--help"), "  "+name+" ")
-}
-
-// launch starts a program that serves. It waits until its output matches ready, and returns the
-// match.
-func (s *metricStore) launch(t *testing.T, ready, program string, args ...string) (match string) {
-	t.Helper()
-	s.sockets[program] = filepath.Join(s.home, program+".sock")
-	cmd := s.command(program, append(append(args, "--metrics", "unix:"+s.sockets[program]), s.flags...)...)
-	return harness.Start(t, cmd, syscall.SIGTERM).Ready(t, ready, metricPatience)[0]
-}
-
-func (s *metricStore) await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	harness.Within(metricPatience).Every(time.Second).Until(t, what+" of "+s.bin, done)
 }
 
 // scrape returns the metrics of a program.
 func (s *metricStore) scrape(t *testing.T, program string) map[string]*dto.MetricFamily {
 	t.Helper()
-	text, err := harness.Metrics(s.sockets[program])
+	text, err := harness.Metrics(s.services[program].MetricsSocket)
 	harness.Must(t, err)
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	all, err := parser.TextToMetricFamilies(strings.NewReader(text))
 	if err != nil {
-		t.Fatalf("metrics of %s/%s: %v", s.bin, program, err)
+		t.Fatalf("metrics of %s: %v", program, err)
 	}
 	return all
 }
@@ -128,9 +79,9 @@ func (s *metricStore) scrape(t *testing.T, program string) map[string]*dto.Metri
 func (s *metricStore) value(t *testing.T, name string) float64 {
 	t.Helper()
 	sum := -1.0
-	for program := range s.sockets {
+	for program := range s.services {
 		if f := s.scrape(t, program)[name]; f != nil {
-			sum = max(sum, 0) + metricSeriesOf(f, nil)["{}"].value
+			sum = max(sum, 0) + metricSeriesOf(f, nil)[noLabels].value
 		}
 	}
 	return sum

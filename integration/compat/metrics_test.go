@@ -1,18 +1,19 @@
 package compat
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	dto "github.com/prometheus/client_model/go"
 
-	"ostor/integration/internal/harness"
-	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -20,8 +21,7 @@ import (
 type metricExcuse struct {
 	release string
 	metrics string // regular expression of whole names
-	change  string // as in metricChange
-	series  string // regular expression that the labels must contain
+	change  string // as in metricDifference
 	wiring  string // name in metricWirings; "" = all
 	since   string // the step of metricSteps from which on it holds; "" = the first
 	reason  string
@@ -40,53 +40,43 @@ var metricExcuses = []metricExcuse{
 		reason: "0.2.0 has the label, and it splits no series"},
 	{release: "0.1.0", wiring: "serve", metrics: ofGateways, change: "has the new label service",
 		reason: "0.2.0 has the label in ostor serve too, and it splits no series"},
-	{release: "0.1.0", wiring: "agent", metrics: `ostor_s3gw_((bucket_|user_)?req_total|req_latency_ms)`,
-		change: otherValue, series: `operation=None|(bucket|user)=_other`,
-		reason: "0.1.0 counted the pings of the agent as refused S3 requests"},
 	{release: "0.1.0", since: "copy", metrics: `ostor_os_(reads|(read|created|live)_bytes|allocated)`,
 		change: otherValue, reason: "a copy shares the blocks of its source"},
 	{release: "0.1.0", since: "small object", metrics: `ostor_os_(objects|creates)`, change: otherValue,
 		reason: "name servers store objects of up to 2 KiB"},
 }
 
-// unsteadyMetrics have values that depend on the time, the machine or the layout of files. For the
-// old names among them, TestOldMetricValues in package daemon checks the values.
-var unsteadyMetrics = regexp.MustCompile(`^(go|process)_|^ostor_(mount|(ns|os)_store|os_pools?)_|` +
-	`^ostor_(commit|ns_req|os_req)_latency|^ostor_s3gw_bucket_cache|^ostor_agent_heartbeats|^ostor_job_|` +
-	`^ostor_os_(scrubs|scrub_passes|scrubbed|swept|pinned|cached|punched|orphan_(passes|searches)|orphans_examined)`)
-
-// TestMetrics gives the programs of each release and today's the same work. After each step, each
-// metric of the release must be there with the same meaning.
+// TestMetrics gives today's programs the work that each release has done for its record. After each
+// step, each metric of the release must be there with the same meaning.
 func TestMetrics(t *testing.T) {
-	longtest.Only(t, "it runs the programs of all releases")
+	longtest.Only(t, "it runs programs")
 	t.Parallel()
-	all := releases.All(t)
-	for _, e := range metricExcuses {
-		if !slices.ContainsFunc(all, func(r releases.Release) bool { return r.Version == e.release }) {
-			t.Errorf("metricExcuses has a row for %s, which is not a release", e.release)
+	c := &metricComparison{records: maps.Collect(metricsTopic.records(t))}
+	for release, record := range c.records {
+		for i, name := range record.Steps {
+			if i >= len(metricSteps) || metricSteps[i].name != name {
+				t.Fatalf("%s has taken other steps than metricSteps: run %s", release, recordCommand(release))
+			}
 		}
 	}
-	for _, r := range all {
-		t.Run(r.Version, func(t *testing.T) {
-			t.Parallel()
-			c := &metricComparison{release: r, seen: map[string]bool{}, used: map[metricExcuse]bool{}}
-			old, now, compared := r.Bin(t), today(t), 0
-			for _, w := range metricWirings {
-				t.Run(w.name, func(t *testing.T) {
-					c.run(t, w.name, w.start(t, old), w.start(t, now))
-					compared++
-				})
-			}
-			if compared < len(metricWirings) {
-				return
-			}
-			c.compareUnseen(t)
-			for _, e := range metricExcuses {
-				if e.release == r.Version && !c.used[e] {
-					t.Errorf("the row %q of metricExcuses excuses nothing: remove it", e.reason)
-				}
-			}
-		})
+	c.compareUnseen(t)
+	var compared atomic.Int32
+	t.Run("wiring", func(t *testing.T) {
+		for _, w := range metricWirings {
+			t.Run(w.name, func(t *testing.T) {
+				t.Parallel()
+				c.run(t, w)
+				compared.Add(1)
+			})
+		}
+	})
+	if int(compared.Load()) < len(metricWirings) {
+		return
+	}
+	for _, e := range metricExcuses {
+		if _, used := c.used.Load(e); !used {
+			t.Errorf("the row %q of metricExcuses excuses nothing: remove it", e.reason)
+		}
 	}
 }
 
@@ -96,10 +86,11 @@ func TestOldMetricNamesOff(t *testing.T) {
 	t.Parallel()
 	for _, w := range metricWirings {
 		t.Run(w.name, func(t *testing.T) {
+			t.Parallel()
 			s := w.start(t, today(t), "--old-metric-names=false")
 			found := map[string]bool{}
-			s.await(t, "the metrics of both servers", func() bool {
-				for process := range s.sockets {
+			metricWait.Until(t, "the metrics of both servers", func() bool {
+				for process := range s.services {
 					for name, f := range s.scrape(t, process) {
 						found[name] = true
 						if f.GetType() == dto.MetricType_UNTYPED {
@@ -116,80 +107,98 @@ func TestOldMetricNamesOff(t *testing.T) {
 	}
 }
 
-// metricComparison compares today's metrics with one release's metrics.
+// metricComparison compares today's metrics with the records of all releases.
 type metricComparison struct {
-	release releases.Release
-	seen    map[string]bool // metrics that the programs of the release have exported
-	used    map[metricExcuse]bool
+	records map[string]metricRecord // by release
+	used    sync.Map                // its keys are the rows of metricExcuses that have excused a change
 }
 
-// run takes all steps with both stores.
-func (c *metricComparison) run(t *testing.T, wiring string, old, now *metricStore) {
-	old.makeUser(t)
-	now.makeUser(t)
+// run takes all steps with a new store.
+func (c *metricComparison) run(t *testing.T, w metricWiring) {
+	s := w.start(t, today(t))
 	for i, step := range metricSteps {
-		if step.needs != "" && !old.hasAdminCommand(t, step.needs) {
-			continue
-		}
-		step.do(t, old)
-		step.do(t, now)
+		step.do(t, s)
 		// Programs count some things after they have replied.
-		harness.Within(metricPatience).Every(200*time.Millisecond).For(t, "equal metrics", func() error {
-			faults, excuses := c.compare(t, wiring, old, now, metricSteps[:i+1])
-			if len(faults) > 0 {
-				return fmt.Errorf("after the step %q, metrics differ from release %s:\n%s\n%s", step.name,
-					c.release.Version, strings.Join(faults, "\n"), metricAdvice)
+		metricWait.For(t, "equal metrics", func() error {
+			var changes []metricChange
+			for program := range s.services {
+				changes = append(changes, c.changesOf(program, s.scrape(t, program), i)...)
 			}
-			maps.Copy(c.used, excuses)
+			if err := c.judge(changes, w.name, metricSteps[:i+1]); err != nil {
+				return fmt.Errorf("after the step %q, %w", step.name, err)
+			}
 			return nil
 		})
 	}
 }
 
-const metricAdvice = "Keep them as they were: daemon/oldmetrics.go has the old names. If a quantity does not exist " +
-	"any more, or was wrong, add a row with the reason to metricExcuses."
-
-// compare scrapes both stores. It returns the changes that have no excuse, and the excuses of the
-// others.
-func (c *metricComparison) compare(t *testing.T, wiring string, old, now *metricStore, done []metricStep) (
-	faults []string, used map[metricExcuse]bool) {
-	used = map[metricExcuse]bool{}
-	for process := range old.sockets {
-		is := now.scrape(t, process)
-		for name, was := range old.scrape(t, process) {
-			c.seen[name] = true
-			steady := !unsteadyMetrics.MatchString(name) && !slices.ContainsFunc(done, func(s metricStep) bool {
-				return s.unsettles != nil && s.unsettles.MatchString(name)
-			})
-			for _, change := range metricChanges(was, is[name], steady) {
-				if e, ok := c.excuse(name, change, wiring, done); ok {
-					used[e] = true
-				} else {
-					faults = append(faults, fmt.Sprintf("%s: %s %s", process, name, change))
+// changesOf compares what a program exports after a step with each release that has taken the step.
+func (c *metricComparison) changesOf(program string, now map[string]*dto.MetricFamily, step int) (all []metricChange) {
+	for release, record := range c.records {
+		if step >= len(record.Steps) {
+			continue
+		}
+		for name, byPrograms := range record.Metrics {
+			for programs, was := range byPrograms {
+				if !slices.Contains(strings.Fields(programs), program) {
+					continue
+				}
+				for _, difference := range was.differencesTo(now[name], step) {
+					all = append(all, metricChange{release, program, name, difference})
 				}
 			}
 		}
 	}
-	slices.Sort(faults)
-	return faults, used
+	return all
 }
 
-// excuse returns the row that allows a change after some steps.
-func (c *metricComparison) excuse(name string, change metricChange, wiring string, done []metricStep) (
-	metricExcuse, bool) {
-	for _, e := range metricExcuses {
-		if e.release == c.release.Version && e.change == change.what && (e.wiring == "" || e.wiring == wiring) &&
-			(e.since == "" || slices.ContainsFunc(done, func(s metricStep) bool { return s.name == e.since })) &&
-			regexp.MustCompile(`^(`+e.metrics+`)$`).MatchString(name) &&
-			regexp.MustCompile(e.series).MatchString(change.detail) {
-			return e, true
+const metricAdvice = "Keep them as they were: daemon/oldmetrics.go has the old names. If a quantity does not exist " +
+	"any more, or was wrong, add a row with the reason to metricExcuses."
+
+// judge returns an error with the changes that have no excuse after some steps. If there are none,
+// the excuses count as used.
+func (c *metricComparison) judge(changes []metricChange, wiring string, done []metricStep) error {
+	var faults []string
+	var used []metricExcuse
+	for _, change := range changes {
+		i := slices.IndexFunc(metricExcuses, func(e metricExcuse) bool { return e.allows(change, wiring, done) })
+		if i < 0 {
+			faults = append(faults, change.String())
+		} else {
+			used = append(used, metricExcuses[i])
 		}
 	}
-	return metricExcuse{}, false
+	if len(faults) > 0 {
+		slices.Sort(faults)
+		return fmt.Errorf("metrics differ from releases:\n%s\n%s", strings.Join(faults, "\n"), metricAdvice)
+	}
+	for _, e := range used {
+		c.used.Store(e, true)
+	}
+	return nil
 }
 
-// metricChange is one way in which a metric differs from the metric of a release.
+func (e metricExcuse) allows(change metricChange, wiring string, done []metricStep) bool {
+	switch {
+	case e.release != change.release, e.change != change.what:
+		return false
+	case e.wiring != "" && e.wiring != wiring:
+		return false
+	case e.since != "" && !slices.ContainsFunc(done, func(s metricStep) bool { return s.name == e.since }):
+		return false
+	}
+	return regexp.MustCompile(`^(` + e.metrics + `)$`).MatchString(change.metric)
+}
+
+// metricChange is a difference between a metric of a release and today's.
 type metricChange struct {
+	release string
+	where   string // a program, or the source
+	metric  string
+	metricDifference
+}
+
+type metricDifference struct {
 	what   string // completes a sentence that begins with the name of the metric
 	detail string
 }
@@ -199,38 +208,43 @@ const (
 	otherValue = "has another value"
 )
 
-func (c metricChange) String() string { return strings.TrimSuffix(c.what+": "+c.detail, ": ") }
+func (c metricChange) String() string {
+	return strings.TrimSuffix(fmt.Sprintf("%s of %s: %s %s: %s", c.where, c.release, c.metric, c.what, c.detail), ": ")
+}
 
-// metricChanges compares a metric of a release with today's, which may be nil. New series are no
-// change. Values count only if the metric is steady.
-func metricChanges(was, is *dto.MetricFamily, steady bool) (all []metricChange) {
+// differencesTo compares a metric of a release after a step with today's, which may be nil. New
+// series are no difference.
+func (m *recordedMetric) differencesTo(is *dto.MetricFamily, step int) (all []metricDifference) {
+	before := m.after(step)
+	if len(before) == 0 {
+		return nil
+	}
 	if is == nil {
-		return []metricChange{{what: metricGone}}
+		return []metricDifference{{what: metricGone}}
 	}
-	if was.GetType() != is.GetType() {
-		all = append(all, metricChange{what: strings.ToLower(fmt.Sprintf("is a %s and was %s", is.Type, was.Type))})
+	if m.Type != metricType(is) {
+		all = append(all, metricDifference{what: fmt.Sprintf("is a %s and was %s", metricType(is), m.Type)})
 	}
-	oldLabels, newLabels := labelNamesOf(was), labelNamesOf(is)
+	newLabels := labelNamesOf(is)
 	for _, l := range newLabels {
-		if !slices.Contains(oldLabels, l) {
-			all = append(all, metricChange{what: "has the new label " + l})
+		if !slices.Contains(m.Labels, l) {
+			all = append(all, metricDifference{what: "has the new label " + l})
 		}
 	}
-	for _, l := range oldLabels {
+	for _, l := range m.Labels {
 		if !slices.Contains(newLabels, l) {
-			return append(all, metricChange{what: "has lost the label " + l})
+			return append(all, metricDifference{what: "has lost the label " + l})
 		}
 	}
-	before, after := metricSeriesOf(was, oldLabels), metricSeriesOf(is, oldLabels)
-	for _, labels := range slices.Sorted(maps.Keys(before)) {
-		b := before[labels]
-		switch a, ok := after[labels]; {
+	now := metricSeriesOf(is, m.Labels)
+	for labels, value := range before {
+		switch series, ok := now[labels]; {
 		case !ok:
-			all = append(all, metricChange{"has lost a series", labels})
-		case !slices.Equal(a.bounds, b.bounds):
-			return append(all, metricChange{"has other buckets", fmt.Sprint(a.bounds, ", was ", b.bounds)})
-		case steady && a.value != b.value:
-			all = append(all, metricChange{otherValue, fmt.Sprint(labels, " is ", a.value, ", was ", b.value)})
+			all = append(all, metricDifference{"has lost a series", labels})
+		case series.bounds != m.Bounds:
+			return append(all, metricDifference{"has other buckets", series.bounds + ", was " + m.Bounds})
+		case value != anyValue && value != series.text():
+			all = append(all, metricDifference{otherValue, labels + " is " + series.text() + ", was " + value})
 		}
 	}
 	return all
@@ -248,9 +262,14 @@ func labelNamesOf(f *dto.MetricFamily) (names []string) {
 
 // metricSeries is a metric with one set of labels.
 type metricSeries struct {
-	value  float64   // of a histogram or summary: its count
-	bounds []float64 // of buckets or quantiles
+	value  float64 // of a histogram or summary: its count
+	bounds string  // of buckets or quantiles
 }
+
+func (s metricSeries) text() string { return strconv.FormatFloat(s.value, 'f', -1, 64) }
+
+// noLabels names the only series of a metric without labels.
+const noLabels = "total"
 
 // chosenLabelValues match, by the name of the label, the values that each store or build chooses.
 var chosenLabelValues = map[string]*regexp.Regexp{
@@ -277,15 +296,17 @@ func metricSeriesOf(f *dto.MetricFamily, by []string) map[string]metricSeries {
 			}
 		}
 		slices.Sort(labels)
-		key := "{" + strings.Join(labels, ",") + "}"
+		key := cmp.Or(strings.Join(labels, " "), noLabels)
 		s := metricSeries{value: all[key].value + m.Counter.GetValue() + m.Gauge.GetValue() + m.Untyped.GetValue() +
 			float64(m.Histogram.GetSampleCount()+m.Summary.GetSampleCount())}
+		var bounds []float64
 		for _, b := range m.Histogram.GetBucket() {
-			s.bounds = append(s.bounds, b.GetUpperBound())
+			bounds = append(bounds, b.GetUpperBound())
 		}
 		for _, q := range m.Summary.GetQuantile() {
-			s.bounds = append(s.bounds, q.GetQuantile())
+			bounds = append(bounds, q.GetQuantile())
 		}
+		s.bounds = strings.Trim(fmt.Sprint(bounds), "[]")
 		all[key] = s
 	}
 	return all

@@ -9,19 +9,18 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
-	"ostor/internal/testkit/testhttp"
 )
 
 // metricStep is work after which TestMetrics compares.
 type metricStep struct {
 	name      string
-	needs     string         // a command of ostor-s3-admin: releases without it skip the step
+	since     string         // the first release that can take the step; "" = all
 	unsettles *regexp.Regexp // metrics whose values cannot be compared from here on
 	do        func(*testing.T, *metricStore)
 }
 
 // metricSteps begin with work that all releases do in the same way, because an excuse holds for all
-// later steps too.
+// later steps too. Steps that need a newer release come last.
 var metricSteps = []metricStep{
 	{name: "objects", do: func(t *testing.T, s *metricStore) {
 		s.request(t, 200, "PUT /watched", "")
@@ -34,13 +33,12 @@ var metricSteps = []metricStep{
 		s.request(t, 200, "HEAD /watched/1", "")
 		s.request(t, 404, "HEAD /watched/missing", "")
 		s.request(t, 304, "GET /watched/1", "", "If-None-Match", "*")
-		anonymous, wrong := *s, *s
-		anonymous.keys, wrong.keys.SecretKey = harness.Keys{}, "wrong"
-		anonymous.request(t, 403, "HEAD /watched/0", "")
-		wrong.request(t, 403, "HEAD /watched", "")
+		wrong := harness.Keys{AccessKey: s.Keys.AccessKey, SecretKey: "wrong"}
+		s.As(harness.Keys{}).Want(403, harness.Request{Method: "HEAD", URL: "/watched/0"})
+		s.As(wrong).Want(403, harness.Request{Method: "HEAD", URL: "/watched"})
 		s.request(t, 204, "DELETE /watched/3", "")
 		s.request(t, 204, "DELETE /watched/4", "")
-		s.await(t, "garbage collection", func() bool { return s.value(t, "ostor_os_objects") == 3 })
+		metricWait.Until(t, "garbage collection", func() bool { return s.value(t, "ostor_os_objects") == 3 })
 	}},
 	{name: "documents", unsettles: regexp.MustCompile(`^ostor_s3gw_(out|bucket|user)_bytes_total$`), // XML may grow
 		do: func(t *testing.T, s *metricStore) {
@@ -55,7 +53,7 @@ var metricSteps = []metricStep{
 			s.request(t, 404, "GET /missing/0", "")
 
 			upload := s.beginUpload(t, "/watched/parts")
-			etag := s.request(t, 200, "PUT "+upload+"&partNumber=1", strings.Repeat("x", 20_000)).header.Get("ETag")
+			etag := s.request(t, 200, "PUT "+upload+"&partNumber=1", strings.Repeat("x", 20_000)).Header.Get("ETag")
 			s.request(t, 200, "GET "+upload, "")
 			s.request(t, 200, "POST "+upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
 				"</ETag></Part></CompleteMultipartUpload>")
@@ -67,37 +65,32 @@ var metricSteps = []metricStep{
 	{name: "small object", do: func(t *testing.T, s *metricStore) {
 		s.request(t, 200, "PUT /watched/small", "small")
 	}},
-	{name: "event", needs: "add-target", do: func(t *testing.T, s *metricStore) {
+	{name: "event", since: "0.2.0", do: func(t *testing.T, s *metricStore) {
 		hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		t.Cleanup(hook.Close)
-		s.output(t, "ostor-s3-admin", "add-target", "-n", "hook", "--url", hook.URL)
+		s.Run("ostor-s3-admin", "add-target", "-n", "hook", "--url", hook.URL)
 		s.request(t, 200, "PUT /watched?notification", "<NotificationConfiguration><TopicConfiguration>"+
 			"<Topic>arn:aws:sns:::hook</Topic><Event>s3:ObjectCreated:*</Event>"+
 			"</TopicConfiguration></NotificationConfiguration>")
 		tests := s.value(t, "ostor_s3gw_events_total")
 		s.request(t, 200, "PUT /watched/event", "small")
-		s.await(t, "the event", func() bool { return s.value(t, "ostor_s3gw_events_total") > max(tests, 0) })
+		metricWait.Until(t, "the event", func() bool { return s.value(t, "ostor_s3gw_events_total") > max(tests, 0) })
 	}},
 }
 
 // beginUpload returns the path and query of a new multipart upload.
 func (s *metricStore) beginUpload(t *testing.T, path string) string {
 	t.Helper()
-	_, id, _ := strings.Cut(s.request(t, 200, "POST "+path+"?uploads", "").body, "<UploadId>")
+	_, id, _ := strings.Cut(s.request(t, 200, "POST "+path+"?uploads", "").Body, "<UploadId>")
 	id, _, _ = strings.Cut(id, "<")
 	return path + "?uploadId=" + id
 }
 
-type metricReply struct {
-	header http.Header
-	body   string
-}
-
 // request sends a request once, and checks its status. header is a name and a value.
-func (s *metricStore) request(t *testing.T, status int, line, body string, header ...string) metricReply {
+func (s *metricStore) request(t *testing.T, status int, line, body string, header ...string) harness.Reply {
 	t.Helper()
 	method, target, _ := strings.Cut(line, " ")
-	q := harness.Request{Method: method, URL: s.endpoint + target, Body: body, Keys: s.keys,
+	q := harness.Request{Method: method, URL: target, Body: body,
 		Header: []string{"X-Amz-Content-Sha256: UNSIGNED-PAYLOAD"}}
 	if body != "" {
 		q.Header = append(q.Header, harness.ContentMD5(body))
@@ -105,9 +98,5 @@ func (s *metricStore) request(t *testing.T, status int, line, body string, heade
 	if header != nil {
 		q.Header = append(q.Header, header[0]+": "+header[1])
 	}
-	reply, err := q.Send(t.Context(), testhttp.Transport)
-	if err != nil || reply.Status != status {
-		t.Fatalf("%s: %s: status %d, want %d: %v\n%.500s", s.bin, line, reply.Status, status, err, reply.Body)
-	}
-	return metricReply{reply.Header, reply.Body}
+	return s.Want(status, q)
 }

@@ -3,13 +3,11 @@ package compat
 import (
 	"cmp"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -21,33 +19,31 @@ type openAPI struct {
 }
 
 type apiOperation struct {
-	ID         string `yaml:"operationId"`
-	Parameters []apiParameter
-	Request    apiMessage `yaml:"requestBody"`
+	ID         string         `yaml:"operationId"`
+	Parameters []apiParameter `yaml:",omitempty"`
+	Request    apiMessage     `yaml:"requestBody,omitempty"`
 	Responses  map[string]apiMessage
 }
 
 type apiParameter struct {
-	In, Name, Style   string
-	Required, Explode bool
+	In, Name, Style   string `yaml:",omitempty"`
+	Required, Explode bool   `yaml:",omitempty"`
 	Schema            *jsonSchema
 }
 
 type apiMessage struct {
-	Required bool
-	Content  map[string]struct{ Schema *jsonSchema } // by media type
-	Headers  map[string]struct{ Schema *jsonSchema }
+	Required bool                                    `yaml:",omitempty"`
+	Content  map[string]struct{ Schema *jsonSchema } `yaml:",omitempty"` // by media type
+	Headers  map[string]struct{ Schema *jsonSchema } `yaml:",omitempty"`
 }
 
-// openAPIOf returns the document in the source of ostor, or an empty one: 0.1.0 has no such API.
-func openAPIOf(t *testing.T, source string) openAPI {
-	t.Helper()
-	file := filepath.Join(source, "docs/openapi.yaml")
-	if _, err := os.Stat(file); os.IsNotExist(err) {
-		return openAPI{}
+var openAPITopic = topic[openAPI]{"openapi", "0.2.0", func(t *testing.T, v *version) openAPI {
+	document := readDocument[openAPI](t, filepath.Join(v.source, "docs/openapi.yaml"))
+	if len(document.Paths) == 0 {
+		t.Fatalf("docs/openapi.yaml of %s has no paths", v.name)
 	}
-	return readDocument[openAPI](t, file)
-}
+	return document
+}}
 
 // meantInOpenAPI has differences from the document of a release, each with its reason.
 var meantInOpenAPI = map[string]string{}
@@ -56,19 +52,15 @@ var meantInOpenAPI = map[string]string{}
 func TestOpenAPI(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
-	written := openAPIOf(t, releases.Root(t))
-	reply, err := startAPIServer(t, today(t)).send(apiCall{method: "GET", target: apiPrefix + "/openapi.json"})
-	if err != nil || reply.status != http.StatusOK {
-		t.Fatalf("the server has no document: %v\n%s", err, reply.body)
+	written := openAPITopic.observe(t, today(t))
+	reply := startAPIServer(t, today(t)).send(apiCall{method: "GET", target: apiPrefix + "/openapi.json"})
+	if reply.status != http.StatusOK {
+		t.Fatalf("the server has no document: status %d\n%s", reply.status, reply.body)
 	}
 	served := decodeDocument[openAPI](t, reply.body)
 	breaks := map[string][]string{}
-	for _, r := range releases.Since(t, "0.2.0") { // the first with this API
-		old := openAPIOf(t, r.Source(t))
-		if len(old.Paths) == 0 {
-			t.Fatalf("release %s has no docs/openapi.yaml", r.Version)
-		}
-		breaks[r.Version] = append(openAPIBreaks(old, written), openAPIBreaks(old, served)...)
+	for release, old := range openAPITopic.records(t) {
+		breaks[release] = append(openAPIBreaks(old, written), openAPIBreaks(old, served)...)
 	}
 	reportBreaks(t, breaks, meantInOpenAPI)
 }

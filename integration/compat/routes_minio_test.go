@@ -6,10 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"io"
-	"maps"
 	"net/http"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,9 +15,7 @@ import (
 	"github.com/secure-io/sio-go"
 
 	"ostor/integration/internal/harness"
-	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
-	"ostor/internal/testkit/testhttp"
 )
 
 // minioCalls has each call of MinIO's admin API, in an order in which all succeed.
@@ -65,57 +60,81 @@ var minioCallRow = regexp.MustCompile(`(?m)^\t"([A-Z]+ [\w/-]+)": +(\{.*)$`)
 // meantInMinIO has differences from the replies of a release, each with its reason.
 var meantInMinIO = map[string]string{}
 
-// TestMinIORoutes sends each call of MinIO's admin API that a release has to its server and to
-// today's. It compares status, media type and fields.
+// sealing says which bodies of a call are in envelopes.
+type sealing struct {
+	Request, Reply bool `yaml:",omitempty"`
+}
+
+var minioTopic = topic[replies]{"minio", "0.3.0", func(t *testing.T, v *version) replies {
+	table := "internal/iam/minioapi/calls.go"
+	if !v.has(t, "0.4.0") {
+		table = "internal/minioadmin/calls.go"
+	}
+	served := map[string]sealing{}
+	for _, m := range minioCallRow.FindAllStringSubmatch(v.read(t, table), -1) {
+		served[m[1]] = sealing{strings.Contains(m[2], "sealedBody"), strings.Contains(m[2], "sealedReply")}
+		if !slices.ContainsFunc(minioCalls, func(call apiCall) bool { return call.route() == m[1] }) {
+			t.Errorf("%s has the call %s: add it to minioCalls", v.name, m[1])
+		}
+	}
+	if len(served) == 0 {
+		t.Fatalf("cannot find the calls in the source of %s", v.name)
+	}
+	return callMinIO(t, v, served)
+}}
+
+// TestMinIORoutes sends today's server each call of MinIO's admin API that a release has. It
+// compares status, media type and fields.
 func TestMinIORoutes(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
-	breaks := map[string][]string{}
-	for _, r := range releases.Since(t, "0.3.0") {
-		table, prefixes := "internal/minioadmin/calls.go", []string{"/minio/admin/v3/"}
-		if r.AtLeast(t, "0.4.0") {
-			table, prefixes = "internal/iam/minioapi/calls.go", append(prefixes, "/minio/admin/v4/")
+	newest := minioTopic.newest(t)
+	served := map[string]sealing{}
+	for _, call := range minioCalls {
+		if shape, ok := newest[call.method+" "+minioV3+call.target]; ok {
+			served[call.route()] = shape.Sealed
 		}
-		source, err := os.ReadFile(filepath.Join(r.Source(t), table))
-		harness.Must(t, err)
-		rows := map[string]string{}
-		for _, m := range minioCallRow.FindAllStringSubmatch(string(source), -1) {
-			rows[m[1]] = m[2]
-		}
-		if len(rows) == 0 {
-			t.Fatalf("cannot find the calls in the source of %s", r.Version)
-		}
-		old, now := startAPIServer(t, r.Bin(t)), startAPIServer(t, today(t))
-		for _, s := range []*apiServer{old, now} {
-			s.sendAll([]apiCall{{"PUT", "/box", ""}})
-		}
-		unsent := maps.Clone(rows)
-		for _, prefix := range prefixes {
-			for _, call := range minioCalls {
-				name, _, _ := strings.Cut(call.method+" "+call.target, "?")
-				row, served := rows[name]
-				if !served {
-					continue
-				}
-				delete(unsent, name)
-				call.target = prefix + call.target
-				was := old.sendAsMC(call, row)
-				if was.status >= 300 {
-					t.Errorf("%s answers %v with %d: correct the request\n%s", r.Version, call, was.status, was.body)
-				}
-				breaks[r.Version] = append(breaks[r.Version], call.breaks(was, now.sendAsMC(call, row))...)
+	}
+	compareReplies(t, minioTopic, callMinIO(t, today(t), served), meantInMinIO)
+}
+
+const minioV3, minioV4 = "/minio/admin/v3/", "/minio/admin/v4/"
+
+// callMinIO sends the minioCalls with some routes to a new server.
+func callMinIO(t *testing.T, v *version, served map[string]sealing) replies {
+	prefixes := []string{minioV3}
+	if v.has(t, "0.4.0") {
+		prefixes = append(prefixes, minioV4)
+	}
+	s := startAPIServer(t, v)
+	s.send(apiCall{"PUT", "/box", ""})
+	all := replies{}
+	for _, prefix := range prefixes {
+		for _, call := range minioCalls {
+			sealed, ok := served[call.route()]
+			if !ok {
+				continue
 			}
-		}
-		for name := range unsent {
-			t.Errorf("%s has the call %s: add it to minioCalls", r.Version, name)
+			call.target = prefix + call.target
+			reply := s.sendAsMC(call, sealed)
+			if reply.status >= 300 && v.name != todayName {
+				t.Errorf("%s answers %v with %d: correct the request\n%s", v.name, call, reply.status, reply.body)
+			}
+			shape := call.shapeOf(reply)
+			shape.Sealed = sealed
+			shape.Fields = slices.DeleteFunc(shape.Fields, func(field string) bool {
+				return strings.HasPrefix(field, ".servers[].uptime") // a server has none in its first second
+			})
+			all[call.String()] = shape
 		}
 	}
-	for version := range breaks { // a server has no uptime in its first second
-		breaks[version] = slices.DeleteFunc(breaks[version], func(b string) bool {
-			return strings.Contains(b, "lacks .servers[].uptime")
-		})
-	}
-	reportBreaks(t, breaks, meantInMinIO)
+	return all
+}
+
+// route returns the method and the path of a call.
+func (call apiCall) route() string {
+	route, _, _ := strings.Cut(call.String(), "?")
+	return route
 }
 
 // The envelope of bodies with secrets: a salt, the suite, a nonce, and a stream of package sio.
@@ -125,11 +144,11 @@ const (
 	pbkdf2Suite    = 2
 )
 
-// sendAsMC sends a call. Its row in the release's source says which of the bodies are in envelopes.
-func (s *apiServer) sendAsMC(call apiCall, row string) apiReply {
+// sendAsMC sends a call as MinIO's client does.
+func (s *apiServer) sendAsMC(call apiCall, envelopes sealing) apiReply {
 	s.t.Helper()
 	body := []byte(call.body)
-	if strings.Contains(row, "sealedBody") {
+	if envelopes.Request {
 		header := make([]byte, envelopeHeader)
 		_, _ = rand.Read(header) // never fails
 		header[envelopeSalt] = pbkdf2Suite
@@ -139,11 +158,11 @@ func (s *apiServer) sendAsMC(call apiCall, row string) apiReply {
 	}
 	got, err := harness.Request{Method: call.method, URL: s.Endpoint + call.target, Keys: s.Keys,
 		Body: string(body), Header: []string{"User-Agent: MinIO (linux; amd64) madmin-go/3.0.70"},
-	}.Send(s.t.Context(), testhttp.Transport)
+	}.Send(s.t.Context(), s.Transport)
 	harness.Must(s.t, err)
 	reply := apiReply{status: got.Status, body: []byte(got.Body)}
 	reply.mediaType, _, _ = strings.Cut(got.Header.Get("Content-Type"), ";")
-	if strings.Contains(row, "sealedReply") && got.Status == http.StatusOK {
+	if envelopes.Reply && got.Status == http.StatusOK {
 		if len(reply.body) < envelopeHeader || reply.body[envelopeSalt] != pbkdf2Suite {
 			s.t.Fatalf("the reply to %v is no envelope with PBKDF2: %.100q", call, reply.body)
 		}
@@ -156,7 +175,7 @@ func (s *apiServer) sendAsMC(call apiCall, row string) apiReply {
 
 func (s *apiServer) streamOf(header []byte) *sio.Stream {
 	s.t.Helper()
-	key, err := pbkdf2.Key(sha256.New, s.SecretKey, header[:envelopeSalt], 8192, 32)
+	key, err := pbkdf2.Key(sha256.New, s.Keys.SecretKey, header[:envelopeSalt], 8192, 32)
 	harness.Must(s.t, err)
 	stream, err := sio.AES_256_GCM.Stream(key)
 	harness.Must(s.t, err)

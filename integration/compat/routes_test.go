@@ -6,18 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"ostor/gateway/sigv4"
 	"ostor/integration/internal/harness"
-	"ostor/integration/internal/releases"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -25,6 +21,8 @@ const apiPrefix = "/-/admin/v1"
 
 // apiCall is a request. Its target can have names in braces, as in the OpenAPI document.
 type apiCall struct{ method, target, body string }
+
+func (call apiCall) String() string { return call.method + " " + call.target }
 
 // otherRoutes are the routes beside the OpenAPI document. Each counts for the releases that serve
 // it.
@@ -82,40 +80,58 @@ var timedReplies = []string{"/cluster", "/jobs", "/audit", "/usage-history", "/t
 // meantInReplies has differences from the replies of a release, each with its reason.
 var meantInReplies = map[string]string{}
 
-// TestRoutes sends the same requests to the server of each release and to today's: all operations
-// of the release's OpenAPI document, and otherRoutes. It compares status, media type and fields.
+// replies has what clients can rely on in the replies to some requests, by method and target.
+type replies map[string]replyShape
+
+type replyShape struct {
+	Reply  string   // the status and the media type
+	Fields []string `yaml:",omitempty"`
+	// Sealed says which bodies of a call of MinIO's admin API are in envelopes.
+	Sealed sealing `yaml:",omitempty"`
+}
+
+// notServed is the reply of a release that lacks a route.
+const notServed = "not served"
+
+var routesTopic = topic[replies]{"routes", "0.1.0", func(t *testing.T, v *version) replies {
+	var document openAPI
+	if v.has(t, openAPITopic.since) {
+		document = openAPITopic.observe(t, v)
+	}
+	return callRoutes(t, v, document)
+}}
+
+// TestRoutes sends today's server the requests that the releases have answered: all operations of
+// their OpenAPI document, and otherRoutes. It compares status, media type and fields.
 func TestRoutes(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
-	all := releases.All(t)
-	runs := make([]struct {
-		calls    []apiCall
-		old, now []apiReply
-	}, len(all))
-	var sending sync.WaitGroup // all at once, because the deletion of a user waits for seconds
-	defer sending.Wait()
-	for i, r := range all {
-		run := &runs[i]
-		run.calls = slices.Concat(otherRoutes, documentedCalls(openAPIOf(t, r.Source(t))))
-		old, now := startAPIServer(t, r.Bin(t)), startAPIServer(t, today(t))
-		sending.Go(func() { run.old = old.sendAll(run.calls) })
-		sending.Go(func() { run.now = now.sendAll(run.calls) })
-	}
-	sending.Wait()
-	breaks := map[string][]string{}
-	for i, r := range all {
-		for j, call := range runs[i].calls {
-			old := runs[i].old[j]
-			t.Logf("%s: %s %s: %d", r.Version, call.method, call.target, old.status)
-			// To a release without the route it is a request of S3, which has replies in XML.
-			if j >= len(otherRoutes) || old.status < 300 && old.mediaType != "application/xml" {
-				breaks[r.Version] = append(breaks[r.Version], call.breaks(old, runs[i].now[j])...)
-			} else if i == len(all)-1 {
-				t.Errorf("%s answers %v with %d: correct the request\n%s", r.Version, call, old.status, old.body)
-			}
+	newest := routesTopic.newest(t)
+	for _, call := range otherRoutes {
+		if shape, ok := newest[call.String()]; !ok || shape.Reply == notServed {
+			t.Errorf("the newest release has not answered %v: check the request, and run %s", call,
+				recordCommand("all"))
 		}
 	}
-	reportBreaks(t, breaks, meantInReplies)
+	compareReplies(t, routesTopic, callRoutes(t, today(t), openAPITopic.newest(t)), meantInReplies)
+}
+
+// callRoutes sends otherRoutes and the operations of a document to a new server.
+func callRoutes(t *testing.T, v *version, document openAPI) replies {
+	s := startAPIServer(t, v)
+	all := replies{}
+	for _, call := range otherRoutes {
+		reply := s.send(call)
+		all[call.String()] = call.shapeOf(reply)
+		// To a release without the route it is a request of S3, which has replies in XML.
+		if v.name != todayName && (reply.status >= 300 || reply.mediaType == "application/xml") {
+			all[call.String()] = replyShape{Reply: notServed}
+		}
+	}
+	for _, call := range documentedCalls(document) {
+		all[call.String()] = call.shapeOf(s.send(call))
+	}
+	return all
 }
 
 // documentedCalls returns a request for each operation. Things are made first and deleted last.
@@ -141,22 +157,49 @@ func documentedCalls(document openAPI) (calls []apiCall) {
 	return calls
 }
 
-func (call apiCall) breaks(old, now apiReply) (breaks []string) {
-	where := call.method + " " + call.target
-	if old.status != now.status || old.mediaType != now.mediaType {
-		return []string{fmt.Sprintf("%s: the reply was %d %s, and is %d %s", where, old.status, old.mediaType,
-			now.status, now.mediaType)}
-	}
-	if slices.ContainsFunc(timedReplies, func(part string) bool { return strings.Contains(call.target, part) }) {
-		return nil
-	}
-	fields := now.fields()
-	for field := range old.fields() {
-		if !fields[field] {
-			breaks = append(breaks, fmt.Sprintf("%s: the reply lacks %s", where, field))
+// compareReplies compares today's replies with the records of all releases.
+func compareReplies(t *testing.T, recorded topic[replies], now replies, meant map[string]string) {
+	t.Helper()
+	breaks := map[string][]string{}
+	for release, old := range recorded.records(t) {
+		for call, was := range old {
+			is, sent := now[call]
+			if !sent {
+				t.Errorf("the test does not send %s. If its requests have changed, run %s", call,
+					recordCommand(release))
+				continue
+			}
+			for _, change := range was.changesIn(is) {
+				breaks[release] = append(breaks[release], call+": "+change)
+			}
 		}
 	}
-	return breaks
+	reportBreaks(t, breaks, meant)
+}
+
+func (r replyShape) changesIn(now replyShape) (changes []string) {
+	switch {
+	case r.Reply == notServed:
+		return nil
+	case r.Reply != now.Reply:
+		return []string{fmt.Sprintf("the reply was %s, and is %s", r.Reply, now.Reply)}
+	case r.Sealed != now.Sealed:
+		return []string{fmt.Sprintf("the envelopes were %+v, and are %+v", r.Sealed, now.Sealed)}
+	}
+	for _, field := range r.Fields {
+		if !slices.Contains(now.Fields, field) {
+			changes = append(changes, "the reply lacks "+field)
+		}
+	}
+	return changes
+}
+
+func (call apiCall) shapeOf(reply apiReply) replyShape {
+	shape := replyShape{Reply: strings.TrimSpace(fmt.Sprint(reply.status, " ", reply.mediaType))}
+	if !slices.ContainsFunc(timedReplies, func(part string) bool { return strings.Contains(call.target, part) }) {
+		shape.Fields = slices.Sorted(maps.Keys(reply.fields()))
+	}
+	return shape
 }
 
 type apiReply struct {
@@ -196,64 +239,43 @@ func (r apiReply) fields() map[string]bool {
 
 // apiServer is a running ostor serve with a new store.
 type apiServer struct {
-	harness.Served
+	*rig.Store
 
-	t       *testing.T
-	metrics string // socket
-	user    string // id of the one that create-user has made
+	t    *testing.T
+	user string // id of the one that create-user has made
 }
 
-func startAPIServer(t *testing.T, bin string, flags ...string) *apiServer {
+func startAPIServer(t *testing.T, v *version, flags ...string) *apiServer {
 	t.Helper()
-	dir := harness.ShortDir(t)
-	s := &apiServer{t: t, metrics: dir + "/metrics"}
-	cmd := exec.Command(filepath.Join(bin, "ostor"), "serve", dir+"/data", "--json", "--listen", "127.0.0.1:0",
-		"--profile", "safe", "--local-dir", dir+"/local", "--run-dir", dir+"/run", "--metrics", "unix:"+s.metrics)
-	cmd.Args = append(cmd.Args, flags...)
-	cmd.Env = []string{"HOME=" + dir}
-	s.Served = harness.Start(t, cmd, syscall.SIGKILL).Served(t, 10*time.Minute)
-	return s
-}
-
-func (s *apiServer) sendAll(calls []apiCall) (replies []apiReply) {
-	for _, call := range calls {
-		reply, err := s.send(call)
-		if err != nil {
-			s.t.Errorf("%s %s: %v", call.method, call.target, err)
-		}
-		replies = append(replies, reply)
-	}
-	return replies
+	return &apiServer{Store: v.newStore(t).Serve(flags...), t: t}
 }
 
 // send signs all requests but the probes of monitors and load balancers.
-func (s *apiServer) send(call apiCall) (reply apiReply, err error) {
+func (s *apiServer) send(call apiCall) apiReply {
+	s.t.Helper()
 	fill := strings.NewReplacer("{user}", s.user, "{bucket}", "box", "{account}", "app", "{group}", "staff",
 		"{target}", "hook", "{key}", "anns-key", "{name}", "none", "{endpoint}", s.Endpoint).Replace
 	r, err := http.NewRequest(call.method, s.Endpoint+fill(call.target), strings.NewReader(fill(call.body)))
-	if err != nil {
-		return reply, err
-	}
+	harness.Must(s.t, err)
 	if call.body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}
-	transport := &http.Transport{DisableKeepAlives: true}
+	transport := s.Transport
 	switch call.target {
 	case "/metrics":
-		transport = harness.UnixTransport(s.metrics)
+		transport = harness.UnixTransport(s.Server.MetricsSocket)
 	case "/", "/-/healthy", "/-/ready", "/minio/health/live", "/minio/health/ready", "/minio/health/cluster",
 		"/minio/health/cluster/read":
 	default:
-		if err := sigv4.Sign(r, s.AccessKey, s.SecretKey, "us-east-1", time.Now()); err != nil {
-			return reply, err
-		}
+		harness.Must(s.t, sigv4.Sign(r, s.Keys.AccessKey, s.Keys.SecretKey, "us-east-1", time.Now()))
 	}
 	got, err := harness.Exchange(transport, r)
-	reply.status, reply.body = got.Status, []byte(got.Body)
+	harness.Must(s.t, err)
+	reply := apiReply{status: got.Status, body: []byte(got.Body)}
 	reply.mediaType, _, _ = strings.Cut(got.Header.Get("Content-Type"), ";")
 	var created struct{ ID string }
 	if call.method == "POST" && call.target == apiPrefix+"/users" && json.Unmarshal(reply.body, &created) == nil {
 		s.user = created.ID
 	}
-	return reply, err
+	return reply
 }

@@ -3,7 +3,6 @@ package compat
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"reflect"
 	"slices"
@@ -15,22 +14,29 @@ import (
 
 // jsonSchema is a JSON Schema, as in the OpenAPI document and the Helm chart.
 type jsonSchema struct {
-	Ref         string `yaml:"$ref"`
-	Type        schemaTypes
-	Enum        []string
-	Required    []string
-	Properties  map[string]*jsonSchema
-	Definitions map[string]*jsonSchema // what $ref can name in the chart
-	Items       *jsonSchema
-	Others      *jsonSchema    `yaml:"additionalProperties"`
-	Keywords    map[string]any `yaml:",inline"` // all others, such as minimum and default
+	Ref         string                 `yaml:"$ref,omitempty"`
+	Type        schemaTypes            `yaml:",omitempty"`
+	Enum        []string               `yaml:",omitempty"`
+	Required    []string               `yaml:",omitempty"`
+	Properties  map[string]*jsonSchema `yaml:",omitempty"`
+	Definitions map[string]*jsonSchema `yaml:",omitempty"` // what $ref can name in the chart
+	Items       *jsonSchema            `yaml:",omitempty"`
+	Others      *jsonSchema            `yaml:"additionalProperties,omitempty"`
+	Keywords    map[string]any         `yaml:",inline"` // all others, such as minimum and default
 }
 
-// UnmarshalYAML also reads the schemas true, which allows all values, and false.
+// UnmarshalYAML also reads the schemas true, which allows all values, and false. It drops the
+// keywords that are only for people.
 func (s *jsonSchema) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode {
 		type plain jsonSchema
-		return n.Decode((*plain)(s))
+		if err := n.Decode((*plain)(s)); err != nil {
+			return err
+		}
+		for _, name := range []string{"description", "title", "examples", "deprecated"} {
+			delete(s.Keywords, name)
+		}
+		return nil
 	}
 	if n.Value == "false" {
 		s.Type = schemaTypes{noType}
@@ -155,7 +161,6 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 		}
 		lower, upper := strings.HasPrefix(name, "min"), strings.HasPrefix(name, "max")
 		switch {
-		case slices.Contains([]string{"description", "title", "examples", "deprecated"}, name):
 		case reflect.DeepEqual(narrow, wide):
 		case wide == nil && (lower || upper || name == "pattern"):
 		case narrow != nil && lower && schemaNumber(wide) <= schemaNumber(narrow):
@@ -168,24 +173,6 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 
 func schemaNumber(v any) float64 {
 	return reflect.ValueOf(v).Convert(reflect.TypeFor[float64]()).Float()
-}
-
-// decodeDocument reads YAML or JSON.
-func decodeDocument[T any](t *testing.T, text []byte) (document T) {
-	t.Helper()
-	if err := yaml.Unmarshal(text, &document); err != nil {
-		t.Fatal(err)
-	}
-	return document
-}
-
-func readDocument[T any](t *testing.T, file string) T {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return decodeDocument[T](t, text)
 }
 
 // reportBreaks fails for each break of a release, by its version, unless meant has a reason for it.

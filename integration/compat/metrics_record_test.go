@@ -1,0 +1,189 @@
+package compat
+
+import (
+	"maps"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+)
+
+// metricRecord has what the programs of a release have exported.
+type metricRecord struct {
+	Steps []string // the names of the metricSteps that the release has taken
+	// Metrics has each metric by its name, and then by the programs that export it in this way. The
+	// names of these programs have spaces between them.
+	Metrics map[string]map[string]*recordedMetric
+}
+
+type recordedMetric struct {
+	Type   string
+	Labels []string `yaml:",omitempty"`
+	Bounds string   `yaml:",omitempty"` // of buckets or quantiles
+	// Series has the values of each series after each step, with spaces between them. The last
+	// value also holds for all later steps.
+	Series map[string]string
+}
+
+// These words stand for values in a record.
+const (
+	noValue  = "absent" // the series need not exist
+	anyValue = "any"    // the series exists, and its value differs from run to run
+)
+
+// after returns the values of the series that exist after a step.
+func (m *recordedMetric) after(step int) map[string]string {
+	series := map[string]string{}
+	for labels, text := range m.Series {
+		values := strings.Fields(text)
+		if value := values[min(step, len(values)-1)]; value != noValue {
+			series[labels] = value
+		}
+	}
+	return series
+}
+
+// note adds the value of a series after a step.
+func (m *recordedMetric) note(labels string, step int, value string) {
+	values := strings.Fields(m.Series[labels])
+	last := noValue
+	if len(values) > 0 {
+		last = values[len(values)-1]
+	}
+	if value == last {
+		return
+	}
+	for len(values) < step {
+		values = append(values, last)
+	}
+	m.Series[labels] = strings.Join(append(values, value), " ")
+}
+
+var metricsTopic = topic[metricRecord]{"metrics", "0.1.0", recordMetrics}
+
+// recordMetrics takes the steps that a release can take, with each wiring.
+func recordMetrics(t *testing.T, v *version) metricRecord {
+	record := metricRecord{Metrics: map[string]map[string]*recordedMetric{}}
+	for _, step := range metricSteps {
+		if step.since == "" || v.has(t, step.since) {
+			record.Steps = append(record.Steps, step.name)
+		}
+	}
+	var mu sync.Mutex
+	var running sync.WaitGroup
+	for _, w := range metricWirings {
+		running.Go(func() {
+			t.Run(w.name, func(t *testing.T) {
+				s := w.start(t, v)
+				for i, step := range metricSteps[:len(record.Steps)] {
+					step.do(t, s)
+					settled := s.settle(t, v, i)
+					mu.Lock()
+					record.add(i, settled)
+					mu.Unlock()
+				}
+			})
+		})
+	}
+	running.Wait()
+	for name, byProgram := range record.Metrics {
+		record.Metrics[name] = joinPrograms(byProgram)
+	}
+	return record
+}
+
+// metricSample has the metrics of a store at one time, each with one value for each series.
+type metricSample map[exportedMetric]recordedMetric
+
+type exportedMetric struct{ program, name string }
+
+// add adds the sample after a step.
+func (r metricRecord) add(step int, sample metricSample) {
+	for key, sampled := range sample {
+		if r.Metrics[key.name] == nil {
+			r.Metrics[key.name] = map[string]*recordedMetric{}
+		}
+		m := r.Metrics[key.name][key.program]
+		if m == nil {
+			m = &recordedMetric{sampled.Type, sampled.Labels, sampled.Bounds, map[string]string{}}
+			r.Metrics[key.name][key.program] = m
+		}
+		for labels, value := range sampled.Series {
+			m.note(labels, step, value)
+		}
+	}
+}
+
+// joinPrograms gives one entry to all programs that export a metric in the same way.
+func joinPrograms(byProgram map[string]*recordedMetric) map[string]*recordedMetric {
+	joined := map[string]*recordedMetric{}
+	for _, m := range byProgram {
+		differs := func(program string) bool { return !reflect.DeepEqual(byProgram[program], m) }
+		programs := slices.DeleteFunc(slices.Sorted(maps.Keys(byProgram)), differs)
+		joined[strings.Join(programs, " ")] = m
+	}
+	return joined
+}
+
+// settle returns a sample that has not changed for some seconds. Programs count some things after
+// they have replied.
+func (s *metricStore) settle(t *testing.T, v *version, step int) metricSample {
+	var last metricSample
+	var changed time.Time
+	metricWait.Every(time.Second).Until(t, "metrics that stay the same", func() bool {
+		if sample := s.sample(t, v, step); !reflect.DeepEqual(sample, last) {
+			last = sample
+			changed = time.Now()
+		}
+		return time.Since(changed) > 3*time.Second
+	})
+	return last
+}
+
+func (s *metricStore) sample(t *testing.T, v *version, step int) metricSample {
+	sample := metricSample{}
+	for program := range s.services {
+		for name, family := range s.scrape(t, program) {
+			key := exportedMetric{program, name}
+			m := recordedMetric{Type: metricType(family), Labels: labelNamesOf(family), Series: map[string]string{}}
+			for labels, series := range metricSeriesOf(family, m.Labels) {
+				m.Bounds = series.bounds
+				m.Series[labels] = anyValue
+				if isSteady(name, step) && !countsPings(v, key, labels) {
+					m.Series[labels] = series.text()
+				}
+			}
+			sample[key] = m
+		}
+	}
+	return sample
+}
+
+func metricType(f *dto.MetricFamily) string { return strings.ToLower(f.GetType().String()) }
+
+// unsteadyMetrics have values that depend on the time, the machine or the layout of files. For the
+// old names among them, TestOldMetricValues in package daemon checks the values.
+var unsteadyMetrics = regexp.MustCompile(`^(go|process)_|^ostor_(mount|(ns|os)_store|os_pools?)_|` +
+	`^ostor_(commit|ns_req|os_req)_latency|^ostor_s3gw_bucket_cache|^ostor_agent_heartbeats|^ostor_job_|` +
+	`^ostor_status_problems$|` +
+	`^ostor_os_(scrubs|scrub_passes|scrubbed|swept|pinned|cached|punched|orphan_(passes|searches)|orphans_examined)`)
+
+// isSteady reports whether a metric has the same values after a step in each run.
+func isSteady(name string, step int) bool {
+	unsettles := func(s metricStep) bool { return s.unsettles != nil && s.unsettles.MatchString(name) }
+	return !unsteadyMetrics.MatchString(name) && !slices.ContainsFunc(metricSteps[:step+1], unsettles)
+}
+
+var seriesOfPings = regexp.MustCompile(
+	`^ostor_s3gw_((bucket_|user_)?req_total|req_latency_ms) .*(operation=None|(bucket|user)=_other)`)
+
+// countsPings reports whether a series grows with time, because 0.1.0 counts the pings of the agent
+// as refused S3 requests.
+func countsPings(v *version, m exportedMetric, labels string) bool {
+	return v.name == "0.1.0" && m.program == "ostor-agentd" && seriesOfPings.MatchString(m.name+" "+labels)
+}

@@ -1,0 +1,150 @@
+package compat
+
+import (
+	"errors"
+	"flag"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/releases"
+)
+
+var toRecord = flag.String("record", "", "write the record of this release into testdata, or of all releases")
+
+// topic is a part of the interface of ostor. The record of a release has a file for each topic.
+type topic[T any] struct {
+	name    string
+	since   string // the first release that has this part
+	observe func(*testing.T, *version) T
+}
+
+// topics has all parts of a record.
+var topics = []interface {
+	check(*testing.T)
+	record(*testing.T, []*version)
+}{
+	commandsTopic, sourceTopic, scriptsTopic, metricsTopic, declaredMetricsTopic, openAPITopic, routesTopic,
+	consoleTopic, minioTopic, chartTopic, unitsTopic, formatsTopic, goldenTopic,
+}
+
+// TestRecords checks that each line of RELEASES has its record. With the flag -record, it first
+// writes that record from the programs and the source of the release.
+func TestRecords(t *testing.T) {
+	if *toRecord != "" {
+		versions := versionsToRecord(t)
+		t.Run("record", func(t *testing.T) {
+			for _, p := range topics {
+				p.record(t, versions)
+			}
+			t.Run("switches", func(t *testing.T) { checkSwitches(t, versions) })
+		})
+	}
+	for _, p := range topics {
+		p.check(t)
+	}
+}
+
+func versionsToRecord(t *testing.T) (versions []*version) {
+	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
+		t.Fatal("recording needs root on Linux, because the scripts of clusters run in namespaces")
+	}
+	for _, r := range releases.All(t) {
+		if *toRecord == "all" || *toRecord == r.Version {
+			versions = append(versions, released(t, r))
+		}
+	}
+	if len(versions) == 0 {
+		t.Fatalf("RELEASES has no line for %s: add it first", *toRecord)
+	}
+	return versions
+}
+
+// recordCommand returns the command that writes the record of a release.
+func recordCommand(release string) string { return "make record RELEASE=" + release }
+
+// records yields the number and the record of each release that has the topic, oldest first.
+func (p topic[T]) records(t *testing.T) iter.Seq2[string, T] {
+	return func(yield func(string, T) bool) {
+		documents := p.read(t)
+		for _, r := range releases.Since(t, p.since) {
+			document, ok := documents[r.Version]
+			if !ok {
+				t.Fatalf("release %s has no record of its %s: run %s", r.Version, p.name, recordCommand(r.Version))
+			}
+			if !yield(r.Version, convert[T](t, document)) {
+				return
+			}
+		}
+	}
+}
+
+// newest returns the record of the newest release.
+func (p topic[T]) newest(t *testing.T) (newest T) {
+	for _, record := range p.records(t) {
+		newest = record
+	}
+	return newest
+}
+
+// check fails the test if a record is missing or cannot be read.
+func (p topic[T]) check(t *testing.T) { p.newest(t) }
+
+// record observes some releases in a parallel subtest, and replaces their records.
+func (p topic[T]) record(t *testing.T, versions []*version) {
+	t.Run(p.name, func(t *testing.T) {
+		t.Parallel()
+		documents := p.read(t)
+		for _, v := range versions {
+			if v.has(t, p.since) {
+				t.Run(v.name, func(t *testing.T) { documents[v.name] = convert[object](t, p.observe(t, v)) })
+			}
+		}
+		if !t.Failed() {
+			p.write(t, documents)
+		}
+	})
+}
+
+func (p topic[T]) file(release string) string {
+	return filepath.Join("testdata", release, p.name+".yaml")
+}
+
+// read returns the whole records by release, up to the first one that is missing.
+func (p topic[T]) read(t *testing.T) map[string]object {
+	documents := map[string]object{}
+	var document object
+	for _, r := range releases.Since(t, p.since) {
+		text, err := os.ReadFile(p.file(r.Version))
+		if errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		harness.Must(t, err)
+		document = patched(document, decodeDocument[object](t, text))
+		documents[r.Version] = document
+	}
+	return documents
+}
+
+// write stores each record as its differences from the record before it.
+func (p topic[T]) write(t *testing.T, documents map[string]object) {
+	previous := ""
+	for _, r := range releases.Since(t, p.since) {
+		document, ok := documents[r.Version]
+		if !ok {
+			return
+		}
+		text := "# Written by " + recordCommand(r.Version) + ".\n"
+		if previous != "" {
+			text += "# This file has only what differs from " + previous + ".\n"
+		}
+		text += encodeDocument(t, patchBetween(documents[previous], document))
+		harness.Must(t, os.MkdirAll(filepath.Dir(p.file(r.Version)), 0o755))
+		harness.Must(t, os.WriteFile(p.file(r.Version), []byte(text), 0o644))
+		previous = r.Version
+	}
+}

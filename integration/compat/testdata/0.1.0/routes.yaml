@@ -1,0 +1,29 @@
+# Written by make record RELEASE=0.1.0.
+DELETE /?ostor-accounts&emailAddress=old@example.com&accountName=app: {reply: not served}
+DELETE /?ostor-limits&emailAddress=old@example.com: {reply: not served}
+DELETE /?ostor-quotas&emailAddress=old@example.com: {reply: not served}
+DELETE /?ostor-users&emailAddress=old@example.com: {reply: not served}
+GET /-/admin/v1/openapi.json: {reply: not served}
+GET /-/admin/v1/openapi.yaml: {reply: not served}
+GET /-/healthy: {reply: not served}
+GET /-/ready: {reply: not served}
+GET /?ostor-buckets: {reply: not served}
+GET /?ostor-limits&emailAddress=old@example.com: {reply: not served}
+GET /?ostor-quotas&emailAddress=old@example.com: {reply: not served}
+GET /?ostor-settings: {reply: not served}
+GET /?ostor-usage: {reply: not served}
+GET /?ostor-users: {reply: not served}
+GET /?ostor-users&emailAddress=old@example.com: {reply: not served}
+GET /metrics: {reply: 200 text/plain}
+GET /minio/health/cluster: {reply: not served}
+GET /minio/health/cluster/read: {reply: not served}
+GET /minio/health/live: {reply: not served}
+GET /minio/health/ready: {reply: not served}
+HEAD /: {reply: not served}
+OPTIONS /: {reply: not served}
+POST /?ostor-accounts&emailAddress=old@example.com&accountName=app: {reply: not served}
+POST /?ostor-users&emailAddress=old@example.com&genKey: {reply: not served}
+PUT /?ostor-limits&emailAddress=old@example.com&bandwidth&out=100: {reply: not served}
+PUT /?ostor-quotas&emailAddress=old@example.com&quota-size=1: {reply: not served}
+PUT /?ostor-users&emailAddress=old@example.com: {reply: not served}
+PUT /box: {reply: "200"}

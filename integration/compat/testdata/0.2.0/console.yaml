@@ -1,0 +1,19 @@
+# Written by make record RELEASE=0.2.0.
+GET /: {reply: 200 text/html}
+GET /{$}: {reply: 200 text/html}
+GET /admin: {reply: 200 text/html}
+GET /admin/audit: {reply: 200 text/html}
+GET /admin/events: {reply: 200 text/html}
+GET /admin/groups: {reply: 200 text/html}
+GET /admin/groups/{group}: {reply: 200 text/html}
+GET /admin/settings: {reply: 200 text/html}
+GET /admin/usage: {reply: 200 text/html}
+GET /admin/users: {reply: 200 text/html}
+GET /admin/users.csv: {reply: 200 text/csv}
+GET /admin/users/{user}: {reply: 200 text/html}
+GET /buckets/{bucket}: {reply: 200 text/html}
+GET /buckets/{bucket}/download?key=key.txt: {reply: 303 text/html}
+GET /buckets/{bucket}/object?key=key.txt: {reply: 200 text/html}
+GET /buckets/{bucket}/settings: {reply: 200 text/html}
+GET /buckets/{bucket}/zip: {reply: 200 application/zip}
+GET /login: {reply: 200 text/html}

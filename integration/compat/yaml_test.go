@@ -1,0 +1,125 @@
+package compat
+
+import (
+	"maps"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"ostor/integration/internal/harness"
+)
+
+// object is a mapping in a YAML document.
+type object = map[string]any
+
+// removed is the value with which a patch removes a key. Apart from that, a patch is a JSON merge
+// patch. Such a patch removes keys with null, which is a value in the documents of these tests.
+const removed = "(removed)"
+
+// patchBetween returns the patch that turns one object into another.
+func patchBetween(from, to object) object {
+	patch := object{}
+	for key := range from {
+		if _, stays := to[key]; !stays {
+			patch[key] = removed
+		}
+	}
+	for key, value := range to {
+		old, existed := from[key]
+		if existed && reflect.DeepEqual(old, value) {
+			continue
+		}
+		patch[key] = value
+		if inner, ok := value.(object); ok {
+			oldInner, _ := old.(object)
+			patch[key] = patchBetween(oldInner, inner)
+		}
+	}
+	return patch
+}
+
+// patched returns a copy of an object with the changes of a patch.
+func patched(base, patch object) object {
+	result := object{}
+	maps.Copy(result, base)
+	for key, value := range patch {
+		switch inner, isObject := value.(object); {
+		case isObject:
+			oldInner, _ := base[key].(object)
+			result[key] = patched(oldInner, inner)
+		case value == removed:
+			delete(result, key)
+		default:
+			result[key] = value
+		}
+	}
+	return result
+}
+
+func TestPatches(t *testing.T) {
+	texts := []string{"{}", "a: null", "a: 1", `a: "1"`, "a: []", "a: [1, 2]", "a: {}", "a: {b: 1, c: {d: 2}}",
+		"a: {c: {d: 3}}", `"200": "{x, y}: z"`}
+	for _, first := range texts {
+		for _, second := range texts {
+			from := decodeDocument[object](t, []byte(first))
+			want := decodeDocument[object](t, []byte(second))
+			patch := encodeDocument(t, patchBetween(from, want))
+			got := patched(from, decodeDocument[object](t, []byte(patch)))
+			if !reflect.DeepEqual(got, want) {
+				t.Errorf("%s with the patch %q: got %v, want %v", first, patch, got, want)
+			}
+		}
+	}
+}
+
+// encodeDocument returns YAML with sorted keys, in which each short collection takes one line.
+func encodeDocument(t *testing.T, document object) string {
+	t.Helper()
+	var root yaml.Node
+	harness.Must(t, root.Encode(document))
+	foldShort(&root)
+	var text strings.Builder
+	encoder := yaml.NewEncoder(&text)
+	encoder.SetIndent(2)
+	harness.Must(t, encoder.Encode(&root))
+	harness.Must(t, encoder.Close())
+	return text.String()
+}
+
+// foldShort gives short collections the flow style. It returns the approximate width of the node in
+// that style.
+func foldShort(n *yaml.Node) int {
+	width := len(n.Value) + len(", ")
+	for _, child := range n.Content {
+		width += foldShort(child)
+	}
+	if n.Kind != yaml.ScalarNode && width <= 90 {
+		n.Style = yaml.FlowStyle
+	}
+	return width
+}
+
+// convert returns a value as another type that has the same YAML.
+func convert[T any](t *testing.T, value any) T {
+	t.Helper()
+	text, err := yaml.Marshal(value)
+	harness.Must(t, err)
+	return decodeDocument[T](t, text)
+}
+
+// decodeDocument reads YAML or JSON.
+func decodeDocument[T any](t *testing.T, text []byte) (document T) {
+	t.Helper()
+	harness.Must(t, yaml.Unmarshal(text, &document))
+	return document
+}
+
+func readDocument[T any](t *testing.T, file string) T {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	harness.Must(t, err)
+	return decodeDocument[T](t, text)
+}
