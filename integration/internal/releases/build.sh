@@ -3,6 +3,9 @@
 # cache of the user. The parts are src (the source), bin (the programs) and dist (the deb and the
 # image, by the script of that commit). They get the number that RELEASES gives the commit. The
 # programs of 0.1.0 have no --version.
+#
+# PART may also be the absolute path of a Go file. The directory then has that file's program under
+# the name main, built with the packages of the release.
 set -euo pipefail
 commit=$1 part=$2
 root=$(cd "$(dirname "$0")/../../.." && pwd)
@@ -18,7 +21,12 @@ bin() {
   once src
   # Up to 0.3.0 the variable is in internal/command. The linker ignores one that does not exist.
   local stamp="-X ostor/internal/cli.version=$version -X ostor/internal/command.version=$version"
-  $GO -C "$kept/src" build -ldflags "-s -w $stamp" -o "$1/" ./cmd/...
+  local mains=./cmd/... command
+  if [[ $version != 0.[12].0 ]]; then # later releases are one program with links, as they are installed
+    mains=./cmd/ostor
+    for command in "$kept"/src/cmd/ostor-*; do ln -s ostor "$1/${command##*/}"; done
+  fi
+  $GO -C "$kept/src" build -ldflags "-s -w $stamp" -o "$1/" "$mains"
 }
 dist() {
   mkdir "$1/src" && src "$1/src" && cd "$1/src"
@@ -29,6 +37,11 @@ dist() {
     contrib/packages/build.sh all "$($GO env GOHOSTARCH)"
   mv dist/* "$1" && cd "$1" && rm -rf src
 }
+program() {
+  once src
+  $GO -C "$kept/src" build -ldflags "-s -w" -o "$1/main" "$file"
+}
+# once PART[-SUFFIX] calls the function PART with a new directory, unless that directory exists.
 once() {
   [ ! -d "$kept/$1" ] || return 0
   mkdir -p "$kept"
@@ -36,12 +49,19 @@ once() {
     flock 9
     [ ! -d "$kept/$1" ] || exit 0
     rm -rf "$kept/$1.part" && mkdir "$kept/$1.part"
-    "$1" "$kept/$1.part" >&2
+    "${1%-*}" "$kept/$1.part" >&2
     mv "$kept/$1.part" "$kept/$1"
   ) 9>"$kept/$1.lock"
 }
 
-case $part in src | bin | dist) ;; *) echo "usage: build.sh COMMIT src|bin|dist" >&2; exit 2 ;; esac
+case $part in
+  src | bin | dist) ;;
+  /*.go)
+    file=$part
+    part=program-$(sha256sum <"$file" | cut -c1-12)
+    ;;
+  *) echo "usage: build.sh COMMIT src|bin|dist|FILE.go" >&2; exit 2 ;;
+esac
 [ -n "$version" ] || { echo "RELEASES has no line with the commit $commit" >&2; exit 2; }
 if ! git -C "$root" cat-file -e "$commit^{commit}"; then
   echo "this needs the commit $commit: in a shallow clone, run git fetch --unshallow" >&2

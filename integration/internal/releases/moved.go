@@ -6,7 +6,8 @@ import (
 )
 
 // moved says where the packages of releases are today. It has those that tests compare:
-// packages with flags, JSON fields, formats or golden files.
+// packages with flags, JSON fields, formats or golden files. The records in integration/compat have
+// today's paths, so run make record RELEASE=all after adding a row.
 var moved = map[string]string{
 	"fsbackend/fusesim":    "fsbackend/fstest/fusesim",
 	"internal/apply":       "cmd/internal/apply",

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -105,8 +106,25 @@ func (r Release) Dist(t testing.TB) string {
 	return r.part(t, "dist")
 }
 
+// Build returns the program of a Go file, built with the packages of the release.
+func (r Release) Build(t testing.TB, file string) string {
+	t.Helper()
+	file, err := filepath.Abs(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(r.part(t, file), "main")
+}
+
+// parts has the directories that this process has asked for, by commit and name.
+var parts sync.Map
+
 func (r Release) part(t testing.TB, name string) string {
 	t.Helper()
+	key := [2]string{r.Commit, name}
+	if dir, ok := parts.Load(key); ok {
+		return dir.(string)
+	}
 	root := Root(t)
 	if exec.Command("git", "-C", root, "cat-file", "-e", r.Commit+"^{commit}").Run() != nil {
 		t.Skipf("needs the git history with release %s: a shallow clone or an archive has none", r.Version)
@@ -114,9 +132,11 @@ func (r Release) part(t testing.TB, name string) string {
 	var log bytes.Buffer
 	build := exec.Command(filepath.Join(root, "integration/internal/releases/build.sh"), r.Commit, name)
 	build.Stderr = &log
-	dir, err := build.Output()
+	printed, err := build.Output()
 	if err != nil {
 		t.Fatalf("cannot make %s of release %s: %v\n%s", name, r.Version, err, &log)
 	}
-	return strings.TrimSpace(string(dir))
+	dir := strings.TrimSpace(string(printed))
+	parts.Store(key, dir)
+	return dir
 }
