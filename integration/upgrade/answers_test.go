@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -76,7 +75,7 @@ func (c client) askAll(targets ...string) {
 // askCommand adds a command to the questions.
 func (s *store) askCommand(program string, args ...string) *question {
 	return s.add(&question{name: program + " " + strings.Join(args, " "), send: func() (reply, error) {
-		out, err := s.output("", program, args...)
+		out, err := s.output(program, args...)
 		return reply{body: out}, err
 	}})
 }
@@ -115,7 +114,7 @@ func (s *store) recordAgain() {
 		harness.Must(s.T, err)
 		q.answer = factsOf(r)
 	}
-	s.recordedBy = s.bin
+	s.recordedBy = s.rig.Programs
 }
 
 // compare asks all questions again.
@@ -181,11 +180,12 @@ func (s *store) checkDifferences() {
 
 // changedIn returns the names of the facts that are gone or different in a later answer.
 func (f facts) changedIn(later facts) (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(f)) {
-		if value, ok := later[name]; (!ok || value != f[name]) && !volatile.MatchString(name) {
+	for name, was := range f {
+		if value, ok := later[name]; (!ok || value != was) && !volatile.MatchString(name) {
 			names = append(names, name)
 		}
 	}
+	slices.Sort(names)
 	return names
 }
 

@@ -5,13 +5,13 @@ package upgrade
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -20,9 +20,7 @@ import (
 func TestUnfitKeysOfRelease(t *testing.T) {
 	longtest.Only(t, "builds the programs of a release")
 	t.Parallel()
-	today, err := buildToday()
-	harness.Must(t, err)
-	old := newStore(t, releases.Since(t, "0.3.0")[0], today).bin
+	old := rig.Programs(releases.Since(t, "0.3.0")[0].Bin(t))
 	for _, tc := range []struct{ flag, file, text, warning string }{
 		{"--backup-key-file", "key.pub", "age1" + strings.Repeat("q", 58), "public key"},
 		{"--backup-key-file", "line", "OSTOR_BACKUP_PASSPHRASE=winter", "NAME=value"},
@@ -31,27 +29,19 @@ func TestUnfitKeysOfRelease(t *testing.T) {
 		{"--config", "cut.yaml", "backup-passphrase: winter #2026", "is cut"},
 	} {
 		t.Run(tc.file, func(t *testing.T) {
-			home := harness.ShortDir(t)
-			run := func(bin, program string, args ...string) string {
-				t.Helper()
-				cmd := exec.CommandContext(t.Context(), filepath.Join(bin, program), args...)
-				cmd.Dir = home
-				cmd.Env = []string{"OSTOR_LOCAL_DIR=" + home + "/local", "OSTOR_RUN_DIR=" + home + "/run"}
-				out, err := cmd.CombinedOutput()
-				if err != nil {
-					t.Fatalf("%s: %v\n%s", cmd, err, out)
-				}
-				return string(out)
-			}
-			harness.Must(t, os.WriteFile(filepath.Join(home, tc.file), []byte(tc.text+"\n"), 0o600))
-			harness.Must(t, os.Mkdir(home+"/place", 0o700))
+			s := old.NewStore(t, "OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=1")
+			s.Prepare = func(cmd *exec.Cmd) { cmd.Dir = s.Home }
+			harness.WriteFile(t, s.Path(tc.file), tc.text+"\n")
+			harness.Must(t, os.Mkdir(s.Path("place"), 0o700))
 			place := []string{"--backup-dir", "place", tc.flag, tc.file}
-			backup := []string{"backup", home + "/store", "--all", "--contents"}
-			run(old, "ostor", "init", home+"/store")
-			run(old, "ostor-ctl", slices.Concat(backup, place)...)
+			backup := []string{"backup", s.Dir, "--all", "--contents"}
+			s.Init()
+			s.Run("ostor-ctl", slices.Concat(backup, place)...)
+			s.Programs = rig.Today(t)
 			for _, args := range [][]string{backup, {"backup", "--list"}, {"backup", "--verify"},
-				{"restore", home + "/copy", "--all"}} {
-				if out := run(today, "ostor-ctl", slices.Concat(args, place)...); !strings.Contains(out, tc.warning) {
+				{"restore", s.Path("copy"), "--all"}} {
+				out := harness.RunCombined(t, s.Command("ostor-ctl", slices.Concat(args, place)...))
+				if !strings.Contains(out, tc.warning) {
 					t.Errorf("%q does not warn with %q:\n%s", args, tc.warning, out)
 				}
 			}

@@ -3,7 +3,6 @@
 package upgrade
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -16,6 +15,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestBackupsOfReleases lets each release make backups with contents of a store with all features:
@@ -57,7 +57,7 @@ func backupsOfRelease(s *store) {
 		a.hasFormat(format)
 	}
 	s.host.stop(s, syscall.SIGKILL)
-	s.bin = s.today
+	s.useToday()
 
 	// Today's programs bring the store back from them.
 	for _, a := range archives {
@@ -69,7 +69,8 @@ func backupsOfRelease(s *store) {
 	}
 
 	// They take over the original store, and continue its backups.
-	s.place, s.host = "original", &serve{}
+	s.moveTo("original")
+	s.host = &serve{}
 	s.host.start(s)
 	if s.has("0.4.0") {
 		if changed := catalogs.changedIn(s.catalogs(archives)); len(changed) > 0 {
@@ -210,11 +211,9 @@ func (a archive) run(args ...string) string {
 }
 
 func (a archive) output(args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	cmd := a.store.command(ctx, "ostor-ctl", with(args, "--backup-dir", a.store.path(a.name))...)
+	cmd := a.store.rig.Command("ostor-ctl", with(args, "--backup-dir", a.store.path(a.name))...)
 	if a.secret != "" {
 		cmd.Env = append(cmd.Env, a.secret)
 	}
-	return harness.Output(cmd)
+	return rig.OutputWithin(rig.Timeout, cmd)
 }

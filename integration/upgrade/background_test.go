@@ -45,7 +45,7 @@ func newReceivers(s *store) *receivers {
 		defer r.mu.Unlock()
 		r.events = append(r.events, fmt.Sprintf("%s %s %s", req.URL.Path, req.Header.Get("Authorization"), body))
 	}))
-	r.replicas = gate(&httputil.ReverseProxy{Transport: transport, Rewrite: func(p *httputil.ProxyRequest) {
+	r.replicas = gate(&httputil.ReverseProxy{Transport: s.rig.Transport, Rewrite: func(p *httputil.ProxyRequest) {
 		p.Out.URL.Scheme, p.Out.URL.Host, _ = strings.Cut(s.url(), "://")
 	}})
 	return r
@@ -190,8 +190,16 @@ func lifecycle(c client) func() {
 // awaitReport waits until a service has written an object with a text to the bucket.
 func (c client) awaitReport(text string) (key string) {
 	c.Helper()
+	read := map[string]bool{} // by key and ETag
 	wait.For(c.T, "an answer", func() error {
-		for _, key = range c.do(200, "GET ", "").elements("Key") {
+		list := c.do(200, "GET ", "")
+		etags := list.elements("ETag")
+		for i, name := range list.elements("Key") {
+			if read[name+etags[i]] {
+				continue
+			}
+			read[name+etags[i]] = true
+			key = name
 			body := c.do(200, "GET "+strings.ReplaceAll(key, "=", "%3D"), "").body
 			if unzip, err := gzip.NewReader(strings.NewReader(body)); err == nil {
 				b, _ := io.ReadAll(unzip)

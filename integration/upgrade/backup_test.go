@@ -14,17 +14,19 @@ import (
 // can do so. There the first backup is full, and the second has only the changes.
 func (s *store) backUp(r round) {
 	if s.has("0.2.0") {
-		s.run("ostor-ctl", "backup", s.mount(), "--all", "--running", "--backup-dir", s.path("backups"))
+		s.rig.Run("ostor-ctl", "backup", s.mount(), "--all", "--running", "--backup-dir", s.path("backups"))
 	}
 	for i := 0; i < nameServers && r == inLog; i++ {
-		s.run("ostor-ctl", "backup", s.mount(), "--service", nameServer(i), "--output", s.path(nameServer(i)+".bak"))
+		s.rig.Run("ostor-ctl", "backup", s.mount(), "--service", nameServer(i), "--output", s.backupFile(i))
 	}
 }
+
+func (s *store) backupFile(i int) string { return s.path(nameServer(i) + ".bak") }
 
 // restoreFiles replaces the contents of the name servers by their files.
 func (s *store) restoreFiles() {
 	for i := range nameServers {
-		s.run("ostor-ctl", "restore", s.mount(), "--service", nameServer(i), "--input", s.path(nameServer(i)+".bak"))
+		s.rig.Run("ostor-ctl", "restore", s.mount(), "--service", nameServer(i), "--input", s.backupFile(i))
 	}
 	s.checkRestored()
 }
@@ -34,12 +36,12 @@ func (s *store) restoreLost() {
 	for i := range nameServers {
 		harness.Must(s.T, os.RemoveAll(filepath.Join(s.mount(), "services", nameServer(i))))
 	}
-	s.run("ostor-ctl", "restore", s.mount(), "--all", "--backup-dir", s.path("backups"))
+	s.rig.Run("ostor-ctl", "restore", s.mount(), "--all", "--backup-dir", s.path("backups"))
 	s.checkRestored()
 }
 
 func (s *store) checkRestored() {
-	s.run("ostor-ctl", "fsck", s.mount(), "--rebuild")
+	s.rig.Run("ostor-ctl", "fsck", s.mount(), "--rebuild")
 	s.host.start(s)
 	s.compare("after a restore of its backup")
 	s.host.stop(s, syscall.SIGTERM)

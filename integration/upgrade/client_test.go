@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // user signs requests. The zero user is anonymous.
@@ -109,8 +110,6 @@ func (c client) try(status int, request, body string, header ...string) (reply, 
 	return r, err
 }
 
-var transport = &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 32}
-
 // send repeats a request that gets SlowDown, as clients do. A gateway lets few changes
 // of policies wait for the audit log, and all parts make theirs at once.
 func (c client) send(request, body string, header ...string) (r reply, err error) {
@@ -126,7 +125,7 @@ func (c client) sendOnce(request, body string, header ...string) (reply, error) 
 	if !strings.HasPrefix(target, "/") {
 		target = "/" + c.bucket + "/" + target
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), rig.Timeout)
 	defer cancel()
 	if strings.HasPrefix(target, api) {
 		header = with([]string{"Content-Type: application/json"}, header...)
@@ -146,7 +145,7 @@ func (c client) sendOnce(request, body string, header ...string) (reply, error) 
 	if err != nil {
 		return reply{}, err
 	}
-	got, err := harness.Exchange(transport, req)
+	got, err := harness.Exchange(c.store.rig.Transport, req)
 	return reply{got.Status, got.Header, got.Body}, err
 }
 

@@ -36,7 +36,7 @@ func TestClonesOfReleases(t *testing.T) {
 		a.run("fsck", s.mount(), "--payloads", "--repair")
 		s.awaitRecord("with hollow blocks")
 
-		s.bin = s.today
+		s.useToday()
 		s.fsck()
 		s.inspect()
 		h.start(s)
@@ -47,7 +47,7 @@ func TestClonesOfReleases(t *testing.T) {
 		h.startWith(s, "--backup-dir", s.path(a.name))
 		c.holds("copy", clip)
 		wait.For(s.T, "the repair", func() error { // a read does not wait for it
-			_, err := s.output("", "ostor-ctl", "fsck", s.mount(), "--payloads", "--running")
+			_, err := s.output("ostor-ctl", "fsck", s.mount(), "--payloads", "--running")
 			return err
 		})
 		c.do(404, "GET film", "")

@@ -5,11 +5,14 @@ package upgrade
 import (
 	"fmt"
 	"os"
+	"os/exec"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestCluster upgrades a host whose agent runs each service in a process of its own. The release
@@ -40,7 +43,7 @@ const (
 // cluster is one host with ostor-agentd.
 type cluster struct {
 	ip          string
-	cfgd, agent *harness.Process
+	cfgd, agent *rig.Service
 	// first runs the first round. An agent is slow to start, and with it lifecycle rules wait for
 	// the clocks of other hosts.
 	first serve
@@ -53,14 +56,18 @@ func newCluster() *cluster {
 
 func (h *cluster) create(s *store) {
 	if !s.has("0.2.0") {
-		s.run("ostor", "init", s.mount(), "--ns", fmt.Sprint(nameServers))
+		s.rig.Run("ostor", "init", s.mount(), "--ns", fmt.Sprint(nameServers))
 		return
 	}
 	// Each program gets a mount point that only it sees, so no other cluster finds the storage.
 	disk := s.path(s.place, "disk")
-	s.launcher = []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" "$0" && exec "$@"`, disk}
+	s.rig.Prepare = func(cmd *exec.Cmd) {
+		const script = `mount --bind "$0" "$0" && exec "$@"`
+		cmd.Args = with([]string{"unshare", "--mount", "sh", "-c", script, disk}, cmd.Args...)
+		cmd.Path, cmd.Err = exec.LookPath("unshare")
+	}
 	harness.Must(s.T, h.configure(s, "create"))
-	h.cfgd = s.spawn("ostor-cfgd", s.path("configuration"))
+	h.cfgd = s.rig.Start("ostor-cfgd", s.path("configuration"))
 	harness.Must(s.T, h.configure(s, "init-storage", "-s", disk))
 	harness.Must(s.T, h.configure(s, "add-host", "-s", s.mount(), "--hostname", "one", "--roles", "OBJ",
 		"-H", h.ip+agentPort))
@@ -73,7 +80,9 @@ func (h *cluster) create(s *store) {
 
 // configure runs a command of the configuration service.
 func (h *cluster) configure(s *store, args ...string) error {
-	_, err := s.output(password+password, "ostor-ctl", with(args, "-n", h.ip+cfgPort, "-r", s.path("configuration"))...)
+	cmd := s.rig.Command("ostor-ctl", with(args, "-n", h.ip+cfgPort, "-r", s.path("configuration"))...)
+	cmd.Stdin = strings.NewReader(password + password)
+	_, err := harness.Output(cmd)
 	return err
 }
 
@@ -85,10 +94,10 @@ func (h *cluster) start(s *store) {
 		s.admin = c.newUser("admin", "--system")
 		return
 	case s.has("0.2.0"):
-		h.cfgd = s.spawn("ostor-cfgd", s.path("configuration"))
-		h.agent = s.spawn("ostor-agentd")
+		h.cfgd = s.rig.Start("ostor-cfgd", s.path("configuration"))
+		h.agent = s.rig.Start("ostor-agentd")
 	default:
-		h.agent = s.spawn("ostor-agentd", s.mount(), "--gateway", h.ip+gatewayPort)
+		h.agent = s.rig.Start("ostor-agentd", s.mount(), "--gateway", h.ip+gatewayPort)
 	}
 	s.setURL("http://" + h.ip + gatewayPort)
 	// The gateway answers before all servers do. Only these requests may fail for that.
@@ -113,8 +122,8 @@ func (h *cluster) stop(s *store, signal syscall.Signal) {
 }
 
 // killChildren kills the services of an agent. They would stop cleanly after its end.
-func killChildren(s *store, agent *harness.Process) {
-	agent.Freeze(s.T) // so that it starts no others
+func killChildren(s *store, agent *rig.Service) {
+	agent.Freeze() // so that it starts no others
 	for _, pid := range harness.Children(agent.Pid()) {
 		syscall.Kill(pid, syscall.SIGKILL)
 	}

@@ -1,9 +1,9 @@
 // Package upgrade tests that what a release has stored opens, whole, with today's programs.
 //
 // For each line of RELEASES, the programs of the release fill a store with all their features, and
-// answer questions about it. They end under writes, once with SIGTERM and once with SIGKILL.
-// Today's programs must find no damage, give the same answers, go on with each feature, and restore
-// the backups of the release.
+// answer questions about it. They are killed under writes. Today's programs must find no damage,
+// give the same answers, go on with each feature, and restore the backups of the release. They must
+// also read a copy of that store which the release has recovered, and stopped cleanly under writes.
 //
 // The same features and questions test that a backup with contents brings everything back: one
 // that today's programs have made, and those of each release, plain and encrypted.

@@ -8,12 +8,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestImportedDrive lets each release import the drive of a MinIO. Today's programs must serve that
@@ -39,7 +41,7 @@ func TestImportedDrive(t *testing.T) {
 		s.record()
 		h.stop(s, syscall.SIGKILL)
 
-		s.bin = s.today
+		s.useToday()
 		s.fsck()
 		h.start(s)
 		s.compare("after the upgrade")
@@ -47,15 +49,15 @@ func TestImportedDrive(t *testing.T) {
 
 		// The notes have the time of MinIO's last write.
 		const warning = "MinIO has written to this drive since the import"
-		if s.hasLogged(warning) {
+		if strings.Contains(s.rig.Server.Log(), warning) {
 			s.Error("today's server warns of writes, although MinIO has not run")
 		}
 		s.setLastWrite(time.Now())
 		h.start(s)
-		if !s.hasLogged(warning) {
+		h.stop(s, syscall.SIGTERM)
+		if !strings.Contains(s.rig.Server.Log(), warning) {
 			s.Error("today's server does not notice that MinIO has run")
 		}
-		h.stop(s, syscall.SIGTERM)
 	})
 }
 
@@ -80,7 +82,7 @@ func TestUnfinishedImport(t *testing.T) {
 		}
 
 		flipBit(s.T, parts[0], 1000)
-		s.bin = s.today
+		s.useToday()
 		h.start(s)
 		s.hasNotes(`"moved":true,"copied":true`)
 		s.goOnWithDrive()
@@ -98,13 +100,13 @@ func (s *store) importAndDamage(args []string, damage func()) error {
 	harness.Must(s.T, syscall.Mkfifo(progress, 0o600))
 	ended := make(chan error, 1)
 	go func() {
-		_, err := s.output("", "ostor", args...)
+		_, err := s.output("ostor", args...)
 		ended <- err
 	}()
 
 	for moves := false; !moves; {
 		var pipe *os.File
-		harness.Within(patience).For(s.T, "a reader of the progress", func() (err error) {
+		rig.Wait.For(s.T, "a reader of the progress", func() (err error) {
 			if len(ended) > 0 {
 				return harness.Final(fmt.Errorf("the import has ended: %w", <-ended))
 			}
@@ -172,12 +174,6 @@ func (s *store) hasNotes(part string) {
 	}
 }
 
-func (s *store) hasLogged(text string) bool {
-	log, err := os.ReadFile(s.path("log"))
-	harness.Must(s.T, err)
-	return strings.Contains(string(log), text)
-}
-
 // setLastWrite sets the times from which ostor learns when MinIO has last run.
 func (s *store) setLastWrite(at time.Time) {
 	harness.Must(s.T, filepath.WalkDir(s.mount()+"/.minio.sys/tmp", func(name string, _ fs.DirEntry, err error) error {
@@ -201,8 +197,9 @@ func (h *server) create(s *store) {
 	harness.Must(s.T, os.CopyFS(s.mount(), drive))
 	s.setLastWrite(time.Now().Add(-time.Hour)) // an import waits after a recent one
 	s.admin = minioRoot
-	s.launcher = []string{"env", "-u", "OSTOR_KMS", "MINIO_BROWSER=off", "MINIO_ROOT_USER=" + minioRoot.accessKey,
-		"MINIO_ROOT_PASSWORD=" + minioRoot.secretKey, "MINIO_KMS_SECRET_KEY=key:" + strings.Repeat("A", 43) + "="}
+	s.rig.Env = slices.DeleteFunc(s.rig.Env, func(v string) bool { return strings.HasPrefix(v, "OSTOR_KMS=") })
+	s.rig.Env = append(s.rig.Env, "MINIO_BROWSER=off", "MINIO_ROOT_USER="+minioRoot.accessKey,
+		"MINIO_ROOT_PASSWORD="+minioRoot.secretKey, "MINIO_KMS_SECRET_KEY=key:"+strings.Repeat("A", 43)+"=")
 }
 
 // args returns the arguments of ostor, with a new address that becomes the store's endpoint.
@@ -213,6 +210,6 @@ func (h *server) args(s *store) []string {
 }
 
 func (h *server) start(s *store) {
-	h.process = s.spawn("ostor", h.args(s)...)
+	s.rig.Server = s.rig.Start("ostor", h.args(s)...)
 	s.client("server").await(200, "GET /minio/health/ready", "")
 }

@@ -3,24 +3,17 @@
 package upgrade
 
 import (
-	"crypto/sha256"
-	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"strings"
-	"sync"
 	"time"
 
 	"ostor/integration/internal/harness"
-	"ostor/integration/internal/releases"
 )
 
 // history has the usage of an hour, with the traffic up to the last stop.
 func history(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", content("history", 4321))
-	record := c.store.command(c.Context(), "ostor")
+	record := c.store.rig.Command("ostor")
 	record.Path = buildHistory(c)
 	if out, err := record.CombinedOutput(); err != nil {
 		c.Fatalf("%s: %v\n%s", record, err, out)
@@ -35,39 +28,13 @@ func history(c client) func() {
 	}
 }
 
-var building sync.Mutex
-
-// buildHistory builds testdata/history with the source of the release, and keeps it beside the
-// programs of the release.
+// buildHistory builds testdata/history with the source of the store's release.
 func buildHistory(c client) string {
-	if c.store.release == unreleased {
-		program := c.store.path("history")
-		harness.Run(c.T, exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "./testdata/history"))
-		return program
+	const source = "testdata/history/main.go"
+	if c.store.release != unreleased {
+		return c.store.release.Build(c.T, source)
 	}
-	building.Lock()
-	defer building.Unlock()
-	file, err := filepath.Abs("testdata/history/main.go")
-	harness.Must(c.T, err)
-	text, err := os.ReadFile(file)
-	harness.Must(c.T, err)
-	source := c.store.release.Source(c.T)
-	program := filepath.Join(filepath.Dir(source), fmt.Sprintf("history-%.6x", sha256.Sum256(text)))
-	if _, err := os.Stat(program); err == nil {
-		return program
-	}
-	// With the settings of the release's build, Go's cache has all packages.
-	module, err := os.ReadFile(filepath.Join(releases.Root(c.T), "go.mod"))
-	harness.Must(c.T, err)
-	_, toolchain, _ := strings.Cut(string(module), "\ntoolchain ")
-	toolchain, _, _ = strings.Cut(toolchain, "\n")
-	unfinished := fmt.Sprint(program, ".", os.Getpid())
-	build := exec.Command("go", "-C", source, "build", "-ldflags=-s -w", "-o", unfinished, file)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false",
-		"GOTOOLCHAIN="+toolchain)
-	if out, err := build.CombinedOutput(); err != nil {
-		c.Fatalf("%s: %v\n%s", build, err, out)
-	}
-	harness.Must(c.T, os.Rename(unfinished, program))
+	program := c.store.path("history")
+	harness.Run(c.T, exec.Command("go", "build", "-ldflags=-s -w", "-o", program, source))
 	return program
 }

@@ -44,7 +44,7 @@ func TestJournalsOfReleases(t *testing.T) {
 		s.record()
 		s.host.stop(s, syscall.SIGKILL)
 
-		s.bin = s.today
+		s.useToday()
 		s.inspect()
 		s.host.start(s)
 		a.check([]backup{first, a.backUp()})
@@ -69,7 +69,7 @@ func TestFailedBackupsOfReleases(t *testing.T) {
 		s.hasFiles("control/backups/failed.*")
 		s.host.stop(s, syscall.SIGKILL)
 
-		s.bin = s.today
+		s.useToday()
 		s.inspect()
 		s.host.start(s)
 		if !s.reportsProblem("passphrase") {
@@ -94,7 +94,7 @@ func (s *store) hasFiles(pattern string) {
 // reportsProblem reports whether status lists a problem that contains a text.
 func (s *store) reportsProblem(text string) bool {
 	s.Helper()
-	out, _ := s.command(s.Context(), "ostor-ctl", "status", "--json").Output() // a problem is exit code 1
+	out, _ := s.rig.Command("ostor-ctl", "status", "--json").Output() // a problem is exit code 1
 	var status struct{ Problems []json.RawMessage }
 	harness.Must(s.T, json.Unmarshal(out, &status))
 	return slices.ContainsFunc(status.Problems, func(p json.RawMessage) bool {

@@ -22,7 +22,7 @@ func (s *store) putSettings() {
 	if s.has("0.3.0") {
 		args = append(args, "ostor.local_issuers.enabled=1")
 	}
-	s.run("ostor-ctl", args...)
+	s.rig.Run("ostor-ctl", args...)
 }
 
 // settings checks that the settings of putSettings stay in effect.
@@ -33,7 +33,7 @@ func settings(c client) func() {
 		"Date: "+time.Now().UTC().Format(time.RFC1123Z))
 	return func() {
 		var now map[string]string
-		c.decode(c.store.run("ostor-ctl", "put-settings", "--json", "ostor.usage.days=30"), &now)
+		c.decode(c.store.rig.Run("ostor-ctl", "put-settings", "--json", "ostor.usage.days=30"), &now)
 		if now["ostor.usage.days"] != "30" || now["ostor.sigv2.enabled"] != "0" {
 			c.Errorf("after a change of ostor.usage.days, the settings are %v", now)
 		}
@@ -98,7 +98,7 @@ func audit(c client) func() {
 	return func() {
 		c.manage("delete-user", "-e", u.email)
 		// The command verifies the hashes of all lines.
-		out, err := c.store.output("", "ostor-ctl", "audit", "--json", "--subject", u.id)
+		out, err := c.store.output("ostor-ctl", "audit", "--json", "--subject", u.id)
 		if err != nil || strings.Count(out, "\n") < 3 || !strings.Contains(out, "delete-user") {
 			c.Errorf("the audit log lacks old or new entries: %v\n%s", err, out)
 		}
@@ -124,7 +124,7 @@ func nameServer(i int) string { return fmt.Sprintf("08%014x", i) }
 // movedSlots lets names move to the other name server.
 func movedSlots(c client) func() {
 	move := func(count string) {
-		_, err := c.store.output("", "ostor-ctl", "slots", "move", "--service", nameServer(0), "--to", nameServer(1),
+		_, err := c.store.output("ostor-ctl", "slots", "move", "--service", nameServer(0), "--to", nameServer(1),
 			"--count", count)
 		harness.Must(c.T, err)
 	}
@@ -135,7 +135,7 @@ func movedSlots(c client) func() {
 // rotatedKey leaves objects and sessions with the first cluster key, and users with the second.
 func rotatedKey(c client) func() {
 	rotate := func() {
-		_, err := c.store.output("", "ostor-ctl", "rotate-cluster-key")
+		_, err := c.store.output("ostor-ctl", "rotate-cluster-key")
 		harness.Must(c.T, err)
 	}
 	rotate()

@@ -20,10 +20,10 @@ var printedReceipt = regexp.MustCompile(`receipt for ticket (\d+) of book ([0-9a
 // receipt, as a gateway does that has missed the answer. A wrong "not executed" would let the
 // gateway repeat the change.
 func (s *store) settleTickets() {
-	s.bin = s.release.Bin(s.T)
-	defer func() { s.bin = s.today }()
+	s.useRelease()
+	defer s.useToday()
 	config := daemon.Defaults()
-	config.Local, config.Run = s.path(s.place, "local"), s.path("run")
+	config.Local, config.Run = s.rig.LocalDir, s.rig.RunDir
 	env, err := daemon.OpenEnv(config, s.mount(), slog.New(slog.DiscardHandler))
 	harness.Must(s.T, err)
 	settled := 0

@@ -40,7 +40,7 @@ func TestRepairsOfReleases(t *testing.T) {
 		recorded := s.awaitRepairs(1)
 		h.stop(s, syscall.SIGKILL)
 
-		s.bin = s.today
+		s.useToday()
 		s.fsck()
 		s.inspect()
 		h.start(s)
@@ -95,7 +95,7 @@ func (s *store) awaitRepairs(objects int64) discovery.Repairs {
 	s.Helper()
 	var status struct{ Repairs discovery.Repairs }
 	wait.For(s.T, "the repairs", func() error {
-		out, err := s.output("", "ostor-ctl", "status", "--json")
+		out, err := s.output("ostor-ctl", "status", "--json")
 		if err != nil {
 			return err
 		}

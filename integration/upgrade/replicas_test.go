@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testhttp"
 )
 
 // TestReplicasOfReleases lets each release and today's programs replicate a bucket to each other.
@@ -23,7 +24,7 @@ import (
 // replicas that the release has stored.
 func TestReplicasOfReleases(t *testing.T) {
 	eachRelease(t, "0.2.0", func(s *store) {
-		other := newStore(s.T, unreleased, s.today)
+		other := newStore(s.T, unreleased)
 		old, now := startReplicating(s), startReplicating(other)
 		toOld, toNow := now.replicateTo(old), old.replicateTo(now)
 
@@ -42,7 +43,7 @@ func TestReplicasOfReleases(t *testing.T) {
 		now.hasVersions("last", 5)
 
 		s.host.stop(s, syscall.SIGKILL)
-		s.bin = s.today
+		s.useToday()
 		s.host.start(s)
 		toOld.repeat(s.T, 1)
 		old.hasVersions("last", 5)
@@ -53,7 +54,7 @@ func TestReplicasOfReleases(t *testing.T) {
 // which a store can go back must find no damage, and work with these versions.
 func TestLateReplicasAfterGoingBack(t *testing.T) {
 	eachRelease(t, "0.4.0", func(s *store) {
-		s.bin = s.today
+		s.useToday()
 		c := startReplicating(s)
 		const old = "X-Ostor-Replica: 2020-01-02T03:04:05Z"
 		c.put("key", "new")
@@ -62,7 +63,7 @@ func TestLateReplicasAfterGoingBack(t *testing.T) {
 		c.put(late+"&tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>kept</Value></Tag></TagSet></Tagging>")
 		s.host.stop(s, syscall.SIGKILL)
 
-		s.bin = s.release.Bin(s.T)
+		s.useRelease()
 		s.fsck()
 		s.host.start(s)
 		c.hasVersions("new", 3)
@@ -78,7 +79,7 @@ func TestLateReplicasAfterGoingBack(t *testing.T) {
 func startReplicating(s *store) client {
 	s.host = &serve{}
 	s.host.create(s)
-	s.run("ostor-ctl", "put-settings", s.mount(), "ostor.local_replication.enabled=1")
+	s.rig.Run("ostor-ctl", "put-settings", s.mount(), "ostor.local_replication.enabled=1")
 	s.host.start(s)
 	return s.client("replicas").manager().versioned()
 }
@@ -147,7 +148,7 @@ func (l *link) repeat(t *testing.T, n int) {
 		t.Fatalf("the link has carried %d replicas, want %d", len(requests), n)
 	}
 	for _, r := range slices.Backward(requests) {
-		reply, err := harness.Exchange(transport, r)
+		reply, err := harness.Exchange(testhttp.Transport, r)
 		if err != nil || reply.Status >= 300 {
 			t.Fatalf("%s %s: got %d %s, %v", r.Method, r.URL, reply.Status, reply.Body, err)
 		}

@@ -3,32 +3,26 @@
 package upgrade
 
 import (
-	"context"
 	"fmt"
-	"os"
 	"syscall"
-	"time"
 
-	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // serve runs all services in one process.
-type serve struct {
-	process *harness.Process
-	printed harness.Served
-}
+type serve struct{}
 
 func (h *serve) create(s *store) {
 	h.start(s)
-	s.admin = user{email: "admin@ostor.local", accessKey: h.printed.AccessKey, secretKey: h.printed.SecretKey}
+	s.admin = user{email: "admin@ostor.local", accessKey: s.rig.Keys.AccessKey, secretKey: s.rig.Keys.SecretKey}
 	h.stop(s, syscall.SIGTERM)
 }
 
 func (h *serve) start(s *store) {
 	s.Helper()
 	h.startWith(s, "--ns", fmt.Sprint(nameServers), "--os", "2")
-	if s.admin.accessKey != "" && h.printed.AccessKey != s.admin.accessKey {
-		s.Errorf("serve prints the access key %q, but the first user has %q", h.printed.AccessKey, s.admin.accessKey)
+	if printed := s.rig.Server.Served(s, rig.Timeout); printed.AccessKey != s.rig.Keys.AccessKey {
+		s.Errorf("serve prints the access key %q, but the first user has %q", printed.AccessKey, s.rig.Keys.AccessKey)
 	}
 }
 
@@ -37,35 +31,22 @@ func (h *serve) startWith(s *store, flags ...string) {
 	if s.has("0.3.0") {
 		flags = with(flags, "--console", "127.0.0.1:0", "--sign-on", s.path(signOnFile))
 	}
-	h.process = s.spawn("ostor", with([]string{"serve", s.mount(), "--json", "--listen", "127.0.0.1:0"}, flags...)...)
-	h.printed = h.process.Served(s, patience)
+	s.rig.Serve(flags...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.endpoint, s.console = h.printed.Endpoint, h.printed.Console
+	s.endpoint = s.rig.Endpoint
+	s.console = s.rig.Console
 }
 
-func (h *serve) stop(s *store, signal syscall.Signal) { s.end(h.process, signal) }
+func (h *serve) stop(s *store, signal syscall.Signal) { s.end(s.rig.Server, signal) }
 
-// spawn starts a program, and waits for the line that it prints when it works.
-func (s *store) spawn(program string, args ...string) *harness.Process {
+// end ends a service with SIGTERM or SIGKILL. It must have run until now.
+func (s *store) end(service *rig.Service, signal syscall.Signal) {
 	s.Helper()
-	log, err := os.OpenFile(s.path("log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	harness.Must(s.T, err)
-	defer log.Close()
-	cmd := s.command(context.Background(), program, args...)
-	cmd.Stderr = log
-	fmt.Fprintln(log, time.Now().UTC().Format(time.TimeOnly), "starting", cmd)
-	p := harness.Start(s.T, cmd, syscall.SIGKILL)
-	p.Ready(s, harness.AnyLine, patience)
-	return p
-}
-
-// end sends a signal and waits for the end. After SIGTERM the exit code must be 0.
-func (s *store) end(p *harness.Process, signal syscall.Signal) {
-	if !p.Running() {
-		s.Fatalf("%s has ended by itself: %v", p.Cmd, p.Wait())
-	}
-	if err := p.Stop(signal, patience); err != nil && signal != syscall.SIGKILL {
-		s.Fatalf("%s does not stop cleanly: %v", p.Cmd, err)
+	s.rig.Transport.CloseIdleConnections()
+	if signal == syscall.SIGKILL && service.Running() {
+		service.Kill()
+	} else {
+		service.Stop()
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // signOn has members that single sign-on has made, with their sessions. Carol has lost her access
@@ -149,14 +150,14 @@ func (b *browser) ask(who string, status int, page string) {
 
 func (b *browser) send(request, form string) (reply, error) {
 	method, target, _ := strings.Cut(request, " ")
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), rig.Timeout)
 	defer cancel()
 	b.store.mu.Lock()
 	console := b.store.console
 	b.store.mu.Unlock()
 	got, err := harness.Request{Method: method, URL: console + target, Body: form, Header: []string{formType,
 		"Host: " + consoleHost, "Cookie: " + strings.Join(slices.Collect(maps.Values(b.cookies)), "; ")},
-	}.Send(ctx, transport)
+	}.Send(ctx, b.store.rig.Transport)
 	return reply{got.Status, got.Header, got.Body}, err
 }
 

@@ -4,31 +4,32 @@ package upgrade
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"syscall"
 	"testing"
 
-	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestSlowMount upgrades a store on a FUSE mount whose writes are so slow that large objects are
 // striped.
 func TestSlowMount(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to mount with FUSE")
-	}
+	rig.NeedFUSE(t)
 	eachRelease(t, "0.4.0", func(s *store) {
-		s.mountFUSE()
-		s.fault("fail", "--ops", "write", "--name", "pool-*", "--delay-ms", "5")
+		simulator := rig.MountSimulator(s.T, rig.SimulatorOptions{
+			Program: rig.TodayWithFUSE(s).Path("ostor-fuse"),
+			Source:  s.path("source"),
+			Mounts:  []string{s.path(s.place, "disk")},
+			Control: s.path("control"),
+			Flags:   []string{"--fast-sync"},
+		})
+		simulator.Ctl("fail --host 0 --ops write --name pool-* --delay-ms 5")
 		s.host = &serve{}
 		s.fill([]feature{{name: "stripes", since: "0.4.0", fill: stripes}}, syscall.SIGKILL)
 		s.upgrade(syscall.SIGKILL)
 
 		// The headers of blocks do not say that their object is striped.
-		s.run("ostor-ctl", "fsck", s.mount(), "--rebuild")
+		s.rig.Run("ostor-ctl", "fsck", s.mount(), "--rebuild")
 		s.host.start(s)
 		s.compare("after a rebuild")
 		s.host.stop(s, syscall.SIGTERM)
@@ -74,19 +75,4 @@ func (c client) putStriped(key string, size int) string {
 		return record.MatchString(dump)
 	})
 	return body
-}
-
-// mountFUSE puts the disk of the store on a simulated cluster file system.
-func (s *store) mountFUSE() {
-	harness.Must(s.T, os.Mkdir(s.path("source"), 0o700))
-	cmd := exec.Command(filepath.Join(s.today, "ostor-fuse"), "--source", s.path("source"), "--fast-sync",
-		"--control", s.path("control"), s.path(s.place, "disk"))
-	harness.Start(s.T, cmd, syscall.SIGTERM).Ready(s, "ready", patience)
-}
-
-// fault sends a request of ostor-fuse ctl about the mount of mountFUSE.
-func (s *store) fault(request string, flags ...string) {
-	s.Helper()
-	harness.Run(s.T, exec.Command(filepath.Join(s.today, "ostor-fuse"),
-		with([]string{"ctl", "--control", s.path("control"), request, "--host", "0"}, flags...)...))
 }

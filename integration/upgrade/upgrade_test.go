@@ -5,51 +5,63 @@ package upgrade
 import (
 	"path/filepath"
 	"regexp"
-	"sync"
+	"runtime/debug"
 	"syscall"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
-	"ostor/integration/programs"
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 )
 
-func TestMain(m *testing.M) { programs.MainParallel(m, 8) }
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // the answers of the stores are large, and soon garbage
+	rig.Main(m, 12)
+}
 
-var buildToday = sync.OnceValues(func() (string, error) {
-	return programs.Build("ostor/cmd/...", "ostor/integration/ostor-fuse")
-})
-
-// TestServe upgrades stores of ostor serve.
+// TestServe upgrades stores of ostor serve. Each release fills one store, and is killed.
 func TestServe(t *testing.T) {
-	eachStop(t, func(s *store, stop syscall.Signal) {
+	eachRelease(t, "0.1.0", func(s *store) {
 		s.host = &serve{}
-		s.fill(serveFeatures, stop)
+		s.fill(serveFeatures, syscall.SIGKILL)
 		s.onCopy("fsck", s.fsck)
-		if stop == syscall.SIGTERM {
-			s.onCopy("restore", s.restoreFiles)
-		} else if s.has("0.2.0") {
+		if s.has("0.2.0") {
 			s.onCopy("restore", s.restoreLost)
 		}
-		s.upgrade(stop)
+		s.onCopy("clean", s.upgradeAfterCleanStop)
+		s.upgrade(syscall.SIGKILL)
 		s.checkDifferences()
 	})
+}
+
+// upgradeAfterCleanStop lets the release run once more, and stops it cleanly under writes. Today's
+// programs must read that store, and write to it.
+func (s *store) upgradeAfterCleanStop() {
+	stop := func() { s.host.stop(s, syscall.SIGTERM) }
+	s.useRelease()
+	s.host.start(s)
+	acknowledged := s.writeUntil("clean", stop)
+	s.useToday()
+	s.onCopy("clean-fsck", s.fsck)
+	s.onCopy("clean-restore", s.restoreFiles)
+
+	s.inspect()
+	s.host.start(s)
+	s.compare("after a clean stop and the upgrade")
+	s.checkWrites(acknowledged)
+	s.writeUntil("today", stop)
+	s.fsck()
 }
 
 // eachStop runs a test for each release and each way to stop it.
 func eachStop(t *testing.T, test func(*store, syscall.Signal)) {
 	longtest.Only(t, "builds the programs of all releases")
 	t.Parallel()
-	today, err := buildToday()
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, release := range releases.All(t) {
 		for name, stop := range map[string]syscall.Signal{"clean": syscall.SIGTERM, "kill": syscall.SIGKILL} {
 			t.Run(release.Version+"-"+name, func(t *testing.T) {
 				t.Parallel()
-				test(newStore(t, release, today), stop)
+				test(newStore(t, release), stop)
 			})
 		}
 	}
@@ -59,12 +71,10 @@ func eachStop(t *testing.T, test func(*store, syscall.Signal)) {
 func eachRelease(t *testing.T, since string, test func(*store)) {
 	longtest.Only(t, "builds the programs of the releases")
 	t.Parallel()
-	today, err := buildToday()
-	harness.Must(t, err)
 	for _, release := range releases.Since(t, since) {
 		t.Run(release.Version, func(t *testing.T) {
 			t.Parallel()
-			test(newStore(t, release, today))
+			test(newStore(t, release))
 		})
 	}
 }
@@ -82,11 +92,11 @@ func (s *store) fill(features []feature, stop syscall.Signal) {
 	s.host.stop(s, syscall.SIGTERM)
 	s.host.start(s)
 	s.fillRound(features, inLog)
-	writers := s.newWriters()
+	s.prepareWriters()
 	s.backUp(inLog)
 	s.record()
-	s.acknowledged = writers.until(func() { s.host.stop(s, stop) })
-	s.bin = s.today
+	s.acknowledged = s.writeUntil("first", func() { s.host.stop(s, stop) })
+	s.useToday()
 }
 
 // upgrade starts today's programs on the store of the release, and works with it.
@@ -96,7 +106,7 @@ func (s *store) upgrade(stop syscall.Signal) {
 	}
 	s.host.start(s)
 	s.compare("after the upgrade")
-	s.acknowledged.check()
+	s.checkWrites(s.acknowledged)
 	s.receivers.open.Store(true)
 	s.goOn()
 
@@ -104,7 +114,7 @@ func (s *store) upgrade(stop syscall.Signal) {
 	s.host.stop(s, syscall.SIGKILL)
 	s.host.start(s)
 	s.compare("after the next restart")
-	s.acknowledged.check()
+	s.checkWrites(s.acknowledged)
 	s.host.stop(s, syscall.SIGTERM)
 	s.fsck()
 	s.inspect()
@@ -112,8 +122,8 @@ func (s *store) upgrade(stop syscall.Signal) {
 
 var inTreeAndLog = regexp.MustCompile(`type=NS .* entries_in_tree=[1-9]\d* changes_above=[1-9]`)
 
-func (s *store) fsck()           { s.run("ostor-ctl", "fsck", s.mount(), "--payloads") }
-func (s *store) inspect() string { return s.run("ostor-ctl", "inspect", "check", s.mount()) }
+func (s *store) fsck()           { s.rig.Run("ostor-ctl", "fsck", s.mount(), "--payloads") }
+func (s *store) inspect() string { return s.rig.Run("ostor-ctl", "inspect", "check", s.mount()) }
 
 // dump returns the records of the services whose ids match a pattern.
 func (s *store) dump(services string) (string, error) {
@@ -121,5 +131,5 @@ func (s *store) dump(services string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return s.output("", "ostor-ctl", with([]string{"inspect", "dump"}, dirs...)...)
+	return s.output("ostor-ctl", with([]string{"inspect", "dump"}, dirs...)...)
 }

@@ -13,7 +13,7 @@ import (
 // manage runs ostor-s3-admin on the mount.
 func (c client) manage(args ...string) string {
 	c.Helper()
-	out, err := c.store.output("", "ostor-s3-admin", args...)
+	out, err := c.store.output("ostor-s3-admin", args...)
 	harness.Must(c.T, err)
 	return out
 }
@@ -88,7 +88,7 @@ func users(c client) func() {
 		c.await(403, "GET /", "")
 		c.as(disabled).await(200, "GET /", "")
 		c.newUser("removed") // the address is free
-		if _, err := c.store.output("", "ostor-s3-admin", "create-user", "-e", second.email); err == nil {
+		if _, err := c.store.output("ostor-s3-admin", "create-user", "-e", second.email); err == nil {
 			c.Errorf("two users have the address %s", second.email)
 		}
 	}

@@ -65,7 +65,7 @@ func TestDeletedBucketsReturn(t *testing.T) {
 		c.manage("delete-bucket", "-b", b.Name)
 	}
 	for _, b := range list.Buckets {
-		s.run("ostor-ctl", "restore", s.mount(), "--bucket", b.Name, "--backup-dir", s.path("backups"))
+		s.rig.Run("ostor-ctl", "restore", s.mount(), "--bucket", b.Name, "--backup-dir", s.path("backups"))
 	}
 	for _, q := range s.questions {
 		q.settles = true // the gateway caches buckets
@@ -78,9 +78,7 @@ func TestDeletedBucketsReturn(t *testing.T) {
 func startToday(t *testing.T, h host) *store {
 	longtest.Only(t, "runs the programs")
 	t.Parallel()
-	today, err := buildToday()
-	harness.Must(t, err)
-	s := newStore(t, unreleased, today)
+	s := newStore(t, unreleased)
 	s.host = h
 	h.create(s)
 	s.putSettings()
@@ -112,8 +110,9 @@ func (s *store) loseAndRestore(flags ...string) {
 
 // restoreWhole restores the store into a new directory, starts it there, and asks all questions.
 func (s *store) restoreWhole(a archive, flags ...string) {
-	s.place += "-new"
-	s.host, s.launcher = &restored{}, nil
+	s.moveTo(s.place + "-new")
+	s.host = &restored{}
+	s.rig.Prepare = nil
 	harness.Must(s.T, os.MkdirAll(s.mount(), 0o700))
 	a.run(with([]string{"restore", s.mount(), "--all"}, flags...)...)
 	s.fsck()

@@ -29,7 +29,7 @@ func TestWaitingWithdrawal(t *testing.T) {
 		h.stop(s, syscall.SIGTERM)
 
 		console := harness.FreeAddress(s.T)
-		gateway := s.spawn("ostor-s3gw", s.mount(), "--listen", "127.0.0.1:0", "--console", console,
+		gateway := s.rig.Start("ostor-s3gw", s.mount(), "--listen", "127.0.0.1:0", "--console", console,
 			"--sign-on", s.path(signOnFile), "--hold-for", "0")
 		s.console = "http://" + console
 		c.signOn(403, carol("none"))
@@ -43,7 +43,7 @@ func TestWaitingWithdrawal(t *testing.T) {
 			s.Fatalf("%s has noted no withdrawal", s.release.Version)
 		}
 
-		s.bin = s.today
+		s.useToday()
 		h.start(s)
 		wait.Until(s.T, "the end of the withdrawals", func() bool { return len(waiting()) == 0 })
 		key.await(403, "GET ", "")

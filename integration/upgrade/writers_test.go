@@ -7,25 +7,24 @@ import (
 	"sync"
 )
 
-// writers put and delete objects while the release ends.
-type writers struct{ client }
+// acknowledged is what a store has promised the writers: the size of the object under each key, or
+// -1 if it is deleted.
+type acknowledged map[string]int
 
-// acknowledged is what the release has promised the writers.
-type acknowledged struct {
-	client
-	sizes map[string]int // by key; -1 for a deleted object
+// prepareWriters makes a bucket about which there is no question.
+func (s *store) prepareWriters() {
+	s.writer = s.writers().newUser("writer")
+	s.writers().create()
 }
 
-// newWriters makes a bucket about which there is no question.
-func (s *store) newWriters() writers {
-	c := s.client("busy")
-	return writers{c.as(c.newUser("writer")).create()}
-}
+func (s *store) writers() client { return s.client("busy").as(s.writer) }
 
-// until calls stop when the writers are at work. Each writer ends at its first error.
-func (w writers) until(stop func()) acknowledged {
+// writeUntil puts and deletes objects with a prefix, and calls stop when all writers are at work.
+// Each writer ends at its first error.
+func (s *store) writeUntil(prefix string, stop func()) acknowledged {
 	const enough = 8 // objects of each writer
-	a := acknowledged{w.client, map[string]int{}}
+	w := s.writers()
+	a := acknowledged{}
 	var mu sync.Mutex
 	var atWork, running sync.WaitGroup
 	write := func(key string, size int) (err error) {
@@ -36,8 +35,9 @@ func (w writers) until(stop func()) acknowledged {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if a.sizes[key] = size; err != nil {
-			delete(a.sizes, key) // the outcome is unknown
+		a[key] = size
+		if err != nil {
+			delete(a, key) // the outcome is unknown
 		}
 		return err
 	}
@@ -45,7 +45,7 @@ func (w writers) until(stop func()) acknowledged {
 		atWork.Add(1)
 		running.Go(func() {
 			for i := 0; ; i++ {
-				key := fmt.Sprint(size, "/", i)
+				key := fmt.Sprint(prefix, "/", size, "/", i)
 				err := write(key, size)
 				if err == nil && i%3 == 0 {
 					err = write(key, -1)
@@ -68,12 +68,13 @@ func (w writers) until(stop func()) acknowledged {
 	return a
 }
 
-func (a acknowledged) check() {
-	for key, size := range a.sizes {
+func (s *store) checkWrites(a acknowledged) {
+	w := s.writers()
+	for key, size := range a {
 		if size < 0 {
-			a.do(404, "GET "+key, "")
+			w.do(404, "GET "+key, "")
 		} else {
-			a.holds(key, content(key, size))
+			w.holds(key, content(key, size))
 		}
 	}
 }
