@@ -111,7 +111,7 @@ ALL    = $(call TESTED,./...)
 # The tests of these packages need Amazon's SDK, real programs, or a second build of the whole server.
 INTEGRATION = ostor/integration/% ostor/internal/iam/minioapi ostor/internal/iam/sso
 # These run clusters of real processes, and have the target hosts.
-HOSTS = $(addprefix ostor/integration/,faults guide soak fuse)
+HOSTS = $(addprefix ostor/integration/,faults soak fuse guide)
 # These test deployments and other people's programs, and each has its own targets.
 DEPLOYMENTS = $(addprefix ostor/integration/,e2e brokers kubelet packages)
 # These run the servers only as separate programs, into which the race detector does not see.

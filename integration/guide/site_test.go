@@ -12,7 +12,7 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-func TestMain(m *testing.M) { rig.Main(m, 4) }
+func TestMain(m *testing.M) { rig.Main(m, 3) }
 
 // bucket has the objects of the load.
 const bucket = "load"
