@@ -112,8 +112,8 @@ func checkSteps(t *testing.T, tier string) {
 	}
 }
 
-// TestConcernedSteps checks which steps of the second tier a change runs. Each step must have paths,
-// and each path must exist, so that a moved folder does not lose its step.
+// TestConcernedSteps checks which steps of the second tier a change runs. Each step must have
+// paths, and each path must exist, so that a moved folder does not lose its step.
 func TestConcernedSteps(t *testing.T) {
 	t.Parallel()
 	_, table, _ := strings.Cut(readDocument(t, ".ci/concerned"), "table='\n")

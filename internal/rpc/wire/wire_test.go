@@ -138,10 +138,7 @@ func fill(r *rand.Rand, v reflect.Value, full, withMore bool) {
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	s := testseed.New(t)
-	rounds := 10
-	if longtest.On(t) {
-		rounds = 200
-	}
+	rounds := longtest.Size(t, 10, 200)
 	for _, m := range messages() {
 		t.Run(m.name, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(s, 0))
