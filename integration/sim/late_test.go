@@ -155,8 +155,8 @@ func (s *site) verify(srv *server, when string) {
 	s.t.Helper()
 	ctx := s.t.Context()
 	for id, want := range s.want {
-		var b bytes.Buffer
-		if err := srv.ReadObject(ctx, id, 0, int64(len(want)), &b); err != nil || !bytes.Equal(b.Bytes(), want) {
+		b := bytes.NewBuffer(make([]byte, 0, len(want))) // growing would cost more than the read
+		if err := srv.ReadObject(ctx, id, 0, int64(len(want)), b); err != nil || !bytes.Equal(b.Bytes(), want) {
 			s.t.Errorf("%s: object %v of %d bytes: got %d bytes, equal %v, %v", when, id, len(want), b.Len(),
 				bytes.Equal(b.Bytes(), want), err)
 		}
