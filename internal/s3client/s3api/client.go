@@ -76,6 +76,11 @@ func (q *request) decode(got reply, out any) error {
 	if out == nil {
 		return nil
 	}
+	// The replies about a multipart upload repeat its key, which may have characters that the
+	// decoder refuses. Callers read only ids and ETags from them.
+	if q.key != nil && (q.query.Has("uploads") || q.query.Has("uploadId")) {
+		got.body = s3client.Disguised(got.body)
+	}
 	if err := xml.Unmarshal(got.body, out); err != nil {
 		return fmt.Errorf("%s: read the reply: %w", q.operation, err)
 	}

@@ -1,6 +1,7 @@
 package pagetest
 
 import (
+	"net/http"
 	"slices"
 	"testing"
 
@@ -38,4 +39,29 @@ func TestDeleteKeysThatXMLCannotName(t *testing.T) {
 		t.Fatalf("deleting all versions: %v, and %v are left", err, left)
 	}
 	must.Succeed(t, client().DeleteBucket(t.Context(), bucket))
+}
+
+// TestUploadKeyThatXMLCannotName begins, continues and completes a multipart upload. The gateway's
+// reply to each of these steps has the key.
+func TestUploadKeyThatXMLCannotName(t *testing.T) {
+	t.Parallel()
+	const bucket, key = "unnameable-upload", "a\x01"
+	b := asAdmin(t)
+	b.must("created", "/buckets", "name", bucket)
+	file := map[string]any{"key": key, "size": 20 << 20, "numbers": []int{1}}
+	upload := s3api.Upload{Bucket: bucket, Key: key, ID: b.upload(bucket, "", file).UploadID}
+	file["uploadId"] = upload.ID
+	url := b.upload(bucket, "/parts", file).URLs[0]
+	if status, _, reply := b.send("PUT", url, "", "text"); status != http.StatusOK {
+		t.Fatalf("the part: got %d %s, want 200", status, reply)
+	}
+
+	parts, err := client().ListParts(t.Context(), upload)
+	must.Succeed(t, err)
+	must.Succeed(t, client().CompleteMultipartUpload(t.Context(), upload, parts, nil))
+	got, err := client().GetObject(t.Context(), s3api.Object{Bucket: bucket, Key: key}, nil)
+	must.Succeed(t, err)
+	if string(got) != "text" {
+		t.Errorf("the object has %q, want text", got)
+	}
 }
