@@ -180,6 +180,9 @@ var accidents = map[string]func(s *store, commands []string){
 		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
 		s.put("a", objects)
 		s.run(s.block(namesAndKey, 0), 0)
+		s.down()
+		s.run(`cd "$OSTOR_MOUNT" && cp -a --parents services/10*/gen/*/pool-* "$BACKUP"`, 0)
+		s.up()
 		var deleted []string
 		for i := range 30 {
 			deleted = append(deleted, key("a", i))
@@ -187,6 +190,9 @@ var accidents = map[string]func(s *store, commands []string){
 		s.remove(deleted...)
 		s.freed(len(deleted))
 		s.down()
+		// Within seconds, the janitor gives freed blocks back to the file system. This accident
+		// happens before that, so undo what the janitor has done while the test was slow.
+		s.run(`cp -a "$BACKUP/services" "$OSTOR_MOUNT"`, 0)
 		harness.Must(s, os.RemoveAll(s.service("0800000000000001")))
 		s.run(commands[0], 0)
 		s.up()
