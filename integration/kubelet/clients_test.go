@@ -76,7 +76,7 @@ var errReply = errors.New("wrong reply")
 
 // do sends a request for an object, whose content follows from its key.
 func (c client) do(method, bucket, key string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), wait.Patience/2)
+	ctx, cancel := context.WithTimeout(context.Background(), wait.Timeout/2)
 	defer cancel()
 	content := strings.Repeat(key, 1000)
 	q := harness.Request{Method: method, URL: c.url + "/" + bucket + "/" + key, Keys: c.keys}

@@ -10,9 +10,9 @@ import (
 
 // Wait says how to wait for a condition.
 type Wait struct {
-	// Patience is the time after which the condition counts as never reached. It must be enough for
+	// Timeout is the time after which the condition counts as never reached. It must be enough for
 	// a very busy machine.
-	Patience time.Duration
+	Timeout time.Duration
 	// Pause is the time between two looks. The first three pauses are shorter.
 	Pause time.Duration
 }
@@ -21,13 +21,13 @@ type Wait struct {
 func Within(timeout time.Duration) Wait { return Wait{timeout, 100 * time.Millisecond} }
 
 // Every returns w with another pause.
-func (w Wait) Every(d time.Duration) Wait { return Wait{w.Patience, d} }
+func (w Wait) Every(d time.Duration) Wait { return Wait{w.Timeout, d} }
 
 // Until ends the test unless done returns true in time.
 func (w Wait) Until(t T, what string, done func() bool) {
 	t.Helper()
 	if !w.Reached(done) {
-		t.Fatalf("waited %v in vain for %s", w.Patience, what)
+		t.Fatalf("waited %v in vain for %s", w.Timeout, what)
 	}
 }
 
@@ -55,7 +55,7 @@ func (w Wait) For(t T, what string, try func() error) {
 // is used up, or ctx ends. The last try begins after the timeout has ended: on a busy machine, the
 // result of an earlier one can be many seconds old.
 func (w Wait) Retry(ctx context.Context, try func() error) error {
-	end, isLast := time.Now().Add(w.Patience), w.Patience <= 0
+	end, isLast := time.Now().Add(w.Timeout), w.Timeout <= 0
 	for rest := w.Pause / 8; ; rest = min(2*rest, w.Pause) {
 		err := try()
 		if err == nil || IsFinal(err) || isLast || pause.For(ctx, rest) != nil {
