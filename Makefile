@@ -162,8 +162,10 @@ workflows: $(BIN)/actionlint/bin/actionlint ## check .github/workflows with acti
 	@PATH=$(abspath $(<D)):$$PATH && actionlint .github/workflows/* && \
 	  shellcheck --external-sources .ci/{run,full,nightly,concerned} contrib/{retry,completions,install-*}.sh integration/kubelet/node.sh
 
+# make test-long also restores their backups, and opens them after a clean stop.
 stores: build ## open the stores that each release writes (needs root and the git history)
-	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' $(call IN,./integration/upgrade) $(REPORT) -v
+	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' -skip '^TestServe$$/./^(restore|clean)$$' \
+	  $(call IN,./integration/upgrade) $(REPORT) -v
 
 fmt: ## gofmt all files
 	@gofmt -w $$(git ls-files '*.go')

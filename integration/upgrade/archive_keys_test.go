@@ -29,6 +29,7 @@ func TestUnfitKeysOfRelease(t *testing.T) {
 		{"--config", "cut.yaml", "backup-passphrase: winter #2026", "is cut"},
 	} {
 		t.Run(tc.file, func(t *testing.T) {
+			t.Parallel()
 			s := old.NewStore(t, "OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=1")
 			s.Prepare = func(cmd *exec.Cmd) { cmd.Dir = s.Home }
 			harness.WriteFile(t, s.Path(tc.file), tc.text+"\n")
