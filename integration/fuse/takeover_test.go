@@ -4,6 +4,7 @@ package fuse
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,11 +43,11 @@ func BenchmarkBoundLossOfAHost(b *testing.B) {
 	}
 }
 
-// mountLosses are requests to the simulator.
+// mountLosses are requests to the simulator. SEED stands for the test's seed.
 var mountLosses = map[string]string{
 	"freeze":    "freeze --host 0 --drop-locks",
 	"partition": "partition --host 0",
-	"power":     "power --host 0 --keep some",
+	"power":     "power --host 0 --keep some --seed SEED",
 }
 
 // takeOver loses the first host with a name server and an object server. It returns the longest
@@ -67,7 +68,7 @@ func takeOver(t testing.TB, loss string) time.Duration {
 	load := c.Load(seed)
 
 	report := load.Under(loss, nil, func() {
-		simulator.Ctl(fmt.Sprint(loss, " --seed ", seed))
+		simulator.Ctl(strings.ReplaceAll(loss, "SEED", fmt.Sprint(seed)))
 		s := other.Plain.Store
 		names := launch(t, s, "ostor-ns", s.Dir, "--takeover", "--service", old.Volume.NameServers[0])
 		s.Start("ostor-os", s.Dir, "--takeover", "--service", old.Volume.ObjectServers[0])
