@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -33,6 +34,7 @@ func TestKilledWhileReplicating(t *testing.T) {
 	ctx := t.Context()
 	from, to := aws.String("source"), aws.String("copies")
 	const workers, rounds = 8, 4
+	const absent = "no object" // the content of a key before its first write
 	// The newest content of each key. Further elements come from writes that got no answer.
 	contents := make([]map[string][]string, workers)
 	s := newStore(t).Serve()
@@ -49,7 +51,10 @@ func TestKilledWhileReplicating(t *testing.T) {
 				for n := 0; ; n++ {
 					key := fmt.Sprintf("w%d/k%d", w, rng.IntN(20))
 					body := fmt.Sprintf("%d %d %d", round, w, n)
-					before := contents[w][key]
+					before, known := contents[w][key]
+					if !known {
+						before = []string{absent}
+					}
 					contents[w][key] = append(before[:len(before):len(before)], body)
 					_, err := client.PutObject(ctx, &awss3.PutObjectInput{Bucket: from, Key: &key,
 						Body: strings.NewReader(body)})
@@ -67,6 +72,9 @@ func TestKilledWhileReplicating(t *testing.T) {
 	}
 	read := func(bucket *string, key string) (body string, status types.ReplicationStatus) {
 		got, err := client.GetObject(ctx, &awss3.GetObjectInput{Bucket: bucket, Key: &key})
+		if harness.Status(err) == http.StatusNotFound {
+			return absent, ""
+		}
 		if err != nil {
 			return err.Error(), ""
 		}
@@ -83,8 +91,8 @@ func TestKilledWhileReplicating(t *testing.T) {
 			harness.Within(5*time.Minute-time.Since(begun)).For(t, "a copy", func() error {
 				original, status := read(from, key)
 				copied, mark := read(to, key)
-				if status == types.ReplicationStatusCompleted && copied == original &&
-					mark == types.ReplicationStatusReplica {
+				replicated := status == types.ReplicationStatusCompleted && mark == types.ReplicationStatusReplica
+				if copied == original && (replicated || original == absent) {
 					if !slices.Contains(possible, original) {
 						t.Errorf("seed %d: %s has %q, want one of %q", seed, key, original, possible)
 					}
