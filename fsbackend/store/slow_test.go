@@ -232,12 +232,17 @@ func TestStallIsNotBusy(t *testing.T) {
 // updates reach the next owner.
 func TestPrepareClose(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, prepareClose)
+}
+
+func prepareClose(t *testing.T) {
 	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 	s := mustOpen(t, o)
 	mustUpdate(t, s, put("early", "1"))
 	if err := s.PrepareClose(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	synctest.Wait() // a checkpoint is counted a moment after its callers have been released
 	early := s.Stats().Checkpoints
 	mustUpdate(t, s, put("late", "2"))
 	mustClose(t, s)
