@@ -114,7 +114,7 @@ INTEGRATION = ostor/integration/% ostor/internal/iam/minioapi ostor/internal/iam
 HOSTS = $(addprefix ostor/integration/,faults soak fuse guide)
 # These test deployments and other people's programs, and each has its own targets.
 DEPLOYMENTS = $(addprefix ostor/integration/,e2e brokers kubelet packages)
-# These run the servers only as separate programs, into which the race detector does not see.
+# These only drive separate programs, in long tests that are too slow for the race detector.
 BLACK_BOX = $(HOSTS) $(DEPLOYMENTS) $(addprefix ostor/integration/,backup compat held nginx upgrade worstday)
 # Many tests wait for timers, so more packages run at a time than there are processors.
 JOBS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 12 ? n + 4 : 16)))

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,12 +77,22 @@ func Build(packages ...string) (string, error) {
 	if len(build) == 0 {
 		return dir, nil
 	}
-	// Linking takes half the time without symbols.
-	if _, err := goCommand("build", append([]string{"-ldflags=-s -w", "-o", dir + "/"}, build...)); err != nil {
+	flags := []string{"-ldflags=-s -w", "-o", dir + "/"} // linking takes half the time without symbols
+	if hasRaceDetector() {
+		flags = append(flags, "-race")
+	}
+	if _, err := goCommand("build", append(flags, build...)); err != nil {
 		return "", err
 	}
 	built = append(built, build...)
 	return dir, nil
+}
+
+// hasRaceDetector reports whether the test was built with -race. Its programs then get the detector
+// too, and end with an error if it has found a race.
+func hasRaceDetector() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // oneProgram contains all commands, and chooses one by the name of its link.
