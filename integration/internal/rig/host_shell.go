@@ -57,7 +57,7 @@ func OutputWithin(timeout time.Duration, cmd *exec.Cmd) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		defer os.Remove(f.Name())
+		defer func() { _ = os.Remove(f.Name()) }()
 		defer f.Close()
 		files[i] = f
 	}

@@ -86,7 +86,7 @@ func (m *Machine) Boot() {
 	name := filepath.Base(m.Dir) // it is random
 	notifications, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: "@" + name, Net: "unixgram"})
 	harness.Must(m.t, err)
-	defer notifications.Close()
+	defer func() { _ = notifications.Close() }()
 
 	m.groups = makeControlGroups(m.t, name)
 	cmd := exec.Command("sh", slices.Concat([]string{"-ec", bootScript, m.Dir}, m.groups, []string{"--"}, m.options)...)
