@@ -20,7 +20,7 @@ func FuzzRequestLine(f *testing.F) {
 	f.Fuzz(func(t *testing.T, method, host, path, rawQuery string) {
 		u, err := url.ParseRequestURI(path)
 		if err != nil || u.Host != "" || u.RawQuery != "" {
-			t.Skip() // net/http refuses it, or it is a proxy's
+			t.Skip("net/http refuses this input, or it is meant for a proxy")
 		}
 		r := &http.Request{Method: method, Host: host, URL: u, Header: http.Header{}}
 		bucket, _ := front.hostedBucket(r.Host)

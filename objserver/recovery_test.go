@@ -99,7 +99,7 @@ func recoveryTime(t *testing.T, memtable int64) {
 func TestRecoveryChild(t *testing.T) {
 	dir := os.Getenv("OSTOR_RECOVERY_DIR")
 	if dir == "" {
-		t.Skip("of TestRecoveryTime")
+		t.Skip("runs only as a child of TestRecoveryTime")
 	}
 	memtable, err := strconv.ParseInt(os.Getenv("OSTOR_RECOVERY_MEMTABLE"), 10, 64)
 	if err != nil {

@@ -496,7 +496,7 @@ func FuzzChunks(f *testing.F) {
 		strings.Repeat("0", 64)+"\r\n\r\n"), int64(10), 1, byte(2))
 	f.Fuzz(func(t *testing.T, wire []byte, size int64, piece int, mode byte) {
 		if size < 0 || size > 1<<20 || piece < 1 || piece > 1<<16 {
-			t.Skip()
+			t.Skip("the input is outside of the target's range")
 		}
 		o := BodyOptions{Size: size, Payload: modes[int(mode)%len(modes)]}
 		if o.Payload.Trailing() {

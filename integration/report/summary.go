@@ -13,7 +13,7 @@ import (
 )
 
 // position is what go test prints before each message of a test.
-var position = regexp.MustCompile(`^\S+\.go:\d+: `)
+var position = regexp.MustCompile(`^\S+\.go:\d+: ?`)
 
 // summarize says how many tests have passed, which were skipped, and why. Tests with the same
 // reason share a line.
