@@ -10,10 +10,15 @@ export GOTOOLCHAIN := $(NEWEST_GO)
 endif
 # Programs and tests are compiled alike, so that they share Go's cache, also with other checkouts.
 export CGO_ENABLED := 0
-# The compiler takes a quarter less time without tables for debuggers, and with fewer collections of its own garbage.
+# The compiler takes less time without tables for debuggers, and with fewer collections of its own garbage.
 # The machine code stays the same, and so do stack traces and profiles.
 COMPILE := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
-export GOFLAGS := $(filter-out $(COMPILE),$(shell $(GO) env GOFLAGS)) $(COMPILE)
+# These large packages are not on the path of an S3 request, and compile faster without inlining. What we release has
+# inlining everywhere, as a build with "NOT_INLINED=" has.
+NOT_INLINED = $(addprefix ostor/,cmd console migrate gateway/admin) mvdan.cc google.golang.org \
+  $(addprefix github.com/,aws danielgtaylor dgraph-io eclipse go-jose hashicorp nats-io pelletier rabbitmq spf13 tinylib twmb)
+OWN_GOFLAGS := $(shell $(GO) env GOFLAGS)
+export GOFLAGS = $(OWN_GOFLAGS) $(COMPILE) $(foreach p,$(NOT_INLINED),'-gcflags=$(p)/...=-dwarf=false -l')
 BIN     := bin
 CMDS    := $(patsubst cmd/%/main.go,%,$(wildcard cmd/*/main.go))
 DIR     ?= ./ostor-data
@@ -90,6 +95,7 @@ program:
 	@$(BUILD) ./cmd/ostor
 	@$(call LINK,$(BIN))
 
+install: NOT_INLINED =
 install: program man ## the program, its links, manual pages and completions of bash, zsh and fish below PREFIX (/usr/local)
 	@install -d $(DESTDIR)$(PREFIX)/bin && install $(BIN)/ostor $(DESTDIR)$(PREFIX)/bin/
 	@$(call LINK,$(DESTDIR)$(PREFIX)/bin)
@@ -108,8 +114,8 @@ clean: ## remove what was built
 # "$(call TESTED,PATTERNS)" lists the packages that have tests.
 TESTED = $(shell $(GO) list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(1))
 ALL    = $(call TESTED,./...)
-# The tests of these packages need Amazon's SDK, real programs, or a second build of the whole server.
-INTEGRATION = ostor/integration/% ostor/internal/iam/minioapi ostor/internal/iam/sso
+# The tests of these packages need Amazon's SDK, real programs, or a whole store for each case.
+INTEGRATION = $(addprefix ostor/,integration integration/% cmd/internal/driveimport internal/iam/minioapi internal/iam/sso)
 # These run clusters of real processes, and have the target hosts.
 HOSTS = $(addprefix ostor/integration/,faults soak fuse guide)
 # These test deployments and other people's programs, and each has its own targets.
@@ -127,9 +133,9 @@ test: FRESH = $(if $(CI)$(SEED)$(RUN),-count=1)
 test: ## the quick tests of the packages, in less than three minutes, as any user; SEED=n replays
 	@echo "Building and running the tests with SEED=$(TEST_SEED). Each package prints a line when it is done."
 	@$(TEST) -p $(JOBS) -parallel 8 $(call COUNTED,$(filter-out $(INTEGRATION),$(ALL)))
-	@$(if $(PACKAGES),,echo "Left out, because they take long to build: the tests of make test-integration.")
+	@$(if $(PACKAGES),,echo "Left out, because they take longer: the tests of whole stores and of the documents (make test-integration).")
 
-test-integration: ## the quick tests of whole stores: S3 and IAM conformance, crashes, the simulation
+test-integration: ## the quick tests of whole stores: S3 and IAM conformance, crashes, the simulation; also imports and documents
 	@$(TEST) -p $(JOBS) -parallel 8 $(call COUNTED,$(filter $(INTEGRATION),$(ALL)))
 
 check: static seeded ## both of the next two
@@ -178,6 +184,7 @@ cross: ## check that everything compiles for macOS, and for Linux on ARM
 # Both sides are compiled like the packages, so that they have the same standard library, and Go's cache has
 # most of the work.
 api: export GOTOOLCHAIN := $(NEWEST_GO)
+api: NOT_INLINED =
 api: ## compare the Go API with each release, and refuse new public packages
 	@mkdir -p $(BIN) && cd internal/tools && $(GO) test -vet=off ./apicheck && $(GO) build -o $(abspath $(BIN))/apicheck ./apicheck
 	@sources=; for r in $(PACKAGED); do sources+=" $${r%=*}=$$($(OF_RELEASE) $${r#*=} src)" || exit 1; done; \
@@ -282,6 +289,7 @@ PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) OSTOR_MINIO=$
 deb-test: packages $(DEBIAN) ## the deb under systemd, from its installation to its removal (needs root and contrib/install-packages-deps.sh)
 	@$(PACKAGES_TEST) -run '^TestDeb$$' $(call IN,./integration/packages) $(REPORT) -v
 
+deb-on-%: NOT_INLINED =
 deb-on-%: build-clusterfs packages $(DEBIAN) ## deb-on-ceph, deb-on-moosefs: ostor cluster on three machines that mount this file system (needs root and contrib/install-clusterfs-deps.sh)
 	@GOTOOLCHAIN=$(NEWEST_GO) $(GO) test -c -vet=off -o $(BIN)/test-packages ./integration/packages
 	@OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) $(BIN)/test-clusterfs -fs $* -bin $(BIN) -command 'cd integration/packages && \
@@ -303,6 +311,7 @@ packages-test-dist:
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
 	@for r in $(PACKAGED); do $(OF_RELEASE) $${r#*=} dist >/dev/null || exit 1; done
 
+packages-test-run: NOT_INLINED =
 packages-test-run: FIRST = packages-test-dist $()
 packages-test-run: $(DEBIAN) $(MINIO)/minio
 	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) $(call IN,./integration/packages) $(REPORT) -v

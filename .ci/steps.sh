@@ -64,9 +64,9 @@ install() {
   make debian
 }
 
-# programs builds the programs under test, with the toolchain of the packages. The tests themselves
+# programs builds the programs under test, as the packages are compiled. The tests themselves
 # are built with the installed Go.
-programs() { GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) make build-clusterfs; }
+programs() { GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) make build-clusterfs NOT_INLINED=; }
 
 # run TARGET... is make for targets that use these programs.
 run() { make --no-print-directory -o program -o build -o build-clusterfs "$@"; }

@@ -20,7 +20,9 @@ export PACKAGE_VERSION MAINTAINER="${MAINTAINER:-ostor maintainers <root@localho
 tags=${PACKAGE_VERSION//[+\~]/-},$(contrib/packages/version.sh number)
 
 # The tools are compiled like the program, so that they share its packages in Go's cache.
-export CGO_ENABLED=0
+# The last -gcflags wins, so all packages are fully optimized, whatever the Makefile has set.
+GOFLAGS="$($GO env GOFLAGS) -gcflags=all=-dwarf=false"
+export CGO_ENABLED=0 GOFLAGS
 commands=$(cd cmd && ls -d ostor*)
 work=$BIN/packages
 mkdir -p dist "$work"
