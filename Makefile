@@ -240,7 +240,8 @@ hosts: build ## the table of faults, rolling upgrades, all features at once, and
 
 .PHONY: faults upgrades
 faults: build ## only the table of faults, on the simulator: FAULTS=kill,freeze,..., PROFILE=default (needs root and contrib/install-e2e-deps.sh)
-	@FAULTS="$(FAULTS)" PROFILE="$(PROFILE)" OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 45m $(call IN,./integration/faults) $(REPORT) -v
+	@FAULTS="$(FAULTS)" PROFILE="$(PROFILE)" OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) SEED=$(TEST_SEED) \
+	  $(GO) test -v -vet=off -count=1 -timeout 45m ./integration/faults
 
 upgrades: build ## a rolling upgrade from each release, where make hosts has the newest and one other (needs root and the git history)
 	@OSTOR_UPGRADES=all OSTOR_LONG=1 OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 45m -run '^TestUpgrade$$' $(call IN,./integration/guide) $(REPORT) -v
