@@ -340,3 +340,25 @@ func TestProbabilityFollowsSeed(t *testing.T) {
 		t.Errorf("%d of 64 operations failed, want about half", n)
 	}
 }
+
+// TestStuckResultLandsLate lets another goroutine release a Create while its caller returns. The
+// race detector fails the test if both use one variable for the result.
+func TestStuckResultLandsLate(t *testing.T) {
+	t.Parallel()
+	stuck := new(faultfs.Stuck)
+	f, _, _ := setup(t, faultfs.Rule{Ops: faultfs.OpCreate, Count: 1, Stuck: stuck})
+	released := make(chan []error)
+	go func() {
+		stuck.Wait(1)
+		released <- stuck.Release()
+	}()
+	if _, err := f.Create("late"); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("got %v, want EIO", err)
+	}
+	if err := errors.Join(<-released...); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Stat("late"); err != nil {
+		t.Errorf("the late Create has made no file: %v", err)
+	}
+}

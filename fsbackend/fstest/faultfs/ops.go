@@ -3,6 +3,7 @@ package faultfs
 import (
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -28,8 +29,7 @@ func (f *FS) OpenRead(name string) (fsbackend.File, error) {
 }
 
 func (f *FS) open(op Op, verb, name string, open func(string) (fsbackend.File, error)) (fsbackend.File, error) {
-	var h fsbackend.File
-	err := f.do(op, verb, name, func() (err error) { h, err = open(name); return err })
+	h, err := query(f.hit(op, name), nil, verb, name, func() (fsbackend.File, error) { return open(name) })
 	if err == nil && h == nil { // a Lie rule cannot return a file that does not exist
 		h, err = open(name)
 	}
@@ -40,6 +40,19 @@ func (f *FS) open(op Op, verb, name string, open func(string) (fsbackend.File, e
 		return nil, err
 	}
 	return &file{fs: f, under: h}, nil
+}
+
+// query is Rule.apply for an operation with a result. A stuck operation may be done by another
+// goroutine after its caller has returned, so it must not write to the caller's variables.
+func query[T any](r *Rule, of *file, verb, name string, land func() (T, error)) (T, error) {
+	var result atomic.Pointer[T]
+	result.Store(new(T))
+	err := r.apply(of, verb, name, func() error {
+		value, err := land()
+		result.Store(&value)
+		return err
+	})
+	return *result.Load(), err
 }
 
 // Rename implements fsbackend.FS.
@@ -59,7 +72,7 @@ func (f *FS) MkdirAll(name string) error {
 
 // List implements fsbackend.FS.
 func (f *FS) List(dir string) (names []string, err error) {
-	err = f.do(OpList, "list", dir, func() (err error) { names, err = f.under.List(dir); return err })
+	names, err = query(f.hit(OpList, dir), nil, "list", dir, func() ([]string, error) { return f.under.List(dir) })
 	if err != nil {
 		return nil, err
 	}
@@ -68,8 +81,7 @@ func (f *FS) List(dir string) (names []string, err error) {
 
 // Stat implements fsbackend.FS.
 func (f *FS) Stat(name string) (in fsbackend.Info, err error) {
-	err = f.do(OpStat, "stat", name, func() (err error) { in, err = f.under.Stat(name); return err })
-	return in, err
+	return query(f.hit(OpStat, name), nil, "stat", name, func() (fsbackend.Info, error) { return f.under.Stat(name) })
 }
 
 // SyncDir implements fsbackend.FS.
@@ -103,8 +115,7 @@ func (f *file) Datasync() error {
 func (f *file) Sync() error { return f.do(OpSync, "sync", f.under.Sync) }
 
 func (f *file) Size() (n int64, err error) {
-	err = f.do(OpSize, "stat", func() (err error) { n, err = f.under.Size(); return err })
-	return n, err
+	return query(f.fs.hit(OpSize, f.Name()), f, "stat", f.Name(), f.under.Size)
 }
 
 func (f *file) Truncate(size int64) error {
