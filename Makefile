@@ -13,12 +13,18 @@ export CGO_ENABLED := 0
 # The compiler takes less time without tables for debuggers, and with fewer collections of its own garbage.
 # The machine code stays the same, and so do stack traces and profiles.
 COMPILE := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
-# These large packages are not on the path of an S3 request, and compile faster without inlining. What we release has
-# inlining everywhere, as a build with "NOT_INLINED=" has.
-NOT_INLINED = $(addprefix ostor/,cmd console migrate gateway/admin) mvdan.cc google.golang.org \
-  $(addprefix github.com/,aws danielgtaylor dgraph-io eclipse go-jose hashicorp nats-io pelletier rabbitmq spf13 tinylib twmb)
+# These large packages do little or nothing for an S3 request, and compile faster without inlining.
+NOT_INLINED := $(addprefix ostor/,cmd console daemon fsck migrate discovery/agent discovery/cfgd gateway/admin) \
+  $(addprefix ostor/internal/,backup iam miniodrive ops s3client) go.opentelemetry.io go.yaml.in google.golang.org mvdan.cc \
+  $(addprefix github.com/,aws danielgtaylor dgraph-io eclipse go-jose hashicorp nats-io pelletier rabbitmq spf13 tinylib twmb) \
+  $(addprefix github.com/prometheus/,common procfs) golang.org/x/text database encoding/gob go html text
+PROCESSORS := $(shell getconf _NPROCESSORS_ONLN)
+# On a small machine each processor has a package to compile, and more threads only add work.
+THREADS := $(if $(filter 1 2 3 4,$(PROCESSORS)),-c=1)
+# What we release or measure is built with "SHORTCUTS=", and has inlining everywhere.
+SHORTCUTS = '-gcflags=all=-dwarf=false $(THREADS)' $(foreach p,$(NOT_INLINED),'-gcflags=$(p)/...=-dwarf=false $(THREADS) -l')
 OWN_GOFLAGS := $(shell $(GO) env GOFLAGS)
-export GOFLAGS = $(OWN_GOFLAGS) $(COMPILE) $(foreach p,$(NOT_INLINED),'-gcflags=$(p)/...=-dwarf=false -l')
+export GOFLAGS = $(OWN_GOFLAGS) $(COMPILE) $(SHORTCUTS)
 BIN     := bin
 CMDS    := $(patsubst cmd/%/main.go,%,$(wildcard cmd/*/main.go))
 DIR     ?= ./ostor-data
@@ -95,7 +101,7 @@ program:
 	@$(BUILD) ./cmd/ostor
 	@$(call LINK,$(BIN))
 
-install: NOT_INLINED =
+install: SHORTCUTS =
 install: program man ## the program, its links, manual pages and completions of bash, zsh and fish below PREFIX (/usr/local)
 	@install -d $(DESTDIR)$(PREFIX)/bin && install $(BIN)/ostor $(DESTDIR)$(PREFIX)/bin/
 	@$(call LINK,$(DESTDIR)$(PREFIX)/bin)
@@ -123,7 +129,7 @@ DEPLOYMENTS = $(addprefix ostor/integration/,e2e brokers kubelet packages)
 # These only drive separate programs, in long tests that are too slow for the race detector.
 BLACK_BOX = $(HOSTS) $(DEPLOYMENTS) $(addprefix ostor/integration/,backup compat held nginx upgrade worstday)
 # Many tests wait for timers, so more packages run at a time than there are processors.
-JOBS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 12 ? n + 4 : 16)))
+JOBS ?= $(shell echo $$(($(PROCESSORS) < 12 ? $(PROCESSORS) + 4 : 16)))
 # "$(call COUNTED,PACKAGES)" is IN and REPORT, with a count of the packages that are done.
 COUNTED = $(call IN,$(1)) $(REPORT) $(if $(PACKAGES),,-packages $(words $(1)))
 
@@ -184,7 +190,7 @@ cross: ## check that everything compiles for macOS, and for Linux on ARM
 # Both sides are compiled like the packages, so that they have the same standard library, and Go's cache has
 # most of the work.
 api: export GOTOOLCHAIN := $(NEWEST_GO)
-api: NOT_INLINED =
+api: SHORTCUTS =
 api: ## compare the Go API with each release, and refuse new public packages
 	@mkdir -p $(BIN) && cd internal/tools && $(GO) test -vet=off ./apicheck && $(GO) build -o $(abspath $(BIN))/apicheck ./apicheck
 	@sources=; for r in $(PACKAGED); do sources+=" $${r%=*}=$$($(OF_RELEASE) $${r#*=} src)" || exit 1; done; \
@@ -290,7 +296,7 @@ PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) OSTOR_MINIO=$
 deb-test: packages $(DEBIAN) ## the deb under systemd, from its installation to its removal (needs root and contrib/install-packages-deps.sh)
 	@$(PACKAGES_TEST) -run '^TestDeb$$' $(call IN,./integration/packages) $(REPORT) -v
 
-deb-on-%: NOT_INLINED =
+deb-on-%: SHORTCUTS =
 deb-on-%: build-clusterfs packages $(DEBIAN) ## deb-on-ceph, deb-on-moosefs: ostor cluster on three machines that mount this file system (needs root and contrib/install-clusterfs-deps.sh)
 	@GOTOOLCHAIN=$(NEWEST_GO) $(GO) test -c -vet=off -o $(BIN)/test-packages ./integration/packages
 	@OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) $(BIN)/test-clusterfs -fs $* -bin $(BIN) -command 'cd integration/packages && \
@@ -312,7 +318,7 @@ packages-test-dist:
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
 	@for r in $(PACKAGED); do $(OF_RELEASE) $${r#*=} dist >/dev/null || exit 1; done
 
-packages-test-run: NOT_INLINED =
+packages-test-run: SHORTCUTS =
 packages-test-run: FIRST = packages-test-dist $()
 packages-test-run: $(DEBIAN) $(MINIO)/minio
 	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) $(call IN,./integration/packages) $(REPORT) -v
@@ -369,6 +375,9 @@ cover: ## coverage of all packages into coverage.out
 	@OSTOR_LONG=1 $(GO) test -short -coverprofile coverage.out -coverpkg ./... ./... >/dev/null; $(GO) tool cover -func coverage.out | tail -1
 
 ##@ Measure
+
+bench attack recovery: SHORTCUTS =
+bench-%: SHORTCUTS =
 
 bench: build ## the table of docs/reference/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor $(if $(OLD),-against $(OLD) -time 200ms,-time $(BENCHTIME))

@@ -66,7 +66,7 @@ install() {
 
 # programs builds the programs under test, as the packages are compiled. The tests themselves
 # are built with the installed Go.
-programs() { GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) make build-clusterfs NOT_INLINED=; }
+programs() { GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) make build-clusterfs SHORTCUTS=; }
 
 # run TARGET... is make for targets that use these programs.
 run() { make --no-print-directory -o program -o build -o build-clusterfs "$@"; }

@@ -13,8 +13,8 @@ version=$(awk -v commit="$commit" '/^[0-9]/ && $2 == commit {print $1}' "$root/R
 kept=${XDG_CACHE_HOME:-$HOME/.cache}/ostor/release-$commit
 # With these settings, Go's cache has the dependencies from the build of today's programs.
 GOTOOLCHAIN=$(sed -n 's/^toolchain //p' "$root/go.mod")
-export GOTOOLCHAIN CGO_ENABLED=0 GO=${GO:-go}
-export GOFLAGS="-buildvcs=false -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'"
+GOFLAGS="-buildvcs=false $(sed -n 's/^COMPILE := //p' "$root/Makefile")"
+export GOTOOLCHAIN GOFLAGS CGO_ENABLED=0 GO=${GO:-go}
 
 src() { git -C "$root" archive "$commit" | tar -x -C "$1"; }
 bin() {
