@@ -3,10 +3,16 @@
 package guide
 
 import (
+	"fmt"
 	"os"
+	"path"
+	"regexp"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/testseed"
 )
@@ -50,8 +56,7 @@ func TestThreeServers(t *testing.T) {
 	l.Work()
 	l.Verify()
 	// Until the bricks are healed, some files may not be readable without host3.
-	healed := steps(t, "glusterfs.md", "When a server fails")
-	s.reader.Await(healed...)
+	s.reader.Await(steps(t, "glusterfs.md", "When a server fails")...)
 
 	// A gateway asks the servers of other hosts whether the file system stalls there too.
 	s.AwaitBalance()
@@ -63,11 +68,45 @@ func TestThreeServers(t *testing.T) {
 		s.restorePower(three)
 		s.AwaitServing()
 	})
-	s.reader.Await(healed...)
+	harness.Within(5*time.Minute).Every(time.Second).For(t, "the healing of host3", func() error {
+		return checkHealed(s.Hosts[:2])
+	})
 
 	load.Verify()
 	one.Await("ostor status")
 	one.Run("ostor ctl fsck --running --payloads --share 100")
+}
+
+// healEntry matches the path or the id of a file that GlusterFS wants to heal.
+var healEntry = regexp.MustCompile(`(?m)^[/<]\S*`)
+
+// entryWithoutPath is how GlusterFS lists a file by its id. The id begins with the names of the two
+// directories in which a brick keeps a link to the file.
+var entryWithoutPath = regexp.MustCompile(`^<gfid:((\w\w)(\w\w)[\w-]+)>$`)
+
+// checkHealed returns nil if all bricks are connected, and no file of the hosts that have stayed
+// waits for healing. The brick that has returned may go on listing files that only it has.
+func checkHealed(stayed []*rig.Host) error {
+	info, err := stayed[0].Try("gluster volume heal gv0 info")
+	if err != nil {
+		return err
+	}
+	if strings.Count(info, "Status: Connected") != len(stayed)+1 {
+		return fmt.Errorf("a brick is not connected:\n%s", info)
+	}
+	for _, entry := range healEntry.FindAllString(info, -1) {
+		id := entryWithoutPath.FindStringSubmatch(entry)
+		if id == nil {
+			return fmt.Errorf("%s is not healed", entry)
+		}
+		isAbsent := "cd /srv/disk/brick/.glusterfs && ! stat " + path.Join(id[2], id[3], id[1])
+		for _, h := range stayed {
+			if _, err := h.Try(isAbsent); err != nil {
+				return fmt.Errorf("%s is not healed: %w", entry, err)
+			}
+		}
+	}
+	return nil
 }
 
 // logHealing shows what GlusterFS has not healed, if the test has failed.
