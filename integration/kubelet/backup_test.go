@@ -52,8 +52,9 @@ func (s *operator) restoreBucket(pod string) {
 	s.checkObjects()
 	s.awaitBackup()
 	s.run("kubernetes.md", "Make backups", "last backup")
-	s.reader.Fill("--at 2h", "--at "+time.Now().UTC().Format(time.RFC3339)).Fill("ostor-0 -c backup", pod+" -c backup")
-	time.Sleep(time.Second) // a snapshot without the object must have a later time, in seconds
+	s.reader.Fill("--at 2h", "--at "+time.Now().UTC().Format(time.RFC3339Nano))
+	s.reader.Fill("ostor-0 -c backup", pod+" -c backup")
+	time.Sleep(time.Second) // a snapshot that has just begun must still find the object
 	harness.Must(s, s.client().do(http.MethodDelete, "photos", s.stored[0]))
 	s.run("kubernetes.md", "Restore a bucket", "restore")
 	s.checkObjects()
