@@ -62,7 +62,9 @@ func newProcesses(t testing.TB) *timedStore {
 	store := rig.NewStore(t, "OSTOR_PROFILE=safe") // leases are longer than the pauses of the test
 	store.Init("--ns", "1", "--os", "2")
 	store.StartServers()
-	store.StartGateway("--hold-for", "0")
+	gateway := store.StartGateway("--hold-for", "0")
+	stopAtEnd(t, store.ObjectServers...)
+	stopAtEnd(t, store.NameServers[0], gateway.Service)
 	store.Put("/"+bucket, "")
 	return &timedStore{Store: store, t: t, s3: store.SDK(harness.NoRetries)}
 }

@@ -3,6 +3,7 @@
 package fuse
 
 import (
+	"errors"
 	"syscall"
 	"testing"
 	"time"
@@ -30,6 +31,22 @@ func long(t *testing.T) {
 func launch(t rig.T, s *rig.Store, program string, args ...string) *harness.Process {
 	t.Helper()
 	return harness.Start(t, s.Command(program, args...), syscall.SIGTERM)
+}
+
+// stopAtEnd checks that SIGTERM still ends some services after all faults of the test. Call it
+// after their last start, because each start adds a cleanup that kills.
+func stopAtEnd(t rig.T, services ...*rig.Service) {
+	for _, service := range services {
+		t.Cleanup(func() {
+			if t.Failed() { // the service may be frozen
+				return
+			}
+			err := service.Process.Stop(syscall.SIGTERM, rig.Timeout)
+			if errors.Is(err, harness.ErrStuck) {
+				t.Error(err)
+			}
+		})
+	}
 }
 
 func ended(p *harness.Process) func() bool { return func() bool { return !p.Running() } }

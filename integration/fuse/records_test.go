@@ -79,6 +79,8 @@ func TestOneNameServerAway(t *testing.T) {
 			a.work("after " + id.String())
 		}
 	}
+	stopAtEnd(t, a.ObjectServers...)
+	stopAtEnd(t, a.NameServers...)
 }
 
 func newOneAway(t *testing.T) *oneAway {

@@ -59,9 +59,11 @@ func TestMountComesBack(t *testing.T) {
 	c.AwaitServing()
 	gateway.Start()
 	alone.Serve()
+	stopAtEnd(t, gateway.Service, alone.Server)
 	for name, client := range clients {
 		if got := client.Get("/" + name + "/key"); got != name {
 			t.Errorf("got %q, want %q", got, name)
 		}
 	}
+	h.StopAgent()
 }

@@ -30,6 +30,41 @@ func TestRestartOfAnAgent(t *testing.T) {
 	load.Verify()
 }
 
+// TestLossOfAHostWithoutNameServer kills a host that has only object servers, in a cluster without
+// the configuration service. In the table of faults, a lost host always has a name server.
+func TestLossOfAHostWithoutNameServer(t *testing.T) {
+	long(t)
+	c := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
+	c.Set("profile", "fast")
+	c.Set("hold-for", "3m")
+	c.Set("garbage-delay", "1s")
+	c.Start(1, 3)
+	load := c.Load(testseed.New(t))
+
+	var victim *rig.Host
+	c.Hosts[0].AwaitServices("a host with only object servers", func(all rig.ServiceTable) bool {
+		for _, h := range c.Hosts {
+			if len(all.OfType("NS").On(h)) == 0 && len(all.OfType("OS").On(h)) > 0 {
+				victim = h
+				return all.AreActive()
+			}
+		}
+		return false
+	})
+	load.Under("a host is killed", victim, func() {
+		victim.Kill()
+		c.AwaitTakeover(victim)
+	})
+	load.Verify(victim)
+
+	load.NoTransfers = true
+	load.Under("the host is back", victim, func() {
+		victim.Start()
+		c.AwaitServing()
+	})
+	load.Verify()
+}
+
 // BenchmarkBoundHandover fails if the clean stop of an agent delays a request by more than 2 s.
 func BenchmarkBoundHandover(b *testing.B) {
 	longtest.Only(b, "starts three hosts")
@@ -38,10 +73,12 @@ func BenchmarkBoundHandover(b *testing.B) {
 		c.Set("profile", "fast")
 		c.Start(1, 3)
 		victim := c.Busiest()
-		report := c.Load(testseed.New(b)).Under("an agent stops", victim, func() {
+		load := c.Load(testseed.New(b))
+		report := load.Under("an agent stops", victim, func() {
 			victim.StopAgent()
 			c.AwaitTakeover(victim)
 		})
+		load.Verify(victim)
 		b.ReportMetric(report.Longest.Seconds(), "s/longest")
 		if report.Longest > 2*time.Second {
 			b.Errorf("a client waited %v for a reply, want at most 2 s", report.Longest)

@@ -4,25 +4,23 @@ package fuse
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"ostor/daemon"
 	"ostor/fsbackend/lease"
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
 
-// TestTakeoverByHand takes the mount of a server that has no agent, and starts the server on
-// another host with --takeover. The former owner must end by itself, with the exit code that tells
-// a supervisor why.
+// TestTakeoverByHand kills a server that has no agent or takes its mount, and starts the server on
+// another host with --takeover. A former owner that lives must end by itself, with the exit code
+// that tells a supervisor why.
 func TestTakeoverByHand(t *testing.T) {
 	long(t)
-	for name, loss := range mountLosses {
-		t.Run(name, func(t *testing.T) {
+	for _, loss := range losses(t) {
+		t.Run(loss.name, func(t *testing.T) {
 			t.Parallel()
 			if longest, least := takeOver(t, loss), 4*lease.Fast.N; longest < least {
 				t.Errorf("the longest wait is %v, want at least %v for the lease of the former owner", longest, least)
@@ -35,50 +33,81 @@ func TestTakeoverByHand(t *testing.T) {
 func BenchmarkBoundLossOfAHost(b *testing.B) {
 	longtest.Only(b, "waits for leases")
 	for b.Loop() {
-		for name, loss := range mountLosses {
+		for _, loss := range losses(b) {
 			if longest, most := takeOver(b, loss), 15*lease.Fast.N; longest > most {
-				b.Errorf("%s: a client waited %v for a reply, want at most %v", name, longest, most)
+				b.Errorf("%s: a client waited %v for a reply, want at most %v", loss.name, longest, most)
 			}
 		}
 	}
 }
 
-// mountLosses are requests to the simulator. SEED stands for the test's seed.
-var mountLosses = map[string]string{
-	"freeze":    "freeze --host 0 --drop-locks",
-	"partition": "partition --host 0",
-	"power":     "power --host 0 --keep some --seed SEED",
+// serverLoss is a fault of the first host, which runs one server.
+type serverLoss struct {
+	name    string
+	request string // to the simulator; "" = the server is killed
+	program string // of the server
 }
 
-// takeOver loses the first host with a name server and an object server. It returns the longest
+// losses returns all faults. Half of them hit the name server, and half the object server. The seed
+// says which.
+func losses(t testing.TB) []serverLoss {
+	seed := testseed.New(t)
+	one, other := "ostor-ns", "ostor-os"
+	if seed%2 == 1 {
+		one, other = other, one
+	}
+	return []serverLoss{
+		{"kill", "", one},
+		{"freeze", "freeze --host 0 --drop-locks", other},
+		{"partition", "partition --host 0", one},
+		{"power", fmt.Sprint("power --host 0 --keep some --seed ", seed), other},
+	}
+}
+
+// takeOver loses one server, while the other server and the gateway go on. It returns the longest
 // time that a client has waited.
-func takeOver(t testing.TB, loss string) time.Duration {
+func takeOver(t testing.TB, loss serverLoss) time.Duration {
 	// The new owner must see the overwrites of the old one before its wait of 9.4 s ends.
 	simulator := rig.Simulate(t, 2, append([]string{"--stale-overwrite", "5s"}, rig.WeakMount...)...)
 	c := rig.PlainCluster(t, simulator)
 	c.Set("profile", "fast")
 	c.Set("hold-for", "3m")
 	lost, other := c.Hosts[0], c.Hosts[1]
-	old := lost.Plain
-	old.Init()
-	old.StartServers()
+	lost.Plain.Init()
+	volume := lost.Plain.Volume
+	ids := map[string]string{"ostor-ns": volume.NameServers[0], "ostor-os": volume.ObjectServers[0]}
+	start := func(h *rig.Host, program string) *rig.Service {
+		server := h.Plain.Start(program, h.Dir(), "--takeover", "--service", ids[program])
+		stopAtEnd(t, server)
+		return server
+	}
+	var old *rig.Service
+	for _, program := range []string{"ostor-os", "ostor-ns"} {
+		if program == loss.program {
+			old = start(lost, program)
+		} else {
+			start(other, program)
+		}
+	}
 	lost.Gateway = ""
 	c.Keys = other.Plain.StartGateway("--listen", other.Gateway).Keys
-	seed := testseed.New(t)
-	load := c.Load(seed)
+	load := c.Load(testseed.New(t))
 
-	report := load.Under(loss, nil, func() {
-		simulator.Ctl(strings.ReplaceAll(loss, "SEED", fmt.Sprint(seed)))
-		s := other.Plain.Store
-		names := launch(t, s, "ostor-ns", s.Dir, "--takeover", "--service", old.Volume.NameServers[0])
-		s.Start("ostor-os", s.Dir, "--takeover", "--service", old.Volume.ObjectServers[0])
-		names.Ready(t, harness.AnyLine, rig.Timeout)
+	report := load.Under(loss.name+" of "+loss.program, nil, func() {
+		if loss.request == "" {
+			old.Kill()
+		} else {
+			simulator.Ctl(loss.request)
+		}
+		start(other, loss.program)
 	})
 	load.Verify()
+	if loss.request == "" {
+		return report.Longest
+	}
 	simulator.Ctl("boot --host 0")
 	lost.MendMount()
-	rig.AwaitExit(t, old.NameServers[0].Process, daemon.ExitLost)
-	rig.AwaitExit(t, old.ObjectServers[0].Process, daemon.ExitLost)
+	rig.AwaitExit(t, old.Process, daemon.ExitLost)
 	load.Verify() // the late writes have arrived
 	return report.Longest
 }

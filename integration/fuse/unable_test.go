@@ -47,4 +47,6 @@ func TestHostThatCannotStart(t *testing.T) {
 	repair("ostor-ns")
 	repair("ostor-os")
 	c.AwaitBalance()
+	unable.StopAgent()
+	able.StopAgent()
 }
