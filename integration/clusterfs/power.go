@@ -134,7 +134,11 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	t.cluster.Set("log-size", "16")
 	t.cluster.Start(2, 2)
 	t.clients = t.cluster.LoadWith(workload.Options{Seed: c.seed})
-	return t, checkWarning(fs, t.cluster.Hosts[0].Log())
+	var logs strings.Builder
+	for _, h := range t.cluster.Hosts {
+		logs.WriteString(h.Log())
+	}
+	return t, checkWarning(fs, logs.String())
 }
 
 // checkWarning requires that ostor has warned of the mount if a power cut can harm the store, and
