@@ -41,9 +41,9 @@ func TestCertificates(t *testing.T) {
 		"--tls-ca", filepath.Join(certs, "ca.pem")}
 	company := []string{"--tls-cert", filepath.Join(certs, "company.pem"), "--tls-key",
 		filepath.Join(certs, "company.key"), "--tls-ca", filepath.Join(certs, "ca.pem")}
-	store.Start("ostor-os", slices.Concat(objects, company)...)
-	store.Start("ostor-ns", slices.Concat(names, secure)...)
+	stopAtEnd(t, store.Start("ostor-os", slices.Concat(objects, company)...))
+	stopAtEnd(t, store.Start("ostor-ns", slices.Concat(names, secure)...))
 	store.Keys = store.CreateUser("e2e@example.com", secure...).Keys
-	store.StartGateway(secure...)
+	startGateway(t, store, secure...)
 	store.Want(http.StatusNotFound, harness.Request{Method: "GET", URL: "/none"}) // this needs the name server
 }

@@ -18,6 +18,6 @@ func TestConformance(t *testing.T) {
 		u := s.store.CreateUser(email)
 		return conform.User{ID: u.ID, Email: email, AccessKey: u.AccessKey, SecretKey: u.SecretKey}
 	}
-	(&conform.Site{Endpoint: s.endpoint, Secure: s.store.StartGateway(flags...).Endpoint,
+	(&conform.Site{Endpoint: s.endpoint, Secure: startGateway(t, s.store, flags...).Endpoint,
 		Main: user("main@example.com"), Alt: user("alt@example.com"), Other: user("other@example.com")}).Run(t)
 }

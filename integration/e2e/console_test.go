@@ -438,5 +438,6 @@ func TestConsoleUploadOverRestart(t *testing.T) {
 	}
 	c.await("document.querySelector('#uploads').textContent.includes('waiting for the server')")
 	s.store.Server.Start()
+	stopAtEnd(t, s.store.Server)
 	c.await("[...document.querySelectorAll('#rows .name')].some((e) => e.textContent.includes('file.img'))")
 }

@@ -51,9 +51,8 @@ func onFUSE(t *testing.T) *remote {
 	t.Helper()
 	store, _ := newStoreOnFUSE(t)
 	store.Init("--ns", "2", "--os", "3")
-	store.StartServers()
-	stopAtEnd(t, slices.Concat(store.ObjectServers, store.NameServers)...)
-	stopAtEnd(t, store.StartGateway(domains...).Service)
+	startServers(t, store)
+	startGateway(t, store, domains...)
 	return remoteOf(store)
 }
 
@@ -75,6 +74,21 @@ func newStoreOnFUSE(t *testing.T) (*rig.Store, *rig.Simulator) {
 		Source: t.TempDir(), Mounts: []string{t.TempDir()}, Control: store.Path("fuse.sock")})
 	store.Dir = filepath.Join(simulator.Mounts()[0], "ostor")
 	return store, simulator
+}
+
+// startServers starts the servers of a store, which must stop at the end of the test.
+func startServers(t *testing.T, store *rig.Store) {
+	t.Helper()
+	store.StartServers()
+	stopAtEnd(t, slices.Concat(store.ObjectServers, store.NameServers)...)
+}
+
+// startGateway starts one more gateway, which must stop at the end of the test.
+func startGateway(t *testing.T, store *rig.Store, flags ...string) *rig.Gateway {
+	t.Helper()
+	gateway := store.StartGateway(flags...)
+	stopAtEnd(t, gateway.Service)
+	return gateway
 }
 
 // stopAtEnd checks that the services can still stop after all that clients have done. The last one

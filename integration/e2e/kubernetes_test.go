@@ -129,7 +129,7 @@ func TestKubernetes(t *testing.T) {
 		{s.endpoint, "shop", `["ostor"]`, ""},
 		{s.endpoint, "shop", `[]`, "InvalidIdentityToken"},
 		{s.endpoint, "blog", `["ostor"]`, "AccessDenied"},
-		{s.store.StartGateway(flags...).Endpoint, "shop", `["ostor"]`, "IDPCommunicationError"}, // it has no token
+		{startGateway(t, s.store, flags...).Endpoint, "shop", `["ostor"]`, "IDPCommunicationError"}, // it has no token
 	} {
 		token := k.token(tc.account, tc.audiences)
 		client := sts.New(sts.Options{BaseEndpoint: &tc.endpoint, Region: "us-east-1", RetryMaxAttempts: 1})

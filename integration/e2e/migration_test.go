@@ -104,6 +104,7 @@ func TestMigrationFrom(t *testing.T) {
 			store := programs(t).NewStore(t)
 			store.Dir = filepath.Join(m.dir, "ostor")
 			m.to = remoteOf(store.Serve())
+			stopAtEnd(t, store.Server)
 			kind.start(m.otherStore)
 			m.fill()
 			m.copy()

@@ -74,7 +74,7 @@ func TestMinIOMirror(t *testing.T) {
 	store.RunDir = w.Dir + "/run"
 	store.Keys = w.Keys
 	gateway := *w
-	gateway.Address = strings.TrimPrefix(store.StartGateway().Endpoint, "http://")
+	gateway.Address = strings.TrimPrefix(startGateway(t, store).Endpoint, "http://")
 	w.aliases = []string{"MC_HOST_from=" + gateway.url(), "MC_HOST_to=" + to.url()}
 	awaitCopy := func() {
 		t.Helper()

@@ -49,12 +49,12 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	t.Parallel()
 	store, simulator := newStoreOnFUSE(t)
 	store.Init("--ns", "1", "--os", "1")
-	store.StartServers()
+	startServers(t, store)
 	store.Keys = store.CreateUser("ada@example.com").Keys
-	gateway := store.StartGateway("--hold-for", "10m")
+	gateway := startGateway(t, store, "--hold-for", "10m")
 	s := remoteOf(store)
 	other := remoteOf(store)
-	other.endpoint = store.StartGateway().Endpoint
+	other.endpoint = startGateway(t, store).Endpoint
 	watch := store.Command("ostor", "trace", store.Dir, "--user", "ada@example.com", "--bucket", "s3://box/live")
 	live := harness.Start(t, watch, syscall.SIGTERM)
 	rig.Wait.Until(t, "the watch", func() bool { return strings.Contains(live.Log(), "2 gateways") })
@@ -110,6 +110,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	})
 	time.Sleep(wait)
 	store.ObjectServers[0].Start()
+	stopAtEnd(t, store.ObjectServers[0])
 	if got := spent(<-replies, "held for object server "+store.Volume.ObjectServers[0]); got.Held < least {
 		t.Errorf("a server that is away: %+v", got)
 	}

@@ -193,7 +193,7 @@ func TestVault(t *testing.T) {
 	s.put("none", "forbidden", "AccessDenied")
 	s.awaitStatus("")
 
-	s.endpoint = s.store.StartGateway(flags...).Endpoint // it remembers no keys, so it asks Vault for both
+	s.endpoint = startGateway(t, s.store, flags...).Endpoint // it remembers no keys, so it asks Vault for both
 	s.read("first")
 	s.read("second")
 }
