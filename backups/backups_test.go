@@ -157,7 +157,7 @@ func (v *volume) restored(s State) string {
 // before it, of all name servers and of each one.
 func TestEveryDay(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "makes 50 backups and restores 200")
+	longtest.OrRace(t, "makes 50 backups and restores 200")
 	const keep = 15 * day
 	v := newVolume(t, 2)
 	type moment struct {

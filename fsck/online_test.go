@@ -259,7 +259,7 @@ func TestOnlineLeavesOutTheTrash(t *testing.T) {
 // the servers each time.
 func TestOnlineContinues(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "needs more than a page of names")
+	longtest.OrRace(t, "needs more than a page of names")
 	st := newEvenSite(t)
 	st.loseObject(4)
 	stop := st.start()

@@ -127,7 +127,7 @@ func TestSweepLeavesRoomForLog(t *testing.T) {
 // reserve. Their space must come back, although a copy of the leaves has no room.
 func TestDeletionsMakeRoomOnCopyingDisk(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "one writer stores and deletes 30 MB")
+	longtest.OrRace(t, "stores and deletes 30 MB")
 	synctest.Test(t, func(t *testing.T) {
 		disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
 		s, want := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1})), map[string]string{}

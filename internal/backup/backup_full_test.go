@@ -85,7 +85,7 @@ func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
 
 func TestFullRepositoryGivesUpKilledBackups(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "starts a store on the disk for each case")
+	longtest.OrRace(t, "starts a store on the disk for each case")
 	cases := map[string]func(*store, *world){
 		"before the first snapshot": func(s *store, w *world) {
 			s.interruptBackup(w)
@@ -123,7 +123,7 @@ func TestFullRepositoryGivesUpKilledBackups(t *testing.T) {
 }
 
 func TestBackupContinuesWhileThereIsRoom(t *testing.T) {
-	longtest.Only(t, "starts a store on the disk for one rare case")
+	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, w := inWorld(t)
 	s.do("PUT bucket/big", noise(1, mebibyte))
 	s.interruptBackup(w)
@@ -171,7 +171,7 @@ func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
 }
 
 func TestSnapshotThatLandsLateHasItsPacks(t *testing.T) {
-	longtest.Only(t, "starts a store on the disk for one rare case")
+	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, w := inWorld(t)
 	s.do("PUT bucket/a", padded(1))
 	s.backup()

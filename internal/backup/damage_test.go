@@ -152,7 +152,7 @@ func TestRepositoryChangesUnderABackup(t *testing.T) {
 // TestTouchedFileIsRead changes a byte in a directory, and sets the time of the file back.
 func TestTouchedFileIsRead(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "starts a store on the disk for one rare case")
+	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s := serve(t, t.TempDir())
 	s.do("PUT bucket", "")
 	s.do("PUT bucket/a", strings.Repeat("a", 500_000))
@@ -194,7 +194,7 @@ func TestEmptiedRepository(t *testing.T) {
 // TestEmptiedDirectory begins with only the record that 0.3.0 has left on the host.
 func TestEmptiedDirectory(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "starts a store on the disk for one rare case")
+	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s := serve(t, t.TempDir())
 	must.Get(identify(s.Env.FS))
 	must.Do(daemon.RememberBackupDir(s.Env.Config, s.Backend.String()))
@@ -318,7 +318,7 @@ func (be archivedBackend) ReadAt(ctx context.Context, name string, b []byte, off
 }
 
 func TestArchivedContents(t *testing.T) {
-	longtest.Only(t, "starts a store on the disk for one rare case")
+	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, w := inWorld(t)
 	s.do("PUT bucket/a", padded(1))
 	s.backup()

@@ -263,7 +263,7 @@ func TestFindAfterARestore(t *testing.T) {
 // TestFindPartsOfAnOldVersion: the holder of a part does not say that the current version lacks it.
 func TestFindPartsOfAnOldVersion(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "starts a store on the disk for one rare case")
+	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, data := repairing(t), noise(1, 9000)
 	s.do("PUT bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	s.do(s.upload("bucket/a", data))
@@ -422,7 +422,7 @@ func TestFindInAJoinedRepository(t *testing.T) {
 // TestChecksumAloneFindsNothing: all bytes that end with their own checksum have the same one.
 func TestChecksumAloneFindsNothing(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "starts a store on the disk for one rare case")
+	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	sealed := func(seed byte) string {
 		b := []byte(noise(seed, 9000))
 		return string(binary.LittleEndian.AppendUint32(b, checksum.CRC32C(b)))

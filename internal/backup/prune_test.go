@@ -80,7 +80,7 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 }
 
 func TestRecordOfAPathPrunesNothing(t *testing.T) {
-	longtest.Only(t, "starts a store on the disk for one rare case")
+	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, at, old := withOldDisk(t)
 	at.mount(old)
 	must.Do(record(s.Env.FS, begunAtPrefix, placeID(s.Backend))) // as 0.4.0 does

@@ -134,7 +134,7 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 
 // TestOwnerOfARestoredBucket gives a bucket away that has got another id from a restore.
 func TestOwnerOfARestoredBucket(t *testing.T) {
-	longtest.Only(t, "starts a store on the disk for one rare case")
+	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	m, alice := modelOf(t)
 	alice.do("PUT one/b", m.newBody(3000))
 	m.backup()

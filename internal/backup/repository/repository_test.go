@@ -75,7 +75,7 @@ func TestEachReadFails(t *testing.T) {
 }
 
 func TestManySnapshotsNeedFewFiles(t *testing.T) {
-	longtest.Only(t, "counts the files of 120 backups")
+	longtest.OrRace(t, "counts the files of 120 backups")
 	s := newSite(t)
 	s.churn(300, 300)
 	for i := range 120 {

@@ -42,7 +42,7 @@ func inTurns(t *testing.T, test func(*site, *Repository)) {
 }
 
 func TestTurnsListLittle(t *testing.T) {
-	longtest.Only(t, "makes about a hundred backups")
+	longtest.OrRace(t, "makes about a hundred backups")
 	inTurns(t, func(s *site, repo *Repository) {
 		listed, listings := 0, repo.listings.Load()
 		for range 20 {
@@ -61,7 +61,7 @@ func TestTurnsListLittle(t *testing.T) {
 }
 
 func TestTurnsFindEachLoss(t *testing.T) {
-	longtest.Only(t, "makes about a hundred backups")
+	longtest.OrRace(t, "makes about a hundred backups")
 	inTurns(t, func(s *site, repo *Repository) {
 		for i, dir := range slices.Repeat([]string{"contents/", "names/", "points/"}, 4) {
 			s.scheduled(repo, time.Minute)
