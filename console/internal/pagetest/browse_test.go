@@ -108,7 +108,7 @@ func TestSearch(t *testing.T) {
 
 // TestHugeFolder checks that each bound is stated, and has a way past it.
 func TestHugeFolder(t *testing.T) {
-	longtest.Only(t, "it stores 10,050 objects, and lists them several times")
+	longtest.OrRace(t, "it stores 10,050 objects, and lists them several times")
 	t.Parallel()
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "huge", "versions", "1")
