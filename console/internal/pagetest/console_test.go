@@ -25,6 +25,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/internal/s3client/s3api"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -54,7 +55,11 @@ func run(m *testing.M) int {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	c := smallConfig(dir)
+	c := storetest.ConfigIn(dir)
+	c.Console = "127.0.0.1:0"
+	// All tests fill this store, so it gets more memory than the store of one test.
+	c.Cache = 32
+	c.Memtable = 4
 	c.KMS = dir + "/kms.keys"
 	keys := "s3 " + strings.Repeat("A", 43) + "=\npayroll " + strings.Repeat("E", 43) + "=\n"
 	if err := os.WriteFile(c.KMS, []byte(keys), 0o600); err != nil {
@@ -73,18 +78,6 @@ func run(m *testing.M) int {
 		panic(err)
 	}
 	return m.Run()
-}
-
-// smallConfig is storetest.Config for the shared store, which outlives each test.
-func smallConfig(dir string) daemon.Config {
-	c := daemon.Defaults()
-	c.Console = "127.0.0.1:0"
-	c.Local = dir + "/local"
-	c.Run = dir + "/run"
-	c.Profile = "safe"
-	c.LogBytes = 16
-	c.Memtable = 4
-	return c
 }
 
 // browser sends requests as the pages of the console do.

@@ -19,7 +19,12 @@ func Config(t testing.TB) daemon.Config {
 	host, err := os.MkdirTemp("", "host") // the path of t.TempDir can be too long for a socket
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, os.RemoveAll(host)) })
+	return ConfigIn(host)
+}
 
+// ConfigIn is [Config] for a store that outlives a test. The local directories are below host,
+// which the caller removes. Its path must be short enough for sockets.
+func ConfigIn(host string) daemon.Config {
 	c := daemon.Defaults()
 	c.Local = filepath.Join(host, "local")
 	c.Run = filepath.Join(host, "run")
