@@ -116,6 +116,7 @@ var arrows = map[string]string{
 	"integration/...":            "all",
 	"internal/testkit/...":       "",
 	"internal/testkit/cowfs":     "fsbackend internal/fault",
+	"internal/testkit/hidingfs":  "fsbackend",
 	"internal/testkit/longtest":  "internal/testkit/testseed",
 	"internal/testkit/fake":      "internal/fault",
 	"internal/testkit/storetest": "daemon internal/cluster internal/base/passwordcost internal/testkit/must",

@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/hidingfs"
 )
 
 // TestShortLog checks that a new owner does not serve a log that ends before its high-water mark,
@@ -60,6 +61,30 @@ func TestShortLog(t *testing.T) {
 			t.Errorf("after the loss was accepted: %v", got)
 		}
 		mustClose(t, s)
+	})
+}
+
+// TestHiddenLogAfterClose checks that the mark of a clean end makes the next owner wait for records
+// that its mount still hides.
+func TestHiddenLogAfterClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newFS(t)
+		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
+		mustUpdate(t, s, put("a", "1"))
+		if err := s.PrepareClose(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		earlier := fsys.CrashClone(memfs.Nothing)
+		mustUpdate(t, s, put("b", "2"))
+		mustClose(t, s)
+
+		mount := &hidingfs.Mount{FS: fsys, Earlier: earlier, Until: time.Now().Add(5 * time.Second)}
+		s = mustOpen(t, smallOptions(mount, &fake.Owner{Gen: 2}))
+		defer mustClose(t, s)
+		if time.Now().Before(mount.Until) {
+			t.Error("the store has opened while its last record was hidden")
+		}
+		wantContents(t, s, map[string]string{"a": "1", "b": "2"})
 	})
 }
 

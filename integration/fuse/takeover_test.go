@@ -68,6 +68,7 @@ func losses(t testing.TB) []serverLoss {
 // time that a client has waited.
 func takeOver(t testing.TB, loss serverLoss) time.Duration {
 	// The new owner must see the overwrites of the old one before its wait of 9.4 s ends.
+	// Otherwise it loses acknowledged writes.
 	simulator := rig.Simulate(t, 2, append([]string{"--stale-overwrite", "5s"}, rig.WeakMount...)...)
 	c := rig.PlainCluster(t, simulator)
 	c.Set("profile", "fast")

@@ -87,7 +87,9 @@ type Options struct {
 	LocalLocks bool
 
 	// StaleOverwrite is the time for which other hosts still read the old data after an overwrite,
-	// even if they open the file again. New files and appended data are visible at once.
+	// even if they open the file again or read past the cache. A write into a hole is an overwrite
+	// too. New files and appended data are visible at once. The time ends early when the file is
+	// synced and no host has it open.
 	StaleOverwrite time.Duration
 
 	// StaleRename is the time for which other hosts still see the old file after a rename has

@@ -33,9 +33,9 @@ type SimulatorOptions struct {
 
 // WeakMount has the flags that give the simulator the weaknesses of real file systems.
 //
-// It lacks --stale-overwrite, which hides new bytes even from reads past the cache. Agents log an
-// error on such a mount. A server that is handed over there does not wait, so its reads of the
-// newest objects can fail.
+// It lacks --stale-overwrite, which hides new bytes even from reads past the cache. Such a mount
+// does not meet ostor's requirements: see "Mounts that hide overwrites" in
+// docs/design/ownership.md.
 var WeakMount = []string{"--stale-rename", "5s", "--lost-append", "--local-locks", "--no-fallocate", "--no-punch-hole"}
 
 // Simulate mounts an empty file system for so many hosts, with a control socket. Its syncs do not

@@ -1,0 +1,53 @@
+// Package hidingfs plays a mount that does not meet our requirements, because it hides overwrites.
+package hidingfs
+
+import (
+	"path"
+	"strings"
+	"time"
+
+	"ostor/fsbackend"
+)
+
+// Mount hides overwrites for some time, even from reads past the cache. That
+// breaks the promise of ReadUncachedAt. Only files that are opened with OpenRead are affected.
+type Mount struct {
+	fsbackend.FS
+	Earlier fsbackend.FS // has the old bytes
+	Prefix  string       // of the base names of the affected files
+	Until   time.Time
+}
+
+// OpenRead implements fsbackend.FS.
+func (h *Mount) OpenRead(name string) (fsbackend.File, error) {
+	f, err := h.FS.OpenRead(name)
+	if err != nil || !strings.HasPrefix(path.Base(name), h.Prefix) {
+		return f, err
+	}
+	return hidingFile{f, h}, nil
+}
+
+type hidingFile struct {
+	fsbackend.File
+	mount *Mount
+}
+
+func (f hidingFile) ReadUncachedAt(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
+
+func (f hidingFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	if time.Now().Before(f.mount.Until) {
+		f.readEarlier(p[:n], off)
+	}
+	return n, err
+}
+
+// readEarlier leaves those bytes of p alone that the file did not have earlier.
+func (f hidingFile) readEarlier(p []byte, off int64) {
+	old, err := f.mount.Earlier.OpenRead(f.Name())
+	if err != nil {
+		return
+	}
+	defer old.Close()
+	_, _ = old.ReadAt(p, off)
+}
