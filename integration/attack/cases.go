@@ -18,6 +18,7 @@ import (
 
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // This file sends odd requests to server processes, while the tenants work.
@@ -89,7 +90,7 @@ func runTest(s *server, program, name string) (t tally, err error) {
 // that healthy can find secrets there.
 func (s *server) startForTests() {
 	keys := s.Path("kms")
-	harness.Must(s.t, os.WriteFile(keys, []byte(conform.KMSKeys), 0o600))
+	must.Succeed(s.t, os.WriteFile(keys, []byte(conform.KMSKeys), 0o600))
 	s.start("--log", "debug", "--access-log", "-", "--kms", keys, "--domain", "s3.example.com",
 		"--website-domain", conform.WebsiteDomain)
 }

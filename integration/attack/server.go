@@ -15,6 +15,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // server is a new store and the processes that serve it.
@@ -38,15 +39,15 @@ func (c config) withServer(f func(s *server) error) error {
 		s.Flags = []string{"--trusted-proxy", proxyAddress}
 		s.Prepare = s.prepare
 		log, err := os.Create(s.Path("log"))
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		s.log = log
 		t.Cleanup(func() {
 			if t.Failed() {
 				t.Errorf("the end of the log:\n%s", harness.Tail(harness.ReadFile(t, log.Name()), 600))
 			}
-			harness.Must(t, log.Close())
+			must.Succeed(t, log.Close())
 		})
-		harness.Must(t, f(s))
+		must.Succeed(t, f(s))
 	})
 }
 
@@ -69,7 +70,7 @@ func (s *server) start(flags ...string) {
 
 // startSeparate runs a name server, an object server and a gateway, with TLS between them.
 func (s *server) startSeparate() {
-	harness.Must(s.t, certificate(s.Home))
+	must.Succeed(s.t, certificate(s.Home))
 	s.Init()
 	s.Env = append(s.Env, "OSTOR_PROFILE=fast", "OSTOR_TLS_CERT="+s.Path("c.pem"), "OSTOR_TLS_KEY="+s.Path("k.pem"),
 		"OSTOR_TLS_CA="+s.Path("c.pem"))

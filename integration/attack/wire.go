@@ -14,6 +14,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/must"
 )
 
 // Addresses of clients. In a proxied attack, all connections come from the address of the proxy,
@@ -38,7 +39,7 @@ type client struct {
 func (c client) head(method, target string, size int, header ...string) []byte {
 	path, query, _ := strings.Cut(target, "?")
 	r := &http.Request{Method: method, Header: http.Header{}, Host: c.Endpoint, ContentLength: int64(size)}
-	r.URL = must(r.URL.Parse("http://" + c.Endpoint + path))
+	r.URL = must.Get(r.URL.Parse("http://" + c.Endpoint + path))
 	r.URL.RawQuery = query
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	for _, h := range header {
@@ -63,13 +64,6 @@ func (c client) head(method, target string, size int, header ...string) []byte {
 // sign returns a signed request with its body.
 func (c client) sign(method, target string, body []byte, header ...string) []byte {
 	return append(c.head(method, target, len(body), header...), body...)
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 // conn is a connection that stays open between requests.

@@ -19,6 +19,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/stores"
+	"ostor/internal/testkit/must"
 )
 
 // roundTrip makes two snapshots, loses the host, and restores both. Then it backs up the new store
@@ -71,7 +72,7 @@ func TestBackupToEncryptedDirectory(t *testing.T) {
 	h.run(h.verifyCommand(repo.withPassphrase(passphrase)))
 
 	clusterKey, err := os.ReadFile(h.Dir + "/control/cluster.key")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for name, text := range filesOf(t, repo.name) {
 		for _, secret := range []string{"photos", "holiday", content("large", 32), h.Keys.AccessKey, h.Keys.SecretKey,
 			string(clusterKey), base64.StdEncoding.EncodeToString(clusterKey), passphrase} {
@@ -94,7 +95,7 @@ func TestBackupToLockedBucket(t *testing.T) {
 	roundTrip(t, vault.byProfile("s3://vault/site one"))
 
 	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for key, e := range listing {
 		if len(e.Versions) > 1 || len(e.Uploads) > 0 || !strings.HasPrefix(key, "site one/") {
 			t.Errorf("the bucket has %s with %d versions and %d uploads", key, len(e.Versions), len(e.Uploads))
@@ -127,8 +128,8 @@ func TestBackupToOtherStores(t *testing.T) {
 		t.Parallel()
 		s, c := newSite(t, "garage")
 		cmd, err := s.Garage(t.Context(), filepath.Join(others, "garage"), c.region, "sqlite")
-		harness.Must(t, err)
-		harness.Must(t, s.SetUpGarage(t.Context(), harness.Start(t, cmd, syscall.SIGKILL)))
+		must.Succeed(t, err)
+		must.Succeed(t, s.SetUpGarage(t.Context(), harness.Start(t, cmd, syscall.SIGKILL)))
 		c.await(200, "PUT", "vault")
 		roundTrip(t, c.byProfile("s3://vault/ostor/site/").withPassphrase(passphrase))
 	})

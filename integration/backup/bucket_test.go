@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // backedUp returns a running store with one backup, and what that backup has.
@@ -114,7 +115,7 @@ func (h *host) deleteBucket(name string) {
 	h.Helper()
 	for version := range h.view().below(name + "/") {
 		_, err := h.Send(harness.Request{Method: "DELETE", URL: "/" + name + "/" + version})
-		harness.Must(h.T, err)
+		must.Succeed(h.T, err)
 	}
 	h.delete(name)
 }
@@ -139,7 +140,7 @@ func TestLostContentsReturn(t *testing.T) {
 	h, repo, want := backedUp(t)
 	h.Stop()
 	for _, server := range []string{"1000000000000000", "1000000000000001"} {
-		harness.Must(t, os.RemoveAll(filepath.Join(h.Dir, "services", server)))
+		must.Succeed(t, os.RemoveAll(filepath.Join(h.Dir, "services", server)))
 		h.ctl("accept-loss", "--service", server)
 	}
 	h.serve().await(410, "GET", "photos/holiday/large")

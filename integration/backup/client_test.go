@@ -18,6 +18,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // client sends S3 requests. A target is a path without its first slash, and may have a query.
@@ -52,7 +53,7 @@ func customerKey() []string {
 func (c client) do(status int, method, target, body string, header ...string) harness.Reply {
 	c.Helper()
 	r, err := c.try(status, method, target, body, header...)
-	harness.Must(c.T, err)
+	must.Succeed(c.T, err)
 	return r
 }
 
@@ -96,7 +97,7 @@ func (c client) upload(target, body string, header ...string) (complete func(cli
 	var begun struct {
 		ID string `xml:"UploadId"`
 	}
-	harness.Must(c.T, xml.Unmarshal([]byte(c.do(200, "POST", target+"?uploads", "", header...).Body), &begun))
+	must.Succeed(c.T, xml.Unmarshal([]byte(c.do(200, "POST", target+"?uploads", "", header...).Body), &begun))
 	running := target + "?uploadId=" + begun.ID
 	etag := c.do(200, "PUT", running+"&partNumber=1", body).Header.Get("ETag")
 	return func(c client) {
@@ -114,9 +115,9 @@ func (c client) copyRange(from, to string, offset, size int) {
 		ID   string `xml:"UploadId"`
 		ETag string
 	}
-	harness.Must(c.T, xml.Unmarshal([]byte(c.do(200, "POST", to+"?uploads", "").Body), &reply))
+	must.Succeed(c.T, xml.Unmarshal([]byte(c.do(200, "POST", to+"?uploads", "").Body), &reply))
 	running := to + "?uploadId=" + reply.ID
-	harness.Must(c.T, xml.Unmarshal([]byte(c.do(200, "PUT", running+"&partNumber=1", "", "X-Amz-Copy-Source: "+from,
+	must.Succeed(c.T, xml.Unmarshal([]byte(c.do(200, "PUT", running+"&partNumber=1", "", "X-Amz-Copy-Source: "+from,
 		fmt.Sprintf("X-Amz-Copy-Source-Range: bytes=%d-%d", offset, offset+size-1)).Body), &reply))
 	c.do(200, "POST", running, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+reply.ETag+
 		"</ETag></Part></CompleteMultipartUpload>")
@@ -160,12 +161,12 @@ func (c client) view() facts {
 	sdk := c.s3.SDK()
 	seen := facts{}
 	all, err := sdk.ListBuckets(c.Context(), nil)
-	harness.Must(c.T, err)
+	must.Succeed(c.T, err)
 	for _, b := range all.Buckets {
 		seen[*b.Name] = b.CreationDate.String()
 		c.await(200, "HEAD", *b.Name) // the gateway may have cached that it is missing
 		listing, err := harness.ListAll(c.Context(), sdk, *b.Name, 1000)
-		harness.Must(c.T, err)
+		must.Succeed(c.T, err)
 		for key, e := range listing {
 			target := *b.Name + "/" + strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(key))
 			for _, v := range e.Versions {

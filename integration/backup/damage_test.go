@@ -11,14 +11,15 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // flip changes one bit of a file.
 func flip(t *testing.T, name string, at int) {
 	b, err := os.ReadFile(name)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	b[at] ^= 1
-	harness.Must(t, os.Remove(name)) // it may be read-only
+	must.Succeed(t, os.Remove(name)) // it may be read-only
 	harness.WriteFile(t, name, string(b))
 }
 
@@ -69,15 +70,15 @@ func TestAnyFileHeals(t *testing.T) {
 	for _, kind := range []string{"contents", "names", "points", "header"} {
 		for way, damage := range map[string]func(name, text string){
 			"flipped": func(name, text string) { flip(t, name, len(text)/3) },
-			"removed": func(name, _ string) { harness.Must(t, os.Remove(name)) },
+			"removed": func(name, _ string) { must.Succeed(t, os.Remove(name)) },
 			"cut": func(name, text string) {
-				harness.Must(t, os.Remove(name))
+				must.Succeed(t, os.Remove(name))
 				harness.WriteFile(t, name, text[:len(text)/2])
 			},
 		} {
 			t.Logf("a file of %s is %s", kind, way)
 			repo := newDirectory(t)
-			harness.Must(t, os.CopyFS(repo.name, os.DirFS(original.name)))
+			must.Succeed(t, os.CopyFS(repo.name, os.DirFS(original.name)))
 			files := filesOf(t, filepath.Join(repo.name, kind))
 			name := slices.MaxFunc(slices.Sorted(maps.Keys(files)),
 				func(a, b string) int { return len(files[a]) - len(files[b]) })

@@ -15,6 +15,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -95,7 +96,7 @@ func (c client) deleteMovingBucket(name string) {
 		if strings.Contains(r.Body, "<Code>SlowDown</Code>") {
 			return false
 		}
-		harness.Must(c.T, err)
+		must.Succeed(c.T, err)
 		return true
 	})
 }

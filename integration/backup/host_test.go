@@ -16,6 +16,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 func TestMain(m *testing.M) { rig.Main(m, 10) }
@@ -48,7 +49,7 @@ func (h *host) serve(flags ...string) *host {
 // lose ends the store, and deletes all files of the host.
 func (h *host) lose() {
 	h.Kill()
-	harness.Must(h.T, os.RemoveAll(h.Home))
+	must.Succeed(h.T, os.RemoveAll(h.Home))
 }
 
 func (h *host) run(cmd *exec.Cmd) string {
@@ -165,7 +166,7 @@ func (h *host) restored(repo repository, flags ...string) *host {
 func filesOf(t *testing.T, dir string) facts {
 	t.Helper()
 	files := facts{}
-	harness.Must(t, filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
+	must.Succeed(t, filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
 			var b []byte
 			b, err = os.ReadFile(name)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // refusedEverywhere requires that each command names the cause, and restores nothing.
@@ -74,10 +75,10 @@ func TestFullDirectory(t *testing.T) {
 	}
 	begin(t)
 	repo := newDirectory(t)
-	harness.Must(t, syscall.Mount("none", repo.name, "tmpfs", 0, "size=4m"))
+	must.Succeed(t, syscall.Mount("none", repo.name, "tmpfs", 0, "size=4m"))
 	t.Cleanup(func() { syscall.Unmount(repo.name, syscall.MNT_DETACH) })
 	outgrow(t, repo, func() {
-		harness.Must(t, syscall.Mount("none", repo.name, "tmpfs", syscall.MS_REMOUNT, "size=32m"))
+		must.Succeed(t, syscall.Mount("none", repo.name, "tmpfs", syscall.MS_REMOUNT, "size=32m"))
 	})
 }
 
@@ -124,7 +125,7 @@ func TestBadTargetsAndFlags(t *testing.T) {
 	next := newHost(t)
 	next.exits(1, "no .*backup", next.restoreCommand(repo, "--at", "2001-01-01T00:00:00Z"))
 	same(t, filesOf(t, next.Dir), nil)
-	harness.Must(t, os.MkdirAll(next.Dir, 0o700))
+	must.Succeed(t, os.MkdirAll(next.Dir, 0o700))
 	harness.WriteFile(t, next.Dir+"/thesis", "the only copy")
 	next.exits(1, "not empty", next.restoreCommand(repo))
 	same(t, filesOf(t, next.Dir), facts{next.Dir + "/thesis": "the only copy"})

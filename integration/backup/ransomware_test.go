@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // recipe returns the blocks of commands in the manual's section against ransomware.
 func recipe(t *testing.T) []string {
 	page, err := os.ReadFile("../../docs/reference/backups.md")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	_, section, _ := strings.Cut(string(page), "## Against ransomware\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	return regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
@@ -49,7 +50,7 @@ func TestRansomware(t *testing.T) {
 	h.backUp(repo) // the schedule saves the damage too
 	h.lose()
 	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	n := 0
 	for key, e := range listing {
 		target := "vault/" + (&url.URL{Path: key}).EscapedPath()
@@ -91,7 +92,7 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	h.put("photos/a", "saved later")
 	newest := h.backUp(repo)
 	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	hide := func(part string) {
 		for key := range listing {
 			if strings.Contains(key, part) {
@@ -108,7 +109,7 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	hide("")
 	for name := range filesOf(t, h.Dir+"/control/backups") {
 		if strings.Contains(name, "/place.") {
-			harness.Must(t, os.Remove(name))
+			must.Succeed(t, os.Remove(name))
 		}
 	}
 	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 var film = content("film", 4<<20)
@@ -82,7 +82,7 @@ func TestManualFindsWhat040HasHarmed(t *testing.T) {
 		t.Fatal("0.4.0 has not harmed the film")
 	}
 	page, err := os.ReadFile("../../docs/reference/upgrades.md")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	_, section, _ := strings.Cut(string(page), "### Objects that a repair may have harmed")
 	shell := h.Shell(regexp.MustCompile("(?m:^    .*\n)+").FindString(section))
 	if out := h.run(shell); !regexp.MustCompile(`^belongs to ."film." of bucket \w+"\n$`).MatchString(out) {

@@ -23,6 +23,7 @@ import (
 	"ostor/discovery"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 	"ostor/pools"
 )
 
@@ -39,7 +40,7 @@ func (h *host) serveWith(repo repository, flags ...string) *host {
 
 func (h *host) poolFiles() []string {
 	names, err := filepath.Glob(h.Dir + "/services/*/gen/*/pool-*")
-	harness.Must(h.T, err)
+	must.Succeed(h.T, err)
 	return names
 }
 
@@ -47,7 +48,7 @@ func (h *host) poolFiles() []string {
 func (h *host) rotAll() {
 	for _, name := range h.poolFiles() {
 		b, err := os.ReadFile(name)
-		harness.Must(h.T, err)
+		must.Succeed(h.T, err)
 		for page := range slices.Chunk(b[pools.SystemBytes:], 4096) {
 			if len(bytes.Trim(page[:min(8, len(page))], "\x00")) > 0 {
 				page[0] ^= 4
@@ -62,7 +63,7 @@ func (h *host) rot(data string) (file string) {
 	h.Helper()
 	for _, name := range h.poolFiles() {
 		b, err := os.ReadFile(name)
-		harness.Must(h.T, err)
+		must.Succeed(h.T, err)
 		if at := bytes.Index(b, []byte(data[:32])); at >= 0 {
 			b[at] ^= 1
 			harness.WriteFile(h.T, name, string(b))
@@ -208,7 +209,7 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	saved := h.rot(content("saved", 32))
 	unsaved := h.rot(content("new", 32))
 	hostname, err := os.Hostname()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 
 	h.serveWith(repo).holds("photos/saved", content("saved", 300_000))
 	h.awaitOutput("(?s)All is well.*Repaired: 1 damaged object.*"+saved+" on host "+hostname, "status")
@@ -275,12 +276,12 @@ func TestFsckFetchesLostObjects(t *testing.T) {
 	want := h.view()
 	h.Stop()
 	for _, name := range h.poolFiles() {
-		harness.Must(t, os.Remove(name))
+		must.Succeed(t, os.Remove(name))
 	}
 	h.exits(0, "is removed: a client has deleted it", h.at(repo, "fsck", h.Dir, "--repair"))
 	h.ctl("fsck", "--payloads")
 
-	harness.Must(t, os.RemoveAll(h.Dir+"/services/1000000000000000"))
+	must.Succeed(t, os.RemoveAll(h.Dir+"/services/1000000000000000"))
 	h.ctl("accept-loss", "--service", "1000000000000000")
 	h.exits(1, "its bytes are lost", h.Command("ostor-ctl", "fsck", h.Dir, "--repair"))
 	h.exits(0, "repaired.*photos/holiday/large", h.at(repo, "fsck", h.Dir, "--repair"))
@@ -313,7 +314,7 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 
 	answer := make(chan struct{})
 	to, err := url.Parse(vault.Endpoint)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
 			t.Errorf("a repair sends %s %s", r.Method, r.URL)
@@ -367,10 +368,10 @@ func TestServeMakesItsBackups(t *testing.T) {
 	h.awaitSnapshot(repo, now())
 	h.ctl("jobs")
 
-	harness.Must(t, os.Rename(repo.name, repo.name+".away"))
+	must.Succeed(t, os.Rename(repo.name, repo.name+".away"))
 	h.awaitOutput("backup +failing.*mount", "jobs")
 	h.shows(want)
-	harness.Must(t, os.Rename(repo.name+".away", repo.name))
+	must.Succeed(t, os.Rename(repo.name+".away", repo.name))
 	h.awaitOutput(`backup +(waiting|running)`, "jobs")
 	h.lose()
 	h.restores(want, repo)
@@ -407,7 +408,7 @@ func TestOneHostMakesTheBackups(t *testing.T) {
 	rig.AwaitLog(t, first, leads)
 	second := h.startAgent("other", repo, "--backup-every", "1s")
 	h.awaitOutput(`(?s)backup-verify.*backup-verify`, "jobs")
-	harness.Must(t, first.Stop(syscall.SIGTERM, rig.Timeout))
+	must.Succeed(t, first.Stop(syscall.SIGTERM, rig.Timeout))
 	rig.AwaitLog(t, second, leads)
 	h.awaitSnapshot(repo, now())
 	h.run(h.verifyCommand(repo))

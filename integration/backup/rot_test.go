@@ -24,6 +24,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -128,7 +129,7 @@ func (r *rotting) save() {
 	for _, o := range r.objects {
 		r.named[o.target] = o.body
 	}
-	harness.Must(r.T, os.Mkdir(r.Path("names"), 0o700))
+	must.Succeed(r.T, os.Mkdir(r.Path("names"), 0o700))
 	r.ctl("backup", "--all", "--contents=false", "--backup-dir", r.Path("names"))
 	written := time.Now().UTC().Add(time.Second).Format(time.RFC3339)
 	for range 2 { // the first one may have begun too early
@@ -211,7 +212,7 @@ func (r *rotting) dropFilm(*rand.Rand) {
 	}
 	film := r.films[0]
 	q, err := http.NewRequestWithContext(r.Context(), "GET", r.presign(film), nil)
-	harness.Must(r.T, err)
+	must.Succeed(r.T, err)
 	reply, err := smallWindow.RoundTrip(q)
 	if err != nil {
 		return
@@ -240,7 +241,7 @@ func (r *rotting) presign(target string) string {
 	bucket, key, _ := strings.Cut(target, "/")
 	signed, err := s3.NewPresignClient(r.SDK()).PresignGetObject(r.Context(),
 		&s3.GetObjectInput{Bucket: &bucket, Key: &key})
-	harness.Must(r.T, err)
+	must.Succeed(r.T, err)
 	return signed.URL
 }
 
@@ -284,7 +285,7 @@ func (r *rotting) deleteFile(rnd *rand.Rand) {
 		return 0
 	}
 	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(size(b), size(a)) })
-	harness.Must(r.T, os.Remove(names[rnd.IntN(len(names)/3)]))
+	must.Succeed(r.T, os.Remove(names[rnd.IntN(len(names)/3)]))
 }
 
 func (r *rotting) finish() {

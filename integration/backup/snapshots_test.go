@@ -14,6 +14,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 func TestLaterBackupsCostTheChanges(t *testing.T) {
@@ -127,7 +128,7 @@ func (h *host) startSlowBackup(repo repository) *harness.Process {
 // packsOf returns the finished files with contents.
 func packsOf(t *testing.T, repo repository) []string {
 	names, err := filepath.Glob(repo.name + "/contents/*/*")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return names
 }
 
@@ -161,7 +162,7 @@ func TestBackupDuringMaintenance(t *testing.T) {
 			if chore == "remove-service" {
 				h.ctl("remove-service", "1000000000000001")
 			}
-			harness.Must(t, backup.Wait())
+			must.Succeed(t, backup.Wait())
 			h.restores(want, repo)
 			if next := h.backUp(repo); next.Written > 512<<10 {
 				t.Errorf("moved contents are stored again: %+v", next)

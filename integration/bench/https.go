@@ -7,6 +7,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // certDir is a directory with a certificate for 127.0.0.1 and its key. "" stands for plain HTTP.
@@ -15,7 +16,7 @@ type certDir string
 // newCertDir makes a certificate.
 func newCertDir(t rig.T) certDir {
 	d := certDir(t.TempDir())
-	harness.Must(t, harness.SelfSigned(d.cert(), d.key(), "IP:127.0.0.1"))
+	must.Succeed(t, harness.SelfSigned(d.cert(), d.key(), "IP:127.0.0.1"))
 	return d
 }
 

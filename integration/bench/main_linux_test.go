@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 func TestUploadsAreBoundedAndUnique(t *testing.T) {
@@ -28,7 +28,7 @@ func TestUploadsAreBoundedAndUnique(t *testing.T) {
 	c := config{endpoint: server.URL}
 	res, err := measure(c, newClient(c), row{op: "PUT", size: 2 << 20, conns: 2, time: time.Minute, uploads: 5,
 		warm: true})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	if res.ops != 5 || len(blocks) != 10 {
 		t.Errorf("%d uploads with %d different blocks, want 5 with 10", res.ops, len(blocks))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // This file measures ostor beside other servers. Each row gets new servers, so that it pays for
@@ -234,7 +235,7 @@ func (s *contestant) newInstance(c config) (*instance, error) {
 	err := server.scope.Do(func(t rig.T) {
 		c.t = t
 		d, err := deploy(&c, s.run)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		server.deployment = d
 	})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // This file lets -peers run on a cluster file system that the command clusterfs has started.
@@ -162,7 +163,7 @@ func (fs clusterFS) restartCold(mount string, servers []*contestant) error {
 	}
 	return parallel(len(servers), len(servers), func(i int) error {
 		s := servers[i]
-		err := s.server.scope.Do(func(t rig.T) { harness.Must(t, s.server.boot(s.run)) })
+		err := s.server.scope.Do(func(t rig.T) { must.Succeed(t, s.server.boot(s.run)) })
 		if err != nil {
 			return fmt.Errorf("restart %s: %w", s.name, err)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/stores"
+	"ostor/internal/testkit/must"
 )
 
 // This file finds and starts the servers that -peers compares.
@@ -200,7 +201,7 @@ func (d *deployment) nginx() error {
 // site chooses the address and the keys of another maker's server.
 func (d *deployment) site() stores.Site {
 	dir, err := filepath.Abs(d.dir)
-	harness.Must(d.c.t, err)
+	must.Succeed(d.c.t, err)
 	keys := stores.GarageKeys // the others accept any keys
 	address := harness.FreeAddress(d.c.t)
 	d.c.endpoint = d.c.https.url(address)

@@ -15,6 +15,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // This file connects the tables to the rig. The rig reports a failure with Fatal, so only the
@@ -24,15 +25,15 @@ import (
 func inScope(c config, f func(config) error) error {
 	return rig.Run(context.Background(), func(t rig.T) {
 		c.t = t
-		harness.Must(t, f(c))
+		must.Succeed(t, f(c))
 	})
 }
 
 // tempDir makes a directory on the measured file system, which lasts until the end of the scope.
 func (c config) tempDir() string {
 	dir, err := os.MkdirTemp(c.mount, "ostor-bench-")
-	harness.Must(c.t, err)
-	c.t.Cleanup(func() { harness.Must(c.t, os.RemoveAll(dir)) })
+	must.Succeed(c.t, err)
+	c.t.Cleanup(func() { must.Succeed(c.t, os.RemoveAll(dir)) })
 	return dir
 }
 
@@ -42,9 +43,9 @@ func (c config) programs() rig.Programs { return rig.Programs(filepath.Dir(c.pro
 // program returns the absolute path of c.bin.
 func (c config) program() string {
 	path, err := exec.LookPath(c.bin)
-	harness.Must(c.t, err)
+	must.Succeed(c.t, err)
 	path, err = filepath.Abs(path)
-	harness.Must(c.t, err)
+	must.Succeed(c.t, err)
 	return path
 }
 

@@ -17,8 +17,8 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/gateway/notify"
-	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // broker is a running broker with a target.
@@ -72,7 +72,7 @@ func TestBrokers(t *testing.T) {
 				}
 				now := pending[:min(atOnce, len(pending))]
 				left, err := sender.Deliver(t.Context(), bucket, now)
-				harness.Must(t, err)
+				must.Succeed(t, err)
 				var again []notify.Change
 				for i := range now {
 					if left[i] {
@@ -85,12 +85,12 @@ func TestBrokers(t *testing.T) {
 					time.Sleep(100 * time.Millisecond) // as the reader of a change log would
 				}
 			}
-			harness.Must(t, restart.Wait())
+			must.Succeed(t, restart.Wait())
 			got := b.read(events)
 			check(t, got, events, keys)
 			t.Logf("%d messages for %d events; %d deliveries failed", len(got), events, failures)
 			if b.plain != "" {
-				harness.Must(t, sender.Try(t.Context(), &account.Target{URL: b.plain, Secret: secret}))
+				must.Succeed(t, sender.Try(t.Context(), &account.Target{URL: b.plain, Secret: secret}))
 			}
 			testLogin(t, b.url)
 			if !strings.HasPrefix(b.url, "redis") {

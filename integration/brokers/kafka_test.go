@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // kafka is no real Kafka, but speaks its protocol and keeps its data on disk.
@@ -20,23 +21,23 @@ func kafka(t *testing.T) *broker {
 	dir, port := t.TempDir(), harness.FreePort(t)
 	var c *kfake.Cluster
 	pair, err := tls.LoadX509KeyPair(certificate, certificate)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	start := func() (err error) {
 		c, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.DataDir(dir), kfake.SyncWrites(),
 			kfake.SeedTopics(3, "events"), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", user, secret),
 			kfake.TLS(&tls.Config{Certificates: []tls.Certificate{pair}}))
 		return err
 	}
-	harness.Must(t, start())
+	must.Succeed(t, start())
 	t.Cleanup(func() { c.Close() })
 	read := func(n int) (all []stored) {
 		reader, err := kgo.NewClient(kgo.SeedBrokers(fmt.Sprint("127.0.0.1:", port)), kgo.ConsumeTopics("events"),
 			kgo.DialTLSConfig(new(tls.Config)), kgo.SASL(scram.Auth{User: user, Pass: secret}.AsSha512Mechanism()))
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		defer reader.Close()
 		for events := map[string]bool{}; len(events) < n; {
 			fetched := reader.PollFetches(t.Context())
-			harness.Must(t, fetched.Err())
+			must.Succeed(t, fetched.Err())
 			fetched.EachRecord(func(r *kgo.Record) {
 				all, events[string(r.Value)] = append(all, stored{string(r.Headers[0].Value), r.Value}), true
 			})
@@ -46,7 +47,7 @@ func kafka(t *testing.T) *broker {
 	more := func(t *testing.T) {
 		small, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "events"),
 			kfake.BrokerConfigs(map[string]string{"message.max.bytes": strconv.Itoa(sizeLimit)}))
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		defer small.Close()
 		anonymous := "kafka://" + small.ListenAddrs()[0]
 		limitsSize(t, anonymous+"/events")

@@ -10,7 +10,7 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // startMosquitto returns a running Mosquitto whose user may only use topics below events.
@@ -23,7 +23,7 @@ func startMosquitto(t *testing.T, setting string) *process {
 		passwords, p.dir, p.file("acl", "user %s\ntopic events/#\n", user), setting)
 	p.args = []string{need(t, "mosquitto"), "-c", conf}
 	p.hash(passwords)
-	harness.Must(t, p.start())
+	must.Succeed(t, p.start())
 	return p
 }
 
@@ -33,26 +33,26 @@ func mosquitto(t *testing.T) *broker {
 	// The session of this subscriber stays while it is away.
 	connect := func() *paho.Client {
 		socket, err := net.Dial("tcp", p.address())
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		c := paho.NewClient(paho.ClientConfig{Conn: packets.NewThreadSafeConn(socket),
 			OnPublishReceived: []func(paho.PublishReceived) (bool, error){
 				func(m paho.PublishReceived) (bool, error) { got <- m.Packet; return true, nil }}})
 		_, err = c.Connect(t.Context(), &paho.Connect{ClientID: "reader", Username: user, UsernameFlag: true,
 			Password: []byte(secret), PasswordFlag: true,
 			Properties: &paho.ConnectProperties{SessionExpiryInterval: new(uint32(3600))}})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		return c
 	}
 	c := connect()
 	_, err := c.Subscribe(t.Context(), &paho.Subscribe{
 		Subscriptions: []paho.SubscribeOptions{{Topic: "events/s3", QoS: 1}}})
-	harness.Must(t, err)
-	harness.Must(t, c.Disconnect(&paho.Disconnect{}))
+	must.Succeed(t, err)
+	must.Succeed(t, c.Disconnect(&paho.Disconnect{}))
 	read := func(int) (all []stored) {
 		c := connect()
 		defer c.Disconnect(&paho.Disconnect{})
 		_, err := c.Publish(t.Context(), &paho.Publish{Topic: "events/s3", QoS: 1, Payload: []byte("end")})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		for m := <-got; string(m.Payload) != "end"; m = <-got {
 			all = append(all, stored{m.Properties.User.Get("message-id"), m.Payload})
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 func jetStream(t *testing.T) *broker {
@@ -18,27 +18,27 @@ func jetStream(t *testing.T) *broker {
 		secret, certificate)
 	p.tls = p.port
 	p.args = []string{need(t, "nats-server"), "-c", conf}
-	harness.Must(t, p.start())
+	must.Succeed(t, p.start())
 	connect := func() nats.JetStreamContext {
 		c, err := nats.Connect("nats://"+p.address(), nats.UserInfo(user, secret), nats.NoReconnect())
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		t.Cleanup(c.Close)
 		js, err := c.JetStream(nats.Context(t.Context()))
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		return js
 	}
 	add := func(c nats.StreamConfig) {
 		_, err := connect().AddStream(&c)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 	}
 	add(nats.StreamConfig{Name: "EVENTS", Subjects: []string{"s3.events"}})
 	read := func(stream string) (all []stored) {
 		js := connect()
 		info, err := js.StreamInfo(stream)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		for n := info.State.FirstSeq; n <= info.State.LastSeq; n++ {
 			m, err := js.GetMsg(stream, n)
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			all = append(all, stored{m.Header.Get(nats.MsgIdHdr), m.Data})
 		}
 		return all
@@ -59,7 +59,7 @@ func jetStream(t *testing.T) *broker {
 		takes(t, to("one?jetstream=1"), "k")
 		refuses(t, to("one?jetstream=1"), "maximum messages")
 		refuses(t, to("one?jetstream=1"), "maximum messages")
-		harness.Must(t, connect().PurgeStream("one"))
+		must.Succeed(t, connect().PurgeStream("one"))
 		takes(t, to("one?jetstream=1"), "refused")
 		if got := read("one"); len(got) != 1 {
 			t.Errorf("the stream has %q", got)

@@ -16,6 +16,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // rabbit is a RabbitMQ that also speaks MQTT, but only 3.1.1.
@@ -30,7 +31,7 @@ func rabbitMQ(t *testing.T) *broker {
 	need(t, "rabbitmq-server")
 	names := newProcess(t) // the name service of Erlang, which would otherwise stay
 	names.args = []string{"epmd", "-address", "127.0.0.1", "-port", strconv.Itoa(names.port)}
-	harness.Must(t, names.start())
+	must.Succeed(t, names.start())
 	p := &rabbit{newProcess(t), harness.FreePort(t), harness.FreePort(t)}
 	// RabbitMQ needs seconds to translate its newer format into this one.
 	conf := p.file("rabbitmq.config", `[{rabbit, [{tcp_listeners, [{"127.0.0.1", %d}]},
@@ -44,14 +45,14 @@ func rabbitMQ(t *testing.T) *broker {
 		"RABBITMQ_CONFIG_FILE=" + conf, "RABBITMQ_ENABLED_PLUGINS_FILE=" + p.file("plugins", "[rabbitmq_mqtt]."),
 		"RABBITMQ_CONF_ENV_FILE=/dev/null", "RABBITMQ_PID_FILE=" + p.dir + "/pid",
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+S 1 -kernel inet_dist_use_interface {127,0,0,1} -setcookie " + cookie}
-	harness.Must(t, p.start())
+	must.Succeed(t, p.start())
 	// It listens before its boot ends. After a stop in between, the boot waits for ever, and
 	// rabbit:start answers ok and does nothing.
 	harness.Within(timeout).For(t, "the end of the boot", func() error {
 		return p.call("undefined = whereis(rabbit_boot), ok")
 	})
 	_, err := p.channel("/").QueueDeclare("events", true, false, false, false, nil)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	// As rabbitmqctl's stop_app and start_app: Erlang would need seconds to load it all again.
 	return &broker{url: url("amqps", p.tls, "?key=events"), plain: url("amqp", p.port, "?key=events"),
 		start: func() error { return p.call("ok = rabbit:start(), true = rabbit:is_running(), ok") },
@@ -73,10 +74,10 @@ func (p *rabbit) call(expression string) error {
 func (p *rabbit) channel(vhost string) *amqp.Channel {
 	conn, err := amqp.DialConfig("amqp://"+p.address(), amqp.Config{Vhost: vhost,
 		SASL: []amqp.Authentication{&amqp.PlainAuth{Username: user, Password: secret}}})
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	p.t.Cleanup(func() { _ = conn.CloseDeadline(time.Now()) })
 	channel, err := conn.Channel()
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	return channel
 }
 
@@ -84,7 +85,7 @@ func (p *rabbit) drain(vhost, queue string) (all []stored) {
 	channel := p.channel(vhost)
 	for {
 		m, ok, err := channel.Get(queue, true)
-		harness.Must(p.t, err)
+		must.Succeed(p.t, err)
 		if !ok {
 			return all
 		}
@@ -96,22 +97,22 @@ func (p *rabbit) test(t *testing.T) {
 	channel := p.channel("/")
 	_, err := channel.QueueDeclare("full", true, false, false, false,
 		amqp.Table{"x-max-length": 0, "x-overflow": "reject-publish"})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	refuses(t, url("amqp", p.port, "?key=full"), "did not accept")
 	refuses(t, url("amqp", p.port, "?key=missing"), "no queue gets")
 	refuses(t, url("amqp", p.port, "?exchange=missing"), "no exchange 'missing'")
 	refuses(t, url("amqp", p.port, "missing?key=events"), "vhost")
 
 	_, err = channel.QueueDeclare("mqtt", true, false, false, false, nil)
-	harness.Must(t, err)
-	harness.Must(t, channel.QueueBind("mqtt", "events.s3", "amq.topic", false, nil))
+	must.Succeed(t, err)
+	must.Succeed(t, channel.QueueBind("mqtt", "events.s3", "amq.topic", false, nil))
 	takes(t, url("mqtt", p.mqtt, "events/s3"), "k")
 	if got := p.drain("/", "mqtt"); len(got) != 1 || !strings.HasPrefix(string(got[0].body), `{"Records"`) {
 		t.Errorf("by MQTT 3.1.1 came %q", got)
 	}
 	testLogin(t, url("mqtt", p.mqtt, "events/s3"))
 
-	harness.Must(t, p.call(`rabbit_auth_backend_internal:set_permissions(<<"`+user+
+	must.Succeed(t, p.call(`rabbit_auth_backend_internal:set_permissions(<<"`+user+
 		`">>, <<"/">>, <<".*">>, <<"^amq.default$">>, <<".*">>, <<"test">>)`))
 	refuses(t, url("amqp", p.port, "?exchange=amq.topic&key=events.s3"), "ACCESS_REFUSED")
 	if try(t, url("mqtt", p.mqtt, "events/s3"), time.Second) == nil { // the broker stays silent
@@ -119,7 +120,7 @@ func (p *rabbit) test(t *testing.T) {
 	}
 	takes(t, url("amqp", p.port, "%2F?key=events"), "k")
 
-	harness.Must(t, p.call("vm_memory_monitor:set_vm_memory_high_watermark(0.0001)"))
+	must.Succeed(t, p.call("vm_memory_monitor:set_vm_memory_high_watermark(0.0001)"))
 	for timeout := 100 * time.Millisecond; ; timeout *= 2 {
 		err := try(t, url("amqp", p.port, "?key=events"), timeout)
 		if err != nil && strings.Contains(err.Error(), "low on memory") {

@@ -10,6 +10,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // startRedis returns a running Redis that logs each write, and a function that sends a command.
@@ -19,11 +20,11 @@ func startRedis(t *testing.T, args ...string) (p *process, do func(command strin
 		"--tls-port", strconv.Itoa(p.tls), "--tls-cert-file", certificate, "--tls-key-file", certificate,
 		"--tls-auth-clients", "no", "--dir", p.dir, "--appendonly", "yes",
 		"--user", user, "on", ">" + secret, "~*", "&events", "+@all"}, args...)
-	harness.Must(t, p.start())
+	must.Succeed(t, p.start())
 	return p, func(command string, args ...any) (any, error) {
 		c, err := redis.Dial("tcp", p.address(), redis.DialUsername(user), redis.DialPassword(secret),
 			redis.DialDatabase(2))
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		defer func() { _ = c.Close() }()
 		var reply any
 		harness.Within(timeout).Until(t, "Redis to read its file", func() bool {
@@ -38,7 +39,7 @@ func redisList(t *testing.T) *broker {
 	p, do := startRedis(t)
 	read := func(int) (all []stored) {
 		list, err := redis.ByteSlices(do("LRANGE", "events", 0, -1))
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		for _, body := range list {
 			all = append(all, stored{string(body), body}) // a list has no place for ids
 		}
@@ -50,7 +51,7 @@ func redisList(t *testing.T) *broker {
 			refuses(t, url("redis", p.port, "2?channel=denied"), "NOPERM")
 			refuses(t, url("redis", p.port, "99?list=events"), "out of range")
 			_, err := do("CONFIG", "SET", "maxmemory", 1)
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			refuses(t, url("redis", p.port, "2?list=events"), "OOM")
 			replica, _ := startRedis(t, "--replicaof", "127.0.0.1", strconv.Itoa(p.port), "--masterauth", "wrong")
 			refuses(t, url("redis", replica.port, "2?list=events"), "READONLY")
@@ -64,10 +65,10 @@ func redisStream(t *testing.T) *broker {
 	return &broker{url: url("rediss", p.tls, "2?stream=events"), plain: url("redis", p.port, "2?stream=events"),
 		start: p.start, stop: p.stop, read: func(int) (all []stored) {
 			list, err := redis.Values(do("XRANGE", "events", "-", "+"))
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			for _, entry := range list { // its id, and its fields with their values
 				fields, err := redis.StringMap(entry.([]any)[1], nil)
-				harness.Must(t, err)
+				must.Succeed(t, err)
 				all = append(all, stored{fields["message-id"], []byte(fields["event"])})
 			}
 			return all

@@ -17,6 +17,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/gateway/notify"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // outcome is what became of some events.
@@ -35,7 +36,7 @@ func deliver(t *testing.T, url, secret string, keys ...string) outcome {
 	if !strings.Contains(url, "@") {
 		target.Secret = ""
 	}
-	harness.Must(t, notify.Check(&target))
+	must.Succeed(t, notify.Check(&target))
 	sender, bucket := senderWith(t, target, notify.Options{Now: time.Now, Metrics: metrics,
 		Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	var changes []notify.Change
@@ -43,11 +44,11 @@ func deliver(t *testing.T, url, secret string, keys ...string) outcome {
 		changes = append(changes, notify.Change{Event: "ObjectCreated:Put", Key: key})
 	}
 	left, err := sender.Deliver(t.Context(), bucket, changes)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	sender.Close()
 	o := outcome{left: left, log: log.String()}
 	families, err := metrics.Gather()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for _, f := range families {
 		for _, m := range f.Metric {
 			if m.Label[0].GetValue() == "failed" {

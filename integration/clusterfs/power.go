@@ -15,6 +15,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/workload"
+	"ostor/internal/testkit/must"
 )
 
 // powerTest cuts the power of all hosts and all disks of the storage, again and again.
@@ -47,7 +48,7 @@ func damage(what string, err error) error {
 
 // runPowerCuts runs the test, prints its table, and returns the exit code.
 func (c *config) runPowerCuts() int {
-	err := rig.Run(context.Background(), func(t rig.T) { harness.Must(t, c.cutPower(t)) })
+	err := rig.Run(context.Background(), func(t rig.T) { must.Succeed(t, c.cutPower(t)) })
 	if err != nil {
 		fmt.Println("FAILED:", err)
 		return exitFailed

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 
 	"ostor/integration/internal/faults"
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/workload"
+	"ostor/internal/testkit/must"
 )
 
 // runTable runs the chosen rows of the table of faults until one fails, and returns the exit code.
@@ -30,26 +30,26 @@ func (c *config) runTable() int {
 
 func (c *config) tryRows(t rig.T) {
 	rows, err := faults.Choose(faults.Real, c.faults)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Fatal("promtool is not installed: run contrib/install-clusterfs-deps.sh")
 	}
-	harness.Must(t, c.prepare())
+	must.Succeed(t, c.prepare())
 	say("%s starts", c.fs)
 	fs, err := startFilesystem(c.fs, c.base)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	if c.fs == "ceph" { // a deadlock is ostor's fault, although it breaks the mount
-		harness.Must(t, checkNoDeadlock(fs.mount(0), fs.mount(1)))
+		must.Succeed(t, checkNoDeadlock(fs.mount(0), fs.mount(1)))
 		say("reads do not deadlock the mount")
 	}
 	defer func() {
 		if t.Failed() { // find out whether the file system is to blame
-			harness.Must(t, fs.endFault())
-			harness.Must(t, fs.healthy())
+			must.Succeed(t, fs.endFault())
+			must.Succeed(t, fs.healthy())
 		}
 	}()
 	hidden, err := fs.runAt(0, timeout, filepath.Join(c.bin, "test-clusterfs"), "-direct-writes", fs.mount(0))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	say("the cache of a mount hides direct writes: %s", hidden)
 
 	say("ostor starts on %d hosts", hosts)
@@ -68,7 +68,7 @@ func (c *config) tryRows(t rig.T) {
 		if t.Failed() {
 			return
 		}
-		harness.Must(t, fs.healthy())
+		must.Succeed(t, fs.healthy())
 		say("%s: passed", row.Name)
 	}
 }

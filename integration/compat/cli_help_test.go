@@ -13,6 +13,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // cliCommands has the commands of a version by their words, such as "ostor-ctl trash list".
@@ -95,7 +96,7 @@ func cliHelpOf(t *testing.T, v *version) *cliHelp {
 // cliPrograms returns the directory in the source for each program of a version.
 func cliPrograms(t *testing.T, v *version) map[string]string {
 	files, err := fs.Glob(os.DirFS(string(v.programs(t))), "ostor*")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	dirs := map[string]string{}
 	for _, program := range files {
 		for _, dir := range []string{"cmd/" + program, "integration/" + program} {

@@ -18,6 +18,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // cliScripts are run by each version that has the command needs. A new command with --json needs a
@@ -198,7 +199,7 @@ func cliContents(s *cliSession) {
 	s.put("/bucket", "")
 	s.put("/bucket/large", strings.Repeat("contents", 40_000))
 	s.write("key", "a passphrase\n")
-	harness.Must(s.t, os.Mkdir(s.expand("$TMP/backups"), 0o700))
+	must.Succeed(s.t, os.Mkdir(s.expand("$TMP/backups"), 0o700))
 	const place = " --backup-dir $TMP/backups --backup-key-file key"
 	s.shape("ostor-ctl backup --all --contents --backup-rate unlimited --backup-keep 30d"+place,
 		"contents", "encrypted", "lost")

@@ -21,6 +21,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -324,10 +325,10 @@ func (s *cliSession) send(method, resource, body string) (int, string) {
 func (s *cliSession) request(method, resource, body string, header http.Header) (int, string) {
 	s.t.Helper()
 	r, err := http.NewRequest(method, s.vars["ENDPOINT"]+resource, strings.NewReader(body))
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	r.Header, r.Close = header, true
 	reply, err := harness.Exchange(testhttp.Transport, r)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	return reply.Status, reply.Body
 }
 

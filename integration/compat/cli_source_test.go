@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
+	"ostor/internal/testkit/must"
 )
 
 // cliSource has what the source of a version says, and its help does not.
@@ -84,7 +84,7 @@ func cliReadSource(t *testing.T, v *version) *cliSource {
 			return
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		s.read(moved, file)
 		if p != nil {
 			ast.Inspect(file, p.read)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 var declaredMetricsTopic = topic[map[string]string]{"declared-metrics", "0.1.0", declaredMetrics}
@@ -57,7 +57,7 @@ func declaredMetrics(t *testing.T, v *version) map[string]string {
 			return
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		ast.PreorderStack(file, nil, func(n ast.Node, stack []ast.Node) bool {
 			if s, ok := n.(*ast.BasicLit); ok && quotedMetricName.FindString(s.Value) == s.Value {
 				all[strings.Trim(s.Value, `"`)] = metricDeclaration(stack)

@@ -11,6 +11,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // metricWait is how the tests of metrics wait for a condition.
@@ -66,7 +67,7 @@ func (w metricWiring) start(t *testing.T, v *version, flags ...string) *metricSt
 func (s *metricStore) scrape(t *testing.T, program string) map[string]*dto.MetricFamily {
 	t.Helper()
 	text, err := harness.Metrics(s.services[program].MetricsSocket)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	all, err := parser.TextToMetricFamilies(strings.NewReader(text))
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"runtime"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
+	"ostor/internal/testkit/must"
 )
 
 var toRecord = flag.String("record", "", "write the record of this release into testdata, or of all releases")
@@ -123,7 +123,7 @@ func (p topic[T]) read(t *testing.T) map[string]object {
 		if errors.Is(err, fs.ErrNotExist) {
 			break
 		}
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		document = patched(document, decodeDocument[object](t, text))
 		documents[r.Version] = document
 	}
@@ -143,8 +143,8 @@ func (p topic[T]) write(t *testing.T, documents map[string]object) {
 			text += "# This file has only what differs from " + previous + ".\n"
 		}
 		text += encodeDocument(t, patchBetween(documents[previous], document))
-		harness.Must(t, os.MkdirAll(filepath.Dir(p.file(r.Version)), 0o755))
-		harness.Must(t, os.WriteFile(p.file(r.Version), []byte(text), 0o644))
+		must.Succeed(t, os.MkdirAll(filepath.Dir(p.file(r.Version)), 0o755))
+		must.Succeed(t, os.WriteFile(p.file(r.Version), []byte(text), 0o644))
 		previous = r.Version
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // consolePage matches a row of the table of pages in the source.
@@ -115,9 +116,9 @@ func startConsole(t *testing.T, v *version) *consoleSession {
 func (s *consoleSession) expect(status int, service string, q harness.Request) harness.Reply {
 	s.t.Helper()
 	r, err := q.SignedFor(s.t.Context(), service)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	got, err := harness.Exchange(s.Transport, r)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	if got.Status != status {
 		s.t.Fatalf("%s %s: status %d, want %d: %s", q.Method, q.URL, got.Status, status, got.Body)
 	}
@@ -131,11 +132,11 @@ func (s *consoleSession) open(call apiCall) apiReply {
 	q := harness.Request{Method: call.method, URL: s.Console + target,
 		Header: []string{"Cookie: " + strings.Join(s.cookies, "; ")}}
 	got, err := q.Send(s.t.Context(), s.Transport)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	if moved := got.Header.Get("Location"); strings.HasPrefix(moved, "../") && !strings.Contains(moved, "login") {
 		q.URL = s.Console + "/" + strings.TrimLeft(moved, "./") // it leads up to the first page
 		got, err = q.Send(s.t.Context(), s.Transport)
-		harness.Must(s.t, err)
+		must.Succeed(s.t, err)
 	}
 	mediaType, _, _ := strings.Cut(got.Header.Get("Content-Type"), ";")
 	return apiReply{status: got.Status, mediaType: mediaType}

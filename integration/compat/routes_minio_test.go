@@ -16,6 +16,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // minioCalls has each call of MinIO's admin API, in an order in which all succeed.
@@ -153,13 +154,13 @@ func (s *apiServer) sendAsMC(call apiCall, envelopes sealing) apiReply {
 		_, _ = rand.Read(header) // never fails
 		header[envelopeSalt] = pbkdf2Suite
 		sealed, err := io.ReadAll(s.streamOf(header).EncryptReader(bytes.NewReader(body), header[envelopeSalt+1:], nil))
-		harness.Must(s.t, err)
+		must.Succeed(s.t, err)
 		body = slices.Concat(header, sealed)
 	}
 	got, err := harness.Request{Method: call.method, URL: s.Endpoint + call.target, Keys: s.Keys,
 		Body: string(body), Header: []string{"User-Agent: MinIO (linux; amd64) madmin-go/3.0.70"},
 	}.Send(s.t.Context(), s.Transport)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	reply := apiReply{status: got.Status, body: []byte(got.Body)}
 	reply.mediaType, _, _ = strings.Cut(got.Header.Get("Content-Type"), ";")
 	if envelopes.Reply && got.Status == http.StatusOK {
@@ -168,7 +169,7 @@ func (s *apiServer) sendAsMC(call apiCall, envelopes sealing) apiReply {
 		}
 		header, sealed := reply.body[:envelopeHeader], bytes.NewReader(reply.body[envelopeHeader:])
 		reply.body, err = io.ReadAll(s.streamOf(header).DecryptReader(sealed, header[envelopeSalt+1:], nil))
-		harness.Must(s.t, err)
+		must.Succeed(s.t, err)
 	}
 	return reply
 }
@@ -176,8 +177,8 @@ func (s *apiServer) sendAsMC(call apiCall, envelopes sealing) apiReply {
 func (s *apiServer) streamOf(header []byte) *sio.Stream {
 	s.t.Helper()
 	key, err := pbkdf2.Key(sha256.New, s.Keys.SecretKey, header[:envelopeSalt], 8192, 32)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	stream, err := sio.AES_256_GCM.Stream(key)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	return stream
 }

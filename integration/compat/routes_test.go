@@ -15,6 +15,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 const apiPrefix = "/-/admin/v1"
@@ -256,7 +257,7 @@ func (s *apiServer) send(call apiCall) apiReply {
 	fill := strings.NewReplacer("{user}", s.user, "{bucket}", "box", "{account}", "app", "{group}", "staff",
 		"{target}", "hook", "{key}", "anns-key", "{name}", "none", "{endpoint}", s.Endpoint).Replace
 	r, err := http.NewRequest(call.method, s.Endpoint+fill(call.target), strings.NewReader(fill(call.body)))
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	if call.body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}
@@ -267,10 +268,10 @@ func (s *apiServer) send(call apiCall) apiReply {
 	case "/", "/-/healthy", "/-/ready", "/minio/health/live", "/minio/health/ready", "/minio/health/cluster",
 		"/minio/health/cluster/read":
 	default:
-		harness.Must(s.t, sigv4.Sign(r, s.Keys.AccessKey, s.Keys.SecretKey, "us-east-1", time.Now()))
+		must.Succeed(s.t, sigv4.Sign(r, s.Keys.AccessKey, s.Keys.SecretKey, "us-east-1", time.Now()))
 	}
 	got, err := harness.Exchange(transport, r)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	reply := apiReply{status: got.Status, body: []byte(got.Body)}
 	reply.mediaType, _, _ = strings.Cut(got.Header.Get("Content-Type"), ";")
 	var created struct{ ID string }

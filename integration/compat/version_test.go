@@ -11,6 +11,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // version is what the tests observe: the working tree, or a release while it is being recorded.
@@ -47,7 +48,7 @@ func (v *version) newStore(t *testing.T, env ...string) *rig.Store {
 // of developers, and hidden directories.
 func (v *version) walk(t *testing.T, visit func(name string)) {
 	t.Helper()
-	harness.Must(t, fs.WalkDir(os.DirFS(v.source), ".", func(name string, d fs.DirEntry, err error) error {
+	must.Succeed(t, fs.WalkDir(os.DirFS(v.source), ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil, name == ".":
 			return err

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // object is a mapping in a YAML document.
@@ -79,13 +79,13 @@ func TestPatches(t *testing.T) {
 func encodeDocument(t *testing.T, document object) string {
 	t.Helper()
 	var root yaml.Node
-	harness.Must(t, root.Encode(document))
+	must.Succeed(t, root.Encode(document))
 	foldShort(&root)
 	var text strings.Builder
 	encoder := yaml.NewEncoder(&text)
 	encoder.SetIndent(2)
-	harness.Must(t, encoder.Encode(&root))
-	harness.Must(t, encoder.Close())
+	must.Succeed(t, encoder.Encode(&root))
+	must.Succeed(t, encoder.Close())
 	return text.String()
 }
 
@@ -106,20 +106,20 @@ func foldShort(n *yaml.Node) int {
 func convert[T any](t *testing.T, value any) T {
 	t.Helper()
 	text, err := yaml.Marshal(value)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return decodeDocument[T](t, text)
 }
 
 // decodeDocument reads YAML or JSON.
 func decodeDocument[T any](t *testing.T, text []byte) (document T) {
 	t.Helper()
-	harness.Must(t, yaml.Unmarshal(text, &document))
+	must.Succeed(t, yaml.Unmarshal(text, &document))
 	return document
 }
 
 func readDocument[T any](t *testing.T, file string) T {
 	t.Helper()
 	text, err := os.ReadFile(file)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return decodeDocument[T](t, text)
 }

@@ -18,6 +18,7 @@ import (
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // client has the functions that each S3 client must do. The files are in one directory.
@@ -209,7 +210,7 @@ func (c sdk) remove(t *testing.T, b, k string) {
 func (c sdk) count(t *testing.T, b, prefix string) int {
 	t.Helper()
 	all, err := harness.Objects(t.Context(), c.c, &awss3.ListObjectsV2Input{Bucket: &b, Prefix: &prefix})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return len(all)
 }
 

@@ -100,13 +100,13 @@ func TestConsoleFileBrowser(t *testing.T) {
 
 func fillForBrowsing(t *testing.T, store sdk) {
 	t.Helper()
-	must := func(_ any, err error) {
+	sure := func(_ any, err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	put := func(bucket, key string, size int) {
-		must(store.c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
+		sure(store.c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 			Body: strings.NewReader(strings.Repeat("x", size))}))
 	}
 	for i := range 24 {
@@ -114,8 +114,8 @@ func fillForBrowsing(t *testing.T, store sdk) {
 	}
 	put("archive-00", "config.json", 1)
 	bucket := "website"
-	must(store.c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket, ACL: "public-read"}))
-	must(store.c.PutBucketVersioning(t.Context(), &awss3.PutBucketVersioningInput{Bucket: &bucket,
+	sure(store.c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket, ACL: "public-read"}))
+	sure(store.c.PutBucketVersioning(t.Context(), &awss3.PutBucketVersioningInput{Bucket: &bucket,
 		VersioningConfiguration: &types.VersioningConfiguration{Status: "Enabled"}}))
 	for key, size := range map[string]int{"backup.tar.gz": 3e6, "Übersicht.md": 12e3, "config.json": 31,
 		"docs/Guide.txt": 5, "docs/Members.txt": 9} {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // proxyConf has a server for each way in which people put nginx in front of the console. Everything
@@ -98,7 +99,7 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	conf := strings.NewReplacer("PLAIN", "127.0.0.1:"+ports[0], "SECURE", "127.0.0.1:"+ports[1], "CONSOLE", console,
 		"S3", s3).Replace(proxyConf)
 	cert, key, err := harness.LoopbackCertificate()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for name, b := range map[string][]byte{"nginx.conf": []byte(conf), "cert.pem": cert, "key.pem": key} {
 		if err := os.WriteFile(filepath.Join(dir, name), b, 0o600); err != nil {
 			t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -30,16 +31,16 @@ import (
 func startProvider(t *testing.T, dir, callback string) (issuer string) {
 	t.Helper()
 	cert, key, err := harness.LoopbackCertificate()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for name, b := range map[string][]byte{"cert.pem": cert, "key.pem": key, "client-secret": []byte("a+b/c:d%e")} {
-		harness.Must(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
+		must.Succeed(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
 	}
 	l := harness.Listen(t, "127.0.0.1")
 	socket, err := l.File()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = socket.Close() })
 	script, err := filepath.Abs("testdata/provider.mjs")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	issuer = "https://" + l.Addr().String()
 	cmd := exec.Command("node", script, installed(t, "OSTOR_PROVIDER"), issuer, callback)
 	cmd.Dir, cmd.ExtraFiles = dir, []*os.File{socket}
@@ -71,7 +72,7 @@ func TestConsoleSignOn(t *testing.T) {
 			newSDK(s).makeBucket(t, "team")
 			_, err := newSDK(s).c.PutBucketVersioning(t.Context(), &awss3.PutBucketVersioningInput{Bucket: new("team"),
 				VersioningConfiguration: &types.VersioningConfiguration{Status: "Enabled"}})
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			signOnJourney(openTab(t), home, dir)
 		})
 	}
@@ -113,7 +114,7 @@ func signOnJourney(c *tab, home, dir string) {
 	link := c.await("document.querySelector('#link input').value").(string)
 	works := func() bool {
 		reply, err := testhttp.Client.Get(link)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		defer func() { _ = reply.Body.Close() }()
 		body, err := io.ReadAll(reply.Body)
 		return err == nil && string(body) == drawing

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"ostor/daemon"
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 )
 
 // TestCustomersPage follows docs/customers.md, and then the examples of its reference.
@@ -38,11 +38,11 @@ func TestUsageForABill(t *testing.T) {
 	c.Run = s.store.RunDir
 	c.Log = "error"
 	running, err := daemon.FindRunning(c, s.store.Dir)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	afterTheHour := func() time.Time { return time.Now().Truncate(time.Hour).Add(time.Hour + 3*time.Minute) }
 	env := &daemon.Env{Path: s.store.Dir, FS: running.Store.FS, Log: running.Log}
-	harness.Must(t, daemon.NewRecorder(env, running.Topology, "test", afterTheHour).Record(t.Context()))
-	harness.Must(t, running.Close())
+	must.Succeed(t, daemon.NewRecorder(env, running.Topology, "test", afterTheHour).Record(t.Context()))
+	must.Succeed(t, running.Close())
 
 	day := func(n int) string { return time.Now().UTC().AddDate(0, 0, n).Format(time.DateOnly) }
 	printed := r.Fill("--from 2027-01-01 --to 2027-02-01", "--from "+day(-20)+" --to "+day(10)).
@@ -73,7 +73,7 @@ func TestClientTerraformIAM(t *testing.T) {
 	env := withTofu(t, home)
 	s := onServe(t).customer(t, "customer@example.com")
 	config, err := os.ReadFile("testdata/terraform-iam/main.tf")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	writeClientFile(t, filepath.Join(home, "main.tf"), string(config))
 	const flags = " -no-color -input=false -parallelism=40"
 	const apply, plan = "tofu apply -auto-approve" + flags, "tofu plan -detailed-exitcode" + flags

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -38,7 +39,7 @@ func TestCyberduckPage(t *testing.T) {
 		reply, err := harness.Request{Method: method, URL: endpoint + target, Body: body, Header: header,
 			Keys: harness.Keys{AccessKey: s.access, SecretKey: s.secret}, Region: profile["s3.location"],
 			SignBody: true}.Send(t.Context(), testhttp.Transport)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		found := regexp.MustCompile("(?s)" + want).FindStringSubmatch(reply.Body)
 		if reply.Status/100 != 2 || found == nil {
 			t.Fatalf("%s: got %d %.500s, want %s", request, reply.Status, reply.Body, want)
@@ -82,13 +83,13 @@ func TestCyberduckPage(t *testing.T) {
 func cyberduckProfile(t *testing.T) map[string]string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/clients/cyberduck.md")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	var plist struct {
 		Keys       []string `xml:"dict>key"`
 		Values     []string `xml:"dict>string"`
 		Properties []string `xml:"dict>array>string"`
 	}
-	harness.Must(t, xml.Unmarshal(fences.FindSubmatch(page)[2], &plist))
+	must.Succeed(t, xml.Unmarshal(fences.FindSubmatch(page)[2], &plist))
 	if len(plist.Keys) != len(plist.Values)+1 || plist.Keys[len(plist.Values)] != "Properties" {
 		t.Fatalf("want a string for each key, and then Properties: %+v", plist)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // encryptionFlags returns the flags of a gateway for HTTPS and keys of SSE-KMS, and the file of its
@@ -28,7 +29,7 @@ func encryptionFlags(t *testing.T) (flags []string, cert string) {
 	t.Helper()
 	dir := t.TempDir()
 	cert, key, keys := filepath.Join(dir, "s3.crt"), filepath.Join(dir, "s3.key"), filepath.Join(dir, "kms.keys")
-	harness.Must(t, harness.SelfSigned(cert, key, "IP:127.0.0.1"))
+	must.Succeed(t, harness.SelfSigned(cert, key, "IP:127.0.0.1"))
 	if err := os.WriteFile(keys, []byte(conform.KMSKeys), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -49,14 +50,14 @@ func TestEncryption(t *testing.T) {
 	cli := func(args ...string) (string, error) {
 		return s.try(t, "aws", append([]string{"--endpoint-url", s.endpoint, "--ca-bundle", cert}, args...)...)
 	}
-	must := func(out string, err error) string {
+	sure := func(out string, err error) string {
 		t.Helper()
 		if err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		return out
 	}
-	must(cli("s3", "mb", "s3://box"))
+	sure(cli("s3", "mb", "s3://box"))
 	const marker = "content that nobody may see in the files "
 	dir, files := t.TempDir(), map[string]string{}
 	for name, size := range map[string]int{"small": 100, "large": 20 << 20} {
@@ -83,7 +84,7 @@ func TestEncryption(t *testing.T) {
 			"customer": key, "managed": {"--sse", "AES256"}, "kms": {"--sse", "aws:kms", "--sse-kms-key-id", "finance"},
 		} {
 			at, back := "s3://box/"+kind+"/", t.TempDir()
-			must(cli(append([]string{"s3", "cp", "--only-show-errors", "--recursive", dir, at}, options...)...))
+			sure(cli(append([]string{"s3", "cp", "--only-show-errors", "--recursive", dir, at}, options...)...))
 			get := []string{"s3", "cp", "--only-show-errors", "--recursive", at, back}
 			if kind == "customer" {
 				if out, err := cli(get...); err == nil || strings.Count(out, "download failed") != len(files) {
@@ -91,24 +92,24 @@ func TestEncryption(t *testing.T) {
 				}
 				get = append(get, options...)
 			}
-			must(cli(get...))
+			sure(cli(get...))
 			for name := range files {
 				same(name, filepath.Join(back, name))
 			}
 		}
 		// A copy of a large object has parts, and reads the source with its own key.
-		must(cli("s3", "cp", "--only-show-errors", "s3://box/customer/large", "s3://box/copy", "--sse", "AES256",
+		sure(cli("s3", "cp", "--only-show-errors", "s3://box/customer/large", "s3://box/copy", "--sse", "AES256",
 			"--sse-c-copy-source", "AES256", "--sse-c-copy-source-key", "fileb://"+keyFile))
 		back := filepath.Join(t.TempDir(), "copy")
-		must(cli("s3", "cp", "--only-show-errors", "s3://box/copy", back))
+		sure(cli("s3", "cp", "--only-show-errors", "s3://box/copy", back))
 		same("large", back)
 
-		must(cli("s3api", "put-bucket-encryption", "--bucket", "box", "--server-side-encryption-configuration",
+		sure(cli("s3api", "put-bucket-encryption", "--bucket", "box", "--server-side-encryption-configuration",
 			`{"Rules":[{"ApplyServerSideEncryptionByDefault":{"SSEAlgorithm":"aws:kms"},"BucketKeyEnabled":true}]}`))
-		if out := must(cli("s3api", "get-bucket-encryption", "--bucket", "box")); !strings.Contains(out, "aws:kms") {
+		if out := sure(cli("s3api", "get-bucket-encryption", "--bucket", "box")); !strings.Contains(out, "aws:kms") {
 			t.Errorf("the default of the bucket is %s", out)
 		}
-		must(cli("s3api", "delete-bucket-encryption", "--bucket", "box"))
+		sure(cli("s3api", "delete-bucket-encryption", "--bucket", "box"))
 	})
 
 	t.Run("rclone", func(t *testing.T) {
@@ -157,7 +158,7 @@ func TestEncryption(t *testing.T) {
 	if err := os.WriteFile(plain, []byte(open), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	must(cli("s3", "cp", "--only-show-errors", plain, "s3://box/plain"))
+	sure(cli("s3", "cp", "--only-show-errors", plain, "s3://box/plain"))
 	for text, found := range map[string]bool{marker: false, open: true} {
 		out, _ := exec.Command("grep", "-rslF", text, s.store.Dir).Output() // it also fails when a file has just gone
 		if (len(out) > 0) != found {

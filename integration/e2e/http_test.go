@@ -136,7 +136,7 @@ func signedURLs(t *testing.T, s *remote) {
 	if err := os.WriteFile(src, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	must := func(u string, err error) string {
+	sure := func(u string, err error) string {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -162,8 +162,8 @@ func signedURLs(t *testing.T, s *remote) {
 	}
 	for name, put := range map[string]string{
 		"aws-sdk-go-v2":  awsPut.URL,
-		"minio-go SigV4": must(text4(v4.PresignedPutObject(t.Context(), bucket, key, time.Hour))),
-		"minio-go SigV2": must(text4(v2.PresignedPutObject(t.Context(), bucket, key, time.Hour))),
+		"minio-go SigV4": sure(text4(v4.PresignedPutObject(t.Context(), bucket, key, time.Hour))),
+		"minio-go SigV2": sure(text4(v2.PresignedPutObject(t.Context(), bucket, key, time.Hour))),
 	} {
 		t.Log(name)
 		s.want(t, "200", "", "-T", src, put)
@@ -174,11 +174,11 @@ func signedURLs(t *testing.T, s *remote) {
 	}
 	gets := map[string]string{
 		"aws-sdk-go-v2":  awsGet.URL,
-		"minio-go SigV4": must(text4(v4.PresignedGetObject(t.Context(), bucket, key, time.Hour, nil))),
-		"minio-go SigV2": must(text4(v2.PresignedGetObject(t.Context(), bucket, key, time.Hour, nil))),
-		"awscli":         must(s.aws(t, "s3", "presign", "s3://"+bucket+"/"+key), nil),
-		"s3cmd":          must(newS3cmd(t, s).run(t, "signurl", "s3://"+bucket+"/"+key, "+3600"), nil),
-		"rclone":         must(newRclone(t, s).run(t, "link", "--expire", "1h", "o:"+bucket+"/"+key), nil),
+		"minio-go SigV4": sure(text4(v4.PresignedGetObject(t.Context(), bucket, key, time.Hour, nil))),
+		"minio-go SigV2": sure(text4(v2.PresignedGetObject(t.Context(), bucket, key, time.Hour, nil))),
+		"awscli":         sure(s.aws(t, "s3", "presign", "s3://"+bucket+"/"+key), nil),
+		"s3cmd":          sure(newS3cmd(t, s).run(t, "signurl", "s3://"+bucket+"/"+key, "+3600"), nil),
+		"rclone":         sure(newRclone(t, s).run(t, "link", "--expire", "1h", "o:"+bucket+"/"+key), nil),
 	}
 	for name, get := range gets {
 		t.Log(name)

@@ -21,6 +21,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -64,7 +65,7 @@ func TestMemory(t *testing.T) {
 				return err
 			})
 			peak, err := s.store.Server.PeakMemory()
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			peak >>= 20
 			t.Logf("%d uploads of %d MiB in %v, downloads in %v; peak memory of the whole process %d MiB", tc.uploads,
 				tc.size>>20, up.Round(time.Second),
@@ -207,7 +208,7 @@ func TestFullDisk(t *testing.T) {
 	wait := harness.Within(time.Until(deadline)).Every(200 * time.Millisecond)
 	wait.Until(t, "the space of 10 deleted objects of 4 MiB", func() bool {
 		code, err := put("again", 4<<20)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		return code == http.StatusOK
 	})
 	for _, k := range append(stored, "again") {

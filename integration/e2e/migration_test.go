@@ -26,6 +26,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // sourceKind says how a store starts, and what it can hold.
@@ -290,7 +291,7 @@ func (m *move) compareObjects() {
 		var keys []string
 		listed, err := harness.Objects(t.Context(), newSDK(m.to).c,
 			&awss3.ListObjectsV2Input{Bucket: &bucket, EncodingType: "url"})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		for _, o := range listed {
 			key, _ := url.QueryUnescape(*o.Key)
 			keys = append(keys, key)

@@ -165,7 +165,7 @@ func awaitHealth(t *testing.T, url string) {
 func fillMinIO(t *testing.T, s sdk) {
 	t.Helper()
 	ctx := t.Context()
-	must := func(_ any, err error) {
+	sure := func(_ any, err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -177,11 +177,11 @@ func fillMinIO(t *testing.T, s sdk) {
 		if more != nil {
 			more(in)
 		}
-		must(s.c.PutObject(ctx, in))
+		sure(s.c.PutObject(ctx, in))
 	}
 	s.makeBucket(t, "plain")
 	s.makeBucket(t, "box")
-	must(s.c.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: aws.String("locked"),
+	sure(s.c.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: aws.String("locked"),
 		ObjectLockEnabledForBucket: aws.Bool(true)}))
 	for i := range 40 {
 		put("plain", fmt.Sprintf("dir%d/%03d", i%3, i), fmt.Sprint(i), nil)
@@ -189,7 +189,7 @@ func fillMinIO(t *testing.T, s sdk) {
 	put("plain", "dir0.x", "sorts between dir0 and dir0/", nil)
 	put("plain", "a b+ü%&=?.txt", "", nil)
 	put("box", "key", "before versioning", nil)
-	must(s.c.PutBucketVersioning(ctx, &awss3.PutBucketVersioningInput{Bucket: aws.String("box"),
+	sure(s.c.PutBucketVersioning(ctx, &awss3.PutBucketVersioningInput{Bucket: aws.String("box"),
 		VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}}))
 	for i := range 3 {
 		put("box", "key", fmt.Sprint("version ", i), func(in *awss3.PutObjectInput) {
@@ -197,7 +197,7 @@ func fillMinIO(t *testing.T, s sdk) {
 			in.ContentType, in.CacheControl = aws.String("text/x-test"), aws.String("no-store")
 		})
 	}
-	must(s.c.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: aws.String("box"), Key: aws.String("key")}))
+	sure(s.c.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: aws.String("box"), Key: aws.String("key")}))
 	put("locked", "key", "kept", func(in *awss3.PutObjectInput) {
 		in.ObjectLockMode, in.ObjectLockRetainUntilDate = types.ObjectLockModeGovernance,
 			aws.Time(time.Now().AddDate(1, 0, 0))
@@ -207,30 +207,30 @@ func fillMinIO(t *testing.T, s sdk) {
 	// Parts of different sizes, as some backup tools make them.
 	box, key := aws.String("box"), aws.String("parts")
 	up, err := s.c.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: box, Key: key})
-	must(up, err)
+	sure(up, err)
 	var parts []types.CompletedPart
 	for i, size := range []int{6 << 20, 5 << 20, 100} {
 		n := aws.Int32(int32(i + 1))
 		done, err := s.c.UploadPart(ctx, &awss3.UploadPartInput{Bucket: box, Key: key, UploadId: up.UploadId,
 			PartNumber: n,
 			Body:       bytes.NewReader(bytes.Repeat([]byte{byte(i)}, size))})
-		must(done, err)
+		sure(done, err)
 		parts = append(parts, types.CompletedPart{ETag: done.ETag, PartNumber: n, ChecksumCRC32: done.ChecksumCRC32})
 	}
-	must(s.c.CompleteMultipartUpload(ctx, &awss3.CompleteMultipartUploadInput{Bucket: box, Key: key,
+	sure(s.c.CompleteMultipartUpload(ctx, &awss3.CompleteMultipartUploadInput{Bucket: box, Key: key,
 		UploadId:        up.UploadId,
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}}))
 
 	withMD5 := awss3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware) // older releases need it
-	must(s.c.PutBucketLifecycleConfiguration(ctx, &awss3.PutBucketLifecycleConfigurationInput{Bucket: box,
+	sure(s.c.PutBucketLifecycleConfiguration(ctx, &awss3.PutBucketLifecycleConfigurationInput{Bucket: box,
 		LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
 			ID: aws.String("old"), Status: types.ExpirationStatusEnabled,
 			Filter:     &types.LifecycleRuleFilter{Prefix: aws.String("tmp/")},
 			Expiration: &types.LifecycleExpiration{Days: aws.Int32(7)}}}}}, withMD5))
-	must(s.c.PutBucketPolicy(ctx, &awss3.PutBucketPolicyInput{Bucket: aws.String("plain"), Policy: aws.String(
+	sure(s.c.PutBucketPolicy(ctx, &awss3.PutBucketPolicyInput{Bucket: aws.String("plain"), Policy: aws.String(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":["*"]},"Action":["s3:GetObject"],` +
 			`"Resource":["arn:aws:s3:::plain/dir0/*"]}]}`)}))
-	must(s.c.PutBucketTagging(ctx, &awss3.PutBucketTaggingInput{Bucket: box,
+	sure(s.c.PutBucketTagging(ctx, &awss3.PutBucketTaggingInput{Bucket: box,
 		Tagging: &types.Tagging{TagSet: []types.Tag{{Key: aws.String("team"), Value: aws.String("x")}}}}))
 }
 

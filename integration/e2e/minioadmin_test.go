@@ -15,6 +15,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/testkit/manualtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -27,7 +28,7 @@ var stepForm = regexp.MustCompile(`(?m)^([a-z].*?)(?: (.>) (.*))?$`)
 func readScript(t *testing.T, name string) (parts [][]mcStep) {
 	t.Helper()
 	script, err := os.ReadFile("testdata/" + name)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for part := range strings.SplitSeq(string(script), "\n--\n") {
 		var steps []mcStep
 		for _, m := range stepForm.FindAllStringSubmatch(part, -1) {
@@ -56,7 +57,7 @@ func newScripted(t *testing.T, program string) *scripted {
 		remote: &remote{endpoint: "http://" + w.Address, access: w.Keys.AccessKey, secret: w.Keys.SecretKey}}
 	s.version = fillForUsers(t, newSDK(s.remote))
 	for name, statements := range minioPolicies {
-		harness.Must(t, os.WriteFile(w.Dir+"/"+name+".json", policyOf(statements...), 0o600))
+		must.Succeed(t, os.WriteFile(w.Dir+"/"+name+".json", policyOf(statements...), 0o600))
 	}
 	for _, key := range scriptKeys {
 		s.keys[key] = harness.Keys{AccessKey: key, SecretKey: secretOf(key)}
@@ -114,7 +115,7 @@ func assumeAsAtMinIO(t *testing.T, s *remote, user harness.Keys, more string) ha
 		Header: []string{"Content-Type: application/x-www-form-urlencoded"},
 		Body:   "Action=AssumeRole&Version=2011-06-15&RoleArn=arn:xxx:xxx:xxx:xxxx&RoleSessionName=anything" + more,
 	}.SignedForSTS(t.Context())
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	reply, err := harness.Exchange(testhttp.Transport, r)
 	var keys struct {
 		AccessKey    string `xml:"AssumeRoleResult>Credentials>AccessKeyId"`

@@ -24,6 +24,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/stores"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -52,7 +53,7 @@ func newTwin(t *testing.T) *twin {
 	src := fstest.MapFS{"a.txt": {Data: []byte("first\n")}, "dir/b.csv": {Data: []byte("a,b\n1,2\n")}}
 	var zipped, tarred bytes.Buffer
 	z, a := zip.NewWriter(&zipped), tar.NewWriter(&tarred)
-	harness.Must(t, errors.Join(os.CopyFS(w.Dir+"/src", src), z.AddFS(src), z.Close(), a.AddFS(src), a.Close(),
+	must.Succeed(t, errors.Join(os.CopyFS(w.Dir+"/src", src), z.AddFS(src), z.Close(), a.AddFS(src), a.Close(),
 		os.WriteFile(w.Dir+"/src.zip", zipped.Bytes(), 0o600), os.WriteFile(w.Dir+"/src.tar", tarred.Bytes(), 0o600)))
 	return w
 }
@@ -104,12 +105,12 @@ func (w *twin) do(lines ...string) {
 func (w *twin) anonymous(method, path string) (status int, body string) {
 	w.t.Helper()
 	r, err := http.NewRequestWithContext(w.t.Context(), method, "http://"+w.Address+path, nil)
-	harness.Must(w.t, err)
+	must.Succeed(w.t, err)
 	reply, err := testhttp.Client.Do(r)
-	harness.Must(w.t, err)
+	must.Succeed(w.t, err)
 	defer reply.Body.Close()
 	b, err := io.ReadAll(reply.Body)
-	harness.Must(w.t, err)
+	must.Succeed(w.t, err)
 	return reply.StatusCode, string(b)
 }
 
@@ -126,7 +127,7 @@ func TestMinIOCommands(t *testing.T) {
 	t.Parallel()
 	theirs, ours := newTwin(t).start("minio"), newTwin(t).start("ostor")
 	script, err := os.ReadFile("testdata/mc-commands.txt")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for line := range strings.SplitSeq(string(script), "\n") {
 		if line == "" || line[0] == '#' {
 			continue
@@ -175,7 +176,7 @@ func TestMinIOAsBucketName(t *testing.T) {
 func TestMinIOVariables(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t)
-	harness.Must(t, os.MkdirAll(w.Dir+"/data/made", 0o700))
+	must.Succeed(t, os.MkdirAll(w.Dir+"/data/made", 0o700))
 	const buckets = "MINIO_DEFAULT_BUCKETS=private,public:public;download:download, upload:upload"
 	w.start("ostor", buckets, "MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD=", "MINIO_ACCESS_KEY="+w.Keys.AccessKey,
 		"MINIO_SECRET_KEY="+w.Keys.SecretKey, "MINIO_SERVER_URL=hidden", "MINIO_COMPRESSION_ENABLE=hidden")
@@ -188,7 +189,7 @@ func TestMinIOVariables(t *testing.T) {
 		}
 	}
 	w.do("rb s/made", "anonymous set none s/public")
-	harness.Must(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
+	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	for text, want := range map[string]int{`MINIO_SERVER_URL advice="set OSTOR_PUBLIC_URL"`: 1, "hidden": 0, "_KEY": 0,
 		`MINIO_COMPRESSION_ENABLE advice="ostor has no such setting"`: 1, w.Keys.SecretKey: 0} {
 		if got := strings.Count(w.server.Log()+w.server.Printed(), text); got != want {
@@ -203,7 +204,7 @@ func TestMinIOVariables(t *testing.T) {
 	}
 
 	// For serve, the older variables belong to some application.
-	harness.Must(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
+	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	serve := w.command("ostor", "MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD=", "MINIO_ACCESS_KEY=of-an-app",
 		"MINIO_SECRET_KEY=is-not-root")
 	serve.Args = []string{serve.Path, "serve", w.Dir + "/data", "--listen", w.Address, "--console", "none"}

@@ -28,6 +28,7 @@ import (
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 var driveVariables = []string{"MINIO_KMS_SECRET_KEY=finance:" + base64.StdEncoding.EncodeToString(make([]byte, 32)),
@@ -57,7 +58,7 @@ func TestMinIODrive(t *testing.T) {
 			files := w.filesOfMinIO()
 			w.refuses("set MINIO_KMS_SECRET_KEY")
 
-			harness.Must(t, os.WriteFile(w.Dir+"/kms", []byte(conform.KMSKeys), 0o600))
+			must.Succeed(t, os.WriteFile(w.Dir+"/kms", []byte(conform.KMSKeys), 0o600))
 			with := append([]string{"OSTOR_KMS=" + w.Dir + "/kms", "MINIO_DEFAULT_BUCKETS=services:public"},
 				driveVariables...)
 			w.start("ostor", with...)
@@ -102,7 +103,7 @@ var partsChecksum = regexp.MustCompile(`"\S+==-2"`)
 
 func (w *twin) stop() {
 	w.t.Helper()
-	harness.Must(w.t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
+	must.Succeed(w.t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 }
 
 // refuses checks that ostor ends at its start, and leaves no store.
@@ -144,7 +145,7 @@ func (w *twin) fillDrive() (keys []string) {
 	text := bytes.Repeat([]byte("a line of text\n"), 400_000)
 	for name, content := range map[string][]byte{"random": random, "long.txt": text, "short.txt": text[:9000],
 		"none": nil, "policy": policyOf(minioPolicies["usual"]...), "deny": policyOf(minioPolicies["no-deletes"]...)} {
-		harness.Must(t, os.WriteFile(w.Dir+"/"+name, content, 0o600))
+		must.Succeed(t, os.WriteFile(w.Dir+"/"+name, content, 0o600))
 	}
 	w.do("mb s/audit s/services s/local s/volumes s/empty s/secret s/audit/folder/ s/other",
 		"cp random long.txt short.txt none s/audit/", "cp random s/services/xl.meta", "cp none s/local/host-id",
@@ -161,19 +162,19 @@ func (w *twin) fillDrive() (keys []string) {
 	}{{"audit", "gaps.txt", ""}, {"secret", "gaps.txt", ""}, {"secret", "gaps", types.ChecksumAlgorithmCrc32c}} {
 		begun, err := c.CreateMultipartUpload(t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &up.bucket,
 			Key: &up.key, ChecksumAlgorithm: up.sum})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		var parts []types.CompletedPart
 		for i, body := range [][]byte{text, random} {
 			number := int32(2 + 3*i)
 			done, err := c.UploadPart(t.Context(), &awss3.UploadPartInput{Bucket: &up.bucket, Key: &up.key,
 				UploadId: begun.UploadId, PartNumber: &number, Body: bytes.NewReader(body), ChecksumAlgorithm: up.sum})
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			parts = append(parts, types.CompletedPart{ETag: done.ETag, PartNumber: &number,
 				ChecksumCRC32C: done.ChecksumCRC32C})
 		}
 		_, err = c.CompleteMultipartUpload(t.Context(), &awss3.CompleteMultipartUploadInput{Bucket: &up.bucket,
 			Key: &up.key, UploadId: begun.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 	}
 
 	w.do("admin policy create s usual policy", "admin policy create s no-deletes deny")
@@ -198,7 +199,7 @@ func (w *twin) fillDrive() (keys []string) {
 func (w *twin) answers(keys []string) (all []string) {
 	t, ctx, c := w.t, w.t.Context(), harness.SDK("http://"+w.Address, w.Keys)
 	buckets, err := c.ListBuckets(ctx, &awss3.ListBucketsInput{})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	at := &remote{endpoint: "http://" + w.Address}
 	texts := regexp.MustCompile(`>[^<\s][^<]*<`)
 	for _, b := range buckets.Buckets {
@@ -210,7 +211,7 @@ func (w *twin) answers(keys []string) (all []string) {
 			}
 		}
 		list, err := c.ListObjectVersions(ctx, &awss3.ListObjectVersionsInput{Bucket: b.Name})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		for _, v := range list.Versions {
 			all = append(all, describeVersion(t, c, b.Name, &v))
 		}
@@ -234,14 +235,14 @@ func (w *twin) answers(keys []string) (all []string) {
 func describeVersion(t *testing.T, c *awss3.Client, bucket *string, v *types.ObjectVersion) string {
 	o, err := c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: bucket, Key: v.Key, VersionId: v.VersionId,
 		ChecksumMode: types.ChecksumModeEnabled})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	defer o.Body.Close()
 	sum := md5.New()
 	_, err = io.Copy(sum, o.Body)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	tags, err := c.GetObjectTagging(t.Context(), &awss3.GetObjectTaggingInput{Bucket: bucket, Key: v.Key,
 		VersionId: v.VersionId})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	var pairs []string
 	for _, tag := range tags.TagSet {
 		pairs = append(pairs, *tag.Key+"="+*tag.Value)
@@ -264,14 +265,14 @@ func TestMinIODriveKilled(t *testing.T) {
 			w := newTwin(t).start("minio")
 			w.do("mb s/many")
 			for name, size := range map[string]int{"small": 3000, "file": 200 << 10, "parts": 17 << 20} {
-				harness.Must(t, os.WriteFile(w.Dir+"/"+name, bytes.Repeat([]byte(name), size)[:size], 0o600))
+				must.Succeed(t, os.WriteFile(w.Dir+"/"+name, bytes.Repeat([]byte(name), size)[:size], 0o600))
 				w.do("cp " + name + " s/many/" + name)
 			}
 			w.stop()
 			want := map[string]int{"small": 6000, "file": 300, "parts": 10}
 			for name, copies := range want { // no file of an object has its key
 				for i := 1; i < copies; i++ {
-					harness.Must(t, os.CopyFS(fmt.Sprintf("%s/data/many/%d/%s-%d", w.Dir, i%7, name, i),
+					must.Succeed(t, os.CopyFS(fmt.Sprintf("%s/data/many/%d/%s-%d", w.Dir, i%7, name, i),
 						os.DirFS(w.Dir+"/data/many/"+name)))
 				}
 			}
@@ -289,14 +290,14 @@ func TestMinIODriveKilled(t *testing.T) {
 			}
 			c := harness.SDK("http://"+w.Address, w.Keys)
 			objects, err := harness.Objects(t.Context(), c, &awss3.ListObjectsV2Input{Bucket: aws.String("many")})
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			for _, o := range objects {
 				name, _, _ := strings.Cut(filepath.Base(*o.Key), "-")
 				want[name]--
 			}
 			uploads, err := c.ListMultipartUploads(t.Context(),
 				&awss3.ListMultipartUploadsInput{Bucket: aws.String("many")})
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			left := strings.Count(w.filesOfMinIO(), "/data/many/") > 1000
 			if t.Logf("%d kills", kills); kills == 0 || want["small"]|want["file"]|want["parts"] != 0 ||
 				len(uploads.Uploads) > 0 || left != (move == "false") {
@@ -337,7 +338,7 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 	set.server = harness.Start(t, cmd, syscall.SIGTERM)
 	awaitHealth(t, "http://"+set.Address+"/minio/health/cluster")
 	set.stop()
-	harness.Must(t, os.Rename(set.Dir+"/data2", set.Dir+"/data"))
+	must.Succeed(t, os.Rename(set.Dir+"/data2", set.Dir+"/data"))
 	set.refuses("one of the 4 drives of an erasure set", "--import-skip")
 }
 
@@ -395,7 +396,7 @@ func TestMinIOEnvironmentFile(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"minio", "ostor"} {
 		w := newTwin(t)
-		harness.Must(t, os.WriteFile(w.Dir+"/config.env", []byte("# keys\r\nexport MINIO_ROOT_USER=of-the-file\r\n\r\n"+
+		must.Succeed(t, os.WriteFile(w.Dir+"/config.env", []byte("# keys\r\nexport MINIO_ROOT_USER=of-the-file\r\n\r\n"+
 			"MINIO_ROOT_PASSWORD=\"pa$word#1\"\r\nMINIO_DOMAIN='one.test,two.test'\r\n"), 0o600))
 		w.start(name, "MINIO_CONFIG_ENV_FILE=config.env")
 		at := &remote{endpoint: "http://" + w.Address}

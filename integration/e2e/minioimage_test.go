@@ -12,6 +12,7 @@ import (
 	"testing/fstest"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestMinIOImageCopiesAsMC runs the uploads of start scripts with the real mc and with the image's,
@@ -19,8 +20,8 @@ import (
 func TestMinIOImageCopiesAsMC(t *testing.T) {
 	w := newTwin(t).start("ostor")
 	own := filepath.Join(t.TempDir(), "mc")
-	harness.Must(t, os.Symlink(programs(t).Path("ostor"), own))
-	harness.Must(t, os.CopyFS(w.Dir+"/src", fstest.MapFS{"empty": {}, ".hidden": {}, "ä +%#?.MOV": {Data: []byte("x")},
+	must.Succeed(t, os.Symlink(programs(t).Path("ostor"), own))
+	must.Succeed(t, os.CopyFS(w.Dir+"/src", fstest.MapFS{"empty": {}, ".hidden": {}, "ä +%#?.MOV": {Data: []byte("x")},
 		"link.md": {Data: []byte("a.txt"), Mode: os.ModeSymlink}, "linked": {Data: []byte("dir"), Mode: os.ModeSymlink},
 		"broken": {Data: []byte("nothing"), Mode: os.ModeSymlink}, "nothing-inside": {Mode: os.ModeDir}}))
 	for i, line := range []string{"cp src/a.txt T", "cp src/a.txt T/new.png", "cp src/a.txt T//new/",
@@ -44,7 +45,7 @@ func TestMinIOImageCopiesAsMC(t *testing.T) {
 					Name, ETag string
 					Metadata   map[string]string
 				}
-				harness.Must(t, json.Unmarshal([]byte(text), &o))
+				must.Succeed(t, json.Unmarshal([]byte(text), &o))
 				got[j] += fmt.Sprintln(strings.TrimPrefix(o.Name, bucket[2:]), o.ETag, o.Metadata)
 			}
 		}

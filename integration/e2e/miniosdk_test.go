@@ -33,6 +33,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -56,7 +57,7 @@ func TestMinIOLibraries(t *testing.T) {
 		}
 	}
 	known, err := os.ReadFile("testdata/minio-libraries.txt")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	want := slices.DeleteFunc(strings.Split(string(known), "\n"), func(l string) bool { return l == "" || l[0] == '#' })
 	for _, line := range got {
 		if !slices.Contains(want, line) {
@@ -126,12 +127,12 @@ func flatten(to map[string]string, path string, v any) {
 
 func runMinIOJS(t *testing.T, w *twin) (results []sdkResult) {
 	script, err := os.ReadFile("testdata/minio-js.cjs")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	node, err := exec.LookPath("node")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	cmd := w.Command(t.Context(), []string{"NODE_PATH=" + os.Getenv("NODE_PATH"), "SERVER=" + w.url()}, node, "-")
 	cmd.Stdin = bytes.NewReader(script)
-	harness.Must(t, json.Unmarshal([]byte(harness.Run(t, cmd)), &results))
+	must.Succeed(t, json.Unmarshal([]byte(harness.Run(t, cmd)), &results))
 	return results
 }
 
@@ -186,8 +187,8 @@ func (g *goCalls) note(label string, values ...any) {
 		result = map[string]any{"error": strings.Fields(code + " failure")[0]}
 	} else {
 		b, err := json.Marshal(values)
-		harness.Must(g.t, err)
-		harness.Must(g.t, json.Unmarshal(b, &result))
+		must.Succeed(g.t, err)
+		must.Succeed(g.t, json.Unmarshal(b, &result))
 	}
 	g.results = append(g.results, sdkResult{"minio-go " + label, result})
 }
@@ -236,10 +237,10 @@ func drain(values []any) (all []any, err error) {
 // fetch notes the answer to a presigned request.
 func (g *goCalls) fetch(label, method string, u *url.URL, h http.Header, body io.Reader) {
 	r, err := http.NewRequestWithContext(g.t.Context(), method, u.String(), body)
-	harness.Must(g.t, err)
+	must.Succeed(g.t, err)
 	maps.Copy(r.Header, h)
 	reply, err := testhttp.Client.Do(r)
-	harness.Must(g.t, err)
+	must.Succeed(g.t, err)
 	defer reply.Body.Close()
 	g.note(label, reply.StatusCode, reply.Body)
 }
@@ -251,7 +252,7 @@ const onlyInClient = `CredContext EndpointURL GetCreds HealthCheck IsOffline IsO
 func runMinIOGo(t *testing.T, w *twin) []sdkResult {
 	core, err := minio.NewCore(w.Address, &minio.Options{MaxRetries: 1, TrailingHeaders: true,
 		Creds: credentials.NewStaticV4(w.Keys.AccessKey, w.Keys.SecretKey, "")})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	g := &goCalls{t: t, core: core, called: map[string]bool{}}
 	g.buckets()
 	g.objects(w.Dir)
@@ -329,7 +330,7 @@ func (g *goCalls) buckets() {
 
 func someMinIOTags(t *testing.T) *tags.Tags {
 	set, err := tags.NewTags(map[string]string{"a": "b c", "empty": ""}, true)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return set
 }
 
@@ -353,7 +354,7 @@ func (g *goCalls) objects(dir string) {
 	g.call("GetObject", "box", "dir/a.csv")
 	g.call("GetObject missing", "box", "missing")
 	var part minio.GetObjectOptions
-	harness.Must(g.t, part.SetRange(2, 4))
+	must.Succeed(g.t, part.SetRange(2, 4))
 	g.call("GetObject range", "box", "dir/a.csv", part)
 	body, info, _, err := g.core.GetObject(g.t.Context(), "box", "file", minio.GetObjectOptions{})
 	g.note("Core.GetObject", body, info, err)
@@ -400,21 +401,21 @@ func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix str
 	defer cancel()
 	put := func(key string) {
 		_, err := g.core.Client.PutObject(ctx, "box", key, strings.NewReader("text"), 4, minio.PutObjectOptions{})
-		harness.Must(g.t, err)
+		must.Succeed(g.t, err)
 	}
 	events := begin(ctx, name)
 	for connected := false; !connected; {
 		put(name + "-probe")
 		select {
 		case e := <-events:
-			harness.Must(g.t, e.Err)
+			must.Succeed(g.t, e.Err)
 			connected = true
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
 	put(name)
 	for e := range events {
-		harness.Must(g.t, e.Err)
+		must.Succeed(g.t, e.Err)
 		if e.Records[0].S3.Object.Key == name {
 			g.note(name, e.Records)
 			return
@@ -425,7 +426,7 @@ func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix str
 
 func (g *goCalls) links() {
 	ctx, c := g.t.Context(), g.core.Client
-	link := func(u *url.URL, err error) *url.URL { harness.Must(g.t, err); return u }
+	link := func(u *url.URL, err error) *url.URL { must.Succeed(g.t, err); return u }
 	g.fetch("PresignedPutObject", "PUT", link(c.PresignedPutObject(ctx, "box", "linked", time.Hour)), nil,
 		strings.NewReader("text"))
 	g.fetch("PresignedGetObject", "GET", link(c.PresignedGetObject(ctx, "box", "linked", time.Hour,
@@ -437,19 +438,19 @@ func (g *goCalls) links() {
 
 	p := minio.NewPostPolicy()
 	for _, err := range []error{p.SetBucket("box"), p.SetKey("form"), p.SetExpires(time.Now().Add(time.Hour))} {
-		harness.Must(g.t, err)
+		must.Succeed(g.t, err)
 	}
 	u, fields, err := c.PresignedPostPolicy(ctx, p)
-	harness.Must(g.t, err)
+	must.Succeed(g.t, err)
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
 	for name, value := range fields {
-		harness.Must(g.t, form.WriteField(name, value))
+		must.Succeed(g.t, form.WriteField(name, value))
 	}
 	file, err := form.CreateFormFile("file", "a.txt")
-	harness.Must(g.t, err)
+	must.Succeed(g.t, err)
 	fmt.Fprint(file, "text")
-	harness.Must(g.t, form.Close())
+	must.Succeed(g.t, form.Close())
 	g.fetch("PresignedPostPolicy", "POST", u, http.Header{"Content-Type": {form.FormDataContentType()}}, &body)
 }
 

@@ -21,6 +21,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -122,7 +123,7 @@ func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Ke
 	}
 	for name, statements := range sharingPolicies {
 		file := filepath.Join(t.TempDir(), name)
-		harness.Must(t, os.WriteFile(file, policyOf(statements...), 0o600))
+		must.Succeed(t, os.WriteFile(file, policyOf(statements...), 0o600))
 		admin("policy create " + alias + " mc-" + name + " " + file)
 		user("mc-"+name, "mc-"+name)
 		if name == "excepted" { // MinIO cannot store NotAction in a key
@@ -166,21 +167,21 @@ func postPublicForm(t *testing.T, s *remote, keys harness.Keys, path string) boo
 	form, err := awss3.NewPresignClient(client).PresignPostObject(t.Context(),
 		&awss3.PutObjectInput{Bucket: aws.String(bucket), Key: aws.String(key)},
 		func(o *awss3.PresignPostOptions) { o.Conditions = []any{map[string]string{"acl": "public-read"}} })
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	form.Values["acl"] = "public-read"
 	var body bytes.Buffer
 	w := multipart.NewWriter(&body)
 	for name, value := range form.Values {
-		harness.Must(t, w.WriteField(name, value))
+		must.Succeed(t, w.WriteField(name, value))
 	}
 	file, err := w.CreateFormFile("file", "file")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	_, err = io.WriteString(file, "text")
-	harness.Must(t, err)
-	harness.Must(t, w.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, w.Close())
 	reply, err := harness.Request{Method: http.MethodPost, URL: s.endpoint + "/" + bucket, Body: body.String(),
 		Header: []string{"Content-Type: " + w.FormDataContentType()}}.Send(t.Context(), testhttp.Transport)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return reply.Status < 300
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 func (w *twin) background(line string) *harness.Process {
@@ -50,7 +51,7 @@ func TestMinIOWatch(t *testing.T) {
 					}
 				}
 				if !strings.Contains(line, "mark-") && !strings.Contains(line, "ObjectAccessed") {
-					harness.Must(t, json.Unmarshal([]byte(line), &e))
+					must.Succeed(t, json.Unmarshal([]byte(line), &e))
 					all = append(all, w.essence(fmt.Sprint(e.Events)))
 				}
 			}
@@ -96,7 +97,7 @@ func TestMinIOMirror(t *testing.T) {
 	// A restart of the name server loses its feed. mc must hear of that.
 	own := w.background("watch s/box")
 	w.mark(own, "own")
-	harness.Must(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
+	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	w.start("ostor").do("cp src/a.txt s/box/after")
 	for _, p := range []*harness.Process{watch, own} {
 		rig.Wait.Until(t, "an error", func() bool { return strings.Contains(p.Log(), "<ERROR>") })

@@ -25,6 +25,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -154,8 +155,8 @@ type prometheus struct {
 func startPrometheus(t *testing.T, target, token string) *prometheus {
 	t.Helper()
 	dir := t.TempDir()
-	harness.Must(t, os.CopyFS(dir, os.DirFS(monitoring)))
-	harness.Must(t, os.Symlink(token, filepath.Join(dir, "ostor-token")))
+	must.Succeed(t, os.CopyFS(dir, os.DirFS(monitoring)))
+	must.Succeed(t, os.Symlink(token, filepath.Join(dir, "ostor-token")))
 
 	file := filepath.Join(dir, "prometheus.yml")
 	b, err := os.ReadFile(file)

@@ -15,7 +15,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // registry sends the requests of a container registry with S3 storage when images are pushed. A
@@ -78,7 +78,7 @@ func (r registryStore) running(name string) (id string, parts []types.CompletedP
 	r.t.Helper()
 	out, err := r.c.c.ListMultipartUploads(r.t.Context(), &awss3.ListMultipartUploadsInput{Bucket: &r.bucket,
 		Prefix: &name})
-	harness.Must(r.t, err)
+	must.Succeed(r.t, err)
 	for _, u := range out.Uploads {
 		if *u.Key != name {
 			continue
@@ -86,7 +86,7 @@ func (r registryStore) running(name string) (id string, parts []types.CompletedP
 		for p := awss3.NewListPartsPaginator(r.c.c, &awss3.ListPartsInput{Bucket: &r.bucket, Key: &name,
 			UploadId: u.UploadId}); p.HasMorePages(); {
 			page, err := p.NextPage(r.t.Context())
-			harness.Must(r.t, err)
+			must.Succeed(r.t, err)
 			for _, part := range page.Parts {
 				parts, lastSize = append(parts, types.CompletedPart{PartNumber: part.PartNumber, ETag: part.ETag,
 					ChecksumCRC32: part.ChecksumCRC32}), *part.Size
@@ -104,13 +104,13 @@ func (r registryStore) append(name string, b []byte) {
 	if id == "" {
 		out, err := r.c.c.CreateMultipartUpload(r.t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &r.bucket,
 			Key: &name, ContentType: ptr("application/octet-stream")})
-		harness.Must(r.t, err)
+		must.Succeed(r.t, err)
 		id = *out.UploadId
 	}
 	number := int32(len(parts) + 1)
 	_, err := r.c.c.UploadPart(r.t.Context(), &awss3.UploadPartInput{Bucket: &r.bucket, Key: &name, UploadId: &id,
 		PartNumber: &number, Body: bytes.NewReader(b)})
-	harness.Must(r.t, err)
+	must.Succeed(r.t, err)
 }
 
 // commit completes the upload of a name.
@@ -119,23 +119,23 @@ func (r registryStore) commit(name string) {
 	id, parts, _ := r.running(name)
 	_, err := r.c.c.CompleteMultipartUpload(r.t.Context(), &awss3.CompleteMultipartUploadInput{Bucket: &r.bucket,
 		Key: &name, UploadId: &id, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
-	harness.Must(r.t, err)
+	must.Succeed(r.t, err)
 }
 
 // move copies and deletes, because S3 cannot rename.
 func (r registryStore) move(from, to string, threshold int64) {
 	r.t.Helper()
 	head, err := r.c.c.HeadObject(r.t.Context(), &awss3.HeadObjectInput{Bucket: &r.bucket, Key: &from})
-	harness.Must(r.t, err)
+	must.Succeed(r.t, err)
 	source := r.bucket + "/" + url.PathEscape(from)
 	if size := *head.ContentLength; size <= threshold {
 		_, err := r.c.c.CopyObject(r.t.Context(), &awss3.CopyObjectInput{Bucket: &r.bucket, Key: &to,
 			CopySource: &source})
-		harness.Must(r.t, err)
+		must.Succeed(r.t, err)
 	} else {
 		up, err := r.c.c.CreateMultipartUpload(r.t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &r.bucket,
 			Key: &to})
-		harness.Must(r.t, err)
+		must.Succeed(r.t, err)
 		parts := make([]types.CompletedPart, (size+threshold-1)/threshold)
 		parallel(r.t, len(parts), func(i int) error {
 			number, first := int32(i+1), int64(i)*threshold
@@ -150,7 +150,7 @@ func (r registryStore) move(from, to string, threshold int64) {
 		})
 		_, err = r.c.c.CompleteMultipartUpload(r.t.Context(), &awss3.CompleteMultipartUploadInput{Bucket: &r.bucket,
 			Key: &to, UploadId: up.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
-		harness.Must(r.t, err)
+		must.Succeed(r.t, err)
 	}
 	r.c.remove(r.t, r.bucket, from)
 }
@@ -159,7 +159,7 @@ func (r registryStore) put(name string, b []byte) {
 	r.t.Helper()
 	_, err := r.c.c.PutObject(r.t.Context(), &awss3.PutObjectInput{Bucket: &r.bucket, Key: &name,
 		Body: bytes.NewReader(b)})
-	harness.Must(r.t, err)
+	must.Succeed(r.t, err)
 }
 
 func (r registryStore) get(name, byteRange string) []byte {
@@ -169,10 +169,10 @@ func (r registryStore) get(name, byteRange string) []byte {
 		in.Range = &byteRange
 	}
 	out, err := r.c.c.GetObject(r.t.Context(), in)
-	harness.Must(r.t, err)
+	must.Succeed(r.t, err)
 	defer out.Body.Close()
 	b, err := io.ReadAll(out.Body)
-	harness.Must(r.t, err)
+	must.Succeed(r.t, err)
 	return b
 }
 
@@ -182,7 +182,7 @@ func (r registryStore) list(dir string) (dirs, files []string) {
 	for p := awss3.NewListObjectsV2Paginator(r.c.c, &awss3.ListObjectsV2Input{Bucket: &r.bucket, Prefix: &dir,
 		Delimiter: ptr("/"), MaxKeys: ptr(int32(3))}); p.HasMorePages(); {
 		page, err := p.NextPage(r.t.Context())
-		harness.Must(r.t, err)
+		must.Succeed(r.t, err)
 		for _, c := range page.CommonPrefixes {
 			dirs = append(dirs, *c.Prefix)
 		}
@@ -199,7 +199,7 @@ func (r registryStore) removeAll(dir string) {
 	for {
 		page, err := r.c.c.ListObjectsV2(r.t.Context(), &awss3.ListObjectsV2Input{Bucket: &r.bucket, Prefix: &dir,
 			MaxKeys: ptr(int32(3))})
-		harness.Must(r.t, err)
+		must.Succeed(r.t, err)
 		if len(page.Contents) == 0 {
 			return
 		}
@@ -209,7 +209,7 @@ func (r registryStore) removeAll(dir string) {
 		}
 		out, err := r.c.c.DeleteObjects(r.t.Context(), &awss3.DeleteObjectsInput{Bucket: &r.bucket,
 			Delete: &types.Delete{Objects: ids, Quiet: ptr(true)}})
-		harness.Must(r.t, err)
+		must.Succeed(r.t, err)
 		if len(out.Errors) > 0 {
 			r.t.Fatalf("DeleteObjects: %+v", out.Errors)
 		}

@@ -21,6 +21,7 @@ import (
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/stores"
 	"ostor/internal/s3client"
+	"ostor/internal/testkit/must"
 )
 
 // otherStore is a running S3 store of another maker. The tests only run these programs.
@@ -153,8 +154,8 @@ func (s *otherStore) startMinIO(bin string, flags ...string) {
 func (s *otherStore) startGarage(bin string) {
 	s.region, s.access, s.secret = "garage", stores.GarageKeys.AccessKey, stores.GarageKeys.SecretKey
 	cmd, err := s.place().Garage(s.t.Context(), filepath.Join(bin, "garage"), s.region, "sqlite")
-	harness.Must(s.t, err)
-	harness.Must(s.t, s.place().SetUpGarage(s.t.Context(), s.serve(cmd)))
+	must.Succeed(s.t, err)
+	must.Succeed(s.t, s.place().SetUpGarage(s.t.Context(), s.serve(cmd)))
 	s.awaitS3()
 }
 
@@ -162,7 +163,7 @@ func (s *otherStore) startSeaweedFS(bin string) {
 	reader := stores.SeaweedFSReader
 	s.reader = &remote{endpoint: s.endpoint, access: reader.AccessKey, secret: reader.SecretKey}
 	cmd, clean, err := s.place().SeaweedFS(s.t.Context(), filepath.Join(bin, "weed"), "-master.volumeSizeLimitMB=64")
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	s.t.Cleanup(clean)
 	cmd.Env = append(cmd.Env, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1")
 	s.serve(cmd)

@@ -18,6 +18,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/observe/requests"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -26,7 +27,7 @@ func (s *remote) send(t *testing.T, method, path, body string) harness.Reply {
 	t.Helper()
 	reply, err := harness.Request{Method: method, URL: s.endpoint + path, Body: body, Keys: s.keys()}.Send(t.Context(),
 		testhttp.Transport)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return reply
 }
 
@@ -75,17 +76,17 @@ func TestTraceOfSlowRequests(t *testing.T) {
 		id := reply.Header.Get("X-Amz-Request-Id")
 		s.trace(t, text, "--id", id)
 		var r requests.Request
-		harness.Must(t, json.Unmarshal([]byte(s.trace(t, id, "--id", id, "--json")), &r))
+		must.Succeed(t, json.Unmarshal([]byte(s.trace(t, id, "--id", id, "--json")), &r))
 		return r.Spent
 	}
 	const wait, least = 2 * time.Second, time.Second
 
 	upload := harness.Request{Method: "PUT", URL: s.endpoint + "/box/client", Body: content, Keys: s.keys()}
 	r, err := upload.Signed(t.Context())
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	r.Body = io.NopCloser(io.MultiReader(io.LimitReader(r.Body, 1<<20), sleeper(wait), r.Body))
 	reply, err := harness.Exchange(testhttp.Transport, r)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	if got := spent(reply, "waiting for the client"); got.Client < least || got.Limit+got.Held > 0 {
 		t.Errorf("a slow client: %+v", got)
 	}
@@ -143,7 +144,7 @@ func TestTraceRights(t *testing.T) {
 		var made struct {
 			AccessKey struct{ AccessKeyID, SecretAccessKey string }
 		}
-		harness.Must(t, json.Unmarshal([]byte(ada.aws(t, "iam", "create-access-key", "--user-name", name)), &made))
+		must.Succeed(t, json.Unmarshal([]byte(ada.aws(t, "iam", "create-access-key", "--user-name", name)), &made))
 		own := *ada
 		own.access, own.secret = made.AccessKey.AccessKeyID, made.AccessKey.SecretAccessKey
 		return &own
@@ -198,7 +199,7 @@ func TestTraceRights(t *testing.T) {
 func TestMinIOTrace(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t).start("ostor")
-	harness.Must(t, os.WriteFile(w.Dir+"/trace.json",
+	must.Succeed(t, os.WriteFile(w.Dir+"/trace.json",
 		policyOf(`{"Effect":"Allow","Action":["admin:ServerTrace"]}`), 0o600))
 	w.aliases = append(w.aliases, "MC_HOST_app=http://app:"+secretOf("app")+"@"+w.Address)
 	w.do("mb s/box", "admin user add s app "+secretOf("app"), "admin policy create s tracing trace.json",

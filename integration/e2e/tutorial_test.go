@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestTutorial runs the commands of docs/tutorial.md in one shell, which also starts and stops the
@@ -17,7 +18,7 @@ func TestTutorial(t *testing.T) {
 	t.Parallel()
 	needClients(t)
 	b, err := os.ReadFile("../../docs/tutorial.md")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	home, local, address := t.TempDir(), harness.ShortDir(t), harness.FreeAddress(t)
 	page := readPage(t, strings.NewReplacer(
 		"127.0.0.1:9000", address,

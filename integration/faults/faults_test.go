@@ -12,11 +12,11 @@ import (
 	"testing"
 
 	"ostor/integration/internal/faults"
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/workload"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -34,9 +34,9 @@ func TestFaults(t *testing.T) {
 		t.Skip("needs promtool: run contrib/install-e2e-deps.sh")
 	}
 	rows, err := faults.Choose(faults.Simulated, "")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	chosen, err := faults.Choose(faults.Simulated, os.Getenv("FAULTS"))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	options := faults.Options{Profile: cmp.Or(os.Getenv("PROFILE"), "fast"), Seed: testseed.New(t)}
 
 	reports := make([][]workload.Report, len(rows))

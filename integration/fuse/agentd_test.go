@@ -11,6 +11,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/cli"
+	"ostor/internal/testkit/must"
 )
 
 // TestAgentd runs an agent on a plain directory. A second agent must fail. Services that are killed
@@ -38,7 +39,7 @@ func TestAgentd(t *testing.T) {
 	})
 
 	metrics, err := harness.Metrics(socket)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for _, want := range []string{"ostor_agent_services 3", "ostor_agent_restarts_total 3",
 		`ostor_ns_guards{service="0800000000000000",volume="`, `ostor_os_objects{service="1000000000000000",volume="`,
 		`ostor_s3gw_in_flight{service="80`, "\ngo_goroutines ", `go_goroutines{service="1000000000000000"}`} {

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestInitSurvivesPowerCut cuts the power directly after ostor init, which must have synced even
@@ -35,7 +35,7 @@ func TestThreeCopies(t *testing.T) {
 	simulator := rig.Simulate(t, 3, rig.Copies(t, 3)...)
 	c := rig.PlainCluster(t, simulator)
 	s := c.Hosts[0].Plain
-	harness.Must(t, os.Mkdir(s.Dir, 0o700))
+	must.Succeed(t, os.Mkdir(s.Dir, 0o700))
 	if err := syscall.Setxattr(s.Dir, "user.vstorage.replicas", []byte("3:1"), 0); err != nil {
 		t.Skipf("no extended attributes here: %v", err)
 	}

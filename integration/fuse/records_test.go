@@ -22,6 +22,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 	"ostor/nameserver/replica"
 )
 
@@ -90,9 +91,9 @@ func newOneAway(t *testing.T) *oneAway {
 	store.StartServers("--takeover", "--profile", "safe") // a lease must outlast a freeze
 	store.StartGateway("--hold-for", "0")
 	mount, err := fsbackend.NewOS(store.Dir)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	volume, err := daemon.FindVolume(mount, "")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return &oneAway{Store: store, t: t, s3: store.SDK(harness.NoRetries), volume: volume}
 }
 

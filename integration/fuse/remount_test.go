@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/lease"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestMountComesBack kills the client of the file system, and mounts the file system again. An
@@ -41,7 +42,7 @@ func TestMountComesBack(t *testing.T) {
 
 	simulator.Process.Kill()
 	time.Sleep(lease.Fast.N) // the mount returns ENOTCONN
-	harness.Must(t, syscall.Unmount(mount, syscall.MNT_DETACH))
+	must.Succeed(t, syscall.Unmount(mount, syscall.MNT_DETACH))
 	time.Sleep(6 * lease.Fast.N) // no process may take the empty mount point for the new mount
 	if !h.Plain.Agent.Running() {
 		t.Error("the agent ended before there was a new mount")

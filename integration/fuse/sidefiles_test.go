@@ -23,6 +23,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/cli"
+	"ostor/internal/testkit/must"
 )
 
 // nas is a store on a plain directory. A mount of the simulator has every file that a
@@ -50,11 +51,11 @@ func newNAS(t *testing.T) *nas {
 	long(t)
 	n := &nas{Store: rig.NewStore(t, "OSTOR_PROFILE=safe"), t: t, simulator: rig.Simulate(t, 1),
 		metrics: harness.FreeAddress(t)}
-	harness.Must(t, os.Mkdir(n.source("backup"), 0o700))
+	must.Succeed(t, os.Mkdir(n.source("backup"), 0o700))
 	for name, text := range map[string]string{"backup.key": "a passphrase of some words", "secret": "secret",
 		"token": "token", "oidc-token": "token", "sign-on.yaml": signOnFile,
 		"kms": "s3 " + base64.StdEncoding.EncodeToString(make([]byte, 32)) + "\n"} {
-		harness.Must(t, os.WriteFile(n.source(name), []byte(text), 0o600))
+		must.Succeed(t, os.WriteFile(n.source(name), []byte(text), 0o600))
 	}
 	n.settings = n.Path("ostor.yaml")
 	text := strings.ReplaceAll(`backup-dir: NAS/backup
@@ -67,7 +68,7 @@ oidc-issuer: https://localhost:1
 oidc-token: NAS/oidc-token
 sign-on: NAS/sign-on.yaml
 `, "NAS", n.mounted(""))
-	harness.Must(t, os.WriteFile(n.settings, []byte(text), 0o600))
+	must.Succeed(t, os.WriteFile(n.settings, []byte(text), 0o600))
 	return n
 }
 
@@ -90,12 +91,12 @@ func (n *nas) heal()   { n.simulator.Ctl("heal --host 0") }
 // unreleased returns the services whose newest claim has no release.
 func unreleased(t testing.TB, store string) (dirs []string) {
 	fsys, err := fsbackend.NewOS(store)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	ids, err := discovery.Services(fsys)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for _, id := range ids {
 		s, err := lease.ReadStatus(fsys, discovery.ServiceDir(id), lease.Status{})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		if s.Generation > 0 && !s.Released {
 			dirs = append(dirs, fmt.Sprint(id, ", generation ", s.Generation))
 		}
@@ -110,7 +111,7 @@ func (n *nas) ends(all ...*harness.Process) {
 		p.Signal(syscall.SIGTERM)
 	}
 	for _, p := range all {
-		harness.Must(n.t, p.Stop(syscall.SIGTERM, hang))
+		must.Succeed(n.t, p.Stop(syscall.SIGTERM, hang))
 	}
 	if left := unreleased(n.t, n.Dir); len(left) > 0 {
 		n.t.Errorf("no release: %q", left)
@@ -127,7 +128,7 @@ func (n *nas) fetch(url string) harness.Reply {
 	n.t.Helper()
 	reply, err := harness.Request{Method: http.MethodGet, URL: url, Header: []string{"Authorization: Bearer token"}}.
 		Send(n.t.Context(), &http.Transport{ResponseHeaderTimeout: hang})
-	harness.Must(n.t, err)
+	must.Succeed(n.t, err)
 	return reply
 }
 
@@ -143,7 +144,7 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 	n.Put("/"+bucket, "")
 	whileFrozen := func(reloads int) {
 		t.Helper()
-		harness.Must(t, n.put(""))
+		must.Succeed(t, n.put(""))
 		if err := n.put(types.ServerSideEncryptionAwsKms); harness.Status(err) != http.StatusServiceUnavailable {
 			t.Errorf("SSE-KMS without its keys: %v", err)
 		}
@@ -213,7 +214,7 @@ func TestClusterWhileSideFilesHang(t *testing.T) {
 // file open there. Then even a close of that file hangs.
 func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 	n := newNAS(t)
-	harness.Must(t, os.WriteFile(n.settings, nil, 0o600))
+	must.Succeed(t, os.WriteFile(n.settings, nil, 0o600))
 	n.Init("--config", n.settings)
 	agent := launch(t, n.Store, "ostor-agentd",
 		n.args("--backup-dir", n.mounted("backup"), "--backup-every", "1s")...)
@@ -239,7 +240,7 @@ func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 	})
 	active := func() int { return strings.Count(agent.Log(), "service is active") }
 	harness.Within(hang).Until(t, "both services", func() bool { return active() == 2 })
-	harness.Must(t, syscall.Kill(harness.Children(agent.Pid())[0], syscall.SIGKILL))
+	must.Succeed(t, syscall.Kill(harness.Children(agent.Pid())[0], syscall.SIGKILL))
 	harness.Within(hang).Until(t, "the restart of a service", func() bool { return active() == 3 })
 }
 

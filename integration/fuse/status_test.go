@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/fusesim"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestStatusEndsWhileADiskHangs freezes a mount on which another process waits for a name. The
@@ -55,25 +56,25 @@ func TestStatusEndsWhileADiskHangs(t *testing.T) {
 
 func withBackupsOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 	s.Init()
-	harness.Must(t, os.Mkdir(source+"/backups", 0o700))
-	harness.Must(t, os.Symlink(source+"/backups", s.Path("backups")))
+	must.Succeed(t, os.Mkdir(source+"/backups", 0o700))
+	must.Succeed(t, os.Symlink(source+"/backups", s.Path("backups")))
 	s.Run("ostor", "backup", s.Dir, s.Path("backups"))
-	harness.Must(t, os.Remove(s.Path("backups")))
-	harness.Must(t, os.Symlink(mount+"/backups", s.Path("backups")))
+	must.Succeed(t, os.Remove(s.Path("backups")))
+	must.Succeed(t, os.Symlink(mount+"/backups", s.Path("backups")))
 	return mount + "/backups"
 }
 
 func withStoreOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 	s.Run("ostor", "init", source+"/store")
-	harness.Must(t, os.Symlink(mount+"/store", s.Dir))
+	must.Succeed(t, os.Symlink(mount+"/store", s.Dir))
 	return mount + "/store"
 }
 
 func withClassOnMount(t *testing.T, s *rig.Store, source, mount string) string {
 	s.Init()
 	dir := filepath.Join(s.Dir, "services", s.Volume.ObjectServers[0])
-	harness.Must(t, os.CopyFS(source+"/class", os.DirFS(dir)))
-	harness.Must(t, syscall.Mount(mount+"/class", dir, "", syscall.MS_BIND, ""))
+	must.Succeed(t, os.CopyFS(source+"/class", os.DirFS(dir)))
+	must.Succeed(t, syscall.Mount(mount+"/class", dir, "", syscall.MS_BIND, ""))
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	return filepath.Join(dir, "volume")
 }

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 )
 
 // pages are the pages of the manual in which a test must run every block of commands.
@@ -99,7 +99,7 @@ func commandsOf(block string) (all []transcript.Step) {
 func readPage(t *testing.T, page string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/" + page)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return string(text)
 }
 
@@ -168,7 +168,7 @@ func (s *site) adapt(command string) string {
 func TestEveryCommandIsRun(t *testing.T) {
 	t.Parallel()
 	var tests strings.Builder
-	harness.Must(t, filepath.WalkDir("..", func(name string, _ fs.DirEntry, err error) error {
+	must.Succeed(t, filepath.WalkDir("..", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, "_test.go") {
 			return err
 		}

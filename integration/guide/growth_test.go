@@ -12,7 +12,7 @@ import (
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestGrowth adds object servers and name servers while clients store and read objects. It kills
@@ -37,7 +37,7 @@ func TestGrowth(t *testing.T) {
 			Closed       int `json:"closed_ms"`
 		}
 	}
-	harness.Must(t, json.Unmarshal([]byte(out), &added))
+	must.Succeed(t, json.Unmarshal([]byte(out), &added))
 	if b := added.Balance; len(added.Services) != 6 || b.Moves < 3 || b.Slots < 2000 {
 		t.Errorf("add-services printed %s", out)
 	}
@@ -69,7 +69,7 @@ func TestGrowth(t *testing.T) {
 		key := "large" + strconv.Itoa(i)
 		_, err := l.Gateways[i%2].PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &name, Key: &key,
 			Body: strings.NewReader(large)})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 	}
 	l.Verify()
 	used := strings.Fields(s.Hosts[0].Run(

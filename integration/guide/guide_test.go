@@ -16,6 +16,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // follow runs the commands of the manual's section about a new cluster. The first two hosts
@@ -50,14 +51,14 @@ func TestGuide(t *testing.T) {
 	bucket, key, content := "guide", "step", "by step"
 	one, two := s.Hosts[0].Client().SDK(), s.Hosts[1].Client().SDK()
 	_, err := one.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	_, err = one.PutObject(
 		t.Context(),
 		&awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader(content)},
 	)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	got, err := two.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	b, err := io.ReadAll(got.Body)
 	if err != nil || string(b) != content {
 		t.Errorf("got %q, %v", b, err)
@@ -93,9 +94,9 @@ func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 	key, content := "cheap", strings.Repeat("cheap", 100_000)
 	_, err := one.PutObject(s.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 		Body: strings.NewReader(content), StorageClass: types.StorageClassStandardIa})
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	got, err := two.GetObject(s.t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	b, err := io.ReadAll(got.Body)
 	if err != nil || string(b) != content || got.StorageClass != types.StorageClassStandardIa {
 		s.t.Errorf("got %d bytes of class %q, %v", len(b), got.StorageClass, err)
@@ -128,7 +129,7 @@ func (s *site) loseReplicas() {
 	}
 	s.do(steps(s.t, "reference/cluster.md", "Most replicas are lost")...)
 	var configuration struct{ Replicas []any }
-	harness.Must(s.t, json.Unmarshal([]byte(s.Hosts[0].Run("ostor-ctl get-config --json")), &configuration))
+	must.Succeed(s.t, json.Unmarshal([]byte(s.Hosts[0].Run("ostor-ctl get-config --json")), &configuration))
 	if n := len(configuration.Replicas); n != 1 {
 		s.t.Errorf("the configuration has %d replicas, want 1", n)
 	}
@@ -145,7 +146,7 @@ func (s *site) removeServer(c *awss3.Client, bucket string) {
 	}
 	for key, size := range map[string]int{"cheap": 500_000, "parts": 400_000} {
 		got, err := c.GetObject(s.t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-		harness.Must(s.t, err)
+		must.Succeed(s.t, err)
 		b, err := io.ReadAll(got.Body)
 		if err != nil || len(b) != size {
 			s.t.Errorf("%s has %d bytes, want %d, %v", key, len(b), size, err)
@@ -159,15 +160,15 @@ func (s *site) uploadParts(c *awss3.Client, bucket, key string) {
 	s.t.Helper()
 	up, err := c.CreateMultipartUpload(s.t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key,
 		StorageClass: types.StorageClassStandardIa})
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	number := int32(1)
 	part, err := c.UploadPart(s.t.Context(), &awss3.UploadPartInput{Bucket: &bucket, Key: &key, UploadId: up.UploadId,
 		PartNumber: &number, Body: strings.NewReader(strings.Repeat("part", 100_000))})
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	_, err = c.CompleteMultipartUpload(s.t.Context(), &awss3.CompleteMultipartUploadInput{Bucket: &bucket, Key: &key,
 		UploadId: up.UploadId, MultipartUpload: &types.CompletedMultipartUpload{
 			Parts: []types.CompletedPart{{PartNumber: &number, ETag: part.ETag}}}})
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	got, err := c.HeadObject(s.t.Context(), &awss3.HeadObjectInput{Bucket: &bucket, Key: &key})
 	if err != nil || got.StorageClass != types.StorageClassStandardIa {
 		s.t.Errorf("an object of parts: class %v, %v", got, err)

@@ -23,6 +23,7 @@ import (
 	"ostor/integration/internal/releases"
 	"ostor/integration/internal/rig"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // What TestUpgrade does while the hosts run two versions.
@@ -31,9 +32,9 @@ import (
 func (s *site) volume() discovery.Volume {
 	s.t.Helper()
 	fsys, err := fsbackend.NewOS(filepath.Join(s.Simulator().Options.Source, "ostor"))
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	v, err := daemon.FindVolume(fsys, "")
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	return v
 }
 
@@ -44,7 +45,7 @@ func (s *site) pinNameServers() []cluster.ServiceID {
 	printed := s.Hosts[0].Run("ostor-s3-admin query-bucket-info --json -b " + bucket)
 	shown := harness.Decode[struct{ ID string }](s.t, printed)
 	id, err := strconv.ParseUint(shown.ID, 16, 64)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	v := s.volume()
 	ids := slices.Clone(v.Names)
 	slot := v.BucketSlots.SlotOf(cluster.BucketID(id), "directory0/")
@@ -188,14 +189,14 @@ func (s *site) iam(gateway *awss3.Client, action, text string) {
 	s.t.Helper()
 	o := gateway.Options()
 	keys, err := o.Credentials.Retrieve(s.t.Context())
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	r, err := harness.Request{Method: http.MethodPost, URL: *o.BaseEndpoint + "/",
 		Header: []string{"Content-Type: application/x-www-form-urlencoded"}, Body: "Action=" + action,
 		Keys: harness.Keys{AccessKey: keys.AccessKeyID, SecretKey: keys.SecretAccessKey},
 	}.SignedFor(s.t.Context(), "iam")
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	reply, err := harness.Exchange(roundTripper(o.HTTPClient.Do), r)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	if reply.Status != http.StatusOK || !strings.Contains(reply.Body, text) {
 		s.t.Fatalf("%s at %s: status %d, want 200 and %q: %s", action, *o.BaseEndpoint, reply.Status, text, reply.Body)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // has reports whether a program of a package of Debian is installed. In CI it must be.
@@ -46,10 +46,10 @@ func (s *site) readThroughNginx(bucket, key, content string) {
 	policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::` + bucket + `/*","Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.3"}}}]}`
 	_, err := c.PutBucketPolicy(s.t.Context(), &awss3.PutBucketPolicyInput{Bucket: &bucket, Policy: &policy})
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	time.Sleep(1100 * time.Millisecond) // gateways look for ostor-configure-nginx once a second
 	resp, err := (&http.Client{Transport: transport}).Get("http://" + bucket + ".s3.example.com/" + key)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	b, err := io.ReadAll(resp.Body)
 	if err != nil || string(b) != content {
 		s.t.Errorf("through nginx, a client without credentials got %s %q, %v", resp.Status, b, err)
@@ -60,5 +60,5 @@ func (s *site) readThroughNginx(bucket, key, content string) {
 	})
 	_, err = through.PutObject(s.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: aws.String("a+b/%2F"),
 		Body: strings.NewReader(content)})
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // original has the commands of the manual that administrators of the original product follow, as
@@ -140,16 +141,16 @@ func (s *site) useClients() {
 		config += fmt.Sprintf("[profile %s]\nregion = us-east-1\naws_access_key_id = %s\naws_secret_access_key = %s\n"+
 			"s3 =\n  addressing_style = %[1]s\n", style, keys.AccessKey, keys.SecretKey)
 	}
-	harness.Must(s.t, os.WriteFile(s.path("aws"), []byte(config), 0o600))
-	harness.Must(s.t, os.WriteFile(s.path("ca"), []byte(server.Run("cat /var/lib/ostor/wildcard.cert")), 0o600))
-	harness.Must(s.t, os.WriteFile(s.path("hosts"), nil, 0o600))
+	must.Succeed(s.t, os.WriteFile(s.path("aws"), []byte(config), 0o600))
+	must.Succeed(s.t, os.WriteFile(s.path("ca"), []byte(server.Run("cat /var/lib/ostor/wildcard.cert")), 0o600))
+	must.Succeed(s.t, os.WriteFile(s.path("hosts"), nil, 0o600))
 	client.Run("mount --bind " + s.path("hosts") + " /etc/hosts")
 	for _, c := range []struct{ style, name string }{
 		{"path", "s3.example.com"},
 		{"virtual", "objects-virtual.s3.example.com"},
 	} {
 		// The client finds no other name, so this also checks which style it uses.
-		harness.Must(s.t, os.WriteFile(s.path("hosts"), []byte("10.0.0.1 "+c.name+"\n"), 0o600))
+		must.Succeed(s.t, os.WriteFile(s.path("hosts"), []byte("10.0.0.1 "+c.name+"\n"), 0o600))
 		out := client.Run(fmt.Sprintf("export AWS_CONFIG_FILE=%s AWS_CA_BUNDLE=%s style=%s\n%s",
 			s.path("aws"), s.path("ca"), c.style, clients))
 		want := "['aws-cli', 'boto3'] from aws-cli from boto3\naws-cli\nboto3\nfrom aws-cli\nfrom boto3\n"

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // newPlainServers returns hosts that have no shared file system, for a recipe that makes one.
@@ -21,7 +21,7 @@ func newPlainServers(t *testing.T, hostCount int) *site {
 	s.copies = true
 	for _, h := range s.Hosts {
 		srv := filepath.Join(disks, h.Name)
-		harness.Must(t, os.Mkdir(srv, 0o755)) //nolint:gosec // as /srv
+		must.Succeed(t, os.Mkdir(srv, 0o755)) //nolint:gosec // as /srv
 		h.Run(fmt.Sprintf(ownFiles, srv) + " <<'END'\n" + systemUnits + "END")
 		h.Run("hostname " + h.Name)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestTwoStorages makes one cluster with two storages, like the example of the original manual: the
@@ -45,13 +46,13 @@ func TestTwoStorages(t *testing.T) {
 		user := harness.UserIn(t, h.Run("ostor-s3-admin create-user -e user@example.com"))
 		c := h.Client().As(user.Keys).SDK()
 		_, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}) // one in each volume
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		content := strings.Repeat(fmt.Sprint("host", h.Number), 1000)
 		_, err = c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 			Body: strings.NewReader(content)})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		got, err := c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		if b, err := io.ReadAll(got.Body); err != nil || string(b) != content {
 			t.Errorf("the gateway of host %d returns %d bytes, %v", h.Number, len(b), err)
 		}

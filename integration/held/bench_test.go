@@ -14,6 +14,7 @@ import (
 	"ostor/daemon"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // BenchmarkBoundHeld holds 5,000 requests of one user in a gateway, half of them writes. It fails
@@ -75,7 +76,7 @@ func holdThousands(b *testing.B, outage outage) {
 	b.ReportMetric(time.Since(begun).Seconds(), "s/wake")
 	others.Wait()
 	peak, err := gateway.PeakMemory()
-	harness.Must(b, err)
+	must.Succeed(b, err)
 	b.ReportMetric(alone, "requests/s")
 	b.ReportMetric(beside/alone, "of-the-rate")
 	b.ReportMetric(float64(peak>>20), "MiB")
@@ -107,17 +108,17 @@ func bucketOn(t testing.TB, s *rig.Store, server int) string {
 	c.Run = s.RunDir
 	c.Log = "error"
 	running, err := daemon.FindRunning(c, s.Dir)
-	harness.Must(t, err)
-	defer func() { harness.Must(t, running.Close()) }()
+	must.Succeed(t, err)
+	defer func() { must.Succeed(t, running.Close()) }()
 	v := running.Volume()
 	slots := v.KeySlotsOf(v.Names[server])
 	for i := range 100 {
 		name := fmt.Sprint("box-", server, "-", i)
 		s.Put("/"+name, "")
 		ns, err := running.NameServerOfBucket(name)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		b, err := ns.GetBucket(t.Context(), name)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		if slots.Has(v.BucketSlots.SlotOf(b.ID, "")) {
 			return "/" + name + "/"
 		}

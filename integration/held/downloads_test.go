@@ -16,6 +16,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // objectBytes is much more than the buffers between an object server and a client can take.
@@ -91,13 +92,13 @@ func beginDownload(t *testing.T, s *rig.Store, partBytes int64) (body io.Reader,
 	client := s.SDK(harness.NoRetries)
 	_, err := manager.NewUploader(client, func(u *manager.Uploader) { u.PartSize = partBytes }).Upload(t.Context(),
 		&awss3.PutObjectInput{Bucket: new("box"), Key: new("key"), Body: bytes.NewReader(content)})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	out, err := client.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: new("box"), Key: new("key")})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { out.Body.Close() })
 	const first = 1000
 	_, err = io.CopyN(io.Discard, out.Body, first)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	s.Put("/box/key", "")
 	return out.Body, content[first:]
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // isOutdated reports whether a line of 0.3.0 expects the refusal of a policy whose translation was
@@ -79,7 +79,7 @@ func (s *scriptSet) has(script []string) bool {
 // scriptsIn returns the files with the scripts of this package, in today's source or in a release.
 func scriptsIn(t *testing.T, dir string) []string {
 	files, err := filepath.Glob(filepath.Join(dir, "testdata/*.txt"))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	if len(files) == 0 {
 		t.Fatalf("%s has no scripts", dir)
 	}

@@ -37,6 +37,7 @@ import (
 	"ostor"
 	"ostor/gateway/admin"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/storetest"
 	"ostor/internal/testkit/testhttp"
 )
@@ -44,7 +45,7 @@ import (
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txt")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
@@ -56,7 +57,7 @@ func TestScripts(t *testing.T) {
 func linesOf(t *testing.T, file string) []string {
 	t.Helper()
 	b, err := os.ReadFile(file)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return slices.DeleteFunc(strings.Split(string(b), "\n"), func(l string) bool { return l == "" || l[0] == '#' })
 }
 
@@ -75,8 +76,8 @@ func newStore(t *testing.T) *store {
 	t.Helper()
 	c := storetest.Config(t)
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})
-	harness.Must(t, err)
-	t.Cleanup(func() { harness.Must(t, server.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, server.Close()) })
 	root := harness.Keys{AccessKey: server.AccessKey, SecretKey: server.SecretKey}
 	s := &store{t: t, endpoint: server.Endpoint, keys: map[string]harness.Keys{"operator": root, "anonymous": {}},
 		values: map[string]string{"aws": "arn:aws:iam::aws:policy", "s3": "arn:aws:s3::", "iam": "arn:aws:iam:"}}
@@ -89,11 +90,11 @@ func newStore(t *testing.T) *store {
 
 func (s *store) startIssuer() {
 	public, private, err := ed25519.GenerateKey(nil)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	s.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	key, err := jose.JSONWebKey{Key: public}.MarshalJSON()
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		issuer := "http://" + r.Host + strings.TrimSuffix(r.URL.Path, "/.well-known/openid-configuration")
 		fmt.Fprintf(w, `{"issuer":%q,"jwks_uri":%q,"keys":[%s]}`, issuer, issuer, key)
@@ -192,9 +193,9 @@ func (s *store) send(words []string) harness.Reply {
 		q.Body, q.Header = form.Encode(), []string{"Content-Type: application/x-www-form-urlencoded"}
 	}
 	r, err := q.SignedFor(s.t.Context(), service)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	reply, err := harness.Exchange(testhttp.Transport, r)
-	harness.Must(s.t, err)
+	must.Succeed(s.t, err)
 	return reply
 }
 

@@ -17,6 +17,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -96,7 +97,7 @@ func checkUsage(t testing.TB, s *rig.Store, bucket string) {
 	t.Helper()
 	got := harness.Decode[admin.Bucket](t, s.Get("/-/admin/v1/buckets/"+bucket)).Usage
 	listing, err := harness.ListAll(t.Context(), s.SDK(harness.NoRetries), bucket, 1000)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	if want, _ := listing.Count(); got == nil || got.ClassUsage != want {
 		t.Errorf("the counters of bucket %s say %+v, and it has %+v", bucket, got, want)
 	}

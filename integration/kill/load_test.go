@@ -15,6 +15,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -122,7 +123,7 @@ func (l *load) verify(s *rig.Store) {
 	for i := range buckets {
 		listed, err := harness.Objects(l.t.Context(), client,
 			&awss3.ListObjectsV2Input{Bucket: &buckets[i], MaxKeys: aws.Int32(7)})
-		harness.Must(l.t, err)
+		must.Succeed(l.t, err)
 		for _, o := range listed {
 			if !want[*o.Key] {
 				l.t.Errorf("the listing shows %s, which is not there", *o.Key)

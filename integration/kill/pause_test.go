@@ -19,6 +19,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // shortLeases gives a server the profile lease.Test.
@@ -43,7 +44,7 @@ func TestPausesUnderLoad(t *testing.T) {
 		s.Server.Thaw()
 		l.awaitProgress()
 	}
-	harness.Must(t, errors.Join(l.end()...))
+	must.Succeed(t, errors.Join(l.end()...))
 	if !strings.Contains(s.Server.Log(), "lease lapsed") {
 		t.Errorf("the log has no lapse:\n%s", s.Server.Log())
 	}
@@ -87,7 +88,7 @@ func TestCopyDuringAPause(t *testing.T) {
 	time.Sleep(lease.Test.Wait())
 	services := filepath.Join(s.Dir, "services")
 	old := s.Path("old")
-	harness.Must(t, os.Rename(services, old))
+	must.Succeed(t, os.Rename(services, old))
 	harness.Run(t, exec.Command("cp", "-a", old, services)) // keeps the holes
 	s.Server.Thaw()
 	_, err := s.SDK(harness.NoRetries).CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &buckets[0]})

@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -80,7 +81,7 @@ func TestKilledWhileReplicating(t *testing.T) {
 		}
 		defer got.Body.Close()
 		b, err := io.ReadAll(got.Body)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		return string(b), got.ReplicationStatus
 	}
 	begun := time.Now()
@@ -115,7 +116,7 @@ func replicate(t *testing.T, s3 *awss3.Client, from, to *string) {
 			_, err = s3.PutBucketVersioning(t.Context(), &awss3.PutBucketVersioningInput{Bucket: b,
 				VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
 		}
-		harness.Must(t, err)
+		must.Succeed(t, err)
 	}
 	_, err := s3.PutBucketReplication(t.Context(), &awss3.PutBucketReplicationInput{Bucket: from,
 		ReplicationConfiguration: &types.ReplicationConfiguration{Role: aws.String("arn:aws:iam::1:role/r"),
@@ -124,5 +125,5 @@ func replicate(t *testing.T, s3 *awss3.Client, from, to *string) {
 				DeleteMarkerReplication: &types.DeleteMarkerReplication{
 					Status: types.DeleteMarkerReplicationStatusDisabled},
 				Destination: &types.Destination{Bucket: aws.String("arn:aws:s3:::" + *to)}}}}})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // backUpToS3 prepares the page's backups. Another ostor is the S3 server.
@@ -55,7 +55,7 @@ func (s *operator) restoreBucket(pod string) {
 	s.reader.Fill("--at 2h", "--at "+time.Now().UTC().Format(time.RFC3339Nano))
 	s.reader.Fill("ostor-0 -c backup", pod+" -c backup")
 	time.Sleep(time.Second) // a snapshot that has just begun must still find the object
-	harness.Must(s, s.client().do(http.MethodDelete, "photos", s.stored[0]))
+	must.Succeed(s, s.client().do(http.MethodDelete, "photos", s.stored[0]))
 	s.run("kubernetes.md", "Restore a bucket", "restore")
 	s.checkObjects()
 }

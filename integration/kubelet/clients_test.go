@@ -16,6 +16,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/base/pause"
+	"ostor/internal/testkit/must"
 )
 
 // client is the user web of the page. It calls the service, and never repeats a request.
@@ -104,7 +105,7 @@ func (s *operator) checkObjects() {
 	c := s.client()
 	s.stored = append(s.stored, c.upload(s, "photos"))
 	for _, key := range s.stored {
-		harness.Must(s, c.do(http.MethodGet, "photos", key))
+		must.Succeed(s, c.do(http.MethodGet, "photos", key))
 	}
 }
 

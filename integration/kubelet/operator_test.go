@@ -13,10 +13,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 )
 
 var wait = rig.Wait.Every(2 * time.Second)
@@ -74,7 +74,7 @@ func (s *operator) try(script string) (string, error) {
 func (s *operator) sh(format string, args ...any) string {
 	s.Helper()
 	out, err := s.try(fmt.Sprintf(format, args...))
-	harness.Must(s, err)
+	must.Succeed(s, err)
 	return out
 }
 
@@ -119,7 +119,7 @@ func (s *operator) add(page, heading, words string) {
 func (s *operator) set(text string) {
 	s.Helper()
 	var changes map[string]map[string]any
-	harness.Must(s, yaml.Unmarshal([]byte(text), &changes))
+	must.Succeed(s, yaml.Unmarshal([]byte(text), &changes))
 	for name, fields := range changes {
 		if s.values[name] == nil {
 			s.values[name] = map[string]any{}
@@ -127,13 +127,13 @@ func (s *operator) set(text string) {
 		maps.Copy(s.values[name], fields)
 	}
 	all, err := yaml.Marshal(s.values)
-	harness.Must(s, err)
+	must.Succeed(s, err)
 	s.write("values.yaml", string(all))
 }
 
 func (s *operator) write(name, text string) {
 	s.Helper()
-	harness.Must(s, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
+	must.Succeed(s, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
 }
 
 // signaller returns a function that sends a signal to all processes of the store in a pod.

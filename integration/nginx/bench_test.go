@@ -13,7 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // BenchmarkNginx compares HTTP and FastCGI between nginx and a gateway. ms-nginx is the CPU time of
@@ -27,14 +27,14 @@ func BenchmarkNginx(b *testing.B) {
 		bucket, key := "bench", "k"
 		c := p.client()
 		_, err := c.CreateBucket(b.Context(), &s3.CreateBucketInput{Bucket: &bucket})
-		harness.Must(b, err)
+		must.Succeed(b, err)
 		for _, size := range []int{1 << 10, 16 << 20} {
 			body := bytes.Repeat([]byte("x"), size)
 			sign := s3.NewPresignClient(c)
 			put, err := sign.PresignPutObject(b.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key})
-			harness.Must(b, err)
+			must.Succeed(b, err)
 			get, err := sign.PresignGetObject(b.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
-			harness.Must(b, err)
+			must.Succeed(b, err)
 			client := &http.Client{Transport: p.transport()}
 			for _, r := range []struct{ method, url string }{{"PUT", put.URL}, {"GET", get.URL}} {
 				b.Run(way.name+"/"+r.method+"/"+strconv.Itoa(size), func(b *testing.B) {
@@ -46,9 +46,9 @@ func BenchmarkNginx(b *testing.B) {
 							src = bytes.NewReader(body)
 						}
 						req, err := http.NewRequestWithContext(b.Context(), r.method, r.url, src)
-						harness.Must(b, err)
+						must.Succeed(b, err)
 						resp, err := client.Do(req)
-						harness.Must(b, err)
+						must.Succeed(b, err)
 						if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode != 200 {
 							b.Fatalf("%s, %v", resp.Status, err)
 						}
@@ -66,14 +66,14 @@ func (p *proxy) nginxCPU() (ticks int) {
 	p.t.Helper()
 	pid := strconv.Itoa(p.nginx)
 	children, err := os.ReadFile("/proc/" + pid + "/task/" + pid + "/children")
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	for _, child := range strings.Fields(string(children)) {
 		stat, err := os.ReadFile("/proc/" + child + "/stat")
-		harness.Must(p.t, err)
+		must.Succeed(p.t, err)
 		f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 		for _, text := range f[11:13] { // user and system time
 			n, err := strconv.Atoi(text)
-			harness.Must(p.t, err)
+			must.Succeed(p.t, err)
 			ticks += n
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestConsole signs in through nginx. The session needs HTTPS, a download comes from the console,
@@ -23,19 +23,19 @@ func TestConsole(t *testing.T) {
 	t.Parallel()
 	p := startProxy(t, true, []string{"--console-domain", consoleDomain})
 	jar, err := cookiejar.New(nil)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	browser := &http.Client{Transport: p.transport(), Jar: jar}
 	home := fmt.Sprintf("https://%s:%d", consoleDomain, p.port)
 	ask := func(method, path, body string) (*http.Response, string) {
 		r, err := http.NewRequestWithContext(t.Context(), method, home+path, strings.NewReader(body))
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		r.Header.Set("Origin", home)
 		reply, err := browser.Do(r)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		defer func() { _ = reply.Body.Close() }()
 		text, err := io.ReadAll(reply.Body)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		return reply, string(text)
 	}
 	login := url.Values{"access-key": {p.store.Keys.AccessKey}, "secret-key": {p.store.Keys.SecretKey}}
@@ -48,10 +48,10 @@ func TestConsole(t *testing.T) {
 	c := p.client()
 	bucket := "downloads"
 	_, err = c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	_, err = c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("a"),
 		Body: strings.NewReader("content")})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	reply, text := ask("GET", "/buckets/downloads/download?key=a", "")
 	if text != "content" || reply.Request.URL.Hostname() != consoleDomain {
 		t.Errorf("the download from %s got %s", reply.Request.URL, text)

@@ -25,6 +25,7 @@ import (
 	"ostor/gateway/fastcgi"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // ways are the protocols to nginx and to the gateways.
@@ -66,7 +67,7 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 	p.t.Helper()
 	ctx := p.t.Context()
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	keys := []string{
 		"a/b",
 		"a%2Fb",
@@ -110,20 +111,20 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 		if len(body) == 1 {
 			continue
 		}
-		harness.Must(p.t, err)
+		must.Succeed(p.t, err)
 		if b, err := io.ReadAll(part.Body); err != nil || !bytes.Equal(b, body[1:]) || part.ContentRange == nil {
 			p.t.Errorf("a range of %q: %d bytes, %v", key, len(b), err)
 		}
 	}
 	list, err := c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket})
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	if len(list.Contents) != len(keys) {
 		p.t.Errorf("%d keys are listed, want %d", len(list.Contents), len(keys))
 	}
 	url, err := s3.NewPresignClient(c).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &keys[1]})
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	resp, err := (&http.Client{Transport: p.transport()}).Get(url.URL)
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	_ = resp.Body.Close()
 	if resp.StatusCode != 200 {
 		p.t.Errorf("a presigned URL got %s", resp.Status)
@@ -137,9 +138,9 @@ func (p *proxy) addresses() {
 	bucket, key := "office", "k"
 	c := p.client()
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	_, err = c.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader("x")})
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	for _, tc := range []struct {
 		allowed string
 		status  int
@@ -152,14 +153,14 @@ func (p *proxy) addresses() {
 			policy = strings.Replace(policy, `"Bool"`, `"NumericEquals":{"s3:TlsVersion":"1.3"},"Bool"`, 1)
 		}
 		_, err = c.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: &bucket, Policy: &policy})
-		harness.Must(p.t, err)
+		must.Succeed(p.t, err)
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.endpoint()+"/office/k", nil)
-		harness.Must(p.t, err)
+		must.Succeed(p.t, err)
 		req.Header.Set("X-Forwarded-For", "198.51.100.9")
 		req.Header.Set("Forwarded", "for=198.51.100.9")
 		req.Header.Set("X-Real-Ip", "198.51.100.9")
 		resp, err := p.transport().RoundTrip(req)
-		harness.Must(p.t, err)
+		must.Succeed(p.t, err)
 		_ = resp.Body.Close()
 		if resp.StatusCode != tc.status {
 			p.t.Errorf("with a policy for %s: got %s, want %d", tc.allowed, resp.Status, tc.status)
@@ -186,7 +187,7 @@ func (p *proxy) abort() {
 	p.t.Helper()
 	url, err := s3.NewPresignClient(p.client()).PresignPutObject(p.t.Context(),
 		&s3.PutObjectInput{Bucket: aws.String("office"), Key: aws.String("aborted")})
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	ctx, cancel := context.WithCancel(p.t.Context())
 	body, sent := io.Pipe()
 	go func() {
@@ -196,7 +197,7 @@ func (p *proxy) abort() {
 		_ = sent.CloseWithError(context.Canceled) // the transport may wait for the body
 	}()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, url.URL, body)
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	req.ContentLength = 10 << 20
 	if _, err := p.transport().RoundTrip(req); !errors.Is(err, context.Canceled) {
 		p.t.Errorf("an aborted upload: %v", err)
@@ -246,7 +247,7 @@ func TestReadsGoOn(t *testing.T) {
 		if l, err := net.Listen("tcp6", "[::1]:0"); err == nil {
 			_ = l.Close()
 			c, err := net.Dial("tcp6", fmt.Sprintf("[::1]:%d", p.port))
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			_ = c.Close()
 		}
 	}
@@ -274,7 +275,7 @@ func TestCutRead(t *testing.T) {
 		cut := 0
 		for _, path := range []string{"/box/k", "/box/k", "/box", "/box"} {
 			resp, err := client.Get(p.endpoint() + path)
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			n, err := io.Copy(io.Discard, resp.Body)
 			_ = resp.Body.Close()
 			if resp.Header.Get("X-Dying") == "" {
@@ -323,9 +324,9 @@ func TestEndOfConnection(t *testing.T) {
 	closed := 0
 	for range 6 { // half of them go to the other gateway
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, p.endpoint()+"/box/k", nil)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		resp, err := client.Do(req)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		_ = resp.Body.Close()
 		if resp.Header.Get("X-Closing") != "" {
 			closed++
@@ -355,7 +356,7 @@ func TestNoRepetition(t *testing.T) {
 			}
 		}
 		got, err := p.store.SDK().ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		if n := int(writes.Load()); n == 0 || done != 6-n || len(got.Versions) != done {
 			t.Errorf(
 				"%v: of 6 writes, the broken gateway got %d, %d were done, and there are %d versions",

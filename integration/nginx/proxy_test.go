@@ -29,6 +29,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -78,9 +79,9 @@ func startProxy(t testing.TB, secure bool, flags []string, other ...string) *pro
 func (p *proxy) configure(args []string, other ...string) string {
 	p.t.Helper()
 	if _, err := os.Stat(p.store.Path("bin")); err != nil {
-		harness.Must(p.t, os.Mkdir(p.store.Path("bin"), 0o700))
+		must.Succeed(p.t, os.Mkdir(p.store.Path("bin"), 0o700))
 		script := fmt.Sprintf("#!/bin/sh\nPATH=${PATH#*:}\nexec nginx -c %s \"$@\"\n", p.store.Path("nginx.conf"))
-		harness.Must(p.t, os.WriteFile(p.store.Path("bin/nginx"), []byte(script), 0o700))
+		must.Succeed(p.t, os.WriteFile(p.store.Path("bin/nginx"), []byte(script), 0o700))
 		harness.WriteFile(p.t, p.store.Path("nginx.conf"), fmt.Sprintf(nginxConf, p.store.Home))
 	}
 	args = append(args, "--file", p.store.Path("ostor-s3.conf"),
@@ -142,10 +143,10 @@ func (p *proxy) addHTTP() string {
 	p.t.Helper()
 	address := harness.FreeAddress(p.t)
 	b, err := os.ReadFile(p.store.Path("ostor-s3.conf"))
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	text := strings.Replace(string(b), "server {\n", "server {\n    listen "+address+";\n", 1)
 	harness.WriteFile(p.t, p.store.Path("ostor-s3.conf"), text)
-	harness.Must(p.t, syscall.Kill(p.nginx, syscall.SIGHUP))
+	must.Succeed(p.t, syscall.Kill(p.nginx, syscall.SIGHUP))
 	p.waitFor(address)
 	return address
 }
@@ -156,21 +157,21 @@ func (p *proxy) address() string { return harness.Loopback(p.port) }
 func (p *proxy) certificate() {
 	p.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	c := &x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true,
 		DNSNames:  []string{domain, "*." + domain, "*." + conform.WebsiteDomain, consoleDomain},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	c, err = x509.ParseCertificate(der)
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	p.pool = x509.NewCertPool()
 	p.pool.AddCert(c)
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	for name, b := range map[string]*pem.Block{"s3.crt": {Type: "CERTIFICATE", Bytes: der},
 		"s3.key": {Type: "PRIVATE KEY", Bytes: secret}} {
-		harness.Must(p.t, os.WriteFile(p.store.Path(name), pem.EncodeToMemory(b), 0o600))
+		must.Succeed(p.t, os.WriteFile(p.store.Path(name), pem.EncodeToMemory(b), 0o600))
 	}
 }
 

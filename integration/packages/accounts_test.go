@@ -17,6 +17,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 )
 
 // adoption is the time within which the manual promises that all gateways apply a change.
@@ -75,7 +76,7 @@ func typeAndCheck(r *transcript.Reader, transcripts [][]transcript.Step) {
 // newBucketOwner creates an account that has a bucket with versioning.
 func (m *machine) newBucketOwner(address, bucket string) (k harness.Keys) {
 	m.t.Helper()
-	harness.Must(m.t, json.Unmarshal([]byte(m.Run("ostor account create --json "+address)), &k))
+	must.Succeed(m.t, json.Unmarshal([]byte(m.Run("ostor account create --json "+address)), &k))
 	m.Run("ostor bucket create --versioning " + bucket + " --account " + address)
 	return k
 }
@@ -109,7 +110,7 @@ func followEvents(m *machine, r *transcript.Reader) {
 			defer mu.Unlock()
 			last = string(body)
 		})}}
-	harness.Must(m.t, rig.InNetworkOf(m.Pid, func() (err error) {
+	must.Succeed(m.t, rig.InNetworkOf(m.Pid, func() (err error) {
 		hook.Listener, err = net.Listen("tcp", "127.0.0.1:0")
 		return err
 	}))

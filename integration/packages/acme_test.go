@@ -15,6 +15,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // The names and addresses of docs/https.md.
@@ -59,7 +60,7 @@ func startInternet(m *machine) internet {
 	m.Append("/var/cache/bind/zone", "$TTL 60", "@ SOA dns admin 1 60 60 60 60", "@ NS dns", "dns A "+dnsServer)
 	m.Append("/var/cache/bind/zone", commands(m.t, "https.md", "Name the hosts")...)
 	m.Append("/srv/pebble.json", pebbleSettings)
-	harness.Must(m.t, harness.SelfSigned(m.Dir+"/srv/pebble.crt", m.Dir+"/srv/pebble.key", "IP:"+dnsServer))
+	must.Succeed(m.t, harness.SelfSigned(m.Dir+"/srv/pebble.crt", m.Dir+"/srv/pebble.key", "IP:"+dnsServer))
 	m.Run("systemctl start named", "systemd-run --unit pebble -E PEBBLE_VA_NOSLEEP=1 -E PEBBLE_WFE_NONCEREJECT=0 "+
 		"-E PEBBLE_AUTHZREUSE=0 pebble -config /srv/pebble.json -dnsserver "+dnsServer+":53")
 	await(m.t, "Pebble", func() (string, bool) {

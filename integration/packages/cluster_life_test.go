@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"ostor/discovery/configuration"
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -258,7 +258,7 @@ func (m *machine) awaitHosts(want string) {
 			Replica              bool
 		}
 		out := m.Run("ostor cluster hosts --json")
-		harness.Must(m.t, json.Unmarshal([]byte(out), &list))
+		must.Succeed(m.t, json.Unmarshal([]byte(out), &list))
 		var got []string
 		for _, row := range list {
 			if row.Replica {
@@ -276,9 +276,9 @@ func (m *machine) awaitHosts(want string) {
 func (m *machine) layout() string {
 	m.t.Helper()
 	s, err := configuration.Decode([]byte(m.Run("cd " + sharedStore + "/control/configuration; cat $(ls | tail -n 1)")))
-	harness.Must(m.t, err)
+	must.Succeed(m.t, err)
 	b, err := json.Marshal(configuration.State{Storages: s.Storages, Volumes: s.Volumes, Bindings: s.Bindings})
-	harness.Must(m.t, err)
+	must.Succeed(m.t, err)
 	lines := []string{string(b)}
 	for _, host := range s.Hosts {
 		replica, _ := s.Replica(host.ID)

@@ -21,6 +21,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 )
 
 // recipe is a proxy of the manual, with the limits that docs/reference/proxies.md names.
@@ -155,8 +156,8 @@ func (p proxied) checkCompression() {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	_, err := w.Write([]byte(text))
-	harness.Must(p, err)
-	harness.Must(p, w.Close())
+	must.Succeed(p, err)
+	must.Succeed(p, w.Close())
 	for header, body := range map[string]string{"Content-Type: text/plain": text,
 		"Content-Encoding: gzip": packed.String()} {
 		etag := p.send("PUT", photosURL+"text", body, header).Header.Get("ETag")

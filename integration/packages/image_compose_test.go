@@ -14,6 +14,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 )
 
 // composeStyle is a way in which a compose file starts MinIO. $DIR is a directory of the host that
@@ -73,7 +74,7 @@ func styleOfGuide(t *testing.T) composeStyle {
 			Healthcheck    struct{ Test []string }
 		}
 	}
-	harness.Must(t, yaml.Unmarshal([]byte(blocksAsWritten(t, "minio.md", "Change a compose file")[1]), &file))
+	must.Succeed(t, yaml.Unmarshal([]byte(blocksAsWritten(t, "minio.md", "Change a compose file")[1]), &file))
 	s, run := file.Services["minio"], ""
 	for name, value := range s.Environment {
 		run += "-e " + name + "=" + value + " "
@@ -92,7 +93,7 @@ func TestImageForMinIO(t *testing.T) {
 		return e.try("cd ../../dist && " + s.Command)
 	}).Fill("amd64", runtime.GOARCH).FollowPage("minio.md")
 	drive, err := zip.OpenReader("../../internal/miniodrive/testdata/2025.zip")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	defer drive.Close()
 	const (
 		names = "--add-host box.minio:127.0.0.1 "
@@ -102,12 +103,12 @@ func TestImageForMinIO(t *testing.T) {
 		for i, name := range []string{"empty", "drive", "drive"} {
 			t.Logf("like %s, start %d", c.like, i+1)
 			dir := e.dir + "/" + strings.ReplaceAll(c.like, " ", "") + name
-			harness.Must(t, os.MkdirAll(dir, 0o755))
-			harness.Must(t, os.WriteFile(dir+".env",
+			must.Succeed(t, os.MkdirAll(dir, 0o755))
+			must.Succeed(t, os.WriteFile(dir+".env",
 				[]byte("MINIO_ROOT_USER=minio\nMINIO_ROOT_PASSWORD=minio123\n"), 0o600))
 			if i == 1 {
-				harness.Must(t, os.CopyFS(dir, drive))
-				harness.Must(t, os.RemoveAll(dir+"/.minio.sys/tmp")) // MinIO has stopped long ago
+				must.Succeed(t, os.CopyFS(dir, drive))
+				must.Succeed(t, os.RemoveAll(dir+"/.minio.sys/tmp")) // MinIO has stopped long ago
 			}
 			e.run(sandboxed + names + key + "-d " +
 				strings.NewReplacer("$DIR", dir, "$IMAGE", "ostor:minio").Replace(c.run))
@@ -140,7 +141,7 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 	e.run("docker load -i " + built(t, minioImageFile))
 	for name, text := range map[string]string{"user": "minio\n", "password": "minio123\n",
 		"env": "MINIO_ROOT_USER=minio\nMINIO_ROOT_PASSWORD=minio123\n"} {
-		harness.Must(t, os.WriteFile(e.dir+"/"+name, []byte(text), 0o644))
+		must.Succeed(t, os.WriteFile(e.dir+"/"+name, []byte(text), 0o644))
 	}
 	const (
 		confined = sandboxed + "--user 1000:1000 --passwd=false -e HOME=/ --read-only --read-only-tmpfs=false " +
@@ -167,8 +168,8 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 	}
 
 	certs := e.dir + "/certs"
-	harness.Must(t, os.Mkdir(certs, 0o700))
-	harness.Must(t, harness.SelfSigned(certs+"/public.crt", certs+"/private.key", "DNS:localhost"))
+	must.Succeed(t, os.Mkdir(certs, 0o700))
+	must.Succeed(t, harness.SelfSigned(certs+"/public.crt", certs+"/private.key", "DNS:localhost"))
 	for _, place := range []string{"/root/.minio/certs", "/.minio/certs"} {
 		out, _ := e.try(confined + "--rm --timeout 60 -v " + certs + ":" + place + " ostor:minio server /data")
 		contains(t, out, place+"/public.crt: permission denied")
@@ -179,6 +180,6 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 func (u user) status(method, path string) int {
 	u.Helper()
 	reply, err := harness.Request{Method: method, URL: "http://" + u.address + path}.Send(u.Context(), u.network)
-	harness.Must(u, err)
+	must.Succeed(u, err)
 	return reply.Status
 }

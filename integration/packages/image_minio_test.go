@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -23,8 +24,8 @@ func TestImageAsMinIO(t *testing.T) {
 	e := newEngine(t)
 	e.run("docker load -i " + built(t, imageFile))
 	ofRoot := e.dir + "/bound"
-	harness.Must(t, os.Mkdir(ofRoot, 0o755))
-	harness.Must(t, os.WriteFile(e.dir+"/password", []byte("minio123\n"), 0o644))
+	must.Succeed(t, os.Mkdir(ofRoot, 0o755))
+	must.Succeed(t, os.WriteFile(e.dir+"/password", []byte("minio123\n"), 0o644))
 	out, _ := e.try(sandboxed + "--rm -v " + ofRoot + ":/data ostor server /data")
 	contains(t, out, "chown -R 791:0 /data")
 
@@ -59,7 +60,7 @@ func TestImageAsMinIO(t *testing.T) {
 		}
 	}
 
-	harness.Must(t, harness.SelfSigned(ofRoot+"/public.crt", ofRoot+"/private.key", "DNS:localhost"))
+	must.Succeed(t, harness.SelfSigned(ofRoot+"/public.crt", ofRoot+"/private.key", "DNS:localhost"))
 	e.run(sandboxed + "-d --user root -v " + ofRoot + ":/root/.minio/certs ostor server /data")
 	e.awaitHealth()
 	e.run("docker exec ostor curl -kf https://127.0.0.1:9000/minio/health/live")

@@ -11,8 +11,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 )
 
 // The repositories of docs/backup.md.
@@ -251,10 +251,10 @@ func (d *guidedDrill) loseInvoices() {
 
 	before := d.find(d.sh(0, "ostor backup"), `backup of (\S+)`)[1]
 	_, err := u.client().DeleteObject(d.Context(), &s3.DeleteObjectInput{Bucket: new(bucket), Key: new(first)})
-	harness.Must(d, err)
+	must.Succeed(d, err)
 	_, err = u.client().PutObject(d.Context(),
 		&s3.PutObjectInput{Bucket: new(bucket), Key: new(second), Body: strings.NewReader("other")})
-	harness.Must(d, err)
+	must.Succeed(d, err)
 	d.backUpNow()
 	const added, replaced = "add invoices/" + first + "\n", "replace invoices/" + second + "\n" // in any order
 	d.newReader().Fill("2026-12-22T10:00:00.412Z", before).Vary(added+replaced+"|"+replaced+added).

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/transcript"
+	"ostor/internal/testkit/must"
 )
 
 // reader returns somebody who follows the manual on this machine.
@@ -61,7 +61,7 @@ func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
 // of the test's own system, and the programs in bin.
 func (m *machine) onClient(home, command string) (string, error) {
 	bin, err := filepath.Abs("../../bin")
-	harness.Must(m.t, err)
+	must.Succeed(m.t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), rig.Timeout)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "nsenter", "--target", strconv.Itoa(m.Pid), "--net",

@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -53,7 +53,7 @@ func (d *drill) deleteFirst() {
 	d.own = []string{exampleTime, time.Now().Add(time.Second).Format(time.RFC3339Nano)} // backups round up
 	_, err := d.user(d.hosts[0]).client().DeleteObject(d.Context(),
 		&s3.DeleteObjectInput{Bucket: aws.String(photos), Key: &d.objects[0]})
-	harness.Must(d, err)
+	must.Succeed(d, err)
 }
 
 func (d *drill) deleteObject() {

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // changedReply is a reply that differs from a release's reply on purpose.
@@ -124,24 +124,24 @@ func tableEdits(t *testing.T, r releases.Release) *strings.Replacer {
 func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) map[string][]string {
 	s := newSite(t, 1, 1)
 	sources, err := filepath.Glob(filepath.Join(r.Source(t), "integration/conform/*.go"))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	scratch := t.TempDir()
 	// Optimising the table would take longer than running it.
 	args := []string{"test", "-json", "-count=1", "-vet=off", "-gcflags=-N -l", "-run", "^TestRelease$"}
 	add := func(name, text string) {
 		args = append(args, filepath.Join(scratch, name))
-		harness.Must(t, os.WriteFile(filepath.Join(scratch, name), []byte(text), 0o600))
+		must.Succeed(t, os.WriteFile(filepath.Join(scratch, name), []byte(text), 0o600))
 	}
 	runner, err := os.ReadFile("testdata/release_test.go")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	add("release_test.go", string(runner))
 	for _, path := range sources {
 		text, err := os.ReadFile(path)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		add(filepath.Base(path), tableEdits(t, r).Replace(string(text)))
 	}
 	site, err := json.Marshal(s.conformSite(t))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 
 	// In today's module, the table finds its dependencies in Go's cache.
 	test := exec.CommandContext(t.Context(), "go", args...)

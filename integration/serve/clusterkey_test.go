@@ -17,6 +17,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 )
 
 // A store without its cluster key does not start, and the error names the remedy. With a new key it
@@ -36,7 +37,7 @@ func TestReplaceClusterKey(t *testing.T) {
 			return s3.AccessKey, s3.Close()
 		}
 		old, err := serve()
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		if _, err := replaceKey(t, c, dir); !errors.Is(err, fault.Exists) {
 			t.Errorf("while the key is there: %v", err)
 		}
@@ -62,9 +63,9 @@ func TestReplaceClusterKey(t *testing.T) {
 func replaceKey(t *testing.T, c daemon.Config, dir string) (int, error) {
 	t.Helper()
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	v, err := daemon.FindVolume(e.FS, "")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	changed, err := daemon.ReplaceClusterKey(t.Context(), e, v)
 	return len(changed), err
 }
@@ -76,7 +77,7 @@ func TestLostObjectKey(t *testing.T) {
 	c, dir := smallStore(t)
 	file := filepath.Join(dir, daemon.KeyFile)
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	client := harness.SDK(server.Endpoint, keysOf(server))
 	if _, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String("box")}); err != nil {
 		t.Fatal(err)
@@ -85,10 +86,10 @@ func TestLostObjectKey(t *testing.T) {
 		Body: strings.NewReader("secret"), ServerSideEncryption: types.ServerSideEncryptionAes256}); err != nil {
 		t.Fatal(err)
 	}
-	harness.Must(t, server.Close())
+	must.Succeed(t, server.Close())
 	old, err := os.ReadFile(file)
-	harness.Must(t, err)
-	harness.Must(t, os.Remove(file))
+	must.Succeed(t, err)
+	must.Succeed(t, os.Remove(file))
 	if _, err := replaceKey(t, c, dir); err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +98,7 @@ func TestLostObjectKey(t *testing.T) {
 		t.Errorf("without the old key: %v", err)
 	}
 	for name, b := range map[string][]byte{"-2": old, "-2.ready": nil} {
-		harness.Must(t, os.WriteFile(file+name, b, 0o600))
+		must.Succeed(t, os.WriteFile(file+name, b, 0o600))
 	}
 	err = rig.Wait.Retry(t.Context(), func() error { return readSecret(server, "k") })
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // TestConfigAgreesWithTheFirstStart has no store yet. The user has no privileges, in a network of
@@ -36,8 +37,8 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 			s := rig.NewSmallStore(t)
 			s.Dir = "" // without an argument, the store is ./ostor-data
 			dir := s.Home
-			harness.Must(t, os.Mkdir(dir+"/foreign", 0o700))
-			harness.Must(t, os.WriteFile(dir+"/foreign/file", nil, 0o600))
+			must.Succeed(t, os.Mkdir(dir+"/foreign", 0o700))
+			must.Succeed(t, os.WriteFile(dir+"/foreign/file", nil, 0o600))
 			ostor := func(command string) *exec.Cmd {
 				cmd := s.Command("ostor", strings.Fields(command+" --listen 0.0.0.0:0 "+args)...)
 				cmd.Dir = dir

@@ -11,6 +11,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // configCases are lines of a configuration file, with the servers that refuse them. $D is a
@@ -59,7 +60,7 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 	longtest.Only(t, "builds the program, and starts it many times")
 	programs := rig.Today(t)
 	cert, key, err := harness.LoopbackCertificate()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for lines, refusing := range configCases {
 		t.Run(lines, func(t *testing.T) {
 			t.Parallel()

@@ -17,6 +17,7 @@ import (
 	"ostor/integration/internal/rig"
 	"ostor/internal/base/hostdisk"
 	"ostor/internal/rpc"
+	"ostor/internal/testkit/must"
 )
 
 // TestFullDisk kills and stops a server on real file systems that also have its local directory and
@@ -70,7 +71,7 @@ func restartOnFullDisk(t *testing.T, disk string) {
 		// Processes of one generation must not give out the same version ids.
 		s.Delete("/bucket/key")
 		listing, err := harness.ListAll(t.Context(), s.SDK(harness.NoRetries), "bucket", 1000)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		marker := listing.Of("key").Markers[0]
 		if !*marker.IsLatest || *marker.VersionId <= newest {
 			t.Errorf("start %d: got the delete marker %s, want a current one after %s", i, *marker.VersionId, newest)
@@ -80,7 +81,7 @@ func restartOnFullDisk(t *testing.T, disk string) {
 	pingNameServer(t, disk)
 
 	// Deleted objects make room for new ones. Only the inodes of others must go.
-	harness.Must(t, os.RemoveAll(filepath.Join(disk, "empty")))
+	must.Succeed(t, os.RemoveAll(filepath.Join(disk, "empty")))
 	for _, version := range versions[starts:] {
 		s.Delete("/bucket/key?versionId=" + version)
 	}
@@ -107,7 +108,7 @@ func mountDisk(t *testing.T, command string) string {
 // fillDisk takes all free bytes, and all inodes unless they have no limit.
 func fillDisk(t *testing.T, disk string) {
 	f, err := os.OpenFile(filepath.Join(disk, "other"), os.O_WRONLY, 0)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	defer f.Close()
 	settledUse(t, disk) // otherwise btrfs has free space again a moment later
 	for n := int64(8 << 20); n >= 4096; {
@@ -116,7 +117,7 @@ func fillDisk(t *testing.T, disk string) {
 		}
 	}
 	figures, err := hostdisk.Of(disk)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for figures.FreeFiles != math.MaxUint64 {
 		empty, err := os.CreateTemp(filepath.Join(disk, "empty"), "")
 		if errors.Is(err, syscall.ENOSPC) {
@@ -132,9 +133,9 @@ func fillDisk(t *testing.T, disk string) {
 func pingNameServer(t *testing.T, disk string) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(disk, "s3/services/0800000000000000/gen/0000000001/owner"))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	owner, err := discovery.DecodeOwner(b)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	c := rpc.NewClient(rpc.ClientOptions{Address: owner.Addresses[0], Service: uint64(owner.Service),
 		Generation: uint64(owner.Generation)})
 	defer c.Close()

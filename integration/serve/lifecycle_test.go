@@ -22,6 +22,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestLifecycle applies lifecycle rules to a store with two storage classes, where a day lasts a
@@ -36,40 +37,40 @@ func TestLifecycle(t *testing.T) {
 	if err == nil {
 		err = first.Close()
 	}
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	fsys, err := fsbackend.NewOS(dir)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	volumes, err := discovery.Volumes(fsys)
 	if err != nil || len(volumes) != 1 {
 		t.Fatalf("%v, %v", volumes, err)
 	}
 	volume, err := discovery.AddClass(fsys, volumes[0], 1, 2, discovery.Attributes{})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	second := discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"}
 	if _, err := discovery.PutSettings(fsys, second); err != nil {
 		t.Fatal(err)
 	}
 	server, err := ostor.Start(t.Context(),
 		ostor.Options{Dir: dir, Config: &c, OnLost: func(err error) { t.Error(err) }})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	stop := sync.OnceValue(server.Close)
 	defer stop()
 	ctx := t.Context()
 	box := aws.String("box")
 	client := harness.SDK(server.Endpoint, keysOf(server))
 	_, err = client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: box})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	data := make([]byte, 6<<20)
 	_, _ = rand.Read(data)
 	contents := map[string][]byte{"keep/small": data[:100], "move/small": data[:100], "move/block": data[:200_000],
 		"tmp/small": data[:100], "tmp/block": data[:200_000]}
 	for key, body := range contents {
 		_, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: box, Key: &key, Body: bytes.NewReader(body)})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 	}
 	upload := func(key string) *string {
 		u, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: box, Key: &key})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		return u.UploadId
 	}
 	complete := func(key string, id *string, etags ...*string) {
@@ -79,7 +80,7 @@ func TestLifecycle(t *testing.T) {
 		}
 		_, err := client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{Bucket: box, Key: &key,
 			UploadId: id, MultipartUpload: done})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 	}
 	contents["move/parts"] = data
 	id := upload("move/parts")
@@ -87,7 +88,7 @@ func TestLifecycle(t *testing.T) {
 	for i, part := range [][]byte{data[:5<<20], data[5<<20:]} {
 		p, err := client.UploadPart(ctx, &s3.UploadPartInput{Bucket: box, Key: aws.String("move/parts"), UploadId: id,
 			PartNumber: aws.Int32(int32(i + 1)), Body: bytes.NewReader(part)})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		etags = append(etags, p.ETag)
 	}
 	complete("move/parts", id, etags...)
@@ -95,7 +96,7 @@ func TestLifecycle(t *testing.T) {
 	id = upload("move/pieces")
 	copied, err := client.UploadPartCopy(ctx, &s3.UploadPartCopyInput{Bucket: box, Key: aws.String("move/pieces"),
 		UploadId: id, PartNumber: aws.Int32(1), CopySource: aws.String("box/move/parts")})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	complete("move/pieces", id, copied.CopyPartResult.ETag)
 	upload("tmp/never-completed")
 
@@ -113,7 +114,7 @@ func TestLifecycle(t *testing.T) {
 			rule("move/", types.LifecycleRule{Transitions: []types.Transition{{Days: aws.Int32(1),
 				StorageClass: types.TransitionStorageClassStandardIa}}}),
 		}}})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 
 	rig.Wait.Every(300*time.Millisecond).For(t, "the effect of the rules", func() error {
 		wrong := ""
@@ -122,9 +123,9 @@ func TestLifecycle(t *testing.T) {
 			if _, gone := errors.AsType[*types.NoSuchKey](err); gone && key[:3] == "tmp" {
 				continue
 			}
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			read, err := io.ReadAll(got.Body)
-			harness.Must(t, errors.Join(err, got.Body.Close()))
+			must.Succeed(t, errors.Join(err, got.Body.Close()))
 			if !bytes.Equal(read, body) {
 				t.Fatalf("%s has other bytes", key)
 			}
@@ -134,19 +135,19 @@ func TestLifecycle(t *testing.T) {
 			}
 		}
 		uploads, err := client.ListMultipartUploads(ctx, &s3.ListMultipartUploadsInput{Bucket: box})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		if wrong != "" || len(uploads.Uploads) > 0 {
 			return fmt.Errorf("%q is wrong, and there are %d uploads", wrong, len(uploads.Uploads))
 		}
 		return nil
 	})
-	harness.Must(t, stop())
+	must.Succeed(t, stop())
 	links := 0
 	for _, s := range startNameServers(t, c, dir, volume) {
-		harness.Must(t, s.Name.(interface{ Check(context.Context) error }).Check(ctx))
+		must.Succeed(t, s.Name.(interface{ Check(context.Context) error }).Check(ctx))
 		for _, id := range volume.Class(1) {
 			page, err := s.Name.ListLinks(ctx, id, [16]byte{}, [16]byte{0xff})
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			links += len(page.Objects)
 		}
 	}
@@ -160,10 +161,10 @@ func TestLifecycle(t *testing.T) {
 func startNameServers(t *testing.T, c daemon.Config, dir string, v discovery.Volume) []*daemon.Service {
 	t.Helper()
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	topology, err := e.Topology(v)
-	harness.Must(t, err)
-	harness.Must(t, e.OwnAll(t.Context(), v.Names))
+	must.Succeed(t, err)
+	must.Succeed(t, e.OwnAll(t.Context(), v.Names))
 	services, err := e.StartNames(t.Context(), v, topology)
 	t.Cleanup(func() {
 		for _, s := range services {
@@ -173,6 +174,6 @@ func startNameServers(t *testing.T, c daemon.Config, dir string, v discovery.Vol
 		}
 		_ = topology.Close()
 	})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return services
 }

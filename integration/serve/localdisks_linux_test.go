@@ -19,6 +19,7 @@ import (
 	"ostor/integration/internal/rig"
 	"ostor/internal/base/hostdisk"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // loopDisks has commands for mountDisk.
@@ -49,11 +50,11 @@ func TestStoreFillsItsDisk(t *testing.T) {
 			for s.each("PUT", stored, stored+100, 1) == nil {
 				stored += 100
 			}
-			harness.Must(t, s.each("DELETE", 0, stored, 2))
+			must.Succeed(t, s.each("DELETE", 0, stored, 2))
 			rig.Wait.Every(time.Second).For(t, "room for new objects", func() error {
 				return s.each("PUT", stored, stored+100, 1)
 			})
-			harness.Must(t, s.each("GET", 1, stored, 2))
+			must.Succeed(t, s.each("GET", 1, stored, 2))
 			s.Stop()
 		})
 	}
@@ -70,16 +71,16 @@ func TestSpaceComesBack(t *testing.T) {
 			const count, deletedBytes = 800, 400 * loopObjectBytes
 			disk := mountDisk(t, mount)
 			s := startLoopStore(t, disk)
-			harness.Must(t, s.each("PUT", 0, count, 1))
+			must.Succeed(t, s.each("PUT", 0, count, 1))
 			// Further objects push the first ones out of the log, into their blocks.
-			harness.Must(t, s.each("PUT", count, count+200, 1))
+			must.Succeed(t, s.each("PUT", count, count+200, 1))
 			var said int64
 			rig.Wait.For(t, "the used space", func() (err error) {
 				said, err = s.total(t.Context())
 				return err
 			})
 			used := settledUse(t, disk)
-			harness.Must(t, s.each("DELETE", 0, count, 2))
+			must.Succeed(t, s.each("DELETE", 0, count, 2))
 			rig.Wait.Every(time.Second).For(t, "the space of deleted objects", func() error {
 				total, err := s.total(t.Context())
 				claimed := said - total
@@ -90,7 +91,7 @@ func TestSpaceComesBack(t *testing.T) {
 				}
 				return err
 			})
-			harness.Must(t, s.each("GET", 1, count, 2))
+			must.Succeed(t, s.each("GET", 1, count, 2))
 			s.Stop()
 		})
 	}
@@ -103,27 +104,27 @@ func TestReserveOfOneExtent(t *testing.T) {
 	needMounts(t)
 	disk := mountDisk(t, loopDisks["btrfs"])
 	s := startLoopStore(t, disk)
-	harness.Must(t, s.each("PUT", 0, 10, 1))
+	must.Succeed(t, s.each("PUT", 0, 10, 1))
 	s.Stop()
 	reserves, err := filepath.Glob(filepath.Join(disk, "s3/services/*/gen/*/reserve"))
 	if len(reserves) != 2 {
 		t.Fatalf("reserves: %q, %v", reserves, err)
 	}
 	for _, name := range reserves {
-		harness.Must(t, os.Remove(name))
+		must.Succeed(t, os.Remove(name))
 		f, err := os.Create(name)
-		harness.Must(t, err)
-		harness.Must(t, unix.Fallocate(int(f.Fd()), 0, 0, 16<<20))
-		harness.Must(t, f.Truncate(1<<20))
-		harness.Must(t, f.Close())
+		must.Succeed(t, err)
+		must.Succeed(t, unix.Fallocate(int(f.Fd()), 0, 0, 16<<20))
+		must.Succeed(t, f.Truncate(1<<20))
+		must.Succeed(t, f.Close())
 	}
 	fillDisk(t, disk)
 	s.Serve()
-	harness.Must(t, s.each("DELETE", 0, 5, 1))
+	must.Succeed(t, s.each("DELETE", 0, 5, 1))
 	fillDisk(t, disk)
-	harness.Must(t, s.each("DELETE", 5, 9, 1))
-	harness.Must(t, s.each("GET", 9, 10, 1))
-	harness.Must(t, os.Remove(filepath.Join(disk, "other")))
+	must.Succeed(t, s.each("DELETE", 5, 9, 1))
+	must.Succeed(t, s.each("GET", 9, 10, 1))
+	must.Succeed(t, os.Remove(filepath.Join(disk, "other")))
 	s.Stop()
 }
 
@@ -189,13 +190,13 @@ func (s *loopStore) total(ctx context.Context) (int64, error) {
 // the work that it had put off.
 func settledUse(t *testing.T, disk string) int64 {
 	dir, err := os.Open(disk)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	defer dir.Close()
 	for range 2 {
 		_ = unix.Syncfs(int(dir.Fd())) // also returns the refusals that other programs have had
 	}
 	figures, err := hostdisk.Of(disk)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return figures.Size - figures.Free
 }
 

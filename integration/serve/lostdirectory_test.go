@@ -13,10 +13,10 @@ import (
 
 	"ostor"
 	"ostor/daemon"
-	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // linkedStore is a small store, with the link that each of its names must have.
@@ -45,11 +45,11 @@ func (st *linkedStore) with(fn func(ns cluster.NameServer, os cluster.ObjectServ
 		st.Fatal(err)
 	}
 	running, err := daemon.FindRunning(st.config, st.dir)
-	harness.Must(st, err)
+	must.Succeed(st, err)
 	names, err := running.NameServers()
-	harness.Must(st, err)
+	must.Succeed(st, err)
 	objects, err := running.ObjectServer(cluster.NewServiceID(cluster.TypeObject, 0))
-	harness.Must(st, err)
+	must.Succeed(st, err)
 	fn(names[0], objects)
 	if err := errors.Join(running.Close(), s3.Close()); err != nil {
 		st.Error(err)
@@ -62,12 +62,12 @@ func (st *linkedStore) fill(ns cluster.NameServer, os cluster.ObjectServer) {
 	for i := range 20 {
 		key := fmt.Sprint("k", i)
 		l := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 0), Object: cluster.NewObjectID()}
-		harness.Must(st, ns.Guard(st.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+		must.Succeed(st, ns.Guard(st.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
 		_, err := os.CreateObject(st.Context(), l.Object, int64(len(key)), strings.NewReader(key))
-		harness.Must(st, err)
+		must.Succeed(st, err)
 		_, err = ns.CreateEntry(st.Context(), cluster.CreateEntryRequest{Bucket: 1, Entry: cluster.Entry{Key: key,
 			Modified: time.Now(), Size: int64(len(key)), ETag: "x", Content: l}})
-		harness.Must(st, err)
+		must.Succeed(st, err)
 		st.links[key] = l
 	}
 }
@@ -107,34 +107,34 @@ func TestStartWithLostDirectory(t *testing.T) {
 				!strings.Contains(err.Error(), "accept-loss DIR --service "+id.String()) {
 				t.Errorf("service %s, %s: %v", id, what, err)
 				if err == nil {
-					harness.Must(st, s3.Close())
+					must.Succeed(st, s3.Close())
 				}
 			}
 		}
-		harness.Must(st, os.Rename(dir, aside))
+		must.Succeed(st, os.Rename(dir, aside))
 		refused("no folder")
-		harness.Must(st, os.Mkdir(dir, 0o700))
+		must.Succeed(st, os.Mkdir(dir, 0o700))
 		refused("an empty folder")
 		b, err := os.ReadFile(filepath.Join(aside, "volume"))
-		harness.Must(st, err)
-		harness.Must(st, os.WriteFile(filepath.Join(dir, "volume"), b, 0o600))
+		must.Succeed(st, err)
+		must.Succeed(st, os.WriteFile(filepath.Join(dir, "volume"), b, 0o600))
 		refused("only the volume file")
-		harness.Must(st, errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
+		must.Succeed(st, errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
 		st.with(st.read)
 
-		harness.Must(st, errors.Join(os.Rename(dir, aside), os.Mkdir(dir, 0o700)))
+		must.Succeed(st, errors.Join(os.Rename(dir, aside), os.Mkdir(dir, 0o700)))
 		e, err := daemon.OpenEnv(st.config, st.dir, slog.New(slog.DiscardHandler))
-		harness.Must(st, err)
-		harness.Must(st, e.AcceptLoss(t.Context(), id))
+		must.Succeed(st, err)
+		must.Succeed(st, e.AcceptLoss(t.Context(), id))
 		st.with(func(ns cluster.NameServer, _ cluster.ObjectServer) {
 			if _, err := ns.Lookup(t.Context(), cluster.LookupRequest{Bucket: 1, Key: "k1"}); errors.Is(err,
 				fault.NotFound) != (id.Type() == cluster.TypeName) {
 				t.Errorf("without service %s: %v", id, err)
 			}
 		})
-		harness.Must(st, errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
+		must.Succeed(st, errors.Join(os.RemoveAll(dir), os.Rename(aside, dir)))
 		refused("an older copy")
-		harness.Must(st, e.AcceptLoss(t.Context(), id))
+		must.Succeed(st, e.AcceptLoss(t.Context(), id))
 		st.with(st.read)
 	}
 }
@@ -148,7 +148,7 @@ func TestStartOldVolume(t *testing.T) {
 	if err != nil || len(marks) != 1 {
 		t.Fatalf("%q, %v", marks, err)
 	}
-	harness.Must(st, os.RemoveAll(marks[0]))
+	must.Succeed(st, os.RemoveAll(marks[0]))
 	st.with(st.read)
 	if _, err := os.Stat(marks[0]); err != nil {
 		t.Errorf("the volume does not remember: %v", err)

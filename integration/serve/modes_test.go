@@ -15,6 +15,7 @@ import (
 	"ostor"
 	"ostor/daemon"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // oneVolume returns the settings of a container whose only volume has the store and the files of
@@ -55,9 +56,9 @@ func TestStartAfterModesWereLost(t *testing.T) {
 	c := oneVolume(t, dir)
 	c.Metrics = "127.0.0.1:0"
 	c.MetricsToken = filepath.Join(c.Local, "token")
-	harness.Must(t, errors.Join(os.Mkdir(c.Local, 0o700), os.WriteFile(c.MetricsToken, []byte("t"), 0o600)))
+	must.Succeed(t, errors.Join(os.Mkdir(c.Local, 0o700), os.WriteFile(c.MetricsToken, []byte("t"), 0o600)))
 	first, err := startOnce(t, c, dir)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for _, modes := range []string{"g+rwX", "777", "u=rwX,go=rX"} { // the last as after a copy
 		harness.Run(t, exec.Command("chmod", "-R", modes, dir))
 		again, err := startOnce(t, c, dir)
@@ -88,7 +89,7 @@ func TestStartInClutter(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"#recycle", ".snapshot", ".gitkeep", "._.DS_Store", "$RECYCLE.BIN", ".Trash-1000"} {
-		harness.Must(t, os.Mkdir(filepath.Join(dir, name), 0o700))
+		must.Succeed(t, os.Mkdir(filepath.Join(dir, name), 0o700))
 	}
 	for _, wantNew := range []bool{true, false} {
 		for _, path := range allPaths(t, dir) {
@@ -111,7 +112,7 @@ func TestMinIOStaysUntouched(t *testing.T) {
 	top := t.TempDir()
 	drive := filepath.Join(top, "disk1")
 	for _, name := range []string{".minio.sys", "photos", "volumes"} {
-		harness.Must(t, os.MkdirAll(filepath.Join(drive, name), 0o700))
+		must.Succeed(t, os.MkdirAll(filepath.Join(drive, name), 0o700))
 	}
 	before := allPaths(t, top)
 	apart, elsewhere := smallStore(t)
@@ -161,7 +162,7 @@ func TestVolumeOfAnotherOwner(t *testing.T) {
 	}
 	dir := t.TempDir()
 	for _, mode := range []fs.FileMode{0o755, 0o700} {
-		harness.Must(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, mode)))
+		must.Succeed(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, mode)))
 		// The path of the test program leads through directories that only root can enter.
 		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^TestVolumeOfAnotherOwner$")
 		cmd.Dir = "/"

@@ -15,6 +15,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -40,7 +41,7 @@ func twoHostsOnSSHFS(t *testing.T, options ...string) (first, second *rig.Store)
 	}
 	disk := t.TempDir()
 	ssh := filepath.Join(t.TempDir(), "ssh")
-	harness.Must(t, os.WriteFile(ssh, []byte("#!/bin/sh\nexec /usr/lib/openssh/sftp-server\n"), 0o700))
+	must.Succeed(t, os.WriteFile(ssh, []byte("#!/bin/sh\nexec /usr/lib/openssh/sftp-server\n"), 0o700))
 	options = append(options, "dcache_timeout=300", "ssh_command="+ssh)
 	mount := func() *rig.Store {
 		point := t.TempDir()
@@ -90,7 +91,7 @@ func TestStoreInMemory(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "it starts an agent")
 	dir, err := os.MkdirTemp("/dev/shm", "ostor")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	h := storeOn(t, dir)
 

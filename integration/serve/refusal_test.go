@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestHoldersLearnNoReason checks that a refusal names the signer only to the signer. Anybody may
@@ -24,9 +25,9 @@ func TestHoldersLearnNoReason(t *testing.T) {
 	ctx := t.Context()
 	client, err := minio.New(strings.TrimPrefix(s.Endpoint, "http://"),
 		&minio.Options{Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, "")})
-	harness.Must(t, err)
-	harness.Must(t, client.MakeBucket(ctx, "box", minio.MakeBucketOptions{}))
-	harness.Must(t, client.SetBucketPolicy(ctx, "box", `{"Version":"2012-10-17","Statement":[{"Effect":"Deny",`+
+	must.Succeed(t, err)
+	must.Succeed(t, client.MakeBucket(ctx, "box", minio.MakeBucketOptions{}))
+	must.Succeed(t, client.SetBucketPolicy(ctx, "box", `{"Version":"2012-10-17","Statement":[{"Effect":"Deny",`+
 		`"Principal":"*","Action":["s3:PutObject","s3:ListBucket"],`+
 		`"Resource":["arn:aws:s3:::box","arn:aws:s3:::box/*"]}]}`))
 	check := func(q harness.Request, want string) {
@@ -39,26 +40,26 @@ func TestHoldersLearnNoReason(t *testing.T) {
 	for _, method := range []string{"PUT", "GET"} {
 		check(harness.Request{Method: method, URL: s.Endpoint + "/box/k", Keys: keysOf(s)}, "User: arn:")
 		u, err := client.Presign(ctx, method, "box", "k", time.Hour, nil)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		check(harness.Request{Method: method, URL: u.String()}, "Access Denied.<")
 	}
 
 	policy := minio.NewPostPolicy()
-	harness.Must(t, policy.SetBucket("box"))
-	harness.Must(t, policy.SetKey("k"))
-	harness.Must(t, policy.SetExpires(time.Now().Add(time.Hour)))
+	must.Succeed(t, policy.SetBucket("box"))
+	must.Succeed(t, policy.SetKey("k"))
+	must.Succeed(t, policy.SetExpires(time.Now().Add(time.Hour)))
 	u, fields, err := client.PresignedPostPolicy(ctx, policy)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
 	for name, value := range fields {
-		harness.Must(t, form.WriteField(name, value))
+		must.Succeed(t, form.WriteField(name, value))
 	}
 	file, err := form.CreateFormFile("file", "k")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	_, err = io.WriteString(file, "x")
-	harness.Must(t, err)
-	harness.Must(t, form.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, form.Close())
 	check(harness.Request{Method: "POST", URL: u.String(), Body: body.String(),
 		Header: []string{"Content-Type: " + form.FormDataContentType()}}, "Access Denied.<")
 }

@@ -16,6 +16,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // storeWithFile returns a store whose commands read their settings from a file, which does not
@@ -62,7 +63,7 @@ func TestHangupReloadsServe(t *testing.T) {
 func TestHangupAtStart(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
-	harness.Must(t, unix.Mkfifo(s.Path(settingsFile), 0o600))
+	must.Succeed(t, unix.Mkfifo(s.Path(settingsFile), 0o600))
 	p := harness.Start(t, s.ServeCommand(), syscall.SIGKILL)
 	var pipe *os.File
 	rig.Wait.For(t, "the program to open the pipe", func() (err error) {
@@ -70,7 +71,7 @@ func TestHangupAtStart(t *testing.T) {
 		return err
 	})
 	p.Signal(syscall.SIGHUP)
-	harness.Must(t, pipe.Close())
+	must.Succeed(t, pipe.Close())
 	p.Served(t, rig.Timeout)
 	rig.AwaitLog(t, p, "cannot be read again")
 }
@@ -87,7 +88,7 @@ func TestHangupReloadsAgent(t *testing.T) {
 	first := awaitChild(t, agent, "ostor-os", 0)
 	awaitChild(t, agent, "ostor-ns", 0)
 	reload(t, s, agent.Process, "log: info", "need_restart=0")
-	harness.Must(t, syscall.Kill(first, syscall.SIGKILL))
+	must.Succeed(t, syscall.Kill(first, syscall.SIGKILL))
 	awaitChild(t, agent, "ostor-os", first)
 	logs := func(process string) bool {
 		return regexp.MustCompile(`level=INFO.* process=` + process).MatchString(agent.Log())
@@ -125,13 +126,13 @@ func TestHangupOfTerminal(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	defer window.Close()
-	harness.Must(t, unix.IoctlSetPointerInt(int(window.Fd()), unix.TIOCSPTLCK, 0))
+	must.Succeed(t, unix.IoctlSetPointerInt(int(window.Fd()), unix.TIOCSPTLCK, 0))
 	n, err := unix.IoctlGetInt(int(window.Fd()), unix.TIOCGPTN)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|syscall.O_NOCTTY, 0)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	defer terminal.Close()
 
 	harness.WriteFile(t, s.Path(settingsFile), "")
@@ -139,11 +140,11 @@ func TestHangupOfTerminal(t *testing.T) {
 	cmd.Stdout = terminal
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true, Ctty: 1}
 	p := harness.Start(t, cmd, syscall.SIGKILL)
-	harness.Must(t, terminal.Close()) // so that the read ends with the program
+	must.Succeed(t, terminal.Close()) // so that the read ends with the program
 	_, err = io.ReadFull(window, make([]byte, 1))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	reload(t, s, p, "", "reloaded the settings")
-	harness.Must(t, window.Close())
+	must.Succeed(t, window.Close())
 	rig.AwaitExit(t, p, 0)
 	rig.AwaitLog(t, p, "the terminal has closed")
 }

@@ -21,8 +21,8 @@ import (
 
 	"ostor/discovery"
 	"ostor/discovery/removal"
-	"ostor/integration/internal/harness"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -128,21 +128,21 @@ func TestRemoveObjectServer(t *testing.T) {
 	client := func(name string) *removalClient {
 		core, err := minio.NewCore(strings.TrimPrefix(s3.Endpoint, "http://"),
 			&minio.Options{Creds: credentials.NewStaticV4(s3.AccessKey, s3.SecretKey, ""), MaxRetries: 1})
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		return &removalClient{core, "photos", name, rand.New(rand.NewPCG(seed, uint64(name[0]))),
 			map[string][sha256.Size]byte{}}
 	}
 	clients := []*removalClient{client("a"), client("b"), client("c")}
-	harness.Must(t, clients[0].s3.MakeBucket(t.Context(), "photos", minio.MakeBucketOptions{}))
+	must.Succeed(t, clients[0].s3.MakeBucket(t.Context(), "photos", minio.MakeBucketOptions{}))
 	unfinished, err := clients[0].s3.NewMultipartUpload(t.Context(), "photos", "running", minio.PutObjectOptions{})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	part, sum := clients[0].body(300 << 10)
 	done, err := clients[0].s3.PutObjectPart(t.Context(), "photos", "running", unfinished, 1, bytes.NewReader(part),
 		int64(len(part)), minio.PutObjectPartOptions{})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for _, c := range clients {
 		for range 60 {
-			harness.Must(t, c.step(t.Context()))
+			must.Succeed(t, c.step(t.Context()))
 		}
 	}
 	working, stop := context.WithCancel(t.Context())
@@ -169,7 +169,7 @@ func TestRemoveObjectServer(t *testing.T) {
 			t.Fatalf("%+v, %v", p, err)
 		}
 		stopping := removal.Stopping{Dead: time.Minute}
-		harness.Must(t, removal.DeleteFiles(t.Context(), fsys, v.ID, id, stopping))
+		must.Succeed(t, removal.DeleteFiles(t.Context(), fsys, v.ID, id, stopping))
 		if _, err := os.Stat(filepath.Join(dir, discovery.ServiceDir(id))); !os.IsNotExist(err) {
 			t.Errorf("the files of %s exist: %v", id, err)
 		}

@@ -17,6 +17,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // TestRemovedFilesComeBack does what GlusterFS can do when a server returns: the files that were
@@ -80,7 +81,7 @@ func wantObjects(t *testing.T, s *rig.Store, want map[string]string) {
 	t.Helper()
 	listed, err := harness.Objects(t.Context(), s.SDK(harness.NoRetries),
 		&awss3.ListObjectsV2Input{Bucket: aws.String("bucket")})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	var keys []string
 	for _, o := range listed {
 		keys = append(keys, *o.Key)

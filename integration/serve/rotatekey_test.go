@@ -27,6 +27,7 @@ import (
 	"ostor/integration/internal/rig"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 )
 
 // TestRotateClusterKey replaces the cluster key while clients send requests. None may fail, also
@@ -37,18 +38,18 @@ func TestRotateClusterKey(t *testing.T) {
 	c, dir := smallStore(t)
 	c.Names = 2
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	ctx := t.Context()
 	running := connect(t, c, dir)
 	users, err := running.Accounts()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	first, err := users.FindEmail(ctx, ostor.FirstUser)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	temporary, err := users.CreateSession(ctx, account.NewSession{User: first.ID, Duration: time.Hour,
 		Parent: server.AccessKey})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	old, err := os.ReadFile(filepath.Join(dir, daemon.KeyFile))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	permanent := harness.SDK(server.Endpoint, keysOf(server), harness.NoRetries)
 	session := harness.SDK(server.Endpoint, harness.Keys{AccessKey: temporary.AccessKey, SecretKey: temporary.Secret,
 		SessionToken: temporary.Token}, harness.NoRetries)
@@ -60,7 +61,7 @@ func TestRotateClusterKey(t *testing.T) {
 			Body: strings.NewReader("secret"), ServerSideEncryption: types.ServerSideEncryptionAes256})
 		return err
 	}
-	harness.Must(t, put(permanent, "first"))
+	must.Succeed(t, put(permanent, "first"))
 	var clients sync.WaitGroup
 	working, stop := context.WithCancel(ctx)
 	defer stop()
@@ -81,7 +82,7 @@ func TestRotateClusterKey(t *testing.T) {
 		t.Helper()
 		before := requests.Load()
 		err := daemon.RotateClusterKey(ctx, c, dir, endSessions, func(text string) { t.Log(text) })
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		rig.Wait.Until(t, "a request after the rotation", func() bool {
 			return working.Err() != nil || requests.Load() > before
 		})
@@ -110,11 +111,11 @@ func TestRotateClusterKey(t *testing.T) {
 	}
 	// With the old key alone, no secret opens.
 	before, err := account.New(account.Options{Topology: running, Keys: account.OneKey(old)})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	if _, err := before.Get(ctx, first.ID); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("the old key still opens secrets: %v", err)
 	}
-	harness.Must(t, server.Close())
+	must.Succeed(t, server.Close())
 	again := startStore(t, c, dir)
 	if again.SecretKey != server.SecretKey {
 		t.Error("the first user has other keys after a restart")
@@ -131,17 +132,17 @@ func TestRotateClusterKey(t *testing.T) {
 func keyOf(t *testing.T, running *daemon.Running, key string) sse.KeyID {
 	t.Helper()
 	names, err := running.NameServerOfBucket("box")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	b, err := names.GetBucket(t.Context(), "box")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	keys, err := running.KeysFor(b.ID, key)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	e, err := keys.Lookup(t.Context(), cluster.LookupRequest{Bucket: b.ID, Key: key})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for _, a := range e.Attrs {
 		if a.ID == cluster.AttrSSE {
 			envelope, err := sse.DecodeEnvelope(a.Value)
-			harness.Must(t, err)
+			must.Succeed(t, err)
 			return envelope.Outer
 		}
 	}
@@ -173,7 +174,7 @@ func TestRotateLocalKey(t *testing.T) {
 		t.Helper()
 		key := make([]byte, account.KeyBytes)
 		rand.Read(key)
-		harness.Must(t, os.WriteFile(name, key, 0o600))
+		must.Succeed(t, os.WriteFile(name, key, 0o600))
 	}
 	write(c.Key)
 	server := startStore(t, c, dir)
@@ -185,10 +186,10 @@ func TestRotateLocalKey(t *testing.T) {
 			t.Errorf("without a new key: %v", err)
 		}
 		write(name)
-		harness.Must(t, rotate())
+		must.Succeed(t, rotate())
 	}
 	users, err := connect(t, c, dir).Accounts()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	if u, err := users.FindEmail(t.Context(), ostor.FirstUser); err != nil || u.Keys[0].Secret != server.SecretKey {
 		t.Errorf("after two rotations: %+v, %v", u, err)
 	}
@@ -215,10 +216,10 @@ func TestLostNewestKey(t *testing.T) {
 		return s3.AccessKey, s3.Close()
 	}
 	first, err := serve()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	old, err := os.ReadFile(key)
-	harness.Must(t, err)
-	harness.Must(t, os.Remove(key+"-2"))
+	must.Succeed(t, err)
+	must.Succeed(t, os.Remove(key+"-2"))
 	if _, err := serve(); err == nil || !strings.Contains(err.Error(), "new-cluster-key") {
 		t.Errorf("without the newest key: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestGatewayFollowsSettings switches signature version 2 off and on for the cluster while a
@@ -20,11 +21,11 @@ func TestGatewayFollowsSettings(t *testing.T) {
 	c, dir := smallStore(t)
 	s3 := startStore(t, c, dir)
 	fsys, err := fsbackend.NewOS(dir)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	refused := func() bool {
 		reply, err := harness.Request{Method: http.MethodGet, URL: s3.Endpoint + "/", Header: wrongV2(s3)}.Send(
 			t.Context(), http.DefaultTransport)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		switch text := reply.Body; {
 		case strings.Contains(text, "<Code>InvalidRequest</Code>"):
 			return true

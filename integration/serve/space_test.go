@@ -17,6 +17,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestUsedSpace stores each kind of content. Each figure must have the bytes that the client sent,
@@ -39,7 +40,7 @@ func TestUsedSpace(t *testing.T) {
 		return reply.Body
 	}
 	fsys, err := fsbackend.NewOS(dir)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	type figures struct{ current, old, uploads, waiting, shared int64 }
 	var want figures
 	check := func(when string) {
@@ -58,7 +59,7 @@ func TestUsedSpace(t *testing.T) {
 			return err
 		})
 	}
-	harness.Must(t, os.WriteFile(filepath.Join(dir, "notes.txt"), make([]byte, 100_000), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "notes.txt"), make([]byte, 100_000), 0o600))
 	check("an empty store")
 
 	const tiny, small, large = 100, 30_000, 1_000_000
@@ -91,7 +92,7 @@ func TestUsedSpace(t *testing.T) {
 
 	const half = 4 << 20
 	slow, err := request("PUT", "/box/slow", 2*half).Signed(t.Context())
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	gate, opener := io.Pipe()
 	defer opener.Close()
 	slow.Body = io.NopCloser(io.MultiReader(io.LimitReader(slow.Body, half+8192), gate, slow.Body))
@@ -102,8 +103,8 @@ func TestUsedSpace(t *testing.T) {
 	}()
 	want.uploads = half
 	check("half of a PUT")
-	harness.Must(t, opener.Close())
-	harness.Must(t, <-ended)
+	must.Succeed(t, opener.Close())
+	must.Succeed(t, <-ended)
 	want.uploads = 0
 	want.current = want.current + 2*half
 	check("the whole PUT")

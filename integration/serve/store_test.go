@@ -8,6 +8,7 @@ import (
 	"ostor/daemon"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/storetest"
 )
 
@@ -24,7 +25,7 @@ func startStore(t *testing.T, c daemon.Config, dir string) *ostor.Server {
 	t.Helper()
 	s3, err := ostor.Start(t.Context(),
 		ostor.Options{Dir: dir, Config: &c, OnLost: func(err error) { t.Error(err) }})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() {
 		if err := s3.Close(); err != nil {
 			t.Error(err)
@@ -37,7 +38,7 @@ func startStore(t *testing.T, c daemon.Config, dir string) *ostor.Server {
 func connect(t *testing.T, c daemon.Config, dir string) *daemon.Running {
 	t.Helper()
 	running, err := daemon.FindRunning(c, dir)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = running.Close() })
 	return running
 }

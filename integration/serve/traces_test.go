@@ -7,8 +7,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"ostor/integration/internal/harness"
 	"ostor/internal/observe/trace/tracetest"
+	"ostor/internal/testkit/must"
 )
 
 // TestTraceOfFailure looks for an object that does not exist. The trace must show which step found
@@ -21,8 +21,8 @@ func TestTraceOfFailure(t *testing.T) {
 	s := startStore(t, c, dir)
 	client, err := minio.New(strings.TrimPrefix(s.Endpoint, "http://"),
 		&minio.Options{Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, "")})
-	harness.Must(t, err)
-	harness.Must(t, client.MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}))
+	must.Succeed(t, err)
+	must.Succeed(t, client.MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}))
 	if _, err := client.StatObject(t.Context(), "bucket", "missing", minio.StatObjectOptions{}); err == nil {
 		t.Fatal("the object exists")
 	}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // accident ends a round. The repairs follow docs/reference/repair.md.
@@ -32,9 +32,9 @@ var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 	}
 	server := pick(u.r, u.descriptor().Class(0)...).String()
 	trees, err := filepath.Glob(filepath.Join(u.first.Dir, "services", server, "gen", "*", "tree-*"))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for _, tree := range trees {
-		harness.Must(t, os.Remove(tree))
+		must.Succeed(t, os.Remove(tree))
 	}
 	if err := u.ctl(t.Context(), "fsck", "--rebuild", "--object-server", server); err != nil {
 		t.Error(err)
@@ -46,7 +46,7 @@ var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 var loseNameServer = accident{"lose-name-server", func(u *run, t *testing.T) {
 	u.processes.EndAll(syscall.SIGKILL)
 	server := pick(u.r, u.descriptor().Names...).String()
-	harness.Must(t, os.RemoveAll(filepath.Join(u.first.Dir, "services", server)))
+	must.Succeed(t, os.RemoveAll(filepath.Join(u.first.Dir, "services", server)))
 	u.restore(t, someKeys, "--service", server)
 }}
 
@@ -56,14 +56,14 @@ var returnToBackup = accident{"return-to-backup", func(u *run, t *testing.T) {
 }}
 
 func (u *run) restore(t *testing.T, which extent, args ...string) {
-	harness.Must(t, u.ctl(t.Context(), append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...))
+	must.Succeed(t, u.ctl(t.Context(), append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...))
 	// It ends with 1 if objects that clients have deleted since the backup are back without their
 	// bytes.
 	var exit *exec.ExitError
 	if err := u.ctl(t.Context(), "fsck", "--rebuild"); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) {
 		t.Fatal(err)
 	}
-	harness.Must(t, u.ctl(t.Context(), "confirm-names"))
+	must.Succeed(t, u.ctl(t.Context(), "confirm-names"))
 	u.processes.StartAll()
 	for _, c := range u.clients {
 		c.returnTo(u.backup, which)
@@ -84,7 +84,7 @@ func (u *run) tryBackup(t *testing.T) {
 }
 
 func (u *run) backUp(t *testing.T) error {
-	harness.Must(t, os.MkdirAll(u.path("backups"), 0o700))
+	must.Succeed(t, os.MkdirAll(u.path("backups"), 0o700))
 	from := u.clock.now()
 	err := u.ctl(t.Context(), "backup", "--all", "--running", "--backup-dir", u.path("backups"))
 	u.backup = period{from, u.clock.now()}

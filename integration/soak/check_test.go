@@ -16,6 +16,7 @@ import (
 	"ostor/daemon"
 	"ostor/gateway/admin"
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // check compares the store with what the clients remember, and ends their doubts. No client works
@@ -248,7 +249,7 @@ func (c *client) checkExpiring(ctx context.Context, k *key, e *harness.Entry, re
 func (u *run) checkSummaries(t *testing.T, bucket string) {
 	t.Helper()
 	running, err := daemon.FindRunning(u.config(), u.first.Dir)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	defer running.Close()
 	if err := wait.Retry(t.Context(), func() error {
 		l, err := harness.ListAll(t.Context(), u.s3, bucket, pageSize)

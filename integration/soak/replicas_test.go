@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sys/unix"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // replica is a copy that an acknowledged write has earned.
@@ -146,7 +146,7 @@ func (u *run) replicated(t *testing.T, b *bucket, name string, id *string) error
 // backups.
 func (u *run) findPlainText(t *testing.T) {
 	var wrong []error
-	harness.Must(t, filepath.WalkDir(u.first.Home, func(path string, d fs.DirEntry, err error) error {
+	must.Succeed(t, filepath.WalkDir(u.first.Home, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}

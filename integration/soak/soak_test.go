@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/base/pause"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -123,7 +123,7 @@ func TestEverything(t *testing.T) {
 		u.check(t)
 		u.processes.EndAll(syscall.SIGTERM)
 		u.findPlainText(t)
-		harness.Must(t, u.ctl(t.Context(), "fsck", "--payloads"))
+		must.Succeed(t, u.ctl(t.Context(), "fsck", "--payloads"))
 	})
 	t.Run("disaster", u.whole.restoreEach)
 }

@@ -22,6 +22,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 var wait = rig.Wait.Every(500 * time.Millisecond)
@@ -80,23 +81,23 @@ func (s *stores) createFirst(t *testing.T) {
 	s.first = rig.NewStore(t, "OSTOR_PROFILE=safe", "OSTOR_MEMTABLE=2", "OSTOR_LOG_SIZE=16")
 	s.first.Env = append(s.first.Env, "OSTOR_KMS="+s.path("kms.keys"), "XDG_CACHE_HOME="+s.path(".cache"))
 	kmsKey := base64.StdEncoding.EncodeToString(public[:32])
-	harness.Must(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+kmsKey+"\n"), 0o600))
+	must.Succeed(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+kmsKey+"\n"), 0o600))
 
 	s.disk = s.path("disk")
-	harness.Must(t, os.Mkdir(s.disk, 0o700))
-	harness.Must(t, syscall.Mount("none", s.disk, "tmpfs", 0, diskSize))
-	t.Cleanup(func() { harness.Must(t, syscall.Unmount(s.disk, syscall.MNT_DETACH)) })
+	must.Succeed(t, os.Mkdir(s.disk, 0o700))
+	must.Succeed(t, syscall.Mount("none", s.disk, "tmpfs", 0, diskSize))
+	t.Cleanup(func() { must.Succeed(t, syscall.Unmount(s.disk, syscall.MNT_DETACH)) })
 	s.first.Dir = filepath.Join(s.disk, "ostor")
 	s.first.Init("--ns", "2", "--os", "3")
 
 	env, err := daemon.OpenEnv(s.config(), s.first.Dir, slog.New(slog.DiscardHandler))
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	s.env = env
 	volumes, err := discovery.Volumes(env.FS)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	s.volume = volumes[0]
 	_, err = discovery.AddClass(env.FS, s.volume, 1, 1, discovery.Attributes{})
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	s.first.Run("ostor-ctl", "put-settings", "ostor.lifecycle.day_seconds=1", "ostor.local_replication.enabled=1")
 }
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ostor/integration/internal/harness"
 	"ostor/internal/base/pause"
+	"ostor/internal/testkit/must"
 )
 
 // trouble is what goes wrong in a round. cause calls begin when the trouble has begun, and worst at
@@ -73,11 +73,11 @@ var noInodes = exhaustion("no-inodes", func(st *syscall.Statfs_t) string {
 func exhaustion(name string, option func(*syscall.Statfs_t) string, content []byte) trouble {
 	return trouble{name, func(u *run, t *testing.T, begin, worst func()) {
 		filler := filepath.Join(u.disk, "filler")
-		harness.Must(t, os.Mkdir(filler, 0o700))
-		defer func() { harness.Must(t, errors.Join(os.RemoveAll(filler), u.resize(diskSize))) }()
+		must.Succeed(t, os.Mkdir(filler, 0o700))
+		defer func() { must.Succeed(t, errors.Join(os.RemoveAll(filler), u.resize(diskSize))) }()
 		wait.For(t, "a small disk", func() error {
 			var st syscall.Statfs_t
-			harness.Must(t, syscall.Statfs(u.disk, &st))
+			must.Succeed(t, syscall.Statfs(u.disk, &st))
 			return u.resize(option(&st))
 		})
 		files := 0

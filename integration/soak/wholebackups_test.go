@@ -15,6 +15,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // wholeBackups makes the backups with contents, and remembers what each of them may hold. They are
@@ -37,11 +38,11 @@ type point struct {
 // newWholeBackups begins with two points, so that the short run prunes none of a round.
 func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 	w := &wholeBackups{u: u, r: r}
-	harness.Must(t, os.Mkdir(u.path("whole"), 0o700))
+	must.Succeed(t, os.Mkdir(u.path("whole"), 0o700))
 	u.underLoad(t, func() {
 		for range 2 {
 			u.awaitWrites(t, 40)
-			harness.Must(t, w.take(t.Context(), rig.Timeout, time.Time{}, "--running"))
+			must.Succeed(t, w.take(t.Context(), rig.Timeout, time.Time{}, "--running"))
 		}
 	})
 	w.remember()
@@ -138,12 +139,12 @@ func (w *wholeBackups) remember() {
 // restoreEach adds a point of the stopped store, and then restores all points.
 func (w *wholeBackups) restoreEach(t *testing.T) {
 	w.u.processes.EndAll(syscall.SIGTERM)
-	harness.Must(t, w.take(t.Context(), rig.Timeout, time.Time{}))
+	must.Succeed(t, w.take(t.Context(), rig.Timeout, time.Time{}))
 	w.remember()
 	if w.rounds >= 4 && w.pruned == 0 {
 		t.Error("--backup-keep has removed no point")
 	}
-	harness.Must(t, w.u.ctl(t.Context(), "backup", "--verify", "--backup-dir", w.u.path("whole")))
+	must.Succeed(t, w.u.ctl(t.Context(), "backup", "--verify", "--backup-dir", w.u.path("whole")))
 	for i, p := range w.points {
 		t.Run(fmt.Sprint("point-", i), func(t *testing.T) { w.restore(t, p) })
 	}
@@ -153,7 +154,7 @@ func (w *wholeBackups) restore(t *testing.T, p *point) {
 	u := w.u
 	store := u.first.For(t)
 	for _, dir := range []string{store.Dir, store.LocalDir, store.RunDir, u.path("backups"), u.path(".cache")} {
-		harness.Must(t, os.RemoveAll(dir))
+		must.Succeed(t, os.RemoveAll(dir))
 	}
 	store.Run("ostor-ctl", "restore", store.Dir, "--all", "--backup-dir", u.path("whole"),
 		"--at", p.time.Format(time.RFC3339Nano), "--ns", fmt.Sprint(1+w.r.IntN(3)), "--os", fmt.Sprint(1+w.r.IntN(3)))

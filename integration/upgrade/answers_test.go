@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // difference is a fact that today's programs give differently on purpose.
@@ -111,7 +111,7 @@ func (s *store) record() {
 func (s *store) recordAgain() {
 	for _, q := range s.questions {
 		r, err := q.send()
-		harness.Must(s.T, err)
+		must.Succeed(s.T, err)
 		q.answer = factsOf(r)
 	}
 	s.recordedBy = s.rig.Programs

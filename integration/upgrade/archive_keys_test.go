@@ -13,6 +13,7 @@ import (
 	"ostor/integration/internal/releases"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 // TestUnfitKeysOfRelease lets 0.3.0 make backups with keys that a new place refuses. Today's
@@ -33,7 +34,7 @@ func TestUnfitKeysOfRelease(t *testing.T) {
 			s := old.NewStore(t, "OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=1")
 			s.Prepare = func(cmd *exec.Cmd) { cmd.Dir = s.Home }
 			harness.WriteFile(t, s.Path(tc.file), tc.text+"\n")
-			harness.Must(t, os.Mkdir(s.Path("place"), 0o700))
+			must.Succeed(t, os.Mkdir(s.Path("place"), 0o700))
 			place := []string{"--backup-dir", "place", tc.flag, tc.file}
 			backup := []string{"backup", s.Dir, "--all", "--contents"}
 			s.Init()

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestBackupsOfReleases lets each release make backups with contents of a store with all features:
@@ -24,7 +24,7 @@ import (
 func TestBackupsOfReleases(t *testing.T) { eachRelease(t, "0.3.0", backupsOfRelease) }
 
 func backupsOfRelease(s *store) {
-	harness.Must(s.T, os.WriteFile(s.path("backup.key"), []byte(content("a key that is no text", 32)), 0o600))
+	must.Succeed(s.T, os.WriteFile(s.path("backup.key"), []byte(content("a key that is no text", 32)), 0o600))
 	archives := []archive{
 		{store: s, name: "plain"},
 		{store: s, name: "passphrase", secret: "OSTOR_BACKUP_PASSPHRASE=ein grünes Pferd"},
@@ -65,7 +65,7 @@ func backupsOfRelease(s *store) {
 		s.restoreWhole(a)
 		c.holds("key", version(string(inLog)))
 		s.host.stop(s, syscall.SIGTERM)
-		harness.Must(s.T, os.RemoveAll(s.path(s.place)))
+		must.Succeed(s.T, os.RemoveAll(s.path(s.place)))
 	}
 
 	// They take over the original store, and continue its backups.
@@ -124,7 +124,7 @@ func restoredAs(c client) func() {
 	a, restored := archive{store: c.store, name: c.name()}, c.in("copy")
 	a.backUp()
 	a.run("restore", c.store.mount(), "--bucket", c.bucket, "--as", restored.bucket)
-	harness.Must(c.T, os.RemoveAll(c.store.path(a.name)))
+	must.Succeed(c.T, os.RemoveAll(c.store.path(a.name)))
 	restored.await(200, "HEAD key", "AES256")
 	restored.askAll("key")
 	return func() {
@@ -149,7 +149,7 @@ type backup struct {
 
 func (a archive) backUp() (b backup) {
 	a.store.Helper()
-	harness.Must(a.store.T, os.MkdirAll(a.store.path(a.name), 0o700))
+	must.Succeed(a.store.T, os.MkdirAll(a.store.path(a.name), 0o700))
 	a.decode(&b, "backup", a.store.mount(), "--all", "--contents", "--running", "--backup-rate", "unlimited")
 	if b.Encrypted != (a.secret != "") {
 		a.store.Errorf("%s: the backup says encrypted = %v", a.name, b.Encrypted)
@@ -199,14 +199,14 @@ func (a archive) hasFormat(version int) {
 
 func (a archive) decode(into any, args ...string) {
 	a.store.Helper()
-	harness.Must(a.store.T, json.Unmarshal([]byte(a.run(with(args, "--json")...)), into))
+	must.Succeed(a.store.T, json.Unmarshal([]byte(a.run(with(args, "--json")...)), into))
 }
 
 // run runs ostor-ctl on the archive. The command must succeed.
 func (a archive) run(args ...string) string {
 	a.store.Helper()
 	out, err := a.output(args...)
-	harness.Must(a.store.T, err)
+	must.Succeed(a.store.T, err)
 	return out
 }
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // backUp backs up the running name servers: each to a file, and all to a directory if the release
@@ -34,7 +34,7 @@ func (s *store) restoreFiles() {
 // restoreLost removes the name servers, and makes them again from the directory of backups.
 func (s *store) restoreLost() {
 	for i := range nameServers {
-		harness.Must(s.T, os.RemoveAll(filepath.Join(s.mount(), "services", nameServer(i))))
+		must.Succeed(s.T, os.RemoveAll(filepath.Join(s.mount(), "services", nameServer(i))))
 	}
 	s.rig.Run("ostor-ctl", "restore", s.mount(), "--all", "--backup-dir", s.path("backups"))
 	s.checkRestored()

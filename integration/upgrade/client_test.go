@@ -16,6 +16,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // user signs requests. The zero user is anonymous.
@@ -86,7 +87,7 @@ func (c client) holds(target, want string, header ...string) {
 func (c client) do(status int, request, body string, header ...string) reply {
 	c.Helper()
 	r, err := c.try(status, request, body, header...)
-	harness.Must(c.T, err)
+	must.Succeed(c.T, err)
 	return r
 }
 

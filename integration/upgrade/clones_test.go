@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestClonesOfReleases lets each release store the sources of a copy of a copy, and repair a
@@ -67,7 +67,7 @@ func (s *store) awaitRecord(text string) {
 		return strings.Contains(dump, text)
 	})
 	if !found {
-		harness.Must(s.T, last)
+		must.Succeed(s.T, last)
 		s.Fatalf("no record of an object server says %q", text)
 	}
 }

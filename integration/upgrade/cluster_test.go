@@ -13,6 +13,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestCluster upgrades a host whose agent runs each service in a process of its own. The release
@@ -66,15 +67,15 @@ func (h *cluster) create(s *store) {
 		cmd.Args = with([]string{"unshare", "--mount", "sh", "-c", script, disk}, cmd.Args...)
 		cmd.Path, cmd.Err = exec.LookPath("unshare")
 	}
-	harness.Must(s.T, h.configure(s, "create"))
+	must.Succeed(s.T, h.configure(s, "create"))
 	h.cfgd = s.rig.Start("ostor-cfgd", s.path("configuration"))
-	harness.Must(s.T, h.configure(s, "init-storage", "-s", disk))
-	harness.Must(s.T, h.configure(s, "add-host", "-s", s.mount(), "--hostname", "one", "--roles", "OBJ",
+	must.Succeed(s.T, h.configure(s, "init-storage", "-s", disk))
+	must.Succeed(s.T, h.configure(s, "add-host", "-s", s.mount(), "--hostname", "one", "--roles", "OBJ",
 		"-H", h.ip+agentPort))
-	harness.Must(s.T, h.configure(s, "add-vol", "-s", s.mount(), "--ns-count", fmt.Sprint(nameServers)))
-	harness.Must(s.T, h.configure(s, "set-storage-class", "-s", s.mount(), "-V", volume, "-C", "1",
+	must.Succeed(s.T, h.configure(s, "add-vol", "-s", s.mount(), "--ns-count", fmt.Sprint(nameServers)))
+	must.Succeed(s.T, h.configure(s, "set-storage-class", "-s", s.mount(), "-V", volume, "-C", "1",
 		"--vstorage-attr", ""))
-	harness.Must(s.T, h.configure(s, "add-s3gw", "-a", h.ip+gatewayPort, "-V", volume))
+	must.Succeed(s.T, h.configure(s, "add-s3gw", "-a", h.ip+gatewayPort, "-V", volume))
 	s.end(h.cfgd, syscall.SIGTERM)
 }
 
@@ -135,7 +136,7 @@ func configuration(c client) func() {
 	// Until its election, a replica shows the configuration of its last snapshot.
 	c.store.askCommand("ostor-ctl", "get-config", "--json", "-r", c.store.path("configuration")).settles = true
 	return func() {
-		harness.Must(c.T, h.configure(c.store, "add-s3gw", "-a", h.ip+secondGatewayPort, "-V", volume))
+		must.Succeed(c.T, h.configure(c.store, "add-s3gw", "-a", h.ip+secondGatewayPort, "-V", volume))
 		first := c.store.url()
 		defer c.store.setURL(first)
 		c.store.setURL("http://" + h.ip + secondGatewayPort)

@@ -16,6 +16,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // TestImportedDrive lets each release import the drive of a MinIO. Today's programs must serve that
@@ -96,8 +97,8 @@ func TestUnfinishedImport(t *testing.T) {
 // file makes it wait each time.
 func (s *store) importAndDamage(args []string, damage func()) error {
 	progress := s.importFile("progress.json")
-	harness.Must(s.T, os.MkdirAll(filepath.Dir(progress), 0o700))
-	harness.Must(s.T, syscall.Mkfifo(progress, 0o600))
+	must.Succeed(s.T, os.MkdirAll(filepath.Dir(progress), 0o700))
+	must.Succeed(s.T, syscall.Mkfifo(progress, 0o600))
 	ended := make(chan error, 1)
 	go func() {
 		_, err := s.output("ostor", args...)
@@ -113,16 +114,16 @@ func (s *store) importAndDamage(args []string, damage func()) error {
 			pipe, err = os.OpenFile(progress, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 			return err
 		})
-		harness.Must(s.T, os.Remove(progress))
+		must.Succeed(s.T, os.Remove(progress))
 		moves = strings.Contains(s.notes(), `"moved":true`)
 		if moves {
 			damage()
 		} else {
-			harness.Must(s.T, syscall.Mkfifo(progress, 0o600))
+			must.Succeed(s.T, syscall.Mkfifo(progress, 0o600))
 		}
 		_, err := pipe.WriteString("{}")
-		harness.Must(s.T, err)
-		harness.Must(s.T, pipe.Close())
+		must.Succeed(s.T, err)
+		must.Succeed(s.T, pipe.Close())
 	}
 	return <-ended
 }
@@ -162,7 +163,7 @@ func (s *store) importFile(name string) string { return s.mount() + "/.ostor.sys
 func (s *store) notes() string {
 	s.Helper()
 	notes, err := os.ReadFile(s.importFile("notes.json"))
-	harness.Must(s.T, err)
+	must.Succeed(s.T, err)
 	return string(notes)
 }
 
@@ -176,7 +177,7 @@ func (s *store) hasNotes(part string) {
 
 // setLastWrite sets the times from which ostor learns when MinIO has last run.
 func (s *store) setLastWrite(at time.Time) {
-	harness.Must(s.T, filepath.WalkDir(s.mount()+"/.minio.sys/tmp", func(name string, _ fs.DirEntry, err error) error {
+	must.Succeed(s.T, filepath.WalkDir(s.mount()+"/.minio.sys/tmp", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -192,9 +193,9 @@ type server struct {
 
 func (h *server) create(s *store) {
 	drive, err := zip.OpenReader(filepath.Join(s.release.Source(s.T), "internal/miniodrive/testdata/2025.zip"))
-	harness.Must(s.T, err)
+	must.Succeed(s.T, err)
 	defer drive.Close()
-	harness.Must(s.T, os.CopyFS(s.mount(), drive))
+	must.Succeed(s.T, os.CopyFS(s.mount(), drive))
 	s.setLastWrite(time.Now().Add(-time.Hour)) // an import waits after a recent one
 	s.admin = minioRoot
 	s.rig.Env = slices.DeleteFunc(s.rig.Env, func(v string) bool { return strings.HasPrefix(v, "OSTOR_KMS=") })

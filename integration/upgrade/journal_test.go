@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestJournalsOfReleases lets each release change objects after its last backup. Some of these
@@ -96,7 +96,7 @@ func (s *store) reportsProblem(text string) bool {
 	s.Helper()
 	out, _ := s.rig.Command("ostor-ctl", "status", "--json").Output() // a problem is exit code 1
 	var status struct{ Problems []json.RawMessage }
-	harness.Must(s.T, json.Unmarshal(out, &status))
+	must.Succeed(s.T, json.Unmarshal(out, &status))
 	return slices.ContainsFunc(status.Problems, func(p json.RawMessage) bool {
 		return strings.Contains(string(p), text)
 	})

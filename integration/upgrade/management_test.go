@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // putSettings sets what the features need, before they begin.
@@ -126,7 +126,7 @@ func movedSlots(c client) func() {
 	move := func(count string) {
 		_, err := c.store.output("ostor-ctl", "slots", "move", "--service", nameServer(0), "--to", nameServer(1),
 			"--count", count)
-		harness.Must(c.T, err)
+		must.Succeed(c.T, err)
 	}
 	move("700")
 	return func() { move("300") }
@@ -136,7 +136,7 @@ func movedSlots(c client) func() {
 func rotatedKey(c client) func() {
 	rotate := func() {
 		_, err := c.store.output("ostor-ctl", "rotate-cluster-key")
-		harness.Must(c.T, err)
+		must.Succeed(c.T, err)
 	}
 	rotate()
 	return rotate

@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"ostor/daemon"
-	"ostor/integration/internal/harness"
 	core "ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 	"ostor/nameserver"
 )
 
@@ -25,22 +25,22 @@ func (s *store) settleTickets() {
 	config := daemon.Defaults()
 	config.Local, config.Run = s.rig.LocalDir, s.rig.RunDir
 	env, err := daemon.OpenEnv(config, s.mount(), slog.New(slog.DiscardHandler))
-	harness.Must(s.T, err)
+	must.Succeed(s.T, err)
 	settled := 0
 	for i := range nameServers {
 		dump, err := s.dump(nameServer(i))
-		harness.Must(s.T, err)
+		must.Succeed(s.T, err)
 		last := map[uint64]uint64{} // the number of the last ticket in each book
 		for _, m := range printedReceipt.FindAllStringSubmatch(dump, -1) {
 			number, err := strconv.ParseUint(m[1], 10, 64)
-			harness.Must(s.T, err)
+			must.Succeed(s.T, err)
 			book, err := strconv.ParseUint(m[2], 16, 64)
-			harness.Must(s.T, err)
+			must.Succeed(s.T, err)
 			last[book] = max(last[book], number)
 		}
 		id, err := core.ParseID(nameServer(i))
-		harness.Must(s.T, err)
-		harness.Must(s.T, env.WithName(s.Context(), core.ServiceID(id), func(server *nameserver.Server) error {
+		must.Succeed(s.T, err)
+		must.Succeed(s.T, env.WithName(s.Context(), core.ServiceID(id), func(server *nameserver.Server) error {
 			for book, number := range last {
 				receipt, err := server.Settle(s.Context(), core.Ticket{Book: book, Number: number})
 				if err != nil {

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"ostor/discovery"
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestRepairsOfReleases lets each release repair an object from its backup. Today's programs must
@@ -65,10 +65,10 @@ func TestRepairsOfReleases(t *testing.T) {
 func (s *store) damage(body string) {
 	s.Helper()
 	files, err := filepath.Glob(s.mount() + "/services/*/gen/*/pool-*")
-	harness.Must(s.T, err)
+	must.Succeed(s.T, err)
 	for _, name := range files {
 		b, err := os.ReadFile(name)
-		harness.Must(s.T, err)
+		must.Succeed(s.T, err)
 		if at := bytes.Index(b, []byte(body[:32])); at >= 0 {
 			flipBit(s.T, name, int64(at))
 			return
@@ -80,14 +80,14 @@ func (s *store) damage(body string) {
 func flipBit(t *testing.T, name string, offset int64) {
 	t.Helper()
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	defer f.Close()
 	var b [1]byte
 	_, err = f.ReadAt(b[:], offset)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	b[0] ^= 1
 	_, err = f.WriteAt(b[:], offset)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 }
 
 // awaitRepairs waits until the store is healthy and has repaired a number of objects.

@@ -22,6 +22,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // signOn has members that single sign-on has made, with their sessions. Carol has lost her access
@@ -104,7 +105,7 @@ func (c client) signOn(status int, person claims) *browser {
 	c.Helper()
 	b := c.browser()
 	to, err := url.Parse(b.do(303, "GET /sign-on", "").header.Get("Location"))
-	harness.Must(c.T, err)
+	must.Succeed(c.T, err)
 	state := to.Query().Get("state")
 	person["aud"], person["nonce"] = "ostor", to.Query().Get("nonce")
 	c.store.provider.codes.Store(state, person)
@@ -116,7 +117,7 @@ func (c client) signOn(status int, person claims) *browser {
 func (b *browser) do(status int, request, form string) reply {
 	b.Helper()
 	r, err := b.send(request, form)
-	harness.Must(b.T, err)
+	must.Succeed(b.T, err)
 	if r.status != status {
 		b.Fatalf("%s at the console: status %d, want %d: %.2000s", request, r.status, status, r.body)
 	}
@@ -175,10 +176,10 @@ const signOnFile = "sign-on.yaml"
 // newProvider starts a provider, and writes signOnFile with a rule for each round of signOn.
 func newProvider(s *store) *provider {
 	public, private, err := ed25519.GenerateKey(nil)
-	harness.Must(s.T, err)
+	must.Succeed(s.T, err)
 	p := &provider{}
 	p.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)
-	harness.Must(s.T, err)
+	must.Succeed(s.T, err)
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var answer any
 		switch issuer := "http://" + r.Host; r.URL.Path {
@@ -207,7 +208,7 @@ func newProvider(s *store) *provider {
 		config += fmt.Sprintf("  - {when: {team: sign-on-%s}, account: owner@sign-on-%[1]s.example.com, "+
 			"groups: [staff], policies: [AmazonS3ReadOnlyAccess], own-keys: true}\n", r)
 	}
-	harness.Must(s.T, os.WriteFile(s.path(signOnFile), []byte(config), 0o600))
+	must.Succeed(s.T, os.WriteFile(s.path(signOnFile), []byte(config), 0o600))
 	return p
 }
 

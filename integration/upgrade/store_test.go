@@ -15,6 +15,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 var wait = rig.Wait.Every(500 * time.Millisecond)
@@ -65,9 +66,9 @@ func newStore(t *testing.T, release releases.Release) *store {
 		"OSTOR_CONSOLE=none", "OSTOR_TRUSTED_PROXY=127.0.0.0/8", "OSTOR_WEBSITE_DOMAIN=" + websiteDomain,
 		"OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=4", "GOGC=400"} // these three save processor time
 	key := base64.StdEncoding.EncodeToString([]byte(content("kms", 32)))
-	harness.Must(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+key+"\nother "+key+"\n"), 0o600))
-	harness.Must(t, os.MkdirAll(s.path(s.place, "disk"), 0o700))
-	harness.Must(t, os.Mkdir(s.path("backups"), 0o700))
+	must.Succeed(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+key+"\nother "+key+"\n"), 0o600))
+	must.Succeed(t, os.MkdirAll(s.path(s.place, "disk"), 0o700))
+	must.Succeed(t, os.Mkdir(s.path("backups"), 0o700))
 	s.receivers = newReceivers(s)
 	s.provider = newProvider(s)
 	return s

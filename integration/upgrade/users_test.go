@@ -7,20 +7,20 @@ import (
 	"net/url"
 	"strings"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // manage runs ostor-s3-admin on the mount.
 func (c client) manage(args ...string) string {
 	c.Helper()
 	out, err := c.store.output("ostor-s3-admin", args...)
-	harness.Must(c.T, err)
+	must.Succeed(c.T, err)
 	return out
 }
 
 func (c client) decode(text string, into any) {
 	c.Helper()
-	harness.Must(c.T, json.Unmarshal([]byte(text), into))
+	must.Succeed(c.T, json.Unmarshal([]byte(text), into))
 }
 
 // newUser makes a user for the part. flags go to create-user.

@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"testing"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 	"ostor/internal/version"
 )
 
@@ -103,7 +103,7 @@ func (s *store) backUpWhole() { archive{store: s, name: "backups"}.backUp() }
 func (s *store) loseAndRestore(flags ...string) {
 	s.host.stop(s, syscall.SIGKILL)
 	for _, dir := range []string{s.place, "run", "configuration"} {
-		harness.Must(s.T, os.RemoveAll(s.path(dir)))
+		must.Succeed(s.T, os.RemoveAll(s.path(dir)))
 	}
 	s.restoreWhole(archive{store: s, name: "backups"}, flags...)
 }
@@ -113,7 +113,7 @@ func (s *store) restoreWhole(a archive, flags ...string) {
 	s.moveTo(s.place + "-new")
 	s.host = &restored{}
 	s.rig.Prepare = nil
-	harness.Must(s.T, os.MkdirAll(s.mount(), 0o700))
+	must.Succeed(s.T, os.MkdirAll(s.mount(), 0o700))
 	a.run(with([]string{"restore", s.mount(), "--all"}, flags...)...)
 	s.fsck()
 	s.inspect()

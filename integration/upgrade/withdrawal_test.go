@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // TestWaitingWithdrawal lets a gateway of each release refuse a sign-in while no name server runs.
@@ -36,7 +37,7 @@ func TestWaitingWithdrawal(t *testing.T) {
 		s.end(gateway, syscall.SIGKILL)
 		waiting := func() []string {
 			files, err := filepath.Glob(s.path(s.place, "local", "sign-on-*", "*.withdrawal"))
-			harness.Must(s.T, err)
+			must.Succeed(s.T, err)
 			return files
 		}
 		if len(waiting()) == 0 {

@@ -13,6 +13,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -33,7 +34,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.filled()
 		s.run(commands[0], 0)
 		backups, err := filepath.Glob(filepath.Join(s.names, "*", "08*.all"))
-		harness.Must(s, err)
+		must.Succeed(s, err)
 		if len(backups) != 2 {
 			s.Errorf("backups of two name servers: %q", backups)
 		}
@@ -54,7 +55,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.filled()
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
 		s.down()
-		harness.Must(s, os.RemoveAll(s.Dir))
+		must.Succeed(s, os.RemoveAll(s.Dir))
 		s.run(commands[0], 0)
 		s.up()
 		s.all(objects)
@@ -75,7 +76,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.filled()
 		s.down()
 		s.run(commands[0], 0)
-		harness.Must(s, os.RemoveAll(s.Dir))
+		must.Succeed(s, os.RemoveAll(s.Dir))
 		lost := s.Dir
 		s.Store = s.OnAnotherHost()
 		s.Dir = filepath.Join(s.backup, "store")
@@ -85,7 +86,7 @@ var accidents = map[string]func(s *store, commands []string){
 			s.Errorf("a copy of the stopped store is suspected:\n%s", said)
 		}
 		s.Dir = lost
-		harness.Must(s, os.Mkdir(s.Dir, 0o700))
+		must.Succeed(s, os.Mkdir(s.Dir, 0o700))
 		s.Store = s.OnAnotherHost()
 		s.run(commands[1], 0)
 		s.up()
@@ -98,13 +99,13 @@ var accidents = map[string]func(s *store, commands []string){
 	"The store is empty": func(s *store, _ []string) {
 		s.filled()
 		s.down()
-		harness.Must(s, os.Rename(s.Dir, s.Dir+".away")) // as an unmount does
-		harness.Must(s, os.Mkdir(s.Dir, 0o700))
+		must.Succeed(s, os.Rename(s.Dir, s.Dir+".away")) // as an unmount does
+		must.Succeed(s, os.Mkdir(s.Dir, 0o700))
 		if said := s.refusal(serve); !strings.Contains(said, "there is no store in "+s.Dir+" any more") {
 			s.Errorf("started on an empty mount point: %s", said)
 		}
-		harness.Must(s, os.Remove(s.Dir)) // it is still empty
-		harness.Must(s, os.Rename(s.Dir+".away", s.Dir))
+		must.Succeed(s, os.Remove(s.Dir)) // it is still empty
+		must.Succeed(s, os.Rename(s.Dir+".away", s.Dir))
 		s.up()
 		s.all(objects)
 	},
@@ -137,7 +138,7 @@ var accidents = map[string]func(s *store, commands []string){
 			"1000000000000000": "tree-*", "1000000000000001": "log-*", "1000000000000002": "manifest",
 		} {
 			for _, f := range s.files(id, pattern) {
-				harness.Must(s, os.Remove(f))
+				must.Succeed(s, os.Remove(f))
 			}
 		}
 		said := s.refusal(serve)
@@ -155,7 +156,7 @@ var accidents = map[string]func(s *store, commands []string){
 	"The directory of an object server is gone": func(s *store, commands []string) {
 		s.filled()
 		s.down()
-		harness.Must(s, os.RemoveAll(s.service("1000000000000001")))
+		must.Succeed(s, os.RemoveAll(s.service("1000000000000001")))
 		if said := s.refusal(serve); !strings.Contains(said, "accept-loss") {
 			s.Errorf("the start does not say what to do: %s", said)
 		}
@@ -193,7 +194,7 @@ var accidents = map[string]func(s *store, commands []string){
 		// Within seconds, the janitor gives freed blocks back to the file system. This accident
 		// happens before that, so undo what the janitor has done while the test was slow.
 		s.run(`cp -a "$BACKUP/services" "$OSTOR_MOUNT"`, 0)
-		harness.Must(s, os.RemoveAll(s.service("0800000000000001")))
+		must.Succeed(s, os.RemoveAll(s.service("0800000000000001")))
 		s.run(commands[0], 0)
 		s.up()
 		whole, lost := s.read("ContentLost")
@@ -254,8 +255,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		for _, command := range commands {
 			volumes, err := filepath.Glob(filepath.Join(s.Dir, "volumes", "*"))
-			harness.Must(s, err)
-			harness.Must(s, os.WriteFile(filepath.Join(volumes[0], "restoring.2026-12-22T10-00-00Z"), nil, 0o600))
+			must.Succeed(s, err)
+			must.Succeed(s, os.WriteFile(filepath.Join(volumes[0], "restoring.2026-12-22T10-00-00Z"), nil, 0o600))
 			if said := s.refusal(serve); !strings.Contains(said, "restore DIR --all --at 2026-12-22T10:00:00Z") {
 				s.Errorf("the start does not say what to do: %s", said)
 			}
@@ -288,7 +289,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		key := filepath.Join(s.Dir, "control", "cluster.key")
 		for i, command := range commands {
-			harness.Must(s, os.Remove(key))
+			must.Succeed(s, os.Remove(key))
 			if said := s.refusal(serve); !strings.Contains(said, "the cluster key is lost") {
 				s.Errorf("the start does not say what is missing: %s", said)
 			}
@@ -309,8 +310,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.put("b", objects) // the copy gets their names, but not their bytes
 		s.copyRunning("services/08* control volumes")
 		s.kill()
-		harness.Must(s, os.RemoveAll(s.Dir))
-		harness.Must(s, os.Rename(filepath.Join(s.backup, "store"), s.Dir))
+		must.Succeed(s, os.RemoveAll(s.Dir))
+		must.Succeed(s, os.Rename(filepath.Join(s.backup, "store"), s.Dir))
 		s.up()
 		if said := s.status(); strings.Count(said, copyProblem) != 1 {
 			s.Errorf("the status does not name the copy once:\n%s", said)
@@ -354,7 +355,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		for _, id := range []string{"1000000000000000", "1000000000000001", "1000000000000002"} {
 			for _, f := range slices.Concat(s.files(id, "pool-*"), s.files(id, "tree-*"), s.files(id, "log-*")) {
-				harness.Must(s, os.Remove(f))
+				must.Succeed(s, os.Remove(f))
 			}
 		}
 		said := s.run(commands[0], 1)
@@ -390,12 +391,12 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		dir := s.service("1000000000000001")
 		away := filepath.Join(s.backup, "away")
-		harness.Must(s, os.Rename(dir, away))
+		must.Succeed(s, os.Rename(dir, away))
 		if said := s.refusal(serve); !strings.Contains(said, "1000000000000001") {
 			s.Errorf("the start does not name the service: %s", said)
 		}
-		harness.Must(s, os.RemoveAll(dir))
-		harness.Must(s, os.Rename(away, dir))
+		must.Succeed(s, os.RemoveAll(dir))
+		must.Succeed(s, os.Rename(away, dir))
 		s.up()
 		s.all(objects)
 	},
@@ -412,9 +413,9 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		manifest := s.files("0800000000000000", "manifest")[0]
 		b, err := os.ReadFile(manifest)
-		harness.Must(s, err)
+		must.Succeed(s, err)
 		b[8] ^= 0x40
-		harness.Must(s, os.WriteFile(manifest, b, 0o600))
+		must.Succeed(s, os.WriteFile(manifest, b, 0o600))
 		said := s.run(s.block("Inspect files", 0), 1)
 		if !strings.Contains(said, manifest+"+") || !strings.Contains(said, "the manifest has version") {
 			s.Errorf("inspect does not name the place:\n%s", said)
@@ -449,7 +450,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.run(strings.NewReplacer("OBJECT", found[1], "1000000000000000", found[2]).Replace(commands[1]), 0)
 		s.run(commands[2], 0)
 		saved, err := os.ReadFile(s.Path("saved"))
-		harness.Must(s, err)
+		must.Succeed(s, err)
 		for i := range objects {
 			if bytes.Equal(saved, content(key("a", i))) {
 				return
@@ -500,10 +501,10 @@ func damage(s *store, content []byte) {
 	for _, id := range []string{"1000000000000000", "1000000000000001", "1000000000000002"} {
 		for _, name := range s.files(id, "pool-*") {
 			b, err := os.ReadFile(name)
-			harness.Must(s, err)
+			must.Succeed(s, err)
 			if at := bytes.Index(b, content[:64]); at >= 0 {
 				b[at] ^= 1
-				harness.Must(s, os.WriteFile(name, b, 0o600))
+				must.Succeed(s, os.WriteFile(name, b, 0o600))
 				return
 			}
 		}

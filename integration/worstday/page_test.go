@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // section is a section of the page.
@@ -36,7 +36,7 @@ func readPage(t *testing.T) []section {
 func readSections(t *testing.T, name string) []section {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/" + name)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	var all []section
 	inBlock := false
 	for line := range strings.Lines(string(page)) {

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -55,7 +55,7 @@ var backupFaults = []fault{
 			s.mountBackup(s.names, "", syscall.MS_BIND, "")
 			backedUp(s)
 		},
-		cause: func(s *store) { harness.Must(s, syscall.Unmount(s.backup, syscall.MNT_DETACH)) },
+		cause: func(s *store) { must.Succeed(s, syscall.Unmount(s.backup, syscall.MNT_DETACH)) },
 		follow: func(s *store, a promise.Advice) {
 			a.Says("mount its disk")
 			s.mountBackup(s.names, "", syscall.MS_BIND, "")
@@ -129,7 +129,7 @@ var backupFaults = []fault{
 		follow: func(s *store, a promise.Advice) {
 			a.Says("check its disk")
 			rig.AwaitLog(s, s.Server.Process, "the backup repository hangs")
-			harness.Must(s, syscall.Unmount(s.backup, syscall.MNT_FORCE|syscall.MNT_DETACH))
+			must.Succeed(s, syscall.Unmount(s.backup, syscall.MNT_FORCE|syscall.MNT_DETACH))
 		},
 	},
 	bucketFault("a backup bucket refuses the keys", "has failed", "the right to read", func(w http.ResponseWriter) {
@@ -171,8 +171,8 @@ var backupFaults = []fault{
 		prepare: backedUp,
 		cause: func(s *store) { // nobody waits two days
 			good, err := filepath.Glob(filepath.Join(s.Dir, "control/backups/good.*"))
-			harness.Must(s, err)
-			harness.Must(s, os.Rename(good[0], filepath.Join(s.Dir, "control/backups/good.1700000000.0000000000")))
+			must.Succeed(s, err)
+			must.Succeed(s, os.Rename(good[0], filepath.Join(s.Dir, "control/backups/good.1700000000.0000000000")))
 		},
 		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
 	},
@@ -256,7 +256,7 @@ func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) faul
 			vault.up()
 			vault.put("x", 0)
 			target, err := url.Parse(vault.Endpoint)
-			harness.Must(s, err)
+			must.Succeed(s, err)
 			forward := httputil.NewSingleHostReverseProxy(target)
 			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if broken.Load() {

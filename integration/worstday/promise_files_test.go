@@ -17,6 +17,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // fileFaults are the faults of the files of a service, for TestPromise.
@@ -73,7 +74,7 @@ var fileFaults = []fault{
 		cause: func(s *store) {
 			s.down()
 			home := filepath.Dir(s.files("0800000000000000", "roots")[0])
-			harness.Must(s, os.WriteFile(filepath.Join(home, "durable-00000000000000999999"), nil, 0o600))
+			must.Succeed(s, os.WriteFile(filepath.Join(home, "durable-00000000000000999999"), nil, 0o600))
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "accept-loss")
@@ -122,7 +123,7 @@ var fileFaults = []fault{
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			// The records of a log begin at this offset.
-			harness.Must(s, unix.Prlimit(s.Server.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 4096, Max: 4096}, nil))
+			must.Succeed(s, unix.Prlimit(s.Server.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 4096, Max: 4096}, nil))
 			if _, err := s.SDK().PutObject(s.Context(), &awss3.PutObjectInput{Bucket: aws.String(bucket),
 				Key: aws.String("new"), Body: bytes.NewReader(content("new"))}, harness.NoRetries); err == nil {
 				s.Fatal("a write that has failed is acknowledged")
@@ -181,9 +182,9 @@ func (s *store) refuses(a promise.Advice, words string) {
 func (s *store) flip(file string, at int) {
 	s.Helper()
 	b, err := os.ReadFile(file)
-	harness.Must(s, err)
+	must.Succeed(s, err)
 	b[at] ^= 0x40
-	harness.Must(s, os.WriteFile(file, b, 0o600))
+	must.Succeed(s, os.WriteFile(file, b, 0o600))
 }
 
 // damageLeaf damages a page that has only long names, so that the name server does not need it to
@@ -192,7 +193,7 @@ func (s *store) damageLeaf() {
 	const kindAt, leaf = 24, 1
 	file := s.files(nameServer, "tree-*")[0]
 	b, err := os.ReadFile(file)
-	harness.Must(s, err)
+	must.Succeed(s, err)
 	var leaves []int
 	for at := 0; at+btree.PageBytes <= len(b); at += btree.PageBytes {
 		if b[at+kindAt] == leaf && bytes.Contains(b[at:at+btree.PageBytes], []byte(longName)) {
@@ -211,7 +212,7 @@ var lostKey = regexp.MustCompile(`(?m)^problem\t.* key "([^"]+)".* its bytes are
 func (s *store) damageRecord() {
 	for _, file := range s.files("10*", "log-*") {
 		b, err := os.ReadFile(file)
-		harness.Must(s, err)
+		must.Succeed(s, err)
 		if records := regexp.MustCompile("oRL1").FindAllIndex(b, -1); len(records) >= 10 {
 			s.flip(file, records[len(records)/2][1])
 			return

@@ -20,6 +20,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -104,7 +105,7 @@ var storeFaults = []fault{
 				s.Skip("mounts need root")
 			}
 			s.run(`truncate -s 2G disk && mkfs.ext4 -q disk && mount -o loop disk "$OSTOR_MOUNT"`, 0)
-			s.Cleanup(func() { harness.Must(s, syscall.Unmount(s.Dir, syscall.MNT_DETACH)) })
+			s.Cleanup(func() { must.Succeed(s, syscall.Unmount(s.Dir, syscall.MNT_DETACH)) })
 			s.filled()
 		},
 		cause: func(s *store) { s.run(`mount -o remount,nobarrier "$OSTOR_MOUNT"`, 0) },
@@ -158,7 +159,7 @@ var storeFaults = []fault{
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
-			harness.Must(s, os.Remove(s.files(objServer, "manifest")[0]))
+			must.Succeed(s, os.Remove(s.files(objServer, "manifest")[0]))
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "fsck --rebuild")
@@ -172,7 +173,7 @@ var storeFaults = []fault{
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
-			harness.Must(s, os.RemoveAll(s.service(objServer)))
+			must.Succeed(s, os.RemoveAll(s.service(objServer)))
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.obey(a, "accept-loss", 0)
@@ -185,7 +186,7 @@ var storeFaults = []fault{
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
-			harness.Must(s, os.RemoveAll(s.service(objServer)))
+			must.Succeed(s, os.RemoveAll(s.service(objServer)))
 			s.run("ostor ctl accept-loss --service "+objServer, 0)
 			s.up()
 			s.read("ContentLost")
@@ -217,7 +218,7 @@ var storeFaults = []fault{
 		prepare: (*store).withNameBackup,
 		cause: func(s *store) {
 			s.down()
-			harness.Must(s, os.RemoveAll(s.service(nameServer)))
+			must.Succeed(s, os.RemoveAll(s.service(nameServer)))
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.run("unset OSTOR_MOUNT; "+strings.Replace(a.Command("restore"), "NAMES", s.names, 1), 0)
@@ -284,7 +285,7 @@ var storeFaults = []fault{
 			a.Says("repair the file that the setting access-log names")
 			s.run("mv access.log pipe", 0)
 			reader, err := os.Open(s.Path("pipe"))
-			harness.Must(s, err)
+			must.Succeed(s, err)
 			s.Cleanup(func() { _ = reader.Close() })
 		},
 	},
@@ -336,14 +337,14 @@ func (s *store) certificate(days int) {
 // ageCertificate makes the certificate some days older.
 func (s *store) ageCertificate(days int) {
 	pair, err := tls.LoadX509KeyPair(s.Path("cert.pem"), s.Path("key.pem"))
-	harness.Must(s, err)
+	must.Succeed(s, err)
 	c := pair.Leaf
 	c.NotBefore = c.NotBefore.AddDate(0, 0, -days)
 	c.NotAfter = c.NotAfter.AddDate(0, 0, -days)
 	der, err := x509.CreateCertificate(rand.Reader, c, c, c.PublicKey, pair.PrivateKey)
-	harness.Must(s, err)
+	must.Succeed(s, err)
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	harness.Must(s, os.WriteFile(s.Path("new.pem"), text, 0o600))
+	must.Succeed(s, os.WriteFile(s.Path("new.pem"), text, 0o600))
 	s.run("mv new.pem cert.pem", 0)
 }
 
@@ -352,7 +353,7 @@ func (s *store) onOwnDisk() {
 	if err := syscall.Mount("none", s.Dir, "tmpfs", 0, "size=4g,mode=700"); err != nil {
 		s.Skipf("needs the right to mount: %v", err)
 	}
-	s.Cleanup(func() { harness.Must(s, syscall.Unmount(s.Dir, syscall.MNT_DETACH)) })
+	s.Cleanup(func() { must.Succeed(s, syscall.Unmount(s.Dir, syscall.MNT_DETACH)) })
 	s.filled()
 }
 
@@ -360,7 +361,7 @@ func (s *store) onOwnDisk() {
 func (s *store) resize(percent uint64) {
 	rig.Wait.For(s, "the new size", func() error { // the store may grow meanwhile
 		var st syscall.Statfs_t
-		harness.Must(s, syscall.Statfs(s.Dir, &st))
+		must.Succeed(s, syscall.Statfs(s.Dir, &st))
 		return syscall.Mount("none", s.Dir, "tmpfs", syscall.MS_REMOUNT,
 			fmt.Sprint("nr_blocks=", (st.Blocks-st.Bfree)*percent/100))
 	})

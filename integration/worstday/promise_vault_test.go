@@ -14,6 +14,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
+	"ostor/internal/testkit/must"
 )
 
 // vaultFaults are the faults of Vault, for TestPromise. Package e2e tests the real one.
@@ -53,7 +54,7 @@ func vaultFault(name, says, advice string, fail func(http.ResponseWriter)) fault
 		follow: func(s *store, a promise.Advice) {
 			a.Says(advice)
 			s.peer.fails.Store(false)
-			harness.Must(s, s.putWithKMS())
+			must.Succeed(s, s.putWithKMS())
 		},
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
 )
 
 func TestMain(m *testing.M) { rig.Main(m, 12) }
@@ -52,7 +53,7 @@ func newStore(t *testing.T, page []section) *store {
 	s.Env = append(s.Env, "BACKUP="+s.backup, "NAMES="+s.names, "COPY="+s.backup+"/store", "KEY="+s.Path("backup.key"),
 		"OSTOR_METRICS=unix:"+s.Path("metrics"))
 	for _, dir := range []string{s.Dir, s.backup, s.names} {
-		harness.Must(t, os.Mkdir(dir, 0o700))
+		must.Succeed(t, os.Mkdir(dir, 0o700))
 	}
 	return s
 }
@@ -191,7 +192,7 @@ func (s *store) read(code string) (whole, lost []string) {
 	counter := &countingTransport{next: s.Transport}
 	client := s.SDK(harness.Over(counter, 0))
 	list, err := client.ListObjectsV2(s.Context(), &awss3.ListObjectsV2Input{Bucket: aws.String(bucket)})
-	harness.Must(s, err)
+	must.Succeed(s, err)
 	for _, o := range list.Contents {
 		before := counter.requests
 		var got []byte
@@ -250,7 +251,7 @@ func (s *store) service(id string) string { return filepath.Join(s.Dir, "service
 func (s *store) files(id, pattern string) []string {
 	s.Helper()
 	files, err := filepath.Glob(filepath.Join(s.service(id), "gen", "*", pattern))
-	harness.Must(s, err)
+	must.Succeed(s, err)
 	if len(files) == 0 {
 		s.Fatalf("service %s has no file %s", id, pattern)
 	}

@@ -10,6 +10,7 @@ import (
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/workload"
+	"ostor/internal/testkit/must"
 )
 
 // checkCutOff checks that the victim's gateway sends load balancers and clients elsewhere. The
@@ -60,7 +61,7 @@ func (x *Trial) blockReports() {
 	client.Put("/long/download", string(make([]byte, 32<<20)))
 	download, err := client.SDK().GetObject(x.t.Context(),
 		&awss3.GetObjectInput{Bucket: new("long"), Key: new("download")})
-	harness.Must(x.t, err)
+	must.Succeed(x.t, err)
 	for _, match := range nameServerPort.FindAllStringSubmatch(x.observer.Run("ostor ctl agent-status"), -1) {
 		x.victim.Isolated.IP("rule add pref 50 ipproto tcp dport " + match[1] + " blackhole")
 	}
@@ -68,7 +69,7 @@ func (x *Trial) blockReports() {
 
 	x.undo = func() {
 		x.victim.Run("while ip rule del pref 50 2>/dev/null; do :; done")
-		harness.Must(x.t, download.Body.Close())
+		must.Succeed(x.t, download.Body.Close())
 		x.observer.Run("ostor ctl undrain-host " + x.victim.Name)
 	}
 }

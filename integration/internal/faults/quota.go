@@ -8,6 +8,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 const (
@@ -21,12 +22,12 @@ const (
 // an overwrite. Reads must go on then.
 func (x *Trial) fillQuota() {
 	for n := range quotaDeletes + quotaReads {
-		harness.Must(x.t, x.Load.Put(x.t.Context(), n%len(x.Hosts), quotaKey(n), 1000+n%2*10_000))
+		must.Succeed(x.t, x.Load.Put(x.t.Context(), n%len(x.Hosts), quotaKey(n), 1000+n%2*10_000))
 	}
 	dir := x.victim.Dir()
 	used, err := x.storage().Used(dir)
-	harness.Must(x.t, err)
-	harness.Must(x.t, x.storage().SetQuota(dir, used+quotaRoom))
+	must.Succeed(x.t, err)
+	must.Succeed(x.t, x.storage().SetQuota(dir, used+quotaRoom))
 	x.writeUntilFull()
 
 	end := time.Now().Add(time.Minute)
@@ -36,7 +37,7 @@ func (x *Trial) fillQuota() {
 		})
 	}
 
-	harness.Must(x.t, x.storage().SetQuota(dir, 1))
+	must.Succeed(x.t, x.storage().SetQuota(dir, 1))
 	end = time.Now().Add(30 * time.Second)
 	for n := 0; time.Now().Before(end); n++ {
 		x.insist("a read on an exceeded quota", 10*time.Second, func(ctx context.Context, gateway int) error {
@@ -44,7 +45,7 @@ func (x *Trial) fillQuota() {
 		})
 		time.Sleep(200 * time.Millisecond)
 	}
-	harness.Must(x.t, x.storage().SetQuota(dir, 0))
+	must.Succeed(x.t, x.storage().SetQuota(dir, 0))
 }
 
 func quotaKey(n int) string { return fmt.Sprintf("quota%d/key", n) }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/testkit/must"
 )
 
 // Storage is a real cluster file system.
@@ -54,9 +54,9 @@ func (x *Trial) stall() {
 }
 
 func (x *Trial) loseStorageServer() {
-	harness.Must(x.t, x.storage().LoseServer())
+	must.Succeed(x.t, x.storage().LoseServer())
 	time.Sleep(20 * time.Second)
-	harness.Must(x.t, x.storage().ReturnServer())
+	must.Succeed(x.t, x.storage().ReturnServer())
 	time.Sleep(5 * time.Second) // clients write while the server catches up
 }
 

@@ -3,19 +3,21 @@ package harness
 import (
 	"encoding/json"
 	"os"
+
+	"ostor/internal/testkit/must"
 )
 
 // WriteFile writes a file that only its owner may read.
 func WriteFile(t T, name, text string) {
 	t.Helper()
-	Must(t, os.WriteFile(name, []byte(text), 0o600))
+	must.Succeed(t, os.WriteFile(name, []byte(text), 0o600))
 }
 
 // ReadFile returns the contents of a file.
 func ReadFile(t T, name string) string {
 	t.Helper()
 	b, err := os.ReadFile(name)
-	Must(t, err)
+	must.Succeed(t, err)
 	return string(b)
 }
 

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"ostor/internal/testkit/must"
 )
 
 // Free ports are below the range that the kernel hands out, so that no connection takes one while
@@ -61,7 +63,7 @@ func FindPort() (int, error) {
 func FreePort(t T) int {
 	t.Helper()
 	port, err := FindPort()
-	Must(t, err)
+	must.Succeed(t, err)
 	return port
 }
 
@@ -78,7 +80,7 @@ func Loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 func Listen(t T, ip string) *net.TCPListener {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(ip)})
-	Must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	return l
 }

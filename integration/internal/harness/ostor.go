@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"ostor/internal/testkit/must"
 )
 
 // Served is what `ostor serve --json` prints when it is ready.
@@ -17,7 +19,7 @@ type Served struct {
 func (p *Process) Served(t T, timeout time.Duration) Served {
 	t.Helper()
 	s, err := p.WaitServed(timeout)
-	Must(t, err)
+	must.Succeed(t, err)
 	return s
 }
 
@@ -58,7 +60,7 @@ type User struct {
 func UserIn(t T, output string) User {
 	t.Helper()
 	u, err := ParseUser(output)
-	Must(t, err)
+	must.Succeed(t, err)
 	return u
 }
 

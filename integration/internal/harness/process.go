@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ostor/internal/base/pause"
+	"ostor/internal/testkit/must"
 )
 
 // ErrStuck says that a process has ignored a signal, and was killed.
@@ -40,7 +41,7 @@ type Process struct {
 func Start(t T, cmd *exec.Cmd, stop syscall.Signal) *Process {
 	t.Helper()
 	p, err := Launch(cmd)
-	Must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() {
 		if err := p.Stop(stop, stopTimeout); errors.Is(err, ErrStuck) {
 			t.Error(err)
@@ -93,7 +94,7 @@ const AnyLine = `.+`
 func (p *Process) Ready(t T, pattern string, timeout time.Duration) []string {
 	t.Helper()
 	match, err := p.WaitLine(pattern, timeout)
-	Must(t, err)
+	must.Succeed(t, err)
 	return match
 }
 

@@ -6,21 +6,15 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-)
 
-// Must ends the test if there is an error.
-func Must(t T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	"ostor/internal/testkit/must"
+)
 
 // Run is [Output] for a command that must succeed.
 func Run(t T, cmd *exec.Cmd) string {
 	t.Helper()
 	out, err := Output(cmd)
-	Must(t, err)
+	must.Succeed(t, err)
 	return out
 }
 
@@ -63,7 +57,7 @@ func ExitCode(err error) int {
 func ShortDir(t T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "o")
-	Must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return dir
 }

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // AlertWithin is how many minutes a fault may last before its alert fires.
@@ -49,7 +50,7 @@ func (w *Watch) scrape() samples {
 		all["up{"+target+"}"] = 1
 		for _, m := range sampleLine.FindAllStringSubmatch(text, -1) {
 			value, err := strconv.ParseFloat(m[3], 64)
-			harness.Must(w.T, err)
+			must.Succeed(w.T, err)
 			if strings.HasSuffix(m[1], "_seconds") && value > now/2 {
 				value -= now
 			}
@@ -64,7 +65,7 @@ func (w *Watch) scrape() samples {
 // the alerts fires at the end, or none if that is wanted.
 func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	rules, err := filepath.Abs(monitoring())
-	harness.Must(w.T, err)
+	must.Succeed(w.T, err)
 	dir := w.T.TempDir()
 	chosen := w.rulesOf(alerts)
 	harness.WriteFile(w.T, dir+"/chosen.yml", chosen)
@@ -102,7 +103,7 @@ func (w *Watch) rulesOf(alerts []string) string {
 			Others map[string]any `yaml:",inline"`
 		}
 	}
-	harness.Must(w.T, yaml.Unmarshal([]byte(harness.ReadFile(w.T, monitoring()+"/ostor.alerts.yml")), &file))
+	must.Succeed(w.T, yaml.Unmarshal([]byte(harness.ReadFile(w.T, monitoring()+"/ostor.alerts.yml")), &file))
 	for _, group := range file.Groups {
 		group.Rules = slices.DeleteFunc(group.Rules, func(rule map[string]any) bool {
 			name, isAlert := rule["alert"].(string)
@@ -110,7 +111,7 @@ func (w *Watch) rulesOf(alerts []string) string {
 		})
 	}
 	text, err := yaml.Marshal(file)
-	harness.Must(w.T, err)
+	must.Succeed(w.T, err)
 	return string(text)
 }
 

@@ -9,6 +9,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // Client sends the S3 requests of one user to one gateway.
@@ -62,7 +63,7 @@ func (c Client) Try(status int, q harness.Request) (harness.Reply, error) {
 func (c Client) Want(status int, q harness.Request) harness.Reply {
 	c.t.Helper()
 	reply, err := c.Try(status, q)
-	harness.Must(c.t, err)
+	must.Succeed(c.t, err)
 	return reply
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // Host is a member of a [Cluster]. It has a mount, a shell and an agent, which runs servers and a
@@ -82,7 +83,7 @@ func (h *Host) StopAgent() { h.system.stopAgent() }
 func (h *Host) Log() string {
 	h.t.Helper()
 	log, err := h.system.log()
-	harness.Must(h.t, err)
+	must.Succeed(h.t, err)
 	return log
 }
 
@@ -141,7 +142,7 @@ func (h *Host) Pids(programs ...string) (pids []int) {
 			continue
 		}
 		pid, err := strconv.Atoi(words[0])
-		harness.Must(h.t, err)
+		must.Succeed(h.t, err)
 		pids = append(pids, pid)
 	}
 	slices.Sort(pids)

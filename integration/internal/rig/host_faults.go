@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"syscall"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // The faults of a host stand here, each with its repair. Those of its network are methods of Link.
@@ -43,14 +43,14 @@ func (h *Host) Boot() {
 func (h *Host) Freeze() {
 	h.t.Helper()
 	h.Signal(syscall.SIGSTOP)
-	harness.Must(h.t, h.cluster.faultyFS().Freeze(h.mount()))
+	must.Succeed(h.t, h.cluster.faultyFS().Freeze(h.mount()))
 }
 
 // Thaw undoes [Host.Freeze]. If the file system has given the host up meanwhile, the host mounts it
 // again.
 func (h *Host) Thaw() {
 	h.t.Helper()
-	harness.Must(h.t, h.cluster.faultyFS().Thaw(h.mount()))
+	must.Succeed(h.t, h.cluster.faultyFS().Thaw(h.mount()))
 	h.Signal(syscall.SIGCONT)
 	h.MendMount()
 }
@@ -65,13 +65,13 @@ func (h *Host) HangMount() {
 // BreakMount lets all calls on the host's mount fail.
 func (h *Host) BreakMount() {
 	h.t.Helper()
-	harness.Must(h.t, h.cluster.faultyFS().Break(h.mount()))
+	must.Succeed(h.t, h.cluster.faultyFS().Break(h.mount()))
 }
 
 // MendMount undoes [Host.HangMount] and [Host.BreakMount].
 func (h *Host) MendMount() {
 	h.t.Helper()
-	harness.Must(h.t, h.cluster.faultyFS().Mend(h.mount()))
+	must.Succeed(h.t, h.cluster.faultyFS().Mend(h.mount()))
 	// A virtual machine gets a new mount by a reboot, which ends its agent.
 	if h.Plain != nil && h.Plain.Restart && len(h.Plain.agentPids()) == 0 {
 		h.Kill()
@@ -85,13 +85,13 @@ func (h *Host) mount() int { return h.Number - 1 }
 // Stall lets the calls of all hosts on the file system wait.
 func (c *Cluster) Stall() {
 	c.t.Helper()
-	harness.Must(c.t, c.faultyFS().Stall())
+	must.Succeed(c.t, c.faultyFS().Stall())
 }
 
 // EndStall undoes [Cluster.Stall].
 func (c *Cluster) EndStall() {
 	c.t.Helper()
-	harness.Must(c.t, c.faultyFS().EndStall())
+	must.Succeed(c.t, c.faultyFS().EndStall())
 }
 
 // Simulator returns the file system of a cluster that runs on the simulator.

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // IsolatedHost is a host with namespaces of its own for the network, the processes and the mounts.
@@ -34,7 +35,7 @@ func IsolatedCluster(t T, fs FileSystem, hosts int) *Cluster {
 	t.Helper()
 	NeedFUSE(t)
 	c := newCluster(t, Today(t), fs)
-	harness.Must(t, os.Chmod(string(c.Programs), 0o755)) //nolint:gosec // the services run as another user
+	must.Succeed(t, os.Chmod(string(c.Programs), 0o755)) //nolint:gosec // the services run as another user
 	c.Network = NewNetwork(t)
 	c.Dial = DialerOf(c.Network.Pid)
 	for range hosts {
@@ -57,7 +58,7 @@ func (c *Cluster) AddHost() *Host {
 	h.Dial = DialerOf(link.Pid)
 
 	units, err := filepath.Abs("../../contrib") // tests run in a folder of integration
-	harness.Must(c.t, err)
+	must.Succeed(c.t, err)
 	h.Run(fmt.Sprintf(mountHostFiles, Quote(string(c.Programs)), Quote(units), Quote(files)))
 	if c.FS != nil {
 		h.Run("mount --bind " + Quote(c.FS.Mounts()[h.mount()]) + " /mnt/cluster")
@@ -139,7 +140,7 @@ func (i *IsolatedHost) kill() {
 // the whole machine, so the script first makes sure where it is.
 func (i *IsolatedHost) signal(sig syscall.Signal) {
 	outside, err := os.Readlink("/proc/self/ns/pid")
-	harness.Must(i.host.t, err)
+	must.Succeed(i.host.t, err)
 	i.host.Run(fmt.Sprintf(`here=$(readlink /proc/self/ns/pid); [ "$here" != %s ]; kill -%d -1`, Quote(outside), sig))
 }
 

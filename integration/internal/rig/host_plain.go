@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // PlainHost is a host that shares the network and the files of this machine. Only its directories
@@ -67,7 +68,7 @@ func (p *PlainHost) set(name, value string) {
 func (p *PlainHost) startAgent() {
 	p.t.Helper()
 	log, err := os.OpenFile(p.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 	defer log.Close()
 	script := "exec " + p.agentCommand()
 	if p.Restart {
@@ -76,7 +77,7 @@ func (p *PlainHost) startAgent() {
 	cmd := p.Shell("exec 2>&1\n" + script)
 	cmd.Stdout, cmd.Stderr = log, log
 	p.Agent, err = harness.Launch(cmd)
-	harness.Must(p.t, err)
+	must.Succeed(p.t, err)
 }
 
 // supervise repeats a command until it succeeds, or a signal ends it.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // Run runs a shell script on the host, and returns its standard output. The script stops at its
@@ -16,7 +17,7 @@ import (
 func (h *Host) Run(script string) string {
 	h.t.Helper()
 	out, err := h.Try(script)
-	harness.Must(h.t, err)
+	must.Succeed(h.t, err)
 	return out
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/workload"
+	"ostor/internal/testkit/must"
 )
 
 // Load is the clients of package workload at all gateways of a cluster. They repeat no request.
@@ -34,7 +35,7 @@ func (c *Cluster) LoadWith(o workload.Options) *Load {
 		o.Endpoints = append(o.Endpoints, h.Endpoint())
 	}
 	w, err := workload.New(c.t.Context(), o)
-	harness.Must(c.t, err)
+	must.Succeed(c.t, err)
 	return &Load{Workload: w, cluster: c, gateways: c.Gateways()}
 }
 
@@ -68,7 +69,7 @@ func (l *Load) Verify(away ...*Host) {
 			gateways = append(gateways, i)
 		}
 	}
-	harness.Must(t, l.Check(t.Context(), gateways...))
+	must.Succeed(t, l.Check(t.Context(), gateways...))
 }
 
 // CheckUsage compares the counters of a bucket with a listing through the host's gateway. No client
@@ -79,7 +80,7 @@ func (h *Host) CheckUsage(bucket string) {
 	printed := h.Run("ostor-s3-admin query-bucket-info --json -b " + bucket)
 	got := harness.Decode[struct{ Usage usage }](h.t, printed).Usage
 	listed, err := harness.ListAll(h.t.Context(), h.Client().SDK(), bucket, 1000)
-	harness.Must(h.t, err)
+	must.Succeed(h.t, err)
 	count, _ := listed.Count()
 	if want := (usage{count.Objects, count.Bytes + count.UploadBytes}); got != want {
 		h.t.Errorf("the usage of the bucket %s: got %+v, want %+v as in its listing", bucket, got, want)

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // RetryingLoad is clients that store objects and read them again, each in a directory of its own.
@@ -47,7 +48,7 @@ func (c *Cluster) RetryingLoad(bucket string) *RetryingLoad {
 		l.Gateways = append(l.Gateways, h.Client().SDK())
 	}
 	_, err := l.Gateways[0].CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &bucket})
-	harness.Must(c.t, err)
+	must.Succeed(c.t, err)
 	for client := range retryingClients {
 		l.clients.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
@@ -91,7 +92,7 @@ func (l *RetryingLoad) CheckListing(gateway int) {
 	l.mu.Unlock()
 	all, err := harness.Objects(l.t.Context(), l.Gateways[gateway], &awss3.ListObjectsV2Input{Bucket: &l.bucket},
 		func(o *awss3.Options) { o.RetryMaxAttempts = 8 }) // a service may be moving to another host
-	harness.Must(l.t, err)
+	must.Succeed(l.t, err)
 	listed := map[string]int{}
 	for _, o := range all {
 		listed[*o.Key]++

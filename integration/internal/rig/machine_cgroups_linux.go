@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // makeControlGroups makes a group below the test's group in each hierarchy in which systemd tracks
@@ -17,7 +17,7 @@ import (
 func makeControlGroups(t T, name string) (groups []string) {
 	t.Helper()
 	own, err := os.ReadFile("/proc/self/cgroup")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	for _, hierarchy := range []struct {
 		mount, controllers string
 		magic              int64
@@ -32,7 +32,7 @@ func makeControlGroups(t T, name string) (groups []string) {
 			continue
 		}
 		group := filepath.Join(hierarchy.mount, string(path[1]), name)
-		harness.Must(t, os.Mkdir(group, 0o755))
+		must.Succeed(t, os.Mkdir(group, 0o755))
 		groups = append(groups, group)
 	}
 	if groups == nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // Machine is a host with systemd: a fresh Debian in systemd-nspawn, on which a test installs
@@ -46,7 +47,7 @@ func NewMachine(t T, files ...string) *Machine {
 func unpackMachine(t T, files []string) *Machine {
 	t.Helper()
 	dir, err := os.MkdirTemp(t.TempDir(), "ostor-test-")
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	harness.Run(t, exec.Command("tar", "-xf", os.Getenv("OSTOR_DEBIAN"), "-C", dir))
 	m := &Machine{t: t, Dir: dir}
 	for _, file := range files {
@@ -85,14 +86,14 @@ func (m *Machine) Boot() {
 	}
 	name := filepath.Base(m.Dir) // it is random
 	notifications, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: "@" + name, Net: "unixgram"})
-	harness.Must(m.t, err)
+	must.Succeed(m.t, err)
 	defer func() { _ = notifications.Close() }()
 
 	m.groups = makeControlGroups(m.t, name)
 	cmd := exec.Command("sh", slices.Concat([]string{"-ec", bootScript, m.Dir}, m.groups, []string{"--"}, m.options)...)
 	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET=@"+name)
 	nspawn, err := harness.Launch(harness.EndWithParent(cmd, syscall.SIGTERM))
-	harness.Must(m.t, err)
+	must.Succeed(m.t, err)
 	m.nspawn = nspawn
 	go func() {
 		<-nspawn.Ended()
@@ -154,7 +155,7 @@ func (m *Machine) CutPower() {
 	if m.Link != nil {
 		m.Link.Isolate()
 	}
-	harness.Must(m.t, syscall.Kill(m.Pid, syscall.SIGKILL))
+	must.Succeed(m.t, syscall.Kill(m.Pid, syscall.SIGKILL))
 	m.PowerOff()
 }
 

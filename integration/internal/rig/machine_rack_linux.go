@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // Rack is a network of machines that share /mnt/cluster, and /backup for their backups.
@@ -46,7 +46,7 @@ func (r *Rack) AddMachine(files ...string) *Machine {
 	m.Hostname = "host" + strconv.Itoa(r.machines)
 	m.options = []string{"--network-namespace-path", link.Path(), "--bind", mount + ":/mnt/cluster",
 		"--bind", r.backups + ":/backup"}
-	harness.Must(r.t, os.WriteFile(m.Dir+"/etc/hostname", []byte(m.Hostname+"\n"), 0o644))
+	must.Succeed(r.t, os.WriteFile(m.Dir+"/etc/hostname", []byte(m.Hostname+"\n"), 0o644))
 	m.Boot()
 	return m
 }
@@ -55,8 +55,8 @@ func (r *Rack) AddMachine(files ...string) *Machine {
 func publicDir(t T, parent string) string {
 	t.Helper()
 	dir, err := os.MkdirTemp(parent, "rack-")
-	harness.Must(t, err)
-	t.Cleanup(func() { harness.Must(t, os.RemoveAll(dir)) })
-	harness.Must(t, os.Chmod(dir, 0o755))
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, os.RemoveAll(dir)) })
+	must.Succeed(t, os.Chmod(dir, 0o755))
 	return dir
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // Property returns what systemd knows about a unit.
@@ -18,7 +18,7 @@ func (m *Machine) Property(unit, name string) string {
 // WantUnit checks properties of a unit, given as NAME=VALUE.
 func (m *Machine) WantUnit(unit string, properties ...string) {
 	m.t.Helper()
-	harness.Must(m.t, m.compareUnit(unit, properties))
+	must.Succeed(m.t, m.compareUnit(unit, properties))
 }
 
 // AwaitUnit waits until a unit has all the properties at once.
@@ -69,7 +69,7 @@ func (m *Machine) Override(unit string, lines ...string) {
 func (m *Machine) KillUnit(unit, signal string) {
 	m.t.Helper()
 	restarts, err := strconv.Atoi(m.Property(unit, "NRestarts"))
-	harness.Must(m.t, err)
+	must.Succeed(m.t, err)
 	m.Run("kill -" + signal + " " + m.Property(unit, "MainPID"))
 	m.AwaitUnit(unit, "SubState=running", "NRestarts="+strconv.Itoa(restarts+1))
 }

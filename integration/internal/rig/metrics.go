@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // Metrics has the value of each series, by its name with labels, such as `requests{code="200"}`.
@@ -33,7 +34,7 @@ func MetricsIn(t T, text string) Metrics {
 			continue
 		}
 		value, err := strconv.ParseFloat(line[space+1:], 64)
-		harness.Must(t, err)
+		must.Succeed(t, err)
 		metrics[line[:space]] = value
 	}
 	return metrics

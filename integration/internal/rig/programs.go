@@ -12,6 +12,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/programs"
+	"ostor/internal/testkit/must"
 )
 
 // Programs is a directory with the programs of one version of ostor. [Today] returns those of the
@@ -39,7 +40,7 @@ var (
 func Today(t T) Programs {
 	t.Helper()
 	dir, err := buildCommands()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return Programs(dir)
 }
 
@@ -47,7 +48,7 @@ func Today(t T) Programs {
 func TodayWithFUSE(t T) Programs {
 	t.Helper()
 	_, err := buildFUSE()
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	return Today(t)
 }
 

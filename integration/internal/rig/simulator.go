@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
 )
 
 // Simulator is a running ostor-fuse, which mounts one directory once for each host. It is a
@@ -77,7 +78,7 @@ func NeedFUSE(t T) {
 func MountSimulator(t T, o SimulatorOptions) *Simulator {
 	t.Helper()
 	for _, dir := range append([]string{o.Source}, o.Mounts...) {
-		harness.Must(t, os.MkdirAll(dir, 0o700))
+		must.Succeed(t, os.MkdirAll(dir, 0o700))
 	}
 	args := []string{"--source", o.Source}
 	if o.Control != "" {

@@ -12,6 +12,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/base/pause"
+	"ostor/internal/testkit/must"
 )
 
 // Supervisor starts processes, and starts them again when they have ended, as systemd would. Unlike
@@ -36,14 +37,14 @@ type Supervisor struct {
 func Supervise(t T, logPath string, wanted func() map[string]*exec.Cmd) *Supervisor {
 	t.Helper()
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	harness.Must(t, err)
+	must.Succeed(t, err)
 	s := &Supervisor{Log: log, t: t, wanted: wanted, running: map[string]*harness.Process{}, held: map[string]bool{}}
 	stop := pause.Every(250*time.Millisecond, s.startMissing)
 	t.Cleanup(func() {
 		stop()
 		s.EndAll(syscall.SIGKILL)
 		s.reviewLog()
-		harness.Must(t, log.Close())
+		must.Succeed(t, log.Close())
 	})
 	s.startMissing()
 	return s
