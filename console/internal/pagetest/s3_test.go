@@ -1,6 +1,7 @@
 package pagetest
 
 import (
+	"bytes"
 	"io"
 	"net/http"
 	"net/url"
@@ -24,7 +25,7 @@ var s3Transport = &http.Transport{MaxIdleConnsPerHost: parallelTests * writers, 
 func client() *s3api.Client { return clientOf(server.AccessKey, server.SecretKey) }
 
 func clientOf(access, secret string) *s3api.Client {
-	return &s3api.Client{Endpoint: server.Endpoint, Send: s3Transport.RoundTrip,
+	return &s3api.Client{Endpoint: server.Endpoint, Send: sendPatiently,
 		Keys: s3client.Keys{AccessKey: access, SecretKey: secret}}
 }
 
@@ -32,7 +33,7 @@ func clientOf(access, secret string) *s3api.Client {
 // in them cannot hide itself.
 func try(t *testing.T, q s3client.Request) (http.Header, string, error) {
 	c := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: strings.TrimPrefix(server.Endpoint, "http://")},
-		Send: s3Transport.RoundTrip, Keys: s3client.Static(client().Keys)}
+		Send: sendPatiently, Keys: s3client.Static(client().Keys)}
 	reply, err := c.Do(t.Context(), q)
 	if err != nil {
 		return nil, "", err
@@ -48,21 +49,27 @@ func send(t *testing.T, method, path, query, body string, headers ...string) (ht
 	bucket, key, _ := strings.Cut(path, "/")
 	q := s3client.Request{Method: method, Bucket: bucket, Key: key, Query: query, Data: []byte(body),
 		Header: s3api.Headers(headers...)}
-	var h http.Header
-	var text string
-	must.Succeed(t, retrySlowDown(func() (err error) {
-		h, text, err = try(t, q)
-		return err
-	}))
+	h, text, err := try(t, q)
+	must.Succeed(t, err)
 	return h, text
 }
 
-// retrySlowDown repeats a request that the gateway of a busy machine has refused, as S3 clients do.
-func retrySlowDown(request func() error) error {
+// sendPatiently repeats a request that the gateway of a busy machine has refused, as S3 clients do.
+func sendPatiently(r *http.Request) (*http.Response, error) {
+	var body []byte
+	if r.Body != nil {
+		body = must.Get(io.ReadAll(r.Body))
+	}
 	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		if err := request(); !s3client.HasCode(err, "SlowDown") || time.Now().After(end) {
-			return err
+		attempt := r.Clone(r.Context())
+		if len(body) > 0 {
+			attempt.Body = io.NopCloser(bytes.NewReader(body))
 		}
+		reply, err := s3Transport.RoundTrip(attempt)
+		if err != nil || reply.StatusCode != http.StatusServiceUnavailable || time.Now().After(end) {
+			return reply, err
+		}
+		_ = reply.Body.Close()
 	}
 }
 
@@ -106,7 +113,7 @@ func inParallel(t *testing.T, n int, f func(i int) error) {
 	for first := range writers {
 		all.Go(func() error {
 			for i := first; i < n; i += writers {
-				if err := retrySlowDown(func() error { return f(i) }); err != nil {
+				if err := f(i); err != nil {
 					return err
 				}
 			}
