@@ -120,8 +120,9 @@ clean: ## remove what was built
 # "$(call TESTED,PATTERNS)" lists the packages that have tests.
 TESTED = $(shell $(GO) list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(1))
 ALL    = $(call TESTED,./...)
-# The tests of these packages need Amazon's SDK, real programs, or a whole store for each case.
-INTEGRATION = $(addprefix ostor/,integration integration/% cmd/internal/driveimport internal/iam/minioapi internal/iam/sso)
+# The tests of these packages need Amazon's SDK, real programs, or a whole store.
+INTEGRATION = $(addprefix ostor/,integration integration/% cmd/internal/driveimport cmd/internal/s3admin \
+  console/internal/pagetest internal/iam/minioapi internal/iam/sso)
 # These run clusters of real processes, and have the target hosts.
 HOSTS = $(addprefix ostor/integration/,faults soak fuse guide)
 # These test deployments and other people's programs, and each has its own targets.
