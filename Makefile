@@ -13,16 +13,19 @@ export CGO_ENABLED := 0
 # The compiler takes less time without tables for debuggers, and with fewer collections of its own garbage.
 # The machine code stays the same, and so do stack traces and profiles.
 COMPILE := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
-# These large packages do little or nothing for an S3 request, and compile faster without inlining.
-NOT_INLINED := $(addprefix ostor/,cmd console daemon fsck migrate discovery/agent discovery/cfgd gateway/admin) \
-  $(addprefix ostor/internal/,backup iam miniodrive ops s3client) go.opentelemetry.io go.yaml.in google.golang.org mvdan.cc \
-  $(addprefix github.com/,aws danielgtaylor dgraph-io eclipse go-jose hashicorp nats-io pelletier rabbitmq spf13 tinylib twmb) \
-  $(addprefix github.com/prometheus/,common procfs) golang.org/x/text database encoding/gob go html text
 PROCESSORS := $(shell getconf _NPROCESSORS_ONLN)
 # On a small machine each processor has a package to compile, and more threads only add work.
-THREADS := $(if $(filter 1 2 3 4,$(PROCESSORS)),-c=1)
-# What we release or measure is built with "SHORTCUTS=", and has inlining everywhere.
-SHORTCUTS = '-gcflags=all=-dwarf=false $(THREADS)' $(foreach p,$(NOT_INLINED),'-gcflags=$(p)/...=-dwarf=false $(THREADS) -l')
+GCFLAGS := -dwarf=false $(if $(filter 1 2 3 4,$(PROCESSORS)),-c=1)
+# Packages compile faster without inlining. So only the standard library, our own code, compression and ciphers have it.
+INLINED := std work github.com/klauspost/... golang.org/x/crypto/...
+# Of our own code, these large parts do little or nothing for an S3 request. Keep the paths relative: for a pattern
+# of import paths, go compiles a regular expression for each package of each test, which costs make test a second.
+NOT_INLINED := $(patsubst %,./%/...,cmd console daemon fsck migrate discovery/agent discovery/cfgd gateway/admin \
+  $(addprefix internal/,backup iam miniodrive ops s3client))
+# The last flag that matches a package wins. What we release or measure is built with "SHORTCUTS=", and has
+# inlining everywhere.
+SHORTCUTS = '-gcflags=all=$(GCFLAGS) -l' $(foreach p,$(INLINED),'-gcflags=$(p)=$(GCFLAGS)') \
+  $(foreach p,$(NOT_INLINED),'-gcflags=$(p)=$(GCFLAGS) -l')
 OWN_GOFLAGS := $(shell $(GO) env GOFLAGS)
 export GOFLAGS = $(OWN_GOFLAGS) $(COMPILE) $(SHORTCUTS)
 BIN     := bin
@@ -512,6 +515,7 @@ $(BIN)/npm/package-lock.json:
 $(BIN)/minio-js/node_modules:
 	@$(NPM) minio@8.0.7
 
+$(LINT): INLINED = all
 $(LINT): internal/tools/go.mod
 	@mkdir -p $(BIN)
 	@$(RETRY) $(GO) -C internal/tools mod download

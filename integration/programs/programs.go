@@ -77,7 +77,14 @@ func Build(packages ...string) (string, error) {
 	if len(build) == 0 {
 		return dir, nil
 	}
-	flags := []string{"-ldflags=-s -w", "-o", dir + "/"} // linking takes half the time without symbols
+	// The compiler flags of make have paths that are relative to the top of the module. In another
+	// directory, go would compile the packages again.
+	modFile, err := goCommand("env", []string{"GOMOD"})
+	if err != nil {
+		return "", err
+	}
+	// Linking takes half the time without symbols.
+	flags := []string{"-C", filepath.Dir(modFile), "-ldflags=-s -w", "-o", dir + "/"}
 	if hasRaceDetector() {
 		flags = append(flags, "-race")
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/releases"
 )
 
 // history has the usage of an hour, with the traffic up to the last stop.
@@ -35,6 +36,8 @@ func buildHistory(c client) string {
 		return c.store.release.Build(c.T, source)
 	}
 	program := c.store.path("history")
-	harness.Run(c.T, exec.Command("go", "build", "-ldflags=-s -w", "-o", program, source))
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "integration/upgrade/"+source)
+	build.Dir = releases.Root(c.T) // there Go's cache has the packages as make compiles them
+	harness.Run(c.T, build)
 	return program
 }
