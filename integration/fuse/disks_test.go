@@ -42,6 +42,9 @@ func TestThreeCopies(t *testing.T) {
 	s.Init()
 	s.StartServers()
 	gateway := c.Hosts[2].Plain.StartGateway()
+	stopAtEnd(t, s.ObjectServers...)
+	stopAtEnd(t, s.NameServers...)
+	stopAtEnd(t, gateway.Service)
 	gateway.Put("/copies", "")
 	path := func(i int) string { return fmt.Sprint("/copies/", i) }
 	for i := range 40 {

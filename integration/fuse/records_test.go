@@ -89,7 +89,8 @@ func newOneAway(t *testing.T) *oneAway {
 	store := rig.NewStore(t, "OSTOR_PROFILE=fast")
 	store.Init("--ns", "3", "--os", "1")
 	store.StartServers("--takeover", "--profile", "safe") // a lease must outlast a freeze
-	store.StartGateway("--hold-for", "0")
+	gateway := store.StartGateway("--hold-for", "0")
+	stopAtEnd(t, gateway.Service)
 	mount, err := fsbackend.NewOS(store.Dir)
 	must.Succeed(t, err)
 	volume, err := daemon.FindVolume(mount, "")

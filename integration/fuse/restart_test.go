@@ -63,6 +63,9 @@ func TestLossOfAHostWithoutNameServer(t *testing.T) {
 		c.AwaitServing()
 	})
 	load.Verify()
+	for _, h := range c.Hosts { // SIGTERM must still end each agent
+		h.StopAgent()
+	}
 }
 
 // BenchmarkBoundHandover fails if the clean stop of an agent delays a request by more than 2 s.

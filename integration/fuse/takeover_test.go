@@ -91,7 +91,9 @@ func takeOver(t testing.TB, loss serverLoss) time.Duration {
 		}
 	}
 	lost.Gateway = ""
-	c.Keys = other.Plain.StartGateway("--listen", other.Gateway).Keys
+	gateway := other.Plain.StartGateway("--listen", other.Gateway)
+	stopAtEnd(t, gateway.Service)
+	c.Keys = gateway.Keys
 	load := c.Load(testseed.New(t))
 
 	report := load.Under(loss.name+" of "+loss.program, nil, func() {
