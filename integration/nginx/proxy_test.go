@@ -63,6 +63,7 @@ func startProxy(t testing.TB, secure bool, flags []string, other ...string) *pro
 	harness.WriteFile(t, store.Path("kms.keys"), conform.KMSKeys)
 	store.Serve("--access-log", store.Path("access.log"), "--kms", store.Path("kms.keys"),
 		"--console", harness.FreeAddress(t))
+	t.Cleanup(store.Stop) // it must still stop after all that nginx has sent
 
 	p := &proxy{t: t, store: store, port: harness.FreePort(t), secure: secure}
 	if secure {
