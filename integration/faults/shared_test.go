@@ -39,6 +39,11 @@ func (s *sharedSite) try(t *testing.T, row faults.Row) []workload.Report {
 	}
 	s.site.Load.Reports = nil
 	s.site.Try(row)
+	if row.Final && !t.Failed() {
+		for _, h := range s.site.Hosts { // SIGTERM must still end each agent after all its faults
+			h.StopAgent()
+		}
+	}
 	return s.site.Load.Reports
 }
 
