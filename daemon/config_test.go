@@ -1,0 +1,19 @@
+package daemon
+
+import (
+	"testing"
+
+	"ostor/internal/testkit/must"
+)
+
+// TestDefaultHoldOutlastsTakeover checks that the loss of a host fails no request with the default
+// settings. Tests with real faults hold requests for longer, because their machine may be busy.
+func TestDefaultHoldOutlastsTakeover(t *testing.T) {
+	c := Defaults()
+	profile, err := c.LeaseProfile()
+	must.Succeed(t, err)
+	takeover := 15 * profile.N // fuse.BenchmarkBoundLossOfAHost fails if a takeover needs more
+	if c.HoldFor <= takeover {
+		t.Errorf("requests are held for %s, but a takeover can take %s", c.HoldFor, takeover)
+	}
+}
