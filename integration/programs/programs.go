@@ -85,9 +85,7 @@ func Build(packages ...string) (string, error) {
 	}
 	// Linking takes half the time without symbols.
 	flags := []string{"-C", filepath.Dir(modFile), "-ldflags=-s -w", "-o", dir + "/"}
-	if hasRaceDetector() {
-		flags = append(flags, "-race")
-	}
+	flags = append(flags, inheritedFlags()...)
 	if _, err := goCommand("build", append(flags, build...)); err != nil {
 		return "", err
 	}
@@ -95,11 +93,20 @@ func Build(packages ...string) (string, error) {
 	return dir, nil
 }
 
-// hasRaceDetector reports whether the test was built with -race. Its programs then get the detector
-// too, and end with an error if it has found a race.
-func hasRaceDetector() bool {
+// inheritedFlags returns the flags -race and -tags with which the test was built. So its programs
+// also look for races, and check their invariants.
+func inheritedFlags() []string {
 	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+	if !ok {
+		return nil
+	}
+	var flags []string
+	for _, setting := range info.Settings {
+		if setting.Key == "-race" || setting.Key == "-tags" {
+			flags = append(flags, setting.Key+"="+setting.Value)
+		}
+	}
+	return flags
 }
 
 // oneProgram contains all commands, and chooses one by the name of its link.
