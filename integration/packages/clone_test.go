@@ -37,6 +37,9 @@ func TestClone(t *testing.T) {
 		"git clone --quiet "+repository+" "+first[1]+" && "+first[2], screen)
 	run.Dir = t.TempDir()
 	run.Env = append(os.Environ(), "OSTOR_LISTEN="+harness.FreeAddress(t), "OSTOR_LOCAL_DIR="+t.TempDir())
+	// With the compiler flags of the packages, Go's cache has the program. A first build beside the
+	// clusters of the other tests would take minutes, and leave them too little time for their leases.
+	run.Env = append(run.Env, "MAKEFLAGS=SHORTCUTS=")
 	harness.EndWithParent(run, syscall.SIGTERM)
 	harness.Start(t, run, syscall.SIGTERM)
 	var m []string
