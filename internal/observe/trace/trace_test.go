@@ -183,7 +183,7 @@ func TestSettings(t *testing.T) {
 			}
 			before := len(collector.Spans())
 			var log bytes.Buffer
-			tracer := trace.New(trace.Options{Collector: tc.setting, Service: "test",
+			tracer := trace.New(trace.Options{Collector: tc.setting, Service: "test", FlushTime: time.Minute,
 				Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			steps(t.Context(), tracer, nil)
 			tracer.Close()

@@ -23,8 +23,8 @@ import (
 const (
 	// joinsPerSecond is how many requests a second may continue the traces of their clients.
 	joinsPerSecond = 10
-	// flushTime is how long Close sends the last spans.
-	flushTime = time.Second
+	// defaultFlushTime is short, so that a collector that hangs does not delay the stop of a service.
+	defaultFlushTime = time.Second
 )
 
 // Options are the options of New.
@@ -34,6 +34,8 @@ type Options struct {
 	Instance  string // which one of these programs
 	Version   string
 	Logger    *slog.Logger
+
+	FlushTime time.Duration // how long Close sends the last spans; 0 = one second
 }
 
 // Tracer makes the spans of a process and sends them to a collector. A nil Tracer traces nothing.
@@ -41,6 +43,8 @@ type Tracer struct {
 	tracer   otel.Tracer
 	provider *sdk.TracerProvider
 	client   *client
+
+	flushTime time.Duration
 
 	ratio   float64 // of the requests that are traced
 	joins   bool    // requests are also traced because their clients are
@@ -62,7 +66,7 @@ func New(o Options) *Tracer {
 		o.Logger.Warn("no traces, because a setting is wrong", "error", err)
 		return nil
 	}
-	t := &Tracer{client: client}
+	t := &Tracer{client: client, flushTime: cmp.Or(o.FlushTime, defaultFlushTime)}
 	t.ratio, t.joins = sampler(os.Getenv, o.Logger)
 	about, err := resource.New(context.Background(), resource.WithHost(), resource.WithTelemetrySDK(),
 		resource.WithAttributes(attribute.String("service.name", o.Service),
@@ -86,7 +90,7 @@ func (t *Tracer) Close() {
 		return
 	}
 	running.Add(-1)
-	late := time.AfterFunc(flushTime, t.client.cancel)
+	late := time.AfterFunc(t.flushTime, t.client.cancel)
 	defer late.Stop()
 	_ = t.provider.Shutdown(context.Background()) // the client has logged its errors
 	t.client.cancel()

@@ -67,7 +67,8 @@ func New(t testing.TB) *Collector {
 
 // Tracer returns a tracer that sends its spans to c. All of them are there after its Close.
 func (c *Collector) Tracer(service string) *trace.Tracer {
-	return trace.New(trace.Options{Collector: c.URL, Service: service, Logger: slog.New(slog.DiscardHandler)})
+	return trace.New(trace.Options{Collector: c.URL, Service: service, Logger: slog.New(slog.DiscardHandler),
+		FlushTime: time.Minute})
 }
 
 // Spans returns the spans that were received.
