@@ -140,7 +140,7 @@ COUNTED = $(call IN,$(1)) $(REPORT) $(if $(PACKAGES),,-packages $(words $(1)))
 .PHONY: test-integration
 # Go's cache of results does not know the programs that a test starts, so only this target uses it.
 test: FRESH = $(if $(CI)$(SEED)$(RUN),-count=1)
-test: ## the quick tests of the packages, as any user; less than three minutes once they are compiled; SEED=n replays
+test: ## the quick tests of the packages, in a few minutes, as any user; SEED=n replays
 	@echo "Building and running the tests with SEED=$(TEST_SEED). Each package prints a line when it is done."
 	@$(TEST) -p $(JOBS) -parallel 8 $(call COUNTED,$(filter-out $(INTEGRATION),$(ALL)))
 	@$(if $(PACKAGES),,echo "Left out, because they take longer: the tests of whole stores and of the documents (make test-integration).")

@@ -38,7 +38,7 @@ func TestClone(t *testing.T) {
 	run.Dir = t.TempDir()
 	run.Env = append(os.Environ(), "OSTOR_LISTEN="+harness.FreeAddress(t), "OSTOR_LOCAL_DIR="+t.TempDir())
 	// With the compiler flags of the packages, Go's cache has the program. A first build beside the
-	// clusters of the other tests would take minutes, and leave them too little time for their leases.
+	// clusters of the other tests would take minutes, and could make them miss their leases.
 	run.Env = append(run.Env, "MAKEFLAGS=SHORTCUTS=")
 	harness.EndWithParent(run, syscall.SIGTERM)
 	harness.Start(t, run, syscall.SIGTERM)

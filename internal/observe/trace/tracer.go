@@ -23,7 +23,7 @@ import (
 const (
 	// joinsPerSecond is how many requests a second may continue the traces of their clients.
 	joinsPerSecond = 10
-	// defaultFlushTime is short, so that a collector that hangs does not delay the stop of a service.
+	// defaultFlushTime is short, so that a hung collector does not delay the stop of a service.
 	defaultFlushTime = time.Second
 )
 
