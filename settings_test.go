@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"ostor"
 	"ostor/daemon"
@@ -33,7 +34,12 @@ func TestMistakesInFiles(t *testing.T) {
 			c := storetest.Config(t)
 			c.Console = "127.0.0.1:0"
 			set(&c, file)
-			_, err := ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})
+			// A start goes on without some files if they take 2 s to read. Simulated time
+			// stands still during a read, however busy the machine is.
+			var err error
+			synctest.Test(t, func(t *testing.T) {
+				_, err = ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir(), Config: &c})
+			})
 			var coded interface{ ExitCode() int }
 			if err == nil || !strings.Contains(err.Error(), flag) || strings.Contains(err.Error(), "closed") ||
 				lasts != (errors.As(err, &coded) && coded.ExitCode() == 2) {
