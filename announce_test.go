@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"ostor/daemon"
+	"ostor/internal/testkit/shortdir"
 )
 
 // TestFirstUserStaysNew lets first starts fail after they have made the user. The user is new for
@@ -23,7 +24,7 @@ func TestFirstUserStaysNew(t *testing.T) {
 			Announce: func(*Server) error { return syscall.Kill(os.Getpid(), syscall.SIGKILL) }})
 		t.Fatalf("not killed: %v", err)
 	}
-	dir := t.TempDir()
+	dir := shortdir.New(t)
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFirstUserStaysNew$")
 	child.Env = append(os.Environ(), variable+"="+dir, "TMPDIR="+t.TempDir())
 	out, err := child.CombinedOutput()

@@ -7,11 +7,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ostor/internal/testkit/shortdir"
 )
 
 func TestDeadSockets(t *testing.T) {
 	t.Parallel()
-	h := &Host{Run: t.TempDir()}
+	h := &Host{Run: shortdir.New(t)}
 	for _, c := range []struct {
 		name        string
 		age         time.Duration

@@ -10,13 +10,14 @@ import (
 	"testing"
 
 	"ostor/discovery"
+	"ostor/internal/testkit/shortdir"
 )
 
 // A start on files that were copied from a running service warns, until they were checked. The
 // original and the copy of a stopped service are taken without a word.
 func TestCopiedFiles(t *testing.T) {
 	t.Parallel()
-	tmp := t.TempDir()
+	tmp := shortdir.New(t)
 	c := Config{Local: filepath.Join(tmp, "local"), Run: filepath.Join(tmp, "run"), Profile: "safe", Names: 1,
 		Objects: 1}
 	var log bytes.Buffer

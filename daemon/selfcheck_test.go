@@ -11,13 +11,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ostor/internal/fault"
+	"ostor/internal/testkit/shortdir"
 )
 
 // TestAgentChecksItself starts an agent whose certificate nobody would accept. It must end before
 // it takes a service, with the exit code after which its unit does not start it again.
 func TestAgentChecksItself(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := shortdir.New(t)
 	own, other := newCA(t, filepath.Join(dir, "ca")), newCA(t, filepath.Join(dir, "other"))
 	cert, key := own.issue(t, "host")
 	foreign, foreignKey := other.issue(t, "host")

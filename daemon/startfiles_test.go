@@ -22,6 +22,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 )
 
 // watchedStore is a running store whose looks the test makes by itself.
@@ -43,10 +44,7 @@ type watchedStore struct {
 // newWatchedStore returns a store that has been restarted once, with a user, a setting, and two
 // epochs of its descriptor. With localKey, the cluster key is a file of the host.
 func newWatchedStore(t *testing.T, localKey bool) *watchedStore {
-	root, err := os.MkdirTemp("", "watch") // short enough for sockets
-	s := &watchedStore{T: t, root: root}
-	must.Succeed(s, err)
-	t.Cleanup(func() { _ = os.RemoveAll(root) })
+	s := &watchedStore{T: t, root: shortdir.New(t)}
 	must.Succeed(s, os.Mkdir(s.path("store"), 0o700))
 	if localKey {
 		s.key = s.path("cluster.key")

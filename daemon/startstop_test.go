@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"syscall"
 	"testing"
 
@@ -17,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/rpc"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/shortdir"
 	"ostor/nameserver"
 	"ostor/objserver"
 )
@@ -32,11 +32,7 @@ type stoppedService struct {
 
 func newStoppedService(t *testing.T, kind cluster.ServiceType) *stoppedService {
 	e, v := volumeInMemory(t)
-	run, err := os.MkdirTemp("", "run") // short enough for sockets
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(run) })
+	run := shortdir.New(t)
 	e.Boot, e.Config = 1, Config{Profile: "safe", RPC: "unix", Local: t.TempDir(), Run: run}
 	s := &stoppedService{T: t, env: *e, fsys: e.FS.(*memfs.FS), id: v.Names[0]}
 	if kind == cluster.TypeObject {

@@ -27,12 +27,13 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/rpc/role"
+	"ostor/internal/testkit/shortdir"
 )
 
 // Services on TCP with certificates of one CA serve a process that has one, and nobody else.
 func TestServicesOverTLS(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := shortdir.New(t)
 	certs := newCA(t, filepath.Join(dir, "ca"))
 	c := Config{Local: filepath.Join(dir, "local"), Run: filepath.Join(dir, "run"), Profile: "safe", Names: 1,
 		Objects: 1, RPC: "127.0.0.1:0",
@@ -144,7 +145,7 @@ func greeting(t *testing.T, addr string, security *tls.Config, certificate bool)
 // error names the remedy.
 func TestAddressNeedsTLS(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := shortdir.New(t)
 	c := Config{Local: filepath.Join(dir, "local"), Run: filepath.Join(dir, "run"), Profile: "safe", Names: 1,
 		Objects: 1}
 	e, err := OpenEnv(c, dir, slog.New(slog.DiscardHandler))

@@ -11,6 +11,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/shortdir"
 )
 
 // TestTwoInstancesOnOneDirectory starts the services of a directory a second time while they run:
@@ -89,11 +90,7 @@ func TestTwoInstancesOnOneDirectory(t *testing.T) {
 // testHost opens an ostor directory as a host whose own files lie at local.
 func testHost(t *testing.T, dir, local string) *Env {
 	t.Helper()
-	run, err := os.MkdirTemp("", "run") // the path of t.TempDir can be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(run) })
+	run := shortdir.New(t)
 	c := Config{Local: local, Run: run, Profile: "default", Names: 1, Objects: 1,
 		Cache: 4, Memtable: 2, LogBytes: 16}
 	e, err := OpenEnv(c, dir, slog.New(slog.DiscardHandler))

@@ -119,7 +119,8 @@ var arrows = map[string]string{
 	"internal/testkit/hidingfs":  "fsbackend",
 	"internal/testkit/longtest":  "internal/testkit/testseed",
 	"internal/testkit/fake":      "internal/fault",
-	"internal/testkit/storetest": "daemon internal/cluster internal/base/passwordcost internal/testkit/must",
+	"internal/testkit/storetest": "daemon internal/cluster internal/base/passwordcost internal/testkit/shortdir",
+	"internal/testkit/shortdir":  "internal/testkit/must",
 	"internal/testkit/latetest":  "fsbackend fsbackend/fstest/faultfs internal/testkit/...",
 	// A test that needs no gateway must not link one.
 	"internal/testkit/testcluster": "nameserver objserver discovery fsbackend/... internal/cluster " +

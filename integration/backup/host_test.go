@@ -17,6 +17,7 @@ import (
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 )
 
 func TestMain(m *testing.M) { rig.Main(m, 10) }
@@ -75,7 +76,7 @@ type repository struct {
 	flags, env []string
 }
 
-func newDirectory(t *testing.T) repository { return repository{name: harness.ShortDir(t)} }
+func newDirectory(t *testing.T) repository { return repository{name: shortdir.New(t)} }
 
 func (r repository) withEnv(env ...string) repository {
 	r.env = slices.Concat(r.env, env)

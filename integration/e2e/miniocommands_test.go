@@ -25,6 +25,7 @@ import (
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/stores"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 	"ostor/internal/testkit/testhttp"
 )
 
@@ -48,7 +49,7 @@ func minioProgram(t *testing.T, name string) string {
 func newTwin(t *testing.T) *twin {
 	t.Helper()
 	minioProgram(t, "mc")
-	w := &twin{t: t, Site: stores.Site{Dir: harness.ShortDir(t), Address: harness.FreeAddress(t),
+	w := &twin{t: t, Site: stores.Site{Dir: shortdir.New(t), Address: harness.FreeAddress(t),
 		Keys: harness.Keys{AccessKey: "root-user", SecretKey: "root-secret"}}}
 	src := fstest.MapFS{"a.txt": {Data: []byte("first\n")}, "dir/b.csv": {Data: []byte("a,b\n1,2\n")}}
 	var zipped, tarred bytes.Buffer

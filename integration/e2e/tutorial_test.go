@@ -10,6 +10,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 )
 
 // TestTutorial runs the commands of docs/tutorial.md in one shell, which also starts and stops the
@@ -19,7 +20,7 @@ func TestTutorial(t *testing.T) {
 	needClients(t)
 	b, err := os.ReadFile("../../docs/tutorial.md")
 	must.Succeed(t, err)
-	home, local, address := t.TempDir(), harness.ShortDir(t), harness.FreeAddress(t)
+	home, local, address := t.TempDir(), shortdir.New(t), harness.FreeAddress(t)
 	page := readPage(t, strings.NewReplacer(
 		"127.0.0.1:9000", address,
 		// A server that has ended is a failure, where a reader would press Ctrl-C.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"ostor/integration/internal/faults"
-	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
 	"ostor/integration/internal/workload"
+	"ostor/internal/testkit/shortdir"
 )
 
 // sharedSite is a site that several subtests use, one after the other. It is the [rig.T] of its
@@ -23,7 +23,7 @@ type sharedSite struct {
 }
 
 func (s *sharedSite) Cleanup(f func()) { s.cleanups = append(s.cleanups, f) }
-func (s *sharedSite) TempDir() string  { return harness.ShortDir(s) }
+func (s *sharedSite) TempDir() string  { return shortdir.New(s) }
 
 // try runs a row, and returns its reports. After a failure, the next row gets a new cluster.
 func (s *sharedSite) try(t *testing.T, row faults.Row) []workload.Report {

@@ -12,6 +12,7 @@ import (
 	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 )
 
 // configCases are lines of a configuration file, with the servers that refuse them. $D is a
@@ -64,7 +65,7 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 	for lines, refusing := range configCases {
 		t.Run(lines, func(t *testing.T) {
 			t.Parallel()
-			dir := harness.ShortDir(t)
+			dir := shortdir.New(t)
 			path := func(name string) string { return filepath.Join(dir, name) }
 			write := func(name, text string) { harness.WriteFile(t, path(name), text) }
 			write("junk", "isuer: a\nb\n")

@@ -18,6 +18,7 @@ import (
 	"ostor/internal/base/hostdisk"
 	"ostor/internal/rpc"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 )
 
 // TestFullDisk kills and stops a server on real file systems that also have its local directory and
@@ -94,7 +95,7 @@ func restartOnFullDisk(t *testing.T, disk string) {
 
 // mountDisk runs a command that mounts a file system on the directory disk, and returns its path.
 func mountDisk(t *testing.T, command string) string {
-	tmp := harness.ShortDir(t)
+	tmp := shortdir.New(t)
 	disk := filepath.Join(tmp, "disk")
 	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
 	cmd := exec.Command("sh", "-c", "mkdir disk && "+command+" && mkdir disk/empty && touch disk/other")

@@ -14,12 +14,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ostor/internal/base/fair"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/rpc/rpctest"
+	"ostor/internal/testkit/shortdir"
 )
 
 // Operations of the test service.
@@ -61,7 +63,7 @@ func newFixture(t testing.TB, network string, opts ServerOptions) *fixture {
 	}
 	addr := "tcp:127.0.0.1:0"
 	if network == "unix" {
-		addr = "unix:" + filepath.Join(t.TempDir(), "s")
+		addr = "unix:" + filepath.Join(shortdir.New(t), "s")
 	}
 	l, err := Listen(context.Background(), addr)
 	if err != nil {
@@ -554,12 +556,14 @@ func TestCloseWaits(t *testing.T) {
 	}
 }
 
+// An upload that waits for its body gives up its place. In simulated time none waits, however busy
+// the machine is.
 func TestBounded(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, "unix", ServerOptions{})
-	c := f.client(t, func(o *ClientOptions) { o.MaxConns = 4 })
-	mostInRound := func() int64 {
-		f.most.Store(0)
+	synctest.Test(t, func(t *testing.T) {
+		var f fixture
+		_, client := overPipes(t, ServerOptions{}, f.handle)
+		c := client(func(o *ClientOptions) { o.MaxConns = 4 })
 		var wg sync.WaitGroup
 		for range 64 {
 			wg.Go(func() {
@@ -572,17 +576,16 @@ func TestBounded(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		return f.most.Load()
-	}
-	// An upload that waits for its body gives up its place. On a busy machine that can happen to
-	// any upload, so one round within the limit is enough.
-	most := mostInRound()
-	for round := 1; most > 4 && round < 10; round++ {
-		most = mostInRound()
-	}
-	if most > 4 {
-		t.Errorf("%d calls at the same time, want at most 4", most)
-	}
+		if most := f.most.Load(); most > 4 {
+			t.Errorf("%d calls at the same time, want at most 4", most)
+		}
+	})
+}
+
+func TestCallWithoutPlace(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, "unix", ServerOptions{})
+	c := f.client(t, func(o *ClientOptions) { o.MaxConns = 4 })
 	// A call that gets no place must end with its context. The first call has its own connection,
 	// and the others share one.
 	for n := range int64(5) {

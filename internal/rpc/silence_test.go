@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/testkit/shortdir"
 )
 
 // frozen is a server that stops answering, like a process that was stopped. The kernel still
 // accepts connections. talk answers the first messages.
 func frozen(t *testing.T, talk func(nc net.Conn)) (addr string) {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "s")
+	path := filepath.Join(shortdir.New(t), "s")
 	l, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ func (p *pipes) dial(context.Context, string) (net.Conn, error) {
 }
 
 // overPipes serves h, and returns a function that makes clients.
-func overPipes(t *testing.T, opts ServerOptions, h Handler) (*Server, func() *Client) {
+func overPipes(t *testing.T, opts ServerOptions, h Handler) (*Server, func(...func(*ClientOptions)) *Client) {
 	t.Helper()
 	s, network := NewServer(opts), &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
 	if err := s.Register(Service{ID: testService, Generation: testGeneration, Handler: h}); err != nil {
@@ -51,8 +51,12 @@ func overPipes(t *testing.T, opts ServerOptions, h Handler) (*Server, func() *Cl
 	}
 	go func() { _ = s.Serve(network) }()
 	t.Cleanup(func() { _ = s.Close(t.Context()) })
-	return s, func() *Client {
-		c := NewClient(ClientOptions{Dial: network.dial, Service: testService, Generation: testGeneration})
+	return s, func(changes ...func(*ClientOptions)) *Client {
+		o := ClientOptions{Dial: network.dial, Service: testService, Generation: testGeneration}
+		for _, change := range changes {
+			change(&o)
+		}
+		c := NewClient(o)
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}

@@ -18,6 +18,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/rpc/role"
 	"ostor/internal/rpc/rpctest"
+	"ostor/internal/testkit/shortdir"
 )
 
 func TestTLS(t *testing.T) {
@@ -122,7 +123,7 @@ func TestNoOpenListeners(t *testing.T) {
 // TestModeOfSockets checks that only the user of a service can connect to its unix socket.
 func TestModeOfSockets(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "s")
+	path := filepath.Join(shortdir.New(t), "s")
 	l, err := Listen(t.Context(), "unix:"+path)
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@
 //   - storetest builds a small store, and seccomptest runs a test without newer system calls.
 //   - testcluster runs the servers of a volume in one process, and testgateway its gateways.
 //   - fake has a lease and a clock that a test controls, and must ends a test at an error.
+//   - shortdir makes temporary directories whose paths leave room for unix sockets.
 //   - cleanup lets the memory of a test go when the test has ended.
 //   - latetest lets each call of a service fail, and happen later.
 //   - cowfs counts space as btrfs and ZFS do.

@@ -18,6 +18,7 @@ import (
 	"ostor/internal/rpc/rpctest"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 	"ostor/internal/testkit/testcluster"
 	"ostor/objserver"
 	"ostor/objserver/objrpc"
@@ -35,7 +36,7 @@ func serve(t testing.TB, srv cluster.ObjectServer, network string, change ...fun
 	}
 	addr := "tcp:127.0.0.1:0"
 	if network == "unix" {
-		addr = "unix:" + filepath.Join(t.TempDir(), "s")
+		addr = "unix:" + filepath.Join(shortdir.New(t), "s")
 	}
 	l, err := rpc.Listen(context.Background(), addr)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/shortdir"
 	"ostor/internal/testkit/storetest"
 	"ostor/nameserver"
 )
@@ -152,7 +153,7 @@ func startName(t *testing.T) *liveStore { return startNames(t, 1) }
 // startNames starts several name servers. names is the first one.
 func startNames(t *testing.T, n int) *liveStore {
 	t.Helper()
-	tmp := t.TempDir()
+	tmp := shortdir.New(t)
 	s := &liveStore{tmp: tmp, dir: filepath.Join(tmp, "ostor")}
 	if err := os.Mkdir(s.dir, 0o700); err != nil {
 		t.Fatal(err)

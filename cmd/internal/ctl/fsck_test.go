@@ -14,6 +14,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/shortdir"
 	"ostor/internal/testkit/storetest"
 	"ostor/pools"
 )
@@ -151,7 +152,7 @@ func TestFsckRebuild(t *testing.T) {
 // TestFsckService checks single services: first they are stopped, then they run.
 func TestFsckService(t *testing.T) {
 	t.Parallel()
-	dir, tmp := storetest.Copy(t), t.TempDir()
+	dir, tmp := storetest.Copy(t), shortdir.New(t)
 	check := func(state, id string, args ...string) {
 		t.Helper()
 		out, err := fsckOf(t, dir, append([]string{"--service", id}, args...)...)

@@ -22,6 +22,7 @@ import (
 	"ostor/internal/control/controltest"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/shortdir"
 	"ostor/internal/testkit/storetest"
 	"ostor/pools"
 )
@@ -302,7 +303,7 @@ func TestNewerControlFiles(t *testing.T) {
 	t.Parallel()
 	const host = "000000000000feed"
 	s := &newerStore{ctlHost: &ctlHost{T: t}, dir: storetest.Copy(t), backups: t.TempDir()}
-	s.local = t.TempDir()
+	s.local = shortdir.New(t)
 	descriptors, _ := filepath.Rel(s.dir, storetest.First(t, s.dir, "volumes/*"))
 	owner, _ := filepath.Rel(s.dir, storetest.First(t, s.dir, "services/"+nsID+"/gen/0000000002/owner"))
 	for _, c := range []struct {

@@ -27,6 +27,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/ops/relocate"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/shortdir"
 )
 
 const servedBucket = "box"
@@ -42,11 +43,7 @@ type servedStore struct {
 }
 
 func newServedStore(t *testing.T) *servedStore {
-	tmp, err := os.MkdirTemp("", "host") // the path of t.TempDir can be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(tmp) })
+	tmp := shortdir.New(t)
 	s := &servedStore{ctlHost: &ctlHost{t, tmp}, dir: filepath.Join(tmp, "s3"), backups: t.TempDir()}
 	c := daemon.Defaults()
 	c.Local, c.Run, c.Log = filepath.Join(tmp, "local"), filepath.Join(tmp, "run"), "error"
@@ -56,7 +53,7 @@ func newServedStore(t *testing.T) *servedStore {
 	s.up()
 	fsys, volume := s.running.Store.FS, s.running.Volume().ID
 	s.down()
-	_, err = discovery.AddClass(fsys, volume, 1, 1, discovery.Attributes{})
+	_, err := discovery.AddClass(fsys, volume, 1, 1, discovery.Attributes{})
 	s.no(err)
 	_, err = discovery.PutSettings(fsys, discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"})
 	s.no(err)

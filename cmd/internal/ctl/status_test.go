@@ -19,6 +19,7 @@ import (
 	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
 	"ostor/internal/rpc"
+	"ostor/internal/testkit/shortdir"
 	"ostor/internal/version"
 )
 
@@ -170,10 +171,7 @@ func fakeAgent(t *testing.T, b discovery.Heartbeat, version string) string {
 	for _, r := range b.Running {
 		metrics += fmt.Sprintf("ostor_ns_guards{service=%q} 0\n", r.Service)
 	}
-	dir, err := os.MkdirTemp("", "agent") //nolint:usetesting // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := shortdir.New(t)
 	address := "unix:" + dir + "/s"
 	l, err := rpc.Listen(t.Context(), address)
 	if err != nil {

@@ -9,13 +9,14 @@ import (
 	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/shortdir"
 )
 
 // TestNameServerDryRunWithLostDirectory removes the files of a service. A dry run succeeds all the
 // same, because the host can start services. A start fails.
 func TestNameServerDryRunWithLostDirectory(t *testing.T) {
 	t.Parallel()
-	tmp := t.TempDir()
+	tmp := shortdir.New(t)
 	c := daemon.Config{Local: filepath.Join(tmp, "local"), Run: filepath.Join(tmp, "run"), Profile: "safe",
 		Reads: 100, Names: 1, Objects: 1}
 	e, err := daemon.OpenEnv(c, t.TempDir(), slog.New(slog.DiscardHandler))

@@ -3,7 +3,6 @@ package harness
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 
@@ -50,14 +49,4 @@ func ExitCode(err error) int {
 		return exit.ExitCode()
 	}
 	return -1
-}
-
-// ShortDir returns a directory for the time of a test. Unlike t.TempDir, its path is short enough
-// for unix sockets.
-func ShortDir(t T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "o")
-	must.Succeed(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
 }

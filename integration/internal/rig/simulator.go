@@ -11,6 +11,7 @@ import (
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 )
 
 // Simulator is a running ostor-fuse, which mounts one directory once for each host. It is a
@@ -44,7 +45,7 @@ var WeakMount = []string{"--stale-rename", "5s", "--lost-append", "--local-locks
 func Simulate(t T, hosts int, flags ...string) *Simulator {
 	t.Helper()
 	NeedFUSE(t)
-	dir := harness.ShortDir(t)
+	dir := shortdir.New(t)
 	o := SimulatorOptions{
 		Program: TodayWithFUSE(t).Path("ostor-fuse"),
 		Source:  filepath.Join(dir, "source"),

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/shortdir"
 )
 
 // Store is a store as one host sees it. It runs as one process after [Store.Serve], or as separate
@@ -55,7 +56,7 @@ func NewSmallStore(t T, env ...string) *Store {
 // commands, such as "OSTOR_PROFILE=safe".
 func (p Programs) NewStore(t T, env ...string) *Store {
 	t.Helper()
-	home := harness.ShortDir(t)
+	home := shortdir.New(t)
 	return &Store{
 		Client:   NewClient(t, "", harness.Keys{}),
 		Programs: p,
@@ -174,7 +175,7 @@ func (s *Store) Start(program string, args ...string) *Service {
 // startService is StartService with a socket for the metrics of the service.
 func (s *Store) startService(command func() *exec.Cmd) *Service {
 	s.t.Helper()
-	socket := filepath.Join(harness.ShortDir(s.t), "metrics")
+	socket := filepath.Join(shortdir.New(s.t), "metrics")
 	service := StartService(s.t, func() *exec.Cmd {
 		cmd := command()
 		setDefault(cmd, "OSTOR_METRICS=unix:"+socket)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/shortdir"
 )
 
 // T is a test, a benchmark, or a call of [Run]. It owns all that the rig starts for it.
@@ -68,7 +69,7 @@ type programT struct {
 
 func (t *programT) Helper()                  {}
 func (t *programT) Context() context.Context { return t.ctx }
-func (t *programT) TempDir() string          { return harness.ShortDir(t) }
+func (t *programT) TempDir() string          { return shortdir.New(t) }
 func (t *programT) Failed() bool             { return t.err() != nil }
 
 func (t *programT) Log(args ...any)                 { fmt.Fprintln(os.Stderr, args...) }

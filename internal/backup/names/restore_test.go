@@ -22,6 +22,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/shortdir"
 	"ostor/internal/testkit/testseed"
 	"ostor/nameserver"
 )
@@ -97,7 +98,7 @@ func (s *memoryStore) restore(e *daemon.Env) error {
 // other names, and a third one has all slots.
 func newMemoryStore(t *testing.T) (*memoryStore, *memfs.FS) {
 	t.Helper()
-	tmp, fsys := t.TempDir(), memfs.New()
+	tmp, fsys := shortdir.New(t), memfs.New()
 	e, err := daemon.OpenEnv(daemon.Config{Local: filepath.Join(tmp, "local"), Run: filepath.Join(tmp, "run"),
 		Profile: "safe"}, t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {

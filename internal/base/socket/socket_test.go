@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ostor/internal/testkit/shortdir"
 )
 
 func connect(t *testing.T, network string) (*Conn, net.Conn) {
@@ -19,7 +21,7 @@ func connect(t *testing.T, network string) (*Conn, net.Conn) {
 		a, b := net.Pipe()
 		return Wrap(a), b
 	}
-	address := map[string]string{"tcp": "127.0.0.1:0", "unix": filepath.Join(t.TempDir(), "s")}[network]
+	address := map[string]string{"tcp": "127.0.0.1:0", "unix": filepath.Join(shortdir.New(t), "s")}[network]
 	l, err := net.Listen(network, address)
 	if err != nil {
 		t.Fatal(err)

@@ -1,12 +1,11 @@
 package storetest
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
 	"ostor/daemon"
-	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 )
 
 // Config returns the settings for a store that a test starts in its own process. The host's local
@@ -16,10 +15,7 @@ import (
 // It has the longest leases, so that it keeps them on a busy machine.
 func Config(t testing.TB) daemon.Config {
 	t.Helper()
-	host, err := os.MkdirTemp("", "host") // the path of t.TempDir can be too long for a socket
-	must.Succeed(t, err)
-	t.Cleanup(func() { must.Succeed(t, os.RemoveAll(host)) })
-	return ConfigIn(host)
+	return ConfigIn(shortdir.New(t))
 }
 
 // ConfigIn is [Config] for a store that outlives a test. The local directories are below host,
