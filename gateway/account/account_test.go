@@ -267,11 +267,9 @@ func TestRevokedWithin5s(t *testing.T) {
 	})
 }
 
-// TestLookupSharesReads checks that many requests with one key make one read, and that invented
-// keys do not displace the real one.
+// TestLookupSharesReads checks that many requests with one key make one read.
 func TestLookupSharesReads(t *testing.T) {
 	t.Parallel()
-	invented := longtest.Size(t, 1000, 3*maxCached) // only the long run fills the cache
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		a := open(t, f)
@@ -306,7 +304,21 @@ func TestLookupSharesReads(t *testing.T) {
 		if n := f.users.readCount() - before; n != 1 {
 			t.Errorf("%d reads, want 1", n)
 		}
-		for i := range invented {
+	})
+}
+
+// TestInventedKeys checks that invented keys do not displace a real one from the cache.
+func TestInventedKeys(t *testing.T) {
+	t.Parallel()
+	longtest.OrRace(t, "fills the cache three times")
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		a := open(t, f)
+		key := create(t, a, "u@example.com").Keys[0].AccessKey
+		if _, err := a.Lookup(t.Context(), key); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 3 * maxCached {
 			if _, err := a.Lookup(t.Context(), fmt.Sprintf("%016xAAAA", i+1)); !errors.Is(err,
 				s3.ErrInvalidAccessKeyID) {
 				t.Fatal(err)
