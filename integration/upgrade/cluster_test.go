@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -80,12 +81,22 @@ func (h *cluster) create(s *store) {
 }
 
 // configure runs a command of the configuration service.
+//
+// The service ends a login that takes too long, and on a busy machine the key of the password can
+// take that long. Then nothing has changed, so the command is repeated.
 func (h *cluster) configure(s *store, args ...string) error {
-	cmd := s.rig.Command("ostor-ctl", with(args, "-n", h.ip+cfgPort, "-r", s.path("configuration"))...)
-	cmd.Stdin = strings.NewReader(password + password)
-	_, err := harness.Output(cmd)
-	return err
+	return wait.Retry(s.Context(), func() error {
+		cmd := s.rig.Command("ostor-ctl", with(args, "-n", h.ip+cfgPort, "-r", s.path("configuration"))...)
+		cmd.Stdin = strings.NewReader(password + password)
+		_, err := harness.Output(cmd)
+		if err != nil && loginEnded.MatchString(err.Error()) {
+			return err
+		}
+		return harness.Final(err)
+	})
 }
+
+var loginEnded = regexp.MustCompile(`log in to \S+: the configuration service at \S+ did not answer`)
 
 func (h *cluster) start(s *store) {
 	c := s.client("cluster")
