@@ -149,12 +149,11 @@ func TestReadmeProgram(t *testing.T) {
 		t.Fatalf("README.md has %d commands for a module, want 2", len(commands))
 	}
 	commands = append(commands, []string{"", "go build ."}, []string{"", "go vet ."})
-	// Of the flags of this build, only -trimpath is kept. Without it all would be compiled again.
-	flags := regexp.MustCompile("-trimpath").FindString(os.Getenv("GOFLAGS"))
 	for _, c := range commands {
 		args := strings.Fields(strings.ReplaceAll(c[1], "../ostor", source))
 		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS="+flags, "GOWORK=off")
+		// With the GOFLAGS of this test, Go's cache has the dependencies.
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", c[1], err, out)
 		}
