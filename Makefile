@@ -64,7 +64,8 @@ TEST_SEED = $(or $(SEED),$(shell printf %d 0x$$( (git rev-parse HEAD 2>/dev/null
 TEST    = SEED=$(TEST_SEED) $(GO) test -json -vet=off $(FRESH)
 FRESH   = -count=1
 IN      = $(or $(PACKAGES),$(1)) $(if $(RUN),-run '^$(RUN)$$')
-REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)" -repeat "SEED=$(TEST_SEED) make $(FIRST)$@"
+REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)" -repeat "SEED=$(TEST_SEED) make $(REPEAT)"
+REPEAT  = $@
 LINT    := $(BIN)/golangci-lint
 MODULES := . internal/tools integration/chart
 # What tests need and no commit changes is built once, for all checkouts.
@@ -159,9 +160,21 @@ static: ## linters, other platforms, the Go API, the Helm chart and the workflow
 
 seeded: test-long race ## the quick tests, the long ones, and the race detector
 
+# Each of these packages runs about ten stores of real programs at once. Several together would starve their servers,
+# whose time limits no test can change. So they run one by one, beside the other packages.
+CROWDED = $(addprefix ostor/integration/,backup compat held kill nginx serve upgrade worstday)
+LONG    = OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 45m
+
+.PHONY: long-crowded long-rest
 test-long: build ## the quick and the long tests, with all their cases (some need root, FUSE and contrib/install-e2e-deps.sh)
-	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 4 -parallel 4 -timeout 30m \
-	  $(call COUNTED,$(filter-out $(HOSTS) $(DEPLOYMENTS),$(ALL)))
+	@$(MAKE) --no-print-directory -j 2 -k -o build long-rest $(if $(PACKAGES),,long-crowded)
+
+long-crowded long-rest: REPEAT = test-long
+long-crowded: build
+	@$(LONG) -p 1 $(call COUNTED,$(CROWDED))
+
+long-rest: build
+	@$(LONG) -p 3 -parallel 4 $(call COUNTED,$(filter-out $(HOSTS) $(DEPLOYMENTS) $(CROWDED),$(ALL)))
 
 RACE ?= $(filter-out $(BLACK_BOX),$(ALL))
 
@@ -323,7 +336,7 @@ packages-test-dist:
 	@for r in $(PACKAGED); do $(OF_RELEASE) $${r#*=} dist >/dev/null || exit 1; done
 
 packages-test-run: SHORTCUTS =
-packages-test-run: FIRST = packages-test-dist $()
+packages-test-run: REPEAT = packages-test-dist packages-test-run
 packages-test-run: $(DEBIAN) $(MINIO)/minio
 	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) $(call IN,./integration/packages) $(REPORT) -v
 

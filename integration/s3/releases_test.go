@@ -128,6 +128,7 @@ func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) m
 	scratch := t.TempDir()
 	// Optimising the table would take longer than running it.
 	args := []string{"test", "-json", "-count=1", "-vet=off", "-gcflags=-N -l", "-run", "^TestRelease$"}
+	args = append(args, "-timeout=0") // the time limit of this test applies
 	add := func(name, text string) {
 		args = append(args, filepath.Join(scratch, name))
 		must.Succeed(t, os.WriteFile(filepath.Join(scratch, name), []byte(text), 0o600))
