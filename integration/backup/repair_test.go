@@ -343,7 +343,8 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 		})
 	}
 	h.awaitOutput("held requests.* for OS", "status")
-	for range 8 { // longer than a call may take
+	// The repository is silent for longer than a call may take, and for less than a read waits.
+	for end := time.Now().Add(8 * time.Second); time.Now().Before(end); {
 		h.putMany("photos/intact", 20, 100_000)
 		h.holds("photos/intact7", content("photos/intact7", 100_000))
 		time.Sleep(time.Second)

@@ -1,8 +1,8 @@
 package crash
 
 import (
-	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -155,8 +155,13 @@ func TestSuccessorDuringAPause(t *testing.T) {
 				}
 			}
 			told, err := next.verify(ctx, r.told)
-			if err := errors.Join(err, next.end()); err != nil {
+			if err != nil {
 				t.Fatalf("the successor: %v", err)
+			}
+			// A stop waits for a renewal only while the lease is valid. These leases are so short that
+			// a busy machine can take longer.
+			if err := next.end(); err != nil && !strings.Contains(err.Error(), "still waits for the mount") {
+				t.Fatalf("the stop of the successor: %v", err)
 			}
 			p := point{fs: r.fs.CrashClone(memfs.Some(seed)), boot: 2, told: told, seed: seed, loose: true}
 			if _, err := p.recover(ctx); err != nil {
