@@ -125,9 +125,10 @@ func TestPollCost(t *testing.T) {
 		})
 		return c
 	}
-	small, large := measure(40), measure(2000)
+	many := longtest.Size(t, 200, 2000)
+	small, large := measure(40), measure(many)
 	if small != large {
-		t.Errorf("40 services cost %+v, 2000 services %+v", small, large)
+		t.Errorf("40 services cost %+v, %d services %+v", small, many, large)
 	}
 	// A poll is one listing. The sweep in each minute adds the volume, the settings and, if a
 	// server is in use, the services.

@@ -138,9 +138,10 @@ func TestLookCost(t *testing.T) {
 		})
 		return cost
 	}
-	small, large := looks(2, 40), looks(100, 2000)
+	hosts := longtest.Size(t, 10, 100)
+	small, large := looks(2, 40), looks(hosts, 20*hosts)
 	if small != large || small > 6*listEvery {
-		t.Errorf("%d looks need %d operations with 40 services, and %d with 2000", listEvery-1, small, large)
+		t.Errorf("%d looks need %d operations with 40 services, and %d with %d", listEvery-1, small, large, 20*hosts)
 	}
 }
 

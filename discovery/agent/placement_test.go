@@ -339,7 +339,7 @@ func TestBalanceEnds(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
 	random := testseed.Rand(t)
-	for range 50 {
+	for range longtest.Size(t, 10, 50) {
 		hosts := map[cluster.HostID]*bench{}
 		plan := &configuration.State{}
 		for h := range cluster.HostID(2 + random.IntN(5)) {
