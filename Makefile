@@ -191,9 +191,9 @@ workflows: $(BIN)/actionlint/bin/actionlint ## check .github/workflows with acti
 	@PATH=$(abspath $(<D)):$$PATH && actionlint .github/workflows/* && \
 	  shellcheck --external-sources .ci/{run,full,nightly,concerned} contrib/{retry,completions,install-*}.sh integration/kubelet/node.sh
 
-# make test-long also restores their backups, and opens them after a clean stop.
+# make upgrades also restores their backups, and opens them after a clean stop.
 stores: build ## open the stores that each release writes (needs root and the git history)
-	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' -skip '^TestServe$$/./^(restore|clean)$$' \
+	@OSTOR_UPGRADES=all OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' -skip '^TestServe$$/./^(restore|clean)$$' \
 	  $(call IN,./integration/upgrade) $(REPORT) -v
 
 fmt: ## gofmt all files
@@ -266,8 +266,9 @@ faults: build ## only the table of faults, on the simulator: FAULTS=kill,freeze,
 	@FAULTS="$(FAULTS)" PROFILE="$(PROFILE)" OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) SEED=$(TEST_SEED) \
 	  $(GO) test -v -vet=off -count=1 -timeout 45m ./integration/faults
 
-upgrades: build ## a rolling upgrade from each release, where make hosts has the newest and one other (needs root and the git history)
-	@OSTOR_UPGRADES=all OSTOR_LONG=1 OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 45m -run '^TestUpgrade$$' $(call IN,./integration/guide) $(REPORT) -v
+upgrades: build ## the stores, backups and rolling upgrades of each release, where other targets have the newest and one other (needs root and the git history)
+	@$(if $(filter %/guide,$(PACKAGES)),true,OSTOR_UPGRADES=all $(LONG) $(call IN,./integration/upgrade) $(REPORT) -v)
+	@$(if $(filter %/upgrade,$(PACKAGES)),true,OSTOR_UPGRADES=all OSTOR_E2E=1 $(LONG) -run '^TestUpgrade$$' $(call IN,./integration/guide) $(REPORT) -v)
 
 guide: build-clusterfs ## the commands of docs/reference/cluster-by-hand.md and docs/moosefs.md on a real MooseFS, and those of docs/glusterfs.md with power cuts (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -vet=off -o $(BIN)/test-guide ./integration/guide

@@ -4,7 +4,6 @@ package guide
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,7 +11,6 @@ import (
 
 	"ostor/integration/internal/releases"
 	"ostor/integration/internal/rig"
-	"ostor/internal/testkit/testseed"
 )
 
 // TestUpgrade begins with three hosts that run a release. It installs the present programs on one
@@ -22,23 +20,12 @@ import (
 func TestUpgrade(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	for _, r := range releasesToUpgrade(t) {
+	for _, r := range releases.Sample(t, "0.2.0") { // 0.1.0 cannot run beside a later version
 		t.Run(r.Version, func(t *testing.T) {
 			t.Parallel()
 			upgradeHosts(t, r)
 		})
 	}
-}
-
-// releasesToUpgrade returns the newest release, and an older one that the seed chooses. So a new
-// release does not make the test longer. Under `make upgrades` it returns all releases.
-func releasesToUpgrade(t *testing.T) []releases.Release {
-	all := releases.Since(t, "0.2.0") // 0.1.0 cannot run beside a later version
-	if os.Getenv("OSTOR_UPGRADES") == "all" {
-		return all
-	}
-	newest := len(all) - 1
-	return []releases.Release{all[newest], all[testseed.Rand(t).IntN(newest)]}
 }
 
 func upgradeHosts(t *testing.T, r releases.Release) {

@@ -53,11 +53,11 @@ func (s *store) upgradeAfterCleanStop() {
 	s.fsck()
 }
 
-// eachStop runs a test for each release and each way to stop it.
+// eachStop runs a test for each release of a sample, and each way to stop it.
 func eachStop(t *testing.T, test func(*store, syscall.Signal)) {
 	longtest.Only(t, "builds the programs of all releases")
 	t.Parallel()
-	for _, release := range releases.All(t) {
+	for _, release := range releases.Sample(t, "0.1.0") {
 		for name, stop := range map[string]syscall.Signal{"clean": syscall.SIGTERM, "kill": syscall.SIGKILL} {
 			t.Run(release.Version+"-"+name, func(t *testing.T) {
 				t.Parallel()
@@ -67,11 +67,11 @@ func eachStop(t *testing.T, test func(*store, syscall.Signal)) {
 	}
 }
 
-// eachRelease runs a test for a release and all later ones.
+// eachRelease runs a test for a sample of the releases since a version.
 func eachRelease(t *testing.T, since string, test func(*store)) {
 	longtest.Only(t, "builds the programs of the releases")
 	t.Parallel()
-	for _, release := range releases.Since(t, since) {
+	for _, release := range releases.Sample(t, since) {
 		t.Run(release.Version, func(t *testing.T) {
 			t.Parallel()
 			test(newStore(t, release))

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"ostor/internal/testkit/testseed"
 )
 
 // Release is a line of the file RELEASES.
@@ -56,6 +58,19 @@ func Since(t testing.TB, version string) []Release {
 		t.Fatalf("RELEASES has no line for %s", version)
 	}
 	return all[first:]
+}
+
+// Sample is [Since] for a test that takes long with each release. It returns the newest release,
+// and an older one that the test's seed chooses, so a new release does not make the test longer.
+// With OSTOR_UPGRADES=all, as under `make upgrades`, it leaves none out.
+func Sample(t testing.TB, version string) []Release {
+	t.Helper()
+	all := Since(t, version)
+	if len(all) <= 2 || os.Getenv("OSTOR_UPGRADES") == "all" {
+		return all
+	}
+	newest := len(all) - 1
+	return []Release{all[testseed.Rand(t).IntN(newest)], all[newest]}
 }
 
 // Root returns the top of the repository.
