@@ -158,8 +158,8 @@ func TestSuccessorDuringAPause(t *testing.T) {
 			if err != nil {
 				t.Fatalf("the successor: %v", err)
 			}
-			// A stop waits for a renewal only while the lease is valid. These leases are so short that
-			// a busy machine can take longer.
+			// A stop waits for a renewal only while the lease is valid. These leases are so short
+			// that a busy machine can take longer.
 			if err := next.end(); err != nil && !strings.Contains(err.Error(), "still waits for the mount") {
 				t.Fatalf("the stop of the successor: %v", err)
 			}
