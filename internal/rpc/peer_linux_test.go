@@ -31,8 +31,7 @@ func TestCallsOfOtherUsers(t *testing.T) {
 		return
 	}
 	path := strings.TrimPrefix(f.addr, "unix:")
-	dir := filepath.Dir(path)
-	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Chmod(path, 0o666)); err != nil {
+	if err := errors.Join(os.Chmod(filepath.Dir(path), 0o755), os.Chmod(path, 0o666)); err != nil {
 		t.Fatal(err)
 	}
 	before := f.srv.Stats()
