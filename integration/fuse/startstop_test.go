@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -20,9 +21,9 @@ func TestSignalDuringAStart(t *testing.T) {
 	long(t)
 	s := rig.NewStore(t, "OSTOR_PROFILE=safe")
 	s.Init("--ns", "2", "--os", "1")
-	claims := func() int {
+	claims := func() []string {
 		all, _ := filepath.Glob(filepath.Join(s.Dir, "services/*/gen/*.claim"))
-		return len(all)
+		return all
 	}
 	for _, command := range [][]string{
 		{"ostor", "serve", s.Dir, "--listen", "127.0.0.1:0", "--console", "none"},
@@ -34,10 +35,12 @@ func TestSignalDuringAStart(t *testing.T) {
 		{"ostor", "backup", s.Dir, t.TempDir()},
 	} {
 		for delay := time.Duration(0); delay < 300*time.Millisecond; delay += delay + time.Millisecond {
+			// An owner soon removes older claims, so their number does not show that there is a new one.
 			before := claims()
+			isNew := func(claim string) bool { return !slices.Contains(before, claim) }
 			p := launch(t, s, command[0], command[1:]...)
 			harness.Within(hang).Every(time.Millisecond).Until(t, fmt.Sprint("a claim of ", command), func() bool {
-				return claims() > before
+				return slices.ContainsFunc(claims(), isNew)
 			})
 			time.Sleep(delay)
 			if err := p.Stop(syscall.SIGTERM, hang); errors.Is(err, harness.ErrStuck) {
