@@ -35,7 +35,7 @@ func TestSignalDuringAStart(t *testing.T) {
 		{"ostor", "backup", s.Dir, t.TempDir()},
 	} {
 		for delay := time.Duration(0); delay < 300*time.Millisecond; delay += delay + time.Millisecond {
-			// An owner soon removes older claims, so their number need not grow for long.
+			// A new owner removes older claims, so a count of the claims can miss a new one.
 			before := claims()
 			isNew := func(claim string) bool { return !slices.Contains(before, claim) }
 			p := launch(t, s, command[0], command[1:]...)

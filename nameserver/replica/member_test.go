@@ -319,7 +319,7 @@ func (p *pair) get() uint64 {
 func (p *pair) settle() {
 	p.t.Helper()
 	for range 1200 {
-		// A side may be handing the records back just now, and then only one copy is valid.
+		// Let a side finish handing the records back, because only one copy is valid meanwhile.
 		synctest.Wait()
 		a, b := p.sides[0].process.Load(), p.sides[1].process.Load()
 		if a != nil && b != nil {
