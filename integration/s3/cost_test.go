@@ -25,6 +25,9 @@ const (
 	mostRecords   = 55_000   // that name servers read
 )
 
+// mostTries is how often a cost is measured before it counts as too high.
+const mostTries = 5
+
 // expensive is the most expensive request of its kind that was found.
 type expensive struct {
 	name string
@@ -76,33 +79,52 @@ func (s *site) costOf(e *expensive) (c cost) {
 	if got.status != e.status || got.code() != e.code || !strings.Contains(got.body, e.shows) {
 		s.t.Errorf("%s: got %d %.500s", e.name, got.status, got.body)
 	}
-	times := make([]time.Duration, 1)
+	runs := 1
 	if os.Getenv("OSTOR_COSTS") != "" {
-		times = make([]time.Duration, 9)
+		runs = 9
 	}
+	times := make([]time.Duration, runs)
 	for i := range times {
-		r := s.direct(&e.ask)
-		var before, after runtime.MemStats
-		runtime.GC() // the next one should not come in the middle
-		records := s.recordsRead()
-		runtime.ReadMemStats(&before)
-		begun := processTime()
-		s.handle(r, &memory{off: true})
-		times[i] = processTime() - begun
-		runtime.ReadMemStats(&after)
-		c.allocated, c.records = after.TotalAlloc-before.TotalAlloc, s.recordsRead()-records
+		c = s.workOf(e)
+		times[i] = c.cpu
+	}
+	// The counters include what the servers do in the background, such as a checkpoint. That can
+	// only add to a cost, so each cost that is too high is measured again.
+	for try := 1; try < mostTries && (c.allocated > mostAllocated || c.records > mostRecords); try++ {
+		c = s.workOf(e)
 	}
 	slices.Sort(times)
 	c.cpu = times[len(times)/2]
-	// A checkpoint of a name server can need memory at the same time. Then this measures again.
-	for try := 0; try == 0 || try < 5 && c.memory > e.mostMemory(); try++ {
-		r := s.direct(&e.ask)
-		inUse() // the first collection leaves what is in pools
-		m := &memory{base: inUse(), step: len(e.body) / 4}
-		s.handle(r, m)
-		c.memory = m.most - min(m.most, m.base+uint64(len(e.body)))
+	c.memory = s.memoryOf(e)
+	for try := 1; try < mostTries && c.memory > e.mostMemory(); try++ {
+		c.memory = s.memoryOf(e)
 	}
 	return c
+}
+
+// workOf sends a request once, and returns all of its costs but the memory in use.
+func (s *site) workOf(e *expensive) (c cost) {
+	r := s.direct(&e.ask)
+	var before, after runtime.MemStats
+	runtime.GC() // the next one should not come in the middle
+	records := s.recordsRead()
+	runtime.ReadMemStats(&before)
+	begun := processTime()
+	s.handle(r, &memory{off: true})
+	c.cpu = processTime() - begun
+	runtime.ReadMemStats(&after)
+	c.allocated = after.TotalAlloc - before.TotalAlloc
+	c.records = s.recordsRead() - records
+	return c
+}
+
+// memoryOf sends a request once, and returns the most memory that it used besides its body.
+func (s *site) memoryOf(e *expensive) uint64 {
+	r := s.direct(&e.ask)
+	inUse() // the first collection leaves what is in pools
+	m := &memory{base: inUse(), step: len(e.body) / 4}
+	s.handle(r, m)
+	return m.most - min(m.most, m.base+uint64(len(e.body)))
 }
 
 // memory measures how much memory is in use at most while a request is answered. It collects
