@@ -258,8 +258,21 @@ migration: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules $(ST
 
 ##@ Test hosts, file systems and packages (as root)
 
+# Each package of HOSTS but the soak test runs three or four clusters at once. Together they would leave a mount without
+# a processor for so long that leases end. So they run one by one, beside the soak test.
+SOAK     = ostor/integration/soak
+ON_HOSTS = OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 1 -timeout 45m
+
+.PHONY: hosts-clusters hosts-soak
 hosts: build ## the table of faults, rolling upgrades, all features at once, and the commands of docs/reference/cluster.md (needs root and contrib/install-e2e-deps.sh)
-	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 45m $(call IN,$(HOSTS)) $(REPORT) -v
+	@$(MAKE) --no-print-directory -j 2 -k -o build hosts-clusters $(if $(PACKAGES),,hosts-soak)
+
+hosts-clusters hosts-soak: REPEAT = hosts
+hosts-clusters: build
+	@$(ON_HOSTS) $(call IN,$(filter-out $(SOAK),$(HOSTS))) $(REPORT) -v
+
+hosts-soak: build
+	@$(ON_HOSTS) $(call IN,$(SOAK)) $(REPORT) -v
 
 .PHONY: faults upgrades
 faults: build ## only the table of faults, on the simulator: FAULTS=kill,freeze,..., PROFILE=default (needs root and contrib/install-e2e-deps.sh)
