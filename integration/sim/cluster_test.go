@@ -43,7 +43,7 @@ const (
 const holdFor = (clusterUnits + 50) * unit
 
 // holds reports whether the gateways of a run hold requests. Then a gateway that lives must answer
-// each request without a 5xx, whatever happens to the servers.
+// each request without a 5xx, whatever happens to the servers, unless a page cannot be read.
 func (s *settings) holds() bool {
 	return s.mutant == receiptForgotten || (s.mutant == "" || s.mutant == guardMadeAgain) && s.seed%2 == 1
 }

@@ -380,6 +380,9 @@ func (f *simFile) ReadAt(b []byte, off int64) (n int, err error) {
 	}
 	if p.w.chance(0.2) && (!p.serving.Load() || p.s.sid != 0) {
 		if err := f.m.change(func() error { return nil }); err != nil {
+			if errors.Is(err, syscall.EIO) {
+				p.w.readFailed.Store(true)
+			}
 			return 0, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -137,7 +138,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 		r.unguarded = method != "GET" && r.status > 0 && r.failed() && errors.Is(cause, fault.GuardGone)
 		expired := r.unguarded && w.hint == hintLate // only these runs let guards expire
 		unreported := wasFreed(cause) && d.topo.missed.Load() > missed
-		if w.holds() && r.failed() && !expired && !unreported && !d.p.isDead() {
+		unreadable := r.status == http.StatusInternalServerError && wasUnreadable(cause) && w.readFailed.Load()
+		if w.holds() && r.failed() && !expired && !unreported && !unreadable && !d.p.isDead() {
 			w.violation("%s %s was held in vain by host %d: %d, %v", method, target, d.p.h.id, r.status, cause)
 		}
 		if r.status == http.StatusInsufficientStorage && w.n.full.Load()+w.n.short.Load() == 0 { // both say ENOSPC
@@ -485,4 +487,14 @@ func (c *s3client) copy(from, to int) {
 		}
 	}
 	c.wrote(op, id, r, "copy", to)
+}
+
+// wasUnreadable reports whether a gateway's error is that a name server got an I/O error for a page
+// of its tree. Such a request is not held: the server is up, and the page may be on a bad sector.
+func wasUnreadable(cause error) bool {
+	if cause == nil {
+		return false
+	}
+	text := cause.Error()
+	return strings.Contains(text, "btree: read page") && strings.Contains(text, syscall.EIO.Error())
 }

@@ -135,6 +135,8 @@ type world struct {
 	bad  []string
 	tr   []string
 	stay bool
+
+	readFailed atomic.Bool // the mount has answered a read with an I/O error
 }
 
 // service is a service directory and its processes.
