@@ -43,6 +43,15 @@ func TestEarlyEnd(t *testing.T) {
 	}
 }
 
+// The output is whole at the end of a process, even if its last part arrives after the exit.
+func TestLateOutput(t *testing.T) {
+	t.Parallel()
+	p := Start(t, shell(`echo first; (sleep 0.1; echo last) 2>/dev/null &`), syscall.SIGTERM)
+	if err := p.Wait(); err != nil || p.Printed() != "first\nlast\n" {
+		t.Errorf("got %q, %v", p.Printed(), err)
+	}
+}
+
 func TestStuckProcess(t *testing.T) {
 	t.Parallel()
 	p := Start(t, shell(`trap '' TERM; echo ready; exec sleep 600`), syscall.SIGTERM)

@@ -3,8 +3,6 @@ package harness
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -31,7 +29,6 @@ type Process struct {
 	Cmd *exec.Cmd // its ProcessState is valid after the end
 
 	stdout, stderr output
-	stdoutClosed   chan struct{}
 	ended          chan struct{}
 	exit           error // valid after the end
 }
@@ -53,29 +50,19 @@ func Start(t T, cmd *exec.Cmd, stop syscall.Signal) *Process {
 	return p
 }
 
-// Launch starts a command, and collects each output that the caller has not redirected. While it
-// collects the standard error, the process ends only with the last child that has inherited it.
+// Launch starts a command, and collects each output that the caller has not redirected. The process
+// ends only when these outputs are whole, and so with the last child that has inherited one.
 //
 // The calling thread starts the process, so the process gets the namespaces of that thread.
 func Launch(cmd *exec.Cmd) (*Process, error) {
-	p := &Process{Cmd: cmd, stdoutClosed: make(chan struct{}), ended: make(chan struct{})}
+	p := &Process{Cmd: cmd, ended: make(chan struct{})}
 	p.stdout.grown = make(chan struct{}, 1)
 	if cmd.Stderr == nil {
 		cmd.Stderr = &p.stderr
 	}
-	r, w, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	defer w.Close()
 	if cmd.Stdout == nil {
-		cmd.Stdout = w
+		cmd.Stdout = &p.stdout
 	}
-	go func() {
-		defer close(p.stdoutClosed)
-		defer r.Close()
-		_, _ = io.Copy(&p.stdout, r) // an error ends the output too
-	}()
 
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", p, err)
@@ -106,25 +93,20 @@ func (p *Process) WaitLine(pattern string, timeout time.Duration) ([]string, err
 		return nil, err
 	}
 	late := time.After(timeout)
-	for closed := false; ; {
+	for {
+		ended := !p.Running() // asked first, so that the search sees the last line
 		for line := range strings.Lines(p.Printed()) {
 			line, whole := strings.CutSuffix(line, "\n")
 			if match := re.FindStringSubmatch(line); whole && match != nil {
 				return match, nil
 			}
 		}
-		grown, stdoutClosed, ended := p.stdout.grown, p.stdoutClosed, p.ended
-		if closed {
-			grown, stdoutClosed = nil, nil
-		} else {
-			ended = nil // the pipe may still have the line
+		if ended {
+			return nil, fmt.Errorf("%s ended before it was ready (%v):\n%s", p, p.Cmd.ProcessState, p.lastWords())
 		}
 		select {
-		case <-grown:
-		case <-stdoutClosed:
-			closed = true
-		case <-ended:
-			return nil, fmt.Errorf("%s ended before it was ready (%v):\n%s", p, p.Cmd.ProcessState, p.lastWords())
+		case <-p.stdout.grown:
+		case <-p.ended:
 		case <-late:
 			return nil, fmt.Errorf("%s was not ready in %v:\n%s", p, timeout, p.lastWords())
 		}
