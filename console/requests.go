@@ -2,7 +2,10 @@ package console
 
 import (
 	"cmp"
-	"crypto/rand"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -11,6 +14,7 @@ import (
 	"time"
 
 	"ostor/gateway/admin"
+	"ostor/internal/fault"
 	"ostor/internal/observe/requests"
 	"ostor/internal/text/parse"
 )
@@ -22,6 +26,8 @@ type requestsPage struct {
 	Tabs    []navItem
 	Live    bool
 	Paused  bool
+	Refusal string    // why the visitor cannot watch at the moment
+	Since   time.Time // from when on a live page lacks no request
 	Busiest []senderRate
 	Next    string // of the next update; "" = none
 	Toggle  string // of this page, paused or running again
@@ -75,15 +81,23 @@ func (v *visit) showRequests() error {
 	p := &requestsPage{Form: form, Live: form.View == "" && form.ID == "", Paused: q.Has("paused")}
 	query := requests.Query{Filter: filter, Limit: shownRequests}
 	if p.Live {
-		query.Watch, query.Keep = cmp.Or(field("watch"), rand.Text()), true
-		p.Toggle = form.url("watch", query.Watch)
+		query.Watch, query.Keep = v.watchName(form), true
+		p.Toggle = form.url()
 		if !p.Paused {
-			p.Next = form.url("watch", query.Watch, "part", "1")
-			p.Toggle = form.url("watch", query.Watch, "paused", "1")
+			p.Next = form.url("part", "1")
+			p.Toggle = form.url("paused", "1")
 		}
 	}
-	if err := v.manage(http.MethodPost, admin.RequestsPath, &query, &p.Answer); err != nil {
+	err = v.manage(http.MethodPost, admin.RequestsPath, &query, &p.Answer)
+	if errors.Is(err, fault.Busy) { // the page goes on asking, and so gets the next free place
+		p.Refusal = requests.ErrTooManyWatchers.Error()
+	} else if err != nil {
 		return err
+	}
+	for _, g := range p.Gateways {
+		if g.Since.After(p.Since) {
+			p.Since = g.Since
+		}
 	}
 	slices.Reverse(p.Requests)
 	p.Busiest = busiest(p.Load.Senders)
@@ -96,6 +110,14 @@ func (v *visit) showRequests() error {
 		p.Tabs = append(p.Tabs, navItem{Icon: t[2], Text: t[1], URL: other.url(), On: form == other})
 	}
 	return v.show("requests", "requests", "Requests", p)
+}
+
+// watchName returns the same name whenever a visitor has the same filter. So a reload or a second
+// tab takes no further place. Nobody else can guess the name, and end the watch with it.
+func (v *visit) watchName(form requestsForm) string {
+	mac := hmac.New(sha256.New, []byte(v.who.Secret))
+	mac.Write([]byte("watch " + form.url()))
+	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
 func busiest(rates map[string]float64) (list []senderRate) {

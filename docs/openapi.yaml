@@ -1715,6 +1715,9 @@ components:
         bucket:
           maxLength: 255
           type: string
+        end:
+          description: Only ends this watch, so that its place is free at once.
+          type: boolean
         failed:
           type: boolean
         id:
@@ -4058,6 +4061,12 @@ paths:
               schema:
                 $ref: "#/components/schemas/ErrorModel"
           description: Unprocessable Entity
+        "429":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Too Many Requests
         "500":
           content:
             application/problem+json:

@@ -67,7 +67,7 @@ func (g *Gateway) listen(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, leave, err := g.watchers.Take(c.r.Context(), c.who.user)
+	ctx, leave, err := g.watchers.Take(c.r.Context(), c.who.user, c.sig != nil && c.sig.Credential.System)
 	if err != nil {
 		c.limited = true
 		return err

@@ -5,6 +5,8 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -26,24 +28,38 @@ func (g *Gateway) traceForMinIO(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, leave, err := g.watchers.Take(c.r.Context(), c.who.user)
+	ctx, leave, err := g.watchers.Take(c.r.Context(), c.who.user, c.sig != nil && c.sig.Credential.System)
 	if err != nil {
 		c.limited = true
-		return err
+		return finalRefusal(err)
 	}
 	defer leave()
 	c.watches = true
 	c.place.Leave()
-	q := &requests.Query{Filter: filter, Watch: rand.Text(), Limit: requests.MaxLimit}
+	t := &minioTrace{call: c, query: requests.Query{Filter: filter, Watch: rand.Text(), Limit: requests.MaxLimit}}
+	defer requests.EndWatch(ctx, t.query.Watch, t.ask)
 	for err == nil {
-		if err = c.sendTraces(ctx, q); err == nil {
+		if err = t.round(ctx); err == nil {
 			err = pause.For(ctx, requests.PollEvery)
 		}
 	}
 	if c.clientLeft() {
 		return nil
 	}
-	return cmp.Or(context.Cause(ctx), err)
+	return finalRefusal(cmp.Or(context.Cause(ctx), err))
+}
+
+// finalRefusal replaces the refusal of one watcher too many by an error that mc shows at once.
+// After the status 429 or 503, mc would try again for minutes without a word.
+func finalRefusal(err error) error {
+	refusal := &s3.Error{Code: "TooManyWatchers", Status: http.StatusConflict}
+	switch {
+	case errors.Is(err, requests.ErrTooManyWatchers):
+		return refusal.With(err.Error())
+	case errors.Is(err, s3.ErrSlowDown):
+		return refusal.With(errorFor(err).Message)
+	}
+	return err
 }
 
 type askRequests = func(context.Context, *requests.Question) (requests.Answer, error)
@@ -71,31 +87,50 @@ func operationNames() []string {
 	return names
 }
 
-// sendTraces sends the requests since the last round.
-func (c *call) sendTraces(ctx context.Context, q *requests.Query) error {
-	if err := c.renewKey(ctx); err != nil {
+// minioTrace is a request of `mc admin trace`.
+type minioTrace struct {
+	*call
+	query requests.Query
+	scope requests.Scope // of the last round
+	gaps  requests.Gaps
+}
+
+func (t *minioTrace) ask(ctx context.Context, q *requests.Query) (requests.Answer, error) {
+	return t.g.plane.Manager.AskRequests(ctx, q, t.scope)
+}
+
+// round sends the requests since the last round, and says which are missing.
+func (t *minioTrace) round(ctx context.Context) error {
+	if err := t.renewKey(ctx); err != nil {
 		return err
 	}
-	scope, err := c.planeRequest().Scope()
+	scope, err := t.planeRequest().Scope()
 	if err != nil {
 		return err
 	}
-	a, err := c.g.plane.Manager.AskRequests(ctx, q, scope)
+	t.scope = scope
+	a, err := t.ask(ctx, &t.query)
 	if err != nil {
 		return err
 	}
-	if !c.w.begun() {
-		c.set("Content-Type", "text/event-stream")
-		c.set("Cache-Control", "no-cache")
-		c.set("X-Accel-Buffering", "no") // for nginx
+	if !t.w.begun() {
+		t.set("Content-Type", "text/event-stream")
+		t.set("Cache-Control", "no-cache")
+		t.set("X-Accel-Buffering", "no") // for nginx
 	}
-	for i := range a.Requests {
-		if err := json.NewEncoder(c.w).Encode(minioapi.TraceOf(&a.Requests[i], c.r.Host)); err != nil {
+	out := json.NewEncoder(t.w)
+	for _, note := range t.gaps.In(&a) {
+		if err := out.Encode(minioapi.TraceOfGap(note, t.g.clock(), t.r.Host)); err != nil {
 			return err
 		}
 	}
-	if _, err := c.w.Write([]byte(" ")); err != nil { // proxies close a silent connection
+	for i := range a.Requests {
+		if err := out.Encode(minioapi.TraceOf(&a.Requests[i], t.r.Host)); err != nil {
+			return err
+		}
+	}
+	if _, err := t.w.Write([]byte(" ")); err != nil { // proxies close a silent connection
 		return err
 	}
-	return c.flush()
+	return t.flush()
 }

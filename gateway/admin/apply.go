@@ -15,8 +15,10 @@ import (
 	"ostor/internal/iam/declared"
 )
 
+const applyPath = "/apply"
+
 func (m *Manager) registerApply(api huma.API) {
-	operation(api, "apply", http.MethodPost, "/apply",
+	operation(api, "apply", http.MethodPost, applyPath,
 		"Make an account agree with a list of buckets, users, policies and keys. Send a dry run first.", http.StatusOK,
 		func(ctx context.Context, in *struct{ Body declared.Request }) (*struct{ Body declared.Report }, error) {
 			if m.Tenants == nil {

@@ -85,5 +85,5 @@ func problem(status int, text []byte) error {
 var kinds = map[int]fault.Kind{
 	http.StatusBadRequest: fault.Invalid, http.StatusUnprocessableEntity: fault.Invalid,
 	http.StatusForbidden: fault.Denied, http.StatusNotFound: fault.NotFound, http.StatusConflict: fault.Exists,
-	http.StatusPreconditionFailed: fault.Precondition,
+	http.StatusPreconditionFailed: fault.Precondition, http.StatusTooManyRequests: fault.Busy,
 }

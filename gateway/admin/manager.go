@@ -25,7 +25,7 @@ import (
 // Prefix begins the paths of the management API.
 const Prefix = "/-/admin/v1"
 
-// MaxBodyBytes bounds the body of a request.
+// MaxBodyBytes bounds the body of a request. Most operations allow less (bounds.go).
 const MaxBodyBytes = 1 << 20
 
 // Settings are the settings of the cluster.
@@ -91,7 +91,7 @@ func New(o Options) *Manager {
 	}
 	mux := http.NewServeMux()
 	m.register(mux)
-	m.handler = respelled(mux)
+	m.handler = bounded(respelled(mux))
 	return m
 }
 
@@ -108,7 +108,7 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 	c.DocsPath, c.SchemasPath, c.CreateHooks = "", "", nil
 	c.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	c.RejectUnknownQueryParameters = true
-	c.Transformers = append(c.Transformers, withoutValues)
+	c.Transformers = append(c.Transformers, briefError)
 	api := humago.NewWithPrefix(mux, Prefix, c)
 	m.registerUsers(api)
 	m.registerAccounts(api)
@@ -130,16 +130,6 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 	m.registerApply(api)
 	describe(api.OpenAPI())
 	return api
-}
-
-// withoutValues removes what the client has sent from errors, because that may have secret keys.
-func withoutValues(_ huma.Context, _ string, reply any) (any, error) {
-	if e, ok := reply.(*huma.ErrorModel); ok {
-		for _, d := range e.Errors {
-			d.Value = nil
-		}
-	}
-	return reply, nil
 }
 
 // refuseVersion refuses the header If-Match where it would have no effect.
@@ -197,6 +187,9 @@ func action[I any](api huma.API, id, method, path, summary string, do func(ctx c
 
 // StatusOf returns the HTTP status for an error.
 func StatusOf(err error) int {
+	if errors.Is(err, requests.ErrTooManyWatchers) {
+		return http.StatusTooManyRequests
+	}
 	switch fault.KindOf(err) {
 	case fault.Invalid, fault.TooLarge:
 		return http.StatusBadRequest

@@ -32,7 +32,7 @@ func (m *Manager) registerRequests(api huma.API) {
 			scope.Operator = scope.Operator || !limited
 			a, err := m.AskRequests(ctx, &in.Body, scope)
 			return &struct{ Body requests.Answer }{a}, err
-		})
+		}, func(o *huma.Operation) { o.Errors = append(o.Errors, http.StatusTooManyRequests) })
 }
 
 // AskRequests returns what all gateways of the volume know about a query.
@@ -56,6 +56,12 @@ func (m *Manager) AskRequests(ctx context.Context, q *requests.Query, s requests
 	question := &requests.Question{Query: *q, Scope: s, Volume: uint64(m.Volume)}
 	if a, err = m.Requests(ctx, question); err != nil {
 		return a, err
+	}
+	if a.Full { // a watcher gets the requests of all gateways, or of none
+		requests.EndWatch(ctx, q.Watch, func(ctx context.Context, end *requests.Query) (requests.Answer, error) {
+			return m.Requests(ctx, &requests.Question{Query: *end, Scope: s, Volume: question.Volume})
+		})
+		return requests.Answer{}, requests.ErrTooManyWatchers
 	}
 	a.Finish(question)
 	return a, nil

@@ -1,15 +1,11 @@
 package admin
 
 import (
-	"bytes"
 	"encoding/json"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"ostor/gateway/limits"
 	"ostor/internal/fault"
@@ -18,21 +14,18 @@ import (
 
 // respelled lets requests have values as people type them for commands, such as "10GB" and "30d".
 // It writes them as the schema has them before next sees them. It also refuses the bodies of which
-// a decoder of JSON would drop a part.
+// a decoder of JSON would drop a part. It changes the request, which [bounded] has copied.
 func respelled(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r = r.Clone(r.Context())
 		err := respellQuery(r, time.Now())
-		if err == nil && r.Body != nil {
+		if err == nil {
 			err = respellBody(r, time.Now())
 		}
-		if err == nil {
-			next.ServeHTTP(w, r)
+		if err != nil {
+			refuse(w, http.StatusBadRequest, err.Error())
 			return
 		}
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(http.StatusBadRequest)
-		_ = json.NewEncoder(w).Encode(huma.NewError(http.StatusBadRequest, err.Error())) // the client has left
+		next.ServeHTTP(w, r)
 	})
 }
 
@@ -64,22 +57,22 @@ func respellQuery(r *http.Request, now time.Time) error {
 }
 
 func respellBody(r *http.Request, now time.Time) error {
-	doc, err := io.ReadAll(io.LimitReader(r.Body, MaxBodyBytes+1))
+	body, _ := r.Body.(readBody)
+	if len(body.doc) == 0 { // the operation says whether it needs one
+		return nil
+	}
+	s := speller{doc: body.doc, now: now}
+	root, err := parse.ParseJSON(s.doc)
+	if err == nil {
+		err = s.members(root)
+	}
 	if err != nil {
-		return fault.Wrap(fault.Invalid, err, "read the body")
+		return fault.Wrap(fault.Invalid, err, "the body")
 	}
-	if len(doc) > 0 && len(doc) <= MaxBodyBytes { // the operation says what is wrong with others
-		s := speller{doc: parse.Text(doc), now: now}
-		root, err := parse.ParseJSON(s.doc)
-		if err == nil {
-			err = s.members(root)
-		}
-		if err != nil {
-			return fault.Wrap(fault.Invalid, err, "the body")
-		}
-		doc = append(s.out, s.doc[s.copied:]...)
+	if s.copied > 0 {
+		s.doc = append(s.out, s.doc[s.copied:]...)
 	}
-	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(doc)), int64(len(doc))
+	setBody(r, s.doc)
 	return nil
 }
 

@@ -15,10 +15,10 @@ import (
 func TestRespelled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // it is 2000-01-01
-		echo := respelled(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		echo := bounded(respelled(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			io.WriteString(w, r.URL.Query().Get("from")+r.URL.Query().Get("locked")+r.URL.Query().Get("prefix"))
 			io.Copy(w, r.Body)
-		}))
+		})))
 		for _, c := range []struct{ query, body, want string }{
 			{"from=1999-12-01", "", "1999-12-01T00:00:00Z"},
 			{"from=7d", "", "1999-12-25T00:00:00Z"},

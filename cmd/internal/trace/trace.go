@@ -30,18 +30,19 @@ type Options struct {
 // Run prints requests. When it follows them, it returns nil when ctx ends.
 func Run(ctx context.Context, o Options) error {
 	o.Verbose = o.Verbose || o.Query.ID != ""
-	t := &tracer{Options: o, watchedSince: map[string]time.Time{}}
+	t := &tracer{Options: o}
 	looksBack := !o.Query.Since.IsZero() || o.Query.ID != ""
 	if looksBack && !o.Follow {
 		return t.lookBack(ctx)
 	}
 	live := requests.Query{Filter: o.Query.Filter, Watch: rand.Text(), Limit: requests.MaxLimit}
+	defer requests.EndWatch(ctx, live.Watch, o.Ask)
 	err := t.poll(ctx, &live)
 	if err == nil && looksBack { // after the watch has begun, so that no request falls in between
 		err = t.lookBack(ctx)
 	}
 	if err == nil {
-		t.remark("Watching %s. Ctrl-C ends it.", parse.FormatCount(len(t.watchedSince), "gateway"))
+		t.remark("Watching %s. Ctrl-C ends it.", parse.FormatCount(t.gaps.Gateways(), "gateway"))
 	}
 	for err == nil && pause.For(ctx, requests.PollEvery) == nil {
 		if err = t.poll(ctx, &live); errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
@@ -58,10 +59,9 @@ func Run(ctx context.Context, o Options) error {
 // tracer is one run.
 type tracer struct {
 	Options
-	watchedSince map[string]time.Time // by the name of a gateway
-	silent       []string             // of the last answer
-	shown        map[string]bool      // ids that lookBack has printed, and that the watch may have too
-	hasHeading   bool
+	gaps       requests.Gaps
+	shown      map[string]bool // ids that lookBack has printed, and that the watch may have too
+	hasHeading bool
 }
 
 func (t *tracer) poll(ctx context.Context, q *requests.Query) error {
@@ -69,19 +69,7 @@ func (t *tracer) poll(ctx context.Context, q *requests.Query) error {
 	if err != nil {
 		return err
 	}
-	t.warn(a.Silent)
-	lost := false
-	for _, g := range a.Gateways {
-		since, known := t.watchedSince[g.Name]
-		lost = lost || known && !since.Equal(g.Since)
-		t.watchedSince[g.Name] = g.Since
-	}
-	if lost {
-		t.remark("Some requests are missing: the output was blocked, or too many are watching.")
-	}
-	if a.Omitted > 0 {
-		t.remark("%s came too fast to be shown. A filter helps.", parse.FormatCount(int(a.Omitted), "request"))
-	}
+	t.remarkAll(t.gaps.In(&a))
 	return t.print(slices.DeleteFunc(a.Requests, func(r requests.Request) bool { return t.shown[r.ID] }))
 }
 
@@ -132,13 +120,12 @@ func (t *tracer) lookBack(ctx context.Context) error {
 }
 
 // warn reports each gap once, until it ends.
-func (t *tracer) warn(silent []string) {
-	for _, s := range silent {
-		if !slices.Contains(t.silent, s) {
-			t.remark("Requests are missing. %s", s)
-		}
+func (t *tracer) warn(silent []string) { t.remarkAll(t.gaps.Silent(silent)) }
+
+func (t *tracer) remarkAll(notes []string) {
+	for _, note := range notes {
+		t.remark("%s", note)
 	}
-	t.silent = silent
 }
 
 func (t *tracer) remark(format string, args ...any) { escape.Printf(t.Err, format+"\n", args...) }

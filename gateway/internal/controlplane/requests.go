@@ -36,7 +36,7 @@ func (r *Request) Scope() (requests.Scope, error) {
 	account := requests.ID(who.UserID)
 	switch {
 	case who.System:
-		return requests.Scope{Operator: true}, nil
+		return requests.Scope{Operator: true, Account: account}, nil
 	case allowed:
 		return requests.Scope{Account: account}, nil
 	case who.Member == 0, who.Restricted, who.Temporary && (!who.SignedIn || isRole(who)):

@@ -9,10 +9,13 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Limits of the watchers of one gateway.
+// Limits of the watchers of one gateway. Customers who use up their seats lock out nobody else:
+// beyond the shared seats, each account still gets a few, and an operator all of their own.
 const (
-	maxWatchers   = 512
-	maxOfCustomer = 32
+	maxOfCustomer  = 32
+	sharedSeats    = 512
+	keptForAccount = 2
+	maxOfCustomers = 1024
 )
 
 var errClosed = s3.ErrServiceUnavailable.With("The server is shutting down.")
@@ -31,7 +34,8 @@ type seat struct {
 
 // Take admits a watcher. All anonymous ones are the customer 0. Close ends the returned context.
 // The watcher must call leave.
-func (s *Seats) Take(ctx context.Context, customer cluster.UserID) (_ context.Context, leave func(), _ error) {
+func (s *Seats) Take(ctx context.Context, customer cluster.UserID, operator bool) (
+	_ context.Context, leave func(), _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := 0
@@ -43,10 +47,10 @@ func (s *Seats) Take(ctx context.Context, customer cluster.UserID) (_ context.Co
 	switch {
 	case s.closed:
 		return nil, nil, errClosed
-	case own >= maxOfCustomer || len(s.taken) >= maxWatchers:
+	case !s.hasSeat(own, operator):
 		return nil, nil, s3.ErrSlowDown.With(fmt.Sprintf(
-			"Too many clients are watching. A gateway admits %d of one account, and %d in all.",
-			maxOfCustomer, maxWatchers))
+			"Too many clients are watching. A gateway admits %d of one account, or fewer while many accounts watch.",
+			maxOfCustomer))
 	case s.taken == nil:
 		s.taken = map[*seat]struct{}{}
 	}
@@ -59,6 +63,19 @@ func (s *Seats) Take(ctx context.Context, customer cluster.UserID) (_ context.Co
 		defer s.mu.Unlock()
 		delete(s.taken, mine)
 	}, nil
+}
+
+// hasSeat reports whether an account that has own seats gets another.
+func (s *Seats) hasSeat(own int, operator bool) bool {
+	switch {
+	case own >= maxOfCustomer:
+		return false
+	case operator:
+		return true
+	case own < keptForAccount:
+		return len(s.taken) < maxOfCustomers
+	}
+	return len(s.taken) < sharedSeats
 }
 
 // Close tells all watchers to end, and admits no others.

@@ -85,3 +85,13 @@ func TraceOf(r *requests.Request, endpoint string) *Trace {
 	stats.In, stats.Out, stats.Latency, stats.FirstByte = r.Received, r.Sent, r.Duration, r.FirstByte
 	return t
 }
+
+// TraceOfGap returns a line that tells the user of mc that requests are missing. MinIO's protocol
+// has no remarks, so the line looks like a failed request, with the note in place of its path.
+func TraceOfGap(note string, now time.Time, endpoint string) *Trace {
+	t := TraceOf(&requests.Request{Time: now, Status: http.StatusServiceUnavailable, Message: note}, endpoint)
+	t.Function = "ostor.TraceError"
+	t.Path = " " + escape.Line(note)
+	t.HTTP.Request.Path = t.Path
+	return t
+}

@@ -16,6 +16,9 @@ type Answer struct {
 	Silent   []string  `json:"silent,omitempty" doc:"Whose requests are missing, each with the reason."`
 	Operator bool      `json:"operator,omitempty" doc:"The caller sees the requests of all accounts."`
 	Load     Load      `json:"load,omitzero" required:"false" doc:"Of a watch, since its last query."`
+
+	// Full says that a gateway has no place for the watch. Clients get [ErrTooManyWatchers] instead.
+	Full bool `json:"full,omitempty" hidden:"true"`
 }
 
 // Gateway describes a gateway that has answered.
@@ -43,6 +46,7 @@ func (a *Answer) Merge(b *Answer) {
 	a.Gateways = append(a.Gateways, b.Gateways...)
 	a.Silent = append(a.Silent, b.Silent...)
 	a.Omitted += b.Omitted
+	a.Full = a.Full || b.Full
 	l, more := &a.Load, &b.Load
 	l.Requests, l.Failed = l.Requests+more.Requests, l.Failed+more.Failed
 	l.Received, l.Sent = l.Received+more.Received, l.Sent+more.Sent

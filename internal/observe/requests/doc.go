@@ -20,5 +20,9 @@
 //
 //     Why: these have signatures and tokens, which are as good as a password until they expire.
 //
+//  5. A watcher beyond the limits is refused. No watch gives way to it.
+//
+//     Why: pollers would displace each other in turn, and all of them would miss requests.
+//
 // The package has no goroutines. Log.mu is held only while records are moved or compared.
 package requests

@@ -106,12 +106,16 @@ func (l *Log) Answer(q *Question) (a Answer) {
 	if q.Volume != l.volume {
 		return a
 	}
+	if q.Query.End {
+		l.endWatch(q)
+		return Answer{Gateways: []Gateway{{Name: l.name, Since: l.begun.UTC()}}}
+	}
 	var records []byte
 	since := l.begun
 	if q.Query.Watch == "" {
 		records = l.copyShares(&q.Scope)
 	} else if records, since = l.poll(q, &a); since.IsZero() {
-		return Answer{Silent: []string{l.host + ": too many are watching"}}
+		return Answer{Full: true, Silent: []string{l.host + ": too many are watching"}}
 	}
 	var found []*Request
 	for m := newMatcher(q); len(records) > 0; records = records[recordSize(records):] {

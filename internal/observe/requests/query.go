@@ -24,6 +24,7 @@ type Query struct {
 
 	Watch string `json:"watch,omitempty" maxLength:"64" doc:"A random name. Gets all requests since its last query."`
 	Keep  bool   `json:"keep,omitempty" doc:"The next query of this watch gets these requests again."`
+	End   bool   `json:"end,omitempty" doc:"Only ends this watch, so that its place is free at once."`
 }
 
 // Filter selects the requests that fit all of its fields.
@@ -70,7 +71,7 @@ func (f *Filter) SetAddress(address string) {
 // Scope says whose requests somebody may see. The zero value sees none.
 type Scope struct {
 	Operator  bool   // all
-	Account   ID     // only of this account
+	Account   ID     // only of this account; for an operator, whose watches these are
 	User      ID     // and only of this user, unless it is 0
 	AccessKey string // and only with this key, unless it is empty
 }

@@ -196,24 +196,91 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	}
 }
 
-func TestAccountsLeaveRoomForOperators(t *testing.T) {
+// takeWatches begins up to n watches of a scope, and returns how many were admitted.
+func takeWatches(l *Log, s Scope, n int) (admitted int) {
+	for i := range n {
+		if !ask(l, s, Query{Watch: fmt.Sprint(i)}).Full {
+			admitted++
+		}
+	}
+	return admitted
+}
+
+func TestFurtherWatchersBlindNobody(t *testing.T) {
+	t.Parallel()
+	for _, scope := range []Scope{operator, {Account: 0xa}} {
+		l := NewLog("host", 0)
+		if n := takeWatches(l, scope, 100); n != watchesOfOne {
+			t.Errorf("%+v has %d watches", scope, n)
+		}
+		add(l, Request{ID: "1", Sender: ann, Status: 200})
+		if !ask(l, scope, Query{Watch: "late"}).Full {
+			t.Errorf("%+v has one watch too many", scope)
+		}
+		for i := range watchesOfOne {
+			if got := ids(ask(l, scope, Query{Watch: fmt.Sprint(i)})); got != "1" {
+				t.Errorf("watcher %d of %+v gets %q", i, scope, got)
+			}
+		}
+		ask(l, Scope{Account: 0xb}, Query{Watch: "0", End: true})
+		if !ask(l, scope, Query{Watch: "late"}).Full {
+			t.Errorf("another account has ended a watch of %+v", scope)
+		}
+		ask(l, scope, Query{Watch: "0", End: true})
+		if ask(l, scope, Query{Watch: "late"}).Full {
+			t.Errorf("the place of a watch of %+v is not free after its end", scope)
+		}
+	}
+}
+
+func TestWatchersLeaveRoomForOthers(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host", 0)
 	for i := range 100 {
-		ask(l, Scope{Account: 1}, Query{Watch: fmt.Sprint(i)})
+		takeWatches(l, Scope{Account: 1, AccessKey: fmt.Sprint(i)}, 10)
 	}
-	if len(l.watches) != watchesOfOne {
-		t.Errorf("one account has %d watches", len(l.watches))
+	if n := takeWatches(l, Scope{Account: 1}, 10); n != watchesOfOne {
+		t.Errorf("an account's users leave its root user %d watches", n)
+	}
+	for i := range 100 {
+		if takeWatches(l, Scope{Account: ID(2 + i)}, 10) == 0 {
+			t.Fatalf("%d accounts lock out another", i)
+		}
 	}
 	var last Answer
-	for i := range 100 {
-		last = ask(l, Scope{Account: ID(2 + i)}, Query{Watch: "w"})
+	for i := range 1000 {
+		last = ask(l, Scope{Account: ID(200 + i)}, Query{Watch: "w"})
 	}
-	if len(l.watches) != watchesOfAccounts || len(last.Silent) != 1 || strings.Contains(last.Silent[0], "host") {
+	if len(l.watches) != ofAllCustomers || !last.Full || len(last.Silent) != 1 ||
+		strings.Contains(last.Silent[0], "host") {
 		t.Errorf("accounts have %d watches, and the last gets %+v", len(l.watches), last)
 	}
-	if a := ask(l, operator, Query{Watch: "w"}); len(a.Gateways) != 1 {
-		t.Errorf("the operator gets %+v", a)
+	for i := range 10 {
+		if takeWatches(l, Scope{Operator: true, Account: ID(i)}, 10) == 0 {
+			t.Errorf("operator %d is locked out", i)
+		}
+	}
+}
+
+func TestGaps(t *testing.T) {
+	t.Parallel()
+	var gaps Gaps
+	first, again := []Gateway{{"a", time.Unix(1, 0)}}, []Gateway{{"a", time.Unix(2, 0)}}
+	for i, step := range []struct {
+		Answer
+		want string
+	}{
+		{Answer{Gateways: first}, ""},
+		{Answer{Gateways: first, Omitted: 7}, "7 requests came too fast"},
+		{Answer{Silent: []string{"h: no answer"}}, "Requests are missing. h: no answer"},
+		{Answer{Silent: []string{"h: no answer"}}, ""},
+		{Answer{Gateways: again}, "Some requests are missing"},
+		{Answer{Gateways: again}, ""},
+	} {
+		got := strings.Join(gaps.In(&step.Answer), "\n")
+		if !strings.HasPrefix(got, step.want) || (got == "") != (step.want == "") {
+			t.Errorf("answer %d: got %q, want %q", i, got, step.want)
+		}
 	}
 }
 

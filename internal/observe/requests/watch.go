@@ -1,8 +1,11 @@
 package requests
 
 import (
+	"context"
 	"slices"
 	"time"
+
+	"ostor/internal/fault"
 )
 
 // How often a watcher should ask, and after which time without a query its watch ends.
@@ -11,14 +14,37 @@ const (
 	WatchFor  = 15 * time.Second
 )
 
-// Bounds of the watches of one gateway. Accounts cannot take the places of the operators.
+// Bounds of what one watch keeps between two queries.
 const (
-	watchesOfOne      = 8  // of the operators together, and of each account
-	watchesOfAccounts = 64 // of all accounts together
-	operatorBytes     = 1 << 20
-	accountBytes      = 128 << 10
-	maxSenders        = 1000
+	operatorBytes = 1 << 20
+	accountBytes  = 128 << 10
+	maxSenders    = 1000
 )
+
+// Bounds of the watches of one gateway. Operators and customers are counted apart, so customers
+// cannot take the places of operators.
+const (
+	watchesOfOne = 8 // of one party
+
+	// Beyond the shared places, only a party without a watch gets one. So those who use up their
+	// watches lock out nobody else.
+	sharedByOperators, ofAllOperators = 16, 48
+	sharedByCustomers, ofAllCustomers = 64, 256
+)
+
+// ErrTooManyWatchers refuses a watch for which a gateway has no place.
+var ErrTooManyWatchers = fault.New(fault.Busy, "too many are watching the requests: one account may have %d "+
+	"watchers, or fewer while many accounts watch. End another ostor trace, mc admin trace or page Requests, and "+
+	"try again", watchesOfOne)
+
+// party is who shares watchesOfOne places. The users of an account who see only their own requests
+// are a party apart, so they cannot lock out the account's administrators.
+type party struct {
+	operator, wholeAccount bool
+	account                ID
+}
+
+func (s *Scope) party() party { return party{s.Operator, s.isAccount(), s.Account} }
 
 // watch collects the requests for one watcher, between two of its queries.
 type watch struct {
@@ -82,34 +108,49 @@ func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 	return found, w.begun
 }
 
-// findWatch returns the watch of a question, or a new one. That replaces the watch of the same
-// account that was not asked for the longest time, if the account has too many.
+// findWatch returns the watch of a question, or a new one. It returns nil if there is no place for
+// a new one, because no watch ever gives way to another.
 func (l *Log) findWatch(q *Question, now time.Time) *watch {
-	var stalest *watch
-	own, ofAccounts := 0, 0
-	for _, w := range l.watches {
-		if w.name == q.Query.Watch && w.scope == q.Scope {
-			return w
-		}
-		if !w.scope.Operator {
-			ofAccounts++
-		}
-		if w.scope.Operator == q.Scope.Operator && w.scope.Account == q.Scope.Account {
-			if own++; stalest == nil || w.asked.Before(stalest.asked) {
-				stalest = w
-			}
-		}
+	if i := slices.IndexFunc(l.watches, q.isFor); i >= 0 {
+		return l.watches[i]
 	}
-	switch {
-	case own >= watchesOfOne:
-		l.watches = slices.DeleteFunc(l.watches, func(w *watch) bool { return w == stalest })
-	case !q.Scope.Operator && ofAccounts >= watchesOfAccounts:
+	if !l.hasPlaceFor(q.Scope.party()) {
 		return nil
 	}
 	w := &watch{name: q.Query.Watch, begun: now, asked: now}
 	l.watches = append(l.watches, w)
 	l.watched.Store(true)
 	return w
+}
+
+func (q *Question) isFor(w *watch) bool { return w.name == q.Query.Watch && w.scope == q.Scope }
+
+func (l *Log) hasPlaceFor(p party) bool {
+	own, all := 0, 0
+	for _, w := range l.watches {
+		if w.scope.party() == p {
+			own++
+		}
+		if w.scope.Operator == p.operator {
+			all++
+		}
+	}
+	shared, most := sharedByCustomers, ofAllCustomers
+	if p.operator {
+		shared, most = sharedByOperators, ofAllOperators
+	}
+	if own == 0 {
+		return all < most
+	}
+	return own < watchesOfOne && all < shared
+}
+
+// endWatch frees the place of a question's watch.
+func (l *Log) endWatch(q *Question) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.watches = slices.DeleteFunc(l.watches, q.isFor)
+	l.watched.Store(len(l.watches) > 0)
 }
 
 func (l *Log) dropIdleWatches(now time.Time) {
@@ -130,4 +171,15 @@ func (t *tally) load(in time.Duration) Load {
 		l.Senders[who.String()] += rate(n)
 	}
 	return l
+}
+
+// endPatience is how long a watcher that leaves waits for the gateways.
+const endPatience = time.Second
+
+// EndWatch frees the places of a watch, also after ctx has ended. A gateway that does not hear of
+// it frees its place after [WatchFor].
+func EndWatch(ctx context.Context, name string, ask func(context.Context, *Query) (Answer, error)) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endPatience)
+	defer cancel()
+	_, _ = ask(ctx, &Query{Watch: name, End: true}) // an older version refuses the field
 }

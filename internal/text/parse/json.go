@@ -37,6 +37,39 @@ func ParseJSON(doc []byte) (JSON, error) {
 	return jsonValue(doc, d)
 }
 
+// maxJSONDepth is how deeply the values of a document may be nested.
+const maxJSONDepth = 32
+
+// CheckJSONSize refuses a document with more than maxValues values, or with deeply nested ones.
+// Decoders take memory for each value, so call it first for a document from the network. It takes
+// no memory itself, and leaves mistakes in the syntax to the decoder.
+func CheckJSONSize(doc []byte, maxValues int) error {
+	values, depth, inString := 1, 0, false
+	for i := 0; i < len(doc); i++ {
+		switch c := doc[i]; {
+		case c == '"':
+			inString = !inString
+		case inString && c == '\\':
+			i++
+		case inString:
+		case c == ',':
+			values++
+		case c == '[' || c == '{':
+			values++
+			depth++
+		case c == ']' || c == '}':
+			depth--
+		}
+		if depth > maxJSONDepth {
+			return ErrorAt(doc, i, "its values are nested more than %d levels deep", maxJSONDepth)
+		}
+		if values > maxValues {
+			return fault.New(fault.Invalid, "it has more than %d values", maxValues)
+		}
+	}
+	return nil
+}
+
 // jsonValue reads the next value of a document whose syntax is right.
 func jsonValue(doc []byte, d *json.Decoder) (JSON, error) {
 	v := JSON{Start: len(doc) - len(bytes.TrimLeft(doc[d.InputOffset():], " \t\r\n,:"))}

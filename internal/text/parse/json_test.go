@@ -44,3 +44,21 @@ func TestJSONPlaces(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckJSONSize(t *testing.T) {
+	t.Parallel()
+	for doc, fits := range map[string]bool{
+		`{"a":[1,2,3]}`:                      true,
+		`{"a":[1,2,3,4]}`:                    false,
+		`["[,,,,,,\",,,,,,"]`:                true,
+		`["\\",1,2,3,4]`:                     false,
+		`"` + strings.Repeat("[", 100) + `"`: true,
+	} {
+		if err := CheckJSONSize([]byte(doc), 5); (err == nil) != fits {
+			t.Errorf("%s: %v", doc, err)
+		}
+	}
+	if CheckJSONSize([]byte(strings.Repeat("[", maxJSONDepth+1)), 100) == nil {
+		t.Error("a document may be too deep")
+	}
+}

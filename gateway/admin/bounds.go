@@ -1,0 +1,137 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"ostor/internal/fault"
+	"ostor/internal/text/parse"
+)
+
+// Decoders and the validator take memory for each value of a request, and an error has an entry for
+// each wrong value. So a request is measured before any of them sees it.
+
+// bodyBounds says how large a body may be.
+type bodyBounds struct{ bytes, values int }
+
+var (
+	usualBody = bodyBounds{bytes: 256 << 10, values: 4000}
+	applyBody = bodyBounds{bytes: MaxBodyBytes, values: 100_000} // it describes a whole account
+)
+
+const (
+	maxParameters = 200  // of a query
+	maxDetails    = 20   // of an error
+	maxErrorText  = 2000 // bytes of each text in an error
+)
+
+// bounded refuses requests beyond the bounds. Of the requests that exceed usualBody and are
+// allowed to, it passes on one at a time. The body that next gets is a [readBody].
+func bounded(next http.Handler) http.Handler {
+	large := make(chan struct{}, 1)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Count(r.URL.RawQuery, "&") >= maxParameters {
+			refuse(w, http.StatusBadRequest, fmt.Sprintf("the query has more than %d parameters", maxParameters))
+			return
+		}
+		bounds := usualBody
+		if r.URL.Path == Prefix+applyPath {
+			bounds = applyBody
+		}
+		doc, err := bounds.read(r)
+		if err != nil {
+			status := http.StatusBadRequest
+			if fault.KindOf(err) == fault.TooLarge {
+				status = http.StatusRequestEntityTooLarge
+			}
+			refuse(w, status, err.Error())
+			return
+		}
+		if len(doc) > usualBody.bytes || parse.CheckJSONSize(doc, usualBody.values) != nil {
+			select {
+			case large <- struct{}{}:
+				defer func() { <-large }()
+			case <-r.Context().Done():
+				refuse(w, http.StatusServiceUnavailable, "another large request is still running: try again")
+				return
+			}
+		}
+		r = r.Clone(r.Context())
+		setBody(r, doc)
+		next.ServeHTTP(w, r)
+	})
+}
+
+// read returns the body of a request in UTF-8, or an error if it is beyond the bounds.
+func (b bodyBounds) read(r *http.Request) ([]byte, error) {
+	if r.Body == nil {
+		return nil, nil
+	}
+	var doc bytes.Buffer
+	if r.ContentLength <= int64(b.bytes) {
+		doc.Grow(int(max(r.ContentLength, 0)) + bytes.MinRead)
+		if _, err := doc.ReadFrom(io.LimitReader(r.Body, int64(b.bytes)+1)); err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "read the body")
+		}
+	}
+	if max(r.ContentLength, int64(doc.Len())) > int64(b.bytes) {
+		return nil, fault.New(fault.TooLarge, "the body has more than %d KiB", b.bytes>>10)
+	}
+	text := parse.Text(doc.Bytes())
+	if err := parse.CheckJSONSize(text, b.values); err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "the body")
+	}
+	return text, nil
+}
+
+// readBody is the body of a request that is in memory.
+type readBody struct {
+	io.ReadCloser
+	doc []byte
+}
+
+func setBody(r *http.Request, doc []byte) {
+	r.Body = readBody{io.NopCloser(bytes.NewReader(doc)), doc}
+	r.ContentLength = int64(len(doc))
+}
+
+// refuse sends an error for a request that no operation has seen.
+func refuse(w http.ResponseWriter, status int, text string) {
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(huma.NewError(status, shortened(text))) // the client has left
+}
+
+// briefError keeps an error short. It also removes the values that the client has sent, because
+// these may be secret keys.
+func briefError(_ huma.Context, _ string, reply any) (any, error) {
+	e, ok := reply.(*huma.ErrorModel)
+	if !ok {
+		return reply, nil
+	}
+	e.Detail = shortened(e.Detail)
+	if len(e.Errors) > maxDetails {
+		e.Detail += fmt.Sprintf(" (the first %d of %d mistakes follow)", maxDetails, len(e.Errors))
+		e.Errors = e.Errors[:maxDetails]
+	}
+	for _, d := range e.Errors {
+		d.Value = nil
+		d.Location = fmt.Sprintf("%.200s", d.Location)
+		d.Message = fmt.Sprintf("%.200s", d.Message)
+	}
+	return reply, nil
+}
+
+// shortened leaves out the middle of a long text. That is where an error quotes its input.
+func shortened(text string) string {
+	if len(text) <= maxErrorText {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxErrorText/2]+"..."+text[len(text)-maxErrorText/2:], "")
+}

@@ -1,0 +1,57 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"ostor/internal/observe/requests"
+)
+
+func TestBounds(t *testing.T) {
+	t.Parallel()
+	api := New(Options{}).Handler()
+	statuses := func(n int) string { return `{"statuses":[1` + strings.Repeat(",1", n) + "]}" }
+	for _, c := range []struct{ target, body, want string }{
+		{RequestsPath, statuses(500_000), "more than 256 KiB"},
+		{RequestsPath, statuses(50_000), "more than 4000 values"},
+		{RequestsPath, strings.Join(strings.Split(statuses(50_000), ""), "\x00") + "\x00", "more than 4000 values"},
+		{RequestsPath, statuses(3000), "the first 20 of 3002 mistakes"},
+		{RequestsPath, strings.Repeat("[", 1000), "nested more than 32 levels"},
+		{RequestsPath, `{"` + strings.Repeat("a", 200_000) + `":1}`, "unexpected property"},
+		{RequestsPath + "?" + strings.Repeat("a&", 1000), "{}", "more than 200 parameters"},
+		{applyPath, statuses(500_000), "more than 100000 values"},
+		{applyPath, statuses(50_000), "unexpected property"},
+	} {
+		w := httptest.NewRecorder()
+		api.ServeHTTP(w, httptest.NewRequest("POST", Prefix+c.target, strings.NewReader(c.body)))
+		if w.Code/100 != 4 || !strings.Contains(w.Body.String(), c.want) || w.Body.Len() > 4000 {
+			t.Errorf("%.40s with %.40q: %d and %d bytes: %.300s", c.target, c.body, w.Code, w.Body.Len(), w.Body)
+		}
+	}
+}
+
+// TestOneFullGatewayRefusesAWatcher also checks that the refused watcher keeps no place elsewhere.
+func TestOneFullGatewayRefusesAWatcher(t *testing.T) {
+	t.Parallel()
+	full, idle := requests.NewLog("full", 0), requests.NewLog("idle", 0)
+	filler := &requests.Question{Scope: requests.Scope{Operator: true}, Query: requests.Query{Watch: "w"}}
+	for !full.Answer(filler).Full {
+		filler.Query.Watch += "w"
+	}
+	api := New(Options{Requests: func(_ context.Context, q *requests.Question) (requests.Answer, error) {
+		a := idle.Answer(q)
+		a.Merge(new(full.Answer(q)))
+		return a, nil
+	}}).Handler()
+	w := httptest.NewRecorder()
+	api.ServeHTTP(w, httptest.NewRequest("POST", Prefix+RequestsPath, strings.NewReader(`{"watch":"new"}`)))
+	if w.Code != http.StatusTooManyRequests || !strings.Contains(w.Body.String(), "too many are watching") {
+		t.Errorf("got %d %s", w.Code, w.Body)
+	}
+	if idle.IsWatched() {
+		t.Error("the refused watcher has a place")
+	}
+}

@@ -1,0 +1,53 @@
+package requests
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Gaps finds out from the answers to one watcher which requests they lack. Its zero value is ready
+// for use.
+type Gaps struct {
+	watchedSince map[string]time.Time // by the name of a gateway
+	silent       []string             // of the last answer
+}
+
+// Gateways returns how many gateways have answered so far.
+func (g *Gaps) Gateways() int { return len(g.watchedSince) }
+
+// In returns a sentence for each new gap that the next answer of a watch shows.
+func (g *Gaps) In(a *Answer) []string {
+	notes := g.Silent(a.Silent)
+	if g.watchedSince == nil {
+		g.watchedSince = map[string]time.Time{}
+	}
+	lost := false
+	for _, gateway := range a.Gateways {
+		since, known := g.watchedSince[gateway.Name]
+		lost = lost || known && !since.Equal(gateway.Since)
+		g.watchedSince[gateway.Name] = gateway.Since
+	}
+	if lost {
+		notes = append(notes, "Some requests are missing: the output was blocked, or the connection was lost.")
+	}
+	switch {
+	case a.Omitted == 1:
+		notes = append(notes, "1 request came too fast to be shown. A filter helps.")
+	case a.Omitted > 1:
+		notes = append(notes, fmt.Sprintf("%d requests came too fast to be shown. A filter helps.", a.Omitted))
+	}
+	return notes
+}
+
+// Silent returns a sentence for each reason why gateways do not answer. It reports each reason
+// once, until that reason ends.
+func (g *Gaps) Silent(reasons []string) (notes []string) {
+	for _, reason := range reasons {
+		if !slices.Contains(g.silent, reason) {
+			notes = append(notes, "Requests are missing. "+reason)
+		}
+	}
+	g.silent = reasons
+	return notes
+}
