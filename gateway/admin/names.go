@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -37,7 +38,8 @@ func (w Who) String() string {
 // IsQualified reports whether a text names a user together with their account.
 func (w Who) IsQualified(text string) bool {
 	return w.User != "" && slices.ContainsFunc([]string{w.Account, w.AccountID}, func(account string) bool {
-		return strings.EqualFold(text, account+"/"+w.User) || strings.EqualFold(text, w.User+"@"+account)
+		return strings.EqualFold(text, account+"/"+w.User) || strings.EqualFold(text, w.User+"@"+account) ||
+			strings.EqualFold(text, w.User+" in "+account)
 	})
 }
 
@@ -75,8 +77,9 @@ func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
 }
 
 // FindWho returns the account, user or role that a text names: by id, e-mail address, access key or
-// name, or as ACCOUNT/NAME or NAME@ACCOUNT. If within is not 0, only that account and its users
-// count. It returns fault.NotFound, or fault.Invalid with the candidates if there are several.
+// name, by ARN, or as ACCOUNT/NAME, NAME@ACCOUNT or "NAME in ACCOUNT". If within is not 0, only that
+// account and its users count. It returns fault.NotFound, or fault.Invalid with the candidates if
+// there are several.
 //
 // An id wins over an address, and an address over the rest. Customers choose names and keys, and
 // must not be able to hide somebody else with them. Nor must they get what was meant for a mistyped
@@ -85,7 +88,7 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 	for _, by := range []struct {
 		find   func(context.Context, string) ([]cluster.UserID, error)
 		chosen bool // by customers
-	}{{byID, false}, {m.byAddress, false}, {m.byKeyOrName, true}} {
+	}{{byID, false}, {m.byAddress, false}, {m.byARN, false}, {m.byKeyOrName, true}} {
 		ids, err := by.find(ctx, text)
 		if err != nil {
 			return Who{}, err
@@ -112,7 +115,13 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 	return Who{}, fault.New(fault.NotFound, "no account or user has the address, name, access key or id %q", text)
 }
 
+// withID matches a candidate in the text of [errAmbiguous].
+var withID = regexp.MustCompile(` \(id ([0-9a-f]{16})\)$`)
+
 func byID(_ context.Context, text string) ([]cluster.UserID, error) {
+	if m := withID.FindStringSubmatch(text); m != nil {
+		text = m[1]
+	}
 	if id, err := userID(text); err == nil && len(text) == len(id.String()) {
 		return []cluster.UserID{id}, nil
 	}
@@ -128,6 +137,9 @@ func (m *Manager) byAddress(ctx context.Context, text string) ([]cluster.UserID,
 }
 
 func (m *Manager) byKeyOrName(ctx context.Context, text string) ([]cluster.UserID, error) {
+	if principalARN.MatchString(text) { // a customer could choose the ARN of a deleted user as a key
+		return nil, nil
+	}
 	ids, err := m.byName(ctx, text)
 	if err != nil {
 		return nil, err
@@ -141,6 +153,9 @@ func (m *Manager) byKeyOrName(ctx context.Context, text string) ([]cluster.UserI
 
 // byName returns the users and roles that a text names. It walks the index of addresses.
 func (m *Manager) byName(ctx context.Context, text string) (ids []cluster.UserID, _ error) {
+	if name, owner, ok := strings.Cut(text, " in "); ok { // as the console prints it
+		text = owner + "/" + name
+	}
 	part, _, _ := strings.Cut(text[strings.LastIndex(text, "/")+1:], "@") // is in each spelling of the name
 	s := account.Search{Find: part, Inner: true, Limit: 1000}
 	for more := part != ""; more; more = s.After != "" {

@@ -125,7 +125,11 @@ func (s *speller) value(in string, v parse.JSON) error {
 		if err := c.SetText(v.Name, text, 1); err != nil {
 			return err
 		}
-		s.replace(v, strconv.FormatFloat(*c[v.Name], 'f', -1, 64))
+		value := "null"
+		if n := c[v.Name]; n != nil {
+			value = strconv.FormatFloat(*n, 'f', -1, 64)
+		}
+		s.replace(v, value)
 	case strings.EqualFold(v.Name, "expires"):
 		t, err := parse.Future(text, s.now)
 		if err != nil {

@@ -3,6 +3,7 @@ package limits
 import (
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,8 +22,17 @@ func (c Change) Set(kind, name, text string) error {
 }
 
 // SetText sets a value of the change from what somebody has typed, such as 10GB, 500 KiB/s or 0.5.
-// A size without a unit counts in units of bare bytes. Only a zero gives 0, which is no limit.
+// A size without a unit counts in units of bare bytes. Only a zero or a word such as none gives 0,
+// which is no limit. The word default brings the default back.
 func (c Change) SetText(name, text string, bare int64) error {
+	switch {
+	case IsNoLimit(text):
+		c[name] = new(0.0)
+		return nil
+	case strings.EqualFold(parse.Trim(text), "default"):
+		c[name] = nil
+		return nil
+	}
 	var v float64
 	var n int64
 	var err error
@@ -31,13 +41,13 @@ func (c Change) SetText(name, text string, bare int64) error {
 		n, err = parse.Size(text, parse.Unit(bare))
 		v = float64(n)
 	case "quotaobjects":
-		n, err = parse.Between(text, 0, int64(math.MaxInt64))
+		n, err = parse.Between(ungrouped(objects.ReplaceAllString(text, "")), 0, int64(math.MaxInt64))
 		v = float64(n)
 	case "bytesout", "bytesin":
 		n, err = bandwidth(text, parse.Unit(bare))
 		v = float64(n)
 	default:
-		v, err = parse.Decimal(perSecond.ReplaceAllString(text, ""))
+		v, err = parse.Decimal(ungrouped(perSecond.ReplaceAllString(text, "")))
 		if err == nil && (v < 0 || v > MaxRate) {
 			err = fault.New(fault.Invalid, "%q is not allowed; write a number from 0 to %.0f", text, MaxRate)
 		}
@@ -51,7 +61,23 @@ func (c Change) SetText(name, text string, bare int64) error {
 var (
 	perSecond = regexp.MustCompile(`(ops)?/s\s*$`)
 	bits      = regexp.MustCompile(`([KMGT]b|(?i:bits?|bps))\s*$`)
+	objects   = regexp.MustCompile(`\s*objects?\s*$`)
+	grouped   = regexp.MustCompile(`^\s*[1-9]\d{0,2}(,\d{3})+\s*$`)
 )
+
+// IsNoLimit reports whether a text is one of the words that ostor prints in place of a limit.
+func IsNoLimit(text string) bool {
+	return slices.Contains([]string{"none", "no limit", "no quota", "unlimited"}, strings.ToLower(parse.Trim(text)))
+}
+
+// ungrouped removes the commas from a count as the console prints it, such as 1,000. It leaves other
+// commas, which may be decimal points.
+func ungrouped(text string) string {
+	if !grouped.MatchString(text) {
+		return text
+	}
+	return strings.ReplaceAll(text, ",", "")
+}
 
 // bandwidth reads bytes a second.
 func bandwidth(text string, bare parse.Unit) (int64, error) {

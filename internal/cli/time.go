@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strconv"
 	"time"
 
 	"ostor/internal/fault"
@@ -16,6 +17,28 @@ func ParseTime(flag, text string, now time.Time) (time.Time, error) {
 	if day, err := time.ParseInLocation(time.DateOnly, parse.Trim(text), now.Location()); err == nil {
 		return day.UTC(), nil
 	}
+	if t, ok := printedLocally(parse.Trim(text), now.Local()); ok {
+		return t.UTC(), nil
+	}
 	t, err := parse.Past(text, now)
 	return t, Usage(fault.Wrap(fault.Invalid, err, "--%s", flag))
+}
+
+// printedLocally reads a time as ostor trace and ostor status print it, which is in the zone of now.
+func printedLocally(text string, now time.Time) (time.Time, bool) {
+	if t, err := time.ParseInLocation(time.DateTime, text, now.Location()); err == nil {
+		return t, true
+	}
+	// For the abbreviation of another zone, package time makes up a zone with the offset 0.
+	t, err := time.ParseInLocation(time.DateTime+" MST", text, now.Location())
+	if err == nil && t.Location() == now.Location() {
+		return t, true
+	}
+	for _, year := range []int{now.Year(), now.Year() - 1} {
+		t, err := time.ParseInLocation("2006 "+time.Stamp, strconv.Itoa(year)+" "+text, now.Location())
+		if err == nil && t.Before(now.Add(parse.Day)) { // the clock of a gateway may be ahead
+			return t, true
+		}
+	}
+	return time.Time{}, false
 }

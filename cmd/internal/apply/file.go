@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ostor/gateway/admin"
+	"ostor/gateway/limits"
 	"ostor/internal/fault"
 	"ostor/internal/iam/declared"
 	"ostor/internal/text/parse"
@@ -187,6 +188,9 @@ func (r *reader) path(name string) (string, error) {
 
 // quota wants a unit, because a bare number is GB for set-quotas, and bytes for the API.
 func quota(text string) (int64, error) {
+	if limits.IsNoLimit(text) {
+		return 0, nil
+	}
 	if n, err := parse.Decimal(text); err == nil && n != 0 {
 		return 0, fmt.Errorf("%q has no unit; write a size such as 10GB, or 0 for no limit", text)
 	}

@@ -13,10 +13,10 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/gateway/admin"
+	"ostor/gateway/limits"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
 	"ostor/internal/text/escape"
-	"ostor/internal/text/parse"
 )
 
 // Nouns returns ostor account, ostor user, ostor key and ostor bucket. Their text is for people,
@@ -36,7 +36,7 @@ A change takes effect on all gateways within five seconds.
 ` + adminExitCodes
 
 // whoHelp says what find takes.
-const whoHelp = "an e-mail address, a user's name, ACCOUNT/NAME, an access key or an id"
+const whoHelp = "an e-mail address, a user's name, ACCOUNT/NAME, an access key, an ARN or an id"
 
 func newNoun(name, short, long string, verbs ...*cobra.Command) *cobra.Command {
 	noun := &cobra.Command{Use: name, Short: short, Long: long + nounHelp}
@@ -142,25 +142,20 @@ func largestFirst[T any](list []T, size func(*T) int64) {
 
 // quotaFlag adds --quota to a command that creates something. Without the flag, the quota is nil.
 func (v *verb) quotaFlag() (quota func() (*int64, error)) {
-	text := v.Flags().String("quota", "", "allow at most this `SIZE` to be stored, such as 100GB")
+	text := v.Flags().String("quota", "", "allow at most this `SIZE` to be stored, such as 100GB, or none")
 	return func() (*int64, error) {
 		if *text == "" {
 			return nil, nil
 		}
-		if err := needUnit("quota", *text); err != nil {
+		change := limits.Change{}
+		if err := setLimit(change, "quota", "quotaBytes", *text); err != nil {
 			return nil, err
 		}
-		n, err := parse.Size(*text, parse.Byte)
-		return &n, cli.Usage(fault.Wrap(fault.Invalid, err, "--quota"))
+		if bytes := change["quotaBytes"]; bytes != nil {
+			return new(int64(*bytes)), nil
+		}
+		return nil, nil
 	}
-}
-
-// needUnit refuses a bare number. It means gigabytes to set-quotas, and kilobytes to set-limits.
-func needUnit(flag, text string) error {
-	if n, err := parse.Decimal(strings.TrimSuffix(text, "/s")); err == nil && n != 0 {
-		return cli.Usage(fault.New(fault.Invalid, "--%s %s has no unit: write it as in 500MB or 1.5TB", flag, text))
-	}
-	return nil
 }
 
 // findAccount returns the account that a text names. The name of a user does not stand for their

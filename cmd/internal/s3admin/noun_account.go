@@ -20,7 +20,7 @@ func accountNoun(open opener) *cobra.Command {
 		`An account owns buckets, and has users who work in them. Give each customer or team its own account.
 The account's own identity is called its root user, and may do everything in the account.
 
-ACCOUNT is the e-mail address of an account, an access key of its root user, or its id.`,
+ACCOUNT is the e-mail address of an account, an access key of its root user, its ARN, or its id.`,
 		accountList(open), accountShow(open), accountCreate(open), accountDelete(open),
 		switchVerb(open, "account", exampleAccount, findAccount, true),
 		switchVerb(open, "account", exampleAccount, findAccount, false),

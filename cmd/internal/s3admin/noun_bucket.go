@@ -1,8 +1,10 @@
 package s3admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -10,6 +12,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/gateway/limits"
+	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam/declared"
 )
@@ -19,21 +22,46 @@ func bucketNoun(open opener) *cobra.Command {
 		`These commands manage the buckets of all accounts. Each bucket belongs to one account. To upload or
 download objects, use an S3 client such as the AWS CLI.
 
-Write BUCKET as NAME or as s3://NAME.`,
+Write BUCKET as NAME, as s3://NAME, as its ARN, or as its id.`,
 		bucketList(open), bucketShow(open), bucketCreate(open), bucketDelete(open),
 		limitVerb(open, "bucket", "photos", quotaKind), limitVerb(open, "bucket", "photos", rateKind),
 		usageVerb(open, "bucket", "photos"))
 }
 
-// bucketName returns the name in s3://NAME or s3://NAME/. Any other text stays as it is, so the
+const bucketARN = "arn:aws:s3:::"
+
+// bucketName returns the name in s3://NAME, NAME/ or an ARN. Any other text stays as it is, so the
 // address of a folder or an object does not name its bucket.
 func bucketName(text string) string {
-	rest, isAddress := strings.CutPrefix(text, "s3://")
-	if name := strings.TrimSuffix(rest, "/"); isAddress && name != "" {
-		return name
-	}
-	return text
+	rest := strings.TrimPrefix(strings.TrimPrefix(text, "s3://"), bucketARN)
+	return cmp.Or(strings.TrimSuffix(rest, "/"), text)
 }
+
+// findBucket returns the name of the bucket that a text names. A name wins over an id. The result
+// may name no bucket, which the next request then says.
+func findBucket(ctx context.Context, c *client, text string) (string, error) {
+	name := bucketName(text)
+	if id, err := cluster.ParseID(text); err != nil || cluster.BucketID(id).String() != text {
+		return name, nil
+	}
+	_, err := call[admin.Bucket](ctx, c, "GET", "/buckets/"+name, nil)
+	if !isMissing(err) {
+		return name, err
+	}
+	err = eachBucket(ctx, c, "", false, func(page *admin.BucketPage) error {
+		for i := range page.Buckets {
+			if page.Buckets[i].ID == text {
+				name = page.Buckets[i].Name
+			}
+		}
+		return nil
+	})
+	return name, err
+}
+
+// isMissing reports whether an error says that something does not exist. A client in this process
+// gets fault.NoBucket where the client of an endpoint gets fault.NotFound.
+func isMissing(err error) bool { return err != nil && admin.StatusOf(err) == http.StatusNotFound }
 
 // ownedBucket is a bucket with the address of its account, and the limits that apply.
 type ownedBucket struct {
@@ -119,7 +147,13 @@ func (s *subcommand) printBuckets(ctx context.Context, c *client, owner string, 
 func bucketShow(open opener) *cobra.Command {
 	v := newVerb(open, "show BUCKET", "show a bucket with its account, usage, limits and ACL", "",
 		"ostor bucket show s3://photos")
-	return v.do(func(ctx context.Context, c *client) error { return v.printBucket(ctx, c, bucketName(v.names[0])) })
+	return v.do(func(ctx context.Context, c *client) error {
+		name, err := findBucket(ctx, c, v.names[0])
+		if err != nil {
+			return err
+		}
+		return v.printBucket(ctx, c, name)
+	})
 }
 
 func (s *subcommand) printBucket(ctx context.Context, c *client, name string) error {
@@ -175,7 +209,10 @@ uploads. Their space is freed in the background.`,
 	force := v.Flags().Bool("force", false, "delete everything in the bucket too")
 	locked := v.Flags().Bool("locked", false, "with --force: delete objects even if object lock protects them")
 	return v.do(func(ctx context.Context, c *client) error {
-		name := bucketName(v.names[0])
+		name, err := findBucket(ctx, c, v.names[0])
+		if err != nil {
+			return err
+		}
 		path := "/buckets/" + url.PathEscape(name)
 		b, err := call[admin.Bucket](ctx, c, "GET", path, nil)
 		switch {

@@ -12,6 +12,7 @@ import (
 	"ostor/gateway/limits"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/text/parse"
 )
 
 // limitKind describes the verb quota or the verb limits.
@@ -106,7 +107,8 @@ func (v *verb) limitsOf(bucket, id string) limited {
 // subject returns the bucket or the id of the account that the argument names.
 func (v *verb) subject(ctx context.Context, c *client, noun string) (bucket, id string, err error) {
 	if noun == "bucket" {
-		return bucketName(v.names[0]), "", nil
+		bucket, err = findBucket(ctx, c, v.names[0])
+		return bucket, "", err
 	}
 	w, err := findAccount(ctx, c, v.names[0])
 	return "", w.ID, err
@@ -120,8 +122,8 @@ func limitVerb(open opener, noun, example string, k limitKind) *cobra.Command {
 %s
 
 The command changes only the values that you give, and then prints all values that apply. Where the
-%s has no value of its own, the default applies, which you set with --default. A value of 0
-means no limit, even if there is a default.`,
+%s has no value of its own, the default applies, which you set with --default. The value none, or
+0, means no limit, even if there is a default. The value default returns to the default.`,
 			k.verb, strings.TrimPrefix(fmt.Sprintf(k.short, noun), "show or set "), k.long, noun),
 		command+example+" "+k.example, command+"./data "+example, command+"--default "+k.example)
 	for _, f := range k.flags {
@@ -164,14 +166,25 @@ func (k *limitKind) change(cmd *cobra.Command, reset bool) (limits.Change, error
 			}
 			continue
 		}
-		if strings.Contains(strings.ToLower(f.field), "bytes") {
-			if err := needUnit(f.name, text); err != nil {
-				return nil, err
-			}
-		}
-		if err := change.SetText(f.field, text, 1); err != nil {
-			return nil, cli.Usage(fault.Wrap(fault.Invalid, err, "--%s", f.name))
+		if err := setLimit(change, f.name, f.field, text); err != nil {
+			return nil, err
 		}
 	}
 	return change, nil
+}
+
+// setLimit adds the value of a flag to a change. It refuses a size without a unit, because that
+// means gigabytes to set-quotas, and kilobytes to set-limits.
+func setLimit(change limits.Change, flag, field, text string) error {
+	isSize := strings.Contains(strings.ToLower(field), "bytes")
+	if n, err := parse.Decimal(strings.TrimSuffix(text, "/s")); isSize && err == nil && n > 0 {
+		return cli.Usage(fault.New(fault.Invalid, "--%s %s has no unit: write it as in 500MB or 1.5TB, or write "+
+			"none for no limit", flag, text))
+	}
+	err := change.SetText(field, text, 1)
+	if err == nil {
+		return nil
+	}
+	advice := strings.Replace(err.Error(), "a number of bytes, or ", "", 1)
+	return cli.Usage(fault.New(fault.Invalid, "--%s: %s; none or 0 means no limit", flag, advice))
 }

@@ -22,8 +22,8 @@ func userNoun(open opener) *cobra.Command {
 		`A user is an identity inside an account, for a person or an application. A user owns no buckets.
 They work in the account's buckets, and may do only what policies allow.
 
-USER is the name of a user, one of their access keys, or their id. If several accounts have a user
-with that name, write ACCOUNT/NAME.`,
+USER is the name of a user or role, one of their access keys, their ARN, or their id. If several
+accounts have a user with that name, write ACCOUNT/NAME.`,
 		userList(open), userShow(open), userCreate(open), userDelete(open),
 		switchVerb(open, "user", "web", findMember, true), switchVerb(open, "user", "web", findMember, false),
 		userExplain(open))
@@ -215,6 +215,9 @@ set-policy.`,
 
 func withoutSchemes(paths []string) (plain []string) {
 	for _, p := range paths {
+		if resource, isARN := strings.CutPrefix(p, bucketARN); isARN {
+			p = strings.TrimSuffix(resource, "/*")
+		}
 		plain = append(plain, strings.TrimPrefix(p, "s3://"))
 	}
 	return plain
@@ -229,7 +232,12 @@ func createIn(ctx context.Context, c *client, owner string, what declared.Accoun
 		}
 		return w, err
 	}
-	if owner != "" { // otherwise apply checks that the first account is not a customer's
+	root, err := call[admin.User](ctx, c, "GET", "/users/"+w.ID, nil)
+	if err != nil {
+		return w, err
+	}
+	// A request without an address is for the first account, and fails if a customer has its address.
+	if isFirst := root.System && strings.EqualFold(w.Account, ostor.FirstUser); owner != "" && !isFirst {
 		what.Email = w.Account
 	}
 	_, err = call[declared.Report](ctx, c, "POST", "/apply", declared.Request{Account: what, OnlyNew: true})

@@ -1,11 +1,16 @@
 package s3admin
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
 	"ostor"
 	"ostor/daemon"
+	"ostor/gateway/account"
+	"ostor/internal/cluster"
+	"ostor/internal/iam/entity"
+	"ostor/internal/testkit/must"
 )
 
 // TestRunningAndStopped asks a real server for a user, and asks again after the server has stopped.
@@ -49,4 +54,30 @@ func TestDescribeRunning(t *testing.T) {
 			t.Errorf("%+v", x)
 		}
 	}
+}
+
+// inAccount changes an account directly, without the checks of IAM.
+func (s *server) inAccount(t *testing.T, id string, change func(*account.Tx)) {
+	t.Helper()
+	c := daemon.Defaults()
+	c.Run, c.Log = s.runDir, "error"
+	running, err := daemon.FindRunning(c, s.dir)
+	must.Succeed(t, err)
+	defer func() { must.Succeed(t, running.Close()) }()
+	accounts, err := running.Accounts()
+	must.Succeed(t, err)
+	owner, err := cluster.ParseID(id)
+	must.Succeed(t, err)
+	tx, err := accounts.Begin(t.Context(), cluster.UserID(owner))
+	must.Succeed(t, err)
+	change(tx)
+	must.Succeed(t, tx.Commit(t.Context()))
+}
+
+// addEntity gives an account a user, a role, a group or a policy.
+func (s *server) addEntity(t *testing.T, owner string, d entity.Details) (id entity.ID) {
+	t.Helper()
+	d.Path = cmp.Or(d.Path, "/")
+	s.inAccount(t, owner, func(tx *account.Tx) { id = tx.Add(d).ID })
+	return id
 }

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -246,7 +247,7 @@ func (s *subcommand) expiresFlag() *string {
 
 // newKey describes a key to make. For a given access key, it reads the secret key.
 func (s *subcommand) newKey(accessKey, expires string) (n admin.NewKey, err error) {
-	if expires != "" {
+	if expires != "" && !strings.EqualFold(expires, "never") {
 		t, err := parse.Future(expires, time.Now())
 		if err != nil {
 			return n, cli.Usage(fault.Wrap(fault.Invalid, err, "--expires"))

@@ -39,7 +39,7 @@ const Batch = 50
 // Apply answers a request. Only a dry run finds all conflicts before the first change. A conflict
 // is fault.Exists, and a missing first user is fault.NotFound.
 func Apply(ctx context.Context, service *iam.Service, p Operator, q *Request) (Report, error) {
-	if mistakes := Check(q.Account); mistakes != nil {
+	if mistakes := (&checker{noFile: q.OnlyNew}).check(q.Account); mistakes != nil {
 		return Report{}, mistakes[0]
 	}
 	r := run{ctx: ctx, service: service, operator: p, Request: q, Report: Report{Changes: []Change{}, Kept: []Item{}}}

@@ -17,8 +17,10 @@ import (
 
 // Check returns the mistakes in some accounts that can be found without the store. It returns all
 // of them, so that a file can be corrected in one go.
-func Check(accounts ...Account) []error {
-	c := checker{seen: map[scopedName]Position{}}
+func Check(accounts ...Account) []error { return (&checker{}).check(accounts...) }
+
+func (c *checker) check(accounts ...Account) []error {
+	c.seen = map[scopedName]Position{}
 	for i := range accounts {
 		c.account(&accounts[i])
 	}
@@ -28,6 +30,7 @@ func Check(accounts ...Account) []error {
 type checker struct {
 	seen     map[scopedName]Position
 	mistakes []error
+	noFile   bool // a command has named an account that exists, so it may have any address
 }
 
 // scopedName is a name that must be unique in an account, or in the store if in is nil.
@@ -38,7 +41,7 @@ type scopedName struct {
 
 func (c *checker) account(a *Account) {
 	address, err := account.FoldEmail(a.address())
-	if a.Email != "" && address == format1.FirstEmail {
+	if a.Email != "" && address == format1.FirstEmail && !c.noFile {
 		err = invalid("the first user is no customer: move their entries to the top level")
 	}
 	repeated := c.once(a.Position, scopedName{nil, "owner", address})

@@ -13,9 +13,10 @@ var moment = regexp.MustCompile(
 	`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?)?$`)
 
 // Time reads a day such as 2026-12-31, which begins at midnight UTC, or a time with its zone such
-// as 2026-12-31T08:00:00Z or "2026-12-31 09:00 +01:00". The result is in UTC.
+// as 2026-12-31T08:00:00Z or "2026-12-31 09:00 +01:00". The result is in UTC. It also
+// reads what the console prints, such as "31 Dec 2026, 08:00 UTC".
 func Time(text string) (time.Time, error) {
-	m := moment.FindStringSubmatch(strings.ToUpper(Trim(text)))
+	m := moment.FindStringSubmatch(inDigits(text))
 	if m == nil {
 		return time.Time{}, refuse(text, "is not a time; write "+timeExamples)
 	}
@@ -41,8 +42,31 @@ func Time(text string) (time.Time, error) {
 	return t.UTC(), nil
 }
 
-// Past reads what Time reads, or how long before now, such as 24h or 7d.
-func Past(text string, now time.Time) (time.Time, error) { return relative(text, now, -1) }
+// namedMonth is a day with the name of its month, at the start of a text.
+var namedMonth = regexp.MustCompile(`^(\d\d? [A-Z]{3,9} \d{4}),?`)
+
+// inDigits returns a text in capitals. It writes a day such as 31 Dec 2026 as 2026-12-31.
+func inDigits(text string) string {
+	text = strings.ToUpper(Trim(text))
+	m := namedMonth.FindStringSubmatch(text)
+	if m == nil {
+		return text
+	}
+	for _, layout := range []string{"2 Jan 2006", "2 January 2006"} {
+		if day, err := time.Parse(layout, m[1]); err == nil {
+			return day.Format(time.DateOnly) + text[len(m[0]):]
+		}
+	}
+	return text
+}
+
+// Past reads what Time reads, or how long before now, such as 24h, 7d or "3 hours ago".
+func Past(text string, now time.Time) (time.Time, error) {
+	if word := strings.ToLower(Trim(text)); word == "now" || word == "just now" {
+		return now.UTC(), nil
+	}
+	return relative(strings.TrimSuffix(text, " ago"), now, -1)
+}
 
 // Future reads what Time reads, or how long after now, such as 24h or 30d.
 func Future(text string, now time.Time) (time.Time, error) { return relative(text, now, 1) }
@@ -51,7 +75,7 @@ func Future(text string, now time.Time) (time.Time, error) { return relative(tex
 var likeDuration = regexp.MustCompile(`^[+-]?` + fraction + `[\s\p{Zs}]*(\pL|$)`)
 
 func relative(text string, now time.Time, direction time.Duration) (time.Time, error) {
-	if moment.MatchString(strings.ToUpper(Trim(text))) {
+	if moment.MatchString(inDigits(text)) {
 		return Time(text)
 	}
 	n, isBare := number(text)
