@@ -1,53 +1,57 @@
 package daemon
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"ostor/internal/observe/accesslog"
+	"ostor/internal/testkit/must"
 )
 
-// TestLogFileIsRotated moves the file away and removes it: a line written a second later is in a
-// new one, and nothing is lost.
-func TestLogFileIsRotated(t *testing.T) {
+func TestAccessLogPath(t *testing.T) {
+	for _, tc := range []struct {
+		config     Config
+		logs, want string
+	}{
+		{Config{}, "/var/log/ostor", ""},
+		{Config{AccessLog: "/a.log"}, "/var/log/ostor", "/a.log"},
+		{Config{AccessLog: "/a.log", AccessLogSize: 1}, "/var/log/ostor", "/a.log"},
+		{Config{AccessLogSize: 1}, "/var/log/ostor:/other", "/var/log/ostor/access.log"},
+		{Config{AccessLogSize: 1, Local: "/local"}, "", "/local/access-" + storeTag("/store") + ".log"},
+		{Config{AccessLogSize: 1, NoAccessLog: true}, "/var/log/ostor", ""},
+	} {
+		t.Setenv("LOGS_DIRECTORY", tc.logs)
+		if got := tc.config.accessLogPath("/store"); got != tc.want {
+			t.Errorf("got %q, want %q", got, tc.want)
+		}
+	}
+}
+
+// TestImpossibleAccessLog: only a log without a size keeps a gateway from starting. The other one
+// reports its trouble, and heals by itself.
+func TestImpossibleAccessLog(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "access.log")
-	l, err := openLogFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	now := time.Unix(1000, 0)
-	l.now = func() time.Time { return now }
-	l.checked = now
-	write := func(s string) {
-		t.Helper()
-		if _, err := l.Write([]byte(s)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	write("one\n")
-	if err := os.Rename(path, path+".1"); err != nil {
-		t.Fatal(err)
-	}
-	write("two\n") // it was not looked for yet
-	now = now.Add(reopenCheck)
-	write("three\n")
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
-	now = now.Add(reopenCheck)
-	write("four\n")
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for name, want := range map[string]string{path + ".1": "one\ntwo\n", path: "four\n"} {
-		if b, err := os.ReadFile(name); err != nil || string(b) != want {
-			t.Errorf("%s: %q, %v", name, b, err)
-		}
-	}
-	if _, _, err := (&Config{AccessLog: filepath.Join(path, "x")}).accessLog(nil); err == nil ||
-		!strings.Contains(err.Error(), "--access-log") {
+	obstacle, log := filepath.Join(t.TempDir(), "file"), slog.New(slog.DiscardHandler)
+	must.Succeed(t, os.WriteFile(obstacle, nil, 0o600))
+	c := Config{AccessLog: filepath.Join(obstacle, "logs", "access.log")}
+	if _, err := c.openAccessLog(log, "", 1); err == nil || !strings.Contains(err.Error(), "--access-log") {
 		t.Errorf("an impossible file: %v", err)
+	}
+	c.AccessLogSize = 1
+	must.Succeed(t, c.checkAccessLog(log, "/store"))
+	l, err := c.openAccessLog(log, "", 1)
+	must.Succeed(t, err)
+	l.lines.Add(new(accesslog.Entry))
+	if l.queue.flush() == nil || l.trouble() == nil {
+		t.Error("the lost line is not reported")
+	}
+	must.Succeed(t, os.Remove(obstacle))
+	l.lines.Add(new(accesslog.Entry))
+	must.Succeed(t, l.Close())
+	if b, err := os.ReadFile(c.AccessLog); err != nil || !strings.Contains(string(b), `lost lines" count=1`) {
+		t.Errorf("the log has %q, %v", b, err)
 	}
 }

@@ -89,6 +89,7 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	p.Registry.MustRegister(agentCollector{a, &relayFailures})
 	p.Metrics.SetOthers(runner.metrics)
 	server := rpc.NewServer(rpc.ServerOptions{TLS: security, Logger: p.Log})
+	p.isAgent = true
 	service := rpc.Service{ID: uint64(p.Host.ID), Generation: agentGeneration,
 		Handler: p.withMetrics(p.withRequests(answerAgents(a)))}
 	if err := server.Register(service); err != nil {

@@ -151,7 +151,8 @@ func (w *bucketDirs) scan(ctx context.Context) error {
 func (w *bucketDirs) isInUse(name string) bool {
 	_, err := os.Lstat(filepath.Join(w.dir, miniodrive.SystemDir, "buckets", name))
 	c := &w.env.Config
-	return err == nil || slices.ContainsFunc([]string{c.Local, c.Run, c.BackupDir, c.AccessLog}, func(own string) bool {
+	paths := []string{c.Local, c.Run, c.BackupDir, c.accessLogPath(w.dir)}
+	return err == nil || slices.ContainsFunc(paths, func(own string) bool {
 		_, below := NameBelow(filepath.Join(w.dir, name), own)
 		return below
 	})

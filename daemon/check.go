@@ -84,11 +84,8 @@ func (c *Config) CheckGateway(log *slog.Logger, dir string) error {
 	if err := (&Env{Config: *c, Path: dir, Log: log}).ReadGatewayFiles(); err != nil {
 		return err
 	}
-	if c.AccessLog != "" && c.AccessLog != "-" {
-		err := stall.Do(c.AccessLog, func() error { return canWrite(c.AccessLog, dir, c.Local, c.Run) })
-		if unlessHung(log, "access-log", err) != nil {
-			return fault.Wrap(fault.Invalid, err, "--access-log")
-		}
+	if err := c.checkAccessLog(log, dir); err != nil {
+		return err
 	}
 	if c.Volume == "" || dir == "" {
 		return nil

@@ -93,6 +93,10 @@ type Config struct {
 	Region    string   `mapstructure:"region"`        // the only S3 region; "" = all are accepted
 	AccessLog string   `mapstructure:"access-log"`    // file; "-" = standard error, "" = none
 	AuditHook string   `mapstructure:"audit-webhook"` // URL that gets the lines of the audit log; "" = none
+	// AccessLogSize bounds the access log, in MiB. With a size, AccessLog has a default: see
+	// accessLogPath. 0 = ostor does not rotate the file.
+	AccessLogSize int64 `mapstructure:"access-log-size"`
+	NoAccessLog   bool  `mapstructure:"-"` // no setting; access-log says off, and is not just unset
 	// AuditToken is sent to the webhook. It is a secret, so there is no flag for it.
 	AuditToken string `mapstructure:"audit-token"`
 	// HoldFor is how long a request waits for a service that moves or pauses. 0 = none is held.
@@ -192,6 +196,7 @@ func (c *Config) Complete(local bool) (err error) {
 		{"memtable", " MiB", c.Memtable, 1, 1 << 16},
 		{"log-size", " MiB", c.LogBytes, 16, 1 << 20},
 		{"memory", " MiB", c.Memory, 0, 1 << 24},
+		{"access-log-size", " MiB", c.AccessLogSize, 0, 1 << 24},
 		{"scrub-rate", " MiB", c.Scrub, 0, 1 << 20},
 		{"scrub-reads", "", c.Reads, 1, 1 << 20},
 	} {

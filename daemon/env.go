@@ -23,7 +23,6 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/mounts"
 	"ostor/internal/observe/logkey"
-	"ostor/internal/observe/requests"
 	"ostor/internal/observe/trace"
 	"ostor/objserver"
 )
@@ -71,6 +70,7 @@ type Env struct {
 	tracer  *trace.Tracer       // nil = nothing is traced: see Trace
 	metrics prometheus.Gatherer // of this process, and of others for an agent; nil before ServeMetrics
 	jobs    *worker.Group       // see processJobs
+	isAgent bool                // it answers for the access log of its gateways
 	files   *gatewayFiles       // nil before ReadGatewayFiles
 
 	// jobMetrics is metrics for those who only want the jobs. It lacks the thousands of counters of
@@ -78,7 +78,7 @@ type Env struct {
 	jobMetrics  prometheus.Gatherer
 	jobRegistry *prometheus.Registry
 
-	requests *atomic.Pointer[requests.Log] // of the gateway of this process; nil without OpenEnv
+	requests *atomic.Pointer[gatewayRequests] // of the gateway of this process; nil without OpenEnv
 
 	verdict   mounts.Verdict // on the mount of Path
 	inCluster bool           // this is a Process
@@ -112,7 +112,7 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	}
 	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Log: log,
 		reads: objserver.NewReadCache(c.readCacheBytes()), started: make(chan struct{}, 1),
-		requests: new(atomic.Pointer[requests.Log]), verdict: mounts.Judge(path)}
+		requests: new(atomic.Pointer[gatewayRequests]), verdict: mounts.Judge(path)}
 	var secrets sync.WaitGroup
 	secrets.Go(e.closeSecrets)
 	defer secrets.Wait()

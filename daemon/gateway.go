@@ -1,14 +1,11 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -40,7 +37,7 @@ type Gateway struct {
 	handler   *gateway.Gateway
 	front     func() *gateway.Front
 	log       *slog.Logger
-	accessLog io.Closer
+	accessLog accessLog
 	accounts  *account.Accounts
 	traffic   *traffic.Log
 	history   *history.Recorder
@@ -70,20 +67,20 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	if err != nil {
 		return nil, err
 	}
-	access, closer, err := e.Config.accessLog(e.Log)
+	access, err := e.Config.openAccessLog(e.Log, e.Path, uint64(t.Volume().ID))
 	if err != nil {
 		return nil, err
 	}
 	profile, err := e.Config.LeaseProfile()
 	if err != nil {
-		return nil, errors.Join(err, closer.Close())
+		return nil, errors.Join(err, access.Close())
 	}
 	reg = volumeRegisterer(reg, t.Volume().ID)
 	if err := errors.Join(reg.Register(settingsCollector{t.Settings}), reg.Register(keys),
 		reg.Register(newLossCollector(marksOf(e.FS, t.Volume().ID), t)),
 		reg.Register(newBackupCollector(e.FS)), reg.Register(newRepairCollector(e.FS, t.Volume().ID)),
 		reg.Register(newKeyCollector(e)), e.keepLookout(t, reg)); err != nil {
-		return nil, errors.Join(err, closer.Close())
+		return nil, errors.Join(err, access.Close())
 	}
 	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8)
 	counted := traffic.Open(traffic.Options{FS: e.FS, Gateway: id, Period: trafficPeriod, Logger: e.Log,
@@ -95,11 +92,11 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	describer := NewDescriber(e, t)
 	describer.gateway = &admin.Service{ID: id.String(), Type: typeNames[cluster.TypeGateway],
 		State: strings.ToLower(agent.StatusManual), Host: e.Host.ID.String(), Address: "tcp:" + l.Addr().String()}
-	hostname, _ := os.Hostname()
-	answered := requests.NewLog(cmp.Or(printableName(hostname), e.Host.ID.String()), uint64(t.Volume().ID))
+	file := e.logFile()
+	answered := requests.NewLog(file.Host, uint64(t.Volume().ID))
 	gw, err := gateway.New(gateway.Options{
 		Topology: t, Accounts: accounts, Front: files.front, TLS: files.https, Region: e.Config.Region,
-		Logger: e.Log, AccessLog: access, Metrics: reg, Tracer: e.tracer, MinIONames: e.MinIONames,
+		Logger: e.Log, AccessLines: access.lines, Metrics: reg, Tracer: e.tracer, MinIONames: e.MinIONames,
 		DefaultCORS: func() bool {
 			return allows(e.Config.DefaultCORS) && t.Settings().On(discovery.SettingDefaultCORS)
 		},
@@ -131,7 +128,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	if err != nil {
 		counted.Close()
 		closeAudit(log, hook)
-		return nil, errors.Join(err, closer.Close())
+		return nil, errors.Join(err, access.Close())
 	}
 	url := "http://" + l.Addr().String()
 	if files.https != nil {
@@ -141,10 +138,10 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	recorder.Start()
 	keys.start()
 	g := &Gateway{URL: url, handler: gw, front: files.front, log: e.Log,
-		accessLog: closer, accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook,
+		accessLog: access, accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook,
 		endSignOn: func() {}, keys: keys, files: files, alarms: startAlarms(e, keys, gw.FailingTargets)}
 	g.watch = e.watchGateway(t)
-	g.endRequests = e.shareRequests(answered)
+	g.endRequests = e.shareRequests(&gatewayRequests{answered, access, file})
 	if e.Closed {
 		g.Server, g.Open = gateway.ServeClosed(l, gw)
 	} else {
@@ -167,9 +164,7 @@ func (g *Gateway) Jobs() []worker.Status {
 	if g.hook != nil {
 		all = append(all, g.hook.Jobs()...)
 	}
-	if q, ok := g.accessLog.(*logQueue); ok {
-		all = append(all, failingJob(accessLogJob, q.trouble())...)
-	}
+	all = append(all, failingJob(accessLogJob, g.accessLog.trouble())...)
 	all = append(all, failingJob("download-reports", g.handler.DownloadTrouble())...)
 	return append(all, g.watch.status()...)
 }

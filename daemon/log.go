@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 
+	"ostor/internal/observe/redact"
 	"ostor/internal/text/escape"
 )
 
@@ -16,12 +17,12 @@ func (c *Config) Logger(w io.Writer) (*slog.Logger, error) {
 	return slog.New(logHandler(w, c.LogJSON, &slog.HandlerOptions{Level: level})), nil
 }
 
-// logHandler returns a handler whose lines are safe on a terminal. Package slog lets some control
-// characters pass, and clients choose keys and user agents.
+// logHandler returns a handler whose lines have no secrets, and are safe on a terminal. Package
+// slog lets some control characters pass, and clients choose keys and user agents.
 func logHandler(w io.Writer, json bool, o *slog.HandlerOptions) slog.Handler {
 	w = escape.Writer(w)
 	if json {
-		return slog.NewJSONHandler(w, o)
+		return redact.Handler(slog.NewJSONHandler(w, o))
 	}
-	return slog.NewTextHandler(w, o)
+	return redact.Handler(slog.NewTextHandler(w, o))
 }

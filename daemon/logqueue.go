@@ -6,105 +6,191 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"ostor/internal/base/stall"
 	"ostor/internal/observe/logkey"
 )
 
-// logQueue writes the records of the access log in a goroutine of its own, so that a file system
-// that hangs stops no request. A slow file system holds up requests when the queue is full, and
-// loses nothing. If the queue stays full for logPatience, records are dropped until it moves again.
+// logQueue collects the lines of the access log, and writes them in a goroutine of its own. So a
+// request makes no system call for its line, and a file system that hangs stops no request.
+//
+// A slow file system holds up requests when the queue is full, and loses nothing. If the queue stays
+// full for logPatience, lines are dropped until it moves again.
 type logQueue struct {
-	path    string
-	log     *slog.Logger
-	records chan []byte
-	closing chan struct{}
-	writer  *stall.Pending[struct{}]
-	dropped atomic.Int64 // since the last write
+	path     string
+	log      *slog.Logger
+	lostLine func(count int64) []byte // nil = the file does not say that lines are lost
+	writer   *stall.Pending[struct{}]
 
-	busySince atomic.Pointer[time.Time] // of the open or write that runs; nil = none does
-	failure   atomic.Pointer[error]     // of the last write
+	begun   chan struct{} // the queue has got its first line
+	urgent  chan struct{} // the lines must not wait for more
+	closing chan struct{}
+
+	mu        sync.Mutex
+	waiting   []byte
+	written   chan struct{} // closed and replaced when the writer has ended a round
+	rounds    int64         // that the writer has ended
+	busySince time.Time     // of the open or write that runs; zero = none does
+	dropping  bool          // until the writer ends a round
+	lost      int64         // lines since the last write that has succeeded
+	failure   error         // of the last write
 }
 
 // accessLogJob is the name under which ostor ctl jobs shows the trouble of the access log.
 const accessLogJob = "access-log"
 
 const (
-	logRecords  = 8192
-	logPatience = time.Second
-	logHangs    = 5 * time.Second // a write that takes so long counts as trouble
+	logQueueBytes = 4 << 20
+	logBatchBytes = 128 << 10             // are written at once
+	logDelay      = 50 * time.Millisecond // for which fewer bytes wait; a killed gateway loses these
+	logPatience   = time.Second
+	logHangs      = 5 * time.Second // a write that takes so long counts as trouble
 )
 
 // newLogQueue writes to the result of open, which may take any time.
-func newLogQueue(path string, open func() io.WriteCloser, log *slog.Logger) *logQueue {
-	q := &logQueue{path: path, log: log, records: make(chan []byte, logRecords), closing: make(chan struct{})}
-	q.busySince.Store(new(time.Now()))
+func newLogQueue(path string, open func() io.WriteCloser, lostLine func(int64) []byte, log *slog.Logger) *logQueue {
+	q := &logQueue{path: path, log: log, lostLine: lostLine, busySince: time.Now(), written: make(chan struct{}),
+		begun: make(chan struct{}, 1), urgent: make(chan struct{}, 1), closing: make(chan struct{})}
 	q.writer = stall.Begin(path, func() (struct{}, error) { return struct{}{}, q.drain(open()) })
 	return q
 }
 
-// Write queues one record.
-func (q *logQueue) Write(p []byte) (int, error) {
-	record := bytes.Clone(p)
-	select {
-	case q.records <- record:
-		return len(p), nil
-	default:
-	}
-	if q.dropped.Load() == 0 {
-		select {
-		case q.records <- record:
-			return len(p), nil
-		case <-time.After(logPatience):
+// Write queues one line.
+func (q *logQueue) Write(line []byte) (int, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.waiting) >= logQueueBytes {
+		if q.dropping {
+			q.lost++
+			return len(line), nil
+		}
+		if !q.awaitRound() && !q.dropping {
+			q.dropping = true
 			q.log.Warn("the access log hangs, and loses lines", logkey.File, q.path)
 		}
 	}
-	q.dropped.Add(1)
-	return len(p), nil
+	if len(q.waiting) == 0 {
+		wake(q.begun)
+	}
+	q.waiting = append(q.waiting, line...)
+	if len(q.waiting) >= logBatchBytes {
+		wake(q.urgent)
+	}
+	return len(line), nil
+}
+
+func wake(signal chan<- struct{}) {
+	select {
+	case signal <- struct{}{}:
+	default:
+	}
+}
+
+// awaitRound reports whether the writer ends a round within logPatience. The caller holds mu, which
+// is released meanwhile.
+func (q *logQueue) awaitRound() bool {
+	written := q.written
+	wake(q.begun)
+	wake(q.urgent)
+	q.mu.Unlock()
+	defer q.mu.Lock()
+	select {
+	case <-written:
+		return true
+	case <-time.After(logPatience):
+		return false
+	}
+}
+
+// flush returns when the lines that wait are in the file, or says why they are not.
+func (q *logQueue) flush() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	goal := q.rounds
+	if !q.busySince.IsZero() {
+		goal++
+	}
+	if len(q.waiting) > 0 {
+		goal++
+	}
+	for q.rounds < goal {
+		if !q.awaitRound() {
+			return fmt.Errorf("the newest lines wait for %s", q.path)
+		}
+	}
+	return q.failure
 }
 
 // trouble returns why lines are not written, or nil.
 func (q *logQueue) trouble() error {
-	if since := q.busySince.Load(); since != nil && time.Since(*since) >= logHangs {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.busySince.IsZero() && time.Since(q.busySince) >= logHangs {
 		return fmt.Errorf("%s hangs", q.path)
 	}
-	if err := q.failure.Load(); err != nil {
-		return fmt.Errorf("the last write to %s failed: %w", q.path, *err)
-	}
-	return nil
-}
-
-// write writes one record, and notes how that went.
-func (q *logQueue) write(file io.Writer, record []byte) {
-	q.busySince.Store(new(time.Now()))
-	if _, err := file.Write(record); err != nil { // as on a full disk, the line is lost
-		q.failure.Store(new(err))
-	} else {
-		q.failure.Store(nil)
-	}
+	return q.failure
 }
 
 func (q *logQueue) drain(file io.WriteCloser) error {
+	var spare []byte
 	for {
-		q.busySince.Store(nil)
+		spare = q.writeRound(file, spare)
 		select {
-		case record := <-q.records:
-			q.write(file, record)
-			if n := q.dropped.Swap(0); n > 0 {
-				q.log.Warn("the access log has lost lines", logkey.File, q.path, logkey.Count, n)
-			}
+		case <-q.begun:
 		case <-q.closing:
-			for range len(q.records) {
-				_, _ = file.Write(<-q.records)
-			}
+			q.writeRound(file, spare)
 			return file.Close()
+		}
+		select {
+		case <-time.After(logDelay):
+		case <-q.urgent:
+		case <-q.closing:
 		}
 	}
 }
 
-// Close writes the queued records. It gives up unless each wait halves the queue.
+// writeRound writes the lines that wait. It gives the queue a spare buffer, and returns the next.
+func (q *logQueue) writeRound(file io.Writer, spare []byte) []byte {
+	q.mu.Lock()
+	lines, lost, failure := q.waiting, q.lost, q.failure
+	q.waiting, q.lost, q.busySince = spare[:0], 0, time.Now()
+	q.mu.Unlock()
+	if len(lines) > 0 {
+		lost, failure = q.write(file, lines, lost)
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lost += lost
+	q.failure, q.busySince, q.dropping = failure, time.Time{}, false
+	q.rounds++
+	close(q.written)
+	q.written = make(chan struct{})
+	if cap(lines) > 4*logBatchBytes { // it has grown while the file system was slow
+		return nil
+	}
+	return lines
+}
+
+// write writes lines, and reports those that were lost before them. It returns how many lost lines
+// are not reported yet.
+func (q *logQueue) write(file io.Writer, lines []byte, lost int64) (int64, error) {
+	n, err := file.Write(lines)
+	if err == nil && lost > 0 && q.lostLine != nil {
+		_, err = file.Write(q.lostLine(lost))
+	}
+	if err != nil { // as on a full disk
+		lost += int64(bytes.Count(lines[n:], []byte("\n")))
+		return lost, fmt.Errorf("the last write to %s failed: %w", q.path, err)
+	}
+	if lost > 0 {
+		q.log.Warn("the access log has lost lines", logkey.File, q.path, logkey.Count, lost)
+	}
+	return 0, nil
+}
+
+// Close writes the queued lines. It gives up when a wait sees no write end.
 func (q *logQueue) Close() error {
 	select {
 	case <-q.closing:
@@ -112,13 +198,19 @@ func (q *logQueue) Close() error {
 		close(q.closing)
 	}
 	for {
-		before := len(q.records)
+		before := q.roundsEnded()
 		if _, err := q.writer.Wait(); !errors.Is(err, stall.ErrNoAnswer) {
 			return err
 		}
-		if len(q.records) > before/2 || before == 0 {
+		if q.roundsEnded() == before {
 			q.log.Warn("the access log hangs, and loses lines", logkey.File, q.path)
 			return nil
 		}
 	}
+}
+
+func (q *logQueue) roundsEnded() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.rounds
 }

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/internal/base/stall"
 	"ostor/internal/cluster"
@@ -43,11 +44,17 @@ const gatewayService = 1
 // Requests implements admin.Options.Requests. Its calls may overlap.
 func (d *Describer) Requests(ctx context.Context, q *requests.Question) (requests.Answer, error) {
 	hosts, err := d.hosts.get(d.env)
-	a := askEach(hosts, func(h []peer) requests.Answer { return d.env.askHost(ctx, h, q) })
+	q.Hosts = len(hosts.running)
+	a := askEach(hosts.running, func(h []peer) requests.Answer { return d.env.askHost(ctx, h, q) })
+	if q.Query.Log {
+		for _, name := range hosts.stopped {
+			a.Unlogged = append(a.Unlogged, name+": it does not run, so its access log is not searched")
+		}
+	}
 	if err != nil {
 		a.Silent = append(a.Silent, "hosts may be missing: "+err.Error())
 	}
-	own := d.env.askGateways(ctx, q, a.Gateways) // this host may run nothing but a gateway
+	own := d.env.askThisHost(ctx, q, a.Gateways) // this host may run nothing but a gateway
 	a.Merge(&own)
 	return a, ctx.Err()
 }
@@ -83,7 +90,7 @@ func (e *Env) askHost(ctx context.Context, peers []peer, q *requests.Question) r
 	for _, p := range peers {
 		var a requests.Answer
 		p.TLS = security
-		if a, err = askRequests(ctx, p.ClientOptions, q); err == nil {
+		if a, err = askRequests(ctx, p, q); err == nil {
 			return a
 		}
 	}
@@ -100,31 +107,43 @@ func silent(name string, err error) requests.Answer {
 	return requests.Answer{Silent: []string{name + ": " + err.Error()}}
 }
 
-func askRequests(ctx context.Context, o rpc.ClientOptions, q *requests.Question) (a requests.Answer, _ error) {
+func askRequests(ctx context.Context, p peer, q *requests.Question) (a requests.Answer, _ error) {
 	question, err := json.Marshal(q)
 	if err != nil {
 		return a, err
 	}
-	c := rpc.NewClient(o)
+	c := rpc.NewClient(p.ClientOptions)
 	defer func() { _ = c.Close() }()
 	var b bytes.Buffer
 	if _, err := c.Download(ctx, wire.OpRequests, question, &b, -1, nil); err != nil {
 		return a, cmp.Or(ctx.Err(), err)
 	}
-	return a, json.Unmarshal(b.Bytes(), &a)
+	if err := json.Unmarshal(b.Bytes(), &a); err != nil {
+		return a, err
+	}
+	if !a.KnowsLogs {
+		a.FromOlderVersion(p.name, &q.Query)
+	}
+	return a, nil
 }
 
-// knownHosts has the peers of each host. While the mount hangs it keeps the last ones, because that
-// is when people ask.
+// hostList has the hosts of a store.
+type hostList struct {
+	running [][]peer // the peers of each
+	stopped []string // the names of those whose agent has stopped or is silent
+}
+
+// knownHosts has the list of hosts. While the mount hangs it keeps the last one, because that is
+// when people ask.
 type knownHosts struct {
 	mu      sync.Mutex
-	hosts   [][]peer
+	hosts   hostList
 	err     error
 	begun   time.Time
-	reading *stall.Pending[[][]peer] // nil = none
+	reading *stall.Pending[hostList] // nil = none
 }
 
-func (k *knownHosts) get(e *Env) ([][]peer, error) {
+func (k *knownHosts) get(e *Env) (hostList, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.reading == nil && time.Since(k.begun) > hostsAge {
@@ -134,7 +153,7 @@ func (k *knownHosts) get(e *Env) ([][]peer, error) {
 	if k.reading != nil {
 		select {
 		case <-k.reading.Done():
-			var hosts [][]peer
+			var hosts hostList
 			if hosts, k.err = k.reading.Result(); k.err == nil {
 				k.hosts = hosts
 			}
@@ -145,13 +164,13 @@ func (k *knownHosts) get(e *Env) ([][]peer, error) {
 	return k.hosts, k.err
 }
 
-func (e *Env) findPeers() (hosts [][]peer, _ error) {
+func (e *Env) findPeers() (hosts hostList, _ error) {
 	beats, err := agent.Living(e.FS, time.Now())
 	if err != nil {
-		return nil, err
+		return hosts, err
 	}
 	for _, b := range beats {
-		hosts = append(hosts, []peer{{cmp.Or(b.Hostname, b.Host.String()),
+		hosts.running = append(hosts.running, []peer{{cmp.Or(b.Hostname, b.Host.String()),
 			rpc.ClientOptions{Address: b.Addresses[0], Service: uint64(b.Host), Generation: agentGeneration}}})
 	}
 	owners, err := e.ownersWithoutAgent(beats)
@@ -161,7 +180,19 @@ func (e *Env) findPeers() (hosts [][]peer, _ error) {
 			rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(o.Service), Generation: uint64(o.Generation)}})
 	}
 	for _, peers := range others {
-		hosts = append(hosts, peers)
+		hosts.running = append(hosts.running, peers)
+	}
+	if err != nil {
+		return hosts, err
+	}
+	absent, err := agent.Absent(e.FS, beats)
+	for _, b := range absent {
+		// A pod that is made again has its old name and its old log, but is a new host.
+		isBack := e.Supervisor() == agent.Kubernetes &&
+			slices.ContainsFunc(beats, func(l discovery.Heartbeat) bool { return l.Hostname == b.Hostname })
+		if others[b.Host] == nil && !isBack {
+			hosts.stopped = append(hosts.stopped, cmp.Or(b.Hostname, b.Host.String()))
+		}
 	}
 	return hosts, err
 }
@@ -173,7 +204,7 @@ func (e *Env) withRequests(h rpc.Handler) rpc.Handler {
 		if c.Op != wire.OpRequests {
 			return h(ctx, c)
 		}
-		return replyRequests(c, func(q *requests.Question) requests.Answer { return e.askGateways(ctx, q, nil) })
+		return replyRequests(c, func(q *requests.Question) requests.Answer { return e.askThisHost(ctx, q, nil) })
 	}
 }
 
@@ -187,16 +218,29 @@ func replyRequests(c *rpc.Call, answer func(*requests.Question) requests.Answer)
 
 // gatewaySockets returns how the sockets of this store's gateways begin. A run directory may have
 // those of several stores.
-func (e *Env) gatewaySockets() string {
-	path, _ := filepath.Abs(e.Path) // it does not resolve links, because the mount may hang
-	return fmt.Sprintf("gw-%08x-", crc32.ChecksumIEEE([]byte(path)))
+func (e *Env) gatewaySockets() string { return "gw-" + storeTag(e.Path) + "-" }
+
+// storeTag tells the stores of a host apart in the names of files.
+func storeTag(dir string) string {
+	path, _ := filepath.Abs(dir) // it does not resolve links, because the mount may hang
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(path)))
+}
+
+// askThisHost returns what this host knows, except for the gateways that have answered.
+func (e *Env) askThisHost(ctx context.Context, q *requests.Question, answered []requests.Gateway) requests.Answer {
+	a := e.askGateways(ctx, q, answered)
+	if q.Query.Log {
+		a = e.searchLogs(ctx, q, &a)
+	}
+	a.KnowsLogs = true
+	return a
 }
 
 // askGateways returns the answers of this host's gateways, except of those that have answered.
 func (e *Env) askGateways(ctx context.Context, q *requests.Question, answered []requests.Gateway) requests.Answer {
 	ctx, cancel := context.WithTimeout(ctx, gatewayPatience)
 	defer cancel()
-	var own *requests.Log
+	var own *gatewayRequests
 	if e.requests != nil {
 		own = e.requests.Load()
 	}
@@ -216,7 +260,7 @@ func (e *Env) askGateways(ctx context.Context, q *requests.Question, answered []
 	})
 	return askEach(names, func(name string) requests.Answer {
 		if own != nil && name == own.Name() {
-			return own.Answer(q)
+			return own.answer(q)
 		}
 		return askGateway(ctx, filepath.Join(e.Config.Run, prefix+name+".sock"), q)
 	})
@@ -224,22 +268,23 @@ func (e *Env) askGateways(ctx context.Context, q *requests.Question, answered []
 
 // askGateway also removes the socket of a gateway that was killed.
 func askGateway(ctx context.Context, socket string, q *requests.Question) requests.Answer {
-	a, err := askRequests(ctx,
-		rpc.ClientOptions{Address: "unix:" + socket, Service: gatewayService, Generation: gatewayService}, q)
+	hostname, _ := os.Hostname()
+	p := peer{"a gateway on " + hostname,
+		rpc.ClientOptions{Address: "unix:" + socket, Service: gatewayService, Generation: gatewayService}}
+	a, err := askRequests(ctx, p, q)
 	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, os.ErrNotExist) {
 		if info, err := os.Lstat(socket); err == nil && time.Since(info.ModTime()) > time.Minute { // or it starts
 			_ = os.Remove(socket)
 		}
 	} else if err != nil {
-		hostname, _ := os.Hostname()
-		return silent("a gateway on "+hostname, err)
+		return silent(p.name, err)
 	}
 	return a
 }
 
 // shareRequests lets the other processes of this host ask the gateway of this process, until stop
 // returns. The gateway also serves without its socket.
-func (e *Env) shareRequests(log *requests.Log) (stop func()) {
+func (e *Env) shareRequests(log *gatewayRequests) (stop func()) {
 	if e.requests != nil {
 		e.requests.Store(log)
 	}
@@ -247,7 +292,7 @@ func (e *Env) shareRequests(log *requests.Log) (stop func()) {
 	address := "unix:" + filepath.Join(e.Host.Run, e.gatewaySockets()+log.Name()+".sock")
 	server := rpc.NewServer(rpc.ServerOptions{Logger: e.Log})
 	err := server.Register(rpc.Service{ID: gatewayService, Generation: gatewayService,
-		Handler: func(_ context.Context, c *rpc.Call) error { return replyRequests(c, log.Answer) }})
+		Handler: func(_ context.Context, c *rpc.Call) error { return replyRequests(c, log.answer) }})
 	if err != nil {
 		panic(err) // the server is new
 	}

@@ -86,7 +86,8 @@ func (r *runner) args(s agent.Start) ([]string, error) {
 		if s.Gateway.Volume != 0 {
 			volume = s.Gateway.Volume.String()
 		}
-		args = append(args, "--listen", s.Gateway.Address, "--region", c.Region, "--access-log", c.AccessLog,
+		args = append(args, "--listen", s.Gateway.Address, "--region", c.Region,
+			"--access-log", c.accessLogPath(r.env.Path),
 			"--volume", volume, "--cluster-key", c.Key, "--proxy-header", c.ProxyHeader,
 			"--https-cert", c.HTTPSCert, "--https-key", c.HTTPSKey, "--kms", c.KMS, "--kms-token", c.KMSToken,
 			"--oidc-issuer", c.OIDCIssuer, "--oidc-url", c.OIDCURL, "--oidc-ca", c.OIDCCA, "--oidc-token", c.OIDCToken,
@@ -126,6 +127,7 @@ func (r *runner) variables() []string {
 	c := &r.env.Config
 	all := []string{"OSTOR_AUDIT_WEBHOOK=" + c.AuditHook, "OSTOR_AUDIT_TOKEN=" + c.AuditToken,
 		"OSTOR_HOLD_FOR=" + c.HoldFor.String(), "OSTOR_SHUTDOWN_DELAY=" + c.ShutdownDelay.String(),
+		"OSTOR_ACCESS_LOG_SIZE=" + fmt.Sprint(c.accessLogMiB()),
 		"OSTOR_SIGV2=" + strconv.FormatBool(allows(c.SigV2)),
 		"OSTOR_DEFAULT_CORS=" + strconv.FormatBool(allows(c.DefaultCORS)),
 		"OSTOR_OLD_METRIC_NAMES=" + strconv.FormatBool(allows(c.OldMetricNames))}

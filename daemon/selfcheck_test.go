@@ -77,7 +77,7 @@ func mustTLS(t *testing.T, a *ca, cert, key string) *tls.Config {
 func TestWrongKindOfFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if _, _, err := (&Config{AccessLog: dir}).accessLog(nil); !errors.As(err, new(settingsError)) {
+	if _, err := (&Config{AccessLog: dir}).openAccessLog(nil, "", 1); !errors.As(err, new(settingsError)) {
 		t.Errorf("a directory as the access log: %v", err)
 	}
 	for token, wrong := range map[string]bool{dir: true, "/dev/zero": true, dir + "/missing": false} {

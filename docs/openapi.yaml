@@ -1616,6 +1616,9 @@ components:
       type: object
     TraceAnswer:
       properties:
+        cursor:
+          description: Gets the next page of the logs. Missing after the last one.
+          type: string
         gateways:
           description: That have answered.
           items:
@@ -1624,6 +1627,11 @@ components:
         load:
           $ref: "#/components/schemas/TraceLoad"
           description: Of a watch, since its last query.
+        logs:
+          description: The access logs that were searched for this page.
+          items:
+            $ref: "#/components/schemas/TraceLogReach"
+          type: array
         omitted:
           description: Older ones that fit, but are beyond the limit or came too fast.
           format: int64
@@ -1638,6 +1646,11 @@ components:
           type: array
         silent:
           description: Whose requests are missing, each with the reason.
+          items:
+            type: string
+          type: array
+        unlogged:
+          description: Whose access log is missing or incomplete, with the reason.
           items:
             type: string
           type: array
@@ -1704,9 +1717,33 @@ components:
         - median
         - p95
       type: object
+    TraceLogReach:
+      properties:
+        host:
+          description: Only operators get it.
+          type: string
+        lost:
+          description: Lines that could not be written, in the time of this page.
+          format: int64
+          type: integer
+        name:
+          description: Differs for each log.
+          type: string
+        since:
+          description: It has no older requests. The last page of a search knows this best.
+          format: date-time
+          type: string
+      required:
+        - name
+        - since
+      type: object
     TraceQuery:
       additionalProperties: false
       properties:
+        accessKey:
+          description: Includes its temporary keys.
+          maxLength: 512
+          type: string
         atLeast:
           description: Nanoseconds of the duration.
           format: int64
@@ -1714,6 +1751,10 @@ components:
           type: integer
         bucket:
           maxLength: 255
+          type: string
+        cursor:
+          description: Of the last answer, to get the next page.
+          maxLength: 16384
           type: string
         end:
           description: Only ends this watch, so that its place is free at once.
@@ -1733,6 +1774,9 @@ components:
           maximum: 10000
           minimum: 0
           type: integer
+        log:
+          description: Also search the access logs. The limit then applies to each of them.
+          type: boolean
         operation:
           description: Such as GetObject.
           maxLength: 64
@@ -1774,6 +1818,9 @@ components:
           type: string
         bucket:
           type: string
+        call:
+          description: What it asked of IAM, STS or an API for management.
+          type: string
         client:
           description: Address of the client.
           type: string
@@ -1805,6 +1852,9 @@ components:
         operation:
           description: Such as GetObject. None if it was refused before that was known.
           type: string
+        parentKey:
+          description: The access key from which a temporary key stems.
+          type: string
         received:
           description: Bytes of the request's body.
           format: int64
@@ -1813,6 +1863,9 @@ components:
           description: Bytes of the reply's body.
           format: int64
           type: integer
+        source:
+          description: Of a copy, as BUCKET/KEY.
+          type: string
         spent:
           $ref: "#/components/schemas/TraceSpent"
           description: Where the time went, in nanoseconds.
@@ -4079,7 +4132,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
-      summary: Recent failed and slow requests, or all while you watch. Other keys than a system user's see their own
+      summary: Failed and slow requests, the access logs, or all while you watch. Customers see only their own
   /settings:
     get:
       operationId: list-settings

@@ -33,6 +33,7 @@ import (
 	"ostor/internal/iam/minioapi"
 	"ostor/internal/iam/sts"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/observe/redact"
 )
 
 // Gateway answers S3 requests. It is an http.Handler, safe for concurrent use, and has no state
@@ -96,11 +97,12 @@ func New(o Options) (*Gateway, error) {
 	slots, memory := cmp.Or(o.Limits.Requests, defaultRequests), cmp.Or(o.Limits.Memory, defaultMemory)
 	g := &Gateway{
 		topology: o.Topology, accounts: o.Accounts, settings: live, clock: o.Clock,
-		log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)),
+		log: slog.New(redact.Handler(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).Handler())),
 		ids: newRequestIDs(o.ServiceID), regions: newRegions(o.Region), lookup: o.Accounts.Lookup,
-		minioNames:  o.MinIONames,
-		admission:   admission{queue: fair.New(slots, memory), forms: conn.Forms{Limit: slots}},
-		recorder:    recorder{accessLog: o.AccessLog, tracer: o.Tracer, traffic: o.Traffic, requests: o.Requests},
+		minioNames: o.MinIONames,
+		admission:  admission{queue: fair.New(slots, memory), forms: conn.Forms{Limit: slots}},
+		recorder: recorder{accessLog: o.AccessLog, accessLines: o.AccessLines, tracer: o.Tracer, traffic: o.Traffic,
+			requests: o.Requests},
 		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(),
 		readiness: readiness.New(readiness.Options{Topology: o.Topology, MountLost: o.MountLost, HoldFor: o.HoldFor,
 			Outlook: outlookOf(o.Topology)}),

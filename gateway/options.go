@@ -18,6 +18,7 @@ import (
 	"ostor/gateway/webidentity"
 	"ostor/internal/cluster"
 	"ostor/internal/iam"
+	"ostor/internal/observe/accesslog"
 	"ostor/internal/observe/requests"
 	"ostor/internal/observe/trace"
 )
@@ -95,6 +96,8 @@ type Options struct {
 	Traffic *traffic.Log // counts the requests of users and buckets; nil = none
 	// Requests gets the failed, slow and watched requests. Manage.Requests reads them. nil = none
 	Requests *requests.Log
+	// AccessLines gets the same records as AccessLog, at a fraction of the cost. nil = none
+	AccessLines *accesslog.Writer
 	// Unsigned allows signature version 2 for ?ostor-... over TLS and from this host. Its
 	// parameters are not signed. nil = never
 	Unsigned func() bool

@@ -10,6 +10,7 @@ import (
 
 	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
+	"ostor/internal/observe/accesslog"
 	"ostor/internal/observe/requests"
 	"ostor/internal/observe/trace"
 )
@@ -19,11 +20,12 @@ import (
 
 // recorder has the places where finished requests are recorded, besides the metrics.
 type recorder struct {
-	accessLog  *slog.Logger  // nil = none
-	tracer     *trace.Tracer // nil = none
-	traffic    *traffic.Log  // nil = none
-	requests   *requests.Log // nil = none
-	warnedFull atomic.Int64  // time of the last warning about a full storage, in ns since 1970
+	accessLog   *slog.Logger      // nil = none
+	accessLines *accesslog.Writer // nil = none
+	tracer      *trace.Tracer     // nil = none
+	traffic     *traffic.Log      // nil = none
+	requests    *requests.Log     // nil = none
+	warnedFull  atomic.Int64      // time of the last warning about a full storage, in ns since 1970
 }
 
 // statusClientGone is the status in logs and metrics when the client left before the reply was
@@ -72,12 +74,7 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	if c.span != nil {
 		c.endSpan(status)
 	}
-	if g.recorder.requests != nil {
-		g.traceRequest(c, start, replied, status)
-	}
-	if g.recorder.accessLog != nil {
-		g.logAccess(c, start, status)
-	}
+	g.recordRequest(c, start, replied, status)
 	if src := c.copied; src != nil && isLogged(src.target.bucket) {
 		g.logCopySource(c, src, start, status)
 	}

@@ -4,49 +4,31 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
-	"time"
 
+	"ostor/internal/observe/accesslog"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/observe/requests"
 )
 
-// maxAgent and maxLogged bound the text that a client can write into the access log with its
-// User-Agent, bucket and key.
-const (
-	maxAgent  = 256
-	maxLogged = 1024
-)
-
-// logAccess writes the record of a finished request to the access log of this process. It names the
-// bucket and the key, but never the URL, and no header except User-Agent. The URL can have a
-// signature, which is as good as a password until it expires.
-func (g *Gateway) logAccess(c *call, start time.Time, status int) {
-	ctx := context.Background() // write the record also when the client left
-	if !g.recorder.accessLog.Enabled(ctx, slog.LevelInfo) {
-		return
-	}
-	user := ""
+// logAccess completes the entry of a finished request, and writes it to the access log of this
+// process. The entry has no URL, and no header except User-Agent.
+func (g *Gateway) logAccess(c *call, e *accesslog.Entry) {
 	switch {
 	case c.sig != nil:
-		user = c.who.self().String()
+		e.Signer = requests.ID(c.who.self()).String()
 	case c.who.service != nil:
-		user = c.who.service.name
+		e.Signer = c.who.service.name
 	case c.who.anonymous:
-		user = usageAnonymous
+		e.Signer = usageAnonymous
 	}
-	c.withTrace(g.recorder.accessLog).LogAttrs(ctx, slog.LevelInfo, "request",
-		slog.String(logkey.RequestID, c.id),
-		slog.String(logkey.Addr, c.r.RemoteAddr),
-		slog.String(logkey.User, user),
-		slog.String(logkey.Operation, c.op.String()),
-		slog.String(logkey.Method, truncated(c.r.Method, 16)),
-		slog.String(logkey.Bucket, truncated(c.bucket, maxLogged)),
-		slog.String(logkey.Key, truncated(c.key, maxLogged)),
-		slog.Int(logkey.Status, status),
-		slog.String(logkey.Code, c.failure),
-		slog.Int64(logkey.Bytes, c.w.bytes),
-		slog.Int64(logkey.Received, c.body.Bytes),
-		slog.Duration(logkey.Duration, time.Since(start)),
-		slog.String(logkey.Agent, truncated(c.header("User-Agent"), maxAgent)))
+	e.Code, e.Refused, e.TraceID = c.failure, c.refused.keys, c.span.ID()
+	if g.recorder.accessLines != nil {
+		g.recorder.accessLines.Add(e)
+	}
+	if g.recorder.accessLog != nil {
+		ctx := context.Background() // write the record also when the client left
+		g.recorder.accessLog.LogAttrs(ctx, slog.LevelInfo, accesslog.RequestMessage, e.AppendFields(nil)...)
+	}
 }
 
 func truncated(s string, max int) string {
@@ -66,7 +48,7 @@ func (c *call) endSpan(status int) {
 	route := "/"
 	if c.bucket != "" {
 		route = "/{bucket}"
-		s.Text("aws.s3.bucket", truncated(c.bucket, maxLogged))
+		s.Text("aws.s3.bucket", truncated(c.bucket, accesslog.MaxName))
 	}
 	if c.key != "" {
 		route = "/{bucket}/{key}"

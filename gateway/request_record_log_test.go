@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ostor/internal/observe/accesslog"
 )
 
 // TestAccessLogHoldsNoSecret sends valid and invalid signatures, tokens and keys in every place
@@ -71,7 +73,7 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 		}
 		records++
 		if len(r.RequestID) != 32 || r.Status == 0 || (r.Status >= 400) != (r.Code != "") ||
-			len(r.UserAgent) > maxAgent || len(r.Key) > maxLogged {
+			len(r.UserAgent) > accesslog.MaxAgent || len(r.Key) > accesslog.MaxName {
 			t.Errorf("record %s", line)
 		}
 	}

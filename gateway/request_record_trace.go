@@ -2,56 +2,100 @@ package gateway
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
 	"ostor/gateway/admin"
+	"ostor/gateway/internal/controlplane"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/iam/minioapi"
+	"ostor/internal/observe/accesslog"
 	"ostor/internal/observe/requests"
 	"ostor/internal/text/parse"
 )
 
-// traceRequest records a finished request for ostor trace, if it has failed, was slow, or somebody
-// watches. For all others it costs one look at the clock.
-func (g *Gateway) traceRequest(c *call, start, replied time.Time, status int) {
+// recordRequest records a finished request in the access log. It also gives the request to ostor
+// trace if it has failed, was slow, or somebody watches. Otherwise it costs one look at the clock.
+func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 	took := time.Since(start)
-	if c.watches && (status < http.StatusBadRequest || status == statusClientGone) {
-		return
-	}
 	failed := status >= http.StatusBadRequest || c.failure != "" && status != http.StatusNotModified || c.wasRefused()
-	if !failed && took < requests.Slow && !g.recorder.requests.IsWatched() {
+	watched := c.watches && (status < http.StatusBadRequest || status == statusClientGone)
+	traced := g.recorder.requests != nil && !watched &&
+		(failed || took >= requests.Slow || g.recorder.requests.IsWatched())
+	logged := g.recorder.accessLog != nil || g.recorder.accessLines != nil
+	if !traced && !logged {
 		return
 	}
-	r := requests.Request{ID: c.id, Time: start, Duration: took, FirstByte: replied.Sub(start),
-		Method: c.r.Method, Operation: c.op.String(), Bucket: c.bucket, Key: c.key, Status: status,
-		Received: c.body.Bytes, Sent: c.w.bytes, Client: c.r.RemoteAddr, Agent: c.header("User-Agent"),
-		Sender: c.tracedSender(), Spent: c.spent(took)}
+	e := accesslog.Entry{Watches: watched, Request: requests.Request{ID: c.id, Time: start, Duration: took,
+		FirstByte: replied.Sub(start), Method: c.r.Method, Operation: c.op.String(), Call: c.calledFor(),
+		Bucket: c.bucket, Key: c.key, Status: status, Received: c.body.Bytes, Sent: c.w.bytes,
+		Client: c.r.RemoteAddr, Agent: c.header("User-Agent"), Sender: c.tracedSender()}}
 	if c.op != nil && c.op.class == classList && c.key == "" {
-		r.Key = c.query.get("prefix")
+		e.Key, e.Lists = c.query.get("prefix"), true
 	}
-	if failed {
-		c.describeFailure(&r)
+	if c.copied != nil {
+		e.Source = c.copied.bucket + "/" + c.copied.key
 	}
-	g.recorder.requests.Add(&r)
+	if traced {
+		r := e.Request
+		r.Spent = c.spent(took)
+		if failed {
+			c.describeFailure(&r)
+		}
+		g.recorder.requests.Add(&r)
+	}
+	if logged {
+		g.logAccess(c, &e)
+	}
 }
 
+// calledFor returns what a request asks of an API that counts as one operation, or "". It leaves
+// out the rest of a path, where people put access keys, and by mistake secret keys.
+func (c *call) calledFor() string {
+	switch {
+	case c.sts != nil:
+		return c.sts.Get("Action")
+	case c.op == management:
+		resource, _, _ := strings.Cut(strings.TrimPrefix(c.r.URL.Path, admin.Prefix+"/"), "/")
+		return resource
+	case c.op == legacyManagement:
+		return controlplane.LegacyResource(c.query)
+	case c.op == minioAdmin:
+		if _, err := minioapi.Find(c.r); err == nil || minioapi.IsTrace(c.r) {
+			_, name, _ := strings.Cut(strings.TrimPrefix(c.r.URL.Path, "/minio/admin/"), "/")
+			return name
+		}
+	}
+	return ""
+}
+
+// tracedSender returns whose key a request has named, as the trace and the logs may show it.
 func (c *call) tracedSender() requests.Sender {
 	switch {
 	case c.who.service != nil:
 		return requests.Sender{User: c.who.service.name}
 	case c.sig != nil:
 		return senderOf(&c.sig.Credential)
+	case c.who.anonymous:
+		return requests.Sender{}
+	}
+	if k, ok := errors.AsType[*keyRefusal](c.refused.err); ok {
+		return k.sender
+	}
+	if key := c.namedKey(); key != "" { // the request has ended before anybody looked for its key
+		return c.g.unknownSender(key)
 	}
 	return requests.Sender{}
 }
 
 func senderOf(who *s3.Credential) requests.Sender {
 	s := requests.Sender{Account: who.Email, AccountID: requests.ID(who.UserID), AccessKey: who.AccessKey,
-		UserID: requests.ID(cmp.Or(who.Member, who.UserID))}
+		UserID: requests.ID(cmp.Or(who.Member, who.UserID)), ParentKey: who.Parent}
 	if who.Profile != nil {
 		s.User = who.Profile.Name
 	} else if who.Member != 0 {
@@ -69,7 +113,7 @@ func (c *call) describeFailure(r *requests.Request) {
 	case c.failure == "" && r.Status >= http.StatusBadRequest: // the management API has sent its own error
 		return
 	case c.failure == "":
-		r.Code, r.Message = s3.ErrAccessDenied.Code, fmt.Sprintf("Refused keys: %d.", c.refused.keys)
+		r.SetRefusedKeys(c.refused.keys)
 	default:
 		cause := c.refused.err
 		e := errorFor(cause)
@@ -87,7 +131,7 @@ func (c *call) describeFailure(r *requests.Request) {
 		x.reason += fmt.Sprintf(" In all, %d keys were refused.", x.keys)
 	}
 	r.Why = &requests.Why{Action: x.action, Resource: x.resource, Reason: x.reason, Private: x.private}
-	if r.Sender = x.sender; r.User != "" { // policies are named after the address that ostor made up
+	if r.User != "" { // policies are named after the address that ostor made up
 		r.Why.Reason = strings.ReplaceAll(x.reason, r.User+"@"+cluster.UserID(r.AccountID).String(), r.User)
 	}
 }

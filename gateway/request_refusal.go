@@ -22,8 +22,8 @@ type explained struct {
 	// private says that reason tells of another account's rules, or of facts that only an operator
 	// may know.
 	private bool
-	// sender is whose key the request has named, also with a wrong signature. A key that ostor does
-	// not know may be a secret, so only its beginning and its length are given.
+	// sender is whose key the request has named, also with a wrong signature. See unknownSender
+	// for a key that ostor does not know.
 	sender requests.Sender
 	keys   int // how many keys of a DeleteObjects were refused; the rest is about the first
 }
@@ -60,11 +60,11 @@ func (c *call) explanation() (x explained) {
 	if c.op != nil && c.op.needs.Name != "" {
 		x.action, x.resource = c.op.needs.NameFor(t.versioned), resourceARN(c.bucket, t.key)
 	}
+	x.sender = c.tracedSender()
 	if k, ok := errors.AsType[*keyRefusal](err); ok {
-		x.sender, x.reason = k.shown(), c.signatureReason(k)
+		x.reason = c.signatureReason(k)
 		return x
 	}
-	x.sender = c.tracedSender()
 	r, ok := errors.AsType[*refusal](err)
 	switch {
 	case ok:

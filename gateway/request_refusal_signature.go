@@ -15,24 +15,30 @@ import (
 	"ostor/gateway/sigv2"
 	"ostor/gateway/sigv4"
 	"ostor/internal/base/hold"
+	"ostor/internal/observe/redact"
 	"ostor/internal/observe/requests"
 )
 
 // keyRefusal is the error of a request that has named an access key, and failed to authenticate.
 type keyRefusal struct {
 	error
-	sender requests.Sender // only its key if that is not known
+	sender requests.Sender // see unknownSender for a key that is not known
 }
 
 func (k *keyRefusal) Unwrap() error { return k.error }
 
-// shown returns the sender. People swap the access key with the secret key, so an unknown one is
-// cut.
-func (k *keyRefusal) shown() requests.Sender {
-	if key := k.sender.AccessKey; k.sender.UserID == 0 {
-		return requests.Sender{AccessKey: fmt.Sprintf("%.4s... (%d characters)", key, len(key))}
+// unknownSender returns the sender of a request whose access key may belong to nobody. People swap
+// the access key with the secret key, so the key is cut unless ostor has made it.
+func (g *Gateway) unknownSender(key string) requests.Sender {
+	if account.IsMadeByOstor(key) {
+		return requests.Sender{AccessKey: key}
 	}
-	return k.sender
+	s := requests.Sender{AccessKey: redact.UnknownKey(key)}
+	if a, ok := g.accounts.(interface{ Fingerprints(string) []string }); ok {
+		all := a.Fingerprints(key)
+		s.Fingerprint = all[len(all)-1]
+	}
+	return s
 }
 
 // ownerWait is how long a refused request waits to learn whose key it has named.
@@ -59,7 +65,9 @@ func (c *call) refuseKey(err error) error {
 	if errors.Is(unknown, s3.ErrInvalidToken) { // it may come with a permanent key
 		cred, unknown = c.g.lookup(ctx, key)
 	}
+	parent := cred.Parent
 	if e, ok := errors.AsType[*account.KeyError](unknown); ok {
+		parent = e.Parent
 		if cred, unknown = c.g.accounts.Identity(ctx, e.User); unknown != nil { // the user is disabled too
 			cred, unknown = s3.Credential{UserID: uint64(e.Account), Email: e.Name}, nil
 			if e.User != e.Account {
@@ -67,11 +75,13 @@ func (c *call) refuseKey(err error) error {
 			}
 		}
 	}
-	if unknown != nil {
-		cred = s3.Credential{}
-	}
 	cred.AccessKey = key
-	return &keyRefusal{err, senderOf(&cred)}
+	sender := senderOf(&cred)
+	if unknown != nil || sender.UserID == 0 {
+		sender = c.g.unknownSender(key)
+	}
+	sender.ParentKey = parent
+	return &keyRefusal{err, sender}
 }
 
 // isAboutRequest reports whether authentication has failed for another reason than the lookup of

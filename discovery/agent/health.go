@@ -354,6 +354,24 @@ func Living(fsys fsbackend.FS, now time.Time) (beats []discovery.Heartbeat, err 
 	return beats, err
 }
 
+// Absent returns the last heartbeats of the hosts that are not among the living: those that are
+// silent, and those whose agent was stopped.
+func Absent(fsys fsbackend.FS, living []discovery.Heartbeat) (beats []discovery.Heartbeat, _ error) {
+	ids, err := discovery.Hosts(fsys)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		if slices.ContainsFunc(living, func(b discovery.Heartbeat) bool { return b.Host == id }) {
+			continue
+		}
+		if b, err := newestHeartbeat(fsys, id); err == nil && b.Seq != 0 { // as in readHosts
+			beats = append(beats, b)
+		}
+	}
+	return beats, nil
+}
+
 // lookTwice finds out which hosts are silent although clocks differ. When the newest heartbeat of a
 // host is old or from the future, it waits for the next one.
 func lookTwice(ctx context.Context, fsys fsbackend.FS, hosts []*hostHealth, now time.Time, wait time.Duration) error {

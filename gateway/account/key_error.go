@@ -16,6 +16,7 @@ type KeyError struct {
 	User    cluster.UserID // who has the key
 	Account cluster.UserID // of User; 0 = not known
 	Name    string         // of User; "" = not known
+	Parent  string         // the access key from which a temporary key stems; "" = none
 }
 
 func (e *KeyError) Error() string { return e.Err.Error() }
@@ -25,7 +26,8 @@ func (e *KeyError) Unwrap() error { return e.Err }
 
 // refuse returns s3.ErrInvalidAccessKeyID for a key of the user.
 func (u *userRecord) refuse(reason string) error {
-	e := &KeyError{s3.ErrInvalidAccessKeyID, reason, u.ID, cmp.Or(u.Account, u.ID), u.Email}
+	e := &KeyError{Err: s3.ErrInvalidAccessKeyID, Reason: reason, User: u.ID, Account: cmp.Or(u.Account, u.ID),
+		Name: u.Email}
 	if u.Details != nil {
 		e.Name = u.entity().Name
 	}
@@ -36,7 +38,7 @@ func (u *userRecord) refuse(reason string) error {
 func (s *session) ended(err error) error {
 	const ended = "The temporary key has ended with its access key or its user. "
 	if cause, ok := errors.AsType[*KeyError](err); ok {
-		e := KeyError{Err: cause.Err, User: s.User, Reason: ended + cause.Reason}
+		e := KeyError{Err: cause.Err, User: s.User, Parent: s.Parent, Reason: ended + cause.Reason}
 		if cause.User == s.User {
 			e.Account, e.Name = cause.Account, cause.Name
 		} else { // the cause may tell of another account
@@ -45,7 +47,7 @@ func (s *session) ended(err error) error {
 		return &e
 	}
 	if errors.Is(err, s3.ErrInvalidAccessKeyID) {
-		return &KeyError{Err: s3.ErrInvalidAccessKeyID, User: s.User,
+		return &KeyError{Err: s3.ErrInvalidAccessKeyID, User: s.User, Parent: s.Parent,
 			Reason: ended + "One of them was deleted, changed or disabled, or the user has signed out."}
 	}
 	return err

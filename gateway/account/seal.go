@@ -32,6 +32,7 @@ type clusterKey struct {
 	retired string // name of the record that says that the key seals nothing any more
 	id      ObjectKeyID
 	objects []byte // encrypts the keys of objects
+	logs    []byte // makes the fingerprints of access keys
 }
 
 func newClusterKey(key []byte) (*clusterKey, error) {
@@ -47,7 +48,11 @@ func newClusterKey(key []byte) (*clusterKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &clusterKey{aead, retiredPrefix + hex.EncodeToString(id[:8]), ObjectKeyID(id[:8]), objects}, nil
+	logs, err := hkdf.Expand(sha256.New, key, "ostor logs", KeyBytes)
+	if err != nil {
+		return nil, err
+	}
+	return &clusterKey{aead, retiredPrefix + hex.EncodeToString(id[:8]), ObjectKeyID(id[:8]), objects, logs}, nil
 }
 
 func newGCM(key []byte) (cipher.AEAD, error) {

@@ -273,7 +273,7 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 		return c, err
 	}
 	if a.now().Unix() >= s.Expires {
-		return c, &KeyError{Err: s3.ErrExpiredToken, User: s.User,
+		return c, &KeyError{Err: s3.ErrExpiredToken, User: s.User, Parent: s.Parent,
 			Reason: "The temporary key expired at " + s3.ErrorTime(time.Unix(s.Expires, 0)) + "."}
 	}
 	c, err = a.walk(ctx, s, func(who *s3.Credential) error { return a.checkMark(ctx, s, who) })

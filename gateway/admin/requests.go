@@ -25,7 +25,7 @@ func WithScope(ctx context.Context, s requests.Scope) context.Context {
 
 func (m *Manager) registerRequests(api huma.API) {
 	operation(api, "trace-requests", http.MethodPost, RequestsPath,
-		"Recent failed and slow requests, or all while you watch. Other keys than a system user's see their own",
+		"Failed and slow requests, the access logs, or all while you watch. Customers see only their own",
 		http.StatusOK,
 		func(ctx context.Context, in *struct{ Body requests.Query }) (*struct{ Body requests.Answer }, error) {
 			scope, limited := ctx.Value(scopeKey{}).(requests.Scope)
@@ -54,6 +54,9 @@ func (m *Manager) AskRequests(ctx context.Context, q *requests.Query, s requests
 		}
 	}
 	question := &requests.Question{Query: *q, Scope: s, Volume: uint64(m.Volume)}
+	if err := m.prepareQuestion(ctx, question); err != nil {
+		return a, err
+	}
 	if a, err = m.Requests(ctx, question); err != nil {
 		return a, err
 	}
@@ -64,5 +67,8 @@ func (m *Manager) AskRequests(ctx context.Context, q *requests.Query, s requests
 		return requests.Answer{}, requests.ErrTooManyWatchers
 	}
 	a.Finish(question)
+	if q.Log {
+		m.nameAccounts(ctx, a.Requests)
+	}
 	return a, nil
 }

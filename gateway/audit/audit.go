@@ -23,6 +23,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/observe/redact"
 )
 
 // Dir has the files of all hosts.
@@ -274,6 +275,7 @@ func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 	previous := l.tail.previous
 	for _, e := range entries {
 		e.Time, e.Previous = now, previous
+		e.Action, e.Subject, e.Error = redact.Text(e.Action), redact.Text(e.Subject), redact.Text(e.Error)
 		line, err := encode(e)
 		if err != nil {
 			return nil, err

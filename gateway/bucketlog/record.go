@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ostor/internal/observe/redact"
 )
 
 // Record is one line of a log. An empty text or a negative number is written as "-".
@@ -41,7 +43,7 @@ type Exchange struct {
 	UserAgent  string
 }
 
-// Append appends the line, with a line feed.
+// Append appends the line, with a line feed. It leaves out secrets, as the trace does.
 func (r *Record) Append(b []byte) []byte {
 	b = field(b, r.Owner)
 	b = field(b, r.Bucket)
@@ -50,7 +52,7 @@ func (r *Record) Append(b []byte) []byte {
 		b = field(b, s)
 	}
 	if r.Exchange != nil {
-		b = quoted(b, r.RequestURI)
+		b = quoted(b, requestLine(r.RequestURI))
 	} else {
 		b = field(b, "")
 	}
@@ -61,8 +63,8 @@ func (r *Record) Append(b []byte) []byte {
 		b = number(b, r.Size)
 		b = number(b, e.Total.Milliseconds())
 		b = number(b, orNone(e.TurnAround.Milliseconds()))
-		b = quoted(b, e.Referer)
-		b = quoted(b, e.UserAgent)
+		b = quoted(b, redact.ForeignURL(e.Referer))
+		b = quoted(b, redact.Text(e.UserAgent))
 	} else {
 		b = field(b, "")
 		b = number(b, r.Size)
@@ -81,10 +83,19 @@ func (r *Record) Append(b []byte) []byte {
 	return b
 }
 
+// requestLine returns a line such as GET /bucket/key HTTP/1.1 without the secrets in its URI.
+func requestLine(line string) string {
+	words := strings.Split(line, " ")
+	for i := range words {
+		words[i] = redact.URI(words[i])
+	}
+	return strings.Join(words, " ")
+}
+
 // key returns the key as Amazon writes it: encoded like a form, and this twice in the line of a
 // whole request or of the source of a copy. A space is "%2B" then.
 func (r *Record) key() string {
-	key := encode(r.Key)
+	key := encode(redact.Text(r.Key))
 	if strings.HasPrefix(r.Operation, "REST.") {
 		key = encode(key)
 	}
@@ -112,7 +123,7 @@ func field(b []byte, s string) []byte {
 	if s == "" {
 		s = "-"
 	}
-	return append(escape(b, s, ' '), ' ')
+	return append(escape(b, redact.Text(s), ' '), ' ')
 }
 
 func quoted(b []byte, s string) []byte {

@@ -20,7 +20,9 @@ var help = map[string]string{
 	"log":              "log messages of this `LEVEL` and above: debug, info, warn or error",
 	"log-json":         "write the log as JSON",
 	"access-log": "log each S3 request to `FILE`, or to standard error if FILE is -. You can rotate the file " +
-		"while ostor runs (default off)",
+		"while ostor runs (default off, unless access-log-size is set)",
+	"access-log-size": "keep an access log of at most `MIB`, and delete its oldest lines. Without access-log, " +
+		"the file is in the service's directory of logs, or in local-dir. With 0, ostor does not rotate the file",
 	"audit-webhook": "send the audit log to `URL`. The setting audit-token (OSTOR_AUDIT_TOKEN) gives the " +
 		"bearer token (default nowhere)",
 	"memory": "soft limit for the heap of each process, in `MIB`. 0 means a quarter of the memory of the " +

@@ -50,7 +50,7 @@ func whyIdle(name string, s source, c *daemon.Config, server string) string {
 	isFlag := s.Kind == fromFlag
 	switch {
 	case !alone && server != agentName && server != gatewayName:
-	case s.File == ClusterFile(), name == "listen" && slices.Contains(c.Gateways, c.Listen):
+	case isChosenForUser(s.File), name == "listen" && slices.Contains(c.Gateways, c.Listen):
 	case name == "listen" && server == agentName && isMember(c):
 		return "to move the gateway of this host, run ostor cluster join DIR --listen " + c.Listen
 	case name == "listen" && server == agentName:

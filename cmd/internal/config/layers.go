@@ -54,7 +54,7 @@ func newLayers(flags *pflag.FlagSet) (*layers, error) {
 
 // mergeDir adds the files of a directory of settings. Those in conf.d come last.
 func (l *layers) mergeDir(dir string) error {
-	for _, name := range []string{clusterFile, mainFile} {
+	for _, name := range []string{packageFile, clusterFile, mainFile} {
 		if err := l.mergeFile(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

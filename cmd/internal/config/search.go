@@ -17,12 +17,20 @@ import (
 const (
 	mainFile  = "ostor.yaml"
 	dropInDir = "conf.d"
-	// clusterFile has what ostor cluster has chosen for this host. All other files win over it.
+	// clusterFile has what ostor cluster has chosen for this host. The operator's files win over it.
 	clusterFile = "cluster-defaults.yaml"
+	// packageFile has what the package has chosen for a new installation. An upgrade does not write
+	// it, and all other files win over it.
+	packageFile = "package-defaults.yaml"
 )
 
 // ClusterFile returns the file for the settings that ostor cluster chooses.
 func ClusterFile() string { return filepath.Join(systemDir, clusterFile) }
+
+// isChosenForUser reports whether ostor, and not the operator, has written a file.
+func isChosenForUser(file string) bool {
+	return file == ClusterFile() || file == filepath.Join(systemDir, packageFile)
+}
 
 // Places returns the settings that win over ClusterFile, each with its file or variable.
 func Places() (map[string]string, error) {
@@ -35,7 +43,7 @@ func Places() (map[string]string, error) {
 	}
 	places := map[string]string{}
 	for name := range settings {
-		if v := l.get(name); !v.preset.IsValid() && v.File != ClusterFile() {
+		if v := l.get(name); !v.preset.IsValid() && !isChosenForUser(v.File) {
 			places[name] = v.place()
 		}
 	}

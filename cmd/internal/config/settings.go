@@ -31,7 +31,7 @@ func field(c *daemon.Config, name string) any {
 }
 
 // inMiB are the settings that are sizes.
-var inMiB = []string{"memory", "cache", "memtable", "log-size", "scrub-rate"}
+var inMiB = []string{"memory", "cache", "memtable", "log-size", "scrub-rate", "access-log-size"}
 
 // addFlag defines the flag of a setting.
 func addFlag(flags *pflag.FlagSet, name string) {
@@ -131,7 +131,7 @@ func (l *loader) note(name string, v value, message, advice string) {
 
 // amount reads a number or a size.
 func amount(name, text string) (int64, error) {
-	if (name == "memory" || name == "scrub-rate") && parse.IsOff(text) {
+	if (name == "memory" || name == "scrub-rate" || name == "access-log-size") && parse.IsOff(text) {
 		return 0, nil
 	}
 	if strings.HasPrefix(name, "scrub-") {

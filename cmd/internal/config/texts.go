@@ -70,6 +70,7 @@ func (l *loader) text(name string, v value) (string, error) {
 		return daemon.NoConsole, nil
 	case kind.optional && parse.IsOff(text):
 		l.config.KeepAllBackups = l.config.KeepAllBackups || name == "backup-keep"
+		l.config.NoAccessLog = l.config.NoAccessLog || name == "access-log"
 		return "", nil
 	}
 	read, err := kind.read(v.text)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/trace"
+	"ostor/gateway/account"
 	"ostor/gateway/admin"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
@@ -26,9 +27,11 @@ func Trace() *cobra.Command {
 out why a request is denied or slow. Below a failed request, it prints the reason. Below a slow
 request, it prints where the time went. You need not change a setting or restart anything.
 
-With --since or --id, trace shows past requests and exits. Each gateway remembers about 10,000
-requests that failed or took at least a second. It keeps them in memory, so they are gone after a
-restart.
+With --since or --id, trace shows past requests and exits. It searches the access logs of all hosts,
+and says how far back they reach. Each gateway also remembers about 10,000 requests that failed or
+took at least a second, with their reasons. On a host without an access log, it finds only these.
+
+--access-key shows what one key did, with its temporary keys, also after the key was deleted.
 
 On a host that has the store's directory, name it with DIR, --mount or OSTOR_MOUNT. From another
 machine, give an endpoint and keys with --aws-profile or --endpoint-url. The keys of a system
@@ -37,6 +40,7 @@ a user's keys show their own requests.`,
 		Example: `  ostor trace
   ostor trace --user web --bucket s3://photos/2026/
   ostor trace --failed --since 1h
+  ostor trace --access-key 3c7e1d0a9b2f4e65K7QZ --since 7d
   ostor trace --slow --since 24h --json
   ostor trace --id 8000000000000001c3a5c85c97cb3127`,
 	})
@@ -49,6 +53,7 @@ a user's keys show their own requests.`,
 	f, flags := &o.Query.Filter, s.Flags()
 	flags.StringVar(&f.ID, "id", "", "only the request with this `ID`, from x-amz-request-id or a client's error")
 	flags.StringVarP(&f.User, "user", "u", "", "only from this account or user: a `NAME`, address, access key or id")
+	flags.StringVar(&f.AccessKey, "access-key", "", "only with this access `KEY` or its temporary keys")
 	address := flags.StringP("bucket", "b", "", "only for this `BUCKET`, or below s3://BUCKET/PREFIX")
 	prefix := flags.String("prefix", "", "only for keys that begin with `PREFIX`")
 	flags.StringVar(&f.Operation, "operation", "", "only this `OPERATION`, such as GetObject")
@@ -63,7 +68,7 @@ a user's keys show their own requests.`,
 	s.MarkFlagsMutuallyExclusive("slow", "slower-than")
 	s.MarkFlagsMutuallyExclusive("id", "follow")
 	s.PreRunE = func(*cobra.Command, []string) (err error) {
-		f.ID = parse.Trim(f.ID)
+		f.ID, f.AccessKey = parse.Trim(f.ID), parse.Trim(f.AccessKey)
 		f.SetAddress(*address)
 		switch {
 		case *address != "" && f.Bucket == "":
@@ -72,8 +77,10 @@ a user's keys show their own requests.`,
 			return usage("--bucket has a prefix already: leave out --prefix")
 		case strings.HasPrefix(*prefix, "s3://"):
 			return usage("--prefix is the beginning of a key: give an s3:// address with --bucket")
-		case o.Query.Limit < 1 || o.Query.Limit > requests.MaxLimit:
-			return usage("--limit must be between 1 and %d", requests.MaxLimit)
+		case flags.Changed("access-key") && f.AccessKey == "":
+			return usage("--access-key is empty")
+		case o.Query.Limit < 1:
+			return usage("--limit must be at least 1")
 		case *slow:
 			f.AtLeast = requests.Slow
 		case *atLeast != "":
@@ -87,34 +94,39 @@ a user's keys show their own requests.`,
 		}
 		return cli.Usage(f.Check())
 	}
-	return cli.TakeMount(s.run(func(ctx context.Context, c *client) (err error) {
-		if f.User, err = tracedUser(ctx, c, f.User); err != nil {
-			return err
+	return cli.TakeMount(s.run(func(ctx context.Context, c *client) error {
+		f.User, o.Unknown = tracedUser(ctx, c, f.User)
+		if o.Unknown != nil && !errors.Is(o.Unknown, fault.NotFound) {
+			return o.Unknown
 		}
-		o.JSON, o.Out, o.Err = *s.asJSON, s.OutOrStdout(), s.ErrOrStderr()
-		o.Ask = func(ctx context.Context, q *requests.Query) (requests.Answer, error) {
-			ctx, cancel := context.WithTimeout(ctx, timeout)
-			defer cancel()
-			a, err := call[requests.Answer](ctx, c, http.MethodPost, admin.RequestsPath, q)
-			if errors.Is(err, fault.NotFound) {
-				err = fault.New(fault.NotFound, "this is no S3 endpoint of ostor, or its version has no trace")
-			}
-			return a, err
-		}
+		o.JSON, o.Out, o.Err, o.Ask = *s.asJSON, s.OutOrStdout(), s.ErrOrStderr(), askRequests(c)
 		return trace.Run(ctx, o)
 	}))
+}
+
+// askRequests returns the function for [requests.NewSearch], and for watches.
+func askRequests(c *client) requests.Ask {
+	return requests.WithOlderEndpoints(func(ctx context.Context, q *requests.Query) (requests.Answer, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		a, err := call[requests.Answer](ctx, c, http.MethodPost, admin.RequestsPath, q)
+		if errors.Is(err, fault.NotFound) {
+			err = fault.New(fault.NotFound, "this is no S3 endpoint of ostor, or its version has no trace")
+		}
+		return a, err
+	})
 }
 
 func usage(format string, args ...any) error {
 	return cli.Usage(fault.New(fault.Invalid, format, args...))
 }
 
-// tracedUser returns the filter for what somebody has typed as a user. It refuses a name that does
-// not exist, so that a typo does not look like silence. An access key stays, because it selects
-// fewer requests than its user. So does a text that the caller may not look up.
+// tracedUser returns the filter for what somebody has typed as a user. With a name that does not
+// exist it also returns an error, so that a typo does not look like silence. An access key stays,
+// because it selects fewer requests than its user. So does a text that the caller may not look up.
 func tracedUser(ctx context.Context, c *client, text string) (string, error) {
-	if text == "" {
-		return "", nil
+	if text == "" || account.IsMadeByOstor(text) { // such a key may be temporary or deleted
+		return text, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -126,7 +138,7 @@ func tracedUser(ctx context.Context, c *client, text string) (string, error) {
 	}
 	who, err := admin.FindWho(ctx, c.do, text)
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Invalid) {
-		return "", err
+		return text, err
 	}
 	if strings.EqualFold(text, who.Account) || strings.EqualFold(text, who.User) || who.IsQualified(text) {
 		return who.ID, nil

@@ -29,7 +29,7 @@ var serveSettings = []string{"listen", "domain", "website-domain", "region", "ac
 	"garbage-delay", "cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for", "sigv2",
 	"default-cors", "old-metric-names", "sign-on", "hold-for", "backup-dir", "backup-every",
 	"backup-keep", "backup-key-file", "backup-profile", "backup-rate", "import-skip", "import-move",
-	"accept-unsafe-mount"}
+	"accept-unsafe-mount", "access-log-size"}
 
 var importSettings = []string{"import-skip", "import-move"}
 

@@ -51,7 +51,7 @@ On the only host of a cluster. Other hosts can't reach its services:
 		"access-log", "audit-webhook", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca", "oidc-token",
 		"console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors", "hold-for",
 		"shutdown-delay", "backup-dir", "backup-every", "backup-keep", "backup-key-file", "backup-profile",
-		"backup-rate"}, runAgent))
+		"backup-rate", "access-log-size"}, runAgent))
 }
 
 func runAgent(ctx context.Context, p *daemon.Process) error {

@@ -32,7 +32,7 @@ move or restart. It prints "ready URL" once it serves.
 	}, []string{"listen", "domain", "website-domain", "region", "access-log", "audit-webhook", "trusted-proxy",
 		"proxy-header", "https-cert", "https-key", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca",
 		"oidc-token", "console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors",
-		"hold-for", "shutdown-delay"}, runGateway))
+		"hold-for", "shutdown-delay", "access-log-size"}, runGateway))
 }
 
 func runGateway(ctx context.Context, p *daemon.Process) (err error) {

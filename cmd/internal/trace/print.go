@@ -2,10 +2,12 @@ package trace
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"ostor/gateway/s3"
@@ -46,14 +48,17 @@ func (t *tracer) print(list []requests.Request) error {
 func writeRow(b *bytes.Buffer, r *requests.Request, withTimes bool) {
 	fmt.Fprintf(b, row, r.Time.Local().Format("Jan _2 15:04:05"), strconv.Itoa(r.Status),
 		requests.FormatTime(r.Duration), escape.Line(r.Operation), escape.Line(r.Sender.String()),
-		escape.Line(r.Path()))
+		escape.Line(subjectOf(r)))
 	if r.Failed() && (r.Status != http.StatusNotFound || r.Code != s3.ErrNoSuchKey.Code) {
 		fmt.Fprintf(b, "    %s\n", escape.Line(r.Failure()))
 	}
-	if r.IsSlow() || withTimes {
+	if (r.IsSlow() || withTimes) && r.Times() != "" { // a log does not have the parts of the time
 		fmt.Fprintf(b, "    %s\n", escape.Line(r.Times()))
 	}
 }
+
+// subjectOf returns the bucket and the key of a request, or else what it asked of another API.
+func subjectOf(r *requests.Request) string { return cmp.Or(r.Path(), r.Call) }
 
 func writeAll(b *bytes.Buffer, r *requests.Request) {
 	field := func(name, value string) {
@@ -61,11 +66,13 @@ func writeAll(b *bytes.Buffer, r *requests.Request) {
 			fmt.Fprintf(b, "%-11s %s\n", name, escape.Line(value))
 		}
 	}
-	field("request", r.Operation+" "+r.Path())
+	field("request", r.Operation+" "+subjectOf(r))
+	field("copied from", r.Source)
 	field("id", r.ID)
 	field("time", r.Time.Local().Format(time.DateTime+".000 MST"))
 	field("who", r.Sender.String())
 	field("access key", r.AccessKey)
+	field("stems from", r.ParentKey)
 	field("client", r.Client)
 	field("program", r.Agent)
 	field("gateway", r.Host)
@@ -77,5 +84,5 @@ func writeAll(b *bytes.Buffer, r *requests.Request) {
 		field("reason", r.Why.Reason)
 	}
 	field("bytes", parse.DecimalSize.Format(r.Received)+" received, "+parse.DecimalSize.Format(r.Sent)+" sent")
-	field("duration", requests.FormatTime(r.Duration)+": "+r.Times())
+	field("duration", strings.TrimSuffix(requests.FormatTime(r.Duration)+": "+r.Times(), ": "))
 }

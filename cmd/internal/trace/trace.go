@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"time"
 
 	"ostor/internal/base/pause"
 	"ostor/internal/fault"
@@ -19,12 +18,15 @@ import (
 
 // Options of Run.
 type Options struct {
-	Ask   func(context.Context, *requests.Query) (requests.Answer, error)
-	Query requests.Query // with Since or an id, Run looks back
+	Ask   requests.Ask
+	Query requests.Query // with Since or an id, Run looks back; its limit may be any number
 	// Follow goes on with new requests after looking back.
 	Follow        bool
 	JSON, Verbose bool
-	Out, Err      io.Writer // for requests, and for remarks
+	// Unknown says that nobody has the name in the filter. It may be of a deleted user or key, so
+	// looking back fails with this error only if no request fits.
+	Unknown  error
+	Out, Err io.Writer // for requests, and for remarks
 }
 
 // Run prints requests. When it follows them, it returns nil when ctx ends.
@@ -34,6 +36,9 @@ func Run(ctx context.Context, o Options) error {
 	looksBack := !o.Query.Since.IsZero() || o.Query.ID != ""
 	if looksBack && !o.Follow {
 		return t.lookBack(ctx)
+	}
+	if o.Unknown != nil && !looksBack {
+		return o.Unknown
 	}
 	live := requests.Query{Filter: o.Query.Filter, Watch: rand.Text(), Limit: requests.MaxLimit}
 	defer requests.EndWatch(ctx, live.Watch, o.Ask)
@@ -71,52 +76,6 @@ func (t *tracer) poll(ctx context.Context, q *requests.Query) error {
 	}
 	t.remarkAll(t.gaps.In(&a))
 	return t.print(slices.DeleteFunc(a.Requests, func(r requests.Request) bool { return t.shown[r.ID] }))
-}
-
-// lookBack prints the failed and slow requests. It fails if the answer may be incomplete, or lacks
-// the request with the id of the query.
-func (t *tracer) lookBack(ctx context.Context) error {
-	a, err := t.Ask(ctx, &t.Query)
-	if err != nil {
-		return err
-	}
-	if err := t.print(a.Requests); err != nil {
-		return err
-	}
-	if t.Query.ID != "" && len(a.Requests) > 0 {
-		return nil
-	}
-	t.shown = map[string]bool{}
-	for i := range a.Requests {
-		t.shown[a.Requests[i].ID] = true
-	}
-	t.warn(a.Silent)
-	var started time.Time
-	for _, g := range a.Gateways {
-		if g.Since.After(started) {
-			started = g.Since
-		}
-	}
-	switch {
-	case a.Omitted > 0:
-		t.remark("%s not shown. Use --limit or a filter.", parse.FormatCount(int(a.Omitted), "older request"))
-	case len(a.Requests) == 0 && len(a.Gateways) > 0:
-		t.remark("No request matches. Gateways keep only their recent requests that failed or took at least a second.")
-	}
-	if len(a.Requests) == 0 && started.After(t.Query.Since) {
-		t.remark("A gateway started at %s, and knows no older requests.", started.Local().Format(time.DateTime))
-	}
-	switch {
-	case t.Follow:
-		return nil
-	case len(a.Gateways) == 0:
-		return fault.New(fault.Unavailable, "no gateway has answered: see ostor status")
-	case len(a.Silent) > 0:
-		return fault.New(fault.Unavailable, "not all gateways have answered: see ostor status")
-	case t.Query.ID != "":
-		return fault.New(fault.NotFound, "no gateway has the request %s", t.Query.ID)
-	}
-	return nil
 }
 
 // warn reports each gap once, until it ends.

@@ -54,7 +54,7 @@ func (a *APIs) AuditRefused(r *Request, q Query) {
 	}
 	target := r.HTTP.URL.EscapedPath()
 	if q != nil {
-		target += "?" + legacyResource(q)
+		target += "?" + LegacyResource(q)
 	}
 	e := r.AuditEntry()
 	e.Action = fmt.Sprintf("%.10s %.256s", r.HTTP.Method, target)

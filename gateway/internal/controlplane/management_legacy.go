@@ -33,7 +33,7 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 	if err := RequireSystem(r.Sig); err != nil {
 		return err
 	}
-	resource := legacyResource(l.Query)
+	resource := LegacyResource(l.Query)
 	if r.Sig.Version == 2 && resource != l.Query.Names()[0] { // then it is not signed
 		return s3.ErrAccessDenied
 	}
@@ -64,8 +64,8 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 	return &s3.Error{Code: code, Message: text, Status: status}
 }
 
-// legacyResource returns the parameter that selects the resource.
-func legacyResource(q Query) string {
+// LegacyResource returns the parameter that selects the resource.
+func LegacyResource(q Query) string {
 	names := q.Names()
 	return names[slices.IndexFunc(names, admin.IsLegacy)]
 }

@@ -1,7 +1,6 @@
 package requests
 
 import (
-	"cmp"
 	"maps"
 	"math/bits"
 	"slices"
@@ -16,6 +15,14 @@ type Answer struct {
 	Silent   []string  `json:"silent,omitempty" doc:"Whose requests are missing, each with the reason."`
 	Operator bool      `json:"operator,omitempty" doc:"The caller sees the requests of all accounts."`
 	Load     Load      `json:"load,omitzero" required:"false" doc:"Of a watch, since its last query."`
+
+	Logs     []LogReach `json:"logs,omitempty" doc:"The access logs that were searched for this page."`
+	Unlogged []string   `json:"unlogged,omitempty" doc:"Whose access log is missing or incomplete, with the reason."`
+	Cursor   Cursor     `json:"cursor,omitempty" doc:"Gets the next page of the logs. Missing after the last one."`
+
+	// Only gateways and hosts get these. KnowsLogs is missing in an answer of 0.5.0.
+	Files     []LogFile `json:"files,omitempty" hidden:"true"`
+	KnowsLogs bool      `json:"knowsLogs,omitempty" hidden:"true"`
 
 	// Full says that a gateway has no place for the watch. Clients get [ErrTooManyWatchers] instead.
 	Full bool `json:"full,omitempty" hidden:"true"`
@@ -45,6 +52,10 @@ func (a *Answer) Merge(b *Answer) {
 	a.Requests = append(a.Requests, b.Requests...)
 	a.Gateways = append(a.Gateways, b.Gateways...)
 	a.Silent = append(a.Silent, b.Silent...)
+	a.Logs = append(a.Logs, b.Logs...)
+	a.Unlogged = append(a.Unlogged, b.Unlogged...)
+	a.Files = append(a.Files, b.Files...)
+	a.Cursor = a.Cursor.with(b.Cursor)
 	a.Omitted += b.Omitted
 	a.Full = a.Full || b.Full
 	l, more := &a.Load, &b.Load
@@ -63,12 +74,17 @@ func sum[K comparable, V int64 | float64](a, b map[K]V) map[K]V {
 	return a
 }
 
-// Finish completes a merged answer. It keeps the newest requests.
+// Finish completes a merged answer. It keeps the newest requests, or all of a page of the logs.
 func (a *Answer) Finish(q *Question) {
-	slices.SortStableFunc(a.Requests, func(x, y Request) int { return x.end().Compare(y.end()) })
-	a.Requests = slices.CompactFunc(a.Requests, func(x, y Request) bool { return x.ID == y.ID }) // reached twice
-	a.Operator = q.Scope.Operator
-	a.Requests = newest(a.Requests, q.Query.Limit, &a.Omitted)
+	a.Requests = withoutRepeats(a.Requests)
+	if q.Query.Log { // the cursor has passed all of these requests
+		SortAsLogged(a.Requests)
+		a.finishLogs(q)
+	} else {
+		slices.SortStableFunc(a.Requests, func(x, y Request) int { return x.end().Compare(y.end()) })
+		a.Requests = newest(a.Requests, &q.Query, &a.Omitted)
+	}
+	a.Operator, a.Files, a.KnowsLogs = q.Scope.Operator, nil, false
 	a.Load.Median, a.Load.P95 = a.Load.percentile(50), a.Load.percentile(95)
 	if slices.Sort(a.Silent); len(a.Silent) > 0 && !q.Scope.Operator {
 		a.Silent = []string{"some gateways do not answer"}
@@ -77,11 +93,38 @@ func (a *Answer) Finish(q *Question) {
 	a.Requests, a.Gateways = append([]Request{}, a.Requests...), append([]Gateway{}, a.Gateways...) // not null
 }
 
+// withoutRepeats keeps each request once. A gateway can be reached twice, and a request can be in
+// memory and in a log. The copy from memory wins, because it has the reason and the times.
+func withoutRepeats(list []Request) []Request {
+	places := make(map[string]int, len(list))
+	kept := list[:0]
+	for i := range list {
+		r := &list[i]
+		place, isRepeat := places[r.ID]
+		switch {
+		case !isRepeat:
+			places[r.ID] = len(kept)
+			kept = append(kept, *r)
+		case r.Spent != (Spent{}):
+			kept[place] = *r
+		}
+	}
+	return kept
+}
+
+// SortAsLogged sorts requests by their end. Those of one millisecond keep their order, because a
+// log has no finer times.
+func SortAsLogged(list []Request) {
+	slices.SortStableFunc(list, func(x, y Request) int {
+		return x.end().Truncate(logPrecision).Compare(y.end().Truncate(logPrecision))
+	})
+}
+
 func (r *Request) end() time.Time { return r.Time.Add(r.Duration) }
 
 // newest returns the last items within the limit of a query, and counts the others.
-func newest[T any](list []T, limit int, omitted *int64) []T {
-	over := max(len(list)-min(cmp.Or(limit, DefaultLimit), MaxLimit), 0)
+func newest[T any](list []T, q *Query, omitted *int64) []T {
+	over := max(len(list)-q.Most(), 0)
 	*omitted += int64(over)
 	return list[over:]
 }

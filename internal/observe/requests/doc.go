@@ -1,6 +1,7 @@
 // Package requests shows what a gateway has answered, for ostor trace and the console. Each gateway
 // has a [Log] in memory. It keeps recent failed and slow requests, and collects all requests that
 // somebody watches. Package daemon asks the logs of all gateways, and merges their answers.
+// A [Search] also gets the requests in the access logs of the hosts.
 //
 // # Rules
 //

@@ -110,6 +110,9 @@ func (l *Log) Answer(q *Question) (a Answer) {
 		l.endWatch(q)
 		return Answer{Gateways: []Gateway{{Name: l.name, Since: l.begun.UTC()}}}
 	}
+	if q.Query.Cursor != "" { // the first page had what is in memory
+		return Answer{Gateways: []Gateway{{Name: l.name, Since: l.begun.UTC()}}}
+	}
 	var records []byte
 	since := l.begun
 	if q.Query.Watch == "" {
@@ -124,8 +127,8 @@ func (l *Log) Answer(q *Question) (a Answer) {
 		}
 	}
 	slices.SortStableFunc(found, func(a, b *Request) int { return a.end().Compare(b.end()) })
-	for _, r := range newest(found, q.Query.Limit, &a.Omitted) {
-		r.showTo(&q.Scope, l.host)
+	for _, r := range newest(found, &q.Query, &a.Omitted) {
+		r.showTo(q, l.host)
 		a.Requests = append(a.Requests, *r)
 	}
 	a.Gateways = []Gateway{{Name: l.name, Since: since.UTC()}}

@@ -1,6 +1,7 @@
 package requests
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,15 +23,22 @@ type Query struct {
 	Since time.Time `json:"since,omitzero" required:"false" doc:"Only requests that have ended since then."`
 	Limit int       `json:"limit,omitempty" minimum:"0" maximum:"10000" doc:"Only the newest so many; 0 = 1000."`
 
+	Log    bool   `json:"log,omitempty" doc:"Also search the access logs. The limit then applies to each of them."`
+	Cursor Cursor `json:"cursor,omitempty" maxLength:"16384" doc:"Of the last answer, to get the next page."`
+
 	Watch string `json:"watch,omitempty" maxLength:"64" doc:"A random name. Gets all requests since its last query."`
 	Keep  bool   `json:"keep,omitempty" doc:"The next query of this watch gets these requests again."`
 	End   bool   `json:"end,omitempty" doc:"Only ends this watch, so that its place is free at once."`
 }
 
+// Most returns the limit in effect.
+func (q *Query) Most() int { return min(cmp.Or(q.Limit, DefaultLimit), MaxLimit) }
+
 // Filter selects the requests that fit all of its fields.
 type Filter struct {
 	ID        string        `json:"id,omitempty" maxLength:"64" doc:"The header x-amz-request-id of a reply."`
 	User      string        `json:"user,omitempty" maxLength:"512" doc:"Address, name, ACCOUNT/NAME, access key or id."`
+	AccessKey string        `json:"accessKey,omitempty" maxLength:"512" doc:"Includes its temporary keys."`
 	Bucket    string        `json:"bucket,omitempty" maxLength:"255"`
 	Prefix    string        `json:"prefix,omitempty" maxLength:"1024"`
 	Operation string        `json:"operation,omitempty" maxLength:"64" doc:"Such as GetObject."`
@@ -38,6 +46,9 @@ type Filter struct {
 	Failed    bool          `json:"failed,omitempty"`
 	AtLeast   time.Duration `json:"atLeast,omitempty" minimum:"0" doc:"Nanoseconds of the duration."`
 }
+
+// Key returns the text of the filter that may be an access key.
+func (f *Filter) Key() string { return cmp.Or(f.AccessKey, f.User) }
 
 var (
 	statusPattern = regexp.MustCompile(`^([1-5](\d\d|[xX][xX])|[A-Za-z][A-Za-z0-9.]{2,63})$`)
@@ -88,6 +99,10 @@ type Question struct {
 	Query  Query
 	Scope  Scope
 	Volume uint64 // a store can have several, each with its own gateways and operators
+
+	Fingerprints []string `json:",omitempty"` // of Query.Key, which find its requests after its deletion
+	Named        Sender   `json:",omitzero"`  // the account that Query.User may name; logs have only its id
+	Hosts        int      `json:",omitempty"` // how many share the size of a page
 }
 
 // matcher decides whether a request belongs to the answer to a question.
@@ -95,10 +110,12 @@ type matcher struct {
 	Filter
 	scope  Scope
 	userID ID // 0 unless User is one
+
+	fingerprints []string // of Key
 }
 
 func newMatcher(q *Question) matcher {
-	m := matcher{Filter: q.Query.Filter, scope: q.Scope}
+	m := matcher{Filter: q.Query.Filter, scope: q.Scope, fingerprints: q.Fingerprints}
 	m.Operation = OperationOf(m.Operation)
 	if len(m.User) == 16 {
 		_ = m.userID.UnmarshalText([]byte(m.User)) // otherwise it is a name
@@ -115,6 +132,7 @@ func (m *matcher) matches(r *Request) bool {
 		!strings.HasPrefix(r.Key, m.Prefix),
 		m.ID != "" && !strings.EqualFold(r.ID, m.ID),
 		m.Operation != "" && !strings.EqualFold(r.Operation, m.Operation),
+		m.AccessKey != "" && !m.hasKey(&r.Sender, m.AccessKey),
 		m.User != "" && !m.isSender(&r.Sender):
 		return false
 	}
@@ -126,8 +144,13 @@ func (m *matcher) isSender(s *Sender) bool {
 	if m.userID != 0 && (s.AccountID == m.userID || s.UserID == m.userID) {
 		return true
 	}
-	return m.User == s.AccessKey || strings.EqualFold(m.User, s.Account) || strings.EqualFold(m.User, s.User) ||
+	return m.hasKey(s, m.User) || strings.EqualFold(m.User, s.Account) || strings.EqualFold(m.User, s.User) ||
 		strings.EqualFold(m.User, s.String()) || strings.EqualFold(m.User, s.User+"@"+s.Account)
+}
+
+// hasKey reports whether a request has named an access key, or a temporary key that stems from it.
+func (m *matcher) hasKey(s *Sender, key string) bool {
+	return key == s.AccessKey || key == s.ParentKey || key == m.Key() && slices.Contains(m.fingerprints, s.Fingerprint)
 }
 
 func (r *Request) hasStatus(want string) bool {

@@ -21,9 +21,10 @@ const (
 )
 
 // texts returns the texts of a record.
-func (r *Request) texts(w *Why) [17]*string {
+func (r *Request) texts(w *Why) [21]*string {
 	return [...]*string{&r.ID, &r.Method, &r.Operation, &r.Bucket, &r.Key, &r.Account, &r.User, &r.AccessKey,
-		&r.Client, &r.Agent, &r.Code, &r.Message, &r.Spent.LimitOf, &r.Spent.HeldFor, &w.Action, &w.Resource, &w.Reason}
+		&r.Client, &r.Agent, &r.Code, &r.Message, &r.Spent.LimitOf, &r.Spent.HeldFor, &w.Action, &w.Resource, &w.Reason,
+		&r.ParentKey, &r.Fingerprint, &r.Call, &r.Source}
 }
 
 func (r *Request) durations() [8]*time.Duration {

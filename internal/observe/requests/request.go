@@ -2,13 +2,16 @@ package requests
 
 import (
 	"cmp"
+	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"ostor/internal/observe/redact"
 )
 
 // Slow is the duration from which a gateway keeps a request that has succeeded.
@@ -24,8 +27,10 @@ type Request struct {
 
 	Method    string `json:"method"`
 	Operation string `json:"operation" doc:"Such as GetObject. None if it was refused before that was known."`
+	Call      string `json:"call,omitempty" doc:"What it asked of IAM, STS or an API for management."`
 	Bucket    string `json:"bucket,omitempty"`
 	Key       string `json:"key,omitempty" doc:"For a listing, its prefix."`
+	Source    string `json:"source,omitempty" doc:"Of a copy, as BUCKET/KEY."`
 	Received  int64  `json:"received" doc:"Bytes of the request's body."`
 	Sent      int64  `json:"sent" doc:"Bytes of the reply's body."`
 
@@ -47,10 +52,16 @@ type Sender struct {
 	AccountID ID     `json:"accountId,omitempty"`
 	UserID    ID     `json:"userId,omitempty" doc:"For the root user, the same as accountId."`
 	AccessKey string `json:"accessKey,omitempty" doc:"Shortened if it is unknown, because it may be a secret."`
+	ParentKey string `json:"parentKey,omitempty" doc:"The access key from which a temporary key stems."`
+
+	Fingerprint string `json:"-"` // of an access key that is shortened
 }
 
 // String names the sender for people.
 func (s Sender) String() string {
+	if s.Account == "" && s.AccountID != 0 { // the account is deleted
+		s.Account = s.AccountID.String()
+	}
 	switch {
 	case s.Account != "" && s.User != "":
 		return s.Account + "/" + s.User
@@ -63,13 +74,26 @@ func (s Sender) String() string {
 // ID is the id of an account or user. Its text has 16 hexadecimal digits.
 type ID uint64
 
+// ParseID reads the text of an id.
+func ParseID(text string) (ID, error) {
+	n, err := strconv.ParseUint(text, 16, 64)
+	return ID(n), err
+}
+
+func (id ID) String() string {
+	var number [8]byte
+	var digits [16]byte
+	binary.BigEndian.PutUint64(number[:], uint64(id))
+	hex.Encode(digits[:], number[:])
+	return string(digits[:])
+}
+
 // MarshalText implements encoding.TextMarshaler.
-func (id ID) MarshalText() ([]byte, error) { return fmt.Appendf(nil, "%016x", uint64(id)), nil }
+func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (id *ID) UnmarshalText(text []byte) error {
-	n, err := strconv.ParseUint(string(text), 16, 64)
-	*id = ID(n)
+func (id *ID) UnmarshalText(text []byte) (err error) {
+	*id, err = ParseID(string(text))
 	return err
 }
 
@@ -98,6 +122,11 @@ type Spent struct {
 // Failed reports whether the client got an error, also one within a reply with the status 200.
 func (r *Request) Failed() bool { return r.Status >= http.StatusBadRequest || r.Code != "" }
 
+// SetRefusedKeys makes a DeleteObjects with the status 200 count as failed.
+func (r *Request) SetRefusedKeys(n int) {
+	r.Code, r.Message = "AccessDenied", fmt.Sprintf("Refused keys: %d.", n)
+}
+
 // IsSlow reports whether the request took at least [Slow].
 func (r *Request) IsSlow() bool { return r.Duration >= Slow }
 
@@ -114,7 +143,7 @@ func (r *Request) Notes() (notes []string) {
 	if r.Failed() {
 		notes = append(notes, r.Failure())
 	}
-	if r.IsSlow() {
+	if r.IsSlow() && r.Times() != "" {
 		notes = append(notes, r.Times())
 	}
 	return notes
@@ -170,20 +199,18 @@ func FormatTime(d time.Duration) string {
 	return fmt.Sprintf("%.0f s", d.Seconds())
 }
 
-// signed finds the query of a presigned URL. It becomes a part of the key when a client escapes the
-// question mark.
-var signed = regexp.MustCompile(`(?is)((?:signature|security-token)(?:=|%3d)).*`)
-
-// showTo removes what a scope may not see.
-func (r *Request) showTo(s *Scope, host string) {
+// showTo removes what the asker of a question may not see.
+func (r *Request) showTo(q *Question, host string) {
+	s := &q.Scope
 	why := cmp.Or(r.Why, new(Why))
 	if !s.Operator && (why.Private || !s.isAccount()) { // a user may not read the account's policies
 		why.Reason = ""
 	}
 	for _, t := range r.texts(why) {
-		if strings.ContainsAny(*t, "=%") {
-			*t = signed.ReplaceAllString(*t, "${1}...")
-		}
+		*t = redact.Text(*t)
+	}
+	if !s.Operator && r.ParentKey != q.Query.Key() { // it may belong to another account
+		r.ParentKey = ""
 	}
 	if r.Host = host; !s.Operator {
 		r.Host, r.Spent.HeldFor = "", ""

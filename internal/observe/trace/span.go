@@ -11,6 +11,7 @@ import (
 	otel "go.opentelemetry.io/otel/trace"
 
 	"ostor/internal/fault"
+	"ostor/internal/observe/redact"
 )
 
 // Span is one step of a traced request. All its methods work on nil, which stands for a request
@@ -123,10 +124,10 @@ func (s *Span) Rename(name string) {
 	}
 }
 
-// Text adds an attribute.
+// Text adds an attribute, without the secrets that a client may have put into it.
 func (s *Span) Text(key, value string) {
 	if s != nil {
-		s.span.SetAttributes(attribute.String(key, value))
+		s.span.SetAttributes(attribute.String(key, redact.Text(value)))
 	}
 }
 

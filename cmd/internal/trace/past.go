@@ -1,0 +1,117 @@
+package trace
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"ostor/internal/cli/progress"
+	"ostor/internal/fault"
+	"ostor/internal/observe/requests"
+	"ostor/internal/text/parse"
+)
+
+// lookBack prints past requests. It fails if a gateway has not answered, or if the request with the
+// id of the query is not found. A missing log is only remarked, because it may be meant.
+func (t *tracer) lookBack(ctx context.Context) error {
+	q, limit := t.Query, cmp.Or(t.Query.Limit, requests.DefaultLimit)
+	q.Limit = min(limit, requests.MaxLimit)
+	s := requests.NewSearch(t.Ask, q)
+	found, omitted, err := t.newest(ctx, s, limit)
+	if err != nil {
+		return err
+	}
+	if len(found) == 0 && t.Unknown != nil {
+		return t.Unknown
+	}
+	if err := t.print(found); err != nil {
+		return err
+	}
+	if t.Query.ID != "" && len(found) > 0 {
+		return nil
+	}
+	t.shown = map[string]bool{}
+	for i := range found {
+		t.shown[found[i].ID] = true
+	}
+	t.warn(s.Silent)
+	if s.HasLogs() {
+		t.explainLogs(s, len(found), omitted)
+	} else {
+		t.explainMemory(s, len(found), omitted)
+	}
+	switch {
+	case t.Follow:
+		return nil
+	case len(s.Gateways) == 0 && !s.HasLogs():
+		return fault.New(fault.Unavailable, "no gateway has answered: see ostor status")
+	case len(s.Silent) > 0:
+		return fault.New(fault.Unavailable, "not all gateways have answered: see ostor status")
+	case t.Query.ID != "":
+		return fault.New(fault.NotFound, "no gateway has the request %s", t.Query.ID)
+	}
+	return nil
+}
+
+// newest returns the newest requests of a search, the oldest first, and how many older ones it has
+// seen. It does not read the logs further than it needs to.
+func (t *tracer) newest(ctx context.Context, s *requests.Search, limit int) ([]requests.Request, int64, error) {
+	bar := progress.Start(t.Err, "searching the access logs, requests found", progress.Items)
+	defer bar.Finish()
+	var found []requests.Request
+	var omitted int64
+	for s.More() {
+		page, err := s.Next(ctx)
+		if err != nil {
+			return nil, 0, err
+		}
+		bar.Add(int64(len(page)))
+		found = append(page, found...)
+		if t.Query.ID != "" && len(found) > 0 {
+			break
+		}
+		if over := len(found) - limit; over > 0 {
+			requests.SortAsLogged(found)
+			found = found[over:]
+			omitted += int64(over)
+			s.Query.Since = found[0].Time.Add(found[0].Duration)
+		}
+	}
+	requests.SortAsLogged(found)
+	return found, omitted + s.Omitted, nil
+}
+
+// explainLogs says what a search of the access logs has left out, and what it cannot know.
+func (t *tracer) explainLogs(s *requests.Search, found int, omitted int64) {
+	switch {
+	case omitted > 0:
+		t.remark("Older requests are not shown. Use --limit or a filter.")
+	case found == 0:
+		t.remark("No request matches.")
+	}
+	t.remarkAll(s.Caveats())
+}
+
+// explainMemory is explainLogs for a store whose gateways have only their memory.
+func (t *tracer) explainMemory(s *requests.Search, found int, omitted int64) {
+	var started time.Time
+	for _, g := range s.Gateways {
+		if g.Since.After(started) {
+			started = g.Since
+		}
+	}
+	switch {
+	case omitted > 0:
+		t.remark("%s not shown. Use --limit or a filter.", parse.FormatCount(int(omitted), "older request"))
+	case found == 0 && len(s.Gateways) > 0:
+		t.remark("No request matches. Gateways keep only their recent requests that failed or took at least a second.")
+	}
+	if found == 0 && started.After(t.Query.Since) {
+		t.remark("A gateway started at %s, and knows no older requests.", started.Local().Format(time.DateTime))
+	}
+	f := &t.Query.Filter
+	isInMemory := f.Failed || f.AtLeast >= requests.Slow
+	if found == 0 || !isInMemory {
+		t.remarkAll(s.Caveats())
+	}
+}

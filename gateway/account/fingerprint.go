@@ -1,0 +1,31 @@
+package account
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+)
+
+// The logs do not show an access key that is unknown, because it may be a secret key. But the
+// operator must be able to find what was tried with a key after it was deleted.
+
+// IsMadeByOstor reports whether a text has the form of the permanent or temporary access keys that
+// ostor makes. No secret key that ostor makes has that form, so logs may show it.
+func IsMadeByOstor(accessKey string) bool {
+	rest, isTemporary := strings.CutPrefix(accessKey, TemporaryPrefix)
+	return IsGenerated(accessKey) || isTemporary && len(rest) == temporaryBytes && strings.Trim(rest, suffixAlphabet) == ""
+}
+
+// Fingerprints returns texts by which a search recognizes an access key: one for each cluster key,
+// the newest last. Whoever has only the log cannot use them to test guesses at a secret.
+func (a *Accounts) Fingerprints(accessKey string) []string {
+	keys, _ := a.sealer.current()
+	all := make([]string, len(keys))
+	for i, key := range keys {
+		mac := hmac.New(sha256.New, key.logs)
+		mac.Write([]byte(accessKey))
+		all[i] = hex.EncodeToString(mac.Sum(nil)[:8])
+	}
+	return all
+}

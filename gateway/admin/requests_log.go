@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+	"ostor/internal/observe/requests"
+)
+
+// The access log has the ids of accounts, and not their addresses. This file translates between the
+// two for a search.
+
+// namesWait is how long a search waits for the name servers. People also search when these fail.
+const namesWait = 2 * time.Second
+
+// prepareQuestion adds what the hosts need to recognize the key and the user of a query.
+func (m *Manager) prepareQuestion(ctx context.Context, q *requests.Question) error {
+	f := &q.Query.Filter
+	if q.Scope.Operator && f.Key() != "" { // nobody else sees requests with unknown keys
+		q.Fingerprints = m.Accounts.Fingerprints(f.Key())
+	}
+	if q.Query.Log && strings.Contains(f.User, "@") {
+		account, err := m.namedAccount(ctx, q)
+		if err != nil {
+			return err
+		}
+		q.Named = account
+	}
+	f.User = cmp.Or(f.User, f.AccessKey) // a gateway of 0.5.0 knows only this filter
+	return nil
+}
+
+// namedAccount returns the account whose address may be in the filter of a question.
+func (m *Manager) namedAccount(ctx context.Context, q *requests.Question) (requests.Sender, error) {
+	ctx, cancel := context.WithTimeout(hold.Without(ctx), namesWait)
+	defer cancel()
+	if !q.Scope.Operator {
+		address, err := m.Accounts.Email(ctx, cluster.UserID(q.Scope.Account))
+		return requests.Sender{Account: address, AccountID: q.Scope.Account}, err
+	}
+	// The user may be deleted, so only the account is looked up: in ACCOUNT, ACCOUNT/NAME or NAME@ACCOUNT.
+	text := q.Query.User
+	_, afterName, _ := strings.Cut(text, "@")
+	for _, address := range []string{text, text[:max(strings.LastIndex(text, "/"), 0)], afterName} {
+		if !strings.Contains(address, "@") {
+			continue
+		}
+		ids, err := m.byAddress(ctx, address)
+		if err != nil {
+			return requests.Sender{}, fmt.Errorf("look up %q, or give an id or an access key: %w", address, err)
+		}
+		if len(ids) == 0 {
+			continue
+		}
+		address, err = m.Accounts.Email(ctx, ids[0])
+		return requests.Sender{Account: address, AccountID: requests.ID(ids[0])}, err
+	}
+	return requests.Sender{}, nil
+}
+
+// nameAccounts adds the addresses of accounts to requests from a log. An account that is deleted,
+// or that cannot be read in time, keeps only its id.
+func (m *Manager) nameAccounts(ctx context.Context, list []requests.Request) {
+	ctx, cancel := context.WithTimeout(hold.Without(ctx), namesWait)
+	defer cancel()
+	addresses := map[requests.ID]string{}
+	for i := range list {
+		r := &list[i]
+		if r.Account != "" || r.AccountID == 0 {
+			continue
+		}
+		address, known := addresses[r.AccountID]
+		if !known && ctx.Err() == nil {
+			address, _ = m.Accounts.Email(ctx, cluster.UserID(r.AccountID))
+			addresses[r.AccountID] = address
+		}
+		r.Account = address
+	}
+}

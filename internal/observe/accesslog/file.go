@@ -1,0 +1,207 @@
+package accesslog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// MinSize is the smallest size of a log. The longest line fits into each of its parts.
+const MinSize = 1 << 20
+
+const (
+	parts        = 16 // a rotation drops one of so many parts of the log
+	numberDigits = 9  // of the name of a rotated part
+)
+
+// File appends lines to a log. Somebody may rename or remove the file at any time, and the next
+// write then creates a new one. Only one goroutine may use a File, but other processes may write
+// the same log.
+type File struct {
+	path string
+	size int64    // of all parts together; 0 = somebody else rotates the file
+	f    *os.File // nil = it could not be opened yet
+	torn bool     // the last write may have left a part of a line
+}
+
+// Open opens a log. With a size, the log rotates itself, and creates its directory. Open returns a
+// File also with an error, and each write then tries again.
+func Open(path string, size int64) (*File, error) {
+	l := &File{path: path, size: size}
+	return l, l.open()
+}
+
+func (l *File) open() error {
+	mode := os.O_WRONLY
+	if l.size > 0 {
+		mode = os.O_RDWR
+		if err := os.MkdirAll(filepath.Dir(l.path), 0o750); err != nil {
+			return err
+		}
+	}
+	f, err := os.OpenFile(l.path, mode|os.O_APPEND|os.O_CREATE, 0o640)
+	if err != nil {
+		return err
+	}
+	_ = l.Close() // nothing is buffered
+	l.f = f
+	return nil
+}
+
+// current returns the state of the open file, or nil unless the name of the log leads to it.
+func (l *File) current() fs.FileInfo {
+	if l.f == nil {
+		return nil
+	}
+	named, err := os.Stat(l.path)
+	if err != nil {
+		return nil
+	}
+	opened, err := l.f.Stat()
+	if err != nil || !os.SameFile(named, opened) {
+		return nil
+	}
+	return opened
+}
+
+// Write appends whole lines.
+func (l *File) Write(lines []byte) (written int, err error) {
+	if l.size == 0 {
+		return l.writeUnbounded(lines)
+	}
+	for written < len(lines) {
+		if l.current() == nil {
+			if err := l.open(); err != nil {
+				return written, err
+			}
+		}
+		n, err := l.writeLocked(lines[written:])
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}
+
+// writeUnbounded appends to the old file while no new one can be created.
+func (l *File) writeUnbounded(lines []byte) (int, error) {
+	if l.current() == nil {
+		if err := l.open(); err != nil && l.f == nil {
+			return 0, err
+		}
+	}
+	if l.torn {
+		if _, err := l.f.WriteString("\n"); err != nil {
+			return 0, err
+		}
+	}
+	n, err := l.f.Write(lines)
+	l.torn = n > 0 && lines[n-1] != '\n'
+	return n, err
+}
+
+// writeLocked appends the lines that fit into the open file, and rotates the log if none does. It
+// writes nothing if another process has rotated the log meanwhile.
+func (l *File) writeLocked(lines []byte) (int, error) {
+	// On a file system without locks, the log is still written. Only its bound is less exact.
+	_ = syscall.Flock(int(l.f.Fd()), syscall.LOCK_EX)
+	defer func() { _ = syscall.Flock(int(l.f.Fd()), syscall.LOCK_UN) }()
+	info := l.current()
+	if info == nil {
+		return 0, nil
+	}
+	if !info.Mode().IsRegular() { // such as /dev/stdout, which must not be renamed
+		return l.f.Write(lines)
+	}
+	room := min(max(l.size/parts-info.Size()-1, 0), int64(len(lines)))
+	fitting := bytes.LastIndexByte(lines[:room], '\n') + 1
+	if fitting == 0 && info.Size() > 0 {
+		return 0, l.rotate()
+	}
+	if fitting == 0 {
+		return 0, fmt.Errorf("a line does not fit into a log of %d bytes", l.size)
+	}
+	if err := l.endLine(info.Size()); err != nil {
+		return 0, err
+	}
+	return l.f.Write(lines[:fitting])
+}
+
+// endLine ends the part of a line that a full disk or a crash has left, so that it spoils no other.
+func (l *File) endLine(size int64) error {
+	if size == 0 {
+		return nil
+	}
+	var last [1]byte
+	if _, err := l.f.ReadAt(last[:], size-1); err != nil || last[0] == '\n' {
+		return err
+	}
+	_, err := l.f.WriteString("\n")
+	return err
+}
+
+// rotate gives the file the next number. It then removes the oldest parts, until the next file has
+// room to fill up.
+func (l *File) rotate() error {
+	numbers, err := l.numbers()
+	if err != nil {
+		return err
+	}
+	next := 1
+	if len(numbers) > 0 {
+		next = numbers[len(numbers)-1] + 1
+	}
+	if err := os.Rename(l.path, l.partName(next)); err != nil {
+		return err
+	}
+	total := l.size / parts
+	for _, number := range slices.Backward(append(numbers, next)) {
+		info, err := os.Stat(l.partName(number))
+		if err == nil {
+			total += info.Size()
+		}
+		if total <= l.size {
+			continue
+		}
+		if err := os.Remove(l.partName(number)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *File) partName(number int) string {
+	return fmt.Sprintf("%s.%0*d", l.path, numberDigits, number)
+}
+
+// numbers returns the numbers of the rotated parts, the oldest first. The files that other programs
+// have rotated are not among them.
+func (l *File) numbers() (numbers []int, _ error) {
+	entries, err := os.ReadDir(filepath.Dir(l.path))
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		digits, isPart := strings.CutPrefix(e.Name(), filepath.Base(l.path)+".")
+		if number, err := strconv.Atoi(digits); isPart && err == nil && len(digits) == numberDigits {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers, nil
+}
+
+// Close closes the file.
+func (l *File) Close() error {
+	if l.f == nil {
+		return nil
+	}
+	return l.f.Close()
+}

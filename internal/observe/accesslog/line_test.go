@@ -1,0 +1,110 @@
+package accesslog
+
+import (
+	"bytes"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"ostor/internal/observe/redact"
+	"ostor/internal/observe/requests"
+	"ostor/internal/testkit/must"
+	"ostor/internal/text/escape"
+)
+
+const volume = 0x0100000000000001
+
+var noon = time.Date(2026, 12, 31, 12, 0, 0, 0, time.UTC)
+
+// fullEntry has every field.
+func fullEntry(text string) *Entry {
+	return &Entry{TraceID: "0af7", Refused: 2, Watches: true, Request: requests.Request{ID: "8000000000000001c3a5",
+		Time: noon.Add(-1500 * time.Microsecond), Duration: 1500 * time.Microsecond, FirstByte: time.Millisecond,
+		Method: "PUT", Operation: "CopyObject", Call: "Call", Bucket: "box", Key: text, Source: "from/" + text,
+		Received: 3, Sent: 4, Client: "10.0.0.1:5", Agent: text, Status: 403, Code: "AccessDenied",
+		Sender: requests.Sender{User: "web", AccountID: 1, UserID: 2, AccessKey: "ASIA... (9 characters)",
+			ParentKey: "parent", Fingerprint: "f1"}}}
+}
+
+// FuzzLine checks that the lines are those of package slog, and that they are read back.
+func FuzzLine(f *testing.F) {
+	for _, text := range []string{"plain", "", "a b", "a=b", `a"b`, `a\b`, `a\ b`, "ü/日本", "a\nb", "\x1b[2J", "\xff",
+		"\u202e", "\u00a0", "\u2028", "<&>", `","msg":"x`, "x msg=request", "k?Signature=1"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		for _, asJSON := range []bool{false, true} {
+			e := fullEntry(text)
+			var got, want bytes.Buffer
+			NewWriter(&got, asJSON, volume).Add(e)
+			var h slog.Handler = slog.NewTextHandler(escape.Writer(&want), nil)
+			if asJSON {
+				h = slog.NewJSONHandler(escape.Writer(&want), nil)
+			}
+			r := slog.NewRecord(noon, slog.LevelInfo, RequestMessage, 0)
+			r.AddAttrs(append(e.AppendFields(nil), slog.String("volume", "0100000000000001"))...)
+			must.Succeed(t, h.Handle(t.Context(), r))
+			if got.String() != want.String() && !strings.Contains(text, "\x7f") { // slog does not quote that one
+				t.Errorf("got  %swant %s", &got, &want)
+			}
+			var l line
+			l.read(text) // must not panic
+			if l.read(strings.TrimSuffix(got.String(), "\n")) != requestLine {
+				t.Fatalf("cannot read %s", &got)
+			}
+			if len(text) < MaxAgent/2 && utf8.ValidString(text) && l.Entry != *fullEntry(redact.Text(text)) {
+				t.Errorf("%sis read as %+v", &got, l.Entry)
+			}
+		}
+	})
+}
+
+// TestGoldenLines reads lines as releases write them. The file only grows.
+func TestGoldenLines(t *testing.T) {
+	t.Parallel()
+	golden, err := os.ReadFile("testdata/lines")
+	must.Succeed(t, err)
+	lines := strings.Split(strings.TrimSpace(string(golden)), "\n")
+	for i, want := range []kind{keylessLine, keylessLine, requestLine, requestLine, lostLine, lostLine} {
+		var l line
+		if got := l.read(lines[i]); got != want || want == requestLine && l.Entry != *fullEntry("a b") {
+			t.Errorf("line %d is of kind %d: %+v", i+1, got, l)
+		}
+	}
+}
+
+// TestTornLineIsNotRead: otherwise one customer could get fields of another one's line.
+func TestTornLineIsNotRead(t *testing.T) {
+	t.Parallel()
+	for _, asJSON := range []bool{false, true} {
+		var b bytes.Buffer
+		NewWriter(&b, asJSON, volume).Add(fullEntry("a b"))
+		whole := strings.TrimSuffix(b.String(), "\n")
+		for n := strings.Index(whole, "request_id"); n < len(whole); n++ {
+			var l line
+			if l.read(whole[:n]+whole) == requestLine || l.read(whole[:n]) == requestLine && l.volume == volume {
+				t.Errorf("a line that ends after %q is read", whole[:n])
+			}
+		}
+	}
+}
+
+func BenchmarkLine(b *testing.B) {
+	e := fullEntry("photos/2026/beach.jpg")
+	b.Run("slog", func(b *testing.B) {
+		log := slog.New(slog.NewTextHandler(escape.Writer(io.Discard), nil))
+		for b.Loop() {
+			log.LogAttrs(b.Context(), slog.LevelInfo, RequestMessage, e.AppendFields(make([]slog.Attr, 0, maxFields))...)
+		}
+	})
+	b.Run("own", func(b *testing.B) {
+		w := NewWriter(io.Discard, false, volume)
+		for b.Loop() {
+			w.Add(e)
+		}
+	})
+}

@@ -1,0 +1,120 @@
+package accesslog
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"hash/fnv"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// part is an open file of a log that has a line. A rotation does not disturb its reader.
+type part struct {
+	*os.File
+	id    uint64 // the hash of its first line, which it keeps under any name
+	size  int64
+	begin time.Time // of its first line; zero if that is not known
+}
+
+// rotated fits what ostor and logrotate add to the name of a file, unless they compress it.
+var rotated = regexp.MustCompile(`^[.-]\d[\d-]*$`)
+
+const (
+	maxParts = 128      // bounds the work for a log that somebody else rotates
+	maxLine  = 32 << 10 // also if a client has chosen bytes that all need escapes
+)
+
+// openParts returns the files of a log, the newest first. The caller closes them, also after an
+// error. buffer has room for a line. The error is fs.ErrNotExist if the log has no file.
+func openParts(path string, buffer []byte) (all []part, _ error) {
+	add := func(name string) error {
+		p, err := openPart(name, buffer)
+		if p.File == nil {
+			return err
+		}
+		if slices.ContainsFunc(all, func(q part) bool { return q.id == p.id }) { // it was just rotated
+			return p.Close()
+		}
+		all = append(all, p)
+		return nil
+	}
+	// The current file is opened before the listing, so a rotation in between hides no part.
+	missing := add(path)
+	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
+		return all, missing
+	}
+	older, err := rotatedFiles(path)
+	if err != nil {
+		return all, err
+	}
+	if len(older) == 0 {
+		return all, missing
+	}
+	for _, info := range older[:min(len(older), maxParts)] {
+		err := add(filepath.Join(filepath.Dir(path), info.Name()))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// rotatedFiles returns the rotated files of a log, the newest first.
+func rotatedFiles(path string) (files []fs.FileInfo, _ error) {
+	entries, err := os.ReadDir(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		suffix, isOurs := strings.CutPrefix(e.Name(), filepath.Base(path))
+		if !isOurs || !rotated.MatchString(suffix) {
+			continue
+		}
+		if info, err := e.Info(); err == nil { // otherwise it was just removed
+			files = append(files, info)
+		}
+	}
+	slices.SortFunc(files, func(a, b fs.FileInfo) int {
+		return cmp.Or(b.ModTime().Compare(a.ModTime()), strings.Compare(b.Name(), a.Name()))
+	})
+	return files, nil
+}
+
+var errNoFile = errors.New("it is no regular file")
+
+// openPart returns a part without a file if the file has no line.
+func openPart(name string, buffer []byte) (part, error) {
+	info, err := os.Stat(name)
+	if err == nil && !info.Mode().IsRegular() { // reading a pipe would take lines from its reader
+		return part{}, &fs.PathError{Op: "read", Path: name, Err: errNoFile}
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return part{}, err
+	}
+	if info, err = f.Stat(); err != nil {
+		return part{}, errors.Join(err, f.Close())
+	}
+	n, err := f.ReadAt(buffer[:maxLine], 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return part{}, errors.Join(err, f.Close())
+	}
+	first, _, isWhole := bytes.Cut(buffer[:n], []byte("\n"))
+	if !isWhole && n < maxLine {
+		return part{}, f.Close()
+	}
+	hash := fnv.New64a()
+	_, _ = hash.Write(first) // it cannot fail
+	p := part{File: f, id: hash.Sum64(), size: info.Size()}
+	if l := new(line); l.read(string(first)) == requestLine {
+		p.begin = l.end
+	}
+	return p, nil
+}

@@ -1,0 +1,221 @@
+package accesslog
+
+import (
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/internal/observe/logkey"
+	"ostor/internal/observe/requests"
+)
+
+// kind says what a line is.
+type kind int
+
+const (
+	otherLine   kind = iota // damaged, or of another log
+	requestLine             // of a request
+	keylessLine             // of a request, from a release that did not log access keys
+	lostLine                // says that lines are missing
+)
+
+// line is what was read from a line. Its texts are parts of that line.
+type line struct {
+	Entry
+	end     time.Time
+	message string
+	volume  requests.ID
+	lost    int64
+	hasKey  bool
+}
+
+// read replaces l by the content of a line without its line feed, in either form.
+func (l *line) read(text string) kind {
+	*l = line{}
+	next := nextTextField
+	if inner, isJSON := strings.CutPrefix(text, "{"); isJSON {
+		if text, isJSON = strings.CutSuffix(inner, "}"); !isJSON {
+			return otherLine
+		}
+		next = nextJSONField
+	}
+	for text != "" {
+		name, value, rest, ok := next(text)
+		if !ok || !l.set(name, value) {
+			return otherLine
+		}
+		text = rest
+	}
+	switch {
+	case l.end.IsZero():
+		return otherLine
+	case l.message == lostMessage:
+		return lostLine
+	case l.message != RequestMessage:
+		return otherLine
+	case !l.hasKey:
+		return keylessLine
+	case l.volume == 0 || l.Status < http.StatusContinue: // the volume is the last field
+		return otherLine
+	}
+	l.complete()
+	return requestLine
+}
+
+// set reports whether the field can be right. It ignores the fields of later releases.
+func (l *line) set(name, value string) bool {
+	var err error
+	switch name {
+	case "time":
+		l.end, err = time.Parse(time.RFC3339Nano, value)
+	case "msg":
+		if l.message != "" { // a line was cut off, and the next one has joined it
+			return false
+		}
+		l.message = value
+	case logkey.Status:
+		l.Status, err = strconv.Atoi(value)
+	case refusedField:
+		l.Refused, err = strconv.Atoi(value)
+	case logkey.Bytes:
+		l.Sent, err = strconv.ParseInt(value, 10, 64)
+	case logkey.Received:
+		l.Received, err = strconv.ParseInt(value, 10, 64)
+	case logkey.Count:
+		l.lost, err = strconv.ParseInt(value, 10, 64)
+	case logkey.Duration:
+		l.Duration, err = readDuration(value)
+	case firstByteField:
+		l.FirstByte, err = readDuration(value)
+	case accountField:
+		l.AccountID, err = requests.ParseID(value)
+	case keyUserField:
+		l.UserID, err = requests.ParseID(value)
+	case logkey.Volume:
+		l.volume, err = requests.ParseID(value)
+	case accessKeyField:
+		l.AccessKey, l.hasKey = value, true
+	case prefixField:
+		l.Key, l.Lists = value, true
+	case watchField:
+		l.Watches = value == "true"
+	default:
+		if text := l.textOf(name); text != nil {
+			*text = value
+		}
+	}
+	return err == nil
+}
+
+// textOf returns the place for a field that is plain text, or nil.
+func (l *line) textOf(name string) *string {
+	switch name {
+	case logkey.Trace:
+		return &l.TraceID
+	case logkey.RequestID:
+		return &l.ID
+	case logkey.Addr:
+		return &l.Client
+	case logkey.User:
+		return &l.Signer
+	case logkey.Operation:
+		return &l.Operation
+	case logkey.Method:
+		return &l.Method
+	case logkey.Bucket:
+		return &l.Bucket
+	case logkey.Key:
+		return &l.Key
+	case logkey.Code:
+		return &l.Code
+	case logkey.Agent:
+		return &l.Agent
+	case parentKeyField:
+		return &l.ParentKey
+	case fingerprintField:
+		return &l.Fingerprint
+	case userNameField:
+		return &l.User
+	case callField:
+		return &l.Call
+	case sourceField:
+		return &l.Source
+	}
+	return nil
+}
+
+// complete makes the request look as it does in the memory of its gateway.
+func (l *line) complete() {
+	l.Time = l.end.Add(-l.Duration)
+	if l.AccountID != 0 && l.Signer != "" {
+		l.UserID, _ = requests.ParseID(l.Signer) // without an id, only the account sees the request
+	}
+	switch {
+	case l.Status == http.StatusNotModified:
+		l.Code = ""
+	case l.Code == "" && l.Refused > 0:
+		l.SetRefusedKeys(l.Refused)
+	}
+}
+
+// readDuration reads the nanoseconds of JSON, and the number with a unit of a line of text.
+func readDuration(text string) (time.Duration, error) {
+	if strings.HasSuffix(text, "s") {
+		return time.ParseDuration(text)
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	return time.Duration(n), err
+}
+
+func nextTextField(text string) (name, value, rest string, ok bool) {
+	name, text, ok = strings.Cut(text, "=")
+	if !ok {
+		return "", "", "", false
+	}
+	value, rest, ok = nextValue(text, " ", strconv.Unquote)
+	return name, value, rest, ok
+}
+
+// nextJSONField reads a flat object without spaces, as slog writes it. That takes a fraction of the
+// time of package json, and lets both forms share the rest of the reader.
+func nextJSONField(text string) (name, value, rest string, ok bool) {
+	name, text, ok = strings.Cut(strings.TrimPrefix(text, `"`), `":`)
+	if !ok {
+		return "", "", "", false
+	}
+	value, rest, ok = nextValue(text, ",", unquoteJSON)
+	return name, value, rest, ok
+}
+
+func unquoteJSON(quoted string) (string, error) {
+	var text string
+	err := json.Unmarshal([]byte(quoted), &text)
+	return text, err
+}
+
+// nextValue returns the value with which text begins, and what follows its separator.
+func nextValue(text, separator string, unquote func(string) (string, error)) (value, rest string, ok bool) {
+	if !strings.HasPrefix(text, `"`) {
+		value, rest, _ = strings.Cut(text, separator)
+		return value, rest, true
+	}
+	end, hasEscapes := 1, false
+	for ; end < len(text) && text[end] != '"'; end++ {
+		if text[end] == '\\' {
+			hasEscapes = true
+			end++
+		}
+	}
+	if end >= len(text) {
+		return "", "", false
+	}
+	rest, ok = strings.CutPrefix(text[end+1:], separator)
+	ok = ok || rest == ""
+	if !hasEscapes {
+		return text[1:end], rest, ok
+	}
+	value, err := unquote(text[:end+1])
+	return value, rest, ok && err == nil
+}

@@ -1,0 +1,244 @@
+package accesslog
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/internal/observe/requests"
+	"ostor/internal/testkit/must"
+)
+
+// site is a log in which request n ends n seconds after noon.
+type site struct {
+	t       *testing.T
+	path    string
+	file    *File
+	asJSON  bool
+	n       int
+	scope   requests.Scope
+	pages   int
+	between func() // is called before each page
+}
+
+func newSite(t *testing.T, size int64) *site {
+	path := filepath.Join(t.TempDir(), "access.log")
+	return &site{t: t, path: path, file: open(t, path, size), scope: requests.Scope{Operator: true}, between: func() {}}
+}
+
+func at(n int) time.Time { return noon.Add(time.Duration(n) * time.Second) }
+
+// add appends requests of account 1, which change may alter.
+func (s *site) add(count int, change func(n int, e *Entry)) {
+	var b bytes.Buffer
+	w := NewWriter(&b, s.asJSON, volume)
+	for range count {
+		e := Entry{Signer: "0000000000000001", Request: requests.Request{ID: fmt.Sprintf("%032x", s.n), Time: at(s.n),
+			Operation: "GetObject", Bucket: "box", Key: fmt.Sprint(s.n), Status: 200,
+			Sender: requests.Sender{AccountID: 1, UserID: 1, AccessKey: "usual"}}}
+		if change != nil {
+			change(s.n, &e)
+		}
+		w.Add(&e)
+		s.n++
+	}
+	write(s.t, s.file, b.String())
+}
+
+func (s *site) ask(ctx context.Context, query *requests.Query) (requests.Answer, error) {
+	s.between()
+	s.pages++
+	q := &requests.Question{Query: *query, Scope: s.scope, Volume: volume, Fingerprints: []string{"old", "f1"},
+		Named: requests.Sender{Account: "ada@example.com", AccountID: 1}}
+	a, err := Search(ctx, requests.LogFile{Name: "log", Host: "one", Path: s.path}, q)
+	a.Finish(q)
+	return a, err
+}
+
+// search returns the requests of all pages, the oldest first, and the caveats.
+func (s *site) search(q requests.Query) (all []requests.Request, caveats string) {
+	s.t.Helper()
+	s.pages = 0
+	search := requests.NewSearch(s.ask, q)
+	for search.More() {
+		page, err := search.Next(s.t.Context())
+		must.Succeed(s.t, err)
+		all = append(page, all...)
+	}
+	return all, strings.Join(search.Caveats(), "\n")
+}
+
+func keysOf(list []requests.Request) string {
+	var keys []string
+	for i := range list {
+		keys = append(keys, list[i].Key)
+	}
+	return strings.Join(keys, " ")
+}
+
+func local(t time.Time) string { return t.Local().Format(time.DateTime) }
+
+func TestFilters(t *testing.T) {
+	t.Parallel()
+	for _, asJSON := range []bool{false, true} {
+		s := newSite(t, 0)
+		s.asJSON = asJSON
+		changes := []func(*Entry){
+			0: func(*Entry) {},
+			1: func(e *Entry) { e.AccessKey = "leaked" },
+			2: func(e *Entry) { e.AccessKey, e.ParentKey = "temporary", "leaked" },
+			3: func(e *Entry) {
+				e.Signer, e.Status, e.Code = "", 403, "InvalidAccessKeyId"
+				e.Sender = requests.Sender{AccessKey: "leak... (6 characters)", Fingerprint: "f1"}
+			},
+			4: func(e *Entry) { e.Signer, e.User, e.Bucket, e.Lists = "00000000000000aa", "web", "leaked", true },
+			5: func(e *Entry) { e.Signer, e.AccountID, e.ParentKey = "0000000000000002", 2, "leaked" },
+			6: func(e *Entry) { e.AccessKey, e.Watches = "leaked", true },
+			7: func(e *Entry) { e.Status, e.Code, e.Duration = 304, "NotModified", 500*time.Millisecond },
+			8: func(e *Entry) { e.Operation, e.Refused = "DeleteObjects", 1 },
+			9: func(e *Entry) { e.Signer, e.UserID, e.Status, e.AccessKey = "", 0xaa, 403, `a"b` },
+		}
+		s.add(len(changes), func(n int, e *Entry) { changes[n](e) })
+		operator, account := requests.Scope{Operator: true}, requests.Scope{Account: 1}
+		for _, tc := range []struct {
+			scope  requests.Scope
+			filter requests.Filter
+			want   string
+		}{
+			{operator, requests.Filter{}, "0 1 2 3 4 5 7 8 9"},
+			{operator, requests.Filter{AccessKey: "leaked"}, "1 2 3 5 6"},
+			{operator, requests.Filter{User: "leaked"}, "1 2 3 5 6"},
+			{operator, requests.Filter{AccessKey: "leaked", Failed: true}, "3"},
+			{operator, requests.Filter{AccessKey: "leaked", User: "0000000000000002"}, "5"},
+			{operator, requests.Filter{AccessKey: "leaked", User: "ada@example.com/web"}, ""},
+			{operator, requests.Filter{Failed: true}, "3 8 9"},
+			{operator, requests.Filter{Statuses: []string{"3xx", "AccessDenied"}}, "7 8"},
+			{operator, requests.Filter{Bucket: "leaked", Prefix: "4"}, "4"},
+			{operator, requests.Filter{Operation: "deleteobjects"}, "8"},
+			{operator, requests.Filter{AtLeast: time.Millisecond}, "7"},
+			{operator, requests.Filter{ID: fmt.Sprintf("%032X", 6)}, "6"},
+			{account, requests.Filter{}, "0 1 2 4 7 8 9"},
+			{account, requests.Filter{AccessKey: "leaked"}, "1 2 6"},
+			{account, requests.Filter{AccessKey: `a"b`}, "9"},
+			{account, requests.Filter{User: "ada@example.com/web"}, "4"},
+			{account, requests.Filter{User: "00000000000000AA"}, "4 9"},
+			{requests.Scope{Account: 1, User: 0xaa}, requests.Filter{}, "4 9"},
+			{requests.Scope{Account: 1, AccessKey: "temporary"}, requests.Filter{}, "2"},
+			{requests.Scope{Account: 2}, requests.Filter{}, "5"},
+			{requests.Scope{}, requests.Filter{}, ""},
+		} {
+			s.scope = tc.scope
+			found, caveats := s.search(requests.Query{Filter: tc.filter})
+			if got := keysOf(found); got != tc.want {
+				t.Errorf("%+v finds with %+v the requests %q, want %q", tc.scope, tc.filter, got, tc.want)
+			}
+			tells := slices.ContainsFunc(found, func(r requests.Request) bool {
+				return r.Host != "" || r.ParentKey != "" && r.ParentKey != tc.filter.AccessKey
+			})
+			if !tc.scope.Operator && (tells || strings.Contains(caveats, "one")) {
+				t.Errorf("%+v learns too much: %+v %s", tc.scope, found, caveats)
+			}
+		}
+	}
+}
+
+// TestPagesDuringRotation: each request appears once, although the files change between pages.
+func TestPagesDuringRotation(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 8*MinSize)
+	s.add(6000, nil)
+	s.between = func() { s.add(300, func(_ int, e *Entry) { e.Bucket = "later" }) }
+	found, caveats := s.search(requests.Query{Filter: requests.Filter{Bucket: "box"}, Since: at(100), Limit: 700})
+	if len(found) != 5900 || s.pages < 9 || caveats != "The access log of one reaches back to "+local(noon)+"." {
+		t.Fatalf("%d requests on %d pages: %s", len(found), s.pages, caveats)
+	}
+	for i := range found {
+		if found[i].Key != fmt.Sprint(100+i) {
+			t.Fatalf("request %d is %s", 100+i, found[i].Key)
+		}
+	}
+}
+
+func TestReach(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, MinSize)
+	s.add(6000, nil)
+	write(t, s.file, string(LostLine(false, at(s.n), 7)))
+	s.add(10, nil)
+	found, _ := s.search(requests.Query{Since: noon})
+	want := "The access log of one reaches back only to " + local(found[0].Time) + ".\n" +
+		"The access log of one has lost lines in this time: 7."
+	if none, got := s.search(requests.Query{Since: noon, Filter: requests.Filter{AccessKey: "x"}}); got != want ||
+		len(none) > 0 || found[0].Key == "0" {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// TestLogOfEarlierRelease has lines without keys, damage, both forms, and a rotation by logrotate.
+func TestLogOfEarlierRelease(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 0)
+	old := "time=" + at(-9).Format(time.RFC3339) + " level=INFO msg=request status=200\n"
+	write(t, s.file, strings.Repeat(old, 10))
+	s.add(2, nil)
+	write(t, s.file, strings.Repeat("\x00", 3*blockSize)+"\n\ndamage\n")
+	s.add(1, nil)
+	must.Succeed(t, os.Rename(s.path, s.path+".1"))
+	must.Succeed(t, os.Chtimes(s.path+".1", noon, noon))
+	must.Succeed(t, os.WriteFile(s.path+".2.gz", []byte(old), 0o600))
+	s.asJSON = true
+	s.add(2, nil)
+	write(t, s.file, `{"time":"`)
+	found, caveats := s.search(requests.Query{Since: at(-100), Filter: requests.Filter{AccessKey: "usual"}})
+	if keysOf(found) != "0 1 2 3 4" || !strings.Contains(caveats, "only to "+local(at(-9))) {
+		t.Errorf("found %s: %s", keysOf(found), caveats)
+	}
+}
+
+// TestPageOfCustomerIsCheap holds a page to the limits of docs/reference/security.md.
+func TestPageOfCustomerIsCheap(t *testing.T) {
+	s := newSite(t, 0)
+	long := strings.Repeat("k", MaxName)
+	s.add(1, func(_ int, e *Entry) { e.AccountID = 0xb0b })
+	s.add(2*customerBudget.read/MaxName, func(_ int, e *Entry) { e.Key = long })
+	for _, tc := range []struct {
+		account requests.ID
+		prefix  string
+	}{{0xb0b, ""}, {1, ""}, {1, "none"}} {
+		s.scope = requests.Scope{Account: tc.account}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		a, err := s.ask(t.Context(), &requests.Query{Log: true, Limit: 10000, Filter: requests.Filter{Prefix: tc.prefix}})
+		runtime.ReadMemStats(&after)
+		must.Succeed(t, err)
+		info, err := os.Stat(s.path)
+		must.Succeed(t, err)
+		next, isOpen := a.Cursor.In("log")
+		if used := after.TotalAlloc - before.TotalAlloc; used > 750<<10 || !isOpen ||
+			info.Size()-next.Offset > int64(customerBudget.read) {
+			t.Errorf("%+v: %d bytes of memory, and the page ends at %+v of %d", tc, used, next, info.Size())
+		}
+	}
+	s.scope = requests.Scope{Account: 0xb0b}
+	if found, _ := s.search(requests.Query{}); keysOf(found) != "0" {
+		t.Errorf("all pages have %q", keysOf(found))
+	}
+}
+
+// TestSearchEndsAtItsTime: a search for the last minute does not read the whole log.
+func TestSearchEndsAtItsTime(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 0)
+	s.add(10000, nil)
+	s.scope = requests.Scope{Account: 1}
+	if found, _ := s.search(requests.Query{Since: at(9990)}); len(found) != 10 || s.pages > 3 {
+		t.Errorf("%d requests on %d pages", len(found), s.pages)
+	}
+}

@@ -1,0 +1,108 @@
+// Package redact removes secrets from what clients have sent, before ostor shows or stores it. The
+// trace and all logs use it, so each of them hides the same things.
+//
+// A signature or a session token is as good as a password until it expires. An access key that
+// ostor does not know may be a secret key, because people swap the two. All of these also turn up
+// in the wrong places: when a client escapes the question mark of a presigned URL, the whole query
+// becomes a part of the object's key.
+//
+// The package has no goroutines or locks.
+package redact
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// Mark stands for what was removed.
+const Mark = "..."
+
+// secretNames are the ends of the names of parameters that have a secret, or an access key that may
+// be one.
+var secretNames = []string{"signature", "security-token", "x-amz-credential", "awsaccesskeyid", "customer-key",
+	"webidentitytoken", "sessiontoken", "secretkey", "secretaccesskey"}
+
+func isSecretName(name string) bool {
+	return slices.ContainsFunc(secretNames, func(end string) bool { return hasSuffixFold(name, end) })
+}
+
+func hasSuffixFold(s, end string) bool {
+	return len(s) >= len(end) && strings.EqualFold(s[len(s)-len(end):], end)
+}
+
+// Text returns a text that a client has chosen, or that may quote one. It cuts the text after the
+// first name of a secret parameter, because nothing tells where the value of a misplaced parameter
+// ends. A text without a secret costs no allocation.
+func Text(s string) string {
+	if strings.IndexByte(s, '=') < 0 && strings.IndexByte(s, '%') < 0 {
+		return s
+	}
+	for i := range len(s) {
+		if n := equalsSign(s[i:]); n > 0 && isSecretName(s[:i]) {
+			return s[:i+n] + Mark
+		}
+	}
+	return s
+}
+
+// equalsSign returns the length of the equals sign with which s begins, or 0. The sign may have
+// been escaped any number of times.
+func equalsSign(s string) int {
+	if s[0] == '=' {
+		return 1
+	}
+	if s[0] != '%' {
+		return 0
+	}
+	rest := s[1:]
+	for strings.HasPrefix(rest, "25") {
+		rest = rest[2:]
+	}
+	if !strings.HasPrefix(rest, "3d") && !strings.HasPrefix(rest, "3D") {
+		return 0
+	}
+	return len(s) - len(rest) + 2
+}
+
+// UnknownKey returns the beginning and the length of an access key that may be a secret key.
+func UnknownKey(key string) string { return fmt.Sprintf("%.4s%s (%d characters)", key, Mark, len(key)) }
+
+// URI returns the path and the query of a request without the values of secret parameters. The
+// other parameters stay.
+func URI(uri string) string {
+	path, query, hasQuery := strings.Cut(uri, "?")
+	path = Text(withoutUser(path))
+	if !hasQuery {
+		return path
+	}
+	params := strings.Split(query, "&")
+	for i, p := range params {
+		name, _, hasValue := strings.Cut(p, "=")
+		if plain, err := url.QueryUnescape(name); err == nil && hasValue && isSecretName(plain) {
+			p = name + "=" + Mark
+		}
+		params[i] = Text(p)
+	}
+	return path + "?" + strings.Join(params, "&")
+}
+
+// ForeignURL returns the URL of another site, such as a Referer, without its user, query and
+// fragment. ostor cannot know which parameters of that site are secret.
+func ForeignURL(address string) string {
+	if i := strings.IndexAny(address, "?#"); i >= 0 {
+		address = address[:i+1] + Mark
+	}
+	return Text(withoutUser(address))
+}
+
+// withoutUser removes the user and the password from a URL that has no query.
+func withoutUser(address string) string {
+	scheme, rest, isAbsolute := strings.Cut(address, "://")
+	if !isAbsolute || strings.Contains(scheme, "/") {
+		return address
+	}
+	host, _, _ := strings.Cut(rest, "/")
+	return scheme + "://" + rest[strings.LastIndexByte(host, '@')+1:]
+}

@@ -1,0 +1,178 @@
+package requests
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// With Query.Log, the hosts also search their access logs, one page for each query. Package
+// accesslog reads the files, and [Search] asks for the pages.
+
+// LogFile is the access log of a gateway. A gateway names it to the process that answers for its
+// host, so that a file which several gateways share is searched once.
+type LogFile struct {
+	Name string `json:"name"` // the same for all who share it, and for no other log
+	Host string `json:"host"` // for people
+	Path string `json:"path"`
+}
+
+// LogReach says what an access log can know.
+type LogReach struct {
+	Name  string    `json:"name" doc:"Differs for each log."`
+	Host  string    `json:"host,omitempty" doc:"Only operators get it."`
+	Since time.Time `json:"since" doc:"It has no older requests. The last page of a search knows this best."`
+	Lost  int64     `json:"lost,omitempty" doc:"Lines that could not be written, in the time of this page."`
+}
+
+// Cursor has a position for each log that has more pages. The empty cursor stands for the first
+// page in a query, and for the end in an answer.
+type Cursor string
+
+// Position is the place in a log before which a search goes on. Its zero value is the newest line.
+type Position struct {
+	File   uint64 // identifies a file under any name
+	Offset int64
+}
+
+// CursorOf returns the cursor for one log. The zero position gives the empty cursor.
+func CursorOf(log string, p Position) Cursor {
+	if p == (Position{}) {
+		return ""
+	}
+	return Cursor(fmt.Sprintf("%s:%x:%x", log, p.File, p.Offset))
+}
+
+// In returns the position in a log. isOpen is false if the search of that log has ended.
+func (c Cursor) In(log string) (_ Position, isOpen bool) {
+	for name, p := range c.all {
+		if name == log {
+			return p, true
+		}
+	}
+	return Position{}, c == ""
+}
+
+// all yields the positions. A damaged one is zero.
+func (c Cursor) all(yield func(log string, p Position) bool) {
+	if c == "" {
+		return
+	}
+	for item := range strings.SplitSeq(string(c), ",") {
+		name, position, _ := strings.Cut(item, ":")
+		if !yield(name, parsePosition(position)) {
+			return
+		}
+	}
+}
+
+func parsePosition(text string) Position {
+	fileText, offsetText, _ := strings.Cut(text, ":")
+	file, err := strconv.ParseUint(fileText, 16, 64)
+	if err != nil {
+		return Position{}
+	}
+	offset, err := strconv.ParseInt(offsetText, 16, 64)
+	if err != nil || offset < 0 {
+		return Position{}
+	}
+	return Position{file, offset}
+}
+
+func (c Cursor) with(more Cursor) Cursor {
+	if c == "" || more == "" {
+		return c + more
+	}
+	return c + "," + more
+}
+
+// Check returns fault.Invalid for a query that cannot be meant.
+func (q *Query) Check() error {
+	switch {
+	case q.Log && q.Watch != "":
+		return fault.New(fault.Invalid, "a watch gets new requests, and can't search the log")
+	case q.Cursor != "" && !q.Log:
+		return fault.New(fault.Invalid, "a cursor continues a search of the log, so it needs the field log")
+	}
+	for _, p := range q.Cursor.all {
+		if p == (Position{}) {
+			return fault.New(fault.Invalid, "the cursor is not one that an answer has given")
+		}
+	}
+	return q.Filter.Check()
+}
+
+// finishLogs completes what an answer says about the logs. Customers learn neither the names of
+// hosts, nor how many requests the others have sent.
+func (a *Answer) finishLogs(q *Question) {
+	for name := range q.Query.Cursor.all {
+		if !slices.ContainsFunc(a.Logs, func(l LogReach) bool { return l.Name == name }) {
+			a.Silent = append(a.Silent, "a host stopped answering while its access log was searched")
+		}
+	}
+	slices.Sort(a.Unlogged)
+	a.Unlogged = slices.Compact(a.Unlogged)
+	if q.Scope.Operator {
+		return
+	}
+	if len(a.Unlogged) > 0 {
+		a.Unlogged = []string{"some gateways have no access log that can be searched"}
+	}
+	for i := range a.Logs {
+		a.Logs[i].Host, a.Logs[i].Lost = "", min(a.Logs[i].Lost, 1)
+	}
+}
+
+// Selector applies a question to the requests in a log.
+type Selector struct {
+	matcher
+	question *Question
+}
+
+// NewSelector returns the selector of a question.
+func NewSelector(q *Question) *Selector { return &Selector{newMatcher(q), q} }
+
+// Select reports whether a request on a host belongs to the answer. If so, it removes what the
+// asker may not see.
+func (s *Selector) Select(r *Request, host string) bool {
+	if r.AccountID != 0 && r.AccountID == s.question.Named.AccountID {
+		r.Account = s.question.Named.Account
+	}
+	if r.end().Before(s.question.Query.Since.Truncate(logPrecision)) || !s.matches(r) {
+		return false
+	}
+	r.showTo(s.question, host)
+	return true
+}
+
+// logPrecision is how exact the times in a log of text are.
+const logPrecision = time.Millisecond
+
+// IsAskedFor reports whether the query names the id or the key of a request.
+func (s *Selector) IsAskedFor(r *Request) bool {
+	return s.ID != "" || s.AccessKey != "" || s.User != "" && s.hasKey(&r.Sender, s.User)
+}
+
+// Words returns lists of texts. The line of a request that fits has one text of each list.
+func (s *Selector) Words() (lists [][]string) {
+	if s.ID != "" {
+		lists = append(lists, []string{strings.ToLower(s.ID)})
+	}
+	if s.AccessKey != "" {
+		lists = append(lists, append([]string{s.AccessKey}, s.fingerprints...))
+	}
+	if s.userID != 0 {
+		lists = append(lists, append([]string{s.userID.String(), s.User}, s.fingerprints...))
+	}
+	if !s.scope.Operator {
+		lists = append(lists, []string{s.scope.Account.String()})
+	}
+	if s.Bucket != "" {
+		lists = append(lists, []string{s.Bucket})
+	}
+	return lists
+}

@@ -1,0 +1,144 @@
+package requests
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// Ask sends a query to the gateways of a store.
+type Ask func(context.Context, *Query) (Answer, error)
+
+// Search gets all past requests that fit a query, from the memory of the gateways and from the
+// access logs of the hosts. It asks for one page at a time:
+//
+//	s := requests.NewSearch(ask, requests.Query{Filter: requests.Filter{AccessKey: key}, Since: since})
+//	for s.More() {
+//		page, err := s.Next(ctx)
+//		...
+//	}
+//
+// Each request appears once. Each log is read from its newest line to its oldest, so a page has
+// older requests than the last one only for the same host. Afterwards, show [Search.Caveats].
+type Search struct {
+	Query Query // Since may be raised between pages, to end sooner
+
+	// What the pages have said so far.
+	Gateways []Gateway // that have answered for their memory
+	Omitted  int64     // requests in that memory beyond the limit
+	Silent   []string  // who has not answered
+	Unlogged []string  // whose log was not searched
+
+	ask        Ask
+	since      time.Time // as it was asked for
+	logs       map[string]LogReach
+	remembered map[string]bool // ids that may have come from memory, and that a log has too
+	begun      bool
+}
+
+// NewSearch returns a search that has not asked yet. The limit of the query is that of a page.
+func NewSearch(ask Ask, q Query) *Search {
+	q.Log = true
+	return &Search{Query: q, ask: ask, since: q.Since, logs: map[string]LogReach{}, remembered: map[string]bool{}}
+}
+
+// More reports whether there is another page. It may be empty.
+func (s *Search) More() bool { return !s.begun || s.Query.Cursor != "" }
+
+// Next returns the requests of the next page, the oldest first.
+func (s *Search) Next(ctx context.Context) ([]Request, error) {
+	a, err := s.ask(ctx, &s.Query)
+	if err != nil {
+		return nil, err
+	}
+	page := slices.DeleteFunc(a.Requests, func(r Request) bool { return s.remembered[r.ID] })
+	if !s.begun {
+		s.Gateways, s.Omitted = a.Gateways, a.Omitted
+		for i := range page {
+			s.remembered[page[i].ID] = true
+		}
+	}
+	s.begun, s.Query.Cursor = true, a.Cursor
+	s.Silent, s.Unlogged = union(s.Silent, a.Silent), union(s.Unlogged, a.Unlogged)
+	for _, l := range a.Logs {
+		l.Lost += s.logs[l.Name].Lost
+		s.logs[l.Name] = l
+	}
+	return page, nil
+}
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(append(a, b...))))
+}
+
+// HasLogs reports whether any access log was searched.
+func (s *Search) HasLogs() bool { return len(s.logs) > 0 }
+
+// Caveats returns sentences about what a finished search cannot know: how far back the logs reach,
+// and whose log is missing. They do not repeat Silent.
+func (s *Search) Caveats() (notes []string) {
+	logs := slices.SortedFunc(maps.Values(s.logs), func(a, b LogReach) int {
+		return cmp.Or(b.Since.Compare(a.Since), strings.Compare(a.Host, b.Host))
+	})
+	for i, l := range logs {
+		name, since := "The access log", l.Since.Local().Format(time.DateTime)
+		if l.Host != "" {
+			name += " of " + l.Host
+		} else if len(logs) > 1 {
+			name = "An access log"
+		}
+		switch {
+		case l.Since.After(s.since):
+			notes = append(notes, fmt.Sprintf("%s reaches back only to %s.", name, since))
+		case len(logs) == 1:
+			notes = append(notes, fmt.Sprintf("%s reaches back to %s.", name, since))
+		case i == 0:
+			notes = append(notes, fmt.Sprintf("All %d access logs reach back to %s.", len(logs), since))
+		}
+		if l.Lost > 0 && l.Host != "" {
+			notes = append(notes, fmt.Sprintf("%s has lost lines in this time: %d.", name, l.Lost))
+		} else if l.Lost > 0 {
+			notes = append(notes, name+" has lost lines in this time.")
+		}
+	}
+	for _, reason := range s.Unlogged {
+		notes = append(notes, "Requests may be missing. "+reason)
+	}
+	return slices.Compact(notes)
+}
+
+// WithOlderEndpoints returns an Ask that also works with an endpoint of 0.5.0, which refuses the
+// fields Log and AccessKey. That endpoint answers from the memory of the gateways.
+func WithOlderEndpoints(ask Ask) Ask {
+	return func(ctx context.Context, q *Query) (Answer, error) {
+		a, err := ask(ctx, q)
+		if !errors.Is(err, fault.Invalid) || q.Cursor != "" || !q.Log && q.AccessKey == "" {
+			return a, err
+		}
+		older := *q
+		older.Log, older.AccessKey, older.User = false, "", cmp.Or(q.User, q.AccessKey)
+		a, again := ask(ctx, &older)
+		if again != nil { // so the version was not the cause
+			return Answer{}, err
+		}
+		a.FromOlderVersion("the endpoint", q)
+		return a, nil
+	}
+}
+
+// FromOlderVersion corrects the answer of somebody who has ignored Log, Cursor and AccessKey.
+func (a *Answer) FromOlderVersion(who string, q *Query) {
+	if q.Log && len(a.Gateways) > 0 {
+		a.Unlogged = append(a.Unlogged, who+": its version of ostor does not search the access log")
+	}
+	a.Requests = slices.DeleteFunc(a.Requests, func(r Request) bool {
+		return q.Cursor != "" || q.AccessKey != "" && r.AccessKey != q.AccessKey
+	})
+}
