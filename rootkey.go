@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ostor/gateway/account"
 	"ostor/internal/fault"
@@ -31,7 +32,9 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (
 	if err != nil {
 		return nil, fmt.Errorf("find the first user: %w", err)
 	}
-	if key.AccessKey != "" && !hasKey(u, key) {
+	if isLocked(u, key) {
+		s.env.Log.Warn("the key of root-user stays disabled: change root-password, or run ostor key enable")
+	} else if key.AccessKey != "" && !hasKey(u, key) {
 		err := accounts.SetChosenKey(ctx, u.ID, key)
 		if errors.Is(err, fault.Exists) {
 			return nil, fmt.Errorf("set the key of the first user: %w; a key that was imported from MinIO works "+
@@ -54,6 +57,14 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (
 		}
 		return err
 	}, nil
+}
+
+// isLocked reports whether the operator has disabled a key pair. It may have leaked, so a restart
+// must not bring it back.
+func isLocked(u account.User, key account.NewKey) bool {
+	return slices.ContainsFunc(u.Keys, func(k account.KeyPair) bool {
+		return k.AccessKey == key.AccessKey && k.Secret == key.Secret && k.Locked
+	})
 }
 
 func hasKey(u account.User, key account.NewKey) bool {

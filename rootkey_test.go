@@ -76,6 +76,22 @@ func TestRootKey(t *testing.T) {
 		works(s, "other", "second-secret", true)
 		works(s, generated.AccessKey, generated.Secret, true)
 	})
+	for _, disabled := range []bool{true, false} { // a restart does not undo what the operator has disabled
+		start(func() {}, func(s *Server) {
+			works(s, "other", "second-secret", disabled)
+			users, err := daemon.OpenAccounts(s.env.FS, c, s.topology)
+			if err != nil {
+				t.Fatal(err)
+			}
+			id, err := users.FindKey(t.Context(), "other")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := users.SetKeyDisabled(t.Context(), id, "other", disabled); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
 	start(func() { c.RootUser, c.RootPasswordFile = "", "" }, func(s *Server) { // the key stays
 		works(s, "other", "second-secret", true)
 	})

@@ -30,6 +30,9 @@ components:
       type: object
     AuditEntry:
       properties:
+        accessKey:
+          description: That has signed the request.
+          type: string
         action:
           description: "An operationId of this document, such as change-user. If state is refused: the method and the path."
           type: string
@@ -46,6 +49,9 @@ components:
           description: Id of the host that has made the entry.
           type: string
         id:
+          type: string
+        parentKey:
+          description: "If accessKey is temporary: the key that it stems from."
           type: string
         skipped:
           description: Further refused requests that have no entry of their own.
@@ -983,15 +989,18 @@ components:
         created:
           format: date-time
           type: string
+        disabled:
+          description: The operator has, and the customer cannot undo it.
+          type: boolean
         expires:
           description: The key is refused from then on.
           format: date-time
           type: string
         inactive:
-          description: The customer has switched the key off.
+          description: The customer or the operator has switched the key off.
           type: boolean
         lastUsed:
-          description: To some hours. Only in the reply about a single user.
+          description: Right to the minute. Only in the reply about one user.
           format: date-time
           type: string
         secretKey:
@@ -1012,6 +1021,142 @@ components:
           type: string
       required:
         - secretKey
+      type: object
+    KeyEvent:
+      properties:
+        accessKey:
+          description: That has signed the request.
+          type: string
+        by:
+          description: An account or user, or who has run a command on a host.
+          type: string
+        parentKey:
+          description: "If accessKey is temporary: the key that it stems from."
+          type: string
+        time:
+          format: date-time
+          type: string
+      required:
+        - time
+        - by
+      type: object
+    KeyHistory:
+      properties:
+        created:
+          $ref: "#/components/schemas/KeyEvent"
+        deleted:
+          $ref: "#/components/schemas/KeyEvent"
+        holder:
+          $ref: "#/components/schemas/Who"
+      type: object
+    KeyReissue:
+      additionalProperties: false
+      properties:
+        expires:
+          description: "When the new key stops working. Missing: as the old key."
+          format: date-time
+          type: string
+        permanent:
+          description: The new key never expires.
+          type: boolean
+      type: object
+    KeyState:
+      additionalProperties: false
+      properties:
+        disabled:
+          description: The key and its temporary keys are refused. The customer cannot undo it.
+          type: boolean
+      required:
+        - disabled
+      type: object
+    KeyUsePage:
+      properties:
+        lastUsed:
+          additionalProperties:
+            format: date-time
+            type: string
+          description: By access key, right to the minute.
+          type: object
+        next:
+          description: "If there are more: the value of after for the next page."
+          type: string
+      required:
+        - lastUsed
+      type: object
+    Leftover:
+      properties:
+        accessKey:
+          description: That has signed the request.
+          type: string
+        arn:
+          description: Of an entity of IAM that exists.
+          type: string
+        by:
+          description: An account or user, or who has run a command on a host.
+          type: string
+        change:
+          enum:
+            - made
+            - changed
+            - removed
+          type: string
+        changedSince:
+          description: Somebody else has changed it later.
+          type: boolean
+        disabled:
+          description: The key, account or user is disabled.
+          type: boolean
+        id:
+          description: "For a key: of its holder."
+          type: string
+        item:
+          description: Name of an inline policy or a group, or ARN of an attached policy.
+          type: string
+        kind:
+          description: key, account, user, role, group, policy, oidc-provider, bucket, operator-group, target, setting or defaults.
+          type: string
+        name:
+          description: The id, if the name is not known.
+          type: string
+        owner:
+          description: "The account. For a key: its holder."
+          type: string
+        parentKey:
+          description: "If accessKey is temporary: the key that it stems from."
+          type: string
+        part:
+          description: "Such as policy or lifecycle. Missing: the whole thing."
+          type: string
+        time:
+          format: date-time
+          type: string
+      required:
+        - kind
+        - change
+        - time
+        - by
+      type: object
+    Leftovers:
+      properties:
+        items:
+          description: Keys first, and then the rest by time.
+          items:
+            $ref: "#/components/schemas/Leftover"
+          type: array
+        keys:
+          description: The key, and all keys that stem from it, also deleted ones.
+          items:
+            type: string
+          type: array
+        warnings:
+          description: Why the list may be incomplete.
+          items:
+            type: string
+          type: array
+      required:
+        - items
+        - keys
+        - warnings
       type: object
     Limits:
       properties:
@@ -2589,6 +2734,13 @@ paths:
           schema:
             description: Only requests of the user with this id.
             type: string
+        - description: Only requests signed with this access key, or with its temporary keys.
+          explode: false
+          in: query
+          name: key
+          schema:
+            description: Only requests signed with this access key, or with its temporary keys.
+            type: string
         - description: Only entries with this action.
           explode: false
           in: query
@@ -3929,6 +4081,205 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Background jobs of all processes
+  /key-uses:
+    get:
+      operationId: list-key-uses
+      parameters:
+        - description: The value of next in the page before.
+          explode: false
+          in: query
+          name: after
+          schema:
+            description: The value of next in the page before.
+            maxLength: 128
+            type: string
+        - explode: false
+          in: query
+          name: limit
+          schema:
+            default: 100
+            format: int64
+            maximum: 1000
+            minimum: 1
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/KeyUsePage"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: List when access keys were last used
+  /keys/{key}/history:
+    get:
+      operationId: get-key-history
+      parameters:
+        - in: path
+          name: key
+          required: true
+          schema:
+            maxLength: 128
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/KeyHistory"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Say who has made and deleted an access key. It reads the whole audit log.
+  /keys/{key}/leftovers:
+    get:
+      operationId: list-leftovers
+      parameters:
+        - in: path
+          name: key
+          required: true
+          schema:
+            maxLength: 128
+            type: string
+        - description: Only what the key has done since this time.
+          explode: false
+          in: query
+          name: from
+          schema:
+            description: Only what the key has done since this time.
+            format: date-time
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Leftovers"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: List what an access key has left behind. It reads the whole audit log.
   /names:
     get:
       operationId: list-names
@@ -5573,6 +5924,73 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Revoke an access key. After 5 seconds nobody accepts it.
+    patch:
+      operationId: change-key
+      parameters:
+        - description: "Id of the user: 16 hexadecimal digits."
+          in: path
+          name: user
+          required: true
+          schema:
+            description: "Id of the user: 16 hexadecimal digits."
+            type: string
+        - in: path
+          name: key
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/KeyState"
+        required: true
+      responses:
+        "204":
+          description: No Content
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Disable or enable an access key. After 5 seconds all gateways follow.
     put:
       operationId: replace-key
       parameters:
@@ -5640,6 +6058,78 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Give an access key from another system a new secret key
+  /users/{user}/keys/{key}/reissue:
+    post:
+      operationId: reissue-key
+      parameters:
+        - description: "Id of the user: 16 hexadecimal digits."
+          in: path
+          name: user
+          required: true
+          schema:
+            description: "Id of the user: 16 hexadecimal digits."
+            type: string
+        - in: path
+          name: key
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/KeyReissue"
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Key"
+          description: Created
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: End an access key, and make a new one with the same key set and expiry
   /users/{user}/usage:
     get:
       operationId: get-usage

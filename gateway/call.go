@@ -33,6 +33,7 @@ type call struct {
 
 	span        *trace.Span // nil: the request is not traced
 	who         principal
+	keyWatch    keyWatch
 	body        conn.Body              // the body as the client sends it
 	sig         *s3.Signature          // set by authenticate; nil for an anonymous request
 	bkt         *cluster.Bucket        // not modified; nil for operations on the account

@@ -96,7 +96,7 @@
 // changes of policies. No other lock is taken and no server is called while one of them is held.
 //
 // Three things are held while a request calls servers. It takes them in this order: its place in
-// the fair queue, one of the places for audited changes of policies (policyLog), and the lock of a
+// the fair queue, one of the places for audited changes of buckets (policyLog), and the lock of a
 // bucket record (bucketLocks). The wait for each is bounded. A request that waits for a service
 // gives all three back. The packages below describe their own locks.
 package gateway

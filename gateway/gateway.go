@@ -248,6 +248,7 @@ func (g *Gateway) serveSigned(c *call) error {
 		return err
 	}
 	c.held.For(uint64(c.who.user))
+	c.watchKey()
 	if err := c.checkHost(); err != nil {
 		return err
 	}

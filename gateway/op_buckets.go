@@ -13,6 +13,7 @@ import (
 	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/controlplane"
+	"ostor/gateway/internal/footprint"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -232,12 +233,6 @@ func (g *Gateway) createBucket(c *call) error {
 	if err != nil {
 		return err
 	}
-	ns, err := g.topology.NameServerOfBucket(c.bucket)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := content.Committing(c.r.Context())
-	defer cancel()
 	b := cluster.Bucket{
 		Name: c.bucket, ID: cluster.BucketID(cluster.RandomID()), Owner: c.who.user,
 		Created: c.modified(), Location: location, Attrs: attrs,
@@ -249,11 +244,14 @@ func (g *Gateway) createBucket(c *call) error {
 	if tags != nil {
 		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrTags, tags)
 	}
-	existing, err := ns.CreateBucket(ctx, b)
-	if fault.KindOf(err) == fault.Exists {
-		err = g.createAgain(&b, &existing)
-	} else if err == nil && c.held.KeptWaiting() {
-		err = g.checkOwner(ctx, existing)
+	// Programs make buckets by the thousand, so the audit log has only those that outlast a revoked
+	// key: others can use them, or their objects cannot be deleted.
+	if c.sharesBucket() || c.asksLockedBucket() {
+		err = g.policyLog.change(c, func() ([]footprint.Effect, error) {
+			return footprint.Effects(nil, footprint.OfBucket(&b)), g.storeNewBucket(c, b)
+		})
+	} else {
+		err = g.storeNewBucket(c, b)
 	}
 	if err != nil {
 		return err
@@ -262,6 +260,23 @@ func (g *Gateway) createBucket(c *call) error {
 	c.set("Location", "/"+c.bucket)
 	c.showBucketARN()
 	return c.replyEmpty(http.StatusOK)
+}
+
+func (g *Gateway) storeNewBucket(c *call, b cluster.Bucket) error {
+	ns, err := g.topology.NameServerOfBucket(c.bucket)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := content.Committing(c.r.Context())
+	defer cancel()
+	existing, err := ns.CreateBucket(ctx, b)
+	if fault.KindOf(err) == fault.Exists {
+		return g.createAgain(&b, &existing)
+	}
+	if err == nil && c.held.KeptWaiting() {
+		return g.checkOwner(ctx, existing)
+	}
+	return err
 }
 
 // checkNewBucketName lets an import keep each name that MinIO has. authorizeImport checks who may

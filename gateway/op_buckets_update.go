@@ -5,6 +5,7 @@ import (
 
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/controlplane"
+	"ostor/gateway/internal/footprint"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -46,7 +47,7 @@ func (l *bucketLocks) lock(ctx context.Context, id cluster.BucketID) (unlock fun
 // updateBucket changes the record of the request's bucket. change gets a copy of the newest record,
 // again for each attempt, and may return an error. It must replace attributes and not modify their
 // values (see cluster.SetAttribute). When updateBucket returns, this gateway's cache has the new
-// record. Other gateways see it within bucketTTL.
+// record. Other gateways see it within bucketTTL. The audit log records the change.
 //
 // It refuses callers whose key may have been revoked, because the change would last. If the bucket
 // got another owner since the request was authorised, the request must be sent again.
@@ -54,6 +55,22 @@ func (g *Gateway) updateBucket(c *call, change func(b *cluster.Bucket) error) er
 	if err := controlplane.RequireFresh(c.sig); err != nil {
 		return err
 	}
+	return g.policyLog.change(c, func() (effects []footprint.Effect, err error) {
+		err = g.storeBucket(c, func(b *cluster.Bucket) error {
+			before := footprint.OfBucket(b)
+			effects = nil
+			if err := change(b); err != nil {
+				return err
+			}
+			effects = footprint.Effects(before, footprint.OfBucket(b))
+			return nil
+		})
+		return effects, err
+	})
+}
+
+// storeBucket is updateBucket without its check of the key, and without the audit log.
+func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) error {
 	ns, err := g.topology.NameServerOfBucket(c.bucket)
 	if err != nil {
 		return err

@@ -122,6 +122,7 @@ func (w *watcher) begin(ctx context.Context) (err error) {
 	w.set("X-Accel-Buffering", "no")   // for nginx
 	w.set("X-Ostor-Events", "partial") // see cluster.Feed; it tells ostor migrate to compare listings
 	w.w.long = true
+	w.w.guard = nil // recheck ends the reply, with a line that says why
 	return w.send(watch.Line{})
 }
 

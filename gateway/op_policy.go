@@ -71,19 +71,17 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 		return err
 	}
 	public := p.Public()
-	err = g.policyLog.change(c, func() error {
-		return g.updateBucket(c, func(b *cluster.Bucket) error {
-			s, err := g.settingsOf(b)
-			if err != nil {
-				return err
-			}
-			if public && s.Block.Has(access.BlockPublicPolicy) {
-				return c.refusePublic(access.BlockPublicPolicy)
-			}
-			b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPolicy, doc)
-			b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPrincipals, principals)
-			return nil
-		})
+	err = g.updateBucket(c, func(b *cluster.Bucket) error {
+		s, err := g.settingsOf(b)
+		if err != nil {
+			return err
+		}
+		if public && s.Block.Has(access.BlockPublicPolicy) {
+			return c.refusePublic(access.BlockPublicPolicy)
+		}
+		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPolicy, doc)
+		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPrincipals, principals)
+		return nil
 	})
 	if err != nil {
 		return err
@@ -108,12 +106,10 @@ func (g *Gateway) namedPrincipals(c *call, p *policy.Policy, doc []byte) ([]byte
 
 // deleteBucketPolicy answers DeleteBucketPolicy.
 func (g *Gateway) deleteBucketPolicy(c *call) error {
-	err := g.policyLog.change(c, func() error {
-		return g.updateBucket(c, func(b *cluster.Bucket) error {
-			b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPolicy, nil)
-			b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPrincipals, nil)
-			return nil
-		})
+	err := g.updateBucket(c, func(b *cluster.Bucket) error {
+		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPolicy, nil)
+		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPrincipals, nil)
+		return nil
 	})
 	if err != nil {
 		return err

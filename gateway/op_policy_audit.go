@@ -7,13 +7,15 @@ import (
 	"sync"
 	"time"
 
+	"ostor/gateway/internal/footprint"
 	"ostor/gateway/s3"
 	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 )
 
-// policyLog writes changes of bucket policies to the audit log. Customers make them. So it limits
-// how much they add to the log, and how many of them wait for it beside operators.
+// policyLog writes changes of buckets' policies and other settings to the audit log. Customers make
+// them. So it limits how much they add to the log, and how many of them wait for it beside
+// operators.
 type policyLog struct {
 	places chan struct{}
 
@@ -31,6 +33,7 @@ const (
 	policyPlaces  = 4
 	policyBurst   = 5000 // changes that a user can make at once
 	policyRate    = 1    // changes a second after that
+	settingCost   = 0.1  // in changes: the entry about another setting than the policy has no document
 	policyWait    = time.Second
 	noticeWait    = 3 * time.Second // instead, if a change that hangs will be held and lose its place
 	maxPolicy     = 2 << 10         // bytes of a policy; of longer ones the log has the hash
@@ -39,7 +42,7 @@ const (
 
 var (
 	errManyChanges = s3.ErrSlowDown.With(
-		"The limit of this user for changes of policies, users and keys is reached. Try again later.")
+		"The limit of this user for changes of buckets, policies, users and keys is reached. Try again later.")
 	errAuditBusy = s3.ErrSlowDown.With("Too many changes are waiting for the audit log. Try again later.")
 )
 
@@ -48,7 +51,7 @@ func newPolicyLog() policyLog {
 }
 
 // take counts a change. It returns how long the user must wait, 0 if they may go on.
-func (l *policyLog) take(user cluster.UserID, now time.Time) (wait time.Duration) {
+func (l *policyLog) take(user cluster.UserID, cost float64, now time.Time) (wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a, known := l.left[user]
@@ -60,17 +63,22 @@ func (l *policyLog) take(user cluster.UserID, now time.Time) (wait time.Duration
 	}
 	a.changes = min(policyBurst, a.changes+now.Sub(a.at).Seconds()*policyRate)
 	a.at = now
-	if a.changes < 1 {
-		return time.Duration((1 - a.changes) / policyRate * float64(time.Second))
+	if a.changes < cost {
+		return time.Duration((cost - a.changes) / policyRate * float64(time.Second))
 	}
-	a.changes--
+	a.changes -= cost
 	l.left[user] = a
 	return 0
 }
 
 // admit waits until the caller may add a change to the audit log. done follows the change.
 func (l *policyLog) admit(c *call) (done func(), err error) {
-	if wait := l.take(c.who.user, c.g.clock()); wait > 0 {
+	return l.admitAt(c, 1)
+}
+
+// admitAt is admit for a change that counts as a part of one.
+func (l *policyLog) admitAt(c *call, cost float64) (done func(), err error) {
+	if wait := l.take(c.who.user, cost, c.g.clock()); wait > 0 {
 		return nil, c.retryAfter(wait, errManyChanges)
 	}
 	wait := policyWait
@@ -91,25 +99,31 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 	}
 }
 
-// change makes a change of the policy in c.bkt between two lines of the audit log.
-func (l *policyLog) change(c *call, do func() error) error {
+// change makes a change of the request's bucket between two lines of the audit log. do returns what
+// it has altered, or may have altered in spite of its error.
+func (l *policyLog) change(c *call, do func() ([]footprint.Effect, error)) error {
 	if c.g.plane.Manager == nil || c.g.plane.Manager.Audit == nil {
-		return do()
+		_, err := do()
+		return err
 	}
-	done, err := l.admit(c)
+	cost, shown := settingCost, func(*cluster.Bucket) any { return nil }
+	if c.op.name == "PutBucketPolicy" || c.op.name == "DeleteBucketPolicy" {
+		cost, shown = 1, loggedPolicy
+	}
+	done, err := l.admitAt(c, cost)
 	if err != nil {
 		return err
 	}
 	defer done()
 	e := c.planeRequest().AuditEntry()
 	e.Via, e.Action, e.Subject = "s3", c.op.name, c.bucket
-	end, err := c.g.plane.Manager.Audit.Begin(c.r.Context(), e)
+	change, err := c.g.plane.Manager.Audit.Start(c.r.Context(), e)
 	if err != nil {
 		return err
 	}
-	before := loggedPolicy(c.bkt)
-	err = do()
-	end(before, loggedPolicy(c.bkt), err)
+	before := shown(c.bkt)
+	change.Effects, err = do()
+	change.End(before, shown(c.bkt), err)
 	return err
 }
 

@@ -32,6 +32,7 @@ type response struct {
 	waited  time.Duration  // for the client and for paces
 	place   *fair.Place
 	held    *held.Request
+	guard   conn.Guard // of a long reply; nil = none
 }
 
 // WriteHeader begins the reply. Only the first call counts.
@@ -52,6 +53,11 @@ func (w *response) Write(p []byte) (int, error) {
 		w.place.Pause()
 		defer w.place.Resume()
 		defer w.held.Moved()
+	}
+	if w.long && w.guard != nil {
+		if err := w.guard.Check(); err != nil {
+			return 0, err
+		}
 	}
 	n, err := w.send(p)
 	w.bytes += int64(n)

@@ -75,8 +75,8 @@ var arrows = map[string]string{
 	"gateway/limits": "base",
 	"gateway/sse":    "internal/cluster base",
 	"gateway/access": "gateway/acl gateway/limits gateway/policy internal/cluster base",
-	"gateway/account": "gateway/s3 gateway/limits gateway/policy fsbackend internal/control/... " +
-		"internal/iam/entity internal/iam/miniopolicy internal/cluster base",
+	"gateway/account": "gateway/s3 gateway/limits gateway/policy gateway/internal/footprint fsbackend " +
+		"internal/control/... internal/iam/entity internal/iam/miniopolicy internal/cluster base",
 	"gateway/admin":                 "gateway/*/... discovery fsbackend internal/iam/... internal/cluster base",
 	"gateway/internal/controlplane": "gateway/*/... internal/iam/... internal/cluster base",
 

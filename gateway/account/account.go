@@ -45,7 +45,8 @@ type KeyPair struct {
 	Secret    string // never logged; "" if the caller did not ask for it
 	Created   time.Time
 	Expires   time.Time // zero = never
-	Inactive  bool      // switched off by the customer
+	Inactive  bool      // switched off, by the customer or the operator
+	Locked    bool      // the operator has switched it off, and the customer cannot undo that
 }
 
 // Options configure [Accounts].
@@ -219,7 +220,8 @@ func (u *userRecord) user() User {
 
 func pairs(keys []keyRecord) (all []KeyPair) {
 	for _, k := range keys {
-		all = append(all, KeyPair{AccessKey: k.AccessKey, Created: k.Created, Expires: k.Expires, Inactive: k.Inactive})
+		all = append(all, KeyPair{AccessKey: k.AccessKey, Created: k.Created, Expires: k.Expires, Inactive: k.Inactive,
+			Locked: k.locked})
 	}
 	return all
 }

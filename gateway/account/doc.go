@@ -20,7 +20,8 @@
 // them.
 //
 // Users can have policies (rights.go, entity_rights.go) and temporary keys (session.go). The rules
-// of a commit are in tx_commit.go, and those that end temporary keys in session_end.go.
+// of a commit are in tx_commit.go, those that end temporary keys in session_end.go, and those for
+// keys that the operator disables in key_lock.go.
 //
 // # Guarantees
 //

@@ -28,6 +28,7 @@ func (a *Accounts) effectsOfChange(ctx context.Context, u *userRecord, was userS
 	if err != nil {
 		return nil, err
 	}
+	changes = append(changes, u.lockChanges(u.allKeys())...)
 	if was.disabled && !u.Disabled {
 		changes = append(changes, a.mark(signOutsName(u.ID)))
 	}
@@ -44,5 +45,6 @@ func (a *Accounts) effectsOfChange(ctx context.Context, u *userRecord, was userS
 // effectsOfDelete returns the changes that go with deleting a user, except those of indexes.
 func (a *Accounts) effectsOfDelete(ctx context.Context, u *userRecord, was userState) ([]cluster.RecordChange, error) {
 	changes, err := a.keyChanges(ctx, u, was.keys, nil)
+	changes = append(changes, u.lockChanges(nil)...)
 	return append(changes, removal(signOutsName(u.ID)), removal(spelledName(u.Email))), err
 }

@@ -31,6 +31,9 @@ func (a *Accounts) userOf(ctx context.Context, r cluster.Record) (*userRecord, e
 		return nil, err
 	}
 	u.epoch = r.Epoch
+	if err := a.readKeyLocks(ctx, u); err != nil {
+		return nil, err
+	}
 	if !format1.MayBeFirstUser(r.Value) {
 		return u, nil
 	}

@@ -58,7 +58,8 @@ type userRecord struct {
 	epoch  cluster.Epoch // of the record
 	sealed bool          // sealingKey has sealed a secret: store the record with its guard
 
-	sealingKey *clusterKey
+	sealingKey  *clusterKey
+	storedLocks []string // the names of the records that lock its keys (key_lock.go)
 }
 
 // keySetRecord is a key set: see [Account].
@@ -77,6 +78,8 @@ type keyRecord struct {
 	Expires      time.Time `json:"expires,omitzero"`   // from version 2
 	Inactive     bool      `json:"inactive,omitempty"` // from version 4
 	SealedSecret []byte    `json:"sealed_secret"`      // see sealer; sealedBytes for a generated secret
+
+	locked bool // the operator has made it inactive (key_lock.go)
 }
 
 func (u *userRecord) encode() []byte { return control.Append(nil, userKinds[u.version()-1], u) }

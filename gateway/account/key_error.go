@@ -17,6 +17,7 @@ type KeyError struct {
 	Account cluster.UserID // of User; 0 = not known
 	Name    string         // of User; "" = not known
 	Parent  string         // the access key from which a temporary key stems; "" = none
+	Locked  bool           // the operator has disabled this very key
 }
 
 func (e *KeyError) Error() string { return e.Err.Error() }
@@ -25,7 +26,7 @@ func (e *KeyError) Error() string { return e.Err.Error() }
 func (e *KeyError) Unwrap() error { return e.Err }
 
 // refuse returns s3.ErrInvalidAccessKeyID for a key of the user.
-func (u *userRecord) refuse(reason string) error {
+func (u *userRecord) refuse(reason string) *KeyError {
 	e := &KeyError{Err: s3.ErrInvalidAccessKeyID, Reason: reason, User: u.ID, Account: cmp.Or(u.Account, u.ID),
 		Name: u.Email}
 	if u.Details != nil {

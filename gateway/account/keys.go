@@ -2,12 +2,10 @@ package account
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -297,117 +295,4 @@ func (a *Accounts) checkFree(ctx context.Context, after, before []string) error 
 		}
 	}
 	return nil
-}
-
-// How exactly the last use of a key is known. Each gateway stores it so often at most.
-const usedEvery = 4 * time.Hour
-
-// usedKeys are the access keys whose last use this process has stored.
-type usedKeys struct {
-	mu      sync.RWMutex
-	m       map[string]time.Time // when they were used
-	waiting []string             // not stored yet
-	storing bool                 // a goroutine runs storeUsed
-	closed  bool
-	done    sync.WaitGroup
-}
-
-// maxUsedChanges bounds the keys that are stored at once.
-const maxUsedChanges = 100
-
-// Used notes that an access key was used. A goroutine stores it, unless this process did so in the
-// last hours.
-func (a *Accounts) Used(accessKey string) {
-	now := a.now()
-	a.used.mu.RLock()
-	last, known := a.used.m[accessKey]
-	a.used.mu.RUnlock()
-	if known && now.Sub(last) < usedEvery {
-		return
-	}
-	a.used.mu.Lock()
-	defer a.used.mu.Unlock()
-	if last, known := a.used.m[accessKey]; known && now.Sub(last) < usedEvery || a.used.closed {
-		return
-	}
-	if len(a.used.waiting) >= maxCached {
-		return // the name server does not answer
-	}
-	if a.used.m == nil {
-		a.used.m = map[string]time.Time{}
-	}
-	makeRoom(a.used.m, accessKey, maxCached, func(last time.Time) bool { return now.Sub(last) >= usedEvery })
-	key := strings.Clone(accessKey)
-	a.used.m[key] = now
-	a.used.waiting = append(a.used.waiting, key)
-	if !a.used.storing {
-		a.used.storing = true
-		a.used.done.Go(a.storeUsed)
-	}
-}
-
-// storeUsed stores the waiting keys. Errors do no harm: these keys are noted again after a minute.
-func (a *Accounts) storeUsed() {
-	for {
-		a.used.mu.Lock()
-		keys := a.used.waiting[:min(len(a.used.waiting), maxUsedChanges)]
-		a.used.waiting = a.used.waiting[len(keys):]
-		if len(keys) == 0 {
-			a.used.storing = false
-			a.used.mu.Unlock()
-			return
-		}
-		a.used.mu.Unlock()
-		if now := a.now(); a.storeUse(keys, now) != nil {
-			a.used.mu.Lock()
-			for _, k := range keys {
-				a.used.m[k] = now.Add(time.Minute - usedEvery)
-			}
-			a.used.mu.Unlock()
-		}
-	}
-}
-
-// storeUse stores that keys were used, unless another gateway has just done so.
-func (a *Accounts) storeUse(keys []string, now time.Time) error {
-	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
-	defer cancel()
-	var changes []cluster.RecordChange
-	for _, k := range keys {
-		last, err := a.LastUse(ctx, k)
-		if err != nil && !errors.Is(err, fault.Corrupt) {
-			return err
-		}
-		if now.Sub(last) >= usedEvery/2 {
-			changes = append(changes, cluster.RecordChange{Name: keyRecordName(usedPrefix, k), Expect: cluster.AnyEpoch,
-				Value: binary.LittleEndian.AppendUint64(nil, uint64(now.UnixMilli()))})
-		}
-	}
-	if len(changes) == 0 {
-		return nil
-	}
-	return a.apply(ctx, changes)
-}
-
-// Close waits until the last use of keys is stored. Only processes that call Used need it.
-func (a *Accounts) Close() {
-	a.used.mu.Lock()
-	a.used.closed = true
-	a.used.mu.Unlock()
-	a.used.done.Wait()
-}
-
-// LastUse returns when an access key was last used, to some hours, or the zero time.
-func (a *Accounts) LastUse(ctx context.Context, accessKey string) (time.Time, error) {
-	r, err := a.record(ctx, keyRecordName(usedPrefix, accessKey))
-	if errors.Is(err, fault.NotFound) {
-		return time.Time{}, nil
-	}
-	if err != nil {
-		return time.Time{}, err
-	}
-	if len(r.Value) != 8 {
-		return time.Time{}, fault.New(fault.Corrupt, "account: record %s has %d bytes, want 8", r.Name, len(r.Value))
-	}
-	return time.UnixMilli(int64(binary.LittleEndian.Uint64(r.Value))).UTC(), nil
 }

@@ -131,11 +131,18 @@ func TestLastUse(t *testing.T) {
 		first := time.Now()
 		a.Used(key)
 		synctest.Wait()
-		time.Sleep(time.Hour)
+		time.Sleep(59 * time.Second)
 		a.Used(key)
 		synctest.Wait()
 		used(first)
-		time.Sleep(usedEvery)
+		time.Sleep(time.Second) // the next minute begins
+		a.Used(key)
+		synctest.Wait()
+		used(time.Now())
+		if all, next, err := a.LastUses(t.Context(), "", 0); err != nil || next != "" || !all[key].Equal(time.Now()) {
+			t.Errorf("all last uses: %v, %q, %v", all, next, err)
+		}
+		time.Sleep(time.Hour)
 		f.users.set(func() { f.users.down = fault.New(fault.Unavailable, "down") })
 		a.Used(key)
 		synctest.Wait()

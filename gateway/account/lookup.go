@@ -179,6 +179,10 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 	}
 	holder, k := u.key(key)
 	switch {
+	case k.locked:
+		refused := u.refuse("The access key is disabled by the operator.")
+		refused.Locked = true
+		return f, refused
 	case k.Inactive:
 		return f, u.refuse("The access key is disabled.")
 	case !k.works(a.now()):

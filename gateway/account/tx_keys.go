@@ -25,8 +25,10 @@ type keyNotes struct {
 // application key has the settings of its key set.
 func (u *userRecord) entityKeys() (all []entity.Key) {
 	add := func(k entity.Key, records []keyRecord) {
+		setDisabled := k.Locked
 		for _, r := range records {
 			k.AccessKey, k.Created, k.Expires, k.Inactive = r.AccessKey, r.Created, r.Expires, r.Inactive
+			k.Locked = setDisabled || r.locked
 			all = append(all, k)
 		}
 	}
@@ -128,6 +130,12 @@ func (t *Tx) SetKey(user *entity.Entity, k entity.Key) error {
 	}
 	if err := n.Check(t.a.now()); err != nil {
 		return err
+	}
+	if r.locked && k.Locked { // the lock stays with this key, and does not spread to its key set
+		k.Inactive = true
+		k.Locked = holder != nil && holder.Disabled
+	} else {
+		r.locked = false
 	}
 	if holder != nil {
 		if err := holder.describe(&k); err != nil {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"ostor/discovery"
 	"ostor/gateway/account"
 	"ostor/gateway/audit"
+	"ostor/gateway/internal/footprint"
 	"ostor/gateway/limits"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -27,6 +29,24 @@ func WithCaller(ctx context.Context, e audit.Entry) context.Context {
 // look returns what will be changed, without secrets.
 type look func(ctx context.Context) (any, error)
 
+// seen is what a look returns for something that an intruder could leave behind.
+type seen struct {
+	value any // for the audit log
+	print footprint.Print
+}
+
+func valueOf(found any) any {
+	if s, ok := found.(seen); ok {
+		return s.value
+	}
+	return found
+}
+
+func printOf(found any) footprint.Print {
+	s, _ := found.(seen)
+	return s.print
+}
+
 const lookTimeout = 5 * time.Second
 
 // change makes a change between two lines of the audit log. They have what now returns before and
@@ -37,7 +57,7 @@ func (m *Manager) change(ctx context.Context, action, subject string, now look, 
 	}
 	e, _ := ctx.Value(callerKey{}).(audit.Entry)
 	e.Action, e.Subject = action, subject
-	end, err := m.Audit.Begin(ctx, e)
+	change, err := m.Audit.Start(ctx, e)
 	if err != nil {
 		return err
 	}
@@ -45,7 +65,7 @@ func (m *Manager) change(ctx context.Context, action, subject string, now look, 
 	if err != nil {
 		before = nil
 		if !isMissing(err) && !errors.Is(err, fault.Corrupt) { // a change can repair what is damaged
-			end(nil, nil, err)
+			change.End(nil, nil, err)
 			return err
 		}
 	}
@@ -56,7 +76,11 @@ func (m *Manager) change(ctx context.Context, action, subject string, now look, 
 	if lerr != nil {
 		after = nil
 	}
-	end(before, after, err)
+	change.Effects = footprint.Effects(printOf(before), printOf(after))
+	if lerr != nil && !isMissing(lerr) {
+		change.Effects = []footprint.Effect{{Spot: footprint.Thing{Kind: footprint.Unknown}.Whole()}}
+	}
+	change.End(valueOf(before), valueOf(after), err)
 	return err
 }
 
@@ -67,7 +91,8 @@ func (m *Manager) lookUser(id cluster.UserID) look {
 		if err != nil {
 			return nil, err
 		}
-		return userOf(&u, false), nil
+		_, p, err := m.Accounts.Footprint(ctx, 0, id)
+		return seen{userOf(&u, false), p}, err
 	}
 }
 
@@ -116,14 +141,17 @@ func (m *Manager) ChangeUser(ctx context.Context, id cluster.UserID, expect clus
 
 // changeGroup makes a change of a group.
 func (m *Manager) changeGroup(ctx context.Context, action, name string, do func() error) error {
-	now := func(ctx context.Context) (any, error) {
+	return m.change(ctx, action, name, m.lookGroup(name), do)
+}
+
+func (m *Manager) lookGroup(name string) look {
+	return func(ctx context.Context) (any, error) {
 		g, err := m.Accounts.Group(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		return g, nil
+		return seen{g, footprint.Of(footprint.Thing{Kind: footprint.OperatorGroup, Name: name}, []any{g.Policy})}, nil
 	}
-	return m.change(ctx, action, name, now, do)
 }
 
 // PutGroup makes a group or changes its policy.
@@ -214,15 +242,16 @@ func (m *Manager) DeleteAccount(ctx context.Context, id cluster.UserID, name str
 // ChangeDefaults changes the limits of users and buckets that have none of their own.
 func (m *Manager) ChangeDefaults(ctx context.Context, expect cluster.Epoch, c *DefaultsChange) (
 	d limits.Defaults, epoch cluster.Epoch, err error) {
-	now := func(ctx context.Context) (any, error) {
-		d, _, err := m.Accounts.Defaults(ctx)
-		return d, err
-	}
-	err = m.change(ctx, "change-defaults", "", now, func() (err error) {
+	err = m.change(ctx, "change-defaults", "", m.lookDefaults, func() (err error) {
 		d, epoch, err = m.Accounts.ChangeDefaults(ctx, expect, c.User, c.Bucket)
 		return err
 	})
 	return d, epoch, err
+}
+
+func (m *Manager) lookDefaults(ctx context.Context) (any, error) {
+	d, _, err := m.Accounts.Defaults(ctx)
+	return seen{d, footprint.Of(footprint.Thing{Kind: footprint.Defaults}, []any{d})}, err
 }
 
 // DeleteTraffic deletes the counts of a period.
@@ -233,22 +262,28 @@ func (m *Manager) DeleteTraffic(ctx context.Context, name string) error {
 
 // ChangeSettings changes settings of the cluster.
 func (m *Manager) ChangeSettings(ctx context.Context, changes ...discovery.Setting) error {
-	now := func(context.Context) (any, error) {
-		s, err := m.Settings.LoadSettings()
-		values := map[string]string{}
-		for _, setting := range s.All() {
-			for _, c := range changes {
-				if c.Key == setting.Key {
-					values[c.Key] = setting.Value
-				}
-			}
-		}
-		return values, err
+	var names []string
+	for _, c := range changes {
+		names = append(names, c.Key)
 	}
-	return m.change(ctx, "change-settings", "", now, func() error {
+	return m.change(ctx, "change-settings", "", m.lookSettings(names...), func() error {
 		_, err := m.Settings.PutSettings(changes...)
 		return err
 	})
+}
+
+func (m *Manager) lookSettings(names ...string) look {
+	return func(context.Context) (any, error) {
+		s, err := m.Settings.LoadSettings()
+		values, p := map[string]string{}, footprint.Print{}
+		for _, setting := range s.All() {
+			if slices.Contains(names, setting.Key) {
+				values[setting.Key] = setting.Value
+				p.Add(footprint.Thing{Kind: footprint.Setting, Name: setting.Key}.Whole(), setting.Value)
+			}
+		}
+		return seen{values, p}, err
+	}
 }
 
 // lookBucket returns a bucket as the audit log shows it.
@@ -258,6 +293,7 @@ func (m *Manager) lookBucket(name string) look {
 		if err != nil {
 			return nil, err
 		}
-		return bucketOf(&b)
+		shown, err := bucketOf(&b)
+		return seen{shown, footprint.OfBucket(&b)}, err
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"ostor/internal/fault"
 	"ostor/internal/text/escape"
@@ -58,6 +59,10 @@ func Call[R any](ctx context.Context, send Sender, method, path, ifMatch string,
 // noEndpoint explains a reply that does not come from the management API.
 const noEndpoint = "this is no S3 endpoint of ostor, because it has no management API: check the host name and " +
 	"the port, and use the address of S3, not the console's address"
+
+// LacksRoute reports whether an error of [Call] says that the endpoint does not know the request.
+// It may run an older release.
+func LacksRoute(err error) bool { return err != nil && strings.HasPrefix(err.Error(), noEndpoint) }
 
 // problem returns the error in a reply.
 func problem(status int, text []byte) error {

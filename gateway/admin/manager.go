@@ -111,6 +111,7 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 	c.Transformers = append(c.Transformers, briefError)
 	api := humago.NewWithPrefix(mux, Prefix, c)
 	m.registerUsers(api)
+	m.registerKeys(api)
 	m.registerAccounts(api)
 	m.registerNames(api)
 	m.registerRights(api)

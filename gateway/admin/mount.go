@@ -78,12 +78,17 @@ const (
 // readMount calls read, but does not wait for a mount that hangs. The goroutine of read ends when
 // the mount answers. There are maxMountReads at most.
 func readMount[T any](ctx context.Context, m *Manager, read func() (T, error)) (T, error) {
+	return readMountWithin(ctx, m, mountWait, read)
+}
+
+// readMountWithin is readMount for a read that may take another time.
+func readMountWithin[T any](ctx context.Context, m *Manager, wait time.Duration, read func() (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error
 	}
 	var none T
-	ctx, cancel := context.WithTimeout(ctx, mountWait)
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	done := make(chan result, 1)
 	select {

@@ -15,7 +15,7 @@ import (
 // FindWho is [Manager.FindWho] through the API.
 func FindWho(ctx context.Context, send Sender, text string) (Who, error) {
 	w, _, err := Call[Who](ctx, send, http.MethodGet, "/who?is="+url.QueryEscape(text), "", nil)
-	if errors.Is(err, fault.NotFound) && strings.HasPrefix(err.Error(), noEndpoint) {
+	if errors.Is(err, fault.NotFound) && LacksRoute(err) {
 		err = fault.New(fault.NotFound, "the endpoint does not look up names: it is no S3 endpoint of ostor, or it "+
 			"runs a release before 0.5.0, for which there is ostor admin")
 	}

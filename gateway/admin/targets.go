@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"ostor/gateway/account"
+	"ostor/gateway/internal/footprint"
 	"ostor/gateway/notify"
 
 	"ostor/internal/fault"
@@ -83,14 +84,18 @@ func (m *Manager) registerTargets(api huma.API) {
 
 // changeTarget makes a change of a target.
 func (m *Manager) changeTarget(ctx context.Context, action, name string, do func() error) error {
-	now := func(ctx context.Context) (any, error) {
+	return m.change(ctx, action, name, m.lookTarget(name), do)
+}
+
+func (m *Manager) lookTarget(name string) look {
+	return func(ctx context.Context) (any, error) {
 		t, err := m.Accounts.Target(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		return targetOf(&t), nil
+		shown := targetOf(&t)
+		return seen{shown, footprint.Of(footprint.Thing{Kind: footprint.Target, Name: name}, shown)}, nil
 	}
-	return m.change(ctx, action, name, now, do)
 }
 
 // PutTarget defines a target or replaces it.

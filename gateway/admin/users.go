@@ -52,8 +52,9 @@ type Key struct {
 	SecretKey string     `json:"secretKey,omitempty" doc:"Only in the reply to the request that made the key."`
 	Created   time.Time  `json:"created"`
 	Expires   *time.Time `json:"expires,omitempty" doc:"The key is refused from then on."`
-	Inactive  bool       `json:"inactive,omitempty" doc:"The customer has switched the key off."`
-	LastUsed  *time.Time `json:"lastUsed,omitempty" doc:"To some hours. Only in the reply about a single user."`
+	Inactive  bool       `json:"inactive,omitempty" doc:"The customer or the operator has switched the key off."`
+	Disabled  bool       `json:"disabled,omitempty" doc:"The operator has, and the customer cannot undo it."`
+	LastUsed  *time.Time `json:"lastUsed,omitempty" doc:"Right to the minute. Only in the reply about one user."`
 }
 
 // UserPage is a page of users.
@@ -88,7 +89,7 @@ func keysOf(keys []account.KeyPair, secrets bool) []Key {
 }
 
 func keyOf(k *account.KeyPair, secret bool) Key {
-	out := Key{AccessKey: k.AccessKey, Created: k.Created, Inactive: k.Inactive}
+	out := Key{AccessKey: k.AccessKey, Created: k.Created, Inactive: k.Inactive, Disabled: k.Locked}
 	if secret {
 		out.SecretKey = k.Secret
 	}

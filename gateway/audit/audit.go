@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/gateway/internal/footprint"
 	"ostor/gateway/internal/held"
 	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
@@ -43,6 +44,11 @@ type Entry struct {
 	After   json.RawMessage `json:"after,omitempty"`
 	Error   string          `json:"error,omitempty"`
 	Skipped int64           `json:"skipped,omitempty"` // refused requests since the last line that got none
+	// AccessKey has signed the request. If it is a temporary key, ParentKey has asked for it.
+	AccessKey string `json:"accessKey,omitempty"`
+	ParentKey string `json:"parentKey,omitempty"`
+	// Effects says what exactly the change has altered. Only its second line has them.
+	Effects []footprint.Effect `json:"effects,omitempty"`
 	// Previous is the SHA-256 of the line before, "" in the first line of a host.
 	Previous string `json:"previous"`
 }
@@ -82,11 +88,20 @@ func New(fsys fsbackend.FS, host cluster.HostID, send func(line []byte), log *sl
 		refused: map[string]time.Time{}}
 }
 
-// Begin stores that a change follows. The caller makes the change only if the error is nil, and
-// then calls end, which stores the second line. end copies everything else from e.
+// Change is a change whose first line is stored.
+type Change struct {
+	Effects []footprint.Effect // for the second line
+
+	log   *Log
+	ctx   context.Context
+	entry Entry
+}
+
+// Start stores that a change follows. The caller makes the change only if the error is nil, and
+// then calls [Change.End].
 //
 // On a full disk, deletions go on without the log, because they are the way out.
-func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, failure error), err error) {
+func (l *Log) Start(ctx context.Context, e Entry) (*Change, error) {
 	e.ID = cluster.NewObjectID().String()
 	e.State = Begun
 	if err := l.write(ctx, e); err != nil {
@@ -95,19 +110,38 @@ func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, f
 		}
 		l.failed(&e, err)
 	}
-	return func(before, after any, failure error) {
-		e.State = Done
-		if failure != nil {
-			e.State, e.Error, after = Failed, failure.Error(), nil
-		}
-		var berr, aerr error
-		e.Before, berr = content(before)
-		e.After, aerr = content(after)
-		// A line without its content is better than no line.
-		if err := errors.Join(berr, aerr, l.write(afterwards(ctx), e)); err != nil {
-			l.failed(&e, err) // the change was made, so its caller must get the result
-		}
-	}, nil
+	return &Change{log: l, ctx: ctx, entry: e}, nil
+}
+
+// End stores the second line of the change.
+func (c *Change) End(before, after any, failure error) {
+	e := c.entry
+	e.State, e.Effects = Done, c.Effects
+	if failure != nil {
+		e.State, e.Error, after = Failed, failure.Error(), nil
+	}
+	var berr, aerr error
+	e.Before, berr = content(before)
+	e.After, aerr = content(after)
+	// A line without its content is better than no line.
+	if err := errors.Join(berr, aerr, c.log.write(afterwards(c.ctx), e)); err != nil {
+		c.log.failed(&e, err) // the change was made, so its caller must get the result
+	}
+}
+
+// Begin is Start for a change without effects. end is its [Change.End].
+func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, failure error), err error) {
+	c, err := l.Start(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	return c.End, nil
+}
+
+// SignedWith reports whether an access key has signed the request, or a temporary key that stems
+// from it.
+func (e *Entry) SignedWith(accessKey string) bool {
+	return accessKey != "" && (e.AccessKey == accessKey || e.ParentKey == accessKey)
 }
 
 // ViaRepair marks the lines of object servers. Their After says what was damaged.

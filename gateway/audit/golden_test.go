@@ -10,6 +10,13 @@ import (
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	e := goldentest.Full[Entry]()
+	checkGolden(t, "lines-with-keys", *e)
+	e.AccessKey, e.ParentKey, e.Effects = "", "", nil
+	checkGolden(t, "lines", *e)
+}
+
+func checkGolden(t *testing.T, name string, e Entry) {
+	t.Helper()
 	var lines []byte
 	for _, e.State = range []State{Begun, Done} {
 		line, err := encode(e)
@@ -18,5 +25,5 @@ func TestGolden(t *testing.T) {
 		}
 		lines, e.Previous = append(append(lines, line...), '\n'), hash(line)
 	}
-	goldentest.Check(t, "lines", lines)
+	goldentest.Check(t, name, lines)
 }

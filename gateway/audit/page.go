@@ -24,6 +24,8 @@ type Query struct {
 	Text     string    // somewhere in the entry, also in what was changed; case does not matter
 	Limit    int       // entries
 	Next     string    // Page.Next of the page before; "" = begin with the newest entry
+
+	AccessKey string // see [Entry.SignedWith]; "" = any
 }
 
 // Page is a page of entries, the newest first.
@@ -100,6 +102,9 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 // Page is ReadPage for the logs that l is one of.
 func (l *Log) Page(q Query) (Page, error) { return ReadPage(l.fs, q) }
 
+// Read is [Read] for the logs that l is one of.
+func (l *Log) Read(fn func(host string, e *Entry) error) ([]*Chain, error) { return Read(l.fs, fn) }
+
 func scanned(logs []*backward) (n int64) {
 	for _, l := range logs {
 		n += l.read
@@ -112,11 +117,17 @@ func (q *Query) matches(e *Entry, line []byte) bool {
 		q.User != "" && e.User != q.User || q.Action != "" && e.Action != q.Action {
 		return false
 	}
+	if q.AccessKey != "" && !e.SignedWith(q.AccessKey) {
+		return false
+	}
 	if q.Text == "" {
 		return true
 	}
 	if at := bytes.LastIndex(line, []byte(`,"previous":`)); at > 0 {
 		line = line[:at]
+	}
+	if at := bytes.LastIndex(line, []byte(`,"effects":[{"kind":`)); at > 0 && len(e.Effects) > 0 {
+		line = line[:at] // its digests would match by chance
 	}
 	return bytes.Contains(bytes.ToLower(line), []byte(strings.ToLower(q.Text)))
 }

@@ -34,12 +34,17 @@ func (t *Tx) commit() error {
 	e := t.caller.Entry
 	e.Action, e.Subject = strings.Join(t.actions, " "), strings.Join(slices.Compact(arns), " ")
 	was, is := t.logged(before, after), t.logged(after, before)
-	end, err := t.service.Audit.Begin(t.ctx, e)
+	effects, err := t.store.Effects()
 	if err != nil {
 		return err
 	}
+	change, err := t.service.Audit.Start(t.ctx, e)
+	if err != nil {
+		return err
+	}
+	change.Effects = effects
 	err = t.store.Commit(t.ctx)
-	end(was, is, err)
+	change.End(was, is, err)
 	return err
 }
 

@@ -65,7 +65,7 @@ func errNoKey(accessKey string) error {
 	return fault.New(fault.NotFound, "the access key %.128q cannot be found", accessKey)
 }
 
-// LastUse returns when a key from [Tx.Keys] was last used, to some hours, or the zero time.
+// LastUse returns when a key from [Tx.Keys] was last used, to the minute, or the zero time.
 func (t *Tx) LastUse(k entity.Key) (time.Time, error) {
 	return t.service.Accounts.LastUse(t.ctx, k.AccessKey)
 }

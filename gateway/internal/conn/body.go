@@ -89,11 +89,15 @@ type Body struct {
 	Bytes    int64          // that were read
 	End      time.Time      // when the body ended or broke off; zero before
 	Waited   time.Duration  // for the client
+	Guard    Guard          // nil = none
 
 	place   *fair.Place
 	held    *held.Request
 	chunked bool // net/http returns from a read only when the buffer is full or a chunk ends
 }
+
+// Guard can end a transfer. It is asked after each read, so it must be cheap.
+type Guard interface{ Check() error }
 
 // NewBody returns the body of a request that has a place in the queue.
 func NewBody(r *http.Request, place *fair.Place, h *held.Request) Body {
@@ -115,6 +119,11 @@ func (b *Body) Read(p []byte) (int, error) {
 	begin := Elapsed()
 	n, err := b.ReadCloser.Read(p)
 	b.Waited += Elapsed() - begin
+	if b.Guard != nil {
+		if refused := b.Guard.Check(); refused != nil {
+			n, err = 0, refused
+		}
+	}
 	if len(b.Paces) > 0 {
 		b.Paces.Moved(n)
 	}

@@ -1,0 +1,137 @@
+package account
+
+import (
+	"context"
+	"errors"
+	"maps"
+
+	"ostor/gateway/internal/footprint"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/iam/entity"
+)
+
+// Footprint returns an entity with its print, which includes the keys of a user. account is needed
+// only for groups, policies and identity providers. It returns fault.NotFound if there is no such
+// entity.
+func (a *Accounts) Footprint(ctx context.Context, account, id cluster.UserID) (
+	*entity.Entity, footprint.Print, error) {
+	if e := entity.BuiltInByID(id); e != nil {
+		return e, footprintOf(e), nil
+	}
+	u, err := a.read(ctx, id)
+	if err == nil {
+		return u.entity(), u.footprint(), nil
+	}
+	if !errors.Is(err, fault.NotFound) || account == 0 {
+		return nil, nil, err
+	}
+	r, err := a.record(ctx, entityName(account, id))
+	if err != nil {
+		return nil, nil, err
+	}
+	e, err := decodeEntity(r.Name, r.Value)
+	if err != nil {
+		return nil, nil, err
+	}
+	return e, footprintOf(e), nil
+}
+
+// Effects returns what Commit would alter.
+func (t *Tx) Effects() ([]footprint.Effect, error) {
+	before, after := footprint.Print{}, footprint.Print{}
+	for _, s := range t.changed() {
+		if s.epoch != 0 {
+			if err := s.addFootprint(before, s.value); err != nil {
+				return nil, err
+			}
+		}
+		if !s.deleted {
+			if err := s.addFootprint(after, s.encode()); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return footprint.Effects(before, after), nil
+}
+
+// addFootprint adds the print of a record of the entity. It decodes the record, so that the digests
+// are the same as when the record is read later.
+func (s *staged) addFootprint(to footprint.Print, record []byte) error {
+	if s.user != nil {
+		u, err := decodeUser(userName(s.e.ID), record)
+		if err != nil {
+			return err
+		}
+		maps.Copy(to, u.footprint())
+		return nil
+	}
+	e, err := decodeEntity(entityName(s.e.Owner, s.e.ID), record)
+	if err != nil {
+		return err
+	}
+	maps.Copy(to, footprintOf(e))
+	return nil
+}
+
+func thingOf(e *entity.Entity) footprint.Thing {
+	t := footprint.Thing{Kind: footprint.Kind(e.Kind), Account: e.Owner.String(), ID: e.ID.String()}
+	if e.IsRoot() {
+		t.Kind = footprint.Account
+	}
+	return t
+}
+
+// footprintOf returns the print of what a customer says about an entity, without its keys.
+func footprintOf(e *entity.Entity) footprint.Print {
+	t := thingOf(e)
+	p := footprint.Of(t, true)
+	add := func(part, item string, value any) { p.Add(footprint.Spot{Thing: t, Part: part, Item: item}, value) }
+	add("name", "", e.Path+e.Name)
+	add(footprint.State, "", e.Disabled())
+	add("tags", "", e.Tags)
+	add("own-keys", "", e.OwnKeys)
+	add("sign-on", "", e.Link)
+	add("document", "", e.Versions.Current().Text)
+	add("audiences", "", e.Issuer.Audiences)
+	if e.Boundary != 0 {
+		add("boundary", "", e.Boundary.String())
+	}
+	if e.Kind == entity.Role {
+		add(footprint.Trust, "", []any{e.Trust.Text, e.Trust.Principals, e.Trust.Seconds})
+	}
+	for _, inline := range e.Inline {
+		add(footprint.InlinePolicy, inline.Name, inline.Text)
+	}
+	for _, id := range e.Attached {
+		add(footprint.AttachedPolicy, id.String(), true)
+	}
+	for _, id := range e.Groups {
+		add(footprint.Membership, id.String(), true)
+	}
+	return p
+}
+
+// footprint returns the print of a user and their keys.
+func (u *userRecord) footprint() footprint.Print {
+	e := u.entity()
+	t, p := thingOf(e), footprintOf(e)
+	p.Add(footprint.Spot{Thing: t, Part: "operator-policy"}, u.Policy)
+	p.Add(footprint.Spot{Thing: t, Part: "operator-groups"}, u.Groups)
+	p.Add(footprint.Spot{Thing: t, Part: "limits"}, u.Limits)
+	p.Add(footprint.Spot{Thing: t, Part: footprint.Trusts}, u.Trusts)
+	for _, set := range append([]keySetRecord{{Keys: u.Keys}}, u.KeySets...) {
+		for _, k := range set.Keys {
+			key := footprint.Thing{Kind: footprint.Key, Account: t.Account, ID: t.ID, Name: k.AccessKey}
+			p.Add(key.Whole(), k.Created.UnixMilli())
+			// A digest of the secret itself would let readers of the log guess a weak one.
+			p.Add(footprint.Spot{Thing: key, Part: footprint.Secret}, k.SealedSecret)
+			p.Add(footprint.Spot{Thing: key, Part: footprint.State}, k.Inactive || set.Disabled)
+			p.Add(footprint.Spot{Thing: key, Part: "policy"}, set.Policy)
+			if !k.Expires.IsZero() {
+				p.Add(footprint.Spot{Thing: key, Part: "expiry"}, k.Expires.UnixMilli())
+			}
+		}
+	}
+	return p
+}

@@ -1,0 +1,128 @@
+package account
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// The operator disables a key that has leaked. The key is then inactive and locked.
+//
+//  1. Only the operator enables, changes or deletes a locked key.
+//
+//     Why: the thief may have made a second key of the account, and would enable the first one
+//     with it.
+//
+//  2. The lock is a record of its own, which changes in one batch with the record of the user.
+//
+//     Why: a new field needs a new version of the user's record. During an upgrade, the older
+//     gateways would then refuse all keys of the account.
+//
+//  3. A lock counts only while its key is inactive.
+//
+//     Why: a gateway of 0.5.0 can enable or delete the key, and leaves the lock.
+
+func keyLockName(user cluster.UserID, accessKey string) string {
+	return keyRecordName(directory+"locked-"+user.String()+":", accessKey)
+}
+
+// SetKeyDisabled disables or enables an access key for the operator. Enabling also undoes what the
+// customer has switched off. It returns fault.NotFound when the user does not have the key.
+func (a *Accounts) SetKeyDisabled(ctx context.Context, id cluster.UserID, accessKey string, disabled bool) error {
+	_, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
+		_, k := u.key(accessKey)
+		if k == nil {
+			return errNoKey(id, accessKey)
+		}
+		k.Inactive, k.locked = disabled, disabled
+		return nil
+	})
+	return err
+}
+
+// Reissue describes the key that takes the place of another one.
+type Reissue struct {
+	AccessKey string     // the old key
+	Expires   *time.Time // nil = as the old key; zero = never
+}
+
+// ReissueKey ends an access key, and gives its holder a new random one in the same step. The new
+// key is in the same key set, so the same policies restrict it.
+//
+// The old key is deleted. Only a chosen access key stays as a disabled key, if there is room for
+// it. Otherwise the setting or the file that has chosen it would make it again, with its secret.
+func (a *Accounts) ReissueKey(ctx context.Context, id cluster.UserID, r Reissue) (made KeyPair, err error) {
+	_, err = a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
+		set, old := u.key(r.AccessKey)
+		if old == nil {
+			return errNoKey(id, r.AccessKey)
+		}
+		n := NewKey{Expires: old.Expires}
+		if r.Expires != nil {
+			n.Expires = *r.Expires
+		} else if !n.Expires.IsZero() && !a.now().Before(n.Expires) {
+			return fault.New(fault.Invalid, "the access key %s has expired: say when the new one expires", r.AccessKey)
+		}
+		if err := n.Check(a.now()); err != nil {
+			return err
+		}
+		keys := &u.Keys
+		if set != nil {
+			keys = &set.Keys
+		}
+		old.Inactive, old.locked = true, true
+		made = a.makeKey(u, keys, n) // while the old key is there, so that the new one gets another name
+		if IsGenerated(r.AccessKey) || len(*keys) > maxKeys {
+			*keys = slices.DeleteFunc(*keys, func(k keyRecord) bool { return k.AccessKey == r.AccessKey })
+		}
+		return nil
+	})
+	if err != nil {
+		return KeyPair{}, err
+	}
+	return made, nil
+}
+
+// readKeyLocks marks the locked keys of a user. It reads nothing if all keys are active (rule 3).
+func (a *Accounts) readKeyLocks(ctx context.Context, u *userRecord) error {
+	if !u.hasInactiveKey() {
+		return nil
+	}
+	err := a.eachPage(ctx, keyLockName(u.ID, ""), func(page []cluster.Record) error {
+		for i := range page {
+			u.storedLocks = append(u.storedLocks, page[i].Name)
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("account: read the disabled keys of user %s: %w", u.ID, err)
+	}
+	for _, keys := range u.holders() {
+		for i := range *keys {
+			k := &(*keys)[i]
+			k.locked = k.Inactive && slices.Contains(u.storedLocks, keyLockName(u.ID, k.AccessKey))
+		}
+	}
+	return nil
+}
+
+// lockChanges returns the changes that leave a lock for each locked one of keys, and for no other.
+func (u *userRecord) lockChanges(keys []keyRecord) (changes []cluster.RecordChange) {
+	var wanted []string
+	for _, k := range keys {
+		if k.locked {
+			wanted = append(wanted, keyLockName(u.ID, k.AccessKey))
+		}
+	}
+	for _, name := range without(wanted, u.storedLocks) {
+		changes = append(changes, cluster.RecordChange{Name: name, Value: []byte{1}, Expect: cluster.AnyEpoch})
+	}
+	for _, name := range without(u.storedLocks, wanted) {
+		changes = append(changes, removal(name))
+	}
+	return changes
+}

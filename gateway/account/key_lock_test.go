@@ -1,0 +1,89 @@
+package account
+
+import (
+	"encoding/json"
+	"errors"
+	"testing"
+	"time"
+
+	"ostor/gateway/s3"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
+)
+
+// TestLockStaysWithItsKey changes one of the two keys of a key set in a transaction of the
+// operator.
+func TestLockStaysWithItsKey(t *testing.T) {
+	t.Parallel()
+	f, ctx := newFake(), t.Context()
+	a := open(t, f)
+	u := create(t, a, "u@example.com")
+	_, err := a.AddAccount(ctx, u.ID, NewAccount{Name: "app", Keys: []NewKey{{AccessKey: "one"}, {AccessKey: "two"}}})
+	must.Succeed(t, err)
+	must.Succeed(t, a.SetKeyDisabled(ctx, u.ID, "one", true))
+	if stored, err := a.read(ctx, u.ID); err != nil || stored.version() != 4 {
+		t.Fatalf("a gateway of 0.5.0 must be able to read the user: %v", err)
+	}
+	for _, unlock := range []bool{false, true} {
+		tx, err := a.Begin(ctx, u.ID)
+		must.Succeed(t, err)
+		k, _ := tx.Root().Key("one")
+		if other, _ := tx.Root().Key("two"); !k.Locked || other.Locked {
+			t.Fatalf("the keys are %+v", tx.Root().Keys)
+		}
+		k.Description, k.Inactive, k.Locked = "changed", false, !unlock
+		must.Succeed(t, tx.SetKey(tx.Root(), k))
+		must.Succeed(t, tx.Commit(ctx))
+		if _, err := a.Lookup(ctx, "one"); (err == nil) != unlock {
+			t.Errorf("unlock %t: %v", unlock, err)
+		}
+		_, err = a.Lookup(ctx, "two")
+		must.Succeed(t, err)
+	}
+	must.Succeed(t, a.SetKeyDisabled(ctx, u.ID, "two", true))
+	must.Succeed(t, a.RevokeKey(ctx, u.ID, "two"))
+	for name := range f.users.records {
+		if name == keyLockName(u.ID, "one") || name == keyLockName(u.ID, "two") {
+			t.Errorf("%s is left", name)
+		}
+	}
+}
+
+func TestReissueKey(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	a := open(t, newFake())
+	u := create(t, a, "u@example.com")
+	end := time.Now().Add(time.Hour).UTC().Truncate(time.Millisecond)
+	policy := json.RawMessage(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
+	set, err := a.AddAccount(ctx, u.ID, NewAccount{Name: "app", Policy: policy, Keys: []NewKey{{Expires: end}, {}}})
+	must.Succeed(t, err)
+	old := set.Keys[0].AccessKey
+	must.Succeed(t, a.SetKeyDisabled(ctx, u.ID, old, true))
+
+	made, err := a.ReissueKey(ctx, u.ID, Reissue{AccessKey: old})
+	must.Succeed(t, err)
+	c, err := a.Lookup(ctx, made.AccessKey)
+	if err != nil || !c.Restricted || !c.Application || c.Secret != made.Secret || !made.Expires.Equal(end) {
+		t.Errorf("the new key is %+v, and expires at %v: %v", c, made.Expires, err)
+	}
+	if _, err := a.FindKey(ctx, old); !errors.Is(err, fault.NotFound) {
+		t.Errorf("the old key: %v", err)
+	}
+	if made, err = a.ReissueKey(ctx, u.ID, Reissue{AccessKey: made.AccessKey, Expires: &time.Time{}}); err != nil ||
+		!made.Expires.IsZero() {
+		t.Errorf("a permanent key expires at %v: %v", made.Expires, err)
+	}
+
+	// A chosen key stays, so that nothing makes it again.
+	_, err = a.AddAccount(ctx, u.ID, NewAccount{Name: "old", Keys: []NewKey{{AccessKey: "chosen"}}})
+	must.Succeed(t, err)
+	_, err = a.ReissueKey(ctx, u.ID, Reissue{AccessKey: "chosen"})
+	must.Succeed(t, err)
+	if _, err := a.Lookup(ctx, "chosen"); !errors.Is(err, s3.ErrInvalidAccessKeyID) {
+		t.Errorf("the chosen key: %v", err)
+	}
+	if _, err := a.AddKey(ctx, u.ID, NewKey{AccessKey: "chosen"}); !errors.Is(err, fault.Exists) {
+		t.Errorf("making the chosen key again: %v", err)
+	}
+}

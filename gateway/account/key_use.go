@@ -1,0 +1,158 @@
+package account
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// The last use of a key is right to the minute: each gateway stores the first use in each minute of
+// the clock. A use is lost if the name server does not store it, and the key is not used again.
+
+// usedKeys are the access keys whose last use this process has noted.
+type usedKeys struct {
+	mu      sync.RWMutex
+	m       map[string]int64 // the minute of the use, see minuteOf
+	waiting []keyUse         // not stored yet
+	storing bool             // a goroutine runs storeUsed
+	closed  bool
+	done    sync.WaitGroup
+}
+
+type keyUse struct {
+	accessKey string
+	at        time.Time
+}
+
+func minuteOf(t time.Time) int64 { return t.Unix() / 60 }
+
+// maxUsedChanges bounds the keys that are stored at once.
+const maxUsedChanges = 100
+
+// Used notes that an access key was used. A goroutine stores it, unless this process has done so in
+// this minute.
+func (a *Accounts) Used(accessKey string) {
+	now := a.now()
+	minute := minuteOf(now)
+	a.used.mu.RLock()
+	noted := a.used.m[accessKey]
+	a.used.mu.RUnlock()
+	if noted == minute {
+		return
+	}
+	a.used.mu.Lock()
+	defer a.used.mu.Unlock()
+	if a.used.m[accessKey] == minute || a.used.closed {
+		return
+	}
+	if len(a.used.waiting) >= maxCached {
+		return // the name server does not answer
+	}
+	if a.used.m == nil {
+		a.used.m = map[string]int64{}
+	}
+	makeRoom(a.used.m, accessKey, maxCached, func(noted int64) bool { return noted != minute })
+	key := strings.Clone(accessKey)
+	a.used.m[key] = minute
+	a.used.waiting = append(a.used.waiting, keyUse{key, now})
+	if !a.used.storing {
+		a.used.storing = true
+		a.used.done.Go(a.storeUsed)
+	}
+}
+
+// storeUsed stores the waiting uses.
+func (a *Accounts) storeUsed() {
+	for {
+		a.used.mu.Lock()
+		uses := a.used.waiting[:min(len(a.used.waiting), maxUsedChanges)]
+		a.used.waiting = a.used.waiting[len(uses):]
+		if len(uses) == 0 {
+			a.used.storing = false
+			a.used.mu.Unlock()
+			return
+		}
+		a.used.mu.Unlock()
+		_ = a.storeUses(uses) // The first use in a later minute tries again.
+	}
+}
+
+// storeUses stores that keys were used, unless another gateway has done so for the same minute.
+func (a *Accounts) storeUses(uses []keyUse) error {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	latest := map[string]time.Time{} // a batch names each record once
+	for _, use := range uses {
+		latest[use.accessKey] = use.at
+	}
+	var changes []cluster.RecordChange
+	for key, at := range latest {
+		stored, err := a.LastUse(ctx, key)
+		if err != nil && !errors.Is(err, fault.Corrupt) {
+			return err
+		}
+		if minuteOf(stored) < minuteOf(at) {
+			changes = append(changes, cluster.RecordChange{Name: keyRecordName(usedPrefix, key),
+				Expect: cluster.AnyEpoch, Value: binary.LittleEndian.AppendUint64(nil, uint64(at.UnixMilli()))})
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return a.apply(ctx, changes)
+}
+
+// Close waits until the last use of keys is stored. Only processes that call Used need it.
+func (a *Accounts) Close() {
+	a.used.mu.Lock()
+	a.used.closed = true
+	a.used.mu.Unlock()
+	a.used.done.Wait()
+}
+
+// LastUse returns when an access key was last used, to the minute, or the zero time.
+func (a *Accounts) LastUse(ctx context.Context, accessKey string) (time.Time, error) {
+	r, err := a.record(ctx, keyRecordName(usedPrefix, accessKey))
+	if err != nil {
+		return time.Time{}, unlessMissing(err)
+	}
+	return decodeUse(r)
+}
+
+// LastUses is LastUse for a page of up to limit keys that were used (0: 1000). after is "" or the
+// next of the page before, and next is "" after the last page.
+func (a *Accounts) LastUses(ctx context.Context, after string, limit int) (
+	uses map[string]time.Time, next string, err error) {
+	page, more, err := a.list(ctx, usedPrefix, keyRecordName(usedPrefix, after), limit)
+	if err != nil {
+		return nil, "", err
+	}
+	uses = map[string]time.Time{}
+	for _, r := range page {
+		key, err := url.PathUnescape(strings.TrimPrefix(r.Name, usedPrefix))
+		if err != nil {
+			return nil, "", fault.Wrap(fault.Corrupt, err, "account: record %s", r.Name)
+		}
+		if uses[key], err = decodeUse(r); err != nil {
+			return nil, "", err
+		}
+		if more {
+			next = key
+		}
+	}
+	return uses, next, nil
+}
+
+func decodeUse(r cluster.Record) (time.Time, error) {
+	if len(r.Value) != 8 {
+		return time.Time{}, fault.New(fault.Corrupt, "account: record %s has %d bytes, want 8", r.Name, len(r.Value))
+	}
+	return time.UnixMilli(int64(binary.LittleEndian.Uint64(r.Value))).UTC(), nil
+}

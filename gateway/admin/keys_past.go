@@ -1,0 +1,316 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"ostor/gateway/audit"
+	"ostor/gateway/internal/footprint"
+	"ostor/gateway/internal/leftover"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/iam/entity"
+	"ostor/internal/iam/former"
+)
+
+// KeyHistory is what the audit log knows of an access key.
+type KeyHistory struct {
+	Holder  *Who      `json:"holder,omitempty"`
+	Created *KeyEvent `json:"created,omitempty"`
+	Deleted *KeyEvent `json:"deleted,omitempty"`
+}
+
+// KeyEvent says when a change was made, and by whom.
+type KeyEvent struct {
+	Time      time.Time `json:"time"`
+	By        string    `json:"by" doc:"An account or user, or who has run a command on a host."`
+	AccessKey string    `json:"accessKey,omitempty" doc:"That has signed the request."`
+	ParentKey string    `json:"parentKey,omitempty" doc:"If accessKey is temporary: the key that it stems from."`
+}
+
+// Leftovers is what an access key has left behind.
+type Leftovers struct {
+	Items    []Leftover `json:"items" doc:"Keys first, and then the rest by time."`
+	Keys     []string   `json:"keys" doc:"The key, and all keys that stem from it, also deleted ones."`
+	Warnings []string   `json:"warnings" doc:"Why the list may be incomplete."`
+}
+
+// Leftover is a change that still shows in the store.
+type Leftover struct {
+	Kind  string `json:"kind"`
+	Name  string `json:"name,omitempty" doc:"The id, if the name is not known."`
+	ID    string `json:"id,omitempty" doc:"For a key: of its holder."`
+	ARN   string `json:"arn,omitempty" doc:"Of an entity of IAM that exists."`
+	Owner string `json:"owner,omitempty" doc:"The account. For a key: its holder."`
+	Part  string `json:"part,omitempty" doc:"Such as policy or lifecycle. Missing: the whole thing."`
+	Item  string `json:"item,omitempty" doc:"Name of an inline policy or a group, or ARN of an attached policy."`
+
+	Change       string `json:"change" enum:"made,changed,removed"`
+	ChangedSince bool   `json:"changedSince,omitempty" doc:"Somebody else has changed it later."`
+	Disabled     bool   `json:"disabled,omitempty" doc:"The key, account or user is disabled."`
+	KeyEvent
+}
+
+// KeyName names an access key in a path. It may be deleted.
+type KeyName struct {
+	Key string `path:"key" maxLength:"128"`
+}
+
+func (m *Manager) registerKeyPast(api huma.API) {
+	operation(api, "get-key-history", http.MethodGet, "/keys/{key}/history",
+		"Say who has made and deleted an access key. It reads the whole audit log.", http.StatusOK,
+		func(ctx context.Context, in *KeyName) (*struct{ Body KeyHistory }, error) {
+			h, err := m.keyHistory(ctx, in.Key)
+			return &struct{ Body KeyHistory }{h}, err
+		})
+	operation(api, "list-leftovers", http.MethodGet, "/keys/{key}/leftovers",
+		"List what an access key has left behind. It reads the whole audit log.", http.StatusOK,
+		func(ctx context.Context, in *struct {
+			KeyName
+			From time.Time `query:"from" doc:"Only what the key has done since this time."`
+		}) (*struct{ Body Leftovers }, error) {
+			l, err := m.leftovers(ctx, in.Key, in.From)
+			return &struct{ Body Leftovers }{l}, err
+		})
+}
+
+// past is the audit log while one request reads it.
+type past struct {
+	m      *Manager
+	ctx    context.Context
+	known  former.Register
+	damage error // of the hash chains
+}
+
+// longestRead bounds the time for reading the whole audit log once.
+const longestRead = 10 * time.Minute
+
+// each calls fn for all entries. Damage is noted, and does not end the reading.
+func (p *past) each(fn func(*audit.Entry)) error {
+	log := p.m.Audit
+	if log == nil {
+		return fault.New(fault.NotSupported, "this program has no audit log")
+	}
+	// A short read comes first, so that a mount that hangs is noticed soon.
+	_, err := readMount(p.ctx, p.m, func() (audit.Page, error) { return log.Page(audit.Query{Limit: 1}) })
+	if err != nil && !errors.Is(err, fault.Corrupt) {
+		return err
+	}
+	_, err = readMountWithin(p.ctx, p.m, longestRead, func() ([]*audit.Chain, error) {
+		return log.Read(func(_ string, e *audit.Entry) error {
+			fn(e)
+			return p.ctx.Err()
+		})
+	})
+	if errors.Is(err, fault.Corrupt) {
+		p.damage = err
+		return nil
+	}
+	return err
+}
+
+// holderOf returns the id of the user who has a key or has had it, "" if that is not known. It
+// returns fault.NotFound if neither the store nor the entries in p.known have the key.
+func (p *past) holderOf(key string) (string, error) {
+	id, err := p.m.Accounts.FindKey(p.ctx, key)
+	if !isMissing(err) {
+		return id.String(), err
+	}
+	if k := p.known.Key(key); k != nil {
+		return k.Holder, nil
+	}
+	return "", fault.New(fault.NotFound, "nobody has the access key %q, and the audit log does not know it", key)
+}
+
+// who returns the names of a user, also of a deleted one. An id stands for a name that is lost.
+func (p *past) who(text string) Who {
+	if id, err := userID(text); err == nil {
+		if w, err := p.m.Who(p.ctx, id); err == nil {
+			return w
+		}
+	}
+	e := p.known.Entity(text)
+	switch {
+	case e == nil:
+		return Who{ID: text, AccountID: text, Account: text}
+	case e.IsAccount():
+		return Who{ID: e.ID, AccountID: e.ID, Account: e.Name}
+	}
+	return Who{ID: e.ID, AccountID: e.AccountID, Account: p.who(e.AccountID).Account, User: e.Name,
+		Role: e.Kind == entity.Role}
+}
+
+func (p *past) event(e *audit.Entry) *KeyEvent {
+	if e == nil {
+		return nil
+	}
+	by := cmp.Or(e.Address, e.Via)
+	if e.User != "" {
+		by = p.who(e.User).String()
+	}
+	return &KeyEvent{Time: e.Time, By: by, AccessKey: e.AccessKey, ParentKey: e.ParentKey}
+}
+
+func (m *Manager) keyHistory(ctx context.Context, key string) (h KeyHistory, _ error) {
+	p := &past{m: m, ctx: ctx}
+	if err := p.each(p.known.Add); err != nil {
+		return h, err
+	}
+	holder, err := p.holderOf(key)
+	if err != nil {
+		return h, err
+	}
+	if holder != "" {
+		h.Holder = new(p.who(holder))
+	}
+	if k := p.known.Key(key); k != nil {
+		h.Created, h.Deleted = p.event(k.Created), p.event(k.Deleted)
+	}
+	return h, nil
+}
+
+func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (Leftovers, error) {
+	p := &past{m: m, ctx: ctx}
+	l := Leftovers{Items: []Leftover{}, Warnings: []string{}}
+	keyless := map[string]time.Time{} // by user: their last change whose entry names no key
+	err := p.each(func(e *audit.Entry) {
+		p.known.Add(e)
+		if e.User != "" && e.AccessKey == "" && e.State == audit.Done && !e.Time.Before(since) {
+			keyless[e.User] = e.Time
+		}
+	})
+	if err != nil {
+		return l, err
+	}
+	holder, err := p.holderOf(key)
+	if err != nil {
+		return l, err
+	}
+	trail, err := leftover.Follow(p.each, key, since)
+	if err != nil {
+		return l, err
+	}
+	left, err := trail.Left(ctx, m.footprintOf)
+	if err != nil {
+		return l, err
+	}
+	for _, item := range left {
+		described, err := p.describe(item)
+		if err != nil {
+			return l, err
+		}
+		l.Items = append(l.Items, described)
+	}
+	l.Keys = trail.Keys()
+	warn := func(format string, values ...any) { l.Warnings = append(l.Warnings, fmt.Sprintf(format, values...)) }
+	if last, ok := keyless[holder]; ok {
+		warn("Until %s, a release before 0.6.0 has logged changes by %s without their key: see ostor ctl audit "+
+			"--user %s", last.Format(time.RFC3339), p.who(holder), holder)
+	}
+	for _, e := range trail.Unfinished {
+		warn("The audit log does not say how this change has ended: %s %s %s", e.Time.Format(time.RFC3339), e.Action,
+			e.Subject)
+	}
+	if trail.Incomplete {
+		warn("The key has changed more than %d things. Give a later time to see the rest.", leftover.MaxSpots)
+	}
+	if p.damage != nil {
+		warn("The audit log is damaged, or somebody has edited it: see ostor ctl audit --verify")
+	}
+	return l, nil
+}
+
+// describe gives an item the names that people know.
+func (p *past) describe(item *leftover.Item) (Leftover, error) {
+	l := Leftover{Kind: string(item.Kind), Name: item.Name, ID: item.ID, Part: item.Part, Item: item.Item,
+		Change: "changed", ChangedSince: item.ChangedSince, KeyEvent: *p.event(item.Last),
+		Disabled: item.Now[footprint.Spot{Thing: item.Thing, Part: footprint.State}] != ""}
+	if item.Was == "" {
+		l.Change = "made"
+	} else if item.Is == "" {
+		l.Change = "removed"
+	}
+	switch {
+	case item.Account == "":
+		return l, nil
+	case item.Kind == footprint.Key:
+		l.Owner = p.who(item.ID).String()
+		return l, nil
+	case item.Kind == footprint.Account:
+		l.Name = p.who(item.ID).Account
+		return l, nil
+	}
+	var err error
+	l.Owner = p.who(item.Account).Account
+	if l.Name, l.ARN, err = p.namesOfEntity(item.Account, item.ID); err != nil {
+		return l, err
+	}
+	if item.Part == footprint.Membership || item.Part == footprint.AttachedPolicy {
+		name, arn, err := p.namesOfEntity(item.Account, item.Item)
+		if l.Item = name; item.Part == footprint.AttachedPolicy && arn != "" {
+			l.Item = arn
+		}
+		return l, err
+	}
+	return l, nil
+}
+
+// namesOfEntity returns no ARN for an entity that is deleted.
+func (p *past) namesOfEntity(account, id string) (name, arn string, _ error) {
+	e, _, err := p.m.readEntity(p.ctx, account, id)
+	if err == nil {
+		return e.Name, e.ARN(), nil
+	}
+	if !isMissing(err) {
+		return "", "", err
+	}
+	if e := p.known.Entity(id); e != nil {
+		return e.Name, "", nil
+	}
+	return id, "", nil
+}
+
+func (m *Manager) readEntity(ctx context.Context, account, id string) (*entity.Entity, footprint.Print, error) {
+	accountID, err := cluster.ParseID(account)
+	if err != nil {
+		return nil, nil, err
+	}
+	entityID, err := cluster.ParseID(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	return m.Accounts.Footprint(ctx, cluster.UserID(accountID), cluster.UserID(entityID))
+}
+
+// footprintOf returns today's print of a thing. It is empty if the thing is gone.
+func (m *Manager) footprintOf(ctx context.Context, t footprint.Thing) (footprint.Print, error) {
+	var now look
+	switch t.Kind {
+	case footprint.Bucket:
+		now = m.lookBucket(t.Name)
+	case footprint.OperatorGroup:
+		now = m.lookGroup(t.Name)
+	case footprint.Target:
+		now = m.lookTarget(t.Name)
+	case footprint.Setting:
+		now = m.lookSettings(t.Name)
+	case footprint.Defaults:
+		now = m.lookDefaults
+	default:
+		now = func(ctx context.Context) (any, error) {
+			_, p, err := m.readEntity(ctx, t.Account, t.ID)
+			return seen{print: p}, err
+		}
+	}
+	found, err := now(ctx)
+	if isMissing(err) {
+		return nil, nil
+	}
+	return printOf(found), err
+}

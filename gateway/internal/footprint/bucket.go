@@ -1,0 +1,55 @@
+package footprint
+
+import (
+	"strconv"
+
+	"ostor/internal/cluster"
+)
+
+// bucketParts names the attributes of a bucket.
+var bucketParts = map[uint16]string{
+	cluster.AttrABAC:         "abac",
+	cluster.AttrAccelerate:   "accelerate",
+	cluster.AttrACL:          "acl",
+	cluster.AttrAnalytics:    "analytics",
+	cluster.AttrCORS:         "cors",
+	cluster.AttrEncryption:   "encryption",
+	cluster.AttrInventory:    "inventory",
+	cluster.AttrLifecycle:    "lifecycle",
+	cluster.AttrLimits:       "limits",
+	cluster.AttrLock:         "object-lock",
+	cluster.AttrLogging:      "logging",
+	cluster.AttrMetrics:      "metrics",
+	cluster.AttrNotification: "events",
+	cluster.AttrOwnership:    "ownership",
+	cluster.AttrPayer:        "requester-pays",
+	cluster.AttrPolicy:       "policy",
+	cluster.AttrPublic:       "public-access-block",
+	cluster.AttrReplication:  "replication",
+	cluster.AttrTags:         "tags",
+	cluster.AttrTiering:      "intelligent-tiering",
+	cluster.AttrWebsite:      "website",
+}
+
+// OfBucket returns the print of a bucket. An attribute without a name gets its number, so that no
+// setting is ever missed.
+func OfBucket(b *cluster.Bucket) Print {
+	t := Thing{Kind: Bucket, ID: b.ID.String(), Name: b.Name}
+	p := Of(t, true)
+	p.Add(Spot{Thing: t, Part: "owner"}, b.Owner.String())
+	p.Add(Spot{Thing: t, Part: "versioning"}, int(b.Versioning))
+	for _, a := range b.Attrs {
+		part, named := bucketParts[a.ID]
+		var value any = a.Value
+		switch {
+		case a.ID == cluster.AttrOwners, a.ID == cluster.AttrPrincipals: // they follow the owner and the policy
+			continue
+		case !named:
+			part = "attribute-" + strconv.Itoa(int(a.ID))
+		case len(a.Value) == 0:
+			value = true
+		}
+		p.Add(Spot{Thing: t, Part: part}, value)
+	}
+	return p
+}

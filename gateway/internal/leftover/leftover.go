@@ -1,0 +1,220 @@
+// Package leftover finds what a leaked access key has left behind. It reads the effects of the
+// key's changes in the audit log, and compares them with the store. It has no goroutines and no
+// locks.
+//
+// # Rules
+//
+//  1. A change counts if the key or one of its temporary keys has signed it.
+//
+//  2. It also counts if it comes from something that such a change has opened: a key that was made
+//     or got another secret, a user or role that was made, or temporary keys of a user or role
+//     whose trust was changed.
+//
+//     Why: a thief first makes a second way in, and does the rest through it.
+//
+//  3. The store decides what is left, and not the later entries of the log.
+//
+//     Why: a restore, or a gateway of an older release, changes the store without such entries.
+//
+//  4. What somebody has changed since stays in the list, unless it is gone or as it was before.
+//
+//     Why: they may have edited a policy, and overlooked the thief's statement.
+package leftover
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/gateway/account"
+	"ostor/gateway/audit"
+	"ostor/gateway/internal/footprint"
+)
+
+// Log calls fn with each entry of the audit log, in the order of their times.
+type Log func(fn func(*audit.Entry)) error
+
+// Store returns today's print of a thing. It is empty if the thing is gone.
+type Store func(context.Context, footprint.Thing) (footprint.Print, error)
+
+// Trail has the changes that stem from a key.
+type Trail struct {
+	// Unfinished are changes whose effects the log lacks.
+	Unfinished []*audit.Entry
+	// Incomplete says that there are more than [MaxSpots] changed spots. Keys are never left out.
+	Incomplete bool
+
+	ways  map[way]time.Time // from when their changes count
+	grown bool              // ways has changed
+	spots map[footprint.Spot]*Item
+	begun map[string]*audit.Entry
+}
+
+// way is a way into the store (rule 2). One of its fields is set.
+type way struct {
+	key       string
+	user      string // all keys of this user or role
+	temporary string // the temporary keys of this user or role
+}
+
+// Item is the sum of the changes of one spot.
+type Item struct {
+	footprint.Effect              // from before the first change to after the last one
+	Last             *audit.Entry // the last change, without its values
+	ChangedSince     bool
+	Now              footprint.Print // has the thing as it is today
+}
+
+const (
+	// MaxSpots bounds the memory of a trail.
+	MaxSpots = 100_000
+	// clockError is how far the clocks of two hosts may differ.
+	clockError = 15 * time.Minute
+)
+
+// Follow returns the changes of an access key since a time.
+func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
+	t := &Trail{ways: map[way]time.Time{}}
+	t.open(way{key: accessKey}, since)
+	// If clocks differ, a new key appears in the log before the change that has made it. So the log
+	// is read again until no way is added.
+	for t.grown {
+		t.grown, t.Unfinished, t.Incomplete = false, nil, false
+		t.spots, t.begun = map[footprint.Spot]*Item{}, map[string]*audit.Entry{}
+		err := log(func(e *audit.Entry) {
+			if e.State != audit.Refused && t.counts(e) {
+				t.add(e)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	t.Unfinished = slices.AppendSeq(t.Unfinished, maps.Values(t.begun))
+	slices.SortFunc(t.Unfinished, func(a, b *audit.Entry) int { return a.Time.Compare(b.Time) })
+	return t, nil
+}
+
+func (t *Trail) open(w way, from time.Time) {
+	if known, ok := t.ways[w]; !ok || from.Before(known) {
+		t.ways[w], t.grown = from, true
+	}
+}
+
+// counts reports whether an entry stems from the key (rules 1 and 2).
+func (t *Trail) counts(e *audit.Entry) bool {
+	ways := []way{{key: e.AccessKey}, {key: e.ParentKey}, {user: e.User}}
+	if strings.HasPrefix(e.AccessKey, account.TemporaryPrefix) {
+		ways = append(ways, way{temporary: e.User})
+	}
+	return slices.ContainsFunc(ways, func(w way) bool {
+		from, ok := t.ways[w]
+		return ok && !e.Time.Before(from)
+	})
+}
+
+func (t *Trail) add(e *audit.Entry) {
+	short := *e
+	short.Before, short.After, short.Effects = nil, nil, nil
+	if e.State == audit.Begun {
+		t.begun[e.ID] = &short
+		return
+	}
+	delete(t.begun, e.ID)
+	for _, effect := range e.Effects {
+		if effect.Kind == footprint.Unknown {
+			t.Unfinished = append(t.Unfinished, &short)
+			continue
+		}
+		if w, ok := opens(&effect); ok {
+			t.open(w, e.Time.Add(-clockError))
+		}
+		known := t.spots[effect.Spot]
+		switch {
+		case known == nil && len(t.spots) >= MaxSpots && effect.Kind != footprint.Key:
+			t.Incomplete = true
+		case known == nil:
+			t.spots[effect.Spot] = &Item{Effect: effect, Last: &short}
+		case e.State == audit.Done || known.Last.State != audit.Done:
+			known.Is, known.Last = effect.Is, &short
+		}
+	}
+}
+
+// opens returns the way into the store that an effect opens (rule 2).
+func opens(e *footprint.Effect) (way, bool) {
+	isPrincipal := e.Kind == footprint.Account || e.Kind == footprint.User || e.Kind == footprint.Role
+	switch {
+	case e.Is == "":
+		return way{}, false
+	case e.Kind == footprint.Key:
+		return way{key: e.Name}, e.Part == "" || e.Part == footprint.Secret
+	case e.Part == footprint.Trust, e.Part == footprint.Trusts:
+		return way{temporary: e.ID}, true
+	}
+	return way{user: e.ID}, isPrincipal && e.Part == ""
+}
+
+// Keys returns the access key and all keys that stem from it, in alphabetical order.
+func (t *Trail) Keys() (keys []string) {
+	for w := range t.ways {
+		if w.key != "" {
+			keys = append(keys, w.key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// Left returns the changes that still show in the store. Keys come first, because they are the most
+// urgent, and then the rest by time.
+func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
+	var thing footprint.Thing
+	var now footprint.Print
+	for _, spot := range slices.SortedFunc(maps.Keys(t.spots), footprint.Spot.Compare) {
+		if spot.Thing != thing {
+			var err error
+			if now, err = store(ctx, spot.Thing); err != nil {
+				return nil, err
+			}
+			thing = spot.Thing
+		}
+		if item := t.spots[spot]; t.isLeft(item, now) {
+			item.ChangedSince, item.Now = now[spot] != item.Is, now
+			left = append(left, item)
+		}
+	}
+	slices.SortStableFunc(left, func(a, b *Item) int {
+		switch {
+		case a.Kind == b.Kind, a.Kind != footprint.Key && b.Kind != footprint.Key:
+			return a.Last.Time.Compare(b.Last.Time)
+		case a.Kind == footprint.Key:
+			return -1
+		}
+		return 1
+	})
+	return left, nil
+}
+
+// isLeft compares an item with today's print of its thing (rules 3 and 4).
+func (t *Trail) isLeft(item *Item, now footprint.Print) bool {
+	is := now[item.Spot]
+	switch {
+	case is == item.Was: // it was undone
+		return false
+	case item.Part != "" && now[item.Whole()] == "": // the whole thing is gone
+		return false
+	case item.Part != "" && item.Kind != footprint.Bucket && t.made(item.Thing): // the thing is listed itself
+		return false
+	case item.Last.State != audit.Done: // a change that has failed may have happened all the same
+		return is == item.Is
+	}
+	return is != "" || item.Is == ""
+}
+
+func (t *Trail) made(thing footprint.Thing) bool {
+	whole := t.spots[thing.Whole()]
+	return whole != nil && whole.Was == ""
+}

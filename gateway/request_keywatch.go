@@ -1,0 +1,61 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"ostor/gateway/account"
+	"ostor/gateway/internal/conn"
+	"ostor/gateway/s3"
+)
+
+// keyWatch ends an upload or a download when the operator disables its access key. A thief could
+// otherwise go on for days, or finish a slow request after the operator has cleaned up.
+//
+// As at Amazon, a transfer outlives a key that expires or is deleted. So the usual rotation of keys
+// breaks none.
+type keyWatch struct {
+	lookup s3.Lookup
+	key    string       // the permanent one
+	next   atomic.Int64 // of conn.Elapsed: when to look again
+}
+
+// watchKey starts to watch the key of a request whose signature is verified.
+func (c *call) watchKey() {
+	if c.sig == nil {
+		return
+	}
+	w := &c.keyWatch
+	w.key = c.sig.Credential.AccessKey
+	if c.sig.Credential.Temporary {
+		w.key = c.sig.Credential.Parent
+	}
+	if w.key == "" {
+		return
+	}
+	w.lookup = c.g.lookup
+	w.next.Store(int64(conn.Elapsed() + recheckEvery))
+	c.body.Guard, c.w.guard = w, w
+}
+
+// Check returns an error if the key is disabled. A key that cannot be looked up ends no transfer.
+func (w *keyWatch) Check() error {
+	now := conn.Elapsed()
+	if int64(now) < w.next.Load() {
+		return nil
+	}
+	// The lookup goes on in the background when this ends, so a later check finds its answer.
+	ctx, cancel := context.WithTimeout(context.Background(), keyWait)
+	defer cancel()
+	_, err := w.lookup(ctx, w.key)
+	if refused, ok := errors.AsType[*account.KeyError](err); ok && refused.Locked {
+		return err
+	}
+	w.next.Store(int64(now + recheckEvery))
+	return nil
+}
+
+// keyWait is how long a transfer pauses at most while its key is looked up.
+const keyWait = 100 * time.Millisecond
