@@ -5,10 +5,12 @@ package auditquery
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/gateway/admin"
 	"ostor/gateway/audit"
 )
 
@@ -16,10 +18,10 @@ import (
 type Query struct {
 	Since   time.Time
 	Subject string // id or address of a user, or a bucket, that the entry is about
-	User    string // id of the user who has sent the request
-	// Account is the id of the account, and Name the name, of the user in Subject. Changes through
-	// IAM have an ARN in place of the id of the user.
-	Account, Name string
+	// About has users whose entries count as about Subject too.
+	About     []admin.Who
+	Users     []string // the ids of users, of whom one has sent the request
+	AccessKey string   // that has signed the request, itself or through a temporary key
 	// BothLines also selects the line that begins a change. Without it, that line is only selected
 	// if the change has not ended, after all other entries.
 	BothLines bool
@@ -47,14 +49,31 @@ func (q Query) Each(fsys fsbackend.FS, fn func(*audit.Entry) error) ([]*audit.Ch
 }
 
 func (q Query) matches(e *audit.Entry) bool {
-	return !e.Time.Before(q.Since) && (q.User == "" || e.User == q.User) &&
-		(q.Subject == "" || isAbout(e, q.Subject) || q.isARN(e.Subject))
+	switch {
+	case e.Time.Before(q.Since):
+		return false
+	case q.Users != nil && !slices.Contains(q.Users, e.User):
+		return false
+	case q.AccessKey != "" && !e.SignedWith(q.AccessKey):
+		return false
+	case q.Subject == "" || isAbout(e, q.Subject):
+		return true
+	}
+	return slices.ContainsFunc(q.About, func(w admin.Who) bool { return isAbout(e, w.ID) || hasARN(e, w) })
 }
 
-func (q Query) isARN(subject string) bool {
-	resource, inAccount := strings.CutPrefix(subject, "arn:aws:iam::"+q.Account+":")
-	kind, _, _ := strings.Cut(resource, "/")
-	return inAccount && (kind == "user" || kind == "role") && strings.HasSuffix(resource, "/"+q.Name)
+// hasARN reports whether an entry has the ARN of a user. Changes through IAM have ARNs in place of
+// the ids of users.
+func hasARN(e *audit.Entry, w admin.Who) bool {
+	return slices.ContainsFunc(strings.Fields(e.Subject), func(arn string) bool {
+		resource, inAccount := strings.CutPrefix(arn, "arn:aws:iam::"+w.AccountID+":")
+		if !inAccount || w.User == "" {
+			return inAccount && resource == "root"
+		}
+		kind, _, _ := strings.Cut(resource, "/")
+		isNamed := strings.HasSuffix(resource, "/"+w.User) || strings.HasSuffix(resource, "/"+w.ID)
+		return isNamed && (kind == "user" || kind == "role")
+	})
 }
 
 // isAbout reports whether an entry is about a user or a bucket. A user who is being created has no

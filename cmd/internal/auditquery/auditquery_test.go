@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/gateway/admin"
 	"ostor/gateway/audit"
 )
 
@@ -15,7 +16,11 @@ func TestEach(t *testing.T) {
 	fsys := memfs.New()
 	log := audit.New(fsys, 1, nil, slog.New(slog.DiscardHandler))
 	defer log.Close()
-	for _, e := range []audit.Entry{{Action: "a", User: "1"}, {Action: "b", Subject: "Box"}, {Action: "c"}} {
+	for _, e := range []audit.Entry{
+		{Action: "a", User: "1", AccessKey: "key"},
+		{Action: "b", Subject: "Box", AccessKey: "ASIA1", ParentKey: "key"},
+		{Action: "c", Subject: "arn:aws:iam::7:user/ann arn:aws:iam::7:user/bob"},
+	} {
 		end, err := log.Begin(t.Context(), e)
 		if err != nil {
 			t.Fatal(err)
@@ -24,9 +29,12 @@ func TestEach(t *testing.T) {
 			end(nil, map[string]string{"email": e.Action + "@example.com"}, nil)
 		}
 	}
-	for q, want := range map[Query]string{
-		{}: "acb", {BothLines: true}: "aabcc", {User: "1"}: "a", {Subject: "box"}: "b",
+	for q, want := range map[*Query]string{
+		{}: "acb", {BothLines: true}: "aabcc", {Users: []string{"1"}}: "a", {Subject: "box"}: "b",
 		{Subject: "C@example.com"}: "c", {Since: time.Now().AddDate(1, 0, 0)}: "",
+		{AccessKey: "key"}: "ab", {AccessKey: "ASIA1"}: "b",
+		{Subject: "ann", About: []admin.Who{{ID: "8", AccountID: "7", User: "ann"}}}: "c",
+		{Subject: "ann", About: []admin.Who{{ID: "8", AccountID: "6", User: "ann"}}}: "",
 	} {
 		got := ""
 		chains, err := q.Each(fsys, func(e *audit.Entry) error { got += e.Action; return nil })

@@ -3,6 +3,7 @@ package ctl
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,21 +22,21 @@ import (
 	"ostor/gateway/audit"
 	"ostor/internal/cli"
 	"ostor/internal/cli/progress"
-	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/text/escape"
 )
 
 func auditCommand() *cobra.Command {
 	var asJSON, verify, withNames bool
-	var since, subject, user string
+	var since, subject, user, accessKey string
 	cmd := &cobra.Command{
 		Use:   "audit [DIR]",
 		Short: "show and verify the log of administrative changes",
 		Long: `audit prints the audit log of the store in DIR (or OSTOR_MOUNT). The log records who changed users,
-keys, policies, settings and quotas, which administrative requests were refused, and which objects
-were repaired. On a terminal, or with --names, audit asks the running store for names, and prints
-them in place of ids.
+keys, policies, settings, quotas and the settings of buckets, and with which access key. It also has
+the administrative requests that were refused, and the objects that were repaired. On a terminal, or
+with --names, audit prints names in place of ids. The flags also take the names of
+deleted accounts, users and keys.
 
 Each line of the log contains the hash of the line before it. audit verifies this chain, which
 reveals a changed line. The chain cannot reveal that the end of the log was cut off. To detect that,
@@ -47,6 +48,7 @@ either still be the last hash, or appear in the log:
 ` + exitCodes,
 		Example: `  ostor ctl audit --since 24h
   ostor ctl audit --subject bucket1 --json
+  ostor ctl audit --access-key 38e7f6c011776e8d7902
   ostor ctl audit --verify`,
 		Args: cobra.MaximumNArgs(1),
 	}
@@ -64,22 +66,21 @@ either still be the last hash, or appear in the log:
 		if err != nil {
 			return err
 		}
-		ctx, out, people := cmd.Context(), cmd.OutOrStdout(), &nameBook{settings: settings, dir: dir}
+		ctx, out, people := cmd.Context(), cmd.OutOrStdout(), &auditNames{store: &nameBook{settings: settings, dir: dir}}
 		withNames = withNames || progress.IsTerminal(out)
-		q := auditquery.Query{Since: begin, Subject: subject, User: user, BothLines: asJSON}
+		q := auditquery.Query{Since: begin, Subject: subject, AccessKey: accessKey, BothLines: asJSON}
+		if withNames || user != "" || subject != "" {
+			if err := people.read(fs); err != nil {
+				return err
+			}
+		}
 		if bucket, ok := strings.CutPrefix(subject, "s3://"); ok {
 			q.Subject = cmp.Or(strings.TrimSuffix(bucket, "/"), subject)
 		}
-		if id, err := cluster.ParseID(user); user != "" && (err != nil || cluster.UserID(id).String() != user) {
-			w, err := people.find(ctx, user)
-			if err != nil {
-				return err
-			}
-			q.User = w.ID
+		if err := selectPeople(ctx, &q, people, user); err != nil {
+			return err
 		}
-		found := false
 		show := func(e *audit.Entry) error {
-			found = true
 			switch {
 			case verify:
 				return nil
@@ -91,15 +92,6 @@ either still be the last hash, or appear in the log:
 			return printEntry(out, e)
 		}
 		chains, err := q.Each(fs, show)
-		if err == nil && !found && subject != "" { // it may be a name or a key, for which the log has an id
-			var w admin.Who
-			if w, err = people.find(ctx, subject); err == nil {
-				q.Subject, q.Account, q.Name = w.ID, w.AccountID, w.User
-				chains, err = q.Each(fs, show)
-			} else if !errors.Is(err, fault.Invalid) { // a stopped store has a log too
-				err = nil
-			}
-		}
 		if err != nil || !verify {
 			return err
 		}
@@ -118,7 +110,33 @@ either still be the last hash, or appear in the log:
 	cmd.Flags().StringVar(&subject, "subject", "",
 		"print entries about this `USER` (address, name, key or id) or bucket")
 	cmd.Flags().StringVar(&user, "user", "", "print requests sent by this `USER` (address, name, key or id)")
+	cmd.Flags().StringVar(&accessKey, "access-key", "",
+		"print requests signed with this access `KEY`, or with its temporary keys")
 	return cmd
+}
+
+// selectPeople adds the ids of the sender and of the subject to a query.
+func selectPeople(ctx context.Context, q *auditquery.Query, people *auditNames, user string) error {
+	if isID(user) {
+		q.Users = []string{user}
+	} else if user != "" {
+		senders, err := people.find(ctx, user)
+		if err != nil {
+			return err
+		}
+		for _, w := range senders {
+			q.Users = append(q.Users, w.ID)
+		}
+	}
+	if q.Subject == "" || people.subjects[q.Subject] && !strings.Contains(q.Subject, "@") && !isID(q.Subject) {
+		return nil // it names a bucket or the like
+	}
+	var err error
+	q.About, err = people.find(ctx, q.Subject)
+	if errors.Is(err, fault.Invalid) {
+		return err
+	}
+	return nil // a stopped store has a log too
 }
 
 // named returns an entry with names in place of ids. An entry about a deleted account or user has
@@ -129,6 +147,15 @@ func named(e audit.Entry, names admin.Names) *audit.Entry {
 		e.Subject = cmp.Or(was.Email, e.Subject)
 	}
 	e.User, e.Subject = names.Of(e.User), names.Of(e.Subject)
+	var keys []string // the list of a user's keys is too long to show which of them has changed
+	for _, effect := range e.Effects {
+		if effect.Kind == "key" {
+			keys = append(keys, effect.Name)
+		}
+	}
+	if keys = slices.Compact(keys); len(keys) > 0 {
+		e.Subject += " (" + strings.Join(keys, ", ") + ")"
+	}
 	return &e
 }
 
@@ -156,6 +183,12 @@ func printEntry(w io.Writer, e *audit.Entry) error {
 	}
 	if e.Skipped > 0 {
 		line += fmt.Sprintf("  (and %d more since the last line)", e.Skipped)
+	}
+	if e.AccessKey != "" {
+		line += "  with key " + e.AccessKey
+	}
+	if e.ParentKey != "" {
+		line += " from " + e.ParentKey
 	}
 	_, err := fmt.Fprintln(w, escape.Line(line))
 	return err

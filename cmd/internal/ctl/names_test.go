@@ -45,6 +45,25 @@ func TestAuditByName(t *testing.T) {
 	if strings.Contains(forScripts, named) {
 		t.Errorf("a script gets names:\n%s", forScripts)
 	}
+
+	// Deleted accounts, users and keys keep their names, also if somebody takes them again.
+	run("account create gone@example.com")
+	for range 2 {
+		run("user create till --account gone@example.com")
+		key := strings.Fields(run("key list --user till"))[10]
+		run("user delete till")
+		if out := run("ostor-ctl audit --names --subject " + key); strings.Count(out, "delete-user") != 1 {
+			t.Errorf("about the holder of %s:\n%s", key, out)
+		}
+	}
+	run("account delete gone@example.com")
+	for name, deletions := range map[string]int{"till": 2, "gone@example.com/till": 2, "GONE@example.com": 1} {
+		out := run("ostor-ctl audit --names --subject " + name)
+		if strings.Count(out, "delete-user gone@example.com") != deletions || strings.Contains(out, "web") {
+			t.Errorf("about %s:\n%s", name, out)
+		}
+		run("ostor-ctl audit --user " + name)
+	}
 	if err := server.Close(); err != nil {
 		t.Fatal(err)
 	}

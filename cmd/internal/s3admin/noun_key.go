@@ -1,9 +1,12 @@
 package s3admin
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,13 +19,20 @@ import (
 const exampleKey = "38e7f6c011776e8d7902"
 
 func keyNoun(open opener) *cobra.Command {
-	return newNoun("key", "list, create and revoke access keys",
+	return newNoun("key", "list, create, disable and revoke access keys",
 		`An access key and its secret key let a client sign in. The holder of a key is a user, or the root
 user of an account. Each holder can have two keys. For more, use key sets: a key set is a named
 group of up to two additional keys, for example for one application.
 
-To rotate a key, create a new key, switch the clients to it, and then delete the old key.`,
-		keyList(open), keyShow(open), keyCreate(open), keyDelete(open))
+To rotate a key, create a new key, switch the clients to it, and then delete the old key.
+
+If a key has leaked:
+  ostor key disable KEY                    stop it
+  ostor trace --access-key KEY --since 7d  see what it did
+  ostor key leftovers KEY --since 7d       find what it has left behind
+  ostor key replace KEY                    give a new one`,
+		keyList(open), keyShow(open), keyCreate(open), keyDelete(open),
+		keyDisable(open), keyEnable(open), keyLeftovers(open), keyReplace(open))
 }
 
 // heldKey is an access key with its holder.
@@ -32,6 +42,8 @@ type heldKey struct {
 	User    string `json:"user,omitempty"`
 	KeySet  string `json:"keySet,omitempty"`
 	State   string `json:"state"` // active, inactive, expired or disabled
+
+	set admin.Account // that has the key; zero for the user's own keys
 }
 
 // keysOf returns the own keys of a user, and then the keys of their key sets.
@@ -39,13 +51,14 @@ func keysOf(w admin.Who, u *admin.User, secrets bool) []heldKey {
 	all := []heldKey{}
 	for _, set := range slices.Concat([]admin.Account{{Keys: u.Keys}}, u.Accounts) {
 		for _, k := range set.Keys {
-			held := heldKey{Key: k, Account: w.Account, User: w.User, KeySet: set.Name, State: "active"}
+			held := heldKey{Key: k, Account: w.Account, User: w.User, KeySet: set.Name, State: "active", set: set}
+			held.set.Keys = nil
 			switch {
 			case k.Expires != nil && !k.Expires.After(time.Now()):
 				held.State = "expired"
-			case k.Inactive:
+			case k.Inactive && !k.Disabled:
 				held.State = "inactive"
-			case set.Disabled || u.Disabled:
+			case k.Disabled || set.Disabled || u.Disabled:
 				held.State = "disabled"
 			}
 			if !secrets {
@@ -110,13 +123,14 @@ func findHolder(ctx context.Context, c *client, key string) (admin.Who, error) {
 		return admin.Who{}, err
 	}
 	if len(page.Users) == 0 {
-		return admin.Who{}, fault.New(fault.NotFound, "nobody has the access key %q: see ostor key list", key)
+		return admin.Who{}, errNoHolder(ctx, c, key)
 	}
 	return admin.FindWho(ctx, c.do, page.Users[0].ID)
 }
 
 func keyList(open opener) *cobra.Command {
-	v := newVerb(open, "list", "list access keys with their holders", "",
+	v := newVerb(open, "list", "list access keys with their holders",
+		"list prints the access keys, their holders and states, and the minute in which each was last used.",
 		"ostor key list ./data", "ostor key list --user web", "ostor key list --account "+exampleAccount+" --secrets")
 	only := v.Flags().String("account", "", "list only the keys of this `ACCOUNT` and of its users")
 	user := v.Flags().String("user", "", "list only the keys of this `USER`")
@@ -147,35 +161,130 @@ func keyList(open opener) *cobra.Command {
 				keys = append(keys, p.Keys...)
 			}
 		}
-		t := table{{"ACCESS KEY", "ACCOUNT", "USER", "KEY SET", "STATE", "EXPIRES", "SECRET KEY"}}
+		uses, err := lastUses(ctx, c)
+		if err != nil {
+			return err
+		}
+		t := table{{"ACCESS KEY", "ACCOUNT", "USER", "KEY SET", "STATE", "EXPIRES", "LAST USED"}}
+		if show {
+			t[0][len(t[0])-1] = "SECRET KEY"
+		}
 		for i := range keys {
 			k := &keys[i]
-			t.add(k.AccessKey, k.Account, k.User, k.KeySet, k.State, timeText(k.Expires), k.SecretKey)
-		}
-		for i := 0; i < len(t) && !show; i++ {
-			t[i] = t[i][:len(t[i])-1]
+			if at, used := uses[k.AccessKey]; used {
+				k.LastUsed = &at
+			}
+			last := cmp.Or(timeText(k.LastUsed), "never")
+			if show {
+				last = k.SecretKey
+			} else if uses == nil {
+				last = "unknown"
+			}
+			t.add(k.AccessKey, k.Account, k.User, k.KeySet, k.State, timeText(k.Expires), last)
 		}
 		return v.print(map[string]any{"keys": keys}, t)
 	})
 }
 
+// keyDetails is all that decides what an access key can do, besides the policies of its holder.
+type keyDetails struct {
+	heldKey
+	Kind            string          `json:"kind"` // personal or application
+	Label           string          `json:"label,omitempty"`
+	Policy          json.RawMessage `json:"policy,omitempty"`
+	System          bool            `json:"system,omitempty"`
+	UserDisabled    bool            `json:"userDisabled,omitempty"`
+	AccountDisabled bool            `json:"accountDisabled,omitempty"`
+	Refused         string          `json:"refused,omitempty"` // all reasons for which the key does not work
+
+	holder admin.Who
+}
+
+func readKey(ctx context.Context, c *client, key string, secrets secretsWanted) (*keyDetails, error) {
+	p, err := readPerson(ctx, c, findHolder, key, secrets)
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(p.Keys, func(k heldKey) bool { return k.AccessKey == key })
+	if at < 0 {
+		return nil, fault.New(fault.NotFound, "the access key %q was deleted meanwhile", key)
+	}
+	k := &keyDetails{heldKey: p.Keys[at], Kind: "personal", Policy: p.Keys[at].set.Policy, holder: p.Who,
+		UserDisabled: p.Disabled && p.User != "", AccountDisabled: p.Locked}
+	k.System = p.System && k.Policy == nil
+	if k.KeySet != "" {
+		k.Kind = "application"
+	}
+	if k.set.Label != nil {
+		k.Label = *k.set.Label
+	}
+	k.Refused = k.reasons()
+	return k, nil
+}
+
+// reasons says why the key does not work. It returns "" if it works.
+func (k *keyDetails) reasons() string {
+	var all []string
+	for _, reason := range []struct {
+		holds bool
+		text  string
+	}{
+		{k.State == "expired", "it has expired"},
+		{k.Disabled, "the operator has disabled it"},
+		{k.Inactive && !k.Disabled, "it was deactivated in its account"},
+		{k.set.Disabled, "its key set " + k.KeySet + " is disabled"},
+		{k.UserDisabled, "its user is disabled"},
+		{k.AccountDisabled, "its account is disabled"},
+	} {
+		if reason.holds {
+			all = append(all, reason.text)
+		}
+	}
+	return strings.Join(all, ", and ")
+}
+
+func (k *keyDetails) fields() table {
+	t := whoFields(k.holder)
+	t.addKeys([]heldKey{k.heldKey})
+	t.add("created", timeText(&k.Created))
+	t.add("expires", cmp.Or(timeText(k.Expires), "never"))
+	t.add("last used", cmp.Or(timeText(k.LastUsed), "never"))
+	t.add("kind", k.Kind)
+	if k.Label != "" {
+		t.add("label", k.Label)
+	}
+	rights := "all rights of its user"
+	switch {
+	case k.Policy != nil:
+		rights = "the rights of its user that its own policy allows too"
+	case k.System:
+		rights = "all rights of a system account, which manages the store"
+	case k.User == "":
+		rights = "all rights of the account's root user"
+	}
+	t.add("rights", rights)
+	if k.Policy != nil {
+		t.add("policy", string(k.Policy))
+	}
+	if k.Refused != "" {
+		t.add("refused", "because "+k.Refused)
+	}
+	return t
+}
+
 func keyShow(open opener) *cobra.Command {
-	v := newVerb(open, "show KEY", "show who holds an access key, and when it was last used", "",
+	v := newVerb(open, "show KEY", "show who holds an access key, whether it works, and when it was last used",
+		`show prints the holder, state, expiry, kind and own policy of an access key. The last use is right
+to the minute, and includes the key's temporary keys. For a deleted key, show fails, and says whose
+key it was and who has deleted it.`,
 		"ostor key show "+exampleKey, "ostor key show ./data "+exampleKey+" --secrets")
 	secrets := v.secretsFlag()
 	return v.do(func(ctx context.Context, c *client) error {
-		p, err := readPerson(ctx, c, findHolder, v.names[0], secrets)
+		k, err := readKey(ctx, c, v.names[0], secrets)
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(p.Keys, func(k heldKey) bool { return k.AccessKey == v.names[0] })
-		if at < 0 {
-			return fault.New(fault.NotFound, "the access key %q was deleted meanwhile", v.names[0])
-		}
-		t := whoFields(p.Who)
-		t.addKeys(p.Keys[at : at+1])
-		t.add("created", timeText(&p.Keys[at].Created))
-		return v.print(p.Keys[at], t)
+		return v.print(k, k.fields())
 	})
 }
 
@@ -244,7 +353,7 @@ it. The holder keeps their other keys.`,
 		if err != nil {
 			return err
 		}
-		if _, err := call[struct{}](ctx, c, "DELETE", "/users/"+w.ID+"/keys/"+url.PathEscape(key), nil); err != nil {
+		if _, err := call[struct{}](ctx, c, "DELETE", keyPath(w, key), nil); err != nil {
 			return err
 		}
 		return v.done("key", key, "deleted")

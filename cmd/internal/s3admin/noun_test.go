@@ -109,7 +109,24 @@ var nounSteps = [][2]string{
 	{"key list --user web", `off-key +a@example.com +web +off +disabled`},
 	{"key delete web", `Error: nobody has the access key`},
 	{"key delete off-key", `is deleted`},
-	{"key show off-key", `Error: nobody has the access key`},
+	{"key show off-key", `Error: nobody has the access key "off-key" any more. It belonged to a@example.com/web. ` +
+		`It was created at .* It was deleted at \d{4}-.* by `},
+	{"key show no-such-key", `Error: nobody has the access key "no-such-key": see ostor key list`},
+	{"key disable ASIA0000000000000000", `Error: .*a temporary key ends with the key that it stems from`},
+	{"key leftovers no-such-key", `Error: .*the audit log does not know it`},
+	{"key leftovers off-key --since 7d", `^Nothing was found`},
+	{"key create web --access-key=-a/b? --key-set odd --expires never", `access key +-a/b\?\n$`},
+	{"key create web --access-key leaked --key-set odd --expires 2100-01-02T03:04Z", `expires +2100-01-02 03:04 UTC`},
+	{"key disable leaked", `^The key leaked is disabled.\n$`},
+	{"key show leaked", `leaked  disabled, .*last used +never\nkind +application\nrights +all rights of its user\n` +
+		`refused +because the operator has disabled it\n$`},
+	{"key list --user web", `LAST USED\n.*leaked +a@example.com +web +odd +disabled +2100-01-02 03:04 UTC +never\n`},
+	{"admin disable-user --who web -n odd", `^$`},
+	{"key enable leaked", `is enabled.\nThe key does not work yet, because its key set odd is disabled.\n$`},
+	{"admin enable-user --who web -n odd", `^$`},
+	{"key replace leaked", `user +web\naccess key +\w{20}\nsecret key +\w{40}\nexpires +2100-01-02 03:04 UTC\nIf root-`},
+	{"key replace leaked", `Error: .*It was deleted at`},
+	{"admin delete-account --who web -n odd", ``},
 
 	// Names that customers choose hide nobody, and get nothing that was meant for an address.
 	{"user create web --account z@example.com", `user +web`},

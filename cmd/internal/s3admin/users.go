@@ -242,12 +242,12 @@ secret key, or reads the secret key from standard input.`,
 
 func (s *subcommand) expiresFlag() *string {
 	return s.Flags().String("expires", "",
-		"`TIME` when the key stops working: 30d, 2027-01-31 (midnight UTC) or 2027-01-31T12:00:00Z")
+		"`TIME` when the key stops working: 30d, 2027-01-31 (midnight UTC), 2027-01-31T12:00:00Z or never")
 }
 
 // newKey describes a key to make. For a given access key, it reads the secret key.
 func (s *subcommand) newKey(accessKey, expires string) (n admin.NewKey, err error) {
-	if expires != "" && !strings.EqualFold(expires, "never") {
+	if expires != "" && expires != "-" && !strings.EqualFold(expires, "never") { // as lists print it
 		t, err := parse.Future(expires, time.Now())
 		if err != nil {
 			return n, cli.Usage(fault.Wrap(fault.Invalid, err, "--expires"))

@@ -98,6 +98,8 @@ func TestOperatorInAnAccount(t *testing.T) {
 	operator.must("Group visitors created", in+"/groups", "name", "visitors")
 	root.shows(groupsURL, "visitors")
 	operator.shows("/admin/audit?text="+id+":group/visitors", "admin@ostor.local")
+	operator.shows("/admin/audit?text=visited@customers.example", "Create account")
+	operator.hides("/admin/audit?text=visited@customers.example", "create-user")
 
 	// No page has the address under which a user or role is stored.
 	operator.must("saved", "/admin/operator-groups/visitors", "policy", allowing("s3:ListAllMyBuckets"))

@@ -1,0 +1,214 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/admin"
+	"ostor/internal/cli"
+	"ostor/internal/text/escape"
+)
+
+// leftover is a change that still shows in the store, with the commands that deal with it.
+type leftover struct {
+	admin.Leftover
+	Show   string `json:"show,omitempty"`
+	Remove string `json:"remove,omitempty"`
+}
+
+// leftoverReport is the output of ostor key leftovers.
+type leftoverReport struct {
+	Items    []leftover `json:"items"`
+	Keys     []string   `json:"keys"`
+	Warnings []string   `json:"warnings"`
+}
+
+func keyLeftovers(open opener) *cobra.Command {
+	v := newVerb(open, "leftovers KEY", "list what an access key has made or changed, and what still exists of it",
+		`leftovers lists the keys, users, roles, policies, settings of buckets and other things that an
+access key has made, changed or removed, and that nobody has put right since. It includes the work
+of the key's temporary keys, and of all keys, users and roles that stem from it. The key may be
+deleted. Nothing is changed.
+
+Each item has a command that shows it, or one that removes it. Check an item before you remove it,
+because the key's rightful owner may have made it. The commands that begin with aws need a key of
+the account that has the item.`,
+		"ostor key leftovers "+exampleKey+" --since 7d", "ostor key leftovers "+exampleKey+" --json")
+	since := v.Flags().String("since", "", "only what the key has done since this `TIME`: 24h, 7d or 2026-12-31")
+	v.slow = true
+	return v.do(func(ctx context.Context, c *client) error {
+		from, err := cli.ParseTime("since", *since, time.Now())
+		if err != nil {
+			return err
+		}
+		key := v.names[0]
+		path := "/keys/" + url.PathEscape(key) + "/leftovers"
+		if !from.IsZero() {
+			path += "?from=" + url.QueryEscape(from.Format(time.RFC3339))
+		}
+		found, err := call[admin.Leftovers](ctx, c, "GET", path, nil)
+		if err != nil {
+			return explainOldEndpoint(err)
+		}
+		report := leftoverReport{Items: []leftover{}, Keys: found.Keys, Warnings: found.Warnings}
+		for i := range found.Items {
+			report.Items = append(report.Items, withCommands(&found.Items[i]))
+		}
+		if *v.asJSON {
+			return writeJSON(v.OutOrStdout(), report)
+		}
+		_, err = io.WriteString(v.OutOrStdout(), report.text(key))
+		return err
+	})
+}
+
+func (r *leftoverReport) text(key string) string {
+	var b strings.Builder
+	for i := range r.Items {
+		l := &r.Items[i]
+		b.WriteString(timeText(&l.Time) + "  " + escape.Line(l.sentence(key)) + "\n")
+		if l.Show != "" {
+			b.WriteString("    show:    " + l.Show + "\n")
+		}
+		if l.Remove != "" {
+			b.WriteString("    remove:  " + l.Remove + "\n")
+		}
+	}
+	if len(r.Items) == 0 {
+		b.WriteString("Nothing was found that the key has left behind.\n")
+	}
+	for _, warning := range r.Warnings {
+		b.WriteString("Warning: " + escape.Line(warning) + "\n")
+	}
+	return b.String()
+}
+
+// nouns has the manual's words for the kinds and parts whose names differ from them.
+var nouns = map[string]string{
+	"oidc-provider": "identity provider", "target": "event target", "defaults": "default limits",
+	"acl": "ACL", "abac": "ABAC setting", "cors": "CORS rules", "lifecycle": "lifecycle rules",
+	"public-access-block": "Block Public Access settings", "trust": "trust policy", "membership": "membership in",
+	"secret": "secret key", "own-keys": "right to manage own keys", "boundary": "permissions boundary",
+}
+
+func nounOf(name string) string { return cmp.Or(nouns[name], strings.ReplaceAll(name, "-", " ")) }
+
+// sentence says what has happened. It names the signer unless that is key itself.
+func (l *leftover) sentence(key string) string {
+	words := []string{l.Change, "the"}
+	if l.Part != "" {
+		words = append(words, nounOf(l.Part), l.Item, "of the")
+	}
+	if l.Part == "state" { // the part exists while the thing is disabled
+		words = []string{map[string]string{"made": "disabled", "removed": "enabled"}[l.Change], "the"}
+	}
+	words = append(words, nounOf(l.Kind), l.Name)
+	if l.Owner != "" {
+		words = append(words, "of", l.Owner)
+	}
+	text := strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
+	if l.AccessKey != key {
+		text += ", with " + signerText(&l.KeyEvent)
+	}
+	if l.ChangedSince {
+		text += " (changed again since)"
+	}
+	if l.Disabled && l.Part != "state" {
+		text += " (disabled)"
+	}
+	return text
+}
+
+// commands are the patterns of the commands for a leftover. See withCommands for their variables.
+type commands struct{ show, remove string }
+
+const showAudit = "ostor ctl audit --access-key=SIGNER"
+
+// commandsByPart has the commands by kind and part. A part that is not here has the command that
+// shows the whole thing. "entity" stands for accounts, users, roles and groups.
+var commandsByPart = map[string]commands{
+	"key":            {"ostor key show NAME", "ostor key delete NAME"},
+	"key secret":     {"", "ostor key replace NAME"},
+	"account":        {"ostor account show ID", "ostor account delete ID"},
+	"user":           {"ostor user show ID", "ostor user delete ID"},
+	"role":           {"ostor user show ID", "ostor user delete ID"},
+	"role trust":     {"aws iam get-role --role-name=NAME", ""},
+	"group":          {"aws iam get-group --group-name=NAME", "aws iam delete-group --group-name=NAME"},
+	"policy":         {"aws iam list-policy-versions --policy-arn=ARN", "aws iam delete-policy --policy-arn=ARN"},
+	"operator-group": {"ostor admin query-policy --group=NAME", "ostor admin delete-group --group=NAME"},
+	"target":         {"ostor admin list-targets", "ostor admin rm-target --name=NAME"},
+	"setting":        {"ostor ctl get-settings", ""},
+	"defaults":       {"ostor account limits --default", ""},
+	"oidc-provider": {"aws iam get-open-id-connect-provider --open-id-connect-provider-arn=ARN",
+		"aws iam delete-open-id-connect-provider --open-id-connect-provider-arn=ARN"},
+
+	"entity operator-policy": {"ostor admin query-policy --who ID", "ostor admin rm-policy --who ID"},
+	"entity trusts":          {"ostor admin query-user-info --who ID", "ostor admin rm-trusts --who ID"},
+	"entity inline-policy": {"aws iam get-KIND-policy --KIND-name=NAME --policy-name=ITEM",
+		"aws iam delete-KIND-policy --KIND-name=NAME --policy-name=ITEM"},
+	"entity attached-policy": {"aws iam list-attached-KIND-policies --KIND-name=NAME",
+		"aws iam detach-KIND-policy --KIND-name=NAME --policy-arn=ITEM"},
+	"entity boundary": {"aws iam get-KIND --KIND-name=NAME", ""},
+	"entity tags":     {"aws iam list-KIND-tags --KIND-name=NAME", ""},
+	"user membership": {"aws iam list-groups-for-user --user-name=NAME",
+		"aws iam remove-user-from-group --user-name=NAME --group-name=ITEM"},
+
+	"bucket":     {"ostor bucket show NAME", "ostor bucket delete NAME"},
+	"bucket acl": {awsS3("get-bucket-acl"), awsS3("put-bucket-acl") + " --acl private"},
+	"bucket events": {awsS3("get-bucket-notification-configuration"),
+		awsS3("put-bucket-notification-configuration") + " --notification-configuration '{}'"},
+	"bucket logging": {awsS3("get-bucket-logging"), awsS3("put-bucket-logging") + " --bucket-logging-status '{}'"},
+
+	"bucket abac":                {awsS3("get-bucket-abac"), ""},
+	"bucket cors":                {awsS3("get-bucket-cors"), awsS3("delete-bucket-cors")},
+	"bucket encryption":          {awsS3("get-bucket-encryption"), awsS3("delete-bucket-encryption")},
+	"bucket inventory":           {awsS3("list-bucket-inventory-configurations"), ""},
+	"bucket lifecycle":           {awsS3("get-bucket-lifecycle-configuration"), awsS3("delete-bucket-lifecycle")},
+	"bucket object-lock":         {awsS3("get-object-lock-configuration"), ""},
+	"bucket ownership":           {awsS3("get-bucket-ownership-controls"), ""},
+	"bucket policy":              {awsS3("get-bucket-policy"), awsS3("delete-bucket-policy")},
+	"bucket public-access-block": {awsS3("get-public-access-block"), ""},
+	"bucket replication":         {awsS3("get-bucket-replication"), awsS3("delete-bucket-replication")},
+	"bucket requester-pays":      {awsS3("get-bucket-request-payment"), ""},
+	"bucket tags":                {awsS3("get-bucket-tagging"), awsS3("delete-bucket-tagging")},
+	"bucket versioning":          {awsS3("get-bucket-versioning"), ""},
+	"bucket website":             {awsS3("get-bucket-website"), awsS3("delete-bucket-website")},
+	"bucket accelerate":          {awsS3("get-bucket-accelerate-configuration"), ""},
+	"bucket analytics":           {awsS3("list-bucket-analytics-configurations"), ""},
+	"bucket metrics":             {awsS3("list-bucket-metrics-configurations"), ""},
+	"bucket intelligent-tiering": {awsS3("list-bucket-intelligent-tiering-configurations"), ""},
+}
+
+func awsS3(operation string) string { return "aws s3api " + operation + " --bucket NAME" }
+
+// withCommands adds the commands to a leftover. Only what the key has made gets a command that
+// removes it: what it has changed must be corrected, and the audit log has what it has removed.
+func withCommands(found *admin.Leftover) leftover {
+	l := leftover{Leftover: *found}
+	c, ok := commandsByPart[strings.TrimSpace(l.Kind+" "+l.Part)]
+	if !ok && l.Kind != "key" && l.Kind != "bucket" && l.Kind != "policy" && l.Kind != "oidc-provider" {
+		c = commandsByPart["entity "+l.Part]
+	}
+	c.show = cmp.Or(c.show, commandsByPart[l.Kind].show)
+	if l.Change != "made" && l.Part != "secret" {
+		c.remove = ""
+	}
+	if l.Change == "removed" && l.Part != "state" || c.show == "" {
+		c.show = showAudit
+	}
+	name := cli.Quote(l.Name)
+	if l.Kind == "key" && strings.HasPrefix(l.Name, "-") { // an intruder chooses names
+		name = "-- " + name
+	}
+	variables := strings.NewReplacer("NAME", name, "ITEM", cli.Quote(l.Item), "ARN", cli.Quote(l.ARN),
+		"KIND", cli.Quote(l.Kind), "ID", cli.Quote(l.ID), "SIGNER", cli.Quote(l.AccessKey))
+	l.Show, l.Remove = variables.Replace(cli.Hint(c.show)), variables.Replace(cli.Hint(c.remove))
+	return l
+}

@@ -1,0 +1,53 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"strings"
+
+	"ostor/gateway/admin"
+)
+
+// actionWords has the manual's words for actions of the audit log. The log has the names of the
+// management API, which calls an account a user, and a key set an account.
+var actionWords = map[string]string{
+	"create-account": "Create a key set of", "change-account": "Change a key set of",
+	"delete-account": "Delete a key set of",
+
+	"create-key": "Create a key of", "delete-key": "Delete a key of", "reissue-key": "Replace a key of",
+	"disable-key": "Disable a key of", "enable-key": "Enable a key of", "replace-key": "Change a secret key of",
+
+	"put-group": "Set operator group", "delete-group": "Delete operator group",
+	"put-target": "Set event target", "delete-target": "Delete event target",
+	"create-bucket": "Create bucket", "change-bucket": "Change bucket", "delete-bucket": "Delete bucket",
+	"change-defaults": "Change default limits", "change-settings": "Change settings",
+	"delete-traffic": "Delete usage records", "replicate-bucket": "Replicate existing objects of",
+	"set-replication-target": "Set the replication target of", "retry-failed-copies": "Retry failed copies of",
+}
+
+// Words returns the action of an entry as the manual says it. Operations of S3 and IAM keep their
+// names.
+func (*auditPage) Words(e admin.AuditEntry) string {
+	verb, isUser := strings.CutSuffix(e.Action, "-user")
+	if verb, known := userVerbs[verb]; isUser && known {
+		return verb + " " + kindInEntry(&e)
+	}
+	return cmp.Or(actionWords[e.Action], e.Action)
+}
+
+var userVerbs = map[string]string{"create": "Create", "change": "Change", "delete": "Delete"}
+
+// kindInEntry says what the user of the management API in an entry is.
+func kindInEntry(e *admin.AuditEntry) string {
+	var u admin.User
+	if json.Unmarshal(e.After, &u) != nil && json.Unmarshal(e.Before, &u) != nil {
+		return "account or user" // a change that has failed may have no values
+	}
+	switch w := u.Who(""); {
+	case w.Role:
+		return "role"
+	case w.User != "":
+		return "user"
+	}
+	return "account"
+}
