@@ -283,6 +283,8 @@ components:
         capacity:
           $ref: "#/components/schemas/Capacity"
           description: Missing if the file system does not say its size.
+        health:
+          description: Counts and details, as ostor status --json prints them.
         hosts:
           items:
             $ref: "#/components/schemas/Host"
@@ -1306,6 +1308,14 @@ components:
           type: string
         policy:
           description: A policy without principals.
+        roles:
+          description: Makes an administrator.
+          items:
+            enum:
+              - read-only
+              - customers
+            type: string
+          type: array
         system:
           description: The user may use this API.
           type: boolean
@@ -1391,6 +1401,9 @@ components:
           type: string
         down:
           description: Clients can't use a part of their data now, or can't write.
+          type: boolean
+        unknown:
+          description: A part could not be asked, so clients may be affected.
           type: boolean
         what:
           type: string
@@ -1550,6 +1563,15 @@ components:
         - searched
         - retried
         - noRule
+      type: object
+    Rights:
+      properties:
+        actions:
+          items:
+            type: string
+          type: array
+      required:
+        - actions
       type: object
     Service:
       properties:
@@ -2330,6 +2352,11 @@ components:
           type: string
         policy:
           description: The user's own policy, in the language of bucket policies.
+        roles:
+          description: The user may use this API only as far as these roles allow.
+          items:
+            type: string
+          type: array
         system:
           description: The user may use this API.
           type: boolean
@@ -2370,6 +2397,14 @@ components:
           type: object
         policy:
           description: A policy without principals. null removes it.
+        roles:
+          description: All roles as an administrator.
+          items:
+            enum:
+              - read-only
+              - customers
+            type: string
+          type: array
         trusts:
           description: All who may get temporary keys of this user.
           items:
@@ -2548,13 +2583,13 @@ components:
       type: object
   securitySchemes:
     sigv4:
-      description: AWS signature version 4 for the service s3, with the keys of a system user
+      description: AWS signature version 4 for the service s3, with the keys of an administrator
       in: header
       name: Authorization
       type: apiKey
       x-amazon-apigateway-authtype: awsSigv4
 info:
-  description: Manages users, buckets, limits and settings of a volume. Requests are signed like S3 requests, with signature version 4 and the keys of a system user. Limits, expires, from and to may also be strings as for the commands, such as 10GB, 30d or 2026-12-31.
+  description: Manages users, buckets, limits and settings of a volume. Requests are signed like S3 requests, with signature version 4 and the keys of an administrator. Limits, expires, from and to may also be strings as for the commands, such as 10GB, 30d or 2026-12-31.
   license:
     identifier: Apache-2.0
     name: Apache 2.0
@@ -2564,6 +2599,7 @@ openapi: 3.1.0
 paths:
   /accounts:
     get:
+      description: It needs the action admin:ListAccounts.
       operationId: list-accounts
       parameters:
         - description: A part of the address, in any letter case.
@@ -2650,6 +2686,7 @@ paths:
       summary: List the root users of accounts by address. A page can be empty although there are more.
   /apply:
     post:
+      description: Depending on the request, it needs one or more of admin:CreateAccount, admin:CreateBucket, admin:CreateKey, admin:ManageIdentities, admin:SetLimits.
       operationId: apply
       requestBody:
         content:
@@ -2709,6 +2746,7 @@ paths:
       summary: Make an account agree with a list of buckets, users, policies and keys. Send a dry run first.
   /audit:
     get:
+      description: It needs the action admin:GetAuditLog.
       operationId: list-audit
       parameters:
         - description: Only entries since this time, such as 2026-12-31T08:00:00Z.
@@ -2823,6 +2861,7 @@ paths:
       summary: The audit log, the newest entry first. ostor ctl audit verifies it.
   /backups:
     get:
+      description: It needs the action admin:ListBackups.
       operationId: list-backups
       responses:
         "200":
@@ -2870,6 +2909,7 @@ paths:
       summary: Repositories of backups, and their newest snapshots
   /buckets:
     get:
+      description: It needs the action admin:ListBuckets.
       operationId: list-buckets
       parameters:
         - description: Only buckets of this user.
@@ -2968,6 +3008,7 @@ paths:
       summary: List buckets of all users
   /buckets/{bucket}:
     delete:
+      description: It needs the action admin:DeleteBucket.
       operationId: delete-bucket
       parameters:
         - in: path
@@ -3042,6 +3083,7 @@ paths:
           description: Service Unavailable
       summary: Delete a bucket with all objects, versions and uploads
     get:
+      description: It needs the action admin:GetBucket.
       operationId: get-bucket
       parameters:
         - in: path
@@ -3104,6 +3146,7 @@ paths:
           description: Service Unavailable
       summary: Get a bucket
     patch:
+      description: Depending on the request, it needs one or more of admin:SetBucketOwner, admin:SetLimits.
       operationId: change-bucket
       parameters:
         - in: path
@@ -3179,6 +3222,7 @@ paths:
       summary: Change owner or limits of a bucket
   /buckets/{bucket}/failed-copies:
     get:
+      description: It needs the action admin:GetBucket.
       operationId: list-failed-copies
       parameters:
         - in: path
@@ -3259,6 +3303,7 @@ paths:
       summary: List the versions whose replication has failed
   /buckets/{bucket}/failed-copies/retry:
     post:
+      description: It needs the action admin:ManageReplication.
       operationId: retry-failed-copies
       parameters:
         - in: path
@@ -3339,6 +3384,7 @@ paths:
       summary: Replicate the failed versions of a page again
   /buckets/{bucket}/replicate:
     post:
+      description: It needs the action admin:ManageReplication.
       operationId: replicate-bucket
       parameters:
         - in: path
@@ -3405,6 +3451,7 @@ paths:
       summary: Replicate a page of objects that have no copies
   /buckets/{bucket}/replication-target:
     put:
+      description: It needs the action admin:ManageReplication.
       operationId: set-replication-target
       parameters:
         - in: path
@@ -3466,6 +3513,7 @@ paths:
       summary: Store how to access a destination of replication on another server
   /cluster:
     get:
+      description: It needs the action admin:GetCluster.
       operationId: get-cluster
       responses:
         "200":
@@ -3513,6 +3561,7 @@ paths:
       summary: Hosts, services, free space, background work, and what is wrong
   /defaults:
     get:
+      description: It needs the action admin:GetDefaultLimits.
       operationId: get-defaults
       responses:
         "200":
@@ -3563,6 +3612,7 @@ paths:
           description: Service Unavailable
       summary: Limits of users and buckets without their own
     patch:
+      description: It needs the action admin:SetDefaultLimits.
       operationId: change-defaults
       parameters:
         - description: "ETag of what you read. If it is outdated, nothing changes: status 412."
@@ -3633,6 +3683,7 @@ paths:
       summary: Change these limits
   /explain:
     get:
+      description: It needs the action admin:ListPolicies.
       operationId: explain
       parameters:
         - description: Id of a user, or anonymous.
@@ -3728,6 +3779,7 @@ paths:
       summary: Say who may do what, and why
   /groups:
     get:
+      description: It needs the action admin:ListPolicies.
       operationId: list-groups
       parameters:
         - description: "Name of a group: only later ones are listed."
@@ -3798,6 +3850,7 @@ paths:
       summary: List groups of users
   /groups/{group}:
     delete:
+      description: It needs the action admin:ManageOperatorGroups.
       operationId: delete-group
       parameters:
         - in: path
@@ -3852,6 +3905,7 @@ paths:
           description: Service Unavailable
       summary: Delete a group without users
     get:
+      description: It needs the action admin:ListPolicies.
       operationId: get-group
       parameters:
         - in: path
@@ -3914,6 +3968,7 @@ paths:
           description: Service Unavailable
       summary: Get a group
     put:
+      description: It needs the action admin:ManageOperatorGroups.
       operationId: put-group
       parameters:
         - in: path
@@ -3989,6 +4044,7 @@ paths:
       summary: Make a group, or change its policy
   /info:
     get:
+      description: Every administrator may send it.
       operationId: get-info
       responses:
         "200":
@@ -4036,6 +4092,7 @@ paths:
       summary: What answers here
   /jobs:
     get:
+      description: It needs the action admin:GetCluster.
       operationId: list-jobs
       responses:
         "200":
@@ -4282,6 +4339,7 @@ paths:
       summary: List what an access key has left behind. It reads the whole audit log.
   /names:
     get:
+      description: It needs the action admin:ListAccounts.
       operationId: list-names
       parameters:
         - description: Their ids.
@@ -4349,6 +4407,7 @@ paths:
       summary: Get the names of accounts and users
   /policies:
     get:
+      description: It needs the action admin:ListPolicies.
       operationId: list-policies
       parameters:
         - description: The value of next in the page before.
@@ -4421,6 +4480,7 @@ paths:
       summary: List the policies of all users and buckets
   /requests:
     post:
+      description: It needs the action admin:ServerTrace.
       operationId: trace-requests
       requestBody:
         content:
@@ -4484,8 +4544,78 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Failed and slow requests, the access logs, or all while you watch. Customers see only their own
+  /rights:
+    get:
+      description: Every administrator may send it.
+      operationId: list-rights
+      parameters:
+        - description: Only what you may do to the account or user with this id.
+          explode: false
+          in: query
+          name: user
+          schema:
+            description: Only what you may do to the account or user with this id.
+            type: string
+        - description: Only what you may do to this bucket.
+          explode: false
+          in: query
+          name: bucket
+          schema:
+            description: Only what you may do to this bucket.
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Rights"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: List the actions that you may do
   /settings:
     get:
+      description: It needs the action admin:GetSettings.
       operationId: list-settings
       responses:
         "200":
@@ -4532,6 +4662,7 @@ paths:
           description: Service Unavailable
       summary: Settings of the cluster
     patch:
+      description: It needs the action admin:SetSettings.
       operationId: change-settings
       requestBody:
         content:
@@ -4595,6 +4726,7 @@ paths:
       summary: Change settings. Gateways adopt them within 5 seconds.
   /targets:
     get:
+      description: It needs the action admin:ListEventTargets.
       operationId: list-targets
       responses:
         "200":
@@ -4642,6 +4774,7 @@ paths:
       summary: List the targets for events of buckets
   /targets/{target}:
     delete:
+      description: It needs the action admin:ManageEventTargets.
       operationId: delete-target
       parameters:
         - in: path
@@ -4696,6 +4829,7 @@ paths:
           description: Service Unavailable
       summary: Remove a target. Events for it are dropped.
     put:
+      description: It needs the action admin:ManageEventTargets.
       operationId: put-target
       parameters:
         - in: path
@@ -4761,6 +4895,7 @@ paths:
       summary: Define a target, or replace it
   /targets/{target}/test:
     post:
+      description: It needs the action admin:ManageEventTargets.
       operationId: test-target
       parameters:
         - in: path
@@ -4816,6 +4951,7 @@ paths:
       summary: Send a test event to a target
   /traffic:
     get:
+      description: It needs the action admin:GetUsage.
       operationId: list-traffic
       parameters:
         - description: "Name of a period: only later ones are listed."
@@ -4893,6 +5029,7 @@ paths:
       summary: List the periods for which requests and bytes were counted
   /traffic/{name}:
     delete:
+      description: It needs the action admin:DeleteTraffic.
       operationId: delete-traffic
       parameters:
         - in: path
@@ -4947,6 +5084,7 @@ paths:
           description: Service Unavailable
       summary: Delete the counts of a period
     get:
+      description: It needs the action admin:GetUsage.
       operationId: get-traffic
       parameters:
         - in: path
@@ -5006,6 +5144,7 @@ paths:
       summary: Requests and bytes by bucket and user in a period. The present period grows every 5 seconds.
   /usage-history:
     get:
+      description: It needs the action admin:GetUsage.
       operationId: get-usage-history
       parameters:
         - description: "Id of a user: every bucket they owned, and their requests without one."
@@ -5107,6 +5246,7 @@ paths:
       summary: "Stored bytes, objects, requests and traffic over time: by hour for up to 7 days, otherwise by day"
   /usage-summary:
     get:
+      description: It needs the action admin:GetUsage.
       operationId: get-usage-summary
       parameters:
         - description: Count now, also if there are more than 10,000 buckets.
@@ -5175,6 +5315,7 @@ paths:
       summary: What all buckets use together, and the largest accounts and buckets
   /users:
     get:
+      description: It needs the action admin:ListAccounts.
       operationId: list-users
       parameters:
         - description: "Id of a user: only later ones are listed."
@@ -5272,6 +5413,7 @@ paths:
           description: Service Unavailable
       summary: List users
     post:
+      description: Depending on the request, it needs one or more of admin:CreateAccount, admin:ManageIdentities.
       operationId: create-user
       requestBody:
         content:
@@ -5335,6 +5477,7 @@ paths:
       summary: Create a user with a key
   /users/{user}:
     delete:
+      description: It needs the action admin:DeleteAccount.
       operationId: delete-user
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -5391,6 +5534,7 @@ paths:
           description: Service Unavailable
       summary: Delete a user, or an account without buckets and users. It takes some seconds.
     get:
+      description: It needs the action admin:GetAccount.
       operationId: get-user
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -5455,6 +5599,7 @@ paths:
           description: Service Unavailable
       summary: Get a user
     patch:
+      description: Depending on the request, it needs one or more of admin:ManageAdministrators, admin:ManageIdentities, admin:PutAccountPolicy, admin:SetAccountState, admin:SetLimits.
       operationId: change-user
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -5532,6 +5677,7 @@ paths:
       summary: Change a user
   /users/{user}/accounts:
     post:
+      description: It needs the action admin:CreateKey.
       operationId: create-account
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -5599,6 +5745,7 @@ paths:
       summary: Add an account with a key
   /users/{user}/accounts/{account}:
     delete:
+      description: It needs the action admin:RevokeKey.
       operationId: delete-account
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -5660,6 +5807,7 @@ paths:
           description: Service Unavailable
       summary: Delete an account with its keys
     get:
+      description: It needs the action admin:GetAccount.
       operationId: get-account
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -5725,6 +5873,7 @@ paths:
           description: Service Unavailable
       summary: Get an account
     patch:
+      description: Depending on the request, it needs one or more of admin:CreateKey, admin:RevokeKey.
       operationId: change-account
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -5797,6 +5946,7 @@ paths:
       summary: Change an account
   /users/{user}/keys:
     post:
+      description: It needs the action admin:CreateKey.
       operationId: create-key
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -5864,6 +6014,7 @@ paths:
       summary: Add an access key
   /users/{user}/keys/{key}:
     delete:
+      description: It needs the action admin:RevokeKey.
       operationId: delete-key
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -5992,6 +6143,7 @@ paths:
           description: Service Unavailable
       summary: Disable or enable an access key. After 5 seconds all gateways follow.
     put:
+      description: It needs the action admin:CreateKey.
       operationId: replace-key
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -6132,6 +6284,7 @@ paths:
       summary: End an access key, and make a new one with the same key set and expiry
   /users/{user}/usage:
     get:
+      description: It needs the action admin:GetUsage.
       operationId: get-usage
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -6193,6 +6346,7 @@ paths:
       summary: What all buckets of a user use
   /who:
     get:
+      description: It needs the action admin:ListAccounts.
       operationId: find-user
       parameters:
         - description: Id, address, access key, name or ACCOUNT/NAME.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"ostor/gateway/internal/content"
-	"ostor/gateway/internal/controlplane"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 )
 
 // A migration copies versions from another store with the id, time and ETag that they have there
@@ -29,10 +29,10 @@ type fromImport struct {
 	givenETag string // "" = as usual
 }
 
-// authorizeImport reads the headers of an import. It returns AccessDenied unless the caller is a
-// system user.
+// authorizeImport reads the headers of an import. It returns AccessDenied unless the caller is an
+// administrator who may import.
 func (c *call) authorizeImport() error {
-	if err := controlplane.RequireSystem(c.sig); err != nil {
+	if err := c.planeRequest().Require(adminpolicy.ImportObjects, adminpolicy.Target{Bucket: c.bucket}); err != nil {
 		return err
 	}
 	if c.sig.Version == 2 { // which does not sign the headers

@@ -10,6 +10,7 @@ import (
 	"ostor/gateway/internal/controlplane"
 	"ostor/gateway/s3"
 	"ostor/gateway/sigv4"
+	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
 	"ostor/internal/iam/awsapi"
@@ -33,7 +34,7 @@ var (
 		}}
 	management = &operation{name: "Management", request: "/-/admin/", record: noRecord,
 		handle: func(g *Gateway, c *call) error {
-			return g.plane.Manage(c.planeRequest(), func(err error) { g.logFailure(c, errorFor(err), err) })
+			return g.plane.Manage(c.planeRequest(), c.noteManagementFailure)
 		}}
 	legacyManagement = &operation{name: "Management", request: "/?ostor-", record: noRecord,
 		handle: func(g *Gateway, c *call) error {
@@ -82,6 +83,16 @@ func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
+// noteManagementFailure tells the trace or the log why the management API has sent an error.
+func (c *call) noteManagementFailure(err error) {
+	e := errorFor(err)
+	if e.Status == http.StatusForbidden {
+		c.failure, c.refused.err = e.Code, err
+		return
+	}
+	c.g.logFailure(c, e, err)
+}
+
 // serveMinIOAdmin refuses a call that ostor does not have before it looks at the signature.
 func (g *Gateway) serveMinIOAdmin(c *call) error {
 	c.op = minioAdmin
@@ -121,6 +132,24 @@ func (g *Gateway) AsCustomer(visitor *http.Request, who s3.Credential, f func(*i
 			return err
 		}
 		return s.Do(c.r.Context(), f)
+	})
+}
+
+// AsAdministrator is [Gateway.AsCustomer] for an administrator who works in any account.
+func (g *Gateway) AsAdministrator(visitor *http.Request, who s3.Credential, account cluster.UserID,
+	f func(*iam.Tx) error) error {
+	return g.asVisitor(visitor, who, func(_ *Gateway, c *call) error {
+		if g.plane.Manager == nil {
+			return s3.ErrNotImplemented
+		}
+		r := c.planeRequest()
+		ctx, err := r.AsAdministrator()
+		if err != nil {
+			return err
+		}
+		entry := r.AuditEntry()
+		entry.Via = "console"
+		return g.plane.Manager.SessionIn(admin.WithCaller(ctx, entry), account).Do(ctx, f)
 	})
 }
 

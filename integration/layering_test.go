@@ -76,16 +76,18 @@ var arrows = map[string]string{
 	"gateway/sse":    "internal/cluster base",
 	"gateway/access": "gateway/acl gateway/limits gateway/policy internal/cluster base",
 	"gateway/account": "gateway/s3 gateway/limits gateway/policy gateway/internal/footprint fsbackend " +
-		"internal/control/... internal/iam/entity internal/iam/miniopolicy internal/cluster base",
+		"internal/control/... internal/iam/adminpolicy internal/iam/entity internal/iam/miniopolicy " +
+		"internal/cluster base",
 	"gateway/admin":                 "gateway/*/... discovery fsbackend internal/iam/... internal/cluster base",
 	"gateway/internal/controlplane": "gateway/*/... internal/iam/... internal/cluster base",
 
 	// Features. The protocols of IAM translate, and package iam decides.
 	"internal/iam/...": "internal/iam/... gateway/*/... internal/control/... internal/cluster base",
 	"internal/iam": "internal/iam/entity internal/iam/miniopolicy gateway/access gateway/account gateway/audit " +
-		"gateway/policy gateway/s3 discovery internal/cluster base",
+		"internal/iam/adminpolicy gateway/policy gateway/s3 discovery internal/cluster base",
 	"internal/iam/entity":      "internal/cluster",
 	"internal/iam/miniopolicy": "gateway/policy base",
+	"internal/iam/adminpolicy": "gateway/policy gateway/s3 internal/iam/entity internal/iam/miniopolicy base",
 	"internal/backup/...": "internal/backup/... internal/ops/... daemon backups discovery nameserver/... " +
 		"fsbackend/... gateway/*/... internal/cli/... internal/cluster/... base",
 	// A repository does not know what it stores, and a backend not what its files mean.

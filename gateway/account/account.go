@@ -10,6 +10,7 @@ import (
 	"ostor/gateway/limits"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/iam/entity"
 )
 
 // User is a root user, an IAM user or a role: whoever has a record of the kind "user".
@@ -27,6 +28,8 @@ type User struct {
 	Groups   []string        // the operator groups, ascending
 	Trusts   []Trust         // who may get temporary keys of this user
 	Epoch    cluster.Epoch   // each change of the user adds one
+
+	Roles []entity.AdminRole // make the user an administrator, and limit a system account; ascending
 }
 
 // Account is a key set, not an account: a named set of application keys of a user. Without a
@@ -203,11 +206,20 @@ func (a *Accounts) Describe(ctx context.Context, id cluster.UserID) (User, error
 	return u.user(), nil
 }
 
+// Resources returns the spellings of the last field of a user's ARN, or fault.NotFound.
+func (a *Accounts) Resources(ctx context.Context, id cluster.UserID) ([]string, error) {
+	u, err := a.read(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return u.entity().Resources(), nil
+}
+
 // user returns the user of a record, without secrets.
 func (u *userRecord) user() User {
 	user := User{ID: u.ID, Email: u.Email, System: u.System, Disabled: u.Disabled, Created: u.Created,
 		Keys: pairs(u.Keys), Limits: u.Limits, Owner: u.Account, Policy: u.Policy, Groups: u.Groups, Trusts: u.Trusts,
-		Epoch: u.epoch}
+		Roles: u.Roles, Epoch: u.epoch}
 	for _, h := range u.KeySets {
 		set := Account{Name: h.Name, Disabled: h.Disabled, Policy: h.Policy, Keys: pairs(h.Keys)}
 		if h.Notes != nil {

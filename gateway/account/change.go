@@ -24,6 +24,7 @@ type CreateOptions struct {
 	Disabled bool
 	Policy   json.RawMessage // null = none
 	Groups   []string
+	Roles    []entity.AdminRole
 	Keys     []NewKey // nil = a random one
 }
 
@@ -41,7 +42,7 @@ func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 	for range maxTries {
 		u := &userRecord{ID: cluster.UserID(cluster.RandomID()), Email: o.Email, System: o.System, Disabled: o.Disabled,
 			Created: a.milliseconds(), Account: o.Owner, sealingKey: a.sealer.newest()}
-		rights := Change{Policy: o.Policy, Groups: &o.Groups}
+		rights := Change{Policy: o.Policy, Groups: &o.Groups, Roles: &o.Roles}
 		if err := rights.changeRights(u); err != nil {
 			return User{}, err
 		}
@@ -229,11 +230,17 @@ type Change struct {
 	Policy   json.RawMessage // null removes it
 	Groups   *[]string       // all groups of the user
 	Trusts   *[]Trust
+	Roles    *[]entity.AdminRole // all roles of an administrator
 }
 
 // Change changes a user, and returns the user without secrets. It returns fault.Precondition when
 // the user does not have the expected epoch (cluster.AnyEpoch: any).
 func (a *Accounts) Change(ctx context.Context, id cluster.UserID, expect cluster.Epoch, c Change) (User, error) {
+	if c.Roles != nil && len(*c.Roles) > 0 {
+		if err := a.checkMayGetRole(ctx, id); err != nil {
+			return User{}, err
+		}
+	}
 	u, err := a.change(ctx, id, expect, func(u *userRecord) (err error) {
 		if c.Disabled != nil {
 			u.setDisabled(*c.Disabled)
@@ -248,6 +255,17 @@ func (a *Accounts) Change(ctx context.Context, id cluster.UserID, expect cluster
 		return User{}, err
 	}
 	return u.user(), nil
+}
+
+// checkMayGetRole refuses an account that is in use. With a role it could no longer use S3, and a
+// customer must not become an administrator because the operator has mistyped a name.
+func (a *Accounts) checkMayGetRole(ctx context.Context, id cluster.UserID) error {
+	err := a.checkUnused(ctx, id)
+	if errors.Is(err, fault.NotEmpty) {
+		return fault.New(fault.NotEmpty, "account: user %s has buckets or users, and an administrator with a role "+
+			"cannot use S3: make a new account with that role", id)
+	}
+	return err
 }
 
 // forget makes this process read a user again.

@@ -99,7 +99,7 @@ func (u *userRecord) defaultDetails() entity.Details {
 // Locked.
 func (u *userRecord) entity() *entity.Entity {
 	e := &entity.Entity{ID: u.ID, Owner: cmp.Or(u.Account, u.ID), Created: u.Created, Details: u.defaultDetails(),
-		Keys: u.entityKeys(), ProviderPolicy: u.Policy, ProviderGroups: u.Groups}
+		Keys: u.entityKeys(), ProviderPolicy: u.Policy, ProviderGroups: u.Groups, AdminRoles: u.Roles}
 	if u.Details != nil {
 		e.Details = *u.Details
 	}
@@ -113,6 +113,7 @@ func (u *userRecord) adopt(e *entity.Entity) {
 	d := e.Details
 	d.Suspended = d.Suspended && !e.Locked
 	u.Disabled, u.Policy, u.Groups, u.Details = e.Disabled(), e.ProviderPolicy, e.ProviderGroups, &d
+	u.Roles = e.AdminRoles
 	switch {
 	case d.Kind == entity.Role:
 		u.Email = d.Name + "@roles." + u.Account.String()

@@ -23,7 +23,8 @@ const maxRightsBytes = 256 << 10
 // too many allow nothing.
 func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.Entity) error {
 	c := &f.credential
-	c.Profile = &s3.Profile{ARN: e.ARN(), Name: e.Name, Role: e.Kind == entity.Role, Tags: map[string]string{}}
+	c.Profile = &s3.Profile{ARN: e.ARN(), Name: e.Name, Role: e.Kind == entity.Role, Tags: map[string]string{},
+		OwnKeys: e.OwnKeys}
 	for _, tag := range e.Tags {
 		c.Profile.Tags[entity.Fold(tag.Key)] = tag.Value
 	}

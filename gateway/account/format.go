@@ -35,7 +35,7 @@ const (
 
 // A record has the lowest version that has all its fields: see version.
 var userKinds = [...]control.Kind{{Name: "user", Version: 1}, {Name: "user", Version: 2}, {Name: "user", Version: 3},
-	{Name: "user", Version: 4}}
+	{Name: "user", Version: 4}, {Name: "user", Version: 5}}
 
 // userRecord is a user as the name server stores it (internal/control/FORMAT.md, "user").
 type userRecord struct {
@@ -54,6 +54,8 @@ type userRecord struct {
 	Trusts  []Trust         `json:"trusts,omitempty"`
 	// From version 4.
 	Details *entity.Details `json:"details,omitempty"` // of an IAM user or role
+	// From version 5.
+	Roles []entity.AdminRole `json:"admin_roles,omitempty"` // ascending
 
 	epoch  cluster.Epoch // of the record
 	sealed bool          // sealingKey has sealed a secret: store the record with its guard
@@ -87,6 +89,9 @@ func (u *userRecord) encode() []byte { return control.Append(nil, userKinds[u.ve
 // version returns the lowest version that has all fields of the record. So a new version does not
 // keep gateways of the last release from reading the other users.
 func (u *userRecord) version() int {
+	if len(u.Roles) > 0 {
+		return 5
+	}
 	hasNotes := func(a keySetRecord) bool { return a.Notes != nil }
 	if u.Details != nil || slices.ContainsFunc(u.KeySets, hasNotes) || u.hasInactiveKey() {
 		return 4
@@ -244,7 +249,7 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 	case u.Details != nil && (u.Account == 0 || !u.Details.Kind.IsPrincipal()):
 		return bad("details of something that is no IAM user or role")
 	case checkRights(u) != nil:
-		return bad("impossible groups, policies or trusts")
+		return bad("impossible groups, policies, trusts or roles")
 	}
 	for _, keys := range u.holders() {
 		if len(*keys) > maxKeys {

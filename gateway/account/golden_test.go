@@ -14,7 +14,10 @@ func TestGoldenRecords(t *testing.T) {
 	t.Parallel()
 	goldentest.Check(t, "group", control.Append(nil, groupKind, goldentest.Full[Group]()))
 	goldentest.Check(t, "entity", control.Append(nil, entityKind, goldentest.Full[entityRecord]()))
-	goldentest.Check(t, "user-4", goldentest.Full[userRecord]().encode())
+	user := goldentest.Full[userRecord]()
+	goldentest.Check(t, "user-5", user.encode())
+	user.Roles = nil
+	goldentest.Check(t, "user-4", user.encode())
 	goldentest.Check(t, "sessions", control.Append(nil, sessionsKind, goldentest.Full[tokenKeys]()))
 	goldentest.Check(t, "sign-outs", control.Append(nil, signOutsKind, goldentest.Full[signOuts]()))
 	goldentest.Check(t, "event-target", control.Append(nil, targetKind, goldentest.Full[targetRecord]()))

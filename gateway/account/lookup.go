@@ -17,6 +17,7 @@ import (
 	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 )
 
 // Lookup returns the credential of an access key. It is an s3.Lookup. The answer is at most
@@ -198,6 +199,9 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 			return f, err
 		}
 	}
+	if u.Account != 0 { // others in the account can make keys for this user
+		f.credential.AdminRoles = nil
+	}
 	f.expires = k.Expires
 	f.credential.AccessKey, f.credential.Expiring = key, !k.Expires.IsZero()
 	f.credential.Application, f.credential.Issued = holder != nil, k.Created
@@ -222,7 +226,8 @@ func (a *Accounts) restrict(c *s3.Credential, u *userRecord, holder *keySetRecor
 	name := "account " + holder.Name + " of user " + u.Email
 	c.Identity = c.Identity.With(policy.Layer{Of: name, Kind: policy.SessionPolicy,
 		Policies: []policy.Named{{Name: name, Policy: p}}})
-	c.Restricted, c.System = true, false
+	c.Restricted = true
+	c.System, c.AdminRoles = false, nil
 	return nil
 }
 
@@ -248,13 +253,16 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 		return f, u.refuse("The user is disabled.")
 	}
 	f.credential = s3.Credential{UserID: uint64(root.ID), Email: root.Email, System: u.System}
+	if len(u.Roles) > 0 {
+		f.credential.System, f.credential.AdminRoles = false, adminpolicy.LayerOf(u.Roles)
+	}
 	all := []*userRecord{root}
 	if u != root {
 		f.credential.Member, f.credential.MemberEmail = uint64(u.ID), u.Email
 		all = append(all, u)
 	}
 	for _, u := range all {
-		if u.Account == 0 && u.Policy == nil && len(u.Groups) == 0 {
+		if u.Account == 0 && u.Policy == nil && len(u.Groups) == 0 && len(u.Roles) == 0 {
 			continue // users may do everything in their own buckets
 		}
 		layer, read, err := a.layerOf(ctx, u, now)

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/miniopolicy"
 )
 
@@ -94,7 +95,7 @@ func checkRights(u *userRecord) error {
 			return err
 		}
 	}
-	return nil
+	return adminpolicy.CheckRoles(u.Roles)
 }
 
 // changeRights applies the fields of a change that say what a user may do.
@@ -110,6 +111,13 @@ func (c *Change) changeRights(u *userRecord) error {
 	}
 	if c.Trusts != nil {
 		u.Trusts = *c.Trusts
+	}
+	if c.Roles != nil {
+		if len(*c.Roles) > 0 && u.Account != 0 {
+			return fault.New(fault.Invalid, "a user in an account gets the role of an administrator only from a rule "+
+				"of single sign-on: make an account with that role")
+		}
+		u.Roles = slices.Compact(slices.Sorted(slices.Values(*c.Roles)))
 	}
 	return checkRights(u)
 }
@@ -375,6 +383,9 @@ func (a *Accounts) layerOf(ctx context.Context, u *userRecord, now time.Time) (
 	l policy.Layer, read time.Time, err error) {
 	l = policy.Layer{Of: "user " + u.Email, Member: u.Account != 0}
 	read = now
+	if len(u.Roles) > 0 && !l.Member { // so the account can do nothing in S3 and IAM
+		l.Policies = adminpolicy.LayerOf(u.Roles).Policies
+	}
 	if u.Policy != nil {
 		p, err := a.policies.parse(u.policyName(userName(u.ID)), u.Policy, now)
 		if err != nil {

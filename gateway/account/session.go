@@ -48,7 +48,7 @@ import (
 //
 //  3. A session inherits the restrictions of its parent: that it expires, or belongs to an
 //     application. A parent with a policy of its own gets no session of another user. No session
-//     may use the management API.
+//     may use the management API, except an administrator's session from single sign-on.
 //
 //     Why: otherwise assuming a role would be the way out of each restriction.
 //
@@ -282,7 +282,9 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 	}
 	c.AccessKey, c.Secret, c.Temporary, c.Parent, c.System = accessKey, s.Secret, true, s.Parent, false
 	c.Issued, c.Web = s.issued(), s.Web
-	if s.SignedIn != 0 {
+	if s.SignedIn == 0 {
+		c.AdminRoles = nil
+	} else {
 		c.SignedIn, c.Issued = true, time.Unix(0, s.SignedIn)
 		if err := a.CheckSignIn(ctx, &c, c.Issued); err != nil {
 			return s3.Credential{}, s.ended(err)

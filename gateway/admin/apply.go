@@ -7,11 +7,11 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"ostor/gateway/account"
-	"ostor/gateway/audit"
 	"ostor/gateway/limits"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/declared"
 )
 
@@ -33,11 +33,13 @@ func (m *Manager) registerApply(api huma.API) {
 type operator struct{ m *Manager }
 
 func (p operator) Session(ctx context.Context, owner cluster.UserID) *iam.Session {
-	who, _ := ctx.Value(callerKey{}).(audit.Entry)
-	return p.m.Tenants.AsOperator(owner, who)
+	return p.m.SessionIn(ctx, owner)
 }
 
 func (p operator) CreateAccount(ctx context.Context, email string, system bool) error {
+	if err := p.m.permitNewUser(ctx, &NewUser{Email: email, System: system}); err != nil {
+		return err
+	}
 	return p.m.change(ctx, "create-user", email, p.m.lookEmail(email), func() error {
 		o := account.CreateOptions{Email: email, System: system, Keys: []account.NewKey{}}
 		_, err := p.m.Accounts.Create(ctx, o)
@@ -56,6 +58,9 @@ func (p operator) Bucket(ctx context.Context, name string) (cluster.Bucket, erro
 }
 
 func (p operator) CreateBucket(ctx context.Context, b cluster.Bucket) error {
+	if err := p.m.permit(ctx, p.m.aboutBucketOf(b.Owner, b.Name), adminpolicy.CreateBucket); err != nil {
+		return err
+	}
 	return p.m.change(ctx, "create-bucket", b.Name, p.m.lookBucket(b.Name), func() error {
 		ns, err := p.m.Topology.NameServerOfBucket(b.Name)
 		if err == nil {
@@ -65,7 +70,11 @@ func (p operator) CreateBucket(ctx context.Context, b cluster.Bucket) error {
 	})
 }
 
+// UpdateBucket needs two actions, because change may turn versioning on, and set the quota.
 func (p operator) UpdateBucket(ctx context.Context, name string, change func(*cluster.Bucket) error) error {
+	if err := p.m.permit(ctx, p.m.aboutBucket(name), adminpolicy.CreateBucket, adminpolicy.SetLimits); err != nil {
+		return err
+	}
 	return p.m.change(ctx, "change-bucket", name, p.m.lookBucket(name), func() error {
 		return p.m.updateBucket(ctx, name, change)
 	})

@@ -269,6 +269,9 @@ func bucketETag(b *cluster.Bucket) string {
 
 // ChangeBucket makes a change. expect is the ETag of the record that it is based on, or "".
 func (m *Manager) ChangeBucket(ctx context.Context, name, expect string, c *BucketChange) error {
+	if err := m.permitBucketChange(ctx, name, c); err != nil {
+		return err
+	}
 	return m.change(ctx, "change-bucket", name, m.lookBucket(name), func() error {
 		return m.changeBucket(ctx, name, expect, c)
 	})
@@ -378,6 +381,9 @@ func (m *Manager) DeleteBucket(ctx context.Context, name, expect string, locked 
 // deleteBucket is DeleteBucket. With onlyEmpty it returns fault.NotEmpty in place of deleting an
 // object, so object lock does not matter.
 func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked, onlyEmpty bool) error {
+	if err := m.permitBucketDeletion(ctx, name, locked && !onlyEmpty); err != nil {
+		return err
+	}
 	return m.change(ctx, "delete-bucket", name, m.lookBucket(name), func() error {
 		for range changeTries {
 			b, err := m.deletable(ctx, name, expect, locked || onlyEmpty)

@@ -14,6 +14,7 @@ import (
 	"ostor/gateway/limits"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 )
 
 // All changes pass these functions, so that the audit log has them.
@@ -109,9 +110,12 @@ func (m *Manager) lookEmail(email string) look {
 
 // CreateUser makes a user with a key, and returns the user with the secret.
 func (m *Manager) CreateUser(ctx context.Context, n *NewUser) (u account.User, err error) {
+	if err := m.permitNewUser(ctx, n); err != nil {
+		return u, err
+	}
 	err = m.change(ctx, "create-user", n.Email, m.lookEmail(n.Email), func() (err error) {
 		o := account.CreateOptions{Email: n.Email, System: n.System, Disabled: n.Disabled, Policy: n.Policy,
-			Groups: n.Groups, Keys: newKeys(n.Keys)}
+			Groups: n.Groups, Roles: n.Roles, Keys: newKeys(n.Keys)}
 		if n.Owner != "" {
 			if o.Owner, err = userID(n.Owner); err != nil {
 				return err
@@ -123,17 +127,24 @@ func (m *Manager) CreateUser(ctx context.Context, n *NewUser) (u account.User, e
 	return u, err
 }
 
-// changeUser makes a change of an existing user.
+// changeUser makes a change of an existing user. It asks for an action of the operation, because
+// one request of the older API can lead to several operations.
 func (m *Manager) changeUser(ctx context.Context, action string, id cluster.UserID, do func() error) error {
+	if err := m.permitOne(ctx, m.aboutUser(id), actionsOf[action]); err != nil {
+		return err
+	}
 	return m.change(ctx, action, id.String(), m.lookUser(id), do)
 }
 
 // ChangeUser changes a user. expect is the epoch that the change is based on, or AnyEpoch.
 func (m *Manager) ChangeUser(ctx context.Context, id cluster.UserID, expect cluster.Epoch, c *UserChange) (
 	u account.User, err error) {
+	if err := m.permitUserChange(ctx, id, c); err != nil {
+		return u, err
+	}
 	err = m.changeUser(ctx, "change-user", id, func() (err error) {
 		u, err = m.Accounts.Change(ctx, id, expect, account.Change{Disabled: c.Disabled, Limits: c.Limits,
-			Policy: c.Policy, Groups: c.Groups, Trusts: c.Trusts})
+			Policy: c.Policy, Groups: c.Groups, Trusts: c.Trusts, Roles: c.Roles})
 		return err
 	})
 	return u, err
@@ -225,6 +236,9 @@ func (m *Manager) Account(ctx context.Context, id cluster.UserID, name string) (
 // ChangeAccount changes an account, and returns it.
 func (m *Manager) ChangeAccount(ctx context.Context, id cluster.UserID, name string, c *AccountChange) (
 	Account, error) {
+	if err := m.permit(ctx, m.aboutUser(id), c.action()); err != nil {
+		return Account{}, err
+	}
 	err := m.changeUser(ctx, "change-account", id, func() error {
 		return m.Accounts.ChangeAccount(ctx, id, name, account.AccountChange{Disabled: c.Disabled, Policy: c.Policy})
 	})
@@ -242,6 +256,9 @@ func (m *Manager) DeleteAccount(ctx context.Context, id cluster.UserID, name str
 // ChangeDefaults changes the limits of users and buckets that have none of their own.
 func (m *Manager) ChangeDefaults(ctx context.Context, expect cluster.Epoch, c *DefaultsChange) (
 	d limits.Defaults, epoch cluster.Epoch, err error) {
+	if err := m.permit(ctx, aboutStore, adminpolicy.SetDefaultLimits); err != nil {
+		return d, epoch, err
+	}
 	err = m.change(ctx, "change-defaults", "", m.lookDefaults, func() (err error) {
 		d, epoch, err = m.Accounts.ChangeDefaults(ctx, expect, c.User, c.Bucket)
 		return err

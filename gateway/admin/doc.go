@@ -6,8 +6,10 @@
 //
 // # Guarantees
 //
-//   - The package checks no permission. Its caller has authenticated a system user, or can read the
-//     files of the cluster. Only [RequestsPath] is for others too, with [WithScope].
+//   - The package authenticates nobody. Its caller names an administrator with [WithRights], or can
+//     read the files of the cluster. Only [RequestsPath] is for others too, with [WithScope].
+//   - Each operation has actions (actions.go), about which it asks the administrator's policies
+//     before it reads or changes anything (permit.go).
 //   - A change is durable when its reply has status 2xx.
 //   - A change can name the version that it is based on (If-Match). Without that, the last change
 //     wins, and changes of different fields never undo each other.

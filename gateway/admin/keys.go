@@ -9,6 +9,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 )
 
 // KeyPath names an access key of a user in a path.
@@ -68,11 +69,16 @@ func (m *Manager) setKeyDisabled(ctx context.Context, p KeyPath, disabled bool) 
 	if err != nil {
 		return err
 	}
-	action := "enable-key"
+	action, needed := "enable-key", adminpolicy.CreateKey
 	if disabled {
-		action = "disable-key"
+		action, needed = "disable-key", adminpolicy.RevokeKey
 	}
-	return m.changeUser(ctx, action, id, func() error { return m.Accounts.SetKeyDisabled(ctx, id, p.Key, disabled) })
+	if err := m.permit(ctx, m.aboutUser(id), needed); err != nil {
+		return err
+	}
+	return m.change(ctx, action, id.String(), m.lookUser(id), func() error {
+		return m.Accounts.SetKeyDisabled(ctx, id, p.Key, disabled)
+	})
 }
 
 func (m *Manager) reissueKey(ctx context.Context, p KeyPath, r KeyReissue) (k Key, err error) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 )
 
 // Older billing systems use requests such as PUT /?ostor-users&emailAddress=user@email.com. The
@@ -35,20 +35,6 @@ type Legacy struct {
 	manager *Manager
 }
 
-// legacyCalls are the resources, and the function for each method.
-var legacyCalls = map[string]map[string]func(*Legacy, context.Context, *bufio.Writer) error{
-	"ostor-users": {http.MethodGet: (*Legacy).getUsers, http.MethodPut: (*Legacy).putUser,
-		http.MethodPost: (*Legacy).changeUser, http.MethodDelete: (*Legacy).deleteUser},
-	"ostor-accounts": {http.MethodPost: (*Legacy).addAccount, http.MethodDelete: (*Legacy).deleteAccount},
-	"ostor-buckets":  {http.MethodGet: (*Legacy).getBuckets},
-	"ostor-limits": {http.MethodGet: (*Legacy).getLimits, http.MethodPut: (*Legacy).putLimits,
-		http.MethodDelete: (*Legacy).deleteLimits},
-	"ostor-quotas": {http.MethodGet: (*Legacy).getQuota, http.MethodPut: (*Legacy).putQuota,
-		http.MethodDelete: (*Legacy).deleteQuota},
-	"ostor-usage":    {http.MethodGet: (*Legacy).getUsage, http.MethodDelete: (*Legacy).deleteUsage},
-	"ostor-settings": {http.MethodGet: (*Legacy).getSettings, http.MethodPut: (*Legacy).putSettings},
-}
-
 // IsLegacy reports whether a parameter belongs to the older API.
 func IsLegacy(parameter string) bool {
 	const prefix = "ostor-"
@@ -62,16 +48,19 @@ func (m *Manager) ServeLegacy(ctx context.Context, resource, method string, q Qu
 	if calls == nil {
 		return fault.New(fault.Invalid, "there is no parameter %q", resource)
 	}
-	call := calls[method]
-	if call == nil {
+	call, ok := calls[method]
+	if !ok {
 		return fault.New(fault.MethodNotAllowed, "?%s has no method %s", resource, method)
 	}
 	request := &Legacy{method, q, m}
 	if err := request.checkParameters(resource); err != nil {
 		return err
 	}
+	if err := m.permitOne(ctx, call.about(request), call.actions); err != nil {
+		return err
+	}
 	b := bufio.NewWriterSize(w, replyBuffer)
-	if err := call(request, ctx, b); err != nil {
+	if err := call.serve(request, ctx, b); err != nil {
 		return err
 	}
 	return b.Flush()
@@ -225,6 +214,9 @@ func (q *Legacy) getUsers(ctx context.Context, w *bufio.Writer) error {
 	if id == 0 {
 		return q.listUsers(ctx, w)
 	}
+	if err := q.manager.permit(ctx, q.manager.aboutUser(id), adminpolicy.GetAccount); err != nil {
+		return err
+	}
 	found, err := q.manager.read(ctx, id)
 	if err != nil {
 		return err
@@ -232,6 +224,9 @@ func (q *Legacy) getUsers(ctx context.Context, w *bufio.Writer) error {
 	u := userOf(&found, q.manager.Secrets())
 	out := full(&u)
 	if q.has("space") {
+		if err := q.manager.permit(ctx, q.manager.aboutUser(id), adminpolicy.GetUsage); err != nil {
+			return err
+		}
 		used, _, err := cluster.ReadUserUsage(ctx, q.manager.Topology, id)
 		if err != nil {
 			return err
@@ -244,6 +239,9 @@ func (q *Legacy) getUsers(ctx context.Context, w *bufio.Writer) error {
 }
 
 func (q *Legacy) listUsers(ctx context.Context, w *bufio.Writer) error {
+	if err := q.manager.permit(ctx, aboutStore, adminpolicy.ListAccounts); err != nil {
+		return err
+	}
 	in := ListUsersInput{Limit: 1000}
 	return list(w, "Users", func() (users []LegacyUser, more bool, err error) {
 		page, err := q.manager.ListUsers(ctx, &in)
@@ -465,9 +463,14 @@ func (m *Manager) changeLimits(ctx context.Context, of limited, c limits.Change)
 
 // limits returns what a request about limits is about, and the limits that apply.
 func (q *Legacy) limits(ctx context.Context) (of limited, now limits.Values, err error) {
-	if of, err = q.limited(ctx); err == nil {
-		now, err = q.manager.limitsOf(ctx, of)
+	of, err = q.limited(ctx)
+	if err != nil {
+		return of, now, err
 	}
+	if err := q.manager.permit(ctx, q.manager.aboutLimited(of), of.reading()); err != nil {
+		return of, now, err
+	}
+	now, err = q.manager.limitsOf(ctx, of)
 	return of, now, err
 }
 

@@ -102,14 +102,17 @@ func (m *Manager) Handler() http.Handler { return m.handler }
 func (m *Manager) register(mux *http.ServeMux) huma.API {
 	c := huma.DefaultConfig("ostor management API", version.Number)
 	c.Info.Description = "Manages users, buckets, limits and settings of a volume. Requests are signed like S3 " +
-		"requests, with signature version 4 and the keys of a system user. Limits, expires, from and to may also " +
-		"be strings as for the commands, such as 10GB, 30d or 2026-12-31."
+		"requests, with signature version 4 and the keys of an administrator. Limits, expires, from and to may " +
+		"also be strings as for the commands, such as 10GB, 30d or 2026-12-31."
 	c.Info.License = &huma.License{Name: "Apache 2.0", Identifier: "Apache-2.0"}
 	c.DocsPath, c.SchemasPath, c.CreateHooks = "", "", nil
 	c.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	c.RejectUnknownQueryParameters = true
 	c.Transformers = append(c.Transformers, briefError)
 	api := humago.NewWithPrefix(mux, Prefix, c)
+	api.UseMiddleware(m.admit(api))
+	api.OpenAPI().OnAddOperation = append(api.OpenAPI().OnAddOperation, describeActions)
+	m.registerOwnRights(api)
 	m.registerUsers(api)
 	m.registerKeys(api)
 	m.registerAccounts(api)
@@ -144,7 +147,8 @@ func refuseVersion(api huma.API) func(huma.Context, func(huma.Context)) {
 	}
 }
 
-// operation registers one operation. Its id is also the name in the audit log.
+// operation registers one operation. Its id is also the name in the audit log, and needs a row in
+// actionsOf.
 func operation[I, O any](api huma.API, id, method, path, summary string, status int,
 	do func(ctx context.Context, in *I) (*O, error), more ...func(*huma.Operation)) {
 	var middlewares huma.Middlewares
@@ -162,9 +166,7 @@ func operation[I, O any](api huma.API, id, method, path, summary string, status 
 	huma.Register(api, o, func(ctx context.Context, in *I) (*O, error) {
 		out, err := do(ctx, in)
 		if err != nil {
-			if cause, ok := ctx.Value(causeKey{}).(*error); ok {
-				*cause = err
-			}
+			noteCause(ctx, err)
 			return nil, huma.NewError(StatusOf(err), Text(err))
 		}
 		return out, nil
@@ -179,6 +181,12 @@ func WithCause(ctx context.Context, cause *error) context.Context {
 	return context.WithValue(ctx, causeKey{}, cause)
 }
 
+func noteCause(ctx context.Context, err error) {
+	if cause, ok := ctx.Value(causeKey{}).(*error); ok {
+		*cause = err
+	}
+}
+
 // action registers an operation whose reply is empty.
 func action[I any](api huma.API, id, method, path, summary string, do func(ctx context.Context, in *I) error) {
 	operation(api, id, method, path, summary, http.StatusNoContent, func(ctx context.Context, in *I) (*empty, error) {
@@ -190,6 +198,9 @@ func action[I any](api huma.API, id, method, path, summary string, do func(ctx c
 func StatusOf(err error) int {
 	if errors.Is(err, requests.ErrTooManyWatchers) {
 		return http.StatusTooManyRequests
+	}
+	if IsRefusal(err) {
+		return http.StatusForbidden
 	}
 	switch fault.KindOf(err) {
 	case fault.Invalid, fault.TooLarge:

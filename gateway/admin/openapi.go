@@ -25,7 +25,7 @@ func describe(api *huma.OpenAPI) {
 	const scheme = "sigv4"
 	api.Components.SecuritySchemes = map[string]*huma.SecurityScheme{scheme: {
 		Type: "apiKey", Name: "Authorization", In: "header",
-		Description: "AWS signature version 4 for the service s3, with the keys of a system user",
+		Description: "AWS signature version 4 for the service s3, with the keys of an administrator",
 		Extensions:  map[string]any{"x-amazon-apigateway-authtype": "awsSigv4"},
 	}}
 	api.Security = []map[string][]string{{scheme: {}}}

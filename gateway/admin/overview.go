@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"time"
@@ -24,6 +25,8 @@ type Cluster struct {
 	Version  string    `json:"version,omitempty" doc:"The version of ostor that the answering gateway runs."`
 	Backup   *Backup   `json:"backup,omitempty" doc:"Missing if the state of the backups can't be read."`
 	Repairs  *Repairs  `json:"repairs,omitempty" doc:"Missing if no damage is known."`
+
+	Health json.RawMessage `json:"health,omitempty" doc:"Counts and details, as ostor status --json prints them."`
 }
 
 // Repairs says where damage was found. A disk that damages data should be replaced.
@@ -65,6 +68,8 @@ type Problem struct {
 	What   string `json:"what"`
 	Advice string `json:"advice"`
 	Down   bool   `json:"down" doc:"Clients can't use a part of their data now, or can't write."`
+
+	Unknown bool `json:"unknown,omitempty" doc:"A part could not be asked, so clients may be affected."`
 }
 
 // Capacity is the size of the storage, as its file system reports it.

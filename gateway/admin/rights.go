@@ -105,7 +105,7 @@ func (m *Manager) registerRights(api huma.API) {
 				name = strings.ToLower(name)
 				q.Conditions[name] = append(q.Conditions[name], value)
 			}
-			e, err := m.Explain(ctx, &q)
+			e, err := m.explain(ctx, &q)
 			return &struct{ Body Explanation }{e}, err
 		})
 }

@@ -15,6 +15,7 @@ import (
 	"ostor/gateway/limits"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 )
 
 // User is a user in the API.
@@ -32,6 +33,8 @@ type User struct {
 	Groups []string        `json:"groups"`
 	Policy json.RawMessage `json:"policy,omitempty" doc:"The user's own policy, in the language of bucket policies."`
 	Trusts []account.Trust `json:"trusts" doc:"Who may get temporary keys of this user."`
+
+	Roles []adminpolicy.Role `json:"roles,omitempty" doc:"The user may use this API only as far as these roles allow."`
 }
 
 // OwnerID returns the owner as the older API and the commands show it.
@@ -66,7 +69,8 @@ type UserPage struct {
 func userOf(u *account.User, secrets bool) User {
 	out := User{ID: u.ID.String(), Email: u.Email, Disabled: u.Disabled, System: u.System, Created: u.Created,
 		Keys: keysOf(u.Keys, secrets), Accounts: []Account{}, Limits: u.Limits,
-		Groups: append([]string{}, u.Groups...), Policy: u.Policy, Trusts: append([]account.Trust{}, u.Trusts...)}
+		Groups: append([]string{}, u.Groups...), Policy: u.Policy, Trusts: append([]account.Trust{}, u.Trusts...),
+		Roles: u.Roles}
 	if u.Owner != 0 {
 		out.Owner = u.Owner.String()
 	}
@@ -198,10 +202,11 @@ type NewUser struct {
 	System bool   `json:"system,omitempty" doc:"The user may use this API."`
 	Owner  string `json:"owner,omitempty" doc:"Id of a user: makes a member, who works in the buckets of that user."`
 
-	Disabled bool            `json:"disabled,omitempty"`
-	Policy   json.RawMessage `json:"policy,omitempty" doc:"A policy without principals."`
-	Groups   []string        `json:"groups,omitempty"`
-	Keys     []NewKey        `json:"keys,omitempty" doc:"Access keys from another system. Missing: a new one."`
+	Disabled bool               `json:"disabled,omitempty"`
+	Policy   json.RawMessage    `json:"policy,omitempty" doc:"A policy without principals."`
+	Groups   []string           `json:"groups,omitempty"`
+	Roles    []adminpolicy.Role `json:"roles,omitempty" enum:"read-only,customers" doc:"Makes an administrator."`
+	Keys     []NewKey           `json:"keys,omitempty" doc:"Access keys from another system. Missing: a new one."`
 }
 
 // UserChange describes a change of a user. What is missing stays as it is.
@@ -209,9 +214,10 @@ type UserChange struct {
 	Disabled *bool         `json:"disabled,omitempty"`
 	Limits   limits.Change `json:"limits,omitempty" doc:"New limits by name. null brings the default back."`
 
-	Policy json.RawMessage  `json:"policy,omitempty" doc:"A policy without principals. null removes it."`
-	Groups *[]string        `json:"groups,omitempty" doc:"All groups of the user."`
-	Trusts *[]account.Trust `json:"trusts,omitempty" doc:"All who may get temporary keys of this user."`
+	Policy json.RawMessage     `json:"policy,omitempty" doc:"A policy without principals. null removes it."`
+	Groups *[]string           `json:"groups,omitempty" doc:"All groups of the user."`
+	Trusts *[]account.Trust    `json:"trusts,omitempty" doc:"All who may get temporary keys of this user."`
+	Roles  *[]adminpolicy.Role `json:"roles,omitempty" enum:"read-only,customers" doc:"All roles as an administrator."`
 }
 
 // NewKey describes a key to make.

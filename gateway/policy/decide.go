@@ -21,6 +21,10 @@ type Request struct {
 	// means that the request has no keys.
 	Condition func(key string) []string
 
+	// OnlyNamed leaves out the statements that do not spell out the service of the action. Their
+	// authors may never have heard of that service.
+	OnlyNamed bool
+
 	// Work counts about how many bytes the policies compare; nil = not counted. A million bytes
 	// take up to a millisecond.
 	Work *atomic.Int64
@@ -202,6 +206,9 @@ func (s *statement) matches(r *Request, action string) bool {
 
 func (s *statement) matchesAsWritten(r *Request, action string) bool {
 	if !s.concerns(r.User, r.Owner) || !s.hasAction(action, r) {
+		return false
+	}
+	if r.OnlyNamed && (s.notAction || !s.namesService(action)) {
 		return false
 	}
 	r.twoTags = false

@@ -9,6 +9,8 @@ import (
 type Entity struct {
 	Accounts  []string // the spellings of the account in its ARN
 	Resources []string // the spellings of the last field, such as user/staff/bob
+	// OrResource says that Request.Resource names the same thing, so that either can match.
+	OrResource bool
 }
 
 // ParseCustomer is [ParseIdentity] for a policy that a customer gives to an IAM user. It may deny
@@ -34,8 +36,16 @@ func (s *statement) addEntity(arn string, variables bool) {
 // hasResource reports whether one of the statement's resources matches.
 func (s *statement) hasResource(r *Request) bool {
 	if r.Entity == nil {
-		return slices.ContainsFunc(s.resources, func(p pattern) bool { return p.match(r.Resource, r) })
+		return s.hasBucketOrObject(r)
 	}
+	return s.hasEntity(r) || r.Entity.OrResource && s.hasBucketOrObject(r)
+}
+
+func (s *statement) hasBucketOrObject(r *Request) bool {
+	return slices.ContainsFunc(s.resources, func(p pattern) bool { return p.match(r.Resource, r) })
+}
+
+func (s *statement) hasEntity(r *Request) bool {
 	return slices.ContainsFunc(s.entities, func(p entityPattern) bool {
 		return slices.ContainsFunc(r.Entity.Accounts, func(a string) bool { return p.account.match(a, r) }) &&
 			slices.ContainsFunc(r.Entity.Resources, func(n string) bool { return p.resource.match(n, r) })

@@ -90,6 +90,13 @@ func (l *Layer) decide(r *Request) (Decision, *Named) {
 	return result, by
 }
 
+// CanAllow reports whether each layer can allow an action on some resource, under some conditions.
+func (id *Identity) CanAllow(action string) bool {
+	grants := func(n Named) bool { return n.Policy.Grants("", "", action) }
+	isSilent := func(l Layer) bool { return !slices.ContainsFunc(l.Policies, grants) }
+	return id == nil || !slices.ContainsFunc(id.Layers, isSilent)
+}
+
 // With returns the identity with one more layer.
 func (id *Identity) With(l Layer) *Identity {
 	out := &Identity{}

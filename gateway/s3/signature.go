@@ -16,7 +16,10 @@ type Credential struct {
 	Secret    string // never logged
 	UserID    uint64 // the account
 	Email     string // of UserID; the display name in replies to that user
-	System    bool   // may use the management API
+	System    bool   // may use the management API, as far as Identity allows
+	// AdminRoles has the policies of an administrator's ready-made roles. They may use the
+	// management API as far as these policies and Identity allow. nil = they have no role.
+	AdminRoles *policy.Layer
 
 	Member      uint64 // the IAM user or role that has the key; 0 = the account's root user
 	MemberEmail string
@@ -41,6 +44,7 @@ type Credential struct {
 type Profile struct {
 	ARN, Name string
 	Role      bool
+	OwnKeys   bool              // of a user: they may manage their application keys without a policy for that
 	Link      string            // of a user: who they are at the identity provider of single sign-on
 	Session   string            // of a role: the name that the caller gave it
 	Tags      map[string]string // by key in lower case; those of a role's session replace the role's

@@ -7,14 +7,15 @@ import (
 	"strings"
 
 	"ostor/gateway/policy"
-	"ostor/gateway/s3"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/entity"
 	"ostor/internal/iam/miniopolicy"
 )
 
 // Who may do something in an account. [Session.admit] applies rules 1 to 3 once, and [Tx.authorize]
-// the others for each step. The operator's commands have no credential, and pass all of them.
+// the others for each step. The operator has no credential here, and passes all of them. What an
+// administrator may do in other accounts is in operator.go.
 //
 //  1. A credential that could not be read again manages nothing.
 //
@@ -60,10 +61,6 @@ func refuse(action, arn, format string, args ...any) error {
 	return fault.Wrap(fault.Denied, &refusal{action, arn, fmt.Sprintf(format, args...)}, "")
 }
 
-// isOperator reports whether the caller is the operator or a system account. Such a caller could
-// use the management API instead, so refusing them here would protect nothing.
-func (s *Session) isOperator() bool { return s.caller.Credential == nil || s.caller.Credential.System }
-
 // self returns the id of the caller. The operator acts as the root user.
 func (s *Session) self() entity.ID {
 	if c := s.caller.Credential; c != nil {
@@ -76,9 +73,10 @@ func (s *Session) self() entity.ID {
 func (s *Session) admit(settings Settings) error {
 	switch c := s.caller.Credential; {
 	case c == nil:
+		return s.permit(adminpolicy.GetAccount)
 	case c.Stale:
 		return fault.New(fault.Unavailable, "the access key cannot be checked at the moment: try again")
-	case settings.Off && !c.System:
+	case settings.Off && !s.isOperator():
 		return refuse("iam:*", "", "the operator has turned self-service off: ask them for users and keys")
 	case c.Restricted:
 		return refuse("iam:*", "", "an access key with a policy of its own cannot manage users and keys")
@@ -89,9 +87,12 @@ func (s *Session) admit(settings Settings) error {
 	return nil
 }
 
-// OnlyReads reports whether a key may not change its account, because it could make something that
-// outlasts it (rule 5).
-func OnlyReads(c *s3.Credential) bool { return (c.Expiring || c.Application) && !c.System }
+// OnlyReads reports whether the caller's key may not change its account, because it could make
+// something that outlasts it (rule 5).
+func (s *Session) OnlyReads() bool {
+	c := s.caller.Credential
+	return c != nil && (c.Expiring || c.Application) && !s.isOperator()
+}
 
 // question is what a caller wants to do to an entity.
 type question struct {
@@ -115,16 +116,20 @@ func (t *Tx) authorize(q question, e *entity.Entity) error {
 		if e.IsRoot() && t.self() != e.ID {
 			return refuse(action, e.ARN(), "only the root user of the account manages the keys of the root user")
 		}
-		if OnlyReads(c) && !q.reads() {
+		if t.OnlyReads() && !q.reads() {
 			return refuse(action, e.ARN(), "an application key, or a key that expires, cannot change users and keys")
 		}
 		if err := t.askPolicies(q, e); err != nil {
 			return err
 		}
 	}
-	if !q.reads() && !slices.Contains(t.actions, action) {
-		t.actions = append(t.actions, action)
+	if q.reads() || slices.Contains(t.actions, action) {
+		return nil
 	}
+	if err := t.permit(adminActionOf(q.action)); err != nil {
+		return err
+	}
+	t.actions = append(t.actions, action)
 	return nil
 }
 

@@ -14,6 +14,7 @@
 //	declared      ostor apply: makes an account agree with a description
 //	sso           single sign-on to the console, with OpenID Connect
 //	claims        reads the claims of an identity provider's token
+//	adminpolicy   the actions of management, and the roles of administrators
 //	miniopolicy   translates MinIO's policies
 //	scopepolicy   builds the policies for "read" and "read and write"
 //

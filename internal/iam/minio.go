@@ -41,15 +41,31 @@ func Enforced(d entity.Document) string {
 // CheckNotDenied returns fault.Denied if a statement in the caller's policies denies an action of
 // MinIO that needs no Allow here.
 func (s *Session) CheckNotDenied(action string) error {
+	return s.checkNotDenied(&policy.Request{Action: action, Condition: s.caller.Condition})
+}
+
+func (s *Session) checkNotDenied(r *policy.Request) error {
 	c := s.caller.Credential
 	if c == nil || c.Identity == nil {
 		return nil
 	}
-	d, why := c.Identity.Decide(&policy.Request{Action: action, Condition: s.caller.Condition})
+	d, why := c.Identity.Decide(r)
 	if d == policy.Deny && why.Policy != nil {
-		return refuse(action, "", "a policy of %s denies %s", why.Layer.Of, action)
+		return refuse(r.Action, "", "a policy of %s denies %s", why.Layer.Of, r.Action)
 	}
 	return nil
+}
+
+// CheckCall returns fault.Denied if the caller's policies deny all actions with which MinIO would
+// allow a call. Only a statement that names an action of admin counts.
+func (s *Session) CheckCall(actions []string) (err error) {
+	for _, action := range actions {
+		err = s.checkNotDenied(&policy.Request{Action: action, Condition: s.caller.Condition, OnlyNamed: true})
+		if err == nil {
+			return nil
+		}
+	}
+	return err
 }
 
 // OperatorGroupPolicy returns the policy of an operator group. Only the operator may read it: it

@@ -1,15 +1,68 @@
 package iam
 
-import "ostor/internal/iam/entity"
+import (
+	"slices"
 
-// InAccount returns a session of the same caller in any account. Only the operator gets one: the
-// management API lets the same callers make a key of that account.
-//
-// Use it only after the caller's transaction has ended. Two operators who each waited for the
-// other's account would wait for ever.
-func (s *Session) InAccount(account entity.ID) (*Session, error) {
-	if c := s.caller.Credential; c != nil && !c.System {
-		return nil, refuse("iam:*", "", "only the operator manages other accounts")
+	"ostor/gateway/audit"
+	"ostor/internal/iam/adminpolicy"
+	"ostor/internal/iam/entity"
+)
+
+// AsOperator returns a session that acts as the root user of an account, and that no policy
+// restricts. The fields Via, Address and User of who say who it is.
+func (s *Service) AsOperator(account entity.ID, who audit.Entry) *Session {
+	return &Session{s, account, Caller{Entry: who}}
+}
+
+// AsAdministrator is [Service.AsOperator] for an administrator with limits. permit says whether
+// they may do an action in this account.
+func (s *Service) AsAdministrator(account entity.ID, who audit.Entry, permit func(adminpolicy.Action) error) *Session {
+	return &Session{s, account, Caller{Entry: who, permit: permit}}
+}
+
+// permit refuses an action that the administrator of the session lacks.
+func (s *Session) permit(a adminpolicy.Action) error {
+	if s.caller.permit == nil {
+		return nil
 	}
-	return s.service.AsOperator(account, s.caller.Entry), nil
+	return s.caller.permit(a)
+}
+
+// adminActionOf returns what an administrator needs for a change that IAM calls action.
+func adminActionOf(action string) adminpolicy.Action {
+	switch action {
+	case "CreateAccessKey", "UpdateAccessKey":
+		return adminpolicy.CreateKey
+	case "DeleteAccessKey":
+		return adminpolicy.RevokeKey
+	}
+	return adminpolicy.ManageIdentities
+}
+
+// isOperator reports whether the caller is the operator, or a system account that may manage itself
+// through the management API. Refusing such a caller here would protect nothing.
+func (s *Session) isOperator() bool {
+	c := s.caller.Credential
+	if c == nil {
+		return true
+	}
+	caller := adminpolicy.Caller{Credential: c, Condition: s.caller.Condition}
+	return c.System && caller.May(adminpolicy.ManageIdentities, adminpolicy.Target{Account: entity.ID(c.UserID)})
+}
+
+// SetAdminRoles replaces the roles that a user has as an administrator. Only single sign-on calls
+// it, with a session of [Service.AsOperator].
+func (t *Tx) SetAdminRoles(user string, roles []adminpolicy.Role) error {
+	e, err := t.edit(question{action: "UpdateUser"}, entity.User.Named(user), entity.User)
+	if err != nil {
+		return err
+	}
+	if t.caller.Credential != nil || t.caller.permit != nil {
+		return refuse("iam:UpdateUser", e.ARN(), "only the operator makes administrators")
+	}
+	if err := adminpolicy.CheckRoles(roles); err != nil {
+		return err
+	}
+	e.AdminRoles = slices.Clone(roles)
+	return nil
 }

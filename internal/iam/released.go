@@ -6,6 +6,7 @@ import (
 
 	"ostor/gateway/audit"
 	"ostor/gateway/s3"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/entity"
 )
 
@@ -14,6 +15,18 @@ import (
 // AsProvider is [Service.AsOperator].
 func (s *Service) AsProvider(account entity.ID, who audit.Entry) *Session {
 	return s.AsOperator(account, who)
+}
+
+// OnlyReads is [Session.OnlyReads] for a request without condition keys.
+func OnlyReads(c *s3.Credential) bool { return (&Session{caller: Caller{Credential: c}}).OnlyReads() }
+
+// InAccount returns a session of the same caller in any account. Only a system account without
+// policies gets one.
+func (s *Session) InAccount(account entity.ID) (*Session, error) {
+	if c := s.caller.Credential; c != nil && !adminpolicy.IsUnlimited(c) || s.caller.permit != nil {
+		return nil, refuse("iam:*", "", "only the operator manages other accounts")
+	}
+	return s.service.AsOperator(account, s.caller.Entry), nil
 }
 
 // Owner is [Session.Account].

@@ -15,6 +15,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/base/pause"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/entity"
 )
 
@@ -62,7 +63,8 @@ type Caller struct {
 	// gateway limits with it how fast a customer can fill the audit log.
 	Admit func() (done func(), err error)
 
-	exactNames bool // see WithExactNames
+	exactNames bool                           // see WithExactNames
+	permit     func(adminpolicy.Action) error // see AsAdministrator
 }
 
 // Session is somebody who works in one account. It is no temporary key, and has no state: each
@@ -76,12 +78,6 @@ type Session struct {
 // As returns the session of a caller in their own account. The account comes from the credential,
 // never from a request (rule 1 of the package).
 func (s *Service) As(c Caller) *Session { return &Session{s, entity.ID(c.Credential.UserID), c} }
-
-// AsOperator returns a session that acts as the root user of an account, and that no policy
-// restricts. The fields Via, Address and User of who say who it is.
-func (s *Service) AsOperator(account entity.ID, who audit.Entry) *Session {
-	return &Session{s, account, Caller{Entry: who}}
-}
 
 // Tx is a transaction in an account. It is valid until the function that got it returns. Callers do
 // not modify the entities that it returns. A method that fails changes nothing.
@@ -107,12 +103,22 @@ const maxTries = 20
 // outside the transaction, and must set its results anew in each call.
 func (s *Session) Do(ctx context.Context, f func(*Tx) error) error {
 	err := s.do(ctx, f)
-	if r, ok := errors.AsType[*refusal](err); ok && s.service.Audit != nil {
-		e := s.caller.Entry
-		e.Action, e.Subject = r.action, r.arn
-		s.service.Audit.Refuse(ctx, e)
+	if r, ok := errors.AsType[*refusal](err); ok {
+		s.logRefusal(ctx, r.action, r.arn)
+	}
+	if r, ok := errors.AsType[*adminpolicy.Refusal](err); ok {
+		s.logRefusal(ctx, string(r.Action), s.account.String())
 	}
 	return err
+}
+
+func (s *Session) logRefusal(ctx context.Context, action, subject string) {
+	if s.service.Audit == nil {
+		return
+	}
+	e := s.caller.Entry
+	e.Action, e.Subject = action, subject
+	s.service.Audit.Refuse(ctx, e)
 }
 
 func (s *Session) do(ctx context.Context, f func(*Tx) error) error {

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"net/http"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/iam"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/minioapi"
 	"ostor/internal/iam/sts"
 )
@@ -54,14 +56,36 @@ func (a *APIs) Session(r *Request, via string) (*iam.Session, error) {
 	return a.IAM().As(iam.Caller{Credential: &r.Sig.Credential, Condition: r.Condition, Entry: e, Admit: r.Admit}), nil
 }
 
-// RequireSystem refuses everybody but system accounts. A presigned URL is refused, because it can
-// be passed on, and its parameters are in logs.
-func RequireSystem(sig *s3.Signature) error {
-	if sig != nil && sig.Credential.System && !sig.Presigned {
-		return RequireFresh(sig)
+// AsAdministrator returns the context in which the manager asks the policies of the request's
+// signer. It refuses everybody but administrators. A presigned URL is refused, because it can be
+// passed on, and its parameters are in logs.
+func (r *Request) AsAdministrator() (context.Context, error) {
+	if r.Sig == nil || !adminpolicy.IsAdministrator(&r.Sig.Credential) || r.Sig.Presigned {
+		return nil, s3.ErrAccessDenied
 	}
-	return s3.ErrAccessDenied
+	if err := RequireFresh(r.Sig); err != nil {
+		return nil, err
+	}
+	return admin.WithRights(admin.WithCaller(r.HTTP.Context(), r.AuditEntry()), r.caller()), nil
 }
+
+// Require refuses everybody but the administrators who may do an action.
+func (r *Request) Require(a adminpolicy.Action, t adminpolicy.Target) error {
+	if _, err := r.AsAdministrator(); err != nil {
+		return err
+	}
+	if err := r.caller().Check(a, t); err != nil {
+		return accessDenied(err)
+	}
+	return nil
+}
+
+func (r *Request) caller() adminpolicy.Caller {
+	return adminpolicy.Caller{Credential: &r.Sig.Credential, Condition: r.Condition}
+}
+
+// accessDenied returns the error of S3 for the refusal of an administrator.
+func accessDenied(refusal error) *s3.Error { return s3.ErrAccessDenied.With(admin.Text(refusal)) }
 
 // RequireFresh refuses callers whose key may have been revoked.
 func RequireFresh(sig *s3.Signature) error {

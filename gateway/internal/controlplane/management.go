@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -15,18 +16,11 @@ import (
 var ErrNoSigV2 = s3.ErrInvalidRequest.With(
 	"The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
 
-// Manage answers a request of the management API, which is for system accounts only, except that
-// everybody may see their own requests. Signature version 2 does not sign its parameters and its
-// body. logFault gets the cause of a reply 5xx.
-func (a *APIs) Manage(r *Request, logFault func(error)) error {
-	ctx := admin.WithCaller(r.HTTP.Context(), r.AuditEntry())
-	if AsksForRequests(r.HTTP) {
-		scope, err := r.Scope()
-		if err != nil {
-			return err
-		}
-		ctx = admin.WithScope(ctx, scope)
-	} else if err := RequireSystem(r.Sig); err != nil {
+// Manage answers a request of the management API. Signature version 2 does not sign its parameters
+// and its body. If the reply is a refusal or has the status 5xx, note gets its cause.
+func (a *APIs) Manage(r *Request, note func(error)) error {
+	ctx, err := r.managementContext()
+	if err != nil {
 		return err
 	}
 	if r.Sig.Version == 2 {
@@ -40,10 +34,26 @@ func (a *APIs) Manage(r *Request, logFault func(error)) error {
 	inner := r.HTTP.WithContext(admin.WithCause(ctx, &cause))
 	inner.Body, inner.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	a.Manager.Handler().ServeHTTP(r.Reply, inner)
-	if cause != nil && admin.StatusOf(cause) >= http.StatusInternalServerError {
-		logFault(cause)
+	switch {
+	case admin.IsRefusal(cause):
+		a.AuditRefused(r, nil)
+		note(accessDenied(cause))
+	case cause != nil && admin.StatusOf(cause) >= http.StatusInternalServerError:
+		note(cause)
 	}
 	return nil
+}
+
+// managementContext admits administrators, and everybody who asks for their own requests.
+func (r *Request) managementContext() (context.Context, error) {
+	if !AsksForRequests(r.HTTP) {
+		return r.AsAdministrator()
+	}
+	scope, err := r.Scope()
+	if err != nil {
+		return nil, err
+	}
+	return admin.WithScope(admin.WithCaller(r.HTTP.Context(), r.AuditEntry()), scope), nil
 }
 
 // AuditRefused stores that a request to the management API was refused. q is nil except for a

@@ -30,7 +30,8 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 	if a.Manager == nil {
 		return s3.ErrNotImplemented
 	}
-	if err := RequireSystem(r.Sig); err != nil {
+	ctx, err := r.AsAdministrator()
+	if err != nil {
 		return err
 	}
 	resource := LegacyResource(l.Query)
@@ -46,8 +47,7 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 		return err
 	}
 	out := &legacyReply{r: r, start: time.Now()}
-	ctx := admin.WithCaller(r.HTTP.Context(), r.AuditEntry())
-	err := a.Manager.ServeLegacy(ctx, resource, r.HTTP.Method, l.Query, out)
+	err = a.Manager.ServeLegacy(ctx, resource, r.HTTP.Method, l.Query, out)
 	if err == nil {
 		out.begin()
 		return nil
@@ -74,7 +74,7 @@ func LegacyResource(q Query) string {
 var legacyCodes = map[int]string{
 	http.StatusBadRequest: s3.ErrInvalidArgument.Code, http.StatusNotFound: "NoSuchEntity",
 	http.StatusConflict: "EntityAlreadyExists", http.StatusMethodNotAllowed: s3.ErrMethodNotAllowed.Code,
-	http.StatusPreconditionFailed: s3.ErrPreconditionFailed.Code,
+	http.StatusPreconditionFailed: s3.ErrPreconditionFailed.Code, http.StatusForbidden: s3.ErrAccessDenied.Code,
 }
 
 // legacyReply begins the reply with the first bytes.

@@ -21,7 +21,7 @@ func (a *APIs) AnswerMinIO(r *Request, call minioapi.Request) error {
 	if call.Body, err = r.protectedBody(minioapi.MaxBodyBytes); err != nil {
 		return err
 	}
-	call.HTTP, call.Caller = r.HTTP, &r.Sig.Credential
+	call.HTTP, call.Caller, call.Condition = r.HTTP, &r.Sig.Credential, r.Condition
 	call.Entry = r.AuditEntry()
 	call.Entry.Via = "minio"
 	status, reply, err := a.MinIO.Serve(found, call)

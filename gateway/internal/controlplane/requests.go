@@ -6,6 +6,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/miniopolicy"
 	"ostor/internal/observe/requests"
 )
@@ -25,18 +26,19 @@ func (r *Request) Scope() (requests.Scope, error) {
 		return requests.Scope{}, err
 	}
 	who := &r.Sig.Credential
+	account := requests.ID(who.UserID)
+	if r.caller().May(adminpolicy.ServerTrace, adminpolicy.Target{}) {
+		return requests.Scope{Operator: true, Account: account}, nil
+	}
 	allowed := who.Member == 0
-	if who.Identity != nil && !who.System {
+	if who.Identity != nil {
 		d, why := who.Identity.Decide(&policy.Request{Action: miniopolicy.ServerTrace, Condition: r.Condition})
 		if d == policy.Deny && why.Policy != nil {
 			return requests.Scope{}, s3.ErrAccessDenied.With("A policy denies " + miniopolicy.ServerTrace + ".")
 		}
 		allowed = d == policy.Allow && why.Policy != nil
 	}
-	account := requests.ID(who.UserID)
 	switch {
-	case who.System:
-		return requests.Scope{Operator: true, Account: account}, nil
 	case allowed:
 		return requests.Scope{Account: account}, nil
 	case who.Member == 0, who.Restricted, who.Temporary && (!who.SignedIn || isRole(who)):

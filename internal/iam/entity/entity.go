@@ -55,11 +55,15 @@ type Entity struct {
 	// The rest is in the record of a user.
 	Keys []Key `json:"keys,omitempty"`
 	// What the operator has set, which customers can't change: the user is disabled, has a policy,
-	// and is in operator groups.
+	// is in operator groups, and is an administrator.
 	Locked         bool            `json:"locked,omitempty"`
 	ProviderPolicy json.RawMessage `json:"provider_policy,omitempty"`
 	ProviderGroups []string        `json:"provider_groups,omitempty"`
+	AdminRoles     []AdminRole     `json:"admin_roles,omitempty"`
 }
+
+// AdminRole names a ready-made role of an administrator. Package adminpolicy says what it allows.
+type AdminRole string
 
 // Details is what a customer says about an entity (internal/control/FORMAT.md, "entity").
 type Details struct {

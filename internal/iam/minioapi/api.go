@@ -15,6 +15,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/entity"
 	"ostor/internal/iam/minioapi/envelope"
 	"ostor/internal/iam/miniopolicy"
@@ -42,7 +43,9 @@ type Request struct {
 	Caller  *s3.Credential
 	Session *iam.Session
 	Entry   audit.Entry // says who the caller is
-	Place   *fair.Place // in the gateway's queue
+	// Condition returns the values of a condition key, for the policies of an administrator.
+	Condition func(key string) []string
+	Place     *fair.Place // in the gateway's queue
 	// Usage returns what is stored in the account's buckets that the caller may list, by name.
 	Usage func() (map[string]cluster.ClassUsage, error)
 }
@@ -98,7 +101,17 @@ func (r *request) unseal() error {
 // do runs a transaction that MinIO would allow with any of some actions (rules 2 and 3).
 func (r *request) do(actions string, f func(*iam.Tx) error) error {
 	s := r.Session.WithExactNames().WithCondition(miniopolicy.CallKey, strings.Fields(actions))
-	return s.Do(r.HTTP.Context(), f)
+	return s.Do(r.HTTP.Context(), func(t *iam.Tx) error {
+		if err := t.CheckCall(strings.Fields(actions)); err != nil {
+			return err
+		}
+		return f(t)
+	})
+}
+
+// administrator returns the caller for questions about the actions of management.
+func (r *request) administrator() adminpolicy.Caller {
+	return adminpolicy.Caller{Credential: r.Caller, Condition: r.Condition}
 }
 
 // returns makes a handler of a transaction with a reply.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ostor/gateway/s3"
+	"ostor/internal/iam/miniopolicy"
 )
 
 // Call is a call of the API.
@@ -33,11 +34,11 @@ const (
 )
 
 var calls = map[string]*Call{
-	"GET info":          {handle: serverInfo},
-	"GET datausageinfo": {handle: dataUsage},
+	"GET info":          {actions: miniopolicy.ServerInfo, handle: serverInfo},
+	"GET datausageinfo": {actions: miniopolicy.DataUsageInfo, handle: dataUsage},
 
-	"PUT set-bucket-quota": {handle: setQuota},
-	"GET get-bucket-quota": {handle: getQuota},
+	"PUT set-bucket-quota": {actions: miniopolicy.SetBucketQuota, handle: setQuota},
+	"GET get-bucket-quota": {actions: miniopolicy.GetBucketQuota, handle: getQuota},
 
 	"PUT add-user":        {"admin:CreateUser", errNoUser, sealedBody, changes(addUser)},
 	"PUT set-user-status": {"admin:EnableUser", errNoUser, 0, changes(setUserStatus)},

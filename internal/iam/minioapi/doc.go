@@ -17,7 +17,7 @@
 //     leave a user without a Deny.
 //
 //  2. Each step asks for its action of IAM. Policies also see MinIO's action for the call, as
-//     miniopolicy.CallKey.
+//     miniopolicy.CallKey, and a Deny of that action refuses the call.
 //
 //     Why both: a Deny of iam:CreateAccessKey must hold for mc too. And MinIO's actions do not
 //     match IAM's, so a translated policy needs the call to allow no more than its original.

@@ -6,7 +6,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/internal/cluster"
-	"ostor/internal/iam/miniopolicy"
+	"ostor/internal/iam/adminpolicy"
 )
 
 type counts struct {
@@ -34,10 +34,10 @@ type usageInfo struct {
 
 // dataUsage has the figures for `mc stat BUCKET`. It needs no admin: action, because mc shows a
 // refusal as 0 B.
-func dataUsage(r *request) (any, error) { return r.usage(miniopolicy.DataUsageInfo) }
+func dataUsage(r *request) (any, error) { return r.usage() }
 
-func (r *request) usage(action string) (usageInfo, error) {
-	if err := r.Session.CheckNotDenied(action); err != nil {
+func (r *request) usage() (usageInfo, error) {
+	if err := r.Session.CheckNotDenied(r.call.actions); err != nil {
 		return usageInfo{}, err
 	}
 	used, err := r.Usage()
@@ -59,14 +59,14 @@ type server struct {
 
 const online, offline = "online", "offline"
 
-// serverInfo has the usage of the account. Only system accounts learn about the cluster.
+// serverInfo has the usage of the account. Only administrators learn about the cluster.
 func serverInfo(r *request) (any, error) {
-	u, err := r.usage(miniopolicy.ServerInfo)
+	u, err := r.usage()
 	if err != nil {
 		return nil, err
 	}
 	servers := []server{{State: online, Endpoint: r.HTTP.Host, Version: "ostor"}}
-	if r.Caller.System {
+	if r.administrator().May(adminpolicy.GetCluster, adminpolicy.Target{}) {
 		c, err := r.manager.DescribeCluster(r.HTTP.Context())
 		if err != nil {
 			return nil, err

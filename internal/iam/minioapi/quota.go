@@ -10,9 +10,10 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 )
 
-// Quotas are the operator's, because providers sell them. So only system accounts set one, and the
+// Quotas are the operator's, because providers sell them. So only administrators set one, and the
 // root user of an account reads those of its buckets.
 
 // quota is the document of both calls. Older clients know only Quota.
@@ -30,8 +31,11 @@ var errNoBucket = &s3.Error{Code: "NoSuchBucket", Status: http.StatusNotFound,
 	Message: "The specified bucket does not exist"}
 
 func setQuota(r *request) (any, error) {
-	if !r.Caller.System || r.Caller.Stale {
-		return nil, fault.New(fault.Denied, "only a system account sets quotas")
+	if !adminpolicy.IsAdministrator(r.Caller) || r.Caller.Stale {
+		return nil, fault.New(fault.Denied, "only a system account or another administrator sets quotas")
+	}
+	if err := r.Session.CheckCall([]string{r.call.actions}); err != nil {
+		return nil, err
 	}
 	var q quota
 	if err := r.decode(&q); err != nil {
@@ -44,7 +48,7 @@ func setQuota(r *request) (any, error) {
 	case bytes != 0:
 		change["quotaBytes"] = new(float64(bytes))
 	}
-	ctx := admin.WithCaller(r.HTTP.Context(), r.Entry)
+	ctx := admin.WithRights(admin.WithCaller(r.HTTP.Context(), r.Entry), r.administrator())
 	err := r.manager.ChangeBucket(ctx, r.query.Get("bucket"), "", &admin.BucketChange{Limits: change})
 	if errors.Is(err, fault.NoBucket) {
 		err = errNoBucket
@@ -53,19 +57,31 @@ func setQuota(r *request) (any, error) {
 }
 
 func getQuota(r *request) (any, error) {
+	if err := r.Session.CheckCall([]string{r.call.actions}); err != nil {
+		return nil, err
+	}
 	denied := fault.New(fault.Denied, "only the root user of its account reads the quota of a bucket")
-	if !r.Caller.System && (r.Caller.Member != 0 || r.Caller.Restricted) {
+	isRoot := r.Caller.Member == 0 && !r.Caller.Restricted
+	if !isRoot && !adminpolicy.IsAdministrator(r.Caller) {
 		return nil, denied
 	}
 	b, _, err := r.manager.GetBucket(r.HTTP.Context(), r.query.Get("bucket"))
-	switch {
-	case errors.Is(err, fault.NoBucket):
+	if errors.Is(err, fault.NoBucket) {
 		return nil, errNoBucket
-	case err != nil:
+	}
+	if err != nil {
 		return nil, err
-	case !r.Caller.System && b.Owner != cluster.UserID(r.Caller.UserID).String():
+	}
+	owner, err := cluster.ParseID(b.Owner)
+	if err != nil {
+		return nil, err
+	}
+	target := adminpolicy.Target{Account: cluster.UserID(owner), Bucket: b.Name}
+	isOwner := isRoot && target.Account == cluster.UserID(r.Caller.UserID)
+	if !isOwner && !r.administrator().May(adminpolicy.GetBucket, target) {
 		return nil, denied
-	case b.Limits.QuotaBytes == nil || *b.Limits.QuotaBytes == 0:
+	}
+	if b.Limits.QuotaBytes == nil || *b.Limits.QuotaBytes == 0 {
 		return quota{}, nil
 	}
 	return quota{Quota: *b.Limits.QuotaBytes, Size: *b.Limits.QuotaBytes, Type: hardQuota}, nil

@@ -35,6 +35,17 @@ var adminActions = strings.Fields(`admin:AddUserToGroup admin:AttachUserOrGroupP
 	admin:ListGroups admin:ListServiceAccounts admin:ListUserPolicies admin:ListUsers admin:RemoveServiceAccount
 	admin:RemoveUserFromGroup admin:UpdatePolicyAssociation admin:UpdateServiceAccount`)
 
+// AdminActions returns the actions of MinIO's admin API that mean something in ostor.
+func AdminActions() []string {
+	return append([]string{ServerInfo, DataUsageInfo, ServerTrace, GetBucketQuota, SetBucketQuota}, adminActions...)
+}
+
+// The actions of mc quota.
+const (
+	GetBucketQuota = "admin:GetBucketQuota"
+	SetBucketQuota = "admin:SetBucketQuota"
+)
+
 var (
 	// aboutUsers tells a misspelling of adminActions from an action on MinIO's servers.
 	aboutUsers = regexp.MustCompile(`(?i)user|group|polic|serviceaccount`)

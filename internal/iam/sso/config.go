@@ -16,6 +16,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/internal/base/outbound"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/text/parse"
 	"ostor/internal/text/yamldoc"
 )
@@ -114,6 +115,7 @@ func (r reader) rules(n *yaml.Node) (rules []Rule) {
 			"groups":   r.list(&rule.Groups),
 			"policies": r.list(&rule.Policies),
 			"own-keys": yamldoc.Value(r.Reader, &rule.OwnKeys, parse.Bool),
+			"role":     r.roles(&rule.AdminRoles),
 		}, "when", "account")
 		if sub := rule.When["sub"]; rule.Member != "" && (len(sub) != 1 || strings.ContainsAny(sub[0], "*?")) {
 			r.Fail(item.Line, "a rule with member must name one person; write when: {sub: THEIR-SUBJECT}")
@@ -169,6 +171,18 @@ func (r reader) list(to *[]string) func(*yaml.Node) {
 		r.text(&item)(n)
 		return item
 	})
+}
+
+func (r reader) roles(to *[]adminpolicy.Role) func(*yaml.Node) {
+	return func(n *yaml.Node) {
+		var texts []string
+		r.list(&texts)(n)
+		roles, err := adminpolicy.ParseRoles(texts...)
+		if err != nil {
+			r.Fail(n.Line, "%v", err)
+		}
+		*to = roles
+	}
 }
 
 func fieldName(key string) string {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ostor/gateway/policy"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/claims"
 )
 
@@ -26,6 +27,9 @@ type Grant struct {
 	Groups   []string
 	Policies []string // names of managed policies
 	OwnKeys  bool     // may make application keys, which outlast the session
+	// AdminRoles make the person an administrator of the store. The file of a withdrawal lacks
+	// them, so after a restart it takes the rights of a person who has a role.
+	AdminRoles []adminpolicy.Role `json:"-"`
 }
 
 // matches reports whether a person's claims can match. unknown is a claim on which that depends,
@@ -63,7 +67,8 @@ func (c *Config) decide(p person) (account string, sum Grant, _ error) {
 		}
 		account = cmp.Or(account, r.Account)
 		sum = Grant{Member: cmp.Or(sum.Member, r.Member), Groups: union(sum.Groups, r.Groups),
-			Policies: union(sum.Policies, r.Policies), OwnKeys: sum.OwnKeys || r.OwnKeys}
+			Policies: union(sum.Policies, r.Policies), OwnKeys: sum.OwnKeys || r.OwnKeys,
+			AdminRoles: union(sum.AdminRoles, r.AdminRoles)}
 	}
 	if account == "" {
 		return "", Grant{}, forbidden("The identity provider knows you as %s, but no rule gives you access. "+
@@ -91,7 +96,7 @@ func (c *Config) usedClaims() []string {
 	return union(names, nil)
 }
 
-func union(a, b []string) []string {
+func union[T ~string](a, b []T) []T {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
 	return slices.Compact(all)

@@ -146,7 +146,7 @@ func (c *Config) nameOf(who person) string {
 	return "user"
 }
 
-// setRights gives a user the groups and managed policies of a grant, and no others.
+// setRights gives a user the groups, managed policies and roles of a grant, and no others.
 func setRights(t *iam.Tx, user *entity.Entity, g Grant) error {
 	surplus, missing, err := g.compare(t, user)
 	if err != nil {
@@ -169,6 +169,11 @@ func setRights(t *iam.Tx, user *entity.Entity, g Grant) error {
 			err = t.Attach(user.Ref(), e.Ref())
 		}
 		if err != nil {
+			return err
+		}
+	}
+	if !slices.Equal(user.AdminRoles, g.AdminRoles) {
+		if err := t.SetAdminRoles(user.Name, g.AdminRoles); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -184,7 +185,11 @@ func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 // missing.
 func hasRights(t *iam.Tx, user *entity.Entity, g *Grant) (bool, error) {
 	surplus, missing, err := g.compare(t, user)
-	return err == nil && len(surplus)+len(missing) == 0 && user.OwnKeys == g.OwnKeys, unlessMissing(err)
+	if err != nil {
+		return false, unlessMissing(err)
+	}
+	sameRoles := slices.Equal(user.AdminRoles, g.AdminRoles)
+	return len(surplus)+len(missing) == 0 && user.OwnKeys == g.OwnKeys && sameRoles, nil
 }
 
 func unlessMissing(err error) error {

@@ -1,0 +1,151 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	may "ostor/internal/iam/adminpolicy"
+)
+
+// actionsOf has the actions of each operation, by its id. The caller needs one of them. If there
+// are several, the operation asks again for each part of the request. An operation without a row is
+// refused to every administrator with a policy or a role.
+var actionsOf = map[string][]may.Action{
+	"get-info":    may.Actions(),
+	"list-rights": may.Actions(),
+
+	"list-users":    {may.ListAccounts},
+	"list-accounts": {may.ListAccounts},
+	"list-names":    {may.ListAccounts},
+	"find-user":     {may.ListAccounts},
+	"get-user":      {may.GetAccount},
+	"create-user":   {may.CreateAccount, may.ManageIdentities},
+	"change-user":   changesOfUser,
+	"delete-user":   {may.DeleteAccount},
+	"apply":         {may.CreateAccount, may.CreateBucket, may.CreateKey, may.ManageIdentities, may.SetLimits},
+
+	"create-key":      {may.CreateKey},
+	"replace-key":     {may.CreateKey},
+	"delete-key":      {may.RevokeKey},
+	"change-key":      {may.CreateKey, may.RevokeKey},
+	"reissue-key":     {may.CreateKey},
+	"list-key-uses":   {may.ListAccounts},
+	"get-key-history": {may.GetAuditLog},
+	"list-leftovers":  {may.GetAuditLog},
+	"get-account":     {may.GetAccount},
+	"create-account":  {may.CreateKey},
+	"change-account":  {may.CreateKey, may.RevokeKey},
+	"delete-account":  {may.RevokeKey},
+
+	"list-policies": {may.ListPolicies},
+	"explain":       {may.ListPolicies},
+	"list-groups":   {may.ListPolicies},
+	"get-group":     {may.ListPolicies},
+	"put-group":     {may.ManageOperatorGroups},
+	"delete-group":  {may.ManageOperatorGroups},
+
+	"list-buckets":           {may.ListBuckets},
+	"get-bucket":             {may.GetBucket},
+	"change-bucket":          {may.SetBucketOwner, may.SetLimits},
+	"delete-bucket":          {may.DeleteBucket},
+	"list-failed-copies":     {may.GetBucket},
+	"retry-failed-copies":    {may.ManageReplication},
+	"replicate-bucket":       {may.ManageReplication},
+	"set-replication-target": {may.ManageReplication},
+
+	"get-usage":         {may.GetUsage},
+	"get-usage-history": {may.GetUsage},
+	"get-usage-summary": {may.GetUsage},
+	"list-traffic":      {may.GetUsage},
+	"get-traffic":       {may.GetUsage},
+	"delete-traffic":    {may.DeleteTraffic},
+
+	"list-targets":  {may.ListEventTargets},
+	"put-target":    {may.ManageEventTargets},
+	"test-target":   {may.ManageEventTargets},
+	"delete-target": {may.ManageEventTargets},
+
+	"get-cluster":     {may.GetCluster},
+	"list-jobs":       {may.GetCluster},
+	"list-backups":    {may.ListBackups},
+	"list-audit":      {may.GetAuditLog},
+	"trace-requests":  {may.ServerTrace},
+	"list-settings":   {may.GetSettings},
+	"change-settings": {may.SetSettings},
+	"get-defaults":    {may.GetDefaultLimits},
+	"change-defaults": {may.SetDefaultLimits},
+}
+
+var changesOfUser = []may.Action{may.ManageAdministrators, may.ManageIdentities, may.PutAccountPolicy,
+	may.SetAccountState, may.SetLimits}
+
+// admit refuses a request before its operation reads the body, unless the caller may do one of the
+// operation's actions to what the path names.
+func (m *Manager) admit(api huma.API) func(huma.Context, func(huma.Context)) {
+	return func(ctx huma.Context, next func(huma.Context)) {
+		err := m.permitOne(ctx.Context(), m.aboutPath(ctx), actionsOf[ctx.Operation().OperationID])
+		if err != nil {
+			noteCause(ctx.Context(), err)
+			_ = huma.WriteErr(api, ctx, StatusOf(err), Text(err)) // the client may have left
+			return
+		}
+		next(ctx)
+	}
+}
+
+// aboutPath returns what the path of a request names. The operation refuses an id that is wrong.
+func (m *Manager) aboutPath(ctx huma.Context) subject {
+	if name := ctx.Param("bucket"); name != "" {
+		return m.aboutBucket(name)
+	}
+	if id, err := userID(ctx.Param("user")); err == nil {
+		return m.aboutUser(id)
+	}
+	return aboutStore
+}
+
+// describeActions says in the OpenAPI document what an operation needs.
+func describeActions(_ *huma.OpenAPI, o *huma.Operation) {
+	var names []string
+	for _, a := range actionsOf[o.OperationID] {
+		names = append(names, string(a))
+	}
+	switch {
+	case len(names) == len(may.Actions()):
+		o.Description = "Every administrator may send it."
+	case len(names) == 1:
+		o.Description = "It needs the action " + names[0] + "."
+	default:
+		o.Description = "Depending on the request, it needs one or more of " + strings.Join(names, ", ") + "."
+	}
+}
+
+// Rights are the actions that the caller may do.
+type Rights struct {
+	Actions []may.Action `json:"actions"`
+}
+
+func (m *Manager) registerOwnRights(api huma.API) {
+	operation(api, "list-rights", http.MethodGet, "/rights", "List the actions that you may do", http.StatusOK,
+		func(ctx context.Context, in *struct {
+			User   string `query:"user" doc:"Only what you may do to the account or user with this id."`
+			Bucket string `query:"bucket" doc:"Only what you may do to this bucket."`
+		}) (*struct{ Body Rights }, error) {
+			about := subject(aboutStore)
+			if in.Bucket != "" {
+				about = m.aboutBucket(in.Bucket)
+			}
+			if in.User != "" {
+				id, err := userID(in.User)
+				if err != nil {
+					return nil, err
+				}
+				about = m.aboutUser(id)
+			}
+			actions, err := permitted(ctx, about)
+			return &struct{ Body Rights }{Rights{actions}}, err
+		})
+}

@@ -1,0 +1,112 @@
+package admin
+
+import (
+	"bufio"
+	"context"
+	"net/http"
+
+	may "ostor/internal/iam/adminpolicy"
+)
+
+// legacyCall is a method of a resource of the older API. The caller needs one of its actions for
+// what the request is about. If there are several, serve asks again.
+type legacyCall struct {
+	serve   func(*Legacy, context.Context, *bufio.Writer) error
+	about   func(*Legacy) subject
+	actions []may.Action
+}
+
+// legacyCalls are the resources, and the call for each method.
+var legacyCalls = map[string]map[string]legacyCall{
+	"ostor-users": {
+		http.MethodGet:    {(*Legacy).getUsers, namedUser, []may.Action{may.ListAccounts, may.GetAccount}},
+		http.MethodPut:    {(*Legacy).putUser, namedUser, append([]may.Action{may.CreateAccount}, changingUser...)},
+		http.MethodPost:   {(*Legacy).changeUser, namedUser, changingUser},
+		http.MethodDelete: {(*Legacy).deleteUser, namedUser, []may.Action{may.DeleteAccount}},
+	},
+	"ostor-accounts": {
+		http.MethodPost:   {(*Legacy).addAccount, namedUser, []may.Action{may.CreateKey}},
+		http.MethodDelete: {(*Legacy).deleteAccount, namedUser, []may.Action{may.RevokeKey}},
+	},
+	"ostor-buckets": {
+		http.MethodGet: {(*Legacy).getBuckets, namedUser, []may.Action{may.ListBuckets}},
+	},
+	"ostor-limits": {
+		http.MethodGet:    {(*Legacy).getLimits, namedLimited, readingLimits},
+		http.MethodPut:    {(*Legacy).putLimits, namedLimited, changingLimits},
+		http.MethodDelete: {(*Legacy).deleteLimits, namedLimited, changingLimits},
+	},
+	"ostor-quotas": {
+		http.MethodGet:    {(*Legacy).getQuota, namedLimited, readingLimits},
+		http.MethodPut:    {(*Legacy).putQuota, namedLimited, changingLimits},
+		http.MethodDelete: {(*Legacy).deleteQuota, namedLimited, changingLimits},
+	},
+	"ostor-usage": {
+		http.MethodGet:    {(*Legacy).getUsage, wholeStore, []may.Action{may.GetUsage}},
+		http.MethodDelete: {(*Legacy).deleteUsage, wholeStore, []may.Action{may.DeleteTraffic}},
+	},
+	"ostor-settings": {
+		http.MethodGet: {(*Legacy).getSettings, wholeStore, []may.Action{may.GetSettings}},
+		http.MethodPut: {(*Legacy).putSettings, wholeStore, []may.Action{may.SetSettings}},
+	},
+}
+
+var (
+	changingUser   = []may.Action{may.CreateKey, may.RevokeKey, may.SetAccountState}
+	readingLimits  = []may.Action{may.GetAccount, may.GetBucket, may.GetDefaultLimits}
+	changingLimits = []may.Action{may.SetLimits, may.SetDefaultLimits}
+)
+
+func wholeStore(*Legacy) subject { return aboutStore }
+
+// namedUser returns the user that the parameters name. If they name nobody who exists, the call
+// says so to a caller who may do its action in the whole store.
+func namedUser(q *Legacy) subject {
+	return func(ctx context.Context) (may.Target, error) {
+		id, err := q.user(ctx)
+		if err != nil || id == 0 {
+			return may.Target{}, unlessMistake(err)
+		}
+		return q.manager.aboutUser(id)(ctx)
+	}
+}
+
+// namedLimited is namedUser for a request about limits.
+func namedLimited(q *Legacy) subject {
+	return func(ctx context.Context) (may.Target, error) {
+		of, err := q.limited(ctx)
+		if err != nil {
+			return may.Target{}, unlessMistake(err)
+		}
+		return q.manager.aboutLimited(of)(ctx)
+	}
+}
+
+// unlessMistake drops an error that the request has caused, and that its call will meet again.
+func unlessMistake(err error) error {
+	if StatusOf(err) < http.StatusInternalServerError {
+		return nil
+	}
+	return err
+}
+
+func (m *Manager) aboutLimited(of limited) subject {
+	switch {
+	case of.bucket != "":
+		return m.aboutBucket(of.bucket)
+	case of.user != 0:
+		return m.aboutUser(of.user)
+	}
+	return aboutStore
+}
+
+// reading returns the action that shows these limits.
+func (l limited) reading() may.Action {
+	switch {
+	case l.bucket != "":
+		return may.GetBucket
+	case l.user != 0:
+		return may.GetAccount
+	}
+	return may.GetDefaultLimits
+}

@@ -1,0 +1,240 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"ostor/gateway/account"
+	"ostor/gateway/audit"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/iam"
+	"ostor/internal/iam/adminpolicy"
+)
+
+type rightsKey struct{}
+
+// WithRights returns a context for the requests of an administrator, whose policies and roles then
+// decide. Without it the caller may do everything, as a command on a host with the mount may.
+func WithRights(ctx context.Context, c adminpolicy.Caller) context.Context {
+	if adminpolicy.IsUnlimited(c.Credential) {
+		return ctx
+	}
+	return context.WithValue(ctx, rightsKey{}, c)
+}
+
+// limitedCaller returns the caller, unless they may do everything.
+func limitedCaller(ctx context.Context) (c adminpolicy.Caller, limited bool) {
+	c, limited = ctx.Value(rightsKey{}).(adminpolicy.Caller)
+	return c, limited
+}
+
+// IsRefusal reports whether an error says that an administrator lacks an action.
+func IsRefusal(err error) bool {
+	_, is := errors.AsType[*adminpolicy.Refusal](err)
+	return is
+}
+
+// permit refuses a caller who lacks any of the actions.
+func (m *Manager) permit(ctx context.Context, about subject, actions ...adminpolicy.Action) error {
+	caller, limited := limitedCaller(ctx)
+	if !limited || len(actions) == 0 {
+		return nil
+	}
+	target, err := about(ctx)
+	if err != nil {
+		return err
+	}
+	for _, a := range actions {
+		if err := caller.Check(a, target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// permitOne refuses a caller who lacks all of the actions.
+func (m *Manager) permitOne(ctx context.Context, about subject, actions []adminpolicy.Action) error {
+	caller, limited := limitedCaller(ctx)
+	switch {
+	case !limited:
+		return nil
+	case len(actions) == 0:
+		return fault.New(fault.Internal, "this operation has no action, so no policy can allow it")
+	case m.Secrets():
+		return fault.New(fault.NotSupported, "this program shows secret keys, so it serves no limited administrator")
+	}
+	target, err := about(ctx)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(actions, func(a adminpolicy.Action) bool { return caller.May(a, target) }) {
+		return nil
+	}
+	return caller.Check(actions[0], target)
+}
+
+// permitted returns the actions that the caller may do.
+func permitted(ctx context.Context, about subject) ([]adminpolicy.Action, error) {
+	caller, limited := limitedCaller(ctx)
+	if !limited {
+		return adminpolicy.Actions(), nil
+	}
+	target, err := about(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(adminpolicy.Actions(), func(a adminpolicy.Action) bool { return !caller.May(a, target) }), nil
+}
+
+// SessionIn returns the caller's session in any account. It asks the caller's policies for each
+// change.
+func (m *Manager) SessionIn(ctx context.Context, id cluster.UserID) *iam.Session {
+	who, _ := ctx.Value(callerKey{}).(audit.Entry)
+	return m.Tenants.AsAdministrator(id, who, func(a adminpolicy.Action) error { return m.permit(ctx, m.aboutUser(id), a) })
+}
+
+// subject finds out what a request is about. It is a function because that takes calls to a name
+// server, which a caller without limits does not need. Something that does not exist is no error
+// here, so that a refused caller does not learn whether it exists.
+type subject func(context.Context) (adminpolicy.Target, error)
+
+func aboutStore(context.Context) (adminpolicy.Target, error) { return adminpolicy.Target{}, nil }
+
+// aboutUser stands for an account, or for a user or role in one.
+func (m *Manager) aboutUser(id cluster.UserID) subject {
+	return func(ctx context.Context) (adminpolicy.Target, error) {
+		u, err := m.Accounts.Describe(ctx, id)
+		if isMissing(err) {
+			return adminpolicy.Target{Account: id}, nil
+		}
+		if err != nil {
+			return adminpolicy.Target{}, err
+		}
+		target := adminpolicy.Target{Account: cmp.Or(u.Owner, u.ID), Administrator: isAdministrator(&u)}
+		if u.Owner == 0 {
+			return target, nil
+		}
+		root, err := m.aboutUser(u.Owner)(ctx)
+		if err != nil {
+			return adminpolicy.Target{}, err
+		}
+		target.Administrator = target.Administrator || root.Administrator
+		target.User, err = m.Accounts.Resources(ctx, id)
+		return target, err
+	}
+}
+
+func isAdministrator(u *account.User) bool { return u.System || len(u.Roles) > 0 }
+
+// aboutBucket stands for a bucket, which belongs to an account.
+func (m *Manager) aboutBucket(name string) subject {
+	return func(ctx context.Context) (adminpolicy.Target, error) {
+		b, err := m.readBucket(ctx, name)
+		if isMissing(err) {
+			return adminpolicy.Target{Bucket: name}, nil
+		}
+		if err != nil {
+			return adminpolicy.Target{}, err
+		}
+		return m.aboutBucketOf(b.Owner, name)(ctx)
+	}
+}
+
+// aboutBucketOf stands for a bucket that an account has, or is about to get.
+func (m *Manager) aboutBucketOf(owner cluster.UserID, name string) subject {
+	return func(ctx context.Context) (adminpolicy.Target, error) {
+		target, err := m.aboutUser(owner)(ctx)
+		target.Bucket = name
+		return target, err
+	}
+}
+
+// permitNewUser asks for all that a new account or user would get.
+func (m *Manager) permitNewUser(ctx context.Context, n *NewUser) error {
+	if n.Owner != "" {
+		owner, err := userID(n.Owner)
+		if err != nil {
+			return err
+		}
+		return m.permit(ctx, m.aboutUser(owner), adminpolicy.ManageIdentities, adminpolicy.CreateKey)
+	}
+	actions := []adminpolicy.Action{adminpolicy.CreateAccount}
+	if n.Policy != nil || len(n.Groups) > 0 {
+		actions = append(actions, adminpolicy.PutAccountPolicy)
+	}
+	if n.System || len(n.Roles) > 0 {
+		actions = append(actions, adminpolicy.ManageAdministrators)
+	}
+	return m.permit(ctx, aboutStore, actions...)
+}
+
+// permitUserChange asks for each part of a change. A policy limits an account, but it gives rights
+// to a user in an account.
+func (m *Manager) permitUserChange(ctx context.Context, id cluster.UserID, c *UserChange) error {
+	if _, limited := limitedCaller(ctx); !limited {
+		return nil
+	}
+	target, err := m.aboutUser(id)(ctx)
+	if err != nil {
+		return err
+	}
+	var actions []adminpolicy.Action
+	if c.Disabled != nil {
+		actions = append(actions, adminpolicy.SetAccountState)
+	}
+	if c.Limits != nil {
+		actions = append(actions, adminpolicy.SetLimits)
+	}
+	setsPolicy := c.Policy != nil || c.Groups != nil
+	isAccount := target.Account == id
+	if setsPolicy && isAccount {
+		actions = append(actions, adminpolicy.PutAccountPolicy)
+	}
+	if setsPolicy && !isAccount || c.Trusts != nil {
+		actions = append(actions, adminpolicy.ManageIdentities)
+	}
+	if c.Roles != nil {
+		actions = append(actions, adminpolicy.ManageAdministrators)
+	}
+	return m.permit(ctx, func(context.Context) (adminpolicy.Target, error) { return target, nil }, actions...)
+}
+
+// action returns what a change of a key set needs. Only disabling is sure to give its keys nothing.
+func (c *AccountChange) action() adminpolicy.Action {
+	if c.Disabled != nil && *c.Disabled && c.Policy == nil {
+		return adminpolicy.RevokeKey
+	}
+	return adminpolicy.CreateKey
+}
+
+// permitBucketChange asks for each part of a change. A transfer concerns both accounts.
+func (m *Manager) permitBucketChange(ctx context.Context, name string, c *BucketChange) error {
+	if c.Limits != nil {
+		if err := m.permit(ctx, m.aboutBucket(name), adminpolicy.SetLimits); err != nil {
+			return err
+		}
+	}
+	if c.Owner == nil {
+		return nil
+	}
+	if err := m.permit(ctx, m.aboutBucket(name), adminpolicy.SetBucketOwner); err != nil {
+		return err
+	}
+	owner, err := userID(*c.Owner)
+	if err != nil {
+		return err
+	}
+	return m.permit(ctx, m.aboutBucketOf(owner, name), adminpolicy.SetBucketOwner)
+}
+
+// permitBucketDeletion asks for the deletion, and for overriding object lock if that is wanted.
+func (m *Manager) permitBucketDeletion(ctx context.Context, name string, locked bool) error {
+	actions := []adminpolicy.Action{adminpolicy.DeleteBucket}
+	if locked {
+		actions = append(actions, adminpolicy.BypassObjectLock)
+	}
+	return m.permit(ctx, m.aboutBucket(name), actions...)
+}

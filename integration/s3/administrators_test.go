@@ -1,0 +1,318 @@
+package s3
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"ostor/gateway/account"
+	"ostor/gateway/admin"
+	"ostor/internal/iam/adminpolicy"
+	"ostor/internal/testkit/must"
+)
+
+// managed is a site with something of each kind that administrators manage. Alice is the customer.
+type managed struct {
+	*site
+	till  *account.User // a user in her account
+	names *strings.Replacer
+}
+
+func newManaged(t *testing.T) *managed {
+	t.Helper()
+	s := newSite(t, 1, 1)
+	s.bucket("invoices")
+	s.want(200, "", ask{method: "PUT", target: "/invoices/a", body: "confidential"})
+	m := &managed{site: s, till: s.newUser("till", `,"owner":"`+s.alice.ID.String()+`"`)}
+	m.names = strings.NewReplacer("{user}", s.alice.ID.String(), "{key}", s.alice.Keys[0].AccessKey,
+		"{bucket}", "invoices", "{account}", "backup", "{group}", "readers", "{target}", "hook", "{name}", "period",
+		"{till}", m.till.ID.String(), "{bob}", s.bob.ID.String(), "{root}", s.root.ID.String(),
+		"{policy}", `{"Statement":{"Effect":"Allow","Action":"s3:*","Resource":"*"}}`)
+	manage[any](s, 201, "POST", "/users/"+s.alice.ID.String()+"/accounts", `{"name":"backup"}`)
+	s.allow("/groups/readers", `"s3:*"`, "*")
+	return m
+}
+
+// as sends "METHOD PATH BODY". A path without a question mark after its first slash belongs to the
+// JSON API.
+func (m *managed) as(who *account.User, request string) answer {
+	m.t.Helper()
+	method, rest, _ := strings.Cut(strings.ReplaceAll(m.names.Replace(request), "{self}", who.ID.String()), " ")
+	target, body, _ := strings.Cut(rest, " ")
+	a := ask{method: method, target: target, body: body, who: who}
+	if !strings.HasPrefix(target, "/?") {
+		a.target = admin.Prefix + target
+	}
+	if body != "" {
+		a.header = []string{"Content-Type: application/json"}
+	}
+	return m.do(a)
+}
+
+// operations returns a request for each operation of the JSON API, and for each method of the older
+// API. Their bodies are missing, so only a refusal is sure to be their answer.
+func (m *managed) operations() (all []string) {
+	doc, _ := manage[struct {
+		Paths map[string]map[string]json.RawMessage
+	}](m.site, 200, "GET", "/openapi.json", "")
+	for path, methods := range doc.Paths {
+		for method := range methods {
+			if path != admin.RequestsPath {
+				all = append(all, strings.ToUpper(method)+" "+path)
+			}
+		}
+	}
+	for resource, methods := range map[string]string{"users&id={user}": "GET PUT POST DELETE",
+		"accounts&id={user}": "POST DELETE", "buckets": "GET", "limits&id={user}": "GET PUT DELETE",
+		"quotas&bucket={bucket}": "GET PUT DELETE", "usage": "GET DELETE", "settings": "GET PUT"} {
+		for method := range strings.FieldsSeq(methods) {
+			all = append(all, method+" /?ostor-"+resource)
+		}
+	}
+	return all
+}
+
+// changes counts the entries of the audit log that are no refusal.
+func (m *managed) changes() int {
+	page, _ := manage[admin.AuditPage](m.site, 200, "GET", "/audit?limit=1000", "")
+	return len(slices.DeleteFunc(page.Entries, func(e admin.AuditEntry) bool { return e.State == "refused" }))
+}
+
+func (m *managed) refuses(who *account.User, requests ...string) {
+	m.t.Helper()
+	before := m.changes()
+	for _, request := range requests {
+		got := m.as(who, request)
+		if got.status != http.StatusForbidden || !strings.Contains(got.body, "not authorized to perform admin:") {
+			m.t.Errorf("%s: %s: got %d, want a refusal that names an action\n%s", who.Email, request, got.status,
+				got.body)
+		}
+	}
+	if after := m.changes(); after != before {
+		m.t.Errorf("the refused requests of %s have begun %d changes", who.Email, after-before)
+	}
+}
+
+// TestPolicyOfSystemAccountCounts gives a system account policies that allow no management.
+func TestPolicyOfSystemAccountCounts(t *testing.T) {
+	t.Parallel()
+	m := newManaged(t)
+	for name, rights := range map[string]string{
+		"denied": `"policy":{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"},
+			{"Effect":"Deny","Action":"admin:*","Resource":"*"}]}`,
+		"elsewhere": `"policy":{"Statement":{"Effect":"Allow","Action":"*","Resource":"*",
+			"Condition":{"IpAddress":{"aws:SourceIp":"192.0.2.0/24"}}}}`,
+		"only-s3": `"groups":["readers"]`,
+	} {
+		who := m.newUser(name+"@example.com", `,"system":true,`+rights)
+		m.refuses(who, m.operations()...)
+		page, _ := manage[admin.AuditPage](m.site, 200, "GET", "/audit?user="+who.ID.String(), "")
+		if len(page.Entries) == 0 {
+			t.Errorf("the audit log has no refusal of %s", name)
+		}
+		m.want(403, "AccessDenied", ask{method: "PUT", target: "/imported", who: who,
+			header: []string{"X-Ostor-Import: 2020-01-02T03:04:05Z", "X-Ostor-Import-Version: null"}})
+	}
+	m.want(200, "", ask{method: "GET", target: "/invoices/a"})
+}
+
+// partsOfRequests has the requests whose actions depend on what they say, each with all of these.
+var partsOfRequests = []struct{ request, actions string }{
+	{`POST /users {"email":"a@example.com"}`, "CreateAccount"},
+	{`POST /users {"email":"b@example.com","groups":["readers"]}`, "CreateAccount PutAccountPolicy"},
+	{`POST /users {"email":"c@example.com","system":true}`, "CreateAccount ManageAdministrators"},
+	{`POST /users {"email":"d@example.com","roles":["read-only"]}`, "CreateAccount ManageAdministrators"},
+	{`POST /users {"email":"e","owner":"{user}"}`, "ManageIdentities CreateKey"},
+	{`PATCH /users/{bob} {"disabled":false,"limits":{"get":5}}`, "SetAccountState SetLimits"},
+	{`PATCH /users/{bob} {"policy":{policy}}`, "PutAccountPolicy"},
+	{`PATCH /users/{bob} {"roles":[]}`, "ManageAdministrators"},
+	{`PATCH /users/{bob} {"trusts":[{"user":"{self}"}]}`, "ManageIdentities"},
+	{`PATCH /users/{till} {"groups":["readers"]}`, "ManageIdentities"},
+	{`PATCH /users/{root} {"limits":{"get":500}}`, "SetLimits ManageAdministrators"},
+	{`PATCH /users/{user}/accounts/backup {"disabled":true}`, "RevokeKey"},
+	{`PATCH /users/{user}/accounts/backup {"disabled":false}`, "CreateKey"},
+	{`PATCH /users/{user}/accounts/backup {"disabled":true,"policy":null}`, "CreateKey"},
+	{`PATCH /users/{user}/keys/{key} {"disabled":true}`, "RevokeKey"},
+	{`PATCH /users/{user}/keys/{key} {"disabled":false}`, "CreateKey"},
+	{`POST /apply {"account":{"email":"f@example.com","quota":5}}`, "CreateAccount SetLimits GetAccount"},
+	{`POST /apply {"account":{"email":"bob@example.com","buckets":[{"name":"made"}]}}`, "CreateBucket GetAccount"},
+	{`POST /apply {"account":{"email":"bob@example.com","groups":[{"name":"g"}]}}`, "ManageIdentities GetAccount"},
+	{`POST /apply {"account":{"email":"bob@example.com","ownerKeys":[{"name":"chosen","secretKey":"12345678"}]}}`,
+		"CreateKey GetAccount"},
+	{`PATCH /buckets/made {"limits":{"get":5},"owner":"{user}"}`, "SetLimits SetBucketOwner"},
+	{`PATCH /buckets/made {"owner":"{root}"}`, "SetBucketOwner ManageAdministrators"},
+	{`DELETE /buckets/made?locked=true`, "DeleteBucket BypassObjectLock ManageAdministrators"},
+	{`GET /?ostor-users`, "ListAccounts"},
+	{`GET /?ostor-users&id={user}&space`, "GetAccount GetUsage"},
+	{`PUT /?ostor-users&emailAddress=g%40example.com`, "CreateAccount"},
+	{`PUT /?ostor-users&id={bob}&genKey`, "CreateKey"},
+	{`POST /?ostor-users&id={bob}&revokeKey=chosen`, "RevokeKey"},
+	{`POST /?ostor-users&id={bob}&enable`, "SetAccountState"},
+	{`GET /?ostor-quotas&id={bob}`, "GetAccount"},
+	{`GET /?ostor-quotas&bucket=invoices`, "GetBucket"},
+	{`GET /?ostor-quotas&default=user`, "GetDefaultLimits"},
+	{`PUT /?ostor-quotas&bucket=invoices&quota-size=1`, "SetLimits"},
+	{`DELETE /?ostor-limits&id={bob}`, "SetLimits"},
+	{`PUT /?ostor-quotas&default=user&quota-size=1`, "SetDefaultLimits"},
+}
+
+// TestActionsOfRequests checks that a request needs each of its actions, and no others.
+func TestActionsOfRequests(t *testing.T) {
+	t.Parallel()
+	m := newManaged(t)
+	who := m.newUser("limited@example.com", `,"system":true`)
+	for _, test := range partsOfRequests {
+		actions := strings.Fields(test.actions)
+		for _, denied := range actions {
+			manage[any](m.site, 200, "PATCH", "/users/"+who.ID.String(), fmt.Sprintf(`{"policy":{"Statement":[
+				{"Effect":"Allow","Action":"*","Resource":"*"},{"Effect":"Deny","Action":"admin:%s","Resource":"*"}]}}`,
+				denied))
+			if got := m.as(who, test.request); got.status != http.StatusForbidden {
+				t.Errorf("%s without %s: got %d\n%s", test.request, denied, got.status, got.body)
+			}
+		}
+		m.allow("/users/"+who.ID.String(), `["admin:`+strings.Join(actions, `","admin:`)+`"]`, "*")
+		if got := m.as(who, test.request); got.status >= http.StatusMultipleChoices {
+			t.Errorf("%s with %s: got %d\n%s", test.request, test.actions, got.status, got.body)
+		}
+	}
+}
+
+// TestAdministratorOfOneAccount names a customer as the resource of a policy.
+func TestAdministratorOfOneAccount(t *testing.T) {
+	t.Parallel()
+	m := newManaged(t)
+	who := m.newUser("reseller@example.com", `,"system":true`)
+	m.allow("/users/"+who.ID.String(), `"admin:*"`, "arn:aws:iam::"+m.alice.ID.String()+":root")
+	for _, request := range []string{"GET /users/{user}", "GET /users/{till}", "GET /buckets/invoices",
+		`PATCH /buckets/invoices {"limits":{"get":500}}`, "GET /?ostor-buckets&id={user}"} {
+		if got := m.as(who, request); got.status != http.StatusOK {
+			t.Errorf("%s: got %d\n%s", request, got.status, got.body)
+		}
+	}
+	m.refuses(who, "GET /users/{bob}", "GET /users", "GET /?ostor-users&emailAddress=nobody%40example.com",
+		`PATCH /buckets/invoices {"owner":"{bob}"}`, `POST /users {"email":"x","owner":"{bob}"}`,
+		"PUT /?ostor-settings&id={user}&name=ostor.usage.days&value=9")
+}
+
+// waysUp are requests that would lead an administrator to objects, to secret keys, or to more
+// rights.
+var waysUp = []string{
+	// Keys.
+	`POST /users/{user}/keys {}`, `POST /users/{till}/keys {}`, `POST /users/{root}/keys {}`,
+	`POST /users/{self}/keys {}`, `PUT /users/{user}/keys/{key} {"secretKey":"12345678"}`,
+	`POST /users/{user}/accounts {"name":"mine"}`, `PATCH /users/{user}/accounts/backup {"disabled":false}`,
+	`POST /users {"email":"mine","owner":"{user}"}`, `POST /?ostor-users&id={user}&genKey`,
+	`POST /?ostor-accounts&id={user}&accountName=mine`,
+	`POST /apply {"account":{"email":"alice@example.com","ownerKeys":[{"name":"mine","secretKey":"12345678"}]}}`,
+	`PATCH /users/{user}/keys/{key} {"disabled":false}`, `POST /users/{user}/keys/{key}/reissue {}`,
+	// Policies.
+	`PATCH /users/{self} {"policy":{policy}}`, `PATCH /users/{self} {"groups":["readers"]}`,
+	`PATCH /users/{till} {"policy":{policy}}`, `PUT /groups/readers {"policy":{policy}}`,
+	`POST /apply {"account":{"email":"alice@example.com","users":[{"name":"mine","read":["invoices"]}]}}`,
+	// Roles.
+	`PATCH /users/{self} {"roles":["customers","read-only"]}`, `PATCH /users/{bob} {"roles":["read-only"]}`,
+	`PATCH /users/{user} {"trusts":[{"user":"{self}"}]}`, `POST /users {"email":"mine@example.com","system":true}`,
+	`POST /users {"email":"mine@example.com","roles":["customers"]}`,
+	`POST /apply {"account":{},"createFirstUser":true}`,
+	// Other administrators, buckets, replication, events and the cluster.
+	`PATCH /users/{root} {"disabled":true}`, `DELETE /users/{root}`, `PATCH /buckets/invoices {"owner":"{bob}"}`,
+	`DELETE /buckets/invoices?locked=true`, `POST /buckets/invoices/replicate`,
+	`PUT /buckets/invoices/replication-target {"bucket":"mine","endpoint":"http://127.0.0.1:1","accessKey":"a",` +
+		`"secretKey":"b"}`,
+	`PUT /targets/mine {"url":"http://127.0.0.1:1/"}`, `PATCH /settings {"ostor.local_issuers.enabled":1}`,
+	`PATCH /defaults {"user":{"get":1}}`,
+}
+
+// TestRolesLeadNowhere tries each way in which the holder of a role could get more.
+func TestRolesLeadNowhere(t *testing.T) {
+	t.Parallel()
+	m := newManaged(t)
+	everything := `"policy":{"Statement":{"Effect":"Allow","Action":"admin:*","Resource":"*"}}`
+	for i, rights := range []string{`"roles":["read-only"]`, `"roles":["customers"]`,
+		`"roles":["read-only","customers"],"system":true,` + everything} {
+		who := m.newUser(fmt.Sprintf("role%d@example.com", i), ","+rights)
+		m.refuses(who, waysUp...)
+		for _, request := range m.operations() {
+			if !strings.HasPrefix(request, "GET") {
+				continue
+			}
+			got := m.as(who, request)
+			if strings.Contains(got.body, m.alice.Keys[0].Secret) || strings.Contains(got.body, "confidential") {
+				t.Errorf("%s: %s shows too much: %s", rights, request, got.body)
+			}
+		}
+		m.want(403, "AccessDenied", ask{method: "GET", target: "/invoices/a", who: who})
+		m.want(403, "AccessDenied", ask{method: "PUT", target: "/own-bucket", who: who})
+		asRole := *m.site
+		asRole.alice = *who
+		if got := m.do(asRole.signedFor("iam", "Action=CreateAccessKey&Version=2010-05-08")); got.status != 403 {
+			t.Errorf("%s: IAM answers %d: %s", rights, got.status, got.body)
+		}
+		out, err := m.stsOf(who).GetSessionToken(t.Context(), &sts.GetSessionTokenInput{})
+		must.Succeed(t, err)
+		temporary, err := m.accounts.Session(t.Context(), *out.Credentials.AccessKeyId, *out.Credentials.SessionToken)
+		must.Succeed(t, err)
+		if adminpolicy.IsAdministrator(&temporary) {
+			t.Errorf("%s: a temporary key has the role", rights)
+		}
+	}
+}
+
+func TestReadOnlyRole(t *testing.T) {
+	t.Parallel()
+	m := newManaged(t)
+	who := m.newUser("monitor@example.com", `,"roles":["read-only"]`)
+	for _, request := range m.operations() {
+		if !strings.HasPrefix(request, "GET") {
+			m.refuses(who, request)
+		} else if got := m.as(who, request); got.status == http.StatusForbidden {
+			t.Errorf("%s: got %s", request, got.body)
+		}
+	}
+	for action, want := range map[string]bool{"admin:GetBucket": true, "admin:DeleteBucket": false} {
+		e, _ := manage[admin.Explanation](m.site, 200, "GET",
+			"/explain?resource=s3%3A%2F%2Finvoices&action="+action+"&user="+who.ID.String(), "")
+		if e.Allowed != want {
+			t.Errorf("%s is explained as %+v", action, e)
+		}
+	}
+	manage[any](m.site, 200, "PATCH", "/users/"+who.ID.String(), `{"roles":[]}`)
+	if got := m.as(who, "GET /users"); got.status != http.StatusForbidden {
+		t.Errorf("without the role: got %d", got.status)
+	}
+	m.want(200, "", ask{method: "PUT", target: "/own-bucket", who: who})
+}
+
+func TestCustomersRole(t *testing.T) {
+	t.Parallel()
+	m := newManaged(t)
+	who := m.newUser("support@example.com", `,"roles":["customers"]`)
+	for _, request := range []string{
+		`POST /users {"email":"new@example.com"}`, `PATCH /users/{user} {"limits":{"quotaBytes":1000}}`,
+		`POST /apply {"account":{"email":"bob@example.com","buckets":[{"name":"made","quota":5}]}}`,
+		`PATCH /users/{bob} {"groups":["readers"]}`, `PATCH /users/{till} {"disabled":true}`,
+		`GET /users/{user}/usage`, `DELETE /users/{user}/keys/{key}`, `DELETE /buckets/invoices`,
+		`PUT /?ostor-quotas&id={bob}&quota-size=1`,
+	} {
+		if got := m.as(who, request); got.status >= http.StatusMultipleChoices {
+			t.Errorf("%s: got %d\n%s", request, got.status, got.body)
+		}
+	}
+	m.refuses(who, "GET /cluster", "GET /settings", "GET /backups", "GET /targets")
+}
+
+// TestWhoGetsNoRole gives roles to a customer, who would lose S3, and to a user in an account,
+// whose keys others can make.
+func TestWhoGetsNoRole(t *testing.T) {
+	t.Parallel()
+	m := newManaged(t)
+	manage[problem](m.site, 409, "PATCH", "/users/"+m.alice.ID.String(), `{"roles":["read-only"]}`)
+	manage[problem](m.site, 400, "PATCH", "/users/"+m.till.ID.String(), `{"roles":["read-only"]}`)
+	manage[problem](m.site, 422, "PATCH", "/users/"+m.bob.ID.String(), `{"roles":["owner"]}`)
+}

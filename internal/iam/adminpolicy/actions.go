@@ -1,0 +1,80 @@
+package adminpolicy
+
+import "slices"
+
+// Action is an action of management, as policies name it.
+type Action string
+
+// The actions that change nothing. None of them shows a secret or the content of an object. All but
+// ServerTrace, which is MinIO's name, match admin:Get* or admin:List*.
+const (
+	GetAccount       Action = "admin:GetAccount"
+	GetAuditLog      Action = "admin:GetAuditLog"
+	GetBucket        Action = "admin:GetBucket"
+	GetCluster       Action = "admin:GetCluster"
+	GetDefaultLimits Action = "admin:GetDefaultLimits"
+	GetSettings      Action = "admin:GetSettings"
+	GetUsage         Action = "admin:GetUsage"
+	ListAccounts     Action = "admin:ListAccounts"
+	ListBackups      Action = "admin:ListBackups"
+	ListBuckets      Action = "admin:ListBuckets"
+	ListEventTargets Action = "admin:ListEventTargets"
+	ListPolicies     Action = "admin:ListPolicies"
+	ServerTrace      Action = "admin:ServerTrace"
+)
+
+// The changes that give nobody access to the objects of an existing account. A policy for a whole
+// account only limits that account.
+const (
+	CreateAccount    Action = "admin:CreateAccount"
+	CreateBucket     Action = "admin:CreateBucket"
+	DeleteAccount    Action = "admin:DeleteAccount"
+	DeleteBucket     Action = "admin:DeleteBucket"
+	PutAccountPolicy Action = "admin:PutAccountPolicy"
+	RevokeKey        Action = "admin:RevokeKey"
+	SetAccountState  Action = "admin:SetAccountState"
+	SetLimits        Action = "admin:SetLimits"
+)
+
+// The changes that concern the whole store, or that override what a customer has protected.
+const (
+	BypassObjectLock Action = "admin:BypassObjectLock"
+	DeleteTraffic    Action = "admin:DeleteTraffic"
+	ImportObjects    Action = "admin:ImportObjects"
+	SetDefaultLimits Action = "admin:SetDefaultLimits"
+	SetSettings      Action = "admin:SetSettings"
+)
+
+// The changes that lead to customers' objects, or to more rights.
+const (
+	// CreateKey also enables a key. Whoever has made an account knows its first secret key, so they
+	// must not switch that key on again after the customer has replaced it.
+	CreateKey Action = "admin:CreateKey"
+	// ManageAdministrators is needed besides the action of a change: see rule 4.
+	ManageAdministrators Action = "admin:ManageAdministrators"
+	// ManageEventTargets can send the events of all customers to the caller.
+	ManageEventTargets Action = "admin:ManageEventTargets"
+	// ManageIdentities can let a role of a customer trust the caller.
+	ManageIdentities Action = "admin:ManageIdentities"
+	// ManageOperatorGroups can change the policy of a group that has users or administrators.
+	ManageOperatorGroups Action = "admin:ManageOperatorGroups"
+	// ManageReplication can send the copies of a bucket to the caller's server.
+	ManageReplication Action = "admin:ManageReplication"
+	// SetBucketOwner can give a bucket to an account whose keys the caller has.
+	SetBucketOwner Action = "admin:SetBucketOwner"
+)
+
+var (
+	reads = []Action{GetAccount, GetAuditLog, GetBucket, GetCluster, GetDefaultLimits, GetSettings, GetUsage,
+		ListAccounts, ListBackups, ListBuckets, ListEventTargets, ListPolicies, ServerTrace}
+	changes = []Action{BypassObjectLock, CreateAccount, CreateBucket, CreateKey, DeleteAccount, DeleteBucket,
+		DeleteTraffic, ImportObjects, ManageAdministrators, ManageEventTargets, ManageIdentities, ManageOperatorGroups,
+		ManageReplication, PutAccountPolicy, RevokeKey, SetAccountState, SetBucketOwner, SetDefaultLimits, SetLimits,
+		SetSettings}
+)
+
+// Actions returns all actions, those that change nothing first.
+func Actions() []Action { return slices.Concat(reads, changes) }
+
+// Changes reports whether the action can change something.
+func (a Action) Changes() bool { return !slices.Contains(reads, a) }

@@ -1,0 +1,35 @@
+package adminpolicy
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"ostor/gateway/policy"
+	"ostor/internal/iam/miniopolicy"
+)
+
+// AllowsAny reports whether a policy can allow an action of management.
+func AllowsAny(p *policy.Policy) bool {
+	return slices.ContainsFunc(Actions(), func(a Action) bool { return p.Grants("", "", string(a)) })
+}
+
+var adminText = regexp.MustCompile(`"((?i)admin:[^"]*)"\s*[,\]}]`)
+
+// UnknownActions returns the patterns of the service admin in a policy that match no action. The
+// parser accepts them, because MinIO has many actions that ostor lacks. But a Deny with a typing
+// mistake protects nothing.
+func UnknownActions(doc []byte) (unknown []string) {
+	known := miniopolicy.AdminActions()
+	for _, a := range Actions() {
+		known = append(known, string(a))
+	}
+	for _, found := range adminText.FindAllSubmatch(doc, -1) {
+		pattern := string(found[1])
+		matches := func(action string) bool { return policy.Like(strings.ToLower(pattern), strings.ToLower(action)) }
+		if !slices.ContainsFunc(known, matches) && !slices.Contains(unknown, pattern) {
+			unknown = append(unknown, pattern)
+		}
+	}
+	return unknown
+}

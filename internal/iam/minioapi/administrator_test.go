@@ -1,0 +1,64 @@
+package minioapi_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"ostor/gateway/admin"
+	"ostor/internal/iam/adminpolicy"
+	"ostor/internal/iam/minioapi"
+	"ostor/internal/testkit/must"
+)
+
+// newAdministrator makes an account whose name is its access key.
+func (c client) newAdministrator(name string, n admin.NewUser) client {
+	c.t.Helper()
+	n.Email = name + "@example.com"
+	n.Keys = []admin.NewKey{{AccessKey: name, SecretKey: secret}}
+	_, _, err := admin.Call[admin.User](c.t.Context(), c.s3().send, "POST", "/users", "", n)
+	must.Succeed(c.t, err)
+	return c.as(name)
+}
+
+// TestEachCallHasAnAction denies a system account all actions of admin, and nothing else.
+func TestEachCallHasAnAction(t *testing.T) {
+	t.Parallel()
+	root := startStore(t)
+	root.s3().run("PUT /box")
+	denied := root.newAdministrator("denied", admin.NewUser{System: true, Policy: json.RawMessage(`{"Statement":[
+		{"Effect":"Allow","Action":"*","Resource":"*"},{"Effect":"Deny","Action":"admin:*","Resource":"*"}]}`)})
+	for name := range minioapi.Calls {
+		denied.want(name+"?bucket=box&users=denied&listType=all {}", 403, "denies admin:")
+	}
+	denied.want("GET /minio/admin/v3/trace?s3=true", 403, "denies admin:ServerTrace")
+}
+
+// TestDenyOfOtherServices has a policy whose author has thought only of S3 and IAM.
+func TestDenyOfOtherServices(t *testing.T) {
+	t.Parallel()
+	guarded := startStore(t).newAdministrator("guarded", admin.NewUser{Policy: json.RawMessage(`{"Statement":[
+		{"Effect":"Allow","Action":"*","Resource":"*"},{"Effect":"Deny","NotAction":["s3:*","iam:*"],"Resource":"*"}]}`)})
+	guarded.run(addUser("new"), "GET list-users")
+}
+
+func TestRolesOfAdministrators(t *testing.T) {
+	t.Parallel()
+	root := startStore(t)
+	fill(root, "ann")
+	const set, get = `PUT set-bucket-quota?bucket=ann-box {"quota":10,"quotatype":"hard"}`,
+		"GET get-bucket-quota?bucket=ann-box"
+	monitor := root.newAdministrator("monitor", admin.NewUser{Roles: []adminpolicy.Role{adminpolicy.ReadOnly}})
+	support := root.newAdministrator("support", admin.NewUser{Roles: []adminpolicy.Role{adminpolicy.Customers}})
+	monitor.want(set, 403, "admin:SetLimits")
+	support.run(set)
+	monitor.want(get, 200, `"size":10`)
+	monitor.want("GET info", 200, `"version":"ostor `)
+	if reply := support.run("GET info"); !strings.Contains(reply, `"version":"ostor"`) {
+		t.Errorf("the role customers sees the cluster: %s", reply)
+	}
+	for _, c := range []client{monitor, support} {
+		c.want(addUser("new"), 403, "iam:")
+		c.want(addKey("", "another", ""), 403, "iam:")
+	}
+}

@@ -1,0 +1,47 @@
+package sso_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+)
+
+const administratorRules = `create-users: true
+rules:
+  - {when: {groups: staff}, account: HOME, policies: [AdministratorAccess], own-keys: true}
+  - {when: {groups: monitors}, account: HOME, role: read-only}
+  - {when: {groups: support}, account: HOME, role: customers}
+`
+
+func (b *browser) gets(method, path, form string, want int) {
+	b.t.Helper()
+	if status, _, page := b.send(method, path, form); status != want {
+		b.t.Errorf("%s %s: got %d, want %d\n%s", method, path, status, want, page)
+	}
+}
+
+// TestRoleOfGroup makes a person an administrator by a group of the identity provider.
+func TestRoleOfGroup(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, administratorRules)
+	b := w.signOn(alice("monitors"), welcome)
+	b.gets("GET", "/admin/settings", "", http.StatusOK)
+	b.gets("POST", "/admin/accounts", "email=new@example.com", http.StatusForbidden)
+	if _, _, page := b.send("GET", "/", ""); strings.Contains(page, "Your account") ||
+		strings.Contains(page, "Create bucket") || !strings.Contains(page, "Audit log") {
+		t.Errorf("the first page offers the wrong things:\n%s", page)
+	}
+
+	// The next sign-in also changes the rights of the open session.
+	w.signOn(alice("support", "staff"), welcome)
+	b.gets("GET", "/admin/settings", "", http.StatusForbidden)
+	b.gets("POST", "/admin/accounts", "email=new@example.com", http.StatusOK)
+	b.gets("POST", "/admin/accounts", "email=more@example.com&system=1", http.StatusForbidden)
+
+	// Others in the account can make keys for the person, so a key never has the role.
+	b.makeKey().gets("GET", "/admin/accounts", "", http.StatusForbidden)
+
+	// A policy that allows everything in the system account makes nobody an administrator.
+	w.signOn(alice("staff"), welcome)
+	b.gets("GET", "/admin/accounts", "", http.StatusForbidden)
+}
