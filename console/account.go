@@ -41,12 +41,13 @@ func (a accountID) url(page string) string {
 
 // pages returns the links to the lists of the account.
 func (a accountID) pages() (items []navItem) {
-	for _, kind := range []entity.Kind{entity.User, entity.Group, entity.Role, entity.Policy} {
-		k := a.kind(kind)
-		items = append(items, navItem{Icon: k.Icon, Text: k.Title, URL: k.List()})
+	for _, kind := range listedKinds {
+		items = append(items, a.kind(kind).link())
 	}
 	return items
 }
+
+var listedKinds = []entity.Kind{entity.User, entity.Group, entity.Role, entity.Policy}
 
 // inNamedAccount returns the handler of a route for the account that the path names.
 func inNamedAccount(h func(*visit) error) func(*visit) error {
@@ -66,6 +67,11 @@ func inNamedAccount(h func(*visit) error) func(*visit) error {
 // selfService is the part of a gateway that these pages need.
 type selfService interface {
 	AsCustomer(visitor *http.Request, who s3.Credential, f func(*iam.Tx) error) error
+}
+
+// administration is the part of a gateway that these pages need in other accounts.
+type administration interface {
+	AsAdministrator(visitor *http.Request, who s3.Credential, account entity.ID, f func(*iam.Tx) error) error
 }
 
 // inAccount runs a transaction with the rights of the visitor. f must not call the gateway.
@@ -89,14 +95,11 @@ func (v *visit) transact(g selfService, f func(*iam.Tx) error) error {
 	if err != nil {
 		return err
 	}
-	var s *iam.Session
-	if err := g.AsCustomer(v.r, v.who, func(t *iam.Tx) (err error) {
-		s, err = t.InAccount(entity.ID(id))
-		return err
-	}); err != nil {
-		return err
+	other, ok := g.(administration)
+	if !ok {
+		return v.noPage()
 	}
-	return s.Do(v.r.Context(), f)
+	return other.AsAdministrator(v.r, v.who, entity.ID(id), f)
 }
 
 // accountProblem explains an error of package iam to a customer.
@@ -261,6 +264,8 @@ func (a accountID) kind(kind entity.Kind) entityKind {
 
 // List returns the URL of the list of this kind.
 func (k entityKind) List() string { return k.In.url(strings.ToLower(k.Title)) }
+
+func (k entityKind) link() navItem { return navItem{Icon: k.Icon, Text: k.Title, URL: k.List()} }
 
 // Page returns the URL of one entity, without its name.
 func (k entityKind) Page() string { return k.In.url(k.Noun) }

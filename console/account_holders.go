@@ -97,6 +97,9 @@ func (v *visit) showHolder(l entityLink) error {
 	if v.isPart() {
 		return v.fragment("account-holder", "holder-rows", p.Users)
 	}
+	if v.account != nil && p.Entity != nil && p.Kind.IsPrincipal() {
+		v.shownUser = p.Entity.ID.String()
+	}
 	p.Buckets, p.Self = v.accountBuckets(), p.Entity != nil && idText(uint64(p.Entity.ID)) == v.self()
 	return v.show("account-holder", l.Of().Title, l.Name, p)
 }

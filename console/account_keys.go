@@ -46,8 +46,12 @@ type keyRow struct {
 }
 
 func (v *visit) showOwnKeys() error {
-	p := &keysPage{URL: ownKeys.url, ReadOnly: iam.OnlyReads(&v.who), System: v.who.System}
-	if err := v.readAccount(func(r *reader) { p.Keys = v.readKeys(r, ownKeys.user) }); err != nil {
+	p := &keysPage{URL: ownKeys.url, System: v.who.System}
+	err := v.readAccount(func(r *reader) {
+		p.ReadOnly = r.OnlyReads()
+		p.Keys = v.readKeys(r, ownKeys.user)
+	})
+	if err != nil {
 		return v.showRefusal(ownKeys.section, err)
 	}
 	p.Buckets = v.accountBuckets()

@@ -11,6 +11,7 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/s3client"
 	"ostor/internal/s3client/s3api"
 )
@@ -28,6 +29,7 @@ type bucketsPage struct {
 
 	// The operator sees the buckets of other accounts after their own.
 	Others     []admin.Bucket
+	Everybody  bool      // the visitor sees them
 	MoreOthers bool      // they continue earlier rows
 	Names      fullNames // of their owners
 }
@@ -43,7 +45,8 @@ func (v *visit) listBuckets() error {
 			return err
 		}
 	}
-	if v.who.System && p.Next == "" {
+	p.Everybody = v.may(adminpolicy.ListBuckets)
+	if p.Everybody && p.Next == "" {
 		if err := v.readOthers(p, q.Get("others")); err != nil {
 			return err
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"ostor/gateway/admin"
-	"ostor/internal/fault"
 )
 
 // otherRows is how many buckets of other accounts come at once. Each owner's name is a request.
@@ -18,9 +17,6 @@ func (v *visit) readOthers(p *bucketsPage, after string) error {
 		var page admin.BucketPage
 		err := v.manage("GET", withParams("/buckets", "after", after, "limit", fmt.Sprint(otherRows),
 			"find", folded(p.Find)), nil, &page)
-		if fault.KindOf(err) == fault.Denied { // the key is restricted
-			return nil
-		}
 		if err != nil {
 			return err
 		}

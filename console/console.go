@@ -29,7 +29,7 @@ type Accounts interface {
 type Options struct {
 	// Gateway answers S3 and management requests. Customers get pages for their own account if it
 	// has the method AsCustomer of gateway.Gateway, and are led to their folders if it has
-	// FoldersOf.
+	// FoldersOf. Administrators get these pages for all accounts if it has AsAdministrator.
 	Gateway  http.Handler
 	Accounts Accounts
 	Region   string

@@ -9,8 +9,9 @@
 //   - The console has no rights of its own. Each page sends S3 and management requests through the
 //     gateway, signed with the key of its visitor. So quotas, policies, logs and limits apply as
 //     for any other client, including rules on the client's address. The pages of a customer's
-//     account run their transactions through the gateway in the same way (account.go). Package iam
-//     lets only the operator open them in another account.
+//     account run their transactions through the gateway in the same way (account.go). Only an
+//     administrator can open them in another account.
+//   - An administrator with a role or a policy is offered only what they may do (rights.go).
 //   - Secret keys stay on the server. The cookie of a session names the access key, and is
 //     encrypted. The browser gets presigned URLs for uploads and share links.
 //   - A session ends after [SessionTime], when its key is revoked or its user is disabled, and when

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ostor/gateway/admin"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/s3client"
 	"ostor/internal/s3client/s3api"
 )
@@ -100,7 +101,7 @@ func (v *visit) readEvents(p *settingsPage) error {
 		return err
 	}
 	p.Events = describeEvents(c)
-	if v.who.System {
+	if v.may(adminpolicy.ListEventTargets) {
 		var list admin.TargetList
 		if err := v.manage("GET", "/targets", nil, &list); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/s3"
+	"ostor/internal/iam/adminpolicy"
 )
 
 // folderFinder is the part of a gateway that knows where a visitor may work.
@@ -54,7 +55,7 @@ func (v *visit) showOwnFolders(listed *folderPage, refusal error) error {
 		p.Uploads, p.Folders = true, found[1:]
 	}
 	switch {
-	case len(found) == 0 && v.who.System:
+	case len(found) == 0 && v.mayHere(adminpolicy.GetBucket):
 		return v.showClosedBucket()
 	case len(found) == 0:
 		return refusal

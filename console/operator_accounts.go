@@ -10,6 +10,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/gateway/limits"
 	"ostor/gateway/policy"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/entity"
 	"ostor/internal/s3client"
 	"ostor/internal/text/parse"
@@ -71,9 +72,13 @@ func (v *visit) createAccount() error {
 	if err := v.readForm(); err != nil {
 		return err
 	}
-	in := admin.NewUser{Email: v.field("email"), System: v.field("system") != "", Keys: []admin.NewKey{v.newKey()}}
+	roles, err := adminpolicy.ParseRoles(v.r.PostForm["role"]...)
+	if err != nil {
+		return err
+	}
+	in := admin.NewUser{Email: v.field("email"), System: v.field("system") != "", Roles: roles,
+		Keys: []admin.NewKey{v.newKey()}}
 	if owner := v.field("owner"); owner != "" { // the form of /admin/users has it
-		var err error
 		if in.Owner, err = v.userOf(owner); err != nil {
 			return err
 		}
@@ -181,9 +186,13 @@ func (v *visit) showAccount() error {
 	} else if err := v.readStored(p); err != nil {
 		return err
 	}
-	var err error
-	if p.AllGroups, err = v.operatorGroups(); err != nil {
-		return err
+	p.AllGroups = p.Groups
+	if v.may(adminpolicy.ListPolicies) {
+		all, err := v.operatorGroups()
+		if err != nil {
+			return err
+		}
+		p.AllGroups = all
 	}
 	p.Policy = v.policyPart(indented(string(p.User.Policy)))
 	p.Quota, p.Rates = describeLimits(&p.Limits)
@@ -196,6 +205,9 @@ func (v *visit) readStored(p *accountPage) error {
 	var usage admin.UserUsage
 	if v.manage("GET", userPath(p.ID)+"/usage", nil, &usage) == nil { // the rest of the page is useful without it
 		p.Usage = &usage
+	}
+	if !v.may(adminpolicy.ListBuckets) {
+		return nil
 	}
 	var buckets admin.BucketPage
 	err := v.manage("GET", withParams("/buckets", "owner", p.ID, "limit", "50"), nil, &buckets)

@@ -41,50 +41,10 @@ type frame struct {
 // Initial stands for the visitor in a small circle.
 func (f *frame) Initial() string { return strings.ToUpper(f.Who[:1]) }
 
-// navItem is a link of the navigation, or a heading.
-type navItem struct {
-	Heading         string
-	Icon, Text, URL string
-	On              bool // the page belongs to it
-}
-
-// navigation returns the links that the visitor can use.
-func (v *visit) navigation(section string) []navItem {
-	items := []navItem{{Icon: "bucket", Text: "Buckets", URL: "./"},
-		{Icon: "eye", Text: "Requests", URL: "./requests"}}
-	if _, ok := v.Gateway.(selfService); ok {
-		items = append(items, navItem{Heading: "Your account"},
-			navItem{Icon: "key", Text: ownKeys.section, URL: ownKeys.url})
-		items = append(items, ownAccount.pages()...)
-	}
-	if v.who.System {
-		items = append(items, navItem{Heading: "Operator"},
-			navItem{Icon: "users", Text: accountsSection, URL: accountsURL},
-			navItem{Icon: "group", Text: operatorGroupsSection, URL: operatorGroupsURL},
-			navItem{Icon: "server", Text: "Cluster", URL: "./admin"},
-			navItem{Icon: "archive", Text: "Backups", URL: "./admin/backups"},
-			navItem{Icon: "history", Text: "Jobs", URL: "./admin/jobs"},
-			navItem{Icon: "chart", Text: "Usage", URL: "./admin/usage"},
-			navItem{Icon: "bell", Text: "Events", URL: "./admin/events"},
-			navItem{Icon: "settings", Text: "Settings", URL: "./admin/settings"},
-			navItem{Icon: "log", Text: "Audit log", URL: "./admin/audit"})
-	}
-	return marked(items, section)
-}
-
-// marked returns the items, with the one of a section switched on.
-func marked(items []navItem, section string) []navItem {
-	for i := range items {
-		items[i].On = strings.EqualFold(items[i].Text, section)
-	}
-	return items
-}
-
 // templates has each page of pages/ with the layout.
 var templates = sync.OnceValue(parseTemplates) // most commands show no page
 
 func parseTemplates() map[string]*template.Template {
-	shared := template.Must(template.New("").Funcs(functions).ParseFS(files, "pages/layout.html", "pages/*parts.html"))
 	all := map[string]*template.Template{}
 	names, err := fs.Glob(files, "pages/*.html")
 	if err != nil {
@@ -92,11 +52,21 @@ func parseTemplates() map[string]*template.Template {
 	}
 	for _, name := range names {
 		if base := path.Base(name); base != "layout.html" && !strings.HasSuffix(base, "parts.html") {
-			all[strings.TrimSuffix(base, ".html")] = template.Must(template.Must(shared.Clone()).ParseFS(files, name))
+			page := strings.TrimSuffix(base, ".html")
+			all[page] = parsePage(page)
 		}
 	}
 	return all
 }
+
+func parsePage(page string) *template.Template {
+	return template.Must(template.Must(sharedTemplates().Clone()).ParseFS(files, "pages/"+page+".html"))
+}
+
+// sharedTemplates are the layout and the parts. They never run, so they can be cloned.
+var sharedTemplates = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(functions).ParseFS(files, "pages/layout.html", "pages/*parts.html"))
+})
 
 // functions can be called from templates.
 var functions = template.FuncMap{
@@ -113,6 +83,7 @@ var functions = template.FuncMap{
 	"json":    func(doc json.RawMessage) string { return string(doc) },
 	"int64":   func(n int) int64 { return int64(n) },
 	"has":     func(list []string, s string) bool { return slices.Contains(list, s) },
+	"may":     func(string) bool { return true }, // see visit.template
 	"methods": func() []string { return []string{"GET", "PUT", "POST", "DELETE", "HEAD"} },
 	"events":  func() any { return events },
 	"ranges":  func() any { return ranges },
@@ -136,7 +107,7 @@ func (v *visit) show(page, section, title string, data any) error {
 		f.Notice = n.Text
 		dropCookie(v.w, v.r, noticeCookie)
 	}
-	return v.render(v.w, v.r, http.StatusOK, page, "layout", f)
+	return render(v.w, v.r, http.StatusOK, v.template(page), "layout", f)
 }
 
 // showWork sends a page that goes on with its work by itself. It keeps the address of the page
@@ -166,7 +137,7 @@ func (v *visit) email() string {
 
 // fragment sends a part of a page, which static/hx.js puts into the page.
 func (v *visit) fragment(page, name string, data any) error {
-	return v.render(v.w, v.r, http.StatusOK, page, name, data)
+	return render(v.w, v.r, http.StatusOK, v.template(page), name, data)
 }
 
 // done shows a page after a change, with a text about the result.
@@ -178,12 +149,12 @@ func (v *visit) done(url, text string) error {
 	return nil
 }
 
-func (c *Console) render(w http.ResponseWriter, r *http.Request, status int, page, name string, data any) error {
+func render(w http.ResponseWriter, r *http.Request, status int, page *template.Template, name string, data any) error {
 	if f, ok := data.(*frame); ok {
 		f.Root, f.Static = rootOf(r), staticURL
 	}
 	var b bytes.Buffer
-	if err := templates()[page].ExecuteTemplate(&b, name, data); err != nil {
+	if err := page.ExecuteTemplate(&b, name, data); err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -287,7 +258,7 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 	if r.Header.Get("HX-History-Restore-Request") != "" {
 		status = http.StatusOK // browsers would log an error for going back to a deleted object
 	}
-	if err := c.render(w, r, status, page, name, data); err != nil {
+	if err := render(w, r, status, templates()[page], name, data); err != nil {
 		c.Logger.Error("console: cannot show an error", logkey.Error, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/gateway/replication"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/s3client/s3api"
 )
 
@@ -30,7 +31,7 @@ func (v *visit) readReplication(p *settingsPage) error {
 	}
 	p.Replication.Rules = conf.describe()
 	var page admin.FailedCopyPage
-	if len(conf.Rules) > 0 && v.who.System && // the rules are useful without the count
+	if len(conf.Rules) > 0 && v.mayHere(adminpolicy.GetBucket) && // the rules are useful without the count
 		v.manage("GET", "/buckets/"+p.Bucket+"/failed-copies?pending=true", nil, &page) == nil {
 		c := &copyCount{Searched: int64(page.Searched), More: page.Next != ""}
 		for i := range page.Copies {

@@ -11,6 +11,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/s3client"
 	"ostor/internal/s3client/s3api"
 	"ostor/internal/text/parse"
@@ -89,7 +90,7 @@ func (v *visit) showSettings() error {
 	if err := v.readWriters(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
 	}
-	if v.who.System {
+	if v.mayHere(adminpolicy.GetBucket) {
 		if len(p.Denied) == len(settingReaders) {
 			return v.showClosedBucket()
 		}
@@ -110,9 +111,11 @@ func (v *visit) readAdmin(p *settingsPage) error {
 	if err := v.manage("GET", "/buckets/"+p.Bucket, nil, p.Admin); err != nil {
 		return err
 	}
-	var owner admin.User
-	if err := v.manage("GET", userPath(p.Admin.Owner), nil, &owner); err != nil {
-		return err
+	owner := admin.User{Email: p.Admin.Owner}
+	if v.mayHere(adminpolicy.GetAccount) {
+		if err := v.manage("GET", userPath(p.Admin.Owner), nil, &owner); err != nil {
+			return err
+		}
 	}
 	p.Owner = owner.Email
 	p.Quota, _ = describeLimits(&p.Admin.Limits)

@@ -80,7 +80,7 @@ func (c *Console) finishSignOn(w http.ResponseWriter, r *http.Request) {
 	// would hold back the session's cookie, which is SameSite=Strict. A page begins a new one.
 	w.Header().Set("Refresh", "0; url="+rootOf(r)+strings.TrimPrefix(p.Next, "/"))
 	f := &frame{Title: "Signed in", Page: "." + p.Next}
-	if err := c.render(w, r, http.StatusOK, "signedin", "bare", f); err != nil {
+	if err := render(w, r, http.StatusOK, templates()["signedin"], "bare", f); err != nil {
 		c.showProblem(w, r, problemOf(err), nil)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/s3client"
 	"ostor/internal/s3client/s3api"
 )
@@ -24,6 +25,9 @@ type visit struct {
 	ends  time.Time // when the session expires
 
 	account *admin.User // the root user of the account in the operator's address; nil = none
+
+	shownUser string                          // the id of the user or role of that account whom the page shows; "" = see subject
+	rights    map[string][]adminpolicy.Action // of an administrator with limits: see mayFor
 }
 
 func (v *visit) keys() s3client.Keys {

@@ -1,0 +1,79 @@
+package console
+
+import (
+	"slices"
+	"strings"
+
+	"ostor/internal/iam/adminpolicy"
+)
+
+// navItem is a link of the navigation, or a heading.
+type navItem struct {
+	Heading         string
+	Icon, Text, URL string
+	On              bool // the page belongs to it
+}
+
+// navigation returns the links that the visitor can use.
+func (v *visit) navigation(section string) []navItem {
+	items := []navItem{{Icon: "bucket", Text: "Buckets", URL: "./"},
+		{Icon: "eye", Text: "Requests", URL: "./requests"}}
+	items = appendSection(items, "Your account", v.ownAccountPages())
+	items = appendSection(items, "Operator", v.operatorPages())
+	return marked(items, section)
+}
+
+func appendSection(items []navItem, heading string, links []navItem) []navItem {
+	if len(links) == 0 {
+		return items
+	}
+	return slices.Concat(items, []navItem{{Heading: heading}}, links)
+}
+
+func (v *visit) ownAccountPages() (links []navItem) {
+	if _, ok := v.Gateway.(selfService); !ok {
+		return nil
+	}
+	if v.offersOwn("iam:ListAccessKeys") || v.who.Profile != nil && v.who.Profile.OwnKeys {
+		links = append(links, navItem{Icon: "key", Text: ownKeys.section, URL: ownKeys.url})
+	}
+	for _, kind := range listedKinds {
+		if v.offersOwn("iam:" + kind.ListAction()) {
+			links = append(links, ownAccount.kind(kind).link())
+		}
+	}
+	return links
+}
+
+// operatorLinks are the operator's pages, each with the action that shows it.
+var operatorLinks = []struct {
+	action adminpolicy.Action
+	navItem
+}{
+	{adminpolicy.ListAccounts, navItem{Icon: "users", Text: accountsSection, URL: accountsURL}},
+	{adminpolicy.ListPolicies, navItem{Icon: "group", Text: operatorGroupsSection, URL: operatorGroupsURL}},
+	{adminpolicy.GetCluster, navItem{Icon: "server", Text: "Cluster", URL: "./admin"}},
+	{adminpolicy.ListBackups, navItem{Icon: "archive", Text: "Backups", URL: "./admin/backups"}},
+	{adminpolicy.GetCluster, navItem{Icon: "history", Text: "Jobs", URL: "./admin/jobs"}},
+	{adminpolicy.GetUsage, navItem{Icon: "chart", Text: "Usage", URL: "./admin/usage"}},
+	{adminpolicy.ListEventTargets, navItem{Icon: "bell", Text: "Events", URL: "./admin/events"}},
+	{adminpolicy.GetSettings, navItem{Icon: "settings", Text: "Settings", URL: "./admin/settings"}},
+	{adminpolicy.GetAuditLog, navItem{Icon: "log", Text: "Audit log", URL: "./admin/audit"}},
+}
+
+func (v *visit) operatorPages() (links []navItem) {
+	for _, page := range operatorLinks {
+		if v.may(page.action) {
+			links = append(links, page.navItem)
+		}
+	}
+	return links
+}
+
+// marked returns the items, with the one of a section switched on.
+func marked(items []navItem, section string) []navItem {
+	for i := range items {
+		items[i].On = strings.EqualFold(items[i].Text, section)
+	}
+	return items
+}
