@@ -70,7 +70,7 @@ func (s *Setup) findOperator(ctx context.Context) error {
 	return nil
 }
 
-func isOperator(u account.User) bool { return u.System && !u.Disabled }
+func isOperator(u account.User) bool { return u.System && len(u.Roles) == 0 && !u.Disabled }
 
 // operatorIn returns the first account of ostor serve, or another system account. It creates the
 // first account if there is neither.

@@ -28,7 +28,7 @@ func Nouns() []*cobra.Command {
 const nounHelp = `
 
 These commands need a running store. On a host that has the store's directory, name it with DIR,
---mount or OSTOR_MOUNT. From another machine, use the keys of a system account: give --aws-profile,
+--mount or OSTOR_MOUNT. From another machine, use the keys of an administrator: give --aws-profile,
 or give --endpoint-url and set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 
 A change takes effect on all gateways within five seconds.

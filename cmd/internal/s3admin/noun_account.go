@@ -11,6 +11,7 @@ import (
 	"ostor/gateway/limits"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 )
 
 const exampleAccount = "customer@example.com"
@@ -21,7 +22,7 @@ func accountNoun(open opener) *cobra.Command {
 The account's own identity is called its root user, and may do everything in the account.
 
 ACCOUNT is the e-mail address of an account, an access key of its root user, its ARN, or its id.`,
-		accountList(open), accountShow(open), accountCreate(open), accountDelete(open),
+		accountList(open), accountShow(open), accountCreate(open), accountDelete(open), accountRole(open),
 		switchVerb(open, "account", exampleAccount, findAccount, true),
 		switchVerb(open, "account", exampleAccount, findAccount, false),
 		limitVerb(open, "account", exampleAccount, quotaKind), limitVerb(open, "account", exampleAccount, rateKind),
@@ -39,6 +40,8 @@ type accountRow struct {
 	QuotaBytes int64  `json:"quotaBytes"`
 	System     bool   `json:"system"`
 	Disabled   bool   `json:"disabled"`
+
+	Roles []adminpolicy.Role `json:"roles,omitempty"`
 }
 
 func accountList(open opener) *cobra.Command {
@@ -67,7 +70,7 @@ of all objects, and unfinished uploads.`,
 				size, objects = "unknown", "unknown"
 			}
 			t.add(r.Account, size, quotaText(r.QuotaBytes), objects, numberText(r.Buckets),
-				accountState(r.Disabled, r.System))
+				accountState(r.Disabled, r.System, r.Roles))
 		}
 		return v.print(map[string]any{"accounts": rows}, t)
 	})
@@ -102,6 +105,7 @@ func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
 			u := &page.Users[i]
 			r := sums[u.ID]
 			r.Account, r.ID, r.System, r.Disabled = u.Email, u.ID, u.System, u.Disabled
+			r.Roles = u.Roles
 			r.QuotaBytes = u.Limits.Values(&defaults.User).Bytes
 			rows = append(rows, r)
 		}
@@ -110,7 +114,10 @@ func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
 	return rows, err
 }
 
-func accountState(disabled, system bool) string {
+func accountState(disabled, system bool, roles []adminpolicy.Role) string {
+	if len(roles) > 0 {
+		return admin.StateName(disabled) + ", role " + rolesText(roles)
+	}
 	if system {
 		return admin.StateName(disabled) + ", system"
 	}
@@ -176,16 +183,27 @@ Add --secrets to see the secret keys too.`,
 func accountCreate(open opener) *cobra.Command {
 	v := newVerb(open, "create ADDRESS", "create an account with an access key",
 		`create makes an account, and prints the access key and the secret key of its root user. ADDRESS is
-an e-mail address that serves as the account's name. ostor sends no mail to it.`,
-		"ostor account create "+exampleAccount+" --quota 1TB", "ostor account create ./data ops@example.com --system")
+an e-mail address that serves as the account's name. ostor sends no mail to it.
+
+--system makes an administrator with all rights, and --role one with limits:
+
+`+rolesHelp,
+		"ostor account create "+exampleAccount+" --quota 1TB",
+		"ostor account create monitor@example.com --role read-only", "ostor account create ./data ops@example.com --system")
 	system := v.Flags().Bool("system", false, "make a system account, which may manage all others")
+	wantedRoles := v.roleFlag()
 	quota := v.quotaFlag()
 	return v.do(func(ctx context.Context, c *client) error {
 		bytes, err := quota()
 		if err != nil {
 			return err
 		}
-		u, err := call[admin.User](ctx, c, "POST", "/users", admin.NewUser{Email: v.names[0], System: *system})
+		roles, err := wantedRoles()
+		if err != nil {
+			return err
+		}
+		account := admin.NewUser{Email: v.names[0], System: *system, Roles: roles}
+		u, err := call[admin.User](ctx, c, "POST", "/users", account)
 		if err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 	"ostor"
 	"ostor/gateway/admin"
 	"ostor/internal/fault"
+	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/declared"
 )
 
@@ -39,6 +40,8 @@ type person struct {
 	Groups   []string        `json:"operatorGroups"`
 	Policy   json.RawMessage `json:"operatorPolicy,omitempty"`
 	Keys     []heldKey       `json:"keys"`
+
+	Roles []adminpolicy.Role `json:"roles,omitempty"` // of an administrator
 }
 
 // personOf describes a user of the account of root, which may be the same.
@@ -46,14 +49,14 @@ func personOf(u, root *admin.User, secrets bool) *person {
 	w, acting := u.Who(root.Email), *u
 	acting.Disabled = u.Disabled || root.Disabled
 	return &person{Who: w, Disabled: u.Disabled, Locked: root.Disabled, System: u.System, Created: u.Created,
-		Groups: u.Groups, Policy: u.Policy, Keys: keysOf(w, &acting, secrets)}
+		Groups: u.Groups, Policy: u.Policy, Roles: u.Roles, Keys: keysOf(w, &acting, secrets)}
 }
 
 func (p *person) state() string {
 	if p.Locked && !p.Disabled {
 		return "account disabled"
 	}
-	return accountState(p.Disabled, p.System)
+	return accountState(p.Disabled, p.System, p.Roles)
 }
 
 // readPerson returns whom a text names, with the last use of their keys.
@@ -269,7 +272,9 @@ AccessDenied, or to check a new policy. It does not carry out the request.
   USER       a user, an account, or the word anonymous. If you give an access key, the policy
              of that key counts too
   ACTION     an S3 operation such as ListObjectsV2, or a policy action such as s3:ListBucket
-  RESOURCE   s3://BUCKET or s3://BUCKET/KEY. For ListBuckets, write s3://
+             or admin:DeleteBucket
+  RESOURCE   s3://BUCKET or s3://BUCKET/KEY. For ListBuckets, write s3://. For an action of
+             admin:, it can also be an account, a user, or '*' for the whole store
 
 The bucket must exist. To ask about reading an object, name an object that exists.`,
 		"ostor user explain web ListObjectsV2 s3://invoices",

@@ -123,7 +123,8 @@ like a bucket policy, but without principals. The effect depends on who gets the
 
 - A user may do in the account's buckets what their own policy and their groups' policies allow.
 - An account's policy limits the root user and all users of that account. Without such a policy, the
-  root user may do everything in the account.
+  root user may do everything in the account. A system account with a policy may manage the store
+  only as far as that policy allows actions of admin:.
 - A key set's policy further limits the keys in that set.
 - An operator group passes its policy on to its members. Accounts, and users of any account, can
   join it with join-group. If the group does not exist, set-policy creates it.`,
@@ -150,17 +151,21 @@ like a bucket policy, but without principals. The effect depends on who gets the
 		if *h.group != "" {
 			method = "PUT"
 		}
-		p, err := call[withPolicy](ctx, c, method, path, withPolicy{doc})
+		holder, err := call[admin.User](ctx, c, method, path, withPolicy{doc}) // or a group, or a key set
 		if errors.Is(err, fault.Invalid) && len(doc) <= policy.MaxBytes {
 			// The API has seen the policy in one line, so it cannot say where the mistake is.
 			if _, mistake := policy.ParseIdentity(doc); mistake != nil {
 				return fault.Wrap(fault.Invalid, mistake, "the policy in %s is not valid", *file)
 			}
 		}
-		if err != nil || !*h.asJSON {
+		if err != nil {
 			return err
 		}
-		return writeJSON(h.OutOrStdout(), p)
+		h.warnOfManagement(&holder)
+		if !*h.asJSON {
+			return nil
+		}
+		return writeJSON(h.OutOrStdout(), withPolicy{holder.Policy})
 	})
 }
 
