@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"slices"
 	"strings"
@@ -74,7 +75,13 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 		Hosts: []admin.Host{}, Services: []admin.Service{}, Work: d.work, Version: cli.Version()}
 	for _, p := range o.Problems {
 		c.Problems = append(c.Problems, admin.Problem{What: p.What, Advice: AdviceFor(p.Advice, d.env.Path),
-			Down: p.Down})
+			Down: p.Down, Unknown: p.Unknown})
+	}
+	details := o.Health
+	details.Problems = []agent.Problem{} // the description has them already
+	c.Health, err = json.Marshal(details)
+	if err != nil {
+		return c, err
 	}
 	if b := o.Backup; b != nil {
 		c.Backup = &admin.Backup{Time: b.Time, Overdue: b.Overdue, Damaged: b.Damaged, Failing: b.Failing,

@@ -26,6 +26,7 @@ func Status() *cobra.Command {
 	cmd := statusCommand()
 	cmd.Example = `  ostor status ./data
   ostor status /mnt/cluster/ostor --json
+  ostor status --endpoint-url https://s3.example.com --aws-profile monitor
   ostor status >/dev/null || echo "look at the store"`
 	return cli.TakeMount(cmd)
 }

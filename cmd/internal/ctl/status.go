@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
+	"ostor/cmd/internal/endpoint"
 	"ostor/cmd/internal/status"
 	"ostor/daemon"
 	"ostor/discovery"
@@ -52,6 +53,7 @@ func (e exitError) ExitCode() int { return e.code }
 
 func statusCommand() *cobra.Command {
 	var asJSON bool
+	var remote remoteStore
 	var settings func() (daemon.Config, error)
 	cmd := &cobra.Command{
 		Use:   "status [DIR]",
@@ -60,7 +62,10 @@ func statusCommand() *cobra.Command {
 Run it first when something seems wrong. Monitoring scripts can use its exit code.
 
 The store is in DIR. Without DIR, status uses OSTOR_MOUNT or the store of this host, or else
-./ostor-data. It works even while the configuration service is down. It reports on:
+./ostor-data. It works even while the configuration service is down. On another machine, give
+--endpoint-url or --aws-profile, with the keys of an administrator; the role read-only is enough.
+
+status reports on:
 
 - Hosts: their versions, waiting requests, failing jobs, and certificates that expire soon. If a
   host does not answer, the status is unknown.
@@ -86,14 +91,9 @@ or service does not answer, or the mount hangs.`,
   ostor ctl status >/dev/null || echo "look at the cluster"`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := awaitMount(cmd.Context(), statusLimit, func(ctx context.Context) (*status.Report, error) {
-				return readStatus(ctx, config.OrDefaultDir(args), settings)
-			})
+			s, err := findStatus(cmd, args, remote, settings)
 			if err != nil {
-				return exitError{withHeldHere(cmd.Context(), err, settings), exitUnknown}
-			}
-			for i := range s.Problems {
-				s.Problems[i].Advice = daemon.AdviceFor(cli.Hint(s.Problems[i].Advice), s.Dir)
+				return err
 			}
 			if asJSON {
 				e := json.NewEncoder(cmd.OutOrStdout())
@@ -116,8 +116,51 @@ or service does not answer, or the mount hangs.`,
 	}
 	settings = config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
+	cmd.Flags().StringVar(&remote.url, "endpoint-url", "", "ask a gateway, through the S3 endpoint at this `URL`")
+	cmd.Flags().StringVar(&remote.profile, "aws-profile", "",
+		"`NAME` of the profile with keys and endpoint, as for the AWS tools")
 	cli.Detach(cmd, detachedLimit, exitUnknown)
 	return cmd
+}
+
+// remoteStore says how to reach a store without its directory.
+type remoteStore struct{ url, profile string }
+
+// findStatus returns the status from where the command line says, or an error with an exit code.
+func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings func() (daemon.Config, error)) (
+	*status.Report, error) {
+	ctx := cmd.Context()
+	if cmd.Flags().Changed("endpoint-url") || cmd.Flags().Changed("aws-profile") {
+		if len(args) > 0 {
+			return nil, cli.Usage(fault.New(fault.Invalid, "name either the store's directory or an endpoint"))
+		}
+		return askStatus(ctx, remote)
+	}
+	s, err := awaitMount(ctx, statusLimit, func(ctx context.Context) (*status.Report, error) {
+		return readStatus(ctx, config.OrDefaultDir(args), settings)
+	})
+	if err != nil {
+		return nil, exitError{withHeldHere(ctx, err, settings), exitUnknown}
+	}
+	for i := range s.Problems {
+		s.Problems[i].Advice = daemon.AdviceFor(cli.Hint(s.Problems[i].Advice), s.Dir)
+	}
+	return s, nil
+}
+
+// askStatus asks a gateway. Without its answer the state is unknown, whatever the reason is.
+func askStatus(ctx context.Context, remote remoteStore) (*status.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	defer cancel()
+	send, err := endpoint.Open(ctx, remote.url, remote.profile)
+	if err != nil {
+		return nil, cli.Usage(err)
+	}
+	s, err := status.Ask(ctx, send)
+	if err != nil {
+		return nil, exitError{err, exitUnknown}
+	}
+	return s, nil
 }
 
 // readStatus reads the status of the ostor directory of the arguments.
@@ -185,6 +228,7 @@ func printReport(w io.Writer, s *status.Report) error {
 		}
 	}
 	switch {
+	case s.Remote: // only a host knows what restarts its services
 	case s.Unmanaged > 0 && s.Hosts.All == 0: // a single host has no agents
 		line("", s.Supervisor.Restarts())
 	case s.Unmanaged > 0:
@@ -204,8 +248,12 @@ func printReport(w io.Writer, s *status.Report) error {
 	if text := s.Backup.Verification(time.Now()); text != "" {
 		line("last verified", cli.Hint(text))
 	}
-	line("directory", s.Dir)
-	line("version", s.Version+" (on this host)")
+	if s.Remote {
+		line("version", s.Version+" (of the gateway that has answered)")
+	} else {
+		line("directory", s.Dir)
+		line("version", s.Version+" (on this host)")
+	}
 	if v := versionsOf(s); v != "" {
 		line("hosts run", v)
 	}

@@ -1,5 +1,5 @@
-// Package endpoint sends requests of the management API to an S3 endpoint, with the keys of a
-// system account. It finds both as the AWS tools do.
+// Package endpoint sends requests of the management API to an S3 endpoint, with the keys of an
+// administrator. It finds both as the AWS tools do.
 package endpoint
 
 import (
@@ -58,7 +58,7 @@ func Find(ctx context.Context, endpoint, profile string) (*Endpoint, error) {
 	}
 	keys, err := c.Credentials.Retrieve(ctx)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "find the keys of a system account: set AWS_ACCESS_KEY_ID and "+
+		return nil, fault.Wrap(fault.Invalid, err, "find the keys of an administrator: set AWS_ACCESS_KEY_ID and "+
 			"AWS_SECRET_ACCESS_KEY, or name a profile with --aws-profile")
 	}
 	return &Endpoint{Keys: keys, url: u, region: cmp.Or(c.Region, sigv4.DefaultRegion), client: c.HTTPClient}, nil

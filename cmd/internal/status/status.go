@@ -30,6 +30,7 @@ type Report struct {
 	Version string `json:"version"` // of this program
 
 	Supervisor agent.Supervisor `json:"-"`
+	Remote     bool             `json:"-"` // a gateway has made the report: see Ask
 }
 
 // Space is admin.Space with the names that status has in JSON. An unknown figure is null.

@@ -1,0 +1,39 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"ostor/discovery/agent"
+	"ostor/gateway/admin"
+)
+
+// Ask returns the state of a cluster as one of its gateways sees it. The report has no directory
+// and no held requests, and its version is the gateway's. A gateway before 0.6.0 sends no counts of
+// hosts and services.
+func Ask(ctx context.Context, send admin.Sender) (*Report, error) {
+	c, _, err := admin.Call[admin.Cluster](ctx, send, http.MethodGet, "/cluster", "", nil)
+	if err != nil {
+		return nil, err
+	}
+	r := &Report{Status: c.State, Version: c.Version, Remote: true}
+	if c.Health != nil {
+		if err := json.Unmarshal(c.Health, &r.Health); err != nil {
+			return nil, fmt.Errorf("the health in the gateway's reply: %w", err)
+		}
+	}
+	r.Problems = []agent.Problem{}
+	for _, p := range c.Problems {
+		r.Problems = append(r.Problems, agent.Problem{What: p.What, Advice: p.Advice, Down: p.Down, Unknown: p.Unknown})
+	}
+	if c.Capacity != nil {
+		r.Free = uint64(c.Capacity.FreeBytes)
+		r.Size = uint64(c.Capacity.TotalBytes)
+	}
+	if c.Space != nil {
+		r.Used = Space(*c.Space)
+	}
+	return r, nil
+}
