@@ -4140,6 +4140,7 @@ paths:
       summary: Background jobs of all processes
   /key-uses:
     get:
+      description: It needs the action admin:ListAccounts.
       operationId: list-key-uses
       parameters:
         - description: The value of next in the page before.
@@ -4211,6 +4212,7 @@ paths:
       summary: List when access keys were last used
   /keys/{key}/history:
     get:
+      description: It needs the action admin:GetAuditLog.
       operationId: get-key-history
       parameters:
         - in: path
@@ -4271,6 +4273,7 @@ paths:
       summary: Say who has made and deleted an access key. It reads the whole audit log.
   /keys/{key}/leftovers:
     get:
+      description: It needs the action admin:GetAuditLog.
       operationId: list-leftovers
       parameters:
         - in: path
@@ -6076,6 +6079,7 @@ paths:
           description: Service Unavailable
       summary: Revoke an access key. After 5 seconds nobody accepts it.
     patch:
+      description: Depending on the request, it needs one or more of admin:CreateKey, admin:RevokeKey.
       operationId: change-key
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
@@ -6212,6 +6216,7 @@ paths:
       summary: Give an access key from another system a new secret key
   /users/{user}/keys/{key}/reissue:
     post:
+      description: It needs the action admin:CreateKey.
       operationId: reissue-key
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."
