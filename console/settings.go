@@ -295,6 +295,9 @@ func (v *visit) changeSettings() error {
 	if q, ok := errors.AsType[*wholeBucket](err); ok {
 		return v.show("wholebucket", "buckets", "Delete in all of "+q.Bucket+"?", q)
 	}
+	if q, ok := errors.AsType[*widePrefix](err); ok {
+		return v.show("wideprefix", "buckets", "Delete in more than one folder?", q)
+	}
 	if err != nil {
 		return err
 	}
@@ -450,6 +453,11 @@ func (v *visit) addLifecycle(bucket string) (string, error) {
 	deletes := r.Expiration != nil || r.NoncurrentExpiration != nil
 	if deletes && *r.Filter.Prefix == "" && v.r.PostForm.Get("confirm") != bucket {
 		return "", &wholeBucket{bucket, describeLifecycle(&r), given}
+	}
+	if deletes && v.r.PostForm.Get("confirm") != bucket {
+		if err := v.checkPrefix(*r.Filter.Prefix, describeLifecycle(&r), given); err != nil {
+			return "", err
+		}
 	}
 	return "Rule added.", v.putLifecycle(append(rules, r))
 }

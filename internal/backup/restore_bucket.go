@@ -116,6 +116,9 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a "+
 			"time before the accident with --at", snapshot.Name, p.From)
 	}
+	if err := r.checkNeighbours(ctx, p, tree); err != nil {
+		return nil, r.explain(ctx, snapshot.Name, err)
+	}
 	one := r.newRestorer(p.volume, tree, &Result{Snapshot: snapshot.Name, Objects: map[Action]int64{}})
 	if err := p.setUp(ctx, one, e); err != nil {
 		return nil, err

@@ -27,6 +27,9 @@ type Restore struct {
 	Bar         *progress.Bar
 	// Changed hears of each object for which something is done, one at a time.
 	Changed func(Action, Object)
+	// Neighbours hears that a prefix selects more than its name suggests, before anything is
+	// changed. Its error ends the restore. It may be nil.
+	Neighbours func(Neighbours) error
 
 	opened func(*volume) // for tests
 }

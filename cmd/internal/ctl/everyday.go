@@ -104,6 +104,9 @@ overwritten gets its old contents back. In a bucket without versioning, this REP
 contents, so try --dry-run first. To leave the bucket as it is, restore it under another name with
 --as.
 
+End a folder with a slash: photos/run1 also selects photos/run10/. restore warns of that, and on a
+terminal it asks before it changes anything.
+
 ` + everydayDefaults + `restore.
 
 ` + exitCodes
@@ -112,7 +115,8 @@ contents, so try --dry-run first. To leave the bucket as it is, restore it under
   ostor restore ./backup ./data --bucket photos/2026/ --at 2h --dry-run
   ostor restore ./backup ./data --bucket photos --as photos-monday --at 2026-12-21`
 	shorten(cmd, map[string]string{"at": "", "bucket": "", "as": "", "dry-run": "", "keep-newer": "",
-		"skip-damaged": "", "backup-profile": "", "new": "restore into DIR although its mount seems to be missing",
+		"yes": "", "skip-damaged": "",
+		"backup-profile": "", "new": "restore into DIR although its mount seems to be missing",
 		"ns": "how many name servers the restored store gets (default: as many as it had)",
 		"os": "how many object servers the restored store gets (default: as many as it had)"})
 	for _, name := range []string{"ns", "os"} {

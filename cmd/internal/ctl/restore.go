@@ -38,6 +38,9 @@ return, and objects that were added after the snapshot stay. An object that was 
 old contents back. In a bucket without versioning, this REPLACES the newer contents, so try
 --dry-run first. To leave the bucket as it is, restore it under another name with --as.
 
+End a folder with a slash: photos/run1 also selects photos/run10/. restore warns of that, and on a
+terminal it asks before it changes anything.
+
 If an attacker has overwritten or deleted a repository in a bucket with versioning, --repository-at
 reads the repository as it was before the attack.
 

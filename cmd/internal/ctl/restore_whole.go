@@ -27,6 +27,7 @@ import (
 type contentFlags struct {
 	bucket, as                     string
 	dryRun, keepNewer, skipDamaged bool
+	yes                            bool // never ask
 	noNames                        bool // --all never uses a name backup
 }
 
@@ -39,6 +40,7 @@ func (f *contentFlags) add(cmd *cobra.Command) {
 		"with --bucket: bring back deleted objects, but not overwritten ones")
 	set.BoolVar(&f.skipDamaged, "skip-damaged", false,
 		"skip objects that are damaged in the snapshot, and restore the rest")
+	set.BoolVar(&f.yes, "yes", false, "with --bucket: do not ask if the prefix selects more than one folder")
 	addRepositoryAt(cmd)
 	cmd.MarkFlagsMutuallyExclusive("bucket", "all")
 	cmd.MarkFlagsMutuallyExclusive("bucket", "input")
@@ -159,7 +161,11 @@ func (f *contentFlags) restoreBucket(e *daemon.Env, out result, at time.Time) er
 	if err := needs(out.cmd, "a name", part.As.Bucket != "", "as"); err != nil {
 		return err
 	}
+	asks := !f.yes && hasPerson(out)
 	done, err := f.restore(e.Config, out, at, func(r *backup.Restore) (*backup.Result, error) {
+		r.Neighbours = func(n backup.Neighbours) error {
+			return warnOfNeighbours(out.cmd, r.Bar.Above(out.cmd.ErrOrStderr()), &part, n, asks)
+		}
 		return r.Bucket(out.cmd.Context(), e, part)
 	})
 	if err != nil {
@@ -213,7 +219,8 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 	if err != nil {
 		return true, err
 	}
-	if err := needs(cmd, "--bucket", cmd.Flags().Changed("bucket"), "as", "dry-run", "keep-newer"); err != nil {
+	if err := needs(cmd, "--bucket", cmd.Flags().Changed("bucket"), "as", "dry-run", "keep-newer",
+		"yes"); err != nil {
 		return true, err
 	}
 	if cmd.Flags().Changed("bucket") {

@@ -52,3 +52,21 @@ func TestWritersOfACL(t *testing.T) {
 		}
 	}
 }
+
+// TestLifecycleOfFolderWithoutSlash wants a question before a rule for run1 deletes in run10/.
+func TestLifecycleOfFolderWithoutSlash(t *testing.T) {
+	t.Parallel()
+	b := asAdmin(t)
+	const bucket, page = "/buckets/runs-test", "/buckets/runs-test/settings"
+	b.must("runs-test", "/buckets", "name", "runs-test")
+	b.must("run1", bucket+"/folder", "name", "run1")
+	b.must("Rule added", page, "do", "add-lifecycle", "prefix", "run1", "days", "4")
+	b.must("run10", bucket+"/folder", "name", "run10")
+	b.must("Rule added", page, "do", "add-lifecycle", "prefix", "run1/", "days", "4")
+	rule := []string{"do", "add-lifecycle", "prefix", "run1", "days", "5"}
+	b.must(`It also selects <bdi class="mono">run10/</bdi>.`, page, rule...)
+	if _, shown := b.get(page); strings.Contains(shown, "after 5 days") {
+		t.Errorf("a rule for two folders was saved without a confirmation:\n%s", shown)
+	}
+	b.must("after 5 days", page, append(rule, "confirm", "runs-test")...)
+}

@@ -1,0 +1,81 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"strings"
+
+	"ostor/internal/backup/repository"
+	"ostor/nameserver"
+)
+
+// Neighbours describes a prefix that selects more than the folder or the object of its name, as
+// run1 also selects run10/.
+type Neighbours struct {
+	Names     []string // the first of the other folders and objects; a folder ends with a slash
+	More      bool     // Names is not complete
+	HasFolder bool     // the snapshot has the folder whose name is the prefix
+	Changes   bool     // the restore may change objects that exist
+}
+
+// namedNeighbours is how many neighbours are named.
+const namedNeighbours = 5
+
+// checkNeighbours calls r.Neighbours if the prefix of a restore has any.
+func (r *Restore) checkNeighbours(ctx context.Context, p *partRestore, tree repository.Tree) error {
+	prefix := p.From.Prefix
+	if r.Neighbours == nil || prefix == "" || strings.HasSuffix(prefix, "/") {
+		return nil
+	}
+	n := Neighbours{Changes: !p.DryRun && !p.isNew}
+	for from := prefix; !n.More; {
+		key, err := r.firstKey(ctx, p, tree, from)
+		if err != nil {
+			return err
+		}
+		rest, selected := strings.CutPrefix(key, prefix)
+		if !selected {
+			break
+		}
+		name := key
+		from = key + "\x00"
+		if folder, _, found := strings.Cut(rest, "/"); found {
+			name = prefix + folder + "/"
+			from = prefix + folder + "0" // that character follows the slash, so the folder is skipped
+		}
+		switch {
+		case name == prefix, name == prefix+"/": // these were meant
+		case len(n.Names) == namedNeighbours:
+			n.More = true
+		default:
+			n.Names = append(n.Names, name)
+		}
+	}
+	if len(n.Names) == 0 {
+		return nil
+	}
+	key, err := r.firstKey(ctx, p, tree, prefix+"/")
+	if err != nil {
+		return err
+	}
+	n.HasFolder = strings.HasPrefix(key, prefix+"/")
+	return r.Neighbours(n)
+}
+
+// firstKey returns the first key of the saved bucket that is not less than from, or "".
+func (r *Restore) firstKey(ctx context.Context, p *partRestore, tree repository.Tree, from string) (string, error) {
+	next := r.Repository.Entries(ctx, tree.Runs, nameserver.ItemsBelow(p.from.ID, from))
+	for {
+		e, err := next()
+		if e == nil || !bytes.HasPrefix(e.Key, nameserver.ItemsBelow(p.from.ID, "")) {
+			return "", err
+		}
+		it, err := nameserver.DecodeItem(e.Key, e.Value)
+		if err != nil {
+			return "", err
+		}
+		if it.Kind != nameserver.ItemChange { // a restore drops these
+			return it.Entry.Key, nil
+		}
+	}
+}
