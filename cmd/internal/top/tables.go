@@ -3,6 +3,7 @@ package top
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"ostor/internal/text/escape"
@@ -53,13 +54,20 @@ const shownRows = 10
 
 // WriteTables prints all tables, sorted by a column. For scripts, the table of accounts has the
 // heading USER and begins with ids, and the addresses are its last column.
+//
+// Scripts read a table up to the next heading, and USER up to the end of the output. So for
+// scripts, the table of users comes first, where it separates no two tables.
 func (c *Report) WriteTables(w io.Writer, by string, forScripts bool) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, strings.Join(c.summary(), "\n"))
 	for _, s := range c.Silent {
 		escape.Printf(&b, "no answer from %s\n", s)
 	}
-	for _, t := range tables {
+	inOrder := tables
+	if last := len(tables) - 1; forScripts {
+		inOrder = slices.Concat(tables[last:], tables[:last])
+	}
+	for _, t := range inOrder {
 		lines := tableLines(t.title, t.rows(c), by, forScripts)
 		if t.key != 's' && t.key != 'h' {
 			lines = lines[:min(len(lines), shownRows+1)]

@@ -156,7 +156,7 @@ ostor_s3gw_sender_req_total{sender="`+user+`"} 20
 	})
 	const senders = " SENT BY *REQ/S IN/S OUT/S a@example.com/web 20 0 0 a@example.com 10 0 0"
 	for forScripts, want := range map[bool]string{
-		true:  "USER *REQ/S IN/S OUT/S ACCOUNT " + account + " 30 0 0 a@example.com" + senders,
+		true:  "USER *REQ/S IN/S OUT/S ACCOUNT " + account + " 30 0 0 a@example.com",
 		false: "ACCOUNT *REQ/S IN/S OUT/S a@example.com 30 0 0" + senders,
 	} {
 		var out strings.Builder
@@ -165,6 +165,10 @@ ostor_s3gw_sender_req_total{sender="`+user+`"} 20
 		}
 		if !strings.HasSuffix(strings.Join(strings.Fields(out.String()), " "), want) {
 			t.Errorf("want %q at the end of\n%s", want, &out)
+		}
+		first := strings.Split(out.String(), "\n\n")[1]
+		if forScripts && " "+strings.Join(strings.Fields(first), " ") != senders {
+			t.Errorf("want %q as the first table of\n%s", senders, &out)
 		}
 	}
 }
