@@ -28,15 +28,15 @@ func (g *Gateway) traceForMinIO(c *call) error {
 	if err != nil {
 		return err
 	}
+	t := &minioTrace{call: c, query: requests.Query{Filter: filter, Watch: rand.Text(), Limit: requests.MaxLimit}}
 	ctx, leave, err := g.watchers.Take(c.r.Context(), c.who.user, c.sig != nil && c.sig.Credential.System)
 	if err != nil {
 		c.limited = true
-		return finalRefusal(err)
+		return t.end(err)
 	}
 	defer leave()
 	c.watches = true
 	c.place.Leave()
-	t := &minioTrace{call: c, query: requests.Query{Filter: filter, Watch: rand.Text(), Limit: requests.MaxLimit}}
 	defer requests.EndWatch(ctx, t.query.Watch, t.ask)
 	for err == nil {
 		if err = t.round(ctx); err == nil {
@@ -46,20 +46,7 @@ func (g *Gateway) traceForMinIO(c *call) error {
 	if c.clientLeft() {
 		return nil
 	}
-	return finalRefusal(cmp.Or(context.Cause(ctx), err))
-}
-
-// finalRefusal replaces the refusal of one watcher too many by an error that mc shows at once.
-// After the status 429 or 503, mc would try again for minutes without a word.
-func finalRefusal(err error) error {
-	refusal := &s3.Error{Code: "TooManyWatchers", Status: http.StatusConflict}
-	switch {
-	case errors.Is(err, requests.ErrTooManyWatchers):
-		return refusal.With(err.Error())
-	case errors.Is(err, s3.ErrSlowDown):
-		return refusal.With(errorFor(err).Message)
-	}
-	return err
+	return t.end(cmp.Or(context.Cause(ctx), err))
 }
 
 type askRequests = func(context.Context, *requests.Question) (requests.Answer, error)
@@ -113,14 +100,10 @@ func (t *minioTrace) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !t.w.begun() {
-		t.set("Content-Type", "text/event-stream")
-		t.set("Cache-Control", "no-cache")
-		t.set("X-Accel-Buffering", "no") // for nginx
-	}
+	t.setHeaders()
 	out := json.NewEncoder(t.w)
 	for _, note := range t.gaps.In(&a) {
-		if err := out.Encode(minioapi.TraceOfGap(note, t.g.clock(), t.r.Host)); err != nil {
+		if err := out.Encode(minioapi.TraceOfNote(note, t.g.clock(), t.r.Host)); err != nil {
 			return err
 		}
 	}
@@ -133,4 +116,36 @@ func (t *minioTrace) round(ctx context.Context) error {
 		return err
 	}
 	return t.flush()
+}
+
+func (t *minioTrace) setHeaders() {
+	if !t.w.begun() {
+		t.set("Content-Type", "text/event-stream")
+		t.set("Cache-Control", "no-cache")
+		t.set("X-Accel-Buffering", "no") // for nginx
+	}
+}
+
+// errTooManyTraces has a status after which MinIO's library gives up. After 429 or 503, it would
+// try again for minutes without a word.
+var errTooManyTraces = &s3.Error{Code: "TooManyWatchers", Status: http.StatusConflict}
+
+// end returns the error with which a trace ends. mc drops the text of this call's errors, so it
+// gets the text as the last line of a trace, before the error cuts the connection.
+func (t *minioTrace) end(err error) error {
+	switch {
+	case errors.Is(err, requests.ErrTooManyWatchers):
+		err = errTooManyTraces.With(err.Error())
+	case errors.Is(err, s3.ErrSlowDown):
+		err = errTooManyTraces.With(errorFor(err).Message)
+	}
+	refusesMC := errors.Is(err, errTooManyTraces) && minioapi.IsMC(t.r)
+	if !t.w.begun() && !refusesMC {
+		return err
+	}
+	t.setHeaders()
+	if json.NewEncoder(t.w).Encode(minioapi.TraceOfNote(errorFor(err).Message, t.g.clock(), t.r.Host)) == nil {
+		_ = t.flush() // err is the cause
+	}
+	return err
 }

@@ -219,6 +219,30 @@ func TestMinIOTrace(t *testing.T) {
 	rig.Wait.Until(t, "the end of a disabled user's trace", func() bool { return !app.Running() })
 }
 
+// TestOneWatcherTooMany uses up the operator's places with mc.
+func TestOneWatcherTooMany(t *testing.T) {
+	t.Parallel()
+	w := newTwin(t).start("ostor")
+	w.do("mb s/box")
+	first := w.background("admin trace s")
+	w.mark(first, "first")
+	last := first
+	for i := range 7 {
+		last = w.background("admin trace s")
+		w.mark(last, fmt.Sprint("next", i))
+	}
+	refused := w.background("admin trace s")
+	rig.Wait.Until(t, "the refusal", func() bool { return !refused.Running() })
+	if !strings.Contains(refused.Printed(), "too many are watching") {
+		t.Errorf("mc has printed\n%s\n%s", refused.Printed(), refused.Log())
+	}
+	w.mark(first, "still-first")
+	w.mark(last, "still-last")
+	if strings.Contains(first.Printed(), "TraceError") {
+		t.Errorf("the first watcher has missed requests:\n%s", first.Printed())
+	}
+}
+
 func TestConsoleRequests(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)

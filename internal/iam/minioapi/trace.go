@@ -3,6 +3,7 @@ package minioapi
 import (
 	"cmp"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -21,6 +22,12 @@ func IsTrace(r *http.Request) bool {
 	return r.Method == http.MethodGet &&
 		(r.URL.Path == "/minio/admin/v3/trace" || r.URL.Path == "/minio/admin/v4/trace")
 }
+
+// mcAgent matches the end of mc's User-Agent. Some distributions call the program mcli.
+var mcAgent = regexp.MustCompile(` mc(li)?(\.exe)?/`)
+
+// IsMC reports whether a request comes from mc, and not from another user of its library.
+func IsMC(r *http.Request) bool { return mcAgent.MatchString(r.UserAgent()) }
 
 // TraceFilter returns the filter of such a request. mc applies its other filters itself.
 func TraceFilter(r *http.Request) (f requests.Filter, err error) {
@@ -86,9 +93,9 @@ func TraceOf(r *requests.Request, endpoint string) *Trace {
 	return t
 }
 
-// TraceOfGap returns a line that tells the user of mc that requests are missing. MinIO's protocol
+// TraceOfNote returns a line that tells the user of mc why requests are missing. MinIO's protocol
 // has no remarks, so the line looks like a failed request, with the note in place of its path.
-func TraceOfGap(note string, now time.Time, endpoint string) *Trace {
+func TraceOfNote(note string, now time.Time, endpoint string) *Trace {
 	t := TraceOf(&requests.Request{Time: now, Status: http.StatusServiceUnavailable, Message: note}, endpoint)
 	t.Function = "ostor.TraceError"
 	t.Path = " " + escape.Line(note)
