@@ -215,25 +215,31 @@ func iconOf(r row) string {
 // crumbs returns links to a bucket and to each folder of a path. The last one is the page itself.
 // The links have the given parameters.
 func crumbs(bucket, prefix string, params ...string) []crumb {
-	all := []crumb{{bucket, bucketURL(bucket, "", params...)}}
-	for end := 0; end < len(prefix); {
-		start := end
-		if i := strings.IndexByte(prefix[start:], '/'); i >= 0 {
-			end = start + i + 1
-		} else {
-			end = len(prefix)
-		}
-		all = append(all, crumb{strings.TrimSuffix(prefix[start:end], "/"),
-			bucketURL(bucket, "", append([]string{"prefix", prefix[:end]}, params...)...)})
-	}
 	const most = 12 // links to all of 500 folders would have 250 KB
-	if len(all) > most {
-		all = append([]crumb{all[0], {"…", all[len(all)-most].URL}}, all[len(all)-most+1:]...)
+	all := []crumb{{bucket, bucketURL(bucket, "", params...)}}
+	folders := strings.SplitAfter(prefix, "/")
+	if folders[len(folders)-1] == "" {
+		folders = folders[:len(folders)-1]
+	}
+	end, hidden := 0, len(folders)-most
+	for i, folder := range folders {
+		end += len(folder)
+		if i < hidden {
+			continue
+		}
+		name := strings.TrimSuffix(folder, "/")
+		if i == hidden {
+			name = "…"
+		}
+		all = append(all, crumb{name, bucketURL(bucket, "", append([]string{"prefix", prefix[:end]}, params...)...)})
 	}
 	return all
 }
 
 func (v *visit) createFolder() error {
+	if err := v.readForm(); err != nil {
+		return err
+	}
 	prefix, name := v.r.PostFormValue("prefix"), strings.Trim(v.r.PostFormValue("name"), "/ ")
 	if name == "" {
 		return invalid("The folder needs a name", "Folders are parts of the names of objects, up to a slash.")

@@ -140,6 +140,9 @@ func (v *visit) isPart() bool {
 }
 
 func (v *visit) createBucket() error {
+	if err := v.readForm(); err != nil {
+		return err
+	}
 	name := strings.TrimSpace(v.r.PostFormValue("name"))
 	if name == "" {
 		return invalid("The bucket needs a name", "Use 3 to 63 lower-case letters, digits, dots and hyphens.")

@@ -18,7 +18,7 @@ type deletion struct {
 
 // deleteObjects deletes objects and folders. One request deletes up to 1,000 objects.
 func (v *visit) deleteObjects() error {
-	if err := v.readForm(); err != nil {
+	if err := v.readFormWithin(selectionInput); err != nil {
 		return err
 	}
 	d := &deletion{Bucket: v.bucket(), Prefix: v.r.PostForm.Get("prefix"), Keys: newSelection(v.r.PostForm["key"])}

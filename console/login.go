@@ -51,12 +51,6 @@ func (c *Console) renderLogin(w http.ResponseWriter, r *http.Request, status int
 	}
 }
 
-// Bounds of forms, in bytes.
-const (
-	maxForm  = 1 << 20
-	maxLogin = 64 << 10
-)
-
 // login begins a session when the gateway accepts a request that is signed with the keys.
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxLogin)

@@ -97,7 +97,7 @@ func (v *visit) suggestBuckets() error {
 }
 
 func (v *visit) readMove() (*move, error) {
-	if err := v.readForm(); err != nil {
+	if err := v.readFormWithin(selectionInput); err != nil {
 		return nil, err
 	}
 	if !v.r.PostForm.Has("state") {
@@ -135,7 +135,7 @@ func (m *move) check(renames bool) error {
 		return err
 	case len(m.Keys) == 0:
 		return errNoSelection
-	case len(keys) > maxForm/2: // the state must fit into the next request
+	case len(keys) > selectionInput.bytes/2: // the state must fit into the next request
 		return invalid("Too much is selected", "Select fewer objects, or move their folder.")
 	case renames && len(m.Keys) > 1:
 		return invalid("Several objects cannot get one name", "Select one object or folder to rename it.")

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"encoding/json"
-	"net/http"
 	"strconv"
 	"strings"
 
@@ -319,11 +318,3 @@ func (v *visit) readOwnPolicy() (json.RawMessage, error) {
 
 // errOldPage is returned for a form that this version does not have.
 var errOldPage = invalid("The request is not valid", "The page is out of date. Load it again.")
-
-func (v *visit) readForm() error {
-	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxForm)
-	if err := v.r.ParseForm(); err != nil {
-		return invalid("The request is not valid", err.Error())
-	}
-	return nil
-}

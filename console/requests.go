@@ -45,6 +45,9 @@ func (f requestsForm) filter() (filter requests.Filter, err error) {
 	filter = requests.Filter{ID: f.ID, User: f.User, Failed: f.View == "failed",
 		Statuses: strings.Fields(strings.ReplaceAll(f.Status, ",", " "))}
 	filter.SetAddress(f.Bucket)
+	if !slices.Contains([]string{"", "failed", "slow"}, f.View) {
+		return filter, fault.New(fault.Invalid, "the view is %.20q: want failed or slow", f.View)
+	}
 	if f.Slower != "" {
 		if filter.AtLeast, err = parse.Duration(f.Slower); err != nil {
 			return filter, err

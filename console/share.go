@@ -25,6 +25,9 @@ const maxShare = 7 * 24 * time.Hour
 
 // share makes a presigned URL of the S3 endpoint.
 func (v *visit) share() error {
+	if err := v.readForm(); err != nil {
+		return err
+	}
 	hours, err := strconv.Atoi(v.r.PostFormValue("hours"))
 	lasts := time.Duration(hours) * time.Hour
 	if err != nil || lasts <= 0 || lasts > maxShare {

@@ -38,6 +38,8 @@ const (
 	urlTime = 6 * time.Hour
 	// signedParts is the number of URLs that one request returns at most.
 	signedParts = 100
+	// maxUploadText bounds the id and the content type of an upload, which become parts of URLs.
+	maxUploadText = 1024
 )
 
 type uploadRequest struct {
@@ -66,13 +68,19 @@ type uploadReply struct {
 	URLs     []string     `json:"urls,omitempty"`
 }
 
-func (v *visit) readUpload() (*uploadRequest, error) {
+func (v *visit) readUpload(bounds inputBounds) (*uploadRequest, error) {
 	u := &uploadRequest{}
-	if err := v.readJSON(u); err != nil {
+	if err := v.readJSON(bounds, u); err != nil {
 		return nil, err
 	}
 	if u.Key == "" || u.Size < 0 {
 		return nil, invalid("The upload is not valid", "It needs the name and the size of a file.")
+	}
+	if len(u.Key) > maxPrefix {
+		return nil, invalid("The name is not valid", string(errLongName))
+	}
+	if len(u.UploadID) > maxUploadText || len(u.Type) > maxUploadText || len(u.Parts) > maxParts {
+		return nil, errTooMuch
 	}
 	return u, nil
 }
@@ -85,7 +93,7 @@ func partSize(size int64) int64 {
 }
 
 func (v *visit) beginUpload() error {
-	u, err := v.readUpload()
+	u, err := v.readUpload(usualInput)
 	if err != nil {
 		return err
 	}
@@ -137,7 +145,7 @@ func (v *visit) partsOf(u *uploadRequest) ([]s3api.Part, error) {
 }
 
 func (v *visit) signParts() error {
-	u, err := v.readUpload()
+	u, err := v.readUpload(usualInput)
 	if err != nil {
 		return err
 	}
@@ -156,7 +164,7 @@ func (v *visit) signParts() error {
 }
 
 func (v *visit) completeUpload() error {
-	u, err := v.readUpload()
+	u, err := v.readUpload(partsInput)
 	if err != nil {
 		return err
 	}
@@ -169,7 +177,7 @@ func (v *visit) completeUpload() error {
 }
 
 func (v *visit) abortUpload() error {
-	u, err := v.readUpload()
+	u, err := v.readUpload(usualInput)
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package console
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"net/url"
 	"time"
@@ -81,17 +80,6 @@ func bucketURL(bucket, page string, params ...string) string {
 		u += "/" + page
 	}
 	return withParams(u, params...)
-}
-
-// maxJSON bounds the JSON that the script of the console sends.
-const maxJSON = 4 << 20
-
-func (v *visit) readJSON(value any) error {
-	err := json.NewDecoder(io.LimitReader(v.r.Body, maxJSON)).Decode(value)
-	if err != nil {
-		return &problem{http.StatusBadRequest, "The request is not valid", err.Error()}
-	}
-	return nil
 }
 
 func (v *visit) replyJSON(value any) error {

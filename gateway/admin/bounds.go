@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"ostor/internal/fault"
+	"ostor/internal/text/escape"
 	"ostor/internal/text/parse"
 )
 
@@ -28,7 +29,8 @@ var (
 const (
 	maxParameters = 200  // of a query
 	maxDetails    = 20   // of an error
-	maxErrorText  = 2000 // bytes of each text in an error
+	maxErrorText  = 2000 // bytes
+	maxDetailText = 300  // bytes of a detail's location, and of its message
 )
 
 // bounded refuses requests beyond the bounds. Of the requests that exceed usualBody and are
@@ -105,7 +107,7 @@ func setBody(r *http.Request, doc []byte) {
 func refuse(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(huma.NewError(status, shortened(text))) // the client has left
+	_ = json.NewEncoder(w).Encode(huma.NewError(status, escape.Shortened(text, maxErrorText))) // the client has left
 }
 
 // briefError keeps an error short. It also removes the values that the client has sent, because
@@ -115,23 +117,15 @@ func briefError(_ huma.Context, _ string, reply any) (any, error) {
 	if !ok {
 		return reply, nil
 	}
-	e.Detail = shortened(e.Detail)
+	e.Detail = escape.Shortened(e.Detail, maxErrorText)
 	if len(e.Errors) > maxDetails {
 		e.Detail += fmt.Sprintf(" (the first %d of %d mistakes follow)", maxDetails, len(e.Errors))
 		e.Errors = e.Errors[:maxDetails]
 	}
 	for _, d := range e.Errors {
 		d.Value = nil
-		d.Location = fmt.Sprintf("%.200s", d.Location)
-		d.Message = fmt.Sprintf("%.200s", d.Message)
+		d.Location = escape.Shortened(d.Location, maxDetailText)
+		d.Message = escape.Shortened(d.Message, maxDetailText)
 	}
 	return reply, nil
-}
-
-// shortened leaves out the middle of a long text. That is where an error quotes its input.
-func shortened(text string) string {
-	if len(text) <= maxErrorText {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxErrorText/2]+"..."+text[len(text)-maxErrorText/2:], "")
 }

@@ -25,6 +25,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/observe/redact"
+	"ostor/internal/text/escape"
 )
 
 // Dir has the files of all hosts.
@@ -104,6 +105,7 @@ type Change struct {
 func (l *Log) Start(ctx context.Context, e Entry) (*Change, error) {
 	e.ID = cluster.NewObjectID().String()
 	e.State = Begun
+	e.Subject = escape.Shortened(e.Subject, maxText)
 	if err := l.write(ctx, e); err != nil {
 		if !errors.Is(err, fault.NoSpace) || !strings.HasPrefix(e.Action, "delete-") {
 			return nil, err
@@ -118,7 +120,7 @@ func (c *Change) End(before, after any, failure error) {
 	e := c.entry
 	e.State, e.Effects = Done, c.Effects
 	if failure != nil {
-		e.State, e.Error, after = Failed, failure.Error(), nil
+		e.State, e.Error, after = Failed, escape.Shortened(failure.Error(), maxText), nil
 	}
 	var berr, aerr error
 	e.Before, berr = content(before)
@@ -143,6 +145,10 @@ func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, f
 func (e *Entry) SignedWith(accessKey string) bool {
 	return accessKey != "" && (e.AccessKey == accessKey || e.ParentKey == accessKey)
 }
+
+// maxText bounds the subject and the error of a change, which may quote any text of a request. The
+// longest name of an object fits.
+const maxText = 1400
 
 // ViaRepair marks the lines of object servers. Their After says what was damaged.
 const ViaRepair = "repair"

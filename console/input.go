@@ -1,0 +1,77 @@
+package console
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+
+	"ostor/internal/text/parse"
+)
+
+// inputBounds says how large the body of a request may be. Parsers and pages take memory for each
+// of its values, so these are counted first.
+type inputBounds struct{ bytes, values int }
+
+var (
+	usualInput     = inputBounds{bytes: 128 << 10, values: 1000}
+	selectionInput = inputBounds{bytes: 1 << 20, values: 10_000}       // names many objects
+	partsInput     = inputBounds{bytes: 2 << 20, values: 6 * maxParts} // lists the parts of an upload
+)
+
+// maxLogin bounds the form of a login, in bytes.
+const maxLogin = 64 << 10
+
+var errTooMuch = invalid("The request is too large", "Select or enter less, and try again.")
+
+// readForm reads the form of a request into v.r.PostForm.
+func (v *visit) readForm() error { return v.readFormWithin(usualInput) }
+
+func (v *visit) readFormWithin(bounds inputBounds) error {
+	if v.r.PostForm != nil {
+		return nil
+	}
+	form, err := bounds.read(v.r)
+	if err != nil {
+		return err
+	}
+	if bytes.Count(form, []byte("&"))+strings.Count(v.r.URL.RawQuery, "&") >= bounds.values {
+		return errTooMuch
+	}
+	v.r.Body = io.NopCloser(bytes.NewReader(form))
+	if err := v.r.ParseForm(); err != nil {
+		return invalid("The request is not valid", err.Error())
+	}
+	return nil
+}
+
+// readJSON decodes what the script of the console has sent.
+func (v *visit) readJSON(bounds inputBounds, value any) error {
+	doc, err := bounds.read(v.r)
+	if err != nil {
+		return err
+	}
+	if parse.CheckJSONSize(doc, bounds.values) != nil {
+		return errTooMuch
+	}
+	if err := json.Unmarshal(doc, value); err != nil {
+		return invalid("The request is not valid", err.Error())
+	}
+	return nil
+}
+
+// read returns the body of a request.
+func (b inputBounds) read(r *http.Request) ([]byte, error) {
+	if r.ContentLength > int64(b.bytes) {
+		return nil, errTooMuch
+	}
+	body, err := io.ReadAll(io.LimitReader(r.Body, int64(b.bytes)+1))
+	if err != nil {
+		return nil, invalid("The request is not complete", err.Error())
+	}
+	if len(body) > b.bytes {
+		return nil, errTooMuch
+	}
+	return body, nil
+}
