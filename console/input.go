@@ -23,6 +23,9 @@ var (
 // maxLogin bounds the form of a login, in bytes.
 const maxLogin = 64 << 10
 
+// maxPolicyValues is more than a valid policy can have within its size.
+const maxPolicyValues = 4000
+
 var errTooMuch = invalid("The request is too large", "Select or enter less, and try again.")
 
 // readForm reads the form of a request into v.r.PostForm.

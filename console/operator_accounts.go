@@ -306,7 +306,10 @@ func (v *visit) changeAccount() error {
 // only this check can say where a mistake is.
 func (v *visit) readOwnPolicy() (json.RawMessage, error) {
 	doc := parse.Text([]byte(v.r.PostForm.Get("policy")))
-	_, err := parse.ParseJSON(doc)
+	err := parse.CheckJSONSize(doc, maxPolicyValues)
+	if err == nil {
+		_, err = parse.ParseJSON(doc)
+	}
 	if err == nil && len(doc) <= policy.MaxBytes { // a longer one may fit without its spaces
 		_, err = policy.ParseIdentity(doc)
 	}

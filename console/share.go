@@ -42,6 +42,9 @@ func (v *visit) share() error {
 			"Download the object, and upload it with another name.")
 	}
 	object := v.object(key, v.r.PostFormValue("version"))
+	if len(object.Key) > maxPrefix || len(object.Version) > maxPrefix {
+		return errTooMuch
+	}
 	disposition := ""
 	if v.r.PostFormValue("save") != "" {
 		disposition = dispositionOf("attachment", path.Base(key))
