@@ -1,9 +1,9 @@
 package s3
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -59,31 +59,31 @@ func (c *CORSConfiguration) Check() error {
 			case "GET", "PUT", "HEAD", "POST", "DELETE":
 			default:
 				return ErrInvalidRequest.With("Found unsupported HTTP method in CORS config. Unsupported method is " +
-					strconv.Quote(m))
+					quoteBriefly(m))
 			}
 		}
 		for _, o := range r.Origins {
 			if strings.Count(o, "*") > 1 {
-				return ErrInvalidRequest.With("AllowedOrigin " + strconv.Quote(o) +
+				return ErrInvalidRequest.With("AllowedOrigin " + quoteBriefly(o) +
 					" can not have more than one wildcard.")
 			}
 			useful = useful || checkOrigin(o) == nil
 		}
 		for _, h := range r.Headers {
 			if strings.Count(h, "*") > 1 {
-				return ErrInvalidRequest.With("AllowedHeader " + strconv.Quote(h) +
+				return ErrInvalidRequest.With("AllowedHeader " + quoteBriefly(h) +
 					" can not have more than one wildcard.")
 			}
 		}
 		for _, h := range r.Expose {
 			if strings.Contains(h, "*") {
-				return ErrInvalidRequest.With("ExposeHeader " + strconv.Quote(h) +
+				return ErrInvalidRequest.With("ExposeHeader " + quoteBriefly(h) +
 					" contains wildcard. We currently do not support wildcard for ExposeHeader.")
 			}
 		}
 		for _, text := range slices.Concat(r.Origins, r.Headers, r.Expose) { // replies have them in headers
 			if text == "" || strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c >= 0x7f }) {
-				return ErrInvalidRequest.With(strconv.Quote(text) + " is neither an origin nor the name of a header.")
+				return ErrInvalidRequest.With(quoteBriefly(text) + " is neither an origin nor the name of a header.")
 			}
 		}
 	}
@@ -98,7 +98,7 @@ func checkOrigin(pattern string) error {
 	_, host, _ := strings.Cut(pattern, "://")
 	_, path, _ := strings.Cut(host, "/")
 	if strings.ContainsAny(pattern, `,"'?#`) || path != "" && path != "*" {
-		return ErrInvalidRequest.With("AllowedOrigin " + strconv.Quote(pattern) + " is not an origin. Write one " +
+		return ErrInvalidRequest.With("AllowedOrigin " + quoteBriefly(pattern) + " is not an origin. Write one " +
 			"scheme and host without a path, such as https://www.example.com, in each AllowedOrigin.")
 	}
 	return nil
@@ -183,3 +183,6 @@ func (c *CORSConfiguration) Write(x *XML) {
 	}
 	x.Close("CORSConfiguration")
 }
+
+// quoteBriefly quotes the beginning of a text for an error.
+func quoteBriefly(text string) string { return fmt.Sprintf("%.300q", text) }
