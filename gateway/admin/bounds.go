@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -34,7 +35,8 @@ const (
 )
 
 // bounded refuses requests beyond the bounds. Of the requests that exceed usualBody and are
-// allowed to, it passes on one at a time. The body that next gets is a [readBody].
+// allowed to, it passes on one at a time. The request that next gets has a [readBody], and a
+// context that ends when the reply is written.
 func bounded(next http.Handler) http.Handler {
 	large := make(chan struct{}, 1)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -64,7 +66,9 @@ func bounded(next http.Handler) http.Handler {
 				return
 			}
 		}
-		r = r.Clone(r.Context())
+		ctx, answered := context.WithCancel(r.Context())
+		defer answered()
+		r = r.Clone(ctx)
 		setBody(r, doc)
 		next.ServeHTTP(w, r)
 	})

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"ostor/internal/observe/requests"
 )
@@ -54,4 +55,47 @@ func TestOneFullGatewayRefusesAWatcher(t *testing.T) {
 	if idle.IsWatched() {
 		t.Error("the refused watcher has a place")
 	}
+}
+
+// slowClient reads a reply only after a channel is closed.
+type slowClient struct {
+	*httptest.ResponseRecorder
+	reads chan struct{}
+}
+
+func (c slowClient) Write(p []byte) (int, error) {
+	<-c.reads
+	return c.ResponseRecorder.Write(p)
+}
+
+func TestAccountHasOneLargeAnswerAtATime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		api := New(Options{Requests: func(context.Context, *requests.Question) (requests.Answer, error) {
+			return requests.Answer{}, nil
+		}}).Handler()
+		ask := func(w http.ResponseWriter, s requests.Scope, query string) {
+			api.ServeHTTP(w, httptest.NewRequestWithContext(WithScope(t.Context(), s), "POST", Prefix+RequestsPath,
+				strings.NewReader(query)))
+		}
+		want := func(status int, s requests.Scope, query string) {
+			t.Helper()
+			w := httptest.NewRecorder()
+			ask(w, s, query)
+			if w.Code != status {
+				t.Errorf("%+v asks %s: %d %s", s, query, w.Code, w.Body)
+			}
+		}
+		customer := requests.Scope{Account: 1}
+		slow := slowClient{httptest.NewRecorder(), make(chan struct{})}
+		go ask(slow, customer, "{}")
+		synctest.Wait()
+		want(http.StatusServiceUnavailable, customer, "{}")
+		want(http.StatusOK, customer, `{"limit":100}`)
+		want(http.StatusOK, customer, `{"watch":"w"}`)
+		want(http.StatusOK, requests.Scope{Account: 2}, "{}")
+		want(http.StatusOK, requests.Scope{Account: 1, Operator: true}, "{}")
+		close(slow.reads)
+		want(http.StatusOK, customer, "{}")
+	})
 }

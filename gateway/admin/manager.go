@@ -80,12 +80,17 @@ type Manager struct {
 	cluster    latest[Cluster]
 	mountReads chan struct{} // see readMount
 	askers     chan struct{} // see AskRequests
+
+	largeAnswers [largeAnswers + 1]chan struct{} // see awaitLargeAnswer
 }
 
 // New returns a Manager.
 func New(o Options) *Manager {
 	m := &Manager{Options: o, mountReads: make(chan struct{}, maxMountReads),
 		askers: make(chan struct{}, maxAskers)}
+	for i := range m.largeAnswers {
+		m.largeAnswers[i] = make(chan struct{}, 1)
+	}
 	if m.Secrets == nil {
 		m.Secrets = func() bool { return false }
 	}

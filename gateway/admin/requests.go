@@ -16,6 +16,14 @@ const RequestsPath = "/requests"
 // maxAskers is how many questions of accounts a gateway passes on at a time. Each calls all hosts.
 const maxAskers = 4
 
+// An answer with more than smallAnswer requests takes megabytes until its client has read it. A
+// gateway has largeAnswers places for these, of which each account can use only one. Operators have
+// a further place.
+const (
+	smallAnswer  = 100
+	largeAnswers = 4
+)
+
 type scopeKey struct{}
 
 // WithScope returns the context for a caller of [RequestsPath] who may not see all requests.
@@ -30,9 +38,33 @@ func (m *Manager) registerRequests(api huma.API) {
 		func(ctx context.Context, in *struct{ Body requests.Query }) (*struct{ Body requests.Answer }, error) {
 			scope, limited := ctx.Value(scopeKey{}).(requests.Scope)
 			scope.Operator = scope.Operator || !limited
+			if err := m.awaitLargeAnswer(ctx, &in.Body, scope); err != nil {
+				return nil, err
+			}
 			a, err := m.AskRequests(ctx, &in.Body, scope)
 			return &struct{ Body requests.Answer }{a}, err
 		}, func(o *huma.Operation) { o.Errors = append(o.Errors, http.StatusTooManyRequests) })
+}
+
+// awaitLargeAnswer waits for a place if the answer to a query may be large, and keeps that place
+// until ctx ends. The answers of a watch need none, because gateways bound them.
+func (m *Manager) awaitLargeAnswer(ctx context.Context, q *requests.Query, s requests.Scope) error {
+	if q.Watch != "" || q.Most() <= smallAnswer {
+		return nil
+	}
+	place := m.largeAnswers[s.Account%largeAnswers]
+	if s.Operator { // customers cannot make operators wait
+		place = m.largeAnswers[largeAnswers]
+	}
+	waiting, cancel := context.WithTimeout(ctx, mountWait)
+	defer cancel()
+	select {
+	case place <- struct{}{}:
+		context.AfterFunc(ctx, func() { <-place })
+		return nil
+	case <-waiting.Done():
+		return fault.New(fault.Busy, "too many are asking for requests: try again, or ask for at most %d", smallAnswer)
+	}
 }
 
 // AskRequests returns what all gateways of the volume know about a query.

@@ -113,21 +113,20 @@ func (l *Log) Answer(q *Question) (a Answer) {
 	if q.Query.Cursor != "" { // the first page had what is in memory
 		return Answer{Gateways: []Gateway{{Name: l.name, Since: l.begun.UTC()}}}
 	}
-	var records []byte
+	var queues [][]byte
 	since := l.begun
 	if q.Query.Watch == "" {
-		records = l.copyShares(&q.Scope)
-	} else if records, since = l.poll(q, &a); since.IsZero() {
-		return Answer{Full: true, Silent: []string{l.host + ": too many are watching"}}
-	}
-	var found []*Request
-	for m := newMatcher(q); len(records) > 0; records = records[recordSize(records):] {
-		if r := readRecord(records); !r.end().Before(q.Query.Since) && m.matches(r) {
-			found = append(found, r)
+		queues = l.sharesOf(&q.Scope)
+	} else {
+		var records []byte
+		if records, since = l.poll(q, &a); since.IsZero() {
+			return Answer{Full: true, Silent: []string{l.host + ": too many are watching"}}
 		}
+		queues = [][]byte{records}
 	}
-	slices.SortStableFunc(found, func(a, b *Request) int { return a.end().Compare(b.end()) })
-	for _, r := range newest(found, &q.Query, &a.Omitted) {
+	found := newestMatches(queues, q, &a.Omitted)
+	a.Requests = slices.Grow(a.Requests, len(found))
+	for _, r := range found {
 		r.showTo(q, l.host)
 		a.Requests = append(a.Requests, *r)
 	}
@@ -135,20 +134,43 @@ func (l *Log) Answer(q *Question) (a Answer) {
 	return a
 }
 
-// copyShares returns the records of the accounts in a scope.
-func (l *Log) copyShares(s *Scope) []byte {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var parts [][]byte
-	for key, share := range l.shares {
-		if s.Operator || key.account == s.Account {
-			parts = append(parts, share.records)
+// newestMatches returns the newest records that fit a question, and counts the other ones that fit.
+// It never keeps more than twice as many as it returns.
+func newestMatches(queues [][]byte, q *Question, omitted *int64) []*Request {
+	var found []*Request
+	keepNewest := func() {
+		slices.SortStableFunc(found, func(a, b *Request) int { return a.end().Compare(b.end()) })
+		found = slices.Clone(newest(found, &q.Query, omitted))
+	}
+	m := newMatcher(q)
+	for _, records := range queues {
+		for ; len(records) > 0; records = records[recordSize(records):] {
+			if r := readRecord(records); !r.end().Before(q.Query.Since) && m.matches(r) {
+				found = append(found, r)
+			}
+			if len(found) > 2*q.Query.Most() {
+				keepNewest()
+			}
 		}
 	}
-	return bytes.Join(parts, nil)
+	keepNewest()
+	return found
 }
 
-// queue has records, the oldest first.
+// sharesOf returns the records of the accounts in a scope.
+func (l *Log) sharesOf(s *Scope) (queues [][]byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, share := range l.shares {
+		if s.Operator || key.account == s.Account {
+			queues = append(queues, share.records)
+		}
+	}
+	return queues
+}
+
+// queue has records, the oldest first. It never changes the bytes of a record, so an answer can
+// read them without a lock and without a copy.
 type queue struct{ records []byte }
 
 // push returns the size of the new record.
@@ -165,10 +187,8 @@ func (q *queue) cut(size int) (dropped int64) {
 	for ; len(rest) > size && recordSize(rest) < len(rest); dropped++ {
 		rest = rest[recordSize(rest):]
 	}
-	if cap(q.records) > 2*len(rest) {
+	if dropped > 0 || cap(q.records) > 2*len(rest) {
 		q.records = bytes.Clone(rest)
-	} else if dropped > 0 {
-		q.records = q.records[:copy(q.records, rest)]
 	}
 	return dropped
 }

@@ -98,7 +98,7 @@ func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 	if w == nil {
 		return nil, time.Time{}
 	}
-	found := slices.Clone(w.waiting.records)
+	found := w.waiting.records
 	a.Omitted, a.Load = w.missed, w.tally.load(now.Sub(w.asked))
 	if !q.Query.Keep {
 		w.waiting, w.missed = queue{}, 0
