@@ -26,6 +26,9 @@ const maxLogin = 64 << 10
 // maxPolicyValues is more than a valid policy can have within its size.
 const maxPolicyValues = 4000
 
+// maxManagedPath bounds a URL of the management API, as the HTTP server does for other clients.
+const maxManagedPath = 32 << 10
+
 var errTooMuch = invalid("The request is too large", "Select or enter less, and try again.")
 
 // readForm reads the form of a request into v.r.PostForm.

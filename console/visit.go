@@ -45,6 +45,9 @@ func (v *visit) clientFor(endpoint string) *s3api.Client {
 // manage sends a request of the management API with the keys of the visitor, and decodes its reply
 // into out. in and out may be nil.
 func (v *visit) manage(method, path string, in, out any) error {
+	if len(path) > maxManagedPath {
+		return errTooMuch
+	}
 	reply, _, err := admin.Call[json.RawMessage](v.r.Context(), v.send, method, path, "", in)
 	if err != nil || out == nil || len(reply) == 0 {
 		return err
