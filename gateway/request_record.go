@@ -177,7 +177,7 @@ func (g *Gateway) countTraffic(c *call, status int) {
 	}
 	k := traffic.Key{User: c.who.user}
 	if c.bkt != nil && (status != http.StatusForbidden || c.sig != nil && c.who.user == c.bkt.Owner) {
-		k.Bucket, k.Created = c.bkt.Name, c.bkt.Created.Unix()
+		k.Bucket, k.Created, k.Owner = c.bkt.Name, c.bkt.Created.Unix(), c.bkt.Owner
 	} else if c.sig == nil {
 		return
 	}

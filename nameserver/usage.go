@@ -179,6 +179,7 @@ type usageCounter struct {
 	counting, resets atomic.Uint64
 	unknown          bool          // a tool has opened the store, and nobody has counted before
 	wake             chan struct{} // capacity 1: names must be counted
+	closings         closings
 }
 
 // usageEditor changes the counters of one key's slot in a transaction. Call store after the last
@@ -209,10 +210,15 @@ func (u *usageEditor) open() {
 		u.err = u.s.resetUsage(u.tx)
 		pause.Wake(u.s.usage.wake)
 	}
-	if u.err == nil && u.s.usage.counting.Load() != 0 {
+	now := u.s.now()
+	switch {
+	case u.err != nil:
+	case u.s.usage.counting.Load() != 0:
 		u.passed, u.err = getUsageState(u.tx)
+	default:
+		u.s.usage.closings.note(u.rowKey, &u.row, now)
 	}
-	u.row.advance(u.s.now())
+	u.row.advance(now)
 	u.stored = u.row.total()
 }
 
@@ -338,8 +344,12 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 				if err := row.decode(v); err != nil {
 					return err
 				}
+				var closing cluster.Closing
+				if r.EndOf != 0 {
+					closing = s.usage.closings.at(k, &row, r.EndOf, now)
+				}
 				row.advance(now)
-				all[i].Add(&cluster.Usage{Classes: row.classes, PeakBytes: int64(row.last.peak),
+				all[i].Add(&cluster.Usage{Classes: row.classes, PeakBytes: int64(row.last.peak), Closing: closing,
 					ByteHours: int64(math.Round(row.last.area))})
 				return nil
 			})

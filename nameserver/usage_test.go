@@ -244,3 +244,34 @@ func TestUsageAfterUpgrade(t *testing.T) {
 		t.Errorf("after the earlier version: %+v", got)
 	}
 }
+
+// TestClosing asks what a bucket had at the end of an hour, before and after a restart.
+func TestClosing(t *testing.T) {
+	t.Parallel()
+	st := newSite(memfs.New())
+	st.clock.Set(time.Date(2025, 1, 2, 3, 30, 0, 0, time.UTC))
+	first := st.clock.Now().Unix() / 3600
+	s := st.mustOpen(t, false)
+	want := func(hour int64, want cluster.Closing) {
+		t.Helper()
+		all, err := s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{1}, EndOf: hour})
+		if err != nil || all[0].Closing != want {
+			t.Errorf("hour %+d: %+v, %v; want %+v", hour-first, all, err, want)
+		}
+	}
+	put(t, st, s, 1, "a", cluster.Unversioned)
+	want(first-1, cluster.Closing{})
+	st.clock.Advance(5 * time.Hour)
+	put(t, st, s, 1, "b", cluster.Unversioned)
+	want(first+4, cluster.Closing{Bytes: 1, Objects: 1, Changed: first})
+	st.clock.Advance(time.Hour)
+	put(t, st, s, 1, "c", cluster.Unversioned)
+	want(first+4, cluster.Closing{Bytes: 1, Objects: 1, Changed: first})
+	want(first+5, cluster.Closing{Bytes: 2, Objects: 2, Changed: first + 5})
+
+	if err := s.Close(ctxb); err != nil {
+		t.Fatal(err)
+	}
+	s = st.mustOpen(t, false)
+	want(first+5, cluster.Closing{Bytes: 2, Objects: 3, Changed: first + 5}) // no peak of objects is stored
+}

@@ -34,6 +34,11 @@ type FormerOwner struct {
 	Until time.Time
 }
 
+// OwnerMargin is the time from a change of the owner to FormerOwner.Until. It has the second for
+// which gateways use the old record of a bucket, and the time in which the short uploads end that
+// began with it.
+const OwnerMargin = time.Second + cluster.LongUpload
+
 // ObjectOwner returns the owner of an object that a user has written.
 func (s *Settings) ObjectOwner(writer cluster.UserID, written time.Time) cluster.UserID {
 	for _, f := range s.FormerOwners {

@@ -350,10 +350,6 @@ func checkBucket(b *cluster.Bucket, expect string) error {
 	return fault.New(fault.Precondition, "bucket %s was changed meanwhile: read it again", b.Name)
 }
 
-// ownerMargin is the second for which gateways use the old record of a bucket, and the time in
-// which the short uploads end that began with it.
-const ownerMargin = time.Second + cluster.LongUpload
-
 // withOwner returns the attributes of a bucket for a new owner. The objects of the former one
 // belong to the new owner: see access.Settings. ACL, policy and replication go, because they say
 // whom the former owner trusted.
@@ -364,7 +360,7 @@ func withOwner(b *cluster.Bucket, owner cluster.UserID) ([]cluster.Attribute, er
 	}
 	former := slices.DeleteFunc(slices.Clone(s.FormerOwners),
 		func(f access.FormerOwner) bool { return f.User == owner || f.User == b.Owner })
-	former = append(former, access.FormerOwner{User: b.Owner, Until: time.Now().Add(ownerMargin)})
+	former = append(former, access.FormerOwner{User: b.Owner, Until: time.Now().Add(access.OwnerMargin)})
 	attrs := cluster.SetAttribute(b.Attrs, cluster.AttrPolicy, nil)
 	attrs = cluster.SetAttribute(attrs, cluster.AttrPrincipals, nil)
 	attrs = cluster.SetAttribute(attrs, cluster.AttrACL, nil)

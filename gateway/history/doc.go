@@ -13,6 +13,9 @@
 // usage of these buckets only, and changes only their records and their owners' records. So the
 // work depends on what has happened, and not on the number of buckets.
 //
+// A pass comes minutes after its hour, or much later after a downtime. So it asks the name servers
+// what the buckets had at the end of the hour, and in which hour they got it (cluster.Closing).
+//
 // Lifecycle rules change buckets without a request. Therefore the first pass of a day reads the
 // usage of all buckets, as inventories and lifecycle rules do. Small volumes get that every hour.
 // It also corrects the sums of users when a gateway was killed in the middle of a pass. In a volume

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ostor/gateway/access"
 	"ostor/gateway/internal/census"
 	"ostor/gateway/traffic"
 	"ostor/gateway/turn"
@@ -46,7 +47,8 @@ const (
 	outageRetry = 10 * time.Second
 	settled     = 2 * time.Minute // after an hour, all gateways have stored its traffic
 	atOnce      = 16              // calls to name servers
-	mostHours   = 7 * 24          // of traffic that one pass reads, when no gateway has worked for long
+	firstHours  = 7 * 24          // that the first pass of a volume looks back
+	punctual    = 4 * interval    // a later pass cannot know the size of the storage at the end of its hour
 )
 
 // A volume with more than censusFrom times Options.Small buckets keeps the census of its last full
@@ -110,32 +112,56 @@ func (r *Recorder) Jobs() []worker.Status { return r.jobs.Status() }
 
 // sums are what a pass has found for users and for the volume.
 type sums struct {
-	full   bool                        // all buckets are read
-	users  map[cluster.UserID]*userSum // full: what they use. Otherwise: how that has changed
-	total  userSum                     // the same for all users
-	census census.Counter
+	first, last int64                       // the hours that the pass records
+	full        bool                        // all buckets are read
+	users       map[cluster.UserID]*userSum // of the buckets that are read
+	total       *userSum                    // the same for all users
+	census      census.Counter
 }
 
 type userSum struct {
-	bytes, objects int64
-	traffic        hourly
+	size    size           // at the end of the last hour
+	growth  map[int64]size // by hour
+	traffic hourly
 }
+
+func newUserSum() *userSum { return &userSum{growth: map[int64]size{}, traffic: hourly{}} }
 
 func (s *sums) of(id cluster.UserID) *userSum {
-	u := s.users[id]
-	if u == nil {
-		u = &userSum{traffic: hourly{}}
-		s.users[id] = u
+	if s.users[id] == nil {
+		s.users[id] = newUserSum()
 	}
-	return u
+	return s.users[id]
 }
 
-// add adds sizes to a user and to the volume.
-func (s *sums) add(id cluster.UserID, bytes, objects int64) {
-	for _, u := range []*userSum{s.of(id), &s.total} {
-		u.bytes += bytes
-		u.objects += objects
+// add adds a bucket to its owner and to the volume.
+func (s *sums) add(id cluster.UserID, bucket size) {
+	for _, u := range []*userSum{s.of(id), s.total} {
+		u.size = u.size.plus(bucket)
 	}
+}
+
+// grow notes that a user and the volume have grown in an hour.
+func (s *sums) grow(id cluster.UserID, hour int64, by size) {
+	for _, u := range []*userSum{s.of(id), s.total} {
+		u.growth[hour] = u.growth[hour].plus(by)
+	}
+}
+
+// bucketTraffic is the traffic of the buckets that have had one name.
+type bucketTraffic struct {
+	// byCreation has the traffic that their owners have got already, by traffic.Key.Created.
+	byCreation map[int64]hourly
+	// unowned was counted by gateways of 0.5.0, which name no owner.
+	unowned hourly
+}
+
+// of returns the traffic of the bucket that has the name now.
+func (t bucketTraffic) of(b *cluster.Bucket) hourly {
+	sum := hourly{}
+	sum.addAll(t.unowned)
+	sum.addAll(t.byCreation[b.Created.Unix()])
+	return sum
 }
 
 func (t hourly) addAll(o hourly) {
@@ -167,8 +193,12 @@ func (r *Recorder) Record(ctx context.Context) error {
 }
 
 func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
-	r.sum = &sums{full: full, users: map[cluster.UserID]*userSum{}, total: userSum{traffic: hourly{}}}
-	used, err := r.readTraffic(max(s.Counted+1, s.Hour-mostHours), s.Hour)
+	r.sum = &sums{first: min(s.Counted+1, s.Hour), last: s.Hour, full: full, users: map[cluster.UserID]*userSum{},
+		total: newUserSum()}
+	if s.Counted == 0 {
+		r.sum.first = s.Hour - firstHours
+	}
+	used, err := r.readTraffic(max(s.Counted+1, r.sum.first), s.Hour)
 	if err != nil {
 		return err
 	}
@@ -179,6 +209,11 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 		}
 		if err := r.buckets(ctx, s, next, used); err != nil {
 			return err
+		}
+		if s.Day != s.Hour/24 {
+			if err := r.forgetAccounts(ctx, s.Hour); err != nil {
+				return err
+			}
 		}
 		s.Census = r.sum.census.Result(r.o.Clock(), census.Top)
 		if s.Day, s.Buckets = s.Hour/24, s.Census.Total.Buckets; s.Buckets <= censusFrom*r.o.Small {
@@ -192,7 +227,7 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 		err = r.users(ctx, s)
 	}
 	if err == nil {
-		err = r.totals(ctx, s.Hour)
+		err = r.totals(ctx, s)
 	}
 	if err != nil {
 		return err
@@ -201,10 +236,10 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 	return r.turn.Write(ctx, s)
 }
 
-// readTraffic returns the traffic of each bucket in some hours. It adds the traffic without a
-// bucket to its users.
-func (r *Recorder) readTraffic(first, last int64) (map[string]hourly, error) {
-	used := map[string]hourly{}
+// readTraffic returns the traffic of each bucket in some hours. It adds that traffic to the owners
+// of the buckets, and the traffic without a bucket to its senders.
+func (r *Recorder) readTraffic(first, last int64) (map[string]bucketTraffic, error) {
+	used := map[string]bucketTraffic{}
 	err := r.o.Traffic.Each(time.Unix(first*3600, 0), time.Unix((last+1)*3600, 0), func(p *traffic.Period) {
 		hour := (p.Start.Add(p.Length).Unix() - 1) / 3600
 		for _, i := range p.Items {
@@ -214,10 +249,20 @@ func (r *Recorder) readTraffic(first, last int64) (map[string]hourly, error) {
 				r.sum.of(i.User).traffic.addAll(one)
 				continue
 			}
-			if used[i.Bucket] == nil {
-				used[i.Bucket] = hourly{}
+			bucket, known := used[i.Bucket]
+			if !known {
+				bucket = bucketTraffic{byCreation: map[int64]hourly{}, unowned: hourly{}}
+				used[i.Bucket] = bucket
 			}
-			used[i.Bucket].addAll(one)
+			if i.Owner == 0 {
+				bucket.unowned.addAll(one)
+				continue
+			}
+			r.sum.of(i.Owner).traffic.addAll(one)
+			if bucket.byCreation[i.Created] == nil {
+				bucket.byCreation[i.Created] = hourly{}
+			}
+			bucket.byCreation[i.Created].addAll(one)
 		}
 	})
 	return used, err
@@ -225,7 +270,7 @@ func (r *Recorder) readTraffic(first, last int64) (map[string]hourly, error) {
 
 // usedBuckets returns a function that returns the next bucket with traffic. A bucket that was
 // deleted has only a name.
-func (r *Recorder) usedBuckets(used map[string]hourly) func(context.Context) (*cluster.Bucket, error) {
+func (r *Recorder) usedBuckets(used map[string]bucketTraffic) func(context.Context) (*cluster.Bucket, error) {
 	names := slices.Sorted(maps.Keys(used))
 	return func(ctx context.Context) (*cluster.Bucket, error) {
 		if len(names) == 0 {
@@ -253,7 +298,7 @@ func (r *Recorder) find(ctx context.Context, name string) (*cluster.Bucket, erro
 // buckets records buckets, and removes them from used. If there are many, it works half of the
 // time, so that clients hardly notice.
 func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Context) (*cluster.Bucket, error),
-	used map[string]hourly) error {
+	used map[string]bucketTraffic) error {
 	for more := true; more; {
 		begin := time.Now()
 		page, ids, err := census.NextPage(ctx, next)
@@ -261,16 +306,16 @@ func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Cont
 			return err
 		}
 		more = len(page) == cluster.MaxUsageBuckets
-		sizes, err := cluster.ReadUsage(ctx, r.o.Topology, ids)
+		sizes, err := cluster.ReadClosingUsage(ctx, r.o.Topology, ids, s.Hour)
 		if err != nil {
 			return err
 		}
 		work, each := errgroup.WithContext(ctx)
 		work.SetLimit(atOnce)
 		for i, b := range page {
-			total, traffic := sizes[i].Total(), used[b.Name]
+			traffic := used[b.Name]
 			delete(used, b.Name)
-			work.Go(func() error { return r.bucket(each, b, s.Hour, &total, traffic) })
+			work.Go(func() error { return r.bucket(each, b, &sizes[i], traffic) })
 		}
 		if err := errors.Join(work.Wait(), r.alive(ctx, s)); err != nil {
 			return err
@@ -286,48 +331,68 @@ func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Cont
 }
 
 // bucket records a bucket, and adds it to the sums of its owner. A deleted bucket has no id.
-func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, hour int64, size *cluster.ClassUsage,
-	traffic hourly) error {
-	bytes, objects := size.TotalBytes(), size.Objects
+func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.Usage, traffic bucketTraffic) error {
+	last := r.sum.last
+	end := size{used.Closing.Bytes, used.Closing.Objects}
+	grown := min(max(used.Closing.Changed, r.sum.first), last)
+	owner := ownerAt(b, time.Unix((last+1)*3600, 0))
 	var old Series // its owner had this
 	err := r.change(ctx, bucketSeries(b.Name), func(s *Series) bool {
 		old = Series{Bucket: s.Bucket, Owner: s.Owner, Points: []Point{s.last()}}
 		if s.Bucket != b.ID { // the bucket is gone, and another one may have its name
 			*s = Series{}
 		}
-		s.Bucket, s.Owner = b.ID, b.Owner
-		changed := b.ID != 0 && s.record(hour, bytes, objects, traffic)
-		return changed || old.Bucket != 0 && (old.Bucket != b.ID || old.Owner != b.Owner)
+		s.Bucket, s.Owner = b.ID, owner
+		growth := map[int64]size{grown: end.minus(s.last().size())}
+		changed := b.ID != 0 && s.recordHours(last, end, growth, traffic.of(b))
+		return changed || old.Bucket != 0 && (old.Bucket != b.ID || old.Owner != owner)
 	})
 	if err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	owner := b.Owner
+	if old.Bucket != 0 && (old.Bucket != b.ID || old.Owner != owner) { // the hour of that is not known
+		grown = last
+	}
+	r.sum.grow(old.Owner, grown, size{}.minus(old.last().size()))
 	if b.ID == 0 {
-		owner = old.Owner
+		r.sum.of(old.Owner).traffic.addAll(traffic.unowned)
+		return nil
 	}
-	r.sum.of(owner).traffic.addAll(traffic)
-	if b.ID != 0 {
-		r.sum.census.Add(b, size)
-		r.sum.add(owner, bytes, objects)
-	}
-	if !r.sum.full {
-		r.sum.add(old.Owner, -old.last().Bytes, -old.last().Objects)
-	}
+	r.sum.of(owner).traffic.addAll(traffic.unowned)
+	r.sum.grow(owner, grown, end)
+	r.sum.add(owner, end)
+	r.sum.census.Add(b, new(used.Total()))
 	return nil
+}
+
+// ownerAt returns who owned a bucket at a recent time.
+func ownerAt(b *cluster.Bucket, t time.Time) cluster.UserID {
+	if cluster.GetAttribute(b.Attrs, cluster.AttrOwners) == nil {
+		return b.Owner
+	}
+	settings, err := access.ParseSettings(b)
+	if err != nil { // requests to the bucket report the damage
+		return b.Owner
+	}
+	for _, former := range settings.FormerOwners { // the earliest comes first
+		if former.Until.Add(-access.OwnerMargin).After(t) {
+			return former.User
+		}
+	}
+	return b.Owner
 }
 
 // findDeleted adds buckets without traffic to used, if they were deleted and have a history. Each
 // day it looks at one of the directories.
-func (r *Recorder) findDeleted(ctx context.Context, s *state, used map[string]hourly) error {
+func (r *Recorder) findDeleted(ctx context.Context, s *state, used map[string]bucketTraffic) error {
 	dir := fmt.Sprintf("%s%02x/", bucketsDir, s.Day%directories)
 	return r.each(ctx, dir, func(record string, _ *Series) error {
 		name := strings.TrimPrefix(record, dir)
 		b, err := r.find(ctx, name)
-		if err == nil && b.ID == 0 && used[name] == nil {
-			used[name] = hourly{}
+		if _, known := used[name]; err == nil && b.ID == 0 && !known {
+			used[name] = bucketTraffic{}
 		}
 		return err
 	})
@@ -365,22 +430,31 @@ func (r *Recorder) users(ctx context.Context, s *state) error {
 	if err := work.Wait(); err != nil {
 		return err
 	}
-	return r.add(ctx, volumeSeries, s.Hour, &r.sum.total)
+	return r.add(ctx, volumeSeries, s.Hour, r.sum.total)
 }
 
 // add records a sum.
 func (r *Recorder) add(ctx context.Context, to subject, hour int64, u *userSum) error {
 	return r.change(ctx, to, func(s *Series) bool {
-		bytes, objects := u.bytes, u.objects
+		end := u.size
 		if !r.sum.full {
-			bytes, objects = max(0, s.last().Bytes+bytes), max(0, s.last().Objects+objects)
+			end = s.last().size()
+			for _, g := range u.growth {
+				end = end.plus(g)
+			}
 		}
-		return s.record(hour, bytes, objects, u.traffic)
+		return s.recordHours(hour, end, u.growth, u.traffic)
 	})
 }
 
-// totals records the size of the storage.
-func (r *Recorder) totals(ctx context.Context, hour int64) error {
+// totals records the size of the storage, which can only be measured as it is now. So a pass leaves
+// it out if it comes late, or if the volume may be younger than the end of the hour.
+func (r *Recorder) totals(ctx context.Context, s *state) error {
+	hour := s.Hour
+	isNew := s.Counted == 0 && r.sum.total.size == size{} && len(r.sum.total.traffic) == 0
+	if isNew || r.o.Clock().Sub(time.Unix((hour+1)*3600, 0)) > punctual {
+		return nil
+	}
 	free, size, err := r.o.Space()
 	if err != nil || size == 0 {
 		return err

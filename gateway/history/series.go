@@ -57,10 +57,7 @@ type hourly map[int64]Traffic
 // record adds the traffic of some hours, and the sizes at the end of the last one. It reports
 // whether that has changed anything. It may be repeated: an hour that has a point has its traffic.
 func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed bool) {
-	before, first := s.last(), len(s.Points) == 0
-	if first { // nobody knows the sizes of earlier hours
-		before.Bytes, before.Objects = bytes, objects
-	}
+	before := s.last()
 	for _, h := range slices.Sorted(maps.Keys(traffic)) {
 		if h > before.Hour && h < hour {
 			s.Points = append(s.Points, Point{h, before.Bytes, before.Objects, traffic[h]})
@@ -68,7 +65,7 @@ func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed boo
 		}
 	}
 	p := Point{hour, bytes, objects, traffic[hour]}
-	same := bytes == before.Bytes && objects == before.Objects && (!first || bytes == 0 && objects == 0)
+	same := bytes == before.Bytes && objects == before.Objects
 	switch {
 	case before.Hour >= hour: // a pass is repeated
 		if same {
@@ -83,6 +80,33 @@ func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed boo
 	}
 	s.condense(hour)
 	return true
+}
+
+// size is the bytes and objects of a subject, or a change of them.
+type size struct{ bytes, objects int64 }
+
+func (s size) plus(o size) size  { return size{s.bytes + o.bytes, s.objects + o.objects} }
+func (s size) minus(o size) size { return size{s.bytes - o.bytes, s.objects - o.objects} }
+
+func (p Point) size() size { return size{p.Bytes, p.Objects} }
+
+// recordHours is record for the hours that have passed since the last pass. end is the size at the
+// end of the last hour, and growth says in which hours the size has changed.
+func (s *Series) recordHours(last int64, end size, growth map[int64]size, traffic hourly) (changed bool) {
+	at := end
+	for _, g := range growth {
+		at = at.minus(g)
+	}
+	for _, hour := range slices.Sorted(maps.Keys(growth)) {
+		at = at.plus(growth[hour])
+		if hour <= s.last().Hour || hour >= last {
+			continue
+		}
+		if s.record(hour, max(0, at.bytes), max(0, at.objects), traffic) {
+			changed = true
+		}
+	}
+	return s.record(last, max(0, end.bytes), max(0, end.objects), traffic) || changed
 }
 
 // condense replaces the old points of each day by one, and removes very old ones.

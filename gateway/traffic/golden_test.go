@@ -9,9 +9,16 @@ import (
 
 func TestGolden(t *testing.T) {
 	t.Parallel()
-	counts := *goldentest.Full[map[Key]Counts]()
-	goldentest.Check(t, "line", encode(counts))
-	if got := (map[Key]Counts{}); decode(encode(counts), got) != 1 || !maps.Equal(got, counts) {
-		t.Errorf("the line decodes to %v", got)
+	full := *goldentest.Full[map[Key]Counts]()
+	released := map[Key]Counts{}
+	for k, c := range full {
+		k.Owner = 0
+		released[k] = c
+	}
+	for name, counts := range map[string]map[Key]Counts{"line": released, "line-with-owner": full} {
+		goldentest.Check(t, name, encode(counts))
+		if got := (map[Key]Counts{}); decode(encode(counts), got) != 1 || !maps.Equal(got, counts) {
+			t.Errorf("%s decodes to %v", name, got)
+		}
 	}
 }

@@ -113,7 +113,7 @@ func list(fsys fsbackend.FS, dir string) ([]string, error) {
 // maxFile is more than maxLogBytes and one line.
 const maxFile = 256 << 20
 
-// Read returns a period with its items.
+// Read returns a period with one item for each bucket and sender.
 func (s Periods) Read(name string) (Period, error) {
 	p, err := parseName(name)
 	if err != nil {
@@ -124,7 +124,21 @@ func (s Periods) Read(name string) (Period, error) {
 	if err == nil && !found {
 		err = fault.New(fault.NotFound, "there is no usage %q", name)
 	}
+	p.Items = withoutOwners(p.Items)
 	return p, err
+}
+
+// withoutOwners joins sorted items that differ only in the owner of the bucket.
+func withoutOwners(items []Item) (joined []Item) {
+	for _, item := range items {
+		item.Owner = 0
+		if n := len(joined); n > 0 && joined[n-1].Key == item.Key {
+			joined[n-1].Add(item.Counts)
+			continue
+		}
+		joined = append(joined, item)
+	}
+	return joined
 }
 
 // readItems reads the items of a period from the first of some files that has them.

@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,6 +36,7 @@ type Key struct {
 	Bucket  string         `json:"bucket,omitempty"`
 	Created int64          `json:"created,omitempty"` // of the bucket, in seconds since 1970
 	User    cluster.UserID `json:"user,omitzero"`
+	Owner   cluster.UserID `json:"owner,omitzero"` // of the bucket; 0 in the files of 0.5.0
 }
 
 // Counts are requests by kind, and bytes of bodies.
@@ -85,8 +87,9 @@ type Log struct {
 	wake chan struct{} // capacity 1: there is a first count, or there are very many
 	once sync.Once     // for Close
 
-	mu  sync.Mutex
-	new map[Key]Counts // since the last write
+	mu    sync.Mutex
+	new   batch // since the last write
+	ended batch // the same, if the period has ended before the write
 
 	// These belong to the job.
 	collecting bool   // it waits for FlushEvery after the first count
@@ -98,6 +101,13 @@ type Log struct {
 	total      map[Key]Counts // of the period; nil: too many
 	line       []byte         // not durable yet; it will be written again at the same place
 	added      map[Key]Counts // the counts in line
+	counted    time.Time      // when the first of them was counted
+}
+
+// batch has counts that wait for their write.
+type batch struct {
+	counts     map[Key]Counts
+	first, end time.Time // of the first count, and of its period
 }
 
 const (
@@ -113,7 +123,7 @@ func Open(o Options) *Log {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	l := &Log{o: o, wake: make(chan struct{}, 1), new: map[Key]Counts{}}
+	l := &Log{o: o, wake: make(chan struct{}, 1)}
 	l.jobs.Start(context.Background(), worker.Job{Name: "traffic", First: worker.Idle, Wake: l.wake, Run: l.round,
 		Retry: worker.Backoff{First: FlushEvery, Max: FlushEvery}, Log: o.Logger, Warning: flushWarning})
 	return l
@@ -127,19 +137,29 @@ func (l *Log) Jobs() []worker.Status { return l.jobs.Status() }
 // Count adds a request.
 func (l *Log) Count(k Key, c Counts) {
 	l.mu.Lock()
-	n := len(l.new)
-	sum, known := l.new[k]
+	now := l.o.Now()
+	if l.ended.counts == nil && !now.Before(l.new.end) {
+		l.ended, l.new = l.new, batch{}
+	}
+	if l.new.counts == nil {
+		l.new = batch{map[Key]Counts{}, now, l.endOf(now)}
+	}
+	n := len(l.new.counts)
+	sum, known := l.new.counts[k]
 	if !known && n >= maxKeys {
 		k = Key{}
-		sum = l.new[k]
+		sum = l.new.counts[k]
 	}
 	sum.Add(c)
-	l.new[k] = sum
+	l.new.counts[k] = sum
 	l.mu.Unlock()
 	if n == 0 || n == maxKeys/2 && !known {
 		pause.Wake(l.wake)
 	}
 }
+
+// endOf returns the end of the period that has a time.
+func (l *Log) endOf(t time.Time) time.Time { return t.Truncate(l.o.Period).Add(l.o.Period) }
 
 // Close writes the last counts and ends the period, unless the next gateway should continue it.
 func (l *Log) Close() {
@@ -159,7 +179,7 @@ func (l *Log) Close() {
 // there are no requests it sleeps until the end of the period.
 func (l *Log) round(context.Context) (time.Duration, error) {
 	l.mu.Lock()
-	keys := len(l.new)
+	keys := len(l.new.counts)
 	l.mu.Unlock()
 	if !l.collecting && keys > 0 && keys <= maxKeys/2 {
 		l.collecting = true
@@ -181,18 +201,45 @@ func (l *Log) flush() error {
 			return err
 		}
 	}
-	if !l.o.Now().Before(l.end) || l.size >= maxLogBytes {
+	for range 2 { // l.ended, and then l.new
+		b := l.take()
+		if len(b.counts) == 0 || !l.o.On() {
+			continue
+		}
+		l.line, l.added, l.counted = encode(b.counts), b.counts, b.first
+		if !l.bookedAt().Before(l.end) || l.size >= maxLogBytes {
+			l.endPeriod()
+		}
+		if err := l.write(); err != nil {
+			return err
+		}
+	}
+	if !l.o.Now().Before(l.end) {
 		l.endPeriod()
 	}
+	return nil
+}
+
+// take removes the oldest counts that wait.
+func (l *Log) take() batch {
 	l.mu.Lock()
-	counted := l.new
-	l.new = make(map[Key]Counts, len(counted))
-	l.mu.Unlock()
-	if len(counted) == 0 || !l.o.On() {
-		return nil
+	defer l.mu.Unlock()
+	oldest := &l.ended
+	if oldest.counts == nil {
+		oldest = &l.new
 	}
-	l.line, l.added = encode(counted), counted
-	return l.write()
+	b := *oldest
+	*oldest = batch{}
+	return b
+}
+
+// bookedAt returns a time in the period that gets l.line. That is the period of the requests, unless
+// readers may soon take it to be complete.
+func (l *Log) bookedAt() time.Time {
+	if now := l.o.Now(); now.Sub(l.endOf(l.counted)) > overAfter/2 {
+		return now
+	}
+	return l.counted
 }
 
 // write writes l.line. If it was written already, but maybe not stored, nothing counts twice,
@@ -254,12 +301,12 @@ func (l *Log) beginPeriod() error {
 	if err := l.makeDir(); err != nil {
 		return err
 	}
-	now := l.o.Now().UTC()
+	now := l.bookedAt().UTC()
 	if l.resume(now) {
 		return nil
 	}
 	for start := now.Truncate(time.Second); ; start = start.Add(time.Second) {
-		end := start.Truncate(l.o.Period).Add(l.o.Period)
+		end := l.endOf(start)
 		name := fmt.Sprintf("%s/%s-%d", l.dir(), start.Format(timeForm), int(end.Sub(start).Seconds()))
 		f, err := l.o.FS.Create(name + ".log")
 		if err == nil && exists(l.o.FS, name+".sum") { // of another gateway of this host, which has ended
@@ -352,7 +399,7 @@ func compare(a, b Item) int {
 	if a.Created != b.Created {
 		return int(min(max(a.Created-b.Created, -1), 1))
 	}
-	return strings.Compare(a.User.String(), b.User.String())
+	return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Owner, b.Owner))
 }
 
 // decode adds the counts of all complete lines.

@@ -145,3 +145,31 @@ func TestCrash(t *testing.T) {
 		}
 	})
 }
+
+// TestEndOfPeriod counts requests in the seconds around the end of a period, which one write stores.
+func TestEndOfPeriod(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys := memfs.New()
+		l := open(fsys, yes)
+		defer l.Close()
+		begin := time.Now()
+		time.Sleep(time.Hour - time.Second)
+		l.Count(Key{Bucket: "a", Owner: 1}, Counts{Get: 1})
+		l.Count(Key{Bucket: "a", Owner: 2}, Counts{Get: 1})
+		time.Sleep(2 * time.Second)
+		l.Count(Key{Bucket: "a", Owner: 2}, Counts{Get: 10})
+		time.Sleep(time.Minute)
+		all, _, err := Periods{fsys}.List("", 0, false)
+		if err != nil || len(all) != 2 {
+			t.Fatal(all, err)
+		}
+		for i, want := range []int64{2, 10} {
+			p, err := Periods{fsys}.Read(all[i].Name())
+			end := begin.Add(time.Duration(i+1) * time.Hour)
+			if err != nil || !p.Start.Add(p.Length).Equal(end) || len(p.Items) != 1 || p.Items[0].Get != want {
+				t.Errorf("%+v, %v; want %d requests until %v", p, err, want, end)
+			}
+		}
+	})
+}

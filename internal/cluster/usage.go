@@ -41,6 +41,22 @@ type Usage struct {
 	// server knows its own peak, and those are added.
 	Hour                 int64
 	ByteHours, PeakBytes int64
+	Closing              Closing // only if the request has EndOf
+}
+
+// Closing says what a bucket had at the end of an hour.
+type Closing struct {
+	Bytes, Objects int64 // as ClassUsage.TotalBytes and ClassUsage.Objects
+	Changed        int64 // it had this since the end of this hour, counted from 1970 UTC
+}
+
+// AtMost estimates the end of an hour from later figures, and the peak of bytes in that hour.
+func (c Closing) AtMost(peak int64) Closing {
+	if peak == 0 && c.Bytes > 0 {
+		c.Objects = 0
+	}
+	c.Bytes = min(c.Bytes, peak)
+	return c
 }
 
 // Total returns what is used in all storage classes.
@@ -59,6 +75,9 @@ func (u *Usage) Add(o *Usage) {
 	u.Hour = max(u.Hour, o.Hour)
 	u.ByteHours += o.ByteHours
 	u.PeakBytes += o.PeakBytes
+	u.Closing.Bytes += o.Closing.Bytes
+	u.Closing.Objects += o.Closing.Objects
+	u.Closing.Changed = max(u.Closing.Changed, o.Closing.Changed)
 }
 
 // MaxUsageBuckets is the largest number of buckets in a UsageRequest.
@@ -70,24 +89,32 @@ type UsageRequest struct {
 	Slots   *SlotSet // see Share
 	// Counted asks a server that still counts its names for what it has counted so far.
 	Counted bool
+	// EndOf asks for Usage.Closing of this hour, counted from 1970 UTC. A server knows the ends of
+	// the last two hours. For earlier hours it answers with what the buckets have now.
+	EndOf int64
 }
 
 // ReadUsage returns what each of the buckets uses in the whole volume.
 func ReadUsage(ctx context.Context, t Topology, buckets []BucketID) ([]Usage, error) {
-	return readUsage(ctx, t, buckets, false)
+	return readUsage(ctx, t, UsageRequest{Buckets: buckets})
+}
+
+// ReadClosingUsage is ReadUsage with what the buckets had at the end of an hour.
+func ReadClosingUsage(ctx context.Context, t Topology, buckets []BucketID, hour int64) ([]Usage, error) {
+	return readUsage(ctx, t, UsageRequest{Buckets: buckets, EndOf: hour})
 }
 
 // ReadLeastUsage is ReadUsage without what is known only to name servers that do not answer, or
 // that still count their names.
 func ReadLeastUsage(ctx context.Context, t Topology, buckets []BucketID) ([]Usage, error) {
-	return readUsage(ctx, t, buckets, true)
+	return readUsage(ctx, t, UsageRequest{Buckets: buckets, Counted: true})
 }
 
-func readUsage(ctx context.Context, t Topology, buckets []BucketID, least bool) ([]Usage, error) {
+func readUsage(ctx context.Context, t Topology, r UsageRequest) ([]Usage, error) {
 	var all []Usage
-	for page := range slices.Chunk(buckets, MaxUsageBuckets) {
+	for page := range slices.Chunk(r.Buckets, MaxUsageBuckets) {
 		for attempt := 0; ; attempt++ {
-			found, err := askUsage(ctx, t, page, least)
+			found, err := askUsage(ctx, t, page, r.Counted, r.EndOf)
 			if err == nil {
 				all = append(all, found...)
 				break
@@ -104,7 +131,7 @@ func readUsage(ctx context.Context, t Topology, buckets []BucketID, least bool) 
 const leastTimeout = time.Second
 
 // askUsage asks each name server once for all its buckets.
-func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool) ([]Usage, error) {
+func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, endOf int64) ([]Usage, error) {
 	type question struct {
 		UsageRequest
 		at []int // positions in buckets
@@ -123,7 +150,7 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool) (
 			to := server{s.NameServer, s.Slots != nil}
 			q := ask[to]
 			if q == nil {
-				q = &question{}
+				q = &question{UsageRequest: UsageRequest{EndOf: endOf}}
 				ask[to] = q
 			}
 			q.Buckets, q.at = append(q.Buckets, id), append(q.at, i)
@@ -183,7 +210,7 @@ func readUserUsage(ctx context.Context, t Topology, user UserID, least bool) (to
 	}
 	var ids []BucketID // that were not read yet
 	add := func() error {
-		used, err := readUsage(ctx, t, ids, least)
+		used, err := readUsage(ctx, t, UsageRequest{Buckets: ids, Counted: least})
 		for i := range used {
 			total.Add(&used[i])
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // classUsage is the usage of one storage class.
@@ -58,9 +59,40 @@ var readUsage = newCall(57, "USAGE", idempotent,
 	func(c *codec, v *[]cluster.Usage) { list(c, v, usage) },
 	cluster.NameServer.Usage)
 
-// Usage implements cluster.NameServer.
+var readClosingUsage = newCall(112, "USAGE_CLOSING", idempotent,
+	func(c *codec, v *cluster.UsageRequest) {
+		readUsage.request(c, v)
+		u64(c, &v.EndOf)
+	},
+	func(c *codec, v *[]cluster.Usage) {
+		list(c, v, func(c *codec, v *cluster.Usage) {
+			usage(c, v)
+			u64(c, &v.Closing.Bytes)
+			u64(c, &v.Closing.Objects)
+			u64(c, &v.Closing.Changed)
+		})
+	},
+	cluster.NameServer.Usage)
+
+// Usage implements cluster.NameServer. For a server of 0.5.0, it estimates the end of an hour.
 func (s NameServer) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.Usage, error) {
-	return readUsage.send(ctx, s.To, r)
+	if r.EndOf == 0 {
+		return readUsage.send(ctx, s.To, r)
+	}
+	all, err := readClosingUsage.send(ctx, s.To, r)
+	if fault.KindOf(err) != fault.NotSupported {
+		return all, err
+	}
+	all, err = readUsage.send(ctx, s.To, r)
+	for i := range all {
+		u := &all[i]
+		total := u.Total()
+		u.Closing = cluster.Closing{Bytes: total.TotalBytes(), Objects: total.Objects, Changed: r.EndOf}
+		if u.Hour == r.EndOf {
+			u.Closing = u.Closing.AtMost(u.PeakBytes)
+		}
+	}
+	return all, err
 }
 
 var takeRates = newCall(61, "TAKE_RATES", atMostOnce,

@@ -37,9 +37,9 @@ type message struct {
 
 // hasMore reports whether the message has what others leave out: the slots of a listing, or the
 // pieces of a part.
-func (m *message) hasMore() bool {
-	return strings.Contains(m.name, "_SHARE") || strings.HasPrefix(m.name, "USAGE") ||
-		strings.Contains(m.name, "_PIECES")
+func hasMore(message string) bool {
+	return strings.Contains(message, "_SHARE") || strings.HasPrefix(message, "USAGE") ||
+		strings.Contains(message, "_PIECES")
 }
 
 func messageOf[T any](name string, fields func(*codec, *T)) message {
@@ -68,8 +68,9 @@ var messages = sync.OnceValue(func() (all []message) {
 })
 
 // fill sets every field below v to something random: also nil, empty and zero. full leaves nothing
-// out. withMore is the answer of hasMore.
-func fill(r *rand.Rand, v reflect.Value, full, withMore bool) {
+// out. message is the name of the message.
+func fill(r *rand.Rand, v reflect.Value, full bool, message string) {
+	withMore := hasMore(message)
 	if v.Type() == reflect.TypeFor[time.Time]() {
 		if full || r.IntN(4) > 0 {
 			v.Set(reflect.ValueOf(time.UnixMilli(r.Int64N(1 << 42)).UTC()))
@@ -84,7 +85,10 @@ func fill(r *rand.Rand, v reflect.Value, full, withMore bool) {
 				name == "Pieces" && !withMore) {
 				continue // the golden file is older than this field, so its messages have it not set
 			}
-			fill(r, v.Field(i), full, withMore)
+			if (name == "EndOf" || name == "Closing") && !strings.HasPrefix(message, "USAGE_CLOSING") {
+				continue
+			}
+			fill(r, v.Field(i), full, message)
 		}
 	case reflect.Pointer:
 		if v.Type() == reflect.TypeFor[*cluster.SlotSet]() && !withMore {
@@ -92,7 +96,7 @@ func fill(r *rand.Rand, v reflect.Value, full, withMore bool) {
 		}
 		if full || r.IntN(2) == 0 {
 			v.Set(reflect.New(v.Type().Elem()))
-			fill(r, v.Elem(), full, withMore)
+			fill(r, v.Elem(), full, message)
 		}
 	case reflect.Slice:
 		n := r.IntN(4)
@@ -105,11 +109,11 @@ func fill(r *rand.Rand, v reflect.Value, full, withMore bool) {
 		}
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
 		for i := range n {
-			fill(r, v.Index(i), full, withMore)
+			fill(r, v.Index(i), full, message)
 		}
 	case reflect.Array:
 		for i := range v.Len() {
-			fill(r, v.Index(i), full, withMore)
+			fill(r, v.Index(i), full, message)
 		}
 	case reflect.String:
 		b := make([]byte, r.IntN(8)+1)
@@ -144,7 +148,7 @@ func TestRoundTrip(t *testing.T) {
 			r := rand.New(rand.NewPCG(s, 0))
 			for i := range rounds {
 				v := m.zero()
-				fill(r, reflect.ValueOf(v).Elem(), i == 0, m.hasMore())
+				fill(r, reflect.ValueOf(v).Elem(), i == 0, m.name)
 				b := m.encode([]byte("before"), v)
 				got, err := m.decode(b[len("before"):])
 				if err != nil || !reflect.DeepEqual(got, v) {
@@ -170,7 +174,7 @@ func TestNothingShared(t *testing.T) {
 	t.Parallel()
 	for _, m := range messages() {
 		v := m.zero()
-		fill(rand.New(rand.NewPCG(1, 2)), reflect.ValueOf(v).Elem(), true, m.hasMore())
+		fill(rand.New(rand.NewPCG(1, 2)), reflect.ValueOf(v).Elem(), true, m.name)
 		b := m.encode(nil, v)
 		got, err := m.decode(b)
 		if err != nil {
@@ -201,7 +205,7 @@ func TestGolden(t *testing.T) {
 	used := map[string]bool{}
 	for _, m := range messages() {
 		v := m.zero()
-		fill(rand.New(rand.NewPCG(7, 7)), reflect.ValueOf(v).Elem(), true, m.hasMore())
+		fill(rand.New(rand.NewPCG(7, 7)), reflect.ValueOf(v).Elem(), true, m.name)
 		b := fmt.Sprintf("%x", m.encode(nil, v))
 		if b == "" {
 			continue
@@ -332,7 +336,7 @@ func FuzzDecode(f *testing.F) {
 	all := messages()
 	for i, m := range all {
 		v := m.zero()
-		fill(rand.New(rand.NewPCG(3, 3)), reflect.ValueOf(v).Elem(), true, m.hasMore())
+		fill(rand.New(rand.NewPCG(3, 3)), reflect.ValueOf(v).Elem(), true, m.name)
 		f.Add(byte(i), m.encode(nil, v))
 	}
 	f.Fuzz(func(t *testing.T, which byte, b []byte) {
