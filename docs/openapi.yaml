@@ -28,6 +28,22 @@ components:
         policy:
           description: A policy without principals. null removes it.
       type: object
+    AccountGroup:
+      properties:
+        disabled:
+          description: All requests of its users are refused.
+          type: boolean
+        name:
+          type: string
+        policies:
+          description: The names of its inline and attached policies.
+          items:
+            type: string
+          type: array
+      required:
+        - name
+        - policies
+      type: object
     AuditEntry:
       properties:
         accessKey:
@@ -184,6 +200,89 @@ components:
         - objectLock
         - limits
       type: object
+    BucketAccess:
+      properties:
+        abac:
+          description: Policies can ask about the tags of the bucket.
+          type: boolean
+        blockPublicAccess:
+          description: The bucket's own settings that are on.
+          items:
+            type: string
+          type: array
+        blockedByCluster:
+          description: The cluster turns all four settings on.
+          type: boolean
+        cors:
+          items:
+            $ref: "#/components/schemas/BucketCORS"
+          type: array
+        defaultRetention:
+          $ref: "#/components/schemas/DefaultRetention"
+        encryption:
+          $ref: "#/components/schemas/BucketEncryption"
+        events:
+          items:
+            $ref: "#/components/schemas/BucketEvents"
+          type: array
+        inventories:
+          items:
+            $ref: "#/components/schemas/BucketInventory"
+          type: array
+        lifecycle:
+          description: The rules.
+          items: {}
+          type: array
+        logging:
+          description: BUCKET/PREFIX that gets the access logs.
+          type: string
+        ownership:
+          enum:
+            - ObjectWriter
+            - BucketOwnerPreferred
+            - BucketOwnerEnforced
+          type: string
+        policy: {}
+        public:
+          description: The policy or the ACL allows something to everybody.
+          type: boolean
+        replication:
+          items:
+            $ref: "#/components/schemas/BucketReplication"
+          type: array
+        requesterPays:
+          type: boolean
+        tags:
+          additionalProperties:
+            type: string
+          type: object
+        website:
+          $ref: "#/components/schemas/BucketWebsite"
+      required:
+        - public
+        - blockPublicAccess
+        - ownership
+        - encryption
+        - cors
+        - replication
+        - events
+        - inventories
+        - lifecycle
+      type: object
+    BucketCORS:
+      properties:
+        methods:
+          items:
+            type: string
+          type: array
+        origins:
+          items:
+            type: string
+          type: array
+      required:
+        - origins
+        - methods
+      type: object
     BucketChange:
       additionalProperties: false
       properties:
@@ -198,6 +297,56 @@ components:
         owner:
           description: Id of the new owner. The objects go with the bucket.
           type: string
+      type: object
+    BucketEncryption:
+      properties:
+        byCluster:
+          description: A setting of the cluster has chosen the method.
+          type: boolean
+        keyId:
+          description: "Name of the key in the KMS. Missing: the default key."
+          type: string
+        method:
+          enum:
+            - none
+            - SSE-S3
+            - SSE-KMS
+          type: string
+        refusesSseC:
+          type: boolean
+      required:
+        - method
+      type: object
+    BucketEvents:
+      properties:
+        events:
+          items:
+            type: string
+          type: array
+        prefix:
+          type: string
+        suffix:
+          type: string
+        target:
+          description: Its ARN.
+          type: string
+      required:
+        - target
+        - events
+      type: object
+    BucketInventory:
+      properties:
+        bucket:
+          description: Its ARN.
+          type: string
+        enabled:
+          type: boolean
+        id:
+          type: string
+      required:
+        - id
+        - enabled
+        - bucket
       type: object
     BucketPage:
       properties:
@@ -214,6 +363,37 @@ components:
           type: integer
       required:
         - buckets
+      type: object
+    BucketReplication:
+      properties:
+        bucket:
+          type: string
+        enabled:
+          type: boolean
+        endpoint:
+          description: "Missing: the bucket is in this store."
+          type: string
+        id:
+          type: string
+        prefix:
+          type: string
+      required:
+        - id
+        - enabled
+        - bucket
+      type: object
+    BucketWebsite:
+      properties:
+        error:
+          type: string
+        index:
+          type: string
+        redirectTo:
+          description: The host that gets all requests.
+          type: string
+        routingRules:
+          format: int64
+          type: integer
       type: object
     Capacity:
       properties:
@@ -659,6 +839,22 @@ components:
       required:
         - name
       type: object
+    DefaultRetention:
+      properties:
+        days:
+          format: int64
+          type: integer
+        mode:
+          enum:
+            - GOVERNANCE
+            - COMPLIANCE
+          type: string
+        years:
+          format: int64
+          type: integer
+      required:
+        - mode
+      type: object
     Defaults:
       properties:
         bucket:
@@ -688,6 +884,23 @@ components:
               - "null"
           description: New limits by name. null removes one.
           type: object
+      type: object
+    DeletedPage:
+      properties:
+        deleted:
+          description: Versions and delete markers.
+          format: int64
+          type: integer
+        next:
+          description: "If there are more: the value of after for the next page."
+          type: string
+        protected:
+          description: Versions that stay, because object lock protects them.
+          format: int64
+          type: integer
+      required:
+        - deleted
+        - protected
       type: object
     ErrorDetail:
       properties:
@@ -839,6 +1052,32 @@ components:
           type: string
       required:
         - groups
+      type: object
+    HeldPolicy:
+      properties:
+        group:
+          description: The user has the policy through this group.
+          type: string
+        kind:
+          enum:
+            - inline
+            - attached
+            - boundary
+            - trust
+            - key
+            - operator
+            - operator-group
+          type: string
+        name:
+          description: Of the policy, the operator group or the access key.
+          type: string
+        policy: {}
+        wholeAccount:
+          description: The policy limits everybody in the account.
+          type: boolean
+      required:
+        - kind
+        - policy
       type: object
     Host:
       properties:
@@ -1230,6 +1469,42 @@ components:
         - kind
         - name
         - policy
+      type: object
+    LockPage:
+      properties:
+        compliance:
+          format: int64
+          type: integer
+        firstKey:
+          description: The key of the first protected version.
+          type: string
+        governance:
+          format: int64
+          type: integer
+        legalHolds:
+          format: int64
+          type: integer
+        next:
+          description: "If there are more: the value of after for the next page."
+          type: string
+        protected:
+          description: Versions with a retention that has not ended, or a legal hold.
+          format: int64
+          type: integer
+        searched:
+          description: Versions and delete markers in this page.
+          format: int64
+          type: integer
+        until:
+          description: When the last retention ends.
+          format: date-time
+          type: string
+      required:
+        - searched
+        - protected
+        - governance
+        - compliance
+        - legalHolds
       type: object
     NewAccount:
       additionalProperties: false
@@ -2377,6 +2652,63 @@ components:
         - groups
         - trusts
       type: object
+    UserAccess:
+      properties:
+        arn:
+          type: string
+        disabledBy:
+          enum:
+            - operator
+            - account
+          type: string
+        groups:
+          description: The groups that a user is in, or all groups of an account.
+          items:
+            $ref: "#/components/schemas/AccountGroup"
+          type: array
+        identityProviders:
+          description: "Of an account: their URLs."
+          items:
+            type: string
+          type: array
+        limits:
+          $ref: "#/components/schemas/Limits"
+          description: Its own, without the defaults.
+        managedPolicies:
+          description: "Of an account: the names of its policies."
+          items:
+            type: string
+          type: array
+        ownKeys:
+          description: The user may manage their own application keys.
+          type: boolean
+        policies:
+          items:
+            $ref: "#/components/schemas/HeldPolicy"
+          type: array
+        sessionSeconds:
+          description: The longest session of a role.
+          format: int64
+          type: integer
+        singleSignOn:
+          description: Each sign-in replaces groups and attached policies.
+          type: boolean
+        tags:
+          additionalProperties:
+            type: string
+          type: object
+        trusts:
+          description: Whom the operator lets get temporary keys of this user.
+          items:
+            $ref: "#/components/schemas/Trust"
+          type: array
+      required:
+        - arn
+        - policies
+        - groups
+        - trusts
+        - limits
+      type: object
     UserChange:
       additionalProperties: false
       properties:
@@ -2482,6 +2814,10 @@ components:
           type: string
         accountId:
           description: For an account, the same as id.
+          type: string
+        deleted:
+          description: When the account was deleted. Its history of usage stays.
+          format: date-time
           type: string
         id:
           type: string
@@ -3220,6 +3556,66 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Change owner or limits of a bucket
+  /buckets/{bucket}/access:
+    get:
+      description: It needs the action admin:ListPolicies.
+      operationId: get-bucket-access
+      parameters:
+        - in: path
+          name: bucket
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BucketAccess"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Get the policy of a bucket, and its other settings that matter for access
   /buckets/{bucket}/failed-copies:
     get:
       description: It needs the action admin:GetBucket.
@@ -3382,6 +3778,73 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Replicate the failed versions of a page again
+  /buckets/{bucket}/locks:
+    get:
+      description: It needs the action admin:GetBucket.
+      operationId: list-locks
+      parameters:
+        - in: path
+          name: bucket
+          required: true
+          schema:
+            type: string
+        - description: The value of next in the page before.
+          explode: false
+          in: query
+          name: after
+          schema:
+            description: The value of next in the page before.
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LockPage"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Count the versions in a page that object lock protects
   /buckets/{bucket}/replicate:
     post:
       description: It needs the action admin:ManageReplication.
@@ -3511,6 +3974,79 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Store how to access a destination of replication on another server
+  /buckets/{bucket}/versions:
+    delete:
+      description: It needs the action admin:DeleteBucket.
+      operationId: delete-versions
+      parameters:
+        - in: path
+          name: bucket
+          required: true
+          schema:
+            type: string
+        - description: The value of next in the page before.
+          explode: false
+          in: query
+          name: after
+          schema:
+            description: The value of next in the page before.
+            type: string
+        - description: "ETag of what you read. If it is outdated, nothing changes: status 412."
+          in: header
+          name: If-Match
+          schema:
+            description: "ETag of what you read. If it is outdated, nothing changes: status 412."
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DeletedPage"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Delete a page of versions for good, except those that object lock protects
   /cluster:
     get:
       description: It needs the action admin:GetCluster.
@@ -5678,6 +6214,68 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Change a user
+  /users/{user}/access:
+    get:
+      description: It needs the action admin:ListPolicies.
+      operationId: get-user-access
+      parameters:
+        - description: "Id of the user: 16 hexadecimal digits."
+          in: path
+          name: user
+          required: true
+          schema:
+            description: "Id of the user: 16 hexadecimal digits."
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UserAccess"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Get the policies, groups and trusts of an account, a user or a role
   /users/{user}/accounts:
     post:
       description: It needs the action admin:CreateKey.
@@ -6363,6 +6961,13 @@ paths:
             description: Id, address, access key, name or ACCOUNT/NAME.
             maxLength: 512
             type: string
+        - description: Search the deleted accounts instead, by address or id.
+          explode: false
+          in: query
+          name: deleted
+          schema:
+            description: Search the deleted accounts instead, by address or id.
+            type: boolean
       responses:
         "200":
           content:

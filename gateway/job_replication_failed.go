@@ -2,9 +2,7 @@ package gateway
 
 import (
 	"context"
-	"encoding/base64"
 	"slices"
-	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -13,7 +11,6 @@ import (
 	"ostor/gateway/internal/listing"
 	"ostor/gateway/replication"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 )
 
 // This file finds the versions whose replication has failed, and lets them be copied again. There
@@ -24,7 +21,7 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 	p admin.FailedCopyPage, err error) {
 	r := cluster.ListVersionsRequest{Bucket: b.ID, Prefix: q.Prefix, Limit: listing.MaxItems}
 	if q.After != "" {
-		if r.KeyMarker, r.VersionMarker, err = parseCopyCursor(q.After); err != nil {
+		if r.KeyMarker, r.VersionMarker, err = listing.ParseCursor(q.After); err != nil {
 			return p, err
 		}
 	}
@@ -39,7 +36,8 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 		if n := slices.IndexFunc(entries, func(e *cluster.Entry) bool { return e.Key == lastKey }); n > 0 {
 			entries = entries[:n]
 		}
-		p.Next = copyCursor(entries[len(entries)-1])
+		last := entries[len(entries)-1]
+		p.Next = listing.Cursor(last.Key, last.Version)
 	}
 	p.Searched, p.Copies = len(entries), []admin.FailedCopy{}
 	for _, e := range entries {
@@ -51,23 +49,6 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 		}
 	}
 	return p, nil
-}
-
-// copyCursor returns the position after a version.
-func copyCursor(e *cluster.Entry) string {
-	return e.Version.String() + "." + base64.RawURLEncoding.EncodeToString([]byte(e.Key))
-}
-
-func parseCopyCursor(cursor string) (key string, version cluster.VersionID, err error) {
-	id, encoded, _ := strings.Cut(cursor, ".")
-	name, err := base64.RawURLEncoding.DecodeString(encoded)
-	if err == nil {
-		version, err = cluster.ParseVersionID(id)
-	}
-	if err != nil || len(name) == 0 {
-		return "", version, fault.New(fault.Invalid, "after is %q, which is not the value of next in a page", cursor)
-	}
-	return string(name), version, nil
 }
 
 // retryWorkers is how many keys are queued at the same time. They share the syncs of name servers.

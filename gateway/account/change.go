@@ -181,7 +181,12 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 		wasDisabled = u.Disabled
 		u.setDisabled(true)
 		return nil
-	}); err != nil {
+	}); errors.Is(err, fault.NotFound) { // an earlier call may have ended before its last step
+		if dropErr := a.dropEntities(ctx, id); dropErr != nil {
+			return dropErr
+		}
+		return err
+	} else if err != nil {
 		return err
 	}
 	if err := pause.For(ctx, wait); err != nil {

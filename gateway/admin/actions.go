@@ -47,10 +47,15 @@ var actionsOf = map[string][]may.Action{
 	"put-group":     {may.ManageOperatorGroups},
 	"delete-group":  {may.ManageOperatorGroups},
 
+	"get-user-access":   {may.ListPolicies},
+	"get-bucket-access": {may.ListPolicies},
+
 	"list-buckets":           {may.ListBuckets},
 	"get-bucket":             {may.GetBucket},
 	"change-bucket":          {may.SetBucketOwner, may.SetLimits},
 	"delete-bucket":          {may.DeleteBucket},
+	"list-locks":             {may.GetBucket},
+	"delete-versions":        {may.DeleteBucket},
 	"list-failed-copies":     {may.GetBucket},
 	"retry-failed-copies":    {may.ManageReplication},
 	"replicate-bucket":       {may.ManageReplication},

@@ -182,7 +182,7 @@ func (m *Manager) DeleteGroup(ctx context.Context, name string) error {
 
 // DeleteUser deletes a user, or an account without buckets and users.
 func (m *Manager) DeleteUser(ctx context.Context, id cluster.UserID) error {
-	return m.changeUser(ctx, "delete-user", id, func() error { return m.Accounts.Delete(ctx, id) })
+	return m.changeUser(ctx, "delete-user", id, func() error { return m.deleteUser(ctx, id) })
 }
 
 // AddKey makes a key and returns it with its secret.

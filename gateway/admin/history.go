@@ -176,7 +176,7 @@ func (m *Manager) series(ctx context.Context, q *UsageQuery) (s, storage history
 			return s, storage, err
 		}
 		if s, err = r.User(ctx, id); err == nil && len(s.Points) == 0 { // deleted users may have a history
-			_, err = m.Accounts.Describe(ctx, id)
+			err = m.checkKnown(ctx, id)
 		}
 		return s, storage, err
 	case q.Bucket != "":

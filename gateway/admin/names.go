@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -24,6 +25,8 @@ type Who struct {
 	Account   string `json:"account" doc:"E-mail address of the account."`
 	User      string `json:"user,omitempty" doc:"Name of the user or role. Missing for an account."`
 	Role      bool   `json:"role,omitempty"`
+
+	Deleted time.Time `json:"deleted,omitzero" doc:"When the account was deleted. Its history of usage stays."`
 }
 
 // String returns the address of an account, or ACCOUNT/NAME. [Manager.FindWho] takes both.
@@ -230,7 +233,13 @@ func (m *Manager) registerNames(api huma.API) {
 	operation(api, "find-user", http.MethodGet, "/who", "Find an account or user by what people know", http.StatusOK,
 		func(ctx context.Context, in *struct {
 			Is string `query:"is" required:"true" maxLength:"512" doc:"Id, address, access key, name or ACCOUNT/NAME."`
+
+			Deleted bool `query:"deleted" doc:"Search the deleted accounts instead, by address or id."`
 		}) (*struct{ Body Who }, error) {
+			if in.Deleted {
+				w, err := m.findDeleted(ctx, in.Is)
+				return &struct{ Body Who }{w}, err
+			}
 			w, err := m.FindWho(ctx, in.Is, 0)
 			return &struct{ Body Who }{w}, err
 		})

@@ -22,6 +22,21 @@ func FindWho(ctx context.Context, send Sender, text string) (Who, error) {
 	return w, err
 }
 
+// FindWhoOrDeleted is [FindWho] for a history. If nobody has the name, it returns the deleted account
+// that had it.
+func FindWhoOrDeleted(ctx context.Context, send Sender, text string) (Who, error) {
+	w, err := FindWho(ctx, send, text)
+	if !errors.Is(err, fault.NotFound) {
+		return w, err
+	}
+	deleted, _, other := Call[Who](ctx, send, http.MethodGet, "/who?deleted=true&is="+url.QueryEscape(text), "", nil)
+	// An endpoint of 0.5.0 refuses the parameter.
+	if errors.Is(other, fault.NotFound) || other != nil && strings.Contains(other.Error(), "query.deleted") {
+		return w, err
+	}
+	return deleted, other
+}
+
 // Names has the names of accounts and users by id. An id that does not exist has the zero Who.
 type Names map[string]Who
 

@@ -161,7 +161,17 @@ func (v *verb) quotaFlag() (quota func() (*int64, error)) {
 // findAccount returns the account that a text names. The name of a user does not stand for their
 // account, so that a change cannot reach more people than it names.
 func findAccount(ctx context.Context, c *client, text string) (admin.Who, error) {
-	w, err := admin.FindWho(ctx, c.do, text)
+	w, err := findAccountOrDeleted(ctx, c, text)
+	if err == nil && !w.Deleted.IsZero() {
+		return admin.Who{}, fault.New(fault.NotFound, "the account %s was deleted at %s. Only its history stays: "+
+			"see ostor account usage %s", w.Account, timeText(&w.Deleted), w.ID)
+	}
+	return w, err
+}
+
+// findAccountOrDeleted is findAccount for a command that also takes a deleted account.
+func findAccountOrDeleted(ctx context.Context, c *client, text string) (admin.Who, error) {
+	w, err := admin.FindWhoOrDeleted(ctx, c.do, text)
 	if err == nil && w.User != "" {
 		err = fault.New(fault.Invalid, "%q is a user in the account %q: name that account, or see ostor user --help",
 			text, w.Account)

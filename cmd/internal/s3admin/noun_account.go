@@ -23,6 +23,7 @@ The account's own identity is called its root user, and may do everything in the
 
 ACCOUNT is the e-mail address of an account, an access key of its root user, its ARN, or its id.`,
 		accountList(open), accountShow(open), accountCreate(open), accountDelete(open), accountRole(open),
+		accountPurge(open),
 		switchVerb(open, "account", exampleAccount, findAccount, true),
 		switchVerb(open, "account", exampleAccount, findAccount, false),
 		limitVerb(open, "account", exampleAccount, quotaKind), limitVerb(open, "account", exampleAccount, rateKind),
@@ -146,9 +147,10 @@ func contentOf(ctx context.Context, c *client, id string) (has accountContent, e
 }
 
 func accountShow(open opener) *cobra.Command {
-	v := newVerb(open, "show ACCOUNT", "show an account with its usage, limits and keys",
+	v := newVerb(open, "show ACCOUNT", "show an account with its usage, limits, keys and policies",
 		`show prints how much an account stores, its quota and limits, and the access keys of its root user.
-Add --secrets to see the secret keys too.`,
+It also prints the operator's policies for the account, and the account's groups, managed policies
+and identity providers. Add --secrets to see the secret keys too.`,
 		"ostor account show "+exampleAccount, "ostor account show ./data admin@ostor.local --secrets")
 	secrets := v.secretsFlag()
 	return v.do(func(ctx context.Context, c *client) error {
@@ -172,6 +174,8 @@ Add --secrets to see the secret keys too.`,
 		t.add("users", numberText(has.Users))
 		t.addLimits(applied)
 		t.addKeys(p.Keys)
+		p.Access = readAccess[admin.UserAccess](ctx, v.subcommand, c, "/users/"+p.ID)
+		t.addUserAccess(ctx, c, p.Who, p.Access)
 		return v.print(struct {
 			*person
 			accountContent
@@ -220,7 +224,7 @@ an e-mail address that serves as the account's name. ostor sends no mail to it.
 func accountDelete(open opener) *cobra.Command {
 	v := newVerb(open, "delete ACCOUNT", "delete an account that has no buckets and no users",
 		`delete removes an account and its keys. Delete the account's buckets and users first, or the command
-refuses.
+refuses. To delete an account with all that it has, use ostor account purge.
 
 The command disables the account, waits five seconds until all gateways know that, and then deletes
 it. If you interrupt the command, the account may stay disabled. Run the command again to finish, or
@@ -237,7 +241,8 @@ use ostor account enable to keep the account.`,
 		}
 		if has.Usage != nil && has.Buckets+has.Users > 0 { // the API refuses it too, but without counts
 			return fault.New(fault.NotEmpty, "the account has %s (%s) and %s. Delete them first; these commands list "+
-				"them:\n  ostor bucket list --account %s\n  ostor user list --account %[4]s",
+				"them:\n  ostor bucket list --account %s\n  ostor user list --account %[4]s\n"+
+				"Or delete all of it with ostor account purge %[4]s",
 				countText(has.Buckets, "bucket"), contentText(has.Usage), countText(has.Users, "user"),
 				cli.Quote(w.Account))
 		}

@@ -66,7 +66,8 @@ func isMissing(err error) bool { return err != nil && admin.StatusOf(err) == htt
 // ownedBucket is a bucket with the address of its account, and the limits that apply.
 type ownedBucket struct {
 	admin.Bucket
-	Account string `json:"account"`
+	Account string              `json:"account"`
+	Access  *admin.BucketAccess `json:"access,omitempty"` // only of show
 	applied limits.Values
 }
 
@@ -77,7 +78,8 @@ func withOwners(ctx context.Context, c *client, buckets ...admin.Bucket) ([]owne
 	}
 	names, all := ownerNames(ctx, c, buckets), []ownedBucket{}
 	for i := range buckets {
-		b := ownedBucket{buckets[i], names.Of(buckets[i].Owner), buckets[i].Limits.Values(&defaults.Bucket)}
+		b := ownedBucket{Bucket: buckets[i], Account: names.Of(buckets[i].Owner),
+			applied: buckets[i].Limits.Values(&defaults.Bucket)}
 		b.Limits = limitsJSON(b.applied)
 		all = append(all, b)
 	}
@@ -145,25 +147,43 @@ func (s *subcommand) printBuckets(ctx context.Context, c *client, owner string, 
 }
 
 func bucketShow(open opener) *cobra.Command {
-	v := newVerb(open, "show BUCKET", "show a bucket with its account, usage, limits and ACL", "",
-		"ostor bucket show s3://photos")
+	v := newVerb(open, "show BUCKET", "show a bucket with its account, usage, limits and access",
+		`show prints a bucket's account, usage and limits, and who has access: whether it is public, its
+policy, its ACL and Block Public Access. It also prints its object lock, encryption, website, CORS,
+replication, events, access logs, inventories and lifecycle rules, if it has them.`,
+		"ostor bucket show s3://photos", "ostor bucket show ./data photos --json")
 	return v.do(func(ctx context.Context, c *client) error {
 		name, err := findBucket(ctx, c, v.names[0])
 		if err != nil {
 			return err
 		}
-		return v.printBucket(ctx, c, name)
+		b, t, err := describeBucket(ctx, c, name)
+		if err != nil {
+			return err
+		}
+		b.Access = readAccess[admin.BucketAccess](ctx, v.subcommand, c, "/buckets/"+url.PathEscape(name))
+		t.addBucketAccess(&b.Bucket, b.Access)
+		return v.print(b, t)
 	})
 }
 
 func (s *subcommand) printBucket(ctx context.Context, c *client, name string) error {
-	got, err := call[admin.Bucket](ctx, c, "GET", "/buckets/"+url.PathEscape(name), nil)
+	b, t, err := describeBucket(ctx, c, name)
 	if err != nil {
 		return err
 	}
+	return s.print(b, t)
+}
+
+// describeBucket returns a bucket, and the lines about its size, its limits and its ACL.
+func describeBucket(ctx context.Context, c *client, name string) (*ownedBucket, table, error) {
+	got, err := call[admin.Bucket](ctx, c, "GET", "/buckets/"+url.PathEscape(name), nil)
+	if err != nil {
+		return nil, nil, err
+	}
 	all, err := withOwners(ctx, c, got)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	b := &all[0]
 	t := table{{"bucket", b.Name}, {"account", b.Account}, {"created", timeText(&b.Created)},
@@ -175,7 +195,7 @@ func (s *subcommand) printBucket(ctx context.Context, c *client, name string) er
 	for _, g := range b.ACL {
 		t.add("ACL", g.Permission+" for "+c.namesOf(ctx, g.Grantee).Of(g.Grantee))
 	}
-	return s.print(b, t)
+	return b, t, nil
 }
 
 func bucketCreate(open opener) *cobra.Command {

@@ -41,7 +41,8 @@ type person struct {
 	Policy   json.RawMessage `json:"operatorPolicy,omitempty"`
 	Keys     []heldKey       `json:"keys"`
 
-	Roles []adminpolicy.Role `json:"roles,omitempty"` // of an administrator
+	Roles  []adminpolicy.Role `json:"roles,omitempty"`  // of an administrator
+	Access *admin.UserAccess  `json:"access,omitempty"` // only of show
 }
 
 // personOf describes a user of the account of root, which may be the same.
@@ -166,9 +167,10 @@ func userList(open opener) *cobra.Command {
 }
 
 func userShow(open opener) *cobra.Command {
-	v := newVerb(open, "show USER", "show a user with their keys",
-		`show prints a user's account, state and keys. To see their policies, open the user in the console.
-To ask whether they may do something, use ostor user explain.`,
+	v := newVerb(open, "show USER", "show a user with their keys, groups and policies",
+		`show prints a user's account, state, keys and groups, and every policy that counts for them: their
+own, those of their groups, their boundary, and the operator's. For a role, it prints who may assume
+it. To ask whether they may do something, use ostor user explain.`,
 		"ostor user show web", "ostor user show ./data "+exampleAccount+"/web --secrets")
 	secrets := v.secretsFlag()
 	return v.do(func(ctx context.Context, c *client) error {
@@ -178,6 +180,8 @@ To ask whether they may do something, use ostor user explain.`,
 		}
 		t := p.fields()
 		t.addKeys(p.Keys)
+		p.Access = readAccess[admin.UserAccess](ctx, v.subcommand, c, "/users/"+p.ID)
+		t.addUserAccess(ctx, c, p.Who, p.Access)
 		return v.print(p, t)
 	})
 }

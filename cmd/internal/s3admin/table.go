@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -25,16 +26,21 @@ func (s *subcommand) print(value any, t table) error {
 	if *s.asJSON {
 		return writeJSON(s.OutOrStdout(), value)
 	}
+	return t.write(s.OutOrStdout())
+}
+
+func (t table) write(out io.Writer) error {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
 	for _, row := range t {
+		row = slices.Clone(row)
 		for i := range row {
 			row[i] = escape.Line(cmp.Or(row[i], "-"))
 		}
 		_, _ = io.WriteString(w, strings.Join(row, "\t")+"\n") // a Builder does not fail
 	}
 	_ = w.Flush()
-	_, err := io.WriteString(s.OutOrStdout(), text.String())
+	_, err := io.WriteString(out, text.String())
 	return err
 }
 

@@ -1,6 +1,7 @@
 package s3admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/internal/cli"
+	"ostor/internal/cluster"
 )
 
 func queryUsage(open opener) *cobra.Command {
@@ -43,7 +45,7 @@ next.`,
 	return s.run(func(ctx context.Context, c *client) (err error) {
 		id := ""
 		if *s.email != "" || *s.id != "" {
-			if id, err = s.userID(ctx, c); err != nil {
+			if id, err = s.userIDOrDeleted(ctx, c); err != nil {
 				return err
 			}
 		}
@@ -52,22 +54,53 @@ next.`,
 	})
 }
 
+// userIDOrDeleted is userID for a history, which a deleted account has too.
+func (s *subcommand) userIDOrDeleted(ctx context.Context, c *client) (string, error) {
+	id, err := s.userID(ctx, c)
+	if !isMissing(err) {
+		return id, err
+	}
+	w, other := admin.FindWhoOrDeleted(ctx, c.do, cmp.Or(*s.email, *s.id))
+	if isMissing(other) || other == nil && w.Deleted.IsZero() {
+		return "", err
+	}
+	return w.ID, other
+}
+
+// historyOwner returns the id of the account whose history a text names. An id needs no record,
+// because 0.5.0 kept none for the accounts that it deleted.
+func historyOwner(ctx context.Context, c *client, text string) (string, error) {
+	w, err := findAccountOrDeleted(ctx, c, text)
+	if id, notID := cluster.ParseID(text); isMissing(err) && notID == nil && cluster.UserID(id).String() == text {
+		return text, nil
+	}
+	return w.ID, err
+}
+
 func usageVerb(open opener, noun, example string) *cobra.Command {
 	v := newVerb(open, "usage "+strings.ToUpper(noun), "show stored bytes, requests and traffic over time",
 		`usage shows the stored bytes, requests and traffic over time, for example for a bill. It prints a
 line for each hour, or for each day if the period is longer than 7 days. The line for an hour
-appears a few minutes after that hour has ended.
+appears a few minutes after that hour has ended. A deleted account keeps its history, but a deleted
+bucket does not.
 
 TIME is a duration before now (24h, 7d), a day (2026-12-31), or a moment (2026-12-31T08:00:00Z).`,
 		"ostor "+noun+" usage "+example+" --from 7d")
 	report := v.withUsageFlags()
 	report.units = true
 	return v.do(func(ctx context.Context, c *client) error {
-		bucket, id, err := v.subject(ctx, c, noun)
+		if noun == "bucket" {
+			bucket, err := findBucket(ctx, c, v.names[0])
+			if err != nil {
+				return err
+			}
+			return report.show(ctx, c, bucket, "")
+		}
+		id, err := historyOwner(ctx, c, v.names[0])
 		if err != nil {
 			return err
 		}
-		return report.show(ctx, c, bucket, id)
+		return report.show(ctx, c, "", id)
 	})
 }
 

@@ -1,0 +1,229 @@
+package s3admin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/gateway/account"
+	"ostor/gateway/admin"
+	"ostor/gateway/limits"
+	"ostor/internal/fault"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+)
+
+// This file has the second part of what show prints: all that decides about access. An empty line
+// comes before it, so that its long labels do not move the columns of the first part.
+
+// readAccess returns the access settings of the user or bucket at a path. If it cannot, it warns and
+// returns nil, because the rest of show is useful without them.
+func readAccess[A any](ctx context.Context, s *subcommand, c *client, path string) *A {
+	access, err := call[A](ctx, c, "GET", path+"/access", nil)
+	if err != nil {
+		escape.Printf(s.ErrOrStderr(), "warning: policies and other settings are left out: %v\n", explainOld(c, err))
+		return nil
+	}
+	return &access
+}
+
+// explainOld explains why an endpoint does not know a route about something that it has just shown.
+func explainOld(c *client, err error) error {
+	if c.mount == "" && isMissing(err) {
+		return fault.Wrap(fault.NotFound, err, "the endpoint may run a release before 0.6.0")
+	}
+	return err
+}
+
+// addUserAccess adds the lines about an account, a user or a role.
+func (t *table) addUserAccess(ctx context.Context, c *client, w admin.Who, a *admin.UserAccess) {
+	if a == nil {
+		return
+	}
+	t.add()
+	t.add("ARN", a.ARN)
+	if a.DisabledBy != "" {
+		t.add("disabled by", "the "+a.DisabledBy)
+	}
+	if w.User != "" && a.Limits != (limits.Limits{}) {
+		t.addLimits(a.Limits.Values(&limits.Limits{}))
+	}
+	if a.SingleSignOn {
+		t.add("single sign-on", "each sign-in replaces the groups and the attached policies")
+	}
+	if a.OwnKeys {
+		t.add("own keys", "may manage their application keys")
+	}
+	if a.SessionSeconds > 0 {
+		t.add("longest session", parse.FormatDuration(time.Duration(a.SessionSeconds)*time.Second))
+	}
+	t.addTags(a.Tags)
+	for _, g := range a.Groups {
+		t.add("group", notes(g.Name, when(g.Disabled, "disabled"), labelled("with", strings.Join(g.Policies, ", "))))
+	}
+	t.addEach("managed policy", a.ManagedPolicies)
+	t.addEach("identity provider", a.IdentityProviders)
+	for i := range a.Trusts {
+		t.add("trusts", trustText(ctx, c, &a.Trusts[i]))
+	}
+	for i := range a.Policies {
+		p := &a.Policies[i]
+		t.addPolicy(policyLabels[p.Kind], notes(p.Name, labelled("through the group", p.Group),
+			when(p.Whole, "limits the whole account")), p.Policy)
+	}
+	if len(a.Policies) == 0 {
+		t.add("policies", "none")
+	}
+}
+
+var policyLabels = map[string]string{"inline": "inline policy", "attached": "attached policy", "boundary": "boundary",
+	"trust": "trust policy", "key": "policy of key", "operator": "operator policy", "operator-group": "operator group"}
+
+func trustText(ctx context.Context, c *client, trust *account.Trust) string {
+	if trust.User != "" {
+		return c.namesOf(ctx, trust.User).Of(trust.User)
+	}
+	return notes(trust.Issuer, labelled("audience", trust.Audience), labelled("claims", pairsText(trust.Claims)))
+}
+
+// addBucketAccess adds the lines about a bucket.
+func (t *table) addBucketAccess(b *admin.Bucket, a *admin.BucketAccess) {
+	if a == nil {
+		return
+	}
+	t.add()
+	t.add("ARN", bucketARN+b.Name)
+	if a.Public {
+		t.add("access", "public: the policy or the ACL allows something to everybody")
+	} else {
+		t.add("access", "private (the ACLs of single objects are not checked)")
+	}
+	blocks := strings.Join(a.BlockPublicAccess, ", ")
+	t.add("block public access", cmp.Or(when(a.BlockedByCluster, "all, by a setting of the cluster"), blocks, "off"))
+	t.add("ownership", notes(a.Ownership, when(a.Ownership == "BucketOwnerEnforced", "so ACLs do not count")))
+	if a.RequesterPays {
+		t.add("requester pays", "enabled")
+	}
+	if b.ObjectLock {
+		t.add("default retention", retentionText(a.Retention))
+	}
+	e := a.Encryption
+	t.add("encryption", notes(e.Method, labelled("key", e.KeyID), when(e.ByCluster, "by a setting of the cluster"),
+		when(e.RefusesSSEC, "SSE-C is refused")))
+	if a.ABAC {
+		t.add("ABAC", "policies can ask about the tags")
+	}
+	t.addTags(a.Tags)
+	t.addOutlets(a)
+	for _, rule := range a.Lifecycle {
+		t.add("lifecycle", compact(rule))
+	}
+	if a.Policy == nil {
+		t.add("policy", "none")
+	} else {
+		t.addPolicy("policy", "", a.Policy)
+	}
+}
+
+// addOutlets adds the ways besides S3 on which objects or their names leave a bucket.
+func (t *table) addOutlets(a *admin.BucketAccess) {
+	if w := a.Website; w != nil {
+		t.add("website", notes(labelled("index", w.Index), labelled("error page", w.Error),
+			labelled("redirects to", w.RedirectTo), when(w.Rules > 0, countText(int64(w.Rules), "routing rule"))))
+	}
+	for _, r := range a.CORS {
+		t.add("CORS", strings.Join(r.Methods, ", ")+" from "+strings.Join(r.Origins, ", "))
+	}
+	for _, r := range a.Replication {
+		t.add("replication", notes("to s3://"+r.Bucket, labelled("at", r.Endpoint), labelled("prefix", r.Prefix),
+			when(!r.Enabled, "disabled")))
+	}
+	for _, r := range a.Events {
+		t.add("events", notes(strings.Join(r.Events, ", ")+" to "+r.Target, labelled("prefix", r.Prefix),
+			labelled("suffix", r.Suffix)))
+	}
+	if a.Logging != "" {
+		t.add("access logs", "to s3://"+a.Logging)
+	}
+	for _, i := range a.Inventories {
+		t.add("inventory", notes(i.ID+" to s3://"+bucketName(i.Bucket), when(!i.Enabled, "disabled")))
+	}
+}
+
+func retentionText(r *admin.DefaultRetention) string {
+	switch {
+	case r != nil && r.Days != nil:
+		return r.Mode + " for " + countText(*r.Days, "day")
+	case r != nil && r.Years != nil:
+		return r.Mode + " for " + countText(*r.Years, "year")
+	}
+	return "none"
+}
+
+// addPolicy adds a line with the title of a policy, if it has one, and a line for each statement.
+func (t *table) addPolicy(label, title string, doc json.RawMessage) {
+	var lines []string
+	if title != "" {
+		lines = append(lines, title)
+	}
+	var p struct{ Statement []json.RawMessage }
+	if json.Unmarshal(doc, &p) != nil || len(p.Statement) == 0 { // a single statement needs no list
+		p.Statement = []json.RawMessage{doc}
+	}
+	for _, statement := range p.Statement {
+		lines = append(lines, compact(statement))
+	}
+	for _, line := range lines {
+		t.add(label, line)
+		label = " "
+	}
+}
+
+func compact(doc json.RawMessage) string {
+	var line bytes.Buffer
+	if json.Compact(&line, doc) != nil {
+		return string(doc)
+	}
+	return line.String()
+}
+
+func (t *table) addEach(label string, texts []string) {
+	for _, text := range texts {
+		t.add(label, text)
+	}
+}
+
+func (t *table) addTags(tags map[string]string) {
+	if len(tags) > 0 {
+		t.add("tags", pairsText(tags))
+	}
+}
+
+func pairsText(pairs map[string]string) string {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(pairs)) {
+		all = append(all, fmt.Sprintf("%s=%s", name, pairs[name]))
+	}
+	return strings.Join(all, ", ")
+}
+
+// notes joins the texts that are not empty.
+func notes(texts ...string) string {
+	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), ", ")
+}
+
+// labelled returns a value after its label, and nothing for an empty value.
+func labelled(label, value string) string { return when(value != "", label+" "+value) }
+
+func when(condition bool, text string) string {
+	if !condition {
+		return ""
+	}
+	return text
+}

@@ -1,0 +1,336 @@
+package s3admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/term"
+
+	"ostor/gateway/account"
+	"ostor/gateway/admin"
+	"ostor/internal/base/pause"
+	"ostor/internal/cli"
+	"ostor/internal/cli/progress"
+	"ostor/internal/fault"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+)
+
+// ostor account purge is made of ordinary requests of the management API, and keeps no state. These
+// rules make it safe.
+//
+//  1. Nothing is deleted until the account has been disabled for account.MaxTTL, and a search after
+//     that time has found no protected version. Before, the customer could still add a lock.
+//  2. A bucket with object lock is emptied version by version, and deleted only if it is empty.
+//     Another account may be allowed to write to it, and could add a lock after the search.
+//  3. Each deletion names the state in which the bucket belonged to the account. The operator could
+//     give it to another account meanwhile.
+//  4. The account is deleted last, so that an interrupted run can be repeated.
+
+func accountPurge(open opener) *cobra.Command {
+	v := newVerb(open, "purge ACCOUNT", "delete an account with all its users, buckets and objects",
+		`purge removes a customer for good: the account with its users, roles, groups, policies and keys, and
+its buckets with all versions and unfinished uploads. The history of its usage stays.
+
+The command first shows what would go. On a terminal it then asks for the account's address. A
+script must give --yes. If object lock protects a version, the command fails and deletes nothing.
+
+It disables the account before it deletes anything. If you interrupt the command, the account stays
+disabled. Run the command again to finish.`,
+		"ostor account purge "+exampleAccount+" --dry-run", "ostor account purge ./data "+exampleAccount,
+		"ostor account purge "+exampleAccount+" --yes --json")
+	dryRun := v.Flags().Bool("dry-run", false, "only show what would be deleted")
+	yes := v.Flags().Bool("yes", false, "delete without asking")
+	v.slow = true
+	return v.do(func(ctx context.Context, c *client) error {
+		w, err := findAccountOrDeleted(ctx, c, v.names[0])
+		if err != nil {
+			return err
+		}
+		p := &purge{verb: v, c: c, who: w}
+		if !w.Deleted.IsZero() {
+			return p.repeat(ctx, *dryRun)
+		}
+		return p.run(ctx, *dryRun, *yes)
+	})
+}
+
+// purge is a run of ostor account purge.
+type purge struct {
+	*verb
+	c   *client
+	who admin.Who
+}
+
+func (p *purge) path() string { return "/users/" + p.who.ID }
+
+func (p *purge) run(ctx context.Context, dryRun, yes bool) error {
+	root, err := call[admin.User](ctx, p.c, "GET", p.path(), nil)
+	if err != nil {
+		return err
+	}
+	if err := p.checkSystem(ctx, &root); err != nil {
+		return err
+	}
+	has, err := p.survey(ctx)
+	if err != nil {
+		return err
+	}
+	if has.administrators && p.c.mount == "" { // the command could disable the keys with which it works
+		return fault.New(fault.Denied, "%s can manage the store: purge it on a host that has the store's directory",
+			root.Email)
+	}
+	if has.isProtected() {
+		return errors.Join(p.report(has, "protected"), has.refusal())
+	}
+	if dryRun {
+		return p.report(has, "unchanged")
+	}
+	if err := p.confirm(has, yes); err != nil {
+		return err
+	}
+	if has, err = p.lockOut(ctx, root.Disabled); err != nil {
+		return err
+	}
+	if err := p.deleteAll(ctx, has); err != nil {
+		return fault.Wrap(fault.KindOf(err), err, "a part of the account may be deleted; run the command again to "+
+			"finish")
+	}
+	return p.finished(has)
+}
+
+// repeat ends a run for an account that is deleted already. An earlier run may have been interrupted
+// before it removed the groups and policies.
+func (p *purge) repeat(ctx context.Context, dryRun bool) error {
+	if !dryRun {
+		if _, err := call[struct{}](ctx, p.c, "DELETE", p.path(), nil); err != nil && !isMissing(err) {
+			return err
+		}
+	}
+	return p.finished(newHoldings(p.who))
+}
+
+func (p *purge) finished(has *holdings) error {
+	if *p.asJSON {
+		return p.report(has, "deleted")
+	}
+	return p.done("account", p.who.Account, "deleted")
+}
+
+func (p *purge) report(has *holdings, state string) error {
+	has.State = state
+	return p.print(has, has.table())
+}
+
+// checkSystem refuses to remove a system account, unless somebody can manage the store afterwards.
+func (p *purge) checkSystem(ctx context.Context, root *admin.User) error {
+	if !root.System {
+		return nil
+	}
+	others := false
+	err := eachPage(ctx, p.c, "/accounts", url.Values{}, func(page *admin.UserPage) (string, error) {
+		for i := range page.Users {
+			u := &page.Users[i]
+			others = others || u.System && len(u.Roles) == 0 && !u.Disabled && u.ID != root.ID
+		}
+		return page.Next, nil
+	})
+	if err != nil || others {
+		return err
+	}
+	return fault.New(fault.Denied, "%s is the last system account that works: first make another one with ostor "+
+		"account create --system", root.Email)
+}
+
+// confirm shows what would go, and returns nil if the operator agrees.
+func (p *purge) confirm(has *holdings, yes bool) error {
+	if !*p.asJSON {
+		if err := p.report(has, "unchanged"); err != nil {
+			return err
+		}
+	}
+	if yes {
+		return nil
+	}
+	if !isTerminal(p.InOrStdin()) {
+		return cli.Usage(fault.New(fault.Invalid, "nothing is deleted: add --yes to delete the account for good, or "+
+			"--dry-run to see only what would go"))
+	}
+	if *p.asJSON || !progress.IsTerminal(p.OutOrStdout()) { // the operator has not seen the preview
+		if err := has.table().write(p.ErrOrStderr()); err != nil {
+			return err
+		}
+	}
+	fmt.Fprint(p.ErrOrStderr(), "\nThis cannot be undone. To delete all of it, type the account's address: ")
+	answer, err := parse.NewLines(p.InOrStdin()).Next()
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if !strings.EqualFold(parse.Trim(answer), p.who.Account) {
+		return fault.New(fault.Precondition, "nothing is deleted, because the answer is not %s", p.who.Account)
+	}
+	return nil
+}
+
+func isTerminal(in io.Reader) bool {
+	f, ok := in.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// lockOut disables the account, and returns what it has when no gateway accepts its keys any more.
+// If something is protected by then, the account gets its former state back.
+func (p *purge) lockOut(ctx context.Context, wasDisabled bool) (*holdings, error) {
+	if err := p.setDisabled(ctx, true); err != nil {
+		return nil, err
+	}
+	if progress.IsTerminal(p.ErrOrStderr()) {
+		escape.Printf(p.ErrOrStderr(), "The account is disabled. Waiting %v until all gateways know it.\n",
+			account.MaxTTL)
+	}
+	if err := pause.For(ctx, account.MaxTTL); err != nil {
+		return nil, p.errOnlyDisabled(err)
+	}
+	has, err := p.survey(ctx)
+	if err != nil {
+		return nil, p.errOnlyDisabled(err)
+	}
+	if !has.isProtected() {
+		return has, nil
+	}
+	if !wasDisabled {
+		if err := p.setDisabled(ctx, false); err != nil {
+			return nil, errors.Join(has.refusal(), p.errOnlyDisabled(err))
+		}
+	}
+	return nil, errors.Join(p.report(has, "protected"), has.refusal())
+}
+
+func (p *purge) errOnlyDisabled(cause error) error {
+	return fault.Wrap(fault.KindOf(cause), cause, "the account is disabled, and this run has deleted nothing. Run "+
+		"the command again, or ostor account enable %s", cli.Quote(p.who.Account))
+}
+
+func (p *purge) setDisabled(ctx context.Context, disabled bool) error {
+	_, err := call[any](ctx, p.c, "PATCH", p.path(), admin.UserChange{Disabled: &disabled})
+	return err
+}
+
+// checkDisabled lets another operator stop the run by enabling the account.
+func (p *purge) checkDisabled(ctx context.Context) error {
+	root, err := call[admin.User](ctx, p.c, "GET", p.path(), nil)
+	if err == nil && !root.Disabled {
+		return fault.New(fault.Precondition, "somebody has enabled the account meanwhile")
+	}
+	return err
+}
+
+func (p *purge) deleteAll(ctx context.Context, has *holdings) error {
+	if err := p.deleteBuckets(ctx, has); err != nil {
+		return err
+	}
+	if err := p.deleteMembers(ctx, has.memberIDs); err != nil {
+		return err
+	}
+	if err := p.checkDisabled(ctx); err != nil {
+		return err
+	}
+	_, err := call[struct{}](ctx, p.c, "DELETE", p.path(), nil) // with its keys, groups and policies
+	return err
+}
+
+func (p *purge) deleteBuckets(ctx context.Context, has *holdings) error {
+	bar := progress.Start(p.ErrOrStderr(), "deleting versions", progress.Items)
+	defer bar.Finish()
+	bar.SetTotal(has.versions(), true)
+	// Buckets with object lock come first, because only they can still turn out to be protected.
+	for _, withLock := range []bool{true, false} {
+		for i := range has.Buckets {
+			b := &has.Buckets[i]
+			if b.ObjectLock != withLock {
+				continue
+			}
+			if err := p.deleteBucket(ctx, b, bar); err != nil {
+				return fault.Wrap(fault.KindOf(err), err, "bucket %s", b.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// bucketTries bounds how often the deletion of a bucket starts over because others change it.
+const bucketTries = 5
+
+func (p *purge) deleteBucket(ctx context.Context, b *heldBucket, bar *progress.Bar) (err error) {
+	for range bucketTries {
+		if err := p.checkDisabled(ctx); err != nil {
+			return err
+		}
+		err = p.tryDeleteBucket(ctx, b, bar)
+		switch kind := fault.KindOf(err); {
+		case err == nil || isMissing(err):
+			return nil
+		case kind != fault.Precondition && kind != fault.NotEmpty && kind != fault.Exists:
+			return err
+		}
+	}
+	return err
+}
+
+func (p *purge) tryDeleteBucket(ctx context.Context, b *heldBucket, bar *progress.Bar) error {
+	path := "/buckets/" + url.PathEscape(b.Name)
+	now, etag, err := callIf[admin.Bucket](ctx, p.c, "GET", path, "", nil)
+	if err != nil || now.Owner != p.who.ID {
+		return err
+	}
+	if !now.ObjectLock {
+		if _, _, err := callIf[struct{}](ctx, p.c, "DELETE", path, etag, nil); err != nil {
+			return err
+		}
+		bar.Add(b.versions())
+		return nil
+	}
+	for after, more := "", true; more; more = after != "" {
+		page, _, err := callIf[admin.DeletedPage](ctx, p.c, "DELETE", path+"/versions?after="+after, etag, nil)
+		if err != nil {
+			return err
+		}
+		if page.Protected > 0 {
+			return fault.New(fault.Denied, "somebody has just protected %s", countText(page.Protected, "version"))
+		}
+		bar.Add(page.Deleted)
+		after = page.Next
+	}
+	_, _, err = callIf[struct{}](ctx, p.c, "DELETE", path+"?empty=true", etag, nil)
+	return err
+}
+
+// membersAtOnce is how many users are deleted at once. One that the operator has made takes seconds.
+const membersAtOnce = 16
+
+func (p *purge) deleteMembers(ctx context.Context, ids []string) error {
+	if err := p.checkDisabled(ctx); err != nil {
+		return err
+	}
+	bar := progress.Start(p.ErrOrStderr(), "deleting users", progress.Items)
+	defer bar.Finish()
+	bar.SetTotal(int64(len(ids)), true)
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(membersAtOnce)
+	for _, id := range ids {
+		work.Go(func() error {
+			if _, err := call[struct{}](ctx, p.c, "DELETE", "/users/"+id, nil); err != nil && !isMissing(err) {
+				return err
+			}
+			bar.Add(1)
+			return nil
+		})
+	}
+	return work.Wait()
+}

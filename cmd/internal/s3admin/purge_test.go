@@ -1,0 +1,238 @@
+package s3admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/gateway/admin"
+	"ostor/internal/fault"
+	"ostor/internal/iam/entity"
+	"ostor/internal/s3client/s3api"
+	"ostor/internal/testkit/must"
+)
+
+// customer is the account shop@example.com. It has the buckets plain and vault, of which the second
+// has object lock.
+type customer struct {
+	*server
+	id string
+	s3 *s3api.Client
+}
+
+func newCustomer(t *testing.T) *customer {
+	t.Helper()
+	s := startServer(t)
+	made := printed[struct{ ID, AccessKey, SecretKey string }](t, s, "account create shop@example.com")
+	c := &customer{s, made.ID, s.client(made.AccessKey, made.SecretKey)}
+	must.Succeed(t, c.s3.CreateBucket(t.Context(), "plain", false))
+	must.Succeed(t, c.s3.CreateBucket(t.Context(), "vault", true))
+	c.put(t, "plain", "a")
+	c.put(t, "vault", "a")
+	s.succeeds(t, "user create web --account shop@example.com --read plain")
+	return c
+}
+
+func (c *customer) put(t *testing.T, bucket, key string) {
+	t.Helper()
+	must.Succeed(t, c.s3.PutObject(t.Context(), s3api.Object{Bucket: bucket, Key: key}, []byte("12345"), nil))
+}
+
+func (c *customer) want(t *testing.T, line, pattern string) {
+	t.Helper()
+	if out := c.ostor(line); !regexp.MustCompile("(?s)" + pattern).MatchString(out) {
+		t.Errorf("%s: want %s, got\n%s", line, pattern, out)
+	}
+}
+
+// purgeWith purges the customer. It calls hook once, before the first request that begins with a
+// text such as "DELETE /buckets/plain". The request fails if hook returns an error.
+func (c *customer) purgeWith(request string, hook func() error) error {
+	var once sync.Once
+	cmd := accountPurge(func(ctx context.Context, t target) (*client, error) {
+		opened, err := open(ctx, t)
+		if err != nil {
+			return nil, err
+		}
+		send := opened.do
+		opened.do = func(r *http.Request) (_ *http.Response, err error) {
+			if strings.HasPrefix(r.Method+" "+strings.TrimPrefix(r.URL.Path, admin.Prefix), request) {
+				once.Do(func() { err = hook() })
+			}
+			if err != nil {
+				return nil, err
+			}
+			return send(r)
+		}
+		return opened, nil
+	})
+	cmd.SetOut(&bytes.Buffer{})
+	cmd.SetErr(&bytes.Buffer{})
+	cmd.SetArgs([]string{c.id, "--yes", "--mount", c.dir, "--run-dir", c.runDir})
+	return cmd.Execute()
+}
+
+// TestPurge removes a customer through an endpoint, and reads their usage afterwards.
+func TestPurge(t *testing.T) {
+	c := newCustomer(t)
+	c.useProfile(t)
+	c.store(t, "others")
+	c.succeeds(t, "user create web")
+	c.addEntity(t, c.id, entity.Details{Kind: entity.Role, Name: "ci"})
+	c.addEntity(t, c.id, entity.Details{Kind: entity.Group, Name: "staff"})
+	c.addEntity(t, c.id, managedPolicy("reader", "s3:GetObject"))
+	var work errgroup.Group
+	work.SetLimit(32)
+	for i := range 1100 { // more than a page, which ends inside a key
+		work.Go(func() error {
+			return c.s3.PutObject(t.Context(), s3api.Object{Bucket: "vault", Key: fmt.Sprint("k", i%3)}, nil, nil)
+		})
+	}
+	must.Succeed(t, work.Wait())
+	must.Succeed(t, c.s3.DeleteObject(t.Context(), "vault", "k0", nil))
+	_, err := c.s3.CreateMultipartUpload(t.Context(), s3api.Object{Bucket: "vault", Key: "big"}, nil)
+	must.Succeed(t, err)
+	c.recordUsage(t)
+
+	preview := `users +web\nroles +ci\ngroups +staff\npolicies +reader\naccess keys +2\nbucket +plain: 5 B in 1 object\n` +
+		`bucket +vault: 5 B in 3 objects, 1098 old versions, 1 delete marker, 1 unfinished upload\n`
+	c.want(t, "account purge shop@example.com --dry-run --yes", preview+`$`)
+	c.want(t, "account purge shop@example.com", preview+`Error: nothing is deleted: add --yes`)
+	c.want(t, "account purge shop@example.com/web --yes", `^Error: .* is a user`)
+	c.want(t, "account purge typo@example.com --yes", `^Error: no account`)
+	c.want(t, "account show shop@example.com", `state +enabled.*buckets +2\nusers +2`)
+
+	var got holdings
+	out := c.ostor("account purge shop@example.com --yes --json", "--aws-profile", "shop")
+	if json.Unmarshal([]byte(out), &got) != nil || got.State != "deleted" || len(got.Buckets) != 2 {
+		t.Fatal(out)
+	}
+	c.want(t, "bucket list", `CREATED\nothers +admin@ostor.local +5 B [^\n]*\n$`)
+	c.want(t, "user list", `STATE\nweb +admin@ostor.local [^\n]*\n$`)
+	c.want(t, "admin list-policies", `^No|^$|^KIND[^\n]*\n$`)
+	c.want(t, "account purge shop@example.com --yes", `^The account shop@example.com is deleted.\n$`)
+	c.want(t, "account show shop@example.com", `^Error: .* was deleted at .* ostor account usage `+c.id)
+	for _, name := range []string{"Shop@example.com", c.id, "arn:aws:iam::" + c.id + ":root"} {
+		c.want(t, "account usage --from 2d "+name, ` 10 B +4 `)
+	}
+	c.want(t, "admin query-usage --from 2d -e shop@example.com", ` 10 +4 `)
+	c.want(t, "account usage 0123456789abcdef", `^Error: `)
+
+	c.succeeds(t, "account create shop@example.com")
+	c.want(t, "account usage --from 2d shop@example.com", `^nothing is recorded`)
+	c.want(t, "account usage --from 2d "+c.id, ` 10 B +4 `)
+
+	if out := c.ostor("account purge admin --yes", "--aws-profile", "shop"); !strings.Contains(out, "purge it on a host") {
+		t.Errorf("the caller's own account: %s", out)
+	}
+	c.succeeds(t, "account disable admin")
+	c.want(t, "account purge admin@ostor.local --yes", `^Error: .*last system account`)
+}
+
+func TestPurgeRespectsLocks(t *testing.T) {
+	t.Parallel()
+	c := newCustomer(t)
+	until := time.Now().Add(time.Hour)
+	for key, mode := range map[string]string{"g": "GOVERNANCE", "c": "COMPLIANCE"} {
+		c.put(t, "vault", key)
+		o := s3api.Object{Bucket: "vault", Key: key}
+		must.Succeed(t, c.s3.PutObjectRetention(t.Context(), o, s3api.Retention{Mode: mode, Until: until}))
+	}
+	must.Succeed(t, c.s3.PutObjectLegalHold(t.Context(), s3api.Object{Bucket: "vault", Key: "a"}, true))
+	must.Succeed(t, c.s3.DeleteObject(t.Context(), "vault", "a", nil)) // a marker hides the held version
+	c.want(t, "account purge shop@example.com --yes", `protected +3 versions, such as a: 1 in compliance mode, `+
+		`1 in governance mode, retained until .*, 1 legal hold\nError: nothing is deleted`)
+	c.want(t, "account show shop@example.com", `state +enabled.*stores +20 B.*buckets +2\nusers +1`)
+}
+
+// TestPurgeAfterLateLock lets the customer protect an object after the preview.
+func TestPurgeAfterLateLock(t *testing.T) {
+	t.Parallel()
+	c := newCustomer(t)
+	err := c.purgeWith("PATCH /users/", func() error {
+		return c.s3.PutObjectLegalHold(t.Context(), s3api.Object{Bucket: "vault", Key: "a"}, true)
+	})
+	if err == nil || !strings.Contains(err.Error(), "nothing is deleted") {
+		t.Errorf("got %v", err)
+	}
+	c.want(t, "account show shop@example.com", `state +enabled.*stores +10 B.*buckets +2\nusers +1`)
+}
+
+// TestPurgeAfterLockOfOtherAccount protects an object after the last search.
+func TestPurgeAfterLockOfOtherAccount(t *testing.T) {
+	t.Parallel()
+	c := newCustomer(t)
+	friend := printed[admin.Who](t, c.server, "account show admin@ostor.local").ID
+	must.Succeed(t, c.s3.PutBucketPolicy(t.Context(), "vault", `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"`+
+		friend+`"},"Action":"s3:*","Resource":"arn:aws:s3:::vault/*"}]}`))
+	err := c.purgeWith("DELETE /buckets/vault", func() error {
+		held := s3api.Object{Bucket: "vault", Key: "a"}
+		return c.client(c.AccessKey, c.SecretKey).PutObjectLegalHold(t.Context(), held, true)
+	})
+	if err == nil || !strings.Contains(err.Error(), "has just protected 1 version") {
+		t.Errorf("got %v", err)
+	}
+	c.want(t, "account show shop@example.com", `state +disabled.*stores +10 B.*buckets +2`)
+}
+
+// TestPurgeSparesTransferredBucket gives a bucket to another account just before its deletion.
+func TestPurgeSparesTransferredBucket(t *testing.T) {
+	t.Parallel()
+	c := newCustomer(t)
+	err := c.purgeWith("DELETE /buckets/plain", func() error {
+		c.succeeds(t, "admin change-bucket-owner -b plain -e admin@ostor.local")
+		return nil
+	})
+	must.Succeed(t, err)
+	c.want(t, "bucket list", `CREATED\nplain +admin@ostor.local +5 B [^\n]*\n$`)
+}
+
+// TestPurgeIsRepeated interrupts a run between two buckets.
+func TestPurgeIsRepeated(t *testing.T) {
+	t.Parallel()
+	c := newCustomer(t)
+	lost := fault.New(fault.Unavailable, "the connection is lost")
+	err := c.purgeWith("DELETE /buckets/plain", func() error { return lost })
+	if err == nil || !strings.Contains(err.Error(), "run the command again") {
+		t.Errorf("got %v", err)
+	}
+	c.want(t, "account show shop@example.com", `state +disabled.*buckets +1`)
+	must.Succeed(t, c.purgeWith("none", nil))
+	c.want(t, "bucket list", `CREATED\n$`)
+}
+
+// TestPurgeAfterLateBucket lets the customer add a bucket after the preview.
+func TestPurgeAfterLateBucket(t *testing.T) {
+	t.Parallel()
+	c := newCustomer(t)
+	must.Succeed(t, c.purgeWith("PATCH /users/", func() error { return c.s3.CreateBucket(t.Context(), "late", false) }))
+	c.want(t, "bucket list", `CREATED\n$`)
+}
+
+// TestPurgeWithRoles lets an administrator with each role try to remove a customer.
+func TestPurgeWithRoles(t *testing.T) {
+	c := newCustomer(t)
+	for _, tc := range []struct{ role, want string }{
+		{"read-only", `vault: 5 B.*Error: .*admin:SetAccountState`}, {"customers", `is deleted`},
+	} {
+		made := printed[admin.Key](t, c.server, "account create "+tc.role+"@example.com --role "+tc.role)
+		c.admin.AccessKeyID, c.admin.SecretAccessKey = made.AccessKey, made.SecretKey
+		c.writeProfile(t)
+		if out := c.ostor("bucket show vault", "--aws-profile", "shop"); !strings.Contains(out, "private") {
+			t.Errorf("%s: %s", tc.role, out)
+		}
+		out := c.ostor("account purge shop@example.com --yes", "--aws-profile", "shop")
+		if !regexp.MustCompile("(?s)" + tc.want).MatchString(out) {
+			t.Errorf("%s: %s", tc.role, out)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"ostor/gateway/account"
+	"ostor/gateway/history"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// deleteUser deletes a user or an account. The history of an account stays, so it first stores the
+// address by which people will ask for that history.
+func (m *Manager) deleteUser(ctx context.Context, id cluster.UserID) error {
+	if u, err := m.Accounts.Describe(ctx, id); err == nil && u.Owner == 0 {
+		record := history.DeletedAccount{ID: id, Address: u.Email, Deleted: time.Now().UTC().Truncate(time.Second)}
+		if err := record.Store(ctx, m.Topology); err != nil {
+			return err
+		}
+	}
+	return m.Accounts.Delete(ctx, id)
+}
+
+// findDeleted returns the deleted account that a text names by its address, id or ARN. It returns
+// fault.NotFound, or fault.Invalid with the candidates if several accounts have had the address.
+func (m *Manager) findDeleted(ctx context.Context, text string) (Who, error) {
+	ids, err := byID(ctx, strings.TrimSuffix(strings.TrimPrefix(text, "arn:aws:iam::"), ":root"))
+	if err != nil {
+		return Who{}, err
+	}
+	wanted, _ := account.FoldEmail(text) // what is no address equals none
+	var found []Who
+	err = history.Reader{Topology: m.Topology}.EachDeletedAccount(ctx, func(d history.DeletedAccount) error {
+		address, _ := account.FoldEmail(d.Address)
+		if !(len(ids) == 1 && ids[0] == d.ID) && (wanted == "" || address != wanted) {
+			return nil
+		}
+		_, err := m.Accounts.Describe(ctx, d.ID)
+		if !isMissing(err) { // its deletion has failed
+			return err
+		}
+		found = append(found, Who{ID: d.ID.String(), AccountID: d.ID.String(), Account: d.Address, Deleted: d.Deleted})
+		return nil
+	})
+	switch {
+	case err != nil:
+		return Who{}, err
+	case len(found) == 0:
+		return Who{}, fault.New(fault.NotFound, "no deleted account had the address or id %q", text)
+	case len(found) == 1:
+		return found[0], nil
+	}
+	var ones []string
+	for _, w := range found {
+		ones = append(ones, fmt.Sprintf("%s (deleted %s)", w.ID, w.Deleted.Format(time.RFC3339)))
+	}
+	return Who{}, fault.New(fault.Invalid, "%d deleted accounts had the address %q; write one of their ids: %s",
+		len(found), text, strings.Join(ones, ", "))
+}
+
+// checkKnown returns fault.NotFound unless a user exists, or was an account that has been deleted.
+func (m *Manager) checkKnown(ctx context.Context, id cluster.UserID) error {
+	_, err := m.Accounts.Describe(ctx, id)
+	if !isMissing(err) {
+		return err
+	}
+	if _, other := (history.Reader{Topology: m.Topology}).DeletedAccount(ctx, id); !isMissing(other) {
+		return other
+	}
+	return err
+}

@@ -1,0 +1,28 @@
+package listing
+
+import (
+	"encoding/base64"
+	"strings"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Cursor returns the position after a version, for the pages of the management API. It needs no
+// escaping in a URL.
+func Cursor(key string, version cluster.VersionID) string {
+	return version.String() + "." + base64.RawURLEncoding.EncodeToString([]byte(key))
+}
+
+// ParseCursor reads the result of Cursor.
+func ParseCursor(cursor string) (key string, version cluster.VersionID, err error) {
+	id, encoded, _ := strings.Cut(cursor, ".")
+	name, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err == nil && id != version.String() { // the zero version stands for all versions of the key
+		version, err = cluster.ParseVersionID(id)
+	}
+	if err != nil || len(name) == 0 {
+		return "", version, fault.New(fault.Invalid, "after is %q, which is not the value of next in a page", cursor)
+	}
+	return string(name), version, nil
+}
