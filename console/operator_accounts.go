@@ -34,6 +34,8 @@ type accountRow struct {
 	admin.User
 	Link *entityLink // of a user or role
 	Name string      // with its account
+
+	Size, Quota string // of an account; "" = not known
 }
 
 func (v *visit) listAccounts() error {
@@ -61,6 +63,7 @@ func (v *visit) listAccounts() error {
 		}
 		p.Rows = append(p.Rows, row)
 	}
+	v.addSizes(p.Rows)
 	if v.isPart() {
 		return v.fragment("operator-accounts", "rows", p)
 	}

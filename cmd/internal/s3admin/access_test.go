@@ -108,7 +108,7 @@ func TestShowBucketAccess(t *testing.T) {
 	s.request(t, "PATCH "+admin.Prefix+`/settings {"ostor.local_replication.enabled":"1"}`)
 	s.restart(t) // so that the setting applies at once
 	other := startServer(t)
-	other.succeeds(t, "bucket create far --versioning")
+	must.Succeed(t, other.client(other.AccessKey, other.SecretKey).CreateBucket(t.Context(), "far", true))
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer hook.Close()
 	configure(t, admin.Prefix+"/buckets/site/replication-target", fmt.Sprintf(

@@ -280,3 +280,23 @@ func TestSecretWithSpacesAround(t *testing.T) {
 		t.Errorf("another secret got %d", status)
 	}
 }
+
+func TestAccountsShowSizeAndQuota(t *testing.T) {
+	t.Parallel()
+	const name = "with-quota@example.com"
+	if _, err := accounts.Create(t.Context(), account.CreateOptions{Email: name}); err != nil {
+		t.Fatal(err)
+	}
+	operator := asAdmin(t)
+	wantCells := func(quota string) {
+		t.Helper()
+		_, page := operator.get("/admin/accounts?find=with-quota")
+		if !strings.Contains(page, `<td class="num">0 B</td><td class="num">`+quota+`</td>`) {
+			t.Errorf("want the quota %s in\n%s", quota, page)
+		}
+	}
+	for _, quota := range []string{"1.5 TB", "none"} {
+		operator.must("saved", operator.accountURL(name), "do", "limits", "quotaBytes", quota)
+		wantCells(quota)
+	}
+}

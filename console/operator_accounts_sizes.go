@@ -1,0 +1,45 @@
+package console
+
+import (
+	"time"
+
+	"ostor/gateway/admin"
+	"ostor/gateway/limits"
+	"ostor/internal/text/parse"
+)
+
+// sizesTime is how long the list of accounts goes on asking for their sizes.
+const sizesTime = 3 * time.Second
+
+// addSizes adds the size and the quota to the rows of accounts. The list is useful without them, so
+// it leaves out what the visitor may not read, and what name servers do not say in time.
+func (v *visit) addSizes(rows []accountRow) {
+	var defaults limits.Defaults
+	withQuotas := v.manage("GET", "/defaults", nil, &defaults) == nil
+	withSizes, begin := true, time.Now()
+	for i := range rows {
+		row := &rows[i]
+		if row.Owner != "" {
+			continue
+		}
+		if withQuotas {
+			row.Quota = quotaText(row.Limits.Values(&defaults.User).Bytes)
+		}
+		if !withSizes {
+			continue
+		}
+		var used admin.UserUsage
+		err := v.manage("GET", userPath(row.ID)+"/usage", nil, &used)
+		if err == nil {
+			row.Size = parse.DecimalSize.Format(used.TotalBytes)
+		}
+		withSizes = err == nil && time.Since(begin) < sizesTime
+	}
+}
+
+func quotaText(bytes int64) string {
+	if bytes == 0 {
+		return "none"
+	}
+	return parse.DecimalSize.Format(bytes)
+}
