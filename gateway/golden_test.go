@@ -62,6 +62,8 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 	moved := cluster.Entry{Content: cluster.Link{Server: 1 << 60, Object: cluster.ObjectID{1, 2, 3, 4, 5, 6, 7}},
 		Modified: time.UnixMilli(1 << 41)}
 	moved.MoveTo(cluster.Link{})
+	withoutOwners := goldentest.Full[replication.Configuration]()
+	withoutOwners.Owners = nil
 	return map[string]storedAttribute{
 		"acl": setting(cluster.AttrACL, grants.Encode()),
 		"tags": {cluster.AttrTags, bucketconf.EncodeTags([]s3.Tag{{Key: "k", Value: "v"}}),
@@ -98,7 +100,8 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 				_, err := notify.Of(&cluster.Bucket{Attrs: cluster.SetAttribute(nil, cluster.AttrNotification, b)})
 				return err
 			}},
-		"replication": {cluster.AttrReplication, must(goldentest.Full[replication.Configuration]().Encode()),
+		"replication": {cluster.AttrReplication, must(withoutOwners.Encode()), errorOf(replication.Decode)},
+		"replication-0.6.0": {cluster.AttrReplication, must(goldentest.Full[replication.Configuration]().Encode()),
 			errorOf(replication.Decode)},
 		"replica":          {cluster.AttrReplica, replication.ReplicaOf("bucket/version"), nil},
 		"imported":         {cluster.AttrImported, goldentest.Full[cluster.Imported]().Attribute().Value, nil},

@@ -80,6 +80,7 @@ func (g *Gateway) putBucketReplication(c *call) error {
 		old = *p
 	}
 	conf.Targets = map[string]replication.Target{}
+	conf.Owners = map[string]string{}
 	for i := range conf.Rules {
 		name := conf.Rules[i].To.BucketName()
 		if _, checked := conf.Targets[name]; checked {
@@ -94,9 +95,11 @@ func (g *Gateway) putBucketReplication(c *call) error {
 			}
 			g.sealTargetSecret(&target, secret)
 		case !stored:
-			if err := g.checkReplicaBucket(c, &conf.Rules[i]); err != nil {
+			owner, err := g.checkReplicaBucket(c, &conf.Rules[i])
+			if err != nil {
 				return err
 			}
+			conf.Owners[name] = owner.String()
 			continue
 		}
 		conf.Targets[name] = target
@@ -134,30 +137,38 @@ var (
 	errReplicaUnversioned = invalidRequest("Destination bucket must have versioning enabled.")
 )
 
-// checkReplicaBucket checks a destination in this cluster.
-func (g *Gateway) checkReplicaBucket(c *call, rule *replication.Rule) error {
+// checkReplicaBucket checks a destination in this cluster, and returns its owner.
+func (g *Gateway) checkReplicaBucket(c *call, rule *replication.Rule) (cluster.UserID, error) {
 	to := &rule.To
 	if to.BucketName() == c.bucket {
-		return invalidRequest("Destination bucket cannot be the same as the source bucket.")
+		return 0, invalidRequest("Destination bucket cannot be the same as the source bucket.")
 	}
 	// Other servers have classes of their own. Here, a misspelled one would make every copy fail.
 	if class := to.StorageClass; class != "" && !slices.Contains(storageClasses[:], class) &&
 		!slices.Contains(otherClasses, class) {
-		return s3.MalformedXML("The StorageClass of a Destination is not a storage class, such as STANDARD_IA.")
+		return 0, s3.MalformedXML("The StorageClass of a Destination is not a storage class, such as STANDARD_IA.")
 	}
 	b, err := g.freshBucket(c.r.Context(), to.BucketName())
+	if fault.KindOf(err) == fault.NoBucket {
+		return 0, errReplicaMissing
+	}
+	if err != nil {
+		return 0, err
+	}
+	return b.Owner, g.checkTakesReplicas(b, c.bkt, rule)
+}
+
+// checkTakesReplicas checks that a bucket can store the copies that a rule of the source makes.
+func (g *Gateway) checkTakesReplicas(b, source *cluster.Bucket, rule *replication.Rule) error {
+	to := &rule.To
 	switch {
-	case fault.KindOf(err) == fault.NoBucket:
-		return errReplicaMissing
-	case err != nil:
-		return err
 	case to.Account != "" && to.Account != b.Owner.String():
 		return invalidRequest("The account does not own the destination bucket.")
 	case b.Versioning != cluster.VersioningEnabled:
 		return errReplicaUnversioned
 	case !rule.IsEnabled():
 		return nil
-	case retainsAll(c.bkt) && attr(b.Attrs, cluster.AttrLock) == nil:
+	case retainsAll(source) && attr(b.Attrs, cluster.AttrLock) == nil:
 		return replication.ErrNoLock
 	}
 	if _, err := g.classNamed(to.StorageClass); err != nil {

@@ -18,6 +18,9 @@ type Configuration struct {
 	Rules []Rule `xml:"Rule"`
 	// Targets has the buckets outside of this cluster, by name.
 	Targets map[string]Target `xml:"-" json:",omitempty"`
+	// Owners has the id of the account that had each destination in this cluster when the
+	// configuration was stored, by the name of the bucket. 0.5.0 stored none.
+	Owners map[string]string `xml:"-" json:",omitempty"`
 }
 
 // XMLRoot implements [s3.Document].
@@ -106,6 +109,20 @@ const (
 )
 
 func isStatus(s string) bool { return s == enabled || s == "Disabled" }
+
+// ownerOf returns the account that must own a destination in this cluster, or "" if that is not
+// known.
+func (c *Configuration) ownerOf(name string) string {
+	if owner := c.Owners[name]; owner != "" {
+		return owner
+	}
+	for i := range c.Rules {
+		if to := &c.Rules[i].To; to.BucketName() == name && to.Account != "" {
+			return to.Account
+		}
+	}
+	return ""
+}
 
 // BucketName returns the name of the bucket. The configuration was checked.
 func (d *Destination) BucketName() string { return strings.TrimPrefix(d.Bucket, arnPrefix) }

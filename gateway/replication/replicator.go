@@ -528,13 +528,30 @@ func (r *Replicator) source(ctx context.Context, b *cluster.Bucket, name string)
 func (r *Replicator) target(ctx context.Context, b *cluster.Bucket, conf *Configuration, name string) (*bucket, error) {
 	t, ok := conf.Targets[name]
 	if !ok {
-		return r.source(ctx, b, name)
+		return r.inside(ctx, b, name, conf.ownerOf(name))
 	}
 	secret, err := r.o.Secret(ctx, &t)
 	if err != nil {
 		return nil, err
 	}
 	return r.outside(&t, secret, name)
+}
+
+// inside returns a destination in this cluster, which refuses copies unless it has this owner.
+// Otherwise whoever took the name of a deleted destination could open it, and get the objects.
+func (r *Replicator) inside(ctx context.Context, b *cluster.Bucket, name, owner string) (*bucket, error) {
+	if owner == "" {
+		return r.source(ctx, b, name)
+	}
+	t, err := r.o.Local(ctx, b.Owner)
+	if err != nil {
+		return nil, err
+	}
+	send := func(request *http.Request) (*http.Response, error) {
+		request.Header.Set("X-Amz-Expected-Bucket-Owner", owner)
+		return t.RoundTrip(request)
+	}
+	return &bucket{&s3client.Client{Send: send}, name}, nil
 }
 
 func (r *Replicator) outside(t *Target, secret, name string) (*bucket, error) {

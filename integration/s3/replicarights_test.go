@@ -34,3 +34,27 @@ func TestHeadersOfReplicasGiveNoRights(t *testing.T) {
 	bobs(403, "AccessDenied", "/box/original?retention", "<Retention/>",
 		s3.ReplicaRetainedHeader+": COMPLIANCE 2020-01-02T03:04:05Z")
 }
+
+// TestTakenDestinationGetsNoCopies lets another account take the name of a deleted destination,
+// and open it to the source's account.
+func TestTakenDestinationGetsNoCopies(t *testing.T) {
+	t.Parallel()
+	s := newReplicatingSite(t)
+	s.versionedBucket("source")
+	s.versionedBucket("copies")
+	s.replicate("source", "copies", nil)
+	s.want(204, "", ask{method: "DELETE", target: "/copies"})
+	s.want(200, "", ask{method: "PUT", target: "/copies", who: &s.bob})
+	s.want(200, "", ask{method: "PUT", target: "/copies?versioning", body: versioningXML("Enabled"), who: &s.bob})
+	s.want(204, "", ask{method: "PUT", target: "/copies?policy", who: &s.bob, body: fmt.Sprintf(`{"Statement":
+		{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":"s3:*",
+			"Resource":["arn:aws:s3:::copies","arn:aws:s3:::copies/*"]}}`, s.alice.ID)})
+	s.want(200, "", ask{method: "PUT", target: "/source/secret", body: "x"})
+	s.wait("/source/secret", "FAILED")
+	s.want(404, "NoSuchKey", ask{method: "GET", target: "/copies/secret", who: &s.bob})
+
+	// The source's account can choose the new bucket.
+	s.replicate("source", "copies", nil)
+	s.want(200, "", ask{method: "PUT", target: "/source/shared", body: "x"})
+	s.wait("/source/shared", "COMPLETED")
+}
