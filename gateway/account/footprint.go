@@ -118,6 +118,7 @@ func (u *userRecord) footprint() footprint.Print {
 	t, p := thingOf(e), footprintOf(e)
 	p.Add(footprint.Spot{Thing: t, Part: "operator-policy"}, u.Policy)
 	p.Add(footprint.Spot{Thing: t, Part: "operator-groups"}, u.Groups)
+	p.Add(footprint.Spot{Thing: t, Part: "roles"}, u.Roles)
 	p.Add(footprint.Spot{Thing: t, Part: "limits"}, u.Limits)
 	p.Add(footprint.Spot{Thing: t, Part: footprint.Trusts}, u.Trusts)
 	for _, set := range append([]keySetRecord{{Keys: u.Keys}}, u.KeySets...) {

@@ -150,6 +150,7 @@ var commandsByPart = map[string]commands{
 		"aws iam delete-open-id-connect-provider --open-id-connect-provider-arn=ARN"},
 
 	"entity operator-policy": {"ostor admin query-policy --who ID", "ostor admin rm-policy --who ID"},
+	"account roles":          {"ostor account show ID", "ostor account role ID none"},
 	"entity trusts":          {"ostor admin query-user-info --who ID", "ostor admin rm-trusts --who ID"},
 	"entity inline-policy": {"aws iam get-KIND-policy --KIND-name=NAME --policy-name=ITEM",
 		"aws iam delete-KIND-policy --KIND-name=NAME --policy-name=ITEM"},

@@ -1,0 +1,88 @@
+package s3admin
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"ostor/internal/testkit/must"
+)
+
+// expect runs command lines. Each is followed by a pattern for its output.
+func (s *server) expect(t *testing.T, where []string, steps ...string) {
+	t.Helper()
+	for i := 0; i < len(steps); i += 2 {
+		out, want := s.ostor(steps[i], where...), steps[i+1]
+		if !regexp.MustCompile("(?s)"+want).MatchString(out) ||
+			strings.Contains(out, "Error: ") != strings.Contains(want, "Error: ") {
+			t.Errorf("%s: want %s, got\n%s", steps[i], want, out)
+		}
+	}
+}
+
+// useNewAccount makes an account, and puts its keys into the profile. It returns the flags for that
+// profile.
+func (s *server) useNewAccount(t *testing.T, arguments string) []string {
+	t.Helper()
+	out := s.ostor("account create " + arguments)
+	keys := regexp.MustCompile(`access key +(\S+)\nsecret key +(\S+)`).FindStringSubmatch(out)
+	if keys == nil {
+		t.Fatal(out)
+	}
+	s.admin = aws.Credentials{AccessKeyID: keys[1], SecretAccessKey: keys[2]}
+	s.writeProfile(t)
+	return []string{"--aws-profile", "shop"}
+}
+
+// TestCommandsOfRoles runs the commands that each role is for.
+func TestCommandsOfRoles(t *testing.T) {
+	s := startServer(t)
+	s.expect(t, nil, "account create shop@example.com", "", "bucket create invoices --account shop@example.com", "",
+		"user create till --account shop@example.com --read invoices", "", "key create till --access-key till-key", "")
+	reading := []string{
+		"account list", "monitor@example.com .*enabled, role read-only", "account show shop@example.com", "buckets",
+		"account usage shop@example.com", "", "user list", "till", "user show till", "till-key",
+		"user explain till ListObjectsV2 s3://invoices", "^allowed", "key list", "till-key", "key show till-key", "till",
+		"key leftovers till-key", "", "bucket list", "invoices", "bucket show invoices", "shop@example.com",
+		"key create till", "Error: .*admin:CreateKey", "account role monitor@example.com customers", "Error: .*admin:",
+	}
+	monitor := s.useNewAccount(t, "monitor@example.com --role read-only")
+	s.expect(t, monitor, reading...)
+	s.expect(t, monitor, "bucket delete invoices --force", "Error: .*admin:DeleteBucket")
+
+	support := s.useNewAccount(t, "support@example.com --role customers")
+	s.expect(t, support, reading...)
+	s.expect(t, support,
+		"account create new@example.com --quota 1TB", "secret key", "account limits new@example.com --get 5", "5/s",
+		"bucket create photos --account new@example.com --quota 1GB", "photos", "account disable new@example.com", "",
+		"key disable till-key", "", "key enable till-key", "Error: .*admin:CreateKey", "key delete till-key", "",
+		"bucket delete photos", "deleted", "user create mine --account shop@example.com", "Error: .*admin:",
+		"bucket create mine", "Error: .*admin:ManageAdministrators")
+
+	s.expect(t, nil,
+		"account role monitor@example.com read-only,customers", "has the role customers,read-only",
+		"account role monitor@example.com none", "is no administrator",
+		"account role monitor@example.com boss", "Error: .*write read-only or customers",
+		"account role shop@example.com read-only", "Error: .*has buckets or users",
+		"account create both@example.com --system --role customers", "Error: ")
+}
+
+// TestLockedOutOperator follows the manual's way back in.
+func TestLockedOutOperator(t *testing.T) {
+	s := startServer(t)
+	operator := s.useNewAccount(t, "ops@example.com --system")
+	file := filepath.Join(t.TempDir(), "policy.json")
+	must.Succeed(t, os.WriteFile(file,
+		[]byte(`{"Statement":{"Effect":"Allow","Action":["s3:*","admin:ListAcounts"],"Resource":"*"}}`), 0o600))
+	s.expect(t, operator,
+		"admin set-policy --who ops@example.com -f "+file, "admin:ListAcounts matches no action.*can no longer administer",
+		"account list", "Error: .*no policy of user ops@example.com allows it")
+	s.expect(t, nil,
+		"user explain ops@example.com admin:ListAccounts *", "^denied: admin:ListAccounts is refused",
+		"admin rm-policy --who ops@example.com", "",
+		"user explain ops@example.com admin:ListAccounts *", "^allowed")
+}
