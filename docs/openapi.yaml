@@ -6138,7 +6138,7 @@ paths:
           description: Service Unavailable
       summary: Get a user
     patch:
-      description: Depending on the request, it needs one or more of admin:ManageAdministrators, admin:ManageIdentities, admin:PutAccountPolicy, admin:SetAccountState, admin:SetLimits.
+      description: Depending on the request, it needs one or more of admin:SetAccountState, admin:SetLimits, admin:PutAccountPolicy, admin:ManageIdentities, admin:ManageAdministrators.
       operationId: change-user
       parameters:
         - description: "Id of the user: 16 hexadecimal digits."

@@ -84,8 +84,8 @@ var actionsOf = map[string][]may.Action{
 	"change-defaults": {may.SetDefaultLimits},
 }
 
-var changesOfUser = []may.Action{may.ManageAdministrators, may.ManageIdentities, may.PutAccountPolicy,
-	may.SetAccountState, may.SetLimits}
+var changesOfUser = []may.Action{may.SetAccountState, may.SetLimits, may.PutAccountPolicy, may.ManageIdentities,
+	may.ManageAdministrators}
 
 // admit refuses a request before its operation reads the body, unless the caller may do one of the
 // operation's actions to what the path names.

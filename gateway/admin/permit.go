@@ -70,10 +70,7 @@ func (m *Manager) permitOne(ctx context.Context, about subject, actions []adminp
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(actions, func(a adminpolicy.Action) bool { return caller.May(a, target) }) {
-		return nil
-	}
-	return caller.Check(actions[0], target)
+	return caller.CheckOne(actions, target)
 }
 
 // permitted returns the actions that the caller may do.

@@ -52,7 +52,9 @@ func TestCommandsOfRoles(t *testing.T) {
 	}
 	monitor := s.useNewAccount(t, "monitor@example.com --role read-only")
 	s.expect(t, monitor, reading...)
-	s.expect(t, monitor, "bucket delete invoices --force", "Error: .*admin:DeleteBucket")
+	s.expect(t, monitor, "bucket delete invoices --force", "Error: .*admin:DeleteBucket",
+		"account limits shop@example.com --get 5", "Error: .*You also lack .*admin:SetLimits",
+		"account purge shop@example.com --yes", "Error: .*admin:")
 
 	support := s.useNewAccount(t, "support@example.com --role customers")
 	s.expect(t, support, reading...)
@@ -61,7 +63,7 @@ func TestCommandsOfRoles(t *testing.T) {
 		"bucket create photos --account new@example.com --quota 1GB", "photos", "account disable new@example.com", "",
 		"key disable till-key", "", "key enable till-key", "Error: .*admin:CreateKey", "key delete till-key", "",
 		"bucket delete photos", "deleted", "user create mine --account shop@example.com", "Error: .*admin:",
-		"bucket create mine", "Error: .*admin:ManageAdministrators")
+		"bucket create mine", "Error: .*admin:ManageAdministrators", "account purge new@example.com --yes", "")
 
 	s.expect(t, nil,
 		"account role monitor@example.com read-only,customers", "has the role customers,read-only",

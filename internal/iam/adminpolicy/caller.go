@@ -1,7 +1,10 @@
 package adminpolicy
 
 import (
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
@@ -51,6 +54,22 @@ func (c Caller) Check(a Action, t Target) error {
 	return nil
 }
 
+// CheckOne is [Caller.Check] for a request that needs one of several actions. Its refusal names
+// them all, because nobody has looked at the request yet.
+func (c Caller) CheckOne(actions []Action, t Target) error {
+	if slices.ContainsFunc(actions, func(a Action) bool { return c.May(a, t) }) {
+		return nil
+	}
+	err := c.Check(actions[0], t)
+	if r, ok := errors.AsType[*Refusal](err); ok && r.Action == actions[0] && len(actions) <= maxNamed {
+		r.Others = actions[1:]
+	}
+	return err
+}
+
+// maxNamed bounds the actions that a refusal names.
+const maxNamed = 5
+
 // concernsAdministrator also counts the caller's own account. A person from single sign-on is a
 // user there, whom the account's policy limits.
 func (c Caller) concernsAdministrator(t Target) bool {
@@ -96,10 +115,19 @@ func (t Target) request(a Action, condition func(string) []string) *policy.Reque
 type Refusal struct {
 	Action Action
 	Reason string
+	Others []Action // that could have allowed the request, and that are refused too
 }
 
 func (r *Refusal) Error() string {
-	return fmt.Sprintf("you are not authorized to perform %s, because %s", r.Action, r.Reason)
+	text := fmt.Sprintf("you are not authorized to perform %s, because %s", r.Action, r.Reason)
+	if len(r.Others) == 0 {
+		return text
+	}
+	var names []string
+	for _, a := range r.Others {
+		names = append(names, string(a))
+	}
+	return text + ". You also lack the other actions of this request: " + strings.Join(names, ", ")
 }
 
 func refuse(a Action, reason string) error {
