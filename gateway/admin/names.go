@@ -80,9 +80,9 @@ func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
 }
 
 // FindWho returns the account, user or role that a text names: by id, e-mail address, access key or
-// name, by ARN, or as ACCOUNT/NAME, NAME@ACCOUNT or "NAME in ACCOUNT". If within is not 0, only that
-// account and its users count. It returns fault.NotFound, or fault.Invalid with the candidates if
-// there are several.
+// name, by ARN, or as ACCOUNT/NAME, NAME@ACCOUNT or "NAME in ACCOUNT". If within is not 0, only
+// that account and its users count. It returns fault.NotFound, or fault.Invalid with the candidates
+// if there are several.
 //
 // An id wins over an address, and an address over the rest. Customers choose names and keys, and
 // must not be able to hide somebody else with them. Nor must they get what was meant for a mistyped

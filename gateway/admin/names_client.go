@@ -22,8 +22,8 @@ func FindWho(ctx context.Context, send Sender, text string) (Who, error) {
 	return w, err
 }
 
-// FindWhoOrDeleted is [FindWho] for a history. If nobody has the name, it returns the deleted account
-// that had it.
+// FindWhoOrDeleted is [FindWho] for a history. If nobody has the name, it returns the deleted
+// account that had it.
 func FindWhoOrDeleted(ctx context.Context, send Sender, text string) (Who, error) {
 	w, err := FindWho(ctx, send, text)
 	if !errors.Is(err, fault.NotFound) {

@@ -145,6 +145,18 @@ func TestDowntime(t *testing.T) {
 	}
 }
 
+func TestDeletionBeforeDowntime(t *testing.T) {
+	t.Parallel()
+	d := newDay(t)
+	b := d.at(1, 10).create("box", 1)
+	d.put(b, "a", 100)
+	d.at(2, 3).record()
+	d.at(2, 30).put(b, "b", 1)
+	d.remove(b)
+	d.at(9, 25).record()
+	d.want(userSeries(1), row{1, 100, 1, 100}, row{2, 0, 0, 1})
+}
+
 // TestNameOfDeletedBucket gives the name of a bucket to another account within an hour.
 func TestNameOfDeletedBucket(t *testing.T) {
 	t.Parallel()

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -162,6 +163,16 @@ func (t bucketTraffic) of(b *cluster.Bucket) hourly {
 	sum.addAll(t.unowned)
 	sum.addAll(t.byCreation[b.Created.Unix()])
 	return sum
+}
+
+// lastHour returns the last hour with traffic, or 0.
+func (t bucketTraffic) lastHour() (last int64) {
+	for _, hours := range append(slices.Collect(maps.Values(t.byCreation)), t.unowned) {
+		for hour := range hours {
+			last = max(last, hour)
+		}
+	}
+	return last
 }
 
 func (t hourly) addAll(o hourly) {
@@ -352,7 +363,10 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if old.Bucket != 0 && (old.Bucket != b.ID || old.Owner != owner) { // the hour of that is not known
+	switch {
+	case b.ID == 0: // the last request to a bucket is usually its deletion
+		grown = cmp.Or(traffic.lastHour(), last)
+	case old.Bucket != 0 && (old.Bucket != b.ID || old.Owner != owner): // the hour of that is not known
 		grown = last
 	}
 	r.sum.grow(old.Owner, grown, size{}.minus(old.last().size()))

@@ -70,8 +70,8 @@ func IsNoLimit(text string) bool {
 	return slices.Contains([]string{"none", "no limit", "no quota", "unlimited"}, strings.ToLower(parse.Trim(text)))
 }
 
-// ungrouped removes the commas from a count as the console prints it, such as 1,000. It leaves other
-// commas, which may be decimal points.
+// ungrouped removes the commas from a count as the console prints it, such as 1,000. It leaves
+// other commas, which may be decimal points.
 func ungrouped(text string) string {
 	if !grouped.MatchString(text) {
 		return text

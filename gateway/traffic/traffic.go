@@ -233,8 +233,8 @@ func (l *Log) take() batch {
 	return b
 }
 
-// bookedAt returns a time in the period that gets l.line. That is the period of the requests, unless
-// readers may soon take it to be complete.
+// bookedAt returns a time in the period that gets l.line. That is the period of the requests,
+// unless readers may soon take it to be complete.
 func (l *Log) bookedAt() time.Time {
 	if now := l.o.Now(); now.Sub(l.endOf(l.counted)) > overAfter/2 {
 		return now

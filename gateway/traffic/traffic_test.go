@@ -146,7 +146,8 @@ func TestCrash(t *testing.T) {
 	})
 }
 
-// TestEndOfPeriod counts requests in the seconds around the end of a period, which one write stores.
+// TestEndOfPeriod counts requests in the seconds around the end of a period, which one write
+// stores.
 func TestEndOfPeriod(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -24,7 +24,8 @@ func ParseTime(flag, text string, now time.Time) (time.Time, error) {
 	return t, Usage(fault.Wrap(fault.Invalid, err, "--%s", flag))
 }
 
-// printedLocally reads a time as ostor trace and ostor status print it, which is in the zone of now.
+// printedLocally reads a time as ostor trace and ostor status print it, which is in the zone of
+// now.
 func printedLocally(text string, now time.Time) (time.Time, bool) {
 	if t, err := time.ParseInLocation(time.DateTime, text, now.Location()); err == nil {
 		return t, true

@@ -73,7 +73,8 @@ func TestShowUserAccess(t *testing.T) {
 		`group +staff, with reader`, `inline policy +own`+statement("s3:PutObject"),
 		`attached policy +reader, through the group staff`+statement("s3:GetObject"),
 		`boundary +fence`+statement(`s3:Get\*`), `operator group +listers`+statement(`s3:List\*`),
-		`operator policy +limits the whole account`+statement(`s3:List\*`), `policy of key +\w{20}`+statement(`s3:List\*`))
+		`operator policy +limits the whole account`+statement(`s3:List\*`),
+		`policy of key +\w{20}`+statement(`s3:List\*`))
 	s.wantShown(t, "user show ci", `longest session +2h`, `trust policy +\{.*"sts:AssumeRole"\}`)
 	s.wantShown(t, "account show shop@example.com", `group +staff, with reader`, `managed policy +fence`,
 		`trusts +admin@ostor.local`, `operator policy +limits the whole account`)
@@ -103,7 +104,8 @@ func TestShowBucketAccess(t *testing.T) {
 	s.useProfile(t)
 	s.succeeds(t, "bucket create site --versioning --account admin")
 	s.succeeds(t, "bucket create copy --versioning --account admin")
-	s.wantShown(t, "bucket show site", `access +private.*`, `block public access +off`, `encryption +none`, `policy +none`)
+	s.wantShown(t, "bucket show site", `access +private.*`, `block public access +off`, `encryption +none`,
+		`policy +none`)
 
 	s.request(t, "PATCH "+admin.Prefix+`/settings {"ostor.local_replication.enabled":"1"}`)
 	s.restart(t) // so that the setting applies at once
@@ -112,16 +114,19 @@ func TestShowBucketAccess(t *testing.T) {
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer hook.Close()
 	configure(t, admin.Prefix+"/buckets/site/replication-target", fmt.Sprintf(
-		`{"bucket":"far","endpoint":%q,"accessKey":%q,"secretKey":%q}`, other.Endpoint, other.AccessKey, other.SecretKey))
+		`{"bucket":"far","endpoint":%q,"accessKey":%q,"secretKey":%q}`,
+		other.Endpoint, other.AccessKey, other.SecretKey))
 	configure(t, admin.Prefix+"/targets/hook", fmt.Sprintf(`{"url":%q}`, hook.URL+"/a-token"))
 	for _, setting := range [][2]string{
 		{"policy", `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
 			`"Resource":"arn:aws:s3:::site/*"}]}`},
 		{"object-lock", `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>` +
-			`<DefaultRetention><Mode>GOVERNANCE</Mode><Days>3</Days></DefaultRetention></Rule></ObjectLockConfiguration>`},
+			`<DefaultRetention><Mode>GOVERNANCE</Mode><Days>3</Days></DefaultRetention></Rule>` +
+			`</ObjectLockConfiguration>`},
 		{"encryption", `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>` +
 			`AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`},
-		{"website", `<WebsiteConfiguration><IndexDocument><Suffix>i.html</Suffix></IndexDocument></WebsiteConfiguration>`},
+		{"website", `<WebsiteConfiguration><IndexDocument><Suffix>i.html</Suffix></IndexDocument>` +
+			`</WebsiteConfiguration>`},
 		{"cors", `<CORSConfiguration><CORSRule><AllowedOrigin>https://a.example</AllowedOrigin>` +
 			`<AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>`},
 		{"logging", `<BucketLoggingStatus><LoggingEnabled><TargetBucket>copy</TargetBucket>` +

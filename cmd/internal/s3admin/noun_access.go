@@ -22,8 +22,8 @@ import (
 // This file has the second part of what show prints: all that decides about access. An empty line
 // comes before it, so that its long labels do not move the columns of the first part.
 
-// readAccess returns the access settings of the user or bucket at a path. If it cannot, it warns and
-// returns nil, because the rest of show is useful without them.
+// readAccess returns the access settings of the user or bucket at a path. If it cannot, it warns
+// and returns nil, because the rest of show is useful without them.
 func readAccess[A any](ctx context.Context, s *subcommand, c *client, path string) *A {
 	access, err := call[A](ctx, c, "GET", path+"/access", nil)
 	if err != nil {

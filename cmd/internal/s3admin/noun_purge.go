@@ -100,14 +100,13 @@ func (p *purge) run(ctx context.Context, dryRun, yes bool) error {
 		return err
 	}
 	if err := p.deleteAll(ctx, has); err != nil {
-		return fault.Wrap(fault.KindOf(err), err, "a part of the account may be deleted; run the command again to "+
-			"finish")
+		return fmt.Errorf("%w. A part of the account may be deleted: run the command again to finish", err)
 	}
 	return p.finished(has)
 }
 
-// repeat ends a run for an account that is deleted already. An earlier run may have been interrupted
-// before it removed the groups and policies.
+// repeat ends a run for an account that is deleted already. An earlier run may have been
+// interrupted before it removed the groups and policies.
 func (p *purge) repeat(ctx context.Context, dryRun bool) error {
 	if !dryRun {
 		if _, err := call[struct{}](ctx, p.c, "DELETE", p.path(), nil); err != nil && !isMissing(err) {
@@ -213,8 +212,8 @@ func (p *purge) lockOut(ctx context.Context, wasDisabled bool) (*holdings, error
 }
 
 func (p *purge) errOnlyDisabled(cause error) error {
-	return fault.Wrap(fault.KindOf(cause), cause, "the account is disabled, and this run has deleted nothing. Run "+
-		"the command again, or ostor account enable %s", cli.Quote(p.who.Account))
+	return fmt.Errorf("%w. The account is disabled, and this run has deleted nothing. Run the command again, or "+
+		"ostor account enable %s", cause, cli.Quote(p.who.Account))
 }
 
 func (p *purge) setDisabled(ctx context.Context, disabled bool) error {
@@ -311,7 +310,8 @@ func (p *purge) tryDeleteBucket(ctx context.Context, b *heldBucket, bar *progres
 	return err
 }
 
-// membersAtOnce is how many users are deleted at once. One that the operator has made takes seconds.
+// membersAtOnce is how many users are deleted at once. One that the operator has made takes
+// seconds.
 const membersAtOnce = 16
 
 func (p *purge) deleteMembers(ctx context.Context, ids []string) error {

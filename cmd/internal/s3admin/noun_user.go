@@ -243,7 +243,8 @@ func createIn(ctx context.Context, c *client, owner string, what declared.Accoun
 	if err != nil {
 		return w, err
 	}
-	// A request without an address is for the first account, and fails if a customer has its address.
+	// A request without an address is for the first account, and fails if a customer has its
+	// address.
 	if isFirst := root.System && strings.EqualFold(w.Account, ostor.FirstUser); owner != "" && !isFirst {
 		what.Email = w.Account
 	}

@@ -103,7 +103,8 @@ func TestPurge(t *testing.T) {
 	must.Succeed(t, err)
 	c.recordUsage(t)
 
-	preview := `users +web\nroles +ci\ngroups +staff\npolicies +reader\naccess keys +2\nbucket +plain: 5 B in 1 object\n` +
+	preview := `users +web\nroles +ci\ngroups +staff\npolicies +reader\naccess keys +2\n` +
+		`bucket +plain: 5 B in 1 object\n` +
 		`bucket +vault: 5 B in 3 objects, 1098 old versions, 1 delete marker, 1 unfinished upload\n`
 	c.want(t, "account purge shop@example.com --dry-run --yes", preview+`$`)
 	c.want(t, "account purge shop@example.com", preview+`Error: nothing is deleted: add --yes`)
@@ -131,7 +132,8 @@ func TestPurge(t *testing.T) {
 	c.want(t, "account usage --from 2d shop@example.com", `^nothing is recorded`)
 	c.want(t, "account usage --from 2d "+c.id, ` 10 B +4 `)
 
-	if out := c.ostor("account purge admin --yes", "--aws-profile", "shop"); !strings.Contains(out, "purge it on a host") {
+	out = c.ostor("account purge admin --yes", "--aws-profile", "shop")
+	if !strings.Contains(out, "purge it on a host") {
 		t.Errorf("the caller's own account: %s", out)
 	}
 	c.succeeds(t, "account disable admin")
@@ -222,7 +224,7 @@ func TestPurgeAfterLateBucket(t *testing.T) {
 func TestPurgeWithRoles(t *testing.T) {
 	c := newCustomer(t)
 	for _, tc := range []struct{ role, want string }{
-		{"read-only", `vault: 5 B.*Error: .*admin:SetAccountState`}, {"customers", `is deleted`},
+		{"read-only", `vault: 5 B.*Error: .*no part of the role read-only`}, {"customers", `is deleted`},
 	} {
 		made := printed[admin.Key](t, c.server, "account create "+tc.role+"@example.com --role "+tc.role)
 		c.admin.AccessKeyID, c.admin.SecretAccessKey = made.AccessKey, made.SecretKey
