@@ -78,7 +78,7 @@ var arrows = map[string]string{
 	"gateway/account": "gateway/s3 gateway/limits gateway/policy gateway/internal/footprint fsbackend " +
 		"internal/control/... internal/iam/adminpolicy internal/iam/entity internal/iam/miniopolicy " +
 		"internal/cluster base",
-	"gateway/admin":                 "gateway/*/... discovery fsbackend internal/iam/... internal/cluster base",
+	"gateway/admin":                 "gateway/*/... discovery fsbackend internal/iam/... internal/cluster/... base",
 	"gateway/internal/controlplane": "gateway/*/... internal/iam/... internal/cluster base",
 
 	// Features. The protocols of IAM translate, and package iam decides.
