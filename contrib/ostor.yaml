@@ -32,8 +32,9 @@
 # The address at which Prometheus can fetch metrics.
 #metrics: 127.0.0.1:9110
 
-# A file that gets one line for each S3 request.
-#access-log: /var/log/ostor/access.log
+# The access log has one line for each request. With a size, ostor keeps it in /var/log/ostor and
+# deletes its oldest lines. A new installation has 1GiB. To keep no log, write access-log: off
+#access-log-size: 1GiB
 
 # An OpenTelemetry collector, such as Jaeger, to which ostor sends traces of requests.
 #traces: http://127.0.0.1:4318

@@ -79,7 +79,8 @@ packages() {
   cp "$work"/texts/zsh/* "$files/share/zsh/site-functions/"
   cp "$work/$1/copyright" contrib/ostor.yaml "$files/share/doc/ostor/"
   mv "$files" "$work/$1/tarball"
-  find "$work/$1" "$work/texts" contrib/ostor.yaml -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
+  find "$work/$1" "$work/texts" contrib/ostor.yaml contrib/packages/package-defaults.yaml \
+    -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
   # Without directories, because tar would change the rights of those in /usr/local.
   (cd "$work/$1/tarball" && find . ! -type d -printf '%P\0' | LC_ALL=C sort -z |
     tar -c --null -T - --owner=0 --group=0 --numeric-owner --mode=u+w,go=rX) |

@@ -40,6 +40,9 @@ contents:
     dst: /etc/ostor/ostor.yaml
     type: config|noreplace
     packager: rpm
+  # The scripts copy this file to /etc for a new installation, and not for an upgrade.
+  - src: contrib/packages/package-defaults.yaml
+    dst: /usr/share/ostor/package-defaults.yaml
   - dst: /etc/ostor/conf.d
     type: dir
   - src: ${STAGE}/copyright

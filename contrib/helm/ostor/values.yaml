@@ -45,6 +45,11 @@ settings: {}
 #  shutdown-delay: 10s
 #  trusted-proxy: [10.244.0.0/16]
 
+# The access log, which "ostor trace --since" searches. Each pod keeps it on the store's volume.
+accessLog:
+  enabled: auto # true or false; auto is on for a new installation, and an upgrade changes nothing
+  size: 1GiB # for each pod
+
 # HTTPS at the pods: a secret with tls.crt and tls.key.
 httpsSecret: ""
 

@@ -45,6 +45,24 @@ nginx.ingress.kubernetes.io/proxy-read-timeout: {{ $seconds }}
 nginx.ingress.kubernetes.io/proxy-send-timeout: {{ $seconds }}
 {{- end }}
 
+{{- /*
+The size of the access log, or nothing. An access log in the settings is left as it is. With auto,
+an upgrade looks whether the installed pods have the log.
+*/ -}}
+{{- define "ostor.accessLogSize" -}}
+{{- $values := .Values.accessLog | default dict }}
+{{- $enabled := dig "enabled" "auto" $values | toString }}
+{{- $on := eq $enabled "true" }}
+{{- if and (eq $enabled "auto") (not (hasKey (.Values.settings | default dict) "access-log")) }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ostor.name" .) }}
+{{- $on = .Release.IsInstall }}
+{{- range dig "spec" "template" "spec" "containers" list $installed }}
+{{- range .env }}{{ if eq .name "LOGS_DIRECTORY" }}{{ $on = true }}{{ end }}{{ end }}
+{{- end }}
+{{- end }}
+{{- if $on }}{{ $values.size | default "1GiB" }}{{ end }}
+{{- end }}
+
 {{- /* The configuration file. Settings of the user win. */ -}}
 {{- define "ostor.config" -}}
 {{- $c := dict "console" "0.0.0.0:9001" }}

@@ -63,6 +63,15 @@ spec:
             # Proxies still send requests for a moment. As a variable, it does not stop an older image.
             - {name: OSTOR_SHUTDOWN_DELAY, value: 10s}
             {{- end }}
+            {{- with include "ostor.accessLogSize" . }}
+            # An older image ignores these variables too. A pod that is made again finds its log by its name.
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: LOGS_DIRECTORY, value: /data/logs/$(POD_NAME)}
+            {{- if not (hasKey ($.Values.settings | default dict) "access-log-size") }}
+            - {name: OSTOR_ACCESS_LOG_SIZE, value: {{ . }}}
+            {{- end }}
+            {{- end }}
           ports:
             - {name: s3, containerPort: 9000}
             - {name: console, containerPort: 9001}

@@ -1,0 +1,41 @@
+package chart
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestAccessLog: a new installation keeps an access log, and an upgrade does not begin one.
+func TestAccessLog(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		values    string
+		isUpgrade bool
+		size      string
+	}{
+		{"", false, "1GiB"},
+		{"cluster: {enabled: true}", false, "1GiB"},
+		{"accessLog: null", false, "1GiB"},
+		{"accessLog: {size: 5GiB}", false, "5GiB"},
+		{"accessLog: {enabled: false}", false, ""},
+		{`settings: {access-log: "-"}`, false, ""},
+		{"settings: {access-log-size: 2GiB}", false, ""},
+		{"", true, ""},
+		{"accessLog: {enabled: true}", true, "1GiB"},
+	} {
+		command := []string{"template", "ostor"}
+		if tc.isUpgrade {
+			command = append(command, "--is-upgrade")
+		}
+		out, err := helm(t, tc.values, command...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		decode(t, out)
+		_, size, _ := strings.Cut(out, "{name: OSTOR_ACCESS_LOG_SIZE, value: ")
+		size, _, _ = strings.Cut(size, "}")
+		if size != tc.size || size != "" && !strings.Contains(out, "/data/logs/$(POD_NAME)") {
+			t.Errorf("%+v: the size is %q", tc, size)
+		}
+	}
+}
