@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -115,20 +116,33 @@ func (s *Search) Caveats() (notes []string) {
 }
 
 // WithOlderEndpoints returns an Ask that also works with an endpoint of 0.5.0, which refuses the
-// fields Log and AccessKey. That endpoint answers from the memory of the gateways.
+// fields Log and AccessKey. That endpoint answers from the memory of the gateways. Calls of the
+// result must not overlap.
 func WithOlderEndpoints(ask Ask) Ask {
+	isOlder := false
 	return func(ctx context.Context, q *Query) (Answer, error) {
-		a, err := ask(ctx, q)
-		if !errors.Is(err, fault.Invalid) || q.Cursor != "" || !q.Log && q.AccessKey == "" {
-			return a, err
+		if q.Cursor != "" || !q.Log && q.AccessKey == "" {
+			return ask(ctx, q)
+		}
+		var refusal error
+		if !isOlder {
+			a, err := ask(ctx, q)
+			if !errors.Is(err, fault.Invalid) {
+				return a, err
+			}
+			refusal = err
 		}
 		older := *q
 		older.Log, older.AccessKey, older.User = false, "", cmp.Or(q.User, q.AccessKey)
-		a, again := ask(ctx, &older)
-		if again != nil { // so the version was not the cause
-			return Answer{}, err
+		a, err := ask(ctx, &older)
+		if err != nil { // so the version was not the cause of the refusal
+			return a, cmp.Or(refusal, err)
 		}
+		isOlder = true
 		a.FromOlderVersion("the endpoint", q)
+		a.Requests = slices.DeleteFunc(a.Requests, func(r Request) bool { // the endpoint remembers its refusals
+			return r.Operation == "Management" && r.Status == http.StatusUnprocessableEntity
+		})
 		return a, nil
 	}
 }
