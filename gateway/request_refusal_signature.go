@@ -15,7 +15,6 @@ import (
 	"ostor/gateway/sigv2"
 	"ostor/gateway/sigv4"
 	"ostor/internal/base/hold"
-	"ostor/internal/observe/redact"
 	"ostor/internal/observe/requests"
 )
 
@@ -30,11 +29,8 @@ func (k *keyRefusal) Unwrap() error { return k.error }
 // unknownSender returns the sender of a request whose access key may belong to nobody. People swap
 // the access key with the secret key, so the key is cut unless ostor has made it.
 func (g *Gateway) unknownSender(key string) requests.Sender {
-	if account.IsMadeByOstor(key) {
-		return requests.Sender{AccessKey: key}
-	}
-	s := requests.Sender{AccessKey: redact.UnknownKey(key)}
-	if a, ok := g.accounts.(interface{ Fingerprints(string) []string }); ok {
+	s := requests.Sender{AccessKey: account.ShownKey(key)}
+	if a, ok := g.accounts.(interface{ Fingerprints(string) []string }); ok && s.AccessKey != key {
 		all := a.Fingerprints(key)
 		s.Fingerprint = all[len(all)-1]
 	}

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
+
+	"ostor/internal/observe/redact"
 )
 
 // The logs do not show an access key that is unknown, because it may be a secret key. But the
@@ -14,7 +16,18 @@ import (
 // ostor makes. No secret key that ostor makes has that form, so logs may show it.
 func IsMadeByOstor(accessKey string) bool {
 	rest, isTemporary := strings.CutPrefix(accessKey, TemporaryPrefix)
-	return IsGenerated(accessKey) || isTemporary && len(rest) == temporaryBytes && strings.Trim(rest, suffixAlphabet) == ""
+	if isTemporary {
+		return len(rest) == temporaryBytes && strings.Trim(rest, suffixAlphabet) == ""
+	}
+	return IsGenerated(accessKey)
+}
+
+// ShownKey returns an access key that nobody may have, as an error or a log may show it.
+func ShownKey(accessKey string) string {
+	if IsMadeByOstor(accessKey) {
+		return accessKey
+	}
+	return redact.UnknownKey(accessKey)
 }
 
 // Fingerprints returns texts by which a search recognizes an access key: one for each cluster key,

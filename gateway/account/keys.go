@@ -152,12 +152,12 @@ func (a *Accounts) HasKey(ctx context.Context, id cluster.UserID, n NewKey) (boo
 }
 
 func errNoKey(id cluster.UserID, accessKey string) error {
-	return fault.New(fault.NotFound, "account: user %s has no access key %q", id, accessKey)
+	return fault.New(fault.NotFound, "account: user %s has no access key %q", id, ShownKey(accessKey))
 }
 
 // FindKey returns the user who has an access key, or fault.NotFound.
 func (a *Accounts) FindKey(ctx context.Context, accessKey string) (cluster.UserID, error) {
-	missing := fault.New(fault.NotFound, "account: nobody has the access key %q", accessKey)
+	missing := fault.New(fault.NotFound, "account: nobody has the access key %q", ShownKey(accessKey))
 	if !isAccessKey(accessKey) {
 		return 0, missing
 	}

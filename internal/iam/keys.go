@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"ostor/gateway/account"
 	"ostor/gateway/policy"
 	"ostor/internal/fault"
 	"ostor/internal/iam/entity"
@@ -62,7 +63,7 @@ func (t *Tx) KeyHolder(action, accessKey string) (*entity.Entity, error) {
 }
 
 func errNoKey(accessKey string) error {
-	return fault.New(fault.NotFound, "the access key %.128q cannot be found", accessKey)
+	return fault.New(fault.NotFound, "the access key %q cannot be found", account.ShownKey(accessKey))
 }
 
 // LastUse returns when a key from [Tx.Keys] was last used, to the minute, or the zero time.

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
+	"ostor/gateway/account"
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
 )
@@ -62,13 +64,27 @@ func (a *APIs) AuditRefused(r *Request, q Query) {
 	if a.Manager == nil || a.Manager.Audit == nil {
 		return
 	}
-	target := r.HTTP.URL.EscapedPath()
+	target := shownPath(r.HTTP.URL.EscapedPath())
 	if q != nil {
 		target += "?" + LegacyResource(q)
 	}
 	e := r.AuditEntry()
 	e.Action = fmt.Sprintf("%.10s %.256s", r.HTTP.Method, target)
 	a.Manager.Audit.Refuse(r.HTTP.Context(), e)
+}
+
+// shownPath shortens the access key in a path, because a secret key may stand in its place. Such a
+// secret can have slashes, so the rest of the path stays only after a key that ostor has made.
+func shownPath(path string) string {
+	before, key, hasKey := strings.Cut(path, "/keys/")
+	if !hasKey {
+		return path
+	}
+	end := ""
+	if i := strings.LastIndexByte(key, '/'); i >= 0 && account.IsMadeByOstor(key[:i]) {
+		key, end = key[:i], key[i:]
+	}
+	return before + "/keys/" + account.ShownKey(key) + end
 }
 
 // FailManagement sends an error in the form of package admin.
