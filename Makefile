@@ -459,7 +459,7 @@ bench-procs: build ## separate processes on one host beside one process: CPU and
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -processes -time 200ms $(if $(OLD),-against $(OLD))
 
 bench-bounds: ## the benchmarks that fail when a restart, a refusal, or a request with a limit takes too long
-	@OSTOR_LONG=1 $(GO) test -run '^$$' -bench '^BenchmarkBound' -benchtime 1x -p 1 ./integration/{fuse,held,kill,s3}
+	@OSTOR_LONG=1 $(GO) test -run '^$$' -bench '^BenchmarkBound' -benchtime 1x -p 1 ./integration/{fuse,held,kill,s3,serve}
 
 recovery: ## how long a killed object server with a million objects and a full log takes to reply again
 	@OSTOR_RECOVERY=1 $(GO) test -count=1 -v -timeout 60m -run 'TestRecoveryTime' ./objserver | grep -v '^time='

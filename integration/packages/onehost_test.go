@@ -76,6 +76,8 @@ func TestDeb(t *testing.T) {
 	m.KillUnit("ostor", "QUIT") // the Go runtime ends the program as it does after a panic
 	u.put("first", "two")
 
+	contains(t, m.Run("ostor trace --since 1h --operation PutObject"), "first/two") // without any setting
+
 	m.AddAddress(publicIP)
 	r.Follow("install.md", "Serve other computers")
 

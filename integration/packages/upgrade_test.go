@@ -29,6 +29,7 @@ func TestUpgradeGuide(t *testing.T) {
 		r.Follow("upgrade.md", "Upgrade one host")
 		m.Run("cmp /usr/bin/ostor /proc/" + m.Property("ostor", "MainPID") + "/exe")
 		u.check("first", "one")
+		m.Run("test ! -e /var/log/ostor/access.log") // only a new installation has it
 		r.Follow("reference/configuration.md", "Change a setting")
 		u.put("first", "two")
 
