@@ -162,7 +162,8 @@ var jobProblems = map[string]agent.Problem{
 	"events": {What: "events cannot be delivered",
 		Advice: "repair the target. ostor keeps the events, and delivers them when the target works again"},
 	accessLogJob: {What: "the access log loses lines",
-		Advice: "repair the file that the setting access-log names, or its file system. No restart is needed"},
+		Advice: "repair the file that the setting access-log names, or its file system. By default it is in " +
+			serviceLogs + ". No restart is needed"},
 	startFilesJob: {What: "a file that the next start needs is damaged",
 		Advice: "keep ostor running until you have followed the steps above. docs/reference/repair.md has the details"},
 	"audit-webhook": {What: "the audit webhook fails",

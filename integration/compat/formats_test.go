@@ -133,6 +133,7 @@ var storedFormats = map[string]storedFormat{
 	"state of inventories":  {"gateway/inventory:=Runner", "gateway/inventory/day"},
 	"traffic":               {"gateway/traffic:=Item", "gateway/traffic/line"},
 	"audit log":             {"gateway/audit:=Entry", "gateway/audit/lines"},
+	"access log":            {"internal/observe/accesslog:=Entry", "internal/observe/accesslog/lines"},
 	"entry of the Raft log": {"discovery/cfgd/raftlog:entryFormat", "discovery/cfgd/raftlog/entry"},
 	"change of the configuration": {
 		"discovery/configuration:ChangeVersion", "discovery/configuration/change"},

@@ -63,10 +63,10 @@ func FuzzLine(f *testing.F) {
 	})
 }
 
-// TestGoldenLines reads lines as releases write them. The file only grows.
+// TestGoldenLines reads lines as releases write them.
 func TestGoldenLines(t *testing.T) {
 	t.Parallel()
-	golden, err := os.ReadFile("testdata/lines")
+	golden, err := os.ReadFile("testdata/golden/v1/lines")
 	must.Succeed(t, err)
 	lines := strings.Split(strings.TrimSpace(string(golden)), "\n")
 	for i, want := range []kind{keylessLine, keylessLine, requestLine, requestLine, lostLine, lostLine} {
