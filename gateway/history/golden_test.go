@@ -10,6 +10,7 @@ import (
 func TestGoldenFields(t *testing.T) {
 	t.Parallel()
 	goldentest.CheckJSON[state](t, "state-0.5.0")
+	goldentest.CheckJSON[DeletedAccount](t, "deleted-account")
 	small := goldentest.Full[state]()
 	small.Census = nil
 	b, err := json.Marshal(small)

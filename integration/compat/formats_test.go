@@ -130,6 +130,7 @@ var storedFormats = map[string]storedFormat{
 		"gateway/kms:=fileKeyUse", "gateway/kms/outer-key"},
 	"history of usage":      {"gateway/history:formatVersion", "gateway/history/bucket"},
 	"state of the history":  {"gateway/history:=Counted", "gateway/history/state"},
+	"deleted account":       {"gateway/history:=DeletedAccount", "gateway/history/deleted-account"},
 	"state of inventories":  {"gateway/inventory:=Runner", "gateway/inventory/day"},
 	"traffic":               {"gateway/traffic:=Item", "gateway/traffic/line"},
 	"audit log":             {"gateway/audit:=Entry", "gateway/audit/lines"},
