@@ -109,12 +109,31 @@ func cliCompareResults(d *cliDifferences, release string, old, now map[string]cl
 	}
 }
 
-// cliRunScripts runs all scripts that a version can run, at the same time. The result is not
-// complete if a script has failed, or needs root.
+// cliRunScripts returns the results of all scripts, with --json. See cliSessions for complete.
 func cliRunScripts(t *testing.T, v *version) (all cliTranscripts, complete bool) {
-	commands := cliHelpOf(t, v).commands
+	sessions, complete := cliSessions(t, v, false)
 	all = cliTranscripts{}
 	covered := map[string]bool{}
+	for name, s := range sessions {
+		all[name] = s.results
+		maps.Copy(covered, s.printedJSON)
+	}
+	if !complete {
+		return all, false
+	}
+	for name, c := range cliHelpOf(t, v).commands {
+		if _, has := c.Flags["json"]; has && !covered[name] {
+			t.Errorf("%s: no script sees what %s --json prints. Add a line to one of cliScripts", v.name, name)
+		}
+	}
+	return all, true
+}
+
+// cliSessions runs all scripts that a version can run, at the same time. With asText, they leave
+// out --json. The result is not complete if a script has failed, or needs root.
+func cliSessions(t *testing.T, v *version, asText bool) (all map[string]*cliSession, complete bool) {
+	commands := cliHelpOf(t, v).commands
+	all = map[string]*cliSession{}
 	started := 0
 	var mu sync.Mutex
 	var running sync.WaitGroup
@@ -126,24 +145,18 @@ func cliRunScripts(t *testing.T, v *version) (all cliTranscripts, complete bool)
 		running.Go(func() {
 			t.Run(script.name, func(t *testing.T) {
 				s := newCLISession(t, v)
+				if asText {
+					s.pipes = map[string][]string{}
+				}
 				script.run(s)
 				mu.Lock()
 				defer mu.Unlock()
-				all[script.name] = s.results
-				maps.Copy(covered, s.printedJSON)
+				all[script.name] = s
 			})
 		})
 	}
 	running.Wait()
-	if len(all) < started {
-		return all, false
-	}
-	for name, c := range commands {
-		if _, has := c.Flags["json"]; has && !covered[name] {
-			t.Errorf("%s: no script sees what %s --json prints. Add a line to one of cliScripts", v.name, name)
-		}
-	}
-	return all, true
+	return all, len(all) == started
 }
 
 // cliUsers manages the users and the settings of one process.
@@ -151,8 +164,8 @@ func cliUsers(s *cliSession) {
 	stop := s.serve()
 	const admin, user = "ostor-s3-admin ", " -e user@example.com"
 	s.text(admin + "query-users -a -X")
-	s.vars["ID"] = s.exact(admin + "create-user" + user + " --mount $DIR -V $VOLUME").field("UserId")
-	s.vars["KEY"] = s.exact(admin + "gen-access-key -i $ID").field("AWSAccessKeyId")
+	s.vars["ID"] = s.read(admin + "create-user" + user + " --mount $DIR -V $VOLUME").field("UserId")
+	s.vars["KEY"] = s.read(admin + "gen-access-key -i $ID").field("AWSAccessKeyId")
 	s.exact(admin + "query-user-info" + user)
 	s.text(admin + "query-user-info" + user)
 	s.exact(admin + "revoke-access-key -k $KEY" + user)
@@ -259,8 +272,11 @@ func cliNouns(s *cliSession) {
 		account disable a@example.com
 		account enable a@example.com
 		account delete a@example.com`, "\n") {
-		if out := s.shape("ostor " + strings.TrimSpace(line)); strings.Contains(line, "key create") {
-			s.vars["KEY"] = out.field("accessKey")
+		line = "ostor " + strings.TrimSpace(line)
+		if line == "ostor key create web" {
+			s.vars["KEY"] = s.withJSON().shape(line).field("accessKey")
+		} else {
+			s.shape(line)
 		}
 	}
 	s.send("GET", "/missing/key", "")
@@ -294,7 +310,8 @@ func cliRepair(s *cliSession) {
 	s.fails("ostor-ctl fsck --orphan-age 1ms --json")
 	s.shape("ostor-ctl fsck --repair --believe-orphans --orphan-age 1ms", "orphans_freed", "orphans_trashed", "objects",
 		"trash", "links", "problems", "repaired")
-	s.vars["OBJECT"] = s.shape("ostor-ctl trash list", "bytes", "size").field("object")
+	s.onlyInPipe("ostor-ctl trash list")
+	s.vars["OBJECT"] = s.withJSON().shape("ostor-ctl trash list", "bytes", "size").field("object")
 	s.exact("ostor-ctl trash restore $DIR $OBJECT")
 	s.exact("ostor-ctl trash empty $DIR --all")
 	pools, _ := filepath.Glob(s.expand("$DIR/services/$OS/gen/*/pool-*"))
@@ -379,7 +396,7 @@ func cliManagement(s *cliSession) {
 		s.put(bucket+"?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	}
 	const admin, owner, bob = "ostor-s3-admin ", " -e owner@example.com", " -e bob@example.com"
-	other := s.exact(admin + "create-user" + owner)
+	other := s.read(admin + "create-user" + owner)
 	for _, line := range []string{
 		"create-user --owner owner@example.com" + bob, "gen-access-key --expires 720h" + bob,
 		"create-account -n shop" + owner, "query-account-info -n shop" + owner, "list-user-accounts" + owner,

@@ -35,6 +35,8 @@ type cliSession struct {
 	store    *rig.Store
 	vars     map[string]string
 	stdin    string
+	// pipes has the lines of text that each command line prints, if the session leaves out --json.
+	pipes map[string][]string
 
 	results     map[string]cliResult // by the line, with its number among equal lines
 	printedJSON map[string]bool      // by command
@@ -115,6 +117,10 @@ func (s *cliSession) output(line string) string {
 // the named fields.
 func (s *cliSession) shape(line string, values ...string) cliOutput {
 	s.t.Helper()
+	if s.pipes != nil {
+		s.text(line)
+		return cliOutput{}
+	}
 	line += " --json"
 	if !s.has(line) {
 		return cliOutput{}
@@ -122,6 +128,16 @@ func (s *cliSession) shape(line string, values ...string) cliOutput {
 	out := cliOutput{stdout: s.output(line)}
 	s.recordJSON(line, out, values)
 	return out
+}
+
+// read is exact for a line whose values the script needs, so it always has --json.
+func (s *cliSession) read(line string) cliOutput { return s.withJSON().exact(line) }
+
+// withJSON returns a session on the same store that never leaves out --json.
+func (s *cliSession) withJSON() *cliSession {
+	other := *s
+	other.pipes = nil
+	return &other
 }
 
 // exact is shape for a line whose values must all stay, except ids, keys and times.
@@ -144,10 +160,14 @@ func (s *cliSession) fails(line string) {
 	if !s.has(strings.ReplaceAll(line, "--no-such-flag", "")) {
 		return
 	}
+	if s.pipes != nil {
+		line = strings.TrimSuffix(line, " --json")
+	}
 	out := s.run(line)
 	if out.code == 0 {
 		s.t.Errorf("%s succeeds:\n%s", line, out.stdout)
 	}
+	s.recordPipe(line, out.stdout)
 	if !strings.Contains(line, "--json") {
 		out.stdout = ""
 	}
@@ -206,18 +226,21 @@ func (o cliOutput) field(name string) string {
 	return ""
 }
 
-func (s *cliSession) record(line string, r cliResult) {
+func (s *cliSession) record(line string, r cliResult) { s.results[numbered(line, s.results)] = r }
+
+// numbered returns a line with its number among the equal lines that are recorded.
+func numbered[T any](line string, recorded map[string]T) string {
 	key := line
 	for n := 2; ; n++ {
-		if _, taken := s.results[key]; !taken {
-			s.results[key] = r
-			return
+		if _, taken := recorded[key]; !taken {
+			return key
 		}
 		key = fmt.Sprintf("%s #%d", line, n)
 	}
 }
 
 func (s *cliSession) recordText(line, output string) {
+	s.recordPipe(line, output)
 	var lines []string
 	for text := range strings.Lines(output) {
 		lines = append(lines, strings.Join(strings.Fields(s.mask(text)), " "))

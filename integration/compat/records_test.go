@@ -28,8 +28,8 @@ var topics = []interface {
 	check(*testing.T)
 	record(*testing.T, []*version)
 }{
-	commandsTopic, sourceTopic, scriptsTopic, metricsTopic, declaredMetricsTopic, openAPITopic, routesTopic,
-	consoleTopic, minioTopic, chartTopic, unitsTopic, formatsTopic, goldenTopic,
+	commandsTopic, sourceTopic, scriptsTopic, pipesTopic, metricsTopic, declaredMetricsTopic, openAPITopic,
+	routesTopic, consoleTopic, minioTopic, chartTopic, unitsTopic, formatsTopic, goldenTopic,
 }
 
 // TestRecords checks that each line of RELEASES has its record. With the flag -record, it first

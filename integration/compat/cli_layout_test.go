@@ -1,0 +1,139 @@
+package compat
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	// heading matches the first line of a table. A row of masks is none.
+	heading = regexp.MustCompile(`^[A-Z][A-Z_]+( \*?[A-Z][A-Z_/]+)+$`)
+	maskRow = regexp.MustCompile(`^(ID|KEY|LONG) `)
+
+	// changingRows matches the commands whose rows show the moment, so only their headings count.
+	changingRows = regexp.MustCompile(`^ostor-ctl (top|jobs)\b`)
+	// randomOrder matches the commands whose lines are in the order of random ids.
+	randomOrder = regexp.MustCompile(`^ostor-s3-admin query-users|^ostor-ctl (inspect check|fsck --payloads)`)
+)
+
+// pipeTable is a heading, with the lines up to the next heading or the next empty line.
+type pipeTable struct {
+	heading     string
+	rows        []string
+	first, last bool // of the whole output
+}
+
+// layoutOf separates the tables of an output from its other lines.
+func layoutOf(lines []string) (tables []pipeTable, text []string) {
+	inTable := false
+	for i, line := range lines {
+		switch {
+		case line == "":
+			inTable = false
+		case heading.MatchString(line) && !maskRow.MatchString(line):
+			inTable = true
+			tables = append(tables, pipeTable{heading: line, first: i == 0})
+		case inTable:
+			tables[len(tables)-1].rows = append(tables[len(tables)-1].rows, line)
+		default:
+			text = append(text, line)
+		}
+	}
+	if inTable {
+		tables[len(tables)-1].last = true
+	}
+	return tables, text
+}
+
+// brokenInPipe says what a script for an old output cannot rely on any more. A line may have grown
+// at its end, and new rows and lines may have come. Apart from that:
+//
+//   - A table keeps its columns and rows, and the table that follows it.
+//   - A table that begins or ends the output stays there.
+//   - The other lines keep their order, and the first line stays the first.
+//   - An output of one word stays as it is, because scripts put it into a variable.
+func brokenInPipe(command string, was, is []string) []string {
+	if len(was) == 1 && !strings.Contains(was[0], " ") && !slices.Equal(was, is) {
+		return []string{"the output is not only " + was[0]}
+	}
+	oldTables, oldText := layoutOf(was)
+	tables, text := layoutOf(is)
+	facts := brokenTables(oldTables, tables, !changingRows.MatchString(command))
+	if changingRows.MatchString(command) {
+		return facts
+	}
+	ordered := !randomOrder.MatchString(command)
+	next := 0
+	for i, line := range oldText {
+		at := slices.IndexFunc(text[next:], beginsWith(line))
+		switch {
+		case !slices.ContainsFunc(text, beginsWith(line)):
+			facts = append(facts, "the line "+line+" is gone")
+		case !ordered:
+		case at < 0 || i == 0 && at > 0:
+			facts = append(facts, "the line "+line+" has moved")
+		default:
+			next += at
+		}
+	}
+	return facts
+}
+
+func brokenTables(old, now []pipeTable, withRows bool) (facts []string) {
+	previous := -1
+	for _, was := range old {
+		at := slices.IndexFunc(now, func(t pipeTable) bool { return strings.HasPrefix(t.heading+" ", was.heading+" ") })
+		name := "the table " + was.heading
+		switch {
+		case at < 0:
+			facts = append(facts, name+" is gone, or has other columns")
+			continue
+		case previous >= 0 && at != previous+1:
+			facts = append(facts, name+" does not follow the table "+now[previous].heading)
+		case was.first && !now[at].first:
+			facts = append(facts, name+" does not begin the output")
+		case was.last && !now[at].last:
+			facts = append(facts, name+" does not end the output")
+		}
+		previous = at
+		for _, row := range was.rows {
+			if withRows && !slices.ContainsFunc(now[at].rows, beginsWith(row)) {
+				facts = append(facts, name+" lacks the row "+row)
+			}
+		}
+	}
+	return facts
+}
+
+// beginsWith returns the test for today's form of an old line. If that line was cut off inside a
+// quoted value, such as a random key, the value does not count.
+func beginsWith(old string) func(line string) bool {
+	if quote := strings.LastIndexByte(old, '"'); quote >= 0 && strings.HasSuffix(old, "...") {
+		old = old[:quote]
+	}
+	return func(line string) bool { return strings.HasPrefix(line, old) }
+}
+
+func TestBrokenInPipe(t *testing.T) {
+	t.Parallel()
+	const text, hosts, users = "total|more||", "HOST REQ|a N||", "USER REQ|ID N"
+	const released = text + hosts + users
+	for now, want := range map[string]string{
+		released: "",
+		"total N|new|more||SENT BY||HOST REQ CPU|b N|a N N||" + users: "",
+
+		released + "||SENT BY|web N":        "the table USER REQ does not end the output",
+		text + hosts + "SENT BY||" + users:  "the table USER REQ does not follow the table HOST REQ",
+		text + "HOST CPU REQ|a N||" + users: "the table HOST REQ is gone, or has other columns",
+		text + hosts + "USER REQ|web N":     "the table USER REQ lacks the row ID N",
+		"total||" + hosts + users:           "the line more is gone",
+		"new|" + released:                   "the line total has moved",
+	} {
+		got := brokenInPipe("ostor", strings.Split(released, "|"), strings.Split(now, "|"))
+		if strings.Join(got, "; ") != want {
+			t.Errorf("%s: got %q, want %q", now, got, want)
+		}
+	}
+}
