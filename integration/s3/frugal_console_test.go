@@ -1,0 +1,200 @@
+package s3
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/html"
+
+	"ostor/console"
+	"ostor/gateway/account"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
+)
+
+// isLargeForm reports whether a route of the console gets a selection or the parts of an upload.
+func isLargeForm(path string) bool {
+	return slices.Contains([]string{"delete", "move", "complete"}, filepath.Base(path))
+}
+
+// consoleVisitor sends requests to a console in this process.
+type consoleVisitor struct {
+	*frugalSite
+	name    string
+	who     *account.User // nil = not signed in
+	console http.Handler
+	cookie  string
+}
+
+// consoleRoutes has each route of the console for a stranger, a customer and an operator. It also
+// has each form that their pages show, with the values that the page suggests.
+func (s *frugalSite) consoleRoutes() (routes []*route) {
+	c := console.New(console.Options{Gateway: s.gateway.Gateway, Accounts: s.accounts, Region: "us-east-1",
+		Endpoint: func(*http.Request) string { return s.gateway.URL }, Logger: testcluster.Logger()})
+	patterns := s.inSource("console/*.go", `"((?:GET|POST) /[^"]*)"[:,]`)
+	patterns = append(patterns, "PUT /upload?path=/box/k&X-Amz-Signature=a")
+	parameters := s.inSource("console/*.go", `(?:q|Query\(\))\.(?:Get|Has)\("([\w-]+)"`)
+	fields := s.inSource("console/*.go", `(?:PostFormValue\(|[fF]orm\.Get\(|[fF]orm\[|field\()"([\w-]+)"`)
+	places := placesOf(s.inSource("console/upload.go", `json:"(\w+)`), `"key":"k","uploadId":"u",`)
+	values := map[string]string{"bucket": "box", "account": s.bob.ID.String()}
+	s.makeContent()
+	for _, v := range []*consoleVisitor{{name: "a stranger"}, {name: "a customer", who: &s.alice},
+		{name: "an operator", who: &s.root}} {
+		v.frugalSite, v.console = s, c
+		v.signIn()
+		forms := map[string]ask{}
+		for _, pattern := range patterns {
+			method, path, _ := strings.Cut(pattern, " ")
+			valid := ask{method: method, target: pathWith(path, values), header: []string{formType}}
+			reaches := v.reaches(path)
+			if method == "GET" {
+				valid.target += "?key=key&name=app"
+			}
+			in := inputsFor(valid).head()
+			switch {
+			case method == "GET" && reaches:
+				in.parameters(slices.Concat(parameters, []string{"user", "status", "slower", "id", "view"})...)
+				v.findForms(valid, forms)
+			case method == "GET":
+			case reaches && strings.Contains(path, "/upload") && !strings.HasSuffix(path, "/uploads"):
+				in.bodies().add(hostileJSON(places, 1500, 2*smallBody, 2*bigBody), setBody)
+			case reaches:
+				in.bodies().fields(2*smallBody, fields...)
+			default:
+				in.bodies()
+			}
+			routes = append(routes, v.route(pattern, valid, in))
+		}
+		for _, path := range []string{"/buckets/box/delete", "/buckets/box/move"} { // a script adds the selection
+			forms[path] = ask{method: "POST", target: path, body: "ask=1&key=key&folder=to", header: []string{formType}}
+		}
+		for _, name := range slices.Sorted(maps.Keys(forms)) {
+			in := inputsFor(forms[name]).fields(2 * smallBody)
+			if isLargeForm(forms[name].target) {
+				in.fields(bigBody)
+			}
+			routes = append(routes, v.route("the form "+name, forms[name], in))
+		}
+	}
+	return routes
+}
+
+// reaches reports whether the visitor gets all inputs for a path. Others get only those that need
+// no knowledge of the route, because they are refused, or have the same page as this visitor.
+func (v *consoleVisitor) reaches(path string) bool {
+	if v.who == nil {
+		return path == "/login"
+	}
+	return v.who.System == strings.HasPrefix(path, "/admin")
+}
+
+// makeContent makes what the pages of alice show, unless it exists.
+func (s *frugalSite) makeContent() {
+	s.makeEntities()
+	s.do(ask{method: "PUT", target: "/box"})
+	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "c0ntent"})
+}
+
+func (v *consoleVisitor) route(name string, valid ask, in *inputs) *route {
+	r := &route{name: name + " of " + v.name, inputs: in.all, request: v.request, handler: v.console}
+	r.prepare = func() {
+		v.makeContent()
+		v.signIn()
+	}
+	if isLargeForm(valid.target) {
+		r.budget = largeBudget
+	}
+	return r
+}
+
+func (v *consoleVisitor) request(a ask) *http.Request {
+	a.anonymous = true
+	a.header = append(slices.Clone(a.header), "Sec-Fetch-Site: same-origin", "Cookie: "+v.cookie)
+	r := v.direct(&a)
+	r.Host = "console.example"
+	return r
+}
+
+func (v *consoleVisitor) send(a ask) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	v.console.ServeHTTP(w, v.request(a))
+	return w
+}
+
+// signIn begins a new session, because the last route may have ended one.
+func (v *consoleVisitor) signIn() {
+	if v.who == nil {
+		return
+	}
+	keys := url.Values{"access-key": {v.who.Keys[0].AccessKey}, "secret-key": {v.who.Keys[0].Secret}}
+	reply := v.send(ask{method: "POST", target: "/login", body: keys.Encode(), header: []string{formType}})
+	v.cookie, _, _ = strings.Cut(reply.Header().Get("Set-Cookie"), ";")
+	if got := v.send(ask{method: "GET", target: "/requests?view=slow"}); got.Code != http.StatusOK {
+		v.t.Fatalf("%s cannot sign in: %d, then %d %s", v.name, reply.Code, got.Code, got.Body)
+	}
+}
+
+// findForms adds the forms of a page, one for each of their buttons. It leaves out the forms that
+// name the visitor's own key, because they would lock the visitor out.
+func (v *consoleVisitor) findForms(page ask, forms map[string]ask) {
+	root, err := html.Parse(v.send(page).Body)
+	must.Succeed(v.t, err)
+	for form := range root.Descendants() {
+		target := cmp.Or(attribute(form, "hx-post"), attribute(form, "action"))
+		if form.Data != "form" || attribute(form, "method") != "post" && attribute(form, "hx-post") == "" {
+			continue
+		}
+		values, buttons := fieldsOf(form)
+		target = strings.TrimPrefix(cmp.Or(target, page.target), ".")
+		for _, button := range buttons {
+			body := values.Encode() + "&" + button
+			if v.who != nil && strings.Contains(body, v.who.Keys[0].AccessKey) {
+				continue
+			}
+			forms[strings.TrimSpace(target+" "+values.Get("do")+" "+button)] =
+				ask{method: "POST", target: target, body: body, header: []string{formType}}
+		}
+	}
+}
+
+// fieldsOf returns the fields of a form, and what each of its buttons adds to them.
+func fieldsOf(form *html.Node) (values url.Values, buttons []string) {
+	values = url.Values{}
+	for n := range form.Descendants() {
+		name, value := attribute(n, "name"), attribute(n, "value")
+		switch {
+		case n.Data == "button" && name != "":
+			buttons = append(buttons, url.Values{name: {value}}.Encode())
+		case name == "", values.Has(name):
+		case n.Data == "textarea":
+			values.Set(name, allowS3)
+		case n.Data == "select":
+			for option := range n.Descendants() {
+				values.Set(name, cmp.Or(values.Get(name), attribute(option, "value")))
+			}
+		case attribute(n, "inputmode") == "numeric":
+			values.Set(name, "1")
+		default:
+			values.Set(name, cmp.Or(value, "app"))
+		}
+	}
+	if len(buttons) == 0 {
+		return values, []string{""}
+	}
+	return values, buttons
+}
+
+func attribute(n *html.Node, name string) string {
+	for _, a := range n.Attr {
+		if a.Key == name {
+			return a.Val
+		}
+	}
+	return ""
+}

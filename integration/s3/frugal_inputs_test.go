@@ -1,0 +1,251 @@
+package s3
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Sizes of hostile input. Each is a little below a limit of the product, where a request costs the
+// most, or far above all limits.
+const (
+	headSize  = 30 << 10 // the HTTP server refuses a request line and headers of more than 32 KiB
+	smallBody = 60 << 10
+	midBody   = 250 << 10
+	bigBody   = 1000 << 10
+	hugeBody  = 9 << 20
+)
+
+// repeatTo repeats a text up to a size.
+func repeatTo(text string, size int) string { return strings.Repeat(text, max(size/len(text), 1)) }
+
+// numberedTo repeats a text up to a size, with another number for each # in it.
+func numberedTo(text string, size int) string {
+	var b strings.Builder
+	for i := 1; b.Len() < size; i++ {
+		b.WriteString(strings.ReplaceAll(text, "#", strconv.Itoa(i)))
+	}
+	return b.String()
+}
+
+// hostileText is a value for a parameter, a header or a field.
+type hostileText struct{ name, escaped string }
+
+var textsBySize = map[int][]hostileText{}
+
+// hostileTexts returns values for a URL or a form, each of at most size bytes.
+func hostileTexts(size int) []hostileText {
+	if textsBySize[size] == nil {
+		textsBySize[size] = []hostileText{
+			{"long", repeatTo("a", size)},
+			{"characters to escape", repeatTo(`"`, size/3)},
+			{"a list", repeatTo("a,a/a a=", size/2)},
+			{"nested", repeatTo("[", size/6) + repeatTo("]", size/6)},
+			{"a policy of many values", `{"Statement":[` + repeatTo("1,", size/2-50) + `1]}`},
+		}
+		for i, h := range textsBySize[size] {
+			textsBySize[size][i].escaped = url.QueryEscape(h.escaped)
+		}
+	}
+	return textsBySize[size]
+}
+
+// hostileForms yields a form with one hostile field at a time: one of its own, or of more.
+func hostileForms(valid url.Values, more []string, size int) iter.Seq2[string, string] {
+	return func(yield func(name, form string) bool) {
+		for _, field := range distinct(slices.Concat(slices.Collect(maps.Keys(valid)), more)) {
+			others := maps.Clone(valid)
+			delete(others, field)
+			start := strings.TrimPrefix(others.Encode()+"&", "&")
+			for _, h := range hostileTexts(size) {
+				if !yield(field+" is "+h.name, start+field+"="+h.escaped) {
+					return
+				}
+			}
+			if !yield(field+" is repeated", start+repeatedField(field, size)) {
+				return
+			}
+		}
+	}
+}
+
+// repeatedField returns a form of about size bytes. It has fewer fields than the limit for forms of
+// that size.
+func repeatedField(name string, size int) string {
+	const bytesForEach = 128
+	return numberedTo(name+"=#"+repeatTo("a", bytesForEach)+"&", size)
+}
+
+func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+// inputs collects the generators of a route's inputs. Each begins with the valid request.
+type inputs struct {
+	valid ask
+	parts []iter.Seq[input]
+}
+
+func inputsFor(valid ask) *inputs { return &inputs{valid: valid} }
+
+func (in *inputs) all(yield func(input) bool) {
+	for _, part := range in.parts {
+		for one := range part {
+			if !yield(one) {
+				return
+			}
+		}
+	}
+}
+
+// add adds an input for each text, which change puts into the valid request.
+func (in *inputs) add(texts iter.Seq2[string, string], change func(a *ask, text string)) *inputs {
+	in.parts = append(in.parts, func(yield func(input) bool) {
+		for name, text := range texts {
+			a := in.valid
+			a.header = slices.Clone(a.header)
+			change(&a, text)
+			if !yield(input{name, a}) {
+				return
+			}
+		}
+	})
+	return in
+}
+
+func setBody(a *ask, text string) { a.body = text }
+
+var (
+	anyQueries = map[string]string{
+		"many parameters":    numberedTo("p#&", headSize),
+		"a parameter again":  repeatTo("p&p&", headSize/2),
+		"a long name":        repeatTo("%22", headSize),
+		"only the separator": repeatTo("&", headSize),
+	}
+	anyPaths = map[string]string{"a long path": repeatTo("%22", headSize), "a deep path": repeatTo("/a", headSize)}
+	anyHeads = map[string]string{
+		"many headers":    numberedTo("X-Amz-Meta-#: a\n", headSize),
+		"a header again":  repeatTo("Accept: a\n", headSize),
+		"a long list":     "Accept: " + repeatTo("a/b,", headSize),
+		"many cookies":    "Cookie: " + numberedTo("c#=a; ", headSize/2),
+		"many forwarders": "X-Forwarded-For: " + repeatTo("::1,", headSize),
+	}
+	anyBodies = map[string]string{
+		"a huge body":       repeatTo("a", hugeBody),
+		"a huge field":      "name=" + repeatTo("a", hugeBody),
+		"many fields":       numberedTo("f#=&", smallBody),
+		"900 fields":        numberedTo("f#=&", 5000),
+		"nested JSON":       repeatTo("[", 9000) + repeatTo("]", 9000),
+		"nested XML":        repeatTo("<a>", smallBody),
+		"a small JSON list": "[" + repeatTo("{},", smallBody) + "{}]",
+		"a large JSON list": "[" + repeatTo("1,", bigBody) + "1]",
+		"many JSON members": "{" + numberedTo(`"m#":1,`, 35_000) + `"m":1}`,
+	}
+)
+
+// head adds what is hostile to any route: its path, unknown parameters, and common headers.
+func (in *inputs) head() *inputs {
+	path, query, _ := strings.Cut(in.valid.target, "?")
+	in.add(maps.All(anyQueries), func(a *ask, text string) {
+		a.target = path + "?" + strings.TrimPrefix(query+"&"+text, "&")
+	})
+	in.add(maps.All(anyPaths), func(a *ask, text string) { a.target = path + text + "?" + query })
+	return in.add(maps.All(anyHeads), func(a *ask, text string) {
+		a.header = append(a.header, strings.Split(strings.TrimSpace(text), "\n")...)
+	})
+}
+
+// bodies adds the bodies that are hostile to any route.
+func (in *inputs) bodies() *inputs { return in.add(maps.All(anyBodies), setBody) }
+
+// parameters makes each parameter of the request hostile, and each of more.
+func (in *inputs) parameters(more ...string) *inputs {
+	path, query, _ := strings.Cut(in.valid.target, "?")
+	valid, _ := url.ParseQuery(query) // the tests wrote it
+	return in.add(hostileForms(valid, more, headSize), func(a *ask, text string) { a.target = path + "?" + text })
+}
+
+// fields makes each field of a form in the body hostile, and each of more.
+func (in *inputs) fields(size int, more ...string) *inputs {
+	valid, _ := url.ParseQuery(in.valid.body) // the tests wrote it
+	return in.add(hostileForms(valid, more, size), setBody)
+}
+
+// headers sends each of some headers with a long list.
+func (in *inputs) headers(names ...string) *inputs {
+	lines := map[string]string{}
+	for _, name := range names {
+		lines[name+" is a list"] = name + ": " + repeatTo(`id="a",a=b&`, headSize)
+	}
+	return in.add(maps.All(lines), func(a *ask, line string) {
+		name, _, _ := strings.Cut(strings.ToLower(line), " ")
+		isReplaced := func(h string) bool { return strings.HasPrefix(strings.ToLower(h), name) }
+		a.header = slices.DeleteFunc(a.header, isReplaced)
+		a.header = append(a.header, line)
+	})
+}
+
+var xmlStart = regexp.MustCompile(`<(\w+)>`)
+
+// elements repeats, nests and fills each element of an XML body.
+func (in *inputs) elements() *inputs {
+	doc := in.valid.body
+	documents := func(yield func(name, doc string) bool) {
+		for _, at := range xmlStart.FindAllStringSubmatchIndex(doc, -1) {
+			name, before := doc[at[2]:at[3]], doc[:at[0]]
+			content, after, _ := strings.Cut(doc[at[1]:], "</"+name+">")
+			start, end := "<"+name+">", "</"+name+">"
+			for _, size := range []int{smallBody, bigBody} {
+				for how, text := range map[string]string{
+					"is repeated": repeatTo(start+content+end, size),
+					"is nested":   repeatTo(start, size/2) + repeatTo(end, size/2),
+					"is long":     start + repeatTo(`"`, size) + end,
+				} {
+					if !yield(fmt.Sprintf("%s %s to %d KiB", name, how, size>>10), before+text+after) {
+						return
+					}
+				}
+			}
+		}
+	}
+	return in.add(documents, func(a *ask, text string) {
+		a.body = text
+		a.header = slices.DeleteFunc(a.header, func(h string) bool { return strings.HasPrefix(h, "Content-MD5") })
+		a.header = append(a.header, md5Header(text))
+	})
+}
+
+// hostileJSON yields documents in which one place is hostile. A place is a document with % in it.
+func hostileJSON(places []string, sizes ...int) iter.Seq2[string, string] {
+	return func(yield func(name, doc string) bool) {
+		for _, size := range sizes {
+			values := map[string]string{
+				"a long text":  `"` + repeatTo("<", size) + `"`,
+				"many numbers": "[" + repeatTo("1,", size) + "1]",
+				"many objects": "[" + repeatTo("{},", size) + "{}]",
+				"many texts":   "[" + numberedTo(`"#",`, size) + `""]`,
+				"many members": "{" + numberedTo(`"#":1,`, size) + `"":1}`,
+				"nested":       repeatTo("[", min(size/2, 9000)) + repeatTo("]", min(size/2, 9000)),
+			}
+			for _, place := range places {
+				for how, value := range values {
+					name := fmt.Sprintf("%s with %s of %d KiB", place, how, size>>10)
+					if !yield(name, strings.Replace(place, "%", value, 1)) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// placesOf returns a place for each name, in a document with further members.
+func placesOf(names []string, members string) (places []string) {
+	for _, name := range names {
+		places = append(places, `{`+members+`"`+name+`":%}`)
+	}
+	return places
+}

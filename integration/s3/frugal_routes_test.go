@@ -1,0 +1,353 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/gateway"
+	"ostor/gateway/admin"
+	"ostor/gateway/audit"
+	"ostor/gateway/traffic"
+	"ostor/integration/conform"
+	"ostor/internal/iam/awsapi"
+	"ostor/internal/iam/minioapi/envelope"
+	"ostor/internal/observe/requests"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/testcluster"
+)
+
+// frugalAPIs find the routes of TestFrugal. A table that its package does not export is read from
+// the source, so atLeast notices when that stops working.
+var frugalAPIs = []struct {
+	name    string
+	atLeast int
+	routes  func(*frugalSite) []*route
+}{
+	{"S3", 100, (*frugalSite).s3Routes},
+	{"health", 6, (*frugalSite).healthRoutes},
+	{"IAM", 80, (*frugalSite).iamRoutes},
+	{"STS", 4, (*frugalSite).stsRoutes},
+	{"MinIO", 28, (*frugalSite).minioRoutes},
+	{"management", 80, (*frugalSite).managementRoutes},
+	{"ostor-", 50, (*frugalSite).legacyRoutes},
+	{"console", 200, (*frugalSite).consoleRoutes},
+}
+
+// frugalSite is a site whose gateway also answers the trace.
+type frugalSite struct {
+	*site
+	requests *requests.Log
+}
+
+func newFrugalSite(t *testing.T) *frugalSite {
+	s := newSiteWithoutGateway(t, serversOfSite(1, 1))
+	fs, volume := s.cluster.FS, s.cluster.Volume.ID
+	log := requests.NewLog("host", uint64(volume))
+	ask := func(_ context.Context, q *requests.Question) (requests.Answer, error) { return log.Answer(q), nil }
+	return &frugalSite{s.with(gateway.Options{KMS: s.kms, Domains: []string{domain},
+		Websites: []string{conform.WebsiteDomain}, Requests: log,
+		Manage: &admin.Options{Volume: volume, Accounts: s.accounts, Settings: settings{fs}, Requests: ask,
+			Traffic: traffic.Periods{FS: fs}, Audit: audit.New(fs, 1, nil, testcluster.Logger())}}), log}
+}
+
+// inSource returns what the first group of a pattern matches in some files of the product.
+func (s *frugalSite) inSource(files, pattern string) (found []string) {
+	names, err := filepath.Glob("../../" + files)
+	must.Succeed(s.t, err)
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(must.Get(os.ReadFile(name)), -1) {
+			found = append(found, string(m[1]))
+		}
+	}
+	if len(found) == 0 {
+		s.t.Fatalf("%s has nothing like %s", files, pattern)
+	}
+	return distinct(found)
+}
+
+// route returns a route of the gateway whose requests are signed for S3.
+func (s *frugalSite) route(name string, in *inputs) *route {
+	return &route{name: name, inputs: in.all, handler: s.gateway,
+		request: func(a ask) *http.Request { return s.direct(&a) }}
+}
+
+// s3Routes has S3, S3 Control and websites. TestAttacks checks that each operation has a sample.
+func (s *frugalSite) s3Routes() (routes []*route) {
+	headers := s.inSource("gateway/*.go", `"((?:[Xx]-[Aa]mz|[Xx]-[Mm]inio|If|Content|Access-Control)-[\w-]*\w|Range)"`)
+	parameters := s.inSource("gateway/op_list*.go", `(?:query|q)\.\w+\("([\w-]+)"`)
+	for _, sm := range s.samples() {
+		in := inputsFor(sm.ask).head().parameters().elements()
+		path, _, _ := strings.Cut(sm.target, "?")
+		if sm.op != "PutObject" && sm.op != "UploadPart" { // these store any body
+			in.bodies()
+		}
+		if strings.Count(path, "/") > 1 || sm.host != "" || sm.op == "CreateBucket" || sm.op == "PutBucketAcl" {
+			in.headers(headers...)
+		}
+		if strings.HasPrefix(sm.op, "List") && !strings.HasSuffix(sm.op, "Configurations") {
+			in.parameters(parameters...)
+		}
+		if strings.HasPrefix(sm.body, "{") {
+			in.add(hostileJSON([]string{`{"Statement":%}`, `{"Statement":{"Action":%}}`}, 19<<10), setBody)
+		}
+		r := s.route(sm.op, in)
+		if sm.op == "DeleteObjects" { // its reply repeats each key, and is streamed
+			r.budget = usualBudget
+			r.budget.reply += len("&quot;") * bigBody
+		}
+		routes = append(routes, r)
+	}
+	return routes
+}
+
+func (s *frugalSite) healthRoutes() (routes []*route) {
+	paths := append(s.inSource("gateway/request_route.go", `"(/-/[\w/]+)"`), "/")
+	for _, check := range s.inSource("gateway/op_health.go", `"(live|ready|cluster[/\w]*)"`) {
+		paths = append(paths, "/minio/health/"+check)
+	}
+	for _, path := range paths {
+		valid := ask{method: "GET", target: path, anonymous: true, header: []string{"Accept: text/html"}}
+		routes = append(routes, s.route(path, inputsFor(valid).head().parameters("maintenance").bodies()))
+	}
+	return routes
+}
+
+// formRoute returns a route of IAM or STS.
+func (s *frugalSite) formRoute(service string, form url.Values, more, lists []string) *route {
+	valid := ask{method: "POST", target: "/", body: form.Encode(), anonymous: true, header: []string{formType}}
+	long := map[string]string{}
+	for _, list := range lists {
+		long[list+" is long"] = valid.body + numberedTo("&"+list+".member.#=a#", smallBody)
+		long[list+" has many tags"] = valid.body +
+			numberedTo("&"+list+".member.#.Key=a#&"+list+".member.#.Value=b", smallBody)
+	}
+	in := inputsFor(valid).head().bodies().fields(smallBody, more...).add(maps.All(long), setBody)
+	r := s.route(form.Get("Action"), in)
+	r.request = func(a ask) *http.Request {
+		request := s.direct(&a)
+		if form.Has("WebIdentityToken") {
+			return request
+		}
+		err := signer().SignHTTP(s.t.Context(), credentials(&s.alice), request, hashOf(a.body), service, "us-east-1",
+			time.Now())
+		must.Succeed(s.t, err)
+		return request
+	}
+	r.prepare = s.makeEntities
+	return r
+}
+
+const (
+	formType     = "Content-Type: application/x-www-form-urlencoded"
+	allowS3      = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
+	trustAnybody = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"*"},` +
+		`"Action":"sts:*"}]}`
+)
+
+// makeEntities gives alice a user, a group, a role and a policy with the name "app", unless she
+// has them.
+func (s *frugalSite) makeEntities() {
+	for _, action := range []string{"CreateUser&UserName=app", "CreateGroup&GroupName=app",
+		"CreateRole&RoleName=app&AssumeRolePolicyDocument=" + url.QueryEscape(trustAnybody),
+		"CreatePolicy&PolicyName=app&PolicyDocument=" + url.QueryEscape(allowS3)} {
+		if got := s.do(s.signedFor("iam", "Action="+action)); got.status != 200 && got.status != 409 {
+			s.t.Fatalf("%s: %d %s", action, got.status, got.body)
+		}
+	}
+}
+
+func (s *frugalSite) arn(resource string) string {
+	return "arn:aws:iam::" + s.alice.ID.String() + ":" + resource
+}
+
+func (s *frugalSite) iamRoutes() (routes []*route) {
+	const source = "internal/iam/awsapi/*.go"
+	fields := s.inSource(source, `(?:required|optional|choice|flag|number|form\.Get|arn)\("(\w+)"`)
+	lists := s.inSource(source, `texts\("(\w+)"`)
+	for _, action := range awsapi.Actions() {
+		form := url.Values{"Action": {action}, "UserName": {"app"}, "GroupName": {"app"}, "RoleName": {"app"},
+			"PolicyName": {"app"}, "PolicyArn": {s.arn("policy/app")}, "PolicyDocument": {allowS3},
+			"AssumeRolePolicyDocument": {trustAnybody}}
+		routes = append(routes, s.formRoute("iam", form, fields, lists))
+	}
+	return routes
+}
+
+func (s *frugalSite) stsRoutes() (routes []*route) {
+	const source = "internal/iam/sts/*.go"
+	fields := s.inSource(source, `Form\.(?:Get|Has)\("(\w+)"\)`)
+	for _, action := range s.inSource(source, `case "((?:Get|Assume)\w+)"`) {
+		form := url.Values{"Action": {action}}
+		if strings.HasPrefix(action, "Assume") {
+			form.Set("RoleArn", s.arn("role/app"))
+			form.Set("RoleSessionName", "session")
+		}
+		if strings.Contains(action, "WebIdentity") {
+			form.Set("WebIdentityToken", "a.b.c")
+		}
+		routes = append(routes, s.formRoute("sts", form, fields, []string{"Tags", "TransitiveTagKeys"}))
+	}
+	return routes
+}
+
+func (s *frugalSite) minioRoutes() (routes []*route) {
+	const source = "internal/iam/minioapi/*.go"
+	parameters := s.inSource(source, `(?:query|q)(?:\.Get\(|\.Has\(|\[)"(\w+)"`)
+	places := placesOf(s.inSource(source, `json:"(\w+)`), `"user":"app","group":"app",`)
+	sealed := s.inSource(source, `"((?:PUT|POST) [\w/-]+)":.*sealedBody`)
+	for _, call := range append(s.inSource(source, `"((?:GET|PUT|POST|DELETE) [\w/-]+)":`), "GET trace") {
+		method, name, _ := strings.Cut(call, " ")
+		valid := ask{method: method, header: []string{"User-Agent: MinIO madmin-go/3"},
+			target: "/minio/admin/v3/" + name + "?accessKey=app&name=app&group=app&bucket=box&s3=true"}
+		in := inputsFor(valid).head().parameters(parameters...).bodies()
+		if method == "PUT" || method == "POST" {
+			in.add(hostileJSON(append(places, `{"Statement":%}`), smallBody), func(a *ask, doc string) {
+				a.body = doc
+				if slices.Contains(sealed, call) {
+					a.body = string(must.Get(envelope.Seal(s.alice.Keys[0].Secret, []byte(doc))))
+				}
+			})
+		}
+		r := s.route(call, in)
+		r.prepare = s.makeEntities
+		routes = append(routes, r)
+	}
+	s.bucket("box")
+	return routes
+}
+
+// apiSchema is a schema of the management API's OpenAPI document.
+type apiSchema struct {
+	Ref        string `json:"$ref"`
+	Items      *apiSchema
+	Properties map[string]*apiSchema
+}
+
+// places returns a place for the value of a schema, and for each value in it.
+func (s *apiSchema) places(all map[string]*apiSchema) []string {
+	if s.Ref != "" {
+		s = all[filepath.Base(s.Ref)]
+	}
+	places := []string{"%"}
+	if s.Items != nil {
+		for _, inner := range s.Items.places(all) {
+			places = append(places, "["+inner+"]")
+		}
+	}
+	for name, property := range s.Properties {
+		for _, inner := range property.places(all) {
+			places = append(places, `{"`+name+`":`+inner+"}")
+		}
+	}
+	return places
+}
+
+var pathVariable = regexp.MustCompile(`\{[\w$]+\}`)
+
+// pathWith fills the variables of a path with values by their names, and the others with "app".
+func pathWith(path string, values map[string]string) string {
+	return pathVariable.ReplaceAllStringFunc(strings.TrimSuffix(path, "{$}"), func(variable string) string {
+		return cmp.Or(values[strings.Trim(variable, "{}")], "app")
+	})
+}
+
+// managementRoutes has each operation for an operator, and for a customer, who may only trace.
+func (s *frugalSite) managementRoutes() (routes []*route) {
+	var api struct {
+		Components struct{ Schemas map[string]*apiSchema }
+		Paths      map[string]map[string]struct {
+			Parameters  []struct{ Name, In string }
+			RequestBody struct {
+				Content map[string]struct{ Schema *apiSchema }
+			}
+		}
+	}
+	document := s.want(200, "", ask{method: "GET", target: admin.Prefix + "/openapi.json", who: &s.root})
+	must.Succeed(s.t, json.Unmarshal([]byte(document.body), &api))
+	s.bucket("box")
+	values := map[string]string{"id": s.bob.ID.String(), "user": s.bob.ID.String(), "bucket": "box"}
+	for _, path := range slices.Sorted(maps.Keys(api.Paths)) {
+		for method, operation := range api.Paths[path] {
+			valid := ask{method: strings.ToUpper(method), target: admin.Prefix + pathWith(path, values), who: &s.root,
+				header: []string{"Content-Type: application/json"}}
+			in := inputsFor(valid).head().bodies()
+			for _, p := range operation.Parameters {
+				if p.In == "query" {
+					in.parameters(p.Name)
+				} else if p.In == "header" {
+					in.headers(p.Name)
+				}
+			}
+			r := s.route(valid.method+" "+path, in)
+			for _, content := range operation.RequestBody.Content {
+				places := content.Schema.places(api.Components.Schemas)
+				if path != "/apply" {
+					in.add(hostileJSON(places, 7<<10, 22<<10, midBody), setBody)
+					continue
+				}
+				r.budget = serialBudget
+				in.add(hostileJSON(places, 7<<10), setBody)
+				in.add(hostileJSON([]string{`{"account":{"users":%}}`}, 190<<10, 290<<10, bigBody), setBody)
+			}
+			routes = append(routes, r, s.asCustomer(r.name, valid, path != admin.RequestsPath))
+		}
+	}
+	return append(deletionsLast(routes), s.traceOfFullLog(100, usualBudget), s.traceOfFullLog(10_000, serialBudget))
+}
+
+// traceOfFullLog returns the trace of a customer whose failed requests fill the gateway's memory.
+func (s *frugalSite) traceOfFullLog(limit int, most budget) *route {
+	query := map[string]string{"all requests": fmt.Sprintf(`{"limit":%d}`, limit)}
+	valid := ask{method: "POST", target: admin.Prefix + admin.RequestsPath, who: &s.carol}
+	r := s.route(fmt.Sprint("a trace of up to ", limit), inputsFor(valid).add(maps.All(query), setBody))
+	r.budget = most
+	r.prepare = func() {
+		sender := requests.Sender{AccountID: requests.ID(s.carol.ID), UserID: requests.ID(s.carol.ID)}
+		for i := range 20_000 {
+			s.requests.Add(&requests.Request{ID: fmt.Sprintf("%032x", i), Time: time.Now(), Status: 404, Sender: sender,
+				Key: repeatTo("<", 200)})
+		}
+	}
+	return r
+}
+
+// asCustomer returns a route of the operators with the keys of a customer.
+func (s *frugalSite) asCustomer(name string, valid ask, refused bool) *route {
+	valid.who = &s.carol
+	r := s.route(name+" of a customer", inputsFor(valid).head().bodies())
+	r.refused = refused
+	return r
+}
+
+func deletionsLast(routes []*route) []*route {
+	slices.SortStableFunc(routes, func(a, b *route) int { return strings.Compare(b.name[:1], a.name[:1]) })
+	return routes
+}
+
+func (s *frugalSite) legacyRoutes() (routes []*route) {
+	parameters := s.inSource("gateway/admin/*.go", `q\.(?:get|has|Lookup)\("([\w-]+)"`)
+	for _, resource := range s.inSource("gateway/admin/legacy.go", `"(ostor-\w+)":`) {
+		for _, method := range []string{"GET", "PUT", "POST", "DELETE"} {
+			valid := ask{method: method, target: "/?" + resource, who: &s.root}
+			in := inputsFor(valid).head().bodies().parameters(parameters...)
+			name := method + " ?" + resource
+			routes = append(routes, s.route(name, in), s.asCustomer(name, valid, true))
+		}
+	}
+	return deletionsLast(routes)
+}

@@ -1,0 +1,233 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"ostor/internal/testkit/longtest"
+)
+
+// budget is what one request may cost. docs/reference/security.md promises these limits.
+type budget struct {
+	memory    uint64 // in use at the same time, besides the body
+	allocated uint64 // in total, which stands for the CPU time
+	reply     int
+}
+
+var (
+	usualBudget = budget{memory: mostMerged, allocated: mostAllocated, reply: 256 << 10}
+	// largeBudget is for the few routes whose valid input lists thousands of things.
+	largeBudget = budget{memory: 16 << 20, allocated: 64 << 20, reply: 8 << 20}
+	// serialBudget is for the requests of which a gateway works on only a few at a time.
+	serialBudget = budget{memory: 64 << 20, allocated: 256 << 20, reply: 24 << 20}
+)
+
+// mostOfPage bounds a reply that shows what is stored, such as a page of the audit log.
+const mostOfPage = 1 << 20
+
+// memoryCap ends the process of TestFrugal, so that a wasteful route cannot exhaust the machine.
+const memoryCap = 512 << 20
+
+// TestFrugal sends oversized, nested and repeated input to each route that a customer or a limited
+// administrator can reach, and holds each request to its budget. It takes the routes from the
+// tables of the product (frugal_routes_test.go), so it covers a new route by itself.
+//
+// It runs in a process of its own, whose garbage collector stops the world. So the memory in use is
+// exact after each collection, and no other test adds to it.
+func TestFrugal(t *testing.T) {
+	longtest.Only(t, "sends tens of thousands of large requests")
+	const exact = "gcstoptheworld=1"
+	if os.Getenv("GODEBUG") != exact {
+		t.Parallel()
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFrugal$", "-test.v")
+		child.Env = append(os.Environ(), "GODEBUG="+exact)
+		out, err := child.CombinedOutput()
+		if err != nil || !strings.Contains(string(out), "--- PASS: TestFrugal ") {
+			t.Errorf("%v\n%s", err, out)
+		}
+		return
+	}
+	debug.SetGCPercent(400) // collections take most of the time
+	watchHeap(new(gcMark))
+	for _, api := range frugalAPIs {
+		t.Run(api.name, func(t *testing.T) {
+			routes := api.routes(newFrugalSite(t))
+			if len(routes) < api.atLeast {
+				t.Fatalf("found only %d routes", len(routes))
+			}
+			requests := 0
+			for _, r := range routes {
+				requests += r.try(t)
+			}
+			t.Logf("%d requests to %d routes", requests, len(routes))
+		})
+	}
+}
+
+// route is a request, with the inputs that replace its parts.
+type route struct {
+	name    string
+	prepare func() // makes what the request needs, which an earlier route may have deleted
+	inputs  func(yield func(input) bool)
+	request func(ask) *http.Request
+	handler http.Handler
+	budget  budget // zero = usualBudget
+	refused bool   // the caller is refused, so nothing may read the body
+}
+
+// input is a request with one hostile part.
+type input struct {
+	name string
+	ask
+}
+
+// try sends the inputs of a route, and returns their number. It stops after a few failures.
+func (r *route) try(t *testing.T) (requests int) {
+	if r.prepare != nil {
+		r.prepare()
+	}
+	failures := 0
+	for in := range r.inputs {
+		requests++
+		excess := r.excess(&in)
+		// What the servers do in the background can only add to a cost, so it is measured again.
+		for try := 1; try < mostTries && excess != ""; try++ {
+			excess = r.excess(&in)
+		}
+		if excess == "" {
+			continue
+		}
+		t.Errorf("%s, %s: %s", r.name, in.name, excess)
+		if failures++; failures == 3 {
+			break
+		}
+	}
+	return requests
+}
+
+// excess sends a request, and says how it has exceeded its budget.
+func (r *route) excess(in *input) string {
+	most := cmp.Or(r.budget, usualBudget)
+	body := uint64(len(in.body))
+	request := r.request(in.ask)
+	before := heapMetric("/gc/heap/allocs:bytes")
+	got := r.serve(request)
+	allocated := heapMetric("/gc/heap/allocs:bytes") - before
+	if in.method == http.MethodGet && got.status == http.StatusOK {
+		most.reply = max(most.reply, mostOfPage)
+	}
+	switch {
+	case got.status == http.StatusInternalServerError:
+		return "status 500: " + got.beginning
+	case got.size > most.reply:
+		return fmt.Sprintf("status %d with a reply of %d KiB", got.status, got.size>>10)
+	case r.refused && got.status == http.StatusForbidden && got.read > 0:
+		return fmt.Sprintf("%d bytes of the body were read before the refusal", got.read)
+	case allocated > most.allocated:
+		return fmt.Sprintf("status %d after allocating %d KiB", got.status, allocated>>10)
+	case allocated <= most.memory+body: // so it cannot have used more at a time
+		return ""
+	}
+	request = r.request(in.ask)
+	if used := peakOf(most.memory/8, func() { r.serve(request) }); used > most.memory+body {
+		return fmt.Sprintf("status %d after using %d KiB besides the body", got.status, (used-body)>>10)
+	}
+	runtime.KeepAlive(in)
+	return ""
+}
+
+// countedReply is a client that keeps only the beginning of a reply. It leaves an endless reply.
+type countedReply struct {
+	header       http.Header
+	status, size int
+	beginning    string
+	read         int // of the request's body
+	leave        context.CancelFunc
+}
+
+func (r *route) serve(request *http.Request) *countedReply {
+	ctx, leave := context.WithCancel(request.Context())
+	defer leave()
+	w := &countedReply{header: http.Header{}, status: http.StatusOK, leave: leave}
+	request = request.WithContext(ctx)
+	request.Body = countedBody{request.Body, &w.read}
+	r.handler.ServeHTTP(w, request)
+	for name, values := range w.header {
+		w.size += len(name) + len(strings.Join(values, ""))
+	}
+	return w
+}
+
+func (w *countedReply) Header() http.Header    { return w.header }
+func (w *countedReply) WriteHeader(status int) { w.status = status }
+
+func (w *countedReply) Write(p []byte) (int, error) {
+	if w.size == 0 {
+		w.beginning = string(p[:min(len(p), 300)])
+	}
+	w.size += len(p)
+	return len(p), nil
+}
+
+func (w *countedReply) Flush() {
+	if w.header.Get("Content-Type") == "text/event-stream" {
+		w.leave()
+	}
+}
+
+type countedBody struct {
+	io.ReadCloser
+	read *int
+}
+
+func (b countedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	*b.read += n
+	return n, err
+}
+
+func heapMetric(name string) uint64 {
+	sample := []metrics.Sample{{Name: name}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+// heapPeak is the most memory that was in use after a collection.
+var heapPeak atomic.Uint64
+
+type gcMark struct{ _ *int }
+
+// watchHeap updates heapPeak after each collection, and enforces memoryCap.
+func watchHeap(mark *gcMark) {
+	live := heapMetric("/gc/heap/live:bytes")
+	if live > memoryCap {
+		debug.SetTraceback("all") // it shows the route
+		panic(fmt.Sprintf("%d MiB of memory are in use", live>>20))
+	}
+	if live > heapPeak.Load() {
+		heapPeak.Store(live)
+	}
+	runtime.SetFinalizer(mark, watchHeap)
+}
+
+// peakOf returns the most memory that f uses at a time. It collects garbage whenever the heap has
+// grown by step bytes, or by a hundredth if that is more.
+func peakOf(step uint64, f func()) uint64 {
+	inUse() // the first collection leaves what is in pools
+	base := inUse()
+	defer debug.SetGCPercent(debug.SetGCPercent(max(int(100*step/base), 1)))
+	heapPeak.Store(base)
+	f()
+	return heapPeak.Load() - base
+}
