@@ -41,7 +41,7 @@ func bucketName(text string) string {
 // may name no bucket, which the next request then says.
 func findBucket(ctx context.Context, c *client, text string) (string, error) {
 	name := bucketName(text)
-	if id, err := cluster.ParseID(text); err != nil || cluster.BucketID(id).String() != text {
+	if !isID(text) {
 		return name, nil
 	}
 	_, err := call[admin.Bucket](ctx, c, "GET", "/buckets/"+name, nil)
@@ -57,6 +57,12 @@ func findBucket(ctx context.Context, c *client, text string) (string, error) {
 		return nil
 	})
 	return name, err
+}
+
+// isID reports whether a text is the id of a bucket or a user, as ostor prints it.
+func isID(text string) bool {
+	id, err := cluster.ParseID(text)
+	return err == nil && cluster.BucketID(id).String() == text
 }
 
 // isMissing reports whether an error says that something does not exist. A client in this process

@@ -13,7 +13,6 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/internal/cli"
-	"ostor/internal/cluster"
 )
 
 func queryUsage(open opener) *cobra.Command {
@@ -71,7 +70,7 @@ func (s *subcommand) userIDOrDeleted(ctx context.Context, c *client) (string, er
 // because 0.5.0 kept none for the accounts that it deleted.
 func historyOwner(ctx context.Context, c *client, text string) (string, error) {
 	w, err := findAccountOrDeleted(ctx, c, text)
-	if id, notID := cluster.ParseID(text); isMissing(err) && notID == nil && cluster.UserID(id).String() == text {
+	if isMissing(err) && isID(text) {
 		return text, nil
 	}
 	return w.ID, err
