@@ -287,9 +287,10 @@ func (s *frugalSite) managementRoutes() (routes []*route) {
 				header: []string{"Content-Type: application/json"}}
 			in := inputsFor(valid).head().bodies()
 			for _, p := range operation.Parameters {
-				if p.In == "query" {
+				switch p.In {
+				case "query":
 					in.parameters(p.Name)
-				} else if p.In == "header" {
+				case "header":
 					in.headers(p.Name)
 				}
 			}
