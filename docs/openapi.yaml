@@ -1354,13 +1354,13 @@ components:
           description: Name of an inline policy or a group, or ARN of an attached policy.
           type: string
         kind:
-          description: key, account, user, role, group, policy, oidc-provider, bucket, operator-group, target, setting or defaults.
+          description: key, account, user, role, group, policy, oidc-provider, bucket, object, operator-group, target, setting or defaults.
           type: string
         name:
           description: The id, if the name is not known.
           type: string
         owner:
-          description: "The account. For a key: its holder."
+          description: "The account. For a key: its holder. For an object: its bucket."
           type: string
         parentKey:
           description: "If accessKey is temporary: the key that it stems from."
@@ -1371,6 +1371,9 @@ components:
         time:
           format: date-time
           type: string
+        version:
+          description: Of an object, unless it is the current one.
+          type: string
       required:
         - kind
         - change
@@ -1380,7 +1383,7 @@ components:
     Leftovers:
       properties:
         items:
-          description: Keys first, and then the rest by time.
+          description: Keys first, then other changes by time, and last objects.
           items:
             $ref: "#/components/schemas/Leftover"
           type: array
@@ -2210,6 +2213,9 @@ components:
         keep:
           description: The next query of this watch gets these requests again.
           type: boolean
+        lasting:
+          description: Only requests with this field.
+          type: boolean
         limit:
           description: Only the newest so many; 0 = 1000.
           format: int64
@@ -2286,6 +2292,9 @@ components:
         key:
           description: For a listing, its prefix.
           type: string
+        lasting:
+          description: It has made a bucket, or given an object an ACL or a lock.
+          type: boolean
         message:
           description: What the client was told.
           type: string
@@ -4875,7 +4884,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
-      summary: List what an access key has left behind. It reads the whole audit log.
+      summary: List what an access key has left behind. It searches the audit log and all access logs.
   /names:
     get:
       description: It needs the action admin:ListAccounts.

@@ -38,6 +38,7 @@ func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 	if c.op != nil && c.op.class == classList && c.key == "" {
 		e.Key, e.Lists = c.query.get("prefix"), true
 	}
+	e.Lasting = !failed && c.outlastsKey()
 	if c.copied != nil {
 		e.Source = c.copied.bucket + "/" + c.copied.key
 	}
@@ -52,6 +53,22 @@ func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 	if logged {
 		g.logAccess(c, &e)
 	}
+}
+
+// outlastsKey reports whether a request makes a bucket, or gives an object an ACL or a lock. ostor
+// key leftovers looks for these requests, because the audit log lacks them.
+func (c *call) outlastsKey() bool {
+	if c.op == nil || c.op.class == classGet {
+		return false
+	}
+	switch c.op.name {
+	case "CreateBucket", "PutObjectAcl", "PutObjectRetention", "PutObjectLegalHold":
+		return true
+	case "PutObject", "PostObject", "CopyObject", "CreateMultipartUpload":
+		h := c.r.Header
+		return c.sharesBucket() || len(h["X-Amz-Object-Lock-Mode"]) > 0 || len(h["X-Amz-Object-Lock-Legal-Hold"]) > 0
+	}
+	return false
 }
 
 // calledFor returns what a request asks of an API that counts as one operation, or "". It leaves

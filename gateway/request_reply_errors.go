@@ -110,7 +110,7 @@ func (c *call) fail(err error) {
 		if c.op == legacyManagement {
 			legacy = c.query
 		}
-		c.g.plane.AuditRefused(c.planeRequest(), legacy)
+		c.g.plane.AuditRefused(c.planeRequest(), legacy, c.tracedSender())
 	}
 	if c.w.begun() {
 		c.cut = true

@@ -36,20 +36,21 @@ type KeyEvent struct {
 
 // Leftovers is what an access key has left behind.
 type Leftovers struct {
-	Items    []Leftover `json:"items" doc:"Keys first, and then the rest by time."`
+	Items    []Leftover `json:"items" doc:"Keys first, then other changes by time, and last objects."`
 	Keys     []string   `json:"keys" doc:"The key, and all keys that stem from it, also deleted ones."`
 	Warnings []string   `json:"warnings" doc:"Why the list may be incomplete."`
 }
 
 // Leftover is a change that still shows in the store.
 type Leftover struct {
-	Kind  string `json:"kind"`
-	Name  string `json:"name,omitempty" doc:"The id, if the name is not known."`
-	ID    string `json:"id,omitempty" doc:"For a key: of its holder."`
-	ARN   string `json:"arn,omitempty" doc:"Of an entity of IAM that exists."`
-	Owner string `json:"owner,omitempty" doc:"The account. For a key: its holder."`
-	Part  string `json:"part,omitempty" doc:"Such as policy or lifecycle. Missing: the whole thing."`
-	Item  string `json:"item,omitempty" doc:"Name of an inline policy or a group, or ARN of an attached policy."`
+	Kind    string `json:"kind"`
+	Name    string `json:"name,omitempty" doc:"The id, if the name is not known."`
+	ID      string `json:"id,omitempty" doc:"For a key: of its holder."`
+	ARN     string `json:"arn,omitempty" doc:"Of an entity of IAM that exists."`
+	Owner   string `json:"owner,omitempty" doc:"The account. For a key: its holder. For an object: its bucket."`
+	Part    string `json:"part,omitempty" doc:"Such as policy or lifecycle. Missing: the whole thing."`
+	Item    string `json:"item,omitempty" doc:"Name of an inline policy or a group, or ARN of an attached policy."`
+	Version string `json:"version,omitempty" doc:"Of an object, unless it is the current one."`
 
 	Change       string `json:"change" enum:"made,changed,removed"`
 	ChangedSince bool   `json:"changedSince,omitempty" doc:"Somebody else has changed it later."`
@@ -70,7 +71,7 @@ func (m *Manager) registerKeyPast(api huma.API) {
 			return &struct{ Body KeyHistory }{h}, err
 		})
 	operation(api, "list-leftovers", http.MethodGet, "/keys/{key}/leftovers",
-		"List what an access key has left behind. It reads the whole audit log.", http.StatusOK,
+		"List what an access key has left behind. It searches the audit log and all access logs.", http.StatusOK,
 		func(ctx context.Context, in *struct {
 			KeyName
 			From time.Time `query:"from" doc:"Only what the key has done since this time."`
@@ -223,7 +224,8 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 	if p.damage != nil {
 		warn("The audit log is damaged, or somebody has edited it: see ostor ctl audit --verify")
 	}
-	return l, nil
+	err = p.addFromAccessLogs(&l, since)
+	return l, err
 }
 
 // describe gives an item the names that people know.

@@ -107,8 +107,8 @@ var details = map[string]map[string]string{
 		"action": "An operationId of this document, such as change-user. If state is refused: the method and the path.",
 	},
 	"Leftover": {
-		"kind": "key, account, user, role, group, policy, oidc-provider, bucket, operator-group, target, setting or " +
-			"defaults.",
+		"kind": "key, account, user, role, group, policy, oidc-provider, bucket, object, operator-group, target, " +
+			"setting or defaults.",
 	},
 	"AuditPage": {
 		"next": "If there may be more: the value of after for the next page. Also a page without entries can have " +

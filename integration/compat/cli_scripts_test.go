@@ -279,6 +279,12 @@ func cliNouns(s *cliSession) {
 			s.shape(line)
 		}
 	}
+	if s.has("ostor key disable") {
+		s.vars["KEY"] = s.shape("ostor account create leak@example.com").field("accessKey")
+		for _, verb := range []string{"disable", "enable", "leftovers", "replace"} {
+			s.shape("ostor key " + verb + " $KEY")
+		}
+	}
 	s.send("GET", "/missing/key", "")
 	s.await("ostor trace --since 1h --bucket missing", "NoSuchBucket", 1)
 	s.shape("ostor trace --since 1h --bucket missing", "status", "code", "operation", "bucket", "key")

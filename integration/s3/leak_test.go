@@ -199,6 +199,22 @@ func TestDisabledKeyEndsTransfers(t *testing.T) {
 	}
 }
 
+// TestAuditHidesUnknownKeys puts a secret key wherever an access key belongs.
+func TestAuditHidesUnknownKeys(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	keys := credentials(&s.root)
+	secret, path := keys.SecretAccessKey, "/users/"+s.alice.ID.String()+"/keys/"
+	s.callWith(aws.Credentials{AccessKeyID: secret, SecretAccessKey: keys.AccessKeyID}, "s3",
+		ask{method: "GET", target: admin.Prefix + "/users"})
+	s.do(ask{method: "DELETE", target: admin.Prefix + path + secret})
+	manage[any](s, 404, "PATCH", path+secret, `{"disabled":true}`)
+	page, got := manage[admin.AuditPage](s, 200, "GET", "/audit", "")
+	if len(page.Entries) != 3 || strings.Contains(got.body, secret) || strings.Count(got.body, secret[:4]+"...") != 3 {
+		t.Errorf("the audit log has %s", got.body)
+	}
+}
+
 // leftBy returns a line for each thing that a key has left behind.
 func (s *site) leftBy(key string) (lines []string) {
 	s.t.Helper()
@@ -209,7 +225,7 @@ func (s *site) leftBy(key string) (lines []string) {
 		}
 		lines = append(lines, strings.Join(strings.Fields(l.Change+" "+l.Kind+" "+l.Name+" "+l.Part+" "+l.Item), " "))
 	}
-	if len(found.Warnings) > 0 {
+	if len(found.Warnings) != 1 || !strings.Contains(found.Warnings[0], "No access log") {
 		s.t.Errorf("warnings: %q", found.Warnings)
 	}
 	slices.Sort(lines)

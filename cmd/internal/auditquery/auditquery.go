@@ -59,7 +59,19 @@ func (q Query) matches(e *audit.Entry) bool {
 	case q.Subject == "" || isAbout(e, q.Subject):
 		return true
 	}
-	return slices.ContainsFunc(q.About, func(w admin.Who) bool { return isAbout(e, w.ID) || hasARN(e, w) })
+	return slices.ContainsFunc(q.About, func(w admin.Who) bool {
+		return isAbout(e, w.ID) || hasARN(e, w) || affects(e, w.ID)
+	})
+}
+
+// affects also finds a user in a large change, whose subject is shortened.
+func affects(e *audit.Entry, id string) bool {
+	for i := range e.Effects {
+		if e.Effects[i].ID == id {
+			return true
+		}
+	}
+	return false
 }
 
 // hasARN reports whether an entry has the ARN of a user. Changes through IAM have ARNs in place of

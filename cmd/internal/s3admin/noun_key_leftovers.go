@@ -35,7 +35,8 @@ func keyLeftovers(open opener) *cobra.Command {
 		`leftovers lists the keys, users, roles, policies, settings of buckets and other things that an
 access key has made, changed or removed, and that nobody has put right since. It includes the work
 of the key's temporary keys, and of all keys, users and roles that stem from it. The key may be
-deleted. Nothing is changed.
+deleted. New buckets, and the ACLs and locks of objects, are found only through the access log.
+Nothing is changed.
 
 Each item has a command that shows it, or one that removes it. Check an item before you remove it,
 because the key's rightful owner may have made it. The commands that begin with aws need a key of
@@ -110,7 +111,9 @@ func (l *leftover) sentence(key string) string {
 		words = []string{map[string]string{"made": "disabled", "removed": "enabled"}[l.Change], "the"}
 	}
 	words = append(words, nounOf(l.Kind), l.Name)
-	if l.Owner != "" {
+	if l.Kind == "object" {
+		words = append(words, "in", l.Owner)
+	} else if l.Owner != "" {
 		words = append(words, "of", l.Owner)
 	}
 	text := strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
@@ -161,6 +164,10 @@ var commandsByPart = map[string]commands{
 	"user membership": {"aws iam list-groups-for-user --user-name=NAME",
 		"aws iam remove-user-from-group --user-name=NAME --group-name=ITEM"},
 
+	"object acl":        {awsS3("get-object-acl"), awsS3("put-object-acl") + " --acl private"},
+	"object retention":  {awsS3("get-object-retention"), ""},
+	"object legal-hold": {awsS3("get-object-legal-hold"), awsS3("put-object-legal-hold") + " --legal-hold Status=OFF"},
+
 	"bucket":     {"ostor bucket show NAME", "ostor bucket delete NAME"},
 	"bucket acl": {awsS3("get-bucket-acl"), awsS3("put-bucket-acl") + " --acl private"},
 	"bucket events": {awsS3("get-bucket-notification-configuration"),
@@ -207,6 +214,12 @@ func withCommands(found *admin.Leftover) leftover {
 	name := cli.Quote(l.Name)
 	if l.Kind == "key" && strings.HasPrefix(l.Name, "-") { // an intruder chooses names
 		name = "-- " + name
+	}
+	if l.Kind == "object" {
+		name = cli.Quote(l.Owner) + " --key=" + name
+	}
+	if l.Version != "" {
+		name += " --version-id=" + cli.Quote(l.Version)
 	}
 	variables := strings.NewReplacer("NAME", name, "ITEM", cli.Quote(l.Item), "ARN", cli.Quote(l.ARN),
 		"KIND", cli.Quote(l.Kind), "ID", cli.Quote(l.ID), "SIGNER", cli.Quote(l.AccessKey))

@@ -114,7 +114,7 @@ var nounSteps = [][2]string{
 	{"key show no-such-key", `Error: nobody has the access key "no-such-key": see ostor key list`},
 	{"key disable ASIA0000000000000000", `Error: .*a temporary key ends with the key that it stems from`},
 	{"key leftovers no-such-key", `Error: .*the audit log does not know it`},
-	{"key leftovers off-key --since 7d", `^Nothing was found`},
+	{"key leftovers off-key --since 7d", `^Nothing was found.*Warning: No access log was searched`},
 	{"key create web --access-key=-a/b? --key-set odd --expires never", `access key +-a/b\?\n$`},
 	{"key create web --access-key leaked --key-set odd --expires 2100-01-02T03:04Z", `expires +2100-01-02 03:04 UTC`},
 	{"key disable leaked", `^The key leaked is disabled.\n$`},

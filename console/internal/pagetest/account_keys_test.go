@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/gateway/admin"
 	"ostor/gateway/audit"
 	"ostor/gateway/sigv4"
 	"ostor/internal/iam"
@@ -131,6 +132,45 @@ func TestLifeOfKey(t *testing.T) {
 	wantStatus(t, access, secret, 200, "GET", "", "")
 	owner.must("Key revoked", keysURL, "do", "revoke", "key", access)
 	wantStatus(t, access, secret, 403, "GET", "", "")
+}
+
+// TestOperatorDisablesKey ends a session, which does not come back with its key.
+func TestOperatorDisablesKey(t *testing.T) {
+	t.Parallel()
+	owner, _, _ := newCustomer(t, "leak")
+	access, secret := owner.makeKey(keysURL, keyForm("access", "all")...)
+	thief := signedIn(t, access, secret)
+	for _, disabled := range []bool{true, false} {
+		setKeyDisabled(t, access, disabled)
+		if _, page := thief.get(keysURL); strings.Contains(page, access) {
+			t.Errorf("disabled %t: the session goes on", disabled)
+		}
+		if disabled {
+			owner.shows(keysURL, "disabled by the operator")
+		}
+	}
+	signedIn(t, access, secret).shows(keysURL, access)
+}
+
+// setKeyDisabled calls the management API of the console's gateway, which then follows at once.
+func setKeyDisabled(t *testing.T, key string, disabled bool) {
+	t.Helper()
+	id, err := accounts.FindKey(t.Context(), key)
+	must.Succeed(t, err)
+	send := func(r *http.Request) (*http.Response, error) {
+		var err error
+		if r.URL, err = url.Parse(server.Endpoint + r.URL.Path); err != nil {
+			return nil, err
+		}
+		r.Host = r.URL.Host
+		if err := sigv4.Sign(r, server.AccessKey, server.SecretKey, "us-east-1", time.Now()); err != nil {
+			return nil, err
+		}
+		return testhttp.Client.Do(r)
+	}
+	_, _, err = admin.Call[struct{}](t.Context(), send, "PATCH", "/users/"+id.String()+"/keys/"+key, "",
+		admin.KeyState{Disabled: disabled})
+	must.Succeed(t, err)
 }
 
 func TestUserMakesOwnKeys(t *testing.T) {

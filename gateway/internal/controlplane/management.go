@@ -12,6 +12,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
+	"ostor/internal/observe/requests"
 )
 
 // ErrNoSigV2 is the answer of S3 where it accepts only signature version 4.
@@ -38,7 +39,7 @@ func (a *APIs) Manage(r *Request, note func(error)) error {
 	a.Manager.Handler().ServeHTTP(r.Reply, inner)
 	switch {
 	case admin.IsRefusal(cause):
-		a.AuditRefused(r, nil)
+		a.AuditRefused(r, nil, requests.Sender{})
 		note(accessDenied(cause))
 	case cause != nil && admin.StatusOf(cause) >= http.StatusInternalServerError:
 		note(cause)
@@ -59,8 +60,8 @@ func (r *Request) managementContext() (context.Context, error) {
 }
 
 // AuditRefused stores that a request to the management API was refused. q is nil except for a
-// legacy request.
-func (a *APIs) AuditRefused(r *Request, q Query) {
+// legacy request. If the signature is not valid, sender has its key as logs may show it.
+func (a *APIs) AuditRefused(r *Request, q Query, sender requests.Sender) {
 	if a.Manager == nil || a.Manager.Audit == nil {
 		return
 	}
@@ -69,6 +70,9 @@ func (a *APIs) AuditRefused(r *Request, q Query) {
 		target += "?" + LegacyResource(q)
 	}
 	e := r.AuditEntry()
+	if r.Sig == nil {
+		e.AccessKey, e.ParentKey = sender.AccessKey, sender.ParentKey
+	}
 	e.Action = fmt.Sprintf("%.10s %.256s", r.HTTP.Method, target)
 	a.Manager.Audit.Refuse(r.HTTP.Context(), e)
 }

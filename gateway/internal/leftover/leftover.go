@@ -46,6 +46,7 @@ type Trail struct {
 	// Incomplete says that there are more than [MaxSpots] changed spots. Keys are never left out.
 	Incomplete bool
 
+	key   string
 	ways  map[way]time.Time // from when their changes count
 	grown bool              // ways has changed
 	spots map[footprint.Spot]*Item
@@ -76,7 +77,7 @@ const (
 
 // Follow returns the changes of an access key since a time.
 func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
-	t := &Trail{ways: map[way]time.Time{}}
+	t := &Trail{key: accessKey, ways: map[way]time.Time{}}
 	t.open(way{key: accessKey}, since)
 	// If clocks differ, a new key appears in the log before the change that has made it. So the log
 	// is read again until no way is added.
@@ -157,15 +158,15 @@ func opens(e *footprint.Effect) (way, bool) {
 	return way{user: e.ID}, isPrincipal && e.Part == ""
 }
 
-// Keys returns the access key and all keys that stem from it, in alphabetical order.
+// Keys returns the access key, and then all keys that stem from it.
 func (t *Trail) Keys() (keys []string) {
 	for w := range t.ways {
-		if w.key != "" {
+		if w.key != "" && w.key != t.key {
 			keys = append(keys, w.key)
 		}
 	}
 	slices.Sort(keys)
-	return keys
+	return append([]string{t.key}, keys...)
 }
 
 // Left returns the changes that still show in the store. Keys come first, because they are the most

@@ -43,6 +43,9 @@ func (r *Register) Add(e *audit.Entry) {
 	if r.entities == nil {
 		r.entities, r.keys = map[string]*Entity{}, map[string]*Key{}
 	}
+	if e.State == audit.Refused { // anybody can name any key
+		return
+	}
 	if signer := cmp.Or(e.ParentKey, e.AccessKey); signer != "" && r.keys[signer] == nil {
 		r.keys[signer] = &Key{}
 	}

@@ -37,6 +37,7 @@ const (
 	prefixField      = "prefix"
 	sourceField      = "source"
 	refusedField     = "refused"
+	lastingField     = "lasting"
 	watchField       = "watch"
 	firstByteField   = "first_byte"
 )
@@ -50,7 +51,7 @@ const (
 )
 
 // maxFields is the most that AppendFields appends.
-const maxFields = 26
+const maxFields = 27
 
 // AppendFields appends the fields of the line, without secrets.
 func (e *Entry) AppendFields(fields []slog.Attr) []slog.Attr {
@@ -88,6 +89,9 @@ func (e *Entry) AppendFields(fields []slog.Attr) []slog.Attr {
 	fields = appendText(fields, sourceField, chosen(e.Source, MaxName+maxWord))
 	if e.Refused > 0 {
 		fields = append(fields, slog.Int(refusedField, e.Refused))
+	}
+	if e.Lasting {
+		fields = append(fields, slog.Bool(lastingField, true))
 	}
 	if e.Watches {
 		fields = append(fields, slog.Bool(watchField, true))

@@ -99,6 +99,8 @@ func (l *line) set(name, value string) bool {
 		l.AccessKey, l.hasKey = value, true
 	case prefixField:
 		l.Key, l.Lists = value, true
+	case lastingField:
+		l.Lasting = value == "true"
 	case watchField:
 		l.Watches = value == "true"
 	default:

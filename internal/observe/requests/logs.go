@@ -174,5 +174,8 @@ func (s *Selector) Words() (lists [][]string) {
 	if s.Bucket != "" {
 		lists = append(lists, []string{s.Bucket})
 	}
+	if s.Lasting {
+		lists = append(lists, []string{"lasting"})
+	}
 	return lists
 }

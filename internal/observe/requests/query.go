@@ -44,6 +44,7 @@ type Filter struct {
 	Operation string        `json:"operation,omitempty" maxLength:"64" doc:"Such as GetObject."`
 	Statuses  []string      `json:"statuses,omitempty" maxItems:"16" doc:"Any of these: 403, 5xx or AccessDenied."`
 	Failed    bool          `json:"failed,omitempty"`
+	Lasting   bool          `json:"lasting,omitempty" doc:"Only requests with this field."`
 	AtLeast   time.Duration `json:"atLeast,omitempty" minimum:"0" doc:"Nanoseconds of the duration."`
 }
 
@@ -128,6 +129,7 @@ func (m *matcher) matches(r *Request) bool {
 	case !m.scope.sees(r),
 		r.Duration < m.AtLeast,
 		m.Failed && !r.Failed(),
+		m.Lasting && !r.Lasting,
 		m.Bucket != "" && r.Bucket != m.Bucket,
 		!strings.HasPrefix(r.Key, m.Prefix),
 		m.ID != "" && !strings.EqualFold(r.ID, m.ID),

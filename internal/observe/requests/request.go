@@ -33,6 +33,7 @@ type Request struct {
 	Source    string `json:"source,omitempty" doc:"Of a copy, as BUCKET/KEY."`
 	Received  int64  `json:"received" doc:"Bytes of the request's body."`
 	Sent      int64  `json:"sent" doc:"Bytes of the reply's body."`
+	Lasting   bool   `json:"lasting,omitempty" doc:"It has made a bucket, or given an object an ACL or a lock."`
 
 	Sender
 	Client string `json:"client,omitempty" doc:"Address of the client."`

@@ -84,7 +84,12 @@ func (s *Search) HasLogs() bool { return len(s.logs) > 0 }
 
 // Caveats returns sentences about what a finished search cannot know: how far back the logs reach,
 // and whose log is missing. They do not repeat Silent.
-func (s *Search) Caveats() (notes []string) {
+func (s *Search) Caveats() []string { return s.notes(true) }
+
+// Gaps is Caveats without the sentences that say that the logs reach far enough.
+func (s *Search) Gaps() []string { return s.notes(false) }
+
+func (s *Search) notes(withReach bool) (notes []string) {
 	logs := slices.SortedFunc(maps.Values(s.logs), func(a, b LogReach) int {
 		return cmp.Or(b.Since.Compare(a.Since), strings.Compare(a.Host, b.Host))
 	})
@@ -98,6 +103,7 @@ func (s *Search) Caveats() (notes []string) {
 		switch {
 		case l.Since.After(s.since):
 			notes = append(notes, fmt.Sprintf("%s reaches back only to %s.", name, since))
+		case !withReach:
 		case len(logs) == 1:
 			notes = append(notes, fmt.Sprintf("%s reaches back to %s.", name, since))
 		case i == 0:
