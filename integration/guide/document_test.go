@@ -25,6 +25,7 @@ var pages = []string{
 	"sizing.md",
 	"monitoring.md",
 	"denied.md",
+	"leaked-key.md",
 	"slow.md",
 	"reference/metrics.md",
 	"proxy.md",

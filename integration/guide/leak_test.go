@@ -1,0 +1,92 @@
+//go:build linux
+
+package guide
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/integration/internal/transcript"
+)
+
+const publicPolicy = `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
+	`"Resource":"arn:aws:s3:::invoices/*"}]}`
+
+// TestLeakedKey follows docs/leaked-key.md on the first of three hosts. The thief has used the
+// gateways of the other two.
+func TestLeakedKey(t *testing.T) {
+	t.Parallel()
+	if !has(t, "aws", "awscli") {
+		return
+	}
+	s := newSite(t, 3)
+	s.Set("access-log", "/var/lib/ostor/access.log")
+	s.Start(1, 1)
+	first, second, third := s.Hosts[0], s.Hosts[1], s.Hosts[2]
+	leaked := s.CreateUser("shop@example.com").Keys
+	first.Run("ostor bucket create invoices --account shop@example.com")
+
+	first.Client().As(leaked).Put("/invoices/2026.pdf", "paid")
+	second.Client().As(leaked).Get("/invoices/2026.pdf")
+	var made harness.Keys
+	out := second.Run(awsOf(second, leaked) + " iam create-access-key --output text " +
+		"--query 'AccessKey.[AccessKeyId,SecretAccessKey]'")
+	if _, err := fmt.Sscan(out, &made.AccessKey, &made.SecretKey); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	third.Client().As(made).Want(204, harness.Request{Method: "PUT", URL: "/invoices?policy", Body: publicPolicy})
+
+	s.reader.Fill("dfba449974ed67d22EM1", leaked.AccessKey).Fill("dfba449974ed67d2Q7ZK", made.AccessKey)
+	s.do(steps(t, "leaked-key.md", "Stop the key")...)
+	s.awaitStatus(leaked, 403)
+	if out, err := third.Try(awsOf(third, made) + " iam update-access-key --status Active --access-key-id " +
+		leaked.AccessKey + " 2>&1"); err == nil || !strings.Contains(out, "The operator has disabled") {
+		t.Errorf("the thief enables the key: %v\n%s", err, out)
+	}
+	s.reader.Await(steps(t, "leaked-key.md", "See what it did")...)
+	s.do(steps(t, "leaked-key.md", "Find what it has left behind")...)
+	s.awaitStatus(made, 403)
+	s.do(transcript.Step{Prompt: "$",
+		Command: `aws() { command aws --region us-east-1 --endpoint-url ` + first.Endpoint() + ` "$@"; }`})
+	fresh := harness.UserIn(t, s.do(steps(t, "leaked-key.md", "Give a new key")...)).Keys
+	s.awaitStatus(fresh, 200)
+	s.awaitStatus(leaked, 403)
+	s.checkSharedObject(fresh)
+}
+
+// checkSharedObject shares an object through the third host. The first host finds it, and the
+// command that it prints puts it right.
+func (s *site) checkSharedObject(k harness.Keys) {
+	s.t.Helper()
+	s.Hosts[2].Client().As(k).Put("/invoices/-an%20offer", "", "X-Amz-Acl: public-read")
+	list := "ostor key leftovers " + k.AccessKey + " --since 1h"
+	var remove string
+	rig.Wait.Until(s.t, "the shared object", func() bool {
+		_, rest, found := strings.Cut(s.Hosts[0].Run(list), "remove:  aws s3api put-object-acl")
+		remove, _, _ = strings.Cut(rest, "\n")
+		return found
+	})
+	s.Hosts[0].Run(awsOf(s.Hosts[0], k) + " s3api put-object-acl" + remove)
+	if out := s.Hosts[0].Run(list); strings.Contains(out, "offer") {
+		s.t.Errorf("the object is private again, but:\n%s", out)
+	}
+}
+
+func awsOf(h *rig.Host, k harness.Keys) string {
+	return fmt.Sprintf("AWS_EC2_METADATA_DISABLED=true AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s aws "+
+		"--region us-east-1 --endpoint-url %s", k.AccessKey, k.SecretKey, h.Endpoint())
+}
+
+// awaitStatus waits until each gateway answers a download with a status.
+func (s *site) awaitStatus(k harness.Keys, status int) {
+	s.t.Helper()
+	for _, h := range s.Hosts {
+		rig.Wait.For(s.t, fmt.Sprint("status ", status, " from ", h.Name), func() error {
+			_, err := h.Client().As(k).Try(status, harness.Request{Method: "GET", URL: "/invoices/2026.pdf"})
+			return err
+		})
+	}
+}
