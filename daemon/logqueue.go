@@ -16,8 +16,8 @@ import (
 // logQueue collects the lines of the access log, and writes them in a goroutine of its own. So a
 // request makes no system call for its line, and a file system that hangs stops no request.
 //
-// A slow file system holds up requests when the queue is full, and loses nothing. If the queue stays
-// full for logPatience, lines are dropped until it moves again.
+// A slow file system holds up requests when the queue is full, and loses nothing. If the queue
+// stays full for logPatience, lines are dropped until it moves again.
 type logQueue struct {
 	path     string
 	log      *slog.Logger
@@ -43,10 +43,17 @@ const accessLogJob = "access-log"
 
 const (
 	logQueueBytes = 4 << 20
-	logBatchBytes = 128 << 10             // are written at once
-	logDelay      = 50 * time.Millisecond // for which fewer bytes wait; a killed gateway loses these
+	logBatchBytes = 1 << 20 // are written without delay
 	logPatience   = time.Second
 	logHangs      = 5 * time.Second // a write that takes so long counts as trouble
+)
+
+// Lines wait for more lines, and a killed gateway loses those that wait. A write wakes threads and
+// costs as much as several requests, so a gateway with many lines waits longer.
+const (
+	logDelay     = 50 * time.Millisecond
+	busyLogDelay = 500 * time.Millisecond
+	busyLogBytes = 8 << 10 // of the last write
 )
 
 // newLogQueue writes to the result of open, which may take any time.
@@ -137,6 +144,10 @@ func (q *logQueue) drain(file io.WriteCloser) error {
 	var spare []byte
 	for {
 		spare = q.writeRound(file, spare)
+		delay := logDelay
+		if len(spare) >= busyLogBytes {
+			delay = busyLogDelay
+		}
 		select {
 		case <-q.begun:
 		case <-q.closing:
@@ -144,14 +155,14 @@ func (q *logQueue) drain(file io.WriteCloser) error {
 			return file.Close()
 		}
 		select {
-		case <-time.After(logDelay):
+		case <-time.After(delay):
 		case <-q.urgent:
 		case <-q.closing:
 		}
 	}
 }
 
-// writeRound writes the lines that wait. It gives the queue a spare buffer, and returns the next.
+// writeRound writes the lines that wait. It gives the queue a spare buffer, and returns the lines.
 func (q *logQueue) writeRound(file io.Writer, spare []byte) []byte {
 	q.mu.Lock()
 	lines, lost, failure := q.waiting, q.lost, q.failure
@@ -167,9 +178,6 @@ func (q *logQueue) writeRound(file io.Writer, spare []byte) []byte {
 	q.rounds++
 	close(q.written)
 	q.written = make(chan struct{})
-	if cap(lines) > 4*logBatchBytes { // it has grown while the file system was slow
-		return nil
-	}
 	return lines
 }
 

@@ -27,7 +27,7 @@ func (g *Gateway) logAccess(c *call, e *accesslog.Entry) {
 	}
 	if g.recorder.accessLog != nil {
 		ctx := context.Background() // write the record also when the client left
-		g.recorder.accessLog.LogAttrs(ctx, slog.LevelInfo, accesslog.RequestMessage, e.AppendFields(nil)...)
+		g.recorder.accessLog.LogAttrs(ctx, slog.LevelInfo, accesslog.RequestMessage, e.Fields()...)
 	}
 }
 

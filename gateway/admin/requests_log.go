@@ -43,7 +43,8 @@ func (m *Manager) namedAccount(ctx context.Context, q *requests.Question) (reque
 		address, err := m.Accounts.Email(ctx, cluster.UserID(q.Scope.Account))
 		return requests.Sender{Account: address, AccountID: q.Scope.Account}, err
 	}
-	// The user may be deleted, so only the account is looked up: in ACCOUNT, ACCOUNT/NAME or NAME@ACCOUNT.
+	// The user may be deleted, so only the account is looked up. The text has the form ACCOUNT,
+	// ACCOUNT/NAME or NAME@ACCOUNT.
 	text := q.Query.User
 	_, afterName, _ := strings.Cut(text, "@")
 	for _, address := range []string{text, text[:max(strings.LastIndex(text, "/"), 0)], afterName} {

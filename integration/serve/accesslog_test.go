@@ -75,7 +75,8 @@ func temporaryKeys(t *testing.T, s *rig.Store, keys harness.Keys) harness.Keys {
 		} `xml:"GetSessionTokenResult>Credentials"`
 	}
 	must.Succeed(t, xml.Unmarshal([]byte(reply.Body), &doc))
-	return harness.Keys{AccessKey: doc.Keys.ID, SecretKey: doc.Keys.SecretAccessKey, SessionToken: doc.Keys.SessionToken}
+	return harness.Keys{AccessKey: doc.Keys.ID, SecretKey: doc.Keys.SecretAccessKey,
+		SessionToken: doc.Keys.SessionToken}
 }
 
 // TestWhatAKeyDid uses a key in every way, deletes it, kills the server, and finds all of that.
@@ -144,7 +145,8 @@ func useKey(t *testing.T, s *rig.Store, keys harness.Keys) []string {
 	sendForm(t, s, keys, "iam", "Action=ListUsers&Version=2010-05-08")
 
 	presign := s3.NewPresignClient(c.SDK())
-	get, err := presign.PresignGetObject(t.Context(), &s3.GetObjectInput{Bucket: aws.String("box"), Key: aws.String("a")})
+	get, err := presign.PresignGetObject(t.Context(),
+		&s3.GetObjectInput{Bucket: aws.String("box"), Key: aws.String("a")})
 	must.Succeed(t, err)
 	sendRaw(t, s, "GET", get.URL, "")
 	sendRaw(t, s, "GET", s.Endpoint+"/box/v2?AWSAccessKeyId="+keys.AccessKey+
@@ -194,7 +196,8 @@ func TestAccessLogsOfHosts(t *testing.T) {
 		}
 		return nil
 	})
-	agent := two.Start("ostor-agentd", one.Dir, "--gateway", gateways[2], "--access-log-size", "1", "--access-log", "off")
+	agent := two.Start("ostor-agentd", one.Dir, "--gateway", gateways[2],
+		"--access-log-size", "1", "--access-log", "off")
 	keys := one.CreateUser("ada@example.com").Keys
 	for i, address := range gateways {
 		rig.Wait.For(t, "a gateway", func() error { return harness.Accepts(address) })

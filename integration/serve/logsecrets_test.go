@@ -77,7 +77,7 @@ func TestNoOutputHasSecrets(t *testing.T) {
 	s.CreateUser(lastKey + "@example.com")
 	for name, read := range map[string]func() string{
 		"the access log": func() string { return harness.ReadFile(t, s.Path("access.log")) },
-		"ostor trace":    func() string { return s.Run("ostor", "trace", "--since", "1h", "--json", "--limit", "9999") },
+		"ostor trace":    func() string { return s.Run("ostor", "trace", "--since", "1h", "--json", "--limit=9999") },
 		"the audit log":  func() string { return s.Run("ostor-ctl", "audit", "--json") },
 		"mc admin trace": minIO.String,
 		"the events":     events.String,
@@ -175,7 +175,8 @@ func sendSecrets(t *testing.T, s *rig.Store) []string {
 		must.Succeed(t, err)
 	}
 	sendForm(t, s, swapped, "iam", "Action=ListUsers&Version=2010-05-08")
-	sendForm(t, s, harness.Keys{}, "sts", "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&WebIdentityToken="+misplaced)
+	sendForm(t, s, harness.Keys{}, "sts",
+		"Action=AssumeRoleWithWebIdentity&Version=2011-06-15&WebIdentityToken="+misplaced)
 	sendUpload(t, s, map[string]string{"key": "form", "AWSAccessKeyId": misplaced, "policy": "e30=",
 		"signature": misplaced, "x-amz-security-token": misplaced})
 	sendRaw(t, s, "POST", s.Console+"/login", "access-key="+misplaced+"&secret-key="+s.Keys.AccessKey,

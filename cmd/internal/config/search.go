@@ -17,7 +17,7 @@ import (
 const (
 	mainFile  = "ostor.yaml"
 	dropInDir = "conf.d"
-	// clusterFile has what ostor cluster has chosen for this host. The operator's files win over it.
+	// clusterFile has what ostor cluster has chosen for this host. Edited files win over it.
 	clusterFile = "cluster-defaults.yaml"
 	// packageFile has what the package has chosen for a new installation. An upgrade does not write
 	// it, and all other files win over it.

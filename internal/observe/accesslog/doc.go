@@ -15,10 +15,11 @@
 //
 //     Why: objects would take the room of deleted lines, until nothing of the log is left.
 //
-//  4. One call of [Search] reads a bounded number of bytes, and returns where to go on. The place is
-//     a position in a file, and not a time.
+//  4. One call of [Search] reads a bounded number of bytes, and returns where to go on. The place
+//     is a position in a file, and not a time.
 //
-//     Why: customers can search too. Lines of several gateways are not exactly in the order of time.
+//     Why: customers can search too. And the lines of several gateways are not exactly in the order
+//     of time.
 //
 //  5. A search says how far back the log reaches, and how many lines it has lost.
 //

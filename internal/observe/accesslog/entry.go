@@ -50,65 +50,63 @@ const (
 	maxWord   = 128
 )
 
-// maxFields is the most that AppendFields appends.
-const maxFields = 27
+// Fields returns the fields of the line for a logger of package slog.
+func (e *Entry) Fields() []slog.Attr {
+	to := encoder{form: asAttrs}
+	e.encode(&to)
+	return to.attrs
+}
 
-// AppendFields appends the fields of the line, without secrets.
-func (e *Entry) AppendFields(fields []slog.Attr) []slog.Attr {
+// encode adds the fields of the line, without secrets.
+func (e *Entry) encode(to *encoder) {
 	key, prefix := e.Key, ""
 	if e.Lists {
 		key, prefix = "", e.Key
 	}
-	fields = appendText(fields, logkey.Trace, e.TraceID)
-	fields = append(fields,
-		slog.String(logkey.RequestID, e.ID),
-		slog.String(logkey.Addr, e.Client),
-		slog.String(logkey.User, e.Signer),
-		slog.String(logkey.Operation, e.Operation),
-		slog.String(logkey.Method, chosen(e.Method, maxMethod)),
-		slog.String(logkey.Bucket, chosen(e.Bucket, MaxName)),
-		slog.String(logkey.Key, chosen(key, MaxName)),
-		slog.Int(logkey.Status, e.Status),
-		slog.String(logkey.Code, e.Code),
-		slog.Int64(logkey.Bytes, e.Sent),
-		slog.Int64(logkey.Received, e.Received),
-		slog.Duration(logkey.Duration, e.Duration),
-		slog.String(logkey.Agent, chosen(e.Agent, MaxAgent)),
-		slog.String(accessKeyField, e.AccessKey))
-	fields = appendText(fields, parentKeyField, e.ParentKey)
-	fields = appendText(fields, fingerprintField, e.Fingerprint)
+	to.optional(logkey.Trace, e.TraceID)
+	to.word(logkey.RequestID, e.ID)
+	to.text(logkey.Addr, e.Client)
+	to.word(logkey.User, e.Signer)
+	to.word(logkey.Operation, e.Operation)
+	to.text(logkey.Method, chosen(e.Method, maxMethod))
+	to.text(logkey.Bucket, chosen(e.Bucket, MaxName))
+	to.text(logkey.Key, chosen(key, MaxName))
+	to.number(logkey.Status, int64(e.Status))
+	to.text(logkey.Code, e.Code)
+	to.number(logkey.Bytes, e.Sent)
+	to.number(logkey.Received, e.Received)
+	to.duration(logkey.Duration, e.Duration)
+	to.text(logkey.Agent, chosen(e.Agent, MaxAgent))
+	to.text(accessKeyField, e.AccessKey)
+	to.optional(parentKeyField, e.ParentKey)
+	to.optional(fingerprintField, e.Fingerprint)
 	if e.AccountID != 0 {
-		fields = append(fields, slog.String(accountField, e.AccountID.String()))
+		to.id(accountField, e.AccountID)
 	}
 	if e.Signer == "" && e.UserID != 0 {
-		fields = append(fields, slog.String(keyUserField, e.UserID.String()))
+		to.id(keyUserField, e.UserID)
 	}
-	fields = appendText(fields, userNameField, e.User)
-	fields = appendText(fields, callField, chosen(e.Call, maxWord))
-	fields = appendText(fields, prefixField, chosen(prefix, MaxName))
-	fields = appendText(fields, sourceField, chosen(e.Source, MaxName+maxWord))
+	to.optional(userNameField, e.User)
+	to.optional(callField, chosen(e.Call, maxWord))
+	to.optional(prefixField, chosen(prefix, MaxName))
+	to.optional(sourceField, chosen(e.Source, MaxName+maxWord))
 	if e.Refused > 0 {
-		fields = append(fields, slog.Int(refusedField, e.Refused))
+		to.number(refusedField, int64(e.Refused))
 	}
 	if e.Lasting {
-		fields = append(fields, slog.Bool(lastingField, true))
+		to.flag(lastingField)
 	}
 	if e.Watches {
-		fields = append(fields, slog.Bool(watchField, true))
+		to.flag(watchField)
 	}
-	return append(fields, slog.Duration(firstByteField, e.FirstByte))
-}
-
-// appendText leaves an empty field out.
-func appendText(fields []slog.Attr, name, text string) []slog.Attr {
-	if text == "" {
-		return fields
-	}
-	return append(fields, slog.String(name, text))
+	to.duration(firstByteField, e.FirstByte)
 }
 
 // chosen returns a text of the client without secrets, and with at most so many bytes.
 func chosen(text string, most int) string {
+	if text == "" {
+		return ""
+	}
 	text = redact.Text(text)
 	return text[:min(len(text), most)]
 }

@@ -46,7 +46,7 @@ func FuzzLine(f *testing.F) {
 				h = slog.NewJSONHandler(escape.Writer(&want), nil)
 			}
 			r := slog.NewRecord(noon, slog.LevelInfo, RequestMessage, 0)
-			r.AddAttrs(append(e.AppendFields(nil), slog.String("volume", "0100000000000001"))...)
+			r.AddAttrs(append(e.Fields(), slog.String("volume", "0100000000000001"))...)
 			must.Succeed(t, h.Handle(t.Context(), r))
 			if got.String() != want.String() && !strings.Contains(text, "\x7f") { // slog does not quote that one
 				t.Errorf("got  %swant %s", &got, &want)
@@ -98,7 +98,7 @@ func BenchmarkLine(b *testing.B) {
 	b.Run("slog", func(b *testing.B) {
 		log := slog.New(slog.NewTextHandler(escape.Writer(io.Discard), nil))
 		for b.Loop() {
-			log.LogAttrs(b.Context(), slog.LevelInfo, RequestMessage, e.AppendFields(make([]slog.Attr, 0, maxFields))...)
+			log.LogAttrs(b.Context(), slog.LevelInfo, RequestMessage, e.Fields()...)
 		}
 	})
 	b.Run("own", func(b *testing.B) {

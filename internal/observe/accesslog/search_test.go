@@ -215,7 +215,8 @@ func TestPageOfCustomerIsCheap(t *testing.T) {
 		s.scope = requests.Scope{Account: tc.account}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		a, err := s.ask(t.Context(), &requests.Query{Log: true, Limit: 10000, Filter: requests.Filter{Prefix: tc.prefix}})
+		q := requests.Query{Log: true, Limit: requests.MaxLimit, Filter: requests.Filter{Prefix: tc.prefix}}
+		a, err := s.ask(t.Context(), &q)
 		runtime.ReadMemStats(&after)
 		must.Succeed(t, err)
 		info, err := os.Stat(s.path)

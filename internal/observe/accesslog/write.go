@@ -2,6 +2,8 @@ package accesslog
 
 import (
 	"bytes"
+	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"io"
 	"log/slog"
@@ -21,79 +23,152 @@ import (
 // their time (BenchmarkLine). It is safe for concurrent use if its destination is.
 type Writer struct {
 	to     io.Writer
-	json   bool
+	form   form
 	volume string
 }
 
 // NewWriter returns the writer for a gateway of a volume. Each line is one write.
-func NewWriter(to io.Writer, asJSON bool, volume uint64) *Writer {
-	return &Writer{to: to, json: asJSON, volume: requests.ID(volume).String()}
+func NewWriter(to io.Writer, isJSON bool, volume uint64) *Writer {
+	return &Writer{to: to, form: formOf(isJSON), volume: requests.ID(volume).String()}
 }
 
-var lineBuffers = sync.Pool{New: func() any { return new([]byte) }}
+var encoders = sync.Pool{New: func() any { return new(encoder) }}
 
 // Add writes the line of a request that has just ended. It does not keep e.
 func (w *Writer) Add(e *Entry) {
-	var room [maxFields + 1]slog.Attr
-	fields := append(e.AppendFields(room[:0]), slog.String(logkey.Volume, w.volume))
-	line := lineBuffers.Get().(*[]byte)
-	*line = appendLine((*line)[:0], w.json, e.Time.Add(e.Duration), slog.LevelInfo, RequestMessage, fields)
-	_, _ = w.to.Write(*line) // a request does not fail because of its line
-	lineBuffers.Put(line)
+	to := encoders.Get().(*encoder)
+	to.begin(w.form, e.Time.Add(e.Duration))
+	to.word(slog.LevelKey, "INFO")
+	to.word(slog.MessageKey, RequestMessage)
+	e.encode(to)
+	to.word(logkey.Volume, w.volume)
+	_, _ = w.to.Write(to.end()) // a request does not fail because of its line
+	encoders.Put(to)
 }
 
 // LostLine returns the line which says that a number of lines before it are missing.
-func LostLine(asJSON bool, now time.Time, count int64) []byte {
-	return appendLine(nil, asJSON, now, slog.LevelWarn, lostMessage, []slog.Attr{slog.Int64(logkey.Count, count)})
+func LostLine(isJSON bool, now time.Time, count int64) []byte {
+	var to encoder
+	to.begin(formOf(isJSON), now)
+	to.word(slog.LevelKey, "WARN")
+	to.text(slog.MessageKey, lostMessage)
+	to.number(logkey.Count, count)
+	return to.end()
 }
 
-func appendLine(b []byte, asJSON bool, at time.Time, level slog.Level, message string, fields []slog.Attr) []byte {
-	if asJSON {
-		return appendJSONLine(b, at, level, message, fields)
+// form is what an encoder makes of fields.
+type form int
+
+const (
+	asText form = iota
+	asJSON
+	asAttrs
+)
+
+func formOf(isJSON bool) form {
+	if isJSON {
+		return asJSON
 	}
-	b = appendMillis(append(b, "time="...), at)
-	b = append(append(b, " level="...), level.String()...)
-	b = appendWord(append(b, " msg="...), message)
-	for i := range fields {
-		v := fields[i].Value
-		b = append(append(append(b, ' '), fields[i].Key...), '=')
-		switch v.Kind() {
-		case slog.KindString:
-			b = appendWord(b, v.String())
-		case slog.KindDuration:
-			b = append(b, v.Duration().String()...)
-		default:
-			b = appendPlain(b, v)
-		}
-	}
-	return append(b, '\n')
+	return asText
 }
 
-func appendJSONLine(b []byte, at time.Time, level slog.Level, message string, fields []slog.Attr) []byte {
-	b = at.AppendFormat(append(b, `{"time":"`...), time.RFC3339Nano)
-	b = append(append(b, `","level":"`...), level.String()...)
-	b = appendJSONString(append(b, `","msg":`...), message)
-	for i := range fields {
-		v := fields[i].Value
-		b = append(append(append(b, `,"`...), fields[i].Key...), `":`...)
-		switch v.Kind() {
-		case slog.KindString:
-			b = appendJSONString(b, v.String())
-		case slog.KindDuration:
-			b = strconv.AppendInt(b, int64(v.Duration()), 10)
-		default:
-			b = appendPlain(b, v)
-		}
-	}
-	return append(b, "}\n"...)
+// encoder collects the fields of one line.
+type encoder struct {
+	form  form
+	line  []byte
+	attrs []slog.Attr
 }
 
-// appendPlain appends a number or a switch.
-func appendPlain(b []byte, v slog.Value) []byte {
-	if v.Kind() == slog.KindBool {
-		return strconv.AppendBool(b, v.Bool())
+func (e *encoder) begin(f form, at time.Time) {
+	e.form = f
+	if f == asJSON {
+		e.line = append(at.AppendFormat(append(e.line[:0], `{"time":"`...), time.RFC3339Nano), '"')
+	} else {
+		e.line = appendMillis(append(e.line[:0], "time="...), at)
 	}
-	return strconv.AppendInt(b, v.Int64(), 10)
+}
+
+func (e *encoder) end() []byte {
+	if e.form == asJSON {
+		e.line = append(e.line, '}')
+	}
+	e.line = append(e.line, '\n')
+	return e.line
+}
+
+// named returns the line up to the value of a new field.
+func (e *encoder) named(name string) []byte {
+	if e.form == asJSON {
+		return append(append(append(e.line, ',', '"'), name...), '"', ':')
+	}
+	return append(append(append(e.line, ' '), name...), '=')
+}
+
+func (e *encoder) text(name, value string) {
+	switch e.form {
+	case asText:
+		e.line = appendWord(e.named(name), value)
+	case asJSON:
+		e.line = appendJSONString(e.named(name), value)
+	case asAttrs:
+		e.attrs = append(e.attrs, slog.String(name, value))
+	}
+}
+
+// optional leaves an empty field out.
+func (e *encoder) optional(name, value string) {
+	if value != "" {
+		e.text(name, value)
+	}
+}
+
+// word adds a text that ostor has chosen, and that needs no escapes.
+func (e *encoder) word(name, value string) {
+	switch {
+	case e.form == asAttrs || value == "":
+		e.text(name, value)
+	case e.form == asJSON:
+		e.line = append(append(append(e.named(name), '"'), value...), '"')
+	default:
+		e.line = append(e.named(name), value...)
+	}
+}
+
+func (e *encoder) id(name string, id requests.ID) {
+	if e.form != asText {
+		e.word(name, id.String())
+		return
+	}
+	var number [8]byte
+	binary.BigEndian.PutUint64(number[:], uint64(id))
+	e.line = hex.AppendEncode(e.named(name), number[:])
+}
+
+func (e *encoder) number(name string, n int64) {
+	if e.form == asAttrs {
+		e.attrs = append(e.attrs, slog.Int64(name, n))
+	} else {
+		e.line = strconv.AppendInt(e.named(name), n, 10)
+	}
+}
+
+func (e *encoder) duration(name string, d time.Duration) {
+	switch e.form {
+	case asText:
+		e.line = append(e.named(name), d.String()...)
+	case asJSON:
+		e.number(name, int64(d))
+	case asAttrs:
+		e.attrs = append(e.attrs, slog.Duration(name, d))
+	}
+}
+
+func (e *encoder) flag(name string) {
+	if e.form == asAttrs {
+		e.attrs = append(e.attrs, slog.Bool(name, true))
+	} else {
+		e.line = append(e.named(name), "true"...)
+	}
 }
 
 // appendMillis appends a time with exactly three decimals. Package time is quick only for the

@@ -24,7 +24,7 @@ type Answer struct {
 	Files     []LogFile `json:"files,omitempty" hidden:"true"`
 	KnowsLogs bool      `json:"knowsLogs,omitempty" hidden:"true"`
 
-	// Full says that a gateway has no place for the watch. Clients get [ErrTooManyWatchers] instead.
+	// Full says that a gateway has no place for the watch. Clients get [ErrTooManyWatchers].
 	Full bool `json:"full,omitempty" hidden:"true"`
 }
 

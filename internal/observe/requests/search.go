@@ -20,7 +20,8 @@ type Ask func(context.Context, *Query) (Answer, error)
 // Search gets all past requests that fit a query, from the memory of the gateways and from the
 // access logs of the hosts. It asks for one page at a time:
 //
-//	s := requests.NewSearch(ask, requests.Query{Filter: requests.Filter{AccessKey: key}, Since: since})
+//	q := requests.Query{Filter: requests.Filter{AccessKey: key}, Since: since}
+//	s := requests.NewSearch(ask, q)
 //	for s.More() {
 //		page, err := s.Next(ctx)
 //		...
