@@ -114,7 +114,7 @@ func (s *search) walk(ctx context.Context, parts []part, from requests.Position)
 				return none, err
 			}
 			if s.isFull() || s.left.read <= 0 || ctx.Err() != nil {
-				return requests.Position{File: p.id, Offset: end}, nil
+				return requests.Position{File: p.id, Offset: end}, nil //nolint:nilerr // the page ends early
 			}
 		}
 	}
