@@ -23,7 +23,7 @@ import (
 type bodyBounds struct{ bytes, values int }
 
 var (
-	usualBody = bodyBounds{bytes: 256 << 10, values: 4000}
+	usualBody = bodyBounds{bytes: 128 << 10, values: 4000}
 	applyBody = bodyBounds{bytes: MaxBodyBytes, values: 100_000} // it describes a whole account
 )
 

@@ -16,12 +16,12 @@ func TestBounds(t *testing.T) {
 	api := New(Options{}).Handler()
 	statuses := func(n int) string { return `{"statuses":[1` + strings.Repeat(",1", n) + "]}" }
 	for _, c := range []struct{ target, body, want string }{
-		{RequestsPath, statuses(500_000), "more than 256 KiB"},
+		{RequestsPath, statuses(500_000), "more than 128 KiB"},
 		{RequestsPath, statuses(50_000), "more than 4000 values"},
-		{RequestsPath, strings.Join(strings.Split(statuses(50_000), ""), "\x00") + "\x00", "more than 4000 values"},
+		{RequestsPath, strings.Join(strings.Split(statuses(20_000), ""), "\x00") + "\x00", "more than 4000 values"},
 		{RequestsPath, statuses(3000), "the first 20 of 3002 mistakes"},
 		{RequestsPath, strings.Repeat("[", 1000), "nested more than 32 levels"},
-		{RequestsPath, `{"` + strings.Repeat("a", 200_000) + `":1}`, "unexpected property"},
+		{RequestsPath, `{"` + strings.Repeat("a", 100_000) + `":1}`, "unexpected property"},
 		{RequestsPath + "?" + strings.Repeat("a&", 1000), "{}", "more than 200 parameters"},
 		{applyPath, statuses(500_000), "more than 100000 values"},
 		{applyPath, statuses(50_000), "unexpected property"},

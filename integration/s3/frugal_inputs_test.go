@@ -16,7 +16,7 @@ import (
 const (
 	headSize  = 30 << 10 // the HTTP server refuses a request line and headers of more than 32 KiB
 	smallBody = 60 << 10
-	midBody   = 250 << 10
+	midBody   = 125 << 10
 	bigBody   = 1000 << 10
 	hugeBody  = 9 << 20
 )

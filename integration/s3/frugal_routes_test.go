@@ -342,7 +342,7 @@ func deletionsLast(routes []*route) []*route {
 
 func (s *frugalSite) legacyRoutes() (routes []*route) {
 	parameters := s.inSource("gateway/admin/*.go", `q\.(?:get|has|Lookup)\("([\w-]+)"`)
-	for _, resource := range s.inSource("gateway/admin/legacy.go", `"(ostor-\w+)":`) {
+	for _, resource := range s.inSource("gateway/admin/*.go", `"(ostor-[a-z]+)":`) {
 		for _, method := range []string{"GET", "PUT", "POST", "DELETE"} {
 			valid := ask{method: method, target: "/?" + resource, who: &s.root}
 			in := inputsFor(valid).head().bodies().parameters(parameters...)
