@@ -280,7 +280,7 @@ func cliNouns(s *cliSession) {
 		}
 	}
 	if s.has("ostor key disable") {
-		s.vars["KEY"] = s.shape("ostor account create leak@example.com").field("accessKey")
+		s.vars["KEY"] = s.withJSON().shape("ostor account create leak@example.com").field("accessKey")
 		for _, verb := range []string{"disable", "enable", "leftovers", "replace"} {
 			s.shape("ostor key " + verb + " $KEY")
 		}
