@@ -25,7 +25,7 @@ type visit struct {
 
 	account *admin.User // the root user of the account in the operator's address; nil = none
 
-	shownUser string                          // the id of the user or role of that account whom the page shows; "" = see subject
+	shownUser string                          // the id of the user or role whom the page shows; "" = see subject
 	rights    map[string][]adminpolicy.Action // of an administrator with limits: see mayFor
 }
 

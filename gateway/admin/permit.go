@@ -83,14 +83,16 @@ func permitted(ctx context.Context, about subject) ([]adminpolicy.Action, error)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(adminpolicy.Actions(), func(a adminpolicy.Action) bool { return !caller.May(a, target) }), nil
+	isRefused := func(a adminpolicy.Action) bool { return !caller.May(a, target) }
+	return slices.DeleteFunc(adminpolicy.Actions(), isRefused), nil
 }
 
 // SessionIn returns the caller's session in any account. It asks the caller's policies for each
 // change.
 func (m *Manager) SessionIn(ctx context.Context, id cluster.UserID) *iam.Session {
 	who, _ := ctx.Value(callerKey{}).(audit.Entry)
-	return m.Tenants.AsAdministrator(id, who, func(a adminpolicy.Action) error { return m.permit(ctx, m.aboutUser(id), a) })
+	permit := func(a adminpolicy.Action) error { return m.permit(ctx, m.aboutUser(id), a) }
+	return m.Tenants.AsAdministrator(id, who, permit)
 }
 
 // subject finds out what a request is about. It is a function because that takes calls to a name

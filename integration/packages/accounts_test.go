@@ -46,7 +46,7 @@ func TestAccountGuides(t *testing.T) {
 
 // followAdministration leaves out the usage for a bill, which integration/e2e follows.
 func followAdministration(m *machine) {
-	r := m.reader().MayFail("aws s3") // its output says whether it has failed
+	r := m.reader().MayFail("aws s3", "monitor bucket") // their output says whether they have failed
 	for _, section := range [][][]transcript.Step{
 		transcript.Read(m.t, "administration.md", "Create an account for a customer"),
 		transcript.Read(m.t, "administration.md", "Add a user for one bucket"),
@@ -54,6 +54,7 @@ func followAdministration(m *machine) {
 		transcript.Read(m.t, "administration.md", "Set a quota"),
 		transcript.Read(m.t, "administration.md", "Limit requests and bandwidth"),
 		transcript.Read(m.t, "administration.md", "Rotate an access key"),
+		transcript.Read(m.t, "administration.md", "Add administrators"),
 		transcript.Read(m.t, "administration.md", "Lock out or delete an account"),
 	} {
 		typeAndCheck(r, section)

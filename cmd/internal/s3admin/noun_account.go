@@ -193,7 +193,8 @@ an e-mail address that serves as the account's name. ostor sends no mail to it.
 
 `+rolesHelp,
 		"ostor account create "+exampleAccount+" --quota 1TB",
-		"ostor account create monitor@example.com --role read-only", "ostor account create ./data ops@example.com --system")
+		"ostor account create monitor@example.com --role read-only",
+		"ostor account create ./data ops@example.com --system")
 	system := v.Flags().Bool("system", false, "make a system account, which may manage all others")
 	wantedRoles := v.roleFlag()
 	quota := v.quotaFlag()

@@ -81,7 +81,8 @@ func TestLockedOutOperator(t *testing.T) {
 	must.Succeed(t, os.WriteFile(file,
 		[]byte(`{"Statement":{"Effect":"Allow","Action":["s3:*","admin:ListAcounts"],"Resource":"*"}}`), 0o600))
 	s.expect(t, operator,
-		"admin set-policy --who ops@example.com -f "+file, "admin:ListAcounts matches no action.*can no longer administer",
+		"admin set-policy --who ops@example.com -f "+file,
+		"admin:ListAcounts matches no action.*can no longer administer",
 		"account list", "Error: .*no policy of user ops@example.com allows it")
 	s.expect(t, nil,
 		"user explain ops@example.com admin:ListAccounts *", "^denied: admin:ListAccounts is refused",

@@ -17,8 +17,10 @@ import (
 )
 
 var (
-	linkInPage   = regexp.MustCompile(`<a [^>]*href="\./([^"]*)"`)
-	buttonInPage = regexp.MustCompile(`<button[^>]* (?:name="do" value|data-open)="([^"]+)"|<button class="primary">`)
+	linkInPage    = regexp.MustCompile(`<a [^>]*href="\./([^"]*)"`)
+	linkOfOthers  = regexp.MustCompile(`^(admin/(accounts/|operator-groups/|usage\?|audit\?)|buckets/|requests\?)`)
+	routeInSource = regexp.MustCompile(`"(GET|POST) (/admin[^"]*|/account/[a-z-]+)":`)
+	buttonInPage  = regexp.MustCompile(`<button[^>]* (?:name="do" value|data-open)="([^"]+)"|<button class="primary">`)
 )
 
 // customerWithAll makes an account with something of each kind, and returns its id.
@@ -43,7 +45,6 @@ func customerWithAll(t *testing.T, name string) string {
 // something. Each link on the way must work.
 func (b *browser) buttons(id, bucket string) (buttons []string) {
 	b.t.Helper()
-	const ofOthers = `^(admin/accounts/|admin/operator-groups/|admin/usage\?|admin/audit\?|buckets/|requests\?)|name=aws`
 	todo, found := []string{"", "admin/accounts/" + id}, map[string]bool{}
 	for i := 0; i < len(todo); i++ {
 		status, page := b.get("/" + todo[i])
@@ -56,7 +57,7 @@ func (b *browser) buttons(id, bucket string) (buttons []string) {
 		for _, link := range linkInPage.FindAllStringSubmatch(page, -1) {
 			to := html.UnescapeString(link[1])
 			isOurs := strings.Contains(to, id) && !strings.Contains(to, "name=aws") || to == "buckets/"+bucket
-			if (isOurs || !regexp.MustCompile(ofOthers).MatchString(to)) && !slices.Contains(todo, to) {
+			if (isOurs || !linkOfOthers.MatchString(to)) && !slices.Contains(todo, to) {
 				todo = append(todo, to)
 			}
 		}
@@ -81,7 +82,8 @@ func TestPagesOfRoles(t *testing.T) {
 		access, secret := newAccount(t, asAdmin(t), "email", role+"@example.com", "role", role)
 		b := signedIn(t, access, secret)
 		// Another test may have made an operator group, which adds a button.
-		got := slices.DeleteFunc(b.buttons(id, "of-roles"), func(do string) bool { return want != nil && do == "groups" })
+		got := b.buttons(id, "of-roles")
+		got = slices.DeleteFunc(got, func(do string) bool { return want != nil && do == "groups" })
 		if !slices.Equal(got, want) {
 			t.Errorf("%s has the buttons %q, want %q", role, got, want)
 		}
@@ -119,7 +121,7 @@ func TestEachPageNeedsAnAction(t *testing.T) {
 		must.Succeed(t, err)
 		source = append(source, text...)
 	}
-	routes := regexp.MustCompile(`"(GET|POST) (/admin[^"]*|/account/[a-z-]+)":`).FindAllStringSubmatch(string(source), -1)
+	routes := routeInSource.FindAllStringSubmatch(string(source), -1)
 	if len(routes) < 30 {
 		t.Fatalf("the source has only the routes %q", routes)
 	}
