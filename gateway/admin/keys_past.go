@@ -10,6 +10,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"ostor/gateway/account"
 	"ostor/gateway/audit"
 	"ostor/gateway/internal/footprint"
 	"ostor/gateway/internal/leftover"
@@ -126,7 +127,8 @@ func (p *past) holderOf(key string) (string, error) {
 	if k := p.known.Key(key); k != nil {
 		return k.Holder, nil
 	}
-	return "", fault.New(fault.NotFound, "nobody has the access key %q, and the audit log does not know it", key)
+	return "", fault.New(fault.NotFound, "nobody has the access key %q, and the audit log does not know it",
+		account.ShownKey(key))
 }
 
 // who returns the names of a user, also of a deleted one. An id stands for a name that is lost.
@@ -264,8 +266,8 @@ func (p *past) describe(item *leftover.Item) (Leftover, error) {
 }
 
 // namesOfEntity returns no ARN for an entity that is deleted.
-func (p *past) namesOfEntity(account, id string) (name, arn string, _ error) {
-	e, _, err := p.m.readEntity(p.ctx, account, id)
+func (p *past) namesOfEntity(owner, id string) (name, arn string, _ error) {
+	e, _, err := p.m.readEntity(p.ctx, owner, id)
 	if err == nil {
 		return e.Name, e.ARN(), nil
 	}
@@ -278,8 +280,8 @@ func (p *past) namesOfEntity(account, id string) (name, arn string, _ error) {
 	return id, "", nil
 }
 
-func (m *Manager) readEntity(ctx context.Context, account, id string) (*entity.Entity, footprint.Print, error) {
-	accountID, err := cluster.ParseID(account)
+func (m *Manager) readEntity(ctx context.Context, owner, id string) (*entity.Entity, footprint.Print, error) {
+	accountID, err := cluster.ParseID(owner)
 	if err != nil {
 		return nil, nil, err
 	}

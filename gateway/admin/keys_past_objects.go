@@ -82,7 +82,8 @@ func (p *past) lastingRequests(l *Leftovers, since time.Time) (found []requests.
 	seen := map[[2]string]bool{}
 	complete := len(l.Keys) <= maxSearchedKeys
 	for _, key := range l.Keys[:min(len(l.Keys), maxSearchedKeys)] {
-		s := requests.NewSearch(ask, requests.Query{Filter: requests.Filter{AccessKey: key, Lasting: true}, Since: since})
+		filter := requests.Filter{AccessKey: key, Lasting: true}
+		s := requests.NewSearch(ask, requests.Query{Filter: filter, Since: since})
 		for s.More() && len(found) <= maxLasting {
 			page, err := s.Next(p.ctx)
 			if err != nil {
@@ -128,9 +129,12 @@ func gapsOf(s *requests.Search) (gaps []string) {
 func (l *Leftovers) addBucket(b *cluster.Bucket, r *requests.Request, event KeyEvent) {
 	// CreateBucket also succeeds for a bucket that the account has already.
 	isOlder := b.Created.Before(r.Time.Add(-time.Second))
-	isListed := slices.ContainsFunc(l.Items, func(item Leftover) bool { return item.ID == b.ID.String() && item.Part == "" })
+	isListed := slices.ContainsFunc(l.Items, func(item Leftover) bool {
+		return item.ID == b.ID.String() && item.Part == ""
+	})
 	if !isOlder && !isListed {
-		l.Items = append(l.Items, Leftover{Kind: "bucket", Name: b.Name, ID: b.ID.String(), Change: "made", KeyEvent: event})
+		l.Items = append(l.Items, Leftover{Kind: "bucket", Name: b.Name, ID: b.ID.String(), Change: "made",
+			KeyEvent: event})
 	}
 }
 

@@ -249,7 +249,8 @@ func TestLeftoversOfCustomersKey(t *testing.T) {
 	put := func(keys aws.Credentials, method, target, body string, header ...string) {
 		t.Helper()
 		header = append(header, md5Header(body))
-		if got := s.callWith(keys, "s3", ask{method: method, target: target, body: body, header: header}); got.status > 204 {
+		got := s.callWith(keys, "s3", ask{method: method, target: target, body: body, header: header})
+		if got.status > 204 {
 			t.Fatalf("%s %s: %s", method, target, got.body)
 		}
 	}
@@ -329,7 +330,8 @@ func TestLeftoversOfOperatorsKey(t *testing.T) {
 		"made target out", "made operator-group all", "made user hidden")
 
 	later := url.QueryEscape(time.Now().Add(time.Hour).Format(time.RFC3339))
-	if found, _ := manage[admin.Leftovers](s, 200, "GET", "/keys/"+key+"/leftovers?from="+later, ""); len(found.Items) > 0 {
+	found, _ := manage[admin.Leftovers](s, 200, "GET", "/keys/"+key+"/leftovers?from="+later, "")
+	if len(found.Items) > 0 {
 		t.Errorf("since a later time: %+v", found.Items)
 	}
 }

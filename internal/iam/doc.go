@@ -13,6 +13,7 @@
 //	minioapi      MinIO's admin API, for mc admin
 //	declared      ostor apply: makes an account agree with a description
 //	sso           single sign-on to the console, with OpenID Connect
+//	former        the names of deleted accounts, users and keys, from the audit log
 //	claims        reads the claims of an identity provider's token
 //	adminpolicy   the actions of management, and the roles of administrators
 //	miniopolicy   translates MinIO's policies

@@ -124,7 +124,8 @@ var nounSteps = [][2]string{
 	{"admin disable-user --who web -n odd", `^$`},
 	{"key enable leaked", `is enabled.\nThe key does not work yet, because its key set odd is disabled.\n$`},
 	{"admin enable-user --who web -n odd", `^$`},
-	{"key replace leaked", `user +web\naccess key +\w{20}\nsecret key +\w{40}\nexpires +2100-01-02 03:04 UTC\nIf root-`},
+	{"key replace leaked", `user +web\naccess key +\w{20}\nsecret key +\w{40}\n` +
+		`expires +2100-01-02 03:04 UTC\nIf root-`},
 	{"key replace leaked", `Error: .*It was deleted at`},
 	{"admin delete-account --who web -n odd", ``},
 

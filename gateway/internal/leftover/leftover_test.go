@@ -18,7 +18,8 @@ var (
 )
 
 func change(key string, state audit.State, s footprint.Spot, was, is string) *audit.Entry {
-	return &audit.Entry{Time: noon, State: state, AccessKey: key, Effects: []footprint.Effect{{Spot: s, Was: was, Is: is}}}
+	return &audit.Entry{Time: noon, State: state, AccessKey: key,
+		Effects: []footprint.Effect{{Spot: s, Was: was, Is: is}}}
 }
 
 func follow(t *testing.T, now footprint.Print, entries ...*audit.Entry) (*Trail, []*Item) {
