@@ -189,7 +189,7 @@ func keyList(open opener) *cobra.Command {
 // keyDetails is all that decides what an access key can do, besides the policies of its holder.
 type keyDetails struct {
 	heldKey
-	Kind            string          `json:"kind"` // personal or application
+	Kind            string          `json:"type"` // personal or application
 	Label           string          `json:"label,omitempty"`
 	Policy          json.RawMessage `json:"policy,omitempty"`
 	System          bool            `json:"system,omitempty"`
