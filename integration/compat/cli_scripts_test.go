@@ -280,7 +280,8 @@ func cliNouns(s *cliSession) {
 		}
 	}
 	if s.has("ostor key disable") {
-		s.vars["KEY"] = s.withJSON().shape("ostor account create leak@example.com").field("accessKey")
+		made := cliOutput{stdout: s.output("ostor account create leak@example.com --json")}
+		s.vars["KEY"] = made.field("accessKey")
 		for _, verb := range []string{"disable", "enable", "leftovers", "replace"} {
 			s.shape("ostor key " + verb + " $KEY")
 		}
