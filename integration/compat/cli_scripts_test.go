@@ -285,6 +285,8 @@ func cliNouns(s *cliSession) {
 		for _, verb := range []string{"disable", "enable", "leftovers", "replace"} {
 			s.shape("ostor key " + verb + " $KEY")
 		}
+		s.shape("ostor account role leak@example.com read-only")
+		s.shape("ostor account purge leak@example.com --dry-run")
 	}
 	s.send("GET", "/missing/key", "")
 	s.await("ostor trace --since 1h --bucket missing", "NoSuchBucket", 1)
