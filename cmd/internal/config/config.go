@@ -115,6 +115,12 @@ func (r *reader) load(layers *layers) (*loader, error) {
 		}
 		l.noteWritten(name, v)
 	}
+	// The package's size is for the package's log. It must not delete lines from a file that the
+	// operator has named, and that another program may rotate.
+	if l.config.AccessLog != "" && isChosenForUser(l.sources["access-log-size"].File) {
+		l.config.AccessLogSize = 0
+		l.sources["access-log-size"] = source{Kind: fromDefault}
+	}
 	return l, l.locate(l.config.Complete(r.cmd.Flags().Lookup("local-dir") != nil))
 }
 

@@ -179,3 +179,15 @@ func TestUserDir(t *testing.T) {
 		none("with the home "+home, uid)
 	}
 }
+
+// TestSizeOfPackagesLog checks that only the operator bounds a log that they have named.
+func TestSizeOfPackagesLog(t *testing.T) {
+	for settings, want := range map[string]string{
+		"":                                 "1024",
+		"access-log: /var/log/ostor/a.log": "0",
+		"access-log: /var/log/ostor/a.log\naccess-log-size: 5MiB": "5",
+	} {
+		asSystemDir(t, map[string]string{packageFile: "access-log-size: 1GiB", mainFile: settings})
+		expect(t, settings, "access-log-size", want)
+	}
+}
