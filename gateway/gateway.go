@@ -70,6 +70,7 @@ type Gateway struct {
 	intents     *intent.Journal
 	bucketLocks bucketLocks
 	policyLog   policyLog
+	settingLog  policyLog
 	readiness   *readiness.Checker
 	draining    atomic.Bool // see Server.Drain
 	plane       controlplane.APIs
@@ -103,7 +104,8 @@ func New(o Options) (*Gateway, error) {
 		admission:  admission{queue: fair.New(slots, memory), forms: conn.Forms{Limit: slots}},
 		recorder: recorder{accessLog: o.AccessLog, accessLines: o.AccessLines, tracer: o.Tracer, traffic: o.Traffic,
 			requests: o.Requests},
-		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(),
+		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(1, policyWait),
+		settingLog: newPolicyLog(settingCost, settingWait),
 		readiness: readiness.New(readiness.Options{Topology: o.Topology, MountLost: o.MountLost, HoldFor: o.HoldFor,
 			Outlook: outlookOf(o.Topology)}),
 	}

@@ -247,7 +247,7 @@ func (g *Gateway) createBucket(c *call) error {
 	// Programs make buckets by the thousand, so the audit log has only those that outlast a revoked
 	// key: others can use them, or their objects cannot be deleted.
 	if c.sharesBucket() || c.asksLockedBucket() {
-		err = g.policyLog.change(c, func() ([]footprint.Effect, error) {
+		err = g.auditedChange(c, func() ([]footprint.Effect, error) {
 			return footprint.Effects(nil, footprint.OfBucket(&b)), g.storeNewBucket(c, b)
 		})
 	} else {

@@ -55,7 +55,7 @@ func (g *Gateway) updateBucket(c *call, change func(b *cluster.Bucket) error) er
 	if err := controlplane.RequireFresh(c.sig); err != nil {
 		return err
 	}
-	return g.policyLog.change(c, func() (effects []footprint.Effect, err error) {
+	return g.auditedChange(c, func() (effects []footprint.Effect, err error) {
 		err = g.storeBucket(c, func(b *cluster.Bucket) error {
 			before := footprint.OfBucket(b)
 			effects = nil

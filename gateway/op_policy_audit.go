@@ -16,8 +16,13 @@ import (
 // policyLog writes changes of buckets' policies and other settings to the audit log. Customers make
 // them. So it limits how much they add to the log, and how many of them wait for it beside
 // operators.
+//
+// A gateway has one for policies, users and keys, and another one for the other settings of
+// buckets. So a flood of new tags cannot keep a customer from revoking a key.
 type policyLog struct {
 	places chan struct{}
+	cost   float64       // of one change, in the unit of policyBurst
+	wait   time.Duration // for a place
 
 	mu   sync.Mutex
 	left map[cluster.UserID]allowance
@@ -35,8 +40,9 @@ const (
 	policyRate    = 1    // changes a second after that
 	settingCost   = 0.1  // in changes: the entry about another setting than the policy has no document
 	policyWait    = time.Second
-	noticeWait    = 3 * time.Second // instead, if a change that hangs will be held and lose its place
-	maxPolicy     = 2 << 10         // bytes of a policy; of longer ones the log has the hash
+	settingWait   = 20 * time.Second // tools set up many buckets at once, and a mount can be slow
+	noticeWait    = 3 * time.Second  // instead, if a change that hangs will be held and lose its place
+	maxPolicy     = 2 << 10          // bytes of a policy; of longer ones the log has the hash
 	maxAllowances = 100_000
 )
 
@@ -46,8 +52,9 @@ var (
 	errAuditBusy = s3.ErrSlowDown.With("Too many changes are waiting for the audit log. Try again later.")
 )
 
-func newPolicyLog() policyLog {
-	return policyLog{places: make(chan struct{}, policyPlaces), left: map[cluster.UserID]allowance{}}
+func newPolicyLog(cost float64, wait time.Duration) policyLog {
+	return policyLog{places: make(chan struct{}, policyPlaces), cost: cost, wait: wait,
+		left: map[cluster.UserID]allowance{}}
 }
 
 // take counts a change. It returns how long the user must wait, 0 if they may go on.
@@ -64,7 +71,7 @@ func (l *policyLog) take(user cluster.UserID, cost float64, now time.Time) (wait
 	a.changes = min(policyBurst, a.changes+now.Sub(a.at).Seconds()*policyRate)
 	a.at = now
 	if a.changes < cost {
-		return time.Duration((cost - a.changes) / policyRate * float64(time.Second))
+		return max(time.Duration((cost-a.changes)/policyRate*float64(time.Second)), 1) // rounding must not admit it
 	}
 	a.changes -= cost
 	l.left[user] = a
@@ -73,19 +80,14 @@ func (l *policyLog) take(user cluster.UserID, cost float64, now time.Time) (wait
 
 // admit waits until the caller may add a change to the audit log. done follows the change.
 func (l *policyLog) admit(c *call) (done func(), err error) {
-	return l.admitAt(c, 1)
-}
-
-// admitAt is admit for a change that counts as a part of one.
-func (l *policyLog) admitAt(c *call, cost float64) (done func(), err error) {
-	if wait := l.take(c.who.user, cost, c.g.clock()); wait > 0 {
+	if wait := l.take(c.who.user, l.cost, c.g.clock()); wait > 0 {
 		return nil, c.retryAfter(wait, errManyChanges)
 	}
-	wait := policyWait
+	wait := l.wait
 	if r := hold.Of(c.r.Context()); c.held.IsAside() && r != nil { // all that have woken come at once
-		wait = max(r.Limit(), noticeWait)
+		wait = max(wait, r.Limit(), noticeWait)
 	} else if r != nil {
-		wait = noticeWait
+		wait = max(wait, noticeWait)
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -99,18 +101,18 @@ func (l *policyLog) admitAt(c *call, cost float64) (done func(), err error) {
 	}
 }
 
-// change makes a change of the request's bucket between two lines of the audit log. do returns what
-// it has altered, or may have altered in spite of its error.
-func (l *policyLog) change(c *call, do func() ([]footprint.Effect, error)) error {
+// auditedChange makes a change of the request's bucket between two lines of the audit log. do
+// returns what it has altered, or may have altered in spite of its error.
+func (g *Gateway) auditedChange(c *call, do func() ([]footprint.Effect, error)) error {
 	if c.g.plane.Manager == nil || c.g.plane.Manager.Audit == nil {
 		_, err := do()
 		return err
 	}
-	cost, shown := settingCost, func(*cluster.Bucket) any { return nil }
+	log, shown := &g.settingLog, func(*cluster.Bucket) any { return nil }
 	if c.op.name == "PutBucketPolicy" || c.op.name == "DeleteBucketPolicy" {
-		cost, shown = 1, loggedPolicy
+		log, shown = &g.policyLog, loggedPolicy
 	}
-	done, err := l.admitAt(c, cost)
+	done, err := log.admit(c)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 
 func TestFullAuditQueueBlamesNoUser(t *testing.T) {
 	t.Parallel()
-	l := newPolicyLog()
+	l := newPolicyLog(1, policyWait)
 	for range policyPlaces {
 		l.places <- struct{}{}
 	}
@@ -20,5 +20,24 @@ func TestFullAuditQueueBlamesNoUser(t *testing.T) {
 	}
 	if e := errorFor(err); e.Code != "SlowDown" || !strings.Contains(e.Message, "audit log") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// TestSettingsLeaveRoomForRevocations uses up an account's allowance for the settings of buckets.
+func TestSettingsLeaveRoomForRevocations(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	g := newSite(t, 1).gateway
+	g.clock = func() time.Time { return now }
+	c := &call{g: g, r: httptest.NewRequest("PUT", "/box?tagging", nil)}
+	changes := 0
+	for changes <= 50_000 && g.settingLog.take(c.who.user, g.settingLog.cost, now) == 0 {
+		changes++
+	}
+	if changes < 49_999 || changes > 50_000 {
+		t.Errorf("an account can change %d settings at once, want 50,000", changes)
+	}
+	if _, err := c.planeRequest().Admit(); err != nil {
+		t.Errorf("a change of a key gets %v", err)
 	}
 }
