@@ -81,16 +81,13 @@ type Manager struct {
 	mountReads chan struct{} // see readMount
 	askers     chan struct{} // see AskRequests
 
-	largeAnswers [largeAnswers + 1]chan struct{} // see awaitLargeAnswer
+	largeAnswers answerPlaces // see awaitLargeAnswer
 }
 
 // New returns a Manager.
 func New(o Options) *Manager {
 	m := &Manager{Options: o, mountReads: make(chan struct{}, maxMountReads),
 		askers: make(chan struct{}, maxAskers)}
-	for i := range m.largeAnswers {
-		m.largeAnswers[i] = make(chan struct{}, 1)
-	}
 	if m.Secrets == nil {
 		m.Secrets = func() bool { return false }
 	}

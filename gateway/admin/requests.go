@@ -52,19 +52,14 @@ func (m *Manager) awaitLargeAnswer(ctx context.Context, q *requests.Query, s req
 	if q.Watch != "" || q.Most() <= smallAnswer {
 		return nil
 	}
-	place := m.largeAnswers[s.Account%largeAnswers]
-	if s.Operator { // customers cannot make operators wait
-		place = m.largeAnswers[largeAnswers]
-	}
 	waiting, cancel := context.WithTimeout(ctx, mountWait)
 	defer cancel()
-	select {
-	case place <- struct{}{}:
-		context.AfterFunc(ctx, func() { <-place })
-		return nil
-	case <-waiting.Done():
+	leave, ok := m.largeAnswers.take(waiting, s)
+	if !ok {
 		return fault.New(fault.Busy, "too many are asking for requests: try again, or ask for at most %d", smallAnswer)
 	}
+	context.AfterFunc(ctx, leave)
+	return nil
 }
 
 // AskRequests returns what all gateways of the volume know about a query.

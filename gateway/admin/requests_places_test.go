@@ -1,0 +1,35 @@
+package admin
+
+import (
+	"context"
+	"testing"
+
+	"ostor/internal/observe/requests"
+)
+
+// TestPlacesOfLargeAnswers checks that an account blocks nobody else, until all places are taken.
+func TestPlacesOfLargeAnswers(t *testing.T) {
+	t.Parallel()
+	var p answerPlaces
+	impatient, cancel := context.WithCancel(t.Context())
+	cancel()
+	want := func(s requests.Scope, free bool) func() {
+		t.Helper()
+		leave, ok := p.take(impatient, s)
+		if ok != free {
+			t.Fatalf("%+v gets a place: %v", s, ok)
+		}
+		return leave
+	}
+	leave := want(requests.Scope{Account: 4}, true)
+	want(requests.Scope{Account: 4}, false)
+	for _, account := range []requests.ID{8, 12, 16} {
+		want(requests.Scope{Account: account}, true)
+	}
+	want(requests.Scope{Account: 1}, false)
+	want(requests.Scope{Account: 4, Operator: true}, true)
+	go leave()
+	if _, ok := p.take(t.Context(), requests.Scope{Account: 1}); !ok {
+		t.Error("a place that was left stays taken")
+	}
+}
