@@ -66,14 +66,16 @@ func TestDirOrMount(t *testing.T) {
 		"ostor ctl trash read": object, "ostor ctl trash restore": object, "ostor ctl trash empty": object,
 		"ostor ctl slots move": "--to 0800000000000001" + service, "ostor ctl add-services": "--os-count 1",
 	}
-	for noun, verbs := range map[string]string{"account": "show create delete disable enable quota limits usage",
-		"user": "show create delete disable enable", "key": "show create delete",
+	for noun, verbs := range map[string]string{
+		"account": "show create delete purge disable enable quota limits usage",
+		"user":    "show create delete disable enable", "key": "show create delete disable enable leftovers replace",
 		"bucket": "show create delete quota limits usage"} {
 		for verb := range strings.FieldsSeq(verbs) {
 			needs["ostor "+noun+" "+verb] = "name"
 		}
 	}
 	needs["ostor cluster remove"] = "host3"
+	needs["ostor account role"] = "name read-only"
 	needs["ostor user explain"] = "web GetObject s3://photos/a"
 	run := func(path string, args ...string) error {
 		root, line := Select(slices.Concat(strings.Fields(path), args, strings.Fields(needs[path])))

@@ -19,8 +19,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// This file has the second part of what show prints: all that decides about access. An empty line
-// comes before it, so that its long labels do not move the columns of the first part.
+// This file has the lines of show that say who has access. For an account or a user, they stand
+// before the keys, because scripts take the secret key from the last line.
 
 // readAccess returns the access settings of the user or bucket at a path. If it cannot, it warns
 // and returns nil, because the rest of show is useful without them.
@@ -46,7 +46,6 @@ func (t *table) addUserAccess(ctx context.Context, c *client, w admin.Who, a *ad
 	if a == nil {
 		return
 	}
-	t.add()
 	t.add("ARN", a.ARN)
 	if a.DisabledBy != "" {
 		t.add("disabled by", "the "+a.DisabledBy)

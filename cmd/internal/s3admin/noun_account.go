@@ -173,9 +173,9 @@ and identity providers. Add --secrets to see the secret keys too.`,
 		}
 		t.add("users", numberText(has.Users))
 		t.addLimits(applied)
-		t.addKeys(p.Keys)
 		p.Access = readAccess[admin.UserAccess](ctx, v.subcommand, c, "/users/"+p.ID)
 		t.addUserAccess(ctx, c, p.Who, p.Access)
+		t.addKeys(p.Keys)
 		return v.print(struct {
 			*person
 			accountContent

@@ -76,7 +76,7 @@ var nounSteps = [][2]string{
 	{"account quota --default --size 1.5TB", `size +1.5 TB`},
 	{"account quota a@example.com --reset", `^size +1.5 TB\nobjects +no limit\n$`},
 	{"account limits a@example.com --download 100KB/s --get 0.5", `get +0.5/s.*download +100 kB/s`},
-	{"account show a@example.com", `quota +size 1.5 TB\nlimits +get 0.5/s, download 100 kB/s\naccess key`},
+	{"account show a@example.com", `quota +size 1.5 TB\nlimits +get 0.5/s, download 100 kB/s\nARN .*\naccess key`},
 
 	{"bucket create s3://photos --account a@example.com --quota 2GB --versioning", `versioning +enabled.*size 2 GB`},
 	{"bucket create photos --account a@example.com", `Error: .*exists already`},

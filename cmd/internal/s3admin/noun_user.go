@@ -179,9 +179,9 @@ it. To ask whether they may do something, use ostor user explain.`,
 			return err
 		}
 		t := p.fields()
-		t.addKeys(p.Keys)
 		p.Access = readAccess[admin.UserAccess](ctx, v.subcommand, c, "/users/"+p.ID)
 		t.addUserAccess(ctx, c, p.Who, p.Access)
+		t.addKeys(p.Keys)
 		return v.print(p, t)
 	})
 }
