@@ -32,7 +32,11 @@ type fromImport struct {
 // authorizeImport reads the headers of an import. It returns AccessDenied unless the caller is an
 // administrator who may import.
 func (c *call) authorizeImport() error {
-	if err := c.planeRequest().Require(adminpolicy.ImportObjects, adminpolicy.Target{Bucket: c.bucket}); err != nil {
+	target := adminpolicy.Target{Account: c.who.user, Bucket: c.bucket}
+	if c.bkt != nil {
+		target.Account = c.bkt.Owner
+	}
+	if err := c.planeRequest().Require(adminpolicy.ImportObjects, target); err != nil {
 		return err
 	}
 	if c.sig.Version == 2 { // which does not sign the headers

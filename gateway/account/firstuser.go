@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 
 	"ostor/internal/cluster"
@@ -22,6 +23,11 @@ type firstUser struct {
 type age struct {
 	user   cluster.UserID
 	oldest bool
+}
+
+// IsFirstAddress reports whether an address is a spelling of the first account's address.
+func IsFirstAddress(email string) bool {
+	return folded(strings.TrimSpace(email)) == format1.FirstEmail
 }
 
 // userOf decodes the record of a user.

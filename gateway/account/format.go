@@ -198,6 +198,9 @@ func (u *userRecord) indexNames() (names []string) {
 	if u.Account != 0 {
 		names = append(names, inAccount(u.Account)+u.ID.String())
 	}
+	if u.Account != 0 && len(u.Roles) > 0 {
+		names = append(names, administratorsIn(u.Account)+u.ID.String())
+	}
 	if u.Details != nil {
 		names = append(names, entityIndexes(u.Account, u.ID, u.Details)...)
 	}
@@ -311,6 +314,11 @@ func inGroup(group string) string { return directory + "in-" + group + ":" }
 
 // inAccount returns the prefix of the names that index the IAM users and roles of an account.
 func inAccount(account cluster.UserID) string { return directory + "of-" + account.String() + ":" }
+
+// administratorsIn is inAccount for the users who have the role of an administrator.
+func administratorsIn(account cluster.UserID) string {
+	return directory + "admin-" + account.String() + ":"
+}
 
 func userName(id cluster.UserID) string { return userPrefix + id.String() }
 

@@ -287,6 +287,12 @@ func (a *Accounts) Members(ctx context.Context, account, after cluster.UserID, l
 	return a.indexedPage(ctx, inAccount(account), after, limit, secrets)
 }
 
+// HasAdministrators reports whether a user in an account has the role of an administrator.
+func (a *Accounts) HasAdministrators(ctx context.Context, account cluster.UserID) (bool, error) {
+	ids, _, err := a.indexedUsers(ctx, administratorsIn(account), 0, 1)
+	return len(ids) > 0, err
+}
+
 func (a *Accounts) indexedPage(ctx context.Context, prefix string, after cluster.UserID, limit int, secrets bool) (
 	users []User, more bool, err error) {
 	ids, more, err := a.indexedUsers(ctx, prefix, after, limit)

@@ -91,14 +91,21 @@ var changesOfUser = []may.Action{may.SetAccountState, may.SetLimits, may.PutAcco
 // operation's actions to what the path names.
 func (m *Manager) admit(api huma.API) func(huma.Context, func(huma.Context)) {
 	return func(ctx huma.Context, next func(huma.Context)) {
-		err := m.permitOne(ctx.Context(), m.aboutPath(ctx), actionsOf[ctx.Operation().OperationID])
-		if err != nil {
+		if err := m.permitOperation(ctx); err != nil {
 			noteCause(ctx.Context(), err)
 			_ = huma.WriteErr(api, ctx, StatusOf(err), Text(err)) // the client may have left
 			return
 		}
 		next(ctx)
 	}
+}
+
+func (m *Manager) permitOperation(ctx huma.Context) error {
+	id := ctx.Operation().OperationID
+	if id == "apply" || id == "create-user" { // their bodies name the account, so they ask themselves
+		return nil
+	}
+	return m.permitOne(ctx.Context(), m.aboutPath(ctx), actionsOf[id])
 }
 
 // aboutPath returns what the path of a request names. The operation refuses an id that is wrong.

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -11,7 +12,6 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
-	"ostor/internal/iam/adminpolicy"
 	"ostor/internal/iam/declared"
 )
 
@@ -23,6 +23,9 @@ func (m *Manager) registerApply(api huma.API) {
 		func(ctx context.Context, in *struct{ Body declared.Request }) (*struct{ Body declared.Report }, error) {
 			if m.Tenants == nil {
 				return nil, fault.New(fault.NotSupported, "this program does not manage accounts")
+			}
+			if err := m.permitApply(ctx, in.Body.Account.Address()); err != nil {
+				return nil, err
 			}
 			report, err := declared.Apply(ctx, m.Tenants, operator{m}, &in.Body)
 			return &struct{ Body declared.Report }{report}, err
@@ -58,7 +61,7 @@ func (p operator) Bucket(ctx context.Context, name string) (cluster.Bucket, erro
 }
 
 func (p operator) CreateBucket(ctx context.Context, b cluster.Bucket) error {
-	if err := p.m.permit(ctx, p.m.aboutBucketOf(b.Owner, b.Name), adminpolicy.CreateBucket); err != nil {
+	if err := p.m.permitBucketSettings(ctx, &cluster.Bucket{}, &b); err != nil {
 		return err
 	}
 	return p.m.change(ctx, "create-bucket", b.Name, p.m.lookBucket(b.Name), func() error {
@@ -70,9 +73,18 @@ func (p operator) CreateBucket(ctx context.Context, b cluster.Bucket) error {
 	})
 }
 
-// UpdateBucket needs two actions, because change may turn versioning on, and set the quota.
+// UpdateBucket tries the change on a copy first, to learn which actions it needs.
 func (p operator) UpdateBucket(ctx context.Context, name string, change func(*cluster.Bucket) error) error {
-	if err := p.m.permit(ctx, p.m.aboutBucket(name), adminpolicy.CreateBucket, adminpolicy.SetLimits); err != nil {
+	before, err := p.m.readBucket(ctx, name)
+	if err != nil {
+		return err
+	}
+	after := before
+	after.Attrs = slices.Clone(before.Attrs)
+	if err := change(&after); err != nil {
+		return err
+	}
+	if err := p.m.permitBucketSettings(ctx, &before, &after); err != nil {
 		return err
 	}
 	return p.m.change(ctx, "change-bucket", name, p.m.lookBucket(name), func() error {

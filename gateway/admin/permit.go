@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -91,7 +92,7 @@ func permitted(ctx context.Context, about subject) ([]adminpolicy.Action, error)
 // change.
 func (m *Manager) SessionIn(ctx context.Context, id cluster.UserID) *iam.Session {
 	who, _ := ctx.Value(callerKey{}).(audit.Entry)
-	permit := func(a adminpolicy.Action) error { return m.permit(ctx, m.aboutUser(id), a) }
+	permit := func(a adminpolicy.Action, to cluster.UserID) error { return m.permit(ctx, m.aboutEntity(id, to), a) }
 	return m.Tenants.AsAdministrator(id, who, permit)
 }
 
@@ -113,8 +114,10 @@ func (m *Manager) aboutUser(id cluster.UserID) subject {
 			return adminpolicy.Target{}, err
 		}
 		target := adminpolicy.Target{Account: cmp.Or(u.Owner, u.ID), Administrator: isAdministrator(&u)}
-		if u.Owner == 0 {
-			return target, nil
+		if u.Owner == 0 { // its state and its policy also bind the administrators among its users
+			has, err := m.Accounts.HasAdministrators(ctx, id)
+			target.Administrator = target.Administrator || has
+			return target, err
 		}
 		root, err := m.aboutUser(u.Owner)(ctx)
 		if err != nil {
@@ -123,6 +126,18 @@ func (m *Manager) aboutUser(id cluster.UserID) subject {
 		target.Administrator = target.Administrator || root.Administrator
 		target.User, err = m.Accounts.Resources(ctx, id)
 		return target, err
+	}
+}
+
+// aboutEntity stands for a user or role of an account. For any other entity, and for one that is
+// not stored yet, it stands for the account.
+func (m *Manager) aboutEntity(account, id cluster.UserID) subject {
+	return func(ctx context.Context) (adminpolicy.Target, error) {
+		target, err := m.aboutUser(cmp.Or(id, account))(ctx)
+		if err != nil || target.Account == account {
+			return target, err
+		}
+		return m.aboutUser(account)(ctx)
 	}
 }
 
@@ -164,7 +179,8 @@ func (m *Manager) permitNewUser(ctx context.Context, n *NewUser) error {
 	if n.Policy != nil || len(n.Groups) > 0 {
 		actions = append(actions, adminpolicy.PutAccountPolicy)
 	}
-	if n.System || len(n.Roles) > 0 {
+	// The settings root-user and default-buckets apply to whoever has the first account's address.
+	if n.System || len(n.Roles) > 0 || account.IsFirstAddress(n.Email) {
 		actions = append(actions, adminpolicy.ManageAdministrators)
 	}
 	return m.permit(ctx, aboutStore, actions...)
@@ -236,4 +252,37 @@ func (m *Manager) permitBucketDeletion(ctx context.Context, name string, locked 
 		actions = append(actions, adminpolicy.BypassObjectLock)
 	}
 	return m.permit(ctx, m.aboutBucket(name), actions...)
+}
+
+// permitApply refuses a caller who may change nothing in an account, or may not see it. The steps
+// of the work ask for their own actions.
+func (m *Manager) permitApply(ctx context.Context, address string) error {
+	if _, limited := limitedCaller(ctx); !limited {
+		return nil
+	}
+	about := subject(aboutStore)
+	id, err := m.Accounts.FindEmailID(ctx, address)
+	if err == nil {
+		about = m.aboutUser(id)
+	} else if unlessMistake(err) != nil {
+		return err
+	}
+	if err := m.permitOne(ctx, about, actionsOf["apply"]); err != nil {
+		return err
+	}
+	return m.permit(ctx, about, adminpolicy.GetAccount)
+}
+
+// permitBucketSettings asks for what differs between two records of a bucket that apply makes or
+// changes.
+func (m *Manager) permitBucketSettings(ctx context.Context, before, after *cluster.Bucket) error {
+	var actions []adminpolicy.Action
+	if before.ID != after.ID || before.Versioning != after.Versioning {
+		actions = append(actions, adminpolicy.CreateBucket)
+	}
+	if !bytes.Equal(cluster.GetAttribute(before.Attrs, cluster.AttrLimits),
+		cluster.GetAttribute(after.Attrs, cluster.AttrLimits)) {
+		actions = append(actions, adminpolicy.SetLimits)
+	}
+	return m.permit(ctx, m.aboutBucketOf(after.Owner, after.Name), actions...)
 }

@@ -55,15 +55,18 @@ func (m *managed) as(who *account.User, request string) answer {
 }
 
 // operations returns a request for each operation of the JSON API, and for each method of the older
-// API. Their bodies are missing, so only a refusal is sure to be their answer.
+// API. Most of them lack their bodies, so only a refusal is sure to be their answer.
 func (m *managed) operations() (all []string) {
 	doc, _ := manage[struct {
 		Paths map[string]map[string]json.RawMessage
 	}](m.site, 200, "GET", "/openapi.json", "")
+	bodies := map[string]string{"POST /users": ` {"email":"new@example.com"}`,
+		"POST /apply": ` {"account":{"email":"alice@example.com"},"dryRun":true}`}
 	for path, methods := range doc.Paths {
 		for method := range methods {
 			if path != admin.RequestsPath {
-				all = append(all, strings.ToUpper(method)+" "+path)
+				request := strings.ToUpper(method) + " " + path
+				all = append(all, request+bodies[request])
 			}
 		}
 	}
@@ -141,6 +144,12 @@ var partsOfRequests = []struct{ request, actions string }{
 	{`PATCH /users/{user}/keys/{key} {"disabled":false}`, "CreateKey"},
 	{`POST /apply {"account":{"email":"f@example.com","quota":5}}`, "CreateAccount SetLimits GetAccount"},
 	{`POST /apply {"account":{"email":"bob@example.com","buckets":[{"name":"made"}]}}`, "CreateBucket GetAccount"},
+	{`POST /apply {"account":{"email":"bob@example.com","buckets":[{"name":"made","versioning":true}]}}`,
+		"CreateBucket GetAccount"},
+	{`POST /apply {"account":{"email":"bob@example.com","buckets":[{"name":"made","quota":5}]}}`,
+		"SetLimits GetAccount"},
+	{`POST /apply {"account":{"email":"bob@example.com","buckets":[{"name":"small","quota":5}]}}`,
+		"CreateBucket SetLimits GetAccount"},
 	{`POST /apply {"account":{"email":"bob@example.com","groups":[{"name":"g"}]}}`, "ManageIdentities GetAccount"},
 	{`POST /apply {"account":{"email":"bob@example.com","ownerKeys":[{"name":"chosen","secretKey":"12345678"}]}}`,
 		"CreateKey GetAccount"},
@@ -190,14 +199,42 @@ func TestAdministratorOfOneAccount(t *testing.T) {
 	who := m.newUser("reseller@example.com", `,"system":true`)
 	m.allow("/users/"+who.ID.String(), `"admin:*"`, "arn:aws:iam::"+m.alice.ID.String()+":root")
 	for _, request := range []string{"GET /users/{user}", "GET /users/{till}", "GET /buckets/invoices",
-		`PATCH /buckets/invoices {"limits":{"get":500}}`, "GET /?ostor-buckets&id={user}"} {
-		if got := m.as(who, request); got.status != http.StatusOK {
+		`PATCH /buckets/invoices {"limits":{"get":500}}`, "GET /?ostor-buckets&id={user}",
+		`POST /users {"email":"clerk","owner":"{user}"}`,
+		`POST /apply {"account":{"email":"alice@example.com","buckets":[{"name":"more"}],"users":[{"name":"web"}]}}`} {
+		if got := m.as(who, request); got.status >= http.StatusMultipleChoices {
 			t.Errorf("%s: got %d\n%s", request, got.status, got.body)
 		}
 	}
 	m.refuses(who, "GET /users/{bob}", "GET /users", "GET /?ostor-users&emailAddress=nobody%40example.com",
 		`PATCH /buckets/invoices {"owner":"{bob}"}`, `POST /users {"email":"x","owner":"{bob}"}`,
-		"PUT /?ostor-settings&id={user}&name=ostor.usage.days&value=9")
+		"PUT /?ostor-settings&id={user}&name=ostor.usage.days&value=9",
+		`POST /apply {"account":{"email":"bob@example.com"},"dryRun":true}`)
+}
+
+// TestDenyOfOneTarget checks that a Deny holds on each way to what it names.
+func TestDenyOfOneTarget(t *testing.T) {
+	t.Parallel()
+	m := newManaged(t)
+	who := m.newUser("limited@example.com", m.names.Replace(`,"system":true,"policy":{"Statement":[
+		{"Effect":"Allow","Action":"*","Resource":"*"},
+		{"Effect":"Deny","Action":"admin:CreateKey","Resource":"arn:aws:iam::{user}:user/till"}]}`))
+	const key = `"adopt":true,"keys":[{"name":"mine","secretKey":"12345678"}]}]}}`
+	m.refuses(who, "POST /users/{till}/keys {}",
+		`POST /apply {"account":{"email":"alice@example.com","users":[{"name":"till",`+key)
+	other := `POST /apply {"account":{"email":"alice@example.com","users":[{"name":"other",` + key
+	if got := m.as(who, other); got.status != http.StatusOK {
+		t.Errorf("a key for another user: got %d\n%s", got.status, got.body)
+	}
+	importing := ask{method: "PUT", target: "/imported", who: who,
+		header: []string{"X-Ostor-Import: 2020-01-02T03:04:05Z", "X-Ostor-Import-Version: null"}}
+	m.allow("/users/"+who.ID.String(), `["s3:*","admin:ImportObjects"]`, "*")
+	m.want(200, "", importing)
+	manage[any](m.site, 200, "PATCH", "/users/"+who.ID.String(), `{"policy":{"Statement":[
+		{"Effect":"Allow","Action":"*","Resource":"*"},
+		{"Effect":"Deny","Action":"admin:ImportObjects","Resource":"arn:aws:iam::`+who.ID.String()+`:root"}]}}`)
+	importing.target = "/imported/a"
+	m.want(403, "AccessDenied", importing)
 }
 
 // waysUp are requests that would lead an administrator to objects, to secret keys, or to more
@@ -219,7 +256,7 @@ var waysUp = []string{
 	`PATCH /users/{self} {"roles":["customers","read-only"]}`, `PATCH /users/{bob} {"roles":["read-only"]}`,
 	`PATCH /users/{user} {"trusts":[{"user":"{self}"}]}`, `POST /users {"email":"mine@example.com","system":true}`,
 	`POST /users {"email":"mine@example.com","roles":["customers"]}`,
-	`POST /apply {"account":{},"createFirstUser":true}`,
+	`POST /apply {"account":{},"createFirstUser":true}`, `POST /users {"email":"Admin@ostor.local"}`,
 	// Other administrators, buckets, replication, events and the cluster.
 	`PATCH /users/{root} {"disabled":true}`, `DELETE /users/{root}`, `PATCH /buckets/invoices {"owner":"{bob}"}`,
 	`DELETE /buckets/invoices?locked=true`, `POST /buckets/invoices/replicate`,

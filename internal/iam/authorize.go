@@ -73,7 +73,7 @@ func (s *Session) self() entity.ID {
 func (s *Session) admit(settings Settings) error {
 	switch c := s.caller.Credential; {
 	case c == nil:
-		return s.permit(adminpolicy.GetAccount)
+		return s.permit(adminpolicy.GetAccount, 0)
 	case c.Stale:
 		return fault.New(fault.Unavailable, "the access key cannot be checked at the moment: try again")
 	case settings.Off && !s.isOperator():
@@ -123,13 +123,15 @@ func (t *Tx) authorize(q question, e *entity.Entity) error {
 			return err
 		}
 	}
-	if q.reads() || slices.Contains(t.actions, action) {
+	if q.reads() {
 		return nil
 	}
-	if err := t.permit(adminActionOf(q.action)); err != nil {
+	if err := t.permit(adminActionOf(q.action), e.ID); err != nil {
 		return err
 	}
-	t.actions = append(t.actions, action)
+	if !slices.Contains(t.actions, action) {
+		t.actions = append(t.actions, action)
+	}
 	return nil
 }
 

@@ -14,18 +14,21 @@ func (s *Service) AsOperator(account entity.ID, who audit.Entry) *Session {
 	return &Session{s, account, Caller{Entry: who}}
 }
 
-// AsAdministrator is [Service.AsOperator] for an administrator with limits. permit says whether
-// they may do an action in this account.
-func (s *Service) AsAdministrator(account entity.ID, who audit.Entry, permit func(adminpolicy.Action) error) *Session {
+// Permit refuses an action that an administrator may not do to an entity. The entity may be new.
+// The id 0 stands for the whole account.
+type Permit func(a adminpolicy.Action, to entity.ID) error
+
+// AsAdministrator is [Service.AsOperator] for an administrator with limits.
+func (s *Service) AsAdministrator(account entity.ID, who audit.Entry, permit Permit) *Session {
 	return &Session{s, account, Caller{Entry: who, permit: permit}}
 }
 
 // permit refuses an action that the administrator of the session lacks.
-func (s *Session) permit(a adminpolicy.Action) error {
+func (s *Session) permit(a adminpolicy.Action, to entity.ID) error {
 	if s.caller.permit == nil {
 		return nil
 	}
-	return s.caller.permit(a)
+	return s.caller.permit(a, to)
 }
 
 // adminActionOf returns what an administrator needs for a change that IAM calls action.

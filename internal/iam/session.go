@@ -63,8 +63,8 @@ type Caller struct {
 	// gateway limits with it how fast a customer can fill the audit log.
 	Admit func() (done func(), err error)
 
-	exactNames bool                           // see WithExactNames
-	permit     func(adminpolicy.Action) error // see AsAdministrator
+	exactNames bool   // see WithExactNames
+	permit     Permit // see AsAdministrator
 }
 
 // Session is somebody who works in one account. It is no temporary key, and has no state: each

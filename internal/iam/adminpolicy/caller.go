@@ -45,7 +45,8 @@ func (c Caller) Check(a Action, t Target) error {
 	if reason := c.refuses(a, t); reason != "" {
 		return refuse(a, reason)
 	}
-	if !a.Changes() || !c.concernsAdministrator(t) {
+	// An import needs the rights of S3 too, and those already decide about the bucket.
+	if !a.Changes() || a == ImportObjects || !c.concernsAdministrator(t) {
 		return nil
 	}
 	if reason := c.refuses(ManageAdministrators, t); reason != "" {

@@ -45,7 +45,7 @@ func Apply(ctx context.Context, service *iam.Service, p Operator, q *Request) (R
 	r := run{ctx: ctx, service: service, operator: p, Request: q, Report: Report{Changes: []Change{}, Kept: []Item{}}}
 	a := &q.Account
 	if err := r.applyAccount(); err != nil {
-		return Report{}, a.wrap("owner", a.address(), err)
+		return Report{}, a.wrap("owner", a.Address(), err)
 	}
 	for _, b := range a.Buckets {
 		if r.full() {
@@ -75,7 +75,7 @@ func (r *run) full() bool {
 	return r.More
 }
 
-func (r *run) item(kind, name, of string) Item { return Item{r.Account.address(), kind, name, of} }
+func (r *run) item(kind, name, of string) Item { return Item{r.Account.Address(), kind, name, of} }
 
 // note adds a change to the report, unless it is an update of nothing.
 func (r *run) note(a Action, i Item, d diff) {
@@ -106,12 +106,12 @@ func (r *run) applyAccount() error {
 	if d.quota(r.root.Limits.QuotaBytes, r.Account.Quota) && !r.DryRun {
 		err = r.operator.SetQuota(r.ctx, r.root.ID, *r.Account.Quota)
 	}
-	r.note(action, r.item("owner", r.Account.address(), ""), d)
+	r.note(action, r.item("owner", r.Account.Address(), ""), d)
 	return err
 }
 
 func (r *run) findAccount() error {
-	id, err := r.service.Accounts.FindEmailID(r.ctx, r.Account.address())
+	id, err := r.service.Accounts.FindEmailID(r.ctx, r.Account.Address())
 	if err == nil {
 		r.root, err = r.service.Accounts.Describe(r.ctx, id)
 	}
@@ -122,7 +122,7 @@ func (r *run) createAccount(system bool) (Action, error) {
 	if r.DryRun {
 		return Create, nil
 	}
-	switch err := r.operator.CreateAccount(r.ctx, r.Account.address(), system); {
+	switch err := r.operator.CreateAccount(r.ctx, r.Account.Address(), system); {
 	case errors.Is(err, fault.Exists): // another run was faster
 		return Update, r.findAccount()
 	case err != nil:

@@ -40,13 +40,13 @@ type scopedName struct {
 }
 
 func (c *checker) account(a *Account) {
-	address, err := account.FoldEmail(a.address())
+	address, err := account.FoldEmail(a.Address())
 	if a.Email != "" && address == format1.FirstEmail && !c.noFile {
 		err = invalid("the first user is no customer: move their entries to the top level")
 	}
 	repeated := c.once(a.Position, scopedName{nil, "owner", address})
 	badQuota := checkQuota(a.Quota)
-	c.note(a.wrap("owner", a.address(), cmp.Or(err, repeated, badQuota)))
+	c.note(a.wrap("owner", a.Address(), cmp.Or(err, repeated, badQuota)))
 	c.keys(a.OwnerKeys, a.Email == "")
 	for _, b := range a.Buckets {
 		c.note(b.wrap("buckets", "", checkBucket(b.Name)))
@@ -186,4 +186,5 @@ func (p Position) wrap(kind, name string, err error) error {
 	return fmt.Errorf("%s: %w", kind, err)
 }
 
-func (a *Account) address() string { return cmp.Or(a.Email, format1.FirstEmail) }
+// Address returns the e-mail address of the account's root user.
+func (a *Account) Address() string { return cmp.Or(a.Email, format1.FirstEmail) }

@@ -19,7 +19,7 @@ func (p *pass) applyKeys(user string, keys []Key) error {
 		return err
 	}
 	holder = cmp.Or(holder, &entity.Entity{})
-	of := cmp.Or(user, p.Account.address())
+	of := cmp.Or(user, p.Account.Address())
 	for _, want := range keys {
 		action, d, err := p.applyKey(holder, user, &want)
 		if err != nil {

@@ -4,6 +4,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"ostor/gateway/account"
+	"ostor/internal/testkit/must"
 )
 
 const administratorRules = `create-users: true
@@ -44,4 +47,24 @@ func TestRoleOfGroup(t *testing.T) {
 	// A policy that allows everything in the system account makes nobody an administrator.
 	w.signOn(alice("staff"), welcome)
 	b.gets("GET", "/admin/accounts", "", http.StatusForbidden)
+}
+
+// TestAccountOfAdministrators lets the role customers try to lock out an ordinary account, in which
+// a person has a role.
+func TestAccountOfAdministrators(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, `create-users: true
+rules:
+  - {when: {groups: monitors}, account: staff@example.com, role: read-only}
+  - {when: {groups: staff}, account: staff@example.com}
+  - {when: {groups: support}, account: HOME, role: customers}
+`)
+	staff, err := w.tenants.Accounts.Create(t.Context(), account.CreateOptions{Email: "staff@example.com"})
+	must.Succeed(t, err)
+	page := "/admin/accounts/" + staff.ID.String()
+	support := w.signOn(with(alice("support"), claims{"sub": "2"}), welcome)
+	w.signOn(alice("monitors"), welcome)
+	support.gets("POST", page, "do=disable", http.StatusForbidden)
+	w.signOn(alice("staff"), welcome)
+	support.gets("POST", page, "do=disable", http.StatusSeeOther)
 }

@@ -107,7 +107,7 @@ func (q *Query) Check() error {
 }
 
 // finishLogs completes what an answer says about the logs. Customers learn neither the names of
-// hosts, nor how many requests the others have sent.
+// hosts, nor how many lines were lost. The cursor still tells them how fast a log grows.
 func (a *Answer) finishLogs(q *Question) {
 	for name := range q.Query.Cursor.all {
 		if !slices.ContainsFunc(a.Logs, func(l LogReach) bool { return l.Name == name }) {
