@@ -11,8 +11,9 @@ import (
 	"ostor/gateway/s3"
 )
 
-// keyWatch ends an upload or a download when the operator disables its access key. A thief could
-// otherwise go on for days, or finish a slow request after the operator has cleaned up.
+// keyWatch ends an upload or a download when the operator disables its access key, user or
+// account. A thief could otherwise go on for days, or finish a slow request after the operator has
+// cleaned up.
 //
 // As at Amazon, a transfer outlives a key that expires or is deleted. So the usual rotation of keys
 // breaks none.

@@ -17,7 +17,7 @@ type KeyError struct {
 	Account cluster.UserID // of User; 0 = not known
 	Name    string         // of User; "" = not known
 	Parent  string         // the access key from which a temporary key stems; "" = none
-	Locked  bool           // the operator has disabled this very key
+	Locked  bool           // the operator has disabled the key, its user or its account
 }
 
 func (e *KeyError) Error() string { return e.Err.Error() }

@@ -248,9 +248,13 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 	a.noteLimits(root, now)
 	switch {
 	case root.Disabled:
-		return f, u.refuse("The account " + root.Email + " is disabled.")
+		refused := u.refuse("The account " + root.Email + " is disabled.")
+		refused.Locked = true
+		return f, refused
 	case u.Disabled:
-		return f, u.refuse("The user is disabled.")
+		refused := u.refuse("The user is disabled.")
+		refused.Locked = u.entity().Locked
+		return f, refused
 	}
 	f.credential = s3.Credential{UserID: uint64(root.ID), Email: root.Email, System: u.System}
 	if len(u.Roles) > 0 {

@@ -226,7 +226,7 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 	if p.damage != nil {
 		warn("The audit log is damaged, or somebody has edited it: see ostor ctl audit --verify")
 	}
-	err = p.addFromAccessLogs(&l, since)
+	err = p.addFromAccessLogs(&l, trail.Users(), since)
 	return l, err
 }
 

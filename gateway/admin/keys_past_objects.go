@@ -20,18 +20,18 @@ import (
 
 const (
 	maxLasting      = 1000 // objects and buckets that one request looks at
-	maxSearchedKeys = 100  // each costs a search of all access logs
+	maxSearchedKeys = 100  // and users: each costs a search of all access logs
 	maxVersions     = 100  // of one object
 )
 
-// addFromAccessLogs adds the buckets that l.Keys have made, and the objects that they have shared
-// or locked.
-func (p *past) addFromAccessLogs(l *Leftovers, since time.Time) error {
+// addFromAccessLogs adds the buckets that l.Keys and some users have made, and the objects that
+// they have shared or locked.
+func (p *past) addFromAccessLogs(l *Leftovers, users []string, since time.Time) error {
 	if err := p.m.permit(p.ctx, aboutStore, adminpolicy.ServerTrace); err != nil {
 		l.Warnings = append(l.Warnings, "Objects and new buckets are missing: "+Text(err))
 		return nil
 	}
-	found, err := p.lastingRequests(l, since)
+	found, err := p.lastingRequests(l, users, since)
 	if errors.Is(err, fault.NotSupported) {
 		l.Warnings = append(l.Warnings, noAccessLog)
 		return nil
@@ -72,7 +72,7 @@ const noAccessLog = "No access log was searched, so new buckets and the ACLs and
 
 // lastingRequests returns one request for each bucket and object, the oldest first. It adds
 // warnings to l.
-func (p *past) lastingRequests(l *Leftovers, since time.Time) (found []requests.Request, _ error) {
+func (p *past) lastingRequests(l *Leftovers, users []string, since time.Time) (found []requests.Request, _ error) {
 	ask := func(ctx context.Context, q *requests.Query) (requests.Answer, error) {
 		return p.m.AskRequests(ctx, q, requests.Scope{Operator: true})
 	}
@@ -80,9 +80,15 @@ func (p *past) lastingRequests(l *Leftovers, since time.Time) (found []requests.
 		since = time.Unix(0, 0)
 	}
 	seen := map[[2]string]bool{}
-	complete := len(l.Keys) <= maxSearchedKeys
-	for _, key := range l.Keys[:min(len(l.Keys), maxSearchedKeys)] {
-		filter := requests.Filter{AccessKey: key, Lasting: true}
+	var filters []requests.Filter
+	for _, key := range l.Keys {
+		filters = append(filters, requests.Filter{AccessKey: key, Lasting: true})
+	}
+	for _, id := range users {
+		filters = append(filters, requests.Filter{User: id, Lasting: true})
+	}
+	complete := len(filters) <= maxSearchedKeys
+	for _, filter := range filters[:min(len(filters), maxSearchedKeys)] {
 		s := requests.NewSearch(ask, requests.Query{Filter: filter, Since: since})
 		for s.More() && len(found) <= maxLasting {
 			page, err := s.Next(p.ctx)

@@ -101,13 +101,15 @@ type Change struct {
 // Start stores that a change follows. The caller makes the change only if the error is nil, and
 // then calls [Change.End].
 //
-// On a full disk, deletions go on without the log, because they are the way out.
+// On a full disk, deletions go on without the log, because they are the way out. So does the
+// disabling of a key, whose thief may have filled the disk.
 func (l *Log) Start(ctx context.Context, e Entry) (*Change, error) {
 	e.ID = cluster.NewObjectID().String()
 	e.State = Begun
 	e.Subject = escape.Shortened(e.Subject, maxText)
 	if err := l.write(ctx, e); err != nil {
-		if !errors.Is(err, fault.NoSpace) || !strings.HasPrefix(e.Action, "delete-") {
+		isUrgent := strings.HasPrefix(e.Action, "delete-") || e.Action == "disable-key"
+		if !errors.Is(err, fault.NoSpace) || !isUrgent {
 			return nil, err
 		}
 		l.failed(&e, err)

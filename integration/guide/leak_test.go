@@ -55,6 +55,7 @@ func TestLeakedKey(t *testing.T) {
 	s.awaitStatus(fresh, 200)
 	s.awaitStatus(leaked, 403)
 	s.checkSharedObject(fresh)
+	s.checkObjectOfRole(fresh)
 }
 
 // checkSharedObject shares an object through the third host. The first host finds it, and the
@@ -73,6 +74,31 @@ func (s *site) checkSharedObject(k harness.Keys) {
 	if out := s.Hosts[0].Run(list); strings.Contains(out, "offer") {
 		s.t.Errorf("the object is private again, but:\n%s", out)
 	}
+}
+
+// checkObjectOfRole makes a role for another account, which then shares an object. No request of
+// that account names the key that has made the role.
+func (s *site) checkObjectOfRole(k harness.Keys) {
+	s.t.Helper()
+	h, thief := s.Hosts[1], s.CreateUser("thief@example.com").Keys
+	const idDigits = 16 // a generated key begins with the id of its user
+	role := h.Run(awsOf(h, k) + ` iam create-role --role-name door --output text --query Role.Arn ` +
+		`--assume-role-policy-document '{"Statement":{"Effect":"Allow","Action":"sts:AssumeRole",` +
+		`"Principal":{"AWS":"arn:aws:iam::` + thief.AccessKey[:idDigits] + `:root"}}}'`)
+	h.Run(awsOf(h, k) + " iam attach-role-policy --role-name door " +
+		"--policy-arn arn:aws:iam::aws:policy/AmazonS3FullAccess")
+	out := h.Run(awsOf(h, thief) + " sts assume-role --role-session-name work --output text --query " +
+		"'Credentials.[AccessKeyId,SecretAccessKey,SessionToken]' --role-arn " + strings.TrimSpace(role))
+	var session harness.Keys
+	var token string
+	if _, err := fmt.Sscan(out, &session.AccessKey, &session.SecretKey, &token); err != nil {
+		s.t.Fatalf("%v: %s", err, out)
+	}
+	h.Run("AWS_SESSION_TOKEN=" + token + " " + awsOf(h, session) +
+		" s3api put-object --bucket invoices --key through-the-door --acl public-read")
+	rig.Wait.Until(s.t, "the role's object", func() bool {
+		return strings.Contains(s.Hosts[0].Run("ostor key leftovers "+k.AccessKey+" --since 1h"), "through-the-door")
+	})
 }
 
 func awsOf(h *rig.Host, k harness.Keys) string {

@@ -156,6 +156,18 @@ func (e endless) Read(p []byte) (int, error) {
 
 func TestDisabledKeyEndsTransfers(t *testing.T) {
 	t.Parallel()
+	checkTransfersEnd(t, func(s *site) { s.disableKey(&s.alice, true) })
+}
+
+func TestDisabledAccountEndsTransfers(t *testing.T) {
+	t.Parallel()
+	checkTransfersEnd(t, func(s *site) {
+		manage[any](s, 200, "PATCH", "/users/"+s.alice.ID.String(), `{"disabled":true}`)
+	})
+}
+
+// checkTransfersEnd locks alice out during an upload and a download.
+func checkTransfersEnd(t *testing.T, lockOut func(*site)) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	const size = 64 << 20 // more than the buffers of a connection hold
@@ -185,7 +197,7 @@ func TestDisabledKeyEndsTransfers(t *testing.T) {
 	}()
 	<-begun
 
-	s.disableKey(&s.alice, true)
+	lockOut(s)
 	select {
 	case status := <-ended:
 		if status == 200 {

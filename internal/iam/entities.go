@@ -236,6 +236,9 @@ func (t *Tx) remove(r entity.Ref, todo func(*entity.Entity) string) error {
 	if e.Locked && !t.isOperator() { // it could be made again
 		return errLocked(string(e.Kind) + " " + e.Name)
 	}
+	if at := slices.IndexFunc(e.Keys, func(k entity.Key) bool { return k.Locked }); at >= 0 && !t.isOperator() {
+		return errLocked("access key " + e.Keys[at].AccessKey) // it could be made again, with its secret
+	}
 	rights, boundary, err := t.Holders(e)
 	first := todo(e)
 	switch {

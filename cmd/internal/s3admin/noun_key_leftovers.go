@@ -205,6 +205,9 @@ func withCommands(found *admin.Leftover) leftover {
 		c = commandsByPart["entity "+l.Part]
 	}
 	c.show = cmp.Or(c.show, commandsByPart[l.Kind].show)
+	if l.Kind == "key" && l.Part == "" && !l.Disabled { // a deletion would let running transfers go on
+		c.remove = "ostor key disable NAME"
+	}
 	if l.Change != "made" && l.Part != "secret" {
 		c.remove = ""
 	}

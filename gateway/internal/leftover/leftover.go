@@ -22,6 +22,7 @@
 package leftover
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -167,6 +168,18 @@ func (t *Trail) Keys() (keys []string) {
 	}
 	slices.Sort(keys)
 	return append([]string{t.key}, keys...)
+}
+
+// Users returns the ids of the accounts, users and roles whose requests can stem from the key
+// without naming one of [Trail.Keys]. A role can trust an identity provider, or another account.
+func (t *Trail) Users() (ids []string) {
+	for w := range t.ways {
+		if id := cmp.Or(w.user, w.temporary); id != "" {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // Left returns the changes that still show in the store. Keys come first, because they are the most

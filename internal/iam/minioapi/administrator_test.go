@@ -62,3 +62,21 @@ func TestRolesOfAdministrators(t *testing.T) {
 		c.want(addKey("", "another", ""), 403, "iam:")
 	}
 }
+
+// TestDisabledKeyCannotBeMadeAgain removes a user whose key the operator has disabled. The thief
+// could then add the user again, with the same secret.
+func TestDisabledKeyCannotBeMadeAgain(t *testing.T) {
+	t.Parallel()
+	root := startStore(t)
+	root.newAccount("ann")
+	ann := root.as("ann")
+	ann.run(addUser("leaked"))
+	who, err := admin.FindWho(t.Context(), root.s3().send, "leaked")
+	must.Succeed(t, err)
+	_, _, err = admin.Call[struct{}](t.Context(), root.s3().send, "PATCH", "/users/"+who.ID+"/keys/leaked", "",
+		admin.KeyState{Disabled: true})
+	must.Succeed(t, err)
+	ann.want("DELETE remove-user?accessKey=leaked", 400, "the operator has disabled access key leaked")
+	ann.do(addUser("leaked"))
+	root.as("leaked").want("GET info", 403, "InvalidAccessKeyId")
+}
