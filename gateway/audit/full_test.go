@@ -1,0 +1,25 @@
+package audit
+
+import (
+	"errors"
+	"log/slog"
+	"testing"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/fault"
+)
+
+// TestFullDisk checks that only the urgent changes go on without their lines.
+func TestFullDisk(t *testing.T) {
+	t.Parallel()
+	full := faultfs.New(memfs.New(), 1)
+	full.SetBudget(0)
+	l := New(full, 1, nil, slog.New(slog.DiscardHandler))
+	for action, want := range map[string]error{"delete-bucket": nil, "disable-key": nil, "enable-key": fault.NoSpace,
+		"create-key": fault.NoSpace} {
+		if _, err := l.Start(t.Context(), Entry{Action: action}); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", action, err, want)
+		}
+	}
+}
