@@ -10,6 +10,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/notify"
+	"ostor/gateway/policy"
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -97,14 +98,17 @@ type cacheCounts struct{ hits, same, reads, evicted prometheus.Counter }
 const (
 	bucketTTL        = time.Second
 	maxCachedBuckets = 10000
-	maxCachedBytes   = 16 << 20
+	maxCachedBytes   = 64 << 20
 )
 
-// sizeOf estimates the memory of a record. A decoded policy is a few times as large as its text.
+// sizeOf estimates the memory of a record, with what is decoded from its attributes.
 func sizeOf(b *cluster.Bucket) int {
 	n := 512 + len(b.Name) + len(b.Location)
-	for i := range b.Attrs {
-		n += 64 + 4*len(b.Attrs[i].Value)
+	for _, attribute := range b.Attrs {
+		n += 64 + 4*len(attribute.Value)
+		if attribute.ID == cluster.AttrPolicy {
+			n += policy.Memory(string(attribute.Value))
+		}
 	}
 	return n
 }

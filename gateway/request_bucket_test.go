@@ -3,10 +3,12 @@ package gateway
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
 
+	"ostor/gateway/access"
 	"ostor/internal/cluster"
 )
 
@@ -113,4 +115,36 @@ func TestBucketCacheIsBounded(t *testing.T) {
 				bc.bytes, sum, lost, evicted, len(bc.m), tc.count+1)
 		}
 	}
+}
+
+// The cache is bounded by its estimates, so a customer must not find a policy that is far larger.
+func TestSizeOfDensePolicies(t *testing.T) {
+	const start = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
+		`"Resource":"arn:aws:s3:::box/*","Condition":`
+	for name, condition := range map[string]string{
+		"numbers":   `{"NumericEquals":{"s3:max-keys":[` + strings.Repeat("1,", 10_000) + `1]}}`,
+		"texts":     `{"StringLike":{"aws:Referer":[` + strings.Repeat("1,", 10_000) + `1]}}`,
+		"wildcards": `{"StringLike":{"aws:Referer":"` + strings.Repeat("a*", 10_000) + `"}}`,
+		"variables": `{"StringLike":{"aws:Referer":"` + strings.Repeat("a${aws:userid}", 1400) + `"}}`,
+	} {
+		b := &cluster.Bucket{Name: "box",
+			Attrs: []cluster.Attribute{{ID: cluster.AttrPolicy, Value: []byte(start + condition + "}}")}}}
+		before := liveHeap()
+		settings, err := access.ParseSettings(b)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if used := liveHeap() - before; used > sizeOf(b) {
+			t.Errorf("%s: the settings take %d bytes, and the cache counts %d", name, used, sizeOf(b))
+		}
+		runtime.KeepAlive(settings)
+	}
+}
+
+// liveHeap returns the bytes that are in use. A test that calls it must not run in parallel.
+func liveHeap() int {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
 }

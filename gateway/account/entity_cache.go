@@ -2,7 +2,6 @@ package account
 
 import (
 	"maps"
-	"strings"
 	"sync"
 	"time"
 
@@ -31,11 +30,8 @@ type customerText struct {
 // policyBudget is enough for 10,000 different policies of the usual kind.
 const policyBudget = 128 << 20
 
-// memory estimates what the parsed policy needs: most is for its values and wildcards.
-func (t customerText) memory() int {
-	return 3*len(t.text) + len(t.source) +
-		300*(1+strings.Count(t.text, ",")+strings.Count(t.text, "*")+strings.Count(t.text, "$"))
-}
+// memory estimates what the texts and the parsed policy need.
+func (t customerText) memory() int { return policy.Memory(t.text) + len(t.source) }
 
 // parse returns fault.Busy if the account has spent its budget.
 func (c *customerPolicies) parse(t customerText, now time.Time) (*policy.Policy, error) {
