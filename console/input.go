@@ -15,15 +15,13 @@ import (
 type inputBounds struct{ bytes, values int }
 
 var (
+	loginInput     = inputBounds{bytes: 64 << 10, values: 1000}
 	usualInput     = inputBounds{bytes: 128 << 10, values: 1000}
 	selectionInput = inputBounds{bytes: 1 << 20, values: 10_000}       // names many objects
 	partsInput     = inputBounds{bytes: 2 << 20, values: 6 * maxParts} // lists the parts of an upload
 )
 
-// maxLogin bounds the form of a login, in bytes.
-const maxLogin = 64 << 10
-
-// maxPolicyValues is more than a valid policy can have within its size.
+// maxPolicyValues is more than the different values that fit into a policy.
 const maxPolicyValues = 4000
 
 // maxManagedPath bounds a URL of the management API, as the HTTP server does for other clients.
@@ -38,14 +36,9 @@ func (v *visit) readFormWithin(bounds inputBounds) error {
 	if v.r.PostForm != nil {
 		return nil
 	}
-	form, err := bounds.read(v.r)
-	if err != nil {
+	if err := bounds.checkForm(v.r); err != nil {
 		return err
 	}
-	if bytes.Count(form, []byte("&"))+strings.Count(v.r.URL.RawQuery, "&") >= bounds.values {
-		return errTooMuch
-	}
-	v.r.Body = io.NopCloser(bytes.NewReader(form))
 	if err := v.r.ParseForm(); err != nil {
 		return invalid("The request is not valid", err.Error())
 	}
@@ -64,6 +57,23 @@ func (v *visit) readJSON(bounds inputBounds, value any) error {
 	if err := json.Unmarshal(doc, value); err != nil {
 		return invalid("The request is not valid", err.Error())
 	}
+	return nil
+}
+
+// checkForm refuses a request whose form is too large, or has too many fields. The form of another
+// request can be parsed afterwards.
+func (b inputBounds) checkForm(r *http.Request) error {
+	if r.PostForm != nil { // It was checked before it was parsed.
+		return nil
+	}
+	form, err := b.read(r)
+	if err != nil {
+		return err
+	}
+	if bytes.Count(form, []byte("&"))+strings.Count(r.URL.RawQuery, "&") >= b.values {
+		return errTooMuch
+	}
+	r.Body = io.NopCloser(bytes.NewReader(form))
 	return nil
 }
 

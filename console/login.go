@@ -53,7 +53,10 @@ func (c *Console) renderLogin(w http.ResponseWriter, r *http.Request, status int
 
 // login begins a session when the gateway accepts a request that is signed with the keys.
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxLogin)
+	if err := loginInput.checkForm(r); err != nil {
+		c.showProblem(w, r, problemOf(err), nil)
+		return
+	}
 	p := &loginPage{AccessKey: strings.TrimSpace(r.PostFormValue("access-key")), Next: r.PostFormValue("next")}
 	secret := strings.TrimSpace(r.PostFormValue("secret-key"))
 	if p.AccessKey == "" || secret == "" {

@@ -50,8 +50,9 @@ func (c *Console) loginToken(w http.ResponseWriter, r *http.Request) (token stri
 }
 
 func (c *Console) hasLoginToken(r *http.Request) bool {
-	r.Body = http.MaxBytesReader(nil, r.Body, maxLogin)
 	var token string
-	return c.readCookie(r, loginCookie, &token) &&
-		subtle.ConstantTimeCompare([]byte(token), []byte(r.PostFormValue("token"))) == 1
+	if !c.readCookie(r, loginCookie, &token) || loginInput.checkForm(r) != nil {
+		return false
+	}
+	return subtle.ConstantTimeCompare([]byte(token), []byte(r.PostFormValue("token"))) == 1
 }

@@ -140,10 +140,12 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 	} else if len(items) == 0 { // also for a text or a number
 		return nil, p.at(list, "Statement", "Statement must be an object, or an array of at least one")
 	}
-	out := &Policy{statements: make([]statement, len(items)), customer: p.customer}
+	// A statement takes far more memory than "{}", so room is made only for those that are valid.
+	out := &Policy{customer: p.customer}
 	sids := map[string]bool{}
 	for i, n := range items {
 		path := fmt.Sprintf("Statement[%d]", i)
+		s := statement{number: i + 1, ofMinIO: id != nil && id.s == MinIOID}
 		if sid := n.member("Sid"); sid != nil {
 			if sid.kind != text {
 				return nil, p.at(sid, path+".Sid", "Sid must be a string")
@@ -152,14 +154,13 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 				return nil, p.at(sid, path+".Sid", "two statements have the Sid %q", sid.s)
 			}
 			sids[sid.s] = sid.s != ""
-			out.statements[i].sid = sid.s
+			s.sid = sid.s
 		}
-		if err := p.statement(n, path, bucket, variables, &out.statements[i]); err != nil {
+		if err := p.statement(n, path, bucket, variables, &s); err != nil {
 			return nil, err
 		}
-		out.statements[i].number = i + 1
-		out.statements[i].ofMinIO = id != nil && id.s == MinIOID
-		out.noteUsernames(&out.statements[i])
+		out.noteUsernames(&s)
+		out.statements = append(out.statements, s)
 	}
 	return out, nil
 }

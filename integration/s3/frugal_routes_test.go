@@ -112,7 +112,30 @@ func (s *frugalSite) s3Routes() (routes []*route) {
 		}
 		routes = append(routes, r)
 	}
-	return routes
+	return append(routes, s.densePolicies())
+}
+
+// densePolicies returns PutBucketPolicy with valid policies that have as many values or wildcards as
+// fit. The other APIs parse policies with the same code.
+func (s *frugalSite) densePolicies() *route {
+	const start = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
+		`"Resource":"arn:aws:s3:::dense/*","Condition":`
+	const size = 20<<10 - 200
+	documents := map[string]string{
+		"many numbers":   start + `{"NumericEquals":{"s3:max-keys":[` + repeatTo("1,", size) + `1]}}}}`,
+		"many texts":     start + `{"StringLike":{"aws:Referer":[` + repeatTo("1,", size) + `1]}}}}`,
+		"many wildcards": start + `{"StringLike":{"aws:Referer":"` + repeatTo("a*", size) + `"}}}}`,
+	}
+	r := s.route("PutBucketPolicy, dense", inputsFor(ask{method: "PUT", target: "/dense?policy"}).
+		add(maps.All(documents), setBody))
+	r.budget = policyBudget
+	r.prepare = func() {
+		s.bucket("dense")
+		for _, doc := range documents {
+			s.want(204, "", ask{method: "PUT", target: "/dense?policy", body: doc})
+		}
+	}
+	return r
 }
 
 func (s *frugalSite) healthRoutes() (routes []*route) {

@@ -27,6 +27,8 @@ type budget struct {
 
 var (
 	usualBudget = budget{memory: mostMerged, allocated: mostAllocated, reply: 256 << 10}
+	// policyBudget is for a valid policy with thousands of values.
+	policyBudget = budget{memory: 8 << 20, allocated: mostAllocated, reply: usualBudget.reply}
 	// largeBudget is for the few routes whose valid input lists thousands of things.
 	largeBudget = budget{memory: 16 << 20, allocated: 64 << 20, reply: 8 << 20}
 	// serialBudget is for the requests of which a gateway works on only a few at a time.
