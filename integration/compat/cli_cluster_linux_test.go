@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ostor/internal/testkit/must"
 )
 
 // cliCluster makes a cluster of one host with the configuration service, changes it, and takes it
@@ -89,10 +91,7 @@ func cliHosts(s *cliSession) {
 // isolate gives the programs that this goroutine starts their own loopback interface and their own
 // mounts, with an empty file system on $TMP/mount. Commands look for storages on all mounts.
 func (s *cliSession) isolate() {
-	runtime.LockOSThread() // the thread ends with the test
-	if err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWNET); err != nil {
-		s.t.Skipf("needs root, for namespaces: %v", err)
-	}
+	s.unshare()
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		s.t.Fatal(err)
 	}
@@ -113,6 +112,28 @@ func (s *cliSession) isolate() {
 	if err := errors.Join(err, serr, unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, loopback)); err != nil {
 		s.t.Fatal(err)
 	}
+}
+
+// unshare moves the thread of this goroutine into new namespaces until the test ends. Then the thread
+// returns and lives on, because its end would kill the servers that it has started for other tests.
+func (s *cliSession) unshare() {
+	directory := must.Get(os.Getwd())
+	mounts := must.Get(os.Open("/proc/thread-self/ns/mnt"))
+	s.t.Cleanup(func() { mounts.Close() })
+	network := must.Get(os.Open("/proc/thread-self/ns/net"))
+	s.t.Cleanup(func() { network.Close() })
+
+	runtime.LockOSThread()
+	if err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWNET); err != nil {
+		runtime.UnlockOSThread()
+		s.t.Skipf("needs root, for namespaces: %v", err)
+	}
+	s.t.Cleanup(func() {
+		must.Succeed(s.t, unix.Setns(int(network.Fd()), unix.CLONE_NEWNET))
+		must.Succeed(s.t, unix.Setns(int(mounts.Fd()), unix.CLONE_NEWNS))
+		must.Succeed(s.t, unix.Chdir(directory)) // Entering the mounts has changed it to the root.
+		runtime.UnlockOSThread()
+	})
 }
 
 // writeAuthority writes the certificate and the key of a new authority to $TMP.

@@ -94,7 +94,7 @@ var pipeMasks = []struct {
 	name    string
 }{
 	{regexp.MustCompile(`\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) +\d+ [\d:]+`), "TIME"},
-	{regexp.MustCompile(`(\d)-dev\b`), "$1"},
+	{regexp.MustCompile(`(\d)-dev\b(\.\d+\.g[0-9a-f]+)?(\+dirty)?`), "$1"},
 	{regexp.MustCompile(`\b[0-9a-f]{8}\b`), "N"}, // a checksum
 	{regexp.MustCompile(`\b\d[\d.:hm-]*(µs|ms|s)?\b`), "N"},
 	{regexp.MustCompile(`\bN (B|[kKMGTP]i?B|ms|s)\b`), "N UNIT"},
