@@ -92,6 +92,7 @@ func (s *site) administration(name string, victim *account.User) (all []ask) {
 		"create-key": `{}`, "create-account": `{"name":"app"}`, "change-bucket": `{"limits":{"quotaBytes":1}}`,
 		"change-defaults": `{"user":{"quotaBytes":1}}`, "change-settings": `{"OS.max_count":1}`,
 		"change-account": `{"disabled":false}`, "replace-key": `{"secretKey":"secret-of-others"}`,
+		"change-key": `{"disabled":true}`, "reissue-key": `{}`,
 		"put-group":              `{"policy":{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}}`,
 		"apply":                  `{"account":{"email":"` + victim.Email + `","quota":1}}`,
 		"trace-requests":         `{"user":"` + victim.Email + `"}`,
