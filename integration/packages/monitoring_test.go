@@ -64,7 +64,14 @@ func followMonitoring(m *machine) {
 	r.Follow("monitoring.md", "Read the log")
 }
 
+// asOnOldStore leaves out the remark with which a trace says that the access log is younger than the
+// question. The manual shows a store that has run for more than an hour.
+func asOnOldStore(r *transcript.Reader, trace string) *transcript.Reader {
+	return r.Fill(trace, trace+" 2>&1 | sed '/^The access log of .* reaches back only to/d'")
+}
+
 func followDenied(m *machine, r *transcript.Reader) {
+	asOnOldStore(r, "ostor trace --failed --since 1h --bucket photos")
 	r.MayFail("aws s3 cp").Follow("denied.md", "Find the cause")
 
 	blocks := transcript.Read(m.t, "denied.md", "No policy allows it")
@@ -85,14 +92,17 @@ func followDenied(m *machine, r *transcript.Reader) {
 
 func followSlow(m *machine, r *transcript.Reader) {
 	r.Type(onPC(`head -c 5000000 /dev/zero >film.mp4; aws s3 cp film.mp4 s3://photos/`))
-	// The restart applies the limit at once, and forgets what a busy machine has made slow so far.
-	m.Run("ostor bucket limits photos --download 1MB/s", "systemctl restart ostor")
+	// The restart applies the limit at once. Without its log, ostor forgets what a busy machine has made
+	// slow so far.
+	m.Run("ostor bucket limits photos --download 1MB/s",
+		"systemctl stop ostor", "rm /var/log/ostor/access.log", "systemctl start ostor")
 	const get = `curl -fs -o /dev/null --aws-sigv4 aws:amz:us-east-1:s3 -u web:secret-of-web ` +
 		`-H x-amz-content-sha256:UNSIGNED-PAYLOAD `
 	r.Type(onPC(get + "http://127.0.0.1:9000/photos/film.mp4"))
 	r.Follow("slow.md", "Rule out a fault")
 	// On a busy machine, other parts of the time are large enough to be listed too.
-	m.reader().Vary(`of 1MB/s(?:, .*)?`).Await(transcript.Read(m.t, "slow.md", "See where the time goes")[0]...)
+	asOnOldStore(m.reader(), "ostor trace --slow --since 1h").Vary(`of 1MB/s(?:, .*)?`).
+		Await(transcript.Read(m.t, "slow.md", "See where the time goes")[0]...)
 	r.Follow("slow.md", "Raise a limit")
 
 	pid := r.Type(onPC(get + "'http://127.0.0.1:9000/photos/beach.jpg?n=[1-1000000]' --rate 400/s >&- 2>&- & echo $!"))
