@@ -114,8 +114,9 @@ func (s *cliSession) isolate() {
 	}
 }
 
-// unshare moves the thread of this goroutine into new namespaces until the test ends. Then the thread
-// returns and lives on, because its end would kill the servers that it has started for other tests.
+// unshare moves the thread of this goroutine into new namespaces until the test ends. Then the
+// thread returns and lives on, because its end would kill the servers that it has started for other
+// tests.
 func (s *cliSession) unshare() {
 	directory := must.Get(os.Getwd())
 	mounts := must.Get(os.Open("/proc/thread-self/ns/mnt"))

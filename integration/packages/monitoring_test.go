@@ -64,8 +64,8 @@ func followMonitoring(m *machine) {
 	r.Follow("monitoring.md", "Read the log")
 }
 
-// asOnOldStore leaves out the remark with which a trace says that the access log is younger than the
-// question. The manual shows a store that has run for more than an hour.
+// asOnOldStore leaves out the remark with which a trace says that the access log is younger than
+// the question. The manual shows a store that has run for more than an hour.
 func asOnOldStore(r *transcript.Reader, trace string) *transcript.Reader {
 	return r.Fill(trace, trace+" 2>&1 | sed '/^The access log of .* reaches back only to/d'")
 }
@@ -92,8 +92,8 @@ func followDenied(m *machine, r *transcript.Reader) {
 
 func followSlow(m *machine, r *transcript.Reader) {
 	r.Type(onPC(`head -c 5000000 /dev/zero >film.mp4; aws s3 cp film.mp4 s3://photos/`))
-	// The restart applies the limit at once. Without its log, ostor forgets what a busy machine has made
-	// slow so far.
+	// The restart applies the limit at once. Without its log, ostor forgets what a busy machine has
+	// made slow so far.
 	m.Run("ostor bucket limits photos --download 1MB/s",
 		"systemctl stop ostor", "rm /var/log/ostor/access.log", "systemctl start ostor")
 	const get = `curl -fs -o /dev/null --aws-sigv4 aws:amz:us-east-1:s3 -u web:secret-of-web ` +

@@ -336,8 +336,8 @@ func (s *site) contents() (unchanged func()) {
 
 // writes returns how many transactions the servers have made. It is always the same after joinSite.
 func (s *site) writes() string {
-	// A valid signature makes the gateway store the last use of its key in the background, once in each
-	// minute. That write belongs to no request, so it is turned off.
+	// A valid signature makes the gateway store the last use of its key in the background, once
+	// in each minute. That write belongs to no request, so it is turned off.
 	s.accounts.Close()
 	var names, objects uint64
 	for _, n := range s.cluster.Names {

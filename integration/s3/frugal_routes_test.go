@@ -115,8 +115,8 @@ func (s *frugalSite) s3Routes() (routes []*route) {
 	return append(routes, s.densePolicies())
 }
 
-// densePolicies returns PutBucketPolicy with valid policies that have as many values or wildcards as
-// fit. The other APIs parse policies with the same code.
+// densePolicies returns PutBucketPolicy with valid policies that have as many values or wildcards
+// as fit. The other APIs parse policies with the same code.
 func (s *frugalSite) densePolicies() *route {
 	const start = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::dense/*","Condition":`

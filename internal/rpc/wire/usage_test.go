@@ -8,7 +8,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// serverWithoutClosing is a name server of 0.5.0, which answers only the older question about usage.
+// serverWithoutClosing is a name server of 0.5.0, which knows only the older call for usage.
 type serverWithoutClosing []cluster.Usage
 
 func (s serverWithoutClosing) Call(_ context.Context, op uint16, _, reply []byte) ([]byte, error) {
