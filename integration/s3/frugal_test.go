@@ -43,7 +43,7 @@ const memoryCap = 512 << 20
 
 // TestFrugal sends oversized, nested and repeated input to each route that a customer or a limited
 // administrator can reach, and holds each request to its budget. It takes the routes from the
-// tables of the product (frugal_routes_test.go), so it covers a new route by itself.
+// tables of the product (see frugalAPIs), so it covers a new route by itself.
 //
 // It runs in a process of its own, whose garbage collector stops the world. So the memory in use is
 // exact after each collection, and no other test adds to it.
