@@ -37,12 +37,11 @@ func Run(t *testing.T, tests ...string) {
 			cmd.Stdout, cmd.Stderr = &out, &out
 			done := make(chan error)
 			go func() {
-				runtime.LockOSThread() // never unlocked, so the thread and its filter end with the goroutine
-				if err := filterThread(answer); err != nil {
-					done <- err
-					return
-				}
-				done <- cmd.Run() // the process inherits the filter
+				runtime.LockOSThread()
+				done <- runFiltered(cmd, answer)
+				// No other goroutine may get the thread with the filter. It must not end either,
+				// because that would kill the servers that it has started for other tests.
+				select {}
 			}()
 			if err := <-done; err != nil {
 				t.Fatalf("%v\n%s", err, &out)
@@ -54,6 +53,14 @@ func Run(t *testing.T, tests ...string) {
 			}
 		})
 	}
+}
+
+// runFiltered gives the calling thread the filter, and runs a command, which inherits it.
+func runFiltered(cmd *exec.Cmd, answer unix.Errno) error {
+	if err := filterThread(answer); err != nil {
+		return err
+	}
+	return cmd.Run()
 }
 
 // filterThread gives the calling thread the filter, and checks that it works.
