@@ -42,8 +42,20 @@ func Apply(ctx context.Context, service *iam.Service, p Operator, q *Request) (R
 	if mistakes := (&checker{noFile: q.OnlyNew}).check(q.Account); mistakes != nil {
 		return Report{}, mistakes[0]
 	}
-	r := run{ctx: ctx, service: service, operator: p, Request: q, Report: Report{Changes: []Change{}, Kept: []Item{}}}
-	a := &q.Account
+	r := run{ctx: ctx, service: service, operator: p, Request: q}
+	report, err := r.apply()
+	// A dry run that has found no account takes everything that exists for somebody else's. Another
+	// run may have made the account and its things since then.
+	sawNoAccount := q.DryRun && r.root.ID == 0
+	if sawNoAccount && err != nil && r.findAccount() == nil {
+		return r.apply()
+	}
+	return report, err
+}
+
+func (r *run) apply() (Report, error) {
+	r.Report = Report{Changes: []Change{}, Kept: []Item{}}
+	a := &r.Account
 	if err := r.applyAccount(); err != nil {
 		return Report{}, a.wrap("owner", a.Address(), err)
 	}
