@@ -10,6 +10,7 @@ import (
 	"ostor/internal/base/turns"
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
 )
 
 // TestCheckOutlivesFiles pauses a check of the records, and meanwhile removes all pool files that
@@ -26,14 +27,13 @@ func TestCheckOutlivesFiles(t *testing.T) {
 	for read := int64(0); read == 0; {
 		read, _, _ = work.Give(t.Context(), 0, 0, records)
 	}
-	files := len(s.pools.Files())
-	if err := s.DeleteObjects(t.Context(), ids); err != nil {
-		t.Fatal(err)
-	}
-	for round := 0; len(s.pools.Files()) > files/2; round++ {
-		if err := s.Collect(t.Context()); err != nil || round == 1000 {
-			t.Fatalf("round %d leaves %d of %d files: %v", round, len(s.pools.Files()), files, err)
-		}
+	must.Succeed(t, s.DeleteObjects(t.Context(), ids))
+
+	// The store may have begun a checkpoint by itself, whose sweep keeps the freed blocks busy.
+	must.Succeed(t, s.Checkpoint(t.Context()))
+	must.Succeed(t, s.Collect(t.Context()))
+	if files := s.pools.Files(); len(files) > 0 {
+		t.Fatalf("%d files are left", len(files))
 	}
 	if read, problems, err := work.Give(t.Context(), 0, time.Hour, records); err != nil || len(*problems) > 0 ||
 		read != int64(len(ids)) {

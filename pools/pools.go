@@ -176,7 +176,8 @@ func (p *Pools) Free(addrs ...Addr) {
 }
 
 func (p *Pools) free(addrs []Addr) {
-	p.n.freed.Add(int64(len(addrs)))
+	// The blocks are counted last, so that whoever sees the new count also finds them free.
+	defer p.n.freed.Add(int64(len(addrs)))
 	for _, a := range addrs {
 		f := (*p.files.Load())[a.FileID]
 		if f == nil || !f.unmark(a.Block) || !f.writable {
