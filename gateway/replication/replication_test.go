@@ -157,6 +157,33 @@ func TestRepeated(t *testing.T) {
 	w.expect("again")
 }
 
+// TestStatusNotStored fails to store the status of a version, and then loses the notes as in a
+// crash. The version must still learn the ids of its copies, because its later changes need them.
+func TestStatusNotStored(t *testing.T) {
+	t.Parallel()
+	w, r := newWorld(t)
+	list := []cluster.Change{w.add(1, false), w.add(2, false)}
+	setReplica := r.o.SetReplica
+	r.o.SetReplica = func(ctx context.Context, c *cluster.Change, value []byte) error {
+		if c.Version.Sequence == 1 {
+			return fault.Unavailable
+		}
+		return setReplica(ctx, c, value)
+	}
+	w.deliver(r, slices.Clone(list))
+
+	r.o.SetReplica = setReplica
+	if n := w.deliver(r, list); n != 0 {
+		t.Errorf("%d changes must come again", n)
+	}
+	for sequence, e := range w.entries {
+		copies := copiesOf(cluster.GetAttribute(e.Attrs, cluster.AttrReplica))
+		if copies["/one"] == "" || copies["/two"] == "" {
+			t.Errorf("version %d has the copies %q", sequence, copies)
+		}
+	}
+}
+
 // TestOneAway lets a destination not answer. The other one must get everything at once, and this
 // one later, in the same order.
 func TestOneAway(t *testing.T) {

@@ -209,9 +209,7 @@ func (d *delivery) advance(ctx context.Context, i int) {
 	if c.Kind == cluster.ChangeUpdated { // the changes before it may have made the copies
 		if err := d.read(ctx, c); err != nil {
 			d.warn(c, "", err)
-			for j := range d.conf.Rules { // the later changes must not overtake it
-				d.waits[d.conf.place(d.conf.Rules[j].To.BucketName())] = true
-			}
+			d.holdBack()
 			return
 		}
 	}
@@ -225,6 +223,13 @@ func (d *delivery) advance(ctx context.Context, i int) {
 	d.end(ctx, c) // at once, so that a crash repeats little
 	if c.Version.Compare(d.last) > 0 {
 		d.last = c.Version
+	}
+}
+
+// holdBack lets the remaining changes wait for the next delivery, so that they overtake nothing.
+func (d *delivery) holdBack() {
+	for i := range d.conf.Rules {
+		d.waits[d.conf.place(d.conf.Rules[i].To.BucketName())] = true
 	}
 }
 
@@ -298,6 +303,12 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 			all = false
 			d.late(c, rule)
 		}
+	}
+
+	// An update waits until its version has all copies. A destination may have its copy from an
+	// attempt whose reply was lost, and would ignore the new tags and locks in the repeat.
+	if first := d.unfinished(c); first != nil && !first.sent {
+		return false
 	}
 	return all
 }
@@ -394,11 +405,13 @@ func (c *change) status() Status {
 	return StatusOf(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))
 }
 
-// store stores the status of a version. It reports whether that has succeeded.
+// store stores the status of a version. It reports whether that has succeeded. If not, the later
+// versions wait: after a crash, their status would say that this one needs no copy any more.
 func (d *delivery) store(ctx context.Context, c *change, s Status, copies Copies) bool {
 	err := d.r.o.SetReplica(ctx, c.Change, encodeReplica(s, copies))
 	if err != nil && fault.KindOf(err) != fault.NotFound {
 		d.warn(c, "", err)
+		d.holdBack()
 		return false
 	}
 	return true

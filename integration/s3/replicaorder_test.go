@@ -188,29 +188,33 @@ func (s *site) hasTag(query, want string) {
 	}
 }
 
+// replicatedChanges has the subresources whose changes are replicated. Each returns the document of
+// its nth change.
+var replicatedChanges = map[string]func(n int) string{
+	"tagging": func(n int) string { return tagXML("a", fmt.Sprint(n)) },
+	"legal-hold": func(n int) string {
+		return "<LegalHold><Status>" + []string{"ON", "OFF"}[n%2] + "</Status></LegalHold>"
+	},
+	"retention": func(n int) string {
+		until := time.Now().UTC().AddDate(0, 0, 1+n)
+		return "<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>" + until.Format(time.RFC3339) +
+			"</RetainUntilDate></Retention>"
+	},
+}
+
 // TestChangesOnBothSides repeats the change of a version after a newer one, and lets two changes
 // cross each other.
 func TestChangesOnBothSides(t *testing.T) {
 	t.Parallel()
-	until := time.Now().Add(time.Hour).UTC()
-	for subresource, document := range map[string]func(n int) string{
-		"tagging": func(n int) string { return tagXML("a", fmt.Sprint(n)) },
-		"legal-hold": func(n int) string {
-			return "<LegalHold><Status>" + []string{"ON", "OFF"}[n%2] + "</Status></LegalHold>"
-		},
-		"retention": func(n int) string {
-			return "<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>" + until.AddDate(0, 0, n).Format(time.RFC3339) +
-				"</RetainUntilDate></Retention>"
-		},
-	} {
+	for subresource, document := range replicatedChanges {
 		t.Run(subresource, func(t *testing.T) {
 			t.Parallel()
 			a, b := newTwoWaySites(t)
 			target := "/box/k?" + subresource
 			get := func(s *replicatingSite) string { return s.want(200, "", ask{method: "GET", target: target}).body }
 			set := func(s *replicatingSite, n int) string {
-				s.want(200, "", ask{method: "PUT", target: target, body: document(n),
-					header: []string{md5Header(document(n))}})
+				body := document(n)
+				s.want(200, "", ask{method: "PUT", target: target, body: body, header: []string{md5Header(body)}})
 				return get(s)
 			}
 			agree := func(want string) {
@@ -246,6 +250,32 @@ func TestRepeatKeepsNewerTags(t *testing.T) {
 	b.deliver()
 	a.hasTag("", "new")
 	b.hasTag("", "new")
+}
+
+// TestChangeWaitsForItsCopy changes a version whose copy exists, but whose sender has not heard of
+// that. The repeat of the copy changes nothing, so the change itself must reach the destination.
+func TestChangeWaitsForItsCopy(t *testing.T) {
+	t.Parallel()
+	for subresource, document := range replicatedChanges {
+		t.Run(subresource, func(t *testing.T) {
+			t.Parallel()
+			a, b := newTwoWaySites(t)
+			a.write("x")
+			a.deliverUnheard(b)
+
+			target, body := "/box/k?"+subresource, document(0)
+			a.want(200, "", ask{method: "PUT", target: target, body: body, header: []string{md5Header(body)}})
+			a.deliverUnheard(b)
+			a.deliver()
+
+			a.wait("/box/k", "COMPLETED")
+			b.shows("x", 1)
+			want := a.want(200, "", ask{method: "GET", target: target}).body
+			if got := b.do(ask{method: "GET", target: target}).body; got != want {
+				t.Errorf("the copy has %s, want %s", got, want)
+			}
+		})
+	}
 }
 
 // TestRetryFindsEarlierCopy retries a FAILED version whose first attempt has made a copy. The copy
