@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -101,16 +100,16 @@ func TestTraces(t *testing.T) {
 		}
 		return missing == ""
 	})
-	log, err := os.ReadFile(accessLog)
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, s := range all {
 		if text := s.String(); strings.Contains(text, "customer") || strings.Contains(text, hosts.Keys.AccessKey) {
 			t.Errorf("a span names a key: %s", text)
 		}
-		if id := s.Text("aws.request_id"); want[id] != "" && !strings.Contains(string(log), "trace_id="+s.Trace()) {
-			t.Errorf("the access log does not have the trace of request %s", id)
+
+		// The access log collects lines for a moment before it writes them.
+		if id := s.Text("aws.request_id"); want[id] != "" {
+			rig.Wait.Until(t, "the trace of request "+id+" in the access log", func() bool {
+				return strings.Contains(harness.ReadFile(t, accessLog), "trace_id="+s.Trace())
+			})
 		}
 	}
 }
