@@ -454,7 +454,7 @@ func TestListMerge(t *testing.T) {
 					var got []string
 					r := cluster.ListRequest{Bucket: id, Prefix: prefix, Delimiter: delimiter, Limit: limit}
 					for {
-						page, err := listing.Objects(t.Context(), s.cluster, r)
+						page, err := listing.Objects(t.Context(), s.cluster, r, listing.Endless)
 						if err != nil {
 							t.Fatal(err)
 						}

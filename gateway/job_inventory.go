@@ -63,14 +63,9 @@ func (s inventorySource) Objects(
 			KeyMarker: key, VersionMarker: version, Limit: listing.MaxItems})
 		return page.Entries, err
 	}
-	for {
-		page, err := listing.Objects(ctx, s.g.topology,
-			cluster.ListRequest{Bucket: bucket, Prefix: prefix, After: key, Limit: listing.MaxItems})
-		if err != nil || len(page.Entries) > 0 || !page.More { // a page of deleted keys is empty
-			return page.Entries, err
-		}
-		key = page.Last
-	}
+	r := cluster.ListRequest{Bucket: bucket, Prefix: prefix, After: key, Limit: listing.MaxItems}
+	page, err := listing.Objects(ctx, s.g.topology, r, listing.Endless)
+	return page.Entries, err
 }
 
 // Expires implements [inventory.Lister].

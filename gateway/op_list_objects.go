@@ -2,13 +2,16 @@ package gateway
 
 import (
 	"encoding/base64"
+	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"ostor/gateway/internal/listing"
 	"ostor/gateway/internal/pages"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/observe/logkey"
 )
 
 // listObjects answers ListObjects and ListObjectsV2.
@@ -57,7 +60,7 @@ func (g *Gateway) listObjects(c *call) error {
 	}
 	var page listing.Page
 	if head.MaxKeys > 0 {
-		page, err = listing.Objects(c.r.Context(), g.topology, cluster.ListRequest{
+		page, err = c.pageOfKeys(cluster.ListRequest{
 			Bucket: c.bkt.ID, Prefix: head.Prefix, Delimiter: head.Delimiter, After: after, Limit: head.MaxKeys,
 		})
 		if err != nil {
@@ -106,6 +109,27 @@ func (g *Gateway) listObjects(c *call) error {
 	})
 }
 
+// pageOfKeys lists the bucket of the request. While the listing passes delete markers, the request
+// shares the gateway with those of other tenants.
+func (c *call) pageOfKeys(r cluster.ListRequest) (listing.Page, error) {
+	ctx := c.r.Context()
+	begin := c.g.clock()
+	heldBefore, _ := c.held.Total()
+	page, err := listing.Objects(ctx, c.g.topology, r, listing.Patience{
+		Spent: func() time.Duration {
+			// The wait for a name server that moves must not use up the time of the search.
+			held, _ := c.held.Total()
+			return c.g.clock().Sub(begin) - (held - heldBefore)
+		},
+		Yield: func() error { return c.slowWhenBusy(c.place.Yield(ctx)) },
+	})
+	if err == nil && page.More && page.Empty() {
+		c.g.log.Warn("a page of a listing is empty because of delete markers, and some clients stop there",
+			slog.String(logkey.RequestID, c.id), slog.String(logkey.Bucket, c.bucket), slog.String("prefix", r.Prefix))
+	}
+	return page, err
+}
+
 // wantsPage reports whether a ListObjects request comes from a browser, which gets the listing of a
 // public bucket as a page. SDKs and curl accept any type (*/*) and get XML. So do signed requests,
 // and requests with list-type or encoding-type, because only programs send them.
@@ -143,7 +167,7 @@ func (g *Gateway) listPage(c *call) (err error) {
 		if err := c.keepPage(r.Limit); err != nil {
 			return err
 		}
-		if page.Found, err = listing.Objects(c.r.Context(), g.topology, *r); err != nil {
+		if page.Found, err = c.pageOfKeys(*r); err != nil {
 			return err
 		}
 	}

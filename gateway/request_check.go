@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"ostor/gateway/access"
-	"ostor/gateway/internal/listing"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -262,9 +261,8 @@ func (c *call) mayBeFolder() bool {
 	if d, err := c.decide(&folder, listKeys); err != nil || d.Effect != access.Allowed {
 		return false
 	}
-	page, err := listing.Objects(c.r.Context(), c.g.topology,
-		cluster.ListRequest{Bucket: c.bkt.ID, Prefix: folder.listed, Limit: 1})
-	return err != nil || len(page.Entries) > 0
+	page, err := c.pageOfKeys(cluster.ListRequest{Bucket: c.bkt.ID, Prefix: folder.listed, Limit: 1})
+	return err != nil || page.More || !page.Empty()
 }
 
 // isOff reports whether a value is a spelling of false.

@@ -9,14 +9,15 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
 )
 
-// TestManyDeletedKeys lists a bucket in which so many deleted keys follow each other that a page
-// ends between them. Clients must find everything behind them.
+// TestManyDeletedKeys lists a bucket in which a folder has more delete markers than a name server
+// passes in one call. No page may be empty, because many clients would stop there.
 func TestManyDeletedKeys(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "writes many keys")
@@ -29,57 +30,66 @@ func TestManyDeletedKeys(t *testing.T) {
 	s.fill("box", 110_000, func(i int) string { return fmt.Sprintf("b/%06d", i) }, s.deleteKey)
 	s.want(204, "", ask{method: "DELETE", target: "/box/b/1"})
 	client := s.aws()
-	for _, delimiter := range []string{"", "/"} {
-		want := []string{"a", "b/zz", "c/1", "d"}
-		if delimiter != "" {
-			want = []string{"a", "b/", "c/", "d"}
-		}
-		check := func(how string, got []string, empty int) {
-			t.Helper()
-			if slices.Sort(got); !slices.Equal(got, want) || empty == 0 {
-				t.Errorf("%s, delimiter %q: got %q in pages of which %d were empty, want %q", how, delimiter, got,
-					empty, want)
+	for _, tc := range []struct {
+		prefix, delimiter string
+		want              []string
+	}{
+		{"", "", []string{"a", "b/zz", "c/1", "d"}},
+		{"", "/", []string{"a", "b/", "c/", "d"}},
+		{"b", "/", []string{"b/"}},
+		{"b/", "/", []string{"b/zz"}},
+	} {
+		for _, limit := range []int32{1, 1000} {
+			in := s3.ListObjectsInput{Bucket: aws.String("box"), Prefix: &tc.prefix, Delimiter: &tc.delimiter,
+				MaxKeys: &limit}
+			for version, pages := range [][][]string{pagesOfV1(t, client, in), pagesOfV2(t, client, in)} {
+				hasEmpty := slices.ContainsFunc(pages, func(page []string) bool { return len(page) == 0 })
+				if hasEmpty || !slices.Equal(slices.Concat(pages...), tc.want) {
+					t.Errorf("version %d, prefix %q, delimiter %q, max-keys %d: got the pages %q, want %q and no "+
+						"empty page", version+1, tc.prefix, tc.delimiter, limit, pages, tc.want)
+				}
 			}
 		}
-		var got []string
-		empty := 0
-		pages := s3.NewListObjectsV2Paginator(client, &s3.ListObjectsV2Input{Bucket: aws.String("box"),
-			Delimiter: aws.String(delimiter)})
-		for pages.HasMorePages() {
-			page, err := pages.NextPage(t.Context())
-			must.Succeed(t, err)
-			if len(page.Contents)+len(page.CommonPrefixes) == 0 {
-				empty++
-			}
-			for _, o := range page.Contents {
-				got = append(got, *o.Key)
-			}
-			for _, p := range page.CommonPrefixes {
-				got = append(got, *p.Prefix)
-			}
-		}
-		check("version 2", got, empty)
-		got, empty = nil, 0
-		for marker, more := "", true; more; {
-			page, err := client.ListObjects(t.Context(), &s3.ListObjectsInput{Bucket: aws.String("box"),
-				Delimiter: aws.String(delimiter), Marker: aws.String(marker)})
-			must.Succeed(t, err)
-			if len(page.Contents)+len(page.CommonPrefixes) == 0 {
-				empty++
-			}
-			for _, o := range page.Contents {
-				got, marker = append(got, *o.Key), *o.Key
-			}
-			for _, p := range page.CommonPrefixes {
-				got = append(got, *p.Prefix)
-			}
-			if page.NextMarker != nil {
-				marker = *page.NextMarker
-			}
-			more = *page.IsTruncated
-		}
-		check("version 1", got, empty)
 	}
+}
+
+// pagesOfV1 returns the names on each page of ListObjects.
+func pagesOfV1(t *testing.T, client *s3.Client, in s3.ListObjectsInput) (pages [][]string) {
+	for {
+		page, err := client.ListObjects(t.Context(), &in)
+		must.Succeed(t, err)
+		pages = append(pages, sortedNames(page.Contents, page.CommonPrefixes))
+		if !*page.IsTruncated {
+			return pages
+		}
+		in.Marker = page.NextMarker
+		if in.Marker == nil {
+			in.Marker = page.Contents[len(page.Contents)-1].Key
+		}
+	}
+}
+
+// pagesOfV2 returns the names on each page of ListObjectsV2.
+func pagesOfV2(t *testing.T, client *s3.Client, in s3.ListObjectsInput) (pages [][]string) {
+	paginator := s3.NewListObjectsV2Paginator(client,
+		&s3.ListObjectsV2Input{Bucket: in.Bucket, Prefix: in.Prefix, Delimiter: in.Delimiter, MaxKeys: in.MaxKeys})
+	for paginator.HasMorePages() {
+		page, err := paginator.NextPage(t.Context())
+		must.Succeed(t, err)
+		pages = append(pages, sortedNames(page.Contents, page.CommonPrefixes))
+	}
+	return pages
+}
+
+func sortedNames(objects []types.Object, prefixes []types.CommonPrefix) (names []string) {
+	for _, o := range objects {
+		names = append(names, *o.Key)
+	}
+	for _, p := range prefixes {
+		names = append(names, *p.Prefix)
+	}
+	slices.Sort(names)
+	return names
 }
 
 // fill calls put for n keys of a bucket, 64 at a time.

@@ -9,8 +9,9 @@
 //     the chosen item is the smallest of all.
 //  2. An item equal to the last returned one is dropped. Every server that has keys below a common
 //     prefix returns this prefix.
-//  3. When a name server stopped at a key because too many deleted ones came before it, the merged
-//     page ends there, too. Otherwise one request could make it read the whole bucket.
+//  3. A name server stops after many delete markers, so that no call takes long. No item behind
+//     that stop is chosen before the server has gone on. [Patience] decides whether it goes on, or
+//     the merged page ends at the stop.
 //
 // The package keeps no state between calls, and has no locks. A call reads the first page of each
 // name server on a goroutine of its own, and waits for them.
@@ -39,6 +40,9 @@ type Page struct {
 
 	LastVersion cluster.VersionID // of the last entry in a listing of versions, zero after a prefix
 }
+
+// Empty reports whether the page has neither an entry nor a common prefix.
+func (p *Page) Empty() bool { return len(p.Entries)+len(p.Prefixes) == 0 }
 
 // eachShares calls fn with the name servers that have keys of a bucket. It begins again when keys
 // have moved to another name server meanwhile.

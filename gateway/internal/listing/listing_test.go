@@ -142,7 +142,7 @@ func TestPagesHaveEachItemOnce(t *testing.T) {
 
 func allObjects(t *testing.T, v *volume, delimiter string, limit int) (all []item) {
 	for r := (cluster.ListRequest{Delimiter: delimiter, Limit: limit}); ; {
-		page, err := Objects(t.Context(), v, r)
+		page, err := Objects(t.Context(), v, r, Endless)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -197,7 +197,7 @@ func TestListFetches(t *testing.T) {
 		}
 		pages, names := 0, 0
 		for r := (cluster.ListRequest{Bucket: 7, Limit: limit}); ; pages++ {
-			page, err := Objects(t.Context(), v, r)
+			page, err := Objects(t.Context(), v, r, Endless)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -251,7 +251,7 @@ func TestStopAtOddKey(t *testing.T) {
 	}
 	var got []string
 	for r := (cluster.ListRequest{Bucket: 7, Delimiter: "/", Limit: 10}); ; {
-		page, err := listFrom(t.Context(), shares, r)
+		page, err := listFrom(t.Context(), shares, r, timeIsUp)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,90 +2,172 @@ package listing
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"ostor/internal/cluster"
 )
 
-// Objects returns the first r.Limit names of a bucket. r.Limit must be at least 1.
-func Objects(ctx context.Context, t cluster.Topology, r cluster.ListRequest) (Page, error) {
+// Objects returns the first r.Limit names of a bucket. r.Limit must be at least 1. The page has
+// fewer names if the patience ends among delete markers.
+func Objects(ctx context.Context, t cluster.Topology, r cluster.ListRequest, patience Patience) (Page, error) {
 	return eachShares(ctx, t, r.Bucket, func(shares []cluster.Share) (Page, error) {
-		return listFrom(ctx, shares, r)
+		return listFrom(ctx, shares, r, patience)
 	})
 }
 
-func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest) (Page, error) {
-	out := Page{Entries: make([]*cluster.Entry, 0, min(r.Limit, 1000))}
-	if len(shares) == 1 { // no merge needed
-		r.Slots = shares[0].Slots
-		page, err := shares[0].List(ctx, r)
-		if err != nil {
+func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest, patience Patience) (Page, error) {
+	m := objectMerge{request: r, streams: make([]stream, len(shares)), size: pageSize{limit: r.Limit}}
+	m.out.Entries = make([]*cluster.Entry, 0, min(r.Limit, MaxItems))
+	for i := range shares {
+		m.streams[i].share = shares[i]
+	}
+	if len(shares) == 1 {
+		only := &m.streams[0]
+		if err := only.fill(ctx, r, r.Limit); err != nil {
 			return Page{}, err
 		}
-		for i := range page.Entries {
-			out.Entries = append(out.Entries, &page.Entries[i])
+		if !only.stopped() {
+			m.takeAll(only)
+			return m.out, nil
 		}
-		out.Prefixes, out.More, out.Last = page.Prefixes, page.More, page.Next
-		return out, nil
-	}
-
-	streams := make([]stream, len(shares))
-	for i := range streams {
-		streams[i].share = shares[i]
-	}
-	size := pageSize{limit: r.Limit}
-	first := size.wanted(len(streams))
-	err := inParallel(ctx, len(streams), func(ctx context.Context, i int) error {
-		return streams[i].fill(ctx, r, "", first)
-	})
-	if err != nil {
+	} else if err := fillAll(ctx, m.streams, r, m.size.wanted(len(shares))); err != nil {
 		return Page{}, err
 	}
-	for {
-		least := -1
-		var name, end string // end: the first marker at which a name server stopped
-		var prefix bool
-		for i := range streams {
-			s := &streams[i]
-			if err := s.ready(ctx, r, out.Last, size.wanted(2)); err != nil {
-				return Page{}, err
-			}
-			if s.empty() {
-				if s.stopped() && (end == "" || r.KeyOf(s.page.Next) < r.KeyOf(end)) {
-					end = s.page.Next
-				}
-				continue
-			}
-			if head, isPrefix := s.head(); least < 0 || head < name {
-				least, name, prefix = i, head, isPrefix
-			}
-		}
-		if end != "" && (least < 0 || r.KeyOf(end) < name) {
-			if out.More = true; !size.full() {
-				out.Last = out.markerAt(&r, end)
-			}
-			return out, nil
-		}
-		if least < 0 {
-			return out, nil
-		}
-		if size.full() {
-			out.More = true
-			return out, nil
-		}
-		s := &streams[least]
-		if prefix {
-			out.Prefixes = append(out.Prefixes, name)
-			size.add(len(name))
-			s.p++
-		} else {
-			e := &s.page.Entries[s.e]
-			out.Entries = append(out.Entries, e)
-			size.add(e.ListedBytes())
-			s.e++
-		}
-		out.Last = name
+	if err := m.run(ctx, patience); err != nil {
+		return Page{}, err
 	}
+	return m.out, nil
+}
+
+// fillAll reads the first page of each name server.
+func fillAll(ctx context.Context, streams []stream, r cluster.ListRequest, limit int) error {
+	return inParallel(ctx, len(streams), func(ctx context.Context, i int) error {
+		return streams[i].fill(ctx, r, limit)
+	})
+}
+
+// objectMerge makes one page from the streams of the name servers.
+type objectMerge struct {
+	request cluster.ListRequest
+	streams []stream
+	size    pageSize
+	out     Page
+}
+
+// takeAll is for the only name server of a bucket, whose page needs no merge.
+func (m *objectMerge) takeAll(s *stream) {
+	for i := range s.page.Entries {
+		m.out.Entries = append(m.out.Entries, &s.page.Entries[i])
+	}
+	m.out.Prefixes = s.page.Prefixes
+	m.out.More = s.page.More
+	m.out.Last = s.page.Next
+}
+
+// run adds items until the page is full, the streams end, or the patience ends.
+func (m *objectMerge) run(ctx context.Context, patience Patience) error {
+	for {
+		next, err := m.foremost(ctx)
+		switch {
+		case err != nil, next == nil:
+			return err
+		case m.size.full():
+			m.out.More = true
+			return nil
+		case !next.empty():
+			m.take(next)
+			continue
+		}
+
+		// The foremost stream has stopped among delete markers.
+		marker := m.markerAt(next.page.Next)
+		goOn, err := patience.goesOn(m.out.Empty())
+		if err != nil {
+			return err
+		}
+		if !goOn {
+			m.out.More = true
+			m.out.Last = marker
+			return nil
+		}
+		if err := m.refill(ctx, next, marker); err != nil {
+			return err
+		}
+	}
+}
+
+// foremost returns the stream whose next item or stop comes first, or nil if all have ended.
+func (m *objectMerge) foremost(ctx context.Context) (*stream, error) {
+	var foremost *stream
+	var least string
+	for i := range m.streams {
+		s := &m.streams[i]
+		if err := m.ready(ctx, s); err != nil {
+			return nil, err
+		}
+		var position string
+		switch {
+		case !s.empty():
+			position, _ = s.head()
+		case s.stopped():
+			position = m.request.KeyOf(s.page.Next)
+		default:
+			continue
+		}
+		// A stop stands behind its key. So an item with that name comes before the stop.
+		if foremost == nil || position < least || position == least && foremost.empty() {
+			foremost, least = s, position
+		}
+	}
+	return foremost, nil
+}
+
+// ready drops the items of a stream that are on the page already. It fills the stream again, unless
+// the stream has ended or stopped.
+func (m *objectMerge) ready(ctx context.Context, s *stream) error {
+	for {
+		s.drop(m.out.Last)
+		if !s.empty() || s.stopped() || !s.page.More {
+			return nil
+		}
+		if err := m.refill(ctx, s, max(s.page.Next, m.out.Last)); err != nil {
+			return err
+		}
+	}
+}
+
+// refill reads the page of a stream that follows a marker.
+func (m *objectMerge) refill(ctx context.Context, s *stream, marker string) error {
+	r := m.request
+	r.After = marker
+	return s.fill(ctx, r, m.size.wanted(min(len(m.streams), 2)))
+}
+
+// take moves the next item of a stream to the page.
+func (m *objectMerge) take(s *stream) {
+	name, prefix := s.head()
+	m.out.Last = name
+	if prefix {
+		m.out.Prefixes = append(m.out.Prefixes, name)
+		m.size.add(len(name))
+		s.p++
+		return
+	}
+	e := &s.page.Entries[s.e]
+	m.out.Entries = append(m.out.Entries, e)
+	m.size.add(e.ListedBytes())
+	s.e++
+}
+
+// markerAt returns the marker that continues the listing where a name server has stopped. A common
+// prefix that is on the page is not open any more, so the rest of its delete markers is left out.
+func (m *objectMerge) markerAt(stop string) string {
+	prefixes := m.out.Prefixes
+	if n := len(prefixes); n > 0 && strings.HasPrefix(stop, prefixes[n-1]) {
+		return m.request.KeyOf(stop)
+	}
+	return stop
 }
 
 // stream is the part of a listing that one name server has.
@@ -93,7 +175,6 @@ type stream struct {
 	share   cluster.Share
 	page    cluster.ListPage
 	e, p    int // index of the next of page.Entries and page.Prefixes
-	started bool
 }
 
 func (s *stream) empty() bool { return s.e == len(s.page.Entries) && s.p == len(s.page.Prefixes) }
@@ -103,15 +184,6 @@ func (s *stream) stopped() bool {
 	n, p := len(s.page.Entries), len(s.page.Prefixes)
 	return s.page.More && (n == 0 || s.page.Entries[n-1].Key < s.page.Next) &&
 		(p == 0 || s.page.Prefixes[p-1] < s.page.Next)
-}
-
-// markerAt returns the marker for a page that ends where a name server stopped. A common prefix
-// that is on the page is not open any more.
-func (l *Page) markerAt(r *cluster.ListRequest, end string) string {
-	if n := len(l.Prefixes); n > 0 && strings.HasPrefix(end, l.Prefixes[n-1]) {
-		return r.KeyOf(end)
-	}
-	return end
 }
 
 // head returns the next name of the stream, and whether it is a prefix. The stream must not be
@@ -126,41 +198,34 @@ func (s *stream) head() (name string, prefix bool) {
 	return s.page.Entries[s.e].Key, false
 }
 
-// fill reads the next page: at most limit items after r.After and after all that were already
-// returned.
-func (s *stream) fill(ctx context.Context, r cluster.ListRequest, last string, limit int) (err error) {
-	if s.started {
-		r.After = max(s.page.Next, last)
+// drop skips the next item if it has this name.
+func (s *stream) drop(name string) {
+	if s.empty() {
+		return
 	}
-	r.Limit, r.Slots = limit, s.share.Slots
-	s.started, s.e, s.p = true, 0, 0
-	s.page, err = s.share.List(ctx, r)
-	if err == nil && s.empty() && s.page.More && r.KeyOf(s.page.Next) <= r.KeyOf(r.After) {
-		err = errNoProgress(r.After)
+	switch head, prefix := s.head(); {
+	case head != name:
+	case prefix:
+		s.p++
+	default:
+		s.e++
 	}
-	return err
 }
 
-// ready drops items that were already returned, and fills the buffer unless the stream is at its
-// end.
-func (s *stream) ready(ctx context.Context, r cluster.ListRequest, last string, limit int) error {
-	for {
-		for last != "" && !s.empty() {
-			head, prefix := s.head()
-			if head != last {
-				break
-			}
-			if prefix {
-				s.p++
-			} else {
-				s.e++
-			}
-		}
-		if !s.empty() || s.stopped() || !s.page.More {
-			return nil
-		}
-		if err := s.fill(ctx, r, last, limit); err != nil {
-			return err
-		}
+// fill reads at most limit items after r.After.
+func (s *stream) fill(ctx context.Context, r cluster.ListRequest, limit int) error {
+	r.Limit = limit
+	r.Slots = s.share.Slots
+	page, err := s.share.List(ctx, r)
+	if err != nil {
+		return err
 	}
+	*s = stream{share: s.share, page: page}
+	if s.empty() && page.More && r.KeyOf(page.Next) <= r.KeyOf(r.After) {
+		return errNoProgress(r.After)
+	}
+	if s.stopped() { // the merged page may point into many such pages, so they must keep no spare room
+		s.page.Entries = slices.Clone(page.Entries)
+	}
+	return nil
 }

@@ -14,7 +14,8 @@
 //	192.0.2.1  ───               1 runs. Nobody knows yet who sent it
 //
 // A request counts as running only while the gateway works on it, and not while it waits for its
-// client or for a server that is away: see [Place.Pause] and [Queue.SetAside].
+// client or for a server that is away: see [Place.Pause] and [Queue.SetAside]. A request that works
+// for seconds goes back into the queue between its steps: see [Place.Yield].
 package fair
 
 import (
@@ -201,11 +202,7 @@ func (p *Place) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	}
 	w := q.join(part, k)
 	q.mu.Unlock()
-	span := trace.Of(ctx)
-	begin := span.Now()
-	itsTurn := await(q, w, ctx.Done())
-	span.Past("wait for a turn", begin).End(nil)
-	p.waited += time.Since(w.since)
+	itsTurn := p.awaitTurn(ctx, w)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if itsTurn {
@@ -274,6 +271,41 @@ func (p *Place) Resume() {
 	}
 	q.begin(p.part, p.kind)
 	q.take(p)
+}
+
+// Yield lets waiting requests run between two steps of a long request, and waits for its next turn
+// like a new request. The request keeps its memory. Yield returns ErrBusy, or the error of ctx. The
+// request should then end. A request that is set aside has no turn to give.
+func (p *Place) Yield(ctx context.Context) error {
+	if p.part == nil {
+		return nil
+	}
+	q := p.queue
+	q.mu.Lock()
+	if p.aside != nil || q.all.waiting == 0 {
+		q.mu.Unlock()
+		return nil
+	}
+	q.stop(p)
+	w := q.join(p.part, p.kind)
+	q.mu.Unlock()
+	if !p.awaitTurn(ctx, w) {
+		return cmp.Or(ctx.Err(), ErrBusy)
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.take(p)
+	return nil
+}
+
+// awaitTurn is await for a wait that the request's trace and [Place.Waited] show.
+func (p *Place) awaitTurn(ctx context.Context, w *waiter) bool {
+	span := trace.Of(ctx)
+	begin := span.Now()
+	itsTurn := await(p.queue, w, ctx.Done())
+	span.Past("wait for a turn", begin).End(nil)
+	p.waited += time.Since(w.since)
+	return itsTurn
 }
 
 // Leave gives the place back. It does nothing when there is none.

@@ -7,10 +7,12 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -289,6 +291,53 @@ func TestPause(t *testing.T) {
 			others[i].Leave()
 		}
 	})
+}
+
+// TestYield: long requests of one tenant, which began on an idle gateway, keep another tenant
+// waiting for no more than one of their steps. A tenant who has too many of them is refused.
+func TestYield(t *testing.T) {
+	t.Parallel()
+	const step = 10 * time.Millisecond
+	for long, wantRefusals := range map[int]bool{20: false, 2000: true} {
+		synctest.Test(t, func(t *testing.T) {
+			q := New(long, 1<<30)
+			q.least = [kinds]int{2, 2}
+			var busy, refused atomic.Bool
+			q.busy = busy.Load
+			ctx, stop := context.WithCancel(t.Context())
+			var all sync.WaitGroup
+			for range long {
+				var p Place
+				must.Succeed(t, p.Enter(ctx, q, Sender{User: 1}, Reads))
+				all.Go(func() {
+					defer p.Leave()
+					var err error
+					for err == nil && ctx.Err() == nil {
+						time.Sleep(step)
+						err = p.Yield(ctx)
+					}
+					if errors.Is(err, ErrBusy) {
+						refused.Store(true)
+					}
+				})
+			}
+			busy.Store(true)
+			for end := time.Now().Add(2 * patience); time.Now().Before(end); time.Sleep(step / 3) {
+				var p Place
+				must.Succeed(t, p.Enter(ctx, q, Sender{User: 2}, Reads))
+				if p.Waited() > step {
+					t.Fatalf("beside %d long requests, a short one waited for %s", long, p.Waited())
+				}
+				p.Leave()
+			}
+			stop()
+			all.Wait()
+			if refused.Load() != wantRefusals {
+				t.Errorf("%d long requests: refusals are %t, want %t", long, refused.Load(), wantRefusals)
+			}
+			checkEmpty(t, q)
+		})
+	}
 }
 
 // TestMemory: a tenant gets at most half of the memory, and something is left for each new one. All
