@@ -138,6 +138,10 @@ func (k *slotKeys) DropGuard(ctx context.Context, links []cluster.Link) error {
 	return k.do(ctx, func(s cluster.Keys) error { return s.DropGuard(ctx, links) })
 }
 
+func (k *slotKeys) ReserveVersion(ctx context.Context, bucket cluster.BucketID, key string) (cluster.VersionID, error) {
+	return get(ctx, k, func(s cluster.Keys) (cluster.VersionID, error) { return s.ReserveVersion(ctx, bucket, key) })
+}
+
 func (k *slotKeys) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	return get(ctx, k, func(s cluster.Keys) (cluster.Entry, error) { return s.CreateEntry(ctx, r) })
 }

@@ -18,7 +18,8 @@
 //   - Each request is one atomic batch of the store. Its conditions are checked in the same batch.
 //   - Reads return durable state only.
 //   - The id of a version is the owner's generation and a counter. It is assigned while the batch
-//     is built. So versions are in the order of their commits, and clocks do not matter.
+//     is built, or reserved before. The versions of a key are in the order of their commits in
+//     both cases, and clocks do not matter.
 //   - The bytes of an object are deleted only when the removal of its name is durable, GarbageDelay
 //     has passed, no gateway lists them as a download, and the collector has found that nothing
 //     refers to them. Their link stays in the garbage queue until the object server has confirmed

@@ -103,6 +103,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		if e.DeleteMarker && replicaorder.IsOrdered(&e) {
 			tx.Frees() // like any other deletion, it works on a full disk
 		}
+		k.reserved = r.Reserved
 		added, err := k.put(&e, encoded, r.Versioning, r.Notes)
 		if err != nil || !added {
 			return err

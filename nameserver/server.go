@@ -32,7 +32,7 @@ type Server struct {
 
 	generation uint64        // of the owner
 	versions   atomic.Uint64 // generation of new versions; later than the owner's generation after slots were received
-	sequence   uint64        // last one assigned in this generation; guarded by the store's write lock
+	sequence   atomic.Uint64 // last one assigned in this generation
 
 	guards       guardIndex
 	seals        sealIndex
@@ -177,7 +177,7 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	s.changes.init()
 	s.usage.wake = make(chan struct{}, 1)
 	s.versions.Store(s.generation)
-	s.sequence = uint64(store.Resumed(opts.Owner)) << 32 // above the ids of earlier processes of the generation
+	s.sequence.Store(uint64(store.Resumed(opts.Owner)) << 32) // above the ids of earlier processes of the generation
 	if err := s.start(ctx); err != nil {
 		_ = st.Close(context.WithoutCancel(ctx)) // the first error is the cause
 		return nil, fmt.Errorf("nameserver: open %s: %w", opts.Dir, err)
@@ -186,8 +186,8 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 		s.log.Warn("garbage collection is paused", logkey.Error, err)
 	}
 	s.downloads.init()
-	s.changes.inherit(inheritance{below: cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence + 1},
-		since: s.now()})
+	firstOwn := cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence.Load() + 1}
+	s.changes.inherit(inheritance{below: firstOwn, since: s.now()})
 	s.run, s.stop = context.WithCancel(context.Background())
 	s.initSpace()
 	s.startJobs()
@@ -350,11 +350,10 @@ func (s *Server) viewFor(ctx context.Context, fn func(*store.Snapshot) error) er
 	return s.store.ViewFor(ctx, fn)
 }
 
-// nextVersion returns the id for a new version. It is called in write transactions only. When a
-// batch fails, its ids are not used again.
+// nextVersion returns the id for a new version. Except for ReserveVersion, it is called in write
+// transactions only. When a batch fails, its ids are not used again.
 func (s *Server) nextVersion() cluster.VersionID {
-	s.sequence++
-	return cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence}
+	return cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence.Add(1)}
 }
 
 func (s *Server) now() int64 { return table.Millis(s.opts.Clock()) }

@@ -47,6 +47,7 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 		if err := s.endUpload(tx, &k.usage, r.ID, u.Template.StorageClass); err != nil {
 			return err
 		}
+		k.reserved = r.Reserved
 		added, err := k.put(&e, table.EncodeHead(&e), r.Versioning, r.Notes)
 		if err != nil || !added {
 			return err

@@ -18,6 +18,8 @@ type keyEditor struct {
 	headKey []byte     // store key of the head
 	head    table.Head // as it was before the change
 	usage   usageEditor
+
+	reserved cluster.VersionID // that the request wants for its version; zero = none
 }
 
 // editKey begins a change of a key. It returns the errors of checkKey.
@@ -60,6 +62,9 @@ func (k *keyEditor) put(e *cluster.Entry, encoded []byte, versioning cluster.Ver
 		}
 		if changed {
 			encoded = table.EncodeHead(e)
+		}
+		if !null && k.canUseReserved() {
+			return true, k.putReserved(e, encoded)
 		}
 	}
 	return true, k.putCurrent(e, encoded, null)

@@ -104,6 +104,15 @@ type Keys interface {
 	// failed. It ignores unknown links.
 	DropGuard(ctx context.Context, links []Link) error
 
+	// ReserveVersion returns an id for the next version of a key, so that a gateway can name the
+	// version before it exists. The id is never given out again. The call stores nothing, and an
+	// unused id costs nothing. A name server before 0.6.0 returns fault.NotSupported.
+	//
+	// A request that has the id in its field Reserved gives it to the new version, unless the key
+	// has got a newer version meanwhile. Imports, replicas and null versions never get such an id.
+	// The caller must look at the Version that it gets back.
+	ReserveVersion(ctx context.Context, bucket BucketID, key string) (VersionID, error)
+
 	// CreateEntry makes a new current version of a key. In the same atomic change it ends the guard
 	// of the content, and the content of a replaced version becomes garbage. The server chooses
 	// Version, Null and Latest, and returns them.
@@ -254,6 +263,7 @@ type CreateEntryRequest struct {
 	Entry      Entry
 	Condition  Condition
 	Notes      []Note
+	Reserved   VersionID // from ReserveVersion; zero = none
 }
 
 // LookupRequest selects a version of a key: the null version if Null is set, the current version if
@@ -407,4 +417,5 @@ type CompleteUploadRequest struct {
 	Checksum   Checksum // of the object; none if the upload has none
 	Condition  Condition
 	Notes      []Note
+	Reserved   VersionID // from ReserveVersion; zero = none
 }

@@ -47,6 +47,7 @@ func NameServer(t *testing.T, open func(t *testing.T) NameServerSetup) {
 		{"FromParts", testFromParts},
 		{"Pieces", testPieces},
 		{"Versions", testVersions},
+		{"ReservedVersions", testReservedVersions},
 		{"Suspended", testSuspended},
 		{"Conditions", testConditions},
 		{"ConditionRace", testConditionRace},

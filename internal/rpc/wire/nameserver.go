@@ -88,7 +88,7 @@ var createEntry = newChange(3, "CREATE", createFields, entry, cluster.NameServer
 
 // CreateEntry implements cluster.NameServer.
 func (s NameServer) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
-	return createEntry.send(ctx, s.To, r)
+	return sendReserved(ctx, s.To, createEntry, &r, &r.Reserved)
 }
 
 // embedded is an entry with the bytes of its embedded object.
@@ -106,7 +106,7 @@ func createFields(c *codec, v *cluster.CreateEntryRequest) {
 	u64(c, &v.Bucket)
 	u8(c, &v.Versioning)
 	entry(c, &v.Entry)
-	condition(c, &v.Condition, &v.Notes)
+	conditionWith(c, &v.Condition, &v.Notes, &v.Reserved)
 }
 
 var createEmbedded = newChange(45, "CREATE_EMBEDDED",
@@ -122,7 +122,8 @@ var createEmbedded = newChange(45, "CREATE_EMBEDDED",
 // CreateEmbedded implements cluster.NameServer.
 func (s NameServer) CreateEmbedded(ctx context.Context, r cluster.CreateEntryRequest, data []byte) (
 	cluster.Entry, error) {
-	return createEmbedded.send(ctx, s.To, createEmbeddedRequest{r, data})
+	q := createEmbeddedRequest{r, data}
+	return sendReserved(ctx, s.To, createEmbedded, &q, &q.Request.Reserved)
 }
 
 type createFromPartsRequest struct {
@@ -160,7 +161,8 @@ func (s NameServer) CreateFromParts(ctx context.Context, r cluster.CreateEntryRe
 	if slices.ContainsFunc(parts, func(p cluster.Part) bool { return len(p.Pieces) > 0 }) {
 		call = createFromPieces
 	}
-	return call.send(ctx, s.To, createFromPartsRequest{r, parts})
+	q := createFromPartsRequest{r, parts}
+	return sendReserved(ctx, s.To, call, &q, &q.Request.Reserved)
 }
 
 var readEntry = newCall(46, "READ_ENTRY", idempotent, lookupFields,

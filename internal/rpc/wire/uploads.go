@@ -185,7 +185,7 @@ var completeUpload = newChange(23, "COMPLETE_UPLOAD",
 		c.string(&v.Key)
 		c.string(&v.ETag)
 		checksum(c, &v.Checksum)
-		condition(c, &v.Condition, &v.Notes)
+		conditionWith(c, &v.Condition, &v.Notes, &v.Reserved)
 		list(c, &v.Parts, func(c *codec, v *cluster.CompletePart) {
 			u32(c, &v.Number)
 			c.string(&v.ETag)
@@ -199,7 +199,7 @@ var completeUpload = newChange(23, "COMPLETE_UPLOAD",
 
 // CompleteUpload implements cluster.NameServer.
 func (s NameServer) CompleteUpload(ctx context.Context, r cluster.CompleteUploadRequest) (cluster.Entry, error) {
-	return completeUpload.send(ctx, s.To, r)
+	return sendReserved(ctx, s.To, completeUpload, &r, &r.Reserved)
 }
 
 var abortUpload = newCall(24, "ABORT_UPLOAD", ticketed, uploadRefFields, empty,

@@ -92,11 +92,21 @@ func upload(c *codec, v *cluster.Upload) {
 
 // condition is a request's condition, together with its notes.
 func condition(c *codec, v *cluster.Condition, n *[]cluster.Note) {
+	var none cluster.VersionID
+	conditionWith(c, v, n, &none)
+	if !none.IsZero() {
+		c.fail("unknown bits")
+	}
+}
+
+// conditionWith is condition for a request that can have a reserved version.
+func conditionWith(c *codec, v *cluster.Condition, n *[]cluster.Note, reserved *cluster.VersionID) {
 	c.string(&v.IfMatch)
 	c.string(&v.IfNoneMatch)
 	optional(c, &v.IfModified, (*codec).time)
 	sized, noted := v.IfSize != nil, len(*n) > 0
-	c.bits(&sized, &noted)
+	hasReserved := !reserved.IsZero()
+	c.bits(&sized, &noted, &hasReserved)
 	if sized {
 		if c.decoding {
 			v.IfSize = new(int64)
@@ -105,6 +115,12 @@ func condition(c *codec, v *cluster.Condition, n *[]cluster.Note) {
 	}
 	if noted {
 		notes(c, n)
+	}
+	if hasReserved {
+		version(c, reserved)
+		if reserved.IsZero() {
+			c.fail("the reserved version is zero")
+		}
 	}
 }
 

@@ -81,7 +81,7 @@ func fill(r *rand.Rand, v reflect.Value, full bool, message string) {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			name := v.Type().Field(i).Name
-			if full && (name == "Encrypted" || name == "Notes" || name == "Imported" ||
+			if full && (name == "Encrypted" || name == "Notes" || name == "Imported" || name == "Reserved" ||
 				name == "Pieces" && !withMore) {
 				continue // the golden file is older than this field, so its messages have it not set
 			}

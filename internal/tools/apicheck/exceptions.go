@@ -14,6 +14,8 @@ var meant = exceptions{
 	changes: map[string]string{
 		"ostor/internal/cluster: NameServer.HoldBucket: added": "Other modules cannot name the types of its " +
 			"parameters. They implement NameServer only by embedding our server or client, which have the method.",
+		"ostor/internal/cluster: Keys.ReserveVersion: added": "Other modules cannot name the types of its " +
+			"parameters. They implement Keys only by embedding our server or client, which have the method.",
 	},
 	moved: map[string]string{
 		"ostor/internal/entity":   "ostor/internal/iam/entity",
