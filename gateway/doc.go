@@ -15,7 +15,8 @@
 //  6. request_admit.go lets the request wait for its user, and applies rate limits.
 //  7. request_check.go refuses headers and parameters that the operation would ignore.
 //  8. The handler in op_*.go carries out the operation. It reads the body with request_body.go and
-//     answers with request_reply.go. An error of any step becomes an error document.
+//     answers with request_reply.go. An error of any step becomes an error document. The reply to
+//     a long request begins before its result is known: request_reply_early.go.
 //     request_refusal*.go keep why a request was refused, for the client and for ostor trace.
 //  9. request_record*.go count, log and trace the request.
 //
@@ -56,6 +57,7 @@
 //   - bucketconf checks and encodes the settings of buckets.
 //   - conn has the connections and their deadlines, and slowreader drops clients that do not read.
 //   - held keeps the requests that wait for a service.
+//   - keepalive sends signs of life during a long request.
 //   - readiness is the health check.
 //   - pages has the HTML for browsers.
 //   - claim is the record with which a gateway claims a job, for turn and intent.
@@ -66,8 +68,8 @@
 //     stored the name durably.
 //   - Garbage collection frees everything that a failed write left.
 //   - A body is only accepted when its length, all its digests and its signature are right.
-//   - A reply starts after its first bytes were read and verified. When it cannot be completed, the
-//     connection is closed, so that the client does not take it for a complete one.
+//   - A download starts after its first bytes were read and verified. When it cannot be completed,
+//     the connection is closed, so that the client does not take it for a complete one.
 //   - The memory of a request does not depend on the size of the object or bucket. Bodies are
 //     streamed, and a listing holds one page of each name server.
 //   - An operation that is not implemented answers NotImplemented (docs/reference/s3.md), never

@@ -18,9 +18,17 @@ import (
 func (c *call) createVersion(
 	to content.Target, kept content.Stored, e cluster.Entry, cond cluster.Condition, event string,
 ) (cluster.Entry, error) {
+	return c.createPlanned(plannedVersion{}, to, kept, e, cond, event)
+}
+
+// createPlanned is createVersion for a version whose id may be reserved.
+func (c *call) createPlanned(
+	plan plannedVersion, to content.Target, kept content.Stored, e cluster.Entry, cond cluster.Condition, event string,
+) (cluster.Entry, error) {
 	ctx := c.r.Context()
 	r := cluster.CreateEntryRequest{
 		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Entry: e, Condition: cond, Notes: c.note(event, c.key),
+		Reserved: plan.reserved,
 	}
 	var copies []cluster.Note
 	r.Entry.ETag = c.origin.etag(e.ETag)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"strings"
+	"time"
 
 	"ostor/gateway/changes"
 	"ostor/gateway/internal/content"
@@ -39,11 +40,17 @@ func (g *Gateway) copyObject(c *call) error {
 			return err
 		}
 	}
-	return g.copyAnyReading(c, (*Gateway).copyToObject)
+	client := c.r.Context()
+	ctx, cancel := c.earlyReply().Outlive(client)
+	defer cancel()
+	c.req = *c.r.WithContext(ctx)
+	defer func() { c.req = *c.r.WithContext(client) }()
+	return g.copyAnyReading(c, func(g *Gateway, c *call) error { return g.copyToObject(client, c) })
 }
 
 // copyToObject stores the bytes of the source as a new object, and names it like PutObject.
-func (g *Gateway) copyToObject(c *call) error {
+// client is the context that ends when the client leaves.
+func (g *Gateway) copyToObject(client context.Context, c *call) error {
 	m, err := c.writeMetadata()
 	if err != nil {
 		return err
@@ -77,62 +84,51 @@ func (g *Gateway) copyToObject(c *call) error {
 	}
 	to := c.contentTarget(ns, m.class, m.encryption)
 	ctx := c.r.Context()
-	var from cluster.Entry
+	var e cluster.Entry // the new version
+	var plan plannedVersion
 	var done content.Copied
-	err = g.withSource(ctx, c, src, func(e *cluster.Entry) error {
-		if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
-			if r, ok, _ := s3.ParseRange(h, e.Size); !ok || r.Length != e.Size {
-				return notImplemented("A piece of the source (x-amz-copy-source-range) in CopyObject")
-			}
-		}
-		if e.Size > cluster.MaxPutBytes {
-			return invalidRequest("The specified copy source is larger than the maximum allowable size for a " +
-				"copy source: " + strconv.FormatInt(cluster.MaxPutBytes, 10))
-		}
-		if err := c.reserve(e.Size, 1); err != nil {
+	err = g.withSource(ctx, c, src, func(from *cluster.Entry) error {
+		if err := c.admitCopy(src, from, retag); err != nil {
 			return err
 		}
-		if err := c.keepMemory(min(e.Size, streamBytes)); err != nil {
+		c.size = from.Size
+		e = c.entryOfCopy(&m, from, replace, retag)
+		c.copyHeaders(src, from, m.encryption)
+		var err error
+		if plan, err = c.planVersion(ns, e); err != nil {
 			return err
 		}
-		if !retag && attr(e.Attrs, cluster.AttrTags) != nil {
-			if err := c.authorizeTagCopy(src, e); err != nil {
-				return err
+		plan.silent = plan.silent || c.needsETagHeader()
+		return c.keepAliveFor(plan, func() (err error) {
+			if algorithm == s3.ChecksumNone && from.PartCount > 1 {
+				done, err = g.content.CopyParts(ctx, c.copyOf(src, from, to))
+			} else {
+				done, err = g.content.Copy(ctx, c.copyOf(src, from, to), s3.Range{Length: from.Size}, algorithm)
 			}
-		}
-		from, c.size = *e, e.Size
-		if algorithm == s3.ChecksumNone && e.PartCount > 1 {
-			done, err = g.content.CopyParts(ctx, c.copyOf(src, e, to))
-		} else {
-			done, err = g.content.Copy(ctx, c.copyOf(src, e, to), s3.Range{Length: e.Size}, algorithm)
-		}
-		return err
+			return err
+		})
 	})
 	if err != nil {
 		return err
 	}
-	e := m.entry(c.key)
-	e.Modified, e.Size, e.ETag, e.Checksum = g.modified(), from.Size, done.ETag, done.Checksum
-	if !replace {
-		e.Headers, e.UserMeta = copiedHeaders(from.Headers, m.headers), from.UserMeta
+	if client.Err() != nil && c.mayBeWrittenSince(ns, e.Modified) {
+		// The user may have given the copy up, and must not lose what they have written instead.
+		g.content.Discard(ctx, to, done.Stored)
+		return client.Err()
 	}
-	if !retag {
-		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrTags, attr(from.Attrs, cluster.AttrTags))
-	}
-	e.Attrs = c.withAddresseesOf(&from, e.Attrs)
-	e, err = c.createVersion(to, done.Stored, e, cond, changes.ObjectCopy)
+	e.Modified, e.ETag, e.Checksum = g.modified(), done.ETag, done.Checksum
+	err = c.keepAliveFor(plan, func() (err error) {
+		e, err = c.createPlanned(plan, to, done.Stored, e, cond, changes.ObjectCopy)
+		return err
+	})
 	if done.Scattered() && fault.KindOf(err) == fault.NotSupported { // the parts have too many pieces
 		c.r.Header.Set("X-Amz-Checksum-Algorithm", content.DefaultChecksum.String()) // so the parts are joined
-		return g.copyToObject(c)
+		return g.copyToObject(client, c)
 	}
 	if err != nil {
 		return err
 	}
-	if src.target.bucket.Versioning != cluster.Unversioned {
-		c.set("x-amz-copy-source-version-id", versionID(&from))
-	}
 	c.writtenVersion(&e)
-	c.encryptionHeaders(m.encryption)
 	result := s3.CopyResult{
 		Modified: e.Modified, ETag: e.ETag, Checksum: namedChecksum(e.Checksum, int(e.PartCount)),
 		ChecksumType: checksumType(e.Checksum),
@@ -141,6 +137,62 @@ func (g *Gateway) copyToObject(c *call) error {
 		c.set("ETag", s3.QuoteETag(e.ETag))
 	}
 	return c.replyXML(func(x *s3.XML) { result.Write(x, "CopyObjectResult") })
+}
+
+// admitCopy checks what CopyObject can only check once it has found its source.
+func (c *call) admitCopy(src *copySource, from *cluster.Entry, retag bool) error {
+	if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
+		if r, ok, _ := s3.ParseRange(h, from.Size); !ok || r.Length != from.Size {
+			return notImplemented("A piece of the source (x-amz-copy-source-range) in CopyObject")
+		}
+	}
+	if from.Size > cluster.MaxPutBytes {
+		return invalidRequest("The specified copy source is larger than the maximum allowable size for a " +
+			"copy source: " + strconv.FormatInt(cluster.MaxPutBytes, 10))
+	}
+	if err := c.reserve(from.Size, 1); err != nil {
+		return err
+	}
+	if err := c.keepMemory(min(from.Size, streamBytes)); err != nil {
+		return err
+	}
+	if !retag && attr(from.Attrs, cluster.AttrTags) != nil {
+		return c.authorizeTagCopy(src, from)
+	}
+	return nil
+}
+
+// entryOfCopy returns what is known of a copy before its bytes are stored.
+func (c *call) entryOfCopy(m *metadata, from *cluster.Entry, replace, retag bool) cluster.Entry {
+	e := m.entry(c.key)
+	e.Modified = c.g.modified()
+	e.Size = from.Size
+	if !replace {
+		e.Headers = copiedHeaders(from.Headers, m.headers)
+		e.UserMeta = from.UserMeta
+	}
+	if !retag {
+		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrTags, attr(from.Attrs, cluster.AttrTags))
+	}
+	e.Attrs = c.withAddresseesOf(from, e.Attrs)
+	return e
+}
+
+// copyHeaders sets the headers that the replies of CopyObject and UploadPartCopy share.
+func (c *call) copyHeaders(src *copySource, from *cluster.Entry, encryption *objectkey.Key) {
+	if src.target.bucket.Versioning != cluster.Unversioned {
+		c.set("x-amz-copy-source-version-id", versionID(from))
+	}
+	c.encryptionHeaders(encryption)
+}
+
+// mayBeWrittenSince reports whether another request may have written the key since a time.
+func (c *call) mayBeWrittenSince(ns cluster.Keys, since time.Time) bool {
+	current, err := ns.Lookup(c.r.Context(), cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key})
+	if err != nil {
+		return fault.KindOf(err) != fault.NotFound
+	}
+	return current.Modified.After(since)
 }
 
 // copyDirectives reports whether the new object gets its metadata (replace) and its tags (retag)
@@ -307,10 +359,8 @@ func (g *Gateway) copyToPart(c *call) error {
 	}
 	ctx := c.r.Context()
 	var done content.Copied
-	var from cluster.Entry
 	var p cluster.Part
 	copyPart := func(e *cluster.Entry) error {
-		from = *e
 		rng := s3.Range{Length: e.Size}
 		if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
 			var err error
@@ -328,7 +378,11 @@ func (g *Gateway) copyToPart(c *call) error {
 			return err
 		}
 		c.size = rng.Length
-		done, err = g.content.Copy(ctx, c.copyOf(src, e, to), rng, s3.ChecksumAlgorithm(checksum.Algorithm))
+		c.copyHeaders(src, e, how)
+		err := c.keepAlive(func() (err error) {
+			done, err = g.content.Copy(ctx, c.copyOf(src, e, to), rng, s3.ChecksumAlgorithm(checksum.Algorithm))
+			return err
+		})
 		p = cluster.Part{
 			Number: number, Size: rng.Length, ETag: done.ETag, Modified: g.modified(), Checksum: done.Checksum,
 		}
@@ -338,7 +392,7 @@ func (g *Gateway) copyToPart(c *call) error {
 		if err := g.withSource(ctx, c, src, copyPart); err != nil {
 			return err
 		}
-		err := g.content.PutPart(ctx, to, id, p, done.Stored)
+		err := c.keepAlive(func() error { return g.content.PutPart(ctx, to, id, p, done.Stored) })
 		if err == nil {
 			break
 		}
@@ -347,10 +401,6 @@ func (g *Gateway) copyToPart(c *call) error {
 		}
 		to.Joined = true // the upload has too many pieces
 	}
-	if src.target.bucket.Versioning != cluster.Unversioned {
-		c.set("x-amz-copy-source-version-id", versionID(&from))
-	}
-	c.encryptionHeaders(how)
 	result := s3.CopyResult{Modified: p.Modified, ETag: p.ETag, Checksum: namedChecksum(p.Checksum, 0)}
 	return c.replyXML(func(x *s3.XML) { result.Write(x, "CopyPartResult") })
 }

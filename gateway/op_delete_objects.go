@@ -42,7 +42,21 @@ func (g *Gateway) deleteObjects(c *call) error {
 	if err := c.keepMemory(int64(min(len(doc.Objects), deleteConcurrent)) * stackBytes); err != nil {
 		return err
 	}
-	done := make([]s3.DeletedObject, len(doc.Objects))
+	err = c.keepAlive(func() error {
+		c.deleted = g.deleteAll(c, doc.Objects)
+		return c.bucketLimit.err
+	})
+	// The limit of the bucket lets no key be deleted. Clients repeat a request that has failed, but
+	// not its keys. Once they have the status 200, most of them look only at the errors of the keys.
+	if err != nil && !c.w.begun() {
+		return err
+	}
+	return c.replyXML(func(x *s3.XML) { s3.WriteDeleteResult(x, c.deleted, doc.Quiet) })
+}
+
+// deleteAll returns the result for each object.
+func (g *Gateway) deleteAll(c *call, objects []s3.DeleteObject) []s3.DeletedObject {
+	done := make([]s3.DeletedObject, len(objects))
 	var next atomic.Int64
 	var workers sync.WaitGroup
 	for range min(len(done), deleteConcurrent) {
@@ -52,16 +66,12 @@ func (g *Gateway) deleteObjects(c *call) error {
 				if i >= len(done) {
 					return
 				}
-				done[i] = g.deleteOne(c, i, &doc.Objects[i])
+				done[i] = g.deleteOne(c, i, &objects[i])
 			}
 		})
 	}
 	workers.Wait()
-	c.deleted = done
-	if c.bucketLimit.err != nil { // nothing was deleted; clients repeat a request, but not its keys
-		return c.bucketLimit.err
-	}
-	return c.replyXML(func(x *s3.XML) { s3.WriteDeleteResult(x, done, doc.Quiet) })
+	return done
 }
 
 // A refusal that says why repeats the key. So that a request needs little memory, long keys get it

@@ -152,6 +152,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Key: c.key, ID: id, Parts: parts, Modified: c.modified(),
 		ETag: etag, Condition: cond, Notes: c.note(changes.ObjectCompleted, c.key),
 	}
+	plan := plannedVersion{silent: true}
 	u, err := ns.GetUpload(ctx, c.bkt.ID, c.key, id)
 	switch {
 	case fault.KindOf(err) == fault.NoUpload: // it may be completed already; the name server knows
@@ -167,11 +168,23 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 				return err
 			}
 		}
-		if r.Checksum, err = c.completeChecksum(ctx, ns, &u, parts, given); err != nil {
+		planned := u.Template
+		planned.Key = c.key
+		planned.Modified = r.Modified
+		if r.Checksum, planned.Size, err = c.completeChecksum(ctx, ns, &u, parts, given); err != nil {
 			return c.namePart(ctx, ns, id, parts, err)
 		}
+		c.completedHeaders(&planned)
+		if plan, err = c.planVersion(ns, planned); err != nil {
+			return err
+		}
+		r.Reserved = plan.reserved
 	}
-	e, err := ns.CompleteUpload(ctx, r)
+	var e cluster.Entry
+	err = c.keepAliveFor(plan, func() (err error) {
+		e, err = ns.CompleteUpload(ctx, r)
+		return err
+	})
 	if err != nil {
 		if e, err = c.origin.repeated(ctx, c, ns, -1, etag, nameLock(err)); err == nil {
 			_ = ns.AbortUpload(ctx, c.bkt.ID, c.key, id) // nobody needs it; it may have ended already

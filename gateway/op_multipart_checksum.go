@@ -12,44 +12,43 @@ import (
 	"ostor/internal/cluster"
 )
 
-// completeChecksum computes the checksum of a multipart object from the checksums stored with its
-// parts. It compares the result with the checksum, type and size that the client sent. When a part
+// completeChecksum computes the checksum and the size of a multipart object from what is stored
+// with its parts. It compares them with the checksum, type and size that the client sent. When a part
 // does not exist, it returns no checksum and no error, because the name server decides about that.
 func (c *call) completeChecksum(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart, given s3.Checksum,
-) (cluster.Checksum, error) {
+) (_ cluster.Checksum, size int64, _ error) {
 	algorithm, composite := s3.ChecksumAlgorithm(u.Template.Checksum.Algorithm), u.Template.Checksum.Composite
 	kind := strings.ToUpper(c.header("X-Amz-Checksum-Type"))
 	if kind != "" && kind != shownChecksum(u.Template.Checksum).Type() {
-		return cluster.Checksum{}, invalidRequest("The upload was created using the " +
+		return cluster.Checksum{}, 0, invalidRequest("The upload was created using the " +
 			shownChecksum(u.Template.Checksum).Type() +
 			" checksum mode. The complete request must use the same checksum mode.")
 	}
 	if given.Algorithm != s3.ChecksumNone && algorithm != s3.ChecksumNone && given.Algorithm != algorithm {
-		return cluster.Checksum{}, invalidRequest("The upload was created using a " + algorithm.String() +
+		return cluster.Checksum{}, 0, invalidRequest("The upload was created using a " + algorithm.String() +
 			" checksum, and the complete request has a " + given.Algorithm.String() + " checksum.")
 	}
 	if algorithm == s3.ChecksumNone && given.Algorithm > s3.ChecksumSHA256 {
 		// Amazon accepts only the older algorithms here.
-		return cluster.Checksum{}, invalidRequest("Checksum Type mismatch occurred, expected checksum Type: null, " +
+		return cluster.Checksum{}, 0, invalidRequest("Checksum Type mismatch occurred, expected checksum Type: null, " +
 			"actual checksum Type: " + strings.ToLower(given.Algorithm.String()))
 	}
 	if composite && !c.hasOriginal() { // ostor migrate names the checksum of the whole object
 		if err := requirePartChecksums(algorithm, parts); err != nil {
-			return cluster.Checksum{}, err
+			return cluster.Checksum{}, 0, err
 		}
 	}
 	sums, ofParts, err := c.recordedChecksums(ctx, ns, u, parts)
 	if err != nil || len(sums) < len(parts) {
-		return cluster.Checksum{}, err
+		return cluster.Checksum{}, 0, err
+	}
+	for i := range sums {
+		size += sums[i].Size
 	}
 	if sizeWanted := c.header("X-Amz-Mp-Object-Size"); sizeWanted != "" {
-		var size int64
-		for i := range sums {
-			size += sums[i].Size
-		}
 		if want, err := strconv.ParseInt(sizeWanted, 10, 64); err != nil || want != size {
-			return cluster.Checksum{}, invalidRequest(
+			return cluster.Checksum{}, 0, invalidRequest(
 				"The provided x-amz-mp-object-size header value does not match what was computed.")
 		}
 	}
@@ -61,19 +60,19 @@ func (c *call) completeChecksum(
 			given = s3.Checksum{}
 		}
 		if given.Algorithm == s3.ChecksumNone && !ofParts.FullObject() {
-			return cluster.Checksum{}, nil
+			return cluster.Checksum{}, size, nil
 		}
 		algorithm, composite = ofParts, given.Composite || !ofParts.FullObject()
 	}
 	sum, err := s3.CombineChecksums(algorithm, composite, sums)
 	if err != nil {
-		return cluster.Checksum{}, err
+		return cluster.Checksum{}, 0, err
 	}
 	if given.Value != nil && !bytes.Equal(given.Value, sum.Value) {
-		return cluster.Checksum{}, s3.ErrBadDigest.With(
+		return cluster.Checksum{}, 0, s3.ErrBadDigest.With(
 			"The " + algorithm.String() + " you specified did not match the calculated checksum.")
 	}
-	return content.ChecksumOf(sum), nil
+	return content.ChecksumOf(sum), size, nil
 }
 
 // requirePartChecksums refuses a completion that does not repeat the checksum of each part. Amazon

@@ -33,7 +33,7 @@ type operation struct {
 
 // handler carries out an operation after the request was authenticated and authorised. An error
 // that it returns before the reply began becomes an error document. After that it cuts the
-// connection.
+// connection, unless the client has only got the signs of life of keepAlive.
 type handler func(g *Gateway, c *call) error
 
 // class is a group of operations.

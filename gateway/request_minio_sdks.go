@@ -44,3 +44,7 @@ func (c *call) dialect() *dialect {
 	}
 	return &amazonDialect
 }
+
+// needsETagHeader reports whether the client is minio-js, for which the reply to CopyObject cannot
+// begin before the ETag is known. That SDK waits without a timeout.
+func (c *call) needsETagHeader() bool { return strings.Contains(c.r.UserAgent(), " minio-js/") }

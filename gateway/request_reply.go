@@ -13,6 +13,7 @@ import (
 
 	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/held"
+	"ostor/gateway/internal/keepalive"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
 	"ostor/internal/base/fair"
@@ -33,6 +34,9 @@ type response struct {
 	place   *fair.Place
 	held    *held.Request
 	guard   conn.Guard // of a long reply; nil = none
+
+	early          *keepalive.Reply // nil until a handler has a step that may take long
+	awaitsDocument bool             // the client has the status and white space, and no result yet
 }
 
 // WriteHeader begins the reply. Only the first call counts.
@@ -170,6 +174,9 @@ var xmlBuffers = sync.Pool{New: func() any { return new(s3.XML) }}
 
 // replyXML sends the document that write produces, with status 200.
 func (c *call) replyXML(write func(x *s3.XML)) error {
+	if c.w.awaitsDocument {
+		return c.finishEarlyReply(write)
+	}
 	return c.replyXMLStatus(http.StatusOK, write)
 }
 

@@ -94,7 +94,8 @@ func notImplemented(what string) *s3.Error {
 	return s3.ErrNotImplemented.With(what + " is not implemented.")
 }
 
-// fail sends the error document for err. When the reply has already begun, it cuts the connection.
+// fail sends the error document for err. When the reply has begun with more than white space, it
+// cuts the connection.
 func (c *call) fail(err error) {
 	e := errorFor(err)
 	c.failure, c.refused.err = e.Code, err
@@ -111,6 +112,10 @@ func (c *call) fail(err error) {
 			legacy = c.query
 		}
 		c.g.plane.AuditRefused(c.planeRequest(), legacy, c.tracedSender())
+	}
+	if c.w.awaitsDocument {
+		c.failEarlyReply(c.errorDocument(e, err))
+		return
 	}
 	if c.w.begun() {
 		c.cut = true
@@ -163,14 +168,19 @@ func (c *call) fail(err error) {
 		c.failControl(e, err)
 		return
 	}
-	doc := s3.ErrorReply{
+	_ = c.replyXMLStatus(e.Status, c.errorDocument(e, err).Write)
+}
+
+// errorDocument describes the error e, whose cause is err.
+func (c *call) errorDocument(e *s3.Error, err error) *s3.ErrorReply {
+	doc := &s3.ErrorReply{
 		Code: e.Code, Message: c.hintAtHost(e), Resource: resourceOf(c.r.URL), RequestID: c.id, HostID: c.g.ids.host,
 	}
 	if isScopeError(e) {
 		doc.Region = c.g.region // s3cmd, boto and minio-go sign again with this region
 	}
 	doc.Details = c.detailsOf(e, err)
-	_ = c.replyXMLStatus(e.Status, doc.Write)
+	return doc
 }
 
 // logOurs logs an error that the server caused.

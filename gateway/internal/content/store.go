@@ -219,6 +219,11 @@ func (s *Store) Create(
 	return e, nil
 }
 
+// Discard frees stored bytes that will get no name.
+func (s *Store) Discard(ctx context.Context, to Target, kept Stored) {
+	s.dropGuard(ctx, to, kept.links()...)
+}
+
 // PutPart names kept as the part p of an upload. When it fails, it drops the guards of its bytes.
 func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p cluster.Part, kept Stored) error {
 	return s.name(ctx, to, kept, func(ctx context.Context, kept Stored) error {

@@ -172,9 +172,9 @@ func (m *objectMerge) markerAt(stop string) string {
 
 // stream is the part of a listing that one name server has.
 type stream struct {
-	share   cluster.Share
-	page    cluster.ListPage
-	e, p    int // index of the next of page.Entries and page.Prefixes
+	share cluster.Share
+	page  cluster.ListPage
+	e, p  int // index of the next of page.Entries and page.Prefixes
 }
 
 func (s *stream) empty() bool { return s.e == len(s.page.Entries) && s.p == len(s.page.Prefixes) }

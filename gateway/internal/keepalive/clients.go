@@ -1,0 +1,62 @@
+package keepalive
+
+import (
+	"net/http"
+	"strings"
+	"time"
+)
+
+// agentOf returns the client's name for itself. An SDK in a browser cannot set User-Agent.
+func agentOf(request http.Header) string {
+	return request.Get("User-Agent") + request.Get("X-Amz-User-Agent")
+}
+
+// pace says when a client gets signs of life. A request that ends before the first sign has its true
+// status. That is safer, because some programs look at nothing else.
+type pace struct{ first, between time.Duration }
+
+func paceFor(agent string) pace {
+	if strings.Contains(agent, "aws-sdk-cpp/") { // by default this SDK, which pyarrow uses, gives up after 3 s
+		return pace{first: 2 * time.Second, between: time.Second}
+	}
+	return pace{first: 10 * time.Second, between: 5 * time.Second}
+}
+
+// carelessClients take some errors in a reply with the status 200 for a success. A program that
+// moves an object would then delete its only copy.
+var carelessClients = []struct {
+	agent string // a part of the user agent
+	sees  func(e lateError) bool
+}{
+	// minio-js, and minio-go in many releases, do not look at the name of the root element.
+	{"MinIO (", never},
+	// Many releases of OpenDAL look only at the status of a copy.
+	{"opendal", never},
+	// Rust's object_store, which Delta Lake and Lance use, looks for two codes.
+	{"object_store/", func(e lateError) bool { return e.code == "InternalError" || e.code == "SlowDown" }},
+	// The SDK for PHP looks for the start of the error in the first 64 bytes.
+	{"aws-sdk-php/", func(e lateError) bool { return e.start+int64(len("<Error>")) <= 64 }},
+	// The SDK for JavaScript looks for the end of the error in the first 3,000 bytes.
+	{"aws-sdk-js/", func(e lateError) bool { return e.end <= 3000 }},
+}
+
+// lateError is an error document in a reply that has begun.
+type lateError struct {
+	code       string
+	start, end int64 // offsets in the body
+}
+
+func never(lateError) bool { return false }
+
+// SeesError reports whether the client will notice an error document with this code and size as the
+// rest of the reply. If not, the caller must cut the connection instead, which every client notices.
+func (r *Reply) SeesError(code string, size int) bool {
+	start := r.Sent().Bytes
+	e := lateError{code: code, start: start, end: start + int64(size)}
+	for _, client := range carelessClients {
+		if strings.Contains(r.agent, client.agent) {
+			return client.sees(e)
+		}
+	}
+	return true
+}

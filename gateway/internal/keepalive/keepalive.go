@@ -1,0 +1,121 @@
+// Package keepalive keeps a client waiting for a request that takes long. As at Amazon, the client
+// gets the status 200 and an XML declaration early, and then white space until the document follows.
+// That document can be an error.
+//
+// A timer writes to the client, and only while [Reply.During] runs. A [Reply] has one mutex, under
+// which the timer writes.
+package keepalive
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+)
+
+// sign is long enough for clients that want one byte a second.
+const sign = "  "
+
+// Declaration begins the reply. The document that follows must not repeat it.
+const Declaration = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
+
+// Reply is the reply to a request that may take long.
+type Reply struct {
+	w     http.ResponseWriter
+	agent string // the client's name for itself
+	pace  pace
+
+	mu    sync.Mutex
+	timer *time.Timer // nil unless During runs
+	due   time.Time   // of the next sign
+	sent  Sent
+}
+
+// Sent is what the client has got of a reply.
+type Sent struct {
+	Header http.Header // nil = the reply has not begun
+	At     time.Time   // when the reply began
+	Bytes  int64       // of the body
+}
+
+// New returns the reply to a request with these headers. Its time runs from now.
+func New(w http.ResponseWriter, request http.Header) *Reply {
+	agent := agentOf(request)
+	pace := paceFor(agent)
+	return &Reply{w: w, agent: agent, pace: pace, due: time.Now().Add(pace.first)}
+}
+
+// During calls step, and sends signs of life until it returns. The first sign sends the headers that
+// are set now. step must use neither the writer nor its headers.
+func (r *Reply) During(step func()) {
+	r.mu.Lock()
+	r.timer = time.AfterFunc(time.Until(r.due), r.signal)
+	r.mu.Unlock()
+	defer func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.timer.Stop()
+		r.timer = nil
+	}()
+	step()
+}
+
+// Sent returns what was sent so far.
+func (r *Reply) Sent() Sent {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.sent
+}
+
+func (r *Reply) signal() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.timer == nil { // the step ended while the timer fired
+		return
+	}
+	text := sign
+	if r.sent.Header == nil {
+		r.begin()
+		text = Declaration
+	}
+
+	// The work goes on if the client has left. The writer keeps its error for the end of the reply.
+	n, _ := io.WriteString(r.w, text)
+	_ = http.NewResponseController(r.w).Flush()
+	r.sent.Bytes += int64(n)
+	r.due = time.Now().Add(r.pace.between)
+	r.timer.Reset(r.pace.between)
+}
+
+func (r *Reply) begin() {
+	h := r.w.Header()
+	h.Set("Content-Type", "application/xml")
+	h.Set("X-Accel-Buffering", "no") // by default, nginx would collect the signs
+	r.sent = Sent{Header: h.Clone(), At: time.Now()}
+	r.w.WriteHeader(http.StatusOK)
+}
+
+// unattendedTime is how long work goes on after its client has left.
+const unattendedTime = 15 * time.Minute
+
+// Outlive returns the context for work that must be finished once the client has the status 200. A
+// client that looks only at the status leaves then, and believes that the work is done. If the
+// client leaves earlier, the context ends with it.
+func (r *Reply) Outlive(client context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(client))
+	forget := context.AfterFunc(client, func() {
+		defer cancel()
+		if r.Sent().Header == nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(unattendedTime):
+		}
+	})
+	return ctx, func() {
+		forget()
+		cancel()
+	}
+}

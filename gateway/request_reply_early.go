@@ -1,0 +1,125 @@
+package gateway
+
+import (
+	"bytes"
+	"net/http"
+	"slices"
+
+	"ostor/gateway/internal/keepalive"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Copies, CompleteMultipartUpload and DeleteObjects can take longer than clients wait in silence.
+// So their replies may begin before the result is known (package keepalive). A handler first checks
+// all that it can, and sets the headers of its reply. Then it calls keepAlive with the long steps.
+
+// earlyReply returns the reply that may begin before its result is known.
+func (c *call) earlyReply() *keepalive.Reply {
+	if c.w.early == nil {
+		c.w.early = keepalive.New(c.w.ResponseWriter, c.r.Header)
+	}
+	return c.w.early
+}
+
+// keepAlive calls step, and gives the client signs of life if that takes long. step must neither set
+// a header nor write the reply.
+func (c *call) keepAlive(step func() error) (err error) {
+	early := c.earlyReply()
+	defer func() { // also after a panic, whose error document must not get a second status
+		if sent := early.Sent(); sent.Header != nil {
+			c.w.status = http.StatusOK
+			c.w.first = sent.At
+			c.w.bytes = sent.Bytes
+			c.w.awaitsDocument = true
+		}
+	}()
+	early.During(func() { err = step() })
+	return err
+}
+
+// plannedVersion is a version that a request is about to create.
+type plannedVersion struct {
+	reserved cluster.VersionID // zero = the name server chooses the id
+	silent   bool              // the headers are not known, so the reply cannot begin early
+}
+
+// planVersion sets the headers that writtenVersion will set once e exists.
+func (c *call) planVersion(ns cluster.Keys, e cluster.Entry) (plannedVersion, error) {
+	if c.hasOriginal() { // the reply to a replica or an import says what became of it
+		return plannedVersion{silent: true}, nil
+	}
+	e.Null = c.bkt.Versioning != cluster.VersioningEnabled
+	if !e.Null {
+		var err error
+		e.Version, err = c.reserveVersion(ns)
+		if fault.KindOf(err) == fault.NotSupported { // the name server is not upgraded yet
+			return plannedVersion{silent: true}, nil
+		}
+		if err != nil {
+			return plannedVersion{}, err
+		}
+	}
+	c.writtenVersion(&e)
+	return plannedVersion{reserved: e.Version}, nil
+}
+
+// reserveVersion returns the id for the version that the request creates. A copy that starts over
+// keeps the id that its client has got already.
+func (c *call) reserveVersion(ns cluster.Keys) (cluster.VersionID, error) {
+	if sent := c.earlyReply().Sent().Header["x-amz-version-id"]; len(sent) > 0 {
+		return cluster.ParseVersionID(sent[0])
+	}
+	return ns.ReserveVersion(c.r.Context(), c.bkt.ID, c.key)
+}
+
+// keepAliveFor is keepAlive for a step towards a planned version.
+func (c *call) keepAliveFor(plan plannedVersion, step func() error) error {
+	if plan.silent {
+		return step()
+	}
+	return c.keepAlive(step)
+}
+
+// errOtherVersion is the result of a request whose reply has named a wrong version. Clients repeat
+// a request after this code, and then learn the right one.
+var errOtherVersion = s3.ErrSlowDown.With("Another request has changed the key meanwhile, so the version id " +
+	"in the headers of this reply is wrong. Send the request again.")
+
+// finishEarlyReply sends the result of a request whose reply has begun.
+func (c *call) finishEarlyReply(write func(x *s3.XML)) error {
+	sent := c.w.early.Sent().Header
+	for _, name := range []string{"x-amz-version-id", "x-amz-copy-source-version-id"} {
+		if !slices.Equal(sent[name], c.w.Header()[name]) {
+			return errOtherVersion
+		}
+	}
+	c.w.awaitsDocument = false
+	var err error
+	declaration := []byte(keepalive.Declaration)
+	send := func(b []byte) {
+		if err == nil {
+			_, err = c.w.Write(bytes.TrimPrefix(b, declaration))
+		}
+	}
+	var x s3.XML
+	x.Reset(send)
+	write(&x)
+	send(x.Bytes())
+	return err
+}
+
+// failEarlyReply sends an error inside a reply that has begun. It cuts the connection of a client
+// that would take this error for a success.
+func (c *call) failEarlyReply(doc *s3.ErrorReply) {
+	c.w.awaitsDocument = false
+	var x s3.XML
+	doc.Write(&x)
+	text := bytes.TrimPrefix(x.Bytes(), []byte(keepalive.Declaration))
+	if !c.w.early.SeesError(doc.Code, len(text)) {
+		c.cut = true
+		return
+	}
+	_, _ = c.w.Write(text) // the client may have left
+}
