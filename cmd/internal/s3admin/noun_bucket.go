@@ -75,6 +75,8 @@ type ownedBucket struct {
 	Account string              `json:"account"`
 	Access  *admin.BucketAccess `json:"access,omitempty"` // only of show
 	applied limits.Values
+
+	SlowListings *slowListings `json:"slowListings,omitempty"` // only of show
 }
 
 func withOwners(ctx context.Context, c *client, buckets ...admin.Bucket) ([]ownedBucket, error) {
@@ -156,7 +158,10 @@ func bucketShow(open opener) *cobra.Command {
 	v := newVerb(open, "show BUCKET", "show a bucket with its account, usage, limits and access",
 		`show prints a bucket's account, usage and limits, and who has access: whether it is public, its
 policy, its ACL and Block Public Access. It also prints its object lock, encryption, website, CORS,
-replication, events, access logs, inventories and lifecycle rules, if it has them.`,
+replication, events, access logs, inventories and lifecycle rules, if it has them.
+
+If so many delete markers have piled up that they slow the bucket's listings, show says so, and
+prints the lifecycle rule that removes them.`,
 		"ostor bucket show s3://photos", "ostor bucket show ./data photos --json")
 	return v.do(func(ctx context.Context, c *client) error {
 		name, err := findBucket(ctx, c, v.names[0])
@@ -169,6 +174,8 @@ replication, events, access logs, inventories and lifecycle rules, if it has the
 		}
 		b.Access = readAccess[admin.BucketAccess](ctx, v.subcommand, c, "/buckets/"+url.PathEscape(name))
 		t.addBucketAccess(&b.Bucket, b.Access)
+		b.SlowListings = slowListingsOf(b.Usage)
+		t.addSlowListings(b)
 		return v.print(b, t)
 	})
 }
