@@ -34,7 +34,13 @@ const (
 	SettingMaxMembers   = "ostor.self_service.max_users"
 	SettingMaxPolicies  = "ostor.self_service.max_policies"
 	SettingLocalIssuers = "ostor.local_issuers.enabled"
+
+	// An unfinished upload is aborted when it has got no part for so long. 0 means never.
+	SettingAbandonedUploads = "ostor.abandoned_uploads.seconds"
 )
+
+// MaxAbandonedUploads is the highest value of SettingAbandonedUploads.
+const MaxAbandonedUploads = 3650 * parse.Day
 
 // KnownSetting describes a setting of this program. Its values are whole numbers from Min to Max.
 // A switch has 0 (off) and 1 (on).
@@ -51,6 +57,9 @@ var KnownSettings = []KnownSetting{
 	{SettingMaxSize, 1, 16000, 1000, "a storage class grows when its object servers hold more GB than this on average"},
 	{SettingGrow, 0, 1, 0, "storage classes get new object servers automatically"},
 	{SettingGrowAtOnce, 1, 100, 1, "how many object servers a storage class gets at a time"},
+	{SettingAbandonedUploads, 0, int(MaxAbandonedUploads / time.Second), 0, "a multipart upload is aborted " +
+		"when it has got no part for this many seconds, unless a lifecycle rule of its bucket applies to it. " +
+		"0 means never"},
 	{SettingAnyClass, 0, 1, 0, "objects with a storage class that the volume does not have go to STANDARD"},
 	{SettingBalance, 0, 1, 1, "name servers that have many names move some of them to name servers that have " +
 		"fewer"},
@@ -104,6 +113,7 @@ func knownSetting(key string) (KnownSetting, bool) {
 // timeUnits has the unit of each setting that is a length of time.
 var timeUnits = map[string]time.Duration{
 	SettingLogEvery: time.Second, SettingLifecycleDay: time.Second, SettingUsageDays: parse.Day,
+	SettingAbandonedUploads: time.Second,
 }
 
 // parse reads a value as people type it. A bare number counts in the unit of the setting.
@@ -121,10 +131,14 @@ func (k KnownSetting) parse(value string) (int, error) {
 	case k.Key == SettingMaxSize:
 		n, err = parse.SizeIn(value, parse.GB)
 		inUnit = " GB"
+	case unit != 0 && k.Min == 0 && isOff(value):
+		return 0, nil
 	case unit != 0:
 		var d time.Duration
-		if d, err = parse.DurationIn(value, unit); d%unit == 0 {
-			n = int64(d / unit)
+		d, err = parse.DurationIn(value, unit)
+		n = int64(d / unit)
+		if d%unit != 0 {
+			n = -1 // no setting allows it, so a fraction is refused below
 		}
 		inUnit = map[time.Duration]string{time.Second: " seconds", parse.Day: " days"}[unit]
 	default:
@@ -135,6 +149,11 @@ func (k KnownSetting) parse(value string) (int, error) {
 			inUnit)
 	}
 	return int(n), err
+}
+
+func isOff(value string) bool {
+	on, err := parse.Bool(value)
+	return err == nil && !on
 }
 
 // IsSwitch reports whether a setting is either on or off.

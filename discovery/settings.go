@@ -58,6 +58,20 @@ func (s Settings) LifecycleDay() time.Duration {
 	return time.Duration(s.Number(SettingLifecycleDay)) * time.Second
 }
 
+// UploadExpiry returns for how long an unfinished upload may get no part before it is aborted, or 0
+// if it stays for ever. A shorter [Settings.LifecycleDay] shortens this time in proportion.
+func (s Settings) UploadExpiry() time.Duration {
+	secondOfDay := s.LifecycleDay().Seconds() / (24 * time.Hour).Seconds()
+	return time.Duration(float64(s.Number(SettingAbandonedUploads)) * secondOfDay * float64(time.Second)).
+		Round(time.Microsecond)
+}
+
+// IsSet reports whether somebody has given a setting a value, even if that is its default.
+func (s Settings) IsSet(key string) bool {
+	_, ok := s.values[key]
+	return ok
+}
+
 func (s Settings) value(key string) string {
 	if v, ok := s.values[key]; ok {
 		return v

@@ -32,6 +32,7 @@ func TestSettings(t *testing.T) {
 	}
 	s, err := LoadSettings(fsys)
 	want := []Setting{{SettingMaxCount, "100"}, {SettingMaxSize, "1000"}, {SettingGrow, "0"}, {SettingGrowAtOnce, "1"},
+		{SettingAbandonedUploads, "0"},
 		{SettingAnyClass, "0"}, {SettingBalance, "1"}, {SettingBlockPublic, "0"}, {SettingLogEvery, "300"},
 		{SettingDefaultCORS, "1"},
 		{SettingEncryption, "0"}, {SettingMaxEvents, "1000000"}, {SettingLifecycleDay, "86400"},
@@ -52,6 +53,33 @@ func TestSettings(t *testing.T) {
 	}
 	if after, err := LoadSettings(fsys); err != nil || after.Epoch != s.Epoch {
 		t.Errorf("what was refused left epoch %d, %v", after.Epoch, err)
+	}
+}
+
+func TestUploadExpiry(t *testing.T) {
+	t.Parallel()
+	fsys := memfs.New()
+	s, err := LoadSettings(fsys)
+	if err != nil || s.UploadExpiry() != 0 || s.IsSet(SettingAbandonedUploads) {
+		t.Fatalf("a new store has %+v, %v", s, err)
+	}
+	for _, c := range []struct {
+		value, day string
+		want       time.Duration
+	}{
+		{"1d", "86400", 24 * time.Hour}, {"90m", "86400", 90 * time.Minute}, {"1", "86400", time.Second},
+		{"3650d", "86400", MaxAbandonedUploads}, {"off", "86400", 0}, {"0", "86400", 0},
+		{"1d", "3", 3 * time.Second}, {"12h", "3", 1500 * time.Millisecond}, {"1", "1", 12 * time.Microsecond},
+	} {
+		s, err := PutSettings(fsys, Setting{SettingAbandonedUploads, c.value}, Setting{SettingLifecycleDay, c.day})
+		if err != nil || s.UploadExpiry() != c.want || !s.IsSet(SettingAbandonedUploads) {
+			t.Errorf("%+v: got %s, %v", c, s.UploadExpiry(), err)
+		}
+	}
+	for _, value := range []string{"on", "", "-1", "500ms", "1.5", "3651d"} {
+		if _, err := PutSettings(fsys, Setting{SettingAbandonedUploads, value}); !errors.Is(err, fault.Invalid) {
+			t.Errorf("%q: %v", value, err)
+		}
 	}
 }
 

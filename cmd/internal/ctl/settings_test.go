@@ -36,6 +36,7 @@ func TestSettings(t *testing.T) {
 	all := func(cors, sigV2 int) string {
 		return fmt.Sprintf(" OS.max_count=100\n OS.max_size=1000\n cfg.autosplit.enabled=0\n"+
 			" cfg.autosplit.max_active=1\n"+
+			" ostor.abandoned_uploads.seconds=0\n"+
 			" ostor.any_storage_class.enabled=0\n ostor.balance.enabled=1\n"+
 			" ostor.block_public_access.enabled=0\n ostor.bucket_logs.seconds=300\n"+
 			" ostor.default_cors.enabled=%d\n ostor.encryption.enabled=0\n"+
