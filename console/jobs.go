@@ -33,6 +33,7 @@ var jobTitles = map[string]string{
 	"bucket-logs":          "Write access logs of buckets",
 	"configuration-relay":  "Pass on the cluster's configuration",
 	"events":               "Send event notifications",
+	"abandoned-uploads":    "Abort abandoned uploads",
 	"receipts":             "Forget old receipts of changes",
 	"garbage":              "Delete unused object contents",
 	"growth":               "Add object servers when needed",

@@ -58,6 +58,7 @@
 //   - links*.go find the name of an object, and replace its link.
 //   - slots*.go move names to another name server.
 //   - usage*.go count what buckets use, and lifecycle*.go apply their rules.
+//   - abandoned*.go find, abort and count the uploads that no client continues.
 //   - changes.go keeps the changes for event notifications and replication.
 //   - records*.go keep the bucket and service records, with package replica.
 //   - receipts.go lets a gateway find out what became of a change.

@@ -10,7 +10,7 @@ import (
 func (s *Server) startJobs() {
 	jobs := []worker.Job{s.garbageJob(), s.guardJob(), s.indexJob(), s.usageJob(), s.receiptJob()}
 	if s.opts.Lifecycle != nil {
-		jobs = append(jobs, s.lifecycleJob())
+		jobs = append(jobs, s.lifecycleJob(), s.abandonedJob())
 	}
 	if m := s.opts.Moves; m != nil { // otherwise it does not know the slot table (invariant 6 of slots.go)
 		jobs = append(jobs, s.moveJob(), s.sweepJob())

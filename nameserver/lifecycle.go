@@ -38,6 +38,9 @@ type Lifecycle struct {
 	ClassOf func(cluster.ServiceID) uint8
 	// Day returns how long a day of the rules lasts.
 	Day func() time.Duration
+	// UploadExpiry returns for how long an upload without a rule may get no part. If it is nil or
+	// returns 0, such uploads stay.
+	UploadExpiry func() time.Duration
 	// Now returns the time of day at the beginning of a pass.
 	Now func(context.Context) (time.Time, error)
 }
@@ -51,8 +54,9 @@ func LifecycleOf(t *discovery.Topology) *Lifecycle {
 			class, _, _ := v.ClassOf(id)
 			return class
 		},
-		Day: func() time.Duration { return t.Settings().LifecycleDay() },
-		Now: func(ctx context.Context) (time.Time, error) { return t.AgreedTime(ctx, time.Now) },
+		Day:          func() time.Duration { return t.Settings().LifecycleDay() },
+		UploadExpiry: func() time.Duration { return t.Settings().UploadExpiry() },
+		Now:          func(ctx context.Context) (time.Time, error) { return t.AgreedTime(ctx, time.Now) },
 	}
 }
 

@@ -127,13 +127,15 @@ func (w *lifecycleWalk) expire(k *keyEditor, f *dueName) (removed int, err error
 	return 1, k.noteRaw(r.Notes, cluster.ChangeExpired, raw)
 }
 
-// notes returns the notes for a change in the bucket: none unless it has events or an access log.
-func (w *lifecycleWalk) notes() []cluster.Note {
-	if cluster.GetAttribute(w.bucket.Attrs, cluster.AttrNotification) == nil &&
-		cluster.GetAttribute(w.bucket.Attrs, cluster.AttrLogging) == nil {
+func (w *lifecycleWalk) notes() []cluster.Note { return notesFor(&w.bucket) }
+
+// notesFor returns the notes for a change in a bucket: none unless it has events or an access log.
+func notesFor(b *cluster.Bucket) []cluster.Note {
+	if cluster.GetAttribute(b.Attrs, cluster.AttrNotification) == nil &&
+		cluster.GetAttribute(b.Attrs, cluster.AttrLogging) == nil {
 		return nil
 	}
-	return []cluster.Note{{Queue: cluster.QueueEvents, Bucket: w.bucket.Name}}
+	return []cluster.Note{{Queue: cluster.QueueEvents, Bucket: b.Name}}
 }
 
 // expireNoncurrent removes the noncurrent versions from f.first to f.version that have expired.

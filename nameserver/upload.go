@@ -305,24 +305,28 @@ func (s *Server) abortUpload(ctx context.Context, bucket cluster.BucketID, key s
 	if err := checkUpload(bucket, key, id); err != nil {
 		return err
 	}
-	return s.change(ctx, func(tx *store.Tx) error {
-		if err := s.checkKey(tx, bucket, key); err != nil {
-			return err
-		}
-		class, err := checkRunning(tx, bucket, key, id)
-		if err != nil {
-			return err
-		}
-		tx.Frees()
-		usage := s.editUsage(tx, bucket, key)
-		if err := s.endUpload(tx, &usage, id, class); err != nil {
-			return err
-		}
-		if err := s.note(tx, notes, cluster.ChangeAborted, bucket, &cluster.Entry{Key: key}); err != nil {
-			return err
-		}
-		return usage.store()
-	}, nil)
+	return s.change(ctx, func(tx *store.Tx) error { return s.abortIn(tx, bucket, key, id, notes) }, nil)
+}
+
+// abortIn aborts an upload in a transaction.
+func (s *Server) abortIn(tx *store.Tx, bucket cluster.BucketID, key string, id cluster.UploadID,
+	notes []cluster.Note) error {
+	if err := s.checkKey(tx, bucket, key); err != nil {
+		return err
+	}
+	class, err := checkRunning(tx, bucket, key, id)
+	if err != nil {
+		return err
+	}
+	tx.Frees()
+	usage := s.editUsage(tx, bucket, key)
+	if err := s.endUpload(tx, &usage, id, class); err != nil {
+		return err
+	}
+	if err := s.note(tx, notes, cluster.ChangeAborted, bucket, &cluster.Entry{Key: key}); err != nil {
+		return err
+	}
+	return usage.store()
 }
 
 // endUpload removes an upload. There may be 10,000 parts, so the collector removes them later. It

@@ -40,6 +40,21 @@ type NameSpacer interface {
 	NameSpace(ctx context.Context, r NameSpaceRequest) (NameSpace, error)
 }
 
+// AbandonedUploads counts the unfinished uploads that have got no part for a day, and that neither
+// a lifecycle rule nor a setting of the cluster will abort.
+type AbandonedUploads struct {
+	Uploads, Bytes int64
+	More           bool // the count has stopped at its limit, so there may be more
+}
+
+// MaxAbandonedRows bounds the uploads and parts that a name server reads for one count.
+const MaxAbandonedRows = 100_000
+
+// AbandonedCounter is a name server that counts its abandoned uploads.
+type AbandonedCounter interface {
+	CountAbandoned(ctx context.Context) (AbandonedUploads, error)
+}
+
 // ObjectSpace is an object server's part in the account of the space, in bytes.
 type ObjectSpace struct {
 	Files       Files

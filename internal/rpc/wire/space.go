@@ -32,6 +32,24 @@ func (s NameServer) NameSpace(ctx context.Context, r cluster.NameSpaceRequest) (
 	return nameSpace.send(ctx, s.To, r)
 }
 
+var countAbandoned = newCall(113, "COUNT_ABANDONED", idempotent, empty,
+	func(c *codec, v *cluster.AbandonedUploads) {
+		u64(c, &v.Uploads)
+		u64(c, &v.Bytes)
+		c.bool(&v.More)
+	},
+	func(srv cluster.NameServer, ctx context.Context, _ nothing) (cluster.AbandonedUploads, error) {
+		if s, ok := srv.(cluster.AbandonedCounter); ok {
+			return s.CountAbandoned(ctx)
+		}
+		return cluster.AbandonedUploads{}, errNoSpacer
+	})
+
+// CountAbandoned implements cluster.AbandonedCounter.
+func (s NameServer) CountAbandoned(ctx context.Context) (cluster.AbandonedUploads, error) {
+	return countAbandoned.send(ctx, s.To, nothing{})
+}
+
 var objectSpace = newCall(111, "OBJECT_SPACE", idempotent,
 	func(c *codec, v *[]cluster.ObjectID) { list(c, v, id) },
 	func(c *codec, v *cluster.ObjectSpace) {

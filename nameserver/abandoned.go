@@ -1,0 +1,177 @@
+package nameserver
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/base/pause"
+	"ostor/internal/base/worker"
+	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
+)
+
+// An upload is abandoned when it has got no part for Lifecycle.UploadExpiry. Each name server
+// aborts its own abandoned uploads, by these rules:
+//
+//  1. The time counts from the last part, and the transaction that aborts looks at the parts again.
+//     Otherwise a slow upload would lose parts that were acknowledged a moment ago.
+//  2. A body that began to arrive for the key before the upload expired keeps the upload. It may be
+//     a part that takes longer than the expiry. Later bodies do not count, or a client that starts
+//     over again and again would keep all its failed attempts.
+//  3. An upload to which a lifecycle rule of its bucket applies is left to that rule. The bucket's
+//     owner has chosen that time, and replies have announced it.
+//
+// An upload is completed in one transaction, so it is either completed or aborted as a whole.
+
+const (
+	// abandonedRounds is the number of rounds in the time of one expiry. So the job reads each upload
+	// only a few times, however long the expiry is.
+	abandonedRounds = 4
+	// abandonedGrace is the longest wait for the first round after a start. Clients that could not
+	// send parts while the server was away get this time to continue.
+	abandonedGrace = 15 * time.Minute
+	// abandonedPause is the shortest time between two rounds.
+	abandonedPause = 100 * time.Millisecond
+)
+
+// abandonedSchedule says when the next round is due.
+type abandonedSchedule struct {
+	started time.Time     // when the server started
+	last    time.Time     // when the last complete round began
+	expiry  time.Duration // that the last round has applied
+}
+
+// wait returns the time until the next round. A changed expiry need not wait for its turn.
+func (a *abandonedSchedule) wait(expiry time.Duration, now time.Time) time.Duration {
+	every := max(expiry/abandonedRounds, abandonedPause)
+	if expiry != a.expiry {
+		return a.started.Add(min(every, abandonedGrace)).Sub(now)
+	}
+	return a.last.Add(every).Sub(now)
+}
+
+// abandonedJob aborts abandoned uploads. While the setting is off, it reads nothing.
+func (s *Server) abandonedJob() worker.Job {
+	var aborted atomic.Int64
+	schedule := abandonedSchedule{started: time.Now()}
+	roundIfDue := func(ctx context.Context) (time.Duration, error) {
+		expiry, now := s.uploadExpiry(), time.Now()
+		if expiry == 0 {
+			return lifecyclePoll, nil
+		}
+		if wait := schedule.wait(expiry, now); wait > 0 {
+			return min(wait, lifecyclePoll), nil
+		}
+		if err := s.abortAbandoned(ctx, &aborted); err != nil {
+			return min(lifecycleRetry, max(expiry, time.Second)), err
+		}
+		schedule.last, schedule.expiry = now, expiry
+		return abandonedPause, nil
+	}
+	return worker.Job{Name: "abandoned-uploads", First: time.Second, Run: roundIfDue,
+		Log: s.log, Warning: "cannot abort abandoned uploads, will retry",
+		Report: func() worker.Report { return worker.Count(aborted.Load(), "uploads") }}
+}
+
+// uploadExpiry returns 0 if abandoned uploads stay.
+func (s *Server) uploadExpiry() time.Duration {
+	if l := s.opts.Lifecycle; l != nil && l.UploadExpiry != nil {
+		return l.UploadExpiry()
+	}
+	return 0
+}
+
+// abortAbandoned makes one round over all uploads of this server, and counts those that it aborts.
+// It reads the setting before each step, so that an operator can stop a round.
+func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) error {
+	none := false
+	err := s.view(func(snap *store.Snapshot) (err error) {
+		none, err = isEmpty(snap, []byte{table.TagUpload})
+		return err
+	})
+	if err != nil || none {
+		return err
+	}
+	start, err := s.opts.Lifecycle.Now(ctx)
+	if err != nil {
+		return err
+	}
+	clock := lifecycleClock{start: start, begun: time.Now()}
+	search := s.searchAbandoned()
+	for !search.done() {
+		begun, expiry := time.Now(), s.uploadExpiry()
+		if expiry == 0 {
+			return nil
+		}
+		found, err := search.step(ctx, clock.now(), expiry)
+		if err != nil {
+			return err
+		}
+		found, err = s.withoutArriving(ctx, found, expiry)
+		if err != nil {
+			return err
+		}
+		var removals errgroup.Group
+		removals.SetLimit(lifecycleWorkers)
+		for _, u := range found {
+			removals.Go(func() error {
+				ended, err := s.abortIfIdle(ctx, u, search.buckets[u.bucket].notes)
+				if ended {
+					aborted.Add(1)
+				}
+				return ignoreChanged(err)
+			})
+		}
+		if err := removals.Wait(); err != nil {
+			return err
+		}
+		if err := pause.For(ctx, lifecycleRest*time.Since(begun)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// abortIfIdle aborts an upload, unless it has got a part since the search found it.
+func (s *Server) abortIfIdle(ctx context.Context, u idleUpload, notes []cluster.Note) (ended bool, err error) {
+	err = s.store.Update(ctx, func(tx *store.Tx) error {
+		parts, err := readActivity(tx, u.bucket, u.key, u.id)
+		if err != nil {
+			return err
+		}
+		ended = !parts.last.After(u.last)
+		if !ended {
+			return nil
+		}
+		return s.abortIn(tx, u.bucket, u.key, u.id, notes)
+	})
+	return ended && err == nil, err
+}
+
+var _ cluster.AbandonedCounter = (*Server)(nil)
+
+// CountAbandoned implements [cluster.AbandonedCounter]. The count decides nothing, so the clock of
+// this host is good enough.
+func (s *Server) CountAbandoned(ctx context.Context) (n cluster.AbandonedUploads, err error) {
+	if s.opts.Lifecycle == nil || s.uploadExpiry() > 0 {
+		return n, nil
+	}
+	search := s.searchAbandoned()
+	deadline := time.Now().Add(cluster.SpaceWait)
+	for !search.done() && search.rows < cluster.MaxAbandonedRows && time.Now().Before(deadline) {
+		found, err := search.step(ctx, s.opts.Clock(), s.opts.Lifecycle.Day())
+		if err != nil {
+			return n, err
+		}
+		for _, u := range found {
+			n.Uploads++
+			n.Bytes += u.bytes
+		}
+	}
+	n.More = !search.done()
+	return n, nil
+}

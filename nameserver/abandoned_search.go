@@ -1,0 +1,234 @@
+package nameserver
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/lifecycle"
+	"ostor/nameserver/internal/table"
+)
+
+// abandonedRecordsAge is for how long a search uses the records of buckets that it has read.
+const abandonedRecordsAge = 10 * time.Second
+
+// abandonedSearch reads the uploads of a server in steps, and finds the abandoned ones. It leaves
+// out damaged uploads, which Check reports.
+type abandonedSearch struct {
+	s    *Server
+	next []byte // store key with which the next step begins; nil: the search has ended
+	rows int    // uploads and parts that all steps have read
+
+	buckets map[cluster.BucketID]uploadBucket // read when the first idle upload is found
+	readAt  time.Time                         // when buckets was read
+}
+
+// idleUpload is an upload that has got no part for some time.
+type idleUpload struct {
+	bucket cluster.BucketID
+	key    string
+	id     cluster.UploadID
+	activity
+}
+
+// activity is what an upload has got.
+type activity struct {
+	last    time.Time // when the newest part arrived
+	parts   int
+	bytes   int64
+	damaged bool // a part cannot be read, so its time is unknown
+}
+
+// uploadBucket is what a search needs of the record of a bucket.
+type uploadBucket struct {
+	rules *lifecycle.Configuration
+	notes []cluster.Note
+}
+
+func (s *Server) searchAbandoned() *abandonedSearch {
+	return &abandonedSearch{s: s, next: []byte{table.TagUpload}}
+}
+
+func (a *abandonedSearch) done() bool { return a.next == nil }
+
+// step returns some uploads that have been idle for the time of expiry, and have no rule.
+func (a *abandonedSearch) step(ctx context.Context, now time.Time, expiry time.Duration) (
+	found []idleUpload, err error) {
+	err = a.s.view(func(snap *store.Snapshot) error {
+		found, err = a.readIdle(snap, now.Add(-expiry))
+		return err
+	})
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	if a.buckets == nil || time.Since(a.readAt) > abandonedRecordsAge {
+		if err := a.readBuckets(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return slices.DeleteFunc(found, a.isLeftToBucket), nil
+}
+
+// readIdle reads the next uploads, and returns those that have got nothing after a time.
+func (a *abandonedSearch) readIdle(snap *store.Snapshot, since time.Time) (found []idleUpload, err error) {
+	it := snap.Iter(a.next, []byte{table.TagUpload + 1})
+	defer it.Close()
+	for limit := a.rows + lifecycleRows; it.Next(); a.rows++ {
+		if a.rows >= limit || len(found) >= lifecycleFound {
+			a.next = bytes.Clone(it.Key())
+			return found, nil
+		}
+		bucket, key, id, ok := table.SplitName(it.Key())
+		if !ok || len(id) != len(cluster.UploadID{}) || a.s.isAway(bucket, key) {
+			continue
+		}
+		u, err := table.DecodeUpload(it.Value(), key, cluster.UploadID(id), table.DetailListing)
+		if err != nil || u.Initiated.After(since) {
+			continue
+		}
+		got, err := readActivity(snap, bucket, key, u.ID)
+		if err != nil {
+			return nil, err
+		}
+		a.rows += got.parts
+		if u.Initiated.After(got.last) {
+			got.last = u.Initiated
+		}
+		if !got.damaged && !got.last.After(since) {
+			found = append(found, idleUpload{bucket: bucket, key: key, id: u.ID, activity: got})
+		}
+	}
+	a.next = nil
+	return found, it.Err()
+}
+
+// readActivity reads the parts of an upload.
+func readActivity(r reader, bucket cluster.BucketID, key string, id cluster.UploadID) (got activity, err error) {
+	err = scan(r, table.PartsPrefix(bucket, key, id), func(_, v []byte) error {
+		p, err := table.DecodePart(v)
+		got.damaged = got.damaged || err != nil
+		got.parts++
+		got.bytes += p.Size
+		if p.Modified.After(got.last) {
+			got.last = p.Modified
+		}
+		return nil
+	})
+	return got, err
+}
+
+// withoutArriving removes the uploads that a running write keeps (rule 2 of abandoned.go). The
+// guard of a write names its key, but not its upload.
+func (s *Server) withoutArriving(ctx context.Context, uploads []idleUpload, expiry time.Duration) (
+	[]idleUpload, error) {
+	if len(uploads) == 0 {
+		return nil, nil
+	}
+	var oldest map[linkName]time.Time
+	// A snapshot would lack the guards that are not durable yet, and nothing hurries to sync them.
+	err := s.store.Update(ctx, func(tx *store.Tx) (err error) {
+		oldest, err = oldestWrites(tx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(uploads, func(u idleUpload) bool {
+		begun, ok := oldest[linkName{u.bucket, u.key}]
+		return ok && !begun.After(u.last.Add(expiry))
+	}), nil
+}
+
+// oldestWrites returns when the oldest running write of each key began.
+func oldestWrites(r reader) (map[linkName]time.Time, error) {
+	oldest := map[linkName]time.Time{}
+	err := scan(r, []byte{table.TagGuard}, func(k, v []byte) error {
+		link, ok := table.LinkOfKey(k)
+		if !ok {
+			return table.ErrMalformed
+		}
+		g, err := table.DecodeGuard(v)
+		if err != nil {
+			return err
+		}
+		name, begun := linkName{g.Bucket, g.Key}, link.Object.Made()
+		if other, ok := oldest[name]; !ok || begun.Before(other) {
+			oldest[name] = begun
+		}
+		return nil
+	})
+	return oldest, err
+}
+
+// isLeftToBucket reports whether a rule applies to an upload. It is also true if the bucket is
+// gone, or if its rules cannot be read.
+func (a *abandonedSearch) isLeftToBucket(u idleUpload) bool {
+	b, ok := a.buckets[u.bucket]
+	if !ok {
+		return true
+	}
+	at, _ := b.rules.AbortsUpload(u.key, u.last, a.s.opts.Lifecycle.Day())
+	return !at.IsZero()
+}
+
+// readBuckets reads the records of the buckets that have uploads here. Records are found only by
+// name, so it lists buckets until it has seen all of these.
+func (a *abandonedSearch) readBuckets(ctx context.Context) error {
+	wanted, err := a.s.bucketsWithUploads()
+	if err != nil {
+		return err
+	}
+	walk, err := cluster.WalkBuckets(a.s.opts.Lifecycle.Topology, cluster.ListBucketsRequest{}, cluster.AllBuckets)
+	if err != nil {
+		return err
+	}
+	a.buckets = map[cluster.BucketID]uploadBucket{}
+	for b, err := range walk.All(ctx) {
+		if err != nil {
+			return err
+		}
+		if !wanted[b.ID] {
+			continue
+		}
+		// The pass of the lifecycle rules reports rules that cannot be read.
+		if rules, err := rulesOf(b); err == nil {
+			a.buckets[b.ID] = uploadBucket{rules: rules, notes: notesFor(b)}
+		}
+		delete(wanted, b.ID)
+		if len(wanted) == 0 {
+			break
+		}
+	}
+	a.readAt = time.Now()
+	return nil
+}
+
+func rulesOf(b *cluster.Bucket) (*lifecycle.Configuration, error) {
+	value := cluster.GetAttribute(b.Attrs, cluster.AttrLifecycle)
+	if value == nil {
+		return &lifecycle.Configuration{}, nil
+	}
+	return lifecycle.Parse(value)
+}
+
+// bucketsWithUploads reads one upload of each bucket.
+func (s *Server) bucketsWithUploads() (map[cluster.BucketID]bool, error) {
+	found := map[cluster.BucketID]bool{}
+	err := s.view(func(snap *store.Snapshot) error {
+		it := snap.Iter([]byte{table.TagUpload}, []byte{table.TagUpload + 1})
+		defer it.Close()
+		for more := it.Next(); more; {
+			id, _, ok := table.SplitBucketKey(it.Key())
+			if !ok {
+				return table.ErrMalformed
+			}
+			found[id] = true
+			more = seekNext(it, table.Successor(table.AppendBucketPrefix(nil, table.TagUpload, id)))
+		}
+		return it.Err()
+	})
+	return found, err
+}

@@ -1,0 +1,222 @@
+package nameserver
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/testkit/must"
+)
+
+// uploadSite is a name server with a setting for abandoned uploads.
+type uploadSite struct {
+	*lifecycleSite
+	t      *testing.T
+	expiry time.Duration
+	ids    map[string]cluster.UploadID
+}
+
+func newUploadSite(t *testing.T, expiry time.Duration) *uploadSite {
+	u := &uploadSite{lifecycleSite: newLifecycleSite(t, cluster.Unversioned), t: t, expiry: expiry,
+		ids: map[string]cluster.UploadID{}}
+	u.s.opts.Lifecycle.UploadExpiry = func() time.Duration { return u.expiry }
+	return u
+}
+
+func (u *uploadSite) begin(keys ...string) {
+	for _, key := range keys {
+		u.ids[key] = cluster.NewUploadID()
+		must.Succeed(u.t, u.s.CreateUpload(u.t.Context(), u.bucket.ID,
+			cluster.Upload{ID: u.ids[key], Key: key, Initiated: u.clock.Now()}))
+	}
+}
+
+// beginPart guards a body whose id has the time of the test's clock.
+func (u *uploadSite) beginPart(key string) cluster.Link {
+	link := cluster.Link{Server: u.links.Make(1).Server, Object: cluster.NewObjectID()}
+	for i := range 6 {
+		link.Object[i] = byte(u.clock.Now().UnixMilli() >> (8 * (5 - i)))
+	}
+	must.Succeed(u.t, u.s.Guard(u.t.Context(),
+		cluster.Guard{Bucket: u.bucket.ID, Key: key, Content: link, Timeout: 3 * day}))
+	return link
+}
+
+func (u *uploadSite) endPart(key string, number int32, link cluster.Link) {
+	must.Succeed(u.t, u.s.PutPart(u.t.Context(), u.bucket.ID, key, u.ids[key],
+		cluster.Part{Number: number, Size: 100, ETag: "e", Modified: u.clock.Now(), Content: link}))
+}
+
+func (u *uploadSite) part(key string, number int32) { u.endPart(key, number, u.beginPart(key)) }
+
+// after moves the clock, makes a round, and checks which uploads are left.
+func (u *uploadSite) after(d time.Duration, want ...string) {
+	u.t.Helper()
+	u.clock.Advance(d)
+	must.Succeed(u.t, u.s.abortAbandoned(u.t.Context(), new(atomic.Int64)))
+	page, err := u.s.ListUploads(u.t.Context(), cluster.ListUploadsRequest{Bucket: u.bucket.ID})
+	must.Succeed(u.t, err)
+	var got []string
+	for _, upload := range page.Uploads {
+		got = append(got, upload.Key)
+	}
+	if !slices.Equal(got, want) {
+		u.t.Fatalf("the uploads are %.10q, want %q", got, want)
+	}
+}
+
+func TestAbandonedCountsFromLastPart(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, time.Hour)
+	u.begin("empty", "idle", "slow")
+	u.part("idle", 1)
+	u.part("slow", 2)
+	u.after(time.Hour-time.Millisecond, "empty", "idle", "slow")
+	u.part("slow", 1) // the newest part need not have the highest number
+	u.after(time.Millisecond, "slow")
+	u.after(time.Hour-2*time.Millisecond, "slow")
+	u.after(time.Millisecond)
+	if usage := must.Get(u.s.totalUsage(t.Context())); usage != (cluster.ClassUsage{}) {
+		t.Errorf("the quota still counts %+v", usage)
+	}
+}
+
+func TestAbandonedStayWithoutSetting(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, 0)
+	u.begin("key")
+	u.after(1000*day, "key")
+	u.expiry = day
+	u.after(0)
+}
+
+func TestAbandonedWaitsForArrivingPart(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, time.Hour)
+	u.begin("arriving", "retried")
+	u.clock.Advance(59 * time.Minute)
+	link := u.beginPart("arriving")
+	u.clock.Advance(2 * time.Minute)
+	u.beginPart("retried") // this client has started over
+	u.after(5*time.Hour, "arriving")
+	u.endPart("arriving", 1, link)
+	u.after(59*time.Minute, "arriving")
+	u.after(time.Minute)
+}
+
+func TestAbandonedIsLeftToRule(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, time.Hour)
+	abort := lifecycle.Rule{AbortUploads: &lifecycle.AbortUploads{Days: ptr(7)}}
+	disabled := rule("disabled/", abort)
+	disabled.Status = "Disabled"
+	u.setRules(t, rule("week/", abort), disabled,
+		rule("expires/", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(9)}}))
+	u.begin("disabled/a", "expires/a", "other", "week/a")
+	u.after(6*day, "week/a")
+	u.clock.Advance(2 * day)
+	u.pass(t)
+	u.after(0)
+}
+
+func TestAbandonedStaysIfRulesAreUnreadable(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, time.Hour)
+	u.bucket.Attrs = cluster.SetAttribute(u.bucket.Attrs, cluster.AttrLifecycle, []byte{255})
+	u.bucket = must.Get(u.s.UpdateBucket(t.Context(), u.bucket))
+	u.begin("key")
+	u.after(day, "key")
+}
+
+// TestAbandonedDecidesAgain continues uploads between the search and the transaction.
+func TestAbandonedDecidesAgain(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, time.Hour)
+	u.begin("completed", "continued")
+	u.part("completed", 1)
+	u.clock.Advance(day)
+	found, err := u.s.searchAbandoned().step(t.Context(), u.clock.Now(), u.expiry)
+	if err != nil || len(found) != 2 {
+		t.Fatalf("found %+v, %v", found, err)
+	}
+	u.part("continued", 1)
+	_, err = u.s.CompleteUpload(t.Context(), cluster.CompleteUploadRequest{Bucket: u.bucket.ID, Key: "completed",
+		ID: u.ids["completed"], Modified: u.clock.Now(), Parts: []cluster.CompletePart{{Number: 1, ETag: "e"}}})
+	must.Succeed(t, err)
+	for _, idle := range found {
+		if ended, err := u.s.abortIfIdle(t.Context(), idle, nil); ended || ignoreChanged(err) != nil {
+			t.Errorf("%s: aborted: %t, %v", idle.key, ended, err)
+		}
+	}
+	u.after(0, "continued")
+	if objects := u.list(t); len(objects) != 1 || objects[0].Size != 100 {
+		t.Errorf("the objects are %+v", objects)
+	}
+}
+
+// TestAbandonedInManySteps also has a second bucket, and wants a line of the access log for each
+// upload of the bucket that has a log.
+func TestAbandonedInManySteps(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, time.Hour)
+	u.begin("first")
+	u.bucket = must.Get(u.s.CreateBucket(t.Context(), cluster.Bucket{Name: "logged", ID: 8, Owner: 5,
+		Attrs: cluster.SetAttribute(nil, cluster.AttrLogging, []byte("x"))}))
+	const uploads = lifecycleFound + 10
+	for i := range uploads {
+		u.begin(fmt.Sprint(i))
+	}
+	u.after(day)
+	changes := allChanges(t, u.s)
+	if len(changes) != uploads || changes[0].Kind != cluster.ChangeAborted || changes[0].BucketName != "logged" {
+		t.Errorf("%d changes, want %d aborted uploads", len(changes), uploads)
+	}
+	if left := must.Get(u.s.bucketsWithUploads()); len(left) > 0 {
+		t.Errorf("these buckets still have uploads: %v", left)
+	}
+}
+
+func TestCountAbandoned(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, 0)
+	u.setRules(t, rule("ruled", lifecycle.Rule{AbortUploads: &lifecycle.AbortUploads{Days: ptr(7)}}))
+	u.begin("idle", "ruled", "running")
+	for key := range u.ids {
+		u.part(key, 1)
+		u.part(key, 2)
+	}
+	u.clock.Advance(day)
+	u.part("running", 3)
+	want := cluster.AbandonedUploads{Uploads: 1, Bytes: 200}
+	if got, err := u.s.CountAbandoned(t.Context()); got != want || err != nil {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+	u.expiry = 30 * day
+	if got, err := u.s.CountAbandoned(t.Context()); got != (cluster.AbandonedUploads{}) || err != nil {
+		t.Errorf("with the setting: got %+v, %v", got, err)
+	}
+}
+
+func TestAbandonedSchedule(t *testing.T) {
+	t.Parallel()
+	start := time.Unix(1000, 0)
+	fresh := abandonedSchedule{started: start}
+	running := abandonedSchedule{started: start, last: start.Add(time.Hour), expiry: day}
+	for name, c := range map[string]struct {
+		schedule     abandonedSchedule
+		expiry, want time.Duration
+	}{
+		"clients get time after a start": {fresh, day, abandonedGrace},
+		"a short expiry has less of it":  {fresh, 4 * time.Minute, time.Minute},
+		"four rounds for each expiry":    {running, day, 7 * time.Hour},
+		"a new value is due at once":     {running, 2 * day, abandonedGrace},
+	} {
+		if got := c.schedule.wait(c.expiry, start); got != c.want {
+			t.Errorf("%s: the round is %s after the start, want %s", name, got, c.want)
+		}
+	}
+}
