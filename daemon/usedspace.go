@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -47,6 +48,9 @@ func (e *Env) askSpace(ctx context.Context) admin.Space {
 			return c.NameSpace(ctx, cluster.NameSpaceRequest{GarbageLimit: cluster.MaxSpaceGarbage / len(nameIDs),
 				CommonFiles: id == nameIDs[0]})
 		})
+	var notices []admin.Notice
+	var noticing sync.WaitGroup // beside the object servers, so that it adds little to the time
+	noticing.Go(func() { notices = e.noticeAbandoned(ctx, nameIDs, names) })
 	garbage := map[cluster.ServiceID][]cluster.ObjectID{}
 	for _, n := range names {
 		for _, l := range n.Garbage {
@@ -62,7 +66,9 @@ func (e *Env) askSpace(ctx context.Context) admin.Space {
 			defer func() { _ = c.Close() }()
 			return c.ObjectSpace(ctx, garbage[id])
 		})
+	noticing.Wait()
 	s := addUpSpace(names, objects)
+	s.Notices = notices
 	for _, err := range []error{nameErr, objectErr} {
 		if err != nil {
 			s.Notes = append(s.Notes, err.Error())

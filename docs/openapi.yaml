@@ -1600,6 +1600,25 @@ components:
       required:
         - email
       type: object
+    Notice:
+      properties:
+        advice:
+          type: string
+        bytes:
+          description: At least so much space can come back.
+          format: int64
+          type: integer
+        kind:
+          description: For scripts, such as abandoned-uploads.
+          type: string
+        what:
+          type: string
+      required:
+        - kind
+        - bytes
+        - what
+        - advice
+      type: object
     Period:
       properties:
         gateway:
@@ -1906,6 +1925,9 @@ components:
       type: object
     Setting:
       properties:
+        isSet:
+          description: Somebody has chosen the value, even if it is the default.
+          type: boolean
         maximum:
           format: int64
           type: integer
@@ -1998,6 +2020,11 @@ components:
           description: Why figures are missing or not exact.
           items:
             type: string
+          type: array
+        notices:
+          description: How to get space back. A notice is no problem.
+          items:
+            $ref: "#/components/schemas/Notice"
           type: array
         oldVersionBytes:
           description: Noncurrent versions.

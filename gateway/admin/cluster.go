@@ -25,6 +25,7 @@ type Setting struct {
 	Minimum int    `json:"minimum"`
 	Maximum int    `json:"maximum"`
 	Meaning string `json:"meaning"`
+	IsSet   bool   `json:"isSet,omitempty" doc:"Somebody has chosen the value, even if it is the default."`
 }
 
 // SettingList has all settings.
@@ -56,7 +57,8 @@ func (m *Manager) ListSettings() (list SettingList, err error) {
 		return list, err
 	}
 	for _, k := range discovery.KnownSettings {
-		list.Settings = append(list.Settings, Setting{k.Key, s.Number(k.Key), k.Min, k.Max, k.Meaning})
+		list.Settings = append(list.Settings, Setting{Name: k.Key, Value: s.Number(k.Key), Minimum: k.Min,
+			Maximum: k.Max, Meaning: k.Meaning, IsSet: s.IsSet(k.Key)})
 	}
 	return list, nil
 }

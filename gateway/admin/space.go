@@ -15,6 +15,15 @@ type Space struct {
 
 	MoreWaiting bool     `json:"moreWaiting,omitempty" doc:"A part of overheadBytes may be waiting to be freed, too."`
 	Notes       []string `json:"notes,omitempty" doc:"Why figures are missing or not exact."`
+	Notices     []Notice `json:"notices,omitempty" doc:"How to get space back. A notice is no problem."`
+}
+
+// Notice is advice about a store that may be healthy.
+type Notice struct {
+	Kind   string `json:"kind" doc:"For scripts, such as abandoned-uploads."`
+	Bytes  int64  `json:"bytes" doc:"At least so much space can come back."`
+	What   string `json:"what"`
+	Advice string `json:"advice"`
 }
 
 // SpaceLine is a part of the space, for people.

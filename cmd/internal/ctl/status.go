@@ -70,7 +70,8 @@ status reports on:
 - Hosts: their versions, waiting requests, failing jobs, and certificates that expire soon. If a
   host does not answer, the status is unknown.
 - Space: what the store takes, as du shows it, and how much of that is current objects, old
-  versions, unfinished uploads, trash, waiting to be freed, and overhead.
+  versions, unfinished uploads, trash, waiting to be freed, and overhead. If abandoned uploads take
+  much space, a notice says how to remove them. It does not change the exit code.
 - Backups: when the whole store was last backed up and verified. The store is degraded if a backup
   has failed or is overdue, if a repository is missing or damaged, or if there are only name
   backups, which lack the objects' contents. A store that has never had a backup counts as healthy.
@@ -144,6 +145,9 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 	}
 	for i := range s.Problems {
 		s.Problems[i].Advice = daemon.AdviceFor(cli.Hint(s.Problems[i].Advice), s.Dir)
+	}
+	for i := range s.Used.Notices {
+		s.Used.Notices[i].Advice = cli.Hint(s.Used.Notices[i].Advice)
 	}
 	return s, nil
 }
@@ -267,6 +271,9 @@ func printReport(w io.Writer, s *status.Report) error {
 			break
 		}
 		escape.Printf(&b, "\n* %s\n  %s\n", p.What, p.Advice)
+	}
+	for _, n := range s.Used.Notices {
+		escape.Printf(&b, "\nNotice: %s\n  %s\n", n.What, n.Advice)
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -15,6 +15,7 @@ import (
 	"ostor/daemon"
 	"ostor/discovery/agent"
 	"ostor/fsbackend"
+	"ostor/gateway/admin"
 	"ostor/internal/cluster"
 )
 
@@ -45,8 +46,9 @@ type Space struct {
 	Holes    *int64 `json:"hole_bytes"`
 	Shared   *int64 `json:"shared_bytes"`
 
-	MoreWaiting bool     `json:"more_waiting"`
-	Notes       []string `json:"notes,omitempty"`
+	MoreWaiting bool           `json:"more_waiting"`
+	Notes       []string       `json:"notes,omitempty"`
+	Notices     []admin.Notice `json:"notices,omitempty"`
 }
 
 // Options say which cluster Read looks at.
