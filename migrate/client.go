@@ -100,6 +100,15 @@ func (s *Store) String() string {
 // Keys returns the keys that sign the requests.
 func (s *Store) Keys(ctx context.Context) (Keys, error) { return s.keys(ctx) }
 
+// Forward signs a request that has only a path and a query, and sends it once. It returns any reply
+// as it is, and the caller must close its body. A drive takes no requests.
+func (s *Store) Forward(r *http.Request) (*http.Response, error) {
+	if s.drive != nil {
+		return nil, fault.New(fault.NotSupported, "%s is no server", s)
+	}
+	return s.client.Forward(r)
+}
+
 // codeOf returns the S3 error code of a refusal, or its status as text for a reply without a
 // document. It returns "" for other errors.
 func codeOf(err error) string {

@@ -142,6 +142,14 @@ func (d *Drive) RootKeys() (accessKey, secretKey string, err error) {
 // RootAccess returns the setting root_access, or "".
 func (c Config) RootAccess() string { return c.section("api").section("_").text("root_access") }
 
+// UploadExpiry returns the setting stale_uploads_expiry, or "".
+func (c Config) UploadExpiry() string {
+	return c.section("api").section("_").text("stale_uploads_expiry")
+}
+
+// IsNumbered reports whether c has the layout that MinIO wrote until 2019, with a version number.
+func (c Config) IsNumbered() bool { return c.text("version") != "" }
+
 // configLeftovers names the files and settings below config that an import does not bring over.
 // It leaves config/iam to Users.
 func (d *Drive) configLeftovers() ([]Leftover, error) {
@@ -190,13 +198,14 @@ var configFiles = map[string]string{
 }
 
 // idleSettings match the sections and settings whose loss changes nothing for clients: what
-// tunes MinIO's own machinery, and the root user's settings, which are imported.
+// tunes MinIO's own machinery, and the root user's settings and the expiry of uploads, which are
+// imported.
 var idleSettings = regexp.MustCompile(`^(version|credentials?|batch|cache|crawler|drive|heal|ilm|scanner|` +
 	`storage_?class|logger:console|browser:csp_policy|` +
-	`api:(\w+_(workers|deadline|interval|quorum|priority|life)|\w*odirect|root_access))$`)
+	`api:(\w+_(workers|deadline|interval|quorum|priority|life)|\w*odirect|root_access|stale_uploads_expiry))$`)
 
 // defaultSettings are the defaults that are not one of emptyValues.
-var defaultSettings = strings.Fields(`browser=on cors_allow_origin=* stale_uploads_expiry=24h
+var defaultSettings = strings.Fields(`browser=on cors_allow_origin=*
 	object_max_versions=9223372036854775807 referrer_policy=strict-origin-when-cross-origin coredns_path=/skydns
 	sts_expiry=1h claim_name=policy auth_type=approle format=namespace sasl_mechanism=plain max_open_connections=2
 	queue_size=100000 batch_size=1 retry_interval=3s http_timeout=5s extensions=.txt,.log,.csv,.json,.tar,.xml,.bin

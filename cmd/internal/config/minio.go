@@ -266,6 +266,7 @@ var minioAdvice = []struct{ names, advice string }{
 	{"IDENTITY_LDAP_.*", "ostor has no such setting: put an OpenID provider such as Dex in front of LDAP"},
 	{"API_CORS_ALLOW_ORIGIN", "all origins are allowed, unless a bucket has CORS rules or OSTOR_DEFAULT_CORS is false"},
 	{"API_ROOT_ACCESS", "only ostor server reads it"},
+	{"API_STALE_UPLOADS_.*", putSettings(discovery.SettingAbandonedUploads)},
 	{"API_REQUESTS_.*", "run ostor account limits"},
 	{"HTTP_TRACE", "set OSTOR_ACCESS_LOG"},
 	{"MEMLIMIT", "set OSTOR_MEMORY"},

@@ -85,6 +85,8 @@ type Options struct {
 	Region     string
 	NoKMS      bool
 	Log        *slog.Logger
+
+	UploadExpiry string // MINIO_API_STALE_UPLOADS_EXPIRY
 }
 
 // DriveOf returns the drive that a store is in, or dir itself.

@@ -94,6 +94,9 @@ func (r *run) finish(ctx context.Context) error {
 	if err := usermove.CopyQuotas(ctx, m, r.drive, r.server.As(r.server.Keys)); err != nil {
 		return err
 	}
+	if err := r.adoptDefaults(ctx); err != nil {
+		return err
+	}
 	if err := r.report.sync(); err != nil {
 		return err
 	}

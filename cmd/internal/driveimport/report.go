@@ -61,10 +61,15 @@ func (r *report) repeatEarlier() error {
 	return err
 }
 
-func (r *report) add(f migrate.Finding) {
+// write is add without the log.
+func (r *report) write(f migrate.Finding) {
 	if !r.known[f.String()] {
 		_, _ = fmt.Fprintln(r.lines, f) // sync returns the error
 	}
+}
+
+func (r *report) add(f migrate.Finding) {
+	r.write(f)
 	kind := f.What
 	if kind != migrate.NotCopied && kind != migrate.LeftBehind {
 		kind = ""

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"ostor/cmd/internal/miniodefaults"
 	"ostor/internal/testkit/must"
 	"ostor/migrate"
 )
@@ -134,7 +135,7 @@ func TestWhatOldReleasesServed(t *testing.T) {
 		"box/newer/notes: left behind", "buckets/renamed: left behind")
 	left, _ := filepath.Glob(s.dir + "/box/*")
 	if report := s.report(); len(left) != 2 || !strings.Contains(report, "box/edited: changed file") ||
-		strings.Count(report, "\n") != 6 {
+		strings.Count(report, "\n") != 6+len(miniodefaults.Others()) {
 		t.Errorf("the drive has %q, and the report\n%s", left, report)
 	}
 }

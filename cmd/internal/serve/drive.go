@@ -3,14 +3,19 @@ package serve
 import (
 	"cmp"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
 	"ostor/cmd/internal/driveimport"
+	"ostor/cmd/internal/miniodefaults"
 	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend"
 	"ostor/gateway/s3"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
@@ -44,7 +49,7 @@ func (s *start) beginImport() (*driveimport.Import, error) {
 		return nil, err
 	}
 	i, err := driveimport.Begin(s.dir, driveimport.Options{Skip: c.ImportSkip, Move: c.ImportMove, Region: c.Region,
-		NoKMS: c.KMS == "", Log: s.log, Drive: drive})
+		NoKMS: c.KMS == "", Log: s.log, Drive: drive, UploadExpiry: s.minio.Get(miniodefaults.ExpiryVariable)})
 	if err != nil {
 		return nil, err
 	}
@@ -56,6 +61,26 @@ func (s *start) beginImport() (*driveimport.Import, error) {
 		return nil, errors.Join(err, i.Close())
 	}
 	return i, nil
+}
+
+// checkUploadExpiry lets a start warn of MinIO's variable for the expiry of uploads, unless the
+// store has that value. Only an import copies the variable into the setting.
+func (s *start) checkUploadExpiry() {
+	variable := s.minio.Get(miniodefaults.ExpiryVariable)
+	if variable != "" && miniodefaults.ExpiryOf(variable, "").After != storedUploadExpiry(cli.StoreIn(s.dir)) {
+		s.minio.Ignore(miniodefaults.ExpiryVariable)
+	}
+}
+
+// storedUploadExpiry returns 0 if the settings cannot be read. The start reports that.
+func storedUploadExpiry(store string) time.Duration {
+	fsys, err := fsbackend.NewOS(store)
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = fsys.(io.Closer).Close() }()
+	settings, _ := discovery.LoadSettings(fsys)
+	return time.Duration(settings.Number(discovery.SettingAbandonedUploads)) * time.Second
 }
 
 // openDrive opens the SOURCE of ostor migrate. It also returns the keys of MinIO's root user.
@@ -97,6 +122,7 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	if err := s.minio.ReadFile(inImage()); err != nil || s.minio.UsualFileError != nil && isImport {
 		return options, cli.Usage(cmp.Or(err, s.minio.UsualFileError))
 	}
+	o.uploadExpiry = s.minio.Get(miniodefaults.ExpiryVariable)
 	c := &s.config
 	c.RootUser, c.RootUserFile = s.minio.Get("ROOT_USER"), s.minio.Get("ROOT_USER_FILE")
 	c.RootPassword, c.RootPasswordFile = s.minio.Get("ROOT_PASSWORD"), s.minio.Get("ROOT_PASSWORD_FILE")

@@ -56,6 +56,10 @@ For the source, name a profile with --source-profile, or set SOURCE_ACCESS_KEY_I
 SOURCE_SECRET_ACCESS_KEY. Otherwise migrate asks for the keys. If a server uses a private
 certificate authority, set AWS_CA_BUNDLE, or set ca_bundle in that server's profile.
 
+MinIO removes abandoned multipart uploads by itself. If ostor has no customers and no objects yet,
+migrate gives it MinIO's value for that, in the setting ostor.abandoned_uploads.seconds. Otherwise
+it prints the command that does so. It also names the defaults of MinIO that ostor does not have.
+
 With --follow, migrate keeps running after the first copy. It copies what changes at the source, and
 deletes what is deleted there. MinIO reports its changes, so they arrive within seconds. With other
 stores, migrate finds the changes by listing the source repeatedly.
@@ -127,6 +131,8 @@ type migrateOptions struct {
 	loaded   []*profile.Profile
 	ostorCAs *x509.CertPool    // nil = those of the system
 	drive    *miniodrive.Drive // nil = the source is a server
+
+	uploadExpiry string // MINIO_API_STALE_UPLOADS_EXPIRY, if the source is a drive
 }
 
 func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *migrateOptions) error {
@@ -162,6 +168,19 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 			return err
 		}
 	}
+	endCopy, err := o.adoptDefaults(ctx, m, out)
+	if err != nil {
+		return err
+	}
+	err = o.copyAll(ctx, out, errOut, m)
+	if endErr := endCopy(); endErr != nil {
+		return errors.Join(err, endErr)
+	}
+	return err
+}
+
+// copyAll copies the users, and then the buckets.
+func (o *migrateOptions) copyAll(ctx context.Context, out, errOut io.Writer, m *migrate.Migration) error {
 	failed, err := o.moveUsers(ctx, m, out)
 	if err != nil {
 		return err

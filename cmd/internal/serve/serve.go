@@ -137,6 +137,9 @@ func (s *start) run(cmd *cobra.Command) error {
 	}
 	s.noSecret = s.noSecret || root.Secret != ""
 	drive, err := s.beginImport()
+	if drive == nil && err == nil {
+		s.checkUploadExpiry()
+	}
 	s.obeyRootAccess(warnings)
 	if s.minio.WarnOfOthers(warnings); err != nil {
 		return err

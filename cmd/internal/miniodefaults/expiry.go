@@ -1,0 +1,63 @@
+package miniodefaults
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/miniodrive"
+	"ostor/internal/text/parse"
+)
+
+// ExpiryVariable is the variable for MinIO's expiry of uploads, without its prefix MINIO_.
+const ExpiryVariable = "API_STALE_UPLOADS_EXPIRY"
+
+const (
+	usualExpiry = parse.Day
+	// oldExpiry is the longest time that releases with a numbered config.json have used. They had no
+	// setting for it.
+	oldExpiry = 14 * parse.Day
+)
+
+// Expiry says after what time a MinIO removed unfinished uploads.
+type Expiry struct {
+	After time.Duration // in whole seconds; 0 if it is not known
+	Doubt string        // why After is 0, or differs from what MinIO was told
+}
+
+// ExpiryOf returns the expiry of a MinIO with these values of its variable and of its stored
+// setting. As in MinIO, the variable wins even if it is invalid, and the unit d does not exist.
+func ExpiryOf(variable, stored string) Expiry {
+	text := cmp.Or(variable, stored, "0")
+	d, err := time.ParseDuration(text)
+	switch {
+	case err != nil:
+		return Expiry{usualExpiry, fmt.Sprintf("MinIO cannot read its expiry %.40q, and uses its default", text)}
+	case d < 0:
+		return Expiry{usualExpiry, fmt.Sprintf("MinIO's expiry %.40q would also remove running uploads, "+
+			"so its default counts", text)}
+	case d == 0:
+		return Expiry{After: usualExpiry}
+	case d > discovery.MaxAbandonedUploads:
+		return Expiry{Doubt: fmt.Sprintf("MinIO's expiry %.40q is more than ten years", text)}
+	}
+	return Expiry{After: (d + time.Second - 1).Truncate(time.Second)}
+}
+
+// OfDrive returns the expiry of the MinIO that has used a drive, with this value of its variable.
+func OfDrive(d *miniodrive.Drive, variable string) (Expiry, error) {
+	if variable != "" {
+		return ExpiryOf(variable, ""), nil
+	}
+	c, err := d.Config()
+	switch {
+	case miniodrive.IsUnreadable(err):
+		return Expiry{Doubt: "MinIO's expiry is unknown, because its config.json cannot be read"}, nil
+	case err != nil:
+		return Expiry{}, err
+	case c.IsNumbered():
+		return Expiry{After: oldExpiry}, nil
+	}
+	return ExpiryOf("", c.UploadExpiry()), nil
+}

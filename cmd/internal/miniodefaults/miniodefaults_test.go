@@ -1,0 +1,105 @@
+package miniodefaults
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ostor/internal/iam/minioapi/envelope"
+	"ostor/internal/testkit/must"
+	"ostor/migrate"
+)
+
+const day = 24 * time.Hour
+
+func TestExpiryOf(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		variable, stored string
+		want             time.Duration
+		doubt            bool
+	}{
+		{"", "", day, false},
+		{"", "36h", 36 * time.Hour, false},
+		{"1h30m", "36h", 90 * time.Minute, false},
+		{"0s", "36h", day, false},
+		{"1001ms", "", 2 * time.Second, false},
+		{"1ns", "", time.Second, false},
+		{"7d", "2s", day, true},
+		{"3600", "", day, true},
+		{"-1h", "", day, true},
+		{"", "876000h", 0, true},
+	} {
+		if got := ExpiryOf(c.variable, c.stored); got.After != c.want || (got.Doubt != "") != c.doubt {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}
+
+func TestOfServer(t *testing.T) {
+	t.Parallel()
+	const stored = "api requests_max=0 stale_uploads_cleanup_interval=6h stale_uploads_expiry=36h odirect=on \n"
+	for name, c := range map[string]struct {
+		server, owner, settings string
+		isMinIO                 bool
+		want                    time.Duration
+	}{
+		"stored":           {"MinIO", "", stored, true, 36 * time.Hour},
+		"variable":         {"MinIO", "", "# MINIO_API_STALE_UPLOADS_EXPIRY=8s\n" + stored, true, 8 * time.Second},
+		"no such setting":  {"MinIO/RELEASE", "", "api requests_max=0", true, day},
+		"behind a proxy":   {"nginx", minioOwner, stored, true, 36 * time.Hour},
+		"no administrator": {"MinIO", "", "", true, 0},
+		"another store":    {"AmazonS3", "<ID>1</ID>", stored, false, 0},
+	} {
+		var asked atomic.Bool
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Server", c.server)
+			if r.URL.Path == "/" {
+				_, _ = io.WriteString(w, c.owner)
+				return
+			}
+			asked.Store(true)
+			if c.settings == "" {
+				w.WriteHeader(http.StatusForbidden)
+				return
+			}
+			_, _ = w.Write(must.Get(envelope.Seal("secret", []byte(c.settings))))
+		}))
+		t.Cleanup(server.Close)
+		store := must.Get(migrate.NewStore(server.URL, "", func(context.Context) (migrate.Keys, error) {
+			return migrate.Keys{AccessKey: "key", SecretKey: "secret"}, nil
+		}))
+		got, isMinIO := OfServer(t.Context(), store)
+		if got.After != c.want || isMinIO != c.isMinIO || asked.Load() != c.isMinIO {
+			t.Errorf("%s: got %+v, MinIO: %t, admin call: %t", name, got, isMinIO, asked.Load())
+		}
+	}
+}
+
+func TestOlderOstor(t *testing.T) {
+	t.Parallel()
+	older := func(*http.Request) (*http.Response, error) {
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}},
+			Body: io.NopCloser(strings.NewReader(`{"settings":[{"name":"OS.max_count","value":100}]}`))}, nil
+	}
+	plan := ForCopy(t.Context(), older, Expiry{After: day})
+	if plan.Set != 0 || !strings.Contains(plan.Note, "needs an upgrade") {
+		t.Errorf("got %+v", plan)
+	}
+}
+
+func TestOthersAreDocumented(t *testing.T) {
+	t.Parallel()
+	page := string(must.Get(os.ReadFile("../../../docs/reference/minio.md")))
+	for _, o := range others {
+		if !strings.Contains(page, "\n| "+o.topic+" |") {
+			t.Errorf("docs/reference/minio.md has no row for %q", o.topic)
+		}
+	}
+}

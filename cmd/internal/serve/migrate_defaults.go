@@ -1,0 +1,79 @@
+package serve
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"ostor/cmd/internal/miniodefaults"
+	"ostor/gateway/admin"
+	"ostor/internal/miniodrive"
+	"ostor/migrate"
+)
+
+// endCopyLimit bounds the last change of the setting, which must also happen after Ctrl-C.
+const endCopyLimit = 30 * time.Second
+
+// adoptDefaults takes care of what a MinIO does without being configured. Call it before anything
+// is copied, and call end after the copy.
+func (o *migrateOptions) adoptDefaults(ctx context.Context, m *migrate.Migration, out io.Writer) (
+	end func() error, err error) {
+	end = func() error { return nil }
+	if o.compare {
+		return end, nil
+	}
+	expiry, isMinIO, err := o.expiryOfSource(ctx, m)
+	if err != nil || !isMinIO {
+		return end, err
+	}
+	var ostor admin.Sender
+	plan := miniodefaults.ForNewStore(expiry)
+	if m.To != nil { // a dry run needs no ostor
+		target, err := o.findOstor(ctx)
+		if err != nil {
+			return end, err
+		}
+		ostor = target.As(target.Keys)
+		plan = miniodefaults.ForCopy(ctx, ostor, expiry)
+	}
+	note := func(text string) { printLine(out, o.json, "note", text, text) }
+	switch {
+	case plan.Set == 0:
+	case o.dryRun:
+		note("an import into a new store sets " + plan.Effect())
+	default:
+		if err := plan.BeginCopy(ctx, ostor); err != nil {
+			return end, err
+		}
+		note("setting " + plan.Effect())
+		end = func() error {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endCopyLimit)
+			defer cancel()
+			return plan.EndCopy(ctx, ostor)
+		}
+	}
+	if plan.Note != "" {
+		note(plan.Note)
+	}
+	for _, f := range miniodefaults.Others() {
+		note(f.String())
+	}
+	return end, nil
+}
+
+func (o *migrateOptions) expiryOfSource(ctx context.Context, m *migrate.Migration) (
+	e miniodefaults.Expiry, isMinIO bool, err error) {
+	switch {
+	case o.drive == nil:
+		// This waits for a source that is away for a moment, which would otherwise not count as MinIO.
+		if _, err := m.BucketNames(ctx); err != nil {
+			return e, false, stopped(ctx, err)
+		}
+		e, isMinIO = miniodefaults.OfServer(ctx, m.From)
+		return e, isMinIO, nil
+	case o.drive.Format == miniodrive.Folder:
+		return e, false, nil
+	}
+	e, err = miniodefaults.OfDrive(o.drive, o.uploadExpiry)
+	return e, true, err
+}
