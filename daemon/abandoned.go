@@ -40,7 +40,7 @@ func (e *Env) noticeAbandoned(ctx context.Context, ids []cluster.ServiceID, name
 	counts, _ := askServers(ctx, "name server", holders,
 		func(ctx context.Context, id cluster.ServiceID) (cluster.AbandonedUploads, error) {
 			n, err := e.countAbandoned(ctx, id)
-			// A server that is slow, or runs an older release, must not hide the counts of the others.
+			// A server that is slow, or runs an older release, must not hide the other counts.
 			n.More = n.More || err != nil
 			return n, nil
 		})

@@ -28,8 +28,8 @@ import (
 // An upload is completed in one transaction, so it is either completed or aborted as a whole.
 
 const (
-	// abandonedRounds is the number of rounds in the time of one expiry. So the job reads each upload
-	// only a few times, however long the expiry is.
+	// abandonedRounds is the number of rounds in the time of one expiry. So the job reads each
+	// upload only a few times, however long the expiry is.
 	abandonedRounds = 4
 	// abandonedGrace is the longest wait for the first round after a start. Clients that could not
 	// send parts while the server was away get this time to continue.

@@ -158,6 +158,28 @@ func TestAbandonedDecidesAgain(t *testing.T) {
 	}
 }
 
+// TestAbandonedInMovedSlot closes the slot of an upload after the search has found it. The server
+// that has the slot then may have newer parts.
+func TestAbandonedInMovedSlot(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, time.Hour)
+	u.begin("key")
+	u.clock.Advance(day)
+	found := must.Get(u.s.searchAbandoned().step(t.Context(), u.clock.Now(), u.expiry))
+	moved := &slotState{}
+	moved.closed.Add(moved.slotOf(u.bucket.ID, "key"))
+	before := u.s.slots.state.Swap(moved)
+	if ended, err := u.s.abortIfIdle(t.Context(), found[0], nil); ended || ignoreChanged(err) != nil {
+		t.Errorf("aborted: %t, %v", ended, err)
+	}
+	if again := must.Get(u.s.searchAbandoned().step(t.Context(), u.clock.Now(), u.expiry)); len(again) > 0 {
+		t.Errorf("found %+v", again)
+	}
+	u.s.slots.state.Store(before)
+	must.Get(u.s.GetUpload(t.Context(), u.bucket.ID, "key", u.ids["key"]))
+	u.after(0)
+}
+
 // TestAbandonedInManySteps also has a second bucket, and wants a line of the access log for each
 // upload of the bucket that has a log.
 func TestAbandonedInManySteps(t *testing.T) {

@@ -66,7 +66,7 @@ func TestSettings(t *testing.T) {
 	}
 	var m map[string]string
 	out, err = run("get-settings", "--json")
-	if err != nil || json.Unmarshal([]byte(out), &m) != nil || len(m) != 21 ||
+	if err != nil || json.Unmarshal([]byte(out), &m) != nil || len(m) != len(discovery.KnownSettings) ||
 		m["ostor.default_cors.enabled"] != "0" || m["ostor.sigv2.enabled"] != "1" {
 		t.Errorf("%q, %v", out, err)
 	}

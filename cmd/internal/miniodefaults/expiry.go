@@ -15,8 +15,8 @@ const ExpiryVariable = "API_STALE_UPLOADS_EXPIRY"
 
 const (
 	usualExpiry = parse.Day
-	// oldExpiry is the longest time that releases with a numbered config.json have used. They had no
-	// setting for it.
+	// oldExpiry is the longest time that releases with a numbered config.json have used. They
+	// had no setting for it.
 	oldExpiry = 14 * parse.Day
 )
 

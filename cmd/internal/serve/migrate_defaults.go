@@ -65,7 +65,7 @@ func (o *migrateOptions) expiryOfSource(ctx context.Context, m *migrate.Migratio
 	e miniodefaults.Expiry, isMinIO bool, err error) {
 	switch {
 	case o.drive == nil:
-		// This waits for a source that is away for a moment, which would otherwise not count as MinIO.
+		// This waits for a source that is briefly away, and would otherwise not count as MinIO.
 		if _, err := m.BucketNames(ctx); err != nil {
 			return e, false, stopped(ctx, err)
 		}

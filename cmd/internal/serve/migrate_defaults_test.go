@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-
 	"ostor/cmd/internal/endpoint"
 	"ostor/cmd/internal/miniodefaults"
 	"ostor/discovery"
@@ -32,7 +30,7 @@ func newCopyTarget(t *testing.T) *copyTarget {
 	}
 	s := startWithRootKey(t, "empty")
 	e := must.Get(endpoint.Find(t.Context(), s.Endpoint, ""))
-	return &copyTarget{T: t, url: s.Endpoint, send: e.As(aws.Credentials{AccessKeyID: rootKey, SecretAccessKey: rootSecret})}
+	return &copyTarget{T: t, url: s.Endpoint, send: e.As(e.Keys)}
 }
 
 // source returns a folder with one object, which may be a drive of MinIO.
@@ -90,7 +88,9 @@ func TestMigrateTakesExpiryOfUploads(t *testing.T) {
 		"dry run":       {flags: []string{"--dry-run"}, says: "sets ostor.abandoned_uploads.seconds=1h30m"},
 		"turned off":    {prepare: func(c *copyTarget) { c.choose(0) }, says: command},
 		"another value": {prepare: func(c *copyTarget) { c.choose(600) }, seconds: 600, says: "keeps its value 10m"},
-		"objects":       {prepare: func(c *copyTarget) { c.migrate(c.source(false), "--into", "other") }, says: command},
+		"objects": {says: command, prepare: func(c *copyTarget) {
+			c.migrate(c.source(false), "--into", "other")
+		}},
 		"customer": {says: command, prepare: func(c *copyTarget) {
 			c.call(http.MethodPost, "/users", admin.NewUser{Email: "customer@example.com"})
 		}},
