@@ -109,20 +109,24 @@ func (g *Gateway) listObjects(c *call) error {
 	})
 }
 
-// pageOfKeys lists the bucket of the request. While the listing passes delete markers, the request
+// listingPatience returns the patience of a listing that begins now. Between its steps, the request
 // shares the gateway with those of other tenants.
-func (c *call) pageOfKeys(r cluster.ListRequest) (listing.Page, error) {
-	ctx := c.r.Context()
+func (c *call) listingPatience() listing.Patience {
 	begin := c.g.clock()
 	heldBefore, _ := c.held.Total()
-	page, err := listing.Objects(ctx, c.g.topology, r, listing.Patience{
+	return listing.Patience{
 		Spent: func() time.Duration {
 			// The wait for a name server that moves must not use up the time of the search.
 			held, _ := c.held.Total()
 			return c.g.clock().Sub(begin) - (held - heldBefore)
 		},
-		Yield: func() error { return c.slowWhenBusy(c.place.Yield(ctx)) },
-	})
+		Yield: func() error { return c.slowWhenBusy(c.place.Yield(c.r.Context())) },
+	}
+}
+
+// pageOfKeys lists the bucket of the request.
+func (c *call) pageOfKeys(r cluster.ListRequest) (listing.Page, error) {
+	page, err := listing.Objects(c.r.Context(), c.g.topology, r, c.listingPatience())
 	if err == nil && page.More && page.Empty() {
 		c.g.log.Warn("a page of a listing is empty because of delete markers, and some clients stop there",
 			slog.String(logkey.RequestID, c.id), slog.String(logkey.Bucket, c.bucket), slog.String("prefix", r.Prefix))

@@ -35,6 +35,16 @@ func serviceCases() section {
 			head("/{c}").replyHeader("x-amz-bucket-region: eu-west-1"),
 			get("/?prefix={c}&bucket-region=eu-west-1").shows("<Name>{c}</Name>", "<BucketRegion>eu-west-1<"),
 		}},
+		{"buckets of other regions leave no page empty", []step{
+			put("/{c}-1", ""),
+			put("/{c}-2", ""),
+			put("/{c}-3", created+"EU</LocationConstraint></CreateBucketConfiguration>"),
+			put("/{c}-4", created+"EU</LocationConstraint></CreateBucketConfiguration>"),
+			get("/?prefix={c}&bucket-region=eu-west-1&max-buckets=1").shows("{c}-3").hides("{c}-4").
+				save("token=ContinuationToken"),
+			get("/?prefix={c}&bucket-region=eu-west-1&max-buckets=1&continuation-token={token}").shows("{c}-4").
+				hides("{c}-3", "<ContinuationToken>"),
+		}},
 		{"usage", []step{
 			put("/{c}-1", "").by(other),
 			put("/{c}-2", "").by(other),

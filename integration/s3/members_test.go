@@ -143,7 +143,7 @@ func TestMembersSeeTheirBuckets(t *testing.T) {
 	if got := list(""); got != "box logs team" {
 		t.Errorf("the member sees %s", got)
 	}
-	if got := list("?max-buckets=3"); got != "box logs" { // secret is on this page
+	if got := list("?max-buckets=3"); got != "box logs team" { // secret takes no room on the page
 		t.Errorf("the member sees %s on the first page", got)
 	}
 	// The member sees the names of more buckets than they may list, but not their sizes.

@@ -82,7 +82,7 @@ func (m *objectMerge) run(ctx context.Context, patience Patience) error {
 
 		// The foremost stream has stopped among delete markers.
 		marker := m.markerAt(next.page.Next)
-		goOn, err := patience.goesOn(m.out.Empty())
+		goOn, err := patience.GoesOn(m.out.Empty())
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ const (
 	fillTime = time.Second
 )
 
-// Patience decides how long a listing passes delete markers.
+// Patience decides how long a listing passes what it does not show, such as delete markers.
 type Patience struct {
 	// Spent returns how long the listing has taken.
 	Spent func() time.Duration
@@ -26,10 +26,9 @@ var Endless = Patience{
 	Yield: func() error { return nil },
 }
 
-// goesOn reports whether a listing asks a name server again after that server has stopped. A
-// listing that gets no turn fails rather than end with an empty page, because clients repeat a
-// failed request.
-func (p Patience) goesOn(pageIsEmpty bool) (bool, error) {
+// GoesOn reports whether a listing whose page is not full asks a name server again. A listing that
+// gets no turn fails rather than end with an empty page, because clients repeat a failed request.
+func (p Patience) GoesOn(pageIsEmpty bool) (bool, error) {
 	limit := fillTime
 	if pageIsEmpty {
 		limit = searchTime

@@ -1,0 +1,237 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"ostor/gateway/access"
+	"ostor/gateway/internal/listing"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+const maxListBuckets = 10000
+
+// listBuckets answers ListBuckets with the caller's buckets from all name servers, sorted by name.
+func (g *Gateway) listBuckets(c *call) error {
+	all, next, err := c.ownBuckets()
+	if err != nil {
+		return err
+	}
+	result := s3.ListBucketsResult{Owner: c.shownUser(c.who.user), Prefix: c.query.get("prefix"), NextToken: next}
+	for i := range all {
+		result.Buckets = append(result.Buckets, s3.ListedBucket{
+			Name: all[i].Name, Created: all[i].Created, Region: g.regionOf(all[i].Location),
+		})
+	}
+	return c.replyXML(result.Write)
+}
+
+// ownBuckets returns the page of the caller's buckets that the parameters of the request select,
+// and the token of the next page.
+func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) {
+	limit, err := c.query.count("max-buckets", maxListBuckets, maxListBuckets+1)
+	if err != nil {
+		return nil, "", err
+	}
+	if limit == 0 || limit > maxListBuckets {
+		return nil, "", badArgument(
+			"max-buckets", c.query.get("max-buckets"), "Argument max-buckets must be an integer between 1 and 10000")
+	}
+	r := cluster.ListBucketsRequest{Owner: c.who.user, Prefix: c.query.get("prefix"), Limit: limit}
+	if token := c.query.get("continuation-token"); token != "" {
+		if r.After, err = decodeToken(token); err != nil {
+			return nil, "", err
+		}
+	}
+	all, after, err := c.selectBuckets(r)
+	if err != nil || after == "" {
+		return all, "", err
+	}
+	return all, encodeToken(after), nil
+}
+
+// selectBuckets returns up to r.Limit buckets that are in the region of the request, and that the
+// caller may know of. Buckets that are left out do not make the page shorter. after is the name after
+// which the next page begins, or "" if none follows.
+func (c *call) selectBuckets(r cluster.ListBucketsRequest) (all []cluster.OwnedBucket, after string, err error) {
+	limit := r.Limit
+	region := c.query.get("bucket-region")
+	seesNone := c.fewBuckets && r.After == "" // a caller who may know of no bucket is refused
+	patience := c.listingPatience()
+	for {
+		page, err := c.g.bucketsOfAccount(c.r.Context(), r)
+		if err != nil {
+			return nil, "", err
+		}
+		for _, b := range page.Buckets {
+			r.After = b.Name
+			if c.fewBuckets {
+				sees, err := c.seesBucket(b.Name)
+				if err != nil {
+					return nil, "", err
+				}
+				if !sees {
+					continue
+				}
+			}
+			seesNone = false
+			if region != "" && region != c.g.regionOf(b.Location) {
+				continue
+			}
+			if len(all) == limit {
+				return all, all[limit-1].Name, nil
+			}
+			all = append(all, b)
+		}
+		switch ended := !page.More || len(page.Buckets) == 0; {
+		case ended && seesNone:
+			return nil, "", c.refuseAccount(c.op.needs, c.decision.why.Identity)
+		case ended:
+			return all, "", nil
+		case len(all) == limit:
+			return all, r.After, nil
+		}
+		goOn, err := patience.GoesOn(len(all) == 0)
+		if !goOn {
+			return all, r.After, err
+		}
+		r.Limit = max(limit, listing.MaxItems)
+	}
+}
+
+// bucketsOfAccount returns the first r.Limit buckets from all name servers.
+func (g *Gateway) bucketsOfAccount(ctx context.Context, r cluster.ListBucketsRequest) (cluster.OwnedPage, error) {
+	var all cluster.OwnedPage
+	servers, err := g.topology.RecordServers()
+	if err != nil {
+		return all, err
+	}
+	for _, ns := range servers {
+		page, err := listBucketsOf(ctx, ns, r)
+		if err != nil {
+			return all, err
+		}
+		all.Buckets = append(all.Buckets, page.Buckets...)
+		all.More = all.More || page.More
+	}
+	slices.SortFunc(all.Buckets, func(a, b cluster.OwnedBucket) int { return strings.Compare(a.Name, b.Name) })
+	if len(all.Buckets) > r.Limit {
+		all.Buckets = all.Buckets[:r.Limit]
+		all.More = true
+	}
+	return all, nil
+}
+
+// getUsage answers GetUsage, an operation of Ceph, with what the caller's buckets store. Its
+// parameters are the same as in ListBuckets. Buckets that the caller may not list have no sizes.
+func (g *Gateway) getUsage(c *call) error {
+	all, next, err := c.ownBuckets()
+	if err != nil {
+		return err
+	}
+	used, err := c.usageOf(all, func(b cluster.OwnedBucket) (bool, error) { return c.listsBucket(b.Name) })
+	if err != nil {
+		return err
+	}
+	result := s3.UsageResult{NextToken: next}
+	for i := range all {
+		u, listed := used[all[i].Name]
+		result.Buckets = append(result.Buckets, s3.BucketUsage{Name: all[i].Name, Created: all[i].Created,
+			Hidden: !listed, Bytes: u.TotalBytes(), Objects: u.Objects + u.OldVersions, OldVersions: u.OldVersions,
+			Uploads: u.Uploads, UploadBytes: u.UploadBytes})
+	}
+	if !c.fewBuckets && len(used) == len(all) { // otherwise it says more than the caller may know
+		l, err := c.limitsOf(c.r.Context(), c.who.user)
+		if err != nil {
+			return err
+		}
+		result.Quota = l.User.Quota.Bytes
+	}
+	return c.replyXML(result.Write)
+}
+
+// usageOf returns what is stored in those of the buckets that the caller may list, by name.
+// lists decides that for a caller with policies.
+func (c *call) usageOf(buckets []cluster.OwnedBucket, lists func(cluster.OwnedBucket) (bool, error)) (
+	map[string]cluster.ClassUsage, error) {
+	var ids []cluster.BucketID
+	var names []string
+	for _, b := range buckets {
+		if c.who.identity != nil {
+			if listed, err := lists(b); err != nil {
+				return nil, err
+			} else if !listed {
+				continue
+			}
+		}
+		ids, names = append(ids, b.ID), append(names, b.Name)
+	}
+	used, err := cluster.ReadUsage(c.r.Context(), c.g.topology, ids)
+	byName := make(map[string]cluster.ClassUsage, len(used))
+	for i := range used {
+		byName[names[i]] = used[i].Total()
+	}
+	return byName, err
+}
+
+// usageByBucket returns what is stored in the account's buckets that the caller may list, for
+// mc admin info.
+func (c *call) usageByBucket() (map[string]cluster.ClassUsage, error) {
+	all := map[string]cluster.ClassUsage{}
+	c.query = nil // a prefix would count in policies
+	for {
+		page, next, err := c.ownBuckets()
+		if err != nil {
+			return nil, err
+		}
+		used, err := c.usageOf(page, c.mayCount)
+		if maps.Copy(all, used); err != nil || next == "" {
+			return all, err
+		}
+		c.query = query{{"continuation-token", next}}
+	}
+}
+
+// mayCount decides as for the HeadBucket with which mc stat begins, so also by the bucket's policy.
+func (c *call) mayCount(own cluster.OwnedBucket) (bool, error) {
+	b, err := c.g.bucket(c.r.Context(), own.Name)
+	if errors.Is(err, fault.NoBucket) || err == nil && b.ID != own.ID {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	t := target{bucket: b}
+	if t.settings, err = c.g.settingsOf(b); err != nil {
+		return false, err
+	}
+	d, err := c.decide(&t, listKeys)
+	return d.Effect == access.Allowed, err
+}
+
+// listBucketsOf returns up to r.Limit buckets of one name server, which sends them in pages.
+func listBucketsOf(
+	ctx context.Context, ns cluster.NameServer, r cluster.ListBucketsRequest,
+) (cluster.OwnedPage, error) {
+	var out cluster.OwnedPage
+	limit := r.Limit
+	for {
+		r.Limit = limit - len(out.Buckets)
+		page, err := ns.ListOwned(ctx, r)
+		if err != nil {
+			return out, err
+		}
+		out.Buckets = append(out.Buckets, page.Buckets...)
+		out.More = page.More
+		if !page.More || len(page.Buckets) == 0 || len(out.Buckets) >= limit {
+			return out, nil
+		}
+		r.After = page.Buckets[len(page.Buckets)-1].Name
+	}
+}
+
