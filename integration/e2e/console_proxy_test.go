@@ -56,6 +56,11 @@ http {
 		location /console/ { proxy_pass CONSOLE/; }
 	}
 	server {
+		listen PLAIN;
+		server_name localhost; # only S3, with the default buffers of nginx
+		location / { proxy_pass S3; proxy_set_header Host $http_host; }
+	}
+	server {
 		listen SECURE ssl;
 		server_name tls.test;
 		location / {

@@ -1,0 +1,107 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bytes"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/minio/minio-go/v7"
+
+	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/must"
+)
+
+// TestLongCopies lets the file system hang for longer than the clients wait in silence. Each client
+// must learn how its copy has ended.
+func TestLongCopies(t *testing.T) {
+	t.Parallel()
+	for name, full := range map[string]bool{"success": false, "full disk": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			store, simulator := newStoreOnFUSE(t)
+			store.Flags = []string{"--console", "none"}
+			store.Serve()
+			stopAtEnd(t, store.Server)
+			s := remoteOf(store)
+			client := harness.SDK(s.endpoint, s.keys())
+			newSDK(s).makeBucket(t, "box")
+			_, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: aws.String("box"), Key: aws.String("source"),
+				Body: bytes.NewReader(make([]byte, 2<<20)), ServerSideEncryption: "AES256"}) // so copies write it again
+			must.Succeed(t, err)
+			copiers := impatientCopiers(t, s)
+
+			simulator.Ctl("fail --host 0 --ops write --name pool-* --stuck hang")
+			var copies sync.WaitGroup
+			for key, copyTo := range copiers {
+				copies.Go(func() {
+					err := copyTo(key)
+					_, missing := client.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: aws.String("box"), Key: &key})
+					if (err != nil) != full || (missing != nil) != full {
+						t.Errorf("%s reports %v, and HeadObject %v; want errors: %t", key, err, missing, full)
+					}
+				})
+			}
+			time.Sleep(2 * silenceLimit)
+			simulator.Ctl("clear --host all")
+			if full {
+				simulator.Ctl("fail --host 0 --ops write,allocate,create --name pool-* --errno ENOSPC")
+			}
+			simulator.Ctl("release --host all")
+			copies.Wait()
+			simulator.Ctl("clear --host all")
+		})
+	}
+}
+
+// silenceLimit is how long the clients with a timeout wait for the next byte.
+const silenceLimit = 20 * time.Second
+
+// impatientCopiers returns real clients that copy box/source to a key. The AWS CLI makes one attempt.
+func impatientCopiers(t *testing.T, s *remote) map[string]func(key string) error {
+	limit := strings.TrimSuffix(silenceLimit.String(), "s")
+	run := func(name string, args ...string) error {
+		_, err := s.try(t, name, args...)
+		return err
+	}
+	cli := func(endpoint string) func(string) error {
+		return func(key string) error {
+			return run("env", "AWS_MAX_ATTEMPTS=1", "aws", "--endpoint-url", endpoint, "--cli-read-timeout", limit,
+				"s3api", "copy-object", "--copy-source", "box/source", "--bucket", "box", "--key", key)
+		}
+	}
+	port, _ := startProxy(t, s.endpoint, s.endpoint)
+	s3cmdConf := newS3cmd(t, s).conf
+	conf, err := os.ReadFile(s3cmdConf)
+	must.Succeed(t, err)
+	writeClientFile(t, s3cmdConf, string(conf)+"socket_timeout = "+limit+"\n")
+	rcloneConf := newRclone(t, s).conf
+	minioGo := newMinio(t, s).c
+	return map[string]func(string) error{
+		"aws":              cli(s.endpoint),
+		"aws-behind-nginx": cli("http://localhost:" + port),
+		"s3cmd": func(key string) error {
+			return run("s3cmd", "-c", s3cmdConf, "cp", "s3://box/source", "s3://box/"+key)
+		},
+		"rclone": func(key string) error {
+			return run("rclone", "--config", rcloneConf, "--retries", "1", "--low-level-retries", "1", "--timeout",
+				limit+"s", "copyto", "o:box/source", "o:box/"+key)
+		},
+		"go": func(key string) error {
+			_, err := harness.SDK(s.endpoint, s.keys()).CopyObject(t.Context(),
+				&s3.CopyObjectInput{CopySource: aws.String("box/source"), Bucket: aws.String("box"), Key: &key})
+			return err
+		},
+		"minio-go": func(key string) error {
+			_, err := minioGo.CopyObject(t.Context(), minio.CopyDestOptions{Bucket: "box", Object: key},
+				minio.CopySrcOptions{Bucket: "box", Object: "source"})
+			return err
+		},
+	}
+}
