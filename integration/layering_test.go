@@ -26,10 +26,10 @@ var arrows = map[string]string{
 	"internal/mounts":          "base",
 
 	// Vocabulary, formats and calls.
-	"internal/cluster/...":  "internal/cluster internal/testkit/longtest base",
+	"internal/cluster/...":  "internal/cluster internal/cluster/overflow internal/testkit/longtest base",
 	"internal/control/...":  "internal/control base",
 	"internal/rpc/...":      "internal/rpc/role internal/rpc/unauthenticated base", // carries bytes
-	"internal/rpc/wire":     "internal/cluster base",                               // gives them a meaning
+	"internal/rpc/wire":     "internal/cluster internal/cluster/overflow base",     // gives them a meaning
 	"internal/s3client/...": "internal/s3client gateway/s3 gateway/sigv4 base",
 	"internal/s3client/s3api": "internal/s3client gateway/s3 gateway/sigv4 gateway/replication " +
 		"internal/cluster/lifecycle base",

@@ -15,15 +15,35 @@ func (r *records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.B
 	if err := checkBucket(&b); err != nil {
 		return cluster.Bucket{}, err
 	}
+	l, err := layOut(&b)
+	if err != nil {
+		return cluster.Bucket{}, err
+	}
 	b.Epoch, b.Created = 1, table.FromMillis(table.Millis(b.Created)) // as it is read later
+	b.Attrs = l.attrs
 	var existing cluster.Bucket
-	err := r.change(ctx, func(tx replica.Editor) error {
+	absent := func(tx getter) (cluster.Bucket, error) {
 		old, err := getBucket(tx, b.Name)
-		if err == nil {
-			existing = old
-			return fault.New(fault.Exists, "bucket %q exists", b.Name)
+		if fault.KindOf(err) == fault.NoBucket {
+			return cluster.Bucket{}, nil
 		}
-		if fault.KindOf(err) != fault.NoBucket {
+		if err != nil {
+			return cluster.Bucket{}, err
+		}
+		if err := showBucket(tx, &old); err != nil {
+			return cluster.Bucket{}, err
+		}
+		existing = old
+		return cluster.Bucket{}, fault.New(fault.Exists, "bucket %q exists", b.Name)
+	}
+	if err := r.stage(ctx, b.Name, l, absent); err != nil {
+		return existing, err
+	}
+	err = r.change(ctx, func(tx replica.Editor) error {
+		if _, err := absent(tx); err != nil {
+			return err
+		}
+		if err := l.commit(tx, b.Name, nil); err != nil {
 			return err
 		}
 		putBucket(tx, &b)
@@ -33,6 +53,7 @@ func (r *records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.B
 	if err != nil {
 		return existing, err
 	}
+	b.Attrs = l.shown()
 	return b, nil
 }
 
@@ -54,13 +75,6 @@ func checkBucket(b *cluster.Bucket) (err error) {
 	if err := checkTime(b.Created); err != nil {
 		return err
 	}
-	n := len(b.Location)
-	for i := range b.Attrs {
-		n += len(b.Attrs[i].Value) + 5
-	}
-	if n+64 > MaxEntryBytes {
-		return fault.New(fault.TooLarge, "the attributes of bucket %q exceed %d bytes", b.Name, MaxEntryBytes)
-	}
 	b.Attrs, err = sortedAttrs(b.Attrs)
 	return err
 }
@@ -70,17 +84,12 @@ func putBucket(tx replica.Editor, b *cluster.Bucket) {
 }
 
 // GetBucket implements [cluster.NameServer].
-func (r *records) GetBucket(ctx context.Context, name string) (b cluster.Bucket, err error) {
-	if len(name) > maxBucketName {
-		return b, noBucket(name[:maxBucketName])
-	}
-	err = r.member.View(ctx, func(v replica.View) (err error) {
-		b, err = getBucket(v, name)
-		return err
-	})
+func (r *records) GetBucket(ctx context.Context, name string) (cluster.Bucket, error) {
+	b, _, err := r.GetBucketSince(ctx, name, 0, 0) // no bucket has this id
 	return b, err
 }
 
+// getBucket returns the record of a bucket as it is stored: see showBucket.
 func getBucket(r getter, name string) (cluster.Bucket, error) {
 	v, ok, err := r.Get(table.StringKey(table.TagBucket, name))
 	if err != nil {
@@ -97,11 +106,24 @@ func noBucket(name string) error { return fault.New(fault.NoBucket, "no bucket %
 // GetBucketSince implements [cluster.NameServer].
 func (r *records) GetBucketSince(ctx context.Context, name string, id cluster.BucketID, epoch cluster.Epoch) (
 	b cluster.Bucket, same bool, err error) {
-	b, err = r.GetBucket(ctx, name)
+	if len(name) > maxBucketName {
+		return b, false, noBucket(name[:maxBucketName])
+	}
+	err = r.member.View(ctx, func(v replica.View) (err error) {
+		b, err = getBucket(v, name)
+		if err != nil {
+			return err
+		}
+		same = b.ID == id && b.Epoch == epoch
+		if same {
+			return nil
+		}
+		return showBucket(v, &b)
+	})
 	if err != nil {
 		return cluster.Bucket{}, false, err
 	}
-	if b.ID == id && b.Epoch == epoch {
+	if same {
 		return cluster.Bucket{}, true, nil
 	}
 	return b, false, nil
@@ -112,21 +134,25 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 	if err := checkBucket(&b); err != nil {
 		return out, err
 	}
+	l, err := layOut(&b)
+	if err != nil {
+		return out, err
+	}
+	current := func(tx getter) (cluster.Bucket, error) { return recordToReplace(tx, &b) }
+	if err := r.stage(ctx, b.Name, l, current); err != nil {
+		return out, err
+	}
 	err = r.change(ctx, func(tx replica.Editor) error {
-		old, err := getBucket(tx, b.Name)
-		switch {
-		case err != nil:
+		old, err := current(tx)
+		if err != nil {
 			return err
-		case old.ID != b.ID:
-			return noBucket(b.Name)
-		case old.Epoch != b.Epoch:
-			return fault.New(fault.Stale, "bucket %q has epoch %d, not %d", b.Name, old.Epoch, b.Epoch)
-		case old.Versioning != cluster.Unversioned && b.Versioning == cluster.Unversioned:
-			return fault.New(fault.Invalid, "versioning of bucket %q cannot be turned off, only suspended", b.Name)
+		}
+		if err := l.commit(tx, b.Name, old.Attrs); err != nil {
+			return err
 		}
 		out = old
 		out.Epoch++
-		out.Owner, out.Versioning, out.Attrs = b.Owner, b.Versioning, b.Attrs
+		out.Owner, out.Versioning, out.Attrs = b.Owner, b.Versioning, l.attrs
 		putBucket(tx, &out)
 		if old.Owner != out.Owner {
 			tx.Delete(table.OwnerKey(old.Owner, old.Name))
@@ -137,7 +163,24 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 	if err != nil {
 		return cluster.Bucket{}, err
 	}
+	out.Attrs = l.shown()
 	return out, nil
+}
+
+// recordToReplace returns the stored record that b replaces, or the reason why b cannot replace it.
+func recordToReplace(r getter, b *cluster.Bucket) (cluster.Bucket, error) {
+	old, err := getBucket(r, b.Name)
+	switch {
+	case err != nil:
+		return old, err
+	case old.ID != b.ID:
+		return old, noBucket(b.Name)
+	case old.Epoch != b.Epoch:
+		return old, fault.New(fault.Stale, "bucket %q has epoch %d, not %d", b.Name, old.Epoch, b.Epoch)
+	case old.Versioning != cluster.Unversioned && b.Versioning == cluster.Unversioned:
+		return old, fault.New(fault.Invalid, "versioning of bucket %q cannot be turned off, only suspended", b.Name)
+	}
+	return old, nil
 }
 
 // DeleteBucket implements [cluster.NameServer].
@@ -158,7 +201,7 @@ func (r *records) DeleteBucket(ctx context.Context, name string, id cluster.Buck
 		}
 		tx.Delete(table.StringKey(table.TagBucket, name))
 		tx.Delete(table.OwnerKey(old.Owner, name))
-		return nil
+		return keepOnly(tx, name, nil)
 	})
 }
 
@@ -171,6 +214,10 @@ func (r *records) ListBuckets(ctx context.Context, q cluster.ListBucketsRequest)
 			} else {
 				b, err = table.DecodeBucket(value, name)
 			}
+			if err != nil {
+				return b, 0, err
+			}
+			err = showBucket(v, &b)
 			for i := range b.Attrs {
 				size += len(b.Attrs[i].Value)
 			}

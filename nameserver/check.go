@@ -39,6 +39,7 @@ import (
 //  12. The table of embedded objects has the bytes of each one exactly once, and nothing else.
 //  13. The counters of each bucket, if they are complete, fit its names. Sealed buckets have none.
 //  14. The number of waiting changes is stored for each queue.
+//  15. Each value that the record of a bucket refers to has all its pieces, and is in its list.
 
 // Check verifies all invariants of the tables in one durable state, and the invariants of the store
 // below. It returns fault.Corrupt for the first violation, and fault.NotSupported if a value of a

@@ -2,8 +2,10 @@ package nameserver
 
 import (
 	"bytes"
+	"slices"
 
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/nameserver/internal/table"
 	"ostor/nameserver/replica"
 )
@@ -52,6 +54,9 @@ func (c *checker) bucketsOf(prefix []byte) error {
 			return violated(10, "bucket %q", name)
 		}
 		buckets++
+		if err := checkOverflow(prefixed{c.snap, prefix}, &b); err != nil {
+			return err
+		}
 		_, ok, err := c.snap.Get(withPrefix(table.OwnerKey(b.Owner, b.Name)))
 		if err == nil && !ok {
 			err = violated(7, "bucket %q is not in the index of its owner %s", b.Name, b.Owner)
@@ -69,6 +74,37 @@ func (c *checker) bucketsOf(prefix []byte) error {
 		err = violated(7, "there are %d buckets, and %d in the index by owner", buckets, indexed)
 	}
 	return err
+}
+
+// prefixed reads one set of records.
+type prefixed struct {
+	from   getter
+	prefix []byte
+}
+
+func (p prefixed) Get(key []byte) ([]byte, bool, error) {
+	return p.from.Get(slices.Concat(p.prefix, key))
+}
+
+// checkOverflow checks the attributes that are not in the record of their bucket.
+func checkOverflow(r getter, b *cluster.Bucket) error {
+	listed, err := listedRefs(r, b.Name)
+	if err != nil {
+		return err
+	}
+	for _, ref := range refsIn(b.Attrs) {
+		if !slices.Contains(listed, ref) {
+			return violated(15, "a large setting of bucket %q is not in its list", b.Name)
+		}
+		_, err := joinPieces(r, b.Name, ref)
+		if fault.KindOf(err) == fault.Corrupt {
+			return violated(15, "%v", err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // seals checks that the removal of the content of each sealed bucket is queued.

@@ -9,6 +9,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/cluster/overflow"
 	"ostor/internal/cluster/replicaorder"
 	"ostor/internal/fault"
 	"ostor/nameserver/internal/table"
@@ -94,8 +95,14 @@ func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 	if fault.KindOf(err) == fault.NoBucket {
 		return nil
 	}
-	value := cluster.GetAttribute(record.Attrs, cluster.AttrLifecycle)
-	if err != nil || record.ID != b.ID || value == nil {
+	if err != nil || record.ID != b.ID {
+		return err
+	}
+	value, err := overflow.Read(ctx, ns, &record, cluster.AttrLifecycle)
+	if fault.KindOf(err) == fault.NoBucket {
+		return nil
+	}
+	if err != nil || value == nil {
 		return err
 	}
 	w.bucket = record

@@ -14,7 +14,10 @@ import (
 
 // records are the bucket and service records of one name server: this server's own, or the copy of
 // its partner's. bucket.go and records_service.go have the requests.
-type records struct{ member *replica.Member }
+type records struct {
+	member  *replica.Member
+	staging chan struct{} // is held while the pieces of a large attribute are written
+}
 
 // Partners are the name servers with which a server shares its bucket and service records.
 type Partners struct {
@@ -67,7 +70,7 @@ func openMember(o replica.Options) (*records, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &records{m}, nil
+	return &records{member: m, staging: make(chan struct{}, 1)}, nil
 }
 
 // sendTo returns a function that sends messages to one partner.

@@ -10,8 +10,8 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// MaxEntryBytes bounds an encoded entry, upload, bucket or record. S3 allows 2 KB of user metadata
-// for an object. The rest is for its ACL, tags and other attributes.
+// MaxEntryBytes bounds an encoded entry, upload or record. S3 allows 2 KB of user metadata for an
+// object. The rest is for its ACL, tags and other attributes.
 const MaxEntryBytes = 60 << 10
 
 // Limits of requests, and of the pages that they return.

@@ -91,6 +91,8 @@ var storedFormats = map[string]storedFormat{
 	"order":                {"nameserver:formatRefused", "nameserver/order"},
 	"receipt":              {"nameserver:formatReceipt", "nameserver/receipt"},
 	"journal":              {"nameserver:journalVersion", "nameserver/journal"},
+	"overflow list":        {"nameserver:formatRefList", "nameserver/overflow-list"},
+	"reference to pieces":  {"internal/cluster/overflow:formatRef", "nameserver/overflow-list"},
 	"slot state":           {"nameserver:formatSlots", "nameserver/slots"},
 	"backup notes":         {"nameserver:formatBackups", "nameserver/backups"},
 	"replica state":        {"nameserver/replica:stateFormat", "nameserver/replica/states"},

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/backup/repository"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/cluster/overflow"
 	"ostor/internal/fault"
 	"ostor/internal/ops/loss"
 	"ostor/nameserver"
@@ -185,7 +186,7 @@ func (r *Restore) bucketIn(ctx context.Context, t repository.Tree, name string) 
 	if deletion, err := r.Repository.Below(ctx, t, intent)(); deletion != nil || err != nil {
 		return nil, err
 	}
-	return it.Bucket, nil
+	return r.withSettings(ctx, t, it.Bucket)
 }
 
 // notCopied are the settings that a bucket under another name does not get: they name the original,
@@ -247,7 +248,11 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 	if one.namer.buckets[p.to.ID] = p.to.Name; p.isNew {
 		one.result.Buckets = 1
 	}
-	if rules := cluster.GetAttribute(p.to.Attrs, cluster.AttrLifecycle); rules != nil {
+	to, err := overflow.Whole(ctx, p.volume, p.to, cluster.AttrLifecycle)
+	if err != nil {
+		return err
+	}
+	if rules := cluster.GetAttribute(to.Attrs, cluster.AttrLifecycle); rules != nil {
 		if one.rules, err = lifecycle.Parse(rules); err != nil {
 			return err
 		}

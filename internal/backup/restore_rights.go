@@ -7,6 +7,7 @@ import (
 
 	"ostor/internal/backup/repository"
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/overflow"
 	"ostor/internal/fault"
 )
 
@@ -64,9 +65,13 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repos
 	if !p.continues(last) || last.Owner == p.from.Owner {
 		return nil
 	}
+	given, err := overflow.Whole(ctx, p.volume, last, ofTheOwner...)
+	if err != nil {
+		return err
+	}
 	p.from.Owner, p.given = last.Owner, true
 	for _, id := range ofTheOwner {
-		p.from.Attrs = cluster.SetAttribute(p.from.Attrs, id, cluster.GetAttribute(last.Attrs, id))
+		p.from.Attrs = cluster.SetAttribute(p.from.Attrs, id, cluster.GetAttribute(given.Attrs, id))
 	}
 	return nil
 }

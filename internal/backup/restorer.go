@@ -113,6 +113,8 @@ type restorer struct {
 	copies  sharedCopies
 	marked  *spill.Table // markOf the objects that are known to be damaged in the store
 
+	largeBucket sync.Mutex // is held while the large settings of a bucket are in memory
+
 	mu     sync.Mutex
 	result *Result
 }

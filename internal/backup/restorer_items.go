@@ -18,7 +18,9 @@ import (
 func (r *restorer) restoreRecord(ctx context.Context, w *work) error {
 	switch {
 	case w.Bucket != nil:
-		return unlessExists(r.volume.createBucket(ctx, w.Bucket))
+		return r.restoreBucket(ctx, w.Bucket)
+	case isPiece(w.Item):
+		return nil
 	case w.Record != nil:
 		server, err := r.volume.NameServerOfRecord(w.Record.Name)
 		if err != nil {

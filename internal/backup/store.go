@@ -106,14 +106,6 @@ func (v *volume) hasServer(id cluster.ServiceID) bool {
 	return slices.Contains(desc.Objects(), id)
 }
 
-func (v *volume) createBucket(ctx context.Context, b *cluster.Bucket) error {
-	server, err := v.NameServerOfBucket(b.Name)
-	if err == nil {
-		_, err = server.CreateBucket(ctx, *b)
-	}
-	return err
-}
-
 func (v *volume) getBucket(ctx context.Context, name string) (b cluster.Bucket, err error) {
 	err = v.patiently(ctx, func() error {
 		server, err := v.NameServerOfBucket(name)

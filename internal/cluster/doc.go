@@ -46,6 +46,6 @@
 // # In this folder
 //
 // What gateways and servers must understand alike belongs here: lifecycle has the rules of buckets,
-// replicaorder the order of replicated versions, and clustertest the suites that every
-// implementation of a contract passes.
+// overflow the settings that do not fit into the record of a bucket, replicaorder the order of
+// replicated versions, and clustertest the suites that every implementation of a contract passes.
 package cluster

@@ -11,6 +11,9 @@ import (
 // A bucket's record is on the name server that [Topology] assigns to the bucket's name. The other
 // records belong to the service bucket and have names like "/u/..." and "/tmp/...". One name server
 // has all records of a directory, such as "/u/".
+//
+// A bucket is taken with the whole values of its attributes. It is returned with a reference in
+// place of each very large list of rules or configurations: see package overflow.
 type Records interface {
 	// CreateBucket adds a bucket. The caller chooses b.ID, b.Created and b.Owner; Epoch is set to
 	// 1. When the name is taken, it returns the existing bucket and fault.Exists.

@@ -34,6 +34,7 @@ func NameServer(t *testing.T, open func(t *testing.T) NameServerSetup) {
 	}{
 		{"Buckets", testBuckets},
 		{"BucketPages", testBucketPages},
+		{"LargeAttributes", testLargeAttributes},
 		{"LongBuckets", testLongBuckets},
 		{"Seal", testSeal},
 		{"SealForce", testSealForce},

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/overflow"
 	"ostor/internal/fault"
 )
 
@@ -44,6 +45,11 @@ var createBucket = newChange(11, "CREATE_BUCKET", bucket,
 func storedAs(b *cluster.Bucket, epoch cluster.Epoch) cluster.Bucket {
 	stored := *b
 	stored.Epoch, stored.Attrs = epoch, sortedAttrs(b.Attrs)
+	for _, a := range b.Attrs {
+		if overflow.IsDeferred(a.ID, len(a.Value)) {
+			stored.Attrs = cluster.SetAttribute(stored.Attrs, a.ID, overflow.Shown(a))
+		}
+	}
 	return stored
 }
 

@@ -1,0 +1,43 @@
+package backup
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/overflow"
+	"ostor/internal/testkit/must"
+)
+
+// TestLargeSettings restores a bucket whose settings are in pieces, and exceed one call together:
+// into a new store, and after its deletion.
+func TestLargeSettings(t *testing.T) {
+	m, _ := modelOf(t)
+	m.backup() // the next one has only the changes
+	ctx := t.Context()
+	saved := []cluster.Attribute{
+		{ID: cluster.AttrWebsite, Value: bytes.Repeat([]byte("w"), 100<<10)},
+		{ID: cluster.AttrMetrics, Value: bytes.Repeat([]byte("m"), overflow.MaxDeferredBytes)},
+		{ID: cluster.AttrTiering, Value: bytes.Repeat([]byte("t"), 100<<10)},
+	}
+	must.Do(m.volume.addSettings(ctx, "one", saved))
+	time.Sleep(time.Until(m.backup().Snapshot.Name.Time))
+	check := func(where string) {
+		t.Helper()
+		b := must.Get(m.volume.getBucket(ctx, "one"))
+		b = must.Get(overflow.Whole(ctx, m.volume, &b, cluster.AttrMetrics, cluster.AttrTiering))
+		for _, a := range saved {
+			if !bytes.Equal(cluster.GetAttribute(b.Attrs, a.ID), a.Value) {
+				t.Errorf("%s, attribute %d has another value", where, a.ID)
+			}
+		}
+	}
+	other := restored(t, restoreOf(t, m.Backend, ""))
+
+	m.deleteBucket("one")
+	must.Get(m.restore(bucketOne, time.Time{}))
+	check("in the same store")
+	m.use(other)
+	check("in a new store")
+}

@@ -1,0 +1,129 @@
+package overflow
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Limits of the attributes of a bucket.
+const (
+	// RecordBytes bounds the record of a bucket as it is stored, and each piece.
+	RecordBytes = 60 << 10
+	// MaxDeferredBytes bounds a deferred value. It is enough for 1,000 rules with the longest ids,
+	// prefixes and tags in ASCII, also if each character must be escaped. It fits into one call.
+	MaxDeferredBytes = 12 << 20
+	// MaxShownBytes bounds all other values together, which each request for the bucket needs.
+	MaxShownBytes = 1 << 20
+)
+
+// deferrable are the attributes whose large values are deferred.
+var deferrable = []uint16{cluster.AttrLifecycle, cluster.AttrReplication, cluster.AttrInventory,
+	cluster.AttrMetrics, cluster.AttrAnalytics, cluster.AttrTiering}
+
+// movable are the other attributes that can leave the record. The rest is small enough to stay.
+var movable = []uint16{cluster.AttrTags, cluster.AttrCORS, cluster.AttrWebsite, cluster.AttrNotification,
+	cluster.AttrPrincipals, cluster.AttrLogging}
+
+// CanMove reports whether an attribute can be stored in pieces.
+func CanMove(id uint16) bool { return slices.Contains(deferrable, id) || slices.Contains(movable, id) }
+
+// IsDeferred reports whether name servers return a Ref for a value of this size.
+func IsDeferred(id uint16, bytes int) bool {
+	return bytes > RecordBytes && slices.Contains(deferrable, id)
+}
+
+// Shown returns the value that a name server returns for an attribute that it was given.
+func Shown(a cluster.Attribute) []byte {
+	if IsDeferred(a.ID, len(a.Value)) {
+		return RefTo(a.Value).Encode()
+	}
+	return a.Value
+}
+
+// Ref stands for a value that is stored in pieces.
+type Ref struct {
+	Bytes int
+	Sum   [sha256.Size]byte
+}
+
+const (
+	// formatRef is the version 2 of each attribute that can move. So a release that knows no pieces
+	// reports a value of a newer ostor, and no damage.
+	formatRef = 2
+	// RefBytes is the length of an encoded Ref.
+	RefBytes = 1 + 4 + sha256.Size
+)
+
+// RefTo returns the Ref of a value.
+func RefTo(value []byte) Ref { return Ref{Bytes: len(value), Sum: sha256.Sum256(value)} }
+
+// RefIn returns the Ref that an attribute has in place of its value, if it has one.
+func RefIn(a cluster.Attribute) (Ref, bool) {
+	r, ok := DecodeRef(a.Value)
+	return r, ok && CanMove(a.ID)
+}
+
+// RefOf is RefIn for the attribute of a bucket with an id.
+func RefOf(b *cluster.Bucket, id uint16) (Ref, bool) {
+	return RefIn(cluster.Attribute{ID: id, Value: cluster.GetAttribute(b.Attrs, id)})
+}
+
+// Encode returns the Ref as it is stored.
+func (r Ref) Encode() []byte {
+	b := append(make([]byte, 0, RefBytes), formatRef)
+	b = binary.LittleEndian.AppendUint32(b, uint32(r.Bytes))
+	return append(b, r.Sum[:]...)
+}
+
+// DecodeRef is the inverse of Encode. It returns false for all other bytes.
+func DecodeRef(b []byte) (Ref, bool) {
+	if len(b) != RefBytes || b[0] != formatRef {
+		return Ref{}, false
+	}
+	size := binary.LittleEndian.Uint32(b[1:])
+	if size == 0 || size > MaxDeferredBytes {
+		return Ref{}, false
+	}
+	return Ref{Bytes: int(size), Sum: [sha256.Size]byte(b[5:])}, true
+}
+
+// Directory is what the names of all records with pieces, and of their lists, begin with.
+const Directory = "/overflow/"
+
+// Pieces returns the number of pieces of the value.
+func (r Ref) Pieces() int { return (r.Bytes + RecordBytes - 1) / RecordBytes }
+
+// Prefix returns what the names of the value's pieces begin with.
+func (r Ref) Prefix(bucket string) string { return fmt.Sprintf("%s%s/%x/", Directory, bucket, r.Sum) }
+
+// PieceName returns the name of the record that has a piece. The names ascend with i.
+func (r Ref) PieceName(bucket string, i int) string {
+	return fmt.Sprintf("%s%03d", r.Prefix(bucket), i)
+}
+
+// Piece returns one piece of a value.
+func Piece(value []byte, i int) []byte {
+	return value[i*RecordBytes : min((i+1)*RecordBytes, len(value))]
+}
+
+// Join returns the value. It calls piece with the name of each piece in order, and returns an
+// error of piece as it is. It returns fault.Corrupt if the pieces are not those of the value.
+func (r Ref) Join(bucket string, piece func(name string) ([]byte, error)) ([]byte, error) {
+	value := make([]byte, 0, r.Bytes)
+	for i := range r.Pieces() {
+		p, err := piece(r.PieceName(bucket, i))
+		if err != nil {
+			return nil, err
+		}
+		value = append(value, p...)
+	}
+	if RefTo(value) != r {
+		return nil, fault.New(fault.Corrupt, "a large setting of bucket %q does not have its checksum", bucket)
+	}
+	return value, nil
+}

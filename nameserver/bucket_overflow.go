@@ -1,0 +1,271 @@
+package nameserver
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/overflow"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
+	"ostor/nameserver/replica"
+)
+
+// This file stores the attributes that do not fit into the record of their bucket (package
+// overflow). A value can be larger than a batch, so its pieces are staged in small batches before
+// the record changes. Invariants:
+//
+//  1. A record refers only to values whose pieces all exist. The batch that stores the record
+//     checks that. So after a crash, a bucket has either the old value or the new one.
+//  2. The list of a bucket names each value that has pieces. A value joins the list before its
+//     first piece is written, and leaves it in the batch that removes its pieces.
+//  3. Each change of the record removes the values that the record does not refer to, and so does
+//     each staging. So what an interrupted change has left does not add up.
+//  4. The name of a piece has the checksum of its value. So staging never changes a value in use.
+
+// layout is a bucket as it will be stored.
+type layout struct {
+	attrs []cluster.Attribute     // of the record
+	moved map[overflow.Ref][]byte // the values that the caller has sent, and that need pieces
+}
+
+// layOut moves the largest attributes out of the record of a bucket until the rest fits. It returns
+// fault.TooLarge for a bucket that exceeds a limit of package overflow.
+func layOut(b *cluster.Bucket) (layout, error) {
+	size := 64 + len(b.Location)
+	shown := 0
+	for _, a := range b.Attrs {
+		size += 5 + len(a.Value)
+		if !overflow.IsDeferred(a.ID, len(a.Value)) {
+			shown += len(a.Value)
+		} else if len(a.Value) > overflow.MaxDeferredBytes {
+			return layout{}, fault.New(fault.TooLarge, "attribute %d of bucket %q exceeds %d bytes", a.ID, b.Name,
+				overflow.MaxDeferredBytes)
+		}
+	}
+	if shown > overflow.MaxShownBytes {
+		return layout{}, fault.New(fault.TooLarge, "the attributes of bucket %q exceed %d bytes", b.Name,
+			overflow.MaxShownBytes)
+	}
+	l := layout{attrs: b.Attrs}
+	if size <= overflow.RecordBytes {
+		return l, nil
+	}
+	l.moved = map[overflow.Ref][]byte{}
+	largestFirst := slices.Clone(b.Attrs)
+	slices.SortStableFunc(largestFirst, func(a, b cluster.Attribute) int {
+		return cmp.Compare(len(b.Value), len(a.Value))
+	})
+	for _, a := range largestFirst {
+		if !overflow.CanMove(a.ID) || len(a.Value) <= overflow.RefBytes {
+			continue
+		}
+		ref := overflow.RefTo(a.Value)
+		l.moved[ref] = a.Value
+		l.attrs = cluster.SetAttribute(l.attrs, a.ID, ref.Encode())
+		size -= len(a.Value) - overflow.RefBytes
+		if size <= overflow.RecordBytes {
+			return l, nil
+		}
+	}
+	return layout{}, fault.New(fault.TooLarge, "the attributes in the record of bucket %q exceed %d bytes", b.Name,
+		overflow.RecordBytes)
+}
+
+// refsIn returns the values that attributes refer to.
+func refsIn(attrs []cluster.Attribute) (refs []overflow.Ref) {
+	for _, a := range attrs {
+		if ref, ok := overflow.RefIn(a); ok && !slices.Contains(refs, ref) {
+			refs = append(refs, ref)
+		}
+	}
+	return refs
+}
+
+// stagedPieces is how many pieces one batch has. Other changes get their turn between two batches.
+const stagedPieces = 8
+
+// stage writes the pieces that a layout needs and the bucket does not have. current returns the
+// stored record, or an error if the change cannot succeed any more.
+func (r *records) stage(ctx context.Context, name string, l layout,
+	current func(getter) (cluster.Bucket, error)) error {
+	if len(l.moved) == 0 {
+		return nil
+	}
+	var used []overflow.Ref
+	err := r.member.View(ctx, func(v replica.View) error {
+		old, err := current(v)
+		used = refsIn(old.Attrs)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	fresh := slices.DeleteFunc(refsIn(l.attrs), func(ref overflow.Ref) bool {
+		return l.moved[ref] == nil || slices.Contains(used, ref)
+	})
+	if len(fresh) == 0 {
+		return nil
+	}
+
+	// Two stagings for one bucket would remove each other's pieces.
+	select {
+	case r.staging <- struct{}{}:
+		defer func() { <-r.staging }()
+	case <-ctx.Done():
+		return fault.Wrap(fault.Unavailable, context.Cause(ctx), "wait for other changes of large settings")
+	}
+	listed := slices.Concat(used, fresh)
+	for _, ref := range fresh {
+		for first := 0; first < ref.Pieces(); first += stagedPieces {
+			err := r.member.Update(ctx, func(tx replica.Editor) error {
+				if _, err := current(tx); err != nil {
+					return err
+				}
+				if err := keepOnly(tx, name, listed); err != nil {
+					return err
+				}
+				for i := first; i < min(first+stagedPieces, ref.Pieces()); i++ {
+					tx.Put(pieceKey(name, ref, i), table.EncodeRecord(1, overflow.Piece(l.moved[ref], i)))
+				}
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// commit belongs to the batch that replaces the attributes old of a record by those of the layout.
+// It checks that the new values are complete, and removes the values that are not needed any more.
+func (l layout) commit(tx replica.Editor, name string, old []cluster.Attribute) error {
+	used, refs := refsIn(old), refsIn(l.attrs)
+	for _, ref := range refs {
+		if slices.Contains(used, ref) {
+			continue
+		}
+		if l.moved[ref] == nil {
+			return fault.New(fault.Invalid, "an attribute refers to a value that bucket %q does not have", name)
+		}
+		for i := range ref.Pieces() {
+			_, found, err := tx.Get(pieceKey(name, ref, i))
+			if err != nil {
+				return err
+			}
+			if !found { // the partner has answered for a while, and has staged another value
+				return fault.New(fault.Unavailable, "another change of bucket %q has come between", name)
+			}
+		}
+	}
+	return keepOnly(tx, name, refs)
+}
+
+// keepOnly makes refs the list of a bucket, and removes the pieces of all other values.
+func keepOnly(tx replica.Editor, name string, refs []overflow.Ref) error {
+	listed, err := listedRefs(tx, name)
+	if err != nil || slices.Equal(listed, refs) {
+		return err
+	}
+	for _, ref := range listed {
+		if slices.Contains(refs, ref) {
+			continue
+		}
+		for i := range ref.Pieces() {
+			tx.Delete(pieceKey(name, ref, i))
+		}
+	}
+	if len(refs) == 0 {
+		tx.Delete(refListKey(name))
+		return nil
+	}
+	tx.Put(refListKey(name), table.EncodeRecord(1, encodeRefList(refs)))
+	return nil
+}
+
+func listedRefs(r getter, name string) ([]overflow.Ref, error) {
+	v, found, err := r.Get(refListKey(name))
+	if err != nil || !found {
+		return nil, err
+	}
+	record, err := table.DecodeRecord(v, overflow.Directory+name)
+	if err != nil {
+		return nil, err
+	}
+	return decodeRefList(record.Value)
+}
+
+const formatRefList = 1
+
+func encodeRefList(refs []overflow.Ref) []byte {
+	b := []byte{formatRefList}
+	for _, ref := range refs {
+		b = append(b, ref.Encode()...)
+	}
+	return b
+}
+
+func decodeRefList(b []byte) (refs []overflow.Ref, err error) {
+	const what = "the list of a bucket's large settings"
+	if len(b) == 0 || b[0] != formatRefList {
+		return nil, fault.Undecodable(what, b, formatRefList)
+	}
+	for encoded := range slices.Chunk(b[1:], overflow.RefBytes) {
+		ref, ok := overflow.DecodeRef(encoded)
+		if !ok {
+			return nil, fault.Undecodable(what, b, formatRefList)
+		}
+		refs = append(refs, ref)
+	}
+	return refs, nil
+}
+
+func refListKey(name string) []byte { return table.StringKey(table.TagRecord, overflow.Directory+name) }
+
+func pieceKey(name string, ref overflow.Ref, i int) []byte {
+	return table.StringKey(table.TagRecord, ref.PieceName(name, i))
+}
+
+// showBucket turns a stored record into the bucket that callers see: it puts back the values that
+// are not deferred.
+func showBucket(r getter, b *cluster.Bucket) error {
+	for i, a := range b.Attrs {
+		ref, ok := overflow.RefIn(a)
+		if !ok || overflow.IsDeferred(a.ID, ref.Bytes) {
+			continue
+		}
+		value, err := joinPieces(r, b.Name, ref)
+		if err != nil {
+			return err
+		}
+		b.Attrs[i].Value = value
+	}
+	return nil
+}
+
+// shown returns the attributes that callers see once the layout is stored.
+func (l layout) shown() []cluster.Attribute {
+	attrs := l.attrs
+	for _, a := range l.attrs {
+		if ref, ok := overflow.RefIn(a); ok && l.moved[ref] != nil && !overflow.IsDeferred(a.ID, ref.Bytes) {
+			attrs = cluster.SetAttribute(attrs, a.ID, l.moved[ref])
+		}
+	}
+	return attrs
+}
+
+func joinPieces(r getter, bucket string, ref overflow.Ref) ([]byte, error) {
+	return ref.Join(bucket, func(name string) ([]byte, error) {
+		v, found, err := r.Get(table.StringKey(table.TagRecord, name))
+		if err != nil {
+			return nil, err
+		}
+		if !found {
+			return nil, fault.New(fault.Corrupt, "piece %q of a setting of bucket %q is missing", name, bucket)
+		}
+		piece, err := table.DecodeRecord(v, name)
+		return piece.Value, err
+	})
+}

@@ -1,0 +1,214 @@
+package nameserver
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/cluster/overflow"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
+	"ostor/nameserver/internal/table"
+	"ostor/nameserver/replica"
+)
+
+// largeValue returns a value whose pieces all differ, also from those of another name.
+func largeValue(name string, size int) (value []byte) {
+	for len(value) < size {
+		value = fmt.Appendf(value, "%s %d ", name, len(value))
+	}
+	return value[:size]
+}
+
+func setRules(ctx context.Context, ns cluster.Records, b cluster.Bucket, value []byte) (cluster.Bucket, error) {
+	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrLifecycle, value)
+	return ns.UpdateBucket(ctx, b)
+}
+
+func overflowRecords(t *testing.T, ns cluster.Records) (n int) {
+	t.Helper()
+	for after, more := "", true; more; {
+		page, next, err := ns.ListRecords(t.Context(), overflow.Directory, after, 0)
+		must.Succeed(t, err)
+		n += len(page)
+		if next {
+			after = page[len(page)-1].Name
+		}
+		more = next
+	}
+	return n
+}
+
+// TestBucketThatFits checks that a record has no pieces up to the last byte that earlier releases
+// could store, and again once it has shrunk.
+func TestBucketThatFits(t *testing.T) {
+	t.Parallel()
+	s := newSite(memfs.New()).mustOpen(t, false)
+	b := must.Get(s.CreateBucket(t.Context(), cluster.Bucket{Name: "box", ID: 7, Owner: 5}))
+	const fits = MaxEntryBytes - 64 - 5
+	for _, step := range []struct{ size, records int }{{fits, 0}, {fits + 1, 2}, {3 * fits, 4}, {fits, 0}} {
+		b = must.Get(setRules(t.Context(), s, b, largeValue("a", step.size)))
+		if got := overflowRecords(t, s); got != step.records {
+			t.Errorf("%d bytes need %d records, want %d", step.size, got, step.records)
+		}
+	}
+	must.Succeed(t, s.records.member.View(t.Context(), func(v replica.View) error {
+		stored, _, err := v.Get(table.StringKey(table.TagBucket, "box"))
+		if !bytes.Equal(stored, table.EncodeBucket(&b)) {
+			t.Error("the record is not the whole bucket")
+		}
+		return err
+	}))
+}
+
+// TestCrashWhileStaging cuts the power at each sync of a change of a large value. The bucket then
+// has the old value or the new one, and its next change removes the pieces of both.
+func TestCrashWhileStaging(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	mem := memfs.New()
+	st := newSite(mem)
+	s := st.mustOpen(t, false)
+	old, next := largeValue("old", 100<<10), largeValue("new", 1100<<10)
+	b := must.Get(s.CreateBucket(ctx, cluster.Bucket{Name: "box", ID: 7, Owner: 5,
+		Attrs: []cluster.Attribute{{ID: cluster.AttrLifecycle, Value: old}}}))
+	var mu sync.Mutex
+	var crashes []*memfs.FS
+	crash := func(_, _ string) {
+		mu.Lock()
+		defer mu.Unlock()
+		crashes = append(crashes, mem.CrashClone(memfs.Nothing), mem.CrashClone(memfs.Some(uint64(len(crashes)))))
+	}
+	mem.BeforeSync(crash)
+	must.Get(setRules(ctx, s, b, next))
+	mem.BeforeSync(nil)
+	mu.Lock()
+	all := append(slices.Clone(crashes), mem.CrashClone(memfs.Nothing))
+	mu.Unlock()
+
+	interrupted := 0
+	for i, fs := range all {
+		after := newSite(fs)
+		after.generation = st.generation
+		s := after.mustOpen(t, false)
+		must.Succeed(t, s.Check(ctx))
+		b := must.Get(s.GetBucket(ctx, "box"))
+		value := must.Get(overflow.Read(ctx, s, &b, cluster.AttrLifecycle))
+		acknowledged := i == len(all)-1
+		if !bytes.Equal(value, next) && (acknowledged || !bytes.Equal(value, old)) {
+			t.Fatalf("crash %d of %d has left a value of %d bytes", i, len(all), len(value))
+		}
+		if overflowRecords(t, s) > 1+overflow.RefTo(value).Pieces() {
+			interrupted++
+		}
+		must.Get(setRules(ctx, s, b, nil))
+		if n := overflowRecords(t, s); n != 0 {
+			t.Errorf("crash %d has left %d records for ever", i, n)
+		}
+	}
+	if interrupted == 0 {
+		t.Error("no crash came between two batches")
+	}
+}
+
+// TestLargeValueWithOneDown reads and replaces a value while each name server is down in turn.
+func TestLargeValueWithOneDown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		v := newVolume(t, 2)
+		v.settle()
+		ns := must.Get(v.topology.NameServerOfBucket("box"))
+		b := must.Get(ns.CreateBucket(ctx, cluster.Bucket{Name: "box", ID: 7, Owner: 5}))
+		value := largeValue("first", 2<<20)
+		b = must.Get(setRules(ctx, ns, b, value))
+		for _, id := range slices.Concat(v.ids, v.ids) {
+			v.rest()
+			v.kill(id)
+			ns = must.Get(v.topology.NameServerOfBucket("box"))
+			if !bytes.Equal(must.Get(overflow.Read(ctx, ns, &b, cluster.AttrLifecycle)), value) {
+				t.Fatalf("without %s, the bucket has another value", id)
+			}
+			value = largeValue(fmt.Sprint(b.Epoch), 2<<20)
+			b = must.Get(setRules(ctx, ns, b, value))
+			v.start(id)
+			v.settle()
+		}
+		for _, id := range v.ids {
+			must.Succeed(t, v.servers[id].Check(ctx))
+		}
+	})
+}
+
+// TestDamagedPiece changes and removes a piece. Readers and the check must report damage, and the
+// owner can still replace the value.
+func TestDamagedPiece(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	s := newSite(memfs.New()).mustOpen(t, false)
+	value := largeValue("a", 100<<10)
+	b := must.Get(s.CreateBucket(ctx, cluster.Bucket{Name: "box", ID: 7, Owner: 5}))
+	b = must.Get(setRules(ctx, s, b, value))
+	for _, piece := range [][]byte{largeValue("b", overflow.RecordBytes), nil} {
+		must.Succeed(t, s.ApplyRecords(ctx, []cluster.RecordChange{{Name: overflow.RefTo(value).PieceName("box", 0),
+			Value: piece, Expect: cluster.AnyEpoch}}))
+		_, err := overflow.Read(ctx, s, &b, cluster.AttrLifecycle)
+		if checked := s.Check(ctx); !errors.Is(err, fault.Corrupt) || !errors.Is(checked, fault.Corrupt) {
+			t.Errorf("read: %v; check: %v", err, checked)
+		}
+	}
+	must.Get(setRules(ctx, s, b, largeValue("c", 100<<10)))
+}
+
+// TestLifecycleWithThousandRules applies rules that are not in the record of their bucket.
+func TestLifecycleWithThousandRules(t *testing.T) {
+	t.Parallel()
+	l := newLifecycleSite(t, cluster.Unversioned)
+	rules := make([]lifecycle.Rule, 1000)
+	for i := range rules {
+		rules[i] = rule(fmt.Sprintf("%0200d/", i), lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}})
+	}
+	l.setRules(t, rules...)
+	for _, key := range []string{rules[0].ID + "a", rules[999].ID + "a", "stays"} {
+		l.put(t, key, "", 1)
+	}
+	l.clock.Advance(3 * day)
+	l.pass(t)
+	if left := l.list(t); len(left) != 1 || left[0].Key != "stays" {
+		t.Errorf("%d objects are left", len(left))
+	}
+}
+
+var goldenRefs = []overflow.Ref{overflow.RefTo(largeValue("a", 100<<10)), overflow.RefTo([]byte("b"))}
+
+func TestGoldenRefList(t *testing.T) {
+	t.Parallel()
+	name := filepath.Join("testdata", "golden", "v1", "overflow-list")
+	if *rewriteFlag {
+		must.Succeed(t, os.WriteFile(name, encodeRefList(goldenRefs), 0o644))
+	}
+	golden := must.Get(os.ReadFile(name))
+	if !bytes.Equal(encodeRefList(goldenRefs), golden) || !slices.Equal(must.Get(decodeRefList(golden)), goldenRefs) {
+		t.Errorf("%s is not the list of %v", name, goldenRefs)
+	}
+}
+
+func FuzzRefList(f *testing.F) {
+	f.Add(encodeRefList(goldenRefs))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		refs, err := decodeRefList(b)
+		if err == nil && !bytes.Equal(encodeRefList(refs), b) {
+			t.Errorf("%x is decoded as %v", b, refs)
+		}
+	})
+}
