@@ -128,9 +128,9 @@ func (l Link) Embedded() bool { return l.Server == 0 && !l.Object.IsZero() }
 
 // Limits of objects.
 const (
-	MaxObjectBytes = 5 << 40 // of an object that is uploaded in parts
-	MaxPutBytes    = 5 << 30 // of one PUT or one part
-	MaxKeyBytes    = 1024    // of UTF-8
+	MaxObjectBytes = MaxParts * MaxPutBytes // of an object that is uploaded in parts: 48.8 TiB
+	MaxPutBytes    = 5 << 30                // of one PUT or one part
+	MaxKeyBytes    = 1024                   // of UTF-8
 	// MaxEmbeddedBytes is the size up to which name servers keep the bytes of an object.
 	// docs/design/storage.md says why it is not more.
 	MaxEmbeddedBytes = 2 << 10

@@ -58,7 +58,8 @@ type Run struct {
 
 const (
 	blockBytes = 256 << 10
-	maxBlock   = 128 << 20 // one entry can be far larger than blockBytes
+	// maxBlock is enough for the entry of the largest object, which names 51 million blobs.
+	maxBlock = 512 << 20
 	// blockV2 begins a block with sums. Version 1 reads it as the length of a key that no block
 	// has.
 	blockV2 = "\xff\xff\xff\xff\x7f\x02"

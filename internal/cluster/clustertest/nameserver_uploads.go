@@ -203,7 +203,8 @@ func testCompleteErrors(s *suite) {
 	}
 	huge, _ := s.upload("huge", 0)
 	r := cluster.CompleteUploadRequest{Bucket: s.bucket, Key: "huge", ID: huge, Modified: day}
-	for i := range 1025 {
+	const hugeParts = 1025 // they have more than 5 TiB. s3.TestLargestRequests completes 10,000
+	for i := range hugeParts {
 		p := cluster.Part{
 			Number:   int32(i + 1),
 			Size:     cluster.MaxPutBytes,
@@ -214,12 +215,9 @@ func testCompleteErrors(s *suite) {
 		s.no(s.ns.PutPart(s.ctx, s.bucket, "huge", huge, p))
 		r.Parts = append(r.Parts, cluster.CompletePart{Number: p.Number, ETag: "e"})
 	}
-	_, err = s.ns.CompleteUpload(s.ctx, r)
-	s.want(err, fault.TooLarge)
-	r.Parts = r.Parts[:1024]
 	e, err = s.ns.CompleteUpload(s.ctx, r)
 	s.no(err)
-	equal(s, e.Size, int64(cluster.MaxObjectBytes))
+	equal(s, e.Size, int64(hugeParts*cluster.MaxPutBytes))
 }
 
 // testManyParts completes an upload with so many parts that an implementation may store them in
