@@ -15,17 +15,17 @@ import (
 func CheckConfiguration(bucket, name string, doc []byte) error {
 	switch r := bytes.NewReader(doc); name {
 	case "policy":
-		_, err := policy.ParseWithRoles(doc, bucket)
+		_, err := policy.ParseWithRoles(fitPolicy(doc), bucket)
 		return err
 	case "lifecycle":
 		var conf lifecycle.Configuration
-		if err := s3.DecodeXML(r, maxLifecycleXML, &conf); err != nil {
+		if err := s3.DecodeXML(r, maxRulesXML, &conf); err != nil {
 			return err
 		}
 		return bucketconf.CheckLifecycle(&conf, noClasses{}, true)
 	case "notification":
 		var conf bucketconf.Notification
-		if err := s3.DecodeXML(r, maxSmallXML, &conf); err != nil {
+		if err := s3.DecodeXML(r, maxNotificationXML, &conf); err != nil {
 			return err
 		}
 		_, err := conf.Parse(func(string) bool { return true })

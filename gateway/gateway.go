@@ -16,6 +16,7 @@ import (
 	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/controlplane"
+	"ostor/gateway/internal/deferred"
 	"ostor/gateway/internal/downloads"
 	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/objectkey"
@@ -59,6 +60,7 @@ type Gateway struct {
 	regions
 	lookup   s3.Lookup // of permanent keys
 	buckets  bucketCache
+	deferred *deferred.Cache
 	throttle *throttle.Throttle
 	metrics  *metrics
 	recorder recorder
@@ -118,6 +120,7 @@ func New(o Options) (*Gateway, error) {
 	g.admission.held = held.NewRoom(held.Options{Limit: o.HoldFor, Queue: g.admission.queue, Memory: memory,
 		Most: conn.MostHeld(memory), HungUp: conn.HungUp, Outlook: outlookOf(o.Topology)})
 	g.conns = conn.Options{Memory: memory, TLS: o.TLS, Logger: g.log, Held: g.admission.held.Len}
+	g.deferred = deferred.New(g.topology, maxDeferredCache)
 	g.throttle = throttle.New(g.topology, g.clock, slots)
 	g.keys = objectkey.NewKeyring(o.Accounts, o.KMS, g.region, g.log)
 	g.intents = intent.New(g.topology, g.log)

@@ -70,7 +70,7 @@ func (s inventorySource) Objects(
 
 // Expires implements [inventory.Lister].
 func (s inventorySource) Expires(ctx context.Context, b *cluster.Bucket, e *cluster.Entry) (time.Time, error) {
-	conf, err := s.g.lifecycleOf(b)
+	conf, err := s.g.lifecycleOf(ctx, b)
 	if conf == nil || err != nil {
 		return time.Time{}, err
 	}

@@ -49,7 +49,7 @@ func (j *replicationJob) init(g *Gateway, localTargets func() bool) {
 		Local: g.inProcess, Secret: g.openTargetSecret, Entry: g.changedEntry,
 		Versions:   g.eachVersion,
 		SetReplica: g.setReplica, Tell: g.tellOfReplica, LocalTargets: localTargets, Clock: g.clock, Logger: g.log,
-		Wants: g.jobs.events.wants,
+		Wants: g.jobs.events.wants, Configuration: g.readReplication,
 		Copied: func(bytes int64, delay time.Duration) {
 			g.metrics.replicated.Inc()
 			g.metrics.copied.Add(float64(bytes))
@@ -72,30 +72,41 @@ func (j *replicationJob) Active() bool {
 	return j.inUse.Load() || j.clock().Sub(j.begun)%time.Hour < searchTime
 }
 
-// replicationOf returns the configuration of a bucket, nil if it has none.
-func (g *Gateway) replicationOf(b *cluster.Bucket) *replication.Configuration {
+// replicationOf returns the configuration of a bucket, nil if it has none or a damaged one. It
+// returns an error if a configuration that is not in the record cannot be read.
+func (g *Gateway) replicationOf(ctx context.Context, b *cluster.Bucket) (*replication.Configuration, error) {
+	conf, err := g.readReplication(ctx, b)
+	if err != nil && !isDeferred(b, cluster.AttrReplication) {
+		g.log.Error("new objects are not replicated", slog.String("bucket", b.Name), slog.Any("error", err))
+		return nil, nil
+	}
+	return conf, err
+}
+
+// readReplication implements [replication.Options.Configuration].
+func (g *Gateway) readReplication(ctx context.Context, b *cluster.Bucket) (*replication.Configuration, error) {
 	if attr(b.Attrs, cluster.AttrReplication) == nil {
-		return nil
+		return nil, nil
 	}
 	g.jobs.replication.inUse.Store(true)
-	conf, err := decodeOnce(g, b,
-		func(e *cachedBucket) *atomic.Pointer[replication.Configuration] { return &e.replication },
-		func(b *cluster.Bucket) (*replication.Configuration, error) {
-			return replication.Decode(attr(b.Attrs, cluster.AttrReplication))
-		})
-	if err != nil {
-		g.log.Error("new objects are not replicated", slog.String("bucket", b.Name), slog.Any("error", err))
-		return nil
-	}
-	return conf
+	return rulesOf(ctx, g, b, cluster.AttrReplication,
+		func(e *cachedBucket) *atomic.Pointer[replication.Configuration] { return &e.replication }, replication.Decode)
+}
+
+// replicationRules returns the configuration for a write, nil if there is none. unknown says that
+// it cannot be read at the moment. Then the write must get a note: the replicator applies the rules
+// again, and drops a change that no rule selects.
+func (c *call) replicationRules() (conf *replication.Configuration, unknown bool) {
+	conf, err := c.g.replicationOf(c.r.Context(), c.bkt)
+	return conf, err != nil
 }
 
 // replicate gives a new version its replication status. If the version has destinations, it returns
 // the note for the name server.
 func (c *call) replicate(e *cluster.Entry) []cluster.Note {
-	conf := c.g.replicationOf(c.bkt)
+	conf, unknown := c.replicationRules()
 	// An upload can have begun before the configuration was removed.
-	pending := replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Pending
+	pending := unknown || replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Pending
 	if conf == nil && !pending {
 		return nil
 	}
@@ -103,7 +114,9 @@ func (c *call) replicate(e *cluster.Entry) []cluster.Note {
 	if !ok || !pending && !conf.Matches(&replication.Object{Key: e.Key, Tags: n.Tags, KMS: n.KMS}) {
 		return nil
 	}
-	n.Shorten(conf)
+	if !unknown {
+		n.Shorten(conf)
+	}
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, replication.Pending.Encode())
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: n.Encode()}}
 }
@@ -131,8 +144,9 @@ func (c *call) replicateMarker(key string) []cluster.Note {
 	if c.isReplica() {
 		return nil
 	}
-	conf := c.g.replicationOf(c.bkt)
-	if conf == nil || !conf.Matches(&replication.Object{Key: key, DeleteMarker: true}) {
+	conf, unknown := c.replicationRules()
+	selected := conf != nil && conf.Matches(&replication.Object{Key: key, DeleteMarker: true})
+	if !selected && !unknown {
 		return nil
 	}
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name}}
@@ -143,8 +157,9 @@ func (c *call) replicateUpdate(id uint16) []cluster.Note {
 	if c.isReplica() {
 		return nil
 	}
-	conf := c.g.replicationOf(c.bkt)
-	if conf == nil || !conf.Covers(c.key) {
+	conf, unknown := c.replicationRules()
+	selected := conf != nil && conf.Covers(c.key)
+	if !selected && !unknown {
 		return nil
 	}
 	n := replication.Note{Update: replication.Subresource(id)}
@@ -286,7 +301,11 @@ func (w *pipedReply) WriteHeader(status int) {
 // another server.
 func (g *Gateway) withTarget(ctx context.Context, b *cluster.Bucket, n *admin.ReplicationTarget) ([]byte, error) {
 	var conf replication.Configuration
-	if now := g.replicationOf(b); now != nil {
+	now, err := g.replicationOf(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	if now != nil {
 		conf = *now
 	}
 	t, err := newTarget(n.Endpoint, n.AccessKey, n.SecretKey)
@@ -308,7 +327,10 @@ func (g *Gateway) withTarget(ctx context.Context, b *cluster.Bucket, n *admin.Re
 // after a given one. Gateways copy them within a minute.
 func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after string) (
 	p admin.ReplicationPage, err error) {
-	conf := g.replicationOf(b)
+	conf, err := g.replicationOf(ctx, b)
+	if err != nil {
+		return p, err
+	}
 	if conf == nil || len(conf.Rules) == 0 {
 		return p, fault.New(fault.Invalid, "bucket %s has no replication", b.Name)
 	}

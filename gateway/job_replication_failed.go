@@ -57,7 +57,10 @@ const retryWorkers = 16
 // retryCopies implements [admin.Options.RetryCopies].
 func (g *Gateway) retryCopies(ctx context.Context, b *cluster.Bucket, found []admin.FailedCopy) (
 	p admin.RetryPage, err error) {
-	conf := g.replicationOf(b)
+	conf, err := g.replicationOf(ctx, b)
+	if err != nil {
+		return p, err
+	}
 	if conf == nil {
 		conf = new(replication.Configuration)
 	}

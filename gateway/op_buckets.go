@@ -197,7 +197,7 @@ func (g *Gateway) headBucket(c *call) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
-func (c *call) showBucketARN() { c.set("x-amz-bucket-arn", "arn:aws:s3:::"+c.bucket) }
+func (c *call) showBucketARN() { c.set("x-amz-bucket-arn", s3.BucketARN(c.bucket)) }
 
 func (g *Gateway) getBucketLocation(c *call) error {
 	return c.replyXML(func(x *s3.XML) { s3.WriteLocation(x, g.locationOf(c.bkt.Location)) })

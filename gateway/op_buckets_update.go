@@ -15,9 +15,6 @@ import (
 // changed the record at the same time.
 const updateTries = 16
 
-var errSettingsTooLarge = s3.ErrEntityTooLarge.With("All settings of a bucket together, such as its policy and " +
-	"its lifecycle rules, may take 60 KiB. This change would exceed that.")
-
 // bucketLocks serialises the changes of one bucket record in this gateway. Without it, many clients
 // that set an ACL at the same time would make each other start over until some fail. Buckets with
 // ids that are equal modulo 64 share a lock. A request has the lock during its calls to the name

@@ -5,6 +5,7 @@ import (
 
 	"ostor/gateway/internal/bucketconf"
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/overflow"
 )
 
 // configurations has the handlers for one kind of configuration of which a bucket can have several.
@@ -36,7 +37,7 @@ func (k configurations) put(g *Gateway, c *call) error {
 			return err
 		}
 	}
-	if err := g.updateBucket(c, func(b *cluster.Bucket) error { return k.kind.Put(b, id, text) }); err != nil {
+	if err := k.update(g, c, func(b *cluster.Bucket) error { return k.kind.Put(b, id, text) }); err != nil {
 		return err
 	}
 	return c.replyEmpty(http.StatusNoContent)
@@ -48,15 +49,34 @@ func (k configurations) delete(g *Gateway, c *call) error {
 	if err := bucketconf.CheckID(id); err != nil {
 		return err
 	}
-	if err := g.updateBucket(c, func(b *cluster.Bucket) error { return k.kind.Delete(b, id) }); err != nil {
+	if err := k.update(g, c, func(b *cluster.Bucket) error { return k.kind.Delete(b, id) }); err != nil {
 		return err
 	}
 	return c.replyEmpty(http.StatusNoContent)
 }
 
+// update changes the bucket. change sees all configurations of the kind.
+func (k configurations) update(g *Gateway, c *call, change func(b *cluster.Bucket) error) error {
+	if err := c.reserveSetting(c.bkt, k.kind.Attribute()); err != nil {
+		return err
+	}
+	return g.updateBucket(c, func(b *cluster.Bucket) error {
+		whole, err := overflow.Whole(c.r.Context(), g.topology, b, k.kind.Attribute())
+		if err != nil {
+			return err
+		}
+		b.Attrs = whole.Attrs
+		return change(b)
+	})
+}
+
 // get answers GetBucket...Configuration.
-func (k configurations) get(_ *Gateway, c *call) error {
-	write, err := k.kind.Get(c.bkt, c.query.get("id"))
+func (k configurations) get(g *Gateway, c *call) error {
+	b, err := k.read(g, c)
+	if err != nil {
+		return err
+	}
+	write, err := k.kind.Get(&b, c.query.get("id"))
 	if err != nil {
 		return err
 	}
@@ -64,10 +84,22 @@ func (k configurations) get(_ *Gateway, c *call) error {
 }
 
 // getAll answers ListBucket...Configurations.
-func (k configurations) getAll(_ *Gateway, c *call) error {
-	write, err := k.kind.List(c.bkt, c.query.get("continuation-token"))
+func (k configurations) getAll(g *Gateway, c *call) error {
+	b, err := k.read(g, c)
+	if err != nil {
+		return err
+	}
+	write, err := k.kind.List(&b, c.query.get("continuation-token"))
 	if err != nil {
 		return err
 	}
 	return c.replyXML(write)
+}
+
+// read returns the bucket with all configurations of the kind.
+func (k configurations) read(g *Gateway, c *call) (cluster.Bucket, error) {
+	if err := c.reserveSetting(c.bkt, k.kind.Attribute()); err != nil {
+		return cluster.Bucket{}, err
+	}
+	return overflow.Whole(c.r.Context(), g.topology, c.bkt, k.kind.Attribute())
 }

@@ -16,7 +16,7 @@ import (
 
 const (
 	maxDeleteKeys    = 1000
-	maxDeleteXML     = 3 << 20 // a thousand keys of 1024 bytes, with room for escapes
+	maxDeleteXML     = 8 << 20 // a thousand keys of 1024 bytes at 6 bytes for each escape, with versions and conditions
 	deleteConcurrent = 32      // parallel deletions of one request; they share fdatasyncs
 )
 

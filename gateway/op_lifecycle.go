@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -13,14 +14,12 @@ import (
 
 // Handlers here check, store and show lifecycle rules. Name servers apply them.
 
-const maxLifecycleXML = 1 << 20 // a thousand rules of 1 KB
-
 const minimumSizeHeader = "X-Amz-Transition-Default-Minimum-Object-Size"
 
 // putBucketLifecycle answers PutBucketLifecycleConfiguration.
 func (g *Gateway) putBucketLifecycle(c *call) error {
 	conf := lifecycle.Configuration{MinimumSize: c.header(minimumSizeHeader)}
-	if err := c.readDocument(maxLifecycleXML, &conf); err != nil {
+	if err := c.readDocument(maxRulesXML, &conf); err != nil {
 		return err
 	}
 	c.dialect().lifecycle(&conf)
@@ -37,7 +36,10 @@ func (g *Gateway) putBucketLifecycle(c *call) error {
 
 // getBucketLifecycle answers GetBucketLifecycleConfiguration.
 func (g *Gateway) getBucketLifecycle(c *call) error {
-	conf, err := g.lifecycleOf(c.bkt)
+	if err := c.reserveSetting(c.bkt, cluster.AttrLifecycle); err != nil {
+		return err
+	}
+	conf, err := g.lifecycleOf(c.r.Context(), c.bkt)
 	if err != nil {
 		return err
 	}
@@ -54,20 +56,18 @@ func (g *Gateway) deleteBucketLifecycle(c *call) error {
 }
 
 // lifecycleOf returns the lifecycle rules of a bucket, nil when there are none.
-func (g *Gateway) lifecycleOf(b *cluster.Bucket) (*lifecycle.Configuration, error) {
+func (g *Gateway) lifecycleOf(ctx context.Context, b *cluster.Bucket) (*lifecycle.Configuration, error) {
 	if attr(b.Attrs, cluster.AttrLifecycle) == nil {
 		return nil, nil
 	}
-	return decodeOnce(g, b, func(e *cachedBucket) *atomic.Pointer[lifecycle.Configuration] { return &e.lifecycle },
-		func(b *cluster.Bucket) (*lifecycle.Configuration, error) {
-			return lifecycle.Parse(attr(b.Attrs, cluster.AttrLifecycle))
-		})
+	return rulesOf(ctx, g, b, cluster.AttrLifecycle,
+		func(e *cachedBucket) *atomic.Pointer[lifecycle.Configuration] { return &e.lifecycle }, lifecycle.Parse)
 }
 
 // expirationHeader sets x-amz-expiration when a lifecycle rule will delete e, the current version
-// of a key. A request does not fail because the rules are damaged.
+// of a key. A request does not fail because the rules are damaged or cannot be read.
 func (c *call) expirationHeader(e *cluster.Entry) {
-	conf, err := c.g.lifecycleOf(c.bkt)
+	conf, err := c.g.lifecycleOf(c.r.Context(), c.bkt)
 	if conf == nil || err != nil {
 		return
 	}
@@ -83,7 +83,7 @@ func expiring(e *cluster.Entry) *lifecycle.Version {
 
 // abortHeaders says when a lifecycle rule will abort an upload.
 func (c *call) abortHeaders(u *cluster.Upload) {
-	conf, err := c.g.lifecycleOf(c.bkt)
+	conf, err := c.g.lifecycleOf(c.r.Context(), c.bkt)
 	if conf == nil || err != nil {
 		return
 	}

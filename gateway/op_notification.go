@@ -13,11 +13,14 @@ import (
 	"ostor/internal/fault"
 )
 
+// maxNotificationXML is enough for 100 rules with the longest prefixes and suffixes.
+const maxNotificationXML = 1 << 20
+
 // putBucketNotification answers PutBucketNotificationConfiguration. A document without rules
 // removes them.
 func (g *Gateway) putBucketNotification(c *call) error {
 	var doc bucketconf.Notification
-	if err := c.readDocument(maxSmallXML, &doc); err != nil {
+	if err := c.readDocument(maxNotificationXML, &doc); err != nil {
 		return err
 	}
 	conf, err := doc.Parse(g.acceptsRegion)

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -34,18 +35,31 @@ func (g *Gateway) getBucketPolicy(c *call) (err error) {
 	return err
 }
 
+// maxPolicyText bounds a bucket policy with the space that indents it.
+const maxPolicyText = 128 << 10
+
+// fitPolicy removes the space between the tokens of a policy that is too long with it. Amazon does
+// not count that space either. Any other policy is stored as it was sent.
+func fitPolicy(doc []byte) []byte {
+	var compact bytes.Buffer
+	if len(doc) <= policy.MaxBytes || json.Compact(&compact, doc) != nil {
+		return doc
+	}
+	return compact.Bytes()
+}
+
 // putBucketPolicy answers PutBucketPolicy. It refuses a document that is not understood completely,
 // and says where the problem is. x-amz-confirm-remove-self-bucket-access is ignored, because an
 // owner can always replace the policy.
 func (g *Gateway) putBucketPolicy(c *call) error {
-	doc, err := c.wholeBody(maxSmallXML)
+	doc, err := c.wholeBody(maxPolicyText)
 	if err != nil {
 		return err
 	}
 	if len(doc) == 0 {
 		return s3.ErrMalformedPolicy.With("Policies must be valid JSON and the first byte must be '{'")
 	}
-	doc = c.dialect().policy(parse.Text(doc), c.bucket)
+	doc = fitPolicy(c.dialect().policy(parse.Text(doc), c.bucket))
 	p, err := policy.ParseWithRoles(doc, c.bucket)
 	if err != nil {
 		e, ok := errors.AsType[*policy.Error](err)

@@ -19,7 +19,14 @@ import (
 // getBucketReplication answers GetBucketReplication. It shows other servers only on request (see
 // [replication.ServersHeader]), and never their keys.
 func (g *Gateway) getBucketReplication(c *call) error {
-	conf := cmp.Or(g.replicationOf(c.bkt), &replication.Configuration{})
+	if err := c.reserveSetting(c.bkt, cluster.AttrReplication); err != nil {
+		return err
+	}
+	stored, err := g.replicationOf(c.r.Context(), c.bkt)
+	if err != nil {
+		return err
+	}
+	conf := cmp.Or(stored, &replication.Configuration{})
 	if c.header(replication.ServersHeader) != "" {
 		servers := url.Values{}
 		for bucket, t := range conf.Targets {
@@ -29,17 +36,21 @@ func (g *Gateway) getBucketReplication(c *call) error {
 	} else if len(conf.Rules) == 0 {
 		return s3.ErrReplicationConfigurationNotFound
 	}
-	type document struct { // without the methods and the name of the type
-		Role  string
-		Rules []replication.Rule `xml:"Rule"`
-	}
-	text, err := xml.Marshal(document{conf.Role, conf.Rules})
-	if err != nil {
-		return err
+	rules := make([][]byte, len(conf.Rules))
+	for i := range conf.Rules {
+		rules[i], err = xml.Marshal(&conf.Rules[i])
+		if err != nil {
+			return err
+		}
 	}
 	return c.replyXML(func(x *s3.XML) {
 		x.Begin("ReplicationConfiguration")
-		x.Raw(string(text[len("<document>") : len(text)-len("</document>")]))
+		x.Text("Role", conf.Role)
+		for _, rule := range rules { // one by one, so that a long reply is sent in pieces
+			x.Open("Rule")
+			x.Raw(string(rule[len("<Rule>") : len(rule)-len("</Rule>")]))
+			x.Close("Rule")
+		}
 		x.Close("ReplicationConfiguration")
 	})
 }
@@ -54,7 +65,7 @@ func (g *Gateway) deleteBucketReplication(c *call) error {
 // another server stay there.
 func (g *Gateway) putBucketReplication(c *call) error {
 	var conf replication.Configuration
-	if err := c.readDocument(maxSmallXML, &conf); err != nil {
+	if err := c.readDocument(maxRulesXML, &conf); err != nil {
 		return err
 	}
 	if err := conf.Check(); err != nil {
@@ -75,10 +86,11 @@ func (g *Gateway) putBucketReplication(c *call) error {
 	if err != nil {
 		return err
 	}
-	var old replication.Configuration
-	if p := g.replicationOf(c.bkt); p != nil {
-		old = *p
+	old, err := g.replicationOf(c.r.Context(), c.bkt)
+	if err != nil {
+		return err
 	}
+	old = cmp.Or(old, &replication.Configuration{})
 	conf.Targets = map[string]replication.Target{}
 	conf.Owners = map[string]string{}
 	for i := range conf.Rules {
@@ -108,8 +120,8 @@ func (g *Gateway) putBucketReplication(c *call) error {
 	if err != nil {
 		return err
 	}
-	if len(value) > maxReplicationBytes {
-		return invalidRequest("The replication configuration is too large.")
+	if err := c.admitSetting(cluster.AttrReplication, value); err != nil {
+		return err
 	}
 	if err := g.jobs.replication.CheckOutside(c.r.Context(), &conf, retainsAll(c.bkt)); err != nil {
 		return err
@@ -126,9 +138,6 @@ func (g *Gateway) putBucketReplication(c *call) error {
 	}
 	return c.replyEmpty(http.StatusOK)
 }
-
-// maxReplicationBytes leaves room for the other settings in the record of a bucket.
-const maxReplicationBytes = 24 << 10
 
 var (
 	errReplicaSource = invalidRequest(

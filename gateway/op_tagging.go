@@ -181,6 +181,9 @@ func (g *Gateway) deleteBucketTagging(c *call) error {
 
 // setBucketAttr sets or removes one attribute of the bucket, and replies with status.
 func (g *Gateway) setBucketAttr(c *call, id uint16, value []byte, status int) error {
+	if err := c.admitSetting(id, value); err != nil {
+		return err
+	}
 	err := g.updateBucket(c, func(b *cluster.Bucket) error {
 		b.Attrs = cluster.SetAttribute(b.Attrs, id, value)
 		return nil

@@ -37,7 +37,10 @@ func (g *Gateway) putBucketVersioning(c *call) error {
 			return s3.ErrInvalidBucketState.With(
 				"An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.")
 		}
-		conf := g.replicationOf(b)
+		conf, err := g.replicationOf(c.r.Context(), b)
+		if err != nil {
+			return err
+		}
 		if state != cluster.VersioningEnabled && conf != nil && len(conf.Rules) > 0 {
 			return s3.ErrInvalidBucketState.With(
 				"A replication configuration is present on this bucket, so the versioning state cannot be changed.")

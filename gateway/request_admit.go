@@ -58,7 +58,10 @@ func (c *call) enterAsUser() error {
 	s := c.sender()
 	c.held.For(s.Number())
 	c.req = *c.r.WithContext(fair.WithUser(c.r.Context(), s.Number())) // for the name servers
-	return c.takeTurn(s, kind)
+	if err := c.takeTurn(s, kind); err != nil {
+		return err
+	}
+	return c.reserveRecord()
 }
 
 func (c *call) takeTurn(s fair.Sender, k fair.Kind) error {

@@ -436,7 +436,7 @@ type query []param
 
 type param struct{ name, value string }
 
-const maxParams = 128
+const maxParams = s3.MaxFields
 
 // parseQuery splits and unescapes a raw query. It refuses duplicate parameters and malformed
 // escapes. A semicolon separates nothing: it is the same as %3B.

@@ -16,6 +16,7 @@ import (
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/cluster/overflow"
 )
 
 // BucketAccess has the settings that say who reaches the objects of a bucket, and where they or
@@ -106,6 +107,10 @@ func (m *Manager) registerBucketAccess(api huma.API) {
 
 func (m *Manager) bucketAccess(ctx context.Context, name string) (a BucketAccess, err error) {
 	b, err := m.readBucket(ctx, name)
+	if err != nil {
+		return a, err
+	}
+	b, err = overflow.Whole(ctx, m.Topology, &b, cluster.AttrLifecycle, cluster.AttrReplication, cluster.AttrInventory)
 	if err != nil {
 		return a, err
 	}

@@ -13,6 +13,8 @@ import (
 	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/overflow"
+	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
 
@@ -160,7 +162,19 @@ func (r *Runner) bucket(ctx context.Context, b *cluster.Bucket, s *state, day ti
 	if cluster.GetAttribute(b.Attrs, cluster.AttrInventory) == nil {
 		return nil
 	}
-	all, err := r.o.Configurations(b)
+	whole, err := overflow.Whole(ctx, r.o.Topology, b, cluster.AttrInventory)
+	switch kind := fault.KindOf(err); {
+	case kind == fault.NoBucket:
+		return nil
+	case kind == fault.Corrupt: // the other buckets must still get their inventories
+		r.o.Logger.Warn("cannot read the inventories of a bucket", slog.String(logkey.Bucket, b.Name),
+			slog.Any(logkey.Error, err))
+		r.missed.Store(&miss{s.Day, fmt.Errorf("inventories of bucket %s: %w", b.Name, err)})
+		return nil
+	case err != nil:
+		return fmt.Errorf("%w: %w", errPass, err)
+	}
+	all, err := r.o.Configurations(&whole)
 	for _, c := range all {
 		if err == nil && c.due(day) {
 			err = r.inventory(ctx, b, c, s)

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -104,6 +105,9 @@ const (
 	arnPrefix = "arn:aws:s3:::"
 	maxRules  = 1000
 	maxID     = 255
+	// maxDestinations keeps the ids of all copies of a version within its entry. Amazon allows as
+	// many destinations as it has regions.
+	maxDestinations = 200
 	// slaMinutes is the only value that Amazon accepts for ReplicationTime and Metrics.
 	slaMinutes = 15
 )
@@ -138,6 +142,7 @@ func (c *Configuration) Check() error {
 		return s3.MalformedXML("The configuration needs a Role that is not empty, and 1 to 1000 rules.")
 	}
 	ids, priorities, old := map[string]bool{}, map[int]bool{}, 0
+	destinations := map[string]bool{}
 	for i := range c.Rules {
 		r := &c.Rules[i]
 		if r.ID == "" {
@@ -150,6 +155,11 @@ func (c *Configuration) Check() error {
 			return invalidArgument("Rule ID must be unique. Found same ID for more than one rule")
 		}
 		ids[r.ID] = true
+		destinations[r.To.Bucket] = true
+		if len(destinations) > maxDestinations {
+			return invalidRequest("Number of distinct destination bucket ARNs cannot exceed " +
+				strconv.Itoa(maxDestinations))
+		}
 		if r.Filter == nil {
 			old++
 			if r.To.Bucket != c.Rules[0].To.Bucket {

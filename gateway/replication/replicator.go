@@ -27,7 +27,7 @@ import (
 	"ostor/internal/s3client"
 )
 
-// Options of New. All are required, except Versions.
+// Options of New. All are required, except Versions and Configuration.
 type Options struct {
 	// Local carries out requests in this cluster for the owner of a bucket.
 	Local func(ctx context.Context, owner cluster.UserID) (http.RoundTripper, error)
@@ -39,6 +39,9 @@ type Options struct {
 	SetReplica func(ctx context.Context, c *cluster.Change, value []byte) error
 	// Versions lists the versions of a key, the newest first. Changes with Note.Retry need it.
 	Versions func(ctx context.Context, bucket cluster.BucketID, key string) iter.Seq2[*cluster.Entry, error]
+	// Configuration returns the configuration of a bucket, or nil if it has none. Nobody modifies
+	// the result. Without this option, the configuration must be in the record of the bucket.
+	Configuration func(ctx context.Context, b *cluster.Bucket) (*Configuration, error)
 	// Wants returns whether a bucket has a rule for an event, and Tell makes events of a change.
 	Wants func(b *cluster.Bucket, event, key string) bool
 	Tell  func(ctx context.Context, c *cluster.Change, events []changes.Note) error
@@ -167,14 +170,12 @@ type delivery struct {
 
 // Deliver implements changes.Deliverer.
 func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []cluster.Change) ([][]byte, error) {
-	d := &delivery{r: r, bucket: b, conf: new(Configuration), list: make([]change, len(all)),
-		sent: map[string]cluster.VersionID{}, waits: map[string]bool{}, newest: map[string]int{}}
-	var err error
-	if v := cluster.GetAttribute(b.Attrs, cluster.AttrReplication); v != nil {
-		if d.conf, err = Decode(v); err != nil {
-			return nil, err
-		}
+	conf, err := r.configurationOf(ctx, b)
+	if err != nil {
+		return nil, err
 	}
+	d := &delivery{r: r, bucket: b, conf: cmp.Or(conf, new(Configuration)), list: make([]change, len(all)),
+		sent: map[string]cluster.VersionID{}, waits: map[string]bool{}, newest: map[string]int{}}
 	for i := range all {
 		c := &d.list[i]
 		c.Change = &all[i]
@@ -201,6 +202,18 @@ func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []clust
 		}
 	}
 	return notes, nil
+}
+
+// configurationOf returns nil for a bucket without a configuration.
+func (r *Replicator) configurationOf(ctx context.Context, b *cluster.Bucket) (*Configuration, error) {
+	value := cluster.GetAttribute(b.Attrs, cluster.AttrReplication)
+	switch {
+	case value == nil:
+		return nil, nil
+	case r.o.Configuration != nil:
+		return r.o.Configuration(ctx, b)
+	}
+	return Decode(value)
 }
 
 // advance takes change i as far as it gets now.

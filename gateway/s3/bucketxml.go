@@ -9,6 +9,9 @@ type ListedBucket struct {
 	Region  string // "" = left out
 }
 
+// BucketARN returns the ARN of a bucket.
+func BucketARN(name string) string { return "arn:aws:s3:::" + name }
+
 // ListBucketsResult is the reply of ListBuckets.
 type ListBucketsResult struct {
 	Owner     Owner
@@ -28,6 +31,7 @@ func (r *ListBucketsResult) Write(x *XML) {
 		x.Text("Name", b.Name)
 		x.Time("CreationDate", b.Created)
 		x.Optional("BucketRegion", b.Region)
+		x.Text("BucketArn", BucketARN(b.Name))
 		x.Close("Bucket")
 	}
 	x.Close("Buckets")

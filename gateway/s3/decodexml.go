@@ -17,6 +17,12 @@ const (
 	maxXMLToken    = 64 << 10 // bytes of a tag or text; enough for a key with all characters escaped
 )
 
+// Limits of the documents for which Amazon allows more.
+const (
+	maxRulesItems   = 100_010 // 1,000 lifecycle rules with 10 tags and all transitions have 92,001
+	maxCORSChildren = 2200    // the shortest headers of a CORS rule that has 64 KiB
+)
+
 // manyChildren is a document whose root has more than maxXMLChildren.
 type manyChildren interface{ maxChildren() int }
 
@@ -36,7 +42,8 @@ type Document interface {
 //   - document types, processing instructions, and entities other than the five of XML
 //   - encodings other than Unicode encodings, and declared ones with one byte for each character
 //   - more than 16 levels, 50,010 elements, 1,100 children of an element, or 64 KiB in one tag or
-//     text
+//     text. Lifecycle and replication rules may have 100,010 elements, and a CORS rule may have
+//     2,200 children
 //   - anything but space and comments around the root element
 //   - if v is a [Document]: unknown, repeated and missing elements, attributes, text between
 //     elements, and values of the wrong type, unless the schema knows that they do no harm.
@@ -53,7 +60,7 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 		}
 		return malformedAt(1, "%s", err)
 	}
-	guard := &xmlGuard{src: tokenLimit{r: text}, rootChildren: maxXMLChildren}
+	guard := &xmlGuard{src: tokenLimit{r: text}, rootChildren: maxXMLChildren, mostItems: maxXMLItems}
 	guard.in = xml.NewDecoder(&guard.src)
 	if m, ok := v.(manyChildren); ok {
 		guard.rootChildren = m.maxChildren()
@@ -62,6 +69,7 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 		if guard.root = schemas[d.XMLRoot()]; guard.root == nil {
 			return ErrNotImplemented.With("The document " + d.XMLRoot() + " is not supported.")
 		}
+		guard.mostItems = max(guard.mostItems, guard.root.mostItems)
 	}
 	err = xml.NewTokenDecoder(guard).Decode(v)
 	for err == nil { // the rest, after the root element
@@ -97,6 +105,7 @@ type xmlGuard struct {
 	src          tokenLimit
 	root         *element // nil: all elements are accepted
 	rootChildren int      // that the root may have
+	mostItems    int
 
 	open  [maxXMLDepth + 1]openElement // by depth; the first one is the document
 	depth int
@@ -156,6 +165,9 @@ func (g *xmlGuard) start(t xml.StartElement, line int) error {
 	parent, most := &g.open[g.depth], maxXMLChildren
 	if g.depth == 1 {
 		most = g.rootChildren
+	}
+	if parent.schema != nil {
+		most = max(most, parent.schema.mostChildren)
 	}
 	switch parent.children++; {
 	case g.depth == 0 && parent.children > 1:
@@ -270,8 +282,9 @@ func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
 }
 
 func (g *xmlGuard) count(items, line int) error {
-	if g.items += items; g.items > maxXMLItems {
-		return malformedAt(line, "the document has more than %d elements, attributes and comments", maxXMLItems)
+	g.items += items
+	if g.items > g.mostItems {
+		return malformedAt(line, "the document has more than %d elements, attributes and comments", g.mostItems)
 	}
 	return nil
 }

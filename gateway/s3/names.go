@@ -10,6 +10,9 @@ import (
 const (
 	MaxKeyBytes      = 1024    // of UTF-8
 	MaxMetadataBytes = 2 << 10 // of user metadata: values, and names without x-amz-meta-
+	// MaxFields bounds the signed headers of a request, and its query parameters. Amazon allows
+	// 8 KB of headers, which is not enough for more.
+	MaxFields = 512
 )
 
 // CheckBucketName returns ErrInvalidBucketName when a new bucket must not have the name s. A name

@@ -23,6 +23,9 @@ type element struct {
 	refusal  *Error    // of a refused element; its message is the reason
 	ifEmpty  *Error    // of a group without children; nil: that is no error in itself
 
+	mostChildren int // of a group; 0 = maxXMLChildren
+	mostItems    int // in the document of a root; 0 = maxXMLItems
+
 	aliases    []string // other names of a root
 	exact      bool     // a root that has no other name, not even an unknown one
 	attributes bool     // it may have attributes
@@ -79,6 +82,9 @@ func (e element) withAttributes() element { e.attributes = true; return e }
 func (e element) exactly() element    { e.exact = true; return e }
 func (e element) withOthers() element { e.lenient = true; return e }
 func (e element) orEmpty() element    { e.emptyIsOK = true; return e }
+
+func (e element) withChildren(most int) element { e.mostChildren = most; return e }
+func (e element) withItems(most int) element    { e.mostItems = most; return e }
 
 func (e element) notEmpty(err *Error) element { e.ifEmpty = err; return e }
 

@@ -28,7 +28,7 @@ var schemas = byName(
 	group("CORSConfiguration",
 		group("CORSRule", textOf("ID"), textOf("AllowedOrigin").must().many(), textOf("AllowedMethod").must().many(),
 			textOf("AllowedHeader").many(), textOf("ExposeHeader").many(), int64Of("MaxAgeSeconds").orEmpty(),
-		).must().many()),
+		).withChildren(maxCORSChildren).must().many()),
 
 	group("VersioningConfiguration", enumOf("Status", "Enabled", "Suspended", ""),
 		enumOf("MfaDelete", "Enabled", "Disabled", ""),
@@ -149,7 +149,7 @@ func lifecycleSchema() element {
 		refusedOf("Compression", compression), refusedOf("NoncurrentVersionCompression", compression))
 	return group("LifecycleConfiguration", rule.must().many(),
 		textOf("ExpiryUpdatedAt"), // MinIO notes when the rules were changed
-	).alias("BucketLifecycleConfiguration")
+	).alias("BucketLifecycleConfiguration").withItems(maxRulesItems)
 }
 
 func replicationSchema() element {
@@ -168,7 +168,8 @@ func replicationSchema() element {
 			group("EncryptionConfiguration", textOf("ReplicaKmsKeyID")),
 			group("ReplicationTime", statusElement, group("Time", minutes)),
 			group("Metrics", statusElement, group("EventThreshold", minutes))).must())
-	return group("ReplicationConfiguration", textOf("Role").must(), rule.oneOf("Prefix", "Filter").must().many())
+	return group("ReplicationConfiguration", textOf("Role").must(), rule.oneOf("Prefix", "Filter").must().many()).
+		withItems(maxRulesItems)
 }
 
 func notificationSchema() element {

@@ -31,7 +31,7 @@ import (
 const Skew = 15 * time.Minute
 
 // maxParams is the largest number of query parameters.
-const maxParams = 128
+const maxParams = s3.MaxFields
 
 // InHeader reports whether a request has a version 2 signature in its header. The signature may be
 // malformed.

@@ -296,7 +296,7 @@ func TestAttacks(t *testing.T) {
 		{"no date", func(r *http.Request) { r.Header.Del("Date") }, s3.ErrAccessDenied},
 		{"date before 1970", set("Date", "Wed, 31 Dec 1969 23:59:59 GMT"), s3.ErrAccessDenied},
 		{"128 parameters", func(r *http.Request) { r.URL.RawQuery = parameters(128) }, nil},
-		{"129 parameters", func(r *http.Request) { r.URL.RawQuery = parameters(129) }, s3.ErrInvalidURI},
+		{"513 parameters", func(r *http.Request) { r.URL.RawQuery = parameters(513) }, s3.ErrInvalidURI},
 		{"malformed escape in a name", func(r *http.Request) { r.URL.RawQuery = "%zz=a" }, s3.ErrInvalidURI},
 		{"headers in the query do not count", func(r *http.Request) {
 			r.URL.RawQuery = "X-Amz-Content-Sha256=garbage&x-amz-acl=public-read"

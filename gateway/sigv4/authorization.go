@@ -181,8 +181,8 @@ func (a *authorization) parseFields(credential, signed, signature string, fail f
 }
 
 const (
-	maxCredential = 256 // bytes; this also bounds an entry of the cache of signing keys
-	maxSigned     = 128 // headers
+	maxCredential = 256          // bytes; this also bounds an entry of the cache of signing keys
+	maxSigned     = s3.MaxFields // headers
 )
 
 // setSigned reads the list of signed headers. It should be sorted and in lower case. Another list

@@ -46,7 +46,7 @@ func mayRepeat(u *url.URL, name string) bool {
 func isMinIOAdmin(u *url.URL) bool { return strings.HasPrefix(u.Path, "/minio/admin/") }
 
 // maxParams is the largest number of query parameters.
-const maxParams = 128
+const maxParams = s3.MaxFields
 
 var scratches = sync.Pool{New: func() any {
 	return &scratch{b: make([]byte, 0, 2048), name: make([]byte, 0, 64), text: make([]byte, 0, 512)}

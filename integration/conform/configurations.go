@@ -161,23 +161,21 @@ func inventorySteps() []step {
 	}
 }
 
-// manyConfigurations fills a bucket with a hundred short configurations, and another one with long
-// ones of 8 KiB.
+// manyConfigurations gives a bucket more configurations than fit on a page, or into its record.
+// s3.TestLargestRequests goes up to their limit.
 func manyConfigurations() []step {
 	set := func(bucket string, id int, prefix string) step {
 		doc := fmt.Sprintf("<MetricsConfiguration><Id>%d</Id><Filter><Prefix>%s</Prefix></Filter>"+
 			"</MetricsConfiguration>", id, prefix)
 		return put(fmt.Sprintf("/%s?metrics&id=%d", bucket, id), doc).gives(204)
 	}
-	steps := []step{put("/{c}", "")}
-	for i := range 100 {
-		steps = append(steps, set("{b}", i, "a"))
+	var steps []step
+	for i := range 101 {
+		steps = append(steps, set("{b}", 100+i, strings.Repeat("a", 1024)))
 	}
-	for i := range 7 {
-		steps = append(steps, set("{c}", i, strings.Repeat("a", 1024)))
-	}
-	return append(steps, set("{b}", 100, "a").fails(400, "TooManyConfigurations"), set("{b}", 99, "b"),
-		set("{c}", 7, strings.Repeat("a", 1024)).fails(400, "TooManyConfigurations"), set("{c}", 7, "a"))
+	return append(steps, set("{b}", 200, "b"), get("/{b}?metrics&id=200").shows("<Prefix>b</Prefix>"),
+		get("/{b}?metrics").shows("<IsTruncated>true</IsTruncated>", "<NextContinuationToken>", "<Id>199</Id>").
+			hides("<Id>200</Id>"))
 }
 
 func analyticsSteps() []step {

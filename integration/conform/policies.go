@@ -45,7 +45,8 @@ func policyCases() section {
 		allow("s3:GetObject", "{b}/*", `"StringIs":{"aws:userid":"x"}`),
 		allow("s3:GetObject", "{b}/*", `"StringEquals":{"s3:VersionStatus":"x"}`),
 		allow("s3:GetObject", "{b}/*", `"IpAddress":{"aws:SourceIp":"300.1.1.1"}`),
-		both("Allow", "s3:ListBucket") + "x", strings.Repeat(" ", 20<<10) + both("Allow", "s3:ListBucket"),
+		both("Allow", "s3:ListBucket") + "x",
+		`{"Id":"` + strings.Repeat("a", 20<<10) + `",` + both("Allow", "s3:ListBucket")[1:],
 		strings.Repeat("[", 10000), strings.Repeat(`{"a":`, 10000)}
 	var refused []step
 	for _, doc := range bad {

@@ -5,7 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/nameserver"
+	"ostor/gateway"
+	"ostor/internal/cluster/overflow"
 )
 
 // TestSettingsTooLarge: the error names the limit of a bucket's settings, not the size of objects.
@@ -13,13 +14,34 @@ func TestSettingsTooLarge(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
-	rule := "<Rule><Filter><Prefix>logs/</Prefix></Filter><Status>Enabled</Status>" +
-		"<Expiration><Days>9</Days></Expiration></Rule>"
-	rules := "<LifecycleConfiguration>" + strings.Repeat(rule, 1000) + "</LifecycleConfiguration>"
-	got := s.want(400, "EntityTooLarge",
-		ask{method: "PUT", target: "/box?lifecycle", body: rules, header: []string{md5Header(rules)}})
-	if limit := fmt.Sprintf("may take %d KiB", nameserver.MaxEntryBytes>>10); !strings.Contains(got.body, limit) {
+	rules := element("NotificationConfiguration", times(100, func(i int) string {
+		escapes := filled(i, ">", 1024) // each takes 6 bytes as it is stored
+		return "<QueueConfiguration><Queue>arn:aws:sqs:::q</Queue><Event>s3:ObjectCreated:*</Event><Filter><S3Key>" +
+			"<FilterRule><Name>prefix</Name><Value>" + escapes + "</Value></FilterRule>" +
+			"<FilterRule><Name>suffix</Name><Value>" + escapes + "</Value></FilterRule></S3Key></Filter>" +
+			"</QueueConfiguration>"
+	}))
+	got := s.want(400, "EntityTooLarge", ask{method: "PUT", target: "/box?notification", body: rules,
+		header: []string{"X-Amz-Skip-Destination-Validation: true"}})
+	if limit := fmt.Sprintf("may take %d MiB", overflow.MaxShownBytes>>20); !strings.Contains(got.body, limit) {
 		t.Errorf("got %s, want a message with %q", got.body, limit)
 	}
-	s.want(404, "NoSuchLifecycleConfiguration", ask{method: "GET", target: "/box?lifecycle"})
+	if n := s.count("/box?notification", "<Queue>"); n != 0 {
+		t.Errorf("the bucket has %d rules", n)
+	}
+}
+
+// TestLargeRecordCountsAsMemory gives a gateway too little memory for requests that each keep large
+// settings alive. Requests for other buckets still work.
+func TestLargeRecordCountsAsMemory(t *testing.T) {
+	t.Parallel()
+	s := newLargeSite(t)
+	for _, l := range settingLimits() {
+		if l.name == "notifications" || l.name == "routing rules" {
+			l.reach(s)
+		}
+	}
+	small := s.with(gateway.Options{Limits: gateway.Limits{Memory: 512 << 10}})
+	small.want(503, "SlowDown", ask{method: "GET", target: "/big/key"})
+	small.want(404, "NoSuchKey", ask{method: "GET", target: "/copies/key"})
 }

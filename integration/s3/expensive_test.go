@@ -115,7 +115,7 @@ func (s *site) expensiveDocuments() []expensive {
 		send("CompleteMultipartUpload: empty parts", "POST", unknown,
 			full("CompleteMultipartUpload", "<Part/>", 4_100_000), malformed),
 		send("PutBucketLifecycleConfiguration: 1,000 rules with 10 tags", "PUT", "/ruled?lifecycle",
-			full("LifecycleConfiguration", rule, 999*len(rule))+" ", "EntityTooLarge"),
+			full("LifecycleConfiguration", rule, 1000*len(rule))+"<End/>", malformed),
 		send("PutBucketLifecycleConfiguration: 160,000 tags", "PUT", "/ruled?lifecycle",
 			full("LifecycleConfiguration", manyTags, 1_000_000), malformed),
 		send("PutBucketCors: empty rules", "PUT", "/ruled?cors", full("CORSConfiguration", "<CORSRule/>", 65_000),

@@ -91,7 +91,8 @@ func TestDocumentBombs(t *testing.T) {
 	good := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::ruled/x"}]}`
 	for name, body := range map[string]string{
-		"20 KB":            good[:1] + strings.Repeat(" ", 20<<10) + good[1:],
+		"20 KB":            `{"Id":"` + strings.Repeat("a", 20<<10) + `",` + good[1:],
+		"128 KB of space":  good[:1] + strings.Repeat(" ", 128<<10) + good[1:],
 		"depth":            `{"Statement":` + strings.Repeat("[", 10_000),
 		"depth of objects": strings.Repeat(`{"Statement":`, 1000) + "1" + strings.Repeat("}", 1000),
 		"text behind":      good + "x", "second": good + good, "NUL": good + "\x00", "XML": "<Policy/>",

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/csv"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/url"
 	"slices"
@@ -143,6 +144,9 @@ func TestInventory(t *testing.T) {
 	configure("all", "lists", types.InventoryIncludedObjectVersionsAll, "", all...)
 	configure("current", "lists", types.InventoryIncludedObjectVersionsCurrent, "dir/")
 	configure("refused", "closed", types.InventoryIncludedObjectVersionsCurrent, "")
+	for i := range 60 { // with these, the configurations do not fit into the record of the bucket
+		configure(fmt.Sprint("unused", i), "closed", types.InventoryIncludedObjectVersionsCurrent, filled(i, "p", 1024))
+	}
 
 	// Such a day has just begun. The next one could overwrite a manifest while it is read,
 	// because folders are named by the minute.

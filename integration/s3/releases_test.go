@@ -70,6 +70,11 @@ var changedReplies = []changedReply{
 	{"0.2.0 0.3.0 0.4.0", `^tagging/header: .*"x-amz-tagging: =1"\]: got 400 InvalidArgument`,
 		"Amazon's code for a header that is no list of tags"},
 	{"0.3.0 0.4.0", `^unsupported/sub-resources: GET \S+\?annotation .*got 200`, "an object lists no annotations"},
+	{"0.2.0 0.3.0 0.4.0 0.5.0", `^configurations/limits: .*got 204 , want 400 TooManyConfigurations`,
+		"a bucket takes 1,000 configurations of a kind, as at Amazon"},
+	{"0.1.0 0.2.0 0.3.0 0.4.0 0.5.0",
+		`^policy/bad_documents: (PUT .*got 204 , want 400 MalformedPolicy|GET .*got 200 , want 404)`,
+		"one of its bad documents has 20 KB of spaces, which Amazon does not count"},
 }
 
 // TestConformanceOfReleases runs the conformance table of each release on today's gateway. A case

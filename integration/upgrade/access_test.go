@@ -168,3 +168,29 @@ func configurations(c client) func() {
 		c.delete("?analytics&id=a")
 	}
 }
+
+// largeSettings stores rules and a website that do not fit into the record of their bucket.
+func largeSettings(c client) func() {
+	c.create()
+	rules := func(id string) string {
+		var all strings.Builder
+		for i := range 1000 {
+			fmt.Fprintf(&all, "<Rule><ID>%s%d</ID><Filter><Prefix>%[2]d/</Prefix></Filter><Status>Enabled</Status>"+
+				"<Expiration><Days>9999</Days></Expiration></Rule>", id, i)
+		}
+		return "<LifecycleConfiguration>" + all.String() + "</LifecycleConfiguration>"
+	}
+	long := strings.Repeat("a", 1000)
+	c.put("?lifecycle", rules("old"))
+	c.put("?website", "<WebsiteConfiguration><IndexDocument><Suffix>i</Suffix></IndexDocument><RoutingRules>"+
+		strings.Repeat("<RoutingRule><Condition><KeyPrefixEquals>"+long+"</KeyPrefixEquals></Condition><Redirect>"+
+			"<ReplaceKeyWith>"+long+"</ReplaceKeyWith></Redirect></RoutingRule>", 50)+
+		"</RoutingRules></WebsiteConfiguration>")
+	c.askAll("?lifecycle")
+	c.askAll("?website")
+	return func() {
+		c.put("?lifecycle", rules("new"))
+		c.await(200, "GET ?lifecycle", "<ID>new999</ID>")
+		c.delete("?website")
+	}
+}

@@ -73,6 +73,8 @@ var serveFeatures = []feature{
 	{name: "session-tags", since: "0.4.0", fill: sessionTags},
 	{name: "ended-sessions", since: "0.4.0", fill: endedSessions},
 	{name: "mc-events", since: "0.4.0", fill: minioEvents},
+
+	{name: "large-settings", since: "0.6.0", fill: largeSettings},
 }
 
 // clusterFeatures need the configuration service, or reach each kind of service.

@@ -1,6 +1,8 @@
 package bucketconf
 
 import (
+	"encoding/base64"
+	"encoding/binary"
 	"encoding/xml"
 	"net/http"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"ostor/gateway/inventory"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/overflow"
 	"ostor/internal/fault"
 )
 
@@ -42,13 +45,15 @@ var (
 		func() Document { return new(InventoryConfiguration) }}
 )
 
-// Limits of one kind. Amazon allows 1000 configurations. Here they are in the record of the bucket,
-// which has 60 KiB for everything. A hundred is also what Amazon lists at a time, so a list never
-// needs a second page.
+// Limits of one kind, as at Amazon.
 const (
-	maxConfigurations      = 100
-	maxConfigurationsBytes = 8 << 10
+	maxConfigurations  = 1000
+	pageConfigurations = 100
 )
+
+// Attribute returns the id of the attribute that has the configurations. The other methods need a
+// bucket with the whole value of that attribute: see package overflow.
+func (k *Kind) Attribute() uint16 { return k.attr }
 
 // CheckID checks the id in the URL of a change.
 func CheckID(id string) error {
@@ -108,20 +113,30 @@ func (k *Kind) Get(b *cluster.Bucket, id string) (func(*s3.XML), error) {
 	}, nil
 }
 
-// List returns a function that writes the reply of ListBucket...Configurations. A list has one
-// page, so no continuation token is valid.
+// List returns a function that writes a page of ListBucket...Configurations.
 func (k *Kind) List(b *cluster.Bucket, token string) (func(*s3.XML), error) {
-	if token != "" {
-		return nil, invalidConfiguration("MalformedContinuationToken",
-			"The continuation-token you provided is invalid.")
-	}
 	list, err := k.texts(b)
 	if err != nil {
 		return nil, err
 	}
+	if token != "" {
+		last, err := base64.RawURLEncoding.DecodeString(token)
+		if err != nil || !strings.HasPrefix(string(last), "<Id>") || !strings.HasSuffix(string(last), "</Id>") {
+			return nil, invalidConfiguration("MalformedContinuationToken",
+				"The continuation-token you provided is invalid.")
+		}
+		list = slices.DeleteFunc(list, func(text string) bool { return idElement(text) <= string(last) })
+	}
+	next := ""
+	if len(list) > pageConfigurations {
+		list = list[:pageConfigurations]
+		next = base64.RawURLEncoding.EncodeToString([]byte(idElement(list[len(list)-1])))
+	}
 	return func(x *s3.XML) {
 		x.Begin(k.list)
-		x.Bool("IsTruncated", false)
+		x.Bool("IsTruncated", next != "")
+		x.Optional("ContinuationToken", token)
+		x.Optional("NextContinuationToken", next)
 		for _, text := range list {
 			x.Open(k.element)
 			x.Raw(text)
@@ -129,6 +144,12 @@ func (k *Kind) List(b *cluster.Bucket, token string) (func(*s3.XML), error) {
 		}
 		x.Close(k.list)
 	}, nil
+}
+
+// idElement returns the element with which a configuration begins. A list is sorted by it.
+func idElement(text string) string {
+	start, _, _ := strings.Cut(text, "</Id>")
+	return start + "</Id>"
 }
 
 // Inventories returns the inventory configurations of a bucket.
@@ -165,9 +186,13 @@ func (k *Kind) find(b *cluster.Bucket, id string) (list []string, i int, err err
 func (k *Kind) store(b *cluster.Bucket, list []string) error {
 	slices.Sort(list)
 	value := encodeConfigurations(list)
-	if len(list) > maxConfigurations || len(value) > maxConfigurationsBytes {
-		return invalidConfiguration("TooManyConfigurations", "A bucket can have "+strconv.Itoa(maxConfigurations)+
-			" configurations of this kind, with "+strconv.Itoa(maxConfigurationsBytes)+" bytes together.")
+	switch {
+	case len(list) > maxConfigurations:
+		return invalidConfiguration("TooManyConfigurations", "You are attempting to create a new configuration but "+
+			"have already reached the "+strconv.Itoa(maxConfigurations)+"-configuration limit.")
+	case len(value) > overflow.MaxDeferredBytes:
+		return invalidConfiguration("TooManyConfigurations", "The configurations of this kind can have "+
+			strconv.Itoa(overflow.MaxDeferredBytes>>20)+" MiB together in a bucket.")
 	}
 	b.Attrs = cluster.SetAttribute(b.Attrs, k.attr, value)
 	return nil
@@ -194,7 +219,11 @@ func encodeConfigurations(texts []string) []byte {
 	if len(texts) == 0 {
 		return nil
 	}
-	b := []byte{formatConfigurations}
+	size := 1
+	for _, text := range texts {
+		size += binary.MaxVarintLen32 + len(text)
+	}
+	b := append(make([]byte, 0, size), formatConfigurations)
 	for _, text := range texts {
 		b = appendString(b, text)
 	}

@@ -66,10 +66,13 @@ func (d *Notification) Parse(acceptsRegion func(string) bool) (*notify.Configura
 		return nil, invalidArgument("A bucket can have " + strconv.Itoa(maxNotificationRules) +
 			" event notification configurations.")
 	}
-	for i := range conf.Rules {
-		r := &conf.Rules[i]
-		for k := range conf.Rules[:i] {
-			o := &conf.Rules[k]
+	// Each event is compared with the events of all other rules, so its repetitions are left out.
+	rules := slices.Clone(conf.Rules)
+	for i := range rules {
+		r := &rules[i]
+		r.Events = slices.Compact(slices.Sorted(slices.Values(r.Events)))
+		for k := range rules[:i] {
+			o := &rules[k]
 			if o.ID == r.ID {
 				return nil, s3.BadArgument("Id", r.ID, "Same ID used for multiple configurations. IDs must be unique.")
 			}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"ostor/internal/cluster"
+	"ostor/internal/cluster/overflow"
 )
 
 // bucketParts names the attributes of a bucket.
@@ -40,7 +41,7 @@ func OfBucket(b *cluster.Bucket) Print {
 	p.Add(Spot{Thing: t, Part: "versioning"}, int(b.Versioning))
 	for _, a := range b.Attrs {
 		part, named := bucketParts[a.ID]
-		var value any = a.Value
+		var value any = overflow.Shown(a) // the same before and after it is stored
 		switch {
 		case a.ID == cluster.AttrOwners, a.ID == cluster.AttrPrincipals: // they follow the owner and the policy
 			continue

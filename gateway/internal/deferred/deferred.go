@@ -1,0 +1,180 @@
+// Package deferred keeps the decoded rules that are too large for the record of their bucket
+// (package overflow).
+//
+// The rules of one bucket can take megabytes, so they have a cache of their own, and never push the
+// records of other buckets out of memory. Three rules keep one account from hurting the others:
+//
+//  1. When the cache is full, the account that has the most in it gives way.
+//  2. An account reads one value at a time. So requests that miss the same value share one read.
+//  3. Only a few values are read at a time, which bounds the memory that reads need.
+//
+// A request should use a value and drop it, so that a slow client keeps none alive.
+//
+// The package runs no goroutines. A read takes the turn of its account first, and then one of
+// Cache.reads. Cache.mu comes last, and is not held during a read.
+package deferred
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/overflow"
+	"ostor/internal/fault"
+)
+
+const (
+	maxReads = 2
+	// readTimeout includes the wait for a turn.
+	readTimeout = 10 * time.Second
+)
+
+// Cache keeps decoded values. It is safe for concurrent use.
+type Cache struct {
+	topology cluster.Topology
+	limit    int
+
+	turns [64]chan struct{} // accounts with ids that are equal modulo 64 share a turn
+	reads chan struct{}
+	uses  atomic.Int64 // orders the uses of entries
+
+	mu      sync.RWMutex
+	entries map[key]*entry
+	bytes   int
+}
+
+// key names a value. The buckets of an account share the rules that they have in common.
+type key struct {
+	owner cluster.UserID
+	id    uint16
+	ref   overflow.Ref
+}
+
+type entry struct {
+	decoded any // not modified
+	used    atomic.Int64
+}
+
+// New returns a cache that keeps about limit bytes, and at least one value.
+func New(t cluster.Topology, limit int) *Cache {
+	c := &Cache{topology: t, limit: limit, reads: make(chan struct{}, maxReads), entries: map[key]*entry{}}
+	for i := range c.turns {
+		c.turns[i] = make(chan struct{}, 1)
+	}
+	return c
+}
+
+// Get returns the decoded value of an attribute, which the caller must not modify. If the value was
+// replaced since b was read, it may return the newer one, or nil if there is none. All callers
+// must pass the same decode for an id. Get does not wait for a name server that is down.
+func Get[T any](ctx context.Context, c *Cache, b *cluster.Bucket, id uint16,
+	decode func([]byte) (*T, error)) (*T, error) {
+	if ref, ok := overflow.RefOf(b, id); ok {
+		if found, ok := c.find(key{b.Owner, id, ref}).(*T); ok {
+			return found, nil
+		}
+	}
+	server, err := c.topology.NameServerOfBucket(b.Name)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(hold.Without(ctx), readTimeout)
+	defer cancel()
+	turn := c.turns[uint64(b.Owner)%uint64(len(c.turns))]
+	if err := enter(ctx, turn); err != nil {
+		return nil, err
+	}
+	defer func() { <-turn }()
+
+	return overflow.Follow(ctx, server, b, id, func(a cluster.Attribute) (*T, error) {
+		if a.Value == nil {
+			return nil, nil
+		}
+		ref, ok := overflow.RefIn(a)
+		if !ok {
+			return decode(a.Value)
+		}
+		k := key{b.Owner, id, ref}
+		if found, ok := c.find(k).(*T); ok {
+			return found, nil
+		}
+		if err := enter(ctx, c.reads); err != nil {
+			return nil, err
+		}
+		defer func() { <-c.reads }()
+		value, err := ref.Fetch(ctx, server, b.Name)
+		if err != nil {
+			return nil, err
+		}
+		decoded, err := decode(value)
+		if err != nil {
+			return nil, err
+		}
+		c.add(k, decoded)
+		return decoded, nil
+	})
+}
+
+func enter(ctx context.Context, places chan<- struct{}) error {
+	select {
+	case places <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return fault.Wrap(fault.Unavailable, context.Cause(ctx), "wait for other reads of large settings")
+	}
+}
+
+// find returns nil if the cache does not have a value.
+func (c *Cache) find(k key) any {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	e := c.entries[k]
+	if e == nil {
+		return nil
+	}
+	e.used.Store(c.uses.Add(1))
+	return e.decoded
+}
+
+// add adds a value that the cache does not have. The caller has the turn of its account.
+func (c *Cache) add(k key, decoded any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.entries) > 0 && c.bytes+sizeOf(k) > c.limit {
+		victim := c.victim()
+		c.bytes -= sizeOf(victim)
+		delete(c.entries, victim)
+	}
+	e := &entry{decoded: decoded}
+	e.used.Store(c.uses.Add(1))
+	c.entries[k] = e
+	c.bytes += sizeOf(k)
+}
+
+// victim returns the least recently used value of the account that has the most. Values are large,
+// so there are only a few hundred to look at.
+func (c *Cache) victim() (victim key) {
+	shares := map[cluster.UserID]int{}
+	most := 0
+	for k := range c.entries {
+		shares[k.owner] += sizeOf(k)
+		most = max(most, shares[k.owner])
+	}
+	var oldest *entry
+	for k, e := range c.entries {
+		if shares[k.owner] == most && (oldest == nil || e.used.Load() < oldest.used.Load()) {
+			victim, oldest = k, e
+		}
+	}
+	return victim
+}
+
+// sizeOf estimates the memory of a decoded value. Short rules take several times the size of their
+// text. But a document has a limited number of elements, so long rules take little more than it.
+func sizeOf(k key) int {
+	const mostOverhead = 4 << 20
+	return min(4*k.ref.Bytes, k.ref.Bytes+mostOverhead)
+}
