@@ -1,0 +1,146 @@
+package s3
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/middleware"
+
+	"ostor/gateway"
+)
+
+// leftOut are the members of Amazon's replies that no reply here has. A member is named by its
+// operation and its path in the types of the SDK.
+var leftOut = []struct{ members, reason string }{
+	{`\.(Restore|RestoreStatus\..*|ArchiveStatus)$`, "no object is archived"},
+	{`\.ObjectLockEventHold|\.(Default)?EventHold`, "ostor has no event holds"},
+	{`^HeadBucket\.BucketLocation(Name|Type)$|^PutObject\.Size$`, "Amazon sends it only for directory buckets"},
+	{`^(Get|Head)Object\.StorageClass$`, "as at Amazon, the header is missing for STANDARD, the only class here"},
+	{`\.MissingMeta$`, "it counts metadata that only the SOAP API could store"},
+	{`^GetBucketVersioning\.MFADelete$`, "Amazon sends it only if MFA delete was configured, which ostor lacks"},
+	{`\.EventBridgeConfiguration$`, "ostor has no EventBridge"},
+	{`^ListObjectAnnotations\.(Annotations\.|(Next)?ContinuationToken$)`, "no object has annotations"},
+	{`\.Grantee\.EmailAddress$`, "Amazon too shows a grant to an address with the id of the account"},
+	{`^(Get|Head)Object\.DeleteMarker$|^GetObjectAttributes\.DeleteMarker$`,
+		"the header comes only with an error, for which the SDK has no output"},
+}
+
+// TestRepliesOfModel compares the replies with Amazon's current model, as the AWS SDK has it. It
+// uses each operation in several ways, and notes which members of its output the SDK has filled.
+// Each member must have been filled once, or be in leftOut. So a newer SDK shows what Amazon has
+// added.
+func TestRepliesOfModel(t *testing.T) {
+	t.Parallel()
+	s := newSiteWithoutGateway(t, serversOfSite(1, 1))
+	s = s.with(gateway.Options{KMS: s.kms, AnyClass: func() bool { return true }})
+	filled := filledMembers{}
+	newModelTour(s, filled.note).run()
+
+	var missing []string
+	for _, output := range supportedOutputs(t) {
+		for _, member := range membersOf(operationOf(output), output) {
+			if !filled[member] {
+				missing = append(missing, member)
+			}
+		}
+	}
+	for _, l := range leftOut {
+		before := len(missing)
+		missing = slices.DeleteFunc(missing, regexp.MustCompile(l.members).MatchString)
+		if len(missing) == before {
+			t.Errorf("nothing like %s is left out any more (%s)", l.members, l.reason)
+		}
+	}
+	for _, member := range missing {
+		t.Errorf("no reply had %s: send it, use it in modelTour, or add it to leftOut", member)
+	}
+}
+
+// supportedOutputs returns the output types of the SDK's operations that can succeed in ostor.
+func supportedOutputs(t *testing.T) (outputs []reflect.Type) {
+	for _, sm := range newSite(t, 1, 1).samples() {
+		method, ok := reflect.TypeFor[*awss3.Client]().MethodByName(sm.op)
+		if ok && (sm.status < 300 || sm.op == "UpdateObjectEncryption") { // its sample has a plain object
+			outputs = append(outputs, method.Type.Out(0))
+		}
+	}
+	if len(outputs) < 90 {
+		t.Fatalf("found only %d operations", len(outputs))
+	}
+	return outputs
+}
+
+func operationOf(output reflect.Type) string {
+	return strings.TrimSuffix(output.Elem().Name(), "Output")
+}
+
+// membersOf returns the paths of all members that have no members themselves.
+func membersOf(path string, t reflect.Type) (members []string) {
+	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		return membersOf(path, t.Elem())
+	}
+	fields := memberTypes(t)
+	if len(fields) == 0 && strings.Contains(path, ".") {
+		return []string{path}
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		members = append(members, membersOf(path+"."+name, fields[name])...)
+	}
+	return members
+}
+
+// memberTypes returns the types of the members of a structure of the model.
+func memberTypes(t reflect.Type) map[string]reflect.Type {
+	if t.Kind() != reflect.Struct || t == reflect.TypeFor[time.Time]() {
+		return nil
+	}
+	fields := map[string]reflect.Type{}
+	for f := range t.Fields() {
+		if f.IsExported() && f.Name != "ResultMetadata" {
+			fields[f.Name] = f.Type
+		}
+	}
+	return fields
+}
+
+// filledMembers has the paths of the members that some reply had.
+type filledMembers map[string]bool
+
+// note is an option of the SDK that notes the output of each call.
+func (f filledMembers) note(stack *middleware.Stack) error {
+	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("note members",
+		func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (
+			middleware.InitializeOutput, middleware.Metadata, error) {
+			out, metadata, err := next.HandleInitialize(ctx, in)
+			if err == nil {
+				f.add(operationOf(reflect.TypeOf(out.Result)), reflect.ValueOf(out.Result))
+			}
+			return out, metadata, err
+		}), middleware.Before)
+}
+
+func (f filledMembers) add(path string, v reflect.Value) {
+	if v.IsZero() {
+		return
+	}
+	f[path] = true
+	switch v.Kind() {
+	case reflect.Pointer:
+		f.add(path, v.Elem())
+	case reflect.Slice:
+		for i := range v.Len() {
+			f.add(path, v.Index(i))
+		}
+	default:
+		for name := range memberTypes(v.Type()) {
+			f.add(path+"."+name, v.FieldByName(name))
+		}
+	}
+}
