@@ -9,6 +9,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/cluster/overflow"
 	"ostor/nameserver/internal/table"
 )
 
@@ -194,7 +195,7 @@ func (a *abandonedSearch) readBuckets(ctx context.Context) error {
 			continue
 		}
 		// The pass of the lifecycle rules reports rules that cannot be read.
-		if rules, err := rulesOf(b); err == nil {
+		if rules, err := a.abortRulesOf(ctx, b); err == nil {
 			a.buckets[b.ID] = uploadBucket{rules: rules, notes: notesFor(b)}
 		}
 		delete(wanted, b.ID)
@@ -206,12 +207,28 @@ func (a *abandonedSearch) readBuckets(ctx context.Context) error {
 	return nil
 }
 
-func rulesOf(b *cluster.Bucket) (*lifecycle.Configuration, error) {
-	value := cluster.GetAttribute(b.Attrs, cluster.AttrLifecycle)
-	if value == nil {
-		return &lifecycle.Configuration{}, nil
+// abortRulesOf returns the lifecycle rules of a bucket that abort uploads. The other rules can take
+// megabytes, so the search does not keep them.
+func (a *abandonedSearch) abortRulesOf(ctx context.Context, b *cluster.Bucket) (*lifecycle.Configuration, error) {
+	whole, err := overflow.Whole(ctx, a.s.opts.Lifecycle.Topology, b, cluster.AttrLifecycle)
+	if err != nil {
+		return nil, err
 	}
-	return lifecycle.Parse(value)
+	aborting := &lifecycle.Configuration{}
+	value := cluster.GetAttribute(whole.Attrs, cluster.AttrLifecycle)
+	if value == nil {
+		return aborting, nil
+	}
+	all, err := lifecycle.Parse(value)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range all.Rules {
+		if r.AbortUploads != nil {
+			aborting.Rules = append(aborting.Rules, r)
+		}
+	}
+	return aborting, nil
 }
 
 // bucketsWithUploads reads one upload of each bucket.

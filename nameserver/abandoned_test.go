@@ -123,6 +123,20 @@ func TestAbandonedIsLeftToRule(t *testing.T) {
 	u.after(0)
 }
 
+// TestAbandonedWithLargeRules has rules that do not fit into the record of their bucket.
+func TestAbandonedWithLargeRules(t *testing.T) {
+	t.Parallel()
+	u := newUploadSite(t, time.Hour)
+	rules := []lifecycle.Rule{rule("week/", lifecycle.Rule{AbortUploads: &lifecycle.AbortUploads{Days: ptr(7)}})}
+	for i := range 999 {
+		prefix := fmt.Sprintf("%0100d/", i)
+		rules = append(rules, rule(prefix, lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(9)}}))
+	}
+	u.setRules(t, rules...)
+	u.begin("other", "week/a")
+	u.after(day, "week/a")
+}
+
 func TestAbandonedStaysIfRulesAreUnreadable(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)
