@@ -120,7 +120,28 @@ func (s *frugalSite) s3Routes() (routes []*route) {
 		}
 		routes = append(routes, r)
 	}
-	return append(routes, s.densePolicies())
+	return append(routes, s.densePolicies(), s.largestRules())
+}
+
+// largestRules returns PutBucketLifecycleConfiguration with valid rules that take as many elements
+// and bytes as fit. Replication rules have the same limits.
+func (s *frugalSite) largestRules() *route {
+	ruleWithTags := func(i int) string {
+		return "<Rule><Filter><And><Prefix>" + filled(i, "p", 1024) + "</Prefix>" + longestTags(8, "鍵") +
+			"</And></Filter><Status>Enabled</Status><Expiration><Days>9</Days></Expiration></Rule>"
+	}
+	documents := map[string]string{
+		"many elements": element("LifecycleConfiguration", times(1000, longestLifecycleRule)),
+		"many bytes":    element("LifecycleConfiguration", times(1000, ruleWithTags)),
+	}
+	r := s.route("PutBucketLifecycleConfiguration, largest",
+		inputsFor(ask{method: "PUT", target: "/rules?lifecycle"}).add(maps.All(documents), setBody))
+	r.budget = rulesBudget
+	r.prepare = func() {
+		s.bucket("rules")
+		s.want(200, "", ask{method: "PUT", target: "/rules?lifecycle", body: documents["many bytes"]})
+	}
+	return r
 }
 
 // densePolicies returns PutBucketPolicy with valid policies that have as many values or wildcards

@@ -31,6 +31,8 @@ var (
 	policyBudget = budget{memory: 8 << 20, allocated: mostAllocated, reply: usualBudget.reply}
 	// largeBudget is for the few routes whose valid input lists thousands of things.
 	largeBudget = budget{memory: 16 << 20, allocated: 64 << 20, reply: 8 << 20}
+	// rulesBudget is for 1,000 long rules.
+	rulesBudget = budget{memory: 64 << 20, allocated: 256 << 20, reply: usualBudget.reply}
 	// serialBudget is for the requests of which a gateway works on only a few at a time.
 	serialBudget = budget{memory: 64 << 20, allocated: 256 << 20, reply: 24 << 20}
 )
