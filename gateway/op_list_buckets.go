@@ -234,4 +234,3 @@ func listBucketsOf(
 		r.After = page.Buckets[len(page.Buckets)-1].Name
 	}
 }
-
