@@ -68,7 +68,9 @@ func (c *call) planVersion(ns cluster.Keys, e cluster.Entry) (plannedVersion, er
 // reserveVersion returns the id for the version that the request creates. A copy that starts over
 // keeps the id that its client has got already.
 func (c *call) reserveVersion(ns cluster.Keys) (cluster.VersionID, error) {
-	if sent := c.earlyReply().Sent().Header["x-amz-version-id"]; len(sent) > 0 {
+	//nolint:staticcheck // Replies spell their headers as S3 does. See set.
+	sent := c.earlyReply().Sent().Header["x-amz-version-id"]
+	if len(sent) > 0 {
 		return cluster.ParseVersionID(sent[0])
 	}
 	return ns.ReserveVersion(c.r.Context(), c.bkt.ID, c.key)
