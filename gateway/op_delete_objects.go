@@ -47,7 +47,8 @@ func (g *Gateway) deleteObjects(c *call) error {
 		return c.bucketLimit.err
 	})
 	// The limit of the bucket lets no key be deleted. Clients repeat a request that has failed, but
-	// not its keys. Once they have the status 200, most of them look only at the errors of the keys.
+	// not its keys. Once they have the status 200, most of them look only at the errors of the
+	// keys.
 	if err != nil && !c.w.begun() {
 		return err
 	}

@@ -56,8 +56,8 @@ func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) 
 }
 
 // selectBuckets returns up to r.Limit buckets that are in the region of the request, and that the
-// caller may know of. Buckets that are left out do not make the page shorter. after is the name after
-// which the next page begins, or "" if none follows.
+// caller may know of. Buckets that are left out do not make the page shorter. after is the name
+// after which the next page begins, or "" if none follows.
 func (c *call) selectBuckets(r cluster.ListBucketsRequest) (all []cluster.OwnedBucket, after string, err error) {
 	limit := r.Limit
 	region := c.query.get("bucket-region")

@@ -13,8 +13,9 @@ import (
 )
 
 // completeChecksum computes the checksum and the size of a multipart object from what is stored
-// with its parts. It compares them with the checksum, type and size that the client sent. When a part
-// does not exist, it returns no checksum and no error, because the name server decides about that.
+// with its parts. It compares them with the checksum, type and size that the client sent. When a
+// part does not exist, it returns no checksum and no error, because the name server decides about
+// that.
 func (c *call) completeChecksum(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart, given s3.Checksum,
 ) (_ cluster.Checksum, size int64, _ error) {

@@ -23,8 +23,8 @@ func (c *call) earlyReply() *keepalive.Reply {
 	return c.w.early
 }
 
-// keepAlive calls step, and gives the client signs of life if that takes long. step must neither set
-// a header nor write the reply.
+// keepAlive calls step, and gives the client signs of life if that takes long. step must neither
+// set a header nor write the reply.
 func (c *call) keepAlive(step func() error) (err error) {
 	early := c.earlyReply()
 	defer func() { // also after a panic, whose error document must not get a second status

@@ -28,7 +28,8 @@ func (s *Server) ReserveVersion(ctx context.Context, bucket cluster.BucketID, ke
 }
 
 // canUseReserved reports whether the reserved id keeps the versions of the key in the order of
-// their commits. It must be above all versions of the key, and below all ids that are still to come.
+// their commits. It must be above all versions of the key, and below all ids that are still to
+// come.
 func (k *keyEditor) canUseReserved() bool {
 	if k.reserved.Generation == 0 { // there is none; only imported versions have this generation
 		return false

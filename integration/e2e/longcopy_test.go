@@ -32,8 +32,12 @@ func TestLongCopies(t *testing.T) {
 			s := remoteOf(store)
 			client := harness.SDK(s.endpoint, s.keys())
 			newSDK(s).makeBucket(t, "box")
-			_, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: aws.String("box"), Key: aws.String("source"),
-				Body: bytes.NewReader(make([]byte, 2<<20)), ServerSideEncryption: "AES256"}) // so copies write it again
+			_, err := client.PutObject(t.Context(), &s3.PutObjectInput{
+				Bucket:               aws.String("box"),
+				Key:                  aws.String("source"),
+				Body:                 bytes.NewReader(make([]byte, 2<<20)),
+				ServerSideEncryption: "AES256", // so copies write it again
+			})
 			must.Succeed(t, err)
 			copiers := impatientCopiers(t, s)
 
@@ -42,7 +46,8 @@ func TestLongCopies(t *testing.T) {
 			for key, copyTo := range copiers {
 				copies.Go(func() {
 					err := copyTo(key)
-					_, missing := client.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: aws.String("box"), Key: &key})
+					head := &s3.HeadObjectInput{Bucket: aws.String("box"), Key: &key}
+					_, missing := client.HeadObject(t.Context(), head)
 					if (err != nil) != full || (missing != nil) != full {
 						t.Errorf("%s reports %v, and HeadObject %v; want errors: %t", key, err, missing, full)
 					}
@@ -63,7 +68,8 @@ func TestLongCopies(t *testing.T) {
 // silenceLimit is how long the clients with a timeout wait for the next byte.
 const silenceLimit = 20 * time.Second
 
-// impatientCopiers returns real clients that copy box/source to a key. The AWS CLI makes one attempt.
+// impatientCopiers returns real clients that copy box/source to a key. The AWS CLI makes one
+// attempt.
 func impatientCopiers(t *testing.T, s *remote) map[string]func(key string) error {
 	limit := strings.TrimSuffix(silenceLimit.String(), "s")
 	run := func(name string, args ...string) error {

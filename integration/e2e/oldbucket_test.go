@@ -37,8 +37,10 @@ func TestOldBucket(t *testing.T) {
 		for i := range 1000 {
 			keys = append(keys, types.ObjectIdentifier{Key: aws.String(fmt.Sprintf("logs/%03d-%03d", batch, i))})
 		}
-		_, err := client.DeleteObjects(t.Context(),
-			&s3.DeleteObjectsInput{Bucket: aws.String("old"), Delete: &types.Delete{Objects: keys, Quiet: aws.Bool(true)}})
+		_, err := client.DeleteObjects(t.Context(), &s3.DeleteObjectsInput{
+			Bucket: aws.String("old"),
+			Delete: &types.Delete{Objects: keys, Quiet: aws.Bool(true)},
+		})
 		must.Succeed(t, err)
 	}
 
@@ -68,7 +70,9 @@ func TestOldBucket(t *testing.T) {
 	}
 	s.tool(t, "bash", "-c", "aws --endpoint-url "+s.endpoint+" "+command[1])
 	s.store.Run("ostor", "ctl", "put-settings", s.store.Dir, "ostor.lifecycle.day_seconds=1")
-	rig.Wait.Until(t, "the rule removes the markers", func() bool { return !strings.Contains(show(), "slow the listings") })
+	rig.Wait.Until(t, "the rule removes the markers", func() bool {
+		return !strings.Contains(show(), "slow the listings")
+	})
 	if n := sync.count(t, "old", ""); n != 2 {
 		t.Errorf("the rule has left %d objects, want 2", n)
 	}

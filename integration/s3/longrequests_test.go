@@ -145,8 +145,8 @@ func (l *longRequest) finish(err error) answer {
 
 var longContent = strings.Repeat("long", 100_000)
 
-// newLongSite has the versioned bucket box, whose objects expire. Its object source is encrypted, so
-// a copy must write its bytes again.
+// newLongSite has the versioned bucket box, whose objects expire. Its object source is encrypted,
+// so a copy must write its bytes again.
 func newLongSite(t *testing.T) *site {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
@@ -178,7 +178,8 @@ func onLongSites(t *testing.T, cases map[string]func(t *testing.T, s *site)) {
 	all.Wait()
 }
 
-// wantWritten checks that the reply to a long write has the headers that GetObject shows afterwards.
+// wantWritten checks that the reply to a long write has the headers that GetObject shows
+// afterwards.
 func (s *site) wantWritten(got answer, key string) {
 	s.t.Helper()
 	stored := s.want(200, "", ask{method: "GET", target: "/box/" + key})

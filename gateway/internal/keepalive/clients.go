@@ -11,8 +11,8 @@ func agentOf(request http.Header) string {
 	return request.Get("User-Agent") + request.Get("X-Amz-User-Agent")
 }
 
-// pace says when a client gets signs of life. A request that ends before the first sign has its true
-// status. That is safer, because some programs look at nothing else.
+// pace says when a client gets signs of life. A request that ends before the first sign has its
+// true status. That is safer, because some programs look at nothing else.
 type pace struct{ first, between time.Duration }
 
 func paceFor(agent string) pace {
@@ -49,7 +49,8 @@ type lateError struct {
 func never(lateError) bool { return false }
 
 // SeesError reports whether the client will notice an error document with this code and size as the
-// rest of the reply. If not, the caller must cut the connection instead, which every client notices.
+// rest of the reply. If not, the caller must cut the connection instead, which every client
+// notices.
 func (r *Reply) SeesError(code string, size int) bool {
 	start := r.Sent().Bytes
 	e := lateError{code: code, start: start, end: start + int64(size)}

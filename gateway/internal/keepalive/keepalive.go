@@ -1,6 +1,6 @@
 // Package keepalive keeps a client waiting for a request that takes long. As at Amazon, the client
-// gets the status 200 and an XML declaration early, and then white space until the document follows.
-// That document can be an error.
+// gets the status 200 and an XML declaration early, and then white space until the document
+// follows. That document can be an error.
 //
 // A timer writes to the client, and only while [Reply.During] runs. A [Reply] has one mutex, under
 // which the timer writes.
@@ -46,8 +46,8 @@ func New(w http.ResponseWriter, request http.Header) *Reply {
 	return &Reply{w: w, agent: agent, pace: pace, due: time.Now().Add(pace.first)}
 }
 
-// During calls step, and sends signs of life until it returns. The first sign sends the headers that
-// are set now. step must use neither the writer nor its headers.
+// During calls step, and sends signs of life until it returns. The first sign sends the headers
+// that are set now. step must use neither the writer nor its headers.
 func (r *Reply) During(step func()) {
 	r.mu.Lock()
 	r.timer = time.AfterFunc(time.Until(r.due), r.signal)

@@ -41,7 +41,8 @@ func TestSigns(t *testing.T) {
 			}
 			sent := r.Sent()
 			if got := w.Body.String(); got != want || sent.Bytes != int64(len(want)) {
-				t.Errorf("%s, steps %s: sent %q and counted %d bytes, want %q", tc.agent, tc.steps, got, sent.Bytes, want)
+				t.Errorf("%s, steps %s: sent %q and counted %d bytes, want %q",
+					tc.agent, tc.steps, got, sent.Bytes, want)
 			}
 			if begun := tc.signs > 0; w.Flushed != begun || (sent.Header != nil) != begun {
 				t.Errorf("%s, steps %s: flushed %t with the headers %v", tc.agent, tc.steps, w.Flushed, sent.Header)
