@@ -56,6 +56,7 @@
 //   - throttle counts for quotas and rate limits.
 //   - bucketconf checks and encodes the settings of buckets.
 //   - conn has the connections and their deadlines, and slowreader drops clients that do not read.
+//   - bulky lets each tenant send one very large document at a time.
 //   - held keeps the requests that wait for a service.
 //   - keepalive sends signs of life during a long request.
 //   - readiness is the health check.

@@ -13,6 +13,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/account"
+	"ostor/gateway/internal/bulky"
 	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/throttle"
@@ -32,6 +33,7 @@ type admission struct {
 	held     *held.Room   // requests that wait for a service
 	inFlight atomic.Int64 // requests that have had a turn in queue
 	forms    conn.Forms   // forms whose sender is not known yet
+	bulky    bulky.Turns  // of very large documents
 }
 
 // enter waits for the turn of the request. All that is known is which address it comes from. So a
@@ -98,6 +100,26 @@ func (c *call) reserveMemory(bytes int64) error {
 	return c.slowWhenBusy(c.place.Reserve(bytes))
 }
 
+// admitDocument makes room for a document of this size. A bulky one first waits until no other
+// request of the same tenant has one.
+func (c *call) admitDocument(size int64) error {
+	if size > bulky.Bytes && c.endBulky == nil {
+		if err := c.awaitBulkyTurn(); err != nil {
+			return c.slowWhenBusy(err)
+		}
+	}
+	return c.reserveMemory(parsed * size)
+}
+
+func (c *call) awaitBulkyTurn() (err error) {
+	c.place.Pause()
+	defer c.place.Resume()
+	sender := c.sender()
+	c.endBulky, err = c.g.admission.bulky.Take(c.r.Context(), sender.Number())
+	c.body.Excuse()
+	return err
+}
+
 func (c *call) slowWhenBusy(err error) error {
 	if errors.Is(err, fair.ErrBusy) {
 		c.g.metrics.shed.Inc()
@@ -111,6 +133,10 @@ func (c *call) leave() {
 	const unavailable = http.StatusServiceUnavailable
 	c.held.Finish(c.w.status == unavailable || c.outcome == unavailable, c.clientLeft())
 	c.place.Leave()
+	if c.endBulky != nil {
+		c.endBulky()
+		c.endBulky = nil
+	}
 	if c.counted {
 		c.counted = false
 		c.g.admission.inFlight.Add(-1)

@@ -7,12 +7,15 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"ostor/gateway/internal/bulky"
 	"ostor/internal/base/fair"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // TestSlowClientsDelayNobody: many more clients than requests may run send a body or read a reply
@@ -119,4 +122,47 @@ func TestMemoryIsBounded(t *testing.T) {
 	s.gateway.admission.queue = fair.New(10, large)
 	s.want(503, "SlowDown", ask{method: "POST", target: "/box/k?uploadId=" + cluster.NewUploadID().String(),
 		body: fmt.Sprintf("%0400000d", 1)})
+}
+
+// TestBulkyDocumentsTakeTurns stalls a very large DeleteObjects. The next such request of its
+// tenant must wait, whereas other requests must not.
+func TestBulkyDocumentsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g, l, server := slowSite(t, 1)
+		for owner, name := range map[cluster.UserID]string{1: "box", 2: "other"} {
+			policy := `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:DeleteObject",
+				"Resource":"arn:aws:s3:::` + name + `/*"}]}`
+			g.topology.(*fakeCluster).buckets[name] = cluster.Bucket{
+				Name: name, ID: cluster.BucketID(owner), Owner: owner, Epoch: 1,
+				Attrs: []cluster.Attribute{{ID: cluster.AttrPolicy, Value: []byte(policy)}},
+			}
+		}
+
+		// begin sends the headers alone. The status 100 shows that the gateway reads the document.
+		begin := func(bucket string, size, wantStatus int, wantWait time.Duration) net.Conn {
+			t.Helper()
+			head := fmt.Sprintf("POST /%s?delete HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\n"+
+				"Content-MD5: %s==\r\nContent-Length: %d\r\n\r\n", bucket, strings.Repeat("A", 22), size)
+			conn, _ := l.dial()
+			begun := time.Now()
+			t.Cleanup(func() { _ = conn.Close() })
+			status := askOver(t, conn, head)
+			if waited := time.Since(begun); status != wantStatus || waited != wantWait {
+				t.Errorf("%d bytes for %s: %d after %v, want %d after %v",
+					size, bucket, status, waited, wantStatus, wantWait)
+			}
+			return conn
+		}
+		t.Cleanup(func() { must.Succeed(t, server.Shutdown(context.Background())) })
+
+		stalled := begin("box", bulky.Bytes+1, 100, 0)
+		begin("box", bulky.Bytes, 100, 0)
+		begin("other", bulky.Bytes+1, 100, 0)
+		begin("box", maxDeleteXML+1, 400, 0)
+		begin("box", bulky.Bytes+1, 503, 10*time.Second)
+
+		time.AfterFunc(time.Second, func() { _ = stalled.Close() })
+		begin("box", bulky.Bytes+1, 100, time.Second)
+	})
 }

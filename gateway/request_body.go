@@ -20,19 +20,18 @@ func (c *call) openBody(maxBytes int64) (*s3.Body, error) {
 	if c.opened != nil {
 		return c.opened, nil
 	}
-	if maxBytes < cluster.MaxPutBytes {
-		if err := c.reserveMemory(parsed * min(c.r.ContentLength, maxBytes)); err != nil {
-			return nil, err
-		}
-	} else if c.r.ContentLength > content.SmallBytes {
-		if err := c.reserveMemory(streamBytes); err != nil {
-			return nil, err
-		}
-	}
 	if err := c.gatherUnsized(); err != nil {
 		return nil, err
 	}
 	body, err := s3.OpenBody(c.r, c.sig, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+	if maxBytes < cluster.MaxPutBytes {
+		err = c.admitDocument(body.Size())
+	} else if body.Size() > content.SmallBytes {
+		err = c.reserveMemory(streamBytes)
+	}
 	if err != nil {
 		return nil, err
 	}

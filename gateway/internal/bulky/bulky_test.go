@@ -1,0 +1,42 @@
+package bulky
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/base/fair"
+)
+
+func TestTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const alice, bob = 1, 2
+		var turns Turns
+		take := func(ctx context.Context, tenant uint64, wantWait time.Duration, wantErr error) (end func()) {
+			t.Helper()
+			begin := time.Now()
+			end, err := turns.Take(ctx, tenant)
+			if waited := time.Since(begin); waited != wantWait || !errors.Is(err, wantErr) {
+				t.Fatalf("tenant %d got %v after %v, want %v after %v", tenant, err, waited, wantErr, wantWait)
+			}
+			return end
+		}
+
+		endFirst := take(t.Context(), alice, 0, nil)
+		take(t.Context(), bob, 0, nil)()
+		take(t.Context(), alice, patience, fair.ErrBusy)
+
+		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		take(impatient, alice, time.Second, context.DeadlineExceeded)
+
+		time.AfterFunc(time.Second, endFirst)
+		take(t.Context(), alice, time.Second, nil)()
+		if len(turns.lanes) > 0 {
+			t.Errorf("%d lanes are left without a request", len(turns.lanes))
+		}
+	})
+}
