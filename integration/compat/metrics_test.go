@@ -44,6 +44,8 @@ var metricExcuses = []metricExcuse{
 		change: otherValue, reason: "a copy shares the blocks of its source"},
 	{release: "0.1.0", since: "small object", metrics: `ostor_os_(objects|creates)`, change: otherValue,
 		reason: "name servers store objects of up to 2 KiB"},
+	{release: "0.5.0", since: "documents", metrics: `ostor_s3gw_sender_bytes_total`, change: otherValue,
+		reason: "the reply of ListBuckets is longer, because it has BucketArn"},
 }
 
 // TestMetrics gives today's programs the work that each release has done for its record. After each

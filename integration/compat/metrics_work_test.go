@@ -40,7 +40,8 @@ var metricSteps = []metricStep{
 		s.request(t, 204, "DELETE /watched/4", "")
 		metricWait.Until(t, "garbage collection", func() bool { return s.value(t, "ostor_os_objects") == 3 })
 	}},
-	{name: "documents", unsettles: regexp.MustCompile(`^ostor_s3gw_(out|bucket|user)_bytes_total$`), // XML may grow
+	{name: "documents",
+		unsettles: regexp.MustCompile(`^ostor_s3gw_(out|bucket|user|sender)_bytes_total$`), // XML may grow
 		do: func(t *testing.T, s *metricStore) {
 			for _, target := range []string{"/", "/watched", "/watched?list-type=2", "/watched?versions",
 				"/watched?uploads", "/watched?acl", "/watched?location", "/watched?versioning", "/watched/0?acl",

@@ -37,6 +37,13 @@ type expensive struct {
 	policy string // of the bucket "ruled"
 	shows  string // the reply contains this text
 	merges bool   // mostMerged is the limit
+	// markers is how many delete markers a listing must pass. It may read each of them once.
+	markers uint64
+}
+
+func (e *expensive) mostRecords() uint64 {
+	const besideMarkers = 1000
+	return max(mostRecords, e.markers+besideMarkers)
 }
 
 func (e *expensive) mostMemory() uint64 {
@@ -66,7 +73,7 @@ func TestCosts(t *testing.T) {
 		}
 		c := s.costOf(&e)
 		t.Logf("| %s | %d | %.1f | %d | %d |", e.name, len(e.body)>>10, c.cpu.Seconds()*1000, c.memory>>10, c.records)
-		if c.memory > e.mostMemory() || c.allocated > mostAllocated || c.records > mostRecords {
+		if c.memory > e.mostMemory() || c.allocated > mostAllocated || c.records > e.mostRecords() {
 			t.Errorf("%s: %d bytes of memory, %d allocated, %d records", e.name, c.memory, c.allocated, c.records)
 		}
 	}
@@ -90,7 +97,7 @@ func (s *site) costOf(e *expensive) (c cost) {
 	}
 	// The counters include what the servers do in the background, such as a checkpoint. That can
 	// only add to a cost, so each cost that is too high is measured again.
-	for try := 1; try < mostTries && (c.allocated > mostAllocated || c.records > mostRecords); try++ {
+	for try := 1; try < mostTries && (c.allocated > mostAllocated || c.records > e.mostRecords()); try++ {
 		c = s.workOf(e)
 	}
 	slices.Sort(times)

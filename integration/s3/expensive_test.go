@@ -31,7 +31,8 @@ func (s *site) expensiveListings() []expensive {
 			Entry: cluster.Entry{Key: key, Owner: s.alice.ID, ETag: emptyMD5, Modified: now}})
 		return err
 	}
-	s.fill("deleted", 60_000, func(i int) string { return fmt.Sprintf("%05d", i) }, s.deleteKey)
+	const markers = 60_000
+	s.fill("deleted", markers, func(i int) string { return fmt.Sprintf("%05d", i) }, s.deleteKey)
 	s.fill("box", 2000, func(i int) string { return fmt.Sprintf("%04d/%s", i, strings.Repeat("a", 1000)) }, object)
 	s.bucketOn(1, "long")
 	s.bucketOn(2, "spread")
@@ -63,9 +64,14 @@ func (s *site) expensiveListings() []expensive {
 		e.merges = true
 		return e
 	}
+	allDeleted := func(name, query string) expensive {
+		e := expensiveGet(name, "/deleted"+query)
+		e.markers, e.shows = markers, "<IsTruncated>false</IsTruncated>"
+		return e
+	}
 	return []expensive{
-		expensiveGet("ListObjects: all keys are deleted", "/deleted"),
-		expensiveGet("ListObjectsV2: all keys are deleted, with a delimiter", "/deleted?list-type=2&delimiter=0"),
+		allDeleted("ListObjects: all keys are deleted", ""),
+		allDeleted("ListObjectsV2: all keys are deleted, with a delimiter", "?list-type=2&delimiter=0"),
 		expensiveGet("ListObjectVersions: delete markers", "/deleted?versions"),
 		expensiveGet("ListObjects: the longest keys", "/long"),
 		expensiveGet("ListObjectsV2: the longest keys, URL-encoded", "/long?list-type=2&encoding-type=url"),
