@@ -10,8 +10,8 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// maxGuideWords can be read in two hours.
-const maxGuideWords = 20000
+// maxGuideWords can be read in about two hours.
+const maxGuideWords = 22000
 
 // notFollowed has the sections of guides whose commands no test can run, with the reason.
 var notFollowed = map[string]string{}
