@@ -60,6 +60,8 @@ type Heartbeat struct {
 	// Since is the sequence of the first heartbeat that said the same as this one, apart from times
 	// and counts. It is not in the file: see Alive. 0 = not known
 	Since uint64 `json:"-"`
+	// Unit is N of the host's lease profile. It is not in the file either: see Alive. 0 = not known
+	Unit time.Duration `json:"-"`
 }
 
 // Running is a service in a heartbeat.
@@ -156,6 +158,8 @@ type Sign struct {
 	Since uint64 // Heartbeat.Since
 	// Unreachable is the number of the host's newest report of unreachable hosts, 0 = none.
 	Unreachable uint64
+	// Unit is Heartbeat.Unit. Agents up to 0.5.0 do not publish it.
+	Unit time.Duration
 }
 
 // Alive returns the signs of life of all hosts. It costs one listing.
@@ -175,7 +179,47 @@ func Alive(fsys fsbackend.FS) (map[cluster.HostID]Sign, error) {
 			all[h] = s
 		}
 	}
+	for _, n := range names {
+		h, unit, ok := parseUnit(n)
+		if s, lives := all[h]; ok && lives {
+			s.Unit = max(s.Unit, unit) // there are two names for a moment when the profile changes
+			all[h] = s
+		}
+	}
 	return all, nil
+}
+
+// unitSuffix ends the name in aliveDir that has the unit of a host: <host>.<microseconds>.unit. A
+// field in the heartbeat would need a new version of that file, which older agents cannot read.
+const unitSuffix = ".unit"
+
+func parseUnit(name string) (h cluster.HostID, unit time.Duration, ok bool) {
+	name, ok = strings.CutSuffix(name, unitSuffix)
+	id, micros, valid := parseNumbered(name)
+	if !ok || !valid || micros > uint64(time.Hour.Microseconds()) {
+		return 0, 0, false
+	}
+	return cluster.HostID(id), time.Duration(micros) * time.Microsecond, true
+}
+
+// publishUnit makes the name with the unit of a host, unless it is among the names of aliveDir, and
+// removes the host's other units. A host that leaves has none, because its next agent may be of a
+// release that knows no units.
+func publishUnit(fsys fsbackend.FS, h Heartbeat, names []string) {
+	wanted := ""
+	if h.Unit > 0 && !h.Leaving {
+		wanted = numberedName(cluster.ServiceID(h.Host), uint64(h.Unit.Microseconds())) + unitSuffix
+	}
+	if wanted != "" && !slices.Contains(names, wanted) {
+		if f, err := fsys.Create(aliveDir + "/" + wanted); err == nil {
+			_ = f.Close()
+		}
+	}
+	for _, n := range names {
+		if host, _, ok := parseUnit(n); ok && host == h.Host && n != wanted {
+			_ = fsys.Remove(aliveDir + "/" + n)
+		}
+	}
 }
 
 func parseSign(name string) (h cluster.HostID, s Sign, ok bool) {
@@ -195,6 +239,7 @@ func publishSign(fsys fsbackend.FS, h Heartbeat) {
 	if err != nil {
 		return
 	}
+	publishUnit(fsys, h, names)
 	since := fsbackend.GenerationName(cmp.Or(h.Since, h.Seq))
 	f, err := fsys.Create(aliveDir + "/" + numberedName(cluster.ServiceID(h.Host), h.Seq) + "." + since)
 	if err != nil {

@@ -101,6 +101,7 @@ type Agent struct {
 	names     newNames
 	reported  bool // publishUnreachable has replaced the report of a former agent; only it uses this
 	stats     Stats
+	lastPace  time.Duration // the unit of the pause after the last heartbeat (profiles.go)
 
 	overwritten struct {
 		sync.Mutex                                   // never held together with mu
@@ -339,7 +340,7 @@ func (a *Agent) step() {
 	if a.placement.own.cutOff != a.placement.published() {
 		pause.Wake(a.beat)
 	}
-	if a.placement.needsHeartbeat(now) {
+	if a.placement.needsHeartbeat(now) || a.placement.pace() < a.lastPace {
 		pause.Wake(a.beatNow)
 	}
 	for _, j := range a.jobs {

@@ -14,7 +14,7 @@
 // although it runs. A host is suspected when no new heartbeat arrived for 4N, neither from the
 // mount nor by a ping. A host that says in its last heartbeat that it leaves counts as gone at
 // once. When the agent's own mount has stalled, or its host has paused, the others get more time
-// (stall.go).
+// (stall.go). Another host may have a slower profile. Then its N counts (profiles.go).
 //
 // Agents ping each host at least once. When the mount does not show the heartbeat of the answer
 // yet, they log an error: ownership depends on new names that all hosts see at once.

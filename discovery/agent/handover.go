@@ -105,8 +105,9 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 		return discovery.Heartbeat{}, false
 	}
 	l := p.countServices(services, held)
+	recent := p.commonUnits(suspectAfter)
 	for _, s := range services {
-		if o, offered := p.offers[s.id]; offered && now-o.at < p.units(suspectAfter) && p.hostOf(s, held) == 0 {
+		if o, offered := p.offers[s.id]; offered && now-o.at < recent && p.hostOf(s, held) == 0 {
 			l.add(o.to, s.id.Type(), 1)
 		}
 	}
@@ -123,7 +124,7 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 // and both name servers of a record could be away.
 func (p *placement) awaitsSuccessor(now time.Duration) bool {
 	for id, o := range p.offers {
-		if now-o.at >= p.units(nextAfter) {
+		if now-o.at >= p.commonUnits(nextAfter) {
 			delete(p.offers, id)
 		} else if !slices.ContainsFunc(p.living(), func(h cluster.HostID) bool {
 			return h != p.self && p.hosts[h].beat.Condition(id) == discovery.Active

@@ -28,7 +28,8 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 	var seq uint64
 	failures := 0 // in a row
 	for leaving := false; ; {
-		wait, begin := 2*a.opts.Unit, a.now()
+		pace := a.pace()
+		wait, begin := 2*pace, a.now()
 		if err := a.publish(&seq, leaving); err == nil {
 			failures = 0
 			if a.now()-begin >= longGap*a.opts.Unit { // what it says is old
@@ -36,7 +37,7 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 			}
 		} else {
 			if failures++; failures <= quickRetries {
-				wait = a.opts.Unit / 2
+				wait = pace / 2
 			}
 			a.count(func(s *Stats) { s.HeartbeatFailures++ })
 			a.log.Warn("cannot publish a heartbeat", logkey.Error, err)
@@ -51,7 +52,7 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 		case <-timer.C:
 		case <-a.beatNow:
 		case <-a.beat:
-			if pause.For(ctx, a.opts.Unit/4) != nil { // collect changes that follow each other
+			if pause.For(ctx, pace/4) != nil { // collect changes that follow each other
 				leaving = true
 			}
 		}
@@ -114,6 +115,7 @@ func (a *Agent) report() discovery.Heartbeat {
 		Hostname:  a.opts.Hostname,
 		Addresses: a.opts.Addresses,
 		Trouble:   a.troubleLocked(),
+		Unit:      a.opts.Unit,
 	}
 	for id, j := range a.jobs { // also services that are stopping: nobody else should claim them yet
 		r := discovery.Running{Service: id, Condition: a.conditionLocked(j), Restarts: j.restarts, Address: j.address}
@@ -238,6 +240,7 @@ func (l *looker) look(a *Agent, begin time.Duration) ([]serviceState, error) {
 			return nil, err
 		}
 		l.heard(begin, h, seq)
+		a.hearUnit(h, alive[h])
 		a.hearUnreachable(h, alive[h])
 	}
 	l.runs = func(id cluster.ServiceID, known lease.Status) bool { return a.isRunning(begin, id, known) }
@@ -286,6 +289,7 @@ func (l *looker) services() ([]serviceState, error) {
 			generation: cluster.Generation(s.Generation),
 			host:       cluster.HostID(s.Host),
 			released:   s.Released,
+			unit:       s.Profile.N,
 			running:    running,
 		})
 	}

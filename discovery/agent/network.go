@@ -443,11 +443,11 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 		slots <- struct{}{}
 		calls.Go(func() {
 			defer func() { <-slots }()
-			begin := a.now()
-			limited, cancel := context.WithTimeout(ctx, a.opts.Unit)
+			begin, limit := a.now(), a.unitOf(h.Host)
+			limited, cancel := context.WithTimeout(ctx, limit)
 			defer cancel()
 			err := a.opts.Reach(limited, h)
-			if ctx.Err() != nil || err != nil && a.pausedDuring(begin) {
+			if ctx.Err() != nil || err != nil && a.pausedDuring(begin, limit) {
 				return
 			}
 			mute := errors.Is(err, ErrNotCalled)

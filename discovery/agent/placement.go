@@ -33,6 +33,7 @@ type serviceState struct {
 	generation cluster.Generation // of the newest claim; 0 = never claimed
 	host       cluster.HostID     // with the newest claim; 0 = unknown
 	released   bool
+	unit       time.Duration // N of the newest claim; 0 = unknown
 	// A living host ran the service when the look began. So the look may not have read the fields
 	// above, and nobody may take the service because of them.
 	running bool
@@ -77,6 +78,7 @@ type hostState struct {
 	unable bool                // it was living and could not start services
 	asked  bool                // it has answered a ping
 
+	profile hostProfile
 	excuse  excuse
 	answers bool // its agent answered the last call
 
@@ -118,7 +120,7 @@ func (p *placement) hear(now time.Duration, b discovery.Heartbeat) {
 	if b.Seq <= s.beat.Seq {
 		return
 	}
-	if now-s.heard >= p.units(suspectAfter) {
+	if now-s.heard >= p.unitsOf(s, suspectAfter) {
 		s.back = now
 		if b.Host == p.self {
 			p.resume(now)
@@ -131,7 +133,7 @@ func (p *placement) hear(now time.Duration, b discovery.Heartbeat) {
 }
 
 // due returns when the next heartbeat of a host should have arrived.
-func (p *placement) due(s *hostState) time.Duration { return s.heard + p.units(2) + p.unit/2 }
+func (p *placement) due(s *hostState) time.Duration { return s.heard + p.unitsOf(s, 2) + p.unit/2 }
 
 // lastOf returns the newest known heartbeat of a host. late reports that the next one is due.
 func (p *placement) lastOf(now time.Duration, h cluster.HostID) (b discovery.Heartbeat, late bool) {
@@ -148,7 +150,7 @@ func (p *placement) hostsToPing(now time.Duration) (list []discovery.Heartbeat) 
 		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 {
 			continue
 		}
-		if (!s.asked || now > p.due(s)) && now < p.deadline(s)+p.units(suspectAfter) {
+		if (!s.asked || now > p.due(s)) && now < p.deadline(s)+p.unitsOf(s, suspectAfter) {
 			list = append(list, s.beat)
 		}
 	}
@@ -176,6 +178,7 @@ type decision struct {
 func (p *placement) decide(now, looked time.Duration, services []serviceState,
 	held func(cluster.ServiceID) discovery.Condition,
 ) (d decision) {
+	p.noteClaims(services)
 	d.suspected, d.changed = p.updateHosts(looked)
 	d.cutOff = p.updateCutOff(now)
 	if now-looked >= p.units(suspectAfter) {
@@ -254,7 +257,7 @@ func (p *placement) ownOnFullStorage(services []serviceState, held func(cluster.
 func (p *placement) isLiving(id cluster.HostID, looked time.Duration) bool {
 	s, own := p.hosts[id], p.hosts[p.self]
 	switch {
-	case s.alive(looked, p.units(suspectAfter)):
+	case s.alive(looked, p.unitsOf(s, suspectAfter)):
 		return true
 	case s.beat.Leaving || id == p.self:
 		return false
@@ -385,11 +388,11 @@ func (p *placement) isFree(now time.Duration, s serviceState) bool {
 	case s.generation == 0 || s.released:
 		from = p.began + p.units(firstWait)
 	case h == nil:
-		from = v.since + p.units(suspectAfter)
-	case h.live && h.heard < v.since+p.unit: // it has had no chance to list the service
+		from = v.since + suspectAfter*max(p.unit, s.unit)
+	case h.live && h.heard < v.since+p.unitsOf(h, 1): // it has had no chance to list the service
 		return false
 	case h.live: // its first heartbeat after a stall may be older than its claim
-		from = max(v.since, h.back) + p.units(suspectAfter)
+		from = max(v.since, h.back) + p.unitsOf(h, suspectAfter)
 	}
 	if now < from {
 		return false
@@ -455,7 +458,7 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 		}
 		return p.hosts[h].beat.Condition(s.id) == discovery.Failed
 	}
-	turn := int((now - p.free[s.id].open) / p.units(nextAfter))
+	turn := int((now - p.free[s.id].open) / p.commonUnits(nextAfter))
 	if h := p.boundTo(s.id); h != 0 && turn == 0 && !gaveUp(h) {
 		return h
 	}

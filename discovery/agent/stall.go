@@ -57,33 +57,34 @@ func (p *placement) noteSlowHeartbeat(now, took time.Duration) {
 
 // notePause is called when the agent runs late by a short gap or more.
 func (p *placement) notePause(now, late time.Duration) {
-	p.excuseHosts(now, p.units(skewFor), late >= p.units(longGap))
+	p.excuseHosts(now, skewFor, late >= p.units(longGap))
 }
 
 // resume is called when heartbeats of this host reach the mount after a long gap. Hosts that lived
 // before the gap, and services that no host listed, get the full time again.
 func (p *placement) resume(now time.Duration) {
-	p.excuseHosts(now, p.units(suspectAfter), true)
+	p.excuseHosts(now, suspectAfter, true)
 	clear(p.free)
 }
 
 // excuseHosts gives the living hosts time after a gap. mute is the time for those that answer no
-// calls.
-func (p *placement) excuseHosts(now, mute time.Duration, long bool) {
+// calls, in their units.
+func (p *placement) excuseHosts(now time.Duration, mute int, long bool) {
 	for _, s := range p.hosts {
 		e := &s.excuse
 		if long || s.heard > e.gap {
 			e.gap = now
 		}
 		if s.live && now-e.gap < p.units(shortGap) { // a heartbeat and a step may both report one gap
-			e.until, e.answering = max(e.until, now+mute), now+p.units(skewFor)
+			e.until = max(e.until, now+p.unitsOf(s, mute))
+			e.answering = now + p.unitsOf(s, skewFor)
 		}
 	}
 }
 
 // deadline returns when the silence of another host makes it a suspect.
 func (p *placement) deadline(s *hostState) time.Duration {
-	end := max(s.heard+p.units(suspectAfter), s.excuse.until)
+	end := max(s.heard+p.unitsOf(s, suspectAfter), s.excuse.until)
 	if s.answers {
 		return max(end, s.excuse.answering)
 	}
@@ -107,15 +108,15 @@ func (p *placement) needsHeartbeat(now time.Duration) bool {
 // awaited returns the other hosts that count as living although they have been silent for 4N.
 func (p *placement) awaited(now time.Duration) (hosts []cluster.HostID) {
 	for id, s := range p.hosts {
-		if id != p.self && s.live && !s.alive(now, p.units(suspectAfter)) {
+		if id != p.self && s.live && !s.alive(now, p.unitsOf(s, suspectAfter)) {
 			hosts = append(hosts, id)
 		}
 	}
 	return hosts
 }
 
-// pausedDuring reports whether a call with a limit of N has returned so late that this host must
+// pausedDuring reports whether a call with a time limit has returned so late that this host must
 // have paused. Its failure says nothing about the other side then.
-func (a *Agent) pausedDuring(begin time.Duration) bool {
-	return a.now()-begin >= a.opts.Unit+a.opts.Unit/2
+func (a *Agent) pausedDuring(begin, limit time.Duration) bool {
+	return a.now()-begin >= limit+a.opts.Unit/2
 }

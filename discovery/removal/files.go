@@ -24,6 +24,21 @@ type Stopping struct {
 	// Dead is how long a server must not answer until its lease has certainly run out. If the
 	// server only pauses, it ends when it finds that its claim is gone.
 	Dead time.Duration
+	// Profile is the lease profile for which Dead is enough. A server whose claim has a slower
+	// profile gets more time in proportion. The zero value means that Dead is enough for all.
+	Profile lease.Profile
+}
+
+// deadAfter returns Dead for the owner of a claim.
+func (o Stopping) deadAfter(claim lease.Status) time.Duration {
+	if o.Profile.N == 0 {
+		return o.Dead
+	}
+	unit := claim.Profile.N
+	if unit == 0 && claim.Generation != 0 { // the claim is unreadable
+		unit = o.Profile.Slowest().N
+	}
+	return time.Duration(float64(o.Dead) * max(1, float64(unit)/float64(o.Profile.N)))
 }
 
 // DeleteFiles deletes the files of a name server or object server that its volume has no more.
@@ -100,7 +115,8 @@ func (o *Stopping) Await(ctx context.Context, fsys fsbackend.FS, id cluster.Serv
 		if s.Generation != last.Generation || o.Answers != nil && o.Answers(ctx) {
 			since = time.Now()
 		}
-		if last = s; time.Since(since) >= o.Dead {
+		last = s
+		if time.Since(since) >= o.deadAfter(s) {
 			return nil
 		}
 		if err := pause.For(ctx, stopPoll); err != nil {

@@ -4,9 +4,26 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/lease"
 )
+
+func TestDeadFollowsTheClaim(t *testing.T) {
+	t.Parallel()
+	s := Stopping{Dead: time.Minute, Profile: lease.Default}
+	for claim, want := range map[lease.Status]time.Duration{
+		{}:                                   time.Minute,
+		{Generation: 1, Profile: lease.Fast}: time.Minute,
+		{Generation: 1, Profile: lease.Safe}: 2 * time.Minute,
+		{Generation: 1}:                      2 * time.Minute,
+	} {
+		if got := s.deadAfter(claim); got != want {
+			t.Errorf("claim %+v: dead after %v, want %v", claim, got, want)
+		}
+	}
+}
 
 func TestCanceledRemovalRemovesNothing(t *testing.T) {
 	t.Parallel()

@@ -212,11 +212,16 @@ func (o *Options) checkPermitted(s generations, takeover bool) error {
 }
 
 // wait returns how long former owners may still reply after a new claim is durable. It depends on
-// the largest N of all owners, because each owner uses its own N for its deadline.
-func (s generations) wait(p Profile) time.Duration {
+// the largest N of all owners, because each owner uses its own N for its deadline. A claim that
+// cannot be read may have any N.
+func (s generations) wait(own Profile) time.Duration {
+	p := own
 	for _, f := range s.old {
-		if f.readable {
+		switch {
+		case f.readable:
 			p.N = max(p.N, f.claim.n)
+		case f.listed:
+			p.N = max(p.N, own.Slowest().N)
 		}
 	}
 	return p.Wait()

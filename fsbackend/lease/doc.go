@@ -32,6 +32,10 @@
 //
 //     Why after the claim: until it appears, the older owner can renew its lease once more.
 //
+//     Why the largest N: hosts may have different profiles, and each owner computes its deadline
+//     with its own N. Every claim records that N. A claim that cannot be read counts as one of the
+//     slowest profile ([Profile.Slowest]), because its owner may be alive and have that profile.
+//
 //  3. A proof (a release or a proven exit) contains the nonce of the claim that it belongs to. An
 //     unreadable claim counts as taken, and there is no proof for it.
 //
@@ -125,8 +129,9 @@
 //     client. Only a new process gets the new mount. And a process that is told to stop must end.
 //
 //  12. An owner with a durable manifest removes the claims and releases before the manifest that it
-//     started from, the oldest first. On a shared file system it first waits as long as in rule 2.
-//     On a local one it does not, and there each renewal looks for its own claim after its listing.
+//     started from, the oldest first. On a shared file system it first waits as long as rule 2
+//     demands for the slowest profile. On a local one it does not wait, and there each renewal
+//     looks for its own claim after its listing.
 //
 //     Why that is safe: a process that has slept may create a removed claim again. But its first
 //     renewal finds a higher one, because the highest claim is never removed.
@@ -134,6 +139,9 @@
 //     Why the wait, or the second look: a slow listing may miss both the claims that are made and
 //     those that are removed while it runs. After the wait, such a listing is too old to give a
 //     deadline. And whoever has removed a higher claim has removed the lister's claim before.
+//
+//     Why the slowest profile: the lister may be an owner from before the manifest, whose N is in
+//     none of the claims that rule 2 reads.
 //
 //  13. On a mount that may cache ([Options.MayCache]), each renewal creates and removes a name in
 //     gen/ before it lists. It also looks up the claim of generation g+1 by its name.

@@ -37,6 +37,7 @@ func generationOf(name string) (g uint64, ok bool) {
 type formerOwner struct {
 	generation uint64
 	claim      record
+	listed     bool // gen/ has the name of its claim
 	readable   bool // if false, claim is empty
 	// It had a release when gen/ was read. That permits a claim, but is no proof: the generation
 	// can be resumed until the claim exists (rule 8).
@@ -91,7 +92,7 @@ func (o *Options) readGenerationsOnce() (generations, error) {
 // readFormerOwner reads the claim and the release of generation g. names are the files of gen/. It
 // returns fault.ErrNewer if one of them is of a later version.
 func (o *Options) readFormerOwner(names []string, g uint64) (formerOwner, error) {
-	f := formerOwner{generation: g}
+	f := formerOwner{generation: g, listed: slices.Contains(names, path.Base(o.claimName(g)))}
 	var release record
 	releaseErr := fs.ErrNotExist
 	err := together.Do(func() (err error) {

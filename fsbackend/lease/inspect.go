@@ -48,6 +48,8 @@ type Status struct {
 	Generation uint64 // of the newest claim; 0 if the service was never claimed
 	Host       uint64 // of the newest claim; 0 if the claim is unreadable
 	Released   bool   // the newest claim has a release
+	// Profile is the profile of the newest claim. It is zero if the claim is unreadable.
+	Profile Profile
 }
 
 // ReadStatus returns the status of the service in dir. It returns fault.NotFound if the directory
@@ -88,6 +90,7 @@ func ReadStatus(fsys fsbackend.FS, dir string, known Status) (Status, error) {
 	claim, err := readRecord(fsys, o.claimName(s.Generation), kindClaim, serviceID(dir), s.Generation)
 	if err == nil {
 		s.Host = claim.host
+		s.Profile = Profile{claim.n}
 		s.Released = released && o.wasReleased(formerOwner{generation: s.Generation, claim: claim, readable: true})
 	}
 	return s, nil

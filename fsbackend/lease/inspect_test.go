@@ -29,25 +29,25 @@ func TestReadStatus(t *testing.T) {
 		}
 		look("never claimed", Status{})
 		l := w.acquire(w.options(1))
-		look("claimed", Status{1, 1, false})
+		look("claimed", Status{1, 1, false, Default})
 		w.writeManifest(l)
 		if err := l.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		look("released", Status{1, 1, true})
+		look("released", Status{1, 1, true, Default})
 		w.acquire(w.options(2))
-		look("claimed by another host", Status{2, 2, false})
+		look("claimed by another host", Status{2, 2, false, Default})
 		// A damaged claim, or one that is not complete yet, counts as taken by an unknown host.
 		h, err := w.fs.Create(dir + "/gen/0000000003.claim")
 		if err != nil {
 			t.Fatal(err)
 		}
-		look("empty claim", Status{3, 0, false})
+		look("empty claim", Status{3, 0, false, Profile{}})
 		r := record{kind: kindClaim, service: serviceID(dir), generation: 3, host: 3, boot: 1, nonce: nonce{1}, n: 1}
 		if _, err := h.WriteAt(r.encode(), 0); err != nil {
 			t.Fatal(err)
 		}
-		look("complete claim", Status{3, 3, false})
+		look("complete claim", Status{3, 3, false, Profile{1}})
 		f := faultfs.New(w.fs, 1)
 		if got, err := ReadStatus(f, dir, known); err != nil || got != known || f.Seen(faultfs.OpRead) != 0 {
 			t.Errorf("with the known status: got %+v, %v, and %d reads", got, err, f.Seen(faultfs.OpRead))
@@ -56,7 +56,7 @@ func TestReadStatus(t *testing.T) {
 		if _, err := writeRecord(w.fs, dir+"/gen/0000000003.release", &r); err != nil {
 			t.Fatal(err)
 		}
-		look("release of another claim", Status{3, 3, false})
+		look("release of another claim", Status{3, 3, false, Profile{1}})
 	})
 }
 

@@ -23,7 +23,7 @@ type Profile struct {
 	N time.Duration // the unit of all deadlines
 }
 
-// The profiles. All hosts of a cluster should use the same one.
+// The profiles. The hosts of a cluster may use different ones.
 var (
 	Test    = Profile{50 * time.Millisecond}
 	Fast    = Profile{time.Second}
@@ -39,6 +39,16 @@ func (p Profile) Validity() time.Duration { return 8 * p.N }
 
 // Wait returns how long a new owner waits if a former owner is not proven to have ended: 8N*1.05+N.
 func (p Profile) Wait() time.Duration { return p.Validity()*105/100 + p.N }
+
+// Slowest returns the profile that a process with p must assume for another process whose profile
+// it cannot find out. That is Safe, except in tests: a profile that is quicker than Fast assumes
+// itself.
+func (p Profile) Slowest() Profile {
+	if p.N < Fast.N {
+		return p
+	}
+	return Profile{max(p.N, Safe.N)}
+}
 
 // Options say which service to claim, and how.
 type Options struct {

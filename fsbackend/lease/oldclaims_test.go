@@ -53,10 +53,10 @@ func (w *world) wantRecords(n int) {
 func TestOldClaims(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		for range 10 {
-			w.serve(w.options(1), wait-time.Second)
+			w.serve(w.options(1), Safe.Wait()-time.Second)
 		}
 		w.wantRecords(20)
-		w.serve(w.options(1), wait+time.Second)
+		w.serve(w.options(1), Safe.Wait()+time.Second)
 		w.wantRecords(4)
 
 		local := w.options(1)

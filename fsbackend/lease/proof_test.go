@@ -179,8 +179,9 @@ func TestUnreadableClaimCountsAsTaken(t *testing.T) {
 					t.Fatal(err)
 				}
 				l, took := w.timeAcquire(w.options(1))
-				if l.Generation() != 8 || took != wait+Default.N {
-					t.Errorf("generation %d after %v, want 8 after %v", l.Generation(), took, wait+Default.N)
+				want := Safe.Wait() + Default.N // the owner of that claim may have the slowest profile
+				if l.Generation() != 8 || took != want {
+					t.Errorf("generation %d after %v, want 8 after %v", l.Generation(), took, want)
 				}
 			})
 		})

@@ -49,6 +49,7 @@ func (t *target) outlastSurvivors(ctx context.Context, to *NewStore) error {
 	if err != nil {
 		return err
 	}
+	profile = profile.Slowest() // the former store may have had any profile
 	to.say("waiting %v, so that any processes of a former store in %s end", survivorLooks*profile.N, t.dir)
 	if err := pause.For(ctx, survivorLooks*profile.N); err != nil {
 		return err

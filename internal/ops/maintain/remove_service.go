@@ -184,7 +184,7 @@ func (c *Cluster) checkOrphans(ctx context.Context, id cluster.ServiceID, stoppi
 
 // stopping says how to find out that a removed service has stopped.
 func (c *Cluster) stopping(id cluster.ServiceID, profile lease.Profile) removal.Stopping {
-	return removal.Stopping{Dead: 2 * profile.Wait(),
+	return removal.Stopping{Dead: 2 * profile.Wait(), Profile: profile,
 		Answers: func(ctx context.Context) bool { return c.answers(ctx, id) }}
 }
 

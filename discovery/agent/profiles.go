@@ -1,0 +1,118 @@
+package agent
+
+import (
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend/lease"
+	"ostor/internal/cluster"
+)
+
+// Hosts can have different lease profiles, for example while an operator changes the profile on one
+// host after the other. These rules keep them from taking services from each other:
+//
+//  1. An agent measures the silence of another host with the larger of the two units.
+//
+//     Why: the other host's unit says how often it publishes heartbeats. The own unit says how
+//     often this agent looks for them.
+//
+//  2. The unit of a host is the largest one that it has published, or written into a claim that it
+//     has not released. If there is none, the host may have the slowest profile.
+//
+//     Why claims: agents up to 0.5.0 do not publish their unit.
+//
+//  3. While a host lives that does not publish its unit, this agent publishes heartbeats as often
+//     as the quickest profile demands.
+//
+//     Why: that host measures the silence of this one with its own unit. Its claims would show that
+//     unit too late, because its first claim can already be a takeover.
+//
+//  4. The turns in which hosts may take a free service have the largest unit of all living hosts.
+//
+//     Why: all agents must agree whose turn it is, and a slow host needs longer to act.
+
+// hostProfile is what this agent knows about the unit of another host.
+type hostProfile struct {
+	published time.Duration // 0 = none
+	claimed   time.Duration // the largest unit of its claims without a release; 0 = none
+	withheld  bool          // the host has a sign of life without a unit
+}
+
+func (h hostProfile) known() time.Duration { return max(h.published, h.claimed) }
+
+// unitsOf returns n times the unit with which this agent judges a host (rules 1 and 2).
+func (p *placement) unitsOf(s *hostState, n int) time.Duration {
+	unit := max(p.unit, s.profile.known())
+	if s.profile.withheld && s.profile.claimed == 0 {
+		unit = lease.Profile{N: p.unit}.Slowest().N
+	}
+	return time.Duration(n) * unit
+}
+
+// commonUnits returns n times the largest known unit of the living hosts (rule 4).
+func (p *placement) commonUnits(n int) time.Duration {
+	unit := p.unit
+	for _, s := range p.hosts {
+		if s.live {
+			unit = max(unit, s.profile.known())
+		}
+	}
+	return time.Duration(n) * unit
+}
+
+// pace returns the unit of this host's heartbeats (rule 3).
+func (p *placement) pace() time.Duration {
+	pace := p.unit
+	for _, s := range p.hosts {
+		if !s.live || !s.profile.withheld {
+			continue
+		}
+		pace = min(pace, lease.Fast.N)
+		if s.profile.claimed != 0 {
+			pace = min(pace, s.profile.claimed)
+		}
+	}
+	return pace
+}
+
+// noteClaims takes the units of other hosts from their claims.
+func (p *placement) noteClaims(services []serviceState) {
+	for _, h := range p.hosts {
+		h.profile.claimed = 0
+	}
+	for _, s := range services {
+		if h := p.hosts[s.host]; h != nil && s.host != p.self && !s.released {
+			h.profile.claimed = max(h.profile.claimed, s.unit)
+		}
+	}
+}
+
+// hearUnit takes the unit of another host from its sign of life. Without a sign, the last unit
+// stays.
+func (a *Agent) hearUnit(h cluster.HostID, sign discovery.Sign) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if s := a.placement.hosts[h]; s != nil && sign.Seq != 0 {
+		s.profile.published = sign.Unit
+		s.profile.withheld = sign.Unit == 0
+	}
+}
+
+// unitOf returns the unit with which this agent judges a host.
+func (a *Agent) unitOf(h cluster.HostID) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if s := a.placement.hosts[h]; s != nil {
+		return a.placement.unitsOf(s, 1)
+	}
+	return a.opts.Unit
+}
+
+// pace returns the unit for the pause after the next heartbeat. It remembers the result, so that
+// step can end a pause that has become too long.
+func (a *Agent) pace() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lastPace = a.placement.pace()
+	return a.lastPace
+}
