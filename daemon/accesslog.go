@@ -3,24 +3,21 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"hash/fnv"
-	"io"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"syscall"
-	"time"
 
+	"ostor/discovery/agent"
 	"ostor/internal/base/stall"
 	"ostor/internal/fault"
 	"ostor/internal/observe/accesslog"
-	"ostor/internal/observe/logkey"
+	"ostor/internal/observe/fanout"
 	"ostor/internal/observe/requests"
+	"ostor/internal/rpc"
+	"ostor/internal/rpc/wire"
 )
 
 // serviceLogs is the directory that systemd creates when it starts a packaged service.
@@ -37,7 +34,7 @@ func (c *Config) accessLogPath(store string) string {
 	if dir, _, _ := strings.Cut(os.Getenv("LOGS_DIRECTORY"), ":"); dir != "" {
 		return filepath.Join(dir, "access.log")
 	}
-	return filepath.Join(c.Local, "access-"+storeTag(store)+".log")
+	return filepath.Join(c.Local, "access-"+fanout.StoreTag(store)+".log")
 }
 
 func (c *Config) accessLogMiB() int64 {
@@ -58,90 +55,7 @@ func (c *Config) checkAccessLog(log *slog.Logger, dir string) error {
 		made = append(made, serviceLogs)
 	}
 	err := stall.Do(c.AccessLog, func() error { return canWrite(c.AccessLog, made...) })
-	return fault.Wrap(fault.Invalid, unlessHung(log, "access-log", err), "--access-log")
-}
-
-// accessLog is the access log of a gateway. Close it after the last request.
-type accessLog struct {
-	lines *accesslog.Writer // nil = there is none
-	queue *logQueue         // nil unless it is a file
-}
-
-func (c *Config) openAccessLog(log *slog.Logger, store string, volume uint64) (accessLog, error) {
-	path, size, asJSON := c.accessLogPath(store), c.accessLogMiB()<<20, c.LogJSON
-	switch path {
-	case "":
-		return accessLog{}, nil
-	case "-":
-		return accessLog{lines: accesslog.NewWriter(os.Stderr, asJSON, volume)}, nil
-	}
-	opening := stall.Begin(path, func() (*accesslog.File, error) { return accesslog.Open(path, size) })
-	_, err := opening.Wait()
-	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	if unlessHung(log, "access-log", err) != nil && size == 0 && !isFull {
-		return accessLog{}, wrongSettings(fault.Wrap(fault.Invalid, err,
-			"open the access log; choose another file with --access-log"))
-	}
-	open := func() io.WriteCloser {
-		f, err := opening.Result()
-		if err != nil {
-			log.Error("the access log loses lines until it can be opened", logkey.Error, err)
-		}
-		return f
-	}
-	var lostLine func(int64) []byte
-	if size > 0 { // programs may read the other logs, and expect a request in each line
-		lostLine = func(count int64) []byte { return accesslog.LostLine(asJSON, time.Now(), count) }
-	}
-	q := newLogQueue(path, open, lostLine, log)
-	return accessLog{lines: accesslog.NewWriter(q, asJSON, volume), queue: q}, nil
-}
-
-// trouble returns why lines are not written, or nil.
-func (l accessLog) trouble() error {
-	if l.queue == nil {
-		return nil
-	}
-	return l.queue.trouble()
-}
-
-// Close writes the lines that wait.
-func (l accessLog) Close() error {
-	if l.queue == nil {
-		return nil
-	}
-	return l.queue.Close()
-}
-
-// gatewayRequests is what a gateway knows about its requests.
-type gatewayRequests struct {
-	*requests.Log
-	access accessLog
-	file   requests.LogFile // of access
-}
-
-// answer returns the requests in memory. For a search of the logs, it writes the lines that wait,
-// and names its file.
-func (g *gatewayRequests) answer(q *requests.Question) requests.Answer {
-	a := g.Answer(q)
-	a.KnowsLogs = true
-	if !q.Query.Log || len(a.Gateways) == 0 {
-		return a
-	}
-	var gap error
-	switch {
-	case g.access.lines == nil:
-		gap = errors.New("it keeps no access log; the setting access-log-size turns one on")
-	case g.access.queue == nil:
-		gap = errors.New("its access log goes to standard error, which can't be searched")
-	default:
-		gap = g.access.queue.flush()
-		a.Files = []requests.LogFile{g.file}
-	}
-	if gap != nil {
-		a.Unlogged = []string{g.file.Host + ": " + gap.Error()}
-	}
-	return a
+	return fault.Wrap(fault.Invalid, stall.Optional(log, "access-log", err), "--access-log")
 }
 
 // logFile describes the access log of this process.
@@ -154,24 +68,57 @@ func (e *Env) logFile() requests.LogFile {
 		Host: cmp.Or(printableName(hostname), e.Host.ID.String())}
 }
 
-// searchLogs returns the answer of this host's gateways together with a page of their logs. An
-// agent also searches the log of a gateway that does not run at the moment.
-func (e *Env) searchLogs(ctx context.Context, q *requests.Question, gateways *requests.Answer) requests.Answer {
-	files := slices.Clone(gateways.Files)
-	if path := e.Config.accessLogPath(e.Path); e.isAgent && path != "" && path != "-" {
-		files = append(files, e.logFile())
+// openAccessLog returns the access log of a gateway.
+func (c *Config) openAccessLog(log *slog.Logger, store string, volume uint64) (accesslog.Log, error) {
+	l, err := accesslog.Start(accesslog.Options{Path: c.accessLogPath(store), Size: c.accessLogMiB() << 20,
+		JSON: c.LogJSON, Volume: volume, Logger: log})
+	err = fault.Wrap(fault.Invalid, err, "open the access log; choose another file with --access-log")
+	return l, wrongSettings(err)
+}
+
+// fanoutHost returns this host, as ostor trace asks it.
+func (e *Env) fanoutHost() fanout.Host {
+	h := fanout.Host{Run: e.Config.Run, Store: e.Path, TLS: e.Config.TLS, Own: e.requests}
+	if e.isAgent && e.Config.logsToFile(e.Path) {
+		h.Logs = []requests.LogFile{e.logFile()}
 	}
-	slices.SortFunc(files, func(a, b requests.LogFile) int { return strings.Compare(a.Name, b.Name) })
-	files = slices.CompactFunc(files, func(a, b requests.LogFile) bool { return a.Name == b.Name })
-	a := askEach(files, func(file requests.LogFile) requests.Answer {
-		page, err := stall.Call(file.Path, func() (requests.Answer, error) { return accesslog.Search(ctx, file, q) })
-		neverHadGateway := errors.Is(err, fs.ErrNotExist) && !slices.Contains(gateways.Files, file)
-		if err != nil && !neverHadGateway {
-			page.Unlogged = []string{file.Host + ": its access log can't be searched: " + err.Error()}
+	return h
+}
+
+func (c *Config) logsToFile(store string) bool {
+	path := c.accessLogPath(store)
+	return path != "" && path != accesslog.Stderr
+}
+
+// withRequests returns a handler that answers REQUESTS for the gateways of this host, and passes
+// all other calls to h.
+func (e *Env) withRequests(h rpc.Handler) rpc.Handler {
+	return func(ctx context.Context, c *rpc.Call) error {
+		if c.Op != wire.OpRequests {
+			return h(ctx, c)
 		}
-		return page
+		return e.fanoutHost().Reply(ctx, c)
+	}
+}
+
+// shareRequests lets the other processes of this host ask the gateway of this process, until stop
+// returns.
+func (e *Env) shareRequests(g *fanout.Gateway) (stop func()) {
+	h := e.fanoutHost()
+	h.Run = e.Host.Run
+	e.Host.removeDeadSockets(context.Background(), h.SocketPrefix())
+	return h.Share(g, e.Log)
+}
+
+// Requests implements admin.Options.Requests. Its calls may overlap.
+func (d *Describer) Requests(ctx context.Context, q *requests.Question) (requests.Answer, error) {
+	e := d.env
+	hosts, err := d.hosts.Get(e.Path, func() (fanout.Hosts, error) {
+		return fanout.FindHosts(e.FS, e.Supervisor() == agent.Kubernetes)
 	})
-	a.Merge(gateways)
-	a.Files = nil
-	return a
+	a := e.fanoutHost().AskAll(ctx, hosts, q)
+	if err != nil {
+		a.Silent = append(a.Silent, "hosts may be missing: "+err.Error())
+	}
+	return a, ctx.Err()
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ostor/internal/observe/accesslog"
+	"ostor/internal/observe/fanout"
 	"ostor/internal/testkit/must"
 )
 
@@ -20,7 +21,7 @@ func TestAccessLogPath(t *testing.T) {
 		{Config{AccessLog: "/a.log"}, "/var/log/ostor", "/a.log"},
 		{Config{AccessLog: "/a.log", AccessLogSize: 1}, "/var/log/ostor", "/a.log"},
 		{Config{AccessLogSize: 1}, "/var/log/ostor:/other", "/var/log/ostor/access.log"},
-		{Config{AccessLogSize: 1, Local: "/local"}, "", "/local/access-" + storeTag("/store") + ".log"},
+		{Config{AccessLogSize: 1, Local: "/local"}, "", "/local/access-" + fanout.StoreTag("/store") + ".log"},
 		{Config{AccessLogSize: 1, NoAccessLog: true}, "/var/log/ostor", ""},
 	} {
 		t.Setenv("LOGS_DIRECTORY", tc.logs)
@@ -44,12 +45,12 @@ func TestImpossibleAccessLog(t *testing.T) {
 	must.Succeed(t, c.checkAccessLog(log, "/store"))
 	l, err := c.openAccessLog(log, "", 1)
 	must.Succeed(t, err)
-	l.lines.Add(new(accesslog.Entry))
-	if l.queue.flush() == nil || l.trouble() == nil {
+	l.Lines.Add(new(accesslog.Entry))
+	if l.Flush() == nil || l.Trouble() == nil {
 		t.Error("the lost line is not reported")
 	}
 	must.Succeed(t, os.Remove(obstacle))
-	l.lines.Add(new(accesslog.Entry))
+	l.Lines.Add(new(accesslog.Entry))
 	must.Succeed(t, l.Close())
 	if b, err := os.ReadFile(c.AccessLog); err != nil || !strings.Contains(string(b), `lost lines" count=1`) {
 		t.Errorf("the log has %q, %v", b, err)

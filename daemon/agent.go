@@ -12,14 +12,15 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/mounts"
+	"ostor/internal/observe/exporter"
+	"ostor/internal/observe/live"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/rpc"
 )
@@ -30,7 +31,7 @@ const (
 	opOverwrite     = 2 // the request is the id of the caller's host and a number (agent.Agent.Overwrite)
 	opReach         = 3 // no request and no reply
 	opOffer         = 4 // the request is the id of a service (agent.Agent.Accept)
-	agentGeneration = 1 // agents have one generation
+	agentGeneration = live.AgentGeneration
 )
 
 // RunAgent runs the agent of this host. It returns when ctx has ended and all services are stopped.
@@ -57,7 +58,7 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 		return err
 	}
 	if SchemeOf(p.Path) == "cephfs" {
-		logCephFS(p.Log, cephMaps)
+		mounts.LogCephSession(p.Log)
 	}
 	profile, err := p.Config.LeaseProfile()
 	if err != nil {
@@ -86,7 +87,7 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 		return errors.Join(err, l.Close())
 	}
 	var relayFailures atomic.Int64
-	p.Registry.MustRegister(agentCollector{a, &relayFailures})
+	p.Registry.MustRegister(exporter.Agent(a, &relayFailures))
 	p.Metrics.SetOthers(runner.metrics)
 	server := rpc.NewServer(rpc.ServerOptions{TLS: security, Logger: p.Log})
 	p.isAgent = true
@@ -259,67 +260,4 @@ func printableName(s string) string {
 		return ""
 	}
 	return s
-}
-
-// agentCollector exports the metrics of an agent.
-type agentCollector struct {
-	a             *agent.Agent
-	relayFailures *atomic.Int64
-}
-
-// agentTable has the metrics of an agent: ostor_agent_<name>.
-var agentTable = []metric[agent.Stats]{
-	{"heartbeats_total", counter, "heartbeats published",
-		func(s *agent.Stats) float64 { return number(s.Heartbeats) }},
-	{"heartbeat_failures_total", counter, "heartbeats that could not be published",
-		func(s *agent.Stats) float64 { return number(s.HeartbeatFailures) }},
-	{"look_failures_total", counter, "failed attempts to read the state of hosts and services",
-		func(s *agent.Stats) float64 { return number(s.LookFailures) }},
-	{"late_names_total", counter, "new files of other hosts that the mount failed to show; any of these means that " +
-		"the mount is not safe",
-		func(s *agent.Stats) float64 { return number(s.LateNames) }},
-	{"names_late", gauge, "1 while the agent knows that its mount shows new files of other hosts late",
-		func(s *agent.Stats) float64 { return number(s.NamesAreLate) }},
-	{"suspicions_total", counter, "times that this host suspected another host of being down",
-		func(s *agent.Stats) float64 { return number(s.Suspicions) }},
-	{"starts_total", counter, "processes started", func(s *agent.Stats) float64 { return number(s.Starts) }},
-	{"unowned_services", gauge, "services of all volumes that no living host runs",
-		func(s *agent.Stats) float64 { return number(s.Unowned) }},
-	{"gateways_down", gauge, "gateways that this host should run, and that do not serve",
-		func(s *agent.Stats) float64 { return number(s.GatewaysDown) }},
-	{"restarts_total", counter, "processes started again after they had ended",
-		func(s *agent.Stats) float64 { return number(s.Restarts) }},
-	{"takeovers_total", counter, "attempts to take services over from other hosts",
-		func(s *agent.Stats) float64 { return number(s.Takeovers) }},
-	{"yields_total", counter, "services that this host gave up, because another host had claimed them",
-		func(s *agent.Stats) float64 { return number(s.Yields) }},
-	{"losses_total", counter, "processes that lost their ownership or storage",
-		func(s *agent.Stats) float64 { return number(s.Losses) }},
-	{"kills_total", counter, "processes killed because they did not answer",
-		func(s *agent.Stats) float64 { return number(s.Kills) }},
-	{"handovers_total", counter, "services handed over to balance the hosts",
-		func(s *agent.Stats) float64 { return number(s.Handovers) }},
-	{"hosts", gauge, "hosts that are alive", func(s *agent.Stats) float64 { return number(s.Hosts) }},
-	{"unable_hosts", gauge, "hosts that are alive but cannot start services, so other hosts run their services",
-		func(s *agent.Stats) float64 { return number(s.Unable) }},
-	{"calls_total", counter, "calls with which this host checks whether it can reach the other hosts",
-		func(s *agent.Stats) float64 { return number(s.Calls) }},
-	{"unreachable_hosts", gauge, "hosts that are alive but that this host cannot reach over the network",
-		func(s *agent.Stats) float64 { return number(s.Unreachable) }},
-	{"cut_off_hosts", gauge, "hosts that are alive but cut off from the others, so they get no services",
-		func(s *agent.Stats) float64 { return number(s.CutOff) }},
-	{"services", gauge, "services that run on this host", func(s *agent.Stats) float64 { return number(s.Services) }},
-}
-
-// Describe implements prometheus.Collector. It describes nothing, like Metrics.Describe.
-func (agentCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c agentCollector) Collect(ch chan<- prometheus.Metric) {
-	s := c.a.Stats()
-	collect(ch, append(samples("ostor_agent_", agentTable, &s),
-		sample{name: "ostor_svc_start_failed_count_total", kind: counter, value: number(s.FailedStarts),
-			help: "processes of services that ended before they served, or could not be started"},
-		sample{name: "ostor_svc_registry_cfg_failed_total", kind: counter, value: number(c.relayFailures.Load()),
-			help: "failed calls to the configuration service"}))
 }

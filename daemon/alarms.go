@@ -9,12 +9,13 @@ import (
 	"ostor/discovery"
 	"ostor/internal/base/worker"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/ops/keyservice"
 )
 
 // alarms puts the problems of a gateway on the mount, where ostor status reads them.
 type alarms struct {
 	env     *Env
-	keys    *kmsMonitor
+	keys    *keyservice.Monitor
 	targets func() []string // the names of the event targets that fail
 
 	jobs   worker.Group
@@ -23,9 +24,9 @@ type alarms struct {
 	failed error             // why the last call of replace could not change the mount
 }
 
-func startAlarms(e *Env, keys *kmsMonitor, targets func() []string) *alarms {
+func startAlarms(e *Env, keys *keyservice.Monitor, targets func() []string) *alarms {
 	a := &alarms{env: e, keys: keys, targets: targets}
-	a.jobs.Start(context.Background(), worker.Job{Name: "alarms", Wake: keys.changed(),
+	a.jobs.Start(context.Background(), worker.Job{Name: "alarms", Wake: keys.Changed(),
 		Run: worker.Every(discovery.RenewAlarm, a.publish)})
 	return a
 }
@@ -56,7 +57,7 @@ func (a *alarms) toEnd() []discovery.Alarm {
 }
 
 func (a *alarms) problems() (all []discovery.GatewayProblem) {
-	if p := a.keys.problem(); p != "" {
+	if p := a.keys.Problem(); p != "" {
 		all = append(all, p)
 	}
 	for _, name := range a.targets() {

@@ -6,6 +6,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend"
+	"ostor/internal/ops/keyservice"
 )
 
 func TestAlarmsOfTargets(t *testing.T) {
@@ -14,7 +15,8 @@ func TestAlarmsOfTargets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &alarms{env: &Env{FS: fsys, Host: &Host{ID: 1}, Log: slog.New(slog.DiscardHandler)}, keys: new(kmsMonitor),
+	a := &alarms{env: &Env{FS: fsys, Host: &Host{ID: 1}, Log: slog.New(slog.DiscardHandler)},
+		keys:    new(keyservice.Monitor),
 		targets: func() []string { return []string{"a.b"} }}
 	raised := a.replace(a.replace(nil, a.problems()), a.problems())
 	if got, err := discovery.Alarms(fsys); err != nil || len(got) != 1 || got[0].Problem.Target() != "a.b" {

@@ -18,8 +18,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/base/stall"
 	"ostor/internal/fault"
+	"ostor/internal/observe/metrics"
 	"ostor/internal/text/parse"
 )
 
@@ -66,12 +68,12 @@ func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens 
 	}
 	if socket, ok := strings.CutPrefix(c.Metrics, "unix:"); ok {
 		err := stall.Do(socket, func() error { return canWrite(socket, dir, c.Local, c.Run) })
-		if unlessHung(log, "metrics", err) != nil {
+		if stall.Optional(log, "metrics", err) != nil {
 			return fault.Wrap(fault.Invalid, err, "--metrics")
 		}
 	} else if c.Metrics != "" {
-		if _, err := protect(nil, c.MetricsToken, c.Metrics, log); err != nil {
-			return err
+		if _, err := metrics.Protect(nil, c.MetricsToken, c.Metrics, log); err != nil {
+			return wrongSettings(err)
 		}
 		listens["metrics"] = []string{c.Metrics}
 	}
@@ -226,7 +228,7 @@ func unitMayBind(unitDirs ...string) bool {
 // canMakeDir returns nil if a path is a directory, or can become one. Rights do not count: systemd
 // makes the directories of the service, and the user who checks may be another one.
 func canMakeDir(path string) error {
-	path = nearestExisting(path)
+	path = hostdisk.NearestExisting(path)
 	st, err := os.Stat(path)
 	if err == nil && !st.IsDir() {
 		return &fs.PathError{Op: "mkdir", Path: path, Err: syscall.ENOTDIR}

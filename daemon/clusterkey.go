@@ -9,6 +9,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/observe/metrics"
 	"ostor/internal/ops/clusterkey"
 	"ostor/internal/ops/maintain"
 )
@@ -27,11 +28,12 @@ func ClusterKeys(m fsbackend.FS, c Config) ([][]byte, error) {
 
 // newKeyCollector exports whether the cluster key is gone. A gateway that runs has it in memory, so
 // nothing else would show that before the next start.
-func newKeyCollector(e *Env) *slowCollector {
-	return &slowCollector{read: func() ([]sample, error) {
+func newKeyCollector(e *Env) *metrics.Slow {
+	return &metrics.Slow{Read: func() ([]metrics.Sample, error) {
 		_, err := e.Config.keyStore(e.FS).Load()
-		return []sample{{name: "ostor_cluster_key_missing", kind: gauge, value: flag(errors.Is(err, fault.NotFound)),
-			help: "1 while the file of the cluster key is missing or damaged"}}, nil
+		return []metrics.Sample{{Name: "ostor_cluster_key_missing", Kind: metrics.Gauge,
+			Value: metrics.Flag(errors.Is(err, fault.NotFound)),
+			Help:  "1 while the file of the cluster key is missing or damaged"}}, nil
 	}}
 }
 

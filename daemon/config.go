@@ -14,6 +14,7 @@ import (
 	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/miniodrive/drivestore"
 	"ostor/internal/observe/trace"
 	"ostor/internal/text/parse"
 )
@@ -166,7 +167,7 @@ func (c *Config) Complete(local bool) (err error) {
 			return err
 		}
 	}
-	c.Local = localInDrive(c.Local)
+	c.Local = drivestore.LocalDir(c.Local)
 	c.useMembership()
 	uid := os.Getuid()
 	if c.Run == "" {

@@ -7,10 +7,14 @@
 // and last its address is published. [Service.Stop] goes the other way: replies end, the server
 // drains and makes a checkpoint, the lease is released, the host-local lock is dropped.
 //
-// Changes of a running cluster are in internal/ops/maintain: slots, growth, removal and key
-// rotation. The functions for them in this package only forward.
+// A feature of a running process has its own package, and this package only starts and stops it:
 //
-// jobs.go publishes the background jobs of a process, and asks a cluster for all of them.
+//   - internal/observe: metrics, background jobs, the access log and ostor trace
+//   - internal/ops: changes of a cluster, the records of damage, and the key management service
+//   - internal/space: used and free space
+//   - internal/miniodrive: a store in a drive of MinIO, and its bucket directories
+//
+// forwards.go has the released names of this package whose code is in one of them.
 //
 // # Goroutines
 //

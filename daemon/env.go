@@ -21,7 +21,9 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/miniodrive/drivestore"
 	"ostor/internal/mounts"
+	"ostor/internal/observe/fanout"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/observe/trace"
 	"ostor/objserver"
@@ -78,7 +80,7 @@ type Env struct {
 	jobMetrics  prometheus.Gatherer
 	jobRegistry *prometheus.Registry
 
-	requests *atomic.Pointer[gatewayRequests] // of the gateway of this process; nil without OpenEnv
+	requests *atomic.Pointer[fanout.Gateway] // of the gateway of this process; nil without OpenEnv
 
 	verdict   mounts.Verdict // on the mount of Path
 	inCluster bool           // this is a Process
@@ -94,7 +96,7 @@ type Env struct {
 // OpenEnv opens the ostor directory at path, which must exist.
 func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	defer func() { err = ExplainOwner(err, c, path) }()
-	if err := RefuseMinIO(path); err != nil {
+	if err := drivestore.Refuse(path); err != nil {
 		return nil, err
 	}
 	host, err := OpenHost(c)
@@ -112,7 +114,7 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	}
 	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Log: log,
 		reads: objserver.NewReadCache(c.readCacheBytes()), started: make(chan struct{}, 1),
-		requests: new(atomic.Pointer[gatewayRequests]), verdict: mounts.Judge(path)}
+		requests: new(atomic.Pointer[fanout.Gateway]), verdict: mounts.Judge(path)}
 	var secrets sync.WaitGroup
 	secrets.Go(e.closeSecrets)
 	defer secrets.Wait()
@@ -285,4 +287,18 @@ func (e *Env) lost(id cluster.ServiceID, err error) {
 	if e.OnLost != nil {
 		e.OnLost(fmt.Errorf("service %s: %w", id, err))
 	}
+}
+
+// processJobs returns the jobs that belong to the whole process and to none of its services. Each
+// ends with its own context. The first call must not overlap with others.
+func (e *Env) processJobs() *worker.Group {
+	if e.jobs == nil {
+		e.jobs = new(worker.Group)
+	}
+	return e.jobs
+}
+
+// StartJob starts a job of the whole process, which ostor ctl jobs shows. It is worker.Group.Start.
+func (e *Env) StartJob(ctx context.Context, j worker.Job) (stop func()) {
+	return e.processJobs().Start(ctx, j)
 }

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/miniodrive/bucketdirs"
 	"ostor/internal/text/parse"
 )
 
@@ -111,4 +113,36 @@ func anonymousPolicy(bucket, word string) ([]cluster.Attribute, error) {
 	doc := fmt.Appendf(nil, `{"Version":"2012-10-17","Statement":[`+statement+","+statement+`]}`,
 		`"s3:GetBucketLocation",`+onBucket, bucket, onObjects, bucket+"/*")
 	return []cluster.Attribute{{ID: cluster.AttrPolicy, Value: doc}}, nil
+}
+
+// WatchBucketDirs makes buckets of the empty directories in the store, or in its drive. It returns
+// after the first scan, and then looks four times a second until stop is called. The buckets belong
+// to the user with the e-mail address owner.
+func (e *Env) WatchBucketDirs(ctx context.Context, t *discovery.Topology, accounts *account.Accounts,
+	owner string) (stop func()) {
+	o := bucketdirs.Options{Store: e.Path, FS: e.FS, Log: e.Log}
+	o.MakeBucket = func(ctx context.Context, name string) error {
+		u, err := accounts.FindEmail(ctx, owner)
+		if err != nil {
+			return err
+		}
+		c := Config{Region: e.Config.Region, DefaultBuckets: []string{name}}
+		return c.MakeBuckets(ctx, t, u.ID)
+	}
+	o.IsDeleted = func(ctx context.Context, name string) bool {
+		ns, err := t.NameServerOfBucket(name)
+		if err == nil {
+			_, err = ns.GetBucket(ctx, name)
+		}
+		return fault.KindOf(err) == fault.NoBucket
+	}
+	o.IsInUse = func(dir string) bool {
+		c := &e.Config
+		paths := []string{c.Local, c.Run, c.BackupDir, c.accessLogPath(e.Path)}
+		return slices.ContainsFunc(paths, func(own string) bool {
+			_, below := NameBelow(dir, own)
+			return below
+		})
+	}
+	return bucketdirs.Watch(ctx, e.processJobs(), o)
 }

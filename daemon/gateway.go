@@ -26,7 +26,14 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
+	"ostor/internal/miniodrive/drivestore"
+	"ostor/internal/observe/accesslog"
+	"ostor/internal/observe/exporter"
+	"ostor/internal/observe/fanout"
+	"ostor/internal/observe/jobs"
 	"ostor/internal/observe/requests"
+	"ostor/internal/ops/keyservice"
+	"ostor/internal/space/freespace"
 )
 
 // Gateway serves S3 on a listener.
@@ -37,13 +44,13 @@ type Gateway struct {
 	handler   *gateway.Gateway
 	front     func() *gateway.Front
 	log       *slog.Logger
-	accessLog accessLog
+	accessLog accesslog.Log
 	accounts  *account.Accounts
 	traffic   *traffic.Log
 	history   *history.Recorder
 	audit     *audit.Log
 	hook      *audit.Webhook // nil = none
-	keys      *kmsMonitor
+	keys      *keyservice.Monitor
 	alarms    *alarms
 	watch     *fileWatch
 	endSignOn func() // ends the single sign-on of the console
@@ -56,17 +63,20 @@ type Gateway struct {
 // within seconds.
 func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l net.Listener,
 	reg prometheus.Registerer) (*Gateway, error) {
-	if err := e.checkImported(); err != nil {
-		return nil, err
+	if !e.Closed { // the import itself uses a closed gateway
+		if err := drivestore.CheckImported(e.Path); err != nil {
+			return nil, err
+		}
 	}
 	files, err := e.gatewayFiles()
 	if err != nil {
 		return nil, err
 	}
-	keys, err := newKMSMonitor(e)
+	keyService, err := e.kms()
 	if err != nil {
 		return nil, err
 	}
+	keys := keyservice.NewMonitor(keyService, e.Log)
 	access, err := e.Config.openAccessLog(e.Log, e.Path, uint64(t.Volume().ID))
 	if err != nil {
 		return nil, err
@@ -76,9 +86,9 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		return nil, errors.Join(err, access.Close())
 	}
 	reg = volumeRegisterer(reg, t.Volume().ID)
-	if err := errors.Join(reg.Register(settingsCollector{t.Settings}), reg.Register(keys),
-		reg.Register(newLossCollector(marksOf(e.FS, t.Volume().ID), t)),
-		reg.Register(newBackupCollector(e.FS)), reg.Register(newRepairCollector(e.FS, t.Volume().ID)),
+	if err := errors.Join(reg.Register(exporter.Settings(t.Settings)), reg.Register(keys),
+		reg.Register(exporter.Losses(marksOf(e.FS, t.Volume().ID), t)),
+		reg.Register(exporter.Backups(e.FS)), reg.Register(exporter.Repairs(e.FS, t.Volume().ID)),
 		reg.Register(newKeyCollector(e)), e.keepLookout(t, reg)); err != nil {
 		return nil, errors.Join(err, access.Close())
 	}
@@ -96,7 +106,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	answered := requests.NewLog(file.Host, uint64(t.Volume().ID))
 	gw, err := gateway.New(gateway.Options{
 		Topology: t, Accounts: accounts, Front: files.front, TLS: files.https, Region: e.Config.Region,
-		Logger: e.Log, AccessLines: access.lines, Metrics: reg, Tracer: e.tracer, MinIONames: e.MinIONames,
+		Logger: e.Log, AccessLines: access.Lines, Metrics: reg, Tracer: e.tracer, MinIONames: e.MinIONames,
 		DefaultCORS: func() bool {
 			return allows(e.Config.DefaultCORS) && t.Settings().On(discovery.SettingDefaultCORS)
 		},
@@ -109,7 +119,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 			return time.Duration(t.Settings().Number(discovery.SettingLogEvery)) * time.Second
 		},
 		EncryptAll:    func() bool { return t.Settings().On(discovery.SettingEncryption) },
-		KMS:           keys.service(),
+		KMS:           keys.Service(),
 		PrivateIssuer: files.issuer,
 		LocalTargets:  func() bool { return t.Settings().On(discovery.SettingLocalTargets) },
 		LocalIssuers:  func() bool { return t.Settings().On(discovery.SettingLocalIssuers) },
@@ -136,21 +146,22 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	}
 	recorder := NewRecorder(e, t, id.String(), time.Now)
 	recorder.Start()
-	keys.start()
+	keys.Start()
 	g := &Gateway{URL: url, handler: gw, front: files.front, log: e.Log,
 		accessLog: access, accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook,
 		endSignOn: func() {}, keys: keys, files: files, alarms: startAlarms(e, keys, gw.FailingTargets)}
 	g.watch = e.watchGateway(t)
-	g.endRequests = e.shareRequests(&gatewayRequests{answered, access, file})
+	g.endRequests = e.shareRequests(&fanout.Gateway{Log: answered, Access: access, File: file})
 	if e.Closed {
 		g.Server, g.Open = gateway.ServeClosed(l, gw)
 	} else {
 		g.Server, g.Open = gateway.Serve(l, gw), func() {}
 	}
 	describer.started.Store(g)
-	reg.MustRegister(jobCollector{jobs: g.Jobs}) // it describes no metric, so none can collide
+	reg.MustRegister(jobs.Collector{Jobs: g.Jobs}) // it describes no metric, so none can collide
 	if e.jobRegistry != nil && e.Host != nil {
-		volumeRegisterer(e.GatewayRegisterer(e.jobRegistry), t.Volume().ID).MustRegister(jobCollector{jobs: g.Jobs})
+		jobRegistry := volumeRegisterer(e.GatewayRegisterer(e.jobRegistry), t.Volume().ID)
+		jobRegistry.MustRegister(jobs.Collector{Jobs: g.Jobs})
 	}
 	return g, nil
 }
@@ -160,19 +171,19 @@ func (g *Gateway) Handler() http.Handler { return g.handler }
 
 // Jobs describes the background jobs of the gateway.
 func (g *Gateway) Jobs() []worker.Status {
-	all := slices.Concat(g.Server.Jobs(), g.traffic.Jobs(), g.history.Jobs(), g.keys.jobs(), g.alarms.jobs.Status())
+	all := slices.Concat(g.Server.Jobs(), g.traffic.Jobs(), g.history.Jobs(), g.keys.Jobs(), g.alarms.jobs.Status())
 	if g.hook != nil {
 		all = append(all, g.hook.Jobs()...)
 	}
-	all = append(all, failingJob(accessLogJob, g.accessLog.trouble())...)
-	all = append(all, failingJob("download-reports", g.handler.DownloadTrouble())...)
+	all = append(all, jobs.Failing(accesslog.Job, g.accessLog.Trouble())...)
+	all = append(all, jobs.Failing("download-reports", g.handler.DownloadTrouble())...)
 	return append(all, g.watch.status()...)
 }
 
 // NewRecorder returns a recorder of the usage of the volume. gateway is its name for people.
 func NewRecorder(e *Env, t *discovery.Topology, gateway string, clock func() time.Time) *history.Recorder {
 	return history.New(history.Options{Topology: t, Traffic: traffic.Periods{FS: e.FS}, Name: gateway, Clock: clock,
-		Logger: e.Log, Space: func() (free, size uint64, err error) { return ReadSpace(e.Path) }})
+		Logger: e.Log, Space: func() (free, size uint64, err error) { return freespace.Of(e.Path) }})
 }
 
 // ClusterSettings are the settings on the mount. It implements admin.Settings.
@@ -215,7 +226,7 @@ func (g *Gateway) Shutdown(ctx context.Context) error {
 		defer close(stored)
 		g.endRequests()
 		g.endSignOn()
-		g.keys.stop()
+		g.keys.Stop()
 		g.alarms.stop()
 		g.watch.stop()
 		g.history.Close()

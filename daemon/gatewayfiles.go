@@ -41,7 +41,7 @@ func (e *Env) gatewayFiles() (_ *gatewayFiles, err error) {
 	if f.https, err = c.https(e.Log); err != nil {
 		return nil, err
 	}
-	if f.issuer, err = c.privateIssuer(); unlessHung(e.Log, "oidc-ca, oidc-token", err) != nil {
+	if f.issuer, err = c.privateIssuer(); stall.Optional(e.Log, "oidc-ca, oidc-token", err) != nil {
 		return nil, err
 	}
 	if f.signOn, err = c.loadSignOn(e.Log); err != nil {
@@ -66,7 +66,7 @@ func (c *Config) loadSignOn(log *slog.Logger) (*stall.Pending[*sso.Config], erro
 	}
 	loading := beginSignOn(c.SignOn)
 	_, err := loading.Wait()
-	return loading, wrongSettings(fault.Wrap(fault.Invalid, unlessHung(log, "sign-on", err), "--sign-on"))
+	return loading, wrongSettings(fault.Wrap(fault.Invalid, stall.Optional(log, "sign-on", err), "--sign-on"))
 }
 
 func beginSignOn(file string) *stall.Pending[*sso.Config] {

@@ -22,6 +22,10 @@ import (
 	"ostor/internal/base/worker"
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
+	"ostor/internal/observe/accesslog"
+	"ostor/internal/observe/jobs"
+	"ostor/internal/observe/live"
+	"ostor/internal/observe/metrics"
 	"ostor/internal/text/parse"
 )
 
@@ -37,7 +41,8 @@ const HeartbeatWait = 7 * time.Second
 
 // healthMetrics are the metrics that answerOf reads. Each service has one of the first three.
 var healthMetrics = []string{"ostor_ns_guards", "ostor_os_objects", "ostor_s3gw_in_flight", "ostor_build_info",
-	"ostor_s3gw_held_requests", OutlookMetric, jobDetails, "ostor_certificate_end_seconds", lifetimeMetric,
+	"ostor_s3gw_held_requests", OutlookMetric, jobs.Details, "ostor_certificate_end_seconds",
+	metrics.CertificateLifetime,
 	"ostor_ns_store_damaged", "ostor_os_store_damaged", "ostor_ns_store_failed", "ostor_os_store_failed",
 	"ostor_ns_store_full", "ostor_os_store_full", "ostor_cluster_key_missing", hazardMetric, lateNamesMetric}
 
@@ -51,9 +56,9 @@ func (e *Env) Inquiry(wait time.Duration, seen func([]HostMetrics)) agent.Inquir
 			defer cancel()
 			var owners []discovery.Owner
 			if len(beats) == 0 {
-				owners, _ = e.ownersWithoutAgent(nil) // without them, no service has answered
+				owners, _ = live.OwnersWithoutAgent(e.FS, nil) // without them, no service has answered
 			}
-			hosts := e.askAll(ctx, beats, owners, healthMetrics)
+			hosts := e.liveCluster().Ask(ctx, beats, owners, healthMetrics)
 			if seen != nil {
 				seen(hosts)
 			}
@@ -129,15 +134,15 @@ func answerOf(m HostMetrics, s agent.Supervisor) agent.Answer {
 	host := "host " + cmp.Or(m.Name, m.Host.String())
 	for _, name := range healthMetrics {
 		for _, x := range m.Families[name].GetMetric() {
-			if id, err := cluster.ParseID(labelOf(x, serviceLabel)); err == nil {
+			if id, err := cluster.ParseID(labelOf(x, metrics.ServiceLabel)); err == nil {
 				a.Services = append(a.Services, cluster.ServiceID(id))
 			}
-			if p := m.problemIn(name, x, host, s); p.What != "" {
+			if p := problemIn(&m, name, x, host, s); p.What != "" {
 				a.Problems = append(a.Problems, p)
 			}
 		}
 	}
-	for _, j := range jobsIn(m.Families[jobDetails], m.Host, m.Name) {
+	for _, j := range jobs.Of(m) {
 		if j.State == worker.StateFailing && !isUpToCustomers(&j.Status) {
 			known := jobProblems[j.Name]
 			a.Jobs[j.Name] = agent.Problem{
@@ -161,7 +166,7 @@ func isUpToCustomers(j *worker.Status) bool {
 var jobProblems = map[string]agent.Problem{
 	"events": {What: "events cannot be delivered",
 		Advice: "repair the target. ostor keeps the events, and delivers them when the target works again"},
-	accessLogJob: {What: "the access log loses lines",
+	accesslog.Job: {What: "the access log loses lines",
 		Advice: "repair the file that the setting access-log names, or its file system. By default it is in " +
 			serviceLogs + ". No restart is needed"},
 	startFilesJob: {What: "a file that the next start needs is damaged",
@@ -178,9 +183,9 @@ var jobProblems = map[string]agent.Problem{
 
 // certificateWarning is how long before its end a certificate is a problem, as in the alert.
 // Tools renew a short-lived one when a third is left. Earlier releases don't report the lifetime.
-func (m *HostMetrics) certificateWarning(use string) time.Duration {
+func certificateWarning(m *HostMetrics, use string) time.Duration {
 	warning := (14 * parse.Day).Seconds()
-	for _, x := range m.Families[lifetimeMetric].GetMetric() {
+	for _, x := range m.Families[metrics.CertificateLifetime].GetMetric() {
 		if labelOf(x, "use") == use {
 			warning = min(warning, max(x.GetGauge().GetValue()/3, 0))
 		}
@@ -189,8 +194,8 @@ func (m *HostMetrics) certificateWarning(use string) time.Duration {
 }
 
 // problemIn returns the problem that a series shows. Its What is "" if there is none.
-func (m *HostMetrics) problemIn(name string, x *dto.Metric, host string, s agent.Supervisor) (p agent.Problem) {
-	value, service := x.GetGauge().GetValue(), "service "+labelOf(x, serviceLabel)+" on "+host
+func problemIn(m *HostMetrics, name string, x *dto.Metric, host string, s agent.Supervisor) (p agent.Problem) {
+	value, service := x.GetGauge().GetValue(), "service "+labelOf(x, metrics.ServiceLabel)+" on "+host
 	switch {
 	case value == 0:
 	case name == "ostor_certificate_end_seconds":
@@ -198,7 +203,7 @@ func (m *HostMetrics) problemIn(name string, x *dto.Metric, host string, s agent
 		if labelOf(x, "use") == "host" {
 			setting = "tls-cert"
 		}
-		if left := time.Until(end); left < m.certificateWarning(labelOf(x, "use")) {
+		if left := time.Until(end); left < certificateWarning(m, labelOf(x, "use")) {
 			p = agent.Problem{Down: left < 0,
 				What: fmt.Sprintf("the certificate of %s is valid only until %s", host,
 					end.Local().Format(time.DateTime)),
@@ -253,7 +258,7 @@ func labelOf(x *dto.Metric, name string) string {
 // newStatusCollector exports how many problems ostor status has. Prometheus asks each host itself,
 // so the inquiry reads the mount and the metrics of this host, and asks no other agent.
 func newStatusCollector(e *Env) prometheus.Collector {
-	return &slowCollector{read: func() ([]sample, error) {
+	return &metrics.Slow{Read: func() ([]metrics.Sample, error) {
 		q := e.Inquiry(HeartbeatWait, nil)
 		q.Partial, q.Ask = true, func(context.Context, []discovery.Heartbeat) []agent.Answer {
 			m := HostMetrics{Families: map[string]*dto.MetricFamily{}}
@@ -276,11 +281,11 @@ func newStatusCollector(e *Env) prometheus.Collector {
 		for _, p := range h.Problems {
 			counts[p.State()]++
 		}
-		var all []sample
+		var all []metrics.Sample
 		for state, n := range counts {
-			all = append(all, sample{name: "ostor_status_problems", kind: gauge, value: number(n),
-				labels: prometheus.Labels{"state": state},
-				help: "problems that ostor status would report, as this host sees them, by state: degraded, " +
+			all = append(all, metrics.Sample{Name: "ostor_status_problems", Kind: metrics.Gauge, Value: float64(n),
+				Labels: prometheus.Labels{"state": state},
+				Help: "problems that ostor status would report, as this host sees them, by state: degraded, " +
 					"unknown or down"})
 		}
 		return all, nil

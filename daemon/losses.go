@@ -10,8 +10,11 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/gateway/account"
+	"ostor/gateway/audit"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+	"ostor/internal/ops/damage"
 	"ostor/internal/ops/loss"
 )
 
@@ -84,12 +87,12 @@ func (e *Env) checkSearched(volume cluster.ServiceID) error {
 	return err
 }
 
-// newLossCollector exports how many objects of a gateway's volume are known to be lost.
-func newLossCollector(marks loss.Marks, servers loss.Servers) *slowCollector {
-	return &slowCollector{read: func() ([]sample, error) {
-		lost, err := marks.Recheck(context.Background(), servers)
-		return []sample{{name: "ostor_lost_objects", kind: gauge, value: number(loss.Count(lost)),
-			help: "objects of the volume whose contents are known to be lost or damaged; there may be more: see " +
-				"ostor status"}}, err
-	}}
+// NewDamageLog returns the log of an object server that this process owns. The caller closes it.
+func (e *Env) NewDamageLog(volume, server cluster.ServiceID) *DamageLog {
+	return damage.NewLog(damage.Options{FS: e.FS, Host: e.Host.ID, Volume: volume, Server: server,
+		HasBackups: e.Backups != nil, Logger: e.Log,
+		OpenAudit: func() (*audit.Log, func()) {
+			log, hook := e.Config.openAudit(e.FS, e.Host.ID, e.Log.With(logkey.Service, server.String()))
+			return log, func() { closeAudit(log, hook) }
+		}})
 }

@@ -10,7 +10,9 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/observe/exporter"
 	"ostor/internal/ops/loss"
+	"ostor/internal/testkit/metricstest"
 	"ostor/objserver"
 )
 
@@ -54,20 +56,22 @@ func (silentServers) EachNameServer(func(cluster.NameServer) error) error { retu
 func TestDamageIsCounted(t *testing.T) {
 	t.Parallel()
 	e, v := volumeInMemory(t)
+	e.Host = &Host{ID: 1}
 	scrub := e.NewDamageLog(v.ID, v.Objects()[0])
 	want := func(when string, n int) {
 		t.Helper()
-		c := newLossCollector(scrub.marks, silentServers{})
-		if <-c.ask(); len(c.last) != 1 || int(c.last[0].value) != n {
-			t.Errorf("%s: %v objects are lost, want %d", when, c.last, n)
+		c := exporter.Losses(marksOf(e.FS, v.ID), silentServers{})
+		<-c.Refresh()
+		if lost, ok := metricstest.Values(t, c)["ostor_lost_objects"]; !ok || int(lost) != n {
+			t.Errorf("%s: %v objects are lost, want %d", when, lost, n)
 		}
 	}
-	scrub.scrubFound(objserver.Damage{Object: cluster.NewObjectID()})
+	scrub.ScrubFound(objserver.Damage{Object: cluster.NewObjectID()})
 	want("during the scrub", 1)
-	scrub.scrubEnded(true)
+	scrub.ScrubEnded(true)
 	want("after the scrub", 1)
-	scrub.scrubEnded(false)
+	scrub.ScrubEnded(false)
 	want("after a scrub that failed", 1)
-	scrub.scrubEnded(true)
+	scrub.ScrubEnded(true)
 	want("after a scrub without damage", 0)
 }

@@ -23,6 +23,9 @@ import (
 	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/internal/mounts"
+	"ostor/internal/observe/exporter"
+	"ostor/internal/observe/jobs"
+	"ostor/internal/observe/metrics"
 	"ostor/internal/testkit/manualtest"
 )
 
@@ -91,18 +94,18 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 	e.verdict = mounts.Verdict{FileSystem: mounts.FileSystem{Hazards: []mounts.Hazard{{ID: "example"}}}}
 	v, err := InitVolume(e.FS, e.Config)
 	check(err)
-	metrics, err := ServeMetrics(e, reg)
+	served, err := ServeMetrics(e, reg)
 	check(err)
 	topology, err := e.Topology(v)
 	check(err)
-	t.Cleanup(func() { check(errors.Join(topology.Close(), metrics.Close())) })
+	t.Cleanup(func() { check(errors.Join(topology.Close(), served.Close())) })
 	objects, err := StartObject(t.Context(), e, v.Objects()[0])
 	check(err)
 	atEnd(objects.Stop)
 	names, err := StartName(t.Context(), e, v.Names[0], topology)
 	check(err)
 	atEnd(names.Stop)
-	metrics.Watch(objects, names)
+	served.Watch(objects, names)
 	accounts, err := OpenAccounts(e.FS, e.Config, topology)
 	check(err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -113,11 +116,12 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 	idle, err := agent.New(agent.Options{FS: e.FS, Host: e.Host.ID, Boot: e.Boot, Unit: time.Second,
 		Runner: struct{ agent.Runner }{}, Logger: e.Log})
 	check(err)
-	check(reg.Register(agentCollector{idle, new(atomic.Int64)}))
+	check(reg.Register(exporter.Agent(idle, new(atomic.Int64))))
 	check(reg.Register(newStatusCollector(&Env{FS: e.FS, Path: e.Path, metrics: prometheus.NewRegistry()})))
 	damage := discovery.Repairs{Files: make([]discovery.RepairedFile, 1),
 		Unrepaired: make([]discovery.UnrepairedObject, 1)}
-	check(reg.Register(&slowCollector{read: func() ([]sample, error) { return repairSamples(damage), nil }}))
+	repairs := func() ([]metrics.Sample, error) { return exporter.RepairSamples(damage), nil }
+	check(reg.Register(&metrics.Slow{Read: repairs}))
 	return reg
 }
 
@@ -143,7 +147,7 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 		}
 		all[m[1]] = documented{help: help, labels: strings.Fields(strings.ReplaceAll(m[3], ",", " "))}
 	}
-	families, err := withoutJobDetails(reg).Gather()
+	families, err := jobs.WithoutDetails(reg).Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +155,8 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 		m := all[f.GetName()]
 		m.help, m.histogram = cmp.Or(m.help, f.GetHelp()), f.GetType() == dto.MetricType_HISTOGRAM
 		for _, l := range f.GetMetric()[0].GetLabel() {
-			if name := l.GetName(); name != serviceLabel && name != volumeLabel && !slices.Contains(m.labels, name) {
+			name := l.GetName()
+			if name != metrics.ServiceLabel && name != metrics.VolumeLabel && !slices.Contains(m.labels, name) {
 				m.labels = append(m.labels, name)
 			}
 		}
@@ -187,24 +192,4 @@ func metricsInSource(t *testing.T) (names []string) {
 		t.Fatalf("found %d metrics in the source: %v", len(names), err)
 	}
 	return names
-}
-
-// TestManualOldMetrics checks the table of the metric names of 0.1.0.
-func TestManualOldMetrics(t *testing.T) {
-	t.Parallel()
-	rows := [][]string{{"name in 0.1.0", "name today"}}
-	var withTotal, without []string
-	for _, m := range oldMetrics {
-		switch name := "`" + m.name + "`"; {
-		case m.get != nil:
-			without = append(without, name)
-		case slices.Equal(m.today, []string{m.name + "_total"}):
-			withTotal = append(withTotal, name)
-		default:
-			rows = append(rows, []string{name, "`" + strings.Join(m.today, " + ") + "`"})
-		}
-	}
-	manualtest.Table(t, manualPage, "old-metrics", append(rows,
-		[]string{strings.Join(withTotal, ", "), "the same with `_total`"},
-		[]string{strings.Join(without, ", "), "none"}))
 }

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/base/atomicfile"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/miniodrive/drivestore"
 	"ostor/internal/text/parse"
 )
 
@@ -38,7 +39,7 @@ const (
 // names the directories of a service in STATE_DIRECTORY.
 func LocalDir() (string, error) {
 	if dir, err := parse.Path(os.Getenv("OSTOR_LOCAL_DIR")); dir != "" || err != nil {
-		return localInDrive(dir), fault.Wrap(fault.Invalid, err, "OSTOR_LOCAL_DIR")
+		return drivestore.LocalDir(dir), fault.Wrap(fault.Invalid, err, "OSTOR_LOCAL_DIR")
 	}
 	if os.Getuid() == 0 {
 		return "/var/lib/ostor/local", nil

@@ -16,12 +16,18 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"golang.org/x/net/netutil"
 
-	"ostor/fsbackend"
 	"ostor/internal/base/stall"
 	"ostor/internal/cli"
+	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/observe/exporter"
+	"ostor/internal/observe/jobs"
+	"ostor/internal/observe/live"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/observe/metrics"
 	"ostor/internal/rpc"
+	"ostor/internal/rpc/wire"
+	"ostor/internal/space/freespace"
 )
 
 // Metrics serves the Prometheus metrics of a process.
@@ -43,10 +49,11 @@ const maxMetricsConns = 64
 func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	m := &Metrics{reg: reg}
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		mountCollector{e.Mount}, newSpaceCollector(e.Path), certificateCollector{&e.Config}, buildInfo(), m,
-		jobCollector{jobs: e.processJobs().Status}, hazardCollector{e})
+		exporter.Mount(e.Mount), &metrics.Space{Read: func() (uint64, uint64, error) { return freespace.Of(e.Path) }},
+		metrics.Certificates{S3: e.Config.HTTPSCert, Host: e.Config.TLSCert}, buildInfo(), m,
+		jobs.Collector{Jobs: e.processJobs().Status}, hazardCollector{e})
 	e.jobRegistry = prometheus.NewRegistry()
-	e.jobRegistry.MustRegister(m, jobCollector{jobs: e.processJobs().Status})
+	e.jobRegistry.MustRegister(m, jobs.Collector{Jobs: e.processJobs().Status})
 	e.metrics, e.jobMetrics = m.all(reg), m.all(e.jobRegistry)
 	addr := e.Config.Metrics
 	if addr == "" {
@@ -57,14 +64,15 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	if e.FS != nil {
 		status.MustRegister(newStatusCollector(e))
 	}
-	handler := promhttp.HandlerFor(prometheus.Gatherers{withoutJobDetails(e.metrics), status}, limits)
+	handler := promhttp.HandlerFor(prometheus.Gatherers{jobs.WithoutDetails(e.metrics), status}, limits)
 	if strings.HasPrefix(addr, "unix:") { // only the user of this process can open the socket
-		handler = forAgent(promhttp.HandlerFor(e.metrics, limits), handler)
+		handler = metrics.ForAgent(promhttp.HandlerFor(e.metrics, limits), handler)
 	} else {
-		var err error
-		if handler, err = protect(handler, e.Config.MetricsToken, addr, e.Log); err != nil {
-			return nil, err
+		protected, err := metrics.Protect(handler, e.Config.MetricsToken, addr, e.Log)
+		if err != nil {
+			return nil, wrongSettings(err)
 		}
+		handler = protected
 		addr = "tcp:" + addr
 	}
 	wanted := addr
@@ -72,7 +80,7 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	l, err := listening.Wait() // a unix socket is a file
 	if err == nil {
 		addr = l.Addr().String()
-	} else if unlessHung(e.Log, "metrics", err) != nil {
+	} else if stall.Optional(e.Log, "metrics", err) != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "listen for metrics; choose another address with --metrics")
 	}
 	mux := http.NewServeMux()
@@ -150,71 +158,52 @@ func (m *Metrics) shutdown() (struct{}, error) {
 	return struct{}{}, err
 }
 
-// mountCollector exports counts of the operations on the mount.
-type mountCollector struct{ c *fsbackend.Counters }
-
-// mountTable has the metrics of the mount: ostor_mount_<name>.
-var mountTable = []metric[fsbackend.Counters]{
-	{"reads_total", counter, "reads (pread) on the mount",
-		func(c *fsbackend.Counters) float64 { return number(c.Reads.Load()) }},
-	{"read_seconds_total", counter, "total time of all reads (pread) on the mount",
-		func(c *fsbackend.Counters) float64 { return time.Duration(c.ReadNanos.Load()).Seconds() }},
-	{"read_bytes_total", counter, "bytes read from the mount",
-		func(c *fsbackend.Counters) float64 { return number(c.ReadBytes.Load()) }},
-	{"writes_total", counter, "writes (pwrite) on the mount",
-		func(c *fsbackend.Counters) float64 { return number(c.Writes.Load()) }},
-	{"written_bytes_total", counter, "bytes written to the mount",
-		func(c *fsbackend.Counters) float64 { return number(c.WrittenBytes.Load()) }},
-	{"datasyncs_total", counter, "fdatasync and fsync calls on files of the mount",
-		func(c *fsbackend.Counters) float64 { return number(c.Datasyncs.Load() + c.Syncs.Load()) }},
-	{"dirsyncs_total", counter, "fsync calls on directories of the mount",
-		func(c *fsbackend.Counters) float64 { return number(c.DirSyncs.Load()) }},
-	{"opens_total", counter, "files of the mount that were created or opened",
-		func(c *fsbackend.Counters) float64 { return number(c.Opens.Load()) }},
-	{"lists_total", counter, "directories of the mount that were listed",
-		func(c *fsbackend.Counters) float64 { return number(c.Lists.Load()) }},
-	{"stats_total", counter, "look-ups of names on the mount",
-		func(c *fsbackend.Counters) float64 { return number(c.Stats.Load()) }},
-}
-
-// Describe implements prometheus.Collector. It describes nothing, like Metrics.Describe.
-func (mountCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c mountCollector) Collect(ch chan<- prometheus.Metric) {
-	collect(ch, samples("ostor_mount_", mountTable, c.c))
-}
-
-// collect sends metrics without labels.
-func collect(ch chan<- prometheus.Metric, all []sample) {
-	for i := range all {
-		ch <- all[i].metric(nil)
-	}
-}
-
 // Describe implements prometheus.Collector. It describes nothing: services start later.
 func (m *Metrics) Describe(chan<- *prometheus.Desc) {}
 
-// Collect exports the metrics of all services (servicemetrics.go).
+// Collect exports the metrics of all services.
 func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	m.mu.Lock()
 	services := m.services
 	m.mu.Unlock()
 	for _, s := range services {
-		labels, oldLabels := s.labels(), prometheus.Labels{serviceLabel: s.ID.String()}
-		for _, x := range s.metrics() {
-			if x.old {
-				ch <- x.metric(oldLabels)
-			} else {
-				ch <- x.metric(labels)
-			}
-		}
+		s.collect(ch)
 		s.latencies.Collect(ch)
-		jobCollector{s.Jobs, labels}.Collect(ch)
+		jobs.Collector{Jobs: s.Jobs, Labels: s.exporter.Labels()}.Collect(ch)
 	}
 }
 
-// labels returns the labels of a service's metrics.
-func (s *Service) labels() prometheus.Labels {
-	return prometheus.Labels{serviceLabel: s.ID.String(), volumeLabel: s.past.Volume.String()}
+// GatewayRegisterer adds the label service to the metrics of a gateway that has no agent. Agents
+// add it themselves.
+func (e *Env) GatewayRegisterer(reg prometheus.Registerer) prometheus.Registerer {
+	labels := prometheus.Labels{metrics.ServiceLabel: gatewayID(e.Host.ID, 0).String()}
+	return prometheus.WrapRegistererWith(labels, reg)
+}
+
+// volumeRegisterer adds the label volume to the metrics of a gateway.
+func volumeRegisterer(reg prometheus.Registerer, volume cluster.ServiceID) prometheus.Registerer {
+	return prometheus.WrapRegistererWith(prometheus.Labels{metrics.VolumeLabel: volume.String()}, reg)
+}
+
+// withMetrics returns a handler that answers METRICS with the metrics of this process, and passes
+// all other calls to h.
+func (e *Env) withMetrics(h rpc.Handler) rpc.Handler {
+	return func(ctx context.Context, c *rpc.Call) error {
+		if c.Op != wire.OpMetrics || e.metrics == nil {
+			return h(ctx, c)
+		}
+		if string(c.Request) == jobs.Details {
+			return live.Write(c, e.jobMetrics, jobs.Details)
+		}
+		return live.Write(c, e.metrics, string(c.Request))
+	}
+}
+
+// liveCluster returns the cluster whose processes this one asks for metrics.
+func (e *Env) liveCluster() live.Cluster {
+	c := live.Cluster{FS: e.FS, TLS: e.Config.TLS}
+	if e.Host != nil {
+		c.Self = e.Host.ID
+	}
+	return c
 }

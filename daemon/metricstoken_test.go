@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"log/slog"
@@ -81,19 +80,4 @@ func TestMetricsToken(t *testing.T) {
 	ask("Bearer \ufeffmarked", http.StatusOK)
 	write("other", 0o644)
 	ask("Bearer other", http.StatusServiceUnavailable)
-}
-
-// TestOpenMetricsWarn: without a token everybody gets metrics, and the log says so if other hosts
-// can ask.
-func TestOpenMetricsWarn(t *testing.T) {
-	t.Parallel()
-	for addr, warns := range map[string]bool{"127.0.0.1:9100": false, "[::1]:9100": false, "localhost:9100": false,
-		":9100": true, "0.0.0.0:9100": true, "10.0.0.1:9100": true, "host1:9100": true} {
-		var out bytes.Buffer
-		h := http.NotFoundHandler()
-		got, err := protect(h, "", addr, slog.New(slog.NewTextHandler(&out, nil)))
-		if err != nil || got == nil || strings.Contains(out.String(), "--metrics-token") != warns {
-			t.Errorf("%s: %v, %s", addr, err, out.String())
-		}
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/hostdisk"
 	"ostor/internal/cli"
 )
 
@@ -57,7 +58,7 @@ func ownerAdvice(user, group int, dirs ...string) string {
 		if dir == "" || err != nil || slices.ContainsFunc(found, func(d string) bool { return within(abs, d) }) {
 			continue
 		}
-		if parent := nearestExisting(abs); parent != abs {
+		if parent := hostdisk.NearestExisting(abs); parent != abs {
 			if owner := ownerOf(parent); owner != user && !mayCreateIn(parent) {
 				found, other = append(found, abs), owner
 				commands += fmt.Sprintf("\n  install -d -m 700 -o %d -g %d %s", user, group, cli.Quote(abs))

@@ -17,6 +17,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
+	"ostor/internal/observe/fanout"
 )
 
 // Describer describes a cluster for the management API. Its calls must not overlap.
@@ -31,8 +32,8 @@ type Describer struct {
 	sizes    map[cluster.ServiceID]int64
 	work     admin.Work
 	space    *admin.Space
-	spaceDue time.Time  // when space is too old
-	hosts    knownHosts // for Requests
+	spaceDue time.Time        // when space is too old
+	hosts    fanout.HostCache // for Requests
 }
 
 // NewDescriber returns a Describer of the cluster in e.Path. e.Host may be nil.

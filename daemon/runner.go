@@ -23,6 +23,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/loglevel"
+	"ostor/internal/observe/metrics"
 	"ostor/internal/rpc"
 )
 
@@ -38,7 +39,7 @@ var programs = map[cluster.ServiceType]string{
 type runner struct {
 	env      *Env
 	programs map[cluster.ServiceType]string // paths
-	metrics  *childMetrics
+	metrics  *metrics.Children
 	level    *loglevel.Level // of the agent, which a reload changes; nil = it is fixed
 }
 
@@ -46,7 +47,7 @@ var _ agent.Runner = (*runner)(nil)
 
 func newRunner(e *Env) (*runner, error) {
 	r := &runner{env: e, level: loglevel.Of(e.Log), programs: map[cluster.ServiceType]string{},
-		metrics: &childMetrics{dir: e.Host.Run, children: map[cluster.ServiceID]string{}}}
+		metrics: metrics.NewChildren(e.Host.Run)}
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -153,7 +154,7 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	args = append(args, "--metrics", r.metrics.address(s.Service))
+	args = append(args, "--metrics", r.metrics.Address(s.Service))
 	c := &child{id: s.Service, env: r.env, ready: make(chan string, 1), ended: make(chan struct{})}
 	c.cmd = exec.Command(r.programs[s.Service.Type()], args...)
 	nameCommand(c.cmd, s.Service.Type())

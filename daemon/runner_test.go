@@ -7,6 +7,7 @@ import (
 	"ostor/discovery/agent"
 	"ostor/discovery/configuration"
 	"ostor/internal/cluster"
+	"ostor/internal/observe/metrics"
 )
 
 // TestGatewayOfAgent checks that an agent passes its settings of gateways on to them.
@@ -16,7 +17,7 @@ func TestGatewayOfAgent(t *testing.T) {
 	r := &runner{
 		env: &Env{Path: "/mnt", Config: Config{Region: "eu-1", AccessLog: "/var/log/s3", Traces: "http://c:4318",
 			Websites: []string{"web.example.com"}, SigV2: new(false)}},
-		metrics: &childMetrics{},
+		metrics: metrics.NewChildren(""),
 	}
 	args, err := r.args(agent.Start{Service: id, Gateway: configuration.Gateway{ID: id, Address: "127.0.0.1:9000"}})
 	if err != nil {

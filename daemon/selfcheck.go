@@ -5,16 +5,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"io/fs"
-	"log/slog"
 	"net"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
-	"ostor/internal/base/stall"
 	"ostor/internal/fault"
-	"ostor/internal/observe/logkey"
 )
 
 // exitUsage is the exit code for wrong settings. The unit of the agent does not start it again
@@ -41,16 +38,6 @@ func wrongSettings(err error) error {
 		return settingsError{err}
 	}
 	return err
-}
-
-// unlessHung returns the error of the check of a file that serving does not need. If the file
-// system of that file hangs, it only warns.
-func unlessHung(log *slog.Logger, setting string, err error) error {
-	if !errors.Is(err, stall.ErrNoAnswer) {
-		return err
-	}
-	log.Warn("starting without a file that does not answer", "setting", setting, logkey.Error, err)
-	return nil
 }
 
 // checkCertificate checks that other hosts accept the certificate of this one at its address.

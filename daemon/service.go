@@ -19,6 +19,7 @@ import (
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/observe/exporter"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/ops/loss"
 	"ostor/internal/rpc"
@@ -42,12 +43,13 @@ type Service struct {
 
 	past      discovery.Past
 	lease     *lease.Lease
-	metrics   func() []sample
-	latencies prometheus.Collector        // of requests
-	backups   atomic.Uint64               // finished backups of a name server
-	close     func(context.Context) error // drains, then makes a checkpoint
-	prepare   func(context.Context) error // makes that checkpoint early
-	announce  func(context.Context)       // tells the partners of a name server that it stops; else nil
+	exporter  exporter.Server
+	collect   func(chan<- prometheus.Metric) // sends the statistics of the server
+	latencies prometheus.Collector           // of requests
+	backups   atomic.Uint64                  // finished backups of a name server
+	close     func(context.Context) error    // drains, then makes a checkpoint
+	prepare   func(context.Context) error    // makes that checkpoint early
+	announce  func(context.Context)          // tells the partners of a name server that it stops; else nil
 	rpc       *rpc.Server
 	served    chan struct{} // closed when rpc no longer accepts connections
 	log       *slog.Logger
@@ -92,15 +94,12 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 				s.log.Warn("cannot record unconfirmed names for ostor status", logkey.Error, err)
 			}
 		}
-		names := newTimedNames(srv, s)
+		names, latencies := s.exporter.TimeNames(srv)
+		s.latencies = latencies
 		s.Name, s.close, s.serverJobs = names, srv.Close, srv.Jobs
 		s.prepare, s.announce = srv.PrepareClose, srv.AnnounceClose
 		s.looks = append(s.looks, engineLook(id, srv.WatchFiles().Look), e.volumeLook(s, t))
-		s.metrics = func() []sample {
-			all := nameMetrics(srv.Stats(), allows(e.Config.OldMetricNames))
-			return append(all, sample{name: "ostor_ns_backups_total", kind: counter,
-				help: "finished name backups (ostor ctl backup)", value: number(s.backups.Load())})
-		}
+		s.collect = func(ch chan<- prometheus.Metric) { s.exporter.CollectName(ch, new(srv.Stats()), s.backups.Load()) }
 		handler := rpc.WithCheck(namerpc.Handler(names), wire.OpCheck, func(ctx context.Context) error {
 			if err := srv.Check(ctx); err != nil {
 				return err
@@ -143,21 +142,22 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 			FS: e.FS, Dir: dir, Owner: s.lease, ID: id, Served: uint64(s.past.Generation),
 			Names: e.Names, Tally: e.countOrphans(s), TrashFor: e.Config.Trash,
 			ScrubRate: e.Config.Scrub << 20, ScrubReads: e.Config.Reads, ScrubEvery: scrubEvery,
-			ScrubFound: damage.scrubFound, ScrubEnded: damage.scrubEnded, Repairs: repairs,
+			ScrubFound: damage.ScrubFound, ScrubEnded: damage.ScrubEnded, Repairs: repairs,
 			MemtableBytes: e.Config.Memtable << 20, CacheBytes: e.Config.Cache << 20, LogBytes: e.Config.LogBytes << 20,
 			BufferBytes: e.bufferBytes(), ReadCache: e.reads,
 			StallFor: stallFor, CheckWorkers: 1, Logger: e.Log}) // it adds its id
 		if err != nil {
 			return nil, err
 		}
-		objects := newTimedObjects(srv, s)
+		objects, latencies := s.exporter.TimeObjects(srv)
+		s.latencies = latencies
 		s.Bytes, s.prepare, s.serverJobs = objects, srv.PrepareClose, srv.Jobs
 		s.looks = append(s.looks, engineLook(id, srv.WatchFiles().Look))
 		s.close = func(ctx context.Context) error {
 			defer damage.Close()
 			return srv.Close(ctx)
 		}
-		s.metrics = func() []sample { return objectMetrics(srv.Stats(), allows(e.Config.OldMetricNames)) }
+		s.collect = func(ch chan<- prometheus.Metric) { s.exporter.CollectObject(ch, new(srv.Stats())) }
 		return rpc.WithCheck(objrpc.Handler(objects), wire.OpCheck, srv.Check), nil
 	})
 }
@@ -199,6 +199,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 	if s.lease, err = e.own(ctx, id, s.past); err != nil {
 		return nil, err
 	}
+	s.exporter = exporter.Server{ID: id, Volume: s.past.Volume, OldNames: allows(e.Config.OldMetricNames)}
 	handler, err := open(s, dir)
 	if err != nil {
 		_ = s.lease.Abandon(ctx, err) // the first error is the cause

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/observe/jobs"
 	"ostor/internal/observe/logkey"
 )
 
@@ -93,7 +94,7 @@ func (w *fileWatch) status() []worker.Status {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return failingJob(startFilesJob, w.trouble)
+	return jobs.Failing(startFilesJob, w.trouble)
 }
 
 // stop waits for a running look, and so for the mount.

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam/sso"
+	"ostor/internal/observe/jobs"
 	"ostor/internal/text/parse"
 )
 
@@ -118,8 +119,8 @@ func (e *Env) watchGateway(t cluster.Topology) *fileWatch {
 func (p *Process) WatchHostFiles(ctx context.Context) {
 	files := p.startFilesOfHost()
 	w := startFileWatch(ctx, p.Log, 0, hostFilesEvery, func(context.Context) error { return lookAtAll(files) })
-	p.Registry.MustRegister(jobCollector{jobs: w.status})
-	p.jobRegistry.MustRegister(jobCollector{jobs: w.status})
+	p.Registry.MustRegister(jobs.Collector{Jobs: w.status})
+	p.jobRegistry.MustRegister(jobs.Collector{Jobs: w.status})
 }
 
 func lookAtAll(all []*hostFiles) (errs error) {

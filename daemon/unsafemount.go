@@ -10,6 +10,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/mounts"
 	"ostor/internal/observe/loglevel"
+	"ostor/internal/observe/metrics"
 )
 
 // A server starts on a mount that package mounts knows to be unsafe, because released versions did.
@@ -53,7 +54,7 @@ const (
 // hazardCollector exports the hazards of the mount.
 type hazardCollector struct{ e *Env }
 
-// Describe implements prometheus.Collector. It describes nothing, like Metrics.Describe.
+// Describe implements prometheus.Collector. It describes nothing, like metrics.Func.
 func (hazardCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
@@ -61,17 +62,17 @@ func (c hazardCollector) Collect(ch chan<- prometheus.Metric) {
 	if loglevel.IsChild() { // its agent reports the mount
 		return
 	}
-	var all []sample
+	var all []metrics.Sample
 	for _, h := range c.e.verdict.Again().Hazards {
 		value := 1.0
 		if c.e.Config.AcceptUnsafeMount || c.e.isThrowaway(h) {
 			value = 0
 		}
-		all = append(all, sample{name: hazardMetric, kind: gauge, value: value,
-			labels: prometheus.Labels{"hazard": h.ID},
-			help:   "1 for each known reason why the mount is not safe, or 0 if the operator has accepted it"})
+		all = append(all, metrics.Sample{Name: hazardMetric, Kind: metrics.Gauge, Value: value,
+			Labels: prometheus.Labels{"hazard": h.ID},
+			Help:   "1 for each known reason why the mount is not safe, or 0 if the operator has accepted it"})
 	}
-	collect(ch, all)
+	metrics.Collect(ch, nil, all...)
 }
 
 // hazardProblem describes a hazard that a host reports by its id. name is the host's own name.

@@ -25,6 +25,10 @@ var arrows = map[string]string{
 	"internal/cli/...":         "base",
 	"internal/mounts":          "base",
 
+	// These parts of observe and base use each other.
+	"internal/observe/accesslog": "base",
+	"internal/observe/metrics":   "internal/cluster base",
+
 	// Vocabulary, formats and calls.
 	"internal/cluster/...":  "internal/cluster internal/cluster/overflow internal/testkit/longtest base",
 	"internal/control/...":  "internal/control base",
@@ -103,6 +107,21 @@ var arrows = map[string]string{
 	// It verifies checksums and opens encrypted objects, to identify those that have moved.
 	"fsck": "nameserver objserver discovery fsbackend fsbackend/store internal/ops/loss internal/ops/relocate " +
 		"gateway/s3 gateway/sse internal/cluster base",
+	// They show the inside of running servers, so they stand above them.
+	"internal/observe/exporter": "nameserver objserver pools discovery discovery/agent fsbackend/... " +
+		"internal/observe/metrics internal/ops/loss internal/cluster base",
+	"internal/observe/live": "discovery discovery/agent fsbackend internal/observe/metrics internal/rpc " +
+		"internal/rpc/wire internal/cluster base",
+	"internal/observe/jobs": "internal/observe/live internal/observe/metrics internal/cluster base",
+	"internal/observe/fanout": "discovery discovery/agent fsbackend internal/observe/live internal/rpc " +
+		"internal/rpc/wire internal/cluster base",
+	"internal/space/freespace": "internal/mounts base",
+	"internal/space/usedspace": "discovery fsbackend gateway/admin nameserver/namerpc objserver/objrpc internal/cli " +
+		"internal/cluster base",
+	"internal/ops/damage":     "objserver discovery fsbackend gateway/audit internal/ops/loss internal/cluster base",
+	"internal/ops/keyservice": "discovery gateway/kms gateway/sse internal/observe/metrics base",
+	"internal/miniodrive/...": "internal/miniodrive/... discovery fsbackend gateway/audit gateway/s3 gateway/traffic " +
+		"internal/cli base",
 	// These two are clients of the gateway.
 	"console": "gateway/*/... internal/iam/... internal/s3client internal/s3client/s3api " +
 		"internal/cluster/lifecycle base",
@@ -130,7 +149,9 @@ var arrows = map[string]string{
 	"internal/testkit/testgateway": "gateway gateway/account internal/cluster internal/testkit/...",
 }
 
-const base = "internal/fault internal/version internal/text/... internal/observe/... internal/base/..."
+const base = "internal/fault internal/version internal/text/... internal/base/... internal/observe/accesslog " +
+	"internal/observe/logkey internal/observe/loglevel internal/observe/redact internal/observe/requests " +
+	"internal/observe/trace/..."
 
 func TestArrows(t *testing.T) {
 	t.Parallel()

@@ -154,7 +154,7 @@ func (c *metricComparison) changesOf(program string, now map[string]*dto.MetricF
 	return all
 }
 
-const metricAdvice = "Keep them as they were: daemon/oldmetrics.go has the old names. If a quantity does not exist " +
+const metricAdvice = "Keep them as they were: package exporter has the old names. If a quantity does not exist " +
 	"any more, or was wrong, add a row with the reason to metricExcuses."
 
 // judge returns an error with the changes that have no excuse after some steps. If there are none,

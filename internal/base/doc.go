@@ -11,5 +11,6 @@
 //     invariant, and atomicfile, which writes a file of a host whole or not at all.
 //   - Safety: outbound guards connections to addresses that customers choose, and passwordcost sets
 //     the work of hashing a password.
-//   - The system: mountinfo reads the kernel's table of mounts.
+//   - The system: mountinfo reads the kernel's table of mounts, and goruntime adjusts the Go
+//     runtime to the load.
 package base

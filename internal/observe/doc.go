@@ -3,5 +3,7 @@
 // the names of log attributes. loglevel changes the level of a running process, and redact keeps
 // secrets out of all of these.
 //
-// Metrics are not here. Each server counts for itself, and package daemon exports the counts.
+// Each server counts for itself. exporter turns the counts into metrics, with the parts in metrics.
+// Three packages ask all processes of a cluster: live for their metrics, jobs for their background
+// jobs, and fanout for their requests. These five know the servers, so no server imports them.
 package observe

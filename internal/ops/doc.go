@@ -4,6 +4,8 @@
 //   - maintain moves slots, adds and removes servers and volumes, and replaces the cluster key.
 //   - repair runs fsck, and empties or restores the trash.
 //   - clusterkey has the files of the cluster key.
+//   - keyservice opens and watches the key management service.
+//   - damage records what scrubs and repairs find.
 //   - relocate moves the bytes of an object to another object server.
 //   - loss records which contents are lost.
 package ops

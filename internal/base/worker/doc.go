@@ -10,7 +10,7 @@
 //	defer s.jobs.Stop()
 //
 // There is no global registry. Each server hands out [Group.Status], and package daemon publishes
-// it (daemon/jobs.go). [Backoff] spaces the attempts of jobs, and of all other retries in ostor.
+// it (package jobs). [Backoff] spaces the attempts of jobs, and of all other retries in ostor.
 //
 // # Guarantees
 //

@@ -137,7 +137,7 @@ const OpMetrics = 72
 
 func init() { register(OpMetrics, operation{name: "METRICS"}) }
 
-// OpRequests is the operation that returns the requests of a host's gateways. Package daemon
+// OpRequests is the operation that returns the requests of a host's gateways. Package fanout
 // answers it.
 const OpRequests = 94
 

@@ -1,0 +1,172 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"ostor/discovery"
+	"ostor/gateway/admin"
+	"ostor/internal/base/worker"
+	"ostor/internal/cluster"
+	"ostor/internal/miniodrive/bucketdirs"
+	"ostor/internal/miniodrive/drivestore"
+	"ostor/internal/observe/jobs"
+	"ostor/internal/observe/live"
+	"ostor/internal/ops/damage"
+	"ostor/internal/ops/maintain"
+	"ostor/internal/space/freespace"
+	"ostor/internal/space/usedspace"
+)
+
+// The names in this file are released, and their code lives in the package of its feature. They
+// only forward, or connect that package to an Env.
+
+// The functions of this file forward to package maintain.
+
+// maintenance returns the cluster as package maintain needs it.
+func (e *Env) maintenance() *maintain.Cluster {
+	return &maintain.Cluster{FS: e.FS, Path: e.Path, Servers: e}
+}
+
+// GrowClass adds object servers to the storage class of s when they are large, until ctx ends.
+func (e *Env) GrowClass(ctx context.Context, t *discovery.Topology, s *Service) {
+	stop := s.jobs.Start(ctx, worker.Job{Name: "growth", First: maintain.GrowEvery,
+		Run:   worker.Every(maintain.GrowEvery, e.grower(t, s).Step),
+		Retry: worker.Backoff{First: 5 * time.Second, Max: maintain.GrowEvery},
+		Log:   s.log, Warning: "cannot add object servers, will retry"})
+	defer stop()
+	<-ctx.Done()
+}
+
+func (e *Env) grower(t *discovery.Topology, s *Service) *maintain.Grower {
+	return &maintain.Grower{FS: e.FS, Topology: t, Self: s.ID, Log: s.log, Client: e.configurationClient,
+		Size: func(ctx context.Context, id cluster.ServiceID) (int64, error) {
+			if sizer, ok := s.Bytes.(cluster.Sizer); ok && id == s.ID {
+				return sizer.UsedBytes(ctx)
+			}
+			return e.UsedBytes(ctx, id)
+		},
+		Attributes: func(ctx context.Context, text string) (discovery.Attributes, error) {
+			return AttributesFor(ctx, e.Path, text)
+		}}
+}
+
+// OnName calls fn with a running name server.
+func OnName[R any](ctx context.Context, e *Env, id cluster.ServiceID,
+	fn func(context.Context, cluster.SlotMover) (R, error)) (r R, err error) {
+	return maintain.OnName(ctx, e, id, fn)
+}
+
+// SlotStatus asks a running name server how full it is.
+func (e *Env) SlotStatus(ctx context.Context, id cluster.ServiceID) (cluster.SlotStatus, error) {
+	return e.maintenance().SlotStatus(ctx, id)
+}
+
+// Leftovers asks a running name server that is being removed what it still has.
+func (e *Env) Leftovers(ctx context.Context, id cluster.ServiceID) (cluster.Leftovers, error) {
+	return e.maintenance().Leftovers(ctx, id)
+}
+
+// UsedBytes asks a running object server for the size of its objects.
+func (e *Env) UsedBytes(ctx context.Context, id cluster.ServiceID) (int64, error) {
+	return e.maintenance().UsedBytes(ctx, id)
+}
+
+// MoveSlots moves slots to another name server, and returns when the descriptor of the volume shows
+// it. The move continues when ctx ends. It tells progress, in one line each, what happens.
+func (e *Env) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discovery.SlotMove, progress func(string)) (
+	cluster.SlotStatus, error) {
+	return e.maintenance().MoveSlots(ctx, volume, m, progress)
+}
+
+// WithoutRepeats returns a function that calls tell, unless the text is the same as the last time.
+func WithoutRepeats(tell func(string)) func(string) {
+	return maintain.WithoutRepeats(tell)
+}
+
+// BalanceReport is the result of BalanceSlots.
+type BalanceReport struct {
+	Moves, Slots int
+	Longest      time.Duration // for which nobody answered for moved slots
+}
+
+// BalanceSlots moves slots until all name servers of a volume have about the same number, and
+// servers that leave have none. With a list of name servers, it only gives these their share. It
+// makes one move after the other, while clients work. After an interruption, the next call
+// continues.
+func (e *Env) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
+	progress func(string)) (BalanceReport, error) {
+	r, err := e.maintenance().BalanceSlots(ctx, volume, only, progress)
+	return BalanceReport(r), err
+}
+
+// RemoveName removes a name server from a volume while clients work. It marks the server as
+// leaving, moves all its slots to others, waits until the server is empty, and changes the
+// descriptor. The server keeps the link index of moved names for 20 minutes, so this takes longer
+// than that. It tells progress, in one line each, what happens.
+//
+// After an interruption, the next call continues. [discovery.KeepName] cancels a removal, also one
+// that runs: then RemoveName returns fault.Precondition.
+func (e *Env) RemoveName(ctx context.Context, volume, id cluster.ServiceID, progress func(string)) error {
+	return e.maintenance().RemoveName(ctx, volume, id, progress)
+}
+
+// HostMetrics are the metrics of an agent with its services, or of a process without an agent.
+type HostMetrics = live.Host
+
+// LiveMetrics asks the agents of all hosts for some metrics, and the services that have no agent.
+// It needs no configuration of metrics.
+func (e *Env) LiveMetrics(ctx context.Context, names []string) ([]HostMetrics, error) {
+	return e.liveCluster().Metrics(ctx, names)
+}
+
+// LocalMetrics asks the gateways of this host for some metrics, without the mount.
+func LocalMetrics(ctx context.Context, c Config, names []string) []HostMetrics {
+	return live.Local(ctx, c.Run, names)
+}
+
+// JobList has the background jobs of a cluster.
+type JobList = jobs.List
+
+// Job is a background job of a process.
+type Job = jobs.Job
+
+// Jobs asks the processes that [Env.LiveMetrics] finds for their background jobs.
+func (e *Env) Jobs(ctx context.Context) (JobList, error) { return jobs.Ask(ctx, e.liveCluster()) }
+
+// DamageLog tells people what the scrub and the repairs of one object server find.
+type DamageLog = damage.Log
+
+// ReadSpace returns the free and the whole size of the file system of a directory in bytes. Both
+// are 0 when the file system does not say it.
+func ReadSpace(dir string) (free, size uint64, err error) { return freespace.Of(dir) }
+
+// UsedSpace asks the servers of all volumes where the space of the store is. It returns within
+// seconds, even if servers or the mount hang. A figure is missing unless all servers that have a
+// part in it have answered.
+func (e *Env) UsedSpace(ctx context.Context) admin.Space {
+	ctx, cancel := context.WithTimeout(ctx, usedspace.Timeout)
+	defer cancel()
+	store := usedspace.Store{Path: e.Path, FS: e.FS, DialName: e.DialName, DialObject: e.DialObject}
+	s, ok := onMount(ctx, "space of "+e.Path, func() admin.Space { return store.Ask(ctx) })
+	if !ok {
+		s.Notes = []string{"the file system does not answer"}
+	}
+	return s
+}
+
+// ImportDir is in a store that began as a drive of MinIO. It has the notes of the import, and
+// UnfinishedFile until the store has everything.
+const (
+	ImportDir      = drivestore.ImportDir
+	UnfinishedFile = drivestore.UnfinishedFile
+)
+
+// IsDrive reports whether dir is a drive of MinIO, without a volume of ostor at its top.
+func IsDrive(dir string) bool { return drivestore.IsDrive(dir) }
+
+// RefuseMinIO returns an error when dir is a drive of MinIO, or would be made in one.
+func RefuseMinIO(dir string) error { return drivestore.Refuse(dir) }
+
+// BucketDirs returns the names of the empty directories in dir that MinIO would take for buckets.
+func BucketDirs(dir string) []string { return bucketdirs.List(dir) }

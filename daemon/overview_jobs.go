@@ -1,0 +1,54 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"slices"
+	"time"
+
+	"ostor/gateway/admin"
+	"ostor/internal/cluster"
+	"ostor/internal/observe/jobs"
+)
+
+// jobsTimeout is how long the management API waits for hosts. It gives up on the mount after 10 s.
+const jobsTimeout = 8 * time.Second
+
+// Jobs implements admin.Options.Jobs. Its calls may overlap.
+func (d *Describer) Jobs(ctx context.Context) (admin.JobList, error) {
+	ctx, cancel := context.WithTimeout(ctx, jobsTimeout)
+	defer cancel()
+	list, err := d.env.Jobs(ctx)
+	all := admin.JobList{Jobs: []admin.Job{}, Silent: list.Silent}
+	for _, j := range d.withOwnJobs(list.Jobs) {
+		job := admin.Job{Name: j.Name, State: string(j.State), Host: j.Host.String(), HostName: j.HostName,
+			Done: j.Progress.Done, Total: j.Progress.Total, Unit: j.Progress.Unit, Rounds: j.Rounds,
+			Failures: j.Failures, LastSuccess: j.LastSuccess.UTC(), Next: j.Next.UTC(), LastError: j.LastError,
+			LastErrorAt: j.LastErrorAt.UTC()}
+		if j.Service != 0 {
+			job.Service, job.ServiceType = j.Service.String(), typeNames[j.Service.Type()]
+		}
+		all.Jobs = append(all.Jobs, job)
+	}
+	return all, err
+}
+
+// withOwnJobs adds the jobs of the gateway of this process, if no agent has reported a gateway
+// here.
+func (d *Describer) withOwnJobs(others []Job) []Job {
+	g := d.started.Load()
+	if g == nil {
+		return others
+	}
+	host := d.env.Host.ID
+	isOwn := func(j Job) bool { return j.Host == host && j.Service.Type() == cluster.TypeGateway }
+	if slices.ContainsFunc(others, isOwn) {
+		return others
+	}
+	name, _ := os.Hostname()
+	for _, s := range g.Jobs() {
+		others = append(others, Job{Host: host, HostName: name, Service: gatewayID(host, 0), Status: s})
+	}
+	slices.SortFunc(others, jobs.Compare)
+	return others
+}

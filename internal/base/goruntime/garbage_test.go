@@ -1,0 +1,19 @@
+package goruntime
+
+import "testing"
+
+func TestGarbageShareFollowsThePeak(t *testing.T) {
+	t.Parallel()
+	g := garbageShare{goal: 256 << 20}
+	for _, step := range []struct{ liveMiB, looks, want int }{
+		{0, 1, 200}, {80, 1, 200}, {128, 1, 100}, {40, 1, 100}, {1000, 1, 50}, {40, 200, 200},
+	} {
+		got := 0
+		for range step.looks {
+			got = g.next(int64(step.liveMiB) << 20)
+		}
+		if got != step.want {
+			t.Errorf("%+v: got %d", step, got)
+		}
+	}
+}

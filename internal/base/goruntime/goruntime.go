@@ -1,0 +1,133 @@
+// Package goruntime adjusts the Go runtime of a server to its load: the memory limit, the share of
+// garbage, and the number of threads. It returns free memory to the system when a load has ended.
+// The environment variables GOGC, GOMEMLIMIT and GOMAXPROCS win when they are set.
+package goruntime
+
+import (
+	"context"
+	"math"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"ostor/internal/base/frames"
+	"ostor/internal/base/worker"
+)
+
+// Options describe the process that [Tune] adjusts.
+type Options struct {
+	Memory    int64         // the bytes that the operator has chosen; 0 = none
+	Caches    int64         // the bytes that the caches and memtables of a server may have
+	ReadNanos *atomic.Int64 // how long all threads together have waited for reads
+	Started   chan struct{} // gets a value when a service has started, and has left garbage
+}
+
+// Tune adjusts the runtime with two jobs in a group, until stop is called.
+func Tune(group *worker.Group, o Options) (stop func()) {
+	limit := MemoryLimit(o.Memory)
+	tuneHeap(limit)
+	t := threads{readNanos: o.ReadNanos}
+	garbage := newGarbageShare(o)
+	begun := time.Now()
+	var cached int64
+	stopJob := group.Start(context.Background(), worker.Job{Name: "thread-tuning", First: idleLook,
+		Run: func(context.Context) (time.Duration, error) {
+			// Frames count against the limit, but are not part of the heap.
+			if n := frames.Bytes(); n != cached && os.Getenv("GOMEMLIMIT") == "" {
+				cached = n
+				debug.SetMemoryLimit(max(limit-cached, limit/4))
+			}
+			garbage.tune()
+			busy := os.Getenv("GOMAXPROCS") == "" && t.tune(time.Since(begun))
+			begun = time.Now()
+			if busy {
+				return busyLook, nil
+			}
+			return idleLook, nil
+		}})
+	stopTrims := group.Start(context.Background(), trimJob(o.Started))
+	return func() {
+		stopTrims()
+		stopJob()
+		t.normal()
+	}
+}
+
+// tuneHeap sets the garbage collector: the heap stays below the soft limit of the settings, and
+// collections are rare while it is small (docs/design/storage.md). A server allocates little per
+// request, so the heap may hold some tens of MiB of garbage, and that saves CPU.
+func tuneHeap(limit int64) {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(limit)
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(mostGarbage)
+	}
+}
+
+// MemoryLimit returns the soft limit of the heap: GOMEMLIMIT, the chosen bytes, or a quarter of
+// what the machine or the control group of the process has.
+func MemoryLimit(chosen int64) int64 {
+	if n := debug.SetMemoryLimit(-1); os.Getenv("GOMEMLIMIT") != "" && n != math.MaxInt64 {
+		return n
+	}
+	if chosen > 0 {
+		return chosen
+	}
+	all := uint64(math.MaxInt64)
+	for _, limit := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup} {
+		if n, err := limit(); err == nil {
+			all = min(all, n)
+		}
+	}
+	return max(LeastMemory, int64(all/4))
+}
+
+// LeastMemory is the lowest limit that [MemoryLimit] chooses by itself.
+const LeastMemory = 200 << 20
+
+// How often a process looks at its reads. Even a timer costs an idle process something.
+const (
+	busyLook = time.Second
+	idleLook = 5 * time.Second // after a time with hardly any reads
+)
+
+// threads adapts the number of threads that run Go code to the mount.
+//
+// Normally it is the number of processors. A thread that waits for the mount counts until the
+// runtime notices that it waits. This takes 20 µs to 10 ms. So on a mount whose reads take
+// milliseconds, processors are idle although there is work. Twice as many threads help: with reads
+// of 5 ms there were 1.4 times as many PUTs. On a fast mount they would cost some percent more CPU.
+type threads struct {
+	readNanos *atomic.Int64
+	read      int64 // readNanos at the last call of tune
+	more      bool  // there are twice as many threads
+}
+
+// tune looks at the reads since its last call, which was elapsed ago. It returns false when there
+// were hardly any: an idle service reads a few small files.
+func (t *threads) tune(elapsed time.Duration) (busy bool) {
+	total := t.readNanos.Load()
+	reading := float64(total-t.read) / float64(elapsed) // threads that were reading, on average
+	t.read = total
+	n := runtime.GOMAXPROCS(0)
+	switch {
+	case !t.more && reading >= float64(n): // more than could copy bytes all the time
+		runtime.GOMAXPROCS(2 * n)
+		t.more = true
+	case t.more && reading < float64(n)/4:
+		t.normal()
+	}
+	return reading > 0.1
+}
+
+func (t *threads) normal() {
+	if t.more {
+		runtime.SetDefaultGOMAXPROCS()
+		t.more = false
+	}
+}

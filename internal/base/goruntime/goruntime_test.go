@@ -1,0 +1,86 @@
+package goruntime
+
+import (
+	"runtime"
+	"runtime/debug"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// TestThreads has twice as many threads while most of them wait for reads.
+func TestThreads(t *testing.T) { // not parallel: it changes the runtime
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	runtime.SetDefaultGOMAXPROCS() // go test -cpu and GOMAXPROCS may have set another number
+	n := runtime.GOMAXPROCS(0)
+	readNanos := new(atomic.Int64)
+	th := threads{readNanos: readNanos}
+	for i, step := range []struct {
+		waiting float64 // reads at the same time
+		want    int
+	}{
+		{0, n},
+		{float64(n) * 0.9, n}, // these may be busy copying bytes
+		{float64(n) * 3, 2 * n},
+		{float64(n), 2 * n},
+		{float64(n) * 0.1, n},
+		{float64(n) * 100, 2 * n},
+	} {
+		readNanos.Add(int64(step.waiting * float64(time.Second)))
+		th.tune(time.Second)
+		if got := runtime.GOMAXPROCS(0); got != step.want {
+			t.Errorf("step %d: %d threads, want %d", i, got, step.want)
+		}
+	}
+	th.normal()
+	if got := runtime.GOMAXPROCS(0); got != n {
+		t.Errorf("%d threads at the end, want %d", got, n)
+	}
+}
+
+// TestMemoryLimit: the limit of the heap follows the machine, unless it is set.
+func TestMemoryLimit(t *testing.T) { // not parallel: it changes the environment
+	if got := MemoryLimit(300 << 20); got != 300<<20 {
+		t.Errorf("--memory 300 gives %d bytes", got)
+	}
+	all, err := memlimit.FromSystem()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := MemoryLimit(0); got < LeastMemory || got > max(LeastMemory, int64(all/4)) {
+		t.Errorf("the default is %d of %d bytes", got, all)
+	}
+	before := debug.SetMemoryLimit(700 << 20) // as the runtime does for GOMEMLIMIT
+	defer debug.SetMemoryLimit(before)
+	t.Setenv("GOMEMLIMIT", "700MiB")
+	if got := MemoryLimit(300 << 20); got != 700<<20 {
+		t.Errorf("GOMEMLIMIT=700MiB gives %d bytes", got)
+	}
+}
+
+func TestTrimmer(t *testing.T) {
+	t.Parallel()
+	now, used := time.Now(), time.Duration(0)
+	trim := trimmer{kept: 20 << 20}
+	for _, step := range []struct {
+		what           string
+		after, working time.Duration
+		heap           uint64
+		want           bool
+	}{
+		{"the start", idleLook, idleLook, 60 << 20, true},
+		{"a load", idleLook, idleLook / 2, 200 << 20, false},
+		{"its end", idleLook, 0, 200 << 20, true},
+		{"rest", idleLook, 0, 21 << 20, false},
+		{"a load that needs no more", idleLook, idleLook / 2, 21 << 20, false},
+		{"its end", idleLook, 0, 21 << 20, true},
+		{"a service has started", time.Second, time.Second, 60 << 20, true},
+	} {
+		now, used = now.Add(step.after), used+step.working
+		if got := trim.isDue(now, used, step.heap); got != step.want {
+			t.Errorf("%s: trims: %t", step.what, got)
+		}
+	}
+}

@@ -1,0 +1,19 @@
+package hostdisk
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// NearestExisting returns an absolute path if it exists, and otherwise its first parent that does.
+func NearestExisting(path string) string {
+	for path != "/" {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		path = filepath.Dir(path)
+	}
+	return path
+}

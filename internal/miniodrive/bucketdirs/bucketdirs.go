@@ -1,0 +1,188 @@
+// Package bucketdirs turns empty directories into buckets, as MinIO shows each directory at the top
+// of its drive. Later it removes the directory, so that a deleted bucket does not come back.
+//
+// [Watch] runs one background job.
+package bucketdirs
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/gateway/audit"
+	"ostor/gateway/s3"
+	"ostor/gateway/traffic"
+	"ostor/internal/base/atomicfile"
+	"ostor/internal/base/stall"
+	"ostor/internal/base/worker"
+	"ostor/internal/cli"
+	"ostor/internal/miniodrive"
+	"ostor/internal/miniodrive/drivestore"
+	"ostor/internal/observe/logkey"
+	"ostor/internal/text/parse"
+)
+
+// driveDirsFile names the empty directories that a drive had when its import ended, one in each
+// line. They stay for the way back to MinIO, and do not become buckets again.
+const driveDirsFile = drivestore.ImportDir + "/directories"
+
+// Options say where the directories are, and how they become buckets.
+type Options struct {
+	Store string       // the path of the store, which may be in a drive
+	FS    fsbackend.FS // of the store
+	Log   *slog.Logger
+
+	MakeBucket func(ctx context.Context, name string) error
+	IsDeleted  func(ctx context.Context, bucket string) bool
+	IsInUse    func(dir string) bool // reports whether the settings name dir, or something in it
+}
+
+// watcher is the state of [Watch].
+type watcher struct {
+	Options
+	dir string // the store, or the drive that it is in
+
+	recent  map[string]time.Time // when directories that are not yet removed got their bucket
+	kept    []string             // directories that have had their bucket, and stay
+	scanned time.Time            // when dir had last changed, at the last complete scan
+}
+
+// Watch makes buckets of the empty directories in a store, or in its drive. It returns after the
+// first scan. A job in the group then looks four times a second, until stop is called.
+func Watch(ctx context.Context, group *worker.Group, o Options) (stop func()) {
+	w := &watcher{Options: o, dir: o.Store, recent: map[string]time.Time{}}
+	if filepath.Base(o.Store) == cli.DriveStore {
+		w.dir = filepath.Dir(o.Store)
+	}
+	const warning = "cannot make a bucket of a directory, will retry"
+	if err := w.scan(ctx); err != nil {
+		o.Log.Warn(warning, logkey.Error, err)
+	}
+	stopJob := group.Start(ctx, worker.Job{Name: "bucket-directories", Run: worker.Every(time.Second/4, w.look),
+		Retry: worker.Backoff{First: time.Second, Max: time.Hour}, Log: o.Log, Warning: warning})
+	return func() {
+		stopJob()
+		for name := range w.recent {
+			w.remove(name)
+		}
+	}
+}
+
+// scriptTime is how long a start script may still use a directory that it has made.
+const scriptTime = time.Minute
+
+// remove keeps a directory that has got files, or is a mount point.
+func (w *watcher) remove(name string) {
+	gone, _ := stall.Call(w.dir, func() (bool, error) { // false if the file system hangs
+		return forEmptyDirs(filepath.Join(w.dir, name), syscall.Rmdir), nil
+	})
+	delete(w.recent, name)
+	if !gone {
+		w.kept = append(w.kept, name)
+	}
+}
+
+func (w *watcher) look(ctx context.Context) error {
+	for name, made := range w.recent {
+		if time.Since(made) > scriptTime || w.IsDeleted(ctx, name) {
+			w.remove(name)
+		}
+	}
+	st, err := stall.Call(w.dir, func() (fs.FileInfo, error) { return os.Stat(w.dir) })
+	if err != nil || st.ModTime().Equal(w.scanned) {
+		return err
+	}
+	// The times of some file systems are so coarse that a second change can keep a recent one.
+	isRecent := time.Since(st.ModTime()).Abs() < 2*time.Second
+	err = w.scan(ctx)
+	if err == nil && !isRecent {
+		w.scanned = st.ModTime()
+	}
+	return err
+}
+
+func (w *watcher) scan(ctx context.Context) error {
+	list, isFirst := filepath.Join(w.Store, driveDirsFile), false
+	var ofDrive []byte
+	if w.dir != w.Store {
+		var err error
+		ofDrive, err = parse.ReadFile(list, parse.SettingsLimit)
+		isFirst = errors.Is(err, fs.ErrNotExist)
+		if err != nil && !isFirst {
+			return err
+		}
+	}
+	skip := append(strings.Fields(string(ofDrive)), w.kept...)
+	for _, name := range List(w.dir) {
+		if _, isRecent := w.recent[name]; isRecent || slices.Contains(skip, name) || w.isInUse(name) {
+			continue
+		}
+		if err := w.MakeBucket(ctx, name); err != nil {
+			return err
+		}
+		if isFirst {
+			w.kept = append(w.kept, name)
+		} else {
+			w.recent[name] = time.Now()
+		}
+	}
+	if !isFirst {
+		return nil
+	}
+	if err := w.FS.MkdirAll(drivestore.ImportDir); err != nil { // a restored store lacks it
+		return err
+	}
+	return atomicfile.Replace(list, []byte(strings.Join(w.kept, "\n")), 0o600)
+}
+
+// isInUse reports whether a directory is a bucket that MinIO knows, or is named in the settings.
+func (w *watcher) isInUse(name string) bool {
+	_, err := os.Lstat(filepath.Join(w.dir, miniodrive.SystemDir, "buckets", name))
+	return err == nil || w.IsInUse(filepath.Join(w.dir, name))
+}
+
+// List returns the names of the empty directories in dir that MinIO would take for buckets,
+// except those that a store has itself. A directory with only empty directories and clutter, such
+// as .gitkeep, is empty too. List leaves errors to whoever opens the store.
+func List(dir string) (names []string) {
+	own := []string{audit.Dir, "control", "local", drivestore.ImportDir, "run", "services", traffic.Dir, "volumes"}
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		name := e.Name()
+		if e.IsDir() && s3.CheckMinIOBucketName(name) == nil && !slices.Contains(own, name) &&
+			!fsbackend.IsClutter(name) && forEmptyDirs(filepath.Join(dir, name), func(string) error { return nil }) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// forEmptyDirs calls use for dir and the directories in it, the deepest first. It returns false at
+// the first file or error. It gives up on a large directory, which is not the work of a script.
+func forEmptyDirs(dir string, use func(dir string) error) bool {
+	const large = 100
+	f, err := os.Open(dir)
+	if err != nil {
+		return false
+	}
+	entries, err := f.ReadDir(large)
+	_ = f.Close() // it was only read
+	if err != nil && !errors.Is(err, io.EOF) || len(entries) == large {
+		return false
+	}
+	for _, e := range entries {
+		if !fsbackend.IsClutter(e.Name()) && (!e.IsDir() || !forEmptyDirs(filepath.Join(dir, e.Name()), use)) {
+			return false
+		}
+	}
+	return use(dir) == nil
+}

@@ -1,0 +1,91 @@
+package accesslog
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"syscall"
+	"time"
+
+	"ostor/internal/base/stall"
+	"ostor/internal/observe/logkey"
+)
+
+// Stderr is the path that stands for standard error.
+const Stderr = "-"
+
+// Job is the name under which ostor ctl jobs shows the trouble of the access log.
+const Job = "access-log"
+
+// Options say where a gateway logs its requests.
+type Options struct {
+	Path   string // a file, [Stderr], or "" for no log
+	Size   int64  // the bytes of all files of the log together; 0 = no bound
+	JSON   bool
+	Volume uint64
+	Logger *slog.Logger // for the trouble of the access log
+}
+
+// Log is the access log of a running gateway. Close it after the last request.
+type Log struct {
+	Lines *Writer // nil = there is none
+	queue *queue  // nil unless it is a file
+}
+
+// Start opens an access log. It fails only for a log without a size, because a log with a size is
+// on by default. That log loses lines until its file can be opened.
+func Start(o Options) (Log, error) {
+	switch o.Path {
+	case "":
+		return Log{}, nil
+	case Stderr:
+		return Log{Lines: NewWriter(os.Stderr, o.JSON, o.Volume)}, nil
+	}
+	opening := stall.Begin(o.Path, func() (*File, error) { return Open(o.Path, o.Size) })
+	_, err := opening.Wait()
+	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	if stall.Optional(o.Logger, "access-log", err) != nil && o.Size == 0 && !isFull {
+		return Log{}, err
+	}
+	open := func() io.WriteCloser {
+		f, err := opening.Result()
+		if err != nil {
+			o.Logger.Error("the access log loses lines until it can be opened", logkey.Error, err)
+		}
+		return f
+	}
+	var lostLine func(int64) []byte
+	if o.Size > 0 { // programs may read the other logs, and expect a request in each line
+		lostLine = func(count int64) []byte { return LostLine(o.JSON, time.Now(), count) }
+	}
+	q := newQueue(o.Path, open, lostLine, o.Logger)
+	return Log{Lines: NewWriter(q, o.JSON, o.Volume), queue: q}, nil
+}
+
+// IsFile reports whether the lines go to a file, in which [Search] can find them.
+func (l Log) IsFile() bool { return l.queue != nil }
+
+// Flush returns when the lines that wait are in the file, or says why they are not.
+func (l Log) Flush() error {
+	if l.queue == nil {
+		return nil
+	}
+	return l.queue.flush()
+}
+
+// Trouble returns why lines are not written, or nil.
+func (l Log) Trouble() error {
+	if l.queue == nil {
+		return nil
+	}
+	return l.queue.trouble()
+}
+
+// Close writes the lines that wait.
+func (l Log) Close() error {
+	if l.queue == nil {
+		return nil
+	}
+	return l.queue.Close()
+}

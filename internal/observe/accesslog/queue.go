@@ -1,0 +1,215 @@
+package accesslog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"ostor/internal/base/pause"
+	"ostor/internal/base/stall"
+	"ostor/internal/observe/logkey"
+)
+
+// queue collects the lines of the access log, and writes them in a goroutine of its own. So a
+// request makes no system call for its line, and a file system that hangs stops no request.
+//
+// A slow file system holds up requests when the queue is full, and loses nothing. If the queue
+// stays full for fullTimeout, lines are dropped until it moves again.
+type queue struct {
+	path     string
+	log      *slog.Logger
+	lostLine func(count int64) []byte // nil = the file does not say that lines are lost
+	writer   *stall.Pending[struct{}]
+
+	begun   chan struct{} // the queue has got its first line
+	urgent  chan struct{} // the lines must not wait for more
+	closing chan struct{}
+
+	mu        sync.Mutex
+	waiting   []byte
+	written   chan struct{} // closed and replaced when the writer has ended a round
+	rounds    int64         // that the writer has ended
+	busySince time.Time     // of the open or write that runs; zero = none does
+	dropping  bool          // until the writer ends a round
+	lost      int64         // lines since the last write that has succeeded
+	failure   error         // of the last write
+}
+
+const (
+	queueBytes  = 4 << 20
+	batchBytes  = 1 << 20 // are written without delay
+	fullTimeout = time.Second
+	hangsAfter  = 5 * time.Second // a write that takes so long counts as trouble
+)
+
+// Lines wait for more lines, and a killed gateway loses those that wait. A write wakes threads and
+// costs as much as several requests, so a gateway with many lines waits longer.
+const (
+	writeDelay     = 50 * time.Millisecond
+	busyWriteDelay = 500 * time.Millisecond
+	busyBytes      = 8 << 10 // of the last write
+)
+
+// newQueue writes to the result of open, which may take any time.
+func newQueue(path string, open func() io.WriteCloser, lostLine func(int64) []byte, log *slog.Logger) *queue {
+	q := &queue{path: path, log: log, lostLine: lostLine, busySince: time.Now(), written: make(chan struct{}),
+		begun: make(chan struct{}, 1), urgent: make(chan struct{}, 1), closing: make(chan struct{})}
+	q.writer = stall.Begin(path, func() (struct{}, error) { return struct{}{}, q.drain(open()) })
+	return q
+}
+
+// Write queues one line.
+func (q *queue) Write(line []byte) (int, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.waiting) >= queueBytes {
+		if q.dropping {
+			q.lost++
+			return len(line), nil
+		}
+		if !q.awaitRound() && !q.dropping {
+			q.dropping = true
+			q.log.Warn("the access log hangs, and loses lines", logkey.File, q.path)
+		}
+	}
+	if len(q.waiting) == 0 {
+		pause.Wake(q.begun)
+	}
+	q.waiting = append(q.waiting, line...)
+	if len(q.waiting) >= batchBytes {
+		pause.Wake(q.urgent)
+	}
+	return len(line), nil
+}
+
+// awaitRound reports whether the writer ends a round within fullTimeout. The caller holds mu, which
+// is released meanwhile.
+func (q *queue) awaitRound() bool {
+	written := q.written
+	pause.Wake(q.begun)
+	pause.Wake(q.urgent)
+	q.mu.Unlock()
+	defer q.mu.Lock()
+	select {
+	case <-written:
+		return true
+	case <-time.After(fullTimeout):
+		return false
+	}
+}
+
+// flush returns when the lines that wait are in the file, or says why they are not.
+func (q *queue) flush() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	goal := q.rounds
+	if !q.busySince.IsZero() {
+		goal++
+	}
+	if len(q.waiting) > 0 {
+		goal++
+	}
+	for q.rounds < goal {
+		if !q.awaitRound() {
+			return fmt.Errorf("the newest lines wait for %s", q.path)
+		}
+	}
+	return q.failure
+}
+
+// trouble returns why lines are not written, or nil.
+func (q *queue) trouble() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.busySince.IsZero() && time.Since(q.busySince) >= hangsAfter {
+		return fmt.Errorf("%s hangs", q.path)
+	}
+	return q.failure
+}
+
+func (q *queue) drain(file io.WriteCloser) error {
+	var spare []byte
+	for {
+		spare = q.writeRound(file, spare)
+		delay := writeDelay
+		if len(spare) >= busyBytes {
+			delay = busyWriteDelay
+		}
+		select {
+		case <-q.begun:
+		case <-q.closing:
+			q.writeRound(file, spare)
+			return file.Close()
+		}
+		select {
+		case <-time.After(delay):
+		case <-q.urgent:
+		case <-q.closing:
+		}
+	}
+}
+
+// writeRound writes the lines that wait. It gives the queue a spare buffer, and returns the lines.
+func (q *queue) writeRound(file io.Writer, spare []byte) []byte {
+	q.mu.Lock()
+	lines, lost, failure := q.waiting, q.lost, q.failure
+	q.waiting, q.lost, q.busySince = spare[:0], 0, time.Now()
+	q.mu.Unlock()
+	if len(lines) > 0 {
+		lost, failure = q.write(file, lines, lost)
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lost += lost
+	q.failure, q.busySince, q.dropping = failure, time.Time{}, false
+	q.rounds++
+	close(q.written)
+	q.written = make(chan struct{})
+	return lines
+}
+
+// write writes lines, and reports those that were lost before them. It returns how many lost lines
+// are not reported yet.
+func (q *queue) write(file io.Writer, lines []byte, lost int64) (int64, error) {
+	n, err := file.Write(lines)
+	if err == nil && lost > 0 && q.lostLine != nil {
+		_, err = file.Write(q.lostLine(lost))
+	}
+	if err != nil { // as on a full disk
+		lost += int64(bytes.Count(lines[n:], []byte("\n")))
+		return lost, fmt.Errorf("the last write to %s failed: %w", q.path, err)
+	}
+	if lost > 0 {
+		q.log.Warn("the access log has lost lines", logkey.File, q.path, logkey.Count, lost)
+	}
+	return 0, nil
+}
+
+// Close writes the queued lines. It gives up when a wait sees no write end.
+func (q *queue) Close() error {
+	select {
+	case <-q.closing:
+	default:
+		close(q.closing)
+	}
+	for {
+		before := q.roundsEnded()
+		if _, err := q.writer.Wait(); !errors.Is(err, stall.ErrNoAnswer) {
+			return err
+		}
+		if q.roundsEnded() == before {
+			q.log.Warn("the access log hangs, and loses lines", logkey.File, q.path)
+			return nil
+		}
+	}
+}
+
+func (q *queue) roundsEnded() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.rounds
+}

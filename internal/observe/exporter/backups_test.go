@@ -1,0 +1,53 @@
+package exporter
+
+import (
+	"errors"
+	"maps"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/observe/metrics"
+	"ostor/internal/testkit/metricstest"
+)
+
+// hangingLists is a mount whose listings wait until answer is closed.
+type hangingLists struct {
+	fsbackend.FS
+	answer chan struct{}
+}
+
+func (h hangingLists) List(dir string) ([]string, error) {
+	<-h.answer
+	return h.FS.List(dir)
+}
+
+func TestBackupMetrics(t *testing.T) {
+	t.Parallel()
+	check := func(c *metrics.Slow, at, maxAge, damaged float64) {
+		t.Helper()
+		<-c.Refresh()
+		want := map[string]float64{"ostor_backup_time_seconds": at, "ostor_backup_max_age_seconds": maxAge,
+			"ostor_backup_damaged_places": damaged, "ostor_backup_failing_repositories": 0,
+			"ostor_backup_only_names": 0, "ostor_backup_verified_time_seconds": 0}
+		if got := metricstest.Values(t, c); !maps.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	fsys := memfs.New()
+	check(Backups(fsys), 0, 172800, 0)
+
+	if err := errors.Join(discovery.RecordBackup(fsys, time.Unix(1700000000, 0), time.Minute),
+		discovery.RecordBackupDamage(fsys, "00000000000000ab", true)); err != nil {
+		t.Fatal(err)
+	}
+	mount := hangingLists{fsys, make(chan struct{})}
+	c := Backups(mount)
+	if got := metricstest.Values(t, c); len(got) != 0 {
+		t.Errorf("while the mount hangs: %v", got)
+	}
+	close(mount.answer)
+	check(c, 1700000000, 3600, 1)
+}

@@ -1,0 +1,61 @@
+package exporter
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/observe/metrics"
+	"ostor/internal/ops/loss"
+)
+
+// Losses exports how many objects of a gateway's volume are known to be lost.
+func Losses(marks loss.Marks, servers loss.Servers) *metrics.Slow {
+	return &metrics.Slow{Read: func() ([]metrics.Sample, error) {
+		lost, err := marks.Recheck(context.Background(), servers)
+		return []metrics.Sample{{Name: "ostor_lost_objects", Kind: metrics.Gauge, Value: float64(loss.Count(lost)),
+			Help: "objects of the volume whose contents are known to be lost or damaged; there may be more: see " +
+				"ostor status"}}, err
+	}}
+}
+
+// Repairs exports where the damage of a volume was. The labels are bounded, because the
+// lists of discovery.Repairs are.
+func Repairs(fsys fsbackend.FS, volume cluster.ServiceID) *metrics.Slow {
+	return &metrics.Slow{Read: func() ([]metrics.Sample, error) {
+		r, err := discovery.ReadRepairs(fsys, volume, time.Now())
+		return RepairSamples(r), err
+	}}
+}
+
+// RepairSamples returns the metrics that [Repairs] exports.
+func RepairSamples(r discovery.Repairs) (all []metrics.Sample) {
+	type place struct{ host, file string }
+	add := func(values map[place]int64, s metrics.Sample) {
+		for p, n := range values {
+			s.Kind = gauge
+			s.Value = number(n)
+			s.Labels = prometheus.Labels{"host": p.host, "file": p.file}
+			all = append(all, s)
+		}
+	}
+	repaired, last, unrepaired := map[place]int64{}, map[place]int64{}, map[place]int64{}
+	for _, f := range r.Files {
+		p := place{f.HostName(), f.File}
+		repaired[p], last[p] = repaired[p]+f.Objects, max(last[p], f.Time.Unix())
+	}
+	for _, o := range r.Unrepaired {
+		unrepaired[place{o.HostName(), o.File}]++
+	}
+	add(repaired, metrics.Sample{Name: "ostor_repaired_objects",
+		Help: "objects whose damage in a file was repaired; shown for 30 days"})
+	add(last, metrics.Sample{Name: "ostor_repair_time_seconds",
+		Help: "Unix time of the last repair of damage in a file"})
+	add(unrepaired, metrics.Sample{Name: "ostor_unrepairable_objects",
+		Help: "objects whose damage in a file could not be repaired; there may be more"})
+	return all
+}

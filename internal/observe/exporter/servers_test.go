@@ -1,0 +1,33 @@
+package exporter
+
+import (
+	"testing"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+
+	"ostor/fsbackend/redolog"
+	"ostor/fsbackend/store"
+)
+
+// TestCommitLatency checks the histogram of commits: its buckets add up, and its last one has the
+// commits without a limit.
+func TestCommitLatency(t *testing.T) {
+	t.Parallel()
+	s := store.Stats{}
+	s.Log.CommitTimes[0], s.Log.CommitTimes[3], s.Log.CommitTimes[redolog.CommitClasses-1] = 5, 2, 1
+	s.Log.CommitTime = time.Second
+	var out dto.Metric
+	if err := commitLatency(&s.Log, nil).Write(&out); err != nil {
+		t.Fatal(err)
+	}
+	h := out.GetHistogram()
+	if h.GetSampleCount() != 8 || h.GetSampleSum() != 1e6 || len(h.Bucket) != redolog.CommitClasses-1 {
+		t.Errorf("%d commits took %v µs, in %d buckets", h.GetSampleCount(), h.GetSampleSum(), len(h.Bucket))
+	}
+	for i, want := range map[int]uint64{0: 5, 2: 5, 3: 7, redolog.CommitClasses - 2: 7} {
+		if b := h.Bucket[i]; b.GetCumulativeCount() != want || b.GetUpperBound() != float64(int(64)<<i) {
+			t.Errorf("bucket %d has %d up to %v µs, want %d", i, b.GetCumulativeCount(), b.GetUpperBound(), want)
+		}
+	}
+}

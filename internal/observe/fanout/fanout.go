@@ -1,0 +1,273 @@
+// Package fanout carries a question of ostor trace to all gateways of a store, and merges their
+// answers.
+//
+// A question reaches a gateway in two steps. The asker calls one process of each host: its agent,
+// or else one of its servers. That process calls the sockets which the gateways have in the run
+// directory. So tracing needs no setting and no further port.
+//
+// # Goroutines
+//
+// A question waits for its goroutines. [Host.Share] runs one until it is stopped. [HostCache] reads
+// the mount in at most one, for which nothing waits, because a mount can hang.
+package fanout
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"ostor/internal/base/stall"
+	"ostor/internal/fault"
+	"ostor/internal/observe/accesslog"
+	"ostor/internal/observe/logkey"
+	"ostor/internal/observe/requests"
+	"ostor/internal/rpc"
+	"ostor/internal/rpc/wire"
+)
+
+// How long a gateway and a host may take to answer, and how long a list of hosts is used.
+const (
+	gatewayTimeout = 2 * time.Second
+	hostTimeout    = 3 * time.Second
+	hostsAge       = 5 * time.Second
+)
+
+// gatewayService is the id and the generation of the service at a gateway's socket.
+const gatewayService = 1
+
+// Host is the host of this process.
+type Host struct {
+	Run   string                      // the run directory, in which the gateways have their sockets
+	Store string                      // the path of the store
+	TLS   func() (*tls.Config, error) // for calls to other hosts
+
+	// Own has the gateway of this process, after Share. It is nil in a process that runs none.
+	Own *atomic.Pointer[Gateway]
+
+	// Logs are access logs that are searched even if their gateway does not run at the moment.
+	Logs []requests.LogFile
+}
+
+// AskAll returns the answers of all gateways of some hosts, and of this host.
+func (h Host) AskAll(ctx context.Context, hosts Hosts, q *requests.Question) requests.Answer {
+	q.Hosts = len(hosts.running)
+	a := askEach(hosts.running, func(peers []peer) requests.Answer { return h.askHost(ctx, peers, q) })
+	if q.Query.Log {
+		for _, name := range hosts.stopped {
+			a.Unlogged = append(a.Unlogged, name+": it does not run, so its access log is not searched")
+		}
+	}
+	own := h.askThisHost(ctx, q, a.Gateways) // this host may run nothing but a gateway
+	a.Merge(&own)
+	return a
+}
+
+// Reply answers the call REQUESTS for the gateways of this host.
+func (h Host) Reply(ctx context.Context, c *rpc.Call) error {
+	return replyRequests(c, func(q *requests.Question) requests.Answer { return h.askThisHost(ctx, q, nil) })
+}
+
+// askEach asks all at the same time, and merges their answers.
+func askEach[T any](all []T, ask func(T) requests.Answer) (merged requests.Answer) {
+	answers := make([]requests.Answer, len(all))
+	var wg sync.WaitGroup
+	for i := range all {
+		wg.Go(func() { answers[i] = ask(all[i]) })
+	}
+	wg.Wait()
+	for i := range answers {
+		merged.Merge(&answers[i])
+	}
+	return merged
+}
+
+// peer is a process that passes a question on to the gateways of its host.
+type peer struct {
+	name string // of the host
+	rpc.ClientOptions
+}
+
+// askHost returns the answer of the first process of a host that has one.
+func (h Host) askHost(ctx context.Context, peers []peer, q *requests.Question) requests.Answer {
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
+	defer cancel()
+	security, err := h.TLS()
+	if err != nil {
+		return requests.Answer{Silent: []string{err.Error()}}
+	}
+	for _, p := range peers {
+		p.TLS = security
+		var a requests.Answer
+		a, err = askRequests(ctx, p, q)
+		if err == nil {
+			return a
+		}
+	}
+	return silent(peers[0].name, err)
+}
+
+func silent(name string, err error) requests.Answer {
+	switch {
+	case errors.Is(err, fault.NotSupported):
+		return requests.Answer{Silent: []string{name + ": its version of ostor does not show requests"}}
+	case errors.Is(err, context.DeadlineExceeded):
+		return requests.Answer{Silent: []string{name + ": no answer"}}
+	}
+	return requests.Answer{Silent: []string{name + ": " + err.Error()}}
+}
+
+func askRequests(ctx context.Context, p peer, q *requests.Question) (a requests.Answer, _ error) {
+	question, err := json.Marshal(q)
+	if err != nil {
+		return a, err
+	}
+	c := rpc.NewClient(p.ClientOptions)
+	defer func() { _ = c.Close() }()
+	var b bytes.Buffer
+	if _, err := c.Download(ctx, wire.OpRequests, question, &b, -1, nil); err != nil {
+		return a, cmp.Or(ctx.Err(), err)
+	}
+	if err := json.Unmarshal(b.Bytes(), &a); err != nil {
+		return a, err
+	}
+	if !a.KnowsLogs {
+		a.FromOlderVersion(p.name, &q.Query)
+	}
+	return a, nil
+}
+
+func replyRequests(c *rpc.Call, answer func(*requests.Question) requests.Answer) error {
+	var q requests.Question
+	if err := json.Unmarshal(c.Request, &q); err != nil {
+		return fault.Wrap(fault.Invalid, err, "the question for requests")
+	}
+	return json.NewEncoder(c).Encode(answer(&q))
+}
+
+// SocketPrefix returns how the sockets of this store's gateways begin. A run directory may have
+// those of several stores.
+func (h Host) SocketPrefix() string { return "gw-" + StoreTag(h.Store) + "-" }
+
+// StoreTag tells the stores of a host apart in the names of files.
+func StoreTag(dir string) string {
+	path, _ := filepath.Abs(dir) // it does not resolve links, because the mount may hang
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(path)))
+}
+
+// askThisHost returns what this host knows, except for the gateways that have answered.
+func (h Host) askThisHost(ctx context.Context, q *requests.Question, answered []requests.Gateway) requests.Answer {
+	a := h.askGateways(ctx, q, answered)
+	if q.Query.Log {
+		a = h.searchLogs(ctx, q, &a)
+	}
+	a.KnowsLogs = true
+	return a
+}
+
+// askGateways returns the answers of this host's gateways, except of those that have answered.
+func (h Host) askGateways(ctx context.Context, q *requests.Question, answered []requests.Gateway) requests.Answer {
+	ctx, cancel := context.WithTimeout(ctx, gatewayTimeout)
+	defer cancel()
+	var own *Gateway
+	if h.Own != nil {
+		own = h.Own.Load()
+	}
+	var names []string
+	if own != nil {
+		names = append(names, own.Name())
+	}
+	files, _ := os.ReadDir(h.Run) // without it, no other gateway runs here
+	prefix := h.SocketPrefix()
+	for _, f := range files {
+		if name, ok := strings.CutPrefix(strings.TrimSuffix(f.Name(), ".sock"), prefix); ok {
+			names = append(names, name)
+		}
+	}
+	names = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), func(name string) bool {
+		return slices.ContainsFunc(answered, func(g requests.Gateway) bool { return g.Name == name })
+	})
+	return askEach(names, func(name string) requests.Answer {
+		if own != nil && name == own.Name() {
+			return own.answer(q)
+		}
+		return askGateway(ctx, filepath.Join(h.Run, prefix+name+".sock"), q)
+	})
+}
+
+// askGateway also removes the socket of a gateway that was killed.
+func askGateway(ctx context.Context, socket string, q *requests.Question) requests.Answer {
+	hostname, _ := os.Hostname()
+	p := peer{"a gateway on " + hostname,
+		rpc.ClientOptions{Address: "unix:" + socket, Service: gatewayService, Generation: gatewayService}}
+	a, err := askRequests(ctx, p, q)
+	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, os.ErrNotExist) {
+		if info, err := os.Lstat(socket); err == nil && time.Since(info.ModTime()) > time.Minute { // or it starts
+			_ = os.Remove(socket)
+		}
+	} else if err != nil {
+		return silent(p.name, err)
+	}
+	return a
+}
+
+// Share lets the other processes of this host ask the gateway of this process, until stop
+// returns. The gateway also serves without its socket.
+func (h Host) Share(g *Gateway, log *slog.Logger) (stop func()) {
+	if h.Own != nil {
+		h.Own.Store(g)
+	}
+	socket := filepath.Join(h.Run, h.SocketPrefix()+g.Name()+".sock")
+	server := rpc.NewServer(rpc.ServerOptions{Logger: log})
+	err := server.Register(rpc.Service{ID: gatewayService, Generation: gatewayService,
+		Handler: func(_ context.Context, c *rpc.Call) error { return replyRequests(c, g.answer) }})
+	if err != nil {
+		panic(err) // the server is new
+	}
+	l, err := rpc.Listen(context.Background(), "unix:"+socket)
+	if err != nil {
+		log.Warn("ostor trace may miss this gateway", logkey.Error, err)
+		return func() {}
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(l) }) // until Close
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = server.Close(ctx) // a question that is cut off is asked again
+		serving.Wait()
+		_ = os.Remove(socket) // whoever finds it dead removes it too
+	}
+}
+
+// searchLogs returns the answer of this host's gateways together with a page of their logs.
+func (h Host) searchLogs(ctx context.Context, q *requests.Question, gateways *requests.Answer) requests.Answer {
+	files := slices.Concat(gateways.Files, h.Logs)
+	slices.SortFunc(files, func(a, b requests.LogFile) int { return strings.Compare(a.Name, b.Name) })
+	files = slices.CompactFunc(files, func(a, b requests.LogFile) bool { return a.Name == b.Name })
+	a := askEach(files, func(file requests.LogFile) requests.Answer {
+		page, err := stall.Call(file.Path, func() (requests.Answer, error) { return accesslog.Search(ctx, file, q) })
+		neverHadGateway := errors.Is(err, fs.ErrNotExist) && !slices.Contains(gateways.Files, file)
+		if err != nil && !neverHadGateway {
+			page.Unlogged = []string{file.Host + ": its access log can't be searched: " + err.Error()}
+		}
+		return page
+	})
+	a.Merge(gateways)
+	a.Files = nil
+	return a
+}

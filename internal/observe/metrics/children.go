@@ -1,0 +1,128 @@
+package metrics
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"ostor/internal/cluster"
+)
+
+// scrapeTimeout bounds how long a child that hangs can delay the metrics of its agent.
+const scrapeTimeout = 2 * time.Second
+
+// Children gathers the metrics of an agent's services, which they export on unix sockets. So a
+// host has one address to scrape. Each metric gets the label service unless it has one.
+type Children struct {
+	dir string // of the sockets
+
+	mu       sync.Mutex
+	children map[cluster.ServiceID]string // path of the socket
+}
+
+// NewChildren returns the gatherer for sockets in dir.
+func NewChildren(dir string) *Children {
+	return &Children{dir: dir, children: map[cluster.ServiceID]string{}}
+}
+
+// Address returns the --metrics of a service.
+func (c *Children) Address(id cluster.ServiceID) string {
+	path := filepath.Join(c.dir, "metrics-"+id.String()+".sock")
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.children[id] = path
+	return "unix:" + path
+}
+
+// Gather implements prometheus.Gatherer. It leaves out services that do not answer: they are
+// missing from ostor_agent_services, too.
+func (c *Children) Gather() ([]*dto.MetricFamily, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
+	defer cancel()
+	all := map[string]*dto.MetricFamily{}
+	var wg sync.WaitGroup
+	c.mu.Lock()
+	for id, path := range c.children {
+		wg.Go(func() {
+			found := Scrape(ctx, path)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			for name, f := range found {
+				label(f, id)
+				if all[name] == nil {
+					all[name] = f
+				} else {
+					all[name].Metric = append(all[name].Metric, f.Metric...)
+				}
+			}
+		})
+	}
+	c.mu.Unlock()
+	wg.Wait()
+	var list []*dto.MetricFamily
+	for _, f := range all {
+		list = append(list, f)
+	}
+	slices.SortFunc(list, func(a, b *dto.MetricFamily) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return list, nil
+}
+
+// agentParameter marks the requests of an agent, which also get the details of jobs.
+const agentParameter = "agent"
+
+// ForAgent returns a handler that passes the requests of an agent to all, and the rest to others.
+func ForAgent(all, others http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has(agentParameter) {
+			all.ServeHTTP(w, r)
+		} else {
+			others.ServeHTTP(w, r)
+		}
+	})
+}
+
+// Scrape reads the metrics at a socket. It returns nil when nobody answers.
+func Scrape(ctx context.Context, path string) map[string]*dto.MetricFamily {
+	t := &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			var d net.Dialer
+			return d.DialContext(ctx, "unix", path)
+		}}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://service/metrics?"+agentParameter, http.NoBody)
+	if err != nil {
+		return nil
+	}
+	resp, err := (&http.Client{Transport: t}).Do(req)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = resp.Body.Close() }()
+	p := expfmt.NewTextParser(model.UTF8Validation)
+	found, err := p.TextToMetricFamilies(resp.Body)
+	if err != nil {
+		return nil
+	}
+	return found
+}
+
+// label adds the label service to the metrics of a family that lack it. The labels stay sorted, as
+// a Gatherer requires.
+func label(f *dto.MetricFamily, id cluster.ServiceID) {
+	name, value := ServiceLabel, id.String()
+	for _, m := range f.Metric {
+		if slices.ContainsFunc(m.Label, func(l *dto.LabelPair) bool { return l.GetName() == ServiceLabel }) {
+			continue
+		}
+		m.Label = append(m.Label, &dto.LabelPair{Name: &name, Value: &value})
+		slices.SortFunc(m.Label, func(a, b *dto.LabelPair) int { return strings.Compare(a.GetName(), b.GetName()) })
+	}
+}

@@ -1,0 +1,9 @@
+// Package metrics has the parts from which a process builds its endpoint for Prometheus: samples,
+// collectors that outlast a mount that hangs, the metrics of an agent's children, and the token. It
+// knows no server. Package exporter has the metrics of the servers.
+//
+// # Goroutines
+//
+// [Slow] and [Space] each read the mount in at most one goroutine, which ends with its read.
+// Nothing waits for it, because a mount can hang.
+package metrics

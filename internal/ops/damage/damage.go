@@ -1,0 +1,273 @@
+// Package damage records the damaged objects that an object server finds, and their repairs.
+//
+// It has no goroutines. The lock order is Log.turn, then Log.mu.
+package damage
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/gateway/audit"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+	"ostor/internal/ops/loss"
+	"ostor/objserver"
+)
+
+// Options name the object server of a [Log].
+type Options struct {
+	FS             fsbackend.FS
+	Host           cluster.HostID
+	Volume, Server cluster.ServiceID
+	HasBackups     bool // without backups, nobody expects a repair to succeed
+	Logger         *slog.Logger
+
+	// OpenAudit returns the audit log, and the function that closes it. It is called at the first
+	// repair.
+	OpenAudit func() (*audit.Log, func())
+}
+
+// Log tells people what the scrub and the repairs of one object server find: in the log, the
+// audit log, and the files that ostor status reads. It implements objserver.RepairLog. No repair
+// waits for it to succeed.
+type Log struct {
+	o     Options
+	marks loss.Marks
+	log   *slog.Logger
+
+	turn  chan struct{} // lock, capacity 1: held during I/O. Guards the next two
+	found []loss.Mark   // by the running scrub
+	begun map[*objserver.Repair]string
+
+	mu         sync.Mutex
+	audit      *audit.Log // nil before the first repair
+	closeAudit func()
+}
+
+// NewLog returns the log of an object server that this process owns. The caller closes it.
+func NewLog(o Options) *Log {
+	return &Log{o: o, marks: loss.In(o.FS, discovery.VolumeDir(o.Volume)), turn: make(chan struct{}, 1),
+		log: o.Logger.With(logkey.Service, o.Server.String()), begun: map[*objserver.Repair]string{}}
+}
+
+// Close closes the audit log.
+func (d *Log) Close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.audit != nil {
+		d.closeAudit()
+	}
+	d.audit = nil
+}
+
+func (d *Log) lock() (unlock func()) {
+	d.turn <- struct{}{}
+	return func() { <-d.turn }
+}
+
+func (d *Log) mark(id cluster.ObjectID) loss.Mark {
+	return loss.Mark{Kind: loss.Damaged, Service: d.o.Server, Object: id}
+}
+
+func (d *Log) isOwn(m loss.Mark) bool { return m.Kind == loss.Damaged && m.Service == d.o.Server }
+
+func (d *Log) warn(err error) {
+	if err != nil {
+		d.log.Warn("cannot record damaged objects for ostor status", logkey.Error, err)
+	}
+}
+
+// ScrubFound marks an object that the running scrub has found damaged.
+func (d *Log) ScrubFound(damage objserver.Damage) {
+	defer d.lock()()
+	if len(d.found) >= loss.MaxObjects {
+		return
+	}
+	before := len(d.found)
+	d.found = append(d.found, d.mark(damage.Object))
+	for _, h := range damage.Holders { // also of its clones
+		d.found = append(d.found, d.mark(h.Object))
+	}
+	d.warn(d.marks.Add(d.found[before:]...))
+}
+
+// ScrubEnded removes the marks of objects that a whole scrub has found intact.
+func (d *Log) ScrubEnded(whole bool) {
+	defer d.lock()()
+	if whole {
+		d.warn(d.marks.Replace(d.isOwn, d.found))
+	}
+	d.found = nil
+}
+
+// Damaged implements objserver.RepairLog.
+func (d *Log) Damaged() (ids []cluster.ObjectID) {
+	marks, _ := d.marks.List() // reads and the scrub find them too
+	for _, m := range marks {
+		if d.isOwn(m) {
+			ids = append(ids, m.Object)
+		}
+	}
+	return ids
+}
+
+// Begin implements objserver.RepairLog.
+func (d *Log) Begin(ctx context.Context, repairs []*objserver.Repair) {
+	defer d.lock()()
+	var lines []audit.Entry
+	for _, r := range repairs {
+		d.begun[r] = cluster.NewObjectID().String()
+		lines = append(lines, d.line(r, d.begun[r], audit.Begun))
+	}
+	d.addLines(ctx, lines)
+}
+
+// End implements objserver.RepairLog.
+func (d *Log) End(ctx context.Context, repairs []*objserver.Repair) {
+	if len(repairs) == 0 {
+		return
+	}
+	defer d.lock()()
+	var lines []audit.Entry
+	for _, r := range repairs {
+		id, begun := d.begun[r]
+		delete(d.begun, r)
+		switch {
+		case r.Err == nil:
+		case r.Failure == nil:
+			lines = append(lines, d.line(r, id, audit.Done))
+			d.logOf(r).Warn("repaired a damaged object", "from_backup", r.Bytes)
+		case begun:
+			lines = append(lines, d.line(r, id, audit.Failed))
+		case !r.Again && d.o.HasBackups:
+			lines = append(lines, d.line(r, cluster.NewObjectID().String(), audit.Failed))
+		}
+		if isLasting(r) && !r.Again && d.o.HasBackups {
+			d.logOf(r).Error("cannot repair a damaged object", "reason", r.Failure.Error())
+		}
+	}
+	d.addLines(ctx, lines)
+	d.warn(errors.Join(d.updateRecord(repairs), d.updateMarks(repairs)))
+}
+
+// isLasting reports whether a repair has failed for a reason that people should know.
+func isLasting(r *objserver.Repair) bool {
+	return r.Failure != nil && fault.KindOf(r.Failure) != fault.Stale && len(r.Names) > 0
+}
+
+// nameOf returns the first name of an object or its clones, or "".
+func nameOf(r *objserver.Repair) string {
+	if len(r.Names) == 0 {
+		return ""
+	}
+	return r.Names[0].String()
+}
+
+func (d *Log) logOf(r *objserver.Repair) *slog.Logger {
+	return d.log.With(logkey.Object, r.Object.String(), "name", nameOf(r), logkey.File, r.File, logkey.Offset, r.Offset,
+		"damage", r.Err.Error())
+}
+
+// maxAuditNames bounds a line. An object can have a thousand clones.
+const maxAuditNames = 10
+
+// repairLine is what the audit log says about a repair.
+type repairLine struct {
+	Object  string            `json:"object"`
+	Service cluster.ServiceID `json:"service"`
+	Files   []string          `json:"files"`
+	Damage  string            `json:"damage"`
+	Names   []string          `json:"names,omitempty"`
+	Bytes   int64             `json:"bytesFromBackup"`
+}
+
+func (d *Log) line(r *objserver.Repair, id string, state audit.State) audit.Entry {
+	e := audit.Entry{ID: id, State: state, Via: audit.ViaRepair, Address: "ostor@" + d.place(r.File).HostName(),
+		Action: "repair-object", Subject: r.Object.String()}
+	about := repairLine{Object: r.Object.String(), Service: d.o.Server, Files: r.Files, Damage: r.Err.Error(),
+		Bytes: r.Bytes}
+	for _, name := range r.Names[:min(len(r.Names), maxAuditNames)] {
+		e.Subject, about.Names = r.Names[0].Path(), append(about.Names, name.String())
+	}
+	if state == audit.Failed {
+		e.Error = r.Failure.Error()
+	}
+	e.After, _ = json.Marshal(about) // it has only texts and numbers
+	return e
+}
+
+func (d *Log) addLines(ctx context.Context, lines []audit.Entry) {
+	if len(lines) == 0 {
+		return
+	}
+	d.mu.Lock()
+	if d.audit == nil {
+		d.audit, d.closeAudit = d.o.OpenAudit()
+	}
+	log := d.audit
+	d.mu.Unlock()
+	if err := log.Add(ctx, lines...); err != nil {
+		d.log.Error("the audit log lacks lines about repairs", logkey.Count, len(lines), logkey.Error, err)
+	}
+}
+
+func (d *Log) place(file string) discovery.DamagePlace {
+	hostname, _ := os.Hostname() // it is only shown
+	return discovery.DamagePlace{File: file, Host: d.o.Host, Hostname: hostname,
+		Time: time.Now().UTC().Truncate(time.Second)}
+}
+
+func (d *Log) updateRecord(repairs []*objserver.Repair) error {
+	record, err := discovery.ReadRepairRecord(d.o.FS, d.o.Server, time.Now())
+	if err != nil {
+		return err
+	}
+	record.Volume = d.o.Volume
+	for _, r := range repairs {
+		switch {
+		case isLasting(r):
+			record.AddUnrepaired(discovery.UnrepairedObject{DamagePlace: d.place(r.File), Name: nameOf(r),
+				Object: r.Names[0].Object.String(), Reason: r.Failure.Error()})
+		case r.Failure == nil && r.Err != nil:
+			var places []discovery.DamagePlace
+			for _, file := range r.Files {
+				places = append(places, d.place(file))
+			}
+			record.AddRepaired(nameOf(r), places...)
+			for _, name := range r.Names {
+				record.RemoveUnrepaired(name.Object.String())
+			}
+		}
+	}
+	if len(record.Files)+len(record.Unrepaired) == 0 {
+		return nil
+	}
+	return record.Publish(d.o.FS, d.o.Host)
+}
+
+// updateMarks adds no mark for an error of the mount, which says little about the object.
+func (d *Log) updateMarks(repairs []*objserver.Repair) error {
+	var damaged []loss.Mark
+	intact := map[loss.Mark]bool{}
+	for _, r := range repairs {
+		if isLasting(r) && fault.KindOf(r.Err) == fault.Corrupt {
+			for _, name := range r.Names {
+				damaged = append(damaged, d.mark(name.Object))
+			}
+		}
+		for i := 0; r.Failure == nil && i < len(r.Readable); i++ {
+			intact[d.mark(r.Readable[i])] = true
+		}
+	}
+	d.found = slices.DeleteFunc(d.found, func(m loss.Mark) bool { return intact[m] })
+	return d.marks.Replace(func(m loss.Mark) bool { return intact[m] }, damaged)
+}

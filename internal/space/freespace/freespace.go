@@ -1,0 +1,65 @@
+// Package freespace reads how much room a directory has, within the quotas above it.
+package freespace
+
+import (
+	"errors"
+	"path/filepath"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"ostor/internal/base/hostdisk"
+	"ostor/internal/mounts"
+)
+
+// Of returns the free and the whole size of the file system of a directory in bytes. Both
+// are 0 when the file system does not say it. A quota of CephFS counts if it leaves less room.
+func Of(dir string) (free, size uint64, err error) {
+	disk, err := hostdisk.Of(dir)
+	if err != nil {
+		return 0, 0, errors.Unwrap(err) // callers name the directory, and may compare the errno
+	}
+	if disk.Size == 0 {
+		return 0, 0, nil
+	}
+	free, size = uint64(disk.Free), uint64(disk.Size)
+	if mounts.Judge(dir).Scheme != "cephfs" {
+		return free, size, nil
+	}
+	dir, err = filepath.Abs(dir)
+	if err != nil {
+		return 0, 0, err
+	}
+	dir, err = filepath.EvalSymlinks(dir)
+	if err != nil {
+		return 0, 0, err
+	}
+	free, size = withinCephQuotas(dir, free, size, numberAttribute)
+	return free, size, nil
+}
+
+// withinCephQuotas returns the room and the size of the tightest quota on dir or above it, or else
+// free and size. statfs shows only a quota on the root of the mount. attribute is numberAttribute.
+func withinCephQuotas(dir string, free, size uint64, attribute func(dir, name string) uint64) (uint64, uint64) {
+	for below := ""; dir != below; below, dir = dir, filepath.Dir(dir) {
+		quota := attribute(dir, "ceph.quota.max_bytes")
+		if quota == 0 {
+			continue
+		}
+		if room := quota - min(quota, attribute(dir, "ceph.dir.rbytes")); room < free {
+			free, size = room, quota
+		}
+	}
+	return free, size
+}
+
+// numberAttribute returns the number in an extended attribute, or 0 if there is none.
+func numberAttribute(dir, name string) uint64 {
+	var text [32]byte
+	length, err := unix.Getxattr(dir, name, text[:])
+	if err != nil {
+		return 0
+	}
+	n, _ := strconv.ParseUint(string(text[:length]), 10, 64)
+	return n
+}

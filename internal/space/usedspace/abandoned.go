@@ -1,0 +1,80 @@
+package usedspace
+
+import (
+	"context"
+	"fmt"
+
+	"ostor/discovery"
+	"ostor/gateway/admin"
+	"ostor/internal/cli"
+	"ostor/internal/cluster"
+	"ostor/internal/text/parse"
+)
+
+// Abandoned uploads take much space from muchAbandoned on. In a small store, they do so from
+// someAbandoned on, if they are also a tenth of all contents.
+const (
+	muchAbandoned = 1 << 30
+	someAbandoned = 10 << 20
+)
+
+func isMuchSpace(abandoned, contents int64) bool {
+	return abandoned >= muchAbandoned || abandoned >= someAbandoned && abandoned >= contents/10
+}
+
+// noticeAbandoned returns a notice if uploads that nothing will abort take much space. names has
+// the answers of the name servers ids, or is nil. The servers look at their uploads only if their
+// counters show enough of them.
+func (store Store) noticeAbandoned(ctx context.Context, ids []cluster.ServiceID,
+	names []cluster.NameSpace) []admin.Notice {
+	var usage cluster.ClassUsage
+	var holders []cluster.ServiceID
+	for i := range names {
+		usage.Add(&names[i].Usage)
+		if names[i].Usage.UploadBytes > 0 {
+			holders = append(holders, ids[i])
+		}
+	}
+	if !isMuchSpace(usage.UploadBytes, usage.TotalBytes()) {
+		return nil
+	}
+	counts, _ := askServers(ctx, "name server", holders,
+		func(ctx context.Context, id cluster.ServiceID) (cluster.AbandonedUploads, error) {
+			n, err := store.countAbandoned(ctx, id)
+			// A server that is slow, or runs an older release, must not hide the other counts.
+			n.More = n.More || err != nil
+			return n, nil
+		})
+	return abandonedNotices(counts, usage.TotalBytes(), store.Path)
+}
+
+func (store Store) countAbandoned(ctx context.Context, id cluster.ServiceID) (cluster.AbandonedUploads, error) {
+	c, err := store.DialName(ctx, id)
+	if err != nil {
+		return cluster.AbandonedUploads{}, err
+	}
+	defer func() { _ = c.Close() }()
+	return c.CountAbandoned(ctx)
+}
+
+// abandonedNotices adds up the counts of the name servers, for the store in dir.
+func abandonedNotices(counts []cluster.AbandonedUploads, contents int64, dir string) []admin.Notice {
+	var sum cluster.AbandonedUploads
+	for _, n := range counts {
+		sum.Uploads += n.Uploads
+		sum.Bytes += n.Bytes
+		sum.More = sum.More || n.More
+	}
+	if !isMuchSpace(sum.Bytes, contents) {
+		return nil
+	}
+	size := parse.ColumnSize.Format(sum.Bytes)
+	if sum.More {
+		size = "at least " + size
+	}
+	return []admin.Notice{{Kind: "abandoned-uploads", Bytes: sum.Bytes,
+		What: fmt.Sprintf("abandoned uploads take %s, and nothing removes them (%s without a new part for a day)",
+			size, parse.FormatCount(int(sum.Uploads), "upload")),
+		Advice: fmt.Sprintf("To abort such uploads in all buckets, run: ostor ctl put-settings %s %s=1d",
+			cli.Quote(dir), discovery.SettingAbandonedUploads)}}
+}

@@ -1,0 +1,168 @@
+// Package usedspace asks all servers where the space of a store is, and adds up their answers.
+//
+// [Store.Ask] waits for its goroutines.
+package usedspace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/gateway/admin"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver/namerpc"
+	"ostor/objserver/objrpc"
+)
+
+const (
+	spaceTimeout = 3 * cluster.SpaceWait // for all servers of one type
+	spaceAtOnce  = 128
+)
+
+// Timeout is enough for [Store.Ask], unless the mount hangs.
+const Timeout = 2*spaceTimeout + cluster.SpaceWait
+
+// Store is a store whose servers run.
+type Store struct {
+	Path       string // for advice
+	FS         fsbackend.FS
+	DialName   func(context.Context, cluster.ServiceID) (*namerpc.Client, error)
+	DialObject func(context.Context, cluster.ServiceID) (*objrpc.Client, error)
+}
+
+// Ask asks the servers of all volumes. A figure is missing unless all servers that have a part in
+// it have answered.
+func (store Store) Ask(ctx context.Context) admin.Space {
+	nameIDs, objectIDs, err := discovery.Servers(store.FS)
+	if err != nil {
+		return admin.Space{Notes: []string{err.Error()}}
+	}
+	names, nameErr := askServers(ctx, "name server", nameIDs,
+		func(ctx context.Context, id cluster.ServiceID) (cluster.NameSpace, error) {
+			c, err := store.DialName(ctx, id)
+			if err != nil {
+				return cluster.NameSpace{}, err
+			}
+			defer func() { _ = c.Close() }()
+			return c.NameSpace(ctx, cluster.NameSpaceRequest{GarbageLimit: cluster.MaxSpaceGarbage / len(nameIDs),
+				CommonFiles: id == nameIDs[0]})
+		})
+	var notices []admin.Notice
+	var noticing sync.WaitGroup // beside the object servers, so that it adds little to the time
+	noticing.Go(func() { notices = store.noticeAbandoned(ctx, nameIDs, names) })
+	garbage := map[cluster.ServiceID][]cluster.ObjectID{}
+	for _, n := range names {
+		for _, l := range n.Garbage {
+			garbage[l.Server] = append(garbage[l.Server], l.Object)
+		}
+	}
+	objects, objectErr := askServers(ctx, "object server", objectIDs,
+		func(ctx context.Context, id cluster.ServiceID) (cluster.ObjectSpace, error) {
+			c, err := store.DialObject(ctx, id)
+			if err != nil {
+				return cluster.ObjectSpace{}, err
+			}
+			defer func() { _ = c.Close() }()
+			return c.ObjectSpace(ctx, garbage[id])
+		})
+	noticing.Wait()
+	s := addUpSpace(names, objects)
+	s.Notices = notices
+	for _, err := range []error{nameErr, objectErr} {
+		if err != nil {
+			s.Notes = append(s.Notes, err.Error())
+		}
+	}
+	return s
+}
+
+// askServers returns the answers of all servers, or an error that explains the first failure.
+func askServers[T any](ctx context.Context, kind string, ids []cluster.ServiceID,
+	ask func(context.Context, cluster.ServiceID) (T, error)) ([]T, error) {
+	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
+	defer cancel()
+	answers, errs := make([]T, len(ids)), make([]error, len(ids))
+	var work errgroup.Group
+	work.SetLimit(spaceAtOnce)
+	for i, id := range ids {
+		work.Go(func() error { answers[i], errs[i] = ask(ctx, id); return nil })
+	}
+	_ = work.Wait()
+	for i, err := range errs {
+		switch {
+		case err == nil:
+		case errors.Is(err, fault.NotSupported):
+			return nil, fmt.Errorf("%s %s runs an older release, which does not report its space", kind, ids[i])
+		case errors.Is(err, fault.Busy):
+			return nil, fmt.Errorf("%s %s is still counting: look again later", kind, ids[i])
+		case errors.Is(err, fault.Unavailable), errors.Is(err, context.DeadlineExceeded):
+			return nil, fmt.Errorf("%s %s does not answer", kind, ids[i])
+		default:
+			return nil, fmt.Errorf("%s %s: %w", kind, ids[i], err)
+		}
+	}
+	return answers, nil
+}
+
+// addUpSpace makes the account from the answers of all servers. Either list is nil if it is not
+// known. The overhead is the part of the files that no other figure explains.
+func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s admin.Space) {
+	var named cluster.ClassUsage
+	var all cluster.ObjectSpace
+	addServer := func(f cluster.Files, moreGarbage bool) {
+		all.Files = cluster.Files{Bytes: all.Files.Bytes + f.Bytes, Age: max(all.Files.Age, f.Age)}
+		all.MoreGarbage = all.MoreGarbage || moreGarbage
+	}
+	for _, n := range names {
+		addServer(n.Files, n.MoreGarbage)
+		named.Add(&n.Usage)
+	}
+	for _, o := range objects {
+		addServer(o.Files, o.MoreGarbage)
+		all.Live += o.Live
+		all.Shared += o.Shared
+		all.Arriving += o.Arriving
+		all.Trash += o.Trash
+		all.Garbage += o.Garbage
+		all.Spare += o.Spare
+		all.Holes += o.Holes
+	}
+	shared := max(0, all.Shared) // a short copy can keep a whole block of its deleted source
+	if names != nil {
+		s.Current, s.Old = &named.Bytes, &named.OldBytes
+	}
+	if objects != nil {
+		s.Trash, s.Holes, s.Shared = &all.Trash, &all.Holes, &shared
+	}
+	if names == nil || objects == nil {
+		return s
+	}
+
+	if s.MoreWaiting = all.MoreGarbage; s.MoreWaiting {
+		// The object servers have this much more than the names could need, even if all contents
+		// were encrypted, and none were stored with its name.
+		needed := cluster.StoredBytes(named.TotalBytes()) + (named.Objects+named.OldVersions)*cluster.EncryptionBytes
+		all.Garbage = max(all.Garbage, all.Live+all.Shared-all.Trash-needed)
+	}
+	uploads, waiting := named.UploadBytes+all.Arriving, all.Garbage+all.Spare
+	s.Total, s.Uploads, s.Waiting = &all.Files.Bytes, &uploads, &waiting
+	explained := named.Bytes + named.OldBytes + uploads + all.Trash + waiting + all.Holes - shared
+	if overhead := all.Files.Bytes - explained; overhead >= 0 {
+		s.Overhead = &overhead
+	} else {
+		s.Notes = append(s.Notes, "the files take less space than their contents: the file system compresses them, "+
+			"or has not counted the latest writes")
+	}
+	if all.Files.Age > time.Minute {
+		s.Notes = append(s.Notes, "the total and the overhead are estimates: some files were last measured at "+
+			time.Now().Add(-all.Files.Age).Format("2006-01-02 15:04 MST"))
+	}
+	return s
+}
