@@ -122,7 +122,7 @@ func (v *visit) deleteObjectIDs(ids []s3api.Object) error {
 	if n := len(left); n > 0 {
 		e := &left[0]
 		why := e.Message
-		if e.Code == "AccessDenied" && why != s3.ErrLocked.Message {
+		if e.Code == "AccessDenied" {
 			why = lacking(actionFor("DeleteObjects", e.Version != ""), why)
 		}
 		return &problem{http.StatusConflict, plural(int64(n), "object") + " could not be deleted",

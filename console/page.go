@@ -199,7 +199,7 @@ func problemOf(err error) *problem {
 		case fault.NotFound:
 			p.Title = "This does not exist"
 		}
-		p.Detail, _, _ = strings.Cut(admin.Text(err), " (status ")
+		p.Detail = admin.Detail(err)
 		return p
 	}
 	refusal, refused := errors.AsType[*s3api.Error](err)
@@ -212,7 +212,7 @@ func problemOf(err error) *problem {
 			"The gateway's log has the details. Try again."}
 	}
 	status, code, detail := refusal.Status, refusal.Code, refusal.Message
-	if strings.HasPrefix(detail, s3.ErrLocked.Message) {
+	if s3api.DenialOf(detail) == s3api.DeniedByLock {
 		return &problem{status, "This version is locked", "Object lock protects it with a retention or a legal hold."}
 	}
 	switch code {

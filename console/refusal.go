@@ -3,19 +3,20 @@ package console
 import (
 	"cmp"
 	"strings"
+
+	"ostor/internal/s3client/s3api"
 )
 
 // lacking explains AccessDenied with the gateway's message. The gateway gives its reason only to
 // callers of the bucket's account, and a reply to HEAD has no text. Then the action stands for it.
 func lacking(action, message string) string {
-	plain := strings.TrimSuffix(message, ".")
-	switch {
-	case plain == "" || plain == "Access Denied" || plain == "Forbidden":
+	switch s3api.DenialOf(message) {
+	case s3api.DeniedPlainly:
 		return "Your key lacks the permission " + action + ". Ask the bucket's owner or the operator."
-	case strings.Contains(message, "s3:"):
+	case s3api.DeniedAction, s3api.DeniedByLock:
 		return message
 	}
-	return plain + ". The action is " + action + "."
+	return strings.TrimSuffix(message, ".") + ". The action is " + action + "."
 }
 
 // actions are the names in policies of the operations that the console sends, where they differ.

@@ -83,11 +83,11 @@ const (
 )
 
 // withoutKey returns the plain form of a refusal whose message has the key.
-func withoutKey(e *s3.Error, key string) *s3.Error {
-	switch {
+func withoutKey(err error, key string) *s3.Error {
+	switch e := errorFor(err); {
 	case e.Status != http.StatusForbidden || !strings.Contains(e.Message, key):
 		return e
-	case strings.HasPrefix(e.Message, s3.ErrLocked.Message):
+	case isLocked(err):
 		return s3.ErrLocked
 	}
 	return s3.ErrAccessDenied
@@ -99,7 +99,7 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 	fail := func(err error) s3.DeletedObject {
 		out.Err = errorFor(err)
 		if i >= explainedKeys && len(o.Key) > shortKeyBytes {
-			out.Err = withoutKey(out.Err, o.Key)
+			out.Err = withoutKey(err, o.Key)
 		}
 		out.Message = out.Err.Message
 		if out.Err.Status == http.StatusForbidden {

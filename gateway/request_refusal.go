@@ -11,6 +11,8 @@ import (
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/iam"
 	"ostor/internal/observe/requests"
 )
 
@@ -88,6 +90,7 @@ type refusal struct {
 	reason string          // whole sentences; they precede those about decision
 	bucket *cluster.Bucket // whose rules have refused; nil = the bucket of the request
 	hidden bool            // the facts show whether an object exists, which the caller may not learn
+	byLock bool            // see isLocked
 
 	// An action that was refused; "" = none.
 	action, key string
@@ -107,8 +110,25 @@ func deniedIn(b *cluster.Bucket, reason string) error {
 
 // lockRefusal returns reply with the lock that a name server has named in its error.
 func lockRefusal(reply *s3.Error, err error) error {
-	_, lock, _ := strings.Cut(err.Error(), "the version is ") // see cluster.CheckRemoval
-	return &refusal{error: reply, reason: "The version is " + cmp.Or(lock, "protected by object lock") + "."}
+	lock, ok := errors.AsType[fault.Lock](err)
+	if !ok {
+		lock = lockOfOldServer(err)
+	}
+	return &refusal{error: reply, reason: iam.Sentence(lock), byLock: reply == s3.ErrLocked}
+}
+
+// lockOfOldServer returns the lock in the error of a name server up to 0.5.0, which sends only a
+// text.
+func lockOfOldServer(err error) fault.Lock {
+	const start = "the version is "
+	_, lock, _ := strings.Cut(err.Error(), start) //nolint:gocritic // the texts of a release never change
+	return fault.Lock(start + cmp.Or(lock, "protected by object lock"))
+}
+
+// isLocked reports whether an error is s3.ErrLocked, with or without further explanations.
+func isLocked(err error) bool {
+	r, ok := errors.AsType[*refusal](err)
+	return ok && r.byLock
 }
 
 func (c *call) explainRefusal(r *refusal, x *explained) {

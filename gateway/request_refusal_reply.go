@@ -131,7 +131,7 @@ func (c *call) refusePublic(setting access.PublicAccessBlock) error {
 // have asked for that. It returns other errors as they are.
 func (c *call) explainBypass(err error, key, version string) error {
 	lock, ok := errors.AsType[*refusal](err)
-	if !ok || errorFor(err) != s3.ErrLocked || !c.asksBypass() {
+	if !ok || !lock.byLock || !c.asksBypass() {
 		return err
 	}
 	t := c.targetKey(key, version)
@@ -140,7 +140,9 @@ func (c *call) explainBypass(err error, key, version string) error {
 		return err
 	}
 	r := c.refuseAs(s3.ErrLocked, &t, bypassGovernance, d)
-	if r.reason = lock.reason; c.isToldWhy(nil) {
+	r.reason = lock.reason
+	r.byLock = true
+	if c.isToldWhy(nil) {
 		r.error = s3.ErrLocked.With(s3.ErrLocked.Message + " " + errorFor(r.error).Message)
 	}
 	return r

@@ -119,6 +119,9 @@ func (c *call) signatureReason(k *keyRefusal) string {
 		}
 		return m.Cause(public.Host)
 	}
+	if w, ok := errors.AsType[*sigv4.WrongRegion](k); ok {
+		return fmt.Sprintf("The client signed for the region %.32q, but this store has %q.", w.Signed, c.g.region)
+	}
 	switch e := errorFor(k); {
 	case e.Is(s3.ErrInvalidAccessKeyID) && strings.HasPrefix(k.sender.AccessKey, account.TemporaryPrefix):
 		return "The access key is unknown. It looks like a temporary key, but the request has no session token."
@@ -140,10 +143,6 @@ func (c *call) signatureReason(k *keyRefusal) string {
 				c.g.clock().Sub(end).Round(time.Second))
 		}
 		return "The form was signed more than a week ago."
-	case strings.Contains(e.Message, "the region '"):
-		_, region, _ := strings.Cut(e.Message, "the region '")
-		region, _, _ = strings.Cut(region, "'")
-		return fmt.Sprintf("The client signed for the region %.32q, but this store has %q.", region, c.g.region)
 	}
 	return ""
 }

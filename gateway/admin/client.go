@@ -4,13 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"ostor/internal/fault"
-	"ostor/internal/text/escape"
 )
 
 // Sender sends a request of the management API, whose URL has only a path and a query. It adds the
@@ -51,44 +48,7 @@ func Call[R any](ctx context.Context, send Sender, method, path, ifMatch string,
 	}
 	empty := got.StatusCode == http.StatusNoContent
 	if !empty && (got.StatusCode >= http.StatusMultipleChoices || json.Unmarshal(text, &reply) != nil) {
-		return reply, "", fault.New(fault.Invalid, "%s (status %d)", noEndpoint, got.StatusCode)
+		return reply, "", &fault.Error{Kind: fault.Invalid, Err: foreignReply(got.StatusCode)}
 	}
 	return reply, got.Header.Get("ETag"), nil
-}
-
-// noEndpoint explains a reply that does not come from the management API.
-const noEndpoint = "this is no S3 endpoint of ostor, because it has no management API: check the host name and " +
-	"the port, and use the address of S3, not the console's address"
-
-// LacksRoute reports whether an error of [Call] says that the endpoint does not know the request.
-// It may run an older release.
-func LacksRoute(err error) bool { return err != nil && strings.HasPrefix(err.Error(), noEndpoint) }
-
-// problem returns the error in a reply.
-func problem(status int, text []byte) error {
-	var p struct {
-		Detail string
-		Errors []struct{ Message, Location string }
-	}
-	if json.Unmarshal(text, &p) != nil || p.Detail == "" {
-		p.Detail = noEndpoint
-		if status >= http.StatusInternalServerError {
-			p.Detail = "no gateway answers behind the endpoint: " + http.StatusText(status)
-		}
-	}
-	for _, e := range p.Errors {
-		p.Detail += fmt.Sprintf("; %s: %s", e.Location, e.Message)
-	}
-	kind, known := kinds[status]
-	if !known {
-		kind = fault.Unavailable
-	}
-	return fault.New(kind, "%s (status %d)", escape.Line(p.Detail), status)
-}
-
-// kinds are the kinds of errors by status.
-var kinds = map[int]fault.Kind{
-	http.StatusBadRequest: fault.Invalid, http.StatusUnprocessableEntity: fault.Invalid,
-	http.StatusForbidden: fault.Denied, http.StatusNotFound: fault.NotFound, http.StatusConflict: fault.Exists,
-	http.StatusPreconditionFailed: fault.Precondition, http.StatusTooManyRequests: fault.Busy,
 }

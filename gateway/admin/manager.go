@@ -172,7 +172,7 @@ func operation[I, O any](api huma.API, id, method, path, summary string, status 
 		out, err := do(ctx, in)
 		if err != nil {
 			noteCause(ctx, err)
-			return nil, huma.NewError(StatusOf(err), Text(err))
+			return nil, problemFor(err)
 		}
 		return out, nil
 	})
@@ -229,13 +229,7 @@ func StatusOf(err error) int {
 }
 
 // Text returns the text of an error without the names of packages at its beginning.
-func Text(err error) string {
-	text := err.Error()
-	for _, name := range []string{"account: ", "discovery: ", "gateway: ", "settings: "} {
-		text = strings.TrimPrefix(text, name)
-	}
-	return text
-}
+func Text(err error) string { return fault.ForUsers(err) }
 
 // Version is the header by which a change names the version that it is based on.
 type Version struct {

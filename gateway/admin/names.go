@@ -104,8 +104,9 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 		if by.chosen && len(found) > 0 && strings.Contains(text, "@") {
 			other := found[0]
 			if found = slices.DeleteFunc(found, func(w Who) bool { return !w.IsQualified(text) }); len(found) == 0 {
-				return Who{}, fault.New(fault.NotFound, "no account has the address %q; for the user with that name "+
+				err := fault.New(fault.NotFound, "no account has the address %q; for the user with that name "+
 					"or key, write %q", text, other)
+				return Who{}, fault.Tag(err, ErrOnlyAsName)
 			}
 		}
 		switch {

@@ -31,7 +31,7 @@ func FindWhoOrDeleted(ctx context.Context, send Sender, text string) (Who, error
 	}
 	deleted, _, other := Call[Who](ctx, send, http.MethodGet, "/who?deleted=true&is="+url.QueryEscape(text), "", nil)
 	// An endpoint of 0.5.0 refuses the parameter.
-	if errors.Is(other, fault.NotFound) || other != nil && strings.Contains(other.Error(), "query.deleted") {
+	if errors.Is(other, fault.NotFound) || refusesAt(other, "query.deleted") {
 		return w, err
 	}
 	return deleted, other

@@ -179,6 +179,7 @@ func (v Vault) blameToken(ctx context.Context, err error) error {
 	if !errors.Is(err, fault.Denied) {
 		return err
 	}
+	//nolint:gocritic // these are the words of Vault, which has no codes
 	if !strings.Contains(err.Error(), "invalid token") { // OpenBao and older versions do not say it
 		_, refused := v.lookUpToken(ctx)
 		if refused != nil { // a token without the policy "default" may not look itself up

@@ -117,8 +117,8 @@ func ParseACL(doc []byte) (GivenACL, error) {
 	var in aclXML
 	if err := DecodeXML(bytes.NewReader(doc), int64(len(doc)), &in); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok && e.Is(ErrMalformedXML) {
-			return GivenACL{}, ErrMalformedACL.With(
-				strings.Replace(e.Message, ErrMalformedXML.Message, ErrMalformedACL.Message, 1))
+			place := strings.TrimPrefix(e.Message, ErrMalformedXML.Message) // what MalformedXML has added
+			return GivenACL{}, ErrMalformedACL.With(ErrMalformedACL.Message + place)
 		}
 		return GivenACL{}, ErrMalformedACL
 	}

@@ -37,7 +37,8 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 	}
 	if !v.any && region != v.region {
 		wrong := s3.ErrInvalidArgument.With("the region '" + region + "' is wrong; expecting '" + v.region + "'")
-		return nil, s3.Explain(wrong, s3.Detail{Name: "ArgumentName", Value: "X-Amz-Credential"},
+		return nil, s3.Explain(&WrongRegion{region, wrong},
+			s3.Detail{Name: "ArgumentName", Value: "X-Amz-Credential"},
 			s3.Detail{Name: "ArgumentValue", Value: form.Get("x-amz-credential")},
 			s3.Detail{Name: "Region", Value: v.region})
 	}

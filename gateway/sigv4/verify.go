@@ -278,10 +278,21 @@ func (v *Verifier) checkScope(a *authorization, sig *s3.Signature, service strin
 		// Clients sign for Amazon's global endpoint, and none of them asks STS or IAM for its
 		// region.
 	case !v.any && a.region != v.region:
-		return fail("the region '" + a.region + "' is wrong; expecting '" + v.region + "'")
+		return &WrongRegion{a.region, fail("the region '" + a.region + "' is wrong; expecting '" + v.region + "'")}
 	}
 	return nil
 }
+
+// WrongRegion is in the error of a request that was signed for another region than the verifier's.
+type WrongRegion struct {
+	Signed string // the region in the credential
+	reply  error
+}
+
+func (w *WrongRegion) Error() string { return w.reply.Error() }
+
+// Unwrap returns the error for the client.
+func (w *WrongRegion) Unwrap() error { return w.reply }
 
 // payloadHeader says how the signature covers the body.
 const payloadHeader = "X-Amz-Content-Sha256"

@@ -68,8 +68,9 @@ func (b *Backup) checkStaysEncrypted() error {
 	if err != nil || !slices.Contains(ids, placeID(b.Backend)) {
 		return err
 	}
-	return fault.New(fault.Denied, "the backups in %s were encrypted, and this one has no passphrase: set "+
+	err = fault.New(fault.Denied, "the backups in %s were encrypted, and this one has no passphrase: set "+
 		"OSTOR_BACKUP_PASSPHRASE or backup-key-file. To begin without encryption, add --new-repository", b.Backend)
+	return fault.Tag(err, repository.ErrUnfitPassphrase)
 }
 
 func (b *Backup) recordEncryption() error {

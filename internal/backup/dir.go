@@ -23,14 +23,14 @@ import (
 )
 
 // PrepareDir sees to it that a new repository in a directory has that directory to itself.
-func (b *Backup) PrepareDir(ctx context.Context, say func(string)) error {
+func (b *Backup) PrepareDir(ctx context.Context, say, warn func(string)) error {
 	dir, isDir := b.Backend.(backend.Dir)
 	if !isDir || repository.Exists(ctx, dir) {
 		return nil
 	}
 	entries, err := os.ReadDir(string(dir))
 	if errors.Is(err, fs.ErrNotExist) {
-		return b.makeDir(string(dir), say)
+		return b.makeDir(string(dir), say, warn)
 	}
 	if err != nil || !slices.ContainsFunc(entries, IsForeign) {
 		return err
@@ -69,7 +69,7 @@ func (b *Backup) checkDir(dir string, empty bool) error {
 // makeDir makes the directory of a new repository. A directory that is missing can also
 // mean that its disk is not mounted, and backups would then fill the disk below. So it makes only
 // the last part of the path, and nothing in a directory that looks like an unused mount point.
-func (b *Backup) makeDir(dir string, say func(string)) error {
+func (b *Backup) makeDir(dir string, say, warn func(string)) error {
 	if err := b.checkDir(dir, true); err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (b *Backup) makeDir(dir string, say func(string)) error {
 	}
 	say(escape.Sprintf("made the directory %s", dir))
 	if sameDevice(dir, b.Env.Path) {
-		say("warning: it is on the file system of the store, so the loss of that disk takes both")
+		warn("it is on the file system of the store, so the loss of that disk takes both")
 	}
 	return nil
 }

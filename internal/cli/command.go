@@ -114,7 +114,8 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 		cmd = root
 	}
 	if err != nil && !began && cmd.HasSubCommands() && !cmd.Runnable() {
-		_, _ = fmt.Sscanf(err.Error(), "unknown command %q", &unknown) // cobra has no type for this error
+		//nolint:gocritic // cobra has no type for this error
+		_, _ = fmt.Sscanf(err.Error(), "unknown command %q", &unknown)
 	}
 	if unknown != "" {
 		err = unknownCommand(cmd, unknown, family())

@@ -40,9 +40,27 @@ var (
 	startedLine = slices.Clone(os.Args) // a program may change os.Args before it calls Main
 )
 
-// Hint returns a text of our own with its commands spelt so that a shell of this host finds them.
-// Add other people's text, such as the name of a directory, only to the result.
-func Hint(text string) string { return hinted.ReplaceAllStringFunc(text, self.spell) }
+// hintedOrForeign matches a command with the character before it, so that the end of a path does
+// not count. Otherwise it matches a word that [Quote] or %q has quoted, in order to skip it.
+var hintedOrForeign = regexp.MustCompile(`(?:^|[\s(=])(?:` +
+	`\$'(?:\\.|[^'\\])*'|'[^']*'(?:\\'|'[^']*')*|"(?:\\.|[^"\\])*"|(` + hinted.String() + `))`)
+
+// Hint returns a text with its commands spelt so that a shell of this host finds them. It changes
+// nothing that is quoted, and no path. So other people's text must be quoted, or be added only to
+// the result.
+func Hint(text string) string { return self.hint(text) }
+
+func (p process) hint(text string) string {
+	var b strings.Builder
+	done := 0
+	for _, match := range hintedOrForeign.FindAllStringSubmatchIndex(text, -1) {
+		if begin, end := match[2], match[3]; begin >= 0 {
+			b.WriteString(text[done:begin] + p.spell(text[begin:end]))
+			done = end
+		}
+	}
+	return b.String() + text[done:]
+}
 
 // spell returns how a shell calls a command such as "ostor ctl". Who has started a link gets the
 // name of that link, which scripts may expect.

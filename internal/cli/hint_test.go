@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -92,6 +93,19 @@ func TestHelpOfALink(t *testing.T) {
 		root.AddCommand(sub)
 		if useLinkInHelp(root); sub.Example != want {
 			t.Errorf("%s has the example %q, want %q", name, sub.Example, want)
+		}
+	}
+}
+
+// TestHintKeepsForeignText: names and paths that look like commands stay as people wrote them.
+func TestHintKeepsForeignText(t *testing.T) {
+	t.Parallel()
+	p := process{started: "/opt/ostor", file: "/opt/ostor"}
+	for _, foreign := range []string{Quote("my ostor status"), Quote("it's ostor ctl"), Quote("a\n' ostor ctl"),
+		strconv.Quote(`a" ostor key`), "/mnt/ostor backup", "my-ostor status", "--to=" + Quote("an ostor ctl")} {
+		got := p.hint("it can't start: run ostor backup " + foreign + " (ostor status)")
+		if want := "it can't start: run /opt/ostor backup " + foreign + " (/opt/ostor status)"; got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func CheckRemoval(attrs []Attribute, now time.Time, bypass bool) error {
 				return err
 			}
 			if on {
-				return fault.New(fault.Denied, "the version is under a legal hold")
+				return lockedBy("the version is under a legal hold")
 			}
 		}
 	}
@@ -143,5 +143,9 @@ func (r Retention) refusal() error {
 	if r.Compliance {
 		mode = "compliance"
 	}
-	return fault.New(fault.Denied, "the version is retained until %s in %s mode", r.Until.Format(time.RFC3339), mode)
+	return lockedBy("the version is retained until " + r.Until.Format(time.RFC3339) + " in " + mode + " mode")
 }
+
+// lockedBy returns the refusal by a lock. Gateways up to 0.5.0 show the lock only if its text
+// begins with "the version is".
+func lockedBy(text string) error { return &fault.Error{Kind: fault.Denied, Err: fault.Lock(text)} }

@@ -16,7 +16,7 @@
 //
 // # Guarantees
 //
-//   - Errors keep their fault kind, their text, and the place of a corruption.
+//   - Errors keep their fault kind, their text, the place of a corruption, and a fault.Lock.
 //   - If an error has a method NotExecuted in its chain that returns true, no handler saw the call.
 //     After other errors of kind fault.Unavailable, the call may have been executed.
 //   - The context of the handler ends at the deadline of the client's context, and when the client

@@ -19,6 +19,7 @@ const (
 	formText       = 0 // the text
 	formCorruption = 1 // the offset, then file, what, want, got and the text before them, each after a 2-byte length
 	formNewer      = 2 // the text of a fault.ErrNewer. Releases without this form take it for formText
+	formLock       = 3 // the text of a fault.Lock. Releases without this form take it for formText
 )
 
 // refusal marks the error of a call that no handler saw.
@@ -52,6 +53,9 @@ func appendError(b []byte, err error) []byte {
 	if fault.IsNewer(err) {
 		return append(append(b, formNewer), cut(text, maxTextBytes)...)
 	}
+	if lock, ok := errors.AsType[fault.Lock](err); ok {
+		return append(append(b, formLock), cut(string(lock), maxTextBytes)...)
+	}
 	c, ok := errors.AsType[*fault.Corruption](err)
 	if !ok {
 		return append(append(b, formText), cut(text, maxTextBytes)...)
@@ -75,6 +79,9 @@ func decodeError(kind fault.Kind, b []byte) error {
 	form, rest := b[0], b[1:]
 	if form == formNewer {
 		return &fault.Error{Kind: kind, Err: newerError(cut(string(rest), maxTextBytes))}
+	}
+	if form == formLock {
+		return &fault.Error{Kind: kind, Err: fault.Lock(cut(string(rest), maxTextBytes))}
 	}
 	if form != formCorruption || len(rest) < 8 {
 		return &fault.Error{Kind: kind, Msg: cut(string(rest), maxTextBytes)}

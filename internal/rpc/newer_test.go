@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"errors"
 	"testing"
 
 	"ostor/internal/fault"
@@ -12,5 +13,16 @@ func TestNewerCrossesTheWire(t *testing.T) {
 	got := decodeError(fault.KindOf(sent), appendError(nil, sent))
 	if !fault.IsNewer(got) || fault.KindOf(got) != fault.NotSupported || got.Error() != sent.Error() {
 		t.Errorf("got %v of the kind %v", got, fault.KindOf(got))
+	}
+}
+
+// TestLockKeepsItsType also fixes the bytes, which a release without this form reads as a text.
+func TestLockKeepsItsType(t *testing.T) {
+	t.Parallel()
+	const lock = fault.Lock("any words")
+	encoded := appendError(nil, fault.Wrap(fault.Denied, lock, "delete"))
+	got := decodeError(fault.Denied, encoded)
+	if string(encoded) != "\x03any words" || !errors.Is(got, lock) || fault.KindOf(got) != fault.Denied {
+		t.Errorf("%q is decoded as %#v", encoded, got)
 	}
 }

@@ -50,6 +50,7 @@ func (r *reader) secretFile(to *string) func(*yaml.Node) {
 		value(r, to, func(name string) (string, error) {
 			secret, err := r.readSecret(name)
 			if err != nil && name != parse.Trim(n.Value) { // the variable may have the secret, not the name of a file
+				//nolint:gocritic // it hides a secret, whatever the words are
 				err = errors.New(strings.ReplaceAll(err.Error(), name, parse.Trim(n.Value)))
 			}
 			return secret, err

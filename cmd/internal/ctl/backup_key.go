@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"ostor/backups"
 	"ostor/daemon"
@@ -50,7 +49,7 @@ func refusePlainNames(ctx context.Context, c daemon.Config, dir string) error {
 func warnOfPlainNames(dir string, warn func(string)) {
 	entries, _ := os.ReadDir(dir) // the backup reports a directory that it cannot read
 	if at := slices.IndexFunc(entries, backups.IsOwn); at >= 0 {
-		warn(escape.Sprintf("warning: %s also has backups of names or the cluster key, which are NOT encrypted, "+
+		warn(escape.Sprintf("%s also has backups of names or the cluster key, which are NOT encrypted, "+
 			"such as %s. After this backup, move cluster.key*, replaced-keys and the directories with a date to a "+
 			"safe place, or delete them", dir, entries[at].Name()))
 	}
@@ -59,8 +58,7 @@ func warnOfPlainNames(dir string, warn func(string)) {
 // blameKey makes a wrong, missing or needless passphrase a wrong setting, so that systemd does not
 // restart a continuous backup. A backend that denies access may allow it later.
 func blameKey(err error) error {
-	denied := errors.Is(err, fault.Denied) && strings.Contains(err.Error(), "passphrase")
-	if denied || errors.Is(err, repository.ErrEncrypted) {
+	if errors.Is(err, repository.ErrUnfitPassphrase) || errors.Is(err, repository.ErrEncrypted) {
 		return cli.Usage(err)
 	}
 	return err

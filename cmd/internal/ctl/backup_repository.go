@@ -33,7 +33,7 @@ func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (p backend.Ba
 	if dir, isDir := p.(backend.Dir); isDir && newDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
 		return nil, "", key.Refusal()
 	}
-	warn := progressOf(result{cmd: cmd})
+	warn := warningsOf(result{cmd: cmd})
 	text, err = key.ForBackup(cmd.Context(), p, c, warn)
 	if dir, isDir := p.(backend.Dir); isDir && text != "" {
 		warnOfPlainNames(string(dir), warn)
@@ -107,7 +107,7 @@ func looksAttacked(err error) bool {
 // unlock asks for a missing passphrase on a terminal.
 func unlock(cmd *cobra.Command, c daemon.Config, p backend.Backend, key passphrase.Key) (*repository.Repository,
 	error) {
-	warn := progressOf(result{cmd: cmd})
+	warn := warningsOf(result{cmd: cmd})
 	a, _, err := key.Open(cmd.Context(), p, repository.Open, warn)
 	in, ok := cmd.InOrStdin().(*os.File)
 	if errors.Is(err, repository.ErrEncrypted) && ok && term.IsTerminal(int(in.Fd())) {

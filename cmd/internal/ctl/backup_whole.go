@@ -31,7 +31,7 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 			return err
 		}
 		if newDir {
-			err = b.PrepareDir(ctx, progressOf(out))
+			err = b.PrepareDir(ctx, progressOf(out), warningsOf(out))
 		}
 		return cmp.Or(err, backup.ErrSkipped) // the backup is still to come
 	})

@@ -45,3 +45,9 @@ func stateText(running bool) string {
 	}
 	return "stopped"
 }
+
+// warningsOf is progressOf for warnings.
+func warningsOf(out result) func(string) {
+	say := progressOf(out)
+	return func(text string) { say("warning: " + text) }
+}

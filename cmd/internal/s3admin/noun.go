@@ -87,17 +87,28 @@ func (v *verb) do(f func(ctx context.Context, c *client) error) *cobra.Command {
 	return config.WarnOfVariables(cmd)
 }
 
-var userByID = regexp.MustCompile(`\buser [0-9a-f]{16}\b`)
+// quotedOrUser matches the id of a user, or a quoted text, in which people may have written
+// anything.
+var quotedOrUser = regexp.MustCompile(`"(?:\\.|[^"\\])*"|\buser [0-9a-f]{16}\b`)
 
-// withUserNames returns an error of the API with names in place of the ids of users.
+// withUserNames returns an error of the API whose text has names in place of the ids of users. Its
+// kind and its causes stay.
 func withUserNames(ctx context.Context, c *client, err error) error {
-	if err == nil || !userByID.MatchString(err.Error()) {
+	if err == nil {
+		return nil
+	}
+	text := admin.Text(err)
+	named := quotedOrUser.ReplaceAllStringFunc(text, func(match string) string {
+		id, isUser := strings.CutPrefix(match, "user ")
+		if !isUser {
+			return match
+		}
+		return "user " + escape.Line(c.namesOf(ctx, id).Of(id))
+	})
+	if named == text {
 		return err
 	}
-	return fault.New(fault.KindOf(err), "%s", userByID.ReplaceAllStringFunc(admin.Text(err), func(user string) string {
-		id := strings.TrimPrefix(user, "user ")
-		return "user " + escape.Line(c.namesOf(ctx, id).Of(id))
-	}))
+	return fault.Tag(fault.New(fault.KindOf(err), "%s", named), err)
 }
 
 // takeNames sets v.names, and returns the arguments before them.

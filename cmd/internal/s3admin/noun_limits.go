@@ -3,6 +3,7 @@ package s3admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -185,6 +186,8 @@ func setLimit(change limits.Change, flag, field, text string) error {
 	if err == nil {
 		return nil
 	}
-	advice := strings.Replace(err.Error(), "a number of bytes, or ", "", 1)
-	return cli.Usage(fault.New(fault.Invalid, "--%s: %s; none or 0 means no limit", flag, advice))
+	if errors.Is(err, parse.ErrNoSize) { // its advice allows a number without a unit
+		err = fmt.Errorf("%.80q is not a size; write a size such as 500MB or 1.5GiB", text)
+	}
+	return cli.Usage(fault.New(fault.Invalid, "--%s: %s; none or 0 means no limit", flag, err))
 }

@@ -87,7 +87,7 @@ func (s *subcommand) warnOfManagement(u *admin.User) {
 		return
 	}
 	warn := func(format string, args ...any) {
-		fmt.Fprintln(s.ErrOrStderr(), "warning: "+escape.Line(cli.Hint(fmt.Sprintf(format, args...))))
+		fmt.Fprintln(s.ErrOrStderr(), "warning: "+escape.Line(fmt.Sprintf(format, args...)))
 	}
 	for _, name := range adminpolicy.UnknownActions(u.Policy) {
 		warn("%s matches no action of ostor, so it has no effect: see docs/reference/administrators.md", name)
@@ -97,5 +97,5 @@ func (s *subcommand) warnOfManagement(u *admin.User) {
 		return
 	}
 	warn("this policy allows no action of admin:, so %s can no longer administer the store. To undo that, run "+
-		"ostor admin rm-policy -i %s on a host of the store", u.Email, u.ID)
+		"%s -i %s on a host of the store", u.Email, cli.Hint("ostor admin rm-policy"), u.ID)
 }

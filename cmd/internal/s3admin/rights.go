@@ -41,7 +41,7 @@ func findUser(ctx context.Context, c *client, text string) (string, error) {
 		return cluster.UserID(id).String(), nil
 	case !strings.Contains(text, "@"):
 		return "", fault.New(fault.NotFound, "there is no user with the address, name or access key %q", text)
-	case strings.HasPrefix(other.Error(), "no account has"): // it names the user who may be meant
+	case errors.Is(other, admin.ErrOnlyAsName): // it names the user who may be meant
 		return "", other
 	}
 	return "", err

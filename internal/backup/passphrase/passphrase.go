@@ -198,8 +198,7 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 			err = failure
 		}
 	}
-	if errors.Is(err, fault.Denied) && strings.Contains(err.Error(), "wrong passphrase") &&
-		strings.ContainsAny(k.passphrase, `#$\`) {
+	if errors.Is(err, repository.ErrWrongPassphrase) && strings.ContainsAny(k.passphrase, `#$\`) {
 		err = fmt.Errorf("%w; if the first backup had its passphrase from a file of settings, that may have cut it "+
 			`at # or $NAME, and systemd drops each \: give that file with --config, or try the shorter text`, err)
 	}
@@ -212,13 +211,13 @@ func (k Key) warn(p backend.Backend, reading string, warn func(string)) {
 	switch {
 	case k.flaw == "", k.unclear && reading == k.others[0]:
 	case reading == "":
-		warn(escape.Sprintf("warning: the backups in %s are NOT encrypted, because %s. Begin a new repository: %s",
+		warn(escape.Sprintf("the backups in %s are NOT encrypted, because %s. Begin a new repository: %s",
 			p, k.flaw, k.remedy))
 	case k.unclear:
-		warn(escape.Sprintf("warning: the passphrase of the backups in %s is cut or changed, because %s. The line as "+
+		warn(escape.Sprintf("the passphrase of the backups in %s is cut or changed, because %s. The line as "+
 			"it stands opens them with --config, but its whole text does not. %s: %s", p, k.flaw, again, k.remedy))
 	default:
-		warn(escape.Sprintf("warning: the backups in %s were made with an unfit key: %s. %s: %s", p, k.flaw, again,
+		warn(escape.Sprintf("the backups in %s were made with an unfit key: %s. %s: %s", p, k.flaw, again,
 			k.remedy))
 	}
 }

@@ -40,6 +40,16 @@ var (
 	ErrGone = fault.New(fault.Unavailable, "are gone, or others have replaced them: is its file system mounted?")
 )
 
+// Tags (fault.Tag) of the errors about passphrases. Their kind is Denied, as for a backend that
+// refuses access.
+var (
+	// ErrUnfitPassphrase says that the passphrase is wrong or needless, or is not that of all
+	// backups.
+	ErrUnfitPassphrase = errors.New("the passphrase does not fit the repository")
+	// ErrWrongPassphrase says that the repository has another one. It is an ErrUnfitPassphrase.
+	ErrWrongPassphrase = fmt.Errorf("%w: it is wrong", ErrUnfitPassphrase)
+)
+
 // NewID returns an id for one call of Create.
 func NewID() string { return hex.EncodeToString(random(8)) }
 
@@ -111,8 +121,9 @@ func (h *header) open(be backend.Backend, passphrase string) (masterKey, error) 
 	case encrypted && passphrase == "":
 		return nil, fmt.Errorf("the backups in %s %w", be, ErrEncrypted)
 	case !encrypted && passphrase != "":
-		return nil, fault.New(fault.Denied, "the backups in %s are not encrypted, but a passphrase was given: leave "+
+		err := fault.New(fault.Denied, "the backups in %s are not encrypted, but a passphrase was given: leave "+
 			"it out, or use another repository for encrypted backups", be)
+		return nil, fault.Tag(err, ErrUnfitPassphrase)
 	case !encrypted:
 		return nil, nil
 	}

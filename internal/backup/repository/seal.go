@@ -70,7 +70,7 @@ func openMasterKey(passphrase, bound string, sealed []byte) (masterKey, error) {
 	identity.SetMaxWorkFactor(maxWorkFactor)
 	r, err := age.Decrypt(bytes.NewReader(sealed), identity)
 	if err != nil {
-		return nil, fault.New(fault.Denied, "wrong passphrase or key file")
+		return nil, fault.Tag(fault.New(fault.Denied, "wrong passphrase or key file"), ErrWrongPassphrase)
 	}
 	b, err := io.ReadAll(r)
 	key, ok := bytes.CutPrefix(b, []byte(bound))

@@ -53,8 +53,9 @@ const (
 // killed backup has left unfinished, which is safe under the lock.
 func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 	if r.foreign {
-		return nil, fault.New(fault.Denied, "%s also has backups that need another passphrase, or none: they can "+
+		err := fault.New(fault.Denied, "%s also has backups that need another passphrase, or none: they can "+
 			"be restored, but new backups need another repository", r)
+		return nil, fault.Tag(err, ErrUnfitPassphrase)
 	}
 	if r.tenure.lock != l {
 		r.tenure = tenure{lock: l, began: r.nextSerial()}

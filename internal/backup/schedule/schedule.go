@@ -30,7 +30,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -262,20 +261,15 @@ func (s *schedule) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	say := func(text string) {
-		level := slog.LevelInfo
-		if strings.HasPrefix(text, "warning: ") {
-			level = slog.LevelWarn
-		}
-		s.log.Log(ctx, level, "note about the backups", "note", strings.TrimPrefix(text, "warning: "))
-	}
+	say := func(text string) { s.log.InfoContext(ctx, "note about the backups", "note", text) }
+	warn := func(text string) { s.log.WarnContext(ctx, "note about the backups", "note", text) }
 	if dir, isDir := b.Backend.(backend.Dir); isDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
 		return key.Refusal()
 	}
-	if b.Passphrase, err = key.ForBackup(ctx, b.Backend, c, say); err != nil {
+	if b.Passphrase, err = key.ForBackup(ctx, b.Backend, c, warn); err != nil {
 		return err
 	}
-	return b.PrepareDir(ctx, say)
+	return b.PrepareDir(ctx, say, warn)
 }
 
 // leftToOthers returns how long it is the turn of the process that has made the last snapshot. A

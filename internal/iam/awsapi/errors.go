@@ -34,7 +34,7 @@ func Error(err error) error {
 	if e == nil {
 		return err
 	}
-	text := strings.TrimPrefix(err.Error(), "account: ")
+	text := fault.ForUsers(err)
 	if _, ok := errors.AsType[*policy.Error](err); ok || errors.Is(err, iam.ErrPrincipal) {
 		e = errPolicy
 	}

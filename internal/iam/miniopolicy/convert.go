@@ -86,6 +86,8 @@ type converter struct {
 	out   []Statement
 	notes []string // what is different, for people
 
+	unenforced []string // the notes about what ostor cannot enforce
+
 	refuses    bool // a note refuses the policy
 	replicates bool // the policy lets its user choose the destinations of replication
 }
@@ -102,9 +104,16 @@ func newConverter(list []Statement) *converter {
 // translate. What allows the administration of MinIO is left out, except for the rights to
 // trace the account's requests and to set its replication targets.
 func Convert(doc json.RawMessage) ([]Statement, []string) {
+	c := convert(doc)
+	slices.Sort(c.notes)
+	return c.out, slices.Compact(c.notes)
+}
+
+func convert(doc json.RawMessage) *converter {
 	list, elements, err := parse(doc)
 	if err != nil {
-		return []Statement{denyAll}, []string{"it is no policy, and denies everything here: " + err.Error()}
+		return &converter{out: []Statement{denyAll},
+			notes: []string{"it is no policy, and denies everything here: " + err.Error()}}
 	}
 	c := newConverter(list)
 	for i := range list {
@@ -129,8 +138,7 @@ func Convert(doc json.RawMessage) ([]Statement, []string) {
 			c.out = append(c.out, denyAll)
 		}
 	}
-	slices.Sort(c.notes)
-	return c.out, slices.Compact(c.notes)
+	return c
 }
 
 // parse returns the statements of a policy, and the elements of each. Its errors quote no values.
@@ -174,15 +182,21 @@ var (
 
 func (c *converter) note(text string) { c.notes = append(c.notes, text) }
 
+func (c *converter) noteUnenforced(what string) {
+	text := "ostor cannot enforce " + what
+	c.note(text)
+	c.unenforced = append(c.unenforced, text)
+}
+
 // cannot notes something in a statement that ostor does not enforce as MinIO does.
 func (c *converter) cannot(what string, s *Statement) {
-	switch what = "ostor cannot enforce " + what; {
+	switch {
 	case c.refuses:
-		c.note(what)
+		c.noteUnenforced(what)
 	case s.Denies():
-		c.note(what + ", so the statement always denies")
+		c.noteUnenforced(what + ", so the statement always denies")
 	default:
-		c.note(what + ", so the statement allows nothing")
+		c.noteUnenforced(what + ", so the statement allows nothing")
 	}
 }
 
@@ -310,7 +324,7 @@ func (c *converter) services(s *Statement) bool {
 				left = append(left, a)
 			case len(corsActions(texts{a}, true)) > 0:
 			case s.Denies() && list == &s.Action && strings.HasPrefix(a, "sts:"):
-				c.note("ostor cannot enforce a Deny of " + a + ": everybody may get temporary keys of their own")
+				c.noteUnenforced("a Deny of " + a + ": everybody may get temporary keys of their own")
 			case s.Effect == deny || list == &s.NotAction || a == "s3:HeadBucket": // it has no effect in MinIO either
 			case !strings.HasPrefix(a, "s3:"):
 				c.note("it allows the administration of MinIO, for which ostor has system users")
@@ -422,7 +436,7 @@ func (c *converter) resources(s *Statement) bool {
 				r = arn + "*"
 			}
 			if v := otherVariable(r); v != "" && !isClaim(v[len("${"):]) {
-				c.note("ostor cannot enforce the variable " + v + " in the resource " + r)
+				c.noteUnenforced("the variable " + v + " in the resource " + r)
 				if s.Denies() != (list == &s.Resource) {
 					continue
 				}

@@ -36,8 +36,9 @@ func Unenforced(text []byte) []string {
 	if bytes.HasPrefix(text, []byte(translationStart)) {
 		return nil
 	}
-	_, notes := Convert(text)
-	return slices.DeleteFunc(notes, func(note string) bool { return !strings.HasPrefix(note, "ostor cannot enforce") })
+	notes := convert(text).unenforced
+	slices.Sort(notes)
+	return slices.Compact(notes)
 }
 
 const translationStart = `{"Version":"2012-10-17","Id":"` + policy.MinIOID + `"`

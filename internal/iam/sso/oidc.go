@@ -128,6 +128,7 @@ func (p *identityProvider) identify(ctx context.Context, a Attempt, code string)
 		err = info.Claims(&more)
 	}
 	if err != nil {
+		//nolint:gocritic // it hides a secret, whatever the words are
 		return nil, fmt.Errorf("read its userinfo: %.200s", strings.ReplaceAll(err.Error(), tokens.AccessToken, "..."))
 	}
 	return who, who.complete(more)

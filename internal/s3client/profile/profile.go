@@ -50,6 +50,7 @@ func Load(ctx context.Context, name string) (*Profile, error) {
 		return nil, fault.New(fault.Invalid, "the AWS profile %q does not exist: %s has no [profile %[1]s], and %[3]s "+
 			"has no [%[1]s]%s", f.profile, f.names[0], f.names[1], f.unread)
 	}
+	//nolint:gocritic // Amazon's SDK has no type for this error
 	if err != nil && strings.Contains(err.Error(), "partial credentials") {
 		return nil, fault.New(fault.Invalid, "a profile in %s or %s has only one of aws_access_key_id and "+
 			"aws_secret_access_key: %v", f.names[0], f.names[1], err)

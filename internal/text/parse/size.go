@@ -1,10 +1,13 @@
 package parse
 
 import (
+	"errors"
 	"math/big"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"ostor/internal/fault"
 )
 
 // Unit is a unit of size, in bytes.
@@ -45,6 +48,9 @@ func (u Unit) String() string {
 	return "bytes"
 }
 
+// ErrNoSize is in the error for a text that does not begin with a number.
+var ErrNoSize = errors.New("not a size")
+
 // Size reads a size such as 10GB, 10 GiB or 1.5T, and returns it in bytes. A bare number counts in
 // the unit bare. A single letter counts as bare does: 1G is 1 GiB where bare is MiB, and 1 GB where
 // bare is GB or Byte. A size is not negative, and only a zero gives 0, which often means no limit.
@@ -80,8 +86,8 @@ func size(text string, bare Unit) (bytes *big.Rat, isBare bool, err error) {
 		amount := strings.TrimRightFunc(Trim(text), unicode.IsLetter)
 		var ok bool
 		if n, ok = number(amount); !ok {
-			return nil, false, refuse(text, "is not a size; write a number of %s, or a size such as 500MB or 1.5GiB",
-				bare)
+			err := refuse(text, "is not a size; write a number of %s, or a size such as 500MB or 1.5GiB", bare)
+			return nil, false, fault.Tag(err, ErrNoSize)
 		}
 		symbol := Trim(text)[len(amount):]
 		if unit, ok = unitOf(symbol, bare); !ok {

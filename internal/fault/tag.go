@@ -1,0 +1,39 @@
+package fault
+
+import (
+	"errors"
+	"strings"
+)
+
+// Tag returns an error with the text and the kind of err, for which errors.Is also reports tag. So
+// a caller can tell one cause from the others of its kind without reading the text. A tag does not
+// travel over RPC. Tag returns nil if err is nil.
+func Tag(err, tag error) error {
+	if err == nil {
+		return nil
+	}
+	return &tagged{err, tag}
+}
+
+type tagged struct {
+	error
+	tag error
+}
+
+func (t *tagged) Unwrap() error        { return t.error }
+func (t *tagged) Is(target error) bool { return errors.Is(t.tag, target) }
+
+// Lock is the cause of a refusal by object lock. Its text names the lock, as in "the version is
+// under a legal hold". It travels over RPC.
+type Lock string
+
+func (l Lock) Error() string { return string(l) }
+
+// ForUsers returns the text of an error without the names of packages at its beginning.
+func ForUsers(err error) string {
+	text := err.Error()
+	for _, name := range []string{"account: ", "discovery: ", "gateway: ", "settings: "} {
+		text = strings.TrimPrefix(text, name)
+	}
+	return text
+}
