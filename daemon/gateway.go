@@ -126,7 +126,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		SelfService:   func() iam.Settings { return iam.SettingsOf(t.Settings()) },
 		Manage: &admin.Options{Volume: t.Volume().ID, Accounts: accounts, Settings: ClusterSettings{e.FS},
 			Traffic: traffic.Periods{FS: e.FS}, Mount: e.FS, Audit: log, Cluster: describer.Describe,
-			Jobs: describer.Jobs, Requests: describer.Requests},
+			Jobs: describer.Jobs, Load: describer.Load, Requests: describer.Requests},
 		Requests:    answered,
 		Traffic:     counted,
 		SpoolDir:    e.Config.localDir(),

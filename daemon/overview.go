@@ -18,6 +18,7 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/observe/fanout"
+	"ostor/internal/observe/rates"
 )
 
 // Describer describes a cluster for the management API. Its calls must not overlap.
@@ -34,6 +35,7 @@ type Describer struct {
 	space    *admin.Space
 	spaceDue time.Time        // when space is too old
 	hosts    fanout.HostCache // for Requests
+	meter    rates.Meter      // for Load
 }
 
 // NewDescriber returns a Describer of the cluster in e.Path. e.Host may be nil.
@@ -56,7 +58,10 @@ var typeNames = map[cluster.ServiceType]string{
 // Describe implements admin.Options.Cluster.
 func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	var space sync.WaitGroup
-	space.Go(func() { d.renewSpace(ctx) })
+	spaceIsDue := time.Now().After(d.spaceDue)
+	if spaceIsDue {
+		space.Go(func() { d.renewSpace(ctx) })
+	}
 	defer space.Wait()
 	d.recheckLosses(ctx)
 	now := time.Now()
@@ -115,16 +120,20 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	}
 	d.addManualHosts(&c)
 	space.Wait()
+	// An earlier count may say that a server does not answer, although that server is back.
+	if !spaceIsDue && d.space.Total == nil && len(c.Problems) == 0 {
+		d.renewSpace(ctx)
+	}
 	c.Space = d.space
 	return c, nil
 }
 
-// renewSpace asks where the space is, if that is due. The longer it takes, the rarer it is.
+// renewSpace asks where the space is. The longer that takes, the later it is due again.
 func (d *Describer) renewSpace(ctx context.Context) {
-	if begun := time.Now(); begun.After(d.spaceDue) {
-		s := d.env.UsedSpace(ctx)
-		d.space, d.spaceDue = &s, begun.Add(min(spaceRest*time.Since(begun), askEvery))
-	}
+	begun := time.Now()
+	s := d.env.UsedSpace(ctx)
+	d.space = &s
+	d.spaceDue = begun.Add(min(spaceRest*time.Since(begun), askEvery))
 }
 
 func describeRepairs(r *discovery.Repairs) *admin.Repairs {

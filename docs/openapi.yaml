@@ -509,6 +509,35 @@ components:
         - services
         - work
       type: object
+    ClusterLoad:
+      properties:
+        hosts:
+          description: The busiest first.
+          items:
+            $ref: "#/components/schemas/HostLoad"
+          type: array
+        seconds:
+          description: How long it took. All rates are averages over this time.
+          format: double
+          type: number
+        silent:
+          description: Hosts that did not answer, each with the reason. The total lacks them.
+          items:
+            type: string
+          type: array
+        time:
+          description: When the measurement ended. Usually that is some seconds ago.
+          format: date-time
+          type: string
+        total:
+          $ref: "#/components/schemas/Load"
+      required:
+        - time
+        - seconds
+        - total
+        - hosts
+        - silent
+      type: object
     Consumer:
       properties:
         bucket:
@@ -1115,6 +1144,51 @@ components:
         - drained
         - addresses
       type: object
+    HostLoad:
+      properties:
+        bytesInPerSecond:
+          description: From clients.
+          format: double
+          type: number
+        bytesOutPerSecond:
+          description: To clients.
+          format: double
+          type: number
+        errorsPerSecond:
+          description: Replies with a 5xx status.
+          format: double
+          type: number
+        id:
+          type: string
+        latency95Ms:
+          description: 95 % of the replies began within this time. 0 without requests.
+          format: double
+          type: number
+        memoryBytes:
+          description: The resident memory of ostor's processes.
+          format: int64
+          type: integer
+        name:
+          type: string
+        processors:
+          description: How many processors ostor keeps busy.
+          format: double
+          type: number
+        requestsPerSecond:
+          description: Without requests of the management API.
+          format: double
+          type: number
+      required:
+        - id
+        - name
+        - requestsPerSecond
+        - errorsPerSecond
+        - bytesInPerSecond
+        - bytesOutPerSecond
+        - latency95Ms
+        - processors
+        - memoryBytes
+      type: object
     HourUsage:
       properties:
         averageBytes:
@@ -1472,6 +1546,45 @@ components:
         - kind
         - name
         - policy
+      type: object
+    Load:
+      properties:
+        bytesInPerSecond:
+          description: From clients.
+          format: double
+          type: number
+        bytesOutPerSecond:
+          description: To clients.
+          format: double
+          type: number
+        errorsPerSecond:
+          description: Replies with a 5xx status.
+          format: double
+          type: number
+        latency95Ms:
+          description: 95 % of the replies began within this time. 0 without requests.
+          format: double
+          type: number
+        memoryBytes:
+          description: The resident memory of ostor's processes.
+          format: int64
+          type: integer
+        processors:
+          description: How many processors ostor keeps busy.
+          format: double
+          type: number
+        requestsPerSecond:
+          description: Without requests of the management API.
+          format: double
+          type: number
+      required:
+        - requestsPerSecond
+        - errorsPerSecond
+        - bytesInPerSecond
+        - bytesOutPerSecond
+        - latency95Ms
+        - processors
+        - memoryBytes
       type: object
     LockPage:
       properties:
@@ -4912,6 +5025,54 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: List what an access key has left behind. It searches the audit log and all access logs.
+  /load:
+    get:
+      description: It needs the action admin:GetCluster.
+      operationId: get-load
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ClusterLoad"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Requests, traffic, processors and memory of each host
   /names:
     get:
       description: It needs the action admin:ListAccounts.

@@ -112,7 +112,8 @@ var arrows = map[string]string{
 		"internal/observe/metrics internal/ops/loss internal/cluster base",
 	"internal/observe/live": "discovery discovery/agent fsbackend internal/observe/metrics internal/rpc " +
 		"internal/rpc/wire internal/cluster base",
-	"internal/observe/jobs": "internal/observe/live internal/observe/metrics internal/cluster base",
+	"internal/observe/rates": "internal/observe/live internal/cluster base",
+	"internal/observe/jobs":  "internal/observe/live internal/observe/metrics internal/cluster base",
 	"internal/observe/fanout": "discovery discovery/agent fsbackend internal/observe/live internal/rpc " +
 		"internal/rpc/wire internal/cluster base",
 	"internal/space/freespace": "internal/mounts base",

@@ -74,6 +74,7 @@ var actionsOf = map[string][]may.Action{
 	"delete-target": {may.ManageEventTargets},
 
 	"get-cluster":     {may.GetCluster},
+	"get-load":        {may.GetCluster},
 	"list-jobs":       {may.GetCluster},
 	"list-backups":    {may.ListBackups},
 	"list-audit":      {may.GetAuditLog},

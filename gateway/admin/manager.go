@@ -48,6 +48,9 @@ type Options struct {
 	// Jobs lists the background jobs of the cluster, and may hang in the same way. nil = not
 	// supported
 	Jobs func(ctx context.Context) (JobList, error)
+	// Load measures what the hosts do at the moment, and may hang in the same way. Its calls do not
+	// overlap. nil = not supported
+	Load func(ctx context.Context) (ClusterLoad, error)
 	// Requests asks all gateways what they have answered. It takes some seconds at most, also when
 	// the mount hangs. nil = not supported
 	Requests func(ctx context.Context, q *requests.Question) (requests.Answer, error)
@@ -78,6 +81,7 @@ type Manager struct {
 	Options
 	handler    http.Handler
 	cluster    latest[Cluster]
+	load       latest[ClusterLoad]
 	mountReads chan struct{} // see readMount
 	askers     chan struct{} // see AskRequests
 
@@ -128,6 +132,7 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 	m.registerReplication(api)
 	m.registerCluster(api)
 	m.registerOverview(api)
+	m.registerLoad(api)
 	m.registerJobs(api)
 	m.registerRequests(api)
 	m.registerBackups(api)

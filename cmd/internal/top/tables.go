@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ostor/internal/observe/rates"
 	"ostor/internal/text/escape"
 	"ostor/internal/text/parse"
 )
@@ -91,11 +92,11 @@ func (c *Report) summary() []string {
 
 // tableLines returns a table with its heads, sorted by a column.
 func tableLines(title string, rows []Load, by string, forScripts bool) []string {
-	sortLoads(rows, by)
+	rates.Sort(rows, by)
 	traffic := title != "services" && title != "hosts"
 	heads := map[string]string{"services": "SERVICE", "hosts": "HOST", "buckets": "BUCKET", "accounts": "ACCOUNT",
 		"users": "SENT BY"}
-	nameOf, widest := (*Load).title, 40
+	nameOf, widest := titleOf, 40
 	byID := forScripts && title == "accounts"
 	if byID {
 		heads[title], nameOf = "USER", func(l *Load) string { return l.Name }
@@ -136,7 +137,7 @@ func tableLines(title string, rows []Load, by string, forScripts bool) []string 
 		r := &rows[i]
 		text := line(describe(r.Type, nameOf(r), r.Host), func(i int) string { return columns[i].text(r) })
 		if byID {
-			text += "  " + escape.Line(r.title())
+			text += "  " + escape.Line(titleOf(r))
 		}
 		lines = append(lines, text)
 	}

@@ -14,6 +14,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/internal/base/pause"
 	"ostor/internal/fault"
+	"ostor/internal/observe/rates"
 )
 
 // Look returns the present [Metrics] of all hosts.
@@ -50,7 +51,7 @@ func Measure(ctx context.Context, o Options) (*Report, error) {
 	c := ratesBetween(before, after)
 	c.addNames(ctx, o.Names)
 	for _, t := range tables {
-		sortLoads(t.rows(c), o.Sort)
+		rates.Sort(t.rows(c), o.Sort)
 	}
 	return c, nil
 }

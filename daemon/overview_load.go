@@ -1,0 +1,92 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"slices"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+
+	"ostor/gateway/admin"
+	"ostor/internal/observe/rates"
+)
+
+// sampleTimeout is how long a sample of the load waits for hosts. An agent itself waits 2 s for a
+// service that hangs.
+const sampleTimeout = 3 * time.Second
+
+// Load implements admin.Options.Load. Its calls must not overlap each other.
+func (d *Describer) Load(ctx context.Context) (admin.ClusterLoad, error) {
+	report, err := d.meter.Measure(ctx, d.sample)
+	if err != nil {
+		return admin.ClusterLoad{}, err
+	}
+	load := admin.ClusterLoad{Time: time.Now().UTC().Truncate(time.Millisecond), Seconds: report.Seconds,
+		Total: describeLoad(&report.Total), Hosts: []admin.HostLoad{}, Silent: report.Silent}
+	for i := range report.Hosts {
+		h := &report.Hosts[i]
+		load.Hosts = append(load.Hosts, admin.HostLoad{ID: h.HostID.String(), Name: h.Name, Load: describeLoad(h)})
+	}
+	return load, nil
+}
+
+func describeLoad(l *rates.Load) admin.Load {
+	load := admin.Load{Requests: l.Requests, Errors: l.Errors, Latency: l.Slow, Processors: l.CPU, Memory: l.Memory}
+	// A gateway counts bytes when a request ends. So without requests, all are those of management.
+	if l.Requests > 0 {
+		load.BytesIn = l.In
+		load.BytesOut = l.Out
+	}
+	return load
+}
+
+// sample is a rates.Sampler.
+func (d *Describer) sample(ctx context.Context) ([]HostMetrics, error) {
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	hosts, err := d.env.LiveMetrics(ctx, rates.HostMetrics)
+	if err != nil {
+		return nil, err
+	}
+	hosts = d.withOwnMetrics(hosts)
+	for _, h := range hosts {
+		for _, f := range h.Families {
+			f.Metric = slices.DeleteFunc(f.Metric, isManagement)
+		}
+	}
+	return hosts, nil
+}
+
+// isManagement reports whether a metric counts requests of the management API. In an idle store,
+// the questions about the load would otherwise be its whole load, and decide its latency.
+func isManagement(m *dto.Metric) bool {
+	return slices.ContainsFunc(m.Label, func(l *dto.LabelPair) bool {
+		return l.GetName() == "operation" && l.GetValue() == "Management"
+	})
+}
+
+// withOwnMetrics adds the metrics of this process if it is a gateway without an agent, which
+// LiveMetrics does not find.
+func (d *Describer) withOwnMetrics(hosts []HostMetrics) []HostMetrics {
+	if d.started.Load() == nil || d.env.metrics == nil {
+		return hosts
+	}
+	own := HostMetrics{Host: d.env.Host.ID, At: time.Now(), Families: map[string]*dto.MetricFamily{}}
+	isFound := func(m HostMetrics) bool {
+		hasGateway := m.Families["ostor_s3gw_in_bytes_total"] != nil // even an idle gateway exports it
+		return m.Host == own.Host && (hasGateway || m.Err != nil)
+	}
+	if slices.ContainsFunc(hosts, isFound) {
+		return hosts
+	}
+	own.Name, _ = os.Hostname() // without a name, people see the id
+	families, err := d.env.metrics.Gather()
+	own.Err = err
+	for _, f := range families {
+		if slices.Contains(rates.HostMetrics, f.GetName()) {
+			own.Families[f.GetName()] = f
+		}
+	}
+	return append(hosts, own)
+}

@@ -1,0 +1,98 @@
+package rates
+
+import (
+	"cmp"
+	"slices"
+
+	"ostor/internal/cluster"
+)
+
+// Load is what a service, a host, a bucket or a user does, in one second.
+type Load struct {
+	Type     string  `json:"type,omitempty"` // of a service: S3GW, NS or OS
+	Name     string  `json:"name"`
+	Host     string  `json:"host,omitempty"`    // of a service
+	Account  string  `json:"account,omitempty"` // the address, if Name is the id of an account or user
+	User     string  `json:"user,omitempty"`    // the name, if Name is the id of a user
+	Requests float64 `json:"requests_per_second"`
+	Errors   float64 `json:"errors_per_second"` // replies with a 5xx status
+	In       float64 `json:"in_bytes_per_second"`
+	Out      float64 `json:"out_bytes_per_second"`
+	Latency  float64 `json:"latency_ms"`    // mean; 0 = no requests
+	Slow     float64 `json:"latency_95_ms"` // 95 % of the requests were faster
+	CPU      float64 `json:"processors"`    // that were busy; 0 also if it is not known
+
+	HostID cluster.HostID `json:"-"` // of a host
+	Memory int64          `json:"-"` // of a host: the resident bytes of ostor's processes
+
+	times histogram
+}
+
+// add adds the load of a host to a total.
+func (l *Load) add(host *Load) {
+	l.Requests += host.Requests
+	l.Errors += host.Errors
+	l.In += host.In
+	l.Out += host.Out
+	l.CPU += host.CPU
+	l.Memory += host.Memory
+	l.times.add(host.times)
+}
+
+// count adds the change of a metric to the figure that it belongs to.
+func (l *Load) count(s series, d histogram) {
+	switch s.name {
+	case "ostor_s3gw_req_total", "ostor_s3gw_bucket_req_total", "ostor_s3gw_user_req_total",
+		"ostor_s3gw_sender_req_total", "ostor_os_creates_total", "ostor_os_reads_total", "ostor_os_deletes_total":
+		l.Requests += d.count
+	case "ostor_req_server_err_total":
+		l.Errors += d.count
+	case "ostor_s3gw_in_bytes_total", "ostor_os_created_bytes_total":
+		l.In += d.count
+	case "ostor_s3gw_out_bytes_total", "ostor_os_read_bytes_total":
+		l.Out += d.count
+	case "ostor_s3gw_bucket_bytes_total", "ostor_s3gw_user_bytes_total", "ostor_s3gw_sender_bytes_total":
+		if s.dir == "in" {
+			l.In += d.count
+		} else {
+			l.Out += d.count
+		}
+	case cpuMetric:
+		l.CPU += d.count
+	case "ostor_ns_req_latency_ms":
+		l.Requests += d.count
+		l.times.add(d)
+	case "ostor_s3gw_req_latency_ms", "ostor_os_req_latency_ms":
+		l.times.add(d)
+	}
+}
+
+// finish computes the latencies.
+func (l *Load) finish() {
+	if l.times.count > 0 {
+		l.Latency, l.Slow = l.times.sum/l.times.count, l.times.quantile(0.95)
+	}
+}
+
+// Sort sorts by a column, the largest first.
+func Sort(list []Load, by string) {
+	key := func(l *Load) float64 {
+		switch by {
+		case "in":
+			return l.In
+		case "out":
+			return l.Out
+		case "latency":
+			return l.Slow
+		case "errors":
+			return l.Errors
+		case "processors":
+			return l.CPU
+		}
+		return l.Requests
+	}
+	slices.SortFunc(list, func(a, b Load) int {
+		return cmp.Or(cmp.Compare(key(&b), key(&a)), cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Name, b.Name),
+			cmp.Compare(a.HostID, b.HostID))
+	})
+}

@@ -1,0 +1,53 @@
+package rates
+
+import (
+	"context"
+	"time"
+
+	"ostor/internal/base/pause"
+	"ostor/internal/observe/live"
+)
+
+// A measurement begins where the last one ended, if that was at most longest ago. Otherwise it
+// takes two samples, with shortest between them.
+const (
+	longest  = 30 * time.Second
+	shortest = 500 * time.Millisecond
+)
+
+// Meter measures the load whenever somebody asks, and costs nothing in between. Its zero value is
+// ready. Its calls must not overlap.
+type Meter struct {
+	last []live.Host
+	at   time.Time // of last
+}
+
+// Sampler returns the present metrics of all hosts.
+type Sampler func(context.Context) ([]live.Host, error)
+
+// Measure returns the load of the last seconds.
+func (m *Meter) Measure(ctx context.Context, sample Sampler) (Report, error) {
+	if time.Since(m.at) > longest {
+		if err := m.renew(ctx, sample); err != nil {
+			return Report{}, err
+		}
+		if err := pause.For(ctx, shortest); err != nil {
+			return Report{}, err
+		}
+	}
+	before := m.last
+	if err := m.renew(ctx, sample); err != nil {
+		return Report{}, err
+	}
+	return Between(before, m.last), nil
+}
+
+func (m *Meter) renew(ctx context.Context, sample Sampler) error {
+	hosts, err := sample(ctx)
+	if err != nil {
+		return err
+	}
+	m.last = hosts
+	m.at = time.Now()
+	return nil
+}
