@@ -16,7 +16,7 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// bucketsPage is the content of the first page.
+// bucketsPage lists buckets. It is the first page of a customer.
 type bucketsPage struct {
 	Buckets []ownBucket
 	Find    string // a part of the shown names
@@ -34,7 +34,10 @@ type bucketsPage struct {
 	Names      fullNames // of their owners
 }
 
-const bucketRows = 200
+const (
+	bucketsURL = "./buckets"
+	bucketRows = 200
+)
 
 func (v *visit) listBuckets() error {
 	q := v.r.URL.Query()
@@ -82,7 +85,7 @@ func (v *visit) readBuckets(p *bucketsPage, token, last string) (err error) {
 		last = p.Buckets[n-1].Name
 	}
 	if token != "" {
-		p.Next = withParams("./", "find", p.Find, "after", token, "last", last)
+		p.Next = withParams(bucketsURL, "find", p.Find, "after", token, "last", last)
 	}
 	return nil
 }

@@ -38,6 +38,6 @@ func (v *visit) readOthers(p *bucketsPage, after string) error {
 			break
 		}
 	}
-	p.Next = withParams("./", "find", p.Find, "others", after)
+	p.Next = withParams(bucketsURL, "find", p.Find, "others", after)
 	return nil
 }

@@ -6,44 +6,40 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"ostor/gateway/admin"
 	"ostor/internal/text/parse"
 )
 
-// clusterPage shows how the cluster is.
+// clusterPage has the details of the cluster, of which the overview shows a part.
 type clusterPage struct {
-	admin.Cluster
-	Shown   []admin.Service   // services that need attention come first
-	Hidden  int               // services that are not shown
-	Used    float64           // part of the storage, in percent
-	Parts   []admin.SpaceLine // of the space that the store uses
-	Storage *chart
-	Work    []field
+	*admin.Cluster
+	HostTable hostTable
+	Shown     []admin.Service   // services that need attention come first
+	Hidden    int               // services that are not shown
+	Meter     *spaceMeter       // nil = not known
+	Parts     []admin.SpaceLine // of the space that the store uses
+	Used      *chart            // of the whole file system
+	Work      []field
 }
 
 // shownServices is how many services the page shows, unless the visitor wants all.
 const shownServices = 100
 
-// historyTime is how long the page waits for its chart. It is needed most when a server is away.
-const historyTime = 3 * time.Second
-
 func (v *visit) showCluster() error {
-	p := &clusterPage{}
-	if err := v.manage("GET", "/cluster", nil, &p.Cluster); err != nil {
+	c, load, err := v.readCluster()
+	if err != nil {
 		return err
 	}
+	p := &clusterPage{Cluster: c, HostTable: newHostTable(c, load), Meter: newSpaceMeter(c)}
+	p.HostTable.Details = true
 	p.Shown = slices.Clone(p.Services)
 	slices.SortStableFunc(p.Shown, func(a, b admin.Service) int {
-		return cmp.Compare(rank(&a), rank(&b))
+		return cmp.Compare(rank(a.State), rank(b.State))
 	})
 	if len(p.Shown) > shownServices && v.r.URL.Query().Get("all") == "" {
 		p.Hidden = len(p.Shown) - shownServices
 		p.Shown = p.Shown[:shownServices]
-	}
-	if c := p.Capacity; c != nil && c.TotalBytes > 0 {
-		p.Used = float64(c.UsedBytes) / float64(c.TotalBytes) * 100
 	}
 	if p.Space != nil {
 		p.Parts = p.Space.Lines(parse.DecimalSize.Format)
@@ -64,24 +60,13 @@ func (v *visit) showCluster() error {
 	} {
 		p.Work = append(p.Work, field{w.name, w.write(w.value)})
 	}
-	ctx, cancel := context.WithTimeout(v.r.Context(), historyTime)
+	ctx, cancel := context.WithTimeout(v.r.Context(), extrasTime)
 	defer cancel()
 	if h, err := v.readHistory(ctx, &usagePage{}); err == nil {
 		used := func(u *admin.UsagePoint) int64 { return u.StorageUsed }
-		p.Storage = newChart("Storage", &h, parse.DecimalSize.Format, curve{"", used})
+		p.Used = newChart("Used on the whole file system", &h, parse.DecimalSize.Format, curve{"", used})
 	}
 	return v.show("cluster", "cluster", "Cluster", p)
-}
-
-// rank sorts services that do not work before the others.
-func rank(s *admin.Service) int {
-	switch s.State {
-	case "failed", "silent", "stopped":
-		return 0
-	case "active":
-		return 2
-	}
-	return 1
 }
 
 // auditPage shows the audit log.

@@ -94,7 +94,8 @@ func (c *Console) handle(pattern string, h func(*visit) error) {
 
 // routes are the pages for visitors with a session.
 var routes = map[string]func(*visit) error{
-	"GET /{$}":                               (*visit).listBuckets,
+	"GET /{$}":                               (*visit).showFirstPage,
+	"GET /buckets":                           (*visit).listBuckets,
 	"POST /buckets":                          (*visit).createBucket,
 	"GET /buckets/{bucket}":                  (*visit).browse,
 	"POST /buckets/{bucket}/folder":          (*visit).createFolder,
@@ -153,6 +154,7 @@ var routes = map[string]func(*visit) error{
 	"GET /admin/events":    (*visit).listTargets,
 	"POST /admin/events":   (*visit).changeTargets,
 	"GET /admin":           (*visit).showCluster,
+	"GET /admin/overview":  (*visit).showOverview,
 	"GET /admin/jobs":      (*visit).showJobs,
 	"GET /admin/usage":     (*visit).showUsage,
 	"GET /admin/users.csv": (*visit).usageOfAccounts,

@@ -12,6 +12,8 @@
 //     account run their transactions through the gateway in the same way (account.go). Only an
 //     administrator can open them in another account.
 //   - An administrator with a role or a policy is offered only what they may do (rights.go).
+//   - The console does not judge health. It shows the state and the problems that the management
+//     API reports, and no other text that says that something is wrong with a server.
 //   - Secret keys stay on the server. The cookie of a session names the access key, and is
 //     encrypted. The browser gets presigned URLs for uploads and share links.
 //   - A session ends after [SessionTime], when its key is revoked or its user is disabled, and when
@@ -27,6 +29,7 @@
 //   - The browser needs only the address of the console, under any name, port and path (root.go).
 //     Only share links lead to the S3 endpoint, and they say when that is in doubt (endpoint.go).
 //
-// The package has no goroutines and no locks. Only the early end of a session is stored, and each
-// gateway can serve each session.
+// The pages about the cluster send their requests side by side, and wait for these goroutines. The
+// package has no locks. Only the early end of a session is stored, and each gateway can serve each
+// session.
 package console

@@ -45,7 +45,7 @@ func (v *visit) deleteBucket() error {
 	if err != nil {
 		return err
 	}
-	return v.done("./", "Bucket "+e.Bucket+" deleted.")
+	return v.done(bucketsURL, "Bucket "+e.Bucket+" deleted.")
 }
 
 // deleteVersions deletes the first versions and delete markers of the bucket.

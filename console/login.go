@@ -44,7 +44,7 @@ func (c *Console) renderLogin(w http.ResponseWriter, r *http.Request, status int
 	p.SignOn = c.signOnLink(p)
 	var err error
 	if p.Token, err = c.loginToken(w, r); err == nil {
-		err = render(w, r, status, templates()["login"], "bare", &frame{Title: "Sign in", Page: p})
+		err = render(w, r, status, templates()["login"], "bare", &frame{Name: "login", Title: "Sign in", Page: p})
 	}
 	if err != nil {
 		c.showProblem(w, r, problemOf(err), nil)

@@ -16,10 +16,14 @@ type navItem struct {
 
 // navigation returns the links that the visitor can use.
 func (v *visit) navigation(section string) []navItem {
-	items := []navItem{{Icon: "bucket", Text: "Buckets", URL: "./"},
-		{Icon: "eye", Text: "Requests", URL: "./requests"}}
-	items = appendSection(items, "Your account", v.ownAccountPages())
+	var items []navItem
+	if v.hasOverview() {
+		items = append(items, navItem{Icon: "gauge", Text: "Overview", URL: "./"})
+	}
+	items = append(items, navItem{Icon: "bucket", Text: "Buckets", URL: bucketsURL},
+		navItem{Icon: "eye", Text: "Requests", URL: "./requests"})
 	items = appendSection(items, "Operator", v.operatorPages())
+	items = appendSection(items, "Your account", v.ownAccountPages())
 	return marked(items, section)
 }
 

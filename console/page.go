@@ -26,6 +26,7 @@ import (
 
 // frame is what each page shows around its content.
 type frame struct {
+	Name   string // of the page's template
 	Title  string
 	Nav    []navItem
 	Tabs   []navItem // the pages of the account that the operator looks at
@@ -74,6 +75,8 @@ var functions = template.FuncMap{
 	"operatorURL": operatorURL, "nameOf": nameOf, "jobTitle": jobTitle,
 	"size": parse.DecimalSize.Format, "count": grouped, "plural": plural, "shown": s3.Shown,
 	"label": label, "isFolder": isFolder, "lasts": lasts,
+	"rate": perSecond, "speed": speed, "busy": busy, "milliseconds": milliseconds,
+	"sum":      func(a, b float64) float64 { return a + b },
 	"ago":      func(t time.Time) string { return ago(t, time.Now()) },
 	"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 	"date":     func(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04 UTC") },
@@ -102,6 +105,7 @@ type notice struct{ Text string }
 // show sends a page.
 func (v *visit) show(page, section, title string, data any) error {
 	f := v.frame(section, title, data)
+	f.Name = page
 	var n notice
 	if v.readCookie(v.r, noticeCookie, &n) {
 		f.Notice = n.Text
@@ -244,9 +248,11 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 		http.Error(w, p.Title+". "+p.Detail, p.Status)
 		return
 	}
-	page, name, data := "problem", "bare", any(&frame{Title: p.Title, Page: p})
+	page, name, data := "problem", "bare", any(&frame{Name: "problem", Title: p.Title, Page: p})
 	if v != nil {
-		name, data = "layout", v.frame("", p.Title, p)
+		f := v.frame("", p.Title, p)
+		f.Name = page
+		name, data = "layout", f
 	}
 	if staysOpen(r) {
 		name, data = "alert", p

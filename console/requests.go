@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -130,17 +129,6 @@ func busiest(rates map[string]float64) (list []senderRate) {
 	slices.SortStableFunc(list, func(a, b senderRate) int { return cmp.Compare(b.Rate, a.Rate) })
 	return list[:min(len(list), shownSenders)]
 }
-
-// Rate returns a number of requests a second for people.
-func (*requestsPage) Rate(r float64) string {
-	if r < 10 && r > 0 {
-		return strconv.FormatFloat(r, 'f', 1, 64)
-	}
-	return grouped(int64(r))
-}
-
-// Bytes returns a number of bytes a second for people.
-func (*requestsPage) Bytes(r float64) string { return parse.DecimalSize.Format(int64(r)) + "/s" }
 
 // Took returns a duration for people.
 func (*requestsPage) Took(d time.Duration) string { return requests.FormatTime(d) }

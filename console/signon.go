@@ -79,7 +79,7 @@ func (c *Console) finishSignOn(w http.ResponseWriter, r *http.Request) {
 	// A redirect would go on with the navigation of the identity provider, and the browser
 	// would hold back the session's cookie, which is SameSite=Strict. A page begins a new one.
 	w.Header().Set("Refresh", "0; url="+rootOf(r)+strings.TrimPrefix(p.Next, "/"))
-	f := &frame{Title: "Signed in", Page: "." + p.Next}
+	f := &frame{Name: "signedin", Title: "Signed in", Page: "." + p.Next}
 	if err := render(w, r, http.StatusOK, templates()["signedin"], "bare", f); err != nil {
 		c.showProblem(w, r, problemOf(err), nil)
 	}

@@ -1,12 +1,15 @@
 package console
 
 import (
+	"math"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"ostor/gateway/s3"
+	"ostor/internal/observe/requests"
+	"ostor/internal/text/parse"
 )
 
 // ago returns how long ago something was, in the largest fitting unit.
@@ -58,6 +61,24 @@ func grouped(n int64) string {
 		s = s[:i] + "," + s[i:]
 	}
 	return s
+}
+
+// perSecond returns a number of events a second for people.
+func perSecond(r float64) string {
+	if r < 10 && r > 0 {
+		return strconv.FormatFloat(max(r, 0.1), 'f', 1, 64)
+	}
+	return grouped(int64(r))
+}
+
+// speed returns a number of bytes a second for people.
+func speed(bytes float64) string { return parse.DecimalSize.Format(int64(bytes)) + "/s" }
+
+// busy returns a number of busy processors as top does, in percent of one processor.
+func busy(processors float64) string { return grouped(int64(math.Round(processors*100))) + " %" }
+
+func milliseconds(ms float64) string {
+	return requests.FormatTime(time.Duration(ms * float64(time.Millisecond)))
 }
 
 // label returns a name that people can see and click, also when it has nothing but spaces.

@@ -59,7 +59,7 @@ func (v *visit) showUsage() error {
 		return h.WriteCSV(v.w, p.User == "" && p.Bucket == "")
 	}
 	for _, c := range []*chart{
-		newChart("Stored", &h, parse.DecimalSize.Format, curve{"", func(u *admin.UsagePoint) int64 { return u.Bytes }}),
+		storedChart("Stored", &h),
 		newChart("Objects", &h, grouped, curve{"", func(u *admin.UsagePoint) int64 { return u.Objects }}),
 		newChart("Requests", &h, grouped, curve{"", func(u *admin.UsagePoint) int64 { return u.Requests }}),
 		newChart("Traffic", &h, parse.DecimalSize.Format,

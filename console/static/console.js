@@ -76,6 +76,11 @@
     alerts().replaceChildren(Object.assign(make("p", unreachable), { className: "problem" }));
   });
 
+  // The overview asks again and again. When it gets an answer, the last failure is over.
+  document.addEventListener("hx:load", (e) => {
+    if (e.detail.part.id === "overview") $("#alerts .problem")?.remove();
+  });
+
   // A page that deletes or moves objects sends requests until it is done. Leaving the page ends that.
   // Otherwise the next reply would bring the page back.
   document.addEventListener("hx:request", (e) => {

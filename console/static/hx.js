@@ -49,6 +49,8 @@ const hx = (() => {
     if (push && reply.headers.get("HX-Push-Url") !== "false" && reply.url !== location.href) history.pushState(null, "", reply.url);
     const isHTML = reply.headers.get("Content-Type")?.startsWith("text/html");
     show(emit("swap", { target }).target, outer, isHTML ? text : escaped(text));
+    const anchor = push && new URL(url, document.baseURI).hash; // fetch drops it
+    if (anchor) document.getElementById(anchor.slice(1))?.scrollIntoView();
   }
 
   // visit replaces the page. All links have one source, so the last click wins.

@@ -19,7 +19,8 @@ var (
 		"/buckets/B/access", "/buckets/B/destinations", "/buckets/B/uploads", "/buckets/B/settings", "/requests",
 		"/account/keys", "/account/users", "/account/user?name=bench", "/account/groups", "/account/group?name=bench",
 		"/account/roles", "/account/role?name=bench", "/account/policies", "/account/policy?name=bench"}
-	operatorPages = []string{"/", "/?find=zzz", "/requests", "/admin", "/admin/jobs", "/admin/accounts",
+	operatorPages = []string{"/", "/buckets", "/?find=zzz",
+		"/requests", "/admin", "/admin/jobs", "/admin/accounts",
 		"/admin/accounts?find=zzz", "/admin/accounts/ID", "/admin/accounts/ID/users", "/admin/operator-groups",
 		"/admin/operator-groups/bench", "/admin/usage", "/admin/usage?user=ID", "/admin/usage?bucket=B",
 		"/admin/users.csv", "/admin/backups", "/admin/events", "/admin/audit", "/admin/settings"}

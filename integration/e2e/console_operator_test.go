@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 )
 
@@ -46,11 +44,7 @@ const cutOff = `(() => {
 func (c *tab) legible(where string) {
 	c.t.Helper()
 	for _, scheme := range []string{"dark", "light"} {
-		if _, err := cdp.Call(c.ctx, chromedp.FromContext(c.ctx).Target, emulation.SetEmulatedMedia,
-			emulation.SetEmulatedMediaParams{
-				Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}); err != nil {
-			c.t.Fatal(err)
-		}
+		c.colours(scheme)
 		for _, width := range []int64{390, 1280} {
 			c.do("another window", chromedp.EmulateViewport(width, 900))
 			if cut, err := chromedp.Run(c.ctx, chromedp.Evaluate[[]string](cutOff)); err != nil || len(cut) > 0 {

@@ -42,14 +42,14 @@ type tab struct {
 	problems []string // that the browser has logged: errors of scripts, and content that a policy blocked
 }
 
-// openConsole opens the console of a store, and signs in.
+// openConsole signs in to the console of a store, and opens the list of buckets.
 func openConsole(t *testing.T, s *remote) *tab {
 	t.Helper()
 	c := openTab(t)
 	// Browsers trust loopback addresses as they trust HTTPS. Under a name they behave as they do on
 	// another machine.
 	s.console = strings.Replace(s.console, "127.0.0.1", "nas.test", 1)
-	c.signIn(s.console, s)
+	c.signIn(s.console+"/buckets", s)
 	return c
 }
 
@@ -179,7 +179,8 @@ func TestConsolePages(t *testing.T) {
 	c := openConsole(t, s)
 	const object = "/buckets/pages/object?key=kinds/"
 	for path, want := range map[string]string{
-		"/": "pages", "/buckets/pages": "kinds", "/buckets/pages?prefix=kinds/": "a.txt",
+		"/": "Last backup", "/buckets": "pages",
+		"/buckets/pages": "kinds", "/buckets/pages?prefix=kinds/": "a.txt",
 		"/buckets/pages/settings": "Lifecycle", object + "a.txt": "hello", object + "d.bin": "No preview",
 		object + "e.html": "<script>", object + "c.pdf": "Size", "/admin": "Object server", "/admin/audit": "Result",
 		"/admin/accounts": "admin@ostor.local", "/admin/operator-groups": "No operator groups",
@@ -326,7 +327,7 @@ func TestConsoleLargeFolder(t *testing.T) {
 	c.awaitText("h1", "Delete ")
 	c.click(".empty button.danger")
 	// Each batch replaces the page, so one script must find the link and click it.
-	c.await("document.querySelector('[data-work]') && (document.querySelector('.side nav a').click() || true)")
+	c.await("document.querySelector('[data-work]') && (document.querySelector('.side [href$=buckets]').click() || true)")
 	c.await("document.querySelector('h1').textContent == 'Buckets' && window.stopped")
 	if text := c.open(s.console + "/buckets/many"); !strings.Contains(text, "logs") {
 		t.Errorf("the deletion went on after its page was left:\n%s", text)

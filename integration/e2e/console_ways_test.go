@@ -51,6 +51,9 @@ func TestConsoleWays(t *testing.T) {
 		t.Run(way.name, func(t *testing.T) {
 			c.t = t
 			c.signIn(strings.TrimSuffix(way.home, "/"), s)
+			c.click("#to-space")
+			c.await("document.querySelector('#space')")
+			c.click(".side [href$=buckets]")
 			c.click("#rows .name a")
 			c.click("[data-open=new-folder]")
 			c.do("name a folder", chromedp.SendKeys(css("#new-folder [name=name]"), way.name+"/.."))

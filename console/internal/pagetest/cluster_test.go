@@ -33,7 +33,8 @@ func TestClusterPageShowsRepairs(t *testing.T) {
 	if err := record.Publish(fsys, 7); err != nil {
 		t.Fatal(err)
 	}
-	operator.shows("/admin", "1 damaged object repaired", "pool-08.000001", "node7", "photos/<b>")
+	operator.awaits("/admin", "1 damaged object repaired") // the overview has left a description of the cluster
+	operator.shows("/admin", "pool-08.000001", "node7", "photos/<b>")
 }
 
 func TestClusterPageWithoutBackup(t *testing.T) {

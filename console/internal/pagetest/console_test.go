@@ -348,7 +348,7 @@ func TestManyBuckets(t *testing.T) {
 	for pages := 1; next != ""; pages++ {
 		_, page := b.get(next)
 		found += strings.Count(page, `href="./buckets/many-buckets-`) / 2 // the bucket and its settings
-		if more := regexp.MustCompile(`hx-get="\.(/\?after=[^"]+)"`).FindStringSubmatch(page); more != nil {
+		if more := regexp.MustCompile(`hx-get="\.(/buckets\?after=[^"]+)"`).FindStringSubmatch(page); more != nil {
 			next = html.UnescapeString(more[1])
 		} else if next = ""; pages != 3 {
 			t.Errorf("there are %d pages", pages)

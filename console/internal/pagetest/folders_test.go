@@ -189,7 +189,7 @@ func TestFindBuckets(t *testing.T) {
 		b.shows("/?find=plums", "No bucket has “plums”")
 	}
 	operator.shows("/?find=apple", "finder@customers.example")
-	operator.shows("/", "Your own account has no buckets", "Buckets of other accounts")
+	operator.shows("/buckets", "Your own account has no buckets", "Buckets of other accounts")
 	customer.hides("/?others=a", "other accounts", "<tr>\n")
 	operator.shows("/admin/usage", `aria-current="true">7 days`)
 	operator.shows("/admin/usage?range=month", `aria-current="true">30 days`)

@@ -1,0 +1,163 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"ostor/gateway/admin"
+	"ostor/internal/iam/adminpolicy"
+	"ostor/internal/text/parse"
+)
+
+// overviewPage is the first page of an operator. It has the parts that the visitor may see.
+type overviewPage struct {
+	Cluster  *admin.Cluster // nil = the visitor may not see it
+	Problems []admin.Problem
+	Hidden   int64 // problems that only the page Cluster shows
+	Hosts    hostTable
+	Load     *admin.ClusterLoad // nil = not known
+	Space    *spaceMeter        // nil = not known
+
+	Backup     *admin.Backup // nil = not known
+	SeesBackup bool
+
+	Charts    []*chart
+	SeesUsage bool
+	NoHistory bool // the history could not be read
+}
+
+// How much the overview shows. The page Cluster has the rest.
+const (
+	shownProblems = 2
+	shownHosts    = 8
+)
+
+// overviewActions are the actions that show a part of the overview.
+var overviewActions = []adminpolicy.Action{adminpolicy.GetCluster, adminpolicy.GetUsage, adminpolicy.ListBackups}
+
+func (v *visit) hasOverview() bool { return slices.ContainsFunc(overviewActions, v.may) }
+
+// showFirstPage shows the overview to operators, and their buckets to everybody else. An address
+// with a query is a released link to the list of buckets.
+func (v *visit) showFirstPage() error {
+	if v.r.URL.RawQuery != "" || !v.hasOverview() {
+		return v.listBuckets()
+	}
+	return v.showOverview()
+}
+
+// showOverview also answers the open page, which asks for its content every few seconds.
+func (v *visit) showOverview() error {
+	// A visitor who may see no part gets the gateway's refusal, which names the missing action.
+	seesCluster := v.may(adminpolicy.GetCluster) || !v.hasOverview()
+	p := &overviewPage{SeesUsage: v.may(adminpolicy.GetUsage),
+		SeesBackup: seesCluster || v.may(adminpolicy.ListBackups)}
+	var history sync.WaitGroup
+	defer history.Wait()
+	if p.SeesUsage {
+		history.Go(func() { v.addCharts(p) })
+	}
+	switch {
+	case seesCluster:
+		c, load, err := v.readCluster()
+		if err != nil {
+			return err
+		}
+		p.addCluster(c, load)
+	case p.SeesBackup:
+		var list admin.BackupList
+		if err := v.manage("GET", "/backups", nil, &list); err != nil {
+			return err
+		}
+		p.Backup = &list.Backup
+	}
+	history.Wait()
+	if v.isPart() {
+		return v.fragment("overview", "content", p)
+	}
+	return v.show("overview", "overview", "Overview", p)
+}
+
+func (p *overviewPage) addCluster(c *admin.Cluster, load *admin.ClusterLoad) {
+	p.Cluster = c
+	p.Load = load
+	p.Backup = c.Backup
+	p.Space = newSpaceMeter(c)
+	p.Problems = c.Problems[:min(len(c.Problems), shownProblems)]
+	p.Hidden = int64(len(c.Problems) - len(p.Problems))
+	p.Hosts = newHostTable(c, load)
+	p.Hosts.keep(shownHosts)
+}
+
+func (v *visit) addCharts(p *overviewPage) {
+	ctx, cancel := context.WithTimeout(v.r.Context(), extrasTime)
+	defer cancel()
+	h, err := v.readHistory(ctx, &usagePage{})
+	if err != nil {
+		p.NoHistory = true
+		return
+	}
+	requests := newChart("Requests", &h, grouped, curve{"", func(u *admin.UsagePoint) int64 { return u.Requests }})
+	if requests != nil {
+		p.Charts = []*chart{requests, storedChart("Stored by clients", &h)}
+	}
+}
+
+func storedChart(title string, h *admin.UsageHistory) *chart {
+	return newChart(title, h, parse.DecimalSize.Format, curve{"", func(u *admin.UsagePoint) int64 { return u.Bytes }})
+}
+
+// extrasTime is how long a page waits for its charts and for the load. People need the rest of the
+// page most when a server is away.
+const extrasTime = 3 * time.Second
+
+// readCluster returns the description of the cluster, and its load. The load is nil if the hosts do
+// not report it in time.
+func (v *visit) readCluster() (*admin.Cluster, *admin.ClusterLoad, error) {
+	var load *admin.ClusterLoad
+	var measuring sync.WaitGroup
+	measuring.Go(func() {
+		ctx, cancel := context.WithTimeout(v.r.Context(), extrasTime)
+		defer cancel()
+		if l, _, err := admin.Call[admin.ClusterLoad](ctx, v.send, "GET", "/load", "", nil); err == nil {
+			load = &l
+		}
+	})
+	c := &admin.Cluster{}
+	err := v.manage("GET", "/cluster", nil, c)
+	measuring.Wait()
+	return c, load, err
+}
+
+// spaceMeter shows the store as a part of its file system, which other programs may use too.
+type spaceMeter struct {
+	admin.Capacity
+	Others int64 // bytes of other files; 0 also if the size of the store is not known
+
+	// The widths of the bars, in percent of the file system. Used includes Store.
+	Store, Used float64
+}
+
+// newSpaceMeter returns nil if the file system does not say its size.
+func newSpaceMeter(c *admin.Cluster) *spaceMeter {
+	if c.Capacity == nil || c.Capacity.TotalBytes <= 0 {
+		return nil
+	}
+	m := &spaceMeter{Capacity: *c.Capacity}
+	m.Used = percent(float64(m.UsedBytes), float64(m.TotalBytes))
+	if c.Space != nil && c.Space.Total != nil {
+		own := min(*c.Space.Total, m.UsedBytes) // a file system may compress the files
+		m.Store = percent(float64(own), float64(m.TotalBytes))
+		m.Others = m.UsedBytes - own
+	}
+	return m
+}
+
+func percent(part, whole float64) float64 {
+	if whole == 0 {
+		return 0
+	}
+	return part / whole * 100
+}

@@ -1,0 +1,74 @@
+//go:build linux
+
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"ostor/gateway/admin"
+)
+
+// TestConsoleOverviewAboveTheFold checks that a laptop shows health, requests, space, the last
+// backup and the hosts without scrolling.
+func TestConsoleOverviewAboveTheFold(t *testing.T) {
+	t.Parallel()
+	overdue := admin.Problem{What: "the last good backup is 2 days old",
+		Advice: "run ostor ctl jobs to see why the backups fail"}
+	for name, test := range map[string]struct {
+		scene
+		hosts int // that must be in view
+	}{
+		"healthy":  {scene{hosts: 4, hostName: "node%d", scale: 1}, 4},
+		"degraded": {scene{hosts: 5, hostName: "node%d", scale: 1, problems: []admin.Problem{overdue}}, 5},
+		"crowded":  {crowded, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := onStage(t, test.scene)
+			c := openTab(t)
+			c.signIn(s.console, s)
+			c.do("a laptop", chromedp.EmulateViewport(1280, 800))
+			c.screenshot("overview-" + name)
+			inView := c.await(`[...document.querySelectorAll('.health, .glance .card, .hosts tbody tr')]
+				.filter((e) => e.getBoundingClientRect().bottom <= innerHeight).map((e) => e.innerText)`).([]any)
+			text := fmt.Sprint(inView...)
+			for _, want := range []string{"hosts", "a second", "in this store", "12 minutes ago"} {
+				if !strings.Contains(text, want) {
+					t.Errorf("%q is not in view:\n%s", want, text)
+				}
+			}
+			if hosts := strings.Count(text, "2 object servers"); hosts < test.hosts {
+				t.Errorf("%d hosts are in view, want %d:\n%s", hosts, test.hosts, text)
+			}
+			for _, scheme := range []string{"dark", "light"} {
+				c.colours(scheme)
+				c.accessible(scheme)
+			}
+			c.check(name)
+		})
+	}
+}
+
+// TestConsoleOverviewRenews leaves the overview open while a client works, and while the server
+// restarts.
+func TestConsoleOverviewRenews(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	c := openTab(t)
+	c.signIn(s.console, s)
+	const requests = "parseFloat(document.querySelector('.glance .big').innerText)"
+	c.await(requests + " === 0") // the page's own questions are no load
+	c.awaitText(".hosts", "1 gateway")
+	c.screenshot("overview-serve")
+	newSDK(s).makeBucket(t, "load")
+	c.await(requests + " > 0")
+
+	s.store.Kill()
+	c.awaitText("#alerts", "cannot be reached")
+	s.store.Server.Start()
+	stopAtEnd(t, s.store.Server)
+	c.await("!document.querySelector('#alerts .problem') && document.querySelector('.health.well')")
+}

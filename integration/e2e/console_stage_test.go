@@ -1,0 +1,218 @@
+//go:build linux
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	prom "github.com/prometheus/client_golang/prometheus"
+
+	"ostor"
+	"ostor/console"
+	"ostor/daemon"
+	"ostor/gateway"
+	"ostor/gateway/admin"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/storetest"
+)
+
+// stage is a real gateway that reports a larger and older cluster than a test could build. The
+// gateway still answers each request, and so decides who may see what. The stage then replaces the
+// replies about hosts and history, and enlarges the sizes in the other replies.
+type stage struct {
+	*gateway.Gateway
+	scene
+}
+
+// scene describes the cluster of a stage.
+type scene struct {
+	hosts    int
+	hostName string  // a format for the number of the host
+	scale    float64 // of the load, the space and the history. 1 is a small company
+	digits   string  // are appended to each real size and count
+	problems []admin.Problem
+}
+
+// onStage starts a store, and returns it with a console that shows a scene.
+func onStage(t *testing.T, s scene) *remote {
+	t.Helper()
+	needClients(t)
+	dir, config := t.TempDir(), storetest.Config(t)
+	store, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &config})
+	must.Succeed(t, err)
+	t.Cleanup(func() { _ = store.Close() })
+	running, err := daemon.FindRunning(config, dir)
+	must.Succeed(t, err)
+	t.Cleanup(func() { _ = running.Close() })
+	accounts, err := running.Accounts()
+	must.Succeed(t, err)
+	env, err := daemon.OpenEnv(storetest.Config(t), dir, running.Log)
+	must.Succeed(t, err)
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	must.Succeed(t, err)
+	g, err := daemon.StartGateway(env, running.Topology, accounts, l, prom.NewRegistry())
+	must.Succeed(t, err)
+	t.Cleanup(func() { _ = g.Shutdown(t.Context()) })
+	pages := httptest.NewServer(console.New(console.Options{Gateway: stage{g.Handler().(*gateway.Gateway), s},
+		Accounts: accounts, Region: "us-east-1", Logger: running.Log,
+		Endpoint: func(*http.Request) string { return g.URL }}))
+	t.Cleanup(pages.Close)
+	return &remote{endpoint: g.URL, access: store.AccessKey, secret: store.SecretKey, console: pages.URL}
+}
+
+// sizeInReply matches the sizes and counts in the replies of S3 and of the management API.
+var sizeInReply = regexp.MustCompile(`(<(Size|Bytes|Objects|OldVersions|UploadBytes)>|` +
+	`"(bytes|totalBytes|objects|oldBytes|oldVersions|uploadBytes|done)":)[1-9]\d{0,3}\b`)
+
+func (s stage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	real := httptest.NewRecorder()
+	s.Gateway.ServeHTTP(real, r)
+	body := sizeInReply.ReplaceAll(real.Body.Bytes(), []byte("${0}"+s.digits))
+	if staged := s.reply(r); staged != nil && real.Code == http.StatusOK {
+		body, _ = json.Marshal(staged) // these types always have a JSON form
+	}
+	maps.Copy(w.Header(), real.Header())
+	if r.Method != http.MethodHead {
+		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	}
+	w.WriteHeader(real.Code)
+	_, _ = w.Write(body) // the console may have stopped waiting
+}
+
+// reply returns nil for a request whose real reply is good enough.
+func (s scene) reply(r *http.Request) any {
+	switch strings.TrimPrefix(r.URL.Path, admin.Prefix) {
+	case "/cluster":
+		return s.cluster()
+	case "/load":
+		return s.load()
+	case "/usage-history":
+		return s.history(r)
+	case "/backups":
+		return s.backups()
+	case "/jobs":
+		return s.jobs()
+	}
+	return nil
+}
+
+func (s scene) scaled(n float64) int64 { return int64(n * s.scale) }
+
+func (s scene) host(i int) (id, name string) {
+	return fmt.Sprintf("%016x", i+1), fmt.Sprintf(s.hostName, i+1)
+}
+
+// isDown is true if clients are affected. Then the last host is silent, and the disks have damage.
+func (s scene) isDown() bool { return len(s.problems) > 0 && s.problems[0].Down }
+
+func (s scene) cluster() *admin.Cluster {
+	now := time.Now()
+	part := func(bytes float64) *int64 { return new(s.scaled(bytes)) }
+	c := &admin.Cluster{Time: now, State: "well", Problems: s.problems, Version: "0.6.0",
+		Capacity: &admin.Capacity{TotalBytes: s.scaled(16e12), UsedBytes: s.scaled(6.9e12), FreeBytes: s.scaled(9.1e12),
+			FullAt: now.AddDate(0, 7, 0), GrowthPerDay: s.scaled(41e9)},
+		Space: &admin.Space{Total: part(4.4e12), Current: part(3.9e12), Old: part(310e9), Uploads: part(2e9),
+			Trash: part(0), Waiting: part(27e9), Overhead: part(161e9)},
+		Backup: &s.backups().Backup,
+		Work:   admin.Work{Garbage: s.scaled(1200), Expired: s.scaled(84e3), Scrubbed: s.scaled(3e12)}}
+	if len(s.problems) > 0 {
+		c.State = "degraded"
+	}
+	for i := range s.hosts {
+		id, name := s.host(i)
+		h := admin.Host{ID: id, Name: name, State: "active", Heartbeat: now,
+			Addresses: []string{fmt.Sprintf("tcp:[2001:db8:85a3:8d3:1319:8a2e:370:%x]:43210", i+1)}}
+		if s.isDown() && i == s.hosts-1 {
+			h.State = "silent"
+			h.Drained = true
+			h.Trouble = "it can't write to /mnt/" + name
+		}
+		c.Hosts = append(c.Hosts, h)
+		for n, kind := range []string{"gateway", "name-server", "object-server", "object-server"} {
+			c.Services = append(c.Services, admin.Service{ID: fmt.Sprintf("%016x", 1<<59+i*4+n), Type: kind,
+				State: h.State, Host: id, HostName: name, Uptime: 3e6, Leaving: h.Drained, Names: part(4e5)})
+		}
+	}
+	if s.isDown() {
+		_, name := s.host(0)
+		file := "services/1000000000000001/pool-08.000001"
+		c.State = "down"
+		c.Work.SlotMoves = []admin.SlotMove{{From: c.Services[1].ID, To: c.Services[5].ID, Sent: s.scaled(1e5)}}
+		c.Repairs = &admin.Repairs{Repaired: s.scaled(3),
+			Files:        []admin.RepairedFile{{File: file, HostName: name, Time: now, Objects: 1e6, Last: longKey}},
+			Unrepairable: []admin.UnrepairableObject{{File: file, HostName: name, Time: now, Name: longKey}}}
+	}
+	return c
+}
+
+func (s scene) load() *admin.ClusterLoad {
+	all := &admin.ClusterLoad{Time: time.Now(), Seconds: 5, Total: admin.Load{Latency: 12}}
+	for i := range s.hosts {
+		id, name := s.host(i)
+		if s.isDown() && i == s.hosts-1 {
+			all.Silent = []string{name + ": no answer"}
+			break
+		}
+		busy := s.scale * (1 + math.Sin(float64(i)*2)/3)
+		l := admin.Load{Requests: 214 * busy, BytesIn: 11e6 * busy, BytesOut: 37e6 * busy,
+			Processors: min(0.4*busy, 128), Memory: int64(min(1.2e9*busy, 512e9))}
+		all.Hosts = append(all.Hosts, admin.HostLoad{ID: id, Name: name, Load: l})
+		all.Total.Requests += l.Requests
+		all.Total.BytesIn += l.BytesIn
+		all.Total.BytesOut += l.BytesOut
+	}
+	return all
+}
+
+// history has a point for each day or hour that the request asks for.
+func (s scene) history(r *http.Request) *admin.UsageHistory {
+	from, _ := time.Parse(time.RFC3339, r.URL.Query().Get("from")) // the gateway has checked it
+	h, step := &admin.UsageHistory{Step: "day"}, 24*time.Hour
+	if time.Since(from) < 8*step {
+		h.Step = "hour"
+		step = time.Hour
+	}
+	for at := from.Truncate(step); time.Since(at) > 0; at = at.Add(step) {
+		days := time.Since(at).Hours() / 24
+		grown, busy := math.Exp(-days/90), 1+math.Sin(days*2*math.Pi/7)/4
+		h.Points = append(h.Points, admin.UsagePoint{Time: at, Bytes: s.scaled(4.2e12 * grown),
+			Objects: s.scaled(1.6e6 * grown), Requests: s.scaled(38e6 * busy), BytesIn: s.scaled(90e9 * busy),
+			BytesOut: s.scaled(210e9 * busy), StorageUsed: s.scaled(6.9e12 * grown), StorageSize: s.scaled(16e12)})
+	}
+	return h
+}
+
+func (s scene) backups() *admin.BackupList {
+	_, name := s.host(0)
+	last := time.Now().Add(-12 * time.Minute)
+	r := admin.Repository{Location: "s3://" + longBucket + "/" + name, HostName: name, Time: last, Count: 840,
+		Oldest: last.AddDate(0, 0, -35), Damaged: s.isDown()}
+	for i := range 5 {
+		r.Snapshots = append(r.Snapshots, admin.Snapshot{Time: last.Add(-time.Duration(i) * time.Hour),
+			Bytes: s.scaled(4e12), Written: s.scaled(2e9), Lost: s.scaled(float64(i))})
+	}
+	return &admin.BackupList{Repositories: []admin.Repository{r}, Problems: s.problems, Backup: admin.Backup{
+		Time: last, Verified: last.Add(-5 * time.Hour), Overdue: s.isDown(), Damaged: s.isDown(), Failing: s.isDown()}}
+}
+
+func (s scene) jobs() *admin.JobList {
+	list := &admin.JobList{Silent: s.load().Silent}
+	for i := range s.hosts {
+		id, name := s.host(i)
+		list.Jobs = append(list.Jobs, admin.Job{Name: "scrub", State: "failing", Host: id, HostName: name,
+			Service: id, ServiceType: "object-server", Done: s.scaled(1e6), Total: s.scaled(2e6), Unit: "objects",
+			Next: time.Now().Add(time.Hour), LastError: "read " + longKey + ": input/output error"})
+	}
+	return list
+}
