@@ -106,10 +106,12 @@ program:
 	@$(call LINK,$(BIN))
 
 install: SHORTCUTS =
-install: program man ## the program, its links, manual pages and completions of bash, zsh and fish below PREFIX (/usr/local)
+install: program man ## the program, its links, the manual, man pages and completions of bash, zsh and fish below PREFIX (/usr/local)
 	@install -d $(DESTDIR)$(PREFIX)/bin && install $(BIN)/ostor $(DESTDIR)$(PREFIX)/bin/
 	@$(call LINK,$(DESTDIR)$(PREFIX)/bin)
 	@install -d $(DESTDIR)$(PREFIX)/share/man/man1 && install -m 644 $(BIN)/man/* $(DESTDIR)$(PREFIX)/share/man/man1/
+	@rm -rf $(BIN)/manual && $(GO) run -C internal/tools ./site -source $(CURDIR) -o $(abspath $(BIN))/manual/html -text $(abspath $(BIN))/manual
+	@umask 022 && mkdir -p $(DESTDIR)$(PREFIX)/share/doc/ostor && cp -R $(BIN)/manual/. $(DESTDIR)$(PREFIX)/share/doc/ostor/
 	@contrib/completions.sh $(BIN) $(DESTDIR)$(PREFIX)/share/{bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
 
 man: program ## manual pages of all commands into ./bin/man, from the texts of --help

@@ -203,7 +203,7 @@ func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.Ser
 		slots := v.KeySlotsOf(id)
 		if slots.KeepAll(&owners.Incomplete); !slots.Empty() {
 			lacking[id] = fault.New(fault.Unavailable, "it does not answer for %d of its slots, and no other name "+
-				"server does: try again, and if that stays so, run ostor ctl fsck", slots.Len())
+				"server does: try again, and if that stays so, run ostor fsck", slots.Len())
 		}
 	}
 	return lacking, nil

@@ -185,7 +185,7 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 	})
 	if errors.Is(err, fault.Corrupt) {
 		return fmt.Errorf("the remaining files in %s are damaged, too: restore a backup of a name server, "+
-			"rebuild an object server with ostor ctl fsck --rebuild, or, to start with an empty service, move the "+
+			"rebuild an object server with ostor fsck --rebuild, or, to start with an empty service, move the "+
 			"folder gen away and try again: %w", dir, err)
 	}
 	return err

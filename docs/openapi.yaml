@@ -3343,7 +3343,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
-      summary: The audit log, the newest entry first. ostor ctl audit verifies it.
+      summary: The audit log, the newest entry first. ostor audit verifies it.
   /backups:
     get:
       description: It needs the action admin:ListBackups.

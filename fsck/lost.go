@@ -87,7 +87,7 @@ func (r *run) recordLosses(ctx context.Context) error {
 	}
 	if lost > 0 && !r.o.Rebuild && r.awaitsSearch() {
 		r.problem(r.o.Volume.ID, false, fault.New(fault.Precondition, "names were restored, and the missing bytes may "+
-			"only have moved: run ostor ctl fsck --rebuild before you delete any name"))
+			"only have moved: run ostor fsck --rebuild before you delete any name"))
 	}
 	if err != nil && ctx.Err() == nil {
 		r.o.Logger.Error("cannot record lost objects for ostor status", logkey.Error, err)

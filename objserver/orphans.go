@@ -285,7 +285,7 @@ func (s *Server) checkPlausible(ctx context.Context, here cluster.OrphanCount) e
 		if c.Unknown > max(plausibleOrphans, c.Examined/plausibleShare) {
 			return fault.New(fault.Precondition,
 				"objserver: %d of %d objects are unknown to all name servers, which is too many to be believed. "+
-					"Did a name server lose names? If not, see ostor ctl fsck --believe-orphans", c.Unknown, c.Examined)
+					"Did a name server lose names? If not, see ostor fsck --believe-orphans", c.Unknown, c.Examined)
 		}
 	}
 	return nil

@@ -126,7 +126,7 @@ groups:
             ostor uses {{ $value | humanizePercentage }} of the processors of {{ $labels.instance
             }}
           description: >-
-            Requests have to wait. Run ostor ctl top to find who causes the load. Then limit that
+            Requests have to wait. Run ostor top to find who causes the load. Then limit that
             account, or add processors or a host.
           runbook: docs/reference/proxies.md#overload
 
@@ -224,7 +224,7 @@ groups:
             {{ $labels.instance }} refuses {{ $value | humanize }} requests per second with
             SlowDown
           description: >-
-            The gateway is overloaded. Run ostor ctl top to find who causes the load. Then limit
+            The gateway is overloaded. Run ostor top to find who causes the load. Then limit
             that account, or add processors or a host.
           runbook: docs/reference/proxies.md#overload
       - alert: OstorPanic
@@ -366,7 +366,7 @@ groups:
         annotations:
           summary: >-
             Service {{ $labels.service }} has found a damaged page and fails requests for its keys
-          description: 'Find the damage with ostor ctl fsck DIR --service {{ $labels.service }}.'
+          description: 'Find the damage with ostor fsck DIR --service {{ $labels.service }}.'
           runbook: docs/reference/repair.md#check-a-store
       - alert: OstorOneCopyOfRecords
         expr: >-

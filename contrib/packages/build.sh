@@ -52,6 +52,12 @@ texts() {
   contrib/completions.sh "$work/commands" "$work"/texts/{bash,zsh,fish}
 }
 
+# manual makes the manual as text and as HTML. It has no search, because that would need npm.
+manual() {
+  local to=$PWD/$work/texts/manual
+  $GO run -C internal/tools -trimpath ./site -source "$PWD" -o "$to/html" -text "$to"
+}
+
 # tree ARCH PREFIX copies the files to their places below PREFIX, in $work/ARCH/PREFIX.
 tree() {
   local to=$work/$1$2 c unit
@@ -65,6 +71,8 @@ tree() {
   for unit in contrib/*.{service,timer}; do
     sed "s|/usr/local/bin/|$2/bin/|" "$unit" >"$to/lib/systemd/system/${unit##*/}"
   done
+  mkdir -p "$to/share/doc"
+  cp -r "$work/texts/manual" "$to/share/doc/ostor"
   cp contrib/ostor.sysusers "$to/lib/sysusers.d/ostor.conf"
   mkdir -p "$to/share/ostor/monitoring"
   cp -r contrib/monitoring/{*.yml,dashboards} "$to/share/ostor/monitoring/"
@@ -75,7 +83,7 @@ packages() {
   tree "$1" /usr
   tree "$1" /usr/local
   local files=$work/$1/usr/local
-  mkdir -p "$files"/share/{doc/ostor,zsh/site-functions}
+  mkdir -p "$files"/share/zsh/site-functions
   cp "$work"/texts/zsh/* "$files/share/zsh/site-functions/"
   cp "$work/$1/copyright" contrib/ostor.yaml "$files/share/doc/ostor/"
   mv "$files" "$work/$1/tarball"
@@ -108,6 +116,7 @@ site() {
 host=$($GO env GOHOSTARCH)
 compile "$host"
 texts
+[ "$what" = image ] || manual
 for arch in "$@"; do
   [ "$arch" = "$host" ] || compile "$arch"
   [ "$what" = image ] || packages "$arch"

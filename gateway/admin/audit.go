@@ -40,7 +40,7 @@ type AuditPage struct {
 
 func (m *Manager) registerAudit(api huma.API) {
 	operation(api, "list-audit", http.MethodGet, "/audit",
-		"The audit log, the newest entry first. ostor ctl audit verifies it.", http.StatusOK,
+		"The audit log, the newest entry first. ostor audit verifies it.", http.StatusOK,
 		func(ctx context.Context, in *struct {
 			From   time.Time `query:"from" doc:"Only entries since this time, such as 2026-12-31T08:00:00Z."`
 			To     time.Time `query:"to" doc:"Only entries before this time."`

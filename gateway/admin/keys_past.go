@@ -213,7 +213,7 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 	l.Keys = trail.Keys()
 	warn := func(format string, values ...any) { l.Warnings = append(l.Warnings, fmt.Sprintf(format, values...)) }
 	if last, ok := keyless[holder]; ok {
-		warn("Until %s, a release before 0.6.0 has logged changes by %s without their key: see ostor ctl audit "+
+		warn("Until %s, a release before 0.6.0 has logged changes by %s without their key: see ostor audit "+
 			"--user %s", last.Format(time.RFC3339), p.who(holder), holder)
 	}
 	for _, e := range trail.Unfinished {
@@ -224,7 +224,7 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 		warn("The key has changed more than %d things. Give a later time to see the rest.", leftover.MaxSpots)
 	}
 	if p.damage != nil {
-		warn("The audit log is damaged, or somebody has edited it: see ostor ctl audit --verify")
+		warn("The audit log is damaged, or somebody has edited it: see ostor audit --verify")
 	}
 	err = p.addFromAccessLogs(&l, trail.Users(), since)
 	return l, err

@@ -144,6 +144,9 @@ var (
 	cliNanoseconds = regexp.MustCompile(`^[12]\d{18}$`)
 )
 
+// cliFoldedLine matches the line that names the commands without an entry in the help.
+var cliFoldedLine = regexp.MustCompile(`(?m)^For agents.*: (.*)$`)
+
 // readCommand reads the help of a command and of all commands below it.
 func (h *cliHelp) readCommand(t *testing.T, name string) {
 	help := h.textOf(name)
@@ -154,6 +157,13 @@ func (h *cliHelp) readCommand(t *testing.T, name string) {
 	c := &cliCommand{Flags: map[string]cliFlag{}, ExitCodes: cliExitCodes(help), Settings: cliSettingRanges(help),
 		Variables: sortedSet(cliVariable.FindAllString(help, -1)), help: help}
 	h.commands[name] = c
+	if m := cliFoldedLine.FindStringSubmatch(help); m != nil {
+		for folded := range strings.SplitSeq(m[1], ", ") {
+			if h.textOf("ostor-"+folded) == "" { // a link is read under its own name
+				h.readCommand(t, name+" "+folded)
+			}
+		}
+	}
 	for section := range strings.SplitSeq(help[at:], "\n\n") {
 		switch title, body, _ := strings.Cut(section, ":\n"); title {
 		case "Usage":

@@ -76,14 +76,14 @@ func TestMonitoring(t *testing.T) {
 	checkTop(t, s, load)
 }
 
-// checkTop runs the commands of docs/reference/status.md with ostor ctl top, while clients work.
+// checkTop runs the commands of docs/reference/status.md with ostor top, while clients work.
 func checkTop(t *testing.T, s *remote, work func()) {
 	t.Helper()
 	document, err := os.ReadFile("../../docs/reference/status.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := regexp.MustCompile(`(?m)^    ostor ctl top .*$`).FindAllString(string(document), -1)
+	commands := regexp.MustCompile(`(?m)^    ostor top .*$`).FindAllString(string(document), -1)
 	cmd := s.store.Shell(strings.ReplaceAll(strings.Join(commands, "\n"), "/mnt/cluster/ostor", s.store.Dir))
 	var out []byte
 	done := make(chan struct{})

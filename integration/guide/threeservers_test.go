@@ -74,7 +74,7 @@ func TestThreeServers(t *testing.T) {
 
 	load.Verify()
 	one.Await("ostor status")
-	one.Run("ostor ctl fsck --running --payloads --share 100")
+	one.Run("ostor fsck --running --payloads --share 100")
 }
 
 // healEntry matches the path or the id of a file that GlusterFS wants to heal.

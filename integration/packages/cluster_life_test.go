@@ -94,6 +94,10 @@ func TestThreeHosts(t *testing.T) {
 	three.awaitHosts("host3 up replica")
 	three.s3(k).check("first", "two")
 	three.Refuses("ostor cluster leave", "no other host can take over")
+	purge := three.Run("apt purge --yes ostor")
+	if !strings.Contains(purge, "ostor cluster leave") || strings.Contains(purge, "all buckets") {
+		t.Errorf("the purge on a cluster's host says:\n%s", purge)
+	}
 
 	// So does the last one.
 	three.CutPower()

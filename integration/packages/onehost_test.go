@@ -3,6 +3,7 @@
 package packages
 
 import (
+	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -48,6 +49,28 @@ func (m *machine) firstObject(lines ...string) user {
 	return u
 }
 
+// wantManual checks that the help leads to the manual below a prefix, and that the links and
+// pictures of the manual lead to files.
+func (m *machine) wantManual(prefix string) {
+	m.t.Helper()
+	dir := prefix + "/share/doc/ostor"
+	contains(m.t, m.Run("ostor --help"), dir+"/docs/tutorial.md")
+	contains(m.t, m.Run("ostor --help"), dir+"/html/index.html")
+	files := strings.Fields(m.Run("find " + dir + " -type f"))
+	links := m.Run(`grep -roE --include='*.md' --include='*.html' '(\]\(|href="|src=")[a-zA-Z./][^):#" ]*[)#"]' ` + dir)
+	contains(m.t, links, "images/cluster.svg")
+	for line := range strings.Lines(links) {
+		page, link, _ := strings.Cut(strings.TrimSpace(line), ":")
+		link = link[strings.IndexAny(link, `("`)+1 : len(link)-1]
+		if strings.HasSuffix(link, "/") {
+			link += "README.md"
+		}
+		if !slices.Contains(files, path.Join(path.Dir(page), link)) {
+			m.t.Errorf("%s links to %s, which is not installed", page, link)
+		}
+	}
+}
+
 // TestDeb follows a store from its installation to its removal.
 func TestDeb(t *testing.T) {
 	begin(t)
@@ -57,6 +80,7 @@ func TestDeb(t *testing.T) {
 	for _, unit := range []string{"ostor", "ostor-cfgd", "ostor-agentd", "ostor-backup.timer"} {
 		m.WantUnit(unit, "ActiveState=inactive", "UnitFileState=disabled")
 	}
+	m.wantManual("/usr")
 	r.Follow("install.md", "Start the store")
 	u := m.firstObject(install[2])
 	if strings.Contains(m.AwaitJournal("ostor", "access key"), u.secret) {
@@ -95,7 +119,7 @@ func TestDeb(t *testing.T) {
 	m.WantUnit("ostor", "ActiveState=inactive", "LoadState=not-found")
 	contains(t, m.Run("cat "+settings), "\naccess-log:")
 	contains(t, m.Run("cat "+settings), "#backup-contents: true")
-	contains(t, m.Run("apt purge --yes ostor"), "/var/lib/ostor stays")
+	contains(t, m.Run("apt purge --yes ostor"), "/var/lib/ostor stays, with all buckets")
 	if left := m.Run("find /etc /usr -name 'ostor*'"); left != "" {
 		t.Errorf("the purge has left:\n%s", left)
 	}

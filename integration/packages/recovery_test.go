@@ -61,7 +61,7 @@ func (d *drill) deleteObject() {
 	contains(d.T, d.sh(0, commands(d.T, backupReference, "Restore a bucket or prefix")...), "1 added")
 	d.checkOwners()
 	d.follow("Check one service", 0)
-	d.sh(0, "ostor ctl fsck --running --payloads")
+	d.sh(0, "ostor fsck --running --payloads")
 	d.checkOwners()
 	d.check()
 }
@@ -154,7 +154,7 @@ func (d *drill) rollBack() {
 	d.stop()
 	d.follow("Roll back to a name backup", 0, 1, 2)
 	d.follow(confirm, 0)
-	d.sh(0, "ostor ctl fsck --repair --believe-orphans --orphan-age 1ms")
+	d.sh(0, "ostor fsck --repair --believe-orphans --orphan-age 1ms")
 	d.start()
 	found := d.find(d.follow("The trash", 0), `([0-9a-f]{32})\s+(10[0-9a-f]{14})`)
 	d.own = []string{"OBJECT", found[1], "1000000000000000", found[2]}
@@ -167,7 +167,7 @@ func (d *drill) interruptRestore() {
 	d.stop()
 	for way := range 2 {
 		d.sh(0, "cd $OSTOR_MOUNT/volumes/*; install -o ostor /dev/null restoring.2026-12-22T10-00-00Z")
-		contains(d.T, d.sh(1, "ostor ctl fsck"), "is not finished")
+		contains(d.T, d.sh(1, "ostor fsck"), "is not finished")
 		d.follow("A restore was interrupted", way)
 	}
 	d.follow(confirm, 0)

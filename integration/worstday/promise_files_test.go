@@ -60,7 +60,7 @@ var fileFaults = []fault{
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "fsck --rebuild")
 			// The record may have had the only copy of a small object. Then fsck names it.
-			lost := lostKey.FindAllStringSubmatch(s.run("ostor ctl fsck --rebuild || test $? = 1", 0), -1)
+			lost := lostKey.FindAllStringSubmatch(s.run("ostor fsck --rebuild || test $? = 1", 0), -1)
 			s.up()
 			if len(lost) == 1 {
 				s.upload(lost[0][1], string(content(lost[0][1])))
@@ -161,7 +161,7 @@ var fileFaults = []fault{
 		},
 		follow: func(s *store, _ promise.Advice) {
 			s.down()
-			s.run("ostor ctl fsck --payloads", 0)
+			s.run("ostor fsck --payloads", 0)
 			s.up()
 		},
 	},

@@ -163,7 +163,7 @@ var storeFaults = []fault{
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "fsck --rebuild")
-			s.run("ostor ctl fsck --rebuild", 0)
+			s.run("ostor fsck --rebuild", 0)
 			s.up()
 			s.all(objects)
 		},
@@ -403,7 +403,7 @@ func TestCustomerCannotDegrade(t *testing.T) {
 		`</TargetBucket><TargetPrefix>logs/</TargetPrefix></LoggingEnabled></BucketLoggingStatus>`)
 	rig.Wait.Every(time.Second).Until(t, "a failing job", func() bool {
 		s.put("a", 1)
-		return strings.Contains(s.run("ostor ctl jobs --failing || true", 0), "bucket-logs")
+		return strings.Contains(s.run("ostor jobs --failing || true", 0), "bucket-logs")
 	})
 	s.run("ostor status", 0)
 }

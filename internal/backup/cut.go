@@ -144,7 +144,7 @@ func (c *cut) checkComplete() error {
 		reports[s.id] = &s.taken.Slots
 	}
 	if c.owners = c.desc.Owners(reports); !c.owners.Incomplete.Empty() {
-		return fault.New(fault.Unavailable, "no name server has the names of %d slots: run ostor ctl fsck",
+		return fault.New(fault.Unavailable, "no name server has the names of %d slots: run ostor fsck",
 			c.owners.Incomplete.Len())
 	}
 	return nil

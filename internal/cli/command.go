@@ -107,6 +107,7 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 			return
 		}
 		help(cmd, args)
+		fmt.Fprint(cmd.OutOrStdout(), self.manualForHelp(cmd))
 	})
 	noteUnknownTopic(root, &unknown)
 	cmd, err := root.ExecuteContextC(ctx)
@@ -128,7 +129,7 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 	}
 	fmt.Fprintf(root.ErrOrStderr(), "%s: %v\n", root.Name(), err)
 	if unknown == "" {
-		fmt.Fprint(root.ErrOrStderr(), self.explain(err.Error()))
+		fmt.Fprint(root.ErrOrStderr(), self.explain(err.Error()), self.pagesIn(err.Error()))
 	}
 	code := ExitFailed
 	var coded interface{ ExitCode() int }
@@ -186,6 +187,25 @@ func Group(root *cobra.Command, title, names string) {
 			c.GroupID = title
 		}
 	}
+}
+
+// foldedAnnotation marks a command of [Fold].
+const foldedAnnotation = "folded"
+
+// Fold reduces some commands of root to one line at the end of its help. People seldom type them,
+// so the shell does not offer them either. They keep their own help and their manual pages.
+func Fold(root *cobra.Command, title, names string) {
+	for _, c := range root.Commands() {
+		if slices.Contains(strings.Fields(names), c.Name()) {
+			if c.Annotations == nil {
+				c.Annotations = map[string]string{}
+			}
+			c.Annotations[foldedAnnotation] = title
+			c.Hidden = true
+		}
+	}
+	line := title + ": " + strings.Join(strings.Fields(names), ", ")
+	root.SetUsageTemplate(root.UsageTemplate() + "{{if not .HasParent}}" + line + "\n{{end}}")
 }
 
 // usageError is wrong usage that shows only after the command began to run.

@@ -14,7 +14,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Messages, logs and help name commands as the manual does: "ostor ctl fsck". That works wherever
+// Messages, logs and help name commands as the manual does: "ostor ctl trash". That works wherever
 // ostor is on the PATH, with or without its links. This file is for the other cases.
 
 // links has the name of its own for each command that has one.
@@ -26,7 +26,7 @@ var links = map[string]string{
 
 // hinted matches the first two words of a command in a text.
 var hinted = regexp.MustCompile(`\b(` + strings.Join(slices.Sorted(maps.Keys(links)), "|") +
-	`|ostor (account|user|key|bucket|trace|cluster)` +
+	`|ostor (account|user|key|bucket|trace|cluster|fsck|audit|top|jobs)` +
 	`|ostor (serve|server|init|migrate|config|health|status|apply|backup|restore))\b`)
 
 // process says how a program was started. The zero value leaves all commands as they are written.

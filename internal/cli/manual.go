@@ -39,7 +39,8 @@ func WriteManual(cmd *cobra.Command, dir string) error {
 // the ones that cobra adds.
 func documented(cmd *cobra.Command) (list []*cobra.Command) {
 	for _, c := range cmd.Commands() {
-		if !c.Hidden && c.Name() != "help" && c.Name() != "completion" {
+		isSecret := c.Hidden && c.Annotations[foldedAnnotation] == ""
+		if !isSecret && c.Name() != "help" && c.Name() != "completion" {
 			list = append(list, c)
 		}
 	}
@@ -85,6 +86,11 @@ func manualPage(c *cobra.Command) string {
 	if len(codes) > 0 {
 		section("EXIT STATUS")
 		writeParagraph(&b, strings.TrimPrefix(codes[0], "Exit codes: "))
+	}
+	if !c.HasParent() || manualPath.MatchString(c.Long) {
+		section("FILES")
+		writeParagraph(&b, "The manual is in /usr/"+docDir+", or in /usr/local/"+docDir+". Its directory docs has "+
+			"the pages as text, and html/index.html is the start for a browser.")
 	}
 	if c.HasParent() {
 		section("SEE ALSO")

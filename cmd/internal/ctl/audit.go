@@ -46,10 +46,10 @@ either still be the last hash, or appear in the log:
   grep HASH /mnt/cluster/ostor/audit/*/*.jsonl
 
 ` + exitCodes,
-		Example: `  ostor ctl audit --since 24h
-  ostor ctl audit --subject bucket1 --json
-  ostor ctl audit --access-key 38e7f6c011776e8d7902
-  ostor ctl audit --verify`,
+		Example: `  ostor audit --since 24h
+  ostor audit --subject bucket1 --json
+  ostor audit --access-key 38e7f6c011776e8d7902
+  ostor audit --verify`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	settings := config.Add(cmd, "cluster-key", "run-dir", "tls-cert", "tls-key", "tls-ca")

@@ -20,7 +20,8 @@ func root() *cobra.Command {
 		Use:   "ostor-ctl",
 		Short: "make, change, inspect and repair a cluster",
 		Long: `ostor ctl changes, inspects and repairs a cluster. It also has the individual steps for setting up a
-cluster by hand, but ostor cluster is the easier way to do that.
+cluster by hand, but ostor cluster is the easier way to do that. status, top, jobs, audit and fsck
+are also commands of ostor itself.
 
 Many commands work on the store's directory, DIR, such as /mnt/cluster/ostor. Without DIR or
 --mount, they use OSTOR_MOUNT, or else the store of this host. Commands that only read, such as
@@ -38,12 +39,9 @@ The help uses these terms:
 
 Exit codes: 0 done, no problem found; 1 failed, or found a problem, the message says what; 2 wrong
 usage. Some commands have their own exit codes, which their help lists.`,
-		Example: `  ostor ctl status                                   is the cluster healthy? What should I do?
-  ostor ctl top                                      show the current load, and who causes it
-  ostor ctl jobs                                     show background jobs, and which of them fail
-  ostor ctl agent-status                             show which host runs which service
+		Example: `  ostor ctl agent-status                             show which host runs which service
   ostor ctl inspect check /mnt/cluster/ostor         verify every file, while services run or not
-  ostor ctl fsck /mnt/cluster/ostor                  verify the services of a volume together`,
+  ostor ctl trash list                               list the objects that have lost their names`,
 	}
 	cmd.AddCommand(
 		statusCommand(),
@@ -94,12 +92,18 @@ usage. Some commands have their own exit codes, which their help lists.`,
 	cli.Group(cmd, "Back up and repair", "backup restore confirm-names accept-loss fsck trash restore-files "+
 		"new-cluster-key rotate-cluster-key")
 	cli.Group(cmd, "For scripts that were written for other stores", "add-acc")
-	for _, path := range []string{"top", "jobs", "agent-status", "audit", "get-settings", "slots list",
-		"trash list"} { // they change nothing, so a guess does no harm
+	for _, path := range []string{"top", "jobs", "agent-status", "audit", "get-settings", "slots list", "trash list"} {
 		reader, _, _ := cmd.Find(strings.Fields(path)) // each is added above
-		run := reader.RunE
-		reader.RunE = func(c *cobra.Command, args []string) error { return run(c, config.OrDefaultDir(args)) }
+		guessDir(reader)
 	}
 	addCompletion(cli.TakeMount(cmd))
+	return cmd
+}
+
+// guessDir lets a command also try the default directory of ostor serve. The command must change
+// nothing, so that a wrong guess does no harm.
+func guessDir(cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.RunE = func(c *cobra.Command, args []string) error { return run(c, config.OrDefaultDir(args)) }
 	return cmd
 }

@@ -31,6 +31,15 @@ func Status() *cobra.Command {
 	return cli.TakeMount(cmd)
 }
 
+// Direct returns the commands that ostor has just as ostor ctl has them.
+func Direct() []*cobra.Command {
+	all := []*cobra.Command{fsckCommand(), guessDir(auditCommand()), guessDir(topCommand()), guessDir(jobsCommand())}
+	for _, cmd := range all {
+		addCompletion(cli.TakeMount(cmd))
+	}
+	return all
+}
+
 // Backup returns ostor backup.
 func Backup() *cobra.Command {
 	cmd, settings := newBackupCommand(true)

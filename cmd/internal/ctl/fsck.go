@@ -80,14 +80,14 @@ processor.
 
 Exit codes: 0 no problems, or all were repaired or rebuilt; 1 problems remain, or the check
 failed; 2 wrong usage.`,
-		Example: `  ostor ctl fsck /mnt/cluster/ostor
-  ostor ctl fsck /mnt/cluster/ostor --payloads
-  ostor ctl fsck /mnt/cluster/ostor --running --share 50
-  ostor ctl fsck /mnt/cluster/ostor --service 0800000000000000
-  ostor ctl fsck /mnt/cluster/ostor --repair
-  ostor ctl fsck /mnt/cluster/ostor --payloads --repair --backup-dir /backup/ostor
-  ostor ctl fsck /mnt/cluster/ostor --rebuild
-  ostor ctl fsck /mnt/cluster/ostor --rebuild --object-server 1000000000000003 --json`,
+		Example: `  ostor fsck /mnt/cluster/ostor
+  ostor fsck /mnt/cluster/ostor --payloads
+  ostor fsck /mnt/cluster/ostor --running --share 50
+  ostor fsck /mnt/cluster/ostor --service 0800000000000000
+  ostor fsck /mnt/cluster/ostor --repair
+  ostor fsck /mnt/cluster/ostor --payloads --repair --backup-dir /backup/ostor
+  ostor fsck /mnt/cluster/ostor --rebuild
+  ostor fsck /mnt/cluster/ostor --rebuild --object-server 1000000000000003 --json`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	settings := config.Add(cmd, "local-dir", "run-dir", "profile", "takeover", "volume", "log", "log-json",

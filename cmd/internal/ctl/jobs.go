@@ -37,9 +37,9 @@ the current pass.
 
 Exit codes: 0 no job is failing; 1 a job is failing, a host does not answer, or nothing runs;
 2 wrong usage.`,
-		Example: `  ostor ctl jobs
-  ostor ctl jobs /mnt/cluster/ostor --failing
-  ostor ctl jobs --json | jq '.jobs[] | select(.name == "scrub") | .progress'`,
+		Example: `  ostor jobs
+  ostor jobs /mnt/cluster/ostor --failing
+  ostor jobs --json | jq '.jobs[] | select(.name == "scrub") | .progress'`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	settings := config.Add(cmd, clientFlags...)

@@ -38,7 +38,7 @@ objects out.
 
 After accept-loss, the service starts with whatever its directory holds. Names that a name server
 has lost disappear from listings. Their contents stay on disk until you run ostor ctl confirm-names.
-If an object server has lost contents, ostor ctl fsck lists the affected names.
+If an object server has lost contents, ostor fsck lists the affected names.
 
 --unfinished-restore gives up an interrupted restore --all that you cannot finish because its
 backups are gone. Services can then start again, although some name servers hold restored names and

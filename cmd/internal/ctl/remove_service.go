@@ -42,7 +42,7 @@ You may interrupt the command at any time, and run it again to continue. To give
 
 If some objects cannot be read, the command lists them and keeps the server. A server that does not
 answer is not necessarily lost, because its files are on the cluster file system. Start it, or
-repair it with ostor ctl fsck --rebuild. As a last resort, --accept-loss NUMBER removes the server
+repair it with ostor fsck --rebuild. As a last resort, --accept-loss NUMBER removes the server
 and loses up to NUMBER objects.
 
 If objects without a name remain at the end, the command keeps the server's files. These objects may

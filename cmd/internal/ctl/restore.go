@@ -64,7 +64,7 @@ moved since the backup, for example to another storage class.
 
 Names that were created after the backup are gone. Names that were deleted after the backup return,
 but their contents may have been freed, which happens a minute after a deletion (--garbage-delay).
-Therefore run ostor ctl fsck --rebuild before you start any service. It recovers contents whose
+Therefore run ostor fsck --rebuild before you start any service. It recovers contents whose
 blocks are still there, and lists the names whose contents are lost. It also finds moved objects
 that restore missed because it could not open all services.
 
@@ -132,7 +132,7 @@ func newRestoreCommand(noNames bool) (*cobra.Command, func() (daemon.Config, err
 }
 
 const thenRebuild = "before you start a service, recover the bytes of names that were deleted or moved since: " +
-	"ostor ctl fsck --rebuild"
+	"ostor fsck --rebuild"
 
 // restoreAll restores all name servers, or the server of --service, from a name backup.
 func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Config, error), out result, all bool,
@@ -194,7 +194,7 @@ func movedSince(n int) string {
 // the objects that have moved since the backup. It adds the result to facts, and returns a text
 // that says what to do next.
 //
-// The restore has succeeded by then. So a search that is not possible is no error: ostor ctl fsck
+// The restore has succeeded by then. So a search that is not possible is no error: ostor fsck
 // --rebuild makes it later, and the objects are kept until then.
 func findMoved(cmd *cobra.Command, e *daemon.Env, id cluster.ServiceID, facts fields) string {
 	bar := progress.Start(cmd.ErrOrStderr(), "comparing the names with the objects", progress.Bytes)

@@ -39,9 +39,9 @@ With --once, or when the output is not a terminal, top measures for one interval
 and exits.
 
 ` + exitCodes,
-		Example: `  ostor ctl top
-  ostor ctl top /mnt/cluster/ostor --once --sort out
-  ostor ctl top --json | jq .total`,
+		Example: `  ostor top
+  ostor top /mnt/cluster/ostor --once --sort out
+  ostor top --json | jq .total`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	settings := config.Add(cmd, clientFlags...)

@@ -14,6 +14,7 @@ import (
 
 	"ostor/internal/cli"
 	_ "ostor/internal/testkit/longtest" // keeps the user's own settings out
+	"ostor/internal/testkit/must"
 )
 
 // TestMain lets a link to this test be the program.
@@ -120,10 +121,49 @@ func TestHelpIsCompleteAndGrouped(t *testing.T) {
 		if !strings.Contains(c.Long, "\n\nExit codes: ") || c.Example == "" {
 			t.Errorf("%s lacks its exit codes or an example", c.CommandPath())
 		}
-		if c.HasParent() && len(c.Parent().Groups()) > 0 && c.GroupID == "" {
+		if c.HasParent() && len(c.Parent().Groups()) > 0 && c.GroupID == "" && !c.Hidden {
 			t.Errorf("%s is in no group", c.CommandPath())
 		}
 	})
+}
+
+// TestFirstHelp checks that the first help and the shell offer what people need, and only name the
+// commands that programs call.
+func TestFirstHelp(t *testing.T) {
+	t.Parallel()
+	run := func(args ...string) string {
+		self, err := os.Executable()
+		must.Succeed(t, err)
+		cmd := exec.CommandContext(t.Context(), self, args...)
+		cmd.Args[0] = "ostor"
+		out, err := cmd.Output()
+		must.Succeed(t, err)
+		return string(out)
+	}
+	help, offered := run("--help"), "\n"+run("__complete", "")
+	for _, name := range []string{"serve", "status", "fsck", "audit", "top", "jobs", "ctl"} {
+		if !strings.Contains(help, "\n  "+name+" ") || !strings.Contains(offered, "\n"+name+"\t") {
+			t.Errorf("the help or the completion lacks %s:\n%s%s", name, help, offered)
+		}
+	}
+	folded := []string{"agentd", "cfgd", "health", "init", "ns", "os", "s3gw"}
+	for _, name := range folded {
+		if strings.Contains(help, "\n  "+name+" ") || strings.Contains(offered, "\n"+name+"\t") {
+			t.Errorf("the help or the completion offers %s:\n%s%s", name, help, offered)
+		}
+		if own := run(name, "--help"); !strings.Contains(own, "Usage:\n  ostor "+name) {
+			t.Errorf("%s lacks its own help:\n%s", name, own)
+		}
+	}
+	if !strings.HasSuffix(help, ": "+strings.Join(folded, ", ")+"\n") {
+		t.Errorf("no line names the other commands:\n%s", help)
+	}
+	for _, name := range []string{"fsck", "audit", "top", "jobs"} {
+		direct, old := run(name, "--help"), run("ctl", name, "--help")
+		if direct != strings.Replace(old, "Usage:\n  ostor ctl ", "Usage:\n  ostor ", 1) {
+			t.Errorf("ostor %s has the help\n%s\nand ostor ctl has\n%s", name, direct, old)
+		}
+	}
 }
 
 // TestWrongCommandLines runs the program, whose message must lead to the right line.
@@ -139,8 +179,9 @@ func TestWrongCommandLines(t *testing.T) {
 	}
 	const meant = "did you mean this?\n  "
 	for line, want := range map[string]string{
-		"ostor fsck --rebuild dir":      meant + "ostor ctl fsck\nRun 'ostor --help'",
-		"ostor FSK":                     meant + "ostor ctl fsck\nRun",
+		"ostor trash list dir":          meant + "ostor ctl trash\nRun 'ostor --help'",
+		"ostor agnetd":                  meant + "ostor agentd\nRun",
+		"ostor FSK":                     meant + "ostor fsck\nRun",
 		"ostor statsu":                  meant + "ostor status\nRun",
 		"ostor s3-admin":                meant + "ostor admin\nRun",
 		"ostor ctl craete-user -e a":    meant + "ostor admin create-user\nRun 'ostor ctl --help'",
@@ -158,7 +199,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"ostor ctl fsck --mount=":       "--mount is empty",
 		"ostor admin list-groups stray": "stray holds no store",
 
-		"ostor help fsck":                   meant + "ostor ctl fsck\nRun 'ostor --help'",
+		"ostor help trash":                  meant + "ostor ctl trash\nRun 'ostor --help'",
 		"ostor ctl help query-users":        meant + "ostor admin query-users\nRun 'ostor ctl --help'",
 		"ostor --mount . admin query-users": "admin must be the first argument",
 		"ostor ctl get-config ./data":       "takes no directory",

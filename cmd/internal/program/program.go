@@ -25,7 +25,7 @@ var others = []struct {
 	link, word, short string
 	command           func() *cobra.Command
 }{
-	{"ostor-ctl", "ctl", "make, change, inspect and repair a cluster", ctl.Command},
+	{"ostor-ctl", "ctl", "change, inspect and repair a cluster in single steps", ctl.Command},
 	{"ostor-s3-admin", "admin", "manage policies, events and replication, and accounts from scripts", s3admin.Command},
 	{"ostor-configure-nginx", "configure-nginx", "put nginx in front of the gateways", nginx.Command},
 	{"ostor-agentd", "agentd", "run the services of this host", service.Agent},
@@ -84,24 +84,29 @@ func shownAs(name string, cmd *cobra.Command) *cobra.Command {
 // ostor returns the command ostor. Its help and its completion also show the other commands.
 func ostor() *cobra.Command {
 	root := serve.Command()
-	for _, c := range []*cobra.Command{ctl.Status(), s3admin.Trace(), s3admin.Apply(), ctl.Backup(), ctl.Restore()} {
+	direct := []*cobra.Command{ctl.Status(), s3admin.Trace(), s3admin.Apply(), ctl.Backup(), ctl.Restore()}
+	for _, c := range append(direct, ctl.Direct()...) {
 		root.AddCommand(config.WarnOfVariables(cli.RefuseEmptyFlags(c)))
 	}
-	cli.Group(root, "Everyday commands", "serve status trace apply backup restore")
 	root.AddCommand(s3admin.Nouns()...)
-	cli.Group(root, "Accounts and their data", "account user key bucket")
 	root.AddCommand(config.WarnOfVariables(ctl.Cluster()))
-	cli.Group(root, "Set up and move in", "cluster config health init migrate server")
-	root.AddGroup(&cobra.Group{ID: "others",
-		Title: "The other commands of this program, which also have names of their own:"})
 	for _, o := range others {
 		// Select has taken all lines that begin with the word.
 		late := cli.Usage(fault.New(fault.Invalid, "%s must be the first argument: put flags at the end", o.word))
-		c := &cobra.Command{Use: o.word, Short: o.link + ": " + o.short, GroupID: "others",
+		c := &cobra.Command{Use: o.word, Short: o.short,
 			Annotations: map[string]string{cli.ManualAnnotation: o.link},
 			RunE:        func(*cobra.Command, []string) error { return late }}
 		c.SetFlagErrorFunc(func(*cobra.Command, error) error { return late })
 		root.AddCommand(c)
 	}
+	cli.Group(root, "Set up and move in", "serve cluster config migrate server")
+	cli.Group(root, "See what happens", "status top trace jobs audit")
+	cli.Group(root, "Accounts and their data", "account user key bucket apply")
+	cli.Group(root, "Back up and repair", "backup restore fsck")
+	const rare = "The other commands"
+	cli.Group(root, rare, "admin ctl configure-nginx")
+	root.SetHelpCommandGroupID(rare)
+	root.SetCompletionCommandGroupID(rare)
+	cli.Fold(root, "For agents, containers and old scripts", "agentd cfgd health init ns os s3gw")
 	return root
 }

@@ -139,7 +139,7 @@ func errNoHolder(ctx context.Context, c *client, key string) error {
 	if h.Deleted != nil {
 		text += " It was deleted " + eventText(h.Deleted) + "."
 	}
-	return fault.New(fault.NotFound, "%s To see what it did: ostor ctl audit --access-key %s", escape.Line(text),
+	return fault.New(fault.NotFound, "%s To see what it did: ostor audit --access-key %s", escape.Line(text),
 		cli.Quote(key))
 }
 

@@ -132,7 +132,7 @@ func (l *leftover) sentence(key string) string {
 // commands are the patterns of the commands for a leftover. See withCommands for their variables.
 type commands struct{ show, remove string }
 
-const showAudit = "ostor ctl audit --access-key=SIGNER"
+const showAudit = "ostor audit --access-key=SIGNER"
 
 // commandsByPart has the commands by kind and part. A part that is not here has the command that
 // shows the whole thing. "entity" stands for accounts, users, roles and groups.

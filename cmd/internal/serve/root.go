@@ -18,16 +18,14 @@ func Command() *cobra.Command {
 directory, which can be on a local disk or on a cluster file system. The commands call this
 directory DIR.
 
-To try ostor, run the first example below, and follow docs/tutorial.md in the manual.
+To try ostor, run the first example below, and follow docs/tutorial.md.
 
 ` + cli.ExitCodes,
 		Example: `  ostor serve ./data                serve S3 on http://127.0.0.1:9000
   ostor status ./data               is the store healthy?
   ostor trace ./data                show requests, and why they fail or are slow
-  ostor apply ./data store.yaml     make the buckets, users and keys that a file lists
   ostor backup ./data ./backup      save a snapshot of everything
-  ostor restore ./backup ./new      bring the store back
-  ostor account list ./data         list the accounts, the largest first`,
+  ostor help backup                 show the flags and examples of a command`,
 	}
 	serve, server := serveCommand(), serverCommand()
 	root.AddCommand(serve, server, initCommand(), config.Command(serve, server, service.Agent(), service.Gateway()),

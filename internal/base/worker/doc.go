@@ -1,4 +1,4 @@
-// Package worker runs the background jobs of a process, and keeps what ostor-ctl jobs, the console
+// Package worker runs the background jobs of a process, and keeps what ostor jobs, the console
 // and the metrics show of them: state, progress and last error.
 //
 // A [Job] is a function that does one round of work and says when it wants the next one. Whoever

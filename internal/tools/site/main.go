@@ -1,6 +1,6 @@
 // Command site makes the documentation site from the Markdown files of ostor:
 //
-//	site -source DIR -o DIR
+//	site -source DIR -o DIR [-text DIR]
 //
 // README.md becomes the start page. The links in its table of documents are the navigation, so a
 // new page belongs there. Pages that others link to come along, and so do pictures and other files.
@@ -17,6 +17,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -30,20 +31,22 @@ func main() {
 	source := flag.String("source", ".", "directory of ostor's source")
 	to := flag.String("o", "", "directory for the site; its files are replaced")
 	search := flag.String("minisearch", "", "directory of npm's package minisearch, which the search needs")
+	text := flag.String("text", "", "also copy the Markdown files, and all that they link to, into this directory")
 	flag.Parse()
 	if flag.NArg() != 0 || *to == "" {
 		flag.Usage()
 		os.Exit(2)
 	}
-	if err := build(*source, *search, *to); err != nil {
+	if err := build(*source, *search, *to, *text); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
 // build reads all pages first, because a page shows the titles of others.
-func build(source, search, to string) error {
-	s := &site{dir: os.DirFS(source), pages: map[string]*page{}, files: map[string]bool{}}
+func build(source, search, to, text string) error {
+	s := &site{dir: os.DirFS(source), pages: map[string]*page{}, files: map[string]bool{},
+		hasSearch: search != ""}
 	if err := s.read(); err != nil {
 		return err
 	}
@@ -76,7 +79,31 @@ func build(source, search, to string) error {
 	if err := os.RemoveAll(to); err != nil {
 		return err
 	}
-	for name, b := range out {
+	if err := writeFiles(to, out); err != nil || text == "" {
+		return err
+	}
+	return s.copySources(text)
+}
+
+// copySources copies the pages and their files to the same paths below a directory, so that their
+// links work there too.
+func (s *site) copySources(to string) error {
+	out := map[string][]byte{}
+	for name, p := range s.pages {
+		out[name] = p.text
+	}
+	for name := range s.files {
+		b, err := fs.ReadFile(s.dir, name)
+		if err != nil {
+			return err
+		}
+		out[name] = b
+	}
+	return writeFiles(to, out)
+}
+
+func writeFiles(to string, files map[string][]byte) error {
+	for name, b := range files {
 		file := filepath.Join(to, name)
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			return err
@@ -112,7 +139,9 @@ func (s *site) addStatic(source string, out map[string][]byte) error {
 	if out["static/icon.svg"], err = os.ReadFile(filepath.Join(source, "console/static/icon.svg")); err != nil {
 		return err
 	}
-	out["static/search-data.js"], err = s.searchData()
+	if s.hasSearch {
+		out["static/search-data.js"], err = s.searchData()
+	}
 	return err
 }
 

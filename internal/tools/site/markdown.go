@@ -108,6 +108,7 @@ func (s *site) render(p *page) ([]byte, error) {
 	err = pageTemplate.Execute(&out, map[string]any{
 		"Page": p, "Groups": s.groups, "Contents": contents, "Start": p.source == "README.md", "Root": p.link(""),
 		"Heading": template.HTML(title + "</h1>"), "Body": template.HTML(content), "Rest": template.HTML(rest),
+		"HasSearch": s.hasSearch,
 	})
 	return out.Bytes(), err
 }

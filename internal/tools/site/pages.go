@@ -21,6 +21,8 @@ type site struct {
 	files    map[string]bool  // pictures and others that pages link to
 	groups   []group          // the navigation
 	problems []error
+
+	hasSearch bool // the site has the library for it
 }
 
 // group is a part of the navigation.

@@ -42,6 +42,7 @@
   }
 
   const box = document.querySelector(".search");
+  if (!box) return;
   const input = box.querySelector("input");
   const results = box.querySelector(".results");
   box.hidden = false;

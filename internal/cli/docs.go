@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"github.com/spf13/cobra"
+)
+
+// Help and messages name a page of the manual by its path in the source, such as docs/backup.md.
+// This file says where that page is installed.
+
+// docDir has the manual, below the prefix of an installation.
+const docDir = "share/doc/ostor"
+
+var manualPath = regexp.MustCompile(`\bdocs/[a-z0-9/-]+\.md\b`)
+
+// installed returns the path of a file of the manual, or "" if this host lacks it. The program is
+// in the directory bin of the same prefix.
+func (p process) installed(name string) string {
+	path := filepath.Join(filepath.Dir(p.file), "..", docDir, name)
+	if p.file == "" || !exists(path) {
+		return ""
+	}
+	return path
+}
+
+// pagesIn returns a line with the installed file for each page of the manual that a text names.
+func (p process) pagesIn(text string) (lines string) {
+	for _, page := range slices.Compact(slices.Sorted(slices.Values(manualPath.FindAllString(text, -1)))) {
+		if path := p.installed(page); path != "" {
+			lines += "In the manual: " + path + "\n"
+		}
+	}
+	return lines
+}
+
+// manualForHelp returns the end of a command's help. The first help also has the start of the
+// manual.
+func (p process) manualForHelp(cmd *cobra.Command) string {
+	lines := p.pagesIn(cmd.Long)
+	if start := p.installed("html/index.html"); start != "" && !cmd.HasParent() {
+		lines += "The whole manual, for a browser: " + start + "\n"
+	}
+	if lines == "" {
+		return ""
+	}
+	return "\n" + lines
+}
