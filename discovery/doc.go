@@ -1,6 +1,9 @@
 // Package discovery finds the servers of keys, buckets and objects. It reads and writes the files
 // on the mount that say which services exist, which hosts run them, and where they answer.
 //
+// It also has the formats of the other small files through which hosts share facts, such as the
+// last backup. It only stores these facts. The package of each feature decides what they mean.
+//
 // # Directories
 //
 // These are the files below the root of the mount's [fsbackend.FS]. Ids in names are 16 hex digits.
@@ -20,6 +23,7 @@
 //	control/alive/*               which hosts live, and which of them have news: Alive
 //	control/alarms/*              problems of gateways with keys and event targets: Alarm
 //	control/backups/*             the last whole-store backup, and damaged ones: Backups
+//	control/repairs/*             what each object server has repaired: RepairRecord
 //	control/settings/<epoch>      settings of the cluster: Settings
 //	control/changes/*             what changed a short time ago: Changes
 //

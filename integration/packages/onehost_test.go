@@ -76,6 +76,7 @@ func TestDeb(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
 	install, r := installDeb(t), m.reader().Fill("amd64", runtime.GOARCH)
+	m.Append("/etc/dpkg/dpkg.cfg.d/zz-manual", "path-include=/usr/share/doc/ostor*") // the test's Debian is slim
 	r.Follow("install.md", "Install the package")
 	for _, unit := range []string{"ostor", "ostor-cfgd", "ostor-agentd", "ostor-backup.timer"} {
 		m.WantUnit(unit, "ActiveState=inactive", "UnitFileState=disabled")
@@ -263,6 +264,7 @@ func TestRPM(t *testing.T) {
 	m := newMachine(t, built(t, rpmFile))
 	install := commands(t, "reference/packages.md", "Fedora, RHEL and SUSE")
 	m.Run(install[0] + " --nodeps --force-debian")
+	m.wantManual("/usr")
 	m.firstObject(installDeb(t)[1:]...)
 	m.Run("rpm -e ostor --force-debian")
 	m.WantUnit("ostor", "ActiveState=inactive", "LoadState=not-found")
@@ -273,5 +275,6 @@ func TestTarball(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, tarballFile))
 	m.Run(commands(t, "reference/packages.md", "Other systems")...)
+	m.wantManual("/usr/local")
 	m.firstObject(installDeb(t)[1:]...)
 }
