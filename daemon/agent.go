@@ -99,6 +99,7 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	p.processJobs().Start(ctx, p.relayJob(&relayFailures)) // it ends with ctx, unless the mount hangs
+	defer p.reportSettings(ctx, printableName(hostname))()
 	fmt.Println("ready", addr)
 	err = a.Run(ctx)
 	closing, cancelClose := context.WithTimeout(context.WithoutCancel(ctx), time.Second)

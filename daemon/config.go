@@ -11,16 +11,16 @@ import (
 
 	"ostor/fsbackend/lease"
 	"ostor/gateway/proxies"
-	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/miniodrive/drivestore"
 	"ostor/internal/observe/trace"
-	"ostor/internal/text/parse"
+	"ostor/internal/settings"
 )
 
 // Config has the settings of ostor's programs. Begin with [Defaults]. The commands fill it from
-// flags, the environment and a file; the names of these settings are the mapstructure tags.
+// flags, the environment, files and the settings of the cluster. The mapstructure tag of a field
+// names its row in the table of internal/settings, which has its default, its range and its help.
 type Config struct {
 	// This host.
 	Local   string `mapstructure:"local-dir"` // host-local directory: the host's identity, locks that prove an exit
@@ -139,6 +139,9 @@ type Config struct {
 	// port of Listen.
 	PublicURL string `mapstructure:"public-url"`
 	SignOn    string `mapstructure:"sign-on"` // file that describes single sign-on to the console; "" = none
+
+	// Origins is no setting. It says which settings come from the host, and which from the cluster.
+	Origins settings.Origins `mapstructure:"-"`
 }
 
 // Unclear is a value in a configuration file that programs read in different ways.
@@ -152,11 +155,12 @@ func allows(setting *bool) bool { return setting == nil || *setting }
 
 // Defaults returns the default settings.
 func Defaults() Config {
-	return Config{
-		Profile: "default", Log: "info", Names: 1, Objects: 1, RPC: "unix",
-		Garbage: time.Minute, Cache: 32, Memtable: 24, LogBytes: 64, Scrub: 8, Reads: 100, Trash: 7 * 24 * time.Hour,
-		Listen: "127.0.0.1:9000", ProxyHeader: string(proxies.XForwardedFor), HoldFor: 50 * time.Second,
+	var c Config
+	fields := settings.FieldsOf(&c)
+	for _, s := range settings.Where((*settings.Setting).OfHost) {
+		fields.Reset(s)
 	}
+	return c
 }
 
 // Complete checks the settings and fills in the directories that depend on the user. A program
@@ -187,38 +191,13 @@ func (c *Config) Complete(local bool) (err error) {
 	if c.Run, err = filepath.Abs(c.Run); err != nil {
 		return fault.Wrap(fault.Invalid, err, "--run-dir")
 	}
-	for _, n := range []struct {
-		name, unit      string
-		value, min, max int64
-	}{
-		{"ns", "", int64(c.Names), 1, 1024},
-		{"os", "", int64(c.Objects), 1, 1024},
-		{"cache", " MiB", c.Cache, 1, 1 << 20},
-		{"memtable", " MiB", c.Memtable, 1, 1 << 16},
-		{"log-size", " MiB", c.LogBytes, 16, 1 << 20},
-		{"memory", " MiB", c.Memory, 0, 1 << 24},
-		{"access-log-size", " MiB", c.AccessLogSize, 0, 1 << 24},
-		{"scrub-rate", " MiB", c.Scrub, 0, 1 << 20},
-		{"scrub-reads", "", c.Reads, 1, 1 << 20},
-	} {
-		if n.value < n.min || n.value > n.max {
-			return fault.New(fault.Invalid, "--%s is %d%s: want %d to %d%[3]s", n.name, n.value, n.unit, n.min, n.max)
+	fields := settings.FieldsOf(c)
+	for _, s := range settings.Where((*settings.Setting).OfHost) {
+		if err := s.CheckRange(fields.Get(s)); err != nil {
+			return err
 		}
 	}
-	if c.Garbage < 0 || c.Trash < 0 {
-		return fault.New(fault.Invalid, "--garbage-delay or --trash-for is negative")
-	}
-	if c.HoldFor < 0 || c.HoldFor > hold.MaxLimit {
-		return fault.New(fault.Invalid, "--hold-for is %s: want 0 to %s", parse.FormatDuration(c.HoldFor),
-			parse.FormatDuration(hold.MaxLimit))
-	}
-	if c.ShutdownDelay < 0 || c.ShutdownDelay > time.Minute { // an agent kills a gateway that takes much longer
-		return fault.New(fault.Invalid, "--shutdown-delay is %s: want 0 to 1m", parse.FormatDuration(c.ShutdownDelay))
-	}
-	if c.BackupEvery < 0 || c.BackupEvery > 0 && c.BackupEvery < time.Second {
-		return fault.New(fault.Invalid, "--backup-every is %s: want 1s or more, or 0 for no backups",
-			parse.FormatDuration(c.BackupEvery))
-	}
+	c.completePorts()
 	if c.Volume != "" {
 		if _, err := cluster.ParseID(c.Volume); err != nil {
 			return fault.Wrap(fault.Invalid, err, "--volume")

@@ -115,6 +115,9 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Log: log,
 		reads: objserver.NewReadCache(c.readCacheBytes()), started: make(chan struct{}, 1),
 		requests: new(atomic.Pointer[fanout.Gateway]), verdict: mounts.Judge(path)}
+	if err := e.checkClusterSettings(); err != nil {
+		return nil, err
+	}
 	var secrets sync.WaitGroup
 	secrets.Go(e.closeSecrets)
 	defer secrets.Wait()

@@ -33,6 +33,7 @@ import (
 	"ostor/internal/observe/jobs"
 	"ostor/internal/observe/requests"
 	"ostor/internal/ops/keyservice"
+	"ostor/internal/settings/stored"
 	"ostor/internal/space/freespace"
 )
 
@@ -126,7 +127,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		SelfService:   func() iam.Settings { return iam.SettingsOf(t.Settings()) },
 		Manage: &admin.Options{Volume: t.Volume().ID, Accounts: accounts, Settings: ClusterSettings{e.FS},
 			Traffic: traffic.Periods{FS: e.FS}, Mount: e.FS, Audit: log, Cluster: describer.Describe,
-			Jobs: describer.Jobs, Load: describer.Load, Requests: describer.Requests},
+			Jobs: describer.Jobs, Load: describer.Load, Requests: describer.Requests,
+			Config: &stored.Store{FS: e.FS, Listen: e.Config.Listen}},
 		Requests:    answered,
 		Traffic:     counted,
 		SpoolDir:    e.Config.localDir(),

@@ -7,12 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -72,82 +70,6 @@ func nameCommand(cmd *exec.Cmd, t cluster.ServiceType) {
 	cmd.Args[0] = filepath.Join(filepath.Dir(cmd.Path), programs[t])
 }
 
-// args returns the arguments of a service's command: the agent's settings as flags.
-func (r *runner) args(s agent.Start) ([]string, error) {
-	c := &r.env.Config
-	level := c.Log
-	if r.level != nil {
-		level = strings.ToLower(r.level.Level().String())
-	}
-	args := []string{r.env.Path, "--local-dir", c.Local, "--run-dir", c.Run, "--profile", c.Profile,
-		"--log", level, "--log-json=" + strconv.FormatBool(c.LogJSON), "--memory", fmt.Sprint(c.Memory),
-		"--tls-cert", c.TLSCert, "--tls-key", c.TLSKey, "--tls-ca", c.TLSCA, "--traces", c.Traces}
-	if s.Service.Type() == cluster.TypeGateway {
-		volume := c.Volume
-		if s.Gateway.Volume != 0 {
-			volume = s.Gateway.Volume.String()
-		}
-		args = append(args, "--listen", s.Gateway.Address, "--region", c.Region,
-			"--access-log", c.accessLogPath(r.env.Path),
-			"--volume", volume, "--cluster-key", c.Key, "--proxy-header", c.ProxyHeader,
-			"--https-cert", c.HTTPSCert, "--https-key", c.HTTPSKey, "--kms", c.KMS, "--kms-token", c.KMSToken,
-			"--oidc-issuer", c.OIDCIssuer, "--oidc-url", c.OIDCURL, "--oidc-ca", c.OIDCCA, "--oidc-token", c.OIDCToken,
-			"--console", c.Console, "--public-url", c.PublicURL, "--sign-on", c.SignOn)
-		for _, p := range c.Proxies {
-			args = append(args, "--trusted-proxy", p)
-		}
-		for _, d := range c.Domains {
-			args = append(args, "--domain", d)
-		}
-		for _, d := range c.Websites {
-			args = append(args, "--website-domain", d)
-		}
-		return args, nil
-	}
-	address := "unix"
-	if c.RPC != "unix" && c.RPC != "" { // the port is the agent's: a service uses any free one
-		host, _, err := net.SplitHostPort(c.RPC)
-		if err != nil {
-			return nil, fault.New(fault.Invalid, "--rpc is %q: want unix or host:port", c.RPC)
-		}
-		address = net.JoinHostPort(host, "0")
-	}
-	args = append(args, "--service", s.Service.String(), "--rpc", address,
-		"--cache", fmt.Sprint(c.Cache), "--memtable", fmt.Sprint(c.Memtable), "--log-size", fmt.Sprint(c.LogBytes),
-		"--takeover="+strconv.FormatBool(s.Takeover), "--over", fmt.Sprint(uint64(s.Over)))
-	if s.Service.Type() == cluster.TypeName {
-		return append(args, "--garbage-delay", c.Garbage.String()), nil
-	}
-	return append(args, "--scrub-rate", fmt.Sprint(c.Scrub), "--scrub-reads", fmt.Sprint(c.Reads),
-		"--trash-for", c.Trash.String()), nil
-}
-
-// variables returns the agent's settings that are not flags of a service: settings that can be
-// secrets, and settings for which some releases have no flag.
-func (r *runner) variables() []string {
-	c := &r.env.Config
-	all := []string{"OSTOR_AUDIT_WEBHOOK=" + c.AuditHook, "OSTOR_AUDIT_TOKEN=" + c.AuditToken,
-		"OSTOR_HOLD_FOR=" + c.HoldFor.String(), "OSTOR_SHUTDOWN_DELAY=" + c.ShutdownDelay.String(),
-		"OSTOR_ACCESS_LOG_SIZE=" + fmt.Sprint(c.accessLogMiB()),
-		"OSTOR_SIGV2=" + strconv.FormatBool(allows(c.SigV2)),
-		"OSTOR_DEFAULT_CORS=" + strconv.FormatBool(allows(c.DefaultCORS)),
-		"OSTOR_OLD_METRIC_NAMES=" + strconv.FormatBool(allows(c.OldMetricNames))}
-	if c.AcceptUnsafeMount {
-		all = append(all, "OSTOR_ACCEPT_UNSAFE_MOUNT=true")
-	}
-	backups := map[string]string{"DIR": c.BackupDir, "KEY_FILE": c.BackupKeyFile, "PROFILE": c.BackupProfile,
-		"RATE": c.BackupRate}
-	if c.UnclearPassphrase == nil { // otherwise the service needs the line as it stands in the file
-		backups["PASSPHRASE"] = c.BackupPassphrase
-	}
-	for name, value := range backups {
-		if value != "" {
-			all = append(all, "OSTOR_BACKUP_"+name+"="+value)
-		}
-	}
-	return all
-}
-
 // Start implements agent.Runner.
 func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	args, err := r.args(s)
@@ -191,7 +113,8 @@ func (r *runner) Try(ctx context.Context, id cluster.ServiceID) error {
 	}
 	cmd := exec.CommandContext(ctx, r.programs[id.Type()], append(args, "--metrics", "", "--dry-run")...)
 	nameCommand(cmd, id.Type())
-	cmd.Env = append(os.Environ(), loglevel.ChildEnv) // it must treat the configuration files as in Start
+	cmd.Env = append(os.Environ(), r.variables()...)
+	cmd.Env = append(cmd.Env, loglevel.ChildEnv) // it must treat the configuration files as in Start
 	cmd.SysProcAttr = childAttributes(syscall.SIGKILL)
 	cmd.WaitDelay = time.Second
 	stall.BeforeExec()

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"ostor/fsbackend"
@@ -82,13 +83,15 @@ func (s Settings) value(key string) string {
 	return ""
 }
 
-// All returns all settings, ascending by key. Those that were never set have their defaults.
+// All returns all settings, ascending by key. Those that were never set have their defaults. The
+// values for the settings of hosts are not among them: see [Settings.ForHosts].
 func (s Settings) All() []Setting {
 	keys := map[string]string{}
 	for _, k := range KnownSettings {
 		keys[k.Key] = strconv.Itoa(k.Default)
 	}
 	maps.Copy(keys, s.values)
+	maps.DeleteFunc(keys, func(key, _ string) bool { return strings.HasPrefix(key, hostPrefix) })
 	var all []Setting
 	for _, k := range slices.Sorted(maps.Keys(keys)) {
 		all = append(all, Setting{k, keys[k]})
@@ -168,25 +171,7 @@ func PutSettings(fsys fsbackend.FS, changes ...Setting) (Settings, error) {
 		}
 		changed[c.Key] = value
 	}
-	if err := makeDir(fsys, settingsDir); err != nil {
-		return Settings{}, fmt.Errorf("discovery: settings: %w", err)
-	}
-	if _, err := LoadSettings(fsys); err != nil {
-		return Settings{}, err
-	}
-	var s Settings
-	r := settingsRecord(fsys)
-	err := r.change(func(next cluster.Epoch) ([]byte, error) {
-		before, err := LoadSettings(fsys)
-		if err != nil {
-			return nil, err
-		}
-		s = Settings{Epoch: next, values: map[string]string{}}
-		maps.Copy(s.values, before.values)
-		maps.Copy(s.values, changed)
-		return s.Append(nil), nil
-	})
-	return s, err
+	return SettingsChange{Set: changed}.Publish(fsys)
 }
 
 // settingsFile is the content of a settings file.

@@ -538,6 +538,88 @@ components:
         - hosts
         - silent
       type: object
+    Config:
+      properties:
+        restart:
+          description: Hosts that need a restart to apply all settings.
+          items:
+            type: string
+          type: array
+        settings:
+          items:
+            $ref: "#/components/schemas/ConfigSetting"
+          type: array
+        silent:
+          description: Hosts that are stopped, or too old to take settings from the cluster.
+          items:
+            type: string
+          type: array
+      required:
+        - settings
+        - restart
+        - silent
+      type: object
+    ConfigSetting:
+      properties:
+        allowed:
+          description: The range or the choices, for people.
+          type: string
+        byCommand:
+          description: Only ostor config set, run on a host, can change it.
+          type: boolean
+        choices:
+          items:
+            type: string
+          type: array
+        default:
+          description: Empty if there is none, or if the meaning says it.
+          type: string
+        isSet:
+          description: Somebody has chosen the value, even if it is the default.
+          type: boolean
+        meaning:
+          type: string
+        name:
+          type: string
+        overrides:
+          description: Hosts whose own value wins.
+          items:
+            $ref: "#/components/schemas/HostValue"
+          type: array
+        reloads:
+          description: A change applies without a restart.
+          type: boolean
+        type:
+          enum:
+            - text
+            - path
+            - address
+            - url
+            - rate
+            - list
+            - switch
+            - number
+            - size
+            - duration
+          type: string
+        value:
+          description: The cluster's value, or else the default. Secrets in a URL are hidden.
+          type: string
+        waiting:
+          description: Hosts that get the value at their next restart.
+          items:
+            type: string
+          type: array
+      required:
+        - name
+        - value
+        - isSet
+        - default
+        - type
+        - meaning
+        - reloads
+        - byCommand
+      type: object
     Consumer:
       properties:
         bucket:
@@ -1188,6 +1270,16 @@ components:
         - latency95Ms
         - processors
         - memoryBytes
+      type: object
+    HostValue:
+      properties:
+        host:
+          type: string
+        value:
+          type: string
+      required:
+        - host
+        - value
       type: object
     HourUsage:
       properties:
@@ -4244,6 +4336,118 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Hosts, services, free space, background work, and what is wrong
+  /config:
+    get:
+      description: It needs the action admin:GetSettings.
+      operationId: get-config
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Config"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: All settings of the cluster, with those that it makes for its hosts
+    patch:
+      description: It needs the action admin:SetSettings.
+      operationId: change-config
+      requestBody:
+        content:
+          application/json:
+            schema:
+              additionalProperties:
+                type:
+                  - string
+                  - "null"
+              description: New values by name. null unsets one. Others stay as they are.
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Config"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Set or unset these settings
   /defaults:
     get:
       description: It needs the action admin:GetDefaultLimits.

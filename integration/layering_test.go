@@ -24,6 +24,7 @@ var arrows = map[string]string{
 	"internal/base/atomicfile": "fsbackend", // for the owner of a file, and the sync of a directory
 	"internal/cli/...":         "base",
 	"internal/mounts":          "base",
+	"internal/settings":        "base",
 
 	// These parts of observe and base use each other.
 	"internal/observe/accesslog": "base",
@@ -57,11 +58,12 @@ var arrows = map[string]string{
 	"nameserver/namerpc":      "internal/cluster internal/rpc internal/rpc/wire base",
 
 	"discovery": "discovery/configuration fsbackend fsbackend/lease internal/control/... internal/cluster " +
-		"internal/rpc/wire internal/ops/loss base",
+		"internal/rpc/wire internal/ops/loss internal/settings base",
 	"discovery/...": "discovery discovery/configuration fsbackend fsbackend/lease internal/ops/loss " +
 		"internal/ops/relocate internal/cluster base",
-	"discovery/configuration": "internal/control internal/cluster base",
-	"discovery/authority":     "discovery/configuration internal/rpc/role base",
+	"discovery/configuration":  "internal/control internal/cluster base",
+	"discovery/authority":      "discovery/configuration internal/rpc/role base",
+	"internal/settings/stored": "internal/settings discovery fsbackend internal/control internal/cluster base",
 	// It keeps the configuration on disks of some hosts, without the mount.
 	"discovery/cfgd/...": "discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
 		"internal/rpc/role internal/rpc/unauthenticated internal/cluster base",
@@ -82,7 +84,8 @@ var arrows = map[string]string{
 	"gateway/account": "gateway/s3 gateway/limits gateway/policy gateway/internal/footprint fsbackend " +
 		"internal/control/... internal/iam/adminpolicy internal/iam/entity internal/iam/miniopolicy " +
 		"internal/cluster base",
-	"gateway/admin":                 "gateway/*/... discovery fsbackend internal/iam/... internal/cluster/... base",
+	"gateway/admin": "gateway/*/... discovery fsbackend internal/iam/... internal/settings/... " +
+		"internal/cluster/... base",
 	"gateway/internal/controlplane": "gateway/*/... internal/iam/... internal/cluster base",
 
 	// Features. The protocols of IAM translate, and package iam decides.

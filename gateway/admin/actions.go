@@ -81,6 +81,8 @@ var actionsOf = map[string][]may.Action{
 	"trace-requests":  {may.ServerTrace},
 	"list-settings":   {may.GetSettings},
 	"change-settings": {may.SetSettings},
+	"get-config":      {may.GetSettings},
+	"change-config":   {may.SetSettings},
 	"get-defaults":    {may.GetDefaultLimits},
 	"change-defaults": {may.SetDefaultLimits},
 }

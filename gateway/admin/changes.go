@@ -15,6 +15,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam/adminpolicy"
+	"ostor/internal/settings"
 )
 
 // All changes pass these functions, so that the audit log has them.
@@ -293,7 +294,11 @@ func (m *Manager) lookSettings(names ...string) look {
 	return func(context.Context) (any, error) {
 		s, err := m.Settings.LoadSettings()
 		values, p := map[string]string{}, footprint.Print{}
-		for _, setting := range s.All() {
+		all := s.All()
+		for _, row := range settings.Where((*settings.Setting).IsShared) {
+			all = append(all, discovery.Setting{Key: row.Name, Value: row.Shown(s.ForHosts()[row.Name])})
+		}
+		for _, setting := range all {
 			if slices.Contains(names, setting.Key) {
 				values[setting.Key] = setting.Value
 				p.Add(footprint.Thing{Kind: footprint.Setting, Name: setting.Key}.Whole(), setting.Value)

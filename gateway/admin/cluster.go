@@ -92,6 +92,7 @@ func (m *Manager) registerCluster(api huma.API) {
 			list, err := m.ListSettings()
 			return &settingsReply{list}, err
 		}, func(o *huma.Operation) { o.SkipValidateBody = true }) // ChangeSettings checks the values
+	m.registerConfig(api)
 	type defaults struct {
 		ETag string `header:"ETag"`
 		Body limits.Defaults

@@ -19,6 +19,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/iam"
 	"ostor/internal/observe/requests"
+	"ostor/internal/settings/stored"
 	"ostor/internal/version"
 )
 
@@ -40,6 +41,7 @@ type Options struct {
 	Topology cluster.Topology
 	Accounts *account.Accounts
 	Settings Settings
+	Config   *stored.Store // has all settings of the cluster, with those for its hosts; nil = not supported
 	Traffic  traffic.Periods
 	Mount    fsbackend.FS // has what backups have recorded; nil = not supported
 	// Cluster describes the cluster. It may be slow, or hang with the mount. Package daemon has it.

@@ -29,6 +29,7 @@ var storedFormats = map[string]storedFormat{
 	"owner":             {`discovery:"owner"`, "discovery/owner*"},
 	"heartbeat":         {`discovery:"heartbeat"`, "discovery/heartbeat*"},
 	"settings":          {`discovery:"settings"`, "discovery/settings*"},
+	"host-settings":     {`internal/settings/stored:"host-settings"`, "internal/settings/stored/host-settings"},
 	"unreachable":       {`discovery:"unreachable"`, "discovery/unreachable*"},
 	"origin":            {`discovery:"origin"`, "discovery/origin*"},
 	"orphans":           {`discovery:"orphans"`, "discovery/orphans*"},

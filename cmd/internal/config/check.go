@@ -4,14 +4,17 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"ostor/daemon"
+	"ostor/discovery"
 	"ostor/internal/backup/schedule"
 	"ostor/internal/fault"
+	"ostor/internal/settings"
 )
 
 // The servers whose settings ostor config checks.
@@ -22,32 +25,32 @@ const (
 	gatewayName = "s3gw"
 )
 
-// usedSettings is the annotation in which a Service lists the settings that it uses.
-const usedSettings = "ostor_settings"
+// programs says which settings the servers use.
+var programs = map[string]settings.Programs{serveName: settings.Serve, serverName: settings.Serve,
+	agentName: settings.Agentd, gatewayName: settings.S3GW}
 
 func serverOf(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.Name(), "ostor-") }
 
-// readFor reads the settings as a server does. Without a name, that is the server which the
-// settings are meant for. It returns the name too.
-func (r *reader) readFor(name string, servers []*cobra.Command) (*loader, string, error) {
-	// A pipe can be read only once, so the layers are kept for the second reading.
-	layers, err := r.layers()
-	if err != nil {
-		return nil, "", err
-	}
+// serverFor checks the name of a server. Without a name, it returns the server that the settings of
+// this host are meant for.
+func (r *reader) serverFor(name string, layers *layers) (string, error) {
 	if name == "" {
-		l, _ := r.load(layers) // the second reading has the error
-		if name = serveName; len(l.config.Gateways) > 0 || isMember(&l.config) {
+		l, _ := r.load(layers) // The caller reads the settings again, and then gets the error.
+		name = serveName
+		if len(l.config.Gateways) > 0 || isMember(&l.config) {
 			name = agentName
 		}
 	}
-	if i := slices.IndexFunc(servers, func(c *cobra.Command) bool { return serverOf(c) == name }); i >= 0 {
-		r.own = strings.Fields(servers[i].Annotations[usedSettings])
-	} else if name != serveName && name != agentName {
-		return nil, "", fault.New(fault.Invalid, "--for is %q: want serve, server, agentd or s3gw", name)
+	if _, known := programs[name]; !known {
+		return "", fault.New(fault.Invalid, "--for is %q: want serve, server, agentd or s3gw", name)
 	}
-	l, err := r.load(layers)
-	return l, name, err
+	return name, nil
+}
+
+// loadFor reads the settings as a server does.
+func (r *reader) loadFor(server string, layers *layers) (*loader, error) {
+	r.own = settings.Names(settings.UsedBy(programs[server]))
+	return r.load(layers)
 }
 
 func isMember(c *daemon.Config) bool {
@@ -94,4 +97,42 @@ func checkStart(server string, c daemon.Config, dir string, named bool, log *slo
 		return err
 	}
 	return c.CheckGateway(log, dir)
+}
+
+// checkChange returns the error that a change of the cluster's settings would cause in the start of
+// a server on this host. It tries the new values even where this host has its own, because other
+// hosts get them. A host that could not start before may still unset anything, so that the operator
+// can remove one mistake after the other.
+func (r *reader) checkChange(server, dir string, host *layers, change discovery.SettingsChange) error {
+	try := func(values map[string]string, log *slog.Logger) error {
+		trial := reader{cmd: r.cmd, cluster: values, forced: slices.Collect(maps.Keys(change.Set))}
+		l, err := trial.loadFor(server, host)
+		if err != nil {
+			return err
+		}
+		l.warnings = slices.DeleteFunc(l.warnings, func(w warning) bool {
+			return !slices.ContainsFunc(trial.forced, func(name string) bool { return w.where == l.sources[name].where(name) })
+		})
+		l.warnOfValues(log)
+		return l.locate(checkStart(server, l.config, dir, true, log))
+	}
+	after := map[string]string{}
+	maps.Copy(after, r.cluster)
+	maps.Copy(after, change.Set)
+	for _, name := range change.Unset {
+		delete(after, name)
+	}
+	defaults := daemon.Defaults()
+	log, err := defaults.Logger(r.cmd.ErrOrStderr())
+	if err != nil {
+		return err
+	}
+	err = try(after, log)
+	if err == nil {
+		return nil
+	}
+	if former := try(r.cluster, slog.New(slog.DiscardHandler)); former != nil && len(change.Set) == 0 {
+		return nil
+	}
+	return fault.New(fault.Invalid, "nothing is changed, because ostor %s would not start on this host: %v", server, err)
 }

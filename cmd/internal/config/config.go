@@ -1,21 +1,19 @@
-// Package config reads the settings of ostor's programs. Flags win over the environment (OSTOR_ and
-// the name in capitals, with "_" for "-"), the environment wins over the configuration files, and
-// those over the defaults (layers.go).
+// Package config reads the settings of ostor's programs, whose table is in internal/settings. Flags
+// win over the environment, the environment wins over the configuration files, and those over the
+// defaults (layers.go). The settings of the cluster come between the defaults and what the operator
+// has written on the host (cluster.go).
 //
 // Each source gives the text that its author wrote. Only the setting decides what the text means,
 // so a value is the same in a flag, a variable and a file of any format.
 //
-// A [Service] has a goroutine that reads the settings again at SIGHUP (reload.go). It shares only
-// the log level with the rest of the process.
+// A [Service] has a goroutine that reads the settings again at SIGHUP, and one that follows the
+// settings of the cluster (reload.go). They share only the log level with the rest of the process.
 package config
 
 import (
 	"fmt"
 	"log/slog"
-	"maps"
-	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,21 +22,37 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/settings"
 )
 
 // Other marks a flag that has the name of a setting and another meaning.
 const Other = "ostor_other"
 
 // Add adds the named settings as flags, and --config, to a command. It returns the function that
-// reads the settings when the command runs. Its errors are wrong usage.
+// reads the settings when the command runs. Mistakes in them are wrong usage.
 func Add(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
 	r := newReader(cmd, names)
+	return r.forCommand(r.readClusterOfCommand)
+}
+
+// AddOfHost is Add without the settings of the cluster. It is for commands that must answer when the
+// mount hangs.
+func AddOfHost(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
+	return newReader(cmd, names).forCommand(func() error { return nil })
+}
+
+func (r *reader) forCommand(readCluster func() error) func() (daemon.Config, error) {
 	warned := false
 	return func() (daemon.Config, error) {
+		if !warned {
+			if err := readCluster(); err != nil {
+				return daemon.Config{}, err
+			}
+		}
 		l, err := r.read()
 		if err == nil && !warned {
 			warned = true
-			err = l.warn(cmd)
+			err = l.warn(r.cmd)
 		}
 		return l.config, cli.Usage(err)
 	}
@@ -47,14 +61,21 @@ func Add(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
 // reader reads the settings of one command, as often as it is asked.
 type reader struct {
 	cmd  *cobra.Command
-	own  []string // the settings that the command has as flags
+	own  []string // the settings that the command uses
 	file string   // of --config
+	// cluster has the values that the cluster has for its hosts, by name. It is nil while no store
+	// has been read.
+	cluster map[string]string
+	// forced names the settings for which the cluster wins even over the host, for a trial.
+	forced []string
 }
 
 func newReader(cmd *cobra.Command, names []string) *reader {
 	r := &reader{cmd: cmd, own: names}
 	for _, name := range names {
-		addFlag(cmd.Flags(), name)
+		if s := settings.Get(name); s.HasFlag() {
+			addFlag(cmd.Flags(), s)
+		}
 		if name == "profile" { // to other commands, --profile is a profile of the AWS tools
 			Rename(cmd.Flags(), name, "lease-profile")
 		}
@@ -107,13 +128,18 @@ func (r *reader) layersFrom(dirs []string, files ...string) (*layers, error) {
 // load parses the values that win. It returns a loader also with an error.
 func (r *reader) load(layers *layers) (*loader, error) {
 	l := &loader{own: r.own, sources: map[string]source{}}
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		v := layers.get(name)
-		l.sources[name] = v.source
-		if err := l.set(name, v); err != nil {
-			return l, fault.Wrap(fault.Invalid, err, "%s", v.where(name))
+	l.config.Origins.Cluster = r.cluster
+	fields := settings.FieldsOf(&l.config)
+	for _, s := range hostSettings {
+		v := r.withCluster(s, layers.get(s.Name))
+		l.sources[s.Name] = v.source
+		if v.isOwn() {
+			l.config.Origins.Own = append(l.config.Origins.Own, s.Name)
 		}
-		l.noteWritten(name, v)
+		if err := l.set(fields, s, v); err != nil {
+			return l, fault.Wrap(fault.Invalid, err, "%s", v.where(s.Name))
+		}
+		l.noteWritten(s.Name, v)
 	}
 	// The package's size is for the package's log. It must not delete lines from a file that the
 	// operator has named, and that another program may rotate.
@@ -121,7 +147,10 @@ func (r *reader) load(layers *layers) (*loader, error) {
 		l.config.AccessLogSize = 0
 		l.sources["access-log-size"] = source{Kind: fromDefault}
 	}
-	return l, l.locate(l.config.Complete(r.cmd.Flags().Lookup("local-dir") != nil))
+	if err := l.config.Complete(r.cmd.Flags().Lookup("local-dir") != nil); err != nil {
+		return l, l.locate(err)
+	}
+	return l, l.refusePortsAlone()
 }
 
 // value is what somebody wrote for a setting, or its default.
@@ -133,8 +162,12 @@ type value struct {
 	isList bool
 	// isNumber is true for a number without quotes in a file.
 	isNumber bool
-	preset   reflect.Value // valid only if the default applies, which needs no parsing
+	// isDefault is true if nobody has made the setting, or if its key in a file has no value.
+	isDefault bool
 }
+
+// isOwn reports whether the operator has made the setting on this host.
+func (v value) isOwn() bool { return !v.isDefault && v.Kind != fromCluster && !isChosenForUser(v.File) }
 
 // source is where a value comes from.
 type source struct {
@@ -149,6 +182,7 @@ const (
 	fromFlag     = "flag"
 	fromVariable = "variable"
 	fromFile     = "file"
+	fromCluster  = "cluster"
 	fromDefault  = "default"
 )
 
@@ -172,6 +206,8 @@ func (s source) where(name string) string {
 		return "--" + name
 	case fromFile:
 		return name + " in " + s.place()
+	case fromCluster:
+		return name + " in the settings of the cluster"
 	}
 	return s.place()
 }
@@ -197,7 +233,7 @@ func (l *loader) locate(err error) error {
 	var places []string
 	for _, flag := range flagName.FindAllString(err.Error(), -1) {
 		name := strings.TrimPrefix(flag, "--")
-		if s := l.sources[name]; s.Kind == fromFile || s.Kind == fromVariable {
+		if s := l.sources[name]; s.Kind == fromFile || s.Kind == fromVariable || s.Kind == fromCluster {
 			places = append(places, s.where(name))
 		}
 	}

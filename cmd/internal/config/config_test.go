@@ -14,6 +14,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/settings"
 )
 
 // parseArgs runs a command with these arguments and returns its settings.
@@ -110,7 +111,7 @@ func TestComposeFile(t *testing.T) {
 	}
 	variables := compose.Services["ostor"].Environment
 	for name := range variables {
-		if _, known := settings[settingName(strings.TrimPrefix(name, prefix))]; !known {
+		if settings.Find(settings.Spelled(strings.TrimPrefix(name, prefix))) == nil {
 			t.Errorf("%s is no setting", name)
 		}
 	}

@@ -3,14 +3,12 @@ package config
 import (
 	"bytes"
 	"fmt"
-	"maps"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 
-	"ostor/daemon"
 	"ostor/internal/fault"
+	"ostor/internal/settings"
 	"ostor/internal/text/parse"
 )
 
@@ -38,8 +36,8 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 	values := map[string]value{}
 	for _, e := range entries {
 		e.source = source{Kind: fromFile, File: file, Line: e.line}
-		name, place := settingName(parse.Trim(e.key)), e.place()
-		_, known := settings[name]
+		name, place := settings.Spelled(parse.Trim(e.key)), e.place()
+		known := slices.Contains(hostNames, name)
 		former, twice := values[name]
 		switch {
 		case !known:
@@ -50,13 +48,13 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 		case !e.isNull && !e.isList && e.text == "" && (name == "sigv2" || name == "default-cors"):
 			e.text = "false" // as 0.1.0 read it: the default would allow more
 		case e.isNull && e.readings != nil && !twice: // it has no effect, but its author may think so
-			e.preset = reflect.ValueOf(field(new(daemon.Defaults()), name)).Elem()
+			e.isDefault = true
 		case e.isNull, !e.isList && e.text == "" && !takesText(name): // as in a template that is not filled in
 			continue
 		case name == "root-password":
 			return nil, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password "+
 				"into a file of its own, and name that in root-password-file", place)
-		case twice && !former.preset.IsValid() && (former.text != e.text || !slices.Equal(former.items, e.items)):
+		case twice && !former.isDefault && (former.text != e.text || !slices.Equal(former.items, e.items)):
 			return nil, fault.New(fault.Invalid, "%s is set again, after %s; remove one of them", e.where(name),
 				former.where(name))
 		}
@@ -67,20 +65,17 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 
 // takesText reports whether an empty text is a value of a setting. For ostor serve, an empty listen
 // is any free port.
-func takesText(name string) bool {
-	_, is := field(new(daemon.Config), name).(*string)
-	return is
-}
+func takesText(name string) bool { return settings.Get(name).Type.Form == settings.FormText }
 
 // adviceForKey says what to write instead of a key that is not a setting.
 func adviceForKey(name string) string {
-	if key, ok := clusterSetting(name); ok {
-		return putSettings(key)
+	if s := settings.ClusterSettingFor(name); s != nil {
+		return adviceForCluster(s.Name)
 	}
 	if name == "mount" {
 		return "name the ostor directory as an argument, or in OSTOR_MOUNT"
 	}
-	if meant, ok := similar(name, slices.Sorted(maps.Keys(settings))); ok {
+	if meant, ok := settings.Similar(name, hostNames); ok {
 		return "did you mean " + meant + "?"
 	}
 	return "keys have the names of the flags in --help, such as listen"

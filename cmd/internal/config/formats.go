@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ostor/internal/fault"
+	"ostor/internal/settings"
 	"ostor/internal/text/parse"
 	"ostor/internal/text/yamldoc"
 )
@@ -48,7 +49,7 @@ func parseYAML(text []byte) (entries []entry, err error) {
 			return nil, fault.Wrap(fault.Invalid, err, "%.60q in line %d", key, n.Line)
 		}
 		e.key, e.line = key, n.Line
-		if slices.Contains(secrets, settingName(key)) {
+		if s := settings.Find(settings.Spelled(key)); s != nil && s.Hide == settings.HideValue {
 			e.written = writtenYAML(text, n)
 		}
 		entries = append(entries, e)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/base/stall"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/settings"
 )
 
 // warnOfIgnored logs the files and settings that somebody has meant for a server, and that have no
@@ -30,9 +30,9 @@ func (r *reader) warnOfIgnored(l *loader, server string, w io.Writer) error {
 			log.Warn("ignoring a configuration file", "file", f.where, "advice", f.advice)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		s, defaults := l.sources[name], daemon.Defaults()
-		if s.Kind == fromDefault || spell(&l.config, name) == spell(&defaults, name) {
+	for _, name := range hostNames {
+		s := l.sources[name]
+		if s.Kind == fromDefault || spell(&l.config, name) == settings.Get(name).DefaultValue().Text {
 			continue
 		}
 		if advice := whyIdle(name, s, &l.config, server); advice != "" {

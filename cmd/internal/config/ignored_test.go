@@ -35,7 +35,7 @@ func TestNothingIsIgnoredWithoutAWord(t *testing.T) {
 				t.Fatal(err)
 			}
 			var log strings.Builder
-			cmd := Command()
+			cmd := withoutStart()
 			cmd.SetOut(io.Discard)
 			cmd.SetErr(&log)
 			cmd.SetArgs([]string{"--for", c.server})

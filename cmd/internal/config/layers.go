@@ -4,12 +4,10 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"reflect"
 
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
 
-	"ostor/daemon"
 	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
@@ -28,10 +26,9 @@ type layers struct {
 // newLayers returns the layers without any file.
 func newLayers(flags *pflag.FlagSet) (*layers, error) {
 	l := &layers{viper: viper.New(), texts: map[string]source{}}
-	defaults := daemon.Defaults()
-	for name := range settings {
-		preset := reflect.ValueOf(field(&defaults, name)).Elem()
-		l.viper.SetDefault(name, value{source: source{Kind: fromDefault}, preset: preset})
+	l.viper.AllowEmptyEnv(true) // variableOf decides whether a blank variable counts.
+	for _, name := range hostNames {
+		l.viper.SetDefault(name, value{source: source{Kind: fromDefault}, isDefault: true})
 		if variable, ok := variableOf(name); ok {
 			if err := l.viper.BindEnv(name, variable); err != nil {
 				return nil, err
@@ -83,7 +80,7 @@ func (l *layers) mergeFile(file string) error {
 	}
 	layer := map[string]any{}
 	for name, v := range values {
-		if !v.preset.IsValid() || !l.viper.InConfig(name) { // a key without a value replaces none
+		if !v.isDefault || !l.viper.InConfig(name) { // a key without a value replaces none
 			layer[name] = v // viper replaces a struct as a whole, so it keeps its file and line
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/internal/fault"
+	"ostor/internal/settings"
 	"ostor/internal/text/parse"
 )
 
@@ -229,7 +230,7 @@ func (m *MinIOVariables) WarnOfOthers(log *slog.Logger) {
 	for _, pair := range slices.Sorted(slices.Values(os.Environ())) {
 		variable, value, _ := strings.Cut(pair, "=")
 		name, ok := strings.CutPrefix(variable, minioPrefix)
-		if ok && value != "" && !slices.Contains(m.used, name) && !slices.Contains(fromMinIO, settingName(name)) &&
+		if ok && value != "" && !slices.Contains(m.used, name) && !slices.Contains(fromMinIO, settings.Spelled(name)) &&
 			!slices.Contains(ignored(), variable) && !ofPlatform.MatchString(pair) {
 			log.Warn("ignoring a variable of MinIO", "variable", variable, "advice", adviceForMinIO(name))
 		}
@@ -258,7 +259,7 @@ var minioAdvice = []struct{ names, advice string }{
 	{"REGION|REGION_NAME|SITE_REGION", "ostor accepts all regions, unless you set OSTOR_REGION"},
 	{"SCHEME|CERTS_DIR", "for HTTPS, set OSTOR_HTTPS_CERT and OSTOR_HTTPS_KEY"},
 	{"PROMETHEUS_.*", "set OSTOR_METRICS, and for a token OSTOR_METRICS_TOKEN"},
-	{"KMS_AUTO_ENCRYPTION", putSettings(discovery.SettingEncryption)},
+	{"KMS_AUTO_ENCRYPTION", adviceForCluster(discovery.SettingEncryption)},
 	{"KMS_.*", "SSE-S3 needs no setting; for SSE-KMS, set OSTOR_KMS"},
 	{"AUDIT_WEBHOOK_.*", "set OSTOR_AUDIT_WEBHOOK and OSTOR_AUDIT_TOKEN; for S3 requests, set OSTOR_ACCESS_LOG"},
 	{"NOTIFY_(WEBHOOK|KAFKA|NATS|AMQP|MQTT|REDIS)_.*", "run ostor admin add-target"},
@@ -266,7 +267,7 @@ var minioAdvice = []struct{ names, advice string }{
 	{"IDENTITY_LDAP_.*", "ostor has no such setting: put an OpenID provider such as Dex in front of LDAP"},
 	{"API_CORS_ALLOW_ORIGIN", "all origins are allowed, unless a bucket has CORS rules or OSTOR_DEFAULT_CORS is false"},
 	{"API_ROOT_ACCESS", "only ostor server reads it"},
-	{"API_STALE_UPLOADS_.*", putSettings(discovery.SettingAbandonedUploads)},
+	{"API_STALE_UPLOADS_.*", adviceForCluster(discovery.SettingAbandonedUploads)},
 	{"API_REQUESTS_.*", "run ostor account limits"},
 	{"HTTP_TRACE", "set OSTOR_ACCESS_LOG"},
 	{"MEMLIMIT", "set OSTOR_MEMORY"},

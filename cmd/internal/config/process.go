@@ -12,19 +12,16 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/settings"
 )
-
-// processSettings are the settings of each program that serves a part of a cluster.
-var processSettings = []string{"local-dir", "run-dir", "profile", "metrics", "metrics-token", "old-metric-names",
-	"traces", "log", "log-json", "memory", "tls-cert", "tls-key", "tls-ca", "accept-unsafe-mount"}
 
 // Process makes cmd the command of a program that serves a part of a cluster. Its argument is the
 // ostor directory, or OSTOR_MOUNT. run starts the servers, prints "ready", and returns when ctx has
 // ended and they have stopped.
-func Process(cmd *cobra.Command, settings []string,
+func Process(cmd *cobra.Command, program settings.Programs,
 	run func(ctx context.Context, p *daemon.Process) error) *cobra.Command {
 	cmd.Args = cobra.MaximumNArgs(1)
-	Service{Flags: append(settings, processSettings...),
+	Service{Program: program, Store: DirArg,
 		Run: func(args []string, c daemon.Config, log *slog.Logger) error {
 			dir, err := DirArg(args)
 			if err != nil {

@@ -8,8 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
-	"slices"
-	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/observe/loglevel"
+	"ostor/internal/settings"
 )
 
 // ReloadHelp is the paragraph about SIGHUP in the help of a [Service].
@@ -30,8 +30,9 @@ log names each changed setting that needs a restart. If a file has a mistake, th
 
 // Service describes a command that runs until it is stopped, and reloads its settings at SIGHUP.
 type Service struct {
-	Flags  []string // the settings that it has as flags
-	Others []string // the settings without a flag that it uses
+	Program settings.Programs // chooses its settings in the table
+	// Store returns the store from which it takes the settings of the cluster. nil = it takes none.
+	Store func(args []string) (string, error)
 	// Adjust, if not nil, lets the command's own flags change the settings after each reading.
 	Adjust func(*daemon.Config) error
 	// Run serves until the context of the command ends. log follows the setting log.
@@ -40,16 +41,15 @@ type Service struct {
 
 // Attach gives cmd the flags of the service and its RunE.
 func (s Service) Attach(cmd *cobra.Command) {
-	r := &reloader{Service: s, reader: newReader(cmd, s.Flags)}
-	if cmd.Annotations == nil {
-		cmd.Annotations = map[string]string{}
-	}
-	cmd.Annotations[usedSettings] = strings.Join(s.Flags, " ")
+	r := s.newReloader(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		// A SIGHUP waits here until the settings are read. It is caught until the process ends, so
 		// that it cannot cut a clean stop short either.
 		terminal, hangups := outputTerminal(), make(chan os.Signal, 1)
 		signal.Notify(hangups, syscall.SIGHUP)
+		if !loglevel.IsChild() { // A child has all its settings from its agent.
+			r.readStore(args)
+		}
 		log, err := r.start()
 		if err != nil {
 			return cli.Usage(err)
@@ -63,6 +63,9 @@ func (s Service) Attach(cmd *cobra.Command) {
 		} else {
 			go r.watch(ctx, hangups, terminal, stop)
 		}
+		if r.store != "" {
+			go followCluster(ctx, r.store, r.adopt)
+		}
 		err = s.Run(args, r.running, log)
 		if loglevel.IsChild() && !r.running.DryRun {
 			daemon.TellAgent(err)
@@ -71,18 +74,36 @@ func (s Service) Attach(cmd *cobra.Command) {
 	}
 }
 
-// reloader has the state of a running Service. After start, only level changes.
+// reloader has the state of a running Service.
 type reloader struct {
 	Service
 	*reader
+	store   string        // "" = it takes no settings from a cluster
 	running daemon.Config // as at the start
 	level   loglevel.Level
 	log     *slog.Logger // for the result of a reload, which shows at every level
+
+	mu   sync.Mutex // orders reloads, and guards reader.cluster and host
+	host *layers    // of the last reading that had no mistake
+}
+
+func (s Service) newReloader(cmd *cobra.Command) *reloader {
+	return &reloader{Service: s, reader: newReader(cmd, settings.Names(settings.UsedBy(s.Program)))}
+}
+
+// readStore reads the settings of the cluster. It ignores errors, because the start of the server
+// explains them better. The server does not run without these settings: see settings.Origins.
+func (r *reloader) readStore(args []string) {
+	if r.Store == nil {
+		return
+	}
+	r.store, _ = r.Store(args)
+	_ = r.readCluster(r.store, 0)
 }
 
 // start reads the settings for the first time, and returns the logger of the service.
 func (r *reloader) start() (*slog.Logger, error) {
-	l, err := r.read()
+	l, err := r.readHost()
 	var mistake error
 	if err != nil && loglevel.IsChild() {
 		// The agent passes on the settings with which it runs. A mistake that was made in a file
@@ -105,6 +126,7 @@ func (r *reloader) start() (*slog.Logger, error) {
 		}
 	}
 	r.running = l.config
+	r.running.Origins.Unread = r.store != "" && r.cluster == nil
 	if err := r.level.Set(r.running.Log); err != nil {
 		return nil, err
 	}
@@ -118,6 +140,20 @@ func (r *reloader) start() (*slog.Logger, error) {
 		r.log.Warn("starting with the agent's settings alone", logkey.Error, withoutValues(mistake))
 	}
 	return r.level.Filter(log), nil
+}
+
+// readHost reads the flags, variables and files, and keeps them if they have no mistake.
+func (r *reloader) readHost() (*loader, error) {
+	host, err := r.layers()
+	if err != nil {
+		return nil, err
+	}
+	l, err := r.load(host)
+	if err != nil {
+		return nil, err
+	}
+	r.host = host
+	return l, nil
 }
 
 func (r *reloader) adjust(c *daemon.Config) error {
@@ -166,9 +202,30 @@ func outputTerminal() *os.File {
 // isTerminal is false for a terminal that has hung up.
 func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
-// reload applies the log level, and names the other settings that differ from those in force.
+// adopt reloads with new values of the cluster. It does not read the files of the host again, because
+// somebody may be editing them.
+func (r *reloader) adopt(values map[string]string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if maps.Equal(values, r.cluster) {
+		return
+	}
+	r.cluster = values
+	r.apply(r.load(r.host))
+}
+
+// reload reads the files again.
 func (r *reloader) reload() {
-	l, err := r.readAgain()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.apply(r.readAgain())
+}
+
+// apply sets the log level of a reading, and names the other settings that differ from those in force.
+func (r *reloader) apply(l *loader, err error) {
+	if err == nil {
+		err = r.adjust(&l.config)
+	}
 	if err == nil {
 		err = r.level.Set(l.config.Log)
 	}
@@ -178,8 +235,8 @@ func (r *reloader) reload() {
 	}
 	l.warnOfValues(r.log)
 	waiting := 0
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		if name != "log" && r.uses(name) && spell(&l.config, name) != spell(&r.running, name) {
+	for _, s := range settings.UsedBy(r.Program) {
+		if name := s.Name; !s.Reloads && spell(&l.config, name) != spell(&r.running, name) {
 			r.log.Warn("a changed setting needs a restart", "setting", name, "source", l.sources[name].place())
 			waiting++
 		}
@@ -192,19 +249,7 @@ func (r *reloader) readAgain() (*loader, error) {
 	if info, err := os.Stat(r.file); err == nil && !info.Mode().IsRegular() {
 		return nil, errors.New("--config names a pipe or a device, which cannot be read again")
 	}
-	l, err := r.read()
-	if err != nil {
-		return nil, err
-	}
-	return l, r.adjust(&l.config)
-}
-
-// uses reports whether a setting has an effect on the service.
-func (r *reloader) uses(name string) bool {
-	if name == "audit-token" {
-		name = "audit-webhook"
-	}
-	return slices.Contains(r.Flags, name) || slices.Contains(r.Others, name)
+	return r.readHost()
 }
 
 // quoted matches a value in an error. An unknown key is matched too, so that its quotes pair up.
@@ -214,7 +259,7 @@ var quoted = regexp.MustCompile(`(unknown key )?"(\\.|[^"\\])*"`)
 func withoutValues(err error) string {
 	return quoted.ReplaceAllStringFunc(err.Error(), func(match string) string {
 		if match[0] == '"' {
-			return hidden
+			return settings.Hidden
 		}
 		return match
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/daemon"
+	"ostor/internal/settings"
 )
 
 // startService reads the settings of a service for the first time, and returns its log.
@@ -17,7 +18,7 @@ func startService(t *testing.T, s Service, args ...string) (*reloader, *strings.
 	t.Helper()
 	cmd, log := &cobra.Command{Use: "ostor-x"}, new(strings.Builder)
 	cmd.SetErr(log)
-	r := &reloader{Service: s, reader: newReader(cmd, s.Flags)}
+	r := s.newReloader(cmd)
 	if err := cmd.ParseFlags(args); err != nil {
 		t.Fatal(err)
 	}
@@ -29,8 +30,7 @@ func startService(t *testing.T, s Service, args ...string) (*reloader, *strings.
 
 func TestReload(t *testing.T) {
 	file := filepath.Join(asSystemDir(t, map[string]string{mainFile: "log: error\nregion: eu"}), mainFile)
-	r, log := startService(t, Service{Flags: []string{"log", "region", "cache", "sigv2", "audit-webhook", "profile"},
-		Others: []string{"root-user"}}, "--profile=safe")
+	r, log := startService(t, Service{Program: settings.Serve}, "--profile=safe")
 	for _, step := range []struct {
 		text  string
 		level slog.Level
@@ -38,7 +38,7 @@ func TestReload(t *testing.T) {
 	}{
 		{"log: error\nregion: eu", slog.LevelError, []string{"need_restart=0"}},
 		// The same values in other words, a setting of others, and one that a flag has chosen.
-		{"log: debug\nregion: 'eu'\ncache: 32MiB\nsigv2: yes\nns: 3\nprofile: fast", slog.LevelDebug,
+		{"log: debug\nregion: 'eu'\ncache: 32MiB\nsigv2: yes\nover: 3\nprofile: fast", slog.LevelDebug,
 			[]string{"need_restart=0"}},
 		{"log: error\naudit-token: hush\nroot-user: hush", slog.LevelError, []string{"setting=audit-token",
 			file + ", line 2", "setting=region source=default", "setting=root-user", "need_restart=3"}},
@@ -82,7 +82,7 @@ func TestReloadKeepsLevel(t *testing.T) {
 		{nil, []string{"--config", writeFile(t, "c.yaml", "log: debug"), "--log=warn"}, "reloaded"},
 		{quiet, []string{"--config", writeFile(t, "c.yaml", "log: debug")}, "reloaded"},
 	} {
-		r, log := startService(t, Service{Flags: []string{"log"}, Adjust: tc.adjust}, tc.args...)
+		r, log := startService(t, Service{Program: settings.Serve, Adjust: tc.adjust}, tc.args...)
 		if r.file == gone {
 			if err := os.Remove(gone); err != nil {
 				t.Fatal(err)
@@ -99,7 +99,7 @@ func TestReloadKeepsLevel(t *testing.T) {
 func TestChildDespiteMistake(t *testing.T) {
 	asSystemDir(t, map[string]string{"conf.d/a.yaml": "lissten: x"})
 	t.Setenv("_OSTOR_CHILD", "1")
-	r, log := startService(t, Service{Flags: []string{"region"}}, "--region=eu")
+	r, log := startService(t, Service{Program: settings.Serve}, "--region=eu")
 	if r.running.Region != "eu" || !strings.Contains(log.String(), "conf.d/a.yaml, line 1") {
 		t.Errorf("got the region %q and the log %q", r.running.Region, log)
 	}

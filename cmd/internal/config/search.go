@@ -42,8 +42,8 @@ func Places() (map[string]string, error) {
 		return nil, err
 	}
 	places := map[string]string{}
-	for name := range settings {
-		if v := l.get(name); !v.preset.IsValid() && !isChosenForUser(v.File) {
+	for _, name := range hostNames {
+		if v := l.get(name); v.isOwn() {
 			places[name] = v.place()
 		}
 	}

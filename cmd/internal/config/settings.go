@@ -1,58 +1,38 @@
 package config
 
 import (
-	"fmt"
-	"reflect"
+	"regexp"
 	"slices"
-	"strings"
+	"strconv"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"ostor/daemon"
 	"ostor/internal/fault"
+	"ostor/internal/settings"
 	"ostor/internal/text/parse"
 )
 
-// settings has the index of each setting's field in daemon.Config, by the name of the setting.
-var settings = func() map[string]int {
-	all := map[string]int{}
-	for _, f := range reflect.VisibleFields(reflect.TypeFor[daemon.Config]()) {
-		if name := f.Tag.Get("mapstructure"); name != "-" {
-			all[name] = f.Index[0]
-		}
-	}
-	return all
-}()
-
-// field returns a pointer to the field of a setting.
-func field(c *daemon.Config, name string) any {
-	return reflect.ValueOf(c).Elem().Field(settings[name]).Addr().Interface()
-}
-
-// inMiB are the settings that are sizes.
-var inMiB = []string{"memory", "cache", "memtable", "log-size", "scrub-rate", "access-log-size"}
+// hostSettings are the rows that a host can make, and hostNames are their names. Both are sorted.
+var (
+	hostSettings = settings.Where((*settings.Setting).OfHost)
+	hostNames    = settings.Names(hostSettings)
+)
 
 // addFlag defines the flag of a setting.
-func addFlag(flags *pflag.FlagSet, name string) {
-	text, ok := help[name]
-	if !ok {
-		panic("config: there is no setting " + name)
-	}
-	defaults := daemon.Defaults()
-	switch d := field(&defaults, name).(type) {
-	case *string:
-		flags.String(name, *d, text)
-	case *[]string:
-		flags.StringSlice(name, *d, text)
-	case *bool:
-		flags.Bool(name, *d, text)
-	case **bool:
-		flags.Bool(name, true, text)
-	case *time.Duration:
-		flags.Var(&textFlag{"duration", parse.FormatDuration(*d)}, name, text)
-	default:
-		flags.Var(&textFlag{"number", fmt.Sprint(reflect.ValueOf(d).Elem())}, name, text)
+func addFlag(flags *pflag.FlagSet, s *settings.Setting) {
+	switch preset := s.DefaultValue(); s.Type.Form {
+	case settings.FormText:
+		flags.String(s.Name, preset.Text, s.Help)
+	case settings.FormList:
+		flags.StringSlice(s.Name, preset.Items, s.Help)
+	case settings.FormSwitch:
+		flags.Bool(s.Name, preset.Number != 0, s.Help)
+	case settings.FormDuration:
+		flags.Var(&textFlag{"duration", preset.Text}, s.Name, s.Help)
+	case settings.FormNumber:
+		flags.Var(&textFlag{"number", strconv.FormatInt(preset.Number, 10)}, s.Name, s.Help)
 	}
 }
 
@@ -68,58 +48,113 @@ func (f *textFlag) Set(text string) error {
 }
 
 // set reads a value into the field of its setting.
-func (l *loader) set(name string, v value) (err error) {
-	to := field(&l.config, name)
-	if v.preset.IsValid() {
-		reflect.ValueOf(to).Elem().Set(v.preset)
+func (l *loader) set(fields settings.Fields, s *settings.Setting, v value) error {
+	if v.isDefault {
+		fields.Reset(s)
 		return nil
 	}
-	if _, wantsList := to.(*[]string); v.isList && !wantsList {
-		return fault.New(fault.Invalid, "this is a list; write one value, without brackets or a dash")
+	parsed, err := l.parse(s, v)
+	if err != nil {
+		return err
 	}
-	switch to := to.(type) {
-	case *string:
-		*to, err = l.text(name, v)
-	case *[]string:
-		*to, err = l.list(name, v)
-	case *bool:
-		*to, err = parse.Bool(v.text)
-	case **bool:
-		*to = new(bool)
-		**to, err = parse.Bool(v.text)
-	case *time.Duration:
-		*to, err = l.duration(name, v)
-	case *int:
-		*to, err = parse.Whole[int](v.text)
-	case *int64:
-		*to, err = amount(name, v.text)
-	case *uint64:
-		*to, err = parse.Whole[uint64](v.text)
-	default:
-		panic("config: setting " + name + " has a type that nothing reads")
+	l.warnOfDoubts(s, v, parsed)
+	// For these three, "off" means more than that nobody has made the setting.
+	switch {
+	case parsed.Off && s.Name == "console":
+		parsed = settings.Value{Text: daemon.NoConsole}
+	case parsed.Off && s.Name == "backup-keep":
+		l.config.KeepAllBackups = true
+	case parsed.Off && s.Name == "access-log":
+		l.config.NoAccessLog = true
 	}
-	return err
+	fields.Set(s, parsed)
+	return nil
+}
+
+// parse reads a value. The files are shared, so a command does not judge the texts and lists of
+// settings that only other commands use.
+func (l *loader) parse(s *settings.Setting, v value) (settings.Value, error) {
+	if d, ok := asNanoseconds(s, v); ok {
+		l.note(s.Name, v, "a duration without a unit counts as nanoseconds", "write "+parse.FormatDuration(d))
+		return settings.Value{Number: int64(d)}, nil
+	}
+	var parsed settings.Value
+	var err error
+	if v.isList {
+		parsed, err = s.ParseItems(v.items)
+	} else {
+		parsed, err = s.Parse(v.text)
+	}
+	switch {
+	case err == nil || l.uses(s.Name):
+		return parsed, err
+	case s.Type.Form == settings.FormList:
+		return parsed, nil
+	case s.Type.Form == settings.FormText && !v.isList:
+		return settings.Value{Text: parse.Line(v.text)}, nil
+	}
+	return parsed, err
+}
+
+// asNanoseconds reads a duration that a program in Go has written into a file as a number. Whole
+// seconds can have no other unit: a billion seconds are 31 years.
+func asNanoseconds(s *settings.Setting, v value) (d time.Duration, ok bool) {
+	if s.Type != settings.Duration || !v.isNumber {
+		return 0, false
+	}
+	d, err := parse.Whole[time.Duration](v.text)
+	return d, err == nil && d >= time.Second && d%time.Second == 0
+}
+
+var inQuotes = regexp.MustCompile(`^["'“„‘].*["'”“’]$`)
+
+const minutesAdvice = "m stands for minutes; write a month as 30d"
+
+// warnOfDoubts notes a value that works, but probably not as its author thinks.
+func (l *loader) warnOfDoubts(s *settings.Setting, v value, parsed settings.Value) {
+	if s.Type.Form == settings.FormText && inQuotes.MatchString(parse.Line(v.text)) {
+		l.warnings = append(l.warnings, warning{"quotes are a part of the value", v.where(s.Name),
+			"remove them, unless you mean that; docker --env-file keeps quotes, and YAML knows only straight ones"})
+	}
+	d := time.Duration(parsed.Number)
+	switch {
+	case s.Name == "trash-for" && d == 0:
+		l.note(s.Name, v, "0 stands for the default time in the trash", "write 7d, or a short time such as 1h")
+	case s.Name == "trash-for" && d < time.Hour:
+		l.note(s.Name, v, "orphans leave the trash before anybody can look at them", minutesAdvice)
+	case s.Type == settings.Duration && 0 < d && d < time.Millisecond:
+		l.note(s.Name, v, "the delay is too short to have an effect", "write 0, or a time such as 1h")
+	case s.Name == "backup-keep" && isMinutes(parsed.Text):
+		l.note(s.Name, v, "each backup removes nearly all older ones", minutesAdvice)
+	case s.Name == "backup-dir" && parse.IsOff(parsed.Text):
+		l.note(s.Name, v, "this word names a directory, and does not switch backups off",
+			"to make no backups, remove the setting")
+	}
+}
+
+func isMinutes(text string) bool {
+	d, err := parse.Duration(text)
+	return err == nil && d < time.Hour
+}
+
+// refusePortsAlone refuses a port of S3 that is still alone, because this host is in no cluster.
+// Nobody can tell whether such a port is meant for the network.
+func (l *loader) refusePortsAlone() error {
+	for name, addresses := range map[string][]string{"listen": {l.config.Listen}, "gateway": l.config.Gateways} {
+		if at := slices.IndexFunc(addresses, settings.IsPort); at >= 0 && l.uses(name) {
+			return fault.New(fault.Invalid, "%s: %q is only a port; write 127.0.0.1:%[2]s for this host, or "+
+				"0.0.0.0:%[2]s for the network", l.sources[name].where(name), addresses[at])
+		}
+	}
+	return nil
 }
 
 // spell returns the value of a setting as one would write it.
 func spell(c *daemon.Config, name string) string {
-	switch v := field(c, name).(type) {
-	case *[]string:
-		return strings.Join(*v, ",")
-	case **bool:
-		return fmt.Sprint(*v == nil || **v)
-	case *time.Duration:
-		return parse.FormatDuration(*v)
-	case *int64:
-		if *v != 0 && slices.Contains(inMiB, name) {
-			return fmt.Sprintf("%dMiB", *v)
-		}
-	}
-	return fmt.Sprint(reflect.ValueOf(field(c, name)).Elem())
+	return settings.FieldsOf(c).Get(settings.Get(name)).Text
 }
 
-// uses reports whether the command has a setting as its own. The file is shared, so a command does
-// not judge what the settings of other commands say.
+// uses reports whether a setting has an effect on the command.
 func (l *loader) uses(name string) bool { return slices.Contains(l.own, name) }
 
 // note adds a warning about a setting that the command uses.
@@ -128,44 +163,3 @@ func (l *loader) note(name string, v value, message, advice string) {
 		l.warnings = append(l.warnings, warning{message, v.where(name), advice})
 	}
 }
-
-// amount reads a number or a size.
-func amount(name, text string) (int64, error) {
-	if (name == "memory" || name == "scrub-rate" || name == "access-log-size") && parse.IsOff(text) {
-		return 0, nil
-	}
-	if strings.HasPrefix(name, "scrub-") {
-		text = strings.TrimSuffix(strings.TrimSpace(text), "/s")
-	}
-	if slices.Contains(inMiB, name) {
-		return parse.SizeIn(text, parse.MiB)
-	}
-	return parse.Whole[int64](text)
-}
-
-// duration reads a delay. Both delays say how long deleted data can still be saved.
-func (l *loader) duration(name string, v value) (time.Duration, error) {
-	// Programs in Go write a duration into a file as nanoseconds. Whole seconds can have no other
-	// unit: a billion seconds are 31 years.
-	if n, err := parse.Whole[time.Duration](v.text); v.isNumber && err == nil &&
-		n >= time.Second && n%time.Second == 0 {
-		l.note(name, v, "a duration without a unit counts as nanoseconds", "write "+parse.FormatDuration(n))
-		return n, nil
-	}
-	if name == "backup-every" && parse.IsOff(v.text) {
-		return 0, nil
-	}
-	d, err := parse.Duration(v.text)
-	switch {
-	case err != nil:
-	case name == "trash-for" && d == 0:
-		l.note(name, v, "0 stands for the default time in the trash", "write 7d, or a short time such as 1h")
-	case name == "trash-for" && d < time.Hour:
-		l.note(name, v, "orphans leave the trash before anybody can look at them", minutesAdvice)
-	case 0 < d && d < time.Millisecond:
-		l.note(name, v, "the delay is too short to have an effect", "write 0, or a time such as 1h")
-	}
-	return d, err
-}
-
-const minutesAdvice = "m stands for minutes; write a month as 30d"

@@ -4,17 +4,28 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
+	"ostor/daemon"
 	"ostor/internal/cli"
+	"ostor/internal/settings"
 )
 
-func show(args ...string) (string, error) {
+// withoutStart returns ostor config without the checks of a start.
+func withoutStart() *cobra.Command {
+	return newCommand(func(string, daemon.Config, string, bool, *slog.Logger) error { return nil })
+}
+
+func show(args ...string) (string, error) { return run(withoutStart(), args...) }
+
+func run(cmd *cobra.Command, args ...string) (string, error) {
 	var out strings.Builder
-	cmd := Command()
 	cmd.SetOut(&out)
 	cmd.SetErr(io.Discard)
 	cmd.SetArgs(args)
@@ -27,7 +38,7 @@ func TestShow(t *testing.T) {
 	t.Setenv("MINIO_ROOT_PASSWORD", "hush")
 	args := []string{"--config", file, "--memory=2G", "--local-dir=/local"}
 	table, err := show(args...)
-	if err != nil || strings.Count(table, "\n") != 1+len(settings) || strings.ContainsAny(table, "\x1b\t") {
+	if err != nil || strings.Count(table, "\n") != 1+len(hostNames) || strings.ContainsAny(table, "\x1b\t") {
 		t.Errorf("got %v\n%s", err, table)
 	}
 	for _, row := range []string{"trash-for +2d +" + regexp.QuoteMeta(file) + ", line 1", "memory +2048MiB +flag",
@@ -46,8 +57,8 @@ func TestShow(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []shownSetting{
-		{"audit-token", hidden, source{Kind: "file", File: file, Line: 2}},
-		{"root-password", hidden, source{Kind: "variable", Variable: "MINIO_ROOT_PASSWORD"}},
+		{"audit-token", settings.Hidden, source{Kind: "file", File: file, Line: 2}},
+		{"root-password", settings.Hidden, source{Kind: "variable", Variable: "MINIO_ROOT_PASSWORD"}},
 		{"listen", "127.0.0.1:9000", source{Kind: "default"}},
 	} {
 		if !slices.Contains(got.Settings, want) {
@@ -81,14 +92,14 @@ func TestWithoutSecret(t *testing.T) {
 		{"backup-dir", "s3://key:hush@bucket/prefix", "s3://(hidden)@bucket/prefix"},
 		{"root-user", "me@example.com", "me@example.com"},
 	} {
-		if got := withoutSecret(tc.name, tc.text); got != tc.want {
+		if got := settings.Get(tc.name).Shown(tc.text); got != tc.want {
 			t.Errorf("%s %s: got %s, want %s", tc.name, tc.text, got, tc.want)
 		}
 	}
 	// A new setting with such a name must say what it is.
-	for name := range settings {
-		if regexp.MustCompile(`token|pass|secret|key`).MatchString(name) && withoutSecret(name, "hush") != hidden {
-			t.Errorf("%s is neither in secrets nor in secretFiles", name)
+	for _, s := range hostSettings {
+		if regexp.MustCompile(`token|pass|secret|key`).MatchString(s.Name) && s.Shown("hush") != settings.Hidden {
+			t.Errorf("the row of %s does not hide its value", s.Name)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package config
 import (
 	"context"
 	"io"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"ostor/daemon"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/settings"
 	"ostor/internal/text/parse"
 )
 
@@ -81,12 +81,12 @@ var ofPlatform = regexp.MustCompile(
 
 // findUnknown returns a warning for each variable with our prefix that nothing reads.
 func findUnknown() (warnings []warning) {
-	known := append(slices.Sorted(maps.Keys(settings)), notSettings...)
+	known := slices.Concat(hostNames, notSettings)
 	others := ignored()
 	for _, pair := range slices.Sorted(slices.Values(os.Environ())) {
 		variable, _, _ := strings.Cut(pair, "=")
-		rest, ours := strings.CutPrefix(capitals(strings.Trim(variable, "\ufeff ")), prefix)
-		name := settingName(rest)
+		rest, ours := strings.CutPrefix(settings.Capitals(strings.Trim(variable, "\ufeff ")), prefix)
+		name := settings.Spelled(rest)
 		isRead := variable == prefix+rest && slices.Contains(known, name)
 		if ours && !isRead && !slices.Contains(others, variable) && !ofPlatform.MatchString(pair) {
 			advice := adviceForVariable(name, known)
@@ -98,17 +98,17 @@ func findUnknown() (warnings []warning) {
 
 // adviceForVariable says what to write instead of a variable that nothing reads.
 func adviceForVariable(name string, known []string) string {
-	if key, ok := clusterSetting(name); ok && !slices.Contains(known, name) {
-		return putSettings(key)
+	if s := settings.ClusterSettingFor(name); s != nil && !slices.Contains(known, name) {
+		return adviceForCluster(s.Name)
 	}
 	if name == "config" {
 		return "name the file with --config"
 	}
-	if meant, ok := similar(name, known); ok {
-		return "did you mean " + prefix + capitals(meant) + "?"
+	if meant, ok := settings.Similar(name, known); ok {
+		return "did you mean " + prefix + settings.Capitals(meant) + "?"
 	}
 	nearest := slices.MinFunc(known, func(a, b string) int {
 		return parse.Distance(name, a) - parse.Distance(name, b)
 	})
-	return "the nearest known name is " + prefix + capitals(nearest) + "; list your own variables in " + ignoreVariable
+	return "the nearest known name is " + prefix + settings.Capitals(nearest) + "; list your own variables in " + ignoreVariable
 }

@@ -48,7 +48,7 @@ func TestUnknownVariables(t *testing.T) {
 		{"OSTOR_TRASH", "hidden", "OSTOR_TRASH_FOR?"},
 		{"OSTOR_MUONT", "hidden", "OSTOR_MOUNT?"},
 		{"ostor_sigv2", "hidden", "OSTOR_SIGV2?"},
-		{"OSTOR_SIGV2_ENABLED", "hidden", "put-settings ostor.sigv2.enabled="},
+		{"OSTOR_SIGV2_ENABLED", "hidden", "config set ostor.sigv2.enabled="},
 		{"OSTOR_CONFIG", "hidden", "--config"},
 		{"OSTOR_NO_SIGV2", "", "nearest known name is OSTOR_SIGV2;"},
 		{"OSTOR_LONG", "hidden_SERVICE_HOST=", "nearest known name is OSTOR_LOG;"},

@@ -16,16 +16,13 @@ import (
 
 	"ostor/daemon"
 	"ostor/internal/fault"
+	"ostor/internal/settings"
 )
 
 // load returns the settings of a command that has all flags, and what it logs.
 func load(args ...string) (daemon.Config, string, error) {
 	cmd := &cobra.Command{}
-	var names []string
-	for name := range help {
-		names = append(names, name)
-	}
-	read := Add(cmd, names...)
+	read := Add(cmd, hostNames...)
 	var log strings.Builder
 	cmd.SetErr(&log)
 	if err := cmd.ParseFlags(args); err != nil {
@@ -55,9 +52,19 @@ func expect(t *testing.T, what, name, want string, args ...string) {
 				t.Errorf("%s: got %v, want an error with %q", what, err, part)
 			}
 		}
-	} else if got := fmt.Sprint(reflect.Indirect(reflect.ValueOf(field(&c, name)).Elem())); err != nil || got != want {
+	} else if got := fieldOf(c, name); err != nil || got != want {
 		t.Errorf("%s: got %q, %v; want %q", what, got, err, want)
 	}
+}
+
+// fieldOf prints the field of a setting as Go does, so that the test does not depend on the table.
+func fieldOf(c daemon.Config, name string) string {
+	for field, value := range reflect.ValueOf(c).Fields() {
+		if field.Tag.Get("mapstructure") == name {
+			return fmt.Sprint(reflect.Indirect(value))
+		}
+	}
+	return "there is no field for " + name
 }
 
 // TestValues checks that a text means the same in a flag, a variable and a file of each format.
@@ -96,7 +103,8 @@ func TestValues(t *testing.T) {
 		{"access-log", "off", ""},
 		{"access-log", "true", "!not a switch!access.log"},
 		{"console", "false", daemon.NoConsole},
-		{"metrics", "9100", "!only a port!127.0.0.1:9100"},
+		{"metrics", "9100", "127.0.0.1:9100"},
+		{"listen", "9000", "!only a port!127.0.0.1:9000"},
 		{"listen", "http://127.0.0.1:9000", "!is a URL"},
 		{"cluster-key", "false", "!not a switch"},
 		{"backup-dir", "~/backups", "/home/somebody/backups"},
@@ -117,10 +125,10 @@ func TestValues(t *testing.T) {
 				}
 				return tc.want
 			}
-			if _, isFlag := help[tc.name]; isFlag {
+			if settings.Get(tc.name).HasFlag() {
 				expect(t, "flag", tc.name, at("--"+tc.name), "--"+tc.name+"="+tc.text)
 			}
-			files := [][2]string{{"c.env", capitals(tc.name) + "='" + tc.text + "'"}}
+			files := [][2]string{{"c.env", settings.Capitals(tc.name) + "='" + tc.text + "'"}}
 			for _, text := range []string{tc.text, strconv.Quote(tc.text)} {
 				files = append(files, [2]string{"c.yaml", tc.name + ": " + text},
 					[2]string{"c.toml", tc.name + " = " + text},
@@ -134,8 +142,8 @@ func TestValues(t *testing.T) {
 				file := writeFile(t, f[0], f[1])
 				expect(t, f[1], tc.name, at(tc.name+" in "+file), "--config", file)
 			}
-			t.Setenv(prefix+capitals(tc.name), tc.text+"\r")
-			want, _, _ := strings.Cut(at(prefix+capitals(tc.name)), `!"`)
+			t.Setenv(prefix+settings.Capitals(tc.name), tc.text+"\r")
+			want, _, _ := strings.Cut(at(prefix+settings.Capitals(tc.name)), `!"`)
 			expect(t, "variable", tc.name, want)
 		})
 	}
@@ -183,7 +191,7 @@ func TestFiles(t *testing.T) {
 		{"c.toml", "\ntrash-for = 7d", "", "!line 2!quotes"},
 		{"c.toml", "ns = 99999999999999999999", "", "!line 1"},
 		{"c.yaml", "garbage-dealy: 1h", "", "!did you mean garbage-delay?"},
-		{"c.yaml", "encryption: true", "", "!put-settings ostor.encryption.enabled="},
+		{"c.yaml", "encryption: true", "", "!config set ostor.encryption.enabled="},
 		{"c.yaml", "region\u00a0: eu", "region", "eu"},
 		{"c.env", "OSTOR_LISTEN=", "listen", "127.0.0.1:9000"},
 		{"c.yaml", "listen: ''", "listen", ""},

@@ -86,7 +86,7 @@ Exit codes: 0 printed; 1 the directory cannot be read, or has no cluster; 2 wron
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON array")
 	cmd.Flags().BoolVar(&wide, "wide", false, "show the names and versions of the hosts (default on a terminal)")
-	settings = config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
+	settings = config.AddOfHost(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
 	return cmd
 }
 

@@ -115,7 +115,7 @@ or service does not answer, or the mount hangs.`,
 				"problem")), code[s.Status]}
 		},
 	}
-	settings = config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
+	settings = config.AddOfHost(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
 	cmd.Flags().StringVar(&remote.url, "endpoint-url", "", "ask a gateway, through the S3 endpoint at this `URL`")
 	cmd.Flags().StringVar(&remote.profile, "aws-profile", "",

@@ -5,6 +5,8 @@ import (
 
 	"ostor/discovery"
 	"ostor/discovery/configuration"
+	"ostor/internal/settings"
+	"ostor/internal/settings/stored"
 )
 
 // heartbeat prints a heartbeat of a host's agent, and a line for each of its services.
@@ -62,6 +64,33 @@ func (in *inspector) settings(f *file) error {
 	in.line(f.abs, 0, "settings", field{"epoch", uint64(s.Epoch)})
 	for _, one := range s.All() {
 		in.line(f.abs, 0, "setting", field{"key", one.Key}, field{"value", one.Value})
+	}
+	forHosts := s.ForHosts()
+	for _, row := range settings.All() {
+		if text, isSet := forHosts[row.Name]; isSet {
+			in.line(f.abs, 0, "setting", field{"key", row.Name}, field{"value", row.Shown(text)})
+		}
+	}
+	return nil
+}
+
+// hostSettings prints with which settings the agent of a host runs.
+func (in *inspector) hostSettings(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	r, err := stored.DecodeReport(b)
+	if err != nil {
+		in.refused(f.abs, 0, "the settings of a host", "a valid report", err)
+		return nil
+	}
+	in.Items++
+	for _, row := range settings.All() {
+		if running := r.Settings[row.Name]; running.Value != "" {
+			in.line(f.abs, 0, "host-setting", field{"host", r.Host.String()}, field{"key", row.Name},
+				field{"value", row.Shown(running.Value)}, field{"origin", string(running.Origin)})
+		}
 	}
 	return nil
 }

@@ -326,6 +326,8 @@ func (in *inspector) byMagic(f *file) error {
 		return in.unreachable(f)
 	case kind == "settings":
 		return in.settings(f)
+	case kind == "host-settings":
+		return in.hostSettings(f)
 	case kind == "configuration":
 		return in.configuration(f)
 	case kind == "orphans":

@@ -16,6 +16,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/gateway/traffic"
 	"ostor/internal/iam"
+	"ostor/internal/settings/stored"
 	"ostor/internal/text/escape"
 )
 
@@ -42,7 +43,7 @@ func Open(c daemon.Config, mount string) (send admin.Sender, closer func() error
 		SelfService:  func() iam.Settings { return iam.SettingsOf(running.Settings()) },
 		Manage: &admin.Options{Volume: running.Volume().ID, Accounts: accounts, Settings: running.Store,
 			Traffic: traffic.Periods{FS: fs}, Audit: log, Cluster: describer.Describe,
-			Requests: describer.Requests}}, mount)
+			Requests: describer.Requests, Config: &stored.Store{FS: fs}}}, mount)
 	if err != nil {
 		return nil, nil, errors.Join(err, closer())
 	}

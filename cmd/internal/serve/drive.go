@@ -127,7 +127,7 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	c.RootUser, c.RootUserFile = s.minio.Get("ROOT_USER"), s.minio.Get("ROOT_USER_FILE")
 	c.RootPassword, c.RootPasswordFile = s.minio.Get("ROOT_PASSWORD"), s.minio.Get("ROOT_PASSWORD_FILE")
 	if isImport {
-		if *c, err = config.Add(new(cobra.Command))(); err != nil {
+		if *c, err = config.AddOfHost(new(cobra.Command))(); err != nil {
 			return options, err
 		}
 		s.ownKeys = config.HasOwnKeys(c)

@@ -38,7 +38,7 @@ Exit codes: 0 the endpoint can serve; 1 it cannot, or nothing answers; 2 wrong u
 			return nil
 		},
 	}
-	settings := config.Add(cmd, "listen", "https-cert", "https-key")
+	settings := config.AddOfHost(cmd, "listen", "https-cert", "https-key")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := settings()
 		if err != nil {
@@ -92,6 +92,10 @@ func askReady(ctx context.Context, listen string, https bool) error {
 		return fault.Wrap(fault.Unavailable, err, "no S3 endpoint answers")
 	}
 	_ = reply.Body.Close()
+	// The certificate can be a setting of the cluster, and this command does not read the mount.
+	if reply.StatusCode == http.StatusBadRequest && !https {
+		return askReady(ctx, listen, true)
+	}
 	if reply.StatusCode != http.StatusOK {
 		return fault.New(fault.Unavailable, "%s says that it cannot serve: %s", listen, reply.Status)
 	}

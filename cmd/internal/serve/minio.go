@@ -17,6 +17,7 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/settings"
 	"ostor/internal/text/parse"
 )
 
@@ -85,9 +86,16 @@ MINIO_ROOT_USER.
 		}
 		return s.runAsMinIO(cmd)
 	}
-	config.Service{Flags: serveSettings, Others: firstSteps, Adjust: f.apply, Run: run}.Attach(cmd)
-	for _, name := range serveSettings {
-		flags.Lookup(name).Hidden = !slices.Contains(importSettings, name)
+	store := func(args []string) (string, error) {
+		s := start{minio: variables}
+		err := s.takeDrive(args)
+		return s.dir, err
+	}
+	config.Service{Program: settings.Serve, Store: store, Adjust: f.apply, Run: run}.Attach(cmd)
+	for _, s := range settings.UsedBy(settings.Serve) {
+		if s.HasFlag() {
+			flags.Lookup(s.Name).Hidden = !slices.Contains(importSettings, s.Name)
+		}
 	}
 	return cmd
 }

@@ -5,7 +5,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
-	"ostor/cmd/internal/service"
 	"ostor/internal/cli"
 )
 
@@ -27,8 +26,6 @@ To try ostor, run the first example below, and follow docs/tutorial.md.
   ostor backup ./data ./backup      save a snapshot of everything
   ostor help backup                 show the flags and examples of a command`,
 	}
-	serve, server := serveCommand(), serverCommand()
-	root.AddCommand(serve, server, initCommand(), config.Command(serve, server, service.Agent(), service.Gateway()),
-		migrateCommand(), healthCommand())
+	root.AddCommand(serveCommand(), serverCommand(), initCommand(), config.Command(), migrateCommand(), healthCommand())
 	return config.WarnOfVariables(cli.TakeMount(root))
 }

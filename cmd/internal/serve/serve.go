@@ -20,21 +20,10 @@ import (
 	"ostor/daemon"
 	"ostor/internal/cli"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/settings"
 )
 
-var serveSettings = []string{"listen", "domain", "website-domain", "region", "access-log", "audit-webhook",
-	"trusted-proxy", "proxy-header", "https-cert", "https-key", "kms", "kms-token", "oidc-issuer", "oidc-url",
-	"oidc-ca", "oidc-token", "console", "public-url", "ns", "os", "volume", "metrics", "metrics-token", "traces",
-	"log", "log-json", "local-dir", "run-dir", "profile", "new", "takeover", "memory", "cluster-key",
-	"garbage-delay", "cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for", "sigv2",
-	"default-cors", "old-metric-names", "sign-on", "hold-for", "backup-dir", "backup-every",
-	"backup-keep", "backup-key-file", "backup-profile", "backup-rate", "import-skip", "import-move",
-	"accept-unsafe-mount", "access-log-size"}
-
 var importSettings = []string{"import-skip", "import-move"}
-
-// firstSteps are the settings of serve that have no flag.
-var firstSteps = []string{"root-user", "root-user-file", "root-password", "root-password-file", "default-buckets"}
 
 func serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -84,24 +73,41 @@ acknowledged write is lost.
 	}
 	asJSON := cmd.Flags().Bool("json", false,
 		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}`)
-	run := func(args []string, c daemon.Config, log *slog.Logger) (err error) {
-		s := start{config: c, log: log, asJSON: *asJSON, ownKeys: config.HasOwnKeys(&c)}
-		if s.dir, err = cli.DirArg(args); errors.Is(err, cli.ErrNoDir) {
-			s.dir = config.DefaultDir
-		} else if err != nil {
+	isImageDefault := func(args []string) bool { return inImage() && len(args) == 0 && cmd.Flags().NFlag() == 0 }
+	store := func(args []string) (string, error) {
+		dir, err := dirToServe(args)
+		s := start{dir: dir}
+		if isImageDefault(args) && s.isNew() {
+			s.findBitnamiVolume(daemon.OnOwnMount)
+		}
+		return s.dir, err
+	}
+	run := func(args []string, c daemon.Config, log *slog.Logger) error {
+		dir, err := dirToServe(args)
+		if err != nil {
 			return err
 		}
-		if inImage() && len(args) == 0 && cmd.Flags().NFlag() == 0 {
+		s := start{config: c, log: log, dir: dir, asJSON: *asJSON, ownKeys: config.HasOwnKeys(&c)}
+		if isImageDefault(args) {
 			s.asMinIO = true
 			s.followBitnami(daemon.OnOwnMount)
 		}
 		return s.run(cmd)
 	}
-	config.Service{Flags: serveSettings, Others: firstSteps, Run: run}.Attach(cmd)
+	config.Service{Program: settings.Serve, Store: store, Run: run}.Attach(cmd)
 	for _, name := range importSettings { // serve only continues an import
 		cmd.Flags().Lookup(name).Hidden = true
 	}
 	return cmd
+}
+
+// dirToServe returns the directory of the arguments, of OSTOR_MOUNT, or the default one.
+func dirToServe(args []string) (string, error) {
+	dir, err := cli.DirArg(args)
+	if errors.Is(err, cli.ErrNoDir) {
+		return config.DefaultDir, nil
+	}
+	return dir, err
 }
 
 // start is what serve and server make of their command lines.

@@ -9,6 +9,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/backup/schedule"
 	"ostor/internal/cli"
+	"ostor/internal/settings"
 )
 
 // Agent returns ostor-agentd.
@@ -46,12 +47,7 @@ On each host of a cluster without ostor ctl, with its own address and certificat
 
 On the only host of a cluster. Other hosts can't reach its services:
   ostor agentd /mnt/cluster/ostor --gateway 127.0.0.1:9000`,
-	}, []string{"gateway", "rpc", "cache", "memtable", "log-size", "garbage-delay", "scrub-rate", "scrub-reads",
-		"trash-for", "domain", "website-domain", "region", "trusted-proxy", "proxy-header", "https-cert", "https-key",
-		"access-log", "audit-webhook", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca", "oidc-token",
-		"console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors", "hold-for",
-		"shutdown-delay", "backup-dir", "backup-every", "backup-keep", "backup-key-file", "backup-profile",
-		"backup-rate", "access-log-size"}, runAgent))
+	}, settings.Agentd, runAgent))
 }
 
 func runAgent(ctx context.Context, p *daemon.Process) error {

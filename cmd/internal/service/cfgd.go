@@ -10,6 +10,7 @@ import (
 	"ostor/daemon"
 	"ostor/discovery/cfgd"
 	"ostor/internal/cli"
+	"ostor/internal/settings"
 )
 
 // ConfigService returns ostor-cfgd.
@@ -44,6 +45,6 @@ It prints "ready ADDRESS" once it knows the configuration.
 				cli.NotifyReady()
 			}})
 	}
-	config.Service{Flags: []string{"log", "log-json"}, Run: run}.Attach(cmd)
+	config.Service{Program: settings.Cfgd, Run: run}.Attach(cmd)
 	return config.WarnOfVariables(cmd)
 }

@@ -13,6 +13,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/settings"
 )
 
 // Gateway returns ostor-s3gw.
@@ -29,10 +30,7 @@ move or restart. It prints "ready URL" once it serves.
 ` + config.ReloadHelp + cli.ExitCodes,
 		Example: `  ostor s3gw /mnt/cluster/ostor --listen 127.0.0.1:9000
   ostor s3gw /mnt/cluster/ostor --listen 127.0.0.1:9001 --volume 0100000000000001 --domain s3.example.com`,
-	}, []string{"listen", "domain", "website-domain", "region", "access-log", "audit-webhook", "trusted-proxy",
-		"proxy-header", "https-cert", "https-key", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca",
-		"oidc-token", "console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors",
-		"hold-for", "shutdown-delay", "access-log-size"}, runGateway))
+	}, settings.S3GW, runGateway))
 }
 
 func runGateway(ctx context.Context, p *daemon.Process) (err error) {

@@ -9,6 +9,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
+	"ostor/internal/settings"
 )
 
 // NameServer returns ostor-ns.
@@ -27,8 +28,7 @@ process owns the service.
 		Example: `  ostor ns /mnt/cluster/ostor --service 0800000000000000
   ostor ns /mnt/cluster/ostor --service 0800000000000000 --rpc 10.0.0.1:2540 \
     --tls-cert c.pem --tls-key k.pem --tls-ca ca.pem`,
-	}, []string{"service", "volume", "takeover", "over", "dry-run", "rpc",
-		"cache", "memtable", "log-size", "garbage-delay"}, runNameServer))
+	}, settings.NS, runNameServer))
 }
 
 func runNameServer(ctx context.Context, p *daemon.Process) error {

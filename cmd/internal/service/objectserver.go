@@ -9,6 +9,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
+	"ostor/internal/settings"
 )
 
 // ObjectServer returns ostor-os.
@@ -28,9 +29,7 @@ repository.
 		Example: `  ostor os /mnt/cluster/ostor --service 1000000000000000
   ostor os /mnt/cluster/ostor --service 1000000000000000 --rpc 10.0.0.1:2541 \
     --tls-cert c.pem --tls-key k.pem --tls-ca ca.pem`,
-	}, []string{"service", "takeover", "over", "dry-run", "rpc",
-		"cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for",
-		"backup-dir", "backup-key-file", "backup-profile", "backup-rate"}, runObjectServer))
+	}, settings.OS, runObjectServer))
 }
 
 func runObjectServer(ctx context.Context, p *daemon.Process) error {

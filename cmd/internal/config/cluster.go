@@ -1,0 +1,155 @@
+package config
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/base/pause"
+	"ostor/internal/base/stall"
+	"ostor/internal/cli"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/settings"
+	"ostor/internal/text/escape"
+)
+
+// commandWait is how long a command waits for the settings of the cluster.
+const commandWait = 10 * time.Second
+
+var errMountHangs = fault.New(fault.Unavailable, "the storage has not answered for %v: does the mount hang?",
+	commandWait)
+
+// withCluster returns the cluster's value for a setting, unless the operator has made it on this
+// host. So the cluster also wins over what the package or ostor cluster has chosen.
+func (r *reader) withCluster(s *settings.Setting, ofHost value) value {
+	text, isSet := r.cluster[s.Name]
+	if !isSet || !s.IsShared() {
+		return ofHost
+	}
+	if ofHost.isOwn() && !slices.Contains(r.forced, s.Name) {
+		return ofHost
+	}
+	return value{source: source{Kind: fromCluster}, text: text}
+}
+
+// readClusterOfCommand reads the settings of the store that a command works on. A store that is
+// missing or damaged has none, because the commands that restore and repair it must run.
+func (r *reader) readClusterOfCommand() error {
+	flags := r.cmd.Flags()
+	needsStore := flags.Lookup(cli.MountFlag) != nil
+	usesShared := slices.ContainsFunc(r.own, func(name string) bool { return settings.Get(name).IsShared() })
+	if flags.Changed("endpoint-url") || !needsStore && !usesShared {
+		return nil
+	}
+	err := r.awaitCluster(commandWait, func() (map[string]string, error) { return readForHosts(r.storeOfCommand()) })
+	switch {
+	case !errors.Is(err, errMountHangs):
+		return nil
+	case needsStore:
+		return err
+	}
+	r.warnOfCluster(err)
+	return nil
+}
+
+// storeOfCommand returns the store that a command's line names, or else the store of this host. It
+// returns "" if there is none.
+func (r *reader) storeOfCommand() string {
+	flags := r.cmd.Flags()
+	if mount := flags.Lookup(cli.MountFlag); mount != nil {
+		if dir := mount.Value.String(); dir != "" {
+			return cli.StoreIn(dir)
+		}
+		// DIR is optional, so the first argument can be something else.
+		if dir := cli.StoreIn(flags.Arg(0)); dir != "" && daemon.IsStore(dir) == nil {
+			return dir
+		}
+	}
+	dir, _ := DirArg(OrDefaultDir(nil)) // The command reports the error if it needs a store.
+	return dir
+}
+
+// readCluster reads the settings of the store in dir, if there is one. A limit of 0 is none.
+func (r *reader) readCluster(dir string, limit time.Duration) error {
+	return r.awaitCluster(limit, func() (map[string]string, error) { return readForHosts(dir) })
+}
+
+// awaitCluster sets r.cluster to the result of read, which goes on by itself if the mount hangs.
+func (r *reader) awaitCluster(limit time.Duration, read func() (map[string]string, error)) error {
+	ctx := r.cmd.Context()
+	if ctx == nil {
+		ctx = context.Background()
+	}
+	var late <-chan time.Time
+	if limit > 0 {
+		late = time.After(limit)
+	}
+	reading := stall.Begin("the store", read)
+	select {
+	case <-late:
+		return errMountHangs
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-reading.Done():
+	}
+	var err error
+	r.cluster, err = reading.Result()
+	return err
+}
+
+// readForHosts returns the values that a store has for its hosts, or nil if dir is no store.
+func readForHosts(dir string) (map[string]string, error) {
+	if dir == "" {
+		return nil, nil
+	}
+	fsys, err := fsbackend.NewOS(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, err := discovery.LoadSettings(fsys)
+	if err != nil || s.Epoch == 0 { // The directory may be a mount point that is still empty.
+		return nil, err
+	}
+	return s.ForHosts(), nil
+}
+
+// clusterEvery is how often a server looks whether the settings of the cluster have changed.
+const clusterEvery = 10 * time.Second
+
+// followCluster calls adopt with the values for hosts after each change of a store's settings, until
+// ctx ends. While nothing changes, a look costs one listing. After an error the next look tries
+// again, and ostor status reports what is wrong with the store.
+func followCluster(ctx context.Context, dir string, adopt func(map[string]string)) {
+	var fsys fsbackend.FS
+	var seen cluster.Epoch
+	for pause.For(ctx, clusterEvery) == nil {
+		if fsys == nil {
+			fsys, _ = fsbackend.NewOS(dir) // The server may not have made the directory yet.
+		}
+		if fsys == nil {
+			continue
+		}
+		if newest, err := discovery.SettingsEpoch(fsys); err != nil || newest <= seen {
+			continue
+		}
+		if s, err := discovery.LoadSettings(fsys); err == nil {
+			seen = s.Epoch
+			adopt(s.ForHosts())
+		}
+	}
+}
+
+func (r *reader) warnOfCluster(err error) {
+	_, _ = fmt.Fprintf(r.cmd.ErrOrStderr(), "warning: going on without the settings of the cluster: %s\n",
+		escape.Line(err.Error()))
+}

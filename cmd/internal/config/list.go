@@ -1,0 +1,96 @@
+package config
+
+import (
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/admin"
+	"ostor/internal/cli"
+	"ostor/internal/settings/stored"
+	"ostor/internal/text/escape"
+)
+
+func listCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "list [DIR] [NAME...]",
+		Short: "list the settings of a cluster, and the hosts that have their own",
+		Long: `list shows the settings that were made for the store in DIR, and each host that has its own value
+for one of them. It also names the hosts that still need a restart. With --all or with names, it
+also explains the settings, and shows those that have their default.
+
+Exit codes: 0 done; 1 failed, the message says why; 2 wrong usage.`,
+		Example: `  ostor config list
+  ostor config list --all
+  ostor config list /mnt/cluster/ostor profile --json`,
+		ValidArgsFunction: completeNames,
+	}
+	all := cmd.Flags().Bool("all", false, "show each setting that a cluster can have, with its meaning")
+	asJSON := cmd.Flags().Bool("json", false, `print {"settings": [{"name": ..., "value": ...}], "restart": [HOST]}`)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		dirArg, names := cutDir(args)
+		for i, name := range names {
+			row, err := stored.Find(name)
+			if err != nil {
+				return cli.Usage(err)
+			}
+			names[i] = row.Name
+		}
+		_, fsys, err := (&reader{cmd: cmd}).openStore(dirArg)
+		if err != nil {
+			return err
+		}
+		config, err := admin.New(admin.Options{Config: &stored.Store{FS: fsys}}).ReadConfig(cmd.Context())
+		if err != nil {
+			return err
+		}
+		config.Settings = slices.DeleteFunc(config.Settings, func(s admin.ConfigSetting) bool {
+			if len(names) > 0 {
+				return !slices.Contains(names, s.Name)
+			}
+			return !*all && !s.IsSet && len(s.Overrides) == 0 && len(s.Waiting) == 0
+		})
+		if *asJSON {
+			return printJSON(cmd.OutOrStdout(), config)
+		}
+		return printList(cmd.OutOrStdout(), config, *all || len(names) > 0, dirArg)
+	}
+	return cmd
+}
+
+func printList(w io.Writer, config admin.Config, explain bool, dirArg []string) error {
+	if len(config.Settings) == 0 {
+		_, err := io.WriteString(w, "All settings have their defaults. ostor config list --all shows them.\n")
+		return err
+	}
+	var b strings.Builder
+	row := func(name, value, source, meaning string) {
+		escape.Printf(&b, "%s\t%s\t%s", name, value, source)
+		if explain && meaning != "" {
+			b.WriteString("\t" + meaning)
+		}
+		b.WriteString("\n")
+	}
+	row("SETTING", "VALUE", "SOURCE", "MEANING")
+	for _, s := range config.Settings {
+		source := fromDefault
+		if s.IsSet {
+			source = fromCluster
+		}
+		row(s.Name, orNone(s.Value), source, s.Meaning)
+		for _, own := range s.Overrides {
+			row(s.Name, orNone(own.Value), "host "+own.Host, "this host has its own value")
+		}
+	}
+	if len(config.Restart) > 0 {
+		b.WriteString("\n" + restartAdvice(config.Restart, dirArg))
+	}
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	if _, err := io.WriteString(table, b.String()); err != nil {
+		return err
+	}
+	return table.Flush()
+}

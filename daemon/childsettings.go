@@ -1,0 +1,63 @@
+package daemon
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"ostor/discovery/agent"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/settings"
+)
+
+// An agent passes all its settings to its children, so a child runs with the agent's values even
+// if a file or the cluster has changed since. The settings go as variables. Arguments would show
+// secrets in the list of processes, and a program of another release refuses a flag that it does
+// not know. Only what differs from child to child is an argument.
+
+// args returns the arguments of a service's command.
+func (r *runner) args(s agent.Start) ([]string, error) {
+	c := &r.env.Config
+	if s.Service.Type() == cluster.TypeGateway {
+		volume := c.Volume
+		if s.Gateway.Volume != 0 {
+			volume = s.Gateway.Volume.String()
+		}
+		return []string{r.env.Path, "--listen", s.Gateway.Address, "--volume", volume}, nil
+	}
+	address := "unix"
+	if c.RPC != "unix" && c.RPC != "" { // the port is the agent's: a service uses any free one
+		host, _, err := net.SplitHostPort(c.RPC)
+		if err != nil {
+			return nil, fault.New(fault.Invalid, "--rpc is %q: want unix or host:port", c.RPC)
+		}
+		address = net.JoinHostPort(host, "0")
+	}
+	return []string{r.env.Path, "--service", s.Service.String(), "--rpc", address,
+		"--takeover=" + strconv.FormatBool(s.Takeover), "--over", fmt.Sprint(uint64(s.Over))}, nil
+}
+
+// variables returns the settings of the agent as entries of the environment.
+func (r *runner) variables() []string {
+	c := r.env.Config
+	if r.level != nil {
+		c.Log = strings.ToLower(r.level.Level().String())
+	}
+	c.AccessLog = r.env.Config.accessLogPath(r.env.Path)
+	c.AccessLogSize = r.env.Config.accessLogMiB()
+	c.RPC = Defaults().RPC // The agent listens there itself.
+	c.Metrics = ""
+
+	fields := settings.FieldsOf(&c)
+	all := []string{settings.FromAgentVariable + "=1"}
+	for _, s := range settings.UsedBy(settings.Agentd) {
+		// If the passphrase can be read in several ways, the child needs the line in the file.
+		if s.Name == "backup-passphrase" && c.UnclearPassphrase != nil {
+			continue
+		}
+		all = append(all, s.Variable()+"="+fields.Get(s).Text)
+	}
+	return all
+}

@@ -1,0 +1,146 @@
+package settings
+
+import (
+	"net"
+	"net/netip"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"ostor/internal/fault"
+	"ostor/internal/text/parse"
+)
+
+// Origin says who has chosen the value with which a host runs.
+type Origin string
+
+// The origins.
+const (
+	FromDefault Origin = "default" // also what the package or ostor cluster has chosen for the host
+	FromCluster Origin = "cluster"
+	FromHost    Origin = "host" // a flag, a variable or a file
+)
+
+// Origins says where the settings of a process come from.
+type Origins struct {
+	Own     []string          // the names of the settings that the host has made
+	Cluster map[string]string // the values that the cluster has for hosts, by name
+	Unread  bool              // the store was missing or could not be read, so Cluster is not known
+}
+
+// maxStoredBytes bounds a value that is made for the whole cluster.
+const maxStoredBytes = 4096
+
+// Stored checks a value for the whole cluster, and returns it as the store keeps it. Such a value
+// must be right on each host, and must have no secret. The errors are fault.Invalid.
+func (s *Setting) Stored(text string) (string, error) {
+	stored, err := s.stored(text)
+	return stored, fault.Wrap(fault.Invalid, err, "%s", s.Name)
+}
+
+func (s *Setting) stored(text string) (string, error) {
+	if !s.OfCluster() {
+		return "", s.errOfHost()
+	}
+	if s.Scope == Cluster {
+		return s.storedNumber(text)
+	}
+	if err := s.checkText(text); err != nil {
+		return "", err
+	}
+	v, err := s.Parse(text)
+	switch {
+	case err != nil:
+		return "", err
+	case v.Text == "":
+		return "", fault.New(fault.Invalid, "the value is empty: to return to the default, unset the setting")
+	case !s.Allows(v):
+		return "", fault.New(fault.Invalid, "%.80q is not allowed; want %s", text, s.Allowed())
+	case v.Off:
+		return v.Text, nil
+	case s.Type == Address:
+		return v.Text, checkSharedAddress(v.Text)
+	}
+	return v.Text, nil
+}
+
+func (s *Setting) errOfHost() error {
+	what := "each host has its own value"
+	if s.Hide == HideValue {
+		what = "a secret stays on each host"
+	}
+	if s.NoFlag {
+		return fault.New(fault.Invalid, "%s: set the variable %s there", what, s.Variable())
+	}
+	return fault.New(fault.Invalid, "%s: write it into /etc/ostor/ostor.yaml there", what)
+}
+
+// storedNumber returns a plain number, which every release reads.
+func (s *Setting) storedNumber(text string) (string, error) {
+	v, err := s.Parse(text)
+	if err != nil {
+		return "", err
+	}
+	if !s.Allows(v) {
+		return "", fault.New(fault.Invalid, "%.80q is not allowed; want a whole number from %d to %d%s", text,
+			s.Range.Min, s.Range.Max, s.Type.Unit)
+	}
+	return strconv.FormatInt(v.Number, 10), nil
+}
+
+// checkText looks at a text before it is parsed, because parsing looks at the files of this host.
+// Its errors do not repeat the text, which may be a misplaced secret.
+func (s *Setting) checkText(text string) error {
+	line := parse.Trim(text)
+	switch {
+	case len(text) > maxStoredBytes:
+		return fault.New(fault.Invalid, "the value has %d bytes: want at most %d", len(text), maxStoredBytes)
+	case !utf8.ValidString(line), strings.ContainsFunc(line, unicode.IsControl):
+		return fault.New(fault.Invalid, "the value has a line break, or another character that cannot be printed")
+	case HasCredentials(line):
+		return fault.New(fault.Invalid, "a URL with a user or a query may have a secret, and secrets stay on each "+
+			"host: write it into a file in /etc/ostor/conf.d there")
+	case s.Type != Path && s.Type != SidePath, line == "", filepath.IsAbs(line):
+		return nil
+	case s.CanBeOff && parse.IsOff(line), s.Hide == HideCredentials && strings.Contains(line, "://"):
+		return nil
+	case s.Name == "access-log" && line == "-":
+		return nil
+	}
+	return fault.New(fault.Invalid, "all hosts must understand the value: write a whole path, such as %s", s.Example)
+}
+
+// checkSharedAddress refuses an address on which not every host can listen.
+func checkSharedAddress(address string) error {
+	host, port := "", address
+	if !IsPort(address) {
+		var err error
+		host, port, err = net.SplitHostPort(address)
+		if err != nil || !IsPort(port) {
+			return fault.New(fault.Invalid, "%.80q is no port; write one such as 9110", address)
+		}
+	}
+	ip, err := netip.ParseAddr(host)
+	onEachHost := host == "" || host == "localhost" || err == nil && (ip.IsUnspecified() || ip.IsLoopback())
+	if !onEachHost {
+		return fault.New(fault.Invalid, "%.80q is the address of one host; write only the port, %s, which stands for "+
+			"the address of each host", address, port)
+	}
+	if n, _ := strconv.Atoi(port); n < 1024 {
+		return fault.New(fault.Invalid, "the user ostor may not listen on port %d: choose one from 1024 on", n)
+	}
+	return nil
+}
+
+// PortOf returns the port in the text of an [Address], or "" if it has none.
+func PortOf(address string) string {
+	if IsPort(address) {
+		return address
+	}
+	if _, port, err := net.SplitHostPort(address); err == nil && IsPort(port) {
+		return port
+	}
+	return ""
+}

@@ -1,0 +1,176 @@
+package stored
+
+import (
+	"maps"
+	"slices"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+	"ostor/internal/settings"
+)
+
+// Store is where a command or a gateway changes the settings of the cluster.
+type Store struct {
+	FS fsbackend.FS
+	// ByCommand says that the caller runs on a host and can write to the store. It may then change
+	// the settings with the scope settings.SharedByCommand.
+	ByCommand bool
+	// Listen is where this process serves S3. A store of ostor serve does not know that by itself.
+	Listen string
+}
+
+// Change is what an operator has asked for, with the names and values as they were typed.
+type Change struct {
+	Set   map[string]string
+	Unset []string
+}
+
+// Check returns a change as the store keeps it. It changes nothing. It returns fault.Invalid for a
+// mistake, and fault.Denied for a setting that only a command may change.
+func (st *Store) Check(c Change) (discovery.SettingsChange, error) {
+	checked, err := st.checkEach(c)
+	if err != nil {
+		return checked, err
+	}
+	before, err := Read(st.FS)
+	if err != nil {
+		return checked, err
+	}
+	if port := settings.PortOf(st.Listen); port != "" {
+		before.ports[port] = "S3"
+	}
+	after := *before
+	after.Settings = checked.Apply(before.Settings)
+	for _, row := range settings.Where((*settings.Setting).IsShared) {
+		// A mistake that the change does not touch must not keep the operator from mending another.
+		if touches(checked, row.Name) || touches(checked, row.Needs) {
+			if err := after.checkNeeds(row); err != nil {
+				return checked, err
+			}
+		}
+		if touches(checked, row.Name) && row.Type == settings.Address {
+			if err := after.checkPort(row); err != nil {
+				return checked, err
+			}
+		}
+	}
+	return checked, nil
+}
+
+// Names returns the names of the settings that a checked change touches, ascending.
+func Names(c discovery.SettingsChange) []string {
+	return slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(c.Unset), maps.Keys(c.Set))))
+}
+
+func touches(c discovery.SettingsChange, name string) bool { return slices.Contains(Names(c), name) }
+
+// checkEach checks each setting of a change by itself.
+func (st *Store) checkEach(c Change) (discovery.SettingsChange, error) {
+	checked := discovery.SettingsChange{Set: map[string]string{}}
+	if len(c.Set) == 0 && len(c.Unset) == 0 {
+		return checked, fault.New(fault.Invalid, "name at least one setting")
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Set)) {
+		row, err := st.find(name, checked)
+		if err != nil {
+			return checked, err
+		}
+		checked.Set[row.Name], err = row.Stored(c.Set[name])
+		if err != nil {
+			return checked, err
+		}
+	}
+	for _, name := range c.Unset {
+		row, err := st.find(name, checked)
+		if err != nil {
+			return checked, err
+		}
+		checked.Unset = append(checked.Unset, row.Name)
+	}
+	return checked, nil
+}
+
+// find returns the row of a setting that the caller may add to a change.
+func (st *Store) find(name string, c discovery.SettingsChange) (*settings.Setting, error) {
+	row, err := Find(name)
+	switch {
+	case err != nil:
+		return nil, err
+	case touches(c, row.Name):
+		return nil, fault.New(fault.Invalid, "%s is named twice", row.Name)
+	case row.Scope == settings.SharedByCommand && !st.ByCommand:
+		return nil, fault.New(fault.Denied, "%s concerns the files, secrets or backups of the hosts, so a key is not "+
+			"enough to change it: run ostor config set on a host", row.Name)
+	}
+	return row, nil
+}
+
+// Find returns the setting of the cluster that somebody means by a name. It returns fault.Invalid
+// if there is none, also for a setting that only a host can make.
+func Find(name string) (*settings.Setting, error) {
+	row := settings.Find(settings.Spelled(name))
+	if row != nil && row.OfCluster() {
+		return row, nil
+	}
+	if ofCluster := settings.ClusterSettingFor(name); ofCluster != nil {
+		return ofCluster, nil
+	}
+	if row != nil {
+		_, err := row.Stored("")
+		return nil, err
+	}
+	if meant, ok := settings.Similar(name, settings.Names(settings.All())); ok {
+		return nil, fault.New(fault.Invalid, "there is no setting %.60q; did you mean %s?", name, meant)
+	}
+	return nil, fault.New(fault.Invalid, "there is no setting %.60q; ostor config list --all shows the settings", name)
+}
+
+// checkNeeds refuses a setting without the one that it needs, in the cluster or on one of its
+// hosts.
+func (s *State) checkNeeds(row *settings.Setting) error {
+	if row.Needs == "" {
+		return nil
+	}
+	if _, isSet := s.Value(settings.Get(row.Needs)); isSet {
+		return nil
+	}
+	preset := row.DefaultValue().Text
+	if text, _ := s.Value(row); text != preset {
+		return fault.New(fault.Invalid, "%s needs %s: the cluster must have both, or neither", row.Name, row.Needs)
+	}
+	for _, r := range s.Reports {
+		own := r.Settings[row.Name]
+		if own.Origin == settings.FromHost && own.Value != preset && r.Settings[row.Needs].Origin == settings.FromCluster {
+			return fault.New(fault.Invalid, "host %s has its own %s, which needs %s: remove it there first", r.Name,
+				row.Name, row.Needs)
+		}
+	}
+	return nil
+}
+
+// checkPort refuses a port on which something else of ostor listens.
+func (s *State) checkPort(row *settings.Setting) error {
+	text, _ := s.Value(row)
+	port := settings.PortOf(text)
+	if port == "" {
+		return nil
+	}
+	taken := maps.Clone(s.ports)
+	for _, other := range settings.Where((*settings.Setting).IsShared) {
+		if other == row || other.Type != settings.Address {
+			continue
+		}
+		shared, isSet := s.Value(other)
+		taken[settings.PortOf(shared)] = other.Name
+		for _, r := range s.Reports {
+			if running := r.Settings[other.Name]; running.Origin == settings.FromHost || !isSet {
+				taken[settings.PortOf(running.Value)] = other.Name
+			}
+		}
+	}
+	if user, isTaken := taken[port]; isTaken {
+		return fault.New(fault.Invalid, "%s: port %s is in use for %s: choose another", row.Name, port, user)
+	}
+	return nil
+}

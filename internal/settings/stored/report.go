@@ -1,0 +1,155 @@
+package stored
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/control"
+	"ostor/internal/fault"
+	"ostor/internal/settings"
+)
+
+// ReportPrefix begins the name of a report in the directory of its host. A number follows.
+const ReportPrefix = "settings."
+
+var reportKind = control.Kind{Name: "host-settings", Version: 1}
+
+// Report says with which settings the agent of a host runs. It has no secrets.
+type Report struct {
+	Host cluster.HostID `json:"host"`
+	Name string         `json:"hostname"`
+	// Settings has each setting that can be shared, or that should be equal on all hosts.
+	Settings map[string]Running `json:"settings"`
+	// Variables names the agent's variables that have a secret and are no settings.
+	Variables []string `json:"variables,omitempty"`
+}
+
+// Running is a value with which a host runs.
+type Running struct {
+	Value  string          `json:"value"`
+	Origin settings.Origin `json:"origin"`
+}
+
+// Describe returns the Settings of a report.
+func Describe(fields settings.Fields, origins settings.Origins) map[string]Running {
+	all := map[string]Running{}
+	for _, s := range settings.UsedBy(settings.Agentd) {
+		shared, isSet := origins.Cluster[s.Name]
+		shown := s.Shown(fields.Get(s).Text)
+		switch {
+		case !s.IsShared() && !s.Equal:
+		case slices.Contains(origins.Own, s.Name):
+			all[s.Name] = Running{shown, settings.FromHost}
+		case isSet:
+			all[s.Name] = Running{shared, settings.FromCluster}
+		default:
+			all[s.Name] = Running{shown, settings.FromDefault}
+		}
+	}
+	return all
+}
+
+func hostDir(host cluster.HostID) string { return discovery.HostsDir + "/" + host.String() }
+
+// Publish replaces the report of its host. A name is never used twice, because other hosts may
+// have cached its content.
+func (r *Report) Publish(fsys fsbackend.FS, now time.Time) error {
+	old, err := reportNumbers(fsys, r.Host)
+	if err != nil {
+		return err
+	}
+	next := uint64(now.UnixMicro())
+	if len(old) > 0 {
+		next = max(next, slices.Max(old)+1)
+	}
+	f, err := fsys.Create(reportFile(r.Host, next))
+	if err != nil {
+		return fmt.Errorf("report the settings: %w", err)
+	}
+	_, err = f.WriteAt(r.Append(nil), 0)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return fmt.Errorf("report the settings: %w", errors.Join(err, fsys.Remove(reportFile(r.Host, next))))
+	}
+	return removeReports(fsys, r.Host, old)
+}
+
+// Withdraw removes the report of a host whose agent ends. The next agent there may be of a release
+// that writes none.
+func Withdraw(fsys fsbackend.FS, host cluster.HostID) error {
+	numbers, err := reportNumbers(fsys, host)
+	if err != nil {
+		return err
+	}
+	return removeReports(fsys, host, numbers)
+}
+
+func removeReports(fsys fsbackend.FS, host cluster.HostID, numbers []uint64) error {
+	for _, n := range numbers {
+		if err := fsys.Remove(reportFile(host, n)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("remove a report of settings: %w", err)
+		}
+	}
+	return nil
+}
+
+func reportFile(host cluster.HostID, n uint64) string {
+	return hostDir(host) + "/" + ReportPrefix + strconv.FormatUint(n, 10)
+}
+
+// reportNumbers returns the numbers of the reports of a host, ascending.
+func reportNumbers(fsys fsbackend.FS, host cluster.HostID) (numbers []uint64, _ error) {
+	names, err := fsys.List(hostDir(host))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("list the reports of settings: %w", err)
+	}
+	for _, name := range names {
+		digits, isReport := strings.CutPrefix(name, ReportPrefix)
+		if n, err := strconv.ParseUint(digits, 10, 63); isReport && err == nil {
+			numbers = append(numbers, n)
+		}
+	}
+	slices.Sort(numbers)
+	return numbers, nil
+}
+
+// readReport returns the newest report of a host that can be read, or nil.
+func readReport(fsys fsbackend.FS, host cluster.HostID) (*Report, error) {
+	numbers, err := reportNumbers(fsys, host)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range slices.Backward(numbers) {
+		b, err := fsbackend.ReadFile(fsys, reportFile(host, n), control.MaxBytes)
+		if err != nil {
+			continue
+		}
+		if r, err := DecodeReport(b); err == nil && r.Host == host {
+			return r, nil
+		}
+	}
+	return nil, nil
+}
+
+// Append adds the file of the report (internal/control/FORMAT.md, "host-settings") to b.
+func (r *Report) Append(b []byte) []byte { return control.Append(b, reportKind, r) }
+
+// DecodeReport decodes the output of Append. It returns the errors of [control.Decode], and
+// fault.Corrupt for impossible values.
+func DecodeReport(b []byte) (*Report, error) {
+	r := new(Report)
+	if err := control.Decode(b, reportKind, r); err != nil {
+		return nil, err
+	}
+	if r.Host == 0 || !discovery.IsHostName(r.Name) {
+		return nil, fault.New(fault.Corrupt, "a report of settings lacks its host, or has an invalid name for it")
+	}
+	return r, nil
+}

@@ -1,0 +1,215 @@
+package stored
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+	"ostor/internal/settings"
+)
+
+// State has the settings of a cluster, and those with which its hosts run.
+type State struct {
+	Settings discovery.Settings
+	Reports  []*Report // by name
+	// Silent has the hosts of the cluster that have no report. Their agent is stopped, or it is of
+	// a release that ignores the cluster's values for hosts.
+	Silent []string
+
+	ports map[string]string // says what listens on a port, according to the cluster's configuration
+}
+
+// Read reads the state of a store.
+func Read(fsys fsbackend.FS) (*State, error) {
+	made, err := discovery.LoadSettings(fsys)
+	if err != nil {
+		return nil, err
+	}
+	s := &State{Settings: made, ports: map[string]string{}}
+	hosts, err := discovery.Hosts(fsys)
+	if err != nil {
+		return nil, err
+	}
+	for _, host := range hosts {
+		r, err := readReport(fsys, host)
+		if err != nil {
+			return nil, err
+		}
+		if r != nil {
+			r.Name = cmp.Or(r.Name, host.String())
+			s.Reports = append(s.Reports, r)
+		}
+	}
+	if err := s.readConfiguration(fsys); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(s.Reports, func(a, b *Report) int { return strings.Compare(a.Name, b.Name) })
+	return s, nil
+}
+
+// readConfiguration adds what the list of hosts says, if the cluster has one.
+func (s *State) readConfiguration(fsys fsbackend.FS) error {
+	plan, err := discovery.LoadConfiguration(fsys)
+	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, h := range plan.Hosts {
+		s.ports[settings.PortOf(h.Address)] = "the agents"
+		at := slices.IndexFunc(s.Reports, func(r *Report) bool { return r.Host == h.ID })
+		if at >= 0 {
+			s.Reports[at].Name = h.Name
+		} else {
+			s.Silent = append(s.Silent, h.Name)
+		}
+	}
+	for _, r := range plan.Replicas {
+		s.ports[settings.PortOf(r.Address)] = "the replicas of the configuration"
+	}
+	for _, g := range plan.Gateways {
+		s.ports[settings.PortOf(g.Address)] = "S3"
+	}
+	slices.Sort(s.Silent)
+	return nil
+}
+
+// Value returns the cluster's value of a setting as people write it, or else the default.
+func (s *State) Value(row *settings.Setting) (text string, isSet bool) {
+	if row.Scope == settings.Cluster {
+		// The number can be one that only a newer program allows.
+		v, _ := row.Parse(strconv.Itoa(s.Settings.Number(row.Name)))
+		return v.Text, s.Settings.IsSet(row.Name)
+	}
+	if text, isSet := s.Settings.ForHosts()[row.Name]; isSet {
+		return text, true
+	}
+	return row.DefaultValue().Text, false
+}
+
+// HostValue is the value of a setting on one host.
+type HostValue struct{ Host, Value string }
+
+// Overrides returns the hosts that have a value of their own for a setting.
+func (s *State) Overrides(row *settings.Setting) (all []HostValue) {
+	for _, r := range s.Reports {
+		if running := r.Settings[row.Name]; running.Origin == settings.FromHost {
+			all = append(all, HostValue{r.Name, running.Value})
+		}
+	}
+	return all
+}
+
+// Waiting returns the hosts on which a change of a setting applies only after their next restart.
+func (s *State) Waiting(row *settings.Setting) (hosts []string) {
+	for _, r := range s.Reports {
+		if s.waits(r, row) {
+			hosts = append(hosts, r.Name)
+		}
+	}
+	return hosts
+}
+
+func (s *State) waits(r *Report, row *settings.Setting) bool {
+	running, isReported := r.Settings[row.Name]
+	if !isReported || row.Reloads || !row.IsShared() {
+		return false
+	}
+	shared, isSet := s.Value(row)
+	switch running.Origin {
+	case settings.FromCluster:
+		return running.Value != shared
+	case settings.FromDefault:
+		return isSet && running.Value != shared
+	default:
+		return false
+	}
+}
+
+// Restart names the hosts that need a restart, and the settings that it will change.
+type Restart struct{ Hosts, Settings []string }
+
+// Restart returns the restart that would apply all changes. It has no hosts if none is needed.
+func (s *State) Restart() (needed Restart) {
+	for _, row := range settings.All() {
+		if hosts := s.Waiting(row); len(hosts) > 0 {
+			needed.Hosts = append(needed.Hosts, hosts...)
+			needed.Settings = append(needed.Settings, row.Name)
+		}
+	}
+	slices.Sort(needed.Hosts)
+	needed.Hosts = slices.Compact(needed.Hosts)
+	return needed
+}
+
+// Difference is a setting that should be equal on all hosts, and is not.
+type Difference struct {
+	Setting *settings.Setting
+	Groups  []Group // the largest first
+}
+
+// Group has the hosts with the same value.
+type Group struct {
+	Value string // as it may be shown; "" = none
+	Hosts []string
+	Own   []string // those of the hosts that have made the setting themselves
+}
+
+// Differences returns the settings in which the hosts differ, by name. A difference that the next
+// restart will end is not among them.
+func (s *State) Differences() (all []Difference) {
+	for _, row := range settings.All() {
+		if !row.Equal {
+			continue
+		}
+		if groups := s.groups(row); len(groups) > 1 {
+			all = append(all, Difference{row, groups})
+		}
+	}
+	return all
+}
+
+func (s *State) groups(row *settings.Setting) (groups []Group) {
+	for _, r := range s.Reports {
+		running, isReported := r.Settings[row.Name]
+		if !isReported {
+			continue
+		}
+		if s.waits(r, row) {
+			running.Value, _ = s.Value(row)
+		}
+		value := essence(row, running.Value)
+		at := slices.IndexFunc(groups, func(g Group) bool { return g.Value == value })
+		if at < 0 {
+			at = len(groups)
+			groups = append(groups, Group{Value: value})
+		}
+		groups[at].Hosts = append(groups[at].Hosts, r.Name)
+		if running.Origin == settings.FromHost {
+			groups[at].Own = append(groups[at].Own, r.Name)
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b Group) int { return len(b.Hosts) - len(a.Hosts) })
+	return groups
+}
+
+// essence returns the part of a value that should be equal on all hosts.
+func essence(row *settings.Setting, text string) string {
+	switch {
+	case text == "", row.CanBeOff && text == "off":
+		return ""
+	case row.IsSecret(): // It does not matter where a host keeps the file.
+		return settings.Hidden
+	case row.Type == settings.Address:
+		return cmp.Or(settings.PortOf(text), text)
+	case row.Type.Form == settings.FormList:
+		return strings.Join(slices.Sorted(strings.SplitSeq(text, ",")), ",")
+	}
+	return row.Shown(text)
+}

@@ -1,0 +1,234 @@
+package settings
+
+import (
+	"errors"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/internal/base/stall"
+	"ostor/internal/fault"
+	"ostor/internal/text/parse"
+)
+
+// Type says how the values of a setting are written.
+type Type struct {
+	Name string // for people, and in the management API
+	Form Form
+	Unit string // of Value.Number, with a space before it; "" = it needs none
+
+	parse  func(text string) (Value, error)
+	suffix string                  // of Value.Text, if the number is not 0
+	check  func(item string) error // of a list; nil = any item is good
+}
+
+// Form is the kind of flag, and of field, that the values of a type need.
+type Form int
+
+// The forms.
+const (
+	FormText Form = iota
+	FormList
+	FormSwitch
+	FormNumber
+	FormDuration
+)
+
+// The types of texts.
+var (
+	Text = textType("text", func(text string) (string, error) { return parse.Trim(text), nil })
+	// Password keeps the white space at its ends.
+	Password = textType("text", func(text string) (string, error) { return text, nil })
+	Path     = textType("path", parse.Path)
+	// SidePath is a path that serving does not need, so its file system may hang. It can be a URL.
+	SidePath = textType("path", sidePath)
+	// Address is where a server listens. A port alone stands for the address of the host.
+	Address = textType("address", address)
+	Webhook = textType("url", webhook)
+	// Age is how old something becomes.
+	Age  = textType("duration", age)
+	Rate = textType("rate", rate)
+)
+
+// The types of lists. A single text has commas between the items.
+var (
+	List    = listType(nil)
+	Domains = listType(checkDomain)
+)
+
+// The types of numbers. A number without a unit counts in the unit of its type, except that a
+// Duration needs a unit.
+var (
+	Switch             = numberType(Type{Name: "switch", Form: FormSwitch}, onOrOff)
+	Number             = numberType(Type{Name: "number", Form: FormNumber}, parse.Whole[int64])
+	Count              = numberType(Type{Name: "number", Form: FormNumber}, notNegative)
+	PerSecond          = numberType(Type{Name: "number", Form: FormNumber}, perSecond(parse.Whole[int64]))
+	Mebibytes          = numberType(inMiB, sizeIn(parse.MiB))
+	MebibytesPerSecond = numberType(inMiB, perSecond(sizeIn(parse.MiB)))
+	Gigabytes          = numberType(Type{Name: "size", Form: FormNumber, Unit: " GB"}, sizeIn(parse.GB))
+	Duration           = numberType(Type{Name: "duration", Form: FormDuration}, nanoseconds)
+	Seconds            = numberType(Type{Name: "duration", Form: FormNumber, Unit: " seconds"}, timeIn(time.Second))
+	Days               = numberType(Type{Name: "duration", Form: FormNumber, Unit: " days"}, timeIn(parse.Day))
+)
+
+var inMiB = Type{Name: "size", Form: FormNumber, Unit: " MiB", suffix: "MiB"}
+
+func textType(name string, read func(string) (string, error)) *Type {
+	return &Type{Name: name, Form: FormText, parse: func(text string) (Value, error) {
+		text, err := read(text)
+		return Value{Text: text}, err
+	}}
+}
+
+func listType(check func(item string) error) *Type {
+	t := &Type{Name: "list", Form: FormList, check: check}
+	t.parse = func(text string) (Value, error) { return t.list(strings.Split(text, ",")) }
+	return t
+}
+
+// list returns the value of some items. It returns that value with an error too.
+func (t *Type) list(items []string) (v Value, err error) {
+	for _, item := range items {
+		item = parse.Trim(item)
+		if item == "" { // as after a last comma
+			continue
+		}
+		if t.check != nil && err == nil {
+			err = t.check(item)
+		}
+		v.Items = append(v.Items, item)
+	}
+	v.Text = strings.Join(v.Items, ",")
+	return v, err
+}
+
+func numberType(t Type, read func(string) (int64, error)) *Type {
+	t.parse = func(text string) (Value, error) {
+		n, err := read(text)
+		return t.number(n), err
+	}
+	return &t
+}
+
+// number returns the value of a number in the unit of the type.
+func (t *Type) number(n int64) Value {
+	switch {
+	case t.Form == FormSwitch:
+		return Value{Text: strconv.FormatBool(n != 0), Number: n}
+	case t.Form == FormDuration:
+		return Value{Text: parse.FormatDuration(time.Duration(n)), Number: n}
+	case n == 0:
+		return Value{Text: "0"}
+	}
+	return Value{Text: t.digits(n) + t.suffix, Number: n}
+}
+
+// digits spells a number for a message that names the Unit.
+func (t *Type) digits(n int64) string {
+	if t.Form == FormDuration && n != 0 {
+		return parse.FormatDuration(time.Duration(n))
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+func onOrOff(text string) (int64, error) {
+	on, err := parse.Bool(text)
+	if on {
+		return 1, err
+	}
+	return 0, err
+}
+
+func notNegative(text string) (int64, error) {
+	if _, err := parse.Whole[uint64](text); err != nil {
+		return 0, err
+	}
+	return parse.Whole[int64](text)
+}
+
+func sizeIn(unit parse.Unit) func(string) (int64, error) {
+	return func(text string) (int64, error) { return parse.SizeIn(text, unit) }
+}
+
+// perSecond lets a number end in "/s".
+func perSecond(read func(string) (int64, error)) func(string) (int64, error) {
+	return func(text string) (int64, error) { return read(strings.TrimSuffix(strings.TrimSpace(text), "/s")) }
+}
+
+func nanoseconds(text string) (int64, error) {
+	d, err := parse.Duration(text)
+	return int64(d), err
+}
+
+// timeIn reads a time as a whole number of a unit. A fraction becomes -1, which no range allows.
+func timeIn(unit time.Duration) func(string) (int64, error) {
+	return func(text string) (int64, error) {
+		d, err := parse.DurationIn(text, unit)
+		if d%unit != 0 {
+			return -1, err
+		}
+		return int64(d / unit), err
+	}
+}
+
+func sidePath(text string) (string, error) {
+	path, err := stall.Call(text, func() (string, error) { return parse.Path(text) })
+	if errors.Is(err, stall.ErrNoAnswer) {
+		return parse.CleanPath(text)
+	}
+	return path, err
+}
+
+// address reads where a server listens. Only the attempt shows whether it can listen there.
+func address(text string) (string, error) {
+	text = parse.Trim(text)
+	if port, err := parse.Whole[uint16](text); err == nil {
+		return strconv.Itoa(int(port)), nil
+	}
+	if strings.Contains(text, "://") && !strings.HasPrefix(text, "unix:") {
+		return "", fault.New(fault.Invalid, "%q is a URL; write only host and port, such as 127.0.0.1:9000", text)
+	}
+	return text, nil
+}
+
+// IsPort reports whether the text of an [Address] is a port alone.
+func IsPort(text string) bool {
+	_, err := strconv.ParseUint(text, 10, 16)
+	return err == nil
+}
+
+// webhook reads a URL that may contain a secret, so its error does not repeat the URL.
+func webhook(text string) (string, error) {
+	text = parse.Trim(text)
+	if u, err := url.Parse(text); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return "", fault.New(fault.Invalid, "this is not a URL; write one such as https://logs.example.com/ostor")
+	}
+	return text, nil
+}
+
+func age(text string) (string, error) {
+	text = parse.Trim(text)
+	_, err := parse.Past(text, time.Now())
+	return text, err
+}
+
+func rate(text string) (string, error) {
+	_, err := parse.Rate(text)
+	return parse.Trim(text), err
+}
+
+var hostName = regexp.MustCompile(`^\.*[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*\.*$`)
+
+// checkDomain refuses a domain that the Host header of no request could match.
+func checkDomain(domain string) error {
+	switch base, wildcard := strings.CutPrefix(domain, "*."); {
+	case wildcard:
+		return fault.New(fault.Invalid, "%q has a wildcard; write only the part after the bucket, %q", domain, base)
+	case !hostName.MatchString(domain) || isBoolean(domain):
+		return fault.New(fault.Invalid, "%q is not a domain; write one such as s3.example.com, without a scheme or a "+
+			"port, and an international one in its form xn--", domain)
+	}
+	return nil
+}
