@@ -221,7 +221,7 @@ chart: $(HELM)/helm ## lint and render contrib/helm with helm, and check each fi
 
 docs: ## rewrite the generated tables of settings and metrics in docs
 	@UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -p 1 -run '^TestManual' ./cmd/internal/config ./daemon ./integration/iam ./integration/e2e \
-	  ./internal/mounts ./internal/observe/exporter ./integration/worstday ./integration/faults
+	  ./internal/mounts ./internal/health ./internal/observe/exporter ./integration/worstday ./integration/faults
 
 skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless the file ALLOWED (.ci/full.skips) names it
 	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow $(or $(ALLOWED),.ci/full.skips)

@@ -88,6 +88,7 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	}
 	var relayFailures atomic.Int64
 	p.Registry.MustRegister(exporter.Agent(a, &relayFailures))
+	p.facts.Add(p.agentFacts(a))
 	p.Metrics.SetOthers(runner.metrics)
 	server := rpc.NewServer(rpc.ServerOptions{TLS: security, Logger: p.Log})
 	p.isAgent = true

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"ostor/discovery"
 	"ostor/fsbackend"
@@ -26,15 +27,28 @@ func ClusterKeys(m fsbackend.FS, c Config) ([][]byte, error) {
 	return keys, c.keyError(err)
 }
 
-// newKeyCollector exports whether the cluster key is gone. A gateway that runs has it in memory, so
-// nothing else would show that before the next start.
-func newKeyCollector(e *Env) *metrics.Slow {
-	return &metrics.Slow{Read: func() ([]metrics.Sample, error) {
+// keyPresence finds out whether the cluster key is gone, and exports that. A gateway that runs has the
+// key in memory, so nothing else would show it before the next start.
+type keyPresence struct {
+	metrics.Slow
+	missing atomic.Bool
+}
+
+func newKeyPresence(e *Env) *keyPresence {
+	w := new(keyPresence)
+	w.Read = func() ([]metrics.Sample, error) {
 		_, err := e.Config.keyStore(e.FS).Load()
+		w.missing.Store(errors.Is(err, fault.NotFound))
 		return []metrics.Sample{{Name: "ostor_cluster_key_missing", Kind: metrics.Gauge,
-			Value: metrics.Flag(errors.Is(err, fault.NotFound)),
+			Value: metrics.Flag(w.missing.Load()),
 			Help:  "1 while the file of the cluster key is missing or damaged"}}, nil
-	}}
+	}
+	return w
+}
+
+func (w *keyPresence) isMissing() bool {
+	w.Await()
+	return w.missing.Load()
 }
 
 // KeyFiles returns the files of all cluster keys by their names, for backups.

@@ -21,6 +21,7 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/health/report"
 	"ostor/internal/miniodrive/drivestore"
 	"ostor/internal/mounts"
 	"ostor/internal/observe/fanout"
@@ -71,6 +72,7 @@ type Env struct {
 
 	tracer  *trace.Tracer       // nil = nothing is traced: see Trace
 	metrics prometheus.Gatherer // of this process, and of others for an agent; nil before ServeMetrics
+	facts   *report.Sources     // of what this process tells ostor status; nil before ServeMetrics
 	jobs    *worker.Group       // see processJobs
 	isAgent bool                // it answers for the access log of its gateways
 	files   *gatewayFiles       // nil before ReadGatewayFiles

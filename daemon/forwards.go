@@ -2,11 +2,13 @@ package daemon
 
 import (
 	"context"
+	"regexp"
 	"time"
 
 	"ostor/discovery"
 	"ostor/gateway/admin"
 	"ostor/internal/base/worker"
+	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/miniodrive/bucketdirs"
 	"ostor/internal/miniodrive/drivestore"
@@ -170,3 +172,11 @@ func RefuseMinIO(dir string) error { return drivestore.Refuse(dir) }
 
 // BucketDirs returns the names of the empty directories in dir that MinIO would take for buckets.
 func BucketDirs(dir string) []string { return bucketdirs.List(dir) }
+
+var dirInAdvice = regexp.MustCompile(`\bDIR\b`)
+
+// AdviceFor puts the directory of a store into the commands of some advice. It also replaces the
+// word DIR in the name of a host or a file, so the advice of an [Env.Inquiry] does not need it.
+func AdviceFor(advice, dir string) string {
+	return dirInAdvice.ReplaceAllLiteralString(advice, cli.Quote(dir))
+}

@@ -25,6 +25,7 @@ import (
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/health"
 	"ostor/internal/iam"
 	"ostor/internal/miniodrive/drivestore"
 	"ostor/internal/observe/accesslog"
@@ -87,10 +88,11 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		return nil, errors.Join(err, access.Close())
 	}
 	reg = volumeRegisterer(reg, t.Volume().ID)
+	clusterKey := newKeyPresence(e)
 	if err := errors.Join(reg.Register(exporter.Settings(t.Settings)), reg.Register(keys),
 		reg.Register(exporter.Losses(marksOf(e.FS, t.Volume().ID), t)),
 		reg.Register(exporter.Backups(e.FS)), reg.Register(exporter.Repairs(e.FS, t.Volume().ID)),
-		reg.Register(newKeyCollector(e)), e.keepLookout(t, reg)); err != nil {
+		reg.Register(clusterKey), e.keepLookout(t, reg)); err != nil {
 		return nil, errors.Join(err, access.Close())
 	}
 	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8)
@@ -160,6 +162,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		g.Server, g.Open = gateway.Serve(l, gw), func() {}
 	}
 	describer.started.Store(g)
+	e.facts.Add(e.gatewayFacts(g, t, clusterKey))
 	reg.MustRegister(jobs.Collector{Jobs: g.Jobs}) // it describes no metric, so none can collide
 	if e.jobRegistry != nil && e.Host != nil {
 		jobRegistry := volumeRegisterer(e.GatewayRegisterer(e.jobRegistry), t.Volume().ID)
@@ -178,7 +181,7 @@ func (g *Gateway) Jobs() []worker.Status {
 		all = append(all, g.hook.Jobs()...)
 	}
 	all = append(all, jobs.Failing(accesslog.Job, g.accessLog.Trouble())...)
-	all = append(all, jobs.Failing("download-reports", g.handler.DownloadTrouble())...)
+	all = append(all, jobs.Failing(health.DownloadReportsJob, g.handler.DownloadTrouble())...)
 	return append(all, g.watch.status()...)
 }
 

@@ -22,6 +22,8 @@ import (
 
 	"ostor/discovery"
 	"ostor/discovery/agent"
+	"ostor/internal/health"
+	"ostor/internal/health/report"
 	"ostor/internal/mounts"
 	"ostor/internal/observe/exporter"
 	"ostor/internal/observe/jobs"
@@ -117,7 +119,8 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 		Runner: struct{ agent.Runner }{}, Logger: e.Log})
 	check(err)
 	check(reg.Register(exporter.Agent(idle, new(atomic.Int64))))
-	check(reg.Register(newStatusCollector(&Env{FS: e.FS, Path: e.Path, metrics: prometheus.NewRegistry()})))
+	verdict := report.VerdictSamples(e.Host.ID, agent.Health{Excused: make([]health.Excuse, 1)})
+	check(reg.Register(&metrics.Slow{Read: func() ([]metrics.Sample, error) { return verdict, nil }}))
 	damage := discovery.Repairs{Files: make([]discovery.RepairedFile, 1),
 		Unrepaired: make([]discovery.UnrepairedObject, 1)}
 	repairs := func() ([]metrics.Sample, error) { return exporter.RepairSamples(damage), nil }
@@ -147,7 +150,7 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 		}
 		all[m[1]] = documented{help: help, labels: strings.Fields(strings.ReplaceAll(m[3], ",", " "))}
 	}
-	families, err := jobs.WithoutDetails(reg).Gather()
+	families, err := report.WithoutFacts(jobs.WithoutDetails(reg)).Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

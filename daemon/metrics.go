@@ -20,6 +20,7 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/health/report"
 	"ostor/internal/observe/exporter"
 	"ostor/internal/observe/jobs"
 	"ostor/internal/observe/live"
@@ -48,10 +49,13 @@ const maxMetricsConns = 64
 // /metrics at Config.Metrics. Without an address only LiveMetrics gets them.
 func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	m := &Metrics{reg: reg}
+	e.facts = new(report.Sources)
+	e.facts.Add(e.processFacts)
+	e.facts.Add(m.serverFacts)
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		exporter.Mount(e.Mount), &metrics.Space{Read: func() (uint64, uint64, error) { return freespace.Of(e.Path) }},
 		metrics.Certificates{S3: e.Config.HTTPSCert, Host: e.Config.TLSCert}, buildInfo(), m,
-		jobs.Collector{Jobs: e.processJobs().Status}, hazardCollector{e})
+		jobs.Collector{Jobs: e.processJobs().Status}, hazardCollector{e}, e.facts)
 	e.jobRegistry = prometheus.NewRegistry()
 	e.jobRegistry.MustRegister(m, jobs.Collector{Jobs: e.processJobs().Status})
 	e.metrics, e.jobMetrics = m.all(reg), m.all(e.jobRegistry)
@@ -62,9 +66,10 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	limits := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
 	status := prometheus.NewRegistry() // apart from e.metrics, which it reads
 	if e.FS != nil {
-		status.MustRegister(newStatusCollector(e))
+		status.MustRegister(e.statusCollector())
 	}
-	handler := promhttp.HandlerFor(prometheus.Gatherers{jobs.WithoutDetails(e.metrics), status}, limits)
+	public := report.WithoutFacts(jobs.WithoutDetails(e.metrics))
+	handler := promhttp.HandlerFor(prometheus.Gatherers{public, status}, limits)
 	if strings.HasPrefix(addr, "unix:") { // only the user of this process can open the socket
 		handler = metrics.ForAgent(promhttp.HandlerFor(e.metrics, limits), handler)
 	} else {

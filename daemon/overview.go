@@ -79,10 +79,8 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	}
 	c = admin.Cluster{Time: now.UTC().Truncate(time.Millisecond), State: o.State(), Problems: []admin.Problem{},
 		Hosts: []admin.Host{}, Services: []admin.Service{}, Work: d.work, Version: cli.Version()}
-	for _, p := range o.Problems {
-		c.Problems = append(c.Problems, admin.Problem{What: p.What, Advice: AdviceFor(p.Advice, d.env.Path),
-			Down: p.Down, Unknown: p.Unknown})
-	}
+	c.Problems = append(c.Problems, admin.ProblemsOf(o.Problems)...)
+	c.Notes = admin.NotesOf(o.Notes)
 	details := o.Health
 	details.Problems = []agent.Problem{} // the description has them already
 	c.Health, err = json.Marshal(details)
@@ -102,7 +100,7 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	}
 	for _, h := range o.HostRows {
 		c.Hosts = append(c.Hosts, admin.Host{ID: h.Host.String(), Name: h.Name, State: strings.ToLower(h.Status),
-			Heartbeat: h.Heartbeat, Trouble: h.Trouble, Drained: h.Drained,
+			Heartbeat: h.Heartbeat, Trouble: h.Trouble, Drained: h.Drained, MaintenanceUntil: h.Maintenance.UTC(),
 			Addresses: append([]string{}, h.Addresses...)})
 	}
 	volume := d.topology.Volume()

@@ -15,6 +15,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend/lease"
+	"ostor/fsbackend/store"
 	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
@@ -54,6 +55,7 @@ type Service struct {
 	served    chan struct{} // closed when rpc no longer accepts connections
 	log       *slog.Logger
 
+	storeStats func() store.Stats
 	serverJobs func() []worker.Status
 	jobs       worker.Group // that this package adds to the jobs of the server
 
@@ -100,6 +102,7 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		s.prepare, s.announce = srv.PrepareClose, srv.AnnounceClose
 		s.looks = append(s.looks, engineLook(id, srv.WatchFiles().Look), e.volumeLook(s, t))
 		s.collect = func(ch chan<- prometheus.Metric) { s.exporter.CollectName(ch, new(srv.Stats()), s.backups.Load()) }
+		s.storeStats = func() store.Stats { return srv.Stats().Store }
 		handler := rpc.WithCheck(namerpc.Handler(names), wire.OpCheck, func(ctx context.Context) error {
 			if err := srv.Check(ctx); err != nil {
 				return err
@@ -158,6 +161,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 			return srv.Close(ctx)
 		}
 		s.collect = func(ch chan<- prometheus.Metric) { s.exporter.CollectObject(ch, new(srv.Stats())) }
+		s.storeStats = func() store.Stats { return srv.Stats().Store }
 		return rpc.WithCheck(objrpc.Handler(objects), wire.OpCheck, srv.Check), nil
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/health"
 	"ostor/internal/observe/jobs"
 	"ostor/internal/observe/logkey"
 )
@@ -31,7 +32,7 @@ import (
 // The right content of a small file on the mount becomes a copy there, which ostor status and fsck
 // find (discovery.Rescued). All other damage appears as the failure of the job startFilesJob.
 
-const startFilesJob = "start-files"
+const startFilesJob = health.StartFilesJob
 
 // Times between two looks.
 const (
@@ -134,7 +135,7 @@ func (m *mountFiles) rescueOne(f discovery.StartFile, mayWrite func() error) err
 	if !m.logged[f.Name] {
 		m.logged[f.Name] = true
 		e.Log.Error("a file that the next start needs is missing or damaged", logkey.File, f.Name,
-			"advice", "run "+AdviceFor(discovery.RestoreFilesCommand, e.Path))
+			"advice", "run "+restoreFilesCommand(e.Path))
 	}
 	return nil
 }
@@ -218,7 +219,7 @@ func (e *Env) CheckStartFiles(ctx context.Context, volume cluster.ServiceID) (pr
 	damaged, err := discovery.RescuedFiles(e.FS)
 	add(err)
 	for _, r := range damaged {
-		add(fault.New(fault.Corrupt, "%s: run %s", r, AdviceFor(discovery.RestoreFilesCommand, e.Path)))
+		add(fault.New(fault.Corrupt, "%s: run %s", r, restoreFilesCommand(e.Path)))
 	}
 	if len(damaged) == 0 { // Otherwise these checks would only repeat the same damage.
 		_, err := discovery.LoadSettings(e.FS)
@@ -259,7 +260,7 @@ func WithRescued(err error, dir string) error {
 		return err
 	}
 	return fmt.Errorf("%s. ostor has saved its content: run %s. Without it: %w", damaged[0],
-		AdviceFor(discovery.RestoreFilesCommand, dir), err)
+		restoreFilesCommand(dir), err)
 }
 
 // refuseIfRescued returns fault.Exists if a damaged file whose name has a prefix can be put back.
@@ -276,4 +277,8 @@ func refuseIfRescued(fsys fsbackend.FS, prefix string) error {
 		}
 	}
 	return nil
+}
+
+func restoreFilesCommand(dir string) string {
+	return health.Place{Dir: dir}.OnStore("ostor ctl restore-files")
 }

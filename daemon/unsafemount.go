@@ -1,12 +1,8 @@
 package daemon
 
 import (
-	"cmp"
-	"fmt"
-
 	"github.com/prometheus/client_golang/prometheus"
 
-	"ostor/discovery/agent"
 	"ostor/internal/fault"
 	"ostor/internal/mounts"
 	"ostor/internal/observe/loglevel"
@@ -46,10 +42,8 @@ func (e *Env) noTakeover() error {
 		"%s. On every host, %s. If you are sure that the owner has ended, set accept-unsafe-mount", h, h.Remedy)
 }
 
-const (
-	hazardMetric    = "ostor_mount_hazard"
-	lateNamesMetric = "ostor_agent_names_late"
-)
+// accepts reports whether a hazard is no problem for ostor status.
+func (e *Env) accepts(h mounts.Hazard) bool { return e.Config.AcceptUnsafeMount || e.isThrowaway(h) }
 
 // hazardCollector exports the hazards of the mount.
 type hazardCollector struct{ e *Env }
@@ -64,44 +58,10 @@ func (c hazardCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	var all []metrics.Sample
 	for _, h := range c.e.verdict.Again().Hazards {
-		value := 1.0
-		if c.e.Config.AcceptUnsafeMount || c.e.isThrowaway(h) {
-			value = 0
-		}
-		all = append(all, metrics.Sample{Name: hazardMetric, Kind: metrics.Gauge, Value: value,
+		all = append(all, metrics.Sample{Name: "ostor_mount_hazard", Kind: metrics.Gauge,
+			Value:  metrics.Flag(!c.e.accepts(h)),
 			Labels: prometheus.Labels{"hazard": h.ID},
 			Help:   "1 for each known reason why the mount is not safe, or 0 if the operator has accepted it"})
 	}
 	metrics.Collect(ch, nil, all...)
-}
-
-// hazardProblem describes a hazard that a host reports by its id. name is the host's own name.
-func hazardProblem(id, host, name string, s agent.Supervisor) agent.Problem {
-	what := "the mount of " + host + " is not safe"
-	h, known := mounts.HazardByID(id)
-	if !known {
-		return agent.Problem{What: what, Advice: "for the cause, see " + s.Log(name)}
-	}
-	return agent.Problem{What: fmt.Sprintf("%s: %s", what, h),
-		Advice: h.Remedy + ". To accept the risk instead, " + howToAccept(name, s)}
-}
-
-func howToAccept(host string, s agent.Supervisor) string {
-	const line = "add the line accept-unsafe-mount: true to /etc/ostor/ostor.yaml"
-	switch s {
-	case agent.SystemdServe:
-		return line + ", and run systemctl restart ostor"
-	case agent.SystemdAgent:
-		return line + " on " + cmp.Or(host, "that host") + ", and run systemctl restart ostor-agentd there"
-	case agent.Kubernetes:
-		return "upgrade the Helm release with the value settings.accept-unsafe-mount=true"
-	}
-	return "start ostor with --accept-unsafe-mount, or with OSTOR_ACCEPT_UNSAFE_MOUNT=true"
-}
-
-func lateNamesProblem(host string) agent.Problem {
-	return agent.Problem{
-		What: "the mount of " + host + " shows the new files of other hosts late, so a service could get two owners",
-		Advice: "mount the file system on every host without a cache of names and listings. docs/file-systems.md " +
-			"has the options"}
 }

@@ -9,6 +9,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
+	"ostor/internal/health"
 )
 
 const alarmsDir = "control/alarms"
@@ -25,10 +26,10 @@ type GatewayProblem string
 
 // The problems with the keys for SSE-KMS.
 const (
-	VaultTokenEnds    GatewayProblem = "token-ends"
-	VaultTokenRefused GatewayProblem = "token-refused"
-	VaultAway         GatewayProblem = "vault-away"
-	KeyFileUnusable   GatewayProblem = "key-file"
+	VaultTokenEnds    = GatewayProblem(health.VaultTokenEnds)
+	VaultTokenRefused = GatewayProblem(health.VaultTokenRefused)
+	VaultAway         = GatewayProblem(health.VaultAway)
+	KeyFileUnusable   = GatewayProblem(health.KeyFileUnusable)
 )
 
 const targetFails = "target-"

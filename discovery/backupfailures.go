@@ -10,6 +10,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control"
 	"ostor/internal/fault"
+	"ostor/internal/health"
 )
 
 // BackupMaker is the process that has used a repository. Only that process knows how it is started,
@@ -40,7 +41,7 @@ func decodeBackupMaker(b []byte) (*BackupMaker, error) {
 }
 
 // ServerSchedule is the BackupMaker.Schedule of the setting backup-every.
-const ServerSchedule = "backup-every"
+const ServerSchedule = health.ServerSchedule
 
 // The schedules of Kubernetes.
 const (
@@ -56,30 +57,29 @@ func (m *BackupMaker) SharesSchedule(other *BackupMaker, sameHost bool) bool {
 }
 
 // BackupTask is something that is done with a repository.
-type BackupTask string
+type BackupTask = health.BackupTask
 
 // The tasks.
 const (
-	TaskBackup     BackupTask = "backup"
-	TaskNameBackup BackupTask = "name-backup"
-	TaskVerify     BackupTask = "verification"
-	TaskLook       BackupTask = "look" // whether the repository is still there
+	TaskBackup     = health.TaskBackup
+	TaskNameBackup = health.TaskNameBackup
+	TaskVerify     = health.TaskVerify
+	TaskLook       = health.TaskLook
 )
 
 // BackupCause is why a task has failed. Each cause has its own advice.
-type BackupCause string
+type BackupCause = health.BackupCause
 
 // The causes.
 const (
-	CauseGone        BackupCause = "gone" // emptied, deleted, not mounted, or replaced
-	CausePassphrase  BackupCause = "passphrase"
-	CauseDenied      BackupCause = "denied"
-	CauseUnreachable BackupCause = "unreachable"
-	CauseHangs       BackupCause = "hangs"
-	CauseFull        BackupCause = "full"
-	CauseOther       BackupCause = "other"
-	// CauseOnlyNames is the result of a name backup that has worked: it cannot restore the store.
-	CauseOnlyNames BackupCause = "only-names"
+	CauseGone        = health.CauseGone
+	CausePassphrase  = health.CausePassphrase
+	CauseDenied      = health.CauseDenied
+	CauseUnreachable = health.CauseUnreachable
+	CauseHangs       = health.CauseHangs
+	CauseFull        = health.CauseFull
+	CauseOther       = health.CauseOther
+	CauseOnlyNames   = health.CauseOnlyNames
 )
 
 // BackupFailure says that the last attempt of a task has failed.

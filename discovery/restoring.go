@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/health"
 )
 
 // restoringPrefix begins the name of an empty file in the directory of a volume. The file exists
@@ -83,8 +84,7 @@ func CheckRestoredOf(fsys fsbackend.FS, service cluster.ServiceID) error {
 // finished. The error says how to finish it.
 func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
 	if _, err := fsys.Stat(UnfinishedRestore); err == nil {
-		return fault.New(fault.Unavailable, "the restore of this store from a backup is not finished. If the restore "+
-			"was interrupted, repeat ostor ctl restore --all, which continues it")
+		return fault.Wrap(fault.Unavailable, &RestoreError{}, "")
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("discovery: %w", withKind(err))
 	}
@@ -92,12 +92,14 @@ func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	at := ""
-	if to, err := time.Parse(restoringLayout, strings.TrimPrefix(names[0], restoringPrefix)); err == nil {
-		at = " --at " + to.Format(time.RFC3339)
-	}
-	return fault.New(fault.Precondition, "a restore of volume %s is not finished: only some of its name servers are "+
-		"restored. If the restore was interrupted, run it again with the same --backup-dir: ostor ctl restore DIR "+
-		"--all%s. If the backups are lost, run ostor ctl accept-loss DIR --unfinished-restore",
-		volume, at)
+	to, _ := time.Parse(restoringLayout, strings.TrimPrefix(names[0], restoringPrefix)) // zero = not known
+	return fault.Wrap(fault.Precondition, &RestoreError{health.UnfinishedRestore{Volume: volume, To: to}}, "")
+}
+
+// RestoreError says that a restore is not finished.
+type RestoreError struct{ Restore health.UnfinishedRestore }
+
+func (e *RestoreError) Error() string {
+	p := e.Restore.Problem(health.Place{})
+	return p.What + ". " + p.Advice
 }

@@ -77,12 +77,21 @@ func CheckFiles(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
 	return p, err
 }
 
+// LostFilesError says that the directory of a service is not the one that it has served from.
+type LostFilesError struct {
+	Service  cluster.ServiceID
+	Evidence string
+}
+
+func (e *LostFilesError) Error() string {
+	return fmt.Sprintf("%s. Is it not mounted, or was it restored only in part, or from an older copy? Mount or "+
+		"restore all of it. If the missing files are lost for ever, let the service start without them: "+
+		"ostor ctl accept-loss DIR --service %s", e.Evidence, e.Service)
+}
+
 func lostError(id cluster.ServiceID, what string) error {
-	return fault.New(fault.Precondition, "%s is not the directory that service %s served from: %s. "+
-		"Is it not mounted, or was it restored only in part, or from an older copy? Mount or restore all of it. "+
-		"If the missing files are lost for ever, let the service start without them: "+
-		"ostor ctl accept-loss DIR --service %s",
-		ServiceDir(id), id, what, id)
+	evidence := fmt.Sprintf("%s is not the directory that service %s served from: %s", ServiceDir(id), id, what)
+	return fault.Wrap(fault.Precondition, &LostFilesError{Service: id, Evidence: evidence}, "")
 }
 
 // readPast returns the past of a service from the names in the volume's directory.

@@ -8,6 +8,7 @@ import (
 	"ostor/gateway/changes"
 	"ostor/gateway/notify"
 	"ostor/gateway/s3"
+	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 )
 
@@ -28,7 +29,8 @@ func (j *eventJob) init(g *Gateway, o *Options) (err error) {
 		j.handler = eventTargets{j.sender, g}
 	}
 	j.reader = changes.New(changes.Options{Topology: g.topology, Queue: cluster.QueueEvents, Handler: j.handler,
-		Bucket: g.bucket, Trouble: j.sender.Trouble, Logger: g.log})
+		Bucket: g.bucket, Logger: g.log,
+		Trouble: func() error { return worker.Because(worker.CauseDestination, j.sender.Trouble()) }})
 	return nil
 }
 

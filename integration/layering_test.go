@@ -39,6 +39,13 @@ var arrows = map[string]string{
 	"internal/s3client/s3api": "internal/s3client gateway/s3 gateway/sigv4 gateway/replication " +
 		"internal/cluster/lifecycle base",
 
+	// The checks are pure functions, so that discovery can forward its released names to them.
+	"internal/health":             "internal/cluster internal/mounts base",
+	"internal/health/maintenance": "fsbackend internal/cluster base",
+	"internal/health/survey": "internal/health internal/health/maintenance discovery discovery/configuration " +
+		"fsbackend fsbackend/lease internal/ops/loss internal/cluster base",
+	"internal/health/report": "internal/health/... discovery/... fsbackend internal/observe/... internal/cluster base",
+
 	// The engine.
 	"fsbackend":            "base",
 	"fsbackend/...":        "fsbackend base",
@@ -58,9 +65,9 @@ var arrows = map[string]string{
 	"nameserver/namerpc":      "internal/cluster internal/rpc internal/rpc/wire base",
 
 	"discovery": "discovery/configuration fsbackend fsbackend/lease internal/control/... internal/cluster " +
-		"internal/rpc/wire internal/ops/loss internal/settings base",
+		"internal/rpc/wire internal/ops/loss internal/settings internal/health base",
 	"discovery/...": "discovery discovery/configuration fsbackend fsbackend/lease internal/ops/loss " +
-		"internal/ops/relocate internal/cluster base",
+		"internal/ops/relocate internal/health internal/health/survey internal/cluster base",
 	"discovery/configuration":  "internal/control internal/cluster base",
 	"discovery/authority":      "discovery/configuration internal/rpc/role base",
 	"internal/settings/stored": "internal/settings discovery fsbackend internal/control internal/cluster base",
@@ -85,7 +92,7 @@ var arrows = map[string]string{
 		"internal/control/... internal/iam/adminpolicy internal/iam/entity internal/iam/miniopolicy " +
 		"internal/cluster base",
 	"gateway/admin": "gateway/*/... discovery fsbackend internal/iam/... internal/settings/... " +
-		"internal/cluster/... base",
+		"internal/health internal/health/maintenance internal/cluster/... base",
 	"gateway/internal/controlplane": "gateway/*/... internal/iam/... internal/cluster base",
 
 	// Features. The protocols of IAM translate, and package iam decides.

@@ -99,6 +99,7 @@ type Agent struct {
 	trials    startTrials
 	network   network
 	names     newNames
+	view      View // of what other hosts overwrite
 	reported  bool // publishUnreachable has replaced the report of a former agent; only it uses this
 	stats     Stats
 	lastPace  time.Duration // the unit of the pause after the last heartbeat (profiles.go)

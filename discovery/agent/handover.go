@@ -10,6 +10,7 @@ import (
 	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/health/survey"
 	"ostor/internal/observe/logkey"
 )
 
@@ -27,7 +28,7 @@ const (
 
 // stoppingTrouble is the trouble in the heartbeats of an agent that stops its processes. So agents
 // of all releases choose other hosts. Heartbeat.Leaving would make them take the services over.
-const stoppingTrouble = "its agent is stopping"
+const stoppingTrouble = survey.StoppingTrouble
 
 // offer is a service that this host has offered to another one.
 type offer struct {

@@ -175,8 +175,8 @@ func TestStoppingHost(t *testing.T) {
 		slow.cancel()
 		time.Sleep(unit)
 		health, err := ReadHealth(t.Context(), s.fs, time.Now(), 0)
-		if err != nil || !strings.Contains(health.Problems[len(health.Problems)-1].What, "is stopping") {
-			t.Errorf("got %+v, %v", health.Problems, err)
+		if err != nil || len(health.Notes) == 0 || !strings.Contains(health.Notes[0].What, "is stopping") {
+			t.Errorf("got %+v, %v", health, err)
 		}
 		s.hosts[3].old.Store(true) // so the looks decide
 		s.hosts[2].down()

@@ -66,28 +66,6 @@ func TestHealthOfLargeCluster(t *testing.T) {
 	t.Logf("%d operations", cost[2000])
 }
 
-// TestHealthOfTwoStorages has a cluster of two storages, each with a host, a volume and a gateway.
-// The status of a storage must not count the host, volume and gateway of the other one.
-func TestHealthOfTwoStorages(t *testing.T) {
-	t.Parallel()
-	plan := &configuration.State{}
-	for i, storage := range []string{"file://stor1/ostor", "file://stor2/ostor"} {
-		h := configuration.Host{ID: cluster.HostID(i + 1), Name: storage, Storage: storage,
-			Roles: []string{configuration.RoleObject}}
-		v := configuration.Volume{ID: cluster.NewServiceID(cluster.TypeVolume, uint64(i)), Storage: storage}
-		g := configuration.Gateway{ID: cluster.NewServiceID(cluster.TypeGateway, uint64(i)), Host: h.ID, Volume: v.ID}
-		plan.Hosts, plan.Volumes = append(plan.Hosts, h), append(plan.Volumes, v)
-		plan.Gateways = append(plan.Gateways, g)
-	}
-	var h Health
-	part := planOfStorage(plan, []cluster.ServiceID{plan.Volumes[1].ID})
-	h.checkHosts(nil, part)
-	h.checkGateways(nil, part)
-	if h.Hosts.All != 1 || h.Gateways.All != 1 || !strings.Contains(h.Problems[0].What, "stor2") {
-		t.Errorf("the status of stor2: %+v", h)
-	}
-}
-
 // TestHealthOfNewServers adds an object server that nobody has started yet. Clients miss nothing.
 func TestHealthOfNewServers(t *testing.T) {
 	t.Parallel()

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -368,12 +367,6 @@ func (p *placement) updateCutOff(now time.Duration) (changed []cluster.HostID) {
 	}
 	slices.Sort(changed)
 	return changed
-}
-
-// isLocal reports whether the agent at these addresses can only be reached from its own host.
-func isLocal(addresses []string) bool {
-	return len(addresses) > 0 &&
-		!slices.ContainsFunc(addresses, func(a string) bool { return !strings.HasPrefix(a, "unix:") })
 }
 
 // published reports whether this host has published that it is cut off.

@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/health/survey"
 )
 
 // Overview is the health of a cluster, with each host and each service.
@@ -30,6 +31,8 @@ type HostRow struct {
 	Addresses []string
 	Trouble   string // why it gets no services; "" = it can get some
 	Drained   bool   // the administrator wants no services there
+
+	Maintenance time.Time // until when it is announced; zero = none is
 }
 
 // ReadOverview is ReadHealth with the hosts and services. It reads only the files of services that
@@ -41,23 +44,26 @@ func ReadOverview(ctx context.Context, fsys fsbackend.FS, now time.Time, wait ti
 
 // Overview is ReadOverview with the answers of the processes.
 func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time) (Overview, error) {
-	h, files, err := q.read(ctx, fsys, now)
+	h, files, err := survey.Inquiry(q).Read(ctx, fsys, now)
 	o := Overview{Health: h}
 	if err != nil {
 		return o, err
 	}
-	o.HostRows = files.hostRows()
-	rows := files.reported(now)
+	o.HostRows = hostRows(&files)
+	for i := range o.HostRows {
+		o.HostRows[i].Maintenance = files.Maintenance[o.HostRows[i].Host]
+	}
+	rows := reported(&files, now)
 	beats := map[cluster.HostID]discovery.Heartbeat{}
-	for _, host := range files.hosts {
+	for _, host := range files.Hosts {
 		beats[host.Host] = host.Heartbeat
 	}
-	for _, g := range files.plan.Gateways {
+	for _, g := range files.Plan.Gateways {
 		if _, found := rows[g.ID]; !found {
 			rows[g.ID] = Row{Service: g.ID, Status: StatusStopped, Host: g.Host, Address: g.Address}
 		}
 	}
-	for _, v := range files.volumes {
+	for _, v := range files.Volumes {
 		for _, id := range slices.Concat(v.Names, v.Objects()) {
 			if _, found := rows[id]; found {
 				continue
@@ -68,7 +74,7 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 		}
 	}
 	for id, r := range rows {
-		planned, _ := files.plan.Host(r.Host)
+		planned, _ := files.Plan.Host(r.Host)
 		r.Service, r.Hostname = id, cmp.Or(planned.Name, r.Hostname)
 		o.Services = append(o.Services, r)
 	}
@@ -77,24 +83,24 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 }
 
 // hostRows describes the hosts that have an agent, and those that should have one.
-func (c *clusterFiles) hostRows() (rows []HostRow) {
+func hostRows(c *survey.Files) (rows []HostRow) {
 	known := map[cluster.HostID]bool{}
-	for _, h := range c.hosts {
+	for _, h := range c.Hosts {
 		known[h.Host] = true
-		planned, _ := c.plan.Host(h.Host)
+		planned, _ := c.Plan.Host(h.Host)
 		r := HostRow{Host: h.Host, Name: cmp.Or(planned.Name, h.Hostname), Status: StatusActive, Heartbeat: h.Wall,
 			Addresses: h.Addresses, Trouble: h.Trouble, Drained: planned.Drained}
 		switch {
-		case h.silent:
+		case h.Silent:
 			r.Status = StatusSilent
-		case h.cutOff || h.apart:
+		case h.CutOff || h.Apart:
 			r.Status, r.Trouble = StatusFailed, cmp.Or(r.Trouble, "it can't reach the other hosts")
 		case h.Trouble != "":
 			r.Status = StatusFailed
 		}
 		rows = append(rows, r)
 	}
-	for _, p := range c.plan.Hosts {
+	for _, p := range c.Plan.Hosts {
 		if !known[p.ID] {
 			rows = append(rows, HostRow{Host: p.ID, Name: p.Name, Status: StatusStopped,
 				Addresses: []string{"tcp:" + p.Address}, Drained: p.Drained})
@@ -108,12 +114,12 @@ func (c *clusterFiles) hostRows() (rows []HostRow) {
 
 // reported returns the services that heartbeats report. If two hosts report the same one, the host
 // where it serves wins.
-func (c *clusterFiles) reported(now time.Time) map[cluster.ServiceID]Row {
+func reported(c *survey.Files, now time.Time) map[cluster.ServiceID]Row {
 	rows := map[cluster.ServiceID]Row{}
-	for _, h := range c.hosts {
+	for _, h := range c.Hosts {
 		for _, r := range h.Running {
 			if known, found := rows[r.Service]; !found || known.Status != StatusActive {
-				rows[r.Service] = rowOf(&h.Heartbeat, r, now, h.silent)
+				rows[r.Service] = rowOf(&h.Heartbeat, r, now, h.Silent)
 			}
 		}
 	}

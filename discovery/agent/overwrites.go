@@ -18,8 +18,8 @@ import (
 // agent finds out once after its start whether its mount is one of them. It asks another agent to
 // write a number to a file, reads the file, asks it to overwrite the number, and reads it again.
 //
-// Nothing depends on the result, because services always read the files of other hosts uncached. It
-// is logged for administrators.
+// Services always read the files of other hosts uncached. The result is logged for administrators,
+// and ostor status reports a mount on which even these reads get old bytes.
 //
 // The other host never writes while this one reads through its cache, because both could hang for
 // ever on ceph-fuse 16.
@@ -138,6 +138,9 @@ func (a *Agent) tryMountWithOthers(ctx context.Context) {
 				return err
 			}
 			a.logView(view, last.Host)
+			a.mu.Lock()
+			a.view = view
+			a.mu.Unlock()
 			triedOverwrites = true
 			return nil
 		})

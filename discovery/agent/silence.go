@@ -13,6 +13,7 @@ import (
 	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/health/survey"
 	"ostor/internal/observe/logkey"
 )
 
@@ -68,7 +69,7 @@ func (l *looker) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.Host
 // forgetHosts removes the directories of hosts that are gone. Only the living host with the lowest
 // id does that. A host is gone when it
 //
-//   - has left in order, never had an agent, was replaced, or is silent for goneAfter, until which
+//   - has left in order, never had an agent, was replaced, or is silent for survey.GoneAfter, until which
 //     ReadHealth reports it;
 //   - is not the last owner of a service, unless it has released the service: otherwise a later
 //     boot can prove that the owner has ended;
@@ -101,9 +102,9 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 				continue
 			}
 		}
-		if last := a.placement.hosts[h]; last == nil || last.beat.Leaving || time.Since(last.beat.Wall) >= goneAfter {
+		if last := a.placement.hosts[h]; last == nil || last.beat.Leaving || time.Since(last.beat.Wall) >= survey.GoneAfter {
 			gone = append(gone, h)
-		} else if isReplaced(&last.beat, beats) {
+		} else if survey.IsReplaced(&last.beat, beats) {
 			gone = slices.Insert(gone, 0, h) // before its successor, which is the only evidence
 		}
 	}
@@ -120,35 +121,27 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 	}
 }
 
-// isReplaced reports whether another host has used the name of a host after its last heartbeat, as
-// the next pod of a StatefulSet does.
-func isReplaced(last *discovery.Heartbeat, others []discovery.Heartbeat) bool {
-	return last.Hostname != "" && slices.ContainsFunc(others, func(o discovery.Heartbeat) bool {
-		return o.Hostname == last.Hostname && o.Wall.After(last.Wall)
-	})
-}
-
-// Forget does at once what forgetHosts does after goneAfter, under the same conditions. It takes
+// Forget does at once what forgetHosts does after survey.GoneAfter, under the same conditions. It takes
 // the id or the name of a host, and returns the last heartbeats: pods that have replaced each other
 // are several hosts with one name. It waits for a heartbeat first, because clocks may differ.
 func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Duration) ([]discovery.Heartbeat, error) {
-	hosts, err := readHosts(fsys, time.Now())
+	hosts, err := survey.ReadHosts(fsys, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	id, _ := cluster.ParseID(host) // it may be a name
-	hosts = slices.DeleteFunc(hosts, func(h *hostHealth) bool {
+	hosts = slices.DeleteFunc(hosts, func(h *survey.Host) bool {
 		return uint64(h.Host) != id && (host == "" || h.Hostname != host)
 	})
 	if len(hosts) == 0 {
 		return nil, fault.New(fault.NotFound, "there is no host %s, or it has left: see ostor status", host)
 	}
 	for _, h := range hosts {
-		if h.silent {
+		if h.Silent {
 			wait = max(wait, untilDropped(&h.Heartbeat))
 		}
 	}
-	if err := lookTwice(ctx, fsys, hosts, time.Now(), wait); err != nil {
+	if err := survey.LookTwice(ctx, fsys, hosts, time.Now(), wait); err != nil {
 		return nil, err
 	}
 	plan, err := discovery.LoadConfiguration(fsys)
@@ -166,7 +159,7 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 		if _, planned := plan.Host(h.Host); planned {
 			return nil, fault.New(fault.Precondition, "host %s is in the configuration: remove it without DIR", host)
 		}
-		if !h.silent {
+		if !h.Silent {
 			return nil, fault.New(fault.Precondition, "host %s sends heartbeats: stop ostor there", host)
 		}
 		for _, s := range services {
@@ -189,14 +182,14 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 // ForgetGone is Forget for a caller who knows that a host owns no service, and who takes it out of
 // the configuration. The host may also have left in order.
 func ForgetGone(ctx context.Context, fsys fsbackend.FS, host cluster.HostID) error {
-	last, err := newestHeartbeat(fsys, host)
+	last, err := survey.NewestHeartbeat(fsys, host)
 	if err != nil {
 		return err
 	}
 	if err := pause.For(ctx, untilDropped(&last)); err != nil {
 		return err
 	}
-	now, err := newestHeartbeat(fsys, host)
+	now, err := survey.NewestHeartbeat(fsys, host)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/health/survey"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -46,7 +47,7 @@ func TestForgetHosts(t *testing.T) {
 			}
 			b := discovery.Heartbeat{Host: h, Boot: 1, Seq: 5000, Wall: time.Now().UTC(), Leaving: h != crashed}
 			if h == crashedLongAgo {
-				b.Leaving, b.Wall = false, b.Wall.Add(-goneAfter)
+				b.Leaving, b.Wall = false, b.Wall.Add(-survey.GoneAfter)
 			}
 			if h == replaced || h == left {
 				b.Hostname = "pod"

@@ -2,19 +2,14 @@ package agent
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"time"
 
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
+	"ostor/internal/health/survey"
 )
-
-// silentFor is the age from which the newest heartbeat of a host makes its services SILENT. It
-// compares the clocks of two hosts, so nothing but the status depends on it.
-const silentFor = 20 * time.Second
 
 // Statuses of a Row.
 const (
@@ -42,7 +37,7 @@ type Row struct {
 // Status returns every service of all volumes and the gateways of all hosts, highest id first, and
 // then the hosts that get no services. It reads only the mount.
 func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
-	hosts, err := readHosts(fsys, now)
+	hosts, err := survey.ReadHosts(fsys, now)
 	if err != nil {
 		return nil, err
 	}
@@ -54,9 +49,9 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 		beats[h.Host] = b
 		trouble := b.Trouble
 		switch {
-		case h.silent, trouble == stoppingTrouble:
+		case h.Silent, trouble == stoppingTrouble:
 			trouble = ""
-		case h.cutOff:
+		case h.CutOff:
 			trouble = "other hosts can't reach it"
 		}
 		if trouble != "" {
@@ -64,7 +59,7 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 		}
 		for _, r := range b.Running {
 			if r.Service.Type() == cluster.TypeGateway {
-				rows[r.Service] = rowOf(&b, r, now, h.silent)
+				rows[r.Service] = rowOf(&b, r, now, h.Silent)
 			}
 		}
 	}
@@ -82,19 +77,6 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 	}
 	slices.SortFunc(list, func(a, b Row) int { return cmp.Compare(b.Service, a.Service) })
 	return append(list, unable...), nil
-}
-
-// newestHeartbeat returns the newest readable heartbeat of a host. Its Seq is 0 when there is none.
-func newestHeartbeat(fsys fsbackend.FS, h cluster.HostID) (discovery.Heartbeat, error) {
-	seq, err := discovery.LastHeartbeat(fsys, h)
-	if err != nil || seq == 0 {
-		return discovery.Heartbeat{}, err
-	}
-	b, err := discovery.ReadHeartbeat(fsys, h, seq)
-	if errors.Is(err, fault.Unavailable) && seq > 1 { // the newest one is still being written
-		return discovery.ReadHeartbeat(fsys, h, seq-1)
-	}
-	return b, err
 }
 
 // serviceRow describes a service by its newest claim, and by the heartbeat of the host that made
@@ -117,10 +99,10 @@ func serviceRow(fsys fsbackend.FS, s serviceState, beats map[cluster.HostID]disc
 	row.Hostname = b.Hostname
 	for _, r := range b.Running {
 		if r.Service == s.id && !s.released {
-			return rowOf(&b, r, now, now.Sub(b.Wall) >= silentFor)
+			return rowOf(&b, r, now, now.Sub(b.Wall) >= survey.SilentFor)
 		}
 	}
-	if row.Status == StatusMoving && now.Sub(b.Wall) >= silentFor {
+	if row.Status == StatusMoving && now.Sub(b.Wall) >= survey.SilentFor {
 		row.Status = StatusSilent
 	}
 	return row

@@ -11,6 +11,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/health"
 )
 
 // BackupList is what backups have recorded in the store. No backend is asked for it.
@@ -61,9 +62,7 @@ func readBackups(mount fsbackend.FS) (BackupList, error) {
 	list := BackupList{Repositories: []Repository{}, DamageFiles: []string{},
 		Backup: Backup{Time: state.Last.UTC(), Overdue: state.Overdue(now), Damaged: len(state.Damaged) > 0,
 			Failing: state.Failing > 0, Verified: state.Verified.UTC()}}
-	for _, p := range state.Problems {
-		list.Problems = append(list.Problems, Problem{What: p.What, Advice: p.Advice})
-	}
+	list.Problems = ProblemsOf(state.Facts.Judge(now, health.Place{}).Problems)
 	for _, id := range state.Damaged {
 		list.DamageFiles = append(list.DamageFiles, discovery.DamagedBackupFile(id))
 	}

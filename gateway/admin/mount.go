@@ -37,7 +37,7 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 		go l.read(context.WithoutCancel(hold.Without(ctx)), read)
 	}
 	wait := clusterWait
-	if l.at.IsZero() || time.Since(l.at) >= clusterUnknown {
+	if l.at.IsZero() || time.Since(l.at) >= clusterDoubt-clusterWait {
 		wait = clusterFirst
 	}
 	timer := time.NewTimer(time.Until(l.begun.Add(wait)))

@@ -10,6 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"ostor/internal/fault"
+	"ostor/internal/health"
 )
 
 // Cluster describes the hosts and services of a cluster, and its storage.
@@ -17,6 +18,7 @@ type Cluster struct {
 	Time     time.Time `json:"time" doc:"When this was found out. Usually that is some seconds ago."`
 	State    string    `json:"state" enum:"well,degraded,down,unknown"`
 	Problems []Problem `json:"problems" doc:"What an administrator should do, the worst first."`
+	Notes    []Note    `json:"notes,omitempty" doc:"Planned work, and problems of hosts in maintenance."`
 	Capacity *Capacity `json:"capacity,omitempty" doc:"Missing if the file system does not say its size."`
 	Space    *Space    `json:"space,omitempty" doc:"Where the space of the store is. Unknown figures are missing."`
 	Hosts    []Host    `json:"hosts"`
@@ -70,6 +72,35 @@ type Problem struct {
 	Down   bool   `json:"down" doc:"Clients can't use a part of their data now, or can't write."`
 
 	Unknown bool `json:"unknown,omitempty" doc:"A part could not be asked, so clients may be affected."`
+
+	ID    string `json:"id,omitempty" doc:"Of the check. docs/reference/status.md lists the ids."`
+	Cause string `json:"cause,omitempty" doc:"A word that tells the causes of one check apart."`
+	Host  string `json:"host,omitempty" doc:"Its name, if the problem is about one host."`
+}
+
+// Note is something that an administrator should know, and that leaves the cluster well.
+type Note struct {
+	ID     string `json:"id" doc:"Of the check. docs/reference/status.md lists the ids."`
+	What   string `json:"what"`
+	Advice string `json:"advice,omitempty"`
+	Host   string `json:"host,omitempty" doc:"Its name, if the note is about one host."`
+}
+
+// ProblemsOf returns the problems of a verdict as the API has them.
+func ProblemsOf(problems []health.Problem) (all []Problem) {
+	for _, p := range problems {
+		all = append(all, Problem{ID: string(p.ID), Cause: p.Cause, Host: p.Host, What: p.What, Advice: p.Advice,
+			Down: p.Down, Unknown: p.Unknown})
+	}
+	return all
+}
+
+// NotesOf returns the notes of a verdict as the API has them.
+func NotesOf(notes []health.Note) (all []Note) {
+	for _, n := range notes {
+		all = append(all, Note{ID: string(n.ID), What: n.What, Advice: n.Advice, Host: n.Host})
+	}
+	return all
 }
 
 // Capacity is the size of the storage, as its file system reports it.
@@ -91,6 +122,8 @@ type Host struct {
 	Trouble   string    `json:"trouble,omitempty" doc:"Why the host gets no services."`
 	Drained   bool      `json:"drained" doc:"An administrator wants no services there."`
 	Addresses []string  `json:"addresses" doc:"Where its agent answers."`
+
+	MaintenanceUntil time.Time `json:"maintenanceUntil,omitzero" doc:"The end of its announced maintenance."`
 }
 
 // Service is a name server, an object server or a gateway.
@@ -156,7 +189,7 @@ func (m *Manager) registerOverview(api huma.API) {
 }
 
 // DescribeCluster returns a description that is some seconds old at most. While the mount hangs or
-// fails, it returns the last one with the state "unknown".
+// fails, it returns the last one with the state "unknown", and with that as its only problem.
 func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 	if m.Cluster == nil {
 		return Cluster{}, fault.New(fault.NotSupported, "this program can't describe the cluster")
@@ -171,15 +204,15 @@ func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 	if ctx.Err() != nil {
 		return c, ctx.Err()
 	}
-	silence := Problem{Down: true, Advice: "run ostor status on each host, to see whose mount does not work"}
+	var silence health.Problem
 	switch {
 	case err != nil:
-		silence.What = "the storage can't be read: " + err.Error()
+		silence = health.StoreUnreadable(health.Place{}, err)
 	case c.Time.IsZero() || age >= clusterUnknown:
-		silence.What = fmt.Sprintf("the storage has not answered for %v: does the mount hang?", age.Round(time.Second))
-	case c.State == "well" && age >= clusterDoubt:
-		silence = Problem{What: "the hosts or the storage are slow to answer", Advice: "wait some seconds, and look " +
-			"at the state again"}
+		silence = health.MountHangs(health.Place{},
+			fmt.Errorf("the storage has not answered for %v: does the mount hang?", age.Round(time.Second)))
+	case c.State == health.Well && age >= clusterDoubt:
+		silence = health.StatusLate()
 	default:
 		return c, nil
 	}
@@ -187,6 +220,8 @@ func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 		c = Cluster{Time: time.Now().UTC(), Hosts: []Host{}, Services: []Service{},
 			Work: Work{Removals: []string{}, SlotMoves: []SlotMove{}}}
 	}
-	c.State, c.Problems = StateUnknown, append([]Problem{silence}, c.Problems...)
+	c.State = silence.State()
+	c.Problems = ProblemsOf([]health.Problem{silence})
+	c.Notes = nil
 	return c, nil
 }

@@ -21,6 +21,7 @@ import (
 	"ostor/gateway/changes"
 	"ostor/gateway/s3"
 	"ostor/internal/base/outbound"
+	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
@@ -515,14 +516,19 @@ func (d *delivery) warn(c *change, to string, err error) {
 	r.o.Logger.Warn("cannot replicate a version", "bucket", c.BucketName, "key", c.Key, "version", c.Version.String(),
 		"destination", to, logkey.Error, err)
 	last, what := &r.failure, "copy from bucket "
-	if to != "" && d.conf.Targets[to].Endpoint == "" {
+	switch {
+	case to == "": // the store itself has failed
+	case d.conf.Targets[to].Endpoint == "":
 		last, what = &r.localFailure, LocalTrouble
+		err = worker.Because(worker.CauseCustomer, err)
+	default:
+		err = worker.Because(worker.CauseDestination, err)
 	}
 	last.Store(&failure{fmt.Errorf("%s%s to %s: %w", what, c.BucketName, to, err), r.o.Clock()})
 }
 
 // LocalTrouble begins the text of [Replicator.Trouble] if the destination is a bucket of this
-// store. Its owner can cause that with a policy or a quota.
+// store. Its owner can cause that with a policy or a quota. The status of 0.5.0 relies on this text.
 const LocalTrouble = "local copy from bucket "
 
 // failure is a copy that has failed.

@@ -143,9 +143,6 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 	if err != nil {
 		return nil, exitError{withHeldHere(ctx, err, settings), exitUnknown}
 	}
-	for i := range s.Problems {
-		s.Problems[i].Advice = daemon.AdviceFor(cli.Hint(s.Problems[i].Advice), s.Dir)
-	}
 	for i := range s.Used.Notices {
 		s.Used.Notices[i].Advice = cli.Hint(s.Used.Notices[i].Advice)
 	}
@@ -271,6 +268,12 @@ func printReport(w io.Writer, s *status.Report) error {
 			break
 		}
 		escape.Printf(&b, "\n* %s\n  %s\n", p.What, p.Advice)
+	}
+	for _, n := range s.Notes {
+		escape.Printf(&b, "\nNote: %s\n", n.What)
+		if n.Advice != "" {
+			escape.Printf(&b, "  %s\n", n.Advice)
+		}
 	}
 	for _, n := range s.Used.Notices {
 		escape.Printf(&b, "\nNotice: %s\n  %s\n", n.What, n.Advice)

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"ostor/discovery/agent"
 	"ostor/gateway/admin"
+	"ostor/internal/health"
 )
 
 // Ask returns the state of a cluster as one of its gateways sees it. The report has no directory
@@ -24,9 +24,14 @@ func Ask(ctx context.Context, send admin.Sender) (*Report, error) {
 			return nil, fmt.Errorf("the health in the gateway's reply: %w", err)
 		}
 	}
-	r.Problems = []agent.Problem{}
+	r.Problems = []health.Problem{}
 	for _, p := range c.Problems {
-		r.Problems = append(r.Problems, agent.Problem{What: p.What, Advice: p.Advice, Down: p.Down, Unknown: p.Unknown})
+		r.Problems = append(r.Problems, health.Problem{ID: health.ID(p.ID), Cause: p.Cause, Host: p.Host, What: p.What,
+			Advice: p.Advice, Down: p.Down, Unknown: p.Unknown})
+	}
+	r.Notes = nil
+	for _, n := range c.Notes {
+		r.Notes = append(r.Notes, health.Note{ID: health.ID(n.ID), What: n.What, Advice: n.Advice, Host: n.Host})
 	}
 	if c.Capacity != nil {
 		r.Free = uint64(c.Capacity.FreeBytes)

@@ -1,5 +1,5 @@
 // Package status finds out whether a cluster is healthy, from the files on its mount and the
-// answers of its processes. It needs no configuration service. Package agent knows the problems and
+// answers of its processes. It needs no configuration service. Package health knows the problems and
 // the advice for each of them.
 //
 // The package has no locks, and Read waits for its goroutine. A read can hang with the mount, so
@@ -16,6 +16,7 @@ import (
 	"ostor/discovery/agent"
 	"ostor/fsbackend"
 	"ostor/gateway/admin"
+	"ostor/internal/cli"
 	"ostor/internal/cluster"
 )
 
@@ -77,6 +78,8 @@ func Read(ctx context.Context, o Options) (*Report, error) {
 		space.Go(func() { r.Used = Space(e.UsedSpace(ctx)) })
 		defer space.Wait()
 	}
+	q.Dir = o.Dir
+	q.Spell = cli.Hint
 	r.Supervisor = q.Supervisor
 	var err error
 	r.Health, err = q.Health(ctx, o.FS, time.Now())

@@ -34,6 +34,9 @@ type Status struct {
 	// LastError stays after the job has recovered. It is one line that is safe to print.
 	LastError   string    `json:"last_error,omitempty"`
 	LastErrorAt time.Time `json:"last_error_at,omitzero"`
+	// Cause is of the present failure, and FailuresInARow counts its rounds.
+	Cause          Cause `json:"cause,omitempty"`
+	FailuresInARow int64 `json:"failures_in_a_row,omitempty"`
 
 	failed bool // the last round
 }
@@ -74,7 +77,10 @@ func (r *runner) describe() Status {
 	s.Progress = report.Progress
 	switch {
 	case stopped:
-	case report.Trouble != nil, s.failed:
+	case report.Trouble != nil:
+		s.State = StateFailing
+		s.Cause = CauseOf(report.Trouble)
+	case s.failed:
 		s.State = StateFailing
 	case report.Busy:
 		s.State = StateRunning
@@ -96,10 +102,13 @@ func (r *runner) noteEnd(err error, wait time.Duration) {
 	s.Rounds++
 	if s.failed = err != nil; s.failed {
 		s.Failures++
+		s.FailuresInARow++
 		s.LastError, s.LastErrorAt = text, now
 	} else {
 		s.LastSuccess = now
+		s.FailuresInARow = 0
 	}
+	s.Cause = CauseOf(err)
 	s.await(now, wait)
 }
 

@@ -35,22 +35,34 @@ func (Certificates) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c Certificates) Collect(ch chan<- prometheus.Metric) {
 	for _, f := range []struct{ use, name string }{{"s3", c.S3}, {"host", c.Host}} {
-		b, err := stall.Call(f.name, func() ([]byte, error) { return parse.PEMFile(f.name) })
-		if err != nil { // also when there is none
+		cert := ReadCertificate(f.name)
+		if cert == nil {
 			continue
 		}
-		block, rest := pem.Decode(b)
-		for block != nil && block.Type != "CERTIFICATE" { // the key may be in the same file
-			block, rest = pem.Decode(rest)
-		}
-		if block == nil {
-			continue
-		}
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			end := float64(cert.NotAfter.Unix())
-			ch <- prometheus.MustNewConstMetric(certificateEnd, prometheus.GaugeValue, end, f.use)
-			lifetime := float64(cert.NotAfter.Unix() - cert.NotBefore.Unix())
-			ch <- prometheus.MustNewConstMetric(certificateLifetime, prometheus.GaugeValue, lifetime, f.use)
-		}
+		end := float64(cert.NotAfter.Unix())
+		ch <- prometheus.MustNewConstMetric(certificateEnd, prometheus.GaugeValue, end, f.use)
+		lifetime := float64(cert.NotAfter.Unix() - cert.NotBefore.Unix())
+		ch <- prometheus.MustNewConstMetric(certificateLifetime, prometheus.GaugeValue, lifetime, f.use)
 	}
+}
+
+// ReadCertificate returns the first certificate in a file. It returns nil if there is none, or if the
+// file hangs.
+func ReadCertificate(name string) *x509.Certificate {
+	b, err := stall.Call(name, func() ([]byte, error) { return parse.PEMFile(name) })
+	if err != nil {
+		return nil
+	}
+	block, rest := pem.Decode(b)
+	for block != nil && block.Type != "CERTIFICATE" { // the key may be in the same file
+		block, rest = pem.Decode(rest)
+	}
+	if block == nil {
+		return nil
+	}
+	cert, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return nil
+	}
+	return cert
 }

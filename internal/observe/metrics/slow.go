@@ -26,13 +26,18 @@ func (*Slow) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c *Slow) Collect(ch chan<- prometheus.Metric) {
+	c.Await()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	Collect(ch, nil, c.last...)
+}
+
+// Await is Refresh, and waits a moment for the reading.
+func (c *Slow) Await() {
 	select {
 	case <-c.Refresh():
 	case <-time.After(mountWait):
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	Collect(ch, nil, c.last...)
 }
 
 // Refresh lets a goroutine read the mount, unless one does or has just done. The channel is

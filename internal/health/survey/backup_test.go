@@ -1,4 +1,4 @@
-package agent
+package survey
 
 import (
 	"strings"
@@ -7,6 +7,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/health"
 )
 
 func TestBackups(t *testing.T) {
@@ -17,12 +18,12 @@ func TestBackups(t *testing.T) {
 		damaged             bool
 		state, line, advice string
 	}{
-		"never":       {0, 0, false, Well, "none of the whole store", ""},
-		"daily":       {30*time.Hour + time.Minute, 0, false, Well, "30h ago", ""},
-		"other clock": {-time.Second, 0, false, Well, "0s ago", ""},
-		"overdue":     {49 * time.Hour, 0, false, Degraded, "2d ago", "control/backups/good.*"},
-		"continuous":  {2 * time.Hour, time.Minute, false, Degraded, "OVERDUE", "control/backups/good.*"},
-		"damaged":     {time.Hour, 0, true, Degraded, "DAMAGED", "control/backups/damaged.00000000000000ab"},
+		"never":       {0, 0, false, health.Well, "none of the whole store", ""},
+		"daily":       {30*time.Hour + time.Minute, 0, false, health.Well, "30h ago", ""},
+		"other clock": {-time.Second, 0, false, health.Well, "0s ago", ""},
+		"overdue":     {49 * time.Hour, 0, false, health.Degraded, "2d ago", "control/backups/good.*"},
+		"continuous":  {2 * time.Hour, time.Minute, false, health.Degraded, "OVERDUE", "control/backups/good.*"},
+		"damaged":     {time.Hour, 0, true, health.Degraded, "DAMAGED", "control/backups/damaged.00000000000000ab"},
 	} {
 		fsys := memfs.New()
 		err := discovery.RecordBackupDamage(fsys, "00000000000000ab", tc.damaged)
@@ -32,7 +33,7 @@ func TestBackups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h, err := ReadHealth(t.Context(), fsys, now, 0)
+		h, _, err := Inquiry{}.Read(t.Context(), fsys, now)
 		if err != nil || h.State() != tc.state || !strings.Contains(h.Backup.String(), tc.line) ||
 			tc.advice != "" && !strings.Contains(h.Problems[0].Advice, tc.advice) {
 			t.Errorf("%s: got %v, %+v, %v; want %+v", name, h.Backup, h.Problems, err, tc)

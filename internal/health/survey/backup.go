@@ -1,11 +1,9 @@
-package agent
+package survey
 
 import (
 	"fmt"
 	"time"
 
-	"ostor/discovery"
-	"ostor/fsbackend"
 	"ostor/internal/text/parse"
 )
 
@@ -55,25 +53,6 @@ func (b *Backup) Verification(now time.Time) string {
 	}
 	return fmt.Sprintf("%s ago (%s)", roughly(max(now.Unix()-b.Verified.Unix(), 0)),
 		b.Verified.Local().Format(time.DateTime))
-}
-
-// checkBackups adds the state of the whole-store backups. It is no problem if there never was one:
-// the store may be copied in another way.
-func (h *Health) checkBackups(fsys fsbackend.FS, now time.Time) {
-	b, err := discovery.ReadBackupState(fsys, now)
-	if err != nil {
-		h.add(false, err.Error(), unreadableAdvice)
-		return
-	}
-	h.Backup = &Backup{Time: b.Last.UTC(), Overdue: b.Overdue(now), Damaged: len(b.Damaged) > 0,
-		Failing: b.Failing > 0, Verified: b.Verified.UTC(), OnlyNames: b.OnlyNames}
-	if !b.Last.IsZero() {
-		h.Backup.Age = new(max(now.Unix()-b.Last.Unix(), 0)) // the clocks of hosts differ
-	}
-	for _, p := range b.Problems {
-		h.explained["backup"], h.explained["backup-verify"], h.explained["backup-prune"] = true, true, true
-		h.add(false, p.What, p.Advice)
-	}
 }
 
 // roughly rounds an age down to a unit that suits it.

@@ -1,4 +1,4 @@
-package agent
+package survey
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/health"
 	"ostor/internal/ops/loss"
 )
 
@@ -15,11 +16,11 @@ import (
 // with a silent host. The advice must name the tools of its place, and no others.
 func TestAdviceFitsThePlace(t *testing.T) {
 	t.Parallel()
-	for s, tc := range map[Supervisor]struct{ want, not []string }{
-		Shell:        {[]string{"ostor serve DIR", "ostor cluster remove DIR 0"}, []string{"systemctl", "kubectl"}},
-		SystemdServe: {[]string{"systemctl start ostor.", "systemctl stop ostor,"}, []string{"serve DIR", "kubectl"}},
-		SystemdAgent: {[]string{"systemctl start ostor-agentd"}, []string{"serve DIR", "kubectl"}},
-		Kubernetes:   {[]string{"kubectl delete pod ostor-1", "cluster remove"}, []string{"serve DIR", "systemctl"}},
+	for s, tc := range map[health.Supervisor]struct{ want, not []string }{
+		health.Shell:        {[]string{"ostor serve DIR", "ostor cluster remove DIR 0"}, []string{"systemctl", "kubectl"}},
+		health.SystemdServe: {[]string{"systemctl start ostor.", "systemctl stop ostor,"}, []string{"serve DIR", "kubectl"}},
+		health.SystemdAgent: {[]string{"systemctl start ostor-agentd"}, []string{"serve DIR", "kubectl"}},
+		health.Kubernetes:   {[]string{"kubectl delete pod ostor-1", "cluster remove"}, []string{"serve DIR", "systemctl"}},
 	} {
 		fsys := memfs.New()
 		v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})
@@ -31,7 +32,7 @@ func TestAdviceFitsThePlace(t *testing.T) {
 			t.Fatal(err)
 		}
 		advice := func() string {
-			h, err := Inquiry{Supervisor: s}.Health(t.Context(), fsys, time.Now())
+			h, _, err := Inquiry{Supervisor: s}.Read(t.Context(), fsys, time.Now())
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,4 +1,4 @@
-package agent
+package survey
 
 import (
 	"slices"
@@ -8,6 +8,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
+	"ostor/internal/health"
 )
 
 func TestAlarms(t *testing.T) {
@@ -30,14 +31,15 @@ func TestAlarms(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	h := Health{names: map[cluster.HostID]string{1: "one"}, explained: map[string]bool{}}
-	h.checkAlarms(fsys, now)
-	want := []Problem{
+	s := survey{fs: fsys, facts: health.Facts{Now: now, Names: map[cluster.HostID]string{1: "one"}}}
+	s.readAlarms()
+	h := health.Judge(s.facts)
+	want := []health.Problem{
 		{What: "Vault refuses the token of the hosts one, 0000000000000002: requests with SSE-KMS get 503", Down: true},
 		{What: "the Vault token on host 0000000000000002 expires soon, and can't be renewed"},
 		{What: `the event target "a.b" does not take events from host one, so the events wait`},
 	}
-	if !slices.EqualFunc(h.Problems, want, func(a, b Problem) bool { return a.What == b.What && a.Down == b.Down }) {
+	if !slices.EqualFunc(h.Problems, want, func(a, b health.Problem) bool { return a.What == b.What && a.Down == b.Down }) {
 		t.Errorf("got %+v, want %+v", h.Problems, want)
 	}
 }

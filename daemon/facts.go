@@ -1,0 +1,72 @@
+package daemon
+
+import (
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/fsbackend/store"
+	"ostor/internal/cli"
+	"ostor/internal/cluster"
+	"ostor/internal/health"
+	"ostor/internal/health/report"
+	"ostor/internal/observe/loglevel"
+	"ostor/internal/observe/metrics"
+)
+
+// The functions in this file are the sources of what a process tells ostor status about itself.
+
+// processFacts describes what every process has.
+func (e *Env) processFacts(p *health.Process) {
+	p.Version = cli.Version()
+	p.FailingJobs = append(p.FailingJobs, report.Failing(e.processJobs().Status())...)
+	for _, c := range []struct{ setting, file string }{{"https-cert", e.Config.HTTPSCert}, {"tls-cert", e.Config.TLSCert}} {
+		if cert := metrics.ReadCertificate(c.file); cert != nil {
+			p.Certificates = append(p.Certificates,
+				health.Certificate{Setting: c.setting, Start: cert.NotBefore, End: cert.NotAfter})
+		}
+	}
+	if loglevel.IsChild() { // its agent reports the mount
+		return
+	}
+	for _, h := range e.verdict.Again().Hazards {
+		if !e.accepts(h) {
+			p.Hazards = append(p.Hazards, h.ID)
+		}
+	}
+}
+
+// serverFacts describes the name servers and the object servers.
+func (m *Metrics) serverFacts(p *health.Process) {
+	m.mu.Lock()
+	services := m.services
+	m.mu.Unlock()
+	for _, s := range services {
+		p.Stores = append(p.Stores, storeFacts(s.ID, s.storeStats()))
+		p.FailingJobs = append(p.FailingJobs, report.Failing(s.Jobs())...)
+	}
+}
+
+func storeFacts(id cluster.ServiceID, s store.Stats) health.Store {
+	return health.Store{Service: id, Damaged: s.Damaged || s.Tree.Damaged, Failed: s.Failed, Full: s.NoSpace}
+}
+
+func (e *Env) gatewayFacts(g *Gateway, t *discovery.Topology, key *keyPresence) func(*health.Process) {
+	return func(p *health.Process) {
+		p.Gateway = &health.Gateway{ID: gatewayID(e.Host.ID, 0), CutOff: t.Outlook() != discovery.Connected,
+			KeyMissing: key.isMissing()}
+		for id, requests := range g.handler.Held() {
+			if requests > 0 {
+				p.Gateway.Await(id)
+			}
+		}
+		p.FailingJobs = append(p.FailingJobs, report.Failing(g.Jobs())...)
+	}
+}
+
+func (e *Env) agentFacts(a *agent.Agent) func(*health.Process) {
+	return func(p *health.Process) {
+		p.Agent = new(a.Facts())
+		if e.Config.AcceptUnsafeMount {
+			p.Agent.HidesOverwrites = false
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package worker
+
+import (
+	"errors"
+
+	"ostor/internal/fault"
+)
+
+// Cause says whose fault the failure of a job is. Its text never changes, because processes of
+// different versions exchange it. "" means that the error is all that is known.
+type Cause string
+
+// The causes.
+const (
+	CauseDestination Cause = "destination" // a server outside of the store does not take what it is sent
+	CauseCustomer    Cause = "customer"    // a customer's settings, such as a policy or a quota
+	CauseUnavailable Cause = "unavailable" // something has not answered; any fault.Unavailable has it
+)
+
+// Because gives the error of a job a cause, and leaves its text as it is. It returns nil for nil.
+func Because(cause Cause, err error) error {
+	if err == nil {
+		return nil
+	}
+	return causedError{err, cause}
+}
+
+type causedError struct {
+	error
+	cause Cause
+}
+
+func (e causedError) Unwrap() error { return e.error }
+
+// CauseOf returns the cause of an error.
+func CauseOf(err error) Cause {
+	var caused causedError
+	switch {
+	case errors.As(err, &caused):
+		return caused.cause
+	case fault.KindOf(err) == fault.Unavailable:
+		return CauseUnavailable
+	}
+	return ""
+}

@@ -1,0 +1,156 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ostor/internal/text/parse"
+)
+
+// backupChecks are the checks that need only Facts.Backups. It is no problem if there never was a
+// backup, because the store may be copied in another way.
+var backupChecks = []Check{backupFails, backupOnlyNames, backupOverdue, backupDamaged}
+
+var backupFails = Row[BackupFailure]{
+	Info: Info{ID: "backup-fails", State: Degraded,
+		Meaning: "A repository is gone or hangs, or its last backup or verification has failed."},
+	Find: func(f *Facts) []BackupFailure { return f.Backups.failing() },
+	Report: func(f *Facts, failure BackupFailure) Finding {
+		return Finding{What: fmt.Sprintf("%s (on %s): %s", failure.summary(), failure.Hostname, failure.Error),
+			Advice: failure.advice(f.Place), Cause: string(failure.Cause)}
+	},
+}
+
+var backupOnlyNames = Row[BackupFailure]{
+	Info: Info{ID: "backup-only-names", State: Degraded,
+		Meaning: "The only backups are name backups, which cannot restore the store."},
+	Find: func(f *Facts) []BackupFailure { return f.Backups.onlyNames() },
+	Report: func(f *Facts, names BackupFailure) Finding {
+		advice := "run " + f.Place.recorded(names.Maker.Again)
+		if strings.HasSuffix(names.Maker.Schedule, ".service") {
+			advice = "set backup-contents: true in /etc/ostor/ostor.yaml. Then " + advice
+		}
+		return Finding{
+			What: "the only backups are the name backups in " + names.Location + ", which cannot restore the store",
+			Advice: advice + ". If you copy the store in another way, run touch " + names.Maker.Store + "/" +
+				CopiedElsewhereFile}
+	},
+}
+
+// backupOverdue has a repository as its cause. One without a location stands for the whole store.
+var backupOverdue = Row[Repository]{
+	Info: Info{ID: "backup-overdue", State: Degraded, Meaning: "The last good backup is too old."},
+	Find: func(f *Facts) []Repository {
+		b := &f.Backups
+		if !isOverdue(b.Last, b.MaxAge, f.Now) {
+			return b.overdueRepositories(f.Now)
+		}
+		whole := Repository{MaxAge: b.MaxAge}
+		if len(b.Repositories) > 0 {
+			whole.Maker = b.Repositories[0].Maker
+		}
+		return []Repository{whole}
+	},
+	Report: func(f *Facts, r Repository) Finding {
+		which := "of the whole store"
+		if r.Location != "" {
+			which = "in " + r.Location
+		}
+		return Finding{What: "the last good backup " + which + " is older than " + parse.FormatDuration(r.MaxAge),
+			Advice: r.Maker.resume(f.Place)}
+	},
+}
+
+var backupDamaged = Row[BackupDamage]{
+	Info: Info{ID: "backup-damaged", State: Degraded, Meaning: "A verification has found damage in a repository."},
+	Find: func(f *Facts) []BackupDamage { return f.Backups.Damage },
+	Report: func(f *Facts, d BackupDamage) Finding {
+		const what = "a backup of the whole store is damaged"
+		p, all := f.Place, f.Backups.Repositories
+		at := slices.IndexFunc(all, func(r Repository) bool { return r.ID == d.Repository && r.Maker != nil })
+		if at < 0 {
+			return Finding{What: what, Advice: "run " + p.OnStore("ostor backup --verify", "REPOSITORY") + " to see " +
+				"the objects. The next backup repairs the damaged objects that the store still has. If you have " +
+				"given up that backup, remove " + d.File + " in the ostor directory"}
+		}
+		r := all[at]
+		advice := "the next backup repairs the damaged objects that the store still has"
+		if r.Maker.Again != "" {
+			advice += ". To make it now, run " + p.recorded(r.Maker.Again)
+		}
+		advice += ". If the damage stays, list the objects with " + p.Command("ostor backup --verify") + ". If you " +
+			"have given this repository up, run " + p.recorded(r.Maker.Forget)
+		return Finding{What: what + ", in " + r.Location, Advice: advice}
+	},
+}
+
+func (f *BackupFailure) summary() string {
+	switch {
+	case f.Cause == CauseGone:
+		return "the backups in " + f.Location + " are gone"
+	case f.Cause == CauseHangs:
+		return "the backup repository " + f.Location + " hangs"
+	case f.Task == TaskLook:
+		return "the backup repository " + f.Location + " cannot be read"
+	case f.Task == TaskVerify:
+		return "the last verification of " + f.Location + " has failed"
+	case f.Task == TaskNameBackup:
+		return "the last name backup to " + f.Location + " has failed"
+	}
+	return "the last backup to " + f.Location + " has failed"
+}
+
+// backupRemedies has the first step for each cause.
+var backupRemedies = map[BackupCause]string{
+	CauseGone: "mount its disk, or put its files back",
+	CausePassphrase: "give the backup the passphrase with which the repository was created, or no passphrase if " +
+		"the repository is not encrypted",
+	CauseDenied:      "give the user or the keys of the backup the right to read and write there",
+	CauseUnreachable: "check its server and the network",
+	CauseHangs:       "check its disk or its server",
+	CauseFull:        "make room there, or keep fewer snapshots with backup-keep",
+}
+
+func (f *BackupFailure) advice(p Place) string {
+	remedy := cmp.Or(backupRemedies[f.Cause], "remove the cause of this error")
+	forget := p.recorded(f.Maker.Forget)
+	if f.Cause == CauseGone {
+		return remedy + ". If the backups are lost for good, run " + forget + ". To start a new repository in the " +
+			"same place, move away any files that are left there. If the old repository was encrypted, make sure " +
+			"that the passphrase is still set. " + f.next(p)
+	}
+	return remedy + ". " + f.next(p) + ". If you have given this repository up, run " + forget
+}
+
+// next says what follows when the cause is removed.
+func (f *BackupFailure) next(p Place) string {
+	switch {
+	case f.Maker.Again != "":
+		return "Then run " + p.recorded(f.Maker.Again)
+	case f.Cause == CausePassphrase || f.Cause == CauseDenied:
+		return "The backup tries again within a minute. If you change a setting or a variable, restart ostor"
+	}
+	return "The backup tries again within a minute"
+}
+
+// resume is the advice for backups that have stopped without a failure. m may be nil.
+func (m *BackupMaker) resume(p Place) string {
+	if m == nil {
+		return "look for the cause in journalctl -u 'ostor-backup*', or in the output of " +
+			p.Command("ostor ctl jobs") + ". If you have given up these backups, remove " + goodBackupFiles +
+			" in the ostor directory"
+	}
+	advice := "run " + p.recorded(m.Again)
+	switch {
+	case m.Schedule == ServerSchedule:
+		advice = "start ostor with backup-every again. If that setting is still in place, see what the backup is " +
+			"doing with " + p.Command("ostor ctl jobs") + " " + m.Store
+	case m.Again == "":
+		advice = "look for the cause in the log of the backup's container, and start that container again"
+	case m.Schedule == "ostor-backup.service":
+		advice = "run systemctl enable --now ostor-backup.timer && " + m.Again
+	}
+	return advice + ". If you have given up these backups, run " + p.recorded(m.Forget)
+}

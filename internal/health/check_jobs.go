@@ -1,0 +1,156 @@
+package health
+
+import (
+	"ostor/internal/base/worker"
+	"ostor/internal/cluster"
+)
+
+// The jobs whose failure has a check of its own.
+const (
+	ReplicationJob     = "replication"
+	EventsJob          = "events"
+	AccessLogJob       = "access-log"
+	AuditWebhookJob    = "audit-webhook"
+	DownloadReportsJob = "download-reports"
+	StartFilesJob      = "start-files"
+)
+
+var replicationFails = jobRow("replication-fails", "Copies to a bucket on another server fail.",
+	"replication fails", func(p Place) string {
+		return "repair the destination. Replication then continues by itself, and this report ends 3 minutes after " +
+			"the last failure. To find the objects that the destination has refused, see " +
+			p.Command("ostor admin list-failed-copies --help")
+	})
+
+var eventsFail = jobRow("events-fail", "Events can't be delivered, and no alarm names the target yet.",
+	"events cannot be delivered", func(Place) string {
+		return "repair the target. ostor keeps the events, and delivers them when the target works again"
+	})
+
+var accessLogFails = jobRow("access-log-fails", "The access log loses lines.",
+	"the access log loses lines", func(Place) string {
+		return "repair the file that the setting access-log names, or its file system. By default it is in " +
+			"/var/log/ostor. No restart is needed"
+	})
+
+var auditWebhookFails = jobRow("audit-webhook-fails", "The audit webhook does not take entries.",
+	"the audit webhook fails", func(Place) string {
+		return "repair the server that the setting audit-webhook names. No restart is needed"
+	})
+
+var downloadsUnprotected = jobRow("downloads-unprotected", "A gateway can't report its downloads to a name server.",
+	"long downloads are not protected from deletion", func(Place) string {
+		return "check the network between the gateway and that name server: all TCP ports must be open"
+	})
+
+var startFileUnusable = jobRow("start-file-unusable",
+	"A file that the next start needs is damaged, and ostor can't put it back.",
+	"a file that the next start needs is damaged", func(Place) string {
+		return "keep ostor running until you have followed the steps above. docs/reference/repair.md has the details"
+	})
+
+var jobFails = jobRow("job-fails", "Another background job fails. The cause is its name.", "", func(p Place) string {
+	return "remove the cause of this error. The job then tries again by itself. To see when, run " +
+		p.OnStore("ostor ctl jobs", "--failing")
+})
+
+// checkOfJob returns the id of the check that reports a failing job of a host, or "" if its failure
+// is no problem of its own.
+func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
+	if j.Cause == worker.CauseCustomer { // an operator could not mend it
+		return ""
+	}
+	switch j.Name {
+	case "bucket-logs", "inventory": // a customer's policy can refuse them
+		return ""
+	case ReplicationJob:
+		return checkOfDelivery(j, "replication-fails")
+	case EventsJob:
+		return unless(f.hasFound(eventTargetFails), checkOfDelivery(j, "events-fail"))
+	case AccessLogJob:
+		return "access-log-fails"
+	case AuditWebhookJob:
+		return "audit-webhook-fails"
+	case DownloadReportsJob:
+		return unless(f.hasFound(serversMove) || f.hasBrokenLink(h.ID), "downloads-unprotected")
+	case StartFilesJob:
+		return "start-file-unusable"
+	case "kms":
+		return unless(f.hasFound(kmsFails, kmsTokenEnds), "job-fails")
+	case "backup", "backup-verify", "backup-prune":
+		return unless(f.hasFound(backupChecks...), "job-fails")
+	case "garbage", "orphans":
+		if f.keepsGarbage() {
+			return ""
+		}
+	}
+	if j.Cause == worker.CauseUnavailable {
+		// A single round may have met a handover. The next round shows whether the failure lasts.
+		return unless(j.FailuresInARow == 1 || f.hasBrokenLink(h.ID), "job-fails")
+	}
+	return "job-fails"
+}
+
+// checkOfDelivery is checkOfJob for a job that takes changes from the name servers to a destination.
+// It runs on every store, so only a failure of the destination may blame the destination.
+func checkOfDelivery(j *worker.Status, ofDestination ID) ID {
+	switch j.Cause {
+	case worker.CauseDestination:
+		return ofDestination
+	case worker.CauseUnavailable: // the checks of the services report a name server that is away
+		return ""
+	}
+	return "job-fails"
+}
+
+func unless(explained bool, id ID) ID {
+	if explained {
+		return ""
+	}
+	return id
+}
+
+// failingJob is a job that fails on some hosts.
+type failingJob struct {
+	name      string
+	lastError string // on the first of them
+	hosts     []cluster.HostID
+}
+
+// jobRow returns the check of the jobs that checkOfJob gives an id. what may be "".
+func jobRow(id ID, meaning, what string, advice func(Place) string) Row[failingJob] {
+	return Row[failingJob]{
+		Info: Info{ID: id, State: Degraded, Meaning: meaning, Fleeting: true, Symptom: true},
+		Find: func(f *Facts) []failingJob { return f.failingJobs(id) },
+		Report: func(f *Facts, j failingJob) Finding {
+			finding := Finding{What: what, Advice: advice(f.Place), Hosts: j.hosts}
+			if what == "" {
+				finding.What = "the job " + j.name + " fails"
+				finding.Cause = j.name
+			}
+			finding.What += " on " + f.SomeHosts(j.hosts) + ": " + j.lastError
+			return finding
+		},
+	}
+}
+
+func (f *Facts) failingJobs(id ID) (jobs []failingJob) {
+	firstErrors := map[string]string{}
+	names := reported(f, func(h *Host, p *Process) (names []string) {
+		for i := range p.FailingJobs {
+			j := &p.FailingJobs[i]
+			if f.checkOfJob(h, j) != id {
+				continue
+			}
+			names = append(names, j.Name)
+			if firstErrors[j.Name] == "" {
+				firstErrors[j.Name] = j.LastError
+			}
+		}
+		return names
+	})
+	for _, name := range names {
+		jobs = append(jobs, failingJob{name: name.cause, lastError: firstErrors[name.cause], hosts: name.hosts})
+	}
+	return jobs
+}

@@ -1,0 +1,59 @@
+package health
+
+import (
+	"slices"
+
+	"ostor/internal/cluster"
+)
+
+var hostMaintenance = Row[*Host]{
+	Info: Info{ID: "host-maintenance", State: Noted, Meaning: "An operator has announced maintenance of a host."},
+	Find: func(f *Facts) []*Host {
+		return where(f.Hosts, func(h *Host) bool { return f.inMaintenance(h.ID) && !f.found.muted[h.ID] })
+	},
+	Report: func(f *Facts, h *Host) Finding {
+		return Finding{What: f.maintenanceOf(h.ID), Advice: f.endMaintenance(h.ID), Hosts: []cluster.HostID{h.ID}}
+	},
+}
+
+func (f *Facts) inMaintenance(host cluster.HostID) bool { return f.Now.Before(f.Maintenance[host]) }
+
+// isMuted reports whether maintenance turns a problem of some hosts into a note.
+func (f *Facts) isMuted(p Problem, hosts []cluster.HostID) bool {
+	if p.Down || len(hosts) == 0 || len(where(hosts, f.inMaintenance)) < len(hosts) {
+		return false
+	}
+	if !p.Unknown {
+		return true
+	}
+
+	// What is not known about a host without servers can't keep clients from their data, as long as
+	// they have a gateway elsewhere.
+	isThere := func(s *Service) bool { return slices.Contains(hosts, s.Host) }
+	servesElsewhere := func(g *Service) bool { return g.Condition == Serving && !isThere(g) }
+	return !slices.ContainsFunc(f.servers(), isThere) && slices.ContainsFunc(f.gateways(), servesElsewhere)
+}
+
+// mute returns the note that stands for a problem of hosts in maintenance.
+func (f *Facts) mute(p Problem, hosts []cluster.HostID) Note {
+	host := hosts[0]
+	f.found.muted[host] = true
+	return Note{ID: p.ID, What: f.maintenanceOf(host) + ": " + p.What, Advice: f.endMaintenance(host), Host: p.Host}
+}
+
+func (f *Facts) maintenanceOf(host cluster.HostID) string {
+	return "host " + f.Name(host) + " is in maintenance until " + localTime(f.Maintenance[host])
+}
+
+func (f *Facts) endMaintenance(host cluster.HostID) string {
+	return "when the work is done, run " + f.maintenanceCommand(host, "--end")
+}
+
+func (f *Facts) maintenanceCommand(host cluster.HostID, flags ...string) string {
+	const name = "ostor cluster maintenance"
+	args := append([]string{f.Name(host)}, flags...)
+	if f.Configured.IsZero() { // only the members of a configuration know their store
+		return f.Place.OnStore(name, args...)
+	}
+	return f.Place.Command(name, args...)
+}

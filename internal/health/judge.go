@@ -1,0 +1,158 @@
+package health
+
+import (
+	"slices"
+	"strings"
+
+	"ostor/internal/cluster"
+)
+
+// Count says how many of some things work.
+type Count struct {
+	Well int `json:"well"`
+	All  int `json:"all"`
+}
+
+// Verdict is the result of all checks.
+type Verdict struct {
+	Problems []Problem // the worst first
+	Notes    []Note
+
+	Hosts, Names, Objects, Gateways Count
+
+	// Excused are the hosts that may be away: they restart, or are in maintenance.
+	Excused []Excuse
+	// Fleeting says that a problem may be gone in a moment, so that a second survey is worthwhile.
+	Fleeting bool
+}
+
+// Excuse says why a host may be away.
+type Excuse struct {
+	Host cluster.HostID
+	Name string
+	By   ID // the check that has noted it
+}
+
+// found is what the checks before the present one have found.
+type found struct {
+	blamed map[cluster.HostID]Info // by the first check that has blamed the host
+	muted  map[cluster.HostID]bool // maintenance has turned a problem of the host into a note
+	ids    map[ID]bool
+}
+
+// Judge runs all checks.
+func Judge(facts Facts) Verdict { return judge(&facts, Checks) }
+
+func judge(f *Facts, checks []Check) Verdict {
+	var v Verdict
+	f.found = found{blamed: map[cluster.HostID]Info{}, muted: map[cluster.HostID]bool{}, ids: map[ID]bool{}}
+	for _, check := range checks {
+		info := check.About()
+		if state := StateOf(v.Problems); info.Symptom && (state == Down || state == Unknown) {
+			continue
+		}
+		for _, finding := range check.findings(f) {
+			v.add(f, info, finding)
+		}
+	}
+	Sort(v.Problems)
+	v.count(f)
+	return v
+}
+
+// add makes a problem or a note of a finding.
+func (v *Verdict) add(f *Facts, info Info, finding Finding) {
+	if info.Blame != NoBlame {
+		if !slices.ContainsFunc(finding.Hosts, f.isBlameless) {
+			return
+		}
+		for _, host := range where(finding.Hosts, f.isBlameless) {
+			f.found.blamed[host] = info
+		}
+	}
+	f.found.ids[info.ID] = true
+	if info.Blame == Out && info.State != Noted {
+		f.addOutage(&finding)
+	}
+
+	p := info.problem(finding)
+	if len(finding.Hosts) == 1 {
+		p.Host = f.Name(finding.Hosts[0])
+	}
+	switch {
+	case info.State == Noted:
+		v.Notes = append(v.Notes, Note{ID: p.ID, What: p.What, Advice: p.Advice, Host: p.Host})
+	case f.isMuted(p, finding.Hosts):
+		v.Notes = append(v.Notes, f.mute(p, finding.Hosts))
+	case !slices.Contains(v.Problems, p): // several processes of a host can report the same
+		v.Problems = append(v.Problems, p)
+		v.Fleeting = v.Fleeting || info.Fleeting
+	}
+}
+
+func (i Info) problem(finding Finding) Problem {
+	down := i.State == Down || finding.Down
+	return Problem{ID: i.ID, Cause: finding.Cause, What: finding.What, Advice: finding.Advice, Down: down,
+		Unknown: i.State == Unknown && !down}
+}
+
+// addOutage tells in the finding about a host which of its services clients miss.
+func (f *Facts) addOutage(finding *Finding) {
+	isThere := func(s *Service) bool { return slices.Contains(finding.Hosts, s.Host) }
+	parts := []string{finding.What}
+	if servers := where(f.missedServers(), isThere); len(servers) > 0 {
+		parts = append(parts, unavailable(servers))
+		finding.Down = true
+	}
+	if f.hasNoGateway() && slices.ContainsFunc(f.gateways(), isThere) {
+		parts = append(parts, "no gateway serves, so S3 clients can't connect")
+		finding.Down = true
+	}
+	finding.What = strings.Join(parts, "; ")
+}
+
+func (f *Facts) isBlameless(host cluster.HostID) bool { return f.found.blamed[host].Blame == NoBlame }
+
+// isOut reports whether a problem or a note speaks for the gateways and the replica of a host.
+func (f *Facts) isOut(host cluster.HostID) bool { return f.found.blamed[host].Blame == Out }
+
+// isOutByFault reports whether a problem already tells what clients miss of a host.
+func (f *Facts) isOutByFault(host cluster.HostID) bool {
+	return f.isOut(host) && f.found.blamed[host].State != Noted
+}
+
+// hasFound reports whether one of some earlier checks has found something.
+func (f *Facts) hasFound(checks ...Check) bool {
+	return slices.ContainsFunc(checks, func(c Check) bool { return f.found.ids[c.About().ID] })
+}
+
+func (v *Verdict) count(f *Facts) {
+	for _, h := range f.Hosts {
+		if h.isCounted() {
+			v.Hosts.add(f.isBlameless(h.ID))
+		}
+		switch {
+		case f.inMaintenance(h.ID):
+			v.Excused = append(v.Excused, Excuse{Host: h.ID, Name: f.Name(h.ID), By: hostMaintenance.ID})
+		case f.found.blamed[h.ID].ID == hostRestarts.ID:
+			v.Excused = append(v.Excused, Excuse{Host: h.ID, Name: f.Name(h.ID), By: hostRestarts.ID})
+		}
+	}
+	for _, s := range f.Services {
+		switch s.ID.Type() {
+		case cluster.TypeName:
+			v.Names.add(s.Condition == Serving)
+		case cluster.TypeGateway:
+			v.Gateways.add(s.Condition == Serving)
+		default:
+			v.Objects.add(s.Condition == Serving)
+		}
+	}
+}
+
+func (c *Count) add(works bool) {
+	c.All++
+	if works {
+		c.Well++
+	}
+}

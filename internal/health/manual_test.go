@@ -1,0 +1,60 @@
+package health
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/internal/testkit/manualtest"
+)
+
+// TestManualChecks checks the table of checks in the reference.
+func TestManualChecks(t *testing.T) {
+	t.Parallel()
+	rows := [][]string{{"id", "status", "meaning"}}
+	for _, check := range Checks {
+		info := check.About()
+		state := strings.ToUpper(strings.Join(info.States(), ", "))
+		if info.State == Noted {
+			state = "a note"
+		}
+		rows = append(rows, []string{"`" + string(info.ID) + "`", state, info.Meaning})
+	}
+	manualtest.Table(t, "../../docs/reference/status.md", "checks", rows)
+}
+
+func TestRows(t *testing.T) {
+	t.Parallel()
+	wellFormed := regexp.MustCompile(`^[a-z]+(-[a-z]+)+$`)
+	seen := map[ID]bool{}
+	for _, check := range Checks {
+		info := check.About()
+		if seen[info.ID] || !wellFormed.MatchString(string(info.ID)) {
+			t.Errorf("the id %q is used twice, or is not some words with hyphens", info.ID)
+		}
+		seen[info.ID] = true
+		if !slices.Contains([]string{Degraded, Down, Unknown, Noted}, info.State) || info.Meaning == "" {
+			t.Errorf("%s lacks its state or its meaning", info.ID)
+		}
+	}
+}
+
+// TestIDsStay fails if a check has lost its id, by which scripts and alerts select.
+func TestIDsStay(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("testdata/ids")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range strings.Fields(string(text)) {
+		if !isID(id) {
+			t.Errorf("the id %s is gone", id)
+		}
+	}
+}
+
+func isID(id string) bool {
+	return slices.ContainsFunc(Checks, func(c Check) bool { return c.About().ID == ID(id) })
+}

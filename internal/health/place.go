@@ -1,0 +1,138 @@
+package health
+
+import (
+	"cmp"
+	"strings"
+
+	"ostor/internal/text/escape"
+)
+
+// Place is where advice will be followed.
+type Place struct {
+	Supervisor Supervisor
+	Dir        string // of the store; without it, commands have the word DIR
+	// Spell returns how a shell of this host calls one of our own commands, such as "ostor ctl
+	// fsck". It never gets an argument. nil = as the manual does
+	Spell func(command string) string
+}
+
+// Command returns a command line that is safe to paste. name is the constant beginning, such as
+// "ostor cluster remove". Each argument is quoted if a shell needs that.
+func (p Place) Command(name string, args ...string) string {
+	if p.Spell != nil {
+		name = p.Spell(name)
+	}
+	words := []string{name}
+	for _, arg := range args {
+		words = append(words, escape.Word(arg))
+	}
+	return strings.Join(words, " ")
+}
+
+// OnStore is Command for a command whose first argument is the directory of the store.
+func (p Place) OnStore(name string, args ...string) string {
+	return p.Command(name, append([]string{cmp.Or(p.Dir, "DIR")}, args...)...)
+}
+
+// recorded returns a command line that another process has quoted and left on the mount.
+func (p Place) recorded(line string) string {
+	words := strings.SplitN(line, " ", 3)
+	if len(words) < 3 || words[0] != "ostor" {
+		return line
+	}
+	return p.Command(words[0]+" "+words[1]) + " " + words[2]
+}
+
+// store names the directory of the store in a sentence.
+func (p Place) store() string { return escape.Word(cmp.Or(p.Dir, "DIR")) }
+
+// Supervisor says what starts the processes of ostor, so that advice fits the place.
+type Supervisor int
+
+// The supervisors.
+const (
+	Shell        Supervisor = iota // a person, or a tool that ostor does not know
+	SystemdServe                   // ostor.service of the packages
+	SystemdAgent                   // ostor-agentd.service of the packages
+	Kubernetes
+)
+
+// Restarts says who starts a service without an agent again.
+func (s Supervisor) Restarts() string {
+	switch s {
+	case SystemdServe:
+		return "if ostor ends, systemd starts it again"
+	case Kubernetes:
+		return "if ostor ends, Kubernetes starts it again"
+	}
+	return "if ostor ends, no other host takes over"
+}
+
+// Log says how to read the log of a host. Its name may be "".
+func (s Supervisor) Log(host string) string {
+	switch s {
+	case SystemdServe:
+		return "journalctl -u ostor"
+	case SystemdAgent:
+		return "journalctl -u ostor-agentd, on " + cmp.Or(host, "its host")
+	case Kubernetes:
+		return Place{}.Command("kubectl logs", cmp.Or(host, "POD"))
+	}
+	return "the output of ostor on " + cmp.Or(host, "its host")
+}
+
+// Restart says how to start ostor on a host again, whether it has ended or hangs.
+func (p Place) Restart(host string) string {
+	switch p.Supervisor {
+	case SystemdServe:
+		return "run systemctl restart ostor"
+	case SystemdAgent:
+		return "run systemctl restart ostor-agentd (on that host)"
+	case Kubernetes:
+		return "run " + p.Command("kubectl delete pod", cmp.Or(host, "POD")) + ", and Kubernetes replaces it"
+	}
+	return "stop ostor on that host, and start it again"
+}
+
+// start is the advice for a store on which nothing runs.
+func (p Place) start() string {
+	switch p.Supervisor {
+	case SystemdServe:
+		return "ostor does not run. Start it with systemctl start ostor. If it stops again, look for the cause " +
+			"in " + p.Supervisor.Log("")
+	case SystemdAgent:
+		return "no agent runs. On every host, run systemctl start ostor-agentd"
+	case Kubernetes:
+		return "no pod serves yet. Run kubectl get pods, and look for the cause in " + p.Supervisor.Log("")
+	}
+	return "nothing serves this store. Run " + p.OnStore("ostor serve") + ", or start the agents if it is a " +
+		"cluster. If the server already runs on another host, ask for the status there"
+}
+
+// whileStopped returns the advice to run a command that needs a stopped store.
+func (p Place) whileStopped(command string) string {
+	switch p.Supervisor {
+	case SystemdServe:
+		return "run systemctl stop ostor, then " + command + ", then systemctl start ostor"
+	case SystemdAgent:
+		return "stop all hosts with systemctl stop ostor-agentd. On one host, run " + command +
+			". Then start all hosts with systemctl start ostor-agentd"
+	case Kubernetes:
+		return "scale ostor to 0 pods. In a pod that mounts its volume, run " + command + ". Then scale ostor up again"
+	}
+	return "stop ostor, run " + command + ", and start ostor again"
+}
+
+// acceptMount says how to accept the risk of an unsafe mount.
+func (p Place) acceptMount(host string) string {
+	const line = "add the line accept-unsafe-mount: true to /etc/ostor/ostor.yaml"
+	switch p.Supervisor {
+	case SystemdServe:
+		return line + ", and run systemctl restart ostor"
+	case SystemdAgent:
+		return line + " on " + cmp.Or(host, "each of these hosts") + ", and run systemctl restart ostor-agentd there"
+	case Kubernetes:
+		return "upgrade the Helm release with the value settings.accept-unsafe-mount=true"
+	}
+	return "start ostor with --accept-unsafe-mount, or with OSTOR_ACCEPT_UNSAFE_MOUNT=true"
+}

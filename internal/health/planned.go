@@ -1,0 +1,107 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/text/parse"
+)
+
+// How long planned work may take before it is a problem.
+const (
+	// HandoverLimit is for a server that stops, for a server that its successor starts, and for the
+	// start of a gateway. Gateways hold the requests for a server meanwhile.
+	HandoverLimit = 30 * time.Second
+	// RestartLimit is for a host whose agent has stopped cleanly. It is enough for a reboot.
+	RestartLimit = 5 * time.Minute
+)
+
+var hostRestarts = Row[*Host]{
+	Info: Info{ID: "host-restarts", State: Noted, Blame: Out,
+		Meaning: "A host stops cleanly, has done so in the last 5 minutes, or has just been added."},
+	Find: func(f *Facts) []*Host { return where(f.Hosts, f.isRestarting) },
+	Report: func(f *Facts, h *Host) Finding {
+		finding := Finding{Hosts: []cluster.HostID{h.ID}}
+		name := f.Name(h.ID)
+		switch {
+		case h.Agent == Stopping:
+			finding.What = "the agent of host " + name + " is stopping"
+		case h.LastHeartbeat.IsZero():
+			finding.What = "the agent of host " + name + " has not started yet"
+		default:
+			finding.What = "host " + name + " has stopped cleanly at " + localTime(h.LastHeartbeat) +
+				", and other hosts run its servers"
+			finding.Advice = "this becomes a problem after " + parse.FormatDuration(RestartLimit) +
+				". If the host needs longer, run " + f.maintenanceCommand(h.ID, "--for", "2h")
+		}
+		return finding
+	},
+}
+
+var serversMove = Row[[]*Service]{
+	Info: Info{ID: "servers-move", State: Noted,
+		Meaning: "Servers are handed over to another host, for less than 30 s so far."},
+	Find: func(f *Facts) [][]*Service { return allOf(where(f.servers(), f.isMoving)) },
+	Report: func(_ *Facts, servers []*Service) Finding {
+		return Finding{What: servicesAre(servers, "server") + " moving to another host, and requests wait for a moment"}
+	},
+}
+
+var gatewayStarts = Row[[]*Service]{
+	Info: Info{ID: "gateway-starts", State: Noted,
+		Meaning: "A gateway starts, because its agent has just started or the gateway is new."},
+	Find: func(f *Facts) [][]*Service { return allOf(where(f.gateways(), f.isStarting)) },
+	Report: func(f *Facts, gateways []*Service) Finding {
+		return Finding{What: servicesAre(gateways, "gateway") + " starting" + f.onHosts(" on ", gateways),
+			Hosts: hostsOf(gateways)}
+	},
+}
+
+// isRecent reports whether a time is less than a limit ago. The time may be of another host's clock.
+// If that is far ahead, planned work becomes a problem at once, and not late.
+func (f *Facts) isRecent(t time.Time, limit time.Duration) bool {
+	return !t.IsZero() && f.Now.Sub(t).Abs() < limit
+}
+
+// hasSuccessor reports whether some host can take servers.
+func (f *Facts) hasSuccessor() bool {
+	return slices.ContainsFunc(f.Hosts, func(h *Host) bool { return h.Agent == Running && !h.Apart })
+}
+
+// isRestarting reports whether a host is away on purpose, and not for too long. An agent that stops
+// needs no limit here, because it kills the services that hang.
+func (f *Facts) isRestarting(h *Host) bool {
+	switch {
+	case h.Agent == Stopping:
+		return true
+	case h.Agent != Stopped, !f.hasSuccessor(), f.inMaintenance(h.ID):
+		return false
+	case h.LastHeartbeat.IsZero():
+		return f.isRecent(f.Configured, HandoverLimit)
+	}
+	return f.isRecent(h.LastHeartbeat, RestartLimit)
+}
+
+// isMoving reports whether a server is in a handover that is on time.
+func (f *Facts) isMoving(s *Service) bool {
+	isAway := s.Condition == Mute || s.Condition == Absent
+	if !isAway || s.Crashed {
+		return false
+	}
+	return f.isRecent(s.Released, HandoverLimit) && f.hasSuccessor()
+}
+
+// isStarting reports whether a gateway makes its first start, and is on time.
+func (f *Facts) isStarting(g *Service) bool {
+	h := f.Host(g.Host)
+	if g.Condition != Absent || g.Crashed || h == nil || h.Agent != Running || f.isOut(h.ID) {
+		return false
+	}
+	return h.hasJustStarted() || f.isRecent(f.Configured, HandoverLimit)
+}
+
+func (h *Host) hasJustStarted() bool {
+	a := h.AgentFacts()
+	return a != nil && a.Uptime > 0 && a.Uptime < HandoverLimit
+}

@@ -1,0 +1,68 @@
+package health
+
+import "slices"
+
+// The states of a store.
+const (
+	Well     = "well"
+	Degraded = "degraded" // clients can use all data, but something is wrong
+	Down     = "down"     // clients can't use a part of their data, or can't write
+	Unknown  = "unknown"  // a part can't be asked, so it may be down
+)
+
+// Noted is the state of a check that only makes notes. It leaves the store well.
+const Noted = "note"
+
+// Problem is something that an administrator should do.
+type Problem struct {
+	What   string `json:"what"`
+	Advice string `json:"advice"`
+	Down   bool   `json:"down"` // clients can't use a part of their data now
+	// Unknown says that a part could not be asked, so that clients may be affected.
+	Unknown bool `json:"unknown,omitempty"`
+
+	ID    ID     `json:"id,omitempty"`    // of the check; a gateway before 0.6.0 sends none
+	Cause string `json:"cause,omitempty"` // see Finding
+	Host  string `json:"host,omitempty"`  // its name, if the problem is about one host
+}
+
+// State returns the state of a store that has only this problem.
+func (p Problem) State() string {
+	switch {
+	case p.Down:
+		return Down
+	case p.Unknown:
+		return Unknown
+	}
+	return Degraded
+}
+
+// Note is something that an administrator should know, and that needs no action: planned work, or a
+// problem of a host in maintenance.
+type Note struct {
+	ID     ID     `json:"id"`
+	What   string `json:"what"`
+	Advice string `json:"advice,omitempty"`
+	Host   string `json:"host,omitempty"` // its name, if the note is about one host
+}
+
+// worstFirst orders the states of problems.
+var worstFirst = []string{Down, Unknown, Degraded}
+
+// StateOf returns the state of a store with some problems. Every verdict comes from here, so that it
+// agrees with its problems.
+func StateOf(problems []Problem) string {
+	for _, state := range worstFirst {
+		if slices.ContainsFunc(problems, func(p Problem) bool { return p.State() == state }) {
+			return state
+		}
+	}
+	return Well
+}
+
+// Sort puts the worst problems first, and keeps the order of equal ones.
+func Sort(problems []Problem) {
+	slices.SortStableFunc(problems, func(a, b Problem) int {
+		return slices.Index(worstFirst, a.State()) - slices.Index(worstFirst, b.State())
+	})
+}

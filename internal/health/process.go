@@ -1,0 +1,125 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"ostor/internal/base/worker"
+	"ostor/internal/cluster"
+)
+
+// Process is what a process knows about itself, and the mount does not show. Processes of different
+// versions exchange it as JSON, so fields can only be added.
+type Process struct {
+	Version      string          `json:"version"`
+	Agent        *Agent          `json:"agent,omitempty"`   // nil = it is none
+	Gateway      *Gateway        `json:"gateway,omitempty"` // nil = it has none
+	Stores       []Store         `json:"stores,omitempty"`  // of its name servers and object servers
+	Certificates []Certificate   `json:"certificates,omitempty"`
+	Hazards      []string        `json:"hazards,omitempty"`      // ids of package mounts, unless accepted
+	FailingJobs  []worker.Status `json:"failing_jobs,omitempty"` // of the process and of its services
+}
+
+// Agent is what an agent knows about itself.
+type Agent struct {
+	Uptime  time.Duration `json:"uptime"`            // 0 = not known
+	Leaving bool          `json:"leaving,omitempty"` // it stops, even if no heartbeat says so yet
+	// Stopping says for how long it has waited for each service that it has asked to stop.
+	Stopping map[cluster.ServiceID]time.Duration `json:"stopping,omitempty"`
+
+	LateNames       bool `json:"late_names,omitempty"`       // the mount shows new files of other hosts late
+	HidesOverwrites bool `json:"hides_overwrites,omitempty"` // no read sees what other hosts overwrite
+}
+
+// Gateway is what a gateway knows about itself.
+type Gateway struct {
+	ID cluster.ServiceID `json:"id,omitzero"` // as its agent knows it
+	// Awaited are the services for which it holds requests.
+	Awaited     []cluster.ServiceID `json:"awaited,omitempty"`
+	AwaitsMount bool                `json:"awaits_mount,omitempty"`
+	CutOff      bool                `json:"cut_off,omitempty"` // from the storage or from the servers
+	KeyMissing  bool                `json:"key_missing,omitempty"`
+}
+
+// Store is the engine of a name server or an object server.
+type Store struct {
+	Service cluster.ServiceID `json:"service"`
+	Damaged bool              `json:"damaged,omitempty"` // it has met a damaged page
+	Failed  bool              `json:"failed,omitempty"`  // a write or a sync has failed
+	Full    bool              `json:"full,omitempty"`    // it waits for free space
+}
+
+// Certificate is a certificate that a process uses.
+type Certificate struct {
+	Setting string    `json:"setting"` // that names its file
+	Start   time.Time `json:"start"`   // zero = not known
+	End     time.Time `json:"end"`
+}
+
+// Services returns the services that run in the process.
+func (p *Process) Services() (ids []cluster.ServiceID) {
+	for _, s := range p.Stores {
+		ids = append(ids, s.Service)
+	}
+	if p.Gateway != nil && p.Gateway.ID != 0 {
+		ids = append(ids, p.Gateway.ID)
+	}
+	return ids
+}
+
+// Await notes that the gateway holds requests for a service. The service 0 is the mount.
+func (g *Gateway) Await(id cluster.ServiceID) {
+	if id == 0 {
+		g.AwaitsMount = true
+		return
+	}
+	g.Awaited = append(g.Awaited, id)
+}
+
+// AgentFacts returns what the agent of the host has answered, or nil.
+func (h *Host) AgentFacts() *Agent {
+	for i := range h.Processes {
+		if a := h.Processes[i].Agent; a != nil {
+			return a
+		}
+	}
+	return nil
+}
+
+// shared is a cause that several hosts can have. It is one problem.
+type shared[C any] struct {
+	cause C
+	hosts []cluster.HostID
+}
+
+// reported returns the causes that some function finds in the processes, each with its hosts.
+func reported[C comparable](f *Facts, find func(*Host, *Process) []C) (all []shared[C]) {
+	for _, h := range f.Hosts {
+		for i := range h.Processes {
+			for _, cause := range find(h, &h.Processes[i]) {
+				all = share(all, cause, h.ID)
+			}
+		}
+	}
+	return all
+}
+
+// share adds a host to those that have a cause.
+func share[C comparable](all []shared[C], cause C, host cluster.HostID) []shared[C] {
+	at := slices.IndexFunc(all, func(s shared[C]) bool { return s.cause == cause })
+	if at < 0 {
+		return append(all, shared[C]{cause, []cluster.HostID{host}})
+	}
+	if !slices.Contains(all[at].hosts, host) {
+		all[at].hosts = append(all[at].hosts, host)
+	}
+	return all
+}
+
+// hostsWhere returns the hosts with a process for which a condition holds.
+func (f *Facts) hostsWhere(holds func(*Host, *Process) bool) (ids []cluster.HostID) {
+	for _, s := range reported(f, func(h *Host, p *Process) []bool { return onlyIf(holds(h, p), true) }) {
+		ids = s.hosts
+	}
+	return ids
+}

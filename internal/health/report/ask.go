@@ -1,0 +1,106 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+
+	"ostor/discovery"
+	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/internal/cluster"
+	"ostor/internal/health"
+	"ostor/internal/health/survey"
+	"ostor/internal/observe/live"
+	"ostor/internal/observe/metrics"
+)
+
+// AskFor is how long processes may take to answer. An agent waits 2 s for a frozen server.
+const AskFor = 4 * time.Second
+
+// Ask implements survey.Inquiry.Ask. It also returns the replies, which have the metrics about held
+// requests.
+func Ask(ctx context.Context, c live.Cluster, beats []discovery.Heartbeat) ([]survey.Answer, []live.Host) {
+	ctx, cancel := context.WithTimeout(ctx, AskFor)
+	defer cancel()
+	var owners []discovery.Owner
+	if len(beats) == 0 {
+		owners, _ = live.OwnersWithoutAgent(c.FS, nil) // without them, no service has answered
+	}
+	replies := c.Ask(ctx, beats, owners, append([]string{envelope}, earlierMetrics...))
+	var answers []survey.Answer
+	for _, reply := range replies {
+		answers = append(answers, answerOf(reply))
+	}
+	return answers, replies
+}
+
+// AskReplicas implements survey.Inquiry.AskReplicas.
+func AskReplicas(ctx context.Context, security *tls.Config, s *configuration.State) []error {
+	ctx, cancel := context.WithTimeout(ctx, AskFor)
+	defer cancel()
+	errs := make([]error, len(s.Replicas))
+	var wg sync.WaitGroup
+	for i, r := range s.Replicas {
+		wg.Go(func() { errs[i] = cfgd.Ping(ctx, r.Address, security) })
+	}
+	wg.Wait()
+	return errs
+}
+
+// answerOf decodes the reply of a host.
+func answerOf(reply live.Host) survey.Answer {
+	a := survey.Answer{Host: reply.Host, Name: reply.Name, Err: reply.Err}
+	if reply.Err != nil {
+		return a
+	}
+	described := map[cluster.ServiceID]bool{} // 0 stands for the process that was asked
+	for _, series := range reply.Families[envelope].GetMetric() {
+		var p health.Process
+		if json.Unmarshal([]byte(labelOf(series, factsLabel)), &p) != nil {
+			continue // its metrics still tell something
+		}
+		child := serviceOf(series)
+		if child != 0 && p.Gateway != nil {
+			p.Gateway.ID = child
+		}
+		for _, id := range append(p.Services(), child) {
+			described[id] = true
+		}
+		a.Processes = append(a.Processes, p)
+	}
+	a.Processes = append(a.Processes, earlierProcesses(reply, described)...)
+
+	var versions []string // a service that starts after an upgrade is newer than its agent
+	for _, p := range a.Processes {
+		a.Services = append(a.Services, p.Services()...)
+		if p.Version != "" {
+			versions = append(versions, p.Version)
+		}
+	}
+	slices.Sort(versions)
+	a.Version = cmp.Or(strings.Join(slices.Compact(versions), " and "), lastWithoutVersion)
+	return a
+}
+
+// serviceOf returns the service that a series is about, or 0.
+func serviceOf(series *dto.Metric) cluster.ServiceID {
+	id, _ := cluster.ParseID(labelOf(series, metrics.ServiceLabel)) // 0 without the label
+	return cluster.ServiceID(id)
+}
+
+func labelOf(series *dto.Metric, name string) string {
+	for _, l := range series.Label {
+		if l.GetName() == name {
+			return l.GetValue()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,123 @@
+package report
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+
+	"ostor/internal/base/worker"
+	"ostor/internal/cluster"
+	"ostor/internal/health"
+	"ostor/internal/observe/jobs"
+	"ostor/internal/observe/live"
+)
+
+// The releases up to 0.5.0 send only metrics. This file is the format of their replies, which a
+// rolling upgrade needs. Those releases can't change, so neither can the names and texts here. New
+// facts do not belong into this file.
+
+// lastWithoutVersion is the last release that does not report its version.
+const lastWithoutVersion = "0.2.0"
+
+var earlierMetrics = []string{"ostor_build_info", "ostor_ns_guards", "ostor_os_objects", "ostor_s3gw_in_flight",
+	"ostor_s3gw_held_requests", "ostor_s3gw_outlook", "ostor_cluster_key_missing", "ostor_certificate_end_seconds",
+	"ostor_ns_store_damaged", "ostor_os_store_damaged", "ostor_ns_store_failed", "ostor_os_store_failed",
+	"ostor_ns_store_full", "ostor_os_store_full", jobs.Details}
+
+// earlierProcesses describes the services of a host that have not described themselves.
+func earlierProcesses(reply live.Host, described map[cluster.ServiceID]bool) (all []health.Process) {
+	processes := map[cluster.ServiceID]*health.Process{}
+	processOf := func(id cluster.ServiceID) *health.Process {
+		if processes[id] == nil {
+			processes[id] = new(health.Process)
+		}
+		return processes[id]
+	}
+	for _, name := range earlierMetrics {
+		for _, series := range reply.Families[name].GetMetric() {
+			addSeries(processOf(serviceOf(series)), name, series)
+		}
+	}
+	for _, j := range jobs.Of(reply) {
+		if j.State == worker.StateFailing {
+			p := processOf(j.Service)
+			j.Cause = earlierCause(&j.Status)
+			p.FailingJobs = append(p.FailingJobs, j.Status)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(processes)) {
+		if !described[id] {
+			all = append(all, *processes[id])
+		}
+	}
+	return all
+}
+
+func addSeries(p *health.Process, name string, series *dto.Metric) {
+	value := series.GetGauge().GetValue()
+	switch name {
+	case "ostor_build_info":
+		p.Version = labelOf(series, "version")
+	case "ostor_certificate_end_seconds":
+		c := health.Certificate{Setting: "https-cert", End: time.Unix(int64(value), 0).UTC()}
+		if labelOf(series, "use") == "host" {
+			c.Setting = "tls-cert"
+		}
+		p.Certificates = append(p.Certificates, c)
+	case "ostor_ns_guards", "ostor_os_objects", "ostor_s3gw_in_flight": // each service that serves has one
+		if id := serviceOf(series); id.Type() == cluster.TypeGateway {
+			p.Gateway = &health.Gateway{ID: id}
+		} else {
+			p.Stores = []health.Store{{Service: id}}
+		}
+	}
+	switch {
+	case value == 0:
+	case p.Gateway != nil:
+		addToGateway(p.Gateway, name, series)
+	case len(p.Stores) > 0:
+		addToStore(&p.Stores[0], name)
+	}
+}
+
+func addToGateway(g *health.Gateway, name string, series *dto.Metric) {
+	switch name {
+	case "ostor_s3gw_held_requests":
+		id, _ := cluster.ParseID(labelOf(series, "waits_for")) // 0 is the mount
+		g.Await(cluster.ServiceID(id))
+	case "ostor_s3gw_outlook":
+		g.CutOff = labelOf(series, "state") != "connected"
+	case "ostor_cluster_key_missing":
+		g.KeyMissing = true
+	}
+}
+
+func addToStore(s *health.Store, name string) {
+	switch name {
+	case "ostor_ns_store_damaged", "ostor_os_store_damaged":
+		s.Damaged = true
+	case "ostor_ns_store_failed", "ostor_os_store_failed":
+		s.Failed = true
+	case "ostor_ns_store_full", "ostor_os_store_full":
+		s.Full = true
+	}
+}
+
+// earlierCause returns the cause of a job that fails. Those releases mark it by the first words of
+// the error.
+func earlierCause(j *worker.Status) worker.Cause {
+	switch {
+	case j.Name == health.EventsJob:
+		return worker.CauseDestination
+	case j.Name != health.ReplicationJob:
+		return ""
+	case strings.HasPrefix(j.LastError, "local copy from bucket "):
+		return worker.CauseCustomer
+	case strings.HasPrefix(j.LastError, "copy from bucket "):
+		return worker.CauseDestination
+	}
+	return worker.CauseUnavailable
+}

@@ -1,0 +1,75 @@
+package report
+
+import (
+	"encoding/json"
+	"slices"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+
+	"ostor/internal/base/worker"
+	"ostor/internal/health"
+	"ostor/internal/observe/metrics"
+)
+
+// The label factsLabel of the series envelope has a health.Process as JSON. It changes all the time,
+// so the endpoint for Prometheus leaves the series out.
+const (
+	envelope   = "ostor_process_facts"
+	factsLabel = "facts"
+)
+
+// Sources are the parts of a process that know facts about it. It is a prometheus.Collector.
+type Sources struct {
+	mu  sync.Mutex
+	all []func(*health.Process)
+}
+
+// Add adds a function that writes its facts into the description of the process. The function must
+// not wait for the mount. A nil Sources ignores it, because nobody can ask such a process.
+func (s *Sources) Add(source func(*health.Process)) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = append(s.all, source)
+}
+
+// Describe implements prometheus.Collector. It describes nothing, like metrics.Func.
+func (*Sources) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (s *Sources) Collect(ch chan<- prometheus.Metric) {
+	s.mu.Lock()
+	all := s.all
+	s.mu.Unlock()
+	var p health.Process
+	for _, source := range all {
+		source(&p)
+	}
+	if facts, err := json.Marshal(p); err == nil { // only a time after the year 9999 fails
+		metrics.Collect(ch, nil, metrics.Sample{Name: envelope, Kind: metrics.Gauge, Value: 1,
+			Labels: prometheus.Labels{factsLabel: string(facts)}, Help: "what a process tells ostor status"})
+	}
+}
+
+// Failing returns the jobs that fail. Of a job that was started again, only the last start counts.
+func Failing(jobs []worker.Status) (failing []worker.Status) {
+	for i, j := range jobs {
+		isRestarted := slices.ContainsFunc(jobs[i+1:], func(later worker.Status) bool { return later.Name == j.Name })
+		if j.State == worker.StateFailing && !isRestarted {
+			failing = append(failing, j)
+		}
+	}
+	return failing
+}
+
+// WithoutFacts returns the metrics of g that are meant for Prometheus.
+func WithoutFacts(g prometheus.Gatherer) prometheus.Gatherer {
+	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		all, err := g.Gather()
+		return slices.DeleteFunc(all, func(f *dto.MetricFamily) bool { return f.GetName() == envelope }), err
+	})
+}

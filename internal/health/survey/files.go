@@ -1,0 +1,114 @@
+package survey
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"ostor/discovery"
+	"ostor/discovery/configuration"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Files is what a survey has read about the members of a cluster.
+type Files struct {
+	Hosts   []*Host              // that count, without those that have left
+	Plan    *configuration.State // with the hosts and gateways of this storage; empty if there is none
+	Volumes []discovery.Volume
+	// Maintenance has the end of the announced maintenance of some hosts.
+	Maintenance map[cluster.HostID]time.Time
+
+	left      []discovery.Heartbeat
+	wholePlan *configuration.State
+	volumeIDs []cluster.ServiceID
+}
+
+// readFiles fills s.Files, and the names of the hosts.
+func (s *survey) readFiles() error {
+	all, left, err := readHosts(s.fs, s.facts.Now)
+	if err != nil {
+		return err
+	}
+	s.left = left
+	s.wholePlan = s.readPlan()
+	if _, err := discovery.LoadSettings(s.fs); fault.IsNewer(err) {
+		s.facts.Newer = append(s.facts.Newer, err)
+	}
+	s.volumeIDs, err = discovery.Volumes(s.fs)
+	if err != nil {
+		return err
+	}
+	for _, id := range s.volumeIDs {
+		v, err := discovery.LoadVolume(s.fs, id)
+		if err != nil {
+			return err
+		}
+		s.Volumes = append(s.Volumes, v)
+	}
+
+	s.facts.Names = map[cluster.HostID]string{}
+	for _, h := range all {
+		s.facts.Names[h.Host] = h.Hostname
+	}
+	for _, h := range s.wholePlan.Hosts { // commands know a host by this name
+		s.facts.Names[h.ID] = h.Name
+	}
+	s.facts.Configured = s.wholePlan.Changed
+	s.Plan = planOfStorage(s.wholePlan, s.volumeIDs)
+	s.Hosts = slices.DeleteFunc(slices.Clone(all), func(h *Host) bool { return s.isGone(h, all) })
+	return nil
+}
+
+func (s *survey) readPlan() *configuration.State {
+	plan, err := discovery.LoadConfiguration(s.fs)
+	switch {
+	case err == nil:
+		return plan
+	case errors.Is(err, fault.NotFound):
+	case fault.IsNewer(err):
+		s.facts.Newer = append(s.facts.Newer, err)
+	default:
+		s.facts.ConfigurationError = err
+	}
+	return &configuration.State{}
+}
+
+// isGone reports whether a silent host is no part of the cluster any more.
+func (s *survey) isGone(h *Host, all []*Host) bool {
+	switch {
+	case !h.Silent:
+		return false
+	case s.facts.Now.Sub(h.Wall) >= GoneAfter:
+		return true
+	case len(s.Plan.Hosts) > 0:
+		_, planned := s.Plan.Host(h.Host)
+		return !planned
+	case h.Hostname == "":
+		return false
+	}
+	// A pod that was replaced is a new host with the same name.
+	isSuccessor := func(other *Host) bool { return other.Hostname == h.Hostname && !other.Silent }
+	return h.successorLeft || slices.ContainsFunc(all, isSuccessor)
+}
+
+// planOfStorage returns the configuration with only the hosts and gateways that use the storage of
+// these volumes. The others send their heartbeats to another storage, so they are not missing here.
+func planOfStorage(plan *configuration.State, volumes []cluster.ServiceID) *configuration.State {
+	for _, id := range volumes {
+		here, found := plan.Volume(id)
+		if !found {
+			continue
+		}
+		part := *plan
+		part.Hosts = slices.DeleteFunc(slices.Clone(plan.Hosts), func(h configuration.Host) bool {
+			return h.Storage != here.Storage
+		})
+		part.Gateways = slices.DeleteFunc(slices.Clone(plan.Gateways), func(g configuration.Gateway) bool {
+			_, found := part.Host(g.Host)
+			return !found
+		})
+		return &part
+	}
+	return plan
+}

@@ -1,0 +1,61 @@
+package survey
+
+import (
+	"slices"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/health"
+)
+
+// Health is the state of a whole cluster in a few numbers.
+type Health struct {
+	Hosts    health.Count `json:"hosts"`
+	Names    health.Count `json:"name_servers"`
+	Objects  health.Count `json:"object_servers"`
+	Gateways health.Count `json:"gateways"`
+	// Unmanaged services run without an agent, for example in `ostor serve`, and accept
+	// connections.
+	Unmanaged int                 `json:"unmanaged"`
+	Volumes   []cluster.ServiceID `json:"volumes"`
+	Problems  []health.Problem    `json:"problems"`          // the worst first
+	Notes     []health.Note       `json:"notes,omitempty"`   // they leave the cluster well
+	Backup    *Backup             `json:"backup,omitempty"`  // nil = not known
+	Repairs   *discovery.Repairs  `json:"repairs,omitempty"` // nil = there are none
+
+	Versions []HostVersion   `json:"host_versions,omitempty"` // by name; only if the hosts were asked
+	Excused  []health.Excuse `json:"-"`
+
+	fleeting bool
+}
+
+// HostVersion is the version of ostor that runs on a host.
+type HostVersion struct {
+	ID      cluster.HostID `json:"host_id"`
+	Name    string         `json:"hostname"`
+	Version string         `json:"version"` // "unknown" if the host can't be asked
+}
+
+func healthOf(v health.Verdict) Health {
+	return Health{Hosts: v.Hosts, Names: v.Names, Objects: v.Objects, Gateways: v.Gateways, Problems: v.Problems,
+		Notes: v.Notes, Excused: v.Excused, fleeting: v.Fleeting}
+}
+
+// State returns the state of the cluster in one word.
+func (h *Health) State() string { return health.StateOf(h.Problems) }
+
+// AddSpace adds a problem when the storage is full or nearly full. size is 0 when the file system
+// does not say it. The space is no part of a survey, because only the path of the mount tells it.
+func (h *Health) AddSpace(free, size uint64) {
+	h.Problems = health.WithSpace(h.Problems, health.Space{Free: free, Size: size})
+}
+
+// add adds the problems that are new.
+func (h *Health) add(problems ...health.Problem) {
+	for _, p := range problems {
+		if !slices.Contains(h.Problems, p) {
+			h.Problems = append(h.Problems, p)
+		}
+	}
+	health.Sort(h.Problems)
+}

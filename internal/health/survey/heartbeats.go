@@ -1,0 +1,170 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+const (
+	// SilentFor is the age from which the newest heartbeat of a host makes it silent. It compares
+	// the clocks of two hosts, so nothing but the status depends on it.
+	SilentFor = 20 * time.Second
+	// GoneAfter is how long a silent host counts.
+	GoneAfter = 7 * 24 * time.Hour
+	// StoppingTrouble is the trouble in the heartbeats of an agent that stops its processes. It is a
+	// value of the format (internal/control/FORMAT.md), and so it never changes.
+	StoppingTrouble = "its agent is stopping"
+)
+
+// Host is a host as its last files on the mount show it.
+type Host struct {
+	discovery.Heartbeat
+	Silent bool
+	CutOff bool // it hands its services over
+	Apart  bool // most other hosts can't use its services
+
+	skew          time.Duration // between its clock and ours; only known if it is large
+	reach         discovery.Unreachable
+	successorLeft bool // a later host with the same name has ended cleanly
+}
+
+// works reports whether other hosts can use the services of this one.
+func (h *Host) works() bool { return !h.Silent && !h.Apart }
+
+// ReadHosts returns the hosts whose agent has not ended cleanly, ascending.
+func ReadHosts(fsys fsbackend.FS, now time.Time) ([]*Host, error) {
+	hosts, _, err := readHosts(fsys, now)
+	return hosts, err
+}
+
+// readHosts is ReadHosts, and also returns the last heartbeats of the other hosts.
+func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discovery.Heartbeat, _ error) {
+	ids, err := discovery.Hosts(fsys)
+	if err != nil {
+		return nil, nil, err
+	}
+	signs, err := discovery.Alive(fsys)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, id := range ids {
+		b, err := NewestHeartbeat(fsys, id)
+		if fault.IsNewer(err) { // its services would look lost
+			return nil, nil, err
+		}
+		if err != nil || b.Seq == 0 {
+			continue // an unreadable heartbeat counts as missing
+		}
+		if b.Leaving {
+			left = append(left, b)
+			continue
+		}
+		h := &Host{Heartbeat: b, Silent: now.Sub(b.Wall) >= SilentFor}
+		hosts = append(hosts, h)
+		if seq := signs[id].Unreachable; seq != 0 {
+			u, err := discovery.ReadUnreachable(fsys, id, seq)
+			if err == nil && u.Current(b.Seq) { // else it has just been replaced
+				h.reach = u
+				h.CutOff = u.CutOff
+			}
+		}
+	}
+	for _, h := range hosts {
+		h.successorLeft = IsReplaced(&h.Heartbeat, left)
+	}
+	return hosts, left, nil
+}
+
+// NewestHeartbeat returns the newest readable heartbeat of a host. Its Seq is 0 when there is none.
+func NewestHeartbeat(fsys fsbackend.FS, h cluster.HostID) (discovery.Heartbeat, error) {
+	seq, err := discovery.LastHeartbeat(fsys, h)
+	if err != nil || seq == 0 {
+		return discovery.Heartbeat{}, err
+	}
+	b, err := discovery.ReadHeartbeat(fsys, h, seq)
+	if errors.Is(err, fault.Unavailable) && seq > 1 { // the newest one is still being written
+		return discovery.ReadHeartbeat(fsys, h, seq-1)
+	}
+	return b, err
+}
+
+// IsReplaced reports whether another host has used the name of a host after its last heartbeat, as
+// the next pod of a StatefulSet does.
+func IsReplaced(last *discovery.Heartbeat, others []discovery.Heartbeat) bool {
+	return last.Hostname != "" && slices.ContainsFunc(others, func(o discovery.Heartbeat) bool {
+		return o.Hostname == last.Hostname && o.Wall.After(last.Wall)
+	})
+}
+
+// LookTwice finds out which hosts are silent although clocks differ. When the newest heartbeat of a
+// host is old or from the future, it waits for the next one.
+func LookTwice(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now time.Time, wait time.Duration) error {
+	doubtful := slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool {
+		return !h.Silent && now.Sub(h.Wall) > -time.Second
+	})
+	for _, h := range doubtful {
+		h.Silent = true
+	}
+	for begin := time.Now(); len(doubtful) > 0 && time.Since(begin) < wait; {
+		if pause.For(ctx, wait/16) != nil {
+			return ctx.Err()
+		}
+		for _, h := range doubtful {
+			last, err := discovery.LastHeartbeat(fsys, h.Host)
+			if err != nil {
+				return err
+			}
+			if last <= h.Seq {
+				continue
+			}
+			h.Silent = false
+			// If the new heartbeat is still being written, the next inquiry compares the clocks.
+			if b, err := discovery.ReadHeartbeat(fsys, h.Host, last); err == nil {
+				h.skew = b.Wall.Sub(now.Add(time.Since(begin))).Abs()
+			}
+		}
+		doubtful = slices.DeleteFunc(doubtful, func(h *Host) bool { return !h.Silent })
+	}
+	return nil
+}
+
+// recall gives hosts what LookTwice has found a moment ago, so that nobody waits for them again.
+func recall(hosts, earlier []*Host) {
+	for _, h := range hosts {
+		for _, was := range earlier {
+			if was.Host == h.Host {
+				h.Silent = was.Silent && was.Seq == h.Seq
+				h.skew = was.skew
+			}
+		}
+	}
+}
+
+// findApart finds the hosts whose services most others can't use.
+func findApart(hosts []*Host) {
+	serving := slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool { return h.Silent || h.CutOff })
+	for _, h := range hosts {
+		switch {
+		case h.Silent:
+		case h.CutOff:
+			h.Apart = len(serving) > 0
+		default:
+			missed := 0
+			for _, other := range serving {
+				if slices.Contains(h.reach.Hosts, other.Host) || slices.Contains(other.reach.Hosts, h.Host) {
+					missed++
+				}
+			}
+			others := len(serving) - 1
+			h.Apart = 2*missed > others
+		}
+	}
+}

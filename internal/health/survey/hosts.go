@@ -1,0 +1,112 @@
+package survey
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/health"
+)
+
+// addHosts adds the facts of the hosts that have an agent, and of those that should have one.
+func (s *survey) addHosts() {
+	for _, h := range s.Hosts {
+		host := factsOf(&h.Heartbeat, health.Running)
+		switch {
+		case h.Silent:
+			host.Agent = health.Silent
+		case h.Trouble == StoppingTrouble:
+			host.Agent = health.Stopping
+		default:
+			host.Trouble = h.Trouble
+		}
+		host.CutOff, host.Apart = h.CutOff, h.Apart
+		host.Unreachable, host.NeverReached = h.reach.Hosts, h.reach.Never
+		host.Skew = h.skew
+		s.facts.Hosts = append(s.facts.Hosts, host)
+	}
+	for _, planned := range s.Plan.Hosts {
+		host := s.facts.Host(planned.ID)
+		if host == nil {
+			host = s.stoppedHost(planned.ID)
+			s.facts.Hosts = append(s.facts.Hosts, host)
+		}
+		host.ConfiguredAddress = planned.Address
+		host.Spare = !planned.Runs()
+	}
+}
+
+func factsOf(b *discovery.Heartbeat, agent health.AgentState) *health.Host {
+	return &health.Host{ID: b.Host, Agent: agent, LastHeartbeat: b.Wall, Hostname: b.Hostname, Addresses: b.Addresses}
+}
+
+func (s *survey) stoppedHost(id cluster.HostID) *health.Host {
+	for i := range s.left {
+		if s.left[i].Host == id {
+			return factsOf(&s.left[i], health.Stopped)
+		}
+	}
+	return &health.Host{ID: id, Agent: health.Stopped}
+}
+
+// ask adds the answers of the hosts that seem to work, or of the processes without an agent.
+func (s *survey) ask(ctx context.Context) {
+	var beats []discovery.Heartbeat
+	for _, h := range s.Hosts {
+		if h.works() && len(h.Addresses) > 0 {
+			beat := h.Heartbeat
+			beat.Hostname = s.facts.Names[h.Host] // so that all problems call a host by one name
+			beats = append(beats, beat)
+		}
+	}
+	if s.Ask == nil || len(beats) == 0 && s.unmanaged == 0 { // nothing runs
+		return
+	}
+	s.answers = s.Ask(ctx, beats)
+	for _, a := range s.answers {
+		s.facts.Names[a.Host] = cmp.Or(s.facts.Names[a.Host], a.Name)
+		host := s.facts.Host(a.Host)
+		if host == nil {
+			host = &health.Host{ID: a.Host, Agent: health.NoAgent}
+			s.facts.Hosts = append(s.facts.Hosts, host)
+		}
+		host.NoAnswer = a.Err
+		host.Processes = append(host.Processes, a.Processes...)
+		if host.Agent == health.Running && s.hasBegunToStop(host) {
+			host.Agent = health.Stopping
+		}
+	}
+	s.noteAnswers()
+}
+
+// hasBegunToStop reports whether an agent has got its signal since its heartbeat was read.
+func (s *survey) hasBegunToStop(h *health.Host) bool {
+	if h.NoAnswer == nil {
+		agent := h.AgentFacts()
+		return agent != nil && agent.Leaving
+	}
+	b, err := NewestHeartbeat(s.fs, h.ID)
+	return err == nil && (b.Leaving || b.Trouble == StoppingTrouble)
+}
+
+// versions returns the version of each host, also of those that should run and don't.
+func (s *survey) versions() (all []HostVersion) {
+	if s.Ask == nil || s.Partial {
+		return nil
+	}
+	for _, h := range s.facts.Hosts {
+		version := health.Unknown
+		for _, a := range s.answers {
+			if a.Host == h.ID {
+				version = cmp.Or(a.Version, version)
+			}
+		}
+		all = append(all, HostVersion{ID: h.ID, Name: s.facts.Name(h.ID), Version: version})
+	}
+	slices.SortFunc(all, func(a, b HostVersion) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
+	return all
+}

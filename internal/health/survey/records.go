@@ -1,0 +1,99 @@
+package survey
+
+import (
+	"fmt"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/health"
+	"ostor/internal/health/maintenance"
+	"ostor/internal/ops/loss"
+)
+
+// readRecords adds what processes and operators have recorded on the mount. It returns the parts
+// that the status shows even if they are no problem.
+func (s *survey) readRecords() (*Backup, *discovery.Repairs) {
+	var err error
+	s.Maintenance, err = maintenance.Read(s.fs, s.facts.Now)
+	s.note(err)
+	s.facts.Maintenance = s.Maintenance
+	s.readAlarms()
+	s.readStartFiles()
+	for _, id := range s.volumeIDs {
+		s.readLosses(id)
+	}
+	return s.readBackups(), s.readRepairs()
+}
+
+// note adds the error of a record that can't be read. It accepts nil.
+func (s *survey) note(err error) {
+	if err != nil {
+		s.facts.Unreadable = append(s.facts.Unreadable, err)
+	}
+}
+
+func (s *survey) readAlarms() {
+	alarms, err := discovery.Alarms(s.fs)
+	s.note(err)
+	for _, a := range alarms {
+		if !a.Current(s.facts.Now) {
+			continue
+		}
+		alarm := health.Alarm{Host: a.Host, Target: a.Problem.Target()}
+		if alarm.Target == "" {
+			alarm.KMS = health.KMSCause(a.Problem)
+		}
+		s.facts.Alarms = append(s.facts.Alarms, alarm)
+	}
+}
+
+func (s *survey) readStartFiles() {
+	damaged, err := discovery.RescuedFiles(s.fs)
+	s.note(err)
+	for _, r := range damaged {
+		s.facts.StartFiles = append(s.facts.StartFiles, health.DamagedFile{Name: r.Name, Damage: r.Damage})
+	}
+}
+
+// readLosses adds what the marks of a volume show. Marks end only when somebody asks the servers, so
+// the callers of a survey do that first (loss.Marks.Recheck).
+func (s *survey) readLosses(volume cluster.ServiceID) {
+	marks, err := loss.In(s.fs, discovery.VolumeDir(volume)).List()
+	if err != nil {
+		s.note(fmt.Errorf("volume %s: %w", volume, err))
+	}
+	services := map[loss.Kind][]cluster.ServiceID{}
+	for _, m := range marks {
+		services[m.Kind] = append(services[m.Kind], m.Service)
+	}
+	s.facts.Losses = append(s.facts.Losses, health.Losses{Volume: volume, Missing: len(services[loss.Missing]),
+		Damaged: len(services[loss.Damaged]), Incomplete: services[loss.Incomplete], Restored: services[loss.Restored],
+		Unconfirmed: services[loss.Unconfirmed], Copied: len(services[loss.Copied]) > 0})
+}
+
+func (s *survey) readBackups() *Backup {
+	now := s.facts.Now
+	b, err := discovery.ReadBackupState(s.fs, now)
+	if err != nil {
+		s.note(err)
+		return nil
+	}
+	s.facts.Backups = b.Facts
+	backup := &Backup{Time: b.Last.UTC(), Overdue: b.Overdue(now), Damaged: len(b.Damaged) > 0,
+		Failing: b.Failing > 0, Verified: b.Verified.UTC(), OnlyNames: b.OnlyNames}
+	if !b.Last.IsZero() {
+		backup.Age = new(max(now.Unix()-b.Last.Unix(), 0)) // the clocks of hosts differ
+	}
+	return backup
+}
+
+// readRepairs returns where damage was found, or nil. A repair is no problem: clients have all their
+// data. What stays damaged is among the losses.
+func (s *survey) readRepairs() *discovery.Repairs {
+	r, err := discovery.ReadRepairs(s.fs, 0, s.facts.Now)
+	s.note(err)
+	if err != nil || len(r.Files)+len(r.Unrepaired) == 0 {
+		return nil
+	}
+	return &r
+}

@@ -1,0 +1,239 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend/lease"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/health"
+)
+
+const (
+	// maxChecked is for how many absent servers a survey looks at the files, and how many that don't
+	// accept connections it calls.
+	maxChecked = 16
+	callLimit  = time.Second // for a connection to a service
+)
+
+// listed returns the services as the heartbeats list them. If several hosts list a service, the one
+// where it serves wins. Otherwise a host that does not work wins, because that host is the cause.
+func (s *survey) listed() map[cluster.ServiceID]*health.Service {
+	all := map[cluster.ServiceID]*health.Service{}
+	for _, h := range s.Hosts {
+		for _, r := range h.Running {
+			service := all[r.Service]
+			if service == nil {
+				service = &health.Service{ID: r.Service, Condition: health.Absent, Host: h.Host}
+				all[r.Service] = service
+			}
+			switch {
+			case service.Condition == health.Serving:
+			case !h.works():
+				service.Host = h.Host
+			case r.Condition == discovery.Active:
+				*service = health.Service{ID: r.Service, Condition: health.Serving, Host: h.Host}
+			case r.Condition == discovery.Failed:
+				service.Crashed = true
+				service.Refused = r.Service.Type() == cluster.TypeGateway
+			case r.Restarts > 0:
+				service.Crashed = true
+			}
+		}
+	}
+	return all
+}
+
+// addServers adds the facts of the servers of all volumes.
+func (s *survey) addServers(ctx context.Context) {
+	listed := s.listed()
+	checked, dead := 0, 0
+	for i := range s.Volumes {
+		v := &s.Volumes[i]
+		s.readRestore(v.ID)
+		for _, id := range slices.Concat(v.Names, v.Objects()) {
+			server := listed[id]
+			if server == nil {
+				server = &health.Service{ID: id, Condition: health.Absent}
+			}
+			s.facts.Services = append(s.facts.Services, server)
+			if server.Condition == health.Absent && checked < maxChecked {
+				checked++
+				s.examine(v, server)
+			}
+			if server.Condition != health.Absent || len(s.Hosts) > 0 || dead >= maxChecked {
+				continue
+			}
+			if s.isUnmanaged(ctx, id) {
+				server.Condition = health.Serving
+				s.unmanaged++
+			} else {
+				dead++
+			}
+		}
+	}
+}
+
+func (s *survey) readRestore(volume cluster.ServiceID) {
+	err := discovery.CheckRestored(s.fs, volume)
+	var unfinished *discovery.RestoreError
+	switch {
+	case errors.As(err, &unfinished):
+		s.facts.Restores = append(s.facts.Restores, unfinished.Restore)
+	case err != nil:
+		s.facts.Unreadable = append(s.facts.Unreadable, err)
+	}
+}
+
+// examine looks in the files of an absent server for a reason why it can't start.
+func (s *survey) examine(v *discovery.Volume, server *health.Service) {
+	_, err := discovery.CheckFiles(s.fs, server.ID)
+	if errors.Is(err, fault.Precondition) {
+		server.Condition = health.FilesLost
+		server.Evidence = err.Error()
+		if lost := (*discovery.LostFilesError)(nil); errors.As(err, &lost) {
+			server.Evidence = lost.Evidence
+		}
+		return
+	}
+	if err := s.findNewer(server.ID); err != nil {
+		server.Condition = health.TooNew
+		s.facts.Newer = append(s.facts.Newer, fmt.Errorf("service %s: %w", server.ID, err))
+		return
+	}
+	slots := v.KeySlotsOf(server.ID)
+	status, err := lease.ReadStatus(s.fs, discovery.ServiceDir(server.ID), lease.Status{})
+	if err == nil && status.Generation == 0 && slots.Len() == 0 {
+		server.Condition = health.New
+	}
+}
+
+// findNewer returns an error if a newer ostor owns a service, or was its last owner.
+func (s *survey) findNewer(id cluster.ServiceID) error {
+	if _, err := discovery.ReadOwner(s.fs, discovery.ServiceDir(id)); fault.IsNewer(err) {
+		return err
+	}
+	return lease.FindNewer(s.fs, discovery.ServiceDir(id))
+}
+
+// isUnmanaged reports whether a service of a cluster without agents has an owner that accepts
+// connections.
+func (s *survey) isUnmanaged(ctx context.Context, id cluster.ServiceID) bool {
+	status, err := lease.ReadStatus(s.fs, discovery.ServiceDir(id), lease.Status{})
+	if err != nil || status.Generation == 0 || status.Released {
+		return false
+	}
+	o, err := discovery.ReadOwner(s.fs, discovery.ServiceDir(id))
+	if err != nil {
+		return false
+	}
+	d := net.Dialer{Timeout: callLimit}
+	for _, a := range o.Addresses {
+		network, address, _ := strings.Cut(a, ":")
+		c, err := d.DialContext(ctx, network, address)
+		if err == nil {
+			return c.Close() == nil
+		}
+		if errors.Is(err, os.ErrPermission) { // the socket of another user
+			return true
+		}
+	}
+	return false
+}
+
+// addGateways adds the facts of the gateways that a heartbeat or the configuration has.
+func (s *survey) addGateways() {
+	all := s.listed()
+	for _, g := range s.Plan.Gateways {
+		if all[g.ID] == nil {
+			all[g.ID] = &health.Service{ID: g.ID, Condition: health.Absent, Host: g.Host}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		if id.Type() == cluster.TypeGateway {
+			s.facts.Services = append(s.facts.Services, all[id])
+		}
+	}
+}
+
+// noteAnswers corrects the conditions from the heartbeats, which are some seconds old.
+func (s *survey) noteAnswers() {
+	answered := map[cluster.ServiceID]cluster.HostID{}
+	for _, a := range s.answers {
+		for _, id := range a.Services {
+			answered[id] = a.Host
+		}
+	}
+	for _, service := range s.facts.Services {
+		host, hasAnswered := answered[service.ID]
+		switch {
+		case hasAnswered && len(s.Hosts) > 0:
+			*service = health.Service{ID: service.ID, Condition: health.Serving, Host: host}
+		case !hasAnswered && !s.Partial && service.Condition == health.Serving:
+			service.Condition = health.Mute
+		}
+	}
+}
+
+// findHandovers finds out which servers were stopped on purpose, and when. It looks at those that
+// don't serve, and at those for which a gateway holds requests.
+func (s *survey) findHandovers(now time.Time) {
+	if len(s.Hosts)+len(s.Plan.Hosts) == 0 { // only agents hand servers over
+		return
+	}
+	awaited := map[cluster.ServiceID]bool{}
+	for _, h := range s.facts.Hosts {
+		for _, p := range h.Processes {
+			if p.Gateway == nil {
+				continue
+			}
+			for _, id := range p.Gateway.Awaited {
+				awaited[id] = true
+			}
+		}
+	}
+	for _, server := range s.facts.Services {
+		if server.ID.Type() != cluster.TypeGateway && (server.Condition != health.Serving || awaited[server.ID]) {
+			s.findHandover(server, now)
+		}
+	}
+}
+
+func (s *survey) findHandover(server *health.Service, now time.Time) {
+	dir := discovery.ServiceDir(server.ID)
+	status, err := lease.ReadStatus(s.fs, dir, lease.Status{})
+	if err != nil {
+		return
+	}
+	if server.Host == 0 {
+		server.Host = cluster.HostID(status.Host)
+	}
+	if status.Released {
+		server.Released = lease.ReleasedAt(s.fs, dir, status.Generation)
+		return
+	}
+
+	owner := s.facts.Host(cluster.HostID(status.Host))
+	if owner == nil || owner.Apart {
+		return
+	}
+	if agent := owner.AgentFacts(); agent != nil && agent.Stopping[server.ID] > 0 {
+		server.Released = now.Add(-agent.Stopping[server.ID])
+		return
+	}
+	switch {
+	case owner.Agent == health.Stopping:
+		server.Released = owner.LastHeartbeat
+	case owner.Agent == health.Running && owner.NoAnswer == nil: // it may be the successor
+		server.Released = lease.ReleasedAt(s.fs, dir, status.Generation-1)
+	}
+}

@@ -1,0 +1,71 @@
+package health
+
+// The checks in this file are about a store whose facts can't be gathered. So Judge never finds
+// them. Whoever has tried to gather the facts reports one of them as the only problem.
+
+var mountMissing = Row[error]{
+	Info: Info{ID: "mount-missing", State: Unknown,
+		Meaning: "The directory of the store is missing or empty on this host."},
+	Report: func(f *Facts, err error) Finding {
+		p := f.Place
+		return Finding{What: "the store is not there: " + err.Error(),
+			Advice: "mount the file system of " + p.store() + ", or name the right directory. To see what is " +
+				"mounted there, run " + p.OnStore("findmnt --target") + ". " + p.askElsewhere()}
+	},
+}
+
+var mountHangs = Row[error]{
+	Info: Info{ID: "mount-hangs", State: Unknown, Meaning: "The mount does not answer."},
+	Report: func(f *Facts, err error) Finding {
+		return Finding{What: err.Error(), Advice: "check the file system, and the network to it. Run " +
+			f.Place.Command("ostor status") + " on each host, to see whose mount does not work"}
+	},
+}
+
+var storeUnreadable = Row[error]{
+	Info: Info{ID: "store-unreadable", State: Unknown, Meaning: "The volumes or the heartbeats can't be read."},
+	Report: func(f *Facts, err error) Finding {
+		return Finding{What: "the storage can't be read: " + err.Error(),
+			Advice: f.Place.checkFiles() + ". " + f.Place.askElsewhere()}
+	},
+}
+
+var statusLate = Row[struct{}]{
+	Info: Info{ID: "status-late", State: Unknown,
+		Meaning: "The gateway has no recent answers of the hosts and the storage."},
+	Report: func(*Facts, struct{}) Finding {
+		return Finding{What: "the hosts or the storage are slow to answer",
+			Advice: "wait some seconds, and look at the state again"}
+	},
+}
+
+var endpointFails = Row[error]{
+	Info: Info{ID: "endpoint-fails", State: Unknown,
+		Meaning: "The gateway of `--endpoint-url` does not answer, or refuses the key."},
+	Report: func(f *Facts, err error) Finding {
+		return Finding{What: err.Error(), Advice: "check the address and the keys, or ask another gateway. On a " +
+			"host of the store, " + f.Place.Command("ostor status") + " needs neither"}
+	},
+}
+
+// MountMissing is the problem of a directory that has no store.
+func MountMissing(p Place, err error) Problem { return mountMissing.report(p, err) }
+
+// MountHangs is the problem of a mount that has not answered in time.
+func MountHangs(p Place, err error) Problem { return mountHangs.report(p, err) }
+
+// StoreUnreadable is the problem of a mount that answers with an error.
+func StoreUnreadable(p Place, err error) Problem { return storeUnreadable.report(p, err) }
+
+// StatusLate is the problem of a verdict that is too old to promise that all is well.
+func StatusLate() Problem { return statusLate.report(Place{}, struct{}{}) }
+
+// EndpointFails is the problem of a gateway that was asked for its verdict in vain.
+func EndpointFails(p Place, err error) Problem { return endpointFails.report(p, err) }
+
+func (r Row[C]) report(p Place, cause C) Problem { return r.problem(r.Report(&Facts{Place: p}, cause)) }
+
+func (p Place) askElsewhere() string {
+	return "Other hosts may still serve: run " + p.Command("ostor status") + " there, or ask a gateway with " +
+		p.Command("ostor status --endpoint-url URL")
+}
