@@ -68,6 +68,8 @@
 //     Why only on the same host: another host may have old bytes of these files in its cache. It
 //     would continue from an old state.
 //
+//     With [Options.NewFiles], an owner inherits nothing.
+//
 //  6. An owner writes a release only when all I/O that it issued has returned without an error, and
 //     when it has stopped replying. After an I/O error it writes none.
 //

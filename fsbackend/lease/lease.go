@@ -71,6 +71,10 @@ type Options struct {
 	// it instead of taking the service from another host whose owner may still run (rule 14).
 	NoTakeover error
 
+	// NewFiles keeps this owner from inheriting the files of the last one (rule 5), so that these
+	// stay as they are.
+	NewFiles bool
+
 	// MayCache is set for a mount that is not known to show the new names of other hosts at once.
 	// Each renewal then takes the additional steps of rule 13.
 	MayCache bool
@@ -196,7 +200,7 @@ func (l *Lease) Inherits() (prior uint64, ok bool) {
 	if l.resumedFrom != 0 {
 		return l.resumedFrom, true
 	}
-	if !l.inherits {
+	if !l.inherits || l.opts.NewFiles {
 		return 0, false
 	}
 	return l.claim.generation - 1, true

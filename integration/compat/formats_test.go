@@ -32,6 +32,7 @@ var storedFormats = map[string]storedFormat{
 	"host-settings":     {`internal/settings/stored:"host-settings"`, "internal/settings/stored/host-settings"},
 	"unreachable":       {`discovery:"unreachable"`, "discovery/unreachable*"},
 	"origin":            {`discovery:"origin"`, "discovery/origin*"},
+	"move":              {`internal/ops/move:"move"`, "internal/ops/move/move"},
 	"orphans":           {`discovery:"orphans"`, "discovery/orphans*"},
 	"catalog":           {`discovery:"catalog"`, "discovery/catalog"},
 	"backup-maker":      {`discovery:"backup-maker"`, "discovery/backup-maker"},

@@ -7,5 +7,6 @@
 //   - keyservice opens and watches the key management service.
 //   - damage records what scrubs and repairs find.
 //   - relocate moves the bytes of an object to another object server.
+//   - move copies a store to another directory while clients work.
 //   - loss records which contents are lost.
 package ops

@@ -1,0 +1,348 @@
+package move
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/lease"
+	"ostor/gateway/audit"
+	"ostor/gateway/traffic"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// The directories of an unfinished move, in the new store.
+const (
+	workDir    = "unfinished-move"
+	copyDir    = workDir + "/store"
+	originsDir = workDir + "/origins"
+)
+
+const (
+	servicesDir = "services"
+	volumesDir  = "volumes"
+)
+
+// storeDirs are the directories of a store. The one that makes a directory a store comes last.
+var storeDirs = []string{"control", servicesDir, audit.Dir, traffic.Dir, volumesDir}
+
+// The old store has the retiredNames with retiredSuffix. Without them, a directory is no store, and
+// no storage of a cluster.
+var retiredNames = []string{volumesDir, "control/storage"}
+
+const retiredSuffix = ".moved"
+
+// Options describe a move.
+type Options struct {
+	From, To       string       // absolute paths, for the record and for messages
+	Source, Target fsbackend.FS // the directories at these paths
+
+	// SetAttributes gives a directory of Target the redundancy that its original has. If it is nil,
+	// the copy has the default redundancy, and no record of another one.
+	SetAttributes func(dir, attributes string) error
+}
+
+// Move is a move that this process works on.
+type Move struct {
+	Options
+	stage Stage
+	lock  fsbackend.File
+}
+
+// Open begins a move, or continues one. The caller closes it.
+func Open(o Options) (_ *Move, err error) {
+	m := &Move{Options: o}
+	m.lock, err = lock(o.Source)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			_ = m.Close() // the first error is the cause
+		}
+	}()
+	if err := Check(o); err != nil {
+		return nil, err
+	}
+	record, stage, err := Read(o.Source)
+	if err != nil {
+		return nil, err
+	}
+	if stage == NotMoving {
+		record = Record{ID: rand.Text(), From: o.From, To: o.To}
+		if err := writeFile(o.Source, recordFile, record.Append(nil)); err != nil {
+			return nil, err
+		}
+	}
+	m.stage = max(stage, Copying)
+	if _, err := Arrival(o.Target); errors.Is(err, fs.ErrNotExist) {
+		return m, writeFile(o.Target, arrivalFile, record.Append(nil))
+	}
+	return m, nil
+}
+
+// Check returns the error with which Open would refuse a move, and changes nothing. Target is nil
+// if the directory does not exist yet.
+func Check(o Options) error {
+	record, stage, err := Read(o.Source)
+	if err != nil {
+		return err
+	}
+	switch {
+	case stage == Done && record.To != o.To:
+		return fault.New(fault.Precondition, "the store in %s has moved to %s", o.From, record.To)
+	case stage != NotMoving && record.To != o.To:
+		return fault.New(fault.Precondition, "the store is being moved to %s: name that directory, or first run "+
+			"ostor cluster move --cancel", record.To)
+	}
+	var names []string
+	if o.Target != nil {
+		if arrival, err := Arrival(o.Target); err == nil && arrival == record {
+			return nil
+		}
+		names, err = o.Target.List("")
+		if err != nil {
+			return err
+		}
+	}
+	if stage == Done {
+		return fault.New(fault.Precondition, "%s lacks the store that has moved there: mount its file system", o.To)
+	}
+	for _, name := range names {
+		if !fsbackend.IsClutter(name) && name != arrivalFile+partialSuffix {
+			return fault.New(fault.Precondition, "%s holds other files (%q): name an empty or new directory", o.To, name)
+		}
+	}
+	return nil
+}
+
+func lock(store fsbackend.FS) (fsbackend.File, error) {
+	f, err := store.Create(lockFile)
+	if errors.Is(err, fs.ErrExist) {
+		f, err = store.Open(lockFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = f.Lock()
+	if errors.Is(err, fault.Exists) {
+		err = fault.New(fault.Busy, "ostor cluster move runs already, perhaps on another host: wait for it, or stop it")
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// Close lets another process work on the move.
+func (m *Move) Close() error { return m.lock.Close() }
+
+// Stage returns how far the move has come.
+func (m *Move) Stage() Stage { return m.stage }
+
+// Stop keeps processes from starting on the old store. The caller then ends those that run. Stop
+// also takes back what an interrupted Finish has done to the old store.
+func (m *Move) Stop() error {
+	if m.stage == Done {
+		return errDone
+	}
+	m.stage = Stopped // also after an error, because the mark may exist
+	if err := createMark(m.Source, stoppedMark); err != nil {
+		return err
+	}
+	return reinstate(m.Source)
+}
+
+var errDone = fault.New(fault.Precondition, "the copy has replaced the old store, so the move can only be completed")
+
+// Resume lets the old store serve again after Stop, or after a Finish that has failed.
+func (m *Move) Resume() error {
+	if err := resume(m.Source); err != nil {
+		return err
+	}
+	m.stage = Copying
+	return nil
+}
+
+func resume(store fsbackend.FS) error {
+	if err := reinstate(store); err != nil {
+		return err
+	}
+	if err := removeAll(store, stoppedMark); err != nil {
+		return err
+	}
+	return store.SyncDir("")
+}
+
+// reinstate gives the old store its retired names back, unless the move is done.
+func reinstate(store fsbackend.FS) error {
+	done, err := fsbackend.Exists(store, doneMark)
+	if err != nil {
+		return err
+	}
+	if done {
+		return errDone
+	}
+	for _, name := range slices.Backward(retiredNames) {
+		if err := renameIfExists(store, name+retiredSuffix, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckReleased returns fault.Busy unless each server has stopped in order.
+func (m *Move) CheckReleased() error {
+	_, err := m.releasedGenerations()
+	return err
+}
+
+// releasedGenerations returns the last generation of each server, if all have left a release.
+func (m *Move) releasedGenerations() (map[cluster.ServiceID]uint64, error) {
+	ids, err := discovery.Services(m.Source)
+	if err != nil {
+		return nil, err
+	}
+	generations := map[cluster.ServiceID]uint64{}
+	for _, id := range ids {
+		s, err := lease.ReadStatus(m.Source, discovery.ServiceDir(id), lease.Status{})
+		if err != nil {
+			return nil, err
+		}
+		if s.Generation != 0 && !s.Released {
+			return nil, fault.New(fault.Busy, "server %s still runs, or has not stopped in order", id)
+		}
+		generations[id] = s.Generation
+	}
+	return generations, nil
+}
+
+// Finish copies and verifies all that the copy lacks, and retires the old store. Call it after
+// Stop, when CheckReleased succeeds. After an error, Stage tells whether Resume is possible.
+// progress gets the bytes as they are copied, from several goroutines.
+func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, error) {
+	before, err := m.releasedGenerations()
+	if err != nil {
+		return Copied{}, err
+	}
+	copied, err := (&pass{Options: m.Options, isLast: true, progress: progress}).run(ctx)
+	if err != nil {
+		return copied, err
+	}
+	for _, name := range retiredNames {
+		if err := renameIfExists(m.Source, name, name+retiredSuffix); err != nil {
+			return copied, err
+		}
+	}
+	after, err := m.releasedGenerations()
+	if err != nil {
+		return copied, err
+	}
+	if !maps.Equal(before, after) {
+		return copied, fault.New(fault.Busy, "a server has run while its files were copied")
+	}
+	m.stage = Done // also after an error, because a call that has failed can still happen
+	return copied, createMark(m.Source, doneMark)
+}
+
+// Complete makes the copy a store. Call it when the stage is Done. It can be repeated.
+func (m *Move) Complete() error {
+	if m.stage != Done {
+		return fault.New(fault.Precondition, "the copy is not finished")
+	}
+	if err := createMark(m.Source, doneMark); err != nil { // its maker may have been killed before the sync
+		return err
+	}
+	if err := m.renameOpenFiles(copyDir); err != nil {
+		return err
+	}
+	for _, dir := range storeDirs {
+		if err := renameIfExists(m.Target, path.Join(copyDir, dir), dir); err != nil {
+			return err
+		}
+	}
+	if isStore, err := fsbackend.Exists(m.Target, volumesDir); !isStore {
+		return errors.Join(err, fault.New(fault.Corrupt, "the copy in %s has lost its directory %s", m.To, volumesDir))
+	}
+	return removeAll(m.Target, workDir)
+}
+
+// renameOpenFiles gives the files below a directory of the copy their real names.
+func (m *Move) renameOpenFiles(dir string) error {
+	names, err := listIfExists(m.Target, dir)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	for _, base := range names {
+		name := path.Join(dir, base)
+		original, isOpen := strings.CutSuffix(name, openSuffix)
+		if canBeSealed(strings.TrimPrefix(original, copyDir+"/")) {
+			if isOpen {
+				err = m.Target.Rename(name, original)
+			}
+		} else {
+			err = m.renameBelow(name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return m.Target.SyncDir(dir)
+}
+
+func (m *Move) renameBelow(name string) error {
+	info, err := m.Target.Stat(name)
+	if err != nil || !info.Dir {
+		return err
+	}
+	return m.renameOpenFiles(name)
+}
+
+// Cancel ends a move that is not done, and lets the old store serve again. It deletes the copy if
+// target has it, and reports whether it has done so. target is nil if the directory is gone.
+func Cancel(source, target fsbackend.FS) (deleted bool, err error) {
+	held, err := lock(source)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, held.Close()) }()
+	record, _, err := Read(source)
+	if err != nil {
+		return false, err
+	}
+	if err := resume(source); err != nil {
+		return false, err
+	}
+	if target != nil {
+		arrival, err := Arrival(target)
+		deleted = err == nil && arrival == record
+	}
+	if deleted {
+		for _, name := range []string{workDir, arrivalFile} {
+			if err := removeAll(target, name); err != nil {
+				return false, err
+			}
+		}
+	}
+	if err := removeAll(source, recordFile); err != nil {
+		return deleted, err
+	}
+	return deleted, source.SyncDir("")
+}
+
+// LeftBehind returns the names in the old store that are no part of it, and so are not copied.
+func LeftBehind(store fsbackend.FS) ([]string, error) {
+	names, err := store.List("")
+	return slices.DeleteFunc(names, func(name string) bool {
+		return slices.Contains(storeDirs, strings.TrimSuffix(name, retiredSuffix)) || IsOwnFile(name) ||
+			fsbackend.IsClutter(name)
+	}), err
+}

@@ -1,0 +1,293 @@
+package move
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/control"
+	"ostor/internal/fault"
+)
+
+// openSuffix marks the copy of a file that was not sealed yet (rule 2).
+const openSuffix = ".open"
+
+// filesAtOnce is how many files a pass copies at the same time.
+const filesAtOnce = 8
+
+// Patterns for files that a copy may do without. A server makes its origin and its reserve when it
+// starts.
+const (
+	originFiles    = servicesDir + "/*/origin"
+	reserveFiles   = servicesDir + "/*/" + fsbackend.GenDir + "/*/reserve"
+	attributeFiles = servicesDir + "/*/attributes"
+)
+
+// Copied counts the work of a pass.
+type Copied struct {
+	Files int   `json:"files"`
+	Bytes int64 `json:"bytes"`
+}
+
+// CopySealed copies and verifies the sealed files that the copy lacks. The servers may run.
+// progress gets the bytes as they are copied, from several goroutines. total is called before with
+// their number.
+func (m *Move) CopySealed(ctx context.Context, total, progress func(bytes int64)) (Copied, error) {
+	if m.stage == Done {
+		return Copied{}, errDone
+	}
+	return (&pass{Options: m.Options, total: total, progress: progress}).run(ctx)
+}
+
+// pass is one walk over the old store, which brings the copy up to date.
+type pass struct {
+	Options
+	isLast   bool // nothing runs, so the pass copies also the files that are not sealed
+	total    func(int64)
+	progress func(int64)
+
+	dirs  []string // of the copy, parents first
+	files []*file  // to be copied
+}
+
+// file is a file that a pass copies.
+type file struct {
+	from, to string
+	size     int64  // as the walk has found it
+	read     digest // of the bytes that were copied
+}
+
+func (p *pass) run(ctx context.Context) (Copied, error) {
+	if err := p.Target.MkdirAll(originsDir); err != nil {
+		return Copied{}, err
+	}
+	p.dirs = []string{"", workDir, copyDir}
+	for _, dir := range storeDirs {
+		if err := p.walk(ctx, dir, 0); err != nil {
+			return Copied{}, err
+		}
+	}
+	if p.total != nil {
+		var sum int64
+		for _, f := range p.files {
+			sum += f.size
+		}
+		p.total(sum)
+	}
+	var copied Copied
+	var counting sync.Mutex
+	err := inParallel(ctx, p.files, func(ctx context.Context, f *file) error {
+		err := p.copyFile(ctx, f)
+		if err != nil && p.wasRemoved(f.from) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("copy %s: %w", f.from, err)
+		}
+		counting.Lock()
+		defer counting.Unlock()
+		copied.Files++
+		copied.Bytes += f.read.size
+		return nil
+	})
+	if err != nil {
+		return copied, err
+	}
+	err = inParallel(ctx, p.dirs, func(_ context.Context, dir string) error { return p.Target.SyncDir(dir) })
+	if err != nil || !p.isLast {
+		return copied, err
+	}
+	// A cache of this host can hide the last writes of another host for a moment.
+	return copied, inParallel(ctx, p.files, func(ctx context.Context, f *file) error {
+		return verify(ctx, p.Source, f.from, f.read)
+	})
+}
+
+// wasRemoved reports whether a running server has removed a file since the walk.
+func (p *pass) wasRemoved(name string) bool {
+	exists, err := fsbackend.Exists(p.Source, name)
+	return !p.isLast && err == nil && !exists
+}
+
+// walk finds the files below a directory of the old store that must be copied. It removes all that
+// is outdated from the copy. home is the home of the server that has the directory.
+func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	names, err := p.Source.List(dir)
+	copyOfDir := path.Join(copyDir, dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return removeAll(p.Target, copyOfDir)
+	}
+	if err != nil {
+		return err
+	}
+	if err := p.Target.MkdirAll(copyOfDir); err != nil {
+		return err
+	}
+	p.dirs = append(p.dirs, copyOfDir)
+	copies, err := p.Target.List(copyOfDir)
+	if err != nil {
+		return err
+	}
+	kept := map[string]bool{}
+	for _, base := range names {
+		_, hasCopy := slices.BinarySearch(copies, base)
+		name := path.Join(dir, base)
+		switch {
+		case p.leavesOut(name):
+		case isSealed(name, names, home):
+			kept[base], err = p.visitSealed(name, hasCopy)
+		default:
+			kept[base], err = p.visit(ctx, name, home)
+		}
+		if err != nil && !p.wasRemoved(name) {
+			return err
+		}
+	}
+	for _, base := range copies {
+		if kept[base] {
+			continue
+		}
+		if err := removeAll(p.Target, path.Join(copyOfDir, base)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *pass) leavesOut(name string) bool {
+	if matches(name, attributeFiles) {
+		return p.SetAttributes == nil
+	}
+	return matches(name, originFiles, reserveFiles) || fsbackend.IsClutter(path.Base(name))
+}
+
+// visitSealed plans to copy a sealed file, unless the copy has it. It reports whether the copy has.
+func (p *pass) visitSealed(name string, hasCopy bool) (keep bool, err error) {
+	// The last pass must not cost a call for each file. The pass before it has compared the lengths.
+	if hasCopy && p.isLast && !matches(name, auditFiles) {
+		return true, nil
+	}
+	original, err := p.Source.Stat(name)
+	if err != nil {
+		return false, err
+	}
+	to := path.Join(copyDir, name)
+	if hasCopy {
+		// A server cuts free blocks off a sealed file, so the copy may be the longer one.
+		if copied, err := p.Target.Stat(to); err != nil || copied.Size >= original.Size {
+			return true, err
+		}
+	}
+	p.files = append(p.files, &file{from: name, to: to, size: original.Size})
+	return false, nil
+}
+
+// visit is for a name that is not sealed. It reports whether it is a directory, whose copy stays.
+func (p *pass) visit(ctx context.Context, name string, home uint64) (keep bool, err error) {
+	info, err := p.Source.Stat(name)
+	if err != nil {
+		return false, err
+	}
+	if info.Link {
+		return false, fault.New(fault.Denied, "%s is a symbolic link, which no store has: remove it", name)
+	}
+	if !info.Dir {
+		if p.isLast {
+			p.files = append(p.files, &file{from: name, to: nameOfUnsealed(name), size: info.Size})
+		}
+		return false, nil
+	}
+	if id, err := cluster.ParseID(path.Base(name)); err == nil && path.Dir(name) == servicesDir {
+		home, err = p.enterServer(cluster.ServiceID(id))
+		if err != nil {
+			return false, err
+		}
+	}
+	return true, p.walk(ctx, name, home)
+}
+
+func nameOfUnsealed(name string) string {
+	if canBeSealed(name) {
+		name += openSuffix
+	}
+	return path.Join(copyDir, name)
+}
+
+// enterServer prepares the copy of a server's directory, and returns the server's home. It begins
+// that copy anew if somebody has replaced the directory, because names can then have other bytes.
+func (p *pass) enterServer(id cluster.ServiceID) (home uint64, err error) {
+	origin, err := discovery.ReadOrigin(p.Source, id)
+	if err != nil && !errors.Is(err, fault.NotFound) {
+		return 0, err
+	}
+	origin.Suspect = false
+	identity := origin.Append(nil)
+	noteFile := path.Join(originsDir, id.String())
+	noted, err := fsbackend.ReadFile(p.Target, noteFile, control.MaxBytes)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, err
+	}
+	dir := path.Join(copyDir, discovery.ServiceDir(id))
+	exists, err := fsbackend.Exists(p.Target, dir)
+	if err != nil {
+		return 0, err
+	}
+	if !exists || !bytes.Equal(noted, identity) {
+		if err := removeAll(p.Target, noteFile); err != nil {
+			return 0, err
+		}
+		if err := p.makeServerDir(id, dir); err != nil {
+			return 0, err
+		}
+		if err := writeFile(p.Target, noteFile, identity); err != nil {
+			return 0, err
+		}
+	}
+	return Home(p.Source, id)
+}
+
+// makeServerDir makes an empty directory with the attributes of a server.
+func (p *pass) makeServerDir(id cluster.ServiceID, dir string) error {
+	if err := removeAll(p.Target, dir); err != nil {
+		return err
+	}
+	if err := p.Target.MkdirAll(dir); err != nil {
+		return err
+	}
+	if err := p.Target.SyncDir(path.Dir(dir)); err != nil {
+		return err
+	}
+	attributes, err := discovery.AttributesOf(p.Source, id)
+	if err != nil || attributes == "" || p.SetAttributes == nil {
+		return err
+	}
+	return p.SetAttributes(dir, attributes)
+}
+
+// inParallel calls do for each item, until a call fails.
+func inParallel[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(filesAtOnce)
+	for _, item := range items {
+		group.Go(func() error {
+			if err := running.Err(); err != nil {
+				return err
+			}
+			return do(running, item)
+		})
+	}
+	return group.Wait()
+}

@@ -1,0 +1,111 @@
+package move
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"ostor/fsbackend"
+	"ostor/internal/control"
+	"ostor/internal/fault"
+)
+
+// The names in the old store.
+const (
+	recordFile  = "move"
+	lockFile    = "move.lock"
+	stoppedMark = "move.stopped"
+	doneMark    = "move.done"
+)
+
+// arrivalFile is the name of the record in the new store.
+const arrivalFile = "moved-from"
+
+// IsOwnFile reports whether a move makes a file with this name at the top of a store.
+func IsOwnFile(name string) bool {
+	return slices.Contains([]string{recordFile, lockFile, stoppedMark, doneMark, arrivalFile}, name)
+}
+
+var recordKind = control.Kind{Name: "move", Version: 1}
+
+// Record describes a move. The old and the new store have the same one.
+type Record struct {
+	ID   string `json:"id"`   // random
+	From string `json:"from"` // the absolute path of the old store
+	To   string `json:"to"`   // the absolute path of the new store
+}
+
+// Append adds the file of the record (internal/control/FORMAT.md, "move") to b.
+func (r Record) Append(b []byte) []byte { return control.Append(b, recordKind, r) }
+
+// DecodeRecord decodes the output of Append. It returns the errors of [control.Decode].
+func DecodeRecord(b []byte) (Record, error) {
+	var r Record
+	if err := control.Decode(b, recordKind, &r); err != nil {
+		return Record{}, err
+	}
+	if r.ID == "" || !filepath.IsAbs(r.From) || !filepath.IsAbs(r.To) {
+		return Record{}, fault.New(fault.Corrupt, "the record of a move needs an id and two absolute paths")
+	}
+	return r, nil
+}
+
+// Stage says how far the move of a store has come.
+type Stage int
+
+// The stages, in their order.
+const (
+	NotMoving Stage = iota
+	Copying         // the old store serves
+	Stopped         // nothing may serve, until the move is done or the old store resumes
+	Done            // the old store never serves again
+)
+
+// Read returns the move that leads away from a store, and its stage.
+func Read(store fsbackend.FS) (Record, Stage, error) {
+	r, err := readRecord(store, recordFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return r, NotMoving, nil
+	}
+	if err != nil {
+		return r, NotMoving, err
+	}
+	if done, err := fsbackend.Exists(store, doneMark); done || err != nil {
+		return r, Done, err
+	}
+	if stopped, err := fsbackend.Exists(store, stoppedMark); stopped || err != nil {
+		return r, Stopped, err
+	}
+	return r, Copying, nil
+}
+
+// IsBegun reports whether a server of the store must take a new home when it starts (rule 1).
+func IsBegun(store fsbackend.FS) bool {
+	begun, _ := fsbackend.Exists(store, recordFile) // after an error, the move restarts the server again
+	return begun
+}
+
+// Arrival returns the move that leads to a directory. It returns fs.ErrNotExist if there is none.
+func Arrival(dir fsbackend.FS) (Record, error) { return readRecord(dir, arrivalFile) }
+
+// IsUnfinishedCopy reports whether a move leads to a directory, and has not made it a store yet.
+func IsUnfinishedCopy(dir fsbackend.FS) bool {
+	begun, _ := fsbackend.Exists(dir, arrivalFile) // the caller's next step meets an error
+	isStore, err := fsbackend.Exists(dir, volumesDir)
+	isRetired, _ := fsbackend.Exists(dir, recordFile)
+	return begun && err == nil && !isStore && !isRetired
+}
+
+func readRecord(fsys fsbackend.FS, name string) (Record, error) {
+	b, err := fsbackend.ReadFile(fsys, name, control.MaxBytes)
+	if err != nil {
+		return Record{}, err
+	}
+	r, err := DecodeRecord(b)
+	if err != nil {
+		return r, fmt.Errorf("the file %s: %w", name, err)
+	}
+	return r, nil
+}

@@ -1,0 +1,119 @@
+package move
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/store"
+	"ostor/gateway/audit"
+	"ostor/gateway/traffic"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Patterns for the files that make up the size of a store. Each of them is sealed some day.
+const (
+	poolFiles  = servicesDir + "/*/" + fsbackend.GenDir + "/*/pool-*"
+	treeFiles  = servicesDir + "/*/" + fsbackend.GenDir + "/*/tree-*"
+	usageFiles = traffic.Dir + "/*/*.sum"
+	auditFiles = audit.Dir + "/*/*.jsonl"
+)
+
+func canBeSealed(name string) bool {
+	return matches(name, poolFiles, treeFiles, usageFiles, auditFiles)
+}
+
+func matches(name string, patterns ...string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		found, _ := path.Match(pattern, name) // the patterns are valid
+		return found
+	})
+}
+
+// isSealed reports whether the bytes of a file can no longer change. siblings are the sorted names
+// in its directory. home is the home of its server, or 0 if that is not known.
+func isSealed(name string, siblings []string, home uint64) bool {
+	base := path.Base(name)
+	switch {
+	case matches(name, poolFiles, treeFiles):
+		generation := path.Base(path.Dir(name))
+		first := fsbackend.GenerationName(home)
+		return len(generation) == len(first) && generation < first
+	case matches(name, usageFiles):
+		_, hasLog := slices.BinarySearch(siblings, strings.TrimSuffix(base, ".sum")+".log")
+		return !hasLog
+	case matches(name, auditFiles):
+		return slices.ContainsFunc(siblings, func(other string) bool {
+			return other > base && path.Ext(other) == path.Ext(base)
+		})
+	}
+	return false
+}
+
+// Home returns the generation whose files a server writes, or 0 if it has never served. It goes by
+// the generation that has served last, because no later start goes back behind that one.
+func Home(fsys fsbackend.FS, id cluster.ServiceID) (uint64, error) {
+	var missing error
+	for range 3 { // a new owner can remove the manifest between the two reads
+		past, err := discovery.CheckFiles(fsys, id)
+		if errors.Is(err, fault.NotFound) || err == nil && past.Generation == 0 {
+			return 0, nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		manifest, err := store.ReadManifest(fsys, discovery.ServiceDir(id), uint64(past.Generation))
+		if err == nil {
+			return manifest.Home, nil
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return 0, err
+		}
+		missing = err
+	}
+	return 0, missing
+}
+
+// Server says how much of a server's data a copy cannot take yet.
+type Server struct {
+	ID       cluster.ServiceID
+	Home     uint64
+	Unsealed int64 // about the bytes of its pools and its tree that a restart would seal
+}
+
+// Servers returns all servers of a store that have served.
+func Servers(fsys fsbackend.FS) ([]Server, error) {
+	ids, err := discovery.Services(fsys)
+	if err != nil {
+		return nil, err
+	}
+	var servers []Server
+	for _, id := range ids {
+		home, err := Home(fsys, id)
+		if err != nil {
+			return nil, err
+		}
+		if home == 0 {
+			continue
+		}
+		dir := fsbackend.GenerationDir(discovery.ServiceDir(id), home)
+		names, err := listIfExists(fsys, dir)
+		if err != nil {
+			return nil, err
+		}
+		s := Server{ID: id, Home: home}
+		for _, base := range names {
+			if name := path.Join(dir, base); canBeSealed(name) {
+				info, _ := fsys.Stat(name) // the server may have removed it
+				s.Unsealed += info.Size
+			}
+		}
+		servers = append(servers, s)
+	}
+	return servers, nil
+}
