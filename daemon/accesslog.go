@@ -63,9 +63,8 @@ func (e *Env) logFile() requests.LogFile {
 	path, _ := filepath.Abs(e.Config.accessLogPath(e.Path)) // it fails only without a working directory
 	name := fnv.New32a()
 	fmt.Fprint(name, e.Host.ID, path)
-	hostname, _ := os.Hostname()
 	return requests.LogFile{Name: fmt.Sprintf("%08x", name.Sum32()), Path: path,
-		Host: cmp.Or(printableName(hostname), e.Host.ID.String())}
+		Host: cmp.Or(printableName(e.Config.HostName()), e.Host.ID.String())}
 }
 
 // openAccessLog returns the access log of a gateway.

@@ -64,6 +64,9 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := p.watchAddress(ctx); err != nil {
+		return err
+	}
 	p.Host.removeDeadSockets(ctx, "agent-")
 	l, addr, err := listenRPC(ctx, addr, security)
 	if err != nil {
@@ -73,14 +76,13 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
-	hostname, _ := os.Hostname()
 	gateways := make([]configuration.Gateway, len(p.Config.Gateways))
 	for i, listen := range p.Config.Gateways {
 		gateways[i] = configuration.Gateway{ID: gatewayID(p.Host.ID, i), Host: p.Host.ID, Address: listen}
 	}
 	a, err := agent.New(agent.Options{
 		FS: p.FS, Host: p.Host.ID, Boot: p.Boot, Unit: profile.N, Runner: runner, Gateways: gateways,
-		Hostname: printableName(hostname), Addresses: []string{addr},
+		Hostname: printableName(p.Config.HostName()), Addresses: []string{addr},
 		Ping: p.pingAgent, Reach: p.reachAgent, NoLink: func() bool { return noLink(addr) },
 		Overwrite: p.askOverwrite, Offer: p.offerService, Logger: p.Log})
 	if err != nil {
@@ -93,14 +95,14 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	server := rpc.NewServer(rpc.ServerOptions{TLS: security, Logger: p.Log})
 	p.isAgent = true
 	service := rpc.Service{ID: uint64(p.Host.ID), Generation: agentGeneration,
-		Handler: p.withMetrics(p.withRequests(answerAgents(a)))}
+		Handler: p.withMetrics(p.withRequests(p.withMove(a, answerAgents(a))))}
 	if err := server.Register(service); err != nil {
 		return errors.Join(err, l.Close())
 	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	p.processJobs().Start(ctx, p.relayJob(&relayFailures)) // it ends with ctx, unless the mount hangs
-	defer p.reportSettings(ctx, printableName(hostname))()
+	defer p.reportSettings(ctx, printableName(p.Config.HostName()))()
 	fmt.Println("ready", addr)
 	err = a.Run(ctx)
 	closing, cancelClose := context.WithTimeout(context.WithoutCancel(ctx), time.Second)

@@ -39,6 +39,13 @@ func (e *Env) findOrigin(id cluster.ServiceID) (now discovery.Origin, changed bo
 	return now, true, err
 }
 
+// IsCopy reports whether the files of a service were copied, and have had no owner since.
+func (e *Env) IsCopy(id cluster.ServiceID) bool {
+	now, _, err := e.findOrigin(id)
+	noted, unnoted := discovery.ReadOrigin(e.FS, id)
+	return err == nil && unnoted == nil && now.IsCopyOf(noted)
+}
+
 // IsUnservedCopy reports whether the files of a service were copied while it ran, and have had no
 // owner since.
 func (e *Env) IsUnservedCopy(id cluster.ServiceID) bool {

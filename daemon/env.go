@@ -27,6 +27,7 @@ import (
 	"ostor/internal/observe/fanout"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/observe/trace"
+	"ostor/internal/ops/move"
 	"ostor/objserver"
 )
 
@@ -269,7 +270,7 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 		FS: e.FS, Dir: discovery.ServiceDir(id), After: uint64(past.Generation),
 		Host: uint64(e.Host.ID), Boot: e.Boot, Local: e.Host.Local, Profile: profile,
 		Takeover: e.Config.Takeover, Over: e.Config.Over, Resume: resume, MayLapse: e.pausesUntil != nil,
-		MayCache: e.verdict.MayCacheListings(), NoTakeover: e.noTakeover(),
+		MayCache: e.verdict.MayCacheListings(), NoTakeover: e.noTakeover(), NewFiles: move.IsBegun(e.FS),
 		Info:   fmt.Sprintf("%s pid %d on %s", filepath.Base(os.Args[0]), os.Getpid(), hostname),
 		Logger: log, OnLost: func(err error) { e.lost(id, err) }})
 	if err != nil {

@@ -26,6 +26,8 @@ type Membership struct {
 	Name    string `json:"name"`            // of this host
 	Address string `json:"address"`         // of its agent: host:port
 	Mount   string `json:"mount,omitempty"` // its ostor directory; "" = it mounts no storage
+	// HasSystemName says that nobody has chosen Name. Then ostor cluster join follows a rename.
+	HasSystemName bool `json:"has_system_name,omitempty"`
 }
 
 // The names in the host-local directory of a member, besides the host's identity.
@@ -76,6 +78,30 @@ func memberMount() string {
 	}
 	m, _ := ReadMembership(local)
 	return m.Mount
+}
+
+// HostName returns the name by which the cluster knows this host. Outside of a cluster, that is the
+// system's name.
+func (c *Config) HostName() string {
+	if m, err := ReadMembership(c.localDir()); err == nil && m.Name != "" {
+		return m.Name
+	}
+	name, _ := os.Hostname() // it is only shown
+	return name
+}
+
+// SetMemberMount changes the directory in which this member finds the store of its cluster.
+func SetMemberMount(local, dir string) error {
+	m, err := ReadMembership(local)
+	if err != nil {
+		return err
+	}
+	m.Mount = dir
+	b, err := json.MarshalIndent(m, "", "  ")
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(filepath.Join(local, memberFile), append(b, '\n'), 0o600)
 }
 
 // RemoveMembership undoes WriteMembership.

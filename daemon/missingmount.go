@@ -31,10 +31,14 @@ type mountTables struct {
 
 var systemTables = mountTables{mountinfo.File, "/etc/fstab", "/etc/systemd/system"}
 
-// IsStore returns fault.NotFound when dir holds no store. It creates nothing.
+// IsStore returns fault.NotFound when dir holds no store, and the error of CheckNotMoved when its
+// store has moved. It creates nothing.
 func IsStore(dir string) error {
 	_, err := os.Stat(filepath.Join(dir, "volumes"))
 	if errors.Is(err, fs.ErrNotExist) {
+		if err := CheckNotMoved(dir); err != nil {
+			return err
+		}
 		return fault.New(fault.NotFound, "%s holds no store: is its file system mounted?", dir)
 	}
 	return err
@@ -42,12 +46,15 @@ func IsStore(dir string) error {
 
 // CheckMount returns an error when dir seems to be a mount point whose file system is not mounted:
 // a store must not be made or served there. Config.New turns that check off. It also refuses an
-// unfinished restore.
+// unfinished restore, and a store that has moved.
 func CheckMount(c Config, dir string) error { return checkMount(c, dir, systemTables) }
 
 func checkMount(c Config, dir string, t mountTables) error {
 	if isBeingRestored(dir) {
 		return errRestoring
+	}
+	if err := CheckNotMoved(dir); err != nil {
+		return err
 	}
 	if c.New {
 		return nil

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"os"
 	"slices"
 	"time"
 
@@ -45,7 +44,7 @@ func (d *Describer) withOwnJobs(others []Job) []Job {
 	if slices.ContainsFunc(others, isOwn) {
 		return others
 	}
-	name, _ := os.Hostname()
+	name := d.env.Config.HostName()
 	for _, s := range g.Jobs() {
 		others = append(others, Job{Host: host, HostName: name, Service: gatewayID(host, 0), Status: s})
 	}

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"os"
 	"slices"
 	"time"
 
@@ -80,7 +79,7 @@ func (d *Describer) withOwnMetrics(hosts []HostMetrics) []HostMetrics {
 	if slices.ContainsFunc(hosts, isFound) {
 		return hosts
 	}
-	own.Name, _ = os.Hostname() // without a name, people see the id
+	own.Name = d.env.Config.HostName()
 	families, err := d.env.metrics.Gather()
 	own.Err = err
 	for _, f := range families {

@@ -37,6 +37,11 @@ type Process struct {
 	*Env
 	Registry *prometheus.Registry
 	Metrics  *Metrics
+
+	// FollowsMoves says that the next start of this agent calls FollowMove.
+	FollowsMoves bool
+
+	stop context.CancelCauseFunc // ends the context of Run
 }
 
 // Run opens the ostor directory dir and its metrics for run, which starts servers and stops them
@@ -76,6 +81,7 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	defer ended()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	p.stop = stop
 	mount.watch(running, env.processJobs(), env.FS, profile.N, func(err error) {
 		if errors.Is(err, errRestoredOver) {
 			env.OnLost(err)
@@ -85,6 +91,9 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	})
 	env.SurvivePauses(ctx)
 	err = run(ctx, p)
+	if errors.Is(context.Cause(ctx), errStoppedForMove) {
+		return errors.Join(errStoppedForMove, err)
+	}
 	var lost lostError
 	if errors.As(context.Cause(ctx), &lost) {
 		log.Warn("stopped because the mount was replaced", logkey.Error, err)

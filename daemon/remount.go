@@ -43,6 +43,9 @@ func findMount(path string) (mountPoint, error) {
 	if isBeingRestored(path) {
 		return mountPoint{}, errRestoring
 	}
+	if err := CheckNotMoved(path); err != nil {
+		return mountPoint{}, err
+	}
 	volumes, err := filepath.Abs(filepath.Join(path, "volumes")) // the working directory stays on its mount
 	if err != nil {
 		return mountPoint{}, err

@@ -169,6 +169,10 @@ func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *
 	if err != nil {
 		return nil, err
 	}
+	// An old copy of a storage can still be mounted, and belong to a former cluster. That is no
+	// error if the storage itself has taken the configuration.
+	taken := map[string]bool{}
+	copies := map[string]error{}
 	for _, m := range mounted {
 		if !slices.ContainsFunc(s.Storages, func(t configuration.Storage) bool { return t.URI == m.URI }) {
 			continue
@@ -177,11 +181,20 @@ func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *
 		if !ok {
 			p.err = fault.New(fault.Unavailable, "the mount hangs")
 		}
-		if p.err != nil {
-			err = errors.Join(err, fault.Wrap(fault.KindOf(p.err), p.err, "publish the configuration in %s", m.Path))
+		failure := fault.Wrap(fault.KindOf(p.err), p.err, "publish the configuration in %s", m.Path)
+		if errors.Is(p.err, fault.Exists) {
+			copies[m.URI] = errors.Join(copies[m.URI], failure)
+			continue
 		}
+		taken[m.URI] = true
+		err = errors.Join(err, failure)
 		if p.newest != nil && (newest == nil || p.newest.Epoch > newest.Epoch) {
 			newest = p.newest
+		}
+	}
+	for uri, failure := range copies {
+		if !taken[uri] {
+			err = errors.Join(err, failure)
 		}
 	}
 	return newest, err

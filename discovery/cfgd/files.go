@@ -107,8 +107,8 @@ type Published struct {
 // Rebuild makes the service again after most of its replicas were lost. The new service has one
 // replica, in dir. It continues with the newest of two configurations: the configuration of the
 // replica in dir, and the published one. Each of them can be missing. self is only needed without a
-// replica in dir, and the password only without a readable one. Rebuild returns the new
-// configuration.
+// replica in dir, or to give that replica a new address. The password is only needed without a
+// readable replica. Rebuild returns the new configuration.
 //
 // The replica must not run. Lost replicas that return stop when they see what the new service has
 // published, and it does not listen to them.
@@ -118,7 +118,10 @@ func Rebuild(dir string, self configuration.Replica, p Published, password func(
 	var own *configuration.State
 	m, err := readMember(dir)
 	if err == nil {
-		if self = m.Replica; isRunning(self.Address) {
+		if self.Host != m.Host {
+			self = m.Replica
+		}
+		if isRunning(self.Address) {
 			return nil, fault.New(fault.Precondition, "the replica in %s runs: stop ostor-cfgd.service first", dir)
 		}
 		own, err = lastState(m.data(dir))

@@ -62,7 +62,9 @@ func TestJoinAgain(t *testing.T) {
 	one.Run(smallCluster)
 	one.Refuses(joinCommand+" --listen 8000", "change it in /etc/ostor/conf.d/own.yaml, line 1")
 	one.Refuses(joinCommand+" --console 8001", "change it in /etc/ostor/conf.d/own.yaml, line 2")
-	two.Refuses(joinCommand+" --hostname -", "is no name for a host")
+	for _, name := range []string{"-", "'rack1;node(2)'"} {
+		two.Refuses(joinCommand+" --hostname "+name, "is no name for a host")
+	}
 	two.Run(joinCommand, "systemctl stop ostor-agentd ostor-cfgd",
 		"rm -r /var/lib/ostor/local/member.json /var/lib/ostor/configuration")
 

@@ -35,10 +35,11 @@ docs/cluster.md.
   ostor cluster join /mnt/cluster/ostor      on each other host
   ostor cluster hosts                        list the hosts
   ostor cluster leave                        take this host out
-  ostor cluster remove host3                 take a dead host out`,
+  ostor cluster remove host3                 take a dead host out
+  ostor cluster move /mnt/new/ostor          copy the store to another file system`,
 	}
 	for _, c := range []*cobra.Command{clusterCreateCommand(), clusterJoinCommand(), clusterHostsCommand(),
-		clusterLeaveCommand(), clusterRemoveCommand()} {
+		clusterLeaveCommand(), clusterRemoveCommand(), clusterMoveCommand()} {
 		cmd.AddCommand(cli.RefuseEmptyFlags(cli.TakeMount(c)))
 	}
 	addCompletion(cmd)

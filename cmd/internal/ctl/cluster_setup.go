@@ -68,7 +68,8 @@ join needs no password, because the host proves that it can write to DIR. docs/r
 explains this.
 
 You can run join again on a host that has already joined. It then adds only what is missing, and
-applies --listen, --console and --accept-unsafe-mount.
+applies its flags. So it also brings a host back that has a new address, a new name, or a new path
+to the store. If several hosts have new addresses, run it on one after the other.
 
 ` + repeatHelp,
 		Example: `  ostor cluster join /mnt/cluster/ostor

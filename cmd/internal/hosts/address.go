@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ostor/daemon"
 	"ostor/internal/cli"
 )
 
@@ -30,6 +31,10 @@ func (s *Setup) chooseAddress() error {
 	} else if s.member.Address == "" || s.keepsReplica() {
 		kept = hostOf(s.replica.Address)
 	}
+	former := ""
+	if s.isMember() && daemon.IsForeignAddress(s.member.Address) {
+		former, kept = kept, ""
+	}
 	if kept != "" && (s.Address == "" || s.Address == kept) {
 		s.Address = kept
 		s.choose("address", kept, "as before")
@@ -39,10 +44,15 @@ func (s *Setup) chooseAddress() error {
 	if err != nil {
 		return err
 	}
-	if s.Address = n.Prefix.Addr().String(); kept != "" && s.Address != kept {
-		return refuse("this host has the address %s in the cluster: to change it, run ostor cluster leave first", kept)
+	s.Address = n.Prefix.Addr().String()
+	switch {
+	case former != "":
+		s.choose("address", n.String(), former+" is gone; --address")
+	case kept != "" && s.Address != kept && !s.isMember():
+		return refuse("this host has a replica at %s: join with that address first, and change it afterwards", kept)
+	default:
+		s.choose("address", n.String(), "--address")
 	}
-	s.choose("address", n.String(), "--address")
 	return nil
 }
 

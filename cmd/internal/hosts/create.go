@@ -71,6 +71,9 @@ func Create(ctx context.Context, o Options, w Wishes, n NewStore) (*Setup, error
 
 // checkDirectory refuses a directory that should not become the store of a cluster.
 func (s *Setup) checkDirectory() error {
+	if err := daemon.CheckNotMoved(s.Dir); err != nil {
+		return err
+	}
 	if s.fs != nil {
 		if unfinished, _ := fsbackend.Exists(s.fs, discovery.UnfinishedRestore); unfinished {
 			return refuse("the restore into %s is not finished: wait for ostor restore, or repeat it", s.Dir)
@@ -203,7 +206,7 @@ func (s *Setup) planFirstHost(ctx context.Context, isNew bool, attributes string
 			return s.claimStore(ctx, client)
 		})
 	}
-	s.planAddHost(client)
+	s.planAddHost(client, "add this host as "+s.Name)
 	return nil
 }
 

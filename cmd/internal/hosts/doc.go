@@ -1,5 +1,5 @@
-// Package hosts does the work of ostor cluster: it takes a host into a cluster, and out of it. It
-// combines the steps of package provision with checks, choices and systemd.
+// Package hosts does the work of ostor cluster: it takes a host into a cluster and out of it, and
+// moves the store. It combines the steps of package provision with checks, choices and systemd.
 //
 // Each command first looks at the host and the store, and returns a [Plan] with the steps that are
 // missing. Planning leaves nothing behind, so a dry run is a plan that nobody runs. No file records
@@ -11,6 +11,6 @@
 //     running with old ones.
 //  3. A host gives up its membership last, because that names the store for the next attempt.
 //
-// The package has no goroutines. A lock on the directory of the settings keeps two plans from
-// running on one host at a time.
+// A step waits for the goroutines that it starts. A lock on the directory of the settings keeps two
+// plans from running on one host at a time.
 package hosts

@@ -27,9 +27,12 @@ func (s *Setup) checkOtherCluster() error {
 		}
 		return nil
 	}
+	if s.wasAdded() && !parse.SamePath(s.member.Mount, s.Dir) {
+		return s.checkIsSameStore()
+	}
 	if !parse.SamePath(s.member.Mount, s.Dir) { // a store that is not mounted looks like a lost one
 		return refuse("this host belongs to the cluster in %s: run ostor cluster leave first. If that store is lost "+
-			"or has moved, run ostor cluster leave --lost", s.member.Mount)
+			"or was restored here, run ostor cluster leave --lost", s.member.Mount)
 	}
 	if s.wasAdded() || s.replica.Host == 0 {
 		return nil

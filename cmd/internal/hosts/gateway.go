@@ -9,6 +9,7 @@ import (
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
+	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/discovery/cfgd"
 	"ostor/discovery/configuration"
@@ -31,25 +32,43 @@ func (s *Setup) planStart() error {
 		if s.chosen.Gateway == "" {
 			s.add("add an S3 gateway", s.addGateway)
 		}
+	} else {
+		s.planRenumberedGateways()
 	}
 	if s.chosen != s.old { // so late, because the agent stops for it
 		s.add("write "+config.ClusterFile(), s.chosen.write)
+	} else if s.hasFailingGateway() {
+		s.add("stop the agent, whose gateway fails, so that it reads its settings again", agentUnit.stop)
 	}
-	s.add("start "+string(agentUnit)+", and wait for S3", func(ctx context.Context) error {
-		if err := agentUnit.enable(ctx); err != nil {
-			return err
-		}
-		return await(ctx, func() error { return s.checkServes(ctx) })
-	})
+	s.add("start "+string(agentUnit)+", and wait for S3", s.startAgent)
 	return nil
 }
 
-// gateways returns the gateways that the configuration has for this host.
+// gateways returns the gateways that the configuration has for this host, at its present
+// address.
 func (s *Setup) gateways() []configuration.Gateway {
 	if s.state == nil {
 		return nil
 	}
-	return keep(s.state.Gateways, func(g configuration.Gateway) bool { return g.Host == s.id })
+	own := keep(s.state.Gateways, func(g configuration.Gateway) bool { return g.Host == s.id })
+	for i := range own {
+		own[i].Address = s.renumbered(own[i].Address)
+	}
+	return own
+}
+
+// hasFailingGateway reports whether the agent of this host runs, and cannot start a gateway.
+func (s *Setup) hasFailingGateway() bool {
+	if !s.isMember() {
+		return false
+	}
+	living, _ := agent.Living(s.fs, time.Now()) // the wait for S3 reports an error
+	return slices.ContainsFunc(living, func(b discovery.Heartbeat) bool {
+		return b.Host == s.id && slices.ContainsFunc(b.Running, func(r discovery.Running) bool {
+			hasFailed := r.Condition == discovery.Failed || r.Condition == discovery.Starting && r.Restarts > 0
+			return r.Service.Type() == cluster.TypeGateway && hasFailed
+		})
+	})
 }
 
 func (s *Setup) hasGatewayOn(address string) bool {

@@ -1,7 +1,6 @@
 package hosts
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -9,9 +8,7 @@ import (
 
 	"ostor/cmd/internal/provision"
 	"ostor/daemon"
-	"ostor/discovery"
 	"ostor/discovery/agent"
-	"ostor/discovery/configuration"
 	"ostor/fsbackend"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
@@ -36,6 +33,8 @@ type Setup struct {
 
 	old, chosen defaults
 	places      map[string]string // see config.Places
+
+	hasSystemName bool // see daemon.Membership
 }
 
 // Join plans how this host joins the cluster of a store.
@@ -45,6 +44,9 @@ func Join(ctx context.Context, o Options, w Wishes) (*Setup, error) {
 		return nil, err
 	}
 	s := &Setup{site: found, Wishes: w}
+	if err := daemon.CheckNotMoved(s.Dir); err != nil {
+		return nil, err
+	}
 	if s.state == nil || len(s.state.Hosts) == 0 {
 		return nil, refuse("%s has no cluster yet. If its file system is mounted, run this on the first host, and "+
 			"wait for its end: ostor cluster create %[1]s%s", cli.Quote(s.Dir), storeBelow(s.Dir))
@@ -78,6 +80,13 @@ func (s *Setup) planHost(ctx context.Context) error {
 	if err := s.chooseName(); err != nil {
 		return err
 	}
+	if err := s.renumberSettings(); err != nil {
+		return err
+	}
+	if err := s.checkAgentSettings(); err != nil {
+		return err
+	}
+	s.planNewPath()
 	s.planEndOfMembership()
 	if err := s.chooseSettings(); err != nil {
 		return err
@@ -86,49 +95,22 @@ func (s *Setup) planHost(ctx context.Context) error {
 	return s.checkPortsFree(ctx)
 }
 
-// chooseName sets the name of this host, and makes sure that the cluster can tell it from others.
-func (s *Setup) chooseName() error {
-	system, err := os.Hostname()
-	if err != nil {
-		return err
-	}
-	if s.isMember() && s.Name != "" && s.Name != s.member.Name {
-		return refuse("this host has joined as %s: to rename it, run ostor cluster leave first", s.member.Name)
-	}
-	s.Name = cmp.Or(s.Name, s.member.Name, system)
-	if !discovery.IsHostName(s.Name) {
-		return refuse("%.50q is no name for a host: give --hostname one in ASCII, without spaces", s.Name)
-	}
-	if s.state == nil {
-		return nil
-	}
-	for _, h := range s.state.Hosts {
-		switch sameAddress := hostOf(h.Address) == s.Address; {
-		case h.ID == s.id && !sameAddress:
-			return refuse("this host has the identity of %s at %s. If it is a clone of that host, delete %s here. "+
-				"If it is that host with a new address, first run this on another host: ostor cluster remove %s %s",
-				h.Name, hostOf(h.Address), s.Settings.Local, cli.Quote(s.Dir), cli.Quote(h.Name))
-		case h.ID != s.id && (sameAddress || h.Name == s.Name):
-			return refuse("the cluster has a host %s at %s already. If this host replaces it, run "+
-				"ostor cluster remove %s %s. Otherwise choose another --hostname or --address",
-				h.Name, hostOf(h.Address), cli.Quote(s.Dir), cli.Quote(h.Name))
-		}
-	}
-	return nil
-}
-
 // planJoin plans the steps that enter this host into a configuration which exists.
 func (s *Setup) planJoin(ctx context.Context) error {
 	if !s.isMember() {
 		if err := s.checkNetwork(ctx); err != nil {
 			return err
 		}
-		s.planAddHost(s.client())
+		s.planAddHost(s.client(), "add this host as "+s.Name)
+	}
+	losesReplica, err := s.planNewIdentity(ctx)
+	if err != nil {
+		return err
 	}
 	_, expected := s.state.Replica(s.id)
 	isNeeded := true
 	switch {
-	case s.keepsReplica():
+	case s.keepsReplica() && !losesReplica:
 	case expected || len(s.state.Replicas) < wantedReplicas:
 		s.add("add a replica of the configuration", func(ctx context.Context) error {
 			self, err := provision.ReplicaHere(s.Settings, s.Address)
@@ -168,17 +150,21 @@ func startReplica(ctx context.Context) error {
 	return replicaUnit.enable(ctx)
 }
 
-func (s *Setup) planAddHost(client *provision.Client) {
-	s.add("add this host as "+s.Name, func(ctx context.Context) error {
+func (s *Setup) planAddHost(client *provision.Client, text string) {
+	s.add(text, func(ctx context.Context) error {
 		if err := agentUnit.stop(ctx); err != nil {
 			return err
 		}
-		h, err := client.AddHost(ctx, s.Settings, provision.NewHost{Name: s.Name, Address: s.Address, Storage: s.Dir,
-			Roles: []string{configuration.RoleObject}})
+		h, err := client.AddHost(ctx, s.Settings, s.newHost())
 		if err != nil {
 			return err
 		}
 		s.id = h.ID
+		if s.hasNewAddress() {
+			if err := s.renameService(hostOf(s.member.Address)); err != nil {
+				return err
+			}
+		}
 		return s.Settings.Complete(true) // finds the new certificate
 	})
 }

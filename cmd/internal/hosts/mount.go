@@ -115,6 +115,16 @@ func (s *Setup) tryFile(dir, kind string, user *serviceUser) error {
 	return errors.Join(problems...)
 }
 
+// makeCheckFile makes an empty file with a new name in a directory.
+func makeCheckFile(dir string) (name string, remove func(), err error) {
+	f, err := os.CreateTemp(dir, checkPrefix)
+	if err != nil {
+		return "", nil, err
+	}
+	_ = f.Close() // nothing was written
+	return filepath.Base(f.Name()), func() { _ = os.Remove(f.Name()) }, nil
+}
+
 // removeOldChecks removes the files of checks that were killed. Newer ones may be of other hosts.
 func removeOldChecks(dir string) {
 	files, _ := fs.Glob(os.DirFS(dir), checkPrefix+"*") // the pattern is valid

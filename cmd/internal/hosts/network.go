@@ -104,7 +104,8 @@ func (s *Setup) checkNetwork(ctx context.Context) error {
 	up := keep(s.replicaAddresses(), func(a string) bool { return !slices.Contains(down, a) })
 	if len(up) == 0 {
 		return refuse("this host cannot reach the configuration service at %s: %s. If they are open, see ostor status "+
-			"on a host of the cluster. If all its hosts are lost, run ostor cluster create --takeover",
+			"on a host of the cluster. If those hosts have new addresses, first run ostor cluster join on them. If "+
+			"all hosts are lost, run ostor cluster create --takeover",
 			strings.Join(down, ", "), portsAdvice)
 	}
 	if err := s.checkInbound(ctx, up); err != nil {
@@ -170,7 +171,7 @@ func (s *Setup) checkOutbound(ctx context.Context) error {
 		return err
 	}
 	for _, b := range beats {
-		if b.Host == s.id || !s.isPlanned(b.Host) {
+		if b.Host == s.id || !s.isPlanned(b.Host) || discovery.IsAddressGone(s.fs, b.Host) {
 			continue
 		}
 		var servers []string

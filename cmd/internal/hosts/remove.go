@@ -131,7 +131,8 @@ func (s *site) hasHeir(view *agent.Overview, id cluster.HostID) bool {
 func checkMajority(ctx context.Context, replicas []string) error {
 	if down := cfgd.Unreachable(ctx, replicas); 2*len(down) >= len(replicas) {
 		return refuse("the configuration cannot change, because its replicas at %s do not answer: start %s there. If "+
-			"a host is gone for good, run ostor cluster remove for it on a host whose replica is left",
+			"a host has a new address, first run ostor cluster join on it. If a host is gone for good, run "+
+			"ostor cluster remove for it on a host whose replica is left",
 			strings.Join(down, ", "), replicaUnit)
 	}
 	return nil
@@ -164,12 +165,15 @@ func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
 	return nil
 }
 
-func (s *site) rebuild(ctx context.Context) error {
+func (s *site) rebuild(ctx context.Context) error { return s.rebuildAs(ctx, s.replica) }
+
+// rebuildAs makes the replica of this host the only one, with the address of self.
+func (s *site) rebuildAs(ctx context.Context, self configuration.Replica) error {
 	if err := replicaUnit.stop(ctx); err != nil {
 		return err
 	}
-	err := provision.Rebuild(ctx, provision.RebuildOptions{Dir: daemon.ConfigurationDir, Storage: s.Dir, Warn: s.Warn,
-		Password: func() (string, error) { return "", errors.New("the replica is damaged") }})
+	err := provision.Rebuild(ctx, provision.RebuildOptions{Dir: daemon.ConfigurationDir, Self: self, Storage: s.Dir,
+		Warn: s.Warn, Password: func() (string, error) { return "", errors.New("the replica is damaged") }})
 	if err != nil {
 		return errors.Join(fmt.Errorf("%w. Use ostor ctl rebuild-config instead", err), startReplica(ctx))
 	}

@@ -23,6 +23,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control/format1"
 	"ostor/internal/fault"
+	"ostor/internal/ops/move"
 	"ostor/pools"
 )
 
@@ -248,6 +249,10 @@ func (in *inspector) dispatch(f *file) error {
 		return nil
 	case idErr == nil && strings.HasPrefix(f.name, agent.OverwrittenPrefix):
 		return nil // of a trial of the mount by two agents
+	case idErr == nil && f.name == discovery.AddressGoneName:
+		return nil // ostor status reports it
+	case move.IsOwnFile(f.name):
+		return nil // of ostor cluster move
 	case filepath.Base(up) == "served" && idOf(note) != 0:
 		in.line(f.abs, 0, "served", field{"service", note}, field{"generation", generationOf(suffix)})
 		return nil

@@ -20,6 +20,8 @@ type NewHost struct {
 	Roles   []string
 	Address string // of the agent, with or without a port
 	Storage string // the ostor directory
+
+	HasSystemName bool // see daemon.Membership
 }
 
 // ErrSeveralStorages says that AddHost needs NewHost.Storage.
@@ -55,7 +57,8 @@ func (c *Client) AddHost(ctx context.Context, local daemon.Config, n NewHost) (h
 	if err != nil {
 		return h, err
 	}
-	member := daemon.Membership{Name: h.Name, Address: h.Address, Mount: storage.Path}
+	member := daemon.Membership{Name: h.Name, Address: h.Address, Mount: storage.Path,
+		HasSystemName: n.HasSystemName || n.Name == ""}
 	if err := daemon.WriteMembership(local.Local, member, key); err != nil {
 		return h, err
 	}

@@ -110,7 +110,7 @@ func (c *Client) RemoveReplica(ctx context.Context, host string) (r configuratio
 // RebuildOptions are for Rebuild.
 type RebuildOptions struct {
 	Dir        string                // of this host's replica
-	Self       configuration.Replica // only if Dir has no replica
+	Self       configuration.Replica // only if Dir has no replica, or it gets a new address
 	Storage    string                // an ostor directory that is not found among the mounts; "" = none
 	Incomplete bool                  // continue although some storages cannot be read
 	Password   func() (string, error)

@@ -14,7 +14,12 @@ import (
 
 // Agent returns ostor-agentd.
 func Agent() *cobra.Command {
-	return config.WarnOfVariables(config.Process(&cobra.Command{
+	followsMoves := false
+	run := func(ctx context.Context, p *daemon.Process) error {
+		p.FollowsMoves = followsMoves
+		return runAgent(ctx, p)
+	}
+	cmd := config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-agentd DIR",
 		Short: "run the services of this host, and take over the services of lost hosts",
 		Long: `ostor agentd is the agent that runs a host's services in a cluster. Run one agent on each host;
@@ -47,7 +52,8 @@ On each host of a cluster without ostor ctl, with its own address and certificat
 
 On the only host of a cluster. Other hosts can't reach its services:
   ostor agentd /mnt/cluster/ostor --gateway 127.0.0.1:9000`,
-	}, settings.Agentd, runAgent))
+	}, settings.Agentd, run))
+	return followingMoves(cmd, &followsMoves)
 }
 
 func runAgent(ctx context.Context, p *daemon.Process) error {

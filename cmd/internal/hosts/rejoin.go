@@ -1,0 +1,246 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"ostor/cmd/internal/config"
+	"ostor/cmd/internal/provision"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/internal/base/pause"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+	"ostor/internal/text/parse"
+)
+
+// A member may have a new address, a new name, or a new path to the store. It keeps its identity,
+// so its servers and bindings stay. Each step is planned by comparing one place with the new value,
+// so a repetition finds what an interrupted command has left.
+
+// checkIsSameStore refuses a directory of this host's cluster that is only a copy of its store.
+// Hosts that serve both would split the cluster, and each half would lose the writes of the other.
+func (s *site) checkIsSameStore() error {
+	ids, err := discovery.Services(s.fs)
+	if err != nil {
+		return err
+	}
+	isCopy := slices.ContainsFunc(ids, (&daemon.Env{Path: s.Dir, FS: s.fs}).IsCopy)
+	if daemon.IsStore(s.member.Mount) == nil {
+		isCopy = isCopy || !s.showsNewFile(s.member.Mount)
+	}
+	if isCopy {
+		return refuse("%s is a copy of the store in %s, and may be outdated. To move the cluster, delete the copy, "+
+			"and run ostor cluster move %[1]s. If the original is lost, run ostor cluster leave --lost on each host, "+
+			"and then ostor cluster create %[1]s --takeover", cli.Quote(s.Dir), s.member.Mount)
+	}
+	return nil
+}
+
+// showsNewFile reports whether a file that is made in the store appears in another directory too.
+func (s *site) showsNewFile(other string) bool {
+	name, remove, err := makeCheckFile(s.Dir)
+	if err != nil {
+		return false
+	}
+	defer remove()
+	_, err = parse.ReadFile(filepath.Join(other, name), parse.StateLimit)
+	return err == nil
+}
+
+// planNewPath plans that this member finds its store in another directory.
+func (s *Setup) planNewPath() {
+	if !s.wasAdded() || s.member.Mount == s.Dir {
+		return
+	}
+	s.add("stop the agent, and use "+s.Dir+" in place of "+s.member.Mount, func(ctx context.Context) error {
+		if err := agentUnit.stop(ctx); err != nil {
+			return err
+		}
+		return daemon.SetMemberMount(s.Settings.Local, s.Dir)
+	})
+}
+
+// hasNewAddress reports whether the cluster or this host still has a former address of this member.
+func (s *Setup) hasNewAddress() bool {
+	if !s.isMember() {
+		return false
+	}
+	h, _ := s.state.Host(s.id)
+	return hostOf(h.Address) != s.Address || hostOf(s.member.Address) != s.Address
+}
+
+func (s *Setup) hasNewName() bool {
+	if !s.isMember() {
+		return false
+	}
+	h, _ := s.state.Host(s.id)
+	return h.Name != s.Name || s.member.Name != s.Name
+}
+
+// replicaHasFormerAddress reports whether this host's replica cannot be used as it is.
+func (s *Setup) replicaHasFormerAddress() bool {
+	return s.keepsReplica() && hostOf(s.replica.Address) != s.Address &&
+		(s.hasNewAddress() || daemon.IsForeignAddress(s.replica.Address))
+}
+
+// planNewIdentity plans the new address or name of a member. It reports whether the replica of this
+// host is deleted for that.
+func (s *Setup) planNewIdentity(ctx context.Context) (losesReplica bool, err error) {
+	if !s.hasNewAddress() && !s.hasNewName() && !s.replicaHasFormerAddress() {
+		return false, nil
+	}
+	rebuilds := false
+	if s.replicaHasFormerAddress() {
+		rebuilds, err = s.isMajorityLost(ctx)
+		if err != nil {
+			return false, err
+		}
+	}
+	if !rebuilds {
+		if err := s.checkNetwork(ctx); err != nil {
+			return false, err
+		}
+	}
+	s.add("stop the agent", s.stopAsOnlyOwner)
+	switch {
+	case rebuilds:
+		s.add("continue the configuration with this host's replica, at its new address", s.rebuildAtNewAddress)
+		if len(s.state.Replicas) > 1 {
+			s.note("The other hosts have lost their replicas. On each of them, run ostor cluster join %s",
+				cli.Quote(s.Dir))
+		}
+	case s.replicaHasFormerAddress():
+		s.add("delete the replica that has the former address", discardReplica)
+		losesReplica = true
+	}
+	if rebuilds {
+		s.add("start "+string(replicaUnit), startReplica)
+	}
+	s.planAddHost(s.client(), "give this host a certificate as "+s.Name+" at "+s.Address)
+	return losesReplica, nil
+}
+
+// stopAsOnlyOwner stops the agent, and refuses if heartbeats with its identity go on.
+func (s *Setup) stopAsOnlyOwner(ctx context.Context) error {
+	if err := agentUnit.stop(ctx); err != nil {
+		return err
+	}
+	alive, err := s.isAlive(ctx, agent.HostRow{Host: s.id, Status: agent.StatusActive})
+	if err != nil || !alive {
+		return err
+	}
+	// The clone's agent has left this mark in the name of the original.
+	if err := discovery.PublishAddressGone(s.fs, s.id, false); err != nil {
+		return err
+	}
+	return refuse("another host runs with the identity of this one, as %s at %s. If this host is a clone of it, run "+
+		"ostor cluster leave --lost here, and join again. The original stays in the cluster",
+		s.member.Name, hostOf(s.member.Address))
+}
+
+// isMajorityLost reports whether the other replicas can no longer change the configuration, because
+// their hosts are down or have new addresses too. It refuses if they may only be out of reach.
+func (s *Setup) isMajorityLost(ctx context.Context) (bool, error) {
+	others := keep(s.state.Replicas, func(r configuration.Replica) bool { return r.Host != s.id })
+	var addresses []string
+	for _, r := range others {
+		addresses = append(addresses, r.Address)
+	}
+	// An agent needs some seconds to notice that its address is gone, and a host to count as silent.
+	for end := time.Now().Add(30 * time.Second); ; {
+		down := cfgd.Unreachable(ctx, addresses)
+		if 2*(len(others)-len(down)) > len(s.state.Replicas) {
+			return false, nil
+		}
+		living, err := agent.Living(s.fs, time.Now())
+		if err != nil {
+			return false, err
+		}
+		usable := keep(others, func(r configuration.Replica) bool {
+			isAlive := slices.ContainsFunc(living, func(b discovery.Heartbeat) bool { return b.Host == r.Host })
+			return !slices.Contains(down, r.Address) || isAlive && !discovery.IsAddressGone(s.fs, r.Host)
+		})
+		if 2*len(usable) <= len(s.state.Replicas) {
+			return true, nil
+		}
+		if time.Now().After(end) || pause.For(ctx, time.Second) != nil {
+			return false, refuse("this host cannot reach the configuration service at %s, although that host runs: "+
+				"start %s there, and %s", down[0], replicaUnit, portsAdvice)
+		}
+	}
+}
+
+func (s *Setup) rebuildAtNewAddress(ctx context.Context) error {
+	self := configuration.Replica{Host: s.id, Address: net.JoinHostPort(s.Address, portOf(s.replica.Address))}
+	return s.rebuildAs(ctx, self)
+}
+
+// renumbered returns host:port with this host's address in the place of a former one.
+func (s *Setup) renumbered(address string) string {
+	isFormer := s.hasNewAddress() && hostOf(address) == hostOf(s.member.Address)
+	if isFormer || daemon.IsForeignAddress(address) {
+		return net.JoinHostPort(s.Address, portOf(address))
+	}
+	return address
+}
+
+// renumberSettings lets the console that ostor has chosen follow the host's address. It refuses
+// settings of the operator that have an address which this host lacks.
+func (s *Setup) renumberSettings() error {
+	places, err := config.Places()
+	if err != nil {
+		return err
+	}
+	c := &s.Settings
+	listens := map[string][]string{"metrics": {c.Metrics}, "console": {c.Console}, "gateway": c.Gateways}
+	var problems []error
+	for _, name := range slices.Sorted(maps.Keys(listens)) {
+		for _, address := range listens[name] {
+			if places[name] != "" && daemon.IsForeignAddress(address) {
+				problems = append(problems, refuse("the setting %s is %s, but this host does not have that address: "+
+					"change it to %s in %s", name, address, s.renumbered(address), places[name]))
+			}
+		}
+	}
+	if moved := s.renumbered(c.Console); places["console"] == "" && s.Console == "" && moved != c.Console {
+		s.Console = moved
+	}
+	return errors.Join(problems...)
+}
+
+// planRenumberedGateways plans to replace the gateways that listen on a former address.
+func (s *Setup) planRenumberedGateways() {
+	for _, renumbered := range s.gateways() {
+		former, _ := s.state.Gateway(renumbered.ID)
+		if former.Address == renumbered.Address {
+			continue
+		}
+		s.add("move the S3 gateway from "+former.Address+" to "+renumbered.Address, func(ctx context.Context) error {
+			if err := s.change(ctx, &configuration.Change{AddGateway: &renumbered}, fault.Exists); err != nil {
+				return err
+			}
+			return s.change(ctx, &configuration.Change{RemoveGateway: &former.ID}, fault.NotFound)
+		})
+	}
+}
+
+// newHost describes this host for the configuration. A member keeps its port and its roles.
+func (s *Setup) newHost() provision.NewHost {
+	n := provision.NewHost{Name: s.Name, Address: s.Address, Storage: s.Dir, HasSystemName: s.hasSystemName,
+		Roles: []string{configuration.RoleObject}}
+	if s.isMember() {
+		h, _ := s.state.Host(s.id)
+		n.Address = net.JoinHostPort(s.Address, portOf(h.Address))
+		n.Roles = h.Roles
+	}
+	return n
+}

@@ -1,0 +1,70 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+)
+
+// checkAgentSettings returns the settings for which the agent would end at once.
+func (s *Setup) checkAgentSettings() error {
+	c := s.Settings
+	c.TLSCert, c.TLSKey, c.TLSCA = "", "", "" // the plan may replace the certificate
+	return c.CheckHost(slog.New(slog.DiscardHandler), "", false, map[string][]string{})
+}
+
+// startAgent starts the agent, and waits until this host serves. systemd and the agent would go on
+// restarting what cannot start, so startAgent returns at the first such failure, with its message.
+func (s *Setup) startAgent(ctx context.Context) error {
+	began := time.Now()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() {
+		if err := agentUnit.enable(ctx); err != nil {
+			result <- err
+			return
+		}
+		result <- await(ctx, func() error { return s.checkServes(ctx) })
+	}()
+	for {
+		select {
+		case err := <-result:
+			if err != nil {
+				return errors.Join(failureSince(ctx, began), err)
+			}
+			return nil
+		case <-time.After(time.Second):
+		}
+		if failure := failureSince(ctx, began); failure != nil {
+			cancel()
+			<-result
+			return failure
+		}
+	}
+}
+
+// failureSince returns the error with which the agent or a gateway has ended, or nil. A program
+// prints that error behind its name, whereas the lines of its log begin with their time.
+func failureSince(ctx context.Context, since time.Time) error {
+	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", string(agentUnit), "--output", "cat", "--quiet",
+		"--since", fmt.Sprintf("@%d.%06d", since.Unix(), since.Nanosecond()/1000)).Output() // it may be missing
+	return lastFailure(string(out))
+}
+
+func lastFailure(journal string) error {
+	for _, line := range slices.Backward(strings.Split(journal, "\n")) {
+		if cause, found := strings.CutPrefix(line, "ostor-agentd: "); found {
+			return refuse("the agent cannot start: %s", cause)
+		}
+		if cause, found := strings.CutPrefix(line, "ostor-s3gw: "); found {
+			return refuse("the gateway cannot start: %s", cause)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,34 @@
+package service
+
+import (
+	"errors"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"ostor/daemon"
+	"ostor/internal/cli"
+)
+
+// followingMoves lets an agent without a directory of its own wait for the last step of ostor
+// cluster move. It does so before it reads its settings, because some of them are in the store.
+// follows is set for such an agent.
+func followingMoves(cmd *cobra.Command, follows *bool) *cobra.Command {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		_, err := cli.DirArg(args)
+		*follows = errors.Is(err, cli.ErrNoDir) && !cmd.Flags().Changed(cli.MountFlag)
+		if !*follows {
+			return run(cmd, args)
+		}
+		err = daemon.FollowMove(cmd.Context(), slog.Default())
+		if cmd.Context().Err() != nil {
+			return nil //nolint:nilerr // a signal has stopped the agent before it began
+		}
+		if err != nil {
+			return err
+		}
+		return run(cmd, args)
+	}
+	return cmd
+}

@@ -1,0 +1,203 @@
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/ops/move"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
+)
+
+// movingStore is a store with a real object server, and the directory to which it moves.
+type movingStore struct {
+	*stoppedService
+	source, target *memfs.FS
+	objects        []cluster.ObjectID
+}
+
+const movedObjectBytes = 200 << 10
+
+func newMovingStore(t *testing.T) *movingStore {
+	s := newStoppedService(t, cluster.TypeObject)
+	m := &movingStore{stoppedService: s, source: s.fsys, target: memfs.New()}
+	// Real files have this note. Those in memory have no inodes, so the server cannot write it.
+	must.Succeed(t, discovery.PublishOrigin(m.source, m.id, 1, discovery.Origin{Inode: 1, Changed: 1}))
+	return m
+}
+
+func contentOfMoved(id cluster.ObjectID) []byte {
+	return bytes.Repeat([]byte(id.String()), movedObjectBytes/len(id.String()))
+}
+
+// run starts the server in a store, reads all objects, stores n more, and stops the server.
+func (m *movingStore) run(store fsbackend.FS, n int) {
+	m.Helper()
+	service, err := m.start(m.Context(), m.on(1, store))
+	must.Succeed(m.T, err)
+	for _, id := range m.objects {
+		var got bytes.Buffer
+		err := service.Bytes.ReadObject(m.Context(), id, 0, movedObjectBytes, &got)
+		if !bytes.Equal(got.Bytes(), contentOfMoved(id)) {
+			m.Fatalf("object %s has %d other bytes: %v", id, got.Len(), err)
+		}
+	}
+	for range n {
+		id := cluster.NewObjectID()
+		_, err := service.Bytes.CreateObject(m.Context(), id, movedObjectBytes, bytes.NewReader(contentOfMoved(id)))
+		must.Succeed(m.T, err)
+		m.objects = append(m.objects, id)
+	}
+	must.Succeed(m.T, service.Stop(m.Context()))
+}
+
+// withMove opens the move for a step, as a command does.
+func withMove(source, target fsbackend.FS, step func(*move.Move) error) error {
+	mv, err := move.Open(move.Options{From: "/old", To: "/new", Source: source, Target: target})
+	if err != nil {
+		return err
+	}
+	return errors.Join(step(mv), mv.Close())
+}
+
+// copySealed seals the files of the server by a restart, and copies them.
+func (m *movingStore) copySealed() (copied move.Copied) {
+	m.Helper()
+	must.Succeed(m.T, withMove(m.source, m.target, func(mv *move.Move) (err error) {
+		m.run(m.source, 0)
+		copied, err = mv.CopySealed(m.Context(), nil, nil)
+		return err
+	}))
+	return copied
+}
+
+// finishMove takes what is missing of the last step.
+func finishMove(ctx context.Context, source, target fsbackend.FS) (copied move.Copied, err error) {
+	err = withMove(source, target, func(mv *move.Move) error {
+		if mv.Stage() != move.Done {
+			if err := mv.Stop(); err != nil {
+				return err
+			}
+			copied, err = mv.Finish(ctx, nil)
+			if err != nil {
+				return err
+			}
+		}
+		return mv.Complete()
+	})
+	return copied, err
+}
+
+func hasVolumes(fsys fsbackend.FS) bool {
+	found, _ := fsbackend.Exists(fsys, "volumes")
+	return found
+}
+
+// TestLastStepOfAMoveDoesNotGrow counts the bytes of the last step for a small and a large store.
+func TestLastStepOfAMoveDoesNotGrow(t *testing.T) {
+	t.Parallel()
+	lastStep := func(objects int) int64 {
+		m := newMovingStore(t)
+		m.run(m.source, objects)
+		if first := m.copySealed(); first.Bytes < int64(objects*movedObjectBytes) {
+			t.Errorf("the first copy of %d objects has only %d bytes", objects, first.Bytes)
+		}
+		if again := m.copySealed(); again.Bytes > 4*movedObjectBytes {
+			t.Errorf("a second copy without changes has %d bytes", again.Bytes)
+		}
+		m.run(m.source, 2)
+		copied, err := finishMove(t.Context(), m.source, m.target)
+		must.Succeed(t, err)
+		m.run(m.target, 1)
+		return copied.Bytes
+	}
+	if small, large := lastStep(40), lastStep(400); large > small+2*movedObjectBytes {
+		t.Errorf("the last step copies %d bytes of a small store, and %d of a large one", small, large)
+	}
+}
+
+// TestMoveSurvivesPowerCuts ends the last step at each of its changes, and cuts the power of both
+// file systems. If the move is not done, the old store serves and changes again before the next
+// attempt. At no time are there two stores.
+func TestMoveSurvivesPowerCuts(t *testing.T) {
+	t.Parallel()
+	step := longtest.Size(t, 5, 1)
+	for _, failing := range []string{"source", "target"} {
+		first := newMovingStore(t)
+		first.run(first.source, 3)
+		first.copySealed()
+		first.run(first.source, 2)
+		for n := 1; ; n += step {
+			m := *first
+			m.source = first.source.CrashClone(memfs.Everything)
+			m.target = first.target.CrashClone(memfs.Everything)
+			sides := map[string]fsbackend.FS{"source": m.source, "target": m.target}
+			broken := faultfs.New(sides[failing], 0, faultfs.Rule{Ops: faultfs.Changes, Skip: n - 1})
+			sides[failing] = broken
+			_, _ = finishMove(t.Context(), sides["source"], sides["target"])
+			if broken.Fired() == 0 {
+				break
+			}
+			m.source = m.source.CrashClone(memfs.Some(uint64(n)))
+			m.target = m.target.CrashClone(memfs.Some(uint64(n)))
+			if hasVolumes(m.source) && hasVolumes(m.target) {
+				t.Fatalf("after change %d of the %s, both directories are stores", n, failing)
+			}
+			if _, stage, _ := move.Read(m.source); stage != move.Done {
+				must.Succeed(t, withMove(m.source, m.target, (*move.Move).Resume))
+				m.run(m.source, 1)
+				m.copySealed()
+			}
+			_, err := finishMove(t.Context(), m.source, m.target)
+			must.Succeed(t, err)
+			if hasVolumes(m.source) {
+				t.Fatalf("after change %d of the %s, the old directory stays a store", n, failing)
+			}
+			m.run(m.target.CrashClone(memfs.Nothing), 0)
+		}
+	}
+}
+
+// TestMoveKeepsTheOldStoreAfterAFault causes what must keep the copy from replacing the store.
+func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		rule   func(*movingStore) faultfs.Rule // for the target
+		wanted fault.Kind
+	}{
+		"a write is lost": {func(*movingStore) faultfs.Rule {
+			return faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Lie: true, Count: 1}
+		}, fault.Corrupt},
+		"a server runs meanwhile": {func(m *movingStore) faultfs.Rule {
+			return faultfs.Rule{Ops: faultfs.OpSyncDir, Name: "unfinished-move", Delay: 1, Count: 1, Then: func() {
+				f, err := m.source.Create(discovery.ServiceDir(m.id) + "/gen/0000000099.claim")
+				if err == nil {
+					f.Close()
+				}
+			}}
+		}, fault.Busy},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newMovingStore(t)
+			m.run(m.source, 2)
+			if _, err := finishMove(t.Context(), m.source, faultfs.New(m.target, 0, c.rule(m))); !errors.Is(err, c.wanted) {
+				t.Fatalf("got %v, want %v", err, c.wanted)
+			}
+			deleted, err := move.Cancel(m.source, m.target)
+			left, _ := m.target.List("")
+			if err != nil || !deleted || len(left) > 0 || !hasVolumes(m.source) {
+				t.Errorf("the cancelled move has left %s: %v", strings.Join(left, ", "), err)
+			}
+		})
+	}
+}

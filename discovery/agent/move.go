@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"context"
+
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+	"ostor/internal/observe/logkey"
+)
+
+// The command that moves a store to another directory asks the agents for these steps.
+
+// HandOver stops a server of this host in order, so that it starts again here or on another host.
+// It does not wait, and does nothing unless the server serves here.
+func (a *Agent) HandOver(id cluster.ServiceID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	j := a.jobs[id]
+	if j == nil || j.gateway != nil || !j.serving || j.stopping != 0 {
+		return
+	}
+	a.log.Info("handing over a service, so that its files can be copied", logkey.Service, id.String())
+	a.stats.Handovers++
+	a.stopLocked(j)
+}
+
+// StopGateways lets the gateways of this host finish their requests, and waits for their end. The
+// servers go on, because the gateways of other hosts may need them. End Run afterwards.
+func (a *Agent) StopGateways(ctx context.Context) error {
+	for !a.stopGateways() {
+		if err := pause.For(ctx, a.opts.Unit/50); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stopGateways asks all gateways to stop, and reports whether they have ended.
+func (a *Agent) stopGateways() (ended bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	ended = true
+	for id, j := range a.jobs {
+		switch {
+		case j.gateway == nil:
+		case j.proc == nil && j.retry != forever:
+			delete(a.jobs, id)
+		default:
+			ended = false
+			if j.stopping == 0 {
+				a.stopLocked(j)
+			}
+		}
+	}
+	return ended
+}

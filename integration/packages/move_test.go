@@ -1,0 +1,217 @@
+//go:build linux
+
+package packages
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/transcript"
+	"ostor/internal/base/pause"
+	"ostor/internal/testkit/must"
+)
+
+const (
+	newStore = "/mnt/new/ostor"
+	// mountNew gives a host the second file system that the hosts of a rack share.
+	mountNew = "mkdir -p /mnt/new; mount --bind /backup /mnt/new"
+	// shownSize matches the sizes that ostor cluster move prints.
+	shownSize = `\d+(?:\.\d+)? (?:[KMGT]iB|B|bytes)`
+)
+
+// TestMove follows docs/move.md while a client writes. Then it moves a much larger store back to
+// the first file system, which is a real one if OSTOR_MOUNTS is set.
+func TestMove(t *testing.T) {
+	begin(t)
+	s := newFleet(t, 3)
+	one, two, three := s.hosts[0], s.hosts[1], s.hosts[2]
+	k := parseKeys(t, one.Run(createCommand+" --ns 2 --os 2"))
+	two.Run(joinCommand)
+	three.Run(joinCommand)
+	const allUp = "host1 up replica, host2 up replica, host3 up replica"
+	one.awaitHosts(allUp)
+	w := &writer{user: two.s3(k)}
+	w.makeBucket("moved")
+	w.fill(40)
+
+	one.Run(mountNew)
+	two.Run(mountNew)
+	one.Refuses("ostor cluster move "+newStore, "host3: its agent cannot use "+newStore)
+	one.Run("! ls "+sharedStore+"/move", `test -z "$(ls -A `+newStore+`)"`)
+	three.Run(mountNew)
+
+	r := s.reader().Vary(fileSystemType, shownSize)
+	stop := w.start()
+	r.Follow("move.md", "Copy to another file system")
+	if failed := w.failed.Load(); failed > 0 {
+		t.Errorf("%d requests have failed during the copy", failed)
+	}
+	two.Refuses("ostor cluster join "+newStore, "has the unfinished copy of a store")
+	r.Follow("move.md", "Change over")
+	stop()
+	w.checkAll(three.s3(k))
+	r.Await(transcript.Read(t, "move.md", "See that it works")[0]...)
+	one.awaitHosts(allUp)
+
+	for _, command := range []string{joinCommand, createCommand + " --takeover", "ostor serve --new " + sharedStore,
+		"ostor agentd " + sharedStore} {
+		three.Refuses(command, "the store has moved to "+newStore)
+	}
+	for _, h := range s.hosts {
+		h.Run("mkdir -p /srv/s3; mount --bind /mnt/new /srv/s3")
+	}
+	one.Refuses("ostor cluster move /srv/s3/ostor", "run: ostor cluster join /srv/s3/ostor")
+	r.Follow("move.md", "Use another path")
+	one.awaitHosts(allUp)
+
+	// The same few writes come before the last step of a small and of a large store.
+	var stored, offline [2]int64
+	for i, dir := range []string{"/mnt/cluster/small", "/mnt/cluster/large"} {
+		w.fill(i * 400)
+		one.Run("ostor cluster move " + dir)
+		w.fill(2)
+		stored[i] = w.bytes()
+		offline[i] = three.finishMove(dir)
+	}
+	t.Logf("stores of %d bytes have cost %d bytes in the downtime", stored, offline)
+	if grown := stored[1] - stored[0]; offline[1] > offline[0]+grown/10 {
+		t.Errorf("the store has grown by %d bytes, and the last step from %d to %d", grown, offline[0], offline[1])
+	}
+	w.checkAll(one.s3(k))
+	one.Run("ostor ctl fsck --running --payloads --share 100")
+	one.awaitHosts(allUp)
+	for _, h := range s.hosts {
+		h.Run("! journalctl --unit ostor-cfgd | grep 'cannot publish'")
+	}
+}
+
+// finishMove takes the last step of a move, and returns the bytes that it has copied in its downtime.
+func (m *machine) finishMove(dir string) int64 {
+	m.t.Helper()
+	var result struct {
+		Offline struct{ Bytes int64 } `json:"copied_offline"`
+	}
+	out := m.Run("ostor cluster move "+dir+" --finish --json >/result", "cat /result")
+	m.t.Log(out)
+	must.Succeed(m.t, json.Unmarshal([]byte(out), &result))
+	if result.Offline.Bytes == 0 {
+		m.t.Fatal("the last step has counted no bytes")
+	}
+	return result.Offline.Bytes
+}
+
+// TestMoveIsInterrupted cancels a move, and kills one in each step. A host is off meanwhile.
+func TestMoveIsInterrupted(t *testing.T) {
+	begin(t)
+	s := newFleet(t, 2)
+	one, two := s.hosts[0], s.hosts[1]
+	k := parseKeys(t, one.Run(mountNew, smallCluster))
+	two.Run(mountNew, joinCommand)
+	w := &writer{user: one.s3(k)}
+	w.makeBucket("moved")
+	w.fill(10)
+
+	one.Run("ostor cluster move /mnt/new/other")
+	one.Refuses("ostor cluster move "+newStore, "ostor cluster move --cancel")
+	one.Run("ostor cluster move --cancel", `test -z "$(ls -A /mnt/new/other)"`)
+	two.Run("cp -a " + sharedStore + " /mnt/new/copy || true")
+	two.Refuses("ostor cluster join /mnt/new/copy", "is a copy of the store")
+
+	two.Run("systemctl stop ostor-agentd")
+	const finish = "ostor cluster move " + newStore + " --finish"
+	const killInLastCopy = `mkfifo /out; ` + finish + ` >/out 2>&1 &
+		while read -r line; do case "$line" in *"copy the rest"*) kill -9 $! ;; esac; done </out; rm /out`
+	one.Run(killInLastCopy)
+	status, _ := one.Try("ostor status")
+	contains(t, status, finish)
+	one.Run("ostor cluster move --cancel")
+	one.awaitGateway(w.user)
+	w.fill(10)
+
+	one.killInEachStep(finish)
+	one.awaitGateway(w.user)
+	w.checkAll(w.user)
+	two.Run("systemctl start ostor-agentd")
+	two.awaitHosts("host1 up replica, host2 up replica")
+	contains(t, two.Run("cat /var/lib/ostor/local/member.json"), newStore)
+}
+
+// awaitGateway waits until the gateway of a user answers.
+func (m *machine) awaitGateway(u user) {
+	m.t.Helper()
+	await(m.t, "the gateway", func() (string, bool) {
+		_, err := u.client().ListBuckets(m.t.Context(), nil)
+		return fmt.Sprint(err), err == nil
+	})
+}
+
+// writer stores objects in the bucket "moved", and remembers those that were acknowledged.
+type writer struct {
+	user
+	stored []string
+	next   int
+	failed atomic.Int64
+}
+
+// fill stores n objects of 900 KB.
+func (w *writer) fill(n int) {
+	w.Helper()
+	for range n {
+		must.Succeed(w.T, w.putNext(w.Context()))
+	}
+}
+
+func (w *writer) putNext(ctx context.Context) error {
+	w.next++
+	key := fmt.Sprintf("%09d", w.next)
+	_, err := w.client().PutObject(ctx, &s3.PutObjectInput{Bucket: new("moved"), Key: &key,
+		Body: strings.NewReader(content(key))})
+	if err == nil {
+		w.stored = append(w.stored, key)
+	}
+	return err
+}
+
+// start stores objects in the background, and deletes every third one again.
+func (w *writer) start() (stop func()) {
+	ctx, cancel := context.WithCancel(w.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for pause.For(ctx, 200*time.Millisecond) == nil {
+			err := w.putNext(w.Context())
+			if err == nil && w.next%3 == 0 {
+				oldest := w.stored[0]
+				w.stored = slices.Delete(w.stored, 0, 1)
+				_, err = w.client().DeleteObject(w.Context(), &s3.DeleteObjectInput{Bucket: new("moved"), Key: &oldest})
+			}
+			if err != nil {
+				w.failed.Add(1)
+			}
+		}
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	w.Cleanup(stop)
+	return stop
+}
+
+func (w *writer) bytes() int64 { return int64(len(w.stored) * len(content(w.stored[0]))) }
+
+// checkAll reads each object that was acknowledged.
+func (w *writer) checkAll(reader user) {
+	w.Helper()
+	for _, key := range w.stored {
+		reader.check("moved", key)
+	}
+}
