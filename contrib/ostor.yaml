@@ -2,7 +2,8 @@
 # variables override it. To change a setting, remove the # before it and edit its value. Then check
 # the file and restart the service, which is ostor-agentd in a cluster:
 #   ostor config && systemctl restart ostor
-# `ostor serve --help` explains the other settings.
+# `ostor serve --help` explains the other settings. In a cluster, `ostor config set` makes a setting
+# for all hosts at once. A value in this file wins over it.
 #
 # Everybody on this host can read this file, so keep each secret in a file of its own. Such a file
 # should belong to the user ostor, and have the mode 0600.

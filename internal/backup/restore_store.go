@@ -88,6 +88,9 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 			return err
 		}
 	}
+	if err := to.reviewSettings(e.FS); err != nil {
+		return err
+	}
 	r.Bar.SetTotal(bytesOf(snap), true)
 	for _, saved := range snap.Volumes {
 		v, err := openVolume(ctx, e, saved.ID, true)

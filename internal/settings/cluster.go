@@ -134,6 +134,14 @@ func checkSharedAddress(address string) error {
 	return nil
 }
 
+// Shareable returns the value of one host as all hosts can use it: an address becomes its port.
+func (s *Setting) Shareable(text string) string {
+	if port := PortOf(text); s.Type == Address && port != "" && checkSharedAddress(text) != nil {
+		return port
+	}
+	return text
+}
+
 // PortOf returns the port in the text of an [Address], or "" if it has none.
 func PortOf(address string) string {
 	if IsPort(address) {

@@ -64,8 +64,8 @@ var table = []*Setting{
 		Help: "serve Prometheus metrics on `ADDR`, which is PORT, HOST:PORT or unix:PATH (default off)",
 	},
 	{
-		Name: "metrics-token", Type: SidePath, Example: "/etc/ostor/metrics-token",
-		Scope: SharedByCommand, Equal: true, UsedBy: Processes, Hide: HideUnlessFile,
+		Name: "metrics-token", Type: SidePath, NamesFile: true, Example: "/etc/ostor/metrics-token",
+		Scope: SharedByCommand, Equal: true, UsedBy: Processes, Hide: HideUnlessFile, SecretFor: "metrics",
 		Help: "`FILE` with a bearer token that requests for metrics must send, unless they use a unix " +
 			"socket. You can replace the file while ostor runs (default none)",
 	},
@@ -101,7 +101,7 @@ var table = []*Setting{
 	},
 	{
 		Name: "audit-token", Type: Text,
-		Scope: Host, Equal: true, UsedBy: Gateways, NoFlag: true, Hide: HideValue,
+		Scope: Host, Equal: true, UsedBy: Gateways, NoFlag: true, Hide: HideValue, SecretFor: "audit-webhook",
 		Help: "bearer token for --audit-webhook",
 	},
 
@@ -133,13 +133,13 @@ var table = []*Setting{
 			"accepted",
 	},
 	{
-		Name: "https-cert", Type: Path, Example: "/etc/ostor/cert.pem", Needs: "https-key",
+		Name: "https-cert", Type: Path, NamesFile: true, Example: "/etc/ostor/cert.pem", Needs: "https-key",
 		Scope: SharedByCommand, UsedBy: Gateways,
 		Help: "serve S3 over HTTPS with the certificates in this PEM `FILE`. You can replace the file while " +
 			"ostor runs",
 	},
 	{
-		Name: "https-key", Type: Path, Example: "/etc/ostor/key.pem", Needs: "https-cert",
+		Name: "https-key", Type: Path, NamesFile: true, Example: "/etc/ostor/key.pem", Needs: "https-cert",
 		Scope: SharedByCommand, Equal: true, UsedBy: Gateways, Hide: HideUnlessFile,
 		Help: "PEM `FILE` with the private key of --https-cert",
 	},
@@ -167,7 +167,7 @@ var table = []*Setting{
 			"console's host name, with the S3 port)",
 	},
 	{
-		Name: "sign-on", Type: SidePath, Example: "/etc/ostor/sign-on.yaml", CanBeOff: true,
+		Name: "sign-on", Type: SidePath, NamesFile: true, Example: "/etc/ostor/sign-on.yaml", CanBeOff: true,
 		Scope: SharedByCommand, Equal: true, UsedBy: Gateways,
 		Help: "YAML `FILE` with the identity provider and the rules for single sign-on to the console",
 	},
@@ -201,14 +201,14 @@ var table = []*Setting{
 
 	// Services that gateways call.
 	{
-		Name: "kms", Type: SidePath, Example: "https://vault:8200/v1/transit", CanBeOff: true,
+		Name: "kms", Type: SidePath, NamesFile: true, Example: "https://vault:8200/v1/transit", CanBeOff: true,
 		Scope: SharedByCommand, Equal: true, UsedBy: Gateways, Hide: HideCredentials,
 		Help: "where the keys of SSE-KMS are: the `URL` of Vault's transit engine, such as " +
 			"https://vault:8200/v1/transit, or the path of a key file (default none)",
 	},
 	{
-		Name: "kms-token", Type: SidePath, Example: "/etc/ostor/vault-token",
-		Scope: SharedByCommand, Equal: true, UsedBy: Gateways, Hide: HideUnlessFile,
+		Name: "kms-token", Type: SidePath, NamesFile: true, Example: "/etc/ostor/vault-token",
+		Scope: SharedByCommand, Equal: true, UsedBy: Gateways, Hide: HideUnlessFile, SecretFor: "kms",
 		Help: "`FILE` with the token for Vault. You can replace the file while ostor runs",
 	},
 	{
@@ -223,14 +223,14 @@ var table = []*Setting{
 			"issuer's own URL)",
 	},
 	{
-		Name: "oidc-ca", Type: SidePath, Example: "/etc/ostor/oidc-ca.pem",
+		Name: "oidc-ca", Type: SidePath, NamesFile: true, Example: "/etc/ostor/oidc-ca.pem",
 		Scope: SharedByCommand, Equal: true, UsedBy: Gateways,
 		Help: "PEM `FILE` with the certificate authority of --oidc-issuer (default: the system's " +
 			"authorities)",
 	},
 	{
-		Name: "oidc-token", Type: SidePath, Example: "/etc/ostor/oidc-token",
-		Scope: SharedByCommand, Equal: true, UsedBy: Gateways, Hide: HideUnlessFile,
+		Name: "oidc-token", Type: SidePath, NamesFile: true, Example: "/etc/ostor/oidc-token",
+		Scope: SharedByCommand, Equal: true, UsedBy: Gateways, Hide: HideUnlessFile, SecretFor: "oidc-issuer",
 		Help: "`FILE` with a bearer token that gateways send to fetch the keys of --oidc-issuer. You can " +
 			"replace the file while ostor runs",
 	},
@@ -320,13 +320,13 @@ var table = []*Setting{
 			"backup-every created the repository, and otherwise keep all)",
 	},
 	{
-		Name: "backup-key-file", Type: SidePath, Example: "/etc/ostor/backup.key",
-		Scope: SharedByCommand, Equal: true, UsedBy: ObjectServers, Hide: HideUnlessFile,
+		Name: "backup-key-file", Type: SidePath, NamesFile: true, Example: "/etc/ostor/backup.key",
+		Scope: SharedByCommand, Equal: true, UsedBy: ObjectServers, Hide: HideUnlessFile, SecretFor: "backup-dir",
 		Help: "`FILE` with the passphrase or key that encrypts the repository (default none)",
 	},
 	{
 		Name: "backup-passphrase", Type: Text,
-		Scope: Host, Equal: true, UsedBy: ObjectServers, NoFlag: true, Hide: HideValue,
+		Scope: Host, Equal: true, UsedBy: ObjectServers, NoFlag: true, Hide: HideValue, SecretFor: "backup-dir",
 		Help: "passphrase that encrypts the repository. Use either this or --backup-key-file",
 	},
 	{

@@ -39,8 +39,8 @@ func TestRows(t *testing.T) {
 		if s.UsedBy&(S3GW|NS|OS) != 0 && s.UsedBy&Agentd == 0 && s.IsShared() {
 			mistake("a cluster would ignore it, because only what Agentd uses reaches its children")
 		}
-		if s.Needs != "" && Find(s.Needs) == nil {
-			mistake("it needs a setting that does not exist")
+		if s.Needs != "" && Find(s.Needs) == nil || s.SecretFor != "" && Find(s.SecretFor) == nil {
+			mistake("it refers to a setting that does not exist")
 		}
 	}
 }

@@ -2,10 +2,13 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
+	"ostor/discovery"
 	"ostor/internal/settings"
 	"ostor/internal/testkit/manualtest"
 )
@@ -39,10 +42,9 @@ func TestManualHostSettings(t *testing.T) {
 func TestManualClusterSettings(t *testing.T) {
 	t.Parallel()
 	rows := [][]string{{"setting", "default", "range", "meaning"}}
-	for _, s := range settings.All() {
-		if s.Scope == settings.Cluster {
-			rows = append(rows, []string{"`" + s.Name + "`", s.DefaultValue().Text, cmp.Or(s.Allowed(), "a switch"), s.Help})
-		}
+	for _, k := range discovery.KnownSettings {
+		rows = append(rows, []string{"`" + k.Key + "`", strconv.Itoa(k.Default), fmt.Sprintf("%d..%d", k.Min, k.Max),
+			k.Meaning})
 	}
 	manualtest.Table(t, manualPage, "cluster-settings", rows)
 }

@@ -41,19 +41,17 @@ const defaultsHeader = "# ostor cluster has chosen these settings, and rewrites 
 // checkSettings returns the settings of this host that would keep its agent from working.
 func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
 	c := &s.Settings
-	problems := []error{c.CheckFirstSteps(), c.CheckGateway(slog.New(slog.DiscardHandler), "")}
+	files := s.checkFiles(ctx, user)
+	problems := []error{c.CheckFirstSteps(), files}
+	if files == nil { // Otherwise this check would name one of the files again.
+		problems = append(problems, c.CheckGateway(slog.New(slog.DiscardHandler), ""))
+	}
 	if c.TLSCA != "" && filepath.Dir(c.TLSCA) != c.Local || c.RPC != daemon.Defaults().RPC {
 		problems = append(problems, refuse("the cluster gives this host its certificate and its address: remove the "+
 			"settings rpc, tls-cert, tls-key and tls-ca. ostor config shows where they are"))
 	}
-	for _, file := range append(keyPaths(*c), c.HTTPSCert, c.HTTPSKey, c.KMSToken, c.MetricsToken, c.SignOn) {
-		if file != "" && user.lacks(ctx, "-r", file) {
-			problems = append(problems, refuse("the settings name %s, which the user ostor cannot read: put the file "+
-				"there, and run chown ostor %[1]s", cli.Quote(file)))
-		}
-	}
 	if s.state != nil && len(s.state.Volumes) > 0 {
-		problems = append(problems, s.checkKeyFiles())
+		problems = append(problems, s.checkKeyFiles(), s.compareWithOthers())
 	}
 	return errors.Join(problems...)
 }
@@ -96,6 +94,9 @@ func (s *Setup) chooseSettings() error {
 	}
 	if s.places, err = config.Places(); err != nil {
 		return err
+	}
+	for name := range s.Settings.Origins.Cluster {
+		s.places[name] = cmp.Or(s.places[name], "the settings of the cluster, with ostor config set")
 	}
 	if err := s.chooseListen(); err != nil {
 		return err

@@ -1,0 +1,148 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ostor/cmd/internal/config"
+	"ostor/internal/cli"
+	"ostor/internal/settings"
+	"ostor/internal/settings/stored"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+)
+
+// A host that joins gets its settings from the cluster, but must bring its secrets. The checks in
+// this file name all that it lacks in one go.
+
+// namedFiles returns the files that the settings of this host name, and that a server reads.
+func (s *Setup) namedFiles() map[string]string {
+	fields := settings.FieldsOf(&s.Settings)
+	files := map[string]string{}
+	for _, row := range settings.UsedBy(settings.Agentd) {
+		if path := fields.Get(row).Text; row.NamesFile && path != "" && !strings.Contains(path, "://") {
+			files[path] = row.Name
+		}
+	}
+	for _, path := range keyPaths(s.Settings) {
+		files[path] = "cluster-key"
+	}
+	return files
+}
+
+// checkFiles returns an error for each file of the settings that the services could not read.
+func (s *Setup) checkFiles(ctx context.Context, user *serviceUser) error {
+	var problems []error
+	files := s.namedFiles()
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		if !user.lacks(ctx, "-r", path) {
+			continue
+		}
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			problems = append(problems, refuse("this host lacks %s, which the setting %s names: put the file there, "+
+				"and run chown ostor %[1]s", cli.Quote(path), files[path]))
+			continue
+		}
+		problems = append(problems, refuse("the settings name %s, which the user ostor cannot read: run "+
+			"chown ostor %[1]s", cli.Quote(path)))
+	}
+	return errors.Join(problems...)
+}
+
+// compareWithOthers looks for what each of the other hosts has in its own files, and this host
+// lacks. That is an error if it is a secret which the settings of the cluster need. The rest becomes
+// a note, because the operator may be about to copy the files.
+func (s *Setup) compareWithOthers() error {
+	state, err := stored.Read(s.fs)
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(state.Reports, func(r *stored.Report) bool { return r.Host == s.id })
+	if len(others) == 0 {
+		return nil
+	}
+	var problems []error
+	lacksSecret := func(feature, name, remedy string) {
+		text := escape.Sprintf("the other hosts have the secret %s, and this host lacks it: %s", name, remedy)
+		if _, isNeeded := s.Settings.Origins.Cluster[feature]; isNeeded && !s.isMember() {
+			problems = append(problems, refuse("%s", text))
+		} else {
+			s.note("Note that %s.", text)
+		}
+	}
+	var lacking []string
+	for _, row := range settings.UsedBy(settings.Agentd) {
+		value, allHave := ownOfAll(others, row)
+		switch {
+		case !allHave || !row.Equal || s.hasValue(row, value):
+		case row.IsSecret():
+			lacksSecret(row.SecretFor, row.Name, "copy it from "+settingsDir()+" on one of them")
+		case row.IsShared():
+			lacking = append(lacking, assignment(row, value))
+		}
+	}
+	for _, variable := range others[0].Variables {
+		if allHaveVariable(others, variable) && !unitHas(variable) {
+			lacksSecret("backup-dir", variable, "copy "+unitFiles()[0]+" from one of them")
+		}
+	}
+	if len(lacking) > 0 {
+		s.note("The other hosts have settings in their own files that this host lacks. To give them to all hosts, "+
+			"run:\n  ostor config set %s\n  ostor cluster restart", strings.Join(lacking, " "))
+	}
+	return errors.Join(problems...)
+}
+
+// hasValue reports whether somebody has made a setting for this host, or its default is as wanted.
+func (s *Setup) hasValue(row *settings.Setting, wanted string) bool {
+	_, isShared := s.Settings.Origins.Cluster[row.Name]
+	isOwn := slices.Contains(s.Settings.Origins.Own, row.Name) || unitHas(row.Variable())
+	return isShared || isOwn || settings.FieldsOf(&s.Settings).Get(row).Text == wanted
+}
+
+// ownOfAll returns the value that the first host has for a setting, if each host has made it itself.
+func ownOfAll(hosts []*stored.Report, row *settings.Setting) (value string, allHave bool) {
+	for _, r := range hosts {
+		if running := r.Settings[row.Name]; running.Origin != settings.FromHost || running.Value == "" {
+			return "", false
+		}
+	}
+	return hosts[0].Settings[row.Name].Value, true
+}
+
+func allHaveVariable(hosts []*stored.Report, variable string) bool {
+	for _, r := range hosts {
+		if !slices.Contains(r.Variables, variable) {
+			return false
+		}
+	}
+	return true
+}
+
+// assignment returns the argument of ostor config set that shares the value of one host.
+func assignment(row *settings.Setting, value string) string {
+	return cli.Quote(row.Name + "=" + row.Shareable(value))
+}
+
+func settingsDir() string { return filepath.Dir(config.ClusterFile()) }
+
+// unitFiles returns the files from which systemd takes the variables of the agent.
+func unitFiles() []string {
+	return []string{filepath.Join(settingsDir(), "backup.env"), filepath.Join(settingsDir(), "agentd.env")}
+}
+
+// unitHas reports whether the agent gets a variable, which the operator's shell need not have.
+func unitHas(variable string) bool {
+	line := regexp.MustCompile(`(?m)^\s*` + regexp.QuoteMeta(variable) + `\s*=`)
+	return slices.ContainsFunc(unitFiles(), func(file string) bool {
+		text, err := parse.TextFile(file, parse.SettingsLimit)
+		return err == nil && line.Match(text)
+	})
+}
