@@ -40,10 +40,10 @@ var arrows = map[string]string{
 		"internal/cluster/lifecycle base",
 
 	// The checks are pure functions, so that discovery can forward its released names to them.
-	"internal/health":             "internal/cluster internal/mounts base",
+	"internal/health":             "internal/cluster internal/mounts internal/settings base",
 	"internal/health/maintenance": "fsbackend internal/cluster base",
 	"internal/health/survey": "internal/health internal/health/maintenance discovery discovery/configuration " +
-		"fsbackend fsbackend/lease internal/ops/loss internal/cluster base",
+		"fsbackend fsbackend/lease internal/ops/loss internal/settings/stored internal/cluster base",
 	"internal/health/report": "internal/health/... discovery/... fsbackend internal/observe/... internal/cluster base",
 
 	// The engine.

@@ -102,7 +102,7 @@ func (m *Manager) ReadConfig(ctx context.Context) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	config := Config{Restart: append([]string{}, state.Restart().Hosts...), Silent: append([]string{}, state.Silent...)}
+	config := Config{Restart: state.Restart().Hosts.Names(), Silent: append([]string{}, state.Silent...)}
 	for _, row := range settings.Where((*settings.Setting).OfCluster) {
 		config.Settings = append(config.Settings, describeSetting(row, state))
 	}
@@ -122,7 +122,7 @@ func describeSetting(row *settings.Setting, state *stored.State) ConfigSetting {
 		Meaning:   row.Meaning(),
 		Reloads:   row.Reloads,
 		ByCommand: row.Scope == settings.SharedByCommand,
-		Waiting:   state.Waiting(row),
+		Waiting:   state.Waiting(row).Names(),
 	}
 	for _, own := range state.Overrides(row) {
 		s.Overrides = append(s.Overrides, HostValue(own))

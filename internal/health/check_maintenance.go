@@ -50,10 +50,5 @@ func (f *Facts) endMaintenance(host cluster.HostID) string {
 }
 
 func (f *Facts) maintenanceCommand(host cluster.HostID, flags ...string) string {
-	const name = "ostor cluster maintenance"
-	args := append([]string{f.Name(host)}, flags...)
-	if f.Configured.IsZero() { // only the members of a configuration know their store
-		return f.Place.OnStore(name, args...)
-	}
-	return f.Place.Command(name, args...)
+	return f.clusterCommand("ostor cluster maintenance", append([]string{f.Name(host)}, flags...)...)
 }

@@ -21,7 +21,7 @@ var Checks = []Check{
 	// What the mount records.
 	kmsFails, kmsTokenEnds, eventTargetFails, startFileDamaged, recordUnreadable,
 	contentsLost, contentsDamaged, volumeCopied, namesRestored, namesUnconfirmed,
-	backupFails, backupOnlyNames, backupOverdue, backupDamaged,
+	backupFails, backupOnlyNames, backupOverdue, backupDamaged, settingsDiffer, settingsWait,
 
 	// What processes report.
 	storeDamaged, storeFailed, certificateEnds, clusterKeyMissing, mountUnsafe, mountLateNames, mountHidesOverwrites,

@@ -28,6 +28,7 @@ type Facts struct {
 	Alarms     []Alarm
 	StartFiles []DamagedFile // of which ostor has saved the right content
 	Backups    Backups
+	Settings   Settings
 
 	Newer              []error // about files that a newer version of ostor has written
 	ConfigurationError error   // why the configuration on the mount can't be read

@@ -226,6 +226,12 @@ func TestJudge(t *testing.T) {
 			s.failJob(1, worker.Status{Name: "garbage", Cause: worker.CauseUnavailable, FailuresInARow: 2})
 		}},
 
+		// Settings.
+		{"a host differs in two settings", "degraded settings-differ", func(s sample) { s.differ("profile", "region") }},
+		{"a change waits for a restart", "well (settings-wait)", func(s sample) {
+			s.Settings = Settings{Waiting: []cluster.HostID{2, 3}, Changed: []string{"metrics"}}
+		}},
+
 		// Maintenance.
 		{"maintenance is announced", "well (host-maintenance)", func(s sample) { s.maintain(3) }},
 		{"the host is switched off", "well (host-silent)", func(s sample) {

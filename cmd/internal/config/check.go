@@ -15,6 +15,7 @@ import (
 	"ostor/internal/backup/schedule"
 	"ostor/internal/fault"
 	"ostor/internal/settings"
+	"ostor/internal/settings/stored"
 )
 
 // The servers whose settings ostor config checks.
@@ -104,6 +105,10 @@ func checkStart(server string, c daemon.Config, dir string, named bool, log *slo
 // hosts get them. A host that could not start before may still unset anything, so that the operator
 // can remove one mistake after the other.
 func (r *reader) checkChange(server, dir string, host *layers, change discovery.SettingsChange) error {
+	isShared := func(name string) bool { return settings.Get(name).IsShared() }
+	if !slices.ContainsFunc(stored.Names(change), isShared) {
+		return nil
+	}
 	try := func(values map[string]string, log *slog.Logger) error {
 		trial := reader{cmd: r.cmd, cluster: values, forced: slices.Collect(maps.Keys(change.Set))}
 		l, err := trial.loadFor(server, host)

@@ -108,7 +108,7 @@ func (s *Setup) hasValue(row *settings.Setting, wanted string) bool {
 }
 
 // ownOfAll returns the value that the first host has for a setting, if each host has made it itself.
-func ownOfAll(hosts []*stored.Report, row *settings.Setting) (value string, allHave bool) {
+func ownOfAll(hosts stored.Hosts, row *settings.Setting) (value string, allHave bool) {
 	for _, r := range hosts {
 		if running := r.Settings[row.Name]; running.Origin != settings.FromHost || running.Value == "" {
 			return "", false
@@ -117,7 +117,7 @@ func ownOfAll(hosts []*stored.Report, row *settings.Setting) (value string, allH
 	return hosts[0].Settings[row.Name].Value, true
 }
 
-func allHaveVariable(hosts []*stored.Report, variable string) bool {
+func allHaveVariable(hosts stored.Hosts, variable string) bool {
 	for _, r := range hosts {
 		if !slices.Contains(r.Variables, variable) {
 			return false

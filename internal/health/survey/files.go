@@ -22,6 +22,7 @@ type Files struct {
 	left      []discovery.Heartbeat
 	wholePlan *configuration.State
 	volumeIDs []cluster.ServiceID
+	settings  *discovery.Settings // nil if they can't be read
 }
 
 // readFiles fills s.Files, and the names of the hosts.
@@ -32,7 +33,9 @@ func (s *survey) readFiles() error {
 	}
 	s.left = left
 	s.wholePlan = s.readPlan()
-	if _, err := discovery.LoadSettings(s.fs); fault.IsNewer(err) {
+	if made, err := discovery.LoadSettings(s.fs); err == nil {
+		s.settings = &made
+	} else if fault.IsNewer(err) {
 		s.facts.Newer = append(s.facts.Newer, err)
 	}
 	s.volumeIDs, err = discovery.Volumes(s.fs)

@@ -19,6 +19,7 @@ func (s *survey) readRecords() (*Backup, *discovery.Repairs) {
 	s.facts.Maintenance = s.Maintenance
 	s.readAlarms()
 	s.readStartFiles()
+	s.compareSettings()
 	for _, id := range s.volumeIDs {
 		s.readLosses(id)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend"
+	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/settings"
 )
@@ -16,12 +17,32 @@ import (
 // State has the settings of a cluster, and those with which its hosts run.
 type State struct {
 	Settings discovery.Settings
-	Reports  []*Report // by name
+	Reports  Hosts // by name
 	// Silent has the hosts of the cluster that have no report. Their agent is stopped, or it is of
 	// a release that ignores the cluster's values for hosts.
 	Silent []string
 
 	ports map[string]string // says what listens on a port, according to the cluster's configuration
+}
+
+// Hosts are the reports of some hosts.
+type Hosts []*Report
+
+// Names returns the names of the hosts. The result is never nil.
+func (h Hosts) Names() []string {
+	names := make([]string, len(h))
+	for i, r := range h {
+		names[i] = r.Name
+	}
+	return names
+}
+
+// IDs returns the ids of the hosts.
+func (h Hosts) IDs() (ids []cluster.HostID) {
+	for _, r := range h {
+		ids = append(ids, r.Host)
+	}
+	return ids
 }
 
 // Read reads the state of a store.
@@ -30,11 +51,25 @@ func Read(fsys fsbackend.FS) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &State{Settings: made, ports: map[string]string{}}
 	hosts, err := discovery.Hosts(fsys)
 	if err != nil {
 		return nil, err
 	}
+	s, err := ReadHosts(fsys, made, hosts)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.readConfiguration(fsys); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(s.Reports, func(a, b *Report) int { return strings.Compare(a.Name, b.Name) })
+	return s, nil
+}
+
+// ReadHosts is Read for a caller that has the settings and the hosts already. The reports have the
+// order of the hosts, and the state knows no silent hosts.
+func ReadHosts(fsys fsbackend.FS, made discovery.Settings, hosts []cluster.HostID) (*State, error) {
+	s := &State{Settings: made, ports: map[string]string{}}
 	for _, host := range hosts {
 		r, err := readReport(fsys, host)
 		if err != nil {
@@ -45,10 +80,6 @@ func Read(fsys fsbackend.FS) (*State, error) {
 			s.Reports = append(s.Reports, r)
 		}
 	}
-	if err := s.readConfiguration(fsys); err != nil {
-		return nil, err
-	}
-	slices.SortFunc(s.Reports, func(a, b *Report) int { return strings.Compare(a.Name, b.Name) })
 	return s, nil
 }
 
@@ -107,10 +138,10 @@ func (s *State) Overrides(row *settings.Setting) (all []HostValue) {
 }
 
 // Waiting returns the hosts on which a change of a setting applies only after their next restart.
-func (s *State) Waiting(row *settings.Setting) (hosts []string) {
+func (s *State) Waiting(row *settings.Setting) (hosts Hosts) {
 	for _, r := range s.Reports {
 		if s.waits(r, row) {
-			hosts = append(hosts, r.Name)
+			hosts = append(hosts, r)
 		}
 	}
 	return hosts
@@ -133,18 +164,25 @@ func (s *State) waits(r *Report, row *settings.Setting) bool {
 }
 
 // Restart names the hosts that need a restart, and the settings that it will change.
-type Restart struct{ Hosts, Settings []string }
+type Restart struct {
+	Hosts    Hosts
+	Settings []string
+}
 
 // Restart returns the restart that would apply all changes. It has no hosts if none is needed.
 func (s *State) Restart() (needed Restart) {
+	var waiting Hosts
 	for _, row := range settings.All() {
 		if hosts := s.Waiting(row); len(hosts) > 0 {
-			needed.Hosts = append(needed.Hosts, hosts...)
+			waiting = append(waiting, hosts...)
 			needed.Settings = append(needed.Settings, row.Name)
 		}
 	}
-	slices.Sort(needed.Hosts)
-	needed.Hosts = slices.Compact(needed.Hosts)
+	for _, r := range s.Reports {
+		if slices.Contains(waiting, r) {
+			needed.Hosts = append(needed.Hosts, r)
+		}
+	}
 	return needed
 }
 
@@ -157,8 +195,8 @@ type Difference struct {
 // Group has the hosts with the same value.
 type Group struct {
 	Value string // as it may be shown; "" = none
-	Hosts []string
-	Own   []string // those of the hosts that have made the setting themselves
+	Hosts Hosts
+	Own   Hosts // those of the hosts that have made the setting themselves
 }
 
 // Differences returns the settings in which the hosts differ, by name. A difference that the next
@@ -190,9 +228,9 @@ func (s *State) groups(row *settings.Setting) (groups []Group) {
 			at = len(groups)
 			groups = append(groups, Group{Value: value})
 		}
-		groups[at].Hosts = append(groups[at].Hosts, r.Name)
+		groups[at].Hosts = append(groups[at].Hosts, r)
 		if running.Origin == settings.FromHost {
-			groups[at].Own = append(groups[at].Own, r.Name)
+			groups[at].Own = append(groups[at].Own, r)
 		}
 	}
 	slices.SortStableFunc(groups, func(a, b Group) int { return len(b.Hosts) - len(a.Hosts) })

@@ -45,20 +45,20 @@ func TestCompareHosts(t *testing.T) {
 	}{
 		{"equal", "profile", "", []Running{preset("default"), own("default")}, "", ""},
 		{"one host has its own", "profile", "", []Running{own("fast"), preset("default"), preset("default")},
-			"[{default [h2 h3] []} {fast [h1] [h1]}]", ""},
+			"{default [h2 h3] []}{fast [h1] [h1]}", ""},
 		{"a restart is under way", "profile", "fast", []Running{shared("fast"), preset("default")}, "", "h2"},
 		{"a restart cannot help", "profile", "fast", []Running{own("safe"), preset("default")},
-			"[{safe [h1] [h1]} {fast [h2] []}]", "h2"},
+			"{safe [h1] [h1]}{fast [h2] []}", "h2"},
 		{"it was unset", "profile", "", []Running{shared("fast"), preset("default")}, "", "h1"},
 		{"set to its default", "profile", "default", []Running{preset("default")}, "", ""},
 		{"a new host lacks it", "backup-dir", "", []Running{own("/b"), own("/b"), preset("")},
-			"[{/b [h1 h2] [h1 h2]} { [h3] []}]", ""},
+			"{/b [h1 h2] [h1 h2]}{ [h3] []}", ""},
 		{"each has its address", "metrics", "9110", []Running{own("10.0.0.1:9110"), shared("9110")}, "", ""},
 		{"off is none", "metrics", "off", []Running{own(""), shared("off")}, "", ""},
 		{"another order", "domain", "", []Running{own("a,b"), own("b,a")}, "", ""},
 		{"a key in another place", "backup-key-file", "", []Running{own("/a"), own("/b")}, "", ""},
 		{"a secret is missing", "audit-token", "", []Running{own(settings.Hidden), preset("")},
-			"[{(hidden) [h1] [h1]} { [h2] []}]", ""},
+			"{(hidden) [h1] [h1]}{ [h2] []}", ""},
 		{"hosts may differ", "memory", "", []Running{own("1024MiB"), preset("0")}, "", ""},
 		{"it reloads", "log", "debug", []Running{preset("info")}, "", ""},
 	} {
@@ -70,9 +70,11 @@ func TestCompareHosts(t *testing.T) {
 		must.Succeed(t, err)
 		differ := ""
 		for _, d := range state.Differences() {
-			differ += fmt.Sprint(d.Groups)
+			for _, g := range d.Groups {
+				differ += fmt.Sprintf("{%s %s %s}", g.Value, g.Hosts.Names(), g.Own.Names())
+			}
 		}
-		if wait := strings.Join(state.Restart().Hosts, " "); differ != tc.differ || wait != tc.wait {
+		if wait := strings.Join(state.Restart().Hosts.Names(), " "); differ != tc.differ || wait != tc.wait {
 			t.Errorf("%s: %q differ and %q wait, want %q and %q", tc.what, differ, wait, tc.differ, tc.wait)
 		}
 	}

@@ -1,0 +1,123 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ostor/internal/cluster"
+	"ostor/internal/settings"
+	"ostor/internal/text/escape"
+)
+
+// Settings compares the settings with which the agents run.
+type Settings struct {
+	Differences []Difference
+	// Waiting are the hosts on which the settings in Changed apply only after a restart.
+	Waiting []cluster.HostID
+	Changed []string
+}
+
+// Difference is a setting that should be equal on all hosts, and that no restart will make equal.
+type Difference struct {
+	Setting *settings.Setting
+	Groups  []SameValue // the largest first
+}
+
+// SameValue is a group of hosts that agree on a setting.
+type SameValue struct {
+	Value string // without secrets; "" = none
+	Hosts []cluster.HostID
+	Own   []cluster.HostID // those of the hosts that have made the setting themselves
+}
+
+// A host that was installed again lacks many settings at once. So all differences are one problem.
+var settingsDiffer = Row[[]Difference]{
+	Info: Info{ID: "settings-differ", State: Degraded,
+		Meaning: "The hosts differ in a setting that should be equal on all of them."},
+	Find: func(f *Facts) [][]Difference { return allOf(f.Settings.Differences) },
+	Report: func(f *Facts, all []Difference) Finding {
+		var described []string
+		var unusual []cluster.HostID
+		for _, d := range all {
+			described = append(described, f.describeDifference(d))
+			for _, group := range d.Groups[1:] {
+				unusual = append(unusual, group.Hosts...)
+			}
+		}
+		return Finding{What: "the hosts have different settings: " + strings.Join(described, "; "),
+			Advice: f.adviseOnDifferences(all), Hosts: distinct(unusual)}
+	},
+}
+
+// describeDifference returns for example "profile is default on host host1, but fast on host host2".
+func (f *Facts) describeDifference(d Difference) string {
+	var parts []string
+	for _, group := range d.Groups[:min(len(d.Groups), shownNames)] {
+		value := escape.Word(group.Value)
+		switch {
+		case group.Value == "":
+			value = "not set"
+		case d.Setting.IsSecret():
+			value = "set"
+		}
+		parts = append(parts, value+" on "+f.SomeHosts(group.Hosts))
+	}
+	return d.Setting.Name + " is " + strings.Join(parts, ", but ")
+}
+
+func (f *Facts) adviseOnDifferences(all []Difference) string {
+	if f.Place.Supervisor == Kubernetes {
+		return "wait until the rollout has replaced all pods. If none runs, give all pods the same settings"
+	}
+	var shareable, ofHosts []string
+	var own []cluster.HostID
+	for _, d := range all {
+		if !d.Setting.IsShared() {
+			ofHosts = append(ofHosts, d.Setting.Name)
+			continue
+		}
+		shareable = append(shareable, d.Setting.Name+"=VALUE")
+		for _, group := range d.Groups {
+			own = append(own, group.Own...)
+		}
+	}
+	var steps []string
+	if len(shareable) > 0 {
+		steps = append(steps, "choose for all hosts with "+f.clusterCommand("ostor config set", shareable...))
+	}
+	if len(own) > 0 {
+		steps = append(steps, fmt.Sprintf("remove the own values of %s, whose places %s shows there",
+			f.SomeHosts(distinct(own)), f.Place.Command("ostor config")))
+	}
+	if len(ofHosts) > 0 {
+		steps = append(steps, "give each host the same "+strings.Join(ofHosts, " and ")+" in its files")
+	}
+	return strings.Join(steps, ", and ") + ". Then run " + f.clusterCommand("ostor cluster restart")
+}
+
+var settingsWait = Row[Settings]{
+	Info: Info{ID: "settings-wait", State: Noted, Meaning: "A changed setting applies when some hosts restart."},
+	Find: func(f *Facts) []Settings { return onlyIf(len(f.Settings.Waiting) > 0, f.Settings) },
+	Report: func(f *Facts, s Settings) Finding {
+		advice := "run " + f.clusterCommand("ostor cluster restart")
+		if f.Place.Supervisor == Kubernetes {
+			advice = "restart the pods with kubectl rollout restart"
+		}
+		return Finding{What: "the change of " + listOf(s.Changed) + " waits for a restart of " + f.SomeHosts(s.Waiting),
+			Advice: advice, Hosts: s.Waiting}
+	},
+}
+
+// clusterCommand returns a command about the whole cluster. Only the members of a configuration know
+// their store, so the others get its directory as an argument.
+func (f *Facts) clusterCommand(name string, args ...string) string {
+	if f.Configured.IsZero() {
+		return f.Place.OnStore(name, args...)
+	}
+	return f.Place.Command(name, args...)
+}
+
+func distinct(hosts []cluster.HostID) []cluster.HostID {
+	return slices.Compact(slices.Sorted(slices.Values(hosts)))
+}
