@@ -24,8 +24,8 @@ func (to *NewStore) reviewSettings(fsys fsbackend.FS) error {
 		if _, err := (discovery.SettingsChange{Unset: []string{schedule}}).Publish(fsys); err != nil {
 			return err
 		}
-		to.say("The restored store makes no backups. When it has replaced the original, run: ostor config set %s %s",
-			cli.Quote(to.Dir), cli.Quote(schedule+"="+every))
+		to.say("The restored store makes no backups. When it has replaced the original, run: ostor config set %s %s=%s",
+			cli.Quote(to.Dir), schedule, cli.Quote(every))
 	}
 	var names []string
 	for _, row := range settings.All() {

@@ -128,7 +128,7 @@ func allHaveVariable(hosts stored.Hosts, variable string) bool {
 
 // assignment returns the argument of ostor config set that shares the value of one host.
 func assignment(row *settings.Setting, value string) string {
-	return cli.Quote(row.Name + "=" + row.Shareable(value))
+	return row.Name + "=" + cli.Quote(row.Shareable(value))
 }
 
 func settingsDir() string { return filepath.Dir(config.ClusterFile()) }
