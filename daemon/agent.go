@@ -16,6 +16,7 @@ import (
 	"ostor/discovery/agent"
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
+	"ostor/internal/base/sockets"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/mounts"
@@ -27,15 +28,23 @@ import (
 
 // The calls between agents. The service id of an agent is the id of its host.
 const (
-	opHeartbeat     = 1 // the reply is the agent's last heartbeat
-	opOverwrite     = 2 // the request is the id of the caller's host and a number (agent.Agent.Overwrite)
-	opReach         = 3 // no request and no reply
-	opOffer         = 4 // the request is the id of a service (agent.Agent.Accept)
+	opHeartbeat     = 1  // the reply is the agent's last heartbeat
+	opOverwrite     = 2  // the request is the id of the caller's host and a number (agent.Agent.Overwrite)
+	opReach         = 3  // no request and no reply
+	opOffer         = 4  // the request is the id of a service (agent.Agent.Accept)
+	opRestart       = 32 // a restart.Request and its restart.Reply, in JSON; the steps of a move come before
 	agentGeneration = live.AgentGeneration
 )
 
 // RunAgent runs the agent of this host. It returns when ctx has ended and all services are stopped.
-func RunAgent(ctx context.Context, p *Process) (err error) {
+// It also returns when ostor cluster restart asks for it, but only [AgentProcess.End] starts the
+// next process.
+func RunAgent(ctx context.Context, p *Process) error {
+	return (&AgentProcess{gateways: gatewayLinks{inherited: &sockets.Set{}}}).Run(ctx, p)
+}
+
+// Run is RunAgent in this process.
+func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	if m, err := ReadMembership(p.Config.Local); err == nil && p.Config.RPC == "unix" {
 		p.Config.RPC = m.Address
 	}
@@ -76,6 +85,7 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
+	runner.gateways = &ap.gateways
 	gateways := make([]configuration.Gateway, len(p.Config.Gateways))
 	for i, listen := range p.Config.Gateways {
 		gateways[i] = configuration.Gateway{ID: gatewayID(p.Host.ID, i), Host: p.Host.ID, Address: listen}
@@ -94,8 +104,9 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	p.Metrics.SetOthers(runner.metrics)
 	server := rpc.NewServer(rpc.ServerOptions{TLS: security, Logger: p.Log})
 	p.isAgent = true
+	host := &agentHost{AgentProcess: ap, env: p.Env, agent: a, address: addr, requested: make(chan string, 1)}
 	service := rpc.Service{ID: uint64(p.Host.ID), Generation: agentGeneration,
-		Handler: p.withMetrics(p.withRequests(p.withMove(a, answerAgents(a))))}
+		Handler: p.withMetrics(p.withRequests(p.withMove(a, host.withRestarts(answerAgents(a)))))}
 	if err := server.Register(service); err != nil {
 		return errors.Join(err, l.Close())
 	}
@@ -104,12 +115,23 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	p.processJobs().Start(ctx, p.relayJob(&relayFailures)) // it ends with ctx, unless the mount hangs
 	defer p.reportSettings(ctx, printableName(p.Config.HostName()))()
 	fmt.Println("ready", addr)
-	err = a.Run(ctx)
+	ap.answers.Store(true)
+	p.publishNotes()
+	err = host.run(ctx)
 	closing, cancelClose := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancelClose()
 	err = errors.Join(err, server.Close(closing), <-served)
 	removeSocket(addr)
 	return err
+}
+
+// publishNotes says on the mount where this host serves metrics, and that its agent has started.
+func (p *Process) publishNotes() {
+	err := errors.Join(discovery.PublishMetricsAddress(p.FS, p.Host.ID, p.Metrics.address()),
+		discovery.PublishStartError(p.FS, p.Host.ID, ""))
+	if err != nil { // for example on a full storage, where the agent must run all the same
+		p.Log.Warn("cannot publish the notes of this host", logkey.Error, err)
+	}
 }
 
 // AgentLock is the file in the host-local directory that a running agent keeps open.
@@ -181,7 +203,7 @@ func answerAgents(a *agent.Agent) rpc.Handler {
 
 // pingAgent asks another host's agent for its last heartbeat.
 func (p *Process) pingAgent(ctx context.Context, last discovery.Heartbeat) (h discovery.Heartbeat, err error) {
-	b, err := p.callAgent(ctx, last, opHeartbeat, nil)
+	b, err := p.Config.callAgent(ctx, last, opHeartbeat, nil)
 	if err != nil {
 		return h, err
 	}
@@ -193,7 +215,7 @@ func (p *Process) reachAgent(ctx context.Context, last discovery.Heartbeat) erro
 	if _, err := p.Config.TLS(); err != nil { // for example while somebody replaces the files
 		return errors.Join(agent.ErrNotCalled, err)
 	}
-	_, err := p.callAgent(ctx, last, opReach, nil)
+	_, err := p.Config.callAgent(ctx, last, opReach, nil)
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 		return errors.Join(agent.ErrNotCalled, err)
 	}
@@ -232,25 +254,25 @@ func noLink(addr string) bool {
 // askOverwrite asks the agent of another host to write n to its file for this host.
 func (p *Process) askOverwrite(ctx context.Context, last discovery.Heartbeat, n uint64) error {
 	q := binary.LittleEndian.AppendUint64(nil, uint64(p.Host.ID))
-	_, err := p.callAgent(ctx, last, opOverwrite, binary.LittleEndian.AppendUint64(q, n))
+	_, err := p.Config.callAgent(ctx, last, opOverwrite, binary.LittleEndian.AppendUint64(q, n))
 	return err
 }
 
 // offerService implements agent.Options.Offer.
 func (p *Process) offerService(ctx context.Context, last discovery.Heartbeat, id cluster.ServiceID) error {
-	_, err := p.callAgent(ctx, last, opOffer, binary.LittleEndian.AppendUint64(nil, uint64(id)))
+	_, err := p.Config.callAgent(ctx, last, opOffer, binary.LittleEndian.AppendUint64(nil, uint64(id)))
 	return err
 }
 
-func (p *Process) callAgent(ctx context.Context, last discovery.Heartbeat, op uint16, request []byte) ([]byte, error) {
-	security, err := p.Config.TLS()
+func (c *Config) callAgent(ctx context.Context, last discovery.Heartbeat, op uint16, request []byte) ([]byte, error) {
+	security, err := c.TLS()
 	if err != nil {
 		return nil, err
 	}
-	c := rpc.NewClient(rpc.ClientOptions{
+	client := rpc.NewClient(rpc.ClientOptions{
 		Address: last.Addresses[0], Service: uint64(last.Host), Generation: agentGeneration, TLS: security})
-	defer func() { _ = c.Close() }()
-	return c.Call(ctx, op, request, nil)
+	defer func() { _ = client.Close() }()
+	return client.Call(ctx, op, request, nil)
 }
 
 // gatewayID returns the id of the n-th gateway of a host.

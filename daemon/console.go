@@ -51,7 +51,7 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 			return errors.Join(cerr, err)
 		}
 	}
-	l, err := o.Listen(context.Background(), "tcp", c.Console)
+	l, err := g.sockets.listen(o, consoleSocket, c.Console)
 	if err != nil {
 		return "", fault.Wrap(fault.Invalid, err,
 			"listen for the console; choose another address with --console, or none")

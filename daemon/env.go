@@ -53,6 +53,8 @@ type Env struct {
 	// failed. The process should end without writing anything more.
 	OnLost func(error)
 
+	sockets *GatewaySockets // nil unless this process is one gateway
+
 	// Restores is set by the command that restores all name servers of a volume. Only it may open
 	// them before the restore is finished (discovery.CheckRestored).
 	Restores bool

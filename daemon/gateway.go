@@ -57,6 +57,7 @@ type Gateway struct {
 	watch     *fileWatch
 	endSignOn func() // ends the single sign-on of the console
 	files     *gatewayFiles
+	sockets   *GatewaySockets // may be nil
 
 	endRequests func() // see shareRequests
 }
@@ -154,6 +155,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	g := &Gateway{URL: url, handler: gw, front: files.front, log: e.Log,
 		accessLog: access, accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook,
 		endSignOn: func() {}, keys: keys, files: files, alarms: startAlarms(e, keys, gw.FailingTargets)}
+	g.sockets = e.sockets
 	g.watch = e.watchGateway(t)
 	g.endRequests = e.shareRequests(&fanout.Gateway{Log: answered, Access: access, File: file})
 	if e.Closed {

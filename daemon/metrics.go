@@ -46,7 +46,7 @@ type Metrics struct {
 const maxMetricsConns = 64
 
 // ServeMetrics registers metrics of the process, the mount and the services. It answers GET
-// /metrics at Config.Metrics. Without an address only LiveMetrics gets them.
+// /metrics and /targets at Config.Metrics. Without an address only LiveMetrics gets the metrics.
 func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	m := &Metrics{reg: reg}
 	e.facts = new(report.Sources)
@@ -70,14 +70,23 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	}
 	public := report.WithoutFacts(jobs.WithoutDetails(e.metrics))
 	handler := promhttp.HandlerFor(prometheus.Gatherers{public, status}, limits)
+	mux := http.NewServeMux()
 	if strings.HasPrefix(addr, "unix:") { // only the user of this process can open the socket
 		handler = metrics.ForAgent(promhttp.HandlerFor(e.metrics, limits), handler)
 	} else {
-		protected, err := metrics.Protect(handler, e.Config.MetricsToken, addr, e.Log)
+		targets := exporter.Targets{Path: e.Path, Metrics: addr, Log: e.Log}
+		if e.inCluster {
+			targets.FS = e.FS
+		}
+		both := http.NewServeMux()
+		both.Handle("/metrics", handler)
+		both.Handle("/targets", targets)
+		protected, err := metrics.Protect(both, e.Config.MetricsToken, addr, e.Log)
 		if err != nil {
 			return nil, wrongSettings(err)
 		}
 		handler = protected
+		mux.Handle("GET /targets", handler)
 		addr = "tcp:" + addr
 	}
 	wanted := addr
@@ -88,7 +97,6 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	} else if stall.Optional(e.Log, "metrics", err) != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "listen for metrics; choose another address with --metrics")
 	}
-	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", handler)
 	m.server = &http.Server{Addr: addr, Handler: mux,
 		ReadHeaderTimeout: 5 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: time.Minute}
@@ -124,6 +132,17 @@ func (m *Metrics) all(reg prometheus.Gatherer) prometheus.Gatherer {
 		m.mu.Unlock()
 		return all.Gather()
 	})
+}
+
+// address returns the TCP address on which the metrics are served, or "".
+func (m *Metrics) address() string {
+	if m == nil || m.server == nil {
+		return ""
+	}
+	if _, _, err := net.SplitHostPort(m.server.Addr); err != nil || strings.HasPrefix(m.server.Addr, "unix:") {
+		return ""
+	}
+	return m.server.Addr
 }
 
 // SetOthers adds the metrics of other processes.

@@ -44,7 +44,7 @@ const gatewaysStoppedFor = time.Minute
 // moves returns fault.NotSupported.
 func (c *Config) AskToMove(ctx context.Context, host discovery.Heartbeat, step MoveStep, id cluster.ServiceID) error {
 	p := &Process{Env: &Env{Config: *c}}
-	_, err := p.callAgent(ctx, host, uint16(step), binary.LittleEndian.AppendUint64(nil, uint64(id)))
+	_, err := p.Config.callAgent(ctx, host, uint16(step), binary.LittleEndian.AppendUint64(nil, uint64(id)))
 	return err
 }
 

@@ -23,6 +23,7 @@ import (
 	"ostor/internal/observe/loglevel"
 	"ostor/internal/observe/metrics"
 	"ostor/internal/rpc"
+	"ostor/internal/text/escape"
 )
 
 // programs are the commands that run services. They are in the directory of the agent's program, or
@@ -38,6 +39,7 @@ type runner struct {
 	env      *Env
 	programs map[cluster.ServiceType]string // paths
 	metrics  *metrics.Children
+	gateways *gatewayLinks   // nil = gateways keep their sockets to themselves
 	level    *loglevel.Level // of the agent, which a reload changes; nil = it is fixed
 }
 
@@ -89,6 +91,16 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 			return nil, err
 		}
 	}
+	unlink := func() {}
+	if r.gateways != nil && s.Service.Type() == cluster.TypeGateway {
+		var started func()
+		started, unlink, err = r.gateways.prepare(c.cmd, s.Gateway.Address)
+		if err != nil {
+			release()
+			return nil, err
+		}
+		defer started()
+	}
 	out, err := c.cmd.StdoutPipe()
 	if err == nil {
 		stall.BeforeExec() // the backups of this agent may hang
@@ -96,10 +108,12 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	}
 	if err != nil {
 		release()
+		unlink()
 		return nil, err
 	}
 	go func() {
 		defer release()
+		defer unlink()
 		c.follow(out)
 	}()
 	return c, nil
@@ -147,6 +161,7 @@ type child struct {
 	ready   chan string
 	ended   chan struct{}
 	addr    string        // written before ready gets a value
+	why     string        // the error that the process has told; only follow uses it
 	outcome agent.Outcome // written before ended is closed
 
 	mu     sync.Mutex
@@ -159,7 +174,11 @@ var _ agent.Process = (*child)(nil)
 const (
 	endedWell  = "ended"
 	endedBadly = "ended with an error"
+	errorWord  = "error " // begins the line before endedBadly
 )
+
+// maxErrorBytes bounds the error that a child tells its agent.
+const maxErrorBytes = 1000
 
 // TellAgent is the last step of a child of an agent. The kernel does not let a process end while
 // one of its threads is stuck in a file system, such as that of the backups. The agent goes on
@@ -168,6 +187,7 @@ func TellAgent(err error) {
 	if err == nil {
 		fmt.Println(endedWell)
 	} else {
+		fmt.Println(errorWord + escape.Line(escape.Shortened(err.Error(), maxErrorBytes)))
 		fmt.Println(endedBadly)
 	}
 }
@@ -189,6 +209,7 @@ func (c *child) follow(out io.Reader) {
 	if c.outcome, stuck = exit.Wait(); stuck != nil {
 		c.outcome = agent.Outcome{Clean: last == endedWell, Text: last + ", but is stuck in a file system"}
 	}
+	c.outcome.Why = c.why
 }
 
 // readLines returns the line of TellAgent, or "" if the output ends without it.
@@ -199,6 +220,8 @@ func (c *child) readLines(out io.Reader) string {
 		} else if addr, ok := strings.CutPrefix(line, "ready "); ok && first {
 			c.addr = addr
 			c.ready <- addr
+		} else if why, ok := strings.CutPrefix(line, errorWord); ok {
+			c.why = why
 		}
 	}
 	return ""

@@ -56,6 +56,10 @@ func (s *Server) Drain() {
 	s.conns.Drain()
 }
 
+// AwaitQuiet waits after Drain until busy clients know of it and no long request runs, or until ctx
+// ends. A Shutdown that follows is then short.
+func (s *Server) AwaitQuiet(ctx context.Context) { s.conns.AwaitQuiet(ctx) }
+
 // Shutdown closes the listeners and waits for running requests until ctx ends. Then it answers held
 // requests with 503, and closes the connections of the others. At last it delivers the access logs
 // of buckets. It returns the error of ctx or of a listener.

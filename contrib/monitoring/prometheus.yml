@@ -1,5 +1,5 @@
 # A configuration of Prometheus for ostor: copy it to /etc/prometheus/prometheus.yml, with the two
-# rule files beside it, and put your hosts into "targets". docs/monitoring.md shows each step.
+# rule files beside it, and put a host into "url". docs/monitoring.md shows each step.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -12,15 +12,16 @@ scrape_configs:
   # One target for each host. Its agent also shows the metrics of all its services.
   - job_name: ostor
     scrape_timeout: 10s
-    # A copy of the file of --metrics-token. Remove these two lines if the hosts have no token.
+    # A copy of the file of --metrics-token. Without a token, remove both "authorization" entries.
     authorization:
       credentials_file: ostor-token
-    static_configs:
-      - targets:
-          - 127.0.0.1:9110
-          # In a cluster, list the address that the setting metrics has on each host:
-          # - 10.0.0.1:9110
-          # - 10.0.0.2:9110
+    # Any host names all hosts, also those that are down. In a cluster, put a host's address here.
+    # Repeat the entry for a second host, so that Prometheus can start while the first one is down.
+    http_sd_configs:
+      - url: http://127.0.0.1:9110/targets
+        refresh_interval: 15s
+        authorization:
+          credentials_file: ostor-token
 
 # Where alerts go. Without an Alertmanager you see them on the page "Alerts" of Prometheus.
 # alerting:

@@ -104,6 +104,8 @@ type Agent struct {
 	stats     Stats
 	lastPace  time.Duration // the unit of the pause after the last heartbeat (profiles.go)
 
+	gatewaysLast bool // see StopGatewaysLast
+
 	overwritten struct {
 		sync.Mutex                                   // never held together with mu
 		files      map[cluster.HostID]fsbackend.File // by reader
@@ -451,13 +453,15 @@ func (a *Agent) serviceLocked(id cluster.ServiceID) (_ serviceState, found bool)
 
 // stopAll stops every process. Gateways come first, because they need the other services to finish
 // their requests. Those stop together, so that no request waits for several of them in a row.
+// StopGatewaysLast reverses the order.
 func (a *Agent) stopAll() (err error) {
 	a.mu.Lock()
 	before := a.stats.Kills
 	a.leaving = true
+	order := []bool{!a.gatewaysLast, a.gatewaysLast}
 	a.mu.Unlock()
 	a.actSoon()
-	for _, gateways := range []bool{true, false} {
+	for _, gateways := range order {
 		var stopping []*job
 		a.mu.Lock()
 		for id, j := range a.jobs {

@@ -41,7 +41,8 @@
 //
 // An agent that has stopped a service offers it to the chosen host, which starts it without waiting
 // for a look (handover.go). An agent that stops says so in its heartbeat, and gets no services from
-// then on. It stops its gateways, and then all servers together.
+// then on. It stops its gateways, and then all servers together. Before a restart the order is the
+// reverse (readiness.go).
 //
 // # The configuration of the cluster
 //

@@ -38,6 +38,8 @@ type startTrials struct {
 	tryAt time.Duration     // earliest time of the next trial
 	tried bool              // the first trial has begun
 
+	finished bool // the first trial has ended
+
 	gaveUp      cluster.ServiceID // the last service that was given up; 0 = none since a service served for long
 	gaveUpAt    time.Duration
 	avoidReason string // why other hosts are preferred
@@ -107,6 +109,7 @@ func (a *Agent) trialDue() cluster.ServiceID {
 func (a *Agent) noteTrial(id cluster.ServiceID, err error, again time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.trials.finished = true
 	before := a.trials.cause
 	if a.trials.cause = ""; err != nil {
 		a.log.Error("this host cannot start services", logkey.Error, err, "again_in", again.String())

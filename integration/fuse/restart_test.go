@@ -3,6 +3,7 @@
 package fuse
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -28,6 +29,23 @@ func TestRestartOfAnAgent(t *testing.T) {
 		c.AwaitServing()
 	})
 	load.Verify()
+}
+
+// TestClusterRestart restarts agents that have no supervisor. No request to any host fails.
+func TestClusterRestart(t *testing.T) {
+	longtest.Only(t, "starts two hosts")
+	t.Parallel()
+	c := rig.PlainCluster(t, rig.SharedDirectory(t, 2))
+	c.Start(1, 2)
+	load := c.Load(testseed.New(t))
+	one, two := c.Hosts[0], c.Hosts[1]
+	agents, services := two.Pids("ostor-agentd"), two.ServicePids()
+	load.Under("all agents restart", nil, func() { one.Run("ostor cluster restart " + rig.Quote(one.Dir())) })
+	load.Verify()
+	if now := two.Pids("ostor-agentd"); !slices.Equal(now, agents) {
+		t.Errorf("the agent has the pids %v, and had %v", now, agents)
+	}
+	two.AwaitEnd(services...)
 }
 
 // TestLossOfAHostWithoutNameServer kills a host that has only object servers, in a cluster without

@@ -11,6 +11,7 @@
 //     invariant, and atomicfile, which writes a file of a host whole or not at all.
 //   - Safety: outbound guards connections to addresses that customers choose, and passwordcost sets
 //     the work of hashing a password.
-//   - The system: mountinfo reads the kernel's table of mounts, and goruntime adjusts the Go
-//     runtime to the load.
+//   - The system: mountinfo reads the kernel's table of mounts, goruntime adjusts the Go
+//     runtime to the load, systemd notifies the service manager, and sockets passes listeners from
+//     one process to the next.
 package base

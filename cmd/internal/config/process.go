@@ -27,6 +27,9 @@ func Process(cmd *cobra.Command, program settings.Programs,
 			if err != nil {
 				return err
 			}
+			if cmd.Flags().Changed(daemon.CheckFlag) {
+				return checkBeside(cmd, c, dir, log)
+			}
 			return daemon.Run(cmd.Context(), c, dir, log.With(logkey.Process, nameOf(cmd, &c)), run)
 		}}.Attach(cmd)
 	return cli.TakeMount(cmd)

@@ -22,7 +22,7 @@ import (
 func Cluster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "make a cluster, and add, list or remove its hosts",
+		Short: "make a cluster, and add, list, restart or remove its hosts",
 		Long: `A cluster is a set of hosts that serve one store from a shared file system. When a host fails, the
 other hosts take over its work.
 
@@ -34,12 +34,13 @@ docs/cluster.md.
 		Example: `  ostor cluster create /mnt/cluster/ostor    on the first host
   ostor cluster join /mnt/cluster/ostor      on each other host
   ostor cluster hosts                        list the hosts
+  ostor cluster restart                      apply changed settings, host by host
   ostor cluster leave                        take this host out
   ostor cluster remove host3                 take a dead host out
   ostor cluster move /mnt/new/ostor          copy the store to another file system`,
 	}
 	for _, c := range []*cobra.Command{clusterCreateCommand(), clusterJoinCommand(), clusterHostsCommand(),
-		clusterLeaveCommand(), clusterRemoveCommand(), clusterMoveCommand()} {
+		clusterRestartCommand(), clusterLeaveCommand(), clusterRemoveCommand(), clusterMoveCommand()} {
 		cmd.AddCommand(cli.RefuseEmptyFlags(cli.TakeMount(c)))
 	}
 	addCompletion(cmd)

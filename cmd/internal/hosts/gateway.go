@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"ostor/cmd/internal/config"
@@ -89,6 +90,9 @@ func (s *Setup) checkServes(ctx context.Context) error {
 	const seeLog = "see journalctl -u " + agentUnit
 	if agentUnit.property(ctx, "ActiveState") == "failed" {
 		return refuse("the agent has ended: %s", seeLog)
+	}
+	if why, fails := strings.CutPrefix(agentUnit.property(ctx, "StatusText"), daemon.NotServing); fails {
+		return refuse("%s", why)
 	}
 	o, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
 	if err != nil {

@@ -185,6 +185,10 @@ func (in *inspector) dispatch(f *file) error {
 	case filepath.Base(up) == "control" && (f.name == "name" || f.name == "storage" || note == "proof"):
 		in.line(f.abs, 0, "text", field{"what", f.name})
 		return nil
+	case strings.HasSuffix(filepath.Dir(up), "/"+discovery.HostsDir) && (note == "metrics" || note == "start-error"),
+		filepath.Base(up) == "alive" && strings.HasSuffix(suffix, ".unit"):
+		in.line(f.abs, 0, "text", field{"what", f.name})
+		return nil
 	case strings.HasSuffix(up, "/"+discovery.BackupsDir) && slices.Contains(backupRecords, note):
 		in.line(f.abs, 0, "backup", field{"what", note}, field{"name", suffix})
 		return nil

@@ -14,12 +14,25 @@ import (
 
 // Agent returns ostor-agentd.
 func Agent() *cobra.Command {
+	var process *daemon.AgentProcess
 	followsMoves := false
-	run := func(ctx context.Context, p *daemon.Process) error {
+	cmd := agentCommand(func(ctx context.Context, p *daemon.Process) error {
 		p.FollowsMoves = followsMoves
-		return runAgent(ctx, p)
+		return runAgent(ctx, process, p)
+	})
+	cmd = followingMoves(cmd, &followsMoves)
+	config.AddCheckFlag(cmd)
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		signalled := cmd.Context() // run replaces the context of the command
+		process = daemon.BeginAgent()
+		return process.End(signalled, run(cmd, args))
 	}
-	cmd := config.WarnOfVariables(config.Process(&cobra.Command{
+	return cmd
+}
+
+func agentCommand(run func(context.Context, *daemon.Process) error) *cobra.Command {
+	return config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-agentd DIR",
 		Short: "run the services of this host, and take over the services of lost hosts",
 		Long: `ostor agentd is the agent that runs a host's services in a cluster. Run one agent on each host;
@@ -37,7 +50,8 @@ repository. If several agents have --backup-every, only one of them at a time ma
 
 At its start, the agent checks its settings, its certificate and the mount. If a check fails, it
 takes no services and exits with code 2. Otherwise it prints "ready ADDRESS". On SIGTERM it stops
-its services cleanly, and other hosts take them over at once.
+its services cleanly, and other hosts take them over at once. Under systemd, it reports that it has
+started when its gateways serve. ostor cluster restart restarts the agents of all hosts in turn.
 
 Do not run ostor ns, ostor os or ostor serve by hand on the same directory, because the agents would
 take their services over.
@@ -53,15 +67,14 @@ On each host of a cluster without ostor ctl, with its own address and certificat
 On the only host of a cluster. Other hosts can't reach its services:
   ostor agentd /mnt/cluster/ostor --gateway 127.0.0.1:9000`,
 	}, settings.Agentd, run))
-	return followingMoves(cmd, &followsMoves)
 }
 
-func runAgent(ctx context.Context, p *daemon.Process) error {
+func runAgent(ctx context.Context, process *daemon.AgentProcess, p *daemon.Process) error {
 	if err := schedule.Check(p.Config, p.Path); err != nil {
 		return err
 	}
 	stop := schedule.Start(ctx, p.Env)
 	defer stop()
 	p.WatchHostFiles(ctx)
-	return daemon.RunAgent(ctx, p)
+	return process.Run(ctx, p)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,6 +33,7 @@ move or restart. It prints "ready URL" once it serves.
 }
 
 func runGateway(ctx context.Context, p *daemon.Process) (err error) {
+	sockets := p.GatewaySockets()
 	if err := p.ReadGatewayFiles(); err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func runGateway(ctx context.Context, p *daemon.Process) (err error) {
 	if err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", p.Config.Listen)
+	l, err := sockets.ListenS3(p.Config.Listen)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "listen for S3; choose another address with --listen")
 	}
@@ -67,7 +67,7 @@ func runGateway(ctx context.Context, p *daemon.Process) (err error) {
 		p.Log.Info("serving the console", "url", console)
 	}
 	fmt.Println("ready", server.URL)
-	<-ctx.Done()
+	sockets.Serve(ctx, server)
 	if p.Config.ShutdownDelay > 0 {
 		server.Drain()
 		time.Sleep(p.Config.ShutdownDelay)

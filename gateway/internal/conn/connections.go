@@ -47,8 +47,12 @@ type connection struct {
 	waiting *list.Element // nil while a request runs
 	lingers bool          // it has sent its last reply
 
-	keptAlive bool      // its last request began before the server drained
-	idleSince time.Time // set only while the server drains
+	keptAlive bool // its last request began before the server drained
+
+	// These times are set only while the server drains.
+	accepted  time.Time // zero from its first request on
+	busySince time.Time
+	idleSince time.Time
 }
 
 // newConnections returns the bounds for a gateway whose requests may need so many bytes: half as
@@ -80,6 +84,9 @@ func (cs *connections) noteState(c net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
 		k := &connection{Conn: c}
+		if cs.draining.Load() {
+			k.accepted = time.Now()
+		}
 		cs.all[c] = k
 		cs.from[k.from]++
 		k.waiting = cs.waiting.PushBack(k)
@@ -148,6 +155,10 @@ func (cs *connections) begin(c net.Conn, remote string) {
 	k := cs.all[c]
 	cs.stopWaiting(k)
 	k.keptAlive = !cs.draining.Load()
+	if !k.keptAlive {
+		k.accepted = time.Time{}
+		k.busySince = time.Now()
+	}
 	if !k.from.IsValid() {
 		cs.leave(k.from)
 		k.from = fair.ClientOf(proxies.AddrOf(remote))

@@ -25,3 +25,37 @@ func TestDrainAwaitsEarlierRequests(t *testing.T) {
 		}
 	})
 }
+
+// TestDrainAwaitsFirstRequest has a client that connects just before the listener closes.
+func TestDrainAwaitsFirstRequest(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := NewServer(Options{})
+		s.Drain()
+		c, _ := net.Pipe()
+		s.connections.noteState(c, http.StateNew)
+		time.AfterFunc(reuseTime/2-time.Millisecond, func() { s.connections.begin(c, "192.0.2.1:1") })
+		begin := time.Now()
+		if err := s.Shutdown(t.Context()); err != nil || time.Since(begin) != reuseTime/2 {
+			t.Errorf("the shutdown ends after %v with %v", time.Since(begin), err)
+		}
+	})
+}
+
+// TestQuietAwaitsLongRequests has an upload that begins during the drain.
+func TestQuietAwaitsLongRequests(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := NewServer(Options{})
+		s.Drain()
+		c, _ := net.Pipe()
+		s.connections.noteState(c, http.StateNew)
+		s.connections.begin(c, "192.0.2.1:1")
+		time.AfterFunc(time.Minute-time.Millisecond, func() { s.connections.noteState(c, http.StateClosed) })
+		begin := time.Now()
+		s.AwaitQuiet(t.Context())
+		if took := time.Since(begin); took != time.Minute {
+			t.Errorf("the server is quiet after %v", took)
+		}
+	})
+}

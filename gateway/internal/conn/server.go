@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -30,6 +31,8 @@ type Server struct {
 	opts        Options
 	connections *connections
 	http        []*http.Server // one for each listener
+	listeners   []net.Listener
+	unlistened  atomic.Bool    // Shutdown has closed the listeners itself
 	serving     errgroup.Group // returns the errors of the listeners
 }
 
@@ -66,9 +69,10 @@ func (s *Server) Serve(l net.Listener, h http.Handler) {
 		ErrorLog:          slog.NewLogLogger(s.opts.Logger.Handler(), slog.LevelDebug), // caused by clients
 	}
 	s.http = append(s.http, server)
+	s.listeners = append(s.listeners, l)
 	s.serving.Go(func() error {
 		err := server.Serve(expectListener{l})
-		if errors.Is(err, http.ErrServerClosed) {
+		if errors.Is(err, http.ErrServerClosed) || s.unlistened.Load() {
 			return nil
 		}
 		s.opts.Logger.Error("the listener failed", slog.Any("error", err))
@@ -79,7 +83,9 @@ func (s *Server) Serve(l net.Listener, h http.Handler) {
 // Shutdown closes the listeners and the connections without a request. It waits for running
 // requests until ctx ends.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.connections.awaitDrained(ctx)
+	if s.connections.draining.Load() {
+		s.finishDrain(ctx)
+	}
 	s.connections.stopLingering()
 	return s.onAll(func(server *http.Server) error { return server.Shutdown(ctx) })
 }

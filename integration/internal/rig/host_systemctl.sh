@@ -1,7 +1,7 @@
 #!/bin/bash
 # The part of systemctl that the manual needs, for an isolated host. Like systemd, start gives the
 # directories of a service to its user, takes all rights of root from it, and waits until it is
-# ready if its type is notify. Nothing starts a service again after its end.
+# ready if its type is notify. It does not wait for the agent. Nothing starts a service again after its end.
 #
 # The programs are in /run/bin, and the units in /run/units. A test that needs the daemons of other
 # packages puts a script for them into /run/system-units.
@@ -46,7 +46,7 @@ fi
 : >$log
 $start >>$log 2>&1 </dev/null &
 echo $! >$log.pid
-grep -q ^Type=notify $unit || exit 0
+grep -q ^Type=notify $unit && [ $2 != ostor-agentd.service ] || exit 0
 for i in {1..3000}; do grep -q ^ready $log && exit 0; sleep 0.1; done
 cat $log >&2
 exit 1

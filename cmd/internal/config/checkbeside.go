@@ -1,0 +1,57 @@
+package config
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"ostor/daemon"
+	"ostor/internal/fault"
+)
+
+// AddCheckFlag gives the command of the agent the flag with which a running agent lets the next
+// one check its settings.
+func AddCheckFlag(cmd *cobra.Command) {
+	cmd.Flags().StringSlice(daemon.CheckFlag, nil, "only check the settings, beside an agent that has these `PORTS`")
+	cmd.Flags().Lookup(daemon.CheckFlag).Hidden = true
+}
+
+// checkBeside returns why the agent would not start after the running one has ended.
+func checkBeside(cmd *cobra.Command, c daemon.Config, dir string, log *slog.Logger) error {
+	if err := checkStart(agentName, c, dir, true, log); err != nil {
+		return err
+	}
+	own, err := cmd.Flags().GetStringSlice(daemon.CheckFlag)
+	if err != nil {
+		return err
+	}
+	listens := map[string][]string{"rpc": {c.RPC}, "metrics": {c.Metrics}, "gateway": c.Gateways}
+	if gateways, _ := daemon.GatewaysOfHost(c, ""); len(gateways) > 0 {
+		listens["gateway"] = slices.Concat(gateways, c.Gateways)
+		listens["console"] = []string{c.Console}
+	}
+	for setting, addresses := range listens {
+		for _, address := range addresses {
+			if err := checkPortFree(cmd.Context(), address, own); err != nil {
+				return fault.Wrap(fault.Invalid, err, "--%s", setting)
+			}
+		}
+	}
+	return nil
+}
+
+// checkPortFree listens on an address for a moment, unless it has no port or one of the own ports.
+func checkPortFree(ctx context.Context, address string, own []string) error {
+	host, port, _ := net.SplitHostPort(address)
+	if port == "" || host == "unix" || slices.Contains(own, port) {
+		return nil
+	}
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return l.Close()
+}

@@ -1,0 +1,151 @@
+package ctl
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/fsbackend"
+	"ostor/internal/cli"
+	"ostor/internal/ops/restart"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+)
+
+func clusterRestartCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restart [DIR] [HOST...]",
+		Short: "restart the hosts one after the other, to apply a change",
+		Long: `restart restarts the agent of each host with its servers and gateways, one host after the other. They
+read their settings again, and run the program that is installed now. Run the command on any one
+host. To restart only some hosts, give their names, addresses or ids.
+
+Clients get no errors. A gateway's port stays open during its restart, so new connections wait for a
+few seconds. Running requests get about 80 s to finish.
+
+First, each host checks that it could start with its settings. Before each restart, all hosts must
+serve. The command stops at the first host that does not come back, and says why. It names hosts of
+0.5.0 and older, which you must restart by hand. Each restart is in the audit log.
+
+Only one such command runs at a time. If you interrupt it, the current host finishes its restart.
+
+An agent without the packaged systemd unit replaces its own process. It keeps its arguments and
+variables. In Kubernetes the pod stays, so use kubectl rollout restart for a new image or variable.
+
+Exit codes: 0 all chosen hosts have restarted; 1 not all have, the message says why; 2 wrong usage.`,
+		Example: `  ostor cluster restart                all hosts
+  ostor cluster restart host2 host3    only these
+  ostor cluster restart --dry-run      check that all hosts could restart
+  ostor cluster restart /mnt/cluster/ostor --json`,
+	}
+	settings, out := config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir"), addResult(cmd)
+	var r restart.Rollout
+	flags := cmd.Flags()
+	flags.BoolVar(&r.DryRun, "dry-run", false, "check the cluster and the settings, but restart nothing")
+	flags.BoolVar(&r.Force, "force", false, "go on although other hosts or servers are down")
+	flags.BoolVar(&r.SkipCheck, "skip-check", false, "do not check that the hosts could start with their settings")
+	timeout := flags.String("timeout", "10m", "how long each host may take, as a `DURATION`")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		r.Timeout, err = parse.Duration(*timeout)
+		if err != nil || r.Timeout < time.Second {
+			return usagef("--timeout is %q: want a time of at least 1s, such as 10m", *timeout)
+		}
+		var dir []string
+		if len(args) > 0 && (strings.Contains(args[0], "/") || isStore(args[0])) {
+			dir, args = args[:1], args[1:]
+		}
+		r.Hosts = args
+		o, err := clusterOptions(cmd, dir, settings)
+		if err != nil {
+			return err
+		}
+		if err := daemon.IsStore(o.Dir); err != nil {
+			return err
+		}
+		if _, err := o.Settings.TLS(); err != nil {
+			return err
+		}
+		r.FS, err = fsbackend.NewOS(o.Dir)
+		if err != nil {
+			return err
+		}
+		log, end := o.Settings.CommandAudit(r.FS)
+		defer end()
+		r.Audit = log
+		r.Operator = daemon.Commander()
+		r.Call = o.Settings.CallForRestart
+		return runRollout(&r, out)
+	}
+	return cmd
+}
+
+// runRollout runs a rollout, and prints its progress and its result.
+func runRollout(r *restart.Rollout, out result) error {
+	w := out.cmd.OutOrStdout()
+	if *out.asJSON {
+		w = out.cmd.ErrOrStderr()
+	}
+	r.Progress = func(line string) { escape.Printf(w, "%s\n", line) }
+	results, err := r.Run(out.cmd.Context())
+	if err != nil && out.cmd.Context().Err() != nil && len(hostsWith(results, restart.Unfinished)) == 0 {
+		err = errors.New("interrupted")
+	}
+	err = withRestartAdvice(err, results)
+	facts := fields{"dry_run": r.DryRun, "hosts": append([]restart.Result{}, results...)}
+	text := fmt.Sprintf("Restarted %s.", parse.FormatCount(len(hostsWith(results, restart.Restarted)), "host"))
+	if r.DryRun {
+		text = "All checks have passed. This was a dry run, so nothing has changed."
+	}
+	if err != nil {
+		facts["error"] = err.Error()
+		if !*out.asJSON {
+			return err
+		}
+	}
+	return errors.Join(err, out.print(facts, "%s", text))
+}
+
+// withRestartAdvice adds to the error of a rollout what the operator should do. Hosts that the
+// rollout has left out are an error too, because they still have their old settings.
+func withRestartAdvice(err error, results []restart.Result) error {
+	var advice []error
+	add := func(format string, args ...any) { advice = append(advice, fmt.Errorf(cli.Hint(format), args...)) }
+	switch failed := hostsWith(results, restart.Failed); {
+	case errors.Is(err, restart.ErrCannotStart):
+		add("No host has restarted. Correct this, and repeat the command. The check cannot see changed variables, " +
+			"such as those in /etc/ostor/backup.env: if they are the cure, add --skip-check")
+		return errors.Join(err, advice[0])
+	case errors.Is(err, restart.ErrUnhealthy):
+		add("See ostor status. To restart the other hosts all the same, add --force")
+	case len(failed) > 0:
+		add("Correct this, and restart the agent on %s, for example with systemctl restart ostor-agentd", failed[0])
+	}
+	hasBegun := slices.ContainsFunc(results, func(r restart.Result) bool { return r.Seconds > 0 })
+	if pending := hostsWith(results, restart.Pending); hasBegun && len(pending) > 0 {
+		add("To go on with the remaining hosts: ostor cluster restart %s", strings.Join(pending, " "))
+	}
+	if old := hostsWith(results, restart.TooOld); len(old) > 0 {
+		add("These hosts run ostor 0.5.0 or older, which this command cannot restart: %s. On one after the other, "+
+			"run systemctl restart ostor-agentd, and wait until ostor status is well", strings.Join(old, " "))
+	}
+	if down := hostsWith(results, restart.NotRunning); len(down) > 0 && err == nil {
+		add("These hosts do not run, and read their settings when they start: %s", strings.Join(down, " "))
+	}
+	return errors.Join(err, errors.Join(advice...))
+}
+
+// hostsWith returns the names of the hosts with an outcome, quoted for a shell.
+func hostsWith(results []restart.Result, outcome restart.Outcome) (names []string) {
+	for _, r := range results {
+		if r.Outcome == outcome {
+			names = append(names, cli.Quote(r.Name))
+		}
+	}
+	return names
+}

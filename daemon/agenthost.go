@@ -1,0 +1,264 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/internal/base/pause"
+	"ostor/internal/base/stall"
+	"ostor/internal/base/systemd"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+	"ostor/internal/ops/restart"
+	"ostor/internal/rpc"
+	"ostor/internal/text/parse"
+)
+
+// CheckFlag is the hidden flag with which an agent only checks its settings. Its value lists the
+// ports of the running agent, which the check must not expect to be free.
+const CheckFlag = "check-beside"
+
+// NotServing begins the status of the agent's unit while the host needs an operator. The cause
+// follows.
+const NotServing = "not serving: "
+
+// A start may take startUnits times N, plus startSlack. That is enough for a takeover from hosts
+// that are down.
+const (
+	startUnits = 24
+	startSlack = 30 * time.Second
+)
+
+// agentHost tells systemd and ostor cluster restart how the host of a running agent is, and
+// restarts the agent. It implements restart.Host.
+type agentHost struct {
+	*AgentProcess
+	env       *Env
+	agent     *agent.Agent
+	address   string      // of the agent
+	requested chan string // gets the operator who asks for a restart; capacity 1
+}
+
+// run runs the agent until ctx ends, a restart is due, or the start has failed.
+func (h *agentHost) run(ctx context.Context) error {
+	running, stop := context.WithCancel(ctx)
+	var failedStart error
+	var helpers sync.WaitGroup
+	helpers.Go(func() {
+		failedStart = h.reportStart(running)
+		if failedStart != nil {
+			stop()
+		}
+	})
+	helpers.Go(func() {
+		select {
+		case <-running.Done():
+		case operator := <-h.requested:
+			h.prepareRestart(running, operator)
+			stop()
+		}
+	})
+	err := h.agent.Run(running)
+	stop()
+	helpers.Wait()
+	if ctx.Err() != nil { // a signal or a replaced mount wins over a restart
+		h.next = nil
+	}
+	return errors.Join(failedStart, err)
+}
+
+// State implements restart.Host.
+func (h *agentHost) State(ctx context.Context) restart.State {
+	r := h.agent.Readiness()
+	state := restart.State{Phase: restart.Starting, Reason: r.Waiting, Away: len(r.Away)}
+	if r.Failure != "" {
+		state.Phase = restart.Failing
+		state.Reason = r.Failure
+	}
+	if state.Reason != "" {
+		return state
+	}
+	for _, url := range r.Gateways {
+		if !isReady(ctx, url) {
+			state.Reason = "the gateway at " + url + " cannot reach the servers"
+			return state
+		}
+	}
+	state.Phase = restart.Serving
+	return state
+}
+
+// isReady asks a gateway what a load balancer would ask.
+func isReady(ctx context.Context, url string) bool {
+	const limit = 3 * time.Second // a gateway gives its own check 2 s
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/-/ready", http.NoBody)
+	if err != nil {
+		return false
+	}
+	resp, err := pingClient.Do(req)
+	if err != nil {
+		return false
+	}
+	_ = resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
+}
+
+// reportStart tells systemd when the host serves, and until then what it waits for.
+//
+// If the host does not come to serve, systemctl must fail, so that a loop over the hosts stops. But
+// the agent should run all the same, because its servers may work and the cause may pass. So the
+// first process returns an error here, and systemd starts a second one, which stays.
+func (h *agentHost) reportStart(ctx context.Context) error {
+	const quickPoll, slowPoll = 100 * time.Millisecond, 2 * time.Second
+	began, poll := time.Now(), quickPoll
+	shown, started := "", false
+	for pause.For(ctx, poll) == nil {
+		state := h.State(ctx)
+		if text := statusText(state); text != shown {
+			shown = text
+			systemd.Status(text)
+		}
+		isComplete := state.Phase == restart.Serving && state.Away == 0
+		isOverdue := time.Since(began) >= startUnits*h.agent.Readiness().Unit+startSlack
+		if !started && (isComplete || isOverdue || state.Phase == restart.Failing) {
+			if state.Phase != restart.Serving && h.leaveFailedStart() {
+				return exitError{errors.New("this host does not serve: " + state.Reason), exitNotServing}
+			}
+			h.gateways.inherited.Close() // no gateway has wanted these
+			systemd.Ready()
+			started = true
+			poll = slowPoll
+		}
+		if isComplete {
+			break
+		}
+	}
+	return nil
+}
+
+// leaveFailedStart reports whether this process should end to make systemctl fail. If so, it has
+// left a note for the next process.
+func (h *agentHost) leaveFailedStart() bool {
+	isAwaited := agentNoteFile() != "" && h.before == agentNote{}
+	return isAwaited && agentNote{FailedStart: true}.write() == nil
+}
+
+// statusText returns the line for systemctl status.
+func statusText(s restart.State) string {
+	switch {
+	case s.Phase == restart.Failing:
+		return NotServing + s.Reason
+	case s.Away > 0:
+		return "waiting for " + parse.FormatCount(s.Away, "server") + " of the cluster: see ostor status"
+	case s.Phase != restart.Serving:
+		return "waiting: " + s.Reason
+	}
+	return "serving"
+}
+
+// Check implements restart.Host. It asks the program that the restart would start, which may be
+// newer than this one.
+func (h *agentHost) Check(ctx context.Context) error {
+	if h.program == "" {
+		return errors.New("the agent cannot find its own program")
+	}
+	cmd := exec.CommandContext(ctx, h.program)
+	cmd.Args = append(slices.Clone(h.line), "--"+CheckFlag+"="+strings.Join(h.ownPorts(), ","))
+	cmd.SysProcAttr = childAttributes(syscall.SIGKILL)
+	cmd.WaitDelay = time.Second
+	stall.BeforeExec()
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		return nil
+	}
+	const name = "ostor-agentd"
+	return errors.New(strings.TrimPrefix(errorLine(string(out), name, err), name+": "))
+}
+
+// ownPorts returns the ports on which the agent and its gateways listen.
+func (h *agentHost) ownPorts() (ports []string) {
+	c := &h.env.Config
+	addresses := []string{strings.TrimPrefix(h.address, "tcp:"), c.Metrics}
+	for _, url := range h.agent.Readiness().Gateways {
+		_, address, _ := strings.Cut(url, "://")
+		addresses = append(addresses, address, c.Console)
+	}
+	for _, address := range addresses {
+		if _, port, err := net.SplitHostPort(address); err == nil {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
+// Restart implements restart.Host.
+func (h *agentHost) Restart(operator string) { h.requested <- operator }
+
+// prepareRestart drains the gateways and takes their sockets.
+func (h *agentHost) prepareRestart(ctx context.Context, operator string) {
+	h.env.Log.Info("restarting for ostor cluster restart", "operator", operator)
+	systemd.Status("restarting for " + operator)
+	if err := h.gateways.takeSockets(ctx); err != nil && ctx.Err() == nil {
+		h.env.Log.Warn("a gateway will refuse connections during the restart", logkey.Error, err)
+	}
+	h.agent.StopGatewaysLast()
+	h.next = &agentNote{Store: h.env.Path, Host: h.env.Host.ID}
+}
+
+// withRestarts returns a handler that answers the requests of ostor cluster restart, and passes all
+// other calls to next.
+func (h *agentHost) withRestarts(next rpc.Handler) rpc.Handler {
+	responder := restart.NewResponder(h, cli.Version())
+	return func(ctx context.Context, c *rpc.Call) error {
+		if c.Op != opRestart {
+			return next(ctx, c)
+		}
+		var q restart.Request
+		if err := json.Unmarshal(c.Request, &q); err != nil {
+			return fault.Wrap(fault.Invalid, err, "a request about a restart")
+		}
+		q.Operator = cmp.Or(q.Operator, "somebody")
+		reply, err := responder.Answer(ctx, q)
+		if err != nil {
+			return err
+		}
+		text, err := json.Marshal(reply)
+		c.Reply = append(c.Reply, text...)
+		return err
+	}
+}
+
+// CallForRestart implements the field Call of restart.Rollout.
+func (c *Config) CallForRestart(ctx context.Context, last discovery.Heartbeat, q restart.Request) (
+	restart.Reply, error,
+) {
+	request, err := json.Marshal(q)
+	if err != nil {
+		return restart.Reply{}, err
+	}
+	text, err := c.callAgent(ctx, last, opRestart, request)
+	if err != nil {
+		return restart.Reply{}, err
+	}
+	var reply restart.Reply
+	if err := json.Unmarshal(text, &reply); err != nil {
+		return restart.Reply{}, fmt.Errorf("the reply of the agent: %w", err)
+	}
+	return reply, nil
+}

@@ -1,0 +1,83 @@
+package agent
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+)
+
+// gatewayFailsAfter is the number of failed starts in a row from which a gateway counts as failing.
+// The agent goes on trying.
+const gatewayFailsAfter = 3
+
+// Readiness says whether this host serves. It does if Failure and Waiting are empty.
+type Readiness struct {
+	Failure  string   // why the host cannot serve until somebody acts
+	Waiting  string   // what the host waits for
+	Gateways []string // the URLs of the gateways that listen
+	// Away has the name servers and object servers of the cluster that serve on no host.
+	Away []cluster.ServiceID
+	// Unit is the largest N of the living hosts.
+	Unit time.Duration
+}
+
+// Readiness returns whether this host serves now.
+func (a *Agent) Readiness() Readiness {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r := Readiness{Unit: a.placement.commonUnits(1)}
+	switch {
+	case a.services == nil, a.last.Seq == 0 && !a.placement.full:
+		r.Waiting = "the agent has not reached the mount yet"
+	case a.trials.cause != "":
+		r.Failure = "this host cannot start servers: " + a.trials.cause
+	case !a.trials.finished && len(a.services) > 0:
+		r.Waiting = "the agent checks that this host can start servers"
+	}
+	for _, id := range slices.Sorted(maps.Keys(a.jobs)) {
+		switch j := a.jobs[id]; {
+		case j.gateway == nil || j.stopping != 0:
+		case j.serving:
+			r.Gateways = append(r.Gateways, j.address)
+		case j.wrong || j.failures >= gatewayFailsAfter:
+			r.Failure = cmp.Or(r.Failure, fmt.Sprintf("the gateway on %s cannot start: %s", j.gateway.Address, j.why))
+		default:
+			r.Waiting = cmp.Or(r.Waiting, fmt.Sprintf("the gateway on %s is starting", j.gateway.Address))
+		}
+	}
+	for _, s := range a.services {
+		if !a.servesLocked(s.id) {
+			r.Away = append(r.Away, s.id)
+		}
+	}
+	return r
+}
+
+// servesLocked reports whether a server serves on this host, or on another one that lives.
+func (a *Agent) servesLocked(id cluster.ServiceID) bool {
+	if j := a.jobs[id]; j != nil && j.serving {
+		return j.stopping == 0
+	}
+	for host, s := range a.placement.hosts {
+		if host != a.opts.Host && s.live && s.beat.Condition(id) == discovery.Active {
+			return true
+		}
+	}
+	return false
+}
+
+// StopGatewaysLast changes the order in which Run stops the processes, for a host that comes back
+// at once and whose clients wait for it. If another host can take the servers, these stop first,
+// and the gateways serve meanwhile.
+func (a *Agent) StopGatewaysLast() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.gatewaysLast = slices.ContainsFunc(a.placement.living(), func(h cluster.HostID) bool {
+		return h != a.opts.Host && a.placement.isFit(h)
+	})
+}

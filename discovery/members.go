@@ -1,0 +1,150 @@
+package discovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"ostor/discovery/configuration"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/text/escape"
+)
+
+// Names in the directory of a host, beside its heartbeats (FORMAT.md, "Notes of a host").
+const (
+	metricsPrefix      = "metrics."
+	startErrorName     = "start-error"
+	maxStartErrorBytes = 4096
+)
+
+// Member is a host of the cluster, whether it runs or not.
+type Member struct {
+	ID         cluster.HostID
+	Name       string    // its id if it has no name
+	Address    string    // without a port; "" if its agent has only a unix socket
+	Configured bool      // it is in the configuration of the cluster
+	Last       Heartbeat // its Seq is 0 if the host has no readable heartbeat
+	Metrics    string    // where its last agent served metrics; "" = nowhere, or not known
+	StartError string    // why its agent has not come back from ostor cluster restart
+}
+
+// Members returns the hosts of the configuration, and the other hosts that have heartbeats, sorted
+// by name. It leaves out a host that was removed, and a host outside of the configuration whose
+// name a later host has taken, as the next pod of a StatefulSet does.
+func Members(fsys fsbackend.FS) ([]Member, error) {
+	plan, err := LoadConfiguration(fsys)
+	if errors.Is(err, fault.NotFound) {
+		plan = &configuration.State{}
+	} else if err != nil {
+		return nil, err
+	}
+	ids, err := Hosts(fsys)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range plan.Hosts {
+		ids = append(ids, h.ID)
+	}
+	slices.Sort(ids)
+	var all []Member
+	for _, id := range slices.Compact(ids) {
+		m, err := ReadMember(fsys, id)
+		if err != nil {
+			return nil, err
+		}
+		if h, found := plan.Host(id); found {
+			m.Configured = true
+			m.Name = h.Name
+			m.Address = cmp.Or(m.Address, hostOfAddress(h.Address))
+		}
+		if m.Configured || m.Last.Seq != 0 && !slices.Contains(plan.Removed, id) {
+			all = append(all, m)
+		}
+	}
+	isReplaced := func(m Member) bool { return slices.ContainsFunc(all, m.isReplacedBy) }
+	members := slices.DeleteFunc(slices.Clone(all), isReplaced)
+	slices.SortStableFunc(members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
+	return members, nil
+}
+
+// isReplacedBy reports whether another host has begun to use the name of this one. Agents that run
+// on one machine share a name too, so the heartbeats must be further apart than those of two living
+// hosts can be.
+func (m Member) isReplacedBy(other Member) bool {
+	return !m.Configured && m.Last.Hostname != "" && m.Last.Hostname == other.Last.Hostname &&
+		other.Last.Wall.Sub(m.Last.Wall) > heartbeatWait
+}
+
+// ReadMember returns what the directory of a host says about it.
+func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
+	names, err := listIfExists(fsys, heartbeatDir(id))
+	if err != nil {
+		return Member{}, fmt.Errorf("discovery: host %s: %w", id, err)
+	}
+	m := Member{ID: id}
+	beats, _ := numbers(names, "")
+	slices.Sort(beats)
+	for _, seq := range slices.Backward(beats) {
+		if beat, err := ReadHeartbeat(fsys, id, seq); err == nil { // the newest one may be incomplete
+			m.Last = beat
+			break
+		}
+	}
+	m.Name = cmp.Or(m.Last.Hostname, id.String())
+	if len(m.Last.Addresses) > 0 && strings.HasPrefix(m.Last.Addresses[0], "tcp:") {
+		m.Address = hostOfAddress(strings.TrimPrefix(m.Last.Addresses[0], "tcp:"))
+	}
+	for _, name := range names {
+		if escaped, found := strings.CutPrefix(name, metricsPrefix); found {
+			m.Metrics, _ = url.QueryUnescape(escaped) // a broken name counts as none
+		}
+	}
+	if slices.Contains(names, startErrorName) {
+		text, _ := fsbackend.ReadFile(fsys, heartbeatDir(id)+"/"+startErrorName, maxStartErrorBytes)
+		m.StartError = strings.TrimSpace(string(text)) // the file may be new and still empty, or just removed
+	}
+	return m, nil
+}
+
+func hostOfAddress(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}
+
+// PublishMetricsAddress says where the agent of a host serves metrics. "" means nowhere.
+func PublishMetricsAddress(fsys fsbackend.FS, id cluster.HostID, address string) error {
+	dir := heartbeatDir(id)
+	names, err := listIfExists(fsys, dir)
+	if err != nil {
+		return err
+	}
+	wanted := metricsPrefix + url.QueryEscape(address)
+	if address != "" && !slices.Contains(names, wanted) {
+		if err := createWithDir(fsys, dir, dir+"/"+wanted, nil); err != nil {
+			return err
+		}
+	}
+	for _, name := range names {
+		if strings.HasPrefix(name, metricsPrefix) && name != wanted {
+			if err := removeIfExists(fsys, dir+"/"+name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// PublishStartError leaves a text that says why the agent of a host could not start. "" removes it.
+func PublishStartError(fsys fsbackend.FS, id cluster.HostID, text string) error {
+	name := heartbeatDir(id) + "/" + startErrorName
+	if err := removeIfExists(fsys, name); err != nil || text == "" {
+		return err
+	}
+	return createWithDir(fsys, heartbeatDir(id), name, []byte(escape.Shortened(text, maxStartErrorBytes/2)+"\n"))
+}

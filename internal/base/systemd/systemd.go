@@ -1,0 +1,69 @@
+// Package systemd talks to the systemd that has started this process, with the protocols of
+// sd_notify(3) and sd_listen_fds(3). Without systemd its functions do nothing. It runs no
+// goroutines.
+package systemd
+
+import (
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"ostor/internal/text/escape"
+)
+
+// Listens reports whether systemd waits for notifications of this process.
+func Listens() bool { return os.Getenv("NOTIFY_SOCKET") != "" }
+
+// Ready tells systemd that a service of Type=notify has started.
+func Ready() { _ = notify("READY=1") } // after an error, systemd reports a timeout
+
+// Status sets the line that systemctl status shows.
+func Status(text string) { _ = notify("STATUS=" + escape.Line(text)) } // the log has the same facts
+
+// HasStore reports whether systemd keeps file descriptors for the next process of this service.
+// systemd sets FDSTORE from version 254 on. For older versions, the unit must set it.
+func HasStore() bool {
+	n, _ := strconv.Atoi(os.Getenv("FDSTORE"))
+	return n > 0 && Listens()
+}
+
+// Store gives systemd a copy of a descriptor for the next process. The name must have no colon.
+func Store(name string, fd int) error { return notify("FDSTORE=1\nFDNAME="+name, fd) }
+
+// TakeStored returns the descriptors that systemd has passed to this process, by name. It tells
+// systemd to close its copies, so that the descriptors end with this process.
+func TakeStored() map[string]int {
+	const first = 3 // after the standard streams
+	pid, names := os.Getenv("LISTEN_PID"), os.Getenv("LISTEN_FDNAMES")
+	if pid != strconv.Itoa(os.Getpid()) || names == "" {
+		return nil
+	}
+	for _, variable := range []string{"LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES"} {
+		_ = os.Unsetenv(variable) // it fails only for an invalid name
+	}
+	stored := map[string]int{}
+	for i, name := range strings.Split(names, ":") {
+		stored[name] = first + i
+		_ = notify("FDSTOREREMOVE=1\nFDNAME=" + name) // otherwise systemd closes it when the service stops
+	}
+	return stored
+}
+
+func notify(message string, fds ...int) error {
+	if !Listens() {
+		return nil
+	}
+	socket, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM, 0)
+	if err != nil {
+		return os.NewSyscallError("socket", err)
+	}
+	var rights []byte
+	if len(fds) > 0 {
+		rights = unix.UnixRights(fds...)
+	}
+	err = unix.Sendmsg(socket, []byte(message), rights, &unix.SockaddrUnix{Name: os.Getenv("NOTIFY_SOCKET")}, 0)
+	return errors.Join(os.NewSyscallError("sendmsg", err), unix.Close(socket))
+}

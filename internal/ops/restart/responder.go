@@ -1,0 +1,150 @@
+package restart
+
+import (
+	"context"
+	"crypto/rand"
+	"sync"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// reservedFor is how long a reservation lasts after the last request of its rollout.
+const reservedFor = 20 * time.Second
+
+// Action is what a request asks for. Every action but Release also reserves the agent.
+type Action string
+
+// The actions.
+const (
+	Reserve Action = "reserve"
+	Report  Action = "report"  // say how the host is
+	Check   Action = "check"   // find out whether the next process could start with its settings
+	Restart Action = "restart" // begin the restart, and reply at once
+	Release Action = "release"
+)
+
+// Request is a call of a rollout to an agent. It travels as JSON, so both sides ignore fields of
+// later releases.
+type Request struct {
+	Action   Action `json:"action"`
+	Rollout  string `json:"rollout"`           // a random id
+	Operator string `json:"operator"`          // USER@HOST, for people
+	Process  string `json:"process,omitempty"` // for Restart: the Reply.Process that should end
+}
+
+// Phase says how a host is.
+type Phase string
+
+// The phases.
+const (
+	Starting   Phase = "starting" // it does not serve, but may do so by itself
+	Serving    Phase = "serving"
+	Failing    Phase = "failing" // it does not serve until somebody acts
+	Restarting Phase = "restarting"
+)
+
+// State is how a host is.
+type State struct {
+	Phase  Phase  `json:"phase,omitempty"`
+	Reason string `json:"reason,omitempty"` // why it does not serve
+	Away   int    `json:"away,omitempty"`   // how many servers of the cluster serve on no host
+}
+
+// Reply is the answer of an agent.
+type Reply struct {
+	State          // only for Report
+	Process string `json:"process"` // a random id, which changes with each restart
+	Version string `json:"version"`
+	// ReservedBy is the operator of another rollout. If it is set, the agent has done nothing.
+	ReservedBy string `json:"reserved_by,omitempty"`
+	// Refusal says why the next process could not start. It is only for Check.
+	Refusal string `json:"refusal,omitempty"`
+}
+
+// Host is what a Responder needs of its agent.
+type Host interface {
+	// State returns how the host is now.
+	State(ctx context.Context) State
+	// Check returns why the next process could not start, or nil.
+	Check(ctx context.Context) error
+	// Restart begins the restart and returns. It is called at most once.
+	Restart(operator string)
+}
+
+// Responder answers the requests of rollouts in one process of an agent.
+type Responder struct {
+	host    Host
+	process string
+	version string
+
+	mu         sync.Mutex
+	holder     Request // the last request of the rollout that has the reservation
+	until      time.Time
+	restarting bool
+}
+
+// NewResponder returns the responder of an agent that has a version.
+func NewResponder(host Host, version string) *Responder {
+	return &Responder{host: host, process: rand.Text(), version: version}
+}
+
+// Answer performs a request. It returns fault.NotSupported for an unknown action.
+func (r *Responder) Answer(ctx context.Context, q Request) (Reply, error) {
+	reply := Reply{Process: r.process, Version: r.version}
+	if other, reserved := r.reserve(q); !reserved {
+		reply.ReservedBy = other
+		return reply, nil
+	}
+	switch q.Action {
+	case Reserve, Release:
+	case Report:
+		reply.State = r.state(ctx)
+	case Check:
+		if err := r.host.Check(ctx); err != nil {
+			reply.Refusal = err.Error()
+		}
+	case Restart:
+		if q.Process == r.process && r.beginRestart() {
+			r.host.Restart(q.Operator)
+		}
+	default:
+		return Reply{}, fault.New(fault.NotSupported, "this agent does not know the action %q", q.Action)
+	}
+	return reply, nil
+}
+
+// reserve makes, renews or releases the reservation of a request. If another rollout has the
+// reservation, it returns that rollout's operator.
+func (r *Responder) reserve(q Request) (other string, reserved bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if q.Rollout != r.holder.Rollout && time.Now().Before(r.until) {
+		return r.holder.Operator, false
+	}
+	r.holder = q
+	r.until = time.Now().Add(reservedFor)
+	if q.Action == Release {
+		r.until = time.Time{}
+	}
+	return "", true
+}
+
+func (r *Responder) state(ctx context.Context) State {
+	r.mu.Lock()
+	restarting := r.restarting
+	r.mu.Unlock()
+	if restarting {
+		return State{Phase: Restarting, Reason: "it finishes its requests, and hands its servers over"}
+	}
+	return r.host.State(ctx)
+}
+
+// beginRestart reports whether this is the first request for a restart.
+func (r *Responder) beginRestart() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	first := !r.restarting
+	r.restarting = true
+	return first
+}

@@ -1,0 +1,371 @@
+package restart
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/gateway/audit"
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/text/parse"
+)
+
+// Times of a rollout.
+const (
+	callLimit  = 5 * time.Second
+	checkLimit = time.Minute // of the action Check, which starts a program
+	pollEvery  = 250 * time.Millisecond
+	renewEvery = reservedFor / 4
+	// settleLimit is how long a rollout waits for a cluster to become healthy. That is enough for
+	// the handovers with which the hosts share their servers after a restart.
+	settleLimit = 30 * time.Second
+)
+
+// Rollout restarts the agents of a cluster. Set its exported fields, and call Run once.
+type Rollout struct {
+	FS fsbackend.FS
+	// Call sends a request to the agent that has published a heartbeat. It returns
+	// fault.NotSupported if the agent does not know such requests.
+	Call     func(ctx context.Context, last discovery.Heartbeat, q Request) (Reply, error)
+	Audit    *audit.Log
+	Operator audit.Entry  // who runs the command
+	Progress func(string) // gets a line for each step
+
+	Hosts     []string      // names, addresses or ids of the hosts to restart; none = all
+	Timeout   time.Duration // for each host
+	Force     bool          // go on although the cluster is not healthy
+	SkipCheck bool          // do not ask the hosts whether they could start
+	DryRun    bool          // only check
+
+	id      string
+	members []discovery.Member // as they were at the start, ascending by id
+}
+
+// Outcome is what has happened to a host.
+type Outcome string
+
+// The outcomes.
+const (
+	Restarted  Outcome = "restarted"
+	Failed     Outcome = "failed"      // it could not start, or has not come back
+	Unfinished Outcome = "unfinished"  // the rollout was interrupted while this host restarted
+	Pending    Outcome = "pending"     // the rollout has not reached it
+	TooOld     Outcome = "too-old"     // its agent does not know how to restart
+	NotRunning Outcome = "not-running" // its agent does not answer
+)
+
+// Result is the outcome for one host.
+type Result struct {
+	ID      cluster.HostID `json:"id"`
+	Name    string         `json:"name"`
+	Outcome Outcome        `json:"outcome"`
+	Version string         `json:"version,omitempty"`
+	Seconds float64        `json:"seconds,omitempty"` // that the restart took
+	Error   string         `json:"error,omitempty"`
+}
+
+// Errors of Run that the operator can override.
+var (
+	ErrUnhealthy   = errors.New("the cluster is not healthy enough for a restart")
+	ErrCannotStart = errors.New("a host could not start with its settings")
+)
+
+// Run restarts the hosts, and stops at the first one that does not come back. It returns a result
+// for each chosen host, also with an error. Hosts that are too old or do not run are no error.
+func (r *Rollout) Run(ctx context.Context) ([]Result, error) {
+	members, err := discovery.Members(r.FS)
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := r.choose(members)
+	if err != nil {
+		return nil, err
+	}
+	r.id = rand.Text()
+	r.members = slices.DeleteFunc(members, hasLeft)
+	slices.SortFunc(r.members, func(a, b discovery.Member) int { return cmp.Compare(a.ID, b.ID) })
+	defer r.keepReserved(ctx)()
+
+	r.Progress("Checking " + parse.FormatCount(len(r.members), "host") + ".")
+	found, err := r.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	results := plan(chosen, found)
+	var due []*Result
+	for i := range results {
+		if results[i].Outcome == Pending {
+			due = append(due, &results[i])
+		}
+	}
+	if err := r.checkSettings(ctx, due); err != nil {
+		return results, err
+	}
+	for i, host := range due {
+		if err := r.awaitHealth(ctx, host.ID); err != nil {
+			return results, err
+		}
+		if r.DryRun {
+			break
+		}
+		if err := r.restartAudited(ctx, host, fmt.Sprintf("[%d/%d] %s", i+1, len(due), host.Name)); err != nil {
+			return results, err
+		}
+	}
+	return results, nil
+}
+
+// hasLeft reports whether a host has stopped, and nothing says that it should run.
+func hasLeft(m discovery.Member) bool { return !m.Configured && m.Last.Leaving && m.StartError == "" }
+
+// choose returns the members that r.Hosts names.
+func (r *Rollout) choose(members []discovery.Member) ([]discovery.Member, error) {
+	members = slices.DeleteFunc(slices.Clone(members), hasLeft)
+	if len(members) == 0 {
+		return nil, fault.New(fault.NotFound, "no agent runs on this store. If it has a single server, run "+
+			"systemctl restart ostor")
+	}
+	if len(r.Hosts) == 0 {
+		return members, nil
+	}
+	var names []string
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	var chosen []discovery.Member
+	for _, word := range r.Hosts {
+		isNamed := func(m discovery.Member) bool {
+			return word != "" && slices.Contains([]string{m.Name, m.Address, m.ID.String()}, word)
+		}
+		if !slices.ContainsFunc(members, isNamed) {
+			return nil, fault.New(fault.NotFound, "the cluster has no host %q. Its hosts are: %s", word,
+				strings.Join(names, ", "))
+		}
+		for _, m := range members {
+			isChosen := slices.ContainsFunc(chosen, func(c discovery.Member) bool { return c.ID == m.ID })
+			if isNamed(m) && !isChosen {
+				chosen = append(chosen, m)
+			}
+		}
+	}
+	return chosen, nil
+}
+
+// plan returns the first results of the chosen hosts, in the order of their restarts (rule 3).
+func plan(chosen []discovery.Member, found map[cluster.HostID]answer) []Result {
+	var first, rest []Result
+	for _, m := range chosen {
+		a := found[m.ID]
+		result := Result{ID: m.ID, Name: m.Name, Outcome: Pending, Version: a.Version}
+		switch {
+		case a.isTooOld():
+			result.Outcome = TooOld
+		case a.err != nil:
+			result.Outcome = NotRunning
+			result.Error = a.trouble()
+		}
+		if a.Phase == Failing {
+			first = append(first, result)
+		} else {
+			rest = append(rest, result)
+		}
+	}
+	return append(first, rest...)
+}
+
+// checkSettings asks each host whether its next process could start. It asks all hosts before any
+// restarts, so that a mistake does not leave the cluster half changed.
+func (r *Rollout) checkSettings(ctx context.Context, due []*Result) error {
+	if r.SkipCheck {
+		return nil
+	}
+	var refusals []string
+	for _, host := range due {
+		a := r.ask(ctx, host.ID, Request{Action: Check})
+		if err := a.failure(); err != nil {
+			return fmt.Errorf("check the settings of %s: %w", host.Name, err)
+		}
+		if a.Refusal != "" {
+			host.Outcome = Failed
+			host.Error = a.Refusal
+			refusals = append(refusals, host.Name+": "+a.Refusal)
+		}
+	}
+	if len(refusals) > 0 {
+		return fmt.Errorf("%w:\n  %s", ErrCannotStart, strings.Join(refusals, "\n  "))
+	}
+	return nil
+}
+
+// awaitHealth returns nil when the cluster can spare a host (rules 2 and 3).
+func (r *Rollout) awaitHealth(ctx context.Context, next cluster.HostID) error {
+	began := time.Now()
+	for told := false; ; told = true {
+		found, err := r.survey(ctx)
+		if err != nil {
+			return err
+		}
+		if r.Force || found[next].Phase == Failing {
+			return nil
+		}
+		problems, mayPass := r.problems(found)
+		if len(problems) == 0 {
+			return nil
+		}
+		if !mayPass || time.Since(began) >= settleLimit {
+			return fmt.Errorf("%w:\n  %s", ErrUnhealthy, strings.Join(problems, "\n  "))
+		}
+		if !told && !slices.ContainsFunc(r.members, func(m discovery.Member) bool { return found[m.ID].Away > 0 }) {
+			r.Progress("Waiting, because " + problems[0] + ".")
+		}
+		if err := pause.For(ctx, pollEvery); err != nil {
+			return err
+		}
+	}
+}
+
+// problems returns what is wrong with the cluster, and whether all of it may pass by itself.
+func (r *Rollout) problems(found map[cluster.HostID]answer) (problems []string, mayPass bool) {
+	away := 0
+	mayPass = true
+	for _, m := range r.members {
+		a := found[m.ID]
+		away = max(away, a.Away)
+		if a.isTooOld() || a.Phase == Serving {
+			continue
+		}
+		problems = append(problems, m.Name+" does not serve: "+a.trouble())
+		if a.Phase == Failing || a.member.StartError != "" {
+			mayPass = false
+		}
+	}
+	if away > 0 {
+		problems = append(problems, "no host runs "+parse.FormatCount(away, "server"))
+	}
+	return problems, mayPass
+}
+
+// restartAudited restarts a host, and records that in the audit log and in the result.
+func (r *Rollout) restartAudited(ctx context.Context, host *Result, label string) error {
+	entry := r.Operator
+	entry.Action = "restart-host"
+	entry.Subject = host.Name
+	end, err := r.Audit.Begin(ctx, entry)
+	if err != nil {
+		return err
+	}
+	type content struct {
+		Version string `json:"version"`
+	}
+	before, began := content{host.Version}, time.Now()
+	r.Progress(label + ": restarting")
+	version, err := r.restart(ctx, host.ID, label)
+	end(before, content{version}, err)
+	took := time.Since(began)
+	host.Seconds = took.Round(time.Millisecond).Seconds()
+	switch {
+	case err == nil:
+		host.Outcome = Restarted
+		host.Version = version
+		r.Progress(fmt.Sprintf("%s: serves again after %.0f s", label, took.Seconds()))
+		return nil
+	case ctx.Err() != nil:
+		host.Outcome = Unfinished
+		return fmt.Errorf("interrupted. %s finishes its restart by itself", host.Name)
+	}
+	host.Outcome = Failed
+	host.Error = err.Error()
+	return fmt.Errorf("%s has not come back: %w", host.Name, err)
+}
+
+// restart restarts the agent of a host, and returns its new version when the host serves and all
+// servers run.
+func (r *Rollout) restart(ctx context.Context, id cluster.HostID, label string) (version string, err error) {
+	const remindEvery = 15 * time.Second
+	old := r.ask(ctx, id, Request{Action: Reserve})
+	if err := old.failure(); err != nil {
+		return "", err
+	}
+	began := time.Now()
+	reminded := began
+	for {
+		// The request is repeated until a new process answers, because it may have been lost (rule 4).
+		a := r.ask(ctx, id, Request{Action: Restart, Process: old.Process})
+		if a.err == nil {
+			a = r.ask(ctx, id, Request{Action: Report})
+		}
+		isNew := a.err == nil && a.Process != old.Process
+		waitingFor := a.trouble()
+		switch {
+		case a.isTooOld(): // it was downgraded, and can say no more than that it runs
+			return "", nil
+		case a.err != nil && a.member.StartError != "", isNew && a.Phase == Failing:
+			return "", errors.New(waitingFor)
+		case isNew && a.Phase == Serving && (a.Away == 0 || r.Force):
+			return a.Version, nil
+		case isNew && a.Phase == Serving:
+			waitingFor = "no host runs " + parse.FormatCount(a.Away, "server")
+		}
+		if time.Since(began) >= r.Timeout {
+			return "", fmt.Errorf("after %s, %s", parse.FormatDuration(r.Timeout), waitingFor)
+		}
+		if time.Since(reminded) >= remindEvery {
+			reminded = time.Now()
+			r.Progress(label + ": " + waitingFor)
+		}
+		if err := pause.For(ctx, pollEvery); err != nil {
+			return "", err
+		}
+	}
+}
+
+// survey asks all hosts how they are, and reserves them. It asks in the order of their ids, so that
+// of two rollouts that begin together, one gets all hosts.
+func (r *Rollout) survey(ctx context.Context) (map[cluster.HostID]answer, error) {
+	found := map[cluster.HostID]answer{}
+	for _, m := range r.members {
+		a := r.ask(ctx, m.ID, Request{Action: Report})
+		if a.ReservedBy != "" {
+			return nil, a.failure()
+		}
+		found[m.ID] = a
+	}
+	return found, ctx.Err()
+}
+
+// keepReserved renews the reservations until release is called.
+func (r *Rollout) keepReserved(ctx context.Context) (release func()) {
+	// Calls are not cut short, so that no renewal can arrive after the release.
+	calls := context.WithoutCancel(ctx)
+	ctx, cancel := context.WithCancel(ctx)
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
+		for pause.For(ctx, renewEvery) == nil {
+			r.tellAll(calls, Reserve)
+		}
+	})
+	return func() {
+		cancel()
+		renewing.Wait()
+		r.tellAll(calls, Release)
+	}
+}
+
+// tellAll sends an action to all hosts at once, and ignores their answers.
+func (r *Rollout) tellAll(ctx context.Context, action Action) {
+	var calls sync.WaitGroup
+	for _, m := range r.members {
+		calls.Go(func() { r.ask(ctx, m.ID, Request{Action: action}) })
+	}
+	calls.Wait()
+}

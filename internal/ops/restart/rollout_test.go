@@ -1,0 +1,220 @@
+package restart
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/gateway/audit"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
+)
+
+// restartTime is how long the agent of a fakeHost is away.
+const restartTime = 30 * time.Second
+
+type fakeCluster struct {
+	t     *testing.T
+	fs    *memfs.FS
+	hosts []*fakeHost
+
+	mu       sync.Mutex
+	restarts []string
+}
+
+// fakeHost is an agent. The lock of its cluster guards it.
+type fakeHost struct {
+	c         *fakeCluster
+	id        cluster.HostID
+	responder *Responder // nil while no agent runs
+	state     State
+	old       bool
+	refusal   error
+
+	// These say how the next process is.
+	next       State
+	startError string
+}
+
+func (h *fakeHost) name() string { return fmt.Sprint("host", uint64(h.id)) }
+
+func (h *fakeHost) State(context.Context) State {
+	h.c.mu.Lock()
+	defer h.c.mu.Unlock()
+	return h.state
+}
+
+func (h *fakeHost) Check(context.Context) error { return h.refusal }
+
+func (h *fakeHost) Restart(string) {
+	h.c.mu.Lock()
+	defer h.c.mu.Unlock()
+	h.c.restarts = append(h.c.restarts, h.name())
+	h.responder = nil
+	time.AfterFunc(restartTime, func() {
+		h.c.mu.Lock()
+		defer h.c.mu.Unlock()
+		if err := discovery.PublishStartError(h.c.fs, h.id, h.startError); err != nil {
+			h.c.t.Error(err)
+		}
+		if h.startError == "" {
+			h.responder = NewResponder(h, "new")
+			h.state = h.next
+		}
+	})
+}
+
+func inCluster(t *testing.T, run func(t *testing.T, c *fakeCluster)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := &fakeCluster{t: t, fs: memfs.New()}
+		for id := cluster.HostID(1); id <= 3; id++ {
+			h := &fakeHost{c: c, id: id, state: State{Phase: Serving}, next: State{Phase: Serving}}
+			h.responder = NewResponder(h, "old")
+			c.hosts = append(c.hosts, h)
+			must.Succeed(t, discovery.PublishHeartbeat(c.fs,
+				discovery.Heartbeat{Host: id, Boot: 1, Seq: 1, Hostname: h.name(), Addresses: []string{"unix:agent"}}))
+		}
+		run(t, c)
+		time.Sleep(restartTime)
+	})
+}
+
+func (c *fakeCluster) call(ctx context.Context, last discovery.Heartbeat, q Request) (Reply, error) {
+	c.mu.Lock()
+	h := c.hosts[last.Host-1]
+	responder := h.responder
+	c.mu.Unlock()
+	switch {
+	case h.old:
+		return Reply{}, fault.New(fault.NotSupported, "no such call")
+	case responder == nil:
+		return Reply{}, fault.New(fault.Unavailable, "connection refused")
+	}
+	return responder.Answer(ctx, q)
+}
+
+func (c *fakeCluster) rollout(operator string) *Rollout {
+	return &Rollout{FS: c.fs, Call: c.call, Audit: audit.New(c.fs, 9, nil, nil), Progress: func(string) {},
+		Operator: audit.Entry{Via: "command", Address: operator}, Timeout: 10 * time.Minute}
+}
+
+func outcomes(results []Result) string {
+	var words []string
+	for _, r := range results {
+		words = append(words, r.Name+" "+string(r.Outcome))
+	}
+	return strings.Join(words, ", ")
+}
+
+func TestRollout(t *testing.T) {
+	t.Parallel()
+	failing := State{Phase: Failing, Reason: "the port is in use"}
+	for name, tc := range map[string]struct {
+		prepare                  func(r *Rollout, h []*fakeHost)
+		restarts, outcomes, says string
+	}{
+		"all hosts": {func(*Rollout, []*fakeHost) {},
+			"host1 host2 host3", "host1 restarted, host2 restarted, host3 restarted", ""},
+		"named hosts": {func(r *Rollout, _ []*fakeHost) { r.Hosts = []string{"host3", "0000000000000001", "host3"} },
+			"host3 host1", "host3 restarted, host1 restarted", ""},
+		"an unknown host": {func(r *Rollout, _ []*fakeHost) { r.Hosts = []string{"host1", "host9"} },
+			"", "", "Its hosts are: host1, host2, host3"},
+		"a dry run": {func(r *Rollout, _ []*fakeHost) { r.DryRun = true },
+			"", "host1 pending, host2 pending, host3 pending", ""},
+		"the last host has a mistake": {func(_ *Rollout, h []*fakeHost) { h[2].refusal = errors.New("bad file") },
+			"", "host1 pending, host2 pending, host3 failed", "host3: bad file"},
+		"an agent cannot start": {func(_ *Rollout, h []*fakeHost) { h[1].startError = "bad file" },
+			"host1 host2", "host1 restarted, host2 failed, host3 pending", "cannot start: bad file"},
+		"a gateway cannot start": {func(_ *Rollout, h []*fakeHost) { h[0].next = failing },
+			"host1", "host1 failed, host2 pending, host3 pending", failing.Reason},
+		"a server does not return": {func(_ *Rollout, h []*fakeHost) { h[0].next.Away = 1 },
+			"host1", "host1 failed, host2 pending, host3 pending", "after 10m, no host runs 1 server"},
+		"a host is down": {func(_ *Rollout, h []*fakeHost) { h[2].responder = nil },
+			"", "host1 pending, host2 pending, host3 not-running", "host3 does not serve"},
+		"a host is down, with force": {func(r *Rollout, h []*fakeHost) {
+			h[0].responder = nil
+			r.Force = true
+		}, "host2 host3", "host1 not-running, host2 restarted, host3 restarted", ""},
+		"a failing host comes first": {func(_ *Rollout, h []*fakeHost) { h[2].state = failing },
+			"host3 host1 host2", "host3 restarted, host1 restarted, host2 restarted", ""},
+		"an old host": {func(_ *Rollout, h []*fakeHost) { h[1].old = true },
+			"host1 host3", "host1 restarted, host2 too-old, host3 restarted", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, func(t *testing.T, c *fakeCluster) {
+				r := c.rollout("ann@host1")
+				tc.prepare(r, c.hosts)
+				results, err := r.Run(t.Context())
+				if (err == nil) != (tc.says == "") || !strings.Contains(fmt.Sprint(err), tc.says) {
+					t.Errorf("got the error %v, want %q", err, tc.says)
+				}
+				if got := outcomes(results); got != tc.outcomes {
+					t.Errorf("got %q, want %q", got, tc.outcomes)
+				}
+				var audited []string
+				_, err = audit.Read(c.fs, func(_ string, e *audit.Entry) error {
+					if e.State != audit.Begun {
+						audited = append(audited, e.Subject)
+					}
+					return nil
+				})
+				must.Succeed(t, err)
+				if want := strings.Fields(tc.restarts); !slices.Equal(c.restarts, want) || !slices.Equal(audited, want) {
+					t.Errorf("restarted %v and audited %v, want %v", c.restarts, audited, want)
+				}
+			})
+		})
+	}
+}
+
+// TestTwoOperators tries a second rollout throughout the first one, and after its interruption.
+func TestTwoOperators(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *fakeCluster) {
+		ctx, interrupt := context.WithCancel(t.Context())
+		var first sync.WaitGroup
+		first.Go(func() {
+			results, _ := c.rollout("ann@host1").Run(ctx)
+			if got, want := outcomes(results), "host1 restarted, host2 unfinished, host3 pending"; got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+		for range 7 {
+			time.Sleep(restartTime/4 + time.Millisecond)
+			_, err := c.rollout("bob@host2").Run(t.Context())
+			if !errors.Is(err, fault.Exists) || !strings.Contains(err.Error(), "ann@host1") {
+				t.Errorf("the second rollout: %v", err)
+			}
+		}
+		interrupt()
+		first.Wait()
+		second := c.rollout("bob@host2")
+		second.Hosts = []string{"host3"}
+		_, err := second.Run(t.Context())
+		if err != nil || !slices.Equal(c.restarts, []string{"host1", "host2", "host3"}) {
+			t.Errorf("restarted %v: %v", c.restarts, err)
+		}
+	})
+}
+
+func TestReservationExpires(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *fakeCluster) {
+		_, err := c.hosts[1].responder.Answer(t.Context(), Request{Action: Reserve, Rollout: "killed", Operator: "ann"})
+		must.Succeed(t, err)
+		if _, err := c.rollout("bob").Run(t.Context()); !errors.Is(err, fault.Exists) {
+			t.Errorf("got %v, want a refusal", err)
+		}
+		time.Sleep(reservedFor)
+		_, err = c.rollout("bob").Run(t.Context())
+		must.Succeed(t, err)
+	})
+}
