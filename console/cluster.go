@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
 
 	"ostor/gateway/admin"
 	"ostor/internal/text/parse"
@@ -19,6 +18,7 @@ type clusterPage struct {
 	Hidden    int               // services that are not shown
 	Meter     *spaceMeter       // nil = not known
 	Parts     []admin.SpaceLine // of the space that the store uses
+	Stored    *chart            // by clients
 	Used      *chart            // of the whole file system
 	Work      []field
 }
@@ -64,6 +64,7 @@ func (v *visit) showCluster() error {
 	defer cancel()
 	if h, err := v.readHistory(ctx, &usagePage{}); err == nil {
 		used := func(u *admin.UsagePoint) int64 { return u.StorageUsed }
+		p.Stored = storedChart("Stored by clients", &h)
 		p.Used = newChart("Used on the whole file system", &h, parse.DecimalSize.Format, curve{"", used})
 	}
 	return v.show("cluster", "cluster", "Cluster", p)
@@ -99,42 +100,4 @@ func (v *visit) listAudit() error {
 		return v.fragment("audit", "rows", p)
 	}
 	return v.show("audit", "audit log", "Audit log", p)
-}
-
-// clusterSettings is the page with the settings of the cluster.
-type clusterSettings struct{ Settings []admin.Setting }
-
-func (v *visit) showClusterSettings() error {
-	var list admin.SettingList
-	if err := v.manage("GET", "/settings", nil, &list); err != nil {
-		return err
-	}
-	return v.show("cluster-settings", "settings", "Settings", &clusterSettings{list.Settings})
-}
-
-func (v *visit) changeClusterSettings() error {
-	if err := v.readForm(); err != nil {
-		return err
-	}
-	var now admin.SettingList
-	if err := v.manage("GET", "/settings", nil, &now); err != nil {
-		return err
-	}
-	changes := map[string]string{}
-	for _, s := range now.Settings {
-		text, given := v.r.PostForm[s.Name]
-		if !given {
-			continue
-		}
-		if value := strings.TrimSpace(text[len(text)-1]); value != strconv.Itoa(s.Value) {
-			changes[s.Name] = value
-		}
-	}
-	if len(changes) == 0 {
-		return v.done("./admin/settings", "Nothing has changed.")
-	}
-	if err := v.manage("PATCH", "/settings", changes, nil); err != nil {
-		return err
-	}
-	return v.done("./admin/settings", "Settings saved. Gateways apply them within 5 seconds.")
 }

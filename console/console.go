@@ -160,7 +160,7 @@ var routes = map[string]func(*visit) error{
 	"GET /admin/users.csv": (*visit).usageOfAccounts,
 	"GET /admin/audit":     (*visit).listAudit,
 	"GET /admin/settings":  (*visit).showClusterSettings,
-	"POST /admin/settings": (*visit).changeClusterSettings,
+	"POST /admin/settings": (*visit).changeClusterSetting,
 }
 
 // ServeHTTP answers one request.

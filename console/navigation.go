@@ -61,7 +61,7 @@ var operatorLinks = []struct {
 	{adminpolicy.GetCluster, navItem{Icon: "history", Text: "Jobs", URL: "./admin/jobs"}},
 	{adminpolicy.GetUsage, navItem{Icon: "chart", Text: "Usage", URL: "./admin/usage"}},
 	{adminpolicy.ListEventTargets, navItem{Icon: "bell", Text: "Events", URL: "./admin/events"}},
-	{adminpolicy.GetSettings, navItem{Icon: "settings", Text: "Settings", URL: "./admin/settings"}},
+	{adminpolicy.GetSettings, navItem{Icon: "settings", Text: "Settings", URL: clusterSettingsURL}},
 	{adminpolicy.GetAuditLog, navItem{Icon: "log", Text: "Audit log", URL: "./admin/audit"}},
 }
 

@@ -104,6 +104,10 @@ type notice struct{ Text string }
 
 // show sends a page.
 func (v *visit) show(page, section, title string, data any) error {
+	return v.showWithStatus(http.StatusOK, page, section, title, data)
+}
+
+func (v *visit) showWithStatus(status int, page, section, title string, data any) error {
 	f := v.frame(section, title, data)
 	f.Name = page
 	var n notice
@@ -111,7 +115,7 @@ func (v *visit) show(page, section, title string, data any) error {
 		f.Notice = n.Text
 		dropCookie(v.w, v.r, noticeCookie)
 	}
-	return render(v.w, v.r, http.StatusOK, v.template(page), "layout", f)
+	return render(v.w, v.r, status, v.template(page), "layout", f)
 }
 
 // showWork sends a page that goes on with its work by itself. It keeps the address of the page

@@ -21,6 +21,15 @@ func (d *Describer) Load(ctx context.Context) (admin.ClusterLoad, error) {
 	if err != nil {
 		return admin.ClusterLoad{}, err
 	}
+	// A gateway counts bytes when a request ends. So a host without requests has only the traffic of
+	// the management API.
+	for i := range report.Hosts {
+		if h := &report.Hosts[i]; h.Requests == 0 {
+			report.Total.In = max(report.Total.In-h.In, 0)
+			report.Total.Out = max(report.Total.Out-h.Out, 0)
+			h.In, h.Out = 0, 0
+		}
+	}
 	load := admin.ClusterLoad{Time: time.Now().UTC().Truncate(time.Millisecond), Seconds: report.Seconds,
 		Total: describeLoad(&report.Total), Hosts: []admin.HostLoad{}, Silent: report.Silent}
 	for i := range report.Hosts {
@@ -31,13 +40,8 @@ func (d *Describer) Load(ctx context.Context) (admin.ClusterLoad, error) {
 }
 
 func describeLoad(l *rates.Load) admin.Load {
-	load := admin.Load{Requests: l.Requests, Errors: l.Errors, Latency: l.Slow, Processors: l.CPU, Memory: l.Memory}
-	// A gateway counts bytes when a request ends. So without requests, all are those of management.
-	if l.Requests > 0 {
-		load.BytesIn = l.In
-		load.BytesOut = l.Out
-	}
-	return load
+	return admin.Load{Requests: l.Requests, Errors: l.Errors, BytesIn: l.In, BytesOut: l.Out, Latency: l.Slow,
+		Processors: l.CPU, Memory: l.Memory}
 }
 
 // sample is a rates.Sampler.

@@ -57,6 +57,8 @@ var views = func() []view {
 		{page: "overview", path: "/"},
 		{page: "cluster", path: "/admin"},
 		{page: "cluster-settings", path: "/admin/settings"},
+		{page: "cluster-settings", path: "/admin/settings?find=hold-for",
+			form: []string{"setting", "hold-for", "do", "set", "value", longFolder}},
 		{page: "usage", path: "/admin/usage"},
 		{page: "usage", path: "/admin/usage?range=week&user=ACCOUNT"},
 		{page: "usage", path: "/admin/usage?range=year&bucket=" + longBucket},
@@ -142,7 +144,7 @@ func TestConsoleOverflow(t *testing.T) {
 				c.showTemplate(s, v.page)
 			case v.form != nil:
 				c.open(s.console + "/account/keys")
-				c.post(path, v.form...)
+				c.submit(path, v.form...)
 			default:
 				c.open(s.console + path)
 			}
@@ -221,22 +223,29 @@ func (s *remote) pageClient() *s3api.Client {
 		Keys: s3client.Keys{AccessKey: s.access, SecretKey: s.secret}}
 }
 
-// post sends a form that must succeed, and shows the reply. Its triggers do not run, so a page that
-// would go on with its work stays.
+// post is submit for a form that must succeed.
 func (c *tab) post(path string, pairs ...string) {
+	c.t.Helper()
+	if refusal := c.submit(path, pairs...); refusal != "" {
+		c.t.Fatalf("post %s %q: %s", path, pairs, refusal)
+	}
+}
+
+// submit sends a form, and shows the reply. Its triggers do not run, so a page that would go on with
+// its work stays. submit returns the text of a refusal.
+func (c *tab) submit(path string, pairs ...string) string {
 	c.t.Helper()
 	form := url.Values{}
 	for pair := range slices.Chunk(pairs, 2) {
 		form.Add(pair[0], pair[1])
 	}
-	failure, err := chromedp.Run(c.ctx, chromedp.Evaluate[string](fmt.Sprintf(`(async () => {
+	refusal, err := chromedp.Run(c.ctx, chromedp.Evaluate[string](fmt.Sprintf(`(async () => {
 		const reply = await fetch(%q, {method: 'POST', body: new URLSearchParams(%q)});
 		document.body.innerHTML = new DOMParser().parseFromString(await reply.text(), 'text/html').body.innerHTML;
 		return reply.ok ? '' : document.querySelector('main').innerText;
 	})()`, path, form.Encode()), chromedp.EvalAwaitPromise))
-	if err != nil || failure != "" {
-		c.t.Fatalf("post %s %q: %s %v", path, pairs, failure, err)
-	}
+	must.Succeed(c.t, err)
+	return refusal
 }
 
 // showTemplate shows a page without data in the frame of the login page.

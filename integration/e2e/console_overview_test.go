@@ -10,6 +10,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"ostor/gateway/admin"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
 )
 
 // TestConsoleOverviewAboveTheFold checks that a laptop shows health, requests, space, the last
@@ -31,6 +33,7 @@ func TestConsoleOverviewAboveTheFold(t *testing.T) {
 			c := openTab(t)
 			c.signIn(s.console, s)
 			c.do("a laptop", chromedp.EmulateViewport(1280, 800))
+			c.awaitStagedLoad()
 			c.screenshot("overview-" + name)
 			inView := c.await(`[...document.querySelectorAll('.health, .glance .card, .hosts tbody tr')]
 				.filter((e) => e.getBoundingClientRect().bottom <= innerHeight).map((e) => e.innerText)`).([]any)
@@ -52,6 +55,13 @@ func TestConsoleOverviewAboveTheFold(t *testing.T) {
 	}
 }
 
+// awaitStagedLoad waits until the overview has all its parts. On a busy machine the first reply may
+// lack some.
+func (c *tab) awaitStagedLoad() {
+	c.t.Helper()
+	c.await("document.querySelector('[data-label=Memory]') && document.querySelector('.chart')")
+}
+
 // TestConsoleOverviewRenews leaves the overview open while a client works, and while the server
 // restarts.
 func TestConsoleOverviewRenews(t *testing.T) {
@@ -71,4 +81,46 @@ func TestConsoleOverviewRenews(t *testing.T) {
 	s.store.Server.Start()
 	stopAtEnd(t, s.store.Server)
 	c.await("!document.querySelector('#alerts .problem') && document.querySelector('.health.well')")
+}
+
+// TestConsoleOverviewOfCluster looks at three hosts with agents, of which one has clients. Then
+// that host dies.
+func TestConsoleOverviewOfCluster(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	cluster := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
+	c, _ := clusterConsole(t, cluster)
+	count := func(selector string) string { return fmt.Sprintf("document.querySelectorAll(%q).length", selector) }
+	c.await(count(".hosts [data-label=Memory]") + " == 3")
+	c.awaitText(".health", "3 hosts · 8 services")
+
+	busy := cluster.Hosts[2]
+	busy.Client().Put("/load", "")
+	c.await(count(".hosts progress[value='100']") + " == 1 && " + count(".hosts progress[value='0']") + " == 2")
+	c.screenshot("overview-cluster")
+
+	busy.Kill()
+	c.await("document.querySelector('.health .problem')")
+	c.await("document.querySelector('.hosts tbody tr:first-child .state:not(.active)')")
+	c.awaitText(".hosts tbody tr", "load unknown")
+	c.screenshot("overview-cluster-trouble")
+}
+
+// TestLoadOfGatewayWithoutAgent runs each service as a process of its own. No other process knows
+// that gateway, so it must count itself.
+func TestLoadOfGatewayWithoutAgent(t *testing.T) {
+	t.Parallel()
+	store := programs(t).NewStore(t)
+	store.Init()
+	startServers(t, store)
+	startGateway(t, store)
+	store.Put("/load", "")
+	rig.Wait.For(t, "the load of the gateway", func() error {
+		store.Put("/load/key", "content")
+		load := harness.Decode[admin.ClusterLoad](t, store.Get(admin.Prefix+"/load"))
+		if len(load.Hosts) != 1 || load.Total.Requests == 0 || load.Total.BytesIn == 0 {
+			return fmt.Errorf("the load is %+v", load)
+		}
+		return nil
+	})
 }

@@ -76,22 +76,22 @@ var sizeInReply = regexp.MustCompile(`(<(Size|Bytes|Objects|OldVersions|UploadBy
 	`"(bytes|totalBytes|objects|oldBytes|oldVersions|uploadBytes|done)":)[1-9]\d{0,3}\b`)
 
 func (s stage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	real := httptest.NewRecorder()
-	s.Gateway.ServeHTTP(real, r)
-	body := sizeInReply.ReplaceAll(real.Body.Bytes(), []byte("${0}"+s.digits))
-	if staged := s.reply(r); staged != nil && real.Code == http.StatusOK {
+	actual := httptest.NewRecorder()
+	s.Gateway.ServeHTTP(actual, r)
+	body := sizeInReply.ReplaceAll(actual.Body.Bytes(), []byte("${0}"+s.digits))
+	if staged := s.reply(r, body); staged != nil && actual.Code == http.StatusOK {
 		body, _ = json.Marshal(staged) // these types always have a JSON form
 	}
-	maps.Copy(w.Header(), real.Header())
+	maps.Copy(w.Header(), actual.Header())
 	if r.Method != http.MethodHead {
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	}
-	w.WriteHeader(real.Code)
+	w.WriteHeader(actual.Code)
 	_, _ = w.Write(body) // the console may have stopped waiting
 }
 
 // reply returns nil for a request whose real reply is good enough.
-func (s scene) reply(r *http.Request) any {
+func (s scene) reply(r *http.Request, actual []byte) any {
 	switch strings.TrimPrefix(r.URL.Path, admin.Prefix) {
 	case "/cluster":
 		return s.cluster()
@@ -101,6 +101,8 @@ func (s scene) reply(r *http.Request) any {
 		return s.history(r)
 	case "/backups":
 		return s.backups()
+	case "/config":
+		return s.config(actual)
 	case "/jobs":
 		return s.jobs()
 	}
@@ -204,6 +206,25 @@ func (s scene) backups() *admin.BackupList {
 	}
 	return &admin.BackupList{Repositories: []admin.Repository{r}, Problems: s.problems, Backup: admin.Backup{
 		Time: last, Verified: last.Add(-5 * time.Hour), Overdue: s.isDown(), Damaged: s.isDown(), Failing: s.isDown()}}
+}
+
+// config lets each setting have a long value, and hosts that differ or wait for a restart.
+func (s scene) config(actual []byte) *admin.Config {
+	config := &admin.Config{}
+	_ = json.Unmarshal(actual, config) // the text of a refusal is not replaced
+	for i := range s.hosts {
+		_, name := s.host(i)
+		config.Restart = append(config.Restart, name)
+	}
+	config.Silent = config.Restart[:1]
+	for i := range config.Settings {
+		setting := &config.Settings[i]
+		setting.IsSet = true
+		setting.Value = longFolder
+		setting.Waiting = config.Restart[:1]
+		setting.Overrides = []admin.HostValue{{Host: config.Restart[0], Value: longFolder}}
+	}
+	return config
 }
 
 func (s scene) jobs() *admin.JobList {

@@ -16,8 +16,8 @@ func TestOverviewOfOneServer(t *testing.T) {
 	_, operator := startStore(t, t.TempDir())
 	host, err := os.Hostname()
 	must.Succeed(t, err)
-	operator.awaits("/", "in this store") // the servers have counted
-	operator.awaits("/", `data-label="Memory"`)       // the first measurement has ended
+	operator.awaits("/", "in this store")       // the servers have counted
+	operator.awaits("/", `data-label="Memory"`) // the first measurement has ended
 	operator.shows("/", "Healthy", "1 host ", host, "1 gateway", "1 name server", "object server", "a second",
 		"No backup of the whole store")
 	operator.hides("/", `class="problem`)

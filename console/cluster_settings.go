@@ -1,0 +1,198 @@
+package console
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ostor/gateway/admin"
+	"ostor/internal/fault"
+)
+
+const clusterSettingsURL = "./admin/settings"
+
+// clusterSettingsPage is ostor config list, set and unset.
+type clusterSettingsPage struct {
+	Rows            []settingRow
+	Restart, Silent []string // names of hosts
+	Tabs            []navItem
+	settingsFilter
+}
+
+// settingRow is a setting with its form.
+type settingRow struct {
+	admin.ConfigSetting
+	Typed string // what the field has
+	Error string // why the management API has refused Typed; "" = it has not
+}
+
+// Options returns the values that the visitor can choose, or nil if they type one.
+func (r settingRow) Options() []string {
+	if r.Type == "switch" {
+		return []string{"true", "false"}
+	}
+	return r.Choices
+}
+
+// Word returns a value of the setting for people.
+func (r settingRow) Word(value string) string {
+	switch {
+	case value == "":
+		return "none"
+	case r.Type == "switch" && value == "true":
+		return "on"
+	case r.Type == "switch" && value == "false":
+		return "off"
+	}
+	return value
+}
+
+// settingsFilter selects the rows of the page. Its forms lead back to the same selection.
+type settingsFilter struct {
+	Find        string // a part of the name or the meaning
+	OnlyChanged bool
+}
+
+func (v *visit) settingsFilter() settingsFilter {
+	q := v.r.URL.Query()
+	return settingsFilter{Find: strings.TrimSpace(q.Get("find")), OnlyChanged: q.Has("changed")}
+}
+
+// URL returns the address of the page with this filter.
+func (f settingsFilter) URL() string {
+	if f.OnlyChanged {
+		return withParams(clusterSettingsURL, "changed", "1", "find", f.Find)
+	}
+	return withParams(clusterSettingsURL, "find", f.Find)
+}
+
+func (f settingsFilter) selects(s *admin.ConfigSetting) bool {
+	isChanged := s.IsSet || len(s.Overrides) > 0 || len(s.Waiting) > 0
+	if f.OnlyChanged && !isChanged {
+		return false
+	}
+	return hasPart(s.Name, f.Find) || hasPart(s.Meaning, f.Find)
+}
+
+func (v *visit) showClusterSettings() error {
+	p, err := v.readClusterSettings()
+	if err != nil {
+		return err
+	}
+	if v.isPart() {
+		return v.fragment("cluster-settings", "rows", p)
+	}
+	return v.show("cluster-settings", "settings", "Settings", p)
+}
+
+func (v *visit) readClusterSettings() (*clusterSettingsPage, error) {
+	var config admin.Config
+	if err := v.manage("GET", "/config", nil, &config); err != nil {
+		return nil, err
+	}
+	p := &clusterSettingsPage{Restart: config.Restart, Silent: config.Silent, settingsFilter: v.settingsFilter()}
+	p.Tabs = []navItem{
+		{Icon: "settings", Text: "All", URL: settingsFilter{}.URL(), On: !p.OnlyChanged},
+		{Icon: "rename", Text: "Changed", URL: settingsFilter{OnlyChanged: true}.URL(), On: p.OnlyChanged}}
+	for i := range config.Settings {
+		if s := &config.Settings[i]; p.selects(s) {
+			p.Rows = append(p.Rows, settingRow{ConfigSetting: *s, Typed: s.Value})
+		}
+	}
+	return p, nil
+}
+
+// changeClusterSetting sets or unsets one setting.
+func (v *visit) changeClusterSetting() error {
+	if err := v.readForm(); err != nil {
+		return err
+	}
+	form := v.r.PostForm
+	if !form.Has("setting") {
+		return v.changeNumberedSettings()
+	}
+	name := form.Get("setting")
+	var value *string // nil unsets the setting
+	switch form.Get("do") {
+	case "set":
+		value = new(strings.TrimSpace(form.Get("value")))
+	case "unset":
+	default:
+		return errOldPage
+	}
+	var config admin.Config
+	err := v.manage("PATCH", "/config", map[string]*string{name: value}, &config)
+	if errors.Is(err, fault.Invalid) {
+		return v.refuseSetting(name, err)
+	}
+	if err != nil {
+		return err
+	}
+	return v.done(v.settingsFilter().URL(), settingResult(&config, name))
+}
+
+// refuseSetting shows the page again, with the reason beside the field and with what was typed.
+func (v *visit) refuseSetting(name string, refusal error) error {
+	p, err := v.readClusterSettings()
+	if err != nil {
+		return refusal
+	}
+	at := slices.IndexFunc(p.Rows, func(r settingRow) bool { return r.Name == name })
+	if at < 0 {
+		return refusal
+	}
+	p.Rows[at].Typed = v.r.PostForm.Get("value")
+	p.Rows[at].Error = problemOf(refusal).Detail
+	return v.showWithStatus(http.StatusBadRequest, "cluster-settings", "settings", "Settings", p)
+}
+
+// settingResult says what a setting is after a change, and when that applies.
+func settingResult(config *admin.Config, name string) string {
+	at := slices.IndexFunc(config.Settings, func(s admin.ConfigSetting) bool { return s.Name == name })
+	if at < 0 { // the management API also accepts other spellings of a name
+		return "Settings saved."
+	}
+	row := settingRow{ConfigSetting: config.Settings[at]}
+	text := name + " has its default again."
+	if row.IsSet {
+		text = name + " is set." // the value may be too long for the cookie that carries this text
+	}
+	if n := int64(len(row.Overrides)); n > 0 {
+		text += " This does not change the own value of " + plural(n, "host") + "."
+	}
+	switch {
+	case row.Reloads:
+		return text + " The change applies within seconds."
+	case len(row.Waiting) > 0:
+		return text + " To apply the change, run ostor cluster restart on a host."
+	}
+	return text + " The change applies when ostor starts again."
+}
+
+// changeNumberedSettings takes the released form, which has a field for each setting that is a
+// number.
+func (v *visit) changeNumberedSettings() error {
+	var now admin.SettingList
+	if err := v.manage("GET", "/settings", nil, &now); err != nil {
+		return err
+	}
+	changes := map[string]string{}
+	for _, s := range now.Settings {
+		text, given := v.r.PostForm[s.Name]
+		if !given {
+			continue
+		}
+		if value := strings.TrimSpace(text[len(text)-1]); value != strconv.Itoa(s.Value) {
+			changes[s.Name] = value
+		}
+	}
+	if len(changes) == 0 {
+		return v.done(clusterSettingsURL, "Nothing has changed.")
+	}
+	if err := v.manage("PATCH", "/settings", changes, nil); err != nil {
+		return err
+	}
+	return v.done(clusterSettingsURL, "Settings saved. Gateways apply them within 5 seconds.")
+}

@@ -1,0 +1,57 @@
+//go:build linux
+
+package e2e
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+)
+
+// clusterConsole starts hosts with agents, and signs in to the console of the first one.
+func clusterConsole(t *testing.T, cluster *rig.Cluster) (c *tab, home string) {
+	t.Helper()
+	address := harness.FreeAddress(t)
+	cluster.Hosts[0].Set("console", address)
+	cluster.Start(2, len(cluster.Hosts))
+	keys := cluster.CreateUser("operator@example.com", "-S").Keys
+	c = openTab(t)
+	c.signIn("http://"+address, &remote{access: keys.AccessKey, secret: keys.SecretKey})
+	return c, "http://" + address
+}
+
+// TestConsoleClusterSettings changes a setting for two hosts, of which one has its own value.
+func TestConsoleClusterSettings(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	cluster := rig.PlainCluster(t, rig.SharedDirectory(t, 2))
+	cluster.Hosts[1].Set("hold-for", "33s")
+	c, home := clusterConsole(t, cluster)
+	c.open(home + "/admin/settings")
+	c.do("find", chromedp.SendKeys(css("[name=find]"), "hold-for"))
+	c.await("document.querySelectorAll('#rows tr').length == 1")
+	c.awaitText("#rows", "has its own value, which wins: 33s")
+
+	enter := func(text string) {
+		c.await("document.querySelector('#value-hold-for').select() || true")
+		c.do("enter "+text, chromedp.KeyEvent(text+kb.Enter))
+	}
+	c.click("#value-hold-for")
+	enter("soon")
+	c.awaitText("#refusal", `"soon"`)
+	c.await("document.activeElement.value == 'soon'")
+	c.screenshot("settings-refused")
+	c.accessible("a refused value")
+
+	enter("20s")
+	c.awaitText("#alerts", "run ostor cluster restart")
+	c.awaitText("#restart", "1 host")
+	c.screenshot("settings-set")
+	c.click("#unset-hold-for")
+	c.awaitText("#alerts", "has its default again")
+	c.await("!document.querySelector('#restart') && document.querySelector('#value-hold-for').value == '50s'")
+}
