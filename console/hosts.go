@@ -83,8 +83,12 @@ func (t *hostTable) keep(rows int) {
 	}
 }
 
-// rank is the worst rank of the host and of its services.
+// rank is the worst rank of the host and of its services. A host in maintenance is expected to be
+// away, so it follows the hosts that are away without a reason.
 func (r *hostRow) rank() int {
+	if !r.MaintenanceUntil.IsZero() {
+		return rankChanging
+	}
 	worst := rank(r.State)
 	for _, s := range r.Servers {
 		worst = min(worst, rank(s.State))

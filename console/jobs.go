@@ -23,6 +23,7 @@ type jobRow struct {
 
 // jobTitles say what the jobs do, by the names that scripts and metrics know.
 var jobTitles = map[string]string{
+	"address-watch":        "Watch the host's address",
 	"alarms":               "Report the gateway's problems",
 	"audit-webhook":        "Send the audit log to its webhook",
 	"backup":               "Back up the store",

@@ -15,7 +15,8 @@ import (
 type overviewPage struct {
 	Cluster  *admin.Cluster // nil = the visitor may not see it
 	Problems []admin.Problem
-	Hidden   int64 // problems that only the page Cluster shows
+	Notes    []admin.Note
+	Hidden   int64 // problems and notes that only the page Cluster shows
 	Hosts    hostTable
 	Load     *admin.ClusterLoad // nil = not known
 	Space    *spaceMeter        // nil = not known
@@ -30,7 +31,7 @@ type overviewPage struct {
 
 // How much the overview shows. The page Cluster has the rest.
 const (
-	shownProblems = 2
+	shownFindings = 2 // problems and notes together
 	shownHosts    = 8
 )
 
@@ -85,8 +86,9 @@ func (p *overviewPage) addCluster(c *admin.Cluster, load *admin.ClusterLoad) {
 	p.Load = load
 	p.Backup = c.Backup
 	p.Space = newSpaceMeter(c)
-	p.Problems = c.Problems[:min(len(c.Problems), shownProblems)]
-	p.Hidden = int64(len(c.Problems) - len(p.Problems))
+	p.Problems = c.Problems[:min(len(c.Problems), shownFindings)]
+	p.Notes = c.Notes[:min(len(c.Notes), shownFindings-len(p.Problems))]
+	p.Hidden = int64(len(c.Problems) + len(c.Notes) - len(p.Problems) - len(p.Notes))
 	p.Hosts = newHostTable(c, load)
 	p.Hosts.keep(shownHosts)
 }

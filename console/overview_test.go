@@ -3,6 +3,7 @@ package console
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"ostor/gateway/admin"
 )
@@ -40,6 +41,29 @@ func TestHealthyBesideNoComplaint(t *testing.T) {
 		}
 		if strings.Contains(page.String(), "healthy") == strings.Contains(page.String(), "does not answer") {
 			t.Errorf("in the state %s the page is\n%s", state, &page)
+		}
+	}
+}
+
+// TestFindings shows problems before notes, each with the id of its check.
+func TestFindings(t *testing.T) {
+	t.Parallel()
+	p := &overviewPage{}
+	p.addCluster(&admin.Cluster{State: "degraded",
+		Problems: []admin.Problem{{ID: "first-check", What: "<b> is full", Advice: "ostor fsck says more"}},
+		Notes:    []admin.Note{{ID: "second-check", What: "planned"}, {ID: "third-check", What: "planned"}},
+		Hosts:    []admin.Host{{ID: "a", State: "stopped", MaintenanceUntil: time.Unix(3600, 0)}}}, nil)
+	var page strings.Builder
+	if err := templates()["overview"].ExecuteTemplate(&page, "content", p); err != nil {
+		t.Fatal(err)
+	}
+	rest := page.String()
+	for _, want := range []string{"Degraded", "1 problem · 2 notes", "Show 1 more", "&lt;b&gt; is full", "first-check",
+		"ostor fsck says more", "second-check", "maintenance", "1 Jan 1970, 01:00 UTC"} {
+		var found bool
+		_, rest, found = strings.Cut(rest, want)
+		if !found {
+			t.Fatalf("%q is not in its place:\n%s", want, &page)
 		}
 	}
 }

@@ -119,7 +119,7 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	d.addManualHosts(&c)
 	space.Wait()
 	// An earlier count may say that a server does not answer, although that server is back.
-	if !spaceIsDue && d.space.Total == nil && len(c.Problems) == 0 {
+	if !spaceIsDue && d.space.Total == nil && len(c.Problems) == 0 && len(c.Notes) == 0 {
 		d.renewSpace(ctx)
 	}
 	c.Space = d.space

@@ -37,9 +37,10 @@ const consolePages = "../../console/pages"
 
 // crowded is a cluster in trouble, with many hosts, long names, and petabytes.
 var crowded = scene{hosts: 40, hostName: strings.Repeat("storage", 8) + "%02d.example.com", scale: 2000,
-	digits: "000000000", problems: slices.Repeat([]admin.Problem{{Down: true,
+	digits: "000000000", problems: slices.Repeat([]admin.Problem{{Down: true, ID: "host-silent",
 		What:   "host " + longName + " has been silent for 3 hours, so clients can't use a part of their data",
-		Advice: "on that host, run: ostor cluster join /mnt/" + longFolder}}, 5)}
+		Advice: "on that host, run: ostor cluster join /mnt/" + longFolder}}, 5),
+	notes: []admin.Note{{ID: "host-maintenance", What: "host " + longName + " is in maintenance: " + longFolder}}}
 
 // view is a way to a page of the console.
 type view struct {

@@ -18,14 +18,16 @@ import (
 // backup and the hosts without scrolling.
 func TestConsoleOverviewAboveTheFold(t *testing.T) {
 	t.Parallel()
-	overdue := admin.Problem{What: "the last good backup is 2 days old",
+	overdue := admin.Problem{ID: "backup-overdue", What: "the last good backup is 2 days old",
 		Advice: "run ostor ctl jobs to see why the backups fail"}
+	planned := admin.Note{ID: "host-maintenance", What: "host node2 is in maintenance for another hour"}
 	for name, test := range map[string]struct {
 		scene
 		hosts int // that must be in view
 	}{
 		"healthy":  {scene{hosts: 4, hostName: "node%d", scale: 1}, 4},
 		"degraded": {scene{hosts: 5, hostName: "node%d", scale: 1, problems: []admin.Problem{overdue}}, 5},
+		"planned":  {scene{hosts: 5, hostName: "node%d", scale: 1, notes: []admin.Note{planned}}, 5},
 		"crowded":  {crowded, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -84,11 +86,11 @@ func TestConsoleOverviewRenews(t *testing.T) {
 }
 
 // TestConsoleOverviewOfCluster looks at three hosts with agents, of which one has clients. Then
-// that host dies.
+// that host dies, and the operator announces its maintenance.
 func TestConsoleOverviewOfCluster(t *testing.T) {
 	t.Parallel()
 	needClients(t)
-	cluster := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
+	cluster := rig.IsolatedCluster(t, rig.SharedDirectory(t, 3), 3)
 	c, _ := clusterConsole(t, cluster)
 	count := func(selector string) string { return fmt.Sprintf("document.querySelectorAll(%q).length", selector) }
 	c.await(count(".hosts [data-label=Memory]") + " == 3")
@@ -100,10 +102,15 @@ func TestConsoleOverviewOfCluster(t *testing.T) {
 	c.screenshot("overview-cluster")
 
 	busy.Kill()
-	c.await("document.querySelector('.health .problem')")
+	c.awaitText(".health .problem:not(.note) code", "host-")
 	c.await("document.querySelector('.hosts tbody tr:first-child .state:not(.active)')")
 	c.awaitText(".hosts tbody tr", "load unknown")
 	c.screenshot("overview-cluster-trouble")
+
+	cluster.Hosts[0].Run("ostor cluster maintenance " + busy.Name + " --for 1h")
+	c.awaitText(".health.well .note", "maintenance")
+	c.awaitText(".hosts .maintained", "maintenance")
+	c.screenshot("overview-cluster-maintenance")
 }
 
 // TestLoadOfGatewayWithoutAgent runs each service as a process of its own. No other process knows
@@ -114,10 +121,11 @@ func TestLoadOfGatewayWithoutAgent(t *testing.T) {
 	store.Init()
 	startServers(t, store)
 	startGateway(t, store)
+	operator := store.As(store.CreateUser("operator@example.com", "-S").Keys)
 	store.Put("/load", "")
 	rig.Wait.For(t, "the load of the gateway", func() error {
 		store.Put("/load/key", "content")
-		load := harness.Decode[admin.ClusterLoad](t, store.Get(admin.Prefix+"/load"))
+		load := harness.Decode[admin.ClusterLoad](t, operator.Get(admin.Prefix+"/load"))
 		if len(load.Hosts) != 1 || load.Total.Requests == 0 || load.Total.BytesIn == 0 {
 			return fmt.Errorf("the load is %+v", load)
 		}

@@ -3,6 +3,11 @@
 package e2e
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -15,13 +20,23 @@ import (
 // clusterConsole starts hosts with agents, and signs in to the console of the first one.
 func clusterConsole(t *testing.T, cluster *rig.Cluster) (c *tab, home string) {
 	t.Helper()
+	first := cluster.Hosts[0]
 	address := harness.FreeAddress(t)
-	cluster.Hosts[0].Set("console", address)
+	if first.Isolated != nil {
+		host, _, _ := strings.Cut(first.Gateway, ":")
+		address = host + ":9001"
+	}
+	first.Set("console", address)
 	cluster.Start(2, len(cluster.Hosts))
 	keys := cluster.CreateUser("operator@example.com", "-S").Keys
+	// The browser cannot reach the network of isolated hosts.
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	proxy.Transport = &http.Transport{DialContext: cluster.Dial, DisableKeepAlives: true}
+	front := httptest.NewServer(proxy)
+	t.Cleanup(front.Close)
 	c = openTab(t)
-	c.signIn("http://"+address, &remote{access: keys.AccessKey, secret: keys.SecretKey})
-	return c, "http://" + address
+	c.signIn(front.URL, &remote{access: keys.AccessKey, secret: keys.SecretKey})
+	return c, front.URL
 }
 
 // TestConsoleClusterSettings changes a setting for two hosts, of which one has its own value.

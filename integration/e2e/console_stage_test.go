@@ -42,6 +42,7 @@ type scene struct {
 	scale    float64 // of the load, the space and the history. 1 is a small company
 	digits   string  // are appended to each real size and count
 	problems []admin.Problem
+	notes    []admin.Note // with notes, the second host is in maintenance
 }
 
 // onStage starts a store, and returns it with a console that shows a scene.
@@ -121,7 +122,7 @@ func (s scene) isDown() bool { return len(s.problems) > 0 && s.problems[0].Down 
 func (s scene) cluster() *admin.Cluster {
 	now := time.Now()
 	part := func(bytes float64) *int64 { return new(s.scaled(bytes)) }
-	c := &admin.Cluster{Time: now, State: "well", Problems: s.problems, Version: "0.6.0",
+	c := &admin.Cluster{Time: now, State: "well", Problems: s.problems, Notes: s.notes, Version: "0.6.0",
 		Capacity: &admin.Capacity{TotalBytes: s.scaled(16e12), UsedBytes: s.scaled(6.9e12), FreeBytes: s.scaled(9.1e12),
 			FullAt: now.AddDate(0, 7, 0), GrowthPerDay: s.scaled(41e9)},
 		Space: &admin.Space{Total: part(4.4e12), Current: part(3.9e12), Old: part(310e9), Uploads: part(2e9),
@@ -139,6 +140,10 @@ func (s scene) cluster() *admin.Cluster {
 			h.State = "silent"
 			h.Drained = true
 			h.Trouble = "it can't write to /mnt/" + name
+		}
+		if len(s.notes) > 0 && i == 1 {
+			h.State = "stopped"
+			h.MaintenanceUntil = now.Add(time.Hour)
 		}
 		c.Hosts = append(c.Hosts, h)
 		for n, kind := range []string{"gateway", "name-server", "object-server", "object-server"} {

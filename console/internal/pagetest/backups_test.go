@@ -28,7 +28,7 @@ func TestBackupsAfterAReplacedRepository(t *testing.T) {
 		}
 	}
 	const page = "/admin/backups"
-	operator.shows(page, "a backup of the whole store is damaged", damage,
+	operator.shows(page, "A backup of the whole store is damaged", damage,
 		"--verify DIR REPOSITORY", "leaves out small objects")
 	operator.hides(page, "--verify REPOSITORY", "Size of the store")
 	if err := os.Remove(filepath.Join(dir, "store", damage)); err != nil {

@@ -48,7 +48,7 @@ func TestRefusedSetting(t *testing.T) {
 		says   string
 	}{
 		{"hold-fro", http.StatusBadRequest, "did you mean hold-for?"},
-		{"backup-dir", http.StatusForbidden, "run ostor config set on a host"},
+		{"backup-dir", http.StatusConflict, "run ostor config set on a host"},
 	} {
 		status, page := set(test.name, "/backup")
 		if status != test.status || !strings.Contains(html.UnescapeString(page), test.says) {
