@@ -54,6 +54,7 @@ var jobTitles = map[string]string{
 	"records-term":         "Confirm the copy of the records",
 	"repair":               "Repair damaged objects",
 	"replication":          "Replicate objects",
+	"report-settings":      "Report the host's settings",
 	"scrub":                "Verify stored objects",
 	"sign-on":              "Withdraw access after single sign-on",
 	"slot-balance":         "Balance the name servers",

@@ -90,7 +90,7 @@ func TestConsoleOverviewRenews(t *testing.T) {
 func TestConsoleOverviewOfCluster(t *testing.T) {
 	t.Parallel()
 	needClients(t)
-	cluster := rig.IsolatedCluster(t, rig.SharedDirectory(t, 3), 3)
+	cluster := rig.IsolatedCluster(t, rig.Simulate(t, 3), 3)
 	c, _ := clusterConsole(t, cluster)
 	count := func(selector string) string { return fmt.Sprintf("document.querySelectorAll(%q).length", selector) }
 	c.await(count(".hosts [data-label=Memory]") + " == 3")
