@@ -19,8 +19,9 @@ import (
 // completePorts puts the address of this host before each port that stands alone. Outside of a
 // cluster, that address is the one on which the host serves S3. So the port of S3 stays alone there.
 func (c *Config) completePorts() {
-	complete := func(host string, address *string) {
+	complete := func(name, host string, address *string) {
 		if settings.IsPort(*address) {
+			c.Origins.Ports = append(c.Origins.Ports, name)
 			*address = net.JoinHostPort(host, *address)
 		}
 	}
@@ -28,14 +29,14 @@ func (c *Config) completePorts() {
 	if host == "" {
 		host = c.s3Address()
 	} else {
-		complete(host, &c.Listen)
+		complete("listen", host, &c.Listen)
 		c.Gateways = slices.Clone(c.Gateways)
 		for i := range c.Gateways {
-			complete(host, &c.Gateways[i])
+			complete("gateway", host, &c.Gateways[i])
 		}
 	}
-	complete(host, &c.Metrics)
-	complete(host, &c.Console)
+	complete("metrics", host, &c.Metrics)
+	complete("console", host, &c.Console)
 }
 
 // s3Address returns the address on which this host serves S3, without the port.

@@ -42,7 +42,8 @@ var arrows = map[string]string{
 	// The checks are pure functions, so that discovery can forward its released names to them.
 	"internal/health":             "internal/cluster internal/mounts internal/settings base",
 	"internal/health/maintenance": "fsbackend internal/cluster base",
-	"internal/health/survey": "internal/health internal/health/maintenance discovery discovery/configuration " +
+	"internal/health/survey": "internal/ops/move " +
+		"internal/health internal/health/maintenance discovery discovery/configuration " +
 		"fsbackend fsbackend/lease internal/ops/loss internal/settings/stored internal/cluster base",
 	"internal/health/report": "internal/health/... discovery/... fsbackend internal/observe/... internal/cluster base",
 

@@ -17,6 +17,7 @@ import (
 
 	"ostor/integration/internal/transcript"
 	"ostor/internal/base/pause"
+	"ostor/internal/ops/move"
 	"ostor/internal/testkit/must"
 )
 
@@ -24,6 +25,8 @@ const (
 	newStore = "/mnt/new/ostor"
 	// mountNew gives a host the second file system that the hosts of a rack share.
 	mountNew = "mkdir -p /mnt/new; mount --bind /backup /mnt/new"
+	// maxLogBytes is the default of log-size, and two segments that a server prepares or has sealed.
+	maxLogBytes = (64 + 2*16) << 20
 	// shownSize matches the sizes that ostor cluster move prints.
 	shownSize = `\d+(?:\.\d+)? (?:[KMGT]iB|B|bytes)`
 )
@@ -94,19 +97,20 @@ func TestMove(t *testing.T) {
 	}
 }
 
-// finishMove takes the last step of a move, and returns the bytes that it has copied in its downtime.
+// finishMove takes the last step of a move, and returns the bytes that it copies in its downtime.
+// It leaves out the logs of the four servers, whose length varies within its bound.
 func (m *machine) finishMove(dir string) int64 {
 	m.t.Helper()
 	var result struct {
-		Offline struct{ Bytes int64 } `json:"copied_offline"`
+		Offline move.Copied `json:"copied_offline"`
 	}
 	out := m.Run("ostor cluster move "+dir+" --finish --json >/result", "cat /result")
 	m.t.Log(out)
 	must.Succeed(m.t, json.Unmarshal([]byte(out), &result))
-	if result.Offline.Bytes == 0 {
-		m.t.Fatal("the last step has counted no bytes")
+	if logs := result.Offline.LogBytes; logs == 0 || logs > 4*maxLogBytes {
+		m.t.Errorf("the last step has copied %d bytes of logs", logs)
 	}
-	return result.Offline.Bytes
+	return result.Offline.Bytes - result.Offline.LogBytes
 }
 
 // TestMoveIsInterrupted cancels a move, and kills one in each step. A host is off meanwhile.

@@ -40,8 +40,8 @@ func TestNewAddresses(t *testing.T) {
 	two.renumber(12)
 	two.Reboot()
 	one.awaitStatus("has lost its address 10.0.0.2")
-	two.Refuses(joinCommand, "change it to 10.0.0.12:9110 in "+settings)
-	two.Run("sed -i s/10.0.0.2:/10.0.0.12:/ " + settings)
+	two.Refuses(joinCommand, "change it in "+settings)
+	two.Run("sed -i s/10.0.0.2:// " + settings)
 	contains(t, two.Run(joinCommand), "http://10.0.0.12:9100")
 	one.awaitHosts("host1 up replica, host2 up replica, host3 up replica")
 	two.s3(k).check("first", "one")
@@ -54,7 +54,6 @@ func TestNewAddresses(t *testing.T) {
 	one.Run("ostor top --once >/top", "grep node3 /top", "! grep host3 /top")
 
 	// The agents go on running, and host1 gets the former address of host3.
-	two.Run("sed -i /^metrics/d " + settings)
 	three.renumber(23)
 	two.renumber(22)
 	one.renumber(3)

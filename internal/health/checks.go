@@ -11,8 +11,8 @@ var Checks = []Check{
 	storageFull, storageLow, newerVersion, configurationUnreadable, restoreUnfinished, filesLost,
 
 	// Hosts.
-	hostRestarts, hostStopped, hostSilent, hostUnable, hostCutOff, hostApart, hostLocalOnly, hostNeverReached,
-	linkBroken, hostNoAnswer, clockWrong,
+	moveUnfinished, hostAddressGone, hostRestarts, hostStopped, hostSilent, hostUnable, hostCutOff, hostApart,
+	hostLocalOnly, hostNeverReached, linkBroken, hostNoAnswer, clockWrong,
 
 	// Services.
 	serversMove, serversNew, serversUnavailable, gatewayStarts, gatewayMissing, gatewayUnavailable, serviceNoAnswer,

@@ -23,6 +23,7 @@ type Facts struct {
 	Maintenance map[cluster.HostID]time.Time
 
 	Space      Space
+	Move       Move
 	Restores   []UnfinishedRestore
 	Losses     []Losses
 	Alarms     []Alarm
@@ -47,6 +48,7 @@ type Host struct {
 
 	// ConfiguredAddress is host:port in the configuration, or "" if that does not have the host.
 	ConfiguredAddress string
+	AddressGone       bool // its agent has found that the host lacks that address
 	Spare             bool // the configuration wants no servers there
 
 	Trouble      string           // why it can't start services

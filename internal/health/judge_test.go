@@ -124,6 +124,19 @@ func TestJudge(t *testing.T) {
 			s.lose(3, Stopped, time.Minute)
 			s.takeOver(3)
 		}},
+		{"a host reboots with another address", "degraded host-address-gone", func(s sample) {
+			s.lose(3, Stopped, time.Minute)
+			s.takeOver(3)
+			s.Host(3).AddressGone = true
+		}},
+		{"the clone of a host has another address", "well", func(s sample) { s.Host(3).AddressGone = true }},
+		{"the last step of a move", "down move-unfinished", func(s sample) {
+			for host := range cluster.HostID(3) {
+				s.lose(host+1, Stopped, time.Hour)
+				s.Replicas[host].NoAnswer = nil
+			}
+			s.Move = Move{To: "/mnt/new", Stopped: true}
+		}},
 		{"a drained host reboots", "well (host-restarts)", func(s sample) {
 			s.lose(3, Stopped, time.Minute)
 			s.takeOver(3)

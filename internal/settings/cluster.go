@@ -28,6 +28,7 @@ type Origins struct {
 	Own     []string          // the names of the settings that the host has made
 	Cluster map[string]string // the values that the cluster has for hosts, by name
 	Unread  bool              // the store was missing or could not be read, so Cluster is not known
+	Ports   []string          // the names of the settings that were a port alone, and have got an address
 }
 
 // maxStoredBytes bounds a value that is made for the whole cluster.

@@ -3,7 +3,6 @@ package hosts
 import (
 	"context"
 	"errors"
-	"maps"
 	"net"
 	"path/filepath"
 	"slices"
@@ -193,23 +192,29 @@ func (s *Setup) renumbered(address string) string {
 	return address
 }
 
-// renumberSettings lets the console that ostor has chosen follow the host's address. It refuses
-// settings of the operator that have an address which this host lacks.
+// renumberSettings lets ports alone, and the console that ostor has chosen, follow the host's
+// address. It refuses settings of the operator that have an address which this host lacks.
 func (s *Setup) renumberSettings() error {
 	places, err := config.Places()
 	if err != nil {
 		return err
 	}
 	c := &s.Settings
-	listens := map[string][]string{"metrics": {c.Metrics}, "console": {c.Console}, "gateway": c.Gateways}
 	var problems []error
-	for _, name := range slices.Sorted(maps.Keys(listens)) {
-		for _, address := range listens[name] {
-			if places[name] != "" && daemon.IsForeignAddress(address) {
-				problems = append(problems, refuse("the setting %s is %s, but this host does not have that address: "+
-					"change it to %s in %s", name, address, s.renumbered(address), places[name]))
-			}
+	check := func(name string, address *string) {
+		switch {
+		case slices.Contains(c.Origins.Ports, name):
+			*address = s.renumbered(*address)
+		case places[name] != "" && daemon.IsForeignAddress(*address):
+			problems = append(problems, refuse("the setting %s is %s, but this host does not have that address: "+
+				"change it in %s. The port alone, %s, stands for the address of each host",
+				name, *address, places[name], portOf(*address)))
 		}
+	}
+	check("metrics", &c.Metrics)
+	check("console", &c.Console)
+	for i := range c.Gateways {
+		check("gateway", &c.Gateways[i])
 	}
 	if moved := s.renumbered(c.Console); places["console"] == "" && s.Console == "" && moved != c.Console {
 		s.Console = moved

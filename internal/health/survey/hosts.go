@@ -8,6 +8,7 @@ import (
 	"ostor/discovery"
 	"ostor/internal/cluster"
 	"ostor/internal/health"
+	"ostor/internal/ops/move"
 )
 
 // addHosts adds the facts of the hosts that have an agent, and of those that should have one.
@@ -34,8 +35,19 @@ func (s *survey) addHosts() {
 			s.facts.Hosts = append(s.facts.Hosts, host)
 		}
 		host.ConfiguredAddress = planned.Address
+		host.AddressGone = discovery.IsAddressGone(s.fs, planned.ID)
 		host.Spare = !planned.Runs()
 	}
+}
+
+// addMove adds whether the hosts are stopped for a move of the store.
+func (s *survey) addMove() {
+	record, stage, err := move.Read(s.fs)
+	if err != nil {
+		s.facts.Unreadable = append(s.facts.Unreadable, err)
+		return
+	}
+	s.facts.Move = health.Move{To: record.To, Stopped: stage == move.Stopped, Done: stage == move.Done}
 }
 
 func factsOf(b *discovery.Heartbeat, agent health.AgentState) *health.Host {

@@ -97,6 +97,7 @@ func (s *survey) run(ctx context.Context, now time.Time, earlier *survey) (Healt
 	}
 	findApart(s.Hosts)
 	s.addHosts()
+	s.addMove()
 	s.addServers(ctx)
 	s.addGateways()
 	s.ask(ctx)

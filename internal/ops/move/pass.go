@@ -33,10 +33,14 @@ const (
 	attributeFiles = servicesDir + "/*/attributes"
 )
 
+const logFiles = servicesDir + "/*/" + fsbackend.GenDir + "/*/log-*"
+
 // Copied counts the work of a pass.
 type Copied struct {
 	Files int   `json:"files"`
 	Bytes int64 `json:"bytes"`
+	// LogBytes is the part of Bytes in the servers' redo logs, which the setting log-size bounds.
+	LogBytes int64 `json:"log_bytes"`
 }
 
 // CopySealed copies and verifies the sealed files that the copy lacks. The servers may run.
@@ -98,6 +102,9 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 		defer counting.Unlock()
 		copied.Files++
 		copied.Bytes += f.read.size
+		if matches(f.from, logFiles) {
+			copied.LogBytes += f.read.size
+		}
 		return nil
 	})
 	if err != nil {
