@@ -177,6 +177,11 @@ func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
 		"a write is lost": {func(*movingStore) faultfs.Rule {
 			return faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Lie: true, Count: 1}
 		}, fault.Corrupt},
+		"a command changes the store meanwhile": {func(m *movingStore) faultfs.Rule {
+			return faultfs.Rule{Ops: faultfs.OpSyncDir, Name: "unfinished-move", Delay: 1, Count: 1, Then: func() {
+				_ = m.source.MkdirAll("control/new") // the test fails without it
+			}}
+		}, fault.Busy},
 		"a server runs meanwhile": {func(m *movingStore) faultfs.Rule {
 			return faultfs.Rule{Ops: faultfs.OpSyncDir, Name: "unfinished-move", Delay: 1, Count: 1, Then: func() {
 				f, err := m.source.Create(discovery.ServiceDir(m.id) + "/gen/0000000099.claim")

@@ -147,6 +147,15 @@ func TestMoveIsInterrupted(t *testing.T) {
 	two.Run("systemctl start ostor-agentd")
 	two.awaitHosts("host1 up replica, host2 up replica")
 	contains(t, two.Run("cat /var/lib/ostor/local/member.json"), newStore)
+
+	// A renamed directory needs no copy.
+	two.Run("systemctl stop ostor-agentd")
+	one.Run("systemctl stop ostor-agentd", "mv "+newStore+" /mnt/new/renamed")
+	for _, h := range s.hosts {
+		h.Run("ostor cluster join /mnt/new/renamed")
+	}
+	two.awaitHosts("host1 up replica, host2 up replica")
+	w.checkAll(two.s3(k))
 }
 
 // awaitGateway waits until the gateway of a user answers.

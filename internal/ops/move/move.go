@@ -258,6 +258,11 @@ func (m *Move) Complete() error {
 	if m.stage != Done {
 		return fault.New(fault.Precondition, "the copy is not finished")
 	}
+	// A creation of the mark that had failed can happen after the old store has resumed.
+	if serves, err := fsbackend.Exists(m.Source, volumesDir); serves || err != nil {
+		return errors.Join(err, fault.New(fault.Precondition, "%s may be newer than its copy: remove its file %s, "+
+			"and repeat the command", m.From, doneMark))
+	}
 	if err := createMark(m.Source, doneMark); err != nil { // its maker may have been killed before the sync
 		return err
 	}

@@ -26,8 +26,9 @@ const openSuffix = ".open"
 const filesAtOnce = 8
 
 // Patterns for files that a copy may do without. A server makes its origin and its reserve when it
-// starts.
+// starts, and the probe exists only for a moment.
 const (
+	probeFile      = "control/alive/probe"
 	originFiles    = servicesDir + "/*/origin"
 	reserveFiles   = servicesDir + "/*/" + fsbackend.GenDir + "/*/reserve"
 	attributeFiles = servicesDir + "/*/attributes"
@@ -60,8 +61,15 @@ type pass struct {
 	total    func(int64)
 	progress func(int64)
 
-	dirs  []string // of the copy, parents first
-	files []*file  // to be copied
+	listed []listing // of the old store; only in the last pass
+	dirs   []string  // of the copy, parents first
+	files  []*file   // to be copied
+}
+
+// listing has the names that a walk has found in a directory.
+type listing struct {
+	dir   string
+	names []string
 }
 
 // file is a file that a pass copies.
@@ -114,10 +122,31 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 	if err != nil || !p.isLast {
 		return copied, err
 	}
-	// A cache of this host can hide the last writes of another host for a moment.
-	return copied, inParallel(ctx, p.files, func(ctx context.Context, f *file) error {
+	return copied, p.checkUnchanged(ctx)
+}
+
+// checkUnchanged reads again what the last pass has read. A cache of this host can hide the last
+// writes of another host for a moment, and a command can change a store whose servers are stopped.
+func (p *pass) checkUnchanged(ctx context.Context) error {
+	err := inParallel(ctx, p.files, func(ctx context.Context, f *file) error {
 		return verify(ctx, p.Source, f.from, f.read)
 	})
+	if err != nil {
+		return err
+	}
+	return inParallel(ctx, p.listed, func(_ context.Context, l listing) error {
+		names, err := p.listSource(l.dir)
+		if err == nil && !slices.Equal(names, l.names) {
+			return fault.New(fault.Busy, "the directory %s has changed while it was copied", l.dir)
+		}
+		return err
+	})
+}
+
+// listSource returns the names in a directory of the old store that the copy needs.
+func (p *pass) listSource(dir string) ([]string, error) {
+	names, err := p.Source.List(dir)
+	return slices.DeleteFunc(names, func(base string) bool { return p.leavesOut(path.Join(dir, base)) }), err
 }
 
 // wasRemoved reports whether a running server has removed a file since the walk.
@@ -132,7 +161,7 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	names, err := p.Source.List(dir)
+	names, err := p.listSource(dir)
 	copyOfDir := path.Join(copyDir, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return removeAll(p.Target, copyOfDir)
@@ -144,6 +173,9 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 		return err
 	}
 	p.dirs = append(p.dirs, copyOfDir)
+	if p.isLast {
+		p.listed = append(p.listed, listing{dir, names})
+	}
 	copies, err := p.Target.List(copyOfDir)
 	if err != nil {
 		return err
@@ -152,11 +184,9 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 	for _, base := range names {
 		_, hasCopy := slices.BinarySearch(copies, base)
 		name := path.Join(dir, base)
-		switch {
-		case p.leavesOut(name):
-		case isSealed(name, names, home):
+		if isSealed(name, names, home) {
 			kept[base], err = p.visitSealed(name, hasCopy)
-		default:
+		} else {
 			kept[base], err = p.visit(ctx, name, home)
 		}
 		if err != nil && !p.wasRemoved(name) {
@@ -178,7 +208,7 @@ func (p *pass) leavesOut(name string) bool {
 	if matches(name, attributeFiles) {
 		return p.SetAttributes == nil
 	}
-	return matches(name, originFiles, reserveFiles) || fsbackend.IsClutter(path.Base(name))
+	return matches(name, originFiles, reserveFiles, probeFile) || fsbackend.IsClutter(path.Base(name))
 }
 
 // visitSealed plans to copy a sealed file, unless the copy has it. It reports whether the copy has.
