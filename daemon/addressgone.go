@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"syscall"
+	"time"
 
 	"ostor/discovery"
 	"ostor/internal/base/worker"
@@ -27,39 +28,51 @@ func IsForeignAddress(address string) bool {
 	return errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-// watchAddress tells the cluster through the mount when this host has lost the address with which
-// it has joined. It returns an error if the address is gone already.
-func (p *Process) watchAddress(ctx context.Context) error {
-	m, err := ReadMembership(p.Config.Local)
-	if err != nil || m.Address != p.Config.RPC {
-		return nil //nolint:nilerr // the operator has chosen the address, and a failed listen names the setting
+// checkAddress tells the cluster through the mount whether this host has lost the address with
+// which it has joined. It returns an error if it has.
+func (e *Env) checkAddress() error {
+	address := e.joinedAddress()
+	if address == "" {
+		return nil
 	}
-	profile, err := p.Config.LeaseProfile()
-	if err != nil {
+	gone := IsForeignAddress(address)
+	if err := discovery.PublishAddressGone(e.FS, e.Host.ID, gone); err != nil {
+		e.Log.Warn("cannot tell the cluster whether this host has its address", logkey.Error, err)
+	}
+	if !gone {
+		return nil
+	}
+	host, _, _ := net.SplitHostPort(address)
+	return fault.New(fault.Unavailable, "this host has lost its address %s. If it has a new one, run "+
+		"ostor cluster join %s", host, cli.Quote(e.Path))
+}
+
+// joinedAddress returns the address of this host's agent. It returns "" outside of a cluster, and
+// if the operator has set another one, because a failed listen then names that setting.
+func (e *Env) joinedAddress() string {
+	m, err := ReadMembership(e.Config.Local)
+	if err != nil || e.Config.RPC != m.Address && e.Config.RPC != "unix" {
+		return ""
+	}
+	return m.Address
+}
+
+// watchAddress calls checkAddress now, and then whenever the address goes or returns.
+func (e *Env) watchAddress(ctx context.Context, every time.Duration) error {
+	address := e.joinedAddress()
+	if err := e.checkAddress(); err != nil || address == "" {
 		return err
 	}
-	host, _, _ := net.SplitHostPort(m.Address)
-	errGone := fault.New(fault.Unavailable, "this host has lost its address %s. If it has a new one, run "+
-		"ostor cluster join %s", host, cli.Quote(p.Path))
-	published := IsForeignAddress(m.Address)
-	if err := discovery.PublishAddressGone(p.FS, p.Host.ID, published); err != nil {
-		p.Log.Warn("cannot tell the cluster whether this host has its address", logkey.Error, err)
-	}
-	if published {
-		return errGone
-	}
-	p.processJobs().Start(ctx, worker.Job{Name: "address-watch", First: profile.N,
-		Run: worker.Every(profile.N, func(context.Context) error {
-			gone := IsForeignAddress(m.Address)
-			if gone == published {
+	wasGone := false
+	e.processJobs().Start(ctx, worker.Job{Name: "address-watch", First: every,
+		Run: worker.Every(every, func(context.Context) error {
+			if IsForeignAddress(address) == wasGone {
 				return nil
 			}
-			if err := discovery.PublishAddressGone(p.FS, p.Host.ID, gone); err != nil {
-				return err
-			}
-			published = gone
-			if gone {
-				p.Log.Error("other hosts cannot reach this host", logkey.Error, errGone)
+			err := e.checkAddress()
+			wasGone = err != nil
+			if wasGone {
+				e.Log.Error("other hosts cannot reach this host", logkey.Error, err)
 			}
 			return nil
 		})})

@@ -73,7 +73,7 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := p.watchAddress(ctx); err != nil {
+	if err := p.watchAddress(ctx, profile.N); err != nil {
 		return err
 	}
 	p.Host.removeDeadSockets(ctx, "agent-")

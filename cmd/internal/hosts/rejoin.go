@@ -87,8 +87,11 @@ func (s *Setup) hasNewName() bool {
 
 // replicaHasFormerAddress reports whether this host's replica cannot be used as it is.
 func (s *Setup) replicaHasFormerAddress() bool {
-	return s.keepsReplica() && hostOf(s.replica.Address) != s.Address &&
-		(s.hasNewAddress() || daemon.IsForeignAddress(s.replica.Address))
+	if !s.keepsReplica() {
+		return false
+	}
+	published, _ := s.state.Replica(s.replica.Host)
+	return s.renumbered(s.replica.Address) != s.replica.Address || s.renumbered(published.Address) != published.Address
 }
 
 // planNewIdentity plans the new address or name of a member. It reports whether the replica of this
@@ -104,7 +107,9 @@ func (s *Setup) planNewIdentity(ctx context.Context) (losesReplica bool, err err
 			return false, err
 		}
 	}
-	if !rebuilds {
+	// An interrupted join may have left the only replica stopped.
+	hasOnlyReplica := s.keepsReplica() && len(s.state.Replicas) == 1
+	if !rebuilds && !hasOnlyReplica {
 		if err := s.checkNetwork(ctx); err != nil {
 			return false, err
 		}
@@ -121,7 +126,7 @@ func (s *Setup) planNewIdentity(ctx context.Context) (losesReplica bool, err err
 		s.add("delete the replica that has the former address", discardReplica)
 		losesReplica = true
 	}
-	if rebuilds {
+	if rebuilds || hasOnlyReplica {
 		s.add("start "+string(replicaUnit), startReplica)
 	}
 	s.planAddHost(s.client(), "give this host a certificate as "+s.Name+" at "+s.Address)
