@@ -59,7 +59,7 @@ func TestThreeHosts(t *testing.T) {
 	two.Refuses("ostor cluster remove host1", "run ostor cluster leave there")
 	two.Refuses("ostor cluster remove host9", "Its hosts are: host1, host2, host3")
 
-	s.reader().Vary(`after \d+ s`).Follow("cluster.md", "Restart the hosts")
+	s.reader().Vary(`after \d+ s`).Follow("cluster.md", "Change a setting")
 
 	failure := transcript.Read(t, "cluster.md", "When a host fails")
 	one.CutPower()

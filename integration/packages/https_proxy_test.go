@@ -108,7 +108,7 @@ func startProxy(t *testing.T, r recipe) proxied {
 	k := parseKeys(t, m.Run(install[1:]...))
 	i := startInternet(m)
 	i.certify(m)
-	reader := m.reader().Fill("ostor-agentd", "ostor").Fill("10.0.0.5", "10.0.0.0/24")
+	reader := m.reader().Fill("ostor cluster restart", "systemctl restart ostor").Fill("10.0.0.5", "10.0.0.0/24")
 	reader.Follow("proxy.md", "Prepare the gateways")
 	t.Cleanup(func() {
 		if t.Failed() {

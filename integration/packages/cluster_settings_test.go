@@ -1,0 +1,52 @@
+//go:build linux
+
+package packages
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestSettingsOfNewHost lets hosts join a cluster whose settings need secrets, and gives one of them
+// a setting of its own.
+func TestSettingsOfNewHost(t *testing.T) {
+	begin(t)
+	s := newFleet(t, 2)
+	one, two := s.hosts[0], s.hosts[1]
+	const (
+		writeKey   = "echo the-key-of-the-backups | install -o ostor -m 600 /dev/stdin /etc/ostor/backup.key"
+		writeToken = "echo OSTOR_AUDIT_TOKEN=hush | install -m 600 /dev/stdin /etc/ostor/agentd.env"
+	)
+	one.Append(settings, "website-domain: web.example.com")
+	one.Run(writeToken, smallCluster, "install -d -o ostor /mnt/cluster/backup")
+	const set = "ostor config set backup-dir=/mnt/cluster/backup backup-every=1h backup-key-file=/etc/ostor/backup.key " +
+		"audit-webhook=http://127.0.0.1:9/ metrics=9110"
+	one.Refuses(set, "/etc/ostor/backup.key")
+	one.Refuses("ostor config set metrics=9000", "in use for S3")
+	one.Run(writeKey, set)
+	one.awaitStatus("waits for a restart of host host1")
+	one.Run("ostor config unset audit-webhook", "ostor cluster restart", set)
+
+	// One attempt names all that is missing, and changes nothing.
+	refusal, _ := two.Try(joinCommand)
+	contains(t, refusal, "this host lacks /etc/ostor/backup.key")
+	contains(t, refusal, "the secret audit-token")
+	one.awaitHosts("host1 up replica")
+
+	one.Run("ostor config unset audit-webhook")
+	contains(t, two.Run(writeKey, writeToken, joinCommand), "ostor config set website-domain=web.example.com")
+	contains(t, two.Run("ostor config | tr -s ' '"), "metrics 10.0.0.2:9110 cluster")
+	two.awaitStatus("website-domain is web.example.com on host host1, but not set on host host2")
+	two.Run("ostor config set website-domain=web.example.com", "ostor cluster restart")
+	two.awaitStatus("All is well.")
+
+	// Commands and running servers follow the cluster too.
+	two.Run("ostor config set log=debug", "ostor backup --list")
+	await(t, "the log level", func() (string, bool) {
+		out, _ := one.Try("journalctl -u ostor-agentd --since -15s")
+		return out, strings.Contains(out, "reloaded the settings")
+	})
+	audit := two.Run("ostor audit")
+	contains(t, audit, "backup-every")
+	two.Run("! grep -r hush " + sharedStore + "/control")
+}
