@@ -28,11 +28,11 @@ import (
 
 // The calls between agents. The service id of an agent is the id of its host.
 const (
-	opHeartbeat     = 1  // the reply is the agent's last heartbeat
-	opOverwrite     = 2  // the request is the id of the caller's host and a number (agent.Agent.Overwrite)
-	opReach         = 3  // no request and no reply
-	opOffer         = 4  // the request is the id of a service (agent.Agent.Accept)
-	opRestart       = 32 // a restart.Request and its restart.Reply, in JSON; the steps of a move come before
+	opHeartbeat     = 1 // the reply is the agent's last heartbeat
+	opOverwrite     = 2 // the request is the id of the caller's host and a number (agent.Agent.Overwrite)
+	opReach         = 3 // no request and no reply
+	opOffer         = 4 // the request is the id of a service (agent.Agent.Accept)
+	opRestart       = 5 // the request is a restart.Request and the reply a restart.Reply, both in JSON
 	agentGeneration = live.AgentGeneration
 )
 

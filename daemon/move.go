@@ -43,8 +43,7 @@ const gatewaysStoppedFor = time.Minute
 // AskToMove lets the agent of a host take a step. Only SealServer uses id. An agent that knows no
 // moves returns fault.NotSupported.
 func (c *Config) AskToMove(ctx context.Context, host discovery.Heartbeat, step MoveStep, id cluster.ServiceID) error {
-	p := &Process{Env: &Env{Config: *c}}
-	_, err := p.Config.callAgent(ctx, host, uint16(step), binary.LittleEndian.AppendUint64(nil, uint64(id)))
+	_, err := c.callAgent(ctx, host, uint16(step), binary.LittleEndian.AppendUint64(nil, uint64(id)))
 	return err
 }
 

@@ -80,7 +80,7 @@ func TestChangesUnderLoad(t *testing.T) {
 	}
 	must.Succeed(t, load.Check(t.Context(), 0, 1, 2))
 	one.awaitHosts("host1 up replica, host2 up replica, host3 up replica, host4 up")
-	contains(t, one.Run("ostor status"), "/mnt/cluster/backup")
+	one.Run("ostor status | grep '^last backup .* ago'")
 	for _, h := range s.hosts {
 		h.Run("cmp "+settings+" /usr/share/ostor/ostor.yaml",
 			"ls "+sharedStore+"/control/alive/$(cat /var/lib/ostor/host-id).0005000000.unit")

@@ -131,7 +131,7 @@ func withRestartAdvice(err error, results []restart.Result) error {
 		add("To go on with the remaining hosts: ostor cluster restart %s", strings.Join(pending, " "))
 	}
 	if old := hostsWith(results, restart.TooOld); len(old) > 0 {
-		add("These hosts run ostor 0.5.0 or older, which this command cannot restart: %s. On one after the other, "+
+		add("This command cannot restart hosts of 0.5.0 and older: %s. On one after the other, "+
 			"run systemctl restart ostor-agentd, and wait until ostor status is well", strings.Join(old, " "))
 	}
 	if down := hostsWith(results, restart.NotRunning); len(down) > 0 && err == nil {

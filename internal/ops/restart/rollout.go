@@ -27,7 +27,7 @@ const (
 	pollEvery  = 250 * time.Millisecond
 	renewEvery = reservedFor / 4
 	// settleLimit is how long a rollout waits for a cluster to become healthy. That is enough for
-	// the handovers with which the hosts share their servers after a restart.
+	// a handover, and for a host that an interrupted rollout has left restarting.
 	settleLimit = 30 * time.Second
 )
 
@@ -97,7 +97,7 @@ func (r *Rollout) Run(ctx context.Context) ([]Result, error) {
 	defer r.keepReserved(ctx)()
 
 	r.Progress("Checking " + parse.FormatCount(len(r.members), "host") + ".")
-	found, err := r.survey(ctx)
+	found, err := r.settle(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -108,15 +108,22 @@ func (r *Rollout) Run(ctx context.Context) ([]Result, error) {
 			due = append(due, &results[i])
 		}
 	}
-	if err := r.checkSettings(ctx, due); err != nil {
+	if len(due) == 0 {
+		return results, nil
+	}
+	if err := r.checkHealth(found, due[0].ID); err != nil {
+		return results, err
+	}
+	if err := r.checkSettings(ctx, due); err != nil || r.DryRun {
 		return results, err
 	}
 	for i, host := range due {
-		if err := r.awaitHealth(ctx, host.ID); err != nil {
+		found, err := r.settle(ctx)
+		if err != nil {
 			return results, err
 		}
-		if r.DryRun {
-			break
+		if err := r.checkHealth(found, host.ID); err != nil {
+			return results, err
 		}
 		if err := r.restartAudited(ctx, host, fmt.Sprintf("[%d/%d] %s", i+1, len(due), host.Name)); err != nil {
 			return results, err
@@ -125,8 +132,11 @@ func (r *Rollout) Run(ctx context.Context) ([]Result, error) {
 	return results, nil
 }
 
-// hasLeft reports whether a host has stopped, and nothing says that it should run.
-func hasLeft(m discovery.Member) bool { return !m.Configured && m.Last.Leaving && m.StartError == "" }
+// hasLeft reports whether a host has stopped, and nothing says that it should run. A host that has
+// only just stopped may be in the middle of a restart.
+func hasLeft(m discovery.Member) bool {
+	return !m.Configured && m.Last.Leaving && m.StartError == "" && time.Since(m.Last.Wall) >= settleLimit
+}
 
 // choose returns the members that r.Hosts names.
 func (r *Rollout) choose(members []discovery.Member) ([]discovery.Member, error) {
@@ -207,31 +217,36 @@ func (r *Rollout) checkSettings(ctx context.Context, due []*Result) error {
 	return nil
 }
 
-// awaitHealth returns nil when the cluster can spare a host (rules 2 and 3).
-func (r *Rollout) awaitHealth(ctx context.Context, next cluster.HostID) error {
-	began := time.Now()
-	for told := false; ; told = true {
+// settle surveys the hosts until the cluster is healthy, or waiting makes no sense any more.
+func (r *Rollout) settle(ctx context.Context) (map[cluster.HostID]answer, error) {
+	const tellAfter = 2 * time.Second
+	began, told := time.Now(), false
+	for {
 		found, err := r.survey(ctx)
 		if err != nil {
-			return err
-		}
-		if r.Force || found[next].Phase == Failing {
-			return nil
+			return nil, err
 		}
 		problems, mayPass := r.problems(found)
-		if len(problems) == 0 {
-			return nil
+		if r.Force || len(problems) == 0 || !mayPass || time.Since(began) >= settleLimit {
+			return found, nil
 		}
-		if !mayPass || time.Since(began) >= settleLimit {
-			return fmt.Errorf("%w:\n  %s", ErrUnhealthy, strings.Join(problems, "\n  "))
-		}
-		if !told && !slices.ContainsFunc(r.members, func(m discovery.Member) bool { return found[m.ID].Away > 0 }) {
+		if !told && time.Since(began) >= tellAfter {
+			told = true
 			r.Progress("Waiting, because " + problems[0] + ".")
 		}
 		if err := pause.For(ctx, pollEvery); err != nil {
-			return err
+			return nil, err
 		}
 	}
+}
+
+// checkHealth returns nil if the cluster can spare a host (rules 2 and 3).
+func (r *Rollout) checkHealth(found map[cluster.HostID]answer, next cluster.HostID) error {
+	problems, _ := r.problems(found)
+	if r.Force || found[next].Phase == Failing || len(problems) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w:\n  %s", ErrUnhealthy, strings.Join(problems, "\n  "))
 }
 
 // problems returns what is wrong with the cluster, and whether all of it may pass by itself.
@@ -241,7 +256,7 @@ func (r *Rollout) problems(found map[cluster.HostID]answer) (problems []string, 
 	for _, m := range r.members {
 		a := found[m.ID]
 		away = max(away, a.Away)
-		if a.isTooOld() || a.Phase == Serving {
+		if a.isTooOld() || a.Phase == Serving || hasLeft(a.member) {
 			continue
 		}
 		problems = append(problems, m.Name+" does not serve: "+a.trouble())
@@ -270,6 +285,9 @@ func (r *Rollout) restartAudited(ctx context.Context, host *Result, label string
 	before, began := content{host.Version}, time.Now()
 	r.Progress(label + ": restarting")
 	version, err := r.restart(ctx, host.ID, label)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("interrupted. %s finishes its restart by itself", host.Name)
+	}
 	end(before, content{version}, err)
 	took := time.Since(began)
 	host.Seconds = took.Round(time.Millisecond).Seconds()
@@ -281,7 +299,7 @@ func (r *Rollout) restartAudited(ctx context.Context, host *Result, label string
 		return nil
 	case ctx.Err() != nil:
 		host.Outcome = Unfinished
-		return fmt.Errorf("interrupted. %s finishes its restart by itself", host.Name)
+		return err
 	}
 	host.Outcome = Failed
 	host.Error = err.Error()

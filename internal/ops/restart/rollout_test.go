@@ -47,6 +47,13 @@ type fakeHost struct {
 
 func (h *fakeHost) name() string { return fmt.Sprint("host", uint64(h.id)) }
 
+func (h *fakeHost) beat(seq uint64) {
+	beat := discovery.Heartbeat{Host: h.id, Boot: 1, Seq: seq, Hostname: h.name(), Addresses: []string{"unix:agent"}}
+	if err := discovery.PublishHeartbeat(h.c.fs, beat); err != nil {
+		h.c.t.Error(err)
+	}
+}
+
 func (h *fakeHost) State(context.Context) State {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()
@@ -81,8 +88,7 @@ func inCluster(t *testing.T, run func(t *testing.T, c *fakeCluster)) {
 			h := &fakeHost{c: c, id: id, state: State{Phase: Serving}, next: State{Phase: Serving}}
 			h.responder = NewResponder(h, "old")
 			c.hosts = append(c.hosts, h)
-			must.Succeed(t, discovery.PublishHeartbeat(c.fs,
-				discovery.Heartbeat{Host: id, Boot: 1, Seq: 1, Hostname: h.name(), Addresses: []string{"unix:agent"}}))
+			h.beat(1)
 		}
 		run(t, c)
 		time.Sleep(restartTime)
@@ -197,10 +203,14 @@ func TestTwoOperators(t *testing.T) {
 		}
 		interrupt()
 		first.Wait()
+		// host2 is between two agents now. The next rollout neither forgets nor skips it.
+		must.Succeed(t, discovery.PublishHeartbeat(c.fs,
+			discovery.Heartbeat{Host: 2, Boot: 1, Seq: 2, Hostname: "host2", Leaving: true, Wall: time.Now().UTC()}))
+		time.AfterFunc(restartTime/2, func() { c.hosts[1].beat(3) })
 		second := c.rollout("bob@host2")
-		second.Hosts = []string{"host3"}
+		second.Hosts = []string{"host3", "host2"}
 		_, err := second.Run(t.Context())
-		if err != nil || !slices.Equal(c.restarts, []string{"host1", "host2", "host3"}) {
+		if err != nil || !slices.Equal(c.restarts, []string{"host1", "host2", "host3", "host2"}) {
 			t.Errorf("restarted %v: %v", c.restarts, err)
 		}
 	})
