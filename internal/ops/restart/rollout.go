@@ -317,7 +317,7 @@ func (r *Rollout) restart(ctx context.Context, id cluster.HostID, label string) 
 	began := time.Now()
 	reminded := began
 	for {
-		// The request is repeated until a new process answers, because it may have been lost (rule 4).
+		// The request may get lost, so it is repeated until a new process answers (rule 4).
 		a := r.ask(ctx, id, Request{Action: Restart, Process: old.Process})
 		if a.err == nil {
 			a = r.ask(ctx, id, Request{Action: Report})

@@ -175,7 +175,8 @@ func TestRollout(t *testing.T) {
 					return nil
 				})
 				must.Succeed(t, err)
-				if want := strings.Fields(tc.restarts); !slices.Equal(c.restarts, want) || !slices.Equal(audited, want) {
+				want := strings.Fields(tc.restarts)
+				if !slices.Equal(c.restarts, want) || !slices.Equal(audited, want) {
 					t.Errorf("restarted %v and audited %v, want %v", c.restarts, audited, want)
 				}
 			})

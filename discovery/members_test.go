@@ -1,0 +1,71 @@
+package discovery
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/testkit/must"
+)
+
+func TestMembers(t *testing.T) {
+	t.Parallel()
+	fsys := memfs.New()
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	for _, h := range []Heartbeat{
+		{Host: 1, Hostname: "pod", Wall: now.Add(-time.Hour)}, // host 2 has replaced it
+		{Host: 2, Hostname: "pod", Wall: now, Addresses: []string{"tcp:10.0.0.2:2530"}},
+		{Host: 3, Hostname: "down", Wall: now.Add(-time.Hour), Addresses: []string{"tcp:[fd00::3]:2530"}},
+		{Host: 4, Hostname: "stopped", Wall: now, Leaving: true, Addresses: []string{"unix:/run/agent"}},
+	} {
+		h.Boot = 1
+		h.Seq = 1
+		must.Succeed(t, PublishHeartbeat(fsys, h))
+		must.Succeed(t, PublishMetricsAddress(fsys, h.Host, "10.0.0.9:1"))
+		must.Succeed(t, PublishStartError(fsys, h.Host, "bad file"))
+	}
+	must.Succeed(t, PublishMetricsAddress(fsys, 2, ""))
+	must.Succeed(t, PublishMetricsAddress(fsys, 3, "[fd00::3]:9110"))
+	must.Succeed(t, PublishStartError(fsys, 2, ""))
+	must.Succeed(t, PublishStartError(fsys, 3, ""))
+
+	members, err := Members(fsys)
+	must.Succeed(t, err)
+	var got []string
+	for _, m := range members {
+		got = append(got, fmt.Sprintf("%s|%s|%s|%s", m.Name, m.Address, m.Metrics, m.StartError))
+	}
+	want := []string{"down|fd00::3|[fd00::3]:9110|", "pod|10.0.0.2||", "stopped||10.0.0.9:1|bad file"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// TestUnitInAlive also fixes the name of the file, which other releases read.
+func TestUnitInAlive(t *testing.T) {
+	t.Parallel()
+	fsys := memfs.New()
+	for i, step := range []struct {
+		beat Heartbeat
+		want time.Duration
+		name string
+	}{
+		{Heartbeat{Unit: 5 * time.Second}, 5 * time.Second, "0000000000000001.0005000000.unit"},
+		{Heartbeat{Unit: time.Second}, time.Second, "0000000000000001.0001000000.unit"},
+		{Heartbeat{Unit: time.Second, Leaving: true}, 0, ""},
+	} {
+		step.beat.Host = 1
+		step.beat.Boot = 1
+		step.beat.Seq = uint64(i + 1)
+		must.Succeed(t, PublishHeartbeat(fsys, step.beat))
+		signs, err := Alive(fsys)
+		must.Succeed(t, err)
+		names, err := fsys.List(aliveDir)
+		must.Succeed(t, err)
+		if signs[1].Unit != step.want || step.name != "" && !slices.Contains(names, step.name) {
+			t.Errorf("heartbeat %d: the unit is %v, want %v; the names are %q", i+1, signs[1].Unit, step.want, names)
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package sockets
+
+import (
+	"net"
+	"syscall"
+	"testing"
+
+	"ostor/internal/testkit/must"
+)
+
+// returned listens as a child does, sends the socket to a parent, and closes the child's listener.
+func returned(t *testing.T) (kept *Set, address string) {
+	t.Helper()
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	must.Succeed(t, err)
+	parent, err := newLink(pair[0])
+	must.Succeed(t, err)
+	defer parent.Close()
+	child, err := newLink(pair[1])
+	must.Succeed(t, err)
+	defer child.Close()
+
+	kept = &Set{}
+	t.Cleanup(kept.Close)
+	l, err := kept.Listen(net.ListenConfig{}, "s3 ", "127.0.0.1:0")
+	must.Succeed(t, err)
+	asked := make(chan error, 1)
+	go func() { asked <- parent.Ask(t.Context(), kept, "") }()
+	if !child.AwaitRequest(t.Context()) {
+		t.Fatal("the child has got no request")
+	}
+	must.Succeed(t, child.Reply(map[string]net.Listener{"s3 127.0.0.1:0": l}))
+	must.Succeed(t, <-asked)
+	must.Succeed(t, l.Close())
+	return kept, l.Addr().String()
+}
+
+func TestClientWaitsForTheNextListener(t *testing.T) {
+	t.Parallel()
+	kept, address := returned(t)
+	client, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+	must.Succeed(t, err)
+	defer client.Close()
+	next, err := kept.Listen(net.ListenConfig{}, "s3 ", "127.0.0.1:0")
+	must.Succeed(t, err)
+	defer next.Close()
+	accepted, err := next.Accept()
+	must.Succeed(t, err)
+	defer accepted.Close()
+	if got, want := accepted.RemoteAddr().String(), client.LocalAddr().String(); got != want {
+		t.Errorf("accepted %s, want %s", got, want)
+	}
+}
+
+// TestOtherAddressFreesThePort changes the spelling of the address, so the kept socket is in the
+// way.
+func TestOtherAddressFreesThePort(t *testing.T) {
+	t.Parallel()
+	kept, address := returned(t)
+	next, err := kept.Listen(net.ListenConfig{}, "s3 ", address)
+	must.Succeed(t, err)
+	defer next.Close()
+	if kept.Has("s3 ") {
+		t.Error("the old socket is still open")
+	}
+}
