@@ -21,6 +21,7 @@ var actionWords = map[string]string{
 	"put-target": "Set event target", "delete-target": "Delete event target",
 	"create-bucket": "Create bucket", "change-bucket": "Change bucket", "delete-bucket": "Delete bucket",
 	"change-defaults": "Change default limits", "change-settings": "Change settings",
+	"announce-maintenance": "Announce maintenance of", "end-maintenance": "End maintenance of",
 	"delete-traffic": "Delete usage records", "replicate-bucket": "Replicate existing objects of",
 	"set-replication-target": "Set the replication target of", "retry-failed-copies": "Retry failed copies of",
 }

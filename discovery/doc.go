@@ -21,6 +21,7 @@
 //	services/<id>/gen/<g>/owner   where generation g answers: Owner
 //	control/hosts/<id>/<number>   heartbeats of a host's agent: Heartbeat
 //	control/alive/*               which hosts live, and which of them have news: Alive
+//	control/maintenance/*         announced work on hosts: package internal/health/maintenance
 //	control/alarms/*              problems of gateways with keys and event targets: Alarm
 //	control/backups/*             the last whole-store backup, and damaged ones: Backups
 //	control/repairs/*             what each object server has repaired: RepairRecord

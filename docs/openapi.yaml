@@ -44,6 +44,18 @@ components:
         - name
         - policies
       type: object
+    Announce-maintenanceRequest:
+      additionalProperties: false
+      properties:
+        seconds:
+          description: How long it lasts from now on.
+          format: int64
+          maximum: 604800
+          minimum: 1
+          type: integer
+      required:
+        - seconds
+      type: object
     AuditEntry:
       properties:
         accessKey:
@@ -468,6 +480,11 @@ components:
         hosts:
           items:
             $ref: "#/components/schemas/Host"
+          type: array
+        notes:
+          description: Planned work, and problems of hosts in maintenance.
+          items:
+            $ref: "#/components/schemas/Note"
           type: array
         problems:
           description: What an administrator should do, the worst first.
@@ -1206,6 +1223,10 @@ components:
           type: string
         id:
           type: string
+        maintenanceUntil:
+          description: The end of its announced maintenance.
+          format: date-time
+          type: string
         name:
           type: string
         state:
@@ -1714,6 +1735,20 @@ components:
         - compliance
         - legalHolds
       type: object
+    Maintenance:
+      properties:
+        host:
+          description: Its id.
+          type: string
+        hostName:
+          type: string
+        until:
+          description: Missing if no maintenance is announced.
+          format: date-time
+          type: string
+      required:
+        - host
+      type: object
     NewAccount:
       additionalProperties: false
       properties:
@@ -1804,6 +1839,22 @@ components:
           type: boolean
       required:
         - email
+      type: object
+    Note:
+      properties:
+        advice:
+          type: string
+        host:
+          description: Its name, if the note is about one host.
+          type: string
+        id:
+          description: Of the check. docs/reference/status.md lists the ids.
+          type: string
+        what:
+          type: string
+      required:
+        - id
+        - what
       type: object
     Notice:
       properties:
@@ -1901,9 +1952,18 @@ components:
       properties:
         advice:
           type: string
+        cause:
+          description: A word that tells the causes of one check apart.
+          type: string
         down:
           description: Clients can't use a part of their data now, or can't write.
           type: boolean
+        host:
+          description: Its name, if the problem is about one host.
+          type: string
+        id:
+          description: Of the check. docs/reference/status.md lists the ids.
+          type: string
         unknown:
           description: A part could not be asked, so clients may be affected.
           type: boolean
@@ -4931,6 +4991,131 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Make a group, or change its policy
+  /hosts/{host}/maintenance:
+    delete:
+      description: It needs the action admin:SetSettings.
+      operationId: end-maintenance
+      parameters:
+        - description: Name or id of the host.
+          in: path
+          name: host
+          required: true
+          schema:
+            description: Name or id of the host.
+            type: string
+      responses:
+        "204":
+          description: No Content
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: End the maintenance of a host, if it has one
+    put:
+      description: It needs the action admin:SetSettings.
+      operationId: announce-maintenance
+      parameters:
+        - description: Name or id of the host.
+          in: path
+          name: host
+          required: true
+          schema:
+            description: Name or id of the host.
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Announce-maintenanceRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Maintenance"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Announce work on a host. Its problems become notes, unless clients are affected.
   /info:
     get:
       description: Every administrator may send it.

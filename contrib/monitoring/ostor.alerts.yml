@@ -1,6 +1,9 @@
 # Alerts for ostor. Each alert says what is wrong (summary), what to do (description), and which
 # section of the manual says more (runbook). A "critical" alert needs somebody at once, also at night.
 # A "warning" can wait until morning. Change the limits to suit your store.
+#
+# The label "check" has the id that ostor status --json gives the same problem. Alerts about one host
+# stay quiet while it restarts cleanly or is in maintenance. OstorDown never does.
 groups:
 
   # Hosts and services that do not work.
@@ -16,7 +19,8 @@ groups:
             No other alert can fire. Put the hosts into the job "ostor" of prometheus.yml.
           runbook: docs/monitoring.md#get-alerts-from-prometheus
       - alert: OstorHostDown
-        expr: 'up{job="ostor"} == 0'
+        expr: >-
+          up{job="ostor"} == 0 unless on (instance) instance:ostor_host_excused:max
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -27,25 +31,29 @@ groups:
             its advice.
           runbook: docs/recovery.md#a-host-is-gone
       - alert: OstorDown
-        expr: 'max(ostor_status_problems{state="down"}) > 0'
+        expr: >-
+          max by (check) (ostor_status_check_problems{state="down"}) > 0 or
+          max(ostor_status_problems{state="down"} unless on (instance) ostor_status_check_problems) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: 'Clients cannot use a part of their data, or cannot write'
+          summary: 'Clients cannot use a part of their data, or cannot write{{ with $labels.check }}: {{ . }}{{ end }}'
           description: 'Run ostor status, and follow its advice.'
-          runbook: docs/reference/status.md#what-status-notices
+          runbook: docs/reference/status.md#the-checks
       - alert: OstorDegraded
-        expr: 'max(ostor_status_problems{state!="down"}) > 0'
+        expr: >-
+          max by (check) (ostor_status_check_problems{state!="down"}) > 0 or
+          max(ostor_status_problems{state!="down"} unless on (instance) ostor_status_check_problems) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'The store has a problem, or a host or service does not answer'
+          summary: 'The store has a problem, or a part does not answer{{ with $labels.check }}: {{ . }}{{ end }}'
           description: 'Run ostor status, and follow its advice.'
-          runbook: docs/reference/status.md#what-status-notices
+          runbook: docs/reference/status.md#the-checks
       - alert: OstorServiceWithoutHost
         expr: 'max(ostor_agent_unowned_services) > 0'
         for: 2m
-        labels: {severity: critical}
+        labels: {severity: critical, check: servers-unavailable}
         annotations:
           summary: '{{ $value }} name servers or object servers run on no host'
           description: >-
@@ -53,9 +61,11 @@ groups:
             advice.
           runbook: docs/reference/repair.md#a-service-does-not-start
       - alert: OstorGatewayDown
-        expr: 'ostor_agent_gateways_down > 0'
+        expr: >-
+          ostor_agent_gateways_down > 0
+          unless on (instance) instance:ostor_host_excused:max
         for: 2m
-        labels: {severity: warning}
+        labels: {severity: warning, check: gateway-unavailable}
         annotations:
           summary: '{{ $value }} S3 gateways of {{ $labels.instance }} do not run'
           description: >-
@@ -63,18 +73,22 @@ groups:
             journalctl -u ostor-agentd.
           runbook: docs/reference/cluster.md#what-agents-do
       - alert: OstorHostUnable
-        expr: 'max(ostor_agent_unable_hosts) > 0'
+        expr: >-
+          max(ostor_agent_unable_hosts) > 0
+          unless (max(ostor_host_excused) and max(ostor_status_check_problems{check="host-unable"}) == 0)
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, check: host-unable}
         annotations:
           summary: '{{ $value }} hosts cannot start services'
           description: >-
             Other hosts run their services meanwhile. Run ostor status to see the reason.
           runbook: docs/reference/cluster.md#what-agents-do
       - alert: OstorHostCutOff
-        expr: 'max(ostor_agent_cut_off_hosts) > 0'
+        expr: >-
+          max(ostor_agent_cut_off_hosts) > 0
+          unless (max(ostor_host_excused) and max(ostor_status_check_problems{check="host-cut-off"}) == 0)
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, check: host-cut-off}
         annotations:
           summary: '{{ $value }} hosts are cut off from the network'
           description: >-
@@ -82,15 +96,19 @@ groups:
             their names, and repair their network.
           runbook: docs/reference/cluster.md#what-agents-do
       - alert: OstorStartsFail
-        expr: 'sum by (instance) (increase(ostor_svc_start_failed_count_total[15m])) > 3'
+        expr: >-
+          sum by (instance) (increase(ostor_svc_start_failed_count_total[15m])) > 3
+          unless on (instance) instance:ostor_host_excused:max
         labels: {severity: warning}
         annotations:
           summary: 'Services do not start on {{ $labels.instance }}'
           description: 'Look for the cause in the log of that host: journalctl -u ostor-agentd.'
           runbook: docs/reference/repair.md#a-service-does-not-start
       - alert: OstorServiceHangs
-        expr: 'sum by (instance) (increase(ostor_agent_kills_total[1h])) > 0'
-        labels: {severity: warning}
+        expr: >-
+          sum by (instance) (increase(ostor_agent_kills_total[1h])) > 0
+          unless on (instance) instance:ostor_host_excused:max
+        labels: {severity: warning, check: service-no-answer}
         annotations:
           summary: '{{ $labels.instance }} has killed a service that did not answer'
           description: >-
@@ -98,7 +116,9 @@ groups:
             network, or too little memory.
           runbook: docs/reference/proxies.md#when-a-service-does-not-answer
       - alert: OstorConfigurationUnreachable
-        expr: 'sum by (instance) (increase(ostor_svc_registry_cfg_failed_total[2h])) > 2'
+        expr: >-
+          sum by (instance) (increase(ostor_svc_registry_cfg_failed_total[2h])) > 2
+          unless on (instance) instance:ostor_host_excused:max
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} cannot reach the configuration service'
@@ -249,7 +269,7 @@ groups:
       - alert: OstorEventTargetFails
         expr: 'sum by (target) (increase(ostor_s3gw_events_total{result="failed"}[5m])) > 0'
         for: 8m
-        labels: {severity: warning}
+        labels: {severity: warning, check: event-target-fails}
         annotations:
           summary: 'The event target {{ $labels.target }} does not take events'
           description: >-
@@ -353,7 +373,7 @@ groups:
           runbook: docs/reference/metrics.md#dashboards
       - alert: OstorStoreFailed
         expr: '{__name__=~"ostor_(ns|os)_store_failed"} > 0'
-        labels: {severity: critical}
+        labels: {severity: critical, check: store-failed}
         annotations:
           summary: 'Service {{ $labels.service }} has stopped after a failed write'
           description: >-
@@ -362,7 +382,7 @@ groups:
           runbook: docs/reference/repair.md#a-service-does-not-start
       - alert: OstorStoreDamaged
         expr: '{__name__=~"ostor_(ns|os)_store_damaged"} > 0'
-        labels: {severity: critical}
+        labels: {severity: critical, check: store-damaged}
         annotations:
           summary: >-
             Service {{ $labels.service }} has found a damaged page and fails requests for its keys
@@ -384,7 +404,7 @@ groups:
       - alert: OstorConfirmNames
         expr: 'max by (service) (ostor_ns_unconfirmed) > 0'
         for: 1d
-        labels: {severity: warning}
+        labels: {severity: warning, check: names-unconfirmed}
         annotations:
           summary: >-
             Space of deleted objects is not freed until you confirm the names of {{
@@ -408,7 +428,7 @@ groups:
         expr: >-
           max(time() - (ostor_backup_time_seconds != 0) > ostor_backup_max_age_seconds)
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, check: backup-overdue}
         annotations:
           summary: 'The last good backup of the whole store is {{ $value | humanizeDuration }} old'
           description: >-
@@ -417,7 +437,7 @@ groups:
       - alert: OstorBackupFailing
         expr: 'max(ostor_backup_failing_repositories) > 0'
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, check: backup-fails}
         annotations:
           summary: 'A backup repository is gone, or its last backup or verification has failed'
           description: >-
@@ -426,7 +446,7 @@ groups:
       - alert: OstorOnlyNameBackups
         expr: 'max(ostor_backup_only_names) > 0'
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, check: backup-only-names}
         annotations:
           summary: 'The store has only name backups, which cannot restore it'
           description: >-
@@ -435,7 +455,7 @@ groups:
           runbook: docs/reference/status.md#backups
       - alert: OstorBackupDamaged
         expr: 'max(ostor_backup_damaged_places) > 0'
-        labels: {severity: warning}
+        labels: {severity: warning, check: backup-damaged}
         annotations:
           summary: 'A backup of the whole store is damaged'
           description: >-
@@ -449,7 +469,7 @@ groups:
       - alert: OstorSpaceLow
         expr: '100 * min(ostor_mount_free_bytes / ostor_mount_size_bytes) < 10'
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, check: storage-low}
         annotations:
           summary: 'Only {{ $value | humanize }} % of the storage is free'
           description: >-
@@ -479,14 +499,16 @@ groups:
       - alert: OstorCannotWrite
         expr: '{__name__=~"ostor_(ns|os)_store_full"} > 0'
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, check: storage-full}
         annotations:
           summary: 'Service {{ $labels.service }} cannot write: the storage or its quota is full'
           description: 'Delete objects, or add disks or quota. No restart is needed afterwards.'
           runbook: docs/reference/file-systems.md#full-disk
       - alert: OstorMountHangs
-        expr: 'max by (instance) (ostor_mount_silent_seconds) > 20'
-        labels: {severity: critical}
+        expr: >-
+          max by (instance) (ostor_mount_silent_seconds) > 20
+          unless on (instance) instance:ostor_host_excused:max
+        labels: {severity: critical, check: mount-hangs}
         annotations:
           summary: >-
             The mount of {{ $labels.instance }} has not answered for {{ $value | humanizeDuration
@@ -496,7 +518,9 @@ groups:
             hangs for them too. Repair the mount, or the network to the storage.
           runbook: docs/reference/proxies.md#when-a-service-does-not-answer
       - alert: OstorMountFails
-        expr: 'sum by (instance) (increase(ostor_agent_heartbeat_failures_total[5m])) > 3'
+        expr: >-
+          sum by (instance) (increase(ostor_agent_heartbeat_failures_total[5m])) > 3
+          unless on (instance) instance:ostor_host_excused:max
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} cannot write to the mount'
@@ -506,7 +530,7 @@ groups:
           runbook: docs/reference/file-systems.md#what-the-mount-must-do
       - alert: OstorMountUnsafe
         expr: 'sum by (instance) (increase(ostor_agent_late_names_total[1h])) > 0'
-        labels: {severity: critical}
+        labels: {severity: critical, check: mount-late-names}
         annotations:
           summary: 'The mount of {{ $labels.instance }} shows new files late'
           description: >-
@@ -533,7 +557,7 @@ groups:
           runbook: docs/reference/encryption.md#keys-in-vault
       - alert: OstorDamagedObjects
         expr: 'sum by (service) (ostor_os_damaged_objects) > 0'
-        labels: {severity: critical}
+        labels: {severity: critical, check: contents-damaged}
         annotations:
           summary: '{{ $value }} objects of object server {{ $labels.service }} are damaged'
           description: >-
@@ -581,7 +605,7 @@ groups:
           min by (instance, use) (ostor_certificate_end_seconds - time() < 14 * 86400
           unless ostor_certificate_end_seconds - time() >= ostor_certificate_lifetime_seconds / 3)
         for: 1h
-        labels: {severity: warning}
+        labels: {severity: warning, check: certificate-ends}
         annotations:
           summary: >-
             The certificate of {{ $labels.instance }} (use: {{ $labels.use }}) ends in {{ $value |
@@ -594,7 +618,7 @@ groups:
         expr: >-
           min by (instance, use) (ostor_certificate_end_seconds - time() < 86400
           unless ostor_certificate_end_seconds - time() >= ostor_certificate_lifetime_seconds / 10)
-        labels: {severity: critical}
+        labels: {severity: critical, check: certificate-ends}
         annotations:
           summary: >-
             The certificate of {{ $labels.instance }} (use: {{ $labels.use }}) has ended, or ends

@@ -25,6 +25,12 @@ groups:
           sum by (instance) (rate(process_cpu_seconds_total{job="ostor"}[5m]))
           / max by (instance) (go_sched_gomaxprocs_threads{job="ostor"})
 
+      # 1 for a host that may be away, because it restarts cleanly or is in maintenance, and else
+      # no series. The other hosts tell its id, and its own last scrape tells which instance it is.
+      - record: instance:ostor_host_excused:max
+        expr: |
+          max by (instance) (last_over_time(ostor_host_info[8d]) and on (host_id) ostor_host_excused)
+
       # Services that answer now, by type.
       - record: type:ostor_services:count
         expr: count(ostor_ns_guards)

@@ -85,6 +85,9 @@ var actionsOf = map[string][]may.Action{
 	"change-config":   {may.SetSettings},
 	"get-defaults":    {may.GetDefaultLimits},
 	"change-defaults": {may.SetDefaultLimits},
+
+	"announce-maintenance": {may.SetSettings},
+	"end-maintenance":      {may.SetSettings},
 }
 
 var changesOfUser = []may.Action{may.SetAccountState, may.SetLimits, may.PutAccountPolicy, may.ManageIdentities,

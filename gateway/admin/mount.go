@@ -17,6 +17,7 @@ type latest[T any] struct {
 	mu      sync.Mutex
 	value   T
 	err     error
+	expired bool          // value was read before a change
 	at      time.Time     // when the read of value began; zero = never
 	begun   time.Time     // when the running read began
 	running chan struct{} // closed at its end; nil = none runs
@@ -29,11 +30,12 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 	err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.at.IsZero() && time.Since(l.at) < clusterAge {
+	if !l.at.IsZero() && !l.expired && time.Since(l.at) < clusterAge {
 		return l.value, time.Since(l.at), nil
 	}
 	if l.running == nil {
 		l.begun, l.running = time.Now(), make(chan struct{})
+		l.expired = false
 		go l.read(context.WithoutCancel(hold.Without(ctx)), read)
 	}
 	wait := clusterWait
@@ -57,6 +59,13 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 		return l.value, time.Since(l.begun), err
 	}
 	return l.value, time.Since(l.at), err
+}
+
+// expire makes the next call of get read again.
+func (l *latest[T]) expire() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.expired = true
 }
 
 func (l *latest[T]) read(ctx context.Context, read func(context.Context) (T, error)) {

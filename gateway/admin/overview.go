@@ -180,6 +180,7 @@ const (
 )
 
 func (m *Manager) registerOverview(api huma.API) {
+	m.registerMaintenance(api)
 	operation(api, "get-cluster", http.MethodGet, "/cluster",
 		"Hosts, services, free space, background work, and what is wrong", http.StatusOK,
 		func(ctx context.Context, _ *empty) (*struct{ Body Cluster }, error) {

@@ -242,7 +242,9 @@ func (p *prometheus) recordedNames() (all []query) {
 		p.t.Fatal(err)
 	}
 	for _, m := range regexp.MustCompile(`record: (\S+)`).FindAllStringSubmatch(string(b), -1) {
-		all = append(all, query{from: "ostor.rules.yml", text: m[1]})
+		if !slices.Contains(unknown, m[1]) {
+			all = append(all, query{from: "ostor.rules.yml", text: m[1]})
+		}
 	}
 	return all
 }
@@ -254,6 +256,8 @@ var unknown = []string{
 	"ostor_s3gw_events_total",   // it has no targets; integration/brokers reads this metric
 	"ostor_repair_time_seconds", // it has no damage; integration/backup reads these two
 	"ostor_unrepairable_objects",
+	"ostor_host_excused", // it is not in maintenance; integration/faults has a host that is
+	"instance:ostor_host_excused:max",
 }
 
 // checkAlerts checks that Prometheus evaluates all alerts, and that their metrics exist.

@@ -92,7 +92,7 @@ func (s *site) administration(name string, victim *account.User) (all []ask) {
 		"create-key": `{}`, "create-account": `{"name":"app"}`, "change-bucket": `{"limits":{"quotaBytes":1}}`,
 		"change-defaults": `{"user":{"quotaBytes":1}}`, "change-settings": `{"OS.max_count":1}`,
 		"change-account": `{"disabled":false}`, "replace-key": `{"secretKey":"secret-of-others"}`,
-		"change-key": `{"disabled":true}`, "reissue-key": `{}`,
+		"change-key": `{"disabled":true}`, "reissue-key": `{}`, "announce-maintenance": `{"seconds":60}`,
 		"put-group":              `{"policy":{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}}`,
 		"apply":                  `{"account":{"email":"` + victim.Email + `","quota":1}}`,
 		"trace-requests":         `{"user":"` + victim.Email + `"}`,
@@ -106,7 +106,8 @@ func (s *site) administration(name string, victim *account.User) (all []ask) {
 		}
 	}](s, 200, "GET", "/openapi.json", "")
 	fill := strings.NewReplacer("{user}", victim.ID.String(), "{bucket}", "secret-"+name,
-		"{key}", victim.Keys[0].AccessKey, "{account}", "app", "{name}", "x", "{group}", "g", "{target}", "t")
+		"{key}", victim.Keys[0].AccessKey, "{account}", "app", "{name}", "x", "{group}", "g", "{target}", "t",
+		"{host}", "h")
 	for path, operations := range api.Paths {
 		for method, o := range operations {
 			body := bodies[o.OperationID]

@@ -27,7 +27,8 @@ const (
 )
 
 func failing(name, says string, within time.Duration) promise.Row {
-	return promise.Row{Fault: name, State: promise.Degraded, Says: says, Within: within, Alert: "OstorBackupFailing"}
+	return promise.Row{Fault: name, State: promise.Degraded, Says: says, Within: within, Alert: "OstorBackupFailing",
+		Check: "backup-fails"}
 }
 
 // backupFaults are the troubles of backups, for TestPromise.
@@ -157,7 +158,7 @@ var backupFaults = []fault{
 	},
 	{
 		Row: promise.Row{Fault: "a verification finds damage", State: promise.Degraded, Says: "is damaged",
-			Within: 10 * time.Second, Alert: "OstorBackupDamaged"},
+			Check: "backup-damaged", Within: 10 * time.Second, Alert: "OstorBackupDamaged"},
 		prepare: backedUp,
 		cause: func(s *store) {
 			s.run(`file=$(find "$BACKUP" -type f -printf '%s %p\n' | sort -n | tail -1 | cut -d' ' -f2)
@@ -167,7 +168,7 @@ var backupFaults = []fault{
 	},
 	{
 		Row: promise.Row{Fault: "the last backup is overdue", State: promise.Degraded, Says: "is older than",
-			Within: 10 * time.Second, Alert: "OstorBackupOverdue"},
+			Check: "backup-overdue", Within: 10 * time.Second, Alert: "OstorBackupOverdue"},
 		prepare: backedUp,
 		cause: func(s *store) { // nobody waits two days
 			good, err := filepath.Glob(filepath.Join(s.Dir, "control/backups/good.*"))
@@ -178,7 +179,7 @@ var backupFaults = []fault{
 	},
 	{
 		Row: promise.Row{Fault: "there are only name backups", State: promise.Degraded, Says: "the only backups are",
-			Within: 10 * time.Second, Alert: "OstorOnlyNameBackups"},
+			Check: "backup-only-names", Within: 10 * time.Second, Alert: "OstorOnlyNameBackups"},
 		cause:  func(s *store) { s.run(`ostor ctl backup --all --backup-dir "$NAMES"`, 0) },
 		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
 	},

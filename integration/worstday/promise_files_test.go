@@ -24,7 +24,7 @@ import (
 var fileFaults = []fault{
 	{
 		Row: promise.Row{Fault: "a tree page is damaged", State: promise.Down, Says: "has a damaged page",
-			Within: soon, Alert: "OstorStoreDamaged"},
+			Check: "store-damaged", Within: soon, Alert: "OstorStoreDamaged"},
 		prepare: func(s *store) {
 			s.up()
 			s.run("ostor ctl slots move --service 0800000000000000 --to "+nameServer+" --count 2048", 0) // all names
@@ -51,7 +51,8 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("a log record is damaged", "unavailable: requests"),
+		Row: ended("a log record is damaged",
+			"servers-unavailable", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.kill()
@@ -69,7 +70,8 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("the end of a log is missing", "unavailable: requests"),
+		Row: ended("the end of a log is missing",
+			"servers-unavailable", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
@@ -85,7 +87,8 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("a file has a newer version number", "unavailable: requests"),
+		Row: ended("a file has a newer version number",
+			"servers-unavailable", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
@@ -100,7 +103,8 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row: ended("the directory of a service is an older copy", "the files of service "+objServer+" are lost"),
+		Row: ended("the directory of a service is an older copy",
+			"files-lost", "the files of service "+objServer+" are lost"),
 		prepare: func(s *store) {
 			s.up()
 			s.down()
@@ -119,7 +123,8 @@ var fileFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("writes to files fail", "unavailable: requests"),
+		Row: ended("writes to files fail",
+			"servers-unavailable", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			// The records of a log begin at this offset.

@@ -30,25 +30,26 @@ const (
 )
 
 // ended is the row of a fault after which ostor serve does not run.
-func ended(fault, says string) promise.Row {
-	return promise.Row{Fault: fault, State: promise.Down, Says: says, Within: soon, Alert: "OstorHostDown",
+func ended(fault, check, says string) promise.Row {
+	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon, Alert: "OstorHostDown",
 		NoConsole: true}
 }
 
 // degraded is the row of a fault that leaves clients all their data.
-func degraded(fault, says, alert string) promise.Row {
-	return promise.Row{Fault: fault, State: promise.Degraded, Says: says, Within: soon, Alert: alert}
+func degraded(fault, check, says, alert string) promise.Row {
+	return promise.Row{Fault: fault, Check: check, State: promise.Degraded, Says: says, Within: soon, Alert: alert}
 }
 
 // down is the row of a fault that clients feel while ostor serve runs.
-func down(fault, says string) promise.Row {
-	return promise.Row{Fault: fault, State: promise.Down, Says: says, Within: soon, Alert: "OstorDown"}
+func down(fault, check, says string) promise.Row {
+	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon, Alert: "OstorDown"}
 }
 
 // storeFaults are the faults of a store on one host, for TestPromise. The slowest come first.
 var storeFaults = []fault{
 	{
-		Row: degraded("the destination of a replication fails", "replication fails", "OstorDegraded"),
+		Row: degraded("the destination of a replication fails",
+			"replication-fails", "replication fails", "OstorDegraded"),
 		prepare: func(s *store) {
 			s.filled()
 			s.run("ostor ctl put-settings "+localTargets+"; echo secret | ostor admin set-replication-target "+
@@ -68,7 +69,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: degraded("an event target fails", "events", "OstorDegraded"),
+		Row: degraded("an event target fails",
+			"event-target-fails", "events", "OstorDegraded"),
 		prepare: func(s *store) {
 			s.filled()
 			s.run("ostor admin add-target -n hooks --url "+s.peer.URL, 0)
@@ -86,7 +88,7 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: promise.Row{Fault: "the keys of SSE-KMS can't be read", State: promise.Down,
+		Row: promise.Row{Fault: "the keys of SSE-KMS can't be read", State: promise.Down, Check: "kms-fails",
 			Says: "KMS keys can't be used", Within: 90 * time.Second, Alert: "OstorKMSProblem"},
 		prepare: func(s *store) {
 			s.run(`umask 077; echo "s3 $(head -c 32 /dev/urandom | base64)" >kms.keys`, 0)
@@ -99,7 +101,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: degraded("the mount has an option that is not safe", "is not safe", "OstorDegraded"),
+		Row: degraded("the mount has an option that is not safe",
+			"mount-unsafe", "is not safe", "OstorDegraded"),
 		prepare: func(s *store) {
 			if os.Geteuid() != 0 {
 				s.Skip("mounts need root")
@@ -115,13 +118,14 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:    ended("`ostor serve` is killed, or its host reboots", "unavailable: requests"),
+		Row: ended("`ostor serve` is killed, or its host reboots",
+			"servers-unavailable", "unavailable: requests"),
 		cause:  func(s *store) { s.kill() },
 		follow: func(s *store, a promise.Advice) { s.upAs("unset OSTOR_MOUNT; exec " + a.Command("serve")) },
 	},
 	{
 		Row: promise.Row{Fault: "`ostor serve` hangs", State: promise.Unknown, Says: "no answer from",
-			Within: soon, Alert: "OstorHostDown", NoConsole: true},
+			Check: "service-no-answer", Within: soon, Alert: "OstorHostDown", NoConsole: true},
 		cause: func(s *store) { s.Server.Freeze() },
 		follow: func(s *store, a promise.Advice) {
 			a.Says("stop ostor on that host, and start it again")
@@ -131,7 +135,7 @@ var storeFaults = []fault{
 	},
 	{
 		Row: promise.Row{Fault: "the store is not mounted", State: promise.Unknown, Says: "has no volume",
-			Within: soon, Alert: "OstorHostDown", NoConsole: true},
+			Check: "mount-missing", Within: soon, Alert: "OstorHostDown", NoConsole: true},
 		cause: func(s *store) {
 			s.down()
 			s.run("mv store away; mkdir store", 0)
@@ -143,19 +147,22 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:     degraded("the disk is nearly full", "of the storage is free", "OstorSpaceLow"),
+		Row: degraded("the disk is nearly full",
+			"storage-low", "of the storage is free", "OstorSpaceLow"),
 		prepare: (*store).onOwnDisk,
 		cause:   func(s *store) { s.resize(106) },
 		follow:  addDisks,
 	},
 	{
-		Row:     down("the disk is full", "the storage is full"),
+		Row: down("the disk is full",
+			"storage-full", "the storage is full"),
 		prepare: (*store).onOwnDisk,
 		cause:   func(s *store) { s.resize(100) },
 		follow:  addDisks,
 	},
 	{
-		Row:     ended("files of an object server are lost", "unavailable: requests"),
+		Row: ended("files of an object server are lost",
+			"servers-unavailable", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
@@ -169,7 +176,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("the directory of an object server is gone", "the files of service "+objServer+" are lost"),
+		Row: ended("the directory of an object server is gone",
+			"files-lost", "the files of service "+objServer+" are lost"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
@@ -182,7 +190,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:     down("contents are lost", "reads get 410"),
+		Row: down("contents are lost",
+			"contents-lost", "reads get 410"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
@@ -200,7 +209,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:     down("an object is damaged, and no backup has it", "is damaged: reads fail"),
+		Row: down("an object is damaged, and no backup has it",
+			"contents-damaged", "is damaged: reads fail"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
 			s.down()
@@ -214,7 +224,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:     ended("a name server is gone", "the files of service "+nameServer+" are lost"),
+		Row: ended("a name server is gone",
+			"files-lost", "the files of service "+nameServer+" are lost"),
 		prepare: (*store).withNameBackup,
 		cause: func(s *store) {
 			s.down()
@@ -239,7 +250,8 @@ var storeFaults = []fault{
 		follow: func(s *store, a promise.Advice) { s.obey(a, "confirm-names", 0) },
 	},
 	{
-		Row:     ended("a restore of names was interrupted", "is not finished"),
+		Row: ended("a restore of names was interrupted",
+			"restore-unfinished", "is not finished"),
 		prepare: (*store).withNameBackup,
 		cause: func(s *store) {
 			s.down()
@@ -254,7 +266,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:   degraded("the cluster key is gone", "the cluster key", "OstorDegraded"),
+		Row: degraded("the cluster key is gone",
+			"cluster-key-missing", "the cluster key", "OstorDegraded"),
 		cause: func(s *store) { s.run(`mv "$OSTOR_MOUNT"/control/cluster.key "$NAMES"`, 0) },
 		follow: func(s *store, a promise.Advice) {
 			a.Says("put a copy back")
@@ -263,7 +276,7 @@ var storeFaults = []fault{
 	},
 	{
 		Row: degraded("a certificate ends within 14 days, and within a third of its lifetime",
-			"is valid only until", "OstorDegraded"),
+			"certificate-ends", "is valid only until", "OstorDegraded"),
 		prepare: func(s *store) {
 			s.certificate(90)
 			s.upWith("--https-cert $PWD/cert.pem --https-key $PWD/key.pem")
@@ -275,7 +288,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:     degraded("the access log hangs", "the access log loses lines", "OstorDegraded"),
+		Row: degraded("the access log hangs",
+			"access-log-fails", "the access log loses lines", "OstorDegraded"),
 		prepare: func(s *store) { s.upWith("--access-log $PWD/access.log") },
 		cause: func(s *store) {
 			s.run("rm access.log; mkfifo access.log; sleep 1", 0) // ostor looks at the name once a second
@@ -290,7 +304,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:     degraded("a job fails, such as the audit webhook", "the audit webhook fails", "OstorDegraded"),
+		Row: degraded("a job fails, such as the audit webhook",
+			"audit-webhook-fails", "the audit webhook fails", "OstorDegraded"),
 		prepare: func(s *store) { s.upWith("--audit-webhook " + s.peer.URL) },
 		cause: func(s *store) {
 			s.peer.fails.Store(true)
@@ -306,7 +321,8 @@ var storeFaults = []fault{
 
 const localTargets = "ostor.local_replication.enabled=1"
 
-var unconfirmed = degraded("names were restored, and are not confirmed", "are not confirmed", "OstorDegraded")
+var unconfirmed = degraded("names were restored, and are not confirmed",
+	"names-unconfirmed", "are not confirmed", "OstorDegraded")
 
 func (s *store) withNameBackup() {
 	s.filled()

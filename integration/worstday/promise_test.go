@@ -78,6 +78,10 @@ func (s *store) watch() *promise.Watch {
 			out, err := s.Shell(`ostor status "$OSTOR_MOUNT"`).CombinedOutput()
 			return string(out), harness.ExitCode(err)
 		},
+		JSON: func() string {
+			out, _ := s.Shell(`ostor status "$OSTOR_MOUNT" --json`).Output() // the exit code is that of Status
+			return string(out)
+		},
 		Console: func() (string, harness.Keys) {
 			return consoleAddress.FindStringSubmatch(s.Server.Printed())[1], s.Keys
 		},

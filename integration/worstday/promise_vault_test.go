@@ -29,7 +29,8 @@ var vaultFaults = []fault{
 // vaultFault returns a fault during which a mock of Vault answers with fail.
 func vaultFault(name, says, advice string, fail func(http.ResponseWriter)) fault {
 	return fault{
-		Row: promise.Row{Fault: name, State: promise.Down, Says: says, Within: soon, Alert: "OstorKMSProblem"},
+		Row: promise.Row{Fault: name, State: promise.Down, Says: says, Within: soon, Alert: "OstorKMSProblem",
+			Check: "kms-fails"},
 		prepare: func(s *store) {
 			fails := &s.peer.fails
 			vault := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -17,6 +17,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/backup/backend"
+	"ostor/internal/backup/passphrase"
 	"ostor/internal/backup/repository"
 	"ostor/internal/base/pause"
 	"ostor/internal/base/stall"
@@ -42,7 +43,7 @@ type Witness struct {
 	Maker    discovery.BackupMaker
 	Log      *slog.Logger
 
-	flags string // of this command, each after a space
+	flags []string // of this command
 }
 
 // NewWitness returns the witness of this process. location is backup-dir.
@@ -78,7 +79,6 @@ func inPod() bool { return os.Getenv("KUBERNETES_SERVICE_HOST") != "" }
 var (
 	backupUnit = regexp.MustCompile(`(?m)/(ostor-backup[\w-]*\.service)$`)
 	lastingPod = regexp.MustCompile(`-\d{1,4}$`)
-	keepFlag   = regexp.MustCompile(` --keep ('[^']*'|\S+)`)
 	cronPod    = regexp.MustCompile(`^(.+)-\d{8,}-[a-z0-9]{5}$`)
 )
 
@@ -99,10 +99,8 @@ func (w *Witness) OfCommand(every time.Duration, flags ...string) *Witness {
 		m.Schedule = discovery.CronJobSchedule + job[1]
 		m.Again = "kubectl create job --from=" + m.Schedule + " " + job[1] + "-$(date +%s)"
 	default:
-		for _, flag := range flags {
-			w.flags += " " + cli.Quote(flag)
-		}
-		m.Again = w.command() + w.flags
+		w.flags = flags
+		m.Again = w.command() + quoted(flags)
 	}
 	return w
 }
@@ -190,15 +188,17 @@ func (w *Witness) failUnless(skip bool, id string, task discovery.BackupTask, er
 	if i >= 0 && catalogs[i].Maker != nil && f.Cause != discovery.CauseOther &&
 		(w.Maker.Schedule == "" || task == discovery.TaskVerify) {
 		f.Maker.Again = catalogs[i].Maker.Again
-		// If the two commands disagree on which snapshots stay, the advice removes none.
-		keep := keepFlag.FindString(w.flags)
-		if keep != "" && keep != keepFlag.FindString(f.Maker.Again) && catalogs[i].Maker.Schedule == "" {
-			f.Maker.Again = keepFlag.ReplaceAllString(f.Maker.Again, "") + " --keep never"
+		if catalogs[i].Maker.Schedule == "" {
+			f.Maker.Again = keepingAll(f.Maker.Again, w.flags)
 		}
 	}
 	if task == discovery.TaskNameBackup && w.Maker.Schedule == "" {
+		flags := slices.Clone(w.flags)
+		if at := slices.Index(flags, keepFlag); at >= 0 {
+			flags[at] = "--backup-keep"
+		}
 		f.Maker.Again = "ostor ctl backup " + w.Maker.Store + " --all --contents=false --backup-dir " +
-			cli.Quote(w.Location) + strings.Replace(w.flags, " --keep ", " --backup-keep ", 1)
+			cli.Quote(w.Location) + quoted(flags)
 	}
 	return discovery.RecordBackupFailure(w.FS, f)
 }
@@ -236,23 +236,23 @@ func (w *Witness) EndSchedule() {
 
 func (w *Witness) causeOf(err error) discovery.BackupCause {
 	kind := fault.KindOf(err)
-	switch text := err.Error(); {
+	switch {
 	case errors.Is(err, errHangs), errors.Is(err, stall.ErrNoAnswer):
 		return discovery.CauseHangs
-	case errors.Is(err, repository.ErrEncrypted), strings.Contains(text, "backup-key-file"),
-		kind == fault.Denied && strings.Contains(text, "passphrase"):
+	case errors.Is(err, repository.ErrEncrypted), errors.Is(err, repository.ErrUnfitPassphrase),
+		errors.Is(err, passphrase.ErrSetting):
 		return discovery.CausePassphrase
 	case kind == fault.Denied, errors.Is(err, fs.ErrPermission):
 		return discovery.CauseDenied
 	case kind == fault.NoSpace:
 		return discovery.CauseFull
 	case errors.Is(err, repository.ErrGone), errors.Is(err, repository.ErrNone), errors.Is(err, ErrNoSnapshot),
-		kind == fault.NoBucket, errors.As(err, new(goneError)), w.isMissingDir(),
-		kind == fault.Corrupt && strings.Contains(text, "no file in header/ is intact"):
+		kind == fault.NoBucket, errors.As(err, new(goneError)), errors.Is(err, repository.ErrNoHeader),
+		w.isMissingDir():
 		if w.isKnown() {
 			return discovery.CauseGone
 		}
-	case kind == fault.Unavailable && backend.IsURL(w.Location) && strings.Contains(text, w.Location):
+	case errors.Is(err, backend.ErrUnreachable):
 		return discovery.CauseUnreachable
 	}
 	return discovery.CauseOther

@@ -75,9 +75,11 @@ var newerVersion = Row[error]{
 	Find: func(f *Facts) []error { return f.Newer },
 	Report: func(f *Facts, err error) Finding {
 		return Finding{What: err.Error(), Down: slices.ContainsFunc(f.Services, is(TooNew)),
-			Advice: "install the newer version of ostor that the other hosts have. Do not change or delete the file"}
+			Advice: updateAdvice}
 	},
 }
+
+const updateAdvice = "install the newer version of ostor that the other hosts have. Do not change or delete the file"
 
 var restoreUnfinished = Row[UnfinishedRestore]{
 	Info: Info{ID: "restore-unfinished", State: Down, Meaning: "A restore is running, or was interrupted."},

@@ -58,3 +58,21 @@ func TestIDsStay(t *testing.T) {
 func isID(id string) bool {
 	return slices.ContainsFunc(Checks, func(c Check) bool { return c.About().ID == ID(id) })
 }
+
+// TestAlertsHaveIDs checks the ids by which the alerts select, and with which they label themselves.
+func TestAlertsHaveIDs(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("../../contrib/monitoring/ostor.alerts.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	used := regexp.MustCompile(`(?:, check: |check=")([\w-]+)`).FindAllStringSubmatch(string(text), -1)
+	if len(used) == 0 {
+		t.Error("no alert has an id")
+	}
+	for _, m := range used {
+		if !isID(m[1]) {
+			t.Errorf("an alert has the id %s, which no check has", m[1])
+		}
+	}
+}

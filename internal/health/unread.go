@@ -1,5 +1,7 @@
 package health
 
+import "ostor/internal/fault"
+
 // The checks in this file are about a store whose facts can't be gathered. So Judge never finds
 // them. Whoever has tried to gather the facts reports one of them as the only problem.
 
@@ -25,6 +27,9 @@ var mountHangs = Row[error]{
 var storeUnreadable = Row[error]{
 	Info: Info{ID: "store-unreadable", State: Unknown, Meaning: "The volumes or the heartbeats can't be read."},
 	Report: func(f *Facts, err error) Finding {
+		if fault.IsNewer(err) {
+			return Finding{What: err.Error(), Advice: updateAdvice, Cause: "newer-version"}
+		}
 		return Finding{What: "the storage can't be read: " + err.Error(),
 			Advice: f.Place.checkFiles() + ". " + f.Place.askElsewhere()}
 	},

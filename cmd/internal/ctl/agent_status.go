@@ -66,7 +66,11 @@ Exit codes: 0 printed; 1 the directory cannot be read, or has no cluster; 2 wron
 			hosts := map[cluster.HostID]agent.HostVersion{}
 			if wide {
 				s, err := awaitMount(cmd.Context(), statusLimit, func(ctx context.Context) (*status.Report, error) {
-					return readStatus(ctx, args, settings)
+					dir, err := config.DirArg(args)
+					if err != nil {
+						return nil, err
+					}
+					return readStatus(ctx, dir, settings)
 				})
 				if err != nil {
 					return err

@@ -35,12 +35,14 @@ docs/cluster.md.
   ostor cluster join /mnt/cluster/ostor      on each other host
   ostor cluster hosts                        list the hosts
   ostor cluster restart                      apply changed settings, host by host
+  ostor cluster maintenance host3 --for 2h   announce work on a host
   ostor cluster leave                        take this host out
   ostor cluster remove host3                 take a dead host out
   ostor cluster move /mnt/new/ostor          copy the store to another file system`,
 	}
 	for _, c := range []*cobra.Command{clusterCreateCommand(), clusterJoinCommand(), clusterHostsCommand(),
-		clusterRestartCommand(), clusterLeaveCommand(), clusterRemoveCommand(), clusterMoveCommand()} {
+		clusterRestartCommand(), clusterLeaveCommand(), clusterRemoveCommand(), clusterMoveCommand(),
+		clusterMaintenanceCommand()} {
 		cmd.AddCommand(cli.RefuseEmptyFlags(cli.TakeMount(c)))
 	}
 	addCompletion(cmd)
@@ -63,6 +65,8 @@ unreachable  it has sent a heartbeat in the last 20 s, but does not answer
 down         it sends no heartbeats
 stopped      its agent was stopped, or has never run
 removed      it was removed, and has come back: run ostor cluster join or leave there
+
+MAINTENANCE is the end of the work that ostor cluster maintenance has announced.
 
 ` + exitCodes,
 		Example: `  ostor cluster hosts
@@ -90,10 +94,11 @@ removed      it was removed, and has come back: run ostor cluster join or leave 
 			return nil
 		}
 		t := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-		fmt.Fprintln(t, "HOST\tADDRESS\tSTATE\tSERVERS\tGATEWAYS\tREPLICA\tVERSION")
+		fmt.Fprintln(t, "HOST\tADDRESS\tSTATE\tSERVERS\tGATEWAYS\tREPLICA\tVERSION\tMAINTENANCE")
 		for _, h := range list {
-			escape.Printf(t, "%s\t%s\t%s\t%d\t%d\t%s\t%s\n", cmp.Or(h.Name, h.ID.String()), cmp.Or(h.Address, "-"),
-				h.State, h.Servers, h.Gateways, map[bool]string{true: "yes", false: "no"}[h.Replica], h.Version)
+			escape.Printf(t, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\n", cmp.Or(h.Name, h.ID.String()), cmp.Or(h.Address, "-"),
+				h.State, h.Servers, h.Gateways, map[bool]string{true: "yes", false: "no"}[h.Replica], h.Version,
+				maintenanceColumn(h.Maintenance))
 		}
 		return t.Flush()
 	}

@@ -140,12 +140,15 @@ func awaitMount[T any](ctx context.Context, limit time.Duration, read func(conte
 	case <-ctx.Done():
 		var none T
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return none, fault.New(fault.Unavailable, "the storage has not answered for %v: does the mount hang?",
-				limit)
+			err := fault.New(fault.Unavailable, "the storage has not answered for %v: does the mount hang?", limit)
+			return none, fault.Tag(err, errMountHangs)
 		}
 		return none, ctx.Err()
 	}
 }
+
+// errMountHangs marks the error of an awaitMount whose time is over.
+var errMountHangs = errors.New("the mount hangs")
 
 // maxCheckMemory is the soft limit of the heap of checks. Their data needs less, whatever the size
 // of the volume. Without a limit there could be as much garbage again.

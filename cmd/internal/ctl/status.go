@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,6 +24,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/health"
 	"ostor/internal/text/escape"
 	"ostor/internal/text/parse"
 )
@@ -81,8 +84,11 @@ status reports on:
 - Repairs: what was repaired in the last 30 days and what could not be repaired, with the file and
   the host where the damage was. A successful repair leaves the store healthy.
 
+Planned work is a note, and leaves the store healthy unless it takes too long: a server that moves
+to another host, a host that restarts cleanly, or work that ostor cluster maintenance has announced.
+
 The report can be a few seconds old. ostor ctl agent-status shows each service, and
-docs/reference/status.md lists the problems that status detects.
+docs/reference/status.md lists the checks, with the ids that --json has.
 
 Exit codes: 0 healthy; 1 degraded: clients can use all data, but something is wrong;
 2 wrong usage; 3 down: clients cannot use some of their data, or cannot write; 4 unknown: a host
@@ -93,13 +99,14 @@ or service does not answer, or the mount hangs.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := findStatus(cmd, args, remote, settings)
+			if unread, ok := errors.AsType[*status.UnreadError](err); ok && asJSON {
+				return errors.Join(err, encodeReport(cmd.OutOrStdout(), unread.Report(cli.Version())))
+			}
 			if err != nil {
 				return err
 			}
 			if asJSON {
-				e := json.NewEncoder(cmd.OutOrStdout())
-				e.SetIndent("", "  ")
-				err = e.Encode(s)
+				err = encodeReport(cmd.OutOrStdout(), s)
 			} else {
 				err = printReport(cmd.OutOrStdout(), s)
 			}
@@ -137,11 +144,20 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 		}
 		return askStatus(ctx, remote)
 	}
+	var dir atomic.Pointer[string] // finding it can hang too
 	s, err := awaitMount(ctx, statusLimit, func(ctx context.Context) (*status.Report, error) {
-		return readStatus(ctx, config.OrDefaultDir(args), settings)
+		found, err := config.DirArg(config.OrDefaultDir(args))
+		if err != nil {
+			return nil, err
+		}
+		dir.Store(&found)
+		return readStatus(ctx, found, settings)
 	})
+	if found := dir.Load(); err != nil && found != nil {
+		err = explainUnread(withHeldHere(ctx, err, settings), *found)
+	}
 	if err != nil {
-		return nil, exitError{withHeldHere(ctx, err, settings), exitUnknown}
+		return nil, exitError{err, exitUnknown}
 	}
 	for i := range s.Used.Notices {
 		s.Used.Notices[i].Advice = cli.Hint(s.Used.Notices[i].Advice)
@@ -159,18 +175,44 @@ func askStatus(ctx context.Context, remote remoteStore) (*status.Report, error) 
 	}
 	s, err := status.Ask(ctx, send)
 	if err != nil {
-		return nil, exitError{err, exitUnknown}
+		problem := health.EndpointFails(health.Place{Spell: cli.Hint}, err)
+		return nil, exitError{&status.UnreadError{Problem: problem, Cause: err}, exitUnknown}
 	}
 	return s, nil
 }
 
-// readStatus reads the status of the ostor directory of the arguments.
-func readStatus(ctx context.Context, args []string, settings func() (daemon.Config, error)) (*status.Report, error) {
-	dir, err := config.DirArg(args)
-	if err != nil {
-		return nil, err
+// errNoStore marks the error of a directory that is missing, or has no volume.
+var errNoStore = errors.New("there is no store")
+
+// explainUnread adds the advice to an error that has kept status from reading the store in dir.
+func explainUnread(err error, dir string) error {
+	place := health.Place{Dir: dir, Spell: cli.Hint}
+	unread := &status.UnreadError{Dir: dir, Cause: err}
+	switch {
+	case errors.Is(err, context.Canceled):
+		return err
+	case errors.Is(err, errNoStore):
+		unread.Problem = health.MountMissing(place, err)
+	case errors.Is(err, errMountHangs):
+		unread.Problem = health.MountHangs(place, err)
+	default:
+		unread.Problem = health.StoreUnreadable(place, err)
 	}
-	fs, err := openCluster(args)
+	return unread
+}
+
+func encodeReport(w io.Writer, s *status.Report) error {
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	return e.Encode(s)
+}
+
+// readStatus reads the status of an ostor directory.
+func readStatus(ctx context.Context, dir string, settings func() (daemon.Config, error)) (*status.Report, error) {
+	fs, err := openCluster([]string{dir})
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, fault.NotFound) {
+		err = fault.Tag(err, errNoStore)
+	}
 	if err != nil {
 		return nil, daemon.WithRescued(err, dir)
 	}
@@ -217,6 +259,9 @@ func printReport(w io.Writer, s *status.Report) error {
 		agent.Degraded: "DEGRADED: clients can use all data, but see the problems below.",
 		agent.Down:     "DOWN: clients can't use a part of their data, or can't write.",
 		agent.Unknown:  "UNKNOWN: a host or a service does not answer, so clients may be affected.",
+	}
+	if len(s.Notes) > 0 {
+		title[agent.Well] = "All is well, with the notes below."
 	}
 	fmt.Fprintf(&b, "%s\n\n", title[s.Status])
 	line := func(name string, value any) { escape.Printf(&b, "%-16s %v\n", name, value) }

@@ -154,7 +154,7 @@ func TestStatus(t *testing.T) {
 			report(1, false, 2, 3)
 			report(2, false, 1, 3)
 			report(3, false, 1, 2)
-		}, "3 gateways", 3},
+		}, "no gateway serves, so S3 clients can't connect", 3},
 	} {
 		publish(tc.change)
 		_, text, code := statusOf(t, dir)

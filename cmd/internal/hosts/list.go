@@ -40,6 +40,8 @@ type Host struct {
 	Servers  int            `json:"servers"`  // name servers and object servers that serve there
 	Gateways int            `json:"gateways"` // that serve there
 	Replica  bool           `json:"replica"`  // it keeps a replica of the configuration
+
+	Maintenance time.Time `json:"maintenance_until,omitzero"` // zero = none is announced
 }
 
 // List returns the hosts of a store by name. It asks them, but needs no configuration service.
@@ -76,7 +78,8 @@ func lookAtStore(o Options) (*site, error) {
 }
 
 func (s *site) describe(row agent.HostRow, view *agent.Overview) Host {
-	h := Host{ID: row.Host, Name: row.Name, State: Up, Trouble: row.Trouble, Version: agent.Unknown}
+	h := Host{ID: row.Host, Name: row.Name, State: Up, Trouble: row.Trouble, Version: agent.Unknown,
+		Maintenance: row.Maintenance.UTC()}
 	if len(row.Addresses) > 0 && strings.HasPrefix(row.Addresses[0], "tcp:") {
 		h.Address = hostOf(row.Addresses[0])
 	}

@@ -23,6 +23,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control/format1"
 	"ostor/internal/fault"
+	"ostor/internal/health/maintenance"
 	"ostor/internal/ops/move"
 	"ostor/pools"
 )
@@ -191,6 +192,9 @@ func (in *inspector) dispatch(f *file) error {
 		return nil
 	case strings.HasSuffix(up, "/"+discovery.BackupsDir) && slices.Contains(backupRecords, note):
 		in.line(f.abs, 0, "backup", field{"what", note}, field{"name", suffix})
+		return nil
+	case strings.HasSuffix(up, "/"+maintenance.Dir) && idOf(note) != 0:
+		in.line(f.abs, 0, "maintenance", field{"host", note}, field{"until", suffix})
 		return nil
 	case strings.HasSuffix(up, "/"+discovery.RepairsDir) && idOf(note) != 0:
 		in.line(f.abs, 0, "repairs", field{"service", note})

@@ -38,6 +38,46 @@ tests:
         exp_samples:
           - {labels: '{alertname="OstorDown"}', value: 1}
           - {labels: '{alertname="OstorDegraded"}', value: 1}
+  - name: the ids of the checks, beside a host of 0.5.0 that has none
+    interval: 1m
+    input_series:
+      - series: 'ostor_status_problems{instance="h1", state="down"}'
+        values: 1x10
+      - series: 'ostor_status_check_problems{instance="h1", check="host-silent", state="down"}'
+        values: 1x10
+      - series: 'ostor_status_check_problems{instance="h1", check="storage-low", state="degraded"}'
+        values: 0x10
+      - series: 'ostor_status_problems{instance="old", state="degraded"}'
+        values: 1x10
+    promql_expr_test:
+      - expr: count by (alertname, check) (ALERTS{alertstate="firing", alertname!="OstorNoTargets"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="OstorDown", check="host-silent"}', value: 1}
+          - {labels: '{alertname="OstorDegraded"}', value: 1}
+  - name: h2 is in maintenance for 20 minutes, h3 is lost, and h4 is in maintenance with a hanging mount
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ostor", instance="h2"}', values: 1 0x30}
+      - {series: 'up{job="ostor", instance="h3"}', values: 1 0x30}
+      - {series: 'ostor_host_info{instance="h2", host_id="02"}', values: 1 stale}
+      - {series: 'ostor_host_info{instance="h3", host_id="03"}', values: 1 stale}
+      - {series: 'ostor_host_info{instance="h4", host_id="04"}', values: 1x30}
+      - {series: 'ostor_host_excused{instance="h1", host_id="02"}', values: 1x20 stale}
+      - {series: 'ostor_host_excused{instance="h1", host_id="04"}', values: 1x30}
+      - {series: 'ostor_mount_silent_seconds{instance="h4"}', values: 0+60x30}
+      - {series: 'ostor_agent_cut_off_hosts{instance="h1"}', values: 1x30}
+      - {series: 'ostor_status_check_problems{instance="h1", check="host-cut-off", state="degraded"}', values: 0x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 19m
+        exp_samples:
+          - {labels: '{alertname="OstorHostDown", instance="h3"}', value: 1}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="OstorHostDown", instance="h2"}', value: 1}
+          - {labels: '{alertname="OstorHostDown", instance="h3"}', value: 1}
   - name: alerts with different causes, after 10 minutes
     interval: 1m
     input_series:

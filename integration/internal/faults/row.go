@@ -25,7 +25,8 @@ type Row struct {
 	Balanced    bool // the fault must not begin while servers move between hosts
 	EachHost    bool // each host is the victim in turn
 	NoTransfers bool // the load has no large transfers, which cost much processor time
-	Idle        bool // there is no load, because held requests would turn the status to UNKNOWN
+	Idle        bool // there is no load
+	Planned     bool // the status must never be DOWN or UNKNOWN meanwhile
 	MayFail     bool // requests may fail at all gateways
 	Final       bool // the cluster has other hosts afterwards, so it serves no further row
 
@@ -91,6 +92,7 @@ func Manual() (rows []promise.Row) {
 func (r Row) statusFor(victim string) promise.Row {
 	status := r.Status
 	status.Fault = r.Fault
+	status.Alone = true
 	status.Says = strings.ReplaceAll(status.Says, "host3", victim)
 	return status
 }

@@ -58,7 +58,8 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 		return s
 	}
 
-	s.watch = &promise.Watch{T: t, Status: s.status, Targets: map[string]func() (string, error){}}
+	s.watch = &promise.Watch{T: t, Status: s.status, JSON: s.statusJSON,
+		Targets: map[string]func() (string, error){}}
 	consoles := map[*rig.Host]string{}
 	for _, h := range c.Hosts {
 		consoles[h] = harness.FreeAddress(t)
@@ -97,4 +98,9 @@ func (s *Site) dialFromObserver(ctx context.Context, network, address string) (n
 func (s *Site) status() (printed string, exitCode int) {
 	printed, err := s.observer.Try("ostor status 2>&1")
 	return printed, harness.ExitCode(err)
+}
+
+func (s *Site) statusJSON() string {
+	printed, _ := s.observer.Try("ostor status --json 2>/dev/null") // the exit code is that of status
+	return printed
 }

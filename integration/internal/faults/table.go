@@ -13,7 +13,7 @@ var table = []Row{
 	{
 		Name: "stall", Fault: "the file system stalls on all hosts", Balanced: true,
 		Status: promise.Row{State: promise.Unknown, Says: "does the mount hang?", Within: 30 * time.Second,
-			Alert: "OstorMountHangs", NoConsole: true},
+			Check: "mount-hangs", Alert: "OstorMountHangs", NoConsole: true},
 		Cause: (*Trial).stall,
 		Repair: func(x *Trial) {
 			x.advised("mount")
@@ -44,7 +44,7 @@ var table = []Row{
 	},
 	{
 		Name: "gateway", Fault: "a gateway can't start", Only: Simulated, Effect: GatewayLost, NoTransfers: true,
-		Status: degraded("can't serve on host host3", time.Minute, "OstorGatewayDown"),
+		Status: degraded("gateway-unavailable", "can't serve on host host3", time.Minute, "OstorGatewayDown"),
 		Cause: func(x *Trial) {
 			x.victim.Run("chmod 0 " + accessLogs)
 			x.killServices(x.victim.Pids("ostor-s3gw"))
@@ -59,8 +59,9 @@ var table = []Row{
 	{
 		Name: "replica", Fault: "a replica of the configuration ends", Only: Simulated, EachHost: true,
 		NoTransfers: true,
-		Status:      degraded("the replica of the configuration on host3", 30*time.Second, "OstorDegraded"),
-		Cause:       func(x *Trial) { x.victim.Run("systemctl stop ostor-cfgd") },
+		Status: degraded("replica-no-answer", "the replica of the configuration on host3", 30*time.Second,
+			"OstorDegraded"),
+		Cause: func(x *Trial) { x.victim.Run("systemctl stop ostor-cfgd") },
 		Repair: func(x *Trial) {
 			x.observer.Run("ostor ctl drain-host host1; ostor ctl undrain-host host1") // changes still work
 			x.runAdvisedSystemctl()
@@ -68,7 +69,7 @@ var table = []Row{
 	},
 	{
 		Name: "quorum", Fault: "the configuration loses its quorum", Only: Simulated, NoTransfers: true,
-		Status: degraded("the configuration can't be changed", 30*time.Second, "OstorDegraded"),
+		Status: degraded("quorum-lost", "the configuration can't be changed", 30*time.Second, "OstorDegraded"),
 		Cause: func(x *Trial) {
 			x.victim.Run("systemctl stop ostor-cfgd")
 			x.third.Run("systemctl stop ostor-cfgd")
@@ -85,7 +86,7 @@ var table = []Row{
 	// Parts of the network.
 	{
 		Name: "link", Fault: "the link between two hosts breaks", Only: Simulated, Idle: true,
-		Status: degraded("can't reach host", 90*time.Second, "OstorDegraded"),
+		Status: degraded("link-broken", "can't reach host", 90*time.Second, "OstorDegraded"),
 		Cause:  (*Trial).breakLink,
 		Repair: func(x *Trial) {
 			x.advised("check the network and the firewall between them")
@@ -93,18 +94,19 @@ var table = []Row{
 		},
 		Then: &Row{
 			Fault: "the link breaks under load", NoTransfers: true,
-			Status: promise.Row{State: promise.Unknown, Says: "holds requests", Within: 90 * time.Second},
+			Status: degraded("link-broken", "can't reach host", 90*time.Second, "OstorDegraded"),
 			Cause:  (*Trial).breakLink,
 			Repair: func(x *Trial) {
-				x.advised("check the mount and the network")
+				x.advised("send clients to the other hosts")
 				x.undo()
 			},
 		},
 	},
 	{
 		Name: "firewall", Fault: "a gateway can't report its downloads", Only: Simulated, Idle: true,
-		Status: degraded("not protected from deletion on host host3", 30*time.Second, "OstorDegraded"),
-		Cause:  (*Trial).blockReports,
+		Status: degraded("downloads-unprotected", "not protected from deletion on host host3", 30*time.Second,
+			"OstorDegraded"),
+		Cause: (*Trial).blockReports,
 		Repair: func(x *Trial) {
 			x.advised("all TCP ports must be open")
 			x.undo()
@@ -113,16 +115,13 @@ var table = []Row{
 
 	// Planned stops.
 	{
-		Name: "agent", Fault: "an agent is stopped", Only: Simulated, Effect: GatewayLost,
-		Status: degraded("the agent of host host3 does not run", time.Minute, "OstorHostDown"),
-		Cause: func(x *Trial) {
-			x.victim.StopAgent()
-			x.AwaitTakeover(x.victim)
-		},
+		Name: "agent", Fault: "an agent is stopped", Only: Simulated, Effect: GatewayLost, Planned: true,
+		Status: stoppedTooLong,
+		Cause:  (*Trial).stopForGood,
 		Repair: (*Trial).runAdvisedSystemctl,
 	},
 	{
-		Name: "upgrade", Fault: "a host restarts ostor", Effect: GatewayLost, EachHost: true,
+		Name: "upgrade", Fault: "a host restarts ostor", Effect: GatewayLost, EachHost: true, Planned: true,
 		Cause: func(x *Trial) {
 			if x.victim.Isolated != nil {
 				x.victim.Run("systemctl restart ostor-cfgd")
@@ -142,6 +141,13 @@ var table = []Row{
 			x.victim.Start()
 		},
 		Then: &successorRestarts,
+	},
+	{
+		Name: "maintenance", Fault: "a host is still away when its maintenance ends", Only: Simulated,
+		Effect: HostLost, NoTransfers: true,
+		Status: silent("OstorHostDown"),
+		Cause:  (*Trial).killInMaintenance,
+		Repair: func(x *Trial) { x.victim.Start() },
 	},
 	{
 		Name: "reader", Fault: "a host is killed while all hosts read all files", Only: Real, Effect: HostLost,
@@ -245,9 +251,9 @@ var table = []Row{
 
 	// Hosts come and go.
 	{
-		Name: "add", Fault: "a host is added", Only: Simulated, Final: true,
+		Name: "add", Fault: "a host is added", Only: Simulated, Final: true, Planned: true,
 		Cause: (*Trial).addHost,
-		Then:  &Row{Fault: "a host is drained", Cause: (*Trial).drain},
+		Then:  &Row{Fault: "a host is drained", Planned: true, Cause: (*Trial).drain},
 	},
 	{
 		Name: "remove", Fault: "a host is lost for good", Only: Simulated, Effect: HostLost, NoTransfers: true,
@@ -268,14 +274,14 @@ var successorRestarts = Row{
 	Repair: func(x *Trial) { x.victim.Start() },
 }
 
-var cutOff = degraded("host host3 is cut off from the network", 90*time.Second, "OstorHostCutOff")
+var cutOff = degraded("host-cut-off", "host host3 is cut off from the network", 90*time.Second, "OstorHostCutOff")
 
 func silent(alert string) promise.Row {
-	return degraded("host host3 sends no heartbeats", 90*time.Second, alert)
+	return degraded("host-silent", "host host3 sends no heartbeats", 90*time.Second, alert)
 }
 
-func degraded(says string, within time.Duration, alert string) promise.Row {
-	return promise.Row{State: promise.Degraded, Says: says, Within: within, Alert: alert}
+func degraded(check, says string, within time.Duration, alert string) promise.Row {
+	return promise.Row{State: promise.Degraded, Check: check, Says: says, Within: within, Alert: alert}
 }
 
 func mended(alert string) promise.Row { return promise.Mended("", alert) }

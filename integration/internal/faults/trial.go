@@ -106,6 +106,9 @@ func (x *Trial) loseHost(row Row) {
 
 func (x *Trial) cause(row Row) {
 	begin := time.Now()
+	if row.Planned && x.watch != nil {
+		defer x.keepAsking()()
+	}
 	row.Cause(x)
 	if x.watch != nil && row.Status.State != "" {
 		x.advice = x.watch.Notice(row.statusFor(x.victim.Name))

@@ -73,7 +73,7 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	fmt.Fprintf(&b, "rule_files: [%q, %q]\ntests:\n  - interval: 1m\n    input_series:\n",
 		rules+"/ostor.rules.yml", dir+"/chosen.yml")
 	for series, value := range present {
-		if !mayUse(chosen, series) {
+		if !mayUse(chosen+excuses, series) {
 			continue
 		}
 		first := "_"
@@ -81,6 +81,11 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 			first = fmt.Sprintf("%f", before)
 		}
 		fmt.Fprintf(&b, "      - {series: %q, values: '%s %f+0x%d'}\n", series, first, value, AlertWithin)
+	}
+	for series := range w.healthy { // which host a target was, before it went away
+		if _, found := present[series]; !found && strings.HasPrefix(series, "ostor_host_info{") {
+			fmt.Fprintf(&b, "      - {series: %q, values: '1 stale'}\n", series)
+		}
 	}
 	expected := ""
 	if want {
@@ -93,6 +98,9 @@ func (w *Watch) fires(present samples, want bool, alerts ...string) error {
 	_, err = harness.Output(exec.Command("promtool", "test", "rules", file))
 	return err
 }
+
+// excuses are the metrics that the alerts use through a recording rule.
+const excuses = " ostor_host_info ostor_host_excused"
 
 // rulesOf returns the file of alerts without the rules of other alerts. promtool is slow with all
 // rules and their series.

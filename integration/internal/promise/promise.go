@@ -7,6 +7,7 @@
 package promise
 
 import (
+	"encoding/json"
 	"fmt"
 	"html"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,11 +47,14 @@ var (
 type Row struct {
 	Fault  string
 	State  State
+	Check  string        // the id in ostor status --json
 	Says   string        // a part of the problem, in status and in the console
 	Within time.Duration // for status and the console
 	Alert  string        // it fires within AlertWithin
 	// NoConsole says that the fault stops the console too.
 	NoConsole bool
+	// Alone says that status must have no other problem, because one cause is one problem.
+	Alone bool
 }
 
 // Mended returns the row of a fault that ostor mends by itself. alert may be "".
@@ -60,7 +65,7 @@ func Mended(fault, alert string) Row {
 // Table checks the table with a name in docs/reference/status.md. make docs writes it.
 func Table(t *testing.T, name string, rows []Row) {
 	t.Helper()
-	cells := [][]string{{"fault", "status", "it says", "within", "alert"}}
+	cells := [][]string{{"fault", "status", "id", "it says", "within", "alert"}}
 	for _, r := range rows {
 		state, alert := string(r.State), "none"
 		if r.State == Well {
@@ -69,7 +74,11 @@ func Table(t *testing.T, name string, rows []Row) {
 		if r.Alert != "" {
 			alert = "`" + r.Alert + "`"
 		}
-		cells = append(cells, []string{r.Fault, state, r.Says, fmt.Sprintf("%.0f s", r.Within.Seconds()), alert})
+		id := ""
+		if r.Check != "" {
+			id = "`" + r.Check + "`"
+		}
+		cells = append(cells, []string{r.Fault, state, id, r.Says, fmt.Sprintf("%.0f s", r.Within.Seconds()), alert})
 	}
 	manualtest.Table(t, "../../docs/reference/status.md", name, cells)
 }
@@ -79,6 +88,8 @@ type Watch struct {
 	T harness.T
 	// Status runs ostor status, and returns both outputs and the exit code.
 	Status func() (string, int)
+	// JSON runs ostor status --json, and returns its standard output.
+	JSON func() string
 	// Console returns the address of the console, and the keys of a system account.
 	Console   func() (string, harness.Keys)
 	Transport http.RoundTripper // to the console; nil = the default
@@ -92,12 +103,12 @@ type Watch struct {
 // recovery is how long a store may need to be well, on a very busy machine.
 const recovery = 5 * time.Minute
 
-// Well waits until status and the console say that all is well, and none of the alerts of status
+// Well waits until status and the console say that all is well without a note, and none of the alerts of status
 // would fire, nor one of the others that are named.
 func (w *Watch) Well(alerts ...string) {
 	w.T.Helper()
 	wait := harness.Within(recovery).Every(time.Second)
-	wait.For(w.T, "a status that is well", func() error { _, err := w.status(Well, ""); return err })
+	wait.For(w.T, "a status that is well", func() error { _, err := w.status(Well, string(Well)+"."); return err })
 	wait.For(w.T, "a console that is well", func() error { return w.console(Well, "") })
 	wait.For(w.T, "the end of the alerts", func() error {
 		w.healthy = w.scrape()
@@ -115,6 +126,9 @@ func (w *Watch) Notice(r Row) Advice {
 		advice, err = w.status(r.State, r.Says)
 		return err
 	})
+	if r.State != Well {
+		w.await(r.Within, "the id after: "+r.Fault, func() error { return w.hasProblem(r) })
+	}
 	if !r.NoConsole {
 		w.await(max(time.Until(end), consoleLag), "the console after: "+r.Fault,
 			func() error { return w.console(r.State, r.Says) })
@@ -124,6 +138,52 @@ func (w *Watch) Notice(r Row) Advice {
 			func() error { return w.fires(w.scrape(), true, r.Alert) })
 	}
 	return advice
+}
+
+// Quiet waits until status says that all is well with a note of some check, and none of the alerts of
+// status would fire.
+func (w *Watch) Quiet(check string) {
+	w.T.Helper()
+	wait := harness.Within(recovery).Every(time.Second)
+	wait.For(w.T, "the note "+check, func() error {
+		r, err := w.report()
+		if err == nil && (r.Status != "well" || !slices.ContainsFunc(r.Notes, func(n entry) bool { return n.ID == check })) {
+			return fmt.Errorf("got %+v", r)
+		}
+		return err
+	})
+	wait.For(w.T, "alerts that keep quiet", func() error {
+		return w.fires(w.scrape(), false, "OstorDown", "OstorDegraded", "OstorHostDown")
+	})
+}
+
+// report is a part of ostor status --json.
+type report struct {
+	Status          string
+	Problems, Notes []entry
+}
+
+type entry struct{ ID, What string }
+
+func (w *Watch) report() (r report, err error) {
+	printed := w.JSON()
+	if err := json.Unmarshal([]byte(printed), &r); err != nil {
+		return r, fmt.Errorf("ostor status --json: %w:\n%s", err, printed)
+	}
+	return r, nil
+}
+
+// hasProblem returns an error unless the problem of a row has its id.
+func (w *Watch) hasProblem(row Row) error {
+	r, err := w.report()
+	if err != nil {
+		return err
+	}
+	isIt := func(p entry) bool { return p.ID == row.Check && strings.Contains(p.What, row.Says) }
+	if !slices.ContainsFunc(r.Problems, isIt) || row.Alone && len(r.Problems) > 1 {
+		return fmt.Errorf("want the problem %s (alone: %t), got %+v", row.Check, row.Alone, r.Problems)
+	}
+	return nil
 }
 
 // await ends the test unless try succeeds within a promised time. The promise is for a machine that

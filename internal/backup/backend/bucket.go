@@ -255,6 +255,9 @@ func (b *bucket) tryOnce(ctx context.Context, q *s3client.Request, size int, rea
 	return err
 }
 
+// ErrUnreachable is the tag (fault.Tag) of a bucket whose server does not answer, or fails.
+var ErrUnreachable = errors.New("the server of the bucket is unreachable")
+
 // explain gives an error of a request its kind.
 func (b *bucket) explain(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
@@ -268,7 +271,7 @@ func (b *bucket) explain(err error) error {
 	case kind == fault.Invalid, kind == fault.NotSupported:
 		return err
 	case !refused:
-		return fault.New(fault.Unavailable, "cannot reach %s: %v", b, err)
+		return fault.Tag(fault.New(fault.Unavailable, "cannot reach %s: %v", b, err), ErrUnreachable)
 	case e.Code == "NoSuchKey", e.Code == "NoSuchVersion":
 		return fault.New(fault.NotFound, "a file of the backups in %s is missing", b)
 	case e.Code == "NoSuchBucket":
@@ -280,7 +283,7 @@ func (b *bucket) explain(err error) error {
 	case cause == s3client.Full:
 		return fault.Wrap(fault.NoSpace, err, "%s is full", b)
 	case cause.Passes(), e.Code == "BadDigest":
-		return fault.Wrap(fault.Unavailable, err, "%s fails", b)
+		return fault.Tag(fault.Wrap(fault.Unavailable, err, "%s fails", b), ErrUnreachable)
 	case cause != s3client.Other:
 		return fault.Wrap(fault.Denied, err, "%s refuses the request", b)
 	}
@@ -293,7 +296,7 @@ func (b *bucket) explainListing(err error) error {
 	explained := b.explain(err)
 	if kind := fault.KindOf(explained); kind == fault.NotFound || kind == fault.Corrupt ||
 		fault.KindOf(err) == fault.Corrupt {
-		return fault.New(fault.Unavailable, "cannot list %s: %v", b, err)
+		return fault.Tag(fault.New(fault.Unavailable, "cannot list %s: %v", b, err), ErrUnreachable)
 	}
 	return explained
 }

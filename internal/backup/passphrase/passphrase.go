@@ -38,6 +38,9 @@ type Key struct {
 	unclear    bool     // the flaw is only that programs read a line in different ways
 }
 
+// ErrSetting is the tag (fault.Tag) of a backup-key-file that can't be used.
+var ErrSetting = errors.New("the setting of the passphrase is wrong")
+
 // Of returns the key that the settings name.
 func Of(c daemon.Config) (none Key, err error) {
 	b, source := []byte(c.BackupPassphrase), "OSTOR_BACKUP_PASSPHRASE"
@@ -46,13 +49,14 @@ func Of(c daemon.Config) (none Key, err error) {
 	case c.BackupKeyFile == "" && len(b) == 0 && (!set || value != ""):
 		return examine(nil, source, c), nil
 	case c.BackupKeyFile != "" && len(b) > 0:
-		return none, fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
+		err := fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
+		return none, fault.Tag(err, ErrSetting)
 	case c.BackupKeyFile == "" && !set:
 		source = "backup-passphrase"
 	case c.BackupKeyFile != "":
 		b, err = parse.ReadFile(c.BackupKeyFile, parse.BackupKeyLimit)
 		if source = c.BackupKeyFile; err != nil {
-			return none, fault.Wrap(fault.Invalid, err, "--backup-key-file")
+			return none, fault.Tag(fault.Wrap(fault.Invalid, err, "--backup-key-file"), ErrSetting)
 		}
 	}
 	passphrase := passphraseIn(b)

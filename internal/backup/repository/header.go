@@ -40,6 +40,9 @@ var (
 	ErrGone = fault.New(fault.Unavailable, "are gone, or others have replaced them: is its file system mounted?")
 )
 
+// ErrNoHeader is the tag (fault.Tag) of a repository none of whose headers is intact.
+var ErrNoHeader = errors.New("the repository has no header")
+
 // Tags (fault.Tag) of the errors about passphrases. Their kind is Denied, as for a backend that
 // refuses access.
 var (
@@ -202,8 +205,9 @@ func (r *Repository) findHeaders(ctx context.Context) (headers []header, err err
 		}
 	}
 	if len(headers) == 0 {
-		return nil, fault.New(fault.Corrupt, "the backups in %s are damaged: no file in %s/ is intact; put a copy "+
+		err := fault.New(fault.Corrupt, "the backups in %s are damaged: no file in %s/ is intact; put a copy "+
 			"back, or use another repository", r, headerDir)
+		return nil, fault.Tag(err, ErrNoHeader)
 	}
 	return headers, nil
 }

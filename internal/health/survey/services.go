@@ -165,7 +165,7 @@ func (s *survey) addGateways() {
 	}
 }
 
-// noteAnswers corrects the conditions from the heartbeats, which are some seconds old.
+// noteAnswers checks the services that serve by the heartbeats, which are some seconds old.
 func (s *survey) noteAnswers() {
 	answered := map[cluster.ServiceID]cluster.HostID{}
 	for _, a := range s.answers {
@@ -176,9 +176,10 @@ func (s *survey) noteAnswers() {
 	for _, service := range s.facts.Services {
 		host, hasAnswered := answered[service.ID]
 		switch {
-		case hasAnswered && len(s.Hosts) > 0:
-			*service = health.Service{ID: service.ID, Condition: health.Serving, Host: host}
-		case !hasAnswered && !s.Partial && service.Condition == health.Serving:
+		case service.Condition != health.Serving:
+		case hasAnswered:
+			service.Host = host
+		case !s.Partial:
 			service.Condition = health.Mute
 		}
 	}

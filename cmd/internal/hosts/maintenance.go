@@ -1,0 +1,40 @@
+package hosts
+
+import (
+	"context"
+	"time"
+
+	"ostor/daemon"
+	"ostor/discovery/agent"
+	"ostor/gateway/admin"
+	"ostor/internal/health/maintenance"
+)
+
+// CheckMaintenance returns an error unless maintenance may be announced for so long.
+func CheckMaintenance(d time.Duration) error { return maintenance.Check(d) }
+
+// Maintain announces that the maintenance of a host lasts for some time from now on. The time 0 ends
+// it. host is its name, address or id. Maintain needs only the mount, and writes to the audit log.
+func Maintain(ctx context.Context, o Options, host string, d time.Duration) (admin.Maintenance, error) {
+	s, err := lookAtStore(o)
+	if err != nil {
+		return admin.Maintenance{}, err
+	}
+	view, err := agent.ReadOverview(ctx, s.fs, time.Now(), 0)
+	if err != nil {
+		return admin.Maintenance{}, err
+	}
+	row, err := s.findHost(&view, host)
+	if err != nil {
+		return admin.Maintenance{}, err
+	}
+
+	log, closeLog := s.Settings.CommandAudit(s.fs)
+	defer closeLog()
+	m := admin.New(admin.Options{Mount: s.fs, Audit: log})
+	ctx = admin.WithCaller(ctx, daemon.Commander())
+	if d == 0 {
+		return admin.Maintenance{Host: row.Host.String(), HostName: row.Name}, m.EndMaintenance(ctx, row.Host, row.Name)
+	}
+	return m.AnnounceMaintenance(ctx, row.Host, row.Name, d)
+}

@@ -1,0 +1,20 @@
+package status
+
+import "ostor/internal/health"
+
+// UnreadError says that there is no report, and what to do about that.
+type UnreadError struct {
+	Problem health.Problem
+	Cause   error
+	Dir     string // "" if a gateway was asked
+}
+
+func (e *UnreadError) Error() string { return e.Problem.What + "\n" + e.Problem.Advice }
+func (e *UnreadError) Unwrap() error { return e.Cause }
+
+// Report returns the report that has only this problem, for programs that select by its id.
+func (e *UnreadError) Report(version string) *Report {
+	r := &Report{Status: e.Problem.State(), Dir: e.Dir, Held: Held{}, Version: version}
+	r.Problems = []health.Problem{e.Problem}
+	return r
+}

@@ -1,0 +1,73 @@
+package faults
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/integration/internal/promise"
+	"ostor/internal/cluster"
+	"ostor/internal/health"
+	"ostor/internal/health/survey"
+	"ostor/internal/testkit/must"
+)
+
+// keepAsking runs ostor status again and again, until the caller stops it. The status must never be
+// DOWN or UNKNOWN.
+func (x *Trial) keepAsking() (stop func()) {
+	stopped := make(chan struct{})
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		for {
+			if out, code := x.status(); code > 1 {
+				x.t.Errorf("during planned work, ostor status has the exit code %d:\n%s", code, out)
+				return
+			}
+			select {
+			case <-stopped:
+				return
+			case <-time.After(200 * time.Millisecond):
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		asking.Wait()
+	}
+}
+
+// stopForGood stops the agent of the victim, which is only a note at first. It then dates the last
+// heartbeat back, so that nobody has to wait for the end of the time that a reboot may take.
+func (x *Trial) stopForGood() {
+	x.victim.StopAgent()
+	x.AwaitTakeover(x.victim)
+	x.watch.Quiet("host-restarts")
+
+	fsys, err := fsbackend.NewOS(fmt.Sprintf("/proc/%d/root%s", x.observer.Isolated.Pid, x.observer.Dir()))
+	must.Succeed(x.t, err)
+	id, err := cluster.ParseID(x.victim.ID())
+	must.Succeed(x.t, err)
+	last, err := survey.NewestHeartbeat(fsys, cluster.HostID(id))
+	must.Succeed(x.t, err)
+	last.Seq++
+	last.Wall = last.Wall.Add(-health.RestartLimit)
+	must.Succeed(x.t, discovery.PublishHeartbeat(fsys, last))
+}
+
+// killInMaintenance kills the victim while its maintenance is announced, and then ends the
+// maintenance.
+func (x *Trial) killInMaintenance() {
+	x.observer.Run("ostor cluster maintenance " + x.victim.Name + " --for 1h")
+	x.watch.Quiet("host-maintenance")
+	x.victim.Kill()
+	x.checkNotWell() // clients miss its servers until the takeover
+	x.AwaitTakeover(x.victim)
+	x.watch.Quiet("host-silent")
+	x.observer.Run("ostor cluster maintenance " + x.victim.Name + " --end")
+}
+
+// stoppedTooLong is the report of a host that has not come back from a clean stop.
+var stoppedTooLong = promise.Row{State: promise.Degraded, Check: "host-stopped", Alert: "OstorHostDown",
+	Says: "the agent of host host3 does not run", Within: health.RestartLimit + time.Minute}

@@ -1,0 +1,45 @@
+package backup
+
+import (
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/shell"
+
+	"ostor/internal/cli"
+)
+
+const keepFlag = "--keep"
+
+// quoted returns words for the end of a command line, each after a space.
+func quoted(words []string) string {
+	var b strings.Builder
+	for _, word := range words {
+		b.WriteString(" " + cli.Quote(word))
+	}
+	return b.String()
+}
+
+// keepingAll returns the recorded command line of an earlier backup. If it disagrees with the flags
+// of this backup on which snapshots stay, the result removes no snapshot.
+func keepingAll(line string, flags []string) string {
+	_, ours := cutKeep(flags)
+	words, err := shell.Fields(line, func(string) string { return "" })
+	if err != nil || len(words) == 0 || ours == "" {
+		return line
+	}
+	words, theirs := cutKeep(words)
+	if ours == theirs {
+		return line
+	}
+	return cli.Quote(words[0]) + quoted(append(words[1:], keepFlag, "never"))
+}
+
+// cutKeep returns the words without --keep, and the value of that flag.
+func cutKeep(words []string) (rest []string, value string) {
+	at := slices.Index(words, keepFlag)
+	if at < 0 || at == len(words)-1 {
+		return words, ""
+	}
+	return slices.Concat(words[:at], words[at+2:]), words[at+1]
+}

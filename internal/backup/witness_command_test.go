@@ -1,0 +1,22 @@
+package backup
+
+import "testing"
+
+func TestKeepingAll(t *testing.T) {
+	t.Parallel()
+	const command = "ostor backup '/a --keep b' /backup"
+	for _, tc := range []struct{ earlier, now, want string }{
+		{" --keep 1d --rate 1M", "1d", " --keep 1d --rate 1M"},
+		{" --keep 1d --rate 1M", "365d", " --rate 1M --keep never"},
+		{"", "365d", " --keep never"},
+		{" --keep 1d", "", " --keep 1d"},
+	} {
+		var flags []string
+		if tc.now != "" {
+			flags = []string{keepFlag, tc.now}
+		}
+		if got := keepingAll(command+tc.earlier, flags); got != command+tc.want {
+			t.Errorf("%+v: got %s", tc, got)
+		}
+	}
+}
