@@ -156,6 +156,7 @@ func TestOnClusterFileSystem(t *testing.T) {
 		}
 	}
 	s.hosts[0].awaitHosts("host1 up replica, host2 up replica, host3 up replica")
+	s.moveAwayAndBack(k)
 }
 
 // TestSingleHostBecomesCluster also lets the first host leave, and the store move to a deeper path.

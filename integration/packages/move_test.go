@@ -90,7 +90,7 @@ func TestMove(t *testing.T) {
 		t.Errorf("the store has grown by %d bytes, and the last step from %d to %d", grown, offline[0], offline[1])
 	}
 	w.checkAll(one.s3(k))
-	one.Run("ostor ctl fsck --running --payloads --share 100")
+	one.Run("ostor fsck --running --payloads --share 100")
 	one.awaitHosts(allUp)
 	for _, h := range s.hosts {
 		h.Run("! journalctl --unit ostor-cfgd | grep 'cannot publish'")
@@ -111,6 +111,24 @@ func (m *machine) finishMove(dir string) int64 {
 		m.t.Errorf("the last step has copied %d bytes of logs", logs)
 	}
 	return result.Offline.Bytes - result.Offline.LogBytes
+}
+
+// moveAwayAndBack moves the store of the first three hosts from its file system and then onto it,
+// while a client writes.
+func (s *fleet) moveAwayAndBack(k keys) {
+	for _, h := range s.hosts {
+		h.Run(mountNew)
+	}
+	w := &writer{user: s.hosts[1].s3(k)}
+	w.makeBucket("moved")
+	w.fill(60)
+	stop := w.start()
+	for _, dir := range []string{newStore, "/mnt/cluster/moved"} {
+		s.Log(s.hosts[0].Run("ostor cluster move " + dir + " --finish"))
+	}
+	stop()
+	w.checkAll(s.hosts[2].s3(k))
+	s.hosts[2].Run("ostor fsck --running --payloads --share 100")
 }
 
 // TestMoveIsInterrupted cancels a move, and kills one in each step. A host is off meanwhile.

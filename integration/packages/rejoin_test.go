@@ -31,6 +31,7 @@ func TestNewAddresses(t *testing.T) {
 	s := newFleet(t, 3)
 	one, two, three := s.hosts[0], s.hosts[1], s.hosts[2]
 	k := parseKeys(t, one.Run(smallCluster))
+	one.Run("ostor config set metrics=9110", "systemctl restart ostor-agentd")
 	two.Run(joinCommand + " --console 9100")
 	three.Run(joinCommand)
 	one.s3(k).makeBucket("first")
@@ -41,7 +42,7 @@ func TestNewAddresses(t *testing.T) {
 	two.Reboot()
 	one.awaitStatus("has lost its address 10.0.0.2")
 	two.Refuses(joinCommand, "change it in "+settings)
-	two.Run("sed -i s/10.0.0.2:// " + settings)
+	two.Run("sed -i /^metrics/d " + settings)
 	contains(t, two.Run(joinCommand), "http://10.0.0.12:9100")
 	one.awaitHosts("host1 up replica, host2 up replica, host3 up replica")
 	two.s3(k).check("first", "one")
