@@ -127,7 +127,7 @@ func (s *Setup) planNewIdentity(ctx context.Context) (losesReplica bool, err err
 		losesReplica = true
 	}
 	if rebuilds || hasOnlyReplica {
-		s.add("start "+string(replicaUnit), startReplica)
+		s.add("start the configuration service", startReplica)
 	}
 	s.planAddHost(s.client(), "give this host a certificate as "+s.Name+" at "+s.Address)
 	return losesReplica, nil
