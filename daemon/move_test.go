@@ -11,6 +11,8 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/gateway/audit"
+	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/ops/move"
@@ -125,6 +127,16 @@ func TestLastStepOfAMoveDoesNotGrow(t *testing.T) {
 	}
 }
 
+// TestMoveKnowsTheDirectories ties the names in package move to the packages that write there.
+func TestMoveKnowsTheDirectories(t *testing.T) {
+	t.Parallel()
+	e, _ := volumeInMemory(t)
+	must.Succeed(t, makeDirs(e.FS, audit.Dir, traffic.Dir, "notes"))
+	if others, err := move.LeftBehind(e.FS); strings.Join(others, " ") != "notes" {
+		t.Errorf("a move would leave %q behind: %v", others, err)
+	}
+}
+
 // TestMoveSurvivesPowerCuts ends the last step at each of its changes, and cuts the power of both
 // file systems. If the move is not done, the old store serves and changes again before the next
 // attempt. At no time are there two stores.
@@ -195,7 +207,8 @@ func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
 			t.Parallel()
 			m := newMovingStore(t)
 			m.run(m.source, 2)
-			if _, err := finishMove(t.Context(), m.source, faultfs.New(m.target, 0, c.rule(m))); !errors.Is(err, c.wanted) {
+			target := faultfs.New(m.target, 0, c.rule(m))
+			if _, err := finishMove(t.Context(), m.source, target); !errors.Is(err, c.wanted) {
 				t.Fatalf("got %v, want %v", err, c.wanted)
 			}
 			deleted, err := move.Cancel(m.source, m.target)

@@ -111,7 +111,7 @@ var arrows = map[string]string{
 	"internal/backup/backend":    "fsbackend gateway/s3 internal/s3client/... base",
 	"internal/ops/...": "internal/ops/... discovery/... fsbackend/... nameserver/namerpc objserver/objrpc " +
 		"gateway/account gateway/audit internal/cluster base",
-	"internal/ops/move": "discovery fsbackend/... gateway/audit gateway/traffic internal/cluster base",
+	"internal/ops/move": "discovery fsbackend/... internal/control internal/cluster base",
 	// Of its group, only this package opens servers.
 	"internal/ops/repair": "daemon fsck discovery fsbackend nameserver objserver internal/cli/progress internal/rpc " +
 		"internal/rpc/wire internal/cluster base",

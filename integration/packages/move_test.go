@@ -25,7 +25,7 @@ const (
 	newStore = "/mnt/new/ostor"
 	// mountNew gives a host the second file system that the hosts of a rack share.
 	mountNew = "mkdir -p /mnt/new; mount --bind /backup /mnt/new"
-	// maxLogBytes is the default of log-size, and two segments that a server prepares or has sealed.
+	// maxLogBytes is the default of log-size, and two more segments.
 	maxLogBytes = (64 + 2*16) << 20
 	// shownSize matches the sizes that ostor cluster move prints.
 	shownSize = `\d+(?:\.\d+)? (?:[KMGT]iB|B|bytes)`

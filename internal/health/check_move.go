@@ -19,8 +19,8 @@ var moveUnfinished = Row[Move]{
 				f.Place.Command("ostor cluster move", m.To, "--finish")}
 		if m.Done {
 			finding.What = "this directory is an outdated copy, because the store has moved to " + m.To
-			finding.Advice = "look at " + f.Place.Command("ostor status", m.To) + ". If the move was interrupted, run " +
-				f.Place.Command("ostor cluster move", m.To, "--finish")
+			finding.Advice = "look at " + f.Place.Command("ostor status", m.To) +
+				". If the move was interrupted, run " + f.Place.Command("ostor cluster move", m.To, "--finish")
 		} else {
 			finding.Advice += ", or " + f.Place.Command("ostor cluster move --cancel")
 		}

@@ -398,7 +398,8 @@ func (r *Relocation) complete(ctx context.Context) error {
 		for _, row := range view.Services {
 			isExpected := row.Service.Type() != cluster.TypeGateway || slices.Contains(r.served, row.Host)
 			if isExpected && row.Status != agent.StatusActive {
-				return fmt.Errorf("the store has moved, but service %s is %s: see ostor status", row.Service, row.Status)
+				return fmt.Errorf("the store has moved, but service %s is %s: see ostor status",
+					row.Service, row.Status)
 			}
 		}
 		return nil

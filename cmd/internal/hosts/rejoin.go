@@ -159,7 +159,7 @@ func (s *Setup) isMajorityLost(ctx context.Context) (bool, error) {
 	for _, r := range others {
 		addresses = append(addresses, r.Address)
 	}
-	// An agent needs some seconds to notice that its address is gone, and a host to count as silent.
+	// It takes some seconds until a lost address is reported, or a host counts as silent.
 	for end := time.Now().Add(30 * time.Second); ; {
 		down := cfgd.Unreachable(ctx, addresses)
 		if 2*(len(others)-len(down)) > len(s.state.Replicas) {

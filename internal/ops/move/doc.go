@@ -10,9 +10,9 @@
 //  1. While the store has a [Record], a server that starts takes a new home. So a restart seals all
 //     that the server has written.
 //
-//  2. In the copy, a file that can be sealed gets its name only if it was sealed before it was read,
-//     and after it was synced and read back. Until the move is done, other such files have the
-//     suffix ".open".
+//  2. In the copy, a file that can be sealed gets its name only if it was sealed before it was
+//     read, and after it was synced and read back. Until the move is done, other such files have
+//     the suffix ".open".
 //
 //     Why the suffix: the last step can fail, and the cluster goes on. It changes these files and
 //     seals them later. Their outdated copies must not count then.

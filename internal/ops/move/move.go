@@ -13,8 +13,6 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/fsbackend/lease"
-	"ostor/gateway/audit"
-	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -29,10 +27,12 @@ const (
 const (
 	servicesDir = "services"
 	volumesDir  = "volumes"
+	auditDir    = "audit"
+	usageDir    = "usage"
 )
 
 // storeDirs are the directories of a store. The one that makes a directory a store comes last.
-var storeDirs = []string{"control", servicesDir, audit.Dir, traffic.Dir, volumesDir}
+var storeDirs = []string{"control", servicesDir, auditDir, usageDir, volumesDir}
 
 // The old store has the retiredNames with retiredSuffix. Without them, a directory is no store, and
 // no storage of a cluster.
@@ -118,7 +118,8 @@ func Check(o Options) error {
 	}
 	for _, name := range names {
 		if !fsbackend.IsClutter(name) && name != arrivalFile+partialSuffix {
-			return fault.New(fault.Precondition, "%s holds other files (%q): name an empty or new directory", o.To, name)
+			return fault.New(fault.Precondition, "%s holds other files (%q): name an empty or new directory",
+				o.To, name)
 		}
 	}
 	return nil

@@ -213,7 +213,7 @@ func (p *pass) leavesOut(name string) bool {
 
 // visitSealed plans to copy a sealed file, unless the copy has it. It reports whether the copy has.
 func (p *pass) visitSealed(name string, hasCopy bool) (keep bool, err error) {
-	// The last pass must not cost a call for each file. The pass before it has compared the lengths.
+	// The last pass must not cost a call for each file. An earlier one has compared the lengths.
 	if hasCopy && p.isLast && !matches(name, auditFiles) {
 		return true, nil
 	}

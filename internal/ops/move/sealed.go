@@ -10,8 +10,6 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/fsbackend/store"
-	"ostor/gateway/audit"
-	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -20,8 +18,8 @@ import (
 const (
 	poolFiles  = servicesDir + "/*/" + fsbackend.GenDir + "/*/pool-*"
 	treeFiles  = servicesDir + "/*/" + fsbackend.GenDir + "/*/tree-*"
-	usageFiles = traffic.Dir + "/*/*.sum"
-	auditFiles = audit.Dir + "/*/*.jsonl"
+	usageFiles = usageDir + "/*/*.sum"
+	auditFiles = auditDir + "/*/*.jsonl"
 )
 
 func canBeSealed(name string) bool {
