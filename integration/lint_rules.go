@@ -13,3 +13,36 @@ func stepAfterFailure(m dsl.Matcher) {
 		Where(m["$$"].Type.Implements("error") && m["later"].Contains(`$_($*_)`)).
 		Report(`cmp.Or evaluates all arguments, also after an error: check each step with if`)
 }
+
+// decisionByWording finds code that searches the text of an error. A better sentence would change
+// what that code does, and so would a key or a file name that the text quotes. Line breaks are no
+// wording. Where another program, or a release of ostor, offers only a text, say so with nolint.
+func decisionByWording(m dsl.Matcher) {
+	isProduct := func(text dsl.Var) bool {
+		return !m.File().Name.Matches(`_test\.go$`) &&
+			!m.File().PkgPath.Matches(`^ostor/(integration|internal/testkit)|test$`) && text.Text != `"\n"`
+	}
+	const advice = `decide by the kind or the type of an error, not by its wording: see fault.Tag`
+
+	m.Match(`strings.$f($err.Error(), $text, $*_)`, `strings.$f(strings.ToLower($err.Error()), $text, $*_)`).
+		Where(m["err"].Type.Implements("error") && isProduct(m["text"]) &&
+			m["f"].Text.Matches(`^(Contains|Has|Cut|Index|LastIndex|Equal|Replace|Split|Trim(Prefix|Suffix))`)).
+		Report(advice)
+	m.Match(`$err.Error() == $text`, `$err.Error() != $text`, `fmt.Sscanf($err.Error(), $text, $*_)`).
+		Where(m["err"].Type.Implements("error") && m["text"].Const && isProduct(m["text"])).
+		Report(advice)
+	m.Match(`$text.$_($err.Error(), $*_)`).
+		Where(m["err"].Type.Implements("error") && m["text"].Type.Is("*regexp.Regexp") && isProduct(m["text"])).
+		Report(advice)
+	m.Match(`switch $err.Error() { $*_ }`).
+		Where(m["err"].Type.Implements("error") && isProduct(m["err"])).
+		Report(advice)
+	m.Match(`$text := $err.Error(); $*later`, `switch $text := $err.Error(); { $*later }`,
+		`if $text := $err.Error(); $later { $*_ }`).
+		Where(m["err"].Type.Implements("error") && isProduct(m["text"]) &&
+			(m["later"].Contains(`strings.Contains($text, $_)`) ||
+				m["later"].Contains(`strings.HasPrefix($text, $_)`) ||
+				m["later"].Contains(`strings.Cut($text, $_)`))).
+		At(m["text"]).
+		Report(advice)
+}

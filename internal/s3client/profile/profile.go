@@ -129,7 +129,7 @@ func (p *Profile) Endpoint(ctx context.Context) (string, error) {
 func (p *Profile) Keys(ctx context.Context) (s3client.Keys, error) {
 	k, err := p.config.Credentials.Retrieve(ctx)
 	if err != nil {
-		text := err.Error()
+		text := err.Error() //nolint:gocritic // Amazon's SDK has no type for this error
 		if before, _, quotes := strings.Cut(text, "parse failed of process output"); quotes {
 			text = before + "credential_process did not print the JSON that the AWS tools expect"
 		}

@@ -121,6 +121,7 @@ func JSONMistake(doc []byte) (offset int, cause string, found bool) {
 	if !ok || len(bytes.TrimSpace(doc)) == 0 {
 		return 0, "", true
 	}
+	//nolint:gocritic // package json has one type for all mistakes of syntax
 	if strings.Contains(e.Error(), "unexpected end") {
 		return len(bytes.TrimRight(doc, " \t\r\n")), "it ends before its last bracket or quote", true
 	}
@@ -142,6 +143,7 @@ func JSONMistake(doc []byte) (offset int, cause string, found bool) {
 		cause = "remove the byte order mark"
 	case r > unicode.MaxASCII && (unicode.IsSpace(r) || unicode.Is(unicode.Cf, r)):
 		cause = fmt.Sprintf("remove the invisible character %U", r)
+	//nolint:gocritic // package json has one type for all mistakes of syntax
 	case strings.Contains(e.Error(), "after object key:value pair"), strings.Contains(e.Error(), "after array element"):
 		cause = "a comma or a bracket is missing"
 	}
