@@ -67,7 +67,7 @@ func (e *Env) noteOrigin(volume, id cluster.ServiceID, o discovery.Origin, chang
 		return
 	}
 	e.Log.Warn("the files of this service are a copy, perhaps made while it ran: objects may be unreadable; "+
-		"stop ostor and run ostor ctl fsck", logkey.Service, id.String())
+		"stop ostor and run ostor fsck", logkey.Service, id.String())
 	if err := marksOf(e.FS, volume).Add(loss.Mark{Kind: loss.Copied, Service: volume}); err != nil {
 		e.Log.Warn("cannot mark the store as a copy, so the status does not report it until the next start",
 			logkey.Service, id.String(), logkey.Error, err)

@@ -306,7 +306,7 @@ func (e *Env) processJobs() *worker.Group {
 	return e.jobs
 }
 
-// StartJob starts a job of the whole process, which ostor ctl jobs shows. It is worker.Group.Start.
+// StartJob starts a job of the whole process, which ostor jobs shows. It is worker.Group.Start.
 func (e *Env) StartJob(ctx context.Context, j worker.Job) (stop func()) {
 	return e.processJobs().Start(ctx, j)
 }

@@ -82,7 +82,7 @@ func (e *Env) checkSearched(volume cluster.ServiceID) error {
 	marks, err := marksOf(e.FS, volume).List()
 	if i := slices.IndexFunc(marks, func(m loss.Mark) bool { return m.Kind == loss.Restored }); i >= 0 {
 		return fault.New(fault.Precondition, "name server %s has names of an earlier time, and objects without a name "+
-			"may have their bytes: stop ostor and run ostor ctl fsck --rebuild", marks[i].Service)
+			"may have their bytes: stop ostor and run ostor fsck --rebuild", marks[i].Service)
 	}
 	return err
 }

@@ -245,7 +245,7 @@ func explainDamage(id cluster.ServiceID, err error) error {
 	if !objserver.NoTree(err) { // also reports the damage of a name server
 		return fmt.Errorf("service %s: %w", id, err)
 	}
-	repair := "stop ostor and run ostor ctl fsck --rebuild, which makes its tables anew"
+	repair := "stop ostor and run ostor fsck --rebuild, which makes its tables anew"
 	if id.Type() == cluster.TypeName {
 		repair = "stop ostor and restore it from a backup with ostor ctl restore"
 	}

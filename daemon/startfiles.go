@@ -169,9 +169,9 @@ func (e *Env) watchService(s *Service) {
 
 // engineLook adds advice to the damage that look finds in the log or the tree of a service.
 func engineLook(id cluster.ServiceID, look func(context.Context) error) func(context.Context) error {
-	remedy := "Then stop ostor and run ostor ctl fsck. If that finds damage, run ostor ctl fsck --rebuild"
+	remedy := "Then stop ostor and run ostor fsck. If that finds damage, run ostor fsck --rebuild"
 	if id.Type() == cluster.TypeName {
-		remedy = "Then make a name backup too, stop ostor and run ostor ctl fsck. If that finds damage, restore " +
+		remedy = "Then make a name backup too, stop ostor and run ostor fsck. If that finds damage, restore " +
 			"this name server from the name backup, as docs/reference/repair.md says"
 	}
 	return func(ctx context.Context) error {

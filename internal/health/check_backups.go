@@ -139,14 +139,14 @@ func (f *BackupFailure) next(p Place) string {
 func (m *BackupMaker) resume(p Place) string {
 	if m == nil {
 		return "look for the cause in journalctl -u 'ostor-backup*', or in the output of " +
-			p.Command("ostor ctl jobs") + ". If you have given up these backups, remove " + goodBackupFiles +
+			p.Command("ostor jobs") + ". If you have given up these backups, remove " + goodBackupFiles +
 			" in the ostor directory"
 	}
 	advice := "run " + p.recorded(m.Again)
 	switch {
 	case m.Schedule == ServerSchedule:
 		advice = "start ostor with backup-every again. If that setting is still in place, see what the backup is " +
-			"doing with " + p.Command("ostor ctl jobs") + " " + m.Store
+			"doing with " + p.Command("ostor jobs") + " " + m.Store
 	case m.Again == "":
 		advice = "look for the cause in the log of the backup's container, and start that container again"
 	case m.Schedule == "ostor-backup.service":

@@ -51,7 +51,7 @@ var startFileUnusable = jobRow("start-file-unusable",
 
 var jobFails = jobRow("job-fails", "Another background job fails. The cause is its name.", "", func(p Place) string {
 	return "remove the cause of this error. The job then tries again by itself. To see when, run " +
-		p.OnStore("ostor ctl jobs", "--failing")
+		p.OnStore("ostor jobs", "--failing")
 })
 
 // checkOfJob returns the id of the check that reports a failing job of a host, or "" if its failure

@@ -32,7 +32,7 @@ var contentsLost = Row[Losses]{
 		return Finding{What: what + ": reads get 410 (Gone)",
 			Advice: p.whileStopped(p.rebuild()) + ". fsck recovers what it can, and lists the objects that stay " +
 				"lost. " + replaceObjects + ". If you have a backup, first try to take their contents from it with " +
-				p.OnStore("ostor ctl fsck --repair")}
+				p.OnStore("ostor fsck --repair")}
 	},
 }
 
@@ -43,7 +43,7 @@ var contentsDamaged = Row[Losses]{
 	Report: func(f *Facts, l Losses) Finding {
 		return Finding{What: contentOf(l.Damaged, l.Volume) + " is damaged: reads fail",
 			Advice: "find the names of the damaged objects in the log, or run " +
-				f.Place.OnStore("ostor ctl fsck --payloads") + ". " + replaceObjects}
+				f.Place.OnStore("ostor fsck --payloads") + ". " + replaceObjects}
 	},
 }
 

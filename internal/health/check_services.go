@@ -163,4 +163,4 @@ func (p Place) inspectAgents() string {
 	return "run " + p.OnStore("ostor ctl agent-status") + ", and look for the cause in " + p.Supervisor.Log("")
 }
 
-func (p Place) rebuild() string { return p.OnStore("ostor ctl fsck --rebuild") }
+func (p Place) rebuild() string { return p.OnStore("ostor fsck --rebuild") }

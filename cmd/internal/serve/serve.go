@@ -59,7 +59,7 @@ unit names a mount that is missing. If you do want a new store there, add --new.
 
 With --backup-dir, serve repairs damaged objects from the snapshots in that repository. If you add
 --backup-every, serve also makes the snapshots, removes old ones, and verifies a sample each day.
-ostor ctl jobs shows this work.
+ostor jobs shows this work.
 
 serve stops cleanly on SIGINT and SIGTERM. After kill -9 or a power cut, just start it again. No
 acknowledged write is lost.

@@ -15,7 +15,7 @@ import (
 // Stderr is the path that stands for standard error.
 const Stderr = "-"
 
-// Job is the name under which ostor ctl jobs shows the trouble of the access log.
+// Job is the name under which ostor jobs shows the trouble of the access log.
 const Job = "access-log"
 
 // Options say where a gateway logs its requests.

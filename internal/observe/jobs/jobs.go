@@ -1,7 +1,7 @@
 // Package jobs shows the background jobs (package worker) of a cluster.
 //
 // Jobs leave their process in one way: with its metrics. Prometheus gets the numbers. Package live
-// also gets [Details], from which ostor ctl jobs and the console read the whole status. So agents
+// also gets [Details], from which ostor jobs and the console read the whole status. So agents
 // pass on the jobs of their services without more code.
 package jobs
 
@@ -37,7 +37,7 @@ func Failing(name string, trouble error) []worker.Status {
 func samplesOf(s *worker.Status) []metrics.Sample {
 	return []metrics.Sample{
 		{Name: "ostor_job_failing", Kind: metrics.Gauge, Value: metrics.Flag(s.State == worker.StateFailing),
-			Help: "1 while the last round of a background job failed, or the job reports trouble: see ostor ctl jobs"},
+			Help: "1 while the last round of a background job failed, or the job reports trouble: see ostor jobs"},
 		{Name: "ostor_job_running", Kind: metrics.Gauge, Value: metrics.Flag(s.State == worker.StateRunning),
 			Help: "1 while a background job works"},
 		{Name: "ostor_job_rounds_total", Kind: metrics.Counter, Value: float64(s.Rounds),
@@ -47,7 +47,7 @@ func samplesOf(s *worker.Status) []metrics.Sample {
 		{Name: "ostor_job_last_success_seconds", Kind: metrics.Gauge, Value: float64(max(s.LastSuccess.Unix(), 0)),
 			Help: "Unix time at which the last successful round of a background job ended; 0 before the first"},
 		{Name: "ostor_job_progress", Kind: metrics.Gauge, Value: float64(s.Progress.Done),
-			Help: "what a background job has done, in the unit that ostor ctl jobs shows"},
+			Help: "what a background job has done, in the unit that ostor jobs shows"},
 	}
 }
 
