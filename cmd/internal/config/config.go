@@ -35,8 +35,8 @@ func Add(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
 	return r.forCommand(r.readClusterOfCommand)
 }
 
-// AddOfHost is Add without the settings of the cluster. It is for commands that must answer when the
-// mount hangs.
+// AddOfHost is Add without the settings of the cluster. It is for commands that must answer when
+// the mount hangs.
 func AddOfHost(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
 	return newReader(cmd, names).forCommand(func() error { return nil })
 }
@@ -226,12 +226,13 @@ type warning struct{ message, where, advice string }
 var flagName = regexp.MustCompile(`--[a-z0-9-]+`)
 
 // locate adds files and variables to an error of Config.Complete, which calls each setting a flag.
+// It reads only the names of the flags, which never change, and skips the quoted values.
 func (l *loader) locate(err error) error {
 	if err == nil {
 		return nil
 	}
 	var places []string
-	for _, flag := range flagName.FindAllString(err.Error(), -1) {
+	for _, flag := range flagName.FindAllString(withoutValues(err), -1) {
 		name := strings.TrimPrefix(flag, "--")
 		if s := l.sources[name]; s.Kind == fromFile || s.Kind == fromVariable || s.Kind == fromCluster {
 			places = append(places, s.where(name))

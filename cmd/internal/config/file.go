@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/settings"
 	"ostor/internal/text/parse"
+	"ostor/internal/text/yamldoc"
 )
 
 // entry is a key of a configuration file with its value.
@@ -21,6 +23,9 @@ type entry struct {
 	isSection bool // the value has keys, or lists, of its own
 }
 
+// errUnknownKey tags the error about a key that is no setting. Its text has no value.
+var errUnknownKey = errors.New("unknown key")
+
 // decodeFile returns the settings in the content of a configuration file, by their names. A file
 // may have settings of other commands, but none that no command knows.
 func decodeFile(file string, content []byte) (map[string]value, error) {
@@ -28,7 +33,7 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 	entries, err := parseFile(filepath.Ext(file), text)
 	if err != nil {
 		at := bytes.IndexRune(text, '\u00a0') // from a web page, and invisible in an editor
-		if at >= 0 && !strings.Contains(err.Error(), "no-break space") {
+		if at >= 0 && !errors.Is(err, yamldoc.ErrNoBreakSpace) {
 			err = fmt.Errorf("%w; line %d has a no-break space: type a normal one", err, lineAt(text, int64(at)))
 		}
 		return nil, fault.Wrap(fault.Invalid, err, "read the configuration file %s", file)
@@ -41,7 +46,8 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 		former, twice := values[name]
 		switch {
 		case !known:
-			return nil, fault.New(fault.Invalid, "%s: unknown key %.60q; %s", place, e.key, adviceForKey(name))
+			err := fault.New(fault.Invalid, "%s: unknown key %.60q; %s", place, e.key, adviceForKey(name))
+			return nil, fault.Tag(err, errUnknownKey)
 		case e.isSection:
 			return nil, fault.New(fault.Invalid, "%s: settings are not nested; write the value right after the key",
 				e.where(name))

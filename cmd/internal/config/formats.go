@@ -197,6 +197,7 @@ func tomlKeys(n *unstable.Node) (keys int) {
 
 // tomlCause returns the cause of an error without the functions that failed on the way.
 func tomlCause(err error) string {
+	//nolint:gocritic // package toml has no types for its causes
 	cause, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "toml: "), ": strconv.")
 	return cause
 }

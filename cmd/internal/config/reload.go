@@ -202,8 +202,8 @@ func outputTerminal() *os.File {
 // isTerminal is false for a terminal that has hung up.
 func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
-// adopt reloads with new values of the cluster. It does not read the files of the host again, because
-// somebody may be editing them.
+// adopt reloads with new values of the cluster. It does not read the files of the host again,
+// because somebody may be editing them.
 func (r *reloader) adopt(values map[string]string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -221,7 +221,8 @@ func (r *reloader) reload() {
 	r.apply(r.readAgain())
 }
 
-// apply sets the log level of a reading, and names the other settings that differ from those in force.
+// apply sets the log level of a reading, and names the other settings that differ from those in
+// force.
 func (r *reloader) apply(l *loader, err error) {
 	if err == nil {
 		err = r.adjust(&l.config)
@@ -252,15 +253,14 @@ func (r *reloader) readAgain() (*loader, error) {
 	return r.readHost()
 }
 
-// quoted matches a value in an error. An unknown key is matched too, so that its quotes pair up.
-var quoted = regexp.MustCompile(`(unknown key )?"(\\.|[^"\\])*"`)
+// quoted matches a value in an error.
+var quoted = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 
 // withoutValues returns the text of an error for the log. A wrong value may be a misplaced secret.
 func withoutValues(err error) string {
-	return quoted.ReplaceAllStringFunc(err.Error(), func(match string) string {
-		if match[0] == '"' {
-			return settings.Hidden
-		}
-		return match
-	})
+	if errors.Is(err, errUnknownKey) {
+		return err.Error()
+	}
+	//nolint:gocritic // it hides all that is quoted, whatever the words are
+	return quoted.ReplaceAllLiteralString(err.Error(), settings.Hidden)
 }

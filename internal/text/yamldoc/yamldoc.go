@@ -9,6 +9,7 @@ package yamldoc
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -86,6 +87,9 @@ func respell(token []byte) []byte {
 
 var bareVariable = regexp.MustCompile(`[\[{,]\s*([\w-]+:\s+)?[\w./-]*\$\{`)
 
+// ErrNoBreakSpace is the cause of a mistake that comes from a web page, and that no editor shows.
+var ErrNoBreakSpace = errors.New("a no-break space (U+00A0); write a plain one")
+
 // explainSyntax names the likely cause of an error of package yaml.
 func explainSyntax(text, message string) error {
 	alias, unknown := strings.CutPrefix(strings.TrimSuffix(message, "' referenced"), "yaml: unknown anchor '")
@@ -98,7 +102,7 @@ func explainSyntax(text, message string) error {
 		case strings.HasPrefix(code, "```"), strings.HasPrefix(code, "//"):
 			return fmt.Errorf("line %d is neither YAML nor JSON; remove it, or begin it with #", number)
 		case strings.Contains(code, "\u00a0"):
-			return fmt.Errorf("line %d has a no-break space (U+00A0); write a plain one", number)
+			return fmt.Errorf("line %d has %w", number, ErrNoBreakSpace)
 		case strings.Contains(message, "expected ','") && bareVariable.MatchString(code):
 			return mistake(number, `between { } or [ ], put a value with a variable in quotes, as in "${NAME}"`)
 		case unknown && strings.Contains(line, "*"+alias): // the message has the word, which may be a secret
