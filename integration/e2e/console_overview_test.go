@@ -19,7 +19,7 @@ import (
 func TestConsoleOverviewAboveTheFold(t *testing.T) {
 	t.Parallel()
 	overdue := admin.Problem{ID: "backup-overdue", What: "the last good backup is 2 days old",
-		Advice: "run ostor ctl jobs to see why the backups fail"}
+		Advice: "run ostor jobs to see why the backups fail"}
 	planned := admin.Note{ID: "host-maintenance", What: "host node2 is in maintenance for another hour"}
 	for name, test := range map[string]struct {
 		scene

@@ -80,7 +80,7 @@ status reports on:
   backups, which lack the objects' contents. A store that has never had a backup counts as healthy.
 - Damage: objects that a read, the scrub, a restore or fsck has found lost or damaged. They stay in
   the report until they are recovered, uploaded again or deleted. status does not search for damage
-  itself; ostor ctl fsck does, and records its findings here if the volume is stopped.
+  itself; ostor fsck does, and records its findings here if the volume is stopped.
 - Repairs: what was repaired in the last 30 days and what could not be repaired, with the file and
   the host where the damage was. A successful repair leaves the store healthy.
 
