@@ -39,7 +39,7 @@ func eachCommand(commands []*cobra.Command, f func(*cobra.Command)) {
 
 // withoutStore are the commands that work on no directory of a store.
 var withoutStore = map[string]string{
-	"ostor":                 "config health migrate",
+	"ostor":                 "config health migrate move",
 	"ostor cfgd":            "ostor-cfgd",
 	"ostor configure-nginx": "create update remove",
 	"ostor ctl": "create join leave init-storage add-host remove-host drain-host undrain-host bind " +
@@ -76,6 +76,8 @@ func TestDirOrMount(t *testing.T) {
 		}
 	}
 	needs["ostor cluster remove"] = "host3"
+	needs["ostor config set"] = "scrub-rate=8"
+	needs["ostor config unset"] = "scrub-rate"
 	needs["ostor account role"] = "name read-only"
 	needs["ostor user explain"] = "web GetObject s3://photos/a"
 	run := func(path string, args ...string) error {
