@@ -21,6 +21,7 @@ scrape_configs:
       - url: http://127.0.0.1:9110/targets
         refresh_interval: 15s
         authorization:
+          type: Bearer # Prometheus 2.42 has no default for it here
           credentials_file: ostor-token
 
 # Where alerts go. Without an Alertmanager you see them on the page "Alerts" of Prometheus.

@@ -83,7 +83,7 @@ func TestChangesUnderLoad(t *testing.T) {
 	one.Run("ostor status | grep '^last backup .* ago'")
 	for _, h := range s.hosts {
 		h.Run("cmp "+settings+" /usr/share/ostor/ostor.yaml",
-			"ls "+sharedStore+"/control/alive/$(cat /var/lib/ostor/host-id).0005000000.unit")
+			"ls "+sharedStore+"/control/alive/$(cat /var/lib/ostor/local/host-id).0005000000.unit")
 	}
 	four.PowerOff()
 	outside.awaitTargets(3, 4)
