@@ -21,8 +21,8 @@ func (d *Describer) Load(ctx context.Context) (admin.ClusterLoad, error) {
 	if err != nil {
 		return admin.ClusterLoad{}, err
 	}
-	// A gateway counts bytes when a request ends. So a host without requests has only the traffic of
-	// the management API.
+	// A gateway counts bytes when a request ends. So a host without requests has only the traffic
+	// of the management API.
 	for i := range report.Hosts {
 		if h := &report.Hosts[i]; h.Requests == 0 {
 			report.Total.In = max(report.Total.In-h.In, 0)

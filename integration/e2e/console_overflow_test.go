@@ -232,8 +232,8 @@ func (c *tab) post(path string, pairs ...string) {
 	}
 }
 
-// submit sends a form, and shows the reply. Its triggers do not run, so a page that would go on with
-// its work stays. submit returns the text of a refusal.
+// submit sends a form, and shows the reply. Its triggers do not run, so a page that would go on
+// with its work stays. submit returns the text of a refusal.
 func (c *tab) submit(path string, pairs ...string) string {
 	c.t.Helper()
 	form := url.Values{}

@@ -327,7 +327,8 @@ func TestConsoleLargeFolder(t *testing.T) {
 	c.awaitText("h1", "Delete ")
 	c.click(".empty button.danger")
 	// Each batch replaces the page, so one script must find the link and click it.
-	c.await("document.querySelector('[data-work]') && (document.querySelector('.side [href$=buckets]').click() || true)")
+	c.await("document.querySelector('[data-work]') && " +
+		"(document.querySelector('.side [href$=buckets]').click() || true)")
 	c.await("document.querySelector('h1').textContent == 'Buckets' && window.stopped")
 	if text := c.open(s.console + "/buckets/many"); !strings.Contains(text, "logs") {
 		t.Errorf("the deletion went on after its page was left:\n%s", text)

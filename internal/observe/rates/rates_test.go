@@ -26,7 +26,7 @@ func sampleOf(t *testing.T, host cluster.HostID, second int64, cpuSeconds, memor
 	return live.Host{Host: host, Name: "node", At: time.Unix(second, 0), Families: families}
 }
 
-// TestProcessesOfOneHost adds up two processes without an agent. No label tells their metrics apart.
+// TestProcessesOfOneHost adds up two processes without an agent. Their metrics have equal labels.
 func TestProcessesOfOneHost(t *testing.T) {
 	t.Parallel()
 	got := Between([]live.Host{sampleOf(t, 1, 10, 900, 1), sampleOf(t, 1, 10, 5, 1)},
