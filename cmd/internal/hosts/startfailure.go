@@ -21,6 +21,12 @@ func (s *Setup) checkAgentSettings() error {
 // startAgent starts the agent, and waits until this host serves. systemd and the agent would go on
 // restarting what cannot start, so startAgent returns at the first such failure, with its message.
 func (s *Setup) startAgent(ctx context.Context) error {
+	// An attempt that is under way may have former settings, and systemctl would report its result.
+	if agentUnit.property(ctx, "ActiveState") != "active" {
+		if err := agentUnit.stop(ctx); err != nil {
+			return err
+		}
+	}
 	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -43,7 +49,7 @@ func (s *Setup) startAgent(ctx context.Context) error {
 		}
 		if failure := failureSince(ctx, began); failure != nil {
 			cancel()
-			<-result
+			_ = <-result // it only says that the wait was cancelled
 			return failure
 		}
 	}
