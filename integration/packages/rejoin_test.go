@@ -66,7 +66,8 @@ func TestNewAddresses(t *testing.T) {
 	for _, h := range s.hosts {
 		h.s3(k).check("first", "one")
 	}
-	one.Run(`! ostor ctl get-config | grep -E '10\.0\.0\.(1|2|12):'`, "grep 10.0.0.3 "+sharedStore+"/control/name")
+	one.Run(`! ostor ctl get-config | grep -E '10\.0\.0\.(1|2|12):'`)
+	one.Run(`grep -E '^10\.0\.0\.(3|22|23)\b' ` + sharedStore + "/control/name") // any replica will do
 }
 
 // TestOneHostIsRenumbered kills the join of a cluster's only host in each of its steps.

@@ -220,7 +220,12 @@ func (s *site) renameService(gone string) error {
 	if err != nil {
 		return err
 	}
-	return daemon.NameService(s.Dir, now.Replicas[0].Address)
+	for _, r := range now.Replicas {
+		if hostOf(r.Address) != gone {
+			return daemon.NameService(s.Dir, r.Address)
+		}
+	}
+	return nil
 }
 
 // awaitTakeover waits until no server is left with a host, or on its way to another one.
