@@ -63,10 +63,27 @@ func (c cliComparison) differs(format string, args ...any) {
 	c.differences.add(c.release, fmt.Sprintf(format, args...))
 }
 
+// cliMoved has the types that have the JSON fields of a released type today. The released name is
+// an alias of that type, or embeds it.
+var cliMoved = map[string]string{
+	"daemon.Job":                  "internal/observe/jobs.Job",
+	"daemon.JobList":              "internal/observe/jobs.List",
+	"cmd/internal/top.Load":       "internal/observe/rates.Load",
+	"cmd/internal/top.Report":     "internal/observe/rates.Report",
+	"discovery/agent.Count":       "internal/health.Count",
+	"discovery/agent.Problem":     "internal/health.Problem",
+	"discovery/agent.Backup":      "internal/health/survey.Backup",
+	"discovery/agent.Health":      "internal/health/survey.Health",
+	"discovery/agent.HostVersion": "internal/health/survey.HostVersion",
+}
+
 func (c cliComparison) types() {
 	for name, fields := range c.oldSource.Types {
+		now := map[string]string{}
+		maps.Copy(now, c.source.Types[cliMoved[name]])
+		maps.Copy(now, c.source.Types[name])
 		for field, was := range fields {
-			if is, ok := c.source.Types[name][field]; !ok {
+			if is, ok := now[field]; !ok {
 				c.differs("the JSON field %s %s is gone", name, field)
 			} else if !cliSameKind([]string{was}, []string{is}) {
 				c.differs("the JSON field %s %s is a %s, not a %s", name, field, is, was)

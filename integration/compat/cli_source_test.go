@@ -51,7 +51,8 @@ var sourceTopic = topic[*cliSource]{"source", "0.1.0", cliReadSource}
 var cliParts = map[string]string{
 	"cmd/internal/ctl": "cmd/ostor-ctl", "cmd/internal/inspect": "cmd/ostor-ctl", "cmd/internal/top": "cmd/ostor-ctl",
 	"cmd/internal/status": "cmd/ostor-ctl", "internal/ops/maintain/slots_plan.go": "cmd/ostor-ctl",
-	"cmd/internal/s3admin": "cmd/ostor-s3-admin", "cmd/internal/serve": "cmd/ostor",
+	"internal/observe/rates": "cmd/ostor-ctl",
+	"cmd/internal/s3admin":   "cmd/ostor-s3-admin", "cmd/internal/serve": "cmd/ostor",
 	"cmd/internal/nginx": "cmd/ostor-configure-nginx", "cmd/internal/nginxconf": "cmd/ostor-configure-nginx",
 	"cmd/internal/service/agent.go": "cmd/ostor-agentd", "cmd/internal/service/cfgd.go": "cmd/ostor-cfgd",
 	"cmd/internal/service/gateway.go": "cmd/ostor-s3gw", "cmd/internal/service/nameserver.go": "cmd/ostor-ns",

@@ -49,7 +49,8 @@ func declaredMetrics(t *testing.T, v *version) map[string]string {
 	all := map[string]string{}
 	v.walk(t, func(name string) {
 		top, _, _ := strings.Cut(name, "/")
-		if !isCode(name) || top == "cmd" || top == "integration" || name == "daemon/health.go" {
+		isStatus := name == "daemon/health.go" || name == "internal/health/report/earlier.go"
+		if !isCode(name) || top == "cmd" || top == "integration" || isStatus {
 			return
 		}
 		text := v.read(t, name)
