@@ -46,8 +46,8 @@ func (c Certificates) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// ReadCertificate returns the first certificate in a file. It returns nil if there is none, or if the
-// file hangs.
+// ReadCertificate returns the first certificate in a file. It returns nil if there is none, or if
+// the file hangs.
 func ReadCertificate(name string) *x509.Certificate {
 	b, err := stall.Call(name, func() ([]byte, error) { return parse.PEMFile(name) })
 	if err != nil {
