@@ -98,7 +98,7 @@ func TestJoinNamesTheCause(t *testing.T) {
 		{`access-log: /srv/none/access.log\naccess-log-size: 0`, "/srv/none/access.log: no such file"},
 		// Only the processes themselves find these.
 		{"metrics: 10.0.0.2:2531", "the agent cannot start: listen for metrics"},
-		{`access-log: /srv/logs/access.log\naccess-log-size: 0`, "the gateway cannot start: open the access log"},
+		{`access-log: /srv/logs/access.log\naccess-log-size: 0`, "cannot start: open the access log"},
 	} {
 		two.Run("printf '" + c.settings + `\n' >/etc/ostor/conf.d/wrong.yaml`)
 		two.Refuses(joinCommand, c.cause)

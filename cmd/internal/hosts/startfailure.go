@@ -2,7 +2,6 @@ package hosts
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os/exec"
@@ -41,10 +40,13 @@ func (s *Setup) startAgent(ctx context.Context) error {
 	for {
 		select {
 		case err := <-result:
-			if err != nil {
-				return errors.Join(failureSince(ctx, began), err)
+			if err == nil {
+				return nil
 			}
-			return nil
+			if failure := failureSince(ctx, began); failure != nil {
+				return failure
+			}
+			return err
 		case <-time.After(time.Second):
 		}
 		if failure := failureSince(ctx, began); failure != nil {
