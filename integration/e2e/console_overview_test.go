@@ -5,13 +5,16 @@ package e2e
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
 	"ostor/gateway/admin"
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/rig"
+	"ostor/internal/base/pause"
 )
 
 // TestConsoleOverviewAboveTheFold checks that a laptop shows health, requests, space, the last
@@ -75,7 +78,7 @@ func TestConsoleOverviewRenews(t *testing.T) {
 	c.await(requests + " === 0") // the page's own questions are no load
 	c.awaitText(".hosts", "1 gateway")
 	c.screenshot("overview-serve")
-	newSDK(s).makeBucket(t, "load")
+	keepBusy(t, s.store.Client)
 	c.await(requests + " > 0")
 
 	s.store.Kill()
@@ -83,6 +86,18 @@ func TestConsoleOverviewRenews(t *testing.T) {
 	s.store.Server.Start()
 	stopAtEnd(t, s.store.Server)
 	c.await("!document.querySelector('#alerts .problem') && document.querySelector('.health.well')")
+}
+
+// keepBusy sends requests until the test ends, so that each measurement of the load has some.
+func keepBusy(t *testing.T, client rig.Client) {
+	var sending sync.WaitGroup
+	t.Cleanup(sending.Wait)
+	sending.Go(func() {
+		q := harness.Request{Method: "GET", URL: client.Endpoint + "/", Keys: client.Keys}
+		for pause.For(t.Context(), 200*time.Millisecond) == nil {
+			_, _ = q.Send(t.Context(), client.Transport) // the tests also kill the server
+		}
+	})
 }
 
 // TestConsoleOverviewOfCluster looks at three hosts with agents, of which one has clients. Then
@@ -97,7 +112,7 @@ func TestConsoleOverviewOfCluster(t *testing.T) {
 	c.awaitText(".health", "3 hosts · 8 services")
 
 	busy := cluster.Hosts[2]
-	busy.Client().Put("/load", "")
+	keepBusy(t, busy.Client())
 	c.await(count(".hosts progress[value='100']") + " == 1 && " + count(".hosts progress[value='0']") + " == 2")
 	c.screenshot("overview-cluster")
 
