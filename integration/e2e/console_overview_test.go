@@ -93,9 +93,8 @@ func keepBusy(t *testing.T, client rig.Client) {
 	var sending sync.WaitGroup
 	t.Cleanup(sending.Wait)
 	sending.Go(func() {
-		q := harness.Request{Method: "GET", URL: client.Endpoint + "/", Keys: client.Keys}
 		for pause.For(t.Context(), 200*time.Millisecond) == nil {
-			_, _ = q.Send(t.Context(), client.Transport) // the tests also kill the server
+			_, _ = client.Send(harness.Request{Method: "GET", URL: "/"}) // the tests also kill the server
 		}
 	})
 }
