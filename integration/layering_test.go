@@ -104,7 +104,7 @@ var arrows = map[string]string{
 	"internal/iam/miniopolicy": "gateway/policy base",
 	"internal/iam/adminpolicy": "gateway/policy gateway/s3 internal/iam/entity internal/iam/miniopolicy base",
 	"internal/backup/...": "internal/backup/... internal/ops/... daemon backups discovery nameserver/... " +
-		"fsbackend/... gateway/*/... internal/cli/... internal/cluster/... base",
+		"fsbackend/... gateway/*/... internal/settings/... internal/cli/... internal/cluster/... base",
 	// A repository does not know what it stores, and a backend not what its files mean.
 	"internal/backup/repository": "internal/backup/backend internal/backup/spill fsbackend internal/cluster base",
 	"internal/backup/spill":      "fsbackend base",
