@@ -16,7 +16,7 @@ import (
 	"ostor/discovery/agent"
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
-	"ostor/internal/base/sockets"
+	"ostor/internal/base/listeners"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/mounts"
@@ -40,7 +40,7 @@ const (
 // It also returns when ostor cluster restart asks for it, but only [AgentProcess.End] starts the
 // next process.
 func RunAgent(ctx context.Context, p *Process) error {
-	return (&AgentProcess{gateways: gatewayLinks{inherited: &sockets.Set{}}}).Run(ctx, p)
+	return (&AgentProcess{gateways: gatewayLinks{inherited: &listeners.Set{}}}).Run(ctx, p)
 }
 
 // Run is RunAgent in this process.

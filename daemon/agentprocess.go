@@ -11,7 +11,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend"
-	"ostor/internal/base/sockets"
+	"ostor/internal/base/listeners"
 	"ostor/internal/base/stall"
 	"ostor/internal/base/systemd"
 	"ostor/internal/cli"
@@ -76,7 +76,7 @@ func agentNoteFile() string {
 
 // BeginAgent takes over what the last process of this agent has left. Call it first, and End last.
 func BeginAgent() *AgentProcess {
-	ap := &AgentProcess{gateways: gatewayLinks{inherited: sockets.Inherited()}}
+	ap := &AgentProcess{gateways: gatewayLinks{inherited: listeners.Inherited()}}
 	ap.program, ap.line, _ = cli.StartedAs() // without a program, a restart reports the error
 	text := []byte(os.Getenv(noteVariable))
 	_ = os.Unsetenv(noteVariable) // it fails only for an invalid name

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"ostor/internal/base/sockets"
+	"ostor/internal/base/listeners"
 	"ostor/internal/observe/logkey"
 )
 
@@ -29,15 +29,15 @@ const quietLimit = time.Minute
 
 // GatewaySockets is the side of a gateway's process. One goroutine uses it.
 type GatewaySockets struct {
-	inherited *sockets.Set
-	agent     *sockets.Link // nil = no agent has started this gateway
+	inherited *listeners.Set
+	agent     *listeners.Link // nil = no agent has started this gateway
 	listeners map[string]net.Listener
 }
 
 // GatewaySockets returns the sockets that an agent has passed to this process. Call it once. From
 // then on, the console uses them too.
 func (p *Process) GatewaySockets() *GatewaySockets {
-	p.sockets = &GatewaySockets{inherited: sockets.Inherited(), agent: sockets.ParentLink(),
+	p.sockets = &GatewaySockets{inherited: listeners.Inherited(), agent: listeners.ParentLink(),
 		listeners: map[string]net.Listener{}}
 	return p.sockets
 }
@@ -78,17 +78,17 @@ func (s *GatewaySockets) Serve(ctx context.Context, g *Gateway) {
 // gatewayLinks is the side of the agent.
 type gatewayLinks struct {
 	// The names in both sets begin with the address of their gateway, and a space.
-	inherited *sockets.Set // from the last process of the agent
-	kept      sockets.Set  // for the next one
+	inherited *listeners.Set // from the last process of the agent
+	kept      listeners.Set  // for the next one
 
 	mu    sync.Mutex
-	links map[*sockets.Link]string // of the running gateways, with the prefix of their sockets' names
+	links map[*listeners.Link]string // of the running gateways, with the prefix of their sockets' names
 }
 
 // prepare gives the command of a gateway its link, and the sockets that it inherits. Call
 // started after the attempt to start the command, and ended when no process of it runs any more.
 func (g *gatewayLinks) prepare(cmd *exec.Cmd, address string) (started, ended func(), err error) {
-	link, linked, err := sockets.LinkTo(cmd)
+	link, linked, err := listeners.LinkTo(cmd)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -100,7 +100,7 @@ func (g *gatewayLinks) prepare(cmd *exec.Cmd, address string) (started, ended fu
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.links == nil {
-		g.links = map[*sockets.Link]string{}
+		g.links = map[*listeners.Link]string{}
 	}
 	g.links[link] = prefix
 	started = func() {

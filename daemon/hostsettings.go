@@ -17,7 +17,8 @@ import (
 )
 
 // completePorts puts the address of this host before each port that stands alone. Outside of a
-// cluster, that address is the one on which the host serves S3. So the port of S3 stays alone there.
+// cluster, that address is the one on which the host serves S3. So the port of S3 stays alone
+// there.
 func (c *Config) completePorts() {
 	complete := func(name, host string, address *string) {
 		if settings.IsPort(*address) {

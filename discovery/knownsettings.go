@@ -49,8 +49,8 @@ type KnownSetting struct {
 	Meaning           string // for people: one line
 }
 
-// KnownSettings are the settings that only the whole cluster has, ascending by key. They follow from
-// the table in internal/settings.
+// KnownSettings are the settings that only the whole cluster has, ascending by key. They follow
+// from the table in internal/settings.
 var KnownSettings = knownSettings()
 
 func knownSettings() (known []KnownSetting) {

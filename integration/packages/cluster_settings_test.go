@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestSettingsOfNewHost lets hosts join a cluster whose settings need secrets, and gives one of them
-// a setting of its own.
+// TestSettingsOfNewHost lets hosts join a cluster whose settings need secrets, and gives one of
+// them a setting of its own.
 func TestSettingsOfNewHost(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
@@ -19,8 +19,8 @@ func TestSettingsOfNewHost(t *testing.T) {
 	)
 	one.Append(settings, "website-domain: web.example.com")
 	one.Run(writeToken, smallCluster, "install -d -o ostor /mnt/cluster/backup")
-	const set = "ostor config set backup-dir=/mnt/cluster/backup backup-every=1h backup-key-file=/etc/ostor/backup.key " +
-		"audit-webhook=http://127.0.0.1:9/ metrics=9110"
+	const set = "ostor config set backup-dir=/mnt/cluster/backup backup-every=1h " +
+		"backup-key-file=/etc/ostor/backup.key audit-webhook=http://127.0.0.1:9/ metrics=9110"
 	one.Refuses(set, "/etc/ostor/backup.key")
 	one.Refuses("ostor config set metrics=9000", "in use for S3")
 	one.Run(writeKey, set)

@@ -11,8 +11,8 @@ import (
 
 // reviewSettings goes through the settings that the restored store has for its hosts.
 //
-// It turns the scheduled backups off. The store may be a trial beside the real one, or go back to an
-// old snapshot on purpose. Its backups would then remove snapshots that somebody still needs.
+// It turns the scheduled backups off. The store may be a trial beside the real one, or go back to
+// an old snapshot on purpose. Its backups would then remove snapshots that somebody still needs.
 func (to *NewStore) reviewSettings(fsys fsbackend.FS) error {
 	const schedule = "backup-every"
 	s, err := discovery.LoadSettings(fsys)
@@ -34,8 +34,8 @@ func (to *NewStore) reviewSettings(fsys fsbackend.FS) error {
 		}
 	}
 	if len(names) > 0 {
-		to.say("The restored store has the settings %s. Its hosts need the files that they name: see ostor config list %s",
-			strings.Join(names, ", "), cli.Quote(to.Dir))
+		to.say("The restored store has the settings %s. Its hosts need the files that they name: see "+
+			"ostor config list %s", strings.Join(names, ", "), cli.Quote(to.Dir))
 	}
 	return nil
 }

@@ -12,6 +12,6 @@
 //   - Safety: outbound guards connections to addresses that customers choose, and passwordcost sets
 //     the work of hashing a password.
 //   - The system: mountinfo reads the kernel's table of mounts, goruntime adjusts the Go
-//     runtime to the load, systemd notifies the service manager, and sockets passes listeners from
+//     runtime to the load, systemd notifies the service manager, and listeners passes sockets from
 //     one process to the next.
 package base

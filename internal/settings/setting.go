@@ -18,7 +18,8 @@ type Setting struct {
 	Choices []string // of a text; nil = any
 	// Example is a value for messages. Texts that name something need one.
 	Example string
-	// NamesFile says that servers read the file, so ostor cluster join makes sure that a host has it.
+	// NamesFile says that servers read the file, so ostor cluster join makes sure that a host has
+	// it.
 	NamesFile bool
 	// CanBeOff lets "off" and its like switch the feature off.
 	CanBeOff bool
@@ -32,11 +33,12 @@ type Setting struct {
 	Reloads bool
 	// UsedBy has the servers that use the setting. They get a flag for it, unless NoFlag is set.
 	UsedBy Programs
-	// NoFlag is for secrets, which the list of processes would show, and for the variables of images.
+	// NoFlag is for secrets, which the list of processes would show, and for the variables of
+	// images.
 	NoFlag bool
 	Hide   Hiding
-	// SecretFor names the setting whose feature uses this secret. If the cluster has made that setting
-	// and all its hosts have the secret, a host cannot join without the secret.
+	// SecretFor names the setting whose feature uses this secret. If the cluster has made that
+	// setting and all its hosts have the secret, a host cannot join without the secret.
 	SecretFor string
 
 	// Help is one phrase without a capital or a full stop. A word in back quotes names the value.

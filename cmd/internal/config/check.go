@@ -4,18 +4,14 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"ostor/daemon"
-	"ostor/discovery"
 	"ostor/internal/backup/schedule"
 	"ostor/internal/fault"
 	"ostor/internal/settings"
-	"ostor/internal/settings/stored"
 )
 
 // The servers whose settings ostor config checks.
@@ -98,46 +94,4 @@ func checkStart(server string, c daemon.Config, dir string, named bool, log *slo
 		return err
 	}
 	return c.CheckGateway(log, dir)
-}
-
-// checkChange returns the error that a change of the cluster's settings would cause in the start of
-// a server on this host. It tries the new values even where this host has its own, because other
-// hosts get them. A host that could not start before may still unset anything, so that the operator
-// can remove one mistake after the other.
-func (r *reader) checkChange(server, dir string, host *layers, change discovery.SettingsChange) error {
-	isShared := func(name string) bool { return settings.Get(name).IsShared() }
-	if !slices.ContainsFunc(stored.Names(change), isShared) {
-		return nil
-	}
-	try := func(values map[string]string, log *slog.Logger) error {
-		trial := reader{cmd: r.cmd, cluster: values, forced: slices.Collect(maps.Keys(change.Set))}
-		l, err := trial.loadFor(server, host)
-		if err != nil {
-			return err
-		}
-		l.warnings = slices.DeleteFunc(l.warnings, func(w warning) bool {
-			return !slices.ContainsFunc(trial.forced, func(name string) bool { return w.where == l.sources[name].where(name) })
-		})
-		l.warnOfValues(log)
-		return l.locate(checkStart(server, l.config, dir, true, log))
-	}
-	after := map[string]string{}
-	maps.Copy(after, r.cluster)
-	maps.Copy(after, change.Set)
-	for _, name := range change.Unset {
-		delete(after, name)
-	}
-	defaults := daemon.Defaults()
-	log, err := defaults.Logger(r.cmd.ErrOrStderr())
-	if err != nil {
-		return err
-	}
-	err = try(after, log)
-	if err == nil {
-		return nil
-	}
-	if former := try(r.cluster, slog.New(slog.DiscardHandler)); former != nil && len(change.Set) == 0 {
-		return nil
-	}
-	return fault.New(fault.Invalid, "nothing is changed, because ostor %s would not start on this host: %v", server, err)
 }

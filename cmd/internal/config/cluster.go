@@ -126,9 +126,9 @@ func readForHosts(dir string) (map[string]string, error) {
 // clusterEvery is how often a server looks whether the settings of the cluster have changed.
 const clusterEvery = 10 * time.Second
 
-// followCluster calls adopt with the values for hosts after each change of a store's settings, until
-// ctx ends. While nothing changes, a look costs one listing. After an error the next look tries
-// again, and ostor status reports what is wrong with the store.
+// followCluster calls adopt with the values for hosts after each change of a store's settings,
+// until ctx ends. While nothing changes, a look costs one listing. After an error the next look
+// tries again, and ostor status reports what is wrong with the store.
 func followCluster(ctx context.Context, dir string, adopt func(map[string]string)) {
 	var fsys fsbackend.FS
 	var seen cluster.Epoch

@@ -87,7 +87,8 @@ func TestChangeIsChecked(t *testing.T) {
 	expectOutput(t, "list", "All settings have their defaults")
 }
 
-// TestMendMistakes checks that an operator can remove settings with which the host no longer starts.
+// TestMendMistakes checks that an operator can remove settings with which the host no longer
+// starts.
 func TestMendMistakes(t *testing.T) {
 	asSystemDir(t, nil)
 	newStore(t)
@@ -145,8 +146,8 @@ func TestStoreAppearsLate(t *testing.T) {
 	}
 }
 
-// TestChildKeepsAgentsValues checks that a file which was edited after the start of an agent does not
-// reach its children, not even where the agent has no value.
+// TestChildKeepsAgentsValues checks that a file which was edited after the start of an agent does
+// not reach its children, not even where the agent has no value.
 func TestChildKeepsAgentsValues(t *testing.T) {
 	asSystemDir(t, map[string]string{mainFile: "region: edited\ndomain: [edited.example]"})
 	for _, variable := range []string{"_OSTOR_CHILD", settings.FromAgentVariable} {

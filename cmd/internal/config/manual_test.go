@@ -20,7 +20,8 @@ var describedDefault = regexp.MustCompile(` \(default:? (.*)\)$`)
 // TestManualHostSettings checks the table of the settings that a host can make.
 func TestManualHostSettings(t *testing.T) {
 	t.Parallel()
-	scopes := map[settings.Scope]string{settings.Host: "no", settings.Shared: "yes", settings.SharedByCommand: "by command"}
+	scopes := map[settings.Scope]string{settings.Host: "no", settings.Shared: "yes",
+		settings.SharedByCommand: "by command"}
 	rows := [][]string{{"flag or key", "variable", "for the cluster", "default", "meaning"}}
 	for _, s := range hostSettings {
 		name := s.Name

@@ -160,9 +160,10 @@ func (r *reader) change(dir string, fsys fsbackend.FS, change stored.Change) (*c
 	if err != nil {
 		return nil, err
 	}
-	// The webhook of the audit log must hear of its own change, so it comes from the former settings.
+	// The webhook of the audit log must hear of its own change, so it comes from the former
+	// settings.
 	before, _ := r.load(host) // The change may be the one that mends a mistake.
-	if err := r.checkChange(server, dir, host, checked); err != nil {
+	if err := (trial{*r, server, dir, host}).checkChange(checked); err != nil {
 		return nil, cli.Usage(err)
 	}
 

@@ -110,5 +110,6 @@ func adviceForVariable(name string, known []string) string {
 	nearest := slices.MinFunc(known, func(a, b string) int {
 		return parse.Distance(name, a) - parse.Distance(name, b)
 	})
-	return "the nearest known name is " + prefix + settings.Capitals(nearest) + "; list your own variables in " + ignoreVariable
+	return "the nearest known name is " + prefix + settings.Capitals(nearest) +
+		"; list your own variables in " + ignoreVariable
 }

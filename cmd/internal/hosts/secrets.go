@@ -57,8 +57,8 @@ func (s *Setup) checkFiles(ctx context.Context, user *serviceUser) error {
 }
 
 // compareWithOthers looks for what each of the other hosts has in its own files, and this host
-// lacks. That is an error if it is a secret which the settings of the cluster need. The rest becomes
-// a note, because the operator may be about to copy the files.
+// lacks. That is an error if it is a secret which the settings of the cluster need. The rest
+// becomes a note, because the operator may be about to copy the files.
 func (s *Setup) compareWithOthers() error {
 	state, err := stored.Read(s.fs)
 	if err != nil {
@@ -107,7 +107,8 @@ func (s *Setup) hasValue(row *settings.Setting, wanted string) bool {
 	return isShared || isOwn || settings.FieldsOf(&s.Settings).Get(row).Text == wanted
 }
 
-// ownOfAll returns the value that the first host has for a setting, if each host has made it itself.
+// ownOfAll returns the value that the first host has for a setting, if each host has made it
+// itself.
 func ownOfAll(hosts stored.Hosts, row *settings.Setting) (value string, allHave bool) {
 	for _, r := range hosts {
 		if running := r.Settings[row.Name]; running.Origin != settings.FromHost || running.Value == "" {

@@ -141,7 +141,8 @@ func (s *State) checkNeeds(row *settings.Setting) error {
 	}
 	for _, r := range s.Reports {
 		own := r.Settings[row.Name]
-		if own.Origin == settings.FromHost && own.Value != preset && r.Settings[row.Needs].Origin == settings.FromCluster {
+		hasOwn := own.Origin == settings.FromHost && own.Value != preset
+		if hasOwn && r.Settings[row.Needs].Origin == settings.FromCluster {
 			return fault.New(fault.Invalid, "host %s has its own %s, which needs %s: remove it there first", r.Name,
 				row.Name, row.Needs)
 		}

@@ -1,4 +1,4 @@
-// Package sockets passes listening sockets from one process to the next. While some process keeps
+// Package listeners passes listening sockets from one process to the next. While some process keeps
 // such a socket open, the kernel queues new connections, so clients wait and get no error.
 //
 // A socket travels in four ways: to a child ([Set.Give]), back to the parent ([Link]), through exec
@@ -7,7 +7,7 @@
 //
 // The package uses plain descriptors, because os.File.Fd can make a socket blocking for all
 // processes that share it. It runs no goroutines. A [Set] has one lock, and a [Link] has none.
-package sockets
+package listeners
 
 import (
 	"context"

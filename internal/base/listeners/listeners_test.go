@@ -1,4 +1,4 @@
-package sockets
+package listeners
 
 import (
 	"net"
