@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/discovery/configuration"
@@ -101,6 +103,7 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	var relayFailures atomic.Int64
 	p.Registry.MustRegister(exporter.Agent(a, &relayFailures))
 	p.facts.Add(p.agentFacts(a))
+	p.hostFacts = prometheus.Gatherers{p.facts.Brief(p.Registry), prometheus.GathererFunc(runner.metrics.Brief)}
 	p.Metrics.SetOthers(runner.metrics)
 	server := rpc.NewServer(rpc.ServerOptions{TLS: security, Logger: p.Log})
 	p.isAgent = true

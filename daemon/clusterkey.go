@@ -27,8 +27,8 @@ func ClusterKeys(m fsbackend.FS, c Config) ([][]byte, error) {
 	return keys, c.keyError(err)
 }
 
-// keyPresence finds out whether the cluster key is gone, and exports that. A gateway that runs has the
-// key in memory, so nothing else would show it before the next start.
+// keyPresence finds out whether the cluster key is gone, and exports that. A gateway that runs has
+// the key in memory, so nothing else would show it before the next start.
 type keyPresence struct {
 	metrics.Slow
 	missing atomic.Bool

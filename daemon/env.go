@@ -84,6 +84,9 @@ type Env struct {
 	// a gateway's buckets and users. jobRegistry is the part of this process.
 	jobMetrics  prometheus.Gatherer
 	jobRegistry *prometheus.Registry
+	// hostFacts is metrics for a survey, with the facts of an agent and its services. Other
+	// processes have none.
+	hostFacts prometheus.Gatherer
 
 	requests *atomic.Pointer[fanout.Gateway] // of the gateway of this process; nil without OpenEnv
 

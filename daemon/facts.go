@@ -18,7 +18,8 @@ import (
 func (e *Env) processFacts(p *health.Process) {
 	p.Version = cli.Version()
 	p.FailingJobs = append(p.FailingJobs, report.Failing(e.processJobs().Status())...)
-	for _, c := range []struct{ setting, file string }{{"https-cert", e.Config.HTTPSCert}, {"tls-cert", e.Config.TLSCert}} {
+	files := []struct{ setting, file string }{{"https-cert", e.Config.HTTPSCert}, {"tls-cert", e.Config.TLSCert}}
+	for _, c := range files {
 		if cert := metrics.ReadCertificate(c.file); cert != nil {
 			p.Certificates = append(p.Certificates,
 				health.Certificate{Setting: c.setting, Start: cert.NotBefore, End: cert.NotAfter})

@@ -72,7 +72,8 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	handler := promhttp.HandlerFor(prometheus.Gatherers{public, status}, limits)
 	mux := http.NewServeMux()
 	if strings.HasPrefix(addr, "unix:") { // only the user of this process can open the socket
-		handler = metrics.ForAgent(promhttp.HandlerFor(e.metrics, limits), handler)
+		brief := promhttp.HandlerFor(e.facts.Brief(e.metrics), promhttp.HandlerOpts{Timeout: limits.Timeout})
+		handler = metrics.ForAgent(promhttp.HandlerFor(e.metrics, limits), brief, handler)
 	} else {
 		targets := exporter.Targets{Path: e.Path, Metrics: addr, Log: e.Log}
 		if e.inCluster {
@@ -218,6 +219,9 @@ func (e *Env) withMetrics(h rpc.Handler) rpc.Handler {
 		}
 		if string(c.Request) == jobs.Details {
 			return live.Write(c, e.jobMetrics, jobs.Details)
+		}
+		if e.hostFacts != nil && report.IsSurvey(string(c.Request)) {
+			return live.Write(c, e.hostFacts, string(c.Request))
 		}
 		return live.Write(c, e.metrics, string(c.Request))
 	}

@@ -69,8 +69,8 @@ func (l *looker) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.Host
 // forgetHosts removes the directories of hosts that are gone. Only the living host with the lowest
 // id does that. A host is gone when it
 //
-//   - has left in order, never had an agent, was replaced, or is silent for survey.GoneAfter, until which
-//     ReadHealth reports it;
+//   - has left in order, never had an agent, was replaced, or is silent for survey.GoneAfter,
+//     until which ReadHealth reports it;
 //   - is not the last owner of a service, unless it has released the service: otherwise a later
 //     boot can prove that the owner has ended;
 //   - is not in the configuration of the cluster.
@@ -102,7 +102,8 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 				continue
 			}
 		}
-		if last := a.placement.hosts[h]; last == nil || last.beat.Leaving || time.Since(last.beat.Wall) >= survey.GoneAfter {
+		last := a.placement.hosts[h]
+		if last == nil || last.beat.Leaving || time.Since(last.beat.Wall) >= survey.GoneAfter {
 			gone = append(gone, h)
 		} else if survey.IsReplaced(&last.beat, beats) {
 			gone = slices.Insert(gone, 0, h) // before its successor, which is the only evidence
@@ -121,9 +122,9 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 	}
 }
 
-// Forget does at once what forgetHosts does after survey.GoneAfter, under the same conditions. It takes
-// the id or the name of a host, and returns the last heartbeats: pods that have replaced each other
-// are several hosts with one name. It waits for a heartbeat first, because clocks may differ.
+// Forget does at once what forgetHosts does after survey.GoneAfter, under the same conditions. It
+// takes the id or the name of a host, and returns the last heartbeats: pods that have replaced each
+// other are several hosts with one name. It waits for a heartbeat first, because clocks may differ.
 func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Duration) ([]discovery.Heartbeat, error) {
 	hosts, err := survey.ReadHosts(fsys, time.Now())
 	if err != nil {

@@ -76,8 +76,8 @@ func (m *Manager) findHost(ctx context.Context, text string) (id cluster.HostID,
 	return cluster.HostID(number), found[0].Name, err
 }
 
-// AnnounceMaintenance lets the maintenance of a host last for some time from now on. name is for the
-// audit log.
+// AnnounceMaintenance lets the maintenance of a host last for some time from now on. name is for
+// the audit log.
 func (m *Manager) AnnounceMaintenance(ctx context.Context, host cluster.HostID, name string, d time.Duration) (
 	Maintenance, error) {
 	if err := maintenance.Check(d); err != nil {

@@ -528,7 +528,8 @@ func (d *delivery) warn(c *change, to string, err error) {
 }
 
 // LocalTrouble begins the text of [Replicator.Trouble] if the destination is a bucket of this
-// store. Its owner can cause that with a policy or a quota. The status of 0.5.0 relies on this text.
+// store. Its owner can cause that with a policy or a quota. The status of 0.5.0 relies on this
+// text.
 const LocalTrouble = "local copy from bucket "
 
 // failure is a copy that has failed.

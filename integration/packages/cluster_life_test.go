@@ -71,6 +71,7 @@ func TestThreeHosts(t *testing.T) {
 	two.Run("test $(ls "+sharedStore+"/control/hosts | wc -l) = 2", "! grep 10.0.0.1 "+sharedStore+"/control/name")
 
 	four := s.addHost()
+	r.Follow("cluster.md", "Work on a host")
 	r.Follow("cluster.md", "Add a host")
 	four.s3(k).put("first", "two")
 	r.Follow("cluster.md", "Remove a host")

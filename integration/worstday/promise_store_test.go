@@ -31,8 +31,8 @@ const (
 
 // ended is the row of a fault after which ostor serve does not run.
 func ended(fault, check, says string) promise.Row {
-	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon, Alert: "OstorHostDown",
-		NoConsole: true}
+	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon,
+		Alert: "OstorHostDown", NoConsole: true}
 }
 
 // degraded is the row of a fault that leaves clients all their data.

@@ -61,8 +61,9 @@ var clockWrong = Row[*Host]{
 		Meaning: "The clocks of two hosts differ by 5 minutes or more."},
 	Find: hostsThat(func(h *Host) bool { return h.Skew >= wrongClock }),
 	Report: func(f *Facts, h *Host) Finding {
+		name := f.Name(h.ID)
 		return h.finding(
-			fmt.Sprintf("the clock of host %s differs from this host's by %.0f minutes", f.Name(h.ID), h.Skew.Minutes()),
+			fmt.Sprintf("the clock of host %s differs from this host's by %.0f minutes", name, h.Skew.Minutes()),
 			"correct the clock that is wrong, and run NTP on all hosts. A gateway refuses a client whose clock "+
 				"differs from its own by 15 minutes")
 	},

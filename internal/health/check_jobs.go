@@ -91,8 +91,9 @@ func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
 	return "job-fails"
 }
 
-// checkOfDelivery is checkOfJob for a job that takes changes from the name servers to a destination.
-// It runs on every store, so only a failure of the destination may blame the destination.
+// checkOfDelivery is checkOfJob for a job that takes changes from the name servers to a
+// destination. It runs on every store, so only a failure of the destination may blame the
+// destination.
 func checkOfDelivery(j *worker.Status, ofDestination ID) ID {
 	switch j.Cause {
 	case worker.CauseDestination:

@@ -107,8 +107,8 @@ func (f *Facts) hasBrokenLink(id cluster.HostID) bool {
 	return slices.ContainsFunc(f.brokenLinks(), func(l link) bool { return l.from == id || l.to == id })
 }
 
-// livesBehindBrokenLink reports whether a broken link explains that a host does not answer. Only its
-// own report counts, because that shows that the host has outlived the fault.
+// livesBehindBrokenLink reports whether a broken link explains that a host does not answer. Only
+// its own report counts, because that shows that the host has outlived the fault.
 func (f *Facts) livesBehindBrokenLink(h *Host) bool {
 	return f.shouldAnswer(h.ID) && slices.ContainsFunc(h.Unreachable, f.shouldAnswer)
 }

@@ -114,8 +114,8 @@ func (f *Facts) hasNoGateway() bool {
 	return len(gateways) > 0 && len(where(gateways, is(Absent))) == len(gateways)
 }
 
-// isMissedGateway reports whether a gateway is away, and nothing else tells that. Planned work is no
-// excuse for the last gateway.
+// isMissedGateway reports whether a gateway is away, and nothing else tells that. Planned work is
+// no excuse for the last gateway.
 func (f *Facts) isMissedGateway(g *Service) bool {
 	switch {
 	case g.Condition != Absent, f.isOutByFault(g.Host):

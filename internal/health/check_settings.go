@@ -50,7 +50,8 @@ var settingsDiffer = Row[[]Difference]{
 	},
 }
 
-// describeDifference returns for example "profile is default on host host1, but fast on host host2".
+// describeDifference returns for example "profile is default on host host1, but fast on host
+// host2".
 func (f *Facts) describeDifference(d Difference) string {
 	var parts []string
 	for _, group := range d.Groups[:min(len(d.Groups), shownNames)] {
@@ -109,8 +110,8 @@ var settingsWait = Row[Settings]{
 	},
 }
 
-// clusterCommand returns a command about the whole cluster. Only the members of a configuration know
-// their store, so the others get its directory as an argument.
+// clusterCommand returns a command about the whole cluster. Only the members of a configuration
+// know their store, so the others get its directory as an argument.
 func (f *Facts) clusterCommand(name string, args ...string) string {
 	if f.Configured.IsZero() {
 		return f.Place.OnStore(name, args...)

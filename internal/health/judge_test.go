@@ -17,8 +17,8 @@ var (
 	errFails = errors.New("it fails")
 )
 
-// sample is a healthy cluster. Each of its hosts 1 to 3 has a name server, an object server, a gateway
-// and a replica.
+// sample is a healthy cluster. Each of its hosts 1 to 3 has a name server, an object server, a
+// gateway and a replica.
 type sample struct{ *Facts }
 
 func newSample() sample {
@@ -90,8 +90,8 @@ func (s sample) failJob(host cluster.HostID, j worker.Status) {
 
 func (s sample) maintain(host cluster.HostID) { s.Maintenance[host] = now.Add(time.Hour) }
 
-// TestJudge changes the facts of a healthy cluster. It wants the state, the ids of the problems, and
-// then the ids of the notes in brackets.
+// TestJudge changes the facts of a healthy cluster. It wants the state, the ids of the problems,
+// and then the ids of the notes in brackets.
 func TestJudge(t *testing.T) {
 	t.Parallel()
 	const ns, gateway = cluster.TypeName, cluster.TypeGateway

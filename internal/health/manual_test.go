@@ -59,7 +59,8 @@ func isID(id string) bool {
 	return slices.ContainsFunc(Checks, func(c Check) bool { return c.About().ID == ID(id) })
 }
 
-// TestAlertsHaveIDs checks the ids by which the alerts select, and with which they label themselves.
+// TestAlertsHaveIDs checks the ids by which the alerts select, and with which they label
+// themselves.
 func TestAlertsHaveIDs(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../contrib/monitoring/ostor.alerts.yml")

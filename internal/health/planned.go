@@ -58,8 +58,8 @@ var gatewayStarts = Row[[]*Service]{
 	},
 }
 
-// isRecent reports whether a time is less than a limit ago. The time may be of another host's clock.
-// If that is far ahead, planned work becomes a problem at once, and not late.
+// isRecent reports whether a time is less than a limit ago. The time may be of another host's
+// clock. If that is far ahead, planned work becomes a problem at once, and not late.
 func (f *Facts) isRecent(t time.Time, limit time.Duration) bool {
 	return !t.IsZero() && f.Now.Sub(t).Abs() < limit
 }

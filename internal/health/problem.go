@@ -49,8 +49,8 @@ type Note struct {
 // worstFirst orders the states of problems.
 var worstFirst = []string{Down, Unknown, Degraded}
 
-// StateOf returns the state of a store with some problems. Every verdict comes from here, so that it
-// agrees with its problems.
+// StateOf returns the state of a store with some problems. Every verdict comes from here, so that
+// it agrees with its problems.
 func StateOf(problems []Problem) string {
 	for _, state := range worstFirst {
 		if slices.ContainsFunc(problems, func(p Problem) bool { return p.State() == state }) {

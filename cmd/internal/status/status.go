@@ -1,6 +1,6 @@
 // Package status finds out whether a cluster is healthy, from the files on its mount and the
-// answers of its processes. It needs no configuration service. Package health knows the problems and
-// the advice for each of them.
+// answers of its processes. It needs no configuration service. Package health knows the problems
+// and the advice for each of them.
 //
 // The package has no locks, and Read waits for its goroutine. A read can hang with the mount, so
 // callers set their own time limit.

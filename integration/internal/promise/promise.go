@@ -103,8 +103,8 @@ type Watch struct {
 // recovery is how long a store may need to be well, on a very busy machine.
 const recovery = 5 * time.Minute
 
-// Well waits until status and the console say that all is well without a note, and none of the alerts of status
-// would fire, nor one of the others that are named.
+// Well waits until status and the console say that all is well without a note, and none of the
+// alerts of status would fire, nor one of the others that are named.
 func (w *Watch) Well(alerts ...string) {
 	w.T.Helper()
 	wait := harness.Within(recovery).Every(time.Second)
@@ -140,14 +140,15 @@ func (w *Watch) Notice(r Row) Advice {
 	return advice
 }
 
-// Quiet waits until status says that all is well with a note of some check, and none of the alerts of
-// status would fire.
+// Quiet waits until status says that all is well with a note of some check, and none of the alerts
+// of status would fire.
 func (w *Watch) Quiet(check string) {
 	w.T.Helper()
 	wait := harness.Within(recovery).Every(time.Second)
 	wait.For(w.T, "the note "+check, func() error {
 		r, err := w.report()
-		if err == nil && (r.Status != "well" || !slices.ContainsFunc(r.Notes, func(n entry) bool { return n.ID == check })) {
+		isNoted := slices.ContainsFunc(r.Notes, func(n entry) bool { return n.ID == check })
+		if err == nil && (r.Status != "well" || !isNoted) {
 			return fmt.Errorf("got %+v", r)
 		}
 		return err

@@ -2,8 +2,8 @@
 // turns the problems of these hosts into notes.
 //
 // An announcement is an empty file on the mount, whose name has the host and the end
-// (discovery/FORMAT.md). It needs no configuration service, which the work may take away. It ends by
-// itself, so a forgotten one hides nothing for long. The package has no goroutines and no locks.
+// (discovery/FORMAT.md). It needs no configuration service, which the work may take away. It ends
+// by itself, so a forgotten one hides nothing for long. The package has no goroutines and no locks.
 package maintenance
 
 import (

@@ -34,6 +34,9 @@ func TestFactsArriveAsTheyAre(t *testing.T) {
 	if !reflect.DeepEqual(a.Processes, []health.Process{want}) || len(a.Services) != 2 || a.Version != "0.6.0" {
 		t.Errorf("got %+v", a)
 	}
+	if brief, err := sources.Brief(registry).Gather(); err != nil || len(brief) != 1 {
+		t.Errorf("an agent gets %v, %v", brief, err)
+	}
 	if public, err := WithoutFacts(registry).Gather(); err != nil || len(public) > 0 {
 		t.Errorf("Prometheus gets %v, %v", public, err)
 	}
@@ -61,8 +64,9 @@ ostor_process_facts{service="0800000000000001",facts="{\"version\":\"0.6.0\"}"} 
 	must.Succeed(t, err)
 	a := answerOf(live.Host{Families: families})
 	want := []health.Process{{Version: "0.6.0"}, {Version: "0.5.0"}, {
-		Gateway:     &health.Gateway{ID: gateway, Awaited: []cluster.ServiceID{nameServer}},
-		FailingJobs: []worker.Status{{Name: "replication", State: worker.StateFailing, Cause: worker.CauseUnavailable}}}}
+		Gateway: &health.Gateway{ID: gateway, Awaited: []cluster.ServiceID{nameServer}},
+		FailingJobs: []worker.Status{
+			{Name: "replication", State: worker.StateFailing, Cause: worker.CauseUnavailable}}}}
 	if !reflect.DeepEqual(a.Processes, want) || a.Version != "0.5.0 and 0.6.0" {
 		t.Errorf("got %+v", a)
 	}

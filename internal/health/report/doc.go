@@ -5,6 +5,6 @@
 // services without more code. Processes before 0.6.0 send no such value: earlier.go makes one from
 // their metrics.
 //
-// Sources has one lock, which it does not hold while it calls a source. The collector of the verdict
-// has the goroutine of a [metrics.Slow].
+// Sources has one lock, which it does not hold while it calls a source. The collector of the
+// verdict has the goroutine of a [metrics.Slow].
 package report

@@ -3,6 +3,7 @@ package report
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,8 +14,8 @@ import (
 	"ostor/internal/observe/metrics"
 )
 
-// The label factsLabel of the series envelope has a health.Process as JSON. It changes all the time,
-// so the endpoint for Prometheus leaves the series out.
+// The label factsLabel of the series envelope has a health.Process as JSON. It changes all the
+// time, so the endpoint for Prometheus leaves the series out.
 const (
 	envelope   = "ostor_process_facts"
 	factsLabel = "facts"
@@ -41,14 +42,37 @@ func (s *Sources) Add(source func(*health.Process)) {
 func (*Sources) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (s *Sources) Collect(ch chan<- prometheus.Metric) {
+func (s *Sources) Collect(ch chan<- prometheus.Metric) { collect(ch, s.describe()) }
+
+// Brief returns a gatherer of only the facts, so that a busy host can answer a survey in time.
+// While the gateway of the process holds requests, it gathers all instead, which tells how many
+// they are.
+func (s *Sources) Brief(all prometheus.Gatherer) prometheus.Gatherer {
+	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		p := s.describe()
+		if g := p.Gateway; g != nil && (g.CutOff || g.AwaitsMount || len(g.Awaited) > 0) {
+			return all.Gather()
+		}
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(metrics.Func(func(ch chan<- prometheus.Metric) { collect(ch, p) }))
+		return registry.Gather()
+	})
+}
+
+// IsSurvey reports whether a request of the call METRICS comes from [Ask].
+func IsSurvey(request string) bool { return strings.HasPrefix(request, envelope+" ") }
+
+func (s *Sources) describe() (p health.Process) {
 	s.mu.Lock()
 	all := s.all
 	s.mu.Unlock()
-	var p health.Process
 	for _, source := range all {
 		source(&p)
 	}
+	return p
+}
+
+func collect(ch chan<- prometheus.Metric, p health.Process) {
 	if facts, err := json.Marshal(p); err == nil { // only a time after the year 9999 fails
 		metrics.Collect(ch, nil, metrics.Sample{Name: envelope, Kind: metrics.Gauge, Value: 1,
 			Labels: prometheus.Labels{factsLabel: string(facts)}, Help: "what a process tells ostor status"})

@@ -3,7 +3,6 @@ package report
 import (
 	"context"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -61,14 +60,18 @@ func (w Watcher) askSelf(context.Context, []discovery.Heartbeat) []survey.Answer
 func VerdictSamples(host cluster.HostID, h survey.Health) []metrics.Sample {
 	all := []metrics.Sample{{Name: "ostor_host_info", Kind: metrics.Gauge, Value: 1,
 		Labels: prometheus.Labels{"host_id": host.String()}, Help: "the id of this host, as a label; always 1"}}
-	count := func(counts func(health.Problem) bool) float64 {
-		return float64(len(slices.DeleteFunc(slices.Clone(h.Problems), func(p health.Problem) bool { return !counts(p) })))
+	count := func(counts func(health.Problem) bool) (n float64) {
+		for _, p := range h.Problems {
+			n += metrics.Flag(counts(p))
+		}
+		return n
 	}
 	for _, state := range []string{health.Degraded, health.Unknown, health.Down} {
 		all = append(all, metrics.Sample{Name: "ostor_status_problems", Kind: metrics.Gauge,
 			Value:  count(func(p health.Problem) bool { return p.State() == state }),
 			Labels: prometheus.Labels{"state": state},
-			Help:   "problems that ostor status would report, as this host sees them, by state: degraded, unknown or down"})
+			Help: "problems that ostor status would report, as this host sees them, by state: degraded, " +
+				"unknown or down"})
 	}
 	for _, check := range health.Checks {
 		info := check.About()

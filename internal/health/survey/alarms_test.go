@@ -39,7 +39,8 @@ func TestAlarms(t *testing.T) {
 		{What: "the Vault token on host 0000000000000002 expires soon, and can't be renewed"},
 		{What: `the event target "a.b" does not take events from host one, so the events wait`},
 	}
-	if !slices.EqualFunc(h.Problems, want, func(a, b health.Problem) bool { return a.What == b.What && a.Down == b.Down }) {
+	same := func(a, b health.Problem) bool { return a.What == b.What && a.Down == b.Down }
+	if !slices.EqualFunc(h.Problems, want, same) {
 		t.Errorf("got %+v, want %+v", h.Problems, want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"ostor/discovery/configuration"
+	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/health"
 )
@@ -21,7 +22,7 @@ func TestHealthOfTwoStorages(t *testing.T) {
 		plan.Hosts, plan.Volumes = append(plan.Hosts, h), append(plan.Volumes, v)
 		plan.Gateways = append(plan.Gateways, g)
 	}
-	var s survey
+	s := survey{fs: memfs.New()}
 	s.Plan = planOfStorage(plan, []cluster.ServiceID{plan.Volumes[1].ID})
 	s.addHosts()
 	s.addGateways()

@@ -19,8 +19,8 @@ const (
 	SilentFor = 20 * time.Second
 	// GoneAfter is how long a silent host counts.
 	GoneAfter = 7 * 24 * time.Hour
-	// StoppingTrouble is the trouble in the heartbeats of an agent that stops its processes. It is a
-	// value of the format (internal/control/FORMAT.md), and so it never changes.
+	// StoppingTrouble is the trouble in the heartbeats of an agent that stops its processes. It is
+	// a value of the format (internal/control/FORMAT.md), and so it never changes.
 	StoppingTrouble = "its agent is stopping"
 )
 

@@ -43,8 +43,8 @@ type Answer struct {
 	Services  []cluster.ServiceID // that have answered
 	Processes []health.Process
 
-	// Problems and Jobs are problems that the function Inquiry.Ask has found with checks of its own.
-	// They are added to the verdict as they are. ostor itself leaves them empty.
+	// Problems and Jobs are problems that the function Inquiry.Ask has found with checks of its
+	// own. They are added to the verdict as they are. ostor itself leaves them empty.
 	Problems []health.Problem
 	Jobs     map[string]health.Problem
 }

@@ -56,8 +56,8 @@ func (s *survey) readStartFiles() {
 	}
 }
 
-// readLosses adds what the marks of a volume show. Marks end only when somebody asks the servers, so
-// the callers of a survey do that first (loss.Marks.Recheck).
+// readLosses adds what the marks of a volume show. Marks end only when somebody asks the servers,
+// so the callers of a survey do that first (loss.Marks.Recheck).
 func (s *survey) readLosses(volume cluster.ServiceID) {
 	marks, err := loss.In(s.fs, discovery.VolumeDir(volume)).List()
 	if err != nil {
@@ -88,8 +88,8 @@ func (s *survey) readBackups() *Backup {
 	return backup
 }
 
-// readRepairs returns where damage was found, or nil. A repair is no problem: clients have all their
-// data. What stays damaged is among the losses.
+// readRepairs returns where damage was found, or nil. A repair is no problem: clients have all
+// their data. What stays damaged is among the losses.
 func (s *survey) readRepairs() *discovery.Repairs {
 	r, err := discovery.ReadRepairs(s.fs, 0, s.facts.Now)
 	s.note(err)

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// maxChecked is for how many absent servers a survey looks at the files, and how many that don't
-	// accept connections it calls.
+	// maxChecked is for how many absent servers a survey looks at the files, and how many that
+	// don't accept connections it calls.
 	maxChecked = 16
 	callLimit  = time.Second // for a connection to a service
 )

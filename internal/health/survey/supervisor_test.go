@@ -17,10 +17,14 @@ import (
 func TestAdviceFitsThePlace(t *testing.T) {
 	t.Parallel()
 	for s, tc := range map[health.Supervisor]struct{ want, not []string }{
-		health.Shell:        {[]string{"ostor serve DIR", "ostor cluster remove DIR 0"}, []string{"systemctl", "kubectl"}},
-		health.SystemdServe: {[]string{"systemctl start ostor.", "systemctl stop ostor,"}, []string{"serve DIR", "kubectl"}},
-		health.SystemdAgent: {[]string{"systemctl start ostor-agentd"}, []string{"serve DIR", "kubectl"}},
-		health.Kubernetes:   {[]string{"kubectl delete pod ostor-1", "cluster remove"}, []string{"serve DIR", "systemctl"}},
+		health.Shell: {[]string{"ostor serve DIR", "ostor cluster remove DIR 0"},
+			[]string{"systemctl", "kubectl"}},
+		health.SystemdServe: {[]string{"systemctl start ostor.", "systemctl stop ostor,"},
+			[]string{"serve DIR", "kubectl"}},
+		health.SystemdAgent: {[]string{"systemctl start ostor-agentd"},
+			[]string{"serve DIR", "kubectl"}},
+		health.Kubernetes: {[]string{"kubectl delete pod ostor-1", "cluster remove"},
+			[]string{"serve DIR", "systemctl"}},
 	} {
 		fsys := memfs.New()
 		v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})

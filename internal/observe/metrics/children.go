@@ -45,7 +45,15 @@ func (c *Children) Address(id cluster.ServiceID) string {
 
 // Gather implements prometheus.Gatherer. It leaves out services that do not answer: they are
 // missing from ostor_agent_services, too.
-func (c *Children) Gather() ([]*dto.MetricFamily, error) {
+func (c *Children) Gather() ([]*dto.MetricFamily, error) { return c.gather(agentParameter) }
+
+// Brief is Gather for only what ostor status needs, which costs the services much less. Services
+// before 0.6.0 send all their metrics.
+func (c *Children) Brief() ([]*dto.MetricFamily, error) {
+	return c.gather(agentParameter + "&" + briefParameter)
+}
+
+func (c *Children) gather(query string) ([]*dto.MetricFamily, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
 	all := map[string]*dto.MetricFamily{}
@@ -53,7 +61,7 @@ func (c *Children) Gather() ([]*dto.MetricFamily, error) {
 	c.mu.Lock()
 	for id, path := range c.children {
 		wg.Go(func() {
-			found := Scrape(ctx, path)
+			found := scrape(ctx, path, query)
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			for name, f := range found {
@@ -79,12 +87,19 @@ func (c *Children) Gather() ([]*dto.MetricFamily, error) {
 // agentParameter marks the requests of an agent, which also get the details of jobs.
 const agentParameter = "agent"
 
-// ForAgent returns a handler that passes the requests of an agent to all, and the rest to others.
-func ForAgent(all, others http.Handler) http.Handler {
+// briefParameter marks the requests of Children.Brief.
+const briefParameter = "brief"
+
+// ForAgent returns a handler that passes the requests of an agent to all or to brief, and the rest
+// to others.
+func ForAgent(all, brief, others http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has(agentParameter) {
+		switch query := r.URL.Query(); {
+		case query.Has(briefParameter):
+			brief.ServeHTTP(w, r)
+		case query.Has(agentParameter):
 			all.ServeHTTP(w, r)
-		} else {
+		default:
 			others.ServeHTTP(w, r)
 		}
 	})
@@ -92,12 +107,16 @@ func ForAgent(all, others http.Handler) http.Handler {
 
 // Scrape reads the metrics at a socket. It returns nil when nobody answers.
 func Scrape(ctx context.Context, path string) map[string]*dto.MetricFamily {
+	return scrape(ctx, path, agentParameter)
+}
+
+func scrape(ctx context.Context, path, query string) map[string]*dto.MetricFamily {
 	t := &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			var d net.Dialer
 			return d.DialContext(ctx, "unix", path)
 		}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://service/metrics?"+agentParameter, http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://service/metrics?"+query, http.NoBody)
 	if err != nil {
 		return nil
 	}
