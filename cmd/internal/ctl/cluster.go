@@ -249,7 +249,7 @@ func (o planOutput) run(plan *hosts.Plan, dir string, done func(fields) string) 
 		}
 		text = done(facts)
 		if size := hosts.Size(dir); size != "" {
-			notes = append(notes, daemon.AdviceFor(cli.Hint(size), dir))
+			notes = append(notes, cli.Hint(size))
 		}
 	}
 	for _, note := range plan.Notes {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"ostor/cmd/internal/miniodefaults"
-	"ostor/daemon"
 	"ostor/migrate"
 )
 
@@ -15,6 +14,7 @@ func (r *run) adoptDefaults(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	expiry.Store = r.drive.Dir
 	ostor := r.server.As(r.server.Keys)
 	plan, err := miniodefaults.ForImport(ctx, ostor, expiry)
 	if err != nil {
@@ -27,8 +27,7 @@ func (r *run) adoptDefaults(ctx context.Context) error {
 		r.options.Log.Info("took over a default of MinIO", "setting", plan.Effect())
 	}
 	if plan.Note != "" {
-		r.report.add(migrate.Finding{Bucket: miniodefaults.Subject, What: "abandoned uploads",
-			Reason: daemon.AdviceFor(plan.Note, r.drive.Dir)})
+		r.report.add(migrate.Finding{Bucket: miniodefaults.Subject, What: "abandoned uploads", Reason: plan.Note})
 	}
 	for _, f := range miniodefaults.Others() {
 		r.report.write(f) // each drive has these, so they are no reason for a warning

@@ -11,6 +11,7 @@ import (
 	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/fsbackend"
+	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/text/parse"
 )
@@ -114,7 +115,7 @@ func (s *site) describe(row agent.HostRow, view *agent.Overview) Host {
 }
 
 // Size says how many hosts and replicas a store has, and what it lacks to outlast a failure. It
-// returns "" for a store without a configuration. The text has DIR in the place of the directory.
+// returns "" for a store without a configuration.
 func Size(dir string) string {
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {
@@ -138,5 +139,5 @@ func Size(dir string) string {
 			where = h.Name + ", which then gets a replica"
 		}
 	}
-	return text + "\nSo that a host may fail, run this on " + where + ":\n  ostor cluster join DIR"
+	return text + "\nSo that a host may fail, run this on " + where + ":\n  ostor cluster join " + cli.Quote(dir)
 }

@@ -24,6 +24,7 @@ const (
 type Expiry struct {
 	After time.Duration // in whole seconds; 0 if it is not known
 	Doubt string        // why After is 0, or differs from what MinIO was told
+	Store string        // the directory that advised commands name; "" = it is not known
 }
 
 // ExpiryOf returns the expiry of a MinIO with these values of its variable and of its stored

@@ -1,6 +1,7 @@
 package miniodefaults
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/gateway/admin"
+	"ostor/internal/cli"
 	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
@@ -84,7 +86,8 @@ func command(e Expiry) string {
 	if e.After == 0 {
 		e.After = usualExpiry
 	}
-	return fmt.Sprintf("ostor ctl put-settings DIR %s=%s", setting, parse.FormatDuration(e.After))
+	return fmt.Sprintf("ostor ctl put-settings %s %s=%s", cli.Quote(cmp.Or(e.Store, "DIR")), setting,
+		parse.FormatDuration(e.After))
 }
 
 // Effect describes the new value.
