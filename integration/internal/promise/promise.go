@@ -281,7 +281,7 @@ type Advice struct {
 }
 
 // command matches a command in a sentence. It ends at the next punctuation mark.
-var command = regexp.MustCompile(`\b((?:ostor (?:ctl|cluster|admin|serve|backup|restore|status)|` +
+var command = regexp.MustCompile(`\b((?:ostor (?:ctl|cluster|admin|serve|backup|restore|status|fsck|jobs)|` +
 	`systemctl|journalctl|rm) .*?)(?:[.,:;](?: |$)| \(|$)`)
 
 // Command returns the whole printed command that contains some words.
