@@ -61,10 +61,14 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	s.watch = &promise.Watch{T: t, Status: s.status, JSON: s.statusJSON,
 		Targets: map[string]func() (string, error){}}
 	consoles := map[*rig.Host]string{}
+	console, metrics := harness.FreeAddress(t), harness.FreeAddress(t) // status names hosts that differ
 	for _, h := range c.Hosts {
-		consoles[h] = harness.FreeAddress(t)
+		if h.Isolated == nil { // plain hosts share one network
+			console, metrics = harness.FreeAddress(t), harness.FreeAddress(t)
+		}
+		consoles[h] = console
 		h.Set("console", consoles[h])
-		s.watch.Targets[h.Name] = s.serveMetrics(h)
+		s.watch.Targets[h.Name] = s.serveMetrics(h, metrics)
 		if h.Isolated != nil {
 			h.Run("mkdir -m 777 " + accessLogs)
 			h.Set("access-log", accessLogs+"/access")
@@ -80,8 +84,7 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 }
 
 // serveMetrics turns on the metrics of a host, and returns a function that reads them.
-func (s *Site) serveMetrics(h *rig.Host) func() (string, error) {
-	address := harness.FreeAddress(s.t)
+func (s *Site) serveMetrics(h *rig.Host, address string) func() (string, error) {
 	h.Set("metrics", address)
 	transport := &http.Transport{DialContext: h.Dial, DisableKeepAlives: true, ResponseHeaderTimeout: 10 * time.Second}
 	return func() (string, error) {
