@@ -45,7 +45,8 @@ func (x *Trial) stopForGood() {
 	x.AwaitTakeover(x.victim)
 	x.watch.Quiet("host-restarts")
 
-	fsys, err := fsbackend.NewOS(fmt.Sprintf("/proc/%d/root%s", x.observer.Isolated.Pid, x.observer.Dir()))
+	inside := x.observer.Pids("ostor-s3gw")[0] // only the processes of a host see its mount
+	fsys, err := fsbackend.NewOS(fmt.Sprintf("/proc/%d/root%s", inside, x.observer.Dir()))
 	must.Succeed(x.t, err)
 	id, err := cluster.ParseID(x.victim.ID())
 	must.Succeed(x.t, err)
