@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"fmt"
 	"sync"
 	"time"
 
@@ -45,8 +44,7 @@ func (x *Trial) stopForGood() {
 	x.AwaitTakeover(x.victim)
 	x.watch.Quiet("host-restarts")
 
-	inside := x.observer.Pids("ostor-s3gw")[0] // only the processes of a host see its mount
-	fsys, err := fsbackend.NewOS(fmt.Sprintf("/proc/%d/root%s", inside, x.observer.Dir()))
+	fsys, err := fsbackend.NewOS(x.Simulator().Mounts()[x.observer.Number-1] + "/ostor")
 	must.Succeed(x.t, err)
 	id, err := cluster.ParseID(x.victim.ID())
 	must.Succeed(x.t, err)
