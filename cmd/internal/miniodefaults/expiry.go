@@ -34,10 +34,12 @@ func ExpiryOf(variable, stored string) Expiry {
 	d, err := time.ParseDuration(text)
 	switch {
 	case err != nil:
-		return Expiry{usualExpiry, fmt.Sprintf("MinIO cannot read its expiry %.40q, and uses its default", text)}
+		return Expiry{After: usualExpiry,
+			Doubt: fmt.Sprintf("MinIO cannot read its expiry %.40q, and uses its default", text)}
 	case d < 0:
-		return Expiry{usualExpiry, fmt.Sprintf("MinIO's expiry %.40q would also remove running uploads, "+
-			"so its default counts", text)}
+		return Expiry{After: usualExpiry,
+			Doubt: fmt.Sprintf("MinIO's expiry %.40q would also remove running uploads, "+
+				"so its default counts", text)}
 	case d == 0:
 		return Expiry{After: usualExpiry}
 	case d > discovery.MaxAbandonedUploads:
