@@ -27,7 +27,7 @@ type Membership struct {
 	Address string `json:"address"`         // of its agent: host:port
 	Mount   string `json:"mount,omitempty"` // its ostor directory; "" = it mounts no storage
 	// HasSystemName says that nobody has chosen Name. Then ostor cluster join follows a rename.
-	HasSystemName bool `json:"has_system_name,omitempty"`
+	HasSystemName bool `json:"-"`
 }
 
 // The names in the host-local directory of a member, besides the host's identity.
@@ -35,6 +35,7 @@ const (
 	memberFile          = "member.json"
 	memberIdentity      = "member.pem" // certificate and private key
 	memberAuthorityFile = "ca.crt"
+	systemNameFile      = "system-name" // is empty, and exists if Membership.HasSystemName
 )
 
 // LocalDir returns the host-local directory of this user: OSTOR_LOCAL_DIR, or the default. systemd
@@ -67,6 +68,8 @@ func ReadMembership(local string) (m Membership, err error) {
 	if err == nil {
 		err = fault.Wrap(fault.Corrupt, json.Unmarshal(b, &m), "%s", name)
 	}
+	_, missing := os.Stat(filepath.Join(local, systemNameFile))
+	m.HasSystemName = err == nil && missing == nil
 	return m, err
 }
 
@@ -106,7 +109,7 @@ func SetMemberMount(local, dir string) error {
 
 // RemoveMembership undoes WriteMembership.
 func RemoveMembership(local string) error {
-	for _, name := range []string{memberFile, memberIdentity, memberAuthorityFile} {
+	for _, name := range []string{memberFile, memberIdentity, memberAuthorityFile, systemNameFile} {
 		if err := os.RemoveAll(filepath.Join(local, name)); err != nil {
 			return err
 		}
@@ -154,6 +157,9 @@ func WriteMembership(local string, m Membership, k cfgd.HostKey) error {
 	if err := MakeDir(local); err != nil {
 		return err
 	}
+	if err := noteSystemName(local, m.HasSystemName); err != nil {
+		return err
+	}
 	for _, f := range []struct{ name, content string }{
 		{memberIdentity, k.Identity}, {memberAuthorityFile, k.Authority}, {memberFile, string(b) + "\n"},
 	} {
@@ -162,6 +168,14 @@ func WriteMembership(local string, m Membership, k cfgd.HostKey) error {
 		}
 	}
 	return nil
+}
+
+func noteSystemName(local string, hasSystemName bool) error {
+	name := filepath.Join(local, systemNameFile)
+	if hasSystemName {
+		return atomicfile.Replace(name, nil, 0o600)
+	}
+	return os.RemoveAll(name)
 }
 
 // useMembership sets the TLS files of a member, unless other ones are configured.

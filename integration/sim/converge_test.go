@@ -105,7 +105,7 @@ func (w *world) fsck(ctx context.Context) {
 	sum, err := fsck.Run(ctx, fsck.Options{FS: fs, Volume: w.site.volume, Payloads: true, OrphanAge: time.Millisecond,
 		Own: func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) {
 			return lease.Acquire(ctx, lease.Options{FS: fs, Dir: discovery.ServiceDir(id), Host: 99, Boot: 1,
-				Local: local, Profile: lease.Profile{N: unit}, Clock: clock.Uptime(), Takeover: true,
+				Local: local, Profile: profile, Clock: clock.Uptime(), Takeover: true,
 				Logger: quiet})
 		},
 		Objects: func() objserver.Options {

@@ -135,7 +135,7 @@ func (p *process) live() {
 	}
 	began := time.Now()
 	l, err := lease.Acquire(p.ctx, lease.Options{FS: p.fs, Dir: p.s.dir, Host: p.h.id, Boot: p.boot, Local: p.h.local,
-		Profile: lease.Profile{N: unit}, Clock: clock{p}, MayLapse: !p.h.endsAtDeadline,
+		Profile: profile, Clock: clock{p}, MayLapse: !p.h.endsAtDeadline,
 		Takeover: true, Logger: p.logger(), OnLost: p.lost})
 	if err != nil {
 		p.kill("acquire: " + err.Error())

@@ -14,11 +14,17 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/must"
 )
 
 const unit = time.Second // N of all leases
+
+// profile is a little quicker than fast. So a process assumes its own profile for a claim that it
+// cannot read, as suits a world with one profile, and all bounds stay multiples of unit. The tests
+// of package lease cover the longer wait for an unknown profile.
+var profile = lease.Profile{N: unit - time.Microsecond}
 
 // settings describe a run.
 type settings struct {

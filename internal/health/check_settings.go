@@ -56,11 +56,8 @@ func (f *Facts) describeDifference(d Difference) string {
 	var parts []string
 	for _, group := range d.Groups[:min(len(d.Groups), shownNames)] {
 		value := escape.Word(group.Value)
-		switch {
-		case group.Value == "":
+		if group.Value == "" {
 			value = "not set"
-		case d.Setting.IsSecret():
-			value = "set"
 		}
 		parts = append(parts, value+" on "+f.SomeHosts(group.Hosts))
 	}

@@ -21,7 +21,7 @@ func TestWordsOfDifferences(t *testing.T) {
 	s := newSample()
 	s.differ("audit-token", "region")
 	want := Problem{ID: "settings-differ", Host: "host3",
-		What: "the hosts have different settings: audit-token is not set on the hosts host1, host2, but set on " +
+		What: "the hosts have different settings: audit-token is not set on the hosts host1, host2, but 'a;b' on " +
 			"host host3; region is not set on the hosts host1, host2, but 'a;b' on host host3",
 		Advice: "choose for all hosts with ostor config set 'region=VALUE', and remove the own values of host host3, " +
 			"whose places ostor config shows there, and give each host the same audit-token in its files. Then run " +

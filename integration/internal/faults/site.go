@@ -61,14 +61,10 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	s.watch = &promise.Watch{T: t, Status: s.status, JSON: s.statusJSON,
 		Targets: map[string]func() (string, error){}}
 	consoles := map[*rig.Host]string{}
-	console, metrics := harness.FreeAddress(t), harness.FreeAddress(t) // status names hosts that differ
 	for _, h := range c.Hosts {
-		if h.Isolated == nil { // plain hosts share one network
-			console, metrics = harness.FreeAddress(t), harness.FreeAddress(t)
-		}
-		consoles[h] = console
+		consoles[h] = harness.FreeAddress(t)
 		h.Set("console", consoles[h])
-		s.watch.Targets[h.Name] = s.serveMetrics(h, metrics)
+		s.watch.Targets[h.Name] = s.serveMetrics(h, harness.FreeAddress(t))
 		if h.Isolated != nil {
 			h.Run("mkdir -m 777 " + accessLogs)
 			h.Set("access-log", accessLogs+"/access")

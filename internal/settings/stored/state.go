@@ -242,10 +242,8 @@ func essence(row *settings.Setting, text string) string {
 	switch {
 	case text == "", row.CanBeOff && text == "off":
 		return ""
-	case row.IsSecret(): // It does not matter where a host keeps the file.
-		return settings.Hidden
-	case row.Type == settings.Address:
-		return cmp.Or(settings.PortOf(text), text)
+	case row.IsSecret(), row.Type == settings.Address: // A host may have its own file, or its own port.
+		return "set"
 	case row.Type.Form == settings.FormList:
 		return strings.Join(slices.Sorted(strings.SplitSeq(text, ",")), ",")
 	}
