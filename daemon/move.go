@@ -69,10 +69,10 @@ func (p *Process) withMove(a *agent.Agent, next rpc.Handler) rpc.Handler {
 		case step == SealServer:
 			a.HandOver(cluster.ServiceID(binary.LittleEndian.Uint64(c.Request)))
 		case step == StopGateways:
-			defer func() { time.AfterFunc(gatewaysStoppedFor, func() { p.stop(errStoppedForMove) }) }()
+			defer func() { time.AfterFunc(gatewaysStoppedFor, func() { (*p.stop)(errStoppedForMove) }) }()
 			return a.StopGateways(ctx)
 		case step == StopAgent:
-			p.stop(errStoppedForMove)
+			(*p.stop)(errStoppedForMove)
 		}
 		return nil
 	}

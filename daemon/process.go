@@ -41,7 +41,8 @@ type Process struct {
 	// FollowsMoves says that the next start of this agent calls FollowMove.
 	FollowsMoves bool
 
-	stop context.CancelCauseFunc // ends the context of Run
+	// stop ends the context of Run. It is a pointer, so that programs can still compare a Process.
+	stop *context.CancelCauseFunc
 }
 
 // Run opens the ostor directory dir and its metrics for run, which starts servers and stops them
@@ -81,7 +82,7 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	defer ended()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	p.stop = stop
+	p.stop = &stop
 	mount.watch(running, env.processJobs(), env.FS, profile.N, func(err error) {
 		if errors.Is(err, errRestoredOver) {
 			env.OnLost(err)

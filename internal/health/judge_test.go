@@ -240,7 +240,7 @@ func TestJudge(t *testing.T) {
 		}},
 
 		// Settings.
-		{"a host differs in two settings", "degraded settings-differ", func(s sample) { s.differ("profile", "region") }},
+		{"a host differs twice", "degraded settings-differ", func(s sample) { s.differ("profile", "region") }},
 		{"a change waits for a restart", "well (settings-wait)", func(s sample) {
 			s.Settings = Settings{Waiting: []cluster.HostID{2, 3}, Changed: []string{"metrics"}}
 		}},

@@ -125,6 +125,7 @@ func check(today module, releases map[string]module, meant exceptions) (problems
 // incompatible returns the changes that can keep a program for the old module from compiling.
 func incompatible(old, today module, moved map[string]string) (changes []string) {
 	exposed := exposedTypes(old)
+	aliased := findAliases(old, today)
 	for _, path := range slices.Sorted(maps.Keys(old)) {
 		now := today[path]
 		if now == nil && !importable(path) {
@@ -136,10 +137,13 @@ func incompatible(old, today module, moved map[string]string) (changes []string)
 			changes = append(changes, path+": package removed")
 		default:
 			for _, c := range apidiff.Changes(old[path], now).Changes {
-				if !c.Compatible && !onlyMoves(c.Message, moved) &&
+				if !c.Compatible && !onlyMoves(aliased.asReleased(c.Message, path), moved) &&
 					(importable(path) || exposed[path].concerns(c.Message)) {
 					changes = append(changes, path+": "+c.Message)
 				}
+			}
+			for _, message := range aliased.changes(old[path], now, moved) {
+				changes = append(changes, path+": "+message)
 			}
 		}
 	}

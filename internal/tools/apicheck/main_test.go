@@ -100,3 +100,29 @@ func TestMovedPackage(t *testing.T) {
 		t.Errorf("a move that loses a field: %q", problems)
 	}
 }
+
+// A type may move into an internal package if an alias stays, and if it keeps its members.
+func TestAliasedType(t *testing.T) {
+	const definitions = "type Key struct { Name string; Kind Kind }\ntype Kind int\nconst Plain Kind = 1\n" +
+		"func (k Key) Is(kind Kind) bool { return false }\n"
+	const uses = "type Ring struct { Keys []Key }\n"
+	releases := map[string]module{"0.2.0": compile(t, "\npackage m/store\n"+definitions+uses)}
+	moved := "\npackage m/internal/keys\n" + definitions + "\npackage m/store\nimport \"m/internal/keys\"\n" +
+		"type Key = keys.Key\ntype Kind = keys.Kind\nconst Plain = keys.Plain\n" + uses
+	for _, c := range []struct{ old, new, want string }{
+		{"(kind Kind)", "(other Kind)", ""},
+		{"Name string", "Name, Owner string", ""},
+		{"Name string", "Label string", "Key.Name: removed"},
+		{"Name string", "Name string; b []byte", "Key: old is comparable"},
+		{"(kind Kind)", "(kind int)", "Key.Is: changed"},
+		{"(k Key)", "(k *Key)", "Key.Is: removed"},
+		{"Kind int", "Kind int8", "Kind: changed from int to int8"},
+		{"= 1", "= 2", "Plain: value changed"},
+		{"[]Key", "[]Kind", "Ring.Keys: changed"},
+	} {
+		problems := check(compile(t, strings.Replace(moved, c.old, c.new, 1)), releases, exceptions{})
+		if got := strings.Join(problems, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", c.new, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"go/constant"
+	"go/token"
+	"go/types"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A type can move to another package and leave an alias behind. No program notices that, but
+// apidiff takes it for another type, and does not look into it. So apicheck drops those reports,
+// and compares the fields and methods of such a type itself.
+
+// aliases has the types of a release that are aliases today. It maps the full name of each new
+// definition, such as ostor/internal/health.Count, to the type of the release.
+type aliases map[string]*types.TypeName
+
+func findAliases(old, today module) aliases {
+	found := aliases{}
+	for path, p := range old {
+		if !importable(path) || today[path] == nil {
+			continue
+		}
+		for _, name := range p.Scope().Names() {
+			was, _ := p.Scope().Lookup(name).(*types.TypeName)
+			is, _ := today[path].Scope().Lookup(name).(*types.TypeName)
+			if was == nil || is == nil || !was.Exported() || was.IsAlias() || !is.IsAlias() {
+				continue
+			}
+			if target, ok := types.Unalias(is.Type()).(*types.Named); ok && target.Obj().Pkg() != is.Pkg() {
+				found[target.String()] = was
+			}
+		}
+	}
+	return found
+}
+
+var fullName = regexp.MustCompile(`[\w/]+\.\w+`)
+
+// asReleased returns a text with the names that the types had in the release. It leaves out the
+// path of one package, as apidiff does.
+func (a aliases) asReleased(text, inPackage string) string {
+	return fullName.ReplaceAllStringFunc(text, func(name string) string {
+		if was := a[name]; was != nil {
+			return strings.TrimPrefix(was.Type().String(), inPackage+".")
+		}
+		return name
+	})
+}
+
+// changes returns what programs can no longer do with the aliased types of a package.
+func (a aliases) changes(old, today *types.Package, moved map[string]string) (changes []string) {
+	for _, was := range a {
+		if was.Pkg() != old {
+			continue
+		}
+		is := today.Scope().Lookup(was.Name()).Type()
+		if types.Comparable(was.Type()) && !types.Comparable(is) {
+			changes = append(changes, was.Name()+": old is comparable, new is not")
+		}
+		members := membersOf(is)
+		for name, form := range membersOf(was.Type()) {
+			now, exists := members[name]
+			message := was.Name() + name + ": changed from " + form + " to " + a.asReleased(now, "")
+			if !exists {
+				changes = append(changes, was.Name()+name+": removed")
+			} else if !onlyMoves(message, moved) {
+				changes = append(changes, message)
+			}
+		}
+	}
+	// apidiff does not compare the value of a constant whose type has changed.
+	for _, name := range old.Scope().Names() {
+		was, _ := old.Scope().Lookup(name).(*types.Const)
+		is, _ := today.Scope().Lookup(name).(*types.Const)
+		if was == nil || is == nil || !was.Exported() || a[types.Unalias(is.Type()).String()] == nil {
+			continue
+		}
+		if was.Val().Kind() != is.Val().Kind() || constant.Compare(was.Val(), token.NEQ, is.Val()) {
+			changes = append(changes, name+": value changed")
+		}
+	}
+	slices.Sort(changes)
+	return changes
+}
+
+// membersOf returns the types of the exported fields and methods of a type, by their selectors. The
+// empty selector has what the type is, unless it is a struct.
+func membersOf(t types.Type) map[string]string {
+	members := map[string]string{}
+	if s, isStruct := t.Underlying().(*types.Struct); isStruct {
+		for f := range s.Fields() {
+			if f.Exported() {
+				members["."+f.Name()] = formOf(f.Type())
+			}
+		}
+	} else {
+		members[""] = formOf(t.Underlying())
+	}
+	for suffix, receiver := range map[string]types.Type{"": t, " of a pointer": types.NewPointer(t)} {
+		for m := range types.NewMethodSet(receiver).Methods() {
+			if m.Obj().Exported() {
+				members["."+m.Obj().Name()+suffix] = formOf(m.Type())
+			}
+		}
+	}
+	return members
+}
+
+// formOf prints a type without the names of its parameters.
+func formOf(t types.Type) string {
+	signature, isFunc := t.(*types.Signature)
+	if !isFunc {
+		return types.Unalias(t).String()
+	}
+	unnamed := func(list *types.Tuple) *types.Tuple {
+		var all []*types.Var
+		for v := range list.Variables() {
+			all = append(all, types.NewParam(token.NoPos, nil, "", v.Type()))
+		}
+		return types.NewTuple(all...)
+	}
+	return types.NewSignatureType(nil, nil, nil, unnamed(signature.Params()), unnamed(signature.Results()),
+		signature.Variadic()).String()
+}
