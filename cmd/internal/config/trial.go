@@ -29,7 +29,7 @@ func (t trial) checkChange(change discovery.SettingsChange) error {
 	}
 	// A host that cannot start may unset anything, so that the operator can remove one mistake
 	// after the other.
-	if len(change.Set) == 0 && t.start(slog.New(slog.DiscardHandler)) != nil {
+	if len(change.Set) == 0 && !t.canStart() {
 		return nil
 	}
 
@@ -53,6 +53,8 @@ func (t trial) checkChange(change discovery.SettingsChange) error {
 	}
 	return nil
 }
+
+func (t trial) canStart() bool { return t.start(slog.New(slog.DiscardHandler)) == nil }
 
 // start returns the error of the start, and logs the warnings about the settings.
 func (t trial) start(log *slog.Logger) error {

@@ -62,7 +62,7 @@ func (q Inquiry) Read(ctx context.Context, fsys fsbackend.FS, now time.Time) (He
 		return h, s.Files, err
 	}
 	if pause.For(ctx, askAgainAfter) != nil {
-		return h, s.Files, nil
+		return h, s.Files, nil //nolint:nilerr // the first survey is a result too
 	}
 	again := &survey{Inquiry: q, fs: fsys}
 	h, err = again.run(ctx, now.Add(time.Since(begun)), s)
