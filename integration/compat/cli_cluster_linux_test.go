@@ -65,16 +65,7 @@ func cliCluster(s *cliSession) {
 // cliHosts plans each command of ostor cluster. Running the plans needs systemd, so
 // packages.TestThreeHosts checks the further fields of their results.
 func cliHosts(s *cliSession) {
-	s.isolate()
-	s.write("passwd", "ostor:x:791:791::/:/bin/false\n")
-	s.write("systemctl", "#!/bin/sh\n") // it knows nothing that is in the way
-	if err := errors.Join(unix.Mount(s.expand("$TMP/passwd"), "/etc/passwd", "", unix.MS_BIND, ""),
-		os.Chmod(s.expand("$TMP/systemctl"), 0o755), os.Chmod(s.vars["TMP"], 0o755)); err != nil {
-		s.t.Fatal(err)
-	}
-	s.store.Env = append(s.store.Env, s.expand("PATH=$TMP:/usr/bin"))
-	s.stdin = "a-long-password\na-long-password\n"
-	s.vars["DIR"] = s.expand("$TMP/mount/ostor")
+	s.asPackagedHost()
 	s.shape("ostor cluster create $DIR --address 127.0.0.1 --dry-run", "dry_run")
 	const replica = " -r $TMP/replica"
 	s.output("ostor ctl create -n 127.0.0.2" + replica)
@@ -86,6 +77,46 @@ func cliHosts(s *cliSession) {
 	s.shape("ostor cluster hosts $DIR")
 	s.shape("ostor cluster remove $DIR one --local-dir $TMP/local2 --dry-run")
 	s.shape("ostor cluster leave --lost --dry-run")
+}
+
+// cliOperations runs the commands with which an operator looks after a cluster.
+func cliOperations(s *cliSession) {
+	s.asPackagedHost()
+	const replica = " -r $TMP/replica"
+	s.output("ostor ctl create -n 127.0.0.1" + replica)
+	s.start("ostor-cfgd $TMP/replica")
+	s.output("ostor ctl init-storage -n 127.0.0.1 -s $TMP/mount" + replica)
+	s.output("ostor ctl add-host --hostname one --roles OBJ -H 127.0.0.1" + replica)
+	s.output("ostor ctl add-vol -s $TMP/mount --os-count 1 --ns-count 1" + replica)
+	s.output("ostor ctl add-s3gw -a 127.0.0.1:9000 -V $VOLUME" + replica)
+	s.store.Env = append(s.store.Env, "OSTOR_MOUNT=") // a move needs agents that follow their membership
+	_, stopAgent := s.start("ostor-agentd")
+	s.await("ostor ctl agent-status $DIR", "ACTIVE", 3)
+	s.shape("ostor config set $DIR region=eu")
+	s.shape("ostor config list $DIR")
+	s.shape("ostor cluster restart $DIR")
+	s.shape("ostor config unset $DIR region")
+	s.shape("ostor cluster maintenance $DIR one --for 1h")
+	s.shape("ostor top $DIR --interval 1s --once")
+	s.shape("ostor jobs $DIR")
+	s.shape("ostor audit $DIR")
+	s.shape("ostor cluster move $TMP/mount/new --dry-run")
+	stopAgent()
+	s.shape("ostor fsck $DIR")
+}
+
+// asPackagedHost isolates the session, and gives it what ostor cluster expects of a host.
+func (s *cliSession) asPackagedHost() {
+	s.isolate()
+	s.write("passwd", "ostor:x:791:791::/:/bin/false\n")
+	s.write("systemctl", "#!/bin/sh\n") // it knows nothing that is in the way
+	if err := errors.Join(unix.Mount(s.expand("$TMP/passwd"), "/etc/passwd", "", unix.MS_BIND, ""),
+		os.Chmod(s.expand("$TMP/systemctl"), 0o755), os.Chmod(s.vars["TMP"], 0o755)); err != nil {
+		s.t.Fatal(err)
+	}
+	s.store.Env = append(s.store.Env, s.expand("PATH=$TMP:/usr/bin"))
+	s.stdin = "a-long-password\na-long-password\n"
+	s.vars["DIR"] = s.expand("$TMP/mount/ostor")
 }
 
 // isolate gives the programs that this goroutine starts their own loopback interface and their own

@@ -20,6 +20,8 @@ var cliPipesMeant = map[string]string{
 	`^0.1.0: ostor-ctl fsck.*: the line (volume|rebuilt|repaired) `: "0.2.0 has the trash in these lines, and both " +
 		"cannot hold",
 	`^0.1.0: ostor-ctl inspect check .* DAMAGE `: "0.2.0 names the checksum, and sees no damage in a valid record",
+	`^0.5.0: ostor-ctl status: the line \* N object servers .* are unavailable`: "one cause is one problem, so this " +
+		"text continues the line about the name servers",
 
 	// Later releases have reworded some advice for people.
 	`^0.[23].0: .*: the line .*(start ostor-cfgd|see ostor-s3-admin|see ostor-ctl backup)`: "it names today's command",

@@ -38,6 +38,7 @@ var cliScripts = []struct {
 	{"contents", "ostor-s3-admin apply", cliContents}, // that command came with backup --contents
 	{"everyday", "ostor backup", cliEveryday},
 	{"nouns", "ostor trace", cliNouns},
+	{"operations", "ostor config set", cliOperations},
 }
 
 // cliScriptsMeant has the differences of TestScripts that are meant.
