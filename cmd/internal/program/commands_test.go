@@ -76,6 +76,7 @@ func TestDirOrMount(t *testing.T) {
 		}
 	}
 	needs["ostor cluster remove"] = "host3"
+	needs["ostor cluster maintenance"] = "host3 --for 1h"
 	needs["ostor config set"] = "scrub-rate=8"
 	needs["ostor config unset"] = "scrub-rate"
 	needs["ostor account role"] = "name read-only"
