@@ -28,7 +28,7 @@ func TestTenants(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: "/secret-" + name + "/a", body: "12345", who: u})
 	}
 	state := func() (all string) {
-		for _, path := range []string{"/users", "/buckets", "/defaults", "/settings"} {
+		for _, path := range []string{"/users", "/buckets", "/defaults", "/settings", "/config"} {
 			_, got := manage[any](s, 200, "GET", path, "")
 			all += lastHour.ReplaceAllString(got.body, "")
 		}
@@ -93,6 +93,7 @@ func (s *site) administration(name string, victim *account.User) (all []ask) {
 		"change-defaults": `{"user":{"quotaBytes":1}}`, "change-settings": `{"OS.max_count":1}`,
 		"change-account": `{"disabled":false}`, "replace-key": `{"secretKey":"secret-of-others"}`,
 		"change-key": `{"disabled":true}`, "reissue-key": `{}`, "announce-maintenance": `{"seconds":60}`,
+		"change-config":          `{"metrics":"9110"}`,
 		"put-group":              `{"policy":{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}}`,
 		"apply":                  `{"account":{"email":"` + victim.Email + `","quota":1}}`,
 		"trace-requests":         `{"user":"` + victim.Email + `"}`,
