@@ -47,7 +47,7 @@ func TestMaintenanceRoutes(t *testing.T) {
 	const host = cluster.HostID(7)
 	fsys := must.Get(fsbackend.NewOS(t.TempDir()))
 	m := New(Options{Mount: fsys, Cluster: func(context.Context) (Cluster, error) {
-		return Cluster{Hosts: []Host{{ID: host.String(), Name: "host7"}}}, nil
+		return Cluster{Time: time.Now(), Hosts: []Host{{ID: host.String(), Name: "host7"}}}, nil
 	}})
 	isAnnounced := func() bool { return !must.Get(maintenance.Read(fsys, time.Now()))[host].IsZero() }
 
