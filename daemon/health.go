@@ -49,7 +49,7 @@ func (e *Env) askReplicas(ctx context.Context, s *configuration.State) []error {
 // statusCollector exports the verdict of ostor status.
 func (e *Env) statusCollector() prometheus.Collector {
 	return report.Watcher{FS: e.FS, Host: e.liveCluster().Self, Metrics: e.metrics, Wait: HeartbeatWait,
-		Space: func() (uint64, uint64, error) { return freespace.Of(e.Path) }}.Collector()
+		Space: func() (uint64, uint64, error) { return freespace.Of(e.Path) }, AskReplicas: e.askReplicas}.Collector()
 }
 
 // PackagedDir is where ostor.service of the packages keeps its store.

@@ -9,6 +9,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"ostor/discovery"
+	"ostor/discovery/configuration"
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/health"
@@ -24,7 +25,10 @@ type Watcher struct {
 	Host    cluster.HostID
 	Metrics prometheus.Gatherer // with the facts of this process, and of its children
 	Space   func() (free, size uint64, err error)
-	Wait    time.Duration // see survey.Inquiry
+
+	// These are as in survey.Inquiry. Prometheus does not ask the replicas of the configuration.
+	Wait        time.Duration
+	AskReplicas func(context.Context, *configuration.State) []error
 }
 
 // Collector returns the collector of the verdict.
@@ -33,7 +37,7 @@ func (w Watcher) Collector() prometheus.Collector {
 }
 
 func (w Watcher) read() survey.Health {
-	q := survey.Inquiry{Wait: w.Wait, Partial: true, Ask: w.askSelf}
+	q := survey.Inquiry{Wait: w.Wait, Partial: true, Ask: w.askSelf, AskReplicas: w.AskReplicas}
 	h, _, err := q.Read(context.Background(), w.FS, time.Now())
 	if err == nil {
 		var free, size uint64
