@@ -15,17 +15,18 @@ import (
 // An agent passes all its settings to its children, so a child runs with the agent's values even
 // if a file or the cluster has changed since. The settings go as variables. Arguments would show
 // secrets in the list of processes, and a program of another release refuses a flag that it does
-// not know. Only what differs from child to child is an argument.
+// not know. The arguments have only what tells a child from others, also in the list of processes.
 
 // args returns the arguments of a service's command.
 func (r *runner) args(s agent.Start) ([]string, error) {
 	c := &r.env.Config
+	args := []string{r.env.Path, "--local-dir", c.Local, "--run-dir", c.Run}
 	if s.Service.Type() == cluster.TypeGateway {
 		volume := c.Volume
 		if s.Gateway.Volume != 0 {
 			volume = s.Gateway.Volume.String()
 		}
-		return []string{r.env.Path, "--listen", s.Gateway.Address, "--volume", volume}, nil
+		return append(args, "--listen", s.Gateway.Address, "--volume", volume), nil
 	}
 	address := "unix"
 	if c.RPC != "unix" && c.RPC != "" { // the port is the agent's: a service uses any free one
@@ -35,8 +36,8 @@ func (r *runner) args(s agent.Start) ([]string, error) {
 		}
 		address = net.JoinHostPort(host, "0")
 	}
-	return []string{r.env.Path, "--service", s.Service.String(), "--rpc", address,
-		"--takeover=" + strconv.FormatBool(s.Takeover), "--over", fmt.Sprint(uint64(s.Over))}, nil
+	return append(args, "--service", s.Service.String(), "--rpc", address,
+		"--takeover="+strconv.FormatBool(s.Takeover), "--over", fmt.Sprint(uint64(s.Over))), nil
 }
 
 // variables returns the settings of the agent as entries of the environment.

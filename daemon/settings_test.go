@@ -22,7 +22,8 @@ func TestSettingsOfChildren(t *testing.T) {
 			Websites: []string{"a.example", "b.example"}, SigV2: new(false), Cache: 48, RPC: "10.0.0.1:2530"}},
 	}
 	args, err := r.args(agent.Start{Service: id, Gateway: configuration.Gateway{ID: id, Address: "127.0.0.1:9000"}})
-	if want := []string{"/mnt", "--listen", "127.0.0.1:9000", "--volume", ""}; err != nil || !slices.Equal(args, want) {
+	want := []string{"/mnt", "--local-dir", "", "--run-dir", "", "--listen", "127.0.0.1:9000", "--volume", ""}
+	if err != nil || !slices.Equal(args, want) {
 		t.Errorf("the arguments are %q, %v; want %q", args, err, want)
 	}
 	variables := r.variables()

@@ -139,6 +139,9 @@ func (s *Setting) OfCluster() bool { return s.Scope != Host }
 // IsShared reports whether both a host and the cluster can make the setting.
 func (s *Setting) IsShared() bool { return s.OfHost() && s.OfCluster() }
 
+// IsOnlyForGateways reports whether the setting has no effect on a host without a gateway.
+func (s *Setting) IsOnlyForGateways() bool { return s.UsedBy&(S3GW|NS|OS) == S3GW }
+
 // HasFlag reports whether commands can take the setting as a flag.
 func (s *Setting) HasFlag() bool { return s.OfHost() && !s.NoFlag }
 

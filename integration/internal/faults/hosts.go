@@ -1,5 +1,7 @@
 package faults
 
+import "ostor/integration/internal/harness"
+
 func (x *Trial) cutPower() {
 	x.victim.CutPower(x.options.Seed)
 	x.checkNotWell()
@@ -18,6 +20,8 @@ func (x *Trial) addHost() {
 	added := x.AddHost()
 	added.Gateway = ""
 	added.Set("profile", x.options.Profile)
+	added.Set("garbage-delay", garbageDelay)
+	added.Set("metrics", harness.FreeAddress(x.t))
 	added.Run("ostor ctl add-host --roles OBJ --hostname " + added.Name)
 	added.StartAgent()
 	x.AwaitBalance()

@@ -48,7 +48,7 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	}
 	s := &Site{Cluster: c, t: t, options: o, unit: profile.N, observer: c.Hosts[0]}
 	c.Set("profile", o.Profile)
-	c.Set("garbage-delay", "1s") // so that freed blocks are used again during a fault
+	c.Set("garbage-delay", garbageDelay)
 	// MooseFS locks the chunks of a lost client for 120 s, and on a busy machine any takeover can
 	// outlast the default. The reports say how long requests have really waited.
 	c.Set("hold-for", "3m")
@@ -103,3 +103,6 @@ func (s *Site) statusJSON() string {
 	printed, _ := s.observer.Try("ostor status --json 2>/dev/null") // the exit code is that of status
 	return printed
 }
+
+// garbageDelay is so short that freed blocks are used again during a fault.
+const garbageDelay = "1s"

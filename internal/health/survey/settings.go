@@ -1,6 +1,8 @@
 package survey
 
 import (
+	"slices"
+
 	"ostor/internal/cluster"
 	"ostor/internal/health"
 	"ostor/internal/settings/stored"
@@ -23,6 +25,7 @@ func (s *survey) compareSettings() {
 		s.note(err)
 		return
 	}
+	state.WithoutGateway = slices.DeleteFunc(running, s.hasGateway)
 	for _, d := range state.Differences() {
 		difference := health.Difference{Setting: d.Setting}
 		for _, g := range d.Groups {
@@ -34,4 +37,10 @@ func (s *survey) compareSettings() {
 	restart := state.Restart()
 	s.facts.Settings.Waiting = restart.Hosts.IDs()
 	s.facts.Settings.Changed = restart.Settings
+}
+
+func (s *survey) hasGateway(host cluster.HostID) bool {
+	return slices.ContainsFunc(s.facts.Services, func(service *health.Service) bool {
+		return service.Host == host && service.ID.Type() == cluster.TypeGateway
+	})
 }

@@ -21,6 +21,9 @@ type State struct {
 	// Silent has the hosts of the cluster that have no report. Their agent is stopped, or it is of
 	// a release that ignores the cluster's values for hosts.
 	Silent []string
+	// WithoutGateway has the hosts that run no gateway, if the caller knows them. They may differ
+	// in the settings that only gateways use.
+	WithoutGateway []cluster.HostID
 
 	ports map[string]string // says what listens on a port, according to the cluster's configuration
 }
@@ -216,7 +219,7 @@ func (s *State) Differences() (all []Difference) {
 func (s *State) groups(row *settings.Setting) (groups []Group) {
 	for _, r := range s.Reports {
 		running, isReported := r.Settings[row.Name]
-		if !isReported {
+		if !isReported || row.IsOnlyForGateways() && slices.Contains(s.WithoutGateway, r.Host) {
 			continue
 		}
 		if s.waits(r, row) {

@@ -80,6 +80,17 @@ func TestCompareHosts(t *testing.T) {
 	}
 }
 
+func TestHostWithoutGateway(t *testing.T) {
+	t.Parallel()
+	state, err := Read(newStore(t, nil, map[string]Running{"region": own("eu"), "profile": own("fast")},
+		map[string]Running{"region": preset(""), "profile": preset("default")}).FS)
+	must.Succeed(t, err)
+	state.WithoutGateway = []cluster.HostID{2}
+	if got := state.Differences(); len(got) != 1 || got[0].Setting.Name != "profile" {
+		t.Errorf("got %+v, want only the profile", got)
+	}
+}
+
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	type set = map[string]string
