@@ -51,7 +51,7 @@ func (s *Setup) startAgent(ctx context.Context) error {
 		}
 		if failure := failureSince(ctx, began); failure != nil {
 			cancel()
-			<-result // it only says that the wait was cancelled
+			<-result //nolint:errcheck // it only says that the wait was cancelled
 			return failure
 		}
 	}
