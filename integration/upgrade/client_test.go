@@ -112,11 +112,13 @@ func (c client) try(status int, request, body string, header ...string) (reply, 
 }
 
 // send repeats a request that gets SlowDown, as clients do. A gateway lets few changes
-// of policies wait for the audit log, and all parts make theirs at once.
+// of policies wait for the audit log, and all parts make theirs at once. It also refuses a request
+// that has waited for a processor too long. The reply to HEAD has no body, and so no error code.
 func (c client) send(request, body string, header ...string) (r reply, err error) {
 	wait.Reached(func() bool {
 		r, err = c.sendOnce(request, body, header...)
-		return r.status != http.StatusServiceUnavailable || !strings.Contains(r.body, "SlowDown")
+		maySlowDown := strings.Contains(r.body, "SlowDown") || strings.HasPrefix(request, "HEAD ")
+		return r.status != http.StatusServiceUnavailable || !maySlowDown
 	})
 	return r, err
 }
