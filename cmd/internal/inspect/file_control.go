@@ -11,16 +11,10 @@ import (
 
 // heartbeat prints a heartbeat of a host's agent, and a line for each of its services.
 func (in *inspector) heartbeat(f *file) error {
-	b, err := readSmall(f.abs)
-	if err != nil {
+	h, isValid, err := decodeSmall(in, f, discovery.DecodeHeartbeat, "heartbeat", "a valid one")
+	if !isValid {
 		return err
 	}
-	h, err := discovery.DecodeHeartbeat(b)
-	if err != nil {
-		in.refused(f.abs, 0, "heartbeat", "a valid one", err)
-		return nil
-	}
-	in.Items++
 	in.line(f.abs, 0, "heartbeat", field{"host", h.Host.String()}, field{"number", h.Seq},
 		field{"time", h.Wall.Format(time.RFC3339)}, field{"leaving", h.Leaving}, field{"trouble", h.Trouble})
 	for _, r := range h.Running {
@@ -32,16 +26,10 @@ func (in *inspector) heartbeat(f *file) error {
 
 // unreachable prints which hosts another host can't reach.
 func (in *inspector) unreachable(f *file) error {
-	b, err := readSmall(f.abs)
-	if err != nil {
+	u, isValid, err := decodeSmall(in, f, discovery.DecodeUnreachable, "unreachable hosts", "a valid report")
+	if !isValid {
 		return err
 	}
-	u, err := discovery.DecodeUnreachable(b)
-	if err != nil {
-		in.refused(f.abs, 0, "unreachable hosts", "a valid report", err)
-		return nil
-	}
-	in.Items++
 	for _, h := range u.Hosts {
 		in.line(f.abs, 0, "unreachable", field{"from", u.Host.String()}, field{"host", h.String()},
 			field{"no_link", u.NoLink})
@@ -51,16 +39,10 @@ func (in *inspector) unreachable(f *file) error {
 
 // settings prints an epoch of the cluster's settings.
 func (in *inspector) settings(f *file) error {
-	b, err := readSmall(f.abs)
-	if err != nil {
+	s, isValid, err := decodeSmall(in, f, discovery.DecodeSettings, "settings", "valid ones")
+	if !isValid {
 		return err
 	}
-	s, err := discovery.DecodeSettings(b)
-	if err != nil {
-		in.refused(f.abs, 0, "settings", "valid ones", err)
-		return nil
-	}
-	in.Items++
 	in.line(f.abs, 0, "settings", field{"epoch", uint64(s.Epoch)})
 	for _, one := range s.All() {
 		in.line(f.abs, 0, "setting", field{"key", one.Key}, field{"value", one.Value})
@@ -76,16 +58,10 @@ func (in *inspector) settings(f *file) error {
 
 // hostSettings prints with which settings the agent of a host runs.
 func (in *inspector) hostSettings(f *file) error {
-	b, err := readSmall(f.abs)
-	if err != nil {
+	r, isValid, err := decodeSmall(in, f, stored.DecodeReport, "the settings of a host", "a valid report")
+	if !isValid {
 		return err
 	}
-	r, err := stored.DecodeReport(b)
-	if err != nil {
-		in.refused(f.abs, 0, "the settings of a host", "a valid report", err)
-		return nil
-	}
-	in.Items++
 	for _, row := range settings.All() {
 		if running := r.Settings[row.Name]; running.Value != "" {
 			in.line(f.abs, 0, "host-setting", field{"host", r.Host.String()}, field{"key", row.Name},
@@ -97,16 +73,10 @@ func (in *inspector) hostSettings(f *file) error {
 
 // configuration prints what an epoch of the cluster's configuration has, without its secrets.
 func (in *inspector) configuration(f *file) error {
-	b, err := readSmall(f.abs)
-	if err != nil {
+	s, isValid, err := decodeSmall(in, f, configuration.Decode, "configuration", "a valid one")
+	if !isValid {
 		return err
 	}
-	s, err := configuration.Decode(b)
-	if err != nil {
-		in.refused(f.abs, 0, "configuration", "a valid one", err)
-		return nil
-	}
-	in.Items++
 	in.line(f.abs, 0, "configuration", field{"epoch", uint64(s.Epoch)}, field{"replicas", len(s.Replicas)},
 		field{"hosts", len(s.Hosts)}, field{"volumes", len(s.Volumes)}, field{"gateways", len(s.Gateways)})
 	return nil

@@ -235,16 +235,10 @@ func hasOtherEpoch(f *file) bool {
 
 // tally inspects the result of a search for orphans.
 func (in *inspector) tally(f *file) error {
-	b, err := readSmall(f.abs)
-	if err != nil {
+	t, isValid, err := decodeSmall(in, f, discovery.DecodeTally, "count of orphans", "a valid one")
+	if !isValid {
 		return err
 	}
-	t, err := discovery.DecodeTally(b)
-	if err != nil {
-		in.refused(f.abs, 0, "count of orphans", "a valid one", err)
-		return nil
-	}
-	in.Items++
 	in.line(f.abs, 0, "orphans", field{"service", t.Server.String()}, field{"wall", t.Wall.Format(time.RFC3339)},
 		field{"examined", t.Examined}, field{"unknown", t.Unknown})
 	return nil
@@ -285,16 +279,10 @@ func (in *inspector) attributes(f *file) error {
 
 // origin inspects the file that identifies the files of a service, so that a copy is noticed.
 func (in *inspector) origin(f *file) error {
-	b, err := readSmall(f.abs)
-	if err != nil {
+	o, isValid, err := decodeSmall(in, f, discovery.DecodeOrigin, "origin file", "a valid one")
+	if !isValid {
 		return err
 	}
-	o, err := discovery.DecodeOrigin(b)
-	if err != nil {
-		in.refused(f.abs, 0, "origin file", "a valid one", err)
-		return nil
-	}
-	in.Items++
 	in.line(f.abs, 0, f.name, field{"inode", o.Inode}, field{"changed", o.Changed}, field{"suspect", o.Suspect})
 	return nil
 }
@@ -307,4 +295,21 @@ func (in *inspector) reserve(f *file) error {
 	}
 	in.line(f.abs, 0, "reserve", field{"bytes", st.Size()})
 	return nil
+}
+
+// decodeSmall reads and decodes a file that is one item. If the content is not valid, it reports
+// that with what and want, and returns no error.
+func decodeSmall[T any](in *inspector, f *file, decode func([]byte) (T, error), what, want string) (
+	item T, isValid bool, err error) {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return item, false, err
+	}
+	item, err = decode(b)
+	if err != nil {
+		in.refused(f.abs, 0, what, want, err)
+		return item, false, nil
+	}
+	in.Items++
+	return item, true, nil
 }
