@@ -69,28 +69,48 @@ type Options struct {
 // Read returns the state of a cluster.
 func Read(ctx context.Context, o Options) (*Report, error) {
 	r := &Report{Dir: o.Dir, Held: Held{}, Version: o.Version}
-	q := agent.Inquiry{Wait: o.HeartbeatWait}
-	if o.Config != nil {
-		_ = daemon.RecheckLosses(ctx, *o.Config, o.FS) // without an answer, the marks stay
-		e := &daemon.Env{Config: *o.Config, FS: o.FS, Path: o.Dir}
-		q = e.Inquiry(o.HeartbeatWait, func(hosts []daemon.HostMetrics) { r.Held = HeldIn(hosts) })
-		var space sync.WaitGroup // beside the inquiry, so that a server that hangs delays Read only once
-		space.Go(func() { r.Used = Space(e.UsedSpace(ctx)) })
-		defer space.Wait()
+	if o.Config == nil {
+		if err := r.readHealth(ctx, agent.Inquiry{Wait: o.HeartbeatWait}, o); err != nil {
+			return nil, err
+		}
+		return r, nil
 	}
+	_ = daemon.RecheckLosses(ctx, *o.Config, o.FS) // without an answer, the marks stay
+	e := &daemon.Env{Config: *o.Config, FS: o.FS, Path: o.Dir}
+	q := e.Inquiry(o.HeartbeatWait, func(hosts []daemon.HostMetrics) { r.Held = HeldIn(hosts) })
+
+	var used admin.Space
+	var space sync.WaitGroup // beside the inquiry, so that a server that hangs delays Read only once
+	space.Go(func() { used = e.UsedSpace(ctx) })
+	err := r.readHealth(ctx, q, o)
+	space.Wait()
+	if err != nil {
+		return nil, err
+	}
+	// A server that has not answered the question for its space may have come back since.
+	if used.Total == nil && len(r.Problems) == 0 && len(r.Notes) == 0 {
+		used = e.UsedSpace(ctx)
+	}
+	r.Used = Space(used)
+	return r, nil
+}
+
+// readHealth adds the health and the free space to the report.
+func (r *Report) readHealth(ctx context.Context, q agent.Inquiry, o Options) error {
 	q.Dir = o.Dir
 	q.Spell = cli.Hint
 	r.Supervisor = q.Supervisor
 	var err error
 	r.Health, err = q.Health(ctx, o.FS, time.Now())
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if r.Free, r.Size, err = o.Space(o.Dir); err != nil {
-		return nil, fmt.Errorf("free space of %s: %w", o.Dir, err)
+	r.Free, r.Size, err = o.Space(o.Dir)
+	if err != nil {
+		return fmt.Errorf("free space of %s: %w", o.Dir, err)
 	}
 	r.judge()
-	return r, nil
+	return nil
 }
 
 // judge adds problems of the free space, and sets the status.
