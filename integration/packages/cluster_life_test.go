@@ -158,6 +158,9 @@ func TestOnClusterFileSystem(t *testing.T) {
 	}
 	s.hosts[0].awaitHosts("host1 up replica, host2 up replica, host3 up replica")
 	s.moveAwayAndBack(k)
+	if filepath.Base(script) == "ceph.sh" {
+		s.moveWithRedundancy(mounts[1])
+	}
 }
 
 // TestSingleHostBecomesCluster also lets the first host leave, and the store move to a deeper path.

@@ -3,6 +3,7 @@
 package packages
 
 import (
+	"path/filepath"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"golang.org/x/sys/unix"
 
 	"ostor/integration/internal/transcript"
 	"ostor/internal/base/pause"
@@ -129,6 +131,30 @@ func (s *fleet) moveAwayAndBack(k keys) {
 	stop()
 	w.checkAll(s.hosts[2].s3(k))
 	s.hosts[2].Run("ostor fsck --running --payloads --share 100")
+}
+
+// moveWithRedundancy gives new servers a data pool of CephFS. They keep it in a move within that
+// file system. A file system without pools is refused, unless the operator accepts its redundancy.
+// mount is a mount of the file system outside of the machines.
+func (s *fleet) moveWithRedundancy(mount string) {
+	one := s.hosts[0]
+	one.Run("ostor ctl set-storage-class -V 0100000000000001 -C 1 -O 1 --vstorage-attr policy=data")
+	one.awaitStatus("All is well.")
+	one.Run("ostor cluster move /mnt/cluster/pooled --finish")
+
+	records, err := filepath.Glob(filepath.Join(mount, "*/pooled/services/*/attributes"))
+	if err != nil || len(records) != 1 {
+		s.Fatalf("the copy has the records %q of attributes: %v", records, err)
+	}
+	// A directory has this attribute only if it has got a layout of its own.
+	if _, err := unix.Getxattr(filepath.Dir(records[0]), "ceph.dir.layout", nil); err != nil {
+		s.Errorf("the layout of the copied server: %v", err)
+	}
+
+	const leave = "ostor cluster move /mnt/new/plain --finish"
+	one.Refuses(leave, "add --default-redundancy")
+	one.Run(leave+" --default-redundancy", "! ls /mnt/new/plain/services/*/attributes")
+	one.awaitStatus("All is well.")
 }
 
 // TestMoveIsInterrupted cancels a move, and kills one in each step. A host is off meanwhile.

@@ -107,6 +107,29 @@ func TestJoinNamesTheCause(t *testing.T) {
 	one.awaitHosts("host1 up replica, host2 up replica")
 }
 
+// TestCloneOfRunningHost follows the advice for a host that was made from the disk of another one.
+func TestCloneOfRunningHost(t *testing.T) {
+	begin(t)
+	s := newFleet(t, 3)
+	one, original, clone := s.hosts[0], s.hosts[1], s.hosts[2]
+	k := parseKeys(t, one.Run(smallCluster))
+	original.Run(joinCommand, "tar -C / -cf /backup/disk.tar var/lib/ostor/local etc/ostor")
+	one.s3(k).makeBucket("first")
+	one.s3(k).put("first", "one")
+
+	clone.Run("tar -C / -xf /backup/disk.tar", "systemctl enable ostor-agentd")
+	clone.Reboot()
+	clone.Refuses(joinCommand, "If this host is a clone of it")
+	original.s3(k).check("first", "one")
+
+	clone.Run("ostor cluster leave --lost", joinCommand)
+	one.awaitHosts("host1 up replica, host2 up replica, host3 up replica")
+	one.awaitStatus("All is well.")
+	for _, h := range s.hosts {
+		h.s3(k).check("first", "one")
+	}
+}
+
 // TestOldCopyStaysQuiet makes a new cluster on a copy of a store, whose original is still mounted.
 func TestOldCopyStaysQuiet(t *testing.T) {
 	begin(t)

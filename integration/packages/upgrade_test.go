@@ -68,6 +68,14 @@ func TestUpgradeGuide(t *testing.T) {
 		back := transcript.Read(t, "upgrade.md", "Go back")
 		back[0][len(back[0])-1].Shown += "...\n"
 		follow(back)
+
+		// The commands that need all agents name the one that is too old for them.
+		s.hosts[1].Refuses("ostor cluster restart", "cannot restart hosts of 0.5.0 and older: host1.")
+		for _, h := range s.hosts {
+			h.Run(mountNew)
+		}
+		s.hosts[1].Refuses("ostor cluster move "+newStore, "host1 runs an older ostor")
+		s.hosts[0].awaitStatus("All is well.")
 	})
 }
 
