@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -128,6 +129,51 @@ func TestLastStepOfAMoveDoesNotGrow(t *testing.T) {
 	}
 }
 
+// TestMoveKeepsTheRedundancy checks that the record of a server's attributes is true of its copy,
+// also if the operator's wish or the attributes change between two passes.
+func TestMoveKeepsTheRedundancy(t *testing.T) {
+	t.Parallel()
+	const two, three, ofFileSystem = "replicas=2", "replicas=3", ""
+	for _, wishes := range [][2]string{{two, two}, {two, three}, {ofFileSystem, two}, {two, ofFileSystem}} {
+		m := newMovingStore(t)
+		m.run(m.source, 3)
+		given := "" // to the directory that the copy has now
+		open := func(wish string) *move.Move {
+			must.Succeed(t, discovery.RecordAttributes(m.source, m.id, 1, cmp.Or(wish, two)))
+			o := move.Options{From: "/old", To: "/new", Source: m.source, Target: m.target}
+			if wish != ofFileSystem {
+				o.SetAttributes = func(dir, attributes string) error {
+					if names, err := m.target.List(dir); err != nil || len(names) > 0 {
+						t.Errorf("%s gets its attributes after the files %q: %v", dir, names, err)
+					}
+					given = attributes
+					return nil
+				}
+			}
+			mv, err := move.Open(o)
+			must.Succeed(t, err)
+			return mv
+		}
+
+		first := open(wishes[0])
+		m.run(m.source, 0)
+		_, err := first.CopySealed(t.Context(), nil, nil)
+		must.Succeed(t, errors.Join(err, first.Close()))
+		last := open(wishes[1])
+		must.Succeed(t, last.Stop())
+		_, err = last.Finish(t.Context(), nil)
+		must.Succeed(t, err)
+		must.Succeed(t, last.Complete())
+		must.Succeed(t, last.Close())
+
+		recorded, err := discovery.AttributesOf(m.target, m.id)
+		if err != nil || recorded != wishes[1] || recorded != ofFileSystem && given != recorded {
+			t.Errorf("after the wishes %q, the copy has got %q, and records %q: %v", wishes, given, recorded, err)
+		}
+		m.run(m.target, 1)
+	}
+}
+
 // TestMoveKnowsTheDirectories ties the names in package move to the packages that write there.
 func TestMoveKnowsTheDirectories(t *testing.T) {
 	t.Parallel()
@@ -212,7 +258,7 @@ func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
 			if _, err := finishMove(t.Context(), m.source, target); !errors.Is(err, c.wanted) {
 				t.Fatalf("got %v, want %v", err, c.wanted)
 			}
-			deleted, err := move.Cancel(m.source, m.target)
+			deleted, err := move.Cancel(t.Context(), m.source, m.target)
 			left, _ := m.target.List("")
 			if err != nil || !deleted || len(left) > 0 || !hasVolumes(m.source) {
 				t.Errorf("the cancelled move has left %s: %v", strings.Join(left, ", "), err)

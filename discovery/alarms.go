@@ -79,7 +79,7 @@ func (a Alarm) End(fsys fsbackend.FS) error { return removeIfExists(fsys, a.file
 
 // Alarms returns all alarms, also those that are not current, ascending by host.
 func Alarms(fsys fsbackend.FS) (alarms []Alarm, err error) {
-	names, err := listIfExists(fsys, alarmsDir)
+	names, err := fsbackend.ListIfExists(fsys, alarmsDir)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: list %s: %w", alarmsDir, err)
 	}

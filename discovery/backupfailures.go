@@ -116,7 +116,7 @@ func RecordBackupFailure(fsys fsbackend.FS, f BackupFailure) error {
 // ReadBackupFailures returns all failures. A damaged record counts as missing: the next attempt
 // replaces it.
 func ReadBackupFailures(fsys fsbackend.FS) (all []BackupFailure, _ error) {
-	names, err := listIfExists(fsys, BackupsDir)
+	names, err := fsbackend.ListIfExists(fsys, BackupsDir)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: list %s: %w", BackupsDir, err)
 	}
@@ -173,7 +173,7 @@ func ForgetRepositories(fsys fsbackend.FS, gone func(Catalog) bool) error {
 	if err != nil || !slices.ContainsFunc(all, gone) {
 		return err
 	}
-	names, err := listIfExists(fsys, BackupsDir)
+	names, err := fsbackend.ListIfExists(fsys, BackupsDir)
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func (b Backups) Overdue(now time.Time) bool { return !b.Last.IsZero() && now.Su
 // ReadBackups returns what [RecordBackup] and [RecordBackupDamage] have recorded.
 func ReadBackups(fsys fsbackend.FS) (Backups, error) {
 	var b Backups
-	names, err := listIfExists(fsys, BackupsDir)
+	names, err := fsbackend.ListIfExists(fsys, BackupsDir)
 	if err != nil {
 		return b, fmt.Errorf("discovery: list %s: %w", BackupsDir, err)
 	}
@@ -75,7 +75,7 @@ func ReadBackups(fsys fsbackend.FS) (Backups, error) {
 func RecordBackup(fsys fsbackend.FS, at time.Time, every time.Duration) error {
 	own := goodBackupName(at, every)
 	// The listing comes first, so that two backups never remove each other's record.
-	names, err := listIfExists(fsys, BackupsDir)
+	names, err := fsbackend.ListIfExists(fsys, BackupsDir)
 	if err == nil {
 		err = createBackupRecord(fsys, own)
 	}
@@ -129,7 +129,7 @@ func recordVerification(fsys fsbackend.FS, repo string, at time.Time) error {
 	if repo != "" {
 		own += "." + repo
 	}
-	names, err := listIfExists(fsys, BackupsDir)
+	names, err := fsbackend.ListIfExists(fsys, BackupsDir)
 	if err == nil {
 		err = createBackupRecord(fsys, own)
 	}
@@ -146,7 +146,7 @@ func recordVerification(fsys fsbackend.FS, repo string, at time.Time) error {
 
 // LastVerification returns the time that [RecordVerificationOf] has recorded, or zero.
 func LastVerification(fsys fsbackend.FS, repo string) (last time.Time, _ error) {
-	names, err := listIfExists(fsys, BackupsDir)
+	names, err := fsbackend.ListIfExists(fsys, BackupsDir)
 	if err != nil {
 		return last, fmt.Errorf("discovery: list %s: %w", BackupsDir, err)
 	}

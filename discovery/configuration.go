@@ -113,7 +113,7 @@ func LoadConfiguration(fsys fsbackend.FS) (*configuration.State, error) {
 }
 
 func configurationEpochs(fsys fsbackend.FS) ([]uint64, error) {
-	names, err := listIfExists(fsys, configurationDir)
+	names, err := fsbackend.ListIfExists(fsys, configurationDir)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: configuration: %w", err)
 	}

@@ -112,7 +112,7 @@ func Hosts(fsys fsbackend.FS) ([]cluster.HostID, error) {
 
 // LastHeartbeat returns the number of the newest heartbeat of a host, 0 when it has none.
 func LastHeartbeat(fsys fsbackend.FS, h cluster.HostID) (uint64, error) {
-	names, err := listIfExists(fsys, heartbeatDir(h))
+	names, err := fsbackend.ListIfExists(fsys, heartbeatDir(h))
 	if err != nil {
 		return 0, fmt.Errorf("discovery: heartbeats of host %s: %w", h, err)
 	}
@@ -126,7 +126,7 @@ func LastHeartbeat(fsys fsbackend.FS, h cluster.HostID) (uint64, error) {
 // a service whose last owner was killed on this host.
 func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
 	for _, dir := range []string{aliveDir, heartbeatDir(h)} {
-		names, err := listIfExists(fsys, dir)
+		names, err := fsbackend.ListIfExists(fsys, dir)
 		if err != nil {
 			return fmt.Errorf("discovery: forget host %s: %w", h, err)
 		}
@@ -164,7 +164,7 @@ type Sign struct {
 
 // Alive returns the signs of life of all hosts. It costs one listing.
 func Alive(fsys fsbackend.FS) (map[cluster.HostID]Sign, error) {
-	names, err := listIfExists(fsys, aliveDir)
+	names, err := fsbackend.ListIfExists(fsys, aliveDir)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: living hosts: %w", err)
 	}

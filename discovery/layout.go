@@ -91,15 +91,6 @@ func createWithDir(fsys fsbackend.FS, dir, name string, b []byte) error {
 	return createFile(fsys, name, b)
 }
 
-// listIfExists returns no names for a directory that is missing.
-func listIfExists(fsys fsbackend.FS, dir string) ([]string, error) {
-	names, err := fsys.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return names, err
-}
-
 // listOrMake lists a directory to which the caller will add a file, and makes it if it is missing.
 func listOrMake(fsys fsbackend.FS, dir string) ([]string, error) {
 	names, err := fsys.List(dir)
@@ -112,7 +103,7 @@ func listOrMake(fsys fsbackend.FS, dir string) ([]string, error) {
 // listIDs returns the names in a directory that are ids of 16 hex digits, ascending. It skips other
 // names.
 func listIDs(fsys fsbackend.FS, dir string) ([]cluster.ServiceID, error) {
-	names, err := listIfExists(fsys, dir)
+	names, err := fsbackend.ListIfExists(fsys, dir)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: list %s: %w", dir, err)
 	}

@@ -83,7 +83,7 @@ func (m Member) isReplacedBy(other Member) bool {
 
 // ReadMember returns what the directory of a host says about it.
 func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
-	names, err := listIfExists(fsys, heartbeatDir(id))
+	names, err := fsbackend.ListIfExists(fsys, heartbeatDir(id))
 	if err != nil {
 		return Member{}, fmt.Errorf("discovery: host %s: %w", id, err)
 	}
@@ -120,7 +120,7 @@ func hostOfAddress(address string) string {
 // PublishMetricsAddress says where the agent of a host serves metrics. "" means nowhere.
 func PublishMetricsAddress(fsys fsbackend.FS, id cluster.HostID, address string) error {
 	dir := heartbeatDir(id)
-	names, err := listIfExists(fsys, dir)
+	names, err := fsbackend.ListIfExists(fsys, dir)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ const probeFile = aliveDir + "/probe"
 // so that a dead host's hold on it delays all alike. A write that fails has been answered too: the
 // disk may be full.
 func probeMount(fsys fsbackend.FS) error {
-	if _, err := listIfExists(fsys, changesDir); err != nil {
+	if _, err := fsbackend.ListIfExists(fsys, changesDir); err != nil {
 		return err
 	}
 	if f, err := fsys.Create(probeFile); err == nil {

@@ -139,7 +139,7 @@ type Repairs struct {
 // ReadRepairs returns the repairs of a volume, or with 0 of all.
 func ReadRepairs(fsys fsbackend.FS, volume cluster.ServiceID, now time.Time) (Repairs, error) {
 	all := Repairs{Files: []RepairedFile{}, Unrepaired: []UnrepairedObject{}}
-	names, err := listIfExists(fsys, RepairsDir)
+	names, err := fsbackend.ListIfExists(fsys, RepairsDir)
 	if err != nil {
 		return all, fmt.Errorf("discovery: list %s: %w", RepairsDir, err)
 	}

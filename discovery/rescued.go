@@ -112,7 +112,7 @@ func syncIfExists(fsys fsbackend.FS, name string) error {
 }
 
 func readCopies(fsys fsbackend.FS) (all []Rescued, _ error) {
-	bases, err := listIfExists(fsys, rescuedDir)
+	bases, err := fsbackend.ListIfExists(fsys, rescuedDir)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: %s: %w", rescuedDir, err)
 	}

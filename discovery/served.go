@@ -97,7 +97,7 @@ func lostError(id cluster.ServiceID, what string) error {
 // readPast returns the past of a service from the names in the volume's directory.
 func readPast(fsys fsbackend.FS, volume, id cluster.ServiceID) (Past, error) {
 	p := Past{Volume: volume}
-	names, err := listIfExists(fsys, VolumeDir(volume)+"/"+servedDir)
+	names, err := fsbackend.ListIfExists(fsys, VolumeDir(volume)+"/"+servedDir)
 	if err != nil {
 		return p, fmt.Errorf("discovery: past of service %s: %w", id, err)
 	}
@@ -109,7 +109,7 @@ func readPast(fsys fsbackend.FS, volume, id cluster.ServiceID) (Past, error) {
 // newestServed returns the newest generation of each service that has served. It costs one listing,
 // however many services there are.
 func newestServed(fsys fsbackend.FS, volume cluster.ServiceID) (map[cluster.ServiceID]cluster.Generation, error) {
-	names, err := listIfExists(fsys, VolumeDir(volume)+"/"+servedDir)
+	names, err := fsbackend.ListIfExists(fsys, VolumeDir(volume)+"/"+servedDir)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: services of volume %s that have served: %w", volume, err)
 	}

@@ -140,7 +140,7 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 		}
 		v := Volume{ID: cluster.NewServiceID(cluster.TypeVolume, n), Epoch: 1,
 			Created: spec.Now().UTC().Truncate(time.Millisecond)}
-		taken, err := listIfExists(fsys, VolumeDir(v.ID))
+		taken, err := fsbackend.ListIfExists(fsys, VolumeDir(v.ID))
 		if err != nil {
 			return Volume{}, fmt.Errorf("discovery: create volume: %w", err)
 		}
@@ -431,7 +431,7 @@ func newestDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, []byte, 
 	if damaged == nil && unfinished != nil {
 		// The descriptor is complete before a service serves. When one has served, the descriptor
 		// was cut later, and callers must not create another volume in its place.
-		served, err := listIfExists(fsys, VolumeDir(id)+"/"+servedDir)
+		served, err := fsbackend.ListIfExists(fsys, VolumeDir(id)+"/"+servedDir)
 		if err != nil {
 			return Volume{}, nil, fmt.Errorf("discovery: volume %s: %w", id, err)
 		}

@@ -60,7 +60,7 @@ func DeleteFiles(ctx context.Context, fsys fsbackend.FS, volume, id cluster.Serv
 	// The file "volume" goes first: without it, a deletion has begun (Deleting).
 	for _, d := range [...]string{discovery.VolumeFile(id), discovery.ServiceDir(id),
 		"control/replicas/" + id.String()} {
-		if err := removeAll(ctx, fsys, d); err != nil {
+		if err := fsbackend.RemoveAll(ctx, fsys, d); err != nil {
 			return fmt.Errorf("delete the files of service %s: %w", id, err)
 		}
 	}
@@ -123,29 +123,6 @@ func (o *Stopping) Await(ctx context.Context, fsys fsbackend.FS, id cluster.Serv
 			return err
 		}
 	}
-}
-
-// removeAll deletes a file, or a directory with everything in it. It is no error if there is none.
-func removeAll(ctx context.Context, fsys fsbackend.FS, name string) error {
-	info, err := fsys.Stat(name)
-	if err != nil {
-		return ignoreMissing(err)
-	}
-	if info.Dir && !info.Link {
-		names, err := fsys.List(name)
-		if err != nil {
-			return ignoreMissing(err)
-		}
-		for _, n := range names {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			if err := removeAll(ctx, fsys, name+"/"+n); err != nil {
-				return err
-			}
-		}
-	}
-	return ignoreMissing(fsys.Remove(name))
 }
 
 // removeNotes removes the files of a service from a directory of its volume.

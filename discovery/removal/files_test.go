@@ -1,12 +1,9 @@
 package removal
 
 import (
-	"context"
-	"errors"
 	"testing"
 	"time"
 
-	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/lease"
 )
 
@@ -22,21 +19,5 @@ func TestDeadFollowsTheClaim(t *testing.T) {
 		if got := s.deadAfter(claim); got != want {
 			t.Errorf("claim %+v: dead after %v, want %v", claim, got, want)
 		}
-	}
-}
-
-func TestCanceledRemovalRemovesNothing(t *testing.T) {
-	t.Parallel()
-	fsys := memfs.New()
-	if err := fsys.MkdirAll("service/gen"); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := removeAll(ctx, fsys, "service"); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want %v", err, context.Canceled)
-	}
-	if _, err := fsys.Stat("service/gen"); err != nil {
-		t.Error(err)
 	}
 }

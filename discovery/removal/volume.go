@@ -54,7 +54,7 @@ func Volume(ctx context.Context, fsys fsbackend.FS, id cluster.ServiceID,
 		if n == "removed" {
 			continue
 		}
-		if err := removeAll(context.WithoutCancel(ctx), fsys, dir+"/"+n); err != nil {
+		if err := fsbackend.RemoveAll(context.WithoutCancel(ctx), fsys, dir+"/"+n); err != nil {
 			return fmt.Errorf("delete the files of volume %s: %w", id, err)
 		}
 	}

@@ -208,7 +208,7 @@ func (r *Relocation) begin(ctx context.Context) error {
 	err = r.checkHosts(ctx)
 	if err != nil && before == move.NotMoving { // the operator may want to name another directory
 		closed := r.Close()
-		_, cancelled := move.Cancel(o.Source, o.Target)
+		_, cancelled := move.Cancel(context.WithoutCancel(ctx), o.Source, o.Target)
 		return errors.Join(err, closed, cancelled)
 	}
 	return err
@@ -438,9 +438,9 @@ func CancelMove(o Options) (*Plan, error) {
 		return nil, refuse("the move can no longer be cancelled. To complete it, run ostor cluster move %s --finish",
 			cli.Quote(record.To))
 	}
-	s.add("end the move, and delete the copy in "+record.To, func(context.Context) error {
+	s.add("end the move, and delete the copy in "+record.To, func(ctx context.Context) error {
 		target, _ := fsbackend.NewOS(record.To) // nil if its file system is gone
-		deleted, err := move.Cancel(s.fs, target)
+		deleted, err := move.Cancel(ctx, s.fs, target)
 		if err == nil && !deleted {
 			s.note("This host does not see the copy in %s. If it still exists, delete it.", record.To)
 		}

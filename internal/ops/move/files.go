@@ -132,7 +132,7 @@ func readAll(ctx context.Context, fsys fsbackend.FS, name string, use func([]byt
 // writeFile makes a small file durable. It appears whole or not at all.
 func writeFile(fsys fsbackend.FS, name string, content []byte) error {
 	partial := name + partialSuffix
-	if err := removeAll(fsys, partial); err != nil {
+	if err := removeIfExists(fsys, partial); err != nil {
 		return err
 	}
 	f, err := fsys.Create(partial)
@@ -172,35 +172,12 @@ func renameIfExists(fsys fsbackend.FS, from, to string) error {
 	return fsys.SyncDir(parentOf(to))
 }
 
-// removeAll removes a file, or a directory with all that is in it. The name need not exist.
-func removeAll(fsys fsbackend.FS, name string) error {
-	info, err := fsys.Stat(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+// removeIfExists removes a file. An earlier attempt may have done so.
+func removeIfExists(fsys fsbackend.FS, name string) error {
+	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if info.Dir {
-		names, err := fsys.List(name)
-		if err != nil {
-			return err
-		}
-		for _, base := range names {
-			if err := removeAll(fsys, path.Join(name, base)); err != nil {
-				return err
-			}
-		}
-	}
-	return fsys.Remove(name)
-}
-
-func listIfExists(fsys fsbackend.FS, dir string) ([]string, error) {
-	names, err := fsys.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return names, err
+	return nil
 }
 
 // parentOf is path.Dir for the names of an FS, whose root is "".

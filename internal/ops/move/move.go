@@ -177,7 +177,7 @@ func resume(store fsbackend.FS) error {
 	if err := reinstate(store); err != nil {
 		return err
 	}
-	if err := removeAll(store, stoppedMark); err != nil {
+	if err := removeIfExists(store, stoppedMark); err != nil {
 		return err
 	}
 	return store.SyncDir("")
@@ -278,12 +278,12 @@ func (m *Move) Complete() error {
 	if isStore, err := fsbackend.Exists(m.Target, volumesDir); !isStore {
 		return errors.Join(err, fault.New(fault.Corrupt, "the copy in %s has lost its directory %s", m.To, volumesDir))
 	}
-	return removeAll(m.Target, workDir)
+	return fsbackend.RemoveAll(context.Background(), m.Target, workDir) // only empty directories and notes
 }
 
 // renameOpenFiles gives the files below a directory of the copy their real names.
 func (m *Move) renameOpenFiles(dir string) error {
-	names, err := listIfExists(m.Target, dir)
+	names, err := fsbackend.ListIfExists(m.Target, dir)
 	if err != nil || len(names) == 0 {
 		return err
 	}
@@ -314,7 +314,7 @@ func (m *Move) renameBelow(name string) error {
 
 // Cancel ends a move that is not done, and lets the old store serve again. It deletes the copy if
 // target has it, and reports whether it has done so. target is nil if the directory is gone.
-func Cancel(source, target fsbackend.FS) (deleted bool, err error) {
+func Cancel(ctx context.Context, source, target fsbackend.FS) (deleted bool, err error) {
 	held, err := lock(source)
 	if err != nil {
 		return false, err
@@ -332,13 +332,14 @@ func Cancel(source, target fsbackend.FS) (deleted bool, err error) {
 		deleted = err == nil && arrival == record
 	}
 	if deleted {
-		for _, name := range []string{workDir, arrivalFile} {
-			if err := removeAll(target, name); err != nil {
-				return false, err
-			}
+		if err := fsbackend.RemoveAll(ctx, target, workDir); err != nil {
+			return false, err
+		}
+		if err := removeIfExists(target, arrivalFile); err != nil {
+			return false, err
 		}
 	}
-	if err := removeAll(source, recordFile); err != nil {
+	if err := removeIfExists(source, recordFile); err != nil {
 		return deleted, err
 	}
 	return deleted, source.SyncDir("")

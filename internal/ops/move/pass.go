@@ -164,7 +164,7 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 	names, err := p.listSource(dir)
 	copyOfDir := path.Join(copyDir, dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return removeAll(p.Target, copyOfDir)
+		return fsbackend.RemoveAll(ctx, p.Target, copyOfDir)
 	}
 	if err != nil {
 		return err
@@ -197,7 +197,7 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 		if kept[base] {
 			continue
 		}
-		if err := removeAll(p.Target, path.Join(copyOfDir, base)); err != nil {
+		if err := fsbackend.RemoveAll(ctx, p.Target, path.Join(copyOfDir, base)); err != nil {
 			return err
 		}
 	}
@@ -248,7 +248,7 @@ func (p *pass) visit(ctx context.Context, name string, home uint64) (keep bool, 
 		return false, nil
 	}
 	if id, err := cluster.ParseID(path.Base(name)); err == nil && path.Dir(name) == servicesDir {
-		home, err = p.enterServer(cluster.ServiceID(id))
+		home, err = p.enterServer(ctx, cluster.ServiceID(id))
 		if err != nil {
 			return false, err
 		}
@@ -265,13 +265,18 @@ func nameOfUnsealed(name string) string {
 
 // enterServer prepares the copy of a server's directory, and returns the server's home. It begins
 // that copy anew if somebody has replaced the directory, because names can then have other bytes.
-func (p *pass) enterServer(id cluster.ServiceID) (home uint64, err error) {
+// It also does so if the server needs other attributes, because files keep those that they got.
+func (p *pass) enterServer(ctx context.Context, id cluster.ServiceID) (home uint64, err error) {
 	origin, err := discovery.ReadOrigin(p.Source, id)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return 0, err
 	}
 	origin.Suspect = false
-	identity := origin.Append(nil)
+	attributes, err := p.attributesOfCopy(id)
+	if err != nil {
+		return 0, err
+	}
+	identity := append(origin.Append(nil), attributes...)
 	noteFile := path.Join(originsDir, id.String())
 	noted, err := fsbackend.ReadFile(p.Target, noteFile, control.MaxBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -283,10 +288,10 @@ func (p *pass) enterServer(id cluster.ServiceID) (home uint64, err error) {
 		return 0, err
 	}
 	if !exists || !bytes.Equal(noted, identity) {
-		if err := removeAll(p.Target, noteFile); err != nil {
+		if err := removeIfExists(p.Target, noteFile); err != nil {
 			return 0, err
 		}
-		if err := p.makeServerDir(id, dir); err != nil {
+		if err := p.makeServerDir(ctx, dir, attributes); err != nil {
 			return 0, err
 		}
 		if err := writeFile(p.Target, noteFile, identity); err != nil {
@@ -296,9 +301,17 @@ func (p *pass) enterServer(id cluster.ServiceID) (home uint64, err error) {
 	return Home(p.Source, id)
 }
 
+// attributesOfCopy returns the attributes that the copy of a server's directory must have, or "".
+func (p *pass) attributesOfCopy(id cluster.ServiceID) (string, error) {
+	if p.SetAttributes == nil {
+		return "", nil
+	}
+	return discovery.AttributesOf(p.Source, id)
+}
+
 // makeServerDir makes an empty directory with the attributes of a server.
-func (p *pass) makeServerDir(id cluster.ServiceID, dir string) error {
-	if err := removeAll(p.Target, dir); err != nil {
+func (p *pass) makeServerDir(ctx context.Context, dir, attributes string) error {
+	if err := fsbackend.RemoveAll(ctx, p.Target, dir); err != nil {
 		return err
 	}
 	if err := p.Target.MkdirAll(dir); err != nil {
@@ -307,9 +320,8 @@ func (p *pass) makeServerDir(id cluster.ServiceID, dir string) error {
 	if err := p.Target.SyncDir(path.Dir(dir)); err != nil {
 		return err
 	}
-	attributes, err := discovery.AttributesOf(p.Source, id)
-	if err != nil || attributes == "" || p.SetAttributes == nil {
-		return err
+	if attributes == "" {
+		return nil
 	}
 	return p.SetAttributes(dir, attributes)
 }

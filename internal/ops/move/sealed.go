@@ -100,7 +100,7 @@ func Servers(fsys fsbackend.FS) ([]Server, error) {
 			continue
 		}
 		dir := fsbackend.GenerationDir(discovery.ServiceDir(id), home)
-		names, err := listIfExists(fsys, dir)
+		names, err := fsbackend.ListIfExists(fsys, dir)
 		if err != nil {
 			return nil, err
 		}

@@ -106,8 +106,8 @@ func reportFile(host cluster.HostID, n uint64) string {
 
 // reportNumbers returns the numbers of the reports of a host, ascending.
 func reportNumbers(fsys fsbackend.FS, host cluster.HostID) (numbers []uint64, _ error) {
-	names, err := fsys.List(hostDir(host))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := fsbackend.ListIfExists(fsys, hostDir(host))
+	if err != nil {
 		return nil, fmt.Errorf("list the reports of settings: %w", err)
 	}
 	for _, name := range names {
