@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ostor/discovery/agent"
 	"ostor/internal/base/stall"
 	"ostor/internal/fault"
 	"ostor/internal/observe/accesslog"
@@ -77,7 +76,7 @@ func (c *Config) openAccessLog(log *slog.Logger, store string, volume uint64) (a
 
 // fanoutHost returns this host, as ostor trace asks it.
 func (e *Env) fanoutHost() fanout.Host {
-	h := fanout.Host{Run: e.Config.Run, Store: e.Path, TLS: e.Config.TLS, Own: e.requests}
+	h := fanout.Host{Name: e.Config.HostName, Run: e.Config.Run, Store: e.Path, TLS: e.Config.TLS, Own: e.requests}
 	if e.isAgent && e.Config.logsToFile(e.Path) {
 		h.Logs = []requests.LogFile{e.logFile()}
 	}
@@ -107,17 +106,4 @@ func (e *Env) shareRequests(g *fanout.Gateway) (stop func()) {
 	h.Run = e.Host.Run
 	e.Host.removeDeadSockets(context.Background(), h.SocketPrefix())
 	return h.Share(g, e.Log)
-}
-
-// Requests implements admin.Options.Requests. Its calls may overlap.
-func (d *Describer) Requests(ctx context.Context, q *requests.Question) (requests.Answer, error) {
-	e := d.env
-	hosts, err := d.hosts.Get(e.Path, func() (fanout.Hosts, error) {
-		return fanout.FindHosts(e.FS, e.Supervisor() == agent.Kubernetes)
-	})
-	a := e.fanoutHost().AskAll(ctx, hosts, q)
-	if err != nil {
-		a.Silent = append(a.Silent, "hosts may be missing: "+err.Error())
-	}
-	return a, ctx.Err()
 }

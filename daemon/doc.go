@@ -9,7 +9,7 @@
 //
 // A feature of a running process has its own package, and this package only starts and stops it:
 //
-//   - internal/observe: metrics, background jobs, the access log and ostor trace
+//   - internal/observe: metrics, background jobs, the access log, ostor trace and the overview
 //   - internal/ops: changes of a cluster, the records of damage, and the key management service
 //   - internal/space: used and free space
 //   - internal/miniodrive: a store in a drive of MinIO, and its bucket directories

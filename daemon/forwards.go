@@ -14,6 +14,7 @@ import (
 	"ostor/internal/miniodrive/drivestore"
 	"ostor/internal/observe/jobs"
 	"ostor/internal/observe/live"
+	"ostor/internal/observe/overview"
 	"ostor/internal/ops/damage"
 	"ostor/internal/ops/maintain"
 	"ostor/internal/space/freespace"
@@ -22,8 +23,6 @@ import (
 
 // The names in this file are released, and their code lives in the package of its feature. They
 // only forward, or connect that package to an Env.
-
-// The functions of this file forward to package maintain.
 
 // maintenance returns the cluster as package maintain needs it.
 func (e *Env) maintenance() *maintain.Cluster {
@@ -135,6 +134,19 @@ type Job = jobs.Job
 
 // Jobs asks the processes that [Env.LiveMetrics] finds for their background jobs.
 func (e *Env) Jobs(ctx context.Context) (JobList, error) { return jobs.Ask(ctx, e.liveCluster()) }
+
+// Describer describes a cluster for the management API.
+type Describer = overview.Describer
+
+// NewDescriber returns a Describer of the cluster in e.Path. e.Host may be nil.
+func NewDescriber(e *Env, t *discovery.Topology) *Describer {
+	return overview.New(e.overviewOptions(t))
+}
+
+func (e *Env) overviewOptions(t *discovery.Topology) overview.Options {
+	return overview.Options{FS: e.FS, Path: e.Path, Topology: t, Processes: e, HeartbeatWait: HeartbeatWait,
+		RecheckLosses: e.recheckLosses, Host: e.liveCluster().Self, HostName: e.Config.HostName, Fanout: e.fanoutHost}
+}
 
 // DamageLog tells people what the scrub and the repairs of one object server find.
 type DamageLog = damage.Log

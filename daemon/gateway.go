@@ -7,13 +7,11 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ostor/discovery"
-	"ostor/discovery/agent"
 	"ostor/fsbackend"
 	"ostor/fsbackend/lease"
 	"ostor/gateway"
@@ -32,6 +30,7 @@ import (
 	"ostor/internal/observe/exporter"
 	"ostor/internal/observe/fanout"
 	"ostor/internal/observe/jobs"
+	"ostor/internal/observe/overview"
 	"ostor/internal/observe/requests"
 	"ostor/internal/ops/keyservice"
 	"ostor/internal/settings/stored"
@@ -104,8 +103,6 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		}})
 	log, hook := e.Config.openAudit(e.FS, e.Host.ID, e.Log)
 	describer := NewDescriber(e, t)
-	describer.gateway = &admin.Service{ID: id.String(), Type: typeNames[cluster.TypeGateway],
-		State: strings.ToLower(agent.StatusManual), Host: e.Host.ID.String(), Address: "tcp:" + l.Addr().String()}
 	file := e.logFile()
 	answered := requests.NewLog(file.Host, uint64(t.Volume().ID))
 	gw, err := gateway.New(gateway.Options{
@@ -158,12 +155,13 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	g.sockets = e.sockets
 	g.watch = e.watchGateway(t)
 	g.endRequests = e.shareRequests(&fanout.Gateway{Log: answered, Access: access, File: file})
+	describer.Include(overview.Gateway{ID: id, JobsID: gatewayID(e.Host.ID, 0), Address: "tcp:" + l.Addr().String(),
+		Jobs: g.Jobs, Metrics: func() prometheus.Gatherer { return e.metrics }})
 	if e.Closed {
 		g.Server, g.Open = gateway.ServeClosed(l, gw)
 	} else {
 		g.Server, g.Open = gateway.Serve(l, gw), func() {}
 	}
-	describer.started.Store(g)
 	e.facts.Add(e.gatewayFacts(g, t, clusterKey))
 	reg.MustRegister(jobs.Collector{Jobs: g.Jobs}) // it describes no metric, so none can collide
 	if e.jobRegistry != nil && e.Host != nil {

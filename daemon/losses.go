@@ -89,8 +89,8 @@ func (e *Env) checkSearched(volume cluster.ServiceID) error {
 
 // NewDamageLog returns the log of an object server that this process owns. The caller closes it.
 func (e *Env) NewDamageLog(volume, server cluster.ServiceID) *DamageLog {
-	return damage.NewLog(damage.Options{FS: e.FS, Host: e.Host.ID, Volume: volume, Server: server,
-		HasBackups: e.Backups != nil, Logger: e.Log,
+	return damage.NewLog(damage.Options{FS: e.FS, Host: e.Host.ID, HostName: e.Config.HostName(),
+		Volume: volume, Server: server, HasBackups: e.Backups != nil, Logger: e.Log,
 		OpenAudit: func() (*audit.Log, func()) {
 			log, hook := e.Config.openAudit(e.FS, e.Host.ID, e.Log.With(logkey.Service, server.String()))
 			return log, func() { closeAudit(log, hook) }

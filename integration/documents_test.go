@@ -44,8 +44,8 @@ func TestPackagePicture(t *testing.T) {
 	}
 	var picture []place
 	drawn := strings.TrimSpace(block(t, readDocument(t, "ARCHITECTURE.md"), "programs "))
-	if lines := strings.Count(drawn, "\n") + 1; lines > 17 {
-		t.Errorf("the picture in ARCHITECTURE.md has %d lines, want at most 17", lines)
+	if lines := strings.Count(drawn, "\n") + 1; lines > 18 {
+		t.Errorf("the picture in ARCHITECTURE.md has %d lines, want at most 18", lines)
 	}
 	for i, line := range strings.Split(drawn, "\n") {
 		names := strings.Fields(line)

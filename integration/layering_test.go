@@ -128,6 +128,8 @@ var arrows = map[string]string{
 	"internal/observe/jobs":  "internal/observe/live internal/observe/metrics internal/cluster base",
 	"internal/observe/fanout": "discovery discovery/agent fsbackend internal/observe/live internal/rpc " +
 		"internal/rpc/wire internal/cluster base",
+	"internal/observe/overview": "internal/observe/... discovery discovery/agent fsbackend gateway/admin " +
+		"objserver/objrpc internal/ops/loss internal/space/freespace internal/cli internal/cluster base",
 	"internal/space/freespace": "internal/mounts base",
 	"internal/space/usedspace": "discovery fsbackend gateway/admin nameserver/namerpc objserver/objrpc internal/cli " +
 		"internal/cluster base",

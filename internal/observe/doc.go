@@ -6,5 +6,6 @@
 // Each server counts for itself. exporter turns the counts into metrics, with the parts in metrics.
 // Three packages ask all processes of a cluster: live for their metrics, jobs for their background
 // jobs, and fanout for their requests. rates turns two answers of live into the load of the
-// cluster. These six know the servers, so no server imports them.
+// cluster, and overview gives all of that to the management API. These seven know the servers, so
+// no server imports them.
 package observe

@@ -52,6 +52,7 @@ const gatewayService = 1
 
 // Host is the host of this process.
 type Host struct {
+	Name  func() string               // returns the name of the host, for messages
 	Run   string                      // the run directory, in which the gateways have their sockets
 	Store string                      // the path of the store
 	TLS   func() (*tls.Config, error) // for calls to other hosts
@@ -205,14 +206,13 @@ func (h Host) askGateways(ctx context.Context, q *requests.Question, answered []
 		if own != nil && name == own.Name() {
 			return own.answer(q)
 		}
-		return askGateway(ctx, filepath.Join(h.Run, prefix+name+".sock"), q)
+		return h.askGateway(ctx, filepath.Join(h.Run, prefix+name+".sock"), q)
 	})
 }
 
 // askGateway also removes the socket of a gateway that was killed.
-func askGateway(ctx context.Context, socket string, q *requests.Question) requests.Answer {
-	hostname, _ := os.Hostname()
-	p := peer{"a gateway on " + hostname,
+func (h Host) askGateway(ctx context.Context, socket string, q *requests.Question) requests.Answer {
+	p := peer{"a gateway on " + h.Name(),
 		rpc.ClientOptions{Address: "unix:" + socket, Service: gatewayService, Generation: gatewayService}}
 	a, err := askRequests(ctx, p, q)
 	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, os.ErrNotExist) {

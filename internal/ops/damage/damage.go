@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -27,6 +26,7 @@ import (
 type Options struct {
 	FS             fsbackend.FS
 	Host           cluster.HostID
+	HostName       string // it is only shown
 	Volume, Server cluster.ServiceID
 	HasBackups     bool // without backups, nobody expects a repair to succeed
 	Logger         *slog.Logger
@@ -221,8 +221,7 @@ func (d *Log) addLines(ctx context.Context, lines []audit.Entry) {
 }
 
 func (d *Log) place(file string) discovery.DamagePlace {
-	hostname, _ := os.Hostname() // it is only shown
-	return discovery.DamagePlace{File: file, Host: d.o.Host, Hostname: hostname,
+	return discovery.DamagePlace{File: file, Host: d.o.Host, Hostname: d.o.HostName,
 		Time: time.Now().UTC().Truncate(time.Second)}
 }
 

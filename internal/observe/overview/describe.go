@@ -1,13 +1,11 @@
-package daemon
+package overview
 
 import (
 	"context"
 	"encoding/json"
-	"os"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,31 +15,9 @@ import (
 	"ostor/gateway/admin"
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
-	"ostor/internal/observe/fanout"
-	"ostor/internal/observe/rates"
+	"ostor/internal/ops/loss"
+	"ostor/internal/space/freespace"
 )
-
-// Describer describes a cluster for the management API. Its calls must not overlap.
-type Describer struct {
-	env      *Env
-	topology *discovery.Topology
-	gateway  *admin.Service          // the gateway of this process; nil = none
-	started  atomic.Pointer[Gateway] // the same gateway, once it serves
-	begun    time.Time
-	patience time.Duration // how long a host may take for its next heartbeat
-	asked    time.Time     // when the services were asked last
-	sizes    map[cluster.ServiceID]int64
-	work     admin.Work
-	space    *admin.Space
-	spaceDue time.Time        // when space is too old
-	hosts    fanout.HostCache // for Requests
-	meter    rates.Meter      // for Load
-}
-
-// NewDescriber returns a Describer of the cluster in e.Path. e.Host may be nil.
-func NewDescriber(e *Env, t *discovery.Topology) *Describer {
-	return &Describer{env: e, topology: t, begun: time.Now(), patience: HeartbeatWait}
-}
 
 const (
 	askEvery    = time.Minute     // services are asked for their sizes and their work
@@ -55,7 +31,7 @@ var typeNames = map[cluster.ServiceType]string{
 	cluster.TypeName: "name-server", cluster.TypeObject: "object-server", cluster.TypeGateway: "gateway",
 }
 
-// Describe implements admin.Options.Cluster.
+// Describe implements admin.Options.Cluster. Its calls must not overlap each other.
 func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	var space sync.WaitGroup
 	spaceIsDue := time.Now().After(d.spaceDue)
@@ -65,11 +41,11 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	defer space.Wait()
 	d.recheckLosses(ctx)
 	now := time.Now()
-	o, err := d.env.Inquiry(d.patience, nil).Overview(ctx, d.env.FS, now)
+	o, err := d.o.Processes.Inquiry(d.o.HeartbeatWait, nil).Overview(ctx, d.o.FS, now)
 	if err != nil {
 		return c, err
 	}
-	free, size, err := ReadSpace(d.env.Path)
+	free, size, err := freespace.Of(d.o.Path)
 	if err != nil {
 		return c, err
 	}
@@ -103,7 +79,7 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 			Heartbeat: h.Heartbeat, Trouble: h.Trouble, Drained: h.Drained, MaintenanceUntil: h.Maintenance.UTC(),
 			Addresses: append([]string{}, h.Addresses...)})
 	}
-	volume := d.topology.Volume()
+	volume := d.o.Topology.Volume()
 	c.Work.Removals = []string{}
 	for _, id := range volume.Leaving {
 		c.Work.Removals = append(c.Work.Removals, id.String())
@@ -111,10 +87,8 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	for i := range o.Services {
 		c.Services = append(c.Services, d.service(&o.Services[i], volume.IsLeaving(o.Services[i].Service)))
 	}
-	if len(o.HostRows) == 0 && d.gateway != nil { // no agent reports it
-		g := *d.gateway
-		g.Uptime = int64(time.Since(d.begun) / time.Second)
-		c.Services = append([]admin.Service{g}, c.Services...)
+	if len(o.HostRows) == 0 { // no agent reports the gateway
+		d.addOwnGateway(&c)
 	}
 	d.addManualHosts(&c)
 	space.Wait()
@@ -129,7 +103,7 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 // renewSpace asks where the space is. The longer that takes, the later it is due again.
 func (d *Describer) renewSpace(ctx context.Context) {
 	begun := time.Now()
-	s := d.env.UsedSpace(ctx)
+	s := d.o.Processes.UsedSpace(ctx)
 	d.space = &s
 	d.spaceDue = begun.Add(min(spaceRest*time.Since(begun), askEvery))
 }
@@ -152,13 +126,13 @@ func describeRepairs(r *discovery.Repairs) *admin.Repairs {
 func (d *Describer) recheckLosses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	own := d.topology.Volume().ID
-	volumes, _ := discovery.Volumes(d.env.FS) // ReadOverview reports the error
+	own := d.o.Topology.Volume().ID
+	volumes, _ := discovery.Volumes(d.o.FS) // ReadOverview reports the error
 	for _, id := range volumes {
 		if id == own {
-			_, _ = marksOf(d.env.FS, id).Recheck(ctx, d.topology)
+			_, _ = loss.In(d.o.FS, discovery.VolumeDir(id)).Recheck(ctx, d.o.Topology)
 		} else {
-			_ = d.env.recheckLosses(ctx, id)
+			_ = d.o.RecheckLosses(ctx, id)
 		}
 	}
 }
@@ -180,6 +154,16 @@ func (d *Describer) service(r *agent.Row, leaving bool) admin.Service {
 	return s
 }
 
+func (d *Describer) addOwnGateway(c *admin.Cluster) {
+	g := d.gateway.Load()
+	if g == nil {
+		return
+	}
+	c.Services = slices.Insert(c.Services, 0, admin.Service{ID: g.ID.String(), Type: typeNames[cluster.TypeGateway],
+		State: strings.ToLower(agent.StatusManual), Host: d.o.Host.String(), Address: g.Address,
+		Uptime: int64(time.Since(d.begun) / time.Second)})
+}
+
 // addManualHosts adds hosts without an agent that run services, such as the host of ostor serve.
 // Only the name of this host is known.
 func (d *Describer) addManualHosts(c *admin.Cluster) {
@@ -188,8 +172,8 @@ func (d *Describer) addManualHosts(c *admin.Cluster) {
 		if s.State != strings.ToLower(agent.StatusManual) {
 			continue
 		}
-		if d.env.Host != nil && s.Host == d.env.Host.ID.String() {
-			s.HostName, _ = os.Hostname()
+		if d.o.Host != 0 && s.Host == d.o.Host.String() {
+			s.HostName = d.o.HostName()
 		}
 		if !slices.ContainsFunc(c.Hosts, func(h admin.Host) bool { return h.ID == s.Host }) {
 			c.Hosts = append(c.Hosts, admin.Host{ID: s.Host, Name: s.HostName, State: s.State, Addresses: []string{}})
@@ -230,12 +214,12 @@ func (d *Describer) ask(ctx context.Context, rows []agent.Row) {
 
 // askNames asks a name server, and returns a function that adds the answer to d.
 func (d *Describer) askNames(ctx context.Context, id cluster.ServiceID) func() {
-	slots, err := d.topology.SlotStatus(ctx, id)
+	slots, err := d.o.Topology.SlotStatus(ctx, id)
 	if err != nil {
 		return func() {}
 	}
-	does, _ := d.topology.NameWork(ctx, id) // a server that has just stopped does no work
-	names, unknown := d.topology.CountNames(ctx, id)
+	does, _ := d.o.Topology.NameWork(ctx, id) // a server that has just stopped does no work
+	names, unknown := d.o.Topology.CountNames(ctx, id)
 	return func() {
 		if unknown == nil {
 			d.sizes[id] = names
@@ -265,11 +249,11 @@ type askedObjects interface {
 // askObjects is askNames for an object server, which may run in this process.
 func (d *Describer) askObjects(ctx context.Context, id cluster.ServiceID) func() {
 	var server askedObjects
-	if s, err := d.topology.ObjectServer(id); err == nil {
+	if s, err := d.o.Topology.ObjectServer(id); err == nil {
 		server, _ = s.(askedObjects)
 	}
 	if server == nil {
-		c, err := d.env.DialObject(ctx, id)
+		c, err := d.o.Processes.DialObject(ctx, id)
 		if err != nil {
 			return func() {}
 		}

@@ -1,4 +1,4 @@
-package daemon
+package overview
 
 import (
 	"context"
@@ -17,7 +17,7 @@ const jobsTimeout = 8 * time.Second
 func (d *Describer) Jobs(ctx context.Context) (admin.JobList, error) {
 	ctx, cancel := context.WithTimeout(ctx, jobsTimeout)
 	defer cancel()
-	list, err := d.env.Jobs(ctx)
+	list, err := d.o.Processes.Jobs(ctx)
 	all := admin.JobList{Jobs: []admin.Job{}, Silent: list.Silent}
 	for _, j := range d.withOwnJobs(list.Jobs) {
 		job := admin.Job{Name: j.Name, State: string(j.State), Host: j.Host.String(), HostName: j.HostName,
@@ -34,19 +34,19 @@ func (d *Describer) Jobs(ctx context.Context) (admin.JobList, error) {
 
 // withOwnJobs adds the jobs of the gateway of this process, if no agent has reported a gateway
 // here.
-func (d *Describer) withOwnJobs(others []Job) []Job {
-	g := d.started.Load()
+func (d *Describer) withOwnJobs(others []jobs.Job) []jobs.Job {
+	g := d.gateway.Load()
 	if g == nil {
 		return others
 	}
-	host := d.env.Host.ID
-	isOwn := func(j Job) bool { return j.Host == host && j.Service.Type() == cluster.TypeGateway }
+	host := d.o.Host
+	isOwn := func(j jobs.Job) bool { return j.Host == host && j.Service.Type() == cluster.TypeGateway }
 	if slices.ContainsFunc(others, isOwn) {
 		return others
 	}
-	name := d.env.Config.HostName()
+	name := d.o.HostName()
 	for _, s := range g.Jobs() {
-		others = append(others, Job{Host: host, HostName: name, Service: gatewayID(host, 0), Status: s})
+		others = append(others, jobs.Job{Host: host, HostName: name, Service: g.JobsID, Status: s})
 	}
 	slices.SortFunc(others, jobs.Compare)
 	return others

@@ -10,6 +10,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/gateway/admin"
 	"ostor/internal/cluster"
+	"ostor/internal/observe/overview"
 )
 
 // TestDescribe describes a cluster of two hosts with agents. One of them is silent. A third service
@@ -42,9 +43,9 @@ func TestDescribe(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = running.Close() }()
-	d := NewDescriber(&Env{Config: c, Path: dir, FS: fsys, Log: running.Log}, running.Topology)
-	d.patience = 50 * time.Millisecond
-	got, err := d.Describe(t.Context())
+	options := (&Env{Config: c, Path: dir, FS: fsys, Log: running.Log}).overviewOptions(running.Topology)
+	options.HeartbeatWait = 50 * time.Millisecond
+	got, err := overview.New(options).Describe(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

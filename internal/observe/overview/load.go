@@ -1,4 +1,4 @@
-package daemon
+package overview
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"ostor/gateway/admin"
+	"ostor/internal/observe/live"
 	"ostor/internal/observe/rates"
 )
 
@@ -45,10 +46,10 @@ func describeLoad(l *rates.Load) admin.Load {
 }
 
 // sample is a rates.Sampler.
-func (d *Describer) sample(ctx context.Context) ([]HostMetrics, error) {
+func (d *Describer) sample(ctx context.Context) ([]live.Host, error) {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	hosts, err := d.env.LiveMetrics(ctx, rates.HostMetrics)
+	hosts, err := d.o.Processes.LiveMetrics(ctx, rates.HostMetrics)
 	if err != nil {
 		return nil, err
 	}
@@ -71,20 +72,21 @@ func isManagement(m *dto.Metric) bool {
 
 // withOwnMetrics adds the metrics of this process if it is a gateway without an agent, which
 // LiveMetrics does not find.
-func (d *Describer) withOwnMetrics(hosts []HostMetrics) []HostMetrics {
-	if d.started.Load() == nil || d.env.metrics == nil {
+func (d *Describer) withOwnMetrics(hosts []live.Host) []live.Host {
+	g := d.gateway.Load()
+	if g == nil || g.Metrics() == nil {
 		return hosts
 	}
-	own := HostMetrics{Host: d.env.Host.ID, At: time.Now(), Families: map[string]*dto.MetricFamily{}}
-	isFound := func(m HostMetrics) bool {
+	own := live.Host{Host: d.o.Host, At: time.Now(), Families: map[string]*dto.MetricFamily{}}
+	isFound := func(m live.Host) bool {
 		hasGateway := m.Families["ostor_s3gw_in_bytes_total"] != nil // even an idle gateway exports it
 		return m.Host == own.Host && (hasGateway || m.Err != nil)
 	}
 	if slices.ContainsFunc(hosts, isFound) {
 		return hosts
 	}
-	own.Name = d.env.Config.HostName()
-	families, err := d.env.metrics.Gather()
+	own.Name = d.o.HostName()
+	families, err := g.Metrics().Gather()
 	own.Err = err
 	for _, f := range families {
 		if slices.Contains(rates.HostMetrics, f.GetName()) {
