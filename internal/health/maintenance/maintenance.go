@@ -102,10 +102,7 @@ type announcement struct {
 
 // list returns all announcements. It ignores other names.
 func list(fsys fsbackend.FS) (all []announcement, _ error) {
-	names, err := fsys.List(Dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
+	names, err := fsbackend.ListIfExists(fsys, Dir)
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", Dir, err)
 	}
