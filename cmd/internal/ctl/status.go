@@ -153,7 +153,11 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 		dir.Store(&found)
 		return readStatus(ctx, found, settings)
 	})
-	if found := dir.Load(); err != nil && found != nil {
+	found := dir.Load()
+	if found == nil && errors.Is(err, errMountHangs) {
+		found = new(strings.Join(args, "")) // as it was typed, if it was
+	}
+	if err != nil && found != nil {
 		err = explainUnread(withHeldHere(ctx, err, settings), *found)
 	}
 	if err != nil {
