@@ -138,7 +138,8 @@ func (s *fleet) moveAwayAndBack(k keys) {
 // mount is a mount of the file system outside of the machines.
 func (s *fleet) moveWithRedundancy(mount string) {
 	one := s.hosts[0]
-	one.Run("ostor ctl set-storage-class -V 0100000000000001 -C 1 -O 1 --vstorage-attr policy=data")
+	one.Run("ostor ctl set-storage-class -s /mnt/cluster/moved -V 0100000000000001 -C 1 -O 1 " +
+		"--vstorage-attr policy=data")
 	one.awaitStatus("All is well.")
 	one.Run("ostor cluster move /mnt/cluster/pooled --finish")
 

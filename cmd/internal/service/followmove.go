@@ -2,7 +2,6 @@ package service
 
 import (
 	"errors"
-	"log/slog"
 
 	"github.com/spf13/cobra"
 
@@ -21,7 +20,12 @@ func followingMoves(cmd *cobra.Command, follows *bool) *cobra.Command {
 		if !*follows {
 			return run(cmd, args)
 		}
-		err = daemon.FollowMove(cmd.Context(), slog.Default())
+		defaults := daemon.Defaults()
+		log, err := defaults.Logger(cmd.ErrOrStderr())
+		if err != nil {
+			return err
+		}
+		err = daemon.FollowMove(cmd.Context(), log)
 		if cmd.Context().Err() != nil {
 			return nil //nolint:nilerr // a signal has stopped the agent before it began
 		}
