@@ -29,6 +29,8 @@ type Setting struct {
 	Scope Scope
 	// Equal says that all hosts should have the same value. ostor status names hosts that differ.
 	Equal bool
+	// EqualIf names another setting. While no host has that one, hosts may differ in spite of Equal.
+	EqualIf string
 	// Reloads says that a change applies without a restart.
 	Reloads bool
 	// UsedBy has the servers that use the setting. They get a flag for it, unless NoFlag is set.

@@ -299,10 +299,11 @@ var table = []*Setting{
 		Help: "how many `READS` a second each object server makes at most to find damage",
 	},
 
-	// Backups.
+	// Backups. One host can make them with a timer, and then the others need none of these settings.
 	{
 		Name: "backup-dir", Type: SidePath, Example: "/backup/ostor",
 		Scope: SharedByCommand, Equal: true, UsedBy: ObjectServers, Hide: HideCredentials,
+		EqualIf: "backup-every",
 		Help: "`REPOSITORY` for backups: a directory, or s3://BUCKET/PREFIX. Servers also repair damaged " +
 			"objects from it. Name backups need a directory",
 	},
@@ -316,22 +317,26 @@ var table = []*Setting{
 	{
 		Name: "backup-keep", Type: Age, Example: "30d", CanBeOff: true,
 		Scope: SharedByCommand, Equal: true, UsedBy: Serve | Agentd,
+		EqualIf: "backup-every",
 		Help: "remove snapshots and name backups that are older than `AGE`, such as 30d (default: 7d if " +
 			"backup-every created the repository, and otherwise keep all)",
 	},
 	{
 		Name: "backup-key-file", Type: SidePath, NamesFile: true, Example: "/etc/ostor/backup.key",
 		Scope: SharedByCommand, Equal: true, UsedBy: ObjectServers, Hide: HideUnlessFile, SecretFor: "backup-dir",
-		Help: "`FILE` with the passphrase or key that encrypts the repository (default none)",
+		EqualIf: "backup-every",
+		Help:    "`FILE` with the passphrase or key that encrypts the repository (default none)",
 	},
 	{
 		Name: "backup-passphrase", Type: Text,
 		Scope: Host, Equal: true, UsedBy: ObjectServers, NoFlag: true, Hide: HideValue, SecretFor: "backup-dir",
-		Help: "passphrase that encrypts the repository. Use either this or --backup-key-file",
+		EqualIf: "backup-every",
+		Help:    "passphrase that encrypts the repository. Use either this or --backup-key-file",
 	},
 	{
 		Name: "backup-profile", Type: Text,
 		Scope: SharedByCommand, Equal: true, UsedBy: ObjectServers,
+		EqualIf: "backup-every",
 		Help: "`NAME` of the AWS profile that has the endpoint and the keys for a repository in S3 " +
 			"(default: what the AWS CLI would use)",
 	},

@@ -39,8 +39,10 @@ func TestRows(t *testing.T) {
 		if s.UsedBy&(S3GW|NS|OS) != 0 && s.UsedBy&Agentd == 0 && s.IsShared() {
 			mistake("a cluster would ignore it, because only what Agentd uses reaches its children")
 		}
-		if s.Needs != "" && Find(s.Needs) == nil || s.SecretFor != "" && Find(s.SecretFor) == nil {
-			mistake("it refers to a setting that does not exist")
+		for _, other := range []string{s.Needs, s.SecretFor, s.EqualIf} {
+			if other != "" && Find(other) == nil {
+				mistake("it refers to a setting that does not exist")
+			}
 		}
 	}
 }

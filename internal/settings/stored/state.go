@@ -206,7 +206,7 @@ type Group struct {
 // restart will end is not among them.
 func (s *State) Differences() (all []Difference) {
 	for _, row := range settings.All() {
-		if !row.Equal {
+		if !s.mustBeEqual(row) {
 			continue
 		}
 		if groups := s.groups(row); len(groups) > 1 {
@@ -214,6 +214,15 @@ func (s *State) Differences() (all []Difference) {
 		}
 	}
 	return all
+}
+
+func (s *State) mustBeEqual(row *settings.Setting) bool {
+	if !row.Equal || row.EqualIf == "" {
+		return row.Equal
+	}
+	condition := settings.Get(row.EqualIf)
+	unused := essence(condition, condition.DefaultValue().Text)
+	return slices.ContainsFunc(s.groups(condition), func(g Group) bool { return g.Value != unused })
 }
 
 func (s *State) groups(row *settings.Setting) (groups []Group) {

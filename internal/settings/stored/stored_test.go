@@ -64,7 +64,7 @@ func TestCompareHosts(t *testing.T) {
 	} {
 		var hosts []map[string]Running
 		for _, running := range tc.hosts {
-			hosts = append(hosts, map[string]Running{tc.name: running})
+			hosts = append(hosts, map[string]Running{tc.name: running, "backup-every": own("1h")})
 		}
 		state, err := Read(newStore(t, map[string]string{tc.name: tc.cluster}, hosts...).FS)
 		must.Succeed(t, err)
@@ -77,6 +77,18 @@ func TestCompareHosts(t *testing.T) {
 		if wait := strings.Join(state.Restart().Hosts.Names(), " "); differ != tc.differ || wait != tc.wait {
 			t.Errorf("%s: %q differ and %q wait, want %q and %q", tc.what, differ, wait, tc.differ, tc.wait)
 		}
+	}
+}
+
+// TestBackupsByTimer has one host that makes the backups with the timer of the packages.
+func TestBackupsByTimer(t *testing.T) {
+	t.Parallel()
+	never := settings.Get("backup-every").DefaultValue().Text
+	state, err := Read(newStore(t, nil, map[string]Running{"backup-dir": own("/b"), "backup-every": own(never)},
+		map[string]Running{"backup-dir": preset(""), "backup-every": preset(never)}).FS)
+	must.Succeed(t, err)
+	if got := state.Differences(); len(got) > 0 {
+		t.Errorf("the hosts differ in %s, although no agent makes backups", got[0].Setting.Name)
 	}
 }
 
