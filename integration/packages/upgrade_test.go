@@ -74,7 +74,7 @@ func TestUpgradeGuide(t *testing.T) {
 		for _, h := range s.hosts {
 			h.Run(mountNew)
 		}
-		s.hosts[1].Refuses("ostor cluster move "+newStore, "host1 runs an older ostor")
+		s.hosts[1].Refuses("ostor cluster move /mnt/new/moved", "host1 runs an older ostor")
 		s.hosts[0].awaitStatus("All is well.")
 	})
 }
