@@ -3,10 +3,10 @@
 package packages
 
 import (
-	"path/filepath"
 	"context"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
