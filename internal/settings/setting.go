@@ -29,7 +29,7 @@ type Setting struct {
 	Scope Scope
 	// Equal says that all hosts should have the same value. ostor status names hosts that differ.
 	Equal bool
-	// EqualIf names another setting. While no host has that one, hosts may differ in spite of Equal.
+	// EqualIf names another setting. Equal then holds only while some host has that one.
 	EqualIf string
 	// Reloads says that a change applies without a restart.
 	Reloads bool

@@ -299,7 +299,7 @@ var table = []*Setting{
 		Help: "how many `READS` a second each object server makes at most to find damage",
 	},
 
-	// Backups. One host can make them with a timer, and then the others need none of these settings.
+	// Backups. If one host makes them with a timer, the others need none of these settings.
 	{
 		Name: "backup-dir", Type: SidePath, Example: "/backup/ostor",
 		Scope: SharedByCommand, Equal: true, UsedBy: ObjectServers, Hide: HideCredentials,
