@@ -34,6 +34,7 @@ import (
 	"ostor/gateway/traffic"
 	"ostor/integration/conform"
 	"ostor/internal/cluster"
+	"ostor/internal/settings/stored"
 	"ostor/internal/testkit/cleanup"
 	"ostor/internal/testkit/must"
 	"ostor/internal/testkit/testcluster"
@@ -109,7 +110,8 @@ func newSiteWith(t testing.TB, o testcluster.Options) *site {
 	cleanup.Register(t, s.traffic.Close)
 	return s.with(gateway.Options{KMS: s.kms, Domains: []string{domain}, Websites: []string{conform.WebsiteDomain},
 		Manage: &admin.Options{Volume: s.cluster.Volume.ID, Accounts: s.accounts, Settings: settings{fs},
-			Traffic: traffic.Periods{FS: fs}, Audit: audit.New(fs, 1, nil, testcluster.Logger())},
+			Traffic: traffic.Periods{FS: fs}, Audit: audit.New(fs, 1, nil, testcluster.Logger()),
+			Config: &stored.Store{FS: fs}},
 		Traffic:  s.traffic,
 		Unsigned: func() bool { return s.topology.Settings().On(discovery.SettingUnsigned) },
 		LogEvery: func() time.Duration { return time.Second },
