@@ -2,6 +2,7 @@ package worker
 
 import (
 	"errors"
+	"slices"
 
 	"ostor/internal/fault"
 )
@@ -38,8 +39,19 @@ func CauseOf(err error) Cause {
 	switch {
 	case errors.As(err, &caused):
 		return caused.cause
-	case fault.KindOf(err) == fault.Unavailable:
+	case isUnavailable(err):
 		return CauseUnavailable
 	}
 	return ""
+}
+
+// isUnavailable reports whether an error is of the kind fault.Unavailable. A job that calls several
+// servers joins their errors, and then each of them must be of that kind.
+func isUnavailable(err error) bool {
+	var joined interface{ Unwrap() []error }
+	kind := fault.KindOf(err)
+	if kind != fault.Other || !errors.As(err, &joined) {
+		return kind == fault.Unavailable
+	}
+	return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isUnavailable(part) })
 }
