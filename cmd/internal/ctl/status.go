@@ -155,7 +155,8 @@ func findStatus(cmd *cobra.Command, args []string, remote remoteStore, settings 
 	})
 	found := dir.Load()
 	if found == nil && errors.Is(err, errMountHangs) {
-		found = new(strings.Join(args, "")) // as it was typed, if it was
+		// The look-up of the directory hangs, so the report names the argument, which may be empty.
+		found = new(strings.Join(args, ""))
 	}
 	if err != nil && found != nil {
 		err = explainUnread(withHeldHere(ctx, err, settings), *found)

@@ -52,7 +52,9 @@ type Options struct {
 	Fanout   func() fanout.Host
 }
 
-// Gateway is the gateway of this process. If it has no agent, no other process reports it.
+// Gateway is the gateway of this process. If it has no agent, no other process reports it. It has
+// two ids, because programs may rely on either: one is stored with its traffic, and the other is a
+// label of its metrics.
 type Gateway struct {
 	ID      cluster.ServiceID // as ostor status shows it
 	JobsID  cluster.ServiceID // as ostor jobs shows it
