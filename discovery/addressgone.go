@@ -17,7 +17,7 @@ const AddressGoneName = "address-gone"
 func PublishAddressGone(fsys fsbackend.FS, h cluster.HostID, gone bool) error {
 	name := heartbeatDir(h) + "/" + AddressGoneName
 	if !gone {
-		return removeIfExists(fsys, name)
+		return fsbackend.RemoveIfExists(fsys, name)
 	}
 	f, err := fsys.Create(name)
 	if errors.Is(err, fs.ErrExist) {

@@ -75,7 +75,9 @@ func (a Alarm) Raise(fsys fsbackend.FS) error {
 }
 
 // End removes the file of the alarm, if it is there.
-func (a Alarm) End(fsys fsbackend.FS) error { return removeIfExists(fsys, a.file()) }
+func (a Alarm) End(fsys fsbackend.FS) error {
+	return fsbackend.RemoveIfExists(fsys, a.file())
+}
 
 // Alarms returns all alarms, also those that are not current, ascending by host.
 func Alarms(fsys fsbackend.FS) (alarms []Alarm, err error) {

@@ -108,7 +108,7 @@ func RecordBackupFailure(fsys fsbackend.FS, f BackupFailure) error {
 	writer := cluster.HostID(cluster.RandomID())
 	err := replaceFile(fsys, BackupsDir, f.name(), writer, f.Append(nil))
 	if err != nil {
-		_ = removeIfExists(fsys, BackupsDir+"/"+f.name()+"."+writer.String()) // readers ignore it
+		_ = fsbackend.RemoveIfExists(fsys, BackupsDir+"/"+f.name()+"."+writer.String()) // readers ignore it
 	}
 	return err
 }

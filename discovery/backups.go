@@ -83,7 +83,7 @@ func RecordBackup(fsys fsbackend.FS, at time.Time, every time.Duration) error {
 		other, _, ok := parseGoodBackup(name)
 		newer := other.After(at) && !other.After(time.Now())
 		if err == nil && ok && name != own && !newer {
-			err = removeIfExists(fsys, BackupsDir+"/"+name)
+			err = fsbackend.RemoveIfExists(fsys, BackupsDir+"/"+name)
 		}
 	}
 	if err != nil {
@@ -135,7 +135,7 @@ func recordVerification(fsys fsbackend.FS, repo string, at time.Time) error {
 	}
 	for _, name := range names {
 		if of, _, ok := parseVerified(name); err == nil && ok && name != own && (of == repo || of == "") {
-			err = removeIfExists(fsys, BackupsDir+"/"+name)
+			err = fsbackend.RemoveIfExists(fsys, BackupsDir+"/"+name)
 		}
 	}
 	if err != nil {

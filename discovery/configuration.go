@@ -37,7 +37,7 @@ func PublishConfiguration(fsys fsbackend.FS, s *configuration.State) (newest *co
 		return nil, fmt.Errorf("discovery: configuration: %w", err)
 	}
 	name := configurationDir + "/" + epochName(s.Epoch)
-	if err := removeIfExists(fsys, name); err != nil { // a damaged one
+	if err := fsbackend.RemoveIfExists(fsys, name); err != nil { // a damaged one
 		return nil, fmt.Errorf("discovery: configuration: %w", err)
 	}
 	err = createFile(fsys, name, s.Public().Append(nil))
@@ -58,7 +58,7 @@ func RemoveConfiguration(fsys fsbackend.FS) error {
 		return err
 	}
 	for _, e := range epochs {
-		if err := removeIfExists(fsys, configurationDir+"/"+epochName(cluster.Epoch(e))); err != nil {
+		if err := fsbackend.RemoveIfExists(fsys, configurationDir+"/"+epochName(cluster.Epoch(e))); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ func removeOldConfigurations(fsys fsbackend.FS, newest cluster.Epoch) error {
 	}
 	at, _ := slices.BinarySearch(epochs, uint64(newest))
 	for _, e := range epochs[:max(0, at-keptConfigurations+1)] {
-		if err := removeIfExists(fsys, configurationDir+"/"+epochName(cluster.Epoch(e))); err != nil {
+		if err := fsbackend.RemoveIfExists(fsys, configurationDir+"/"+epochName(cluster.Epoch(e))); err != nil {
 			return err
 		}
 	}

@@ -35,7 +35,7 @@ func (u UnannouncedUser) IsSet() (bool, error) {
 
 // Clear removes the record durably.
 func (u UnannouncedUser) Clear() error {
-	return u.wrap(errors.Join(removeIfExists(u.FS, u.name()), u.FS.SyncDir(VolumeDir(u.Volume))))
+	return u.wrap(errors.Join(fsbackend.RemoveIfExists(u.FS, u.name()), u.FS.SyncDir(VolumeDir(u.Volume))))
 }
 
 func (u UnannouncedUser) wrap(err error) error {

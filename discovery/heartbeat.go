@@ -134,13 +134,13 @@ func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
 			if dir == aliveDir && !strings.HasPrefix(n, h.String()+".") {
 				continue
 			}
-			if err := removeIfExists(fsys, dir+"/"+n); err != nil {
+			if err := fsbackend.RemoveIfExists(fsys, dir+"/"+n); err != nil {
 				return fmt.Errorf("discovery: forget host %s: %w", h, err)
 			}
 		}
 	}
 	// A host that comes back at this moment has new files here. Then this fails, and they stay.
-	if err := removeIfExists(fsys, heartbeatDir(h)); err != nil {
+	if err := fsbackend.RemoveIfExists(fsys, heartbeatDir(h)); err != nil {
 		return fmt.Errorf("discovery: forget host %s: %w", h, err)
 	}
 	return nil

@@ -66,7 +66,7 @@ func replaceFile(fsys fsbackend.FS, dir, base string, host cluster.HostID, conte
 		return nil
 	}
 	tmp := name + "." + host.String()
-	if err := removeIfExists(fsys, tmp); err != nil {
+	if err := fsbackend.RemoveIfExists(fsys, tmp); err != nil {
 		return fmt.Errorf("discovery: publish %s: %w", base, err)
 	}
 	if err := createFile(fsys, tmp, content); err != nil {
@@ -226,14 +226,6 @@ func writeNewFile(fsys fsbackend.FS, f fsbackend.File, dir string, content []byt
 		err = fsys.SyncDir(dir)
 	}
 	return err
-}
-
-// removeIfExists removes a file. It is no error when the file does not exist.
-func removeIfExists(fsys fsbackend.FS, name string) error {
-	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
 }
 
 // makeDir makes a directory and those above it durable. dir is at least two levels below the root.

@@ -132,7 +132,7 @@ func PublishMetricsAddress(fsys fsbackend.FS, id cluster.HostID, address string)
 	}
 	for _, name := range names {
 		if strings.HasPrefix(name, metricsPrefix) && name != wanted {
-			if err := removeIfExists(fsys, dir+"/"+name); err != nil {
+			if err := fsbackend.RemoveIfExists(fsys, dir+"/"+name); err != nil {
 				return err
 			}
 		}
@@ -143,7 +143,7 @@ func PublishMetricsAddress(fsys fsbackend.FS, id cluster.HostID, address string)
 // PublishStartError leaves a text that says why the agent of a host could not start. "" removes it.
 func PublishStartError(fsys fsbackend.FS, id cluster.HostID, text string) error {
 	name := heartbeatDir(id) + "/" + startErrorName
-	if err := removeIfExists(fsys, name); err != nil || text == "" {
+	if err := fsbackend.RemoveIfExists(fsys, name); err != nil || text == "" {
 		return err
 	}
 	return createWithDir(fsys, heartbeatDir(id), name, []byte(escape.Shortened(text, maxStartErrorBytes/2)+"\n"))

@@ -89,7 +89,7 @@ func RemoveNeedlessCopies(fsys fsbackend.FS) error {
 		if err := syncIfExists(fsys, r.Name); err != nil {
 			return fmt.Errorf("discovery: sync %s: %w", r.Name, err)
 		}
-		if err := removeIfExists(fsys, rescuedDir+"/"+r.copyBase()); err != nil {
+		if err := fsbackend.RemoveIfExists(fsys, rescuedDir+"/"+r.copyBase()); err != nil {
 			return fmt.Errorf("discovery: %s: %w", rescuedDir, err)
 		}
 	}

@@ -50,7 +50,7 @@ func removeRestoring(fsys fsbackend.FS, volume cluster.ServiceID, except string)
 	all, err := restoring(fsys, volume)
 	for _, name := range all {
 		if err == nil && name != except {
-			err = removeIfExists(fsys, VolumeDir(volume)+"/"+name)
+			err = fsbackend.RemoveIfExists(fsys, VolumeDir(volume)+"/"+name)
 		}
 	}
 	if err == nil {

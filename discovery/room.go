@@ -19,12 +19,12 @@ const (
 // The file is not empty, because CephFS and MooseFS make empty files on a full quota.
 func TryRoom(fsys fsbackend.FS, dir string, host cluster.HostID) error {
 	name := dir + "/" + roomName + "." + host.String()
-	err := removeIfExists(fsys, name) // left by a killed process
+	err := fsbackend.RemoveIfExists(fsys, name) // left by a killed process
 	if err == nil {
 		content := make([]byte, roomBytes)
 		rand.Read(content) // never fails; random, because a file system may compress zeros to nothing
 		err = createFile(fsys, name, content)
-		if rerr := removeIfExists(fsys, name); err == nil {
+		if rerr := fsbackend.RemoveIfExists(fsys, name); err == nil {
 			err = rerr
 		}
 	}

@@ -81,7 +81,7 @@ func PublishUnreachable(fsys fsbackend.FS, u Unreachable) error {
 	}
 	for _, n := range names {
 		if host, _, ok := parseUnreachable(n); ok && host == u.Host {
-			err = errors.Join(err, removeIfExists(fsys, aliveDir+"/"+n))
+			err = errors.Join(err, fsbackend.RemoveIfExists(fsys, aliveDir+"/"+n))
 		}
 	}
 	return err

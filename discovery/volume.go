@@ -295,7 +295,7 @@ func dropServices(fsys fsbackend.FS, ids []cluster.ServiceID) {
 // has files, or after an error, the id stays in use. That does no harm.
 func removeReserved(fsys fsbackend.FS, ids []cluster.ServiceID) {
 	for _, id := range ids {
-		if err := removeIfExists(fsys, ServiceDir(id)); err == nil {
+		if err := fsbackend.RemoveIfExists(fsys, ServiceDir(id)); err == nil {
 			_ = fsys.Remove(reservedDir + "/" + id.String())
 		}
 	}

@@ -13,6 +13,11 @@ func ListIfExists(fsys FS, dir string) ([]string, error) {
 	return names, unlessMissing(err)
 }
 
+// RemoveIfExists is FS.Remove, but it returns no error for a name that is missing.
+func RemoveIfExists(fsys FS, name string) error {
+	return unlessMissing(fsys.Remove(name))
+}
+
 // RemoveAll removes a file, or a directory with all that is in it. The name need not exist. The
 // removal is durable after a SyncDir of the directory that had the name.
 func RemoveAll(ctx context.Context, fsys FS, name string) error {
@@ -34,7 +39,7 @@ func RemoveAll(ctx context.Context, fsys FS, name string) error {
 			}
 		}
 	}
-	return unlessMissing(fsys.Remove(name))
+	return RemoveIfExists(fsys, name)
 }
 
 func unlessMissing(err error) error {

@@ -127,23 +127,16 @@ func (o *Stopping) Await(ctx context.Context, fsys fsbackend.FS, id cluster.Serv
 
 // removeNotes removes the files of a service from a directory of its volume.
 func removeNotes(fsys fsbackend.FS, dir string, id cluster.ServiceID) error {
-	names, err := fsys.List(dir)
-	if err := ignoreMissing(err); err != nil {
+	names, err := fsbackend.ListIfExists(fsys, dir)
+	if err != nil {
 		return err
 	}
 	for _, n := range names {
 		if strings.HasPrefix(n, id.String()+".") {
-			if err := ignoreMissing(fsys.Remove(dir + "/" + n)); err != nil {
+			if err := fsbackend.RemoveIfExists(fsys, dir+"/"+n); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

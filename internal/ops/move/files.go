@@ -132,7 +132,7 @@ func readAll(ctx context.Context, fsys fsbackend.FS, name string, use func([]byt
 // writeFile makes a small file durable. It appears whole or not at all.
 func writeFile(fsys fsbackend.FS, name string, content []byte) error {
 	partial := name + partialSuffix
-	if err := removeIfExists(fsys, partial); err != nil {
+	if err := fsbackend.RemoveIfExists(fsys, partial); err != nil {
 		return err
 	}
 	f, err := fsys.Create(partial)
@@ -170,14 +170,6 @@ func renameIfExists(fsys fsbackend.FS, from, to string) error {
 		return err
 	}
 	return fsys.SyncDir(parentOf(to))
-}
-
-// removeIfExists removes a file. An earlier attempt may have done so.
-func removeIfExists(fsys fsbackend.FS, name string) error {
-	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
 }
 
 // parentOf is path.Dir for the names of an FS, whose root is "".

@@ -177,7 +177,7 @@ func resume(store fsbackend.FS) error {
 	if err := reinstate(store); err != nil {
 		return err
 	}
-	if err := removeIfExists(store, stoppedMark); err != nil {
+	if err := fsbackend.RemoveIfExists(store, stoppedMark); err != nil {
 		return err
 	}
 	return store.SyncDir("")
@@ -335,11 +335,11 @@ func Cancel(ctx context.Context, source, target fsbackend.FS) (deleted bool, err
 		if err := fsbackend.RemoveAll(ctx, target, workDir); err != nil {
 			return false, err
 		}
-		if err := removeIfExists(target, arrivalFile); err != nil {
+		if err := fsbackend.RemoveIfExists(target, arrivalFile); err != nil {
 			return false, err
 		}
 	}
-	if err := removeIfExists(source, recordFile); err != nil {
+	if err := fsbackend.RemoveIfExists(source, recordFile); err != nil {
 		return deleted, err
 	}
 	return deleted, source.SyncDir("")

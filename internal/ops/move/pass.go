@@ -288,7 +288,7 @@ func (p *pass) enterServer(ctx context.Context, id cluster.ServiceID) (home uint
 		return 0, err
 	}
 	if !exists || !bytes.Equal(noted, identity) {
-		if err := removeIfExists(p.Target, noteFile); err != nil {
+		if err := fsbackend.RemoveIfExists(p.Target, noteFile); err != nil {
 			return 0, err
 		}
 		if err := p.makeServerDir(ctx, dir, attributes); err != nil {
