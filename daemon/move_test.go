@@ -232,15 +232,16 @@ func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
 	for name, c := range map[string]struct {
 		rule   func(*movingStore) faultfs.Rule // for the target
 		wanted fault.Kind
+		says   string
 	}{
 		"a write is lost": {func(*movingStore) faultfs.Rule {
 			return faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Lie: true, Count: 1}
-		}, fault.Corrupt},
+		}, fault.Corrupt, " in /new has other bytes"},
 		"a command changes the store meanwhile": {func(m *movingStore) faultfs.Rule {
 			return faultfs.Rule{Ops: faultfs.OpSyncDir, Name: "unfinished-move", Delay: 1, Count: 1, Then: func() {
 				_ = m.source.MkdirAll("control/new") // the test fails without it
 			}}
-		}, fault.Busy},
+		}, fault.Busy, "control has changed"},
 		"a server runs meanwhile": {func(m *movingStore) faultfs.Rule {
 			return faultfs.Rule{Ops: faultfs.OpSyncDir, Name: "unfinished-move", Delay: 1, Count: 1, Then: func() {
 				f, err := m.source.Create(discovery.ServiceDir(m.id) + "/gen/0000000099.claim")
@@ -248,15 +249,16 @@ func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
 					f.Close()
 				}
 			}}
-		}, fault.Busy},
+		}, fault.Busy, "gen has changed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := newMovingStore(t)
 			m.run(m.source, 2)
 			target := faultfs.New(m.target, 0, c.rule(m))
-			if _, err := finishMove(t.Context(), m.source, target); !errors.Is(err, c.wanted) {
-				t.Fatalf("got %v, want %v", err, c.wanted)
+			_, err := finishMove(t.Context(), m.source, target)
+			if !errors.Is(err, c.wanted) || !strings.Contains(err.Error(), c.says) {
+				t.Fatalf("got %v, want %v with %q", err, c.wanted, c.says)
 			}
 			deleted, err := move.Cancel(t.Context(), m.source, m.target)
 			left, _ := m.target.List("")

@@ -62,7 +62,7 @@ func (p *pass) copyFile(ctx context.Context, f *file) error {
 	if err := errors.Join(err, out.Close()); err != nil {
 		return err
 	}
-	if err := verify(ctx, p.Target, partial, f.read); err != nil {
+	if err := verify(ctx, p.Target, p.To, partial, f.read); err != nil {
 		return err
 	}
 	return p.Target.Rename(partial, f.to)
@@ -89,11 +89,12 @@ func writeWithHoles(out fsbackend.File, chunk []byte, offset int64) error {
 	return err
 }
 
-// verify returns fault.Corrupt unless the storage has the wanted content in a file.
-func verify(ctx context.Context, fsys fsbackend.FS, name string, want digest) error {
+// verify returns fault.Corrupt unless the storage has the wanted content in a file. root is the
+// path of fsys, for the message.
+func verify(ctx context.Context, fsys fsbackend.FS, root, name string, want digest) error {
 	got, err := readAll(ctx, fsys, name, func([]byte, int64) error { return nil })
 	if err == nil && got != want {
-		return fault.New(fault.Corrupt, "%s in %v has other bytes than were copied: check that file system", name, fsys)
+		return fault.New(fault.Corrupt, "%s in %v has other bytes than were copied: check that file system", name, root)
 	}
 	return err
 }

@@ -129,7 +129,7 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 // writes of another host for a moment, and a command can change a store whose servers are stopped.
 func (p *pass) checkUnchanged(ctx context.Context) error {
 	err := inParallel(ctx, p.files, func(ctx context.Context, f *file) error {
-		return verify(ctx, p.Source, f.from, f.read)
+		return verify(ctx, p.Source, p.From, f.from, f.read)
 	})
 	if err != nil {
 		return err
