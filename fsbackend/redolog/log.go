@@ -94,6 +94,7 @@ type Log struct {
 	log      *slog.Logger
 	kick     chan struct{} // wakes the committer; capacity 1
 	prepare  chan struct{} // wakes the preparer; capacity 1
+	growing  chan struct{} // holds a token while the preparer creates a segment, or must not; capacity 1
 	stop     chan struct{} // closed by Close and by fail
 	stopOnce sync.Once
 	wg       sync.WaitGroup
@@ -148,6 +149,7 @@ func Open(ctx context.Context, opts Options) (*Log, error) {
 		log:      opts.Logger.With("component", "redolog"),
 		kick:     make(chan struct{}, 1),
 		prepare:  make(chan struct{}, 1),
+		growing:  make(chan struct{}, 1),
 		stop:     make(chan struct{}),
 		mu:       opts.Mu,
 		next:     opts.Next,

@@ -253,7 +253,21 @@ func (l *Log) prepareLoop() {
 	}
 }
 
+// PauseGrowth keeps the log from creating segments until resume is called, so that it takes no
+// space that was freed for something else. It first waits for a segment that is being created.
+// Appends to the existing segments go on. Mu must not be held.
+func (l *Log) PauseGrowth() (resume func()) {
+	l.growing <- struct{}{}
+	return func() { <-l.growing }
+}
+
 func (l *Log) prepareOne(ctx context.Context) error {
+	select {
+	case l.growing <- struct{}{}:
+		defer func() { <-l.growing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	if err := l.Full(); err != nil { // the records need the free space first
 		return err
 	}

@@ -154,24 +154,16 @@ func stuckKind(err error) fault.Kind {
 	return fault.Other
 }
 
-// checkpointOrReserve makes a checkpoint. When the file system is full it gives the reserve's space
-// back and tries again. It does so in steps, because others may take what the checkpoint does not
-// need. After a successful checkpoint it creates the reserve again where it is missing.
+// checkpointOrReserve makes a checkpoint, with the reserve's space if the file system is full.
+// After a successful checkpoint it creates the reserve again where it is missing.
 func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	if err := s.yieldToLog(); err != nil {
 		return err
 	}
 	before := s.counters.checkpoints.Load()
 	err := s.checkpointFrozen(ctx)
-	for bytes := int64(stubBytes); stuckKind(err) == fault.NoSpace; bytes *= 4 {
-		used, e := s.useReserve(bytes, s.ckpt.reserveFile.forLog)
-		if e != nil {
-			return e
-		}
-		if !used {
-			break
-		}
-		err = s.checkpointFrozen(ctx)
+	if stuckKind(err) == fault.NoSpace {
+		err = s.checkpointWithReserve(ctx, err)
 	}
 	if err != nil {
 		return err
@@ -196,6 +188,31 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	}
 	s.freezeDeletions()
 	return nil
+}
+
+// checkpointWithReserve gives the reserve's space back, and repeats a checkpoint that a full file
+// system has refused. It does so in steps, because others may take what the checkpoint does not
+// need.
+//
+// The log creates no segment meanwhile. It tries that again and again on a full file system, and
+// could take all that was freed. Then no checkpoint could ever make room.
+func (s *Store) checkpointWithReserve(ctx context.Context, refusal error) error {
+	resume := s.redo.PauseGrowth()
+	defer resume()
+	for bytes := int64(stubBytes); ; bytes *= 4 {
+		used, err := s.useReserve(bytes, s.ckpt.reserveFile.forLog)
+		if err != nil {
+			return err
+		}
+		if !used {
+			return refusal
+		}
+		err = s.checkpointFrozen(ctx)
+		if stuckKind(err) != fault.NoSpace {
+			return err
+		}
+		refusal = err
+	}
 }
 
 // checkpointFrozen does steps 8 to 10 for the frozen memtable, if there is one.

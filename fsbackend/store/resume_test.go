@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -150,63 +151,86 @@ func TestSealOften(t *testing.T) {
 // TestDeletionsMakeRoom fills the file system with values in the tree, and deletes keys in all
 // leaves. A copy of these leaves has no room. The space must come back all the same, also the space
 // of an older generation, and no power cut on the way may change what the store has.
+//
+// With a delay, the log tries to create a segment just after the reserve was freed. That space
+// belongs to the checkpoint, which could never begin without it.
 func TestDeletionsMakeRoom(t *testing.T) {
 	t.Parallel()
 	for _, prior := range []uint64{1, 0} {
-		synctest.Test(t, func(t *testing.T) {
-			fsys, want := newFS(t), map[string]string{}
-			s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
-			for i := range 100 {
-				mustUpdate(t, s, func(tx *Tx) error {
-					for j := range 20 {
-						k := fmt.Sprintf("k%02d%02d", i, j)
-						want[k] = k + strings.Repeat("v", 2000)
-						tx.Put([]byte(k), []byte(want[k]))
-					}
-					return nil
-				})
-			}
-			mustClose(t, s)
-			s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: prior}))
-			synctest.Wait()
-			fsys.SetCapacity(fsys.Used())
-			for i := 0; ; i++ {
-				k, v := fmt.Sprint("new", i), strings.Repeat("n", 2000)
-				if _, err := timed(s, put(k, v)); errors.Is(err, fault.NoSpace) {
-					break
-				} else if err != nil {
-					t.Fatal(err)
-				}
-				want[k] = v
-			}
-			var keys []string
-			for k := range want {
-				if !strings.HasSuffix(k, "0") {
-					keys = append(keys, k)
-					delete(want, k)
-				}
-			}
-			mustUpdate(t, s, deleting(keys...))
-			var cuts []*memfs.FS
-			fsys.OnSync(func(_, name string) {
-				if strings.HasSuffix(name, rootsName) && len(cuts) < 4 {
-					cuts = append(cuts, fsys.CrashClone(memfs.Nothing))
-				}
+		for _, delay := range []time.Duration{0, time.Second} {
+			t.Run(fmt.Sprintf("prior %d, delay %v", prior, delay), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { deleteInAllLeaves(t, prior, delay) })
 			})
-			time.Sleep(time.Minute)
-			synctest.Wait()
-			fsys.OnSync(nil)
-			then := maps.Clone(want)
-			fillKeys(t, s, "after", 200, want)
-			wantContents(t, s, want)
-			mustClose(t, s)
-			for _, cut := range cuts {
-				cut.SetCapacity(0)
-				s = mustOpen(t, smallOptions(cut, &fake.Owner{Gen: 3}))
-				wantContents(t, s, then)
-				s.abandon()
+		}
+	}
+}
+
+// slowReserveFS returns late from the removal of a reserve, whose space is free meanwhile.
+type slowReserveFS struct {
+	*memfs.FS
+	delay time.Duration
+}
+
+func (f slowReserveFS) Remove(name string) error {
+	err := f.FS.Remove(name)
+	if path.Base(name) == reserveName {
+		time.Sleep(f.delay)
+	}
+	return err
+}
+
+func deleteInAllLeaves(t *testing.T, prior uint64, delay time.Duration) {
+	fsys, want := newFS(t), map[string]string{}
+	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
+	for i := range 100 {
+		mustUpdate(t, s, func(tx *Tx) error {
+			for j := range 20 {
+				k := fmt.Sprintf("k%02d%02d", i, j)
+				want[k] = k + strings.Repeat("v", 2000)
+				tx.Put([]byte(k), []byte(want[k]))
 			}
+			return nil
 		})
+	}
+	mustClose(t, s)
+	s = mustOpen(t, smallOptions(slowReserveFS{fsys, delay}, &fake.Owner{Gen: 2, Prior: prior}))
+	synctest.Wait()
+	fsys.SetCapacity(fsys.Used())
+	for i := 0; ; i++ {
+		k, v := fmt.Sprint("new", i), strings.Repeat("n", 2000)
+		if _, err := timed(s, put(k, v)); errors.Is(err, fault.NoSpace) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		want[k] = v
+	}
+	var keys []string
+	for k := range want {
+		if !strings.HasSuffix(k, "0") {
+			keys = append(keys, k)
+			delete(want, k)
+		}
+	}
+	mustUpdate(t, s, deleting(keys...))
+	var cuts []*memfs.FS
+	fsys.OnSync(func(_, name string) {
+		if strings.HasSuffix(name, rootsName) && len(cuts) < 4 {
+			cuts = append(cuts, fsys.CrashClone(memfs.Nothing))
+		}
+	})
+	time.Sleep(time.Minute)
+	synctest.Wait()
+	fsys.OnSync(nil)
+	then := maps.Clone(want)
+	fillKeys(t, s, "after", 200, want)
+	wantContents(t, s, want)
+	mustClose(t, s)
+	for _, cut := range cuts {
+		cut.SetCapacity(0)
+		s = mustOpen(t, smallOptions(cut, &fake.Owner{Gen: 3}))
+		wantContents(t, s, then)
+		s.abandon()
 	}
 }
 
