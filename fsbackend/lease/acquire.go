@@ -204,8 +204,9 @@ func (o *Options) checkPermitted(s generations, takeover bool) error {
 		case p == stillRunning:
 			return fault.New(fault.Exists, "lease: %s is owned by %s: stop it first", o.Dir, f.describe())
 		case p == unproven && f.readable && !takeover:
+			wait := s.wait(o.replyProfile(), o.Profile)
 			return fault.New(fault.Unavailable, "lease: %s belongs to %s, which may still be running: "+
-				"stop it there, or start here with --takeover, which waits %v", o.Dir, f.describe(), s.wait(o.Profile))
+				"stop it there, or start here with --takeover, which waits %v", o.Dir, f.describe(), wait)
 		}
 	}
 	return nil
@@ -213,9 +214,10 @@ func (o *Options) checkPermitted(s generations, takeover bool) error {
 
 // wait returns how long former owners may still reply after a new claim is durable. It depends on
 // the largest N of all owners, because each owner uses its own N for its deadline. A claim that
-// cannot be read may have any N.
-func (s generations) wait(own Profile) time.Duration {
-	p := own
+// cannot be read may have any N that a process with the profile own can meet. The wait is at least
+// the wait of least.
+func (s generations) wait(least, own Profile) time.Duration {
+	p := least
 	for _, f := range s.old {
 		switch {
 		case f.readable:
@@ -235,7 +237,7 @@ func (s generations) wait(own Profile) time.Duration {
 func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 	o := &l.opts
 	l.claim = record{kind: kindClaim, service: serviceID(o.Dir), generation: g, host: o.Host, boot: o.Boot,
-		n: o.Profile.N, wall: time.Now(), info: o.Info}
+		n: o.replyProfile().N, wall: time.Now(), info: o.Info}
 	rand.Read(l.claim.nonce[:]) // never returns an error
 	lock, err := o.Local.Create(lockName(l.claim.nonce))
 	if err != nil {
@@ -269,8 +271,10 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 func (l *Lease) start(ctx context.Context) error {
 	ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	l.running = ctx
-	l.deadline.Store(int64(l.opts.Clock.Now() + l.opts.Profile.Validity()))
+	l.renewFrom.Store(notOnDemand)
 	l.mu.Lock()
+	l.renewed = l.moment()
+	l.lapseAt = l.renewed.total + l.opts.Profile.Validity() // only the first renewal permits replies
 	l.watchdog = time.AfterFunc(l.opts.Profile.Validity(), l.watchDeadline)
 	l.mu.Unlock()
 	if err := l.renew(); err != nil {
@@ -286,7 +290,9 @@ func (l *Lease) start(ctx context.Context) error {
 // ended, or the wait since the claim is over (rule 2).
 func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed time.Duration) error {
 	o := &l.opts
-	until := claimed + s.wait(o.Profile)
+	own := o.replyProfile()
+	until := claimed + s.wait(own, o.Profile)
+	logged := false
 	alive := s.old
 	for {
 		var rest []formerOwner
@@ -312,7 +318,8 @@ func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed 
 		if len(alive) == 0 || left <= 0 {
 			return nil
 		}
-		if rest != nil && left > o.Profile.Wait()-o.Profile.N {
+		if !logged {
+			logged = true
 			o.Logger.Info("waiting until a former owner can no longer reply",
 				logkey.Generation, alive[len(alive)-1].generation, logkey.Duration, left.String())
 		}

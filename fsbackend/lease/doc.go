@@ -9,8 +9,8 @@
 // # Rules
 //
 // In these rules, g is the generation of an owner, and N is the unit of all times ([Profile]). The
-// randomised model in integration/model checks rules 1 to 7, 9 and 10. It also breaks each of them
-// on purpose and shows what goes wrong.
+// randomised model in integration/model checks rules 1 to 7, 9, 10 and 15 to 18. It also breaks
+// each of them on purpose and shows what goes wrong.
 //
 //  1. Every 2N, an owner renews its lease: it notes the time t0 and lists gen/. If there is any
 //     claim above g, its ownership ends. Otherwise its deadline becomes t0 + 8N. A passed deadline
@@ -160,12 +160,48 @@
 //     Why before the claim: the claim would end an owner that works. Why this is no full proof: a
 //     mount can show its own names at once, and still hide those of other hosts.
 //
+//  15. A short lease ([Options.Short]) has a second unit, L = 2N/15. Its owner replies only until
+//     t0 + 8L, and writes L into its claim in place of N. So rule 2 makes a successor wait for
+//     8L*1.05 + L, also a successor of an older release. A successor with a short lease counts L as
+//     its own N there. The lease still lapses only at t0 + 8N. Between the two deadlines, Check
+//     waits for an ordinary renewal.
+//
+//     Why that is safe: rule 2 needs only that the claim says for how long its owner replies. A
+//     successor with a short lease still waits in full for a former owner with a long one.
+//
+//     Why the lapse stays at 8N: the renewal after a lapse writes to gen/ (rule 10). On CephFS that
+//     write waits for any lost host that has listed the directory. Every hiccup of the mount could
+//     then stop a healthy owner for a minute.
+//
+//  16. A short lease is renewed every 2N, and also when Check is called 4L or more after t0. A call
+//     of Check that has waited for a renewal compares the time with the new deadline.
+//
+//     Why on demand: an idle owner replies to nobody, and so needs no valid lease. The first
+//     request after a quiet time waits for one listing.
+//
+//     Why compare again: a listing that takes longer than 8L prevents a lapse, but a successor may
+//     be serving when it returns.
+//
+//  17. If the machine has slept since the last renewal of a short lease, the next renewal takes the
+//     steps of rule 10. A sleep counts if it is longer than L and a tenth of the time since then.
+//
+//     Why: a sleep can outlast the wait of a successor without causing a lapse. The mount could
+//     then answer from a cache that seems a moment old.
+//
+//  18. On CephFS, each renewal gets an answer from the metadata server before it lists
+//     ([fsbackend.ConfirmSession]).
+//
+//     Why: a host that is cut off may be blocklisted, by a fence or by an operator. Other hosts can
+//     then make a claim at once. The client of the first host does not learn that, and shows its
+//     cached listing until its session times out. The owner would renew its lease from that cache.
+//
 // # Clocks
 //
 // A process measures time with a local clock that continues while the machine sleeps
 // (CLOCK_BOOTTIME on Linux). Clocks of different hosts are never compared. Their rates may differ
 // by less than 8 %. If a virtual machine is paused and its clock stops, its owner believes that its
-// deadline has not passed, and two owners may reply. This package cannot prevent that.
+// deadline has not passed, and two owners may reply until its next renewal. This package cannot
+// prevent that.
 //
 // # Proven exits
 //

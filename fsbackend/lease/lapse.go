@@ -14,29 +14,49 @@ import (
 
 // lapse is a time in which the deadline has passed and no renewal has decided yet (rule 9).
 type lapse struct {
-	over     chan struct{} // closed when the lease goes on or ends
 	giveUpAt time.Duration // on Clock; set only after Hurry
 }
 
-// await is Check for a lease that may have lapsed or ended. It also returns when ctx ends.
+// await is Check for a lease that may need a renewal, or may have ended. It also returns when ctx
+// ends.
 func (l *Lease) await(ctx context.Context) error {
 	for {
-		l.mu.Lock()
-		l.noticeDeadlineLocked()
-		lapse, err := l.lapse, l.ended
-		l.mu.Unlock()
-		if lapse == nil {
+		decided, err := l.nextDecision()
+		if decided == nil {
 			return err
 		}
 		select {
-		case <-lapse.over: // look at the clock again, because this goroutine may have paused since
+		case <-decided: // look at the clock again, because this goroutine may have paused since
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// Lapsed reports whether Check would wait now. It does not wait itself, and permits no reply.
+// nextDecision returns a channel that is closed after the next renewal or at the end of the
+// ownership. It returns no channel if the lease is valid now, or has ended.
+func (l *Lease) nextDecision() (<-chan struct{}, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.opts.Clock.Now() // before the lapse is looked for, so that a passed deadline has caused it
+	l.noticeDeadlineLocked()
+	if l.ended != nil {
+		return nil, l.ended
+	}
+	if l.lapse == nil {
+		l.askForRenewal(now)
+		if int64(now) < l.deadline.Load() {
+			return nil, nil
+		}
+	}
+	if l.decided == nil {
+		l.decided = make(chan struct{})
+	}
+	return l.decided, nil
+}
+
+// Lapsed reports whether the lease has not been renewed for all of Profile.Validity. It does not
+// wait, and permits no reply.
 func (l *Lease) Lapsed() bool { return l.LapsedWithin(0) }
 
 // LapsedWithin is like Lapsed, and also reports a lapse that has ended less than d ago.
@@ -61,14 +81,14 @@ func (l *Lease) Hurry() {
 
 // noticeDeadlineLocked lets the lease lapse or end if its deadline has passed.
 func (l *Lease) noticeDeadlineLocked() {
-	if l.ended != nil || l.lapse != nil || int64(l.opts.Clock.Now()) < l.deadline.Load() {
+	if l.ended != nil || l.lapse != nil || l.opts.Clock.Now() < l.lapseAt {
 		return
 	}
 	if !l.opts.MayLapse {
 		l.endLocked(l.errExpired(), true)
 		return
 	}
-	l.lapse = &lapse{over: make(chan struct{})}
+	l.lapse = &lapse{}
 	if l.hurried {
 		l.limitLapseLocked()
 	}
@@ -84,11 +104,11 @@ func (l *Lease) limitLapseLocked() {
 	l.watchdog.Reset(l.opts.Profile.Renewal())
 }
 
-// endLapseLocked wakes the callers that wait, if there is a lapse.
-func (l *Lease) endLapseLocked() {
-	if l.lapse != nil {
-		close(l.lapse.over)
-		l.lapse = nil
+// wakeWaitersLocked lets the callers of await look at the lease again.
+func (l *Lease) wakeWaitersLocked() {
+	if l.decided != nil {
+		close(l.decided)
+		l.decided = nil
 	}
 }
 
@@ -102,7 +122,7 @@ func (l *Lease) watchDeadline() {
 	switch {
 	case l.ended != nil:
 	case l.lapse == nil:
-		l.watchdog.Reset(max(time.Duration(l.deadline.Load())-now, time.Millisecond))
+		l.watchdog.Reset(max(l.lapseAt-now, time.Millisecond))
 	case !l.hurried:
 	case now < l.lapse.giveUpAt:
 		l.watchdog.Reset(max(l.lapse.giveUpAt-now, time.Millisecond))

@@ -101,6 +101,11 @@ type Options struct {
 	// process begins to stop.
 	MayLapse bool
 
+	// Short makes the lease a short one (rule 15), so that a successor waits only for
+	// Profile.Short().Wait(). A stall of the mount then delays replies sooner. Do not combine it
+	// with MayCache, because each of the many renewals would write to the mount.
+	Short bool
+
 	Info   string       // describes the owner in messages: command, pid, host name; at most 1024 bytes
 	Logger *slog.Logger // default: none
 
@@ -162,11 +167,15 @@ type Lease struct {
 	// its claim itself.
 	resumedFrom uint64
 
-	deadline atomic.Int64 // on Clock; the lease is valid before it. endedAt once ownership has ended
+	deadline  atomic.Int64 // on Clock; the lease is valid before it. endedAt once ownership has ended
+	renewFrom atomic.Int64 // on Clock; from then on, Check asks for a renewal (rule 16)
 
 	mu       sync.Mutex
 	ended    error         // why ownership ended, nil while it lasts
-	lapse    *lapse        // nil while the lease is valid, and after its end
+	lapseAt  time.Duration // on Clock; later than deadline only for a short lease
+	renewed  moment        // the start of the last renewal that has counted
+	decided  chan struct{} // closed at the next renewal, or at the end; nil = nobody waits for that
+	lapse    *lapse        // nil before lapseAt, and after the end of the ownership
 	wentOn   time.Duration // on Clock, when the last lapse ended; 0 = there was none
 	hurried  bool
 	watchdog *time.Timer // calls watchDeadline
@@ -211,12 +220,15 @@ func (l *Lease) Inherits() (prior uint64, ok bool) {
 // reply reflects is durable. Do not store its result: the deadline may pass at any moment. Check is
 // cheap. It usually makes no system call (see bootClock).
 //
-// With Options.MayLapse, Check waits while the lease has lapsed.
+// With Options.MayLapse, Check waits while the lease has lapsed. With Options.Short, it may wait
+// for a renewal before that.
 func (l *Lease) Check() error {
-	if int64(l.latestTime()) < l.deadline.Load() {
-		return nil
+	now := l.latestTime()
+	if int64(now) >= l.deadline.Load() {
+		return l.await(context.Background())
 	}
-	return l.await(context.Background())
+	l.askForRenewal(now)
+	return nil
 }
 
 // latestTime returns the time, or a cheaper upper bound of it. So Check notices every passed
@@ -259,7 +271,8 @@ func (l *Lease) endLocked(err error, notify bool) {
 	invariant.Assert(err != nil && l.ended == nil, "lease ended twice or without a reason")
 	l.deadline.Store(endedAt)
 	l.ended = err
-	l.endLapseLocked()
+	l.lapse = nil
+	l.wakeWaitersLocked()
 	if l.watchdog != nil {
 		l.watchdog.Stop()
 	}
@@ -274,15 +287,16 @@ func (l *Lease) endLocked(err error, notify bool) {
 // renew renews the lease once (rule 1). It returns fault.Stale if the ownership has ended. After
 // any other error gen/ could not be read, and the deadline stays as it is.
 func (l *Lease) renew() error {
-	t0 := l.opts.Clock.Now()
+	t0 := l.moment()
 	l.mu.Lock()
 	l.noticeDeadlineLocked()
-	lapsed, err := l.lapse != nil, l.ended
+	afterPause := l.lapse != nil || l.sleptBetween(l.renewed, t0)
+	err := l.ended
 	l.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	err = l.lookForSuccessor(lapsed)
+	err = l.lookForSuccessor(afterPause)
 	if errors.Is(err, fault.Stale) {
 		l.lose(err)
 	}
@@ -296,14 +310,17 @@ func (l *Lease) renew() error {
 	if err != nil {
 		return fmt.Errorf("lease: renew generation %d of %s: %w", l.claim.generation, l.opts.Dir, err)
 	}
-	now, deadline := l.opts.Clock.Now(), t0+l.opts.Profile.Validity()
-	if now >= deadline {
+	now := l.opts.Clock.Now()
+	if now >= t0.total+l.opts.Profile.Validity() {
 		return nil // the listing is too old to prove anything, and the next renewal is due
 	}
-	lapsedFor := now - time.Duration(l.deadline.Swap(int64(deadline)))
-	l.watchdog.Reset(deadline - now)
+	lapsedFor := now - l.lapseAt
+	l.extendLocked(t0.total)
+	l.renewed = t0
+	l.watchdog.Reset(l.lapseAt - now)
+	l.wakeWaitersLocked()
 	if l.lapse != nil {
-		l.endLapseLocked()
+		l.lapse = nil
 		l.wentOn = now
 		l.opts.Logger.Info("lease goes on, nobody took the service over", logkey.Generation, l.claim.generation,
 			logkey.Duration, lapsedFor.Round(time.Millisecond).String())
@@ -313,14 +330,17 @@ func (l *Lease) renew() error {
 
 // lookForSuccessor is the I/O of a renewal. It returns fault.Stale if the service is not this
 // owner's any more.
-func (l *Lease) lookForSuccessor(lapsed bool) error {
-	if lapsed {
+func (l *Lease) lookForSuccessor(afterPause bool) error {
+	if afterPause {
 		if err := l.confirmClaim(); err != nil {
 			return err
 		}
 		if err := l.refreshListing(); err != nil {
 			return err
 		}
+	}
+	if err := fsbackend.ConfirmSession(l.opts.FS, l.opts.gen()); err != nil { // rule 18
+		return err
 	}
 	names, err := l.listPastCache()
 	if err != nil {
@@ -369,7 +389,7 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 		switch {
 		case errors.Is(err, fault.Stale):
 			return
-		case failing && now-failingSince >= p.Validity()-p.Renewal() && int64(now) >= l.deadline.Load(): // rule 11
+		case failing && now-failingSince >= p.Validity()-p.Renewal() && l.Lapsed(): // rule 11
 			l.lose(fault.Wrap(fault.Stale, err, "lease: the deadline has passed, and renewals keep failing"))
 			return
 		case failing:

@@ -28,7 +28,7 @@ func (l *Lease) tidy(ctx context.Context, s generations) {
 	case <-ctx.Done():
 		return
 	}
-	if !l.local && pause.For(ctx, s.wait(o.Profile.Slowest())) != nil {
+	if !l.local && pause.For(ctx, s.wait(o.Profile.Slowest(), o.Profile)) != nil {
 		return
 	}
 	if err := l.removeClaims(ctx, s.manifest); err != nil && ctx.Err() == nil {

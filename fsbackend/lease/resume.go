@@ -81,7 +81,9 @@ func (l *Lease) resume(ctx context.Context) error {
 
 	// 3. Look for higher claims. A process that makes one later finds no proof, and waits.
 	l.claim, l.claimFile, l.resumedFrom = c, claimFile, from
-	o.Profile.N = min(o.Profile.N, c.n) // others take the length of their wait from the claim
+	if !o.Short {
+		o.Profile.N = min(o.Profile.N, c.n) // others take the length of their wait from the claim
+	}
 	if err := l.start(ctx); err != nil {
 		return err
 	}

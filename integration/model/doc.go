@@ -8,6 +8,7 @@
 // (rules.go).
 //
 //	go run ./integration/model                    1000 runs of the corrected rules
+//	go run ./integration/model -v short           the same with short leases
 //	go run ./integration/model -v all             every mutant, until it is caught
 //	go run ./integration/model -v F4 -trace 6     the events of one run
 //
@@ -27,6 +28,8 @@
 //   - Past its deadline an owner waits for a renewal (lapse.go), or ends as in 0.3.0. Processes
 //     pause, hosts sleep and the mount stalls, for any length of time. The directory of a paused
 //     owner may be replaced.
+//   - In the variant "short", most hosts take short leases, and a host can be evicted while its
+//     mount still shows cached listings (short.go).
 //   - The checkers look for a history that is not linearizable (history.go), a write that lands on
 //     a block in use, damage that a valid owner meets, and a service without exactly one owner long
 //     after the last fault.

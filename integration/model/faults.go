@@ -77,6 +77,9 @@ func (h *Host) scheduleFaults() {
 	w.every(faultCache, 15*N, h.backup)
 	w.every(faultPause, 90*N, h.pause)
 	w.every(faultPause, 150*N, h.sleep)
+	if w.rules.shortLeases {
+		w.every(faultMount, 80*N, h.evict)
+	}
 }
 
 // anyProcess returns the process of a random service, or nil when the host has none.

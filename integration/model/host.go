@@ -10,6 +10,7 @@ type Host struct {
 	stolen    int64   // local ms that the clock has missed; see Rules.clockStops
 
 	endsAtDeadline bool // it runs 0.3.0, whose leases do not lapse
+	short          bool // it takes short leases
 
 	up          bool
 	boot        int
@@ -33,6 +34,7 @@ func newHost(w *World, id int) *Host {
 		h.clockRate = 1 + w.rules.clockDrift*float64(1-2*w.random(2))
 	}
 	h.endsAtDeadline = w.chance(0.2)
+	h.short = w.rules.shortLeases && !h.endsAtDeadline && w.chance(0.9)
 	w.after(w.random(500), func() { h.agent(1) })
 	return h
 }
@@ -64,11 +66,19 @@ func (h *Host) lastHeartbeat(other int) (heartbeat, bool) {
 // suspects reports whether another host seems dead: no recent heartbeat, and no answer to a ping.
 func (h *Host) suspects(other int) bool {
 	o := h.w.hosts[other]
-	if seen, ok := h.lastHeartbeat(other); ok && h.w.now-seen.at < 4*N {
+	if seen, ok := h.lastHeartbeat(other); ok && h.w.now-seen.at < h.suspectAfter(o) {
 		return false
 	}
 	answers := o.up && h.w.now >= o.frozenUntil && h.w.now >= h.noPing[other]
 	return !answers
+}
+
+// suspectAfter returns how long another host must be silent before this one suspects it.
+func (h *Host) suspectAfter(other *Host) int64 {
+	if h.short && other.short { // the network tells sooner
+		return 6 * N / 5
+	}
+	return 4 * N
 }
 
 // agent runs every N/2 until the next boot of the host.

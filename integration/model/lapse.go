@@ -8,6 +8,7 @@ func (p *Process) whenValid(step func()) {
 	switch {
 	case !p.alive:
 	case p.valid():
+		p.renewOnDemand()
 		step()
 	case p.host.endsAtDeadline:
 		p.exit("deadline passed")
@@ -39,11 +40,12 @@ func (p *Process) unblock() {
 		p.w.count[countLapses]++
 		p.w.logf("%s goes on", p.name())
 	}
+	checksAgain := p.w.rules.checkAfterLapse && (p.w.rules.checkAfterRenewal || p.lapsed())
 	for _, step := range steps {
 		p.unblocked++
 		p.after(0, func() {
 			p.unblocked--
-			p.checked(p.w.rules.checkAfterLapse, step)
+			p.checked(checksAgain, step)
 		})
 	}
 }
@@ -113,7 +115,11 @@ func (h *Host) sleep() {
 	h.frozenUntil = max(h.frozenUntil, w.now+d)
 	w.logf("host%d sleeps for %d ms", h.id, d)
 	for _, p := range h.processes {
-		if p != nil && p.serving && d > 9*N {
+		if p == nil {
+			continue
+		}
+		p.slept = p.slept || h.short && d > shortUnit
+		if p.serving && d > 9*h.unit() {
 			p.cachedHigher, p.cachedUntil = p.seesHigherClaim(), h.frozenUntil+N/2
 		}
 	}

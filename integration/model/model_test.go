@@ -11,7 +11,14 @@ import (
 // run more.
 
 func TestCorrectedRules(t *testing.T) {
+	for _, v := range variants[:correctVariants] {
+		t.Run(v.name, func(t *testing.T) { wantNoViolation(t, v) })
+	}
+}
+
+func wantNoViolation(t *testing.T, v variant) {
 	c := campaign{rules: corrected(), faults: allFaults, from: 1, seeds: 30, limit: never}
+	v.change(&c.rules)
 	r := c.run()
 	if r.violating > 0 {
 		t.Errorf("%d of %d runs have a violation, the first with seed %d: %s", r.violating, r.runs, r.firstSeed,
@@ -36,10 +43,11 @@ func TestMutants(t *testing.T) {
 	seeds := map[string]int64{
 		"aswritten": 2, "a": 5, "b": 1, "c": 1, "d": 3, "e": 11, "f": 55, "g": 5, "h": 3, "i": 123,
 		"j": 137, "k": 29, "l": 71, "m": 31, "P1": 3, "P2": 517, "P3": 4, "P4": 50, "P5": 9,
+		"S1": 2, "S2": 1, "S3": 77, "S4": 32, "S5": 5,
 		"F1": 2, "F2": 5, "F3": 59, "F4": 6, "F6": 147,
 		"C1": 1, "C2": 1, "C3": 1, "C4": 1, "C5": 18, "C6": 41, "C7": 1,
 	}
-	for _, v := range variants[1:] {
+	for _, v := range variants[correctVariants:] {
 		id, _, _ := strings.Cut(v.name, ":")
 		if id == "F5" {
 			continue // harmless since recovery reads past the cache

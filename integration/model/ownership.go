@@ -12,7 +12,7 @@ func (p *Process) claim() {
 		if s.claims[p.generation] != nil {
 			return
 		}
-		c = &Claim{host: p.host.id, boot: p.boot, at: w.now, nonce: w.rand.Int63()}
+		c = &Claim{host: p.host.id, boot: p.boot, at: w.now, nonce: w.rand.Int63(), unit: p.host.unit()}
 		s.claims[p.generation] = c
 		s.newest = max(s.newest, p.generation)
 		w.cutOffOwner(s)
@@ -82,7 +82,7 @@ func (p *Process) await() {
 		p.recover(proof)
 		return
 	}
-	if p.host.clock()-p.waitSince > 8*N*105/100+N {
+	if p.host.clock()-p.waitSince > p.waitTime() {
 		p.recover("timeout")
 		return
 	}
@@ -120,15 +120,17 @@ func (p *Process) proofOfDeath() string {
 	return weakest
 }
 
-// renew sets the deadline to 8N after the start of the renewal, unless there is a newer claim. It
-// runs again after 2N. One renewal runs at a time. then follows the first one.
+// renew sets the deadlines from the start of the renewal, unless there is a newer claim. It runs
+// again after 2N. One renewal runs at a time. then follows the first one.
 func (p *Process) renew(then func()) {
 	if p.renewing {
 		return
 	}
 	p.renewing = true
 	begin := p.host.clock()
-	if then == nil && !p.valid() && !p.host.endsAtDeadline {
+	afterPause := p.lapsed() || p.slept && p.w.rules.noticeShortSleeps
+	p.slept = false
+	if then == nil && afterPause && !p.host.endsAtDeadline {
 		p.confirmClaim(func() { p.list(begin, nil) })
 		return
 	}
@@ -144,7 +146,12 @@ func (p *Process) list(begin int64, then func()) {
 	}
 	// The listing shows every claim that existed when it began. It may also show newer ones.
 	superseded := p.seesHigherClaim() && (w.rules.listAfterLapse || p.valid() || then != nil)
-	p.ioByName(func(bool) {
+	ask := p.ioByName
+	if p.listsFromCache() {
+		superseded = false
+		ask = func(_ func(bool), returned func()) { returned() }
+	}
+	ask(func(bool) {
 		if w.chance(0.5) && (w.rules.listAfterLapse || p.valid()) {
 			superseded = superseded || p.seesHigherClaim()
 		}
@@ -161,9 +168,11 @@ func (p *Process) list(begin int64, then func()) {
 			if !w.rules.deadlineFromBegin {
 				begin = p.host.clock()
 			}
-			p.deadline, p.renewing = max(p.deadline, begin+8*N), false
+			p.deadline = max(p.deadline, begin+p.replyTime())
+			p.lapseAt = max(p.lapseAt, begin+8*N)
+			p.renewing = false
 			p.after(max(begin+2*N-p.host.clock(), 50), func() {
-				if p.deadline == begin+8*N { // otherwise a later renewal has set its own timer
+				if p.lapseAt == begin+8*N { // otherwise a later renewal has set its own timer
 					p.renew(nil)
 				}
 			})

@@ -19,6 +19,7 @@ type Process struct {
 	silentSince int64  // when the old owner became silent
 	waitSince   int64
 	deadline    int64  // no replies after it
+	lapseAt     int64  // later than deadline only for a short lease
 	proof       string // why the process could stop waiting early
 	shortReads  int    // how often the old log was shorter than its high-water mark
 
@@ -29,6 +30,8 @@ type Process struct {
 	detached     bool     // its open files have been replaced by others
 	cachedUntil  int64    // true time until which listings come from a cache
 	cachedHigher bool     // the cached listing has a higher claim
+	slept        bool     // its host has slept since its last renewal began
+	evictedUntil int64    // true time until which its host is evicted, and does not know it
 
 	// State.
 	manifest *Manifest

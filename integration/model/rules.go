@@ -23,6 +23,14 @@ type Rules struct {
 	sameFile            bool // and is the file that it has open
 	changeBeforeListing bool // it changes the directory first, so that the listing is not from a cache
 
+	// Short leases and fences.
+	shortLeases       bool // the run has both; the other rules of this group matter only then
+	repliesEndEarly   bool // an owner replies only for as long as its claim says
+	waitForLongest    bool // a claimer waits for the longest lease of the former owners
+	checkAfterRenewal bool // a step that has waited for a renewal without a lapse checks the new deadline
+	noticeShortSleeps bool // a sleep without a lapse leads to the same steps as a lapse
+	confirmSession    bool // a renewal needs an answer of the storage, even if the listing is cached
+
 	// Files.
 	ownFiles       bool // each generation writes its own files
 	inheritTimeout bool // inherit the old files after a timeout
@@ -49,7 +57,9 @@ func corrected() Rules {
 		checkBeforeReply: true, checkBeforeReuse: true, wait: true, waitFromClaim: true, lookUp: true, lookUpAll: true,
 		deadlineFromBegin: true, bootOrdered: true, proofOfAll: true, drainBeforeRelease: true, clockDrift: 0.02,
 		listAfterLapse: true, checkAfterLapse: true, sameNonce: true, sameFile: true, changeBeforeListing: true,
-		ownFiles: true, syncBeforeSeal: true, manifestFirst: true,
+		repliesEndEarly: true, waitForLongest: true, checkAfterRenewal: true, noticeShortSleeps: true,
+		confirmSession: true,
+		ownFiles:       true, syncBeforeSeal: true, manifestFirst: true,
 		readPastCache: true, dropCache: true, secondView: true, secondLook: true, highWater: true,
 	}
 }
@@ -68,10 +78,15 @@ type variant struct {
 	change func(*Rules)
 }
 
-// variants begins with the corrected rules. The others are mutants, which the checkers must catch.
-// Only F5 is harmless alone, since recovery reads past the cache.
+// correctVariants is the number of variants that are no mutants.
+const correctVariants = 2
+
+// variants begins with the corrected rules, with long and with short leases. The others are
+// mutants, which the checkers must catch. Only F5 is harmless alone, since recovery reads past the
+// cache.
 var variants = []variant{
 	{"corrected", func(*Rules) {}},
+	{"short", func(r *Rules) { r.shortLeases = true }},
 	{"aswritten", func(r *Rules) { *r = asWritten() }},
 	{"a:no-deadline-check-before-reply", func(r *Rules) { r.checkBeforeReply = false }},
 	{"b:no-wait", func(r *Rules) { r.wait = false }},
@@ -91,6 +106,11 @@ var variants = []variant{
 	{"P3:go-on-by-the-name-of-the-claim", func(r *Rules) { r.sameNonce, r.sameFile = false, false }},
 	{"P4:go-on-by-the-nonce", func(r *Rules) { r.sameFile = false }},
 	{"P5:go-on-by-a-cached-listing", func(r *Rules) { r.changeBeforeListing = false }},
+	{"S1:short-claim-with-long-replies", func(r *Rules) { r.shortLeases, r.repliesEndEarly = true, false }},
+	{"S2:short-wait-for-a-long-lease", func(r *Rules) { r.shortLeases, r.waitForLongest = true, false }},
+	{"S3:any-renewal-ends-the-wait", func(r *Rules) { r.shortLeases, r.checkAfterRenewal = true, false }},
+	{"S4:short-sleep-goes-unnoticed", func(r *Rules) { r.shortLeases, r.noticeShortSleeps = true, false }},
+	{"S5:renewal-from-an-evicted-cache", func(r *Rules) { r.shortLeases, r.confirmSession = true, false }},
 	{"F1:inherit-after-seen-exit", func(r *Rules) { r.inheritExit = true }},
 	{"F2:boot-differs-is-proof", func(r *Rules) { r.bootOrdered = false }},
 	{"F3:proof-of-last-claim-only", func(r *Rules) { r.proofOfAll = false }},

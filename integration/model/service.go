@@ -33,6 +33,7 @@ type Claim struct {
 	host, boot int
 	at         int64
 	nonce      int64
+	unit       int64 // of its owner's deadline for replies
 	durable    bool
 
 	readable  bool            // its content has landed

@@ -83,7 +83,7 @@ func (w *World) checkProgress() {
 	for _, s := range w.services {
 		owners := 0
 		for _, h := range w.hosts {
-			if p := h.processes[s.id]; p != nil && p.serving && p.valid() {
+			if p := h.processes[s.id]; p != nil && p.serving && !p.lapsed() {
 				owners++
 			}
 		}

@@ -24,7 +24,7 @@ func (w *world) checkConverged(ctx context.Context) {
 	for _, s := range w.svcs {
 		var owners []*process
 		for _, p := range s.living() {
-			if p.serving.Load() && p.valid() {
+			if p.serving.Load() && p.isOwner() {
 				owners = append(owners, p)
 			}
 		}

@@ -20,20 +20,22 @@ type host struct {
 	local *memfs.FS
 
 	endsAtDeadline bool // it runs 0.3.0, whose leases do not lapse
+	short          bool // it takes short leases
 
 	cache stalefs.Cache // of its mount
 
-	mu     sync.Mutex // guards the following fields
-	up     bool
-	boot   uint64
-	frozen time.Time     // the host is frozen until then
-	cut    time.Time     // the mount is lost until then
-	alone  time.Time     // other hosts get no answers to pings until then
-	slow   time.Time     // I/O is slow until then
-	stolen time.Duration // time that its clock has missed; for a mutant
-	procs  map[*service]*process
-	gate   *process               // its gateway
-	seen   map[*service]time.Time // when owners on other hosts last showed signs of life
+	mu      sync.Mutex // guards the following fields
+	up      bool
+	boot    uint64
+	frozen  time.Time     // the host is frozen until then
+	cut     time.Time     // the mount is lost until then
+	alone   time.Time     // other hosts get no answers to pings until then
+	slow    time.Time     // I/O is slow until then
+	stolen  time.Duration // time that its clock has missed; for a mutant
+	procs   map[*service]*process
+	evicted time.Time              // the mount shows cached listings until then; see evict
+	gate    *process               // its gateway
+	seen    map[*service]time.Time // when owners on other hosts last showed signs of life
 }
 
 func (h *host) dir() string { return fmt.Sprintf("control/hosts/%016x", h.id) }
@@ -168,7 +170,7 @@ func (h *host) agent(ctx context.Context, s *service) {
 			want = true
 		}
 		often := 0.004 * w.wild
-		if w.hint == hintFreezes {
+		if w.hint == hintFreezes || w.hint == hintShort {
 			often = 0.03
 		}
 		if w.hint == hintCuts || w.hint == hintClaims {
@@ -313,6 +315,9 @@ func (w *world) inject() {
 		every(60*unit, func() { h.crash(w.fault(20 * unit)) })
 		if w.hint == hintReboots {
 			every(12*unit, func() { h.crash(w.fault(unit / 2)) })
+		}
+		if w.hint == hintShort {
+			every(60*unit, func() { h.evict(w.fault(40 * unit)) })
 		}
 		if w.hint == hintKills {
 			every(8*unit, func() {

@@ -53,6 +53,8 @@ func (c clock) Now() time.Duration {
 		if caller(2) == "lease.(*Lease).createClaim" {
 			now -= p.silent
 		}
+	case shortWaitForLongLease:
+		now = p.hurryShortWait(now, caller(2))
 	}
 	return now
 }
@@ -81,7 +83,7 @@ func (o owner) stillOwner() error {
 		}
 		return fault.New(fault.Stale, "the deadline has passed")
 	}
-	if o.p.w.is(lapseWithoutWait) && o.Lapsed() {
+	if o.p.w.is(lapseWithoutWait) && o.Lapsed() || o.repliesTooLong() {
 		return nil
 	}
 	return o.Lease.Check()
@@ -90,7 +92,10 @@ func (o owner) stillOwner() error {
 // waits reports whether stillOwner would wait.
 func (o owner) waits() bool {
 	w := o.p.w
-	return o.Lapsed() && !w.is(lapseWithoutWait) && (!w.is(deadlineFromEnd) || !o.p.renewed.Load())
+	if o.repliesTooLong() {
+		return false
+	}
+	return o.Waits() && !w.is(lapseWithoutWait) && (!w.is(deadlineFromEnd) || !o.p.renewed.Load())
 }
 
 func (o owner) Check() error {

@@ -64,7 +64,7 @@ type campaign struct {
 	most     int // highest number of runs; 0 = no limit
 	units    int
 	mutant   string
-	hint     hint // for all runs; hintNone: every third run has one that depends on its seed
+	hint     hint // for all runs; hintNone: every second run has one that depends on its seed
 
 	mu    sync.Mutex
 	began time.Time
@@ -118,7 +118,11 @@ func (c *campaign) one(t *testing.T, seed uint64) bool {
 }
 
 // hintOf returns the hint of a run: want, or one that depends on the seed if want is hintNone.
+// Short leases are what most clusters have, so they get a larger share than other hints.
 func hintOf(seed uint64, want hint) hint {
+	if want == hintNone && seed%6 == 2 {
+		return hintShort
+	}
 	if want == hintNone && seed%3 == 0 {
 		return hint(seed / 3 % uint64(hints))
 	}
@@ -220,6 +224,10 @@ var mutants = []struct {
 	{serveBeforeManifest, hintNone, 100, true},
 	{lapseWithoutLookUp, hintFreezes, 100, true},
 	{lapseWithoutWait, hintFreezes, 100, true},
+	{shortClaimLongReplies, hintShort, 100, true},
+	{shortWaitForLongLease, hintShort, 100, true},
+	{shortFromEndOfListing, hintShort, 100, true},
+	{renewalFromCache, hintShort, 100, true},
 	{inheritExit, hintKills, 200, false},
 	{bootDiffers, hintFreezes, 100, true},
 	{proofOfLastOnly, hintFreezes, 100, true},

@@ -47,6 +47,7 @@ type process struct {
 	turn                        chan struct{} // capacity 1: one goroutine may hold the writer lock of the store
 	renewedAt                   atomic.Int64  // end of the last lookup of a renewal; for a mutant
 	renewed                     atomic.Bool
+	claimedAt                   time.Duration // on the clock of its host; for a mutant
 
 	mu      sync.Mutex
 	frozen  time.Time
@@ -134,8 +135,8 @@ func (p *process) live() {
 		return
 	}
 	began := time.Now()
-	l, err := lease.Acquire(p.ctx, lease.Options{FS: p.fs, Dir: p.s.dir, Host: p.h.id, Boot: p.boot, Local: p.h.local,
-		Profile: profile, Clock: clock{p}, MayLapse: !p.h.endsAtDeadline,
+	l, err := lease.Acquire(p.ctx, lease.Options{FS: p.leaseFS(), Dir: p.s.dir, Host: p.h.id, Boot: p.boot,
+		Local: p.h.local, Profile: profile, Short: p.h.short, Clock: clock{p}, MayLapse: !p.h.endsAtDeadline,
 		Takeover: true, Logger: p.logger(), OnLost: p.lost})
 	if err != nil {
 		p.kill("acquire: " + err.Error())

@@ -60,6 +60,7 @@ const (
 	hintLate            // in a cluster: guards are short and names come late, see lateNames
 	hintMoves           // in a cluster: slots move often
 	hintCopies          // in a cluster: copies of large objects, which share their blocks, and deletions
+	hintShort           // short leases and evictions, see short_test.go
 	hints
 )
 
@@ -308,6 +309,7 @@ func newWorld(s settings) *world {
 			h.rate += d * float64(1-2*w.below(2)) // the extremes find most errors
 		}
 		h.endsAtDeadline = w.chance(0.2)
+		h.short = w.hint == hintShort && !h.endsAtDeadline && w.chance(0.9)
 		h.base = time.Duration(w.below(1000)) * time.Hour
 		w.hosts = append(w.hosts, h)
 		dirs = append(dirs, h.dir())
@@ -379,7 +381,7 @@ func (w *world) killAll() {
 func (s *service) checkProgress(ctx context.Context) {
 	var owners []*process
 	for _, p := range s.living() {
-		if p.serving.Load() && p.valid() {
+		if p.serving.Load() && p.isOwner() {
 			owners = append(owners, p)
 		}
 	}

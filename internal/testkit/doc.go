@@ -10,6 +10,6 @@
 //   - shortdir makes temporary directories whose paths leave room for unix sockets.
 //   - cleanup lets the memory of a test go when the test has ended.
 //   - latetest lets each call of a service fail, and happen later.
-//   - cowfs counts space as btrfs and ZFS do.
+//   - cowfs counts space as btrfs and ZFS do, and cephlike blocks directories as CephFS does.
 //   - testhttp has an HTTP client that the servers of parallel tests do not disturb.
 package testkit

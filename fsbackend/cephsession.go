@@ -1,0 +1,72 @@
+package fsbackend
+
+import "golang.org/x/sys/unix"
+
+// A client of CephFS answers listings and look-ups from its cache for as long as it believes that
+// its session is alive. Normally it stops believing that before the metadata server gives the
+// session up. But a client that is blocklisted while it cannot reach the servers does not know it,
+// and other hosts change its directories at once. So whoever draws a conclusion from a missing name
+// must first make sure that the session is still alive.
+
+const cephKernel = "ceph"
+
+// sessionAttribute is an attribute of each directory that both clients of CephFS always fetch from
+// the metadata server. That server needs nothing of other clients for it, so a lost host cannot
+// block the answer.
+const sessionAttribute = "ceph.dir.rfiles"
+
+// SessionConfirmer is an FS that behaves like CephFS. Tests implement it.
+type SessionConfirmer interface {
+	ConfirmSession(dir string) error
+}
+
+// OnCephFS reports whether fsys is on a mount of CephFS, through the kernel or through ceph-fuse.
+// There, a lost host blocks changes of each directory that it has looked into.
+func OnCephFS(fsys FS) bool { return confirmerOf(fsys) != nil }
+
+// ConfirmSession returns when the metadata server of CephFS has answered a question about a
+// directory. A listing or a look-up that begins afterwards shows every name that existed before the
+// call. On other file systems, ConfirmSession does nothing.
+func ConfirmSession(fsys FS, dir string) error {
+	confirmer := confirmerOf(fsys)
+	if confirmer == nil {
+		return nil
+	}
+	return confirmer.ConfirmSession(dir)
+}
+
+func confirmerOf(fsys FS) SessionConfirmer {
+	for {
+		switch f := fsys.(type) {
+		case *osFS:
+			if f.kind != cephFUSE && f.kind != cephKernel {
+				return nil
+			}
+			return cephSession{f}
+		case SessionConfirmer:
+			return f
+		case interface{ Unwrap() FS }:
+			fsys = f.Unwrap()
+		default:
+			return nil
+		}
+	}
+}
+
+// cephSession is the session of a real mount of CephFS.
+type cephSession struct{ mount *osFS }
+
+// ConfirmSession implements [SessionConfirmer].
+func (s cephSession) ConfirmSession(dir string) error {
+	fd, err := s.mount.openat(dir, unix.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return pathError("open", dir, err)
+	}
+	defer func() { _ = unix.Close(fd) }()
+	var value [32]byte // for a decimal number
+	err = retry(func() error {
+		_, err := unix.Fgetxattr(fd, sessionAttribute, value[:])
+		return err
+	})
+	return pathError("ask the metadata server about", dir, err)
+}

@@ -1,0 +1,162 @@
+package lease
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/cephlike"
+)
+
+var short = Default.Short()
+
+// shortOptions returns the options of a process in a cluster with short leases.
+func (w *world) shortOptions(host uint64) Options {
+	o := w.options(host)
+	o.Short, o.MayLapse, o.Takeover = true, true, true
+	return o
+}
+
+// shortSleeper returns an owner with a short lease on a mount.
+func (w *world) shortSleeper(mount fsbackend.FS) *sleeper {
+	s := &sleeper{fs: faultfs.New(mount, 1), clock: &oddClock{start: time.Now().Add(-time.Hour)}}
+	o := w.shortOptions(1)
+	o.FS, o.Clock = s.fs, s.clock
+	s.Lease = w.acquire(o)
+	w.writeManifest(s.Lease)
+	return s
+}
+
+func TestWaitFollowsTheLongerLease(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name             string
+		owner, successor bool // has a short lease
+		want             time.Duration
+	}{
+		{"both are short", true, true, short.Wait()},
+		{"the owner is long", false, true, Default.Wait()},
+		{"the successor is long", true, false, Default.Wait()},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				first, second := w.shortOptions(1), w.shortOptions(2)
+				first.Short, second.Short = test.owner, test.successor
+				owner := w.acquire(first)
+				w.writeManifest(owner)
+				if _, took := w.timeAcquire(second); took != test.want {
+					t.Errorf("the successor has waited %v, want %v", took, test.want)
+				}
+				check(t, owner, fault.Stale)
+			})
+		})
+	}
+}
+
+func TestShortSuccessorWaitsLongForAnUnreadableClaim(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.writeManifest(w.acquire(w.shortOptions(1)))
+		w.put(dir+"/gen/0000000002.claim", nil)
+		if _, took := w.timeAcquire(w.shortOptions(2)); took < Safe.Wait() {
+			t.Errorf("the successor has waited %v, want at least %v", took, Safe.Wait())
+		}
+	})
+}
+
+func TestShortLeaseIsRenewedOnDemand(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		o := w.shortOptions(1)
+		counted, count := fsbackend.Count(w.fs)
+		o.FS = counted
+		l := w.acquire(o)
+		listingsIn := func(during func()) int64 {
+			before := count.Lists.Load()
+			during()
+			synctest.Wait()
+			return count.Lists.Load() - before
+		}
+		if n := listingsIn(func() { time.Sleep(10 * Default.Renewal()) }); n != 10 {
+			t.Errorf("an idle owner has listed %d times, want 10 as with a long lease", n)
+		}
+		busy := listingsIn(func() {
+			for range 1000 {
+				time.Sleep(short.Validity() / 100)
+				if l.Waits() {
+					t.Fatal("a busy owner has to wait for its lease")
+				}
+				check(t, l, nil)
+			}
+		})
+		if busy < 18 || busy > 21 {
+			t.Errorf("a busy owner has listed %d times, want about 20: twice in each validity", busy)
+		}
+	})
+}
+
+func TestHiccupDelaysRepliesAndWritesNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		counted, count := fsbackend.Count(w.fs)
+		s := w.shortSleeper(counted)
+		opens := count.Opens.Load()
+		end := s.stall()
+		time.Sleep(short.Validity())
+		checked := s.beginCheck()
+		time.Sleep(Default.Validity() - 2*short.Validity())
+		if len(checked) > 0 || !s.Waits() || s.Lapsed() {
+			t.Errorf("replied: %t, waits: %t, lapsed: %t; want only a wait", len(checked) > 0, s.Waits(), s.Lapsed())
+		}
+		end()
+		if err := <-checked; err != nil {
+			t.Error(err)
+		}
+		if n := count.Opens.Load() - opens; n != 0 {
+			t.Errorf("the renewal has opened %d files, want none", n)
+		}
+	})
+}
+
+func TestSlowListingGivesAShortLeaseNoTime(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := &slowAnswers{FS: w.fs, delay: make(chan time.Duration, 1)}
+		s := w.shortSleeper(slow)
+		time.Sleep(short.Validity())
+		slow.delay <- 2 * short.Wait()
+		checked := s.beginCheck()
+		w.acquire(w.shortOptions(2))
+		if err := <-checked; fault.KindOf(err) != fault.Stale {
+			t.Errorf("Check after the successor's wait: %v, want fault.Stale", err)
+		}
+	})
+}
+
+func TestShortSleepDropsACachedListing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		s := w.shortSleeper(&cachedListings{FS: w.fs})
+		w.put(dir+"/gen/0000000002.claim", nil)
+		s.sleep(short.Wait())
+		check(t, s.Lease, fault.Stale)
+	})
+}
+
+func TestEvictedClientRenewsNothingFromItsCache(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		ceph := cephlike.New(w.fs)
+		first, second := w.shortOptions(1), w.shortOptions(2)
+		mount := ceph.Mount()
+		first.FS, second.FS = mount, ceph.Mount()
+		owner := w.acquire(first)
+		w.writeManifest(owner)
+		mount.Evict()
+		w.acquire(second)
+		checked := (&sleeper{Lease: owner}).beginCheck()
+		time.Sleep(time.Minute)
+		if len(checked) > 0 {
+			t.Errorf("Check has returned %v beside the successor, want it to wait", <-checked)
+		}
+		mount.Return()
+		check(t, owner, fault.Stale)
+	})
+}

@@ -1,0 +1,19 @@
+package fsbackend
+
+import (
+	"errors"
+	"io/fs"
+)
+
+// Touch changes a directory and leaves it as it was: it creates the file name, and removes it
+// again. Several callers may use the same name. A crash can leave the empty file behind.
+func Touch(fsys FS, name string) error {
+	f, err := fsys.Create(name)
+	if err == nil {
+		err = f.Close()
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return RemoveIfExists(fsys, name)
+}

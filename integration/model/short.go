@@ -1,0 +1,76 @@
+package main
+
+// With Rules.shortLeases, most hosts take short leases, and the file system can evict a host as a
+// fence does. The other hosts keep long leases, as during an upgrade.
+
+// shortUnit is the unit of a short lease, in ms.
+const shortUnit = 2 * N / 15
+
+// unit returns the unit of the host's deadline for replies.
+func (h *Host) unit() int64 {
+	if h.short {
+		return shortUnit
+	}
+	return N
+}
+
+// replyTime returns how long a process may reply after the start of a renewal.
+func (p *Process) replyTime() int64 {
+	if !p.w.rules.repliesEndEarly {
+		return 8 * N
+	}
+	return 8 * p.host.unit()
+}
+
+// lapsed reports whether the lease has not been renewed for 8N.
+func (p *Process) lapsed() bool { return p.host.clock() >= p.lapseAt }
+
+// waitTime returns how long a claimer waits without a proof. It follows from the largest unit of
+// its own and of the claims since the newest manifest.
+func (p *Process) waitTime() int64 {
+	s, unit := p.service, p.host.unit()
+	oldest := int64(1)
+	if unit < N && p.w.rules.waitForLongest {
+		if m, _ := s.base(p.generation, p.host); m != nil {
+			oldest = m.generation
+		}
+		for g := oldest; g < p.generation; g++ {
+			switch c := s.claims[g]; {
+			case c == nil: // it was never durable, so its process has not served
+			case s.readable(c, p.host):
+				unit = max(unit, c.unit)
+			default:
+				unit = N
+			}
+		}
+	}
+	return 8*unit*105/100 + unit
+}
+
+// renewOnDemand renews a short lease that is in use, when half of its time is over.
+func (p *Process) renewOnDemand() {
+	if p.host.short && p.deadline-p.host.clock() < 4*shortUnit {
+		p.renew(nil)
+	}
+}
+
+// evict cuts a host off from the mount, and lets the others go on at once. Its client does not know
+// that, and keeps its cached listings until its session times out.
+func (h *Host) evict() {
+	w := h.w
+	h.noMount = max(h.noMount, w.now+w.faultTime(40*N))
+	for i, other := range w.hosts {
+		other.noPing[h.id], h.noPing[i] = h.noMount, h.noMount
+	}
+	w.logf("host%d is evicted until %.3fs", h.id, float64(h.noMount)/1000)
+	for _, p := range h.processes {
+		if p != nil && p.serving && !p.seesHigherClaim() {
+			p.evictedUntil = h.noMount
+		}
+	}
+}
+
+// listsFromCache reports whether a renewal succeeds now without an answer of the storage.
+func (p *Process) listsFromCache() bool {
+	return p.w.now < p.evictedUntil && !p.w.rules.confirmSession
+}

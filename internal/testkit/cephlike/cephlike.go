@@ -1,0 +1,162 @@
+// Package cephlike has a mount that behaves like CephFS after the loss of a host.
+package cephlike
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"sync"
+
+	"ostor/fsbackend"
+)
+
+// Cluster is a file system whose clients get a hold on each directory that they look into. A change
+// of a directory takes the holds of all other clients away, and waits for those that are lost.
+type Cluster struct {
+	fs fsbackend.FS
+
+	mu      sync.Mutex
+	holds   map[string][]*Mount // by directory
+	changed chan struct{}       // closed when a client is evicted or comes back
+}
+
+// New returns a cluster that stores its files in fsys.
+func New(fsys fsbackend.FS) *Cluster {
+	return &Cluster{fs: fsys, holds: map[string][]*Mount{}, changed: make(chan struct{})}
+}
+
+// Mount is the client of one host.
+type Mount struct {
+	fsbackend.FS
+	cluster *Cluster
+
+	// The lock of the cluster guards these fields.
+	lost     bool
+	evicted  bool
+	listings map[string][]string // the last one of each directory
+	changing map[string]int      // directories that wait for a lost client; look-ups there wait too
+}
+
+// Mount returns a new client.
+func (c *Cluster) Mount() *Mount {
+	return &Mount{FS: c.fs, cluster: c, listings: map[string][]string{}, changing: map[string]int{}}
+}
+
+// Lose cuts the client off. It keeps its holds, and repeats the listings that it has cached. All
+// its other calls wait.
+func (m *Mount) Lose() { m.set(true, false) }
+
+// Evict takes the holds of a lost client away. The client does not learn of it.
+func (m *Mount) Evict() { m.set(true, true) }
+
+// Return connects the client again.
+func (m *Mount) Return() { m.set(false, false) }
+
+func (m *Mount) set(lost, evicted bool) {
+	c := m.cluster
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m.lost, m.evicted = lost, evicted
+	c.wakeLocked()
+}
+
+func (c *Cluster) wakeLocked() {
+	close(c.changed)
+	c.changed = make(chan struct{})
+}
+
+// awaitLocked waits until a condition holds. It releases the lock meanwhile.
+func (c *Cluster) awaitLocked(holds func() bool) {
+	for !holds() {
+		changed := c.changed
+		c.mu.Unlock()
+		<-changed
+		c.mu.Lock()
+	}
+}
+
+// ConfirmSession implements [fsbackend.SessionConfirmer].
+func (m *Mount) ConfirmSession(string) error {
+	m.cluster.mu.Lock()
+	defer m.cluster.mu.Unlock()
+	m.cluster.awaitLocked(func() bool { return !m.lost })
+	return nil
+}
+
+// look gets a hold on a directory.
+func (m *Mount) look(dir string) {
+	c := m.cluster
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.awaitLocked(func() bool { return !m.lost && m.changing[dir] == 0 })
+	if !slices.Contains(c.holds[dir], m) {
+		c.holds[dir] = append(c.holds[dir], m)
+	}
+}
+
+// change takes a directory from all other clients.
+func (m *Mount) change(dir string) {
+	c := m.cluster
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	blocks := func(other *Mount) bool { return other.lost && !other.evicted }
+	m.changing[dir]++
+	c.awaitLocked(func() bool { return !m.lost && !slices.ContainsFunc(c.holds[dir], blocks) })
+	m.changing[dir]--
+	c.holds[dir] = []*Mount{m}
+	c.wakeLocked()
+}
+
+// List implements [fsbackend.FS].
+func (m *Mount) List(dir string) ([]string, error) {
+	c := m.cluster
+	c.mu.Lock()
+	cached, isCached := m.listings[dir]
+	lost := m.lost
+	c.mu.Unlock()
+	if lost && isCached {
+		return cached, nil
+	}
+	m.look(dir)
+	names, err := m.FS.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m.listings[dir] = names
+	return names, nil
+}
+
+// Stat implements [fsbackend.FS].
+func (m *Mount) Stat(name string) (fsbackend.Info, error) {
+	m.look(path.Dir(name))
+	return m.FS.Stat(name)
+}
+
+// OpenRead implements [fsbackend.FS].
+func (m *Mount) OpenRead(name string) (fsbackend.File, error) {
+	m.look(path.Dir(name))
+	return m.FS.OpenRead(name)
+}
+
+// Create implements [fsbackend.FS].
+func (m *Mount) Create(name string) (fsbackend.File, error) {
+	m.change(path.Dir(name))
+	return m.FS.Create(name)
+}
+
+// Remove implements [fsbackend.FS].
+func (m *Mount) Remove(name string) error {
+	m.change(path.Dir(name))
+	return m.FS.Remove(name)
+}
+
+// MkdirAll implements [fsbackend.FS].
+func (m *Mount) MkdirAll(name string) error {
+	if _, err := m.FS.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		m.change(path.Dir(name))
+	}
+	return m.FS.MkdirAll(name)
+}
