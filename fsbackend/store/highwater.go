@@ -110,14 +110,48 @@ func (s *Store) highWaterLoop() {
 	defer s.ckpt.wg.Done()
 	ticker := time.NewTicker(s.opts.HighWaterEvery)
 	defer ticker.Stop()
-	for {
+	for quiet := 0; ; {
 		select {
 		case <-s.ckpt.stop.Done():
 			return
 		case <-ticker.C:
-			s.publishHighWater()
+		}
+		before := s.highWater
+		s.publishHighWater()
+		quiet++
+		if s.highWater != before {
+			quiet = 0
+		}
+		if quiet == reclaimAfter {
+			quiet = 0
+			s.reclaimDirectory()
 		}
 	}
+}
+
+// reclaimAfter is the number of rounds without a new mark after which the directory is reclaimed.
+const reclaimAfter = 2
+
+func (s *Store) reclaimDirectory() {
+	if s.Err() != nil {
+		return
+	}
+	if err := ReclaimDirectory(s.quarantine.Unwrap(), s.opts.Dir, s.home); err != nil {
+		s.log.Debug("cannot reclaim the directory from other hosts", logkey.Error, err)
+	}
+}
+
+// ReclaimDirectory takes the directory of a generation back from other hosts on CephFS. Only its
+// owner may call it. A host that has read a file there, as each gateway does to find the server,
+// keeps a hold on the directory until somebody changes it. If that host were lost, the next new
+// file would wait for the end of its session, and so would every request that opens a file.
+//
+// The change is the mark of an empty log, which is always true.
+func ReclaimDirectory(fsys fsbackend.FS, dir string, generation uint64) error {
+	if !fsbackend.OnCephFS(fsys) {
+		return nil
+	}
+	return fsbackend.Touch(fsys, path.Join(fsbackend.GenerationDir(dir, generation), highWaterName(0)))
 }
 
 // publishHighWater makes a high-water mark for the newest durable record and removes the older

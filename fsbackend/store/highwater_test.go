@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/cephlike"
 	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/hidingfs"
 )
@@ -205,4 +206,30 @@ func TestAcceptLossFails(t *testing.T) {
 	if hit < 7 {
 		t.Errorf("only %d operations", hit)
 	}
+}
+
+// TestLostReaderDoesNotBlockTheDirectory has a host that looks into the directory of an idle store
+// on CephFS, and is lost later.
+func TestLostReaderDoesNotBlockTheDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newFS(t)
+		ceph := cephlike.New(fsys)
+		s := mustOpen(t, smallOptions(ceph.Mount(), &fake.Owner{Gen: 1}))
+		time.Sleep(2 * s.opts.HighWaterEvery)
+		reader := ceph.Mount()
+		if _, err := reader.List(fsbackend.GenerationDir(testDir, 1)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep((reclaimAfter + 1) * s.opts.HighWaterEvery)
+		reader.Lose()
+
+		mustUpdate(t, s, put("a", "1"))
+		time.Sleep(2 * s.opts.HighWaterEvery)
+		names, _, err := highWaterMarks(fsys, testDir, 1)
+		if err != nil || len(names) != 1 || names[0] != highWaterName(1) {
+			t.Errorf("high-water marks %q, %v; want only the new one", names, err)
+		}
+		reader.Evict()
+		mustClose(t, s)
+	})
 }
