@@ -27,6 +27,8 @@ type Partners struct {
 	// Replicate sends a message to one of them.
 	Replicate func(ctx context.Context, to cluster.ServiceID, m cluster.ReplicaMessage) (cluster.ReplicaReply, error)
 	Patience  time.Duration // see replica.Options
+	// FreshNames is described in replica.Options.
+	FreshNames bool
 }
 
 var _ cluster.Replicator = (*Server)(nil)
@@ -52,7 +54,7 @@ func (s *Server) openRecords() (err error) {
 		s.records, err = openMember(o)
 		return err
 	}
-	o.Self, o.Patience = p.Self, p.Patience
+	o.Self, o.Patience, o.FreshNames = p.Self, p.Patience, p.FreshNames
 	o.Home, o.State, o.Partner = p.Self, table.OwnReplicaKey, p.sendTo(p.Next)
 	if s.records, err = openMember(o); err != nil {
 		return err

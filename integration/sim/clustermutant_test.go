@@ -101,6 +101,7 @@ func (p *process) partners() *nameserver.Partners {
 	if all == nil { // it has no records
 		return nil
 	}
+	all.FreshNames = p.w.seed%4 != 3 // as on most mounts
 	if send := all.Replicate; p.w.is(backupNotAsked) {
 		type reply = cluster.ReplicaReply
 		all.Replicate = func(ctx context.Context, to cluster.ServiceID, m cluster.ReplicaMessage) (reply, error) {

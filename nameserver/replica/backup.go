@@ -72,6 +72,9 @@ func (m *Member) answerQuestion(msg *cluster.ReplicaMessage) cluster.ReplicaRepl
 	if ok {
 		m.unheard, m.lastContact = false, time.Now()
 	}
+	if ok && msg.Seq == m.state.seq {
+		m.agreed = m.state
+	}
 	return m.state.reply(ok)
 }
 

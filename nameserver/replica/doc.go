@@ -32,9 +32,10 @@
 //
 //  1. An acknowledged change is durable at the primary, and during a term at the backup too.
 //  2. For each read, a primary first reads the records. Then it asks the backup whether it still
-//     follows. It replies only if the backup agrees, or after it has ended the term. A backup that
-//     takes over stops agreeing before it changes any record. So a primary that was frozen for a
-//     while does not reply with old records. This does not depend on clocks.
+//     follows. It replies only if the backup agrees, after it has ended the term, or under
+//     invariant 6. A backup that takes over stops agreeing before it changes any record. So a
+//     primary that was frozen for a while does not reply with old records. This does not depend on
+//     clocks.
 //  3. A member is alone only after it has ended the last term of which its partner may know, or if
 //     there was none. There is one exception: a home that was restored from a backup, or that has
 //     old files, is alone when its partner has no valid copy. A member stores that it is alone
@@ -43,6 +44,10 @@
 //     If the files of a member are replaced by an old copy, the member finds a later term on the
 //     mount. It does not use its records then, with the exception above.
 //  5. A member with an incomplete copy has the role none, so the copy is not used.
+//  6. While its partner is silent, a member may answer a read if the mount shows afterwards that
+//     the term has not ended. No change is acknowledged without this member before that. A backup
+//     does so only if the primary has confirmed that it has stored the last change too. Otherwise
+//     the primary could end the term without a change that a client has read (silent.go).
 //
 // In addition, each reply comes after a check of the owner's deadline, as everywhere (package
 // lease).
@@ -51,7 +56,7 @@
 //
 // Member.maintenanceJob checks four times per Options.Patience whether something has to be done.
 // Member.ask asks the backup whether it follows, once for all readers that wait. Member.termJob
-// looks at the mount now and then. Close waits for all of them.
+// and, on CephFS, Member.holdJob look at the mount now and then. Close waits for all of them.
 //
 // # Locks
 //

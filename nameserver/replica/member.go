@@ -38,7 +38,9 @@ type Member struct {
 	sendingCopy   uint64    // id of the copy that is being sent, so changes go to the partner too; 0 = none
 	receivingCopy uint64    // id of the copy that is being received; 0 = none
 	lastContact   time.Time // a backup: last message from the primary; a primary: last agreement of the backup
+	agreed        state     // a backup: the last state whose changes the primary has all stored too
 	partnerLeft   time.Time // when the partner said that it stops; zero = it has not, in this role and term
+	awaitedSince  time.Time // when awaitDirectory began to wait; zero = it does not
 	roleSince     time.Time
 	demotions     uint64    // how often this member has stopped answering requests
 	confirmed     bool      // a primary: the backup has agreed since this process has this role
@@ -72,6 +74,10 @@ type Options struct {
 	Partner  Partner       // nil: there is no partner, and the home always answers alone
 	Patience time.Duration // other timeouts are multiples or fractions of it; 0 = DefaultPatience
 	Logger   *slog.Logger
+
+	// FreshNames says that the mount is known to show the new names of other hosts at once. Then
+	// reads go on while the partner is silent (invariant 6).
+	FreshNames bool
 }
 
 // Open reads the member's state and starts its background work. The store must stay open until
@@ -94,6 +100,9 @@ func Open(o Options) (*Member, error) {
 	}
 	m.jobs.Start(m.run, m.maintenanceJob())
 	m.jobs.Start(m.run, m.termJob())
+	if fsbackend.OnCephFS(o.FS) {
+		m.jobs.Start(m.run, m.holdJob())
+	}
 	return m, nil
 }
 
@@ -216,11 +225,11 @@ func (m *Member) View(ctx context.Context, fn func(View) error) error {
 	m.continueAlone()
 	before, answers := m.demotionCount()
 	if !answers {
-		return m.errElsewhere()
+		return m.viewAsBackup(fn)
 	}
 	return m.opts.View(func(sn *store.Snapshot) error {
 		err := fn(View{sn, m.opts.Prefix})
-		if e := m.confirm(ctx); e != nil { // invariant 2: after the read
+		if e := m.confirmRead(ctx); e != nil { // invariant 2: after the read
 			return e
 		}
 		// The partner may have answered requests, and changed records, since the read.
@@ -241,13 +250,16 @@ func (m *Member) demotionCount() (n uint64, answers bool) {
 
 // Update calls fn and makes its changes durable, all of them or none. No other change runs at the
 // same time. When fn returns an error, nothing changes, and Update returns that error. Update
-// returns fault.Elsewhere when the partner answers requests. After fault.Unavailable the result is
-// unknown.
+// returns fault.Elsewhere when the partner answers requests, or while a lost host keeps the term
+// from ending. After fault.Unavailable the result is unknown.
 //
 // Changes that arrive while others are written are written together.
 func (m *Member) Update(ctx context.Context, fn func(Editor) error) error {
 	if m.opts.Partner == nil {
 		return m.opts.Update(ctx, func(tx *store.Tx) error { return fn(tx) })
+	}
+	if m.isBlocked() {
+		return m.errElsewhere()
 	}
 	m.continueAlone()
 	c := &change{fn: fn}
@@ -352,8 +364,11 @@ func (m *Member) storeLocked(b *batch) error {
 		return fault.Wrap(fault.Unavailable, err, "replica: only the backup has the change")
 	}
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.state = s
-	m.mu.Unlock()
+	if m.opts.FreshNames && !m.closed {
+		m.nextQuestionLocked() // it tells the backup that the change is stored here too (invariant 6)
+	}
 	return nil
 }
 

@@ -39,6 +39,9 @@ type pair struct {
 	faulty atomic.Bool     // some operations on the mount fail
 	// slowStat is how long the mount takes to answer whether a file exists, in ns.
 	slowStat atomic.Int64
+
+	freshNames bool           // see Options
+	mounts     []fsbackend.FS // the mount of each side; nil = both have fs
 }
 
 // side is one name server. It survives its processes.
@@ -176,6 +179,10 @@ func (s *side) start() *process {
 		},
 		Update:  func(ctx context.Context, fn func(*store.Tx) error) error { p.pause(); return st.Update(ctx, fn) },
 		Partner: link{p}.Replicate}
+	o.FreshNames = s.pair.freshNames
+	if s.pair.mounts != nil {
+		o.FS = s.pair.mounts[s.at]
+	}
 	if s.at == 1 {
 		o.Prefix = []byte("cHOME")
 	}
@@ -363,9 +370,13 @@ func (p *pair) stop() {
 }
 
 // inBubble runs a test with two sides in simulated time.
-func inBubble(t *testing.T, f func(t *testing.T, p *pair)) {
+func inBubble(t *testing.T, f func(t *testing.T, p *pair)) { inBubbleWith(t, false, f) }
+
+// inBubbleWith is inBubble with a choice of Options.FreshNames.
+func inBubbleWith(t *testing.T, freshNames bool, f func(t *testing.T, p *pair)) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
+		p.freshNames = freshNames
 		defer p.stop()
 		for _, s := range p.sides {
 			s.start()
@@ -709,7 +720,7 @@ func TestHistory(t *testing.T) {
 			break
 		}
 		t.Run(fmt.Sprint(seed+i), func(t *testing.T) {
-			inBubble(t, func(t *testing.T, p *pair) {
+			inBubbleWith(t, (seed+i)%3 != 0, func(t *testing.T, p *pair) {
 				a, r := p.history(rand.New(rand.NewPCG(seed+i, 1)))
 				total.Add(int64(a))
 				reads.Add(int64(r))

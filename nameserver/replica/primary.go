@@ -29,12 +29,7 @@ func (m *Member) confirm(ctx context.Context) error {
 		m.mu.Unlock()
 		return errClosed
 	}
-	q := m.next
-	if q == nil {
-		q = &question{done: make(chan struct{})}
-		m.next = q
-		m.work.Go(func() { m.ask(q) })
-	}
+	q := m.nextQuestionLocked()
 	m.mu.Unlock()
 	select {
 	case <-q.done:
@@ -42,6 +37,16 @@ func (m *Member) confirm(ctx context.Context) error {
 	case <-ctx.Done():
 		return fault.Wrap(fault.Unavailable, context.Cause(ctx), "replica: ask the backup")
 	}
+}
+
+// nextQuestionLocked returns a question that has not been sent yet, and will be. mu is held.
+func (m *Member) nextQuestionLocked() *question {
+	if m.next == nil {
+		q := &question{done: make(chan struct{})}
+		m.next = q
+		m.work.Go(func() { m.ask(q) })
+	}
+	return m.next
 }
 
 var errClosed = fault.New(fault.Unavailable, "replica: closed")
@@ -137,6 +142,9 @@ func (m *Member) endTermLocked(term uint64) error {
 			return nil
 		}
 		return m.errElsewhere()
+	}
+	if err := m.awaitDirectory(); err != nil {
+		return err
 	}
 	// Only the owner of the name server may end a term. View checks that.
 	if err := m.opts.View(func(*store.Snapshot) error { return nil }); err != nil {

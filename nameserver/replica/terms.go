@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 //	control/replicas/<home>/<term>.begun  a file: the term has begun
 //	control/replicas/<home>/<term>.ended  a directory: the home has ended the term
 //	                                      a file: its partner has ended the term
+//	control/replicas/<home>/waiting/      only on CephFS; it has no lasting files (silent.go)
 //
 // Both members may try to end a term at the same time. Only one of them can create the name, and
 // the type of the entry shows which one it was. So a member that crashes after it has created the
@@ -86,6 +88,30 @@ func (t termFiles) begin(term uint64) error {
 func (t termFiles) ended(term uint64) (bool, error) {
 	return fsbackend.Exists(t.fs, t.dir+"/"+endedName(term))
 }
+
+// goesOn reports whether a term had neither an end nor a successor when the call began. That needs
+// a mount that shows the new names of other hosts at once.
+func (t termFiles) goesOn(term uint64) (bool, error) {
+	later := []string{endedName(term), begunName(term + 1)}
+	if !fsbackend.OnCephFS(t.fs) {
+		names, err := t.fs.List(t.dir)
+		return !slices.Contains(names, later[0]) && !slices.Contains(names, later[1]), err
+	}
+	// A listing would wait if the lost host has changed the directory last. A look-up does not.
+	if err := fsbackend.ConfirmSession(t.fs, t.dir); err != nil {
+		return false, err
+	}
+	for _, name := range later {
+		exists, err := fsbackend.Exists(t.fs, t.dir+"/"+name)
+		if err != nil || exists {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// waitingRoom returns the directory in which members wait for a lost host.
+func (t termFiles) waitingRoom() string { return t.dir + "/waiting" }
 
 // end tries to end a term, for the home or for its partner. It reports whether that member has
 // ended it, now or earlier. After an error the result is unknown, and the caller has to try again.

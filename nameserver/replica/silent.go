@@ -1,0 +1,159 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/store"
+	"ostor/internal/base/worker"
+	"ostor/internal/fault"
+)
+
+// Nearly every request reads a bucket and an account. If these reads waited for the end of the
+// term, the loss of one host would stop most requests of the cluster: for Patience on any file
+// system, and on CephFS until the session of the lost host has ended. So while its partner is
+// silent, a member lets the mount confirm its reads (invariant 6). Changes still wait for the end
+// of the term.
+
+// Parts of Patience, in eighths. A primary sends a message at least every half of Patience.
+const (
+	answerWithin = 2 // a primary waits so long for its backup before it asks the mount
+	silentAfter  = 5 // a partner that has sent nothing for so long is silent
+)
+
+func (m *Member) eighths(n time.Duration) time.Duration { return m.opts.Patience * n / 8 }
+
+// partnerIsSilent reports whether the partner has missed its regular message.
+func (m *Member) partnerIsSilent() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return time.Since(m.lastContact) > m.eighths(silentAfter)
+}
+
+// confirmRead is confirm for a read. It does not wait long for a silent backup.
+func (m *Member) confirmRead(ctx context.Context) error {
+	m.mu.Lock()
+	s := m.state
+	mayAskMount := m.opts.FreshNames && s.role == primary && m.confirmed && !m.startingTerm
+	m.mu.Unlock()
+	if !mayAskMount {
+		return m.confirm(ctx)
+	}
+	if !m.partnerIsSilent() {
+		brief, cancel := context.WithTimeout(ctx, m.eighths(answerWithin))
+		defer cancel()
+		err := m.confirm(brief)
+		if err == nil || brief.Err() == nil {
+			return err
+		}
+	}
+	if m.termGoesOn(s.term) {
+		return nil
+	}
+	return m.confirm(ctx)
+}
+
+// viewAsBackup is View for a member that does not answer requests. If it is the backup of a silent
+// primary, it answers reads all the same.
+func (m *Member) viewAsBackup(fn func(View) error) error {
+	m.mu.Lock()
+	agreed := m.agreed
+	mayAskMount := m.opts.FreshNames && m.state.role == backup && m.state == agreed
+	m.mu.Unlock()
+	if !mayAskMount || !m.partnerIsSilent() {
+		return m.errElsewhere()
+	}
+	return m.opts.View(func(sn *store.Snapshot) error {
+		s, _, err := readState(sn, m.opts.State)
+		if err != nil {
+			return err
+		}
+		if s != agreed { // a change has just arrived, and the primary may never store it
+			return m.errElsewhere()
+		}
+		err = fn(View{sn, m.opts.Prefix})
+		// A primary that is alive may have made a change since the snapshot. But it has not
+		// acknowledged that change before this call began, so the read can come first.
+		if !m.termGoesOn(s.term) {
+			return m.errElsewhere()
+		}
+		return err
+	})
+}
+
+// termGoesOn reports whether the mount proves that nobody had ended a term when the call began.
+func (m *Member) termGoesOn(term uint64) bool {
+	goesOn, err := m.terms.goesOn(term)
+	return err == nil && goesOn
+}
+
+// awaitDirectory returns when the end of a term will not have to wait for a lost host. On CephFS,
+// a creation that waits also stops all look-ups in its directory, and so the reads of this file. So
+// the member waits in another directory, on which both members keep a hold.
+func (m *Member) awaitDirectory() error {
+	if !fsbackend.OnCephFS(m.opts.FS) {
+		return nil
+	}
+	m.setAwaitedSince(time.Now())
+	defer m.setAwaitedSince(time.Time{})
+	return m.unlessClosed(func() error {
+		_ = fsbackend.Touch(m.opts.FS, m.terms.waitingRoom()+"/"+m.opts.Self.String()) // only its duration matters
+		return nil
+	})
+}
+
+func (m *Member) setAwaitedSince(t time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.awaitedSince = t
+}
+
+// isBlocked reports whether the end of the term is waiting for a lost host. Changes are refused
+// meanwhile. If they waited here, their calls would time out, and gateways would take the whole
+// name server for silent.
+func (m *Member) isBlocked() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.awaitedSince.IsZero() && time.Since(m.awaitedSince) > m.eighths(1)
+}
+
+// unlessClosed calls do, which may wait for a lost host. It returns early if the member is closed.
+// The goroutine of do then ends when the mount answers.
+func (m *Member) unlessClosed(do func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- do() }()
+	select {
+	case <-m.run.Done():
+		return errClosed
+	case err := <-done:
+		return err
+	}
+}
+
+// holdJob keeps the hold of this host on the directory in which awaitDirectory waits. The partner
+// takes the hold away whenever it ends a term.
+func (m *Member) holdJob() worker.Job {
+	return worker.Job{Name: m.jobName("hold"), Run: func(context.Context) (time.Duration, error) {
+		if m.Copies() < 2 {
+			return m.opts.Patience / 4, nil
+		}
+		return holdEvery * m.opts.Patience, m.logFailure(m.unlessClosed(m.holdWaitingRoom))
+	}}
+}
+
+func (m *Member) holdWaitingRoom() error {
+	_, err := m.opts.FS.List(m.terms.waitingRoom())
+	if errors.Is(err, fs.ErrNotExist) {
+		err = m.opts.FS.MkdirAll(m.terms.waitingRoom())
+	}
+	if errors.Is(err, fault.NoSpace) { // other checks report a full disk
+		return nil
+	}
+	return err
+}
+
+// holdEvery is the pause of holdJob, in units of Patience.
+const holdEvery = 2

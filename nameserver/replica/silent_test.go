@@ -1,0 +1,123 @@
+package replica
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/testkit/cephlike"
+)
+
+// onCephFS runs a test with a settled pair whose counter is 1. The side 0 is the primary.
+func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.Mount)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		ceph := cephlike.New(p.fs)
+		mounts := [2]*cephlike.Mount{ceph.Mount(), ceph.Mount()}
+		p.freshNames = true
+		p.mounts = []fsbackend.FS{mounts[0], mounts[1]}
+		defer p.stop()
+		for i, s := range p.sides {
+			s.start()
+			defer mounts[i].Return()
+		}
+		p.settle()
+		time.Sleep(2 * holdEvery * patience)
+		p.add()
+		synctest.Wait()
+		run(t, p, mounts)
+	})
+}
+
+// TestReadsGoOnWhileALostHostBlocks loses each side with its mount. The term cannot end before the
+// file system evicts that host. A change waits meanwhile, and must not stop the reads.
+func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
+	t.Parallel()
+	for lost, name := range []string{"primary", "backup"} {
+		t.Run(name, func(t *testing.T) {
+			onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
+				p.sides[lost].process.Load().freeze()
+				mounts[lost].Lose()
+				survivor := p.sides[1-lost].process.Load()
+				changed := make(chan error, 1)
+				go func() {
+					_, err := survivor.add(t.Context())
+					for errors.Is(err, fault.Elsewhere) {
+						time.Sleep(patience)
+						_, err = survivor.add(t.Context())
+					}
+					changed <- err
+				}()
+				time.Sleep(survivor.eighths(silentAfter) + time.Millisecond)
+
+				for range 30 {
+					begin := time.Now()
+					n, err := survivor.get(t.Context())
+					if n != 1 || err != nil || time.Since(begin) > 0 {
+						t.Fatalf("a read returns %d, %v after %v; want 1 at once", n, err, time.Since(begin))
+					}
+					time.Sleep(patience)
+				}
+				if _, err := survivor.add(t.Context()); !errors.Is(err, fault.Elsewhere) {
+					t.Errorf("a further change returns %v, want fault.Elsewhere", err)
+				}
+				if len(changed) > 0 {
+					t.Fatal("a change has ended before the term")
+				}
+				mounts[lost].Evict()
+				if err := <-changed; err != nil {
+					t.Errorf("the change after the eviction: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestBackupDoesNotShowAChangeInDoubt(t *testing.T) {
+	onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
+		p.sides[0].process.Load().freeze()
+		mounts[0].Lose()
+		backup := p.sides[1].process.Load()
+		s := backup.currentState()
+		change := cluster.ReplicaMessage{Kind: cluster.ReplicaChange, Term: s.term, Seq: s.seq + 1, Nonce: 1,
+			Entries: []cluster.ReplicaEntry{{Key: key}}}
+		if r, err := backup.Handle(t.Context(), change); err != nil || !r.OK {
+			t.Fatalf("the change: %+v, %v", r, err)
+		}
+		time.Sleep(5 * patience)
+		if n, err := backup.get(t.Context()); !errors.Is(err, fault.Elsewhere) {
+			t.Errorf("a read returns %d, %v; want fault.Elsewhere", n, err)
+		}
+	})
+}
+
+// TestFrozenMemberFindsTheEndOfItsTerm wakes each side after the other has gone on alone.
+func TestFrozenMemberFindsTheEndOfItsTerm(t *testing.T) {
+	t.Parallel()
+	for frozen, name := range []string{"primary", "backup"} {
+		t.Run(name, func(t *testing.T) {
+			onCephFS(t, func(t *testing.T, p *pair, _ [2]*cephlike.Mount) {
+				sleeper, other := p.sides[frozen].process.Load(), p.sides[1-frozen].process.Load()
+				for _, q := range []*process{sleeper, other} {
+					q.mu.Lock()
+					q.cut = true
+					q.mu.Unlock()
+				}
+				sleeper.freeze()
+				time.Sleep(3 * patience)
+				if n, err := other.add(t.Context()); n != 2 || err != nil {
+					t.Fatalf("a change returns %d, %v", n, err)
+				}
+				sleeper.thaw()
+				if n, err := sleeper.get(t.Context()); err == nil {
+					t.Errorf("the former %s returns %d", name, n)
+				}
+			})
+		})
+	}
+}
