@@ -25,6 +25,8 @@ type heldCall struct {
 	failed  bool // a try has failed
 	upload  bool // any server of the storage class will do
 	settles bool // it asks for the outcome of a try without an answer
+	// triesFirst lets the first try pass a shut gate, because it may succeed where others fail.
+	triesFirst bool
 }
 
 // heldRequest returns the request of ctx if its calls wait, otherwise nil.
@@ -60,7 +62,7 @@ func (h *heldCall) repeat(try func() (again bool)) error {
 // await waits until the next try is worth it.
 func (h *heldCall) await() error {
 	g := h.gate
-	if !h.failed && !g.isShut.Load() {
+	if !h.failed && (h.triesFirst || !g.isShut.Load()) {
 		return nil
 	}
 	if _, err := h.timeLeft(); err != nil {

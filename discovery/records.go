@@ -20,6 +20,8 @@ import (
 const (
 	// If a read has no answer after this time, it is also sent to the other server.
 	secondAfter = 300 * time.Millisecond
+	// A server that is not the primary is asked again after this time, while the other is silent.
+	askAgainAfter = 100 * time.Millisecond
 	// How long calls wait for a new primary, counted from the first call without an answer.
 	changeOver = 10 * time.Second
 )
@@ -139,6 +141,7 @@ func (c primaryCaller) Call(ctx context.Context, op uint16, request, reply []byt
 	if held := heldRequest(ctx); held != nil && !c.local {
 		h := c.primary.gate.begin(WithoutRetries(ctx), held) // neither server is worth a wait by itself
 		defer h.end()
+		h.triesFirst = wire.Idempotent(op, request) // the backup may answer reads while changes wait
 		return h.callOnce(c, &c.primary.books, op, request, reply)
 	}
 	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
@@ -199,29 +202,41 @@ func (c primaryCaller) askInTurn(ctx context.Context, op uint16, request []byte)
 }
 
 // askBoth is askInTurn for idempotent calls. It asks the second server also if the first does not
-// answer soon, because a frozen server returns no error.
+// answer soon, because a frozen server returns no error. While one server is silent, it keeps
+// asking the other, which will soon answer in its place.
 func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) answer {
 	first := c.primary.isPartner.Load()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer, 2)
+	running := 0
 	begin := func(partner bool) {
+		running++
 		go func() { answers <- c.ask(ctx, partner, op, request) }() // ends with ctx, or before
 	}
 	begin(first)
-	late := time.NewTimer(secondAfter)
-	defer late.Stop()
-	for asked, answered := 1, 0; ; {
+	next := !first // the server that is asked when the timer fires
+	timer := time.NewTimer(secondAfter)
+	defer timer.Stop()
+	for askedBoth := false; ; {
 		select {
+		case <-timer.C:
+			askedBoth = true
+			begin(next)
 		case a := <-answers:
-			if answered++; a.final(true) || answered == 2 {
+			running--
+			if a.final(true) || askedBoth && running == 0 {
 				return a
 			}
-		case <-late.C:
-		}
-		if asked == 1 {
-			begin(!first)
-			asked = 2
+			timer.Stop()
+			if !askedBoth {
+				askedBoth = true
+				begin(next)
+			}
+			if fault.KindOf(a.err) == fault.Elsewhere {
+				next = a.fromPartner
+				timer.Reset(askAgainAfter)
+			}
 		}
 	}
 }

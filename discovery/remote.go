@@ -101,7 +101,9 @@ type remote[S any] struct {
 	current  atomic.Pointer[session[S]] // nil: not connected. Written under mu
 	outdated atomic.Bool                // current leads to an owner that was replaced
 	pinging  atomic.Bool
-	deaf     atomic.Bool // the last ping has failed
+	deaf     atomic.Bool  // the last ping has failed
+	overdue  atomic.Bool  // a ping has taken longer than pingPatience, and none has succeeded since
+	replies  atomic.Int64 // counts the answered pings and the new sessions
 
 	gate      gate         // for the calls of held requests
 	lastTrial atomic.Int64 // when one of them was asked to try
@@ -358,6 +360,8 @@ func (r *remote[S]) resolve() (*attempt[S], error) {
 			r.highest = a.session.generation
 			r.current.Store(a.session)
 			r.silent.Store(false)
+			r.overdue.Store(false)
+			r.replies.Add(1)
 		} else if outdated {
 			r.outdated.Store(true)
 		}
@@ -510,6 +514,7 @@ func (r *remote[S]) ping(s *session[S]) {
 		defer cancel()
 		late := time.AfterFunc(pingPatience, func() {
 			if r.quietFor() > pingPatience-answerStep && r.current.Load() == s {
+				r.overdue.Store(true)
 				r.gate.shut()
 			}
 		})
@@ -518,6 +523,8 @@ func (r *remote[S]) ping(s *session[S]) {
 		switch {
 		case r.current.Load() != s: // it says nothing about the successor
 		case err == nil:
+			r.overdue.Store(false)
+			r.replies.Add(1)
 			// A server answers pings also while its storage hangs, but not while it is frozen.
 			if thawed := r.deaf.Swap(false); thawed || !r.silent.Load() {
 				r.succeeded()
@@ -542,6 +549,9 @@ func (r *remote[S]) probe() (trial bool) {
 		return false
 	}
 	r.ping(s)
+	if r.overdue.Load() { // a call would hang too, and miss the start of a successor
+		return false
+	}
 	now := r.t.age()
 	if now-r.lastTrial.Load() < int64(trialPause) {
 		return false
@@ -563,6 +573,9 @@ func (r *remote[S]) failed() time.Time {
 
 func (r *remote[S]) succeeded() {
 	r.silent.Store(false)
+	if r.overdue.Load() {
+		r.overdue.Store(false)
+	}
 	if r.failingSince.Load() != 0 {
 		r.failingSince.Store(0)
 		r.t.log.Info("service answers again", logkey.Service, r.id.String())

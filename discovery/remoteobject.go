@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"ostor/internal/base/hold"
@@ -63,16 +64,9 @@ func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id 
 		r.failed() // so that PlaceObject goes on avoiding it
 		err = notSent{fault.New(fault.Unavailable, "service %s does not answer", r.id)}
 	} else {
-		var until time.Time
-		b := &watchedReader{r: body}
-		info, until, err = try(ctx, &r.remote, true, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
-			info, err := s.CreateObject(ctx, id, size, b)
-			if err != nil && b.failed {
-				err = callerFailed{err}
-			}
-			return info, err
-		})
-		if until.IsZero() || fault.IsNewer(err) {
+		var again bool
+		info, again, err = r.tryUpload(ctx, id, size, body)
+		if !again {
 			return info, err
 		}
 	}
@@ -133,11 +127,18 @@ func (e bodyUsed) NotExecuted() bool { return false }
 type watchedReader struct {
 	r            io.Reader
 	used, failed bool
+
+	// Other goroutines may read these fields.
+	reads     atomic.Int64
+	canResend atomic.Bool // after the last read, all bytes could still be sent to another server
 }
 
 func (w *watchedReader) Read(p []byte) (int, error) {
 	n, err := w.r.Read(p)
 	w.used, w.failed = true, err != nil && err != io.EOF
+	w.reads.Add(1)
+	kept, isKept := w.r.(cluster.KeptBody)
+	w.canResend.Store(isKept && kept.HasCopy())
 	return n, err
 }
 

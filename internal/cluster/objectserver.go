@@ -56,6 +56,12 @@ type BufferedBody interface {
 	AvailableBuffer() []byte
 }
 
+// KeptBody is a body for CreateObject that may be sent again after a failure.
+type KeptBody interface {
+	// HasCopy reports whether all bytes that were read so far can be read again.
+	HasCopy() bool
+}
+
 // Locator is an object server whose files other processes of its host can read.
 type Locator interface {
 	// Locate returns the record of an object, which says where its bytes are. Package objserver

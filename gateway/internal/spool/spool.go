@@ -249,6 +249,9 @@ func (b *Body) Err() error {
 	return b.err
 }
 
+// HasCopy implements cluster.KeptBody.
+func (b *Body) HasCopy() bool { return !b.lost }
+
 // HasFile reports whether the copy has a file. Then [Body.Close] can take some time.
 func (b *Body) HasFile() bool { return b.file != nil }
 

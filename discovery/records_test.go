@@ -1,0 +1,44 @@
+package discovery
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// callerFunc is a function as a wire.Caller.
+type callerFunc func(ctx context.Context) error
+
+func (f callerFunc) Call(ctx context.Context, _ uint16, _, reply []byte) ([]byte, error) {
+	return reply, f(ctx)
+}
+
+// TestBackupIsAskedAgain has a silent primary, and a backup that answers only after a while.
+func TestBackupIsAskedAgain(t *testing.T) {
+	t.Parallel()
+	const answersFrom = 1250 * time.Millisecond
+	for _, backupFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			begin := time.Now()
+			c := primaryCaller{primary: new(primary),
+				assigned: callerFunc(func(ctx context.Context) error {
+					<-ctx.Done()
+					return ctx.Err()
+				}),
+				partner: callerFunc(func(context.Context) error {
+					if time.Since(begin) < answersFrom {
+						return fault.Elsewhere
+					}
+					return nil
+				})}
+			c.primary.isPartner.Store(backupFirst)
+			a := c.askBoth(t.Context(), 0, nil)
+			if took := time.Since(begin); a.err != nil || !a.fromPartner || took > answersFrom+askAgainAfter {
+				t.Errorf("got %+v after %v, want the answer of the backup", a, took)
+			}
+		})
+	}
+}

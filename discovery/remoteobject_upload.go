@@ -1,0 +1,104 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// A host that has lost its power refuses nothing, so an upload to it would wait for a timeout of
+// several seconds. But any other object server can take the bytes. So each upload that lasts for a
+// while pings its server, and goes elsewhere if the server is silent.
+
+const (
+	uploadWatchEvery = 250 * time.Millisecond
+	// uploadSilentFor is the number of looks in a row without any sign of life, after which an
+	// upload leaves its server. Looks count and not seconds, because this process may have paused.
+	uploadSilentFor = 5
+)
+
+var errUploadLeft = errors.New("the object server is silent, so the upload goes to another one")
+
+// tryUpload sends an object once. again says that the server has not answered, so that the upload
+// should be repeated.
+func (r *remoteObject) tryUpload(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
+	info cluster.ObjectInfo, again bool, err error,
+) {
+	ctx, leave := context.WithCancelCause(ctx)
+	defer leave(nil)
+	b := &watchedReader{r: body}
+	b.canResend.Store(true) // nothing is read yet
+	watch := r.watchUpload(b, leave)
+	defer watch.stop()
+
+	info, until, err := try(ctx, &r.remote, true, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
+		info, err := s.CreateObject(ctx, id, size, b)
+		if err != nil && b.failed {
+			err = callerFailed{err}
+		}
+		return info, err
+	})
+	if err != nil && !b.failed && errors.Is(context.Cause(ctx), errUploadLeft) {
+		r.failed()
+		return info, true, fault.Wrap(fault.Unavailable, errUploadLeft, "service %s", r.id)
+	}
+	return info, !until.IsZero() && !fault.IsNewer(err), err
+}
+
+// uploadWatch looks for signs of life of the server of one upload.
+type uploadWatch struct {
+	server *remoteObject
+	body   *watchedReader
+	leave  context.CancelCauseFunc
+
+	mu      sync.Mutex
+	timer   *time.Timer // nil after stop
+	last    signsOfLife
+	silence int // looks in a row that have found last again
+}
+
+// signsOfLife change while a server answers, or takes the bytes of an upload.
+type signsOfLife struct{ answered, replies, reads int64 }
+
+func (r *remoteObject) watchUpload(body *watchedReader, leave context.CancelCauseFunc) *uploadWatch {
+	w := &uploadWatch{server: r, body: body, leave: leave}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer = time.AfterFunc(uploadWatchEvery, w.look)
+	return w
+}
+
+func (w *uploadWatch) stop() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer.Stop()
+	w.timer = nil
+}
+
+func (w *uploadWatch) look() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timer == nil {
+		return
+	}
+	r := w.server
+	now := signsOfLife{r.answered.Load(), r.replies.Load(), w.body.reads.Load()}
+	if now != w.last {
+		w.last = now
+		w.silence = 0
+	}
+	w.silence++
+	if w.silence >= uploadSilentFor && w.body.canResend.Load() && r.t.hasAlternative(r.id) {
+		w.leave(errUploadLeft)
+		return
+	}
+	if s := r.current.Load(); s != nil && w.silence > 1 {
+		r.ping(s)
+	}
+	w.timer.Reset(uploadWatchEvery)
+}

@@ -1,0 +1,90 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/base/hold"
+	"ostor/internal/base/hold/holdtest"
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// slowObjects is an object server whose uploads take answerWithin.
+type slowObjects struct {
+	cluster.ObjectServer
+	deaf *atomic.Bool // pings get no answer
+}
+
+func (s slowObjects) Ping(ctx context.Context) error {
+	if !s.deaf.Load() {
+		return nil
+	}
+	<-ctx.Done()
+	return fault.Wrap(fault.Unavailable, ctx.Err(), "rpc")
+}
+
+func (s slowObjects) CreateObject(ctx context.Context, _ cluster.ObjectID, size int64, body io.Reader) (
+	cluster.ObjectInfo, error,
+) {
+	if _, err := io.Copy(io.Discard, body); err != nil {
+		return cluster.ObjectInfo{}, err
+	}
+	return cluster.ObjectInfo{Size: size}, pause.For(ctx, answerWithin)
+}
+
+// keptBody says whether it could be sent again.
+type keptBody struct {
+	io.Reader
+	hasCopy bool
+}
+
+func (b keptBody) HasCopy() bool { return b.hasCopy }
+
+func TestUploadLeavesOnlyASilentServer(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name          string
+		servers       int
+		deaf, hasCopy bool
+		leaves        bool
+	}{
+		{name: "the server is silent", servers: 2, deaf: true, hasCopy: true, leaves: true},
+		{name: "the server is only slow", servers: 2, hasCopy: true},
+		{name: "the bytes have no copy", servers: 2, deaf: true},
+		{name: "there is no other server", servers: 1, deaf: true, hasCopy: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			fsys := memfs.New()
+			v := mustCreate(t, fsys, 1, test.servers)
+			id := v.Objects()[0]
+			start(t, fsys, id, 1, "first")
+			var deaf atomic.Bool
+			deaf.Store(test.deaf)
+			topology := open(t, Options{FS: fsys, Volume: v.ID,
+				DialObject: func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) {
+					return slowObjects{deaf: &deaf}, nil
+				}})
+			server, _ := topology.ObjectServer(id)
+			ctx := hold.With(t.Context(), &holdtest.Request{For: holdFor})
+
+			begin := time.Now()
+			_, err := server.CreateObject(ctx, cluster.ObjectID{1}, 1, keptBody{strings.NewReader("x"), test.hasCopy})
+			took := time.Since(begin)
+			if test.leaves && (!errors.Is(err, hold.ErrAgain) || took > 1500*time.Millisecond) {
+				t.Errorf("%s: got %v after %v, want hold.ErrAgain within 1.5 s", test.name, err, took)
+			}
+			if !test.leaves && err != nil {
+				t.Errorf("%s: got %v after %v, want the upload to stay", test.name, err, took)
+			}
+		})
+	}
+}
