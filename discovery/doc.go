@@ -20,6 +20,7 @@
 //	services/<id>/gen/<g>.claim   proof of ownership (package lease); only the names matter here
 //	services/<id>/gen/<g>/owner   where generation g answers: Owner
 //	control/hosts/<id>/<number>   heartbeats of a host's agent: Heartbeat
+//	control/hosts/<id>/fenced-*   other hosts have fenced the host: PublishFenced
 //	control/alive/*               which hosts live, and which of them have news: Alive
 //	control/maintenance/*         announced work on hosts: package internal/health/maintenance
 //	control/alarms/*              problems of gateways with keys and event targets: Alarm
@@ -60,7 +61,8 @@
 // Two name servers have the records of a slot, and the primary of the two answers (records.go).
 //
 // New objects are not placed on object servers that failed a short time ago. So writes continue
-// when one of several object servers is down.
+// when one of several object servers is down. An upload that is under way leaves a silent server
+// (remoteobject_upload.go).
 //
 // A gateway also keeps a lookout (outlook.go). When a poll or a call fails, it asks servers on
 // other hosts, to tell its own loss of the mount or the network from a fault of all gateways.

@@ -275,6 +275,7 @@ func PublishHeartbeat(fsys fsbackend.FS, h Heartbeat) error {
 			_ = fsys.Remove(dir + "/" + fsbackend.GenerationName(n))
 		}
 	}
+	forgetFences(fsys, h.Host, names)
 	publishSign(fsys, h)
 	return nil
 }

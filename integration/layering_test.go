@@ -68,7 +68,8 @@ var arrows = map[string]string{
 	"discovery": "discovery/configuration fsbackend fsbackend/lease internal/control/... internal/cluster " +
 		"internal/rpc/wire internal/ops/loss internal/settings internal/health base",
 	"discovery/...": "discovery discovery/configuration fsbackend fsbackend/lease internal/ops/loss " +
-		"internal/ops/relocate internal/health internal/health/survey internal/cluster base",
+		"internal/ops/relocate internal/ops/contact internal/ops/fence internal/health internal/health/survey " +
+		"internal/cluster base",
 	"discovery/configuration":  "internal/control internal/cluster base",
 	"discovery/authority":      "discovery/configuration internal/rpc/role base",
 	"internal/settings/stored": "internal/settings discovery fsbackend internal/control internal/cluster base",
@@ -111,7 +112,9 @@ var arrows = map[string]string{
 	"internal/backup/backend":    "fsbackend gateway/s3 internal/s3client/... base",
 	"internal/ops/...": "internal/ops/... discovery/... fsbackend/... nameserver/namerpc objserver/objrpc " +
 		"gateway/account gateway/audit internal/cluster base",
-	"internal/ops/move": "discovery fsbackend/... internal/control internal/cluster base",
+	"internal/ops/contact": "internal/cluster base",
+	"internal/ops/fence":   "internal/ops/contact internal/cluster base",
+	"internal/ops/move":    "discovery fsbackend/... internal/control internal/cluster base",
 	// Of its group, only this package opens servers.
 	"internal/ops/repair": "daemon fsck discovery fsbackend nameserver objserver internal/cli/progress internal/rpc " +
 		"internal/rpc/wire internal/cluster base",
@@ -152,6 +155,7 @@ var arrows = map[string]string{
 	"integration/...":            "all",
 	"internal/testkit/...":       "",
 	"internal/testkit/cowfs":     "fsbackend internal/fault",
+	"internal/testkit/cephlike":  "fsbackend",
 	"internal/testkit/hidingfs":  "fsbackend",
 	"internal/testkit/longtest":  "internal/testkit/testseed",
 	"internal/testkit/fake":      "internal/fault",

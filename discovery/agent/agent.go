@@ -17,6 +17,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/ops/contact"
 )
 
 // Options of New. FS, Host, Boot, Unit and Runner are required.
@@ -45,6 +46,15 @@ type Options struct {
 	// that was handed over at their next look.
 	Offer  func(ctx context.Context, last discovery.Heartbeat, id cluster.ServiceID) error
 	Logger *slog.Logger // default: none
+
+	// Contact calls Agent.Contact of another host's agent. For an agent that answers, but does not
+	// know the call, it returns an empty report. When Contact is nil, only heartbeats show that a
+	// host is lost.
+	Contact func(ctx context.Context, last discovery.Heartbeat, own contact.Report) (contact.Report, error)
+	// Quick lets the network say that a host is lost, for this host and for other quick ones.
+	Quick bool
+	// Fencer cuts off the hosts that the network has lost. nil = this host fences nobody.
+	Fencer Fencer
 }
 
 // Stats are counters since New, and the present state.
@@ -71,6 +81,8 @@ type Stats struct {
 	Services          int64 // active on this host, with gateways
 	GatewaysDown      int64 // gateways that this host should run, and that do not serve
 	Unowned           int64 // services that no living host runs
+	Fences            int64 // of other hosts, by this one
+	FenceFailures     int64 // fences that have failed
 }
 
 // Agent runs the services of a host. Make it with New, then call Run once.
@@ -81,6 +93,7 @@ type Agent struct {
 	wake    chan struct{} // capacity 1: run step now
 	beat    chan struct{} // capacity 1: publish a heartbeat soon
 	beatNow chan struct{} // capacity 1: publish a heartbeat now
+	lookNow chan struct{} // capacity 1: read the heartbeats and claims now
 	work    sync.WaitGroup
 
 	mu        sync.Mutex
@@ -103,6 +116,11 @@ type Agent struct {
 	reported  bool // publishUnreachable has replaced the report of a former agent; only it uses this
 	stats     Stats
 	lastPace  time.Duration // the unit of the pause after the last heartbeat (profiles.go)
+
+	contacts  *contact.Tracker
+	begun     uint64 // the number of the newest heartbeat whose writing has begun
+	proofUpTo uint64 // heartbeats up to this number follow each other without a pause
+	fencing   fencing
 
 	gatewaysLast bool // see StopGatewaysLast
 
@@ -128,6 +146,8 @@ func New(o Options) (*Agent, error) {
 		wake:     make(chan struct{}, 1),
 		beat:     make(chan struct{}, 1),
 		beatNow:  make(chan struct{}, 1),
+		lookNow:  make(chan struct{}, 1),
+		contacts: contact.NewTracker(o.Host, contact.Round(o.Unit)),
 		accepted: map[cluster.ServiceID]serviceState{},
 		jobs:     map[cluster.ServiceID]*job{},
 		ended:    map[cluster.ServiceID]time.Duration{},
@@ -239,12 +259,13 @@ func (a *Agent) Run(ctx context.Context) error {
 	side, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	beats, looks, trials, view := make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
-	calls := make(chan struct{})
+	calls, contacts := make(chan struct{}), make(chan struct{})
 	go func() { defer close(beats); a.publishHeartbeats(side) }()
 	go func() { defer close(looks); a.lookOften(side) }()
 	go func() { defer close(trials); a.makeTrials(side) }()
 	go func() { defer close(view); a.tryMountWithOthers(side) }()
 	go func() { defer close(calls); a.callOthers(side) }()
+	go func() { defer close(contacts); a.keepContact(side) }()
 	tick := time.NewTicker(a.opts.Unit / 2)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -260,7 +281,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.endOverwrites()
 	return errors.Join(err, a.waitFor(beats, "heartbeat"), a.waitFor(looks, "read of heartbeats and claims"),
 		a.waitFor(trials, "trial"), a.waitFor(view, "trial of the mount"),
-		a.waitFor(calls, "call to another host"))
+		a.waitFor(calls, "call to another host"), a.waitFor(contacts, "fence"))
 }
 
 // waitFor waits for a goroutine, for at most 2N because the mount may hang.
@@ -304,6 +325,7 @@ func (a *Agent) step() {
 		d := a.placement.decide(now, a.lookAt, a.services, a.heldLocked)
 		for _, h := range d.suspected {
 			a.log.Warn("host suspected: no heartbeat", logkey.Host, h.String())
+			pause.Wake(a.lookNow) // the last look may have left out the services of that host
 		}
 		for _, h := range d.changed {
 			a.logAbility(h)

@@ -16,6 +16,9 @@
 // once. When the agent's own mount has stalled, or its host has paused, the others get more time
 // (stall.go). Another host may have a slower profile. Then its N counts (profiles.go).
 //
+// With [Options.Quick], a host is also suspected as soon as a majority has lost it on the network,
+// and the mount has no news of it (lost.go). One host of that majority may fence it (fence.go).
+//
 // Agents ping each host at least once. When the mount does not show the heartbeat of the answer
 // yet, they log an error: ownership depends on new names that all hosts see at once.
 //
@@ -99,9 +102,9 @@
 // # Goroutines
 //
 // Agent.Run starts one goroutine each for heartbeats, for looks, for trials, for trying the mount
-// with another host, and for calls to other hosts. There is also one for each process, and one for
-// each running ping. Run waits for all of them, but at most 2N for those that may hang in the
-// mount.
+// with another host, for calls to other hosts, and for the rounds of lost.go. There is also one for
+// each process, and one for each running ping, call and fence. Run waits for all of them, but at
+// most 2N for those that may hang in the mount.
 //
 // Agent.mu guards the state. The files for other hosts have a lock of their own, which is never
 // held together with mu.

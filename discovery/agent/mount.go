@@ -32,7 +32,8 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 		wait, begin := 2*pace, a.now()
 		if err := a.publish(&seq, leaving); err == nil {
 			failures = 0
-			if a.now()-begin >= longGap*a.opts.Unit { // what it says is old
+			isOld := a.now()-begin >= longGap*a.opts.Unit
+			if isOld || a.owesProof() {
 				wait = 0
 			}
 		} else {
@@ -60,6 +61,13 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 	}
 }
 
+// owesProof reports whether other hosts may be waiting for the next heartbeat as a sign of life.
+func (a *Agent) owesProof() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.begun < a.proofUpTo
+}
+
 // publish writes the next heartbeat. *seq is the number of the last one, 0 when it is not known.
 func (a *Agent) publish(seq *uint64, leaving bool) error {
 	if *seq == 0 {
@@ -77,6 +85,7 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	*seq++
 	h.Seq, h.Leaving = *seq, leaving
 	a.mu.Lock()
+	a.begun = h.Seq
 	if h.Since = h.Seq; h.SameAs(&a.last) {
 		h.Since = a.last.Since
 	}
@@ -146,12 +155,17 @@ func (a *Agent) lookOften(ctx context.Context) {
 			a.stats.LookFailures++
 			a.log.Warn("cannot read the states of hosts and services", logkey.Error, err)
 		}
+		if err == nil && a.now()-begin >= longGap*a.opts.Unit { // what it has read may be old
+			pause.Wake(a.lookNow)
+		}
 		ask := a.placement.hostsToPing(a.now())
 		a.mu.Unlock()
 		pause.Wake(a.wake)
 		a.ping(ctx, ask)
-		if pause.For(ctx, a.opts.Unit/2) != nil {
-			return
+		select {
+		case <-ctx.Done():
+		case <-a.lookNow:
+		case <-time.After(a.opts.Unit / 2):
 		}
 	}
 }

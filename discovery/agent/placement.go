@@ -82,6 +82,10 @@ type hostState struct {
 	excuse  excuse
 	answers bool // its agent answered the last call
 
+	silent       bool // it does not answer the calls of lost.go
+	lost         lostHost
+	fenceSettled bool // this host has fenced it, or found that it needs no fence
+
 	reach    discovery.Unreachable // its report of unreachable hosts
 	cutOff   bool                  // it hands its services over, because others can't use them (network.go)
 	cutOffAt time.Duration         // when that last changed
@@ -147,7 +151,7 @@ func (p *placement) lastOf(now time.Duration, h cluster.HostID) (b discovery.Hea
 // hostsToPing returns the hosts with a late heartbeat, and those that never answered a ping.
 func (p *placement) hostsToPing(now time.Duration) (list []discovery.Heartbeat) {
 	for id, s := range p.hosts {
-		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 {
+		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 || s.silent {
 			continue
 		}
 		if (!s.asked || now > p.due(s)) && now < p.deadline(s)+p.unitsOf(s, suspectAfter) {
@@ -203,6 +207,8 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 		}
 		if p.isFree(now, s) {
 			open = append(open, s)
+		} else if p.isBeingTaken(s) {
+			loads.add(s.host, s.id.Type(), 1)
 		}
 		allRun = allRun && p.free[s.id] == nil
 	}
@@ -257,7 +263,7 @@ func (p *placement) ownOnFullStorage(services []serviceState, held func(cluster.
 func (p *placement) isLiving(id cluster.HostID, looked time.Duration) bool {
 	s, own := p.hosts[id], p.hosts[p.self]
 	switch {
-	case s.alive(looked, p.unitsOf(s, suspectAfter)):
+	case s.alive(looked, p.unitsOf(s, suspectAfter)) && !s.isLost():
 		return true
 	case s.beat.Leaving || id == p.self:
 		return false
@@ -401,6 +407,14 @@ func (p *placement) isFree(now time.Duration, s serviceState) bool {
 		v.open = max(now, 1)
 	}
 	return true
+}
+
+// isBeingTaken reports whether another living host has claimed a service, but lists it in no
+// heartbeat yet. The service must count for that host. Otherwise this agent would expect that host
+// to take further services, which that host has left to this one.
+func (p *placement) isBeingTaken(s serviceState) bool {
+	h := p.hosts[s.host]
+	return s.host != p.self && !s.released && h != nil && h.live && h.beat.Condition(s.id) == ""
 }
 
 // loads has the number of services of each host, by type. The type 0 stands for all types.

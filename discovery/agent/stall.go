@@ -86,7 +86,10 @@ func (p *placement) excuseHosts(now time.Duration, mute int, long bool) {
 func (p *placement) deadline(s *hostState) time.Duration {
 	end := max(s.heard+p.unitsOf(s, suspectAfter), s.excuse.until)
 	if s.answers {
-		return max(end, s.excuse.answering)
+		end = max(end, s.excuse.answering)
+	}
+	if s.isLost() {
+		return min(end, s.lost.since)
 	}
 	return end
 }

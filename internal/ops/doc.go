@@ -9,4 +9,5 @@
 //   - relocate moves the bytes of an object to another object server.
 //   - move copies a store to another directory while clients work.
 //   - loss records which contents are lost.
+//   - contact finds lost hosts over the network, and fence cuts them off.
 package ops

@@ -1,0 +1,156 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"syscall"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+	"ostor/internal/observe/logkey"
+	"ostor/internal/ops/contact"
+)
+
+// Heartbeats need 4N to show that a host is gone. The network shows it in 1.2N (package contact),
+// but it cannot tell a lost host from one that has only lost its network. So the network moves the
+// deadline of the host forward, and the mount decides as it does at any deadline:
+//
+//  1. This agent must publish a heartbeat that begins after the deadline (stall.go, rule 1), and
+//     read the heartbeats after it too.
+//  2. A host that has published its proof meanwhile is alive, and gets its usual deadline back.
+//  3. A gap of this host's mount gives the lost host no more time.
+//
+//     Why: on CephFS the loss itself causes such a gap. A stall of the file system silences no
+//     host on the network.
+
+// lostHost is a host that a majority does not hear.
+type lostHost struct {
+	since     time.Duration // 0 = the host is not lost
+	proofFrom uint64        // see contact.Loss
+}
+
+// isLost reports whether the network has lost a host, and the mount has not heard from it since.
+func (s *hostState) isLost() bool { return s.lost.since != 0 && s.beat.Seq < s.lost.proofFrom }
+
+// keepContact calls other hosts in rounds, and acts on their silence.
+func (a *Agent) keepContact(ctx context.Context) {
+	if a.opts.Contact == nil {
+		return
+	}
+	var work sync.WaitGroup
+	defer work.Wait()
+	round := contact.Round(a.opts.Unit)
+	for pause.For(ctx, round) == nil {
+		for _, last := range a.beginRound() {
+			work.Go(func() { a.call(ctx, last, contact.ConnectLimit*round) })
+		}
+		if loss, isDue := a.noteLosses(); isDue {
+			work.Go(func() { a.fence(ctx, loss) })
+		}
+	}
+}
+
+// beginRound returns the last heartbeats of the hosts that this round calls.
+func (a *Agent) beginRound() (due []discovery.Heartbeat) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	hosts := map[cluster.HostID]bool{}
+	for id, s := range a.placement.hosts {
+		if id != a.opts.Host && !s.beat.Leaving && len(s.beat.Addresses) > 0 {
+			hosts[id] = s.live
+		}
+	}
+	now := a.now()
+	for _, id := range a.contacts.BeginRound(now, hosts) {
+		due = append(due, a.placement.hosts[id].beat)
+	}
+	if a.contacts.NeedsProof(now) {
+		a.proofUpTo = a.begun + contact.ProofHeartbeats
+		pause.Wake(a.beatNow)
+	}
+	return due
+}
+
+// call exchanges reports with another host.
+func (a *Agent) call(ctx context.Context, last discovery.Heartbeat, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	a.mu.Lock()
+	own := a.contactReportLocked()
+	a.mu.Unlock()
+	reply, err := a.opts.Contact(ctx, last, own)
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err != nil {
+		a.contacts.Failed(last.Host, errors.Is(err, syscall.ECONNREFUSED))
+		return
+	}
+	a.contacts.Answered(last.Host)
+	if reply.Host == last.Host {
+		a.hearReportLocked(reply)
+	}
+}
+
+// Contact answers the call of Options.Contact from another host. It does not touch the mount.
+func (a *Agent) Contact(from contact.Report) contact.Report {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.hearReportLocked(from)
+	return a.contactReportLocked()
+}
+
+func (a *Agent) hearReportLocked(r contact.Report) {
+	a.contacts.Heard(a.now(), r)
+	if s := a.placement.hosts[r.Host]; s != nil {
+		s.lost = lostHost{}
+		s.silent = false
+		s.fenceSettled = false
+	}
+}
+
+func (a *Agent) contactReportLocked() contact.Report {
+	now := a.now()
+	r := contact.Report{Host: a.opts.Host, Quick: a.opts.Quick, Heartbeat: a.begun, Silent: a.contacts.Silences(now)}
+	if a.opts.Fencer != nil {
+		r.Client = a.opts.Fencer.Client()
+		r.CanFence = a.opts.Quick && a.opts.Fencer.IsReady() && a.fencing.isAble(now)
+	}
+	return r
+}
+
+// noteLosses moves the deadlines of lost hosts forward. It returns the loss for which this host
+// must now begin a fence, if there is one.
+func (a *Agent) noteLosses() (toFence contact.Loss, isDue bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.opts.Quick {
+		return toFence, false
+	}
+	now := a.now()
+	for id, s := range a.placement.hosts {
+		s.silent = a.contacts.IsSilent(now, id)
+	}
+	for _, loss := range a.contacts.Losses(now, a.contactReportLocked()) {
+		s := a.placement.hosts[loss.Host]
+		if s == nil || s.beat.Seq >= loss.ProofFrom {
+			continue
+		}
+		if s.lost.since == 0 {
+			s.lost = lostHost{since: now, proofFrom: loss.ProofFrom}
+			a.log.Warn("another host is lost: a majority does not hear it", logkey.Host, loss.Host.String(),
+				"hostname", s.beat.Hostname)
+			pause.Wake(a.beatNow)
+			pause.Wake(a.lookNow)
+		}
+		if loss.Fencer == a.opts.Host && !s.fenceSettled && !a.fencing.runs {
+			a.fencing.runs = true
+			a.fencing.stuckAt = now + a.rounds(askMountWithin)
+			toFence, isDue = loss, true
+		}
+	}
+	return toFence, isDue
+}

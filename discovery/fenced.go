@@ -1,0 +1,53 @@
+package discovery
+
+import (
+	"fmt"
+	"strings"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+)
+
+// These names in the directory of a host are made by other hosts.
+const (
+	fencedPrefix  = "fenced-"     // the number of the host's last heartbeat follows
+	touchedPrefix = "touched-by-" // the id of the other host follows
+)
+
+func fencedName(host cluster.HostID, seq uint64) string {
+	return heartbeatDir(host) + "/" + fencedPrefix + fsbackend.GenerationName(seq)
+}
+
+// TouchHost changes the directory of a host, and leaves it as it was. On CephFS, that needs an
+// answer of the client of that host's mount. by is the calling host.
+func TouchHost(fsys fsbackend.FS, host, by cluster.HostID) error {
+	return fsbackend.Touch(fsys, heartbeatDir(host)+"/"+touchedPrefix+by.String())
+}
+
+// PublishFenced records for ostor status that a host was fenced after its newest heartbeat.
+func PublishFenced(fsys fsbackend.FS, host cluster.HostID) error {
+	seq, err := LastHeartbeat(fsys, host)
+	if err != nil {
+		return err
+	}
+	f, err := fsys.Create(fencedName(host, seq))
+	if err != nil {
+		return fmt.Errorf("discovery: record the fence of host %s: %w", host, withKind(err))
+	}
+	return f.Close()
+}
+
+// WasFenced reports whether a host was fenced after its heartbeat with the number seq.
+func WasFenced(fsys fsbackend.FS, host cluster.HostID, seq uint64) (bool, error) {
+	return fsbackend.Exists(fsys, fencedName(host, seq))
+}
+
+// forgetFences removes the records of fences, after the host has published a new heartbeat. names
+// is a listing of its directory. A record that stays has no effect.
+func forgetFences(fsys fsbackend.FS, host cluster.HostID, names []string) {
+	for _, name := range names {
+		if strings.HasPrefix(name, fencedPrefix) {
+			_ = fsys.Remove(heartbeatDir(host) + "/" + name)
+		}
+	}
+}

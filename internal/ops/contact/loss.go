@@ -1,0 +1,73 @@
+package contact
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"ostor/internal/cluster"
+)
+
+// Loss is a host that a majority has not heard for long enough.
+type Loss struct {
+	Host cluster.HostID
+	// ProofFrom is the lowest number of a heartbeat that proves that the host lives after all.
+	ProofFrom uint64
+	Client    CephClient // of its mount
+	// Fencer is the host that should fence it: the one with the lowest id among those of the
+	// majority that can. It is 0 if none can, or if the lost host must not be fenced.
+	Fencer cluster.HostID
+}
+
+// Losses returns the hosts that are lost now, beginning with the one that fell silent first. own is
+// the report of this host.
+func (t *Tracker) Losses(now time.Duration, own Report) (all []Loss) {
+	for _, id := range slices.Sorted(maps.Keys(t.peers)) {
+		if loss, isLost := t.judge(now, own, id); isLost {
+			all = append(all, loss)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Loss) int {
+		return cmp.Compare(t.peers[a.Host].silentSince, t.peers[b.Host].silentSince)
+	})
+	return all
+}
+
+// judge applies rules 2 to 4 to one host.
+func (t *Tracker) judge(now time.Duration, own Report, id cluster.HostID) (_ Loss, isLost bool) {
+	p := t.peers[id]
+	if !p.report.Quick || p.silentFor(now) < t.rounds(lostAfter) || now < p.excusedUntil {
+		return Loss{}, false
+	}
+	voters := []*Report{&own}
+	for otherID, other := range t.peers {
+		if otherID != id && t.isFresh(now, other) {
+			voters = append(voters, &other.report)
+		}
+	}
+	if hosts := 1 + len(t.peers); 2*len(voters) <= hosts {
+		return Loss{}, false
+	}
+
+	loss := Loss{Host: id, Client: p.report.Client}
+	mayFence := true
+	for _, voter := range voters {
+		silence, isSilent := voter.silenceOf(id)
+		if !isSilent || silence.Rounds < voteAfter {
+			return Loss{}, false
+		}
+		loss.ProofFrom = max(loss.ProofFrom, silence.Heartbeat+ProofHeartbeats)
+		// A machine that refuses connections runs, and a shared client serves a living host too.
+		if silence.Refused || voter.Client.Is(loss.Client) {
+			mayFence = false
+		}
+		if voter.CanFence && silence.Quick && (loss.Fencer == 0 || voter.Host < loss.Fencer) {
+			loss.Fencer = voter.Host
+		}
+	}
+	if !mayFence {
+		loss.Fencer = 0
+	}
+	return loss, true
+}

@@ -1,0 +1,256 @@
+package contact
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"ostor/internal/cluster"
+)
+
+// Round returns the time between two rounds of calls, for the unit N of a lease profile.
+func Round(unit time.Duration) time.Duration { return unit / 5 }
+
+// Times in rounds.
+const (
+	// CallLimit is how long a call may take on a connection that exists. After a short outage, a
+	// new connection is quicker than the repetitions of TCP.
+	CallLimit = 2
+	// ConnectLimit is how long a call may take that needs a new connection. With less, a very busy
+	// host would do nothing but handshakes that come too late.
+	ConnectLimit = 8
+
+	namedAfter    = 1   // a host that is silent for so long appears in reports
+	proofAfter    = 2   // rule 7
+	freshFor      = 3   // a report counts for so long
+	minorityAfter = 4   // a host that is silent for so long does not belong to this side (rule 6)
+	voteAfter     = 4   // the silence in the report of another host counts from then on (rule 2)
+	lostAfter     = 6   // rule 2
+	excusedFor    = 40  // rule 6
+	forgetAfter   = 360 // a longer silence causes no more calls than usual
+)
+
+// callsInTurn is the number of hosts that an agent calls in a round without silent hosts.
+const callsInTurn = 4
+
+// Tracker knows which hosts one agent hears. Its callers pass the time since any fixed moment,
+// which must be more than 0.
+type Tracker struct {
+	round   time.Duration
+	peers   map[cluster.HostID]*peer
+	last    cluster.HostID // the last one that was called in turn
+	roundAt time.Duration  // when the last round began
+}
+
+// peer is another host.
+type peer struct {
+	living     bool          // according to the heartbeats
+	report     Report        // the last one; zero if it has sent none
+	reportedAt time.Duration // when that arrived
+	calling    bool          // a call is under way
+
+	// Each sign of life resets these fields.
+	silentSince  time.Duration // 0 = it is not silent
+	refused      bool
+	proven       bool          // NeedsProof has reported this silence
+	excusedUntil time.Duration // rule 6
+}
+
+// NewTracker returns a tracker that knows no other hosts yet. Its turns begin with the host after
+// self. If all agents began with the same host, nobody would call most hosts in most rounds.
+func NewTracker(self cluster.HostID, round time.Duration) *Tracker {
+	return &Tracker{last: self, round: round, peers: map[cluster.HostID]*peer{}}
+}
+
+func (t *Tracker) rounds(n int) time.Duration { return time.Duration(n) * t.round }
+
+// silentFor returns how long a host has been silent, 0 if it is not.
+func (p *peer) silentFor(now time.Duration) time.Duration {
+	if p.silentSince == 0 {
+		return 0
+	}
+	return now - p.silentSince
+}
+
+// isNamed reports whether reports name a host as silent.
+func (t *Tracker) isNamed(now time.Duration, p *peer) bool {
+	return p.silentFor(now) >= t.rounds(namedAfter)
+}
+
+// isRecentlySilent reports whether a host has fallen silent a short time ago.
+func (t *Tracker) isRecentlySilent(now time.Duration, p *peer) bool {
+	return t.isNamed(now, p) && p.silentFor(now) < t.rounds(forgetAfter)
+}
+
+// isFresh reports whether the last report of a host still counts.
+func (t *Tracker) isFresh(now time.Duration, p *peer) bool {
+	return p.living && p.reportedAt != 0 && now-p.reportedAt <= t.rounds(freshFor)
+}
+
+// BeginRound returns the hosts to call now. The caller must report the end of each call with
+// Answered or Failed. hosts has the other hosts that have not left in order, and says whether each
+// of them lives according to the heartbeats.
+func (t *Tracker) BeginRound(now time.Duration, hosts map[cluster.HostID]bool) (call []cluster.HostID) {
+	t.setHosts(now, hosts)
+	if t.roundAt != 0 && now-t.roundAt > 2*t.round {
+		t.restartSilences(now)
+	}
+	t.roundAt = now
+	if !t.hasMajority(now) {
+		t.excuseSilences(now)
+	}
+	for _, id := range t.due(now) {
+		p := t.peers[id]
+		if p.calling {
+			continue
+		}
+		p.calling = true
+		if p.silentSince == 0 {
+			p.silentSince = now
+		}
+		call = append(call, id)
+	}
+	return call
+}
+
+// setHosts keeps the living hosts, and those that have fallen silent a short time ago. The slower
+// agents still need the votes about these.
+func (t *Tracker) setHosts(now time.Duration, hosts map[cluster.HostID]bool) {
+	for id, living := range hosts {
+		if living && t.peers[id] == nil {
+			t.peers[id] = &peer{}
+		}
+	}
+	for id, p := range t.peers {
+		living, known := hosts[id]
+		p.living = living
+		if !known || !living && !t.isRecentlySilent(now, p) {
+			delete(t.peers, id)
+		}
+	}
+}
+
+// restartSilences applies rule 5.
+func (t *Tracker) restartSilences(now time.Duration) {
+	for _, p := range t.peers {
+		if p.silentSince != 0 && p.silentFor(now) < t.rounds(forgetAfter) {
+			p.silentSince = now
+		}
+	}
+}
+
+// hasMajority reports whether this host and those that it hears are more than half of all hosts.
+// The hosts that have just been suspected count too. Otherwise a minority would become a majority.
+func (t *Tracker) hasMajority(now time.Duration) bool {
+	all, heard := 1, 1
+	for _, p := range t.peers {
+		all++
+		if p.living && p.silentFor(now) < t.rounds(minorityAfter) {
+			heard++
+		}
+	}
+	return 2*heard > all
+}
+
+// excuseSilences applies rule 6.
+func (t *Tracker) excuseSilences(now time.Duration) {
+	for _, p := range t.peers {
+		if p.silentSince != 0 {
+			p.excusedUntil = now + t.rounds(excusedFor)
+		}
+	}
+}
+
+// due applies rule 1.
+func (t *Tracker) due(now time.Duration) []cluster.HostID {
+	all := slices.Sorted(maps.Keys(t.peers))
+	if len(all) <= callsInTurn || t.knowsOfSilence(now) {
+		return all
+	}
+	at, _ := slices.BinarySearch(all, t.last+1)
+	var due []cluster.HostID
+	for i := range callsInTurn {
+		t.last = all[(at+i)%len(all)]
+		due = append(due, t.last)
+	}
+	return due
+}
+
+// knowsOfSilence reports whether this host or another one has found a host silent a short time
+// ago.
+func (t *Tracker) knowsOfSilence(now time.Duration) bool {
+	isRecent := func(s Silence) bool { return s.Rounds < forgetAfter }
+	for _, p := range t.peers {
+		if t.isRecentlySilent(now, p) {
+			return true
+		}
+		if t.isFresh(now, p) && slices.ContainsFunc(p.report.Silent, isRecent) {
+			return true
+		}
+	}
+	return false
+}
+
+// Answered ends a call that a host has answered. Pass its report to Heard too, if it has sent one.
+func (t *Tracker) Answered(host cluster.HostID) {
+	if p := t.peers[host]; p != nil {
+		p.calling = false
+		p.endSilence()
+	}
+}
+
+// Failed ends a call without an answer. refused says that the host has refused the connection.
+func (t *Tracker) Failed(host cluster.HostID, refused bool) {
+	if p := t.peers[host]; p != nil {
+		p.calling = false
+		p.refused = refused
+	}
+}
+
+// Heard takes the report of another host, from its call or from its reply.
+func (t *Tracker) Heard(now time.Duration, r Report) {
+	if p := t.peers[r.Host]; p != nil {
+		p.report = r
+		p.reportedAt = now
+		p.endSilence()
+	}
+}
+
+func (p *peer) endSilence() {
+	p.silentSince = 0
+	p.refused = false
+	p.proven = false
+	p.excusedUntil = 0
+}
+
+// IsSilent reports whether a host has left a call unanswered for a round or more.
+func (t *Tracker) IsSilent(now time.Duration, host cluster.HostID) bool {
+	p := t.peers[host]
+	return p != nil && p.silentFor(now) >= t.rounds(namedAfter)
+}
+
+// Silences returns Report.Silent for this host.
+func (t *Tracker) Silences(now time.Duration) (all []Silence) {
+	for _, id := range slices.Sorted(maps.Keys(t.peers)) {
+		if p := t.peers[id]; t.isNamed(now, p) {
+			all = append(all, Silence{Host: id, Heartbeat: p.report.Heartbeat,
+				Rounds: int(p.silentFor(now) / t.round), Quick: p.report.Quick, Refused: p.refused})
+		}
+	}
+	return all
+}
+
+// ProofHeartbeats is the number of heartbeats that prove that a silent host lives (rule 7).
+const ProofHeartbeats = 2
+
+// NeedsProof reports whether this host must now publish ProofHeartbeats heartbeats. It is true once
+// for each silence.
+func (t *Tracker) NeedsProof(now time.Duration) (needed bool) {
+	for _, p := range t.peers {
+		if p.reportedAt != 0 && !p.proven && p.silentFor(now) >= t.rounds(proofAfter) {
+			p.proven = true
+			needed = true
+		}
+	}
+	return needed
+}

@@ -1,0 +1,258 @@
+package contact
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
+)
+
+const round = 500 * time.Millisecond
+
+// network is the trackers of a cluster, whose calls take no time. The hosts have the ids from 1.
+type network struct {
+	now       time.Duration
+	trackers  map[cluster.HostID]*Tracker
+	reports   map[cluster.HostID]*Report
+	reaches   func(from, to cluster.HostID) bool
+	suspected []cluster.HostID // by the heartbeats of all others
+	refuses   bool             // hosts that are not reached refuse the connection
+	calls     int
+}
+
+func newNetwork(hosts cluster.HostID) *network {
+	n := &network{now: round, trackers: map[cluster.HostID]*Tracker{}, reports: map[cluster.HostID]*Report{}}
+	for id := cluster.HostID(1); id <= hosts; id++ {
+		n.trackers[id] = NewTracker(id, round)
+		n.reports[id] = &Report{Host: id, Quick: true, Heartbeat: 7, CanFence: true}
+	}
+	n.isolate()
+	n.run(int(hosts))
+	return n
+}
+
+// isolate cuts some hosts off from all others.
+func (n *network) isolate(off ...cluster.HostID) {
+	n.reaches = func(from, to cluster.HostID) bool { return !slices.Contains(off, from) && !slices.Contains(off, to) }
+}
+
+func (n *network) report(id cluster.HostID) Report {
+	r := *n.reports[id]
+	r.Silent = n.trackers[id].Silences(n.now)
+	return r
+}
+
+func (n *network) run(rounds int) {
+	for range rounds {
+		n.now += round
+		for id := cluster.HostID(1); n.trackers[id] != nil; id++ {
+			n.callFrom(id)
+		}
+	}
+}
+
+func (n *network) callFrom(id cluster.HostID) {
+	others := map[cluster.HostID]bool{}
+	for other := range n.trackers {
+		others[other] = !slices.Contains(n.suspected, other)
+	}
+	delete(others, id)
+	t := n.trackers[id]
+	for _, to := range t.BeginRound(n.now, others) {
+		n.calls++
+		if !n.reaches(id, to) {
+			t.Failed(to, n.refuses)
+			continue
+		}
+		n.trackers[to].Heard(n.now, n.report(id))
+		t.Answered(to)
+		t.Heard(n.now, n.report(to))
+	}
+}
+
+func (n *network) losses(at cluster.HostID) []Loss { return n.trackers[at].Losses(n.now, n.report(at)) }
+
+// wantNoLoss runs some rounds, in which no host may find another one lost.
+func (n *network) wantNoLoss(t *testing.T, rounds int) {
+	t.Helper()
+	for i := range rounds {
+		n.run(1)
+		for id := range n.trackers {
+			if losses := n.losses(id); len(losses) > 0 {
+				t.Fatalf("after %d rounds, host %d has the losses %+v", i+1, id, losses)
+			}
+		}
+	}
+}
+
+func TestMajorityFindsALostHost(t *testing.T) {
+	t.Parallel()
+	for hosts, rounds := range map[cluster.HostID]int{3: 1, 5: 1, 40: 4} {
+		n := newNetwork(hosts)
+		n.isolate(1)
+		n.wantNoLoss(t, lostAfter)
+		n.run(rounds)
+		want := []Loss{{Host: 1, ProofFrom: 9, Fencer: 2}}
+		for id := cluster.HostID(2); id <= hosts; id++ {
+			if got := n.losses(id); !reflect.DeepEqual(got, want) {
+				t.Errorf("host %d of %d has the losses %+v, want %+v", id, hosts, got, want)
+			}
+		}
+		if got := n.losses(1); len(got) > 0 {
+			t.Errorf("the isolated host of %d has the losses %+v", hosts, got)
+		}
+	}
+}
+
+func TestNobodyIsLost(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name  string
+		hosts cluster.HostID
+		fault func(*network)
+	}{
+		{"one of two hosts", 2, func(n *network) { n.isolate(1) }},
+		{"two of four hosts", 4, func(n *network) { n.isolate(1, 2) }},
+		{"three of five hosts, which the others then suspect", 5, func(n *network) {
+			n.isolate(3, 4, 5)
+			n.run(lostAfter)
+			n.suspected = []cluster.HostID{3, 4, 5}
+		}},
+		{"the whole network", 3, func(n *network) { n.isolate(1, 2, 3) }},
+		{"one host still hears it", 5, func(n *network) {
+			n.reaches = func(from, to cluster.HostID) bool { return from != 1 && to != 1 || from == 5 || to == 5 }
+		}},
+		{"it can call, but cannot be called", 3, func(n *network) {
+			n.reaches = func(_, to cluster.HostID) bool { return to != 1 }
+		}},
+		{"it has a slower profile", 3, func(n *network) {
+			n.reports[1].Quick = false
+			n.run(1)
+			n.isolate(1)
+		}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			n := newNetwork(test.hosts)
+			test.fault(n)
+			n.wantNoLoss(t, 2*excusedFor)
+		})
+	}
+}
+
+func TestLastHostAfterAnOutageGetsTime(t *testing.T) {
+	t.Parallel()
+	n := newNetwork(3)
+	n.isolate(1, 2, 3)
+	n.run(20)
+	n.isolate(1)
+	n.wantNoLoss(t, excusedFor-1)
+	n.run(2)
+	if len(n.losses(2)) != 1 {
+		t.Error("the host that has not returned is never lost")
+	}
+}
+
+// TestOldBrokenLink has a host that one other host has not heard for long. It is lost neither
+// sooner nor later for that.
+func TestOldBrokenLink(t *testing.T) {
+	t.Parallel()
+	n := newNetwork(3)
+	n.reaches = func(from, to cluster.HostID) bool { return from == 3 || to == 3 }
+	n.wantNoLoss(t, forgetAfter+1)
+	n.isolate(1)
+	n.wantNoLoss(t, voteAfter)
+	n.run(lostAfter + 1 - voteAfter)
+	if len(n.losses(2)) != 1 || len(n.losses(3)) != 1 {
+		t.Errorf("the losses are %+v and %+v, want one for each", n.losses(2), n.losses(3))
+	}
+}
+
+func TestOwnPauseIsNoSilence(t *testing.T) {
+	t.Parallel()
+	n := newNetwork(3)
+	n.isolate(1)
+	n.run(2)
+	n.now += time.Minute
+	n.wantNoLoss(t, lostAfter)
+}
+
+func TestWhoFences(t *testing.T) {
+	t.Parallel()
+	client := CephClient{Cluster: "fsid", ID: 4121}
+	for _, test := range []struct {
+		name    string
+		prepare func(*network)
+		want    cluster.HostID
+	}{
+		{"the first one that can", func(n *network) { n.reports[2].CanFence = false }, 3},
+		{"nobody can", func(n *network) { n.reports[2].CanFence, n.reports[3].CanFence = false, false }, 0},
+		{"the first one has never heard it", func(n *network) {
+			n.reaches = func(from, to cluster.HostID) bool { return from == 3 || to == 3 }
+			n.trackers[2] = NewTracker(2, round)
+		}, 3},
+		{"its kernel refuses connections", func(n *network) { n.refuses = true }, 0},
+		{"a living host has its client", func(n *network) {
+			n.reports[1].Client, n.reports[3].Client = client, client
+		}, 0},
+	} {
+		n := newNetwork(3)
+		test.prepare(n)
+		n.run(1)
+		n.isolate(1)
+		n.run(lostAfter + 1)
+		if got := n.losses(3); len(got) != 1 || got[0].Fencer != test.want {
+			t.Errorf("%s: got %+v, want the fencer %d", test.name, got, test.want)
+		}
+	}
+}
+
+func TestSilenceNeedsOneProof(t *testing.T) {
+	t.Parallel()
+	n := newNetwork(3)
+	n.isolate(1)
+	var at []int
+	for i := range 20 {
+		n.run(1)
+		if n.trackers[1].NeedsProof(n.now) {
+			at = append(at, i)
+		}
+	}
+	if !slices.Equal(at, []int{proofAfter}) {
+		t.Errorf("proofs are needed in the rounds %v, want only in round %d", at, proofAfter)
+	}
+}
+
+func TestCallsDoNotGrowWithTheCluster(t *testing.T) {
+	t.Parallel()
+	n := newNetwork(12)
+	n.isolate(1)
+	n.run(lostAfter)
+	n.isolate()
+	n.run(2 * freshFor)
+	n.calls = 0
+	n.run(10)
+	if want := 10 * 12 * callsInTurn; n.calls != want {
+		t.Errorf("%d calls in 10 rounds, want %d", n.calls, want)
+	}
+}
+
+func TestReportTravels(t *testing.T) {
+	t.Parallel()
+	want := Report{Host: 1, Quick: true, Heartbeat: 7, CanFence: true, Client: CephClient{"fsid", 4, "10.0.0.1:0/5"},
+		Silent: []Silence{{Host: 2, Heartbeat: 3, Rounds: 4, Quick: true, Refused: true}}}
+	b, err := want.Encode()
+	must.Succeed(t, err)
+	got, err := Decode(b)
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	for _, bad := range []string{"", "{}", "[1]"} {
+		if _, err := Decode([]byte(bad)); err == nil {
+			t.Errorf("%q is a report", bad)
+		}
+	}
+}
