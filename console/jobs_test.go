@@ -20,6 +20,7 @@ var computedJobNames = map[string][]string{
 	"jobNames[r.o.Queue]": {"events", "replication"},
 	"startFilesJob":       {"start-files"},
 	`m.jobName("sync")`:   {"records-sync", "partner-records-sync"},
+	`m.jobName("hold")`:   {"records-hold", "partner-records-hold"},
 	`m.jobName("term")`:   {"records-term", "partner-records-term"},
 }
 

@@ -25,6 +25,7 @@ import (
 	"ostor/internal/observe/exporter"
 	"ostor/internal/observe/live"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/ops/contact"
 	"ostor/internal/rpc"
 )
 
@@ -35,6 +36,7 @@ const (
 	opReach         = 3 // no request and no reply
 	opOffer         = 4 // the request is the id of a service (agent.Agent.Accept)
 	opRestart       = 5 // the request is a restart.Request and the reply a restart.Reply, both in JSON
+	opContact       = 6 // the request and the reply are a contact.Report
 	agentGeneration = live.AgentGeneration
 )
 
@@ -92,11 +94,15 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	for i, listen := range p.Config.Gateways {
 		gateways[i] = configuration.Gateway{ID: gatewayID(p.Host.ID, i), Host: p.Host.ID, Address: listen}
 	}
+	lines := &contactLines{config: &p.Config, round: contact.Round(profile.N), lines: map[contactPeer]*contactLine{}}
+	defer lines.close()
+	fencer := &fencer{env: p.Env}
 	a, err := agent.New(agent.Options{
 		FS: p.FS, Host: p.Host.ID, Boot: p.Boot, Unit: profile.N, Runner: runner, Gateways: gateways,
 		Hostname: printableName(p.Config.HostName()), Addresses: []string{addr},
 		Ping: p.pingAgent, Reach: p.reachAgent, NoLink: func() bool { return noLink(addr) },
-		Overwrite: p.askOverwrite, Offer: p.offerService, Logger: p.Log})
+		Overwrite: p.askOverwrite, Offer: p.offerService, Logger: p.Log,
+		Contact: lines.call, Quick: p.Config.Profile == autoProfile, Fencer: fencer})
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
@@ -116,6 +122,7 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	p.processJobs().Start(ctx, p.relayJob(&relayFailures)) // it ends with ctx, unless the mount hangs
+	fencer.start(ctx)
 	defer p.reportSettings(ctx, printableName(p.Config.HostName()))()
 	fmt.Println("ready", addr)
 	ap.answers.Store(true)
@@ -194,6 +201,8 @@ func answerAgents(a *agent.Agent) rpc.Handler {
 			return err
 		case c.Op == opReach:
 			return nil
+		case c.Op == opContact:
+			return answerContact(a, c)
 		case c.Op == opOverwrite && len(c.Request) == 16:
 			reader := cluster.HostID(binary.LittleEndian.Uint64(c.Request))
 			return a.Overwrite(reader, binary.LittleEndian.Uint64(c.Request[8:]))
@@ -268,14 +277,22 @@ func (p *Process) offerService(ctx context.Context, last discovery.Heartbeat, id
 }
 
 func (c *Config) callAgent(ctx context.Context, last discovery.Heartbeat, op uint16, request []byte) ([]byte, error) {
+	client, err := c.agentClient(last.Host, last.Addresses[0])
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = client.Close() }()
+	return client.Call(ctx, op, request, nil)
+}
+
+// agentClient returns a client of the agent of a host. It connects at the first call.
+func (c *Config) agentClient(host cluster.HostID, address string) (*rpc.Client, error) {
 	security, err := c.TLS()
 	if err != nil {
 		return nil, err
 	}
-	client := rpc.NewClient(rpc.ClientOptions{
-		Address: last.Addresses[0], Service: uint64(last.Host), Generation: agentGeneration, TLS: security})
-	defer func() { _ = client.Close() }()
-	return client.Call(ctx, op, request, nil)
+	return rpc.NewClient(rpc.ClientOptions{
+		Address: address, Service: uint64(host), Generation: agentGeneration, TLS: security}), nil
 }
 
 // gatewayID returns the id of the n-th gateway of a host.

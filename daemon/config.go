@@ -39,7 +39,7 @@ type Config struct {
 	Memory  int64  `mapstructure:"memory"`   // soft limit of the Go heap in MiB; 0 = a quarter of the machine's memory
 
 	// The cluster.
-	Profile string `mapstructure:"profile"`     // lease profile: test, fast, default, safe
+	Profile string `mapstructure:"profile"`     // lease profile: auto, test, fast, default, safe
 	Volume  string `mapstructure:"volume"`      // id; "" = the only one
 	Key     string `mapstructure:"cluster-key"` // file of the cluster key; "" = control/cluster.key on the mount
 	Names   int    `mapstructure:"ns"`          // name servers of a new volume
@@ -48,6 +48,11 @@ type Config struct {
 
 	// AcceptUnsafeMount says that the operator knows why the mount is not safe, and bears the risk.
 	AcceptUnsafeMount bool `mapstructure:"accept-unsafe-mount"`
+
+	// How an agent cuts a lost host off.
+	Fence         bool   `mapstructure:"fence"`           // by the blocklist of Ceph
+	FenceCephUser string `mapstructure:"fence-ceph-user"` // whose key may do that
+	FenceCommand  string `mapstructure:"fence-command"`   // a program that does it instead; "" = none
 
 	// The import of a drive of MinIO.
 	ImportSkip bool `mapstructure:"import-skip"` // serve without what cannot be imported
@@ -224,6 +229,10 @@ func (c *Config) Complete(local bool) (err error) {
 	return err
 }
 
+// autoProfile has the times of the profile default. In a cluster it adds short leases where the
+// mount suits them, and lets the network find lost hosts.
+const autoProfile = "auto"
+
 // LeaseProfile returns the profile by its name.
 func (c *Config) LeaseProfile() (lease.Profile, error) {
 	switch c.Profile {
@@ -231,12 +240,13 @@ func (c *Config) LeaseProfile() (lease.Profile, error) {
 		return lease.Test, nil
 	case "fast":
 		return lease.Fast, nil
-	case "default", "":
+	case autoProfile, "default", "":
 		return lease.Default, nil
 	case "safe":
 		return lease.Safe, nil
 	}
-	return lease.Profile{}, fault.New(fault.Invalid, "--profile is %q: want test, fast, default or safe", c.Profile)
+	return lease.Profile{}, fault.New(fault.Invalid, "--profile is %q: want auto, test, fast, default or safe",
+		c.Profile)
 }
 
 func (c *Config) level() (level slog.Level, err error) {

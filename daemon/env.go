@@ -276,6 +276,7 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 		Host: uint64(e.Host.ID), Boot: e.Boot, Local: e.Host.Local, Profile: profile,
 		Takeover: e.Config.Takeover, Over: e.Config.Over, Resume: resume, MayLapse: e.pausesUntil != nil,
 		MayCache: e.verdict.MayCacheListings(), NoTakeover: e.noTakeover(), NewFiles: move.IsBegun(e.FS),
+		Short:  e.hasShortLeases(),
 		Info:   fmt.Sprintf("%s pid %d on %s", filepath.Base(os.Args[0]), os.Getpid(), hostname),
 		Logger: log, OnLost: func(err error) { e.lost(id, err) }})
 	if err != nil {
@@ -291,6 +292,12 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 	}
 	e.noteOrigin(past.Volume, id, origin, changed, originErr)
 	return l, nil
+}
+
+// hasShortLeases reports whether this process takes short leases. A process that is alone has no
+// use for them, and on a mount that may cache, each of their renewals would write.
+func (e *Env) hasShortLeases() bool {
+	return e.inCluster && e.Config.Profile == autoProfile && !e.verdict.MayCacheListings()
 }
 
 func (e *Env) lost(id cluster.ServiceID, err error) {

@@ -80,9 +80,13 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		if e.Passive {
 			lifecycle = nil
 		}
+		partners := nameserver.PartnersOf(t, id)
+		if partners != nil {
+			partners.FreshNames = e.inCluster && !e.verdict.MayCacheListings()
+		}
 		srv, err := nameserver.Open(ctx, nameserver.Options{
 			FS: e.FS, Dir: dir, Owner: s.lease, Served: uint64(s.past.Generation),
-			Objects: t, HasObjects: t.HasObjects, Partners: nameserver.PartnersOf(t, id),
+			Objects: t, HasObjects: t.HasObjects, Partners: partners,
 			Moves: nameserver.MovesOf(t, id), Lifecycle: lifecycle, KeepGarbage: e.Passive,
 			MaxChanges:    func() int { return t.Settings().Number(discovery.SettingMaxEvents) },
 			GarbageDelay:  orNone(e.Config.Garbage),
@@ -270,6 +274,7 @@ func (s *Service) listen(ctx context.Context, e *Env, handler rpc.Handler) error
 	if err := s.rpc.Register(service); err != nil {
 		return errors.Join(err, l.Close())
 	}
+	l = s.reclaimAfterConnections(e.FS, l)
 	go func() {
 		defer close(s.served)
 		if err := s.rpc.Serve(l); err != nil {

@@ -35,7 +35,7 @@ func TestConfigRoutes(t *testing.T) {
 	}
 	change(`{"metrics":9110,"log-json":true,"cache":"1GiB"}`, 200, `"name":"metrics","value":"9110","isSet":true`)
 	change(`{"cache":null}`, 200, `"name":"cache","value":"32MiB","isSet":false`)
-	change(`{"region":"eu","profile":"quick"}`, 400, "want test, fast, default or safe")
+	change(`{"region":"eu","profile":"quick"}`, 400, "want auto, test, fast, default or safe")
 	change(`{"region":"eu","kms":"https://vault.example"}`, 409, "run ostor config set on a host")
 	change(`{}`, 400, "at least one setting")
 	expectReply(t, m, "GET", "/config", "", 200, `"name":"region","value":"","isSet":false`)

@@ -26,10 +26,18 @@ var hostSilent = Row[*Host]{
 	Find: hostsThat(func(h *Host) bool { return h.Agent == Silent }),
 	Report: func(f *Facts, h *Host) Finding {
 		name := f.Name(h.ID)
-		return h.finding("host "+name+" sends no heartbeats: its last sign of life was at "+localTime(h.LastHeartbeat),
+		what := "host " + name + " sends no heartbeats: its last sign of life was at " + localTime(h.LastHeartbeat)
+		if h.Fenced {
+			return h.finding(what+". The other hosts have fenced it",
+				"check that the host runs. If it has not rebooted, "+afterFence+". "+f.forgetting(h))
+		}
+		return h.finding(what,
 			"check that the host runs and mounts the storage. If it does, "+f.Place.Restart(name)+". "+f.forgetting(h))
 	},
 }
+
+// afterFence says how a host comes back whose client is on the blocklist of Ceph.
+const afterFence = "unmount the storage on that host with umount -l, and mount it again. ostor then returns by itself"
 
 var hostUnable = Row[*Host]{
 	Info: Info{ID: "host-unable", State: Degraded, MayBeDown: true, Blame: Out,

@@ -51,6 +51,7 @@ type Host struct {
 	AddressGone       bool // its agent has found that the host lacks that address
 	Spare             bool // the configuration wants no servers there
 
+	Fenced       bool             // other hosts have fenced it since its last heartbeat
 	Trouble      string           // why it can't start services
 	CutOff       bool             // it has lost the network, and hands its services over
 	Apart        bool             // most other hosts can't use its services

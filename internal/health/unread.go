@@ -1,6 +1,11 @@
 package health
 
-import "ostor/internal/fault"
+import (
+	"errors"
+	"syscall"
+
+	"ostor/internal/fault"
+)
 
 // The checks in this file are about a store whose facts can't be gathered. So Judge never finds
 // them. Whoever has tried to gather the facts reports one of them as the only problem.
@@ -29,6 +34,10 @@ var storeUnreadable = Row[error]{
 	Report: func(f *Facts, err error) Finding {
 		if fault.IsNewer(err) {
 			return Finding{What: err.Error(), Advice: updateAdvice, Cause: "newer-version"}
+		}
+		if errors.Is(err, syscall.ESHUTDOWN) { // so CephFS answers a client that is on its blocklist
+			return Finding{What: "the file system has cut this host off: " + err.Error(), Cause: "fenced",
+				Advice: "this host was fenced, or was silent for too long. As root, " + afterFence}
 		}
 		return Finding{What: "the storage can't be read: " + err.Error(),
 			Advice: f.Place.checkFiles() + ". " + f.Place.askElsewhere()}

@@ -24,9 +24,27 @@ var table = []*Setting{
 			"directory of the user)",
 	},
 	{
-		Name: "profile", Type: Text, Default: "default", Choices: []string{"test", "fast", "default", "safe"},
+		Name: "profile", Type: Text, Default: "auto", Choices: []string{"auto", "test", "fast", "default", "safe"},
 		Scope: Shared, Equal: true, UsedBy: Processes,
-		Help: "how soon a silent host loses its services to other hosts: test, fast, default or safe",
+		Help: "how soon a silent host loses its services to other hosts: auto, fast, default, safe or test. " +
+			"auto is the quickest for a cluster of three or more hosts",
+	},
+	{
+		Name: "fence", Type: Switch,
+		Scope: SharedByCommand, Equal: true, UsedBy: Agentd,
+		Help: "on CephFS, put the mount of a lost host on Ceph's blocklist, so that its files are free at " +
+			"once. That also cuts off all other users of that mount",
+	},
+	{
+		Name: "fence-ceph-user", Type: Text, Default: "ostor-fence",
+		Scope: SharedByCommand, UsedBy: Agentd,
+		Help: "`NAME` of the Ceph user whose key may fence, without \"client.\"",
+	},
+	{
+		Name: "fence-command", Type: Path, Example: "/usr/local/bin/power-off",
+		Scope: Host, UsedBy: Agentd,
+		Help: "fence a lost host by running this `PROGRAM`, in place of Ceph's blocklist. The variables " +
+			"FENCE_HOST_NAME and FENCE_HOST_ADDRESS name the host (default none)",
 	},
 	{
 		Name: "accept-unsafe-mount", Type: Switch,

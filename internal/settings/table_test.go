@@ -52,7 +52,7 @@ func TestStored(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, text, want string }{
 		{"profile", " fast\r\n", "fast"},
-		{"profile", "quick", "!want test, fast, default or safe"},
+		{"profile", "quick", "!want auto, test, fast, default or safe"},
 		{"profile", "", "!unset"},
 		{"cache", "1GiB", "1024MiB"},
 		{"cache", "0", "!want 1 to 1048576 MiB"},

@@ -64,7 +64,7 @@ func TestClusterBetweenLayers(t *testing.T) {
 	expectOutput(t, "", "^hold-for +3m +/.*"+clusterFile, "^metrics +default$")
 	expectOutput(t, "set sigv2 off", "^ostor.sigv2.enabled is false", "within seconds")
 	expectOutput(t, "list", "^region +eu +cluster$", "^ostor.sigv2.enabled +false +cluster$")
-	expectOutput(t, "list "+dir+" profile", "^profile +default +default +how soon")
+	expectOutput(t, "list "+dir+" profile", "^profile +auto +default +how soon")
 }
 
 // TestChangeIsChecked checks that a change with which this host could not start changes nothing.
@@ -72,7 +72,7 @@ func TestChangeIsChecked(t *testing.T) {
 	asSystemDir(t, map[string]string{mainFile: "public-url: https://own.example"})
 	dir := newStore(t)
 	for line, want := range map[string]string{
-		"set region=eu profile=quick":                  "want test, fast",
+		"set region=eu profile=quick":                  "want auto, test, fast",
 		"set region=eu backup-every=1h":                "needs backup-dir",
 		"set backup-every=1h backup-dir=" + dir + "/b": "is in the ostor directory",
 		"set https-cert=/missing https-key=/missing":   "would not start on this host.*/missing",

@@ -33,6 +33,7 @@ type Host struct {
 
 	skew          time.Duration // between its clock and ours; only known if it is large
 	reach         discovery.Unreachable
+	fenced        bool // other hosts have fenced it since its last heartbeat
 	successorLeft bool // a later host with the same name has ended cleanly
 }
 
@@ -68,6 +69,9 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 			continue
 		}
 		h := &Host{Heartbeat: b, Silent: now.Sub(b.Wall) >= SilentFor}
+		if h.Silent {
+			h.fenced, _ = discovery.WasFenced(fsys, id, b.Seq) // without it, the advice is only less exact
+		}
 		hosts = append(hosts, h)
 		if seq := signs[id].Unreachable; seq != 0 {
 			u, err := discovery.ReadUnreachable(fsys, id, seq)

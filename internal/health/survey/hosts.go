@@ -18,6 +18,7 @@ func (s *survey) addHosts() {
 		switch {
 		case h.Silent:
 			host.Agent = health.Silent
+			host.Fenced = h.fenced
 		case h.Trouble == StoppingTrouble:
 			host.Agent = health.Stopping
 		default:

@@ -43,14 +43,14 @@ func TestCompareHosts(t *testing.T) {
 		hosts               []Running
 		differ, wait        string
 	}{
-		{"equal", "profile", "", []Running{preset("default"), own("default")}, "", ""},
-		{"one host has its own", "profile", "", []Running{own("fast"), preset("default"), preset("default")},
-			"{default [h2 h3] []}{fast [h1] [h1]}", ""},
-		{"a restart is under way", "profile", "fast", []Running{shared("fast"), preset("default")}, "", "h2"},
-		{"a restart cannot help", "profile", "fast", []Running{own("safe"), preset("default")},
+		{"equal", "profile", "", []Running{preset("auto"), own("auto")}, "", ""},
+		{"one host has its own", "profile", "", []Running{own("fast"), preset("auto"), preset("auto")},
+			"{auto [h2 h3] []}{fast [h1] [h1]}", ""},
+		{"a restart is under way", "profile", "fast", []Running{shared("fast"), preset("auto")}, "", "h2"},
+		{"a restart cannot help", "profile", "fast", []Running{own("safe"), preset("auto")},
 			"{safe [h1] [h1]}{fast [h2] []}", "h2"},
-		{"it was unset", "profile", "", []Running{shared("fast"), preset("default")}, "", "h1"},
-		{"set to its default", "profile", "default", []Running{preset("default")}, "", ""},
+		{"it was unset", "profile", "", []Running{shared("fast"), preset("auto")}, "", "h1"},
+		{"set to its default", "profile", "auto", []Running{preset("auto")}, "", ""},
 		{"a new host lacks it", "backup-dir", "", []Running{own("/b"), own("/b"), preset("")},
 			"{/b [h1 h2] [h1 h2]}{ [h3] []}", ""},
 		{"each has its address", "metrics", "9110", []Running{own("10.0.0.1:9111"), shared("9110")}, "", ""},
@@ -95,7 +95,7 @@ func TestBackupsByTimer(t *testing.T) {
 func TestHostWithoutGateway(t *testing.T) {
 	t.Parallel()
 	state, err := Read(newStore(t, nil, map[string]Running{"region": own("eu"), "profile": own("fast")},
-		map[string]Running{"region": preset(""), "profile": preset("default")}).FS)
+		map[string]Running{"region": preset(""), "profile": preset("auto")}).FS)
 	must.Succeed(t, err)
 	state.WithoutGateway = []cluster.HostID{2}
 	if got := state.Differences(); len(got) != 1 || got[0].Setting.Name != "profile" {
