@@ -291,19 +291,20 @@ guide: build-clusterfs ## the commands of docs/reference/cluster-by-hand.md and 
 	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_GLUSTERFS=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "^$(or $(RUN),Test(Guide|ThreeServers|FourServers))$$"' | \
 	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
 
-clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=kill,freeze,..., PROFILE=default (needs root and contrib/install-clusterfs-deps.sh)
+CLUSTERED = $(if $(filter file,$(origin FS)),ceph moosefs gluster nfs,$(FS))
+clusterfs: $(addprefix clusterfs-,$(CLUSTERED)) ## three hosts on each real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=power,fence,..., PROFILE=fast (needs root, and contrib/install-clusterfs-deps.sh without and with nfs)
 
 # A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
 # With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
 clusterfs-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -profile "$(or $(PROFILE),fast)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -profile "$(or $(PROFILE),auto)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
 
 .PHONY: power
 POWERED = $(if $(filter file,$(origin FS)),ceph gluster moosefs ext4 xfs btrfs,$(FS))
 power: $(addprefix power-,$(POWERED)) ## cut the power of the storage under load: all file systems but NFS, or FS=ext4|xfs|btrfs|ceph|gluster|moosefs|nfs|nfs3; CUTS=3 (needs root and contrib/install-clusterfs-deps.sh)
 
 power-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=DISKS,NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -cuts "$(or $(CUTS),3)" -profile "$(or $(PROFILE),default)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/power-$*,/dev/null)"
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=DISKS,NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -cuts "$(or $(CUTS),3)" -profile "$(or $(PROFILE),auto)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/power-$*,/dev/null)"
 
 # Static, because it also runs in the virtual machines that mount NFS.
 build-clusterfs: build

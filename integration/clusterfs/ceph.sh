@@ -3,6 +3,7 @@
 # doc.go says what each function does and where it runs.
 set -euo pipefail
 c="-c $BASE/ceph.conf"
+auth=${CEPH_AUTH:-none}
 
 disks() { printf "%s ${DISKS:-xfs}\n" mon osd0 osd1; } # the manager and the MDS store nothing
 
@@ -14,9 +15,9 @@ up() {
 fsid = $fsid
 mon host = [v2:127.0.0.1:13300,v1:127.0.0.1:16789]
 public addr = 127.0.0.1
-auth cluster required = none
-auth service required = none
-auth client required = none
+auth cluster required = $auth
+auth service required = $auth
+auth client required = $auth
 log file = $BASE/log/\$name.log
 admin socket = $BASE/run/\$name.\$pid.asok
 pid file = $BASE/run/\$name.pid
@@ -57,14 +58,17 @@ E
   monmaptool --create --addv a '[v2:127.0.0.1:13300,v1:127.0.0.1:16789]' --fsid "$fsid" "$BASE/monmap"
   ceph-mon $c -i a --mkfs --monmap "$BASE/monmap" --keyring "$BASE/keyring"
   ceph-mon $c -i a
+  server_key mgr.x mon 'allow profile mgr' osd 'allow *' mds 'allow *'
   ceph-mgr $c -i x
   for id in 0 1; do
     mkdir -p "$BASE/osd$id"
     fsid=$(cat /proc/sys/kernel/random/uuid)
     ceph $c osd new "$fsid" "$id"
+    server_key "osd.$id" mon 'allow profile osd' mgr 'allow profile osd' osd 'allow *'
     ceph-osd $c -i "$id" --mkfs --osd-uuid "$fsid"
     ceph-osd $c -i "$id"
   done
+  server_key mds.m mon 'allow profile mds' mgr 'allow profile mds' osd 'allow rwx' mds allow
   ceph-mds $c -i m
   ceph $c osd pool create meta 8
   ceph $c osd pool create data 8
@@ -73,6 +77,9 @@ E
   ceph $c fs set cfs session_timeout 30 # until the MDS gives up a client that is silent
   until ceph $c mds stat | grep -q active; do sleep 0.2; done
 }
+
+server_key() { [ "$auth" = none ] || ceph $c auth get-or-create "$@" >>"$BASE/keyring"; }
+add_key() { CEPH_CONF=$BASE/ceph.conf bash -c "$1" >>"$BASE/keyring"; }
 
 boot() {
   ceph-mon $c -i a

@@ -1,25 +1,27 @@
 //go:build linux
 
-// Command clusterfs runs ostor on two hosts over a real cluster file system, breaks things under
+// Command clusterfs runs ostor on three hosts over a real cluster file system, breaks things under
 // load, and checks that nothing acknowledged is lost and that no request fails. `make clusterfs
 // FS=ceph` starts it. It needs root and the packages of contrib/install-clusterfs-deps.sh.
 // `make power` runs its second test, which cuts the power of the storage itself.
 //
 // # The run
 //
-// It starts CephFS, GlusterFS or MooseFS with all its servers on this machine, and mounts it twice.
-// Each mount is a host: an agent runs there, with servers and a gateway. The clients of package
-// workload use both gateways, and repeat no request. Leases have the profile fast, unless PROFILE
-// names another. These rows of the table in integration/internal/faults run, in this order:
+// It starts CephFS, GlusterFS or MooseFS with all its servers on this machine, and mounts it three
+// times. Each mount is a host: an agent runs there, with servers and a gateway. The clients of
+// package workload use all gateways, and repeat no request. The hosts have the profile auto, unless
+// PROFILE names another. These rows of the table in integration/internal/faults run, in this order:
 //
 //	stall    Stop the metadata server of CephFS or MooseFS for 60 s.
 //	service  Kill the name servers and object servers of a host.
 //	upgrade  Stop and start the agent of one host after the other.
-//	kill     Kill all processes of a host, and after the takeover those of the other host.
+//	kill     Kill ostor on a host that keeps its mount, and after the takeover on a successor.
 //	reader   As kill, while each host reads all files of all services until the end of the run.
 //	freeze   Stop a host for 60 s, with the client of its mount. Then stop only the processes of a
 //	         host, until they have lost their servers.
 //	mount    Kill the client of a host's mount. Mount the file system again after the takeover.
+//	power    A host is lost: its processes and the client of its mount fall silent for good.
+//	fence    The same, after the hosts have got the guide's key for fencing. Only on CephFS.
 //	storage  Kill a storage server of the file system, and start it again after 20 s.
 //	quota    Fill the quota of ostor's directory. Deletes and reads must go on.
 //
@@ -40,7 +42,8 @@
 // # The table
 //
 // The run ends with a line for each step of a fault: the requests to gateways that the step has
-// spared, how many of them failed, and the longest time until a reply.
+// spared, how many of them failed, and the longest time until a reply. The rows power and fence
+// have a further line, for the requests that need nothing of the lost host.
 //
 // The first row that fails ends the run with exit code 1. Requests may fail on NFS, and during
 // storage and quota. On NFS, the status and the alerts are not checked.
@@ -95,5 +98,7 @@
 //	return_storage          start it again
 //	used DIR                print the lowest quota that would not be full now
 //	stored                  print the bytes of all files without their holes (only CephFS)
+//	silence_client PID      drop the packets of a client until end_silence (only GlusterFS)
+//	add_key COMMAND         run a command that prints a key, and keep that key (only CephFS)
 //	quota DIR BYTES         limit a directory; 0 for no limit
 package main

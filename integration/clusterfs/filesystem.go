@@ -41,7 +41,7 @@ type filesystem struct {
 }
 
 // newFilesystem puts the script of a file system into base. It starts nothing.
-func newFilesystem(name, base string) (*filesystem, error) {
+func newFilesystem(name, base string, hosts int) (*filesystem, error) {
 	fs := &filesystem{name: name, base: base, hosts: hosts}
 	text, err := scripts.ReadFile(filepath.Base(fs.scriptFile()))
 	if err != nil {
@@ -52,8 +52,8 @@ func newFilesystem(name, base string) (*filesystem, error) {
 }
 
 // startFilesystem makes and starts a cluster file system.
-func startFilesystem(name, base string) (*filesystem, error) {
-	fs, err := newFilesystem(name, base)
+func startFilesystem(name, base string, hosts int) (*filesystem, error) {
+	fs, err := newFilesystem(name, base, hosts)
 	if err != nil {
 		return nil, err
 	}
@@ -161,6 +161,9 @@ func (fs *filesystem) remount(host int) error {
 		return err
 	}
 	_ = syscall.Kill(pid, syscall.SIGKILL) // a fault may have ended it
+	if err := fs.endSilence(); err != nil {
+		return err
+	}
 	if err := fs.release(host); err != nil {
 		return fmt.Errorf("%w: unmount: %w", faults.ErrStorage, err)
 	}

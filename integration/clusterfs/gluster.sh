@@ -16,6 +16,7 @@ up() {
   start_glusterd
   $g volume create gv0 replica 3 "$IP:$BASE"/brick{1,2,3} force
   $g volume set gv0 performance.quick-read off
+  $g volume set gv0 server.tcp-user-timeout 20 # as in the manual
   $g volume start gv0
 }
 
@@ -38,6 +39,17 @@ drop_caches() {
   find "$BASE"/brick? -type f -size +3k -exec dd if={} iflag=nocache count=0 status=none ';'
   mount_host "$1"
 }
+# A brick keeps the locks of a stopped client for as long as that client's kernel answers. So the
+# packets of its connections must vanish too. The rule for local addresses has to come later for that.
+silence_client() {
+  local port
+  if ip rule add pref 100 lookup local 2>/dev/null; then ip rule del pref 0; fi
+  for port in $(ss -Htnp | grep "pid=$1," | awk '{sub(/.*:/, "", $4); print $4}'); do
+    ip rule add pref 50 ipproto tcp sport "$port" blackhole
+  done
+  ip route flush cache
+}
+end_silence() { while ip rule del pref 50 2>/dev/null; do :; done; }
 lose_storage() { kill -9 "$(pgrep -f "brick-name $BASE/brick3")"; }
 return_storage() { $g volume start gv0 force; }
 used() { du -s -B1 "$1" | cut -f1; }

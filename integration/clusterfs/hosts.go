@@ -12,8 +12,12 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// hosts is the number of hosts on a cluster file system.
-const hosts = 2
+// hosts is the number of hosts for the table of faults. Three are the smallest cluster in which a
+// majority survives the loss of one.
+const hosts = 3
+
+// fewHosts is the number of hosts for power cuts and commands, which need no majority.
+const fewHosts = 2
 
 // newCluster returns a plain host for each mount. A host that is alone runs ostor serve.
 func (c *config) newCluster(t rig.T, fs *filesystem) *rig.Cluster {
@@ -39,14 +43,6 @@ func (c *config) newCluster(t rig.T, fs *filesystem) *rig.Cluster {
 		connect(t, cluster)
 	}
 	return cluster
-}
-
-// leaseProfile returns the profile of the hosts. Emulated processors are too slow for short leases.
-func (c *config) leaseProfile(fs *filesystem) string {
-	if fs.virtual() {
-		return "default"
-	}
-	return c.profile
 }
 
 // setHostname gives a command a host name of its own. ostor status would take a silent host for a

@@ -95,7 +95,7 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	if err := os.WriteFile(c.log, nil, 0o600); err != nil { // the test reads the log
 		return nil, err
 	}
-	fs, err := newFilesystem(c.fs, c.base)
+	fs, err := newFilesystem(c.fs, c.base, fewHosts)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	}
 	say("ostor starts")
 	t.cluster = c.newCluster(owner, fs)
-	t.cluster.Set("profile", c.leaseProfile(fs))
+	t.cluster.Set("profile", c.profile)
 	if fs.name == "ceph" || fs.name == "moosefs" { // as the manual says
 		t.cluster.Set("hold-for", "3m")
 	}

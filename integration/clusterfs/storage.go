@@ -4,6 +4,8 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"regexp"
 	"strconv"
 	"syscall"
 	"time"
@@ -24,10 +26,35 @@ func (fs *filesystem) Mounts() (dirs []string) {
 
 func (fs *filesystem) Freeze(mount int) error {
 	fs.undo = func() error { return fs.remount(mount) }
-	return fs.signalClient(mount, syscall.SIGSTOP)
+	pid, err := fs.client(mount)
+	if err != nil {
+		return err
+	}
+	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+		return err
+	}
+	if !fs.trustsTCP() {
+		return nil
+	}
+	return fs.script(time.Minute, "silence_client", fmt.Sprint(pid))
 }
 
-func (fs *filesystem) Thaw(mount int) error { return fs.signalClient(mount, syscall.SIGCONT) }
+func (fs *filesystem) Thaw(mount int) error {
+	if err := fs.endSilence(); err != nil {
+		return err
+	}
+	return fs.signalClient(mount, syscall.SIGCONT)
+}
+
+// trustsTCP reports whether the servers take a client for alive while its connections stand.
+func (fs *filesystem) trustsTCP() bool { return fs.name == "gluster" }
+
+func (fs *filesystem) endSilence() error {
+	if !fs.trustsTCP() {
+		return nil
+	}
+	return fs.script(time.Minute, "end_silence")
+}
 
 // Break kills the client of a mount. The client of NFS is the whole machine, which loses power.
 func (fs *filesystem) Break(mount int) error {
@@ -92,6 +119,27 @@ func (fs *filesystem) SetQuota(dir string, bytes int64) error {
 	}
 	return fs.script(time.Minute, "quota", dir, fmt.Sprint(bytes))
 }
+
+// canFence reports whether the file system has a blocklist.
+func (fs *filesystem) canFence() bool { return fs.name == "ceph" }
+
+// AllowFencing makes a key with the command of the manual.
+func (fs *filesystem) AllowFencing() (variables []string, _ error) {
+	guide, err := os.ReadFile(fencingGuide)
+	if err != nil {
+		return nil, err
+	}
+	makeKey := keyCommand.Find(guide)
+	if makeKey == nil {
+		return nil, fmt.Errorf("%s has no command that makes the key for fencing", fencingGuide)
+	}
+	return []string{"CEPH_CONF=" + fs.base + "/ceph.conf"}, fs.script(time.Minute, "add_key", string(makeKey))
+}
+
+const fencingGuide = "docs/file-systems.md"
+
+// keyCommand finds a command whose lines end with a backslash, but for the last one.
+var keyCommand = regexp.MustCompile(`ceph auth get-or-create client\.ostor-fence (.*\\\n)*.*`)
 
 // endFault ends the present fault, if there is one.
 func (fs *filesystem) endFault() error {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 
@@ -36,7 +37,8 @@ func (c *config) tryRows(t rig.T) {
 	}
 	must.Succeed(t, c.prepare())
 	say("%s starts", c.fs)
-	fs, err := startFilesystem(c.fs, c.base)
+	must.Succeed(t, os.Setenv("CEPH_AUTH", "cephx")) // so that the key for fencing is put to the test
+	fs, err := startFilesystem(c.fs, c.base, hosts)
 	must.Succeed(t, err)
 	if c.fs == "ceph" { // a deadlock is ostor's fault, although it breaks the mount
 		must.Succeed(t, checkNoDeadlock(fs.mount(0), fs.mount(1)))
@@ -57,11 +59,14 @@ func (c *config) tryRows(t rig.T) {
 	if !fs.durable() {
 		cluster.Set("accept-unsafe-mount", "true")
 	}
-	site := faults.Start(t, cluster, faults.Options{Profile: c.leaseProfile(fs), Seed: c.seed, Emulated: fs.virtual()})
+	site := faults.Start(t, cluster, faults.Options{Profile: c.profile, Seed: c.seed, Emulated: fs.virtual()})
 	defer func() { fmt.Print(workload.Table(site.Load.Reports)) }()
 	for _, row := range rows {
 		if row.Name == "stall" && !fs.canStall() {
 			say("stall: NOT TESTED: %s has no metadata server", c.fs)
+			continue
+		}
+		if row.Name == "fence" && !fs.canFence() {
 			continue
 		}
 		site.Try(row)

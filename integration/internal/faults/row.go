@@ -19,10 +19,12 @@ type Row struct {
 	// have it are in the manual. Its field Fault stays empty.
 	Status promise.Row
 
-	Cause  func(*Trial)
-	Repair func(*Trial) // nil = the cluster needs no help
+	Prepare func(*Site) // runs before the victim is chosen; may be nil
+	Cause   func(*Trial)
+	Repair  func(*Trial) // nil = the cluster needs no help
 
 	Balanced    bool // the fault must not begin while servers move between hosts
+	Bystander   bool // a further client measures the requests that need nothing of the lost host
 	EachHost    bool // each host is the victim in turn
 	NoTransfers bool // the load has no large transfers, which cost much processor time
 	Idle        bool // there is no load
@@ -40,7 +42,7 @@ const (
 	// Simulated is three isolated hosts on the simulator, with the configuration service. The
 	// simulator has a spare mount for a fourth host.
 	Simulated Kind = "the simulator"
-	// Real is two plain hosts on a [Storage].
+	// Real is three plain hosts on a [Storage].
 	Real Kind = "a real file system"
 )
 

@@ -34,7 +34,8 @@ type Options struct {
 	Emulated bool
 }
 
-var profiles = map[string]lease.Profile{"fast": lease.Fast, "default": lease.Default, "safe": lease.Safe}
+var profiles = map[string]lease.Profile{
+	"auto": lease.Default, "fast": lease.Fast, "default": lease.Default, "safe": lease.Safe}
 
 // accessLogs is the directory for the access log on an isolated host.
 const accessLogs = "/var/lib/ostor/logs"
@@ -44,7 +45,7 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	t.Helper()
 	profile, ok := profiles[o.Profile]
 	if !ok {
-		t.Fatalf("there is no profile %q: want fast, default or safe", o.Profile)
+		t.Fatalf("there is no profile %q: want auto, fast, default or safe", o.Profile)
 	}
 	s := &Site{Cluster: c, t: t, options: o, unit: profile.N, observer: c.Hosts[0]}
 	c.Set("profile", o.Profile)
@@ -53,7 +54,7 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	// outlast the default. The reports say how long requests have really waited.
 	c.Set("hold-for", "3m")
 	if o.Emulated {
-		c.Start(2, 2)
+		c.Start(len(c.Hosts), len(c.Hosts))
 		s.Load = c.LoadWith(workload.Options{Seed: o.Seed, Sharers: 1, Rest: 2 * time.Second})
 		return s
 	}
@@ -77,6 +78,14 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	s.Load = c.Load(o.Seed)
 	s.watch.Well()
 	return s
+}
+
+// leastTakeover returns a time that each takeover exceeds, because it waits for the former owner.
+func (s *Site) leastTakeover() time.Duration {
+	if s.options.Profile == "auto" {
+		return lease.Profile{N: s.unit}.Short().Wait()
+	}
+	return 4 * s.unit
 }
 
 // serveMetrics turns on the metrics of a host, and returns a function that reads them.

@@ -19,15 +19,17 @@ type Storage interface {
 	Used(dir string) (int64, error)
 	// SetQuota limits the bytes in a directory. 0 means no limit.
 	SetQuota(dir string, bytes int64) error
+	// AllowFencing makes the key for fencing. It returns the variables with which agents find it.
+	AllowFencing() (variables []string, _ error)
 }
 
 // ErrStorage is a failure of the file system itself, which says nothing about ostor.
 var ErrStorage = errors.New("the file system itself failed")
 
-func (x *Trial) storage() Storage {
-	storage, ok := x.FS.(Storage)
+func (s *Site) storage() Storage {
+	storage, ok := s.FS.(Storage)
 	if !ok {
-		x.t.Fatalf("the file system is a %T, want a real one", x.FS)
+		s.t.Fatalf("the file system is a %T, want a real one", s.FS)
 	}
 	return storage
 }

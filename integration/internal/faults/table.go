@@ -150,7 +150,7 @@ var table = []Row{
 		Repair: func(x *Trial) { x.victim.Start() },
 	},
 	{
-		Name: "reader", Fault: "a host is killed while all hosts read all files", Only: Real, Effect: HostLost,
+		Name: "reader", Fault: "ostor is killed while all hosts read all files", Only: Real, Effect: HostLost,
 		Cause: func(x *Trial) {
 			x.startReaders()
 			x.victim.Kill()
@@ -211,13 +211,21 @@ var table = []Row{
 		},
 	},
 	{
-		Name: "power", Fault: "a host loses power, and boots again", Only: Simulated, Effect: HostLost,
+		Name: "power", Fault: "a host loses power, and boots again", Effect: HostLost, Balanced: true, Bystander: true,
 		Status: silent("OstorHostDown"),
 		Cause:  (*Trial).cutPower,
 		Repair: func(x *Trial) {
 			x.advised("check that the host runs")
 			x.victim.Boot()
 		},
+	},
+	{
+		// The later rows show that their faults fence nobody.
+		Name: "fence", Fault: "a host is silent, and is fenced", Only: Real, Effect: HostLost, Balanced: true,
+		Bystander: true,
+		Prepare:   (*Site).allowFencing,
+		Cause:     (*Trial).cutPower,
+		Repair:    (*Trial).returnAfterFence,
 	},
 	{
 		Name: "network", Fault: "a host loses its network", Only: Simulated, Effect: HostLost,

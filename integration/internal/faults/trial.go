@@ -27,6 +27,9 @@ func (s *Site) Try(row Row) {
 	s.t.Helper()
 	s.Load.MayFail = row.MayFail || s.options.Emulated
 	s.Load.NoTransfers = row.NoTransfers
+	if row.Prepare != nil {
+		row.Prepare(s)
+	}
 	if row.Balanced {
 		s.AwaitBalance()
 	}
@@ -86,7 +89,13 @@ func (x *Trial) run(row Row) {
 
 // loseHost has two runs of the load. The first one must end while the victim is still away.
 func (x *Trial) loseHost(row Row) {
+	var others *bystander
 	report := x.Load.Under(row.Name+": "+row.Fault, x.victim, func() {
+		if row.Bystander {
+			others = x.startBystander(row)
+			defer others.stop()
+			row.Cause = others.after(row.Cause)
+		}
 		x.formerOwners = x.victim.ServerPids()
 		if len(x.formerOwners) == 0 {
 			x.t.Errorf("%s has no servers to lose", x.victim.Name)
@@ -94,9 +103,12 @@ func (x *Trial) loseHost(row Row) {
 		x.cause(row)
 		x.AwaitTakeover(x.victim)
 	})
-	if report.Longest < 4*x.unit && !x.options.Emulated {
+	if others != nil {
+		x.Load.Add(others.report)
+	}
+	if report.Longest < x.leastTakeover() && !x.options.Emulated {
 		x.t.Errorf("the longest wait is %v, want at least %v: nobody has waited for the former owners",
-			report.Longest, 4*x.unit)
+			report.Longest, x.leastTakeover())
 	}
 	x.Load.Verify(x.victim)
 

@@ -18,11 +18,16 @@ func (h *Host) Kill() { h.system.kill() }
 // Start starts ostor after [Host.Kill].
 func (h *Host) Start() { h.system.start() }
 
-// CutPower ends the processes of the host, and takes its network and its mount away. The seed
-// chooses which writes without a sync are lost. It needs the simulator.
+// CutPower silences the processes of the host, its network and the client of its mount. On the
+// simulator, the seed chooses which writes without a sync are lost.
 func (h *Host) CutPower(seed uint64) {
 	h.t.Helper()
-	h.cluster.Simulator().Ctl(fmt.Sprintf("power --host %d --keep some --seed %d", h.mount(), seed))
+	simulator, isSimulated := h.cluster.FS.(*Simulator)
+	if !isSimulated { // a killed process would close its connections, which no lost host does
+		h.Freeze()
+		return
+	}
+	simulator.Ctl(fmt.Sprintf("power --host %d --keep some --seed %d", h.mount(), seed))
 	if h.Isolated != nil {
 		h.Isolated.Disconnect()
 	}
@@ -32,7 +37,13 @@ func (h *Host) CutPower(seed uint64) {
 // Boot undoes [Host.CutPower].
 func (h *Host) Boot() {
 	h.t.Helper()
-	h.cluster.Simulator().Ctl(fmt.Sprint("boot --host ", h.mount()))
+	if simulator, isSimulated := h.cluster.FS.(*Simulator); isSimulated {
+		simulator.Ctl(fmt.Sprint("boot --host ", h.mount()))
+	} else {
+		h.BreakMount()
+		must.Succeed(h.t, h.cluster.faultyFS().Mend(h.mount()))
+		h.Kill()
+	}
 	if h.Isolated != nil {
 		h.Isolated.Connect()
 	}

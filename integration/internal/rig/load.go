@@ -13,7 +13,7 @@ import (
 // Load is the clients of package workload at all gateways of a cluster. They repeat no request.
 type Load struct {
 	*workload.Workload
-	Reports []workload.Report // one for each call of Under
+	Reports []workload.Report // one for each call of Under or Add
 	MayFail bool              // failed requests are only reported, and do not fail the test
 
 	cluster  *Cluster
@@ -49,13 +49,20 @@ func (l *Load) Under(what string, victim *Host, f func()) workload.Report {
 	run := l.Start(ctx, what, slices.Index(l.gateways, victim))
 	f()
 	report := run.Stop()
+	l.Add(report)
+	return report
+}
+
+// Add keeps a report, and fails the test for its errors.
+func (l *Load) Add(report workload.Report) {
+	t := l.cluster.t
+	t.Helper()
 	l.Reports = append(l.Reports, report)
-	t.Logf("%s: %d requests, %d errors, longest wait %.1f s", what, report.Requests, len(report.Errors),
+	t.Logf("%s: %d requests, %d errors, longest wait %.1f s", report.Fault, report.Requests, len(report.Errors),
 		report.Longest.Seconds())
 	if err := report.Err(); err != nil && !l.MayFail {
 		t.Error(err)
 	}
-	return report
 }
 
 // Verify reads all that the clients have ever written, and checks that the history of each key is

@@ -1,0 +1,104 @@
+package faults
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ostor/discovery"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/integration/internal/workload"
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
+)
+
+// bystander is a client whose requests need nothing of the victim. It uploads to buckets whose keys
+// are on the other hosts, and reads what it has uploaded since the fault.
+type bystander struct {
+	afterFault atomic.Bool
+	cancel     context.CancelFunc
+	working    sync.WaitGroup
+	report     workload.Report // complete after stop
+}
+
+// bystanderBytes is too large for a name server to keep, so each upload needs an object server.
+const bystanderBytes = 140_000
+
+func (x *Trial) startBystander(row Row) *bystander {
+	buckets := x.bucketsBesideVictim(row)
+	client := x.observer.Client()
+	ctx, cancel := context.WithCancel(x.t.Context())
+	b := &bystander{cancel: cancel}
+	b.report.Fault = row.Name + ": requests that need nothing of that host"
+	body := strings.Repeat("b", bystanderBytes)
+	b.working.Go(func() {
+		for i := 0; pause.For(ctx, 100*time.Millisecond) == nil; i++ {
+			path := fmt.Sprintf("/%s/%d", buckets[i%len(buckets)], i%10)
+			avoidsVictim := b.afterFault.Load()
+			b.send(client, harness.Request{Method: http.MethodPut, URL: path, Body: body})
+			if avoidsVictim {
+				b.send(client, harness.Request{Method: http.MethodGet, URL: path})
+			}
+		}
+	})
+	return b
+}
+
+// after returns a cause that also tells the bystander of the fault.
+func (b *bystander) after(cause func(*Trial)) func(*Trial) {
+	return func(x *Trial) {
+		cause(x)
+		b.afterFault.Store(true)
+	}
+}
+
+func (b *bystander) send(client rig.Client, q harness.Request) {
+	begin := time.Now()
+	_, err := client.Try(http.StatusOK, q)
+	b.report.Requests++
+	b.report.Longest = max(b.report.Longest, time.Since(begin))
+	if err != nil {
+		b.report.Errors = append(b.report.Errors, err)
+	}
+}
+
+func (b *bystander) stop() {
+	b.cancel()
+	b.working.Wait()
+}
+
+// bucketsBesideVictim makes some buckets whose keys without a slash are not on the victim. The
+// records of the buckets may be there, because those have a second copy.
+func (x *Trial) bucketsBesideVictim(row Row) (names []string) {
+	newest := x.observer.Run("cd " + rig.Quote(x.observer.Dir()) + "/volumes/*; cat $(ls -d 0* | tail -n 1)")
+	volume, err := discovery.DecodeVolume([]byte(strings.TrimSpace(newest) + "\n"))
+	must.Succeed(x.t, err)
+	var lost cluster.SlotSet
+	for _, server := range x.observer.Services().OfType("NS").On(x.victim) {
+		id, err := cluster.ParseID(server.ID)
+		must.Succeed(x.t, err)
+		slots := volume.KeySlotsOf(cluster.ServiceID(id))
+		for slot := range cluster.Slots {
+			if slots.Has(slot) {
+				lost.Add(slot)
+			}
+		}
+	}
+	for i := 0; len(names) < 4; i++ {
+		name := fmt.Sprintf("bystander-%s-%d", row.Name, i)
+		x.observer.Client().Put("/"+name, "")
+		printed := x.observer.Run("ostor-s3-admin query-bucket-info --json -b " + name)
+		id, err := cluster.ParseID(harness.Decode[struct{ ID string }](x.t, printed).ID)
+		must.Succeed(x.t, err)
+		if !lost.Has(volume.BucketSlots.SlotOf(cluster.BucketID(id), "")) {
+			names = append(names, name)
+		}
+	}
+	return names
+}

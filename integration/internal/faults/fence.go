@@ -1,0 +1,36 @@
+package faults
+
+import (
+	"strings"
+	"syscall"
+
+	"ostor/internal/testkit/must"
+)
+
+// allowFencing turns fencing on, and restarts one host after the other.
+func (s *Site) allowFencing() {
+	variables, err := s.storage().AllowFencing()
+	must.Succeed(s.t, err)
+	for _, h := range s.Hosts {
+		h.Plain.Env = append(h.Plain.Env, variables...)
+		h.Set("fence", "true")
+		h.StopAgent()
+		h.StartAgent()
+		s.AwaitServing()
+	}
+	s.watch.Well()
+}
+
+// returnAfterFence wakes a host that was fenced although it was alive. ostor status must say what
+// to do, on that host and on the others. After these steps ostor must return by itself.
+func (x *Trial) returnAfterFence() {
+	const advice = "umount -l"
+	x.observer.Await("{ ostor status || true; } | tr -s '\\n ' ' ' | grep 'have fenced it.*" + advice + "'")
+	must.Succeed(x.t, x.storage().Thaw(x.victim.Number-1))
+	x.victim.Signal(syscall.SIGCONT)
+	x.Poll.Until(x.t, "the advice on the fenced host", func() bool {
+		printed, _ := x.victim.Try("ostor status 2>&1") // the exit code is that of status
+		return strings.Contains(strings.Join(strings.Fields(printed), " "), advice)
+	})
+	x.victim.MendMount()
+}
