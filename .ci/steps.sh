@@ -71,7 +71,7 @@ programs() { GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) make build-clusterf
 # run TARGET... is make for targets that use these programs.
 run() { make --no-print-directory -o program -o build -o build-clusterfs "$@"; }
 
-# faults FS NAMES runs two hosts on a cluster file system, and shows their log after a failure.
+# faults FS NAMES runs three hosts on a cluster file system, and shows their log after a failure.
 faults() {
   run "clusterfs-$1" FAULTS="$2" FS_LOGS="$work/logs" && return
   grep -v level=INFO "$work/logs/$1" | tail -n 200 | cut -c1-250

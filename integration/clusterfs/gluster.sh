@@ -16,7 +16,7 @@ up() {
   start_glusterd
   $g volume create gv0 replica 3 "$IP:$BASE"/brick{1,2,3} force
   $g volume set gv0 performance.quick-read off
-  $g volume set gv0 server.tcp-user-timeout 20 # as in the manual
+  $g volume set gv0 server.tcp-user-timeout 5 server.keepalive-time 2 server.keepalive-interval 1 # as in the manual
   $g volume start gv0
 }
 
