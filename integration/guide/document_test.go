@@ -43,6 +43,7 @@ var notRun = map[string]string{
 	"NFS":                                   "a line of /etc/fstab, which needs that file system",
 	"MooseFS":                               "a line of /etc/fstab, which needs that file system",
 	"GlusterFS":                             "a line of /etc/fstab, which needs that file system",
+	"Fencing":                               "needs Ceph: the row fence of integration/clusterfs runs it",
 	"Objects that a repair may have harmed": "needs a harmed object: backup.TestManualFindsWhat040HasHarmed runs it",
 }
 
