@@ -297,14 +297,14 @@ clusterfs: $(addprefix clusterfs-,$(CLUSTERED)) ## three hosts on each real clus
 # A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
 # With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
 clusterfs-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -profile "$(or $(PROFILE),auto)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -profile "$(or $(PROFILE),auto)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
 
 .PHONY: power
 POWERED = $(if $(filter file,$(origin FS)),ceph gluster moosefs ext4 xfs btrfs,$(FS))
 power: $(addprefix power-,$(POWERED)) ## cut the power of the storage under load: all file systems but NFS, or FS=ext4|xfs|btrfs|ceph|gluster|moosefs|nfs|nfs3; CUTS=3 (needs root and contrib/install-clusterfs-deps.sh)
 
 power-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=DISKS,NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -cuts "$(or $(CUTS),3)" -profile "$(or $(PROFILE),auto)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/power-$*,/dev/null)"
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=DISKS,NFS_OPTIONS) $(BIN)/test-clusterfs -fs "$*" -cuts "$(or $(CUTS),3)" -profile "$(or $(PROFILE),auto)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/power-$*,/dev/null)"
 
 # Static, because it also runs in the virtual machines that mount NFS.
 build-clusterfs: build

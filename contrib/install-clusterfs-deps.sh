@@ -14,16 +14,7 @@ case ${1:-} in
     glusterfs-server glusterfs-client xfsprogs
   ;;
 nfs)
-  install nfs-ganesha nfs-ganesha-vfs rpcbind qemu-system-x86 busybox-static cpio e2fsprogs xfsprogs openssl
-  # The kernel of the virtual machines is only unpacked: this machine must not boot it.
-  mkdir -p /var/cache/ostor-clusterfs
-  cd /var/cache/ostor-clusterfs
-  rm -rf kernel linux-image-*.deb
-  "$contrib/retry.sh" apt-get update -qq
-  "$contrib/retry.sh" apt-get download -qq \
-    "$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ {print $2}')"
-  dpkg-deb -x linux-image-*.deb kernel
-  rm linux-image-*.deb
+  install nfs-ganesha nfs-ganesha-vfs rpcbind user-mode-linux busybox-static cpio e2fsprogs xfsprogs openssl
   ;;
 *)
   echo "usage: $0 [nfs]" >&2

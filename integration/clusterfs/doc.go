@@ -36,8 +36,8 @@
 // cuts the power of a machine, storage kills the NFS server, and quota fills its disk. The
 // reader reads the files only once.
 //
-// NFS_OPTIONS replaces the mount options hard,lookupcache=none,actimeo=0. The processors are
-// emulated, which is slow; NFS_ACCEL=kvm uses this machine's processors.
+// NFS_OPTIONS replaces the mount options hard,lookupcache=none,actimeo=0. The machines run
+// User-Mode Linux, in which each system call is slow.
 //
 // # The table
 //

@@ -127,7 +127,7 @@ func (fs *filesystem) script(limit time.Duration, args ...string) error {
 func (fs *filesystem) remember() {
 	fs.daemons = map[int]string{}
 	for pid, args := range processes() {
-		ours := strings.Contains(args, "ostor") && !strings.HasPrefix(args, "qemu") || strings.HasPrefix(args, "bash")
+		ours := strings.Contains(args, "ostor") && !strings.HasPrefix(args, "linux.uml") || strings.HasPrefix(args, "bash")
 		if !ours && parent(pid) == os.Getpid() {
 			fs.daemons[pid] = args
 		}
@@ -160,7 +160,7 @@ func (fs *filesystem) remount(host int) error {
 	if err != nil {
 		return err
 	}
-	_ = syscall.Kill(pid, syscall.SIGKILL) // a fault may have ended it
+	_ = fs.signalClient(host, syscall.SIGKILL) // a fault may have ended it
 	if err := fs.endSilence(); err != nil {
 		return err
 	}

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # NFS-Ganesha on an ext4 of its own. Each host is a virtual machine with the NFS client of Linux: two mounts of one
-# kernel would share their caches. FS is nfs for version 4.2, or nfs3.
+# kernel would share their caches. The machines run User-Mode Linux, which needs no support from the processor, and is
+# faster than an emulator. FS is nfs for version 4.2, or nfs3.
 # doc.go says what each function does and where it runs.
 set -euo pipefail
-kernel=/var/cache/ostor-clusterfs/kernel # from contrib/install-clusterfs-deps.sh
-modules="virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci virtio_blk failover net_failover
-  virtio_net sunrpc grace lockd netfs fscache nfs nfs_acl nfsv3 dns_resolver nfsv4"
+kernel=/usr/lib/uml # from contrib/install-clusterfs-deps.sh
+modules="sunrpc grace lockd netfs fscache nfs nfs_acl nfsv3 dns_resolver nfsv4"
 export=$BASE/disk/export
 
 disks() { printf "%s ${DISKS:-ext4 dirsync}\n" disk recovery; }
@@ -52,12 +52,12 @@ make_images() {
 #!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev
-for module in $(echo $modules); do [ ! -e /modules/\$module ] || insmod /modules/\$module; done
+for module in $(echo $modules); do insmod /modules/\$module; done
 hostname host\$number
 ip link set lo up; ip link set eth0 up; ip addr add \$address/24 dev eth0
 mkdir -p "$BIN" "$BASE/local\$number" "$BASE/m\$number"
-mount -t ext4 -o ro /dev/vda "$BIN"
-mount -t ext4 /dev/vdb "$BASE/local\$number"
+mount -t ext4 -o ro /dev/ubda "$BIN"
+mount -t ext4 /dev/ubdb "$BASE/local\$number"
 until mount -t nfs -o \$options "$IP:$export" "$BASE/m\$number"; do sleep 1; done
 nc -ll -p 23 -e sh &
 while :; do wait; sleep 1; done
@@ -79,13 +79,11 @@ mount_host() {
     ip tuntap add dev "host$number" mode tap
     ip link set "host$number" master hosts up
   fi
-  qemu-system-x86_64 -accel "${NFS_ACCEL:-tcg}" -cpu max -m 1536 -nodefaults -display none -daemonize \
-    -serial "file:$BASE/console$number" -kernel $kernel/boot/vmlinuz-* -initrd "$BASE/initrd" \
-    -append "console=ttyS0 quiet mitigations=off no_timer_check number=$number address=$address options=$options" \
-    -drive "file=$BASE/programs.img,format=raw,if=virtio,readonly=on" \
-    -drive "file=$BASE/images/local$number.img,format=raw,if=virtio" \
-    -nic "tap,ifname=host$number,script=no,downscript=no,model=virtio-net-pci,mac=52:54:00:00:00:0$number" \
-    -name "$1"
+  # A machine consists of several processes, so it gets a process group of its own. Its memory is a file in TMPDIR.
+  TMPDIR=/dev/shm setsid --fork linux.uml mem=1G initrd="$BASE/initrd" uml_dir="$BASE" con=null con0=null,fd:1 quiet \
+    ubdar="$BASE/programs.img" ubdb="$BASE/images/local$number.img" \
+    eth0="tuntap,host$number,52:54:00:00:00:0$number" \
+    number="$number" address="$address" options="$options" mount="$1" </dev/null >"$BASE/console$number" 2>&1
   until timeout 2 bash -c ": </dev/tcp/$address/23" 2>/dev/null; do
     tail -n 3 "$BASE/console$number" >&2
     sleep 1

@@ -99,7 +99,7 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	if err != nil {
 		return nil, err
 	}
-	if fs.local() || fs.virtual() { // a second emulated machine would double the time of a run
+	if fs.local() || fs.virtual() { // a second virtual machine would double the time of a run
 		fs.hosts = 1
 	}
 	disks, err := command(hang, "bash", fs.scriptFile(), "disks")
@@ -167,7 +167,7 @@ func (t *powerTest) run(cuts int) error {
 		if !short {
 			clients, changes = 8/len(t.cluster.Hosts), 300+t.rng.IntN(600)
 		}
-		if t.fs.virtual() { // emulated processors are slow
+		if t.fs.virtual() { // the virtual machines are slow
 			changes = min(changes, 150)
 		}
 		if err := t.load(clients, changes); err != nil {

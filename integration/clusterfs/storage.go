@@ -26,15 +26,15 @@ func (fs *filesystem) Mounts() (dirs []string) {
 
 func (fs *filesystem) Freeze(mount int) error {
 	fs.undo = func() error { return fs.remount(mount) }
-	pid, err := fs.client(mount)
-	if err != nil {
-		return err
-	}
-	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+	if err := fs.signalClient(mount, syscall.SIGSTOP); err != nil {
 		return err
 	}
 	if !fs.trustsTCP() {
 		return nil
+	}
+	pid, err := fs.client(mount)
+	if err != nil {
+		return err
 	}
 	return fs.script(time.Minute, "silence_client", fmt.Sprint(pid))
 }
@@ -76,6 +76,9 @@ func (fs *filesystem) signalClient(mount int, sig syscall.Signal) error {
 	pid, err := fs.client(mount)
 	if err != nil {
 		return err
+	}
+	if fs.virtual() {
+		return syscall.Kill(-pid, sig) // all processes of the machine
 	}
 	return syscall.Kill(pid, sig)
 }

@@ -29,7 +29,7 @@ type Site struct {
 type Options struct {
 	Profile string // of the leases
 	Seed    uint64
-	// Emulated says that the hosts have emulated processors, and are too slow for the times that
+	// Emulated says that the hosts are virtual machines that are too slow for the times that
 	// ostor promises. The load is small then, its requests may fail, and nobody checks the status.
 	Emulated bool
 }
