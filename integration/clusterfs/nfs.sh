@@ -80,8 +80,9 @@ mount_host() {
     ip link set "host$number" master hosts up
   fi
   # A machine consists of several processes, so it gets a process group of its own. Its memory is a file in TMPDIR.
+  # The s after ubdb makes each write synchronous. Without it, a power cut loses what the machine has synced.
   TMPDIR=/dev/shm setsid --fork linux.uml mem=1G initrd="$BASE/initrd" uml_dir="$BASE" con=null con0=null,fd:1 quiet \
-    ubdar="$BASE/programs.img" ubdb="$BASE/images/local$number.img" \
+    ubdar="$BASE/programs.img" ubdbs="$BASE/images/local$number.img" \
     eth0="tuntap,host$number,52:54:00:00:00:0$number" \
     number="$number" address="$address" options="$options" mount="$1" </dev/null >"$BASE/console$number" 2>&1
   until timeout 2 bash -c ": </dev/tcp/$address/23" 2>/dev/null; do
