@@ -127,7 +127,8 @@ func (fs *filesystem) script(limit time.Duration, args ...string) error {
 func (fs *filesystem) remember() {
 	fs.daemons = map[int]string{}
 	for pid, args := range processes() {
-		ours := strings.Contains(args, "ostor") && !strings.HasPrefix(args, "linux.uml") || strings.HasPrefix(args, "bash")
+		isMachine := strings.HasPrefix(args, "linux.uml")
+		ours := strings.Contains(args, "ostor") && !isMachine || strings.HasPrefix(args, "bash")
 		if !ours && parent(pid) == os.Getpid() {
 			fs.daemons[pid] = args
 		}
