@@ -1,8 +1,8 @@
-# golangci-lint v2, built from internal/tools: `make lint`.
+# golangci-lint v2, built from internal/tools/lint: `make lint`.
 version: "2"
 run:
   timeout: 30m # with an empty cache, beside the compilers of CI
-  go: "1.26" # not the toolchain of go.mod, which may be newer than the Go that built the linter
+  go: "1.27" # not the toolchain of go.mod, which may be newer than the Go that built the linter
 linters:
   default: none
   enable: [errcheck, govet, ineffassign, staticcheck, unused, misspell, bodyclose, errorlint, nilerr, unconvert, wastedassign, gocritic]

@@ -185,7 +185,7 @@ race: ## the quick tests, and long ones of concurrent code, under the race detec
 	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=1000000000 atexit_sleep_ms=0" OSTOR_LONG=1 \
 	  $(TEST) -race -short -p 3 -timeout 45m $(call COUNTED,$(call TESTED,$(RACE)))
 
-lint: $(LINT) ## gofmt, and golangci-lint, built from internal/tools
+lint: $(LINT) ## gofmt, and golangci-lint, built from internal/tools/lint
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
 	@for dir in $(MODULES); do (cd $$dir && $(abspath $(LINT)) run --config $(CURDIR)/.golangci.yml ./...) || exit 1; done
 
@@ -532,21 +532,21 @@ NPM = command -v npm >/dev/null || { echo "install npm: this target needs some o
   $(RETRY) npm install --silent --prefix $(@D) --save-exact --ignore-scripts --no-audit --no-update-notifier
 
 $(WEB):
-	@$(NPM) axe-core@4.14.1 minisearch@7.2.0
+	@$(NPM) axe-core@4.14.2 minisearch@7.3.1
 
 # The OpenID provider for the test of single sign-on.
 $(BIN)/oidc/node_modules:
-	@$(NPM) oidc-provider@9.16.1
+	@$(NPM) oidc-provider@9.17.0
 
 # The tests install these again, from the cache beside them.
 $(BIN)/npm/package-lock.json:
-	@$(NPM) --cache $(@D)/cache --omit-lockfile-registry-resolved=false @aws-sdk/client-s3@3.1194.0 @aws-sdk/s3-request-presigner@3.1184.0
+	@$(NPM) --cache $(@D)/cache --omit-lockfile-registry-resolved=false @aws-sdk/client-s3@3.1203.0 @aws-sdk/s3-request-presigner@3.1203.0
 
 $(BIN)/minio-js/node_modules:
 	@$(NPM) minio@8.0.7
 
 $(LINT): INLINED = all
-$(LINT): internal/tools/go.mod
+$(LINT): internal/tools/lint/go.mod
 	@mkdir -p $(BIN)
-	@$(RETRY) $(GO) -C internal/tools mod download
-	@cd internal/tools && $(GO) build -o $(abspath $(LINT)) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	@$(RETRY) $(GO) -C $(<D) mod download
+	@cd $(<D) && $(GO) build -o $(abspath $(LINT)) github.com/golangci/golangci-lint/v2/cmd/golangci-lint

@@ -137,7 +137,7 @@ func TestReadmeProgram(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"main.go": block(t, readme, "package main"),
-		"go.mod":  "module example.com/program\n\ngo 1.26\n",
+		"go.mod":  "module example.com/program\n\ngo 1.27\n",
 		"go.sum":  readDocument(t, "go.sum"), // so that nothing asks the checksum database
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {

@@ -23,7 +23,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ inputs.minutes }}
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # Tests mount FUSE, make namespaces and boot systemd. Their files must not be on an overlay.
       options: --privileged --init --shm-size 4g --volume /tmp --volume /var/lib/containers
     steps:
