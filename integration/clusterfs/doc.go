@@ -12,16 +12,16 @@
 // package workload use all gateways, and repeat no request. The hosts have the profile auto, unless
 // PROFILE names another. These rows of the table in integration/internal/faults run, in this order:
 //
-//	stall    Stop the metadata server of CephFS or MooseFS for 60 s.
 //	service  Kill the name servers and object servers of a host.
 //	upgrade  Stop and start the agent of one host after the other.
+//	power    A host is lost: its processes and the client of its mount fall silent for good.
+//	fence    The same, after the hosts have got the guide's key for fencing. Only on CephFS.
+//	stall    Stop the metadata server of CephFS or MooseFS for 60 s.
 //	kill     Kill ostor on a host that keeps its mount, and after the takeover on a successor.
 //	reader   As kill, while each host reads all files of all services until the end of the run.
 //	freeze   Stop a host for 60 s, with the client of its mount. Then stop only the processes of a
 //	         host, until they have lost their servers.
 //	mount    Kill the client of a host's mount. Mount the file system again after the takeover.
-//	power    A host is lost: its processes and the client of its mount fall silent for good.
-//	fence    The same, after the hosts have got the guide's key for fencing. Only on CephFS.
 //	storage  Kill a storage server of the file system, and start it again after 20 s.
 //	quota    Fill the quota of ostor's directory. Deletes and reads must go on.
 //
@@ -45,7 +45,7 @@
 // spared, how many of them failed, and the longest time until a reply. The rows power and fence
 // have a further line, for the requests that need nothing of the lost host.
 //
-// The first row that fails ends the run with exit code 1. Requests may fail on NFS, and during
+// The first row that fails ends the run with exit code 1. Requests may fail only during
 // storage and quota. On NFS, the status and the alerts are not checked.
 //
 // If a daemon of the file system ends by itself, or a plain write outside of ostor's directory

@@ -161,7 +161,7 @@ func (fs *filesystem) remount(host int) error {
 	if err != nil {
 		return err
 	}
-	_ = fs.signalClient(host, syscall.SIGKILL) // a fault may have ended it
+	_ = fs.signal(pid, syscall.SIGKILL) // a fault may have ended it
 	if err := fs.endSilence(); err != nil {
 		return err
 	}

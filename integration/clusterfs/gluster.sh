@@ -15,8 +15,11 @@ up() {
   sed "s#/var/lib/glusterd#$BASE/state#" /etc/glusterfs/glusterd.vol >"$BASE/glusterd.vol"
   start_glusterd
   $g volume create gv0 replica 3 "$IP:$BASE"/brick{1,2,3} force
-  $g volume set gv0 performance.quick-read off
-  $g volume set gv0 server.tcp-user-timeout 5 server.keepalive-time 2 server.keepalive-interval 1 # as in the manual
+  # These are the options of docs/glusterfs.md.
+  $g volume set gv0 performance.quick-read off features.acl off
+  $g volume set gv0 client.tcp-user-timeout 20 server.tcp-user-timeout 5
+  $g volume set gv0 server.keepalive-time 2 server.keepalive-interval 1
+  $g volume set gv0 cluster.heal-timeout 60 cluster.use-anonymous-inode no
   $g volume start gv0
 }
 

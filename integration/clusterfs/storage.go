@@ -26,15 +26,15 @@ func (fs *filesystem) Mounts() (dirs []string) {
 
 func (fs *filesystem) Freeze(mount int) error {
 	fs.undo = func() error { return fs.remount(mount) }
-	if err := fs.signalClient(mount, syscall.SIGSTOP); err != nil {
+	pid, err := fs.client(mount)
+	if err != nil {
+		return err
+	}
+	if err := fs.signal(pid, syscall.SIGSTOP); err != nil {
 		return err
 	}
 	if !fs.trustsTCP() {
 		return nil
-	}
-	pid, err := fs.client(mount)
-	if err != nil {
-		return err
 	}
 	return fs.script(time.Minute, "silence_client", fmt.Sprint(pid))
 }
@@ -77,10 +77,15 @@ func (fs *filesystem) signalClient(mount int, sig syscall.Signal) error {
 	if err != nil {
 		return err
 	}
+	return fs.signal(pid, sig)
+}
+
+// signal sends a signal to the client of a mount, or to all processes of a virtual machine.
+func (fs *filesystem) signal(client int, sig syscall.Signal) error {
 	if fs.virtual() {
-		return syscall.Kill(-pid, sig) // all processes of the machine
+		return syscall.Kill(-client, sig)
 	}
-	return syscall.Kill(pid, sig)
+	return syscall.Kill(client, sig)
 }
 
 // canStall reports whether the file system has a metadata server, which Stall stops.

@@ -59,7 +59,7 @@ func (c *config) tryRows(t rig.T) {
 	if !fs.durable() {
 		cluster.Set("accept-unsafe-mount", "true")
 	}
-	site := faults.Start(t, cluster, faults.Options{Profile: c.profile, Seed: c.seed, Emulated: fs.virtual()})
+	site := faults.Start(t, cluster, faults.Options{Profile: c.profile, Seed: c.seed, Slow: fs.virtual()})
 	defer func() { fmt.Print(workload.Table(site.Load.Reports)) }()
 	for _, row := range rows {
 		if row.Name == "stall" && !fs.canStall() {

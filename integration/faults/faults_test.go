@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { rig.Main(m, 0) }
 const clusters = 3
 
 // TestFaults has a subtest for each row. The variable FAULTS can name some rows, and PROFILE other
-// leases than fast. Every second cluster has a weak mount, and the seed says which.
+// leases than auto. Every second cluster has a weak mount, and the seed says which.
 func TestFaults(t *testing.T) {
 	longtest.Only(t, "waits for leases")
 	rig.NeedFUSE(t)
@@ -37,7 +37,7 @@ func TestFaults(t *testing.T) {
 	must.Succeed(t, err)
 	chosen, err := faults.Choose(faults.Simulated, os.Getenv("FAULTS"))
 	must.Succeed(t, err)
-	options := faults.Options{Profile: cmp.Or(os.Getenv("PROFILE"), "fast"), Seed: testseed.New(t)}
+	options := faults.Options{Profile: cmp.Or(os.Getenv("PROFILE"), "auto"), Seed: testseed.New(t)}
 
 	reports := make([][]workload.Report, len(rows))
 	var running sync.WaitGroup

@@ -10,7 +10,7 @@ func (x *Trial) cutPower() {
 // awaitReturn waits until the victim serves again, and its former servers have ended by themselves.
 func (x *Trial) awaitReturn() {
 	x.AwaitServing()
-	if !x.options.Emulated { // after the reboot of a virtual machine, new processes can have the same ids
+	if !x.options.Slow { // after the reboot of a virtual machine, new processes can have the same ids
 		x.victim.AwaitEnd(x.formerOwners...)
 	}
 }

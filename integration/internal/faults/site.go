@@ -21,7 +21,7 @@ type Site struct {
 	t        rig.T
 	options  Options
 	unit     time.Duration  // N of the profile; a host is suspected after 4N
-	watch    *promise.Watch // nil if the hosts are emulated
+	watch    *promise.Watch // nil if the hosts are slow
 	observer *rig.Host      // where the operator works
 }
 
@@ -29,9 +29,9 @@ type Site struct {
 type Options struct {
 	Profile string // of the leases
 	Seed    uint64
-	// Emulated says that the hosts are virtual machines that are too slow for the times that
-	// ostor promises. The load is small then, its requests may fail, and nobody checks the status.
-	Emulated bool
+	// Slow says that the hosts are virtual machines that are too slow for the times that ostor
+	// promises. The load is small then, and nobody checks the status.
+	Slow bool
 }
 
 var profiles = map[string]lease.Profile{
@@ -53,7 +53,7 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	// MooseFS locks the chunks of a lost client for 120 s, and on a busy machine any takeover can
 	// outlast the default. The reports say how long requests have really waited.
 	c.Set("hold-for", "3m")
-	if o.Emulated {
+	if o.Slow {
 		c.Start(len(c.Hosts), len(c.Hosts))
 		s.Load = c.LoadWith(workload.Options{Seed: o.Seed, Sharers: 1, Rest: 2 * time.Second})
 		return s

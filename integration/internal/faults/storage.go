@@ -77,7 +77,7 @@ done >/dev/null 2>&1 &`
 // the files are in the page cache of each host. The readers go on during all later rows.
 func (x *Trial) startReaders() {
 	next := "sleep 1"
-	if x.options.Emulated {
+	if x.options.Slow {
 		next = "break" // a reader would take most of the processor
 	}
 	mark := func(h *rig.Host) string { return rig.Quote(h.Plain.LocalDir + "/read") }

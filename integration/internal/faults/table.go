@@ -7,20 +7,8 @@ import (
 	"ostor/integration/internal/promise"
 )
 
-// table has all faults. Those that need a balanced cluster come early, when no server has moved
-// yet, and final ones come last.
+// table has all faults. Final ones come last.
 var table = []Row{
-	{
-		Name: "stall", Fault: "the file system stalls on all hosts", Balanced: true,
-		Status: promise.Row{State: promise.Unknown, Says: "does the mount hang?", Within: 30 * time.Second,
-			Check: "mount-hangs", Alert: "OstorMountHangs", NoConsole: true},
-		Cause: (*Trial).stall,
-		Repair: func(x *Trial) {
-			x.advised("mount")
-			x.undo()
-		},
-	},
-
 	// Single processes.
 	{
 		Name: "service", Fault: "a server crashes",
@@ -131,7 +119,39 @@ var table = []Row{
 		},
 	},
 
-	// The loss of a host.
+	// Power cuts come before the row reader. A lost host that was reading the files of all servers
+	// blocks these servers too, so no request would need nothing of it.
+	{
+		Name: "power", Fault: "a host loses power, and boots again", Effect: HostLost, Balanced: true, Bystander: true,
+		Status: silent("OstorHostDown"),
+		Cause:  (*Trial).cutPower,
+		Repair: func(x *Trial) {
+			x.advised("check that the host runs")
+			x.victim.Boot()
+		},
+	},
+	{
+		// Fencing stays on, so the later rows show that a stall or the end of ostor fences nobody.
+		Name: "fence", Fault: "a host is silent, and is fenced", Only: Real, Effect: HostLost, Balanced: true,
+		Bystander: true,
+		Prepare:   (*Site).allowFencing,
+		Cause:     (*Trial).cutPower,
+		Repair:    (*Trial).returnAfterFence,
+	},
+
+	// A stall looks like the loss of all other hosts.
+	{
+		Name: "stall", Fault: "the file system stalls on all hosts", Balanced: true,
+		Status: promise.Row{State: promise.Unknown, Says: "does the mount hang?", Within: 30 * time.Second,
+			Check: "mount-hangs", Alert: "OstorMountHangs", NoConsole: true},
+		Cause: (*Trial).stall,
+		Repair: func(x *Trial) {
+			x.advised("mount")
+			x.undo()
+		},
+	},
+
+	// Other ways to lose a host.
 	{
 		Name: "kill", Fault: "all processes of a host are killed", Effect: HostLost,
 		Status: silent("OstorHostDown"),
@@ -209,23 +229,6 @@ var table = []Row{
 			x.awaitReturn()
 			x.runAdvisedSystemctl()
 		},
-	},
-	{
-		Name: "power", Fault: "a host loses power, and boots again", Effect: HostLost, Balanced: true, Bystander: true,
-		Status: silent("OstorHostDown"),
-		Cause:  (*Trial).cutPower,
-		Repair: func(x *Trial) {
-			x.advised("check that the host runs")
-			x.victim.Boot()
-		},
-	},
-	{
-		// The later rows show that their faults fence nobody.
-		Name: "fence", Fault: "a host is silent, and is fenced", Only: Real, Effect: HostLost, Balanced: true,
-		Bystander: true,
-		Prepare:   (*Site).allowFencing,
-		Cause:     (*Trial).cutPower,
-		Repair:    (*Trial).returnAfterFence,
 	},
 	{
 		Name: "network", Fault: "a host loses its network", Only: Simulated, Effect: HostLost,

@@ -25,7 +25,7 @@ type Trial struct {
 // Try causes the fault of a row, repairs it, and checks all that the package comment lists.
 func (s *Site) Try(row Row) {
 	s.t.Helper()
-	s.Load.MayFail = row.MayFail || s.options.Emulated
+	s.Load.MayFail = row.MayFail
 	s.Load.NoTransfers = row.NoTransfers
 	if row.Prepare != nil {
 		row.Prepare(s)
@@ -106,7 +106,7 @@ func (x *Trial) loseHost(row Row) {
 	if others != nil {
 		x.Load.Add(others.report)
 	}
-	if report.Longest < x.leastTakeover() && !x.options.Emulated {
+	if report.Longest < x.leastTakeover() && !x.options.Slow {
 		x.t.Errorf("the longest wait is %v, want at least %v: nobody has waited for the former owners",
 			report.Longest, x.leastTakeover())
 	}
