@@ -93,7 +93,7 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 	atEnd := func(stop func(context.Context) error) { t.Cleanup(func() { check(stop(context.Background())) }) }
 	e, reg := testHost(t, t.TempDir(), t.TempDir()), prometheus.NewRegistry()
 	e.Config.OldMetricNames = new(false)
-	e.verdict = mounts.Verdict{FileSystem: mounts.FileSystem{Hazards: []mounts.Hazard{{ID: "example"}}}}
+	e.verdict = mounts.Verdict{Hazards: []mounts.Hazard{{ID: "example"}}}
 	v, err := InitVolume(e.FS, e.Config)
 	check(err)
 	served, err := ServeMetrics(e, reg)

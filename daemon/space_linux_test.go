@@ -39,7 +39,7 @@ func TestSpaceOfOtherMounts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			server, err := fs.Mount(dir, &fixedFigures{says: tc.says},
-				&fs.Options{MountOptions: fuse.MountOptions{DirectMount: true}})
+				&fs.Options{DirectMount: true})
 			if err != nil {
 				t.Skip("cannot mount with FUSE:", err)
 			}

@@ -117,7 +117,7 @@ func readCopies(fsys fsbackend.FS) (all []Rescued, _ error) {
 		return nil, fmt.Errorf("discovery: %s: %w", rescuedDir, err)
 	}
 	for _, base := range bases {
-		r := Rescued{StartFile: StartFile{Name: strings.ReplaceAll(base, "+", "/")}}
+		r := Rescued{Name: strings.ReplaceAll(base, "+", "/")}
 		if _, known := replacementRule(r.Name); !known {
 			continue
 		}

@@ -331,7 +331,7 @@ func TestOnlineDistrustsAnEndedCut(t *testing.T) {
 		}
 		must.Succeed(t, st.running.openNames(t.Context()))
 		_, err := st.running.names[st.volume.Names[0]].DeleteEntry(t.Context(),
-			cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k4"}})
+			cluster.DeleteEntryRequest{Bucket: 1, Key: "k4"})
 		must.Succeed(t, err)
 		must.Succeed(t, objects.DeleteObjects(t.Context(), []cluster.ObjectID{st.links[4].Object}))
 	}}})

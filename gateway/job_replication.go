@@ -454,7 +454,7 @@ func (g *Gateway) replicateEntry(
 	if err != nil {
 		return copyNeedless, err
 	}
-	r := cluster.UpdateEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: b.ID, Key: key, Version: version}}
+	r := cluster.UpdateEntryRequest{Bucket: b.ID, Key: key, Version: version}
 	e, err := ns.Lookup(ctx, r.LookupRequest) // listings have no tags
 	if err != nil || isReplicated(&e) {
 		return copyNeedless, unlessDeleted(err)

@@ -258,7 +258,7 @@ type asked struct {
 // askedRange returns the bytes that a request asks for by its Range header or its partNumber, or
 // all bytes. An empty object has a Range of length 0, which is not partial.
 func (g *Gateway) askedRange(ctx context.Context, c *call, e *cluster.Entry) (asked, error) {
-	all := asked{Range: s3.Range{Length: e.Size}}
+	all := asked{Length: e.Size}
 	header := c.header("Range")
 	v, ok := c.query.Lookup("partNumber")
 	switch {

@@ -19,7 +19,7 @@ func (g *Gateway) partRange(ctx context.Context, c *call, e *cluster.Entry, n in
 	if err != nil {
 		return asked{}, err
 	}
-	return asked{Range: s3.Range{Offset: p.Offset, Length: p.Size}, partial: p.Size > 0, part: &p}, nil
+	return asked{Offset: p.Offset, Length: p.Size, partial: p.Size > 0, part: &p}, nil
 }
 
 // partOfRange returns the part that has exactly the bytes of a range, or nil. Clients that download

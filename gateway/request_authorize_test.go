@@ -299,7 +299,7 @@ func TestConditionsOfCopySource(t *testing.T) {
 func TestDamagedACL(t *testing.T) {
 	t.Parallel()
 	e := &cluster.Entry{Owner: 7, Attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}}
-	ask := decision{Decision: access.Decision{Effect: access.AskObject}}
+	ask := decision{Effect: access.AskObject}
 	for _, tc := range []struct {
 		user cluster.UserID
 		p    acl.Permission

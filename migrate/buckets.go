@@ -104,7 +104,7 @@ func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error 
 
 // importOf returns the headers that make a request about a bucket an import.
 func importOf(t time.Time) http.Header {
-	return (&object{version: version{ID: nullID, Modified: t}, order: t}).identity()
+	return (&object{ID: nullID, Modified: t, order: t}).identity()
 }
 
 // isEmpty reports whether a configuration says nothing.

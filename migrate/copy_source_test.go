@@ -26,7 +26,7 @@ func TestSilentSource(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.client.Send = silentSource{}.RoundTrip
-		from, err := s.open(t.Context(), &object{bucket: "box", key: "key", version: version{ID: nullID, Size: 1}})
+		from, err := s.open(t.Context(), &object{bucket: "box", key: "key", ID: nullID, Size: 1})
 		if err != nil {
 			t.Fatal(err)
 		}

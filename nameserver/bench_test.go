@@ -95,7 +95,7 @@ func BenchmarkDelete(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		for i := 0; pb.Next(); i++ {
 			key := fmt.Sprintf("dir%02d/object-%06d", i/1000%100, i%100000)
-			r := cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1, Key: key}}
+			r := cluster.DeleteEntryRequest{Bucket: 1, Key: key}
 			if _, err := s.DeleteEntry(ctxb, r); err != nil {
 				b.Error(err)
 			}

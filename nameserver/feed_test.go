@@ -60,7 +60,7 @@ func TestFeedDoesNotMisleadMirrors(t *testing.T) {
 	l.pass(t)
 	for range 2 {
 		if _, err := l.s.DeleteEntry(t.Context(), cluster.DeleteEntryRequest{Versioning: cluster.VersioningEnabled,
-			LookupRequest: cluster.LookupRequest{Bucket: l.bucket.ID, Key: "in/a"}}); err != nil {
+			Bucket: l.bucket.ID, Key: "in/a"}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -76,7 +76,7 @@ func TestFeedReportsLosses(t *testing.T) {
 		"restart": func(l *lifecycleSite) { l.kill(l.s); l.reopen(t) },
 		"idle":    func(l *lifecycleSite) { l.clock.Advance(2 * feedIdle) },
 		"overflow": func(l *lifecycleSite) {
-			item := feedItem{FeedChange: cluster.FeedChange{Key: strings.Repeat("k", 1000)}}
+			item := feedItem{Key: strings.Repeat("k", 1000)}
 			for range feedBytes / 1000 {
 				l.s.feed.add(&item)
 			}

@@ -373,7 +373,7 @@ func TestLostOwnerAnswersNothing(t *testing.T) {
 	st.owner.Lose()
 	_, lookup := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "k"})
 	_, list := s.List(ctxb, cluster.ListRequest{Bucket: 1})
-	_, del := s.DeleteEntry(ctxb, cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k"}})
+	_, del := s.DeleteEntry(ctxb, cluster.DeleteEntryRequest{Bucket: 1, Key: "k"})
 	for _, err := range []error{lookup, list, del} {
 		if !errors.Is(err, fault.Stale) {
 			t.Errorf("got %v, want %v", err, fault.Stale)

@@ -264,7 +264,7 @@ func (s *Server) indexJob() worker.Job {
 	}
 	return worker.Job{Name: "link-index", First: first, Wake: s.indexer.wake, Run: step,
 		Report: func() worker.Report {
-			return worker.Report{Progress: worker.Progress{Done: added(), Unit: "links"}, Busy: s.indexer.active.Load()}
+			return worker.Report{Done: added(), Unit: "links", Busy: s.indexer.active.Load()}
 		}}
 }
 

@@ -113,7 +113,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		if cluster.IsReplica(e.Attrs) { // the stored version can differ from the request
 			return receiptWith(&e)
 		}
-		return cluster.Receipt{Deleted: cluster.Deleted{Found: e.Latest, Version: e.Version, Null: e.Null}}
+		return cluster.Receipt{Found: e.Latest, Version: e.Version, Null: e.Null}
 	})
 	if parts != nil && fault.KindOf(err) == fault.TooLarge { // the batch is
 		err = fault.Wrap(fault.NotSupported, err, "the parts of an object have too many pieces")

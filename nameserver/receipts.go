@@ -61,7 +61,7 @@ func (s *Server) change(ctx context.Context, fn func(*store.Tx) error, result fu
 // receiptWith returns a receipt that has a whole entry.
 func receiptWith(e *cluster.Entry) cluster.Receipt {
 	entry := *e
-	return cluster.Receipt{Deleted: cluster.Deleted{Found: e.Latest}, Entry: &entry}
+	return cluster.Receipt{Found: e.Latest, Entry: &entry}
 }
 
 // change is Member.Update for a request that may have a ticket.

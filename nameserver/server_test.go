@@ -131,7 +131,7 @@ func put(t testing.TB, st *site, s *Server, bucket cluster.BucketID, key string,
 // remove deletes the current object of a key.
 func remove(t testing.TB, s *Server, bucket cluster.BucketID, key string) {
 	t.Helper()
-	r := cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: bucket, Key: key}}
+	r := cluster.DeleteEntryRequest{Bucket: bucket, Key: key}
 	if _, err := s.DeleteEntry(context.Background(), r); err != nil {
 		t.Fatal(err)
 	}

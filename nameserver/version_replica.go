@@ -182,7 +182,7 @@ func (k *keyEditor) timeOfCurrent(newIsReplicated bool) (t time.Time, ok bool, e
 }
 
 func setOrder(e *cluster.Entry, t time.Time) {
-	r := replicaorder.Record{Position: replicaorder.Position{Time: t}}
+	r := replicaorder.Record{Time: t}
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, r.Encode())
 }
 

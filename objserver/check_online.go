@@ -127,7 +127,7 @@ func (s *Server) CheckBlocks(ctx context.Context, r cluster.CheckBlocksRequest) 
 	if r.From.Block < 0 {
 		return cluster.CheckBlocksReply{}, fault.New(fault.Invalid, "an object has no block %d", r.From.Block)
 	}
-	c := blockChecker{scrubber: scrubber{s: s}, request: r, reply: cluster.CheckBlocksReply{Next: r.From}}
+	c := blockChecker{s: s, request: r, reply: cluster.CheckBlocksReply{Next: r.From}}
 	for begun := time.Now(); ; {
 		step := c.checkNextObjects
 		if c.reply.Next.Block > 0 {

@@ -79,7 +79,7 @@ func (s *Server) buildWhole(data []byte, pending bool, created time.Time,
 		block := data[done:min(size, done+k.BlockBytes())]
 		header := pools.Header{SizeBytes: size, Offset: done, Part: uint32(i), Length: uint32(len(block)),
 			CRC: rec.addPayload(0, block)}
-		placed(pools.Payload{BlockHeader: pools.BlockHeader{Addr: a, Header: header}, Data: block})
+		placed(pools.Payload{Addr: a, Header: header, Data: block})
 		done += int64(len(block))
 	}
 	return rec, nil

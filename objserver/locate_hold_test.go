@@ -57,7 +57,7 @@ func TestLocationOfHugeObject(t *testing.T) {
 		extents: extentIterator{size: size, offset: continuationBytes, more: make([][]byte, 2)}}
 	for i := range uint32(2 * continuationExtents) {
 		c := &from.extents.more[i/continuationExtents]
-		*c = appendExtent(*c, pools.Addr{FileID: pools.FileID{Pool: pools.PoolCount - 1, Number: 1}, Block: i})
+		*c = appendExtent(*c, pools.Addr{Pool: pools.PoolCount - 1, Number: 1, Block: i})
 		*c = append(*c, make([]byte, 4*pools.Chunks(pools.MaxBlockBytes))...)
 	}
 	got, err := decodeLocation(from.encode())

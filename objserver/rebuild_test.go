@@ -405,7 +405,7 @@ func TestRebuildConflict(t *testing.T) {
 		}
 		data := content(i*7, 5000) // an equal copy for the first object, another payload for the second
 		header := pools.Header{Object: id, SizeBytes: 5000, Length: 5000, CRC: checksum.CRC32C(data)}
-		item := pools.Payload{Data: data, BlockHeader: pools.BlockHeader{Addr: a, Header: header}}
+		item := pools.Payload{Data: data, Addr: a, Header: header}
 		if err := s.pools.Sweep(t.Context(), []pools.Payload{item}); err != nil {
 			t.Fatal(err)
 		}

@@ -85,7 +85,7 @@ func TestGolden(t *testing.T) {
 		v, _, _ := tx.Get(appendObjectKey(nil, goldenID()))
 		golden(t, name, v)
 	}
-	region := pools.RegionID{FileID: pools.FileID{Generation: 42, Pool: 3, Number: 7}, Region: 9}
+	region := pools.RegionID{Generation: 42, Pool: 3, Number: 7, Region: 9}
 	search := searchState{goldenID(), time.UnixMilli(1709209815123).UTC(), 7}
 	golden(t, "search", search.encode())
 	if got, err := decodeSearchState(search.encode()); err != nil || got != search {

@@ -202,7 +202,7 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 	}
 	o := loaded[0]
 	c := &copies{repairer: r.repairer, record: &o.objectRecord, since: r.since}
-	repair := &Repair{Damage: Damage{Object: id}}
+	repair := &Repair{Object: id}
 	var pending verified.Bytes
 	var doomed error // a pending payload moves with all its blocks, or with none
 	if o.pending != nil {

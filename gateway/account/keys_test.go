@@ -192,7 +192,7 @@ func TestWithoutNameServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := limits.Values{Quota: limits.Quota{Bytes: 5}}
+		want := limits.Values{Bytes: 5}
 		change := Change{Limits: limits.Change{"quotaBytes": new(5.0)}}
 		if _, err := a.Change(t.Context(), u.ID, cluster.AnyEpoch, change); err != nil {
 			t.Fatal(err)

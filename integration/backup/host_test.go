@@ -38,7 +38,7 @@ func newHost(t *testing.T) *host {
 	s.Flags = []string{"--trusted-proxy", "127.0.0.0/8", "--garbage-delay", "0s"}
 	s.Env = append(s.Env, "OSTOR_KMS="+s.Path("kms"))
 	harness.WriteFile(t, s.Path("kms"), "s3 "+base64.StdEncoding.EncodeToString([]byte(content("kms", 32)))+"\n")
-	return &host{Store: s, client: client{T: t, s3: &s.Client}}
+	return &host{Store: s, T: t, s3: &s.Client}
 }
 
 func (h *host) serve(flags ...string) *host {

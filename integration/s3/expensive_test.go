@@ -19,7 +19,7 @@ func (s *site) expensive() []expensive {
 }
 
 func expensiveGet(name, target string, header ...string) expensive {
-	return expensive{name: name, ask: ask{method: "GET", target: target, header: header}, status: 200}
+	return expensive{name: name, method: "GET", target: target, header: header, status: 200}
 }
 
 const emptyMD5 = "d41d8cd98f00b204e9800998ecf8427e"

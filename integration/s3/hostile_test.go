@@ -87,7 +87,7 @@ func TestDocumentBombs(t *testing.T) {
 		t.Errorf("only %d operations take documents", kinds)
 	}
 	// Policies are JSON documents.
-	policy := &sample{op: "PutBucketPolicy", ask: ask{method: "PUT", target: "/ruled?policy"}}
+	policy := &sample{op: "PutBucketPolicy", method: "PUT", target: "/ruled?policy"}
 	good := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::ruled/x"}]}`
 	for name, body := range map[string]string{

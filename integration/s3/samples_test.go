@@ -28,19 +28,19 @@ type sample struct {
 func (s *site) samples() []sample {
 	f := s.setUp()
 	get := func(op, target string) sample {
-		return sample{op: op, ask: ask{method: "GET", target: target}, status: 200}
+		return sample{op: op, method: "GET", target: target, status: 200}
 	}
 	shown := func(op, target, text string) sample {
-		return sample{op: op, ask: ask{method: "GET", target: target}, status: 200, shows: text}
+		return sample{op: op, method: "GET", target: target, status: 200, shows: text}
 	}
 	put := func(op, target, body string, header ...string) sample {
-		return sample{op: op, ask: ask{method: "PUT", target: target, body: body, header: header}, status: 200}
+		return sample{op: op, method: "PUT", target: target, body: body, header: header, status: 200}
 	}
 	del := func(op, target string) sample {
-		return sample{op: op, ask: ask{method: "DELETE", target: target}, status: 204}
+		return sample{op: op, method: "DELETE", target: target, status: 204}
 	}
 	post := func(op, target, body string, header ...string) sample {
-		return sample{op: op, ask: ask{method: "POST", target: target, body: body, header: header}, status: 200}
+		return sample{op: op, method: "POST", target: target, body: body, header: header, status: 200}
 	}
 	control := func(op, method, query, body string, status int, text string) sample {
 		return sample{op: op, status: status, shows: text, onlyV4: true, ask: ask{method: method, body: body,

@@ -471,7 +471,7 @@ func TestFindAfterAPrune(t *testing.T) {
 	bucket := must.Get(v.getBucket(t.Context(), "bucket")).ID
 	for i := range byte(4) {
 		it := must.Get(v.lookup(t.Context(), cluster.LookupRequest{Bucket: bucket, Key: fmt.Sprint(i)}))
-		name := cluster.ObjectName{LinkHolder: cluster.LinkHolder{Bucket: bucket, Key: it.Entry.Key}}
+		name := cluster.ObjectName{Bucket: bucket, Key: it.Entry.Key}
 		saved := must.Get(finder.Find(t.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: time.Now(),
 			ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size}, Names: []cluster.ObjectName{name}}))
 		got := make([]byte, 1000)

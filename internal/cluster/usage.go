@@ -150,7 +150,7 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, e
 			to := server{s.NameServer, s.Slots != nil}
 			q := ask[to]
 			if q == nil {
-				q = &question{UsageRequest: UsageRequest{EndOf: endOf}}
+				q = &question{EndOf: endOf}
 				ask[to] = q
 			}
 			q.Buckets, q.at = append(q.Buckets, id), append(q.at, i)

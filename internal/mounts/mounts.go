@@ -101,7 +101,7 @@ func (v Verdict) Again() Verdict {
 }
 
 func judge(m mount) Verdict {
-	v := Verdict{Type: m.Type, FileSystem: FileSystem{Name: m.Type, Basis: Untested}, id: m.ID}
+	v := Verdict{Type: m.Type, Name: m.Type, Basis: Untested, id: m.ID}
 	for _, f := range FileSystems {
 		if slices.Contains(f.Types, m.Type) {
 			v.FileSystem = f

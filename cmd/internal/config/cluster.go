@@ -36,7 +36,7 @@ func (r *reader) withCluster(s *settings.Setting, ofHost value) value {
 	if ofHost.isOwn() && !slices.Contains(r.forced, s.Name) {
 		return ofHost
 	}
-	return value{source: source{Kind: fromCluster}, text: text}
+	return value{Kind: fromCluster, text: text}
 }
 
 // readClusterOfCommand reads the settings of the store that a command works on. A store that is

@@ -28,7 +28,7 @@ func newLayers(flags *pflag.FlagSet) (*layers, error) {
 	l := &layers{viper: viper.New(), texts: map[string]source{}}
 	l.viper.AllowEmptyEnv(true) // variableOf decides whether a blank variable counts.
 	for _, name := range hostNames {
-		l.viper.SetDefault(name, value{source: source{Kind: fromDefault}, isDefault: true})
+		l.viper.SetDefault(name, value{Kind: fromDefault, isDefault: true})
 		if variable, ok := variableOf(name); ok {
 			if err := l.viper.BindEnv(name, variable); err != nil {
 				return nil, err

@@ -111,7 +111,7 @@ func (d *nameBook) ask(ctx context.Context, limit time.Duration,
 		if err != nil {
 			return nil, err
 		}
-		return f(ctx, &admin.Manager{Options: admin.Options{Accounts: accounts}})
+		return f(ctx, &admin.Manager{Accounts: accounts})
 	}
 	return awaitMount(ctx, limit, func(ctx context.Context) (all []admin.Who, _ error) {
 		fs, err := fsbackend.NewOS(d.dir)

@@ -55,7 +55,7 @@ func TestSafetyOfMount(t *testing.T) {
 		{unsafe, false, "mount it with hard\nto use the mount as it is, add --accept-unsafe-mount", "", false},
 		{unsafe, true, "<nil>", "", true},
 	} {
-		s := &Setup{site: &site{Options: Options{Settings: daemon.Config{AcceptUnsafeMount: c.accept}}}}
+		s := &Setup{site: &site{Settings: daemon.Config{AcceptUnsafeMount: c.accept}}}
 		verdict := mounts.Verdict{Type: "some-type", FileSystem: c.system}
 		err := s.checkSafety(verdict)
 		if err == nil {
@@ -113,7 +113,7 @@ func TestEndpoints(t *testing.T) {
 		{flags: Wishes{Listen: ":7000"}, places: typed, want: "the setting gateway wins"}, // an empty list
 		{places: typed, want: "[fd00::1]:9000 none"},
 	} {
-		s := &Setup{site: &site{Options: Options{Settings: daemon.Defaults()}}, Wishes: c.flags}
+		s := &Setup{site: &site{Settings: daemon.Defaults()}, Wishes: c.flags}
 		s.Address, s.Settings.Gateways, s.Settings.Console = "fd00::1", strings.Fields(c.set.Gateway), c.set.Console
 		s.old, s.places = c.old, c.places
 		err := s.chooseListen()

@@ -97,7 +97,7 @@ func (t *Table) Begin(bucket cluster.BucketID, e *cluster.Entry) (h Handle) {
 	} else {
 		h, t.running = Handle(len(t.running)), append(t.running, download{})
 	}
-	t.running[h] = download{Download: cluster.Download{Bucket: bucket, Version: e.Version}, key: e.Key}
+	t.running[h] = download{Bucket: bucket, Version: e.Version, key: e.Key}
 	if t.timer == nil {
 		t.timer = time.AfterFunc(tick, t.tick)
 	}

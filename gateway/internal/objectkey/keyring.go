@@ -106,7 +106,7 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.Place, bucket Defa
 		if bucket.NoCustomer {
 			return nil, ErrCustomerBlocked
 		}
-		e := &Key{Envelope: sse.Envelope{Method: sse.Customer}, keyMD5: customer.md5}
+		e := &Key{Method: sse.Customer, keyMD5: customer.md5}
 		e.seal(customer.key, at)
 		return e, nil
 	}
@@ -116,7 +116,7 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.Place, bucket Defa
 	switch method {
 	case sse.Managed:
 		id, outer := k.accounts.ObjectKey()
-		e := &Key{Envelope: sse.Envelope{Method: method, Outer: sse.KeyID(id)}}
+		e := &Key{Method: method, Outer: sse.KeyID(id)}
 		e.seal(outer, at)
 		return e, nil
 	case sse.KMS:

@@ -50,7 +50,7 @@ func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.Place, bucke
 	if err != nil {
 		return nil, err
 	}
-	e := &Key{Envelope: sse.Envelope{Method: sse.KMS, KMS: key}}
+	e := &Key{Method: sse.KMS, KMS: key}
 	e.seal(outer, at)
 	return e, nil
 }

@@ -71,7 +71,7 @@ var printedKeys = regexp.MustCompile(
 // of `ostor account create`.
 func ParseUser(output string) (User, error) {
 	if m := printedKeys.FindStringSubmatch(output); m != nil {
-		return User{Keys: Keys{AccessKey: m[1], SecretKey: m[2]}}, nil
+		return User{AccessKey: m[1], SecretKey: m[2]}, nil
 	}
 	var made struct {
 		UserID        string

@@ -79,7 +79,7 @@ func TestLongRun(t *testing.T) {
 	pair := func(i uint64) Pair { return Pair{i/1000<<40 + i%1000/150, 2 * i} }
 	table, next, one := (&Dir{Path: t.TempDir()}).NewTable(), uint64(0), make([]Pair, 1)
 	defer table.Close()
-	r := &run{pairs: n, file: file{dir: table.dir, gcm: newGCM(nil, "")}}
+	r := &run{pairs: n, dir: table.dir, gcm: newGCM(nil, "")}
 	r.fill([]*cursor{{more: func() []Pair { next++; one[0] = pair(next); return one }}})
 	table.runs = []*run{r}
 	samples, blocks := r.samples, r.blocks

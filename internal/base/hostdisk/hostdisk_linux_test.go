@@ -110,7 +110,7 @@ func TestFiguresOfMounts(t *testing.T) {
 	for name, tc := range figures {
 		dir := t.TempDir()
 		server, err := fs.Mount(dir, &fixedFigures{says: tc.says},
-			&fs.Options{MountOptions: fuse.MountOptions{DirectMount: true}})
+			&fs.Options{DirectMount: true})
 		if err != nil {
 			t.Skip("cannot mount with FUSE:", err)
 		}

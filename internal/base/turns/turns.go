@@ -82,7 +82,7 @@ func (t *Table[Key, Result]) find(key Key, fn func(context.Context) (Result, err
 		return nil, fault.New(fault.Busy, "%d others are running, or were interrupted less than %v ago",
 			maxRunning, Life)
 	}
-	w := &work[Result]{gate: gate{pass: make(chan struct{})}, ended: make(chan struct{})}
+	w := &work[Result]{pass: make(chan struct{}), ended: make(chan struct{})}
 	ctx, cancel := context.WithCancel(context.WithValue(context.Background(), gateKey{}, &w.gate))
 	w.life = time.AfterFunc(Life, func() {
 		t.remove(key, w)

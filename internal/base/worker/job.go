@@ -45,7 +45,7 @@ type Report struct {
 }
 
 // Count returns the Report of a job that only counts what it has done.
-func Count(done int64, unit string) Report { return Report{Progress: Progress{Done: done, Unit: unit}} }
+func Count(done int64, unit string) Report { return Report{Done: done, Unit: unit} }
 
 // Every returns a Run that calls round with a fixed pause between the calls.
 func Every(pause time.Duration, round func(context.Context) error) func(context.Context) (time.Duration, error) {

@@ -125,7 +125,7 @@ func TestReport(t *testing.T) {
 	t.Parallel()
 	var g Group
 	defer g.Stop()
-	report := Report{Progress: Progress{Done: 1, Total: 8, Unit: "objects"}, Busy: true}
+	report := Report{Done: 1, Total: 8, Unit: "objects", Busy: true}
 	g.Start(t.Context(), Job{Name: "test", First: Idle, Report: func() Report { return report }})
 	if s := g.Status()[0]; s.State != StateRunning || s.Progress.String() != "objects: 1 of 8" {
 		t.Errorf("a busy job: %+v", s)

@@ -304,11 +304,11 @@ func testUpdateEntry(s *suite) {
 	}
 	s.collected([]cluster.Link{old.Content, cur.Content}, old.Content, cur.Content)
 	_, err := s.ns.UpdateEntry(s.ctx,
-		cluster.UpdateEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: s.bucket, Key: "none"}, Set: set})
+		cluster.UpdateEntryRequest{Bucket: s.bucket, Key: "none", Set: set})
 	s.want(err, fault.NotFound)
 	d := s.delete("k", cluster.VersioningEnabled)
 	_, err = s.ns.UpdateEntry(s.ctx,
-		cluster.UpdateEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: s.bucket, Key: "k"}, Set: set})
+		cluster.UpdateEntryRequest{Bucket: s.bucket, Key: "k", Set: set})
 	s.want(err, fault.NotFound)
 	_, err = s.ns.UpdateEntry(
 		s.ctx,

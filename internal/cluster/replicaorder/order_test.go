@@ -40,7 +40,7 @@ func with(e *cluster.Entry, r Record) *cluster.Entry {
 
 func TestCompare(t *testing.T) {
 	t.Parallel()
-	corrected := with(written(1), Record{Position: Position{Time: at(3)}})
+	corrected := with(written(1), Record{Time: at(3)})
 	imported := written(1)
 	imported.Attrs = []cluster.Attribute{cluster.Imported{ID: "x", Order: at(3)}.Attribute()}
 	for name, tc := range map[string]struct {

@@ -20,7 +20,7 @@ const operatorPolicy = "set-by-provider"
 func withOperatorPolicy(e entity.Entity) *entity.Entity {
 	if e.ProviderPolicy != nil {
 		e.Inline = append(slices.Clone(e.Inline),
-			entity.Inline{Name: operatorPolicy, Document: entity.Document{Text: string(e.ProviderPolicy)}})
+			entity.Inline{Name: operatorPolicy, Text: string(e.ProviderPolicy)})
 	}
 	return &e
 }

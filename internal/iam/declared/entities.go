@@ -164,7 +164,7 @@ func (p *pass) applyEntry(s *step) error {
 	case err != nil || e == nil && s.Delete:
 		return err
 	case e == nil:
-		action, e, err = Create, &entity.Entity{Details: entity.Details{Kind: s.kind, Name: s.Name}}, p.create(s)
+		action, e, err = Create, &entity.Entity{Kind: s.kind, Name: s.Name}, p.create(s)
 	case p.OnlyNew:
 		err = errNotNew
 	default:

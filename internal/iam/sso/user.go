@@ -30,7 +30,7 @@ func (s *Service) admit(ctx context.Context, who person) (entity.ID, error) {
 			continue
 		}
 		// A failure in one account must not lock the people of the others out.
-		_ = s.withdraw(ctx, withdrawal{Person: account.Person{Account: other, Link: p.Link}})
+		_ = s.withdraw(ctx, withdrawal{Account: other, Link: p.Link})
 	}
 	if refusal != nil {
 		return 0, refusal

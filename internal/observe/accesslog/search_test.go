@@ -155,7 +155,7 @@ func TestPagesDuringRotation(t *testing.T) {
 	s := newSite(t, 8*MinSize)
 	s.add(6000, nil)
 	s.between = func() { s.add(300, func(_ int, e *Entry) { e.Bucket = "later" }) }
-	found, caveats := s.search(requests.Query{Filter: requests.Filter{Bucket: "box"}, Since: at(100), Limit: 700})
+	found, caveats := s.search(requests.Query{Bucket: "box", Since: at(100), Limit: 700})
 	if len(found) != 5900 || s.pages < 9 || caveats != "The access log of one reaches back to "+local(noon)+"." {
 		t.Fatalf("%d requests on %d pages: %s", len(found), s.pages, caveats)
 	}
@@ -175,7 +175,7 @@ func TestReach(t *testing.T) {
 	found, _ := s.search(requests.Query{Since: noon})
 	want := "The access log of one reaches back only to " + local(found[0].Time) + ".\n" +
 		"The access log of one has lost lines in this time: 7."
-	if none, got := s.search(requests.Query{Since: noon, Filter: requests.Filter{AccessKey: "x"}}); got != want ||
+	if none, got := s.search(requests.Query{Since: noon, AccessKey: "x"}); got != want ||
 		len(none) > 0 || found[0].Key == "0" {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -196,7 +196,7 @@ func TestLogOfEarlierRelease(t *testing.T) {
 	s.asJSON = true
 	s.add(2, nil)
 	write(t, s.file, `{"time":"`)
-	found, caveats := s.search(requests.Query{Since: at(-100), Filter: requests.Filter{AccessKey: "usual"}})
+	found, caveats := s.search(requests.Query{Since: at(-100), AccessKey: "usual"})
 	if keysOf(found) != "0 1 2 3 4" || !strings.Contains(caveats, "only to "+local(at(-9))) {
 		t.Errorf("found %s: %s", keysOf(found), caveats)
 	}
@@ -215,7 +215,7 @@ func TestPageOfCustomerIsCheap(t *testing.T) {
 		s.scope = requests.Scope{Account: tc.account}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		q := requests.Query{Log: true, Limit: requests.MaxLimit, Filter: requests.Filter{Prefix: tc.prefix}}
+		q := requests.Query{Log: true, Limit: requests.MaxLimit, Prefix: tc.prefix}
 		a, err := s.ask(t.Context(), &q)
 		runtime.ReadMemStats(&after)
 		must.Succeed(t, err)

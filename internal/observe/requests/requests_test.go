@@ -157,7 +157,7 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 		t.Errorf("a flood has displaced other requests: %.100s", got)
 	}
 	for i := range 30000 {
-		add(l, Request{ID: fmt.Sprint(i), Sender: Sender{AccountID: ID(100 + i)}, Status: 403, Key: long[:100]})
+		add(l, Request{ID: fmt.Sprint(i), AccountID: ID(100 + i), Status: 403, Key: long[:100]})
 	}
 	check()
 	if got := ids(ask(l, operator, Query{Limit: 1})); got != "29999" {

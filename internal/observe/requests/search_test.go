@@ -77,7 +77,7 @@ func TestSearchAtOlderEndpoint(t *testing.T) {
 			{ID: "c", Sender: Sender{AccessKey: "web"}, Operation: "Management", Status: 422}}}, nil
 	})
 	for range 2 {
-		s := NewSearch(ask, Query{Filter: Filter{AccessKey: "web"}})
+		s := NewSearch(ask, Query{AccessKey: "web"})
 		if got := collect(t, s); got != "a" || refusals != 1 || len(s.Caveats()) != 1 {
 			t.Errorf("got %s and %q after %d refusals", got, s.Caveats(), refusals)
 		}
