@@ -182,11 +182,11 @@
 //     Why compare again: a listing that takes longer than 8L prevents a lapse, but a successor may
 //     be serving when it returns.
 //
-//  17. If the machine has slept since the last renewal of a short lease, the next renewal takes the
-//     steps of rule 10. A sleep counts if it is longer than L and a tenth of the time since then.
+//  17. If the machine has slept since the last renewal, the next renewal takes the steps of
+//     rule 10. A sleep counts if it is longer than L and a tenth of the time since then.
 //
-//     Why: a sleep can outlast the wait of a successor without causing a lapse. The mount could
-//     then answer from a cache that seems a moment old.
+//     Why: a successor can make its claim during a sleep that is too short for a lapse. The mount
+//     could then answer from a cache that seems a moment old. That also holds for a long lease.
 //
 //  18. On CephFS, each renewal gets an answer from the metadata server before it lists
 //     ([fsbackend.ConfirmSession]).

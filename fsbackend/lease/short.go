@@ -66,13 +66,22 @@ type moment struct {
 	awake time.Time
 }
 
-func (l *Lease) moment() moment { return moment{l.opts.Clock.Now(), time.Now()} }
+// awakeClock is a Clock that replaces Go's clock too. In the simulation, all hosts share Go's
+// clock, so it cannot stand still for one of them.
+type awakeClock interface{ Awake() time.Time }
 
-// sleptBetween reports whether the machine has slept for so long that a successor of a short lease
-// may have claimed the service unnoticed (rule 17). It allows for clocks that run at different
-// rates.
+func (l *Lease) moment() moment {
+	total := l.opts.Clock.Now()
+	if c, ok := l.opts.Clock.(awakeClock); ok {
+		return moment{total, c.Awake()}
+	}
+	return moment{total, time.Now()}
+}
+
+// sleptBetween reports whether the machine has slept for so long that a successor may have claimed
+// the service unnoticed (rule 17). It allows for clocks that run at different rates.
 func (l *Lease) sleptBetween(from, to moment) bool {
 	total := to.total - from.total
 	asleep := total - to.awake.Sub(from.awake)
-	return l.opts.Short && asleep > l.opts.Profile.Short().N+total/10
+	return asleep > l.opts.Profile.Short().N+total/10
 }

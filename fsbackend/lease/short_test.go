@@ -20,10 +20,9 @@ func (w *world) shortOptions(host uint64) Options {
 	return o
 }
 
-// shortSleeper returns an owner with a short lease on a mount.
-func (w *world) shortSleeper(mount fsbackend.FS) *sleeper {
+// sleeperOn returns an owner on a mount.
+func (w *world) sleeperOn(mount fsbackend.FS, o Options) *sleeper {
 	s := &sleeper{fs: faultfs.New(mount, 1), clock: &oddClock{start: time.Now().Add(-time.Hour)}}
-	o := w.shortOptions(1)
 	o.FS, o.Clock = s.fs, s.clock
 	s.Lease = w.acquire(o)
 	w.writeManifest(s.Lease)
@@ -99,7 +98,7 @@ func TestShortLeaseIsRenewedOnDemand(t *testing.T) {
 func TestHiccupDelaysRepliesAndWritesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		counted, count := fsbackend.Count(w.fs)
-		s := w.shortSleeper(counted)
+		s := w.sleeperOn(counted, w.shortOptions(1))
 		opens := count.Opens.Load()
 		end := s.stall()
 		time.Sleep(short.Validity())
@@ -121,7 +120,7 @@ func TestHiccupDelaysRepliesAndWritesNothing(t *testing.T) {
 func TestSlowListingGivesAShortLeaseNoTime(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		slow := &slowAnswers{FS: w.fs, delay: make(chan time.Duration, 1)}
-		s := w.shortSleeper(slow)
+		s := w.sleeperOn(slow, w.shortOptions(1))
 		time.Sleep(short.Validity())
 		slow.delay <- 2 * short.Wait()
 		checked := s.beginCheck()
@@ -134,9 +133,20 @@ func TestSlowListingGivesAShortLeaseNoTime(t *testing.T) {
 
 func TestShortSleepDropsACachedListing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		s := w.shortSleeper(&cachedListings{FS: w.fs})
+		s := w.sleeperOn(&cachedListings{FS: w.fs}, w.shortOptions(1))
 		w.put(dir+"/gen/0000000002.claim", nil)
 		s.sleep(short.Wait())
+		check(t, s.Lease, fault.Stale)
+	})
+}
+
+// The sleep is too short for a lapse, but the lease would outlast the wait of the successor.
+func TestLongLeaseNoticesAShortSleep(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		s := w.sleeperOn(&cachedListings{FS: w.fs}, w.options(1))
+		w.put(dir+"/gen/0000000002.claim", nil)
+		s.sleep(2 * Default.N)
+		time.Sleep(Default.Renewal() + time.Millisecond)
 		check(t, s.Lease, fault.Stale)
 	})
 }

@@ -118,8 +118,8 @@ func (h *Host) sleep() {
 		if p == nil {
 			continue
 		}
-		p.slept = p.slept || h.short && d > shortUnit
-		if p.serving && d > 9*h.unit() {
+		p.slept = p.slept || d > shortUnit
+		if p.serving && d > 9*shortUnit {
 			p.cachedHigher, p.cachedUntil = p.seesHigherClaim(), h.frozenUntil+N/2
 		}
 	}

@@ -41,10 +41,10 @@ func wantNoViolation(t *testing.T, v variant) {
 // TestMutants runs each mutant with a seed that shows why its rule is needed.
 func TestMutants(t *testing.T) {
 	seeds := map[string]int64{
-		"aswritten": 2, "a": 5, "b": 1, "c": 1, "d": 3, "e": 11, "f": 55, "g": 5, "h": 3, "i": 123,
-		"j": 137, "k": 29, "l": 71, "m": 31, "P1": 3, "P2": 517, "P3": 4, "P4": 50, "P5": 9,
+		"aswritten": 2, "a": 13, "b": 1, "c": 1, "d": 3, "e": 11, "f": 55, "g": 7, "h": 3, "i": 1455,
+		"j": 137, "k": 29, "l": 92, "m": 31, "P1": 3, "P2": 517, "P3": 4, "P4": 50, "P5": 9,
 		"S1": 2, "S2": 1, "S3": 77, "S4": 32, "S5": 5,
-		"F1": 2, "F2": 5, "F3": 59, "F4": 6, "F6": 147,
+		"F1": 2, "F2": 11, "F3": 59, "F4": 6, "F6": 147,
 		"C1": 1, "C2": 1, "C3": 1, "C4": 1, "C5": 18, "C6": 41, "C7": 1,
 	}
 	for _, v := range variants[correctVariants:] {

@@ -7,7 +7,8 @@
 // full. Hosts see overwrites by others late, but new names immediately. Hosts freeze, crash, and
 // lose the mount or each other. Their clocks have different rates. Connections break before or
 // after the last message has arrived. All hosts pause at once, for any length of time. Most leases
-// lapse then, and some end as in 0.3.0. In some runs most leases are short, and hosts are evicted.
+// lapse then, and some end as in 0.3.0. In some runs most leases are short, and hosts are evicted
+// or suspended.
 //
 // There are two kinds of runs:
 //

@@ -34,6 +34,8 @@ type host struct {
 	stolen  time.Duration // time that its clock has missed; for a mutant
 	procs   map[*service]*process
 	evicted time.Time              // the mount shows cached listings until then; see evict
+	wakes   time.Time              // the end of its last suspension
+	slept   time.Duration          // the sum of its suspensions
 	gate    *process               // its gateway
 	seen    map[*service]time.Time // when owners on other hosts last showed signs of life
 }
@@ -136,6 +138,7 @@ func (h *host) crash(d time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.up, h.frozen = true, time.Time{}
+	h.wakes = time.Time{}
 	h.w.logf("host %d is back, boot %d", h.id, h.boot)
 }
 
@@ -318,6 +321,7 @@ func (w *world) inject() {
 		}
 		if w.hint == hintShort {
 			every(60*unit, func() { h.evict(w.fault(40 * unit)) })
+			every(40*unit, func() { h.suspend(unit + w.duration(7*unit)) })
 		}
 		if w.hint == hintKills {
 			every(8*unit, func() {

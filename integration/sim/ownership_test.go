@@ -227,6 +227,7 @@ var mutants = []struct {
 	{shortClaimLongReplies, hintShort, 100, true},
 	{shortWaitForLongLease, hintShort, 100, true},
 	{shortFromEndOfListing, hintShort, 100, true},
+	{sleepUnnoticed, hintShort, 100, true},
 	{renewalFromCache, hintShort, 100, true},
 	{inheritExit, hintKills, 200, false},
 	{bootDiffers, hintFreezes, 100, true},

@@ -9,13 +9,15 @@ import (
 )
 
 // In runs with hintShort, most hosts take short leases, and the others keep long ones as during an
-// upgrade. The mount is like CephFS there: a host can be evicted without learning of it.
+// upgrade. The mount is like CephFS there: a host can be evicted without learning of it. A host
+// can also be suspended for less time than a lapse needs.
 
 // The mutants of short leases and fences.
 const (
 	shortClaimLongReplies = "S1:an owner with a short claim replies until its lease lapses"
 	shortWaitForLongLease = "S2:a short successor does not wait for a long lease"
 	shortFromEndOfListing = "S3:any renewal ends the wait of a short lease"
+	sleepUnnoticed        = "S4:a short sleep goes unnoticed"
 	renewalFromCache      = "S5:an evicted host renews from its cache"
 )
 
@@ -27,10 +29,25 @@ func (p *process) leaseFS() fsbackend.FS {
 	return &sessionFS{procFS: p.fs}
 }
 
-// sessionFS is a mount that repeats its last listing of the claims while its host is evicted.
+// sessionFS is a mount that repeats its last listing of the claims while its host is evicted, and
+// for a moment after the host has slept.
 type sessionFS struct {
 	*procFS
-	claims atomic.Pointer[[]string]
+	claims atomic.Pointer[listing]
+}
+
+type listing struct {
+	names []string
+	at    time.Time
+}
+
+// Create drops the cached listing, as a mount does when it changes a directory itself.
+func (m *sessionFS) Create(name string) (fsbackend.File, error) {
+	f, err := m.procFS.Create(name)
+	if !m.p.h.isEvicted() {
+		m.claims.Store(nil)
+	}
+	return f, err
 }
 
 // ConfirmSession implements fsbackend.SessionConfirmer.
@@ -45,12 +62,13 @@ func (m *sessionFS) List(dir string) ([]string, error) {
 	if !strings.HasSuffix(dir, "/"+fsbackend.GenDir) {
 		return m.procFS.List(dir)
 	}
-	if cached := m.claims.Load(); cached != nil && m.p.h.isEvicted() {
-		return *cached, m.p.pause()
+	cached := m.claims.Load()
+	if cached != nil && (m.p.h.isEvicted() || m.p.h.hasJustSleptSince(cached.at)) {
+		return cached.names, m.p.pause()
 	}
 	names, err := m.procFS.List(dir)
 	if err == nil {
-		m.claims.Store(&names)
+		m.claims.Store(&listing{names, time.Now()})
 	}
 	return names, err
 }
@@ -70,6 +88,38 @@ func (h *host) isEvicted() bool {
 	defer h.mu.Unlock()
 	now := time.Now()
 	return now.Before(h.evicted) && now.Before(h.cut)
+}
+
+// suspend freezes a host, and stops the timers of its mount and Go's clock meanwhile.
+func (h *host) suspend(d time.Duration) {
+	if d > time.Until(h.w.end()) || h.frozenFor() > 0 {
+		return
+	}
+	h.w.logf("host %d is suspended for %v", h.id, d)
+	h.freeze(d)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.slept += d
+	h.wakes = time.Now().Add(d)
+}
+
+// hasJustSleptSince reports whether a listing from that time still seems new to the mount.
+func (h *host) hasJustSleptSince(listed time.Time) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return listed.Before(h.wakes) && time.Since(h.wakes) < unit
+}
+
+// Awake gives the lease the time of Go's clock on the host. A simulated process runs on during a
+// sleep until its next call on the mount, so each sleep counts in full from its start.
+func (c clock) Awake() time.Time {
+	h := c.p.h
+	if h.w.is(sleepUnnoticed) {
+		return time.Now()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return time.Now().Add(-h.slept)
 }
 
 // isOwner is valid for a process that may be idle. Its short lease then needs a renewal first.
