@@ -78,7 +78,7 @@ var documentsOfSDK = map[string]sdkDocument{
 // Where ostor differs from the model. The names are the ends of paths, with "=" and a value.
 var (
 	refusedOfSDK = []string{"/AccessPointArn", "/DefaultEventHold", "/EventHold", "/EventHoldDuration",
-		"RestoreRequest/Type", "/SelectParameters", "/OutputLocation",
+		"RestoreRequest/Type", "/SelectParameters", "/OutputLocation", "/Not", "/UseSourceMultiRegionKey",
 		"/SSEAlgorithm=aws:fsx", "/SSEAlgorithm=aws:backup"} // these two describe objects of other services
 	unreadOfSDK = []string{"/DisplayName", "RestoreRequest", "AccessControlPolicy",
 		"CreateBucketConfiguration/Location", "CreateBucketConfiguration/Bucket"} // the handler refuses these two

@@ -5,13 +5,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
+	"ostor/internal/testkit/must"
 )
 
 // modelled is an operation as the SDK for Go sends it.
@@ -21,36 +21,18 @@ type modelled struct {
 	headers            []string
 }
 
-// operationsOfTheSDK reads the serializers of the SDK, which are generated from Amazon's model of
-// the API. So a newer SDK in go.mod shows what S3 has got since.
+// operationsOfTheSDK reads the SDK's snapshots of requests, which have every member of Amazon's
+// model of the API. So a newer SDK in go.mod shows what S3 has got since.
 func operationsOfTheSDK(t *testing.T) (all []modelled) {
 	t.Helper()
 	const sdk = "github.com/aws/aws-sdk-go-v2/service/s3"
 	dir, err := exec.Command("go", "list", "-find", "-f", "{{.Dir}}", sdk).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	source, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), "serializers.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, code := range strings.Split(string(source), "\ntype awsRestxml_serializeOp")[1:] {
-		after := func(prefix string) (found []string) {
-			for _, m := range regexp.MustCompile(regexp.QuoteMeta(prefix)+`"([^"]*)"`).FindAllStringSubmatch(code, -1) {
-				found = append(found, m[1])
-			}
-			return found
-		}
-		op := modelled{name: strings.Fields(code)[0], method: after("request.Method = ")[0],
-			headers: after("locationName := ")}
-		path, raw, _ := strings.Cut(after("SplitURI(")[0], "?")
-		if op.query, err = parseQuery(raw); err != nil {
-			t.Fatal(err)
-		}
-		for _, name := range after("SetQuery(") {
-			op.query = append(op.query, param{name, "1"})
-		}
-		if op.path = path; op.name != "WriteGetObjectResponse" && op.name != "ListDirectoryBuckets" { // of other hosts
+	must.Succeed(t, err)
+	files, err := filepath.Glob(strings.TrimSpace(string(dir)) + "/request_snapshot/*.request.snap")
+	must.Succeed(t, err)
+	for _, file := range files {
+		op := readSnapshot(t, file)
+		if op.name != "WriteGetObjectResponse" && op.name != "ListDirectoryBuckets" { // of other hosts
 			all = append(all, op)
 		}
 	}
@@ -58,6 +40,29 @@ func operationsOfTheSDK(t *testing.T) (all []modelled) {
 		t.Fatalf("found only %d operations", len(all))
 	}
 	return all
+}
+
+// readSnapshot reads a file with the method and the target, an empty line, and the headers.
+func readSnapshot(t *testing.T, file string) (op modelled) {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	must.Succeed(t, err)
+	lines := strings.Split(string(text), "\n")
+	method, target, _ := strings.Cut(lines[0], " ")
+	path, parameters, _ := strings.Cut(target, "?")
+	op = modelled{name: strings.TrimSuffix(filepath.Base(file), ".request.snap"), method: method, path: path}
+	op.query, err = parseQuery(parameters)
+	must.Succeed(t, err)
+	for _, line := range lines[2:] {
+		name, _, isHeader := strings.Cut(line, ": ")
+		if !isHeader {
+			break
+		}
+		if !strings.HasPrefix(name, "X-Amz-Meta-") {
+			op.headers = append(op.headers, name)
+		}
+	}
+	return op
 }
 
 // call returns a request of the operation with all its parameters.

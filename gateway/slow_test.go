@@ -69,6 +69,8 @@ func TestSlowClients(t *testing.T) {
 	const large = 1 << 20
 	// Not the constants of the gateway, because this test must find mistakes in them.
 	const headers, stall, idle = 15 * time.Second, time.Minute, 2 * time.Minute
+	// net/http waits so long before it closes a connection with an unread body.
+	const linger = 500 * time.Millisecond
 	form := "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\nk\r\n--b\r\nContent-Disposition: " +
 		"form-data; name=\"file\"; filename=\"f\"\r\n\r\n" + strings.Repeat("x", large) + "\r\n--b--\r\n"
 	for _, tc := range []struct {
@@ -111,7 +113,7 @@ func TestSlowClients(t *testing.T) {
 		},
 		{
 			name: "DeleteObjects trickles", method: "POST", target: "/box?delete", body: strings.Repeat(" ", 2000),
-			send: 10, limit: 2 * stall,
+			send: 10, limit: 2*stall + linger,
 		},
 		{
 			name: "PutBucketPolicy trickles", method: "PUT", target: "/box?policy", body: strings.Repeat(" ", 2000),

@@ -123,7 +123,7 @@ func briefError(_ huma.Context, _ string, reply any) (any, error) {
 	}
 	e.Detail = escape.Shortened(e.Detail, maxErrorText)
 	if len(e.Errors) > maxDetails {
-		e.Detail += fmt.Sprintf(" (the first %d of %d mistakes follow)", maxDetails, len(e.Errors))
+		e.Detail += fmt.Sprintf(" (the first %d mistakes follow)", maxDetails) // huma does not count them all
 		e.Errors = e.Errors[:maxDetails]
 	}
 	for _, d := range e.Errors {

@@ -19,7 +19,7 @@ func TestBounds(t *testing.T) {
 		{RequestsPath, statuses(500_000), "more than 128 KiB"},
 		{RequestsPath, statuses(50_000), "more than 4000 values"},
 		{RequestsPath, strings.Join(strings.Split(statuses(20_000), ""), "\x00") + "\x00", "more than 4000 values"},
-		{RequestsPath, statuses(3000), "the first 20 of 3002 mistakes"},
+		{RequestsPath, statuses(3000), "the first 20 mistakes follow"},
 		{RequestsPath, strings.Repeat("[", 1000), "nested more than 32 levels"},
 		{RequestsPath, `{"` + strings.Repeat("a", 100_000) + `":1}`, "unexpected property"},
 		{RequestsPath + "?" + strings.Repeat("a&", 1000), "{}", "more than 200 parameters"},

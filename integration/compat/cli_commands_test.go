@@ -18,7 +18,7 @@ var cliMeant = map[string]string{
 	` --(new-place|place-at) works, but the help lacks it`: "the help has its name with the word repository",
 
 	` --region has the default "", not "us-east-1"`: "without the flag, us-east-1 and all other regions are accepted",
-	` --profile has the default "auto", not "default"`: "a silent host loses its servers sooner, which " +
+	` --(lease-)?profile has the default "auto", not "default"`: "a silent host loses its servers sooner, which " +
 		"changes no result. The profile default keeps its name and its times",
 	`^0.1.0: .* --memory has the default "", not "200"`: "0.2.0 has the other default, and both cannot hold. " +
 		"The limit is soft, so it changes no result",

@@ -47,10 +47,7 @@ func TestCalls(t *testing.T) {
 
 func (p *pair) put(bucket, key, text string) s3api.Object {
 	o := s3api.Object{Bucket: bucket, Key: key}
-	in := &s3.PutObjectInput{Bucket: &bucket, Key: &key}
-	if text != "" {
-		in.Body = strings.NewReader(text)
-	}
+	in := &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader(text)}
 	like(p.t, p.ours.PutObject(p.t.Context(), o, []byte(text), nil), p.sdk.PutObject, in)
 	return o
 }

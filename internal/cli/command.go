@@ -59,6 +59,7 @@ func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 	self.started = startedLine[0]
 	self.file, _ = os.Executable() // without it, hints stay as they are written
 	typeFlags(root)
+	showSwitchesPlainly(root)
 	useLinkInHelp(root)
 	if len(os.Args) == 3 && os.Args[1] == manualFlag {
 		if err := WriteManual(root, os.Args[2]); err != nil {
