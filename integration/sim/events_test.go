@@ -21,7 +21,8 @@ type eventHistory struct {
 	mu       sync.Mutex
 	last     map[string]cluster.VersionID // the newest change of a key that was heard
 	heard    map[heardChange]bool
-	requests map[string]bool // by request id: whether its event was heard
+	requests map[string]bool   // by request id: whether its event was heard
+	writes   map[string]string // by request id: its method, target and time
 	twice    int
 }
 
@@ -32,6 +33,7 @@ type heardChange struct {
 
 func (h *eventHistory) init() {
 	h.last, h.heard, h.requests = map[string]cluster.VersionID{}, map[heardChange]bool{}, map[string]bool{}
+	h.writes = map[string]string{}
 }
 
 // expect notes the reply to a request. A PUT of an object always causes an event, and so does a
@@ -45,6 +47,7 @@ func (h *eventHistory) expect(method, target string, header http.Header) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	id := header.Get("X-Amz-Request-Id")
+	h.writes[id] = method + " " + target + " at " + time.Now().Format("04:05.000")
 	if _, known := h.requests[id]; !known { // the event may have come first
 		h.requests[id] = false
 	}
@@ -147,8 +150,8 @@ func (w *world) checkEvents() {
 	}
 	h := &w.site.events
 	if ids := h.missing(); len(ids) > 0 {
-		w.violation("nobody has heard of %d of %d acknowledged writes, for example of request %s", len(ids),
-			len(h.requests), ids[0])
+		w.violation("nobody has heard of %d of %d acknowledged writes, for example of %s", len(ids),
+			len(h.requests), h.writes[ids[0]])
 	}
 	w.logf("%d events were heard, %d times again, the last one %v after the end", len(h.heard), h.twice,
 		time.Since(began))

@@ -69,6 +69,9 @@ type reply struct {
 
 func (r reply) ok() bool { return r.status/100 == 2 }
 
+// failedLate reports whether a copy has failed after the start of its reply.
+func (r reply) failedLate() bool { return r.ok() && bytes.Contains(r.body, []byte("<Error>")) }
+
 // unknown reports whether a write with this reply may have happened.
 func (r reply) unknown() bool { return r.status == 0 || r.status/100 == 5 }
 
@@ -96,7 +99,7 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	defer func() {
 		if r.status > 0 {
 			w.n.acked.Add(1)
-			if r.ok() {
+			if r.ok() && !r.failedLate() {
 				w.site.events.expect(method, target, r.header)
 			}
 		}
@@ -472,7 +475,7 @@ func (c *s3client) copy(from, to int) {
 	r := c.do("PUT", keyName(to), nil, append(append(opHeader(id), algorithm...), "X-Amz-Copy-Source", keyName(from),
 		"X-Amz-Copy-Source-If-Match", `"`+h.etagOf(content)+`"`, "X-Amz-Metadata-Directive", "REPLACE",
 		"X-Amz-Tagging-Directive", "REPLACE")...)
-	if r.ok() && bytes.Contains(r.body, []byte("<Error>")) { // an error after the start of the reply
+	if r.failedLate() {
 		r.status = 500
 	}
 	switch {

@@ -125,7 +125,7 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 	r = c.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", keyName(key), number, upload), nil,
 		"X-Amz-Copy-Source", keyName(from), "X-Amz-Copy-Source-If-Match", `"`+b.etag+`"`,
 		"X-Amz-Copy-Source-Range", fmt.Sprintf("bytes=%d-%d", offset+skip, offset+skip+size-1))
-	if r.ok() && strings.Contains(string(r.body), "<Error>") { // an error after the start of the reply
+	if r.failedLate() {
 		r.status = 500
 	}
 	if r.status == 404 || r.status == 412 {
@@ -151,7 +151,7 @@ func (c *s3client) complete(key int, upload string, etags []string) reply {
 	}
 	doc.WriteString("</CompleteMultipartUpload>")
 	r := c.do("POST", keyName(key)+"?uploadId="+upload, []byte(doc.String()))
-	if r.ok() && strings.Contains(string(r.body), "<Error>") { // an error after the start of the reply
+	if r.failedLate() {
 		r.status = 500
 	}
 	return r
