@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"embed"
 	"fmt"
 	"os"
@@ -152,7 +153,11 @@ func (fs *filesystem) release(host int) error {
 	if fs.virtual() {
 		return nil // the mount ends with the machine
 	}
-	return syscall.Unmount(fs.mount(host), syscall.MNT_FORCE|syscall.MNT_DETACH)
+	err := syscall.Unmount(fs.mount(host), syscall.MNT_FORCE|syscall.MNT_DETACH)
+	if errors.Is(err, syscall.EINVAL) { // the client has removed its mount itself
+		return nil
+	}
+	return err
 }
 
 // remount replaces the mount of a host.

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -65,11 +66,24 @@ func (fs *filesystem) Break(mount int) error {
 func (fs *filesystem) Mend(mount int) error {
 	fs.undo = nil
 	time.Sleep(5 * time.Second) // a client that wakes up sends its late writes, and learns of its eviction
-	if err := fs.writable(mount, 15*time.Second); err != nil {
+	if err := fs.checkMount(mount); err != nil {
 		say("host%d has lost its mount, and mounts again: %v", mount+1, err)
 		return fs.remount(mount)
 	}
 	return nil
+}
+
+// checkMount returns an error if a host must mount again. An evicted ceph-fuse may end and remove
+// its mount. A write would then succeed, but in the directory below.
+func (fs *filesystem) checkMount(mount int) error {
+	pid, err := fs.client(mount)
+	if err != nil {
+		return err
+	}
+	if _, runs := processes()[pid]; !runs {
+		return errors.New("its client has ended")
+	}
+	return fs.writable(mount, 15*time.Second)
 }
 
 func (fs *filesystem) signalClient(mount int, sig syscall.Signal) error {
