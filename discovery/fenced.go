@@ -1,7 +1,9 @@
 package discovery
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"ostor/fsbackend"
@@ -19,9 +21,20 @@ func fencedName(host cluster.HostID, seq uint64) string {
 }
 
 // TouchHost changes the directory of a host, and leaves it as it was. On CephFS, that needs an
-// answer of the client of that host's mount. by is the calling host.
+// answer of each client that has a hold on the directory. by is the calling host.
 func TouchHost(fsys fsbackend.FS, host, by cluster.HostID) error {
 	return fsbackend.Touch(fsys, heartbeatDir(host)+"/"+touchedPrefix+by.String())
+}
+
+// TouchClaims is TouchHost for the directory with the claims of a service, which may be missing.
+// The owner of the service lists that directory at each renewal, so its client always has a hold on
+// it.
+func TouchClaims(fsys fsbackend.FS, service cluster.ServiceID, by cluster.HostID) error {
+	err := fsbackend.Touch(fsys, ServiceDir(service)+"/"+fsbackend.GenDir+"/"+touchedPrefix+by.String())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // PublishFenced records for ostor status that a host was fenced after its newest heartbeat.

@@ -9,6 +9,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend"
+	"ostor/internal/cluster"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/ops/contact"
 	"ostor/internal/ops/fence"
@@ -21,14 +22,16 @@ import (
 //
 //     Why: in a stall of the file system, every host seems silent there.
 //
-//  2. This host changes the directory of the lost host, and reads its heartbeats. If that hangs,
-//     the lost host blocks the file system, and is fenced.
+//  2. This host changes the directory of the lost host, and reads its heartbeats. On CephFS it also
+//     changes the directories with the claims of that host's services. If any of this hangs, the
+//     lost host blocks the file system, and is fenced.
+//
+//     Why the claims: after each heartbeat, a host has no hold on its own directory for a while.
 //
 //  3. If it does not hang, a host that has published its proof is not fenced. On CephFS no host is
 //     fenced then.
 //
-//     Why: on CephFS, the change has needed an answer of that host's client. So the client is
-//     alive, and blocks nothing.
+//     Why: on CephFS, the client of that host is alive, or it blocks no takeover.
 //
 //  4. The majority must still miss the host at the last moment.
 //
@@ -84,6 +87,8 @@ func (a *Agent) fence(ctx context.Context, loss contact.Loss) {
 		a.leaveFencesToOthers(askAgainAfter)
 		return
 	case mountHears:
+		a.log.Info("a lost host is not fenced, because its mount is alive or blocks nothing", logkey.Host,
+			loss.Host.String())
 		a.settleFence(loss)
 		return
 	case mountMisses:
@@ -140,7 +145,7 @@ func (a *Agent) askMount(ctx context.Context, loss contact.Loss) mountVerdict {
 	}
 	var newest uint64
 	hangs, err := a.tryMount(ctx, func() (err error) {
-		if err := discovery.TouchHost(a.opts.FS, loss.Host, a.opts.Host); err != nil {
+		if err := a.touchDirectoriesOf(loss.Host); err != nil {
 			return err
 		}
 		newest, err = discovery.LastHeartbeat(a.opts.FS, loss.Host)
@@ -155,6 +160,30 @@ func (a *Agent) askMount(ctx context.Context, loss contact.Loss) mountVerdict {
 		return mountHears
 	}
 	return mountMisses
+}
+
+// touchDirectoriesOf makes the changes of rule 2.
+func (a *Agent) touchDirectoriesOf(host cluster.HostID) error {
+	err := discovery.TouchHost(a.opts.FS, host, a.opts.Host)
+	if err != nil || !fsbackend.OnCephFS(a.opts.FS) {
+		return err
+	}
+	for _, running := range a.lastRunning(host) {
+		if err := discovery.TouchClaims(a.opts.FS, running.Service, a.opts.Host); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lastRunning returns the services in the last heartbeat of a host.
+func (a *Agent) lastRunning(host cluster.HostID) []discovery.Running {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if s := a.placement.hosts[host]; s != nil {
+		return s.beat.Running
+	}
+	return nil
 }
 
 // mountAnswers reports whether the file system answers a call that no other host can block. It

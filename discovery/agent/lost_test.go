@@ -142,6 +142,20 @@ func TestBlockingHostIsFencedOnce(t *testing.T) {
 	})
 }
 
+// A host has no hold on its own directory between a heartbeat and its next look at the heartbeats.
+func TestHostIsFencedWithoutAHoldOnItsDirectory(t *testing.T) {
+	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 3, 6, func(s *simulation) {
+		s.settle()
+		lost := s.hosts[2]
+		if err := discovery.TouchHost(lost.client, lost.id, lost.id); err != nil {
+			t.Fatal(err)
+		}
+		lost.cutPower()
+		s.wantTakeoverWithin(lost, 3*unit+shortWait)
+		s.wantFenced(lost.id)
+	})
+}
+
 func TestNextHostFencesAfterAFailure(t *testing.T) {
 	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
 		s.settle()

@@ -12,7 +12,8 @@ import (
 )
 
 // Cluster is a file system whose clients get a hold on each directory that they look into. A change
-// of a directory takes the holds of all other clients away, and waits for those that are lost.
+// of a directory takes all holds away, also that of the changing client. It waits for those that
+// are lost.
 type Cluster struct {
 	fs fsbackend.FS
 
@@ -95,7 +96,7 @@ func (m *Mount) look(dir string) {
 	}
 }
 
-// change takes a directory from all other clients.
+// change takes a directory from all clients.
 func (m *Mount) change(dir string) {
 	c := m.cluster
 	c.mu.Lock()
@@ -104,7 +105,7 @@ func (m *Mount) change(dir string) {
 	m.changing[dir]++
 	c.awaitLocked(func() bool { return !m.lost && !slices.ContainsFunc(c.holds[dir], blocks) })
 	m.changing[dir]--
-	c.holds[dir] = []*Mount{m}
+	c.holds[dir] = nil
 	c.wakeLocked()
 }
 
