@@ -94,9 +94,11 @@ func (fs *filesystem) signalClient(mount int, sig syscall.Signal) error {
 	return fs.signal(pid, sig)
 }
 
-// signal sends a signal to the client of a mount, or to all processes of a virtual machine.
+// signal sends a signal to the client of a mount. A virtual machine consists of several processes,
+// which all must end. But only its kernel is stopped, because that kernel traces the others, and
+// takes their stop for a fault.
 func (fs *filesystem) signal(client int, sig syscall.Signal) error {
-	if fs.virtual() {
+	if fs.virtual() && sig == syscall.SIGKILL {
 		return syscall.Kill(-client, sig)
 	}
 	return syscall.Kill(client, sig)
