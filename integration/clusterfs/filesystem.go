@@ -4,8 +4,8 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"embed"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
