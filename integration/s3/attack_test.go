@@ -355,6 +355,18 @@ func (s *site) allServed(samples []sample) {
 	if s.metrics == nil { // after joinSite
 		return
 	}
+	// A request that listens is counted only when the gateway has noticed that its client is gone.
+	var problems []string
+	soon.Reached(func() bool {
+		problems = s.notServed(samples)
+		return len(problems) == 0
+	})
+	for _, problem := range problems {
+		s.t.Error(problem)
+	}
+}
+
+func (s *site) notServed(samples []sample) (problems []string) {
 	families, err := s.metrics.Gather()
 	must.Succeed(s.t, err)
 	served, sampled := map[string]float64{"None": 1}, map[string]bool{"None": true}
@@ -378,12 +390,13 @@ func (s *site) allServed(samples []sample) {
 	}
 	for op, n := range served {
 		if (n == 0 || !sampled[op]) && (op != "Management" || sampled[op]) {
-			s.t.Errorf("operation %s has no sample that succeeds", op)
+			problems = append(problems, "operation "+op+" has no sample that succeeds")
 		}
 	}
 	if len(served) < 50 || panics != 0 {
-		s.t.Errorf("%d operations, %v panics", len(served), panics)
+		problems = append(problems, fmt.Sprintf("%d operations, %v panics", len(served), panics))
 	}
+	return problems
 }
 
 func stripCredentials(_ *site, _ way, r *http.Request) {
