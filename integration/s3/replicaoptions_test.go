@@ -41,6 +41,7 @@ func TestReplicaModifications(t *testing.T) {
 		return s.want(200, "", ask{method: "GET", target: "/photos/k?tagging"}).between("Value")
 	}
 	b.want(200, "", ask{method: "PUT", target: "/photos/k?tagging", body: tagXML("a", "ignored")})
+	nextMillisecond()
 	a.want(200, "", ask{method: "PUT", target: "/photos/k?tagging", body: tagXML("a", "original")})
 	b.eventually("the replica has no tags", func() bool { return tags(b) == "original" })
 	if got := tags(a); got != "original" {

@@ -126,6 +126,10 @@ func TestRepeatedReplicaHidesNothing(t *testing.T) {
 	}
 }
 
+// nextMillisecond gives the next change a later time than the last one. Two stores order the changes
+// of one millisecond by chance.
+func nextMillisecond() { time.Sleep(5 * time.Millisecond) }
+
 // TestWritesOnBothSides writes on each side before the other side's version has arrived.
 func TestWritesOnBothSides(t *testing.T) {
 	t.Parallel()
@@ -133,7 +137,6 @@ func TestWritesOnBothSides(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a, b := newTwoWaySites(t)
-			nextMillisecond := func() { time.Sleep(5 * time.Millisecond) }
 			write(a, "earlier")
 			nextMillisecond()
 			b.write("later")
@@ -233,7 +236,7 @@ func TestChangesOnBothSides(t *testing.T) {
 			agree(set(b, 1))
 
 			set(a, 2)
-			time.Sleep(5 * time.Millisecond) // so that the next change has a later time
+			nextMillisecond()
 			agree(set(b, 3))
 		})
 	}
