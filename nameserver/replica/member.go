@@ -195,6 +195,12 @@ func (m *Member) setState(s state) error {
 	return nil
 }
 
+// checkLease returns an error unless this process owns the name server. It waits while the lease
+// has no renewal, as it does when the mount hangs.
+func (m *Member) checkLease() error {
+	return m.opts.View(func(*store.Snapshot) error { return nil })
+}
+
 func (m *Member) currentState() state {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -410,17 +416,26 @@ func (m *Member) maintenanceJob() worker.Job {
 	var c copier
 	return worker.Job{Name: m.jobName("sync"), First: untilMultiple(last, step), Report: m.report,
 		Run: func(context.Context) (time.Duration, error) {
+			if err := m.checkLease(); err != nil {
+				return step, m.logFailure(err)
+			}
 			now := time.Now()
-			// After a long pause this process was frozen. Then it could not hear the other member.
 			if pause := now.Sub(last); pause > 2*step {
-				m.mu.Lock()
-				m.lastContact = m.lastContact.Add(pause - step)
-				m.mu.Unlock()
+				m.excuseSilence(pause-step, now)
 			}
 			last = now
 			err := m.logFailure(m.maintainOnce(&c, now))
 			return untilMultiple(now, step) - time.Since(now), err
 		}}
+}
+
+// excuseSilence keeps a pause of this member from counting as a silence of its partner. A frozen
+// process could not hear the partner. And if the mount has stalled, it has probably stalled for the
+// partner too.
+func (m *Member) excuseSilence(pause time.Duration, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.lastContact = m.lastContact.Add(min(pause, now.Sub(m.lastContact)))
 }
 
 // report tells whether the records lack their second copy.

@@ -62,6 +62,8 @@ type process struct {
 	mu     sync.Mutex
 	frozen chan struct{} // closed when the process continues; nil = it is not frozen
 	cut    bool          // it cannot reach its partner
+
+	leaseWaitsUntil atomic.Pointer[time.Time] // each check of the lease waits until then; nil = none waits
 }
 
 // pause waits while the process is frozen.
@@ -160,7 +162,8 @@ func (f frozenFS) do(work func() error) error {
 // start starts the next process of a side.
 func (s *side) start() *process {
 	s.generation++
-	p := &process{side: s, owner: &fake.Owner{Gen: s.generation}}
+	p := &process{side: s}
+	p.owner = &fake.Owner{Gen: s.generation, OnCheck: p.awaitLease}
 	log := slog.New(slog.DiscardHandler)
 	if *seedFlag != 0 { // replay a run with a trace
 		log = slog.New(slog.NewTextHandler(s.pair.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))

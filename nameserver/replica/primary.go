@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"time"
 
-	"ostor/fsbackend/store"
 	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
@@ -94,7 +93,13 @@ func (m *Member) confirmLocked() error {
 
 // backupFollows asks the backup whether it still follows. The first question of a process waits
 // longer, because the backup may be starting too.
+//
+// Each question also tells the backup that it need not take over. So a primary asks only while it
+// could answer requests itself (invariant 7).
 func (m *Member) backupFollows(s state) bool {
+	if m.checkLease() != nil {
+		return false
+	}
 	m.mu.Lock()
 	confirmed := m.confirmed
 	m.mu.Unlock()
@@ -146,8 +151,8 @@ func (m *Member) endTermLocked(term uint64) error {
 	if err := m.awaitDirectory(); err != nil {
 		return err
 	}
-	// Only the owner of the name server may end a term. View checks that.
-	if err := m.opts.View(func(*store.Snapshot) error { return nil }); err != nil {
+	// Only the owner of the name server may end a term.
+	if err := m.checkLease(); err != nil {
 		return err
 	}
 	won, err := m.decide(term)
