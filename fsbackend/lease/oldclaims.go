@@ -34,6 +34,11 @@ func (l *Lease) tidy(ctx context.Context, s generations) {
 	if err := l.removeClaims(ctx, s.manifest); err != nil && ctx.Err() == nil {
 		o.Logger.Debug("cannot remove old claims", logkey.Error, err) // the next owner tries again
 	}
+	// On CephFS, a removal ends the hold of this host on gen/, and the next listing gets it back.
+	// Without that hold, other hosts could miss that this host needs a fence (discovery.TouchClaims).
+	if !l.local {
+		pause.Wake(l.renewNow)
+	}
 }
 
 // removeClaims removes the files of gen/ that belong to generations before end, the oldest first.

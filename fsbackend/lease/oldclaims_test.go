@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -117,5 +118,49 @@ func TestListingMissesHigherClaims(t *testing.T) {
 		l := w.acquire(o)
 		time.Sleep(Default.Renewal() + time.Second)
 		check(t, l, fault.Stale)
+	})
+}
+
+// removalWatch is a file system that knows whether a listing has followed the last removal.
+type removalWatch struct {
+	fsbackend.FS
+	removals    atomic.Int32
+	listedSince atomic.Bool
+}
+
+func (f *removalWatch) Remove(name string) error {
+	f.removals.Add(1)
+	f.listedSince.Store(false)
+	return f.FS.Remove(name)
+}
+
+func (f *removalWatch) List(dir string) ([]string, error) {
+	f.listedSince.Store(true)
+	return f.FS.List(dir)
+}
+
+// TestListingFollowsRemovalOfClaims checks that an owner gets its hold on gen/ back at once, and
+// not only with its next regular renewal.
+func TestListingFollowsRemovalOfClaims(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for range 3 {
+			w.serve(w.options(1), time.Second)
+		}
+		watch := &removalWatch{FS: w.fs}
+		o := w.options(1)
+		o.FS = watch
+		l := w.acquire(o)
+		w.writeManifest(l)
+		watch.removals.Store(0)
+
+		l.RemoveOldClaims()
+		time.Sleep(Safe.Wait())
+		synctest.Wait()
+		if watch.removals.Load() == 0 {
+			t.Fatal("no claim was removed")
+		}
+		if !watch.listedSince.Load() {
+			t.Error("the owner has not listed gen/ since it removed old claims")
+		}
 	})
 }
