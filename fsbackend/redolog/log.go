@@ -35,8 +35,8 @@ type Options struct {
 	Existing     []Segment
 	Obsolete     LSN // segments in Existing without records above this LSN may be reused at once
 
-	// FirstBytes is the size of the segment that Open creates, for a file system without room for a
-	// whole one. Larger records wait for the next segment. 0 = SegmentBytes.
+	// FirstBytes is the size of the segment that Open creates, if a whole one would take too long
+	// or has no room. Larger records wait for the next segment. 0 = SegmentBytes.
 	FirstBytes int64
 
 	// Resume says that Existing was written by a process of the same generation, which may have

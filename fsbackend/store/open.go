@@ -114,9 +114,30 @@ func openKind(err error) fault.Kind {
 	return fault.Unavailable
 }
 
-// handoverSegmentBytes bounds the first log segment after a release on another host. Requests wait
-// while it is filled with zeroes. The next segments are made in the background.
-const handoverSegmentBytes = 1 << 20
+// Requests wait while the first log segment of a new home is filled with zeroes, which can take
+// seconds on a cluster mount. So that segment is small, and the next ones are made in the background.
+const (
+	handoverSegmentBytes = 1 << 20
+	takeoverSegmentBytes = 4 << 20 // more writes have piled up than during a handover
+)
+
+// firstSegmentBytes returns the size of the log segment that a start creates, or 0 for a whole one.
+func (s *Store) firstSegmentBytes() int64 {
+	own := s.opts.Owner.Generation()
+	if s.home != own || own == 1 {
+		return 0
+	}
+	whole := s.opts.SegmentBytes &^ 4095
+	if s.followsRelease(own - 1) {
+		return min(whole, handoverSegmentBytes)
+	}
+	space, known := fsbackend.SpaceOf(s.opts.FS)
+	isClusterMount := known && !space.Local && !space.CopyOnWrite
+	if isClusterMount {
+		return min(whole, takeoverSegmentBytes)
+	}
+	return 0
+}
 
 // start opens the tree and the log, and starts the goroutines.
 func (s *Store) start(ctx context.Context, r *found) (err error) {
@@ -174,9 +195,7 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		Next: r.last + 1, Existing: r.existing, Obsolete: r.root.LSN, Resume: r.resumed,
 		Mu: &s.mu, OnGroupEnd: s.groupEnds, OnDurable: s.groupDurable, OnFail: s.fail, OnFull: s.onFull,
 		Check: s.check, Logger: o.Logger, MaxDelay: o.MaxDelay, LazyDelay: o.LazyDelay,
-	}
-	if own := o.Owner.Generation(); s.home == own && s.followsRelease(own-1) {
-		logOptions.FirstBytes = min(o.SegmentBytes&^4095, handoverSegmentBytes)
+		FirstBytes: s.firstSegmentBytes(),
 	}
 	err = s.withRoom(func() (err error) {
 		s.redo, err = redolog.Open(ctx, logOptions)
