@@ -35,7 +35,7 @@ func (l *Lease) tidy(ctx context.Context, s generations) {
 		o.Logger.Debug("cannot remove old claims", logkey.Error, err) // the next owner tries again
 	}
 	// On CephFS, a removal ends the hold of this host on gen/, and the next listing gets it back.
-	// Without that hold, other hosts could miss that this host needs a fence (discovery.TouchClaims).
+	// Other hosts rely on that hold to see whether this host needs a fence (discovery.TouchClaims).
 	if !l.local {
 		pause.Wake(l.renewNow)
 	}

@@ -115,7 +115,7 @@ func openKind(err error) fault.Kind {
 }
 
 // Requests wait while the first log segment of a new home is filled with zeroes, which can take
-// seconds on a cluster mount. So that segment is small, and the next ones are made in the background.
+// seconds on a cluster mount. So that segment is small. The next ones are made in the background.
 const (
 	handoverSegmentBytes = 1 << 20
 	takeoverSegmentBytes = 4 << 20 // more writes have piled up than during a handover

@@ -126,8 +126,8 @@ func TestRepeatedReplicaHidesNothing(t *testing.T) {
 	}
 }
 
-// nextMillisecond gives the next change a later time than the last one. Two stores order the changes
-// of one millisecond by chance.
+// nextMillisecond gives the next change a later time than the last one. Two stores order the
+// changes of one millisecond by chance.
 func nextMillisecond() { time.Sleep(5 * time.Millisecond) }
 
 // TestWritesOnBothSides writes on each side before the other side's version has arrived.

@@ -49,7 +49,8 @@
 //     does so only if the primary has confirmed that it has stored the last change too. Otherwise
 //     the primary could end the term without a change that a client has read (silent.go).
 //  7. A primary sends no question to its backup while its lease waits for a renewal. Otherwise a
-//     process whose mount hangs would answer no request, and still keep the backup from taking over.
+//     process whose mount hangs would answer no request, and still keep the backup from taking
+//     over.
 //
 // In addition, each reply comes after a check of the owner's deadline, as everywhere (package
 // lease).
