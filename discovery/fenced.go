@@ -27,8 +27,8 @@ func TouchHost(fsys fsbackend.FS, host, by cluster.HostID) error {
 }
 
 // TouchClaims is TouchHost for the directory with the claims of a service, which may be missing.
-// The owner of the service lists that directory at each renewal, and right after its own changes
-// there. So its client has a hold on the directory, except during such a change.
+// The owner of the service lists that directory at each renewal, and avoids changes of it while it
+// serves. So its client has a hold on the directory.
 func TouchClaims(fsys fsbackend.FS, service cluster.ServiceID, by cluster.HostID) error {
 	err := fsbackend.Touch(fsys, ServiceDir(service)+"/"+fsbackend.GenDir+"/"+touchedPrefix+by.String())
 	if errors.Is(err, fs.ErrNotExist) {

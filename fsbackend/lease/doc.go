@@ -133,7 +133,8 @@
 //  12. An owner with a durable manifest removes the claims and releases before the manifest that it
 //     started from, the oldest first. On a shared file system it first waits as long as rule 2
 //     demands for the slowest profile. On a local one it does not wait, and there each renewal
-//     looks for its own claim after its listing.
+//     looks for its own claim after its listing. On CephFS it also waits until its release, unless
+//     very many claims have piled up.
 //
 //     Why that is safe: a process that has slept may create a removed claim again. But its first
 //     renewal finds a higher one, because the highest claim is never removed.
@@ -144,6 +145,9 @@
 //
 //     Why the slowest profile: the lister may be an owner from before the manifest, whose N is in
 //     none of the claims that rule 2 reads.
+//
+//     Why at the release on CephFS: a change of gen/ waits for any lost host that has listed it.
+//     The renewals wait meanwhile, so a healthy owner would reply to nobody.
 //
 //  13. On a mount that may cache ([Options.MayCache]), each renewal creates and removes a name in
 //     gen/ before it lists. It also looks up the claim of generation g+1 by its name.

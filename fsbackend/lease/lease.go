@@ -170,6 +170,9 @@ type Lease struct {
 	deadline  atomic.Int64 // on Clock; the lease is valid before it. endedAt once ownership has ended
 	renewFrom atomic.Int64 // on Clock; from then on, Check asks for a renewal (rule 16)
 
+	// Release removes the claims before this generation (rule 12); 0 = none.
+	removeAtRelease atomic.Uint64
+
 	mu       sync.Mutex
 	ended    error         // why ownership ended, nil while it lasts
 	lapseAt  time.Duration // on Clock; later than deadline only for a short lease
@@ -414,6 +417,9 @@ func (l *Lease) Release(ctx context.Context) error {
 		return err
 	}
 	l.Hurry()
+	if end := l.removeAtRelease.Load(); end != 0 {
+		l.tryToRemoveClaims(ctx, end)
+	}
 	if err := l.await(ctx); err != nil {
 		return err
 	}

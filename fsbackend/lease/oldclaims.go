@@ -31,13 +31,31 @@ func (l *Lease) tidy(ctx context.Context, s generations) {
 	if !l.local && pause.For(ctx, s.wait(o.Profile.Slowest(), o.Profile)) != nil {
 		return
 	}
-	if err := l.removeClaims(ctx, s.manifest); err != nil && ctx.Err() == nil {
-		o.Logger.Debug("cannot remove old claims", logkey.Error, err) // the next owner tries again
+	if l.canWaitForRelease() {
+		l.removeAtRelease.Store(s.manifest)
+		return
 	}
-	// On CephFS, a removal ends the hold of this host on gen/, and the next listing gets it back.
-	// Other hosts rely on that hold to see whether this host needs a fence (discovery.TouchClaims).
-	if !l.local {
-		pause.Wake(l.renewNow)
+	l.tryToRemoveClaims(ctx, s.manifest)
+}
+
+// maxWaitingNames is how many names gen/ may have while old claims wait for the release. It matters
+// for a service that never stops cleanly.
+const maxWaitingNames = 128
+
+// canWaitForRelease reports whether the old claims stay for as long as this owner replies. On
+// CephFS, their removal waits for any lost host that has listed gen/, and holds up the renewals.
+func (l *Lease) canWaitForRelease() bool {
+	if !fsbackend.OnCephFS(l.opts.FS) {
+		return false
+	}
+	names, err := l.opts.FS.List(l.opts.gen())
+	return err != nil || len(names) <= maxWaitingNames
+}
+
+// tryToRemoveClaims is removeClaims without an error. What stays is left to the next owner.
+func (l *Lease) tryToRemoveClaims(ctx context.Context, end uint64) {
+	if err := l.removeClaims(ctx, end); err != nil && ctx.Err() == nil {
+		l.opts.Logger.Debug("cannot remove old claims", logkey.Error, err)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +11,8 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/cephlike"
+	"ostor/internal/testkit/must"
 )
 
 // localFS is a local file system. listed changes its listings, if it is set.
@@ -121,46 +122,52 @@ func TestListingMissesHigherClaims(t *testing.T) {
 	})
 }
 
-// removalWatch is a file system that knows whether a listing has followed the last removal.
-type removalWatch struct {
-	fsbackend.FS
-	removals    atomic.Int32
-	listedSince atomic.Bool
-}
-
-func (f *removalWatch) Remove(name string) error {
-	f.removals.Add(1)
-	f.listedSince.Store(false)
-	return f.FS.Remove(name)
-}
-
-func (f *removalWatch) List(dir string) ([]string, error) {
-	f.listedSince.Store(true)
-	return f.FS.List(dir)
-}
-
-// TestListingFollowsRemovalOfClaims checks that an owner gets its hold on gen/ back at once, and
-// not only with its next regular renewal.
-func TestListingFollowsRemovalOfClaims(t *testing.T) {
+// TestOldClaimsWaitForNoLostHost loses a host that has listed gen/, just before the owner could
+// remove old claims. The owner must go on replying, and remove the claims at its release.
+func TestOldClaimsWaitForNoLostHost(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		for range 3 {
 			w.serve(w.options(1), time.Second)
 		}
-		watch := &removalWatch{FS: w.fs}
-		o := w.options(1)
-		o.FS = watch
+		ceph := cephlike.New(w.fs)
+		o := w.shortOptions(1)
+		o.FS = ceph.Mount()
 		l := w.acquire(o)
 		w.writeManifest(l)
-		watch.removals.Store(0)
-
 		l.RemoveOldClaims()
-		time.Sleep(Safe.Wait())
+		lost := ceph.Mount()
+		_, err := lost.List(o.gen())
+		must.Succeed(t, err)
+		lost.Lose()
+
+		time.Sleep(2 * Safe.Wait())
+		checked := (&sleeper{Lease: l}).beginCheck()
 		synctest.Wait()
-		if watch.removals.Load() == 0 {
-			t.Fatal("no claim was removed")
+		if len(checked) == 0 {
+			t.Error("Check waits for the lost host")
 		}
-		if !watch.listedSince.Load() {
-			t.Error("the owner has not listed gen/ since it removed old claims")
+
+		lost.Evict()
+		must.Succeed(t, <-checked)
+		must.Succeed(t, l.Release(t.Context()))
+		w.wantRecords(4)
+	})
+}
+
+// TestOldClaimsStayFewWithoutReleases kills all owners of a service on CephFS.
+func TestOldClaimsStayFewWithoutReleases(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		o := w.options(1)
+		o.FS = cephlike.New(w.fs).Mount()
+		for range maxWaitingNames {
+			l := w.acquire(o)
+			w.writeManifest(l)
+			l.RemoveOldClaims()
+			time.Sleep(Safe.Wait() + time.Second)
+			must.Succeed(t, l.Close())
+		}
+		if w.exists(o.claimName(1)) {
+			t.Error("the first claim is still there")
 		}
 	})
 }

@@ -39,6 +39,9 @@ type checkpointer struct {
 	ahead   uint64 // the tree may have changes up to this LSN, beyond its root's LSN (pieces.go)
 	shrunk  uint64 // transaction of the last root after which the tree was shrunk
 
+	// postponed has the older generations whose empty directories Close removes.
+	postponed []uint64
+
 	reserveFile reserveFile
 	reserveLock chan struct{} // holds a token while the reserve's file is changed; capacity 1
 	logRefused  atomic.Bool   // the file system has refused a write of the log since Open

@@ -115,7 +115,47 @@ func (s *Store) removeGeneration(g uint64) error {
 			return err
 		}
 	}
-	if err := s.opts.FS.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if s.postponeRemoval(g) {
+		return nil
+	}
+	return s.removeDirectory(g)
+}
+
+// maxPostponed is how many empty directories may wait for Close. It matters for a service that
+// never stops cleanly.
+const maxPostponed = 32
+
+// postponeRemoval reports whether the empty directory of a generation stays until Close. On CephFS,
+// a change of gen/ waits for any lost host that has listed it. The renewals of the lease would wait
+// too, and with them all requests.
+func (s *Store) postponeRemoval(g uint64) bool {
+	if !fsbackend.OnCephFS(s.opts.FS) || len(s.ckpt.postponed) >= maxPostponed {
+		return false
+	}
+	if !slices.Contains(s.ckpt.postponed, g) {
+		s.ckpt.postponed = append(s.ckpt.postponed, g)
+	}
+	return true
+}
+
+// removePostponed removes the directories that postponeRemoval has left. The checkpointer must have
+// ended.
+func (s *Store) removePostponed() error {
+	for _, g := range s.ckpt.postponed {
+		if err := s.usable(); err != nil {
+			return err
+		}
+		if err := s.removeDirectory(g); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeDirectory removes the directory of an old generation, if it is empty.
+func (s *Store) removeDirectory(g uint64) error {
+	err := s.opts.FS.Remove(fsbackend.GenerationDir(s.opts.Dir, g))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		// Another package has created a file in it meanwhile.
 		s.log.Debug("cannot remove the directory of an old generation", logkey.Generation, g, logkey.Error, err)
 		return nil

@@ -14,7 +14,9 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/cephlike"
 	"ostor/internal/testkit/fake"
+	"ostor/internal/testkit/must"
 )
 
 // cleanUp makes generation 1 with logs, and kills it. Then generation 2 makes a checkpoint with
@@ -191,6 +193,51 @@ func TestCleanupAfterClose(t *testing.T) {
 		names, err := fsys.List(fsbackend.GenerationDir(testDir, 1))
 		if slices.Contains(names, reserveName) || err != nil && !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("generation 1 still has %q, %v", names, err)
+		}
+	})
+}
+
+// TestCleanupWaitsForNoLostHost cleans up on CephFS, where a lost host has listed gen/. The lease
+// must still be able to list that directory. The empty directory goes when the store closes.
+func TestCleanupWaitsForNoLostHost(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newFS(t)
+		old := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 1}))
+		mustLog(t, old, put("old", "1"))
+		old.abandon()
+		oldDir := fsbackend.GenerationDir(testDir, 1)
+		genDir := testDir + "/" + fsbackend.GenDir
+
+		ceph := cephlike.New(fsys)
+		own := ceph.Mount()
+		s := mustOpen(t, openOptions(own, &fake.Owner{Gen: 2}))
+		lost := ceph.Mount()
+		_, err := lost.List(genDir)
+		must.Succeed(t, err)
+		lost.Lose()
+		mustLog(t, s, put("new", "1"))
+		must.Succeed(t, s.Checkpoint(t.Context()))
+		synctest.Wait()
+
+		listed := make(chan error, 1)
+		go func() {
+			_, err := own.List(genDir)
+			listed <- err
+		}()
+		synctest.Wait()
+		if len(listed) == 0 {
+			t.Error("a listing of gen/ waits for the lost host")
+		}
+		if names, err := fsys.List(oldDir); len(names) > 0 || err != nil {
+			t.Errorf("the old generation has %v, %v, want an empty directory", names, err)
+		}
+
+		lost.Evict()
+		must.Succeed(t, <-listed)
+		mustClose(t, s)
+		if _, err := fsys.Stat(oldDir); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the directory of the old generation after Close: got %v, want none", err)
 		}
 	})
 }

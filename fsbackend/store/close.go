@@ -34,6 +34,9 @@ func (s *Store) Close(ctx context.Context) error {
 		s.fail(err)
 	}
 	s.publishHighWater()
+	if err := s.removePostponed(); err != nil {
+		s.log.Debug("cannot remove the directories of old generations", logkey.Error, err)
+	}
 	s.pub.Lock()
 	st := s.published
 	s.published.tree = nil
