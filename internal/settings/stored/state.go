@@ -48,6 +48,11 @@ func (h Hosts) IDs() (ids []cluster.HostID) {
 	return ids
 }
 
+// sortByName gives the hosts an order that does not depend on their random ids.
+func (h Hosts) sortByName() {
+	slices.SortStableFunc(h, func(a, b *Report) int { return strings.Compare(a.Name, b.Name) })
+}
+
 // Read reads the state of a store.
 func Read(fsys fsbackend.FS) (*State, error) {
 	made, err := discovery.LoadSettings(fsys)
@@ -65,12 +70,12 @@ func Read(fsys fsbackend.FS) (*State, error) {
 	if err := s.readConfiguration(fsys); err != nil {
 		return nil, err
 	}
-	slices.SortFunc(s.Reports, func(a, b *Report) int { return strings.Compare(a.Name, b.Name) })
+	s.Reports.sortByName() // the configuration may have renamed some hosts
 	return s, nil
 }
 
-// ReadHosts is Read for a caller that has the settings and the hosts already. The reports have the
-// order of the hosts, and the state knows no silent hosts.
+// ReadHosts is Read for a caller that has the settings and the hosts already. The state knows no
+// silent hosts.
 func ReadHosts(fsys fsbackend.FS, made discovery.Settings, hosts []cluster.HostID) (*State, error) {
 	s := &State{Settings: made, ports: map[string]string{}}
 	for _, host := range hosts {
@@ -83,6 +88,7 @@ func ReadHosts(fsys fsbackend.FS, made discovery.Settings, hosts []cluster.HostI
 			s.Reports = append(s.Reports, r)
 		}
 	}
+	s.Reports.sortByName()
 	return s, nil
 }
 

@@ -80,6 +80,18 @@ func TestCompareHosts(t *testing.T) {
 	}
 }
 
+// TestEqualGroupsFollowTheNames checks that ostor status describes a difference between two hosts
+// in the same words, whichever of them has the lower id.
+func TestEqualGroupsFollowTheNames(t *testing.T) {
+	t.Parallel()
+	store := newStore(t, nil, map[string]Running{"profile": own("fast")}, map[string]Running{"profile": own("safe")})
+	state, err := ReadHosts(store.FS, discovery.Settings{}, []cluster.HostID{2, 1})
+	must.Succeed(t, err)
+	if got := state.Differences()[0].Groups[0].Hosts.Names(); got[0] != "h1" {
+		t.Errorf("the first group has the hosts %v, want h1", got)
+	}
+}
+
 // TestBackupsByTimer has one host that makes the backups with the timer of the packages.
 func TestBackupsByTimer(t *testing.T) {
 	t.Parallel()
