@@ -72,8 +72,20 @@ func (d *drill) returnToCopy() {
 	d.sh(0, "rm -r $OSTOR_MOUNT")
 	d.follow("Copy a stopped store", 1)
 	d.follow("Check a store", 0)
-	contains(d.T, d.follow("Inspect files", 0), "damages=0 notes=0")
+	d.checkInspection(d.follow("Inspect files", 0))
 	d.start()
+}
+
+// checkInspection checks that ostor inspect has found no damage. It may only have notes about free
+// blocks, which a deletion or an interrupted upload can leave.
+func (d *drill) checkInspection(output string) {
+	d.Helper()
+	contains(d.T, output, "damages=0 notes=")
+	for line := range strings.Lines(output) {
+		if strings.Contains(line, " note text=") && !strings.Contains(line, "without an object and without a valid") {
+			d.Errorf("ostor inspect has an unexpected note: %s", line)
+		}
+	}
 }
 
 func (d *drill) damageObjectServer() {
