@@ -74,6 +74,7 @@ func (m *Member) answerQuestion(msg *cluster.ReplicaMessage) cluster.ReplicaRepl
 	}
 	if ok && msg.Seq == m.state.seq {
 		m.agreed = m.state
+		m.keysInDoubt = nil
 	}
 	return m.state.reply(ok)
 }
@@ -122,8 +123,11 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 	if err != nil {
 		return false, err
 	}
+	keys := sortedKeys(msg.Entries)
 	m.mu.Lock()
 	m.state, m.unheard, m.lastContact = s, false, time.Now()
+	m.agreed = s
+	m.keysInDoubt = keys
 	m.mu.Unlock()
 	return true, nil
 }
@@ -192,7 +196,7 @@ func (m *Member) copyLocked(ctx context.Context, msg *cluster.ReplicaMessage) (o
 // entries reads the records in [lo, hi), up to about limit bytes. end is where it has stopped.
 func (m *Member) entries(lo, hi []byte, limit int) (list []cluster.ReplicaEntry, end []byte, err error) {
 	err = m.opts.View(func(sn *store.Snapshot) (err error) {
-		list, end, err = View{sn, m.opts.Prefix}.entries(lo, hi, limit)
+		list, end, err = m.viewOf(sn).entries(lo, hi, limit)
 		return err
 	})
 	return list, end, err

@@ -46,8 +46,9 @@
 //  5. A member with an incomplete copy has the role none, so the copy is not used.
 //  6. While its partner is silent, a member may answer a read if the mount shows afterwards that
 //     the term has not ended. No change is acknowledged without this member before that. A backup
-//     does so only if the primary has confirmed that it has stored the last change too. Otherwise
-//     the primary could end the term without a change that a client has read (silent.go).
+//     shows the keys of the last change only if the primary has confirmed that it has stored that
+//     change too. Otherwise the primary could end the term without a change that a client has read
+//     (silent.go, doubt.go).
 //  7. A primary sends no question to its backup while its lease waits for a renewal. Otherwise a
 //     process whose mount hangs would answer no request, and still keep the backup from taking
 //     over.

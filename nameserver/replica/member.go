@@ -38,7 +38,8 @@ type Member struct {
 	sendingCopy   uint64    // id of the copy that is being sent, so changes go to the partner too; 0 = none
 	receivingCopy uint64    // id of the copy that is being received; 0 = none
 	lastContact   time.Time // a backup: last message from the primary; a primary: last agreement of the backup
-	agreed        state     // a backup: the last state whose changes the primary has all stored too
+	agreed        state     // a backup: the last state of which the primary has said that it is current
+	keysInDoubt   [][]byte  // a backup: of the last change in agreed, until the primary has stored it too
 	partnerLeft   time.Time // when the partner said that it stops; zero = it has not, in this role and term
 	awaitedSince  time.Time // when awaitDirectory began to wait; zero = it does not
 	roleSince     time.Time
@@ -234,7 +235,7 @@ func (m *Member) View(ctx context.Context, fn func(View) error) error {
 		return m.viewAsBackup(fn)
 	}
 	return m.opts.View(func(sn *store.Snapshot) error {
-		err := fn(View{sn, m.opts.Prefix})
+		err := fn(m.viewOf(sn))
 		if e := m.confirmRead(ctx); e != nil { // invariant 2: after the read
 			return e
 		}
@@ -309,7 +310,7 @@ func (m *Member) writeBatchLocked() {
 		// Records change only under busy, so this is their newest state.
 		err = m.opts.View(func(sn *store.Snapshot) error {
 			for ; n < len(all) && b.size < maxBatchBytes; n++ {
-				d := &draft{view: View{sn, m.opts.Prefix}, before: &b.changes}
+				d := &draft{view: m.viewOf(sn), before: &b.changes}
 				if all[n].err = all[n].fn(d); all[n].err == nil {
 					b.add(d.own.list)
 				}

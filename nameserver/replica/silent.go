@@ -57,10 +57,11 @@ func (m *Member) confirmRead(ctx context.Context) error {
 }
 
 // viewAsBackup is View for a member that does not answer requests. If it is the backup of a silent
-// primary, it answers reads all the same.
+// primary, it answers all reads that do not depend on a change in doubt.
 func (m *Member) viewAsBackup(fn func(View) error) error {
 	m.mu.Lock()
 	agreed := m.agreed
+	inDoubt := &doubt{keys: m.keysInDoubt}
 	mayAskMount := m.opts.FreshNames && m.state.role == backup && m.state == agreed
 	m.mu.Unlock()
 	if !mayAskMount || !m.partnerIsSilent() {
@@ -71,10 +72,15 @@ func (m *Member) viewAsBackup(fn func(View) error) error {
 		if err != nil {
 			return err
 		}
-		if s != agreed { // a change has just arrived, and the primary may never store it
+		if s != agreed { // a change has just arrived, and its keys are not in inDoubt
 			return m.errElsewhere()
 		}
-		err = fn(View{sn, m.opts.Prefix})
+		view := m.viewOf(sn)
+		view.doubt = inDoubt
+		err = fn(view)
+		if inDoubt.touched {
+			return m.errElsewhere()
+		}
 		// A primary that is alive may have made a change since the snapshot. But it has not
 		// acknowledged that change before this call began, so the read can come first.
 		if !m.termGoesOn(s.term) {

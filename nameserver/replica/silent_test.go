@@ -78,20 +78,73 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 	}
 }
 
+// losePrimaryDuring loses the primary after it has sent a change, and returns the backup.
+func losePrimaryDuring(p *pair, primaryMount *cephlike.Mount, entries ...cluster.ReplicaEntry) *process {
+	p.sides[0].process.Load().freeze()
+	primaryMount.Lose()
+	backup := p.sides[1].process.Load()
+	s := backup.currentState()
+	change := cluster.ReplicaMessage{Kind: cluster.ReplicaChange, Term: s.term, Seq: s.seq + 1, Nonce: 1,
+		Entries: entries}
+	r, err := backup.Handle(p.t.Context(), change)
+	if err != nil || !r.OK {
+		p.t.Fatalf("the change: %+v, %v", r, err)
+	}
+	time.Sleep(5 * patience)
+	return backup
+}
+
 func TestBackupDoesNotShowAChangeInDoubt(t *testing.T) {
 	onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
-		p.sides[0].process.Load().freeze()
-		mounts[0].Lose()
-		backup := p.sides[1].process.Load()
-		s := backup.currentState()
-		change := cluster.ReplicaMessage{Kind: cluster.ReplicaChange, Term: s.term, Seq: s.seq + 1, Nonce: 1,
-			Entries: []cluster.ReplicaEntry{{Key: key}}}
-		if r, err := backup.Handle(t.Context(), change); err != nil || !r.OK {
-			t.Fatalf("the change: %+v, %v", r, err)
-		}
-		time.Sleep(5 * patience)
+		backup := losePrimaryDuring(p, mounts[0], cluster.ReplicaEntry{Key: key})
 		if n, err := backup.get(t.Context()); !errors.Is(err, fault.Elsewhere) {
 			t.Errorf("a read returns %d, %v; want fault.Elsewhere", n, err)
+		}
+	})
+}
+
+func TestBackupShowsTheRecordsBesideAChangeInDoubt(t *testing.T) {
+	get := func(key string) func(View) error {
+		return func(v View) error {
+			_, _, err := v.Get([]byte(key))
+			return err
+		}
+	}
+	list := func(lo, hi string) func(View) error {
+		return func(v View) error {
+			v.Iter([]byte(lo), []byte(hi)).Close()
+			return nil
+		}
+	}
+	reads := []struct {
+		name    string
+		read    func(View) error
+		refused bool
+	}{
+		{"a written key", get("r/written"), true},
+		{"a deleted key", get("r/deleted"), true},
+		{"a key between them", get("r/missing"), false},
+		{"a range around a key", list("r/v", "r/x"), true},
+		{"a range that begins at a key", list("r/deleted", "r/e"), true},
+		{"a range that ends at a key", list("r/e", "r/written"), false},
+		{"a range after all keys", list("r/x", "s"), false},
+	}
+	onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
+		backup := losePrimaryDuring(p, mounts[0],
+			cluster.ReplicaEntry{Key: []byte("r/written"), Value: []byte("new")},
+			cluster.ReplicaEntry{Key: []byte("r/deleted")})
+		for _, c := range reads {
+			err := backup.View(t.Context(), c.read)
+			if c.refused && !errors.Is(err, fault.Elsewhere) {
+				t.Errorf("a read of %s returns %v, want fault.Elsewhere", c.name, err)
+			}
+			if !c.refused && err != nil {
+				t.Errorf("a read of %s: %v", c.name, err)
+			}
+		}
+		n, err := backup.get(t.Context())
+		if n != 1 || err != nil {
+			t.Errorf("the counter is %d, %v; want 1", n, err)
 		}
 	})
 }

@@ -11,15 +11,24 @@ import (
 type View struct {
 	sn     *store.Snapshot
 	prefix []byte
+	doubt  *doubt // nil unless a backup answers the read
 }
+
+func (m *Member) viewOf(sn *store.Snapshot) View { return View{sn: sn, prefix: m.opts.Prefix} }
 
 // Get returns a value, which must not be modified.
 func (v View) Get(key []byte) (value []byte, ok bool, err error) {
+	if v.doubt != nil {
+		v.doubt.noteKey(key)
+	}
 	return v.sn.Get(join(v.prefix, key))
 }
 
 // Iter iterates over the keys in [lo, hi). Both bounds are required.
 func (v View) Iter(lo, hi []byte) Iter {
+	if v.doubt != nil {
+		v.doubt.noteRange(lo, hi)
+	}
 	return Iter{v.sn.Iter(join(v.prefix, lo), join(v.prefix, hi)), len(v.prefix)}
 }
 

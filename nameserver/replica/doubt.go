@@ -1,0 +1,45 @@
+package replica
+
+import (
+	"bytes"
+	"slices"
+
+	"ostor/internal/cluster"
+)
+
+// A backup stores each change before the primary does. Until the primary says that it has the
+// change too, the change is in doubt: a lost primary may have acknowledged it, or may come back
+// without it. So the backup can show neither the old nor the new values of its keys. All other
+// records are the same in both cases, because a primary has only one change under way.
+
+// doubt finds out whether one read depends on the change in doubt.
+type doubt struct {
+	keys    [][]byte // of the change, sorted
+	touched bool     // the read has asked for one of them
+}
+
+// sortedKeys returns copies of the keys of a change, in ascending order.
+func sortedKeys(entries []cluster.ReplicaEntry) [][]byte {
+	keys := make([][]byte, len(entries))
+	for i, e := range entries {
+		keys[i] = bytes.Clone(e.Key)
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	return keys
+}
+
+// noteKey records that the read has asked for a key.
+func (d *doubt) noteKey(key []byte) {
+	_, found := slices.BinarySearchFunc(d.keys, key, bytes.Compare)
+	if found {
+		d.touched = true
+	}
+}
+
+// noteRange records that the read has asked for the keys in [lo, hi).
+func (d *doubt) noteRange(lo, hi []byte) {
+	first, _ := slices.BinarySearchFunc(d.keys, lo, bytes.Compare)
+	if first < len(d.keys) && bytes.Compare(d.keys[first], hi) < 0 {
+		d.touched = true
+	}
+}
