@@ -417,8 +417,8 @@ func (l *Lease) Release(ctx context.Context) error {
 		return err
 	}
 	l.Hurry()
-	if end := l.removeAtRelease.Load(); end != 0 {
-		l.tryToRemoveClaims(ctx, end)
+	if err := l.removePostponedClaims(ctx); err != nil {
+		return err
 	}
 	if err := l.await(ctx); err != nil {
 		return err

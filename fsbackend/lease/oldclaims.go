@@ -52,6 +52,20 @@ func (l *Lease) canWaitForRelease() bool {
 	return err != nil || len(names) <= maxWaitingNames
 }
 
+// removePostponedClaims removes the claims that have waited for the release. It touches the mount
+// only with a valid lease, because a call to a mount that hangs would never return.
+func (l *Lease) removePostponedClaims(ctx context.Context) error {
+	end := l.removeAtRelease.Load()
+	if end == 0 {
+		return nil
+	}
+	if err := l.await(ctx); err != nil {
+		return err
+	}
+	l.tryToRemoveClaims(ctx, end)
+	return nil
+}
+
 // tryToRemoveClaims is removeClaims without an error. What stays is left to the next owner.
 func (l *Lease) tryToRemoveClaims(ctx context.Context, end uint64) {
 	if err := l.removeClaims(ctx, end); err != nil && ctx.Err() == nil {

@@ -154,6 +154,43 @@ func TestOldClaimsWaitForNoLostHost(t *testing.T) {
 	})
 }
 
+// TestOldClaimsDoNotDelayAStopOnAHungMount stops an owner whose lease has lapsed.
+func TestOldClaimsDoNotDelayAStopOnAHungMount(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.serve(w.options(1), time.Second)
+		mount := cephlike.New(w.fs).Mount()
+		defer mount.Return()
+		o := w.shortOptions(1)
+		o.FS = uncached{mount}
+		l := w.acquire(o)
+		w.writeManifest(l)
+		l.RemoveOldClaims()
+		time.Sleep(2 * Safe.Wait())
+		mount.Lose()
+		time.Sleep(2 * Default.Validity())
+
+		released := make(chan error, 1)
+		go func() { released <- l.Release(t.Context()) }()
+		time.Sleep(2 * Default.Renewal())
+		if len(released) == 0 {
+			t.Fatal("Release waits for the mount")
+		}
+		if err := <-released; !errors.Is(err, fault.Stale) {
+			t.Errorf("Release returns %v, want fault.Stale", err)
+		}
+	})
+}
+
+// uncached is a client of CephFS that has dropped its listings.
+type uncached struct{ *cephlike.Mount }
+
+func (u uncached) List(dir string) ([]string, error) {
+	if err := u.ConfirmSession(dir); err != nil {
+		return nil, err
+	}
+	return u.Mount.List(dir)
+}
+
 // TestOldClaimsStayFewWithoutReleases kills all owners of a service on CephFS.
 func TestOldClaimsStayFewWithoutReleases(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
