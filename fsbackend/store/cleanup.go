@@ -129,12 +129,13 @@ const maxPostponed = 32
 // a change of gen/ waits for any lost host that has listed it. The renewals of the lease would wait
 // too, and with them all requests.
 func (s *Store) postponeRemoval(g uint64) bool {
+	if slices.Contains(s.ckpt.postponed, g) {
+		return true
+	}
 	if !fsbackend.OnCephFS(s.opts.FS) || len(s.ckpt.postponed) >= maxPostponed {
 		return false
 	}
-	if !slices.Contains(s.ckpt.postponed, g) {
-		s.ckpt.postponed = append(s.ckpt.postponed, g)
-	}
+	s.ckpt.postponed = append(s.ckpt.postponed, g)
 	return true
 }
 
