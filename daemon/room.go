@@ -29,7 +29,7 @@ const startBytes = 512 << 10
 // without new files (rule 8 of package lease).
 func (e *Env) onFullDisk(dir string) bool {
 	space, ok := fsbackend.SpaceOf(e.FS)
-	if !ok || !space.Local && !space.CopyOnWrite {
+	if !ok || !space.OfThisKernel() {
 		return false
 	}
 	return space.FreeBytes < fullBelowBytes || space.FreeFiles < fullBelowFiles ||

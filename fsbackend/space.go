@@ -24,6 +24,10 @@ type Space struct {
 	CopyOnWrite bool
 }
 
+// OfThisKernel reports whether the file system is known to belong to this host alone. That is not
+// so for any network or FUSE mount.
+func (s Space) OfThisKernel() bool { return s.Local || s.CopyOnWrite }
+
 // SpaceOf returns the room of the file system below fsys. ok is false if it does not say.
 func SpaceOf(fsys FS) (s Space, ok bool) {
 	for {

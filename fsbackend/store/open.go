@@ -132,7 +132,7 @@ func (s *Store) firstSegmentBytes() int64 {
 		return min(whole, handoverSegmentBytes)
 	}
 	space, known := fsbackend.SpaceOf(s.opts.FS)
-	isClusterMount := known && !space.Local && !space.CopyOnWrite
+	isClusterMount := known && !space.OfThisKernel()
 	if isClusterMount {
 		return min(whole, takeoverSegmentBytes)
 	}
