@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"ostor/fsbackend"
 	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -89,6 +90,7 @@ type watch struct {
 	t         *Topology
 	opts      LookoutOptions
 	witnesses witnesses
+	session   sharedProbe // asks the metadata server of CephFS
 
 	pollFails, callsFail atomic.Bool
 	wake                 chan struct{} // capacity 1
@@ -118,6 +120,7 @@ type finding struct {
 var (
 	allWell     = finding{Connected, 1, ""}
 	standsStill = finding{Stalled, 2, "the mount hangs, and no other host does better"}
+	isBlocked   = finding{Stalled, 2, "the mount hangs, but CephFS answers: it waits for another client"}
 	mountFails  = finding{CutOff, 3, "the mount returns errors"}
 	mountHangs  = finding{CutOff, 3, "the mount hangs, but works on another host"}
 	nothingLeft = finding{CutOff, 2, "the mount hangs, and no other host can be reached"}
@@ -207,8 +210,16 @@ func (w *watch) readMount() (s sight) {
 
 // judgeHang finds out whether the mount hangs only here.
 func (w *watch) judgeHang(ctx context.Context) finding {
+	var hasSession bool
+	var asking sync.WaitGroup
+	asking.Go(func() { hasSession = w.hasSession(ctx) })
 	v := w.visit(ctx, true)
+	asking.Wait()
 	switch {
+	case hasSession && !v.isolated():
+		// A lost client may block a call here, and not the probe of another host. But the services
+		// of a lost host come back no sooner for the gateways there.
+		return isBlocked
 	case v.best == mountWorks:
 		return mountHangs
 	case v.best == mountStalls || v.hosts == 0:
@@ -222,6 +233,18 @@ func (w *watch) judgeHang(ctx context.Context) finding {
 		return standsStill
 	}
 	return nothingLeft
+}
+
+// hasSession reports whether the mount is CephFS, and its metadata server answers at once.
+func (w *watch) hasSession(ctx context.Context) bool {
+	fsys := w.t.opts.FS
+	if !fsbackend.OnCephFS(fsys) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookEvery)
+	defer cancel()
+	err := w.session.run(ctx, func() error { return fsbackend.ConfirmSession(fsys, HostsDir) })
+	return err == nil
 }
 
 // judgeNetwork finds out whether this host has lost the network, while its mount works. If the
@@ -313,6 +336,15 @@ type visited struct {
 	lost    []cluster.HostID // those that were not reached
 	best    testimony
 	noRoute bool // to any of them
+}
+
+// isolated reports whether the calls show that this host has lost its network. One silent host does
+// not show that, because it may be the one that is lost.
+func (v visited) isolated() bool {
+	if v.hosts == 0 || v.best != unreached {
+		return false
+	}
+	return v.noRoute || v.hosts > 1
 }
 
 // visit calls the witnesses, all at the same time.

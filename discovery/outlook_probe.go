@@ -33,36 +33,46 @@ func probeMount(fsys fsbackend.FS) error {
 type MountProbe struct {
 	FS fsbackend.FS
 
+	shared sharedProbe
+}
+
+// Probe returns fault.Unavailable if the mount fails, is slow, or does not answer before ctx ends.
+// Calls share one goroutine, which ends when the mount answers.
+func (m *MountProbe) Probe(ctx context.Context) error {
+	return m.shared.run(ctx, func() error { return probeMount(m.FS) })
+}
+
+// sharedProbe has at most one call to the mount under way, so that calls do not pile up in a stall.
+type sharedProbe struct {
 	mu      sync.Mutex
 	running *probing // nil = none
 }
 
-// probing is a run of probeMount. err and slow are set before done is closed.
+// probing is a call of a sharedProbe. err and slow are set before done is closed.
 type probing struct {
 	done chan struct{}
 	err  error
 	slow bool // a caller that joins near its end must not take the mount for quicker than its own
 }
 
-// Probe returns fault.Unavailable if the mount fails, is slow, or does not answer before ctx ends.
-// Calls share one goroutine, which ends when the mount answers.
-func (m *MountProbe) Probe(ctx context.Context) error {
-	m.mu.Lock()
-	p := m.running
+// run starts call, or joins the one that is under way. Its errors are those of MountProbe.Probe.
+func (s *sharedProbe) run(ctx context.Context, call func() error) error {
+	s.mu.Lock()
+	p := s.running
 	if p == nil {
 		p = &probing{done: make(chan struct{})}
-		m.running = p
+		s.running = p
 		go func() {
 			began := time.Now()
-			p.err = probeMount(m.FS)
+			p.err = call()
 			p.slow = time.Since(began) > lookEvery
-			m.mu.Lock()
-			m.running = nil
-			m.mu.Unlock()
+			s.mu.Lock()
+			s.running = nil
+			s.mu.Unlock()
 			close(p.done)
 		}()
 	}
-	m.mu.Unlock()
+	s.mu.Unlock()
 	select {
 	case <-p.done:
 		if p.err != nil {

@@ -67,6 +67,11 @@ func (h *lookedAt) Call(ctx context.Context, op uint16, _, _ []byte) ([]byte, er
 
 func (h *lookedAt) Close() error { return nil }
 
+// cephClient is a mount of CephFS. Its metadata server answers while only its writes hang.
+type cephClient struct{ *lookedAt }
+
+func (c cephClient) ConfirmSession(string) error { return c.wait(false) }
+
 // outlooks is a cluster with a gateway on host 1, and a name server on each host.
 type outlooks struct {
 	t       *testing.T
@@ -79,6 +84,11 @@ type outlooks struct {
 }
 
 func newOutlooks(t *testing.T, hosts int, agents bool) *outlooks {
+	return newOutlooksOn(t, hosts, agents, func(h *lookedAt) fsbackend.FS { return h })
+}
+
+// newOutlooksOn is newOutlooks with a function that returns the mount of the gateway.
+func newOutlooksOn(t *testing.T, hosts int, agents bool, mountOf func(*lookedAt) fsbackend.FS) *outlooks {
 	c := &outlooks{t: t, fs: memfs.New(), hosts: make([]*lookedAt, hosts+1)}
 	c.volume = mustCreate(t, c.fs, hosts, 1)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -96,7 +106,7 @@ func newOutlooks(t *testing.T, hosts int, agents bool) *outlooks {
 			}
 		})
 	}
-	c.gateway = open(t, Options{FS: c.hosts[1], Volume: c.volume.ID})
+	c.gateway = open(t, Options{FS: mountOf(c.hosts[1]), Volume: c.volume.ID})
 	c.gateway.KeepLookout(LookoutOptions{Host: 1, Dial: c.dial, NoRoute: func(string) bool { return c.noRoute.Load() }})
 	t.Cleanup(func() {
 		c.all(func(h *lookedAt) { h.hangs.Store(false); h.writesHang.Store(false) })
@@ -232,6 +242,41 @@ func TestOutlook(t *testing.T) {
 				if _, err := c.fs.Stat(probeFile); err == nil {
 					t.Error("the probe has left its file")
 				}
+			})
+		})
+	}
+}
+
+// On CephFS, a lost host can block a call of one host, while the same call of another host returns.
+func TestOutlookOnCephFS(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name  string
+		fault func(own, other *lookedAt)
+		want  Outlook
+	}{
+		{"a dead host blocks only this one", func(own, other *lookedAt) {
+			own.writesHang.Store(true)
+			other.dead.Store(true)
+		}, Stalled},
+		{"a host without servers blocks only this one", func(own, _ *lookedAt) {
+			own.writesHang.Store(true)
+		}, Stalled},
+		{"own client hangs", func(own, _ *lookedAt) {
+			own.hangs.Store(true)
+		}, CutOff},
+		{"own client hangs, and a host is dead", func(own, other *lookedAt) {
+			own.hangs.Store(true)
+			other.dead.Store(true)
+		}, CutOff},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := newOutlooksOn(t, 3, true, func(h *lookedAt) fsbackend.FS { return cephClient{h} })
+				tc.fault(c.hosts[1], c.hosts[2])
+				c.failCall()
+				c.becomes(tc.want, 7*time.Second, time.Minute)
 			})
 		})
 	}
