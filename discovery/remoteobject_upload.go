@@ -56,6 +56,8 @@ type uploadWatch struct {
 	body   *watchedReader
 	leave  context.CancelCauseFunc
 
+	repliesAtStart int64 // how many pings the server had answered when the upload began
+
 	mu      sync.Mutex
 	timer   *time.Timer // nil after stop
 	last    signsOfLife
@@ -66,7 +68,7 @@ type uploadWatch struct {
 type signsOfLife struct{ answered, replies, reads int64 }
 
 func (r *remoteObject) watchUpload(body *watchedReader, leave context.CancelCauseFunc) *uploadWatch {
-	w := &uploadWatch{server: r, body: body, leave: leave}
+	w := &uploadWatch{server: r, body: body, leave: leave, repliesAtStart: r.replies.Load()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.timer = time.AfterFunc(uploadWatchEvery, w.look)
@@ -93,7 +95,7 @@ func (w *uploadWatch) look() {
 		w.silence = 0
 	}
 	w.silence++
-	if w.silence >= uploadSilentFor && w.body.canResend.Load() && r.t.hasAlternative(r.id) {
+	if w.serverIsSilentLocked() && w.body.canResend.Load() && r.t.hasAlternative(r.id) {
 		w.leave(errUploadLeft)
 		return
 	}
@@ -101,4 +103,17 @@ func (w *uploadWatch) look() {
 		r.ping(s)
 	}
 	w.timer.Reset(uploadWatchEvery)
+}
+
+// serverIsSilentLocked reports whether the upload has waited for long enough. mu is held.
+//
+// A new upload also counts a ping from before its start. Its request may already have waited for a
+// name server on the same host, and sending it again costs little.
+func (w *uploadWatch) serverIsSilentLocked() bool {
+	if w.silence >= uploadSilentFor {
+		return true
+	}
+	isNew := w.last.replies == w.repliesAtStart
+	standsStill := w.silence > 1
+	return isNew && standsStill && w.server.overdue.Load()
 }

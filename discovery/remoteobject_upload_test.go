@@ -16,6 +16,7 @@ import (
 	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/testkit/must"
 )
 
 // slowObjects is an object server whose uploads take answerWithin.
@@ -84,6 +85,42 @@ func TestUploadLeavesOnlyASilentServer(t *testing.T) {
 			}
 			if !test.leaves && err != nil {
 				t.Errorf("%s: got %v after %v, want the upload to stay", test.name, err, took)
+			}
+		})
+	}
+}
+
+// A request may wait for the name server of a lost host first, and then begin an upload to the same
+// host. The two waits must not add up.
+func TestUploadCountsTheSilenceBeforeItsStart(t *testing.T) {
+	t.Parallel()
+	const readsWaitFor = 1350 * time.Millisecond
+	for sincePoll := time.Millisecond; sincePoll < time.Second; sincePoll += 100 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			fsys := memfs.New()
+			v := mustCreate(t, fsys, 1, 2)
+			id := v.Objects()[0]
+			start(t, fsys, id, 1, "first")
+			var deaf atomic.Bool
+			topology := open(t, Options{FS: fsys, Volume: v.ID,
+				DialObject: func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) {
+					return slowObjects{deaf: &deaf}, nil
+				}})
+			server, _ := topology.ObjectServer(id)
+			upload := func() error {
+				ctx := hold.With(t.Context(), &holdtest.Request{For: holdFor})
+				_, err := server.CreateObject(ctx, cluster.ObjectID{1}, 1, keptBody{strings.NewReader("x"), true})
+				return err
+			}
+			must.Succeed(t, upload())
+			time.Sleep(sincePoll)
+
+			deaf.Store(true)
+			lost := time.Now()
+			time.Sleep(readsWaitFor)
+			err := upload()
+			if took := time.Since(lost); !errors.Is(err, hold.ErrAgain) || took >= 2*time.Second {
+				t.Errorf("lost %v after a poll: got %v after %v, want hold.ErrAgain within 2 s", sincePoll, err, took)
 			}
 		})
 	}
