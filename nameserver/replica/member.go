@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/store"
 	"ostor/internal/base/invariant"
+	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -30,6 +31,8 @@ type Member struct {
 	busy     chan struct{} // lock, capacity 1: see the package comment
 	unstored *batch        // the backup has it, but the store here had no room; guarded by busy
 	asking   chan struct{} // lock, capacity 1: held while a question to the backup is sent
+
+	stateChanged chan struct{} // wakes holdJob; capacity 1
 
 	mu            sync.Mutex
 	state         state     // durable
@@ -89,7 +92,7 @@ func Open(o Options) (*Member, error) {
 	}
 	m := &Member{opts: o, terms: termFilesOf(o.FS, o.Home), lastContact: time.Now(), roleSince: time.Now(),
 		unheard: true, log: o.Logger.With("part", "replica", "home", o.Home.String()),
-		busy: make(chan struct{}, 1), asking: make(chan struct{}, 1)}
+		busy: make(chan struct{}, 1), asking: make(chan struct{}, 1), stateChanged: make(chan struct{}, 1)}
 	m.run, m.stop = context.WithCancel(context.Background())
 	if o.Partner == nil {
 		m.state.role = alone
@@ -193,6 +196,7 @@ func (m *Member) setState(s state) error {
 	}
 	m.state, m.lastContact, m.partnerLeft, m.missing, m.ending = s, time.Now(), time.Time{}, 0, false
 	m.unheard = false
+	pause.Wake(m.stateChanged)
 	return nil
 }
 
@@ -421,8 +425,8 @@ func (m *Member) maintenanceJob() worker.Job {
 				return step, m.logFailure(err)
 			}
 			now := time.Now()
-			if pause := now.Sub(last); pause > 2*step {
-				m.excuseSilence(pause-step, now)
+			if gap := now.Sub(last); gap > 2*step {
+				m.excuseSilence(gap-step, now)
 			}
 			last = now
 			err := m.logFailure(m.maintainOnce(&c, now))
@@ -433,10 +437,10 @@ func (m *Member) maintenanceJob() worker.Job {
 // excuseSilence keeps a pause of this member from counting as a silence of its partner. A frozen
 // process could not hear the partner. And if the mount has stalled, it has probably stalled for the
 // partner too.
-func (m *Member) excuseSilence(pause time.Duration, now time.Time) {
+func (m *Member) excuseSilence(gap time.Duration, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.lastContact = m.lastContact.Add(min(pause, now.Sub(m.lastContact)))
+	m.lastContact = m.lastContact.Add(min(gap, now.Sub(m.lastContact)))
 }
 
 // report tells whether the records lack their second copy.

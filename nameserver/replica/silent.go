@@ -139,25 +139,36 @@ func (m *Member) unlessClosed(do func() error) error {
 	}
 }
 
-// holdJob keeps the hold of this host on the directory in which awaitDirectory waits. The partner
-// takes the hold away whenever it ends a term.
+// holdJob keeps the hold of this host on the directory in which awaitDirectory waits. The end of a
+// term takes the hold away, so the job runs at once when the next term begins. Without the hold,
+// the partner would not wait there after the loss of this host, and its reads would stop.
 func (m *Member) holdJob() worker.Job {
-	return worker.Job{Name: m.jobName("hold"), Run: func(context.Context) (time.Duration, error) {
-		if m.Copies() < 2 {
-			return m.opts.Patience / 4, nil
+	hold := func(context.Context) (time.Duration, error) {
+		if s := m.currentState(); s.role != primary && s.role != backup {
+			return worker.Idle, nil
 		}
 		return holdEvery * m.opts.Patience, m.logFailure(m.unlessClosed(m.holdWaitingRoom))
-	}}
+	}
+	return worker.Job{Name: m.jobName("hold"), Wake: m.stateChanged, Run: hold}
 }
 
 func (m *Member) holdWaitingRoom() error {
 	_, err := m.opts.FS.List(m.terms.waitingRoom())
 	if errors.Is(err, fs.ErrNotExist) {
-		err = m.opts.FS.MkdirAll(m.terms.waitingRoom())
+		err = m.createWaitingRoom()
 	}
 	if errors.Is(err, fault.NoSpace) { // other checks report a full disk
 		return nil
 	}
+	return err
+}
+
+// createWaitingRoom creates the directory, and takes a hold on it.
+func (m *Member) createWaitingRoom() error {
+	if err := m.opts.FS.MkdirAll(m.terms.waitingRoom()); err != nil {
+		return err
+	}
+	_, err := m.opts.FS.List(m.terms.waitingRoom())
 	return err
 }
 

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/cephlike"
+	"ostor/internal/testkit/must"
 )
 
 // onCephFS runs a test with a settled pair whose counter is 1. The side 0 is the primary.
@@ -75,6 +77,43 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// TestReadsGoOnRightAfterANewTerm loses each side when a term has just begun. The end of the former
+// term has taken all holds on the waiting room away.
+func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
+	t.Parallel()
+	for lost, name := range []string{"home", "partner"} {
+		for phase := time.Duration(0); phase < holdEvery*patience; phase += patience / 2 {
+			t.Run(fmt.Sprint(name, " after ", phase), func(t *testing.T) {
+				onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
+					time.Sleep(phase)
+					victim := p.sides[lost].process.Load()
+					survivor := p.sides[1-lost].process.Load()
+					must.Succeed(t, victim.endTerm(victim.currentState().term))
+					p.settle()
+					p.get()
+					_, err := victim.terms.ended(victim.currentState().term) // for a hold on that directory
+					must.Succeed(t, err)
+					victim.freeze()
+					mounts[lost].Lose()
+					time.Sleep(3 * patience)
+
+					read := make(chan error, 1)
+					go func() {
+						_, err := survivor.get(t.Context())
+						read <- err
+					}()
+					synctest.Wait()
+					if len(read) == 0 {
+						t.Error("a read waits for the lost host")
+					}
+					mounts[lost].Evict()
+					must.Succeed(t, <-read)
+				})
+			})
+		}
 	}
 }
 
