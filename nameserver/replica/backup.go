@@ -73,8 +73,7 @@ func (m *Member) answerQuestion(msg *cluster.ReplicaMessage) cluster.ReplicaRepl
 		m.unheard, m.lastContact = false, time.Now()
 	}
 	if ok && msg.Seq == m.state.seq {
-		m.agreed = m.state
-		m.keysInDoubt = nil
+		m.readable = readable{state: m.state}
 	}
 	return m.state.reply(ok)
 }
@@ -126,8 +125,7 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 	keys := sortedKeys(msg.Entries)
 	m.mu.Lock()
 	m.state, m.unheard, m.lastContact = s, false, time.Now()
-	m.agreed = s
-	m.keysInDoubt = keys
+	m.readable = readable{state: s, keysInDoubt: keys}
 	m.mu.Unlock()
 	return true, nil
 }

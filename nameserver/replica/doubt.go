@@ -12,6 +12,12 @@ import (
 // without it. So the backup can show neither the old nor the new values of its keys. All other
 // records are the same in both cases, because a primary has only one change under way.
 
+// readable is the last state of a backup that equals its primary's, apart from a change in doubt.
+type readable struct {
+	state       state
+	keysInDoubt [][]byte // sorted; nil once the primary has said that it has the last change too
+}
+
 // doubt finds out whether one read depends on the change in doubt.
 type doubt struct {
 	keys    [][]byte // of the change, sorted

@@ -41,8 +41,7 @@ type Member struct {
 	sendingCopy   uint64    // id of the copy that is being sent, so changes go to the partner too; 0 = none
 	receivingCopy uint64    // id of the copy that is being received; 0 = none
 	lastContact   time.Time // a backup: last message from the primary; a primary: last agreement of the backup
-	agreed        state     // a backup: the last state of which the primary has said that it is current
-	keysInDoubt   [][]byte  // a backup: of the last change in agreed, until the primary has stored it too
+	readable      readable  // a backup: what it may show while its primary is silent
 	partnerLeft   time.Time // when the partner said that it stops; zero = it has not, in this role and term
 	awaitedSince  time.Time // when awaitDirectory began to wait; zero = it does not
 	roleSince     time.Time

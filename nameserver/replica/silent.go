@@ -60,9 +60,8 @@ func (m *Member) confirmRead(ctx context.Context) error {
 // primary, it answers all reads that do not depend on a change in doubt.
 func (m *Member) viewAsBackup(fn func(View) error) error {
 	m.mu.Lock()
-	agreed := m.agreed
-	inDoubt := &doubt{keys: m.keysInDoubt}
-	mayAskMount := m.opts.FreshNames && m.state.role == backup && m.state == agreed
+	readable := m.readable
+	mayAskMount := m.opts.FreshNames && m.state.role == backup && m.state == readable.state
 	m.mu.Unlock()
 	if !mayAskMount || !m.partnerIsSilent() {
 		return m.errElsewhere()
@@ -72,9 +71,10 @@ func (m *Member) viewAsBackup(fn func(View) error) error {
 		if err != nil {
 			return err
 		}
-		if s != agreed { // a change has just arrived, and its keys are not in inDoubt
+		if s != readable.state { // a change has just arrived, and its keys are not in keysInDoubt
 			return m.errElsewhere()
 		}
+		inDoubt := &doubt{keys: readable.keysInDoubt}
 		view := m.viewOf(sn)
 		view.doubt = inDoubt
 		err = fn(view)
