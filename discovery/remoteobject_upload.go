@@ -99,7 +99,7 @@ func (w *uploadWatch) look() {
 		w.leave(errUploadLeft)
 		return
 	}
-	if s := r.current.Load(); s != nil && w.silence > 1 {
+	if s := r.current.Load(); s != nil && w.nothingMovedLocked() {
 		r.ping(s)
 	}
 	w.timer.Reset(uploadWatchEvery)
@@ -114,6 +114,8 @@ func (w *uploadWatch) serverIsSilentLocked() bool {
 		return true
 	}
 	isNew := w.last.replies == w.repliesAtStart
-	standsStill := w.silence > 1
-	return isNew && standsStill && w.server.overdue.Load()
+	return isNew && w.nothingMovedLocked() && w.server.overdue.Load()
 }
+
+// nothingMovedLocked reports whether the last two looks have found the same signs. mu is held.
+func (w *uploadWatch) nothingMovedLocked() bool { return w.silence > 1 }
