@@ -27,7 +27,7 @@ func (e *Env) keepLookout(t *discovery.Topology, reg prometheus.Registerer) erro
 		}})
 	for _, o := range []discovery.Outlook{discovery.Connected, discovery.Stalled, discovery.CutOff} {
 		gauge := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: OutlookMetric,
-			Help:        "1 for the gateway's state: connected, stalled (the file system, on all hosts) or cut_off",
+			Help:        "1 for the gateway's state: connected, stalled (it waits for the file system) or cut_off",
 			ConstLabels: prometheus.Labels{"state": o.String()}},
 			func() float64 {
 				if t.Outlook() == o {

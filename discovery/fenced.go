@@ -20,6 +20,12 @@ func fencedName(host cluster.HostID, seq uint64) string {
 	return heartbeatDir(host) + "/" + fencedPrefix + fsbackend.GenerationName(seq)
 }
 
+// PingMetadataServer returns when the metadata server of CephFS has answered this host. No other
+// host can block that answer. On other file systems, PingMetadataServer does nothing.
+func PingMetadataServer(fsys fsbackend.FS) error {
+	return fsbackend.ConfirmSession(fsys, HostsDir)
+}
+
 // TouchHost changes the directory of a host, and leaves it as it was. On CephFS, that needs an
 // answer of each client that has a hold on the directory. by is the calling host.
 func TouchHost(fsys fsbackend.FS, host, by cluster.HostID) error {

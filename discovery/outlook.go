@@ -23,7 +23,8 @@ type Outlook uint8
 const (
 	// Connected is the usual one: this process will find the service when it is back.
 	Connected Outlook = iota
-	// Stalled says that the file system stands still on all hosts.
+	// Stalled says that the file system stands still, and that no other host would do better.
+	// Either it stands still on all hosts, or CephFS waits for a lost client.
 	Stalled
 	// CutOff says that this host has lost the mount or the network. Others can do better.
 	CutOff
@@ -216,7 +217,11 @@ func (w *watch) judgeHang(ctx context.Context) finding {
 	v := w.visit(ctx, true)
 	asking.Wait()
 	switch {
-	case hasSession && !v.isolated():
+	case v.noRoute:
+		return noRoute
+	case v.best == unreached && v.hosts > 1: // a single silent host may be the one that is lost
+		return nothingLeft
+	case hasSession:
 		// A lost client may block a call here, and not the probe of another host. But the services
 		// of a lost host come back no sooner for the gateways there.
 		return isBlocked
@@ -226,10 +231,8 @@ func (w *watch) judgeHang(ctx context.Context) finding {
 		return standsStill
 	case v.best == reached: // servers that have ended, or don't know the call
 		return finding{}
-	case v.noRoute:
-		return noRoute
-	case v.hosts == 1 && !w.pollFails.Load():
-		// Only writes hang. CephFS makes them wait for a host that has died.
+	case !w.pollFails.Load():
+		// The only other host is silent, and only writes hang. They may wait for that host.
 		return standsStill
 	}
 	return nothingLeft
@@ -243,7 +246,7 @@ func (w *watch) hasSession(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookEvery)
 	defer cancel()
-	err := w.session.run(ctx, func() error { return fsbackend.ConfirmSession(fsys, HostsDir) })
+	err := w.session.run(ctx, func() error { return PingMetadataServer(fsys) })
 	return err == nil
 }
 
@@ -335,16 +338,7 @@ type visited struct {
 	hosts   int              // that were called
 	lost    []cluster.HostID // those that were not reached
 	best    testimony
-	noRoute bool // to any of them
-}
-
-// isolated reports whether the calls show that this host has lost its network. One silent host does
-// not show that, because it may be the one that is lost.
-func (v visited) isolated() bool {
-	if v.hosts == 0 || v.best != unreached {
-		return false
-	}
-	return v.noRoute || v.hosts > 1
+	noRoute bool // hosts were called, and this host has a route to none of them
 }
 
 // visit calls the witnesses, all at the same time.
@@ -357,7 +351,7 @@ func (w *watch) visit(ctx context.Context, askMount bool) visited {
 	}
 	calls.Wait()
 	hosts := map[cluster.HostID]testimony{}
-	v := visited{noRoute: true}
+	v := visited{noRoute: len(owners) > 0}
 	for i, o := range owners {
 		hosts[o.Host] = max(hosts[o.Host], said[i])
 		v.noRoute = v.noRoute && said[i] == unreached && w.opts.NoRoute(o.Addresses[0])

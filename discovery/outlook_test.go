@@ -269,6 +269,10 @@ func TestOutlookOnCephFS(t *testing.T) {
 			own.hangs.Store(true)
 			other.dead.Store(true)
 		}, CutOff},
+		{"writes hang, and only the network to Ceph works", func(own, _ *lookedAt) {
+			own.writesHang.Store(true)
+			own.unplugged.Store(true)
+		}, CutOff},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -192,7 +192,7 @@ func (a *Agent) mountAnswers(ctx context.Context) bool {
 	begin := a.now()
 	var err error
 	if fsbackend.OnCephFS(a.opts.FS) {
-		err = fsbackend.ConfirmSession(a.opts.FS, discovery.HostsDir)
+		err = discovery.PingMetadataServer(a.opts.FS)
 	} else {
 		err = discovery.TouchHost(a.opts.FS, a.opts.Host, a.opts.Host)
 	}

@@ -33,7 +33,7 @@ type Options struct {
 	// HungUp reports whether the client of the request with this context has closed its connection.
 	// It should end that context then, because calls that are under way do not look at Gone.
 	HungUp func(context.Context) bool
-	// Outlook reports whether the mount stalls on all hosts, and whether this host is cut off.
+	// Outlook reports whether the file system stands still, and whether this host is cut off.
 	Outlook func() (stalled, cutOff bool)
 }
 

@@ -31,8 +31,8 @@ type Options struct {
 	Topology  cluster.Topology
 	MountLost func() bool   // reports that this host can't read the mount; nil = never
 	HoldFor   time.Duration // how long the gateway holds requests; 0 = it holds none
-	// Outlook reports whether the file system stands still on all hosts, and whether this host has
-	// lost the mount or the network. It counts only with HoldFor; nil = neither.
+	// Outlook reports whether the file system stands still, and whether this host has lost the
+	// mount or the network. It counts only with HoldFor; nil = neither.
 	Outlook func() (stalled, cutOff bool)
 }
 
