@@ -120,6 +120,33 @@ func LastHeartbeat(fsys fsbackend.FS, h cluster.HostID) (uint64, error) {
 	return last, nil
 }
 
+// LastCompleteHeartbeat returns the newest heartbeat of a host that was written completely. Its Seq
+// is 0 when there is none. begun is the number of the newest file. It is higher than Seq while the
+// host writes a heartbeat, and it stays higher if the host loses its power at that moment.
+func LastCompleteHeartbeat(fsys fsbackend.FS, h cluster.HostID) (last Heartbeat, begun uint64, err error) {
+	names, err := fsbackend.ListIfExists(fsys, heartbeatDir(h))
+	if err != nil {
+		return Heartbeat{}, 0, fmt.Errorf("discovery: heartbeats of host %s: %w", h, err)
+	}
+	all, begun := numbers(names, "")
+	last, err = readLastComplete(fsys, h, all)
+	return last, begun, err
+}
+
+// readLastComplete reads the heartbeats with the given numbers from the newest on, and skips those
+// that are empty or damaged. If it has to skip all, it returns the error of the oldest.
+func readLastComplete(fsys fsbackend.FS, h cluster.HostID, all []uint64) (beat Heartbeat, err error) {
+	slices.Sort(all)
+	for _, seq := range slices.Backward(all) {
+		beat, err = ReadHeartbeat(fsys, h, seq)
+		isIncomplete := errors.Is(err, fault.Unavailable) || errors.Is(err, fault.Corrupt)
+		if !isIncomplete || fault.IsNewer(err) {
+			break
+		}
+	}
+	return beat, err
+}
+
 // ForgetHost removes the directory of a host, and its signs of life. Other hosts then list one host
 // less. The host may still exist: when it comes back, it makes its directory again, with the same
 // number for the same boot (package lease). Until then others have to wait longer before they take

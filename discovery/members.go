@@ -89,13 +89,7 @@ func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
 	}
 	m := Member{ID: id}
 	beats, _ := numbers(names, "")
-	slices.Sort(beats)
-	for _, seq := range slices.Backward(beats) {
-		if beat, err := ReadHeartbeat(fsys, id, seq); err == nil { // the newest one may be incomplete
-			m.Last = beat
-			break
-		}
-	}
+	m.Last, _ = readLastComplete(fsys, id, beats) // without a heartbeat, the host goes by its id
 	m.Name = cmp.Or(m.Last.Hostname, id.String())
 	if len(m.Last.Addresses) > 0 && strings.HasPrefix(m.Last.Addresses[0], "tcp:") {
 		m.Address = hostOfAddress(strings.TrimPrefix(m.Last.Addresses[0], "tcp:"))

@@ -2,7 +2,6 @@ package survey
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -31,6 +30,7 @@ type Host struct {
 	CutOff bool // it hands its services over
 	Apart  bool // most other hosts can't use its services
 
+	begun         uint64        // the number of its newest heartbeat file, which may be incomplete
 	skew          time.Duration // between its clock and ours; only known if it is large
 	reach         discovery.Unreachable
 	fenced        bool // other hosts have fenced it since its last heartbeat
@@ -57,7 +57,7 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 		return nil, nil, err
 	}
 	for _, id := range ids {
-		b, err := NewestHeartbeat(fsys, id)
+		b, begun, err := discovery.LastCompleteHeartbeat(fsys, id)
 		if fault.IsNewer(err) { // its services would look lost
 			return nil, nil, err
 		}
@@ -68,9 +68,9 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 			left = append(left, b)
 			continue
 		}
-		h := &Host{Heartbeat: b, Silent: now.Sub(b.Wall) >= SilentFor}
+		h := &Host{Heartbeat: b, Silent: now.Sub(b.Wall) >= SilentFor, begun: begun}
 		if h.Silent {
-			h.fenced, _ = discovery.WasFenced(fsys, id, b.Seq) // without it, the advice is only less exact
+			h.fenced, _ = discovery.WasFenced(fsys, id, begun) // without it, the advice is only less exact
 		}
 		hosts = append(hosts, h)
 		if seq := signs[id].Unreachable; seq != 0 {
@@ -89,14 +89,7 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 
 // NewestHeartbeat returns the newest readable heartbeat of a host. Its Seq is 0 when there is none.
 func NewestHeartbeat(fsys fsbackend.FS, h cluster.HostID) (discovery.Heartbeat, error) {
-	seq, err := discovery.LastHeartbeat(fsys, h)
-	if err != nil || seq == 0 {
-		return discovery.Heartbeat{}, err
-	}
-	b, err := discovery.ReadHeartbeat(fsys, h, seq)
-	if errors.Is(err, fault.Unavailable) && seq > 1 { // the newest one is still being written
-		return discovery.ReadHeartbeat(fsys, h, seq-1)
-	}
+	b, _, err := discovery.LastCompleteHeartbeat(fsys, h)
 	return b, err
 }
 
@@ -126,7 +119,7 @@ func LookTwice(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now time.T
 			if err != nil {
 				return err
 			}
-			if last <= h.Seq {
+			if last <= h.begun {
 				continue
 			}
 			h.Silent = false
