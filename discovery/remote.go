@@ -43,6 +43,10 @@ const (
 	// anew.
 	backwardsFor = 30 * time.Second
 
+	// When a cluster starts, its processes come up in any order. For so long after its own start, a
+	// process does not warn about a service that it has never reached.
+	startGrace = 30 * time.Second
+
 	// How long after its last call a service is pinged, and how long the connection stays open; in
 	// units of Options.PollEvery.
 	pingFor   = 60
@@ -81,6 +85,7 @@ type remote[S any] struct {
 	// that the last call was answered.
 	failingSince atomic.Int64
 	failedLast   atomic.Int64
+	warned       atomic.Bool // the log says that the service does not answer
 
 	// A server is silent when its last call timed out. Then one call at a time tries it again, and
 	// the others don't wait for a timeout too: see admit.
@@ -564,7 +569,9 @@ func (r *remote[S]) probe() (trial bool) {
 func (r *remote[S]) failed() time.Time {
 	now := r.t.age()
 	r.failedLast.Store(now)
-	if r.failingSince.CompareAndSwap(0, now) {
+	r.failingSince.CompareAndSwap(0, now)
+	mayBeStarting := r.replies.Load() == 0 && now < int64(startGrace)
+	if !mayBeStarting && r.warned.CompareAndSwap(false, true) {
 		r.t.log.Warn("service does not answer", logkey.Service, r.id.String())
 	}
 	r.gate.shut()
@@ -576,9 +583,11 @@ func (r *remote[S]) succeeded() {
 	if r.overdue.Load() {
 		r.overdue.Store(false)
 	}
+	if r.warned.Load() && r.warned.CompareAndSwap(true, false) { // most calls need not write
+		r.t.log.Info("service answers again", logkey.Service, r.id.String())
+	}
 	if r.failingSince.Load() != 0 {
 		r.failingSince.Store(0)
-		r.t.log.Info("service answers again", logkey.Service, r.id.String())
 		if r.id.Type() == cluster.TypeObject && !r.gate.isShut.Load() { // otherwise open does that
 			r.t.wakeUploads()
 		}
