@@ -146,6 +146,7 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fsys := faultfs.New(newFS(t), 1)
 				s, _ := watchedStore(t, fsys)
+				synctest.Wait() // Otherwise the sync that hangs may be that of the log's spare segment.
 				fsys.Add(faultfs.Rule{Ops: faultfs.Syncs, Name: files, Count: 1, Delay: hang})
 				var work sync.WaitGroup
 				work.Go(func() {
