@@ -129,22 +129,24 @@ func LastCompleteHeartbeat(fsys fsbackend.FS, h cluster.HostID) (last Heartbeat,
 		return Heartbeat{}, 0, fmt.Errorf("discovery: heartbeats of host %s: %w", h, err)
 	}
 	all, begun := numbers(names, "")
-	last, err = readLastComplete(fsys, h, all)
-	return last, begun, err
-}
-
-// readLastComplete reads the heartbeats with the given numbers from the newest on, and skips those
-// that are empty or damaged. If it has to skip all, it returns the error of the oldest.
-func readLastComplete(fsys fsbackend.FS, h cluster.HostID, all []uint64) (beat Heartbeat, err error) {
 	slices.Sort(all)
+	var vanished error // that file may have been complete
 	for _, seq := range slices.Backward(all) {
-		beat, err = ReadHeartbeat(fsys, h, seq)
-		isIncomplete := errors.Is(err, fault.Unavailable) || errors.Is(err, fault.Corrupt)
-		if !isIncomplete || fault.IsNewer(err) {
-			break
+		beat, err := ReadHeartbeat(fsys, h, seq)
+		switch {
+		case isIncomplete(err):
+		case errors.Is(err, fault.NotFound):
+			vanished = err
+		default:
+			return beat, begun, err
 		}
 	}
-	return beat, err
+	return Heartbeat{}, begun, vanished
+}
+
+// isIncomplete reports whether ReadHeartbeat has found a file that is empty or damaged.
+func isIncomplete(err error) bool {
+	return errors.Is(err, fault.Unavailable) || errors.Is(err, fault.Corrupt) && !fault.IsNewer(err)
 }
 
 // ForgetHost removes the directory of a host, and its signs of life. Other hosts then list one host

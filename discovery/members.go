@@ -89,7 +89,14 @@ func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
 	}
 	m := Member{ID: id}
 	beats, _ := numbers(names, "")
-	m.Last, _ = readLastComplete(fsys, id, beats) // without a heartbeat, the host goes by its id
+	slices.Sort(beats)
+	for _, seq := range slices.Backward(beats) {
+		// Any heartbeat has the name and the address of the host, so it does not matter why one is unreadable.
+		if beat, err := ReadHeartbeat(fsys, id, seq); err == nil {
+			m.Last = beat
+			break
+		}
+	}
 	m.Name = cmp.Or(m.Last.Hostname, id.String())
 	if len(m.Last.Addresses) > 0 && strings.HasPrefix(m.Last.Addresses[0], "tcp:") {
 		m.Address = hostOfAddress(strings.TrimPrefix(m.Last.Addresses[0], "tcp:"))

@@ -32,7 +32,7 @@ func Absent(fsys fsbackend.FS, living []discovery.Heartbeat) (beats []discovery.
 		if slices.ContainsFunc(living, func(b discovery.Heartbeat) bool { return b.Host == id }) {
 			continue
 		}
-		if b, err := survey.NewestHeartbeat(fsys, id); err == nil && b.Seq != 0 { // as in ReadHosts
+		if b, _, err := discovery.LastCompleteHeartbeat(fsys, id); err == nil && b.Seq != 0 { // as in ReadHosts
 			beats = append(beats, b)
 		}
 	}

@@ -183,14 +183,14 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 // ForgetGone is Forget for a caller who knows that a host owns no service, and who takes it out of
 // the configuration. The host may also have left in order.
 func ForgetGone(ctx context.Context, fsys fsbackend.FS, host cluster.HostID) error {
-	last, err := survey.NewestHeartbeat(fsys, host)
+	last, _, err := discovery.LastCompleteHeartbeat(fsys, host)
 	if err != nil {
 		return err
 	}
 	if err := pause.For(ctx, untilDropped(&last)); err != nil {
 		return err
 	}
-	now, err := survey.NewestHeartbeat(fsys, host)
+	now, _, err := discovery.LastCompleteHeartbeat(fsys, host)
 	if err != nil {
 		return err
 	}

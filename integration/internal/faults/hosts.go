@@ -1,9 +1,53 @@
 package faults
 
-import "ostor/integration/internal/harness"
+import (
+	"errors"
+	"io/fs"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/integration/internal/harness"
+	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
+)
+
+// observersVolume opens the files of the cluster through the observer's mount of the simulator.
+func (x *Trial) observersVolume() fsbackend.FS {
+	fsys, err := fsbackend.NewOS(x.Simulator().Mounts()[x.observer.Number-1] + "/ostor")
+	must.Succeed(x.t, err)
+	return fsys
+}
+
+func (x *Trial) victimID() cluster.HostID {
+	id, err := cluster.ParseID(x.victim.ID())
+	must.Succeed(x.t, err)
+	return cluster.HostID(id)
+}
 
 func (x *Trial) cutPower() {
 	x.victim.CutPower(x.options.Seed)
+	x.checkNotWell()
+}
+
+// cutPowerInHeartbeat cuts the power, and leaves what a cut in the middle of a heartbeat leaves: an
+// empty file with the next number.
+func (x *Trial) cutPowerInHeartbeat() {
+	host := x.victimID()
+	x.victim.CutPower(x.options.Seed)
+
+	fsys := x.observersVolume()
+	seq, err := discovery.LastHeartbeat(fsys, host)
+	must.Succeed(x.t, err)
+	for {
+		seq++
+		f, err := fsys.Create(discovery.HostsDir + "/" + host.String() + "/" + fsbackend.GenerationName(seq))
+		if errors.Is(err, fs.ErrExist) { // the listing came from the cache of the mount
+			continue
+		}
+		must.Succeed(x.t, err)
+		must.Succeed(x.t, f.Close())
+		break
+	}
 	x.checkNotWell()
 }
 

@@ -5,11 +5,8 @@ import (
 	"time"
 
 	"ostor/discovery"
-	"ostor/fsbackend"
 	"ostor/integration/internal/promise"
-	"ostor/internal/cluster"
 	"ostor/internal/health"
-	"ostor/internal/health/survey"
 	"ostor/internal/testkit/must"
 )
 
@@ -44,11 +41,8 @@ func (x *Trial) stopForGood() {
 	x.AwaitTakeover(x.victim)
 	x.watch.Quiet("host-restarts")
 
-	fsys, err := fsbackend.NewOS(x.Simulator().Mounts()[x.observer.Number-1] + "/ostor")
-	must.Succeed(x.t, err)
-	id, err := cluster.ParseID(x.victim.ID())
-	must.Succeed(x.t, err)
-	last, err := survey.NewestHeartbeat(fsys, cluster.HostID(id))
+	fsys := x.observersVolume()
+	last, _, err := discovery.LastCompleteHeartbeat(fsys, x.victimID())
 	must.Succeed(x.t, err)
 	last.Seq++
 	last.Wall = last.Wall.Add(-health.RestartLimit)

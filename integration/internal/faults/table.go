@@ -270,7 +270,7 @@ var table = []Row{
 		Name: "remove", Fault: "a host is lost for good", Only: Simulated, Effect: HostLost, NoTransfers: true,
 		Final:  true,
 		Status: silent("OstorHostDown"),
-		Cause:  (*Trial).cutPower,
+		Cause:  (*Trial).cutPowerInHeartbeat,
 		Repair: func(x *Trial) {
 			x.observer.Run(x.advice.Command("cluster remove"))
 			x.forgetVictim()

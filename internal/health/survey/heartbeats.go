@@ -8,7 +8,6 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/base/pause"
-	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
 
@@ -85,12 +84,6 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 		h.successorLeft = IsReplaced(&h.Heartbeat, left)
 	}
 	return hosts, left, nil
-}
-
-// NewestHeartbeat returns the newest readable heartbeat of a host. Its Seq is 0 when there is none.
-func NewestHeartbeat(fsys fsbackend.FS, h cluster.HostID) (discovery.Heartbeat, error) {
-	b, _, err := discovery.LastCompleteHeartbeat(fsys, h)
-	return b, err
 }
 
 // IsReplaced reports whether another host has used the name of a host after its last heartbeat, as

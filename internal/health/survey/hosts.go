@@ -100,7 +100,7 @@ func (s *survey) hasBegunToStop(h *health.Host) bool {
 		agent := h.AgentFacts()
 		return agent != nil && agent.Leaving
 	}
-	b, err := NewestHeartbeat(s.fs, h.ID)
+	b, _, err := discovery.LastCompleteHeartbeat(s.fs, h.ID)
 	return err == nil && (b.Leaving || b.Trouble == StoppingTrouble)
 }
 
