@@ -91,7 +91,7 @@ func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
 	beats, _ := numbers(names, "")
 	slices.Sort(beats)
 	for _, seq := range slices.Backward(beats) {
-		// Any heartbeat has the name and the address of the host, so it does not matter why one is unreadable.
+		// Each heartbeat has the name and the address, so an unreadable one is skipped.
 		if beat, err := ReadHeartbeat(fsys, id, seq); err == nil {
 			m.Last = beat
 			break
