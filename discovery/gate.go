@@ -93,25 +93,26 @@ func (g *gate) shut() {
 	if g.isShut.Load() {
 		return
 	}
+	g.mu.Lock()
 	g.isShut.Store(true)
-	if g.holdAll() { // so that a call that fails for a reason of its own hardly delays the others
+	g.holdAllLocked()
+	hasCalls := len(g.calls) > len(g.free)
+	g.mu.Unlock()
+	if hasCalls { // so that a call that fails for a reason of its own hardly delays the others
 		g.to.probe()
 	}
 }
 
-// holdAll reports whether there are any calls.
-func (g *gate) holdAll() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (g *gate) holdAllLocked() {
 	for n := range g.calls {
 		if g.calls[n].request != nil {
 			g.holdLocked(n)
 		}
 	}
-	return len(g.calls) > len(g.free)
 }
 
-// holdCalls is called while the mount hangs. Servers answer pings then, but perhaps no calls.
+// holdCalls is called while the mount hangs. Servers answer pings then, but perhaps no calls. The
+// caller must call releaseTransfers when its operation on the mount has returned.
 func (t *Topology) holdCalls() {
 	var gates []*gate
 	t.mu.Lock()
@@ -126,7 +127,9 @@ func (t *Topology) holdCalls() {
 	}
 	t.mu.Unlock()
 	for _, g := range gates {
-		g.holdAll()
+		g.mu.Lock()
+		g.holdAllLocked()
+		g.mu.Unlock()
 	}
 }
 
@@ -155,7 +158,7 @@ func (g *gate) open() {
 	if !g.isShut.Load() {
 		return
 	}
-	transfers := g.service.Type() == cluster.TypeObject
+	transfers := g.carriesTransfers()
 	if transfers {
 		defer g.t.wakeUploads() // without mu
 	}
@@ -202,11 +205,18 @@ func (g *gate) lieDown(n int) (opened, trial <-chan struct{}, ok bool) {
 	return g.opened, g.trial, true
 }
 
-func (g *gate) getUp() {
+// getUp ends the sleep of a call. The gate may have opened before the call lay down, so that
+// nobody else would release a transfer.
+func (g *gate) getUp(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.sleepers--
+	if g.carriesTransfers() && !g.isShut.Load() {
+		g.releaseLocked(n)
+	}
 }
+
+func (g *gate) carriesTransfers() bool { return g.service.Type() == cluster.TypeObject }
 
 // probeForSleepers probes the destination, and wakes the sleepers when the outlook changes.
 func (g *gate) probeForSleepers() {

@@ -72,7 +72,7 @@ func (h *heldCall) await() error {
 	if !ok {
 		return h.refusal("too many requests wait")
 	}
-	defer g.getUp()
+	defer g.getUp(h.index)
 	if h.failed {
 		if err := h.sleep(time.After(h.retry.Next()), nil, nil); err != nil {
 			return err

@@ -545,26 +545,6 @@ func TestUploadLeavesDeadServer(t *testing.T) {
 	}
 }
 
-// TestTransferIsNotHeldAfterMountAnswers has a download that outlasts a short hang of the mount.
-func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := newHeldWorld(t, 1)
-		mount := &lookedAt{FS: w.fs}
-		s, _ := w.withBusyObject(mount)
-		w.tp.KeepLookout(LookoutOptions{Host: 1, NoRoute: func(string) bool { return false }})
-		client, to := io.Pipe()
-		defer client.Close()
-		go func() { _ = s.ReadObject(w.ctx, cluster.ObjectID{1}, 0, 1, to) }()
-		for _, want := range []int64{1, 0} {
-			mount.hangs.Store(want == 1)
-			if time.Sleep(2500 * time.Millisecond); w.request.Calls.Load() != want {
-				t.Errorf("%d calls are held, want %d", w.request.Calls.Load(), want)
-			}
-		}
-	})
-}
-
 // TestNoProbeAfterClose: Close must not meet a new goroutine while it waits for the last one.
 func TestNoProbeAfterClose(t *testing.T) {
 	t.Parallel()

@@ -169,9 +169,13 @@ func (w *watch) look(ctx context.Context) {
 	w.t.work.Go(func() { seen <- w.readMount() })
 	rounds := time.NewTicker(lookEvery)
 	defer rounds.Stop()
+	holdsCalls := false
 	for {
 		select {
 		case s := <-seen:
+			if holdsCalls {
+				w.t.releaseTransfers()
+			}
 			if s.err != nil {
 				w.adopt(mountFails)
 			} else {
@@ -183,6 +187,7 @@ func (w *watch) look(ctx context.Context) {
 				continue
 			}
 			w.t.holdCalls()
+			holdsCalls = true
 			if f := w.judgeHang(ctx); len(seen) == 0 {
 				w.adopt(f)
 			}

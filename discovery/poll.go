@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"ostor/internal/cluster"
@@ -64,7 +65,10 @@ func (p *poller) poll(last int64) (moving bool) {
 		p.readMount(new(witnesses))
 		return t.pollServers(last)
 	}
+	var holding sync.WaitGroup
+	holding.Add(1)
 	hangs := time.AfterFunc(lookEvery, func() {
+		defer holding.Done()
 		w.note(&w.pollFails, true)
 		t.holdCalls()
 	})
@@ -73,6 +77,7 @@ func (p *poller) poll(last int64) (moving bool) {
 		w.witnesses.update(t.opts.FS, t.view.Load(), w.opts.Host)
 	}
 	if !hangs.Stop() {
+		holding.Wait()
 		t.releaseTransfers()
 	}
 	w.note(&w.pollFails, !ok)

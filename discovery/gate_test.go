@@ -1,0 +1,77 @@
+package discovery
+
+import (
+	"io"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// download starts a download whose client reads nothing, so that it lasts until the test ends.
+func (w *heldWorld) download(from cluster.ObjectServer, request hold.Request) {
+	client, to := io.Pipe()
+	w.t.Cleanup(func() { _ = client.Close() })
+	go func() { _ = from.ReadObject(hold.With(w.t.Context(), request), cluster.ObjectID{1}, 0, 1, to) }()
+}
+
+// wantHeldAfter checks how many calls are held after some time.
+func (w *heldWorld) wantHeldAfter(d time.Duration, want int64) {
+	w.t.Helper()
+	time.Sleep(d)
+	if got := w.request.Calls.Load(); got != want {
+		w.t.Errorf("%d calls are held, want %d", got, want)
+	}
+}
+
+// TestTransferIsNotHeldAfterMountAnswers has a download that outlasts a short hang of the mount.
+func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
+	t.Parallel()
+	for name, hangOf := range map[string]func(*lookedAt) *atomic.Bool{
+		"the poll and the watch notice it": func(mount *lookedAt) *atomic.Bool { return &mount.hangs },
+		"only the watch notices it":        func(mount *lookedAt) *atomic.Bool { return &mount.writesHang },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := newHeldWorld(t, 1)
+				mount := &lookedAt{FS: w.fs}
+				s, _ := w.withBusyObject(mount)
+				w.tp.KeepLookout(LookoutOptions{Host: 1, NoRoute: func(string) bool { return false }})
+				w.download(s, w.request)
+
+				hangOf(mount).Store(true)
+				watch := w.tp.lookout.watch.Load()
+				watch.note(&watch.callsFail, true) // as while another server moves
+				w.wantHeldAfter(2500*time.Millisecond, 1)
+
+				hangOf(mount).Store(false)
+				w.wantHeldAfter(2500*time.Millisecond, 0)
+			})
+		})
+	}
+}
+
+// TestTransferIsNotHeldAfterServerAnswers has a download that fails, and whose server answers again
+// before the download has begun to wait.
+func TestTransferIsNotHeldAfterServerAnswers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newHeldWorld(t, 1)
+		s, fake := w.object(0)
+		fake.sendAtMax = 0
+		fail(&fake.err, fault.New(fault.Unavailable, "the connection broke"))
+		w.download(s, &slowRequest{Request: w.request, delay: time.Second})
+		w.wantHeldAfter(time.Second/2, 1)
+
+		fake.err.Store(nil)
+		if err := s.ReadObject(t.Context(), cluster.ObjectID{1}, 0, 1, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+		w.wantHeldAfter(2*time.Second, 0)
+	})
+}
