@@ -503,6 +503,39 @@ func TestHomeBecomesPrimaryAgain(t *testing.T) {
 	})
 }
 
+// TestReadDuringHandBack has a read whose question to the backup is still in line when the members
+// exchange their roles. That question must not end the new term.
+func TestReadDuringHandBack(t *testing.T) {
+	inBubble(t, func(t *testing.T, p *pair) {
+		p.add()
+		p.settle()
+		p.sides[0].kill()
+		p.add()
+		home := p.sides[0].start()
+		p.settle()
+		partner := p.sides[1].process.Load()
+		term := partner.currentState().term
+
+		partner.asking <- struct{}{} // as if an earlier question were under way
+		read := make(chan error)
+		go func() {
+			_, err := partner.get(t.Context())
+			read <- err
+		}()
+		synctest.Wait()
+		must.Succeed(t, partner.handBack(term))
+		<-partner.asking
+
+		if err := <-read; fault.KindOf(err) != fault.Elsewhere {
+			t.Errorf("the read has returned %v, want it to be sent to the home", err)
+		}
+		p.callUntilOK(home, (*process).get)
+		if s := home.currentState(); s.role != primary || s.term != term+1 {
+			t.Errorf("the home is %s in term %d, want primary in term %d", s.role, s.term, term+1)
+		}
+	})
+}
+
 // TestCloseKeepsTerm closes a member while a client reads, and starts it again. The term must
 // continue.
 func TestCloseKeepsTerm(t *testing.T) {

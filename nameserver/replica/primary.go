@@ -71,10 +71,13 @@ func (m *Member) ask(q *question) {
 		<-m.busy
 	}
 	s := m.currentState()
-	if s.role == alone || s.role == primary && m.backupFollows(s) {
-		return
+	switch {
+	case s.role == alone:
+	case s.role != primary: // it may have handed the records back since the question was put
+		q.err = m.errElsewhere()
+	case !m.backupFollows(s):
+		q.err = m.endTerm(s.term)
 	}
-	q.err = m.endTerm(s.term)
 }
 
 // confirmLocked is confirm for callers that hold busy.
