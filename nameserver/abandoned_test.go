@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ostor/internal/cluster"
@@ -69,20 +70,24 @@ func (u *uploadSite) after(d time.Duration, want ...string) {
 	}
 }
 
+// TestAbandonedCountsFromLastPart looks one millisecond before and after each expiry. A round adds
+// its own duration to the test's clock, so the test runs in a bubble, where work takes no time.
 func TestAbandonedCountsFromLastPart(t *testing.T) {
 	t.Parallel()
-	u := newUploadSite(t, time.Hour)
-	u.begin("empty", "idle", "slow")
-	u.part("idle", 1)
-	u.part("slow", 2)
-	u.after(time.Hour-time.Millisecond, "empty", "idle", "slow")
-	u.part("slow", 1) // the newest part need not have the highest number
-	u.after(time.Millisecond, "slow")
-	u.after(time.Hour-2*time.Millisecond, "slow")
-	u.after(time.Millisecond)
-	if usage := must.Get(u.s.totalUsage(t.Context())); usage != (cluster.ClassUsage{}) {
-		t.Errorf("the quota still counts %+v", usage)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		u := newUploadSite(t, time.Hour)
+		u.begin("empty", "idle", "slow")
+		u.part("idle", 1)
+		u.part("slow", 2)
+		u.after(time.Hour-time.Millisecond, "empty", "idle", "slow")
+		u.part("slow", 1) // the newest part need not have the highest number
+		u.after(time.Millisecond, "slow")
+		u.after(time.Hour-2*time.Millisecond, "slow")
+		u.after(time.Millisecond)
+		if usage := must.Get(u.s.totalUsage(t.Context())); usage != (cluster.ClassUsage{}) {
+			t.Errorf("the quota still counts %+v", usage)
+		}
+	})
 }
 
 func TestAbandonedStayWithoutSetting(t *testing.T) {
