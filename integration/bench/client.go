@@ -16,6 +16,7 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,20 +25,16 @@ import (
 type client struct {
 	c      config
 	http   *http.Client
-	host   string
+	sent   atomic.Uint64 // requests
 	mu     sync.Mutex
 	keyDay string
 	key    []byte
 }
 
 func newClient(c config) *client {
-	u, err := url.Parse(c.endpoint)
-	if err != nil {
-		panic(err)
-	}
 	d := &net.Dialer{Timeout: 5 * time.Second}
-	return &client{c: c, host: u.Host, http: &http.Client{Transport: &http.Transport{DialContext: d.DialContext,
-		TLSClientConfig: c.https.trust(), MaxIdleConns: 256,
+	return &client{c: c, http: &http.Client{Transport: &http.Transport{DialContext: d.DialContext,
+		TLSClientConfig: c.https.trust(), MaxIdleConns: 1024,
 		MaxIdleConnsPerHost: 256, DisableCompression: true, WriteBufferSize: 64 << 10, ReadBufferSize: 64 << 10}}}
 }
 
@@ -46,7 +43,7 @@ var copyBuffers = sync.Pool{New: func() any { b := make([]byte, 256<<10); return
 // do sends a request and copies the body of the reply to w. The query must be sorted and escaped.
 // It returns the size of the body.
 func (cl *client) do(ctx context.Context, method, path, query string, body []byte, w io.Writer) (int64, error) {
-	target := cl.c.endpoint + path
+	target := cl.c.endpointFor(method, cl.sent.Add(1)) + path
 	if query != "" {
 		target += "?" + query
 	}
@@ -172,7 +169,7 @@ func (cl *client) sign(req *http.Request, query string, body []byte) {
 	if from := req.Header.Get("X-Amz-Copy-Source"); from != "" {
 		headers, names = "\nx-amz-copy-source:"+from, "host;x-amz-content-sha256;x-amz-copy-source;x-amz-date"
 	}
-	canonical := req.Method + "\n" + req.URL.EscapedPath() + "\n" + query + "\nhost:" + cl.host +
+	canonical := req.Method + "\n" + req.URL.EscapedPath() + "\n" + query + "\nhost:" + req.URL.Host +
 		"\nx-amz-content-sha256:" + payload + headers +
 		"\nx-amz-date:" + stamp + "\n\n" + names + "\n" + payload
 	sum := sha256.Sum256([]byte(canonical))

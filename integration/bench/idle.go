@@ -272,9 +272,7 @@ func mountOperations(socket string) (all, lists float64, err error) {
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		name, _, _ = strings.Cut(name, "{")
-		// Operations are the counters without a unit.
-		if !strings.HasPrefix(name, "ostor_mount_") || !strings.HasSuffix(name, "_total") ||
-			strings.HasSuffix(name, "_bytes_total") || strings.HasSuffix(name, "_seconds_total") {
+		if !mountCounters.MatchString(name) {
 			continue
 		}
 		v, err := strconv.ParseFloat(value, 64)

@@ -69,6 +69,8 @@ type config struct {
 	peers, minio, stores string
 	fs                   clusterFS
 	https                certDir
+	hosts                []host          // of the started cluster; nil = the server is no cluster
+	spread               bool            // as in clusterShape
 	interrupted          <-chan struct{} // once it is closed, all requests fail
 	backup               backupConfig
 	growth               growthConfig
@@ -104,8 +106,8 @@ func main() {
 		"`DELAYS` of each read, write and sync (0s,5ms,20ms); none runs directly in -dir")
 	flag.StringVar(&c.wirings, "wirings", "one,separate,remote", "the `wirings` for -transfers")
 	flag.BoolVar(&c.processes, "processes", false, "compare one process with separate processes on one host")
-	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,cluster,no-md5,minio,seaweedfs,"+
-		"garage,nginx,radosgw,floor")
+	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,cluster,spread,spread6,spread12,"+
+		"no-md5,minio,seaweedfs,garage,nginx,radosgw,floor")
 	flag.StringVar((*string)(&c.fs), "fs", "", "for -peers: -dir is on the cluster file system of this `SCRIPT`")
 	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
 	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")
@@ -307,6 +309,7 @@ type result struct {
 	rss           int64
 	switches      int64
 	fs            fsLoad
+	hosts         hostsLoad
 }
 
 func (r *result) print(out table, row row) {
@@ -367,7 +370,7 @@ func objectsOf(r row) int {
 // use them again, unless the row deletes them.
 func measure(c config, cl *client, r row) (*result, error) {
 	prefix := r.prefix()
-	bodies := make([][]byte, r.conns) // each connection changes its own
+	bodies := make([][]byte, c.connections(r)) // each connection changes its own
 	if r.op == "PUT" {
 		for i := range bodies {
 			bodies[i] = randomBytes(r.size)
@@ -471,11 +474,11 @@ func measure(c config, cl *client, r row) (*result, error) {
 	if failed != nil {
 		return nil, failed
 	}
-	after, err := sample(c)
+	clientAfter, err := cpuTime(os.Getpid())
 	if err != nil {
 		return nil, err
 	}
-	clientAfter, err := cpuTime(os.Getpid())
+	after, err := sample(c)
 	if err != nil {
 		return nil, err
 	}
@@ -526,13 +529,14 @@ type counters struct {
 }
 
 func sample(c config) (s counters, err error) {
-	if s.cpu, err = cpuOf(c.pids); err != nil {
+	if s.cpu, err = c.cpu(); err != nil {
 		return s, err
 	}
-	if s.switches, err = switches(c.pids); err != nil {
+	pids := c.livePids()
+	if s.switches, err = switches(pids); err != nil {
 		return s, err
 	}
-	for _, pid := range c.pids {
+	for _, pid := range pids {
 		statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 		if err != nil {
 			return s, err

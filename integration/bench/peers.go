@@ -29,6 +29,8 @@ var peerRows = []row{
 	{op: "LIST", size: 4 << 10, conns: 16},
 	{op: "PUT", size: 64 << 10, conns: 16},
 	{op: "GET", size: 64 << 10, conns: 16, objects: 500},
+	{op: "PUT", size: 256 << 10, conns: 16},
+	{op: "GET", size: 256 << 10, conns: 16, objects: 500},
 	{op: "PUT", size: 1 << 20, conns: 8},
 	{op: "GET", size: 1 << 20, conns: 8, objects: 256},
 	{op: "PUT", size: 16 << 20, conns: 16, rests: true},
@@ -172,7 +174,7 @@ func measureRest(c config, servers []*contestant) error {
 	}
 	for _, s := range servers {
 		var err error
-		if s.score.rested, err = memoryOf(s.cl.c.pids, "VmRSS"); err != nil {
+		if s.score.rested, err = s.cl.c.memory("VmRSS"); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
@@ -196,6 +198,7 @@ type instance struct {
 }
 
 func (i *instance) stop() {
+	i.halt()
 	if err := i.scope.Close(); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 	}
@@ -297,7 +300,7 @@ func (s *contestant) warmUp(r row) error {
 }
 
 func (s *contestant) resetPeak() error {
-	for _, pid := range s.cl.c.pids {
+	for _, pid := range s.cl.c.livePids() {
 		if err := harness.ResetPeakMemory(pid); err != nil {
 			return err
 		}
@@ -308,20 +311,29 @@ func (s *contestant) resetPeak() error {
 func (s *contestant) measureTurn(r row) error {
 	syscall.Sync() // or this server would wait for the dirty pages of the previous one
 	var res *result
-	load, err := s.cl.c.fs.during(func() (err error) {
+	fs, hosts, err := s.during(func() (err error) {
 		res, err = measure(s.cl.c, s.cl, r)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	res.fs = load
+	res.fs, res.hosts = fs, hosts
 	return s.record(res)
+}
+
+// during returns the work that the file system and the hosts of a cluster do while f runs.
+func (s *contestant) during(f func() error) (fs fsLoad, hosts hostsLoad, err error) {
+	hosts, err = s.cl.c.duringOnHosts(func() (err error) {
+		fs, err = s.cl.c.fs.during(f)
+		return err
+	})
+	return fs, hosts, err
 }
 
 // record adds a result to the score, with the peak of memory so far.
 func (s *contestant) record(res *result) error {
-	memory, err := memoryOf(s.cl.c.pids, "VmHWM")
+	memory, err := s.cl.c.memory("VmHWM")
 	if err != nil {
 		return err
 	}

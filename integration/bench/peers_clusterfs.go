@@ -29,6 +29,7 @@ var clusterRows = []row{
 	{op: "LIST", size: 4 << 10, conns: 16},
 	{op: "GET", size: 4 << 10, conns: 16, objects: 200},
 	{op: "GET", size: 4 << 10, conns: 16, objects: 1000, passes: 1},
+	{op: "GET", size: 256 << 10, conns: 16, objects: 1024, passes: 2},
 	{op: "GET", size: 1 << 20, conns: 8, objects: 512, passes: 2},
 	{op: "GET", size: 16 << 20, conns: 4, objects: 40, passes: 2},
 	{op: "GET", size: 128 << 20, conns: 1, objects: 8, passes: 1},
@@ -158,8 +159,14 @@ func (fs clusterFS) restartCold(mount string, servers []*contestant) error {
 		s.cl.http.CloseIdleConnections()
 		s.server.halt()
 	}
-	if _, err := harness.Output(exec.Command("bash", string(fs), "drop_caches", mount)); err != nil {
+	further, err := filepath.Glob(fs.file(furtherMount + "*"))
+	if err != nil {
 		return err
+	}
+	for _, mount := range append(further, mount) {
+		if _, err := harness.Output(exec.Command("bash", string(fs), "drop_caches", mount)); err != nil {
+			return err
+		}
 	}
 	return parallel(len(servers), len(servers), func(i int) error {
 		s := servers[i]

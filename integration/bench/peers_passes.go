@@ -42,11 +42,12 @@ func measurePasses(c config, servers []*contestant, r row, done func(row)) error
 			part := keys[r.round*len(keys)/passTurns : (r.round+1)*len(keys)/passTurns]
 			for turn := range servers {
 				i := (turn + r.round) % len(servers)
-				load, err := c.fs.during(func() error { return servers[i].readTurn(r, part, &sums[i]) })
+				fs, hosts, err := servers[i].during(func() error { return servers[i].readTurn(r, part, &sums[i]) })
 				if err != nil {
 					return fmt.Errorf("%s: %w", servers[i].name, err)
 				}
-				sums[i].fs.add(load)
+				sums[i].fs.add(fs)
+				sums[i].hosts.add(hosts)
 			}
 		}
 		for i, s := range servers {
@@ -95,7 +96,7 @@ func (s *contestant) readTurn(r row, keys []int, sum *result) error {
 		return err
 	}
 	begin := time.Now()
-	if err := parallel(r.conns, len(latency), func(i int) error {
+	if err := parallel(s.cl.c.connections(r), len(latency), func(i int) error {
 		path, sent := objectPath(r.prefix(), int64(keys[i])), time.Now()
 		err := s.cl.get(context.Background(), path, r.size, io.Discard)
 		latency[i] = time.Since(sent)
@@ -114,7 +115,7 @@ func (s *contestant) readTurn(r row, keys []int, sum *result) error {
 }
 
 func (s *contestant) cpuTimes() (server, client time.Duration, err error) {
-	if server, err = cpuOf(s.cl.c.pids); err != nil {
+	if server, err = s.cl.c.cpu(); err != nil {
 		return 0, 0, err
 	}
 	client, err = cpuTime(os.Getpid())

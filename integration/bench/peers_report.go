@@ -23,8 +23,9 @@ type score struct {
 	cpu, client []float64 // µs per request, in each round. cpu includes a cluster file system.
 	requests    int64
 	fs          fsLoad // of these requests
+	hosts       hostsLoad
 	latency     []time.Duration
-	memory      int64 // the sum of the peaks of its processes
+	memory      int64 // the sum of the peaks of its processes, on the host that needs most
 	rested      int64 // their memory restTime after the load; 0 = not measured
 }
 
@@ -34,6 +35,7 @@ func (s *score) add(res *result, memory int64) {
 	s.cpu = append(s.cpu, (res.cpu+res.fs.cpu).Seconds()*1e6/n)
 	s.requests += res.ops
 	s.fs.add(res.fs)
+	s.hosts.add(res.hosts)
 	s.client = append(s.client, res.client.Seconds()*1e6/n)
 	s.latency = append(s.latency, res.latency...)
 	s.memory = max(s.memory, memory)
@@ -41,6 +43,22 @@ func (s *score) add(res *result, memory int64) {
 
 func (s *score) milliseconds(q float64) string {
 	return figure(quantile(s.latency, q).Seconds() * 1000)
+}
+
+// crossed returns the bytes between the hosts of a cluster for each byte of an object.
+func (s *score) crossed(r row) string {
+	if s.hosts == (hostsLoad{}) {
+		return "-"
+	}
+	return fmt.Sprintf("%.3f", float64(s.hosts.crossed)/float64(s.requests)/float64(r.size))
+}
+
+// mountOps returns the operations of a cluster on its mounts for each request.
+func (s *score) mountOps() string {
+	if s.hosts == (hostsLoad{}) {
+		return "-"
+	}
+	return figure(float64(s.hosts.mountOps) / float64(s.requests))
 }
 
 // newPeerReport prints the versions and settings of the servers, and the titles.
@@ -58,7 +76,8 @@ func newPeerReport(peers []peer, onFS bool) (*peerReport, error) {
 		last = "file system µs/op\tOSD ops/op\tOSD bytes/byte"
 	}
 	return &peerReport{peers: peers, onFS: onFS, out: newTable("              request\t   server\top/s\tMiB/s\t" +
-		"p50 ms\tp99 ms\tCPU µs/op\tCPU/" + peers[0].name + "\tclient µs/op\tpeak MiB\t" + last)}, nil
+		"p50 ms\tp99 ms\tCPU µs/op\tCPU/" + peers[0].name + "\tclient µs/op\tpeak MiB\t" +
+		"crossed/byte\tmount ops/op\t" + last)}, nil
 }
 
 func (p *peerReport) add(r row, scores []score) {
@@ -81,9 +100,9 @@ func (p *peerReport) add(r row, scores []score) {
 				last += "\t" + figure(float64(s.fs.ops)/n) + "\t" + figure(float64(s.fs.bytes)/n/float64(r.size))
 			}
 		}
-		p.out.row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s", r.name(), p.peers[i].name, figure(median(s.rate)),
+		p.out.row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s", r.name(), p.peers[i].name, figure(median(s.rate)),
 			throughput, s.milliseconds(.5), s.milliseconds(.99), figure(median(s.cpu)), ratio,
-			figure(median(s.client)), s.memory>>20, last)
+			figure(median(s.client)), s.memory>>20, s.crossed(r), s.mountOps(), last)
 	}
 }
 

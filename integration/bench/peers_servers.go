@@ -38,13 +38,19 @@ type peer struct {
 func choosePeers(c config) (chosen []peer, err error) {
 	const syncs, build = "; syncs data and metadata before the reply", "run make build"
 	const conda = "make bench-peers installs it"
+	onHosts := func(name string, shape clusterShape, clients string) peer {
+		return peer{name: name, program: c.bin, run: shape.run, versionArg: "--version", missing: build,
+			settings: fmt.Sprintf("%d hosts with TLS between them; %s%s", shape.hosts, clients, syncs)}
+	}
 	known := []peer{
 		{name: "ostor", program: c.bin, run: (*deployment).serve, versionArg: "--version", missing: build,
 			settings: "one process" + syncs},
 		{name: "separate", program: c.bin, run: (*deployment).separate, versionArg: "--version", missing: build,
 			settings: "agent, gateway, name server and object server" + syncs},
-		{name: "cluster", program: c.bin, run: (*deployment).remote, versionArg: "--version", missing: build,
-			settings: "separate processes, and the gateway sends and gets all bytes over TLS" + syncs},
+		onHosts("cluster", clusterShape{hosts: 3}, "clients write through one gateway, and read through another"),
+		onHosts("spread", clusterShape{hosts: 3, spread: true}, "clients use all gateways"),
+		onHosts("spread6", clusterShape{hosts: 6, spread: true}, "twice as many clients use all gateways"),
+		onHosts("spread12", clusterShape{hosts: 12, spread: true}, "four times as many clients use all gateways"),
 		{name: "no-md5", program: c.bin, run: (*deployment).serve, versionArg: "--version", missing: build,
 			randomETags: true, only: func(r row) bool { return r.op == "PUT" && isLarge(r) },
 			settings: "one process with random ETags" + syncs},
@@ -80,6 +86,9 @@ func choosePeers(c config) (chosen []peer, err error) {
 	}
 	if c.against != "" {
 		old := known[0]
+		if chosen[0].program == c.bin { // the same wiring as the first one
+			old = chosen[0]
+		}
 		old.name, old.program, old.missing = "old", c.against, "correct -against"
 		chosen = append(chosen, old)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"ostor/daemon"
@@ -28,7 +29,7 @@ func (n bucketLoad) objects() int { return max(int(n), fewObjects) }
 // place returns the owner and the bucket of hashedObject(i).
 func (n bucketLoad) place(cl *client, i int) (*client, string) {
 	i %= int(n)
-	owner := &client{c: cl.c, http: cl.http, host: cl.host}
+	owner := &client{c: cl.c, http: cl.http}
 	owner.c.access, owner.c.secret = fmt.Sprintf("CUSTOMER%012d", i/bucketsOfAccount), cl.c.secret
 	return owner, fmt.Sprintf("bucket-%07d", i)
 }
@@ -120,8 +121,8 @@ func manage[R any](cl *client, method, path string, request any) (R, error) {
 		if err != nil {
 			return nil, err
 		}
-		signer := &client{c: cl.c, http: cl.http, host: cl.host}
-		signer.c.sign, r.URL.Scheme, r.URL.Host = "signed", "http", cl.host
+		signer := &client{c: cl.c, http: cl.http}
+		signer.c.sign, r.URL.Scheme, r.URL.Host = "signed", "http", strings.TrimPrefix(cl.c.endpoint, "http://")
 		return signer.open(r, r.URL.RawQuery, body)
 	}, method, path, "", request)
 	return reply, err

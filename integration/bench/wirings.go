@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"ostor/integration/internal/harness"
@@ -62,6 +63,12 @@ func (d *deployment) add(p *harness.Process, end func(*harness.Process)) {
 
 // halt ends the processes, and keeps their data.
 func (d *deployment) halt() {
+	for _, h := range d.c.hosts { // all at once, or the last host would get all servers
+		h.agent.Signal(syscall.SIGINT)
+	}
+	for _, h := range d.c.hosts {
+		<-h.agent.Ended()
+	}
 	for _, stop := range slices.Backward(d.stops) {
 		stop()
 	}
@@ -140,8 +147,10 @@ func (d *deployment) awaitS3() error {
 }
 
 // await repeats try until it succeeds, or a process ends.
-func (d *deployment) await(try func() error) error {
-	return rig.Wait.Retry(context.Background(), func() error {
+func (d *deployment) await(try func() error) error { return d.awaitFor(rig.Wait, try) }
+
+func (d *deployment) awaitFor(wait harness.Wait, try func() error) error {
+	return wait.Retry(context.Background(), func() error {
 		for _, p := range d.running {
 			if !p.Running() {
 				return harness.Final(fmt.Errorf("%s has ended: %s", p, harness.Tail(p.Printed()+p.Log(), 2000)))

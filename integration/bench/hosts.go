@@ -1,0 +1,167 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+)
+
+// This file starts a cluster as users get it. Each host has an agent, a gateway, a name server and
+// two object servers. It has an address of its own, and on a cluster file system its own mount.
+
+const objectServersPerHost = 2
+
+// clusterShape says how many hosts a cluster has, and which gateways its clients use.
+type clusterShape struct {
+	hosts int
+	// spread lets the clients use all gateways in turn. Otherwise they write through the first
+	// host, and read through the second one.
+	spread bool
+}
+
+// host is a running host of a cluster.
+type host struct {
+	agent    *harness.Process
+	ip       string // at which its services answer other hosts
+	endpoint string // of its gateway
+	metrics  string // the socket at which its agent has the metrics of all its processes
+}
+
+// hostIP returns the address of a host. None has 127.0.0.1, from which all connections come.
+func hostIP(n int) string { return fmt.Sprint("127.0.0.", n+2) }
+
+// run is the wiring of the cluster.
+func (shape clusterShape) run(d *deployment) error {
+	secure, err := shape.certify(d.host)
+	if err != nil {
+		return err
+	}
+	isNew := d.c.dir != d.dir
+	if isNew {
+		if err := shape.create(d); err != nil {
+			return err
+		}
+	}
+	dirs := make([]string, shape.hosts)
+	for n := range dirs {
+		if dirs[n], err = d.c.fs.viewOf(n, d.c.mount, d.dir); err != nil {
+			return err
+		}
+	}
+	d.c.hosts = make([]host, shape.hosts)
+	for n, dir := range dirs {
+		d.c.hosts[n] = d.startHost(n, dir, secure)
+	}
+	d.c.endpoint, d.c.metrics, d.c.spread = d.c.hosts[0].endpoint, "", shape.spread
+	// Agents that have started at different times need a while to even their servers out.
+	if err := d.awaitFor(harness.Within(10*time.Minute).Every(time.Second), d.c.checkShares); err != nil {
+		return err
+	}
+	return d.awaitS3()
+}
+
+// certify makes one certificate for all hosts, and returns the flags that name it.
+func (shape clusterShape) certify(dir string) ([]string, error) {
+	names := []string{"URI:ostor:host"}
+	for n := range shape.hosts {
+		names = append(names, "IP:"+hostIP(n))
+	}
+	cert, key := dir+"/cert.pem", dir+"/key.pem"
+	err := harness.SelfSigned(cert, key, strings.Join(names, ","))
+	return []string{"--tls-cert", cert, "--tls-key", key, "--tls-ca", cert}, err
+}
+
+// create makes the volume and its first user.
+func (shape clusterShape) create(d *deployment) error {
+	names, objects := strconv.Itoa(shape.hosts), strconv.Itoa(shape.hosts*objectServersPerHost)
+	store := d.c.storeAt(d.dir, d.host)
+	if _, err := harness.Output(store.Command("ostor", "init", d.dir, "--ns", names, "--os", objects)); err != nil {
+		return err
+	}
+	d.initVolume()
+	return nil
+}
+
+// startHost starts the agent of a host, which sees the store at dir.
+func (d *deployment) startHost(n int, dir string, secure []string) host {
+	own := filepath.Join(d.host, fmt.Sprint("h", n))
+	gateway := harness.FreeAddress(d.c.t)
+	h := host{ip: hostIP(n), endpoint: d.c.https.url(gateway), metrics: own + ".sock"}
+	args := slices.Concat(
+		[]string{dir, "--log", "error", "--rpc", h.ip + ":0", "--gateway", gateway, "--metrics", "unix:" + h.metrics},
+		secure, d.c.https.flags(), strings.Fields(d.c.extra))
+	store := d.c.storeAt(dir, own)
+	h.agent = rig.StartService(d.c.t, func() *exec.Cmd { return store.Command("ostor-agentd", args...) }).Process
+	d.add(h.agent, end)
+	return h
+}
+
+// checkShares returns an error unless each host runs its share of the servers.
+func (c *config) checkShares() error {
+	const share = 2 + objectServersPerHost // with the gateway and the name server
+	for _, h := range c.hosts {
+		metrics, err := c.metricsOf(h)
+		if err != nil {
+			return err
+		}
+		if runs := metrics.Sum("ostor_agent_services"); runs != share {
+			return fmt.Errorf("host %s runs %v services, want %d", h.ip, runs, share)
+		}
+	}
+	return nil
+}
+
+const furtherMount = "bench-mount-"
+
+// mounting is held while a mount is made, because clusters start at the same time.
+var mounting sync.Mutex
+
+// viewOf returns the path at which host n sees dir, which is below the first mount. Each further
+// host gets its own mount of a cluster file system, which all clusters of the benchmark share.
+func (fs clusterFS) viewOf(n int, first, dir string) (string, error) {
+	if fs == "" || n == 0 {
+		return dir, nil
+	}
+	below, err := filepath.Rel(first, dir)
+	if err != nil {
+		return "", err
+	}
+	mounting.Lock()
+	defer mounting.Unlock()
+	mount := fs.file(fmt.Sprint(furtherMount, n))
+	err = os.Mkdir(mount, 0o700)
+	if err == nil {
+		_, err = harness.Output(exec.Command("bash", string(fs), "mount_host", mount))
+	}
+	if err != nil && !errors.Is(err, os.ErrExist) {
+		return "", err
+	}
+	return filepath.Join(mount, below), nil
+}
+
+// endpointFor returns the gateway of the n-th request.
+func (c *config) endpointFor(method string, n uint64) string {
+	switch {
+	case c.hosts == nil:
+		return c.endpoint
+	case c.spread:
+		return c.hosts[n%uint64(len(c.hosts))].endpoint
+	case method == "GET" || method == "HEAD":
+		return c.hosts[1].endpoint
+	}
+	return c.hosts[0].endpoint
+}
+
+// connections returns how many connections the clients of a row have. A larger cluster gets as many
+// for each host as one of three hosts.
+func (c *config) connections(r row) int { return r.conns * max(3, len(c.hosts)) / 3 }

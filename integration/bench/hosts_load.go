@@ -1,0 +1,184 @@
+package main
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+)
+
+// This file measures what the hosts of a cluster ask of their network and of their mounts.
+
+// hostsLoad is the work of the hosts of a cluster.
+type hostsLoad struct {
+	crossed  int64 // bytes between the processes of different hosts, in both directions
+	mountOps int64
+}
+
+func (l *hostsLoad) add(more hostsLoad) {
+	l.crossed += more.crossed
+	l.mountOps += more.mountOps
+}
+
+// duringOnHosts returns the work that the hosts do while f runs. It is zero without a cluster.
+func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
+	if c.hosts == nil {
+		return hostsLoad{}, f()
+	}
+	before, err := c.countOnHosts()
+	if err != nil {
+		return hostsLoad{}, err
+	}
+	if err := f(); err != nil {
+		return hostsLoad{}, err
+	}
+	after, err := c.countOnHosts()
+	if err != nil {
+		return hostsLoad{}, err
+	}
+	return hostsLoad{
+		crossed:  after.crossed.since(before.crossed),
+		mountOps: after.mountOps.since(before.mountOps),
+	}, nil
+}
+
+// tally has a counter for each connection or process. These come and go.
+type tally map[string]int64
+
+// since returns by how much the counters have grown. A counter that is lower has begun anew.
+func (t tally) since(before tally) (sum int64) {
+	for name, n := range t {
+		if n >= before[name] {
+			n -= before[name]
+		}
+		sum += n
+	}
+	return sum
+}
+
+// hostsCount has the counters of a cluster at one moment.
+type hostsCount struct{ crossed, mountOps tally }
+
+var mountCounters = regexp.MustCompile(`^ostor_mount_(datasyncs|dirsyncs|lists|opens|reads|stats|writes)_total\b`)
+
+func (c config) countOnHosts() (hostsCount, error) {
+	count := hostsCount{mountOps: tally{}}
+	hostOf := map[int]string{}
+	for _, h := range c.hosts {
+		for _, pid := range family(h.agent.Pid()) {
+			hostOf[pid] = h.ip
+		}
+		metrics, err := c.metricsOf(h)
+		if err != nil {
+			return count, err
+		}
+		for series, n := range metrics {
+			if mountCounters.MatchString(series) {
+				count.mountOps[h.ip+series] = int64(n)
+			}
+		}
+	}
+	sockets, err := harness.Output(exec.Command("ss", "--tcp", "--info", "--numeric", "--processes", "--oneline"))
+	count.crossed = crossings(sockets, hostOf)
+	return count, err
+}
+
+func (c config) metricsOf(h host) (rig.Metrics, error) {
+	text, err := harness.Metrics(h.metrics)
+	if err != nil {
+		return nil, err
+	}
+	return rig.MetricsIn(c.t, text), nil
+}
+
+// processesByHost returns the processes of the measured server. Those of a cluster change when its
+// hosts trade servers.
+func (c config) processesByHost() (all [][]int) {
+	if c.hosts == nil {
+		return [][]int{c.pids}
+	}
+	for _, h := range c.hosts {
+		all = append(all, family(h.agent.Pid()))
+	}
+	return all
+}
+
+func (c config) livePids() []int { return slices.Concat(c.processesByHost()...) }
+
+// cpu returns the CPU time of the measured server, with that of its processes that have ended.
+func (c config) cpu() (time.Duration, error) {
+	sum, err := cpuOf(c.livePids())
+	if err != nil {
+		return 0, err
+	}
+	for _, h := range c.hosts {
+		ended, err := cpuOfEndedChildren(h.agent.Pid())
+		if err != nil {
+			return 0, err
+		}
+		sum += ended
+	}
+	return sum, nil
+}
+
+func cpuOfEndedChildren(pid int) (time.Duration, error) {
+	const userField, tick = 13, 10 * time.Millisecond // the field counts from the end of the name
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(stat), ") ")
+	var user, system time.Duration
+	_, err = fmt.Sscan(strings.Join(strings.Fields(rest)[userField:], " "), &user, &system)
+	return (user + system) * tick, err
+}
+
+// memory returns memoryOf for the host that uses most.
+func (c config) memory(field string) (most int64, err error) {
+	for _, pids := range c.processesByHost() {
+		used, err := memoryOf(pids, field)
+		if err != nil {
+			return 0, err
+		}
+		most = max(most, used)
+	}
+	return most, nil
+}
+
+var (
+	socketOwner = regexp.MustCompile(`pid=(\d+)`)
+	socketBytes = regexp.MustCompile(`\bbytes_(?:acked|received):(\d+)`)
+)
+
+// crossings returns the bytes of each connection that a process has opened to another host.
+// sockets is the output of ss, and hostOf has the address of the host of each process.
+func crossings(sockets string, hostOf map[int]string) tally {
+	const localColumn, peerColumn = 3, 4
+	all := tally{}
+	for line := range strings.Lines(sockets) {
+		owner := socketOwner.FindStringSubmatch(line)
+		if owner == nil {
+			continue
+		}
+		columns := strings.Fields(line)
+		pid, _ := strconv.Atoi(owner[1]) // the pattern allows only numbers
+		peer, err := netip.ParseAddrPort(columns[peerColumn])
+		notOther := []string{"127.0.0.1", hostOf[pid]}
+		if err != nil || hostOf[pid] == "" || slices.Contains(notOther, peer.Addr().String()) {
+			continue
+		}
+		for _, field := range socketBytes.FindAllStringSubmatch(line, -1) {
+			n, _ := strconv.ParseInt(field[1], 10, 64)
+			all[fmt.Sprint(columns[localColumn], " ", peer)] += n
+		}
+	}
+	return all
+}
