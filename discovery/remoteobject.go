@@ -150,6 +150,13 @@ func (w *watchedReader) AvailableBuffer() []byte {
 	return nil
 }
 
+// Delivered implements cluster.BufferedBody.
+func (w *watchedReader) Delivered(unread int) {
+	if b, ok := w.r.(cluster.BufferedBody); ok {
+		b.Delivered(unread)
+	}
+}
+
 // ReadObject implements cluster.ObjectServer. After a failure it continues where it stopped,
 // because the bytes of an object never change.
 func (r *remoteObject) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {

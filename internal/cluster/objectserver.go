@@ -53,7 +53,11 @@ type BufferedBody interface {
 	// AvailableBuffer returns the room for the next bytes, or nil if the reader needs its own. The
 	// reader fills it in order with calls of Read, and may use the bytes until it calls
 	// AvailableBuffer again.
+	//
+	// If the room lies in a frame, the reader may lend it to a socket (package frames).
 	AvailableBuffer() []byte
+	// Delivered says that the peer of that socket has read all bytes but the last unread ones.
+	Delivered(unread int)
 }
 
 // KeptBody is a body for CreateObject that may be sent again after a failure.

@@ -84,6 +84,10 @@ func inUse(err error, addr string) error {
 	return err
 }
 
+// unixBufferBytes is half of what a unix socket takes from a client, if the system allows it. So an
+// upload sends several messages before it waits, but less than a frame of package frames.
+const unixBufferBytes = 448 << 10
+
 // dial connects to a service. TCP needs TLS, because any process could listen on the port of a
 // service that has ended.
 func dial(ctx context.Context, addr string, cfg *tls.Config) (net.Conn, error) {
@@ -100,6 +104,9 @@ func dial(ctx context.Context, addr string, cfg *tls.Config) (net.Conn, error) {
 		if nc, err := dialAbstract(ctx, rest); err == nil {
 			return nc, nil
 		}
+	}
+	if near, isUnix := nc.(*net.UnixConn); isUnix {
+		_ = near.SetWriteBuffer(unixBufferBytes) // it only saves wake-ups
 	}
 	if err != nil || network != "tcp" {
 		return nc, err

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ostor/internal/base/frames"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/observe/trace"
@@ -101,6 +102,9 @@ func (c *Client) Upload(ctx context.Context, op uint16, request []byte, body io.
 		x.wait += time.Duration(x.sent/durableBytesPerSecond) * time.Second
 		reply, err = x.reply(reply[:0])
 	}
+	if err == nil {
+		x.reportDelivery()
+	}
 	return reply, x.end(err)
 }
 
@@ -162,6 +166,8 @@ type exchange struct {
 	sent  int64  // bytes of data
 	h     header // of the frame after the data
 	sum   uint32
+
+	lender bufferedBody // the body, once the socket refers to its buffers
 }
 
 // open takes a connection for a call. When ctx ends, the connection is closed, which also tells the
@@ -279,13 +285,43 @@ var (
 )
 
 // bufferedBody is cluster.BufferedBody: a body that has a buffer for its next bytes.
-type bufferedBody interface{ AvailableBuffer() []byte }
+type bufferedBody interface {
+	AvailableBuffer() []byte
+	Delivered(unread int)
+}
+
+// reportDelivery tells a body that has lent its buffers how much of them the server has read.
+func (x *exchange) reportDelivery() {
+	if x.lender == nil {
+		return
+	}
+	if unread, err := frames.Unread(x.cc.unix); err == nil {
+		x.lender.Delivered(unread)
+	}
+}
+
+// sendData sends one message of a body. owner is the body if data is in its buffer, else nil.
+func (x *exchange) sendData(h header, data []byte, owner bufferedBody) error {
+	x.sent += int64(len(data))
+	if owner != nil && x.cc.unix != nil && len(data) >= frames.MinLent {
+		x.lender = owner
+		if err := x.cc.lend(h, data); err != nil {
+			return err
+		}
+		x.reportDelivery()
+		return nil
+	}
+	if err := x.cc.send(h, nil, data); err != nil {
+		return err
+	}
+	return x.cc.flush()
+}
 
 // sendBody sends body until it ends or the server has answered. After an error, the connection
 // cannot be used again.
 func (x *exchange) sendBody(body io.Reader, size int64) error {
 	var own []byte
-	lender, _ := body.(bufferedBody)
+	buffered, _ := body.(bufferedBody)
 	if size >= 0 && size < writeBufferBytes/2 { // with room for one more byte, to see the end
 		b := smallBuffers.Get().(*[writeBufferBytes / 2]byte)
 		defer smallBuffers.Put(b)
@@ -301,10 +337,12 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 	for {
 		x.await(uploads)
 		var buf []byte
-		if lender != nil {
-			buf = lender.AvailableBuffer()
+		owner := buffered
+		if owner != nil {
+			buf = owner.AvailableBuffer()
 		}
 		if len(buf) == 0 {
+			owner = nil
 			if own == nil {
 				large = largeBuffers.Get().(*[dataBytes]byte)
 				own = large[:]
@@ -323,10 +361,8 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 			h.flags |= flagEnd
 		}
 		if n > 0 || end {
-			err = x.cc.send(h, nil, buf[:n])
-			x.sent += int64(n)
-		}
-		if err == nil {
+			err = x.sendData(h, buf[:n], owner)
+		} else {
 			err = x.cc.flush()
 		}
 		if err != nil {

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ostor/internal/base/checksum"
+	"ostor/internal/base/frames"
 	"ostor/internal/base/sendbuffer"
 	"ostor/internal/base/socket"
 )
@@ -33,6 +35,7 @@ type conn struct {
 	rw     net.Conn // nc, for reading and for writing single buffers
 	tls    bool
 	below  *socket.Conn    // carries TLS; nil = something else does
+	unix   *net.UnixConn   // nc, if it is a unix socket
 	plain  bool            // payloads need no checksum, because this is a unix socket or TLS
 	raw    syscall.RawConn // nil: we cannot ask whether there is something to read
 	br     *bufio.Reader
@@ -60,7 +63,7 @@ func newConn(nc net.Conn) *conn {
 		c.tls, c.plain = true, true
 		c.below, _ = t.NetConn().(*socket.Conn)
 	case *net.UnixConn:
-		c.rw, c.plain = socket.Wrap(nc), true
+		c.rw, c.unix, c.plain = socket.Wrap(nc), t, true
 	}
 	c.br = bufio.NewReaderSize(c.rw, readBufferBytes)
 	if s := sendbuffer.Socket(nc); s != nil {
@@ -117,6 +120,28 @@ func slack(d time.Duration) time.Duration { return min(max(d, 0)/8, deadlineSlac
 // send adds a frame to the write buffer, and writes the buffer when it is full. The payload
 // consists of first, which is short, and payload, which is not kept.
 func (c *conn) send(h header, first, payload []byte) error {
+	if err := c.begin(h, first, payload); err != nil {
+		return err
+	}
+	if len(payload) <= writeBufferBytes-c.wlen {
+		c.wlen += copy(c.wbuf[c.wlen:], payload)
+		return nil
+	}
+	return c.writeOut(payload)
+}
+
+// lend writes the buffer and a frame to a unix socket, which may keep the pages of the payload.
+func (c *conn) lend(h header, payload []byte) error {
+	if err := cmp.Or(c.failed, c.begin(h, nil, payload)); err != nil {
+		return err
+	}
+	c.failed = frames.Lend(c.unix, c.wbuf[:c.wlen], payload)
+	c.dropBuffer()
+	return c.failed
+}
+
+// begin adds all of a frame but payload to the write buffer.
+func (c *conn) begin(h header, first, payload []byte) error {
 	h.length = uint32(len(first) + len(payload))
 	if !c.plain && h.length > 0 {
 		h.flags |= flagPayloadCRC
@@ -136,11 +161,7 @@ func (c *conn) send(h header, first, payload []byte) error {
 	}
 	c.wlen += headerBytes
 	c.wlen += copy(c.wbuf[c.wlen:], first)
-	if len(payload) <= writeBufferBytes-c.wlen {
-		c.wlen += copy(c.wbuf[c.wlen:], payload)
-		return nil
-	}
-	return c.writeOut(payload)
+	return nil
 }
 
 // flush writes the buffer.
@@ -173,9 +194,13 @@ func (c *conn) writeOut(payload []byte) (err error) {
 		_, err = c.vecs.WriteTo(c.nc)
 		c.vec, c.vecs = [2][]byte{}, nil
 	}
+	c.dropBuffer()
+	return err
+}
+
+func (c *conn) dropBuffer() {
 	writeBuffers.Put(c.wbuf)
 	c.wbuf, c.wlen = nil, 0
-	return err
 }
 
 // receive reads a header. It returns io.EOF only if the stream ends between two frames.
@@ -262,7 +287,6 @@ func timedOut(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
 func (c *conn) close() {
 	_ = c.nc.Close()
 	if c.wbuf != nil {
-		writeBuffers.Put(c.wbuf)
-		c.wbuf, c.wlen = nil, 0
+		c.dropBuffer()
 	}
 }

@@ -285,6 +285,8 @@ func (b *lendingBody) AvailableBuffer() []byte {
 	return b.buf
 }
 
+func (*lendingBody) Delivered(int) {}
+
 func (b *lendingBody) Read(p []byte) (int, error) {
 	if &p[0] == &b.buf[0] {
 		b.used++

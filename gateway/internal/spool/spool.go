@@ -9,6 +9,7 @@
 //     is too slow, is read as usual. It only cannot be read again.
 //   - A body whose file was damaged never ends with io.EOF.
 //   - No file outlasts its process.
+//   - Bytes that were lent to a socket do not change before its peer has read them.
 //
 // # Goroutines and locks
 //
@@ -39,20 +40,9 @@ const (
 	warnEvery = time.Hour
 )
 
-var chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
-
-// freeBuffer frees a chunk or a frame.
-func freeBuffer(b []byte) {
-	if len(b) == chunkBytes {
-		chunks.Put((*[chunkBytes]byte)(b))
-	} else {
-		frames.Free((*frames.Frame)(b))
-	}
-}
-
 // Options configure a [Spool].
 type Options struct {
-	// Memory bounds the copies in memory, in bytes. Each body has 256 KiB more, in place of the
+	// Memory bounds the copies in memory, in bytes. A body may have 256 KiB more, in place of the
 	// buffer of its reader.
 	Memory int64
 	Dir    string       // for files; "" = there are none
@@ -87,12 +77,12 @@ type Body struct {
 	at    int64 // bytes that Read has returned since the last Rewind
 
 	// The copy consists of these three, in this order.
-	full [][]byte // one chunk, and then frames
+	full [][]byte // a chunk or a frame, and then frames
 	file *file    // nil = none
 	last []byte   // a chunk or a frame; nil before the first byte
 	used int      // bytes of last
 
-	charged int64 // in Spool.inMemory: all buffers but the first
+	loans loans
 
 	noFile error // why the body cannot have a file; nil = it can, or has not tried
 	lost   bool  // there is no copy
@@ -138,7 +128,7 @@ func (b *Body) AvailableBuffer() []byte {
 		b.putAside()
 	}
 	if b.last == nil {
-		b.last = chunks.Get().(*[chunkBytes]byte)[:]
+		b.last = b.spool.firstBuffer()
 	}
 	return b.last[b.used:]
 }
@@ -146,19 +136,33 @@ func (b *Body) AvailableBuffer() []byte {
 // putAside empties last, which is full.
 func (b *Body) putAside() {
 	b.used = 0
-	if b.lost {
+	if !b.lost && b.keepInMemory() {
 		return
 	}
+	if !b.lost {
+		b.keepInFile()
+	}
+	b.makeLastWritable()
+}
+
+// keepInMemory adds last to full and replaces it, if the copy should and can be in memory.
+func (b *Body) keepInMemory() bool {
 	if b.size > maxMemoryBody {
 		b.openFile()
 	}
-	if b.file == nil && take(&b.spool.inMemory, frames.Size, b.spool.opts.Memory) {
-		b.charged += frames.Size
-		if next := frames.Alloc(); next != nil {
-			b.full, b.last = append(b.full, b.last), next[:]
-			return
-		}
+	if b.file != nil {
+		return false
 	}
+	next := b.spool.frame(b.spool.opts.Memory)
+	if next == nil {
+		return false
+	}
+	b.full, b.last = append(b.full, b.last), next
+	return true
+}
+
+// keepInFile adds the bytes of last to the file, or gives up the copy.
+func (b *Body) keepInFile() {
 	if b.openFile(); b.file == nil {
 		b.lose(fmt.Errorf("no memory and no file: %w", b.noFile))
 	} else if err := b.file.append(b.last); err != nil {
@@ -178,7 +182,7 @@ func (b *Body) fullBytes() int64 {
 	if len(b.full) == 0 {
 		return 0
 	}
-	return chunkBytes + int64(len(b.full)-1)*frames.Size
+	return int64(len(b.full[0])) + int64(len(b.full)-1)*frames.Size
 }
 
 // take adds n to used, unless that would exceed limit.
@@ -206,11 +210,8 @@ func (b *Body) lose(why error) {
 // that nothing has failed.
 func (b *Body) free(sound bool) {
 	for _, c := range b.full {
-		freeBuffer(c)
+		b.freeBuffer(c, b.read)
 	}
-	stays := min(b.charged, frames.Size)
-	b.spool.inMemory.Add(stays - b.charged)
-	b.charged = stays
 	if b.file != nil {
 		b.file.close(sound)
 	}
@@ -220,10 +221,11 @@ func (b *Body) free(sound bool) {
 // readCopy reads the bytes of the copy at b.at.
 func (b *Body) readCopy(p []byte) (int, error) {
 	inMemory, beforeLast := b.fullBytes(), b.read-int64(b.used)
-	switch inFrames := b.at - chunkBytes; {
-	case b.at < inMemory && inFrames < 0:
+	switch {
+	case b.at < inMemory && b.at < int64(len(b.full[0])):
 		return copy(p, b.full[0][b.at:]), nil
 	case b.at < inMemory:
+		inFrames := b.at - int64(len(b.full[0]))
 		return copy(p, b.full[1+inFrames/frames.Size][inFrames%frames.Size:]), nil
 	case b.at < beforeLast:
 		return b.file.readAt(p, b.at-inMemory)
@@ -238,6 +240,7 @@ func (b *Body) Rewind() bool {
 		return false
 	}
 	b.at = 0
+	b.loans.abandoned = true
 	return true
 }
 
@@ -260,9 +263,7 @@ var errClosed = errors.New("spool: the body is closed")
 // Close frees the copy. It does not close the source.
 func (b *Body) Close() {
 	b.free(true)
-	if b.last != nil {
-		freeBuffer(b.last)
-	}
-	b.spool.inMemory.Add(-b.charged)
-	b.last, b.charged, b.err = nil, 0, errClosed
+	b.freeBuffer(b.last, b.read)
+	b.freeBuffer(b.loans.previous, b.loans.previousEnd)
+	b.last, b.loans.previous, b.err = nil, nil, errClosed
 }

@@ -131,9 +131,9 @@ func TestLargeBodyLeavesTheMemory(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 1<<30)
 	for _, f.isMemory = range []bool{false, true} {
-		b := f.Keep(bytes.NewReader(random(3*chunkBytes)), maxMemoryBody+1)
-		_, err := send(b, 3*chunkBytes, true)
-		if err != nil || !b.Rewind() || (f.inMemory.Load() > 0) != f.isMemory || b.HasFile() == f.isMemory {
+		b := f.Keep(bytes.NewReader(random(3*frames.Size)), maxMemoryBody+1)
+		_, err := send(b, 3*frames.Size, true)
+		if err != nil || !b.Rewind() || f.inMemory.Load() > frames.Size != f.isMemory || b.HasFile() == f.isMemory {
 			t.Errorf("directory in memory: %t: %d bytes in memory, %v", f.isMemory, f.inMemory.Load(), err)
 		}
 		b.Close()

@@ -15,6 +15,9 @@
 // [Write] knows a frame by its address. The writers between a file and the socket therefore need
 // not know about frames, and a writer that encrypts or copies simply passes other memory on.
 //
+// A unix socket to another process of ostor is different: it tells how much its peer has not read
+// yet, and that peer copies what it reads. So the owner of a frame can [Lend] it, and [Regain] it.
+//
 // # Goroutines and locks
 //
 // A timer runs while free frames have memory. The package has one lock for frames and one for

@@ -3,6 +3,7 @@
 package frames
 
 import (
+	"errors"
 	"net"
 	"sync"
 )
@@ -23,3 +24,18 @@ func Bytes() int64 { return 0 }
 
 // Write is c.Write.
 func Write(c net.Conn, p []byte) (int, error) { return c.Write(p) }
+
+// Lend writes header and p.
+func Lend(c *net.UnixConn, header, p []byte) error {
+	_, err := (&net.Buffers{header, p}).WriteTo(c)
+	return err
+}
+
+// Unread returns errors.ErrUnsupported.
+func Unread(*net.UnixConn) (int, error) { return 0, errors.ErrUnsupported }
+
+// IsLent returns false.
+func IsLent(*Frame) bool { return false }
+
+// Regain does nothing.
+func Regain(*Frame) {}

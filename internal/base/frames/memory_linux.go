@@ -28,7 +28,7 @@ const (
 	warm                // is free, and has memory that nobody else refers to
 	used                // belongs to a caller
 	frozen              // is used, and does not change
-	lent                // is frozen, and the kernel may refer to it
+	lent                // is used or frozen, and the kernel may refer to it
 	stuck               // is losing its memory, or could not
 )
 
@@ -115,6 +115,35 @@ func lend(p []byte) bool {
 	}
 	s.state = lent
 	return true
+}
+
+// lendUsed is lend for a frame whose caller has promised not to change p.
+func lendUsed(p []byte) bool {
+	pool.Lock()
+	defer pool.Unlock()
+	s := slotOf(p)
+	if s == nil || s.state != used && s.state != lent {
+		return false
+	}
+	s.state = lent
+	return true
+}
+
+// IsLent reports whether the kernel may refer to the pages of a frame.
+func IsLent(f *Frame) bool {
+	pool.Lock()
+	defer pool.Unlock()
+	return slotOf(f[:]).state == lent
+}
+
+// Regain says that the peer has read all bytes of a frame that [Lend] has sent. The frame may
+// change again, and keeps its memory at [Free].
+func Regain(f *Frame) {
+	pool.Lock()
+	defer pool.Unlock()
+	if s := slotOf(f[:]); s.state == lent {
+		s.state = used
+	}
 }
 
 // Free ends the use of a frame. Sockets that still have to send it keep its bytes.

@@ -28,20 +28,59 @@ func Write(c net.Conn, p []byte) (int, error) {
 	if !ok || len(p) < MinLent || refused.Load() || !lend(p) {
 		return c.Write(p)
 	}
-	socket, err := tcp.SyscallConn()
+	return splice(tcp, nil, p)
+}
+
+// Lend writes a short header and p to a process of ostor on this host. If p lies in a frame, that
+// process gets the pages themselves. So p must not change before [Regain] or [Free].
+func Lend(c *net.UnixConn, header, p []byte) (err error) {
+	if len(p) < MinLent || refused.Load() || !lendUsed(p) {
+		_, err = writeCopies(c, header, p)
+	} else {
+		_, err = splice(c, header, p)
+	}
+	return err
+}
+
+// Unread returns how many bytes the peer of c has not read yet, or more.
+func Unread(c *net.UnixConn) (n int, err error) {
+	socket, err := c.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	ended := socket.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+	return n, cmp.Or(ended, err)
+}
+
+// splicer is a connection of the kernel.
+type splicer interface {
+	io.Writer
+	syscall.Conn
+}
+
+func writeCopies(c io.Writer, header, p []byte) (int, error) {
+	n, err := (&net.Buffers{header, p}).WriteTo(c)
+	return int(n), err
+}
+
+// splice writes header and p. It does not copy p, as far as that is possible.
+func splice(c splicer, header, p []byte) (int, error) {
+	socket, err := c.SyscallConn()
 	if err != nil {
 		return 0, err
 	}
 	through, ok := takePipe()
 	if !ok {
-		return c.Write(p)
+		return writeCopies(c, header, p)
 	}
-	n, err := through.send(socket, p)
-	through.release(n == len(p))
-	if err != nil || n == len(p) {
+	n, err := through.send(socket, through.fill(header, p))
+	complete := n == len(header)+len(p)
+	through.release(complete)
+	if err != nil || complete {
 		return n, err
 	}
-	rest, err := c.Write(p[n:])
+	ofHeader := min(n, len(header))
+	rest, err := writeCopies(c, header[ofHeader:], p[n-ofHeader:])
 	return n + rest, err
 }
 
@@ -91,16 +130,27 @@ func (p pipe) close() {
 	_ = unix.Close(p.out)
 }
 
-// send returns how many bytes of b the socket has taken. Without an error, the caller can write the
-// rest in the usual way.
-func (p pipe) send(socket syscall.RawConn, b []byte) (sent int, err error) {
+// fill puts a copy of header and the pages of b into the pipe. It returns how many bytes of them
+// the pipe has taken.
+func (p pipe) fill(header, b []byte) int {
+	if len(header) > 0 {
+		if n, _ := unix.Write(p.in, header); n < len(header) {
+			return max(n, 0)
+		}
+	}
 	pages := unix.Iovec{Base: &b[0]}
 	pages.SetLen(len(b))
-	piped, err := unix.Vmsplice(p.in, []unix.Iovec{pages}, unix.SPLICE_F_NONBLOCK)
+	n, err := unix.Vmsplice(p.in, []unix.Iovec{pages}, unix.SPLICE_F_NONBLOCK)
 	if err != nil {
 		noteRefusal(err)
-		return 0, nil
+		return len(header)
 	}
+	return len(header) + n
+}
+
+// send returns how many of the piped bytes the socket has taken. Without an error, the caller can
+// write the rest in the usual way.
+func (p pipe) send(socket syscall.RawConn, piped int) (sent int, err error) {
 	var failed error
 	err = socket.Write(func(fd uintptr) (done bool) {
 		for sent < piped {

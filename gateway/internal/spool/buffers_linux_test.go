@@ -1,0 +1,117 @@
+package spool
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+
+	"ostor/internal/base/frames"
+	"ostor/internal/testkit/must"
+)
+
+// socketPair returns two connected unix sockets.
+func socketPair(t *testing.T) (near, far *net.UnixConn) {
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	must.Succeed(t, err)
+	open := func(fd int) *net.UnixConn {
+		f := os.NewFile(uintptr(fd), "socket")
+		defer f.Close()
+		c := must.Get(net.FileConn(f))
+		t.Cleanup(func() { _ = c.Close() })
+		return c.(*net.UnixConn)
+	}
+	return open(fds[0]), open(fds[1])
+}
+
+// lendNext sends the next bytes of a body like package rpc, and returns how many. They fit into
+// any socket.
+func lendNext(t *testing.T, b *Body, to *net.UnixConn) int {
+	room := b.AvailableBuffer()
+	if room == nil {
+		room = make([]byte, frames.MinLent)
+	}
+	n, err := io.ReadFull(b, room[:frames.MinLent])
+	if errors.Is(err, io.EOF) {
+		return 0
+	}
+	must.Succeed(t, err)
+	must.Succeed(t, frames.Lend(to, nil, room[:n]))
+	b.Delivered(must.Get(frames.Unread(to)))
+	return n
+}
+
+// TestLentBytesDoNotChange has a peer that is always behind the body, which uses its buffers again.
+func TestLentBytesDoNotChange(t *testing.T) {
+	data := random(5 * frames.Size)
+	for name, test := range map[string]struct {
+		memory, size int64
+		hasDir       bool
+	}{
+		"in memory":        {1 << 30, int64(len(data)), true},
+		"in a file":        {1 << 30, maxMemoryBody + 1, true},
+		"with one frame":   {2 * frames.Size, maxMemoryBody + 1, true},
+		"without its copy": {2 * frames.Size, int64(len(data)), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, test.memory)
+			if !test.hasDir {
+				f.opts.Dir = ""
+			}
+			near, far := socketPair(t)
+			b := f.Keep(bytes.NewReader(data), test.size)
+			defer b.Close()
+			var got bytes.Buffer
+			for n := lendNext(t, b, near); n > 0; n = lendNext(t, b, near) {
+				clear(b.AvailableBuffer())
+				must.Get(io.CopyN(&got, far, int64(n)))
+			}
+			if !bytes.Equal(got.Bytes(), data) {
+				t.Error("the peer got other bytes")
+			}
+		})
+	}
+}
+
+// TestAbandonedSocketKeepsItsBytes sends a body again to another peer. The first one reads its part
+// only when the next body has the memory.
+func TestAbandonedSocketKeepsItsBytes(t *testing.T) {
+	f, data := newFixture(t, 1<<30), random(frames.MinLent)
+	toFirst, first := socketPair(t)
+	toSecond, second := socketPair(t)
+	b := f.Keep(bytes.NewReader(data), int64(len(data)))
+	lendNext(t, b, toFirst)
+	b.Rewind()
+	must.Get(io.CopyN(io.Discard, second, int64(lendNext(t, b, toSecond))))
+	b.Delivered(0)
+	b.Close()
+
+	next := f.Keep(bytes.NewReader(nil), int64(len(data)))
+	defer next.Close()
+	clear(next.AvailableBuffer())
+	got := make([]byte, len(data))
+	must.Get(io.ReadFull(first, got))
+	if !bytes.Equal(got, data) {
+		t.Error("the first peer got the bytes of another body")
+	}
+}
+
+// TestDeliveredFramesKeepTheirMemory checks that the next upload needs no new pages.
+func TestDeliveredFramesKeepTheirMemory(t *testing.T) {
+	f := newFixture(t, 1<<30)
+	near, far := socketPair(t)
+	b := f.Keep(bytes.NewReader(random(frames.MinLent)), frames.MinLent)
+	defer b.Close()
+	n := lendNext(t, b, near)
+	if b.regain(b.last, b.read) {
+		t.Error("the frame may change before the peer has read it")
+	}
+	must.Get(io.CopyN(io.Discard, far, int64(n)))
+	b.Delivered(must.Get(frames.Unread(near)))
+	if !b.regain(b.last, b.read) {
+		t.Error("the frame is still lent after the peer has read it")
+	}
+}
