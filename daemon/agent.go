@@ -37,6 +37,8 @@ const (
 	opOffer         = 4 // the request is the id of a service (agent.Agent.Accept)
 	opRestart       = 5 // the request is a restart.Request and the reply a restart.Reply, both in JSON
 	opContact       = 6 // the request and the reply are a contact.Report
+	opSizes         = 7 // the reply has the id and the bytes of each object server (agent.Agent.Sizes)
+	opCede          = 8 // the request is the id of a server and of the caller's host (agent.Agent.Cede)
 	agentGeneration = live.AgentGeneration
 )
 
@@ -102,7 +104,7 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 		Hostname: printableName(p.Config.HostName()), Addresses: []string{addr},
 		Ping: p.pingAgent, Reach: p.reachAgent, NoLink: func() bool { return noLink(addr) },
 		Overwrite: p.askOverwrite, Offer: p.offerService, Logger: p.Log,
-		Contact: lines.call, Quick: p.Config.Profile == autoProfile, Fencer: fencer})
+		Contact: lines.call, Quick: p.Config.Profile == autoProfile, Fencer: fencer, Trader: trader{p.Env}})
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
@@ -203,9 +205,15 @@ func answerAgents(a *agent.Agent) rpc.Handler {
 			return nil
 		case c.Op == opContact:
 			return answerContact(a, c)
-		case c.Op == opOverwrite && len(c.Request) == 16:
-			reader := cluster.HostID(binary.LittleEndian.Uint64(c.Request))
-			return a.Overwrite(reader, binary.LittleEndian.Uint64(c.Request[8:]))
+		case c.Op == opOverwrite && len(c.Request) == pairBytes:
+			reader, n := pairOf(c.Request)
+			return a.Overwrite(cluster.HostID(reader), n)
+		case c.Op == opSizes:
+			answerSizes(ctx, a, c)
+			return nil
+		case c.Op == opCede && len(c.Request) == pairBytes:
+			id, to := pairOf(c.Request)
+			return a.Cede(cluster.ServiceID(id), cluster.HostID(to))
 		case c.Op == opOffer && len(c.Request) == 8:
 			return a.Accept(ctx, cluster.ServiceID(binary.LittleEndian.Uint64(c.Request)))
 		}
@@ -265,8 +273,7 @@ func noLink(addr string) bool {
 
 // askOverwrite asks the agent of another host to write n to its file for this host.
 func (p *Process) askOverwrite(ctx context.Context, last discovery.Heartbeat, n uint64) error {
-	q := binary.LittleEndian.AppendUint64(nil, uint64(p.Host.ID))
-	_, err := p.Config.callAgent(ctx, last, opOverwrite, binary.LittleEndian.AppendUint64(q, n))
+	_, err := p.Config.callAgent(ctx, last, opOverwrite, appendPair(nil, uint64(p.Host.ID), n))
 	return err
 }
 

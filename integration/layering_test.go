@@ -69,7 +69,7 @@ var arrows = map[string]string{
 		"internal/rpc/wire internal/ops/loss internal/settings internal/health base",
 	"discovery/...": "discovery discovery/configuration fsbackend fsbackend/lease internal/ops/loss " +
 		"internal/ops/relocate internal/ops/contact internal/ops/fence internal/health internal/health/survey " +
-		"internal/cluster base",
+		"internal/ops/trade internal/cluster base",
 	"discovery/configuration":  "internal/control internal/cluster base",
 	"discovery/authority":      "discovery/configuration internal/rpc/role base",
 	"internal/settings/stored": "internal/settings discovery fsbackend internal/control internal/cluster base",
@@ -113,6 +113,7 @@ var arrows = map[string]string{
 	"internal/ops/...": "internal/ops/... discovery/... fsbackend/... nameserver/namerpc objserver/objrpc " +
 		"gateway/account gateway/audit internal/cluster base",
 	"internal/ops/contact": "internal/cluster base",
+	"internal/ops/trade":   "internal/cluster",
 	"internal/ops/fence":   "internal/ops/contact internal/cluster base",
 	"internal/ops/move":    "discovery fsbackend/... internal/control internal/cluster base",
 	// Of its group, only this package opens servers.

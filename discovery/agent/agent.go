@@ -55,6 +55,8 @@ type Options struct {
 	Quick bool
 	// Fencer cuts off the hosts that the network has lost. nil = this host fences nobody.
 	Fencer Fencer
+	// Trader exchanges object servers with other hosts. nil = this host begins no trades.
+	Trader Trader
 }
 
 // Stats are counters since New, and the present state.
@@ -72,7 +74,7 @@ type Stats struct {
 	Yields            int64 // services that another host claimed first
 	Losses            int64 // processes that lost their ownership or storage
 	Kills             int64 // processes that did not answer
-	Handovers         int64 // of services to hosts with fewer services
+	Handovers         int64 // of services to hosts with fewer services, and in trades
 	Calls             int64 // to other hosts, to find out which ones this host can reach
 	Unreachable       int64 // living hosts that this one cannot reach
 	CutOff            int64 // living hosts that are cut off and get no services
@@ -259,13 +261,14 @@ func (a *Agent) Run(ctx context.Context) error {
 	side, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	beats, looks, trials, view := make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
-	calls, contacts := make(chan struct{}), make(chan struct{})
+	calls, contacts, trades := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go func() { defer close(beats); a.publishHeartbeats(side) }()
 	go func() { defer close(looks); a.lookOften(side) }()
 	go func() { defer close(trials); a.makeTrials(side) }()
 	go func() { defer close(view); a.tryMountWithOthers(side) }()
 	go func() { defer close(calls); a.callOthers(side) }()
 	go func() { defer close(contacts); a.keepContact(side) }()
+	go func() { defer close(trades); a.tradeServers(ctx) }()
 	tick := time.NewTicker(a.opts.Unit / 2)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -281,7 +284,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.endOverwrites()
 	return errors.Join(err, a.waitFor(beats, "heartbeat"), a.waitFor(looks, "read of heartbeats and claims"),
 		a.waitFor(trials, "trial"), a.waitFor(view, "trial of the mount"),
-		a.waitFor(calls, "call to another host"), a.waitFor(contacts, "fence"))
+		a.waitFor(calls, "call to another host"), a.waitFor(contacts, "fence"),
+		a.waitFor(trades, "trade of object servers"))
 }
 
 // waitFor waits for a goroutine, for at most 2N because the mount may hang.

@@ -47,6 +47,11 @@
 // then on. It stops its gateways, and then all servers together. Before a restart the order is the
 // reverse (readiness.go).
 //
+// # Trades
+//
+// Gateways fill the object servers of their own host. When these have become clearly fuller than
+// those of another host, the agent exchanges them for emptier ones (trade.go).
+//
 // # The configuration of the cluster
 //
 // The administrator can drain or remove a host, or bind a service to a host. Then the agents hand
@@ -102,9 +107,9 @@
 // # Goroutines
 //
 // Agent.Run starts one goroutine each for heartbeats, for looks, for trials, for trying the mount
-// with another host, for calls to other hosts, and for the rounds of lost.go. There is also one for
-// each process, and one for each running ping, call and fence. Run waits for all of them, but at
-// most 2N for those that may hang in the mount.
+// with another host, for calls to other hosts, for trades, and for the rounds of lost.go. There is
+// also one for each process, and one for each running ping, call and fence. Run waits for all of
+// them, but at most 2N for those that may hang in the mount.
 //
 // Agent.mu guards the state. The files for other hosts have a lock of their own, which is never
 // held together with mu.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -96,6 +97,8 @@ func (a *Agent) offerService(id cluster.ServiceID) {
 func (p *placement) successor(now time.Duration, id cluster.ServiceID, services []serviceState,
 	held func(cluster.ServiceID) discovery.Condition, refused []cluster.HostID,
 ) (_ discovery.Heartbeat, found bool) {
+	promised := p.promised[id]
+	delete(p.promised, id)
 	delete(p.offers, id)
 	others := slices.DeleteFunc(p.living(), func(h cluster.HostID) bool { return h == p.self })
 	hosts := slices.DeleteFunc(p.fittest(others), func(h cluster.HostID) bool {
@@ -112,7 +115,7 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 			l.add(o.to, s.id.Type(), 1)
 		}
 	}
-	to := p.boundTo(id)
+	to := cmp.Or(p.boundTo(id), promised)
 	if !slices.Contains(hosts, to) {
 		to = l.best(id, hosts, p.isFit(p.self))
 	}

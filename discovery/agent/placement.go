@@ -59,6 +59,10 @@ type placement struct {
 
 	offers map[cluster.ServiceID]offer // the last one of each service
 
+	trading          bool                                 // this host has asked for a server (trade.go)
+	awaitsTradeUntil time.Duration                        // it has ceded one, and expects another one
+	promised         map[cluster.ServiceID]cluster.HostID // servers that are being stopped for a trade
+
 	suspicions uint64
 	failed     bool          // the last heartbeat of this host failed
 	full       bool          // a full storage has refused it
@@ -108,6 +112,7 @@ func newPlacement(self cluster.HostID, unit, now time.Duration) *placement {
 		hosts:          map[cluster.HostID]*hostState{},
 		free:           map[cluster.ServiceID]*vacancy{},
 		offers:         map[cluster.ServiceID]offer{},
+		promised:       map[cluster.ServiceID]cluster.HostID{},
 		returned:       map[cluster.ServiceID]returned{},
 	}
 }
@@ -223,7 +228,7 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 	d.leave = p.servicesToLeave(now, services, held)
 	if len(open) == 0 && len(d.take) == 0 && !p.hosts[p.self].cutOff && !p.handingOver && now >= p.tightUntil &&
 		len(p.awaited(now)) == 0 && !p.awaitsSuccessor(now) {
-		if d.give = p.misplacedService(now, services, held); d.give == 0 && allRun {
+		if d.give = p.misplacedService(now, services, held); d.give == 0 && allRun && !p.isTrading(now) {
 			d.give = p.serviceToHandOver(now, services, loads, held)
 		}
 		p.handingOver = d.give != 0

@@ -56,7 +56,7 @@ var agentTable = []metric[agent.Stats]{
 		func(s *agent.Stats) float64 { return number(s.Losses) }},
 	{"kills_total", counter, "processes killed because they did not answer",
 		func(s *agent.Stats) float64 { return number(s.Kills) }},
-	{"handovers_total", counter, "services handed over to balance the hosts",
+	{"handovers_total", counter, "services handed over to balance the hosts or the sizes of object servers",
 		func(s *agent.Stats) float64 { return number(s.Handovers) }},
 	{"hosts", gauge, "hosts that are alive", func(s *agent.Stats) float64 { return number(s.Hosts) }},
 	{"unable_hosts", gauge, "hosts that are alive but cannot start services, so other hosts run their services",

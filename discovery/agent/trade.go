@@ -1,0 +1,265 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/discovery"
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+	"ostor/internal/ops/trade"
+)
+
+// A host whose object servers fill faster than the others exchanges them for emptier ones. Package
+// trade decides that, and this file carries it out with two handovers. The emptier server comes
+// first, so that the gateway of this host always has a server beside it.
+//
+// If a step fails, the hosts may have unequal numbers of servers. They even that out as usual.
+
+// Times in units of N.
+const (
+	weighEvery = 4  // how often an agent asks its own object servers for their sizes
+	arrivalFor = 16 // how long it waits for the emptier server, which first lets its uploads finish
+)
+
+// hostsAtOnce is how many hosts an agent asks for their sizes at the same time.
+const hostsAtOnce = 8
+
+// Trader calls the agents of other hosts, each by its last heartbeat.
+type Trader interface {
+	// Sizes calls Agent.Sizes.
+	Sizes(ctx context.Context, last discovery.Heartbeat) (trade.Sizes, error)
+	// Cede calls Agent.Cede, with this host as the receiver.
+	Cede(ctx context.Context, last discovery.Heartbeat, id cluster.ServiceID) error
+}
+
+// Sizes returns the sizes of the object servers that this host could give away. It leaves out those
+// that do not answer, and those whose Process is no cluster.Sizer.
+func (a *Agent) Sizes(ctx context.Context) trade.Sizes {
+	ctx, cancel := context.WithTimeout(ctx, a.opts.Unit)
+	defer cancel()
+	sizes := trade.Sizes{}
+	for id, server := range a.tradableServers() {
+		if bytes, err := server.UsedBytes(ctx); err == nil {
+			sizes[id] = bytes
+		}
+	}
+	return sizes
+}
+
+func (a *Agent) tradableServers() map[cluster.ServiceID]cluster.Sizer {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	servers := map[cluster.ServiceID]cluster.Sizer{}
+	for id, j := range a.jobs {
+		if server, knowsSize := j.proc.(cluster.Sizer); knowsSize && a.isTradableLocked(id) {
+			servers[id] = server
+		}
+	}
+	return servers
+}
+
+func (a *Agent) isTradableLocked(id cluster.ServiceID) bool {
+	j, p := a.jobs[id], a.placement
+	serves := j != nil && j.serving && j.stopping == 0
+	return serves && id.Type() == cluster.TypeObject && p.binding(id) == 0 && !p.keeps(a.now(), id)
+}
+
+// Cede hands an object server over to the host that asks for it. It does not wait for that. It
+// returns fault.Unavailable while this host is busy with another trade, or the cluster is not calm.
+func (a *Agent) Cede(id cluster.ServiceID, to cluster.HostID) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	p := a.placement
+	if p.trading || !a.isCalmLocked() || !a.handOverToLocked(id, to) {
+		return fault.New(fault.Unavailable, "agent: this host cannot give server %s away now", id)
+	}
+	p.awaitsTradeUntil = a.now() + p.units(arrivalFor)
+	return nil
+}
+
+// handOverToLocked stops a server for another host, and reports whether that was possible.
+func (a *Agent) handOverToLocked(id cluster.ServiceID, to cluster.HostID) bool {
+	p := a.placement
+	if a.leaving || !a.isTradableLocked(id) || to == p.self || !p.isFit(to) {
+		return false
+	}
+	a.log.Info("trading an object server, so that all fill evenly", logkey.Service, id.String(),
+		logkey.Host, to.String())
+	p.handingOver = true
+	p.promised[id] = to
+	a.stats.Handovers++
+	a.stopLocked(a.jobs[id])
+	return true
+}
+
+// isCalmLocked reports whether all servers run, and nothing else has moved them lately.
+func (a *Agent) isCalmLocked() bool {
+	p, now := a.placement, a.now()
+	isSettled := now-p.unchangedSince >= p.units(balanceAfter) && len(p.free) == 0 && len(p.awaited(now)) == 0
+	rest := doubled(p.units(handoverPause), p.failedHandovers, maxPauseDoublings)
+	hasRested := !p.handingOver && now-p.handedOverAt >= rest && now >= p.tightUntil
+	return isSettled && hasRested && p.isFit(p.self) && !a.blind
+}
+
+// isTrading reports whether a trade may have left the hosts unequal for the moment.
+func (p *placement) isTrading(now time.Duration) bool { return p.trading || now < p.awaitsTradeUntil }
+
+// tradeServers makes the trades that this host needs, until ctx ends.
+func (a *Agent) tradeServers(ctx context.Context) {
+	if a.opts.Trader == nil {
+		return
+	}
+	var planner trade.Planner
+	for pause.For(ctx, weighEvery*a.opts.Unit) == nil {
+		partners := a.partners()
+		if len(partners) == 0 {
+			continue
+		}
+		own := a.Sizes(ctx)
+		if !planner.Due(own) {
+			continue
+		}
+		if err := a.tradeOnce(ctx, &planner, own, partners); err != nil && ctx.Err() == nil {
+			a.log.Info("a trade of object servers must wait", logkey.Error, err)
+		}
+	}
+}
+
+// partners returns the last heartbeats of the hosts with which this one could trade now.
+func (a *Agent) partners() (beats []discovery.Heartbeat) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.isCalmLocked() {
+		return nil
+	}
+	p := a.placement
+	for _, h := range p.living() {
+		if beat := p.hosts[h].beat; h != p.self && p.isFit(h) && len(beat.Addresses) > 0 {
+			beats = append(beats, beat)
+		}
+	}
+	return beats
+}
+
+// tradeOnce looks at the partners, and makes the best trade if there is one.
+func (a *Agent) tradeOnce(ctx context.Context, planner *trade.Planner, own trade.Sizes,
+	partners []discovery.Heartbeat,
+) error {
+	classes, err := a.classes()
+	if err != nil {
+		return err
+	}
+	byPartner := a.sizesOf(ctx, partners)
+	others := trade.Sizes{}
+	for _, sizes := range byPartner {
+		maps.Copy(others, sizes)
+	}
+	t, found := planner.Choose(own, others, classes)
+	if !found {
+		return nil
+	}
+	partner := slices.IndexFunc(byPartner, func(sizes trade.Sizes) bool {
+		_, runs := sizes[t.Take]
+		return runs
+	})
+	return a.carryOut(ctx, t, partners[partner])
+}
+
+// classes returns the object servers that take uploads, for each storage class of each volume.
+func (a *Agent) classes() (classes [][]cluster.ServiceID, _ error) {
+	volumes, err := discovery.Volumes(a.opts.FS)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range volumes {
+		v, err := discovery.LoadVolume(a.opts.FS, id)
+		if err != nil {
+			return nil, err
+		}
+		for _, class := range v.Classes {
+			classes = append(classes, slices.DeleteFunc(slices.Clone(class.Servers), v.IsLeaving))
+		}
+	}
+	return classes, nil
+}
+
+// sizesOf returns the sizes on each host. A host that does not answer, or whose release does not
+// know the call, has none.
+func (a *Agent) sizesOf(ctx context.Context, hosts []discovery.Heartbeat) []trade.Sizes {
+	all := make([]trade.Sizes, len(hosts))
+	var calls errgroup.Group
+	calls.SetLimit(hostsAtOnce)
+	for i, last := range hosts {
+		calls.Go(func() (err error) {
+			ctx, cancel := context.WithTimeout(ctx, 2*a.opts.Unit)
+			defer cancel()
+			all[i], err = a.opts.Trader.Sizes(ctx, last)
+			return err
+		})
+	}
+	if err := calls.Wait(); err != nil {
+		a.log.Debug("a host does not tell the sizes of its object servers", logkey.Error, err)
+	}
+	return all
+}
+
+// carryOut makes the two handovers of a trade.
+func (a *Agent) carryOut(ctx context.Context, t trade.Trade, partner discovery.Heartbeat) error {
+	if !a.beginTrade() {
+		return fault.New(fault.Unavailable, "agent: other servers are moving")
+	}
+	defer a.endTrade()
+	call, cancel := context.WithTimeout(ctx, a.opts.Unit)
+	defer cancel()
+	if err := a.opts.Trader.Cede(call, partner, t.Take); err != nil {
+		return err
+	}
+	if err := a.awaitArrival(ctx, t.Take); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.handOverToLocked(t.Give, partner.Host) {
+		return fault.New(fault.Unavailable, "agent: server %s cannot go to host %s any more", t.Give, partner.Host)
+	}
+	return nil
+}
+
+func (a *Agent) beginTrade() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.placement.trading = a.isCalmLocked()
+	return a.placement.trading
+}
+
+func (a *Agent) endTrade() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.placement.trading = false
+}
+
+// awaitArrival waits until a server has served on this host for N, so that the gateway knows it.
+func (a *Agent) awaitArrival(ctx context.Context, id cluster.ServiceID) error {
+	ctx, cancel := context.WithTimeout(ctx, arrivalFor*a.opts.Unit)
+	defer cancel()
+	for !a.hasServedFor(id, a.opts.Unit) {
+		if err := pause.For(ctx, a.opts.Unit/4); err != nil {
+			return fault.Wrap(fault.Unavailable, err, "agent: server %s has not come to this host", id)
+		}
+	}
+	return nil
+}
+
+func (a *Agent) hasServedFor(id cluster.ServiceID, d time.Duration) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	j := a.jobs[id]
+	return j != nil && j.serving && a.now()-j.since >= d
+}

@@ -1,0 +1,169 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/ops/trade"
+)
+
+// UsedBytes implements cluster.Sizer.
+func (p *simProcess) UsedBytes(context.Context) (int64, error) {
+	s := p.host.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sizes[p.start.Service], nil
+}
+
+// Sizes implements Trader.
+func (h *simHost) Sizes(ctx context.Context, last discovery.Heartbeat) (trade.Sizes, error) {
+	other, err := h.trader(last.Host)
+	if err != nil {
+		return nil, err
+	}
+	return other.Sizes(ctx), nil
+}
+
+// Cede implements Trader.
+func (h *simHost) Cede(_ context.Context, last discovery.Heartbeat, id cluster.ServiceID) error {
+	other, err := h.trader(last.Host)
+	if err != nil {
+		return err
+	}
+	return other.Cede(id, h.id)
+}
+
+// trader returns the agent of another host, if that answers the calls of a trade.
+func (h *simHost) trader(id cluster.HostID) (*Agent, error) {
+	if err := h.s.reach(h.id, id); err != nil {
+		return nil, err
+	}
+	h.s.mu.Lock()
+	defer h.s.mu.Unlock()
+	if h.s.hosts[id].old.Load() {
+		return nil, fault.New(fault.NotSupported, "no such call")
+	}
+	return h.s.hosts[id].agent.Load(), nil
+}
+
+// objectServersOn returns the object servers that serve on a host.
+func (s *simulation) objectServersOn(h *simHost) []cluster.ServiceID {
+	return slices.DeleteFunc(slices.Clone(s.ids), func(id cluster.ServiceID) bool {
+		p := s.owner(id)
+		return id.Type() != cluster.TypeObject || p == nil || p.host != h
+	})
+}
+
+// uploadPerUnit is about 10 MB/s if N is 2.5 s.
+const uploadPerUnit = 24 << 20
+
+// upload lets the gateways of some hosts fill their object servers for a while.
+func (s *simulation) upload(units int, gateways ...*simHost) {
+	s.t.Helper()
+	for range units {
+		for _, h := range gateways {
+			servers := s.objectServersOn(h)
+			if len(servers) == 0 {
+				s.t.Fatalf("the gateway of host %s has no object server beside it", h.id)
+			}
+			s.mu.Lock()
+			for _, id := range servers {
+				s.sizes[id] += uploadPerUnit / int64(len(servers))
+			}
+			s.mu.Unlock()
+		}
+		time.Sleep(unit)
+	}
+}
+
+func (s *simulation) sortedSizes() []int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(maps.Values(s.sizes))
+}
+
+// TestOneGatewayFillsAllServers uploads 9 GiB through one host. The hosts trade servers, and have
+// their shares of them in the end.
+func TestOneGatewayFillsAllServers(t *testing.T) {
+	inCluster(t, 3, 3, 6, func(s *simulation) {
+		s.await("begin", anywhere)
+		s.upload(400, s.hosts[1])
+		time.Sleep(40 * unit)
+
+		sizes := s.sortedSizes()
+		if len(sizes) != 6 || sizes[5]-sizes[0] > trade.LeastLead*3/2 {
+			t.Errorf("the servers have %v bytes, want six that are about equal", sizes)
+		}
+		for _, h := range s.hosts {
+			if servers := s.objectServersOn(h); len(servers) != 2 {
+				t.Errorf("host %s has the object servers %v, want two", h.id, servers)
+			}
+		}
+		moves := s.moves()
+		time.Sleep(60 * unit)
+		if more := s.moves() - moves; more != 0 {
+			t.Errorf("%d servers have moved in an idle cluster", more)
+		}
+	})
+}
+
+// TestEvenLoadNeedsNoTrade uploads through all hosts, of which one has much fuller servers.
+func TestEvenLoadNeedsNoTrade(t *testing.T) {
+	inCluster(t, 3, 3, 6, func(s *simulation) {
+		s.await("begin", anywhere)
+		for _, id := range s.objectServersOn(s.hosts[1]) {
+			s.mu.Lock()
+			s.sizes[id] = 4 * trade.LeastLead
+			s.mu.Unlock()
+		}
+		s.upload(150, s.hosts[1], s.hosts[2], s.hosts[3])
+		if moves := s.moves(); moves != 0 {
+			t.Errorf("%d servers have moved", moves)
+		}
+	})
+}
+
+// TestNoTradeWithOlderAgent has a host of a release without trades. Its servers stay.
+func TestNoTradeWithOlderAgent(t *testing.T) {
+	inCluster(t, 3, 3, 6, func(s *simulation) {
+		s.await("begin", anywhere)
+		old := s.hosts[3]
+		old.old.Store(true)
+		before := s.objectServersOn(old)
+		s.upload(170, s.hosts[1])
+		if after := s.objectServersOn(old); !slices.Equal(after, before) {
+			t.Errorf("the older host has the servers %v, and had %v", after, before)
+		}
+		if filled := s.sortedSizes(); len(filled) != 4 {
+			t.Errorf("%d servers have objects, want the four of the other hosts", len(filled))
+		}
+	})
+}
+
+// TestPartnerIsLostDuringTrade kills the host that has just ceded a server.
+func TestPartnerIsLostDuringTrade(t *testing.T) {
+	inCluster(t, 3, 3, 6, func(s *simulation) {
+		s.await("begin", anywhere)
+		var partner *simHost
+		for partner == nil {
+			s.upload(1, s.hosts[1])
+			for _, h := range []*simHost{s.hosts[2], s.hosts[3]} {
+				if h.agent.Load().Stats().Handovers > 0 {
+					partner = h
+				}
+			}
+		}
+		partner.kill()
+		s.await("takeover", notOn(partner))
+		time.Sleep(60 * unit)
+		if servers := s.objectServersOn(s.hosts[1]); len(servers) != 3 {
+			t.Errorf("one of two hosts has the object servers %v, want three", servers)
+		}
+	})
+}

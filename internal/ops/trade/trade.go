@@ -1,0 +1,135 @@
+// Package trade decides when two hosts exchange object servers.
+//
+// A gateway stores uploads on the object servers of its own host. So the servers of a busy host
+// fill faster than the others. That host then gives its fullest server away, and takes the emptiest
+// one in return. This moves no bytes, because all hosts have the same files.
+//
+// A trade holds the requests of two servers for a moment. So it happens only if a server has gained
+// a clear lead while it ran on this host. A lead that it had before says nothing about the host: a
+// server that was added last week is emptier than the others on any host.
+//
+// The package does no I/O and reads no clock.
+package trade
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"ostor/internal/cluster"
+)
+
+// The lead that starts a trade is a share of the server's size, within these bounds. So trades get
+// rarer as a store grows.
+const (
+	leadShare = 8
+	LeastLead = 1 << 30
+	mostLead  = 64 << 30
+)
+
+// looksPerLead is how often a host looks at the others while one of its servers grows by a lead.
+const looksPerLead = 4
+
+func leadOf(bytes int64) int64 { return min(max(bytes/leadShare, LeastLead), mostLead) }
+
+// Sizes has the bytes of the objects of some object servers.
+type Sizes map[cluster.ServiceID]int64
+
+// Trade is an exchange of two object servers.
+type Trade struct {
+	Give cluster.ServiceID // runs on this host
+	Take cluster.ServiceID // runs on another one
+}
+
+// Planner follows the object servers of one host. The zero value is ready for use. It is not safe
+// for concurrent use.
+type Planner struct {
+	servers map[cluster.ServiceID]*history
+	// The last look has found a trade. It may have failed, or there may be a second one.
+	unsettled bool
+}
+
+// history is what a host knows about one of its servers since that has arrived.
+type history struct {
+	bytes     int64 // at the last look
+	leastLead Sizes // by how much it was fuller than each other server, at the least
+}
+
+// Due reports whether the host should look at the sizes of the other hosts, and call Choose. own
+// has the servers that this host could give away.
+func (p *Planner) Due(own Sizes) (due bool) {
+	maps.DeleteFunc(p.servers, func(id cluster.ServiceID, _ *history) bool {
+		_, stays := own[id]
+		return !stays
+	})
+	for id, bytes := range own {
+		h := p.servers[id]
+		if h == nil {
+			due = true
+			continue
+		}
+		h.bytes = min(h.bytes, bytes)
+		due = due || p.unsettled || bytes-h.bytes >= leadOf(bytes)/looksPerLead
+	}
+	return due
+}
+
+// Choose returns the trade that evens the servers out best, if one is worth its cost. others has
+// the servers that other hosts could give away. The servers of a class take the same uploads.
+func (p *Planner) Choose(own, others Sizes, classes [][]cluster.ServiceID) (best Trade, found bool) {
+	for id, bytes := range own {
+		p.historyOf(id).bytes = bytes
+	}
+	var worthwhile []Trade
+	for _, class := range classes {
+		for _, t := range pairs(class, own, others) {
+			if p.historyOf(t.Give).hasGainedLead(t.Take, others[t.Take]) {
+				worthwhile = append(worthwhile, t)
+			}
+		}
+	}
+	p.unsettled = len(worthwhile) > 0
+	if !p.unsettled {
+		return Trade{}, false
+	}
+	return slices.MaxFunc(worthwhile, func(a, b Trade) int {
+		return cmp.Compare(own[a.Give]-others[a.Take], own[b.Give]-others[b.Take])
+	}), true
+}
+
+func (p *Planner) historyOf(id cluster.ServiceID) *history {
+	if p.servers == nil {
+		p.servers = map[cluster.ServiceID]*history{}
+	}
+	if p.servers[id] == nil {
+		p.servers[id] = &history{leastLead: Sizes{}}
+	}
+	return p.servers[id]
+}
+
+// pairs returns all possible trades within a class.
+func pairs(class []cluster.ServiceID, own, others Sizes) (all []Trade) {
+	for _, give := range class {
+		if _, isOwn := own[give]; !isOwn {
+			continue
+		}
+		for _, take := range class {
+			if _, isOffered := others[take]; isOffered && take != give {
+				all = append(all, Trade{Give: give, Take: take})
+			}
+		}
+	}
+	return all
+}
+
+// hasGainedLead notes the size of another server. It reports whether this one is clearly fuller,
+// and has become so on this host.
+func (h *history) hasGainedLead(other cluster.ServiceID, bytes int64) bool {
+	lead := h.bytes - bytes
+	least, known := h.leastLead[other]
+	if !known || lead < least {
+		least = lead
+		h.leastLead[other] = least
+	}
+	return lead-max(least, 0) >= leadOf(h.bytes)
+}
