@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"ostor/integration/internal/harness"
-	"ostor/integration/internal/rig"
 )
 
 // This file starts a cluster as users get it. Each host has an agent, a gateway, a name server and
@@ -27,6 +27,8 @@ type clusterShape struct {
 	// spread lets the clients use all gateways in turn. Otherwise they write through the first
 	// host, and read through the second one.
 	spread bool
+	// mountReads is the setting of that name. "" leaves the default.
+	mountReads string
 }
 
 // host is a running host of a cluster.
@@ -42,9 +44,12 @@ func hostIP(n int) string { return fmt.Sprint("127.0.0.", n+2) }
 
 // run is the wiring of the cluster.
 func (shape clusterShape) run(d *deployment) error {
-	secure, err := shape.certify(d.host)
+	flags, err := shape.certify(d.host)
 	if err != nil {
 		return err
+	}
+	if shape.mountReads != "" {
+		flags = append(flags, "--mount-reads", shape.mountReads)
 	}
 	isNew := d.c.dir != d.dir
 	if isNew {
@@ -60,7 +65,7 @@ func (shape clusterShape) run(d *deployment) error {
 	}
 	d.c.hosts = make([]host, shape.hosts)
 	for n, dir := range dirs {
-		d.c.hosts[n] = d.startHost(n, dir, secure)
+		d.c.hosts[n] = d.startHost(n, dir, flags)
 	}
 	d.c.endpoint, d.c.metrics, d.c.spread = d.c.hosts[0].endpoint, "", shape.spread
 	// Agents that have started at different times need a while to even their servers out.
@@ -92,16 +97,16 @@ func (shape clusterShape) create(d *deployment) error {
 	return nil
 }
 
-// startHost starts the agent of a host, which sees the store at dir.
-func (d *deployment) startHost(n int, dir string, secure []string) host {
+// startHost starts the agent of a host, which sees the store at dir. It does not wait, because the
+// first agent would take all servers before the last one has started.
+func (d *deployment) startHost(n int, dir string, flags []string) host {
 	own := filepath.Join(d.host, fmt.Sprint("h", n))
 	gateway := harness.FreeAddress(d.c.t)
 	h := host{ip: hostIP(n), endpoint: d.c.https.url(gateway), metrics: own + ".sock"}
 	args := slices.Concat(
 		[]string{dir, "--log", "error", "--rpc", h.ip + ":0", "--gateway", gateway, "--metrics", "unix:" + h.metrics},
-		secure, d.c.https.flags(), strings.Fields(d.c.extra))
-	store := d.c.storeAt(dir, own)
-	h.agent = rig.StartService(d.c.t, func() *exec.Cmd { return store.Command("ostor-agentd", args...) }).Process
+		flags, d.c.https.flags(), strings.Fields(d.c.extra))
+	h.agent = harness.Start(d.c.t, d.c.storeAt(dir, own).Command("ostor-agentd", args...), syscall.SIGKILL)
 	d.add(h.agent, end)
 	return h
 }

@@ -28,6 +28,9 @@ func (l *hostsLoad) add(more hostsLoad) {
 	l.mountOps += more.mountOps
 }
 
+// afterCount is how long the processes may collect the garbage of a request for their metrics.
+const afterCount = 200 * time.Millisecond
+
 // duringOnHosts returns the work that the hosts do while f runs. It is zero without a cluster.
 func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if c.hosts == nil {
@@ -37,6 +40,7 @@ func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if err != nil {
 		return hostsLoad{}, err
 	}
+	time.Sleep(afterCount)
 	if err := f(); err != nil {
 		return hostsLoad{}, err
 	}

@@ -107,7 +107,7 @@ func main() {
 	flag.StringVar(&c.wirings, "wirings", "one,separate,remote", "the `wirings` for -transfers")
 	flag.BoolVar(&c.processes, "processes", false, "compare one process with separate processes on one host")
 	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,cluster,spread,spread6,spread12,"+
-		"no-md5,minio,seaweedfs,garage,nginx,radosgw,floor")
+		"detour,direct,no-md5,minio,seaweedfs,garage,nginx,radosgw,floor")
 	flag.StringVar((*string)(&c.fs), "fs", "", "for -peers: -dir is on the cluster file system of this `SCRIPT`")
 	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
 	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")
@@ -235,20 +235,24 @@ type row struct {
 	time  time.Duration
 	round int // of a comparison
 
-	objects int   // to read or delete; 0: objectsOf chooses
-	uploads int64 // > 0: end early after this many PUTs
-	warm    bool  // the caller has uploaded the objects to read, and warms up the server
-	passes  int   // > 0: the caches are emptied, and then each object is read so often
-	pass    int   // the one of these that is measured, from 1
-	random  bool  // the passes have random keys, and one result together
-	https   bool
-	rests   bool // the memory is also measured when the load has ended
+	objects  int   // to read or delete; 0: objectsOf chooses
+	uploads  int64 // > 0: end early after this many PUTs
+	warm     bool  // the caller has uploaded the objects to read, and warms up the server
+	passes   int   // > 0: the caches are emptied, and then each object is read so often
+	pass     int   // the one of these that is measured, from 1
+	random   bool  // the passes have random keys, and one result together
+	https    bool
+	followed bool // another client keeps reading the newest upload
+	rests    bool // the memory is also measured when the load has ended
 }
 
 func (r row) name() string {
 	name := fmt.Sprintf("%s-%s-%d", r.op, bytesName(r.size), r.conns)
 	if r.https {
 		name += "-https"
+	}
+	if r.followed {
+		return name + "-followed"
 	}
 	if r.random {
 		return name + "-random"
@@ -383,6 +387,7 @@ func measure(c config, cl *client, r row) (*result, error) {
 		}
 	}
 	var next, uploads, bytesStored, keys atomic.Int64
+	var reader follower
 	one := func(ctx context.Context, i int64, body []byte) error {
 		key := objectPath(prefix, i%int64(n))
 		switch r.op {
@@ -391,7 +396,11 @@ func measure(c config, cl *client, r row) (*result, error) {
 				return errDone
 			}
 			bytesStored.Add(int64(r.size))
-			_, err := cl.do(ctx, "PUT", fmt.Sprintf("%so%d-%09d", prefix, r.round, i), "", makeUnique(body), io.Discard)
+			path := fmt.Sprintf("%so%d-%09d", prefix, r.round, i)
+			_, err := cl.do(ctx, "PUT", path, "", makeUnique(body), io.Discard)
+			if err == nil {
+				reader.newest.Store(&path)
+			}
 			return err
 		case "GET":
 			return cl.get(ctx, key, r.size, io.Discard)
@@ -443,6 +452,7 @@ func measure(c config, cl *client, r row) (*result, error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	var failed error
+	stopReader := reader.start(cl, r)
 	begin := time.Now()
 	for _, body := range bodies {
 		wg.Go(func() {
@@ -471,8 +481,8 @@ func measure(c config, cl *client, r row) (*result, error) {
 	}
 	wg.Wait()
 	res.elapsed = time.Since(begin)
-	if failed != nil {
-		return nil, failed
+	if err := errors.Join(failed, stopReader()); err != nil {
+		return nil, err
 	}
 	clientAfter, err := cpuTime(os.Getpid())
 	if err != nil {

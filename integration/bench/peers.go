@@ -33,6 +33,7 @@ var peerRows = []row{
 	{op: "GET", size: 256 << 10, conns: 16, objects: 500},
 	{op: "PUT", size: 1 << 20, conns: 8},
 	{op: "GET", size: 1 << 20, conns: 8, objects: 256},
+	{op: "PUT", size: 16 << 20, conns: 4},
 	{op: "PUT", size: 16 << 20, conns: 16, rests: true},
 	{op: "GET", size: 16 << 20, conns: 4, objects: 16, rests: true},
 	{op: "PUT", size: 256 << 20, conns: 1},

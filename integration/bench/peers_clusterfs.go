@@ -26,6 +26,8 @@ var clusterRows = []row{
 	{op: "PUT", size: 1 << 20, conns: 8},
 	{op: "PUT", size: 16 << 20, conns: 4},
 	{op: "PUT", size: 128 << 20, conns: 1},
+	{op: "PUT", size: 1 << 20, conns: 8, followed: true},
+	{op: "PUT", size: 16 << 20, conns: 4, followed: true},
 	{op: "LIST", size: 4 << 10, conns: 16},
 	{op: "GET", size: 4 << 10, conns: 16, objects: 200},
 	{op: "GET", size: 4 << 10, conns: 16, objects: 1000, passes: 1},

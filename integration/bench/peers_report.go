@@ -100,8 +100,8 @@ func (p *peerReport) add(r row, scores []score) {
 				last += "\t" + figure(float64(s.fs.ops)/n) + "\t" + figure(float64(s.fs.bytes)/n/float64(r.size))
 			}
 		}
-		p.out.row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s", r.name(), p.peers[i].name, figure(median(s.rate)),
-			throughput, s.milliseconds(.5), s.milliseconds(.99), figure(median(s.cpu)), ratio,
+		p.out.row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s", r.name(), p.peers[i].name,
+			figure(median(s.rate)), throughput, s.milliseconds(.5), s.milliseconds(.99), figure(median(s.cpu)), ratio,
 			figure(median(s.client)), s.memory>>20, s.crossed(r), s.mountOps(), last)
 	}
 }
@@ -139,6 +139,9 @@ func (p *peerReport) markdown(w io.Writer, title string, cell func(score) string
 		how := passNames[r.pass]
 		if r.random {
 			how = ", random keys"
+		}
+		if r.followed {
+			how = ", read at once"
 		}
 		if r.https {
 			how += ", HTTPS"

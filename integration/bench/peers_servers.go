@@ -34,7 +34,8 @@ type peer struct {
 	settles       time.Duration // between its start and the first upload
 }
 
-// choosePeers returns the servers of c.peers and c.against. The ratios refer to the first one.
+// choosePeers returns the servers of c.peers and c.against. The ratios refer to the first one. The
+// older version runs as a cluster if the comparison has one.
 func choosePeers(c config) (chosen []peer, err error) {
 	const syncs, build = "; syncs data and metadata before the reply", "run make build"
 	const conda = "make bench-peers installs it"
@@ -48,6 +49,8 @@ func choosePeers(c config) (chosen []peer, err error) {
 		{name: "separate", program: c.bin, run: (*deployment).separate, versionArg: "--version", missing: build,
 			settings: "agent, gateway, name server and object server" + syncs},
 		onHosts("cluster", clusterShape{hosts: 3}, "clients write through one gateway, and read through another"),
+		onHosts("detour", clusterShape{hosts: 3, mountReads: "own-host"}, "as cluster, but servers send all bytes"),
+		onHosts("direct", clusterShape{hosts: 3, mountReads: "all-hosts"}, "as cluster, but gateways read the mount"),
 		onHosts("spread", clusterShape{hosts: 3, spread: true}, "clients use all gateways"),
 		onHosts("spread6", clusterShape{hosts: 6, spread: true}, "twice as many clients use all gateways"),
 		onHosts("spread12", clusterShape{hosts: 12, spread: true}, "four times as many clients use all gateways"),
@@ -86,8 +89,8 @@ func choosePeers(c config) (chosen []peer, err error) {
 	}
 	if c.against != "" {
 		old := known[0]
-		if chosen[0].program == c.bin { // the same wiring as the first one
-			old = chosen[0]
+		if i := slices.IndexFunc(chosen, func(p peer) bool { return p.name == "cluster" }); i >= 0 {
+			old = chosen[i]
 		}
 		old.name, old.program, old.missing = "old", c.against, "correct -against"
 		chosen = append(chosen, old)
