@@ -26,12 +26,8 @@ const maxSocketPath = 100
 // needs TLS, also on loopback, since any user of the host can connect to it.
 func (e *Env) rpcAddress(socket string) (string, *tls.Config, error) {
 	if e.Config.RPC == "unix" || e.Config.RPC == "" {
-		path := filepath.Join(e.Host.Run, socket)
-		if len(path) > maxSocketPath {
-			return "", nil, fault.New(fault.Invalid,
-				"%s is too long for the name of a socket: choose a shorter --run-dir", path)
-		}
-		return "unix:" + path, nil, nil
+		addr, err := e.Host.socketAddress(socket)
+		return addr, nil, err
 	}
 	if _, _, err := net.SplitHostPort(e.Config.RPC); err != nil {
 		return "", nil, fault.New(fault.Invalid, "--rpc is %q: want unix or host:port", e.Config.RPC)
@@ -46,6 +42,15 @@ func (e *Env) rpcAddress(socket string) (string, *tls.Config, error) {
 			"need no certificates", e.Config.RPC)
 	}
 	return "tcp:" + e.Config.RPC, security, nil
+}
+
+// socketAddress returns the address of a socket in the run directory.
+func (h *Host) socketAddress(name string) (string, error) {
+	path := filepath.Join(h.Run, name)
+	if len(path) > maxSocketPath {
+		return "", fault.New(fault.Invalid, "%s is too long for the name of a socket: choose a shorter --run-dir", path)
+	}
+	return "unix:" + path, nil
 }
 
 // listenRPC listens at an address of rpcAddress. It returns the address that others call: it has

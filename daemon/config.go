@@ -107,6 +107,8 @@ type Config struct {
 	AuditToken string `mapstructure:"audit-token"`
 	// HoldFor is how long a request waits for a service that moves or pauses. 0 = none is held.
 	HoldFor time.Duration `mapstructure:"hold-for"`
+	// MountReads says whose pool files a gateway reads: "own-host", "all-hosts", or else auto.
+	MountReads string `mapstructure:"mount-reads"`
 	// ShutdownDelay is how long a gateway of a cluster still serves after it was asked to stop.
 	ShutdownDelay time.Duration `mapstructure:"shutdown-delay"`
 	// Websites are the base domains of websites.

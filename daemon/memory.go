@@ -3,6 +3,7 @@ package daemon
 import (
 	"ostor/fsbackend"
 	"ostor/internal/base/goruntime"
+	"ostor/objserver"
 )
 
 // TuneRuntime adjusts the Go runtime of a process that does nothing else than to serve ostor. It
@@ -23,6 +24,14 @@ func (c *Config) readCacheBytes() int64 {
 		return min(max(c.memoryLimit()/8, goruntime.LeastMemory/4), 256<<20)
 	}
 	return c.Memory << 20 / 4
+}
+
+// LeaveCachingToGateways shrinks the default read cache of a process with one object server.
+// Gateways keep what their clients read repeatedly, and a host has many object servers.
+func (e *Env) LeaveCachingToGateways() {
+	if e.Config.Memory == 0 {
+		e.reads = objserver.NewReadCache(e.Config.readCacheBytes() / 16)
+	}
 }
 
 // spoolBytes returns how much memory a gateway has for the copies of uploads, or 0 for its own

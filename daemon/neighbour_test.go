@@ -3,62 +3,109 @@ package daemon
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"ostor/discovery"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
+	"ostor/internal/testkit/shortdir"
 )
 
-// TestNeighbour reads a large object through two other processes. The one on the host of the object
-// server must read its files, and the other one must not.
-func TestNeighbour(t *testing.T) {
+// servedObject is an object server that answers on a port, with one large object.
+type servedObject struct {
+	t       *testing.T
+	host    *Env
+	volume  discovery.Volume
+	service *Service
+	id      cluster.ObjectID
+	data    []byte
+}
+
+func serveObject(t *testing.T) *servedObject {
+	dir := shortdir.New(t)
+	certs := newCA(t, filepath.Join(dir, "ca"))
+	c := Config{Local: filepath.Join(dir, "local"), Run: filepath.Join(dir, "run"), Profile: "default", Names: 1,
+		Objects: 1, RPC: "127.0.0.1:0", TLSCA: certs.ca, Cache: 4, Memtable: 2, LogBytes: 16}
+	c.TLSCert, c.TLSKey = certs.issue(t, "service")
+	path := filepath.Join(dir, "s3")
+	must.Succeed(t, os.Mkdir(path, 0o700))
+
+	s := &servedObject{t: t, id: cluster.NewObjectID(), data: bytes.Repeat([]byte("neighbour"), 1<<17)}
+	s.host = must.Get(OpenEnv(c, path, slog.New(slog.DiscardHandler)))
+	s.volume = must.Get(InitVolume(s.host.FS, c))
+	s.service = must.Get(StartObject(t.Context(), s.host, s.volume.Objects()[0]))
+	t.Cleanup(func() { must.Succeed(t, s.service.Stop(context.Background())) })
+	must.Get(s.service.Bytes.CreateObject(t.Context(), s.id, int64(len(s.data)), bytes.NewReader(s.data)))
+	return s
+}
+
+// gateway returns another process, with the settings of the server's host after change.
+func (s *servedObject) gateway(change func(*Config)) (*Env, *discovery.Topology) {
+	c := s.host.Config
+	change(&c)
+	e := must.Get(OpenEnv(c, s.host.Path, s.host.Log))
+	topology := must.Get(e.Topology(s.volume))
+	s.t.Cleanup(func() { must.Succeed(s.t, topology.Close()) })
+	return e, topology
+}
+
+func (s *servedObject) read(topology *discovery.Topology) {
+	s.t.Helper()
+	var got bytes.Buffer
+	server := must.Get(topology.ObjectServer(s.service.ID))
+	must.Succeed(s.t, server.ReadObject(s.t.Context(), s.id, 0, int64(len(s.data)), &got))
+	if !bytes.Equal(got.Bytes(), s.data) {
+		s.t.Errorf("got %d other bytes", got.Len())
+	}
+}
+
+// TestWhoReadsTheFiles reads a large object through gateways on the server's host and on another
+// one.
+func TestWhoReadsTheFiles(t *testing.T) {
 	t.Parallel()
-	tmp := t.TempDir()
-	dir := filepath.Join(tmp, "s3")
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	server := testHost(t, dir, filepath.Join(tmp, "one"))
-	v, err := InitVolume(server.FS, server.Config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := StartObject(t.Context(), server, v.Objects()[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := s.Stop(context.Background()); err != nil {
-			t.Error(err)
-		}
-	}()
-	data := bytes.Repeat([]byte("neighbour"), 1<<17)
-	id := cluster.NewObjectID()
-	if _, err := s.Bytes.CreateObject(t.Context(), id, int64(len(data)), bytes.NewReader(data)); err != nil {
-		t.Fatal(err)
-	}
-	for host, near := range map[string]bool{"one": true, "two": false} {
-		e := testHost(t, dir, filepath.Join(tmp, host))
-		top, err := e.Topology(v)
-		if err != nil {
-			t.Fatal(err)
-		}
-		o, err := top.ObjectServer(v.Objects()[0])
-		if err != nil {
-			t.Fatal(err)
-		}
+	s := serveObject(t)
+	for _, test := range []struct {
+		sameHost   bool
+		mountReads string
+		readsFiles bool
+	}{
+		{true, "own-host", true},
+		{false, "own-host", false},
+		{false, "all-hosts", true},
+	} {
+		e, topology := s.gateway(func(c *Config) {
+			c.MountReads = test.mountReads
+			if !test.sameHost {
+				c.Local, c.Run = t.TempDir(), shortdir.New(t)
+			}
+		})
 		before := e.Mount.ReadBytes.Load()
-		var got bytes.Buffer
-		err = o.ReadObject(t.Context(), id, 0, int64(len(data)), &got)
-		if err != nil || !bytes.Equal(got.Bytes(), data) {
-			t.Errorf("host %s: %d bytes: %v", host, got.Len(), err)
+		s.read(topology)
+		if read := e.Mount.ReadBytes.Load() - before; read >= int64(len(s.data)) != test.readsFiles {
+			t.Errorf("%+v: the gateway read %d bytes of the files", test, read)
 		}
-		if read := e.Mount.ReadBytes.Load() - before; read >= int64(len(data)) != near {
-			t.Errorf("host %s read %d bytes of the files", host, read)
-		}
-		if err := top.Close(); err != nil {
-			t.Error(err)
+		if _, found := topology.PlaceNear(cluster.StandardClass, 0); found != test.sameHost {
+			t.Errorf("%+v: the gateway has a server on its host: %v", test, found)
 		}
 	}
+}
+
+// TestOwnHostNeedsNoTLS calls a server that has a port from a process without certificates.
+func TestOwnHostNeedsNoTLS(t *testing.T) {
+	t.Parallel()
+	s := serveObject(t)
+	_, topology := s.gateway(func(c *Config) { c.TLSCert, c.TLSKey, c.TLSCA = "", "", "" })
+	s.read(topology)
+}
+
+// TestPortInsteadOfSocket has a process that cannot see the socket, as in another container.
+func TestPortInsteadOfSocket(t *testing.T) {
+	t.Parallel()
+	s := serveObject(t)
+	removeSocket(s.service.nearAddr)
+	_, topology := s.gateway(func(*Config) {})
+	s.read(topology)
 }

@@ -45,7 +45,7 @@ func (e *Env) publishHost(s *Service) error {
 func (e *Env) publishAddress(s *Service) error {
 	dir := discovery.ServiceDir(s.ID)
 	owner := discovery.Owner{Service: s.ID, Host: e.Host.ID, Generation: cluster.Generation(s.lease.Generation()),
-		Addresses: []string{s.Addr}}
+		Addresses: s.addresses()}
 	publish := func() error { return discovery.ReplaceOwner(e.FS, dir, owner) }
 	err := e.withRoom(dir, publish)
 	if !errors.Is(err, fault.NoSpace) {

@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
+	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,7 @@ type Service struct {
 	Bytes cluster.ObjectServer // nil for a name server
 	Addr  string               // unix:/path or tcp:host:port
 
+	nearAddr  string // of the socket beside a port; "" = there is none
 	past      discovery.Past
 	lease     *lease.Lease
 	exporter  exporter.Server
@@ -258,7 +260,7 @@ func explainDamage(id cluster.ServiceID, err error) error {
 
 // listen opens the address of the service and serves the handler there.
 func (s *Service) listen(ctx context.Context, e *Env, handler rpc.Handler) error {
-	addr, security, err := e.rpcAddress(fmt.Sprintf("%s-%d-%d.sock", s.ID, s.lease.Generation(), os.Getpid()))
+	addr, security, err := e.rpcAddress(s.socketName())
 	if err != nil {
 		return err
 	}
@@ -274,21 +276,33 @@ func (s *Service) listen(ctx context.Context, e *Env, handler rpc.Handler) error
 	if err := s.rpc.Register(service); err != nil {
 		return errors.Join(err, l.Close())
 	}
-	l = s.reclaimAfterConnections(e.FS, l)
+	var serving sync.WaitGroup
+	serving.Go(func() { s.serve(s.reclaimAfterConnections(e.FS, l)) })
+	if security != nil {
+		if near := s.listenNear(ctx, e.Host); near != nil {
+			serving.Go(func() { s.serve(near) })
+		}
+	}
 	go func() {
 		defer close(s.served)
-		if err := s.rpc.Serve(l); err != nil {
-			s.log.Debug("listener ended", logkey.Error, err)
-		}
+		serving.Wait()
 	}()
 	return nil
+}
+
+func (s *Service) serve(l net.Listener) {
+	if err := s.rpc.Serve(l); err != nil {
+		s.log.Debug("listener ended", logkey.Error, err)
+	}
 }
 
 // endReplies ends the RPC server. No reply goes out after it returned.
 func (s *Service) endReplies(ctx context.Context) error {
 	err := s.rpc.Close(ctx)
 	<-s.served
-	removeSocket(s.Addr)
+	for _, addr := range s.addresses() {
+		removeSocket(addr)
+	}
 	return err
 }
 

@@ -120,22 +120,31 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 	}
 	options := func(o discovery.Owner, id cluster.ServiceID) rpc.ClientOptions {
 		return rpc.ClientOptions{
-			Address: o.Addresses[0], Service: uint64(id), Generation: uint64(o.Generation), TLS: security,
+			Service: uint64(id), Generation: uint64(o.Generation), TLS: security,
 			DialTimeout: dialTimeout, ReplyTimeout: serviceTimeout, IOTimeout: serviceTimeout,
 			StreamTimeout: serviceTimeout, OpName: wire.OpName}
 	}
 	near := objserver.NewNeighboursWith(e.FS, e.bufferBytes(), e.reads)
-	return discovery.New(discovery.Options{FS: e.FS, Volume: v.ID, Logger: e.Log, Relaxed: relaxed,
+	opts := discovery.Options{FS: e.FS, Volume: v.ID, Logger: e.Log, Relaxed: relaxed,
 		DialName: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (wire.Caller, error) {
-			return namerpc.Dial(ctx, options(o, id))
+			return dialCheapest(ctx, e, o, options(o, id), namerpc.Dial)
 		},
 		DialObject: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (cluster.ObjectServer, error) {
-			c, err := objrpc.Dial(ctx, options(o, id))
-			if err != nil || e.Host == nil || o.Host != e.Host.ID {
+			c, err := dialCheapest(ctx, e, o, options(o, id), objrpc.Dial)
+			switch {
+			case err != nil || e.Host == nil:
 				return c, err
+			case e.isHere(o) || !relaxed && e.readsFilesOfOtherHosts():
+				return near.Connect(c, discovery.ServiceDir(id), id), nil
+			case relaxed:
+				return c, nil
 			}
-			return near.Connect(c, discovery.ServiceDir(id), id), nil
-		}})
+			return objserver.NewDistant(c, e.reads), nil
+		}}
+	if e.Host != nil && !relaxed {
+		opts.Host, opts.Neighbours = e.Host.ID, e.Host.objectServers
+	}
+	return discovery.New(opts)
 }
 
 // StartNames starts all name servers of a volume and adds them to t. With an error it also returns
@@ -212,9 +221,13 @@ func ExplainUnreachable(err error, dir string) error {
 
 // nobodyListens reports whether a connection failed because there is no process at its address.
 func nobodyListens(err error) bool {
-	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial" &&
-		(errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED))
+	return cannotConnect(err) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED))
+}
+
+// cannotConnect reports whether a call failed before it had a connection.
+func cannotConnect(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
 }
 
 // Running is a running cluster, as a command finds it through its directory.

@@ -36,6 +36,7 @@ func (t *Topology) pollUntilClose() {
 		case <-timer.C:
 		}
 		last := t.polls.Add(pause) - pause
+		t.pollNeighbours()
 		moving := p.poll(last)
 		if pause = 1; t.opts.Relaxed && !moving {
 			pause = relaxedPause

@@ -131,6 +131,7 @@ func (r *remote[S]) init(t *Topology, id cluster.ServiceID,
 type session[S any] struct {
 	server     S
 	generation cluster.Generation
+	host       cluster.HostID
 }
 
 // attempt is a search for the owner. session and err are set before done is closed.
@@ -398,7 +399,7 @@ func (r *remote[S]) find(ctx context.Context) (*session[S], error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Unavailable, err, "reach service %s", r.id)
 	}
-	return &session[S]{server: s, generation: o.Generation}, nil
+	return &session[S]{server: s, generation: o.Generation, host: o.Host}, nil
 }
 
 // plausible reports whether generation g may own the service now. It also returns the highest

@@ -37,6 +37,11 @@ type Options struct {
 	LocalNames   map[cluster.ServiceID]cluster.NameServer
 	LocalObjects map[cluster.ServiceID]cluster.ObjectServer
 
+	// Neighbours returns the object servers that seem to run in other processes of Host, which is
+	// the host of this process. Each poll calls it. When it is nil, PlaceNear finds no server.
+	Neighbours func() []cluster.ServiceID
+	Host       cluster.HostID
+
 	PollEvery time.Duration // time between two polls of the list of changes; default 1 s
 	// Relaxed makes the time between two polls five times longer while all servers answer. It is
 	// for name servers and object servers: they can wait for a new owner, and there are many of
@@ -100,6 +105,8 @@ type Topology struct {
 	primaries map[cluster.ServiceID]*primary
 	// The remote servers that are in use. Polls look only at these.
 	followed map[cluster.ServiceID]followed
+	// The last result of Options.Neighbours, ascending.
+	neighbours []cluster.ServiceID
 
 	slots   [Slots]slotKeys
 	refresh singleflight.Group // of the descriptor, after slots have moved
@@ -121,7 +128,8 @@ type view struct {
 	records     []cluster.NameServer // the same, but calls about records go to the primary: see replicatedName
 	withRecords []cluster.NameServer // the elements of records whose servers have records
 	objects     map[cluster.ServiceID]cluster.ObjectServer
-	place       map[uint8][]candidate // object servers by storage class
+	place       map[uint8][]candidate     // object servers by storage class
+	neighbours  map[uint8][]*remoteObject // those of them that seem to run on this host
 }
 
 type candidate struct {
@@ -168,6 +176,7 @@ func New(opts Options) (*Topology, error) {
 	t.mu.Lock()
 	t.replaceLocked(v)
 	t.mu.Unlock()
+	t.pollNeighbours()
 	t.work.Go(t.pollUntilClose)
 	return t, nil
 }
@@ -294,6 +303,7 @@ func (t *Topology) replaceLocked(v Volume) (added bool) {
 			n.place[class.Class] = append(n.place[class.Class], c)
 		}
 	}
+	n.neighbours = t.neighboursAmongLocked(n.place)
 	t.view.Store(n)
 	close(t.changed)
 	t.changed = make(chan struct{})

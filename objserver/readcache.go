@@ -101,6 +101,13 @@ func (c *ReadCache) get(key frameKey) *frame {
 	return f
 }
 
+// has reports whether get would find a frame now.
+func (c *ReadCache) has(key frameKey) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.frames[key] != nil
+}
+
 func (c *ReadCache) release(f *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

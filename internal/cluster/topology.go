@@ -30,6 +30,13 @@ type Topology interface {
 	StorageClasses
 }
 
+// NearPlacer is a Topology that knows the object servers of its own host.
+type NearPlacer interface {
+	// PlaceNear is PlaceObject among the healthy servers of this host, which consecutive seeds
+	// choose in turn. It finds none if the host has no such server of the class.
+	PlaceNear(class uint8, seed uint64) (_ ServiceID, found bool)
+}
+
 // Share is a name server with the slots of a bucket that it has. Requests for listings must name
 // these slots. So the server can leave out keys that it has received since, and notice when it has
 // given some away. Without slots, it lists all keys that it has.

@@ -198,6 +198,12 @@ var table = []*Setting{
 			"most 10m. With 0, requests are not held",
 	},
 	{
+		Name: "mount-reads", Type: Text, Default: "auto", Choices: []string{"auto", "own-host", "all-hosts"},
+		Scope: Shared, UsedBy: Gateways,
+		Help: "whose objects a gateway reads straight from the mount: those of its own-host, or of all-hosts. " +
+			"auto chooses all-hosts where that is known to be faster and safe",
+	},
+	{
 		// An agent kills a gateway that takes much longer than a minute to stop.
 		Name: "shutdown-delay", Type: Duration, Range: Range{0, int64(time.Minute)},
 		Scope: Shared, UsedBy: Agentd | S3GW,

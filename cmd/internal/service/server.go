@@ -43,6 +43,7 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 		s, err = daemon.StartName(ctx, p.Env, id, topology)
 	} else {
 		p.Names, p.Backups = topology.NameServers, backup.NewFinder(p.Env)
+		p.LeaveCachingToGateways()
 		s, err = daemon.StartObject(ctx, p.Env, id)
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/must"
 )
 
 // seeds is a cluster that counts the seeds of PlaceObject.
@@ -81,5 +82,51 @@ func TestSmallTogether(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// neighbours is a cluster whose gateway has two object servers on its host, but only of class 0.
+type neighbours struct{ *fakeCluster }
+
+func (neighbours) PlaceNear(class uint8, seed uint64) (cluster.ServiceID, bool) {
+	return cluster.ServiceID(100 + seed%2), class == cluster.StandardClass
+}
+
+// TestUploadsStayOnTheirHost begins uploads at the same time, and again a second later.
+func TestUploadsStayOnTheirHost(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name    string
+		class   uint8
+		size    int64
+		perTurn int // servers of this host that get the uploads of one second
+		overall int
+	}{
+		{"small ones share a sync", 0, 64 << 10, 1, 2},
+		{"so do those of 1 MiB", 0, 1 << 20, 1, 2},
+		{"large ones take turns", 0, 16 << 20, 2, 2},
+		{"the host has no server of the class", 1, 1 << 20, 0, 0},
+	} {
+		now := time.Now()
+		p := newPlacer(neighbours{new(fakeCluster)}, func() time.Time { return now })
+		overall := map[cluster.ServiceID]bool{}
+		for range 2 {
+			used := map[cluster.ServiceID]bool{}
+			for range 16 {
+				if server := must.Get(p.begin(test.class, test.size)); server == 100 || server == 101 {
+					used[server], overall[server] = true, true
+				}
+			}
+			for range 16 {
+				p.end(test.size)
+			}
+			if len(used) != test.perTurn {
+				t.Errorf("%s: %d servers of the host in one second, want %d", test.name, len(used), test.perTurn)
+			}
+			now = now.Add(time.Second)
+		}
+		if len(overall) != test.overall {
+			t.Errorf("%s: %d servers of the host in all, want %d", test.name, len(overall), test.overall)
+		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,8 +49,7 @@ type Store struct {
 	clock      func() time.Time
 	log        *slog.Logger
 	embedBytes int64
-	seed       uint64       // makes gateways choose different servers for their small objects
-	storing    atomic.Int64 // bytes of small objects that are being stored
+	placer     *placer
 	earlyReads atomic.Int32 // see maxEarlyReads
 	md5        *md5lanes.Group
 	spool      *spool.Spool
@@ -66,8 +64,9 @@ type Store struct {
 // New returns a Store.
 func New(o Options) *Store {
 	embed := min(cmp.Or(o.EmbedBytes, cluster.MaxEmbeddedBytes), cluster.MaxEmbeddedBytes)
-	return &Store{topology: o.Topology, clock: o.Clock, log: o.Logger, embedBytes: embed, seed: rand.Uint64(),
-		md5: md5lanes.NewGroup(o.HashBytes), spool: o.Spool, downloads: o.Downloads}
+	return &Store{topology: o.Topology, clock: o.Clock, log: o.Logger, embedBytes: embed,
+		placer: newPlacer(o.Topology, o.Clock), md5: md5lanes.NewGroup(o.HashBytes), spool: o.Spool,
+		downloads: o.Downloads}
 }
 
 // Target says which object or part some bytes are for, and how they are stored.
@@ -290,12 +289,8 @@ type maker func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectI
 
 // place is storeOn for the server that it chooses for size stored bytes.
 func (s *Store) place(ctx context.Context, to Target, size int64, store maker) (cluster.Link, error) {
-	seed := rand.Uint64()
-	if size <= SmallBytes {
-		seed = s.together(s.storing.Add(size) - size)
-		defer s.storing.Add(-size)
-	}
-	server, err := s.topology.PlaceObject(to.Class, seed)
+	server, err := s.placer.begin(to.Class, size)
+	defer s.placer.end(size)
 	if err != nil {
 		return cluster.Link{}, fmt.Errorf("gateway: place object: %w", err)
 	}
@@ -343,16 +338,6 @@ func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID
 		return link, nil
 	}
 	return cluster.Link{}, fmt.Errorf("gateway: store object %s on %s: %w", link.Object, server, err)
-}
-
-// togetherBytes is how many bytes of small objects go to one object server at the same time.
-const togetherBytes = 256 << 10
-
-// together returns a seed for PlaceObject. Small objects that are stored at the same time get the
-// same one, because a server syncs them together. A second later they get another one. before is
-// the size of the others.
-func (s *Store) together(before int64) uint64 {
-	return s.seed + uint64(s.clock().Unix())<<16 + uint64(before/togetherBytes)
 }
 
 // guardResult returns an empty channel with a buffer of one.

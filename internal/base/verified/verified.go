@@ -39,6 +39,10 @@ func Chunks(b, sums []byte) (Bytes, *Mismatch) {
 	return Bytes{b}, nil
 }
 
+// ByServer returns bytes that an object server has verified, and has sent through a connection that
+// notices damage.
+func ByServer(b []byte) Bytes { return Bytes{b} }
+
 // Data returns the bytes.
 func (v Bytes) Data() []byte { return v.b }
 

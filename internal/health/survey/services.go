@@ -137,17 +137,12 @@ func (s *survey) isUnmanaged(ctx context.Context, id cluster.ServiceID) bool {
 		return false
 	}
 	d := net.Dialer{Timeout: callLimit}
-	for _, a := range o.Addresses {
-		network, address, _ := strings.Cut(a, ":")
-		c, err := d.DialContext(ctx, network, address)
-		if err == nil {
-			return c.Close() == nil
-		}
-		if errors.Is(err, os.ErrPermission) { // the socket of another user
-			return true
-		}
+	network, address, _ := strings.Cut(o.Addresses[0], ":")
+	c, err := d.DialContext(ctx, network, address)
+	if err != nil {
+		return errors.Is(err, os.ErrPermission) // the socket of another user
 	}
-	return false
+	return c.Close() == nil
 }
 
 // addGateways adds the facts of the gateways that a heartbeat or the configuration has.

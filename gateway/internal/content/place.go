@@ -1,0 +1,76 @@
+package content
+
+import (
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"ostor/internal/cluster"
+)
+
+// placer chooses the object server of each upload. It prefers the servers of this host, which the
+// bytes reach without the network. Uploads that run at the same time go to the same server if they
+// are small enough to share a sync there.
+type placer struct {
+	topology cluster.Topology
+	near     cluster.NearPlacer // nil = the topology knows no hosts
+	clock    func() time.Time
+	seed     uint64 // makes gateways choose different servers
+
+	// The groups for servers of this host, and for others. The second one is small, so that it does
+	// not crowd the network of one host.
+	here, elsewhere group
+}
+
+// group has the running uploads that should share a server.
+type group struct {
+	largest   int64 // size of a member
+	perServer int64 // bytes of the members that go to one server
+	running   atomic.Int64
+	outsiders atomic.Uint64 // counts the larger uploads
+}
+
+func newPlacer(topology cluster.Topology, clock func() time.Time) *placer {
+	p := &placer{topology: topology, clock: clock, seed: rand.Uint64()}
+	p.near, _ = topology.(cluster.NearPlacer)
+	p.here = group{largest: 1 << 20, perServer: 16 << 20}
+	p.elsewhere = group{largest: SmallBytes, perServer: 256 << 10}
+	return p
+}
+
+// begin returns the server for an upload. Call end after the upload, and also after an error.
+func (p *placer) begin(class uint8, size int64) (cluster.ServiceID, error) {
+	seedHere := p.join(&p.here, size)
+	seedElsewhere := p.join(&p.elsewhere, size)
+	if p.near != nil {
+		if server, found := p.near.PlaceNear(class, seedHere); found {
+			return server, nil
+		}
+	}
+	return p.topology.PlaceObject(class, seedElsewhere)
+}
+
+func (p *placer) end(size int64) {
+	p.here.leave(size)
+	p.elsewhere.leave(size)
+}
+
+// seedsPerSecond is a prime, so that it leads through any number of servers.
+const seedsPerSecond = 65537
+
+// join returns the seed that chooses the server of an upload. The members of a group get the next
+// one each second, and other uploads each time. So the servers of a host take turns, and fill more
+// evenly than by chance.
+func (p *placer) join(g *group, size int64) uint64 {
+	if size > g.largest {
+		return p.seed - g.outsiders.Add(1)
+	}
+	others := g.running.Add(size) - size
+	return p.seed + uint64(p.clock().Unix())*seedsPerSecond + uint64(others/g.perServer)
+}
+
+func (g *group) leave(size int64) {
+	if size <= g.largest {
+		g.running.Add(-size)
+	}
+}

@@ -1,0 +1,138 @@
+package objserver
+
+import (
+	"context"
+	"io"
+
+	"ostor/internal/base/frames"
+	"ostor/internal/base/verified"
+	"ostor/internal/cluster"
+)
+
+// Distant is an object server on another host, whose files this process does not read. It keeps
+// large objects that are read repeatedly, so that their bytes stop crossing the network. It sends
+// all other calls to its Remote.
+type Distant struct {
+	Remote
+	cache *ReadCache
+}
+
+// NewDistant returns the object server to, with a cache in this process.
+func NewDistant(to Remote, cache *ReadCache) *Distant { return &Distant{Remote: to, cache: cache} }
+
+// ReadObjects implements cluster.BatchReader.
+func (d *Distant) ReadObjects(ctx context.Context, objects []cluster.SizedObject, p []byte) (int, error) {
+	return cluster.ReadObjects(ctx, d.Remote, objects, p)
+}
+
+// ReadObject implements cluster.ObjectServer. The first read of a range costs nothing extra. Later
+// ones ask the server for the object's record, so they find no frames of a deleted object.
+func (d *Distant) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
+	if length < minFrameBytes || !d.cache.seenBefore(frameKey{object: id, offset: offset}) {
+		return d.Remote.ReadObject(ctx, id, offset, length, w)
+	}
+	info, err := d.StatObject(ctx, id)
+	if err != nil {
+		return err
+	}
+	if offset < 0 || length > info.Size-offset { // the server words the error
+		return d.Remote.ReadObject(ctx, id, offset, length, w)
+	}
+	r := &repeatedRead{cache: d.cache, id: id, info: info, at: offset, end: offset + length, client: w}
+	defer r.dropFrame()
+	for r.at < r.end && err == nil {
+		if f := d.cache.get(r.keyAt(r.at)); f != nil {
+			err = r.sendCached(f)
+		} else {
+			err = d.Remote.ReadObject(ctx, id, r.at, r.nextCached()-r.at, r)
+		}
+		if err == nil && r.at < r.end {
+			err = context.Cause(ctx)
+		}
+	}
+	return err
+}
+
+// repeatedRead sends a range to a client, from the cache or from the server.
+type repeatedRead struct {
+	cache   *ReadCache
+	id      cluster.ObjectID
+	info    cluster.ObjectInfo
+	at, end int64
+	client  io.Writer
+	filling *frame // gets the bytes at at; nil = they are not kept
+}
+
+// keyAt returns the key of the frame that has a byte of the object.
+func (r *repeatedRead) keyAt(offset int64) frameKey {
+	return frameKey{object: r.id, size: r.info.Size, crc: r.info.CRC32C, offset: offset - offset%frameBytes}
+}
+
+// frameEnd returns where the current frame ends in the object.
+func (r *repeatedRead) frameEnd() int64 { return min(r.keyAt(r.at).offset+frameBytes, r.info.Size) }
+
+// nextCached returns where the next frame of the cache begins, or the end of the range.
+func (r *repeatedRead) nextCached() int64 {
+	at := r.frameEnd()
+	for at < r.end && !r.cache.has(r.keyAt(at)) {
+		at += frameBytes
+	}
+	return min(at, r.end)
+}
+
+func (r *repeatedRead) sendCached(f *frame) error {
+	defer r.cache.release(f)
+	data := f.data.Range(int(r.at%frameBytes), int(min(r.frameEnd(), r.end)-r.at))
+	n, err := r.client.Write(data.Data())
+	r.at += int64(n)
+	return err
+}
+
+// Write passes bytes of the server on to the client, and fills frames with them.
+func (r *repeatedRead) Write(p []byte) (int, error) {
+	n, err := r.client.Write(p)
+	for rest := p[:n]; len(rest) > 0; {
+		inFrame := min(int64(len(rest)), r.frameEnd()-r.at)
+		r.fill(rest[:inFrame])
+		rest = rest[inFrame:]
+	}
+	return n, err
+}
+
+// fill takes the next bytes, which are all in the current frame.
+func (r *repeatedRead) fill(p []byte) {
+	end := r.frameEnd()
+	if r.at%frameBytes == 0 && end <= r.end && end-r.at >= minFrameBytes {
+		r.beginFrame()
+	}
+	f := r.filling
+	if f != nil {
+		copy(f.memory[r.at%frameBytes:], p)
+	}
+	r.at += int64(len(p))
+	if f != nil && r.at == end {
+		r.cache.keep(f, verified.ByServer(f.memory[:end-f.key.offset]))
+		r.dropFrame()
+	}
+}
+
+// beginFrame sets filling, if the cache wants the current frame.
+func (r *repeatedRead) beginFrame() {
+	memory := frames.Alloc()
+	if memory == nil {
+		return
+	}
+	r.filling = r.cache.admit(r.keyAt(r.at), true)
+	if r.filling == nil {
+		frames.Free(memory)
+		return
+	}
+	r.filling.memory = memory
+}
+
+func (r *repeatedRead) dropFrame() {
+	if r.filling != nil {
+		r.cache.release(r.filling)
+		r.filling = nil
+	}
+}
