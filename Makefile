@@ -292,12 +292,12 @@ guide: build-clusterfs ## the commands of docs/reference/cluster-by-hand.md and 
 	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
 
 CLUSTERED = $(if $(filter file,$(origin FS)),ceph moosefs gluster nfs,$(FS))
-clusterfs: $(addprefix clusterfs-,$(CLUSTERED)) ## three hosts on each real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=power,fence,..., PROFILE=fast (needs root, and contrib/install-clusterfs-deps.sh without and with nfs)
+clusterfs: $(addprefix clusterfs-,$(CLUSTERED)) ## three hosts on each real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=power,fence,..., PROFILE=fast, MOUNT_READS=all-hosts (needs root, and contrib/install-clusterfs-deps.sh without and with nfs)
 
 # A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
 # With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
 clusterfs-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -profile "$(or $(PROFILE),auto)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -profile "$(or $(PROFILE),auto)" -mount-reads "$(MOUNT_READS)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
 
 .PHONY: power
 POWERED = $(if $(filter file,$(origin FS)),ceph gluster moosefs ext4 xfs btrfs,$(FS))
@@ -420,13 +420,18 @@ bench-peers: program $(if $(findstring minio,$(PEERS)),$(MINIO)/minio) $(if $(fi
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers $(PEERS) -minio $(MINIO) -stores $(STORES) -rounds 5 -time 300ms \
 	  -only '$(value ONLY)' $(if $(OLD),-against $(OLD))
 
-bench-fs: PEERS = ostor,cluster,no-md5,floor,minio$(FS_PEERS_$(FS))
+bench-fs: PEERS = ostor,cluster,spread,no-md5,floor,minio$(FS_PEERS_$(FS))
 FS_PEERS_ceph = ,radosgw
 bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO and a bare program on FS=ceph|moosefs|gluster; PEERS=NAMES, ONLY=ROWS, OLD=FILE, PAGECACHE=1 (needs root, contrib/install-clusterfs-deps.sh, and 35 GB, or 75 GB for MooseFS)
 	@$(GO) build -o $(BIN)/ ./integration/bench ./integration/bench/floor
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) env ONLY='$(value ONLY)' CEPH_ARGS=--fuse_disable_pagecache=$(if $(PAGECACHE),false,true) \
 	  $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command '$(BIN)/bench -dir "$$DIR" -fs "$$SCRIPT" -bin $(BIN)/ostor \
 	  -peers $(PEERS) -minio $(MINIO) -rounds 5 -time 1s -only "$$ONLY" $(if $(OLD),-against $(OLD))'
+
+bench-hosts: program ## clusters of 3, 6 and 12 hosts beside one process, on a local disk; ONLY=ROWS (needs ss, and 20 GB)
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers ostor,cluster,spread,spread6,spread12 -rounds 5 -time 1s \
+	  -only '$(or $(value ONLY),$(HOSTS_ROWS))'
+HOSTS_ROWS = PUT-4K-16,GET-4K-16,256K,1M-8$$,16M-4$$
 
 bench-scale: build ## lists, versions and parts among NAMES (1000000) names; then HASHES (50000000) keys and BUCKETS (100000) beside small stores; 0 skips a table, KEEP=DIR reuses the stores, ONLY=backups has their backups (needs 35 GB)
 	@[ $(NAMES) = 0 ] || $(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"

@@ -134,10 +134,12 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 			switch {
 			case err != nil || e.Host == nil:
 				return c, err
-			case e.isHere(o) || !relaxed && e.readsFilesOfOtherHosts():
+			case e.isHere(o):
 				return near.Connect(c, discovery.ServiceDir(id), id), nil
 			case relaxed:
 				return c, nil
+			case e.readsFilesOfOtherHosts():
+				return near.ConnectAcross(c, discovery.ServiceDir(id), id), nil
 			}
 			return objserver.NewDistant(c, e.reads), nil
 		}}

@@ -18,7 +18,7 @@ import (
 // Sending a large object from one process to another costs more than to read it. So a gateway asks
 // an object server of its host only where the bytes are (Server.Locate), and reads them from the
 // files itself (Neighbour). It verifies them against the checksums of the object's record, as the
-// server does.
+// server does. On some file systems it does the same with the servers of other hosts.
 //
 // The blocks are pinned for some seconds. So the server does not use them again, even if the object
 // is deleted. It forgets the pins when it is restarted, and may then write other bytes to the
@@ -124,7 +124,9 @@ type Neighbour struct {
 	files  *pools.Reader
 	reader reader
 	within time.Duration // readWithin, except in tests
-	failed atomic.Int64  // when the files could not be used, in ns since 1970
+	// The server has another mount, which may answer while the one of this process hangs.
+	otherHost bool
+	failed    atomic.Int64 // when the files could not be used, in ns since 1970
 }
 
 // Connect returns the object server to, which keeps its files in dir.
@@ -132,6 +134,13 @@ func (n *Neighbours) Connect(to Remote, dir string, id cluster.ServiceID) *Neigh
 	files := pools.NewReader(n.fs, dir, id)
 	return &Neighbour{Remote: to, files: files, within: readWithin,
 		reader: reader{blocks: files, bufs: n.bufs, cache: n.cache, mount: n.mount, patience: patience}}
+}
+
+// ConnectAcross is Connect for a server on another host.
+func (n *Neighbours) ConnectAcross(to Remote, dir string, id cluster.ServiceID) *Neighbour {
+	neighbour := n.Connect(to, dir, id)
+	neighbour.otherHost = true
+	return neighbour
 }
 
 // Close closes the files and the Remote.
@@ -164,7 +173,7 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 		if !errors.Is(err, errLoanEnded) && fault.KindOf(err) != fault.Corrupt { // damage is about one block
 			n.failed.Store(time.Now().UnixNano())
 		}
-		if errors.Is(err, errNoAnswer) {
+		if errors.Is(err, errNoAnswer) && !n.otherHost {
 			return err
 		}
 	}

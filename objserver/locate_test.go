@@ -178,3 +178,21 @@ func TestNeighbourOnHungMount(t *testing.T) {
 		time.Sleep(pinFor)
 	})
 }
+
+// TestOtherHostOnHungMount asks the server at once, because that has another mount.
+func TestOtherHostOnHungMount(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fs := newFS(t)
+		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
+		id := create(t, s, content(1, 3<<20))
+		hung := &hungFS{fs, make(chan struct{})}
+		n, r := connect(t, s, hung)
+		n.otherHost = true
+		if err := n.ReadObject(t.Context(), id, 0, 3<<20, io.Discard); err != nil || r.sent.Load() != 3<<20 {
+			t.Errorf("the server sent %d bytes: %v", r.sent.Load(), err)
+		}
+		close(hung.answers)
+		time.Sleep(pinFor)
+	})
+}

@@ -73,7 +73,7 @@ func (s *server) startSeparate() {
 	must.Succeed(s.t, certificate(s.Home))
 	s.Init()
 	s.Env = append(s.Env, "OSTOR_PROFILE=fast", "OSTOR_TLS_CERT="+s.Path("c.pem"), "OSTOR_TLS_KEY="+s.Path("k.pem"),
-		"OSTOR_TLS_CA="+s.Path("c.pem"))
+		"OSTOR_TLS_CA="+s.Path("c.pem"), "OSTOR_MOUNT_READS=own-host")
 	s.StartServers("--rpc", "127.0.0.1:0")
 	s.running = slices.Concat(s.ObjectServers, s.NameServers)
 	s.createUsers()

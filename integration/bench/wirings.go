@@ -120,6 +120,7 @@ func (d *deployment) initVolume() string {
 // start starts a service of ostor without metrics, on the host that has its files in hostDir.
 func (d *deployment) start(program, hostDir string, flags ...[]string) {
 	store := d.c.storeAt(d.dir, hostDir)
+	store.Env = []string{"OSTOR_MOUNT_READS=own-host"} // older releases would refuse the flag
 	args := append([]string{d.dir, "--log", "error"}, slices.Concat(flags...)...)
 	service := rig.StartService(d.c.t, func() *exec.Cmd { return store.Command(program, args...) })
 	d.add(service.Process, end)

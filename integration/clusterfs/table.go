@@ -59,6 +59,9 @@ func (c *config) tryRows(t rig.T) {
 	if !fs.durable() {
 		cluster.Set("accept-unsafe-mount", "true")
 	}
+	if c.mountReads != "" {
+		cluster.Set("mount-reads", c.mountReads)
+	}
 	site := faults.Start(t, cluster, faults.Options{Profile: c.profile, Seed: c.seed, Slow: fs.virtual()})
 	defer func() { fmt.Print(workload.Table(site.Load.Reports)) }()
 	for _, row := range rows {

@@ -1,0 +1,161 @@
+//go:build linux
+
+// Package locality_test checks on three hosts where the bytes of uploads go.
+package locality_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/rig"
+	"ostor/internal/base/pause"
+	"ostor/internal/ops/trade"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/must"
+)
+
+func TestMain(m *testing.M) { rig.Main(m, 0) }
+
+// site is a cluster whose hosts call each other over TLS, with one object server each.
+type site struct {
+	*rig.Cluster
+	t *testing.T
+}
+
+func startSite(t *testing.T) site {
+	c := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
+	cert, key := t.TempDir()+"/cert.pem", t.TempDir()+"/key.pem"
+	must.Succeed(t, harness.SelfSigned(cert, key, "IP:127.0.0.1,URI:ostor:host"))
+	for name, value := range map[string]string{"tls-cert": cert, "tls-key": key, "tls-ca": cert, "profile": "fast",
+		"mount-reads": "own-host"} {
+		c.Set(name, value)
+	}
+	for _, h := range c.Hosts {
+		h.Plain.AgentFlags = []string{"--rpc", "127.0.0.1:0", "--metrics", "unix:" + metricsSocket(h)}
+	}
+	c.Start(2, 3)
+	s := site{c, t}
+	s.awaitShares()
+	c.Hosts[0].Client().Put("/bucket", "")
+	return s
+}
+
+func metricsSocket(h *rig.Host) string { return h.Plain.RunDir + "/all.sock" }
+
+func (s site) awaitShares() {
+	s.t.Helper()
+	s.Hosts[0].AwaitServices("an object server on each host", func(all rig.ServiceTable) bool {
+		hasNone := func(h *rig.Host) bool { return len(all.OfType("OS").On(h).Active()) == 0 }
+		return all.AreActive() && !slices.ContainsFunc(s.Hosts, hasNone)
+	})
+}
+
+// stored returns how many bytes the object servers of each host have.
+func (s site) stored() (bytes []int) {
+	for _, h := range s.Hosts {
+		bytes = append(bytes, int(rig.MetricsAt(s.t, metricsSocket(h)).Sum("ostor_os_live_bytes")))
+	}
+	return bytes
+}
+
+func content(size int) string {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
+	return string(b)
+}
+
+// TestUploadsStayOnTheirHost uploads through each host in turn, and reads through the next one. The
+// largest object has its copy in a file of the gateway.
+func TestUploadsStayOnTheirHost(t *testing.T) {
+	longtest.Only(t, "waits until the hosts have their shares")
+	t.Parallel()
+	s := startSite(t)
+	time.Sleep(2 * time.Second) // a gateway looks for the servers of its host each second
+	want := s.stored()
+	for i, h := range s.Hosts {
+		for _, size := range []int{4 << 10, 200 << 10, 3<<20 + 1, 40 << 20} {
+			path, body := fmt.Sprintf("/bucket/%d-%d", i, size), content(size)
+			h.Client().Put(path, body)
+			want[i] += size
+			for range 3 { // the last read comes from the gateway's cache
+				if s.After(h).Client().Get(path) != body {
+					t.Fatalf("%s has other bytes", path)
+				}
+			}
+		}
+		if got := s.stored(); !slices.Equal(got, want) {
+			t.Errorf("after uploads through %s the hosts have %v bytes, want %v", h.Name, got, want)
+		}
+	}
+}
+
+// TestOneGatewayFillsOtherServers uploads through one host until it has traded its server. No
+// request fails meanwhile.
+func TestOneGatewayFillsOtherServers(t *testing.T) {
+	longtest.Only(t, "uploads more than a GiB")
+	t.Parallel()
+	s := startSite(t)
+	busy, body := s.Hosts[0], content(16<<20)
+	busy.Client().Put("/bucket/read", body[:1<<20])
+	first := busy.Services().OfType("OS").On(busy)[0].ID
+	stopReading := keepReading(t, s.Hosts[1].Client(), "/bucket/read", body[:1<<20])
+
+	// Bytes from before the agent's first look at the others do not count, so it may take more.
+	uploads := 0
+	for ; s.serverOf(busy) == first || s.serverOf(busy) == ""; time.Sleep(time.Second) {
+		if uploads*len(body) > 4*trade.LeastLead {
+			s.Poll.Until(t, "a trade", func() bool { return s.serverOf(busy) != first })
+			break
+		}
+		for range 4 {
+			busy.Client().Put(fmt.Sprint("/bucket/", uploads), body)
+			uploads++
+		}
+	}
+	s.awaitShares()
+	stopReading()
+
+	if stored := s.stored(); stored[0] >= max(stored[1], stored[2]) {
+		t.Errorf("the busy host still has the fullest server: %v", stored)
+	}
+	for _, i := range []int{0, uploads / 2, uploads - 1} {
+		if s.Hosts[2].Client().Get(fmt.Sprint("/bucket/", i)) != body {
+			t.Errorf("upload %d has other bytes", i)
+		}
+	}
+}
+
+// serverOf returns the object server of a host, or "" if it has none or several.
+func (s site) serverOf(h *rig.Host) string {
+	if servers := h.Services().OfType("OS").On(h); len(servers) == 1 {
+		return servers[0].ID
+	}
+	return ""
+}
+
+// keepReading reads an object until stop is called.
+func keepReading(t *testing.T, c rig.Client, path, want string) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		for pause.For(ctx, 20*time.Millisecond) == nil {
+			reply, err := c.Try(http.StatusOK, harness.Request{Method: http.MethodGet, URL: path})
+			if err != nil || reply.Body != want {
+				t.Errorf("a read during the trade: %v", err)
+				return
+			}
+		}
+	})
+	t.Cleanup(reader.Wait)
+	return func() {
+		cancel()
+		reader.Wait()
+	}
+}
