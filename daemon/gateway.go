@@ -133,6 +133,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		Traffic:     counted,
 		SpoolDir:    e.Config.localDir(),
 		SpoolMemory: e.Config.spoolBytes(),
+		SpoolUses:   e.makeRoomForUploads,
 		MountLost:   func() bool { return t.MountSilence() > mountLostAfter(profile) },
 		ServiceID:   id,
 		HoldFor:     e.Config.HoldFor,

@@ -34,6 +34,10 @@ func (e *Env) LeaveCachingToGateways() {
 	}
 }
 
+// makeRoomForUploads shrinks the read cache while the copies of uploads need memory. Their bytes
+// count twice, because the object servers of this host need buffers for them too.
+func (e *Env) makeRoomForUploads(change int64) { e.reads.Yield(2 * change) }
+
 // spoolBytes returns how much memory a gateway has for the copies of uploads, or 0 for its own
 // default. The default is enough for the AWS CLI's parts, twice.
 func (c *Config) spoolBytes() int64 {

@@ -135,7 +135,7 @@ func New(o Options) (*Gateway, error) {
 		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes, HashBytes: memory / 32,
 		Downloads: g.downloads,
 		Spool: spool.New(spool.Options{Memory: cmp.Or(o.SpoolMemory, memory/4), Dir: o.SpoolDir,
-			Logger: g.log, Lost: g.metrics.unspooled.Inc})})
+			Logger: g.log, Lost: g.metrics.unspooled.Inc, Uses: o.SpoolUses})})
 	g.buckets.counts = &g.metrics.buckets
 	if err := g.jobs.init(g, &o); err != nil {
 		return nil, err

@@ -46,6 +46,9 @@ type Options struct {
 	SpoolDir string
 	// SpoolMemory bounds the copies in memory, in bytes. 0 = a quarter of Limits.Memory.
 	SpoolMemory int64
+	// SpoolUses is told each change of the memory that these copies use, in bytes. So a cache can
+	// make room for them. nil = nobody is told.
+	SpoolUses func(change int64)
 
 	// HoldFor is how long the request of a client waits for a service that moves or pauses, before
 	// it gets 503. It is at most ten minutes. 0 = no request is held.

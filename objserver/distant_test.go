@@ -119,3 +119,21 @@ func TestDistantKeepsNothingWrong(t *testing.T) {
 		t.Errorf("a deleted object: %v", err)
 	}
 }
+
+func TestCacheYieldsToUploads(t *testing.T) {
+	t.Parallel()
+	const size = 4 * frameBytes
+	s, cache := newFarServer(size), NewReadCache(size)
+	d := NewDistant(s, cache)
+	for _, step := range []struct{ yield, kept int64 }{
+		{0, size}, {3 * frameBytes, frameBytes}, {3 * frameBytes, 0}, {-6 * frameBytes, size},
+	} {
+		cache.Yield(step.yield)
+		for range 2 {
+			s.readThrough(t, d, 0, size)
+		}
+		if kept := cache.Bytes(); kept != step.kept {
+			t.Errorf("after it has yielded %d bytes more, the cache has %d, want %d", step.yield, kept, step.kept)
+		}
+	}
+}

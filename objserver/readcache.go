@@ -54,7 +54,7 @@ type ReadCache struct {
 	// seen has hashes of frames that were read. Another part of the same hash is the index. Each
 	// index has several, or two frames that are read in turns would keep each other out.
 	seen    [][4]uint32
-	room    int // number of frames that may be added
+	room    int // number of frames that may be added; negative if more has been yielded
 	frames  map[frameKey]*list.Element
 	order   list.List // of *frame; the one that was read last is in front
 	forgets bool      // a timer will call forget
@@ -162,6 +162,17 @@ func (c *ReadCache) keep(f *frame, data verified.Bytes) {
 	if !c.forgets {
 		c.forgets = true
 		time.AfterFunc(c.forgetAfter, c.forget)
+	}
+}
+
+// Yield leaves a number of bytes of the budget to others, and frees frames if it must. A negative
+// number takes them back. It must be a multiple of the size of a frame.
+func (c *ReadCache) Yield(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.room -= int(bytes / frameBytes)
+	for more := true; more && c.room < 0; {
+		more = c.remove(time.Now())
 	}
 }
 

@@ -17,12 +17,18 @@ func (s *Spool) frame(limit int64) []byte {
 	if !take(&s.inMemory, frames.Size, limit) {
 		return nil
 	}
+	s.opts.Uses(frames.Size) // first, because a frame that others give up can be this one
 	f := frames.Alloc()
 	if f == nil {
-		s.inMemory.Add(-frames.Size)
+		s.uncountFrame()
 		return nil
 	}
 	return f[:]
+}
+
+func (s *Spool) uncountFrame() {
+	s.inMemory.Add(-frames.Size)
+	s.opts.Uses(-frames.Size)
 }
 
 // firstBuffer returns a buffer that the copy could do without. It is a frame only if half of the
@@ -78,6 +84,6 @@ func (b *Body) freeBuffer(buffer []byte, end int64) {
 	case frames.Size:
 		b.regain(buffer, end)
 		frames.Free((*frames.Frame)(buffer))
-		b.spool.inMemory.Add(-frames.Size)
+		b.spool.uncountFrame()
 	}
 }

@@ -48,6 +48,8 @@ type Options struct {
 	Dir    string       // for files; "" = there are none
 	Logger *slog.Logger // required
 	Lost   func()       // is called for each body that loses its copy; required
+	// Uses is told each change of the memory that counts against Memory. nil = nobody is.
+	Uses func(change int64)
 }
 
 // Spool has the room for copies. It is safe for concurrent use.
@@ -64,6 +66,9 @@ type Spool struct {
 
 // New returns a Spool. It does not look at the directory yet.
 func New(o Options) *Spool {
+	if o.Uses == nil {
+		o.Uses = func(int64) {}
+	}
 	return &Spool{opts: o, disk: func() (hostdisk.Disk, error) { return hostdisk.Of(o.Dir) }}
 }
 

@@ -26,18 +26,22 @@ type fixture struct {
 	free     int64
 	isMemory bool
 	lost     int
+	told     int64 // the sum of Options.Uses
 	log      strings.Builder
 }
 
 func newFixture(t *testing.T, memory int64) *fixture {
 	f, dir := &fixture{free: 1 << 40}, t.TempDir()
 	f.Spool = New(Options{Memory: memory, Dir: dir, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
-		Lost: func() { f.lost++ }})
+		Lost: func() { f.lost++ }, Uses: func(change int64) { f.told += change }})
 	f.disk = func() (hostdisk.Disk, error) {
 		return hostdisk.Disk{Free: f.free - f.inFiles.Load(), IsMemory: f.isMemory}, nil
 	}
 	t.Cleanup(func() {
 		f.dropSpares(func(*space) bool { return true })
+		if f.told != 0 {
+			t.Errorf("others believe that %d bytes are still used", f.told)
+		}
 		if f.inMemory.Load() != 0 || f.inFiles.Load() != 0 {
 			t.Errorf("%d bytes in memory and %d in files are left", f.inMemory.Load(), f.inFiles.Load())
 		}
