@@ -428,10 +428,8 @@ bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO a
 	  $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command '$(BIN)/bench -dir "$$DIR" -fs "$$SCRIPT" -bin $(BIN)/ostor \
 	  -peers $(PEERS) -minio $(MINIO) -rounds 5 -time 1s -only "$$ONLY" $(if $(OLD),-against $(OLD))'
 
-bench-hosts: program ## clusters of 3, 6 and 12 hosts beside one process, on a local disk; ONLY=ROWS (needs ss, and 20 GB)
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers ostor,cluster,spread,spread6,spread12 -rounds 5 -time 1s \
-	  -only '$(or $(value ONLY),$(HOSTS_ROWS))'
-HOSTS_ROWS = PUT-4K-16,GET-4K-16,256K,1M-8$$,16M-4$$
+bench-hosts: program ## clusters of 3, 6 and 12 hosts on a local disk, with the same load for each host; ONLY=ROWS (needs ss, and 10 GB)
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers spread,spread6,spread12 -paced -rounds 3 -time 6s -only '$(value ONLY)'
 
 bench-scale: build ## lists, versions and parts among NAMES (1000000) names; then HASHES (50000000) keys and BUCKETS (100000) beside small stores; 0 skips a table, KEEP=DIR reuses the stores, ONLY=backups has their backups (needs 35 GB)
 	@[ $(NAMES) = 0 ] || $(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"

@@ -36,22 +36,26 @@ func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if c.hosts == nil {
 		return hostsLoad{}, f()
 	}
-	before, err := c.countOnHosts()
+	last, err := c.countOnHosts()
 	if err != nil {
 		return hostsLoad{}, err
 	}
-	time.Sleep(afterCount)
-	if err := f(); err != nil {
-		return hostsLoad{}, err
+	// Counting takes a while, and idle hosts work too. The first step finds out how much that adds.
+	var loads [2]hostsLoad
+	for i, step := range []func() error{func() error { return nil }, f} {
+		time.Sleep(afterCount)
+		if err := step(); err != nil {
+			return hostsLoad{}, err
+		}
+		now, err := c.countOnHosts()
+		if err != nil {
+			return hostsLoad{}, err
+		}
+		loads[i] = hostsLoad{now.crossed.since(last.crossed), now.mountOps.since(last.mountOps)}
+		last = now
 	}
-	after, err := c.countOnHosts()
-	if err != nil {
-		return hostsLoad{}, err
-	}
-	return hostsLoad{
-		crossed:  after.crossed.since(before.crossed),
-		mountOps: after.mountOps.since(before.mountOps),
-	}, nil
+	idle, busy := loads[0], loads[1]
+	return hostsLoad{max(0, busy.crossed-idle.crossed), max(0, busy.mountOps-idle.mountOps)}, nil
 }
 
 // tally has a counter for each connection or process. These come and go.

@@ -67,6 +67,7 @@ type config struct {
 	transfers, wirings string
 	// compare these servers; minio and stores are the directories of their programs
 	peers, minio, stores string
+	paced                bool
 	fs                   clusterFS
 	https                certDir
 	hosts                []host          // of the started cluster; nil = the server is no cluster
@@ -108,6 +109,7 @@ func main() {
 	flag.BoolVar(&c.processes, "processes", false, "compare one process with separate processes on one host")
 	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,cluster,spread,spread6,spread12,"+
 		"detour,direct,no-md5,minio,seaweedfs,garage,nginx,radosgw,floor")
+	flag.BoolVar(&c.paced, "paced", false, "for -peers: each host of a cluster gets the same rate of requests")
 	flag.StringVar((*string)(&c.fs), "fs", "", "for -peers: -dir is on the cluster file system of this `SCRIPT`")
 	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
 	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")
@@ -233,7 +235,8 @@ type row struct {
 	size  int    // bytes of the objects
 	conns int
 	time  time.Duration
-	round int // of a comparison
+	round int     // of a comparison
+	pace  float64 // requests per second for each host; 0 = as many as possible
 
 	objects  int   // to read or delete; 0: objectsOf chooses
 	uploads  int64 // > 0: end early after this many PUTs
@@ -452,6 +455,7 @@ func measure(c config, cl *client, r row) (*result, error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	var failed error
+	pacer := &pacer{perSecond: r.pace * float64(max(1, len(c.hosts)))}
 	stopReader := reader.start(cl, r)
 	begin := time.Now()
 	for _, body := range bodies {
@@ -459,6 +463,9 @@ func measure(c config, cl *client, r row) (*result, error) {
 			var lat []time.Duration
 			var ops int64
 			for time.Since(begin) < r.time || ops == 0 {
+				if !pacer.await(begin, r.time) {
+					break
+				}
 				t := time.Now()
 				err := one(context.Background(), next.Add(1), body)
 				if errors.Is(err, errDone) {

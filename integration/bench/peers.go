@@ -69,6 +69,9 @@ func runPeers(c config) error {
 	if c.fs != "" {
 		rows, perTurn = clusterRows, turnSpace/2 // it keeps two copies
 	}
+	if c.paced {
+		rows = pacedRows
+	}
 	for _, r := range rows {
 		if !wanted(c.only, r.name()) {
 			continue
@@ -99,7 +102,9 @@ func runPeers(c config) error {
 		}
 		batch := c.rounds
 		if r.op == "PUT" {
-			r.uploads = int64(perTurn / r.size)
+			if !c.paced {
+				r.uploads = int64(perTurn / r.size)
+			}
 			batch = max(1, peersSpace/turnSpace/len(servers)-1) // one turn warms up
 		}
 		for from := 0; from < c.rounds; from += batch {
