@@ -420,16 +420,22 @@ bench-peers: program $(if $(findstring minio,$(PEERS)),$(MINIO)/minio) $(if $(fi
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers $(PEERS) -minio $(MINIO) -stores $(STORES) -rounds 5 -time 300ms \
 	  -only '$(value ONLY)' $(if $(OLD),-against $(OLD))
 
-bench-fs: PEERS = ostor,cluster,spread,no-md5,floor,minio$(FS_PEERS_$(FS))
+bench-fs: PEERS = ostor,no-md5,floor,minio$(FS_PEERS_$(FS))
 FS_PEERS_ceph = ,radosgw
 bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO and a bare program on FS=ceph|moosefs|gluster; PEERS=NAMES, ONLY=ROWS, OLD=FILE, PAGECACHE=1 (needs root, contrib/install-clusterfs-deps.sh, and 35 GB, or 75 GB for MooseFS)
 	@$(GO) build -o $(BIN)/ ./integration/bench ./integration/bench/floor
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) env ONLY='$(value ONLY)' CEPH_ARGS=--fuse_disable_pagecache=$(if $(PAGECACHE),false,true) \
 	  $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command '$(BIN)/bench -dir "$$DIR" -fs "$$SCRIPT" -bin $(BIN)/ostor \
-	  -peers $(PEERS) -minio $(MINIO) -rounds 5 -time 1s -only "$$ONLY" $(if $(OLD),-against $(OLD))'
+	  -peers $(PEERS) -minio $(MINIO) -rounds 5 -time 1s -only "$$ONLY" $(if $(OLD),-against $(OLD)) $(FLAGS)'
+
+CLUSTER_ROWS = PUT-4K-16$$,PUT-256K,PUT-1M-8$$,PUT-16M-4$$,LIST,GET-4K-16-pass,GET-256K,GET-1M,GET-16M-4-pass
+bench-cluster: PEERS = ostor,cluster,minio$(FS_PEERS_$(FS))
+bench-cluster: ## bench-fs for a cluster of three hosts; PEERS=spread uses all gateways, PEERS=detour,direct compares the ways of a download
+	@$(MAKE) --no-print-directory bench-fs PEERS=$(PEERS) FLAGS=-keep-servers ONLY='$(or $(value ONLY),$(CLUSTER_ROWS))'
 
 bench-hosts: program ## clusters of 3, 6 and 12 hosts on a local disk, with the same load for each host; ONLY=ROWS (needs ss, and 10 GB)
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers spread,spread6,spread12 -paced -rounds 3 -time 6s -only '$(value ONLY)'
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers spread,spread6,spread12 -paced -keep-servers \
+	  -rounds 3 -time 6s -only '$(value ONLY)'
 
 bench-scale: build ## lists, versions and parts among NAMES (1000000) names; then HASHES (50000000) keys and BUCKETS (100000) beside small stores; 0 skips a table, KEEP=DIR reuses the stores, ONLY=backups has their backups (needs 35 GB)
 	@[ $(NAMES) = 0 ] || $(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -36,26 +37,24 @@ func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if c.hosts == nil {
 		return hostsLoad{}, f()
 	}
-	last, err := c.countOnHosts()
+	before, err := c.countOnHosts()
 	if err != nil {
 		return hostsLoad{}, err
 	}
-	// Counting takes a while, and idle hosts work too. The first step finds out how much that adds.
-	var loads [2]hostsLoad
-	for i, step := range []func() error{func() error { return nil }, f} {
-		time.Sleep(afterCount)
-		if err := step(); err != nil {
-			return hostsLoad{}, err
-		}
-		now, err := c.countOnHosts()
-		if err != nil {
-			return hostsLoad{}, err
-		}
-		loads[i] = hostsLoad{now.crossed.since(last.crossed), now.mountOps.since(last.mountOps)}
-		last = now
+	time.Sleep(afterCount)
+	if err := f(); err != nil {
+		return hostsLoad{}, err
 	}
-	idle, busy := loads[0], loads[1]
-	return hostsLoad{max(0, busy.crossed-idle.crossed), max(0, busy.mountOps-idle.mountOps)}, nil
+	after, err := c.countOnHosts()
+	if err != nil {
+		return hostsLoad{}, err
+	}
+	// An agent leaves out the metrics of a busy process, which must not count as a new one.
+	maps.DeleteFunc(after.mountOps, func(series string, _ int64) bool {
+		_, wasSeen := before.mountOps[series]
+		return !wasSeen
+	})
+	return hostsLoad{after.crossed.since(before.crossed), after.mountOps.since(before.mountOps)}, nil
 }
 
 // tally has a counter for each connection or process. These come and go.

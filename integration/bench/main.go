@@ -67,7 +67,7 @@ type config struct {
 	transfers, wirings string
 	// compare these servers; minio and stores are the directories of their programs
 	peers, minio, stores string
-	paced                bool
+	paced, keepServers   bool
 	fs                   clusterFS
 	https                certDir
 	hosts                []host          // of the started cluster; nil = the server is no cluster
@@ -110,6 +110,8 @@ func main() {
 	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,cluster,spread,spread6,spread12,"+
 		"detour,direct,no-md5,minio,seaweedfs,garage,nginx,radosgw,floor")
 	flag.BoolVar(&c.paced, "paced", false, "for -peers: each host of a cluster gets the same rate of requests")
+	flag.BoolVar(&c.keepServers, "keep-servers", false, "for -peers: all rows use the same servers, which saves "+
+		"the slow starts of clusters")
 	flag.StringVar((*string)(&c.fs), "fs", "", "for -peers: -dir is on the cluster file system of this `SCRIPT`")
 	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
 	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")

@@ -16,8 +16,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// This file measures ostor beside other servers. Each row gets new servers, so that it pays for
-// neither the memory nor the background work of another row.
+// This file measures ostor beside other servers. By default each row gets new servers, so that it
+// pays for neither the memory nor the background work of another row.
 
 var peerRows = []row{
 	{op: "PUT", size: 4 << 10, conns: 1},
@@ -62,7 +62,7 @@ func runPeers(c config) error {
 	all := make([]*contestant, len(peers))
 	for i, p := range peers {
 		all[i] = &contestant{peer: p}
-		defer all[i].stopSpare()
+		defer all[i].stopRest()
 	}
 	certs := newCertDir(c.t)
 	rows, perTurn := peerRows, turnSpace
@@ -194,13 +194,15 @@ type contestant struct {
 	cl     *client
 	score  *score
 	spare  *instance // settles for the next row, which saves the wait
+	kept   *instance // serves all rows, with -keep-servers
 }
 
 // instance is a server that runs in a scope of its own.
 type instance struct {
 	*deployment
-	scope   *rig.Scope
-	settled time.Time
+	scope     *rig.Scope
+	settled   time.Time
+	hasBucket bool
 }
 
 func (i *instance) stop() {
@@ -212,6 +214,9 @@ func (i *instance) stop() {
 
 // start connects s.cl to an empty server.
 func (s *contestant) start(c config) (stop func(), err error) {
+	if c.keepServers {
+		return func() {}, s.startOnce(c)
+	}
 	server := s.spare
 	if server == nil {
 		if server, err = s.newInstance(c); err != nil {
@@ -231,6 +236,20 @@ func (s *contestant) start(c config) (stop func(), err error) {
 	s.server = server
 	s.connect()
 	return server.stop, nil
+}
+
+// startOnce starts a server for all rows, unless it runs. HTTPS needs another one.
+func (s *contestant) startOnce(c config) (err error) {
+	if s.kept != nil && s.kept.c.https == c.https {
+		return nil
+	}
+	s.stopRest()
+	if s.kept, err = s.newInstance(c); err != nil {
+		return err
+	}
+	s.server = s.kept
+	s.connect()
+	return nil
 }
 
 func (s *contestant) connect() {
@@ -254,10 +273,14 @@ func (s *contestant) newInstance(c config) (*instance, error) {
 	return server, nil
 }
 
-func (s *contestant) stopSpare() {
-	if s.spare != nil {
-		s.spare.stop()
+// stopRest stops the servers that belong to no single row.
+func (s *contestant) stopRest() {
+	for _, server := range []*instance{s.spare, s.kept} {
+		if server != nil {
+			server.stop()
+		}
 	}
+	s.spare, s.kept = nil, nil
 }
 
 // fill creates the bucket, and the objects that a row reads.
@@ -265,8 +288,11 @@ func (s *contestant) fill(r row) error {
 	if s.static {
 		return writeFiles(s.cl.c.dir, r)
 	}
-	if err := createBucket(s.cl); err != nil {
-		return err
+	if !s.server.hasBucket {
+		if err := createBucket(s.cl); err != nil {
+			return err
+		}
+		s.server.hasBucket = true
 	}
 	if r.op == "PUT" || r.op == "DELETE" {
 		return nil

@@ -93,13 +93,14 @@ func fsDaemons() (pids []int, err error) {
 	return pids, nil
 }
 
-// awaitQuiet waits for up to 10 s until the processes use less than a fifth of a processor.
+// awaitQuiet waits for up to 10 s until the processes use less than a third of a processor. The
+// heartbeats of an idle cluster take up to a fifth.
 func awaitQuiet(pids []int) error {
 	const step = 100 * time.Millisecond
 	var last time.Duration
 	for range 100 {
 		cpu, err := cpuOf(pids)
-		if err != nil || cpu-last < step/5 {
+		if err != nil || cpu-last < step/3 {
 			return err
 		}
 		last = cpu
