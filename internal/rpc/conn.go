@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"bufio"
-	"cmp"
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
@@ -132,7 +131,10 @@ func (c *conn) send(h header, first, payload []byte) error {
 
 // lend writes the buffer and a frame to a unix socket, which may keep the pages of the payload.
 func (c *conn) lend(h header, payload []byte) error {
-	if err := cmp.Or(c.failed, c.begin(h, nil, payload)); err != nil {
+	if c.failed != nil {
+		return c.failed
+	}
+	if err := c.begin(h, nil, payload); err != nil {
 		return err
 	}
 	c.failed = frames.Lend(c.unix, c.wbuf[:c.wlen], payload)
