@@ -65,12 +65,12 @@ func (a *Agent) Accept(ctx context.Context, id cluster.ServiceID) error {
 
 // offerService offers a service that has stopped cleanly to its successor. A host that gives up all
 // its services goes on to the next best host. Others do not, because a service that misses its
-// place would be handed over again and again.
-func (a *Agent) offerService(id cluster.ServiceID) {
+// place would be handed over again and again. promised is the partner of a trade, or 0.
+func (a *Agent) offerService(id cluster.ServiceID, promised cluster.HostID) {
 	var refused []cluster.HostID
 	for a.opts.Offer != nil && len(refused) < maxOffers {
 		a.mu.Lock()
-		to, found := a.placement.successor(a.now(), id, a.services, a.heldLocked, refused)
+		to, found := a.placement.successor(a.now(), id, a.services, a.heldLocked, promised, refused)
 		anyHost := a.leaving || !a.placement.isWanted(a.opts.Host)
 		a.mu.Unlock()
 		if !found {
@@ -95,10 +95,8 @@ func (a *Agent) offerService(id cluster.ServiceID) {
 // services. It returns the last heartbeat of that host. Earlier offers count, although no heartbeat
 // shows them yet.
 func (p *placement) successor(now time.Duration, id cluster.ServiceID, services []serviceState,
-	held func(cluster.ServiceID) discovery.Condition, refused []cluster.HostID,
+	held func(cluster.ServiceID) discovery.Condition, promised cluster.HostID, refused []cluster.HostID,
 ) (_ discovery.Heartbeat, found bool) {
-	promised := p.promised[id]
-	delete(p.promised, id)
 	delete(p.offers, id)
 	others := slices.DeleteFunc(p.living(), func(h cluster.HostID) bool { return h == p.self })
 	hosts := slices.DeleteFunc(p.fittest(others), func(h cluster.HostID) bool {

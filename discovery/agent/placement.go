@@ -59,9 +59,8 @@ type placement struct {
 
 	offers map[cluster.ServiceID]offer // the last one of each service
 
-	trading          bool                                 // this host has asked for a server (trade.go)
-	awaitsTradeUntil time.Duration                        // it has ceded one, and expects another one
-	promised         map[cluster.ServiceID]cluster.HostID // servers that are being stopped for a trade
+	trading          bool          // this host has asked for a server (trade.go)
+	awaitsTradeUntil time.Duration // it has ceded one, and expects another one
 
 	suspicions uint64
 	failed     bool          // the last heartbeat of this host failed
@@ -112,7 +111,6 @@ func newPlacement(self cluster.HostID, unit, now time.Duration) *placement {
 		hosts:          map[cluster.HostID]*hostState{},
 		free:           map[cluster.ServiceID]*vacancy{},
 		offers:         map[cluster.ServiceID]offer{},
-		promised:       map[cluster.ServiceID]cluster.HostID{},
 		returned:       map[cluster.ServiceID]returned{},
 	}
 }
@@ -228,7 +226,8 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 	d.leave = p.servicesToLeave(now, services, held)
 	if len(open) == 0 && len(d.take) == 0 && !p.hosts[p.self].cutOff && !p.handingOver && now >= p.tightUntil &&
 		len(p.awaited(now)) == 0 && !p.awaitsSuccessor(now) {
-		if d.give = p.misplacedService(now, services, held); d.give == 0 && allRun && !p.isTrading(now) {
+		d.give = p.misplacedService(now, services, held)
+		if d.give == 0 && allRun && !p.isTrading(now) {
 			d.give = p.serviceToHandOver(now, services, loads, held)
 		}
 		p.handingOver = d.give != 0
@@ -542,6 +541,13 @@ func (p *placement) handedOver(now time.Duration, clean bool) {
 	}
 }
 
+// hasRested reports whether the last handover, and the last change of the hosts, are long enough
+// ago for a handover that is not urgent.
+func (p *placement) hasRested(now time.Duration) bool {
+	pause := doubled(p.units(handoverPause), p.failedHandovers, maxPauseDoublings)
+	return now-p.handedOverAt >= pause && now-p.unchangedSince >= p.units(balanceAfter)
+}
+
 // serviceToHandOver returns a service of this host that a host with fewer services should run, 0
 // for none.
 //
@@ -551,10 +557,9 @@ func (p *placement) handedOver(now time.Duration, clean bool) {
 func (p *placement) serviceToHandOver(now time.Duration, services []serviceState, l loads,
 	held func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {
-	pause := doubled(p.units(handoverPause), p.failedHandovers, maxPauseDoublings)
 	givers := p.living()
 	receivers := slices.DeleteFunc(slices.Clone(givers), func(h cluster.HostID) bool { return !p.isFit(h) })
-	if now-p.handedOverAt < pause || now-p.unchangedSince < p.units(balanceAfter) || len(receivers) == 0 {
+	if !p.hasRested(now) || len(receivers) == 0 {
 		return 0
 	}
 	movable, own := loads{}, map[cluster.ServiceType]cluster.ServiceID{}

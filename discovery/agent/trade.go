@@ -42,15 +42,23 @@ type Trader interface {
 // Sizes returns the sizes of the object servers that this host could give away. It leaves out those
 // that do not answer, and those whose Process is no cluster.Sizer.
 func (a *Agent) Sizes(ctx context.Context) trade.Sizes {
+	sizes, _ := a.weigh(ctx)
+	return sizes
+}
+
+// weigh is Sizes, and also reports whether all servers have answered.
+func (a *Agent) weigh(ctx context.Context) (sizes trade.Sizes, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Unit)
 	defer cancel()
-	sizes := trade.Sizes{}
-	for id, server := range a.tradableServers() {
-		if bytes, err := server.UsedBytes(ctx); err == nil {
+	servers := a.tradableServers()
+	sizes = trade.Sizes{}
+	for id, server := range servers {
+		bytes, err := server.UsedBytes(ctx)
+		if err == nil {
 			sizes[id] = bytes
 		}
 	}
-	return sizes
+	return sizes, len(sizes) == len(servers)
 }
 
 func (a *Agent) tradableServers() map[cluster.ServiceID]cluster.Sizer {
@@ -93,7 +101,7 @@ func (a *Agent) handOverToLocked(id cluster.ServiceID, to cluster.HostID) bool {
 	a.log.Info("trading an object server, so that all fill evenly", logkey.Service, id.String(),
 		logkey.Host, to.String())
 	p.handingOver = true
-	p.promised[id] = to
+	a.jobs[id].promised = to
 	a.stats.Handovers++
 	a.stopLocked(a.jobs[id])
 	return true
@@ -102,10 +110,9 @@ func (a *Agent) handOverToLocked(id cluster.ServiceID, to cluster.HostID) bool {
 // isCalmLocked reports whether all servers run, and nothing else has moved them lately.
 func (a *Agent) isCalmLocked() bool {
 	p, now := a.placement, a.now()
-	isSettled := now-p.unchangedSince >= p.units(balanceAfter) && len(p.free) == 0 && len(p.awaited(now)) == 0
-	rest := doubled(p.units(handoverPause), p.failedHandovers, maxPauseDoublings)
-	hasRested := !p.handingOver && now-p.handedOverAt >= rest && now >= p.tightUntil
-	return isSettled && hasRested && p.isFit(p.self) && !a.blind
+	allRun := len(p.free) == 0 && len(p.awaited(now)) == 0 && !p.handingOver
+	hasRoom := now >= p.tightUntil
+	return allRun && hasRoom && p.hasRested(now) && p.isFit(p.self) && !a.blind
 }
 
 // isTrading reports whether a trade may have left the hosts unequal for the moment.
@@ -122,8 +129,9 @@ func (a *Agent) tradeServers(ctx context.Context) {
 		if len(partners) == 0 {
 			continue
 		}
-		own := a.Sizes(ctx)
-		if !planner.Due(own) {
+		// The planner would take a server without a size for gone, and forget its lead.
+		own, complete := a.weigh(ctx)
+		if !complete || !planner.Due(own) {
 			continue
 		}
 		if err := a.tradeOnce(ctx, &planner, own, partners); err != nil && ctx.Err() == nil {

@@ -18,6 +18,9 @@ func (p *simProcess) UsedBytes(context.Context) (int64, error) {
 	s := p.host.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.tooBusyToWeigh {
+		return 0, fault.New(fault.Unavailable, "no answer in time")
+	}
 	return s.sizes[p.start.Service], nil
 }
 
@@ -109,6 +112,23 @@ func TestOneGatewayFillsAllServers(t *testing.T) {
 		time.Sleep(60 * unit)
 		if more := s.moves() - moves; more != 0 {
 			t.Errorf("%d servers have moved in an idle cluster", more)
+		}
+	})
+}
+
+// TestBusyServersAreTraded has servers that often fail to tell their size. They gain much less than
+// a lead from one such time to the next.
+func TestBusyServersAreTraded(t *testing.T) {
+	inCluster(t, 3, 3, 6, func(s *simulation) {
+		s.await("begin", anywhere)
+		for round := range 20 {
+			s.mu.Lock()
+			s.tooBusyToWeigh = round%2 == 1
+			s.mu.Unlock()
+			s.upload(10, s.hosts[1])
+		}
+		if s.moves() == 0 {
+			t.Errorf("no server has moved, and they have %v bytes", s.sortedSizes())
 		}
 	})
 }
