@@ -26,8 +26,8 @@ func (c *Config) readCacheBytes() int64 {
 	return c.Memory << 20 / 4
 }
 
-// LeaveCachingToGateways shrinks the default read cache of a process with one object server.
-// Gateways keep what their clients read repeatedly, and a host has many object servers.
+// LeaveCachingToGateways shrinks the default read cache of a process with one server. Gateways
+// keep what their clients read repeatedly, and a host has many servers.
 func (e *Env) LeaveCachingToGateways() {
 	if e.Config.Memory == 0 {
 		e.reads = objserver.NewReadCache(e.Config.readCacheBytes() / 16)

@@ -64,7 +64,8 @@ func (h *Host) objectServers() (ids []cluster.ServiceID) {
 func (e *Env) isHere(o discovery.Owner) bool { return e.Host != nil && o.Host == e.Host.ID }
 
 // readsFilesOfOtherHosts reports whether this process reads the pool files of all object servers
-// itself. docs/design/objects.md says what that does on each file system.
+// itself. Only on a local disk is that known not to slow down their writers. docs/design/objects.md
+// says what it does on each file system.
 func (e *Env) readsFilesOfOtherHosts() bool {
 	switch e.Config.MountReads {
 	case "all-hosts":
@@ -72,7 +73,7 @@ func (e *Env) readsFilesOfOtherHosts() bool {
 	case "own-host":
 		return false
 	}
-	return fsbackend.ReadersAreHarmless(e.FS)
+	return fsbackend.OnLocalDisk(e.FS)
 }
 
 // dialCheapest connects to a server, through its socket if it runs on this host. A process that

@@ -54,10 +54,6 @@ func OnLocalDisk(fsys FS) bool {
 	return o != nil && slices.Contains([]string{"ext4", "xfs", "btrfs", "f2fs", "overlay"}, o.kind)
 }
 
-// ReadersAreHarmless reports whether a host is known to read the files of another host without
-// slowing down their writer, and without blocking that writer when it loses its power.
-func ReadersAreHarmless(fsys FS) bool { return OnLocalDisk(fsys) }
-
 // QueuesWrites reports whether a file of fsys takes only one write or sync at a time. Linux does
 // that for FUSE: it holds the lock of the inode until the answer comes. Another FS can tell with a
 // method of this name.

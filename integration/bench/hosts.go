@@ -44,7 +44,7 @@ func hostIP(n int) string { return fmt.Sprint("127.0.0.", n+2) }
 
 // run is the wiring of the cluster.
 func (shape clusterShape) run(d *deployment) error {
-	flags, err := shape.certify(d.host)
+	flags, err := certify(d.host, shape.addresses()...)
 	if err != nil {
 		return err
 	}
@@ -75,11 +75,18 @@ func (shape clusterShape) run(d *deployment) error {
 	return d.awaitS3()
 }
 
-// certify makes one certificate for all hosts, and returns the flags that name it.
-func (shape clusterShape) certify(dir string) ([]string, error) {
-	names := []string{"URI:ostor:host"}
+func (shape clusterShape) addresses() (ips []string) {
 	for n := range shape.hosts {
-		names = append(names, "IP:"+hostIP(n))
+		ips = append(ips, hostIP(n))
+	}
+	return ips
+}
+
+// certify makes one certificate for all hosts, and returns the flags that name it.
+func certify(dir string, ips ...string) ([]string, error) {
+	names := []string{"URI:ostor:host"}
+	for _, ip := range ips {
+		names = append(names, "IP:"+ip)
 	}
 	cert, key := dir+"/cert.pem", dir+"/key.pem"
 	err := harness.SelfSigned(cert, key, strings.Join(names, ","))

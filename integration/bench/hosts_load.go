@@ -121,8 +121,8 @@ func (c config) processesByHost() (all [][]int) {
 func (c config) livePids() []int { return slices.Concat(c.processesByHost()...) }
 
 // cpu returns the CPU time of the measured server, with that of its processes that have ended.
-func (c config) cpu() (time.Duration, error) {
-	sum, err := cpuOf(c.livePids())
+func (c config) cpu(livePids []int) (time.Duration, error) {
+	sum, err := cpuOf(livePids)
 	if err != nil {
 		return 0, err
 	}

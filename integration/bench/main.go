@@ -548,10 +548,10 @@ type counters struct {
 }
 
 func sample(c config) (s counters, err error) {
-	if s.cpu, err = c.cpu(); err != nil {
+	pids := c.livePids()
+	if s.cpu, err = c.cpu(pids); err != nil {
 		return s, err
 	}
-	pids := c.livePids()
 	if s.switches, err = switches(pids); err != nil {
 		return s, err
 	}

@@ -115,7 +115,7 @@ func (s *contestant) readTurn(r row, keys []int, sum *result) error {
 }
 
 func (s *contestant) cpuTimes() (server, client time.Duration, err error) {
-	if server, err = s.cl.c.cpu(); err != nil {
+	if server, err = s.cl.c.cpu(s.cl.c.livePids()); err != nil {
 		return 0, 0, err
 	}
 	client, err = cpuTime(os.Getpid())

@@ -94,11 +94,10 @@ func (d *deployment) separate() error {
 // gateway gets all bytes over TCP with TLS, and reads no pool files.
 func (d *deployment) remote() error {
 	address := d.initVolume()
-	cert, key := d.host+"/cert.pem", d.host+"/key.pem"
-	if err := harness.SelfSigned(cert, key, "IP:127.0.0.1,URI:ostor:host"); err != nil {
+	secure, err := certify(d.host, "127.0.0.1")
+	if err != nil {
 		return err
 	}
-	secure := []string{"--tls-cert", cert, "--tls-key", key, "--tls-ca", cert}
 	d.start("ostor-agentd", d.host, secure, []string{"--rpc", "127.0.0.1:0"}, strings.Fields(d.c.extra))
 	d.start("ostor-s3gw", d.host+"/other", secure, d.c.https.flags(), []string{"--listen", address})
 	return d.awaitS3()

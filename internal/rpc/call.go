@@ -360,12 +360,7 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 		if end {
 			h.flags |= flagEnd
 		}
-		if n > 0 || end {
-			err = x.sendData(h, buf[:n], owner)
-		} else {
-			err = x.cc.flush()
-		}
-		if err != nil {
+		if err := x.sendData(h, buf[:n], owner); err != nil {
 			if e := x.earlyError(); e != nil {
 				return e
 			}

@@ -29,6 +29,7 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 		}
 		volume = past.Volume
 	}
+	p.LeaveCachingToGateways()
 	topology, err := p.ServerTopology(discovery.Volume{ID: volume}) // it loads the volume
 	if err != nil {
 		return err
@@ -43,7 +44,6 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 		s, err = daemon.StartName(ctx, p.Env, id, topology)
 	} else {
 		p.Names, p.Backups = topology.NameServers, backup.NewFinder(p.Env)
-		p.LeaveCachingToGateways()
 		s, err = daemon.StartObject(ctx, p.Env, id)
 	}
 	if err != nil {

@@ -141,10 +141,10 @@ func (b *Body) AvailableBuffer() []byte {
 // putAside empties last, which is full.
 func (b *Body) putAside() {
 	b.used = 0
-	if !b.lost && b.keepInMemory() {
-		return
-	}
 	if !b.lost {
+		if b.keepInMemory() {
+			return
+		}
 		b.keepInFile()
 	}
 	b.makeLastWritable()

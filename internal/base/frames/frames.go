@@ -24,6 +24,11 @@
 // pipes, and never holds both.
 package frames
 
+import (
+	"io"
+	"net"
+)
+
 // Size is the size of a frame.
 const Size = 1 << 20
 
@@ -32,3 +37,9 @@ const MinLent = 128 << 10
 
 // Frame is memory from [Alloc], aligned for direct I/O. Its first content is undefined.
 type Frame [Size]byte
+
+// writeCopies writes header and p in the ordinary way, with one system call if possible.
+func writeCopies(c io.Writer, header, p []byte) (int, error) {
+	n, err := (&net.Buffers{header, p}).WriteTo(c)
+	return int(n), err
+}

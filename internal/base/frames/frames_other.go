@@ -27,7 +27,7 @@ func Write(c net.Conn, p []byte) (int, error) { return c.Write(p) }
 
 // Lend writes header and p.
 func Lend(c *net.UnixConn, header, p []byte) error {
-	_, err := (&net.Buffers{header, p}).WriteTo(c)
+	_, err := writeCopies(c, header, p)
 	return err
 }
 

@@ -105,24 +105,13 @@ func Freeze(f *Frame) {
 	}
 }
 
-// lend reports whether the kernel may keep references to p.
-func lend(p []byte) bool {
+// lend reports whether the kernel may keep references to p. For that, the frame of p must be in the
+// given state, or be lent already.
+func lend(p []byte, from state) bool {
 	pool.Lock()
 	defer pool.Unlock()
 	s := slotOf(p)
-	if s == nil || s.state != frozen && s.state != lent {
-		return false
-	}
-	s.state = lent
-	return true
-}
-
-// lendUsed is lend for a frame whose caller has promised not to change p.
-func lendUsed(p []byte) bool {
-	pool.Lock()
-	defer pool.Unlock()
-	s := slotOf(p)
-	if s == nil || s.state != used && s.state != lent {
+	if s == nil || s.state != from && s.state != lent {
 		return false
 	}
 	s.state = lent

@@ -25,7 +25,7 @@ var refused atomic.Bool
 // pages to the kernel instead of copying them.
 func Write(c net.Conn, p []byte) (int, error) {
 	tcp, ok := c.(*net.TCPConn)
-	if !ok || len(p) < MinLent || refused.Load() || !lend(p) {
+	if !ok || len(p) < MinLent || refused.Load() || !lend(p, frozen) {
 		return c.Write(p)
 	}
 	return splice(tcp, nil, p)
@@ -34,7 +34,7 @@ func Write(c net.Conn, p []byte) (int, error) {
 // Lend writes a short header and p to a process of ostor on this host. If p lies in a frame, that
 // process gets the pages themselves. So p must not change before [Regain] or [Free].
 func Lend(c *net.UnixConn, header, p []byte) (err error) {
-	if len(p) < MinLent || refused.Load() || !lendUsed(p) {
+	if len(p) < MinLent || refused.Load() || !lend(p, used) {
 		_, err = writeCopies(c, header, p)
 	} else {
 		_, err = splice(c, header, p)
@@ -56,11 +56,6 @@ func Unread(c *net.UnixConn) (n int, err error) {
 type splicer interface {
 	io.Writer
 	syscall.Conn
-}
-
-func writeCopies(c io.Writer, header, p []byte) (int, error) {
-	n, err := (&net.Buffers{header, p}).WriteTo(c)
-	return int(n), err
 }
 
 // splice writes header and p. It does not copy p, as far as that is possible.
