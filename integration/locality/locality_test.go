@@ -65,6 +65,21 @@ func (s site) stored() (bytes []int) {
 	return bytes
 }
 
+// awaitUploadsOn waits until the gateway of a host has found the object server beside it. It may
+// choose that server by chance before, so several uploads in a row must arrive there.
+func (s site) awaitUploadsOn(h *rig.Host) {
+	s.t.Helper()
+	const uploads, size = 8, 2 << 20
+	body := content(size)
+	s.Poll.Until(s.t, "uploads to stay on their host", func() bool {
+		before := s.stored()[h.Number-1]
+		for range uploads {
+			h.Client().Put(fmt.Sprint("/bucket/probe-", rand.Uint64()), body)
+		}
+		return s.stored()[h.Number-1] == before+uploads*size
+	})
+}
+
 func content(size int) string {
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
@@ -77,7 +92,9 @@ func TestUploadsStayOnTheirHost(t *testing.T) {
 	longtest.Only(t, "waits until the hosts have their shares")
 	t.Parallel()
 	s := startSite(t)
-	time.Sleep(2 * time.Second) // a gateway looks for the servers of its host each second
+	for _, h := range s.Hosts {
+		s.awaitUploadsOn(h)
+	}
 	want := s.stored()
 	for i, h := range s.Hosts {
 		for _, size := range []int{4 << 10, 200 << 10, 3<<20 + 1, 40 << 20} {
@@ -97,7 +114,7 @@ func TestUploadsStayOnTheirHost(t *testing.T) {
 }
 
 // TestOneGatewayFillsOtherServers uploads through one host until it has traded its server. No
-// request fails meanwhile.
+// request fails meanwhile, and the status finds nothing wrong.
 func TestOneGatewayFillsOtherServers(t *testing.T) {
 	longtest.Only(t, "uploads more than a GiB")
 	t.Parallel()
@@ -118,6 +135,7 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 			busy.Client().Put(fmt.Sprint("/bucket/", uploads), body)
 			uploads++
 		}
+		s.Hosts[2].Run("ostor status")
 	}
 	s.awaitShares()
 	stopReading()
