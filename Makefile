@@ -418,7 +418,7 @@ bench: build ## the table of docs/reference/benchmarks.md: rates, CPU, fdatasync
 
 bench-peers: program $(if $(findstring minio,$(PEERS)),$(MINIO)/minio) $(if $(findstring garage,$(PEERS))$(findstring seaweedfs,$(PEERS)),$(STORES)/garage) ## ostor beside MinIO, SeaweedFS, Garage and nginx; PEERS=NAMES, ONLY=ROWS, OLD=FILE (needs 20 GB, nginx, and micromamba or MINIO=DIR STORES=DIR)
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers $(PEERS) -minio $(MINIO) -stores $(STORES) -rounds 5 -time 300ms \
-	  -only '$(value ONLY)' $(if $(OLD),-against $(OLD))
+	  -only '$(value ONLY)' $(if $(OLD),-against $(OLD)) $(FLAGS)
 
 bench-fs: PEERS = ostor,no-md5,floor,minio$(FS_PEERS_$(FS))
 FS_PEERS_ceph = ,radosgw
@@ -428,10 +428,10 @@ bench-fs: build-clusterfs $(MINIO)/minio ## ostor beside Ceph's gateway, MinIO a
 	  $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command '$(BIN)/bench -dir "$$DIR" -fs "$$SCRIPT" -bin $(BIN)/ostor \
 	  -peers $(PEERS) -minio $(MINIO) -rounds 5 -time 1s -only "$$ONLY" $(if $(OLD),-against $(OLD)) $(FLAGS)'
 
-CLUSTER_ROWS = PUT-4K-16$$,PUT-256K,PUT-1M-8$$,PUT-16M-4$$,LIST,GET-4K-16-pass,GET-256K,GET-1M,GET-16M-4-pass
+CLUSTER_ROWS = PUT-4K-16$$,PUT-256K,PUT-1M-8$$,PUT-16M-4$$,LIST,GET-4K-16$$,GET-4K-16-pass,GET-256K,GET-1M,GET-16M-4-pass
 bench-cluster: PEERS = ostor,cluster,minio$(FS_PEERS_$(FS))
 bench-cluster: ## bench-fs for a cluster of three hosts; PEERS=spread uses all gateways, PEERS=detour,direct compares the ways of a download
-	@$(MAKE) --no-print-directory bench-fs PEERS=$(PEERS) FLAGS=-keep-servers ONLY='$(or $(value ONLY),$(CLUSTER_ROWS))'
+	@$(MAKE) --no-print-directory bench-fs PEERS=$(PEERS) FLAGS="-keep-servers $(FLAGS)" ONLY='$(or $(value ONLY),$(CLUSTER_ROWS))'
 
 bench-hosts: program ## clusters of 3, 6 and 12 hosts on a local disk, with the same load for each host; ONLY=ROWS (needs ss, and 10 GB)
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers spread,spread6,spread12 -paced -keep-servers \

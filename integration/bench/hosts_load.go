@@ -37,6 +37,13 @@ func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if c.hosts == nil {
 		return hostsLoad{}, f()
 	}
+	// The heartbeats go on while the hosts are counted, which takes longer in a larger cluster. Two
+	// counts without a load between them show how much that adds.
+	first, err := c.countOnHosts()
+	if err != nil {
+		return hostsLoad{}, err
+	}
+	time.Sleep(afterCount)
 	before, err := c.countOnHosts()
 	if err != nil {
 		return hostsLoad{}, err
@@ -49,12 +56,9 @@ func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if err != nil {
 		return hostsLoad{}, err
 	}
-	// An agent leaves out the metrics of a busy process, which must not count as a new one.
-	maps.DeleteFunc(after.mountOps, func(series string, _ int64) bool {
-		_, wasSeen := before.mountOps[series]
-		return !wasSeen
-	})
-	return hostsLoad{after.crossed.since(before.crossed), after.mountOps.since(before.mountOps)}, nil
+	load, counting := after.since(before), before.since(first)
+	load.mountOps -= counting.mountOps
+	return load, nil
 }
 
 // tally has a counter for each connection or process. These come and go.
@@ -73,6 +77,16 @@ func (t tally) since(before tally) (sum int64) {
 
 // hostsCount has the counters of a cluster at one moment.
 type hostsCount struct{ crossed, mountOps tally }
+
+func (c hostsCount) since(before hostsCount) hostsLoad {
+	// An agent leaves out the metrics of a busy process, which must not count as a new one.
+	known := maps.Clone(c.mountOps)
+	maps.DeleteFunc(known, func(series string, _ int64) bool {
+		_, wasSeen := before.mountOps[series]
+		return !wasSeen
+	})
+	return hostsLoad{c.crossed.since(before.crossed), known.since(before.mountOps)}
+}
 
 var mountCounters = regexp.MustCompile(`^ostor_mount_(datasyncs|dirsyncs|lists|opens|reads|stats|writes)_total\b`)
 

@@ -68,6 +68,7 @@ type config struct {
 	// compare these servers; minio and stores are the directories of their programs
 	peers, minio, stores string
 	paced, keepServers   bool
+	keepCaches           bool
 	fs                   clusterFS
 	https                certDir
 	hosts                []host          // of the started cluster; nil = the server is no cluster
@@ -112,6 +113,8 @@ func main() {
 	flag.BoolVar(&c.paced, "paced", false, "for -peers: each host of a cluster gets the same rate of requests")
 	flag.BoolVar(&c.keepServers, "keep-servers", false, "for -peers: all rows use the same servers, which saves "+
 		"the slow starts of clusters")
+	flag.BoolVar(&c.keepCaches, "keep-caches", false, "for -peers: a first read follows the uploads at once, "+
+		"without a restart and with all caches")
 	flag.StringVar((*string)(&c.fs), "fs", "", "for -peers: -dir is on the cluster file system of this `SCRIPT`")
 	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
 	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")

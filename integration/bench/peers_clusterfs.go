@@ -31,6 +31,7 @@ var clusterRows = []row{
 	{op: "LIST", size: 4 << 10, conns: 16},
 	{op: "GET", size: 4 << 10, conns: 16, objects: 200},
 	{op: "GET", size: 4 << 10, conns: 16, objects: 1000, passes: 1},
+	{op: "GET", size: 256 << 10, conns: 16, objects: 200},
 	{op: "GET", size: 256 << 10, conns: 16, objects: 1024, passes: 2},
 	{op: "GET", size: 1 << 20, conns: 8, objects: 512, passes: 2},
 	{op: "GET", size: 16 << 20, conns: 4, objects: 40, passes: 2},

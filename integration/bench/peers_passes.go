@@ -61,6 +61,9 @@ func measurePasses(c config, servers []*contestant, r row, done func(row)) error
 }
 
 func emptyCaches(c config, servers []*contestant) error {
+	if c.keepCaches {
+		return nil
+	}
 	if c.fs != "" {
 		return c.fs.restartCold(c.mount, servers)
 	}
