@@ -79,12 +79,19 @@ func PublishUnreachable(fsys fsbackend.FS, u Unreachable) error {
 			return fmt.Errorf("discovery: unreachable hosts: %w", withKind(err))
 		}
 	}
+	hadFile := false
 	for _, n := range names {
 		if host, _, ok := parseUnreachable(n); ok && host == u.Host {
 			err = errors.Join(err, fsbackend.RemoveIfExists(fsys, aliveDir+"/"+n))
+			hadFile = true
 		}
 	}
-	return err
+	if err != nil || !hadFile || !u.IsEmpty() {
+		return err
+	}
+	// No newer file hides the removed one. If a power cut brought it back, the dead host would seem
+	// to live behind a broken link.
+	return fsys.SyncDir(aliveDir)
 }
 
 // ReadUnreachable returns the file with a number that Alive has shown.
