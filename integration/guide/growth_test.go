@@ -5,6 +5,7 @@ package guide
 import (
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"ostor/integration/internal/rig"
 	"ostor/internal/testkit/must"
 )
 
@@ -64,8 +66,10 @@ func TestGrowth(t *testing.T) {
 	l.Work()
 	t.Logf("after two more name servers: longest wait %.1f s", l.LongestWait().Seconds())
 	l.End()
-	name, large := bucket, strings.Repeat("x", 200_000) // gateways place each large object on its own
-	for i := range 100 {
+	// A gateway stores objects of this size on the servers of its host in turn.
+	name, large := bucket, strings.Repeat("x", 1<<20+1)
+	before := newServersBesideGateways(s.Cluster)
+	for i := range 30 {
 		key := "large" + strconv.Itoa(i)
 		_, err := l.Gateways[i%2].PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &name, Key: &key,
 			Body: strings.NewReader(large)})
@@ -74,7 +78,23 @@ func TestGrowth(t *testing.T) {
 	l.Verify()
 	used := strings.Fields(s.Hosts[0].Run(
 		"ls /mnt/cluster/ostor/services/10000001*/gen/*/pool-* | cut -d/ -f6 | sort -u"))
-	if len(used) != 3 {
-		t.Errorf("only the new object servers %v have objects", used)
+	stayed := slices.DeleteFunc(newServersBesideGateways(s.Cluster), func(id string) bool {
+		return !slices.Contains(before, id)
+	})
+	isEmpty := func(id string) bool { return !slices.Contains(used, id) }
+	if len(stayed) == 0 || slices.ContainsFunc(stayed, isEmpty) {
+		t.Errorf("the new object servers %v have objects, want those beside the gateways, %v", used, stayed)
 	}
+}
+
+// newServersBesideGateways returns the added object servers that run on a host with a gateway.
+func newServersBesideGateways(c *rig.Cluster) (ids []string) {
+	for _, h := range c.Gateways() {
+		for _, server := range h.Services().OfType("OS").On(h) {
+			if strings.HasPrefix(server.ID, "10000001") {
+				ids = append(ids, server.ID)
+			}
+		}
+	}
+	return ids
 }
