@@ -43,7 +43,7 @@ type Silence struct {
 	Rounds int `json:"rounds"`
 	// Quick is Report.Quick of that last report. Without it, the sender cannot fence the host.
 	Quick bool `json:"quick,omitempty"`
-	// Refused says that the host has refused the last connection, so its kernel runs.
+	// Refused says that the host has refused a connection in this silence, so its kernel runs.
 	Refused bool `json:"refused,omitempty"`
 }
 

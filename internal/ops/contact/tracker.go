@@ -199,11 +199,12 @@ func (t *Tracker) Answered(host cluster.HostID) {
 	}
 }
 
-// Failed ends a call without an answer. refused says that the host has refused the connection.
+// Failed ends a call without an answer. refused says that the host has refused the connection. That
+// counts until the host answers again, because a starting agent neither refuses nor answers.
 func (t *Tracker) Failed(host cluster.HostID, refused bool) {
 	if p := t.peers[host]; p != nil {
 		p.calling = false
-		p.refused = refused
+		p.refused = p.refused || refused
 	}
 }
 

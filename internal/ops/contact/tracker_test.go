@@ -210,6 +210,22 @@ func TestWhoFences(t *testing.T) {
 	}
 }
 
+// TestStartingAgentIsNotFenced has a host whose agent was killed. Its next agent has opened the
+// port, but does not answer yet.
+func TestStartingAgentIsNotFenced(t *testing.T) {
+	t.Parallel()
+	n := newNetwork(3)
+	n.run(1)
+	n.isolate(1)
+	n.refuses = true
+	n.run(lostAfter + 1)
+	n.refuses = false
+	n.run(lostAfter + 1)
+	if got := n.losses(3); len(got) != 1 || got[0].Fencer != 0 {
+		t.Errorf("got %+v, want a loss without a fencer", got)
+	}
+}
+
 func TestSilenceNeedsOneProof(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(3)
