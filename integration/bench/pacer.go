@@ -11,11 +11,11 @@ import (
 // compared at a rate for each host that the largest one can keep up.
 
 var pacedRows = []row{
-	{op: "PUT", size: 4 << 10, conns: 16, pace: 50},
+	{op: "PUT", size: 4 << 10, conns: 16, pace: 30},
 	{op: "GET", size: 4 << 10, conns: 16, objects: 500, pace: 100},
-	{op: "PUT", size: 1 << 20, conns: 8, pace: 10},
+	{op: "PUT", size: 1 << 20, conns: 8, pace: 6},
 	{op: "GET", size: 1 << 20, conns: 8, objects: 1021, pace: 10},
-	{op: "PUT", size: 16 << 20, conns: 4, pace: 1},
+	{op: "PUT", size: 16 << 20, conns: 4, pace: 0.5},
 	{op: "GET", size: 16 << 20, conns: 4, objects: 67, pace: 1},
 }
 
