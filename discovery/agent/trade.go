@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -42,23 +43,30 @@ type Trader interface {
 // Sizes returns the sizes of the object servers that this host could give away. It leaves out those
 // that do not answer, and those whose Process is no cluster.Sizer.
 func (a *Agent) Sizes(ctx context.Context) trade.Sizes {
-	sizes, _ := a.weigh(ctx)
-	return sizes
+	return a.weigh(ctx, a.tradableServers())
 }
 
-// weigh is Sizes, and also reports whether all servers have answered.
-func (a *Agent) weigh(ctx context.Context) (sizes trade.Sizes, complete bool) {
+// weigh asks all servers at once, so that one that hangs does not use up the time of the others.
+func (a *Agent) weigh(ctx context.Context, servers map[cluster.ServiceID]cluster.Sizer) trade.Sizes {
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Unit)
 	defer cancel()
-	servers := a.tradableServers()
-	sizes = trade.Sizes{}
+	var calls sync.WaitGroup
+	var mu sync.Mutex
+	sizes := trade.Sizes{}
 	for id, server := range servers {
-		bytes, err := server.UsedBytes(ctx)
-		if err == nil {
+		calls.Go(func() {
+			bytes, err := server.UsedBytes(ctx)
+			if err != nil {
+				a.log.Debug("an object server does not tell its size", logkey.Service, id.String(), logkey.Error, err)
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
 			sizes[id] = bytes
-		}
+		})
 	}
-	return sizes, len(sizes) == len(servers)
+	calls.Wait()
+	return sizes
 }
 
 func (a *Agent) tradableServers() map[cluster.ServiceID]cluster.Sizer {
@@ -101,9 +109,10 @@ func (a *Agent) handOverToLocked(id cluster.ServiceID, to cluster.HostID) bool {
 	a.log.Info("trading an object server, so that all fill evenly", logkey.Service, id.String(),
 		logkey.Host, to.String())
 	p.handingOver = true
-	a.jobs[id].promised = to
+	j := a.jobs[id]
+	j.promised = to
 	a.stats.Handovers++
-	a.stopLocked(a.jobs[id])
+	a.stopLocked(j)
 	return true
 }
 
@@ -129,9 +138,10 @@ func (a *Agent) tradeServers(ctx context.Context) {
 		if len(partners) == 0 {
 			continue
 		}
-		// The planner would take a server without a size for gone, and forget its lead.
-		own, complete := a.weigh(ctx)
-		if !complete || !planner.Due(own) {
+		servers := a.tradableServers()
+		planner.Retain(slices.Collect(maps.Keys(servers)))
+		own := a.weigh(ctx, servers)
+		if !planner.Due(own) {
 			continue
 		}
 		if err := a.tradeOnce(ctx, &planner, own, partners); err != nil && ctx.Err() == nil {

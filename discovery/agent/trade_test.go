@@ -14,14 +14,20 @@ import (
 )
 
 // UsedBytes implements cluster.Sizer.
-func (p *simProcess) UsedBytes(context.Context) (int64, error) {
+func (p *simProcess) UsedBytes(ctx context.Context) (int64, error) {
 	s := p.host.s
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.tooBusyToWeigh {
+	size := s.sizes[p.start.Service]
+	isTooBusy := s.tooBusyToWeigh
+	hangs := s.hangsWeighing == p.start.Service
+	s.mu.Unlock()
+	if hangs {
+		<-ctx.Done()
+	}
+	if isTooBusy || ctx.Err() != nil {
 		return 0, fault.New(fault.Unavailable, "no answer in time")
 	}
-	return s.sizes[p.start.Service], nil
+	return size, nil
 }
 
 // Sizes implements Trader.
@@ -129,6 +135,25 @@ func TestBusyServersAreTraded(t *testing.T) {
 		}
 		if s.moves() == 0 {
 			t.Errorf("no server has moved, and they have %v bytes", s.sortedSizes())
+		}
+	})
+}
+
+// TestSilentServerStopsNoOtherTrade has a busy host with a server that never tells its size.
+func TestSilentServerStopsNoOtherTrade(t *testing.T) {
+	inCluster(t, 3, 3, 6, func(s *simulation) {
+		s.await("begin", anywhere)
+		busy := s.hosts[1]
+		servers := s.objectServersOn(busy)
+		silent, other := servers[0], servers[1]
+		s.mu.Lock()
+		s.hangsWeighing = silent
+		s.mu.Unlock()
+
+		s.upload(170, busy)
+
+		if now := s.objectServersOn(busy); slices.Contains(now, other) {
+			t.Errorf("the busy host has the servers %v, and has not traded %s", now, other)
 		}
 	})
 }

@@ -55,13 +55,17 @@ type history struct {
 	leastLead Sizes // by how much it was fuller than each other server, at the least
 }
 
-// Due reports whether the host should look at the sizes of the other hosts, and call Choose. own
-// has the servers that this host could give away.
-func (p *Planner) Due(own Sizes) (due bool) {
+// Retain forgets all servers but these, which this host could still give away. A server that
+// returns later begins without a lead.
+func (p *Planner) Retain(servers []cluster.ServiceID) {
 	maps.DeleteFunc(p.servers, func(id cluster.ServiceID, _ *history) bool {
-		_, stays := own[id]
-		return !stays
+		return !slices.Contains(servers, id)
 	})
+}
+
+// Due reports whether the host should look at the sizes of the other hosts, and call Choose. own
+// has the servers that this host could give away, as far as they have told their sizes.
+func (p *Planner) Due(own Sizes) (due bool) {
 	for id, bytes := range own {
 		h := p.servers[id]
 		if h == nil {

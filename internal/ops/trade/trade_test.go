@@ -81,3 +81,24 @@ func TestDue(t *testing.T) {
 		}
 	}
 }
+
+// TestLeadOutlastsSilence has a server whose size is missing at one look. It keeps its lead if it
+// has stayed on the host, and loses it if it has been away.
+func TestLeadOutlastsSilence(t *testing.T) {
+	for _, hasStayed := range []bool{true, false} {
+		var p Planner
+		others := Sizes{3: 0}
+		p.Choose(Sizes{1: 0, 2: 0}, others, oneClass)
+		if hasStayed {
+			p.Retain([]cluster.ServiceID{1, 2})
+		} else {
+			p.Retain([]cluster.ServiceID{2})
+		}
+		p.Due(Sizes{2: 0})
+
+		_, found := p.Choose(Sizes{1: LeastLead, 2: 0}, others, oneClass)
+		if found != hasStayed {
+			t.Errorf("the server has stayed: %v, and is traded: %v", hasStayed, found)
+		}
+	}
+}
