@@ -44,7 +44,7 @@ func hostIP(n int) string { return fmt.Sprint("127.0.0.", n+2) }
 
 // run is the wiring of the cluster.
 func (shape clusterShape) run(d *deployment) error {
-	flags, err := certify(d.host, shape.addresses()...)
+	flags, err := certify(d.host, shape.hostIPs()...)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (shape clusterShape) run(d *deployment) error {
 	return d.awaitS3()
 }
 
-func (shape clusterShape) addresses() (ips []string) {
+func (shape clusterShape) hostIPs() (ips []string) {
 	for n := range shape.hosts {
 		ips = append(ips, hostIP(n))
 	}

@@ -32,18 +32,12 @@ func (l *hostsLoad) add(more hostsLoad) {
 // afterCount is how long the processes may collect the garbage of a request for their metrics.
 const afterCount = 200 * time.Millisecond
 
-// duringOnHosts returns the work that the hosts do while f runs. It is zero without a cluster.
+// duringOnHosts returns the work that the hosts do while f runs. It is zero without a cluster. The
+// heartbeats go on while the hosts are counted, so f should take several seconds.
 func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if c.hosts == nil {
 		return hostsLoad{}, f()
 	}
-	// The heartbeats go on while the hosts are counted, which takes longer in a larger cluster. Two
-	// counts without a load between them show how much that adds.
-	first, err := c.countOnHosts()
-	if err != nil {
-		return hostsLoad{}, err
-	}
-	time.Sleep(afterCount)
 	before, err := c.countOnHosts()
 	if err != nil {
 		return hostsLoad{}, err
@@ -56,9 +50,7 @@ func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if err != nil {
 		return hostsLoad{}, err
 	}
-	load, counting := after.since(before), before.since(first)
-	load.mountOps -= counting.mountOps
-	return load, nil
+	return after.since(before), nil
 }
 
 // tally has a counter for each connection or process. These come and go.

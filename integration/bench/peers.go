@@ -62,7 +62,7 @@ func runPeers(c config) error {
 	all := make([]*contestant, len(peers))
 	for i, p := range peers {
 		all[i] = &contestant{peer: p}
-		defer all[i].stopRest()
+		defer all[i].stopSpareAndKept()
 	}
 	certs := newCertDir(c.t)
 	rows, perTurn := peerRows, turnSpace
@@ -243,7 +243,7 @@ func (s *contestant) startOnce(c config) (err error) {
 	if s.kept != nil && s.kept.c.https == c.https {
 		return nil
 	}
-	s.stopRest()
+	s.stopSpareAndKept()
 	if s.kept, err = s.newInstance(c); err != nil {
 		return err
 	}
@@ -273,8 +273,8 @@ func (s *contestant) newInstance(c config) (*instance, error) {
 	return server, nil
 }
 
-// stopRest stops the servers that belong to no single row.
-func (s *contestant) stopRest() {
+// stopSpareAndKept stops the servers that belong to no single row.
+func (s *contestant) stopSpareAndKept() {
 	for _, server := range []*instance{s.spare, s.kept} {
 		if server != nil {
 			server.stop()
