@@ -3,15 +3,18 @@
 package locality_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/internal/base/pause"
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/must"
 )
@@ -36,12 +39,18 @@ func TestServerDiesDuringUpload(t *testing.T) {
 		s.awaitShares()
 		s.awaitUploadsOn(h)
 		path, body := fmt.Sprint("/bucket/", size), content(size)
-		server := h.Pids("ostor-os")
+		server := h.Pids("ostor-os")[0]
+		readBefore, err := bytesReadBy(server)
+		must.Succeed(t, err)
 		killed := make(chan error, 1)
 		freezeAndKill := func() {
-			time.Sleep(200 * time.Millisecond)           // the gateway passes on what it has got
-			_ = syscall.Kill(server[0], syscall.SIGSTOP) // the next signal fails too if this one does
-			time.AfterFunc(300*time.Millisecond, func() { killed <- syscall.Kill(server[0], syscall.SIGKILL) })
+			err := awaitReads(t.Context(), server, readBefore+size/4)
+			if err != nil {
+				killed <- fmt.Errorf("the upload has not reached the server beside the gateway: %w", err)
+				return
+			}
+			_ = syscall.Kill(server, syscall.SIGSTOP) // the next signal fails too if this one does
+			time.AfterFunc(300*time.Millisecond, func() { killed <- syscall.Kill(server, syscall.SIGKILL) })
 		}
 
 		r, err := harness.Request{Method: http.MethodPut, URL: h.Endpoint() + path, Body: body, Keys: s.Keys}.
@@ -61,4 +70,27 @@ func TestServerDiesDuringUpload(t *testing.T) {
 			t.Errorf("%s has other bytes", path)
 		}
 	}
+}
+
+// bytesReadBy returns how many bytes a process has read from its files and sockets.
+func bytesReadBy(pid int) (n int, _ error) {
+	counters, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, err = fmt.Sscanf(string(counters), "rchar: %d", &n)
+	return n, err
+}
+
+// awaitReads waits until bytesReadBy has reached a number.
+func awaitReads(ctx context.Context, pid, want int) error {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	for pause.For(ctx, 10*time.Millisecond) == nil {
+		n, err := bytesReadBy(pid)
+		if err != nil || n >= want {
+			return err
+		}
+	}
+	return ctx.Err()
 }
