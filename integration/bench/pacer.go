@@ -17,6 +17,8 @@ var pacedRows = []row{
 	{op: "GET", size: 1 << 20, conns: 8, objects: 1021, pace: 10},
 	{op: "PUT", size: 16 << 20, conns: 4, pace: 0.5},
 	{op: "GET", size: 16 << 20, conns: 4, objects: 67, pace: 1},
+	// These requests cost next to nothing, so the row shows what an idle host does in a second.
+	{op: "HEAD", size: 4 << 10, conns: 1, objects: 67, pace: 1},
 }
 
 // pacer lets the requests of all connections begin at even intervals.
