@@ -435,7 +435,7 @@ bench-cluster: ## bench-fs for a cluster of three hosts; PEERS=spread uses all g
 
 bench-hosts: program ## clusters of 3, 6 and 12 hosts on a local disk, with the same load for each host; ONLY=ROWS (needs ss, and 10 GB)
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers spread,spread6,spread12 -paced -keep-servers \
-	  -rounds 3 -time 10s -only '$(value ONLY)' $(FLAGS)
+	  -rounds 3 -time 6s -only '$(value ONLY)' $(FLAGS)
 
 bench-scale: build ## lists, versions and parts among NAMES (1000000) names; then HASHES (50000000) keys and BUCKETS (100000) beside small stores; 0 skips a table, KEEP=DIR reuses the stores, ONLY=backups has their backups (needs 35 GB)
 	@[ $(NAMES) = 0 ] || $(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"
