@@ -295,6 +295,8 @@ func (r *Replica) publish(ctx context.Context, s *configuration.State) (done boo
 	case newest != nil && newest.Epoch > s.Epoch && r.raft.State() == raft.Leader && r.machine.State() == s:
 		r.log.Error("this service has lost changes that are published: stop all replicas, and run ostor ctl "+
 			"rebuild-config", "epoch", uint64(s.Epoch), "published", uint64(newest.Epoch))
+	case errors.Is(err, fault.Busy): // the command that has made the change publishes it too
+		r.log.Debug("another process is publishing the configuration", logkey.Error, err)
 	case ctx.Err() == nil && err != nil:
 		r.log.Warn("cannot publish the configuration, will retry", logkey.Error, err)
 	}

@@ -1,0 +1,31 @@
+package cfgd
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"ostor/discovery/configuration"
+	"ostor/internal/fault"
+)
+
+// TestWhichFailedPublicationWarns has a replica that cannot write the configuration. It tries again
+// in any case, but another writer of the same file is no reason for a warning.
+func TestWhichFailedPublicationWarns(t *testing.T) {
+	for failure, wantWarning := range map[error]bool{
+		fault.New(fault.Busy, "another host publishes it"):        false,
+		fault.New(fault.Unavailable, "the mount does not answer"): true,
+	} {
+		var log strings.Builder
+		publish := func(context.Context, *configuration.State) (*configuration.State, error) { return nil, failure }
+		r := &Replica{opts: Options{Publish: publish}, log: slog.New(slog.NewTextHandler(&log, nil))}
+
+		done := r.publish(t.Context(), &configuration.State{})
+
+		hasWarned := strings.Contains(log.String(), "level=WARN")
+		if done || hasWarned != wantWarning {
+			t.Errorf("after %q, the replica is done: %v, and has logged %q", failure, done, log.String())
+		}
+	}
+}
