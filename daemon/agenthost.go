@@ -134,8 +134,9 @@ func (h *agentHost) reportStart(ctx context.Context) error {
 			shown = text
 			systemd.Status(text)
 		}
-		isComplete := state.Phase == restart.Serving && state.Away == 0
-		isOverdue := time.Since(began) >= startUnits*h.agent.Readiness().Unit+startSlack
+		readiness := h.agent.Readiness()
+		isComplete := state.Phase == restart.Serving && state.Away == 0 && !readiness.Unpublished
+		isOverdue := time.Since(began) >= startUnits*readiness.Unit+startSlack
 		if !started && (isComplete || isOverdue || state.Phase == restart.Failing) {
 			if state.Phase != restart.Serving && h.leaveFailedStart() {
 				return exitError{errors.New("this host does not serve: " + state.Reason), exitNotServing}

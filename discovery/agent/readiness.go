@@ -22,6 +22,9 @@ type Readiness struct {
 	Gateways []string // the URLs of the gateways that listen
 	// Away has the name servers and object servers of the cluster that serve on no host.
 	Away []cluster.ServiceID
+	// Unpublished says that the last heartbeat still shows a server or gateway of this host as
+	// starting, although it serves. So does ostor status, which reads the heartbeats.
+	Unpublished bool
 	// Unit is the largest N of the living hosts.
 	Unit time.Duration
 }
@@ -30,7 +33,7 @@ type Readiness struct {
 func (a *Agent) Readiness() Readiness {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r := Readiness{Unit: a.placement.commonUnits(1)}
+	r := Readiness{Unit: a.placement.commonUnits(1), Unpublished: a.hasUnpublishedStartLocked()}
 	switch {
 	case a.services == nil, a.last.Seq == 0 && !a.placement.full:
 		r.Waiting = "the agent has not reached the mount yet"
@@ -56,6 +59,20 @@ func (a *Agent) Readiness() Readiness {
 		}
 	}
 	return r
+}
+
+// hasUnpublishedStartLocked implements Readiness.Unpublished. On a full mount no heartbeat can come,
+// so nobody should wait for one.
+func (a *Agent) hasUnpublishedStartLocked() bool {
+	if a.placement.full {
+		return false
+	}
+	for id, j := range a.jobs {
+		if a.conditionLocked(j) == discovery.Active && a.last.Condition(id) != discovery.Active {
+			return true
+		}
+	}
+	return false
 }
 
 // servesLocked reports whether a server serves on this host, or on another one that lives.
