@@ -61,8 +61,8 @@ func (a *Agent) Readiness() Readiness {
 	return r
 }
 
-// hasUnpublishedStartLocked implements Readiness.Unpublished. On a full mount no heartbeat can come,
-// so nobody should wait for one.
+// hasUnpublishedStartLocked implements Readiness.Unpublished. On a full mount no heartbeat can
+// come, so nobody should wait for one.
 func (a *Agent) hasUnpublishedStartLocked() bool {
 	if a.placement.full {
 		return false
