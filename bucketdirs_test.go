@@ -45,7 +45,10 @@ func TestBucketDirs(t *testing.T) {
 				}
 			}
 		}
-		exists := func(name string) bool { _, err := os.Stat(filepath.Join(dir, name)); return err == nil }
+		exists := func(name string) bool {
+			_, err := os.Stat(filepath.Join(dir, name))
+			return err == nil
+		}
 		var s *Server
 		start := func() {
 			var err error

@@ -32,7 +32,10 @@ func (h uniqueKeys) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (h uniqueKeys) Handle(_ context.Context, r slog.Record) error {
 	var attrs []slog.Attr
-	r.Attrs(func(a slog.Attr) bool { attrs = append(attrs, a); return true })
+	r.Attrs(func(a slog.Attr) bool {
+		attrs = append(attrs, a)
+		return true
+	})
 	h.WithAttrs(attrs)
 	return nil
 }

@@ -164,17 +164,21 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 		}
 	}()
 	registry := prometheus.NewRegistry()
-	if s.metrics, err = daemon.ServeMetrics(env, registry); err != nil {
+	s.metrics, err = daemon.ServeMetrics(env, registry)
+	if err != nil {
 		return s, err
 	}
-	if err = s.startServices(ctx); err != nil {
+	err = s.startServices(ctx)
+	if err != nil {
 		return s, err
 	}
-	if err = s.startGateway(ctx, l, registry, &o); err != nil {
+	err = s.startGateway(ctx, l, registry, &o)
+	if err != nil {
 		return s, err
 	}
 	s.metrics.Watch(s.services...)
-	if err = s.announce(o.Announce); err != nil {
+	err = s.announce(o.Announce)
+	if err != nil {
 		return s, err
 	}
 	s.unschedule = schedule.Start(s.running, env)
@@ -187,7 +191,8 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 // announce calls tell. Only then does the first user stop being new, so that a start that fails or
 // is killed does not use up the moment at which the secret key is shown.
 func (s *Server) announce(tell func(*Server) error) (err error) {
-	if s.NewUser, err = s.unannounced.IsSet(); err != nil {
+	s.NewUser, err = s.unannounced.IsSet()
+	if err != nil {
 		return err
 	}
 	if tell != nil {
@@ -264,7 +269,8 @@ func (s *Server) startServices(ctx context.Context) error {
 		return err
 	}
 	s.Volume, s.unannounced = v.ID.String(), discovery.UnannouncedUser{FS: e.FS, Volume: v.ID}
-	if s.topology, err = e.Topology(v); err != nil {
+	s.topology, err = e.Topology(v)
+	if err != nil {
 		return err
 	}
 	e.Names, e.Backups = s.topology.NameServers, backup.NewFinder(e)
@@ -342,7 +348,8 @@ func (s *Server) findKeys(ctx context.Context, accounts *account.Accounts) error
 	u, err := accounts.FindEmail(ctx, FirstUser)
 	if errors.Is(err, fault.NotFound) {
 		var others []account.User
-		if others, _, err = accounts.Page(ctx, 0, 1, false); err != nil || len(others) > 0 {
+		others, _, err = accounts.Page(ctx, 0, 1, false)
+		if err != nil || len(others) > 0 {
 			return err // an administrator has deleted the first user
 		}
 		u, err = s.makeFirstUser(ctx, accounts)

@@ -63,7 +63,8 @@ func TestRootKey(t *testing.T) {
 		if err != nil || !u.System || len(u.Keys) != 1 {
 			t.Fatalf("%+v, %v", u, err)
 		}
-		if generated, err = users.GenerateKey(t.Context(), u.ID); err != nil {
+		generated, err = users.GenerateKey(t.Context(), u.ID)
+		if err != nil {
 			t.Fatal(err)
 		}
 	})
