@@ -84,7 +84,8 @@ func (v *volume) run(ctx context.Context, keep time.Duration) (Report, error) {
 			if n, ok := v.fail[id]; ok {
 				_, _ = v.servers.Name(id).BackupSince(ctx, id, base, writerFunc(func(b []byte) (int, error) {
 					k, _ := w.Write(b[:min(n, len(b))])
-					if n -= k; n == 0 {
+					n -= k
+					if n == 0 {
 						return k, errLost
 					}
 					return k, nil

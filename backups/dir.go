@@ -196,10 +196,12 @@ func (f *File) readHeader() (err error) {
 		return err
 	}
 	defer r.Close()
-	if f.BackupHeader, err = nameserver.ReadBackupHeader(r); err != nil {
+	f.BackupHeader, err = nameserver.ReadBackupHeader(r)
+	if err != nil {
 		return fmt.Errorf("%s: %w", f.Path, err)
 	}
-	if f.Bytes, err = r.Seek(0, io.SeekEnd); err != nil {
+	f.Bytes, err = r.Seek(0, io.SeekEnd)
+	if err != nil {
 		return err
 	}
 	if !nameserver.HasBackupEnd(r, f.Bytes) {
@@ -305,7 +307,8 @@ func (d *Dir) prune(ctx context.Context, limit time.Time, period time.Duration) 
 	obsolete := func(p Point) bool { return p.Time.Before(limit) && !needed[p.dir] }
 	for damaged := true; damaged; { // each round but the last one marks a file
 		var fallbacks []*File
-		if needed, fallbacks = d.needed(limit); !slices.ContainsFunc(d.points, obsolete) {
+		needed, fallbacks = d.needed(limit)
+		if !slices.ContainsFunc(d.points, obsolete) {
 			return 0, nil
 		}
 		damaged = d.readChains(ctx, fallbacks) != nil

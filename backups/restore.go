@@ -80,7 +80,8 @@ func (d *Dir) One(id cluster.ServiceID, at time.Time) (s State, err error) {
 		return s, d.possible(fault.New(fault.NotFound, "%s has no backup of name server %s up to %s", d.path, id,
 			at.UTC().Format(time.RFC3339)), id)
 	}
-	if s, err = d.state(f); err != nil {
+	s, err = d.state(f)
+	if err != nil {
 		return s, d.possible(err, id)
 	}
 	return s, nil
@@ -209,7 +210,8 @@ func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progre
 		return h, err
 	}
 	for _, f := range s.files {
-		if f.Err = verifyFile(f.Path); f.Err != nil {
+		f.Err = verifyFile(f.Path)
+		if f.Err != nil {
 			err = f.Err
 		}
 	}

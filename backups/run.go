@@ -170,7 +170,8 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 	after, err := src.Volume()
 	if err == nil && len(r.Failed) == 0 && len(after.Names) == len(before.Names) && after.SameSlots(&before) {
 		var lacking map[cluster.ServiceID]error
-		if lacking, err = d.addVolume(dir, after); last {
+		lacking, err = d.addVolume(dir, after)
+		if last {
 			maps.Copy(r.Failed, lacking)
 		}
 	}
@@ -201,7 +202,8 @@ func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.Ser
 	lacking = make(map[cluster.ServiceID]error)
 	for _, id := range v.Names {
 		slots := v.KeySlotsOf(id)
-		if slots.KeepAll(&owners.Incomplete); !slots.Empty() {
+		slots.KeepAll(&owners.Incomplete)
+		if !slots.Empty() {
 			lacking[id] = fault.New(fault.Unavailable, "it does not answer for %d of its slots, and no other name "+
 				"server does: try again, and if that stays so, run ostor fsck", slots.Len())
 		}
@@ -219,7 +221,8 @@ func (d *Dir) publish(dir string, taken time.Time) (p Point, err error) {
 		t = d.points[n-1].Time.Add(time.Second)
 	}
 	to := filepath.Join(d.path, t.Format(timeLayout))
-	if err = fsbackend.SyncHostDir(dir); err == nil {
+	err = fsbackend.SyncHostDir(dir)
+	if err == nil {
 		err = os.Rename(dir, to)
 	}
 	if err == nil {
@@ -228,7 +231,8 @@ func (d *Dir) publish(dir string, taken time.Time) (p Point, err error) {
 	if err != nil {
 		return p, fmt.Errorf("backups: %w", err)
 	}
-	if p, err = readPoint(to, t); err == nil {
+	p, err = readPoint(to, t)
+	if err == nil {
 		d.points = append(d.points, p)
 		d.index()
 	}
@@ -257,7 +261,8 @@ func (d *Dir) addFile(ctx context.Context, dir string, id cluster.ServiceID, src
 	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return taken, err
 	}
 	if report.Service != id || report.Base != (nameserver.BackupID{}) && report.Base != base {
@@ -323,7 +328,8 @@ func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 		}
 		if err == nil {
 			away := filepath.Join(d.path, replacedKeys)
-			if err = fsbackend.MakeHostDir(away); errors.Is(err, fs.ErrExist) {
+			err = fsbackend.MakeHostDir(away)
+			if errors.Is(err, fs.ErrExist) {
 				err = nil
 			}
 			if err == nil {

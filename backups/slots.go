@@ -127,7 +127,8 @@ func (s *State) borrow(id cluster.ServiceID, v *discovery.Volume, p *Point, owne
 	for i := range p.Files {
 		f := &p.Files[i]
 		slots := owners.SlotsOf(f.Service)
-		if slots.KeepAll(&wanted); f.Service == id || slots.Empty() {
+		slots.KeepAll(&wanted)
+		if f.Service == id || slots.Empty() {
 			continue
 		}
 		other, err := state(f)
