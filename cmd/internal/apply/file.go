@@ -111,7 +111,8 @@ func (r *reader) account(a *declared.Account) fields {
 }
 
 func (r *reader) bucket(n *yaml.Node) (b declared.Bucket) {
-	if b.Line = n.Line; n.Kind == yaml.ScalarNode {
+	b.Line = n.Line
+	if n.Kind == yaml.ScalarNode {
 		b.Name = r.name(n)
 		return b
 	}

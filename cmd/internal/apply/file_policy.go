@@ -78,7 +78,8 @@ func (r *reader) checkPolicy(text string) (_ json.RawMessage, line int, err erro
 	var expanded strings.Builder
 	for part := range strings.Lines(text) {
 		line++
-		if part, err = r.expand(part, inJSON); err != nil {
+		part, err = r.expand(part, inJSON)
+		if err != nil {
 			return nil, line, err
 		}
 		expanded.WriteString(part)

@@ -48,7 +48,8 @@ func TestSpellings(t *testing.T) {
 			continue
 		}
 		got, err := json.Marshal(f.accounts)
-		if got = regexp.MustCompile(`"line":\d+,`).ReplaceAll(got, nil); string(got) != want {
+		got = regexp.MustCompile(`"line":\d+,`).ReplaceAll(got, nil)
+		if string(got) != want {
 			t.Errorf("%s\ngot %s, %v", text, got, err)
 		}
 	}
@@ -130,7 +131,8 @@ func TestVariables(t *testing.T) {
 		`"keys":[{"name":"web","secretKey":"hush-${A}"},{"name":"a$b","secretKey":"hush-hush"},` +
 		`{"name":"${hush_hush}","delete":true}]}]}]`
 	got, err := json.Marshal(f.accounts)
-	if got = regexp.MustCompile(`"line":\d+,`).ReplaceAll(got, nil); string(got) != want {
+	got = regexp.MustCompile(`"line":\d+,`).ReplaceAll(got, nil)
+	if string(got) != want {
 		t.Errorf("got %s, %v", got, err)
 	}
 

@@ -56,7 +56,8 @@ const maxIncludedBytes = 256 << 20
 
 // include counts a text that comes from outside the file.
 func (r *reader) include(text string) error {
-	if r.included += int64(len(text)); r.included > maxIncludedBytes {
+	r.included += int64(len(text))
+	if r.included > maxIncludedBytes {
 		return fmt.Errorf("the named files and variables have more than %s together; split the file",
 			parse.FormatSize(maxIncludedBytes))
 	}

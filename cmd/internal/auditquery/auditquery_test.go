@@ -37,7 +37,10 @@ func TestEach(t *testing.T) {
 		{Subject: "ann", About: []admin.Who{{ID: "8", AccountID: "6", User: "ann"}}}: "",
 	} {
 		got := ""
-		chains, err := q.Each(fsys, func(e *audit.Entry) error { got += e.Action; return nil })
+		chains, err := q.Each(fsys, func(e *audit.Entry) error {
+			got += e.Action
+			return nil
+		})
 		if err != nil || len(chains) != 1 || got != want {
 			t.Errorf("%+v: got %q, %d chains, %v; want %q", q, got, len(chains), err, want)
 		}

@@ -24,7 +24,10 @@ func parseArgs(t *testing.T, args ...string) (daemon.Config, error) {
 	settings := Add(cmd, "listen", "ns", "profile", "domain", "garbage-delay", "log")
 	var c daemon.Config
 	var err error
-	cmd.RunE = func(*cobra.Command, []string) error { c, err = settings(); return nil }
+	cmd.RunE = func(*cobra.Command, []string) error {
+		c, err = settings()
+		return nil
+	}
 	cmd.SetArgs(args)
 	if e := cmd.Execute(); e != nil {
 		t.Fatal(e)
@@ -94,7 +97,8 @@ func TestSampleFile(t *testing.T) {
 	if c.RootUser != "admin" || len(c.DefaultBuckets) != 2 || len(setting.FindAll(sample, -1)) < 10 {
 		t.Errorf("got %+v", c)
 	}
-	if c, err = parseArgs(t, "--config", "../../../contrib/ostor.yaml"); err != nil || c.RootUser != "" {
+	c, err = parseArgs(t, "--config", "../../../contrib/ostor.yaml")
+	if err != nil || c.RootUser != "" {
 		t.Errorf("the sample as it is: %v, %+v", err, c)
 	}
 }

@@ -148,7 +148,8 @@ func parseTOML(text []byte) (entries []entry, err error) {
 	var p unstable.Parser
 	keys := 0
 	for p.Reset(text); p.NextExpression(); { // Unmarshal compares each key with all earlier ones
-		if keys += tomlKeys(p.Expression()); keys > maxKeys {
+		keys += tomlKeys(p.Expression())
+		if keys > maxKeys {
 			return nil, errManyKeys
 		}
 	}
@@ -258,7 +259,8 @@ func checkVariables(text []byte) error {
 			contained += 1 + copies[used[1]]
 		}
 		copies[m[1]] = contained
-		if total += 1 + contained; total > maxKeys {
+		total += 1 + contained
+		if total > maxKeys {
 			return fault.New(fault.Invalid, "it sets and uses variables more than %d times, the limit", maxKeys)
 		}
 	}

@@ -59,7 +59,8 @@ func (m *MinIOVariables) ReadFile(inImage bool) error {
 	}
 	file := m.Get("CONFIG_ENV_FILE")
 	if file == "" {
-		if file = findFile("CONFIG_ENV"); inImage && file != "" {
+		file = findFile("CONFIG_ENV")
+		if inImage && file != "" {
 			m.UsualFileError = m.readFile(file)
 		}
 		return nil
@@ -83,7 +84,8 @@ func (m *MinIOVariables) readFile(file string) error {
 	}
 	values := map[string]string{}
 	for i, line := range strings.Split(string(text), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		name, value, ok := strings.Cut(strings.TrimPrefix(line, "export"), "=")

@@ -70,7 +70,10 @@ func TestReload(t *testing.T) {
 
 func TestReloadKeepsLevel(t *testing.T) {
 	t.Parallel()
-	quiet := func(c *daemon.Config) error { c.Log = "warn"; return nil }
+	quiet := func(c *daemon.Config) error {
+		c.Log = "warn"
+		return nil
+	}
 	gone := writeFile(t, "c.yaml", "log: warn")
 	for _, tc := range []struct {
 		adjust func(*daemon.Config) error

@@ -16,7 +16,10 @@ func stderrOf(args ...string) string {
 	root := &cobra.Command{Use: "ostor-x", SilenceErrors: true, SilenceUsage: true}
 	with, early := &cobra.Command{Use: "with"}, &cobra.Command{Use: "early"}
 	read := Add(with, "log", "log-json")
-	with.RunE = func(*cobra.Command, []string) error { _, err := read(); return err }
+	with.RunE = func(*cobra.Command, []string) error {
+		_, err := read()
+		return err
+	}
 	Add(early)
 	early.RunE = func(*cobra.Command, []string) error { return errors.New("wrong usage") }
 	without := &cobra.Command{Use: "without", RunE: func(*cobra.Command, []string) error { return nil }}

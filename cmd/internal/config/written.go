@@ -70,7 +70,8 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 		_, inEnvironment := os.LookupEnv(m[1])
 		cut = cut || !inFile && !inEnvironment && parsed != word
 	}
-	if w.readings = []string{literal, bySystemd, word}; cut {
+	w.readings = []string{literal, bySystemd, word}
+	if cut {
 		w.uncut = word
 	}
 	return w
@@ -90,7 +91,8 @@ func asSystemdReads(text string) string {
 			if quote == '"' && !strings.Contains("\"\\`$\n", text[i:i+1]) {
 				value = append(value, c)
 			}
-			if bare = quote == 0; text[i] != '\n' {
+			bare = quote == 0
+			if text[i] != '\n' {
 				value = append(value, text[i])
 			}
 		case quote != 0:

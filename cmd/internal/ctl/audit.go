@@ -154,7 +154,8 @@ func named(e audit.Entry, names admin.Names) *audit.Entry {
 			keys = append(keys, effect.Name)
 		}
 	}
-	if keys = slices.Compact(keys); len(keys) > 0 {
+	keys = slices.Compact(keys)
+	if len(keys) > 0 {
 		e.Subject += " (" + strings.Join(keys, ", ") + ")"
 	}
 	return &e

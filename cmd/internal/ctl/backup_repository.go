@@ -49,10 +49,12 @@ func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key pa
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(maxBackupMemory)
 	}
-	if c.BackupDir, err = backupDir(c); err != nil {
+	c.BackupDir, err = backupDir(c)
+	if err != nil {
 		return nil, key, err
 	}
-	if key, err = passphrase.Of(c); err == nil {
+	key, err = passphrase.Of(c)
+	if err == nil {
 		p, err = backup.OpenBackend(cmd.Context(), c)
 	}
 	return p, key, cli.Usage(err)
@@ -84,7 +86,8 @@ func openRepository(cmd *cobra.Command, c daemon.Config) (*repository.Repository
 		return nil, err
 	}
 	if !at.IsZero() {
-		if p, err = backend.AsOf(p, at); err != nil {
+		p, err = backend.AsOf(p, at)
+		if err != nil {
 			return nil, cli.Usage(err)
 		}
 	}

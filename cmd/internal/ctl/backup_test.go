@@ -161,10 +161,12 @@ func startNames(t *testing.T, n int) *liveStore {
 	c := daemon.Config{Local: filepath.Join(tmp, "local"), Run: filepath.Join(tmp, "run"), Profile: "safe",
 		Reads: 100, Names: n, Objects: 1, Cache: 4, Memtable: 2, LogBytes: 16}
 	var err error
-	if s.env, err = daemon.OpenEnv(c, s.dir, slog.New(slog.DiscardHandler)); err != nil {
+	s.env, err = daemon.OpenEnv(c, s.dir, slog.New(slog.DiscardHandler))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if s.volume, err = daemon.InitVolume(s.env.FS, c); err != nil {
+	s.volume, err = daemon.InitVolume(s.env.FS, c)
+	if err != nil {
 		t.Fatal(err)
 	}
 	top, err := s.env.Topology(s.volume)
@@ -211,7 +213,10 @@ func TestBackupOfRunning(t *testing.T) {
 	entries := func(b []byte) (keys []string) {
 		t.Helper()
 		if _, err := nameserver.ReadBackup(bytes.NewReader(b),
-			func(k, v []byte) error { keys = append(keys, string(k)+"="+string(v)); return nil }); err != nil {
+			func(k, v []byte) error {
+				keys = append(keys, string(k)+"="+string(v))
+				return nil
+			}); err != nil {
 			t.Fatal(err)
 		}
 		return keys

@@ -23,7 +23,8 @@ import (
 // parseSample wants the percent sign, because 1 could mean all or a hundredth.
 func parseSample(text string) (share float64, err error) {
 	number, ok := strings.CutSuffix(parse.Trim(text), "%")
-	if share, err = parse.Decimal(number); err != nil || !ok || share < 0 || share > 100 {
+	share, err = parse.Decimal(number)
+	if err != nil || !ok || share < 0 || share > 100 {
 		return 0, cli.Usage(fault.New(fault.Invalid, "--sample %q: write a share from 0%% to 100%%, such as 2%%",
 			text))
 	}

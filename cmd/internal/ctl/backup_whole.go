@@ -27,7 +27,8 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 	w := witnessOf(out, e.FS, e.Path, e.Config, b.Every)
 	b.Maker = &w.Maker
 	err = w.Attempt(ctx, discovery.TaskBackup, func() (err error) {
-		if b.Backend, b.Passphrase, err = openBackend(out.cmd, e.Config, newDir); err != nil {
+		b.Backend, b.Passphrase, err = openBackend(out.cmd, e.Config, newDir)
+		if err != nil {
 			return err
 		}
 		if newDir {

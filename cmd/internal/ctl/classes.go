@@ -130,7 +130,8 @@ size N". Then run cfg-storage to record the new attributes.
 				return cli.Usage(fault.New(fault.Invalid,
 					"--vstorage-attr needs --class: say which class to change"))
 			}
-			if change, err = attributes.Parse(*text); err != nil {
+			change, err = attributes.Parse(*text)
+			if err != nil {
 				return cli.Usage(err)
 			}
 		}

@@ -202,7 +202,8 @@ const planLimit = 2 * time.Minute
 func clusterOptions(cmd *cobra.Command, args []string, settings func() (daemon.Config, error)) (
 	o hosts.Options, err error) {
 	o.Warn = warnerOf(cmd)
-	if o.Settings, err = settings(); err != nil {
+	o.Settings, err = settings()
+	if err != nil {
 		return o, err
 	}
 	o.Dir, err = config.DirArg(args)

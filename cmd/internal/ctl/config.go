@@ -38,7 +38,8 @@ is actually running, use ostor ctl agent-status.
 			return usagef("get-config takes no directory, but -n with the address of a replica of the configuration " +
 				"service; for the services of a store, see ostor ctl agent-status DIR")
 		}
-		if flags.service.Address = strings.TrimSpace(flags.service.Address); len(args) == 1 {
+		flags.service.Address = strings.TrimSpace(flags.service.Address)
+		if len(args) == 1 {
 			flags.service.Address = args[0]
 		}
 		s, err := flags.state()

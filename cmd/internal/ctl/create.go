@@ -238,7 +238,8 @@ comes back, it stops by itself.
 			if *address == "" {
 				return cli.Usage(fault.New(fault.Invalid, "this host has no replica: name its address with -a"))
 			}
-			if self, err = replicaHere(settings, *address); err != nil {
+			self, err = replicaHere(settings, *address)
+			if err != nil {
 				return err
 			}
 		}

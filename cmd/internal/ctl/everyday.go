@@ -140,7 +140,8 @@ terminal it asks before it changes anything.
 		if !cmd.Flags().Changed("bucket") {
 			must(cmd.Flags().Set("all", "true"))
 		}
-		if err = run(cmd, dir); errors.Is(err, repository.ErrNone) {
+		err = run(cmd, dir)
+		if errors.Is(err, repository.ErrNone) {
 			return whyNoSnapshots(cmd.Context(), settings, err)
 		}
 		return err
@@ -195,7 +196,8 @@ func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.C
 	var repo string
 	switch {
 	case len(args) == 2:
-		if dir, repo = args[:1], args[1]; repositoryFirst {
+		dir, repo = args[:1], args[1]
+		if repositoryFirst {
 			dir, repo = args[1:], args[0]
 		}
 		if err := checkOrder(cmd, dir[0], repo, args); err != nil {

@@ -36,8 +36,14 @@ func TestEveryday(t *testing.T) {
 			t.Errorf("ostor %s: %v, want %q:\n%s", line, err, want, &out)
 		}
 	}
-	works := func(line, want string) { t.Helper(); run(line, true, want) }
-	fails := func(line, want string) { t.Helper(); run(line, false, want) }
+	works := func(line, want string) {
+		t.Helper()
+		run(line, true, want)
+	}
+	fails := func(line, want string) {
+		t.Helper()
+		run(line, false, want)
+	}
 
 	fails("backup data", "name the repository")
 	fails("backup backup data", "swapped: put data before backup")

@@ -55,7 +55,8 @@ func (p *fsckProgress) show(now fsck.Progress) {
 	}
 	p.bar.SetTotal(now.Total, true)
 	p.bar.Add(now.Done - p.done)
-	if p.done = now.Done; now.Waiting == nil {
+	p.done = now.Done
+	if now.Waiting == nil {
 		p.worked = time.Now()
 	}
 	switch {

@@ -75,7 +75,8 @@ servers.
 			return fault.Wrap(fault.KindOf(err), err, "the servers are added, but some names have not moved yet; "+
 				"continue with ostor ctl slots balance")
 		}
-		if next = cli.Hint(next); next != "" {
+		next = cli.Hint(next)
+		if next != "" {
 			facts["next"] = next
 			text += "\n" + next
 		}

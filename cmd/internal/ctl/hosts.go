@@ -96,7 +96,8 @@ comes back, it joins again.
 // no configuration.
 func removeHost(ctx context.Context, flags *cfgFlags, host string, dir []string) (h configuration.Host, err error) {
 	if len(dir) == 0 {
-		if h, err = flags.client().FindHost(ctx, host); err == nil {
+		h, err = flags.client().FindHost(ctx, host)
+		if err == nil {
 			_, err = flags.change(&configuration.Change{RemoveHost: &h.ID})
 			return h, err
 		}
@@ -127,7 +128,8 @@ func lacksConfiguration() bool {
 
 func drainCommand(verb string, drained bool) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " HOST", Args: cobra.ExactArgs(1), Example: "  ostor ctl " + verb + " host510"}
-	if cmd.Short = "let a host run services again"; drained {
+	cmd.Short = "let a host run services again"
+	if drained {
 		cmd.Short = "move all services away from a host"
 	}
 	cmd.Long = `drain-host moves the name servers and object servers of a host to other hosts, one at a time. Use it

@@ -138,7 +138,8 @@ Without --service, the command applies to all name servers of the volume, runnin
 		var confirmed []cluster.ServiceID
 		var text strings.Builder
 		for _, id := range ids {
-			if err = repair.ConfirmNames(cmd.Context(), e, id); err != nil {
+			err = repair.ConfirmNames(cmd.Context(), e, id)
+			if err != nil {
 				break
 			}
 			confirmed = append(confirmed, id)

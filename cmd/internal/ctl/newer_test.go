@@ -88,7 +88,10 @@ type newerChange func(s *newerStore) (undo func())
 func newerFile(pattern string, change func(b []byte)) newerChange {
 	return func(s *newerStore) func() {
 		all := storetest.Glob(s.T, filepath.Join(s.dir, pattern))
-		return s.rewrite(all[len(all)-1], func(b []byte) []byte { change(b); return b })
+		return s.rewrite(all[len(all)-1], func(b []byte) []byte {
+			change(b)
+			return b
+		})
 	}
 }
 
@@ -180,7 +183,10 @@ func sumAtEnd(b []byte) {
 	binary.LittleEndian.PutUint32(b[len(b)-4:], checksum.CRC32C(b[:len(b)-4]))
 }
 
-func newerLease(b []byte) { b[8]++; sumAtEnd(b) }
+func newerLease(b []byte) {
+	b[8]++
+	sumAtEnd(b)
+}
 
 func newerRoots(b []byte) {
 	for ; len(b) > 0; b = b[btree.RingCopyOffset:] {
@@ -275,7 +281,10 @@ func TestPlaceOfNewerPage(t *testing.T) {
 	t.Parallel()
 	s := &newerStore{ctlHost: &ctlHost{t, t.TempDir()}, dir: storetest.Copy(t), backups: t.TempDir()}
 	name := storetest.Glob(t, filepath.Join(s.dir, "services", nsID, "gen/*/tree-001"))[0]
-	s.rewrite(name, func(b []byte) []byte { newerPages(b[btree.PageBytes:][:btree.PageBytes]); return b })
+	s.rewrite(name, func(b []byte) []byte {
+		newerPages(b[btree.PageBytes:][:btree.PageBytes])
+		return b
+	})
 	if out := s.refuses("inspect", "check", name); !strings.Contains(out, "tree-001+8192 newer") {
 		t.Errorf("inspect does not print the place of the page:\n%s", out)
 	}

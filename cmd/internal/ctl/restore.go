@@ -159,7 +159,8 @@ func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Confi
 	}
 	o := names.Options{Dir: dir, At: limit, Terminal: cmd.ErrOrStderr()}
 	if !all {
-		if o.Service, err = config.ParseService(e.Config.Service, cluster.TypeName); err != nil {
+		o.Service, err = config.ParseService(e.Config.Service, cluster.TypeName)
+		if err != nil {
 			return err
 		}
 	}

@@ -163,7 +163,8 @@ func (s *servedStore) read(v storedVersion) error {
 		return fmt.Errorf("%s: %s: %w", v.key, minio.ToErrorResponse(err).Code, err)
 	}
 	got, err := io.ReadAll(body)
-	if err = errors.Join(err, body.Close()); err == nil && !bytes.Equal(got, v.body) {
+	err = errors.Join(err, body.Close())
+	if err == nil && !bytes.Equal(got, v.body) {
 		s.Errorf("%s has other bytes", v.key)
 	}
 	return err

@@ -76,7 +76,8 @@ func (f *contentFlags) restore(c daemon.Config, out result, at time.Time, run re
 	if !looksAttacked(err) || at.IsZero() || cmd.Flags().Changed(repositoryAt) {
 		return done, adviseRepositoryAt(cmd, c, err)
 	}
-	if a = sameInThePast(cmd, c, at); a == nil {
+	a = sameInThePast(cmd, c, at)
+	if a == nil {
 		return nil, adviseRepositoryAt(cmd, c, err)
 	}
 	progressOf(out)(escape.Sprintf("%v\nreading %s as it was at %s", err, a, at.Format(time.RFC3339)))
@@ -133,7 +134,8 @@ func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at 
 	if out.cmd.Flags().Changed("os") {
 		to.Objects = c.Objects
 	}
-	if to.Log, err = quietLog(out.cmd, &to.Config); err != nil {
+	to.Log, err = quietLog(out.cmd, &to.Config)
+	if err != nil {
 		return err
 	}
 	done, err := f.restore(c, out, at, func(r *backup.Restore) (*backup.Result, error) {

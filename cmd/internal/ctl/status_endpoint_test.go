@@ -62,7 +62,8 @@ func TestStatusOfEndpoint(t *testing.T) {
 		(code == 0) != (report.Status == "well") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
-	if text, _, _ = ask(); !strings.Contains(text, "name servers     1 of 1 work") ||
+	text, _, _ = ask()
+	if !strings.Contains(text, "name servers     1 of 1 work") ||
 		!strings.Contains(text, "(of the gateway that has answered)") {
 		t.Errorf("as text:\n%s", text)
 	}

@@ -40,7 +40,8 @@ func statusOf(t *testing.T, dir string) (s status.Report, text string, code int)
 		cmd.SetArgs(args)
 		err := cmd.Execute()
 		var coded exitError
-		if code = 0; errors.As(err, &coded) {
+		code = 0
+		if errors.As(err, &coded) {
 			code = coded.code
 		} else if err != nil {
 			t.Fatal(err)
@@ -110,7 +111,8 @@ func TestStatus(t *testing.T) {
 	}
 	versions[1] = "0.4.0"
 	publish(nil)
-	if _, text, code = statusOf(t, dir); code != 0 ||
+	_, text, code = statusOf(t, dir)
+	if code != 0 ||
 		!strings.Contains(text, "0.4.0 on host2; 0.5.0 on host1, host3") {
 		t.Errorf("an upgrade is under way: exit code %d\n%s", code, text)
 	}
@@ -179,7 +181,10 @@ func fakeAgent(t *testing.T, b discovery.Heartbeat, version string) string {
 	}
 	server := rpc.NewServer(rpc.ServerOptions{})
 	err = server.Register(rpc.Service{ID: uint64(b.Host), Generation: 1,
-		Handler: func(_ context.Context, c *rpc.Call) error { _, err := c.Write([]byte(metrics)); return err }})
+		Handler: func(_ context.Context, c *rpc.Call) error {
+			_, err := c.Write([]byte(metrics))
+			return err
+		}})
 	if err != nil {
 		t.Fatal(err)
 	}

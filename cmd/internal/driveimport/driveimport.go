@@ -116,14 +116,16 @@ func Begin(dir string, o Options) (_ *Import, err error) {
 	if st, err := os.Stat(i.file(movingFile)); err == nil {
 		o.Drive.MovedSince = st.ModTime()
 	}
-	if i.drive, err = miniodrive.Open(DriveOf(dir), o.Drive); err != nil {
+	i.drive, err = miniodrive.Open(DriveOf(dir), o.Drive)
+	if err != nil {
 		return nil, err
 	}
 	if i.drive.Format == miniodrive.Folder {
 		return nil, fault.New(fault.NotFound, "the import into %s is not finished, but %s is gone: put it back",
 			i.Store, filepath.Join(i.drive.Dir, miniodrive.SystemDir))
 	}
-	if i.lock, err = os.Open(i.drive.Dir); err != nil {
+	i.lock, err = os.Open(i.drive.Dir)
+	if err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -150,7 +152,8 @@ func Begin(dir string, o Options) (_ *Import, err error) {
 // prepare continues with the store of an earlier run, or makes a new one.
 func (i *Import) prepare() (err error) {
 	last := i.drive.LastWrite()
-	if i.notes, err = readNotes(i.Store); err != nil {
+	i.notes, err = readNotes(i.Store)
+	if err != nil {
 		return err
 	}
 	switch {

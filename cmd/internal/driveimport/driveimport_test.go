@@ -203,7 +203,8 @@ func TestRefusalLeavesNothing(t *testing.T) {
 	} {
 		s := newSite(t).withXL()
 		change(s)
-		if s.stops(want); cli.StoreIn(s.dir) != s.dir {
+		s.stops(want)
+		if cli.StoreIn(s.dir) != s.dir {
 			t.Errorf("%s: a store is left", want)
 		}
 		s.options.Skip = true
@@ -251,10 +252,14 @@ func TestClosedMeanwhile(t *testing.T) {
 		}
 	}
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: s.dir, Config: &s.config, Listen: l.Addr().String(),
-		Fill: func(context.Context, *ostor.Server, http.Handler) error { look(); return nil }})
+		Fill: func(context.Context, *ostor.Server, http.Handler) error {
+			look()
+			return nil
+		}})
 	must.Succeed(t, err)
 	defer server.Close()
-	if look(); fmt.Sprint(got) != "[200 200 503 503 503 200 200 200 200 404]" {
+	look()
+	if fmt.Sprint(got) != "[200 200 503 503 503 200 200 200 200 404]" {
 		t.Error(got)
 	}
 }

@@ -51,7 +51,8 @@ func (i *Import) Fill(ctx context.Context, s *ostor.Server, handler http.Handler
 			migrate.Keys{AccessKey: s.AccessKey, SecretKey: s.SecretKey}),
 		server: endpoint.Local(client, i.options.Region,
 			aws.Credentials{AccessKeyID: s.AccessKey, SecretAccessKey: s.SecretKey})}
-	if r.report, err = i.newReport(); err != nil {
+	r.report, err = i.newReport()
+	if err != nil {
 		return err
 	}
 	defer r.report.close()
@@ -59,7 +60,8 @@ func (i *Import) Fill(ctx context.Context, s *ostor.Server, handler http.Handler
 	defer stop(nil)
 	r.watch = i.startWatch(stop)
 	defer r.watch.stop()
-	switch err = r.finish(ctx); {
+	err = r.finish(ctx)
+	switch {
 	case err == nil:
 		return nil
 	case errors.Is(context.Cause(ctx), fault.Exists): // of the watch
@@ -154,7 +156,8 @@ func (r *run) copy(ctx context.Context) error {
 	m.Found = r.report.addForGood
 	r.watch.follow(m, &survey)
 	copied, err := m.Import(ctx, migrate.Import{Skip: r.options.Skip, Move: r.options.Move})
-	if r.watch.follow(nil, nil); err != nil {
+	r.watch.follow(nil, nil)
+	if err != nil {
 		return err
 	}
 	if seen := survey.Skipped.Versions + copied.Versions; seen != survey.Versions {
@@ -168,7 +171,8 @@ func (r *run) copy(ctx context.Context) error {
 	if err := r.checkStopped(ctx); err != nil {
 		return err
 	}
-	if lacking += copied.Failed; lacking > 0 {
+	lacking += copied.Failed
+	if lacking > 0 {
 		r.options.Log.Warn("serving without what cannot be imported", logkey.Count, lacking,
 			"report", r.file(reportFile))
 	}

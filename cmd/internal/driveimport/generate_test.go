@@ -81,7 +81,8 @@ func (s *site) writeXL(path string, versions ...*stored) {
 			sizes := []int{}
 			for _, n := range v.numbers() {
 				file := withHashes(v.parts[n])
-				if sizes = append(sizes, len(v.parts[n])); v.damaged {
+				sizes = append(sizes, len(v.parts[n]))
+				if v.damaged {
 					file[len(file)-1]++
 				}
 				s.write(map[string]string{fmt.Sprintf("%s/%s/part.%d", path, uuid(dir), n): string(file)})
@@ -122,7 +123,8 @@ func (s *site) writeFS(path string, v *stored) {
 // writeSettings writes the .metadata.bin of a bucket.
 func (s *site) writeSettings(bucket string, isXL bool, fields map[string]any) {
 	name, content := ".minio.sys/buckets/"+bucket+"/.metadata.bin", pack([]byte{1, 0, 1, 0}, fields)
-	if s.write(map[string]string{bucket + "/": ""}); isXL {
+	s.write(map[string]string{bucket + "/": ""})
+	if isXL {
 		s.writeXL(name, &stored{modified: time.Now(), parts: map[int][]byte{1: content}})
 	} else {
 		s.write(map[string]string{name: string(content)})
@@ -250,7 +252,8 @@ func (s *site) generate(o oddities) map[string][]*stored {
 			}
 			null := o.IntN(len(versions) + 1)
 			for i, v := range versions {
-				if v.marker = o.IntN(6) == 0; i != null {
+				v.marker = o.IntN(6) == 0
+				if i != null {
 					v.id = [16]byte{1, byte(i)}
 				}
 			}

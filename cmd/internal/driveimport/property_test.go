@@ -40,8 +40,10 @@ func TestOddDrives(t *testing.T) {
 			keys := s.generate(o)
 			before := s.files()
 			plan, found := s.dryRun()
-			if s.options.Move = o.IntN(4) > 0; plan.Failed > 0 {
-				if s.stops("cannot be imported"); !o.refusable || !slices.Equal(s.files(), before) {
+			s.options.Move = o.IntN(4) > 0
+			if plan.Failed > 0 {
+				s.stops("cannot be imported")
+				if !o.refusable || !slices.Equal(s.files(), before) {
 					t.Fatalf("a drive without damage is refused, or has lost files: %q", found)
 				}
 				s.options.Skip = true

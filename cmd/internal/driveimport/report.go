@@ -74,7 +74,8 @@ func (r *report) add(f migrate.Finding) {
 	if kind != migrate.NotCopied && kind != migrate.LeftBehind {
 		kind = ""
 	}
-	if r.counts[kind]++; r.counts[kind] <= maxLogged {
+	r.counts[kind]++
+	if r.counts[kind] <= maxLogged {
 		r.log.Warn("different from MinIO", "finding", f.String())
 	} else if r.counts[kind] == maxLogged+1 {
 		r.log.Warn("further findings of this kind are not logged")
@@ -83,7 +84,8 @@ func (r *report) add(f migrate.Finding) {
 
 // addForGood is add for the copy, which does not look again at the objects that it has copied.
 func (r *report) addForGood(f migrate.Finding) {
-	if r.add(f); f.What != migrate.NotCopied && !r.known[f.String()] && r.err == nil {
+	r.add(f)
+	if f.What != migrate.NotCopied && !r.known[f.String()] && r.err == nil {
 		_, r.err = fmt.Fprintln(r.earlier, f)
 	}
 }

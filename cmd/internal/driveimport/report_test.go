@@ -57,7 +57,8 @@ func TestOtherFiles(t *testing.T) {
 	s.options.Move = true
 	must.Succeed(t, s.start())
 	for _, name := range files {
-		if s.names(found, name+": left behind"); !slices.Contains(s.files(), name) {
+		s.names(found, name+": left behind")
+		if !slices.Contains(s.files(), name) {
 			t.Errorf("%s is gone", name)
 		}
 	}

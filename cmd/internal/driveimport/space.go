@@ -62,7 +62,8 @@ func bytesBelow(dir string) (bytes int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err == nil {
 			var st fs.FileInfo
-			if st, err = e.Info(); err == nil {
+			st, err = e.Info()
+			if err == nil {
 				bytes += hostdisk.Allocated(st.Sys().(*syscall.Stat_t).Blocks)
 			}
 		}

@@ -142,7 +142,8 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 	}
 	var v discovery.Volume
 	if s.fs != nil {
-		if v, err = daemon.GatewayVolume(s.fs, ""); unlessMissing(err) != nil {
+		v, err = daemon.GatewayVolume(s.fs, "")
+		if unlessMissing(err) != nil {
 			return false, err
 		}
 	}
@@ -262,7 +263,8 @@ func (s *Setup) claimStore(ctx context.Context, client *provision.Client) error 
 	if err := daemon.GiveToServices(s.Dir); err != nil {
 		return err
 	}
-	if s.fs, err = fsbackend.NewOS(s.Dir); err != nil {
+	s.fs, err = fsbackend.NewOS(s.Dir)
+	if err != nil {
 		return err
 	}
 	claim := func() error {

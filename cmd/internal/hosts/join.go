@@ -119,7 +119,8 @@ func (s *Setup) planJoin(ctx context.Context) error {
 			}
 			client := s.client()
 			client.MaxReplicas = wantedReplicas
-			if _, err = client.Join(ctx, self); errors.Is(err, fault.TooLarge) {
+			_, err = client.Join(ctx, self)
+			if errors.Is(err, fault.TooLarge) {
 				isNeeded = false
 				s.note("This host has no replica, because other hosts have added theirs meanwhile.")
 				return os.RemoveAll(daemon.ConfigurationDir)

@@ -69,7 +69,8 @@ func (s *site) findHost(view *agent.Overview, text string) (agent.HostRow, error
 	var found []agent.HostRow
 	for _, row := range view.HostRows {
 		h := s.describe(row, view)
-		if names = append(names, h.Name); strings.EqualFold(h.Name, text) || h.Address == text || uint64(h.ID) == id {
+		names = append(names, h.Name)
+		if strings.EqualFold(h.Name, text) || h.Address == text || uint64(h.ID) == id {
 			found = append(found, row)
 		}
 	}
@@ -103,7 +104,8 @@ func (s *site) isAlive(ctx context.Context, h agent.HostRow) (alive bool, err er
 	err = await(ctx, func() error {
 		beats, err := agent.Living(s.fs, time.Now())
 		at := slices.IndexFunc(beats, func(b discovery.Heartbeat) bool { return b.Host == h.Host })
-		if alive = at >= 0 && beats[at].Seq > first; at >= 0 && !alive {
+		alive = at >= 0 && beats[at].Seq > first
+		if at >= 0 && !alive {
 			return fmt.Errorf("host %s may still be alive", beats[at].Hostname)
 		}
 		return err

@@ -92,7 +92,8 @@ func (s *Setup) chooseSettings() error {
 	if err := yaml.Unmarshal(text, old); err != nil {
 		return refuse("%s was changed: move its settings to ostor.yaml, and delete it", config.ClusterFile())
 	}
-	if s.places, err = config.Places(); err != nil {
+	s.places, err = config.Places()
+	if err != nil {
 		return err
 	}
 	for name := range s.Settings.Origins.Cluster {
@@ -143,7 +144,8 @@ func (s *Setup) chooseListen() (err error) {
 	default:
 		wish = "9000"
 	}
-	if s.Listen, err = s.withHost("--listen", wish); err != nil {
+	s.Listen, err = s.withHost("--listen", wish)
+	if err != nil {
 		return err
 	}
 	s.choose("S3", s.Listen, "--listen")
@@ -170,7 +172,8 @@ func (s *Setup) chooseConsole() (err error) {
 		s.Console = consoleBeside(s.Listen)
 	}
 	if s.Console != daemon.NoConsole {
-		if s.Console, err = s.withHost("--console", s.Console); err != nil {
+		s.Console, err = s.withHost("--console", s.Console)
+		if err != nil {
 			return err
 		}
 	}

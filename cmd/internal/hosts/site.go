@@ -42,11 +42,13 @@ type site struct {
 // look reads a site, and changes nothing.
 func look(o Options) (s *site, err error) {
 	s = &site{Options: o}
-	if s.Dir, err = filepath.Abs(o.Dir); err != nil {
+	s.Dir, err = filepath.Abs(o.Dir)
+	if err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(s.Dir); !errors.Is(err, fs.ErrNotExist) {
-		if s.fs, err = fsbackend.NewOS(s.Dir); err != nil {
+		s.fs, err = fsbackend.NewOS(s.Dir)
+		if err != nil {
 			return nil, err
 		}
 		s.state, err = discovery.LoadConfiguration(s.fs)
@@ -56,13 +58,16 @@ func look(o Options) (s *site, err error) {
 			return nil, err
 		}
 	}
-	if s.id, err = daemon.ReadHostID(o.Settings.Local); err != nil {
+	s.id, err = daemon.ReadHostID(o.Settings.Local)
+	if err != nil {
 		return nil, err
 	}
-	if s.member, err = daemon.ReadMembership(o.Settings.Local); unlessMissing(err) != nil {
+	s.member, err = daemon.ReadMembership(o.Settings.Local)
+	if unlessMissing(err) != nil {
 		return nil, err
 	}
-	if s.replica, err = cfgd.ReadReplica(daemon.ConfigurationDir); errors.Is(err, fs.ErrPermission) {
+	s.replica, err = cfgd.ReadReplica(daemon.ConfigurationDir)
+	if errors.Is(err, fs.ErrPermission) {
 		return s, nil // it belongs to the cluster of another user
 	}
 	return s, unlessMissing(err)

@@ -185,7 +185,8 @@ func (in *inspector) entries(s *service, damage func(error)) {
 			err = nameserver.Verify(key, value)
 		case cluster.TypeObject:
 			var r objserver.Record
-			if r, err = s.decoder.Decode(key, value); err == nil {
+			r, err = s.decoder.Decode(key, value)
+			if err == nil {
 				err = s.take(r)
 			}
 		}

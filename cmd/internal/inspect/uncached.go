@@ -69,7 +69,8 @@ func (f *uncachedFile) ReadAt(p []byte, off int64) (n int, err error) {
 	for n < len(p) && err == nil {
 		at := off + int64(n)
 		if at < f.at || at >= f.at+int64(len(f.have)) {
-			if err = f.fill(at, len(p)-n); len(f.have) == 0 {
+			err = f.fill(at, len(p)-n)
+			if len(f.have) == 0 {
 				return n, err
 			}
 			err = nil // an error behind the bytes is for the next call

@@ -69,7 +69,8 @@ func (in *inspector) path(arg string) error {
 	if err != nil {
 		return err
 	}
-	if abs, err = filepath.EvalSymlinks(abs); err != nil {
+	abs, err = filepath.EvalSymlinks(abs)
+	if err != nil {
 		return err
 	}
 	in.under = abs
@@ -148,7 +149,8 @@ func (in *inspector) file(p string) error {
 	case filepath.Base(parent) == fsbackend.GenDir:
 		f.svc = in.serviceAt(filepath.Dir(parent))
 	case filepath.Base(filepath.Dir(parent)) == fsbackend.GenDir:
-		if f.generation = generationOf(filepath.Base(parent)); f.generation > 0 {
+		f.generation = generationOf(filepath.Base(parent))
+		if f.generation > 0 {
 			f.svc = in.serviceAt(filepath.Dir(filepath.Dir(parent)))
 		}
 	}

@@ -56,7 +56,8 @@ func Create(h Host, s Site) (_ Result, err error) {
 		return Result{}, fault.New(fault.Invalid, "the gateways serve HTTPS themselves, but nginx talks HTTP to them: "+
 			"remove https-cert and https-key from their settings, and give the files to nginx with --ssl")
 	}
-	if s.Gateways, err = h.gateways(); err != nil {
+	s.Gateways, err = h.gateways()
+	if err != nil {
 		return Result{}, err
 	}
 	s.IPv6, s.Timeout = hasIPv6(), timeoutFor(h.Config.HoldFor)
@@ -96,7 +97,8 @@ func Update(h Host) (Result, error) {
 	text, warnings := allowForHolding(text, h.Config.HoldFor)
 	r := Result{File: h.File, Changed: text != string(old), Gateways: gateways}
 	if r.Changed {
-		if r.Tested, _, err = install(h.File, text); err != nil {
+		r.Tested, _, err = install(h.File, text)
+		if err != nil {
 			return Result{}, err
 		}
 	}

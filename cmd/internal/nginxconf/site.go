@@ -158,7 +158,8 @@ func (s *Site) check() (err error) {
 		}
 	}
 	for _, file := range []*string{&s.Cert, &s.Key} { // nginx looks for others in its own directory
-		if *file, err = filepath.Abs(*file); err != nil {
+		*file, err = filepath.Abs(*file)
+		if err != nil {
 			return err
 		}
 		if strings.ContainsAny(*file, `"\$`) || escape.Line(*file) != *file {

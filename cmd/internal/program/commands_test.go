@@ -31,7 +31,8 @@ func TestMain(m *testing.M) {
 // eachCommand calls f for each command that does something.
 func eachCommand(commands []*cobra.Command, f func(*cobra.Command)) {
 	for _, c := range commands {
-		if eachCommand(c.Commands(), f); c.Runnable() && c.Annotations[cli.ManualAnnotation] == "" {
+		eachCommand(c.Commands(), f)
+		if c.Runnable() && c.Annotations[cli.ManualAnnotation] == "" {
 			f(c)
 		}
 	}

@@ -97,7 +97,8 @@ func (c *Client) ChangeClass(ctx context.Context, storage daemon.MountedStorage,
 	}
 	var old attributes.Attributes
 	if before != "" {
-		if old, err = attributes.Parse(before); err != nil {
+		old, err = attributes.Parse(before)
+		if err != nil {
 			return a, 0, err
 		}
 	}

@@ -18,7 +18,8 @@ func TestSameClass(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v, err = discovery.AddClass(fsys, v.ID, 1, 2, discovery.Attributes{Text: "replicas=2"}); err != nil {
+	v, err = discovery.AddClass(fsys, v.ID, 1, 2, discovery.Attributes{Text: "replicas=2"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := sameClass(fsys, 1, v.Class(1), 2, "replicas=2"); err != nil {

@@ -76,7 +76,8 @@ func (c *Client) connect(ctx context.Context) (*cfgd.Client, error) {
 		return client, err
 	}
 	if _, err := cfgd.ReadReplica(c.Dir); err == nil {
-		if client.Security, err = cfgd.Credentials(c.Dir); err != nil {
+		client.Security, err = cfgd.Credentials(c.Dir)
+		if err != nil {
 			return nil, err
 		}
 		return client, nil
@@ -104,7 +105,8 @@ func ConnectByStore(dir string) (*cfgd.Client, error) {
 		client.Addresses = append(client.Addresses, r.Address)
 	}
 	if local, err := daemon.LocalDir(); err == nil && daemon.IsOfCluster(local, s) {
-		if client.Security, err = daemon.MemberTLS(local); err != nil || client.Security != nil {
+		client.Security, err = daemon.MemberTLS(local)
+		if err != nil || client.Security != nil {
 			return client, err
 		}
 	}
@@ -122,7 +124,8 @@ func (c *Client) newClient(ctx context.Context) (*cfgd.Client, error) {
 	if r, err := cfgd.ReadReplica(c.Dir); err == nil {
 		client.Addresses = append(client.Addresses, r.Address)
 		if c.secret == "" && client.Addresses[0] == r.Address { // another address can be of another cluster
-			if c.secret, err = cfgd.SavedPassword(c.Dir); err != nil {
+			c.secret, err = cfgd.SavedPassword(c.Dir)
+			if err != nil {
 				return nil, err
 			}
 		}

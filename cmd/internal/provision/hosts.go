@@ -41,11 +41,13 @@ func (c *Client) AddHost(ctx context.Context, local daemon.Config, n NewHost) (h
 	}
 	h = configuration.Host{ID: host.ID, Name: n.Name, Roles: n.Roles}
 	if h.Name == "" {
-		if h.Name, err = os.Hostname(); err != nil {
+		h.Name, err = os.Hostname()
+		if err != nil {
 			return h, err
 		}
 	}
-	if h.Address, err = agentAddress(n.Address, client.Addresses[0]); err != nil {
+	h.Address, err = agentAddress(n.Address, client.Addresses[0])
+	if err != nil {
 		return h, err
 	}
 	storage, err := storageHere(ctx, n.Storage)
@@ -76,7 +78,8 @@ func agentAddress(chosen, service string) (string, error) {
 			return "", fault.Wrap(fault.Unavailable, err, "cannot find the address of this host; name it with -H")
 		}
 		defer func() { _ = c.Close() }()
-		if chosen, _, err = net.SplitHostPort(c.LocalAddr().String()); err != nil {
+		chosen, _, err = net.SplitHostPort(c.LocalAddr().String())
+		if err != nil {
 			return "", err
 		}
 	}

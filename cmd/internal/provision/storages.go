@@ -38,7 +38,8 @@ func (c *Client) AddStorage(ctx context.Context, path, name string) (
 	if err != nil {
 		return "", nil, err
 	}
-	if uri, err = chooseURI(s, path, name); err != nil {
+	uri, err = chooseURI(s, path, name)
+	if err != nil {
 		return "", nil, err
 	}
 	volumes, err := unknownVolumes(s, path, uri)
@@ -50,7 +51,8 @@ func (c *Client) AddStorage(ctx context.Context, path, name string) (
 		changes, adopted = append(changes, &configuration.Change{AddVolume: v}), append(adopted, v.ID)
 	}
 	for _, change := range changes {
-		if s, err = configuration.Apply(s, change); err != nil {
+		s, err = configuration.Apply(s, change)
+		if err != nil {
 			return "", nil, err
 		}
 	}

@@ -93,7 +93,10 @@ func (v *volume) run(t *testing.T, args ...string) (string, error) {
 		}
 		send, err := localadmin.Sender(gateway.Options{Topology: v, Accounts: a, Manage: &admin.Options{Accounts: a}},
 			to.mount)
-		return &client{do: send, mount: to.mount, close: func() error { v.closed++; return nil }}, err
+		return &client{do: send, mount: to.mount, close: func() error {
+			v.closed++
+			return nil
+		}}, err
 	}
 	root := rootCommand(open)
 	root.SilenceErrors, root.SilenceUsage = true, true

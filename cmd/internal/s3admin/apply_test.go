@@ -109,7 +109,8 @@ func (d *declaring) expect(secret string, lines ...string) {
 		must.Succeed(d, err)
 		reply, err := d.endpoint.As(aws.Credentials{AccessKeyID: f[0], SecretAccessKey: secret})(r)
 		must.Succeed(d, err)
-		if reply.Body.Close(); !strings.HasPrefix(reply.Status, f[3]) {
+		reply.Body.Close()
+		if !strings.HasPrefix(reply.Status, f[3]) {
 			d.Errorf("%s: got %s", line, reply.Status)
 		}
 	}
@@ -175,7 +176,8 @@ func TestApplyIAM(t *testing.T) {
 			fmt.Sprintf("%x", sha256.Sum256([]byte(form))), "iam", "us-east-1", time.Now()))
 		reply, err := testhttp.Client.Do(r)
 		must.Succeed(d, err)
-		if reply.Body.Close(); reply.StatusCode != http.StatusOK {
+		reply.Body.Close()
+		if reply.StatusCode != http.StatusOK {
 			t.Errorf("%s: %s", key, reply.Status)
 		}
 	}
@@ -286,7 +288,8 @@ func TestApplyTogether(t *testing.T) {
 	for i, via := range [][]string{d.via, d.onMount(), d.onMount(), d.onMount()} {
 		runs.Go(func() {
 			var err error
-			if outs[i], err = d.run(append([]string{"apply", "-f", d.file}, via...)...); err != nil {
+			outs[i], err = d.run(append([]string{"apply", "-f", d.file}, via...)...)
+			if err != nil {
 				t.Error(err)
 			}
 		})
@@ -319,7 +322,11 @@ func watchFile(t *testing.T, kubernetes string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { w.CloseWithError(cmd.ExecuteContext(ctx)) })
-	defer func() { cancel(); r.Close(); running.Wait() }()
+	defer func() {
+		cancel()
+		r.Close()
+		running.Wait()
+	}()
 	lines := bufio.NewScanner(r)
 	await := func(want string) {
 		t.Helper()

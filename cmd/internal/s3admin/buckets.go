@@ -50,7 +50,8 @@ uploads.`,
 		owner := ""
 		if *s.email != "" || *s.id != "" {
 			var err error
-			if owner, err = s.userID(ctx, c); err != nil {
+			owner, err = s.userID(ctx, c)
+			if err != nil {
 				return err
 			}
 		}

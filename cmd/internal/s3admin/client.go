@@ -53,7 +53,8 @@ func eachPage[P any](ctx context.Context, c *client, path string, filter url.Val
 		if err != nil {
 			return err
 		}
-		if after, err = f(&page); err != nil {
+		after, err = f(&page)
+		if err != nil {
 			return err
 		}
 	}

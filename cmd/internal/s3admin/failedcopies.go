@@ -45,7 +45,8 @@ func (s *copySearch) eachPage(bar *progress.Bar, page func(query string) (search
 		if err != nil && after != s.query.After {
 			return fmt.Errorf("%w; continue with --after %s", err, after)
 		}
-		if bar.Add(int64(searched)); err != nil || next == "" {
+		bar.Add(int64(searched))
+		if err != nil || next == "" {
 			return err
 		}
 		after = next
@@ -145,7 +146,8 @@ because too many were waiting.`,
 			total.NoRule += page.NoRule
 			return page.Searched, page.Next, err
 		})
-		if bar.Finish(); err != nil {
+		bar.Finish()
+		if err != nil {
 			return err
 		}
 		if *s.asJSON {

@@ -49,7 +49,8 @@ name with --root. If you also set MINIO_ROOT_PASSWORD, the root access key is im
 		}
 		o := iam.Options{Root: *root, Update: *update, DryRun: *dryRun,
 			RootSecret: parse.Line(os.Getenv("MINIO_ROOT_PASSWORD"))}
-		if o.Owner, err = s.userID(ctx, c); err != nil {
+		o.Owner, err = s.userID(ctx, c)
+		if err != nil {
 			return err
 		}
 		report, err := iam.Import(ctx, c.do, export, o)

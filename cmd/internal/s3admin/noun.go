@@ -115,7 +115,8 @@ func withUserNames(ctx context.Context, c *client, err error) error {
 func (v *verb) takeNames(args []string) (dir []string, err error) {
 	first := len(args) - len(v.wanted)
 	if all, _ := v.Flags().GetBool("default"); all {
-		if first = len(args); first > 0 && daemon.IsStore(cli.StoreIn(args[first-1])) != nil {
+		first = len(args)
+		if first > 0 && daemon.IsStore(cli.StoreIn(args[first-1])) != nil {
 			return nil, fault.New(fault.Invalid, "--default stands in place of a name, and %s is no store",
 				cli.Quote(args[first-1]))
 		}

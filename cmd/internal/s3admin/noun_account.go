@@ -89,7 +89,8 @@ func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
 		for i := range page.Buckets {
 			b := &page.Buckets[i]
 			sum := sums[b.Owner]
-			if sum.Buckets++; b.Usage == nil {
+			sum.Buckets++
+			if b.Usage == nil {
 				sum.Unknown = true
 			} else {
 				sum.Bytes, sum.Objects = sum.Bytes+b.Usage.TotalBytes, sum.Objects+b.Usage.Objects

@@ -221,7 +221,8 @@ name another account with --account.`,
 	quota := v.quotaFlag()
 	return v.do(func(ctx context.Context, c *client) (err error) {
 		b := declared.Bucket{Name: bucketName(v.names[0]), Versioning: versioning}
-		if b.Quota, err = quota(); err != nil {
+		b.Quota, err = quota()
+		if err != nil {
 			return err
 		}
 		if _, err := createIn(ctx, c, *owner, declared.Account{Buckets: []declared.Bucket{b}}); err != nil {

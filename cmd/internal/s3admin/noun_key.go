@@ -81,7 +81,8 @@ func (t *table) addKeys(keys []heldKey) {
 				text += ", " + note[0] + " " + note[1]
 			}
 		}
-		if t.add("access key", text); k.SecretKey != "" {
+		t.add("access key", text)
+		if k.SecretKey != "" {
 			t.add("secret key", k.SecretKey)
 		}
 	}
@@ -90,7 +91,8 @@ func (t *table) addKeys(keys []heldKey) {
 // printNew prints a new key with its holder.
 func (v *verb) printNew(w admin.Who, k *admin.Key) error {
 	t := whoFields(w)
-	if t.add("access key", k.AccessKey); k.SecretKey != "" {
+	t.add("access key", k.AccessKey)
+	if k.SecretKey != "" {
 		t.add("secret key", k.SecretKey)
 	}
 	if k.Expires != nil {

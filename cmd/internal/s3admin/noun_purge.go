@@ -96,7 +96,8 @@ func (p *purge) run(ctx context.Context, dryRun, yes bool) error {
 	if err := p.confirm(has, yes); err != nil {
 		return err
 	}
-	if has, err = p.lockOut(ctx, root.Disabled); err != nil {
+	has, err = p.lockOut(ctx, root.Disabled)
+	if err != nil {
 		return err
 	}
 	if err := p.deleteAll(ctx, has); err != nil {

@@ -54,7 +54,8 @@ func TestNouns(t *testing.T) {
 				strings.Contains(out, "sends no secret keys") != (where != nil) {
 				t.Errorf("with --secrets:\n%s", out)
 			}
-			if out = s.ostor("key list --json", where...); !json.Valid([]byte(out)) || strings.Contains(out, "secret") {
+			out = s.ostor("key list --json", where...)
+			if !json.Valid([]byte(out)) || strings.Contains(out, "secret") {
 				t.Errorf("without --secrets:\n%s", out)
 			}
 		})

@@ -72,7 +72,8 @@ after a key.`,
 			}
 			total.Objects += page.Objects
 			total.Copied += page.Copied
-			if next = page.Next; next == "" {
+			next = page.Next
+			if next == "" {
 				break
 			}
 			fmt.Fprintf(s.ErrOrStderr(), "%d of %d versions need a copy, up to %q\n", total.Copied, total.Objects, next)

@@ -213,7 +213,8 @@ func removePolicy(open opener) *cobra.Command {
 			return err
 		}
 		none := withPolicy{json.RawMessage("null")}
-		if _, err = call[withPolicy](ctx, c, "PATCH", userPath(id, *account), none); err != nil {
+		_, err = call[withPolicy](ctx, c, "PATCH", userPath(id, *account), none)
+		if err != nil {
 			return err
 		}
 		u, err := call[admin.User](ctx, c, "GET", "/users/"+id, nil)
@@ -354,7 +355,8 @@ by calling AssumeRoleWithWebIdentity. A token matches if it meets both condition
 		}
 		if *user != "" {
 			var err error
-			if t.User, err = findUser(ctx, c, *user); err != nil {
+			t.User, err = findUser(ctx, c, *user)
+			if err != nil {
 				return err
 			}
 		}

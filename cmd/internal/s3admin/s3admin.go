@@ -45,7 +45,8 @@ func open(ctx context.Context, t target) (*client, error) {
 	}
 	if t.mount == "" {
 		var err error
-		if t.mount, err = config.DirArg(nil); err != nil {
+		t.mount, err = config.DirArg(nil)
+		if err != nil {
 			if cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ENDPOINT_URL_S3")) != "" {
 				return openEndpoint(ctx, "", "")
 			}
@@ -164,7 +165,8 @@ func (s *subcommand) addUser() {
 	s.id = s.Flags().StringP("id", "i", "", "`ID` of the account or user, 16 hexadecimal digits")
 	s.MarkFlagsMutuallyExclusive("email", "id")
 	s.Flags().Func("who", "in place of -e or -i, a `TEXT`: "+whoHelp, func(text string) error {
-		if s.who = true; text == "" {
+		s.who = true
+		if text == "" {
 			return errors.New("it is empty")
 		}
 		return s.Flags().Set("id", text)
@@ -195,7 +197,8 @@ func (s *subcommand) run(f func(ctx context.Context, c *client) error) *cobra.Co
 			ctx, cancel = context.WithTimeout(ctx, timeout)
 			defer cancel()
 		}
-		if s.target.config, err = s.config(); err != nil {
+		s.target.config, err = s.config()
+		if err != nil {
 			return err
 		}
 		if s.target.config.Log == "info" && !cmd.Flags().Changed("log") {

@@ -32,7 +32,8 @@ func TestTargets(t *testing.T) {
 	out, err = v.run(t, "list-targets")
 	expect(t, "list-targets", out, err, "hook  "+hook.URL+"  "+id+"\n")
 	out, err = v.run(t, "list-targets", "--json")
-	if expect(t, "list-targets --json", out, err, `(?s).*"hasSecret":true.*`); strings.Contains(out, "t0ken") {
+	expect(t, "list-targets --json", out, err, `(?s).*"hasSecret":true.*`)
+	if strings.Contains(out, "t0ken") {
 		t.Errorf("the secret is shown: %s", out)
 	}
 	if _, err := v.run(t, "test-target", "-n", "hook"); err != nil {

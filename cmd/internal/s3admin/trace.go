@@ -84,12 +84,14 @@ a user's keys show their own requests.`,
 		case *slow:
 			f.AtLeast = requests.Slow
 		case *atLeast != "":
-			if f.AtLeast, err = parse.Duration(*atLeast); err != nil {
+			f.AtLeast, err = parse.Duration(*atLeast)
+			if err != nil {
 				return cli.Usage(fault.Wrap(fault.Invalid, err, "--slower-than"))
 			}
 		}
 		f.Prefix += *prefix
-		if o.Query.Since, err = cli.ParseTime("since", *since, time.Now()); err != nil {
+		o.Query.Since, err = cli.ParseTime("since", *since, time.Now())
+		if err != nil {
 			return err
 		}
 		return cli.Usage(f.Check())

@@ -44,7 +44,8 @@ next.`,
 	return s.run(func(ctx context.Context, c *client) (err error) {
 		id := ""
 		if *s.email != "" || *s.id != "" {
-			if id, err = s.userIDOrDeleted(ctx, c); err != nil {
+			id, err = s.userIDOrDeleted(ctx, c)
+			if err != nil {
 				return err
 			}
 		}

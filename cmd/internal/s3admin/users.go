@@ -41,7 +41,8 @@ so grant rights with set-policy or join-group.`,
 		n := admin.NewUser{Email: *email, System: *system}
 		if *owner != "" {
 			var err error
-			if n.Owner, err = findUser(ctx, c, *owner); err != nil {
+			n.Owner, err = findUser(ctx, c, *owner)
+			if err != nil {
 				return err
 			}
 		}
@@ -254,7 +255,8 @@ func (s *subcommand) newKey(accessKey, expires string) (n admin.NewKey, err erro
 		}
 		n.Expires = &t
 	}
-	if n.AccessKey = accessKey; accessKey != "" {
+	n.AccessKey = accessKey
+	if accessKey != "" {
 		n.SecretKey, err = readSecret(s)
 	}
 	return n, err

@@ -127,7 +127,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	c.RootUser, c.RootUserFile = s.minio.Get("ROOT_USER"), s.minio.Get("ROOT_USER_FILE")
 	c.RootPassword, c.RootPasswordFile = s.minio.Get("ROOT_PASSWORD"), s.minio.Get("ROOT_PASSWORD_FILE")
 	if isImport {
-		if *c, err = config.AddOfHost(new(cobra.Command))(); err != nil {
+		*c, err = config.AddOfHost(new(cobra.Command))()
+		if err != nil {
 			return options, err
 		}
 		s.ownKeys = config.HasOwnKeys(c)
@@ -145,7 +146,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	}
 	options = miniodrive.Options{Into: o.into, AnyETag: o.anyETag,
 		AccessKey: cmp.Or(access, root.AccessKey, c.RootUser), SecretKey: cmp.Or(secret, root.Secret, c.RootPassword)}
-	if options.KMSKey, err = s.minio.KMSKey(inImage()); err != nil {
+	options.KMSKey, err = s.minio.KMSKey(inImage())
+	if err != nil {
 		return options, cli.Usage(err)
 	}
 	err = s.completeKeys(dir, &options, isImport)

@@ -27,7 +27,8 @@ func inImage() bool {
 // the next container is the same host.
 func (s *start) useDir(dir string) {
 	isUsual := s.config.Local == imageLocal || s.config.Local == filepath.Join(imageDir, cli.DriveStore, "local")
-	if s.dir = cli.StoreIn(dir); inImage() && isUsual {
+	s.dir = cli.StoreIn(dir)
+	if inImage() && isUsual {
 		s.config.Local = filepath.Join(s.dir, "local")
 	}
 }

@@ -164,7 +164,8 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 		return cli.Usage(err)
 	}
 	if m.State == "" && !o.dryRun {
-		if m.State, err = stateFile(m); err != nil {
+		m.State, err = stateFile(m)
+		if err != nil {
 			return err
 		}
 	}
@@ -343,7 +344,8 @@ func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt 
 				"SOURCE_SECRET_ACCESS_KEY, or name a profile with --source-profile")
 		}
 		_, _ = fmt.Fprintf(prompt, "Access key of %s: ", endpoint)
-		if k.AccessKey, err = parse.SecretLine(os.Stdin); err != nil {
+		k.AccessKey, err = parse.SecretLine(os.Stdin)
+		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, err, "read the access key")
 		} else if k.AccessKey == "" {
 			return nil, fault.New(fault.Invalid, "the access key is empty")
@@ -369,7 +371,8 @@ func openTarget(ctx context.Context, o *migrateOptions) (*migrate.Store, error) 
 	o.loaded, o.ostorCAs = append(o.loaded, p), p.Bundle().WithSystem()
 	endpoint := o.to
 	if endpoint == "" {
-		if endpoint, err = p.Endpoint(ctx); err != nil {
+		endpoint, err = p.Endpoint(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}

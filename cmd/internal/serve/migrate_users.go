@@ -25,12 +25,14 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 		if err != nil {
 			return 0, cli.Usage(fault.Wrap(fault.Invalid, err, "--iam"))
 		}
-		if export, err = iam.Read(bytes.NewReader(b), int64(len(b))); err != nil {
+		export, err = iam.Read(bytes.NewReader(b), int64(len(b)))
+		if err != nil {
 			return 0, err
 		}
 	}
 	if o.drive != nil && o.iam == "" && len(o.buckets) == 0 {
-		if export, err = usermove.OfDrive(ctx, o.drive); miniodrive.IsUnreadable(err) {
+		export, err = usermove.OfDrive(ctx, o.drive)
+		if miniodrive.IsUnreadable(err) {
 			f := migrate.Finding{What: "all users", Reason: err.Error()}
 			printLine(out, o.json, "finding", f, f.String())
 			return 1, nil
@@ -43,7 +45,8 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 		r, err = usermove.Check(ctx, m, export, ostor.FirstUser)
 	} else {
 		var target *endpoint.Endpoint
-		if target, err = o.findOstor(ctx); err != nil {
+		target, err = o.findOstor(ctx)
+		if err != nil {
 			return 0, cli.Usage(err)
 		}
 		r, err = usermove.Run(ctx, m, usermove.Options{Ostor: target, Keys: target.Keys, Export: export,

@@ -139,7 +139,8 @@ func TestDryRunChecksUsers(t *testing.T) {
 	var out strings.Builder
 	o, m := &migrateOptions{dryRun: true}, &migrate.Migration{}
 	var err error
-	if m.From, err = o.openDrive(dir); err != nil {
+	m.From, err = o.openDrive(dir)
+	if err != nil {
 		t.Fatal(err)
 	}
 	failed, err := o.moveUsers(t.Context(), m, &out)

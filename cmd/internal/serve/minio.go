@@ -161,7 +161,8 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 	} else if !on {
 		c.Console = daemon.NoConsole
 	}
-	if c.LogJSON = c.LogJSON || f.json; f.quiet {
+	c.LogJSON = c.LogJSON || f.json
+	if f.quiet {
 		c.Log = "warn"
 	}
 	dirs := []string{f.certs}

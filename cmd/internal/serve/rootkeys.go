@@ -26,7 +26,8 @@ func (s *start) chooseKeys(isNew bool, configDir string) error {
 	// Secrets with these names may be an application's. They change no store that began without
 	// looking at them.
 	_, err := os.Stat(keyFilesFile(c))
-	if s.keyFiles = inImage() && !s.ownKeys && (isNew || err == nil); s.keyFiles {
+	s.keyFiles = inImage() && !s.ownKeys && (isNew || err == nil)
+	if s.keyFiles {
 		s.minio.TakeKeyFiles(c)
 	}
 	// Not on a host, where server may be a slip of the finger, and never for a store that has keys.
@@ -88,7 +89,8 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 	if isImport && access != "" && (s.defaultKeys || o.AccessKey == "" && !isDefault) {
 		s.config.RootUser, s.config.RootPassword, o.AccessKey, o.SecretKey = access, secret, access, secret
 	}
-	if o.NoRootAccess = s.refusesRoot(stored.RootAccess()); o.NoRootAccess && !s.ownKeys {
+	o.NoRootAccess = s.refusesRoot(stored.RootAccess())
+	if o.NoRootAccess && !s.ownKeys {
 		// An access key with its secret key would be imported. These keys only decrypt.
 		o.OldAccessKey, o.OldSecretKey, o.SecretKey = o.AccessKey, o.SecretKey, ""
 	}

@@ -114,7 +114,8 @@ func TestRootAccessStaysOff(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := start{dir: "drive", asMinIO: true, config: daemon.Config{RootUser: "root"}}
-		if s.obeyRootAccess(slog.New(slog.DiscardHandler)); s.config.RootUser != c.want {
+		s.obeyRootAccess(slog.New(slog.DiscardHandler))
+		if s.config.RootUser != c.want {
 			t.Errorf("%+v: got %q", c, s.config.RootUser)
 		}
 	}

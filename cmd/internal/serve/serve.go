@@ -147,7 +147,8 @@ func (s *start) run(cmd *cobra.Command) error {
 		s.checkUploadExpiry()
 	}
 	s.obeyRootAccess(warnings)
-	if s.minio.WarnOfOthers(warnings); err != nil {
+	s.minio.WarnOfOthers(warnings)
+	if err != nil {
 		return err
 	}
 	o := ostor.Options{Dir: s.dir, Listen: c.Listen, Log: s.log, OnLost: daemon.ExitOnLoss, Config: c,

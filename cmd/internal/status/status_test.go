@@ -10,7 +10,8 @@ func TestStatusOfFreeSpace(t *testing.T) {
 		want string
 	}{{50 << 30, "well"}, {5 << 30, "degraded"}, {100 << 20, "down"}} {
 		s := Report{Free: tc.free, Size: 100 << 30}
-		if s.judge(); s.Status != tc.want || len(s.Problems) > 0 != (tc.want != "well") {
+		s.judge()
+		if s.Status != tc.want || len(s.Problems) > 0 != (tc.want != "well") {
 			t.Errorf("%d bytes free: %+v, want %s", tc.free, s, tc.want)
 		}
 	}
@@ -20,11 +21,13 @@ func TestStatusOfFreeSpace(t *testing.T) {
 func TestStatusOfUnusualStorages(t *testing.T) {
 	t.Parallel()
 	s := Report{}
-	if s.judge(); s.Status != "well" {
+	s.judge()
+	if s.Status != "well" {
 		t.Errorf("a storage without a size: %+v", s)
 	}
 	s = Report{Free: 5 << 40, Size: 1 << 50}
-	if s.judge(); s.Status != "degraded" {
+	s.judge()
+	if s.Status != "degraded" {
 		t.Errorf("5 TiB of 1 PiB are free: %+v", s)
 	}
 }

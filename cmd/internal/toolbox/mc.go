@@ -77,7 +77,8 @@ func mc(ctx context.Context, args []string) error {
 		if flags.NArg() < len(words) || !slices.Equal(flags.Args()[:len(words)], words) {
 			continue
 		}
-		if args = flags.Args()[len(words):]; len(args) < c.least || len(args) > c.most {
+		args = flags.Args()[len(words):]
+		if len(args) < c.least || len(args) > c.most {
 			return usage("mc " + c.words + " " + c.arguments)
 		}
 		return c.run(&r, ctx, args)
@@ -151,7 +152,8 @@ func (r *mcRun) makeBucket(ctx context.Context, target string) error {
 		more = append(more, s3client.Request{Method: http.MethodPut, Bucket: bucket, Query: "versioning",
 			Data: []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")})
 	}
-	if folder = strings.TrimSuffix(folder, "/"); folder != "" {
+	folder = strings.TrimSuffix(folder, "/")
+	if folder != "" {
 		more = append(more, s3client.Request{Method: http.MethodPut, Bucket: bucket, Key: folder + "/"})
 	}
 	for _, q := range more {
@@ -193,9 +195,11 @@ func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
 		return fault.Wrap(fault.NotSupported, err, "the bucket has a policy that this command cannot change")
 	}
 	p.Statements = policy.SetPolicy(p.Statements, access, bucket, strings.TrimSuffix(prefix, "*"))
-	if q.Method = http.MethodDelete; len(p.Statements) > 0 {
+	q.Method = http.MethodDelete
+	if len(p.Statements) > 0 {
 		q.Method = http.MethodPut
-		if q.Data, err = json.Marshal(p); err != nil {
+		q.Data, err = json.Marshal(p)
+		if err != nil {
 			return err
 		}
 	}
@@ -212,7 +216,8 @@ func (r *mcRun) open(target string) (s *server, bucket, prefix string, err error
 	if err != nil {
 		return nil, "", "", err
 	}
-	if bucket, prefix, _ = strings.Cut(path, "/"); bucket == "" {
+	bucket, prefix, _ = strings.Cut(path, "/")
+	if bucket == "" {
 		return nil, "", "", fault.New(fault.Invalid, "%q names no bucket", target)
 	}
 	s, err = r.connect(a)

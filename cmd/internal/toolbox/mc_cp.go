@@ -86,7 +86,8 @@ func (r *mcRun) newUpload(ctx context.Context, sources []string, target string) 
 	}
 	u = &upload{header: r.uploadHeader()}
 	u.alias, _, _ = strings.Cut(target, "/")
-	if u.server, u.bucket, u.key, err = r.open(target); err != nil {
+	u.server, u.bucket, u.key, err = r.open(target)
+	if err != nil {
 		return nil, err
 	}
 	// This request also waits for the server and finds its region, before any file is sent.

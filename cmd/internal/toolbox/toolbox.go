@@ -138,7 +138,8 @@ func timeout(ctx context.Context, args []string) error {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[1], args[2:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	if err = runChild(cmd); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	err = runChild(cmd)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return interp.ExitStatus(exitTimeout)
 	}
 	return err

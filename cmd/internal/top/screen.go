@@ -59,7 +59,10 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 			_ = pause.For(ctx, v.every)
 		}
 	}()
-	defer func() { cancel(); <-done }()
+	defer func() {
+		cancel()
+		<-done
+	}()
 	redraw := time.NewTicker(time.Second) // the size of the terminal may change
 	defer redraw.Stop()
 	for {
@@ -75,7 +78,8 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 				return nil
 			}
 		case r := <-looks:
-			if v.err = r.err; r.load != nil {
+			v.err = r.err
+			if r.load != nil {
 				v.load = r.load
 			}
 		case <-redraw.C:

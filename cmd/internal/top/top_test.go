@@ -84,7 +84,8 @@ func TestTopScreen(t *testing.T) {
 	t.Parallel()
 	looks := 0
 	look := func(ctx context.Context) ([]daemon.HostMetrics, error) {
-		if looks++; looks > 2 { // another result could arrive before the key, and empty the tables
+		looks++
+		if looks > 2 { // another result could arrive before the key, and empty the tables
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}

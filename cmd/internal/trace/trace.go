@@ -50,7 +50,8 @@ func Run(ctx context.Context, o Options) error {
 		t.remark("Watching %s. Ctrl-C ends it.", parse.FormatCount(t.gaps.Gateways(), "gateway"))
 	}
 	for err == nil && pause.For(ctx, requests.PollEvery) == nil {
-		if err = t.poll(ctx, &live); errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
+		err = t.poll(ctx, &live)
+		if errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
 			t.warn([]string{err.Error()})
 			err = nil
 		}

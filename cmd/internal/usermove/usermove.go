@@ -46,7 +46,8 @@ type Result struct {
 // Run chooses the owner of the buckets of m, and imports the users. It may give m.To other keys.
 func Run(ctx context.Context, m *migrate.Migration, o Options) (r Result, err error) {
 	u := userMove{Options: o, m: m, send: o.Ostor.As(o.Keys)}
-	if u.source, err = m.From.Keys(ctx); err != nil {
+	u.source, err = m.From.Keys(ctx)
+	if err != nil {
 		return r, err
 	}
 	owner, err := u.holderOf(ctx, o.Keys.AccessKeyID)
@@ -58,7 +59,8 @@ func Run(ctx context.Context, m *migrate.Migration, o Options) (r Result, err er
 	case owner == nil || m.To == nil:
 		return r, fault.New(fault.Invalid, "--iam needs the endpoint of ostor, and a permanent key of a system account")
 	}
-	if owner, err = u.chooseOwner(ctx, owner); err != nil || o.Export == nil {
+	owner, err = u.chooseOwner(ctx, owner)
+	if err != nil || o.Export == nil {
 		return r, err
 	}
 	return u.importUsers(ctx, owner)
@@ -114,7 +116,8 @@ func (u *userMove) chooseOwner(ctx context.Context, self *admin.User) (*admin.Us
 	u.send = u.Ostor.As(aws.Credentials{AccessKeyID: u.source.AccessKey, SecretAccessKey: u.source.SecretKey})
 	u.note("the buckets belong to %s, who has the key of the source in ostor", root.Email)
 	for _, b := range owned[self.ID] {
-		if u.note("%s: its owner changes from %s to %s", b, self.Email, root.Email); u.DryRun {
+		u.note("%s: its owner changes from %s to %s", b, self.Email, root.Email)
+		if u.DryRun {
 			continue
 		}
 		_, _, err := admin.Call[admin.Bucket](ctx, u.send, http.MethodPatch, "/buckets/"+url.PathEscape(b), "",
