@@ -149,7 +149,8 @@ type reader struct {
 func (v *visit) readAccount(f func(*reader)) error {
 	return v.inAccount(func(t *iam.Tx) error {
 		r := &reader{Tx: t, in: v.in()}
-		if f(r); r.failed != nil || r.shown {
+		f(r)
+		if r.failed != nil || r.shown {
 			return r.failed
 		}
 		return r.refused

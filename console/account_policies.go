@@ -110,7 +110,8 @@ func (v *visit) showManaged(l entityLink) error {
 		}
 		p.Versions = readPart(r, "ListPolicyVersions", l.Ref, func(e *entity.Entity) []entity.Version {
 			all := slices.Clone(e.Versions.All)
-			if p.Default = e.Versions.Default; len(all) >= iam.MaxVersions {
+			p.Default = e.Versions.Default
+			if len(all) >= iam.MaxVersions {
 				oldest := slices.IndexFunc(all, func(v entity.Version) bool { return v.Number != p.Default })
 				p.Dropped = all[oldest].Number
 			}

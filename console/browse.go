@@ -84,7 +84,8 @@ func (v *visit) browse() error {
 	case v.isPart():
 		return v.fragment("browse", "rows", p)
 	}
-	if p.Versioned = v.mayHaveVersions(); p.At.IsSet() && !p.Versioned {
+	p.Versioned = v.mayHaveVersions()
+	if p.At.IsSet() && !p.Versioned {
 		return errNoPast
 	}
 	if p.Prefix == "" && !p.At.IsSet() { // the label says nothing about one folder, or the past
@@ -101,7 +102,8 @@ func (v *visit) readView() (f folderView, err error) {
 	if len(f.Find) > s3.MaxKeyBytes {
 		return f, invalid("The search text is too long", "A name has at most 1,024 bytes.")
 	}
-	if f.At, err = parseMoment(q.Get("at")); err != nil {
+	f.At, err = parseMoment(q.Get("at"))
+	if err != nil {
 		return f, err
 	}
 	f.Deleted = q.Get("deleted") != "" && !f.At.IsSet()
@@ -138,7 +140,8 @@ func (v *visit) readRows(p *folderPage) error {
 func (v *visit) listedRows(p *folderPage, s *scan, q url.Values) ([]entry, error) {
 	found, err := s.collect(v, folderRows)
 	before, _ := strconv.ParseInt(q.Get("read"), 10, 64) // "" = 0
-	if p.Read = before + int64(s.read); err != nil || s.done {
+	p.Read = before + int64(s.read)
+	if err != nil || s.done {
 		return found, err
 	}
 	rest := q.Get("rest")

@@ -32,14 +32,16 @@ func (v *visit) sortedRows(p *folderPage, s *scan, q url.Values) ([]entry, error
 	if err != nil {
 		return nil, err
 	}
-	if p.LaterBatch = !p.First; !s.done {
+	p.LaterBatch = !p.First
+	if !s.done {
 		p.NextBatch = p.url(s.position()...)
 	}
 	last := entry{Key: q.Get("last"), Folder: isFolder(q.Get("last"))}
 	last.Size, _ = strconv.ParseInt(q.Get("last-size"), 10, 64)         // missing for the first rows
 	last.Modified, _ = time.Parse(time.RFC3339Nano, q.Get("last-time")) // likewise
 	p.First = p.First && last.Key == ""
-	if all = p.Order.sortAfter(all, last); len(all) > folderRows {
+	all = p.Order.sortAfter(all, last)
+	if len(all) > folderRows {
 		all, last = all[:folderRows], all[folderRows-1]
 		p.Next = p.url(append(start, "last", last.Key, "last-size", strconv.FormatInt(last.Size, 10),
 			"last-time", last.Modified.Format(time.RFC3339Nano))...)

@@ -65,7 +65,8 @@ func (v *visit) listBuckets() error {
 func (v *visit) readBuckets(p *bucketsPage, token, last string) (err error) {
 	for read := 0; read < maxRead; read += bucketRows {
 		own, err := v.ownBuckets("", token)
-		if p.Denied = s3client.HasCode(err, "AccessDenied"); err != nil && !p.Denied {
+		p.Denied = s3client.HasCode(err, "AccessDenied")
+		if err != nil && !p.Denied {
 			return err
 		}
 		if token == "" && own.Next == "" && p.Find == "" && own.Quota > 0 { // these are all buckets
@@ -73,11 +74,13 @@ func (v *visit) readBuckets(p *bucketsPage, token, last string) (err error) {
 		}
 		p.Buckets = append(p.Buckets,
 			slices.DeleteFunc(own.Buckets, func(b ownBucket) bool { return !hasPart(b.Name, p.Find) })...)
-		if token = own.Next; token == "" || len(p.Buckets) >= bucketRows {
+		token = own.Next
+		if token == "" || len(p.Buckets) >= bucketRows {
 			break
 		}
 	}
-	if p.Buckets, err = v.addFolders(p.Buckets, p.Find, last, token == ""); err != nil {
+	p.Buckets, err = v.addFolders(p.Buckets, p.Find, last, token == "")
+	if err != nil {
 		return err
 	}
 	v.labelBuckets(p.Buckets)

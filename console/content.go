@@ -42,7 +42,8 @@ func (v *visit) sendContent(preview bool) error {
 	}
 	r := v.r.WithContext(v.r.Context())
 	r.Host, r.RequestURI, r.Header = internalHost, pathOf(signed), http.Header{}
-	if r.URL, err = url.ParseRequestURI(r.RequestURI); err != nil {
+	r.URL, err = url.ParseRequestURI(r.RequestURI)
+	if err != nil {
 		return err
 	}
 	copyHeaders(r.Header, v.r.Header, ofVisitor...)
@@ -82,7 +83,8 @@ func (w *contentWriter) WriteHeader(status int) {
 	if w.gateway.Status != 0 {
 		return
 	}
-	if w.gateway.WriteHeader(status); !w.isObject() {
+	w.gateway.WriteHeader(status)
+	if !w.isObject() {
 		return
 	}
 	stored, h := w.gateway.Sent, w.browser.Header()
@@ -106,7 +108,8 @@ func (w *contentWriter) WriteHeader(status int) {
 }
 
 func (w *contentWriter) Write(p []byte) (int, error) {
-	if w.WriteHeader(http.StatusOK); w.isObject() {
+	w.WriteHeader(http.StatusOK)
+	if w.isObject() {
 		return w.browser.Write(p)
 	}
 	return w.gateway.Write(p)
@@ -114,7 +117,8 @@ func (w *contentWriter) Write(p []byte) (int, error) {
 
 // refusal returns the error that the gateway has answered, or nil if it has sent the object.
 func (w *contentWriter) refusal(versioned bool) error {
-	if w.WriteHeader(http.StatusOK); w.isObject() {
+	w.WriteHeader(http.StatusOK)
+	if w.isObject() {
 		return nil
 	}
 	doc := struct{ Code, Message string }{Code: http.StatusText(w.gateway.Status)}

@@ -40,7 +40,8 @@ func (v *visit) deleteObjects() error {
 		if err != nil {
 			return err
 		}
-		if keys = append(keys, found...); !more {
+		keys = append(keys, found...)
+		if !more {
 			d.Keys = d.Keys[1:]
 		} else if len(keys) > 0 {
 			break // the rest of the folder follows

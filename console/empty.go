@@ -31,7 +31,8 @@ func (v *visit) deleteBucket() error {
 		if err != nil {
 			return err
 		}
-		if e.Deleted += int64(n); n > 0 {
+		e.Deleted += int64(n)
+		if n > 0 {
 			return v.showWork("emptying", "Deleting", e)
 		}
 		if err := v.abortUploads(); err != nil {

@@ -95,7 +95,8 @@ func (l *listing) take(page *listReply) (all []entry) {
 		if e.Key == chosen || l.at.precedes(e.Modified) {
 			continue
 		}
-		if chosen = e.Key; !l.at.IsSet() {
+		chosen = e.Key
+		if !l.at.IsSet() {
 			e.Version = ""
 		}
 		if !l.deep && isFolder(e.Key) { // the object that keeps the listed folder

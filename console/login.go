@@ -43,7 +43,8 @@ func (c *Console) showLogin(w http.ResponseWriter, r *http.Request) {
 func (c *Console) renderLogin(w http.ResponseWriter, r *http.Request, status int, p *loginPage) {
 	p.SignOn = c.signOnLink(p)
 	var err error
-	if p.Token, err = c.loginToken(w, r); err == nil {
+	p.Token, err = c.loginToken(w, r)
+	if err == nil {
 		err = render(w, r, status, templates()["login"], "bare", &frame{Name: "login", Title: "Sign in", Page: p})
 	}
 	if err != nil {

@@ -58,7 +58,8 @@ func (v *visit) moveObjects() error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.r.Context()), time.Hour)
 	defer cancel()
 	step := &mover{visit: v, move: m, until: v.Clock().Add(stepTime)}
-	if err = step.run(ctx); err != nil || v.r.Context().Err() != nil {
+	err = step.run(ctx)
+	if err != nil || v.r.Context().Err() != nil {
 		step.dropParts(ctx)
 	}
 	// A copy can outlast the server's deadline. This fails only without a connection.
@@ -73,7 +74,8 @@ func (v *visit) showMove(m *move, failure error) error {
 	case failure != nil && inDialog:
 		return failure
 	case failure != nil:
-		if p.Failure = problemOf(failure); p.Failure.Status >= http.StatusInternalServerError {
+		p.Failure = problemOf(failure)
+		if p.Failure.Status >= http.StatusInternalServerError {
 			v.Logger.Error("console: a move ended early", "bucket", m.Bucket, logkey.Error, failure)
 		}
 	case !m.finished():
@@ -120,7 +122,8 @@ func newMove(bucket string, form url.Values) *move {
 		ToBucket: cmp.Or(strings.TrimSpace(form.Get("bucket")), bucket), Keys: newSelection(form["key"]),
 		Reset: form.Get("resets") != ""}
 	if len(m.Keys) > 0 && !m.keepsFolder() { // an existing folder may have any name
-		if m.ToFolder = strings.Trim(m.ToFolder, "/ "); m.ToFolder != "" {
+		m.ToFolder = strings.Trim(m.ToFolder, "/ ")
+		if m.ToFolder != "" {
 			m.ToFolder += "/"
 		}
 	}
@@ -278,7 +281,8 @@ func (m *mover) moveAndCount(ctx context.Context, key, to string) error {
 		return err
 	}
 	m.dropParts(ctx)
-	if m.Stayed++; len(m.Reasons) < maxReasons {
+	m.Stayed++
+	if len(m.Reasons) < maxReasons {
 		m.Reasons = append(m.Reasons, field{key, string(reason)})
 	}
 	return nil

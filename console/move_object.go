@@ -238,7 +238,8 @@ func (m *mover) nextPartSize(ctx context.Context, o *original) (int64, error) {
 		if err == nil {
 			return head.Size, nil
 		}
-		if c.Even = s3client.HasCode(err, "RequestedRangeNotSatisfiable", "BadRequest"); !c.Even {
+		c.Even = s3client.HasCode(err, "RequestedRangeNotSatisfiable", "BadRequest")
+		if !c.Even {
 			return 0, err
 		}
 	}

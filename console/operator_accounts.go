@@ -81,7 +81,8 @@ func (v *visit) createAccount() error {
 	in := admin.NewUser{Email: v.field("email"), System: v.field("system") != "", Roles: roles,
 		Keys: []admin.NewKey{v.newKey()}}
 	if owner := v.field("owner"); owner != "" { // the form of /admin/users has it
-		if in.Owner, err = v.userOf(owner); err != nil {
+		in.Owner, err = v.userOf(owner)
+		if err != nil {
 			return err
 		}
 	}
@@ -138,7 +139,8 @@ type fullNames map[string]string
 func (n fullNames) ofID(v *visit, id string) string {
 	if n[id] == "" {
 		var u admin.User
-		if n[id] = id; v.manage("GET", userPath(id), nil, &u) == nil {
+		n[id] = id
+		if v.manage("GET", userPath(id), nil, &u) == nil {
 			n[id] = n.of(v, &u)
 		}
 	}
@@ -271,13 +273,15 @@ func (v *visit) changeAccount() error {
 		text, err = "Key set deleted.", v.manage("DELETE", keySet, nil, nil)
 	case "disable", "enable":
 		off := form.Get("do") == "disable"
-		if text = name + " is enabled."; off {
+		text = name + " is enabled."
+		if off {
 			text = name + " is disabled: all its requests are refused."
 		}
 		err = v.manage("PATCH", path, admin.UserChange{Disabled: &off}, nil)
 	case "limits":
 		var c limits.Change
-		if c, err = v.readLimits(); err == nil {
+		c, err = v.readLimits()
+		if err == nil {
 			text, err = "Limits saved.", v.manage("PATCH", path, admin.UserChange{Limits: c}, nil)
 		}
 	case "groups":
@@ -286,13 +290,15 @@ func (v *visit) changeAccount() error {
 	case "policy":
 		doc := json.RawMessage("null")
 		if strings.TrimSpace(form.Get("policy")) != "" {
-			if doc, err = v.readOwnPolicy(); err != nil {
+			doc, err = v.readOwnPolicy()
+			if err != nil {
 				return err
 			}
 		}
 		text, err = "Policy saved.", v.manage("PATCH", path, admin.UserChange{Policy: doc}, nil)
 	case "delete":
-		if back = accountsURL; u.Owner != "" {
+		back = accountsURL
+		if u.Owner != "" {
 			back = linkOf(&u).Of().List()
 		}
 		text, err = name+" deleted.", v.manage("DELETE", path, nil, nil)

@@ -36,7 +36,8 @@ func (v *visit) operatorGroups() (names []string, _ error) {
 		for i := range page.Groups {
 			names = append(names, page.Groups[i].Name)
 		}
-		if after = page.Next; after == "" {
+		after = page.Next
+		if after == "" {
 			slices.SortStableFunc(names, compareFolded)
 			return names, nil
 		}

@@ -168,7 +168,8 @@ func (v *visit) removeReplication(bucket string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if conf.Rules = slices.Delete(conf.Rules, i, i+1); len(conf.Rules) > 0 {
+	conf.Rules = slices.Delete(conf.Rules, i, i+1)
+	if len(conf.Rules) > 0 {
 		return "Rule removed.", v.putReplication(conf, nil)
 	}
 	return v.clearReplication(bucket)

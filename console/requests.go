@@ -48,7 +48,8 @@ func (f requestsForm) filter() (filter requests.Filter, err error) {
 		return filter, fault.New(fault.Invalid, "the view is %.20q: want failed or slow", f.View)
 	}
 	if f.Slower != "" {
-		if filter.AtLeast, err = parse.Duration(f.Slower); err != nil {
+		filter.AtLeast, err = parse.Duration(f.Slower)
+		if err != nil {
 			return filter, err
 		}
 	}

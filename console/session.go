@@ -166,7 +166,8 @@ func (c *Console) open(ctx context.Context, kind, sealed string, value any) bool
 	copy(id[:], b)
 	newest, key := c.Accounts.ObjectKey()
 	if id != newest {
-		if key, err = c.Accounts.ObjectKeyOf(ctx, id); err != nil {
+		key, err = c.Accounts.ObjectKeyOf(ctx, id)
+		if err != nil {
 			return false
 		}
 	}

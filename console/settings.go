@@ -431,7 +431,8 @@ func (v *visit) addLifecycle(bucket string) (string, error) {
 	var days [3]int
 	var given []field
 	for i, name := range []string{"days", "old-days", "upload-days"} {
-		if days[i], err = v.number(name); err != nil {
+		days[i], err = v.number(name)
+		if err != nil {
 			return "", err
 		}
 		given = append(given, field{name, v.r.PostForm.Get(name)})

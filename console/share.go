@@ -51,7 +51,8 @@ func (v *visit) share() error {
 	}
 	p := &sharePart{Until: v.Clock().Add(lasts), Endpoint: v.endpoint(),
 		Climbs: strings.HasPrefix(path.Clean(bucket+"/"+key)+"/", "../")}
-	if p.Session = v.token != ""; p.Session && v.ends.Before(p.Until) {
+	p.Session = v.token != ""
+	if p.Session && v.ends.Before(p.Until) {
 		p.Until = v.ends
 	}
 	signed, err := v.clientFor(p.Endpoint.URL).PresignGetObject(v.r.Context(), object, disposition, lasts)

@@ -79,7 +79,8 @@ func (v *visit) showUsage() error {
 		p.Title = fullNames{}.of(v, &u)
 	}
 	if p.User == "" && p.Bucket == "" {
-		if p.Space, err = v.topSpace(q.Has("fresh")); err != nil {
+		p.Space, err = v.topSpace(q.Has("fresh"))
+		if err != nil {
 			return err
 		}
 	}

@@ -46,7 +46,8 @@ func (v *visit) downloadFolder() error {
 		if objects.done {
 			break
 		}
-		if page, err = objects.next(v, listPage); err != nil {
+		page, err = objects.next(v, listPage)
+		if err != nil {
 			v.abortDownload(err)
 		}
 	}

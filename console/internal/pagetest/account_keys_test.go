@@ -159,7 +159,8 @@ func setKeyDisabled(t *testing.T, key string, disabled bool) {
 	must.Succeed(t, err)
 	send := func(r *http.Request) (*http.Response, error) {
 		var err error
-		if r.URL, err = url.Parse(server.Endpoint + r.URL.Path); err != nil {
+		r.URL, err = url.Parse(server.Endpoint + r.URL.Path)
+		if err != nil {
 			return nil, err
 		}
 		r.Host = r.URL.Host

@@ -65,7 +65,8 @@ func run(m *testing.M) int {
 	if err := os.WriteFile(c.KMS, []byte(keys), 0o600); err != nil {
 		panic(err)
 	}
-	if server, err = ostor.Start(context.Background(), ostor.Options{Dir: dir + "/store", Config: &c}); err != nil {
+	server, err = ostor.Start(context.Background(), ostor.Options{Dir: dir + "/store", Config: &c})
+	if err != nil {
 		panic(err)
 	}
 	defer func() { _ = server.Close() }()
@@ -74,7 +75,8 @@ func run(m *testing.M) int {
 		panic(err)
 	}
 	defer func() { _ = running.Close() }()
-	if accounts, err = running.Accounts(); err != nil {
+	accounts, err = running.Accounts()
+	if err != nil {
 		panic(err)
 	}
 	return m.Run()
@@ -689,7 +691,8 @@ func TestEvents(t *testing.T) {
 	put(t, "console-events", "out/a", "a")
 	put(t, "console-events", "in/b", "b")
 	for got := ""; !strings.Contains(got, `"in%2Fb"`) && !strings.Contains(got, `"in/b"`); {
-		if got = <-heard; strings.Contains(got, "out") {
+		got = <-heard
+		if strings.Contains(got, "out") {
 			t.Errorf("the target got %s", got)
 		}
 	}

@@ -31,7 +31,8 @@ func (b *browser) moves(want, bucket, query string) (pages string) {
 	for {
 		_, page := b.post("/buckets/"+bucket+"/move", form)
 		pages += page
-		if form = (url.Values{"state": found(moveState, page)}); form.Get("state") != "" {
+		form = (url.Values{"state": found(moveState, page)})
+		if form.Get("state") != "" {
 			continue
 		}
 		if _, main, _ := strings.Cut(html.UnescapeString(page), "<main"); !strings.Contains(main, want) {

@@ -36,7 +36,8 @@ func TestAccountsAreSortedAcrossPages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want = append(want, name); i%50 == 0 { // a user whom the operator has put into the account
+		want = append(want, name)
+		if i%50 == 0 { // a user whom the operator has put into the account
 			_, err := accounts.Create(t.Context(), account.CreateOptions{Email: name + ".in", Owner: u.ID})
 			if err != nil {
 				t.Fatal(err)
