@@ -79,7 +79,8 @@ func (a *alarms) replace(old []discovery.Alarm, problems []discovery.GatewayProb
 			err = errors.Join(err, alarm.End(a.env.FS))
 		}
 	}
-	if a.failed = err; err != nil {
+	a.failed = err
+	if err != nil {
 		a.env.Log.Warn("cannot record the problems of the gateway for ostor status", logkey.Error, err)
 	}
 	return raised

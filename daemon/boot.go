@@ -36,7 +36,8 @@ func registerBoot(fsys fsbackend.FS, hostDir, local, path string, log *slog.Logg
 	if boot == last || boot.Number == lease.UnknownBoot {
 		return boot.Number, nil
 	}
-	if err = MakeDir(filepath.Dir(name)); err == nil {
+	err = MakeDir(filepath.Dir(name))
+	if err == nil {
 		err = atomicfile.Replace(name, fmt.Appendf(nil, "%d %s\n", boot.Number, boot.ID), 0o600)
 	}
 	if err != nil { // for example because the disk is full. The next process tries again

@@ -243,7 +243,10 @@ func canMakeDir(path string) error {
 // directories with their parents.
 func canWrite(path string, made ...string) error {
 	isMade := func(dir string) bool {
-		return slices.ContainsFunc(made, func(m string) bool { _, below := NameBelow(dir, m); return below })
+		return slices.ContainsFunc(made, func(m string) bool {
+			_, below := NameBelow(dir, m)
+			return below
+		})
 	}
 	st, err := os.Stat(path)
 	switch {

@@ -174,7 +174,8 @@ func Defaults() Config {
 // without host-local files (local is false) needs no home directory.
 func (c *Config) Complete(local bool) (err error) {
 	if c.Local == "" && local {
-		if c.Local, err = LocalDir(); err != nil {
+		c.Local, err = LocalDir()
+		if err != nil {
 			return err
 		}
 	}
@@ -195,7 +196,8 @@ func (c *Config) Complete(local bool) (err error) {
 		}
 	}
 	// Other processes read the address of a socket below it, in other working directories.
-	if c.Run, err = filepath.Abs(c.Run); err != nil {
+	c.Run, err = filepath.Abs(c.Run)
+	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "--run-dir")
 	}
 	fields := settings.FieldsOf(c)

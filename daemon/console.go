@@ -38,7 +38,8 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 	loading := g.files.signOn
 	if loading == nil || c.SignOn != g.files.signOnFile { // c may not be the Config of the gateway
 		var err error
-		if loading, err = c.loadSignOn(g.log); err != nil {
+		loading, err = c.loadSignOn(g.log)
+		if err != nil {
 			return "", err
 		}
 	}
@@ -80,12 +81,14 @@ func (g *Gateway) newConsole(c *Config, loading *stall.Pending[*sso.Config]) htt
 	var late sync.WaitGroup
 	g.endSignOn = func() {
 		cancel()
-		if late.Wait(); o.SignOn != nil {
+		late.Wait()
+		if o.SignOn != nil {
 			o.SignOn.Close()
 		}
 	}
 	add := func() {
-		if signOn.Config = g.awaitSignOn(ctx, file, loading); signOn.Config != nil {
+		signOn.Config = g.awaitSignOn(ctx, file, loading)
+		if signOn.Config != nil {
 			o.SignOn = sso.New(signOn)
 			current.Store(console.New(o))
 		}

@@ -129,7 +129,8 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	var secrets sync.WaitGroup
 	secrets.Go(e.closeSecrets)
 	defer secrets.Wait()
-	if e.Boot, err = registerBoot(counted, hosts, c.Local, path, log); err != nil {
+	e.Boot, err = registerBoot(counted, hosts, c.Local, path, log)
+	if err != nil {
 		return nil, err
 	}
 	return e, nil

@@ -19,10 +19,12 @@ import (
 // RootKey returns the key pair that the settings choose for the first user. Without such settings
 // it has no access key.
 func (c *Config) RootKey() (k account.NewKey, err error) {
-	if k.AccessKey, err = textOrFile("root-user", c.RootUser, c.RootUserFile); err != nil {
+	k.AccessKey, err = textOrFile("root-user", c.RootUser, c.RootUserFile)
+	if err != nil {
 		return k, err
 	}
-	if k.Secret, err = textOrFile("root-password", c.RootPassword, c.RootPasswordFile); err != nil {
+	k.Secret, err = textOrFile("root-password", c.RootPassword, c.RootPasswordFile)
+	if err != nil {
 		return k, err
 	}
 	if (k.AccessKey == "") != (k.Secret == "") {
@@ -71,7 +73,8 @@ func (c *Config) MakeBuckets(ctx context.Context, t *discovery.Topology, owner c
 // defaultBuckets parses the setting default-buckets.
 func (c *Config) defaultBuckets() (all []cluster.Bucket, _ error) {
 	for item := range strings.SplitSeq(strings.Join(c.DefaultBuckets, ";"), ";") { // Bitnami's other separator
-		if item = strings.TrimSpace(item); item == "" { // such as after a last comma
+		item = strings.TrimSpace(item)
+		if item == "" { // such as after a last comma
 			continue
 		}
 		name, anonymous, _ := strings.Cut(item, ":")

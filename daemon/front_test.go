@@ -41,7 +41,8 @@ func TestHTTPSReload(t *testing.T) {
 		t.Helper()
 		time.Sleep(reloadCheck + 10*time.Millisecond)
 		var cert *tls.Certificate
-		if cert, err = security.GetCertificate(nil); err != nil || cert.Leaf.Subject.CommonName != want {
+		cert, err = security.GetCertificate(nil)
+		if err != nil || cert.Leaf.Subject.CommonName != want {
 			t.Errorf("serves %s, %v; want %s", cert.Leaf.Subject.CommonName, err, want)
 		}
 	}

@@ -35,16 +35,20 @@ func (e *Env) gatewayFiles() (_ *gatewayFiles, err error) {
 	}
 	defer func() { err = wrongSettings(err) }()
 	c, f := e.Config, &gatewayFiles{signOnFile: e.Config.SignOn}
-	if f.front, err = e.front(); err != nil {
+	f.front, err = e.front()
+	if err != nil {
 		return nil, err
 	}
-	if f.https, err = c.https(e.Log); err != nil {
+	f.https, err = c.https(e.Log)
+	if err != nil {
 		return nil, err
 	}
-	if f.issuer, err = c.privateIssuer(); stall.Optional(e.Log, "oidc-ca, oidc-token", err) != nil {
+	f.issuer, err = c.privateIssuer()
+	if stall.Optional(e.Log, "oidc-ca, oidc-token", err) != nil {
 		return nil, err
 	}
-	if f.signOn, err = c.loadSignOn(e.Log); err != nil {
+	f.signOn, err = c.loadSignOn(e.Log)
+	if err != nil {
 		return nil, err
 	}
 	if _, err := e.kms(); err != nil {

@@ -20,7 +20,8 @@ func TestHostID(t *testing.T) {
 	for i := range ids {
 		wg.Go(func() {
 			var err error
-			if ids[i], err = hostID(name); err != nil {
+			ids[i], err = hostID(name)
+			if err != nil {
 				t.Error(err)
 			}
 		})

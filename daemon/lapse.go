@@ -30,7 +30,8 @@ func lapseJob(l *lease.Lease, fsys fsbackend.FS, p lease.Profile) worker.Job {
 	return worker.Job{Name: "lease-watch", First: p.Renewal(), Run: func(ctx context.Context) (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, p.Renewal())
 		defer cancel()
-		if stuck++; !l.Lapsed() || mount.Probe(ctx) != nil {
+		stuck++
+		if !l.Lapsed() || mount.Probe(ctx) != nil {
 			stuck = 0
 		}
 		if stuck < stuckRenewals {

@@ -33,11 +33,13 @@ func TestLapseWatch(t *testing.T) {
 			var jobs worker.Group
 			jobs.Start(context.Background(), lapseJob(l, fsys, lease.Default))
 			fsys.Add(faultfs.Rule{Ops: faultfs.OpList, Name: names, Delay: hang})
-			if time.Sleep(time.Minute); lost.Load() != wantLost {
+			time.Sleep(time.Minute)
+			if lost.Load() != wantLost {
 				t.Errorf("listings of %q hang: the service has ended: %t", names, lost.Load())
 			}
 			fsys.Clear()
-			if time.Sleep(2 * hang); (l.Check() != nil) != wantLost {
+			time.Sleep(2 * hang)
+			if (l.Check() != nil) != wantLost {
 				t.Errorf("listings of %q hung: got %v", names, l.Check())
 			}
 			jobs.Stop()

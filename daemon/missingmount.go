@@ -96,7 +96,8 @@ func within(path, dir string) bool {
 
 // locate returns the result of parse.RealPath for a directory, and the result of mountPoints.
 func (t mountTables) locate(dir string) (real string, mounted []string, err error) {
-	if real, err = parse.RealPath(dir); err != nil {
+	real, err = parse.RealPath(dir)
+	if err != nil {
 		return "", nil, err
 	}
 	mounted, err = t.mountPoints()

@@ -74,7 +74,8 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	}
 	env.AwaitSpace = true
 	p := &Process{Env: env, Registry: prometheus.NewRegistry()}
-	if p.Metrics, err = ServeMetrics(env, p.Registry); err != nil {
+	p.Metrics, err = ServeMetrics(env, p.Registry)
+	if err != nil {
 		return errors.Join(env.checkAddress(), err) // a lost address is the likelier cause
 	}
 	defer func() { err = errors.Join(err, p.Metrics.Close()) }()

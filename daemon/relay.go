@@ -35,7 +35,8 @@ func (e *Env) relayJob(failures *atomic.Int64) worker.Job {
 			if !due {
 				return nil // also with damaged files: a replica or an administrator writes new ones
 			}
-			if err = e.relay(ctx, s); err != nil {
+			err = e.relay(ctx, s)
+			if err != nil {
 				failures.Add(1)
 				e.Log.Info("cannot ask the configuration service, will retry", logkey.Error, err)
 			}

@@ -74,16 +74,19 @@ func TestMountReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{"", "old", "empty"} {
-		if show(dir); m.state(opened) != mountKept {
+		show(dir)
+		if m.state(opened) != mountKept {
 			t.Errorf("replaced, and the path leads to %q", dir)
 		}
 	}
-	if show("new"); m.state(opened) != mountReplaced {
+	show("new")
+	if m.state(opened) != mountReplaced {
 		t.Error("the path leads to another directory, and nobody notices")
 	}
 	other := m
 	other.device++
-	if opened, err = fsbackend.NewOS(path); err != nil {
+	opened, err = fsbackend.NewOS(path)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if m.state(opened) != mountKept || other.state(opened) != mountReplaced {

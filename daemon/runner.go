@@ -57,7 +57,8 @@ func newRunner(e *Env) (*runner, error) {
 		if _, err := os.Stat(path); err != nil && filepath.Base(self) == "ostor" {
 			path = self // the program with all commands, without its links
 		} else if err != nil {
-			if path, err = exec.LookPath(name); err != nil {
+			path, err = exec.LookPath(name)
+			if err != nil {
 				return nil, fault.Wrap(fault.Invalid, err, "cannot find program %s; install it beside %s or in PATH",
 					name, self)
 			}
@@ -87,7 +88,8 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	c.cmd.SysProcAttr = childAttributes(syscall.SIGTERM)
 	release := func() {}
 	if r.level != nil {
-		if release, err = r.level.Share(c.cmd); err != nil {
+		release, err = r.level.Share(c.cmd)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -206,7 +208,8 @@ func (c *child) follow(out io.Reader) {
 		<-exit.Done()
 	}
 	var stuck error
-	if c.outcome, stuck = exit.Wait(); stuck != nil {
+	c.outcome, stuck = exit.Wait()
+	if stuck != nil {
 		c.outcome = agent.Outcome{Clean: last == endedWell, Text: last + ", but is stuck in a file system"}
 	}
 	c.outcome.Why = c.why
@@ -266,7 +269,8 @@ func (c *child) Ping(ctx context.Context) error {
 	c.mu.Unlock()
 	if client == nil {
 		var err error
-		if client, err = c.connect(agentGeneration); err != nil {
+		client, err = c.connect(agentGeneration)
+		if err != nil {
 			return err
 		}
 	}

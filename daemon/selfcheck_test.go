@@ -56,7 +56,8 @@ func TestAgentChecksItself(t *testing.T) {
 	missing := Config{TLSCert: cert, TLSKey: key, TLSCA: filepath.Join(dir, "missing")}
 	_, err = missing.TLS()
 	var coded settingsError
-	if err = wrongSettings(err); err == nil || errors.As(err, &coded) {
+	err = wrongSettings(err)
+	if err == nil || errors.As(err, &coded) {
 		t.Errorf("a file that can't be read counts as a wrong setting: %v", err)
 	}
 	if err := checkCertificate(mustTLS(t, own, cert, key), "127.0.0.1:2530"); err != nil {

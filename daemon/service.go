@@ -203,10 +203,12 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 	}
 	dir := discovery.ServiceDir(id)
 	s := &Service{ID: id, log: e.Log.With(logkey.Service, id.String())}
-	if s.past, err = e.check(id); err != nil {
+	s.past, err = e.check(id)
+	if err != nil {
 		return nil, err
 	}
-	if s.lease, err = e.own(ctx, id, s.past); err != nil {
+	s.lease, err = e.own(ctx, id, s.past)
+	if err != nil {
 		return nil, err
 	}
 	s.exporter = exporter.Server{ID: id, Volume: s.past.Volume, OldNames: allows(e.Config.OldMetricNames)}

@@ -89,10 +89,12 @@ func startWithoutListener(t *testing.T, e *Env, id cluster.ServiceID) *Service {
 	t.Helper()
 	s := &Service{ID: id, Addr: "unix:/run/ostor/test.sock", log: e.Log}
 	var err error
-	if s.past, err = e.check(id); err != nil {
+	s.past, err = e.check(id)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if s.lease, err = e.own(t.Context(), id, s.past); err != nil {
+	s.lease, err = e.own(t.Context(), id, s.past)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := openSmall(t.Context(), e.FS, s); err != nil {

@@ -114,7 +114,8 @@ func (s *watchedStore) start() (err error) {
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must.Succeed(s, err)
-	if gateway, err = StartGateway(e, topology, accounts, l, prometheus.NewRegistry()); err != nil {
+	gateway, err = StartGateway(e, topology, accounts, l, prometheus.NewRegistry())
+	if err != nil {
 		return err
 	}
 	s.env, s.topology, s.services, s.accounts, s.stop = e, topology, services, accounts, stop

@@ -106,7 +106,8 @@ func (s *stoppedService) stopAtEachOperation(host cluster.HostID, run func(conte
 		ctx, stop := context.WithCancel(s.Context())
 		mount := faultfs.New(fsys, 1, faultfs.Rule{Skip: n, Count: 1, Delay: 1, Then: stop})
 		err := run(ctx, s.on(host, mount))
-		if stop(); mount.Fired() == 0 {
+		stop()
+		if mount.Fired() == 0 {
 			return
 		}
 		if err != nil && !errors.Is(err, context.Canceled) {

@@ -77,8 +77,14 @@ func (g *gate) pass() {
 	<-g.open
 }
 
-func (g *gate) Read([]byte) (int, error)    { g.pass(); return 0, io.EOF }
-func (g *gate) Write(p []byte) (int, error) { g.pass(); return len(p), nil }
+func (g *gate) Read([]byte) (int, error) {
+	g.pass()
+	return 0, io.EOF
+}
+func (g *gate) Write(p []byte) (int, error) {
+	g.pass()
+	return len(p), nil
+}
 
 // TestHandOver stops an object server during a download that never ends, and a slow upload. The
 // server answers while it waits for the upload. It cuts the download, which is no error, and

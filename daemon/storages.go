@@ -221,7 +221,8 @@ func IsMountPoint(path string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if path, err = filepath.Abs(path); err != nil {
+	path, err = filepath.Abs(path)
+	if err != nil {
 		return false, err
 	}
 	return slices.Contains(points, path), nil

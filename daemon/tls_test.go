@@ -135,7 +135,8 @@ func greeting(t *testing.T, addr string, security *tls.Config, certificate bool)
 	}
 	defer func() { _ = conn.Close() }()
 	_ = conn.SetReadDeadline(time.Now().Add(time.Second)) // a service says nothing before the hello
-	if _, err = conn.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
+	_, err = conn.Read(make([]byte, 1))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil
 	}
 	return err
@@ -198,7 +199,8 @@ func newCA(t *testing.T, dir string) *ca {
 	var der []byte
 	der, a.key = a.sign(t, a.cert)
 	var err error
-	if a.cert, err = x509.ParseCertificate(der); err != nil {
+	a.cert, err = x509.ParseCertificate(der)
+	if err != nil {
 		t.Fatal(err)
 	}
 	a.ca = a.write(t, "ca.pem", "CERTIFICATE", der)

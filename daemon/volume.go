@@ -199,7 +199,8 @@ func dial[C client](ctx context.Context, e *Env, id cluster.ServiceID,
 	c, err = connect(ctx, rpc.ClientOptions{
 		Address: o.Addresses[0], Service: uint64(id), Generation: uint64(o.Generation), TLS: security})
 	if err == nil {
-		if err = c.Ping(ctx); err != nil {
+		err = c.Ping(ctx)
+		if err != nil {
 			_ = c.Close()
 		}
 	}
