@@ -143,7 +143,8 @@ func ReadBackupFailures(fsys fsbackend.FS) (all []BackupFailure, _ error) {
 func (f BackupFailure) Append(b []byte) []byte { return control.Append(b, failureKind, f) }
 
 func decodeBackupFailure(b []byte) (f BackupFailure, err error) {
-	if err = control.Decode(b, failureKind, &f); err != nil {
+	err = control.Decode(b, failureKind, &f)
+	if err != nil {
 		return BackupFailure{}, err
 	}
 	return f, nil

@@ -23,14 +23,17 @@ type BackupProblem struct{ What, Advice string }
 
 // ReadBackupState reads the records in the store. It opens no repository.
 func ReadBackupState(fsys fsbackend.FS, now time.Time) (s BackupState, err error) {
-	if s.Backups, err = ReadBackups(fsys); err != nil {
+	s.Backups, err = ReadBackups(fsys)
+	if err != nil {
 		return s, err
 	}
-	if s.Catalogs, err = ReadCatalogs(fsys); err != nil {
+	s.Catalogs, err = ReadCatalogs(fsys)
+	if err != nil {
 		return s, err
 	}
 	if len(s.Catalogs) > 0 {
-		if s.Verified, err = LastVerification(fsys, s.Catalogs[0].Repository); err != nil {
+		s.Verified, err = LastVerification(fsys, s.Catalogs[0].Repository)
+		if err != nil {
 			return s, err
 		}
 	}

@@ -53,7 +53,8 @@ func TestOlderRepository(t *testing.T) {
 		if err := ForgetRepositories(fsys, func(c Catalog) bool { return c.Location == "/new" }); err != nil {
 			t.Fatal(err)
 		}
-		if s, err = ReadBackupState(fsys, now); err != nil || s.Last.Unix() != old.Unix() {
+		s, err = ReadBackupState(fsys, now)
+		if err != nil || s.Last.Unix() != old.Unix() {
 			t.Errorf("%s: without the newer repository, the last backup is from %s: %v", name, s.Last, err)
 		}
 	}

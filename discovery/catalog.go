@@ -127,7 +127,8 @@ func readCatalog(fsys fsbackend.FS, name string) (Catalog, error) {
 func (c Catalog) Append(b []byte) []byte { return control.Append(b, catalogKind, c) }
 
 func decodeCatalog(b []byte) (c Catalog, err error) {
-	if err = control.Decode(b, catalogKind, &c); err != nil {
+	err = control.Decode(b, catalogKind, &c)
+	if err != nil {
 		return Catalog{}, err
 	}
 	return c, nil

@@ -85,7 +85,8 @@ func TestAddClassFails(t *testing.T) {
 				t.Errorf("service %s belongs to volume %s before all have their attributes: %v", id, of, err)
 			}
 		}
-		if n++; n == 3 {
+		n++
+		if n == 3 {
 			return refused
 		}
 		return nil
@@ -96,7 +97,8 @@ func TestAddClassFails(t *testing.T) {
 	if after, err := Services(fsys); err != nil || !slices.Equal(after, before) {
 		t.Errorf("services %v, %v; want %v", after, err, before)
 	}
-	if v, err = AddClass(fsys, v.ID, 1, 3, a); err != nil || v.Class(1)[0] != added0 {
+	v, err = AddClass(fsys, v.ID, 1, 3, a)
+	if err != nil || v.Class(1)[0] != added0 {
 		t.Errorf("the next attempt: %v, %v", v.Classes, err)
 	}
 }

@@ -92,7 +92,8 @@ func LoadConfiguration(fsys fsbackend.FS) (*configuration.State, error) {
 		b, err := readFile(fsys, configurationDir+"/"+epochName(cluster.Epoch(e)))
 		if err == nil {
 			var s *configuration.State
-			if s, err = configuration.Decode(b); err == nil && uint64(s.Epoch) == e {
+			s, err = configuration.Decode(b)
+			if err == nil && uint64(s.Epoch) == e {
 				return s, nil
 			} else if err == nil {
 				err = fault.New(fault.Corrupt, "it has epoch %d: was it copied?", s.Epoch)

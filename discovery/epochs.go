@@ -72,7 +72,8 @@ func (e *epochs) tryChange(content func(next cluster.Epoch) ([]byte, error)) (ne
 	}
 	announce(e.fs, change{e.id, next})
 	// 3. Look for later epochs, and remove old ones.
-	if all, err = e.list(); err != nil {
+	all, err = e.list()
+	if err != nil {
 		return false, err
 	}
 	for _, n := range all {

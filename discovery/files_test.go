@@ -160,10 +160,22 @@ func TestReadersNameTheFile(t *testing.T) {
 			_, err := ReadOwner(fsys, ServiceDir(ns0))
 			return err
 		}},
-		{ServiceDir(ns0) + "/origin", func() error { _, err := ReadOrigin(fsys, ns0); return err }},
-		{heartbeatDir(host) + "/0000000042", func() error { _, err := ReadHeartbeat(fsys, host, 42); return err }},
-		{settingsDir + "/0000000001", func() error { _, err := LoadSettings(fsys); return err }},
-		{VolumeDir(v.ID+1) + "/0000000001", func() error { _, err := LoadVolume(fsys, v.ID+1); return err }},
+		{ServiceDir(ns0) + "/origin", func() error {
+			_, err := ReadOrigin(fsys, ns0)
+			return err
+		}},
+		{heartbeatDir(host) + "/0000000042", func() error {
+			_, err := ReadHeartbeat(fsys, host, 42)
+			return err
+		}},
+		{settingsDir + "/0000000001", func() error {
+			_, err := LoadSettings(fsys)
+			return err
+		}},
+		{VolumeDir(v.ID+1) + "/0000000001", func() error {
+			_, err := LoadVolume(fsys, v.ID+1)
+			return err
+		}},
 	} {
 		if err := makeDir(fsys, filepath.Dir(tc.name)); err != nil {
 			t.Fatal(err)

@@ -60,7 +60,8 @@ func (g *gate) enter(r hold.Request) (n int) {
 	} else {
 		n, g.calls = len(g.calls), append(g.calls, gateCall{})
 	}
-	if g.calls[n].request = r; g.isShut.Load() {
+	g.calls[n].request = r
+	if g.isShut.Load() {
 		g.holdLocked(n)
 	}
 	return n
@@ -198,7 +199,8 @@ func (g *gate) lieDown(n int) (opened, trial <-chan struct{}, ok bool) {
 	if g.trial == nil {
 		g.trial = make(chan struct{})
 	}
-	if g.sleepers++; !g.probing {
+	g.sleepers++
+	if !g.probing {
 		g.probing = true
 		go g.probeForSleepers() // ends with the last sleeper, or with Close
 	}
@@ -230,7 +232,8 @@ func (g *gate) probeForSleepers() {
 			left = true
 			g.wake()
 		}
-		if before = now; g.to.probe() {
+		before = now
+		if g.to.probe() {
 			select {
 			case g.trial <- struct{}{}:
 			default:

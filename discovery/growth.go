@@ -36,7 +36,8 @@ func firstAdded(volume cluster.ServiceID) uint64 { return uint64(volume) << 32 }
 // the volume does not change, and some ids stay unused.
 func AddServices(fsys fsbackend.FS, volume cluster.ServiceID, g Growth) (
 	v Volume, added []cluster.ServiceID, err error) {
-	if v, err = LoadVolume(fsys, volume); err != nil {
+	v, err = LoadVolume(fsys, volume)
+	if err != nil {
 		return v, nil, err
 	}
 	refuse := func(v *Volume) error {

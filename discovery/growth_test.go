@@ -74,7 +74,8 @@ func TestAddServicesTogether(t *testing.T) {
 		calls := 0
 		_, first, err := AddServices(fsys, v.ID, Growth{Objects: 2, Attributes: noAttributes,
 			Allow: func(*Volume) error {
-				if calls++; calls != at {
+				calls++
+				if calls != at {
 					return nil
 				}
 				_, second, err := AddServices(fsys, v.ID, Growth{Objects: 1, Names: 1, Attributes: noAttributes})
@@ -194,7 +195,8 @@ func TestNewServers(t *testing.T) {
 	defer tp.Close()
 	asked := 0
 	err = tp.EachNameServer(func(cluster.NameServer) error {
-		if asked++; asked == 1 {
+		asked++
+		if asked == 1 {
 			_, _, err := AddServices(fsys, v.ID, Growth{Names: 1, Objects: 1, Attributes: noAttributes})
 			return err
 		}

@@ -187,7 +187,8 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 		reply, err = h.call(to, ticketedOp, ticketed, reply)
 		if wire.RefusesTicket(op, err) {
 			refusal := fault.KindOf(err)
-			if reply, err = h.call(to, op, request, reply); err == nil && refusal != fault.NoSpace {
+			reply, err = h.call(to, op, request, reply)
+			if err == nil && refusal != fault.NoSpace {
 				books.unusedUntil.Store(h.gate.t.age() + int64(withoutTickets))
 			}
 			return reply, err

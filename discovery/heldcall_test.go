@@ -250,7 +250,8 @@ func TestHeldWhileSilent(t *testing.T) {
 			for range calls {
 				all.Go(get)
 			}
-			if time.Sleep(2 * time.Second); frozen && w.request.Calls.Load() != calls {
+			time.Sleep(2 * time.Second)
+			if frozen && w.request.Calls.Load() != calls {
 				t.Errorf("%d calls to a frozen server have given up their places", w.request.Calls.Load())
 			}
 			time.Sleep(38 * time.Second)
@@ -260,7 +261,8 @@ func TestHeldWhileSilent(t *testing.T) {
 			server.frozen.Store(false)
 			server.stalled.Store(false)
 			back := time.Now()
-			if all.Wait(); time.Since(back) > slowProbe {
+			all.Wait()
+			if time.Since(back) > slowProbe {
 				t.Errorf("frozen %t: the calls ended %v after the server went on", frozen, time.Since(back))
 			}
 		})
@@ -410,7 +412,8 @@ func TestHeldUpload(t *testing.T) {
 		}
 		first := w.tp.objects[w.volume.Objects()[0]]
 		first.silent.Store(true)
-		if _, _ = upload(a, brokenBody{}); !first.silent.Load() {
+		_, _ = upload(a, brokenBody{})
+		if !first.silent.Load() {
 			t.Error("a client that fails passes for an answer of the server")
 		}
 		first.silent.Store(false)
@@ -442,7 +445,8 @@ type lostClone struct {
 
 func (l *lostClone) CloneObject(context.Context, cluster.ObjectID, cluster.ObjectID, int64, int64) (
 	cluster.ObjectInfo, error) {
-	if l.made++; l.made == 1 {
+	l.made++
+	if l.made == 1 {
 		return cluster.ObjectInfo{}, fault.Unavailable
 	}
 	return cluster.ObjectInfo{}, fault.Exists
@@ -481,7 +485,8 @@ type busyObject struct {
 }
 
 func (b *busyObject) Ping(context.Context) error {
-	if b.pings.Add(1); b.busy.Load() {
+	b.pings.Add(1)
+	if b.busy.Load() {
 		time.Sleep(pingTimeout - pingPatience)
 	}
 	return nil
@@ -553,7 +558,8 @@ func TestNoProbeAfterClose(t *testing.T) {
 		s, server := w.withBusyObject(w.fs)
 		s.stop()
 		s.probe()
-		if synctest.Wait(); server.pings.Load() != 0 {
+		synctest.Wait()
+		if server.pings.Load() != 0 {
 			t.Errorf("%d pings", server.pings.Load())
 		}
 	})

@@ -306,7 +306,8 @@ func (t *Topology) nameServer(id cluster.ServiceID) (cluster.NameServer, error) 
 	at, found := slices.BinarySearch(v.volume.Names, id)
 	if !found {
 		var err error
-		if v, err = t.newest(); err != nil {
+		v, err = t.newest()
+		if err != nil {
 			return nil, err
 		}
 		at, found = slices.BinarySearch(v.volume.Names, id)

@@ -39,7 +39,8 @@ func ReadOrigin(fsys fsbackend.FS, id cluster.ServiceID) (o Origin, err error) {
 	if err != nil {
 		return o, fmt.Errorf("discovery: origin of %s: %w", id, err)
 	}
-	if o, err = DecodeOrigin(b); err != nil {
+	o, err = DecodeOrigin(b)
+	if err != nil {
 		return o, fmt.Errorf("discovery: origin file %s: %w", name, err)
 	}
 	return o, nil
@@ -50,7 +51,8 @@ func (o Origin) Append(b []byte) []byte { return control.Append(b, originKind, o
 
 // DecodeOrigin decodes the output of Append. It returns the errors of [control.Decode].
 func DecodeOrigin(b []byte) (o Origin, err error) {
-	if err = control.Decode(b, originKind, &o); err != nil {
+	err = control.Decode(b, originKind, &o)
+	if err != nil {
 		return Origin{}, err
 	}
 	return o, nil

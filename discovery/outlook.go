@@ -132,7 +132,8 @@ var (
 
 // note sets pollFails or callsFail.
 func (w *watch) note(trouble *atomic.Bool, has bool) {
-	if trouble.Store(has); has {
+	trouble.Store(has)
+	if has {
 		pause.Wake(w.wake)
 	}
 }
@@ -199,10 +200,12 @@ func (w *watch) look(ctx context.Context) {
 
 func (w *watch) readMount() (s sight) {
 	fsys := w.t.opts.FS
-	if s.err = probeMount(fsys); s.err != nil {
+	s.err = probeMount(fsys)
+	if s.err != nil {
 		return s
 	}
-	if s.signs, s.err = Alive(fsys); s.err != nil {
+	s.signs, s.err = Alive(fsys)
+	if s.err != nil {
 		return s
 	}
 	if own := s.signs[w.opts.Host]; own.Unreachable != 0 {
@@ -290,7 +293,8 @@ func (w *watch) living(lost []cluster.HostID, signs map[cluster.HostID]Sign) (n 
 		} else if seq > p.seq {
 			p = pulse{seq, time.Now()}
 		}
-		if pulses[h] = p; time.Since(p.at) < livesFor {
+		pulses[h] = p
+		if time.Since(p.at) < livesFor {
 			n++
 		}
 	}
@@ -306,7 +310,8 @@ func (w *watch) adopt(f finding) {
 	if f.outlook != w.suspected {
 		w.suspected, w.rounds = f.outlook, 0
 	}
-	if w.rounds++; w.rounds < f.rounds {
+	w.rounds++
+	if w.rounds < f.rounds {
 		return
 	}
 	if f.outlook == Stalled {

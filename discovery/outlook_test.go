@@ -109,7 +109,10 @@ func newOutlooksOn(t *testing.T, hosts int, agents bool, mountOf func(*lookedAt)
 	c.gateway = open(t, Options{FS: mountOf(c.hosts[1]), Volume: c.volume.ID})
 	c.gateway.KeepLookout(LookoutOptions{Host: 1, Dial: c.dial, NoRoute: func(string) bool { return c.noRoute.Load() }})
 	t.Cleanup(func() {
-		c.all(func(h *lookedAt) { h.hangs.Store(false); h.writesHang.Store(false) })
+		c.all(func(h *lookedAt) {
+			h.hangs.Store(false)
+			h.writesHang.Store(false)
+		})
 		cancel()
 		beats.Wait()
 		time.Sleep(time.Second)
@@ -187,25 +190,45 @@ func TestOutlook(t *testing.T) {
 		{name: "own mount hangs", hosts: 3, idle: true, want: CutOff, seconds: 5,
 			fault: func(c *outlooks) { stall(c.hosts[1]) }},
 		{name: "two of three mounts hang", hosts: 3, want: CutOff, seconds: 6,
-			fault: func(c *outlooks) { stall(c.hosts[1]); stall(c.hosts[2]) }},
+			fault: func(c *outlooks) {
+				stall(c.hosts[1])
+				stall(c.hosts[2])
+			}},
 		{name: "own mount fails", hosts: 1, idle: true, want: CutOff, seconds: 3,
 			fault: func(c *outlooks) { c.hosts[1].fails.Store(true) }},
 		{name: "own mount and network are lost", hosts: 2, idle: true, want: CutOff, seconds: 6,
-			fault: func(c *outlooks) { stall(c.hosts[1]); c.hosts[1].unplugged.Store(true) }},
+			fault: func(c *outlooks) {
+				stall(c.hosts[1])
+				c.hosts[1].unplugged.Store(true)
+			}},
 		{name: "all mounts hang", hosts: 3, idle: true, want: Stalled, seconds: 5,
 			fault: func(c *outlooks) { c.all(stall) }},
 		{name: "all mounts hang, and a host is dead", hosts: 3, want: Stalled, seconds: 6,
-			fault: func(c *outlooks) { c.all(stall); c.hosts[3].dead.Store(true) }},
+			fault: func(c *outlooks) {
+				c.all(stall)
+				c.hosts[3].dead.Store(true)
+			}},
 		{name: "all mounts answer only from their caches", hosts: 3, want: Stalled, seconds: 5,
 			fault: func(c *outlooks) { c.all(func(h *lookedAt) { h.writesHang.Store(true) }) }},
 		{name: "writes wait for the other host, which is dead", hosts: 2, want: Stalled, seconds: 5,
-			fault: func(c *outlooks) { c.hosts[1].writesHang.Store(true); c.hosts[2].dead.Store(true) }},
+			fault: func(c *outlooks) {
+				c.hosts[1].writesHang.Store(true)
+				c.hosts[2].dead.Store(true)
+			}},
 		{name: "the mount waits for the other host, which is frozen", hosts: 2, want: Stalled, seconds: 6,
-			fault: func(c *outlooks) { stall(c.hosts[1]); c.hosts[2].frozen.Store(true) }},
+			fault: func(c *outlooks) {
+				stall(c.hosts[1])
+				c.hosts[2].frozen.Store(true)
+			}},
 		{name: "the mount of the only host hangs", hosts: 1, idle: true, want: Stalled, seconds: 5,
 			fault: func(c *outlooks) { c.all(stall) }},
 		{name: "all mounts hang, and the servers are old", hosts: 3, want: Connected,
-			fault: func(c *outlooks) { c.all(func(h *lookedAt) { stall(h); h.old.Store(true) }) }},
+			fault: func(c *outlooks) {
+				c.all(func(h *lookedAt) {
+					stall(h)
+					h.old.Store(true)
+				})
+			}},
 		{name: "all servers are killed", hosts: 3, want: Connected,
 			fault: func(c *outlooks) { c.all(func(h *lookedAt) { h.killed.Store(true) }) }},
 		{name: "all servers are frozen", hosts: 3, want: Connected,
@@ -213,7 +236,10 @@ func TestOutlook(t *testing.T) {
 		{name: "the other host is dead", hosts: 2, want: Connected,
 			fault: func(c *outlooks) { c.hosts[2].dead.Store(true) }},
 		{name: "all other hosts are dead", hosts: 3, want: Connected,
-			fault: func(c *outlooks) { c.hosts[2].dead.Store(true); c.hosts[3].dead.Store(true) }},
+			fault: func(c *outlooks) {
+				c.hosts[2].dead.Store(true)
+				c.hosts[3].dead.Store(true)
+			}},
 		{name: "another host has no network", hosts: 3, want: Connected,
 			fault: func(c *outlooks) { c.hosts[2].unplugged.Store(true) }},
 		{name: "own network drops packets", hosts: 3, want: CutOff, seconds: 9,
@@ -349,7 +375,8 @@ func TestOutlookOnASlowMount(t *testing.T) {
 		})
 		cutOff := 0
 		for range 1200 {
-			if time.Sleep(100 * time.Millisecond); c.gateway.Outlook() == CutOff {
+			time.Sleep(100 * time.Millisecond)
+			if c.gateway.Outlook() == CutOff {
 				cutOff++
 			}
 		}

@@ -134,13 +134,16 @@ func (o Owner) Append(b []byte) []byte { return control.Append(b, ownerKind, o) 
 // DecodeOwner decodes the output of Append. It returns the errors of [control.Decode], and
 // fault.Corrupt for impossible values.
 func DecodeOwner(b []byte) (o Owner, err error) {
-	if b, err = format1.Translate(b); err != nil {
+	b, err = format1.Translate(b)
+	if err != nil {
 		return Owner{}, err
 	}
-	if err = control.Decode(b, ownerKind, &o); err != nil {
+	err = control.Decode(b, ownerKind, &o)
+	if err != nil {
 		return Owner{}, err
 	}
-	if err = o.validate(); err != nil {
+	err = o.validate()
+	if err != nil {
 		return Owner{}, fault.Wrap(fault.Corrupt, err, "")
 	}
 	return o, nil

@@ -38,7 +38,8 @@ func (t *Topology) pollUntilClose() {
 		last := t.polls.Add(pause) - pause
 		t.pollNeighbours()
 		moving := p.poll(last)
-		if pause = 1; t.opts.Relaxed && !moving {
+		pause = 1
+		if t.opts.Relaxed && !moving {
 			pause = relaxedPause
 		}
 	}
@@ -97,7 +98,8 @@ func (p *poller) readMount(known *witnesses) bool {
 	}
 	t.noteOutlook() // before the silence is forgotten
 	t.read.Store(t.age())
-	if p.reads++; missed || p.reads%sweepPolls == 0 {
+	p.reads++
+	if missed || p.reads%sweepPolls == 0 {
 		p.volume, p.settings, p.services = true, true, true
 		known.sweep(missed || t.Outlook() == CutOff) // a lost hint must not keep it so
 	}
@@ -113,19 +115,22 @@ func (p *poller) readMount(known *witnesses) bool {
 		}
 	}
 	if p.volume {
-		if err = t.pollVolume(); err != nil {
+		err = t.pollVolume()
+		if err != nil {
 			t.log.Warn("cannot read the volume descriptor; the known one stays in use", logkey.Error, err)
 		}
 		p.volume = err != nil
 	}
 	if p.settings {
-		if err = t.pollSettings(); err != nil {
+		err = t.pollSettings()
+		if err != nil {
 			t.log.Warn("cannot read the settings; the known ones stay in use", logkey.Error, err)
 		}
 		p.settings = err != nil
 	}
 	if p.services {
-		if err = t.sweepOwners(); err != nil {
+		err = t.sweepOwners()
+		if err != nil {
 			t.log.Warn("cannot look for new owners of services; the known ones stay in use", logkey.Error, err)
 		}
 		p.services = err != nil

@@ -299,7 +299,10 @@ func (r *remote[S]) admit(ctx context.Context) (end func(), err error) {
 	if r.t.age()-r.failedLast.Load() >= int64(trialPause) {
 		done := make(chan struct{})
 		if r.trial.CompareAndSwap(nil, &done) {
-			return func() { r.trial.Store(nil); close(done) }, nil
+			return func() {
+				r.trial.Store(nil)
+				close(done)
+			}, nil
 		}
 		if trial := r.trial.Load(); trial != nil {
 			limit := time.NewTimer(trialWait)

@@ -55,7 +55,8 @@ func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id 
 	body io.Reader) (info cluster.ObjectInfo, err error) {
 	h := r.gate.begin(ctx, request)
 	defer h.end()
-	if h.upload = true; r.gate.isShut.Load() && !r.t.hasAlternative(r.id) {
+	h.upload = true
+	if r.gate.isShut.Load() && !r.t.hasAlternative(r.id) {
 		if err := h.await(); err != nil {
 			return info, notSent{err}
 		}

@@ -25,7 +25,8 @@ func (d *longDownload) Close() error {
 }
 
 func (d *longDownload) ReadObject(context.Context, cluster.ObjectID, int64, int64, io.Writer) error {
-	if time.Sleep(2 * idleLimit * time.Second); d.closed.Load() {
+	time.Sleep(2 * idleLimit * time.Second)
+	if d.closed.Load() {
 		return net.ErrClosed
 	}
 	return nil
@@ -46,7 +47,8 @@ func TestDownloadKeepsConnection(t *testing.T) {
 		if err == nil {
 			err = s.ReadObject(t.Context(), cluster.NewObjectID(), 0, 1, io.Discard)
 		}
-		if time.Sleep(time.Minute); err != nil || !d.closed.Load() {
+		time.Sleep(time.Minute)
+		if err != nil || !d.closed.Load() {
 			t.Errorf("the download: %v; closed after it: %t", err, d.closed.Load())
 		}
 	})

@@ -99,7 +99,8 @@ func (r *RepairRecord) expire(now time.Time) {
 func (r RepairRecord) Append(b []byte) []byte { return control.Append(b, repairsKind, r) }
 
 func decodeRepairRecord(b []byte) (r RepairRecord, err error) {
-	if err = control.Decode(b, repairsKind, &r); err != nil {
+	err = control.Decode(b, repairsKind, &r)
+	if err != nil {
 		return RepairRecord{}, err
 	}
 	return r, nil

@@ -128,7 +128,8 @@ func readCopies(fsys fsbackend.FS) (all []Rescued, _ error) {
 		if err != nil {
 			return all, fmt.Errorf("discovery: copy of %s: %w", r.Name, err)
 		}
-		if r.Damage, err = r.StartFile.Damage(fsys); err != nil {
+		r.Damage, err = r.StartFile.Damage(fsys)
+		if err != nil {
 			return all, err
 		}
 		all = append(all, r)

@@ -124,7 +124,8 @@ func TestDamagedSettings(t *testing.T) {
 		if err != nil || s.Epoch != 1 || s.On(SettingDefaultCORS) || !s.On(SettingSigV2) {
 			t.Fatalf("cut to %d bytes: %+v, %v", n, s, err)
 		}
-		if s, err = PutSettings(fsys, Setting{SettingSigV2, "0"}); err != nil || s.Epoch != 3 ||
+		s, err = PutSettings(fsys, Setting{SettingSigV2, "0"})
+		if err != nil || s.Epoch != 3 ||
 			s.On(SettingDefaultCORS) || s.On(SettingSigV2) {
 			t.Fatalf("put after one cut to %d bytes: %+v, %v", n, s, err)
 		}

@@ -274,7 +274,8 @@ func TestSilentObjectServer(t *testing.T) {
 		used := false
 		for i := range 30 {
 			id, _, err := put(i)
-			if used = used || id == ids[1]; err != nil {
+			used = used || id == ids[1]
+			if err != nil {
 				t.Error(err)
 			}
 		}

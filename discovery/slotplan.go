@@ -51,7 +51,8 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 			continue
 		}
 		least, most = min(least, s.have), max(most, s.have)
-		if s.want = share; more > 0 {
+		s.want = share
+		if more > 0 {
 			s.want++
 			more--
 		}

@@ -198,7 +198,10 @@ func (t *Topology) Close() error {
 	t.mu.Unlock()
 	t.cancel()
 	ended := make(chan struct{})
-	go func() { defer close(ended); t.work.Wait() }()
+	go func() {
+		defer close(ended)
+		t.work.Wait()
+	}()
 	select {
 	case <-ended:
 	case <-time.After(closeTimeout):
@@ -285,7 +288,8 @@ func (t *Topology) replaceLocked(v Volume) (added bool) {
 		}
 		isNew := before != nil && before.objects[id] == nil
 		r := t.remoteObjectLocked(id)
-		if n.objects[id] = r; isNew {
+		n.objects[id] = r
+		if isNew {
 			r.isNew.Store(true)
 			t.followed[id] = r
 			added = true

@@ -147,8 +147,9 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 		if len(taken) > 0 || slices.Contains(spec.Taken, v.ID) {
 			continue
 		}
-		if v.Names, err = reserveServices(fsys, v.ID, cluster.TypeName, 0, spec.Names, spec.Taken,
-			spec.Attributes); err != nil {
+		v.Names, err = reserveServices(fsys, v.ID, cluster.TypeName, 0, spec.Names, spec.Taken,
+			spec.Attributes)
+		if err != nil {
 			return Volume{}, fmt.Errorf("discovery: create volume: %w", err)
 		}
 		objects, err := reserveServices(fsys, v.ID, cluster.TypeObject, 0, spec.Objects, spec.Taken,
@@ -261,7 +262,8 @@ func reserveID(fsys fsbackend.FS, id cluster.ServiceID) error {
 func KeepReserved(fsys fsbackend.FS, id cluster.ServiceID) error {
 	err := makeDir(fsys, reservedDir)
 	if err == nil {
-		if err = reserveID(fsys, id); errors.Is(err, fs.ErrExist) {
+		err = reserveID(fsys, id)
+		if errors.Is(err, fs.ErrExist) {
 			err = nil
 		}
 	}
@@ -339,7 +341,8 @@ func ChangeVolume(fsys fsbackend.FS, id cluster.ServiceID, edit func(*Volume) er
 	}
 	r := volumeRecord(fsys, id)
 	err = r.change(func(next cluster.Epoch) ([]byte, error) {
-		if v, err = LoadVolume(fsys, id); err != nil {
+		v, err = LoadVolume(fsys, id)
+		if err != nil {
 			return nil, err
 		}
 		if err := edit(&v); err != nil {
@@ -538,7 +541,8 @@ func DecodeVolume(b []byte) (Volume, error) {
 	}
 	var f volumeFile
 	for _, kind := range slices.Backward(volumeKinds[:]) {
-		if err = control.Decode(b, kind, &f); !errors.Is(err, fault.NotSupported) {
+		err = control.Decode(b, kind, &f)
+		if !errors.Is(err, fault.NotSupported) {
 			break
 		}
 	}
@@ -546,10 +550,12 @@ func DecodeVolume(b []byte) (Volume, error) {
 		return Volume{}, err
 	}
 	v := f.Volume
-	if v.Slots, err = decodeSlots(f.Slots); err != nil {
+	v.Slots, err = decodeSlots(f.Slots)
+	if err != nil {
 		return Volume{}, err
 	}
-	if v.KeySlots, err = decodeSlots(f.KeySlots); err != nil {
+	v.KeySlots, err = decodeSlots(f.KeySlots)
+	if err != nil {
 		return Volume{}, err
 	}
 	if err := v.validate(); err != nil {

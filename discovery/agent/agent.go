@@ -262,13 +262,34 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer cancel()
 	beats, looks, trials, view := make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
 	calls, contacts, trades := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	go func() { defer close(beats); a.publishHeartbeats(side) }()
-	go func() { defer close(looks); a.lookOften(side) }()
-	go func() { defer close(trials); a.makeTrials(side) }()
-	go func() { defer close(view); a.tryMountWithOthers(side) }()
-	go func() { defer close(calls); a.callOthers(side) }()
-	go func() { defer close(contacts); a.keepContact(side) }()
-	go func() { defer close(trades); a.tradeServers(ctx) }()
+	go func() {
+		defer close(beats)
+		a.publishHeartbeats(side)
+	}()
+	go func() {
+		defer close(looks)
+		a.lookOften(side)
+	}()
+	go func() {
+		defer close(trials)
+		a.makeTrials(side)
+	}()
+	go func() {
+		defer close(view)
+		a.tryMountWithOthers(side)
+	}()
+	go func() {
+		defer close(calls)
+		a.callOthers(side)
+	}()
+	go func() {
+		defer close(contacts)
+		a.keepContact(side)
+	}()
+	go func() {
+		defer close(trades)
+		a.tradeServers(ctx)
+	}()
 	tick := time.NewTicker(a.opts.Unit / 2)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -506,7 +527,10 @@ func (a *Agent) stopAll() (err error) {
 		}
 	}
 	ended := make(chan struct{})
-	go func() { defer close(ended); a.work.Wait() }()
+	go func() {
+		defer close(ended)
+		a.work.Wait()
+	}()
 	err = a.waitFor(ended, "end of a killed service")
 	if killed := a.Stats().Kills - before; killed != 0 {
 		err = errors.Join(err, fault.New(fault.Unavailable, "agent: %d services did not stop and were killed", killed))

@@ -42,7 +42,8 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 	hosts := running{1: {os0, os0 + 1}, 2: nil}
 	for reason, plan := range map[string]*configuration.State{"balance": nil, "drain": planOf(1, 2)} {
 		b := newBench()
-		if b.plan = plan; plan != nil {
+		b.plan = plan
+		if plan != nil {
 			plan.Hosts[0].Drained = true
 		}
 		b.held[os0], b.held[os0+1] = discovery.Active, discovery.Active

@@ -20,8 +20,14 @@ type countingFS struct {
 	n int
 }
 
-func (c *countingFS) OpenRead(name string) (fsbackend.File, error) { c.n++; return c.FS.OpenRead(name) }
-func (c *countingFS) List(dir string) ([]string, error)            { c.n++; return c.FS.List(dir) }
+func (c *countingFS) OpenRead(name string) (fsbackend.File, error) {
+	c.n++
+	return c.FS.OpenRead(name)
+}
+func (c *countingFS) List(dir string) ([]string, error) {
+	c.n++
+	return c.FS.List(dir)
+}
 
 // TestHealthOfLargeCluster counts the files and directories that are read for 20 and for 2,000
 // services on 10 hosts.

@@ -37,7 +37,8 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 				wait = 0
 			}
 		} else {
-			if failures++; failures <= quickRetries {
+			failures++
+			if failures <= quickRetries {
 				wait = pace / 2
 			}
 			a.count(func(s *Stats) { s.HeartbeatFailures++ })
@@ -75,7 +76,8 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 		if err != nil {
 			return err
 		}
-		if *seq = last; last == 0 {
+		*seq = last
+		if last == 0 {
 			// Perhaps the host had heartbeats, and its directory was removed. Others may still know
 			// their numbers. These were lower than the time is now.
 			*seq = uint64(max(0, time.Now().Unix()))
@@ -86,7 +88,8 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	h.Seq, h.Leaving = *seq, leaving
 	a.mu.Lock()
 	a.begun = h.Seq
-	if h.Since = h.Seq; h.SameAs(&a.last) {
+	h.Since = h.Seq
+	if h.SameAs(&a.last) {
 		h.Since = a.last.Since
 	}
 	a.mu.Unlock()
@@ -321,7 +324,8 @@ func (l *looker) list() error {
 			return err
 		}
 	}
-	if l.listed = l.listed && !changed && l.looks%listEvery != 0; l.listed {
+	l.listed = l.listed && !changed && l.looks%listEvery != 0
+	if l.listed {
 		return nil
 	}
 	volumes, err := discovery.Volumes(l.fs)
@@ -417,7 +421,8 @@ func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) (newest uint64, err 
 	a.mu.Unlock()
 	seq := sign.Seq
 	if seq == 0 || seq <= known.Seq && late {
-		if seq, err = discovery.LastHeartbeat(a.opts.FS, h); err != nil {
+		seq, err = discovery.LastHeartbeat(a.opts.FS, h)
+		if err != nil {
 			return known.Seq, err
 		}
 	}

@@ -324,7 +324,8 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 	if now-o.since < wait {
 		return
 	}
-	if o.cutOff, o.since = cutOff, 0; !cutOff {
+	o.cutOff, o.since = cutOff, 0
+	if !cutOff {
 		o.backAt = now
 		return
 	}
@@ -449,7 +450,8 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 			if mute && !a.network.mute {
 				a.log.Error("this host cannot call others", logkey.Error, err)
 			}
-			if a.network.mute = mute; mute {
+			a.network.mute = mute
+			if mute {
 				return
 			}
 			a.stats.Calls++
@@ -547,7 +549,8 @@ func (a *Agent) hearUnreachable(h cluster.HostID, sign discovery.Sign) {
 	var u discovery.Unreachable
 	if sign.Unreachable != 0 {
 		var err error
-		if u, err = discovery.ReadUnreachable(a.opts.FS, h, sign.Unreachable); err != nil {
+		u, err = discovery.ReadUnreachable(a.opts.FS, h, sign.Unreachable)
+		if err != nil {
 			a.log.Debug("cannot read a report of unreachable hosts", logkey.Host, h.String(), logkey.Error, err)
 			return
 		}

@@ -360,7 +360,10 @@ func TestFaultsInARow(t *testing.T) {
 			s.setNetwork(hosts...)
 		}
 	}
-	noLink := func(s *simulation) { s.hosts[1].noLink.Store(true); off(1)(s) }
+	noLink := func(s *simulation) {
+		s.hosts[1].noLink.Store(true)
+		off(1)(s)
+	}
 	linkBack := func(s *simulation) { s.hosts[1].noLink.Store(false) }
 	stop := func(id cluster.HostID) func(*simulation) { return func(s *simulation) { s.hosts[id].down() } }
 	start := func(id cluster.HostID) func(*simulation) { return func(s *simulation) { s.hosts[id].up() } }

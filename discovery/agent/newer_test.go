@@ -20,8 +20,9 @@ func TestNewerHeartbeats(t *testing.T) {
 		for range 40 {
 			seq++
 			var f fsbackend.File
-			if f, err = s.fs.Create(discovery.HostsDir + "/" + s.hosts[2].id.String() + "/" +
-				fsbackend.GenerationName(seq)); err != nil {
+			f, err = s.fs.Create(discovery.HostsDir + "/" + s.hosts[2].id.String() + "/" +
+				fsbackend.GenerationName(seq))
+			if err != nil {
 				t.Fatal(err)
 			}
 			_, err = f.WriteAt(controltest.File(control.Kind{Name: "heartbeat", Version: 2}, "{\n}\n"), 0)

@@ -68,7 +68,8 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 			if _, found := rows[id]; found {
 				continue
 			}
-			if rows[id], err = unreported(fsys, id, beats, now); err != nil {
+			rows[id], err = unreported(fsys, id, beats, now)
+			if err != nil {
 				return o, err
 			}
 		}

@@ -57,7 +57,8 @@ func (a *Agent) Overwrite(reader cluster.HostID, n uint64) error {
 			return err
 		}
 		var err error
-		if f, err = a.opts.FS.Create(name); err != nil {
+		f, err = a.opts.FS.Create(name)
+		if err != nil {
 			return err
 		}
 		a.overwritten.files[reader] = f

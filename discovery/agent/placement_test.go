@@ -170,7 +170,8 @@ func TestDecide(t *testing.T) {
 			b.held[other] = ""
 			var d decision
 			for range 40 { // 8N for each host that does not take it
-				if d = b.alive(1, all, serviceState{id: other, generation: 4, host: 9}); len(d.take) > 0 {
+				d = b.alive(1, all, serviceState{id: other, generation: 4, host: 9})
+				if len(d.take) > 0 {
 					break
 				}
 			}
@@ -300,7 +301,8 @@ func TestBalance(t *testing.T) {
 			if n < balanceAfter-1 {
 				t.Errorf("handed %s over after %dN", d.give, n+1)
 			}
-			if handedOverAt = d.give; b.alive(1, hosts, three...).give != 0 {
+			handedOverAt = d.give
+			if b.alive(1, hosts, three...).give != 0 {
 				t.Error("handed a second one over at once")
 			}
 			break

@@ -263,7 +263,8 @@ func TestReturned(t *testing.T) {
 		b.held[ns0] = discovery.Active
 		defer delete(b.held, ns0)
 		for {
-			if beat(""); b.ask(serviceState{id: ns0, generation: 2, host: 1}).give == ns0 {
+			beat("")
+			if b.ask(serviceState{id: ns0, generation: 2, host: 1}).give == ns0 {
 				b.handedOver(b.now, true)
 				return int((b.now - taken) / unit)
 			}
@@ -282,12 +283,14 @@ func TestReturned(t *testing.T) {
 	here := serviceState{id: ns0, generation: 2, host: 1}
 	for range 4 {
 		b.plan.Bindings = nil
-		if beat(""); b.ask(here).give != 0 {
+		beat("")
+		if b.ask(here).give != 0 {
 			t.Fatal("handed over without a binding")
 		}
 	}
 	b.plan.Bindings = bindings
-	if beat(""); b.ask(here).give != ns0 {
+	beat("")
+	if b.ask(here).give != ns0 {
 		t.Error("a new binding has no effect")
 	}
 }

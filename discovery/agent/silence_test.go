@@ -55,7 +55,8 @@ func TestForgetHosts(t *testing.T) {
 			if h == replaced {
 				b.Leaving, b.Wall = false, b.Wall.Add(-time.Minute)
 			}
-			if hosts[h] = (&other{t, fsys, b}); h != self && h != noAgent {
+			hosts[h] = (&other{t, fsys, b})
+			if h != self && h != noAgent {
 				hosts[h].publish()
 			}
 		}

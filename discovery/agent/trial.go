@@ -74,7 +74,8 @@ func (a *Agent) makeTrials(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if failures++; err == nil {
+		failures++
+		if err == nil {
 			failures = 0
 		}
 		a.noteTrial(id, err, pauseAfter(failures, a.opts.Unit))
@@ -111,7 +112,8 @@ func (a *Agent) noteTrial(id cluster.ServiceID, err error, again time.Duration) 
 	defer a.mu.Unlock()
 	a.trials.finished = true
 	before := a.trials.cause
-	if a.trials.cause = ""; err != nil {
+	a.trials.cause = ""
+	if err != nil {
 		a.log.Error("this host cannot start services", logkey.Error, err, "again_in", again.String())
 		a.trials.cause, a.trials.next, a.trials.tryAt = plainText(err.Error()), id, a.now()+again
 	} else if before != "" {

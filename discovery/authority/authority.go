@@ -41,7 +41,8 @@ func New(password string, now time.Time) (a configuration.Authority, private str
 	if err != nil {
 		return a, "", err
 	}
-	if private, err = encodeKey(key); err != nil {
+	private, err = encodeKey(key)
+	if err != nil {
 		return a, "", err
 	}
 	sealed, err := seal(password, private)
@@ -60,7 +61,8 @@ func NewKey() (private string, public []byte, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	if public, err = x509.MarshalPKIXPublicKey(&key.PublicKey); err != nil {
+	public, err = x509.MarshalPKIXPublicKey(&key.PublicKey)
+	if err != nil {
 		return "", nil, err
 	}
 	private, err = encodeKey(key)

@@ -478,13 +478,16 @@ func TestHostCertificate(t *testing.T) {
 		t.Error("a host gets the secrets of the cluster")
 	}
 	h.ID, h.Name = 8, "host8"
-	if _, err = c.Change(t.Context(), &configuration.Change{AddHost: &h}); !errors.Is(err, fault.Denied) {
+	_, err = c.Change(t.Context(), &configuration.Change{AddHost: &h})
+	if !errors.Is(err, fault.Denied) {
 		t.Errorf("a host adds another one without the password: %v", err)
 	}
-	if _, err = c.Change(t.Context(), &configuration.Change{RemoveHost: pointer(cluster.HostID(7))}); err != nil {
+	_, err = c.Change(t.Context(), &configuration.Change{RemoveHost: pointer(cluster.HostID(7))})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = c.State(t.Context()); !errors.Is(err, fault.Denied) {
+	_, err = c.State(t.Context())
+	if !errors.Is(err, fault.Denied) {
 		t.Errorf("a removed host reads the configuration: %v", err)
 	}
 }

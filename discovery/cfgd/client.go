@@ -240,10 +240,12 @@ func (c *Client) logIn(ctx context.Context, conn *clientConn) error {
 	text, err := login.Step("")
 	for err == nil {
 		var a *answer
-		if a, err = conn.call(ctx, &request{Op: opLogin, Login: text}); err != nil {
+		a, err = conn.call(ctx, &request{Op: opLogin, Login: text})
+		if err != nil {
 			break
 		}
-		if text, err = login.Step(a.Login); err == nil && login.Done() {
+		text, err = login.Step(a.Login)
+		if err == nil && login.Done() {
 			break
 		}
 	}

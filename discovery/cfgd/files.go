@@ -131,7 +131,8 @@ func Rebuild(dir string, self configuration.Replica, p Published, password func(
 	case err != nil && p.State == nil:
 		return nil, err
 	case err != nil:
-		if newest, err = withSecrets(p.State, password); err != nil {
+		newest, err = withSecrets(p.State, password)
+		if err != nil {
 			return nil, err
 		}
 	case p.State != nil && p.State.Epoch > own.Epoch:
@@ -170,7 +171,8 @@ func withSecrets(published *configuration.State, password func() (string, error)
 	}
 	s := published.Public()
 	s.Secrets = &configuration.Secrets{}
-	if s.Secrets.AuthorityKey, err = authority.Unseal(text, s.Authority.SealedKey); err != nil {
+	s.Secrets.AuthorityKey, err = authority.Unseal(text, s.Authority.SealedKey)
+	if err != nil {
 		return nil, err
 	}
 	s.Secrets.Password, err = newPassword(text)
@@ -213,7 +215,8 @@ func lastState(data string) (*configuration.State, error) {
 	if err == nil {
 		err = m.preview(snapshots, last)
 	}
-	if err = errors.Join(err, failed, store.Close()); err == nil && m.last == nil {
+	err = errors.Join(err, failed, store.Close())
+	if err == nil && m.last == nil {
 		err = fault.New(fault.NotFound, "this replica has no configuration yet: name a storage with -s")
 	}
 	return m.last, err

@@ -34,7 +34,8 @@ func (c *Client) prove(ctx context.Context, conn *clientConn) error {
 		return fault.Wrap(fault.Denied, err, "only a host that can write to the store may change its cluster")
 	}
 	defer remove()
-	if _, err = conn.call(ctx, &request{Op: opProve}); errors.Is(err, fault.Denied) {
+	_, err = conn.call(ctx, &request{Op: opProve})
+	if errors.Is(err, fault.Denied) {
 		// That is what older replicas say to all requests of strangers.
 		return fault.New(fault.Unavailable, "the replica at %s needs a password: upgrade ostor there, "+
 			"or use ostor ctl add-host", conn.link.conn.RemoteAddr())

@@ -73,10 +73,12 @@ const (
 func Run(ctx context.Context, o Options) (err error) {
 	r := &Replica{opts: o, log: o.Logger.With("component", "configuration"), broken: make(chan error, 1),
 		unauthenticated: unauthenticated.New(maxUnauthenticated, loginTime)}
-	if r.self, err = readMember(o.Dir); err != nil {
+	r.self, err = readMember(o.Dir)
+	if err != nil {
 		return err
 	}
-	if r.security, err = Credentials(o.Dir); err != nil {
+	r.security, err = Credentials(o.Dir)
+	if err != nil {
 		return err
 	}
 	r.security.NextProtos = []string{r.self.protocol(), clientProtocol}
@@ -151,7 +153,8 @@ func raftConfig(self configuration.Replica, logger hclog.Logger) *raft.Config {
 	c.LocalID = raft.ServerID(self.Host.String())
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 4*time.Second, 4*time.Second, 2*time.Second
 	c.NoLegacyTelemetry = true
-	if c.Logger = logger; logger == nil {
+	c.Logger = logger
+	if logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}
 	return c
@@ -255,7 +258,8 @@ func (r *Replica) publishAlways(ctx context.Context) {
 		if r.raft.State() != raft.Leader && pause.For(ctx, followerDelay) != nil {
 			return
 		}
-		if delay = publishEvery; !r.publish(ctx, s) {
+		delay = publishEvery
+		if !r.publish(ctx, s) {
 			delay = careEvery
 		}
 	}

@@ -43,7 +43,8 @@ func apply(t *testing.T, s *State, changes ...Change) *State {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s, err = Apply(s, c); err != nil {
+		s, err = Apply(s, c)
+		if err != nil {
 			t.Fatalf("change %d: %v", i, err)
 		}
 	}
@@ -127,7 +128,8 @@ func TestApply(t *testing.T) {
 		t.Error("host 1 is still drained when it is added again, and host 2 is not removed any more")
 	}
 	again := Change{ID: "x", AddGateway: &Gateway{Host: 1, Address: "10.0.0.1:9002", Volume: volume1}}
-	if after = apply(t, after, again, again); len(after.Gateways) != 3 {
+	after = apply(t, after, again, again)
+	if len(after.Gateways) != 3 {
 		t.Errorf("the same change twice: %v", after.Gateways)
 	}
 	for _, epoch := range []cluster.Epoch{1<<32 + 1, 2<<32 + 1} {

@@ -40,7 +40,8 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 		if v.IsLeaving(id) {
 			continue
 		}
-		if sizes[id], err = o.Used(ctx, id); err != nil {
+		sizes[id], err = o.Used(ctx, id)
+		if err != nil {
 			return p, fmt.Errorf("ask object server %s for its size: %w", id, err)
 		}
 	}

@@ -152,7 +152,8 @@ func TestCrash(t *testing.T) {
 	s.fs.OnSync(func(_, _ string) {
 		mu.Lock()
 		defer mu.Unlock()
-		if syncs++; syncs == next && len(crashed) < 6 {
+		syncs++
+		if syncs == next && len(crashed) < 6 {
 			crashed = append(crashed, s.fs.CrashClone(memfs.Some(rng.Uint64())))
 			next += 1 + rng.IntN(1+2*syncs)
 		}

@@ -147,7 +147,8 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 			waiting = "gateways must notice that the server is leaving"
 		default:
 			var done bool
-			if done, waiting, err = p.finish(ctx, lost > 0 || m.lost); err != nil || done {
+			done, waiting, err = p.finish(ctx, lost > 0 || m.lost)
+			if err != nil || done {
 				return err
 			}
 		}
@@ -237,7 +238,8 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 	case lost && p.unguarded != v.Epoch:
 		p.unguarded, p.passes = v.Epoch, 0
 	}
-	if p.passes++; lost && p.passes <= 2 {
+	p.passes++
+	if lost && p.passes <= 2 {
 		return false, "looking for the last new names", nil
 	}
 	if lost {
@@ -311,7 +313,8 @@ func Mark(fsys fsbackend.FS, volume, server cluster.ServiceID) (class uint8, err
 	if err != nil {
 		return 0, err
 	}
-	if class, err = classOf(&v, server); err != nil || v.IsLeaving(server) {
+	class, err = classOf(&v, server)
+	if err != nil || v.IsLeaving(server) {
 		return class, err
 	}
 	_, err = discovery.ChangeVolume(fsys, volume, func(v *discovery.Volume) error {

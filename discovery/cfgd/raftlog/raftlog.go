@@ -90,7 +90,8 @@ func (s *Store) edge(last bool) (index uint64, err error) {
 		if last {
 			from = []byte{tagEntry + 1}
 		}
-		if it.Seek(from); it.ValidForPrefix([]byte{tagEntry}) {
+		it.Seek(from)
+		if it.ValidForPrefix([]byte{tagEntry}) {
 			index = binary.BigEndian.Uint64(it.Item().Key()[1:])
 		}
 		return nil
@@ -245,7 +246,8 @@ func decodeEntry(b []byte, l *raft.Log) error {
 		l.AppendedAt = time.Unix(0, at)
 	}
 	n := int(binary.BigEndian.Uint32(b[26:]))
-	if body = body[headBytes:]; n > len(body) {
+	body = body[headBytes:]
+	if n > len(body) {
 		return fault.New(fault.Corrupt, "its extensions are longer than the entry")
 	}
 	if n > 0 {
