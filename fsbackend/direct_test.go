@@ -48,7 +48,8 @@ func TestWriteDirectAt(t *testing.T) {
 	if _, err := f.ReadAt(got, 0); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("the same descriptor reads other bytes (%v)", err)
 	}
-	if got, err = os.ReadFile(fsys.(*osFS).path + "/f"); err != nil || !bytes.Equal(got, want) {
+	got, err = os.ReadFile(fsys.(*osFS).path + "/f")
+	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("another descriptor reads other bytes (%v)", err)
 	}
 	if n.Writes.Load() != 6 {

@@ -61,7 +61,8 @@ func openDirect(f *osHandle, fd int) (int, error) {
 		return -1, err
 	}
 	var want, got unix.Stat_t
-	if err = unix.Fstat(fd, &want); err == nil {
+	err = unix.Fstat(fd, &want)
+	if err == nil {
 		err = unix.Fstat(direct, &got)
 	}
 	if err == nil && (want.Dev != got.Dev || want.Ino != got.Ino) {

@@ -27,7 +27,8 @@ type directFile struct {
 // grow notes that the file may reach up to end. It returns what was noted before.
 func (d *directFile) grow(end int64) (before int64) {
 	for {
-		if before = d.end.Load(); before >= end || d.end.CompareAndSwap(before, end) {
+		before = d.end.Load()
+		if before >= end || d.end.CompareAndSwap(before, end) {
 			return before
 		}
 	}
@@ -111,7 +112,10 @@ func (f *osHandle) ReadDirectAt(p []byte, off int64) (int, error) {
 // uncachedBufferBytes is the size of the aligned buffers of ReadUncachedAt.
 const uncachedBufferBytes = 1 << 20
 
-var uncachedBuffers = sync.Pool{New: func() any { b := AlignedBuffer(uncachedBufferBytes); return &b }}
+var uncachedBuffers = sync.Pool{New: func() any {
+	b := AlignedBuffer(uncachedBufferBytes)
+	return &b
+}}
 
 // ReadUncachedAt reads through the descriptor for direct I/O. On a FUSE or network mount, this asks
 // the servers: it bypasses the page cache of the kernel and the cache of the mount's own process.
@@ -165,7 +169,8 @@ func readAtLeast(f *os.File, b []byte, off int64, want int) (n int, err error) {
 			if err != nil || got == 0 {
 				return
 			}
-			if n += got; n%DirectAlign != 0 {
+			n += got
+			if n%DirectAlign != 0 {
 				return // the end of the file, from where no direct read can go on
 			}
 		}

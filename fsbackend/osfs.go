@@ -169,7 +169,8 @@ func (o *osFS) open(name string, writable bool) (*osHandle, error) {
 		return nil, pathError("open", name, err)
 	}
 	var st unix.Stat_t
-	if err = retry(func() error { return unix.Fstat(fd, &st) }); err == nil {
+	err = retry(func() error { return unix.Fstat(fd, &st) })
+	if err == nil {
 		switch st.Mode & unix.S_IFMT {
 		case unix.S_IFREG:
 			_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0) // clears O_NONBLOCK

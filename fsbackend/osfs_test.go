@@ -28,7 +28,10 @@ func newOS(t *testing.T) (fsbackend.FS, string) {
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	fstest.Run(t, func(t *testing.T) fsbackend.FS { f, _ := newOS(t); return f })
+	fstest.Run(t, func(t *testing.T) fsbackend.FS {
+		f, _ := newOS(t)
+		return f
+	})
 }
 
 func TestConformanceCounted(t *testing.T) {
@@ -42,7 +45,10 @@ func TestConformanceCounted(t *testing.T) {
 
 func TestConformanceFinal(t *testing.T) {
 	t.Parallel()
-	fstest.Run(t, func(t *testing.T) fsbackend.FS { f, _ := newOS(t); return fsbackend.FinalDirSyncs(f) })
+	fstest.Run(t, func(t *testing.T) fsbackend.FS {
+		f, _ := newOS(t)
+		return fsbackend.FinalDirSyncs(f)
+	})
 }
 
 func TestNewOSRoot(t *testing.T) {
@@ -221,8 +227,9 @@ func TestOwners(t *testing.T) {
 		t.Fatal(err)
 	}
 	h, err := f.Create("file")
-	if err = errors.Join(err, h.Close(), f.MkdirAll("a/b"), os.Mkdir(dir+"/tree", 0o700),
-		os.WriteFile(dir+"/tree/file", nil, 0o600), fsbackend.InheritOwner(dir+"/tree")); err != nil {
+	err = errors.Join(err, h.Close(), f.MkdirAll("a/b"), os.Mkdir(dir+"/tree", 0o700),
+		os.WriteFile(dir+"/tree/file", nil, 0o600), fsbackend.InheritOwner(dir+"/tree"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"file", "a", "a/b", "tree", "tree/file"} {

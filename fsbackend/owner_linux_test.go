@@ -43,7 +43,8 @@ func makeForUser(t *testing.T, maker func(FS, string) error, mode fs.FileMode) (
 	}
 	dir := t.TempDir()
 	f, err := NewOS(dir)
-	if err = errors.Join(err, os.Chown(dir, someUser, someUser), os.Chmod(dir, mode)); err != nil {
+	err = errors.Join(err, os.Chown(dir, someUser, someUser), os.Chmod(dir, mode))
+	if err != nil {
 		t.Fatal(err)
 	}
 	watch, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
@@ -107,8 +108,9 @@ func TestSecondStepIsTakenLater(t *testing.T) {
 	} {
 		dir, outside := t.TempDir(), t.TempDir()
 		f, err := NewOS(dir)
-		if err = errors.Join(err, os.Chown(dir, someUser, someUser), os.Mkdir(dir+"/empty", 0o700),
-			os.MkdirAll(dir+"/full/secret", 0o700), os.Symlink(outside, dir+"/link")); err != nil {
+		err = errors.Join(err, os.Chown(dir, someUser, someUser), os.Mkdir(dir+"/empty", 0o700),
+			os.MkdirAll(dir+"/full/secret", 0o700), os.Symlink(outside, dir+"/link"))
+		if err != nil {
 			t.Fatal(err)
 		}
 		for found, want := range map[string]uint32{"empty": someUser, "full": 0, "link": 0} {

@@ -32,7 +32,8 @@ func TestReadVerified(t *testing.T) {
 		reads := 0
 		_, err := fsbackend.ReadVerified(func(readAt fsbackend.ReadFunc) (int, error) {
 			_, _ = readAt(f, make([]byte, 1), 0)
-			if reads++; reads == 1 {
+			reads++
+			if reads == 1 {
 				return 0, tc.first
 			}
 			return 0, tc.second

@@ -165,7 +165,8 @@ esac`)
 		t.Errorf("called with %s, %v", b, err)
 	}
 	for _, text := range []string{"replicas=2", "replicas=3:1", "tier=0", "failure-domain=rack"} {
-		if s.Attributes, err = Parse(text); err != nil {
+		s.Attributes, err = Parse(text)
+		if err != nil {
 			t.Fatal(err)
 		}
 		if err := s.Set(t.Context(), "/mnt/a"); !errors.Is(err, fault.NotSupported) ||

@@ -198,7 +198,8 @@ func (s *Setter) ceph(ctx context.Context) error {
 	pool := s.Attributes.Policy
 	if pool == "" {
 		var err error
-		if pool, err = findPool(ctx, s.Attributes); err != nil {
+		pool, err = findPool(ctx, s.Attributes)
+		if err != nil {
 			return err
 		}
 	}
@@ -239,7 +240,8 @@ func (s *Setter) moosefs(ctx context.Context, root string) error {
 	}
 	var err error
 	for _, class := range classes {
-		if err = try(root, func(dir string) error { return use(class)(ctx, dir) }); err == nil {
+		err = try(root, func(dir string) error { return use(class)(ctx, dir) })
+		if err == nil {
 			s.set, s.change = use(class), use(class, "-r")
 			return nil
 		}

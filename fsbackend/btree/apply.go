@@ -150,7 +150,8 @@ func (a *applier) run(old Root, changes iter.Seq[Change]) (Root, error) {
 // advance moves to the next change and validates it.
 func (a *applier) advance() error {
 	last, had := a.cur.Key, a.more
-	if a.cur, a.more = a.next(); !a.more {
+	a.cur, a.more = a.next()
+	if !a.more {
 		return nil
 	}
 	switch {
@@ -247,7 +248,8 @@ func (a *applier) mergeItems(p *page, low, hi []byte, bounded bool) error {
 	for a.inRange(hi, bounded) {
 		c := 1 // compares the next old key with the change's key
 		for len(items) > 0 {
-			if c = bytes.Compare(items[0].key, a.cur.Key); c >= 0 {
+			c = bytes.Compare(items[0].key, a.cur.Key)
+			if c >= 0 {
 				break
 			}
 			if err := a.add(0, items[0]); err != nil {

@@ -23,7 +23,11 @@ func TestCheckFindsOurMistakes(t *testing.T) {
 	}{
 		{
 			"page lost",
-			func(tr *Tree) { tr.space.begin(); _, _ = tr.space.take(1); tr.space.commit() },
+			func(tr *Tree) {
+				tr.space.begin()
+				_, _ = tr.space.take(1)
+				tr.space.commit()
+			},
 			"reachable pages, the directory says",
 		},
 		{"page free and reached", func(tr *Tree) {

@@ -66,7 +66,8 @@ func (t *Tree) planCompaction(idle bool) error {
 	sparse := false
 	if idle {
 		var err error
-		if sparse, err = t.hasSparseLeaves(); err != nil {
+		sparse, err = t.hasSparseLeaves()
+		if err != nil {
 			return err
 		}
 	}
@@ -118,7 +119,8 @@ func (t *Tree) wastefulFiles(idle bool) []*fileSpace {
 			taken = info.Size // its holes may have freed nothing
 		}
 		waste := int(taken/PageBytes) - max(f.liveCount, f.busyCount)
-		if total += waste; waste > f.liveCount/16 {
+		total += waste
+		if waste > f.liveCount/16 {
 			wasteful = append(wasteful, f)
 		}
 		if !f.home && waste > f.liveCount {
@@ -171,7 +173,8 @@ func (t *Tree) compactSome(ctx context.Context) (more bool, err error) {
 			return false, err
 		}
 	}
-	if c.from = search.next; c.from != nil {
+	c.from = search.next
+	if c.from != nil {
 		return true, nil
 	}
 	left := slices.ContainsFunc(t.space.files, func(f *fileSpace) bool { return f.leaving && f.liveCount > 0 })
@@ -265,7 +268,8 @@ func (a *applier) moveLeaf(e item, p *page) (err error) {
 				return err
 			}
 			a.freeOverflow(it.big)
-			if it, err = a.entry(Change{Key: it.key, Value: value}); err != nil {
+			it, err = a.entry(Change{Key: it.key, Value: value})
+			if err != nil {
 				return err
 			}
 		}

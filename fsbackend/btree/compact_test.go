@@ -34,7 +34,8 @@ func thinned(t *testing.T, fs *memfs.FS, keys int) (*Tree, []model) {
 	batches := []map[string]*string{{}, {}, {}, {}, {}, {}, {}, {}, {}}
 	for i := range keys {
 		k := fmt.Sprintf("bucket/%06d", i)
-		if batches[0][k] = new(strings.Repeat(k, 30)); i%1000 == 5 {
+		batches[0][k] = new(strings.Repeat(k, 30))
+		if i%1000 == 5 {
 			batches[0][k] = new(strings.Repeat(k, 1200))
 		}
 		if i*7%10 < 4 {
@@ -66,7 +67,8 @@ func TestCompact(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := tr.Snapshot()
-	if compactAll(t, tr, false); tr.Root() != before.Root() {
+	compactAll(t, tr, false)
+	if tr.Root() != before.Root() {
 		t.Error("a tree under load was compacted")
 	}
 	compactAll(t, tr, true)
@@ -77,7 +79,8 @@ func TestCompact(t *testing.T) {
 		t.Errorf("the tree takes %d KiB, and a new one %d", fs.Used()>>10, fresh.Used()>>10)
 	}
 	root := tr.Root()
-	if compactAll(t, tr, true); tr.Root() != root {
+	compactAll(t, tr, true)
+	if tr.Root() != root {
 		t.Error("the tree was compacted twice")
 	}
 	mustBe(t, fs.CrashClone(memfs.Nothing), after, 2, 2)
@@ -96,7 +99,8 @@ func TestCompactCrash(t *testing.T) {
 	fs.OnSync(crash)
 	fs.BeforeSync(crash)
 	compactAll(t, tr, true)
-	if crash("", ""); crashes < 8 {
+	crash("", "")
+	if crashes < 8 {
 		t.Errorf("only %d crashes", crashes)
 	}
 }
@@ -147,7 +151,8 @@ func TestCompactRandom(t *testing.T) {
 			f.leaving, tr.compaction.running, leaving = true, true, []*fileSpace{f}
 		}
 		more, err := tr.Compact(t.Context(), rng.IntN(2) == 0)
-		if err = errors.Join(err, tr.Check(t.Context(), 0)); err != nil {
+		err = errors.Join(err, tr.Check(t.Context(), 0))
+		if err != nil {
 			t.Fatal(err)
 		}
 		if !more && leaving != nil {

@@ -158,7 +158,8 @@ func (c *Cursor) Next() bool {
 		return false
 	}
 	leaf := &c.path[0]
-	if leaf.i++; leaf.i < leaf.p.n {
+	leaf.i++
+	if leaf.i < leaf.p.n {
 		return c.show()
 	}
 	return c.nextLeaf()

@@ -79,7 +79,8 @@ func (w *differ) leaf(items []item, old bool) error {
 		value := it.val
 		if it.big.size > 0 {
 			var err error
-			if value, err = w.g.overflow(it.big); err != nil {
+			value, err = w.g.overflow(it.big)
+			if err != nil {
 				return err
 			}
 		}
@@ -106,7 +107,8 @@ func (w *differ) keepAll(p *page) error {
 // edge returns the key that one finds below p by taking the same side of each page.
 func (w *differ) edge(p *page, side func(*page) int) (key []byte, err error) {
 	for p.level > 0 {
-		if p, err = w.page(p.child(side(p)), int(p.level)-1); err != nil {
+		p, err = w.page(p.child(side(p)), int(p.level)-1)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -113,7 +113,8 @@ func TestGoldenDecode(t *testing.T) {
 		if err == nil {
 			_, err = f.WriteAt(b, 0)
 		}
-		if err = errors.Join(err, f.Close()); err != nil {
+		err = errors.Join(err, f.Close())
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

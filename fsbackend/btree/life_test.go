@@ -78,7 +78,8 @@ func TestGenerations(t *testing.T) {
 	tr := openTree(t, fsys, func(o *Options) {
 		o.Home, o.Base = 5, base
 		o.Check = func() error {
-			if passes--; allowed || passes >= 0 {
+			passes--
+			if allowed || passes >= 0 {
 				return nil
 			}
 			return denied

@@ -140,7 +140,8 @@ func openRing(fsys fsbackend.FS, dir string, home uint64) (f fsbackend.File, cre
 		return nil, false, fmt.Errorf("btree: make %s: %w", gen, err)
 	}
 	f, err = fsys.Open(name)
-	if created = errors.Is(err, fs.ErrNotExist); created {
+	created = errors.Is(err, fs.ErrNotExist)
+	if created {
 		f, err = fsys.Create(name)
 	}
 	if err != nil {

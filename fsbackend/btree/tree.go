@@ -138,7 +138,8 @@ func Open(ctx context.Context, opts Options) (*Tree, error) {
 func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 	var slots []Slot
 	if !newRing {
-		if slots, err = ReadRing(t.opts.FS, t.opts.Dir, t.opts.Home); err != nil {
+		slots, err = ReadRing(t.opts.FS, t.opts.Dir, t.opts.Home)
+		if err != nil {
 			return err
 		}
 	}

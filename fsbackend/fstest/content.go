@@ -271,12 +271,14 @@ func testModel(t *testing.T, f fsbackend.FS) {
 			err = h.Truncate(int64(off))
 		case 4:
 			op = "punch"
-			if err = h.PunchHole(int64(off), int64(length)); err == nil && off < len(model) {
+			err = h.PunchHole(int64(off), int64(length))
+			if err == nil && off < len(model) {
 				clear(model[off:min(off+length, len(model))])
 			}
 		case 5:
 			op = "allocate"
-			if err = h.Allocate(int64(off), int64(length)); err == nil {
+			err = h.Allocate(int64(off), int64(length))
+			if err == nil {
 				extend(off + length)
 			}
 		case 6:
@@ -284,7 +286,8 @@ func testModel(t *testing.T, f fsbackend.FS) {
 			err = h.Datasync()
 		case 7:
 			op = "reopen"
-			if err = h.Close(); err == nil {
+			err = h.Close()
+			if err == nil {
 				h, err = f.Open("a")
 			}
 		}

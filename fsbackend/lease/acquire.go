@@ -96,7 +96,8 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 		prior := s.old[last]
 		manifest := s.manifest == prior.generation
 		if !manifest || !l.FollowsRelease(prior.generation) { // it may have written its manifest meanwhile
-			if manifest, err = o.syncManifest(prior.generation); err != nil {
+			manifest, err = o.syncManifest(prior.generation)
+			if err != nil {
 				return nil, err
 			}
 		}

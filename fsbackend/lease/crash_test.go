@@ -130,7 +130,8 @@ func nthIOFails(t *testing.T, ops faultfs.Op, told bool) {
 			clean := false
 			if err == nil {
 				(&world{t: t, fs: under}).writeManifest(l)
-				if err = l.Release(t.Context()); err == nil {
+				err = l.Release(t.Context())
+				if err == nil {
 					clean = true
 				}
 				_ = l.Close()
@@ -197,7 +198,10 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 		}
 		return n
 	}
-	thaw := func(h *host) { h.f.Clear(); h.stuck.Release() }
+	thaw := func(h *host) {
+		h.f.Clear()
+		h.stuck.Release()
+	}
 	type result struct {
 		h *host
 		l *Lease

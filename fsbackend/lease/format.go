@@ -152,10 +152,12 @@ func writeRecord(fsys fsbackend.FS, name string, r *record) (fsbackend.File, err
 	if err != nil {
 		return nil, err
 	}
-	if _, err = h.WriteAt(b, 0); errors.Is(err, fault.NoSpace) {
+	_, err = h.WriteAt(b, 0)
+	if errors.Is(err, fault.NoSpace) {
 		err = fault.Wrap(fault.NoSpace, fmt.Errorf("%w: %w", errEmptyRecord, err), "")
 	} else if err == nil {
-		if err = h.Sync(); err == nil {
+		err = h.Sync()
+		if err == nil {
 			err = fsys.SyncDir(path.Dir(name))
 		}
 	}

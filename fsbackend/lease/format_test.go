@@ -225,7 +225,8 @@ func TestRegisterBootTogether(t *testing.T) {
 	var first uint64
 	slow := faultfs.New(f, 1, faultfs.Rule{Ops: faultfs.OpList, Delay: time.Nanosecond, Then: func() {
 		var err error
-		if first, err = registerBoot(f, "h", "a", Boot{}); err != nil {
+		first, err = registerBoot(f, "h", "a", Boot{})
+		if err != nil {
 			t.Error(err)
 		}
 	}})

@@ -44,7 +44,10 @@ func (s *sleeper) sleep(d time.Duration) { s.clock.suspended.Add(int64(d)) }
 func (s *sleeper) stall() (end func()) {
 	stuck := &faultfs.Stuck{Hang: true}
 	s.fs.Add(faultfs.Rule{Stuck: stuck})
-	return func() { s.fs.Clear(); stuck.Release() }
+	return func() {
+		s.fs.Clear()
+		stuck.Release()
+	}
 }
 
 // beginCheck calls Check in the background, and returns when it has returned or waits.

@@ -459,7 +459,8 @@ func (l *Lease) Release(ctx context.Context) error {
 //     files. The next owner runs on this host, and has the proven exit.
 func (l *Lease) Abandon(ctx context.Context, cause error) (err error) {
 	if l.resumedFrom == 0 && !errors.Is(cause, fault.NoSpace) {
-		if err = l.Release(context.WithoutCancel(ctx)); errors.Is(err, fault.Stale) {
+		err = l.Release(context.WithoutCancel(ctx))
+		if errors.Is(err, fault.Stale) {
 			err = nil
 		}
 	}

@@ -80,16 +80,21 @@ func (w *world) writeManifest(l *Lease) {
 	d := fsbackend.GenerationDir(dir, l.Generation())
 	h, err := w.fs.Create(d + "/" + fsbackend.ManifestName)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = w.fs.MkdirAll(d); err == nil {
+		err = w.fs.MkdirAll(d)
+		if err == nil {
 			h, err = w.fs.Create(d + "/" + fsbackend.ManifestName)
 		}
 	}
-	if err = errors.Join(err, h.Sync(), h.Close(), w.fs.SyncDir(d), w.fs.SyncDir(dir+"/gen")); err != nil {
+	err = errors.Join(err, h.Sync(), h.Close(), w.fs.SyncDir(d), w.fs.SyncDir(dir+"/gen"))
+	if err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *world) exists(name string) bool { _, err := w.fs.Stat(name); return err == nil }
+func (w *world) exists(name string) bool {
+	_, err := w.fs.Stat(name)
+	return err == nil
+}
 
 func check(t *testing.T, l *Lease, want error) {
 	t.Helper()
@@ -110,7 +115,10 @@ func wantInherits(t *testing.T, l *Lease, want uint64) {
 func (w *world) freezable() (f *faultfs.FS, freeze, thaw func()) {
 	stuck := &faultfs.Stuck{Hang: true}
 	f = faultfs.New(w.fs, 1)
-	return f, func() { f.Add(faultfs.Rule{Stuck: stuck}) }, func() { f.Clear(); stuck.Release() }
+	return f, func() { f.Add(faultfs.Rule{Stuck: stuck}) }, func() {
+		f.Clear()
+		stuck.Release()
+	}
 }
 
 const wait = 23500 * time.Millisecond // 8N*1.05+N of the default profile

@@ -21,7 +21,10 @@ func TestUpperBound(t *testing.T) {
 	reads := 0
 	c := &bootClock{
 		read: func() (time.Duration, time.Duration) { return day, monotonic },
-		boot: func() time.Duration { reads++; return boot },
+		boot: func() time.Duration {
+			reads++
+			return boot
+		},
 	}
 	day = 50 * 365 * 24 * time.Hour
 	steps := 0
@@ -77,7 +80,10 @@ func TestUpperBoundAfterSteps(t *testing.T) {
 		reads := 0
 		c := &bootClock{
 			read: func() (time.Duration, time.Duration) { return day, monotonic },
-			boot: func() time.Duration { reads++; return boot },
+			boot: func() time.Duration {
+				reads++
+				return boot
+			},
 		}
 		c.UpperBound()
 		day, monotonic, boot = tc.passed+tc.asleep+tc.set, tc.passed, tc.passed+tc.asleep

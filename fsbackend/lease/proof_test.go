@@ -311,7 +311,8 @@ func TestProofCoversEveryGeneration(t *testing.T) {
 		}
 		w.writeManifest(l)
 		_ = l.Close()
-		if _, took = w.timeAcquire(o); took != 0 { // generation 3 has a manifest, so 1 and 2 need no proof
+		_, took = w.timeAcquire(o)
+		if took != 0 { // generation 3 has a manifest, so 1 and 2 need no proof
 			t.Errorf("took %v, want no wait", took)
 		}
 	})
@@ -346,7 +347,10 @@ func TestHigherClaimEndsTheWait(t *testing.T) {
 		o := w.options(2)
 		o.Takeover = true
 		done := make(chan error, 1)
-		go func() { _, err := Acquire(t.Context(), o); done <- err }()
+		go func() {
+			_, err := Acquire(t.Context(), o)
+			done <- err
+		}()
 		time.Sleep(time.Second)
 		o3 := w.options(3)
 		o3.Takeover = true

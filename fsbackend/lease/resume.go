@@ -128,7 +128,8 @@ func (l *Lease) lockAgain(c record) (claim fsbackend.File, err error) {
 		return nil, err
 	}
 	l.files = append(l.files, local)
-	if claim, err = o.FS.Open(o.claimName(c.generation)); err != nil {
+	claim, err = o.FS.Open(o.claimName(c.generation))
+	if err != nil {
 		return nil, err
 	}
 	l.files = append(l.files, claim)

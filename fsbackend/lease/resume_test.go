@@ -36,7 +36,8 @@ func TestResume(t *testing.T) {
 			o := w.resuming(1)
 			o.Info = strings.Repeat("x", i)
 			next, took := w.timeAcquire(o)
-			if l = next; l.Generation() != 1 || l.Resumed() <= last || took != 0 {
+			l = next
+			if l.Generation() != 1 || l.Resumed() <= last || took != 0 {
 				t.Fatalf("generation %d, process %d after %d, in %v", l.Generation(), l.Resumed(), last, took)
 			}
 			wantInherits(t, l, 1)
@@ -56,7 +57,8 @@ func TestResumeWithdrawsProofs(t *testing.T) {
 		const hostDir = "control/hosts/0000000000000001"
 		err := errors.Join(first.Release(t.Context()), first.Close(), w.fs.MkdirAll(hostDir))
 		boot, bootErr := registerBoot(w.fs, hostDir, "second", Boot{1, "first"})
-		if err = errors.Join(err, bootErr); err != nil {
+		err = errors.Join(err, bootErr)
+		if err != nil {
 			t.Fatal(err)
 		}
 		o := w.resuming(1)

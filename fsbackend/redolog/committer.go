@@ -70,7 +70,8 @@ func (a *gather) plan() (target int, budget, quiet time.Duration) {
 		return int(a.expect + 0.5), budget, budget
 	}
 	target = int(a.expect + 0.5)
-	if a.rounds++; a.rounds%probeEvery == 0 {
+	a.rounds++
+	if a.rounds%probeEvery == 0 {
 		target *= 2
 	}
 	return target, a.maxDelay, max(2*a.syncTime, minQuiet)
@@ -197,7 +198,8 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 		}
 		var d time.Duration
 		if !l.gather.lazyUntil.IsZero() {
-			if d = l.gather.lazyUntil.Sub(l.opts.now()); d <= 0 {
+			d = l.gather.lazyUntil.Sub(l.opts.now())
+			if d <= 0 {
 				break
 			}
 		}
@@ -233,7 +235,8 @@ func (l *Log) write(g *group) error {
 		if l.opts.OnFull != nil {
 			l.opts.OnFull(err)
 		}
-		if err = l.tryWrite(g); !errors.Is(err, fault.NoSpace) {
+		err = l.tryWrite(g)
+		if !errors.Is(err, fault.NoSpace) {
 			break
 		}
 		if fail := l.noteFull(err); fail {

@@ -222,7 +222,8 @@ func TestLazyRidesWithNext(t *testing.T) {
 	if s := l.Stats(); s.Commits != 1 || s.Durable != 6 {
 		t.Errorf("got %+v, want one commit of 6 records", s)
 	}
-	if lsn, err = l.add([]byte("lazy"), true); err != nil {
+	lsn, err = l.add([]byte("lazy"), true)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := l.Wait(t.Context(), lsn); err != nil { // waiting for a lazy record starts a commit

@@ -90,7 +90,8 @@ func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
 		return fault.Wrap(fault.Unavailable, err, "redolog: open %s", s.Name())
 	}
 	defer f.Close()
-	if s.SizeBytes, err = f.Size(); err != nil {
+	s.SizeBytes, err = f.Size()
+	if err != nil {
 		return fault.Wrap(fault.Unavailable, err, "redolog: size of %s", s.Name())
 	}
 	h, err := newestHeader(f)
@@ -195,7 +196,8 @@ func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog f
 			return err
 		}
 		defer free()
-		if <-logRead; logErr != nil {
+		<-logRead
+		if logErr != nil {
 			return logErr
 		}
 		h := SegmentHeader{Home: home, Number: s.Number, Sequence: newest + 1}
@@ -265,13 +267,15 @@ func readPieces(readAt fsbackend.ReadFunc, f fsbackend.File, b []byte) (n int, e
 	got := make([]int, (len(b)+pieceBytes-1)/pieceBytes)
 	err = together.Each(len(got), piecesAtOnce, func(i int) (err error) {
 		off := i * pieceBytes
-		if got[i], err = readAt(f, b[off:min(off+pieceBytes, len(b))], int64(off)); errors.Is(err, io.EOF) {
+		got[i], err = readAt(f, b[off:min(off+pieceBytes, len(b))], int64(off))
+		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		return err
 	})
 	for _, bytes := range got {
-		if n += bytes; bytes < pieceBytes {
+		n += bytes
+		if bytes < pieceBytes {
 			break
 		}
 	}

@@ -64,7 +64,8 @@ func (l *Log) eraseRecords(e *Segment, from int64, seed uint32) error {
 		return err
 	}
 	_, _, found := findDurable(b, int(from), seed, 0)
-	if free(); !found {
+	free()
+	if !found {
 		return nil
 	}
 	f, err := l.opts.FS.Open(e.Name())

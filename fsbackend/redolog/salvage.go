@@ -52,7 +52,8 @@ func Salvage(fsys fsbackend.FS, dir string, home uint64, fn func(*Record) error)
 	newest += uint64(len(segs))
 	for i := range segs {
 		n, err := segs[i].salvage(fsys, home, newest, used, fn)
-		if lost += n; err != nil {
+		lost += n
+		if err != nil {
 			return lost, err
 		}
 	}

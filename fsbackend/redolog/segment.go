@@ -93,7 +93,8 @@ func (l *Log) Stats() Stats {
 func (l *Log) adopt() (err error) {
 	existing := l.opts.Existing
 	if l.opts.Resume {
-		if existing, l.cur, err = l.resume(); err != nil {
+		existing, l.cur, err = l.resume()
+		if err != nil {
 			return err
 		}
 	}

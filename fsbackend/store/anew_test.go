@@ -161,7 +161,8 @@ func TestRightEnds(t *testing.T) {
 				if n == 1 {
 					own.Lose()
 				}
-				if s, err = Open(t.Context(), crashOptions(f, own)); err == nil {
+				s, err = Open(t.Context(), crashOptions(f, own))
+				if err == nil {
 					err = s.Checkpoint(t.Context())
 				}
 			}

@@ -85,12 +85,14 @@ func appendOps(ops []entry, b []byte) ([]entry, error) {
 		}
 		e := entry{deleted: b[0] == opDelete}
 		b = b[1:]
-		if e.key, _ = field(MaxKeyBytes); len(e.key) == 0 { // also nil, when it is too long
+		e.key, _ = field(MaxKeyBytes)
+		if len(e.key) == 0 { // also nil, when it is too long
 			return was, bad("impossible key length")
 		}
 		if !e.deleted {
 			var ok bool
-			if e.value, ok = field(MaxVolatileBytes); !ok {
+			e.value, ok = field(MaxVolatileBytes)
+			if !ok {
 				return was, bad("impossible value length")
 			}
 		}

@@ -108,7 +108,10 @@ func (s *Store) checkMemory() error {
 			continue
 		}
 		var n int64
-		m.tree.Scan(func(e *entry) bool { n += e.bytes(); return true })
+		m.tree.Scan(func(e *entry) bool {
+			n += e.bytes()
+			return true
+		})
 		if n != m.bytes {
 			return bad("memtable has %d bytes, its count says %d", n, m.bytes)
 		}

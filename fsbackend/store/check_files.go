@@ -16,7 +16,8 @@ import (
 // page of the tree. It opens them anew, so it also notices a file that has lost its name. Other
 // calls may run at the same time. err is a failure of the check itself.
 func (s *Store) CheckFiles(ctx context.Context) (damage []error, err error) {
-	if damage, err = s.checkLog(ctx); err != nil {
+	damage, err = s.checkLog(ctx)
+	if err != nil {
 		return nil, err
 	}
 	err = s.View(func(sn *Snapshot) error {
@@ -60,7 +61,8 @@ func (s *Store) checkLog(ctx context.Context) (lasting []error, err error) {
 
 func (s *Store) lookAtLog(ctx context.Context, durable uint64) (found []error, err error) {
 	var in Inspected
-	if in.Manifest, err = ReadManifest(s.opts.FS, s.opts.Dir, s.manifest); err != nil {
+	in.Manifest, err = ReadManifest(s.opts.FS, s.opts.Dir, s.manifest)
+	if err != nil {
 		return nil, err
 	}
 	err = in.read(ctx, s.opts.FS, s.opts.Dir, nil, func(err error) { found = append(found, err) })

@@ -126,7 +126,10 @@ func TestSnapshotStays(t *testing.T) {
 	defer sn.Close()
 	for i := range 5 {
 		mustUpdate(t, s, put("a", fmt.Sprint(i+2)))
-		mustUpdate(t, s, func(tx *Tx) error { tx.Delete([]byte("!v")); return nil })
+		mustUpdate(t, s, func(tx *Tx) error {
+			tx.Delete([]byte("!v"))
+			return nil
+		})
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -223,7 +226,10 @@ func TestClockRunsWhileWritersWait(t *testing.T) {
 		var updates sync.WaitGroup
 		for range 3 {
 			updates.Go(func() {
-				mustUpdate(t, s, func(*Tx) error { time.Sleep(time.Hour); return nil })
+				mustUpdate(t, s, func(*Tx) error {
+					time.Sleep(time.Hour)
+					return nil
+				})
 			})
 		}
 		updates.Wait()

@@ -52,7 +52,10 @@ func (h *history) update(s *Store, r *rand.Rand, lazy bool) error {
 		}
 		h.states = h.states[:n] // without the states of runs that did not count
 		next := maps.Clone(h.states[n-1])
-		set := func(k, v string) { tx.Put([]byte(k), []byte(v)); next[k] = v }
+		set := func(k, v string) {
+			tx.Put([]byte(k), []byte(v))
+			next[k] = v
+		}
 		set("n", fmt.Sprint(n))
 		for range r.IntN(4) {
 			k := fmt.Sprintf("k%02d", r.IntN(40))

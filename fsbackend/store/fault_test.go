@@ -33,17 +33,22 @@ func faultRun(f fsbackend.FS, h *history, owners *[]*fake.Owner) error {
 			return err
 		}
 		for i := range 24 {
-			if err = h.update(s, r, i%5 == 4); err != nil {
+			err = h.update(s, r, i%5 == 4)
+			if err != nil {
 				break
 			}
 			if i%10 == 9 {
-				if err = s.Checkpoint(context.Background()); err != nil {
+				err = s.Checkpoint(context.Background())
+				if err != nil {
 					break
 				}
 			}
 		}
 		if err == nil {
-			err = s.View(func(sn *Snapshot) error { _, _, err := sn.Get([]byte("n")); return err })
+			err = s.View(func(sn *Snapshot) error {
+				_, _, err := sn.Get([]byte("n"))
+				return err
+			})
 		}
 		if err != nil {
 			if e := s.Update(context.Background(), put("later", "")); e == nil {
@@ -168,7 +173,10 @@ func TestStaleOwner(t *testing.T) {
 		t.Errorf("lazy update: got %v, want Stale", err)
 	}
 	own.Regain()
-	err := s.View(func(*Snapshot) error { own.Lose(); return nil })
+	err := s.View(func(*Snapshot) error {
+		own.Lose()
+		return nil
+	})
 	if !errors.Is(err, fault.Stale) {
 		t.Errorf("view that took too long: got %v, want Stale", err)
 	}
@@ -190,7 +198,8 @@ func TestNoSpace(t *testing.T) {
 			t.Fatal("the file system never filled up")
 		}
 		k, v := fmt.Sprintf("key%07d", i), fmt.Sprintf("%0500d", i)
-		if err = s.Update(t.Context(), put(k, v)); err == nil {
+		err = s.Update(t.Context(), put(k, v))
+		if err == nil {
 			want[k] = v
 		}
 	}
@@ -201,7 +210,10 @@ func TestNoSpace(t *testing.T) {
 		t.Fatalf("a full file system failed the owner: %v", err)
 	}
 	wantContents(t, s, want)
-	mustUpdate(t, s, func(tx *Tx) error { tx.Delete([]byte("key0000000")); return nil })
+	mustUpdate(t, s, func(tx *Tx) error {
+		tx.Delete([]byte("key0000000"))
+		return nil
+	})
 	delete(want, "key0000000")
 	mustUpdate(t, s, func(tx *Tx) error {
 		tx.Delete([]byte("key0000001"))
@@ -215,7 +227,8 @@ func TestNoSpace(t *testing.T) {
 	fsys.SetCapacity(0)
 	deadline := time.Now().Add(time.Minute)
 	for {
-		if err = s.Update(t.Context(), put("again", "1")); err == nil {
+		err = s.Update(t.Context(), put("again", "1"))
+		if err == nil {
 			break
 		}
 		if !errors.Is(err, fault.NoSpace) || time.Now().After(deadline) {
@@ -332,7 +345,10 @@ func TestFullQuota(t *testing.T) {
 			t.Errorf("an update while the quota is full: %v, want no space", err)
 		}
 	}
-	if _, err := timed(s, func(tx *Tx) error { tx.Delete([]byte("a")); return nil }); !errors.Is(err, fault.NoSpace) {
+	if _, err := timed(s, func(tx *Tx) error {
+		tx.Delete([]byte("a"))
+		return nil
+	}); !errors.Is(err, fault.NoSpace) {
 		t.Errorf("a deletion while no record can be written: %v, want no space", err)
 	}
 	wantContents(t, s, map[string]string{"a": "1"})

@@ -93,7 +93,8 @@ func AcceptLoss(fsys fsbackend.FS, dir string) error {
 				err = errors.Join(err, e)
 			}
 		}
-		if err = errors.Join(err, fsbackend.SyncRemovals(fsys, fsbackend.GenerationDir(dir, g))); err != nil {
+		err = errors.Join(err, fsbackend.SyncRemovals(fsys, fsbackend.GenerationDir(dir, g)))
+		if err != nil {
 			return err
 		}
 	}

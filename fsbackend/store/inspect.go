@@ -74,7 +74,8 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 	if err != nil {
 		return err
 	}
-	if in.Root = m.Base; ok && root.LSN >= m.Base.LSN {
+	in.Root = m.Base
+	if ok && root.LSN >= m.Base.LSN {
 		in.Root = root
 	}
 	in.Last = in.Root.LSN

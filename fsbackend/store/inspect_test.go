@@ -34,7 +34,11 @@ func TestInspect(t *testing.T) {
 		mustLog(t, s, put("a", "2"))
 		s.abandon()
 		s = mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 2}))
-		mustLog(t, s, func(tx *Tx) error { tx.Delete([]byte("a")); tx.Put([]byte("b"), []byte("3")); return nil })
+		mustLog(t, s, func(tx *Tx) error {
+			tx.Delete([]byte("a"))
+			tx.Put([]byte("b"), []byte("3"))
+			return nil
+		})
 		s.abandon()
 	})
 

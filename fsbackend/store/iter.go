@@ -137,21 +137,24 @@ func (it *Iter) advance(s *source) {
 }
 
 func (s *source) showOwn() {
-	if s.ok = s.pos < len(s.own); s.ok {
+	s.ok = s.pos < len(s.own)
+	if s.ok {
 		s.e = &s.own[s.pos]
 		s.key = s.e.key
 	}
 }
 
 func (s *source) showMem(ok bool) {
-	if s.ok = ok; ok {
+	s.ok = ok
+	if ok {
 		s.e = s.mem.iter.Item()
 		s.key = s.e.key
 	}
 }
 
 func (it *Iter) showTree(s *source, ok bool) {
-	if s.ok = ok; ok {
+	s.ok = ok
+	if ok {
 		s.key = s.cursor.Key()
 	} else if err := s.cursor.Err(); err != nil {
 		it.err, it.done = err, true

@@ -98,7 +98,10 @@ func (l *lateStore) set(i int, value string) error {
 	l.allowed[key] = append(l.allowed[key], value)
 	change := put(key, value)
 	if value == "" {
-		change = func(tx *Tx) error { tx.Delete([]byte(key)); return nil }
+		change = func(tx *Tx) error {
+			tx.Delete([]byte(key))
+			return nil
+		}
 	}
 	if err := l.s.Update(l.t.Context(), change); err != nil {
 		return err

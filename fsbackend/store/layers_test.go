@@ -172,7 +172,10 @@ func TestSweep(t *testing.T) {
 			}
 			return nil
 		})
-		mustLog(t, s, func(tx *Tx) error { tx.Delete([]byte("!b")); return nil })
+		mustLog(t, s, func(tx *Tx) error {
+			tx.Delete([]byte("!b"))
+			return nil
+		})
 		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("checkpoint without room: %v", err)
 		}
@@ -298,11 +301,13 @@ func TestSnapshotClosedTwice(t *testing.T) {
 	}
 	it, n := kept.Iter(nil, nil), 0
 	for it.Next() {
-		if n++; len(it.Value()) > 0 {
+		n++
+		if len(it.Value()) > 0 {
 			t.Errorf("%s has a later value", it.Key())
 		}
 	}
-	if it.Close(); it.Err() != nil || n != keys {
+	it.Close()
+	if it.Err() != nil || n != keys {
 		t.Errorf("%d keys, %v", n, it.Err())
 	}
 	kept.Close()

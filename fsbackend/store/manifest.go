@@ -53,7 +53,8 @@ func (m *Manifest) Append(b []byte) []byte {
 	}
 	b = binary.LittleEndian.AppendUint32(b, btree.RootBytes)
 	root := len(b)
-	if b = append(b, make([]byte, btree.RootBytes)...); !m.Base.IsZero() {
+	b = append(b, make([]byte, btree.RootBytes)...)
+	if !m.Base.IsZero() {
 		m.Base.Append(b[:root])
 	}
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(m.Sealed)))
@@ -94,8 +95,16 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 	if len(b) < manifestFixedSize {
 		return bad("%d bytes, want %d at least", len(b), manifestFixedSize)
 	}
-	u64 := func() uint64 { v := binary.LittleEndian.Uint64(b); b = b[8:]; return v }
-	u32 := func() uint32 { v := binary.LittleEndian.Uint32(b); b = b[4:]; return v }
+	u64 := func() uint64 {
+		v := binary.LittleEndian.Uint64(b)
+		b = b[8:]
+		return v
+	}
+	u32 := func() uint32 {
+		v := binary.LittleEndian.Uint32(b)
+		b = b[4:]
+		return v
+	}
 	b = b[manifestHeaderSize:]
 	m := &Manifest{Generation: u64(), Home: u64(), First: u64()}
 	if n := u32(); n != btree.RootBytes {
@@ -103,7 +112,8 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 	}
 	if root := b[:btree.RootBytes]; !allZero(root) {
 		var err error
-		if m.Base, err = btree.DecodeRoot(root); err != nil {
+		m.Base, err = btree.DecodeRoot(root)
+		if err != nil {
 			return nil, fault.Wrap(fault.Corrupt, err, "manifest: base")
 		}
 	}
@@ -171,7 +181,8 @@ func ReadManifest(fsys fsbackend.FS, dir string, generation uint64) (*Manifest, 
 		if rerr != nil {
 			return nil, fmt.Errorf("store: read manifest: %w", rerr)
 		}
-		if m, err = DecodeManifest(b); !errors.Is(err, fault.Corrupt) {
+		m, err = DecodeManifest(b)
+		if !errors.Is(err, fault.Corrupt) {
 			break
 		}
 	}

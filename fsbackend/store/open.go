@@ -156,7 +156,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 	s.begun = slices.ContainsFunc(r.existing, func(seg redolog.Segment) bool {
 		return seg.Valid && seg.SizeBytes == o.SegmentBytes&^4095
 	})
-	if s.highWaterNames, s.highWater, err = highWaterMarks(o.FS, o.Dir, s.home); err != nil {
+	s.highWaterNames, s.highWater, err = highWaterMarks(o.FS, o.Dir, s.home)
+	if err != nil {
 		return err
 	}
 	kept, err := KeepsOld(o.FS, o.Dir)
@@ -358,8 +359,9 @@ func (s *Store) inherit(ctx context.Context, prior *Manifest, r *found) (*found,
 	read, older := splitHome(r.manifest.Sealed, prior.Home)
 	r.manifest.Sealed = older
 	var err error
-	if r.existing, err = redolog.List(s.opts.FS, fsbackend.GenerationDir(s.opts.Dir, prior.Home),
-		prior.Home); err != nil {
+	r.existing, err = redolog.List(s.opts.FS, fsbackend.GenerationDir(s.opts.Dir, prior.Home),
+		prior.Home)
+	if err != nil {
 		return nil, err
 	}
 	for i := range r.existing {

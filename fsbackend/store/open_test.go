@@ -62,7 +62,10 @@ func TestOpenFails(t *testing.T) {
 	base, n := killedOwners(t, 2)
 	for _, prior := range []uint64{0, 2} {
 		var under *memfs.FS
-		fresh := func() fsbackend.FS { under = base.CrashClone(memfs.Everything); return under }
+		fresh := func() fsbackend.FS {
+			under = base.CrashClone(memfs.Everything)
+			return under
+		}
 		hit := faultfs.Each(faultfs.All, fresh, func(f *faultfs.FS, op int) {
 			when := fmt.Sprintf("prior generation %d, operation %d failed", prior, op)
 			s, err := Open(t.Context(), openOptions(f, &fake.Owner{Gen: 3, Prior: prior}))

@@ -37,7 +37,8 @@ func TestEachRange(t *testing.T) {
 		var ranges, running, n atomic.Int64
 		err := sn.EachRange(t.Context(), tc.lo, tc.hi, tc.workers, func(_ context.Context, it *Iter) error {
 			defer running.Add(-1)
-			if ranges.Add(1); running.Add(1) > int64(tc.workers) && tc.workers > 0 {
+			ranges.Add(1)
+			if running.Add(1) > int64(tc.workers) && tc.workers > 0 {
 				t.Errorf("%+v: too many calls at the same time", tc)
 			}
 			for it.Next() {
@@ -78,7 +79,10 @@ func TestEachRangeFails(t *testing.T) {
 	fsys := newFS(t)
 	s := storeWithKeys(t, fsys, 4000)
 	sn, calls := s.Snapshot(), 0
-	fail := func(context.Context, *Iter) error { calls++; return io.EOF }
+	fail := func(context.Context, *Iter) error {
+		calls++
+		return io.EOF
+	}
 	if err := sn.EachRange(t.Context(), nil, nil, 1, fail); !errors.Is(err, io.EOF) || calls > 2 {
 		t.Errorf("after an error: %v, %d calls", err, calls)
 	}

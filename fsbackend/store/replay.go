@@ -51,7 +51,8 @@ func (r *replayer) add(rec *redolog.Record) (err error) {
 		r.ops = make([]entry, 0, replayOps)
 	}
 	first := len(r.ops)
-	if r.ops, err = appendOps(r.ops, b); err != nil {
+	r.ops, err = appendOps(r.ops, b)
+	if err != nil {
 		return fault.Wrap(fault.Corrupt, err, "record of LSN %d", rec.LSN)
 	}
 	for i := range r.ops[first:] {

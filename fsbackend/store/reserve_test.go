@@ -129,7 +129,8 @@ func TestReserveMakesRoom(t *testing.T) {
 		time.Sleep(time.Minute)
 		tries := f.Seen(faultfs.OpAllocate)
 		time.Sleep(10 * time.Minute)
-		if tries = f.Seen(faultfs.OpAllocate) - tries; tries < 60 || tries > 300 {
+		tries = f.Seen(faultfs.OpAllocate) - tries
+		if tries < 60 || tries > 300 {
 			t.Errorf("%d tries to create the reserve in ten minutes", tries)
 		}
 		if st := s.Stats(); st.Reserve || st.Failed {

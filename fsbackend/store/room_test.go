@@ -58,7 +58,10 @@ func timed(s *Store, fn func(*Tx) error) (time.Duration, error) {
 
 // freeing is put in a batch that frees space.
 func freeing(key, value string) func(*Tx) error {
-	return func(tx *Tx) error { tx.Frees(); return put(key, value)(tx) }
+	return func(tx *Tx) error {
+		tx.Frees()
+		return put(key, value)(tx)
+	}
 }
 
 // reading reads a key, and changes another one.
@@ -90,7 +93,12 @@ func TestFullMemtables(t *testing.T) {
 				t.Errorf("an update without room: %v after %s", err, took)
 			}
 			ran, done := false, make(chan error)
-			go func() { done <- s.Update(t.Context(), func(*Tx) error { ran = true; return nil }) }()
+			go func() {
+				done <- s.Update(t.Context(), func(*Tx) error {
+					ran = true
+					return nil
+				})
+			}()
 			synctest.Wait()
 			results <- result
 			if err := <-done; !errors.Is(err, result) || ran != (result == nil) {
@@ -184,7 +192,8 @@ func TestFullLog(t *testing.T) {
 		want := map[string]string{}
 		for err := error(nil); err == nil && len(want) < 20; {
 			key := fmt.Sprint(len(want))
-			if _, err = timed(s, put(key, value)); err == nil {
+			_, err = timed(s, put(key, value))
+			if err == nil {
 				want[key] = value
 			} else if !errors.Is(err, context.DeadlineExceeded) {
 				t.Error(err)

@@ -48,10 +48,12 @@ func Salvage(ctx context.Context, fsys fsbackend.FS, dir string, below uint64,
 			}
 			return nil
 		})
-		if lost += n; err != nil {
+		lost += n
+		if err != nil {
 			return lost, err
 		}
-		if n, err = salvageTree(ctx, fsys, dir, g, fn); err != nil {
+		n, err = salvageTree(ctx, fsys, dir, g, fn)
+		if err != nil {
 			return lost, err
 		}
 		lost += n
@@ -83,7 +85,8 @@ func salvageTree(ctx context.Context, fsys fsbackend.FS, dir string, g uint64,
 			}
 			for i := range entries {
 				if e := &entries[i]; p.Kind == "leaf" && e.Value != nil {
-					if stop = fn(e.Key, e.Value); stop != nil {
+					stop = fn(e.Key, e.Value)
+					if stop != nil {
 						return stop
 					}
 				}

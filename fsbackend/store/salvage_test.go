@@ -27,11 +27,19 @@ func TestSalvage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, openOptions(base, &fake.Owner{Gen: 1}))
 		mustLog(t, s, put("a", "1"))
-		mustLog(t, s, func(tx *Tx) error { tx.Put([]byte("a"), []byte("2")); tx.Put([]byte("x"), nil); return nil })
+		mustLog(t, s, func(tx *Tx) error {
+			tx.Put([]byte("a"), []byte("2"))
+			tx.Put([]byte("x"), nil)
+			return nil
+		})
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		mustLog(t, s, func(tx *Tx) error { tx.Delete([]byte("a")); tx.Put([]byte("b"), nil); return nil })
+		mustLog(t, s, func(tx *Tx) error {
+			tx.Delete([]byte("a"))
+			tx.Put([]byte("b"), nil)
+			return nil
+		})
 		mustAppend(t, s, junk{})
 		s.abandon()
 		if err := (&Manifest{Generation: 2, Home: 2, First: 1}).write(base, testDir); err != nil { // it starts anew
@@ -98,7 +106,10 @@ func TestSalvage(t *testing.T) {
 
 	for _, where := range []string{"log", "tree"} {
 		calls := 0
-		fail := func(_, _ []byte) error { calls++; return io.EOF }
+		fail := func(_, _ []byte) error {
+			calls++
+			return io.EOF
+		}
 		if _, err := Salvage(t.Context(), base, testDir, 3, fail); !errors.Is(err, io.EOF) || calls != 1 {
 			t.Errorf("%s: after an error: %v, %d calls", where, err, calls)
 		}
@@ -127,7 +138,8 @@ func TestSalvageLongValue(t *testing.T) {
 	for _, want := range []int{1, 0} {
 		got := 0
 		lost, err := Salvage(t.Context(), fsys, testDir, 2, func(_, value []byte) error {
-			if got++; len(value) != 30_000 {
+			got++
+			if len(value) != 30_000 {
 				t.Errorf("a value of %d bytes", len(value))
 			}
 			return nil

@@ -43,7 +43,8 @@ func TestSealWhileOwnerGoesOn(t *testing.T) {
 		if err != nil {
 			t.Fatalf("after update %d: %v", i, err)
 		}
-		if wantUpdates(t, next, i+1, fmt.Sprint("after update ", i)); !once.Load() {
+		wantUpdates(t, next, i+1, fmt.Sprint("after update ", i))
+		if !once.Load() {
 			t.Errorf("after update %d: the former owner did not continue", i)
 		}
 		next.abandon()
@@ -125,7 +126,8 @@ func TestPowerCutDuringSeal(t *testing.T) {
 				if durable.Load() {
 					return
 				}
-				if opened++; opened == step {
+				opened++
+				if opened == step {
 					replaceLogs(at, logsOf(t, before))
 					cut = true
 					cuts++
@@ -180,7 +182,8 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 				if !second.Load() {
 					return
 				}
-				if opened++; opened == step {
+				opened++
+				if opened == step {
 					replaceLogs(at, later)
 					done = false
 					steps++

@@ -40,7 +40,10 @@ func TestServed(t *testing.T) {
 	mustClose(t, second)
 
 	any := func(string) bool { return true }
-	isLog := func(name string) bool { _, ok := redolog.ParseSegmentName(name); return ok }
+	isLog := func(name string) bool {
+		_, ok := redolog.ParseSegmentName(name)
+		return ok
+	}
 	for _, tc := range []struct {
 		name   string
 		from   *memfs.FS

@@ -56,7 +56,10 @@ func mustOpen(t testing.TB, o Options) *Store {
 }
 
 func put(key, value string) func(*Tx) error {
-	return func(tx *Tx) error { tx.Put([]byte(key), []byte(value)); return nil }
+	return func(tx *Tx) error {
+		tx.Put([]byte(key), []byte(value))
+		return nil
+	}
 }
 
 func mustUpdate(t testing.TB, s *Store, fn func(*Tx) error) {
@@ -139,7 +142,10 @@ func TestUpdateAndView(t *testing.T) {
 	})
 	wantContents(t, s, map[string]string{"a": "1", "c": ""})
 	verdict := errors.New("no")
-	if err := s.Update(t.Context(), func(tx *Tx) error { tx.Put([]byte("x"), nil); return verdict }); !errors.Is(err,
+	if err := s.Update(t.Context(), func(tx *Tx) error {
+		tx.Put([]byte("x"), nil)
+		return verdict
+	}); !errors.Is(err,
 		verdict) {
 		t.Errorf("got %v, want the verdict", err)
 	}
@@ -285,7 +291,10 @@ func TestModel(t *testing.T) {
 	mustClose(t, s)
 }
 
-func hasKey(m map[string]string, k string) bool { _, ok := m[k]; return ok }
+func hasKey(m map[string]string, k string) bool {
+	_, ok := m[k]
+	return ok
+}
 
 // compareRange walks a random range of keys with random seeks, and compares it with the model.
 func compareRange(t *testing.T, r *rand.Rand, s *Store, model map[string]string) {

@@ -127,7 +127,8 @@ func TestTidyDeletions(t *testing.T) {
 		}
 		wantContents(t, s, want)
 		before := s.Stats().Tree.Applies
-		if time.Sleep(time.Hour); s.Stats().Tree.Applies != before {
+		time.Sleep(time.Hour)
+		if s.Stats().Tree.Applies != before {
 			t.Error("an idle store keeps writing its tree")
 		}
 	})

@@ -44,7 +44,8 @@ func (s *Store) beginTx(r *run) *Tx {
 	if r.missing != nil {
 		tx.missing = *r.missing
 	}
-	if tx.view = tx.tree.snap; r.number <= memoryRuns {
+	tx.view = tx.tree.snap
+	if r.number <= memoryRuns {
 		tx.memory = tx.tree.snap.InMemory(&tx.missing)
 		tx.view = &tx.memory
 	}

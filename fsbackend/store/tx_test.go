@@ -72,7 +72,10 @@ func TestTxSeesItsChanges(t *testing.T) {
 func TestEmptyValue(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
-	mustUpdate(t, s, func(tx *Tx) error { tx.Put([]byte("a"), nil); return nil })
+	mustUpdate(t, s, func(tx *Tx) error {
+		tx.Put([]byte("a"), nil)
+		return nil
+	})
 	for _, where := range []string{"memtable", "tree"} {
 		sn := s.Snapshot()
 		it := sn.Iter(nil, nil)
@@ -99,11 +102,19 @@ func TestFirstErrorOfTx(t *testing.T) {
 		"value": func(tx *Tx) { tx.Put([]byte("k"), make([]byte, MaxValueBytes+1)) },
 		"key":   func(tx *Tx) { tx.Put(make([]byte, MaxKeyBytes+1), nil) },
 	} {
-		if err := s.Update(t.Context(), func(tx *Tx) error { noKey(tx); tooLarge(tx); return nil }); !errors.Is(err,
+		if err := s.Update(t.Context(), func(tx *Tx) error {
+			noKey(tx)
+			tooLarge(tx)
+			return nil
+		}); !errors.Is(err,
 			fault.Invalid) {
 			t.Errorf("an empty key, then a large %s: %v", name, err)
 		}
-		if err := s.Update(t.Context(), func(tx *Tx) error { tooLarge(tx); noKey(tx); return nil }); !errors.Is(err,
+		if err := s.Update(t.Context(), func(tx *Tx) error {
+			tooLarge(tx)
+			noKey(tx)
+			return nil
+		}); !errors.Is(err,
 			fault.TooLarge) {
 			t.Errorf("a large %s, then an empty key: %v", name, err)
 		}

@@ -176,7 +176,8 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 			return 0, nil, false, err
 		}
 	}
-	if lsn, err = s.redo.Append(tx, lazy); err != nil {
+	lsn, err = s.redo.Append(tx, lazy)
+	if err != nil {
 		if e := s.Err(); e != nil {
 			return 0, nil, false, e
 		}
@@ -350,7 +351,8 @@ func (s *Store) probeMountLocked() {
 	began := time.Now()
 	_, _ = generations(s.opts.FS, s.opts.Dir) // no host caches this listing; an error is an answer too
 	s.mu.Lock()
-	if s.probing, s.probed = false, time.Now(); s.probed.Sub(began) > longestPace {
+	s.probing, s.probed = false, time.Now()
+	if s.probed.Sub(began) > longestPace {
 		s.stalledSince = time.Time{}
 	}
 	s.signalLocked()

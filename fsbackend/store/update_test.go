@@ -85,11 +85,17 @@ func TestRefusedUpdates(t *testing.T) {
 			t.Errorf("%s, long key: %v", name, err)
 		}
 		verdict := errors.New("the function's own error")
-		if err := update(s, func(tx *Tx) error { tx.Put(nil, nil); return verdict }); !errors.Is(err, verdict) {
+		if err := update(s, func(tx *Tx) error {
+			tx.Put(nil, nil)
+			return verdict
+		}); !errors.Is(err, verdict) {
 			t.Errorf("%s, two errors: %v", name, err)
 		}
 		own.Lose()
-		if err := update(s, func(*Tx) error { t.Errorf("%s: the function runs", name); return nil }); !errors.Is(err,
+		if err := update(s, func(*Tx) error {
+			t.Errorf("%s: the function runs", name)
+			return nil
+		}); !errors.Is(err,
 			fault.Stale) {
 			t.Errorf("%s without the right: %v", name, err)
 		}
@@ -113,7 +119,11 @@ func TestWatch(t *testing.T) {
 			t.Errorf("readers see %s before the watcher: %v", key, err)
 		}
 	})
-	mustUpdate(t, s, func(tx *Tx) error { tx.Put([]byte("b"), nil); tx.Delete([]byte("a")); return nil })
+	mustUpdate(t, s, func(tx *Tx) error {
+		tx.Put([]byte("b"), nil)
+		tx.Delete([]byte("a"))
+		return nil
+	})
 	s.Watch(nil)
 	mustUpdate(t, s, put("c", ""))
 	if !slices.Equal(keys, []string{"b", "a"}) {
@@ -135,7 +145,8 @@ func TestReadersSeeDurableGroups(t *testing.T) {
 		var last func(context.Context) error
 		for _, key := range []string{"b", "c", "d", "e", "f"} { // 100 KB in segments of 64 KB
 			var err error
-			if last, err = s.Submit(put(key, strings.Repeat("x", 20_000))); err != nil {
+			last, err = s.Submit(put(key, strings.Repeat("x", 20_000)))
+			if err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
@@ -215,7 +226,10 @@ func TestUpdateWithoutChanges(t *testing.T) {
 	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	before := s.Stats().Log.Records
-	mustUpdate(t, s, func(tx *Tx) error { _, _, err := tx.Get([]byte("a")); return err })
+	mustUpdate(t, s, func(tx *Tx) error {
+		_, _, err := tx.Get([]byte("a"))
+		return err
+	})
 	if n := s.Stats().Log.Records - before; n > 0 {
 		t.Errorf("%d records", n)
 	}

@@ -84,19 +84,34 @@ func TestEveryKindFails(t *testing.T) {
 	f, h, _ := setup(t)
 	file := func(h fsbackend.File, err error) error { return err }
 	for op, run := range map[faultfs.Op]func() error{
-		faultfs.OpCreate:   func() error { return file(f.Create("new")) },
-		faultfs.OpOpen:     func() error { return errors.Join(file(f.Open("file")), file(f.OpenRead("file"))) },
-		faultfs.OpRename:   func() error { return f.Rename("file", "file") },
-		faultfs.OpRemove:   func() error { return f.Remove("file") },
-		faultfs.OpMkdir:    func() error { return f.MkdirAll("d") },
-		faultfs.OpList:     func() error { _, err := f.List(""); return err },
-		faultfs.OpStat:     func() error { _, err := f.Stat("file"); return err },
-		faultfs.OpSyncDir:  func() error { return f.SyncDir("") },
-		faultfs.OpRead:     func() error { _, err := h.ReadAt(make([]byte, 1), 0); return err },
-		faultfs.OpWrite:    func() error { _, err := h.WriteAt([]byte("x"), 0); return err },
+		faultfs.OpCreate: func() error { return file(f.Create("new")) },
+		faultfs.OpOpen:   func() error { return errors.Join(file(f.Open("file")), file(f.OpenRead("file"))) },
+		faultfs.OpRename: func() error { return f.Rename("file", "file") },
+		faultfs.OpRemove: func() error { return f.Remove("file") },
+		faultfs.OpMkdir:  func() error { return f.MkdirAll("d") },
+		faultfs.OpList: func() error {
+			_, err := f.List("")
+			return err
+		},
+		faultfs.OpStat: func() error {
+			_, err := f.Stat("file")
+			return err
+		},
+		faultfs.OpSyncDir: func() error { return f.SyncDir("") },
+		faultfs.OpRead: func() error {
+			_, err := h.ReadAt(make([]byte, 1), 0)
+			return err
+		},
+		faultfs.OpWrite: func() error {
+			_, err := h.WriteAt([]byte("x"), 0)
+			return err
+		},
 		faultfs.OpDatasync: h.Datasync,
 		faultfs.OpSync:     h.Sync,
-		faultfs.OpSize:     func() error { _, err := h.Size(); return err },
+		faultfs.OpSize: func() error {
+			_, err := h.Size()
+			return err
+		},
 		faultfs.OpTruncate: func() error { return h.Truncate(0) },
 		faultfs.OpAllocate: func() error { return h.Allocate(0, 1) },
 		faultfs.OpPunch:    func() error { return h.PunchHole(0, 1) },
@@ -300,7 +315,11 @@ func TestStuckHangs(t *testing.T) {
 		stuck := &faultfs.Stuck{Hang: true}
 		_, h, below := setup(t, faultfs.Rule{Ops: faultfs.OpWrite | faultfs.OpDatasync, Count: 2, Stuck: stuck})
 		done := make(chan error, 2)
-		go func() { _, err := h.WriteAt([]byte("x"), 0); done <- err; done <- h.Datasync() }()
+		go func() {
+			_, err := h.WriteAt([]byte("x"), 0)
+			done <- err
+			done <- h.Datasync()
+		}()
 		stuck.Wait(1)
 		synctest.Wait()
 		if len(done) != 0 || below() != dots {

@@ -42,12 +42,14 @@ func parseRedundancy(s string) (redundancy, bool) {
 	norm, least, two := strings.Cut(s, ":")
 	var r redundancy
 	var err error
-	if r.norm, err = strconv.Atoi(norm); err != nil || r.norm < 1 || r.norm > maxReplicas {
+	r.norm, err = strconv.Atoi(norm)
+	if err != nil || r.norm < 1 || r.norm > maxReplicas {
 		return oneCopy, false
 	}
 	r.least = 1
 	if two {
-		if r.least, err = strconv.Atoi(least); err != nil || r.least < 1 || r.least > r.norm {
+		r.least, err = strconv.Atoi(least)
+		if err != nil || r.least < 1 || r.least > r.norm {
 			return oneCopy, false
 		}
 	}
@@ -70,7 +72,8 @@ func (s *sim) checkAttr(name, value string) syscall.Errno {
 	switch strings.TrimPrefix(name, attrPrefix) {
 	case "replicas":
 		var r redundancy
-		if r, ok = parseRedundancy(value); ok && r.norm > len(s.opts.Stores) {
+		r, ok = parseRedundancy(value)
+		if ok && r.norm > len(s.opts.Stores) {
 			return syscall.ENOSPC // more copies than hosts
 		}
 	case "failure-domain":

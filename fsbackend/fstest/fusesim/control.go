@@ -180,7 +180,8 @@ func (c *Cluster) answer(line []byte) Reply {
 	}
 	r := Reply{OK: true}
 	if result != nil {
-		if r.Result, err = json.Marshal(result); err != nil {
+		r.Result, err = json.Marshal(result)
+		if err != nil {
 			return refusal(err)
 		}
 	}
@@ -244,7 +245,8 @@ func (c *Cluster) isolate(q Request) error {
 	}
 	errno := syscall.EIO
 	if q.Errno != "" {
-		if errno, err = errnoOf(q.Errno); err != nil {
+		errno, err = errnoOf(q.Errno)
+		if err != nil {
 			return err
 		}
 	}

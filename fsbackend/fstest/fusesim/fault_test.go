@@ -56,7 +56,10 @@ func (w *world) do(q Request) {
 	}
 }
 
-func (w *world) rule(r Rule) { w.t.Helper(); w.do(Request{Do: "fail", Rule: &r}) }
+func (w *world) rule(r Rule) {
+	w.t.Helper()
+	w.do(Request{Do: "fail", Rule: &r})
+}
 
 func (w *world) power(host int, keep Keep, seed uint64) Lost {
 	w.t.Helper()
@@ -248,7 +251,10 @@ func TestFreezeLandsLate(t *testing.T) {
 	w.do(Request{Do: "freeze", Host: 0, Locks: "drop"})
 	must.Succeed(t, hb.Lock())
 	done := make(chan error, 1)
-	go func() { _, err := h.WriteAt([]byte("late"), 0); done <- err }()
+	go func() {
+		_, err := h.WriteAt([]byte("late"), 0)
+		done <- err
+	}()
 	select {
 	case err := <-done:
 		t.Fatalf("a write on a frozen host returned: %v", err)
@@ -438,7 +444,10 @@ func TestStuckHangs(t *testing.T) {
 	h := w.file(0, "f", "..")
 	w.rule(Rule{Ops: "write", Stuck: "hang", Count: 1})
 	done := make(chan error, 1)
-	go func() { _, err := h.WriteAt([]byte("x"), 0); done <- err }()
+	go func() {
+		_, err := h.WriteAt([]byte("x"), 0)
+		done <- err
+	}()
 	w.awaitWrite("waits", func(h HostStatus) bool { return h.Waiting > 0 })
 	select {
 	case err := <-done:
@@ -624,7 +633,8 @@ func command(t *testing.T, name string, args ...string) *child {
 	t.Helper()
 	c := &child{Cmd: exec.Command(name, args...), t: t}
 	var err error
-	if c.in, err = c.StdinPipe(); err != nil {
+	c.in, err = c.StdinPipe()
+	if err != nil {
 		t.Fatal(err)
 	}
 	out, err := c.StdoutPipe()

@@ -146,7 +146,10 @@ func (f *file) late(change func(in *inode) syscall.Errno) func() syscall.Errno {
 func (f *file) Write(ctx context.Context, data []byte, off int64) (uint32, syscall.Errno) {
 	v, errno := f.host.enter(ctx, faultfs.OpWrite, func() func() syscall.Errno {
 		kept := bytes.Clone(data)
-		return f.late(func(in *inode) syscall.Errno { _, errno := in.write(f.host.number, kept, off); return errno })
+		return f.late(func(in *inode) syscall.Errno {
+			_, errno := in.write(f.host.number, kept, off)
+			return errno
+		})
 	}, f.name)
 	switch {
 	case errno != fs.OK:

@@ -39,7 +39,8 @@ func (c *Cluster) flip(q Request) (flipped, error) {
 		if err != nil {
 			return done, err
 		}
-		if at, err = os.OpenFile(stores.path(q.Store, key), flags, 0); err != nil {
+		at, err = os.OpenFile(stores.path(q.Store, key), flags, 0)
+		if err != nil {
 			return done, fault.Wrap(fault.Invalid, err, "fusesim: store %d has no copy of %s", q.Store, q.Name)
 		}
 		defer func() { _ = at.Close() }()

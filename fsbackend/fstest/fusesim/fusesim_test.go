@@ -136,7 +136,8 @@ func mount(t *testing.T, n int, opts ...Options) ([]fsbackend.FS, string) {
 	})
 	hosts := make([]fsbackend.FS, n)
 	for i := range hosts {
-		if hosts[i], err = fsbackend.NewOS(dirs[i+1]); err != nil {
+		hosts[i], err = fsbackend.NewOS(dirs[i+1])
+		if err != nil {
 			t.Fatal(err)
 		}
 		closeFS(t, hosts[i])
@@ -266,7 +267,8 @@ func TestTwoHosts(t *testing.T) {
 	}
 	// the kernel may report a close after it has returned
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
-		if err = hb.Lock(); err == nil || time.Now().After(deadline) {
+		err = hb.Lock()
+		if err == nil || time.Now().After(deadline) {
 			break
 		}
 	}
@@ -327,21 +329,48 @@ func TestIntercept(t *testing.T) {
 		}
 	}
 	ops := map[string]func() error{
-		"create":   func() error { _, err := f.Create("fail-create"); return err },
-		"open":     func() error { _, err := f.Open("fail-open"); return err },
-		"mkdir":    func() error { return f.MkdirAll("fail-mkdir") },
-		"list":     func() error { _, err := f.List("fail-list"); return err },
-		"syncdir":  func() error { return f.SyncDir("fail-syncdir") },
-		"write":    func() error { _, err := made("fail-write").WriteAt([]byte("x"), 0); return err },
-		"read":     func() error { _, err := made("fail-read").ReadAt(make([]byte, 3), 0); return err },
-		"datasync": func() error { h := made("fail-datasync"); return errors.Join(h.Sync(), h.Datasync()) },
-		"sync":     func() error { h := made("fail-sync"); return errors.Join(h.Datasync(), h.Sync()) },
+		"create": func() error {
+			_, err := f.Create("fail-create")
+			return err
+		},
+		"open": func() error {
+			_, err := f.Open("fail-open")
+			return err
+		},
+		"mkdir": func() error { return f.MkdirAll("fail-mkdir") },
+		"list": func() error {
+			_, err := f.List("fail-list")
+			return err
+		},
+		"syncdir": func() error { return f.SyncDir("fail-syncdir") },
+		"write": func() error {
+			_, err := made("fail-write").WriteAt([]byte("x"), 0)
+			return err
+		},
+		"read": func() error {
+			_, err := made("fail-read").ReadAt(make([]byte, 3), 0)
+			return err
+		},
+		"datasync": func() error {
+			h := made("fail-datasync")
+			return errors.Join(h.Sync(), h.Datasync())
+		},
+		"sync": func() error {
+			h := made("fail-sync")
+			return errors.Join(h.Datasync(), h.Sync())
+		},
 		"truncate": func() error { return made("fail-truncate").Truncate(1) },
 		"allocate": func() error { return made("fail-allocate").Allocate(0, 4096) },
 		"punch":    func() error { return made("fail-punch").PunchHole(0, 4096) },
 		"lock":     func() error { return made("fail-lock").Lock() },
-		"remove":   func() error { made("fail-remove"); return f.Remove("fail-remove") },
-		"rename":   func() error { made("fail-rename"); return f.Rename("fail-rename", "to") },
+		"remove": func() error {
+			made("fail-remove")
+			return f.Remove("fail-remove")
+		},
+		"rename": func() error {
+			made("fail-rename")
+			return f.Rename("fail-rename", "to")
+		},
 	}
 	for name, op := range ops {
 		if err := op(); !errors.Is(err, syscall.EIO) {

@@ -83,7 +83,8 @@ func (in *inode) readFull(p []byte, off int64) error {
 // record adds an entry for a change that is about to be made. The caller holds in.mu.
 func (in *inode) record(e entry) (entry, error) {
 	var err error
-	if e.size, err = in.c.Size(); err != nil {
+	e.size, err = in.c.Size()
+	if err != nil {
 		return e, err
 	}
 	journal, stale := in.sim.opts.PowerCuts, in.sim.opts.StaleOverwrite > 0 && e.kind == didWrite
@@ -135,7 +136,8 @@ func (in *inode) write(host int, p []byte, off int64) (int64, syscall.Errno) {
 	defer in.mu.Unlock()
 	if off < 0 {
 		var err error
-		if off, err = in.c.Size(); err != nil {
+		off, err = in.c.Size()
+		if err != nil {
 			return 0, errnoFrom(err)
 		}
 	}

@@ -109,7 +109,8 @@ func (n *names) unref(ts ...target) {
 		if t.file == nil {
 			continue
 		}
-		if t.file.refs--; t.file.refs == 0 {
+		t.file.refs--
+		if t.file.refs == 0 {
 			delete(n.saved, t.file.key)
 			_ = os.Remove(t.file.name)
 			n.sim.closeIfUnused(t.file.key)

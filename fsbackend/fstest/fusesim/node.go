@@ -100,7 +100,8 @@ func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (ino
 			inode, errno = n.lookupOld(ctx, at, out)
 			return errno
 		}
-		if inode, errno = n.LoopbackNode.Lookup(ctx, name, out); errno == fs.OK {
+		inode, errno = n.LoopbackNode.Lookup(ctx, name, out)
+		if errno == fs.OK {
 			n.host.sim.setBlocks(&out.Attr, inode.StableAttr().Ino)
 		}
 		return errno

@@ -54,7 +54,8 @@ func (c *Cluster) Power(host int, keep Keep, seed uint64) (Lost, error) {
 	inodes := s.all()
 	for _, in := range inodes {
 		n, e := in.revert(failed, keep, rnd)
-		if err = errors.Join(err, e); n > 0 {
+		err = errors.Join(err, e)
+		if n > 0 {
 			lost.Files++
 			lost.Changes += n
 		}

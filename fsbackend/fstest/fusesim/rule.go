@@ -102,14 +102,16 @@ type active struct {
 func (r Rule) compile(hosts int) (*active, error) {
 	a := &active{Rule: r}
 	var err error
-	if a.ops, err = parseOps(r.Ops); err != nil {
+	a.ops, err = parseOps(r.Ops)
+	if err != nil {
 		return nil, err
 	}
 	if _, err := path.Match(r.Name, ""); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "fusesim: name %q", r.Name)
 	}
 	if r.Errno != "" {
-		if a.errno, err = errnoOf(r.Errno); err != nil {
+		a.errno, err = errnoOf(r.Errno)
+		if err != nil {
 			return nil, err
 		}
 	} else if r.DelayMS == 0 && r.Flip == 0 && !r.Lie && r.Stuck != "hang" {

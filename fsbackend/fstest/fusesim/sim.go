@@ -44,7 +44,8 @@ func newSim(o Options, source string) (*sim, error) {
 	}
 	if o.PowerCuts || o.StaleRename > 0 {
 		var err error
-		if s.names, err = newNames(s); err != nil {
+		s.names, err = newNames(s)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -129,7 +130,8 @@ func (s *sim) inode(fd int) (*inode, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.c == nil {
-		if in.c, err = s.open(fd, key); err != nil {
+		in.c, err = s.open(fd, key)
+		if err != nil {
 			in.mu.Unlock()
 			in.drop()
 			in.mu.Lock()

@@ -157,7 +157,10 @@ func (c *copies) grow(size int64) error {
 func (c *copies) WriteAt(p []byte, off int64) (int, error) {
 	c.st.mu.RLock()
 	defer c.st.mu.RUnlock()
-	if err := c.each(func(f *os.File) error { _, err := f.WriteAt(p, off); return err }); err != nil {
+	if err := c.each(func(f *os.File) error {
+		_, err := f.WriteAt(p, off)
+		return err
+	}); err != nil {
 		return 0, err
 	}
 	return len(p), c.grow(off + int64(len(p)))

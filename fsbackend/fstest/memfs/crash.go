@@ -256,7 +256,8 @@ func (f *FS) Flip(name string, off int64, mask byte) error {
 		return err
 	}
 	var b [1]byte
-	if _, err = h.ReadAt(b[:], off); err == nil {
+	_, err = h.ReadAt(b[:], off)
+	if err == nil {
 		b[0] ^= mask
 		_, err = h.WriteAt(b[:], off)
 	}

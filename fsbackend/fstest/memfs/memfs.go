@@ -143,7 +143,8 @@ func (f *FS) lookup(name string) (*node, error) {
 		if !n.isDir() {
 			return nil, syscall.ENOTDIR
 		}
-		if n = n.names[part]; n == nil {
+		n = n.names[part]
+		if n == nil {
 			return nil, syscall.ENOENT
 		}
 	}
@@ -156,7 +157,8 @@ func (f *FS) parent(name string) (dir *node, base string, err error) {
 		return nil, "", syscall.EINVAL
 	}
 	at := strings.LastIndexByte(name, '/')
-	if dir, err = f.lookup(name[:max(at, 0)]); err != nil {
+	dir, err = f.lookup(name[:max(at, 0)])
+	if err != nil {
 		return nil, "", err
 	}
 	if !dir.isDir() {
@@ -316,7 +318,8 @@ func (f *FS) MkdirAll(name string) error {
 			next = newDir()
 			f.change(nameChange{n, part, next})
 		}
-		if n = next; !n.isDir() {
+		n = next
+		if !n.isDir() {
 			return pathError("mkdir", name, syscall.ENOTDIR)
 		}
 	}
