@@ -404,7 +404,8 @@ func (r *run) checkServers(ctx context.Context) error {
 		fixed := 0
 		if r.o.Repair {
 			var rerr error
-			if fixed, rerr = s.RepairRegions(ctx); rerr != nil {
+			fixed, rerr = s.RepairRegions(ctx)
+			if rerr != nil {
 				r.problem(id, false, rerr)
 			}
 		}
@@ -419,7 +420,8 @@ func (r *run) checkServers(ctx context.Context) error {
 			return err
 		}
 		again := fault.New(fault.Unavailable, "cannot be opened after the repair")
-		if s = r.objects[id]; s != nil {
+		s = r.objects[id]
+		if s != nil {
 			again = r.repairObjects(ctx, id, s)
 		}
 		r.problems(id, again == nil, err)
@@ -577,7 +579,8 @@ func end(ctx context.Context, id cluster.ServiceID, s interface{ Close(context.C
 	} else {
 		err = owner.Release(context.WithoutCancel(ctx))
 	}
-	if err = errors.Join(err, owner.Close()); err != nil {
+	err = errors.Join(err, owner.Close())
+	if err != nil {
 		return fmt.Errorf("close service %s: %w", id, err)
 	}
 	return nil

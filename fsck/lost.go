@@ -37,7 +37,8 @@ func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
 		}
 	}
 	for {
-		if n.cells, n.next = n.sums.Suspects(n.next, namesAtOnce, false); len(n.cells) == 0 {
+		n.cells, n.next = n.sums.Suspects(n.next, namesAtOnce, false)
+		if len(n.cells) == 0 {
 			return nil
 		}
 		lost, err := n.lostInCells(ctx)

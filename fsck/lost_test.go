@@ -97,7 +97,8 @@ func TestAcceptedLoss(t *testing.T) {
 		Objects: objectOptions}
 	rebuilt := 0
 	rebuild.Rebuilt = func(id cluster.ServiceID, r objserver.RebuildReport) {
-		if rebuilt++; !r.Kept {
+		rebuilt++
+		if !r.Kept {
 			t.Errorf("rebuild of %s before the names are confirmed: old files are not kept", id)
 		}
 	}

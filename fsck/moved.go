@@ -233,7 +233,8 @@ func (s *search) listCandidates(ctx context.Context) error {
 		if fault.KindOf(err) == fault.Corrupt { // checkServers reports it
 			s.searched, err = false, nil
 		}
-		if err = cmp.Or(err, batchErr); err == nil {
+		err = cmp.Or(err, batchErr)
+		if err == nil {
 			err = s.addCandidates(ctx, id, batch)
 		}
 		if err != nil {

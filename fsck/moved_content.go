@@ -124,7 +124,8 @@ func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []
 	sealed := sse.Content{Key: key, Part: c.Part, Size: c.Size}
 	_, firstChunk := sealed.Stored(0, 1)
 	for i, l := range x.bySize[size] {
-		if x.decryptions++; x.decryptions > maxDecryptions {
+		x.decryptions++
+		if x.decryptions > maxDecryptions {
 			break
 		}
 		opens := s.read(ctx, l, firstChunk, sealed.Decrypt(io.Discard, 0, 1))
@@ -140,7 +141,8 @@ func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []
 // tries the combinations that begin with chosen, at most *left of them.
 func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []cluster.Link, left *int) []cluster.Link {
 	if len(chosen) == len(c.Objects) {
-		if *left--; s.matches(ctx, c, chosen, nil) {
+		*left--
+		if s.matches(ctx, c, chosen, nil) {
 			return chosen
 		}
 		return nil

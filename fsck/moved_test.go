@@ -74,7 +74,10 @@ func (o *openSite) name(e cluster.Entry) {
 func TestFindMoved(t *testing.T) {
 	t.Parallel()
 	right, wrong := bytes.Repeat([]byte("right"), 2000), bytes.Repeat([]byte("wrong"), 2000)
-	etagOf := func(b []byte) string { sum := md5.Sum(b); return hex.EncodeToString(sum[:]) }
+	etagOf := func(b []byte) string {
+		sum := md5.Sum(b)
+		return hex.EncodeToString(sum[:])
+	}
 	crc := cluster.Checksum{Algorithm: cluster.ChecksumCRC64NVME,
 		Value: s3.SumChecksum(s3.ChecksumCRC64NVME, right).Value}
 	next := relocate.Successor
@@ -158,7 +161,11 @@ func TestMovedWithoutTree(t *testing.T) {
 	st := newSiteOf(t, 0, false)
 	server := st.volume.Objects()[0]
 	r, err := newRun(Options{FS: st.fs, Volume: st.volume, Own: st.own,
-		Objects: func() objserver.Options { o := objectOptions(); o.SmallBytes = 0; return o }},
+		Objects: func() objserver.Options {
+			o := objectOptions()
+			o.SmallBytes = 0
+			return o
+		}},
 		func(p Problem) { t.Error(p.Err) })
 	must.Succeed(t, err)
 	must.Succeed(t, r.openNames(t.Context()))

@@ -45,7 +45,8 @@ func (r *run) checkNames(ctx context.Context) error {
 	}
 	for more := true; more; {
 		var err error
-		if more, err = n.examineSome(ctx, namesAtOnce); err != nil {
+		more, err = n.examineSome(ctx, namesAtOnce)
+		if err != nil {
 			return err
 		}
 	}
@@ -194,7 +195,8 @@ func (r *run) bucketListers(yield func(cluster.BucketLister) bool) {
 // returns false when no cells are left.
 func (n *names) examineSome(ctx context.Context, limit int) (more bool, err error) {
 	n.held = map[cluster.Link]struct{}{}
-	if n.cells, n.next = n.sums.Suspects(n.next, limit, false); len(n.cells) == 0 {
+	n.cells, n.next = n.sums.Suspects(n.next, limit, false)
+	if len(n.cells) == 0 {
 		return false, nil
 	}
 	n.begin("examine names that may be wrong")

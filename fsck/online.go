@@ -256,13 +256,15 @@ func (r *online) prepare(ctx context.Context) error {
 
 // look reads the descriptor of the volume, and the status of all its servers.
 func (r *online) look(ctx context.Context) (err error) {
-	if r.volume, err = discovery.LoadVolume(r.FS, r.Volume); err != nil {
+	r.volume, err = discovery.LoadVolume(r.FS, r.Volume)
+	if err != nil {
 		return err
 	}
 	ids := r.services()
 	all := make([]cluster.CheckStatus, len(ids))
 	err = askEach(ids, func(i int, id cluster.ServiceID) (err error) {
-		if all[i], err = r.checker(id).CheckStatus(ctx); fault.KindOf(err) == fault.NotSupported {
+		all[i], err = r.checker(id).CheckStatus(ctx)
+		if fault.KindOf(err) == fault.NotSupported {
 			return fault.New(fault.NotSupported, "its release of ostor is too old to be checked while it runs: "+
 				"update ostor on all hosts, or stop ostor for the check")
 		}
@@ -277,7 +279,8 @@ func (r *online) look(ctx context.Context) (err error) {
 		if old, ok := before[id]; ok && all[i].Requests > old.Requests+1 { // a single request is no load
 			r.busyUntil = time.Now().Add(busyFor)
 		}
-		if r.status[id] = all[i]; all[i].Time.After(r.now) {
+		r.status[id] = all[i]
+		if all[i].Time.After(r.now) {
 			r.now = all[i].Time
 		}
 	}

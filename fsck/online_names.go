@@ -44,7 +44,8 @@ func (r *online) refreshCut(ctx context.Context) error {
 		owned := owners.SlotsOf(id)
 		owned.RemoveAll(&owners.Incomplete) // checkSlotTable reports them
 		for _, t := range r.state.Tasks {
-			if t.Slots.KeepAll(&owned); !t.Slots.Empty() {
+			t.Slots.KeepAll(&owned)
+			if !t.Slots.Empty() {
 				t.Service = id
 				tasks = append(tasks, t)
 			}
@@ -148,7 +149,8 @@ func (r *online) checkLinks(ctx context.Context, t *turn) error {
 		wrong[i], err = r.compareSizes(ctx, t.Service, id, links[id])
 		return err
 	})
-	if t.findings = slices.Concat(wrong...); err != nil || len(t.findings) == 0 {
+	t.findings = slices.Concat(wrong...)
+	if err != nil || len(t.findings) == 0 {
 		return err
 	}
 	// The findings count only if every name server has held back its garbage until now.

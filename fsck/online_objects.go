@@ -27,7 +27,8 @@ func (r *online) checkBlocks(ctx context.Context, t *turn) error {
 		return err
 	}
 	t.Blocks, t.done, t.Read = reply.Next, reply.Done, t.Read+int64(len(reply.Objects))
-	if t.Orphans += t.orphans; t.done && t.Orphans > 0 {
+	t.Orphans += t.orphans
+	if t.done && t.Orphans > 0 {
 		t.found(t.Service, "%d objects have no name", t.Orphans)
 	}
 	return nil
@@ -123,7 +124,8 @@ func (r *online) countOrphans(ctx context.Context, t *turn, ids []cluster.Object
 		if len(ids) == 0 {
 			return nil
 		}
-		if ids, err = r.Servers.Name(id).Unnamed(ctx, t.Service, ids); err != nil {
+		ids, err = r.Servers.Name(id).Unnamed(ctx, t.Service, ids)
+		if err != nil {
 			return err
 		}
 	}

@@ -59,7 +59,8 @@ func (st *State) add(findings []finding, report func(Problem)) {
 		if slices.Contains(st.Findings, f) {
 			continue
 		}
-		if st.Problems++; len(st.Findings) < maxFindings {
+		st.Problems++
+		if len(st.Findings) < maxFindings {
 			st.Findings = append(st.Findings, f)
 		}
 		report(f.problem())

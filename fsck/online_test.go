@@ -35,7 +35,10 @@ func (st *site) start() (stop func()) {
 	must.Succeed(st.T, r.openNames(st.Context()))
 	must.Succeed(st.T, r.openObjects(st.Context()))
 	st.running = r
-	stop = func() { _ = r.close(context.Background()); r.names = nil } // damage may make it fail
+	stop = func() {
+		_ = r.close(context.Background())
+		r.names = nil
+	} // damage may make it fail
 	st.Cleanup(stop)
 	return stop
 }
@@ -48,7 +51,8 @@ func newEvenSite(t *testing.T) *site {
 }
 
 func (st *site) tryOnline(ctx context.Context, o OnlineOptions, state *State) (s Summary, all string, err error) {
-	if o.FS, o.Volume = st.fs, st.volume.ID; o.Servers == nil {
+	o.FS, o.Volume = st.fs, st.volume.ID
+	if o.Servers == nil {
 		o.Servers = st
 	}
 	s, err = RunOnline(ctx, o, state, func(p Problem) { all += fmt.Sprintln(p.Service, p.Err) })
@@ -281,7 +285,8 @@ func TestOnlineContinues(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		o.Progress = func(Progress) { cancel() }
 		got, lines, err := st.tryOnline(ctx, o, state)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			if got != want || lines != wantLines || got.Links != 5010 || got.Problems < 4 || restarts < 3 {
 				t.Errorf("after %d restarts: %+v\n%s\nwant %+v\n%s", restarts, got, lines, want, wantLines)
 			}
@@ -323,7 +328,8 @@ func TestOnlineDistrustsAnEndedCut(t *testing.T) {
 	st.start()
 	objects, lookups := st.running.objects[st.orphan.Server], 0
 	got := st.checkOnline(OnlineOptions{Servers: hookedSite{st, objects, func() {
-		if lookups++; lookups > 1 {
+		lookups++
+		if lookups > 1 {
 			return
 		}
 		for id, n := range st.running.names {

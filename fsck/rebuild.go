@@ -112,7 +112,8 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 	})
 	for last := (cluster.ObjectID{}); err == nil; last = old.marks[len(old.marks)-1].Object {
 		var page []cluster.TrashedObject
-		if page, err = s.ListTrash(ctx, last, 0); len(page) == 0 {
+		page, err = s.ListTrash(ctx, last, 0)
+		if len(page) == 0 {
 			break
 		}
 		old.marks = append(old.marks, page...)
@@ -230,7 +231,10 @@ func (r *run) collectNames(ctx context.Context) error {
 			return nil
 		})
 		if err == nil {
-			err = n.EachGuarded(ctx, func(l cluster.Link) error { add(l, 0); return nil })
+			err = n.EachGuarded(ctx, func(l cluster.Link) error {
+				add(l, 0)
+				return nil
+			})
 		}
 		if err != nil {
 			return fmt.Errorf("name server %s: %w", id, err)

@@ -47,7 +47,8 @@ func (r *run) refill(ctx context.Context, n nameOf, sought cluster.Sought) {
 	log, all := r.repairOptions(l.Server).Log, []*objserver.Repair{repair}
 	defer log.End(ctx, all)
 	saved, err := r.o.Backups.Find(ctx, sought)
-	if repair.Failure = err; err != nil {
+	repair.Failure = err
+	if err != nil {
 		return
 	}
 	source, _ := cluster.VerifiedOf(saved)

@@ -54,7 +54,8 @@ func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *object
 		return r.checkObject(ctx, s)
 	}
 	damaged, problems := s.FindDamage(ctx, r.o.Payloads)
-	if damaged = append(damaged, r.o.RepairLog(id).Damaged()...); len(damaged) == 0 || fault.IsNewer(problems) {
+	damaged = append(damaged, r.o.RepairLog(id).Damaged()...)
+	if len(damaged) == 0 || fault.IsNewer(problems) {
 		return problems
 	}
 	if s.CheckRegions(ctx) != nil { // a block in use could be taken for a free one
@@ -124,7 +125,8 @@ func (r *run) areUnwanted(ctx context.Context, server cluster.ServiceID, ids []c
 			break
 		}
 		var err error
-		if ids, err = n.Unnamed(ctx, server, ids); err != nil { // it leaves out the garbage
+		ids, err = n.Unnamed(ctx, server, ids)
+		if err != nil { // it leaves out the garbage
 			return false, err
 		}
 	}

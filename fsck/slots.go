@@ -153,7 +153,8 @@ func (r *run) checkUnreached(id cluster.ServiceID, own *cluster.SlotReport, owne
 // opens them again.
 func (r *run) checkLacking(ctx context.Context, id cluster.ServiceID, own *cluster.SlotReport,
 	slots cluster.SlotSet) error {
-	if slots.KeepAll(&own.Lacks); slots.Empty() {
+	slots.KeepAll(&own.Lacks)
+	if slots.Empty() {
 		return nil
 	}
 	if own.Restored {

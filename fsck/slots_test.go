@@ -85,7 +85,10 @@ func TestSlots(t *testing.T) {
 		{"an unpublished move", false, func(*movedSite) {}, "", false},
 		{"the source is restored", true, func(st *movedSite) { st.restore(0) }, "", false},
 		{"the receiver is restored", true, func(st *movedSite) { st.restore(1) }, "slots are missing", true},
-		{"both are restored", true, func(st *movedSite) { st.restore(0); st.restore(1) }, misplaced, false},
+		{"both are restored", true, func(st *movedSite) {
+			st.restore(0)
+			st.restore(1)
+		}, misplaced, false},
 		{"an old table", true, func(st *movedSite) { st.setTable(0) }, misplaced, false},
 		{"the source is restored before the table", false, func(st *movedSite) { st.restore(0) }, misplaced, false},
 		{"the receiver is restored before the table", false, func(st *movedSite) { st.restore(1) },
