@@ -20,7 +20,8 @@ func tableRows(t *testing.T, name string) [][]string {
 	}
 	var rows [][]string
 	for line := range strings.Lines(string(b)) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "|") {
+		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "|") {
 			cells := strings.Split(strings.Trim(line, "|"), "|")
 			for i := range cells {
 				cells[i] = strings.TrimSpace(cells[i])

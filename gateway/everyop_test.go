@@ -156,7 +156,8 @@ func TestInvalidSignatures(t *testing.T) {
 			"Authorization: AWS AKNOBODY:c2lnbmF0dXJl", "Authorization: Basic eDp5", "Authorization: ", "",
 		} {
 			a.key = "-"
-			if a.header = slices.Clone(given); header != "" {
+			a.header = slices.Clone(given)
+			if header != "" {
 				a.header = append(a.header, header, "Date: Tue, 27 Mar 2007 19:36:42 +0000")
 			}
 			if got := s.do(a); got.status/100 != 4 || got.status == 404 || got.status == 405 {

@@ -353,7 +353,8 @@ func (n *fakeNames) List(_ context.Context, r cluster.ListRequest) (cluster.List
 			p.More, p.Next = true, last
 			break
 		}
-		if last = name; prefix {
+		last = name
+		if prefix {
 			p.Prefixes = append(p.Prefixes, name)
 		} else {
 			p.Entries = append(p.Entries, n.entries[r.Bucket][key])

@@ -38,7 +38,10 @@ func TestOneFront(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	front, calls := s.gateway.settings.front, 0
-	s.gateway.settings.front = func() *Front { calls++; return front() }
+	s.gateway.settings.front = func() *Front {
+		calls++
+		return front()
+	}
 	r := httptest.NewRequest("GET", "/key", nil)
 	r.Host = "box.s3.example.com"
 	s.gateway.ServeHTTP(httptest.NewRecorder(), r)

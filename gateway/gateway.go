@@ -127,7 +127,8 @@ func New(o Options) (*Gateway, error) {
 	g.plane = controlplane.APIs{Region: g.region, STS: sts.Service{Accounts: o.Accounts, Log: g.log,
 		Verifier:        webidentity.NewWith(o.Clock, g.log, o.PrivateIssuer),
 		GuardedVerifier: webidentity.NewGuarded(o.Clock, g.log, o.PrivateIssuer, orAlways(o.LocalIssuers, false))}}
-	if g.metrics, err = newMetrics(o.Metrics, g.admission.queue, g.admission.held); err != nil {
+	g.metrics, err = newMetrics(o.Metrics, g.admission.queue, g.admission.held)
+	if err != nil {
 		return nil, err
 	}
 	g.downloads = downloads.New(g.topology, o.HoldFor)

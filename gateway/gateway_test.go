@@ -83,7 +83,8 @@ func TestEverySubresource(t *testing.T) {
 			for _, method := range methods {
 				want := 405
 				if c := ops[methodIndex(method)]; c != nil {
-					if want = 501; c.op.handle != nil {
+					want = 501
+					if c.op.handle != nil {
 						continue
 					}
 				}
@@ -238,7 +239,8 @@ func TestPartsReplacedWhileRead(t *testing.T) {
 		p := cluster.Part{
 			Number: 1, Size: 3, Content: cluster.Link{Server: there.Server, Object: cluster.NewObjectID()},
 		}
-		if lookups++; lookups > replaced {
+		lookups++
+		if lookups > replaced {
 			p.Content = there
 		}
 		e.Version.Sequence++

@@ -25,7 +25,8 @@ func (j *eventJob) init(g *Gateway, o *Options) (err error) {
 	if err != nil {
 		return err
 	}
-	if j.handler = o.Events; j.handler == nil {
+	j.handler = o.Events
+	if j.handler == nil {
 		j.handler = eventTargets{j.sender, g}
 	}
 	j.reader = changes.New(changes.Options{Topology: g.topology, Queue: cluster.QueueEvents, Handler: j.handler,
@@ -66,7 +67,8 @@ func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []clu
 	events := make([]notify.Change, len(list))
 	for i := range list {
 		c, n := &list[i], &of[i]
-		if *n, err = changes.NoteOf(c); err != nil {
+		*n, err = changes.NoteOf(c)
+		if err != nil {
 			return nil, err
 		}
 		e := &events[i]

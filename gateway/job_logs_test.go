@@ -104,7 +104,8 @@ func TestLogExpiry(t *testing.T) {
 		}
 		g.logExpiry(b, &c, &n)
 		c.Note = n.Encode()
-		if n, err = changes.NoteOf(&c); err != nil {
+		n, err = changes.NoteOf(&c)
+		if err != nil {
 			t.Fatal(err)
 		}
 		g.logExpiry(b, &c, &n)

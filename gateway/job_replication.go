@@ -125,7 +125,8 @@ func (c *call) replicate(e *cluster.Entry) []cluster.Note {
 func noteOf(e *cluster.Entry) (n replication.Note, ok bool) {
 	var err error
 	if v := attr(e.Attrs, cluster.AttrTags); v != nil {
-		if n.Tags, err = bucketconf.DecodeTags(v); err != nil {
+		n.Tags, err = bucketconf.DecodeTags(v)
+		if err != nil {
 			return n, false
 		}
 	}
@@ -200,7 +201,8 @@ func (g *Gateway) tellOfReplica(ctx context.Context, change *cluster.Change, eve
 	}
 	ctx, cancel := recording(ctx)
 	defer cancel()
-	if _, err = ns.UpdateEntry(ctx, r); err == nil {
+	_, err = ns.UpdateEntry(ctx, r)
+	if err == nil {
 		g.report(r.Notes, change.Bucket, change.Key)
 	}
 	return err
@@ -316,7 +318,8 @@ func (g *Gateway) withTarget(ctx context.Context, b *cluster.Bucket, n *admin.Re
 		return nil, fault.New(fault.Invalid, "%s", errorFor(err).Message)
 	}
 	g.sealTargetSecret(t, n.SecretKey)
-	if conf.Targets = maps.Clone(conf.Targets); conf.Targets == nil { // others use the present ones
+	conf.Targets = maps.Clone(conf.Targets)
+	if conf.Targets == nil { // others use the present ones
 		conf.Targets = map[string]replication.Target{}
 	}
 	conf.Targets[n.Bucket] = *t
@@ -346,8 +349,10 @@ func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after str
 			n = len(all)
 		}
 		versions := all[:n]
-		if all = all[n:]; len(all) == 0 && page.More {
-			if versions, err = g.versionsOf(ctx, b.ID, key); err != nil {
+		all = all[n:]
+		if len(all) == 0 && page.More {
+			versions, err = g.versionsOf(ctx, b.ID, key)
+			if err != nil {
 				return p, err
 			}
 			p.Next = key
@@ -357,7 +362,8 @@ func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after str
 		}
 		p.Objects += len(versions)
 		copied, err := g.replicateKey(ctx, b, conf, versions)
-		if p.Copied += copied; err != nil {
+		p.Copied += copied
+		if err != nil {
 			return p, err
 		}
 	}
@@ -374,7 +380,8 @@ func (g *Gateway) versionsOf(ctx context.Context, bucket cluster.BucketID, key s
 		if err != nil {
 			return nil, err
 		}
-		if all = append(all, e); len(all) == maxHistory {
+		all = append(all, e)
+		if len(all) == maxHistory {
 			break
 		}
 	}
@@ -472,7 +479,8 @@ func (g *Gateway) replicateEntry(
 			{ID: cluster.AttrReplica, Value: replication.Again(attr(e.Attrs, cluster.AttrReplica))}}
 	}
 	r.Notes = []cluster.Note{{Queue: cluster.QueueReplication, Bucket: b.Name, Text: n.Encode()}}
-	if _, err = ns.UpdateEntry(ctx, r); err != nil {
+	_, err = ns.UpdateEntry(ctx, r)
+	if err != nil {
 		return copyNeedless, unlessDeleted(err)
 	}
 	return copyQueued, nil

@@ -21,7 +21,8 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 	p admin.FailedCopyPage, err error) {
 	r := cluster.ListVersionsRequest{Bucket: b.ID, Prefix: q.Prefix, Limit: listing.MaxItems}
 	if q.After != "" {
-		if r.KeyMarker, r.VersionMarker, err = listing.ParseCursor(q.After); err != nil {
+		r.KeyMarker, r.VersionMarker, err = listing.ParseCursor(q.After)
+		if err != nil {
 			return p, err
 		}
 	}

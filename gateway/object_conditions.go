@@ -19,12 +19,14 @@ func (c *call) parseWriteCondition() (cluster.Condition, error) {
 		return cond, invalidRequest("A condition is given more than once.")
 	}
 	if len(match) == 1 {
-		if cond.IfMatch = s3.TrimETag(match[0]); cond.IfMatch == "" {
+		cond.IfMatch = s3.TrimETag(match[0])
+		if cond.IfMatch == "" {
 			return cond, invalidArgument("If-Match is empty.")
 		}
 	}
 	if len(none) == 1 {
-		if cond.IfNoneMatch = s3.TrimETag(none[0]); cond.IfNoneMatch == "" {
+		cond.IfNoneMatch = s3.TrimETag(none[0])
+		if cond.IfNoneMatch == "" {
 			return cond, invalidArgument("If-None-Match is empty.")
 		}
 	}

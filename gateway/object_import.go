@@ -54,7 +54,8 @@ func (c *call) authorizeImport() error {
 	}
 	order := written
 	if c.header(s3.ImportOrderHeader) != "" {
-		if order, err = c.timeOfOriginal(s3.ImportOrderHeader, s3.LastImportTime()); err != nil {
+		order, err = c.timeOfOriginal(s3.ImportOrderHeader, s3.LastImportTime())
+		if err != nil {
 			return err
 		}
 	}
@@ -171,7 +172,8 @@ func (i *fromImport) repeated(ctx context.Context, c *call, ns cluster.Keys, siz
 // version returns the request for the version that the import is about.
 func (i *fromImport) version(c *call) cluster.LookupRequest {
 	r := cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key}
-	if r.Null = i.from.ID == ""; !r.Null {
+	r.Null = i.from.ID == ""
+	if !r.Null {
 		r.Version, r.Imported = cluster.NoVersion, i.from.ID
 	}
 	return r
@@ -192,7 +194,8 @@ func (i *fromImport) delete(c *call) error {
 			Attrs: []cluster.Attribute{i.from.Attribute()}}
 		e, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{
 			Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Entry: e})
-		if e, err = i.repeatedMarker(ctx, c, ns, e, err); err != nil {
+		e, err = i.repeatedMarker(ctx, c, ns, e, err)
+		if err != nil {
 			return err
 		}
 		c.set("x-amz-delete-marker", "true")
@@ -211,7 +214,8 @@ func (i *fromImport) delete(c *call) error {
 	}
 	r := c.g.deleteRequest(c, c.key)
 	r.Version = e.Version
-	if r.Bypass, err = c.bypasses(c.key, c.query.get("versionId")); err != nil {
+	r.Bypass, err = c.bypasses(c.key, c.query.get("versionId"))
+	if err != nil {
 		return err
 	}
 	if _, err := c.g.deleteEntry(ctx, r); err != nil {

@@ -73,10 +73,12 @@ func (c *call) writeMetadata() (metadata, error) {
 		return m, invalidArgument("partNumber needs an uploadId.")
 	}
 	var err error
-	if m.class, err = c.newClass(); err != nil {
+	m.class, err = c.newClass()
+	if err != nil {
 		return m, err
 	}
-	if m.user, err = c.userMetadata(); err != nil {
+	m.user, err = c.userMetadata()
+	if err != nil {
 		return m, err
 	}
 	redirect := c.header("X-Amz-Website-Redirect-Location")
@@ -97,19 +99,22 @@ func (c *call) writeMetadata() (metadata, error) {
 		return m, err
 	}
 	if c.asksLock() || attr(c.bkt.Attrs, cluster.AttrLock) != nil {
-		if m.attrs, err = c.newLocks(m.attrs); err != nil {
+		m.attrs, err = c.newLocks(m.attrs)
+		if err != nil {
 			return m, err
 		}
 	}
 	if c.asksForSSE || attr(c.bkt.Attrs, cluster.AttrEncryption) != nil || c.g.settings.encryptAll() {
-		if m.encryption, err = c.newEncryption(); err != nil {
+		m.encryption, err = c.newEncryption()
+		if err != nil {
 			return m, err
 		}
 	}
 	if m.encryption != nil {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrSSE, m.encryption.Encode())
 	}
-	if m.owner = owner; grants != nil {
+	m.owner = owner
+	if grants != nil {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrACL, grants)
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrAddressees, bucketconf.EncodeAddressees(c.addressed))
 	}

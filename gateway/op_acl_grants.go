@@ -139,7 +139,8 @@ func (c *call) grantee(n acl.Named) (acl.Grantee, error) {
 	switch {
 	case n.ID != "":
 		var known bool
-		if id, known, err = g.knownUser(ctx, n.ID); err == nil && !known {
+		id, known, err = g.knownUser(ctx, n.ID)
+		if err == nil && !known {
 			err = invalidArgument("Invalid id")
 		}
 	case n.Email != "":

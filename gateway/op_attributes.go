@@ -26,7 +26,8 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 	asked := map[string]bool{}
 	for _, v := range c.r.Header["X-Amz-Object-Attributes"] {
 		for name := range strings.SplitSeq(v, ",") {
-			switch name = strings.TrimSpace(name); name {
+			name = strings.TrimSpace(name)
+			switch name {
 			case "ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize":
 				asked[name] = true
 			default:

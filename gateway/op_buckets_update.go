@@ -113,7 +113,8 @@ func (g *Gateway) storeBucket(c *call, change func(b *cluster.Bucket) error) err
 				return err
 			}
 		}
-		if b, err = g.sameBucket(ctx, ns, c); err != nil {
+		b, err = g.sameBucket(ctx, ns, c)
+		if err != nil {
 			return err
 		}
 	}

@@ -44,7 +44,8 @@ var (
 func (c *call) findControl() (err error) {
 	c.address = address{control: &controlRequest{}}
 	if arn, ok := strings.CutPrefix(c.r.URL.Path, controlTags); ok {
-		if c.bucket, err = bucketOfResource(arn); err != nil {
+		c.bucket, err = bucketOfResource(arn)
+		if err != nil {
 			return err
 		}
 	}
@@ -61,7 +62,8 @@ func (c *call) findControl() (err error) {
 		}
 		c.control.tagKeys = append(c.control.tagKeys, key)
 	}
-	if c.query, err = parseQuery(strings.Join(rest, "&")); err != nil {
+	c.query, err = parseQuery(strings.Join(rest, "&"))
+	if err != nil {
 		return err
 	}
 	if c.query.has("tagKeys") { // the signature would cover a key that the handler does not see

@@ -76,7 +76,8 @@ func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
 	g.answer(w, r, "", func(g *Gateway, c *call) error {
 		c.op, c.watches = management, controlplane.AsksForRequests(c.r)
 		var err error
-		if c.query, err = parseQuery(c.r.URL.RawQuery); err != nil {
+		c.query, err = parseQuery(c.r.URL.RawQuery)
+		if err != nil {
 			return err
 		}
 		return g.serveSigned(c)
@@ -165,7 +166,8 @@ func (g *Gateway) asVisitor(visitor *http.Request, who s3.Credential, handle han
 	g.answer(noReply{}, r, "", func(g *Gateway, c *call) error {
 		c.op, c.inside, c.who = &op, true, principalOf(&who)
 		c.sig = &s3.Signature{Version: 4, Credential: who, Time: g.clock()}
-		if err = g.serveSigned(c); err != nil {
+		err = g.serveSigned(c)
+		if err != nil {
 			return awsapi.Error(err)
 		}
 		return c.replyEmpty(http.StatusOK)

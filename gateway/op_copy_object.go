@@ -95,7 +95,8 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 		e = c.entryOfCopy(&m, from, replace, retag)
 		c.copyHeaders(src, from, m.encryption)
 		var err error
-		if plan, err = c.planVersion(ns, e); err != nil {
+		plan, err = c.planVersion(ns, e)
+		if err != nil {
 			return err
 		}
 		plan.silent = plan.silent || c.needsETagHeader()
@@ -244,7 +245,8 @@ func parseCopySource(header string) (src *copySource, version string, err error)
 	}
 	src = &copySource{versioned: versioned}
 	var ok bool
-	if src.bucket, src.key, ok = strings.Cut(path, "/"); !ok || src.bucket == "" || src.key == "" {
+	src.bucket, src.key, ok = strings.Cut(path, "/")
+	if !ok || src.bucket == "" || src.key == "" {
 		return nil, "", badArgument(
 			"x-amz-copy-source", header, "Copy Source must mention the source bucket and key: sourcebucket/sourcekey")
 	}
@@ -304,7 +306,8 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 			return err
 		}
 		src.decrypt = how.Cipher()
-		if err = use(&e); err == nil || fault.KindOf(err) != fault.NotFound {
+		err = use(&e)
+		if err == nil || fault.KindOf(err) != fault.NotFound {
 			return err
 		}
 		if try == readTries {
@@ -364,7 +367,8 @@ func (g *Gateway) copyToPart(c *call) error {
 		rng := s3.Range{Length: e.Size}
 		if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
 			var err error
-			if rng, err = s3.ParseCopyRange(h, e.Size); err != nil {
+			rng, err = s3.ParseCopyRange(h, e.Size)
+			if err != nil {
 				return outOfRange(err, h, e.Size)
 			}
 		}

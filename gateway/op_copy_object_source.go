@@ -15,7 +15,8 @@ import (
 // conditions of policies both read the source with this function.
 func splitCopySource(header string) (path, version string, versioned bool, err error) {
 	path, version, versioned = strings.Cut(header, "?versionId=")
-	if path, err = url.QueryUnescape(path); err == nil {
+	path, err = url.QueryUnescape(path)
+	if err == nil {
 		version, err = url.PathUnescape(version)
 	}
 	if err != nil {

@@ -67,7 +67,8 @@ func (g *Gateway) preflight(c *call) error {
 	var headers []string
 	for _, v := range c.r.Header["Access-Control-Request-Headers"] {
 		for h := range strings.SplitSeq(v, ",") {
-			if h = strings.ToLower(strings.TrimSpace(h)); h != "" {
+			h = strings.ToLower(strings.TrimSpace(h))
+			if h != "" {
 				headers = append(headers, h)
 			}
 		}

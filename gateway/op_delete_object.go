@@ -26,14 +26,16 @@ func (g *Gateway) deleteObject(c *call) error {
 		}
 	}
 	var err error
-	if r.Bypass, err = c.bypasses(c.key, c.query.get("versionId")); err != nil {
+	r.Bypass, err = c.bypasses(c.key, c.query.get("versionId"))
+	if err != nil {
 		return err
 	}
 	if err := c.deleteCondition(&r.Condition); err != nil {
 		return err
 	}
 	if r.Condition.IfMatch == "" && c.hasDateCondition() {
-		if r.Condition.IfMatch, err = c.checkedETag(r.LookupRequest); err != nil {
+		r.Condition.IfMatch, err = c.checkedETag(r.LookupRequest)
+		if err != nil {
 			return err
 		}
 		if r.Condition == (cluster.Condition{}) && !versioned { // an object that appears now must stay
@@ -119,7 +121,8 @@ func (c *call) deleteCondition(cond *cluster.Condition) error {
 		return invalidRequest("A condition is given more than once.")
 	}
 	if len(match) == 1 {
-		if cond.IfMatch = s3.TrimETag(match[0]); cond.IfMatch == "" { // an empty ETag must not mean "no condition"
+		cond.IfMatch = s3.TrimETag(match[0])
+		if cond.IfMatch == "" { // an empty ETag must not mean "no condition"
 			return invalidArgument("If-Match is empty.")
 		}
 	}

@@ -130,7 +130,8 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 		return fail(err)
 	}
 	var err error
-	if r.Bypass, err = c.bypasses(o.Key, o.VersionID); err != nil {
+	r.Bypass, err = c.bypasses(o.Key, o.VersionID)
+	if err != nil {
 		return fail(err)
 	}
 	if err := bulkCondition(o, &r.Condition); err != nil {
@@ -155,7 +156,8 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 // bulkCondition reads the conditions for one object of a DeleteObjects.
 func bulkCondition(o *s3.DeleteObject, cond *cluster.Condition) error {
 	if o.ETag != "" {
-		if cond.IfMatch = s3.TrimETag(o.ETag); cond.IfMatch == "" {
+		cond.IfMatch = s3.TrimETag(o.ETag)
+		if cond.IfMatch == "" {
 			return invalidArgument("ETag is empty.")
 		}
 	}

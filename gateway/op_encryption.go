@@ -32,7 +32,8 @@ func (g *Gateway) putBucketEncryption(c *call) error {
 	var method sse.Method
 	if d := rule.Default; d != nil {
 		var err error
-		if method, err = objectkey.MethodNamed(d.Algorithm, s3.ErrMalformedXML); err != nil {
+		method, err = objectkey.MethodNamed(d.Algorithm, s3.ErrMalformedXML)
+		if err != nil {
 			return err
 		}
 	}

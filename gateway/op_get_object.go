@@ -206,7 +206,8 @@ func (b *bodyWriter) Write(p []byte) (int, error) {
 	switch {
 	case !c.w.begun():
 		c.w.WriteHeader(b.status)
-		if b.onTrial = !b.asked.IsZero() && time.Since(b.asked) >= readahead.Slow; b.onTrial {
+		b.onTrial = !b.asked.IsZero() && time.Since(b.asked) >= readahead.Slow
+		if b.onTrial {
 			conn.BoundUnsent(c.r, true)
 		}
 	case b.onTrial && c.w.bytes >= trialBytes:

@@ -63,7 +63,8 @@ func findPart(size int64, n int32, get func(offset int64, limit int) ([]cluster.
 		default:
 			hi = min(hi-1, p.Offset)
 		}
-		if at = lo + (hi-lo)/2; guess {
+		at = lo + (hi-lo)/2
+		if guess {
 			at = min(max(p.Offset+int64(n-p.Number)*p.Size, lo), hi-1)
 		}
 	}

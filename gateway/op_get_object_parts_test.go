@@ -35,7 +35,10 @@ func TestFindPart(t *testing.T) {
 		{"equal parts", cluster.MaxParts, next, even, 3},
 		{"equal parts and a rest", 500, next, func(i int) int64 { return []int64{5 << 20, 7}[i/499] }, 3},
 		{"sizes at random", 3000, next, func(int) int64 { return rng.Int64N(1<<20) + 1 }, 40},
-		{"numbers with gaps", 3000, func(int) int64 { gap += rng.Int64N(3) + 1; return gap }, even, 40},
+		{"numbers with gaps", 3000, func(int) int64 {
+			gap += rng.Int64N(3) + 1
+			return gap
+		}, even, 40},
 		{"one part", 1, next, even, 3},
 		{"one empty part", 1, next, func(int) int64 { return 0 }, 3},
 		{"an empty last part", 3, next, func(i int) int64 { return []int64{9, 9, 0}[i] }, 5},

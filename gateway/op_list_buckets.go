@@ -44,7 +44,8 @@ func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) 
 	}
 	r := cluster.ListBucketsRequest{Owner: c.who.user, Prefix: c.query.get("prefix"), Limit: limit}
 	if token := c.query.get("continuation-token"); token != "" {
-		if r.After, err = decodeToken(token); err != nil {
+		r.After, err = decodeToken(token)
+		if err != nil {
 			return nil, "", err
 		}
 	}
@@ -190,7 +191,8 @@ func (c *call) usageByBucket() (map[string]cluster.ClassUsage, error) {
 			return nil, err
 		}
 		used, err := c.usageOf(page, c.mayCount)
-		if maps.Copy(all, used); err != nil || next == "" {
+		maps.Copy(all, used)
+		if err != nil || next == "" {
 			return all, err
 		}
 		c.query = query{{"continuation-token", next}}
@@ -207,7 +209,8 @@ func (c *call) mayCount(own cluster.OwnedBucket) (bool, error) {
 		return false, err
 	}
 	t := target{bucket: b}
-	if t.settings, err = c.g.settingsOf(b); err != nil {
+	t.settings, err = c.g.settingsOf(b)
+	if err != nil {
 		return false, err
 	}
 	d, err := c.decide(&t, listKeys)

@@ -98,7 +98,8 @@ func (c *call) detailsOfVersion(ctx context.Context, t target, version cluster.V
 	if !e.Latest {
 		t.version, t.versioned = versionID(&e), true
 	}
-	if d.Metadata, err = c.shownMetadata(&t, &e); err != nil {
+	d.Metadata, err = c.shownMetadata(&t, &e)
+	if err != nil {
 		return d, err
 	}
 	d.Tags, err = c.shownTags(&t, &e)

@@ -28,10 +28,12 @@ func (g *Gateway) listObjects(c *call) error {
 		V2: q.get("list-type") == "2", // Amazon answers every other value with version 1
 	}
 	var err error
-	if head.URLEncode, err = q.encodingURL(); err != nil {
+	head.URLEncode, err = q.encodingURL()
+	if err != nil {
 		return err
 	}
-	if head.MaxKeys, err = q.count("max-keys", listing.MaxItems, listing.MaxItems); err != nil {
+	head.MaxKeys, err = q.count("max-keys", listing.MaxItems, listing.MaxItems)
+	if err != nil {
 		return err
 	}
 	if v := c.header("X-Amz-Optional-Object-Attributes"); v != "" && v != "RestoreStatus" {
@@ -45,7 +47,8 @@ func (g *Gateway) listObjects(c *call) error {
 		after = head.StartAfter
 		head.HasToken = q.has("continuation-token")
 		if head.Token != "" { // an empty token starts from the beginning
-			if after, err = decodeToken(head.Token); err != nil {
+			after, err = decodeToken(head.Token)
+			if err != nil {
 				return err
 			}
 		}
@@ -164,14 +167,16 @@ func (g *Gateway) listPage(c *call) (err error) {
 	if page.HasDelimiter {
 		r.Delimiter = q.get("delimiter")
 	}
-	if r.Limit, err = q.count("max-keys", listing.MaxItems, listing.MaxItems); err != nil {
+	r.Limit, err = q.count("max-keys", listing.MaxItems, listing.MaxItems)
+	if err != nil {
 		return err
 	}
 	if r.Limit > 0 {
 		if err := c.keepPage(r.Limit); err != nil {
 			return err
 		}
-		if page.Found, err = c.pageOfKeys(*r); err != nil {
+		page.Found, err = c.pageOfKeys(*r)
+		if err != nil {
 			return err
 		}
 	}

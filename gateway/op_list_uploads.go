@@ -17,10 +17,12 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 		Prefix: q.get("prefix"), Delimiter: q.get("delimiter"),
 	}
 	var err error
-	if result.URLEncode, err = q.encodingURL(); err != nil {
+	result.URLEncode, err = q.encodingURL()
+	if err != nil {
 		return err
 	}
-	if result.MaxUploads, err = q.count("max-uploads", 1000, 1000); err != nil {
+	result.MaxUploads, err = q.count("max-uploads", 1000, 1000)
+	if err != nil {
 		return err
 	}
 	r := cluster.ListUploadsRequest{
@@ -28,7 +30,8 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 		Limit: result.MaxUploads,
 	}
 	if v := result.UploadIDMarker; v != "" && result.KeyMarker != "" { // ignored without a key marker
-		if r.UploadMarker, err = c.uploadMarker(r.KeyMarker, v); err != nil {
+		r.UploadMarker, err = c.uploadMarker(r.KeyMarker, v)
+		if err != nil {
 			return err
 		}
 	}
@@ -86,7 +89,8 @@ func (c *call) uploadMarker(key, marker string) (cluster.UploadID, error) {
 	if err != nil {
 		return id, err
 	}
-	if _, err = ns.GetUpload(c.r.Context(), c.bkt.ID, key, id); fault.KindOf(err) == fault.NoUpload {
+	_, err = ns.GetUpload(c.r.Context(), c.bkt.ID, key, id)
+	if fault.KindOf(err) == fault.NoUpload {
 		return id, invalid
 	}
 	return id, err

@@ -78,7 +78,8 @@ func (g *Gateway) listen(c *call) error {
 		return err
 	}
 	for err == nil {
-		if err = w.rest(ctx); err == nil {
+		err = w.rest(ctx)
+		if err == nil {
 			err = w.round(ctx)
 		}
 	}
@@ -111,10 +112,12 @@ func (w *watcher) begin(ctx context.Context) (err error) {
 	if err := w.recheck(ctx); err != nil {
 		return err
 	}
-	if w.cursor, err = watch.End(ctx, w.g.topology); err != nil {
+	w.cursor, err = watch.End(ctx, w.g.topology)
+	if err != nil {
 		return err
 	}
-	if w.buckets, err = w.currentBuckets(ctx); err != nil {
+	w.buckets, err = w.currentBuckets(ctx)
+	if err != nil {
 		return err
 	}
 	w.set("Content-Type", "text/event-stream")
@@ -264,7 +267,8 @@ func (w *watcher) open(ctx context.Context, id cluster.BucketID, name string) (*
 		return nil, err
 	}
 	t := &watchedBucket{target{bucket: b}, gone}
-	if t.settings, err = w.g.settingsOf(b); err != nil {
+	t.settings, err = w.g.settingsOf(b)
+	if err != nil {
 		return nil, err
 	}
 	sees, err := w.seesEvents(&t.target)

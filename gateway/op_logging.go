@@ -48,7 +48,8 @@ func (g *Gateway) putBucketLogging(c *call) error {
 		return s3.ErrMalformedXML
 	}
 	t := bucketconf.LogTarget{Bucket: given.Bucket, Prefix: given.Prefix, Format: given.KeyFormat}
-	if t.Grants, err = c.grantsOf(grants, s3.ErrMalformedXML); err != nil {
+	t.Grants, err = c.grantsOf(grants, s3.ErrMalformedXML)
+	if err != nil {
 		return err
 	}
 	to, err := g.logBucket(c.r.Context(), c.bkt, &t, g.clock())

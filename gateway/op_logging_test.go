@@ -41,7 +41,8 @@ func TestLogsNeedConsentOfTarget(t *testing.T) {
 			"<TargetBucket>logs</TargetBucket><TargetPrefix>access/</TargetPrefix></LoggingEnabled>" +
 			"</BucketLoggingStatus>"})
 		for _, a := range tc.settings {
-			if a.method = "PUT"; s.do(a).status > 204 {
+			a.method = "PUT"
+			if s.do(a).status > 204 {
 				t.Fatalf("%s: %s failed", tc.name, a.target)
 			}
 		}

@@ -171,11 +171,13 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		planned := u.Template
 		planned.Key = c.key
 		planned.Modified = r.Modified
-		if r.Checksum, planned.Size, err = c.completeChecksum(ctx, ns, &u, parts, given); err != nil {
+		r.Checksum, planned.Size, err = c.completeChecksum(ctx, ns, &u, parts, given)
+		if err != nil {
 			return c.namePart(ctx, ns, id, parts, err)
 		}
 		c.completedHeaders(&planned)
-		if plan, err = c.planVersion(ns, planned); err != nil {
+		plan, err = c.planVersion(ns, planned)
+		if err != nil {
 			return err
 		}
 		r.Reserved = plan.reserved
@@ -186,7 +188,8 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		return err
 	})
 	if err != nil {
-		if e, err = c.origin.repeated(ctx, c, ns, -1, etag, nameLock(err)); err == nil {
+		e, err = c.origin.repeated(ctx, c, ns, -1, etag, nameLock(err))
+		if err == nil {
 			_ = ns.AbortUpload(ctx, c.bkt.ID, c.key, id) // nobody needs it; it may have ended already
 		}
 	}
@@ -219,7 +222,8 @@ func (c *call) namePart(
 		want, number := &asked[i], s3.Detail{Name: "PartNumber", Value: strconv.Itoa(int(asked[i].Number))}
 		if more && (len(page) == 0 || page[len(page)-1].Number < want.Number) {
 			var err error
-			if page, more, err = ns.ListParts(ctx, c.bkt.ID, c.key, id, want.Number-1, 0); err != nil {
+			page, more, err = ns.ListParts(ctx, c.bkt.ID, c.key, id, want.Number-1, 0)
+			if err != nil {
 				return refused
 			}
 		}
@@ -310,10 +314,12 @@ func (g *Gateway) listParts(c *call) error {
 		return err
 	}
 	result := s3.ListPartsResult{Bucket: c.bucket, Key: c.key, UploadID: id.String()}
-	if result.URLEncode, err = c.query.encodingURL(); err != nil {
+	result.URLEncode, err = c.query.encodingURL()
+	if err != nil {
 		return err
 	}
-	if result.MaxParts, err = c.query.count("max-parts", 1000, 1000); err != nil {
+	result.MaxParts, err = c.query.count("max-parts", 1000, 1000)
+	if err != nil {
 		return err
 	}
 	if v := c.query.get("part-number-marker"); v != "" {

@@ -115,7 +115,8 @@ func (c *call) takeChecksum() (s3.Checksum, error) {
 			return given, invalidRequest("Expecting a single x-amz-checksum- header.")
 		}
 		var err error
-		if given, _, err = s3.ParseChecksum(a, v[0]); err != nil {
+		given, _, err = s3.ParseChecksum(a, v[0])
+		if err != nil {
 			return given, err
 		}
 		delete(h, name)

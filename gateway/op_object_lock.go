@@ -238,7 +238,8 @@ func (g *Gateway) putObjectRetention(c *call) error {
 		if doc.Mode != s3.Governance && doc.Mode != s3.Compliance || doc.Until == "" {
 			return s3.MalformedXML("Retention needs both Mode and RetainUntilDate, or neither.")
 		}
-		if set.Value, err = c.parseRetention(doc.Mode, doc.Until, "RetainUntilDate"); err != nil {
+		set.Value, err = c.parseRetention(doc.Mode, doc.Until, "RetainUntilDate")
+		if err != nil {
 			return err
 		}
 	}

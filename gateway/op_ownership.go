@@ -103,7 +103,8 @@ func (c *call) newBucketAttrs() ([]cluster.Attribute, error) {
 	o := access.ObjectWriter
 	if name := c.header("X-Amz-Object-Ownership"); name != "" {
 		var ok bool
-		if o, ok = access.ParseOwnership(name); !ok {
+		o, ok = access.ParseOwnership(name)
+		if !ok {
 			return nil, badArgument("x-amz-object-ownership", name, "Invalid x-amz-object-ownership header: "+name)
 		}
 		attrs = cluster.SetAttribute(attrs, cluster.AttrOwnership, o.Encode())

@@ -24,7 +24,8 @@ func (g *Gateway) getBucketPolicy(c *call) (err error) {
 		return s3.ErrNoSuchBucketPolicy
 	}
 	if g.plane.IAM() != nil {
-		if doc, err = g.plane.IAM().Shown(c.r.Context(), c.settings.Policy, doc); err != nil {
+		doc, err = g.plane.IAM().Shown(c.r.Context(), c.settings.Policy, doc)
+		if err != nil {
 			return err
 		}
 	}

@@ -40,7 +40,8 @@ func (c *call) openForm() error {
 	if err := form.ExpandFileName(); err != nil {
 		return err
 	}
-	if c.key = form.Get("key"); c.key == "" {
+	c.key = form.Get("key")
+	if c.key == "" {
 		return missingField("key")
 	}
 	if err := c.authenticateForm(); err != nil {
@@ -110,7 +111,8 @@ func (c *call) verifyForm(now time.Time) (*s3.Signature, error) {
 func (c *call) authenticateForm() error {
 	form, now := c.form, c.g.clock()
 	var err error
-	if c.sig, err = c.verifyForm(now); err != nil {
+	c.sig, err = c.verifyForm(now)
+	if err != nil {
 		return err
 	}
 	if c.sig == nil {
@@ -118,7 +120,8 @@ func (c *call) authenticateForm() error {
 		return nil
 	}
 	c.who = principalOf(&c.sig.Credential)
-	if form.policy, err = s3.ParsePostPolicy(form.Get("policy"), cluster.MaxPutBytes); err != nil {
+	form.policy, err = s3.ParsePostPolicy(form.Get("policy"), cluster.MaxPutBytes)
+	if err != nil {
 		return err
 	}
 	fields := make([]s3.FormField, 0, len(form.Fields)+1)

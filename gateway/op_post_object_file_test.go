@@ -31,7 +31,8 @@ func formSite(t *testing.T) *site {
 func (s *site) postForm(body io.Reader, length int) answer {
 	r := httptest.NewRequest(http.MethodPost, "/box", body)
 	r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
-	if r.ContentLength = int64(length); length < 0 {
+	r.ContentLength = int64(length)
+	if length < 0 {
 		r.TransferEncoding = []string{"chunked"}
 	}
 	w := httptest.NewRecorder()
@@ -139,7 +140,10 @@ func TestBadFormsStoreNothing(t *testing.T) {
 
 	// The second attempt of a request must not take the rest of the file for the file.
 	form := formField("key", "k") + formField("file", numberedFile(2*content.SmallBytes)) + "--b--"
-	s.cluster.onCreate = func() error { s.cluster.onCreate = nil; return fault.NoBucket }
+	s.cluster.onCreate = func() error {
+		s.cluster.onCreate = nil
+		return fault.NoBucket
+	}
 	if got := s.postForm(strings.NewReader(form), len(form)); got.status != 503 {
 		t.Errorf("a second attempt: %+v", got)
 	}

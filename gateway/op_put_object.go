@@ -60,7 +60,8 @@ func (g *Gateway) createObject(
 	e = m.entry(c.key)
 	e.Modified, e.Size = c.modified(), body.Size()
 	e.ETag, e.Checksum = to.ETag.Of(body), content.ChecksumOf(body.Checksum())
-	if e, err = c.createVersion(to, kept, e, cond, event); err != nil {
+	e, err = c.createVersion(to, kept, e, cond, event)
+	if err != nil {
 		return e, err
 	}
 
@@ -144,7 +145,8 @@ func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, erro
 		buf, release := content.Buffer(body.Size())
 		c.release = release
 		var err error
-		if c.small, err = body.ReadAll(buf); err != nil {
+		c.small, err = body.ReadAll(buf)
+		if err != nil {
 			return content.Stored{}, err
 		}
 	}

@@ -88,7 +88,8 @@ func (g *Gateway) changeBucketTags(c *call, remove []string, add []s3.Tag) error
 			return err
 		}
 		tags = slices.DeleteFunc(tags, func(t s3.Tag) bool { return slices.Contains(remove, t.Key) })
-		if tags = append(tags, add...); len(tags) > s3.MaxBucketTags {
+		tags = append(tags, add...)
+		if len(tags) > s3.MaxBucketTags {
 			return errTooManyTags
 		}
 		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrTags, bucketconf.EncodeTags(tags))

@@ -83,7 +83,8 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 	if err != nil {
 		return cluster.Entry{}, err
 	}
-	if r.Bypass, err = c.bypasses(c.key, c.query.get("versionId")); err != nil {
+	r.Bypass, err = c.bypasses(c.key, c.query.get("versionId"))
+	if err != nil {
 		return cluster.Entry{}, err
 	}
 	ns, err := c.names()

@@ -39,7 +39,8 @@ func (g *Gateway) traceForMinIO(c *call) error {
 	c.place.Leave()
 	defer requests.EndWatch(ctx, t.query.Watch, t.ask)
 	for err == nil {
-		if err = t.round(ctx); err == nil {
+		err = t.round(ctx)
+		if err == nil {
 			err = pause.For(ctx, requests.PollEvery)
 		}
 	}

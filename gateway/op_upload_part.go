@@ -63,7 +63,8 @@ func (c *call) partTarget(id cluster.UploadID, number int32) (
 	if err != nil {
 		return to, nil, checksum, err
 	}
-	if how, err = c.encryptionOfUpload(&u); err != nil {
+	how, err = c.encryptionOfUpload(&u)
+	if err != nil {
 		return to, nil, checksum, err
 	}
 	to = c.contentTarget(ns, u.Template.StorageClass, how)
@@ -87,7 +88,8 @@ func (c *call) computePartChecksum(body *s3.Body, upload cluster.Checksum) error
 
 // uploadAndPart parses uploadId and partNumber.
 func (c *call) uploadAndPart() (id cluster.UploadID, number int32, err error) {
-	if id, err = cluster.ParseUploadID(c.query.get("uploadId")); err != nil {
+	id, err = cluster.ParseUploadID(c.query.get("uploadId"))
+	if err != nil {
 		return id, 0, err
 	}
 	if c.query.has("versionId") {

@@ -68,17 +68,20 @@ func (g *Gateway) listObjectVersions(c *call) error {
 		VersionMarker: q.get("version-id-marker"),
 	}
 	var err error
-	if head.URLEncode, err = q.encodingURL(); err != nil {
+	head.URLEncode, err = q.encodingURL()
+	if err != nil {
 		return err
 	}
-	if head.MaxKeys, err = q.count("max-keys", listing.MaxItems, listing.MaxItems); err != nil {
+	head.MaxKeys, err = q.count("max-keys", listing.MaxItems, listing.MaxItems)
+	if err != nil {
 		return err
 	}
 	if v := c.header("X-Amz-Optional-Object-Attributes"); v != "" && v != "RestoreStatus" {
 		return badArgument("x-amz-optional-object-attributes", v, "The only optional attribute is RestoreStatus.")
 	}
 	if q.has("version-id-marker") {
-		if r.VersionMarker, err = g.versionMarker(c, r.KeyMarker, head.VersionMarker); err != nil {
+		r.VersionMarker, err = g.versionMarker(c, r.KeyMarker, head.VersionMarker)
+		if err != nil {
 			return err
 		}
 	}
@@ -86,12 +89,15 @@ func (g *Gateway) listObjectVersions(c *call) error {
 		return err
 	}
 	var page listing.Page
-	if r.Limit = head.MaxKeys; r.Limit > 0 {
-		if page, err = listing.Versions(c.r.Context(), g.topology, r); err != nil {
+	r.Limit = head.MaxKeys
+	if r.Limit > 0 {
+		page, err = listing.Versions(c.r.Context(), g.topology, r)
+		if err != nil {
 			return err
 		}
 	}
-	if head.Truncated = page.More; page.More {
+	head.Truncated = page.More
+	if page.More {
 		head.NextKeyMarker = page.Last
 		if !page.LastVersion.IsZero() {
 			head.NextVersionMarker = page.LastVersion.String()

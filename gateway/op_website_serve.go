@@ -33,7 +33,8 @@ func (g *Gateway) serveWebsite(w http.ResponseWriter, r *http.Request, bucket st
 		if bucket == "" { // the host is the website domain itself
 			return s3.ErrNoSuchBucket
 		}
-		if c.address, err = addressOf(c.r, bucket); err != nil {
+		c.address, err = addressOf(c.r, bucket)
+		if err != nil {
 			return err
 		}
 		if r.Method == http.MethodOptions && c.header("Origin") != "" {
@@ -142,7 +143,8 @@ func (g *Gateway) sendPublic(c *call, key string, p page) error {
 	}
 	t := c.target()
 	var err error
-	if c.decision, err = c.decide(&t, readObject); err != nil {
+	c.decision, err = c.decide(&t, readObject)
+	if err != nil {
 		return err
 	}
 	if c.decision.Effect == access.Denied {

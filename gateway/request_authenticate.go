@@ -133,7 +133,8 @@ func (c *call) authenticateSTS() (err error) {
 		}
 		return nil
 	}
-	if c.sig, err = verify(c.r, c.sts.Body, c.g.clock(), c.lookup()); err != nil {
+	c.sig, err = verify(c.r, c.sts.Body, c.g.clock(), c.lookup())
+	if err != nil {
 		c.sig = nil
 		return err
 	}

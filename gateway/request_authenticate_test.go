@@ -72,7 +72,8 @@ func TestAuthenticate(t *testing.T) {
 		}
 		op := c.op
 		var err error
-		if c.query, err = parseQuery(tc.query); err != nil {
+		c.query, err = parseQuery(tc.query)
+		if err != nil {
 			t.Fatal(err)
 		}
 		if err := c.authenticate(); !errors.Is(err, tc.want) || c.who != tc.who {

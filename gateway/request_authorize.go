@@ -101,7 +101,8 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 	}
 	if d.Effect == access.Denied && a == writeObject && cond.usedFirst {
 		var err error
-		if d, err = c.decideAsBegun(*t, d); err != nil {
+		d, err = c.decideAsBegun(*t, d)
+		if err != nil {
 			return decision{}, err
 		}
 	}
@@ -308,7 +309,8 @@ func (c *call) authorize() error {
 		return deniedIn(c.bkt, "x-amz-expected-bucket-owner does not name the owner, "+c.bkt.Owner.String()+".")
 	}
 	var err error
-	if c.settings, err = c.g.settingsOf(c.bkt); err != nil {
+	c.settings, err = c.g.settingsOf(c.bkt)
+	if err != nil {
 		return err
 	}
 	if err := c.confirmPayer(c.settings, c.bkt); err != nil {
@@ -321,7 +323,8 @@ func (c *call) authorize() error {
 		return nil // sendPublic decides about each object
 	}
 	t := c.target()
-	if c.decision, err = c.decide(&t, c.op.needs); err != nil {
+	c.decision, err = c.decide(&t, c.op.needs)
+	if err != nil {
 		return err
 	}
 	if c.decision.Effect == access.Denied {
@@ -443,7 +446,8 @@ func (c *call) authorizeSource(src *copySource, version string) error {
 		// The record is not taken from the cache. So a deleted bucket needs no second attempt. The
 		// copy itself costs far more than this read.
 		var err error
-		if b, err = c.g.freshBucket(c.r.Context(), src.bucket); err != nil {
+		b, err = c.g.freshBucket(c.r.Context(), src.bucket)
+		if err != nil {
 			return sourceError(lookupError(src.bucket, err))
 		}
 	}
@@ -462,7 +466,8 @@ func (c *call) authorizeSource(src *copySource, version string) error {
 	src.target = target{
 		bucket: b, settings: settings, key: src.key, version: version, versioned: src.versioned, copySource: true,
 	}
-	if src.decision, err = c.decide(&src.target, readObject); err != nil {
+	src.decision, err = c.decide(&src.target, readObject)
+	if err != nil {
 		return err
 	}
 	if src.decision.Effect == access.Denied {
@@ -544,7 +549,8 @@ func (c *call) checkUpload(ctx context.Context, ns cluster.Keys, id cluster.Uplo
 // hideOwnMissing is hideMissing for the object of the request.
 func (c *call) hideOwnMissing(err error) error {
 	t := c.target()
-	if err = c.hideMissing(&t, err); errors.Is(err, s3.ErrNoSuchKey) {
+	err = c.hideMissing(&t, err)
+	if errors.Is(err, s3.ErrNoSuchKey) {
 		err = cmp.Or(c.limitBucket(), err)
 	}
 	return err

@@ -37,7 +37,8 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 			return admin.Explanation{}, err
 		}
 		if q.Key != "" {
-			if cred, err = g.accounts.Lookup(ctx, q.Key); errors.Is(err, s3.ErrInvalidAccessKeyID) {
+			cred, err = g.accounts.Lookup(ctx, q.Key)
+			if errors.Is(err, s3.ErrInvalidAccessKeyID) {
 				return admin.Explanation{Rule: "KeyDisabled", Reason: "the access key is switched off or expired"}, nil
 			} else if err != nil {
 				return admin.Explanation{}, err
@@ -49,13 +50,15 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 	if action.Name == policy.ListBuckets || action.Name == newBucket.Name || action.Name == listenToAccount.Name {
 		return c.explainAccount(action)
 	}
-	if c.bkt, err = g.freshBucket(ctx, bucket); err != nil {
+	c.bkt, err = g.freshBucket(ctx, bucket)
+	if err != nil {
 		if fault.KindOf(err) == fault.NoBucket {
 			err = fault.New(fault.NotFound, "there is no bucket %q", bucket)
 		}
 		return admin.Explanation{}, err
 	}
-	if c.settings, err = g.settingsOf(c.bkt); err != nil {
+	c.settings, err = g.settingsOf(c.bkt)
+	if err != nil {
 		return admin.Explanation{}, err
 	}
 	t := c.target()

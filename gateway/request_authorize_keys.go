@@ -248,7 +248,8 @@ func (f *conditions) versionID() []string {
 func (f *conditions) tag(attrs []cluster.Attribute, name string) []string {
 	if encoded := attr(attrs, cluster.AttrTags); !bytes.Equal(encoded, f.encoded) {
 		var err error
-		if f.tags, err = bucketconf.DecodeTags(encoded); err != nil {
+		f.tags, err = bucketconf.DecodeTags(encoded)
+		if err != nil {
 			f.err = err
 		}
 		f.encoded = encoded
@@ -309,7 +310,8 @@ func (f *conditions) lookup() *cluster.Entry {
 		f.err = err
 		return &f.entry
 	}
-	if f.entry, err = ns.Lookup(f.c.r.Context(), r); err != nil && fault.KindOf(err) != fault.NotFound {
+	f.entry, err = ns.Lookup(f.c.r.Context(), r)
+	if err != nil && fault.KindOf(err) != fault.NotFound {
 		f.err = err
 	}
 	return &f.entry

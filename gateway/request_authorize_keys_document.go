@@ -102,7 +102,8 @@ func (f *conditions) peek(doc s3.Document) {
 	if f.err != nil || c.who.anonymous && !f.settings.PolicyCanAllow(c.who.caller(), c.op.needs) {
 		return
 	}
-	if f.err = c.keepDocument(); f.err == nil && len(c.document) > 0 { // the handler refuses an empty one
+	f.err = c.keepDocument()
+	if f.err == nil && len(c.document) > 0 { // the handler refuses an empty one
 		f.err = s3.DecodeXML(bytes.NewReader(c.document), maxSmallXML, doc)
 	}
 }

@@ -37,7 +37,8 @@ func callFor(t *testing.T, g *Gateway, operation string, who principal, headers 
 	if !who.anonymous {
 		c.sig = &s3.Signature{Version: 4}
 	}
-	if c.bucket = "box"; !op.keysInBody {
+	c.bucket = "box"
+	if !op.keysInBody {
 		c.key = "key"
 	}
 	for header := range strings.SplitSeq(headers, "; ") {

@@ -169,7 +169,10 @@ func TestConditionKeys(t *testing.T) {
 		},
 		{
 			"s3:authType", "StringEquals", "POST",
-			func(c *call) { signed(s3.Signature{Version: 4})(c); c.form = &postForm{} },
+			func(c *call) {
+				signed(s3.Signature{Version: 4})(c)
+				c.form = &postForm{}
+			},
 			signed(s3.Signature{Version: 4}), false,
 		},
 		{
@@ -240,19 +243,31 @@ func TestConditionKeys(t *testing.T) {
 		{"aws:EpochTime", "NumericEquals", "1778051289", nothing, nil, true},
 		{
 			"aws:userid", "StringEquals", "0000000000000b0b", signed(s3.Signature{Version: 4}),
-			func(c *call) { signed(s3.Signature{})(c); c.who.user = 1 }, false,
+			func(c *call) {
+				signed(s3.Signature{})(c)
+				c.who.user = 1
+			}, false,
 		},
 		{
 			"aws:username", "StringEquals", "bob@example.com", signed(s3.Signature{Version: 4}),
-			func(c *call) { signed(s3.Signature{})(c); c.who.name = "eve" }, false,
+			func(c *call) {
+				signed(s3.Signature{})(c)
+				c.who.name = "eve"
+			}, false,
 		},
 		{
 			"aws:PrincipalArn", "ArnEquals", "arn:aws:iam::0000000000000b0b:root", signed(s3.Signature{Version: 4}),
-			func(c *call) { signed(s3.Signature{})(c); c.who.user = 1 }, false,
+			func(c *call) {
+				signed(s3.Signature{})(c)
+				c.who.user = 1
+			}, false,
 		},
 		{
 			"aws:PrincipalArn", "ArnEquals", "arn:aws:iam::0000000000000b0b:user/0000000000000007",
-			func(c *call) { signed(s3.Signature{})(c); c.who.iamUser = 7 }, signed(s3.Signature{}), false,
+			func(c *call) {
+				signed(s3.Signature{})(c)
+				c.who.iamUser = 7
+			}, signed(s3.Signature{}), false,
 		},
 		{"aws:PrincipalType", "StringEquals", "Account", signed(s3.Signature{Version: 4}), nothing, true},
 	} {

@@ -211,7 +211,8 @@ func (c *call) checkHeader(name string, values []string, writes bool) error {
 	refused, rule := slices.Contains(refusedHeaders, name), headerRule{}
 	if writes && !refused {
 		var known bool
-		if rule, known = writeHeaders[name]; known {
+		rule, known = writeHeaders[name]
+		if known {
 			refused = !rule.in(c.op.name)
 		} else {
 			refused = slices.ContainsFunc(protectingHeaders, func(p string) bool { return strings.HasPrefix(name, p) })

@@ -163,7 +163,8 @@ func TestHeldBucketOfDeletedAccount(t *testing.T) {
 			status := make(chan int)
 			request := signedBytes(g, "PUT", "/new", "")
 			go func() { status <- overPipe(l, request) }()
-			if time.Sleep(30 * time.Second); deleted {
+			time.Sleep(30 * time.Second)
+			if deleted {
 				synctest.Wait()
 				clear(g.accounts.(fakeAccounts))
 			}
@@ -305,7 +306,8 @@ func TestHeldClientLeaves(t *testing.T) {
 			}
 			for _, want := range []int{1, 0} {
 				for end := time.Now().Add(time.Minute); g.Held()[awayService] != want; {
-					if time.Sleep(10 * time.Millisecond); time.Now().After(end) {
+					time.Sleep(10 * time.Millisecond)
+					if time.Now().After(end) {
 						t.Fatalf("held are %v, want %d", g.Held(), want)
 					}
 				}

@@ -227,7 +227,8 @@ func (t *usageTable[K]) add(k K, kind class, in, out int64) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c, ok = t.m[k]; !ok {
+	c, ok = t.m[k]
+	if !ok {
 		if len(t.m) >= maxUsage {
 			t.drop()
 		}

@@ -158,7 +158,8 @@ func (c *call) describeFailure(r *requests.Request) {
 func (c *call) spent(took time.Duration) requests.Spent {
 	s := requests.Spent{Queue: c.place.Waited(), Keys: time.Duration(c.kmsTime.Load())}
 	var service uint64
-	if s.Held, service = c.held.Total(); s.Held > 0 {
+	s.Held, service = c.held.Total()
+	if s.Held > 0 {
 		s.HeldFor = serviceName(cluster.ServiceID(service))
 	}
 	out, limit := c.w.paces.Waited()
@@ -166,7 +167,8 @@ func (c *call) spent(took time.Duration) requests.Spent {
 	if in > out {
 		limit = limitIn
 	}
-	if s.Limit = in + out; s.Limit > 0 {
+	s.Limit = in + out
+	if s.Limit > 0 {
 		s.LimitOf = c.limitName(&limit)
 	}
 	s.Client = c.body.Waited + c.w.waited - out

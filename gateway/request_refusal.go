@@ -44,7 +44,8 @@ type refused struct {
 func (r *refused) addKey(i int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.keys++; r.keyErr == nil || i < r.first {
+	r.keys++
+	if r.keyErr == nil || i < r.first {
 		r.first, r.keyErr = i, err
 	}
 }

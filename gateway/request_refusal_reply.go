@@ -97,7 +97,8 @@ func (c *call) hideExistence(t *target, r *refusal) error {
 	case err != nil:
 		r.error, r.hidden = s3.ErrAccessDenied, true
 	case listing.Effect != access.Allowed:
-		if r.hidden = true; c.isToldWhy(t.bucket) {
+		r.hidden = true
+		if c.isToldWhy(t.bucket) {
 			r.error = c.mayNotList(t, &listing)
 		}
 	}

@@ -64,7 +64,8 @@ func (c *call) refuseKey(err error) error {
 	parent := cred.Parent
 	if e, ok := errors.AsType[*account.KeyError](unknown); ok {
 		parent = e.Parent
-		if cred, unknown = c.g.accounts.Identity(ctx, e.User); unknown != nil { // the user is disabled too
+		cred, unknown = c.g.accounts.Identity(ctx, e.User)
+		if unknown != nil { // the user is disabled too
 			cred, unknown = s3.Credential{UserID: uint64(e.Account), Email: e.Name}, nil
 			if e.User != e.Account {
 				cred.Email, cred.Member, cred.MemberEmail = "", uint64(e.User), e.Name
@@ -155,7 +156,8 @@ func (c *call) clockReason(err error) string {
 	}
 	signed, err := time.Parse("20060102T150405Z", text)
 	if err != nil {
-		if signed, err = s3.ParseDate(text); err != nil {
+		signed, err = s3.ParseDate(text)
+		if err != nil {
 			return ""
 		}
 	}

@@ -48,7 +48,10 @@ func (s *explainingSite) ask(a ask) (answer, explained) {
 			s.proxy(r)
 		}
 		var served *call
-		s.gateway.answer(w, r, "", func(g *Gateway, c *call) error { served = c; return g.serve(c) })
+		s.gateway.answer(w, r, "", func(g *Gateway, c *call) error {
+			served = c
+			return g.serve(c)
+		})
 		s.last <- served.explanation()
 	}))
 	defer server.Close()
@@ -310,7 +313,10 @@ func TestWrongSignatureIsExplained(t *testing.T) {
 	s := newExplainingSite(t)
 	s.gateway.regions = newRegions("us-east-1")
 	moveHost := func(header, value string) func(*http.Request) {
-		return func(r *http.Request) { r.Host = "10.0.0.1:9000"; r.Header.Set(header, value) }
+		return func(r *http.Request) {
+			r.Host = "10.0.0.1:9000"
+			r.Header.Set(header, value)
+		}
 	}
 	replace := func(old, with string) func(*http.Request) {
 		return func(r *http.Request) {

@@ -147,14 +147,16 @@ func (c *call) findOperation() (err error) {
 	if isControl(c.r) {
 		return c.findControl()
 	}
-	if c.address, err = addressOf(c.r, c.hosted); err != nil {
+	c.address, err = addressOf(c.r, c.hosted)
+	if err != nil {
 		return err
 	}
 	if c.r.Method == http.MethodOptions {
 		c.op = routes.options
 		return nil
 	}
-	if c.query, err = queryOf(c.r); err != nil {
+	c.query, err = queryOf(c.r)
+	if err != nil {
 		return err
 	}
 	if c.query.hasLegacy() {
@@ -217,11 +219,13 @@ func addressOf(r *http.Request, hosted string) (address, error) {
 	}
 	if escaped {
 		var err error
-		if a.key, err = url.PathUnescape(a.key); err != nil {
+		a.key, err = url.PathUnescape(a.key)
+		if err != nil {
 			return a, s3.ErrInvalidURI
 		}
 		if hosted == "" {
-			if a.bucket, err = url.PathUnescape(a.bucket); err != nil {
+			a.bucket, err = url.PathUnescape(a.bucket)
+			if err != nil {
 				return a, s3.ErrInvalidURI
 			}
 		}
@@ -470,7 +474,8 @@ func splitQuery(raw string, skipRepeats bool) (query, error) {
 		if err != nil {
 			return nil, s3.ErrInvalidURI
 		}
-		if value, err = url.QueryUnescape(value); err != nil {
+		value, err = url.QueryUnescape(value)
+		if err != nil {
 			return nil, s3.ErrInvalidURI
 		}
 		switch {

@@ -267,7 +267,8 @@ func readSome(conn net.Conn, n int) []byte {
 	buf := make([]byte, 32<<10)
 	for len(got) < n {
 		k, err := conn.Read(buf[:min(len(buf), n-len(got))])
-		if got = append(got, buf[:k]...); err != nil {
+		got = append(got, buf[:k]...)
+		if err != nil {
 			break
 		}
 	}

@@ -228,7 +228,10 @@ func TestSlowestClients(t *testing.T) {
 					}
 					_, _ = io.WriteString(conn, frame[1]) // the reply shows a failure
 				}()
-				defer func() { _ = conn.Close(); <-sent }()
+				defer func() {
+					_ = conn.Close()
+					<-sent
+				}()
 				if line, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, " 200 ") {
 					t.Errorf("got %q, %v", line, err)
 				}

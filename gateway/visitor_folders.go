@@ -29,7 +29,8 @@ func (g *Gateway) FoldersOf(visitor *http.Request, who s3.Credential, bucket, pr
 	err = g.asVisitor(visitor, who, func(_ *Gateway, c *call) error {
 		named := map[string]bool{bucket: true}
 		if bucket == "" {
-			if named, err = c.bucketsToSearch(); err != nil {
+			named, err = c.bucketsToSearch()
+			if err != nil {
 				return err
 			}
 		}
@@ -60,7 +61,8 @@ func (c *call) bucketsToSearch() (map[string]bool, error) {
 	if d != policy.Deny || why.Policy == nil {
 		c.query = query{{"max-buckets", strconv.Itoa(maxSearchedBuckets)}}
 		own, _, err := c.ownBuckets()
-		if c.query = nil; err != nil {
+		c.query = nil
+		if err != nil {
 			return nil, err
 		}
 		for i := range own {
@@ -87,12 +89,14 @@ func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Fold
 		return nil, nil //nolint:nilerr // a policy may have any text as a name
 	}
 	var t target
-	if t.bucket, err = c.g.bucket(c.r.Context(), bucket); errors.Is(err, fault.NoBucket) {
+	t.bucket, err = c.g.bucket(c.r.Context(), bucket)
+	if errors.Is(err, fault.NoBucket) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
-	if t.settings, err = c.g.settingsOf(t.bucket); err != nil {
+	t.settings, err = c.g.settingsOf(t.bucket)
+	if err != nil {
 		return nil, err
 	}
 	own := c.pathRequest(c.conditionsOf(&t, listKeys))
@@ -130,7 +134,8 @@ func (c *call) rightsIn(t target, prefix string) (access.Folder, error) {
 	allows := func(a access.Action, key string, listed ...string) bool {
 		t.key, c.assumed = key, map[string][]string{"s3:prefix": listed, "s3:delimiter": {"/"}}
 		d, err := c.decide(&t, a)
-		if c.assumed = nil; err != nil {
+		c.assumed = nil
+		if err != nil {
 			failed = err
 		}
 		return d.Effect == access.Allowed

@@ -190,16 +190,19 @@ func ParseSettings(b *cluster.Bucket) (*Settings, error) {
 		var err error
 		switch b.Attrs[i].ID {
 		case cluster.AttrACL:
-			if s.ACL, err = acl.Decode(v); err != nil {
+			s.ACL, err = acl.Decode(v)
+			if err != nil {
 				return nil, damaged("the ACL", err)
 			}
 		case cluster.AttrPolicy:
-			if s.Policy, err = policy.ParseWithRoles(v, b.Name); err != nil {
+			s.Policy, err = policy.ParseWithRoles(v, b.Name)
+			if err != nil {
 				return nil, damaged("the policy", err)
 			}
 			s.PublicPolicy = s.Policy.Public()
 		case cluster.AttrPrincipals:
-			if principals, err = decodePrincipals(v); err != nil {
+			principals, err = decodePrincipals(v)
+			if err != nil {
 				return nil, damaged("the principals", err)
 			}
 		case cluster.AttrOwnership:
@@ -218,11 +221,13 @@ func ParseSettings(b *cluster.Bucket) (*Settings, error) {
 			}
 			s.RequesterPays = true
 		case cluster.AttrLimits:
-			if s.Limits, err = limits.Decode(v); err != nil {
+			s.Limits, err = limits.Decode(v)
+			if err != nil {
 				return nil, damaged("the limits", err)
 			}
 		case cluster.AttrOwners:
-			if s.FormerOwners, err = decodeOwners(v); err != nil {
+			s.FormerOwners, err = decodeOwners(v)
+			if err != nil {
 				return nil, damaged("the former owners", err)
 			}
 			s.owner = b.Owner

@@ -135,7 +135,8 @@ func (a *Accounts) Page(ctx context.Context, after cluster.UserID, limit int, se
 	for _, r := range records {
 		u := r.user()
 		if secrets {
-			if u, err = a.withSecrets(r); err != nil {
+			u, err = a.withSecrets(r)
+			if err != nil {
 				return nil, false, err
 			}
 		}
@@ -165,7 +166,8 @@ func (a *Accounts) forEach(ctx context.Context, f func(*userRecord) error) error
 	for after, more := "", true; more; {
 		var page []*userRecord
 		var err error
-		if page, more, err = a.page(ctx, after, 0); err != nil {
+		page, more, err = a.page(ctx, after, 0)
+		if err != nil {
 			return err
 		}
 		for _, u := range page {
@@ -243,7 +245,8 @@ func (a *Accounts) withSecrets(u *userRecord) (User, error) {
 	user := u.user()
 	fill := func(keys []KeyPair, records []keyRecord) (err error) {
 		for i := range keys {
-			if keys[i].Secret, err = a.secretOf(u, records[i]); err != nil {
+			keys[i].Secret, err = a.secretOf(u, records[i])
+			if err != nil {
 				return err
 			}
 		}

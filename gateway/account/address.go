@@ -122,7 +122,8 @@ func (a *Accounts) reserveEmail(ctx context.Context, email string, id cluster.Us
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return nil, err
 	}
-	if guard.Expect = r.Epoch; r.Epoch != 0 || !isASCII(email) {
+	guard.Expect = r.Epoch
+	if r.Epoch != 0 || !isASCII(email) {
 		guard.Value = encodeID(id)
 	}
 	switch ids, err := a.usersWith(ctx, email); {

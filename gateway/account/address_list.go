@@ -52,7 +52,8 @@ func (a *Accounts) Search(ctx context.Context, s Search) (page []User, next stri
 			}
 			after = strings.TrimPrefix(r.Name, mailPrefix)
 		}
-		if searched += len(index); !more {
+		searched += len(index)
+		if !more {
 			return page, "", nil
 		}
 	}
@@ -65,7 +66,8 @@ func (a *Accounts) userAt(ctx context.Context, r cluster.Record, s Search) (*use
 	if err != nil {
 		return nil, fault.Wrap(fault.Corrupt, err, "account: record %s", r.Name)
 	}
-	if address = folded(address); !strings.Contains(address, s.Find) {
+	address = folded(address)
+	if !strings.Contains(address, s.Find) {
 		return nil, nil
 	}
 	name := innerAddress.ReplaceAllString(address, "")

@@ -36,7 +36,8 @@ func (a *Accounts) Bar(p Person, barred bool) {
 	if barred {
 		accounts = append(accounts, p.Account)
 	}
-	if b.accounts[p.Link] = accounts; len(accounts) == 0 {
+	b.accounts[p.Link] = accounts
+	if len(accounts) == 0 {
 		delete(b.accounts, p.Link)
 	}
 }

@@ -33,7 +33,8 @@ type CreateOptions struct {
 // fault.NotFound for a missing group.
 func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 	var err error
-	if o.Email, err = newEmail(o.Email); err != nil {
+	o.Email, err = newEmail(o.Email)
+	if err != nil {
 		return User{}, err
 	}
 	if err := checkKeys(o.Keys, a.now()); err != nil {
@@ -105,7 +106,8 @@ func (a *Accounts) rootFor(ctx context.Context, o *CreateOptions) (*userRecord, 
 		return nil, fault.New(fault.Invalid, "%s is a user in account %s: name that account", root.ID,
 			root.Account)
 	}
-	if _, err = a.record(ctx, nameIndex(o.Owner, entity.User, o.Email)); err == nil {
+	_, err = a.record(ctx, nameIndex(o.Owner, entity.User, o.Email))
+	if err == nil {
 		return nil, fault.New(fault.Exists, "account: %s has a user with the name %s already", o.Owner, o.Email)
 	}
 	return root, unlessMissing(err)

@@ -126,7 +126,8 @@ func (u *userRecord) adopt(e *entity.Entity) {
 
 // setDisabled disables or enables a user for the operator. A customer can't undo it.
 func (u *userRecord) setDisabled(disabled bool) {
-	if u.Disabled = disabled; u.Details != nil {
+	u.Disabled = disabled
+	if u.Details != nil {
 		u.Details.Suspended = false
 	}
 }

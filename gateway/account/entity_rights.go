@@ -53,7 +53,8 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.En
 			c.Identity = c.Identity.With(policy.Layer{Of: "the disabled " + r.of})
 			return nil
 		}
-		if own.size += r.size; own.size > maxRightsBytes {
+		own.size += r.size
+		if own.size > maxRightsBytes {
 			c.Identity = c.Identity.With(policy.Layer{Of: "a user with more than 256 KiB of policies"})
 			return nil
 		}
@@ -106,7 +107,8 @@ func (a *Accounts) rightsOf(ctx context.Context, f *found, account, id entity.ID
 	if err != nil {
 		return r, err
 	}
-	if r, err = a.parseRights(e, now); err == nil {
+	r, err = a.parseRights(e, now)
+	if err == nil {
 		a.rights.put(change, rightsKey{account, id}, r)
 	}
 	return r, err

@@ -154,11 +154,13 @@ func (u *userRecord) key(accessKey string) (holder *keySetRecord, k *keyRecord) 
 		}
 		return &keys[at]
 	}
-	if k = find(u.Keys); k != nil {
+	k = find(u.Keys)
+	if k != nil {
 		return nil, k
 	}
 	for i := range u.KeySets {
-		if k = find(u.KeySets[i].Keys); k != nil {
+		k = find(u.KeySets[i].Keys)
+		if k != nil {
 			return &u.KeySets[i], k
 		}
 	}
@@ -237,7 +239,8 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 	if err != nil {
 		return nil, fmt.Errorf("account: user record %s: %w", name, err)
 	}
-	if u.Policy, err = compact(u.Policy); err != nil {
+	u.Policy, err = compact(u.Policy)
+	if err != nil {
 		return bad("its policy is no JSON")
 	}
 	switch {
@@ -272,7 +275,8 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 		if checkName(u.KeySets[i].Name) != nil || i > 0 && u.KeySets[i-1].Name >= u.KeySets[i].Name {
 			return bad("invalid names of key sets")
 		}
-		if u.KeySets[i].Policy, err = compact(u.KeySets[i].Policy); err != nil {
+		u.KeySets[i].Policy, err = compact(u.KeySets[i].Policy)
+		if err != nil {
 			return bad("the policy of a key set is no JSON")
 		}
 		if len(u.KeySets[i].Policy) > maxPolicyBytes {

@@ -61,7 +61,8 @@ func checkToken(t *testing.T, name string, s *session) {
 		t.Errorf("the token opens as %+v", got)
 	}
 	// An older gateway opens only version 1, and would ignore the tags.
-	if token[0] ^= tokenVersion ^ roleTokenVersion; openSession([][]byte{key}, token, "ASIA") != nil {
+	token[0] ^= tokenVersion ^ roleTokenVersion
+	if openSession([][]byte{key}, token, "ASIA") != nil {
 		t.Errorf("%s opens as version %d", name, token[0])
 	}
 }

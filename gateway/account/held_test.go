@@ -38,10 +38,22 @@ func TestHeldLookups(t *testing.T) {
 		}
 		var all sync.WaitGroup
 		for name, call := range map[string]func() (stale bool, err error){
-			"unknown key": func() (bool, error) { c, err := unknown.Lookup(ctx, key); return c.Stale, err },
-			"fresh key":   func() (bool, error) { c, err := known.Lookup(WithoutStale(ctx), key); return c.Stale, err },
-			"limits":      func() (bool, error) { _, err := unknown.Limits(ctx, u.ID); return false, err },
-			"token keys":  func() (bool, error) { _, err := unknown.knownTokenKeys(ctx); return false, err },
+			"unknown key": func() (bool, error) {
+				c, err := unknown.Lookup(ctx, key)
+				return c.Stale, err
+			},
+			"fresh key": func() (bool, error) {
+				c, err := known.Lookup(WithoutStale(ctx), key)
+				return c.Stale, err
+			},
+			"limits": func() (bool, error) {
+				_, err := unknown.Limits(ctx, u.ID)
+				return false, err
+			},
+			"token keys": func() (bool, error) {
+				_, err := unknown.knownTokenKeys(ctx)
+				return false, err
+			},
 		} {
 			all.Go(func() {
 				if stale, err := call(); stale || err != nil {

@@ -17,7 +17,10 @@ func TestImportStaysCorrected(t *testing.T) {
 	for name, revoke := range map[string]func(w *team) error{
 		"by the provider": func(w *team) error { return w.admin.RevokeKey(w.Context(), w.iamUser, "app") },
 		"by the customer": func(w *team) error {
-			return w.edit(func(tx *Tx, e *entity.Entity) error { tx.DeleteKey(e, "app"); return nil })
+			return w.edit(func(tx *Tx, e *entity.Entity) error {
+				tx.DeleteKey(e, "app")
+				return nil
+			})
 		},
 	} {
 		w := newTeam(t)

@@ -70,7 +70,8 @@ func TestReissueKey(t *testing.T) {
 	if _, err := a.FindKey(ctx, old); !errors.Is(err, fault.NotFound) {
 		t.Errorf("the old key: %v", err)
 	}
-	if made, err = a.ReissueKey(ctx, u.ID, Reissue{AccessKey: made.AccessKey, Expires: &time.Time{}}); err != nil ||
+	made, err = a.ReissueKey(ctx, u.ID, Reissue{AccessKey: made.AccessKey, Expires: &time.Time{}})
+	if err != nil ||
 		!made.Expires.IsZero() {
 		t.Errorf("a permanent key expires at %v: %v", made.Expires, err)
 	}

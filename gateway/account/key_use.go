@@ -140,7 +140,8 @@ func (a *Accounts) LastUses(ctx context.Context, after string, limit int) (
 		if err != nil {
 			return nil, "", fault.Wrap(fault.Corrupt, err, "account: record %s", r.Name)
 		}
-		if uses[key], err = decodeUse(r); err != nil {
+		uses[key], err = decodeUse(r)
+		if err != nil {
 			return nil, "", err
 		}
 		if more {

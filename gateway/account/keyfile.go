@@ -54,7 +54,8 @@ func CreateKey(m fsbackend.FS, name string) error {
 		return fmt.Errorf("account: create cluster key: %w", err)
 	}
 	_, err = writeKey(f)
-	if err = errors.Join(err, f.Close()); err == nil {
+	err = errors.Join(err, f.Close())
+	if err == nil {
 		err = syncKey(m, name)
 	}
 	return err
@@ -120,18 +121,21 @@ func LoadOrCreateKey(m fsbackend.FS, name string) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("account: cluster key: %w", err)
 	case size >= KeyBytes:
-		if key, err = readKey(f); err != nil {
+		key, err = readKey(f)
+		if err != nil {
 			return nil, err
 		}
 		if err := f.Sync(); err != nil { // its creator may have crashed before that
 			return nil, fmt.Errorf("account: sync cluster key: %w", err)
 		}
 	case created:
-		if key, err = writeKey(f); err != nil {
+		key, err = writeKey(f)
+		if err != nil {
 			return nil, err
 		}
 	default:
-		if key, err = replaceKey(m, name); err != nil {
+		key, err = replaceKey(m, name)
+		if err != nil {
 			return nil, err
 		}
 	}

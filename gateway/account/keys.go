@@ -181,7 +181,8 @@ func (a *Accounts) userWithKey(ctx context.Context, accessKey string) (*userReco
 		if err != nil {
 			return nil, err
 		}
-		if id, err = decodeID(r.Name, r.Value); err != nil {
+		id, err = decodeID(r.Name, r.Value)
+		if err != nil {
 			return nil, err
 		}
 	}

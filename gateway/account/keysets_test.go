@@ -37,14 +37,20 @@ func TestNobodyTakesKeysOfOthers(t *testing.T) {
 				_, err := a.Create(ctx, CreateOptions{Email: "new@example.com", Keys: []NewKey{key}})
 				return err
 			},
-			"AddKey": func() error { _, err := a.AddKey(ctx, thief.ID, key); return err },
+			"AddKey": func() error {
+				_, err := a.AddKey(ctx, thief.ID, key)
+				return err
+			},
 			"AddAccount": func() error {
 				_, err := a.AddAccount(ctx, thief.ID, NewAccount{Name: "x", Keys: []NewKey{key}})
 				return err
 			},
 			"ReplaceKey": func() error { return a.ReplaceKey(ctx, thief.ID, key) },
-			"HasKey":     func() error { _, err := a.HasKey(ctx, thief.ID, key); return err },
-			"RevokeKey":  func() error { return a.RevokeKey(ctx, thief.ID, taken) },
+			"HasKey": func() error {
+				_, err := a.HasKey(ctx, thief.ID, key)
+				return err
+			},
+			"RevokeKey": func() error { return a.RevokeKey(ctx, thief.ID, taken) },
 		} {
 			if err := try(); !errors.Is(err, fault.Exists) && !errors.Is(err, fault.NotFound) {
 				t.Errorf("%s of %s: %v", what, taken, err)
@@ -136,8 +142,14 @@ func TestRestrictedKeySets(t *testing.T) {
 		t.Fatal(err)
 	}
 	for what, err := range map[string]error{
-		"its key":           func() error { _, err := a.Lookup(ctx, key); return err }(),
-		"its temporary key": func() error { _, err := a.Session(ctx, own.AccessKey, own.Token); return err }(),
+		"its key": func() error {
+			_, err := a.Lookup(ctx, key)
+			return err
+		}(),
+		"its temporary key": func() error {
+			_, err := a.Session(ctx, own.AccessKey, own.Token)
+			return err
+		}(),
 	} {
 		if !errors.Is(err, s3.ErrInvalidAccessKeyID) {
 			t.Errorf("the account is disabled, but %s works: %v", what, err)

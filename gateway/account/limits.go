@@ -31,7 +31,8 @@ func (a *Accounts) Defaults(ctx context.Context) (d limits.Defaults, epoch clust
 	if err != nil {
 		return d, 0, fmt.Errorf("account: read default limits: %w", err)
 	}
-	if err = control.Decode(r.Value, defaultsKind, &d); err == nil {
+	err = control.Decode(r.Value, defaultsKind, &d)
+	if err == nil {
 		err = errors.Join(d.User.Check(), d.Bucket.Check())
 	}
 	if err != nil {
@@ -53,10 +54,12 @@ func (a *Accounts) ChangeDefaults(ctx context.Context, expect cluster.Epoch, use
 			return d, 0, fault.New(fault.Precondition,
 				"account: the default limits were changed meanwhile: read them again")
 		}
-		if d.User, err = d.User.Changed(user); err != nil {
+		d.User, err = d.User.Changed(user)
+		if err != nil {
 			return d, 0, err
 		}
-		if d.Bucket, err = d.Bucket.Changed(bucket); err != nil {
+		d.Bucket, err = d.Bucket.Changed(bucket)
+		if err != nil {
 			return d, 0, err
 		}
 		// The record stays also without limits, so that an epoch never comes again.

@@ -135,7 +135,8 @@ func (a *Accounts) lookup(ctx context.Context, cache *lookupCache, key string, c
 	s3.Credential, error) {
 	now := a.now() // before the read, because a change may follow at any moment
 	old, known := cache.stale(key, now)
-	if known = known && !wantsFresh(ctx); known {
+	known = known && !wantsFresh(ctx)
+	if known {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, staleTimeout)
 		defer cancel()
@@ -191,11 +192,13 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 	case holder != nil && holder.Disabled:
 		return f, u.refuse("The key set " + holder.Name + " is disabled.")
 	}
-	if f, err = a.credentialOf(ctx, u); err != nil {
+	f, err = a.credentialOf(ctx, u)
+	if err != nil {
 		return f, err
 	}
 	if holder != nil && holder.Policy != nil {
-		if err = a.restrict(&f.credential, u, holder); err != nil {
+		err = a.restrict(&f.credential, u, holder)
+		if err != nil {
 			return f, err
 		}
 	}
@@ -239,7 +242,8 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 	root := u
 	if u.Account != 0 {
 		var err error
-		if root, err = a.read(ctx, u.Account); errors.Is(err, fault.NotFound) {
+		root, err = a.read(ctx, u.Account)
+		if errors.Is(err, fault.NotFound) {
 			return f, u.refuse("The account of the user is deleted.")
 		} else if err != nil {
 			return f, err

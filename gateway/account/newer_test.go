@@ -22,12 +22,30 @@ func TestNewerRecords(t *testing.T) {
 		kind, name string
 		use        func() error
 	}{
-		{"user", userName(u.ID), func() error { _, err := a.Get(ctx, u.ID); return err }},
-		{"user", userName(u.ID), func() error { _, err := a.List(ctx); return err }},
-		{"user", userName(u.ID), func() error { _, err := a.Lookup(ctx, u.Keys[0].AccessKey); return err }},
-		{"group", groupPrefix + "g", func() error { _, err := a.Group(ctx, "g"); return err }},
-		{"entity", entityName(u.ID, 99), func() error { _, err := a.rightsOf(ctx, &found{}, u.ID, 99); return err }},
-		{"event-target", targetPrefix + "t", func() error { _, err := a.Targets(ctx); return err }},
+		{"user", userName(u.ID), func() error {
+			_, err := a.Get(ctx, u.ID)
+			return err
+		}},
+		{"user", userName(u.ID), func() error {
+			_, err := a.List(ctx)
+			return err
+		}},
+		{"user", userName(u.ID), func() error {
+			_, err := a.Lookup(ctx, u.Keys[0].AccessKey)
+			return err
+		}},
+		{"group", groupPrefix + "g", func() error {
+			_, err := a.Group(ctx, "g")
+			return err
+		}},
+		{"entity", entityName(u.ID, 99), func() error {
+			_, err := a.rightsOf(ctx, &found{}, u.ID, 99)
+			return err
+		}},
+		{"event-target", targetPrefix + "t", func() error {
+			_, err := a.Targets(ctx)
+			return err
+		}},
 		{"sessions", sessionsName, func() error { return a.dropLostTokenKeys(ctx) }},
 		{"sign-outs", signOutsName(u.ID), func() error { return a.SignOutAll(ctx, u.ID) }},
 		{"defaults", defaultsName, func() error {

@@ -102,7 +102,8 @@ func checkRights(u *userRecord) error {
 func (c *Change) changeRights(u *userRecord) error {
 	if c.Policy != nil {
 		var err error
-		if u.Policy, err = checkPolicy(c.Policy); err != nil {
+		u.Policy, err = checkPolicy(c.Policy)
+		if err != nil {
 			return err
 		}
 	}
@@ -124,14 +125,16 @@ func (c *Change) changeRights(u *userRecord) error {
 
 // checkPolicy returns a policy as it is stored, nil for null.
 func checkPolicy(doc json.RawMessage) (json.RawMessage, error) {
-	if doc = bytes.TrimSpace(doc); len(doc) == 0 || string(doc) == "null" {
+	doc = bytes.TrimSpace(doc)
+	if len(doc) == 0 || string(doc) == "null" {
 		return nil, nil
 	}
 	_, err := policy.ParseIdentity(doc)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "the policy is not valid")
 	}
-	if doc, err = compact(doc); err != nil {
+	doc, err = compact(doc)
+	if err != nil {
 		return nil, err
 	}
 	if len(doc) > maxPolicyBytes {
@@ -167,7 +170,8 @@ func decodeGroup(r *cluster.Record) (g Group, err error) {
 		return g, fmt.Errorf("account: record %s: %w", r.Name, err)
 	}
 	g.Epoch = r.Epoch
-	if g.Policy, err = compact(g.Policy); err != nil {
+	g.Policy, err = compact(g.Policy)
+	if err != nil {
 		return g, err
 	}
 	if r.Name != groupPrefix+g.Name {
@@ -410,7 +414,8 @@ func (a *Accounts) layerOf(ctx context.Context, u *userRecord, now time.Time) (
 			if err != nil {
 				return l, read, err
 			}
-			if known.policy, err = a.policies.parse(key, g.Policy, now); err != nil {
+			known.policy, err = a.policies.parse(key, g.Policy, now)
+			if err != nil {
 				return l, read, err
 			}
 			known.read = now

@@ -306,7 +306,8 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credential) error) (
 	c s3.Credential, err error) {
 	if s.Parent != "" {
-		if c, err = a.Lookup(ctx, s.Parent); err != nil {
+		c, err = a.Lookup(ctx, s.Parent)
+		if err != nil {
 			return c, err
 		}
 		if !bytes.Equal(s.Proof, proofOf(c.Secret)) || s.ParentCreated != 0 && s.ParentCreated != c.Issued.UnixMilli() {
@@ -320,7 +321,8 @@ func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credenti
 		}
 	}
 	parent := c
-	if c, err = a.Identity(ctx, s.User); err != nil {
+	c, err = a.Identity(ctx, s.User)
+	if err != nil {
 		return c, err
 	}
 	c.Expiring, c.Application, c.Stale = parent.Expiring, parent.Application, c.Stale || parent.Stale
@@ -344,13 +346,16 @@ func (a *Accounts) openToken(ctx context.Context, accessKey, token string) (*ses
 	if err != nil || len(b) < 1+saltBytes+tagBytes || b[0] != tokenVersion && b[0] != roleTokenVersion {
 		return nil, s3.ErrInvalidToken
 	}
-	if s = openSession(keys, b, accessKey); s == nil {
+	s = openSession(keys, b, accessKey)
+	if s == nil {
 		// Another gateway may have made a key a moment ago. An invented token costs one read, like
 		// an invented access key.
-		if keys, err = a.fetchTokenKeys(ctx); err != nil {
+		keys, err = a.fetchTokenKeys(ctx)
+		if err != nil {
 			return nil, err
 		}
-		if s = openSession(keys, b, accessKey); s == nil {
+		s = openSession(keys, b, accessKey)
+		if s == nil {
 			return nil, s3.ErrInvalidToken
 		}
 	}
@@ -379,7 +384,8 @@ func openSession(keys [][]byte, b []byte, accessKey string) *session {
 			continue
 		}
 		s := &session{key: key}
-		if err = json.Unmarshal(text, s); err == nil && s.Policy != nil {
+		err = json.Unmarshal(text, s)
+		if err == nil && s.Policy != nil {
 			s.parsed, err = policy.ParseIdentity(s.Policy)
 		}
 		if err != nil {
@@ -557,7 +563,8 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 	)
 	group.SetLimit(atOnce)
 	err = a.forEach(working, func(u *userRecord) error {
-		if users++; users%1000 == 0 {
+		users++
+		if users%1000 == 0 {
 			progress(users)
 		}
 		if !slices.ContainsFunc(u.allKeys(), func(k keyRecord) bool { return isOld(u, &k) }) {

@@ -53,7 +53,8 @@ func (u *userRecord) keyStates(now time.Time) keyStates {
 	states := keyStates{}
 	add := func(keys []keyRecord, disabled bool) {
 		for _, k := range keys {
-			if states[k.AccessKey] = nil; !disabled && k.works(now) {
+			states[k.AccessKey] = nil
+			if !disabled && k.works(now) {
 				states[k.AccessKey] = k.SealedSecret
 			}
 		}

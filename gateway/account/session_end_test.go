@@ -90,7 +90,10 @@ func TestEndedKeysStayEnded(t *testing.T) {
 		"role":  {role | web, func(w *team, off bool) error { return w.admin.SetDisabled(w.Context(), w.role, off) }},
 		"host":  {role | web, func(w *team, off bool) error { return w.admin.SetDisabled(w.Context(), w.host, off) }},
 		"member by the customer": {own | role, func(w *team, off bool) error {
-			return w.edit(func(_ *Tx, e *entity.Entity) error { e.Suspended = off; return nil })
+			return w.edit(func(_ *Tx, e *entity.Entity) error {
+				e.Suspended = off
+				return nil
+			})
 		}},
 		"key": {own | role, func(w *team, off bool) error {
 			return w.editKey(func(k *entity.Key) { k.Inactive = off })

@@ -165,7 +165,8 @@ func TestSessionEnds(t *testing.T) {
 		brought.Secret = "second-secret"
 		add(brought)
 		want("the parent has another secret", s3.ErrInvalidAccessKeyID)
-		if key, err = a.CreateSession(t.Context(), n); err != nil {
+		key, err = a.CreateSession(t.Context(), n)
+		if err != nil {
 			t.Fatal(err)
 		}
 		want("another one", nil)

@@ -100,7 +100,8 @@ func TestSignOutUnderFaults(t *testing.T) {
 	signOutDuring := func(conflicts int) error {
 		var conflict func()
 		conflict = func() {
-			if conflicts--; conflicts >= 0 && a.SignOut(ctx, who, began.Add(-2*MaxSession)) == nil {
+			conflicts--
+			if conflicts >= 0 && a.SignOut(ctx, who, began.Add(-2*MaxSession)) == nil {
 				f.users.before = conflict
 			}
 		}

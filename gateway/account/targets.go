@@ -42,7 +42,8 @@ const (
 func (a *Accounts) Targets(ctx context.Context) (targets []Target, err error) {
 	for after, more := "", true; more; {
 		var page []cluster.Record
-		if page, more, err = a.list(ctx, targetPrefix, after, 0); err != nil {
+		page, more, err = a.list(ctx, targetPrefix, after, 0)
+		if err != nil {
 			return nil, fmt.Errorf("account: list event targets: %w", err)
 		}
 		for i := range page {

@@ -43,7 +43,8 @@ func TestTargets(t *testing.T) {
 
 	// Without its cluster key, a target has no secret. The others work.
 	lost := openWith(t, f, OneKey(make([]byte, KeyBytes)))
-	if list, err = lost.Targets(t.Context()); err != nil || len(list) != 2 || list[0].Lost != nil ||
+	list, err = lost.Targets(t.Context())
+	if err != nil || len(list) != 2 || list[0].Lost != nil ||
 		!errors.Is(list[1].Lost, fault.Corrupt) {
 		t.Errorf("with another key: %+v, %v", list, err)
 	}

@@ -141,7 +141,8 @@ func (t *Tx) ByName(ctx context.Context, k entity.Kind, name string) (*entity.En
 	if e != nil || err != nil || k != entity.User {
 		return e, err
 	}
-	if e, err = t.byIndex(ctx, mailName(name)); e == nil || !e.Provided || e.IsRoot() {
+	e, err = t.byIndex(ctx, mailName(name))
+	if e == nil || !e.Provided || e.IsRoot() {
 		return nil, err
 	}
 	return e, nil

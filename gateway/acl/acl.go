@@ -237,7 +237,8 @@ func ParseHeader(v string) ([]Named, error) {
 		after = strings.TrimSpace(after)
 		var value string
 		if quoted, ok := strings.CutPrefix(after, `"`); ok {
-			if value, after, ok = strings.Cut(quoted, `"`); !ok {
+			value, after, ok = strings.Cut(quoted, `"`)
+			if !ok {
 				return nil, ErrMalformed
 			}
 		} else if i := strings.IndexByte(after, ','); i >= 0 {
@@ -246,7 +247,8 @@ func ParseHeader(v string) ([]Named, error) {
 			value, after = after, ""
 		}
 		n := Named{}
-		switch kind = strings.TrimSpace(kind); {
+		kind = strings.TrimSpace(kind)
+		switch {
 		case value == "":
 			return nil, ErrMalformed
 		case strings.EqualFold(kind, "id"):
@@ -258,7 +260,8 @@ func ParseHeader(v string) ([]Named, error) {
 		default:
 			return nil, ErrMalformed
 		}
-		if out = append(out, n); len(out) > MaxGrants {
+		out = append(out, n)
+		if len(out) > MaxGrants {
 			return nil, ErrTooMany
 		}
 		after = strings.TrimSpace(after)
@@ -266,7 +269,8 @@ func ParseHeader(v string) ([]Named, error) {
 			return out, nil
 		}
 		var ok bool
-		if rest, ok = strings.CutPrefix(after, ","); !ok {
+		rest, ok = strings.CutPrefix(after, ",")
+		if !ok {
 			return nil, ErrMalformed
 		}
 	}

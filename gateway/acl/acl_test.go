@@ -59,19 +59,49 @@ func TestDecodeRefuses(t *testing.T) {
 	t.Parallel()
 	good := lists["every"].Encode()
 	for name, change := range map[string]func(b []byte) []byte{
-		"nothing":         func([]byte) []byte { return nil },
-		"version 2":       func(b []byte) []byte { b[0] = 2; return b },
-		"flag":            func(b []byte) []byte { b[1] = 1; return b },
-		"short":           func(b []byte) []byte { return b[:len(b)-1] },
-		"long":            func(b []byte) []byte { return append(b, 0) },
-		"more than there": func(b []byte) []byte { b[2]++; return b },
-		"kind 0":          func(b []byte) []byte { b[4] = 0; return b },
-		"kind 5":          func(b []byte) []byte { b[4] = 5; return b },
-		"kind 0, user 0":  func(b []byte) []byte { b[24] = 0; return b },
-		"kind 5, user 0":  func(b []byte) []byte { b[24] = 5; return b },
-		"permission 0":    func(b []byte) []byte { b[5] = 0; return b },
-		"permission 6":    func(b []byte) []byte { b[5] = 6; return b },
-		"group with user": func(b []byte) []byte { b[4] = byte(AllUsers); return b },
+		"nothing": func([]byte) []byte { return nil },
+		"version 2": func(b []byte) []byte {
+			b[0] = 2
+			return b
+		},
+		"flag": func(b []byte) []byte {
+			b[1] = 1
+			return b
+		},
+		"short": func(b []byte) []byte { return b[:len(b)-1] },
+		"long":  func(b []byte) []byte { return append(b, 0) },
+		"more than there": func(b []byte) []byte {
+			b[2]++
+			return b
+		},
+		"kind 0": func(b []byte) []byte {
+			b[4] = 0
+			return b
+		},
+		"kind 5": func(b []byte) []byte {
+			b[4] = 5
+			return b
+		},
+		"kind 0, user 0": func(b []byte) []byte {
+			b[24] = 0
+			return b
+		},
+		"kind 5, user 0": func(b []byte) []byte {
+			b[24] = 5
+			return b
+		},
+		"permission 0": func(b []byte) []byte {
+			b[5] = 0
+			return b
+		},
+		"permission 6": func(b []byte) []byte {
+			b[5] = 6
+			return b
+		},
+		"group with user": func(b []byte) []byte {
+			b[4] = byte(AllUsers)
+			return b
+		},
 		"101 grants": func([]byte) []byte {
 			b := append([]byte{1, 0, 101, 0}, bytes.Repeat(good[4:14], 101)...)
 			return b

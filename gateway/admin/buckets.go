@@ -111,7 +111,8 @@ const maxSearched = 10_000
 func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part string) (page BucketPage, err error) {
 	r := cluster.ListBucketsRequest{Prefix: in.Prefix, After: in.After}
 	if in.Owner != "" {
-		if r.Owner, err = userID(in.Owner); err != nil {
+		r.Owner, err = userID(in.Owner)
+		if err != nil {
 			return page, err
 		}
 	}
@@ -123,7 +124,8 @@ func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part st
 		page.Total = &n
 	}
 	needed := in.Limit
-	if part = strings.ToLower(part); part != "" {
+	part = strings.ToLower(part)
+	if part != "" {
 		needed = cluster.AllBuckets
 	}
 	walk, err := cluster.WalkBuckets(m.Topology, r, needed)
@@ -144,7 +146,8 @@ func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part st
 			page.Next = last
 			break
 		}
-		if last = b.Name; !strings.Contains(strings.ToLower(b.Name), part) {
+		last = b.Name
+		if !strings.Contains(strings.ToLower(b.Name), part) {
 			continue
 		}
 		out, err := bucketOf(b)
@@ -176,7 +179,8 @@ func (m *Manager) countBuckets(ctx context.Context, r cluster.ListBucketsRequest
 	walk, err := cluster.WalkBuckets(m.Topology, r, 1<<20)
 	for err == nil {
 		var b *cluster.Bucket
-		if b, err = walk.Next(ctx); b == nil {
+		b, err = walk.Next(ctx)
+		if b == nil {
 			break
 		}
 		n++
@@ -194,7 +198,8 @@ func bucketOf(b *cluster.Bucket) (out Bucket, err error) {
 		case cluster.AttrLock:
 			out.ObjectLock = true
 		case cluster.AttrLimits:
-			if out.Limits, err = limits.Decode(a.Value); err != nil {
+			out.Limits, err = limits.Decode(a.Value)
+			if err != nil {
 				return out, fault.Wrap(fault.Corrupt, err, "bucket %s", b.Name)
 			}
 		}
@@ -208,7 +213,8 @@ func (m *Manager) GetBucket(ctx context.Context, name string) (out Bucket, etag 
 	if err != nil {
 		return out, "", err
 	}
-	if out, err = bucketOf(&b); err != nil {
+	out, err = bucketOf(&b)
+	if err != nil {
 		return out, "", err
 	}
 	settings, err := access.ParseSettings(&b)
@@ -281,7 +287,8 @@ func (m *Manager) changeBucket(ctx context.Context, name, expect string, c *Buck
 	var owner cluster.UserID
 	if c.Owner != nil {
 		var err error
-		if owner, err = userID(*c.Owner); err != nil {
+		owner, err = userID(*c.Owner)
+		if err != nil {
 			return err
 		}
 		u, err := m.Accounts.Describe(ctx, owner)
@@ -304,7 +311,8 @@ func (m *Manager) changeBucket(ctx context.Context, name, expect string, c *Buck
 			if err != nil && !errors.Is(err, fault.Corrupt) {
 				return err
 			}
-			if info.Limits, err = info.Limits.Changed(c.Limits); err != nil {
+			info.Limits, err = info.Limits.Changed(c.Limits)
+			if err != nil {
 				return err
 			}
 			b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrLimits, info.Limits.Encode())
@@ -335,7 +343,8 @@ func (m *Manager) updateBucket(ctx context.Context, name string, change func(b *
 		if err := change(&b); err != nil {
 			return err
 		}
-		if _, err = ns.UpdateBucket(ctx, b); !errors.Is(err, fault.Stale) {
+		_, err = ns.UpdateBucket(ctx, b)
+		if !errors.Is(err, fault.Stale) {
 			return err
 		}
 	}
@@ -392,7 +401,8 @@ func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked,
 			}
 			// If the customer has changed something since, for example to protect objects, this
 			// fails.
-			if b, err = ns.UpdateBucket(ctx, b); errors.Is(err, fault.Stale) {
+			b, err = ns.UpdateBucket(ctx, b)
+			if errors.Is(err, fault.Stale) {
 				continue
 			} else if err != nil {
 				return err

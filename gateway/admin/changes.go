@@ -118,7 +118,8 @@ func (m *Manager) CreateUser(ctx context.Context, n *NewUser) (u account.User, e
 		o := account.CreateOptions{Email: n.Email, System: n.System, Disabled: n.Disabled, Policy: n.Policy,
 			Groups: n.Groups, Roles: n.Roles, Keys: newKeys(n.Keys)}
 		if n.Owner != "" {
-			if o.Owner, err = userID(n.Owner); err != nil {
+			o.Owner, err = userID(n.Owner)
+			if err != nil {
 				return err
 			}
 		}

@@ -20,7 +20,8 @@ func Call[R any](ctx context.Context, send Sender, method, path, ifMatch string,
 	err error) {
 	body := []byte{}
 	if request != nil {
-		if body, err = json.Marshal(request); err != nil {
+		body, err = json.Marshal(request)
+		if err != nil {
 			return reply, "", err
 		}
 	}

@@ -39,7 +39,8 @@ type settingText string
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (t *settingText) UnmarshalJSON(b []byte) error {
-	if *t = settingText(b); b[0] != '"' {
+	*t = settingText(b)
+	if b[0] != '"' {
 		return nil
 	}
 	return json.Unmarshal(b, (*string)(t))

@@ -70,7 +70,8 @@ func (m *Manager) findFailedCopies(ctx context.Context, name string, q *CopyQuer
 	if m.FailedCopies == nil || m.RetryCopies == nil {
 		return b, page, fault.New(fault.NotSupported, "this program does not replicate")
 	}
-	if b, err = m.readBucket(ctx, name); err == nil {
+	b, err = m.readBucket(ctx, name)
+	if err == nil {
 		page, err = m.FailedCopies(ctx, &b, q)
 	}
 	return b, page, err

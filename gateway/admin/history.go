@@ -175,7 +175,8 @@ func (m *Manager) series(ctx context.Context, q *UsageQuery) (s, storage history
 		if err != nil {
 			return s, storage, err
 		}
-		if s, err = r.User(ctx, id); err == nil && len(s.Points) == 0 { // deleted users may have a history
+		s, err = r.User(ctx, id)
+		if err == nil && len(s.Points) == 0 { // deleted users may have a history
 			err = m.checkKnown(ctx, id)
 		}
 		return s, storage, err
@@ -191,7 +192,8 @@ func (m *Manager) series(ctx context.Context, q *UsageQuery) (s, storage history
 		s, err = r.Bucket(ctx, &b)
 		return s, storage, err
 	}
-	if s, err = r.Volume(ctx); err == nil {
+	s, err = r.Volume(ctx)
+	if err == nil {
 		storage, err = r.Storage(ctx)
 	}
 	return s, storage, err

@@ -252,12 +252,14 @@ func (p *past) describe(item *leftover.Item) (Leftover, error) {
 	}
 	var err error
 	l.Owner = p.who(item.Account).Account
-	if l.Name, l.ARN, err = p.namesOfEntity(item.Account, item.ID); err != nil {
+	l.Name, l.ARN, err = p.namesOfEntity(item.Account, item.ID)
+	if err != nil {
 		return l, err
 	}
 	if item.Part == footprint.Membership || item.Part == footprint.AttachedPolicy {
 		name, arn, err := p.namesOfEntity(item.Account, item.Item)
-		if l.Item = name; item.Part == footprint.AttachedPolicy && arn != "" {
+		l.Item = name
+		if item.Part == footprint.AttachedPolicy && arn != "" {
 			l.Item = arn
 		}
 		return l, err

@@ -77,7 +77,8 @@ func list[T any](w *bufio.Writer, name string, next func() (items []T, more bool
 	for more := true; more; {
 		var items []T
 		var err error
-		if items, more, err = next(); err != nil {
+		items, more, err = next()
+		if err != nil {
 			return err
 		}
 		for _, item := range items {
@@ -414,7 +415,8 @@ func (q *Legacy) limited(ctx context.Context) (l limited, err error) {
 		}
 		return limited{kind: "bucket", bucket: name}, nil
 	}
-	if l.user, err = q.user(ctx); err != nil || l.user != 0 {
+	l.user, err = q.user(ctx)
+	if err != nil || l.user != 0 {
 		return limited{kind: "user", user: l.user}, err
 	}
 	l.kind = q.get("default")

@@ -72,7 +72,8 @@ func (l *latest[T]) read(ctx context.Context, read func(context.Context) (T, err
 	value, err := read(ctx)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.err = err; err == nil {
+	l.err = err
+	if err == nil {
 		l.value, l.at = value, l.begun
 	}
 	close(l.running)

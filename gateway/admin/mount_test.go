@@ -55,7 +55,10 @@ func TestHangingMount(t *testing.T) {
 		hang = make(chan struct{})
 		for range maxMountReads {
 			go func() {
-				_, _ = readMount(t.Context(), m, func() (int, error) { <-hang; return 0, nil })
+				_, _ = readMount(t.Context(), m, func() (int, error) {
+					<-hang
+					return 0, nil
+				})
 			}()
 		}
 		synctest.Wait()

@@ -72,7 +72,8 @@ func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
 	}
 	address := u.Email
 	if u.Owner != 0 {
-		if address, err = m.Accounts.Email(ctx, u.Owner); err != nil {
+		address, err = m.Accounts.Email(ctx, u.Owner)
+		if err != nil {
 			return Who{}, err
 		}
 	}
@@ -103,7 +104,8 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 		found = slices.DeleteFunc(found, func(w Who) bool { return within != 0 && w.AccountID != within.String() })
 		if by.chosen && len(found) > 0 && strings.Contains(text, "@") {
 			other := found[0]
-			if found = slices.DeleteFunc(found, func(w Who) bool { return !w.IsQualified(text) }); len(found) == 0 {
+			found = slices.DeleteFunc(found, func(w Who) bool { return !w.IsQualified(text) })
+			if len(found) == 0 {
 				err := fault.New(fault.NotFound, "no account has the address %q; for the user with that name "+
 					"or key, write %q", text, other)
 				return Who{}, fault.Tag(err, ErrOnlyAsName)

@@ -47,7 +47,8 @@ func (m *Manager) storedPolicies(ctx context.Context, after string, limit int) (
 	all []account.StoredPolicy, next string, err error) {
 	name, inBuckets := strings.CutPrefix(after, afterBucket)
 	if !inBuckets {
-		if all, next, err = m.Accounts.Policies(ctx, after, limit); next == "" {
+		all, next, err = m.Accounts.Policies(ctx, after, limit)
+		if next == "" {
 			next = afterBucket
 		}
 		return all, next, err

@@ -84,7 +84,8 @@ func (m *Manager) AskRequests(ctx context.Context, q *requests.Query, s requests
 	if err := m.prepareQuestion(ctx, question); err != nil {
 		return a, err
 	}
-	if a, err = m.Requests(ctx, question); err != nil {
+	a, err = m.Requests(ctx, question)
+	if err != nil {
 		return a, err
 	}
 	if a.Full { // a watcher gets the requests of all gateways, or of none

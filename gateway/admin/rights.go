@@ -93,7 +93,8 @@ func (m *Manager) registerRights(api huma.API) {
 			q := Question{Action: in.Action, Resource: in.Resource, Key: in.Key, Conditions: map[string][]string{}}
 			var err error
 			if in.User != Anonymous {
-				if q.User, err = userID(in.User); err != nil {
+				q.User, err = userID(in.User)
+				if err != nil {
 					return nil, err
 				}
 			}

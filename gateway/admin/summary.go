@@ -48,11 +48,13 @@ func (m *Manager) registerSummary(api huma.API) {
 func (m *Manager) summarize(ctx context.Context, q *summaryQuery) (s UsageSummary, err error) {
 	var c *census.Census
 	if !q.Fresh && !q.All {
-		if c, err = census.Recorded(ctx, m.Topology); err != nil {
+		c, err = census.Recorded(ctx, m.Topology)
+		if err != nil {
 			return s, err
 		}
 	}
-	if s.Recorded = c != nil; !s.Recorded {
+	s.Recorded = c != nil
+	if !s.Recorded {
 		var counter census.Counter
 		err := counter.AddAll(ctx, m.Topology, func(ids []cluster.BucketID) ([]cluster.Usage, error) {
 			used, err := m.readUsage(ctx, ids)

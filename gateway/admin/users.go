@@ -167,7 +167,8 @@ func (m *Manager) ListUsers(ctx context.Context, in *ListUsersInput) (page UserP
 	}
 	var after cluster.UserID
 	if in.After != "" {
-		if after, err = userID(in.After); err != nil {
+		after, err = userID(in.After)
+		if err != nil {
 			return page, err
 		}
 	}

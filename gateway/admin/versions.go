@@ -184,7 +184,8 @@ func (m *Manager) listVersions(ctx context.Context, id cluster.BucketID, after s
 	entries []*cluster.Entry, next string, err error) {
 	r := cluster.ListVersionsRequest{Bucket: id, Limit: listing.MaxItems}
 	if after != "" {
-		if r.KeyMarker, r.VersionMarker, err = listing.ParseCursor(after); err != nil {
+		r.KeyMarker, r.VersionMarker, err = listing.ParseCursor(after)
+		if err != nil {
 			return nil, "", err
 		}
 	}

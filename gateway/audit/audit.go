@@ -357,12 +357,14 @@ func (l *Log) findTail(month string) error {
 	var last []byte
 	for i := len(names) - 1; i >= 0 && last == nil; i-- { // a new file may have no line yet
 		if names[i] != name {
-			if last, err = l.lastLine(names[i]); err != nil {
+			last, err = l.lastLine(names[i])
+			if err != nil {
 				return err
 			}
 			continue
 		}
-		if last, err = l.openTail(name); err != nil {
+		last, err = l.openTail(name)
+		if err != nil {
 			return err
 		}
 	}
@@ -382,11 +384,13 @@ func (l *Log) findTail(month string) error {
 func (l *Log) openTail(name string) (last []byte, err error) {
 	t := &l.tail
 	t.name = name
-	if t.file, err = l.open(name); err != nil {
+	t.file, err = l.open(name)
+	if err != nil {
 		t.file = nil
 		return nil, err
 	}
-	if t.end, last, err = lastLine(t.file); err != nil {
+	t.end, last, err = lastLine(t.file)
+	if err != nil {
 		return nil, err
 	}
 	size, err := t.file.Size()
@@ -410,11 +414,13 @@ func (l *Log) Close() error {
 
 // lock waits until no other process of this host writes.
 func (l *Log) lock() (f fsbackend.File, err error) {
-	if f, err = l.open(lockName); err != nil {
+	f, err = l.open(lockName)
+	if err != nil {
 		return nil, err
 	}
 	for try := 0; ; try++ {
-		if err = f.Lock(); err == nil {
+		err = f.Lock()
+		if err == nil {
 			return f, nil
 		}
 		if !errors.Is(err, fault.Exists) || try == lockTries {
@@ -434,7 +440,8 @@ func (l *Log) open(name string) (fsbackend.File, error) {
 	if err := l.fs.MkdirAll(l.dir()); err != nil {
 		return nil, err
 	}
-	if f, err = l.fs.Create(name); errors.Is(err, fs.ErrExist) {
+	f, err = l.fs.Create(name)
+	if errors.Is(err, fs.ErrExist) {
 		f, err = l.fs.Open(name)
 	}
 	if err != nil {

@@ -249,7 +249,8 @@ func (l *backward) begin(q *Query, at map[string]position) error {
 // open opens the newest file that is left.
 func (l *backward) open() (err error) {
 	l.close()
-	if l.file, err = l.fs.OpenRead(path.Join(Dir, l.host, l.files[len(l.files)-1])); err != nil {
+	l.file, err = l.fs.OpenRead(path.Join(Dir, l.host, l.files[len(l.files)-1]))
+	if err != nil {
 		l.file = nil
 		return err
 	}
@@ -272,7 +273,8 @@ func (l *backward) seek(to time.Time) error {
 		at, found := middle, false
 		for i, line := range lines[:len(lines)-1] {
 			var e Entry
-			if found = i > 0 && json.Unmarshal(line, &e) == nil; found {
+			found = i > 0 && json.Unmarshal(line, &e) == nil
+			if found {
 				if e.Time.Before(to) {
 					begin = middle
 				} else {
@@ -312,7 +314,8 @@ func (l *backward) advance() error {
 			}
 			continue
 		}
-		if l.files = l.files[:len(l.files)-1]; len(l.files) > 0 {
+		l.files = l.files[:len(l.files)-1]
+		if len(l.files) > 0 {
 			if err := l.open(); err != nil {
 				return err
 			}

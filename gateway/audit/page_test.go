@@ -85,7 +85,8 @@ func TestPages(t *testing.T) {
 				for _, e := range p.Entries {
 					got = append(got, e.Host+e.ID+string(e.State))
 				}
-				if tc.q.Next = p.Next; p.Next == "" {
+				tc.q.Next = p.Next
+				if p.Next == "" {
 					break
 				}
 			}
@@ -122,7 +123,8 @@ func TestPageIsBounded(t *testing.T) {
 		if err != nil || len(p.Entries) > 0 {
 			t.Fatal(p, err)
 		}
-		if q.Next = p.Next; q.Next == "" {
+		q.Next = p.Next
+		if q.Next == "" {
 			break
 		}
 	}

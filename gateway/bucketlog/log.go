@@ -252,11 +252,13 @@ func (l *Log) deliver(all bool) error {
 	count := 0
 	for i, b := range todo {
 		if failures[i] != nil && !b.failed {
-			if count++; first == nil {
+			count++
+			if first == nil {
 				first, why = b, failures[i]
 			}
 		}
-		if b.failed = failures[i] != nil; b.failed {
+		b.failed = failures[i] != nil
+		if b.failed {
 			failed = fmt.Errorf("access log of bucket %s: %w", b.Source.Name, failures[i])
 		}
 	}

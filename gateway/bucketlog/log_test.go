@@ -41,7 +41,8 @@ type target struct {
 func (s *target) deliver(_ context.Context, b Batch) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.tries++; s.down != nil && b.Source.Name != "healthy" {
+	s.tries++
+	if s.down != nil && b.Source.Name != "healthy" {
 		return s.down
 	}
 	s.batches = append(s.batches, fmt.Sprintf("%s %s %s", b.Source.Name, b.Day.Format(time.DateOnly), b.Lines))

@@ -199,7 +199,8 @@ func (r *Reader) read(keys cluster.Keys, n name) error {
 		if err != nil || len(changes) == 0 {
 			return err
 		}
-		if _, more, err = r.report(changes); err != nil {
+		_, more, err = r.report(changes)
+		if err != nil {
 			return err
 		}
 	}

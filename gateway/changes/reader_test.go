@@ -86,7 +86,8 @@ func (v *volume) Deliver(_ context.Context, b *cluster.Bucket, changes []cluster
 	for i := range changes {
 		c := &changes[i]
 		if v.deliver != nil {
-			if notes[i], err = v.deliver(c); err != nil {
+			notes[i], err = v.deliver(c)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -226,7 +227,8 @@ func slowReader(v *volume, like *Reader, works time.Duration) (_ *Reader, calls 
 	o := like.o
 	o.Slow, calls = true, new(int)
 	v.set(false, func(c *cluster.Change) ([]byte, error) {
-		if *calls++; c.ETag == "1" {
+		*calls++
+		if c.ETag == "1" {
 			v.mu.Unlock() // for other calls of Deliver
 			time.Sleep(works)
 			v.mu.Lock()

@@ -229,7 +229,8 @@ func (c *Conn) current() uint16 {
 func (c *Conn) control(kind byte, id uint16, content []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.controls++; c.controls > maxControls {
+	c.controls++
+	if c.controls > maxControls {
 		return errMalformed
 	}
 	switch {

@@ -339,7 +339,8 @@ func FuzzRead(f *testing.F) {
 		var got []byte
 		for p := make([]byte, max(1, min(size, 10_000))); ; {
 			n, err := c.Read(p)
-			if got = append(got, p[:n]...); err != nil {
+			got = append(got, p[:n]...)
+			if err != nil {
 				break
 			}
 		}

@@ -70,7 +70,8 @@ func (r *request) set(name, value string) (err error) {
 		r.uri = value
 	case "CONTENT_LENGTH":
 		if value != "" {
-			if r.length, err = strconv.ParseInt(value, 10, 64); err != nil || r.length < 0 {
+			r.length, err = strconv.ParseInt(value, 10, 64)
+			if err != nil || r.length < 0 {
 				return errMalformed
 			}
 		}

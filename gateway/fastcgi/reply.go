@@ -186,7 +186,8 @@ var requestEnded = []byte{0, 0, 0, 0, requestComplete, 0, 0, 0}
 // end ends the request. If the server closes the connection, finish does it later.
 func (c *Conn) end() {
 	r := &c.reply
-	if r.state = complete; r.close {
+	r.state = complete
+	if r.close {
 		return
 	}
 	c.record(endRequest, len(requestEnded))

@@ -227,14 +227,16 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 			}
 		}
 		s.Census = r.sum.census.Result(r.o.Clock(), census.Top)
-		if s.Day, s.Buckets = s.Hour/24, s.Census.Total.Buckets; s.Buckets <= censusFrom*r.o.Small {
+		s.Day, s.Buckets = s.Hour/24, s.Census.Total.Buckets
+		if s.Buckets <= censusFrom*r.o.Small {
 			s.Census = nil
 		}
 		if err := r.findDeleted(ctx, s, used); err != nil {
 			return err
 		}
 	}
-	if err = r.buckets(ctx, s, r.usedBuckets(used), used); err == nil {
+	err = r.buckets(ctx, s, r.usedBuckets(used), used)
+	if err == nil {
 		err = r.users(ctx, s)
 	}
 	if err == nil {
@@ -425,7 +427,10 @@ func (r *Recorder) users(ctx context.Context, s *state) error {
 			case last.Bytes != 0 || last.Objects != 0:
 				r.sum.of(cluster.UserID(id))
 			case last.Hour < s.Hour-keptFor:
-				return r.change(ctx, subject(name), func(s *Series) bool { *s = Series{}; return true })
+				return r.change(ctx, subject(name), func(s *Series) bool {
+					*s = Series{}
+					return true
+				})
 			}
 			return nil
 		})
@@ -510,7 +515,8 @@ func (r *Recorder) each(ctx context.Context, dir string, f func(name string, s *
 	for _, ns := range servers {
 		for after, more := "", true; more; {
 			var page []cluster.Record
-			if page, more, err = ns.ListRecords(ctx, dir, after, 100); err != nil {
+			page, more, err = ns.ListRecords(ctx, dir, after, 100)
+			if err != nil {
 				return err
 			}
 			for i := range page {

@@ -62,7 +62,8 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 		return false, err
 	}
 	if force && !hasLock(&b) {
-		if b, err = j.stillUnlocked(limited, b); errors.Is(err, errLockedMeanwhile) {
+		b, err = j.stillUnlocked(limited, b)
+		if errors.Is(err, errLockedMeanwhile) {
 			j.end(ctx, r)
 			return false, err
 		}
@@ -120,7 +121,8 @@ func (j *Journal) stillUnlocked(ctx context.Context, b cluster.Bucket) (cluster.
 		if hasLock(&now) {
 			return b, errLockedMeanwhile
 		}
-		if now, err = assigned.UpdateBucket(ctx, now); err == nil {
+		now, err = assigned.UpdateBucket(ctx, now)
+		if err == nil {
 			return now, nil
 		}
 		if fault.KindOf(err) != fault.Stale {
@@ -191,7 +193,8 @@ func (j *Journal) remove(ctx context.Context, b cluster.Bucket, force bool) erro
 		if fault.KindOf(err) != fault.Stale {
 			return err
 		}
-		if b, err = readBucket(ctx, assigned, b.Name, b.ID); err != nil {
+		b, err = readBucket(ctx, assigned, b.Name, b.ID)
+		if err != nil {
 			return err
 		}
 	}
@@ -262,7 +265,8 @@ func (j *Journal) finish(ctx context.Context, r storedRecord) error {
 		err = j.removeAgain(ctx, r)
 	} else {
 		var deleted bool
-		if deleted, err = j.reopen(ctx, r.Name, r.Bucket); deleted {
+		deleted, err = j.reopen(ctx, r.Name, r.Bucket)
+		if deleted {
 			err = j.sealDeleted(ctx, r.Bucket)
 		}
 	}

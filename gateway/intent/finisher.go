@@ -100,7 +100,8 @@ func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 	var errs []error
 	for after, first := "", true; first || after != ""; first = false {
 		var page []listedRecord
-		if page, after, err = f.journal.list(ctx, bucketPrefix, after); err != nil {
+		page, after, err = f.journal.list(ctx, bucketPrefix, after)
+		if err != nil {
 			return left, errors.Join(append(errs, err)...)
 		}
 		for _, r := range page {

@@ -92,7 +92,8 @@ func (r *report) add(ctx context.Context, objects []*cluster.Entry) error {
 		about := row{bucket: r.source.Name, Entry: e}
 		if e.Latest && !e.DeleteMarker && slices.Contains(r.config.Fields, expirationDate) {
 			var err error
-			if about.expires, err = r.from.Expires(ctx, r.source, e); err != nil {
+			about.expires, err = r.from.Expires(ctx, r.source, e)
+			if err != nil {
 				return fmt.Errorf("%w: %w", errPass, err)
 			}
 		}

@@ -106,8 +106,14 @@ func TestVaultErrors(t *testing.T) {
 		}))
 		v := Vault{URL: s.URL + "/v1/transit", TokenFile: write(t, "token", "\ufeffs3cr3t\r\n")}
 		for name, call := range map[string]func() error{
-			"new":  func() error { _, err := v.NewKey(t.Context(), "s3"); return err },
-			"open": func() error { _, err := v.Open(t.Context(), "s3", []byte("vault:v1:x")); return err },
+			"new": func() error {
+				_, err := v.NewKey(t.Context(), "s3")
+				return err
+			},
+			"open": func() error {
+				_, err := v.Open(t.Context(), "s3", []byte("vault:v1:x"))
+				return err
+			},
 		} {
 			if err := call(); !errors.Is(err, tc.want) || strings.Contains(err.Error(), "s3cr3t") || token != "s3cr3t" {
 				t.Errorf("%d %s: %s: %v with token %q, want %v", tc.status, tc.reply, name, err, token, tc.want)

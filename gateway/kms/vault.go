@@ -115,7 +115,8 @@ func (v Vault) call(ctx context.Context, method, base, path string, body vaultRe
 	defer cancel()
 	var b []byte
 	if method != http.MethodGet {
-		if b, err = json.Marshal(body); err != nil {
+		b, err = json.Marshal(body)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -131,7 +132,8 @@ func (v Vault) call(ctx context.Context, method, base, path string, body vaultRe
 	}
 	defer func() { _ = resp.Body.Close() }()
 	var reply vaultReply
-	if b, err = io.ReadAll(io.LimitReader(resp.Body, maxVaultReply)); err == nil {
+	b, err = io.ReadAll(io.LimitReader(resp.Body, maxVaultReply))
+	if err == nil {
 		err = json.Unmarshal(b, &reply)
 	}
 	switch {

@@ -54,7 +54,8 @@ func (v *oldVault) RoundTrip(r *http.Request) (*http.Response, error) {
 			time.Until(v.ends)/time.Second, v.life/time.Second)
 	case r.URL.Path == "/v1/auth/token/renew-self":
 		v.renewals++
-		if v.ends = time.Now().Add(v.life); !v.limit.IsZero() && v.limit.Before(v.ends) {
+		v.ends = time.Now().Add(v.life)
+		if !v.limit.IsZero() && v.limit.Before(v.ends) {
 			v.ends = v.limit
 		}
 		_, _ = fmt.Fprintf(w, `{"auth":{"lease_duration":%d}}`, time.Until(v.ends)/time.Second)

@@ -80,7 +80,8 @@ func (c *amqpConnection) send(ctx context.Context, m *message) error {
 	c.readNotices()
 	switch {
 	case c.returned[m.id] > 0:
-		if c.returned[m.id]--; c.returned[m.id] == 0 {
+		c.returned[m.id]--
+		if c.returned[m.id] == 0 {
 			delete(c.returned, m.id)
 		}
 		return fmt.Errorf("no queue gets messages of exchange %q with routing key %q", c.exchange, c.key)

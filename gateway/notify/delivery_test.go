@@ -166,7 +166,8 @@ func TestFailing(t *testing.T) {
 	}{{503, 0, 0}, {503, time.Minute, 1}, {200, time.Minute, 0}, {403, 0, 0}, {403, time.Minute, 1},
 		{0, time.Hour, 0}, {403, 0, 0}} {
 		now = now.Add(step.after)
-		if h.status.Store(step.status); step.status != 0 {
+		h.status.Store(step.status)
+		if step.status != 0 {
 			s.Deliver(t.Context(), bucketWith(t, all("t")), written("k"))
 		}
 		if got := s.Failing(); len(got) != step.want {

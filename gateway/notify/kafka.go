@@ -69,7 +69,8 @@ func kafkaLogin(a *address) (sasl.Mechanism, error) {
 func (c *kafkaConnection) send(ctx context.Context, m *message) error {
 	err := c.produce(ctx, c.batch.RLocker(), m)
 	if isKafkaTooLarge(err) { // the limit of a topic is for a whole batch
-		if err = c.produce(ctx, &c.batch, m); isKafkaTooLarge(err) {
+		err = c.produce(ctx, &c.batch, m)
+		if isKafkaTooLarge(err) {
 			return tooLarge{err}
 		}
 	}

@@ -47,7 +47,8 @@ func openMQTT(ctx context.Context, a *address) (connection, error) {
 			return nil, err
 		}
 		// A broker that was starting or full has hung up too. It takes connections, so ask again.
-		if c, err = openMQTT5(ctx, a, host); errors.Is(err, errNoMQTT5) {
+		c, err = openMQTT5(ctx, a, host)
+		if errors.Is(err, errNoMQTT5) {
 			return old, nil
 		}
 		old.close()

@@ -46,7 +46,8 @@ func openNATS(_ context.Context, a *address) (connection, error) {
 	}
 	c := &natsConnection{Conn: conn, subject: a.path, denied: denied}
 	if a.isOn("jetstream") {
-		if c.stream, err = conn.JetStream(); err != nil {
+		c.stream, err = conn.JetStream()
+		if err != nil {
 			conn.Close()
 			return nil, err
 		}

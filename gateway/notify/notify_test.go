@@ -274,12 +274,14 @@ func TestDeliver(t *testing.T) {
 	}
 	// The pause has not ended, so nothing is sent.
 	bad.status.Store(0)
-	if left, err = s.Deliver(t.Context(), b, changes); err != nil || !left[0] || bad.received() != nil {
+	left, err = s.Deliver(t.Context(), b, changes)
+	if err != nil || !left[0] || bad.received() != nil {
 		t.Errorf("during the pause: %v, %v, %q", left, err, bad.received())
 	}
 	s.outlets["bad"].until = time.Now()
 	for slices.Contains(left, true) { // one message tries the target, and others may fail meanwhile
-		if left, err = s.Deliver(t.Context(), b, changes); err != nil {
+		left, err = s.Deliver(t.Context(), b, changes)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -350,14 +352,20 @@ type hanging struct {
 	closed chan struct{}
 }
 
-func (h *hanging) send(context.Context, *message) error { <-h.closed; return errors.New("closed") }
-func (h *hanging) close()                               { h.once.Do(func() { close(h.closed) }) }
+func (h *hanging) send(context.Context, *message) error {
+	<-h.closed
+	return errors.New("closed")
+}
+func (h *hanging) close() { h.once.Do(func() { close(h.closed) }) }
 
 // working is a connection that counts.
 type working struct{ sent, closed atomic.Int64 }
 
-func (w *working) send(context.Context, *message) error { w.sent.Add(1); return nil }
-func (w *working) close()                               { w.closed.Add(1) }
+func (w *working) send(context.Context, *message) error {
+	w.sent.Add(1)
+	return nil
+}
+func (w *working) close() { w.closed.Add(1) }
 
 // TestPauses checks how often a target that hangs is tried, and when connections are closed.
 func TestPauses(t *testing.T) {
@@ -388,7 +396,8 @@ func TestPauses(t *testing.T) {
 		if took := time.Since(begun); took != sendTimeout {
 			t.Errorf("1000 messages wait %v for a target that hangs, want %v", took, sendTimeout)
 		}
-		if begun = time.Now(); send() == nil || time.Since(begun) != 0 || opened != 1 {
+		begun = time.Now()
+		if send() == nil || time.Since(begun) != 0 || opened != 1 {
 			t.Errorf("during the pause, a message took %v, and there were %d connections", time.Since(begun), opened)
 		}
 		time.Sleep(firstPause)

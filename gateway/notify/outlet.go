@@ -272,7 +272,8 @@ func (o *outlet) release(c *opened, broken bool) {
 // drop closes the current connection. The caller holds mu.
 func (o *outlet) drop() {
 	c := o.current
-	if o.current = nil; c == nil {
+	o.current = nil
+	if c == nil {
 		return
 	}
 	if c.idle != nil {

@@ -74,7 +74,10 @@ func (p *Policy) Decide(r *Request) Decision {
 		return None
 	}
 	if r.Work != nil {
-		defer func() { r.Work.Add(int64(r.work)); r.work = 0 }()
+		defer func() {
+			r.Work.Add(int64(r.work))
+			r.work = 0
+		}()
 	}
 	out := None
 	action := strings.ToLower(r.Action)
@@ -120,7 +123,8 @@ func (p *Policy) Narrow(r *Request) *Policy {
 				break
 			}
 		}
-		if s.conditions = open; holds {
+		s.conditions = open
+		if holds {
 			out.statements = append(out.statements, s)
 		}
 	}

@@ -389,8 +389,9 @@ func (p *parser) principals(n *node, path string, not bool, out *principals) err
 			}
 			id, ok := principalID(v.s)
 			if n.names[i] == "Federated" {
-				if id, ok = strings.ToLower(strings.TrimSuffix(v.s, "/")),
-					true; !Like("arn:aws:iam::*:oidc-provider/?*", id) {
+				id, ok = strings.ToLower(strings.TrimSuffix(v.s, "/")),
+					true
+				if !Like("arn:aws:iam::*:oidc-provider/?*", id) {
 					return p.at(v, path+".Federated", "%q is not the ARN of an OpenID Connect provider", v.s)
 				}
 			} else if isNamed(v.s) && (ok || p.roles) {
@@ -400,7 +401,8 @@ func (p *parser) principals(n *node, path string, not bool, out *principals) err
 				}
 			}
 			if n.names[i] == "Service" {
-				if id = v.s; !isService(id) {
+				id = v.s
+				if !isService(id) {
 					return p.at(v, path+".Service", "%q is not a service, such as logging.s3.amazonaws.com", id)
 				}
 				ok = true
@@ -431,7 +433,8 @@ func principalID(s string) (string, bool) {
 		case name == "root" || account != "" && strings.HasPrefix(name, "user/"):
 			s = account
 		default:
-			if s, ok = strings.CutPrefix(name, "user/"); !ok {
+			s, ok = strings.CutPrefix(name, "user/")
+			if !ok {
 				return "", false
 			}
 		}

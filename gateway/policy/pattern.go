@@ -136,7 +136,8 @@ func (p pattern) expand(r *Request, n int) (pattern, bool) {
 		case partVariable:
 			value, ok = v.value(r)
 		}
-		if n -= len(value); !ok || n < 0 {
+		n -= len(value)
+		if !ok || n < 0 {
 			return pattern{}, false
 		}
 		texts = append(texts, value)
@@ -197,7 +198,8 @@ func (p pattern) matchPrefix(s string) bool {
 			return true
 		}
 		var ok bool
-		if s, ok = v.trimStart(s); !ok {
+		s, ok = v.trimStart(s)
+		if !ok {
 			return false
 		}
 	}
@@ -213,7 +215,8 @@ func (p pattern) matchPrefix(s string) bool {
 func wild(parts []part, s string) bool {
 	var ok bool
 	for len(parts) > 0 && parts[0].kind != partStar {
-		if s, ok = parts[0].trimStart(s); !ok {
+		s, ok = parts[0].trimStart(s)
+		if !ok {
 			return false
 		}
 		parts = parts[1:]
@@ -222,14 +225,16 @@ func wild(parts []part, s string) bool {
 		return s == ""
 	}
 	for last := len(parts) - 1; parts[last].kind != partStar; last-- {
-		if s, ok = parts[last].trimEnd(s); !ok {
+		s, ok = parts[last].trimEnd(s)
+		if !ok {
 			return false
 		}
 		parts = parts[:last]
 	}
 	for len(parts) > 1 { // the first and the last part are stars
 		n := 1 + slices.IndexFunc(parts[1:], func(v part) bool { return v.kind == partStar })
-		if s, ok = findPiece(parts[1:n], s); !ok {
+		s, ok = findPiece(parts[1:n], s)
+		if !ok {
 			return false
 		}
 		parts = parts[n:]
@@ -241,7 +246,8 @@ func wild(parts []part, s string) bool {
 // after it.
 func findPiece(piece []part, s string) (rest string, ok bool) {
 	for len(piece) > 0 && piece[0].kind == partAny { // "*?" means the same as "?*"
-		if s, ok = piece[0].trimStart(s); !ok {
+		s, ok = piece[0].trimStart(s)
+		if !ok {
 			return "", false
 		}
 		piece = piece[1:]

@@ -162,7 +162,8 @@ var encrypted = map[string]*tls.ConnectionState{
 func schemeAt(lines []string, hop int) (scheme string) {
 	for e := range fromRight(lines) {
 		scheme = e
-		if hop--; hop <= 0 {
+		hop--
+		if hop <= 0 {
 			break
 		}
 	}
@@ -178,7 +179,8 @@ func fromRight(lines []string) iter.Seq[string] {
 			for more := true; more; {
 				at := strings.LastIndexByte(line, ',')
 				e := strings.Trim(line[at+1:], " \t")
-				if more = at >= 0; more {
+				more = at >= 0
+				if more {
 					line = line[:at]
 				}
 				if e != "" && !yield(e) {

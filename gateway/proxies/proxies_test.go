@@ -131,12 +131,14 @@ func TestThisHost(t *testing.T) {
 		}
 	}
 	local := request(t, "127.0.0.1:1", "X-Forwarded-For: 192.0.2.1, 127.0.0.1")
-	if trusted.Restore(local); local.RemoteAddr != "127.0.0.1" {
+	trusted.Restore(local)
+	if local.RemoteAddr != "127.0.0.1" {
 		t.Errorf("a program that uses the proxy of this host is %s", local.RemoteAddr)
 	}
 	var nobody Trusted
 	r := request(t, "127.0.0.1:1", "X-Forwarded-For: 198.51.100.1")
-	if nobody.Restore(r); r.RemoteAddr != "127.0.0.1:1" {
+	nobody.Restore(r)
+	if r.RemoteAddr != "127.0.0.1:1" {
 		t.Errorf("without a setting, somebody is trusted: %s", r.RemoteAddr)
 	}
 }
@@ -153,11 +155,13 @@ func TestNginx(t *testing.T) {
 		forged := []string{"Forwarded: for=192.0.2.1;proto=https", "X-Forwarded-For: 192.0.2.1, 198.51.100.1",
 			"X-Forwarded-Proto: https, http"}
 		r := request(t, "127.0.0.1:1", forged...)
-		if trusted.Restore(r); seen(r) != "198.51.100.1 http" {
+		trusted.Restore(r)
+		if seen(r) != "198.51.100.1 http" {
 			t.Errorf("%s: the client is %s", kind, seen(r))
 		}
 		r = request(t, "203.0.113.7:1", forged...)
-		if trusted.Restore(r); seen(r) != "203.0.113.7:1 http" {
+		trusted.Restore(r)
+		if seen(r) != "203.0.113.7:1 http" {
 			t.Errorf("%s: a stranger is %s", kind, seen(r))
 		}
 		// A balancer in front of nginx. Only in the first case its header is the one of nginx.
@@ -166,7 +170,8 @@ func TestNginx(t *testing.T) {
 			want = "10.0.0.5 http"
 		}
 		r = request(t, "127.0.0.1:1", "X-Forwarded-For: 192.0.2.1, 10.0.0.5")
-		if trusted.Restore(r); seen(r) != want {
+		trusted.Restore(r)
+		if seen(r) != want {
 			t.Errorf("%s: behind a balancer, the client is %s, want %s", kind, seen(r), want)
 		}
 	}
@@ -212,7 +217,8 @@ func FuzzRestore(f *testing.F) {
 			}
 			r := request(t, "10.0.0.5:1")
 			r.Header[kind] = []string{forged + ", " + added}
-			if trusted.Restore(r); r.RemoteAddr != "198.51.100.1" {
+			trusted.Restore(r)
+			if r.RemoteAddr != "198.51.100.1" {
 				t.Errorf("%s with %q: got %s", kind, forged, r.RemoteAddr)
 			}
 		}

@@ -45,18 +45,21 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 		c.arrival = arrivalOf(reply)
 		return "", err
 	}
-	if v.from, err = d.r.source(ctx, d.bucket, d.bucket.Name); err != nil {
+	v.from, err = d.r.source(ctx, d.bucket, d.bucket.Name)
+	if err != nil {
 		return "", unreadable{err}
 	}
 	if rule.To.Translation != nil {
 		v.grants = http.Header{s3.ReplicaOwnerHeader: {rule.To.Translation.Owner}}
 	} else if v.keepsACL {
-		if v.grants, err = grantHeaders(cluster.GetAttribute(c.entry.Attrs, cluster.AttrACL)); err != nil {
+		v.grants, err = grantHeaders(cluster.GetAttribute(c.entry.Attrs, cluster.AttrACL))
+		if err != nil {
 			return "", unreadable{err}
 		}
 	}
 	at := d.conf.place(rule.To.BucketName())
-	switch id = d.copyOf(c, rule); {
+	id = d.copyOf(c, rule)
+	switch {
 	case c.Update != "":
 		err = v.update(ctx, c.Update, id)
 	case c.Retry && id != "":
@@ -165,7 +168,8 @@ func (v *version) copyWhole(ctx context.Context, rule *Rule, sum []byte) (id str
 		return "", err
 	}
 	for name, values := range reply.Header {
-		if name = http.CanonicalHeaderKey(name); strings.HasPrefix(name, "X-Amz-Checksum-") &&
+		name = http.CanonicalHeaderKey(name)
+		if strings.HasPrefix(name, "X-Amz-Checksum-") &&
 			name != "X-Amz-Checksum-Type" {
 			h[name] = values
 		}
@@ -222,7 +226,8 @@ func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (h
 	h := v.mark.Clone()
 	maps.Copy(h, v.grants)
 	for name, values := range given {
-		switch name = http.CanonicalHeaderKey(name); { // the gateway spells them as S3 does
+		name = http.CanonicalHeaderKey(name)
+		switch { // the gateway spells them as S3 does
 		case strings.HasPrefix(name, "X-Amz-Meta-"):
 			h.Set(name, v.metadataValue(values[0]))
 		case slices.Contains(copiedHeaders, name):
@@ -362,7 +367,8 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 	if err != nil {
 		return "", err
 	}
-	if id, err = v.fillUpload(ctx, u.query, size); err != nil {
+	id, err = v.fillUpload(ctx, u.query, size)
+	if err != nil {
 		v.abortUpload(ctx, u.query)
 		return "", err
 	}

@@ -31,7 +31,8 @@ func TestKeysAsPaths(t *testing.T) {
 		case r.Method == http.MethodHead:
 			w.Header().Set("Content-Length", "0")
 		case r.URL.RawQuery == "":
-			if writes.Add(1); !cleans.Load() || !strings.HasSuffix(key, "/") {
+			writes.Add(1)
+			if !cleans.Load() || !strings.HasSuffix(key, "/") {
 				w.Header().Set("X-Amz-Version-Id", "1")
 			}
 		}

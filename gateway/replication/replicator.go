@@ -250,7 +250,8 @@ func (d *delivery) holdBack() {
 // read reads the version of a change.
 func (d *delivery) read(ctx context.Context, c *change) (err error) {
 	c.entry, err = d.r.o.Entry(ctx, c.Change)
-	if c.gone = fault.KindOf(err) == fault.NotFound; c.gone {
+	c.gone = fault.KindOf(err) == fault.NotFound
+	if c.gone {
 		return nil
 	}
 	c.copies = Copies{}
@@ -351,7 +352,8 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 		c.Failed = true
 	} else {
 		d.r.o.Copied(c.Size, d.r.o.Clock().Sub(c.Time))
-		if d.event(c, rule, changes.Replicated, ""); d.isLate(c, rule) {
+		d.event(c, rule, changes.Replicated, "")
+		if d.isLate(c, rule) {
 			d.event(c, rule, changes.ReplicatedLate, "")
 		}
 	}

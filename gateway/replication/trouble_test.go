@@ -69,7 +69,8 @@ func TestPatience(t *testing.T) {
 		})
 		list, waited := []cluster.Change{w.add(1, false)}, time.Duration(0)
 		for ; w.deliver(r, list) > 0; w.now = w.now.Add(time.Minute) {
-			if waited += time.Minute; waited > 2*long {
+			waited += time.Minute
+			if waited > 2*long {
 				waited = forever
 				break
 			}
@@ -179,7 +180,8 @@ func TestOneBadObject(t *testing.T) {
 	w, r := newWorld(t)
 	away, requests := false, 0
 	r.transport = transportFunc(func(req *http.Request) (*http.Response, error) {
-		if requests++; away || req.URL.Path == "/copies/bad" {
+		requests++
+		if away || req.URL.Path == "/copies/bad" {
 			return replyOf(http.StatusServiceUnavailable, "ServiceUnavailable"), nil
 		}
 		return replyOf(http.StatusOK, ""), nil
@@ -194,7 +196,8 @@ func TestOneBadObject(t *testing.T) {
 	}
 	away = true
 	deliver("first")
-	if requests = 0; deliver("second") || requests != 0 {
+	requests = 0
+	if deliver("second") || requests != 0 {
 		t.Errorf("a server that is away has got %d requests", requests)
 	}
 }
@@ -295,7 +298,8 @@ func TestRefusedUpdate(t *testing.T) {
 	w.latest = 1
 	w.deliver(r, []cluster.Change{w.add(1, false)})
 	w.answer["one"] = http.StatusForbidden
-	if w.deliver(r, []cluster.Change{w.update(1, Note{Update: "tagging"})}); !cluster.CopyFailed(w.entries[1].Attrs) {
+	w.deliver(r, []cluster.Change{w.update(1, Note{Update: "tagging"})})
+	if !cluster.CopyFailed(w.entries[1].Attrs) {
 		t.Errorf("the status is %v", w.status(1))
 	}
 	w.answer["one"] = 0
@@ -396,7 +400,8 @@ func TestSourceAwayAfterUpload(t *testing.T) {
 		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"X-Amz-Version-Id": {"v"}},
 			Body: io.NopCloser(strings.NewReader("<R><UploadId>u</UploadId></R>"))}, nil
 	})
-	if c.Note = w.noteOutside(r, "http://s3.test", c); c.Note == nil {
+	c.Note = w.noteOutside(r, "http://s3.test", c)
+	if c.Note == nil {
 		t.Fatal("the change has ended without its tags")
 	}
 	away, w.now = false, w.now.Add(time.Minute)

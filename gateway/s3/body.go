@@ -114,7 +114,8 @@ func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 		o.Payload, o.SHA256, o.Chunks = sig.Payload, sig.SHA256, sig.Chunks
 	} else {
 		var err error
-		if o.Payload, o.SHA256, err = ParsePayload(r.Header.Get("X-Amz-Content-Sha256")); err != nil {
+		o.Payload, o.SHA256, err = ParsePayload(r.Header.Get("X-Amz-Content-Sha256"))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -125,7 +126,8 @@ func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 	o.Size = r.ContentLength
 	if o.Payload.Chunked() {
 		var err error
-		if o.Size, err = decodedLength(r); err != nil {
+		o.Size, err = decodedLength(r)
+		if err != nil {
 			return nil, err
 		}
 	} else if len(r.TransferEncoding) > 0 {
@@ -177,7 +179,8 @@ func ContentEncoding(h http.Header) string {
 	}
 	var keep []string
 	for coding := range strings.SplitSeq(v, ",") {
-		if coding = strings.TrimSpace(coding); coding != "" && coding != "aws-chunked" {
+		coding = strings.TrimSpace(coding)
+		if coding != "" && coding != "aws-chunked" {
 			keep = append(keep, coding)
 		}
 	}

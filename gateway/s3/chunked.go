@@ -178,7 +178,8 @@ func (c *chunkReader) skipSecondEnd() {
 func (c *chunkReader) readTrailer() error {
 	if c.announce != ChecksumNone {
 		var err error
-		if c.value, err = c.field(c.announce.Header()); err != nil {
+		c.value, err = c.field(c.announce.Header())
+		if err != nil {
 			return err
 		}
 	}

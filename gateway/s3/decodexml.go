@@ -66,7 +66,8 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 		guard.rootChildren = m.maxChildren()
 	}
 	if d, ok := v.(Document); ok {
-		if guard.root = schemas[d.XMLRoot()]; guard.root == nil {
+		guard.root = schemas[d.XMLRoot()]
+		if guard.root == nil {
 			return ErrNotImplemented.With("The document " + d.XMLRoot() + " is not supported.")
 		}
 		guard.mostItems = max(guard.mostItems, guard.root.mostItems)
@@ -88,7 +89,8 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 	}
 	cause := err.Error()
 	if e, ok := errors.AsType[*xml.SyntaxError](err); ok {
-		if cause = e.Msg; cause == "invalid UTF-8" {
+		cause = e.Msg
+		if cause == "invalid UTF-8" {
 			cause = errCharset.Error()
 		}
 	}
@@ -151,7 +153,8 @@ func (g *xmlGuard) Token() (xml.Token, error) {
 	case xml.Directive: // <!DOCTYPE, <!ENTITY
 		err = malformedAt(line, "document types are not allowed")
 	case xml.ProcInst:
-		if err = malformedAt(line, "processing instructions are not allowed"); t.Target == "xml" {
+		err = malformedAt(line, "processing instructions are not allowed")
+		if t.Target == "xml" {
 			err = malformedAt(line, "the XML declaration is not valid, or not at the beginning")
 		}
 	}
@@ -169,7 +172,8 @@ func (g *xmlGuard) start(t xml.StartElement, line int) error {
 	if parent.schema != nil {
 		most = max(most, parent.schema.mostChildren)
 	}
-	switch parent.children++; {
+	parent.children++
+	switch {
 	case g.depth == 0 && parent.children > 1:
 		return malformedAt(line, "%s follows the end of the document", shortened(t.Name.Local))
 	case parent.children > most:
@@ -195,7 +199,8 @@ func (g *xmlGuard) schemaOf(t xml.StartElement, line int) (e *element, err error
 	case g.root == nil, g.depth > 0 && parent.schema == nil:
 		return nil, nil
 	case g.depth > 0:
-		if e, err = parent.schema.enter(name, line, &parent.seen); e == nil {
+		e, err = parent.schema.enter(name, line, &parent.seen)
+		if e == nil {
 			return nil, err
 		}
 	case g.root.takesName(name):
@@ -260,7 +265,8 @@ func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
 	case g.depth > 0 && (e == nil || e.content == contentText):
 		return t, nil
 	case g.depth > 0 && e.content != contentGroup:
-		if g.value = append(g.value, t...); len(g.value) > maxXMLToken {
+		g.value = append(g.value, t...)
+		if len(g.value) > maxXMLToken {
 			return nil, errLongToken
 		}
 		if e.isRespelled() { // the value follows at the end of the element
@@ -310,7 +316,8 @@ type tokenLimit struct {
 
 func (l *tokenLimit) Read(p []byte) (int, error) {
 	n, err := l.r.Read(p)
-	if l.left -= n; l.left < 0 {
+	l.left -= n
+	if l.left < 0 {
 		return 0, errLongToken
 	}
 	return n, err
@@ -333,7 +340,8 @@ func (s *xmlSource) Read(p []byte) (int, error) {
 	}
 	n, err := s.r.Read(p)
 	s.n += int64(n)
-	if s.left -= int64(n); s.left < 0 {
+	s.left -= int64(n)
+	if s.left < 0 {
 		s.err = ErrMaxMessageLengthExceeded
 		return 0, s.err
 	}

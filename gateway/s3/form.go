@@ -54,7 +54,8 @@ func (f *Form) ExpandFileName() error {
 		switch v := &f.Fields[i]; v.Name {
 		case "policy", "signature", "x-amz-signature":
 		default:
-			if left -= len(v.Value) + strings.Count(v.Value, variable)*len(f.FileName); left < 0 {
+			left -= len(v.Value) + strings.Count(v.Value, variable)*len(f.FileName)
+			if left < 0 {
 				return ErrMaxPostPreDataLengthExceeded
 			}
 			v.Value = strings.ReplaceAll(v.Value, variable, f.FileName)
@@ -104,7 +105,8 @@ func (f *Form) readFields() error {
 		if err != nil {
 			return err
 		}
-		if line = strings.TrimRight(strings.TrimPrefix(raw, byteOrderMark), " \t\r\n"); line == boundary+"--" {
+		line = strings.TrimRight(strings.TrimPrefix(raw, byteOrderMark), " \t\r\n")
+		if line == boundary+"--" {
 			return ErrIncorrectNumberOfFilesInPost
 		}
 		if line == boundary && !strings.HasSuffix(raw, "\r\n") { // a script that ends its lines with LF
@@ -256,7 +258,8 @@ func (f *Form) value() (v string, last bool, err error) {
 		if err != nil {
 			return "", false, err
 		}
-		if b = append(b, c); f.read() > maxFormFields {
+		b = append(b, c)
+		if f.read() > maxFormFields {
 			return "", false, ErrMaxPostPreDataLengthExceeded
 		}
 		if !bytes.HasSuffix(b, f.delim) {
@@ -269,7 +272,8 @@ func (f *Form) value() (v string, last bool, err error) {
 		if err != nil {
 			return "", false, err
 		}
-		if rest = strings.TrimRight(rest, " \t"); rest != "" && rest != "--" {
+		rest = strings.TrimRight(rest, " \t")
+		if rest != "" && rest != "--" {
 			return "", false, ErrMalformedPOSTRequest
 		}
 		return string(b[:len(b)-len(f.delim)]), rest == "--", nil

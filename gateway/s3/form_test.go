@@ -35,7 +35,8 @@ func TestForm(t *testing.T) {
 		if b, err := f.ReadFile(); err != nil || string(b) != file {
 			t.Errorf("%d bytes of %d: %v", len(b), len(file), err)
 		}
-		if f, err = openForm(formStart+file+"\r\n--b--\r\n", -1); err != nil || f.Size != int64(len(file)) {
+		f, err = openForm(formStart+file+"\r\n--b--\r\n", -1)
+		if err != nil || f.Size != int64(len(file)) {
 			t.Fatalf("size %d, %v", f.Size, err)
 		}
 		if b, err := io.ReadAll(f.File()); err != nil || string(b) != file {

@@ -46,7 +46,8 @@ func (r *formContent) Read(p []byte) (int, error) {
 		return 0, r.err
 	}
 	n, err := r.src.Read(p[:min(len(p), r.ready)])
-	if r.ready -= n; n > 0 {
+	r.ready -= n
+	if n > 0 {
 		r.last = p[n-1]
 	}
 	return n, err
@@ -143,7 +144,8 @@ type sizedFile struct {
 
 func (r *sizedFile) Read(p []byte) (int, error) {
 	n, err := r.content.Read(p[:max(min(int64(len(p)), r.left), 0)])
-	if r.left -= int64(n); r.left <= 0 && err == nil {
+	r.left -= int64(n)
+	if r.left <= 0 && err == nil {
 		_, err = r.content.Read(make([]byte, 1))
 	}
 	if r.left > 0 && err == io.EOF || r.left <= 0 && err == nil {
@@ -170,7 +172,8 @@ func (r *extendedBody) Read(p []byte) (int, error) {
 	}
 	n, err := r.src.Read(p)
 	b.hash(p[:n])
-	if b.size += int64(n); err == io.EOF {
+	b.size += int64(n)
+	if err == io.EOF {
 		b.err = b.finish()
 	} else if err != nil {
 		b.err = bodyError(err)

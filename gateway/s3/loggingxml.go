@@ -82,7 +82,8 @@ func (d *BucketLoggingStatus) Parse() (l *BucketLogging, grants []GivenGrant, er
 	l = &BucketLogging{Bucket: in.Bucket, Prefix: *in.Prefix}
 	if in.Grants != nil {
 		var ok bool
-		if grants, ok = in.Grants.parse(); !ok {
+		grants, ok = in.Grants.parse()
+		if !ok {
 			return nil, nil, MalformedXML(badGrantee)
 		}
 	}

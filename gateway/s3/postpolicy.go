@@ -100,7 +100,8 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 		return nil, badPolicy("Policy missing expiration.")
 	}
 	var ok bool
-	if p.expires, ok = ParseISOTime(expiration); !ok {
+	p.expires, ok = ParseISOTime(expiration)
+	if !ok {
 		return nil, badPolicy("Invalid 'expiration' value: " + strconv.Quote(expiration))
 	}
 	var conditions []json.RawMessage

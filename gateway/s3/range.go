@@ -43,7 +43,8 @@ func ParseRange(header string, size int64) (r Range, ok bool, err error) {
 	}
 	to := int64(maxOffset)
 	if last != "" {
-		if to, valid = parseOffset(last); !valid || to < from {
+		to, valid = parseOffset(last)
+		if !valid || to < from {
 			return Range{}, false, nil
 		}
 	}
@@ -91,7 +92,8 @@ func parseOffset(s string) (int64, bool) {
 		if c > 9 {
 			return 0, false
 		}
-		if n = n*10 + int64(c); n > maxOffset {
+		n = n*10 + int64(c)
+		if n > maxOffset {
 			n = maxOffset / 10 // the next digit cannot make it overflow
 			over = true
 		}

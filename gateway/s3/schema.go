@@ -72,21 +72,51 @@ func refusedOf(name string, refusal *Error, harmless ...string) element {
 	return element{name: name, content: contentRefused, refusal: refusal, values: harmless}
 }
 
-func (e element) must() element { e.needed = true; return e }
-func (e element) many() element { e.repeats = true; return e }
+func (e element) must() element {
+	e.needed = true
+	return e
+}
+func (e element) many() element {
+	e.repeats = true
+	return e
+}
 
-func (e element) alias(names ...string) element { e.aliases = names; return e }
+func (e element) alias(names ...string) element {
+	e.aliases = names
+	return e
+}
 
-func (e element) withAttributes() element { e.attributes = true; return e }
+func (e element) withAttributes() element {
+	e.attributes = true
+	return e
+}
 
-func (e element) exactly() element    { e.exact = true; return e }
-func (e element) withOthers() element { e.lenient = true; return e }
-func (e element) orEmpty() element    { e.emptyIsOK = true; return e }
+func (e element) exactly() element {
+	e.exact = true
+	return e
+}
+func (e element) withOthers() element {
+	e.lenient = true
+	return e
+}
+func (e element) orEmpty() element {
+	e.emptyIsOK = true
+	return e
+}
 
-func (e element) withChildren(most int) element { e.mostChildren = most; return e }
-func (e element) withItems(most int) element    { e.mostItems = most; return e }
+func (e element) withChildren(most int) element {
+	e.mostChildren = most
+	return e
+}
+func (e element) withItems(most int) element {
+	e.mostItems = most
+	return e
+}
 
-func (e element) notEmpty(err *Error) element { e.ifEmpty = err; return e }
+func (e element) notEmpty(err *Error) element {
+	e.ifEmpty = err
+	return e
+}
 
 func (e *element) isNamed(name string) bool {
 	return name == e.name || slices.Contains(e.aliases, name)

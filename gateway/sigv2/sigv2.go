@@ -122,7 +122,8 @@ func Verify(r *http.Request, now time.Time, bucket string, lookup s3.Lookup) (*s
 	if sig.Presigned && payload == "" {
 		payload = q.getHeader("X-Amz-Content-Sha256")
 	}
-	if sig.Payload, sig.SHA256, err = s3.ParsePayload(payload); err != nil {
+	sig.Payload, sig.SHA256, err = s3.ParsePayload(payload)
+	if err != nil {
 		return nil, err
 	}
 

@@ -323,7 +323,10 @@ func TestAttacks(t *testing.T) {
 			s3.ErrInvalidArgument},
 		{"parameter twice", func(r *http.Request) { r.URL.RawQuery = "a=1&a=2" }, s3.ErrInvalidArgument},
 		{"malformed escape", func(r *http.Request) { r.URL.RawQuery = "a=%zz" }, s3.ErrInvalidURI},
-		{"two types", func(r *http.Request) { r.Header.Add("Content-Type", "a"); r.Header.Add("Content-Type", "b") },
+		{"two types", func(r *http.Request) {
+			r.Header.Add("Content-Type", "a")
+			r.Header.Add("Content-Type", "b")
+		},
 			s3.ErrInvalidArgument},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -471,7 +471,8 @@ func TestPresignedPayload(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r, err = http.NewRequest("PUT", link, nil); err != nil {
+		r, err = http.NewRequest("PUT", link, nil)
+		if err != nil {
 			t.Fatal(err)
 		}
 		sig, err := New(Options{}).Verify(r, exampleTime, exampleLookup)

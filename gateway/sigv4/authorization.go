@@ -129,7 +129,8 @@ func (c *scratch) parsePresigned() (a authorization, err error) {
 		to   *string
 	}{{"X-Amz-Credential", &credential}, {"X-Amz-SignedHeaders", &signed}, {"X-Amz-Signature", &signature},
 		{"X-Amz-Expires", &expires}, {"X-Amz-Date", &a.time}} {
-		if *f.to = c.get(f.name); *f.to == "" {
+		*f.to = c.get(f.name)
+		if *f.to == "" {
 			return a, queryError("Query-string authentication version 4 requires the X-Amz-Algorithm, " +
 				"X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters")
 		}

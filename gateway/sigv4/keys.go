@@ -69,7 +69,8 @@ func (k *keyCache) get(accessKey, secret, date, region, service string) *cachedK
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if c = k.old[id]; c == nil || c.secret != secret {
+	c = k.old[id]
+	if c == nil || c.secret != secret {
 		c = &cachedKey{secret: secret, key: signingKey(secret, date, region, service)}
 	}
 	if k.young == nil || len(k.young) >= maxKeys {

@@ -70,7 +70,8 @@ func (m *Mismatch) Cause(publicHost string) string {
 
 // findOriginal returns the guess that has the request's signature, if there is one.
 func (m *Mismatch) findOriginal(c *scratch, publicHost string) (guess, bool) {
-	if c.canonical(m.r, &m.a, m.usual); len(c.b) > maxGuessBytes {
+	c.canonical(m.r, &m.a, m.usual)
+	if len(c.b) > maxGuessBytes {
 		return guess{}, false
 	}
 	// The same proxy may have made the changes that the verifier tolerates.

@@ -44,7 +44,8 @@ func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelli
 	all := []spelling{usual}
 	vary := func(change func(*spelling)) {
 		for _, s := range slices.Clone(all) {
-			if change(&s); !slices.Contains(all, s) {
+			change(&s)
+			if !slices.Contains(all, s) {
 				all = append(all, s)
 			}
 		}

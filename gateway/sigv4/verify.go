@@ -93,13 +93,15 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 			return nil, s3.ErrInvalidArgument.With(both)
 		}
 		sig.Presigned = true
-		if a, err = c.parsePresigned(); err == nil {
+		a, err = c.parsePresigned()
+		if err == nil {
 			err = v.checkPresigned(&a, sig, now)
 		}
 	case c.hasSignature():
 		err = s3.ErrInvalidArgument.With(both)
 	default:
-		if a, err = parseHeader(r.Header); err == nil {
+		a, err = parseHeader(r.Header)
+		if err == nil {
 			err = v.checkDate(&a, r.Header, sig, now)
 		}
 	}
@@ -111,7 +113,8 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 	}
 	var payload string
 	if service == serviceS3 {
-		if payload, err = v.payloadHash(&a, r.Header, c, sig); err != nil {
+		payload, err = v.payloadHash(&a, r.Header, c, sig)
+		if err != nil {
 			return nil, err
 		}
 	} else {
@@ -217,7 +220,8 @@ func (v *Verifier) checkDate(a *authorization, h http.Header, sig *s3.Signature,
 	case len(d) > 1:
 		return s3.ErrAccessDenied.With("X-Amz-Date is given more than once.")
 	case len(d) == 1:
-		if sig.Time, err = parseAmzDate(d[0]); len(d[0]) == len(timeFormat) {
+		sig.Time, err = parseAmzDate(d[0])
+		if len(d[0]) == len(timeFormat) {
 			a.time = d[0]
 		} else {
 			a.time = sig.Time.UTC().Format(timeFormat)

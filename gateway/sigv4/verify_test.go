@@ -283,7 +283,8 @@ func FuzzTamper(f *testing.F) {
 			query += "&X-Amz-" + signature
 		}
 		r.URL.RawQuery = query
-		if name = http.CanonicalHeaderKey(name); name != "" && name != "Authorization" {
+		name = http.CanonicalHeaderKey(name)
+		if name != "" && name != "Authorization" {
 			r.Header.Set(name, value)
 		}
 		if _, err := v.Verify(r, exampleTime, exampleLookup); err != nil {

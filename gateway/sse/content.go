@@ -101,7 +101,8 @@ func (r *encrypter) Read(p []byte) (int, error) {
 	for {
 		m := copy(p[n:], r.rest)
 		r.rest = r.rest[m:]
-		if n += m; n == len(p) || r.err != nil {
+		n += m
+		if n == len(p) || r.err != nil {
 			break
 		}
 		if len(p)-n >= chunkBytes { // no copy
@@ -129,7 +130,8 @@ func (r *encrypter) chunk(b []byte) []byte {
 	}
 	copy(b, r.salt[:])
 	content := b[saltBytes:][:length]
-	if _, r.err = io.ReadFull(r.body, content); r.err == io.EOF {
+	_, r.err = io.ReadFull(r.body, content)
+	if r.err == io.EOF {
 		r.err = io.ErrUnexpectedEOF
 	}
 	if r.err == nil && r.next*contentBytes+int64(length) == r.c.Size {
@@ -214,7 +216,8 @@ func (d *decrypter) Write(p []byte) (int, error) {
 			}
 			n := min(size-len(d.part), len(rest))
 			d.part = append(d.part, rest[:n]...)
-			if rest = rest[n:]; len(d.part) < size {
+			rest = rest[n:]
+			if len(d.part) < size {
 				break
 			}
 			chunk = d.part

@@ -197,7 +197,8 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 				return nil, errEnvelope
 			}
 			n := int(binary.LittleEndian.Uint16(fields))
-			if fields = fields[2:]; n > len(fields) || n > MaxKMSText {
+			fields = fields[2:]
+			if n > len(fields) || n > MaxKMSText {
 				return nil, errEnvelope
 			}
 			texts[i], fields = string(fields[:n]), fields[n:]

@@ -97,14 +97,29 @@ func TestWrongContent(t *testing.T) {
 	stored, again := encrypt(t, c, plain), encrypt(t, c, plain)
 	chunk := func(b []byte, i int) []byte { return b[i*chunkBytes:][:chunkBytes] }
 	wrong := map[string]func(b []byte) (Content, []byte){
-		"one bit":           func(b []byte) (Content, []byte) { b[chunkBytes+500] ^= 1; return c, b },
-		"the salt":          func(b []byte) (Content, []byte) { b[chunkBytes] ^= 1; return c, b },
-		"the tag":           func(b []byte) (Content, []byte) { b[2*chunkBytes-1] ^= 1; return c, b },
-		"two chunks change": func(b []byte) (Content, []byte) { copy(chunk(b, 1), chunk(stored, 2)); return c, b },
-		"of another upload": func(b []byte) (Content, []byte) { copy(chunk(b, 1), chunk(again, 1)); return c, b },
-		"another part":      func(b []byte) (Content, []byte) { return Content{c.Key, 2, size}, b },
-		"another key":       func(b []byte) (Content, []byte) { return Content{Key{2}, 1, size}, b },
-		"a longer content":  func(b []byte) (Content, []byte) { return Content{c.Key, 1, size + 1}, append(b, 0) },
+		"one bit": func(b []byte) (Content, []byte) {
+			b[chunkBytes+500] ^= 1
+			return c, b
+		},
+		"the salt": func(b []byte) (Content, []byte) {
+			b[chunkBytes] ^= 1
+			return c, b
+		},
+		"the tag": func(b []byte) (Content, []byte) {
+			b[2*chunkBytes-1] ^= 1
+			return c, b
+		},
+		"two chunks change": func(b []byte) (Content, []byte) {
+			copy(chunk(b, 1), chunk(stored, 2))
+			return c, b
+		},
+		"of another upload": func(b []byte) (Content, []byte) {
+			copy(chunk(b, 1), chunk(again, 1))
+			return c, b
+		},
+		"another part":     func(b []byte) (Content, []byte) { return Content{c.Key, 2, size}, b },
+		"another key":      func(b []byte) (Content, []byte) { return Content{Key{2}, 1, size}, b },
+		"a longer content": func(b []byte) (Content, []byte) { return Content{c.Key, 1, size + 1}, append(b, 0) },
 		"cut at a chunk": func(b []byte) (Content, []byte) {
 			return Content{c.Key, 1, 2 * contentBytes}, b[:2*chunkBytes]
 		},

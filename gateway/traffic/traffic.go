@@ -365,7 +365,8 @@ func writeSums(fsys fsbackend.FS, name string, total map[Key]Counts) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return err
 	}
 	if err := fsys.SyncDir(path.Dir(name)); err != nil {

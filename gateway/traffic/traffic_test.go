@@ -94,7 +94,8 @@ func TestLog(t *testing.T) {
 			t.Fatal(all, more, err)
 		}
 		first := all[0].Name()
-		if all, more, err = (Periods{fsys}).List(first, 1, false); err != nil || more || len(all) != 1 ||
+		all, more, err = (Periods{fsys}).List(first, 1, false)
+		if err != nil || more || len(all) != 1 ||
 			all[0].Name() <= first {
 			t.Errorf("the second page: %+v, %t, %v", all, more, err)
 		}

@@ -152,7 +152,8 @@ func (v *Verifier) Verify(ctx context.Context, token, issuerURL, audience string
 	i := v.known(issuerURL)
 	if i.read.IsZero() || v.now().Sub(i.read) >= maxAge {
 		var err error
-		if i, err = v.ask(ctx, issuerURL); err != nil {
+		i, err = v.ask(ctx, issuerURL)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -160,7 +161,8 @@ func (v *Verifier) Verify(ctx context.Context, token, issuerURL, audience string
 	if err == nil || errors.Is(err, ErrExpired) || errors.Is(err, ErrAudience) || v.now().Sub(i.asked) < fetchEvery {
 		return claims, err
 	}
-	if i, err = v.ask(ctx, issuerURL); err != nil { // the issuer may have a new key
+	i, err = v.ask(ctx, issuerURL)
+	if err != nil { // the issuer may have a new key
 		return nil, err
 	}
 	return v.verify(ctx, token, issuerURL, audience, i.keys)
@@ -246,7 +248,8 @@ func (v *Verifier) wait(issuerURL string, n int) bool {
 	if v.waiting[issuerURL]+n > maxWaiting {
 		return false
 	}
-	if v.waiting[issuerURL] += n; v.waiting[issuerURL] == 0 {
+	v.waiting[issuerURL] += n
+	if v.waiting[issuerURL] == 0 {
 		delete(v.waiting, issuerURL)
 	}
 	return true

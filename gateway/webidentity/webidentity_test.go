@@ -84,7 +84,8 @@ func TestIssuerChangesKey(t *testing.T) {
 	keys := make([]*ecdsa.PrivateKey, 2)
 	for i := range keys {
 		var err error
-		if keys[i], err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+		keys[i], err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

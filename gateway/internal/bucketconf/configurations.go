@@ -174,10 +174,12 @@ func (k *Kind) texts(b *cluster.Bucket) ([]string, error) {
 
 // find returns all configurations, and the index of the one with this id.
 func (k *Kind) find(b *cluster.Bucket, id string) (list []string, i int, err error) {
-	if list, err = k.texts(b); err != nil {
+	list, err = k.texts(b)
+	if err != nil {
 		return nil, 0, err
 	}
-	if i = indexOfID(list, id); i < 0 {
+	i = indexOfID(list, id)
+	if i < 0 {
 		return nil, 0, s3.ErrNoSuchConfiguration
 	}
 	return list, i, nil
@@ -240,7 +242,8 @@ func decodeConfigurations(b []byte) (texts []string, err error) {
 	}
 	for b = b[1:]; len(b) > 0; {
 		var text string
-		if text, b, err = cutString(b); err != nil {
+		text, b, err = cutString(b)
+		if err != nil {
 			return nil, err
 		}
 		texts = append(texts, text)

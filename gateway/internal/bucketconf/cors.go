@@ -39,7 +39,8 @@ func DecodeCORS(b []byte) (*s3.CORSConfiguration, error) {
 	var err error
 	for b = b[1:]; len(b) > 0; {
 		var r s3.CORSRule
-		if r.ID, b, err = cutString(b); err != nil {
+		r.ID, b, err = cutString(b)
+		if err != nil {
 			return nil, err
 		}
 		for _, list := range [...]*[]string{&r.Origins, &r.Methods, &r.Headers, &r.Expose} {
@@ -50,7 +51,8 @@ func DecodeCORS(b []byte) (*s3.CORSConfiguration, error) {
 			b = b[size:]
 			for range n {
 				var v string
-				if v, b, err = cutString(b); err != nil {
+				v, b, err = cutString(b)
+				if err != nil {
 					return nil, err
 				}
 				*list = append(*list, v)
@@ -60,7 +62,8 @@ func DecodeCORS(b []byte) (*s3.CORSConfiguration, error) {
 		if size <= 0 || age > 1<<63 {
 			return nil, errAttr
 		}
-		if b = b[size:]; age > 0 {
+		b = b[size:]
+		if age > 0 {
 			n := int64(age - 1)
 			r.MaxAge = &n
 		}

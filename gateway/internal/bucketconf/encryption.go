@@ -31,7 +31,8 @@ func NewEncryption(doc *s3.BucketEncryption, method sse.Method) (Encryption, err
 	e := Encryption{Method: method, BucketKey: rule.BucketKey}
 	if d := rule.Default; d != nil {
 		if d.KeyID != nil {
-			if e.KeyID = *d.KeyID; e.Method != sse.KMS {
+			e.KeyID = *d.KeyID
+			if e.Method != sse.KMS {
 				return Encryption{}, s3.Explain(
 					invalidArgument("a KMSMasterKeyID is not applicable if the default "+
 						"sse algorithm is not aws:kms or aws:kms:dsse"),

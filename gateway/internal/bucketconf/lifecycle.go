@@ -230,7 +230,8 @@ func (l lifecycleCheck) transitions(r *lifecycle.Rule) error {
 	field, end := "Days", int64(0)
 	switch e := r.Expiration; {
 	case byDate:
-		if field = "Date"; e != nil && e.Date != nil {
+		field = "Date"
+		if e != nil && e.Date != nil {
 			end = e.Date.Unix()
 		}
 	case e != nil && e.Days != nil:
@@ -290,7 +291,8 @@ func (l lifecycleCheck) order(r *lifecycle.Rule, steps []transitionStep, field s
 		if !ok {
 			return invalidArgument("Invalid target Storage class for " + action + " action")
 		}
-		if *s.class = class; field != "Date" && s.when < 0 {
+		*s.class = class
+		if field != "Date" && s.when < 0 {
 			return invalidArgument(fmt.Sprintf("'%s' in %s action must be nonnegative", field, action))
 		}
 		for _, before := range steps[:i] {

@@ -15,10 +15,12 @@ const (
 // EncodeLock returns the value of cluster.AttrLock.
 func EncodeLock(d *s3.DefaultRetention) []byte {
 	b := make([]byte, bucketLockBytes)
-	if b[0] = formatBucketLock; d == nil {
+	b[0] = formatBucketLock
+	if d == nil {
 		return b
 	}
-	if b[1] = 1; d.Mode == s3.Compliance {
+	b[1] = 1
+	if d.Mode == s3.Compliance {
 		b[1] = 2
 	}
 	n := d.Days

@@ -35,14 +35,17 @@ func DecodeLogTarget(b []byte) (t LogTarget, err error) {
 		return t, fault.Undecodable("gateway: the logging configuration", b, formatLogging)
 	}
 	t.Format = s3.LogKeyFormat(b[1])
-	if t.Bucket, b, err = cutString(b[2:]); err != nil {
+	t.Bucket, b, err = cutString(b[2:])
+	if err != nil {
 		return t, err
 	}
-	if t.Prefix, b, err = cutString(b); err != nil {
+	t.Prefix, b, err = cutString(b)
+	if err != nil {
 		return t, err
 	}
 	if len(b) > 0 {
-		if t.Grants, err = acl.Decode(b); err != nil {
+		t.Grants, err = acl.Decode(b)
+		if err != nil {
 			return t, fault.Wrap(fault.Corrupt, err, "gateway: the grants of the logging configuration")
 		}
 	}

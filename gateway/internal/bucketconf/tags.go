@@ -32,10 +32,12 @@ func DecodeTags(b []byte) (tags []s3.Tag, err error) {
 	}
 	for b = b[1:]; len(b) > 0; {
 		var t s3.Tag
-		if t.Key, b, err = cutString(b); err != nil {
+		t.Key, b, err = cutString(b)
+		if err != nil {
 			return nil, err
 		}
-		if t.Value, b, err = cutString(b); err != nil {
+		t.Value, b, err = cutString(b)
+		if err != nil {
 			return nil, err
 		}
 		tags = append(tags, t)

@@ -53,7 +53,8 @@ func (p *Progress) Add(n int) {
 	if p.rc == nil {
 		return
 	}
-	if p.moved += int64(n); p.moved < ProgressBytes {
+	p.moved += int64(n)
+	if p.moved < ProgressBytes {
 		return
 	}
 	if now := time.Now(); now.Sub(p.last) >= time.Second {

@@ -14,8 +14,16 @@ type deadlines struct {
 	sets        int
 }
 
-func (d *deadlines) SetReadDeadline(t time.Time) error  { d.read = t; d.sets++; return nil }
-func (d *deadlines) SetWriteDeadline(t time.Time) error { d.write = t; d.sets++; return nil }
+func (d *deadlines) SetReadDeadline(t time.Time) error {
+	d.read = t
+	d.sets++
+	return nil
+}
+func (d *deadlines) SetWriteDeadline(t time.Time) error {
+	d.write = t
+	d.sets++
+	return nil
+}
 
 func TestProgressExtendsDeadlines(t *testing.T) {
 	t.Parallel()

@@ -115,7 +115,8 @@ func (cs *connections) closeOne() {
 	e := cs.waiting.Front()
 	worst := e.Value.(*connection)
 	for range compared - 1 {
-		if e = e.Next(); e == nil {
+		e = e.Next()
+		if e == nil {
 			break
 		}
 		if k := e.Value.(*connection); cs.from[k.from] > cs.from[worst.from] {
@@ -142,7 +143,8 @@ func (cs *connections) stopWaiting(k *connection) {
 }
 
 func (cs *connections) leave(from netip.Addr) {
-	if cs.from[from]--; cs.from[from] == 0 {
+	cs.from[from]--
+	if cs.from[from] == 0 {
 		delete(cs.from, from)
 	}
 }

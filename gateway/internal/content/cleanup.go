@@ -56,14 +56,16 @@ func (c *cleanup) start(f func()) bool {
 	if c.running == maxCleanups {
 		return false
 	}
-	if c.running++; c.running == 1 {
+	c.running++
+	if c.running == 1 {
 		c.idle = make(chan struct{})
 	}
 	go func() {
 		f()
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.running--; c.running == 0 {
+		c.running--
+		if c.running == 0 {
 			close(c.idle)
 		}
 	}()

@@ -120,7 +120,8 @@ func (s *Store) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cl
 			}
 		}
 		last := &parts[len(parts)-1]
-		if at = last.Offset + last.Size; at >= end {
+		at = last.Offset + last.Size
+		if at >= end {
 			return o, nil
 		}
 	}
@@ -154,7 +155,8 @@ func (s *Store) copyBytes(
 		if err != nil {
 			return Stored{}, err
 		}
-		if clones = s.allCloned(ctx, clones, to); len(clones) == 1 {
+		clones = s.allCloned(ctx, clones, to)
+		if len(clones) == 1 {
 			kept.link = clones[0].Content
 		} else {
 			kept.pieces = clones

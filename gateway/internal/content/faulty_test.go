@@ -170,7 +170,8 @@ func (f *faulty) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 	limit, fails := size+1, false
 	err := f.do(ctx, "CreateObject", func() error {
 		f.bodies = append(f.bodies, body)
-		if fails = len(f.breaks) > 0; fails {
+		fails = len(f.breaks) > 0
+		if fails {
 			limit, f.breaks = f.breaks[0], f.breaks[1:]
 		}
 		return nil
@@ -195,7 +196,8 @@ func (f *faulty) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 
 func (f *faulty) bytesOf(ctx context.Context, call string, id cluster.ObjectID) (b []byte, err error) {
 	err = f.do(ctx, call, func() error {
-		if b = f.objects[id]; b == nil {
+		b = f.objects[id]
+		if b == nil {
 			return fault.NotFound
 		}
 		return nil

@@ -41,7 +41,8 @@ func TestPartsAhead(t *testing.T) {
 				all = append(all, stretch{pieces << 20, func(_ context.Context, w io.Writer) (err error) {
 					overlap.CompareAndSwap(false, running.Add(1) > 1)
 					defer running.Add(-1)
-					if time.Sleep(c.server * time.Duration(3-i%3)); i == c.serverFails {
+					time.Sleep(c.server * time.Duration(3-i%3))
+					if i == c.serverFails {
 						return broken
 					}
 					if c.overlap && i == 5 && !wasAway.Swap(true) {
@@ -58,7 +59,8 @@ func TestPartsAhead(t *testing.T) {
 			var got []byte
 			s := newStore(nil)
 			err := s.readStretches(t.Context(), all, writerFunc(func(p []byte) (int, error) {
-				if time.Sleep(c.client); int(p[0]) == c.clientFails {
+				time.Sleep(c.client)
+				if int(p[0]) == c.clientFails {
 					return 0, broken
 				}
 				got = append(got, p[0])

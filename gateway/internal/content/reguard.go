@@ -71,7 +71,8 @@ func (k *Stored) links() []cluster.Link {
 // withLinks returns the content in other objects, which are in the order of [Stored.links].
 func (k *Stored) withLinks(links []cluster.Link) Stored {
 	replace := func(p cluster.Part) cluster.Part {
-		if p.Pieces = slices.Clone(p.Pieces); len(p.Pieces) == 0 && !p.Content.IsZero() {
+		p.Pieces = slices.Clone(p.Pieces)
+		if len(p.Pieces) == 0 && !p.Content.IsZero() {
 			p.Content, links = links[0], links[1:]
 		}
 		for i := range p.Pieces {

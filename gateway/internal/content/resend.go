@@ -31,7 +31,8 @@ func (s *Store) retryOnOtherServer(
 		if errors.Is(err, hold.ErrAgain) {
 			continue
 		}
-		if try++; try == placeTries || !s.otherServerHelps(ctx, try-1, err) {
+		try++
+		if try == placeTries || !s.otherServerHelps(ctx, try-1, err) {
 			return link, err
 		}
 	}

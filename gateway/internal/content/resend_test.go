@@ -136,10 +136,12 @@ func TestJoinIsRepeated(t *testing.T) {
 	}
 	to := Target{Names: f}
 	kept, _, err := writes["form without a size"](held(t), f, to, data)
-	if err = errors.Join(err, f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, kept)); err != nil {
+	err = errors.Join(err, f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, kept))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if f.expectOnly(t, to, data); len(f.bodies) != 4 {
+	f.expectOnly(t, to, data)
+	if len(f.bodies) != 4 {
 		t.Errorf("%d uploads, want two segments and two tries of the object", len(f.bodies))
 	}
 }
@@ -192,7 +194,8 @@ func TestUploadsThatFail(t *testing.T) {
 		"no room for the copy":            {[]int64{size}, size, nil, true, fault.Unavailable},
 	} {
 		f := newFaulty(t)
-		if f.breaks = c.breaks; c.noFile {
+		f.breaks = c.breaks
+		if c.noFile {
 			f.store.spool = spool.New(spool.Options{Logger: f.store.log, Lost: func() {}})
 		}
 		body := s3.NewBody(bytes.NewReader(data[:c.sent]), s3.BodyOptions{Size: size, MD5: c.md5})
@@ -301,7 +304,10 @@ func TestCollectedBeforeGuard(t *testing.T) {
 				return nil
 			}
 			time.Sleep(10 * 24 * time.Hour)
-			return f.do(ctx, "collect", func() error { clear(f.objects); return nil })
+			return f.do(ctx, "collect", func() error {
+				clear(f.objects)
+				return nil
+			})
 		}
 		to := Target{Names: f}
 		kept, err := f.store.Put(held(t), to, data)

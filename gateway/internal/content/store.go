@@ -237,7 +237,8 @@ func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p c
 func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
 	request := hold.Of(ctx)
 	if request == nil {
-		if request, _ = ctx.Value(commitsKey{}).(hold.Request); request == nil {
+		request, _ = ctx.Value(commitsKey{}).(hold.Request)
+		if request == nil {
 			return context.WithTimeout(context.WithoutCancel(ctx), CommitTimeout)
 		}
 		ctx = hold.With(ctx, request)

@@ -30,7 +30,8 @@ var ErrNoSignature = &s3.Error{Code: "MissingAuthenticationToken", Status: http.
 
 // Read reads the body. It may come from anybody, because the signature covers it.
 func (f *Form) Read(body io.Reader) (err error) {
-	if f.Body, err = io.ReadAll(io.LimitReader(body, maxForm+1)); err != nil {
+	f.Body, err = io.ReadAll(io.LimitReader(body, maxForm+1))
+	if err != nil {
 		return s3.ErrIncompleteBody
 	}
 	if len(f.Body) > maxForm {
@@ -42,7 +43,8 @@ func (f *Form) Read(body io.Reader) (err error) {
 // Parse finds the fields in the body and in the query, where object_store and MinIO's SDKs have
 // them. authorization is the header of that name.
 func (f *Form) Parse(q iter.Seq2[string, string], authorization string) (err error) {
-	if f.Values, err = url.ParseQuery(strings.ReplaceAll(string(f.Body), ";", "%3B")); err != nil {
+	f.Values, err = url.ParseQuery(strings.ReplaceAll(string(f.Body), ";", "%3B"))
+	if err != nil {
 		return &s3.Error{Code: "ValidationError", Status: http.StatusBadRequest, Message: "The body is no form."}
 	}
 	for name, value := range q {

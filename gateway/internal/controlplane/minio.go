@@ -15,10 +15,12 @@ func (a *APIs) AnswerMinIO(r *Request, call minioapi.Request) error {
 	if err != nil {
 		return err
 	}
-	if call.Session, err = a.Session(r, "minio"); err != nil {
+	call.Session, err = a.Session(r, "minio")
+	if err != nil {
 		return err
 	}
-	if call.Body, err = r.protectedBody(minioapi.MaxBodyBytes); err != nil {
+	call.Body, err = r.protectedBody(minioapi.MaxBodyBytes)
+	if err != nil {
 		return err
 	}
 	call.HTTP, call.Caller, call.Condition = r.HTTP, &r.Sig.Credential, r.Condition

@@ -171,7 +171,8 @@ func (t *Table) startSending(server cluster.ServiceID, l *list, downloads []clus
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		l.isSending, l.arrived = false, err == nil || fault.KindOf(err) == fault.NotSupported // by 0.4.0 and before
-		if l.failures, l.err = l.failures+1, err; l.arrived {
+		l.failures, l.err = l.failures+1, err
+		if l.arrived {
 			l.failures = 0
 		}
 	})

@@ -102,7 +102,8 @@ func TestShortDownloadsCostNoCall(t *testing.T) {
 			time.Sleep(tick - time.Millisecond)
 			table.End(h)
 		}
-		if s.after(t, tick, lists{}); s.calls != 0 {
+		s.after(t, tick, lists{})
+		if s.calls != 0 {
 			t.Errorf("%d calls", s.calls)
 		}
 		wantIdle(t, table)
@@ -147,7 +148,8 @@ func TestOlderServerIsAskedRarely(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		s.isOld = true
 		h := begin(table, "a", 1)
-		if s.after(t, 10*repeatAfter, lists{}); s.calls != 10 {
+		s.after(t, 10*repeatAfter, lists{})
+		if s.calls != 10 {
 			t.Errorf("%d calls, want 10", s.calls)
 		}
 		table.End(h)
@@ -171,14 +173,17 @@ func TestTroubleLastsWhileReportsFail(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		s.change(func() { s.hangs = 'a' })
 		begin(table, "a", 1)
-		if s.after(t, sendTimeout+time.Second, lists{}); table.Trouble() != nil {
+		s.after(t, sendTimeout+time.Second, lists{})
+		if table.Trouble() != nil {
 			t.Errorf("one failed call is trouble: %v", table.Trouble())
 		}
-		if s.after(t, troubleAfter*sendTimeout, lists{}); table.Trouble() == nil {
+		s.after(t, troubleAfter*sendTimeout, lists{})
+		if table.Trouble() == nil {
 			t.Error("a server that keeps hanging is no trouble")
 		}
 		s.change(func() { s.hangs = 0 })
-		if s.after(t, 2*sendTimeout, lists{'a': {1}}); table.Trouble() != nil {
+		s.after(t, 2*sendTimeout, lists{'a': {1}})
+		if table.Trouble() != nil {
 			t.Errorf("the list has arrived: %v", table.Trouble())
 		}
 	})

@@ -179,10 +179,12 @@ func TestLend(t *testing.T) {
 	run(t, 100, func(s *site) {
 		r, returned := s.request(1), 0
 		giveBack := r.Lend(func() { returned++ })
-		if r.Begin(7); returned != 1 {
+		r.Begin(7)
+		if returned != 1 {
 			t.Error("a held request keeps what others wait for")
 		}
-		if giveBack(); returned != 1 {
+		giveBack()
+		if returned != 1 {
 			t.Error("it was given back twice")
 		}
 		r.Finish(false, false)
@@ -215,7 +217,8 @@ func TestForMount(t *testing.T) {
 			if held := s.Waiting()[Mount] == 1; held != (c.want > usual) {
 				t.Errorf("%s: held is %t", name, held)
 			}
-			if <-ctx.Done(); time.Since(begun) != c.want {
+			<-ctx.Done()
+			if time.Since(begun) != c.want {
 				t.Errorf("%s: ended after %v, want %v", name, time.Since(begun), c.want)
 			}
 			r.Finish(true, false)

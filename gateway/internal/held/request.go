@@ -149,7 +149,8 @@ func (r *Request) endLocked(service uint64) {
 	}
 	w.calls = slices.Delete(w.calls, i, i+1)
 	if !slices.Contains(w.calls, service) {
-		if m.services[service]--; m.services[service] == 0 {
+		m.services[service]--
+		if m.services[service] == 0 {
 			delete(m.services, service)
 		}
 	}

@@ -135,7 +135,8 @@ func (m *Room) look() {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.looking = len(m.requests) > 0; m.looking {
+	m.looking = len(m.requests) > 0
+	if m.looking {
 		time.AfterFunc(lookEvery, m.look)
 	}
 }

@@ -190,7 +190,8 @@ func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
 	for _, spot := range slices.SortedFunc(maps.Keys(t.spots), footprint.Spot.Compare) {
 		if spot.Thing != thing {
 			var err error
-			if now, err = store(ctx, spot.Thing); err != nil {
+			now, err = store(ctx, spot.Thing)
+			if err != nil {
 				return nil, err
 			}
 			thing = spot.Thing

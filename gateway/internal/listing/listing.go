@@ -53,7 +53,8 @@ func eachShares[R any](ctx context.Context, t cluster.Topology, bucket cluster.B
 		if err != nil {
 			return out, err
 		}
-		if out, err = fn(shares); err == nil || !t.RetryMoved(ctx, attempt, err) {
+		out, err = fn(shares)
+		if err == nil || !t.RetryMoved(ctx, attempt, err) {
 			return out, err
 		}
 	}

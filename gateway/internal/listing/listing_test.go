@@ -92,7 +92,8 @@ func (s *server) page(rows int, delimiter string, after item, limit int) (page [
 func (s *server) List(_ context.Context, r cluster.ListRequest) (p cluster.ListPage, _ error) {
 	page, more := s.page(1, r.Delimiter, item{name: r.After}, r.Limit)
 	for _, it := range page {
-		if p.More, p.Next = more, it.name; it.n == 0 {
+		p.More, p.Next = more, it.name
+		if it.n == 0 {
 			p.Prefixes = append(p.Prefixes, it.name)
 		} else {
 			p.Entries = append(p.Entries, cluster.Entry{Key: it.name})
@@ -104,7 +105,8 @@ func (s *server) List(_ context.Context, r cluster.ListRequest) (p cluster.ListP
 func (s *server) ListUploads(_ context.Context, r cluster.ListUploadsRequest) (p cluster.UploadPage, _ error) {
 	page, more := s.page(perKey, r.Delimiter, item{r.KeyMarker, int(r.UploadMarker[0])}, r.Limit)
 	for _, it := range page {
-		if p.More, p.NextKey, p.NextUpload = more, it.name, (cluster.UploadID{byte(it.n)}); it.n == 0 {
+		p.More, p.NextKey, p.NextUpload = more, it.name, (cluster.UploadID{byte(it.n)})
+		if it.n == 0 {
 			p.Prefixes = append(p.Prefixes, it.name)
 		} else {
 			p.Uploads = append(p.Uploads, cluster.Upload{Key: it.name, ID: p.NextUpload})
@@ -151,7 +153,8 @@ func allObjects(t *testing.T, v *volume, delimiter string, limit int) (all []ite
 			rows = append(rows, item{e.Key, 1})
 		}
 		all = append(all, withPrefixes(rows, page.Prefixes)...)
-		if r.After = page.Last; !page.More {
+		r.After = page.Last
+		if !page.More {
 			return all
 		}
 	}
@@ -167,10 +170,12 @@ func allUploads(t *testing.T, v *volume, delimiter string, limit int) (all []ite
 		for _, u := range page.Uploads {
 			rows = append(rows, item{u.Key, int(u.ID[0])})
 		}
-		if all = append(all, withPrefixes(rows, page.Prefixes)...); !page.More {
+		all = append(all, withPrefixes(rows, page.Prefixes)...)
+		if !page.More {
 			return all
 		}
-		if r.KeyMarker, r.UploadMarker = page.Last, (cluster.UploadID{}); page.EndsWithUpload {
+		r.KeyMarker, r.UploadMarker = page.Last, (cluster.UploadID{})
+		if page.EndsWithUpload {
 			r.UploadMarker = page.Uploads[len(page.Uploads)-1].ID
 		}
 	}
@@ -202,7 +207,8 @@ func TestListFetches(t *testing.T) {
 				t.Fatal(err)
 			}
 			names += len(page.Entries)
-			if r.After = page.Last; !page.More {
+			r.After = page.Last
+			if !page.More {
 				break
 			}
 		}
@@ -258,7 +264,8 @@ func TestStopAtOddKey(t *testing.T) {
 		for _, e := range page.Entries {
 			got = append(got, e.Key)
 		}
-		if r.After = page.Last; !page.More {
+		r.After = page.Last
+		if !page.More {
 			break
 		}
 	}

@@ -55,7 +55,8 @@ func (s *rowStream[T]) ready(ctx context.Context, passed string, limit int) (err
 		if !s.empty() || s.started && !s.page.more {
 			return nil
 		}
-		if s.page, err = s.read(ctx, passed, limit); err != nil {
+		s.page, err = s.read(ctx, passed, limit)
+		if err != nil {
 			return err
 		}
 		s.started, s.r, s.p = true, 0, 0
@@ -106,7 +107,8 @@ func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (o
 				least, name, prefix = s, head, isPrefix
 			}
 		}
-		if out.more = least != nil && out.size.full(); least == nil || out.more {
+		out.more = least != nil && out.size.full()
+		if least == nil || out.more {
 			return out, nil
 		}
 		out.last = name

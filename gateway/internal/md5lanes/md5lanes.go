@@ -144,7 +144,8 @@ func (s *Stream) hurryLocked() {
 	}
 	g := s.g
 	s.due = true
-	if g.due++; g.due > g.workers*g.lanes && g.workers < g.maxWorkers {
+	g.due++
+	if g.due > g.workers*g.lanes && g.workers < g.maxWorkers {
 		g.workers++
 		go g.work()
 	}
@@ -217,7 +218,8 @@ func (s *Stream) dequeueLocked() {
 	g := s.g
 	buffers.Put(s.queue[0])
 	g.room++
-	if s.queue = slices.Delete(s.queue, 0, 1); len(s.queue) > 0 {
+	s.queue = slices.Delete(s.queue, 0, 1)
+	if len(s.queue) > 0 {
 		g.ready = append(g.ready, s)
 	} else if s.due {
 		s.due = false

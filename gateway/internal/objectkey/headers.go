@@ -84,7 +84,8 @@ func (r *Request) askedMethod() (method sse.Method, err error) {
 				"incompatible with the encryption method specified")
 		}
 		unknown := s3.BadArgument(sseHeader, name[0], "The encryption method specified is not supported")
-		if method, err = MethodNamed(name[0], unknown); err != nil {
+		method, err = MethodNamed(name[0], unknown)
+		if err != nil {
 			return 0, err
 		}
 	}

@@ -177,7 +177,8 @@ func (k *Keyring) Open(
 	case r.NoContent:
 		return found, nil
 	case found.Method == sse.KMS:
-		if outer, err = k.openByKMS(ctx, r, &found.KMS); err != nil {
+		outer, err = k.openByKMS(ctx, r, &found.KMS)
+		if err != nil {
 			return nil, err
 		}
 	default:

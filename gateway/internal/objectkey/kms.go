@@ -37,7 +37,8 @@ func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.Place, bucke
 	}
 	key := sse.KMSKey{ID: name, BucketKey: bucket.BucketKey, Context: r.Header.Get(prefix + "Context")}
 	if v := r.Header.Get(prefix + "Bucket-Key-Enabled"); v != "" {
-		if key.BucketKey, err = strconv.ParseBool(v); err != nil {
+		key.BucketKey, err = strconv.ParseBool(v)
+		if err != nil {
 			return nil, s3.BadArgument(sseHeader+"-bucket-key-enabled", v, "The value must be true or false.")
 		}
 	}

@@ -49,7 +49,8 @@ func Wanted(accept []string) bool {
 			for p := range strings.SplitSeq(params, ";") {
 				if v, ok := strings.CutPrefix(strings.TrimSpace(p), "q="); ok {
 					var err error
-					if q, err = strconv.ParseFloat(v, 64); err != nil || q < 0 || q > 1 {
+					q, err = strconv.ParseFloat(v, 64)
+					if err != nil || q < 0 || q > 1 {
 						q = 0
 					}
 				}

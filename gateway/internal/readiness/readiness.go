@@ -104,7 +104,8 @@ func (c *Checker) NoteServed() {
 func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k = c.last; k == nil || !k.ended.IsZero() && time.Since(k.ended) >= readyFor {
+	k = c.last
+	if k == nil || !k.ended.IsZero() && time.Since(k.ended) >= readyFor {
 		// Not the context of a request: its client could leave, and others wait for the result.
 		ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 		k = &check{ctx: ctx}
@@ -118,7 +119,8 @@ func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 		}()
 	}
 	limit := c.opts.HoldFor
-	if c.stalled = c.stalled || stalled; c.stalled {
+	c.stalled = c.stalled || stalled
+	if c.stalled {
 		limit *= hold.StallFactor
 	}
 	return k, c.served.Load() && limit > 0 && (c.doubted.IsZero() || time.Since(c.doubted) < limit)
@@ -160,7 +162,8 @@ func oneAnswers(ctx context.Context, seed *uint64, ask func(context.Context, uin
 		}
 		select {
 		case r := <-replies:
-			if running--; r.err == nil {
+			running--
+			if r.err == nil {
 				*seed = r.seed
 				return true
 			}

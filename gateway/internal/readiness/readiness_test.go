@@ -83,9 +83,15 @@ func TestReadyWhileRequestsAreHeld(t *testing.T) {
 	}{
 		{"servers hang", holdFor, func(s *stuck) { s.hangs.Store(true) }, holdFor},
 		{"mount is lost", holdFor, func(s *stuck) { s.mountLost.Store(true) }, holdFor},
-		{"stall", holdFor, func(s *stuck) { s.hangs.Store(true); s.stalled.Store(true) }, 3 * holdFor},
+		{"stall", holdFor, func(s *stuck) {
+			s.hangs.Store(true)
+			s.stalled.Store(true)
+		}, 3 * holdFor},
 		{"cut off", holdFor, func(s *stuck) { s.cutOff.Store(true) }, 0},
-		{"servers hang, none is held", 0, func(s *stuck) { s.hangs.Store(true); s.stalled.Store(true) }, 0},
+		{"servers hang, none is held", 0, func(s *stuck) {
+			s.hangs.Store(true)
+			s.stalled.Store(true)
+		}, 0},
 		{"mount is lost, none is held", 0, func(s *stuck) { s.mountLost.Store(true) }, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -126,7 +132,8 @@ func TestNotReadyBeforeItHasServed(t *testing.T) {
 		if c.Ready() {
 			t.Error("ready without a name server")
 		}
-		if c.NoteServed(); !c.Ready() {
+		c.NoteServed()
+		if !c.Ready() {
 			t.Error("not ready after a request was served")
 		}
 	})

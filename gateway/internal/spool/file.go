@@ -133,7 +133,8 @@ func (f *file) append(p []byte) (err error) {
 		return errors.New("the disk of the local directory is slower than the upload")
 	}
 	if f.size > 0 && f.size%lookEvery == 0 {
-		if f.limit, err = f.spool.fileLimit(); err != nil {
+		f.limit, err = f.spool.fileLimit()
+		if err != nil {
 			return err
 		}
 	}

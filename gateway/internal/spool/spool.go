@@ -168,7 +168,8 @@ func (b *Body) keepInMemory() bool {
 
 // keepInFile adds the bytes of last to the file, or gives up the copy.
 func (b *Body) keepInFile() {
-	if b.openFile(); b.file == nil {
+	b.openFile()
+	if b.file == nil {
 		b.lose(fmt.Errorf("no memory and no file: %w", b.noFile))
 	} else if err := b.file.append(b.last); err != nil {
 		b.lose(err)

@@ -120,12 +120,14 @@ func TestFileServesSeveralBodies(t *testing.T) {
 					t.Fatalf("got %d bytes, want %d others", len(got), len(want))
 				}
 			}
-			if b.Close(); f.inFiles.Load() != int64(len(data)) {
+			b.Close()
+			if f.inFiles.Load() != int64(len(data)) {
 				t.Errorf("files have %d bytes, want those of the first body", f.inFiles.Load())
 			}
 		}
 		time.Sleep(reuseFor)
-		if synctest.Wait(); f.inFiles.Load() != 0 {
+		synctest.Wait()
+		if f.inFiles.Load() != 0 {
 			t.Errorf("%d bytes stay in files", f.inFiles.Load())
 		}
 	})
@@ -192,7 +194,10 @@ func TestDamagedFile(t *testing.T) {
 	t.Parallel()
 	data := random(4 * chunkBytes)
 	for name, damage := range map[string]func(*os.File) error{
-		"flipped":   func(f *os.File) error { _, err := f.WriteAt([]byte{^data[9]}, 9); return err },
+		"flipped": func(f *os.File) error {
+			_, err := f.WriteAt([]byte{^data[9]}, 9)
+			return err
+		},
 		"truncated": func(f *os.File) error { return f.Truncate(chunkBytes) },
 	} {
 		b := newFixture(t, 0).Keep(bytes.NewReader(data), int64(len(data)))

@@ -65,7 +65,8 @@ const (
 // take takes n from a budget. It returns 0, or when to try again.
 func (r *rates) take(ctx context.Context, of rateOf, rate, n float64) (wait time.Duration) {
 	for range rateTries {
-		if wait = r.takeHere(of, n, r.clock()); wait != askServer {
+		wait = r.takeHere(of, n, r.clock())
+		if wait != askServer {
 			return wait
 		}
 		r.refill(ctx, of, rate, n)

@@ -67,7 +67,8 @@ func (t *Throttle) Reserve(ctx context.Context, of Subject, quota, add limits.Qu
 	q := &t.quotas
 	now := q.clock()
 	use := q.use(of, now)
-	if used, ok = q.try(use, quota, add, now, false); !ok {
+	used, ok = q.try(use, quota, add, now, false)
+	if !ok {
 		q.refresh(ctx, of, use) // somebody may have deleted something since the last answer
 		used, ok = q.try(use, quota, add, now, true)
 	}

@@ -28,7 +28,8 @@ type budget struct {
 }
 
 func (v *volume) TakeRates(_ context.Context, claims []cluster.RateClaim) ([]cluster.RateGrant, error) {
-	if v.questions++; v.down {
+	v.questions++
+	if v.down {
 		return nil, fault.New(fault.Unavailable, "down")
 	}
 	c := claims[0]
@@ -42,14 +43,16 @@ func (v *volume) TakeRates(_ context.Context, claims []cluster.RateClaim) ([]clu
 	if b.left >= c.Least {
 		g.Got = min(c.Want, b.left)
 	}
-	if b.left -= g.Got; g.Got < c.Want {
+	b.left -= g.Got
+	if g.Got < c.Want {
 		g.Wait = 10 * time.Millisecond
 	}
 	return []cluster.RateGrant{g}, nil
 }
 
 func (v *volume) Usage(context.Context, cluster.UsageRequest) ([]cluster.Usage, error) {
-	if v.questions++; v.down {
+	v.questions++
+	if v.down {
 		return nil, fault.New(fault.Unavailable, "down")
 	}
 	usage := make([]cluster.Usage, 1)

@@ -93,7 +93,8 @@ func (ps Paces) Waited() (total time.Duration, most Transfer) {
 	var longest time.Duration
 	for i := range ps {
 		p := &ps[i]
-		if total += p.waited; p.waited > longest {
+		total += p.waited
+		if p.waited > longest {
 			longest, most = p.waited, Transfer{Of: p.of.Subject, Rate: int64(p.rate)}
 		}
 	}
@@ -123,7 +124,8 @@ func (p *Pace) moved(n int) {
 		p.client.Excuse()
 		begin := time.Now()
 		err := pause.For(p.ctx, min(wait, time.Second))
-		if p.waited += time.Since(begin); err != nil {
+		p.waited += time.Since(begin)
+		if err != nil {
 			return
 		}
 	}
@@ -144,7 +146,8 @@ func (r *rates) beginTransfer(of rateOf) bool {
 func (r *rates) endTransfer(of rateOf) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.transfers[of]--; r.transfers[of] == 0 {
+	r.transfers[of]--
+	if r.transfers[of] == 0 {
 		delete(r.transfers, of)
 	}
 }
