@@ -28,7 +28,8 @@ func TestDocLinks(t *testing.T) {
 		for _, link := range docLinks(p.Parse(pkg.comment)) {
 			target, name := pkg, link.Name
 			if link.ImportPath != "" {
-				if target = packages[link.ImportPath]; target == nil {
+				target = packages[link.ImportPath]
+				if target == nil {
 					continue
 				}
 			}

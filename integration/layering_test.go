@@ -228,7 +228,8 @@ func packages(t *testing.T) map[string][]string {
 
 // rule returns the row of arrows for a package.
 func rule(from string) (allowed string, listed bool) {
-	if allowed, listed = arrows[from]; listed {
+	allowed, listed = arrows[from]
+	if listed {
 		return allowed, true
 	}
 	for dir := from; dir != "." && !listed; dir = path.Dir(dir) {

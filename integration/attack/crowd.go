@@ -81,7 +81,10 @@ var attacks = []attack{
 	{name: "unknown keys", conns: 64, prepare: putSmall, connect: func(c *crowd, k *conn) error {
 		own := bytes.Clone(c.request)
 		user := own[bytes.Index(own, []byte(c.User.AccessKey)):][:16]
-		return c.repeat(k, func() []byte { copy(user, fmt.Sprintf("%016x", rand.Uint64())); return own })
+		return c.repeat(k, func() []byte {
+			copy(user, fmt.Sprintf("%016x", rand.Uint64()))
+			return own
+		})
 	}},
 	{name: "silent to name server", conns: 2700, separate: true, names: true, connect: stall},
 }
@@ -143,7 +146,8 @@ func (c *crowd) repeat(k *conn, next func() []byte) error {
 		if err != nil {
 			return err
 		}
-		if c.count(status); ended {
+		c.count(status)
+		if ended {
 			return nil
 		}
 	}
@@ -155,9 +159,11 @@ func (c *crowd) hold(k *conn, begin, piece []byte, every time.Duration) error {
 	_, err := k.Write(begin)
 	for err == nil {
 		_ = k.SetReadDeadline(time.Now().Add(every)) // Peek returns the error
-		if _, err = k.r.Peek(1); err == nil {
+		_, err = k.r.Peek(1)
+		if err == nil {
 			var status int
-			if status, _, err = k.reply(); err == nil {
+			status, _, err = k.reply()
+			if err == nil {
 				c.count(status)
 				return nil
 			}
@@ -244,7 +250,8 @@ func putMarkers(c *crowd) error {
 	err := c.once(c.sign("PUT", bucket+"?versioning=",
 		[]byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")))
 	for i := 0; i < 50 && err == nil; i++ {
-		if err = prepareDeletes(1000, 10+i)(c); err == nil {
+		err = prepareDeletes(1000, 10+i)(c)
+		if err == nil {
 			err = c.once(c.request)
 		}
 	}
@@ -311,7 +318,8 @@ func startCrowd(s *server, a *attack) (stop func() (replies float64, err error),
 		_, err = fmt.Fscan(out, &replies)
 		return replies, errors.Join(err, cmd.Wait())
 	}
-	if err = json.NewEncoder(in).Encode(&c); err == nil {
+	err = json.NewEncoder(in).Encode(&c)
+	if err == nil {
 		_, err = io.ReadFull(out, make([]byte, len("ready\n")))
 	}
 	if err != nil {

@@ -84,7 +84,8 @@ func (s *server) plant(name string) (changed string, err error) {
 		return "", s.startAndStop()
 	}
 	outside, place := s.Path("outside"), s.Dir+name
-	if err = os.Rename(place, outside); errors.Is(err, fs.ErrNotExist) {
+	err = os.Rename(place, outside)
+	if errors.Is(err, fs.ErrNotExist) {
 		err = os.Mkdir(outside, 0o700)
 	}
 	if err := errors.Join(err, os.Symlink(outside, place)); err != nil {

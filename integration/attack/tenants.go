@@ -93,7 +93,8 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 		n.waits = append(n.waits, time.Since(now))
 		if err != nil || status/100 != 2 {
 			n.errors++
-			if n.last = fmt.Sprintf("status %d", status); err != nil {
+			n.last = fmt.Sprintf("status %d", status)
+			if err != nil {
 				n.last = err.Error()
 			}
 		} else if ctx.Err() == nil {

@@ -109,7 +109,8 @@ func (s *agedStore) rest() (r rested, err error) {
 	}
 	var level int64
 	for begin := time.Now(); time.Since(begin) < min(r.reached+50*time.Second, 2*time.Minute); {
-		if r.dirUse, err = s.use(); err != nil {
+		r.dirUse, err = s.use()
+		if err != nil {
 			return r, err
 		}
 		if max(r.data-level, level-r.data) > level/100 {

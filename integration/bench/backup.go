@@ -279,7 +279,8 @@ func (s *backupStore) clients(n, size int) error {
 		var alone, beside, copied []float64
 		load := func(rates *[]float64) error {
 			res, err := measure(s.c, s.cl, r)
-			if r.round++; err == nil {
+			r.round++
+			if err == nil {
 				*rates = append(*rates, float64(res.ops)/res.elapsed.Seconds())
 			}
 			return err
@@ -323,7 +324,8 @@ func (s *backupStore) duringBackups(f func() error) (written int64, err error) {
 			_ = p.Stop(syscall.SIGINT, stopTimeout) // it reports the interruption
 		}
 		used, usedErr := diskUse(s.path("place"))
-		if err = errors.Join(err, usedErr, s.emptyPlace()); err != nil {
+		err = errors.Join(err, usedErr, s.emptyPlace())
+		if err != nil {
 			if working {
 				err = errors.Join(err, <-done)
 			}

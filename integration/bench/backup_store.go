@@ -116,7 +116,8 @@ func (s *backupStore) heal(p passphrase) (cost, error) {
 func (s *backupStore) restore(p passphrase, n int) (c cost, err error) {
 	dir, host := s.path("restored"), s.path("host2")
 	defer func() { err = errors.Join(err, os.RemoveAll(dir), os.RemoveAll(host)) }()
-	if c, err = s.measure(s.ctl(p, "host2", "restore", dir, "--all"), nil); err != nil {
+	c, err = s.measure(s.ctl(p, "host2", "restore", dir, "--all"), nil)
+	if err != nil {
 		return c, err
 	}
 	restored := serve(s.c, dir, host)
@@ -215,7 +216,8 @@ func costSoFar(server []int) (c cost, err error) {
 		}
 		c.server, c.serverPeak = c.server.plus(own), c.serverPeak+peak
 	}
-	if c.cpu, err = cpuOf(server); err == nil {
+	c.cpu, err = cpuOf(server)
+	if err == nil {
 		c.command, err = ioOf(os.Getpid())
 	}
 	return c, err

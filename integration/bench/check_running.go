@@ -30,7 +30,8 @@ func (s *backupStore) checkRunning(n int) error {
 		var alone, beside []float64
 		load := func(rates *[]float64) error {
 			res, err := measure(s.c, s.cl, r)
-			if r.round++; err == nil {
+			r.round++
+			if err == nil {
 				*rates = append(*rates, float64(res.ops)/res.elapsed.Seconds())
 			}
 			return err

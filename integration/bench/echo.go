@@ -68,7 +68,8 @@ func echoCost(t rig.T, conns int) (time.Duration, error) {
 	pids := []int{os.Getpid(), server.Pid()}
 	clients := make([]net.Conn, conns)
 	for i := range clients {
-		if clients[i], err = net.Dial("unix", dir+"/s"); err != nil {
+		clients[i], err = net.Dial("unix", dir+"/s")
+		if err != nil {
 			return 0, err
 		}
 		defer clients[i].Close()

@@ -59,7 +59,8 @@ func (shape clusterShape) run(d *deployment) error {
 	}
 	dirs := make([]string, shape.hosts)
 	for n := range dirs {
-		if dirs[n], err = d.c.fs.viewOf(n, d.c.mount, d.dir); err != nil {
+		dirs[n], err = d.c.fs.viewOf(n, d.c.mount, d.dir)
+		if err != nil {
 			return err
 		}
 	}

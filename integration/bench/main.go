@@ -552,10 +552,12 @@ type counters struct {
 
 func sample(c config) (s counters, err error) {
 	pids := c.livePids()
-	if s.cpu, err = c.cpu(pids); err != nil {
+	s.cpu, err = c.cpu(pids)
+	if err != nil {
 		return s, err
 	}
-	if s.switches, err = switches(pids); err != nil {
+	s.switches, err = switches(pids)
+	if err != nil {
 		return s, err
 	}
 	for _, pid := range pids {

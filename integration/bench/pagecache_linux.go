@@ -14,7 +14,8 @@ func dropCachedPages(dir string) error {
 	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			var f *os.File
-			if f, err = os.Open(path); err == nil {
+			f, err = os.Open(path)
+			if err == nil {
 				err = errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 			}
 		}

@@ -77,7 +77,8 @@ func runPeers(c config) error {
 			continue
 		}
 		r.time, r.warm = c.time, true
-		if c.https = ""; r.https {
+		c.https = ""
+		if r.https {
 			c.https = certs
 		}
 		scores := make([]score, len(peers))
@@ -161,7 +162,8 @@ func startFilled(c config, servers []*contestant, r row) (stop func(), err error
 	}
 	return stop, parallel(atOnce, len(servers), func(i int) (err error) {
 		s := servers[i]
-		if stops[i], err = s.start(c); err != nil {
+		stops[i], err = s.start(c)
+		if err != nil {
 			return fmt.Errorf("start %s: %w", s.name, err)
 		}
 		if err := s.fill(r); err != nil {
@@ -180,7 +182,8 @@ func measureRest(c config, servers []*contestant) error {
 	}
 	for _, s := range servers {
 		var err error
-		if s.score.rested, err = s.cl.c.memory("VmRSS"); err != nil {
+		s.score.rested, err = s.cl.c.memory("VmRSS")
+		if err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
@@ -219,12 +222,14 @@ func (s *contestant) start(c config) (stop func(), err error) {
 	}
 	server := s.spare
 	if server == nil {
-		if server, err = s.newInstance(c); err != nil {
+		server, err = s.newInstance(c)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if s.settles > 0 {
-		if s.spare, err = s.newInstance(c); err != nil {
+		s.spare, err = s.newInstance(c)
+		if err != nil {
 			server.stop()
 			return nil, err
 		}
@@ -244,7 +249,8 @@ func (s *contestant) startOnce(c config) (err error) {
 		return nil
 	}
 	s.stopSpareAndKept()
-	if s.kept, err = s.newInstance(c); err != nil {
+	s.kept, err = s.newInstance(c)
+	if err != nil {
 		return err
 	}
 	s.server = s.kept

@@ -111,7 +111,8 @@ func awaitQuiet(pids []int) error {
 }
 
 func (fs clusterFS) load(pids []int) (sum fsLoad, err error) {
-	if sum.cpu, err = cpuOf(pids); err != nil {
+	sum.cpu, err = cpuOf(pids)
+	if err != nil {
 		return sum, err
 	}
 	sockets, err := filepath.Glob(fs.file("run/osd.*.asok"))

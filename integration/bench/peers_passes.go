@@ -118,7 +118,8 @@ func (s *contestant) readTurn(r row, keys []int, sum *result) error {
 }
 
 func (s *contestant) cpuTimes() (server, client time.Duration, err error) {
-	if server, err = s.cl.c.cpu(s.cl.c.livePids()); err != nil {
+	server, err = s.cl.c.cpu(s.cl.c.livePids())
+	if err != nil {
 		return 0, 0, err
 	}
 	client, err = cpuTime(os.Getpid())

@@ -100,7 +100,8 @@ func choosePeers(c config) (chosen []peer, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s is missing: %s, or leave it out: %w", p.name, p.missing, err)
 		}
-		if chosen[i].program, err = filepath.Abs(path); err != nil {
+		chosen[i].program, err = filepath.Abs(path)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -67,10 +67,12 @@ func newVisitors(g *grown) (*visitors, error) {
 	}
 	key, _ := hashedObject(0)
 	v := &visitors{words: strings.NewReplacer("B", bucket, "ID", b.Owner, "KEY", key)}
-	if v.operator, err = signIn(g.c); err != nil {
+	v.operator, err = signIn(g.c)
+	if err != nil {
 		return nil, err
 	}
-	if v.account, err = signIn(owner.c); err != nil {
+	v.account, err = signIn(owner.c)
+	if err != nil {
 		return nil, err
 	}
 	const statement = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",%s}]}`

@@ -55,7 +55,8 @@ func keepStore(home string, fill func(*keptStore) error) (*keptStore, error) {
 	if err := fill(k); err != nil {
 		return nil, fmt.Errorf("fill %s: %w", home, err)
 	}
-	if text, err = json.Marshal(k); err != nil {
+	text, err = json.Marshal(k)
+	if err != nil {
 		return nil, err
 	}
 	return k, os.WriteFile(filepath.Join(home, keptFile), text, 0o600)
@@ -150,7 +151,8 @@ func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-ch
 		if err := fillRange(ns, b, numbers); err != nil {
 			return err
 		}
-		if done += len(numbers); r%10 == 9 || done == n {
+		done += len(numbers)
+		if r%10 == 9 || done == n {
 			fmt.Fprintf(os.Stderr, "%d of %d objects after %s\n", done, n, time.Since(begun).Round(time.Second))
 		}
 	}

@@ -268,7 +268,8 @@ func (g *grown) putCheckpoints(n int) ([]float64, error) {
 		puts += float64(n)
 		for ; ; time.Sleep(time.Second) {
 			watching += before.cpu - first.cpu
-			if now, err = sample(g.c); err != nil || now.frozen == 0 {
+			now, err = sample(g.c)
+			if err != nil || now.frozen == 0 {
 				return err
 			}
 		}

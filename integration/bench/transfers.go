@@ -216,7 +216,8 @@ func (r *transferRun) measureTurn(cl *client, delay time.Duration) (_ time.Durat
 	paths := make([]string, r.objects())
 	if r.op == "GET" {
 		for i := range paths {
-			if paths[i], err = r.uploadUncached(cl); err != nil {
+			paths[i], err = r.uploadUncached(cl)
+			if err != nil {
 				return 0, err
 			}
 		}
@@ -254,7 +255,8 @@ func (r *transferRun) upload(cl *client) (path string, err error) {
 }
 
 func (r *transferRun) uploadUncached(cl *client) (path string, err error) {
-	if path, err = r.upload(cl); err != nil {
+	path, err = r.upload(cl)
+	if err != nil {
 		return "", err
 	}
 	return path, dropCachedPages(cl.c.dir)

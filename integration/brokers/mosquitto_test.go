@@ -36,7 +36,10 @@ func mosquitto(t *testing.T) *broker {
 		must.Succeed(t, err)
 		c := paho.NewClient(paho.ClientConfig{Conn: packets.NewThreadSafeConn(socket),
 			OnPublishReceived: []func(paho.PublishReceived) (bool, error){
-				func(m paho.PublishReceived) (bool, error) { got <- m.Packet; return true, nil }}})
+				func(m paho.PublishReceived) (bool, error) {
+					got <- m.Packet
+					return true, nil
+				}}})
 		_, err = c.Connect(t.Context(), &paho.Connect{ClientID: "reader", Username: user, UsernameFlag: true,
 			Password: []byte(secret), PasswordFlag: true,
 			Properties: &paho.ConnectProperties{SessionExpiryInterval: new(uint32(3600))}})

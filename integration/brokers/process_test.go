@@ -96,7 +96,8 @@ func (p *process) start() error {
 	cmd := exec.Command(p.args[0], p.args[1:]...)
 	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = append(os.Environ(), p.env...), p.dir, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if p.running, err = harness.Launch(cmd); err != nil {
+	p.running, err = harness.Launch(cmd)
+	if err != nil {
 		return err
 	}
 	listens := func() error { return harness.Accepts(p.address()) }

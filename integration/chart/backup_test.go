@@ -64,7 +64,8 @@ func TestBackupModes(t *testing.T) {
 				got = append(got, name+": "+strings.Join(c.Command[1:], " ")+beside(p))
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, tc.want) {
+		slices.Sort(got)
+		if !slices.Equal(got, tc.want) {
 			t.Errorf("%s\ngot  %q\nwant %q", tc.values, got, tc.want)
 		}
 	}

@@ -32,13 +32,28 @@ var algorithms = []algorithm{
 		return binary.BigEndian.AppendUint64(nil,
 			crc64nvme.Checksum([]byte(s)))
 	}},
-	{"SHA1", false, func(s string) []byte { h := sha1.Sum([]byte(s)); return h[:] }},
-	{"SHA256", false, func(s string) []byte { h := sha256.Sum256([]byte(s)); return h[:] }},
-	{"MD5", false, func(s string) []byte { h := md5.Sum([]byte(s)); return h[:] }},
-	{"SHA512", false, func(s string) []byte { h := sha512.Sum512([]byte(s)); return h[:] }},
+	{"SHA1", false, func(s string) []byte {
+		h := sha1.Sum([]byte(s))
+		return h[:]
+	}},
+	{"SHA256", false, func(s string) []byte {
+		h := sha256.Sum256([]byte(s))
+		return h[:]
+	}},
+	{"MD5", false, func(s string) []byte {
+		h := md5.Sum([]byte(s))
+		return h[:]
+	}},
+	{"SHA512", false, func(s string) []byte {
+		h := sha512.Sum512([]byte(s))
+		return h[:]
+	}},
 	{"XXHASH3", false, func(s string) []byte { return binary.BigEndian.AppendUint64(nil, xxh3.HashString(s)) }},
 	{"XXHASH64", false, func(s string) []byte { return binary.BigEndian.AppendUint64(nil, xxhash.Sum64String(s)) }},
-	{"XXHASH128", false, func(s string) []byte { h := xxh3.HashString128(s).Bytes(); return h[:] }},
+	{"XXHASH128", false, func(s string) []byte {
+		h := xxh3.HashString128(s).Bytes()
+		return h[:]
+	}},
 }
 
 // remembering returns the algorithm with a cache, for steps that name large bodies many times.

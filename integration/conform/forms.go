@@ -165,7 +165,10 @@ func formCases() section {
 	)
 	for _, v4 := range []bool{false, true} {
 		v := map[bool]string{false: "2", true: "4"}[v4]
-		sign := func(f form) step { f.v4 = v4; return bar(f) }
+		sign := func(f form) step {
+			f.v4 = v4
+			return bar(f)
+		}
 		add("signed with version "+v,
 			sign(form{conditions: usual(), fields: usually()}).replyHeader("ETag: "+barETag, "Location: *"),
 			read,

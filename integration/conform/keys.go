@@ -122,7 +122,10 @@ func conditionKeyCases() section {
 	return section{"condition keys", out}
 }
 
-func signedV2(s step) step { s.v2 = true; return s }
+func signedV2(s step) step {
+	s.v2 = true
+	return s
+}
 
 func (k keyCase) test() testCase {
 	resource := func(condition string) string {

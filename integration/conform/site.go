@@ -153,7 +153,8 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 			req.Host = value
 			continue
 		}
-		if unsized = unsized || name == "Transfer-Encoding"; name != "Transfer-Encoding" {
+		unsized = unsized || name == "Transfer-Encoding"
+		if name != "Transfer-Encoding" {
 			req.Header.Add(name, value)
 		}
 	}
@@ -211,7 +212,8 @@ func signV2(req *http.Request, u *User, path string) {
 	}
 	var amz []string
 	for name, v := range req.Header {
-		if name = strings.ToLower(name); strings.HasPrefix(name, "x-amz-") {
+		name = strings.ToLower(name)
+		if strings.HasPrefix(name, "x-amz-") {
 			amz = append(amz, name+":"+strings.TrimSpace(strings.Join(v, ","))+"\n")
 		}
 	}

@@ -61,7 +61,10 @@ func put(target, body string) step  { return do("PUT", target).body(body) }
 func post(target, body string) step { return do("POST", target).body(body) }
 func del(target string) step        { return do("DELETE", target).gives(http.StatusNoContent) }
 
-func (s step) body(b string) step { s.content = b; return s }
+func (s step) body(b string) step {
+	s.content = b
+	return s
+}
 
 // with adds request headers.
 func (s step) with(headers ...string) step {
@@ -69,7 +72,10 @@ func (s step) with(headers ...string) step {
 	return s
 }
 
-func (s step) by(w who) step { s.user = w; return s }
+func (s step) by(w who) step {
+	s.user = w
+	return s
+}
 
 // gives expects a success with this status, and these texts in the document.
 func (s step) gives(status int, has ...string) step {
@@ -81,12 +87,21 @@ func (s step) gives(status int, has ...string) step {
 func (s step) shows(has ...string) step { return s.gives(s.status, has...) }
 
 // exactly expects this reply.
-func (s step) exactly(reply string) step { s.whole = &reply; return s }
+func (s step) exactly(reply string) step {
+	s.whole = &reply
+	return s
+}
 
-func (s step) hides(hasNot ...string) step { s.hasNot = hasNot; return s }
+func (s step) hides(hasNot ...string) step {
+	s.hasNot = hasNot
+	return s
+}
 
 // fails expects an error with this status and code.
-func (s step) fails(status int, code string) step { s.status, s.code = status, code; return s }
+func (s step) fails(status int, code string) step {
+	s.status, s.code = status, code
+	return s
+}
 
 // replyHeader expects headers in the reply, in the form of the field replies.
 func (s step) replyHeader(headers ...string) step {
@@ -101,12 +116,21 @@ func (s step) times(what string, n int) step {
 }
 
 // inOrder expects these texts in this order.
-func (s step) inOrder(what ...string) step { s.ordered = what; return s }
+func (s step) inOrder(what ...string) step {
+	s.ordered = what
+	return s
+}
 
 // withMD5 sends the Content-MD5 of the body.
-func (s step) withMD5() step { s.digest = true; return s }
+func (s step) withMD5() step {
+	s.digest = true
+	return s
+}
 
-func (s step) save(names ...string) step { s.saved = names; return s }
+func (s step) save(names ...string) step {
+	s.saved = names
+	return s
+}
 
 // reply is the reply to a request.
 type reply struct {
@@ -131,7 +155,8 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 	t.Helper()
 	// {mainname} is the display name of main for this sender, and so on.
 	for user, name := range map[who]string{main: "main", alt: "alt", other: "other"} {
-		if vars[name+"name"] = vars[name]; user == s.user {
+		vars[name+"name"] = vars[name]
+		if user == s.user {
 			vars[name+"name"] = vars[name+"mail"]
 		}
 	}
@@ -173,12 +198,14 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 		problem("got %d other bytes, want %.100q with %d", len(got.body), *s.whole, len(*s.whole))
 	}
 	for _, part := range s.has {
-		if part = expand(part); !strings.Contains(got.body, part) {
+		part = expand(part)
+		if !strings.Contains(got.body, part) {
 			problem("the reply lacks %q", part)
 		}
 	}
 	for _, part := range s.hasNot {
-		if part = expand(part); strings.Contains(got.body, part) {
+		part = expand(part)
+		if strings.Contains(got.body, part) {
 			problem("the reply must not contain %q", part)
 		}
 	}

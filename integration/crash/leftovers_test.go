@@ -111,7 +111,10 @@ func TestBadBodies(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each kind of body")
 	y := newYard(t)
-	sha := func(b []byte) string { s := sha256.Sum256(b); return hex.EncodeToString(s[:]) }
+	sha := func(b []byte) string {
+		s := sha256.Sum256(b)
+		return hex.EncodeToString(s[:])
+	}
 	bads := []struct {
 		name   string
 		status int
@@ -351,7 +354,8 @@ func (c *client) spoilt(r *http.Request, chunked []byte, last bool) *http.Reques
 	if last {
 		at = bytes.LastIndex(chunked, []byte(mark))
 	}
-	if at += len(mark); chunked[at] == '0' {
+	at += len(mark)
+	if chunked[at] == '0' {
 		chunked[at] = '1'
 	} else {
 		chunked[at] = '0'

@@ -38,7 +38,10 @@ func startPausedRun(t *testing.T, seed uint64, faulty bool) *pausedRun {
 	var err error
 	r.world, err = start(t.Context(), m, worldOptions{unit: pauseProfile.N, leaseClock: r.clock.Uptime()})
 	must.Succeed(t, err)
-	t.Cleanup(func() { r.endLoad(); _ = r.Close() })
+	t.Cleanup(func() {
+		r.endLoad()
+		_ = r.Close()
+	})
 	u, err := r.user(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +86,10 @@ func (r *pausedRun) pause(d time.Duration) (end func()) {
 	thaw := make(chan struct{})
 	r.mount.Add(faultfs.Rule{Delay: 1, Then: func() { <-thaw }})
 	r.clock.Advance(d)
-	return sync.OnceFunc(func() { r.mount.Clear(); close(thaw) })
+	return sync.OnceFunc(func() {
+		r.mount.Clear()
+		close(thaw)
+	})
 }
 
 // cut returns what a power cut would leave now.

@@ -64,10 +64,12 @@ func (p point) recover(ctx context.Context) (*history, error) {
 		}
 		m := p.machine()
 		m.boot++
-		if w, err = start(ctx, m, recovered); err != nil {
+		w, err = start(ctx, m, recovered)
+		if err != nil {
 			return nil, fmt.Errorf("start after a clean end: %w", err)
 		}
-		if h, err = w.verify(ctx, h); err != nil {
+		h, err = w.verify(ctx, h)
+		if err != nil {
 			_ = w.Close()
 			return nil, fmt.Errorf("after a clean end: %w", err)
 		}
@@ -214,7 +216,10 @@ func (w *world) tidy(ctx context.Context, h *history, p point) error {
 	}
 	var stored atomic.Int64
 	for _, o := range w.Objects {
-		err := o.EachObject(ctx, func(_ cluster.ObjectID, size int64) error { stored.Add(size); return nil })
+		err := o.EachObject(ctx, func(_ cluster.ObjectID, size int64) error {
+			stored.Add(size)
+			return nil
+		})
 		if err != nil {
 			return err
 		}

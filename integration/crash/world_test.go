@@ -211,7 +211,8 @@ func (l *logSink) Handle(_ context.Context, r slog.Record) error {
 	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.last = append(l.last, line); len(l.last) > 12 {
+	l.last = append(l.last, line)
+	if len(l.last) > 12 {
 		l.last = l.last[1:]
 	}
 	if strings.Contains(line, "panic") {

@@ -85,8 +85,14 @@ func clients(t *testing.T, start func(*testing.T) *remote) {
 			}
 		})
 	}
-	t.Run("sync", func(t *testing.T) { t.Parallel(); syncTree(t, s, tree) })
-	t.Run("ranges", func(t *testing.T) { t.Parallel(); ranges(t, s) })
+	t.Run("sync", func(t *testing.T) {
+		t.Parallel()
+		syncTree(t, s, tree)
+	})
+	t.Run("ranges", func(t *testing.T) {
+		t.Parallel()
+		ranges(t, s)
+	})
 }
 
 type file struct {

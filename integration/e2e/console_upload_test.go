@@ -75,7 +75,8 @@ func TestConsoleUploadQuestions(t *testing.T) {
 		t.Helper()
 		got := s.aws(t, "s3api", "list-objects-v2", "--bucket", "photos", "--output", "text", "--query",
 			"Contents[].[Key,Size]")
-		if got = strings.Join(strings.Fields(strings.ReplaceAll(got, "inbox/", "")), " "); got != want {
+		got = strings.Join(strings.Fields(strings.ReplaceAll(got, "inbox/", "")), " ")
+		if got != want {
 			t.Errorf("the bucket has %q, want %q", got, want)
 		}
 	}

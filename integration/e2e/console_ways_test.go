@@ -169,7 +169,8 @@ func (c *tab) awaitSaved(expression string) {
 		c.t.Fatal(err)
 	}
 	c.await(expression)
-	if <-ctx.Done(); !errors.Is(ctx.Err(), context.Canceled) {
+	<-ctx.Done()
+	if !errors.Is(ctx.Err(), context.Canceled) {
 		c.t.Fatalf("%s: the browser has saved nothing", expression)
 	}
 }

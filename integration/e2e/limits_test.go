@@ -177,7 +177,8 @@ func TestFullDisk(t *testing.T) {
 			if code == http.StatusInsufficientStorage {
 				return
 			}
-			if stored = append(stored, key); i > 40000 {
+			stored = append(stored, key)
+			if i > 40000 {
 				t.Fatal("the file system does not fill up")
 			}
 		}

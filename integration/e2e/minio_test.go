@@ -67,7 +67,8 @@ func TestMinIO(t *testing.T) {
 		t.Errorf("the dry run finds what MinIO does not have: %s", plan)
 	}
 	out := harness.Run(t, migration(old, now, "--to", now.endpoint, "--read-back"))
-	if t.Log(out); !strings.Contains(out, "both stores have the same") {
+	t.Log(out)
+	if !strings.Contains(out, "both stores have the same") {
 		t.Error("the command reports differences")
 	}
 	to := newSDK(now)
@@ -112,7 +113,10 @@ func TestMinIO(t *testing.T) {
 // stay encrypted.
 func TestMinIOExtras(t *testing.T) {
 	old, now := startMove(t)
-	mc := func(args string) { t.Helper(); runMC(t, strings.Fields(args)...) }
+	mc := func(args string) {
+		t.Helper()
+		runMC(t, strings.Fields(args)...)
+	}
 	mc("mb old/secret old/rules")
 	mc("version enable old/rules --excluded-prefixes tmp/ --exclude-folders")
 	mc("ilm rule add old/rules --expire-days 300 --expire-all-object-versions")

@@ -81,7 +81,8 @@ func TestMinIOAdmin(t *testing.T) {
 				wg.Go(func() { want = theirs.run(step) })
 			}
 			got := ours.run(step)
-			if wg.Wait(); (step.sign == "" || step.sign == "=>") && got != want {
+			wg.Wait()
+			if (step.sign == "" || step.sign == "=>") && got != want {
 				t.Errorf("mc %s\nostor:\n%s\nMinIO:\n%s", step.line, got, want)
 			}
 		}
@@ -146,7 +147,8 @@ func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 		}
 	}
 	all := len(theirs.keys) * len(minioRequests)
-	if t.Logf("round %d: %d requests, %d allowed", round, all, allowed); allowed < all/10 || allowed > all*3/4 {
+	t.Logf("round %d: %d requests, %d allowed", round, all, allowed)
+	if allowed < all/10 || allowed > all*3/4 {
 		t.Error("the answers of MinIO hardly depend on the policies")
 	}
 }

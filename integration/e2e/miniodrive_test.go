@@ -299,7 +299,8 @@ func TestMinIODriveKilled(t *testing.T) {
 				&awss3.ListMultipartUploadsInput{Bucket: aws.String("many")})
 			must.Succeed(t, err)
 			left := strings.Count(w.filesOfMinIO(), "/data/many/") > 1000
-			if t.Logf("%d kills", kills); kills == 0 || want["small"]|want["file"]|want["parts"] != 0 ||
+			t.Logf("%d kills", kills)
+			if kills == 0 || want["small"]|want["file"]|want["parts"] != 0 ||
 				len(uploads.Uploads) > 0 || left != (move == "false") {
 				t.Errorf("missing: %v; %d uploads; MinIO's files are left: %t", want, len(uploads.Uploads), left)
 			}

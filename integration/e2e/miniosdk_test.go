@@ -226,7 +226,8 @@ func drain(values []any) (all []any, err error) {
 			all = append(all, value)
 			continue
 		}
-		if items, err = drain(items); err != nil {
+		items, err = drain(items)
+		if err != nil {
 			return nil, err
 		}
 		all = append(all, items)
@@ -426,7 +427,10 @@ func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix str
 
 func (g *goCalls) links() {
 	ctx, c := g.t.Context(), g.core.Client
-	link := func(u *url.URL, err error) *url.URL { must.Succeed(g.t, err); return u }
+	link := func(u *url.URL, err error) *url.URL {
+		must.Succeed(g.t, err)
+		return u
+	}
 	g.fetch("PresignedPutObject", "PUT", link(c.PresignedPutObject(ctx, "box", "linked", time.Hour)), nil,
 		strings.NewReader("text"))
 	g.fetch("PresignedGetObject", "GET", link(c.PresignedGetObject(ctx, "box", "linked", time.Hour,

@@ -102,7 +102,8 @@ func TestMinIOSequences(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("%d keys, %d sequences, %d open a bucket", len(keys[old]), len(minioSequences), opened); opened == 0 {
+	t.Logf("%d keys, %d sequences, %d open a bucket", len(keys[old]), len(minioSequences), opened)
+	if opened == 0 {
 		t.Error("no stranger ever got in")
 	}
 }
@@ -111,7 +112,10 @@ func TestMinIOSequences(t *testing.T) {
 func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Keys {
 	t.Helper()
 	all := map[string]harness.Keys{}
-	admin := func(args string) { t.Helper(); runMC(t, strings.Fields("admin "+args)...) }
+	admin := func(args string) {
+		t.Helper()
+		runMC(t, strings.Fields("admin "+args)...)
+	}
 	user := func(name, policy string) {
 		t.Helper()
 		admin("user add " + alias + " " + name + " " + secretOf(name))
@@ -206,7 +210,8 @@ func TestMinIOBucketPolicies(t *testing.T) {
 			Replace(string(policyOf(b[1:]...)))
 		for _, r := range []string{" X-Amz-Bucket-Object-Lock-Enabled:true", "?policy " + doc, "/key"} {
 			reply := sendShort(t, old, root, "PUT /"+name+r)
-			if versions[name] = reply.Header.Get("X-Amz-Version-Id"); reply.Status >= 300 {
+			versions[name] = reply.Header.Get("X-Amz-Version-Id")
+			if reply.Status >= 300 {
 				t.Fatalf("PUT /%s%s: %s", name, r, reply.Body)
 			}
 		}

@@ -201,7 +201,8 @@ func TestMinIOUsers(t *testing.T) {
 		}
 	}
 	all := len(keys) * len(minioRequests)
-	if t.Logf("%d keys, %d requests, %d allowed", len(keys), all, allowed); allowed < all/4 || allowed > all*3/4 {
+	t.Logf("%d keys, %d requests, %d allowed", len(keys), all, allowed)
+	if allowed < all/4 || allowed > all*3/4 {
 		t.Error("the answers of MinIO hardly depend on the policies")
 	}
 }
@@ -234,7 +235,10 @@ func secretOf(key string) string { return "secret-" + key[:min(len(key), 30)] }
 // addMinIOUsers makes policies, users, groups and service accounts. It returns their access keys.
 func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 	t.Helper()
-	admin := func(args ...string) { t.Helper(); runMC(t, append([]string{"admin"}, args...)...) }
+	admin := func(args ...string) {
+		t.Helper()
+		runMC(t, append([]string{"admin"}, args...)...)
+	}
 	user := func(name string, policies ...string) {
 		t.Helper()
 		admin("user", "add", "old", name, secretOf(name))

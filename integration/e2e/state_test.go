@@ -95,7 +95,8 @@ func state(t *testing.T, s *remote) {
 			if err != nil {
 				return err
 			}
-			switch err = put("env/terraform.tfstate", document(serial+1), etag, ""); {
+			err = put("env/terraform.tfstate", document(serial+1), etag, "")
+			switch {
 			case preconditionFailed(err):
 				mu.Lock()
 				lost++

@@ -211,7 +211,10 @@ rgw run sync thread = false
 rgw dynamic resharding = false
 debug rgw = 0
 `, cluster, monitor, s.dir, s.host(s.t)))
-	run := func(line string) { words := strings.Fields(line); s.run("/usr/bin/"+words[0], words[1:]...) }
+	run := func(line string) {
+		words := strings.Fields(line)
+		s.run("/usr/bin/"+words[0], words[1:]...)
+	}
 	run("mkdir mon osd")
 	run("ceph-authtool --create-keyring keyring --gen-key -n mon.")
 	run("monmaptool --create --addv a " + monitor + " --fsid " + cluster + " monmap")

@@ -106,8 +106,14 @@ func (s *timedStore) timedGet(key string) (time.Duration, bool) {
 	})
 }
 
-func TestFrozenObjectServer(t *testing.T) { t.Parallel(); frozenObjectServer(t) }
-func TestFrozenNameServer(t *testing.T)   { t.Parallel(); frozenNameServer(t) }
+func TestFrozenObjectServer(t *testing.T) {
+	t.Parallel()
+	frozenObjectServer(t)
+}
+func TestFrozenNameServer(t *testing.T) {
+	t.Parallel()
+	frozenNameServer(t)
+}
 
 // frozenObjectServer stops one of two object servers with SIGSTOP. Reads from it must fail, and
 // writes must go on at the other object server.

@@ -93,7 +93,8 @@ func TestTraces(t *testing.T) {
 		for id, steps := range want {
 			have := waysTo(all, id)
 			for step := range strings.Lines(strings.TrimSpace(steps)) {
-				if step = strings.TrimSpace(step); !slices.Contains(have, step) {
+				step = strings.TrimSpace(step)
+				if !slices.Contains(have, step) {
 					missing += id + ": " + step + "\n"
 				}
 			}

@@ -86,7 +86,8 @@ var (
 // commandsOf returns the commands of a block. A block that is no transcript is either a part of the
 // configuration file, or has one command in each line.
 func commandsOf(block string) (all []transcript.Step) {
-	if all = transcript.Parse(block); all != nil {
+	all = transcript.Parse(block)
+	if all != nil {
 		return all
 	}
 	if setting.MatchString(block) {

@@ -64,14 +64,16 @@ func TestManualActions(t *testing.T) {
 	byTopic, topic := map[string][]string{}, ""
 	for _, line := range linesOf(t, actions) {
 		if action := strings.Fields(line)[0]; line[0] == '[' {
-			if topic = strings.Trim(line, "[]"); byTopic[topic] == nil {
+			topic = strings.Trim(line, "[]")
+			if byTopic[topic] == nil {
 				topics = append(topics, topic)
 			}
 		} else if !slices.Contains(all, action) {
 			all, byTopic[topic] = append(all, action), append(byTopic[topic], action)
 		}
 	}
-	if slices.Sort(all); !slices.Equal(all, awsapi.Actions()) {
+	slices.Sort(all)
+	if !slices.Equal(all, awsapi.Actions()) {
 		t.Errorf("tested:\n%s\nserved:\n%s", all, awsapi.Actions())
 	}
 	rows := [][]string{{"about", "actions"}}

@@ -201,7 +201,8 @@ func (s *store) send(words []string) harness.Reply {
 
 func (s *store) makeToken(name, given string) (err error) {
 	claims := map[string]any{"iss": s.values["issuer"], "exp": time.Now().Add(time.Hour).Unix()}
-	if err = json.Unmarshal([]byte(given), &claims); err == nil {
+	err = json.Unmarshal([]byte(given), &claims)
+	if err == nil {
 		s.values[name], err = jwt.Signed(s.signer).Claims(claims).Serialize()
 	}
 	return err

@@ -32,7 +32,8 @@ type keptAlive struct{ conn net.Conn }
 
 func (k *keptAlive) RoundTrip(r *http.Request) (reply *http.Response, err error) {
 	if k.conn == nil {
-		if k.conn, err = new(net.Dialer).DialContext(r.Context(), "tcp", r.URL.Host); err != nil {
+		k.conn, err = new(net.Dialer).DialContext(r.Context(), "tcp", r.URL.Host)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -48,7 +49,8 @@ func (k *keptAlive) RoundTrip(r *http.Request) (reply *http.Response, err error)
 	if err := r.Write(k.conn); err != nil {
 		return nil, err
 	}
-	if reply, err = http.ReadResponse(bufio.NewReader(k.conn), r); err != nil {
+	reply, err = http.ReadResponse(bufio.NewReader(k.conn), r)
+	if err != nil {
 		return nil, err
 	}
 	body, err := io.ReadAll(reply.Body)

@@ -101,7 +101,8 @@ func (s *operator) run(page, heading, words string) string {
 func (s *operator) await(script, words string) (out string) {
 	s.Helper()
 	wait.For(s, words, func() error {
-		if out, _ = s.try(script); !strings.Contains(out, words) {
+		out, _ = s.try(script)
+		if !strings.Contains(out, words) {
 			return fmt.Errorf("%s prints:\n%s", script, out)
 		}
 		return nil

@@ -30,7 +30,8 @@ func (p *Process) seal() {
 	var first recovered
 	readable := false
 	p.io(func(bool) {
-		if base, readable = p.service.base(p.generation, p.host); readable {
+		base, readable = p.service.base(p.generation, p.host)
+		if readable {
 			first = p.read(base, 0)
 			p.countMissing(base, first)
 		}
@@ -44,7 +45,10 @@ func (p *Process) seal() {
 			p.load(base, first)
 		default:
 			issued := p.w.now
-			p.io(func(bool) { base.log.sync(p, issued); base.tree.sync(p, issued) },
+			p.io(func(bool) {
+				base.log.sync(p, issued)
+				base.tree.sync(p, issued)
+			},
 				func() { p.readAgain(base, first) })
 		}
 	})
@@ -210,7 +214,8 @@ func (p *Process) load(base *Manifest, r recovered) {
 	p.manifest = m
 	damage := ""
 	p.io(func(bool) {
-		if damage = p.readPages(r.root); damage == "" {
+		damage = p.readPages(r.root)
+		if damage == "" {
 			damage = p.replay(r.sealed)
 		}
 	}, func() {

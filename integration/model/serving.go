@@ -157,7 +157,8 @@ func (p *Process) free(block Address) {
 }
 
 func (p *Process) unpin(block Address) {
-	if p.pins[block]--; p.pins[block] > 0 {
+	p.pins[block]--
+	if p.pins[block] > 0 {
 		return
 	}
 	delete(p.pins, block)

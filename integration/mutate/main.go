@@ -104,7 +104,8 @@ func mutate(ctx context.Context, root string, parts []part, budget time.Duration
 			fmt.Fprintln(w, "No mutation is like this line of equivalent.txt:", line)
 		}
 	}
-	if tests, err = measure(ctx, work, budget, tests, progress("tests without a mutation", len(tests))); err != nil {
+	tests, err = measure(ctx, work, budget, tests, progress("tests without a mutation", len(tests)))
+	if err != nil {
 		return err
 	}
 	h := &hunter{budget: budget, tests: tests}

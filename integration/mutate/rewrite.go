@@ -116,13 +116,15 @@ func (r *rewriter) rewrite(p *goPackage, all []*goPackage) (map[string][]byte, e
 	for _, f := range files {
 		name := r.fset.Position(f.Package).Filename
 		var err error
-		if r.file, err = filepath.Rel(r.root, name); err != nil {
+		r.file, err = filepath.Rel(r.root, name)
+		if err != nil {
 			return nil, fmt.Errorf("file outside of the module: %w", err)
 		}
 		if !r.wanted(r.file) {
 			continue
 		}
-		if r.src, err = os.ReadFile(name); err != nil {
+		r.src, err = os.ReadFile(name)
+		if err != nil {
 			return nil, fmt.Errorf("read source: %w", err)
 		}
 		if text := r.rewriteFile(f); text != nil {

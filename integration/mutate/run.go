@@ -221,7 +221,8 @@ func (h *hunter) choose(id int) [][]*test {
 	shared := map[string]int{} // the group of a binary
 	left := h.budget
 	for i, t := range tests {
-		if left -= t.cost; left < 0 && i > 0 {
+		left -= t.cost
+		if left < 0 && i > 0 {
 			break
 		}
 		if n, ok := shared[t.binary]; ok {

@@ -48,7 +48,8 @@ means every host.
 				if err != nil {
 					return err
 				}
-				if q.Host = n; q.Rule != nil {
+				q.Host = n
+				if q.Rule != nil {
 					q.Rule.Host = n
 				}
 			}
@@ -66,7 +67,10 @@ means every host.
 	add("boot", "switch the power on again", fusesim.Request{Do: "boot"}, nil)
 	locks := func(c *cobra.Command, q *fusesim.Request) {
 		c.Flags().BoolFunc("drop-locks", "the host also loses its locks, as when the cluster declares it dead",
-			func(string) error { q.Locks = "drop"; return nil })
+			func(string) error {
+				q.Locks = "drop"
+				return nil
+			})
 	}
 	add("partition", "every operation of the host fails", fusesim.Request{Do: "partition"},
 		func(c *cobra.Command, q *fusesim.Request) {

@@ -92,7 +92,10 @@ func serve(cmd *cobra.Command, o fusesim.Options, control string) (err error) {
 		return err
 	}
 	ended := make(chan struct{})
-	go func() { c.Wait(); close(ended) }()
+	go func() {
+		c.Wait()
+		close(ended)
+	}()
 	defer func() {
 		select {
 		case <-ended: // unmounted from outside

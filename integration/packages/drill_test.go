@@ -128,7 +128,10 @@ func (d *drill) switchAll(line int) {
 	}
 }
 
-func (d *drill) stop() { d.Helper(); d.switchAll(0) }
+func (d *drill) stop() {
+	d.Helper()
+	d.switchAll(0)
+}
 
 // start starts ostor, and checks it.
 func (d *drill) start() {

@@ -113,7 +113,8 @@ func TestImageForMinIO(t *testing.T) {
 			e.run(sandboxed + names + key + "-d " +
 				strings.NewReplacer("$DIR", dir, "$IMAGE", "ostor:minio").Replace(c.run))
 			u := e.awaitHealth()
-			if u.keys = (keys{"minio", "minio123"}); c.setUp != "" && i < 2 {
+			u.keys = (keys{"minio", "minio123"})
+			if c.setUp != "" && i < 2 {
 				beside := strings.NewReplacer("--name ostor", "--rm", "--network none", "--network container:ostor")
 				e.run(beside.Replace(sandboxed) + "--entrypoint /bin/sh ostor:minio -ec '" + c.setUp + "'")
 			}

@@ -29,7 +29,8 @@ var (
 // in TestMain.
 func Main(m *testing.M) {
 	var err error
-	if dir, err = os.MkdirTemp("", "ostor-bin"); err != nil {
+	dir, err = os.MkdirTemp("", "ostor-bin")
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -24,7 +24,8 @@ func checkSkips(out io.Writer, dir, list string) error {
 	}
 	var problems []error
 	for l := range strings.Lines(string(text)) {
-		if l = strings.TrimSpace(l); l == "" || l[0] == '#' {
+		l = strings.TrimSpace(l)
+		if l == "" || l[0] == '#' {
 			continue
 		}
 		pattern, reason, ok := strings.Cut(l, ": ")

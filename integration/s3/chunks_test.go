@@ -84,14 +84,20 @@ func TestChunkAttacks(t *testing.T) {
 		change func(parts []string) []string
 		codes  string
 	}{
-		{"swapped", func(p []string) []string { p[0], p[1] = p[1], p[0]; return p }, "SignatureDoesNotMatch"},
+		{"swapped", func(p []string) []string {
+			p[0], p[1] = p[1], p[0]
+			return p
+		}, "SignatureDoesNotMatch"},
 		{"doubled", func(p []string) []string { return slices.Insert(p, 0, p[0]) },
 			"SignatureDoesNotMatch IncompleteBody"},
 		{"first dropped", func(p []string) []string { return p[1:] }, "SignatureDoesNotMatch IncompleteBody"},
 		{"last dropped", func(p []string) []string { return append(p[:len(p)-2], p[len(p)-1]) },
 			"SignatureDoesNotMatch IncompleteBody"},
 		{"end dropped", func(p []string) []string { return p[:len(p)-1] }, "IncompleteBody"},
-		{"end cut", func(p []string) []string { p[len(p)-1] = p[len(p)-1][:len(p[len(p)-1])-2]; return p },
+		{"end cut", func(p []string) []string {
+			p[len(p)-1] = p[len(p)-1][:len(p[len(p)-1])-2]
+			return p
+		},
 			"IncompleteBody"},
 		{"something behind", func(p []string) []string { return append(p, "GET /box/evil HTTP/1.1\r\n\r\n") },
 			"IncompleteBody"},
@@ -117,7 +123,10 @@ func TestChunkAttacks(t *testing.T) {
 		{"size too large", firstLine(func(size, rest string) string { return size + "0" + rest }), "IncompleteBody"},
 		{"size too small", firstLine(func(size, rest string) string { return size[1:] + rest }),
 			"IncompleteBody SignatureDoesNotMatch"},
-		{"bare line feeds", func(p []string) []string { p[0] = strings.Replace(p[0], "\r\n", "\n", 1); return p },
+		{"bare line feeds", func(p []string) []string {
+			p[0] = strings.Replace(p[0], "\r\n", "\n", 1)
+			return p
+		},
 			"IncompleteBody"},
 		{"space before the extension", firstLine(func(size, rest string) string { return size + " " + rest }),
 			"IncompleteBody"},

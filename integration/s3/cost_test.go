@@ -147,7 +147,8 @@ func (m *memory) passed(n int) {
 	if m == nil || m.off {
 		return
 	}
-	if m.left -= n; m.left <= 0 {
+	m.left -= n
+	if m.left <= 0 {
 		m.left = max(m.step, 256<<10)
 		m.most = max(m.most, inUse())
 	}

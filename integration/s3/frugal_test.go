@@ -113,7 +113,8 @@ func (r *route) try(t *testing.T) (requests int) {
 			continue
 		}
 		t.Errorf("%s, %s: %s", r.name, in.name, excess)
-		if failures++; failures == 3 {
+		failures++
+		if failures == 3 {
 			break
 		}
 	}

@@ -214,7 +214,8 @@ func TestOthersUploads(t *testing.T) {
 		s.want(403, "AccessDenied", a)
 	}
 	for _, a := range requests("/bobs/parts", f.upload) { // the bucket belongs to bob
-		if a.who = &s.bob; len(a.header) > 0 {
+		a.who = &s.bob
+		if len(a.header) > 0 {
 			continue // bob cannot read the source
 		}
 		s.want(404, "NoSuchUpload", a)

@@ -176,7 +176,8 @@ func TestListedDetailsOfStrangers(t *testing.T) {
 		r.Header.Set("Content-Length", "0")
 		r.TLS = &tls.ConnectionState{}
 		reply := httptest.NewRecorder()
-		if s.gateway.ServeHTTP(reply, r); reply.Code != 200 {
+		s.gateway.ServeHTTP(reply, r)
+		if reply.Code != 200 {
 			t.Fatalf("%s: %s", name, reply.Body)
 		}
 	}

@@ -146,7 +146,10 @@ func TestLockDuringForcedDeletion(t *testing.T) {
 
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
 	lockFirst := sync.OnceFunc(func() { s.want(200, "", lock("box")) })
-	if err := remove("box", func(string) error { lockFirst(); return nil }); fault.KindOf(err) != fault.Denied {
+	if err := remove("box", func(string) error {
+		lockFirst()
+		return nil
+	}); fault.KindOf(err) != fault.Denied {
 		t.Errorf("the deletion of a bucket that has got object lock: %v", err)
 	}
 

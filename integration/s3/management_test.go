@@ -75,7 +75,8 @@ func TestManageUsers(t *testing.T) {
 		t.Errorf("changed to %+v", changed)
 	}
 	manage[problem](s, 412, "PATCH", path, `{"disabled":true}`, "If-Match: "+tag)
-	if changed, _ = manage[admin.User](s, 200, "PATCH", path, `{"disabled":true}`); !changed.Disabled ||
+	changed, _ = manage[admin.User](s, 200, "PATCH", path, `{"disabled":true}`)
+	if !changed.Disabled ||
 		*changed.Limits.QuotaBytes != 1000 {
 		t.Errorf("changed to %+v", changed)
 	}

@@ -97,7 +97,8 @@ func refuseWith(w http.ResponseWriter, status int, code string) bool {
 func listForeign(w http.ResponseWriter, q url.Values, objects []*foreignObject) {
 	after := q.Get("marker")
 	if q.Has("list-type") {
-		if after = q.Get("continuation-token"); after == "" {
+		after = q.Get("continuation-token")
+		if after == "" {
 			after = q.Get("start-after")
 		}
 	}

@@ -322,7 +322,8 @@ func TestMigrateRanges(t *testing.T) {
 	f := &foreignStore{objects: []*foreignObject{even}}
 	replaced := foreignUpload("key", data[1:], even.parts)
 	f.quirk = func(_ http.ResponseWriter, r *http.Request) bool {
-		if r.Header.Del("If-Match"); strings.HasPrefix(r.Header.Get("Range"), fmt.Sprint("bytes=", part)) {
+		r.Header.Del("If-Match")
+		if strings.HasPrefix(r.Header.Get("Range"), fmt.Sprint("bytes=", part)) {
 			f.set(replaced)
 		}
 		return false

@@ -189,7 +189,8 @@ func TestMigrate(t *testing.T) {
 	for _, what := range []string{"/plain?tagging", "/plain?lifecycle", "/box?versioning", "/locked?object-lock"} {
 		a := ask{method: "GET", target: what, who: &from.root}
 		want := from.want(200, "", a)
-		if a.who = &to.root; to.want(200, "", a).body != want.body {
+		a.who = &to.root
+		if to.want(200, "", a).body != want.body {
 			t.Errorf("%s is different", what)
 		}
 	}

@@ -111,7 +111,8 @@ func (g *generator) next() ask {
 		}
 		query += pick(g, parameters) + "=" + escapeSpaces(pick(g, oddText))
 	}
-	if a.target = path; query != "" {
+	a.target = path
+	if query != "" {
 		a.target += "?" + query
 	}
 	for g.chance(45) {
@@ -193,7 +194,8 @@ func TestRandomRequests(t *testing.T) {
 			continue // a health check (gateway/request_route.go): its replies have no request id
 		}
 		if problem := wellFormed(req.Method, got); problem != "" {
-			if t.Errorf("%s: %s: %d %v %.500s", what, problem, got.status, got.header, got.body); failures == 10 {
+			t.Errorf("%s: %s: %d %v %.500s", what, problem, got.status, got.header, got.body)
+			if failures == 10 {
 				t.Fatal("too many failures")
 			}
 			failures++

@@ -136,7 +136,8 @@ func TestRetryFailedCopies(t *testing.T) {
 	s.wait("/box/locked", "COMPLETED")
 	got := s.wait("/copies/locked", "REPLICA")
 	for _, name := range []string{"Mode", "Retain-Until-Date", "Legal-Hold"} {
-		if name = "X-Amz-Object-Lock-" + name; got.header.Get(name) != locked.header.Get(name) {
+		name = "X-Amz-Object-Lock-" + name
+		if got.header.Get(name) != locked.header.Get(name) {
 			t.Errorf("%s is %q, want %q", name, got.header.Get(name), locked.header.Get(name))
 		}
 	}

@@ -32,7 +32,8 @@ func killed(t cluster.Topology, n int, after bool) *steps {
 			return nil
 		}
 	}
-	if s.before, s.after = dead(n-1), dead(n-1); after {
+	s.before, s.after = dead(n-1), dead(n-1)
+	if after {
 		s.before = dead(n)
 	}
 	return s

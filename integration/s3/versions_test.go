@@ -184,7 +184,8 @@ func TestListObjectVersions(t *testing.T) {
 			t.Errorf("in pages of %d:\n%s\nwant\n%s", max, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 		got := s.versions("box", "&delimiter=/", max)
-		if slices.Sort(got); !slices.Equal(got, grouped) {
+		slices.Sort(got)
+		if !slices.Equal(got, grouped) {
 			t.Errorf("with a delimiter, in pages of %d:\n%s\nwant\n%s", max, strings.Join(got, "\n"),
 				strings.Join(grouped, "\n"))
 		}

@@ -103,7 +103,8 @@ func (w way) signV2(req *http.Request, who *account.User, at time.Time) {
 			subs = append(subs, part)
 		}
 	}
-	if slices.Sort(subs); len(subs) > 0 {
+	slices.Sort(subs)
+	if len(subs) > 0 {
 		text += "?" + strings.Join(subs, "&")
 	}
 	mac := hmac.New(sha1.New, []byte(who.Keys[0].Secret))
@@ -127,7 +128,8 @@ func addQuery(r *http.Request, raw string) {
 // setQuery sets a parameter, or removes it if the value is "".
 func setQuery(r *http.Request, name, value string) {
 	q := r.URL.Query()
-	if q.Set(name, value); value == "" {
+	q.Set(name, value)
+	if value == "" {
 		q.Del(name)
 	}
 	r.URL.RawQuery = q.Encode()

@@ -108,7 +108,8 @@ func (s *service) change(ctx context.Context, p *process, kind opKind, key int, 
 	}
 	wait, err := p.store.Submit(func(tx *store.Tx) error {
 		if kind == opSwap {
-			if found, err = read(tx.Get, key); err != nil {
+			found, err = read(tx.Get, key)
+			if err != nil {
 				return err
 			}
 		}

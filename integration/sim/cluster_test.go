@@ -132,7 +132,8 @@ func (p *process) topology() (*discovery.Topology, error) {
 // openCluster starts a name server or an object server, and publishes its address.
 func (p *process) openCluster(l *lease.Lease) (err error) {
 	id := p.s.sid
-	if p.topo, err = p.topology(); err != nil {
+	p.topo, err = p.topology()
+	if err != nil {
 		return err
 	}
 	var handler rpc.Handler
@@ -306,11 +307,17 @@ func (w *world) runCluster(ctx context.Context) {
 		for i := range clients {
 			busy.Add(1)
 			c := &s3client{w: w, id: i, rnd: rand.New(rand.NewPCG(w.seed, uint64(i)))}
-			w.spawn(func() { defer busy.Add(-1); c.work(w.end().Add(calm)) })
+			w.spawn(func() {
+				defer busy.Add(-1)
+				c.work(w.end().Add(calm))
+			})
 		}
 		for range 2 {
 			busy.Add(1)
-			w.spawn(func() { defer busy.Add(-1); w.changeRecords(w.end().Add(calm)) })
+			w.spawn(func() {
+				defer busy.Add(-1)
+				w.changeRecords(w.end().Add(calm))
+			})
 		}
 		w.inject()
 		if w.sleep(time.Until(w.end().Add(calm))) {
@@ -350,7 +357,8 @@ func TestCluster(t *testing.T) {
 		w := simulateCluster(t, settings{seed: *clusterFlag, hosts: 3, faults: time.Duration(*unitsFlag) * unit,
 			mutant: mutantNamed(*mutantFlag), hint: hintOf(*clusterFlag, hint(*hintFlag)), trace: true})
 		fmt.Println(strings.Join(w.tr, "\n"))
-		if t.Log(&w.n); len(w.bad) > 0 {
+		t.Log(&w.n)
+		if len(w.bad) > 0 {
 			t.Error(strings.Join(w.bad, "\n"))
 		}
 		return

@@ -248,7 +248,8 @@ func TestLostWriteIsNotExcused(t *testing.T) {
 			continue
 		}
 		bad := strings.Join(simulateCluster(t, s).bad, "\n")
-		if t.Logf("seed %d: %s", s.seed, bad); strings.Contains(bad, namesFreedBytes) {
+		t.Logf("seed %d: %s", s.seed, bad)
+		if strings.Contains(bad, namesFreedBytes) {
 			return
 		}
 	}

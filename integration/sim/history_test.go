@@ -213,7 +213,11 @@ func zones(list []porcupine.Operation) string {
 func TestHistoryFindsLoss(t *testing.T) {
 	t.Parallel()
 	var h history
-	write := func(kind opKind) int64 { op := h.begin(1, kind); h.done(op, 0); return h.value(op) }
+	write := func(kind opKind) int64 {
+		op := h.begin(1, kind)
+		h.done(op, 0)
+		return h.value(op)
+	}
 	a := write(opPut)
 	lost := h.begin(1, opPut) // no reply and never seen: either result is correct
 	get := h.begin(1, opGet)

@@ -69,7 +69,8 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 			l.unsure = append(l.unsure, e.o)
 		case !called:
 			for i = 0; l.slots>>i&1 != 0; {
-				if i++; i == 64 {
+				i++
+				if i == 64 {
 					return tooHard, e.o
 				}
 			}
@@ -111,7 +112,8 @@ func (l *linearizable) settle(i int) (ok bool) {
 	for level := 0; len(work) > 0; level++ { // each round uses one more unanswered write
 		var after []config
 		for n := 0; n < len(work); n++ {
-			if tried++; tried > maxConfigs {
+			tried++
+			if tried > maxConfigs {
 				return false
 			}
 			c := l.read(work[n])

@@ -272,7 +272,10 @@ func (m *procFS) MkdirAll(name string) error {
 
 func (m *procFS) List(dir string) (names []string, err error) {
 	do := func() error {
-		return m.look(func(under *memfs.FS) (err error) { names, err = under.List(dir); return err })
+		return m.look(func(under *memfs.FS) (err error) {
+			names, err = under.List(dir)
+			return err
+		})
 	}
 	if strings.HasSuffix(dir, "/"+fsbackend.GenDir) { // a renewal or a survey, which hold no mutex
 		err = m.change(do)
@@ -286,7 +289,10 @@ func (m *procFS) List(dir string) (names []string, err error) {
 }
 
 func (m *procFS) Stat(name string) (in fsbackend.Info, err error) {
-	err = m.look(func(under *memfs.FS) (err error) { in, err = under.Stat(name); return err })
+	err = m.look(func(under *memfs.FS) (err error) {
+		in, err = under.Stat(name)
+		return err
+	})
 	return in, err
 }
 
@@ -386,7 +392,10 @@ func (f *simFile) ReadAt(b []byte, off int64) (n int, err error) {
 			return 0, err
 		}
 	}
-	err = f.at(func() error { n, err = p.h.cache.ReadAt(f.id, f.under, b, off); return err })
+	err = f.at(func() error {
+		n, err = p.h.cache.ReadAt(f.id, f.under, b, off)
+		return err
+	})
 	return n, err
 }
 
@@ -398,7 +407,10 @@ func (f *simFile) ReadUncachedAt(b []byte, off int64) (n int, err error) {
 	if p.isDead() {
 		return 0, errDead
 	}
-	err = f.at(func() error { n, err = p.h.cache.ReadUncachedAt(f.id, f.under, b, off); return err })
+	err = f.at(func() error {
+		n, err = p.h.cache.ReadUncachedAt(f.id, f.under, b, off)
+		return err
+	})
 	return n, err
 }
 
@@ -486,7 +498,10 @@ func (f *simFile) Size() (n int64, err error) {
 	if f.m.p.isDead() {
 		return 0, errDead
 	}
-	err = f.at(func() error { n, err = f.under.Size(); return err })
+	err = f.at(func() error {
+		n, err = f.under.Size()
+		return err
+	})
 	return n, err
 }
 

@@ -227,9 +227,11 @@ func (c *simConn) take(b []byte) (n int, wait time.Duration, err error) {
 		return 0, 0, syscall.ECONNRESET
 	case len(s.chunks) > 0:
 		first := &s.chunks[0]
-		if wait = max(first.at.Sub(now), cut); wait <= 0 {
+		wait = max(first.at.Sub(now), cut)
+		if wait <= 0 {
 			n = copy(b, first.b)
-			if first.b = first.b[n:]; len(first.b) == 0 {
+			first.b = first.b[n:]
+			if len(first.b) == 0 {
 				s.chunks = s.chunks[1:]
 			}
 			return n, 0, nil

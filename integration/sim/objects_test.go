@@ -170,12 +170,14 @@ func (p *process) open(l *lease.Lease) (err error) {
 		return p.openCluster(l)
 	}
 	if p.s.isObjects() {
-		if p.objects, err = p.openObjects(l); err == nil {
+		p.objects, err = p.openObjects(l)
+		if err == nil {
 			p.engine = p.objects
 		}
 		return err
 	}
-	if p.store, err = p.openStore(l); err == nil {
+	p.store, err = p.openStore(l)
+	if err == nil {
 		p.engine = p.store
 	}
 	return err

@@ -167,7 +167,8 @@ func replay(t *testing.T) {
 	w := simulate(t, settings{seed: *seedFlag, hosts: 3, faults: time.Duration(*unitsFlag) * unit,
 		mutant: mutantNamed(*mutantFlag), hint: hintOf(*seedFlag, hint(*hintFlag)), trace: true})
 	fmt.Println(strings.Join(w.tr, "\n"))
-	if t.Log(&w.n); len(w.bad) > 0 {
+	t.Log(&w.n)
+	if len(w.bad) > 0 {
 		t.Error(strings.Join(w.bad, "\n"))
 	}
 }

@@ -268,7 +268,8 @@ func (c *s3client) step() {
 		case hintWrites, hintBreaks:
 			n = 0
 		case hintLate: // versions stay for the check at the end
-			if key = c.rnd.IntN(allKeys); versioned(key) {
+			key = c.rnd.IntN(allKeys)
+			if versioned(key) {
 				n = 0
 			}
 		}

@@ -33,7 +33,8 @@ func (c *s3client) multipart(key int) {
 		part, r, copied := &blob{seeds: []int64{h.number()}, sizes: []int{size}}, reply{}, false
 		if i == len(sizes)-1 && c.rnd.IntN(2) == 0 { // only the last part may have any size
 			var from *blob
-			if from, r, copied = c.copyPart(key, made.UploadId, i+1); copied {
+			from, r, copied = c.copyPart(key, made.UploadId, i+1)
+			if copied {
 				part = from
 			}
 		}
@@ -73,10 +74,16 @@ func (c *s3client) multipart(key int) {
 	case 2, 3:
 		refusal = http.StatusNotFound
 		other := &s3client{w: w, id: c.id, rnd: c.rnd}
-		w.spawn(func() { w.sleep(w.duration(unit / 20)); other.abort(key, made.UploadId) })
+		w.spawn(func() {
+			w.sleep(w.duration(unit / 20))
+			other.abort(key, made.UploadId)
+		})
 	case 4:
 		refusal = http.StatusBadRequest
-		w.spawn(func() { w.sleep(w.duration(unit / 20)); c.sendPart(key, made.UploadId, 1, h.number(), 777) })
+		w.spawn(func() {
+			w.sleep(w.duration(unit / 20))
+			c.sendPart(key, made.UploadId, 1, h.number(), 777)
+		})
 	}
 	h.writes(id, h.keepBlob(id, b))
 	op := h.begin(s3op{key: key, kind: s3Put, id: id})

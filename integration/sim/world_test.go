@@ -269,7 +269,8 @@ func simulate(t *testing.T, s settings) *world {
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
 		w = newWorld(s)
-		if w.pauses = s.hint == hintNone && s.seed%4 == 1; w.pauses {
+		w.pauses = s.hint == hintNone && s.seed%4 == 1
+		if w.pauses {
 			w.wild /= 8 // owners must live through the pauses
 		}
 		w.run(t.Context())

@@ -100,7 +100,8 @@ func (k *key) become(s state, from, now tick) {
 func (k *key) settle(i int, found state, now tick) {
 	for j := range k.past {
 		if s := &k.past[j]; s.until == forEver {
-			if i--; i == -1 {
+			i--
+			if i == -1 {
 				s.state = found
 			} else {
 				s.until = now
@@ -231,7 +232,8 @@ func (c content) bytes() []byte { return slices.Concat(c.pieces...) }
 func (c content) equal(b []byte) bool {
 	for _, p := range c.pieces {
 		var ok bool
-		if b, ok = bytes.CutPrefix(b, p); !ok {
+		b, ok = bytes.CutPrefix(b, p)
+		if !ok {
 			return false
 		}
 	}

@@ -169,7 +169,8 @@ func contains(path, text string) (bool, error) {
 	defer f.Close()
 	b := make([]byte, 1<<20)
 	for at := int64(0); ; {
-		if at, err = f.Seek(at, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) {
+		at, err = f.Seek(at, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
 			return false, nil
 		} else if err != nil {
 			return false, err

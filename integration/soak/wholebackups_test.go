@@ -53,13 +53,15 @@ func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 // spares the first round: a killed backup holds garbage for so long that its removal would give up.
 func (w *wholeBackups) takeUnderKills(t *testing.T) {
 	var keep time.Time
-	if w.rounds++; w.rounds%2 == 0 && len(w.points) > 1 {
+	w.rounds++
+	if w.rounds%2 == 0 && len(w.points) > 1 {
 		keep = w.points[1].time.Add(-time.Millisecond)
 	}
 	attempts := 0
 	if err := wait.Retry(t.Context(), func() error {
 		life := rig.Timeout
-		if attempts++; attempts <= 2 && w.rounds > 1 {
+		attempts++
+		if attempts <= 2 && w.rounds > 1 {
 			life = time.Duration(w.r.IntN(attempts*500)) * time.Millisecond
 		}
 		// The limit makes a backup last long enough to meet the trouble.
@@ -111,7 +113,8 @@ func (w *wholeBackups) update(ctx context.Context, command period, keep time.Tim
 	}
 	for _, p := range w.points {
 		if !slices.Contains(listed, p) {
-			if w.pruned++; !p.time.Before(keep) {
+			w.pruned++
+			if !p.time.Before(keep) {
 				return 0, fmt.Errorf("the point of %v is gone", p.time)
 			}
 		}

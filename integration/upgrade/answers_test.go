@@ -230,7 +230,8 @@ func (f facts) addXML(path string, e xmlElement) {
 	}
 	for _, child := range e.Children {
 		name := child.XMLName.Local
-		if counts[name]++; counts[name] > 1 {
+		counts[name]++
+		if counts[name] > 1 {
 			name += fmt.Sprintf("[%d]", counts[name])
 		}
 		f.addXML(path+"/"+name, child)

@@ -171,7 +171,8 @@ func (a archive) check(want []backup) {
 		Backups int
 		Intact  bool
 	}
-	if a.decode(&verified, "backup", "--verify"); verified.Backups != len(want) || !verified.Intact {
+	a.decode(&verified, "backup", "--verify")
+	if verified.Backups != len(want) || !verified.Intact {
 		a.store.Errorf("%s: --verify finds %+v, want %d intact backups", a.name, verified, len(want))
 	}
 	if a.secret == "" {

@@ -41,10 +41,16 @@ type reply struct {
 
 const api = "/-/admin/v1"
 
-func (c client) as(u user) client        { c.user = u; return c }
-func (c client) anonymous() client       { return c.as(user{}) }
-func (c client) manager() client         { return c.as(c.store.admin) }
-func (c client) in(suffix string) client { c.bucket += "-" + suffix; return c }
+func (c client) as(u user) client {
+	c.user = u
+	return c
+}
+func (c client) anonymous() client { return c.as(user{}) }
+func (c client) manager() client   { return c.as(c.store.admin) }
+func (c client) in(suffix string) client {
+	c.bucket += "-" + suffix
+	return c
+}
 
 // create makes the bucket of the client.
 func (c client) create(header ...string) client {
@@ -95,7 +101,8 @@ func (c client) do(status int, request, body string, header ...string) reply {
 func (c client) await(status int, request, text string) (r reply) {
 	c.Helper()
 	wait.For(c.T, "an answer", func() (err error) {
-		if r, err = c.try(status, request, ""); err == nil && !strings.Contains(fmt.Sprint(r.header, r.body), text) {
+		r, err = c.try(status, request, "")
+		if err == nil && !strings.Contains(fmt.Sprint(r.header, r.body), text) {
 			err = fmt.Errorf("%s in %s lacks %q: %v %.1000s", request, c.bucket, text, r.header, r.body)
 		}
 		return err

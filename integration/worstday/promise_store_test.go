@@ -383,7 +383,10 @@ func (s *store) resize(percent uint64) {
 	})
 }
 
-func addDisks(s *store, a promise.Advice) { a.Says("add disks"); s.resize(1000) }
+func addDisks(s *store, a promise.Advice) {
+	a.Says("add disks")
+	s.resize(1000)
+}
 
 // peer is a server that accepts every request of a store, unless it fails.
 type peer struct {

@@ -99,7 +99,8 @@ func open(dir string) (*store, error) {
 			return nil, err
 		}
 		s.writers <- f
-		if s.readers[f.Name()], err = os.OpenFile(f.Name(), os.O_RDONLY|syscall.O_DIRECT, 0); err != nil {
+		s.readers[f.Name()], err = os.OpenFile(f.Name(), os.O_RDONLY|syscall.O_DIRECT, 0)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -140,7 +141,8 @@ func (s *store) put(name string, body io.Reader, size int64) (err error) {
 		f = <-s.writers
 		defer func() { s.writers <- f }()
 	} else {
-		if f, err = os.CreateTemp(s.dir, "own"); err != nil {
+		f, err = os.CreateTemp(s.dir, "own")
+		if err != nil {
 			return err
 		}
 		defer f.Close()
@@ -167,7 +169,8 @@ func (s *store) get(name string, w http.ResponseWriter) (err error) {
 	s.mu.Unlock()
 	f := s.readers[p.File]
 	if f == nil {
-		if f, err = os.Open(p.File); err != nil {
+		f, err = os.Open(p.File)
+		if err != nil {
 			return err
 		}
 		defer f.Close()

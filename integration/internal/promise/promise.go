@@ -108,7 +108,10 @@ const recovery = 5 * time.Minute
 func (w *Watch) Well(alerts ...string) {
 	w.T.Helper()
 	wait := harness.Within(recovery).Every(time.Second)
-	wait.For(w.T, "a status that is well", func() error { _, err := w.status(Well, string(Well)+"."); return err })
+	wait.For(w.T, "a status that is well", func() error {
+		_, err := w.status(Well, string(Well)+".")
+		return err
+	})
 	wait.For(w.T, "a console that is well", func() error { return w.console(Well, "") })
 	wait.For(w.T, "the end of the alerts", func() error {
 		w.healthy = w.scrape()

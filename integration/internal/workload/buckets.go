@@ -19,7 +19,8 @@ func (r *Run) bucketSteps(ctx context.Context, gateway int) func(*client) error 
 		name := fmt.Sprintf("%s%d-%d", r.prefix, gateway, made)
 		life := c.bucketLife(ctx, name)
 		err := c.send("the bucket "+name, life[next])
-		if next++; err != nil || next == len(life) {
+		next++
+		if err != nil || next == len(life) {
 			made, next = made+1, 0
 		}
 		return err

@@ -105,7 +105,8 @@ func (r *Run) work(ctx context.Context, c *client, step func(*client) error, beg
 		}
 		select {
 		case <-r.stopping:
-			if left--; err != nil {
+			left--
+			if err != nil {
 				return
 			}
 		default:
