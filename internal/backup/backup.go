@@ -125,7 +125,8 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err := b.create(ctx, lock); err != nil {
 		return Report{}, err
 	}
-	if keepSince, err = b.limit(keepSince); err != nil {
+	keepSince, err = b.limit(keepSince)
+	if err != nil {
 		return Report{}, err
 	}
 	r.report.Repository, r.report.KeepsAll = b.repo.ID(), keepSince.IsZero()
@@ -174,7 +175,8 @@ func (b *Backup) closeAfter(err error) {
 // open opens the repository, if there is one.
 func (b *Backup) open(ctx context.Context) (err error) {
 	if b.repo == nil {
-		if b.repo, err = repository.Open(ctx, b.Backend, b.Passphrase); errors.Is(err, repository.ErrNone) {
+		b.repo, err = repository.Open(ctx, b.Backend, b.Passphrase)
+		if errors.Is(err, repository.ErrNone) {
 			return nil
 		} else if err != nil {
 			return err
@@ -235,7 +237,8 @@ func (r *run) openVolumes(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("volume %s: %w", id, err)
 		}
-		if r.volumes[id] = v; r.opened != nil {
+		r.volumes[id] = v
+		if r.opened != nil {
 			r.opened(v)
 		}
 	}
@@ -244,7 +247,8 @@ func (r *run) openVolumes(ctx context.Context) error {
 
 // begin makes a new writer.
 func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
-	if r.writer, err = r.repo.NewWriter(ctx, lock); err != nil {
+	r.writer, err = r.repo.NewWriter(ctx, lock)
+	if err != nil {
 		return err
 	}
 	if r.Every > 0 {
@@ -332,7 +336,8 @@ func (r *run) prune(ctx context.Context, keepSince time.Time) error {
 	}
 	n, err := step()
 	r.report.Pinned = r.writer.Pinned()
-	if r.report.Removed += n; errors.Is(err, repository.ErrLacking) {
+	r.report.Removed += n
+	if errors.Is(err, repository.ErrLacking) {
 		r.note("%v", err)
 		return nil
 	}

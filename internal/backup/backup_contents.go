@@ -133,7 +133,8 @@ func (c *copier) queueBatches() {
 func (c *copier) passOn(leave int) error {
 	for c.waitingBytes > leave {
 		j := c.waiting[0]
-		if j.tasks.Wait(); c.ctx.Err() != nil {
+		j.tasks.Wait()
+		if c.ctx.Err() != nil {
 			break
 		}
 		c.waiting, c.waitingBytes = c.waiting[1:], c.waitingBytes-j.bytes()
@@ -210,7 +211,8 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 func (c *copier) missing(batch []task) (rest []task, size int, err error) {
 	for _, t := range batch {
 		for ; t.first < t.end && !t.link.Embedded(); t.first++ {
-			if t.blobs[t.first], err = c.writer.Find(t.origin(t.first)); err != nil {
+			t.blobs[t.first], err = c.writer.Find(t.origin(t.first))
+			if err != nil {
 				return nil, 0, err
 			} else if t.blobs[t.first].Ref == 0 {
 				break
@@ -247,11 +249,13 @@ func (c *copier) readTogether(batch []task, p []byte) int {
 func (c *copier) store(t task, data []byte, filled bool) (err error) {
 	named := checksumOf(t.job.item)
 	if t.link.Embedded() {
-		if data, t.checked = t.job.item.Data, true; !named.allows(data) {
+		data, t.checked = t.job.item.Data, true
+		if !named.allows(data) {
 			return errLost
 		}
 	} else {
-		if c.read.Add(int64(len(data))); !filled {
+		c.read.Add(int64(len(data)))
+		if !filled {
 			if err := c.volume.read(c.ctx, *t.link, t.first, data); err != nil {
 				return err
 			}
@@ -261,7 +265,8 @@ func (c *copier) store(t task, data []byte, filled bool) (err error) {
 		}
 	}
 	for chunk := range slices.Chunk(data, chunkBytes) {
-		if t.blobs[t.first], err = c.writer.Put(t.origin(t.first), chunk); err != nil {
+		t.blobs[t.first], err = c.writer.Put(t.origin(t.first), chunk)
+		if err != nil {
 			return err
 		}
 		t.first++
@@ -282,7 +287,8 @@ func (c *copier) check(o *object, buffer *[]byte) error {
 	size := o.bytesOf(0, rangeChunks)
 	*buffer = slices.Grow(*buffer, size)
 	return c.volume.readAll(c.ctx, o, (*buffer)[:size], func(i int, data []byte) (err error) {
-		if o.blobs[i], err = c.writer.Put(o.origin(i), data); err != nil {
+		o.blobs[i], err = c.writer.Put(o.origin(i), data)
+		if err != nil {
 			return err
 		}
 		return c.took(c.ctx, len(data))

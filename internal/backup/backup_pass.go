@@ -99,7 +99,8 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 		err = p.saveCut(ctx, c)
 		// The report needs the names of buckets, which only a pass over all names sees.
 		p.exact = c == p.first && (p.lostCount == 0 || !c.continues() && c.held(ctx, p.volume))
-		if c.close(ctx); err == nil {
+		c.close(ctx)
+		if err == nil {
 			return p.out.Close()
 		}
 		if !bytes.Equal(before, p.after) {
@@ -152,7 +153,8 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *reposito
 	if err := p.pace.wait(ctx, 0); err != nil {
 		return err
 	}
-	if p.namer.see(it); it.Entry.Encrypted && !p.sawKMS {
+	p.namer.see(it)
+	if it.Entry.Encrypted && !p.sawKMS {
 		envelope, err := sse.DecodeEnvelope(cluster.GetAttribute(it.Entry.Attrs, cluster.AttrSSE))
 		p.sawKMS = err == nil && envelope.Method == sse.KMS
 	}
@@ -172,8 +174,10 @@ func (p *pass) write(ctx context.Context, e *repository.Entry, it *nameserver.It
 			return err
 		}
 	}
-	if p.changed++; e.Lacks() {
-		if p.lostCount++; len(p.lost) < maxLost {
+	p.changed++
+	if e.Lacks() {
+		p.lostCount++
+		if len(p.lost) < maxLost {
 			p.lost = append(p.lost, p.namer.name(it))
 		}
 	}

@@ -34,7 +34,8 @@ func (r *run) save(ctx context.Context) (snap *repository.Snapshot, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if snap, err = r.saveSnapshot(ctx, parent); errors.Is(err, repository.ErrNames) {
+		snap, err = r.saveSnapshot(ctx, parent)
+		if errors.Is(err, repository.ErrNames) {
 			r.note("earlier backups are damaged, and this one does not depend on them: run ostor backup --verify")
 			snap, err = r.saveSnapshot(ctx, &repository.Snapshot{})
 		}
@@ -57,7 +58,8 @@ func (r *run) confirm(ctx context.Context, snap *repository.Snapshot) error {
 			return errSpoiled
 		}
 		var err error
-		if healed, err = r.repair(ctx); err != nil {
+		healed, err = r.repair(ctx)
+		if err != nil {
 			return err
 		}
 	}
@@ -115,18 +117,21 @@ func (r *run) saveSnapshot(ctx context.Context, parent *repository.Snapshot) (sn
 	for i := range snap.Volumes {
 		v := &snap.Volumes[i]
 		if before := parent.Volume(v.ID); before != nil {
-			if v.Tree = before.Tree; parent.Lost == 0 && r.writer.CanKeepAll() {
+			v.Tree = before.Tree
+			if parent.Lost == 0 && r.writer.CanKeepAll() {
 				v.Marks = before.Marks
 			}
 		}
-		if at, err = r.saveVolume(ctx, snap, v); err != nil {
+		at, err = r.saveVolume(ctx, snap, v)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if err := r.checkKeys(ctx); err != nil {
 		return nil, err
 	}
-	if snap.Files, err = r.saveFiles(ctx, parent.Files); err != nil {
+	snap.Files, err = r.saveFiles(ctx, parent.Files)
+	if err != nil {
 		return nil, err
 	}
 	if err := r.writer.Flush(); err != nil {

@@ -195,7 +195,8 @@ func TestChangesAcrossARestart(t *testing.T) {
 	first := s.backup()
 	for n, share := range []int64{30, 30, 6} { // with the journal, also after a restart, and without
 		s.do(fmt.Sprint("DELETE bucket/", n), "")
-		if want[fmt.Sprint("bucket/", n)] = "NoSuchKey"; n > 0 {
+		want[fmt.Sprint("bucket/", n)] = "NoSuchKey"
+		if n > 0 {
 			must.Do(s.server.Close())
 			for _, dir := range must.Get(filepath.Glob(s.Env.Path + "/services/*/journal")) {
 				if n == 2 {
@@ -267,7 +268,8 @@ func TestRestartIsNoReasonToPrune(t *testing.T) {
 	s.Every = time.Nanosecond
 	first := s.backup().Snapshot.Name.Time
 	time.Sleep(time.Millisecond) // its time is rounded up
-	if s.backup(); s.pruneDue(first.Add(time.Nanosecond)) || !s.pruneDue(first.Add(time.Since(first)*9/10)) {
+	s.backup()
+	if s.pruneDue(first.Add(time.Nanosecond)) || !s.pruneDue(first.Add(time.Since(first)*9/10)) {
 		t.Error("a new process must prune exactly if a snapshot is overdue")
 	}
 }
@@ -319,7 +321,8 @@ func TestContentsThatTheStoreHasLost(t *testing.T) {
 		t.Error(r.Objects)
 	}
 	s.has(map[string]string{"bucket/saved": padded(1), "bucket/parts": padded(2), "bucket/new": "ContentLost"})
-	if s.do("DELETE bucket/new", ""); s.backup().Snapshot.Lost != 0 {
+	s.do("DELETE bucket/new", "")
+	if s.backup().Snapshot.Lost != 0 {
 		t.Error("a deleted object is still lost")
 	}
 }
@@ -350,7 +353,8 @@ func TestGolden(t *testing.T) {
 		}
 		s.Backend, s.Passphrase = backend.Dir(dir), passphrase
 		before := must.Get(s.Backend.List(t.Context(), "contents"))
-		if s.backup(); len(must.Get(s.Backend.List(t.Context(), "contents"))) != len(before) {
+		s.backup()
+		if len(must.Get(s.Backend.List(t.Context(), "contents"))) != len(before) {
 			t.Error("a backup of the restored store saves contents again")
 		}
 	}

@@ -31,7 +31,8 @@ func (r *run) publishCatalog(ctx context.Context) {
 func (r *run) catalog(ctx context.Context) (c discovery.Catalog, err error) {
 	names := r.repo.Snapshots()
 	if r.report.Removed > 0 {
-		if names, err = r.repo.ListSnapshots(ctx); err != nil {
+		names, err = r.repo.ListSnapshots(ctx)
+		if err != nil {
 			return c, err
 		}
 	}

@@ -77,7 +77,8 @@ func (v *volume) lookup(ctx context.Context, q cluster.LookupRequest) (it *names
 	})
 	for offset := int64(0); err == nil && it.Entry.PartCount > 0 && offset < it.Entry.Size; {
 		var parts []cluster.Part
-		if parts, err = keys.Parts(ctx, q.Bucket, q.Key, it.Entry.Table, offset, 0); len(parts) == 0 {
+		parts, err = keys.Parts(ctx, q.Bucket, q.Key, it.Entry.Table, offset, 0)
+		if len(parts) == 0 {
 			break
 		}
 		it.Parts, offset = append(it.Parts, parts...), parts[len(parts)-1].Offset+parts[len(parts)-1].Size

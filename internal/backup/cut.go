@@ -101,12 +101,14 @@ func takeCut(ctx context.Context, v *volume, since marks, busy func(requests uin
 }
 
 func (c *cut) take(ctx context.Context, v *volume, since marks, limit time.Duration) (err error) {
-	if c.desc, err = v.NewestVolume(); err != nil {
+	c.desc, err = v.NewestVolume()
+	if err != nil {
 		return err
 	}
 	for _, id := range c.desc.Names {
 		s := &cutServer{id: id, stop: func() {}}
-		if s.Cutter, err = v.Cutter(id); err != nil {
+		s.Cutter, err = v.Cutter(id)
+		if err != nil {
 			return s.explain(err)
 		}
 		c.servers = append(c.servers, s)
@@ -143,7 +145,8 @@ func (c *cut) checkComplete() error {
 		}
 		reports[s.id] = &s.taken.Slots
 	}
-	if c.owners = c.desc.Owners(reports); !c.owners.Incomplete.Empty() {
+	c.owners = c.desc.Owners(reports)
+	if !c.owners.Incomplete.Empty() {
 		return fault.New(fault.Unavailable, "no name server has the names of %d slots: run ostor fsck",
 			c.owners.Incomplete.Len())
 	}
@@ -247,10 +250,12 @@ func (s *cutServer) entries(ctx context.Context, r cluster.ReadCutRequest) repos
 	more := true
 	return func() (*repository.Entry, error) {
 		for len(items) == 0 {
-			if reading.Wait(); !more || err != nil {
+			reading.Wait()
+			if !more || err != nil {
 				return nil, s.explain(err)
 			}
-			if items, r.After, more = page.Items, page.Next, page.Next != nil; more {
+			items, r.After, more = page.Items, page.Next, page.Next != nil
+			if more {
 				reading.Go(read)
 			}
 		}

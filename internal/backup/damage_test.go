@@ -67,7 +67,8 @@ func TestHealingTakesNoWrongBytes(t *testing.T) {
 	if r, _ := s.backupWith(w, faults{store: 1}, time.Time{}); r.Healed > 0 || r.Snapshot.Lost != 2 {
 		t.Errorf("with wrong bytes from each read: %+v, %d lost", r, r.Snapshot.Lost)
 	}
-	if s.verify(); s.backup().Healed != 2 {
+	s.verify()
+	if s.backup().Healed != 2 {
 		t.Error("the next backup does not heal both")
 	}
 	r := restoreOf(t, w, "")
@@ -237,7 +238,8 @@ func TestFullRepositoryKeepsTheLastWholeBackup(t *testing.T) {
 				t.Errorf("the backup returns %v", err)
 			}
 			r := restoreOf(t, w, "")
-			if r.At = whole.Time; r.Repository.Snapshots()[0].ID != whole.ID {
+			r.At = whole.Time
+			if r.Repository.Snapshots()[0].ID != whole.ID {
 				t.Fatalf("%v are left, want them from %s on", r.Repository.Snapshots(), whole)
 			}
 			restored(t, r).has(map[string]string{"bucket/a": padded(2)})
@@ -294,7 +296,8 @@ func TestReadsThatOnlyTimeOut(t *testing.T) {
 		t.Error("a minute of timeouts is not measured")
 	}
 	server.worked()
-	if server.failed(time.Now()); server.hangs(0) {
+	server.failed(time.Now())
+	if server.hangs(0) {
 		t.Error("a quick failure after a success counts as hanging")
 	}
 }

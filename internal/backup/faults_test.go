@@ -204,7 +204,8 @@ func (w *world) spoil(silent bool) (what string) {
 func (w *world) connect(v *volume) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if v.objects, v.grace = (faultyServers{w, v.Topology}), 0; w.awayAt > 0 {
+	v.objects, v.grace = (faultyServers{w, v.Topology}), 0
+	if w.awayAt > 0 {
 		v.patience = 100 * time.Millisecond
 	}
 }
@@ -238,7 +239,8 @@ func (s faultyServer) request(id cluster.ObjectID) (way int, rotten bool, err er
 	w := s.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.away = w.away || countDown(&w.awayAt); w.away || w.killed {
+	w.away = w.away || countDown(&w.awayAt)
+	if w.away || w.killed {
 		return 0, false, errAway
 	}
 	if w.happens(w.store) {

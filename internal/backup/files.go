@@ -39,7 +39,8 @@ var logDirs = []string{"audit", "usage"}
 // saveFiles saves what is in no name server. It lists again if a gateway replaces a file meanwhile.
 func (r *run) saveFiles(ctx context.Context, base repository.Tree) (t repository.Tree, err error) {
 	for range maxPasses {
-		if t, err = r.tryFiles(ctx, base); !errors.Is(err, fs.ErrNotExist) {
+		t, err = r.tryFiles(ctx, base)
+		if !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
 	}
@@ -72,7 +73,8 @@ func (r *run) tryFiles(ctx context.Context, base repository.Tree) (t repository.
 	out := r.writer.NewRun()
 	for err == nil {
 		var old, now *repository.Entry
-		switch old, now, err = next(); {
+		old, now, err = next()
+		switch {
 		case now != nil:
 			err = r.saveFile(out, old, now, control)
 		case old != nil && string(old.Key) == daemon.RestoredKMSFile && r.writer.CanKeep(old):
@@ -98,7 +100,8 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 	}
 	files := clusterkey.FilesOf(keys)
 	if name := e.KMS(); name != "" && !backend.IsURL(name) {
-		if files[daemon.RestoredKMSFile], err = daemon.ReadKMSFile(name); err != nil {
+		files[daemon.RestoredKMSFile], err = daemon.ReadKMSFile(name)
+		if err != nil {
 			return nil, fmt.Errorf("read the keys of --kms: %w", err)
 		}
 	}
@@ -126,7 +129,8 @@ func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, co
 	}
 	data, inMemory := control[string(now.Key)]
 	content := io.ReaderAt(bytes.NewReader(data))
-	if now.Value = make([]byte, stampBytes); !inMemory {
+	now.Value = make([]byte, stampBytes)
+	if !inMemory {
 		f, err := r.Env.FS.OpenRead(string(now.Key)) // refreshes the size on NFS
 		if err != nil {
 			return err
@@ -138,7 +142,8 @@ func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, co
 		}
 		binary.LittleEndian.PutUint64(now.Value, uint64(info.Size()))
 		binary.LittleEndian.PutUint64(now.Value[8:], uint64(info.ModTime().UnixNano()))
-		if content = (uncached{f}); bytes.HasPrefix(old.Value, now.Value) {
+		content = (uncached{f})
+		if bytes.HasPrefix(old.Value, now.Value) {
 			return nil
 		}
 	}
@@ -162,7 +167,8 @@ func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error 
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		if piece = piece[:n]; n == 0 {
+		piece = piece[:n]
+		if n == 0 {
 			break
 		}
 		r.read.Add(int64(n))

@@ -116,7 +116,8 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	}
 	v, err := f.newView(ctx)
 	if err != nil && ctx.Err() == nil {
-		if f.failure, f.failed = err, time.Now(); fault.KindOf(err) == fault.Denied {
+		f.failure, f.failed = err, time.Now()
+		if fault.KindOf(err) == fault.Denied {
 			f.failed = f.failed.Add(keepRefusal)
 		}
 	}
@@ -137,7 +138,8 @@ func (f *Finder) newView(ctx context.Context) (v *view, err error) {
 		}
 	}
 	if f.repo == nil {
-		if f.repo, err = f.open(ctx); err != nil {
+		f.repo, err = f.open(ctx)
+		if err != nil {
 			return nil, err
 		}
 		f.history = newSearchedHistory()
@@ -146,10 +148,12 @@ func (f *Finder) newView(ctx context.Context) (v *view, err error) {
 	if last := f.view.Load(); last != nil && last.repo == v.repo {
 		v.sieve = last.sieve
 	}
-	if v.snapshots, err = f.repo.ListSnapshots(ctx); err != nil {
+	v.snapshots, err = f.repo.ListSnapshots(ctx)
+	if err != nil {
 		return nil, err
 	}
-	if v.newest, err = v.lastIntact(ctx, len(v.snapshots)); err != nil {
+	v.newest, err = v.lastIntact(ctx, len(v.snapshots))
+	if err != nil {
 		return nil, err
 	}
 	if v.newest == nil {

@@ -119,7 +119,8 @@ func (h *searchedHistory) claimSearch() bool {
 func (h *searchedHistory) endSearch(begun time.Time, found bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.pausedUntil = time.Now(); !found {
+	h.pausedUntil = time.Now()
+	if !found {
 		h.pausedUntil = h.pausedUntil.Add(max(leastPause, pauseFactor*time.Since(begun)))
 	}
 }
@@ -138,7 +139,8 @@ type historySearch struct {
 
 // note keeps the result of a step. It returns only errors of the backend.
 func (q *historySearch) note(found *object, err error) error {
-	if q.found = found; fault.KindOf(err) == fault.Corrupt {
+	q.found = found
+	if fault.KindOf(err) == fault.Corrupt {
 		q.damage = err
 		return nil
 	}

@@ -83,7 +83,8 @@ func (v *view) byOrigin(ctx context.Context, s *cluster.Sought) (_ *object, err 
 	for i := range origins {
 		origins[i] = o.origin(i)
 	}
-	if o.blobs, err = v.repo.FindOrigins(ctx, origins); err != nil || o.lacks() || o.sum() != s.CRC32C {
+	o.blobs, err = v.repo.FindOrigins(ctx, origins)
+	if err != nil || o.lacks() || o.sum() != s.CRC32C {
 		return nil, err
 	}
 	return o, nil

@@ -100,7 +100,8 @@ func (v *sieve) learn(r *sievedRun, next repository.Cursor) error {
 	}
 	slices.Sort(prints)
 	r.sections = append(r.sections, section{r.next, slices.Clone(prints)})
-	if r.whole = e == nil; !r.whole {
+	r.whole = e == nil
+	if !r.whole {
 		r.next = slices.Clone(e.Key)
 	}
 	v.room -= max(len(prints), 2*n) // entries without objects take time too

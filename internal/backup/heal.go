@@ -52,7 +52,8 @@ func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository
 		return origin, nil, nil
 	}
 	saved := objects[at]
-	if origin = saved.origin(i); v.hasServer(saved.link.Server) {
+	origin = saved.origin(i)
+	if v.hasServer(saved.link.Server) {
 		if data, err := h.readChunk(ctx, v, &saved, i); !errors.Is(err, errLost) {
 			return origin, data, err
 		}
@@ -65,7 +66,8 @@ func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository
 	for link, size := range now.Objects {
 		o := object{link, size, saved.blobs}
 		same := o.origin(i) == origin || sameVersion && at == 0 && size == saved.size
-		switch at--; {
+		at--
+		switch {
 		case same && link.Embedded() && checksumOf(now).allows(now.Data):
 			return origin, now.Data, nil
 		case same && !link.Embedded():

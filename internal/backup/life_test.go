@@ -201,7 +201,8 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 	}
 	time.Sleep(2 * time.Millisecond) // snapshots and versions get different times
 	l.spoiled = l.spoiled && (!listsAll || err != nil)
-	if l.survey(); r.Snapshot != nil && r.Snapshot.Lost == 0 && err == nil && !l.spoiled &&
+	l.survey()
+	if r.Snapshot != nil && r.Snapshot.Lost == 0 && err == nil && !l.spoiled &&
 		!l.whole[r.Snapshot.Name.ID] {
 		l.Fatal("rule 2: the backup cannot be restored")
 	}
@@ -231,7 +232,8 @@ func (l *life) verify(f faults) {
 		}
 		ignore := func(Object, repository.SnapshotName) {}
 		v := Verification{Share: 1, Rate: Unlimited, Bar: &progress.Bar{}, Affected: ignore, Lacking: ignore}
-		if found, err = v.Run(ctx, repo); err != nil || found.Clean() {
+		found, err = v.Run(ctx, repo)
+		if err != nil || found.Clean() {
 			return err
 		}
 		return repo.Note(ctx, found)
@@ -446,12 +448,14 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	for name, want := range l.states[snapshot.ID] {
 		b := got[name]
 		l.checkOwners(b)
-		if want.Epoch = b.Epoch; !reflect.DeepEqual(b, want) {
+		want.Epoch = b.Epoch
+		if !reflect.DeepEqual(b, want) {
 			l.Fatalf("rule 2: the restored store has %v, want %v", b, want)
 		}
 		l.checkRestored(bucketState{}, b, want, false)
 	}
-	if l.Backend, l.opened = l.world, l.world.connect; l.rand.IntN(3) > 0 {
+	l.Backend, l.opened = l.world, l.world.connect
+	if l.rand.IntN(3) > 0 {
 		old, l.store, l.volume = l.store, old, oldVolume
 	}
 	l.world.clock += int64(time.Hour) // the lock of a killed backup of the other host ends
@@ -461,7 +465,8 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 // end shows that the repository recovers, once the store has nothing that it cannot read.
 func (l *life) end() {
 	for name, b := range l.look() {
-		if l.deleteBucket(name); name != "copy" {
+		l.deleteBucket(name)
+		if name != "copy" {
 			l.as(b.Owner).do("PUT "+name, "")
 			l.as(b.Owner).do("PUT "+name+"/a", l.someBody())
 		}

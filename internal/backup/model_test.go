@@ -101,7 +101,8 @@ func (m *model) write(name, key string) string {
 	b, err := m.volume.getBucket(m.Context(), name)
 	if err != nil {
 		c := m.as(m.users[m.rand.IntN(6)/5].ID)
-		if c.do("PUT "+name, ""); m.rand.IntN(4) > 0 {
+		c.do("PUT "+name, "")
+		if m.rand.IntN(4) > 0 {
 			c.do("PUT "+name+"?versioning", versioned)
 		}
 		return "make " + name
@@ -246,7 +247,8 @@ func (m *model) inspect(repo *repository.Repository,
 	var n namer
 	err = repo.Below(ctx, snap.Volumes[0].Tree, nil).Each(func(e *repository.Entry) error {
 		it := must.Get(nameserver.DecodeItem(e.Key, e.Value))
-		if n.see(it); n.buckets[it.In] == "" {
+		n.see(it)
+		if n.buckets[it.In] == "" {
 			return nil
 		}
 		want, path := m.bodies[it.Entry.ETag], n.buckets[it.In]+"/"+it.Entry.Key

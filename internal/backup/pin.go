@@ -52,7 +52,8 @@ func (r *Restore) pinNewest(ctx context.Context) (none repository.SnapshotName, 
 	if err := r.pin(ctx, r.Repository, snapshots[0]); err != nil {
 		return none, err
 	}
-	if snapshots, err = r.snapshots(ctx); err != nil { // the same one, or a newer one
+	snapshots, err = r.snapshots(ctx)
+	if err != nil { // the same one, or a newer one
 		return none, err
 	}
 	return snapshots[0], nil

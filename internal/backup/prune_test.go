@@ -70,7 +70,8 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 		t.Errorf("the disk that was mounted late has %d of 5 snapshots", countSnapshots(t, below))
 	}
 	at.mount(hidden)
-	if s.backUpTwice(); countSnapshots(t, hidden) != 1 {
+	s.backUpTwice()
+	if countSnapshots(t, hidden) != 1 {
 		t.Errorf("after a move, the schedule's repository has %d snapshots", countSnapshots(t, hidden))
 	}
 	must.Do(os.CopyFS(hidden, os.DirFS(below)))
@@ -84,7 +85,8 @@ func TestRecordOfAPathPrunesNothing(t *testing.T) {
 	s, at, old := withOldDisk(t)
 	at.mount(old)
 	must.Do(record(s.Env.FS, begunAtPrefix, placeID(s.Backend))) // as 0.4.0 does
-	if s.backUpTwice(); countSnapshots(t, old) != 5 {
+	s.backUpTwice()
+	if countSnapshots(t, old) != 5 {
 		t.Errorf("%d of 5 snapshots are left", countSnapshots(t, old))
 	}
 	if left := must.Get(records(s.Env.FS, begunAtPrefix)); len(left) > 0 {

@@ -79,7 +79,8 @@ func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []b
 		}
 		// The server may have restarted after the first failure. Its mount gets some time too, but
 		// not anew for each object.
-		if failures++; trouble.failed(begun) > v.grace && failures > 1 {
+		failures++
+		if trouble.failed(begun) > v.grace && failures > 1 {
 			return errLost
 		}
 		return fault.New(fault.Unavailable, "object server %s cannot read object %s: %v", l.Server, l.Object, err)
@@ -136,7 +137,8 @@ func (t *trouble) failed(begun time.Time) time.Duration {
 		t.first = begun
 	}
 	if time.Since(begun) > time.Second {
-		if t.slowUntil = time.Now(); t.slowSince.IsZero() {
+		t.slowUntil = time.Now()
+		if t.slowSince.IsZero() {
 			t.slowSince = begun
 		}
 	}

@@ -96,7 +96,8 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	entries := func() repository.Cursor {
 		return r.Repository.Below(ctx, tree, nameserver.ItemsBelow(p.from.ID, p.From.Prefix))
 	}
-	if p.volume, err = openVolume(ctx, e, desc.ID, false); err != nil {
+	p.volume, err = openVolume(ctx, e, desc.ID, false)
+	if err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -104,7 +105,8 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 			err = closing
 		}
 	}()
-	if p.accounts, err = daemon.OpenAccounts(e.FS, e.Config, p.volume); err != nil {
+	p.accounts, err = daemon.OpenAccounts(e.FS, e.Config, p.volume)
+	if err != nil {
 		return nil, err
 	}
 	if err := r.followOwner(ctx, p, snapshot); err != nil {
@@ -200,13 +202,15 @@ var notCopied = []uint16{cluster.AttrPolicy, cluster.AttrLifecycle, cluster.Attr
 func (p *partRestore) findTarget(ctx context.Context) error {
 	name := cmp.Or(p.As.Bucket, p.From.Bucket)
 	to, err := p.volume.getBucket(ctx, name)
-	if p.to, p.isNew = &to, fault.KindOf(err) == fault.NoBucket; err == nil {
+	p.to, p.isNew = &to, fault.KindOf(err) == fault.NoBucket
+	if err == nil {
 		return p.checkTarget()
 	} else if !p.isNew {
 		return err
 	}
 	to = *p.from
-	if to.Name, to.ID = name, cluster.BucketID(cluster.RandomID()); name != p.From.Bucket { // the old id is sealed
+	to.Name, to.ID = name, cluster.BucketID(cluster.RandomID())
+	if name != p.From.Bucket { // the old id is sealed
 		to.Created = time.Now()
 		to.Attrs = slices.DeleteFunc(slices.Clone(to.Attrs), func(a cluster.Attribute) bool {
 			return slices.Contains(notCopied, a.ID)
@@ -215,7 +219,8 @@ func (p *partRestore) findTarget(ctx context.Context) error {
 			to.Attrs = cluster.SetAttribute(to.Attrs, cluster.AttrACL, nil)
 		}
 	}
-	if _, err = p.accounts.Get(ctx, to.Owner); fault.KindOf(err) == fault.NotFound {
+	_, err = p.accounts.Get(ctx, to.Owner)
+	if fault.KindOf(err) == fault.NotFound {
 		return fault.New(fault.Precondition, "the owner of %q, user %s, was deleted: let another user make the "+
 			"bucket, and name it with --as", p.From.Bucket, to.Owner)
 	}
@@ -245,7 +250,8 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 	one.adapt = func(it *nameserver.Item) (bool, error) { return p.adapt(ctx, it) }
 	one.newID = func(cluster.ObjectID) cluster.ObjectID { return cluster.NewObjectID() }
 	one.keepNewer, one.keepACLs, one.versioning = p.KeepNewer, !p.restoresACLs(), p.to.Versioning
-	if one.namer.buckets[p.to.ID] = p.to.Name; p.isNew {
+	one.namer.buckets[p.to.ID] = p.to.Name
+	if p.isNew {
 		one.result.Buckets = 1
 	}
 	to, err := overflow.Whole(ctx, p.volume, p.to, cluster.AttrLifecycle)
@@ -253,7 +259,8 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 		return err
 	}
 	if rules := cluster.GetAttribute(to.Attrs, cluster.AttrLifecycle); rules != nil {
-		if one.rules, err = lifecycle.Parse(rules); err != nil {
+		one.rules, err = lifecycle.Parse(rules)
+		if err != nil {
 			return err
 		}
 	}
@@ -278,8 +285,10 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 		return false, nil
 	}
 	e, was := &it.Entry, sse.Place{Bucket: it.In, Key: it.Entry.Key}
-	if it.In = p.to.ID; p.As.Prefix != "" {
-		if e.Key = p.As.Prefix + strings.TrimPrefix(e.Key, p.From.Prefix); len(e.Key) > cluster.MaxKeyBytes {
+	it.In = p.to.ID
+	if p.As.Prefix != "" {
+		e.Key = p.As.Prefix + strings.TrimPrefix(e.Key, p.From.Prefix)
+		if len(e.Key) > cluster.MaxKeyBytes {
 			return false, fault.New(fault.Invalid, "with the new prefix, the key %q would be too long", was.Key)
 		}
 	}

@@ -113,7 +113,8 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 	if err != nil && !begun {
 		return nil, err
 	}
-	if t.marker, err = os.OpenFile(name, os.O_RDWR, 0); err != nil {
+	t.marker, err = os.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -135,7 +136,8 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 	if err := fsbackend.SyncHostDir(dir); err != nil {
 		return nil, err
 	}
-	if t.continues = string(before) == plan; t.continues {
+	t.continues = string(before) == plan
+	if t.continues {
 		return t, nil
 	}
 	// On a shared file system, the survivors on other hosts may not have written anything yet.

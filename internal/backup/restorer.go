@@ -69,7 +69,8 @@ func (r *Restore) snapshots(ctx context.Context) ([]repository.SnapshotName, err
 	}
 	oldest := all[0]
 	all = slices.DeleteFunc(all, func(n repository.SnapshotName) bool { return !r.At.IsZero() && n.Time.After(r.At) })
-	if slices.Reverse(all); len(all) == 0 {
+	slices.Reverse(all)
+	if len(all) == 0 {
 		return nil, fmt.Errorf("%s %w up to %s: the oldest is of %s", r.Repository, ErrNoSnapshot,
 			r.At.Format(time.RFC3339Nano), oldest)
 	}
@@ -222,18 +223,21 @@ func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<
 // prepare returns nil for an item that is left out.
 func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, err error) {
 	w = &work{entry: e, newID: r.newID}
-	if w.Item, w.objects, err = decode(e); err != nil {
+	w.Item, w.objects, err = decode(e)
+	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(e.Blobs, hasNoSum) {
 		w.wrong = sync.OnceValues(func() ([]repository.Ref, error) { return judge(ctx, r.Repository, e) })
 	}
-	if r.namer.see(w.Item); w.Bucket != nil {
+	r.namer.see(w.Item)
+	if w.Bucket != nil {
 		if err := r.learnOwners(w.Bucket.ID, w.Bucket); err != nil {
 			return nil, err
 		}
 	}
-	if w.owners = r.owners[w.In]; w.Upload == nil { // an upload keeps its time
+	w.owners = r.owners[w.In]
+	if w.Upload == nil { // an upload keeps its time
 		if err := w.settleOwner(&w.Entry); err != nil {
 			return nil, err
 		}
@@ -287,7 +291,8 @@ func (r *restorer) restore(ctx context.Context, w *work) (err error) {
 	}
 	var action Action
 	err = r.volume.patiently(ctx, func() (err error) {
-		if action, err = step(ctx, w); fault.KindOf(err) == fault.GuardGone { // a server has restarted
+		action, err = step(ctx, w)
+		if fault.KindOf(err) == fault.GuardGone { // a server has restarted
 			return fault.New(fault.Unavailable, "%v", err)
 		}
 		return err

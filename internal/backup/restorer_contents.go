@@ -39,7 +39,8 @@ func (r *restorer) withContents(ctx context.Context, w *work, objects []object, 
 	}
 	guarded := make([]cluster.Link, len(objects))
 	defer func() {
-		if guarded = slices.DeleteFunc(guarded, cluster.Link.IsZero); err != nil && len(guarded) > 0 {
+		guarded = slices.DeleteFunc(guarded, cluster.Link.IsZero)
+		if err != nil && len(guarded) > 0 {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 			defer cancel()
 			_ = keys.DropGuard(ctx, guarded) // otherwise they expire
@@ -152,7 +153,8 @@ func (r *restorer) readContent(ctx context.Context, w *work, o *object, use func
 		r.buffers <- b.buffers
 	}()
 	b.readAhead()
-	if b.advance(); b.err != nil { // before a server waits for the bytes
+	b.advance()
+	if b.err != nil { // before a server waits for the bytes
 		return false, b.err
 	}
 	err = use(b)
@@ -178,7 +180,8 @@ type body struct {
 
 func (b *body) readAhead() {
 	b.asked = b.rest[:min(len(b.rest), rangeChunks)]
-	if b.rest, b.ahead = b.rest[len(b.asked):], nil; len(b.asked) == 0 {
+	b.rest, b.ahead = b.rest[len(b.asked):], nil
+	if len(b.asked) == 0 {
 		return
 	}
 	b.buffers[0], b.buffers[1] = b.buffers[1], b.buffers[0]
@@ -192,7 +195,8 @@ func (b *body) advance() {
 	b.reading.Wait()
 	b.blobs, b.err = b.ahead, b.aheadErr
 	for i, data := range b.blobs {
-		if b.doubtful = b.doubtful || b.asked[i].Doubtful(data); data == nil {
+		b.doubtful = b.doubtful || b.asked[i].Doubtful(data)
+		if data == nil {
 			b.err = errDamaged
 		}
 	}
@@ -207,7 +211,8 @@ func (b *body) Read(p []byte) (int, error) {
 		return 0, cmp.Or(b.err, io.EOF)
 	}
 	n := copy(p, b.blobs[0])
-	if b.blobs[0] = b.blobs[0][n:]; len(b.blobs[0]) == 0 {
+	b.blobs[0] = b.blobs[0][n:]
+	if len(b.blobs[0]) == 0 {
 		b.blobs = b.blobs[1:]
 	}
 	b.r.Bar.Add(int64(n))
@@ -258,7 +263,8 @@ func (c *sharedCopies) find(o *object, class uint8) (_ original, stored func(ori
 		c.originals = map[[sha256.Size]byte]*awaited{}
 	}
 	first := &awaited{}
-	if first.storing.Add(1); len(c.originals) < maxOriginals {
+	first.storing.Add(1)
+	if len(c.originals) < maxOriginals {
 		c.originals[key] = first
 	}
 	return original{}, func(own original, err error) {

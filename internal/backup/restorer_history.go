@@ -56,7 +56,8 @@ func (r *restorer) goesBehind(ctx context.Context, w *work, keyExists bool) (beh
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.decided && keyExists {
-		if h.behind, err = r.meetsUnsaved(ctx, w); err != nil {
+		h.behind, err = r.meetsUnsaved(ctx, w)
+		if err != nil {
 			return false, err
 		}
 	}

@@ -60,7 +60,8 @@ func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) 
 	}
 	if taken {
 		id = spareID(e)
-		if twin, err = r.volume.lookup(ctx, byID(w, id)); err != nil {
+		twin, err = r.volume.lookup(ctx, byID(w, id))
+		if err != nil {
 			return "", err
 		}
 	}
@@ -125,7 +126,8 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 	behind = behind || id != w.Entry.ClientID()
 	action, inFront = Added, now == nil || !behind && now.Entry.Version.Compare(w.Entry.Version) < 0
 	if inFront && w.Entry.DeleteMarker && now != nil && !now.Entry.DeleteMarker && !w.history.current.added {
-		if action = Hidden; r.keepNewer || w.Kind != nameserver.ItemCurrent {
+		action = Hidden
+		if r.keepNewer || w.Kind != nameserver.ItemCurrent {
 			return Kept, true, nil
 		}
 	}
@@ -260,7 +262,8 @@ func (v *volume) partsOf(ctx context.Context, bucket cluster.BucketID, u *cluste
 	all := map[int32]cluster.Part{}
 	for after, more := int32(0), true; more; {
 		var parts []cluster.Part
-		if parts, more, err = keys.ListParts(ctx, bucket, u.Key, u.ID, after, 0); err != nil {
+		parts, more, err = keys.ListParts(ctx, bucket, u.Key, u.ID, after, 0)
+		if err != nil {
 			return nil, err
 		}
 		for _, p := range parts {

@@ -64,7 +64,8 @@ func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (a
 	target := &work{Item: now, newID: withSameTime, wrong: w.wrong} // it may have another storage class by now
 	i := -1
 	for link, size := range now.Objects {
-		if i++; link.Embedded() {
+		i++
+		if link.Embedded() {
 			continue
 		}
 		o := object{link: link, size: size}

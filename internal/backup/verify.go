@@ -42,7 +42,8 @@ func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*r
 	var n namer
 	return found, repo.Walk(ctx, func(snap *repository.Snapshot, volume cluster.ServiceID, e *repository.Entry) error {
 		lost := found.Harms(e)
-		if n.volume = volume; volume == 0 {
+		n.volume = volume
+		if volume == 0 {
 			if lost {
 				v.Affected(Object{Key: string(e.Key)}, snap.Name)
 			}
@@ -52,7 +53,8 @@ func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*r
 		if err != nil {
 			return err
 		}
-		if n.see(it); lost {
+		n.see(it)
+		if lost {
 			v.Affected(n.name(it), snap.Name)
 		} else if e.Lacks() {
 			v.Lacking(n.name(it), snap.Name)

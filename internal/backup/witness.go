@@ -124,7 +124,8 @@ func (w *Witness) Attempt(ctx context.Context, task discovery.BackupTask, do fun
 			switch was := hangs; {
 			case running.Err() != nil:
 			case errors.Is(err, errHangs):
-				if hangs = true; !was {
+				hangs = true
+				if !was {
 					w.Log.Warn("the backup repository hangs", "repository", w.Location, logkey.Error, err)
 					w.note(w.failUnless(!known, id, task, err))
 				}

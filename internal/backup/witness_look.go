@@ -53,7 +53,8 @@ func (w *Witness) look(ctx context.Context, limit time.Duration, skip func(disco
 			continue
 		}
 		other := *w
-		if other.Location = c.Location; c.Maker != nil {
+		other.Location = c.Location
+		if c.Maker != nil {
 			other.Maker = *c.Maker
 		} else if !w.describes(c) { // nobody knows its flags, so the advice removes no snapshot
 			other.Maker = discovery.BackupMaker{Store: w.Maker.Store, Forget: other.forgetCommand(),
@@ -144,7 +145,8 @@ func (w *Witness) list(ctx context.Context, limit time.Duration) ([]string, erro
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*limit)
 			defer cancel()
 			var be backend.Backend
-			if be, l.err = backend.Open(ctx, w.Location, w.Profile); l.err == nil {
+			be, l.err = backend.Open(ctx, w.Location, w.Profile)
+			if l.err == nil {
 				l.ids, l.err = repository.ListUsedIDs(ctx, be)
 			}
 		}()

@@ -193,7 +193,8 @@ func (b *bucket) list(ctx context.Context, query url.Values, prefix string) list
 			for !pages.Done && n > 0 && page[n-1].Key == page[len(page)-1].Key {
 				n--
 			}
-			if held = page[n:]; n > 0 && !yield(page[:n], nil) {
+			held = page[n:]
+			if n > 0 && !yield(page[:n], nil) {
 				return
 			}
 		}

@@ -51,7 +51,8 @@ func (d Dir) write(name string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if err = fill(f, data); err == nil {
+	err = fill(f, data)
+	if err == nil {
 		err = os.Rename(f.Name(), d.path(name))
 	}
 	if err != nil {
@@ -157,7 +158,8 @@ func (d Dir) scanFile(ctx context.Context, name string, fn func(File) error) err
 }
 
 func (d Dir) unlessRemoved(ctx context.Context, err error) error {
-	if err = d.explain(err); err == nil || fault.KindOf(err) == fault.NotFound {
+	err = d.explain(err)
+	if err == nil || fault.KindOf(err) == fault.NotFound {
 		return ctx.Err()
 	}
 	return err
@@ -187,7 +189,8 @@ func (d Dir) Remove(ctx context.Context, name string) error {
 	if err == nil {
 		err = fsbackend.SyncHostDir(d.path(path.Dir(name)))
 	}
-	if err = d.explain(err); fault.KindOf(err) == fault.NotFound {
+	err = d.explain(err)
+	if fault.KindOf(err) == fault.NotFound {
 		return nil
 	}
 	return err

@@ -126,7 +126,8 @@ func (v *past) list(ctx context.Context, prefix string, fn func([]s3client.Entry
 			if err != nil {
 				return v.explainListing(err)
 			}
-			if found = true; otherReply != nil { // so that was no empty listing
+			found = true
+			if otherReply != nil { // so that was no empty listing
 				return v.explainListing(otherReply)
 			}
 			if err := fn(v.remember(newest(part, &v.at))); err != nil {

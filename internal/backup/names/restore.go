@@ -133,7 +133,8 @@ func (r *Result) CheckSlots(e *daemon.Env) error {
 			return err
 		}
 		missing, listed := r.lacks[id], v.KeySlotsOf(id)
-		if missing.KeepAll(&listed); !missing.Empty() {
+		missing.KeepAll(&listed)
+		if !missing.Empty() {
 			errs = append(errs, fault.New(fault.Precondition, "name server %s is restored, but names of %d of its "+
 				"slots are missing: they were moving, or at another name server, at the time of its backup. Restore "+
 				"the other name servers too and run ostor fsck --rebuild, or use --backup-dir and another --at",

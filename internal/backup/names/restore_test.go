@@ -199,7 +199,10 @@ func (s *memoryStore) mustRefuse(e *daemon.Env) {
 	s.Helper()
 	v := s.descriptor(e)
 	ways := map[string]func(id cluster.ServiceID) error{
-		"start": func(id cluster.ServiceID) error { _, err := e.Own(s.Context(), id); return err },
+		"start": func(id cluster.ServiceID) error {
+			_, err := e.Own(s.Context(), id)
+			return err
+		},
 		"fsck": func(cluster.ServiceID) error {
 			_, err := fsck.Run(s.Context(), fsck.Options{FS: e.FS, Volume: v}, func(fsck.Problem) {})
 			return err

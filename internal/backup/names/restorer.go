@@ -53,7 +53,8 @@ func (r *restorer) run(ctx context.Context) error {
 			continue
 		}
 		var err error
-		if headers[i], err = r.dir.Verify(ctx, s.state, r.one, r.read); err != nil {
+		headers[i], err = r.dir.Verify(ctx, s.state, r.one, r.read)
+		if err != nil {
 			return err
 		}
 	}

@@ -55,7 +55,8 @@ func Of(c daemon.Config) (none Key, err error) {
 		source = "backup-passphrase"
 	case c.BackupKeyFile != "":
 		b, err = parse.ReadFile(c.BackupKeyFile, parse.BackupKeyLimit)
-		if source = c.BackupKeyFile; err != nil {
+		source = c.BackupKeyFile
+		if err != nil {
 			return none, fault.Tag(fault.Wrap(fault.Invalid, err, "--backup-key-file"), ErrSetting)
 		}
 	}
@@ -83,7 +84,8 @@ func passphraseIn(b []byte) string {
 	}
 	var lines []string
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\r' || r == '\n' }) {
-		if line = parse.Trim(line); strings.HasPrefix(line, "AGE-SECRET-KEY-") {
+		line = parse.Trim(line)
+		if strings.HasPrefix(line, "AGE-SECRET-KEY-") {
 			return line // without the comments of age-keygen
 		} else if line != "" {
 			lines = append(lines, line)
@@ -191,7 +193,8 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 			continue
 		}
 		var failure error
-		if a, failure = open(ctx, p, text); failure == nil {
+		a, failure = open(ctx, p, text)
+		if failure == nil {
 			k.warn(p, text, warn)
 			return a, text, nil
 		}

@@ -85,7 +85,8 @@ func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 func (s *blobSite) readAll() {
 	repo, batch := s.open(), []Blob(nil)
 	must.Do(repo.Below(s.Context(), s.last.Files, nil).Each(func(e *Entry) error {
-		if batch = append(batch, e.Blobs...); len(batch) == 1024 {
+		batch = append(batch, e.Blobs...)
+		if len(batch) == 1024 {
 			if must.Get(repo.Read(s.Context(), batch, nil))[0] == nil {
 				s.Fatal("a content is lost")
 			}

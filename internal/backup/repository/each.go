@@ -37,7 +37,8 @@ func chunks[T any](all iter.Seq[T], n int) iter.Seq[[]T] {
 	return func(yield func([]T) bool) {
 		var chunk []T
 		for v := range all {
-			if chunk = append(chunk, v); len(chunk) < n {
+			chunk = append(chunk, v)
+			if len(chunk) < n {
 				continue
 			}
 			if !yield(chunk) {

@@ -62,7 +62,8 @@ func Create(ctx context.Context, l *Lock, id, store, passphrase string) (repo *R
 	h := header{Version: formatVersion, ID: id, Store: store}
 	var key masterKey
 	if passphrase != "" {
-		if key, h.Key, err = newMasterKey(passphrase, h.ID+store); err != nil {
+		key, h.Key, err = newMasterKey(passphrase, h.ID+store)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -71,7 +72,8 @@ func Create(ctx context.Context, l *Lock, id, store, passphrase string) (repo *R
 	if err := repo.writeHeader(ctx, h, copies); err != nil {
 		return nil, err
 	}
-	if repo.heads, err = repo.listHeaders(ctx); err != nil {
+	repo.heads, err = repo.listHeaders(ctx)
+	if err != nil {
 		return nil, err
 	}
 	return repo, nil
@@ -86,10 +88,12 @@ func Open(ctx context.Context, be backend.Backend, passphrase string) (*Reposito
 	if err != nil {
 		return nil, err
 	}
-	if repo.snapshots, err = repo.ListSnapshots(ctx); err != nil {
+	repo.snapshots, err = repo.ListSnapshots(ctx)
+	if err != nil {
 		return nil, err
 	}
-	if repo.heads, err = repo.listHeaders(ctx); err != nil {
+	repo.heads, err = repo.listHeaders(ctx)
+	if err != nil {
 		return nil, err
 	}
 	return repo, nil
@@ -108,7 +112,8 @@ func openHeaders(ctx context.Context, be backend.Backend, passphrase string) (*R
 			repo.foreign, refusal = true, cmp.Or(refusal, err)
 			continue
 		}
-		if repo.headers, repo.keys = append(repo.headers, h), append(repo.keys, key); h.Store != repo.Store() {
+		repo.headers, repo.keys = append(repo.headers, h), append(repo.keys, key)
+		if h.Store != repo.Store() {
 			return nil, fault.New(fault.Corrupt, "%s has the mixed files of the backups of two stores", repo)
 		}
 	}
@@ -195,7 +200,8 @@ func (r *Repository) findHeaders(ctx context.Context) (headers []header, err err
 		}
 	}
 	for _, f := range slices.Backward(heads) {
-		if r.ids = append(r.ids, f.stem); len(headers) > 0 && headers[len(headers)-1].ID == f.stem {
+		r.ids = append(r.ids, f.stem)
+		if len(headers) > 0 && headers[len(headers)-1].ID == f.stem {
 			continue
 		}
 		if h, err := r.readHeader(ctx, f); err == nil {
@@ -283,7 +289,8 @@ func (r *Repository) readHeader(ctx context.Context, f file) (h header, err erro
 	if !bytes.Equal(b, withSum(line)) {
 		return h, damaged(f)
 	}
-	if err = json.Unmarshal(line, &h); h.Version > formatVersion {
+	err = json.Unmarshal(line, &h)
+	if h.Version > formatVersion {
 		return h, fault.UnknownVersion("the backup in "+r.String(), h.Version)
 	}
 	if err != nil || h.Version < 1 || h.ID != f.stem || !isID(h.ID) || !isID(h.Store) {

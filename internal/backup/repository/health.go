@@ -79,7 +79,8 @@ func (r *Repository) Note(ctx context.Context, f *Findings) error {
 func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 	h = &health{damaged: map[string]bool{}, found: &Findings{Lost: r.newRefSet()}, doubtful: r.newRefSet()}
 	h.repaired = h.found
-	if h.inventories, err = r.list(ctx, inventoryDir); err != nil {
+	h.inventories, err = r.list(ctx, inventoryDir)
+	if err != nil {
 		return nil, err
 	}
 	var last file

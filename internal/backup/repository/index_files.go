@@ -81,7 +81,8 @@ func (x *index) loadFile(ctx context.Context, f file) error {
 	if err != nil {
 		return err
 	}
-	if records = slices.DeleteFunc(records, func(r indexRecord) bool { return !x.insert(r) }); 2*len(records) > total {
+	records = slices.DeleteFunc(records, func(r indexRecord) bool { return !x.insert(r) })
+	if 2*len(records) > total {
 		return nil
 	}
 	x.mu.Lock()
@@ -117,7 +118,8 @@ func (x *index) write(ctx context.Context, enough int, records ...indexRecord) e
 	for _, r := range records {
 		b = appendField(binary.AppendUvarint(appendField(b, []byte(r.pack.name)), uint64(r.pack.size)), r.prints)
 	}
-	if x.unsaved = b; len(b) < enough {
+	x.unsaved = b
+	if len(b) < enough {
 		x.mu.Unlock()
 		return nil
 	}

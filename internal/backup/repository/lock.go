@@ -94,7 +94,8 @@ func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, loca
 	}
 	l.expiry = time.AfterFunc(validFor, func() { lost(l.stale()) })
 	l.stop = pause.Every(renewEvery, func() {
-		if _ = l.renew(ctx); l.check() == nil {
+		_ = l.renew(ctx)
+		if l.check() == nil {
 			l.expiry.Reset(validFor - time.Since(*l.renewed.Load()))
 		}
 	})
@@ -146,7 +147,8 @@ func (l *Lock) renew(ctx context.Context) error {
 	if _, err := l.backend.Write(ctx, name, nil); err != nil {
 		return err
 	}
-	if l.name = name; old == "" || l.check() == nil {
+	l.name = name
+	if old == "" || l.check() == nil {
 		l.renewed.Store(&now)
 	}
 	if old == "" {
@@ -169,7 +171,8 @@ func (l *Lock) stale() error {
 
 // Release ends the lock, also when ctx has ended.
 func (l *Lock) Release(ctx context.Context) {
-	if l.stop(); l.expiry != nil {
+	l.stop()
+	if l.expiry != nil {
 		l.expiry.Stop()
 	}
 	if l.name != "" {

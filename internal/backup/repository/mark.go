@@ -43,7 +43,8 @@ func (r *Repository) Walk(ctx context.Context, visit Visit) error {
 		if refusal != nil || unlessDamage(err) != nil {
 			return err
 		}
-		if walked = name.ID; err != nil {
+		walked = name.ID
+		if err != nil {
 			walked = ""
 		}
 	}

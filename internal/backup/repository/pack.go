@@ -188,7 +188,8 @@ func decodeTable(b []byte, size int64) (slots []slot, ok bool) {
 	d, ref, offset := decoder{rest: b}, Ref(0), int64(0)
 	for d.more() {
 		step, length := Ref(d.number()), d.number()
-		if ref += step; step == 0 || length > uint64(size-offset) || size >= 1<<32 {
+		ref += step
+		if step == 0 || length > uint64(size-offset) || size >= 1<<32 {
 			return nil, false
 		}
 		slots = append(slots, slot{ref, uint32(offset), uint32(length)})

@@ -100,7 +100,8 @@ func (l *packList) add(p pack) {
 	l.byFirst.Add(uint64(p.first), record)
 	delete(l.recent, p.first&^countMask)
 	if width := bits.Len64(uint64(p.first ^ p.last)); width > countBits {
-		if l.byPrefix.Add(prefixKey(p.first, width), record); !slices.Contains(l.widths, width) {
+		l.byPrefix.Add(prefixKey(p.first, width), record)
+		if !slices.Contains(l.widths, width) {
 			l.widths = append(l.widths, width)
 		}
 		clear(l.recent)

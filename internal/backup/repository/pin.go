@@ -79,7 +79,8 @@ func (p *Pin) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if p.files = append(p.files, name); len(p.files) <= 2 {
+	p.files = append(p.files, name)
+	if len(p.files) <= 2 {
 		return nil
 	}
 	old := p.files[0]
@@ -92,7 +93,8 @@ func (p *Pin) renew(ctx context.Context) error {
 func writeEmpty(ctx context.Context, be backend.Backend, prefix string) (name string, err error) {
 	for range 4 {
 		name = fmt.Sprintf("%s%x", prefix, random(8))
-		if _, err = be.Write(ctx, name, nil); fault.KindOf(err) != fault.NotFound {
+		_, err = be.Write(ctx, name, nil)
+		if fault.KindOf(err) != fault.NotFound {
 			break
 		}
 	}
@@ -152,7 +154,8 @@ func freshPins(ctx context.Context, be backend.Backend) ([]backend.File, error) 
 		return files, ctx.Err()
 	}
 	defer func() { _ = be.Remove(ctx, clock) }() // otherwise it becomes stale
-	if files, err = listPins(ctx, be); err != nil {
+	files, err = listPins(ctx, be)
+	if err != nil {
 		return nil, err
 	}
 	own := slices.IndexFunc(files, func(f backend.File) bool { return f.Name == clock })

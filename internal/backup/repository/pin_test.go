@@ -56,7 +56,8 @@ func (s *site) pruneAll(n int, do func()) (reached bool, _ error) {
 	repo.backend = watched{s.backend, func() {
 		turn <- struct{}{}
 		defer func() { <-turn }()
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			do()
 		}
 	}}

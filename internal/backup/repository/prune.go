@@ -88,7 +88,8 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil {
 		return 0, err
 	}
-	if old, err = w.unpinned(ctx, old); err != nil {
+	old, err = w.unpinned(ctx, old)
+	if err != nil {
 		return 0, err
 	}
 	unfinished := w.health.changed || len(w.removals.earlier) > 0 // an earlier Prune may have been killed
@@ -127,7 +128,8 @@ func (w *Writer) Pinned() int { return w.pinned }
 
 // unpinned returns the snapshots of old that are before all pins.
 func (w *Writer) unpinned(ctx context.Context, old []SnapshotName) ([]SnapshotName, error) {
-	if w.pinned = 0; len(old) == 0 {
+	w.pinned = 0
+	if len(old) == 0 {
 		return nil, nil
 	}
 	pins, err := w.repo.readPins(ctx)
@@ -253,7 +255,8 @@ func (r *Repository) measure(ctx context.Context, g *group, live *RefSet) error 
 		}
 		g.unreadable = g.unreadable || err != nil && !isEmpty(live.between(p.first, p.last, nil))
 		for _, s := range slots {
-			if g.bytes += int64(s.length); live.Has(s.ref) && (len(g.packs) == 1 || seen.addNew(s.ref)) {
+			g.bytes += int64(s.length)
+			if live.Has(s.ref) && (len(g.packs) == 1 || seen.addNew(s.ref)) {
 				g.blobs++
 				g.needed += int64(s.length) * int64(s.ref.kind().copies())
 			}

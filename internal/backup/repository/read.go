@@ -46,7 +46,8 @@ func (r *Repository) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([
 		if blobs[i] != nil || ref == 0 {
 			continue
 		}
-		if blobs[i], err = r.search(ctx, ref); err != nil {
+		blobs[i], err = r.search(ctx, ref)
+		if err != nil {
 			return nil, err
 		}
 	}

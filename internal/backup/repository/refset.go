@@ -39,7 +39,8 @@ func (s *RefSet) addNew(ref Ref) bool {
 }
 
 func (s *RefSet) addLocked(ref Ref) {
-	if s.recent[ref/64] |= 1 << (ref % 64); len(s.recent) >= s.local.Limit() {
+	s.recent[ref/64] |= 1 << (ref % 64)
+	if len(s.recent) >= s.local.Limit() {
 		s.moveRecent()
 	}
 }

@@ -48,8 +48,10 @@ func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err err
 	if err := w.check(ctx); err != nil || h.found == h.repaired {
 		return r, err
 	}
-	if r.Before = h.found; !h.found.Clean() || h.found.Single {
-		if r.Entries, err = w.refill(ctx, supply); err != nil {
+	r.Before = h.found
+	if !h.found.Clean() || h.found.Single {
+		r.Entries, err = w.refill(ctx, supply)
+		if err != nil {
 			return r, err
 		}
 		if err := w.repairPacks(ctx, h.found); err != nil {
@@ -63,7 +65,8 @@ func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err err
 			return r, err
 		}
 	}
-	if r.After, h.repaired = h.found, h.found; w.CanKeepAll() { // an interrupted backup need not read them again
+	r.After, h.repaired = h.found, h.found
+	if w.CanKeepAll() { // an interrupted backup need not read them again
 		return r, w.writeInventory(ctx)
 	}
 	return r, nil
@@ -109,7 +112,8 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 			}
 			supplied.add(b.Ref)
 			waiting[b.Ref.serial()] = append(waiting[b.Ref.serial()], labelOf(b.Ref, origin, data))
-			if size, healed = size+len(data), 1; size < 2*packBytes {
+			size, healed = size+len(data), 1
+			if size < 2*packBytes {
 				continue
 			}
 			if err := write(); err != nil {

@@ -245,7 +245,8 @@ func (r *Repository) write(ctx context.Context, f *file, data []byte) (err error
 	}
 	f.size = int64(len(data))
 	r.written.Add(f.size)
-	if f.stamp, err = r.backend.Write(ctx, f.name, data); err != nil {
+	f.stamp, err = r.backend.Write(ctx, f.name, data)
+	if err != nil {
 		return err
 	}
 	r.expected.Add(f.term())

@@ -33,7 +33,8 @@ func TestKilledAtEachStep(t *testing.T) {
 			s := base.clone()
 			s.backend.changes = step
 			err := s.backup(2)
-			if done = err == nil; !done && !errors.Is(err, errKilled) {
+			done = err == nil
+			if !done && !errors.Is(err, errKilled) {
 				s.Fatal(err)
 			}
 			s.backend.changes = -1
@@ -94,7 +95,8 @@ func TestManySnapshotsNeedFewFiles(t *testing.T) {
 func TestEachFileIsHealed(t *testing.T) {
 	bothKinds(t, func(base *site) {
 		for i := range 150 {
-			if base.now[fmt.Sprint(i)] = fmt.Sprint("content", i); i%70 == 9 {
+			base.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
+			if i%70 == 9 {
 				must.Succeed(base, base.backup(-1))
 			}
 		}
@@ -123,7 +125,8 @@ func TestEachFileIsHealed(t *testing.T) {
 			}
 			// These need no Verify.
 			short, gone, touched := base.clone(), base.clone(), base.clone()
-			if touched.touch(name, size/2); !strings.HasPrefix(name, indexDir) {
+			touched.touch(name, size/2)
+			if !strings.HasPrefix(name, indexDir) {
 				touched.heals(name)
 			}
 			short.backend.files[name] = short.backend.files[name][:size-1]
@@ -268,7 +271,10 @@ func TestContentsAreStoredOnce(t *testing.T) {
 	snap, err := repo.Snapshot(t.Context(), repo.Snapshots()[2])
 	must.Succeed(t, err)
 	n := 0
-	must.Succeed(t, repo.Below(t.Context(), snap.Files, []byte("a1")).Each(func(*Entry) error { n++; return nil }))
+	must.Succeed(t, repo.Below(t.Context(), snap.Files, []byte("a1")).Each(func(*Entry) error {
+		n++
+		return nil
+	}))
 	if n != 11111 || !s.restores(repo, repo.Snapshots()[2:]) {
 		t.Errorf("%d keys begin with a1, or the snapshot differs", n)
 	}
@@ -382,11 +388,13 @@ func TestLockThatRunsOutEndsTheBackup(t *testing.T) {
 		l, err := TakeLock(ctx, s.backend, 1, s.local, lose)
 		must.Succeed(t, err)
 		defer l.Release(ctx)
-		if time.Sleep(time.Hour + time.Second); ctx.Err() != nil {
+		time.Sleep(time.Hour + time.Second)
+		if ctx.Err() != nil {
 			t.Fatal("a lock that is renewed has run out")
 		}
 		must.Succeed(t, s.backend.change(func() { s.backend.changes = 0 }))
-		if time.Sleep(validFor); fault.KindOf(context.Cause(ctx)) != fault.Stale {
+		time.Sleep(validFor)
+		if fault.KindOf(context.Cause(ctx)) != fault.Stale {
 			t.Errorf("after %v without a renewal: %v", validFor, context.Cause(ctx))
 		}
 	})

@@ -33,7 +33,8 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 			return false, unlessDamage(err)
 		}
 		for _, s := range slots {
-			if delete(labels, s.ref); wanted(s.ref) {
+			delete(labels, s.ref)
+			if wanted(s.ref) {
 				refs, size = append(refs, s.ref), size+int(s.length)
 			}
 		}
@@ -87,7 +88,8 @@ func labelOf(ref Ref, origin Origin, data []byte) labelled {
 func (r *Repository) writeBlobs(ctx context.Context, blobs []labelled) error {
 	var d draft
 	for i, b := range blobs {
-		if d.add(b.label, b.data); !d.full() && i < len(blobs)-1 {
+		d.add(b.label, b.data)
+		if !d.full() && i < len(blobs)-1 {
 			continue
 		}
 		if _, err := r.writePack(ctx, &d); err != nil {

@@ -98,7 +98,8 @@ func (w *Writer) NewRun() *RunWriter { return &RunWriter{w: w} }
 
 // Add adds an entry with a greater key than those before.
 func (r *RunWriter) Add(e *Entry) error {
-	if r.entries.add(e); len(r.entries.data) < blockBytes {
+	r.entries.add(e)
+	if len(r.entries.data) < blockBytes {
 		return nil
 	}
 	return r.flush(blockBytes)
@@ -138,7 +139,8 @@ func (b *block) add(e *Entry) {
 	}
 	b.data = binary.AppendUvarint(appendField(appendField(b.data, e.Key), e.Value), uint64(len(e.Blobs)))
 	for _, blob := range e.Blobs {
-		if b.data, b.ref = binary.AppendVarint(b.data, int64(blob.Ref-b.ref)), blob.Ref; b.ref.kind() == contents {
+		b.data, b.ref = binary.AppendVarint(b.data, int64(blob.Ref-b.ref)), blob.Ref
+		if b.ref.kind() == contents {
 			b.data = binary.LittleEndian.AppendUint32(b.data, blob.Sum)
 		}
 	}
@@ -157,7 +159,8 @@ func decodeBlock(b []byte) (entries []Entry, err error) {
 			}
 			e.Blobs = append(e.Blobs, blob)
 		}
-		if entries = append(entries, e); len(entries) == 64 { // append would copy them many times
+		entries = append(entries, e)
+		if len(entries) == 64 { // append would copy them many times
 			entries = slices.Grow(entries, 72*min(len(d.rest), blockBytes)/(len(b)-len(d.rest)))
 		}
 	}

@@ -75,7 +75,8 @@ func (m *memory) Remove(_ context.Context, name string) error {
 func (m *memory) ReadAt(_ context.Context, name string, p []byte, offset int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.reads--; m.reads == 0 {
+	m.reads--
+	if m.reads == 0 {
 		return errKilled
 	}
 	m.read = append(m.read, name)
@@ -186,7 +187,8 @@ func (s *site) backup(keep int) error {
 	defer l.Release(ctx)
 	repo := s.kept
 	if repo == nil {
-		if repo, err = Open(ctx, s.backend, ""); errors.Is(err, ErrNone) {
+		repo, err = Open(ctx, s.backend, "")
+		if errors.Is(err, ErrNone) {
 			repo, err = Create(ctx, l, NewID(), testStore, "")
 		}
 		if err != nil {
@@ -227,7 +229,8 @@ func (s *site) addSnapshot(w *Writer) error {
 	_, err := w.Repair(ctx, s.supply)
 	parent, before := &Snapshot{}, state{}
 	if snapshots := w.repo.Snapshots(); len(snapshots) > 0 && err == nil {
-		if parent, err = w.repo.Snapshot(ctx, snapshots[len(snapshots)-1]); err == nil {
+		parent, err = w.repo.Snapshot(ctx, snapshots[len(snapshots)-1])
+		if err == nil {
 			before = s.states[parent.Changed]
 		}
 	}
@@ -239,7 +242,8 @@ func (s *site) addSnapshot(w *Writer) error {
 		return err
 	}
 	snap := &Snapshot{Parent: parent.Name.ID, Changed: int64(len(s.states))}
-	if snap.Files, err = w.Extend(ctx, parent.Files, run); err != nil {
+	snap.Files, err = w.Extend(ctx, parent.Files, run)
+	if err != nil {
 		return err
 	}
 	s.states = append(s.states, maps.Clone(s.now))
@@ -256,7 +260,8 @@ func (s *site) writeChanges(w *Writer, before state) (_ Run, err error) {
 		}
 		if origin := originOf(content); content != "" {
 			e.Value, e.Blobs = origin[:], []Blob{{}}
-			if e.Blobs[0], err = w.Put(origin, []byte(content)); err != nil {
+			e.Blobs[0], err = w.Put(origin, []byte(content))
+			if err != nil {
 				return Run{}, err
 			}
 		}
@@ -276,7 +281,8 @@ func (s *site) restores(repo *Repository, snapshots []SnapshotName) bool {
 		got, want := state{}, s.states[snap.Changed]
 		must.Succeed(s, repo.Below(s.Context(), snap.Files, nil).Each(func(e *Entry) error {
 			blobs, err := repo.Read(s.Context(), e.Blobs, nil)
-			if got[string(e.Key)] = string(blobs[0]); blobs[0] != nil && string(blobs[0]) != want[string(e.Key)] {
+			got[string(e.Key)] = string(blobs[0])
+			if blobs[0] != nil && string(blobs[0]) != want[string(e.Key)] {
 				s.Fatalf("%s has a wrong content in %s", e.Key, name)
 			}
 			return err

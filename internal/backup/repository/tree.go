@@ -116,7 +116,8 @@ func (w *Writer) Extend(ctx context.Context, base Tree, changes ...Run) (t Tree,
 	if len(changes) == 0 {
 		return Tree{Runs: base.Runs}, nil
 	}
-	if t.Added, err = w.merge(ctx, changes, w.repo.readRuns); err != nil {
+	t.Added, err = w.merge(ctx, changes, w.repo.readRuns)
+	if err != nil {
 		return t, err
 	}
 	t.Runs = append(slices.Clone(base.Runs), t.Added)

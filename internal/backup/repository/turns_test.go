@@ -67,7 +67,8 @@ func TestTurnsFindEachLoss(t *testing.T) {
 			s.scheduled(repo, time.Minute)
 			files, _ := s.below(dir)
 			name := files[s.rand.IntN(len(files))]
-			if s.touch(name, 0); i%2 == 0 {
+			s.touch(name, 0)
+			if i%2 == 0 {
 				delete(s.backend.files, name)
 			}
 			for backups, n := 1+i/6*4, 0; n < backups; n++ {
@@ -87,12 +88,14 @@ func TestTurnsAfterAnotherPrune(t *testing.T) {
 			all := maps.Clone(s.now)
 			clear(s.now)
 			s.scheduled(repo, time.Minute)
-			if s.backend.changes = changes; (s.backup(0) == nil) != (changes < 0) {
+			s.backend.changes = changes
+			if (s.backup(0) == nil) != (changes < 0) {
 				s.Fatal("the prune does not end as planned")
 			}
 			s.backend.changes, s.now = -1, all
 			listings := repo.listings.Load()
-			if s.scheduled(repo, time.Second); repo.listings.Load() == listings {
+			s.scheduled(repo, time.Second)
+			if repo.listings.Load() == listings {
 				s.Error("the backup has not noticed the prune")
 			}
 			s.whole("after the prune")
@@ -111,7 +114,8 @@ func TestIndexOutlivesItsProcess(t *testing.T) {
 		}
 		first, second := s.local, s.TempDir()
 		for i, host := range []string{first, first, second, first, first} {
-			if s.local = host; readsIndex() != (i == 2 || i == 3) {
+			s.local = host
+			if readsIndex() != (i == 2 || i == 3) {
 				s.Errorf("backup %d reads %q", i, s.backend.read)
 			}
 		}

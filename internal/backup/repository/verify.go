@@ -164,7 +164,8 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 		if err := v.repo.readAt(ctx, p.file, data, 0); err != nil {
 			return err
 		}
-		if _, damage = v.repo.allLabels(ctx, p); unlessDamage(damage) != nil {
+		_, damage = v.repo.allLabels(ctx, p)
+		if unlessDamage(damage) != nil {
 			return damage
 		}
 	}

@@ -88,7 +88,8 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 	if err := w.readNotices(ctx); err != nil {
 		return nil, err
 	}
-	if w.health, err = r.readHealth(ctx); err != nil {
+	w.health, err = r.readHealth(ctx)
+	if err != nil {
 		return nil, err
 	}
 	r.expected.Store(w.health.sum)
@@ -116,7 +117,8 @@ func (w *Writer) Put(origin Origin, data []byte) (Blob, error) {
 		if err != nil {
 			return Blob{}, err
 		}
-		if l.ref = found.Ref; l.ref != 0 {
+		l.ref = found.Ref
+		if l.ref != 0 {
 			return l.blob(), nil
 		}
 	}
@@ -147,7 +149,8 @@ func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 		p.open = <-p.free
 		p.next, p.since = k.firstRef()|Ref(w.repo.nextSerial())<<countBits, time.Now()
 	}
-	if l.ref = p.next; k == contents {
+	l.ref = p.next
+	if k == contents {
 		if ref := w.repo.index.announce(l); ref != l.ref { // another goroutine had the same bytes
 			return ref, nil
 		}
@@ -167,7 +170,8 @@ func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 // send writes the open pack in the background. The caller holds p.mu.
 func (w *Writer) send(p *packer) {
 	d := p.open
-	if p.open = nil; d == nil {
+	p.open = nil
+	if d == nil {
 		return
 	}
 	p.writing.Go(func() {
@@ -264,7 +268,8 @@ func (w *Writer) Finish(ctx context.Context) error {
 
 // Close frees the local index, as far as no Writer has saved it. No Writer may be at work.
 func (r *Repository) Close() {
-	if r.turns = nil; r.index != nil {
+	r.turns = nil
+	if r.index != nil {
 		r.index.unload()
 	}
 }

@@ -42,7 +42,8 @@ func (p pruneJob) handOver(ctx context.Context, prune func() (int, error)) (remo
 	step := func() error {
 		defer close(done)
 		removed, err = prune()
-		if p.removed.Add(int64(removed)); errors.Is(err, repository.ErrLacking) { // the job backup reports the cause
+		p.removed.Add(int64(removed))
+		if errors.Is(err, repository.ErrLacking) { // the job backup reports the cause
 			return nil
 		}
 		return err

@@ -105,7 +105,10 @@ func Start(ctx context.Context, e *daemon.Env) (stop func()) {
 	return func() {
 		cancel()
 		waiting, ended := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
-		go func() { defer ended(); running.Wait() }() // it outlasts stop if a mount hangs
+		go func() {
+			defer ended()
+			running.Wait()
+		}() // it outlasts stop if a mount hangs
 		<-waiting.Done()
 	}
 }
@@ -266,7 +269,8 @@ func (s *schedule) prepare(ctx context.Context) error {
 	if dir, isDir := b.Backend.(backend.Dir); isDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
 		return key.Refusal()
 	}
-	if b.Passphrase, err = key.ForBackup(ctx, b.Backend, c, warn); err != nil {
+	b.Passphrase, err = key.ForBackup(ctx, b.Backend, c, warn)
+	if err != nil {
 		return err
 	}
 	return b.PrepareDir(ctx, say, warn)

@@ -34,7 +34,8 @@ func (s *schedule) verifyJob() worker.Job {
 		}
 		_ = s.witness.Attempt(ctx, discovery.TaskVerify, func() error {
 			var repo *repository.Repository
-			if repo, err = repository.Open(ctx, t.backend, t.passphrase); err != nil {
+			repo, err = repository.Open(ctx, t.backend, t.passphrase)
+			if err != nil {
 				return err
 			}
 			if repo.ID() != t.id { // the next backup looks at the one that has replaced it
@@ -42,7 +43,8 @@ func (s *schedule) verifyJob() worker.Job {
 			}
 			err = s.verify(ctx, repo)
 			bytes, _ := repo.Traffic()
-			if read.Add(bytes); errors.Is(err, errHeals) { // damage has its own record
+			read.Add(bytes)
+			if errors.Is(err, errHeals) { // damage has its own record
 				return nil
 			}
 			return err

@@ -63,7 +63,8 @@ func (f *file) flush() {
 
 func (f *file) create() (err error) {
 	d := f.dir
-	if f.disk, err = d.create(f.name, f.expected); err == nil {
+	f.disk, err = d.create(f.name, f.expected)
+	if err == nil {
 		f.in = d.Path
 		return nil
 	}
@@ -71,7 +72,8 @@ func (f *file) create() (err error) {
 		d.warning.Store(new(d.unusable(err)))
 	}
 	f.name, f.in = "", d.Spare
-	if f.disk, _ = d.createUnnamed(d.Spare, f.expected); f.disk == nil {
+	f.disk, _ = d.createUnnamed(d.Spare, f.expected)
+	if f.disk == nil {
 		return err
 	}
 	return nil

@@ -34,7 +34,8 @@ func (r *recent) add(p Pair) {
 	if at < len(part) && part[at] == p {
 		return
 	}
-	if part = slices.Insert(part, at, p); len(part) == 2*partPairs {
+	part = slices.Insert(part, at, p)
+	if len(part) == 2*partPairs {
 		r.parts = slices.Insert(r.parts, i+1, append(make([]Pair, 0, 2*partPairs), part[partPairs:]...))
 		part, r.lasts = part[:partPairs], slices.Insert(r.lasts, i, part[partPairs-1])
 	}

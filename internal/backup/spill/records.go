@@ -30,7 +30,8 @@ func (r *Records) Add(key uint64, value []byte) {
 		return
 	}
 	r.places.Add(Pair{key, uint64(f.size())<<lengthBits | uint64(len(value))})
-	if f.unwritten = append(f.unwritten, value...); len(f.unwritten) >= f.dir.Limit()*pairBytes {
+	f.unwritten = append(f.unwritten, value...)
+	if len(f.unwritten) >= f.dir.Limit()*pairBytes {
 		f.flush()
 	}
 }

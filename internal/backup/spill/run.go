@@ -46,7 +46,8 @@ func (r *run) fill(sources []*cursor) {
 		if !sources[least].next() {
 			sources = slices.Delete(sources, least, least+1)
 		}
-		if last = p.Key; n == sample {
+		last = p.Key
+		if n == sample {
 			r.samples, sample = append(r.samples, p.Key), n+r.stride()*blockPairs
 		}
 		r.filter.add(p.Key)
@@ -58,7 +59,8 @@ func (r *run) fill(sources []*cursor) {
 	r.samples = append(r.samples, last)
 	r.unwritten, _ = binary.Append(r.unwritten, le, r.samples) // the type is right
 	r.unwritten = append(r.unwritten, make([]byte, blockBytes-len(r.unwritten)%blockBytes)...)
-	if r.flush(); len(r.unwritten) == 0 {
+	r.flush()
+	if len(r.unwritten) == 0 {
 		r.unwritten = nil
 	}
 }
@@ -75,7 +77,8 @@ func (r *run) readSamples() {
 
 // read returns the pairs from a position on that fit into b. It returns none after a failure.
 func (r *run) read(b []byte, at int64) []byte {
-	if b = b[:min(int64(len(b)), max(r.pairs-at, 0)*pairBytes)]; len(b) == 0 || !r.readAt(b, at*pairBytes) {
+	b = b[:min(int64(len(b)), max(r.pairs-at, 0)*pairBytes)]
+	if len(b) == 0 || !r.readAt(b, at*pairBytes) {
 		return nil
 	}
 	return b
@@ -111,11 +114,13 @@ func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 	low, high := int64(i)*r.stride(), min(int64(i+1)*r.stride(), r.pairBlocks())-1
 	lowKey, highKey := min(r.samples[i], to.Key), r.samples[i+1]
 	for try := 0; ; try++ {
-		if block = (low + high) / 2; try < 3 {
+		block = (low + high) / 2
+		if try < 3 {
 			share := float64(to.Key-lowKey) / (float64(highKey-lowKey) + 1)
 			block = min(low+int64(share*float64(high-low+1)), high)
 		}
-		if pairs = r.read(room, block*blockPairs); len(pairs) == 0 {
+		pairs = r.read(room, block*blockPairs)
+		if len(pairs) == 0 {
 			return block, nil
 		}
 		switch first, last := pairAt(pairs, 0), pairAt(pairs, len(pairs)/pairBytes-1); {
@@ -138,7 +143,8 @@ type cursor struct {
 
 func (c *cursor) next() bool {
 	if len(c.rest) == 0 {
-		if c.rest = c.more(); len(c.rest) == 0 {
+		c.rest = c.more()
+		if len(c.rest) == 0 {
 			return false
 		}
 	}

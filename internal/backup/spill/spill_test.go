@@ -57,7 +57,8 @@ func TestTableIsASet(t *testing.T) {
 			table.Save(nil)
 			saved = maps.Clone(want)
 		case 2:
-			if table, want = open(path, "s"), maps.Clone(saved); len(files(path, "*.run")) != len(table.runs) {
+			table, want = open(path, "s"), maps.Clone(saved)
+			if len(files(path, "*.run")) != len(table.runs) {
 				t.Fatalf("%d runs have the files %q", len(table.runs), files(path, "*"))
 			}
 		}
@@ -80,10 +81,15 @@ func TestLongRun(t *testing.T) {
 	table, next, one := (&Dir{Path: t.TempDir()}).NewTable(), uint64(0), make([]Pair, 1)
 	defer table.Close()
 	r := &run{pairs: n, dir: table.dir, gcm: newGCM(nil, "")}
-	r.fill([]*cursor{{more: func() []Pair { next++; one[0] = pair(next); return one }}})
+	r.fill([]*cursor{{more: func() []Pair {
+		next++
+		one[0] = pair(next)
+		return one
+	}}})
 	table.runs = []*run{r}
 	samples, blocks := r.samples, r.blocks
-	if r.readSamples(); !slices.Equal(samples, r.samples) || blocks != r.blocks || len(samples) > maxSamples+1 {
+	r.readSamples()
+	if !slices.Equal(samples, r.samples) || blocks != r.blocks || len(samples) > maxSamples+1 {
 		t.Errorf("%d samples are written, and %d are read", len(samples), len(r.samples))
 	}
 	for i := int64(n - 1); i >= 0; i -= 997 {
@@ -124,13 +130,16 @@ func TestFilesAreSecretAndChecked(t *testing.T) {
 		must.Succeed(t, os.WriteFile(name, b, 0o600))
 	}
 	table := open(path, "s")
-	if count(table); !errors.Is(table.dir.Err(), ErrDamaged) || fault.KindOf(table.dir.Err()) != fault.Unavailable {
+	count(table)
+	if !errors.Is(table.dir.Err(), ErrDamaged) || fault.KindOf(table.dir.Err()) != fault.Unavailable {
 		t.Errorf("a flipped bit gives %v", table.dir.Err())
 	}
-	if table = open(path, "s"); count(table) > 0 || table.dir.Err() != nil {
+	table = open(path, "s")
+	if count(table) > 0 || table.dir.Err() != nil {
 		t.Errorf("the damaged table is used again: %v", table.dir.Err())
 	}
-	if fill(table, 0, 5).Save(nil); count(open(path, "s")) != 5 || count(open(path, "another secret")) != 0 {
+	fill(table, 0, 5).Save(nil)
+	if count(open(path, "s")) != 5 || count(open(path, "another secret")) != 0 {
 		t.Error("exactly the right secret must open the table")
 	}
 }
@@ -140,7 +149,8 @@ func TestDiskThatRefuses(t *testing.T) {
 	for _, spare := range []string{t.TempDir(), ""} {
 		d := &Dir{Path: filepath.Join(t.TempDir(), "missing", "dir"), Spare: spare, Batch: 100}
 		table := fill(d.OpenTable("t", nil, nil), 0, 1000)
-		if table.Save(nil); count(table) != 1000 || d.Err() != nil {
+		table.Save(nil)
+		if count(table) != 1000 || d.Err() != nil {
 			t.Errorf("a small table has %d pairs; %v", count(table), d.Err())
 		}
 		r, value := d.NewRecords(), make([]byte, maxUnwritten/64)
@@ -164,7 +174,8 @@ func TestAbandonedTablesGo(t *testing.T) {
 		must.Succeed(t, os.Chtimes(name, long, long))
 	}
 	used.Save(nil)
-	if open(d.Path, "s"); len(files(d.Path, "*")) != 3 || len(files(d.Path, "*abandoned*")) > 0 {
+	open(d.Path, "s")
+	if len(files(d.Path, "*")) != 3 || len(files(d.Path, "*abandoned*")) > 0 {
 		t.Errorf("the files are %q", files(d.Path, "*"))
 	}
 }

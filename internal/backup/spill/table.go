@@ -48,7 +48,8 @@ func (t *Table) Add(pairs ...Pair) {
 	defer t.mu.Unlock()
 	for _, p := range pairs {
 		t.filter.add(p.Key)
-		if t.recent.add(p); t.recent.len >= t.dir.Limit() {
+		t.recent.add(p)
+		if t.recent.len >= t.dir.Limit() {
 			t.spill()
 		}
 	}
@@ -58,7 +59,8 @@ func (t *Table) Add(pairs ...Pair) {
 func (t *Table) spill() {
 	r := &run{pairs: int64(t.recent.len)}
 	sources := []*cursor{t.recent.take()}
-	if clear(t.filter); r.pairs == 0 || t.dir.Err() != nil {
+	clear(t.filter)
+	if r.pairs == 0 || t.dir.Err() != nil {
 		return
 	}
 	keep := len(t.runs)
@@ -76,7 +78,8 @@ func (t *Table) spill() {
 	}
 	r.fill(sources)
 	t.drop(keep)
-	if t.runs = append(t.runs, r); t.dir.Err() != nil {
+	t.runs = append(t.runs, r)
+	if t.dir.Err() != nil {
 		t.drop(keep)
 	}
 }
@@ -84,7 +87,8 @@ func (t *Table) spill() {
 // drop ends the runs from a position on. A saved one stays until the next Save.
 func (t *Table) drop(from int) {
 	for _, r := range t.runs[from:] {
-		if r.close(); !r.saved {
+		r.close()
+		if !r.saved {
 			r.remove()
 		}
 	}
@@ -105,7 +109,8 @@ func (t *Table) Between(first, last uint64) iter.Seq[Pair] {
 	return func(yield func(Pair) bool) {
 		for from, more := (Pair{Key: first}), true; more; {
 			pairs := t.collect(from, last)
-			if more = len(pairs) >= batchPairs; more {
+			more = len(pairs) >= batchPairs
+			if more {
 				pairs, from = pairs[:batchPairs-1], pairs[batchPairs-1]
 			}
 			for _, p := range pairs {
@@ -123,7 +128,8 @@ func (t *Table) collect(from Pair, last uint64) (found []Pair) {
 	defer t.mu.RUnlock()
 	for _, r := range t.runs {
 		before := len(found)
-		if found = r.collect(found, from, last); len(found)-before == batchPairs {
+		found = r.collect(found, from, last)
+		if len(found)-before == batchPairs {
 			last = found[len(found)-1].Key
 		}
 	}
