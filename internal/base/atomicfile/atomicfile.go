@@ -119,10 +119,12 @@ func write(name, prefix string, fill func(*os.File) error, publish func(from, to
 	if err != nil {
 		return err
 	}
-	if err = fill(f); err == nil {
+	err = fill(f)
+	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	err = errors.Join(err, f.Close())
+	if err == nil {
 		err = publish(f.Name(), name)
 	}
 	_ = os.Remove(f.Name()) // a rename has removed it already

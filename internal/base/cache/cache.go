@@ -55,7 +55,8 @@ func (c *Cache[K, V]) Get(ctx context.Context, key K, read func() (V, error)) (n
 func (c *Cache[K, V]) entry(key K) (r *result[V], isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r = c.results[key]; r != nil {
+	r = c.results[key]
+	if r != nil {
 		return r, false
 	}
 	if c.results == nil {

@@ -23,7 +23,10 @@ func TestWhatIsKept(t *testing.T) {
 	} {
 		c, reads := Cache[int, int]{Limit: 1, Lasts: tc.lasts}, 0
 		for range 2 {
-			v, err := c.Get(t.Context(), 1, func() (int, error) { reads++; return 7, tc.err })
+			v, err := c.Get(t.Context(), 1, func() (int, error) {
+				reads++
+				return 7, tc.err
+			})
 			if v != 7 || err != tc.err {
 				t.Errorf("%s: got %d, %v", name, v, err)
 			}
@@ -54,7 +57,10 @@ func TestCallersKeepTheirContexts(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
 			go func() {
-				_, err := c.Get(ctx, 1, func() (int, error) { reads++; return 0, <-answer })
+				_, err := c.Get(ctx, 1, func() (int, error) {
+					reads++
+					return 0, <-answer
+				})
 				ended <- err
 			}()
 			synctest.Wait()

@@ -189,7 +189,8 @@ func (all *asides) grow(a *aside, bytes int64) {
 
 func (all *asides) remove(a *aside) {
 	t := a.tenant
-	if t.places--; t.places == 0 {
+	t.places--
+	if t.places == 0 {
 		delete(all.tenants, t.of)
 	}
 	t.bytes -= a.bytes

@@ -136,7 +136,8 @@ func TestAsideFromAnotherGoroutine(t *testing.T) {
 					var p Place
 					s, before, asleep := Sender{User: rng.Uint64N(3)}, 3*moment(), moment()
 					all.Go(func() {
-						if time.Sleep(before); q.SetAside(&p, s, asleepBytes) {
+						time.Sleep(before)
+						if q.SetAside(&p, s, asleepBytes) {
 							time.Sleep(asleep)
 							q.Wake(&p)
 						}

@@ -348,7 +348,8 @@ func (q *Queue) count(part *share, bytes int64) {
 // take gives a request the turn that was begun for it. It passes the turn on if the request was set
 // aside meanwhile.
 func (q *Queue) take(p *Place) {
-	if p.runs = true; p.aside != nil {
+	p.runs = true
+	if p.aside != nil {
 		q.stop(p)
 		q.admit()
 	}
@@ -465,7 +466,8 @@ func (q *Queue) tick() {
 		q.expire(now)
 	}
 	q.admit()
-	if q.ticking = q.all.waiting > 0; q.ticking {
+	q.ticking = q.all.waiting > 0
+	if q.ticking {
 		q.timer.Reset(tickEvery)
 	}
 }

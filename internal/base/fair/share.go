@@ -31,7 +31,8 @@ type waiter struct {
 }
 
 func (s *share) push(w *waiter) {
-	if w.prev = s.last; w.prev == nil {
+	w.prev = s.last
+	if w.prev == nil {
 		s.first = w
 	} else {
 		w.prev.next = w

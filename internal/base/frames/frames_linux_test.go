@@ -20,7 +20,8 @@ func connect(t *testing.T) (server, client net.Conn) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if client, err = net.Dial("tcp", l.Addr().String()); err == nil {
+	client, err = net.Dial("tcp", l.Addr().String())
+	if err == nil {
 		server, err = l.Accept()
 	}
 	if err != nil {
@@ -43,7 +44,8 @@ func TestFreeWhileSending(t *testing.T) {
 			Freeze(f)
 			_ = server.SetWriteDeadline(time.Now().Add(50 * time.Millisecond))
 			n, err := Write(server, f[4001:])
-			if full = errors.Is(err, os.ErrDeadlineExceeded); err != nil && !full {
+			full = errors.Is(err, os.ErrDeadlineExceeded)
+			if err != nil && !full {
 				t.Fatal(err)
 			}
 			want = append(want, f[4001:][:n]...)
@@ -98,7 +100,8 @@ func TestMemoryGoesBack(t *testing.T) {
 		awaitBytes(0)
 		all := make([]*Frame, arenaFrames+2)
 		for i := range all {
-			if all[i] = Alloc(); all[i][Size-1] != 0 || address(all[i][:])%4096 != 0 {
+			all[i] = Alloc()
+			if all[i][Size-1] != 0 || address(all[i][:])%4096 != 0 {
 				t.Fatalf("round %d: frame %d has kept its memory, or is not aligned", round, i)
 			}
 			all[i][Size-1] = round + 1

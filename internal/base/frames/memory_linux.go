@@ -163,7 +163,8 @@ func sweep() {
 	defer pool.Unlock()
 	unused := slices.Clone(pool.warm[:pool.unused])
 	pool.warm = slices.Delete(pool.warm, 0, pool.unused)
-	if pool.unused, pool.sweeps = len(pool.warm), len(pool.warm) > 0; pool.sweeps {
+	pool.unused, pool.sweeps = len(pool.warm), len(pool.warm) > 0
+	if pool.sweeps {
 		time.AfterFunc(sweepEvery, sweep)
 	}
 	for _, s := range unused {

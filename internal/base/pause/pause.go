@@ -43,5 +43,8 @@ func Every(d time.Duration, f func()) (stop func()) {
 			}
 		}
 	}()
-	return func() { cancel(); <-ended }
+	return func() {
+		cancel()
+		<-ended
+	}
 }

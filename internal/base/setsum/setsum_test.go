@@ -19,8 +19,15 @@ func TestSums(t *testing.T) {
 		{"equal", func(*Sums) {}, nil},
 		{"missing", func(s *Sums) { s.Remove(key(n), 5) }, []int{n}},
 		{"twice", func(s *Sums) { s.Add(key(7), 5) }, []int{7}},
-		{"other detail", func(s *Sums) { s.Add(key(7), 6); s.Remove(key(7), 5) }, []int{7}},
-		{"two in one cell", func(s *Sums) { s.Add(key(7), 6); s.Add(key(7), 7); s.Remove(key(8), 5) }, []int{7, 8}},
+		{"other detail", func(s *Sums) {
+			s.Add(key(7), 6)
+			s.Remove(key(7), 5)
+		}, []int{7}},
+		{"two in one cell", func(s *Sums) {
+			s.Add(key(7), 6)
+			s.Add(key(7), 7)
+			s.Remove(key(8), 5)
+		}, []int{7, 8}},
 	} {
 		s := New(64)
 		for _, i := range rand.Perm(n) {

@@ -34,7 +34,8 @@ func TestExpect(t *testing.T) {
 				}()
 				got := make([]byte, size)
 				_, err := io.ReadFull(peer, got)
-				if <-written; err != nil || !bytes.Equal(got, all[:size]) {
+				<-written
+				if err != nil || !bytes.Equal(got, all[:size]) {
 					t.Fatalf("%d bytes in writes of %d are wrong: %v", size, record, err)
 				}
 			}

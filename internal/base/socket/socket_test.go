@@ -64,7 +64,8 @@ func TestEcho(t *testing.T) {
 			sent <- err
 		}()
 		got, err := io.ReadAll(c)
-		if err = errors.Join(err, <-sent); err != nil || !bytes.Equal(got, want) {
+		err = errors.Join(err, <-sent)
+		if err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s: got %d bytes and %v, want %d others", network, len(got), err, len(want))
 		}
 	}

@@ -34,7 +34,8 @@ func WithFile(f *os.File, use func() error) error {
 	mu.Lock()
 	delete(open, o)
 	mu.Unlock()
-	if close(o.done); o.evicted.Load() {
+	close(o.done)
+	if o.evicted.Load() {
 		return noAnswer(f.Name())
 	}
 	return err

@@ -66,8 +66,10 @@ func Begin[T any](path string, use func() (T, error)) *Pending[T] {
 		p.value, p.err = use()
 		mu.Lock()
 		defer mu.Unlock()
-		if p.ended = true; p.late {
-			if overdue[path]--; overdue[path] == 0 {
+		p.ended = true
+		if p.late {
+			overdue[path]--
+			if overdue[path] == 0 {
 				delete(overdue, path)
 			}
 		}

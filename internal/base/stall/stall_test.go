@@ -47,7 +47,12 @@ func TestChildGetsNoFileThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, lasts := range []time.Duration{time.Second, time.Hour} {
 			result := make(chan error)
-			go func() { result <- WithFile(f, func() error { time.Sleep(lasts); return nil }) }()
+			go func() {
+				result <- WithFile(f, func() error {
+					time.Sleep(lasts)
+					return nil
+				})
+			}()
 			synctest.Wait()
 			BeforeExec()
 			info, err := f.Stat()

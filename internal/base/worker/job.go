@@ -83,7 +83,8 @@ func (r *runner) loop(ctx context.Context) {
 		}
 		r.noteBegin()
 		var err error
-		if wait, err = r.Run(ctx); ctx.Err() != nil {
+		wait, err = r.Run(ctx)
+		if ctx.Err() != nil {
 			return
 		}
 		wake = r.Wake

@@ -100,7 +100,8 @@ func (r *runner) noteEnd(err error, wait time.Duration) {
 	defer r.mu.Unlock()
 	s := &r.status
 	s.Rounds++
-	if s.failed = err != nil; s.failed {
+	s.failed = err != nil
+	if s.failed {
 		s.Failures++
 		s.FailuresInARow++
 		s.LastError, s.LastErrorAt = text, now

@@ -49,7 +49,8 @@ func TestFailureAndRecovery(t *testing.T) {
 			Retry: Backoff{First: time.Second, Max: time.Hour},
 			Log:   slog.New(slog.NewTextHandler(&log, nil)), Warning: "cannot test",
 			Run: Every(time.Hour, func(context.Context) error {
-				if rounds = append(rounds, time.Since(begin)/time.Second); len(rounds) <= 3 {
+				rounds = append(rounds, time.Since(begin)/time.Second)
+				if len(rounds) <= 3 {
 					return errors.Join(errors.New("one\x1b[2J"), errors.New("two"))
 				}
 				return nil
@@ -109,7 +110,8 @@ func TestStop(t *testing.T) {
 		if s := after(&g, time.Hour); s.State != StateRunning {
 			t.Errorf("during the round: %+v", s)
 		}
-		if stop(); !ended {
+		stop()
+		if !ended {
 			t.Error("stop has not waited for the round")
 		}
 		g.Stop()
