@@ -110,7 +110,8 @@ func startChild() (*child, error) {
 	defer stdout.Close()
 	stderr := stdout // One pipe keeps the order of the lines.
 	if !isSameFile(os.Stdout, os.Stderr) {
-		if stderr, err = c.collect(os.Stderr); err != nil {
+		stderr, err = c.collect(os.Stderr)
+		if err != nil {
 			return nil, err
 		}
 		defer stderr.Close()

@@ -71,7 +71,8 @@ func TestNoFlagEscapes(t *testing.T) {
 		b, err := os.ReadFile(name)
 		text := string(b)
 		if strings.Contains(text, "\nfunc main()") {
-			if programs++; !strings.Contains(text, "cli.Main") {
+			programs++
+			if !strings.Contains(text, "cli.Main") {
 				t.Errorf("%s does not call cli.Main", name)
 			}
 		}

@@ -72,7 +72,8 @@ func (p process) spell(command string) string {
 	case links[command] == name && p.canStart():
 		return p.startedAs()
 	case slices.Contains(slices.Collect(maps.Values(links)), filepath.Base(file)): // it has only that command
-		if file = filepath.Join(filepath.Dir(file), "ostor"); !exists(file) {
+		file = filepath.Join(filepath.Dir(file), "ostor")
+		if !exists(file) {
 			return command
 		}
 	}

@@ -91,7 +91,8 @@ func TestHelpOfALink(t *testing.T) {
 		root := &cobra.Command{Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: name}}
 		sub := &cobra.Command{Use: "fsck", Example: "ostor ctl fsck; ostor admin apply"}
 		root.AddCommand(sub)
-		if useLinkInHelp(root); sub.Example != want {
+		useLinkInHelp(root)
+		if sub.Example != want {
 			t.Errorf("%s has the example %q, want %q", name, sub.Example, want)
 		}
 	}

@@ -115,7 +115,8 @@ func (b *Bar) Follow(done func() int64) {
 	}
 	b.stop = pause.Every(200*time.Millisecond, func() {
 		n := done()
-		if b.bar.SetCurrent(n); b.bar.Total() > 0 && n > b.bar.Total() {
+		b.bar.SetCurrent(n)
+		if b.bar.Total() > 0 && n > b.bar.Total() {
 			b.bar.SetTotal(n) // the total was an estimate
 		}
 	})
