@@ -18,7 +18,8 @@ func (l listedNames) ListBuckets(_ context.Context, r ListBucketsRequest) (page 
 		return page, errNoNames
 	}
 	for _, name := range l {
-		if page.More = len(page.Buckets) == r.Limit; page.More {
+		page.More = len(page.Buckets) == r.Limit
+		if page.More {
 			break
 		}
 		if name > r.After {

@@ -168,7 +168,8 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, e
 	for s, q := range ask {
 		work.Go(func() error {
 			ctx := ctx
-			if q.Counted = least; least {
+			q.Counted = least
+			if least {
 				var cancel context.CancelFunc
 				ctx, cancel = context.WithTimeout(ctx, leastTimeout)
 				defer cancel()

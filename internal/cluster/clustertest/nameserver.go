@@ -379,7 +379,10 @@ func (s *suite) closed(key string, id cluster.UploadID, guarded cluster.Link) {
 			_, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: e})
 			return err
 		},
-		"Lookup": func() error { _, err := s.ns.Lookup(s.ctx, at); return err },
+		"Lookup": func() error {
+			_, err := s.ns.Lookup(s.ctx, at)
+			return err
+		},
 		"UpdateEntry": func() error {
 			_, err := s.ns.UpdateEntry(s.ctx, cluster.UpdateEntryRequest{LookupRequest: at})
 			return err
@@ -388,7 +391,10 @@ func (s *suite) closed(key string, id cluster.UploadID, guarded cluster.Link) {
 			_, err := s.ns.DeleteEntry(s.ctx, cluster.DeleteEntryRequest{LookupRequest: at})
 			return err
 		},
-		"List": func() error { _, err := s.ns.List(s.ctx, cluster.ListRequest{Bucket: s.bucket}); return err },
+		"List": func() error {
+			_, err := s.ns.List(s.ctx, cluster.ListRequest{Bucket: s.bucket})
+			return err
+		},
 		"ListVersions": func() error {
 			_, err := s.ns.ListVersions(s.ctx, cluster.ListVersionsRequest{Bucket: s.bucket})
 			return err
@@ -401,11 +407,17 @@ func (s *suite) closed(key string, id cluster.UploadID, guarded cluster.Link) {
 			return s.ns.CreateUpload(s.ctx, s.bucket,
 				cluster.Upload{ID: cluster.NewUploadID(), Key: key, Initiated: day})
 		},
-		"GetUpload": func() error { _, err := s.ns.GetUpload(s.ctx, s.bucket, key, id); return err },
+		"GetUpload": func() error {
+			_, err := s.ns.GetUpload(s.ctx, s.bucket, key, id)
+			return err
+		},
 		"PutPart": func() error {
 			return s.ns.PutPart(s.ctx, s.bucket, key, id, cluster.Part{Number: 1, Modified: day})
 		},
-		"ListParts": func() error { _, _, err := s.ns.ListParts(s.ctx, s.bucket, key, id, 0, 0); return err },
+		"ListParts": func() error {
+			_, _, err := s.ns.ListParts(s.ctx, s.bucket, key, id, 0, 0)
+			return err
+		},
 		"ListUploads": func() error {
 			_, err := s.ns.ListUploads(s.ctx, cluster.ListUploadsRequest{Bucket: s.bucket})
 			return err

@@ -165,7 +165,10 @@ func testLinksRace(s *suite) {
 			}
 		})
 	}
-	go func() { wg.Wait(); close(links) }()
+	go func() {
+		wg.Wait()
+		close(links)
+	}()
 	gone := map[cluster.ObjectID]bool{}
 	var asked []cluster.ObjectID
 	for l := range links {

@@ -383,7 +383,10 @@ func testInvalid(s *suite) {
 		_, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: e})
 		return err
 	}
-	list := func(r cluster.ListRequest) error { _, err := s.ns.List(s.ctx, r); return err }
+	list := func(r cluster.ListRequest) error {
+		_, err := s.ns.List(s.ctx, r)
+		return err
+	}
 	parts := func(offset int64, limit int) error {
 		_, err := s.ns.Parts(s.ctx, s.bucket, "k", cluster.ObjectID{1}, offset, limit)
 		return err
@@ -434,7 +437,10 @@ func testInvalid(s *suite) {
 			_, err := s.ns.Lookup(s.ctx, r)
 			return err
 		}(), fault.Invalid},
-		"lookup long key": {func() error { _, err := s.ns.Lookup(s.ctx, at(long)); return err }(), fault.Invalid},
+		"lookup long key": {func() error {
+			_, err := s.ns.Lookup(s.ctx, at(long))
+			return err
+		}(), fault.Invalid},
 		"bucket name": {func() error {
 			_, err := s.ns.CreateBucket(s.ctx, cluster.Bucket{ID: 1, Created: day})
 			return err
@@ -443,7 +449,10 @@ func testInvalid(s *suite) {
 			_, err := s.ns.CreateBucket(s.ctx, cluster.Bucket{Name: "b", Created: day})
 			return err
 		}(), fault.Invalid},
-		"get no bucket": {func() error { _, err := s.ns.GetBucket(s.ctx, strings.Repeat(long, 9)); return err }(),
+		"get no bucket": {func() error {
+			_, err := s.ns.GetBucket(s.ctx, strings.Repeat(long, 9))
+			return err
+		}(),
 			fault.NoBucket},
 		"record name": {s.ns.ApplyRecords(s.ctx, []cluster.RecordChange{{Name: long}}), fault.Invalid},
 		"record twice": {s.ns.ApplyRecords(s.ctx, []cluster.RecordChange{{Name: "a"}, {Name: "a"}}),

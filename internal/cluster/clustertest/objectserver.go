@@ -449,7 +449,10 @@ type gateWriter struct {
 }
 
 func (w *gateWriter) Write(b []byte) (int, error) {
-	w.once.Do(func() { close(w.entered); <-w.leave })
+	w.once.Do(func() {
+		close(w.entered)
+		<-w.leave
+	})
 	return w.Buffer.Write(b)
 }
 

@@ -155,7 +155,8 @@ func TestGiveFilters(t *testing.T) {
 		"neither":       {[]Rule{{}, old}, []Rule{all, filtered}},
 	} {
 		c := Configuration{Rules: tc.rules}
-		if GiveFilters(&c); !reflect.DeepEqual(c.Rules, tc.want) {
+		GiveFilters(&c)
+		if !reflect.DeepEqual(c.Rules, tc.want) {
 			t.Errorf("%s: got %+v", name, c.Rules)
 		}
 	}
