@@ -103,7 +103,10 @@ func (e *Error) Error() string {
 func (e *Error) Unwrap() error { return e.Err }
 
 // Is reports whether target is the kind of the error.
-func (e *Error) Is(target error) bool { k, ok := target.(Kind); return ok && k == e.Kind }
+func (e *Error) Is(target error) bool {
+	k, ok := target.(Kind)
+	return ok && k == e.Kind
+}
 
 // New returns an error with a kind. The message is formatted as by fmt.Errorf, but without
 // %w.
