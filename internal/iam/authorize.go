@@ -148,12 +148,14 @@ func (t *Tx) askPolicies(q question, e *entity.Entity) (err error) {
 	}
 	// A boundary that cannot be read must not look like none: a Deny may depend on it.
 	if q.boundary == nil && e.Boundary != 0 {
-		if q.boundary, err = t.store.ByID(t.ctx, e.Boundary); q.boundary == nil {
+		q.boundary, err = t.store.ByID(t.ctx, e.Boundary)
+		if q.boundary == nil {
 			return cmp.Or(err, errBusy)
 		}
 	}
 	r := request("iam:"+q.action, e, func(key string) []string { return q.values(key, e, t.caller.Condition) })
-	if r.Work = &t.work; t.work.Load() > maxWork {
+	r.Work = &t.work
+	if t.work.Load() > maxWork {
 		return fault.New(fault.TooLarge, "your policies take too long for this request")
 	}
 	d, why := identity.Decide(r)

@@ -55,7 +55,10 @@ func TestChangesOfKeys(t *testing.T) {
 
 	// A restriction is never dropped silently.
 	s.fails(fault.Invalid, "root", updateKey("ben", "ben", restrict),
-		updateKey("ben", "ben", func(k *entity.Key) { k.Application = true; restrict(k) }),
+		updateKey("ben", "ben", func(k *entity.Key) {
+			k.Application = true
+			restrict(k)
+		}),
 		updateKey("ben", "app", func(k *entity.Key) { k.Policy.Text = "null" }),
 		updateKey("ben", "app", func(k *entity.Key) { k.Secret = "short" }),
 		func(t *Tx) error { return only(t.CreateKey("ben", entity.Key{Policy: doc("Deny", "*")})) })
@@ -176,7 +179,8 @@ func TestFaultsWidenNothing(t *testing.T) {
 		if ids, err := s.Principals(t.Context(), p, nil); err == nil && len(ids) != 1 {
 			t.Errorf("fault in call %d: the name is not bound", n)
 		}
-		if s.names.failIn = n; s.do("operator", create(ann)) == nil {
+		s.names.failIn = n
+		if s.do("operator", create(ann)) == nil {
 			t.Errorf("fault in call %d: a user beyond the limit", n)
 		}
 	}

@@ -46,7 +46,8 @@ func (t *Tx) Create(n New) (_ *entity.Entity, err error) {
 	if err := checkDetails(&d); err != nil {
 		return nil, err
 	}
-	if d.Boundary, err = t.authorizeNew(&d, n.Boundary); err != nil {
+	d.Boundary, err = t.authorizeNew(&d, n.Boundary)
+	if err != nil {
 		return nil, err
 	}
 	if err := t.checkFree(n.Kind.Named(d.Name)); err != nil {
@@ -83,7 +84,8 @@ func (t *Tx) authorizeNew(d *entity.Details, boundary entity.Ref) (id entity.ID,
 		q.boundary, missing = t.managed(boundary)
 		id = q.boundary.ID
 	}
-	if err = t.authorize(q, future); err == nil && len(d.Tags) > 0 {
+	err = t.authorize(q, future)
+	if err == nil && len(d.Tags) > 0 {
 		q.action = "Tag" + d.Kind.Noun()
 		err = t.authorize(q, future)
 	}

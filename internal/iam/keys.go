@@ -100,7 +100,8 @@ func checkKey(k *entity.Key) (err error) {
 		return fault.New(fault.Invalid, "only an application key has a label, a description or a policy")
 	}
 	if k.Policy != (entity.Document{}) {
-		if k.Policy.Text, _, err = parsePolicy(k.Policy.Text, policy.ParseIdentity); err != nil {
+		k.Policy.Text, _, err = parsePolicy(k.Policy.Text, policy.ParseIdentity)
+		if err != nil {
 			return err
 		}
 	}

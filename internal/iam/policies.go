@@ -28,7 +28,8 @@ func (t *Tx) managed(r entity.Ref) (*entity.Entity, error) {
 func (t *Tx) Attach(to, policy entity.Ref) error {
 	p, missing := t.managed(policy)
 	e, err := t.edit(question{action: "Attach" + to.Kind.Noun() + "Policy", policy: p}, to, holders...)
-	if err = cmp.Or(err, missing); err != nil || slices.Contains(e.Attached, p.ID) {
+	err = cmp.Or(err, missing)
+	if err != nil || slices.Contains(e.Attached, p.ID) {
 		return err
 	}
 	if len(e.Attached) >= MaxAttached {
@@ -42,7 +43,8 @@ func (t *Tx) Attach(to, policy entity.Ref) error {
 func (t *Tx) Detach(from, policy entity.Ref) error {
 	p, missing := t.managed(policy)
 	e, err := t.edit(question{action: "Detach" + from.Kind.Noun() + "Policy", policy: p}, from, holders...)
-	if err = cmp.Or(err, missing); err != nil {
+	err = cmp.Or(err, missing)
+	if err != nil {
 		return err
 	}
 	if !slices.Contains(e.Attached, p.ID) {
@@ -67,7 +69,8 @@ func without[T comparable](list []T, item T) (rest []T) {
 func (t *Tx) SetBoundary(of, policy entity.Ref) error {
 	p, missing := t.managed(policy)
 	e, err := t.edit(question{action: "Put" + of.Kind.Noun() + "PermissionsBoundary", boundary: p}, of, principals...)
-	if err = cmp.Or(err, missing); err == nil {
+	err = cmp.Or(err, missing)
+	if err == nil {
 		e.Boundary = p.ID
 	}
 	return err
@@ -92,7 +95,8 @@ func (t *Tx) PutInline(of entity.Ref, name string, d entity.Document) error {
 	if err := CheckName(entity.Policy, name); err != nil {
 		return err
 	}
-	if d, err = CheckDocument(d); err != nil {
+	d, err = CheckDocument(d)
+	if err != nil {
 		return err
 	}
 	old, _ := InlineOf(e, name)
@@ -155,10 +159,12 @@ func (t *Tx) Leave(user, group string) error {
 // userAndGroup returns both for an action that IAM authorizes on the group alone. The user "" is
 // missing here, because the root user is in no group.
 func (t *Tx) userAndGroup(action, user, group string) (u, g *entity.Entity, err error) {
-	if g, err = t.edit(question{action: action}, entity.Group.Named(group), entity.Group); err != nil {
+	g, err = t.edit(question{action: action}, entity.Group.Named(group), entity.Group)
+	if err != nil {
 		return nil, nil, err
 	}
-	if u, err = t.find(entity.User.Named(user)); err != nil {
+	u, err = t.find(entity.User.Named(user))
+	if err != nil {
 		return nil, nil, err
 	}
 	if u == nil || user == "" {
@@ -179,7 +185,8 @@ func (t *Tx) AddVersion(policy entity.Ref, d entity.Document, asDefault bool) (e
 // addVersion gives the version a number that the policy has never had. So a request about a deleted
 // version cannot reach a new one.
 func (t *Tx) addVersion(to *entity.Versions, d entity.Document, asDefault bool) (v entity.Version, err error) {
-	if d, err = CheckDocument(d); err != nil {
+	d, err = CheckDocument(d)
+	if err != nil {
 		return v, err
 	}
 	if len(to.All) >= MaxVersions {
@@ -187,7 +194,8 @@ func (t *Tx) addVersion(to *entity.Versions, d entity.Document, asDefault bool) 
 	}
 	to.Last++
 	v = entity.Version{Number: to.Last, Created: t.now(), Document: d}
-	if to.All = append(to.All, v); asDefault {
+	to.All = append(to.All, v)
+	if asDefault {
 		to.Default = v.Number
 	}
 	return v, nil
@@ -205,7 +213,8 @@ func (t *Tx) PutPolicy(name string, d entity.Document) error {
 	if err != nil {
 		return err
 	}
-	if d, err = CheckDocument(d); err != nil || d == e.Versions.Current().Document {
+	d, err = CheckDocument(d)
+	if err != nil || d == e.Versions.Current().Document {
 		return err
 	}
 	e.Versions.All = without(e.Versions.All, e.Versions.Current())
@@ -228,7 +237,8 @@ func (t *Tx) SetDefaultVersion(policy entity.Ref, number int) error {
 	if err != nil {
 		return err
 	}
-	if _, err = VersionOf(e, number); err == nil {
+	_, err = VersionOf(e, number)
+	if err == nil {
 		e.Versions.Default = number
 	}
 	return err

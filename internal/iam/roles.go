@@ -90,7 +90,8 @@ func (t *Tx) checkTrust(text string, replaced *policy.Policy) (_ string, ids map
 			return "", nil, err
 		}
 	}
-	if ids, err = t.service.Principals(t.ctx, p, nil); err != nil {
+	ids, err = t.service.Principals(t.ctx, p, nil)
+	if err != nil {
 		return "", nil, err
 	}
 	for _, arn := range p.NamedPrincipals() {

@@ -133,7 +133,8 @@ func (s *Session) do(ctx context.Context, f func(*Tx) error) error {
 	defer leave()
 	for try := range maxTries {
 		t := &Tx{Session: s, ctx: ctx, settings: settings}
-		if t.store, err = s.service.Accounts.Begin(ctx, s.account); err != nil {
+		t.store, err = s.service.Accounts.Begin(ctx, s.account)
+		if err != nil {
 			return err
 		}
 		if err := f(t); err != nil {
@@ -180,7 +181,8 @@ func (s *Service) enter(ctx context.Context, account entity.ID) (leave func(), e
 			s.turns[account] = &turn{busy: make(chan struct{}, 1)}
 		}
 		t := s.turns[account]
-		if t.waiting += n; t.waiting == 0 {
+		t.waiting += n
+		if t.waiting == 0 {
 			delete(s.turns, account)
 		}
 		return t, t.waiting
@@ -188,7 +190,10 @@ func (s *Service) enter(ctx context.Context, account entity.ID) (leave func(), e
 	if t, waiting := count(1); waiting <= maxWaiting {
 		select {
 		case t.busy <- struct{}{}:
-			return func() { <-t.busy; count(-1) }, nil
+			return func() {
+				<-t.busy
+				count(-1)
+			}, nil
 		case <-ctx.Done():
 		}
 	}

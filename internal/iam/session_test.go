@@ -34,7 +34,10 @@ func TestTwoGateways(t *testing.T) {
 		s := newSite(t)
 		s.Settings = func() Settings { return Settings{Users: 2, Policies: 1} }
 		s.ok("root", create(ann), create(rule))
-		err := s.do("root", c.mine, func(*Tx) error { s.gateway().ok("root", c.meanwhile); return nil })
+		err := s.do("root", c.mine, func(*Tx) error {
+			s.gateway().ok("root", c.meanwhile)
+			return nil
+		})
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
@@ -219,7 +222,10 @@ func TestWorkOfATransactionIsBounded(t *testing.T) {
 	s := newSite(t)
 	s.ok("root", create(ann), give(ann, "Allow", "iam:*"))
 	look := func(t *Tx) error { return only(t.Get("GetUser", ann)) }
-	if err := s.do("ann", func(t *Tx) error { t.work.Store(maxWork); return nil }, look, look); !errors.Is(err,
+	if err := s.do("ann", func(t *Tx) error {
+		t.work.Store(maxWork)
+		return nil
+	}, look, look); !errors.Is(err,
 		fault.TooLarge) {
 		t.Error(err)
 	}

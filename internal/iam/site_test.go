@@ -33,7 +33,8 @@ var errAway = fault.New(fault.Unavailable, "the name server is away")
 func (r *records) call(f func() error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.failIn--; r.failIn == 0 {
+	r.failIn--
+	if r.failIn == 0 {
 		return errAway
 	}
 	return f()
@@ -41,7 +42,8 @@ func (r *records) call(f func() error) error {
 
 func (r *records) GetRecord(_ context.Context, name string) (found cluster.Record, err error) {
 	err = r.call(func() error {
-		if found = r.m[name]; found.Epoch == 0 {
+		found = r.m[name]
+		if found.Epoch == 0 {
 			return fault.NotFound
 		}
 		return nil
@@ -70,8 +72,9 @@ func (r *records) ApplyRecords(_ context.Context, changes []cluster.RecordChange
 			}
 		}
 		for _, c := range changes {
-			if r.m[c.Name] = (cluster.Record{Name: c.Name, Value: c.Value,
-				Epoch: r.m[c.Name].Epoch + 1}); c.Value == nil {
+			r.m[c.Name] = (cluster.Record{Name: c.Name, Value: c.Value,
+				Epoch: r.m[c.Name].Epoch + 1})
+			if c.Value == nil {
 				delete(r.m, c.Name)
 			}
 		}

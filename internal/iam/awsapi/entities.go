@@ -172,7 +172,8 @@ func getSummary(c *call) error {
 	for name, k := range map[string]entity.Kind{"Users": entity.User, "Groups": entity.Group, "Roles": entity.Role,
 		"Policies": entity.Policy, "Providers": entity.IdentityProvider} {
 		var err error
-		if values[name], values[name+"Quota"], err = c.Usage(k); err != nil {
+		values[name], values[name+"Quota"], err = c.Usage(k)
+		if err != nil {
 			return err
 		}
 	}

@@ -90,7 +90,8 @@ func listPolicies(c *call) error {
 	scope, onlyUsed := c.choice("Scope", "All", "AWS", "Local"), c.flag("OnlyAttached") ||
 		c.form.Has("PolicyUsageFilter")
 	q := c.query()
-	if q.Limit++; onlyUsed {
+	q.Limit++
+	if onlyUsed {
 		q.Limit = 0
 	}
 	all, _, err := c.List(c.kind, q)

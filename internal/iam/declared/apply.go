@@ -205,7 +205,8 @@ func (r *run) configure(b *cluster.Bucket, want Bucket) (d diff, err error) {
 	}
 	var l limits.Limits
 	if value := cluster.GetAttribute(b.Attrs, cluster.AttrLimits); value != nil {
-		if l, err = limits.Decode(value); err != nil {
+		l, err = limits.Decode(value)
+		if err != nil {
 			return nil, err
 		}
 	}

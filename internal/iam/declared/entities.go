@@ -90,7 +90,8 @@ type step struct {
 func (p *pass) steps() []step {
 	var first, middle, last []step
 	add := func(s step) {
-		switch p.listed[s.kind.Named(entity.Fold(s.Name))] = s.Entry; {
+		p.listed[s.kind.Named(entity.Fold(s.Name))] = s.Entry
+		switch {
 		case !s.Delete:
 			middle = append(middle, s)
 		case s.kind == entity.User:
@@ -188,7 +189,8 @@ func (p *pass) create(s *step) (err error) {
 	if p.root.Disabled {
 		return errDisabled
 	}
-	if p.placeholder = p.tx == nil || p.DryRun && s.kind == entity.User; !p.placeholder {
+	p.placeholder = p.tx == nil || p.DryRun && s.kind == entity.User
+	if !p.placeholder {
 		n := iam.New{Kind: s.kind, Name: s.Name, Document: entity.Document{Text: string(s.policy)}}
 		if !p.OnlyNew { // otherwise no file describes it
 			n.Description = mark
@@ -198,11 +200,13 @@ func (p *pass) create(s *step) (err error) {
 	}
 	limit := p.service.Settings().Limit(s.kind)
 	if p.tx != nil && p.counts[s.kind] == 0 {
-		if p.counts[s.kind], _, err = p.tx.Usage(s.kind); err != nil {
+		p.counts[s.kind], _, err = p.tx.Usage(s.kind)
+		if err != nil {
 			return err
 		}
 	}
-	if p.counts[s.kind]++; p.counts[s.kind] > limit {
+	p.counts[s.kind]++
+	if p.counts[s.kind] > limit {
 		return fault.New(fault.TooLarge, "an account has a limit of %d for the kind %s", limit, s.kind)
 	}
 	return nil
@@ -317,7 +321,8 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 	}
 	var have []*entity.Entity
 	if len(l.have) > 0 {
-		if have, err = p.tx.Resolve(l.have...); err != nil {
+		have, err = p.tx.Resolve(l.have...)
+		if err != nil {
 			return err
 		}
 	}

@@ -34,7 +34,8 @@ func TestRightsOfRelease(t *testing.T) {
 			if got := summary(p); got != c.shown {
 				t.Errorf("%s of %q is shown as %s", p.Name, c.paths, got)
 			}
-			if p.Text = strings.Replace(p.Text, "s3:GetBucketLocation", "s3:*", 1); summary(p) != p.Text {
+			p.Text = strings.Replace(p.Text, "s3:GetBucketLocation", "s3:*", 1)
+			if summary(p) != p.Text {
 				t.Errorf("a wider policy is shown as %s", summary(p))
 			}
 		}

@@ -61,7 +61,8 @@ type request struct {
 // Serve carries out a call, and returns the status and the body of its reply.
 func (a *API) Serve(c *Call, in Request) (status int, body []byte, err error) {
 	r := &request{Request: in, API: a, call: c}
-	if r.query, err = url.ParseQuery(in.HTTP.URL.RawQuery); err != nil {
+	r.query, err = url.ParseQuery(in.HTTP.URL.RawQuery)
+	if err != nil {
 		return 0, nil, s3.ErrInvalidURI
 	}
 	if c.form&sealedBody != 0 {
@@ -78,7 +79,8 @@ func (a *API) Serve(c *Call, in Request) (status int, body []byte, err error) {
 	case reply == nil:
 		return http.StatusOK, nil, nil
 	}
-	if body, err = json.Marshal(reply); err == nil && c.form&sealedReply != 0 {
+	body, err = json.Marshal(reply)
+	if err == nil && c.form&sealedReply != 0 {
 		body, err = envelope.Seal(r.Caller.Secret, body)
 	}
 	return http.StatusOK, body, err

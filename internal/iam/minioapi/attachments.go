@@ -149,10 +149,12 @@ type policyMapping struct {
 func listAttachments(t *iam.Tx, r *request) (out attachments, err error) {
 	users, groups, policies := r.query["user"], r.query["group"], r.query["policy"]
 	out.Time = r.clock().UTC()
-	if out.Users, err = mapHolders(t, entity.User, users); err != nil {
+	out.Users, err = mapHolders(t, entity.User, users)
+	if err != nil {
 		return out, err
 	}
-	if out.Groups, err = mapHolders(t, entity.Group, groups); err != nil {
+	out.Groups, err = mapHolders(t, entity.Group, groups)
+	if err != nil {
 		return out, err
 	}
 	if len(policies) > 0 || len(users)+len(groups) == 0 {
@@ -179,7 +181,8 @@ func mapHolder(t *iam.Tx, r entity.Ref) (m holderMapping, err error) {
 	if err != nil {
 		return m, err
 	}
-	if m.Policies, err = policiesOf(t, e); err != nil || e.Kind == entity.Group {
+	m.Policies, err = policiesOf(t, e)
+	if err != nil || e.Kind == entity.Group {
 		m.Group = e.Name
 		return m, err
 	}

@@ -133,7 +133,8 @@ func editKey(t *iam.Tx, r *request) error {
 		k.Expires = expiryOf(*in.NewExpiration)
 	}
 	if in.NewPolicy != nil {
-		if k.Policy, err = keyPolicy(*in.NewPolicy); err != nil {
+		k.Policy, err = keyPolicy(*in.NewPolicy)
+		if err != nil {
 			return err
 		}
 	}
@@ -177,7 +178,8 @@ func getKey(t *iam.Tx, r *request) (keyInfo, error) {
 	}
 	info, doc := describeKey(u, k), sourceOf(k.Policy)
 	if info.Implied {
-		if doc, err = impliedPolicy(t, u); errors.Is(err, fault.Denied) { // the caller gets the rest
+		doc, err = impliedPolicy(t, u)
+		if errors.Is(err, fault.Denied) { // the caller gets the rest
 			err = nil
 		}
 	}

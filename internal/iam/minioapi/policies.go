@@ -176,7 +176,8 @@ func describePolicy(t *iam.Tx, name string) (info policyInfo, err error) {
 	if err != nil {
 		return info, err
 	}
-	if info.Policy = sourceOfPolicy(p); !ref.BuiltIn {
+	info.Policy = sourceOfPolicy(p)
+	if !ref.BuiltIn {
 		info.CreateDate, info.UpdateDate = p.Created, p.Versions.Current().Created
 	}
 	return info, nil

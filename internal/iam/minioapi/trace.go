@@ -37,7 +37,8 @@ func TraceFilter(r *http.Request) (f requests.Filter, err error) {
 		return f, unsupported("A trace of other calls than s3")
 	}
 	f.Failed = q.Get("err") == "true"
-	if f.AtLeast, err = time.ParseDuration(cmp.Or(q.Get("threshold"), "0")); err != nil {
+	f.AtLeast, err = time.ParseDuration(cmp.Or(q.Get("threshold"), "0"))
+	if err != nil {
 		return f, s3.ErrInvalidArgument.With("The parameter threshold is not a duration.")
 	}
 	return f, nil

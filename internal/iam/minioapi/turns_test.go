@@ -29,7 +29,13 @@ func TestTurns(t *testing.T) {
 		turns, next, begun := newTurns(), make(chan struct{}), make(chan entity.ID, 2*lanePlaces)
 		ctx, cancel := context.WithCancel(t.Context())
 		for _, account := range append(slices.Repeat([]entity.ID{1}, lanePlaces), 2) {
-			go func() { _ = turns.run(ctx, account, func() error { begun <- account; <-next; return nil }) }()
+			go func() {
+				_ = turns.run(ctx, account, func() error {
+					begun <- account
+					<-next
+					return nil
+				})
+			}()
 			synctest.Wait()
 		}
 		err := turns.run(ctx, 1, nil)

@@ -26,7 +26,8 @@ func addUser(t *iam.Tx, r *request) error {
 	name := r.query.Get("accessKey")
 	u, err := get(t, entity.User.Named(name), "CreateAccessKey")
 	if errors.Is(err, fault.NotFound) {
-		if u, err = create(t, entity.User, name); err == nil {
+		u, err = create(t, entity.User, name)
+		if err == nil {
 			err = t.SetOwnKeys(name, true)
 		}
 	}

@@ -32,7 +32,8 @@ func ConvertBucket(doc json.RawMessage, bucket string) (_ json.RawMessage, notes
 			out = append(out, b)
 		}
 	}
-	switch slices.Sort(c.notes); {
+	slices.Sort(c.notes)
+	switch {
 	case same:
 		return doc, nil
 	case len(out) == 0:

@@ -26,7 +26,8 @@ func (c *converter) conditions(s *Statement) bool {
 	s.Condition = nil
 	for _, original := range all {
 		if isClaim(original.key) { // users of MinIO itself have none
-			if original.operator = operatorAtMinIO(original.operator); original.holds() {
+			original.operator = operatorAtMinIO(original.operator)
+			if original.holds() {
 				continue
 			}
 			c.note("a statement for users of LDAP or OpenID Connect (" + original.key + ") has no effect")

@@ -239,7 +239,8 @@ func (c *converter) add(s Statement, actions texts) {
 	err := check(&s)
 	if err != nil && s.Effect == deny {
 		c.note("ostor does not support a Deny, so it always denies: " + err.Error())
-		if s.Condition = nil; check(&s) != nil {
+		s.Condition = nil
+		if check(&s) != nil {
 			s = denyAll
 		}
 	} else if err != nil {
@@ -432,7 +433,8 @@ func (c *converter) resources(s *Statement) bool {
 	for _, list := range [...]*texts{&s.Resource, &s.NotResource} {
 		var left texts
 		for _, r := range *list {
-			if r = withUsername(r); r == "*" {
+			r = withUsername(r)
+			if r == "*" {
 				r = arn + "*"
 			}
 			if v := otherVariable(r); v != "" && !isClaim(v[len("${"):]) {

@@ -125,7 +125,8 @@ func TestConvert(t *testing.T) {
 		var p *policy.Policy
 		if len(statements) > 0 {
 			var err error
-			if p, err = policy.ParseIdentity(Encode(statements)); err != nil {
+			p, err = policy.ParseIdentity(Encode(statements))
+			if err != nil {
 				t.Errorf("%s: %v", tc.name, err)
 				continue
 			}

@@ -71,7 +71,8 @@ func Translate(doc json.RawMessage) (json.RawMessage, error) {
 		if name := unknownElement(elements[i]); name != "" {
 			c.note("it has the unknown element " + name)
 		}
-		if c.translate(s); len(c.notes) > 0 {
+		c.translate(s)
+		if len(c.notes) > 0 {
 			return nil, fmt.Errorf("statement %d: %s", i+1, c.notes[0])
 		}
 	}

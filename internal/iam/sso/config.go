@@ -48,7 +48,8 @@ func Load(file string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err = c.secret(); err == nil {
+	_, err = c.secret()
+	if err == nil {
 		_, err = c.client()
 	}
 	if err != nil {
@@ -151,7 +152,8 @@ func (r reader) conditions(n *yaml.Node) map[string][]string {
 // object misses a required key only if all else is right: a typing error is one mistake.
 func (r reader) object(n *yaml.Node, fields yamldoc.Fields, required ...string) {
 	before := r.Mistakes()
-	if r.Object(n, fields); r.Mistakes() > before {
+	r.Object(n, fields)
+	if r.Mistakes() > before {
 		return
 	}
 	for pair := range slices.Chunk(n.Content, 2) {

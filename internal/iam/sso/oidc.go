@@ -113,7 +113,8 @@ func (p *identityProvider) identify(ctx context.Context, a Attempt, code string)
 	}
 	idToken, _ := tokens.Extra("id_token").(string)
 	var who person
-	if who, err = p.verifier.Verify(ctx, idToken, p.config.Issuer, p.config.ClientID); err != nil {
+	who, err = p.verifier.Verify(ctx, idToken, p.config.Issuer, p.config.ClientID)
+	if err != nil {
 		return nil, err
 	}
 	if err := who.checkToken(p.config.ClientID, a.Nonce); err != nil {

@@ -69,7 +69,8 @@ func TestRules(t *testing.T) {
 	accountID, err := w.tenants.Accounts.FindEmailID(t.Context(), "sales@example.com")
 	must.Succeed(w.t, err)
 	w.admin().send("POST", "/admin/users/"+accountID.String(), "do=disable")
-	if w.signOn(alice("sales"), "account is disabled"); last.hasSession() {
+	w.signOn(alice("sales"), "account is disabled")
+	if last.hasSession() {
 		t.Error("a member of a disabled owner has a session")
 	}
 	if _, _, page := w.admin().send("GET", "/admin/audit", ""); !strings.Contains(page, "sign-on") {
@@ -106,7 +107,8 @@ func TestExistingUsers(t *testing.T) {
 	}
 	for _, c := range [][2]string{{"disable", "Your user alice is disabled"}, {"enable", welcome}} {
 		w.admin().send("POST", "/admin/users/"+id.String(), "do="+c[0])
-		if w.signOn(claims{"sub": "2"}, c[1]); b.hasSession() {
+		w.signOn(claims{"sub": "2"}, c[1])
+		if b.hasSession() {
 			t.Errorf("after %s, the old session works", c[0])
 		}
 	}

@@ -65,7 +65,8 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 	var user *entity.Entity
 	var vacated bool
 	enter := func(t *iam.Tx) (err error) {
-		if user, err = s.config.userOf(t, who, grant.Member); err != nil {
+		user, err = s.config.userOf(t, who, grant.Member)
+		if err != nil {
 			return err
 		}
 		if user.Disabled() {
@@ -85,9 +86,11 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 		return setRights(t, user, grant)
 	}
 	// The former person is locked out first, so that the next sign-in repeats it after a failure.
-	if err = s.change(ctx, accountID, enter); errors.Is(err, errOccupied) {
+	err = s.change(ctx, accountID, enter)
+	if errors.Is(err, errOccupied) {
 		former := account.Person{Account: p.Account, Link: user.Link}
-		if err = s.withdraw(ctx, withdrawal{Person: former}); err == nil {
+		err = s.withdraw(ctx, withdrawal{Person: former})
+		if err == nil {
 			vacated = true
 			err = s.change(ctx, accountID, enter)
 		}
@@ -139,7 +142,8 @@ var notInNames = regexp.MustCompile(`[^\w+=,.@-]+`)
 // nameOf returns what to call a person, in the characters that IAM allows.
 func (c *Config) nameOf(who person) string {
 	for _, name := range slices.Concat(who.values(c.NameClaim), who.values("email"), who.values("sub")) {
-		if name = strings.Trim(notInNames.ReplaceAllString(name, "_"), "_"); name != "" {
+		name = strings.Trim(notInNames.ReplaceAllString(name, "_"), "_")
+		if name != "" {
 			return fmt.Sprintf("%.64s", name)
 		}
 	}

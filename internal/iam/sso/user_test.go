@@ -16,7 +16,8 @@ func (b *browser) posts(path, form, text string) (page string) {
 	b.t.Helper()
 	follower := *b
 	follower.CheckRedirect = nil
-	if _, _, page = follower.send("POST", path, form); !strings.Contains(page, text) {
+	_, _, page = follower.send("POST", path, form)
+	if !strings.Contains(page, text) {
 		b.t.Fatalf("%s %s: want %q\n%s", path, form, text, page)
 	}
 	return page
@@ -116,7 +117,8 @@ func TestAccountPages(t *testing.T) {
 	w.signOn(alice("dev"), welcome) // the earlier session and its key lose the rights too
 	b.posts(keysPage, keyForm, "iam:CreateAccessKey")
 	key.posts("/buckets", "name=second", "You may not")
-	if lead.posts(own, "do=disable", "alice is disabled"); b.hasSession() || key.hasSession() {
+	lead.posts(own, "do=disable", "alice is disabled")
+	if b.hasSession() || key.hasSession() {
 		t.Error("a disabled member has a session")
 	}
 }

@@ -156,7 +156,8 @@ func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 	var user *entity.Entity
 	var keeps bool
 	err = s.change(ctx, accountID, func(t *iam.Tx) (err error) {
-		if user, err = t.Linked(w.Link); err != nil || w.unless == nil {
+		user, err = t.Linked(w.Link)
+		if err != nil || w.unless == nil {
 			return err
 		}
 		keeps, err = hasRights(t, user, w.unless)

@@ -37,7 +37,8 @@ func TestFailedSignInEndsOtherRights(t *testing.T) {
 	} {
 		b := w.signOn(alice("writers"), welcome)
 		key := b.makeKey()
-		if w.signOn(c.who, c.text); b.hasSession() || key.hasSession() || w.users(home) != "alice[]" {
+		w.signOn(c.who, c.text)
+		if b.hasSession() || key.hasSession() || w.users(home) != "alice[]" {
 			t.Errorf("%v: %s has a session: %v, a key: %v", c.who, w.users(home), b.hasSession(), key.hasSession())
 		}
 	}
@@ -122,7 +123,8 @@ func (g *gateway) await(use func() (error, error), want error) {
 	ctx, cancel := context.WithTimeout(g.t.Context(), 2*time.Minute)
 	defer cancel()
 	for session, key := use(); !errors.Is(session, want) || !errors.Is(key, want); session, key = use() {
-		if time.Sleep(10 * time.Millisecond); ctx.Err() != nil {
+		time.Sleep(10 * time.Millisecond)
+		if ctx.Err() != nil {
 			g.t.Fatalf("session: %v; key: %v; want %v", session, key, want)
 		}
 	}
@@ -140,7 +142,8 @@ func TestWithdrawalIsRepeated(t *testing.T) {
 				use := g.enter(alice("writers"))
 				g.store.from.Store(g.store.calls.Load() + call)
 				_, err := g.Admit(t.Context(), demoted)
-				if reached = g.store.calls.Load() >= g.store.from.Load(); err == nil {
+				reached = g.store.calls.Load() >= g.store.from.Load()
+				if err == nil {
 					break
 				}
 				if session, key := use(); session == nil || key == nil {

@@ -128,7 +128,10 @@ func (w *world) in(account string, f func(*iam.Tx) error) {
 
 func (w *world) create(k entity.Kind, name string) (e *entity.Entity) {
 	w.t.Helper()
-	w.in(home, func(t *iam.Tx) (err error) { e, err = t.Create(iam.New{Kind: k, Name: name}); return err })
+	w.in(home, func(t *iam.Tx) (err error) {
+		e, err = t.Create(iam.New{Kind: k, Name: name})
+		return err
+	})
 	return e
 }
 

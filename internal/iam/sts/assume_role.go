@@ -38,7 +38,8 @@ func (c *call) assumeRole() error {
 		if isDummyRole(arn) {
 			return c.assumeDummyRole(&a)
 		}
-		if role, err = roleOf(arn); err != nil {
+		role, err = roleOf(arn)
+		if err != nil {
 			return err
 		}
 	}

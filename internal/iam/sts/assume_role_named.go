@@ -127,7 +127,8 @@ func (c *call) assumeNamedRoleWithToken(arn entity.ARN, token string) error {
 			return c.replyNamedRole(role, s3.WebIdentity{Issuer: idp.Issuer.URL, Subject: subject,
 				Audience: audience}, &a)
 		}
-		if refused = errRoleAction(action); len(withheld) > 0 {
+		refused = errRoleAction(action)
+		if len(withheld) > 0 {
 			refused = refused.With(fmt.Sprintf("%s The provider has left these claims out of the token: %.200s.",
 				refused.Message, strings.Join(withheld, ", ")))
 		}

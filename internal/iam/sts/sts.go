@@ -167,10 +167,12 @@ func (c *call) getSessionToken() error {
 // newSession makes the temporary keys that a request asks for.
 func (c *call) newSession(n account.NewSession, usual, longest time.Duration) (*credentials, error) {
 	var err error
-	if n.Duration, err = c.duration(usual, longest); err != nil {
+	n.Duration, err = c.duration(usual, longest)
+	if err != nil {
 		return nil, err
 	}
-	if n.Policy, err = c.sessionPolicy(); err != nil {
+	n.Policy, err = c.sessionPolicy()
+	if err != nil {
 		return nil, errPolicy.With(iam.Sentence(err))
 	}
 	if c.Caller != nil {
@@ -191,13 +193,15 @@ func (c *call) newSession(n account.NewSession, usual, longest time.Duration) (*
 
 // sessionPolicy returns the policy that restricts the new keys, or nil.
 func (c *call) sessionPolicy() (doc json.RawMessage, err error) {
-	switch doc = json.RawMessage(c.Form.Get("Policy")); {
+	doc = json.RawMessage(c.Form.Get("Policy"))
+	switch {
 	case len(doc) == 0:
 		return nil, nil
 	case len(doc) > maxSessionPolicy:
 		return nil, fmt.Errorf("the policy has more than %d bytes", maxSessionPolicy)
 	case c.ofMinIO:
-		if doc, err = miniopolicy.Translate(doc); err != nil {
+		doc, err = miniopolicy.Translate(doc)
+		if err != nil {
 			return nil, fmt.Errorf("the policy is refused: %w", err)
 		}
 		if len(doc) > maxTranslation {
