@@ -28,7 +28,8 @@ func (d *Drive) readConfig(name string) ([]byte, error) {
 	if err != nil || len(b) == 0 || json.Valid(b) {
 		return b, err
 	}
-	if b, err = d.decryptConfig(name, b); err != nil {
+	b, err = d.decryptConfig(name, b)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(d.Dir, SystemDir, name), err)
 	}
 	return b, nil

@@ -93,7 +93,8 @@ func (c *content) Read(p []byte) (int, error) {
 		return 0, c.err
 	}
 	n, err := c.read(p)
-	if c.err = err; err == nil || err == io.EOF {
+	c.err = err
+	if err == nil || err == io.EOF {
 		return n, err
 	}
 	// Only the system has errors of this type. The others come from decoders.
@@ -117,7 +118,8 @@ func (c *content) read(p []byte) (int, error) {
 		}
 	}
 	n, err := c.plain.Read(p[:min(int64(len(p)), c.left)])
-	if c.left -= int64(n); c.md5 != nil {
+	c.left -= int64(n)
+	if c.md5 != nil {
 		c.md5.Write(p[:n])
 	}
 	switch {
@@ -133,10 +135,12 @@ func (c *content) read(p []byte) (int, error) {
 
 func (c *content) openPart() (err error) {
 	v, p := c.version, &c.parts[0]
-	if c.left = p.Size; p.inMemory != nil {
+	c.left = p.Size
+	if p.inMemory != nil {
 		c.plain = bytes.NewReader(p.inMemory)
 	} else {
-		if c.file, _, err = openFile(p.file); err != nil {
+		c.file, _, err = openFile(p.file)
+		if err != nil {
 			return err
 		}
 		c.plain = io.NewSectionReader(c.file, p.offset, v.withHashes(p.stored))
@@ -149,7 +153,8 @@ func (c *content) openPart() (err error) {
 		c.plain = &blocks{from: c.plain, blockBytes: v.blockBytes, left: p.stored, hash: sum}
 	}
 	if v.objectKey != nil {
-		if c.plain, err = v.decrypt(c.plain, p.Number); err != nil {
+		c.plain, err = v.decrypt(c.plain, p.Number)
+		if err != nil {
 			return err
 		}
 	}

@@ -67,14 +67,16 @@ func Open(dir string, o Options) (*Drive, error) {
 		return nil, err
 	}
 	d := &Drive{Dir: dir, options: o, settings: new(settingsCache)}
-	if d.Format, err = formatOf(dir); err != nil {
+	d.Format, err = formatOf(dir)
+	if err != nil {
 		return nil, err
 	}
 	if o.Into != "" && d.Format != Folder {
 		return nil, fault.New(fault.Invalid, "%s is a drive of MinIO, whose buckets keep their names", dir)
 	}
 	if o.KMSKey != "" {
-		if d.kms, err = parseKMSKeys(o.KMSKey); err != nil {
+		d.kms, err = parseKMSKeys(o.KMSKey)
+		if err != nil {
 			return nil, err
 		}
 	}

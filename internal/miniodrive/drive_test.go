@@ -152,7 +152,8 @@ func TestDamage(t *testing.T) {
 				if try < 2 {
 					at = len(good) - 1
 				}
-				if bad[at] ^= 1 << random.IntN(8); try%2 == 0 {
+				bad[at] ^= 1 << random.IntN(8)
+				if try%2 == 0 {
 					bad = bad[:at]
 				}
 				must.Succeed(t, os.WriteFile(file, bad, 0o600))
@@ -238,7 +239,8 @@ func TestOrder(t *testing.T) {
 			}
 			file := key
 			if format == XL {
-				if file += "/" + metaFile; strings.HasSuffix(key, "/") {
+				file += "/" + metaFile
+				if strings.HasSuffix(key, "/") {
 					file = key[:len(key)-1] + folderSuffix + "/" + metaFile
 				}
 			} else {
@@ -252,7 +254,10 @@ func TestOrder(t *testing.T) {
 		for i, after := range append([]string{""}, want...) {
 			var got []string
 			w := &walk{Drive: d, ctx: t.Context(), bucket: "box", after: after, window: 1 + i%9,
-				yield: func(k *Key, _ error) bool { got = append(got, k.Name); return true }}
+				yield: func(k *Key, _ error) bool {
+					got = append(got, k.Name)
+					return true
+				}}
 			must.Succeed(t, w.visit(folder{path: d.Dir + "/box"}))
 			if !slices.Equal(got, want[i:]) {
 				t.Fatalf("%s after %q: got %q, want %q", format, after, got, want[i:])

@@ -31,7 +31,8 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 	}
 	isLink := st.Mode()&fs.ModeSymlink != 0
 	if isLink {
-		if st, err = os.Stat(file); err != nil {
+		st, err = os.Stat(file)
+		if err != nil {
 			return n, err
 		}
 	}

@@ -45,7 +45,8 @@ func FuzzXLMeta(f *testing.F) {
 		"audit/a", "audit/dir/parts.txt", "audit/sse-kms", "audit/sse-s3.txt", "history/key")
 	f.Fuzz(func(t *testing.T, b []byte) {
 		const start = 13 // of the versions. With the right checksum, their decoder is reached
-		if b = bytes.Clone(b); len(b) > start {
+		b = bytes.Clone(b)
+		if len(b) > start {
 			if end := start + int(binary.BigEndian.Uint32(b[start-4:])); end+5 <= len(b) {
 				binary.BigEndian.PutUint32(b[end+1:], uint32(xxhash.Sum64(b[start:end])))
 			}
@@ -68,7 +69,8 @@ func FuzzFSMeta(f *testing.F) {
 	f.Fuzz(func(t *testing.T, meta, content []byte) {
 		must.Succeed(t, os.WriteFile(file, content, 0o600))
 		v := &Version{meta: metadata{}, Parts: []Part{{Number: 1, file: file, stored: int64(len(content))}}}
-		if v.Err = v.applyFSMeta(meta, len(content)%2 == 0); v.Err == nil {
+		v.Err = v.applyFSMeta(meta, len(content)%2 == 0)
+		if v.Err == nil {
 			v.Err = new(Drive).decode(v, "box", "key")
 		}
 		use(t, v)

@@ -41,7 +41,10 @@ func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
 	if err != nil {
 		return err
 	}
-	isBucket := func(name string) bool { _, ok := slices.BinarySearch(top.Buckets, name); return ok }
+	isBucket := func(name string) bool {
+		_, ok := slices.BinarySearch(top.Buckets, name)
+		return ok
+	}
 	err = d.others("", "it is in no bucket", found, func(e fs.DirEntry) bool {
 		_, isStray := slices.BinarySearch(top.Strays, e.Name())
 		return isBucket(e.Name()) || isStray || isOneOf(e.Name(), []string{SystemDir, ".ostor.sys*"})

@@ -124,7 +124,8 @@ func describeTags(h http.Header, stored string) (lost []string) {
 	tags := url.Values{}
 	for pair := range strings.SplitSeq(stored, "&") {
 		key, value, _ := strings.Cut(pair, "=")
-		switch key, value = unescape(key), unescape(value); {
+		key, value = unescape(key), unescape(value)
+		switch {
 		case pair == "":
 		case !tags.Has(key):
 			tags.Set(key, value)
@@ -193,7 +194,8 @@ func fitSize(h http.Header) (lost []string) {
 // fitIdentity replaces a time and an ETag that no version of ostor can have.
 func (v *Version) fitIdentity() {
 	if t := v.Modified; t.Unix() < 0 || t.After(s3.LastImportTime()) {
-		if v.Modified = s3.LastImportTime(); t.Unix() < 0 {
+		v.Modified = s3.LastImportTime()
+		if t.Unix() < 0 {
 			v.Modified = time.Unix(0, 0)
 		}
 		v.lost = append(v.lost, "its time, "+t.UTC().Format(time.RFC3339))

@@ -156,7 +156,8 @@ func (d *Drive) readBucket(name string) (b Bucket, err error) {
 			exists(filepath.Join(d.Dir, SystemDir, dir, doc.file)+"/") {
 			continue
 		}
-		if b.Documents[doc.name], err = d.readSystem(dir + doc.file); err != nil {
+		b.Documents[doc.name], err = d.readSystem(dir + doc.file)
+		if err != nil {
 			return b, err
 		}
 	}

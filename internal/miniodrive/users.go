@@ -77,7 +77,8 @@ func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) 
 		r.all[kind.exported] = map[string]json.RawMessage{}
 	}
 	var err error
-	if r.signOn, err = d.readSignOn(environ); err != nil {
+	r.signOn, err = d.readSignOn(environ)
+	if err != nil {
 		return nil, err
 	}
 	if err := r.readLayout(); err != nil {
@@ -91,7 +92,8 @@ func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) 
 			return nil, err
 		}
 	}
-	if r.file = "sts"; r.temporary > 0 {
+	r.file = "sts"
+	if r.temporary > 0 {
 		r.leave("temporary keys are not imported, so their holders must ask for new ones. It has %d", r.temporary)
 	}
 	found := len(r.leftovers)
@@ -111,7 +113,8 @@ func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) 
 func (r *userReader) readLayout() error {
 	r.file = "format.json"
 	b, err := r.readConfig(usersDir + r.file)
-	if r.oldLayout = b == nil; err != nil || r.oldLayout {
+	r.oldLayout = b == nil
+	if err != nil || r.oldLayout {
 		return err
 	}
 	var format struct{ Version int }

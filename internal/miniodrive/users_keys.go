@@ -28,7 +28,8 @@ type signOn struct {
 // readSignOn reads the settings. As in MinIO, a variable overrides config.json.
 func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
 	o := &d.options
-	if s.root, s.password = o.AccessKey, o.SecretKey; o.NoRootAccess {
+	s.root, s.password = o.AccessKey, o.SecretKey
+	if o.NoRootAccess {
 		s.password = cmp.Or(o.SecretKey, o.OldSecretKey)
 	}
 	stored, err := d.Config()

@@ -63,7 +63,8 @@ type Part struct {
 
 // unreadableKey returns a key of which only an error is known. It returns other errors as they are.
 func unreadableKey(name string, err error) (*Key, error) {
-	if err = classify(err); !IsUnreadable(err) {
+	err = classify(err)
+	if !IsUnreadable(err) {
 		return nil, err
 	}
 	return &Key{Name: name, Versions: []*Version{{ID: s3.NullVersion, Modified: time.Unix(0, 0), Err: err}}}, nil

@@ -175,7 +175,8 @@ func (w *walk) load(f folder, names []string) ([]node, error) {
 			if f.prefix+names[i]+"0" <= w.after && key <= w.after { // "0" follows the slash
 				continue
 			}
-			if nodes[i], err = load(f, names[i]); hasVanished(f.path+"/"+names[i], err) {
+			nodes[i], err = load(f, names[i])
+			if hasVanished(f.path+"/"+names[i], err) {
 				err = nil
 			} else if err != nil {
 				nodes[i].key, err = unreadableKey(key, err)
@@ -257,7 +258,8 @@ func (w *walk) nextNames(dir, last string) (names []string, more bool, err error
 			if w.keyName(name) <= last || more && byKey(name, names[w.window-1]) > 0 {
 				continue
 			}
-			if names = append(names, name); len(names) == 2*w.window {
+			names = append(names, name)
+			if len(names) == 2*w.window {
 				slices.SortFunc(names, byKey)
 				names, more = names[:w.window], true
 			}

@@ -39,8 +39,10 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 	}
 	defer dir.close()
 	key := f.prefix + w.keyName(name)
-	if n.key, err = w.readKey(w.bucket, key, dir); err != nil {
-		if n.key, err = unreadableKey(key, err); err != nil {
+	n.key, err = w.readKey(w.bucket, key, dir)
+	if err != nil {
+		n.key, err = unreadableKey(key, err)
+		if err != nil {
 			return n, err
 		}
 	}
@@ -51,7 +53,8 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 			return n, err
 		}
 	}
-	if n.inside, err = w.enter(f, name, isLink); err == nil {
+	n.inside, err = w.enter(f, name, isLink)
+	if err == nil {
 		n.inside.owned = owned
 	}
 	return n, err
@@ -145,11 +148,13 @@ func (d *Drive) versionOf(r *record, bucket, key, dir string) *Version {
 	if v.Marker {
 		return v
 	}
-	if v.Err = r.check(); v.Err != nil {
+	v.Err = r.check()
+	if v.Err != nil {
 		return v
 	}
 	v.Parts = r.locate(dir)
-	if v.Err = r.checkTier(v.Parts); v.Err == nil {
+	v.Err = r.checkTier(v.Parts)
+	if v.Err == nil {
 		v.Err = d.decode(v, bucket, key)
 	}
 	return v

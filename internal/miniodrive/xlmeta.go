@@ -100,7 +100,8 @@ func parseRecords(b []byte) (all []record, err error) {
 				r.unknown(one, name)
 			}
 		})
-		if all = append(all, r); d.err == nil {
+		all = append(all, r)
+		if d.err == nil {
 			d.err = one.err
 		}
 	}
@@ -151,7 +152,8 @@ func (r *record) unknown(d *decoder, name []byte) {
 // uuid returns 16 bytes as text, and s3.NullVersion for zeros.
 func uuid(b []byte) string {
 	var id [16]byte
-	if copy(id[:], b); id == [16]byte{} {
+	copy(id[:], b)
+	if id == [16]byte{} {
 		return s3.NullVersion
 	}
 	h := hex.EncodeToString(id[:])
@@ -172,17 +174,20 @@ func findInline(file *prefetched, at int64, records []record) error {
 	}
 	n, rest, bad := msgp.ReadMapHeaderBytes(b[1:])
 	for at += int64(len(b) - len(rest)); n > 0 && bad == nil; n-- {
-		if b, err = file.upTo(at, headBytes); err != nil {
+		b, err = file.upTo(at, headBytes)
+		if err != nil {
 			return err
 		}
 		var id []byte
 		var size uint32
-		if id, rest, bad = msgp.ReadMapKeyZC(b); bad == nil {
+		id, rest, bad = msgp.ReadMapKeyZC(b)
+		if bad == nil {
 			size, rest, bad = msgp.ReadBytesHeader(rest)
 		}
 		at += int64(len(b) - len(rest))
 		if r := byID[string(id)]; r != nil && bad == nil {
-			if r.inlineAt = at; at+int64(size) <= int64(len(file.first)) {
+			r.inlineAt = at
+			if at+int64(size) <= int64(len(file.first)) {
 				r.inline = bytes.Clone(file.first[at : at+int64(size)])
 			}
 		}
