@@ -99,7 +99,8 @@ func openPart(name string, buffer []byte) (part, error) {
 	if err != nil {
 		return part{}, err
 	}
-	if info, err = f.Stat(); err != nil {
+	info, err = f.Stat()
+	if err != nil {
 		return part{}, errors.Join(err, f.Close())
 	}
 	n, err := f.ReadAt(buffer[:maxLine], 0)

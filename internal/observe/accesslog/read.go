@@ -36,7 +36,8 @@ func (l *line) read(text string) kind {
 	*l = line{}
 	next := nextTextField
 	if inner, isJSON := strings.CutPrefix(text, "{"); isJSON {
-		if text, isJSON = strings.CutSuffix(inner, "}"); !isJSON {
+		text, isJSON = strings.CutSuffix(inner, "}")
+		if !isJSON {
 			return otherLine
 		}
 		next = nextJSONField

@@ -110,7 +110,8 @@ func (s *search) walk(ctx context.Context, parts []part, from requests.Position)
 	for _, p := range parts {
 		for end := p.size; end > 0; {
 			var err error
-			if end, err = s.readBlock(p, end); err != nil || s.isDone {
+			end, err = s.readBlock(p, end)
+			if err != nil || s.isDone {
 				return none, err
 			}
 			if s.isFull() || s.left.read <= 0 || ctx.Err() != nil {

@@ -86,7 +86,8 @@ func (a *Answer) Finish(q *Question) {
 	}
 	a.Operator, a.Files, a.KnowsLogs = q.Scope.Operator, nil, false
 	a.Load.Median, a.Load.P95 = a.Load.percentile(50), a.Load.percentile(95)
-	if slices.Sort(a.Silent); len(a.Silent) > 0 && !q.Scope.Operator {
+	slices.Sort(a.Silent)
+	if len(a.Silent) > 0 && !q.Scope.Operator {
 		a.Silent = []string{"some gateways do not answer"}
 	}
 	a.Silent = slices.Compact(a.Silent)
@@ -142,7 +143,8 @@ func (l *Load) percentile(p int64) time.Duration {
 		all += n
 	}
 	for _, us := range slices.Sorted(maps.Keys(l.Durations)) {
-		if seen += l.Durations[us]; seen*100 >= all*p {
+		seen += l.Durations[us]
+		if seen*100 >= all*p {
 			return time.Duration(us) * time.Microsecond
 		}
 	}

@@ -66,7 +66,8 @@ func (l *Log) Add(r *Request) {
 		share = new(queue)
 		l.shares[key] = share
 	}
-	if l.kept += share.push(r); l.kept > keptBytes {
+	l.kept += share.push(r)
+	if l.kept > keptBytes {
 		l.shrink()
 	}
 }
@@ -119,7 +120,8 @@ func (l *Log) Answer(q *Question) (a Answer) {
 		queues = l.sharesOf(&q.Scope)
 	} else {
 		var records []byte
-		if records, since = l.poll(q, &a); since.IsZero() {
+		records, since = l.poll(q, &a)
+		if since.IsZero() {
 			return Answer{Full: true, Silent: []string{l.host + ": too many are watching"}}
 		}
 		queues = [][]byte{records}

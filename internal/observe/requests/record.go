@@ -36,7 +36,8 @@ func (r *Request) durations() [8]*time.Duration {
 func appendRecord(b []byte, r *Request) []byte {
 	begin, why, flags := len(b), Why{}, uint64(0)
 	if r.Why != nil {
-		if why, flags = *r.Why, hasWhy; why.Private {
+		why, flags = *r.Why, hasWhy
+		if why.Private {
 			flags |= isPrivate
 		}
 	}
@@ -51,7 +52,8 @@ func appendRecord(b []byte, r *Request) []byte {
 	}
 	for _, t := range r.texts(&why) {
 		n := min(len(*t), maxText)
-		if b = binary.AppendUvarint(b, uint64(n)); n > 0 {
+		b = binary.AppendUvarint(b, uint64(n))
+		if n > 0 {
 			b = append(b, (*t)[:n]...)
 		}
 	}

@@ -213,7 +213,8 @@ func (r *Request) showTo(q *Question, host string) {
 	if !s.Operator && r.ParentKey != q.Query.Key() { // it may belong to another account
 		r.ParentKey = ""
 	}
-	if r.Host = host; !s.Operator {
+	r.Host = host
+	if !s.Operator {
 		r.Host, r.Spent.HeldFor = "", ""
 	}
 	r.Time = r.Time.UTC()

@@ -138,7 +138,8 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 		t.Helper()
 		sum := 0
 		for _, share := range l.shares {
-			if sum += len(share.records); cap(share.records) > 3*len(share.records) {
+			sum += len(share.records)
+			if cap(share.records) > 3*len(share.records) {
 				t.Errorf("%d bytes take a buffer of %d", len(share.records), cap(share.records))
 			}
 		}
@@ -290,7 +291,8 @@ func TestRecord(t *testing.T) {
 	want, n := &Request{Why: &Why{Private: true}}, 0
 	var fill func(v reflect.Value)
 	fill = func(v reflect.Value) {
-		switch n++; {
+		n++
+		switch {
 		case v.Type() == reflect.TypeFor[time.Time]():
 			v.Set(reflect.ValueOf(time.Unix(int64(n), 1)))
 		case v.Kind() == reflect.Pointer:

@@ -73,7 +73,8 @@ func (w *watch) add(r *Request) {
 	if w.scope.Operator {
 		most = operatorBytes
 	}
-	if w.waiting.push(r); len(w.waiting.records) > most {
+	w.waiting.push(r)
+	if len(w.waiting.records) > most {
 		w.missed += w.waiting.cut(most - most/4)
 	}
 	t := &w.tally

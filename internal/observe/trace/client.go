@@ -102,7 +102,8 @@ func newClient(to string, env func(string) string, log *slog.Logger) (*client, e
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "OTEL_EXPORTER_OTLP_HEADERS: want NAME=VALUE,...")
 		}
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			c.header.Set(name, value)
 		}
 	}
@@ -131,7 +132,8 @@ func collectorTLS(setting func(string) string) (*tls.Config, error) {
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, err, "OTEL_EXPORTER_OTLP_CERTIFICATE")
 		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
+		c.RootCAs = x509.NewCertPool()
+		if !c.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, fault.New(fault.Invalid, "OTEL_EXPORTER_OTLP_CERTIFICATE: %s has no certificate", file)
 		}
 	}
@@ -189,7 +191,8 @@ func (c *client) send(ctx context.Context, spans []*tracepb.ResourceSpans) error
 	if c.gzip {
 		var b bytes.Buffer
 		z := gzip.NewWriter(&b)
-		if _, err = z.Write(body); err == nil {
+		_, err = z.Write(body)
+		if err == nil {
 			err = z.Close()
 		}
 		if err != nil {

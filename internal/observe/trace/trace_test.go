@@ -85,7 +85,8 @@ func TestSampling(t *testing.T) {
 			traced, joined := 0, 0
 			for range requests {
 				if _, s := tracer.Request(t.Context(), header); s != nil {
-					if traced++; s.ID() == fmt.Sprintf("%032x", 1) {
+					traced++
+					if s.ID() == fmt.Sprintf("%032x", 1) {
 						joined++
 					}
 					s.End(nil)

@@ -83,7 +83,8 @@ func (c *Collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body := io.Reader(r.Body)
 	var err error
 	if r.Header.Get("Content-Encoding") == "gzip" {
-		if body, err = gzip.NewReader(r.Body); err != nil {
+		body, err = gzip.NewReader(r.Body)
+		if err != nil {
 			c.t.Error(err)
 			return
 		}
