@@ -80,7 +80,8 @@ func makeSharedKey(m fsbackend.FS) error {
 	if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if _, err = account.LoadKey(m, FirstFile); errors.Is(err, fault.Corrupt) {
+	_, err = account.LoadKey(m, FirstFile)
+	if errors.Is(err, fault.Corrupt) {
 		return fault.New(fault.Unavailable, "another host is making the cluster key: try again. If no other host is "+
 			"starting, one has crashed: remove %s, which nobody has used yet", FirstFile)
 	}

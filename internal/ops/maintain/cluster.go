@@ -50,7 +50,8 @@ func OnName[R any](ctx context.Context, s Servers, id cluster.ServiceID,
 	if err != nil {
 		return r, err
 	}
-	if r, err = fn(ctx, c); err != nil {
+	r, err = fn(ctx, c)
+	if err != nil {
 		_ = c.Close() // callers need the kind of the first error
 		return r, err
 	}

@@ -41,12 +41,14 @@ func (c *Cluster) AddServices(ctx context.Context, volume cluster.ServiceID, g d
 	if added != nil {
 		progress("completing an add-services that was interrupted; this adds no more servers")
 	} else {
-		if v, added, err = discovery.AddServices(c.FS, volume, g); err != nil {
+		v, added, err = discovery.AddServices(c.FS, volume, g)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if _, err = c.Configuration.Change(ctx, &configuration.Change{ExtendVolume: &configuration.Extension{
-		Volume: volume, Services: slices.Concat(v.Names, v.Objects())}}); err != nil {
+	_, err = c.Configuration.Change(ctx, &configuration.Change{ExtendVolume: &configuration.Extension{
+		Volume: volume, Services: slices.Concat(v.Names, v.Objects())}})
+	if err != nil {
 		return nil, fault.Wrap(fault.KindOf(err), err, "the servers are made, but are not in the configuration yet; "+
 			"run the same command again")
 	}

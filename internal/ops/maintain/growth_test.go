@@ -58,7 +58,8 @@ func TestGrowClass(t *testing.T) {
 		if err != nil || len(added) != want {
 			t.Errorf("added %v, %v; want %d servers", added, err, want)
 		}
-		if v, err = discovery.LoadVolume(fsys, v.ID); err != nil {
+		v, err = discovery.LoadVolume(fsys, v.ID)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

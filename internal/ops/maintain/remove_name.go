@@ -43,7 +43,8 @@ func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, 
 		case err != nil:
 			return err
 		case left == cluster.Leftovers{}:
-			if now = c.movesTo(ctx, &v, id); now != "" {
+			now = c.movesTo(ctx, &v, id)
+			if now != "" {
 				break
 			}
 			err := discovery.DropName(c.FS, volume, id, v.Epoch)

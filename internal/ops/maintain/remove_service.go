@@ -80,7 +80,8 @@ func (c *Cluster) CancelRemoval(ctx context.Context, id cluster.ServiceID) (volu
 
 // findService returns the volume of a service. left reports that the service was removed from it.
 func (c *Cluster) findService(id cluster.ServiceID) (volume cluster.ServiceID, left bool, err error) {
-	if volume, err = discovery.LeftVolume(c.FS, id); fault.KindOf(err) != fault.NotFound {
+	volume, err = discovery.LeftVolume(c.FS, id)
+	if fault.KindOf(err) != fault.NotFound {
 		return volume, err == nil, err
 	}
 	all, err := discovery.Volumes(c.FS)
@@ -96,7 +97,8 @@ func (c *Cluster) findService(id cluster.ServiceID) (volume cluster.ServiceID, l
 			return of, false, nil
 		}
 	}
-	if volume, err = discovery.VolumeOf(c.FS, id); err == nil {
+	volume, err = discovery.VolumeOf(c.FS, id)
+	if err == nil {
 		return volume, false, nil
 	}
 	return 0, false, errors.Join(fault.New(fault.NotFound, "no volume in %s has a service %s", c.Path, id), damaged)
@@ -151,7 +153,8 @@ func (c *Cluster) leaveConfiguration(ctx context.Context, volume cluster.Service
 			return nil
 		}
 		known.Services = services
-		if _, err = c.Configuration.Change(ctx, &configuration.Change{AddVolume: &known}); err == nil {
+		_, err = c.Configuration.Change(ctx, &configuration.Change{AddVolume: &known})
+		if err == nil {
 			s, err = c.Configuration.State(ctx)
 		}
 	}

@@ -36,7 +36,8 @@ func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m dis
 	ended := time.Now()
 	for tell := WithoutRepeats(progress); err == nil; {
 		var v discovery.Volume
-		if v, err = discovery.LoadVolume(c.FS, volume); err != nil {
+		v, err = discovery.LoadVolume(c.FS, volume)
+		if err != nil {
 			break
 		}
 		left := v.KeySlotsOf(m.From)
@@ -117,7 +118,8 @@ func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progres
 		var refused error
 		for _, m := range plan {
 			var st cluster.SlotStatus
-			if st, err = c.MoveSlots(ctx, volume, m, progress); err == nil {
+			st, err = c.MoveSlots(ctx, volume, m, progress)
+			if err == nil {
 				progress(fmt.Sprintf("moved %d slots from %s to %s; they were closed for %s", m.Slots.Len(), m.From,
 					m.To, st.Pause.Round(time.Millisecond)))
 				r.Moves, r.Slots, r.Longest = r.Moves+1, r.Slots+m.Slots.Len(), max(r.Longest, st.Pause)

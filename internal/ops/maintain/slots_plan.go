@@ -51,7 +51,8 @@ func PlanMove(v *discovery.Volume, from, to cluster.ServiceID, count int) (m dis
 	var moved cluster.SlotSet
 	skip := here.Len() - count
 	for slot := range here.All() {
-		if skip--; skip < 0 {
+		skip--
+		if skip < 0 {
 			moved.Add(slot)
 		}
 	}

@@ -118,7 +118,8 @@ func (f *stateFile) save(st *fsck.State) (ok bool) {
 	if err == nil {
 		err = atomicfile.Replace(f.name, b, 0o600)
 	}
-	if f.tried = time.Now(); err != nil && !f.warned {
+	f.tried = time.Now()
+	if err != nil && !f.warned {
 		f.warned = true
 		f.note(fmt.Sprintf("cannot save the progress of this check: %v", err))
 	}

@@ -49,7 +49,8 @@ type connection struct {
 }
 
 func (c *connection) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
-	if c.once.Do(func() { c.err = c.dial(ctx) }); c.err != nil {
+	c.once.Do(func() { c.err = c.dial(ctx) })
+	if c.err != nil {
 		return nil, c.err
 	}
 	return c.caller.Call(ctx, op, request, reply)

@@ -48,7 +48,8 @@ func deleteUnnamed(ctx context.Context, server cluster.ServiceID, s *objserver.S
 			return err
 		}
 		for _, n := range names {
-			if ids, err = n.Unnamed(ctx, server, ids); err != nil {
+			ids, err = n.Unnamed(ctx, server, ids)
+			if err != nil {
 				return err
 			}
 		}
