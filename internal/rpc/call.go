@@ -38,7 +38,8 @@ func (c *Client) Call(ctx context.Context, op uint16, request, reply []byte) (_ 
 	if err != nil {
 		return reply[:0], err
 	}
-	if err = x.cc.flush(); err != nil {
+	err = x.cc.flush()
+	if err != nil {
 		err = x.broken(err)
 	} else {
 		reply, err = x.reply(reply[:0])
@@ -98,7 +99,8 @@ func (c *Client) Upload(ctx context.Context, op uint16, request []byte, body io.
 	if err != nil {
 		return reply[:0], err
 	}
-	if err = x.sendBody(body, size); err == nil {
+	err = x.sendBody(body, size)
+	if err == nil {
 		x.wait += time.Duration(x.sent/durableBytesPerSecond) * time.Second
 		reply, err = x.reply(reply[:0])
 	}
@@ -145,7 +147,8 @@ func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.W
 		return reply[:0], err
 	}
 	x.part = part
-	if err = x.cc.flush(); err != nil {
+	err = x.cc.flush()
+	if err != nil {
 		err = x.broken(err)
 	} else if err = x.receiveBody(w); err == nil {
 		reply, err = x.finish(reply[:0])
@@ -248,7 +251,8 @@ func (x *exchange) end(err error) error {
 func (x *exchange) reply(dst []byte) ([]byte, error) {
 	x.cc.readWithin(x.wait)
 	var err error
-	if x.h, x.sum, err = x.cc.receive(); err != nil {
+	x.h, x.sum, err = x.cc.receive()
+	if err != nil {
 		return dst, x.broken(truncated(err))
 	}
 	return x.finish(dst)
@@ -419,7 +423,8 @@ func fill(body io.Reader, buf []byte) (n int, end bool, err error) {
 		case err != nil:
 			return n, false, err
 		case k == 0:
-			if empty++; empty > 100 {
+			empty++
+			if empty > 100 {
 				return n, false, io.ErrNoProgress
 			}
 			continue
@@ -450,7 +455,8 @@ func (x *exchange) receiveBody(w io.Writer) error {
 	x.cc.readWithin(max(x.wait, x.c.opts.StreamTimeout))
 	for {
 		var err error
-		if x.h, x.sum, err = x.cc.receive(); err != nil {
+		x.h, x.sum, err = x.cc.receive()
+		if err != nil {
 			return x.broken(truncated(err))
 		}
 		if x.h.kind != typeData {
@@ -469,7 +475,8 @@ func (x *exchange) receiveBody(w io.Writer) error {
 			}
 			buf = large[:0]
 		}
-		if buf, err = x.cc.payload(buf, x.h, x.sum); err != nil {
+		buf, err = x.cc.payload(buf, x.h, x.sum)
+		if err != nil {
 			return x.broken(err)
 		}
 		n, err := x.write(w, buf)

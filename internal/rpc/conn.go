@@ -187,7 +187,8 @@ func (c *conn) writeOut(payload []byte) (err error) {
 		if c.below != nil {
 			c.below.Expect(c.wlen + len(payload))
 		}
-		if _, err = c.nc.Write(c.wbuf[:c.wlen]); err == nil {
+		_, err = c.nc.Write(c.wbuf[:c.wlen])
+		if err == nil {
 			_, err = c.nc.Write(payload)
 		}
 	default:
@@ -245,14 +246,16 @@ func (c *conn) payload(dst []byte, h header, sum uint32) ([]byte, error) {
 func (c *conn) message(dst []byte, h header, sum uint32) ([]byte, error) {
 	for {
 		var err error
-		if dst, err = c.payload(dst, h, sum); err != nil {
+		dst, err = c.payload(dst, h, sum)
+		if err != nil {
 			return dst, err
 		}
 		if h.flags&flagMore == 0 {
 			return dst, nil
 		}
 		first := h.kind
-		if h, sum, err = c.receive(); err != nil {
+		h, sum, err = c.receive()
+		if err != nil {
 			return dst, truncated(err)
 		}
 		if h.kind != first || len(dst)+int(h.length) > MaxMessageBytes {

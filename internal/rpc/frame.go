@@ -158,7 +158,8 @@ func decodeHeader(b *[headerBytes]byte) (h header, sum uint32, err error) {
 		request:    le.Uint64(b[16:]),
 		generation: le.Uint64(b[24:]),
 	}
-	switch sum = headerCRC(b); {
+	sum = headerCRC(b)
+	switch {
 	case h.kind == 0 || h.kind > lastType:
 		return h, 0, frameError("unknown type %d", b[3])
 	case h.flags&^knownFlags != 0 || b[5] != 0:

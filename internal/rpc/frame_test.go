@@ -291,7 +291,8 @@ func BenchmarkCall(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				var err error
-				if reply, err = c.Call(b.Context(), opEcho, req, reply); err != nil {
+				reply, err = c.Call(b.Context(), opEcho, req, reply)
+				if err != nil {
 					b.Fatal(err)
 				}
 			}

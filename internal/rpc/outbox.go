@@ -107,7 +107,8 @@ func (o *outbox) end(first bool) error {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.failed = err; err != nil {
+	o.failed = err
+	if err != nil {
 		_ = o.nc.Close() // so that the reader ends all calls
 	} else if cap(b) <= 4*keepBytes {
 		o.spare = b

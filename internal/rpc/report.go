@@ -85,7 +85,8 @@ func (c *Client) Check(ctx context.Context, op uint16) (problems []string, err e
 		return nil, err
 	}
 	for line := range strings.Lines(lines.String()) {
-		if line = strings.TrimSuffix(line, "\n"); line != "" {
+		line = strings.TrimSuffix(line, "\n")
+		if line != "" {
 			problems = append(problems, line)
 		}
 	}

@@ -170,7 +170,10 @@ func (f *fixture) handle(ctx context.Context, c *Call) error {
 
 func both(t *testing.T, test func(t *testing.T, network string)) {
 	for _, n := range []string{"unix", "tcp"} {
-		t.Run(n, func(t *testing.T) { t.Parallel(); test(t, n) })
+		t.Run(n, func(t *testing.T) {
+			t.Parallel()
+			test(t, n)
+		})
 	}
 }
 
@@ -279,7 +282,8 @@ type lendingBody struct {
 }
 
 func (b *lendingBody) AvailableBuffer() []byte {
-	if b.calls++; b.calls%2 == 0 {
+	b.calls++
+	if b.calls%2 == 0 {
 		return nil
 	}
 	return b.buf
@@ -320,7 +324,10 @@ func (o *oddReader) Read(p []byte) (int, error) { return o.r.Read(p[:min(len(p),
 
 type counter int
 
-func (c *counter) Write(p []byte) (int, error) { *c += counter(len(p)); return len(p), nil }
+func (c *counter) Write(p []byte) (int, error) {
+	*c += counter(len(p))
+	return len(p), nil
+}
 
 var errBody = errors.New("the client's reader broke")
 
@@ -428,7 +435,10 @@ func TestCancel(t *testing.T) {
 		t.Run("download", func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			_, err := c.Download(ctx, opSend, fmt.Appendf(nil, "%d %d", 1<<40, 1<<20),
-				writerFunc(func(p []byte) (int, error) { cancel(); return len(p), nil }), -1, nil)
+				writerFunc(func(p []byte) (int, error) {
+					cancel()
+					return len(p), nil
+				}), -1, nil)
 			if !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v", err)
 			}
@@ -673,7 +683,10 @@ func TestSlowPeers(t *testing.T) {
 			close(stop)
 		}()
 		_, err := c.Download(t.Context(), opSend, fmt.Appendf(nil, "%d %d", 1<<30, 1<<20),
-			writerFunc(func(p []byte) (int, error) { <-stop; return len(p), nil }), -1, nil)
+			writerFunc(func(p []byte) (int, error) {
+				<-stop
+				return len(p), nil
+			}), -1, nil)
 		if !errors.Is(err, fault.Unavailable) ||
 			timedOut(
 				err,

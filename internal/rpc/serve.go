@@ -391,7 +391,8 @@ func (c *serverConn) drain() error {
 	end := time.Now().Add(maxDrainTime)
 	for n := 0; c.body.err == nil; {
 		k, _ := c.body.Read(buf[:])
-		if n += k; n > maxDrainBytes || time.Now().After(end) {
+		n += k
+		if n > maxDrainBytes || time.Now().After(end) {
 			return errRefused
 		}
 	}

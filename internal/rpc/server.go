@@ -252,7 +252,8 @@ func (s *Server) start(nc net.Conn) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.conns, c)
-		if s.from[from]--; s.from[from] == 0 {
+		s.from[from]--
+		if s.from[from] == 0 {
 			delete(s.from, from)
 		}
 	})

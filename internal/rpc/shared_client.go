@@ -128,7 +128,8 @@ func (c *Client) exchangeShared(ctx context.Context, s *sharedCall, op uint16, r
 	if body != nil {
 		buf := largeBuffers.Get().(*[dataBytes]byte)
 		defer largeBuffers.Put(buf)
-		if data, err = readSmall(body, buf[:]); err != nil {
+		data, err = readSmall(body, buf[:])
+		if err != nil {
 			sc.forget(s)
 			return fmt.Errorf("rpc: body: %w", err)
 		}
@@ -345,7 +346,8 @@ func (sc *sharedConn) read() error {
 			return frameError("type %d instead of an answer", h.kind)
 		}
 		a.h = h
-		if a.reply, err = sc.message(a.reply[:0], h, sum); err != nil {
+		a.reply, err = sc.message(a.reply[:0], h, sum)
+		if err != nil {
 			return err
 		}
 		sc.deliver(&a)

@@ -135,7 +135,8 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 	if err != nil {
 		return err
 	}
-	if call.bytes, err = s.payload(call.bytes[:0], h, sum); err != nil {
+	call.bytes, err = s.payload(call.bytes[:0], h, sum)
+	if err != nil {
 		return err
 	}
 	if h.flags&flagBody != 0 {
@@ -152,7 +153,8 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 		if err := s.buffer(d.length); err != nil {
 			return err
 		}
-		if call.bytes, err = s.payload(call.bytes, d, sum); err != nil {
+		call.bytes, err = s.payload(call.bytes, d, sum)
+		if err != nil {
 			return err
 		}
 	}

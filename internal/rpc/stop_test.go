@@ -21,7 +21,10 @@ type pipes struct {
 }
 
 func (p *pipes) Addr() net.Addr { return &net.UnixAddr{Net: "unix"} }
-func (p *pipes) Close() error   { p.once.Do(func() { close(p.closed) }); return nil }
+func (p *pipes) Close() error {
+	p.once.Do(func() { close(p.closed) })
+	return nil
+}
 
 func (p *pipes) Accept() (net.Conn, error) {
 	select {
@@ -65,7 +68,10 @@ func overPipes(t *testing.T, opts ServerOptions, h Handler) (*Server, func(...fu
 // lateEnd is an empty body that ends after some time.
 type lateEnd time.Duration
 
-func (d lateEnd) Read([]byte) (int, error) { time.Sleep(time.Duration(d)); return 0, io.EOF }
+func (d lateEnd) Read([]byte) (int, error) {
+	time.Sleep(time.Duration(d))
+	return 0, io.EOF
+}
 
 func TestAwaitUploads(t *testing.T) {
 	t.Parallel()

@@ -220,7 +220,8 @@ type fullListener struct {
 }
 
 func (l *fullListener) Accept() (net.Conn, error) {
-	if l.calls++; l.calls == 2 {
+	l.calls++
+	if l.calls == 2 {
 		<-l.full
 		return nil, syscall.EMFILE
 	}

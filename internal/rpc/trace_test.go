@@ -44,7 +44,8 @@ func TestTrace(t *testing.T) {
 			if s.Service != "there" {
 				continue
 			}
-			if served++; calls[string(s.ParentSpanId)] != s.Name || s.Trace() != request.ID() {
+			served++
+			if calls[string(s.ParentSpanId)] != s.Name || s.Trace() != request.ID() {
 				t.Errorf("%s of the server is below %q", s.Name, calls[string(s.ParentSpanId)])
 			}
 		}

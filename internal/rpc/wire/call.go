@@ -64,7 +64,8 @@ func (c *call[S, Q, R]) send(ctx context.Context, to Caller, request Q) (R, erro
 	defer b.free()
 	b.request = encode(b.request[:0], &request, c.request)
 	var err error
-	if b.reply, err = to.Call(ctx, c.code, b.request, b.reply); err != nil {
+	b.reply, err = to.Call(ctx, c.code, b.request, b.reply)
+	if err != nil {
 		reply, executed := c.fromReceipt(&request, err)
 		if executed {
 			return reply, nil
@@ -193,7 +194,8 @@ func serveName(ctx context.Context, srv cluster.NameServer, op uint16, request, 
 	if op&ticketBit != 0 {
 		var err error
 		_, keeps := srv.(cluster.Settler)
-		if ctx, op, request, err = takeTicket(ctx, keeps, op, request); err != nil {
+		ctx, op, request, err = takeTicket(ctx, keeps, op, request)
+		if err != nil {
 			return reply, err
 		}
 	}

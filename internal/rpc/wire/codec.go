@@ -263,7 +263,8 @@ func list[T any](c *codec, v *[]T, fields func(*codec, *T)) {
 	l := make([]T, 0, min(n, room))
 	for i := range n {
 		l = append(l, element)
-		if fields(c, &l[i]); c.err != "" {
+		fields(c, &l[i])
+		if c.err != "" {
 			return
 		}
 	}

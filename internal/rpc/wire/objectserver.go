@@ -69,7 +69,8 @@ func (s ObjectServer) CreateObject(ctx context.Context, id cluster.ObjectID, siz
 	defer b.free()
 	b.request = encode(b.request[:0], &createObjectRequest{id, size}, createObject.request)
 	var err error
-	if b.reply, err = s.To.Upload(ctx, createObject.code, b.request, body, size, b.reply); err != nil {
+	b.reply, err = s.To.Upload(ctx, createObject.code, b.request, body, size, b.reply)
+	if err != nil {
 		return cluster.ObjectInfo{}, fmt.Errorf("create object %s: %w", id, err)
 	}
 	return decodeReply(b.reply, createObject.reply)

@@ -107,7 +107,8 @@ func (serveRecordsOf) serve(ctx context.Context, srv cluster.NameServer, request
 	}
 	if q.Op&ticketBit != 0 {
 		_, keeps := records.(cluster.RecordSettler)
-		if ctx, _, q.Request, err = takeTicket(ctx, keeps, q.Op, q.Request); err != nil {
+		ctx, _, q.Request, err = takeTicket(ctx, keeps, q.Op, q.Request)
+		if err != nil {
 			return reply, err
 		}
 	}

@@ -45,7 +45,10 @@ func hasMore(message string) bool {
 func messageOf[T any](name string, fields func(*codec, *T)) message {
 	return message{name, func() any { return new(T) },
 		func(b []byte, v any) []byte { return encode(b, v.(*T), fields) },
-		func(b []byte) (any, error) { v, err := decode(b, fields); return &v, err }}
+		func(b []byte) (any, error) {
+			v, err := decode(b, fields)
+			return &v, err
+		}}
 }
 
 func (c *call[S, Q, R]) messages(name string) []message {
