@@ -89,7 +89,8 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 		r.URL.Scheme, r.URL.Host = u.Scheme, u.Host
 		r.URL.Path = cmp.Or(strings.TrimSuffix(u.Path, "/")+strings.TrimPrefix(q.Path(), "/"+q.Bucket), "/")
 	}
-	if r.ContentLength = q.Size; q.Size == 0 {
+	r.ContentLength = q.Size
+	if q.Size == 0 {
 		r.Body = http.NoBody
 	}
 	if len(q.Data) > 0 {

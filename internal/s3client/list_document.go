@@ -65,7 +65,8 @@ func (d *versionsDocument) goesOn() bool {
 
 // decode returns the key that a text of the document stands for.
 func (d *versionsDocument) decode(text string) (string, error) {
-	switch text = Undisguised(text); {
+	text = Undisguised(text)
+	switch {
 	case d.rawKeys:
 		return text, nil
 	case d.plusStays:
@@ -145,7 +146,8 @@ func (d *versionsDocument) entries() ([]Entry, error) {
 // ostor cannot keep. They get the beginning of 1970.
 func listedTime(text string) (time.Time, error) {
 	epoch := time.Unix(0, 0).UTC()
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" {
 		return epoch, nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05", time.RFC1123} {

@@ -71,11 +71,13 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 		return nil, err
 	}
 	if doc.EncodingType != "url" {
-		if doc.rawKeys, err = p.hasRawKeys(ctx, doc); err != nil {
+		doc.rawKeys, err = p.hasRawKeys(ctx, doc)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if doc.plusStays, err = p.keepsPlus(ctx, doc); err != nil {
+	doc.plusStays, err = p.keepsPlus(ctx, doc)
+	if err != nil {
 		return nil, err
 	}
 	if err := p.repairKeys(ctx, doc); err != nil {
@@ -85,7 +87,8 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Corrupt, err, "read a key that %s lists", p.server)
 	}
-	if p.Done = !doc.goesOn(); p.Done {
+	p.Done = !doc.goesOn()
+	if p.Done {
 		return all, nil
 	}
 	last, advance := p.reached, p.advanceObjects
@@ -181,7 +184,8 @@ func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
 	default: // the first version of ListObjects, also from stores that ignore list-type
 		p.Query.Set("marker", last)
 	}
-	if p.reached = last; empty && token != "" {
+	p.reached = last
+	if empty && token != "" {
 		return !p.ends.repeats("token " + token)
 	}
 	return !p.ends.repeats("key " + last)
@@ -198,7 +202,8 @@ func (f *loopFinder) repeats(at string) bool {
 		return true
 	}
 	f.previous = at
-	if f.steps++; bits.OnesCount(f.steps) == 1 {
+	f.steps++
+	if bits.OnesCount(f.steps) == 1 {
 		f.saved = at
 	}
 	return false
@@ -215,7 +220,8 @@ func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 		key, _, _ := strings.Cut(marker, minioCache)
 		if (key >= last || key != marker) && p.reach(key, doc.NextVersionIDMarker) {
 			p.Query.Set("key-marker", marker)
-			if p.Query.Del("version-id-marker"); doc.NextVersionIDMarker != "" {
+			p.Query.Del("version-id-marker")
+			if doc.NextVersionIDMarker != "" {
 				p.Query.Set("version-id-marker", doc.NextVersionIDMarker)
 			}
 			return true

@@ -48,7 +48,8 @@ func ReadDocument(q *Request, reply *http.Response, doc any) error {
 	switch strings.ToLower(RootOf(text)) {
 	case "error": // S3 may begin its reply before it knows the result. Amazon's SDKs take that for a 500
 		var e struct{ Code, Message string }
-		if _ = Unmarshal(text, &e); e.Code != "" || doc != nil {
+		_ = Unmarshal(text, &e)
+		if e.Code != "" || doc != nil {
 			return &Refusal{Method: q.Method, Path: q.Path(), Status: http.StatusInternalServerError, Code: e.Code,
 				Message: Undisguised(e.Message)}
 		}

@@ -58,7 +58,8 @@ func readCertificates(path string) ([]byte, error) {
 
 // withBundle gives the SDK the CA bundle, in whichever encoding it is saved.
 func (f *files) withBundle(o *config.LoadOptions) (err error) {
-	if f.bundle, err = readBundle(f.caBundle); f.bundle != nil {
+	f.bundle, err = readBundle(f.caBundle)
+	if f.bundle != nil {
 		o.CustomCABundle = bytes.NewReader(f.bundle)
 	}
 	return err

@@ -70,7 +70,8 @@ func Load(ctx context.Context, name string) (*Profile, error) {
 	if p.named {
 		p.Region = cmp.Or(p.shared.Region, p.Region)
 	}
-	if p.Region = parse.Trim(p.Region); p.Region == "aws-global" {
+	p.Region = parse.Trim(p.Region)
+	if p.Region == "aws-global" {
 		p.Region = "us-east-1"
 	}
 	if strings.ContainsFunc(p.Region, func(r rune) bool { return r <= ' ' || r > '~' || r == '/' }) {
