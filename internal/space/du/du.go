@@ -91,7 +91,8 @@ func (m *Meter) run(w *walk) {
 	w.ended = time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.running = nil; w.err == nil {
+	m.running = nil
+	if w.err == nil {
 		m.last = w
 	}
 }
@@ -99,7 +100,8 @@ func (m *Meter) run(w *walk) {
 func (m *Meter) measure(w *walk) (err error) {
 	var except map[string]bool
 	if m.Except != nil {
-		if except, err = m.Except(); err != nil {
+		except, err = m.Except()
+		if err != nil {
 			return err
 		}
 	}

@@ -84,7 +84,8 @@ func (t *Tally[T]) Get(ctx context.Context, epoch any) (sum T, err error) {
 func (t *Tally[T]) run(c *count[T]) {
 	defer close(c.done)
 	// The snapshot must contain each batch that has not seen c.
-	if c.err = t.Store.Settle(context.Background()); c.err == nil {
+	c.err = t.Store.Settle(context.Background())
+	if c.err == nil {
 		c.err = t.View(func(sn *store.Snapshot) error { return t.countFrom(c, sn) })
 	}
 	if c.err != nil {

@@ -92,7 +92,10 @@ func askServers[T any](ctx context.Context, kind string, ids []cluster.ServiceID
 	var work errgroup.Group
 	work.SetLimit(spaceAtOnce)
 	for i, id := range ids {
-		work.Go(func() error { answers[i], errs[i] = ask(ctx, id); return nil })
+		work.Go(func() error {
+			answers[i], errs[i] = ask(ctx, id)
+			return nil
+		})
 	}
 	_ = work.Wait()
 	for i, err := range errs {
@@ -145,7 +148,8 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 		return s
 	}
 
-	if s.MoreWaiting = all.MoreGarbage; s.MoreWaiting {
+	s.MoreWaiting = all.MoreGarbage
+	if s.MoreWaiting {
 		// The object servers have this much more than the names could need, even if all contents
 		// were encrypted, and none were stored with its name.
 		needed := cluster.StoredBytes(named.TotalBytes()) + (named.Objects+named.OldVersions)*cluster.EncryptionBytes
