@@ -119,7 +119,8 @@ func build(tmp string) error {
 // copyRunning copies a store, and begins again if its services remove a file meanwhile.
 func copyRunning(to, from string) (err error) {
 	for range 10 {
-		if err = os.CopyFS(to, os.DirFS(from)); !errors.Is(err, fs.ErrNotExist) {
+		err = os.CopyFS(to, os.DirFS(from))
+		if !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
 		if err := os.RemoveAll(to); err != nil {
