@@ -40,7 +40,8 @@ func DurationIn(text string, bare time.Duration) (time.Duration, error) {
 		total.Mul(total, big.NewRat(int64(bare), 1))
 	} else {
 		var err error
-		if total, err = sumOfParts(text); err != nil {
+		total, err = sumOfParts(text)
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -81,7 +82,8 @@ func sumOfParts(text string) (*big.Rat, error) {
 		}
 		n, _ := number(part[1])
 		total.Add(total, n.Mul(n, big.NewRat(int64(unit), 1)))
-		if rest = rest[len(part[0]):]; rest == "" {
+		rest = rest[len(part[0]):]
+		if rest == "" {
 			break
 		}
 	}

@@ -14,7 +14,8 @@ import (
 func Flags(set *pflag.FlagSet) {
 	set.VisitAll(func(f *pflag.Flag) {
 		if list, ok := f.Value.(listValue); ok && f.Value.Type() == "stringSlice" && !IsFlag(f) {
-			if f.Value = (oneLine{list}); f.DefValue == "[]" {
+			f.Value = (oneLine{list})
+			if f.DefValue == "[]" {
 				f.DefValue = "" // which the help leaves out
 			}
 		}
@@ -23,7 +24,8 @@ func Flags(set *pflag.FlagSet) {
 			return
 		}
 		if d, err := time.ParseDuration(f.DefValue); err == nil && f.Value.Type() == "duration" {
-			if f.DefValue = FormatDuration(d); d == 0 {
+			f.DefValue = FormatDuration(d)
+			if d == 0 {
 				f.DefValue = "0" // which the help leaves out
 			}
 		}
@@ -78,7 +80,8 @@ type listValue interface {
 type oneLine struct{ listValue }
 
 func (v oneLine) Set(text string) error {
-	if text = Line(text); strings.ContainsAny(text, "\r\n") {
+	text = Line(text)
+	if strings.ContainsAny(text, "\r\n") {
 		return refuse(text, "has several lines; write commas between the values, or repeat the flag")
 	}
 	return v.listValue.Set(text)

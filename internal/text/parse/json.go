@@ -83,7 +83,8 @@ func jsonValue(doc []byte, d *json.Decoder) (JSON, error) {
 				if err != nil {
 					return v, err
 				}
-				if name, _ = t.(string); seen[name] {
+				name, _ = t.(string)
+				if seen[name] {
 					return v, ErrorAt(doc, int(d.InputOffset()), "%.80q is given twice", name)
 				}
 				seen[name] = true

@@ -84,7 +84,8 @@ var (
 
 // number reads a number exactly.
 func number(text string) (*big.Rat, bool) {
-	switch text = Trim(text); {
+	text = Trim(text)
+	switch {
 	case len(text) > maxNumberBytes:
 	case decimalNumber.MatchString(text):
 		return new(big.Rat).SetString(strings.ReplaceAll(text, "_", ""))

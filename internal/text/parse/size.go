@@ -85,12 +85,14 @@ func size(text string, bare Unit) (bytes *big.Rat, isBare bool, err error) {
 	if !isBare {
 		amount := strings.TrimRightFunc(Trim(text), unicode.IsLetter)
 		var ok bool
-		if n, ok = number(amount); !ok {
+		n, ok = number(amount)
+		if !ok {
 			err := refuse(text, "is not a size; write a number of %s, or a size such as 500MB or 1.5GiB", bare)
 			return nil, false, fault.Tag(err, ErrNoSize)
 		}
 		symbol := Trim(text)[len(amount):]
-		if unit, ok = unitOf(symbol, bare); !ok {
+		unit, ok = unitOf(symbol, bare)
+		if !ok {
 			return nil, false, refuse(text, "has the unknown unit %.20q; write B, KB, MB, GB, TB, PB or KiB, MiB, "+
 				"GiB, TiB, PiB, as in 10GB", symbol)
 		}

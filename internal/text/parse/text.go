@@ -51,7 +51,8 @@ func fromWide(b []byte, width int, order binary.ByteOrder) (text []byte, ok bool
 		r := next()
 		marked = marked || len(text) == 0 && r == byteOrderMark
 		if width == 2 && utf16.IsSurrogate(r) && len(b) > 0 {
-			if r = utf16.DecodeRune(r, next()); r == unicode.ReplacementChar {
+			r = utf16.DecodeRune(r, next())
+			if r == unicode.ReplacementChar {
 				return nil, false
 			}
 		}

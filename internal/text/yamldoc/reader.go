@@ -64,7 +64,8 @@ func (f Fields) String() string { return strings.Join(slices.Sorted(maps.Keys(f)
 // List reads a list, or one value as a list of one.
 func List[T any](r *Reader, to *[]T, item func(*yaml.Node) T) func(*yaml.Node) {
 	return func(n *yaml.Node) {
-		if *to = nil; IsNull(n) { // as at the end of a file that was cut off
+		*to = nil
+		if IsNull(n) { // as at the end of a file that was cut off
 			r.Fail(n.Line, "the list is missing; write [] for an empty one")
 			return
 		}
@@ -104,7 +105,8 @@ func (r *Reader) text(n *yaml.Node) (string, error) {
 
 // Fail notes a mistake in a line.
 func (r *Reader) Fail(line int, format string, args ...any) {
-	if r.count++; r.count <= maxMistakes {
+	r.count++
+	if r.count <= maxMistakes {
 		r.mistakes = append(r.mistakes, mistake(line, format, args...))
 	}
 }

@@ -127,7 +127,8 @@ func (c *checker) check(n *yaml.Node) (size int, err error) {
 		if !ended {
 			return 0, mistake(n.Line, "the value of this alias contains itself")
 		}
-		if c.repeated += size; c.repeated > maxAliasBytes {
+		c.repeated += size
+		if c.repeated > maxAliasBytes {
 			return 0, mistake(n.Line, "the aliases repeat more than %dMiB, the limit for YAML", maxAliasBytes>>20)
 		}
 		return size, nil
@@ -172,7 +173,8 @@ func (c *checker) flatten(n *yaml.Node) error {
 		if from.Kind != yaml.MappingNode {
 			return mistake(lines["<<"], "<< wants keys with their values, as in <<: *name")
 		}
-		if c.merged += len(from.Content) / 2; c.merged > maxValues { // each level of << copies them again
+		c.merged += len(from.Content) / 2
+		if c.merged > maxValues { // each level of << copies them again
 			return mistake(lines["<<"], "<< brings in more than %d keys, the limit for YAML", maxValues)
 		}
 		for pair := range slices.Chunk(from.Content, 2) {

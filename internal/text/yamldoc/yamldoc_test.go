@@ -13,7 +13,8 @@ func spell(n *yaml.Node) string {
 	if n == nil {
 		return "nothing"
 	}
-	if n = Target(n); n.Kind == yaml.ScalarNode {
+	n = Target(n)
+	if n.Kind == yaml.ScalarNode {
 		return n.Value
 	}
 	var parts []string
