@@ -52,7 +52,8 @@ type walk struct {
 }
 
 func (w *walk) visit(t types.Type) {
-	if t = types.Unalias(t); w.seen[t] {
+	t = types.Unalias(t)
+	if w.seen[t] {
 		return
 	}
 	w.seen[t] = true

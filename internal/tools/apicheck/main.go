@@ -43,7 +43,8 @@ func run(arguments []string) error {
 		if dir == "" {
 			return fmt.Errorf("%q names no directory: write VERSION=DIR", argument)
 		}
-		if releases[version], err = load(dir); err != nil {
+		releases[version], err = load(dir)
+		if err != nil {
 			return fmt.Errorf("release %s: %w", version, err)
 		}
 	}

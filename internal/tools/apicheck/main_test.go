@@ -41,7 +41,8 @@ func compile(t *testing.T, source string) module {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m[path], err = (&types.Config{Importer: m}).Check(path, files, []*ast.File{f}, nil); err != nil {
+		m[path], err = (&types.Config{Importer: m}).Check(path, files, []*ast.File{f}, nil)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -123,7 +123,8 @@ func (s *site) addStatic(source string, out map[string][]byte) error {
 		return err
 	}
 	for _, e := range entries {
-		if out["static/"+e.Name()], err = static.ReadFile("static/" + e.Name()); err != nil {
+		out["static/"+e.Name()], err = static.ReadFile("static/" + e.Name())
+		if err != nil {
 			return err
 		}
 	}
@@ -136,7 +137,8 @@ func (s *site) addStatic(source string, out map[string][]byte) error {
 		return errors.New("console/static/console.css has no colours in front of \"* {\"")
 	}
 	out["static/site.css"] = append([]byte(colours+"\n"), out["static/site.css"]...)
-	if out["static/icon.svg"], err = os.ReadFile(filepath.Join(source, "console/static/icon.svg")); err != nil {
+	out["static/icon.svg"], err = os.ReadFile(filepath.Join(source, "console/static/icon.svg"))
+	if err != nil {
 		return err
 	}
 	if s.hasSearch {
@@ -163,7 +165,8 @@ func address(source string) string {
 
 // addSearch adds the library that searches in the browser, and its licence.
 func addSearch(dir string, out map[string][]byte) (err error) {
-	if out["static/minisearch.js"], err = os.ReadFile(filepath.Join(dir, "dist/umd/index.js")); err != nil {
+	out["static/minisearch.js"], err = os.ReadFile(filepath.Join(dir, "dist/umd/index.js"))
+	if err != nil {
 		return err
 	}
 	out["static/minisearch.LICENSE"], err = os.ReadFile(filepath.Join(dir, "LICENSE.txt"))
