@@ -96,7 +96,8 @@ func (m *Migration) fitRules(bucket string, doc []byte) []byte {
 			m.find(Finding{Bucket: bucket, What: "lifecycle", Reason: fmt.Sprintf("the rule %.80q %s", id, text)})
 		}
 		if current, old := rule.remove("Transition"), rule.remove("NoncurrentVersionTransition"); current || old {
-			if say("does not move objects to its tier"); !hasAction(rule) {
+			say("does not move objects to its tier")
+			if !hasAction(rule) {
 				return true
 			}
 		}
@@ -195,7 +196,8 @@ func (e *element) remove(name string) bool {
 
 // tidy removes namespaces, and the white space between elements.
 func (e *element) tidy() {
-	if e.XMLName.Space = ""; len(e.Children) > 0 {
+	e.XMLName.Space = ""
+	if len(e.Children) > 0 {
 		e.Text = strings.TrimSpace(e.Text)
 	}
 	for _, c := range e.Children {

@@ -28,7 +28,8 @@ func readBlock(doc []byte) (b publicAccessBlock) {
 // before the grants are copied, and the rest after them, because the rest would refuse them.
 func forExisting(doc []byte) []byte {
 	var root element
-	if doc = adapt(blockName, doc); xml.Unmarshal(doc, &root) != nil {
+	doc = adapt(blockName, doc)
+	if xml.Unmarshal(doc, &root) != nil {
 		return doc
 	}
 	for _, name := range []string{"BlockPublicAcls", "BlockPublicPolicy"} {
@@ -70,7 +71,8 @@ func (m *Migration) copyPolicy(ctx context.Context, bucket string, hasBlock bool
 		return m.leftOut(bucket, "policy", err)
 	}
 	if doc != nil {
-		if doc, err = m.translatePolicy(ctx, bucket, doc); err != nil {
+		doc, err = m.translatePolicy(ctx, bucket, doc)
+		if err != nil {
 			return err
 		}
 	}

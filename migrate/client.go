@@ -151,7 +151,8 @@ func (s *Store) do(ctx context.Context, q request) (*http.Response, error) {
 // they can have control characters.
 func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h http.Header, text []byte, err error) {
 	err = retry(ctx, func() error {
-		if q.body = nil; len(body) > 0 {
+		q.body = nil
+		if len(body) > 0 {
 			q.body, q.size = bytes.NewReader(body), int64(len(body))
 		}
 		reply, err := s.do(ctx, q)
@@ -160,7 +161,8 @@ func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h ht
 		}
 		defer reply.Body.Close()
 		h = reply.Header
-		if text, err = s3client.ReadText(reply); err != nil || doc == nil {
+		text, err = s3client.ReadText(reply)
+		if err != nil || doc == nil {
 			return err
 		}
 		reflect.ValueOf(doc).Elem().SetZero() // an earlier try may have filled a part of it

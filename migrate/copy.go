@@ -268,7 +268,8 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	done, err := c.to.do(ctx, request{method: http.MethodPut, bucket: o.bucket, key: o.key, header: h,
 		body: body, size: o.Size})
 	if codeOf(err) == s3.ErrBadDigest.Code {
-		if o.refused = sent.sum(); random && !o.noMD5 && c.mayBeNoMD5(o) {
+		o.refused = sent.sum()
+		if random && !o.noMD5 && c.mayBeNoMD5(o) {
 			return triedError{err} // the next try does not take the ETag for an MD5
 		}
 	}

@@ -137,18 +137,21 @@ func (t *transfer) run(ctx context.Context, id string) error {
 func (t *transfer) copyNext(ctx context.Context, id string, i int, ranges bool) (err error) {
 	p, from := t.plan.pieces[i], t.from
 	if from.body == nil {
-		if from.body, err = from.read(ctx, p.offset, from.Size-p.offset, ranges); err != nil {
+		from.body, err = from.read(ctx, p.offset, from.Size-p.offset, ranges)
+		if err != nil {
 			return err
 		}
 	}
 	body, whole := io.LimitReader(from.body, p.size), t.whole
 	if whole != nil { // a failed try must not change it
-		if whole, err = whole.(hash.Cloner).Clone(); err != nil {
+		whole, err = whole.(hash.Cloner).Clone()
+		if err != nil {
 			return err
 		}
 		body = io.TeeReader(body, whole)
 	}
-	if t.parts[i], t.sums[i], err = t.putPart(ctx, from.object, id, p, body); err != nil {
+	t.parts[i], t.sums[i], err = t.putPart(ctx, from.object, id, p, body)
+	if err != nil {
 		from.close()
 		return err
 	}
@@ -171,7 +174,8 @@ func (s *partSums) Write(b []byte) (int, error) {
 	for rest := b; len(s.left) > 0; {
 		n := min(int64(len(rest)), s.left[0])
 		_, _ = s.md5.Write(rest[:n]) // never fails
-		if rest, s.left[0] = rest[n:], s.left[0]-n; s.left[0] > 0 {
+		rest, s.left[0] = rest[n:], s.left[0]-n
+		if s.left[0] > 0 {
 			break
 		}
 		s.left, s.done = s.left[1:], s.md5.Sum(s.done)

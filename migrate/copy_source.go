@@ -43,7 +43,8 @@ func (s *Store) open(ctx context.Context, o *object) (*original, error) {
 	}
 	from.header, from.body = reply.Header, body
 	body.end, body.last = o.Size, true
-	if err = from.checkListed(ctx, reply); err != nil {
+	err = from.checkListed(ctx, reply)
+	if err != nil {
 		from.close()
 		return nil, err
 	}
@@ -264,7 +265,8 @@ func (c *content) Read(p []byte) (n int, err error) {
 	if c.at < c.end {
 		n, err = c.Reader.Read(p[:min(int64(len(p)), c.end-c.at)])
 	}
-	if c.at += int64(n); c.at < c.end {
+	c.at += int64(n)
+	if c.at < c.end {
 		if err == io.EOF {
 			err = errOtherSize
 		}

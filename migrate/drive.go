@@ -130,7 +130,8 @@ func (f *original) getStored(request http.Header) (*http.Response, *content, err
 		return nil, nil, triedError{err}
 	}
 	reply := &http.Response{StatusCode: http.StatusOK, ContentLength: f.Size}
-	if reply.Header, err = f.stored.Header(); err != nil {
+	reply.Header, err = f.stored.Header()
+	if err != nil {
 		return nil, nil, triedError{err}
 	}
 	if from > 0 {

@@ -56,7 +56,8 @@ func (m *Migration) Import(ctx context.Context, how Import) (Report, error) {
 			return Report{}, fmt.Errorf("prepare bucket %s: %w", escape.Line(b), err)
 		}
 	}
-	if _, err = m.copyObjects(ctx, buckets); err != nil {
+	_, err = m.copyObjects(ctx, buckets)
+	if err != nil {
 		err = cmp.Or(context.Cause(ctx), err)
 	}
 	return m.report(len(buckets)), err

@@ -34,7 +34,8 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 	}
 	done := &state{}
 	if m.To != nil && m.State != "" {
-		if done, err = openState(m.State, m.between()); err != nil {
+		done, err = openState(m.State, m.between())
+		if err != nil {
 			return s, err
 		}
 	}
@@ -48,7 +49,8 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 		checks.SetLimit(m.Workers)
 		err := m.each(ctx, b, "", func(k *listedKey) {
 			m.count(k)
-			if s.Largest = max(s.Largest, k.bytes()); k.stored.Linked {
+			s.Largest = max(s.Largest, k.bytes())
+			if k.stored.Linked {
 				s.Linked = b + "/" + k.name
 			}
 			for _, v := range k.stored.Versions {
@@ -122,7 +124,8 @@ func (m *Migration) checkName(bucket string, k *listedKey) bool {
 // beginNaming reports what a drive has beside the objects of its buckets, and lets the listings
 // report what these leave behind.
 func (m *Migration) beginNaming(ctx context.Context, buckets []string) error {
-	if m.naming = m.From.drive != nil; !m.naming {
+	m.naming = m.From.drive != nil
+	if !m.naming {
 		return nil
 	}
 	for _, name := range buckets {

@@ -108,7 +108,8 @@ func (e *event) change() change {
 	c := change{bucket: e.S3.Bucket.Name, key: e.S3.Object.Key}
 	_, what, _ := strings.Cut(e.EventName, "ObjectCreated:")
 	if slices.Contains([]string{"PutTagging", "DeleteTagging", "PutRetention", "PutLegalHold"}, what) {
-		if c.version = e.S3.Object.VersionID; c.version == "" {
+		c.version = e.S3.Object.VersionID
+		if c.version == "" {
 			c.version = nullID
 		}
 	}

@@ -38,7 +38,8 @@ func (m *Migration) examine(ctx context.Context, bucket string, dry bool) error 
 	for _, name := range slices.Concat([]string{"versioning", "object-lock", blockName, "policy"}, configurations,
 		[]string{"replication", "logging", "inventory"}) {
 		var err error
-		switch docs[name], err = m.From.get(ctx, bucket, name); {
+		docs[name], err = m.From.get(ctx, bucket, name)
+		switch {
 		case s3client.IsForbidden(err):
 			forbidden = append(forbidden, name)
 		case err != nil && codeOf(err) == "":
@@ -98,11 +99,13 @@ func (m *Migration) rehearse(ctx context.Context, bucket string, docs map[string
 	for _, name := range checked {
 		doc := docs[name]
 		if doc != nil && name == "policy" {
-			if doc, err = m.translatePolicy(ctx, bucket, doc); err != nil {
+			doc, err = m.translatePolicy(ctx, bucket, doc)
+			if err != nil {
 				return err
 			}
 		}
-		if doc = m.fit(bucket, name, adapt(name, doc)); doc == nil || m.Check == nil {
+		doc = m.fit(bucket, name, adapt(name, doc))
+		if doc == nil || m.Check == nil {
 			continue
 		}
 		if err := m.Check(bucket, name, doc); err != nil {

@@ -294,7 +294,8 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 	for {
 		began := time.Now()
 		err := f.From.listen(ctx, bucket, func(late bool) {
-			if f.connect(true); late {
+			f.connect(true)
+			if late {
 				f.note("%s reports its changes up to %s late, as some versions of MinIO do: there can be more to copy "+
 					"than is shown", f.From, maxDelay)
 			}
@@ -431,10 +432,12 @@ func (f *follower) copyChange(ctx context.Context, c change) error {
 	}
 	defer unlock()
 	var p pair
-	if p.from, err = f.lookupSource(ctx, c.bucket, c.key); err != nil {
+	p.from, err = f.lookupSource(ctx, c.bucket, c.key)
+	if err != nil {
 		return ignoreGone(err)
 	}
-	if p.to, err = f.To.lookup(ctx, c.bucket, c.key, true); err != nil || p == (pair{}) {
+	p.to, err = f.To.lookup(ctx, c.bucket, c.key, true)
+	if err != nil || p == (pair{}) {
 		return err
 	}
 	f.settleETags(ctx, c.bucket, p)

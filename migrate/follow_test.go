@@ -43,14 +43,17 @@ func TestFailedKeys(t *testing.T) {
 	f.connect(true)
 	f.missed = false
 	f.fail("b", "k", &version{ID: nullID}, errGone)
-	if f.retried = time.Now(); f.missed || len(f.queue) > 0 {
+	f.retried = time.Now()
+	if f.missed || len(f.queue) > 0 {
 		t.Errorf("%d changes are tried again at once, missed: %t", len(f.queue), f.missed)
 	}
-	if f.tell(); told.Failed != 1 || told.Waiting != 1 {
+	f.tell()
+	if told.Failed != 1 || told.Waiting != 1 {
 		t.Errorf("before the next try: %+v", told)
 	}
 	f.retried = time.Now().Add(-tryAgain)
-	if f.tell(); told.Failed != 0 || told.Waiting != 1 {
+	f.tell()
+	if told.Failed != 0 || told.Waiting != 1 {
 		t.Errorf("after a minute: %+v", told)
 	}
 	if c := <-f.queue; c != (change{bucket: "b", key: "k"}) {

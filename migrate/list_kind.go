@@ -61,13 +61,16 @@ func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketLis
 	first, err := m.From.firstKey(ctx, bucket, ofVersions)
 	if err == nil && first == "" && object != "" {
 		// Some stores list no versions in a bucket without versioning. Or the object is deleted.
-		if object, err = m.From.firstKey(ctx, bucket, how.objects); err == nil && object != "" {
-			if first, err = m.From.firstKey(ctx, bucket, ofVersions); err == nil && first == "" {
+		object, err = m.From.firstKey(ctx, bucket, how.objects)
+		if err == nil && object != "" {
+			first, err = m.From.firstKey(ctx, bucket, ofVersions)
+			if err == nil && first == "" {
 				err = errNoVersions
 			}
 		}
 	}
-	switch how.versions = err == nil; {
+	how.versions = err == nil
+	switch {
 	case how.versions && objectsErr != nil:
 		how.objects = noListing
 		m.findOnce(Finding{Bucket: bucket, What: "listing", Reason: "no second listing confirms that the listing of " +
@@ -76,7 +79,8 @@ func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketLis
 	case !lacksListing(err) || objectsErr != nil:
 		return how, errors.Join(err, objectsErr)
 	default:
-		if how.hidden, err = m.checkHidden(ctx, bucket, object, err); err != nil {
+		how.hidden, err = m.checkHidden(ctx, bucket, object, err)
+		if err != nil {
 			return how, err
 		}
 	}
@@ -118,7 +122,8 @@ func (m *Migration) checkHidden(ctx context.Context, bucket, key string, why err
 	}
 	id := nullID
 	if unknown && key != "" {
-		if id, err = m.From.currentID(ctx, bucket, key); err != nil && !s3client.IsForbidden(err) {
+		id, err = m.From.currentID(ctx, bucket, key)
+		if err != nil && !s3client.IsForbidden(err) {
 			return false, err
 		}
 	}

@@ -81,7 +81,8 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 		}
 		v, o := l.version, l.object
 		if o == nil || v != nil && v.name <= o.name {
-			if l.version = nil; o != nil && v.name == o.name {
+			l.version = nil
+			if o != nil && v.name == o.name {
 				l.object = nil
 			} else if o != nil && !v.versions[0].Marker && len(l.ahead) < maxAhead {
 				l.ahead[v.name] = true
@@ -112,7 +113,8 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 // read fills version and object.
 func (l *sourceListing) read() (err error) {
 	if l.version == nil && l.versions != nil {
-		if l.version, err = l.versions.key(); err != nil {
+		l.version, err = l.versions.key()
+		if err != nil {
 			return err
 		}
 	}

@@ -299,7 +299,8 @@ func (m *Migration) estimate(ctx context.Context, buckets []string, state *state
 		}
 		last := time.Now()
 		err := m.each(ctx, b, state.after(b), func(k *listedKey) {
-			if total += k.bytes(); time.Since(last) > time.Second {
+			total += k.bytes()
+			if time.Since(last) > time.Second {
 				m.Bar.SetTotal(total, false)
 				last = time.Now()
 			}
@@ -398,7 +399,8 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 			m.counts.newer.Add(1) // a client has written the key at the target
 		default:
 			m.fail(bucket, o.key, &o.version, err)
-			if failed = true; o.stored == nil || !m.goesOn(ctx, c, j.from, o, err) {
+			failed = true
+			if o.stored == nil || !m.goesOn(ctx, c, j.from, o, err) {
 				return true
 			}
 		}

@@ -35,23 +35,27 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 	passed := after // the listing of the target is beyond this key
 	for next := (pair{}); ; {
 		if next.from == nil {
-			if next.from, err = source.key(ctx); err != nil {
+			next.from, err = source.key(ctx)
+			if err != nil {
 				return err
 			}
 		}
 		if next.to == nil {
-			if next.to, err = target.key(); err != nil {
+			next.to, err = target.key()
+			if err != nil {
 				return err
 			}
 		}
-		switch p = next; {
+		p = next
+		switch {
 		case p == pair{} && kind == lastPass && source.skipped != "":
 			return m.checkSkipped(ctx, bucket, source.skipped, page)
 		case p == pair{}:
 			return nil
 		case p.from != nil && p.from.name <= passed:
 			next.from = nil
-			if p.to, err = m.To.lookup(ctx, bucket, p.from.name, true); err != nil {
+			p.to, err = m.To.lookup(ctx, bucket, p.from.name, true)
+			if err != nil {
 				return err
 			}
 		case p.from == nil || p.to != nil && p.to.name < p.from.name:

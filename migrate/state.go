@@ -161,7 +161,8 @@ func (s *state) begin(bucket string) *window { return &window{state: s, bucket: 
 func (w *window) add(name string) (done func(failed bool) error) {
 	k := &running{name: name}
 	w.mu.Lock()
-	if w.full = w.full || len(w.keys) == maxWindow; !w.full {
+	w.full = w.full || len(w.keys) == maxWindow
+	if !w.full {
 		w.keys = append(w.keys, k)
 	}
 	w.mu.Unlock()

@@ -44,7 +44,8 @@ func (c *copier) upload(ctx context.Context, o *object, begin, complete http.Hea
 			Part    []uploadedPart
 		}{Part: parts})
 		at.query, at.header = url.Values{"uploadId": {made.ID}}, complete
-		if _, _, err = c.to.send(ctx, at, body, nil); err == nil {
+		_, _, err = c.to.send(ctx, at, body, nil)
+		if err == nil {
 			return nil
 		}
 	}
@@ -66,7 +67,8 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 		return uploadedPart{p.number, s3.TrimETag(reply.Header.Get("ETag"))}, nil, reply.Body.Close()
 	}
 	sums, whole := newPartSums(p.inner), md5.New()
-	if body = io.TeeReader(c.counted(body), sums); len(p.inner) > 1 {
+	body = io.TeeReader(c.counted(body), sums)
+	if len(p.inner) > 1 {
 		body = io.TeeReader(body, whole)
 	}
 	// The transport may still read after it has returned. A pipe keeps it away from the source.
@@ -139,7 +141,8 @@ func (s *Store) abortOwn(ctx context.Context, u upload) error {
 			if s3client.Undisguised(found.Key) != u.Key {
 				return nil
 			}
-			if last = found.ID; found.Initiator == user.ID {
+			last = found.ID
+			if found.Initiator == user.ID {
 				s.abort(ctx, u, found.ID)
 			}
 		}

@@ -37,7 +37,8 @@ func (c *copier) verify(ctx context.Context, o *object) error {
 			etag == etagOfParts(parts.all()) {
 			return nil
 		}
-		if err = c.readAll(ctx, c.from, o, theirs); errors.Is(err, errOtherSize) {
+		err = c.readAll(ctx, c.from, o, theirs)
+		if errors.Is(err, errOtherSize) {
 			o.packed = true
 			theirs.Reset()
 			err = c.readAll(ctx, c.from, o, theirs)

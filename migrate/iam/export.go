@@ -122,7 +122,8 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 		}
 		left -= int64(len(b))
 		b = parse.Text(b) // somebody may have edited it
-		if _, err = parse.ParseJSON(b); err == nil {
+		_, err = parse.ParseJSON(b)
+		if err == nil {
 			err = json.Unmarshal(b, to)
 		}
 		if err != nil {

@@ -278,7 +278,8 @@ func (i *importer) checkKey(ctx context.Context, k *account.NewKey) error {
 	u := i.holders[k.AccessKey]
 	if u == nil {
 		var err error
-		if u, err = i.find(ctx, "key", k.AccessKey); err != nil {
+		u, err = i.find(ctx, "key", k.AccessKey)
+		if err != nil {
 			return err
 		}
 	}
@@ -365,7 +366,8 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 			err = i.putAccount(ctx, a, u)
 		}
 		if err == nil {
-			if sets = with; a.doubt != "" {
+			sets = with
+			if a.doubt != "" {
 				i.noteDoubt(a.what, a.doubt, quoted(u.Email)+" -n "+keySetOf(u, a.key.AccessKey).Name)
 			}
 		} else if err = i.fail(&i.report.Accounts, a.what, err); err != nil {
@@ -451,7 +453,8 @@ func (i *importer) newUser(ctx context.Context, m *wantedUser) (*admin.User, err
 			Keys: []admin.NewKey{keyOf(&m.key)}}
 		u := admin.User{Email: name, Owner: i.Owner, Keys: []admin.Key{{AccessKey: m.key.AccessKey}}}
 		if !i.DryRun {
-			if u, _, err = admin.Call[admin.User](ctx, i.send, "POST", "/users", "", n); err != nil {
+			u, _, err = admin.Call[admin.User](ctx, i.send, "POST", "/users", "", n)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -510,7 +513,8 @@ func isSamePolicy(a, b json.RawMessage) bool { return isEqual(orNull(a), orNull(
 func (i *importer) replaceKey(ctx context.Context, u *admin.User, keys []admin.Key, k *account.NewKey) (
 	changed bool, err error) {
 	if !i.Update || i.DryRun {
-		if err = i.checkSecret(ctx, keys, k); !errors.Is(err, errOtherSecret) {
+		err = i.checkSecret(ctx, keys, k)
+		if !errors.Is(err, errOtherSecret) {
 			return false, err
 		}
 		if i.Update {
