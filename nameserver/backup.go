@@ -200,7 +200,8 @@ func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadClose
 	}
 	_, err := openBackup(open, func(k, v []byte) error {
 		keys, values = append(keys, bytes.Clone(k)), append(values, append([]byte{}, v...))
-		if size += len(k) + len(v); size >= restoreBatchBytes || len(keys) >= restoreBatchEntries {
+		size += len(k) + len(v)
+		if size >= restoreBatchBytes || len(keys) >= restoreBatchEntries {
 			return commit()
 		}
 		return nil

@@ -48,7 +48,8 @@ const (
 func (s *Server) BackupSince(ctx context.Context, service cluster.ServiceID, base BackupID, w io.Writer) (
 	r BackupReport, err error) {
 	slots := s.assignment(service)
-	if err = s.store.Checkpoint(ctx); err == nil {
+	err = s.store.Checkpoint(ctx)
+	if err == nil {
 		r, err = s.backupSince(ctx, service, base, slots, w)
 	}
 	if r.ID == (BackupID{}) && errors.Is(err, fault.NoSpace) {

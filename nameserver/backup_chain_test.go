@@ -118,7 +118,8 @@ func TestBackupChain(t *testing.T) {
 		if b.Base != (BackupID{}) {
 			parts++
 		}
-		if all = append(all, b); rng.IntN(5) == 0 {
+		all = append(all, b)
+		if rng.IntN(5) == 0 {
 			changeNames(t, st, s, rng)
 		}
 		event := [...]string{"", "", "", "stop", "kill", "power cut", "copy", "old copy", "restore"}[rng.IntN(9)]

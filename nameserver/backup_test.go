@@ -148,7 +148,8 @@ func TestBackupDamage(t *testing.T) {
 	if _, err := st.restore(b[:len(b)-1]); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("restore of a torn backup: %v", err)
 	}
-	if s = st.mustOpen(t, false); !maps.Equal(contents(t, s), want) {
+	s = st.mustOpen(t, false)
+	if !maps.Equal(contents(t, s), want) {
 		t.Error("a damaged backup changed something")
 	}
 }
@@ -199,7 +200,8 @@ func TestRestoreCrash(t *testing.T) {
 			if _, err := after.restore(b); err != nil {
 				t.Fatalf("crash %d: restore again: %v", i, err)
 			}
-			if s, err = after.open(context.Background(), false); err != nil {
+			s, err = after.open(context.Background(), false)
+			if err != nil {
 				t.Fatalf("crash %d: %v", i, err)
 			}
 			if !maps.Equal(contents(t, s), want) {
@@ -252,7 +254,10 @@ func TestGoldenBackup(t *testing.T) {
 		t.Error("the encoding has changed")
 	}
 	n := 0
-	h, err := ReadBackup(bytes.NewReader(want), func(_, _ []byte) error { n++; return nil })
+	h, err := ReadBackup(bytes.NewReader(want), func(_, _ []byte) error {
+		n++
+		return nil
+	})
 	if err != nil || n != 3 || !h.Created().Equal(when) ||
 		h != (BackupHeader{Service: backupID, Generation: 7, CreatedMs: table.Millis(when)}) {
 		t.Errorf("%+v, %d entries, %v", h, n, err)
@@ -276,7 +281,8 @@ func FuzzReadBackup(f *testing.F) {
 				if err != nil {
 					return err
 				}
-				if w, err = backupfile.NewWriter(&out, hh.file()); err != nil {
+				w, err = backupfile.NewWriter(&out, hh.file())
+				if err != nil {
 					return err
 				}
 			}

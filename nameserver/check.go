@@ -143,7 +143,8 @@ func (c *checker) run() error {
 	if b, ok, err := c.snap.Get(table.SlotsKey); err != nil {
 		return err
 	} else if ok {
-		if c.slots, err = decodeSlotState(b); err != nil {
+		c.slots, err = decodeSlotState(b)
+		if err != nil {
 			return violated(10, "state of the slots: %v", err)
 		}
 	}
@@ -157,7 +158,8 @@ func (c *checker) run() error {
 		return err
 	}
 	for more := true; more; {
-		if more, err = c.examine(exactLinks); err != nil {
+		more, err = c.examine(exactLinks)
+		if err != nil {
 			return err
 		}
 	}

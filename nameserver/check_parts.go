@@ -76,7 +76,8 @@ func (c *checker) parts() error {
 				return violated(10, "part %x", k)
 			}
 			if prefix := k[:len(k)-4]; !bytes.Equal(prefix, u.prefix) {
-				if u, err = c.partsOf(bucket, key, cluster.UploadID(rest[:16]), k); err != nil {
+				u, err = c.partsOf(bucket, key, cluster.UploadID(rest[:16]), k)
+				if err != nil {
 					return err
 				}
 			}
@@ -103,7 +104,8 @@ func (u *partsOf) String() string { return fmt.Sprintf("upload %s of %s", u.id, 
 // found.
 func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.UploadID, k []byte) (u partsOf, err error) {
 	u = partsOf{name: nameOf{bucket, key}, id: id, prefix: bytes.Clone(k[:len(k)-4])}
-	if _, u.running, err = c.snap.Get(table.UploadKey(bucket, key, id)); err != nil || u.running {
+	_, u.running, err = c.snap.Get(table.UploadKey(bucket, key, id))
+	if err != nil || u.running {
 		return u, err
 	}
 	wiped, err := c.isWiped(bucket)

@@ -106,7 +106,10 @@ func TestCheckFindsDamage(t *testing.T) {
 				s.PutPart(ctxb, 1, "k", id, cluster.Part{Number: 1, Modified: when}), s.Check(ctxb)); err != nil {
 				t.Fatal(err)
 			}
-			err = s.store.Update(ctxb, func(tx *store.Tx) error { tc.damage(tx, old, cur); return nil })
+			err = s.store.Update(ctxb, func(tx *store.Tx) error {
+				tc.damage(tx, old, cur)
+				return nil
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -211,7 +214,10 @@ func TestOwnedBucketsAfterUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := table.OwnerKey(5, "photos")
-	if err := s.store.Update(ctxb, func(tx *store.Tx) error { tx.Put(key, []byte{1}); return nil }); err != nil {
+	if err := s.store.Update(ctxb, func(tx *store.Tx) error {
+		tx.Put(key, []byte{1})
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -219,7 +225,8 @@ func TestOwnedBucketsAfterUpgrade(t *testing.T) {
 		if err != nil || len(page.Buckets) != 1 || page.Buckets[0] != b.Owned() {
 			t.Errorf("got %+v, %v, want %+v", page, err, b.Owned())
 		}
-		if b, err = s.UpdateBucket(ctxb, b); err != nil {
+		b, err = s.UpdateBucket(ctxb, b)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

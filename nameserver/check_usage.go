@@ -80,7 +80,8 @@ func (c *checker) compareCounters() error {
 	var cell [8]byte
 	for id := cluster.BucketID(0); ; id++ {
 		var err error
-		if id, err = c.bucketFrom(id); err != nil || id == math.MaxUint64 {
+		id, err = c.bucketFrom(id)
+		if err != nil || id == math.MaxUint64 {
 			return err
 		}
 		binary.BigEndian.PutUint64(cell[:], uint64(id))

@@ -68,7 +68,8 @@ func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.C
 		case cluster.CutPause:
 			err = c.pause(ctx, s.store, min(r.Pause, cluster.MaxCutPause))
 		case cluster.CutTake:
-			if reply.Taken, err = s.takeCut(c, r.Since); err == nil && !c.forCheck {
+			reply.Taken, err = s.takeCut(c, r.Since)
+			if err == nil && !c.forCheck {
 				s.journal.anchor(ctx, s.store)
 			}
 		case cluster.CutClose:
@@ -111,18 +112,21 @@ func (s *Server) takeCut(c *cut, since cluster.CutMark) (t *cluster.TakenCut, er
 	if c.ended || c.resume == nil || c.snap != nil {
 		return nil, errCutEnded
 	}
-	if c.snap = s.store.Snapshot(); !c.resume() {
+	c.snap = s.store.Snapshot()
+	if !c.resume() {
 		return nil, errCutLate
 	}
 	t = &cluster.TakenCut{}
 	if !c.forCheck {
 		t.Mark, c.changed, t.Continues = s.journal.between(since, c.snap.LSN())
 	}
-	if t.OwnRecords, err = s.member.AnsweredIn(c.snap); err != nil {
+	t.OwnRecords, err = s.member.AnsweredIn(c.snap)
+	if err != nil {
 		return nil, err
 	}
 	if s.copy != nil {
-		if t.PartnerRecords, err = s.copy.member.AnsweredIn(c.snap); err != nil {
+		t.PartnerRecords, err = s.copy.member.AnsweredIn(c.snap)
+		if err != nil {
 			return nil, err
 		}
 	}

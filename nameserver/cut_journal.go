@@ -160,7 +160,8 @@ func (j *journal) file(upTo store.Position) {
 		return
 	}
 	n := len(tail) - len(tail.after(upTo.LSN))
-	if j.unread += n; j.unread > j.files.limit { // invariant 4
+	j.unread += n
+	if j.unread > j.files.limit { // invariant 4
 		j.reset(false, store.Position{})
 		j.warn(j.files.removeAll(upTo.Home))
 		return
@@ -217,7 +218,8 @@ func (j *journal) changesSince(since cluster.CutMark) []journalChanges {
 		return []journalChanges{tail}
 	}
 	filed, err := j.files.between(since.LSN, base)
-	if j.warn(err); filed == nil {
+	j.warn(err)
+	if filed == nil {
 		return nil
 	}
 	return append(filed, tail)

@@ -113,7 +113,8 @@ func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 			needless = append(needless, chain[i:]...)
 			break
 		}
-		if size += int(info.Size); i == 0 && int(info.Size) < d.limit/journalParts {
+		size += int(info.Size)
+		if i == 0 && int(info.Size) < d.limit/journalParts {
 			if before, err := d.read(old); err == nil {
 				s.from, changes = old.from, slices.Concat(before, changes)
 			}
@@ -154,7 +155,8 @@ func (d journalFiles) write(s journalSpan, changes journalChanges) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.WriteAt(encodeJournal(s, changes), 0); err == nil {
+	_, err = f.WriteAt(encodeJournal(s, changes), 0)
+	if err == nil {
 		err = f.Sync()
 	}
 	if err := errors.Join(err, f.Close()); err != nil {

@@ -139,7 +139,8 @@ func TestJournalWithAGap(t *testing.T) {
 				t.Error("the journal answers")
 			}
 			mark = j.mark()
-			if j.restart(true); !j.knows(mark) {
+			j.restart(true)
+			if !j.knows(mark) {
 				t.Error("the journal does not recover")
 			}
 		})
@@ -168,7 +169,8 @@ func TestJournalForgets(t *testing.T) {
 		t.Errorf("a journal that nobody reads goes on, with %q", j.files())
 	}
 	mark := j.mark()
-	if change(); !j.knows(mark) {
+	change()
+	if !j.knows(mark) {
 		t.Error("the journal does not begin again")
 	}
 }

@@ -27,7 +27,8 @@ func (s *Server) ReadCut(_ context.Context, r cluster.ReadCutRequest) (cluster.C
 	err = s.view(func(*store.Snapshot) error {
 		c.mu.RLock()
 		defer c.mu.RUnlock()
-		if p.snap = c.snap; p.snap == nil {
+		p.snap = c.snap
+		if p.snap == nil {
 			return errCutEnded
 		}
 		if r.Changes {
@@ -76,7 +77,8 @@ type tableCursor struct {
 }
 
 func (c *tableCursor) advance() (err error) {
-	if c.item = nil; !c.Next() {
+	c.item = nil
+	if !c.Next() {
 		return c.Err()
 	}
 	c.item, err = itemKeyOf(c.Key())
@@ -138,7 +140,8 @@ func (p *cutPager) add(itemKey, k, v []byte) (err error) {
 	}
 	item := cluster.CutItem{Key: itemKey}
 	if v != nil {
-		if item.Value, item.Data, err = readItem(p.snap, k, v); err != nil {
+		item.Value, item.Data, err = readItem(p.snap, k, v)
+		if err != nil {
 			return err
 		}
 	}
@@ -153,10 +156,12 @@ func readItem(r reader, k, v []byte) (value, data []byte, err error) {
 	switch k[0] {
 	case table.TagHead, table.TagVersion:
 		var c content
-		if c, err = decodeContent(k[0], v); err != nil {
+		c, err = decodeContent(k[0], v)
+		if err != nil {
 			return nil, nil, err
 		}
-		if v = c.version; c.version.Embedded() {
+		v = c.version
+		if c.version.Embedded() {
 			data, err = embeddedData(r, c.version)
 		} else if c.version.HasParts() {
 			bucket, key, _, _ := table.SplitName(k)

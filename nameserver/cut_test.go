@@ -19,7 +19,8 @@ func cutSteps(t *testing.T, s *Server, r cluster.CutRequest, steps ...cluster.Cu
 	var reply cluster.CutReply
 	for _, r.Step = range steps {
 		var err error
-		if reply, err = s.Cut(ctxb, r); err != nil {
+		reply, err = s.Cut(ctxb, r)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -40,7 +41,8 @@ func cutItems(t *testing.T, s *Server, r cluster.ReadCutRequest) (items []cluste
 		if err != nil {
 			t.Fatal(err)
 		}
-		if items, r.After = append(items, page.Items...), page.Next; page.Next == nil {
+		items, r.After = append(items, page.Items...), page.Next
+		if page.Next == nil {
 			return items
 		}
 	}
@@ -66,11 +68,13 @@ func TestCutOfADeadBackupEnds(t *testing.T) {
 			time.Sleep(cluster.CutLife / 2)
 			cutSteps(t, s, cluster.CutRequest{ID: 1}, cluster.CutRenew)
 		}
-		if collectNow(t, s); st.links.Has(before.Content) || !st.links.Has(needed.Content) {
+		collectNow(t, s)
+		if st.links.Has(before.Content) || !st.links.Has(needed.Content) {
 			t.Error("the cut does not hold exactly what it needs")
 		}
 		time.Sleep(cluster.CutLife + time.Second)
-		if collectNow(t, s); st.links.Has(needed.Content) {
+		collectNow(t, s)
+		if st.links.Has(needed.Content) {
 			t.Error("a cut that nobody renews holds garbage")
 		}
 	})

@@ -61,7 +61,8 @@ func (s *Server) FeedEnd(ctx context.Context) (end cluster.FeedPosition, err err
 func (f *feed) start(now time.Time) (settled bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.read = now; !f.isOn() {
+	f.read = now
+	if !f.isOn() {
 		f.id.Store(cluster.RandomID() | 1)
 		f.settled = false
 	}
@@ -112,7 +113,8 @@ func (s *Server) publish(tx *store.Tx, kind cluster.FeedKind, bucket cluster.Buc
 		return
 	}
 	if kind == cluster.FeedCreated && e.DeleteMarker { // imported or restored
-		if kind = cluster.FeedHidden; !e.Latest {
+		kind = cluster.FeedHidden
+		if !e.Latest {
 			return
 		}
 	}

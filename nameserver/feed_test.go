@@ -35,7 +35,8 @@ func TestFeedHasExpirations(t *testing.T) {
 	t.Parallel()
 	l := newLifecycleSite(t, cluster.Unversioned)
 	l.setRules(t, rule("in/", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}))
-	if l.put(t, "in/old", "", 3); len(l.s.feed.items) > 0 {
+	l.put(t, "in/old", "", 3)
+	if len(l.s.feed.items) > 0 {
 		t.Error("the feed works without readers")
 	}
 	l.clock.Advance(3 * day)
@@ -73,8 +74,11 @@ func TestFeedDoesNotMisleadMirrors(t *testing.T) {
 func TestFeedReportsLosses(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(*lifecycleSite){
-		"restart": func(l *lifecycleSite) { l.kill(l.s); l.reopen(t) },
-		"idle":    func(l *lifecycleSite) { l.clock.Advance(2 * feedIdle) },
+		"restart": func(l *lifecycleSite) {
+			l.kill(l.s)
+			l.reopen(t)
+		},
+		"idle": func(l *lifecycleSite) { l.clock.Advance(2 * feedIdle) },
 		"overflow": func(l *lifecycleSite) {
 			item := feedItem{Key: strings.Repeat("k", 1000)}
 			for range feedBytes / 1000 {

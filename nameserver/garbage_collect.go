@@ -192,7 +192,8 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID, by
 		// owned the server after the read. So the removal of their names is durable.
 		var due []queueEntry
 		err := s.view(func(snap *store.Snapshot) (err error) {
-			if due, err = s.dueEntries(snap, server, collectBatch, byHand); err != nil {
+			due, err = s.dueEntries(snap, server, collectBatch, byHand)
+			if err != nil {
 				return err
 			}
 			return markInUse(snap, server, due)

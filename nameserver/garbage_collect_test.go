@@ -74,7 +74,10 @@ func TestToolsLeaveGarbage(t *testing.T) {
 func queueLength(t *testing.T, s *Server) (n int) {
 	t.Helper()
 	err := s.view(func(snap *store.Snapshot) error {
-		return scan(snap, []byte{table.TagGarbage}, func(_, _ []byte) error { n++; return nil })
+		return scan(snap, []byte{table.TagGarbage}, func(_, _ []byte) error {
+			n++
+			return nil
+		})
 	})
 	if err != nil {
 		t.Fatal(err)

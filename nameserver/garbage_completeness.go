@@ -63,7 +63,8 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 			return err
 		}
 		found = true
-		if c, err = decodeCompleteness(b); fault.IsNewer(err) {
+		c, err = decodeCompleteness(b)
+		if fault.IsNewer(err) {
 			return err
 		} else if err != nil {
 			s.log.Error("cannot read whether names are missing: assuming that they are", logkey.Error, err)
@@ -133,7 +134,8 @@ func (s *Server) ConfirmNames(ctx context.Context) error {
 		tx.Put(table.CompletenessKey, c.encode())
 		uerr = s.resetUsage(tx)
 	})
-	if err = cmp.Or(err, uerr); err != nil {
+	err = cmp.Or(err, uerr)
+	if err != nil {
 		return fmt.Errorf("nameserver: confirm the names: %w", err)
 	}
 	pause.Wake(s.usage.wake)

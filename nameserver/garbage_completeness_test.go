@@ -101,7 +101,10 @@ func TestCompletenessDamaged(t *testing.T) {
 	st := newSite(memfs.New())
 	s := st.mustOpen(t, false)
 	put(t, st, s, 1, "k", cluster.Unversioned)
-	err := s.store.Update(ctxb, func(tx *store.Tx) error { tx.Put(table.CompletenessKey, []byte{0}); return nil })
+	err := s.store.Update(ctxb, func(tx *store.Tx) error {
+		tx.Put(table.CompletenessKey, []byte{0})
+		return nil
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -214,7 +214,8 @@ func TestCollectorWaitsForLists(t *testing.T) {
 				d.wantObjects("during the wait", 2)
 				d.list(1, e)
 				d.pass(2 * idlePoll)
-				if d.wantObjects("after the wait", 1); !d.links.Has(e.Content) {
+				d.wantObjects("after the wait", 1)
+				if !d.links.Has(e.Content) {
 					t.Error("the download has lost its bytes")
 				}
 			})

@@ -188,7 +188,8 @@ func (s *Server) wipeBucket(tx *store.Tx, bucket cluster.BucketID, tables int, p
 	}
 	next = p
 	var empty bool
-	if next.next, empty, err = s.removeRange(tx, tag, lo, table.Successor(prefix), limit, nil); empty {
+	next.next, empty, err = s.removeRange(tx, tag, lo, table.Successor(prefix), limit, nil)
+	if empty {
 		next.table++
 	}
 	return next, next.table == tables, err

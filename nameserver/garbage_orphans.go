@@ -23,7 +23,8 @@ func (s *Server) UnknownLinks(ctx context.Context, server cluster.ServiceID, ids
 	if err != nil {
 		return nil, err
 	}
-	if ids = s.completeness.Load().covered(ids); len(ids) == 0 {
+	ids = s.completeness.Load().covered(ids)
+	if len(ids) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := s.untilClose(ctx)
@@ -85,7 +86,10 @@ func (s *Server) findOrphans(ctx context.Context, server cluster.ServiceID, ids 
 func (s *Server) untilClose(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(s.run, cancel)
-	return ctx, func() { stop(); cancel() }
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // suspectedOrphans are the objects that UnknownLinks examines, and the objects that it has found to

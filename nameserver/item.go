@@ -86,7 +86,8 @@ func (it *Item) decodeParts(b []byte) (v []byte, err error) {
 	v, b, ok := backupfile.CutBytes(b)
 	for ok {
 		var part []byte
-		if part, b, ok = backupfile.CutBytes(b); ok && len(part) == 0 {
+		part, b, ok = backupfile.CutBytes(b)
+		if ok && len(part) == 0 {
 			it.Data = b
 			return v, nil
 		}

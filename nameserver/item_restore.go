@@ -46,7 +46,8 @@ func (s *Server) RestoreItem(ctx context.Context, item cluster.CutItem) error {
 		if err := k.checkFree(e); err != nil {
 			return err
 		}
-		if used, err = s.putContent(tx, it.In, e, it.Data, it.Parts); err != nil {
+		used, err = s.putContent(tx, it.In, e, it.Data, it.Parts)
+		if err != nil {
 			return err
 		}
 		err = k.insert(e, encoded)
@@ -95,7 +96,8 @@ func (k *keyEditor) checkFree(e *cluster.Entry) error {
 	}
 	if err == nil && e.PartCount > 0 {
 		var free bool
-		if free, err = isEmpty(k.tx, table.TablePrefix(k.bucket, k.key, e.Table)); err == nil && !free {
+		free, err = isEmpty(k.tx, table.TablePrefix(k.bucket, k.key, e.Table))
+		if err == nil && !free {
 			return fault.New(fault.Exists, "%q has a table of parts with this id", k.key)
 		}
 	}

@@ -50,7 +50,10 @@ func TestReadsLeaveGarbageAlone(t *testing.T) {
 	for round := range 3 { // first one after the other, then all at the same time
 		var wg sync.WaitGroup
 		for name, read := range map[string]func() error{
-			"lookup": func() error { _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "k"}); return err },
+			"lookup": func() error {
+				_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "k"})
+				return err
+			},
 			"lookup of a missing key": func() error {
 				_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "none"})
 				if !errors.Is(err, fault.NotFound) {
@@ -62,27 +65,51 @@ func TestReadsLeaveGarbageAlone(t *testing.T) {
 				_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "versions", Version: first.Version})
 				return err
 			},
-			"list": func() error { _, err := s.List(ctxb, cluster.ListRequest{Bucket: 1}); return err },
+			"list": func() error {
+				_, err := s.List(ctxb, cluster.ListRequest{Bucket: 1})
+				return err
+			},
 			"list versions": func() error {
 				_, err := s.ListVersions(ctxb, cluster.ListVersionsRequest{Bucket: 1})
 				return err
 			},
-			"buckets": func() error { _, err := s.ListBuckets(ctxb, cluster.ListBucketsRequest{}); return err },
-			"upload":  func() error { _, err := s.GetUpload(ctxb, 1, "up", id); return err },
-			"parts":   func() error { _, _, err := s.ListParts(ctxb, 1, "up", id, 0, 10); return err },
+			"buckets": func() error {
+				_, err := s.ListBuckets(ctxb, cluster.ListBucketsRequest{})
+				return err
+			},
+			"upload": func() error {
+				_, err := s.GetUpload(ctxb, 1, "up", id)
+				return err
+			},
+			"parts": func() error {
+				_, _, err := s.ListParts(ctxb, 1, "up", id, 0, 10)
+				return err
+			},
 			"uploads": func() error {
 				_, err := s.ListUploads(ctxb, cluster.ListUploadsRequest{Bucket: 1})
 				return err
 			},
-			"record":     func() error { _, err := s.GetRecord(ctxb, "/u/1"); return err },
-			"records":    func() error { _, _, err := s.ListRecords(ctxb, "/", "", 10); return err },
-			"find links": func() error { _, err := s.FindLinks(ctxb, server, all); return err },
+			"record": func() error {
+				_, err := s.GetRecord(ctxb, "/u/1")
+				return err
+			},
+			"records": func() error {
+				_, _, err := s.ListRecords(ctxb, "/", "", 10)
+				return err
+			},
+			"find links": func() error {
+				_, err := s.FindLinks(ctxb, server, all)
+				return err
+			},
 			"each link": func() error {
 				return s.EachLink(ctxb, func(cluster.ServiceID, cluster.LinkHolder, int64) error { return nil })
 			},
 			"each guard": func() error { return s.EachGuarded(ctxb, func(cluster.Link) error { return nil }) },
-			"backup":     func() error { _, err := s.Backup(ctxb, backupID, io.Discard); return err },
-			"check":      func() error { return s.Check(ctxb) },
+			"backup": func() error {
+				_, err := s.Backup(ctxb, backupID, io.Discard)
+				return err
+			},
+			"check": func() error { return s.Check(ctxb) },
 			"orphans": func() error {
 				unknown, err := s.UnknownLinks(ctxb, server, all)
 				if err == nil && !slices.Equal(unknown, []cluster.ObjectID{orphan.Object}) {
@@ -147,7 +174,10 @@ func TestAbortRacesComplete(t *testing.T) {
 		var completeErr, abortErr error
 		var wg sync.WaitGroup
 		start := make(chan struct{})
-		complete := func() { <-start; _, completeErr = s.CompleteUpload(ctxb, r) }
+		complete := func() {
+			<-start
+			_, completeErr = s.CompleteUpload(ctxb, r)
+		}
 		abort := func() {
 			<-start
 			for range n % 5 { // vary which one is first

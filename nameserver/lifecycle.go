@@ -126,7 +126,8 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 	}
 	clock := lifecycleClock{}
 	if len(buckets) > 0 {
-		if clock.start, err = s.opts.Lifecycle.Now(ctx); err != nil {
+		clock.start, err = s.opts.Lifecycle.Now(ctx)
+		if err != nil {
 			return err
 		}
 		clock.begun = time.Now()
@@ -240,7 +241,8 @@ func (s *Server) lifecycleBucket(ctx context.Context, b cluster.Bucket, clock li
 		if w.next == nil {
 			return nil
 		}
-		if st.next = w.next; time.Since(saved) >= lifecycleSave {
+		st.next = w.next
+		if time.Since(saved) >= lifecycleSave {
 			if err := s.saveLifecycle(ctx, st); err != nil {
 				return err
 			}

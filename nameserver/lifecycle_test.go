@@ -70,7 +70,8 @@ func (l *lifecycleSite) setRules(t *testing.T, rules ...lifecycle.Rule) {
 		t.Fatal(err)
 	}
 	l.bucket.Attrs = cluster.SetAttribute(l.bucket.Attrs, cluster.AttrLifecycle, value)
-	if l.bucket, err = l.s.UpdateBucket(t.Context(), l.bucket); err != nil {
+	l.bucket, err = l.s.UpdateBucket(t.Context(), l.bucket)
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -208,7 +209,8 @@ func (l *lifecycleSite) randomPut(t *testing.T, r *rand.Rand, model map[string][
 	} else {
 		v.size, v.tag = 1+r.IntN(12), []string{"", "old", "new"}[r.IntN(3)]
 		var lock []cluster.Attribute
-		if v.locked = !v.null && r.IntN(10) == 0; v.locked {
+		v.locked = !v.null && r.IntN(10) == 0
+		if v.locked {
 			lock = []cluster.Attribute{{ID: cluster.AttrLegalHold, Value: cluster.EncodeLegalHold(true)}}
 		}
 		v.id = l.put(t, key, v.tag, v.size, lock...).Version
@@ -400,7 +402,8 @@ func TestLifecycleDecidesAgain(t *testing.T) {
 	}
 	markers, versions := 0, 0
 	for _, e := range l.list(t) {
-		if versions++; e.DeleteMarker {
+		versions++
+		if e.DeleteMarker {
 			markers++
 			if e.Key != "expired" || e.Owner != l.bucket.Owner {
 				t.Errorf("%q has a delete marker of %s", e.Key, e.Owner)
@@ -465,7 +468,8 @@ func TestLifecycleOfManyBuckets(t *testing.T) {
 	if left := l.list(t); len(left) != 0 {
 		t.Errorf("left in the second bucket: %+v", left)
 	}
-	if l.bucket = first; len(l.list(t)) != 1 {
+	l.bucket = first
+	if len(l.list(t)) != 1 {
 		t.Error("the pass has read the names of the first bucket again")
 	}
 }

@@ -106,7 +106,8 @@ func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 		return err
 	}
 	w.bucket = record
-	if w.rules, err = lifecycle.Parse(value); err == nil {
+	w.rules, err = lifecycle.Parse(value)
+	if err == nil {
 		w.prefixes, w.keep = w.rules.Prefixes(), w.rules.MaxNewer()
 	}
 	return err
@@ -218,7 +219,8 @@ func (w *lifecycleWalk) key(
 	has := func() bool { return more && bytes.HasPrefix(versions.Key(), name) }
 	unsent := w.unsent(snap, key)
 	at := w.versions
-	if w.versions = (versionsWalk{}); at.key != key {
+	w.versions = (versionsWalk{})
+	if at.key != key {
 		at = versionsWalk{key: key, current: e.Version, since: e.Modified}
 		switch expired, class := w.current(&e, has()); {
 		case !expired && class == 0, unsent.has(e.Version):

@@ -294,10 +294,12 @@ func (s *Server) buildLinks(ctx context.Context) (done bool, err error) {
 	var step indexStep
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		st, err := getIndexState(tx)
-		if done = st.complete(); err != nil || done {
+		done = st.complete()
+		if err != nil || done {
 			return err
 		}
-		if step, err = readIndexStep(tx, st.next, s.indexer.rows); err != nil {
+		step, err = readIndexStep(tx, st.next, s.indexer.rows)
+		if err != nil {
 			return err
 		}
 		for _, k := range step.old {
@@ -387,7 +389,8 @@ func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after,
 	}
 	canceled := cancelCheck{ctx: ctx}
 	err = s.view(func(snap *store.Snapshot) error {
-		if p.Index, err = completeIndex(snap); err != nil || compareIDs(after, last) >= 0 {
+		p.Index, err = completeIndex(snap)
+		if err != nil || compareIDs(after, last) >= 0 {
 			return err
 		}
 		it := snap.Iter(append(table.LinkKey(cluster.Link{Server: server, Object: after}), 0),

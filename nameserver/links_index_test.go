@@ -135,7 +135,8 @@ func TestIndexAfterUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	st.opts.Served = 4
-	if s = st.mustOpen(t, true); s.Stats().LinksIndexed != 0 {
+	s = st.mustOpen(t, true)
+	if s.Stats().LinksIndexed != 0 {
 		t.Error("the index was built again, although this version has served")
 	}
 }
@@ -224,9 +225,18 @@ func TestLinkCosts(t *testing.T) {
 	costs := func() (all [3]uint64) {
 		asked := ids[100:200]
 		for i, call := range []func() error{
-			func() error { _, err := s.UnknownLinks(ctxb, server, asked); return err },
-			func() error { _, err := s.ListLinks(ctxb, server, asked[0], asked[99]); return err },
-			func() error { _, err := s.FindLinks(ctxb, server, asked[:1]); return err },
+			func() error {
+				_, err := s.UnknownLinks(ctxb, server, asked)
+				return err
+			},
+			func() error {
+				_, err := s.ListLinks(ctxb, server, asked[0], asked[99])
+				return err
+			},
+			func() error {
+				_, err := s.FindLinks(ctxb, server, asked[:1])
+				return err
+			},
 		} {
 			// Work in the background visits entries too, so the cheapest of some calls counts.
 			for range 5 {

@@ -49,12 +49,14 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 			return err
 		}
 		if len(l.changed) == 0 {
-			if moved = len(keys) > 0 && !l.done; moved || l.done {
+			moved = len(keys) > 0 && !l.done
+			if moved || l.done {
 				return nil
 			}
 			return fault.New(fault.NotFound, "%q does not refer to object %s any more", r.Key, r.Old.Object)
 		}
-		if used, err = s.consumeGuard(tx, r.New, r.Bucket, r.Key); err != nil {
+		used, err = s.consumeGuard(tx, r.New, r.Bucket, r.Key)
+		if err != nil {
 			return err
 		}
 		for _, c := range l.changed {
@@ -147,10 +149,12 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 	if err != nil || e == nil {
 		return err
 	}
-	if l.done = e.Content() == l.new; e.Content() != l.old {
+	l.done = e.Content() == l.new
+	if e.Content() != l.old {
 		return nil
 	}
-	if e, err = e.WithContent(l.new); err != nil {
+	e, err = e.WithContent(l.new)
+	if err != nil {
 		return err
 	}
 	if current {
@@ -204,7 +208,8 @@ func (l *linkReplacer) part(tag byte, k, v []byte) error {
 		v = table.EncodePart(&c.parts[0])
 	} else {
 		encrypted := table.IsEncrypted(v)
-		if v = table.EncodeChunk(c.parts); encrypted {
+		v = table.EncodeChunk(c.parts)
+		if encrypted {
 			table.SetEncrypted(v)
 		}
 	}

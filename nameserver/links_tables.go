@@ -36,7 +36,8 @@ func (u *usedTables) read(r reader, bucket cluster.BucketID, key string) (comple
 	}
 	left := maxUsedTables
 	err = scan(r, table.NameKey(table.TagVersion, bucket, key, 0), func(_, v []byte) error {
-		if left--; left < 0 {
+		left--
+		if left < 0 {
 			return errEnough
 		}
 		e, err := table.RawEntryOf(v)

@@ -49,7 +49,8 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 				return table.ErrMalformed
 			}
 			if deleted || !here.shows(key) {
-				if l.skipped++; l.skipped >= maxSkipped {
+				l.skipped++
+				if l.skipped >= maxSkipped {
 					page.More, page.Next = true, l.markerAt(key)
 					return nil
 				}

@@ -128,7 +128,8 @@ func (d *driver) put(key, etag string, versioning cluster.Versioning) step {
 	}
 	return step{"put", func(s *Server) (v cluster.VersionID, err error) {
 		if e.Size > 0 {
-			if e.Content, err = d.guard(s, key); err != nil {
+			e.Content, err = d.guard(s, key)
+			if err != nil {
 				return v, err
 			}
 		}

@@ -94,7 +94,8 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		if err != nil {
 			return err
 		}
-		if used, err = s.putContent(tx, r.Bucket, &e, data, parts); err != nil {
+		used, err = s.putContent(tx, r.Bucket, &e, data, parts)
+		if err != nil {
 			return err
 		}
 		if err := checkConditions(&r.Condition, k.head.Entry); err != nil {
@@ -132,7 +133,8 @@ func (s *Server) putContent(tx *store.Tx, bucket cluster.BucketID, e *cluster.En
 	case len(data) > 0:
 		tx.Put(table.DataKey(e.Content.Object), data)
 	case len(parts) > 0:
-		if used, err = s.consumeGuards(tx, parts, bucket, e.Key); err == nil {
+		used, err = s.consumeGuards(tx, parts, bucket, e.Key)
+		if err == nil {
 			putTable(tx, bucket, e, parts)
 		}
 	case !e.Content.IsZero():
@@ -205,7 +207,8 @@ func (s *Server) read(ctx context.Context, r *cluster.LookupRequest, withData bo
 		if raw == nil {
 			return noObject(r.Key)
 		}
-		if e, err = table.DecodeEntry(raw, r.Key, table.DetailAll); err != nil {
+		e, err = table.DecodeEntry(raw, r.Key, table.DetailAll)
+		if err != nil {
 			return err
 		}
 		e.Latest = current
@@ -274,7 +277,8 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 				return err
 			}
 		}
-		if e, err = table.DecodeEntry(raw, r.Key, table.DetailAll); err != nil {
+		e, err = table.DecodeEntry(raw, r.Key, table.DetailAll)
+		if err != nil {
 			return err
 		}
 		e.Latest = current
@@ -437,7 +441,8 @@ func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.
 		return d, err
 	}
 	encoded := table.EncodeHead(&marker)
-	if d.Version, err = k.add(encoded, d.Null); err != nil {
+	d.Version, err = k.add(encoded, d.Null)
+	if err != nil {
 		return d, err
 	}
 	if !repeated {

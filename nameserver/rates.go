@@ -85,7 +85,8 @@ func (t *rateTable) take(claims []cluster.RateClaim, now time.Time) []cluster.Ra
 func (t *rateTable) add(c cluster.RateClaim, now time.Time) *budget {
 	if len(t.m) >= maxBudgets {
 		for of, b := range t.m {
-			if b.advance(now); b.left >= max(b.rate, 1) {
+			b.advance(now)
+			if b.left >= max(b.rate, 1) {
 				delete(t.m, of)
 			}
 		}

@@ -104,7 +104,8 @@ func (s *Server) Lost() bool { return s.store.Err() != nil || s.opts.Owner.Check
 type receiptRecords struct{ replica.Editor }
 
 func (r receiptRecords) Get(key []byte) (value []byte, ok bool, err error) {
-	if value, ok, err = r.Editor.Get(key); err != nil || !ok {
+	value, ok, err = r.Editor.Get(key)
+	if err != nil || !ok {
 		return nil, false, err
 	}
 	record, err := table.DecodeRecord(value, string(key[1:]))

@@ -156,7 +156,8 @@ func changeCases(v *farVolume) map[string]changeCase {
 		return func(ns cluster.NameServer) error { return ns.AbortUpload(ctxb, bucket, key, id) }
 	}
 	named := func(e cluster.Entry, err error) (any, error) {
-		if e.Table = (cluster.ObjectID{}); e.Content.Embedded() { // a receipt does not have these
+		e.Table = (cluster.ObjectID{})
+		if e.Content.Embedded() { // a receipt does not have these
 			e.Content = cluster.Link{}
 		}
 		return e, err
@@ -202,7 +203,10 @@ func changeCases(v *farVolume) map[string]changeCase {
 			func(ns server) error { return ns.DeleteBucket(ctxb, "old", 8, 2) }},
 		"delete bucket": {func(ctx context.Context, ns server) (any, error) {
 			return 0, ns.DeleteBucket(ctx, "old", 8, 1)
-		}, func(ns server) error { _, err := ns.CreateBucket(ctxb, b); return err }},
+		}, func(ns server) error {
+			_, err := ns.CreateBucket(ctxb, b)
+			return err
+		}},
 		"records": {func(ctx context.Context, ns server) (any, error) {
 			return 0, ns.ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/a", Value: []byte("x")}})
 		}, func(ns server) error { return ns.ApplyRecords(ctxb, []cluster.RecordChange{{Name: "/u/a", Expect: 1}}) }},
@@ -371,7 +375,10 @@ func TestReceiptsGoAway(t *testing.T) {
 		records, _ := v.topology.NameServerOfRecord("/u/")
 		count := func() (n int) {
 			must.Succeed(t, s.view(func(snap *store.Snapshot) error {
-				each := func(_, _ []byte) error { n++; return nil }
+				each := func(_, _ []byte) error {
+					n++
+					return nil
+				}
 				return errors.Join(scan(snap, []byte{table.TagReceipt}, each), scan(snap, table.ReceiptRecords, each))
 			}))
 			return n
@@ -390,10 +397,12 @@ func TestReceiptsGoAway(t *testing.T) {
 		if n := len(cutItems(t, s, cluster.ReadCutRequest{ID: 1, Slots: everySlot})); n != 40 {
 			t.Errorf("a snapshot has %d items, want 40", n)
 		}
-		if time.Sleep(cluster.ReceiptsLast); count() != 2 {
+		time.Sleep(cluster.ReceiptsLast)
+		if count() != 2 {
 			t.Error("receipts were removed early")
 		}
-		if time.Sleep(cluster.ReceiptsLast); count() != 0 {
+		time.Sleep(cluster.ReceiptsLast)
+		if count() != 0 {
 			t.Error("receipts stay")
 		}
 		if list, _, err := records.ListRecords(ctxb, "/", "", 0); err != nil || len(list) != 20 {

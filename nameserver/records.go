@@ -56,12 +56,14 @@ func (s *Server) openRecords() (err error) {
 	}
 	o.Self, o.Patience, o.FreshNames = p.Self, p.Patience, p.FreshNames
 	o.Home, o.State, o.Partner = p.Self, table.OwnReplicaKey, p.sendTo(p.Next)
-	if s.records, err = openMember(o); err != nil {
+	s.records, err = openMember(o)
+	if err != nil {
 		return err
 	}
 	o.Home, o.State, o.Partner = p.Previous, table.CopyReplicaKey(p.Previous), p.sendTo(p.Previous)
 	o.Prefix = table.CopyPrefix(p.Previous)
-	if s.copy, err = openMember(o); err != nil {
+	s.copy, err = openMember(o)
+	if err != nil {
 		s.records.member.Close()
 	}
 	return err

@@ -38,7 +38,8 @@ func checkRecordName(name string) error {
 // ListRecords implements [cluster.NameServer].
 func (r *records) ListRecords(ctx context.Context, prefix, after string, limit int) (
 	list []cluster.Record, more bool, err error) {
-	if limit, err = checkLimit(limit); err != nil {
+	limit, err = checkLimit(limit)
+	if err != nil {
 		return nil, false, err
 	}
 	if err := checkNames(prefix, after); err != nil {

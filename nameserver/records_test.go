@@ -214,7 +214,8 @@ func (v *volume) compare(created map[string]cluster.BucketID) {
 		page, err := v.home(i).ListBuckets(v.t.Context(), cluster.ListBucketsRequest{Owner: 8})
 		must.Succeed(v.t, err)
 		for _, b := range page.Buckets {
-			if found++; created[b.Name] != b.ID {
+			found++
+			if created[b.Name] != b.ID {
 				v.t.Errorf("bucket %s has id %s, want %s", b.Name, b.ID, created[b.Name])
 			}
 		}

@@ -169,7 +169,8 @@ func TestListCost(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got += len(p.Entries); !p.More {
+			got += len(p.Entries)
+			if !p.More {
 				break
 			}
 			r.After = p.Next

@@ -322,7 +322,8 @@ func (s *Server) Stats() Stats {
 		Expired: s.counters.lifecycle.Load(), Transitioned: s.counters.transitioned.Load(),
 		Aborted: s.counters.aborted.Load(), RecordCopies: s.member.Copies(), Dropped: s.changes.dropped.Load()}
 	_ = s.view(func(snap *store.Snapshot) (err error) { // a damaged page is reported elsewhere
-		if st.Waiting, err = waitingChanges(snap, cluster.QueueEvents); err == nil {
+		st.Waiting, err = waitingChanges(snap, cluster.QueueEvents)
+		if err == nil {
 			st.Replicating, err = waitingChanges(snap, cluster.QueueReplication)
 		}
 		return err
@@ -390,7 +391,8 @@ type cancelCheck struct {
 }
 
 func (c *cancelCheck) err() error {
-	if c.calls++; c.calls%1024 != 0 {
+	c.calls++
+	if c.calls%1024 != 0 {
 		return nil
 	}
 	runtime.Gosched() // Small calls would otherwise wait for up to 10 ms.

@@ -309,7 +309,8 @@ func (s *Server) loadSlots(ctx context.Context) error {
 	}
 	if st.restored && s.opts.Moves != nil {
 		here, missing := s.opts.Moves.Assigned(), st.away
-		if missing.KeepAll(&here); !missing.Empty() {
+		missing.KeepAll(&here)
+		if !missing.Empty() {
 			s.log.Error("the restored backup lacks names of slots that this name server has", logkey.Count,
 				missing.Len())
 		}

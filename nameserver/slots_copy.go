@@ -318,7 +318,8 @@ func (p *slotPage) addNext(ctx context.Context) (table int, next []byte, err err
 		wanted := bucketFilter{placement: placement, slots: &p.c.m.slots}
 		for ok := it.Next(); ok; {
 			k := it.Key()
-			if rows++; rows > pageRows || p.size >= pageBytes {
+			rows++
+			if rows > pageRows || p.size >= pageBytes {
 				return table, bytes.Clone(k), nil
 			}
 			if err := canceled.err(); err != nil {
@@ -387,12 +388,14 @@ type place struct {
 func placeOfEntry(placement discovery.KeyPlacement, k, v []byte) (p place, ok bool, err error) {
 	if k[0] == table.TagUsage {
 		p.bucket, _, _ = table.SplitBucketKey(k)
-		if p.slot, ok = table.SlotOfUsageKey(k); !ok {
+		p.slot, ok = table.SlotOfUsageKey(k)
+		if !ok {
 			err = table.ErrMalformed
 		}
 		return p, ok, err
 	}
-	if p.linkName, ok, err = nameOfEntry(k, v); ok && err == nil {
+	p.linkName, ok, err = nameOfEntry(k, v)
+	if ok && err == nil {
 		p.slot = placement.SlotOf(p.bucket, p.key)
 	}
 	return p, ok, err
@@ -403,7 +406,8 @@ func placeOfEntry(placement discovery.KeyPlacement, k, v []byte) (p place, ok bo
 func nameOfEntry(k, v []byte) (n linkName, ok bool, err error) {
 	switch tag := k[0]; {
 	case hasBucketKeys(tag):
-		if n.bucket, n.key, _, ok = table.SplitName(k); !ok {
+		n.bucket, n.key, _, ok = table.SplitName(k)
+		if !ok {
 			err = table.ErrMalformed
 		}
 		return n, ok, err

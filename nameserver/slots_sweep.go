@@ -35,11 +35,13 @@ func (s *Server) sweepJob() worker.Job {
 		}
 		if !st.entries.Empty() {
 			err := s.sweepEntries(ctx, sweepRest)
-			if swept = time.Now(); err != nil {
+			swept = time.Now()
+			if err != nil {
 				return sweepRetry, err
 			}
 		}
-		switch st = s.slots.state.Load(); {
+		st = s.slots.state.Load()
+		switch {
 		case !st.entries.Empty():
 			return sweepPoll, nil
 		case st.links.Empty():

@@ -537,7 +537,10 @@ func TestRefusedTake(t *testing.T) {
 	var once sync.Once
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
 		if m.Step == cluster.SlotsTake {
-			once.Do(func() { b.completeness.Store(&completeness{state: namesUnconfirmed}); close(refused) })
+			once.Do(func() {
+				b.completeness.Store(&completeness{state: namesUnconfirmed})
+				close(refused)
+			})
 		}
 		return false, false
 	}
@@ -573,7 +576,10 @@ func TestCollectorLeavesClosedSlots(t *testing.T) {
 	deleting, closed := make(chan struct{}), make(chan struct{})
 	var first, take sync.Once
 	v.sites[0].links.BeforeDelete(func() {
-		first.Do(func() { close(deleting); <-closed })
+		first.Do(func() {
+			close(deleting)
+			<-closed
+		})
 	})
 	var open atomic.Bool
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
@@ -783,7 +789,8 @@ func TestTwoSources(t *testing.T) {
 			return nil
 		}))
 		_, merr := b.ReceiveSlots(ctxb, cluster.SlotMessage{From: from, Move: id, Step: cluster.SlotsCancel})
-		if err = errors.Join(err, merr); err != nil {
+		err = errors.Join(err, merr)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -27,7 +27,10 @@ type space struct {
 func (s *Server) initSpace() {
 	s.space = space{
 		usage: tally.Tally[cluster.ClassUsage]{Store: s.store, View: s.view, Count: s.sumUsage,
-			Add: func(a, b cluster.ClassUsage) cluster.ClassUsage { a.Add(&b); return a }},
+			Add: func(a, b cluster.ClassUsage) cluster.ClassUsage {
+				a.Add(&b)
+				return a
+			}},
 		own:    du.Meter{FS: s.opts.FS, Dir: s.opts.Dir, Life: s.run},
 		common: du.Meter{FS: s.opts.FS, Life: s.run, Except: s.serverDirs},
 	}
@@ -57,10 +60,19 @@ func (s *Server) NameSpace(ctx context.Context, r cluster.NameSpaceRequest) (clu
 	)
 	garbage := garbageList{s: s, left: min(r.GarbageLimit, cluster.MaxSpaceGarbage)}
 	work.Go(func() error { return s.view(func(snap *store.Snapshot) error { return garbage.read(ctx, snap) }) })
-	work.Go(func() (err error) { usage, err = s.totalUsage(ctx); return err })
-	work.Go(func() (err error) { own, err = s.space.own.Read(ctx); return err })
+	work.Go(func() (err error) {
+		usage, err = s.totalUsage(ctx)
+		return err
+	})
+	work.Go(func() (err error) {
+		own, err = s.space.own.Read(ctx)
+		return err
+	})
 	if r.CommonFiles {
-		work.Go(func() (err error) { common, err = s.space.common.Read(ctx); return err })
+		work.Go(func() (err error) {
+			common, err = s.space.common.Read(ctx)
+			return err
+		})
 	}
 	err := work.Wait()
 	return cluster.NameSpace{Usage: usage, Garbage: garbage.links, MoreGarbage: garbage.more,
@@ -82,7 +94,8 @@ var errEnough = errors.New("enough entries were read")
 // read ends early when ctx does.
 func (l *garbageList) read(ctx context.Context, r reader) error {
 	err := scan(r, []byte{table.TagGarbage}, func(k, v []byte) error {
-		if l.left--; l.left < 0 || ctx.Err() != nil {
+		l.left--
+		if l.left < 0 || ctx.Err() != nil {
 			return errEnough
 		}
 		g, err := table.DecodeGarbage(v)
@@ -92,7 +105,8 @@ func (l *garbageList) read(ctx context.Context, r reader) error {
 		server, _ := table.ServerOfGarbageKey(k)
 		return l.addEntry(ctx, r, server, &g)
 	})
-	if l.more = errors.Is(err, errEnough); l.more {
+	l.more = errors.Is(err, errEnough)
+	if l.more {
 		return nil
 	}
 	return err
@@ -137,7 +151,10 @@ func (l *garbageList) eachLink(ctx context.Context, r reader, prefix []byte, fn 
 			return errEnough
 		}
 		links := 0
-		err := eachReference(k[0], v, func(ref reference) { links++; fn(ref.link) })
+		err := eachReference(k[0], v, func(ref reference) {
+			links++
+			fn(ref.link)
+		})
 		l.left -= max(1, links)
 		return err
 	})

@@ -20,7 +20,10 @@ func checkTotal(t testing.TB, s *Server) {
 	var want cluster.ClassUsage
 	got, err := s.totalUsage(ctxb)
 	if err == nil {
-		err = s.view(func(snap *store.Snapshot) (err error) { want, err = s.sumUsage(snap); return err })
+		err = s.view(func(snap *store.Snapshot) (err error) {
+			want, err = s.sumUsage(snap)
+			return err
+		})
 	}
 	if !errors.Is(err, fault.Busy) && (err != nil || got != want) {
 		t.Errorf("the total is %+v, %v; the counters have %+v", got, err, want)

@@ -146,7 +146,8 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 		if err := checkPieces(tx, &p, pkey, value); err != nil {
 			return err
 		}
-		if used, err = s.consumeGuards(tx, []cluster.Part{p}, bucket, key); err != nil {
+		used, err = s.consumeGuards(tx, []cluster.Part{p}, bucket, key)
+		if err != nil {
 			return err
 		}
 		added := p.Size
@@ -202,7 +203,8 @@ func checkPieces(r reader, p *cluster.Part, key, value []byte) error {
 		if bytes.Equal(k, key) { // p replaces it
 			return nil
 		}
-		if size += len(v); size > maxPartsBytes {
+		size += len(v)
+		if size > maxPartsBytes {
 			return fault.New(fault.NotSupported, "the parts of the upload have too many pieces")
 		}
 		return nil
@@ -260,7 +262,8 @@ func (s *Server) ListParts(ctx context.Context, bucket cluster.BucketID, key str
 	if err := checkUpload(bucket, key, id); err != nil {
 		return nil, false, err
 	}
-	if limit, err = checkLimit(limit); err != nil {
+	limit, err = checkLimit(limit)
+	if err != nil {
 		return nil, false, err
 	}
 	after = max(0, min(after, cluster.MaxParts))

@@ -131,7 +131,8 @@ func chooseParts(tx *store.Tx, r *cluster.CompleteUploadRequest) ([]cluster.Part
 // findPart moves it forward to the part with a number, and returns that.
 func findPart(it *store.Iter, number int32) (p cluster.Part, err error) {
 	for p.Number < number && it.Next() {
-		if p, err = table.DecodePart(it.Value()); err != nil {
+		p, err = table.DecodePart(it.Value())
+		if err != nil {
 			return p, err
 		}
 	}
@@ -183,7 +184,8 @@ func (k *keyEditor) completedBy(r *cluster.CompleteUploadRequest) (e cluster.Ent
 			return e, noUpload(r.ID)
 		}
 	}
-	if e, err = table.DecodeEntry(cur, r.Key, table.DetailAll); err != nil {
+	e, err = table.DecodeEntry(cur, r.Key, table.DetailAll)
+	if err != nil {
 		return e, err
 	}
 	e.Latest = true
@@ -211,7 +213,8 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 	if err := checkName(bucket, key); err != nil {
 		return nil, err
 	}
-	if limit, err = checkLimit(limit); err != nil {
+	limit, err = checkLimit(limit)
+	if err != nil {
 		return nil, err
 	}
 	if offset < 0 || offset > cluster.MaxObjectBytes {
@@ -221,7 +224,8 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 		if err := s.checkKeyIsHere(bucket, key); err != nil {
 			return err
 		}
-		if parts, err = partsFrom(snap, bucket, key, tableID, offset, limit); err != nil {
+		parts, err = partsFrom(snap, bucket, key, tableID, offset, limit)
+		if err != nil {
 			return err
 		}
 		var gone bool
@@ -256,7 +260,8 @@ func partsFrom(r reader, bucket cluster.BucketID, key string, tableID cluster.Ob
 	defer it.Close()
 	for objects := 0; len(parts) < limit && objects < pageObjects && it.Next(); {
 		before := len(parts)
-		if parts, err = table.DecodeChunk(it.Value(), parts); err != nil {
+		parts, err = table.DecodeChunk(it.Value(), parts)
+		if err != nil {
 			return nil, err
 		}
 		objects += numberOfObjects(parts[before:])

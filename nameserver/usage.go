@@ -205,7 +205,8 @@ func (u *usageEditor) open() {
 		return
 	}
 	u.rowKey = table.UsageKey(u.bucket, u.s.usage.placement.SlotOf(u.bucket, u.key))
-	if u.row, u.err = getUsage(u.tx, u.rowKey); errors.Is(u.err, errCounters) { // no reason to refuse a write
+	u.row, u.err = getUsage(u.tx, u.rowKey)
+	if errors.Is(u.err, errCounters) { // no reason to refuse a write
 		u.s.log.Error("counters of a bucket are damaged, counting all names again", "bucket", u.bucket)
 		u.err = u.s.resetUsage(u.tx)
 		pause.Wake(u.s.usage.wake)

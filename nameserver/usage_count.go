@@ -187,11 +187,13 @@ func (s *Server) countSome(ctx context.Context, rows int) (done bool, err error)
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees()
 		st, err := getUsageState(tx)
-		if done = st.complete(); err != nil || done {
+		done = st.complete()
+		if err != nil || done {
 			return err
 		}
 		step := countStep{s: s, r: tx, rows: map[string]*usageRow{}}
-		if st.next, err = step.run(st.next, rows); err != nil {
+		st.next, err = step.run(st.next, rows)
+		if err != nil {
 			return err
 		}
 		for _, k := range step.old {

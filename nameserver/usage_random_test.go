@@ -67,7 +67,10 @@ func TestRandomCounts(t *testing.T) {
 			moving = here
 		}
 		done := make(chan struct{})
-		go func() { defer close(done); v.move(t, from, moving) }()
+		go func() {
+			defer close(done)
+			v.move(t, from, moving)
+		}()
 		for range 3 {
 			for range 20 {
 				c.step(t)

@@ -179,7 +179,8 @@ func TestCountWhileNamesChange(t *testing.T) {
 		}
 		for done := false; !done; {
 			var err error
-			if done, err = s.countSome(ctxb, rows); err != nil {
+			done, err = s.countSome(ctxb, rows)
+			if err != nil {
 				t.Fatal(err)
 			}
 			for range r.IntN(4) {

@@ -135,7 +135,8 @@ func checkMetadata(e *cluster.Entry) (err error) {
 	if err := checkEntryBytes(e); err != nil {
 		return err
 	}
-	if e.Attrs, err = sortedAttrs(e.Attrs); err != nil {
+	e.Attrs, err = sortedAttrs(e.Attrs)
+	if err != nil {
 		return err
 	}
 	// With no old attributes this checks only that the new ones can be decoded.

@@ -172,7 +172,8 @@ func findVersion(r reader, bucket cluster.BucketID, key string, h table.Head, v 
 		if h.Entry.Null() {
 			return h.Entry, true, nil
 		}
-		if v = h.Null; v.IsZero() {
+		v = h.Null
+		if v.IsZero() {
 			return nil, false, nil
 		}
 	}

@@ -26,7 +26,8 @@ const (
 
 // putImported is put for an imported version.
 func (k *keyEditor) putImported(e *cluster.Entry, encoded []byte, from cluster.Imported) (err error) {
-	if e.Null = from.ID == ""; e.Null {
+	e.Null = from.ID == ""
+	if e.Null {
 		err = k.replaceImportedNull(e, from.Order)
 	} else {
 		err = k.checkNewImport(from.ID)
@@ -34,7 +35,8 @@ func (k *keyEditor) putImported(e *cluster.Entry, encoded []byte, from cluster.I
 	if err != nil {
 		return err
 	}
-	if e.Version, err = k.importedVersion(table.Millis(from.Order)); err != nil {
+	e.Version, err = k.importedVersion(table.Millis(from.Order))
+	if err != nil {
 		return err
 	}
 	return k.insert(e, encoded)
@@ -42,7 +44,8 @@ func (k *keyEditor) putImported(e *cluster.Entry, encoded []byte, from cluster.I
 
 // insert adds an entry at the place of its Version. It sets Latest.
 func (k *keyEditor) insert(e *cluster.Entry, encoded []byte) error {
-	if e.Latest = k.head.Entry == nil || k.head.Entry.Version().Compare(e.Version) < 0; e.Latest {
+	e.Latest = k.head.Entry == nil || k.head.Entry.Version().Compare(e.Version) < 0
+	if e.Latest {
 		return k.addCurrent(encoded, e.Version, e.Null)
 	}
 	raw := table.RawEntry(encoded[table.HeadPrefixBytes:])
@@ -116,7 +119,8 @@ func (k *keyEditor) importedVersion(ms int64) (cluster.VersionID, error) {
 	if newest != nil && newest.Version().Compare(last) > 0 {
 		last = newest.Version()
 	}
-	if last.Sequence++; last.Sequence >= end.Sequence {
+	last.Sequence++
+	if last.Sequence >= end.Sequence {
 		return last, fault.New(fault.TooLarge, "%q has too many versions of %s", k.key, table.FromMillis(ms))
 	}
 	return last, nil

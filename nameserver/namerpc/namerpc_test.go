@@ -255,7 +255,8 @@ func TestLiveBackup(t *testing.T) {
 			after := ""
 			for more := true; more; {
 				var list []cluster.Record
-				if list, more, err = s.ListRecords(ctx, prefix, after, 1000); err != nil {
+				list, more, err = s.ListRecords(ctx, prefix, after, 1000)
+				if err != nil {
 					t.Fatal(err)
 				}
 				for _, r := range list {

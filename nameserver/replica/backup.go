@@ -211,7 +211,8 @@ func (m *Member) fill(ctx context.Context, msg *cluster.ReplicaMessage) error {
 		for i := range old {
 			old[i].Value = nil
 		}
-		if at = end; bytes.Equal(end, msg.To) {
+		at = end
+		if bytes.Equal(end, msg.To) {
 			old = append(old, msg.Entries...)
 		}
 		if err := m.write(ctx, old); err != nil {

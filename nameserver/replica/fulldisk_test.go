@@ -51,7 +51,8 @@ func TestReturnOnFullDisk(t *testing.T) {
 					p.sides[down].start()
 					for range 3 {
 						time.Sleep(10 * patience)
-						if want++; p.add() != want || p.get() != want {
+						want++
+						if p.add() != want || p.get() != want {
 							t.Fatalf("the counter is %d, want %d", p.get(), want)
 						}
 					}

@@ -61,7 +61,8 @@ func TestReturnDelaysNobody(t *testing.T) {
 		home := p.sides[0].start()
 		for end := time.Now().Add(3 * steadyFor * patience); time.Now().Before(end); time.Sleep(patience / 50) {
 			began := time.Now()
-			if want++; p.add() != want || time.Since(began) > patience/5 {
+			want++
+			if p.add() != want || time.Since(began) > patience/5 {
 				t.Fatalf("change %d is wrong, or took %s", want, time.Since(began))
 			}
 		}

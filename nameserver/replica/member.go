@@ -314,7 +314,8 @@ func (m *Member) writeBatchLocked() {
 		err = m.opts.View(func(sn *store.Snapshot) error {
 			for ; n < len(all) && b.size < maxBatchBytes; n++ {
 				d := &draft{view: m.viewOf(sn), before: &b.changes}
-				if all[n].err = all[n].fn(d); all[n].err == nil {
+				all[n].err = all[n].fn(d)
+				if all[n].err == nil {
 					b.add(d.own.list)
 				}
 			}
@@ -328,7 +329,8 @@ func (m *Member) writeBatchLocked() {
 		n = len(all)
 	}
 	for _, c := range all[:n] {
-		if c.done = true; err != nil {
+		c.done = true
+		if err != nil {
 			c.err = err
 		}
 	}

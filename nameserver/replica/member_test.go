@@ -178,9 +178,15 @@ func (s *side) start() *process {
 	o := Options{Home: s.pair.sides[0].id(), Self: s.id(), FS: frozenFS{s.pair.fs, p},
 		Tables: tables, State: []byte("C"), Patience: patience, Logger: log,
 		View: func(fn func(*store.Snapshot) error) error {
-			return st.View(func(sn *store.Snapshot) error { p.pause(); return fn(sn) })
+			return st.View(func(sn *store.Snapshot) error {
+				p.pause()
+				return fn(sn)
+			})
 		},
-		Update:  func(ctx context.Context, fn func(*store.Tx) error) error { p.pause(); return st.Update(ctx, fn) },
+		Update: func(ctx context.Context, fn func(*store.Tx) error) error {
+			p.pause()
+			return st.Update(ctx, fn)
+		},
 		Partner: link{p}.Replicate}
 	o.FreshNames = s.pair.freshNames
 	if s.pair.mounts != nil {
@@ -278,7 +284,8 @@ func (p *process) add(ctx context.Context) (n uint64, err error) {
 		if err != nil {
 			return err
 		}
-		if n = 1; ok {
+		n = 1
+		if ok {
 			n += binary.LittleEndian.Uint64(v)
 		}
 		e.Put(key, binary.LittleEndian.AppendUint64(nil, n))
@@ -350,7 +357,8 @@ func (p *pair) compare() {
 	var all [2][]cluster.ReplicaEntry
 	for i, s := range p.sides {
 		var err error
-		if all[i], _, err = s.process.Load().entries([]byte("r"), []byte("s"), 1<<20); err != nil {
+		all[i], _, err = s.process.Load().entries([]byte("r"), []byte("s"), 1<<20)
+		if err != nil {
 			p.t.Fatal(err)
 		}
 	}
@@ -729,7 +737,8 @@ func (p *pair) callUntilOK(q *process, f func(*process, context.Context) (uint64
 	var err error
 	for range 100 {
 		var n uint64
-		if n, err = f(q, p.t.Context()); err == nil {
+		n, err = f(q, p.t.Context())
+		if err == nil {
 			return n
 		}
 		time.Sleep(patience / 10)
@@ -771,7 +780,11 @@ func TestHistory(t *testing.T) {
 
 func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 	var mu sync.Mutex
-	random := func(n int) int { mu.Lock(); defer mu.Unlock(); return rnd.IntN(n) }
+	random := func(n int) int {
+		mu.Lock()
+		defer mu.Unlock()
+		return rnd.IntN(n)
+	}
 	p.random = random
 	p.faulty.Store(true)
 	acked, highest := map[uint64]bool{}, uint64(0)

@@ -121,7 +121,8 @@ func (t termFiles) end(term uint64, home bool) (won bool, err error) {
 		err = t.fs.MkdirAll(name)
 	} else {
 		var f fsbackend.File
-		if f, err = t.fs.Create(name); err == nil {
+		f, err = t.fs.Create(name)
+		if err == nil {
 			err = f.Close()
 		}
 	}

@@ -119,7 +119,8 @@ func (v View) entries(lo, hi []byte, limit int) (list []cluster.ReplicaEntry, en
 	for size := 0; it.Next(); {
 		e := cluster.ReplicaEntry{Key: bytes.Clone(it.Key()), Value: append([]byte{}, it.Value()...)}
 		list = append(list, e)
-		if size += len(e.Key) + len(e.Value); size >= limit {
+		size += len(e.Key) + len(e.Value)
+		if size >= limit {
 			return list, append(bytes.Clone(e.Key), 0), it.Err()
 		}
 	}

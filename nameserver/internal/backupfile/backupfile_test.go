@@ -39,7 +39,8 @@ func read(b []byte) (items []string, err error) {
 	d, err := NewReader(bytes.NewReader(b))
 	for err == nil {
 		var more bool
-		if more, err = d.Next(); !more || err != nil {
+		more, err = d.Next()
+		if !more || err != nil {
 			break
 		}
 		if d.Kept {

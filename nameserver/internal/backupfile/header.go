@@ -85,7 +85,8 @@ func readHeader(r io.Reader) (h Header, sum uint32, length int64, err error) {
 	if _, err := io.ReadFull(r, head); err != nil {
 		return h, 0, 0, torn(0, err)
 	}
-	if h, err = decodeHeader(head); err != nil {
+	h, err = decodeHeader(head)
+	if err != nil {
 		return h, 0, 0, err
 	}
 	le := binary.LittleEndian

@@ -65,7 +65,8 @@ func (d *Reader) over(base entries) entries {
 	inside := false // k is in the range that d keeps, and was returned
 	return func() (_, _ []byte, err error) {
 		if inside && !bytes.Equal(k, d.Last) {
-			if k, v, err = base(); err == nil && (k == nil || bytes.Compare(k, d.Last) > 0) {
+			k, v, err = base()
+			if err == nil && (k == nil || bytes.Compare(k, d.Last) > 0) {
 				err = d.unfit()
 			}
 			return k, v, err
@@ -79,7 +80,8 @@ func (d *Reader) over(base entries) entries {
 			return d.Key, d.Value, nil
 		}
 		for k == nil || bytes.Compare(k, d.Key) < 0 {
-			if k, v, err = base(); err != nil {
+			k, v, err = base()
+			if err != nil {
 				return nil, nil, err
 			}
 			if k == nil {

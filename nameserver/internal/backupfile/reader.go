@@ -99,14 +99,16 @@ func (d *Reader) readFrame() error {
 	want := binary.LittleEndian.Uint32(head[4:])
 	last := n&lastFrame != 0
 	sum := checksum.Update(d.sum, head[:4])
-	if n &^= lastFrame; n == 0 || n > maxFrame || last && n != endBytes {
+	n &^= lastFrame
+	if n == 0 || n > maxFrame || last && n != endBytes {
 		return d.damaged("impossible length")
 	}
 	b := d.buf[:n]
 	if _, err := io.ReadFull(d.r, b); err != nil {
 		return torn(d.at, err)
 	}
-	if sum = checksum.Update(sum, b); sum != want {
+	sum = checksum.Update(sum, b)
+	if sum != want {
 		return d.damaged("checksum does not match")
 	}
 	if last {

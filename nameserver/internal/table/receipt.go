@@ -61,7 +61,8 @@ func NumberOfReceipt(b []byte) (uint64, error) {
 
 // DecodeReceipt decodes a receipt. The result shares no memory with b.
 func DecodeReceipt(b []byte) (number uint64, r cluster.Receipt, err error) {
-	if number, err = NumberOfReceipt(b); err != nil {
+	number, err = NumberOfReceipt(b)
+	if err != nil {
 		return 0, r, err
 	}
 	r.Executed, r.Found = b[1]&receiptExecuted != 0, b[1]&receiptFound != 0

@@ -51,7 +51,8 @@ func DecodeUpload(b []byte, key string, id cluster.UploadID, detail Detail) (u c
 	if d.bad {
 		return cluster.Upload{}, fault.Undecodable("the upload", b, formatUpload)
 	}
-	if u.Template, err = DecodeEntry(b[d.off:], "", detail); err != nil {
+	u.Template, err = DecodeEntry(b[d.off:], "", detail)
+	if err != nil {
 		return cluster.Upload{}, err
 	}
 	return u, nil
