@@ -24,7 +24,10 @@ type buffers struct {
 func newBuffers(budget int64) *buffers {
 	b := &buffers{reserved: budget / bigBuffer / 4}
 	b.left.Store(max(1, budget/bigBuffer))
-	b.small.New = func() any { p := make([]byte, smallBuffer); return &p }
+	b.small.New = func() any {
+		p := make([]byte, smallBuffer)
+		return &p
+	}
 	return b
 }
 

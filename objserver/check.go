@@ -49,7 +49,8 @@ func (s *Server) FindDamage(ctx context.Context, payloads bool) (damaged []clust
 	files := s.pools.DamagedFiles()
 	for after, more := (cluster.ObjectID{}), len(files) > 0; more; more = !after.IsZero() {
 		var err error
-		if damaged, after, err = s.objectsIn(ctx, files, after); err != nil {
+		damaged, after, err = s.objectsIn(ctx, files, after)
+		if err != nil {
 			return nil, errors.Join(problems, err)
 		}
 		for _, id := range damaged {
@@ -253,7 +254,8 @@ func (c *checker) decode(id cluster.ObjectID, value []byte) (o objectRecord, lis
 	}
 	o = objectRecord{id, h, [][]byte{inline}}
 	if n := h.continuations(); n > 0 {
-		if o.extentData, err = loadContinuations(c.sn, id, 0, n-1); err != nil {
+		o.extentData, err = loadContinuations(c.sn, id, 0, n-1)
+		if err != nil {
 			return o, nil, err
 		}
 	}
@@ -272,7 +274,8 @@ func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool
 	c.continuations.Add(int64(o.head.continuations()))
 	var pending []byte
 	if o.head.Small && hasPending {
-		if pending, err = loadPending(c.sn, id, o.extentData[0]); err != nil {
+		pending, err = loadPending(c.sn, id, o.extentData[0])
+		if err != nil {
 			return err
 		}
 	}
@@ -344,7 +347,8 @@ func (c *checker) checkSharing(o *objectRecord, list []extent) error {
 		c.report(failed)
 		return nil
 	}
-	if err = errors.Join(err, failed); err != nil {
+	err = errors.Join(err, failed)
+	if err != nil {
 		return err
 	}
 	c.cloneKeys.Add(1 + int64(want.total))
@@ -431,7 +435,8 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 			return false, err
 		}
 		var whole uint32
-		if sums, err = c.s.pools.ReadSums(sums[:0], &whole, blocks[i], h, *buf); err != nil {
+		sums, err = c.s.pools.ReadSums(sums[:0], &whole, blocks[i], h, *buf)
+		if err != nil {
 			return false, nil //nolint:nilerr // examineSuspects finds and reports it
 		}
 	}

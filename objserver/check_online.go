@@ -114,7 +114,8 @@ func (c *checker) limitRegions(n int) (err error) {
 		if !c.hasRegion(id) {
 			continue
 		}
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			c.to = &id
 			break
 		}
@@ -161,13 +162,15 @@ func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 			return false
 		}
 		seen++
-		if c.reply.Next.Object = id; c.request.Skip.Has(id) {
+		c.reply.Next.Object = id
+		if c.request.Skip.Has(id) {
 			return true
 		}
 		if h.Sharing != isDeleted {
 			c.reply.Objects = append(c.reply.Objects, cluster.CheckedObject{ID: id, NeedsName: h.CreatedMs <= old})
 		}
-		if large = c.request.Payloads && h.Size > scrubTogether; !large {
+		large = c.request.Payloads && h.Size > scrubTogether
+		if !large {
 			batch, blocks, bytes = append(batch, id), blocks+h.Extents, bytes+h.Size
 		}
 		return true
@@ -215,7 +218,8 @@ func (c *blockChecker) exemptTrash(objects []cluster.CheckedObject) error {
 func (c *blockChecker) checkLargeObject(ctx context.Context) error {
 	at := &c.reply.Next
 	n, err := c.scrubBlocks(ctx, at.Object, int(at.Block))
-	if at.Block += int32(n); n == 0 || err != nil {
+	at.Block += int32(n)
+	if n == 0 || err != nil {
 		at.Block = 0
 	}
 	return c.note(ctx, at.Object, err)

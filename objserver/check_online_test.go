@@ -50,7 +50,10 @@ func TestCheckInPasses(t *testing.T) {
 	}
 	records := map[string][]byte{}
 	update := func(fn func(*store.Tx)) {
-		if err := s.store.Update(t.Context(), func(tx *store.Tx) error { fn(tx); return nil }); err != nil {
+		if err := s.store.Update(t.Context(), func(tx *store.Tx) error {
+			fn(tx)
+			return nil
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -91,7 +91,8 @@ func (o origin) blocks(h head) (first, end int) {
 		if at < o.Offset+o.Size {
 			end = i + 1
 		}
-		if at += k.BlockBytes(); at <= o.Offset {
+		at += k.BlockBytes()
+		if at <= o.Offset {
 			first = i + 1
 		}
 	}
@@ -155,7 +156,8 @@ func loadClones(g getter, id cluster.ObjectID, h head) (c clones, err error) {
 	if !ok {
 		return c, fault.New(fault.Corrupt, "object %v has clones, but no clones record", id)
 	}
-	if c, err = decodeClones(v); err == nil && len(c.needs) != h.Extents {
+	c, err = decodeClones(v)
+	if err == nil && len(c.needs) != h.Extents {
 		err = fault.New(fault.Corrupt, "it has %d blocks instead of %d", len(c.needs), h.Extents)
 	}
 	return c, fault.Wrap(fault.KindOf(err), err, "clones of object %v", id)
@@ -193,7 +195,8 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 	// 2. Compute their checksum.
 	o := origin{Object: loc.id, Offset: loc.offset, Size: length, CRC: loc.info.CRC32C}
 	if length < loc.info.Size {
-		if o.CRC, err = s.rangeCRC(ctx, &loc, length); err != nil {
+		o.CRC, err = s.rangeCRC(ctx, &loc, length)
+		if err != nil {
 			return cluster.ObjectInfo{}, err
 		}
 	}
@@ -300,10 +303,12 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 	var list []extent
 	frees := h.Sharing == isDeleted && slices.Contains(c.needs[first:end], 0)
 	if frees {
-		if record, _, err = loadRecord(tx, o.Object); err != nil {
+		record, _, err = loadRecord(tx, o.Object)
+		if err != nil {
 			return freed, err
 		}
-		if list, err = record.extents(); err != nil {
+		list, err = record.extents()
+		if err != nil {
 			return freed, err
 		}
 	}

@@ -68,7 +68,8 @@ func decodeSources(v []byte) (all []formerSource, err error) {
 	}
 	for v = v[1:]; len(v) > 0; {
 		s := formerSource{id: cluster.ObjectID(v)}
-		if s.origin, v, err = decodeOrigin(v[len(s.id):]); err != nil {
+		s.origin, v, err = decodeOrigin(v[len(s.id):])
+		if err != nil {
 			return nil, err
 		}
 		all = append(all, s)

@@ -245,7 +245,10 @@ func TestCloneChecks(t *testing.T) {
 			id := clone(t, s, from, 0, data)
 			clone(t, s, from, 0, data)
 			check(t, s)
-			err := s.store.Update(t.Context(), func(tx *store.Tx) error { damage(tx, from, id); return nil })
+			err := s.store.Update(t.Context(), func(tx *store.Tx) error {
+				damage(tx, from, id)
+				return nil
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

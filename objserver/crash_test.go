@@ -146,7 +146,8 @@ func verify(t *testing.T, s *Server, objects map[cluster.ObjectID]past, what str
 	if err := compareObjects(s, objects); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
-	if check(t, s); t.Failed() {
+	check(t, s)
+	if t.Failed() {
 		t.Fatalf("%s: the server is not consistent", what)
 	}
 }

@@ -61,7 +61,8 @@ func TestMediumObjectsShareSyncs(t *testing.T) {
 			create(t, s, data)
 		}
 		begin := time.Now()
-		if create(t, s, data); time.Since(begin) != 2*roundTrip {
+		create(t, s, data)
+		if time.Since(begin) != 2*roundTrip {
 			t.Errorf("a single client waits for %v, want two syncs", time.Since(begin))
 		}
 	})
@@ -85,7 +86,8 @@ func TestMediumObjectsOnFullDisk(t *testing.T) {
 					}
 				})
 			}
-			if clients.Wait(); refused.Load() != 8 {
+			clients.Wait()
+			if refused.Load() != 8 {
 				t.Errorf("%v: %d of 8 uploads were refused", op, refused.Load())
 			}
 			faults.Clear()

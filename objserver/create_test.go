@@ -22,7 +22,12 @@ func TestAbandonedCreate(t *testing.T) {
 		s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 		moves := make(chan struct{})
 		time.AfterFunc(time.Minute, func() { close(moves) })
-		go func() { _ = s.store.Update(t.Context(), func(*store.Tx) error { <-moves; return nil }) }()
+		go func() {
+			_ = s.store.Update(t.Context(), func(*store.Tx) error {
+				<-moves
+				return nil
+			})
+		}()
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()

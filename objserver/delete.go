@@ -146,7 +146,8 @@ func (s *Server) deleteOne(tx *store.Tx, batch *regionBatch,
 	if err != nil {
 		return r, false, err
 	}
-	if r.trashed, err = s.isTrashed(tx, id); err != nil {
+	r.trashed, err = s.isTrashed(tx, id)
+	if err != nil {
 		return r, false, err
 	}
 

@@ -17,7 +17,10 @@ func TestHolesFreeExtents(t *testing.T) {
 	disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
 	s := openChecked(t, spaceOptions(disk, 1))
 	created := 0
-	left := keepSome(t, s, count, size, func() bool { created++; return created%2 == 0 })
+	left := keepSome(t, s, count, size, func() bool {
+		created++
+		return created%2 == 0
+	})
 	before := disk.Used()
 	if _, err := s.pools.PunchFree(t.Context(), count, s.opts.Owner.Check); err != nil {
 		t.Fatal(err)

@@ -120,7 +120,8 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	}()
 	freed := s.pools.Freed()
 	changes := freed + s.n.creates.Load()
-	if j.quiet++; s.forgetStuck(time.Now()) || changes != j.changes {
+	j.quiet++
+	if s.forgetStuck(time.Now()) || changes != j.changes {
 		j.changes, j.quiet = changes, 0
 	}
 	if holes, err := s.relieveFullDisk(ctx, freed, idle); holes > 0 || err != nil {
@@ -132,7 +133,8 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 
 	// 1. Find blocks for the pending payloads of earlier generations.
 	if !j.payloadsMoved {
-		if j.payloadsMoved, err = s.moveOldPayloads(ctx); j.payloadsMoved && s.n.moved.Load() > 0 {
+		j.payloadsMoved, err = s.moveOldPayloads(ctx)
+		if j.payloadsMoved && s.n.moved.Load() > 0 {
 			s.store.Tidy()
 		}
 		if fault.KindOf(err) != fault.NoSpace { // otherwise the next steps may make the room

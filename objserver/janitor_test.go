@@ -163,7 +163,10 @@ func TestSlowHolesYield(t *testing.T) {
 		opts.JanitorEvery = 0
 		s := openChecked(t, opts)
 		keep := false
-		left := keepSome(t, s, 600, size, func() bool { keep = !keep; return keep })
+		left := keepSome(t, s, 600, size, func() bool {
+			keep = !keep
+			return keep
+		})
 		id := slices.Collect(maps.Keys(left))[0]
 		shareBeside := func(client func()) float64 {
 			begin, before := time.Now(), s.Stats().Pools.PunchedRegions

@@ -141,16 +141,19 @@ func (s *Server) loadObjects(ids []cluster.ObjectID, includePending bool) (objec
 				continue
 			}
 			o := &movedObject{objectRecord: record}
-			if extents += o.head.Extents; extents > moveExtents && n > 0 {
+			extents += o.head.Extents
+			if extents > moveExtents && n > 0 {
 				return nil
 			}
 			n++
 			if o.head.Small && o.head.continuations() == 0 {
-				if o.pending, err = loadPending(sn, id, o.extentData[0]); err != nil {
+				o.pending, err = loadPending(sn, id, o.extentData[0])
+				if err != nil {
 					return err
 				}
 			}
-			if o.list, err = o.extents(); err != nil || o.pending != nil && !includePending {
+			o.list, err = o.extents()
+			if err != nil || o.pending != nil && !includePending {
 				continue
 			}
 			o.to = make([]pools.Addr, len(o.list))
@@ -184,7 +187,8 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 			which = append(which, b)
 		default:
 			err := s.copyLarge(ctx, b, *buf, out)
-			if b.skip = fault.KindOf(err) == fault.Corrupt; b.skip {
+			b.skip = fault.KindOf(err) == fault.Corrupt
+			if b.skip {
 				continue
 			}
 			if err != nil {
@@ -253,7 +257,8 @@ func (s *Server) commitMoves(ctx context.Context, objects []*movedObject, reserv
 			if err != nil {
 				return err
 			}
-			if o.skip = !ok || !now.equal(&o.objectRecord); o.skip {
+			o.skip = !ok || !now.equal(&o.objectRecord)
+			if o.skip {
 				continue
 			}
 			for i, e := range o.list {

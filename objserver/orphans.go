@@ -110,7 +110,8 @@ func (s *Server) freeOrphans(ctx context.Context, all bool) (r OrphanReport, err
 		if err != nil {
 			return r, err
 		}
-		if more = len(found.newOrphans) >= maxOrphans; !more {
+		more = len(found.newOrphans) >= maxOrphans
+		if !more {
 			last.through = found.through
 		}
 	}
@@ -277,7 +278,8 @@ func (s *Server) checkPlausible(ctx context.Context, here cluster.OrphanCount) e
 	volume := here
 	if s.opts.Tally != nil {
 		var err error
-		if volume, err = s.opts.Tally(ctx, here); err != nil {
+		volume, err = s.opts.Tally(ctx, here)
+		if err != nil {
 			return err
 		}
 	}
@@ -316,7 +318,8 @@ func (s *Server) unlisted(ctx context.Context, from, to cluster.ObjectID, ids []
 				}
 				return next < len(listed) && listed[next] == id
 			})
-			if more = len(listed) >= cluster.MaxListLinks; more {
+			more = len(listed) >= cluster.MaxListLinks
+			if more {
 				after = listed[len(listed)-1]
 			}
 		}

@@ -26,7 +26,8 @@ func BenchmarkOrphanSearch(b *testing.B) {
 			cpu, before := cpuTime(b), reads()
 			for b.Loop() {
 				var err error
-				if last, _, err = s.CountOrphans(b.Context()); err != nil {
+				last, _, err = s.CountOrphans(b.Context())
+				if err != nil {
 					b.Fatal(err)
 				}
 			}

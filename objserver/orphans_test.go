@@ -256,7 +256,10 @@ func TestOrphansRace(t *testing.T) {
 		})
 	}
 	stop := make(chan struct{})
-	go func() { wg.Wait(); close(stop) }()
+	go func() {
+		wg.Wait()
+		close(stop)
+	}()
 	for running := true; running; {
 		select {
 		case <-stop:

@@ -78,7 +78,8 @@ func (p *pins) release(id cluster.ObjectID, n *readerGroup) {
 	s.unlink(id, n)
 	var due []*waiter
 	for _, w := range n.waiters {
-		if w.groups--; w.groups == 0 {
+		w.groups--
+		if w.groups == 0 {
 			due = append(due, w)
 		}
 	}

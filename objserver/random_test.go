@@ -63,7 +63,8 @@ func testRandom(t *testing.T, kind holeKind) {
 		case n < 92:
 			var ids []cluster.ObjectID
 			for id := range model {
-				if ids = append(ids, id); rng.IntN(3) > 0 {
+				ids = append(ids, id)
+				if rng.IntN(3) > 0 {
 					break
 				}
 			}

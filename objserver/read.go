@@ -55,7 +55,8 @@ func (s *Server) readStored(ctx context.Context, id cluster.ObjectID, offset, le
 	r := s.rangeReader(&loc, length)
 	r.trace(ctx)
 	defer r.io.End()
-	if err = r.run(ctx, w, s.interrupted); r.failed {
+	err = r.run(ctx, w, s.interrupted)
+	if r.failed {
 		return s.unreadable(&loc, r.sent, err)
 	}
 	return err

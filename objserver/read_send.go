@@ -51,7 +51,8 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 	if r.end-r.at > smallBuffer {
 		r.mount.transfers.Add(1)
 		defer r.mount.transfers.Add(-1)
-		if window = readahead.Of(ctx); r.wasSlow.Load() {
+		window = readahead.Of(ctx)
+		if r.wasSlow.Load() {
 			window = max(window, readahead.Start)
 		}
 	}
@@ -78,7 +79,8 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 		if err := r.write(w, f.result.data.Range(f.skip, f.take)); err != nil {
 			return err
 		}
-		if r.sent += int64(f.take); r.sent == r.end {
+		r.sent += int64(f.take)
+		if r.sent == r.end {
 			return nil
 		}
 		r.lastWrite = time.Since(begin)
@@ -107,7 +109,8 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	if err := r.findExtent(); err != nil {
 		return f, false, err
 	}
-	if f = r.cached(); f.frame != nil {
+	f = r.cached()
+	if f.frame != nil {
 		return f, true, nil
 	}
 	if !ahead {
@@ -140,7 +143,8 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		return f, false, err
 	}
 	f.skip, f.take, p.cache = p.skip, p.take, cache
-	if p.turn = r.joinSpan(at - int64(p.skip)); p.turn != nil {
+	p.turn = r.joinSpan(at - int64(p.skip))
+	if p.turn != nil {
 		f.span = p.turn.span
 	}
 	if elsewhere {

@@ -57,7 +57,8 @@ func (r *rangeReader) joinSpan(at int64) *spanRead {
 		r.span = nil
 	}
 	if r.span == nil {
-		if r.span = r.newSpan(at); r.span == nil {
+		r.span = r.newSpan(at)
+		if r.span == nil {
 			return nil
 		}
 	}
@@ -72,7 +73,8 @@ func (r *rangeReader) newSpan(at int64) *span {
 		return nil
 	}
 	for _, end := range []int64{r.adjacentEnd(at), r.current.Offset + r.current.Length} {
-		if end = min(end, r.end); end-at >= minSpan && spanBudget.TryAcquire(end-at) {
+		end = min(end, r.end)
+		if end-at >= minSpan && spanBudget.TryAcquire(end-at) {
 			return &span{begin: at, end: end, users: 1, fs: r.mount.cephFUSE}
 		}
 	}
@@ -100,7 +102,8 @@ func (r *reader) leaveSpan(s *span) {
 	if s == nil {
 		return
 	}
-	if s.users--; s.users > 0 {
+	s.users--
+	if s.users > 0 {
 		return
 	}
 	if r.patience > 0 {

@@ -111,7 +111,8 @@ func (c *ReadCache) has(key frameKey) bool {
 func (c *ReadCache) release(f *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if f.readers--; !f.kept {
+	f.readers--
+	if !f.kept {
 		c.free(f)
 	}
 }
@@ -218,7 +219,8 @@ func (c *ReadCache) forget() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.forgets = len(c.frames) > 0; c.forgets {
+	c.forgets = len(c.frames) > 0
+	if c.forgets {
 		time.AfterFunc(forgetEvery, c.forget)
 	}
 }

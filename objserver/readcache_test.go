@@ -150,7 +150,8 @@ func TestReadCacheLargeObject(t *testing.T) {
 		data := content(1, 5<<20)
 		id := create(t, s, data)
 		for read, want := range []int64{0, 4 * frameBytes} {
-			if wantBytes(t, s, id, data); s.cache.Bytes() != want {
+			wantBytes(t, s, id, data)
+			if s.cache.Bytes() != want {
 				t.Errorf("after read %d the cache has %d bytes, want %d", read+1, s.cache.Bytes(), want)
 			}
 		}
@@ -200,7 +201,8 @@ func TestReadCacheSlowClient(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		if synctest.Wait(); s.Stats().Pools.ReadBytes != before {
+		synctest.Wait()
+		if s.Stats().Pools.ReadBytes != before {
 			t.Error("the slow client does not read from the cache")
 		}
 		for i := range 4 {

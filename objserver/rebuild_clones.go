@@ -53,7 +53,8 @@ func (r *rebuild) findOrigin(wanted int64, found []candidate) (o origin, ok bool
 		if r.s.pools.Read(c.addr, c.header.Object, 0, payload[:], sum) != nil {
 			continue // assemble reports it
 		}
-		if o, ok = originOf(payload[:], wanted); ok {
+		o, ok = originOf(payload[:], wanted)
+		if ok {
 			return o, true
 		}
 	}

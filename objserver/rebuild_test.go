@@ -245,7 +245,8 @@ func TestRebuildCrash(t *testing.T) {
 				strings.HasSuffix(name, "manifest") {
 				points += stride - 1 - points%stride // always
 			}
-			if points++; points%stride != 0 {
+			points++
+			if points%stride != 0 {
 				return
 			}
 			keep := []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(seed + uint64(points))}[len(crashes)%3]

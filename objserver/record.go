@@ -101,7 +101,8 @@ func (h *head) continuationOf(offset int64) (n int, begin int64) {
 		if i%continuationExtents == 0 {
 			n, begin = i/continuationExtents, at
 		}
-		if at += k.BlockBytes(); at > offset {
+		at += k.BlockBytes()
+		if at > offset {
 			break
 		}
 	}
@@ -128,7 +129,8 @@ func (h head) append(b []byte) []byte {
 		flags = flagEarly
 	}
 	if h.Hollow {
-		if version = hollowVersion; h.Striped {
+		version = hollowVersion
+		if h.Striped {
 			flags |= flagStriped
 		}
 	}
@@ -178,7 +180,8 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 	}
 	rest = b[headBytes:]
 	if h.Sharing == isClone {
-		if h.Origin, rest, err = decodeOrigin(rest); err != nil {
+		h.Origin, rest, err = decodeOrigin(rest)
+		if err != nil {
 			return h, nil, err
 		}
 	}
@@ -317,7 +320,8 @@ func loadRecord(g getter, id cluster.ObjectID) (o objectRecord, ok bool, err err
 	}
 	o = objectRecord{id, h, [][]byte{inline}}
 	if n := h.continuations(); n > 0 {
-		if o.extentData, err = loadContinuations(g, id, 0, n-1); err != nil {
+		o.extentData, err = loadContinuations(g, id, 0, n-1)
+		if err != nil {
 			return o, false, err
 		}
 	}

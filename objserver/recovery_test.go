@@ -68,7 +68,8 @@ func recoveryTime(t *testing.T, memtable int64) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
 		if id, ok := strings.CutPrefix(lines.Text(), "full "); ok {
-			if last, err = cluster.ParseObjectID(id); err != nil {
+			last, err = cluster.ParseObjectID(id)
+			if err != nil {
 				t.Fatal(err)
 			}
 			break
@@ -107,7 +108,8 @@ func TestRecoveryChild(t *testing.T) {
 	}
 	objects := int64(1_000_000)
 	if v := os.Getenv("OSTOR_RECOVERY_OBJECTS"); v != "" {
-		if objects, err = strconv.ParseInt(v, 10, 64); err != nil {
+		objects, err = strconv.ParseInt(v, 10, 64)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -53,7 +53,8 @@ func (b *regionBatch) entry(a pools.Addr) (*regionEntry, uint32, error) {
 	}
 	e := regionEntry{id: id, stored: ok}
 	if ok {
-		if e.record, err = pools.DecodeRegionRecord(v); err != nil {
+		e.record, err = pools.DecodeRegionRecord(v)
+		if err != nil {
 			return nil, 0, fault.Wrap(fault.Corrupt, err, "region %v/%d", id.FileID, id.Region)
 		}
 		e.record.Mask = bytes.Clone(e.record.Mask)

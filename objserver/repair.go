@@ -157,7 +157,8 @@ func (r *repairRun) batch(ctx context.Context, ids []cluster.ObjectID) (repairs 
 			r.forget(ids[n])
 			continue
 		}
-		if repairs = append(repairs, repair); o.moves() {
+		repairs = append(repairs, repair)
+		if o.moves() {
 			r.moved, begun = append(r.moved, o), append(begun, repair)
 		}
 	}
@@ -186,7 +187,8 @@ func (r *repairRun) commit(ctx context.Context, begun []*Repair) error {
 		return err
 	}
 	for i, o := range r.moved {
-		if o.release(r.s); o.skip {
+		o.release(r.s)
+		if o.skip {
 			begun[i].Failure = ErrOvertaken
 		}
 	}
@@ -206,11 +208,13 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 	var pending verified.Bytes
 	var doomed error // a pending payload moves with all its blocks, or with none
 	if o.pending != nil {
-		if pending, err = loadPayload(o.pending, id, o.head); err != nil {
+		pending, err = loadPayload(o.pending, id, o.head)
+		if err != nil {
 			return nil, nil, nil //nolint:nilerr // the payload is a part of the record
 		}
 		for _, e := range o.list {
-			if doomed = r.s.pools.FileDamage(e.Addr.FileID); doomed != nil {
+			doomed = r.s.pools.FileDamage(e.Addr.FileID)
+			if doomed != nil {
 				break
 			}
 		}
@@ -229,7 +233,8 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 		if err := r.s.interrupted(ctx); err != nil {
 			return nil, nil, err
 		}
-		if damage = cmp.Or(damage, failure); damage == nil {
+		damage = cmp.Or(damage, failure)
+		if damage == nil {
 			continue
 		}
 		repair.add(e.Addr.Name(r.s.opts.Dir), damage, failure)
@@ -270,7 +275,8 @@ func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (
 	if int64(cap(r.block)) < e.Addr.Pool.BlockBytes() {
 		r.block = fsbackend.AlignedBuffer(int(e.Addr.Pool.BlockBytes()))
 	}
-	if data, damage, failure = c.read(ctx, e, 0, r.block[:e.Length]); damage != nil || failure != nil {
+	data, damage, failure = c.read(ctx, e, 0, r.block[:e.Length])
+	if damage != nil || failure != nil {
 		return data, damage, failure
 	}
 	if damage := s.pools.FileDamage(e.Addr.FileID); damage != nil {

@@ -88,7 +88,8 @@ func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
 		} else if err == nil {
 			patch.Put(at, data)
 		}
-		if failure = cmp.Or(failure, err); failure != nil && !c.forRead { // a read may need only other chunks
+		failure = cmp.Or(failure, err)
+		if failure != nil && !c.forRead { // a read may need only other chunks
 			break
 		}
 	}
@@ -125,7 +126,8 @@ func (k *chunk) isRight() bool {
 // needed.
 func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 	if h := &c.record.head; h.Sharing == isClone { // its own block only repeats its record
-		if copy(k.guess, h.Origin.append(nil)); !k.isRight() {
+		copy(k.guess, h.Origin.append(nil))
+		if !k.isRight() {
 			return errNotSaved
 		}
 		return nil
@@ -246,7 +248,8 @@ func (c *copies) loadShares() (shares []*share, err error) {
 	err = c.s.store.View(func(sn *store.Snapshot) error {
 		return eachClone(sn, c.record.id, func(id cluster.ObjectID) bool {
 			h, _, ok, _ := loadHead(sn, id) // Check reports a damaged record
-			if c.complete = c.complete && ok && len(shares) < cluster.MaxFindLinks; c.complete {
+			c.complete = c.complete && ok && len(shares) < cluster.MaxFindLinks
+			if c.complete {
 				add(id, h.info(), h.Origin.Offset, false)
 				sources, _ := loadSources(sn, c.record.id, id) // they are only hints
 				former = append(former, sources...)
@@ -263,7 +266,8 @@ func (c *copies) loadShares() (shares []*share, err error) {
 // describe completes the report of a repair.
 func (c *copies) describe(ctx context.Context, r *Repair) (err error) {
 	if c.record.head.Sharing != isClone { // this was only its own block
-		if r.Readable, err = c.s.clonesOf(r.Object); err != nil {
+		r.Readable, err = c.s.clonesOf(r.Object)
+		if err != nil {
 			return err
 		}
 		r.Readable = slices.Insert(r.Readable, 0, r.Object)

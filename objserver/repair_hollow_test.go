@@ -79,7 +79,10 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 	for name, harm := range map[string]func(*film){
 		"outside of the clone": func(f *film) { f.flip(f.id, 1_500_000) },
 		"beside the clone":     func(f *film) { f.flip(f.id, clipFrom-1, clipTo) },
-		"without backups":      func(f *film) { f.saved.Clear(); f.flip(f.id, 5) },
+		"without backups": func(f *film) {
+			f.saved.Clear()
+			f.flip(f.id, 5)
+		},
 		"file is lost": func(f *film) {
 			must.Succeed(f, f.fs.Remove(f.firstBlock(f.id).Name(testDir)))
 			f.restart()
@@ -185,7 +188,8 @@ func TestSlowReaderOfADeletedObject(t *testing.T) {
 				f := c.film()
 				c.flip(f.id, filmBytes-5)
 				r := &slowReader{meanwhile: func() {
-					if f.delete(f.id); repaired {
+					f.delete(f.id)
+					if repaired {
 						f.repair()
 					}
 				}}
@@ -236,7 +240,8 @@ func TestRetries(t *testing.T) {
 				c.fails(id, 9000, fault.Corrupt)
 				time.Sleep(tc.away)
 				c.finding.Store(nil)
-				if time.Sleep(tc.lag); c.s.Stats().Repaired != 1 {
+				time.Sleep(tc.lag)
+				if c.s.Stats().Repaired != 1 {
 					c.Errorf("no repair within %v", tc.lag)
 				}
 			})
@@ -256,7 +261,8 @@ func TestGoldenHollow(t *testing.T) {
 		o.relocated().put(tx, goldenID())
 		goldenOf(t, "v3", name, tx[string(appendObjectKey(nil, goldenID()))])
 		got, _, err := loadRecord(tx, goldenID())
-		if o.head.Hollow = true; err != nil || got.head != o.head {
+		o.head.Hollow = true
+		if err != nil || got.head != o.head {
 			t.Fatalf("%s: got %+v, %v", name, got.head, err)
 		}
 		if list, err := got.extents(); err != nil || list[0].Hollow || !list[1].Hollow {

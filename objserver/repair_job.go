@@ -158,7 +158,8 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	if again {
 		r.retry.least = retryShare * time.Since(begun)
 	}
-	if r.lookAtFiles(); r.scanning.Load() {
+	r.lookAtFiles()
+	if r.scanning.Load() {
 		return 0, r.scan(ctx)
 	}
 	return min(lookEvery, r.setRetry(), r.rescan.set(len(r.files) > 0)), nil
@@ -168,7 +169,8 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 // for the long pauses of an old one.
 func (r *repairer) setRetry() time.Duration {
 	ids, trouble := r.hopeful()
-	if r.retry.pauses.Max = retryAbsent; trouble != nil {
+	r.retry.pauses.Max = retryAbsent
+	if trouble != nil {
 		r.retry.pauses.Max = retryAway
 	}
 	r.mu.Lock()
@@ -189,7 +191,8 @@ func (r *repairer) hopeful() (ids []cluster.ObjectID, trouble error) {
 		if errors.Is(u.failure, errNoBackups) || errors.Is(u.failure, errNoRecord) {
 			continue
 		}
-		if ids = append(ids, id); !isQuiet(u.failure) && !isAbsent(u.failure) {
+		ids = append(ids, id)
+		if !isQuiet(u.failure) && !isAbsent(u.failure) {
 			trouble = u.failure
 		}
 	}
@@ -378,7 +381,8 @@ func (r *repairer) count(st *Stats) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if st.Repaired = r.repaired.Load(); st.Repaired > 0 && len(r.unrepaired) < maxRemembered {
+	st.Repaired = r.repaired.Load()
+	if st.Repaired > 0 && len(r.unrepaired) < maxRemembered {
 		st.DamagedObjects = min(st.DamagedObjects, int64(len(r.unrepaired)))
 	}
 }

@@ -156,7 +156,8 @@ func (r *repairer) nameBuckets(ctx context.Context, repairs []*Repair) {
 			for _, n := range wanted[b.ID] {
 				n.BucketName = b.Name
 			}
-			if delete(wanted, b.ID); len(wanted) == 0 {
+			delete(wanted, b.ID)
+			if len(wanted) == 0 {
 				return
 			}
 		}

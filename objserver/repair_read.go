@@ -57,7 +57,8 @@ func (u *unreadable) Unwrap() error { return u.error }
 // unreadable describes the error of a block, after the bytes up to sent were written.
 func (s *Server) unreadable(loc *location, sent int64, err error) error {
 	r := s.rangeReader(loc, 0)
-	if r.at = sent; !isDamage(err) || r.findExtent() != nil {
+	r.at = sent
+	if !isDamage(err) || r.findExtent() != nil {
 		return err
 	}
 	skip, _ := r.restOfFrame()
@@ -95,7 +96,8 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 			return err
 		}
 		done := u.sent + int64(data.Len())
-		if offset, length, err = offset+done, length-done, nil; length > 0 {
+		offset, length, err = offset+done, length-done, nil
+		if length > 0 {
 			err = r.s.readStored(ctx, id, offset, length, w)
 		}
 	}
@@ -212,7 +214,8 @@ func (r *repairer) finish(p *patch) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch p.data, p.err, p.until = data, err, time.Now(); {
+	p.data, p.err, p.until = data, err, time.Now()
+	switch {
 	case err == nil:
 		p.until = p.until.Add(keepPatch)
 	case p.awaited && !errors.Is(err, errRepairing):

@@ -92,7 +92,8 @@ func (c *clinic) firstBlock(id cluster.ObjectID) pools.Addr {
 func (c *clinic) isWhole(repaired int64) {
 	c.Helper()
 	time.Sleep(time.Minute)
-	if check(c.T, c.s); c.s.Stats().Repaired != repaired {
+	check(c.T, c.s)
+	if c.s.Stats().Repaired != repaired {
 		c.Errorf("%d objects were repaired, want %d", c.s.Stats().Repaired, repaired)
 	}
 }
@@ -305,11 +306,13 @@ func TestSlowBackup(t *testing.T) {
 			})
 		}
 		begun := time.Now()
-		if wantBytes(c.T, c.s, intact, content(0, 9000)); time.Since(begun) > 0 {
+		wantBytes(c.T, c.s, intact, content(0, 9000))
+		if time.Since(begun) > 0 {
 			c.Error("an intact object has waited")
 		}
 		readers.Wait()
-		if time.Sleep(time.Hour); most.Load() > maxPatches+1 {
+		time.Sleep(time.Hour)
+		if most.Load() > maxPatches+1 {
 			c.Errorf("%d fetches ran together", most.Load())
 		}
 		c.isWhole(int64(len(ids)))
@@ -352,7 +355,8 @@ func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 		c.flip(id, 5)
 		c.disk.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Err: syscall.ENOSPC})
 		wantBytes(c.T, c.s, id, content(1, 300_000))
-		if time.Sleep(30 * time.Second); c.s.Stats().Repaired != 0 {
+		time.Sleep(30 * time.Second)
+		if c.s.Stats().Repaired != 0 {
 			c.Error("a repair has needed no space")
 		}
 		c.disk.Clear()

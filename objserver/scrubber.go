@@ -62,7 +62,8 @@ type ScrubPace struct {
 func (s *Server) ScrubObjects(ctx context.Context, from cluster.ObjectID, pace ScrubPace,
 	report func(Damage)) (r ScrubReport, err error) {
 	p := &scrubber{s: s, pace: pace, report: report}
-	if err = p.scrubRange(ctx, from, cluster.ObjectID{}); err == nil && !from.IsZero() {
+	err = p.scrubRange(ctx, from, cluster.ObjectID{})
+	if err == nil && !from.IsZero() {
 		err = p.scrubRange(ctx, cluster.ObjectID{}, from)
 	}
 	return p.r, err
@@ -122,7 +123,8 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 				p.failed = 0
 				damaged = append(damaged, newDamage(id, err))
 			default:
-				if p.failed++; p.failed >= scrubErrors {
+				p.failed++
+				if p.failed >= scrubErrors {
 					return fmt.Errorf("objserver: scrub: %d objects in a row cannot be read: %w", p.failed, err)
 				}
 				damaged = append(damaged, newDamage(id, err))
@@ -327,7 +329,8 @@ func (p *scrubber) scrubBlocks(ctx context.Context, id cluster.ObjectID, first i
 	var payload []byte
 	found := false
 	err = s.store.View(func(sn *store.Snapshot) (err error) {
-		if o, found, err = loadRecord(sn, id); err == nil && found && o.head.Small && o.head.continuations() == 0 {
+		o, found, err = loadRecord(sn, id)
+		if err == nil && found && o.head.Small && o.head.continuations() == 0 {
 			payload, err = loadPending(sn, id, o.extentData[0])
 		}
 		return err
@@ -490,7 +493,10 @@ func (s *Server) logDamage(d Damage) {
 // there are no objects. It uses that ids begin with the time of their creation.
 func (s *Server) randomStart() (id cluster.ObjectID) {
 	var oldest cluster.ObjectID
-	err := s.Objects(s.closing, id, func(first cluster.ObjectID, _, _ int64) bool { oldest = first; return false })
+	err := s.Objects(s.closing, id, func(first cluster.ObjectID, _, _ int64) bool {
+		oldest = first
+		return false
+	})
 	from, to := oldest.Made().UnixMilli(), time.Now().UnixMilli()
 	if err != nil || oldest.IsZero() || from >= to {
 		return id

@@ -33,7 +33,8 @@ func damage(t testing.TB, st *orphanSite, id cluster.ObjectID, header bool) (fil
 	}
 	a := list[len(list)-1].Addr
 	file = a.Name(testDir)
-	if offset = tiny(0).BlockOffset(a.Pool, a.Block); header {
+	offset = tiny(0).BlockOffset(a.Pool, a.Block)
+	if header {
 		offset = tiny(0).HeaderOffset(a.Pool, a.Block)
 	}
 	f, err := st.fs.Open(file)

@@ -163,11 +163,13 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 
 	// 1. Recover the records.
 	var err error
-	if s.home, err = homeGeneration(opts); err != nil {
+	s.home, err = homeGeneration(opts)
+	if err != nil {
 		s.stop()
 		return nil, err
 	}
-	if s.store, err = store.Open(ctx, s.storeOptions()); err != nil {
+	s.store, err = store.Open(ctx, s.storeOptions())
+	if err != nil {
 		s.stop()
 		return nil, err
 	}
@@ -284,7 +286,8 @@ func (s *Server) openPools(ctx context.Context) error {
 	opts.LastUnlinked = func(k pools.Pool) uint32 { return lastUnlinked[k] }
 	var err error
 	// Only an administrator changes this, while the service is stopped.
-	if opts.KeepOld, err = store.KeepsOld(s.opts.FS, s.opts.Dir); err != nil {
+	opts.KeepOld, err = store.KeepsOld(s.opts.FS, s.opts.Dir)
+	if err != nil {
 		return err
 	}
 	p, err := pools.Open(ctx, opts, records)
@@ -374,7 +377,10 @@ const jobsEndWithin = time.Second
 // makes the last checkpoint: see store.PrepareClose.
 func (s *Server) PrepareClose(ctx context.Context) error {
 	ending, ended := context.WithTimeout(ctx, jobsEndWithin)
-	go func() { defer ended(); s.jobs.Stop() }() // Close waits for the jobs too
+	go func() {
+		defer ended()
+		s.jobs.Stop()
+	}() // Close waits for the jobs too
 	<-ending.Done()
 	return s.store.PrepareClose(ctx)
 }

@@ -43,9 +43,18 @@ func (s *Server) ObjectSpace(ctx context.Context, garbage []cluster.ObjectID) (c
 		more            bool
 		work            errgroup.Group
 	)
-	work.Go(func() (err error) { files, err = s.space.files.Read(ctx); return err })
-	work.Go(func() (err error) { shared, err = s.space.shared.Get(ctx, nil); return err })
-	work.Go(func() (err error) { deleted, more, err = s.sizeOfAll(ctx, garbage); return err })
+	work.Go(func() (err error) {
+		files, err = s.space.files.Read(ctx)
+		return err
+	})
+	work.Go(func() (err error) {
+		shared, err = s.space.shared.Get(ctx, nil)
+		return err
+	})
+	work.Go(func() (err error) {
+		deleted, more, err = s.sizeOfAll(ctx, garbage)
+		return err
+	})
 	if err := work.Wait(); err != nil {
 		return cluster.ObjectSpace{}, err
 	}
@@ -76,7 +85,8 @@ func (s *Server) sizeOfAll(ctx context.Context, ids []cluster.ObjectID) (size in
 	ids = slices.Compact(slices.SortedFunc(slices.Values(ids), compareIDs))
 	err = s.viewAsCall(func(sn *store.Snapshot) error {
 		for _, id := range ids {
-			if more = ctx.Err() != nil; more {
+			more = ctx.Err() != nil
+			if more {
 				break
 			}
 			h, _, ok, err := loadExisting(sn, id)

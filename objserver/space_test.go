@@ -25,7 +25,10 @@ type callCounter struct {
 	lengths bool // Stat shows the length of a file as its space
 }
 
-func (c *callCounter) count() *callCounter { c.calls.Add(1); return c }
+func (c *callCounter) count() *callCounter {
+	c.calls.Add(1)
+	return c
+}
 
 func (c *callCounter) Create(name string) (fsbackend.File, error) {
 	return c.count().file(c.FS.Create(name))
@@ -74,10 +77,22 @@ func (f *countedFile) WriteAt(p []byte, off int64) (int, error) {
 	f.c.count()
 	return f.File.WriteAt(p, off)
 }
-func (f *countedFile) Datasync() error           { f.c.count(); return f.File.Datasync() }
-func (f *countedFile) Sync() error               { f.c.count(); return f.File.Sync() }
-func (f *countedFile) Size() (int64, error)      { f.c.count(); return f.File.Size() }
-func (f *countedFile) Truncate(size int64) error { f.c.count(); return f.File.Truncate(size) }
+func (f *countedFile) Datasync() error {
+	f.c.count()
+	return f.File.Datasync()
+}
+func (f *countedFile) Sync() error {
+	f.c.count()
+	return f.File.Sync()
+}
+func (f *countedFile) Size() (int64, error) {
+	f.c.count()
+	return f.File.Size()
+}
+func (f *countedFile) Truncate(size int64) error {
+	f.c.count()
+	return f.File.Truncate(size)
+}
 func (f *countedFile) Allocate(off, length int64) error {
 	f.c.count()
 	return f.File.Allocate(off, length)
@@ -199,7 +214,10 @@ func TestSpaceAfterKill(t *testing.T) {
 		fs := newFS(t)
 		s := open(t, options(fs, 1))
 		created := 0
-		left := keepSome(t, s, tc.n, tc.size, func() bool { created++; return created%3 > 0 })
+		left := keepSome(t, s, tc.n, tc.size, func() bool {
+			created++
+			return created%3 > 0
+		})
 		fs = fs.CrashClone(memfs.Nothing)
 		before := poolBytes(t, fs)
 		s = openChecked(t, options(fs, 2))
@@ -236,7 +254,10 @@ func TestSpaceAfterKillWithoutHoles(t *testing.T) {
 	}
 	s := open(t, options(fs, 1))
 	created := 0
-	left := keepSome(t, s, 256, 60_000, func() bool { created++; return created%5 < 2 })
+	left := keepSome(t, s, 256, 60_000, func() bool {
+		created++
+		return created%5 < 2
+	})
 	fs = fs.CrashClone(memfs.Nothing)
 	s = openChecked(t, options(fs, 2))
 	if err := s.Collect(t.Context()); err != nil {

@@ -122,7 +122,8 @@ func (m *mountSpeed) latency(took time.Duration) time.Duration {
 func (m *mountSpeed) begin(now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.running++; m.running == 1 {
+	m.running++
+	if m.running == 1 {
 		m.since = now
 	}
 }
@@ -133,7 +134,8 @@ func (m *mountSpeed) end(bytes int) {
 	now := time.Now()
 	m.running--
 	m.busy, m.since = m.busy+now.Sub(m.since), now
-	if m.bytes += bytes; m.busy < sampleTime {
+	m.bytes += bytes
+	if m.busy < sampleTime {
 		return
 	}
 	if float64(m.bytes) < fastDisk*m.busy.Seconds() {

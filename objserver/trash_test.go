@@ -321,7 +321,8 @@ func TestTrashMakesRoom(t *testing.T) {
 		if err != nil && !errors.Is(err, fault.NoSpace) {
 			t.Fatal(err)
 		}
-		if full = full || err != nil; full {
+		full = full || err != nil
+		if full {
 			time.Sleep(time.Millisecond)
 		}
 	}

@@ -63,7 +63,8 @@ func (c *Client) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 			return err
 		}
 		offset, length = offset+n, length-n
-		if n, err = c.readPieces(ctx, id, offset, length, w); err != nil || n == length {
+		n, err = c.readPieces(ctx, id, offset, length, w)
+		if err != nil || n == length {
 			return err
 		}
 		offset, length = offset+n, length-n
@@ -84,10 +85,12 @@ func (c *Client) readPieces(ctx context.Context, id cluster.ObjectID, offset, le
 		}
 		begin := time.Now()
 		n, err := piece.WriteTo(w)
-		if done += n; err != nil {
+		done += n
+		if err != nil {
 			return done, fmt.Errorf("read object %s: %w", id, err)
 		}
-		if steady += n; time.Since(begin) > longPause {
+		steady += n
+		if time.Since(begin) > longPause {
 			steady = 0
 		}
 	}
