@@ -202,7 +202,10 @@ func TestGroupSync(t *testing.T) {
 	var asked sync.WaitGroup
 	for range n {
 		asked.Add(1)
-		wg.Go(func() { asked.Done(); _ = g.do(datasync) })
+		wg.Go(func() {
+			asked.Done()
+			_ = g.do(datasync)
+		})
 	}
 	asked.Wait()
 	close(leave)

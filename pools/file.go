@@ -176,7 +176,8 @@ func (f *file) reachedBlocks() uint32 {
 func (f *file) busyEnd() uint32 {
 	end := f.geo.Blocks()
 	for end > 0 && !f.busy.has(end-1) {
-		if end--; f.busy[end/64] == 0 {
+		end--
+		if f.busy[end/64] == 0 {
 			end -= end % 64
 		}
 	}
@@ -262,7 +263,8 @@ func (s bitset) next(i, end uint32, set bool) uint32 {
 		if !set {
 			w = ^w
 		}
-		if w >>= i % 64; w != 0 {
+		w >>= i % 64
+		if w != 0 {
 			return min(i+uint32(bits.TrailingZeros64(w)), end)
 		}
 		i = (i/64 + 1) * 64

@@ -253,7 +253,8 @@ func headerSum(b []byte, service cluster.ServiceID, file uint32) uint32 {
 func (h Header) encode(b []byte, service cluster.ServiceID, a Addr) {
 	le := binary.LittleEndian
 	le.PutUint16(b, headerMagic)
-	if b[headerOffVersion] = formatVersion; h.Hollow {
+	b[headerOffVersion] = formatVersion
+	if h.Hollow {
 		b[headerOffVersion] = hollowVersion
 	}
 	b[headerOffPool] = byte(a.Pool)

@@ -195,7 +195,8 @@ func FuzzDecode(f *testing.F) {
 		}
 		if h, ok, err := decodeHeader(b, testService, a); err == nil && ok {
 			c := make([]byte, headerBytes)
-			if h.encode(c, testService, a); !bytes.Equal(b, c) {
+			h.encode(c, testService, a)
+			if !bytes.Equal(b, c) {
 				t.Errorf("header %+v is encoded to different bytes", h)
 			}
 		}

@@ -26,7 +26,8 @@ func (p *Pools) FindGaps(blocks []Stored) (gaps []int, err error) {
 		if start+b.Length <= dataEnd {
 			continue
 		}
-		if dataEnd, err = fsbackend.NextHole(h, start); err != nil {
+		dataEnd, err = fsbackend.NextHole(h, start)
+		if err != nil {
 			return nil, fault.Wrap(fault.Unavailable, err, "pools: find the end of %s", f.name)
 		}
 		if start+b.Length > dataEnd {

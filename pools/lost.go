@@ -50,7 +50,8 @@ func (p *Pools) noteDamage(f *file, field *error, damage error) {
 
 // reserveIn is file.reserveBelow, and opens the file. So no write finds that its file is missing.
 func (p *Pools) reserveIn(f *file, limit uint32) (block uint32, ok bool) {
-	if block, ok = f.reserveBelow(limit); !ok {
+	block, ok = f.reserveBelow(limit)
+	if !ok {
 		return 0, false
 	}
 	if _, err := p.handle(f); errors.Is(err, fault.Corrupt) { // the write reports any other error

@@ -27,7 +27,10 @@ import (
 // A file of a newer ostor makes Open fail, because it would be removed when it looks unused.
 func Open(ctx context.Context, opts Options, records iter.Seq2[RegionID, RegionRecord]) (*Pools, error) {
 	p := &Pools{opts: opts, log: cmp.Or(opts.Logger, slog.Default()).With("component", "pools")}
-	p.staging.New = func() any { b := fsbackend.AlignedBuffer(stagingBytes); return &b }
+	p.staging.New = func() any {
+		b := fsbackend.AlignedBuffer(stagingBytes)
+		return &b
+	}
 	if p.opts.Geometry == nil {
 		p.opts.Geometry = DefaultGeometry
 	}

@@ -103,7 +103,8 @@ func (p *Pools) create(k Pool, pl *pool, n int) ([]*file, error) {
 	err := doAll(files, p.createFile)
 	files = slices.DeleteFunc(files, func(f *file) bool { return f.h == nil })
 	if err == nil && len(files) > 0 {
-		if err = p.opts.FS.SyncDir(fsbackend.GenerationDir(p.opts.Dir, p.opts.Home)); err != nil {
+		err = p.opts.FS.SyncDir(fsbackend.GenerationDir(p.opts.Dir, p.opts.Home))
+		if err != nil {
 			err = p.writeFailed(err, "create "+files[0].name)
 		}
 	}
@@ -136,7 +137,8 @@ func (p *Pools) createFile(f *file) error {
 		f.h = h
 		fsbackend.MarkApart(h)
 		sys := System{p.opts.Service, f.id, f.geo, time.Now().UnixMilli()}
-		if _, err = h.WriteAt(sys.Encode(), 0); err == nil {
+		_, err = h.WriteAt(sys.Encode(), 0)
+		if err == nil {
 			err = h.Datasync()
 		}
 	}

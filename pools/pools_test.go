@@ -375,7 +375,10 @@ func TestPunchEmpty(t *testing.T) {
 		p.Free(it.Addr)
 	}
 	checked := 0
-	owned := func() error { checked++; return nil }
+	owned := func() error {
+		checked++
+		return nil
+	}
 	if n, err := p.PunchEmpty(t.Context(), 10, owned); n != 0 || err != nil || checked != 0 {
 		t.Errorf("punched %d regions that were used a moment ago: %v", n, err)
 	}
@@ -506,7 +509,10 @@ func TestDamagedSystemBlock(t *testing.T) {
 			t.Errorf("block %v of the damaged file was reserved", a)
 		}
 		n := 0
-		err := q.Headers(t.Context(), it.Addr.FileID, func(in Inspected) error { n++; return in.Err })
+		err := q.Headers(t.Context(), it.Addr.FileID, func(in Inspected) error {
+			n++
+			return in.Err
+		})
 		if err != nil || n != 1 {
 			t.Errorf("%d headers, %v", n, err)
 		}
@@ -605,7 +611,8 @@ func TestReserveApart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if files[a.FileID] = true; !c.together {
+			files[a.FileID] = true
+			if !c.together {
 				started()
 			}
 		}

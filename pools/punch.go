@@ -75,7 +75,8 @@ func (p *Pools) punch(ctx context.Context, limit int, checkOwner func() error, r
 			break
 		}
 		holes, err := p.punchFile(f, limit-n, rule, owned)
-		if n += holes; holes > 0 {
+		n += holes
+		if holes > 0 {
 			p.holes.observe(p.opts.FS, f.name)
 		}
 		switch {
@@ -121,7 +122,8 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 		if end-first == f.geo.BlocksPerRegion { // nobody needs its headers either
 			off = f.geo.regionOffset(f.id.Pool, first/f.geo.BlocksPerRegion)
 		}
-		if err = owned(); err == nil {
+		err = owned()
+		if err == nil {
 			err = h.do(func(h fsbackend.File) error {
 				err := h.PunchHole(off, to-off)
 				if fsbackend.MayStillHappen(err) {

@@ -116,7 +116,10 @@ func TestShrinkBesideWrites(t *testing.T) {
 		})
 	}
 	done := make(chan struct{})
-	go func() { writers.Wait(); close(done) }()
+	go func() {
+		writers.Wait()
+		close(done)
+	}()
 	for {
 		p.Age()
 		p.Age()

@@ -56,7 +56,8 @@ func (r *Reader) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, of
 	r.mu.Unlock()
 	if f == nil {
 		var err error
-		if f, err = r.open(a.FileID); err != nil {
+		f, err = r.open(a.FileID)
+		if err != nil {
 			return verified.Bytes{}, fault.Wrap(fault.Unavailable, err, "pools: open %s", a.FileID)
 		}
 	}
@@ -66,7 +67,8 @@ func (r *Reader) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, of
 func (r *Reader) open(id FileID) (*file, error) {
 	f := &file{id: id, name: id.Name(r.pools.opts.Dir)}
 	var err error
-	if f.h, err = r.pools.opts.FS.OpenRead(f.name); err != nil {
+	f.h, err = r.pools.opts.FS.OpenRead(f.name)
+	if err != nil {
 		return nil, err
 	}
 	sys, err := readSystemOf(f.h, fsbackend.File.ReadAt, f.name)
@@ -119,7 +121,8 @@ func (r *Reader) replace() {
 // Close closes all files when their reads have ended. It does not wait for that.
 func (r *Reader) Close() {
 	r.mu.Lock()
-	if r.closed = true; r.timer != nil {
+	r.closed = true
+	if r.timer != nil {
 		r.timer.Stop()
 	}
 	r.mu.Unlock()

@@ -81,7 +81,8 @@ func (pl *pool) leastLoaded(limit int) (least *file, open int) {
 		if least == nil || f.load.Load() < least.load.Load() {
 			least = f
 		}
-		if open++; open == limit {
+		open++
+		if open == limit {
 			break
 		}
 	}

@@ -62,7 +62,8 @@ type group struct {
 func (gs *groups) join(item Payload) (g *group, leads bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	if leads = gs.open == nil; leads {
+	leads = gs.open == nil
+	if leads {
 		gs.open = &group{after: gs.last, done: make(chan struct{}), grown: make(chan struct{}, 1)}
 		gs.last = gs.open.done
 	}
@@ -85,7 +86,8 @@ func (gs *groups) lead(g *group, w *Writer, k Pool) (err error) {
 			want = 0
 		}
 		var items []Payload
-		if items, closed = gs.take(g, want); err == nil {
+		items, closed = gs.take(g, want)
+		if err == nil {
 			err = w.WritePayloads(context.Background(), items)
 		}
 	}
@@ -104,7 +106,8 @@ func (gs *groups) plan(k Pool) int {
 	if want < minGathered {
 		return 0
 	}
-	if gs.rounds++; gs.rounds%probeEvery == 0 {
+	gs.rounds++
+	if gs.rounds%probeEvery == 0 {
 		want *= 2
 	}
 	return min(want, int(gatherBytes/k.BlockBytes()))
@@ -115,7 +118,8 @@ func (gs *groups) take(g *group, want int) (items []Payload, closed bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	items, g.unwritten = g.unwritten, nil
-	if closed = g.members >= want; closed {
+	closed = g.members >= want
+	if closed {
 		gs.open = nil
 	}
 	return items, closed
