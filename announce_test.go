@@ -63,6 +63,7 @@ func TestFirstUserStaysNew(t *testing.T) {
 // oneVolume returns the settings of a store whose directory also has the files of the host.
 func oneVolume(t *testing.T, dir string) daemon.Config {
 	c, _ := smallStore(t)
-	c.Local, c.Run = filepath.Join(dir, "local"), filepath.Join(dir, "run")
+	c.Local = filepath.Join(dir, "local")
+	c.Run = filepath.Join(dir, "run")
 	return c
 }

@@ -129,7 +129,10 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err != nil {
 		return nil, err
 	}
-	env.OnLost, env.AwaitSpace, env.Closed, env.MinIONames = o.OnLost, true, o.Fill != nil, o.MinIONames
+	env.OnLost = o.OnLost
+	env.AwaitSpace = true
+	env.Closed = o.Fill != nil
+	env.MinIONames = o.MinIONames
 	if err := env.ReadGatewayFiles(); err != nil {
 		return nil, err
 	}
@@ -268,7 +271,8 @@ func (s *Server) startServices(ctx context.Context) error {
 	if err := e.WatchMount(s.running, s.loseMount); err != nil {
 		return err
 	}
-	s.Volume, s.unannounced = v.ID.String(), discovery.UnannouncedUser{FS: e.FS, Volume: v.ID}
+	s.Volume = v.ID.String()
+	s.unannounced = discovery.UnannouncedUser{FS: e.FS, Volume: v.ID}
 	s.topology, err = e.Topology(v)
 	if err != nil {
 		return err
@@ -359,7 +363,8 @@ func (s *Server) findKeys(ctx context.Context, accounts *account.Accounts) error
 	}
 	u.Keys = slices.DeleteFunc(u.Keys, func(k account.KeyPair) bool { return k.Inactive })
 	if !u.Disabled && len(u.Keys) > 0 {
-		s.AccessKey, s.SecretKey = u.Keys[0].AccessKey, u.Keys[0].Secret
+		s.AccessKey = u.Keys[0].AccessKey
+		s.SecretKey = u.Keys[0].Secret
 	}
 	return nil
 }

@@ -49,7 +49,9 @@ func TestRootKey(t *testing.T) {
 	}
 	var generated account.KeyPair
 	start(func() {
-		c.RootUser, c.RootPassword, c.DefaultBuckets = "root", "first-secret", []string{"pictures", " texts", ""}
+		c.RootUser = "root"
+		c.RootPassword = "first-secret"
+		c.DefaultBuckets = []string{"pictures", " texts", ""}
 	}, func(s *Server) {
 		if !s.NewUser || s.AccessKey != "root" || s.SecretKey != "first-secret" {
 			t.Errorf("new user %t, keys %s %s", s.NewUser, s.AccessKey, s.SecretKey)
@@ -68,7 +70,10 @@ func TestRootKey(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	start(func() { c.RootPassword, c.RootPasswordFile = "", file }, func(s *Server) {
+	start(func() {
+		c.RootPassword = ""
+		c.RootPasswordFile = file
+	}, func(s *Server) {
 		works(s, "root", "first-secret", false)
 		works(s, "root", "second-secret", true)
 	})
@@ -102,7 +107,8 @@ func TestGuessableRootPassword(t *testing.T) {
 	t.Parallel()
 	for password, warns := range map[string]bool{"${ROOT_PASSWORD}": true, "$upersecret": false} {
 		c, dir := smallStore(t)
-		c.RootUser, c.RootPassword = "root", password
+		c.RootUser = "root"
+		c.RootPassword = password
 		var log strings.Builder
 		s, err := Start(t.Context(), Options{Dir: dir, Config: &c, Log: slog.New(slog.NewTextHandler(&log, nil))})
 		if err != nil {

@@ -23,12 +23,22 @@ func TestMistakesInFiles(t *testing.T) {
 	}
 	files := map[string]bool{wrong: true, "/dev/zero": true, t.TempDir(): true, wrong + ".missing": false}
 	for flag, set := range map[string]func(c *daemon.Config, file string){
-		"--sign-on":     func(c *daemon.Config, file string) { c.SignOn = file },
-		"--https-cert":  func(c *daemon.Config, file string) { c.HTTPSCert, c.HTTPSKey = file, file },
-		"--tls-cert":    func(c *daemon.Config, file string) { c.TLSCert, c.TLSKey, c.TLSCA = file, file, file },
+		"--sign-on": func(c *daemon.Config, file string) { c.SignOn = file },
+		"--https-cert": func(c *daemon.Config, file string) {
+			c.HTTPSCert = file
+			c.HTTPSKey = file
+		},
+		"--tls-cert": func(c *daemon.Config, file string) {
+			c.TLSCert = file
+			c.TLSKey = file
+			c.TLSCA = file
+		},
 		"--kms":         func(c *daemon.Config, file string) { c.KMS = file },
 		"--cluster-key": func(c *daemon.Config, file string) { c.Key = file },
-		"--oidc-issuer": func(c *daemon.Config, file string) { c.OIDCIssuer, c.OIDCCA = "https://127.0.0.1:1", file },
+		"--oidc-issuer": func(c *daemon.Config, file string) {
+			c.OIDCIssuer = "https://127.0.0.1:1"
+			c.OIDCCA = file
+		},
 	} {
 		for file, lasts := range files {
 			c := storetest.Config(t)
