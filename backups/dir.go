@@ -353,7 +353,8 @@ func (d *Dir) needed(limit time.Time) (needed map[string]bool, fallbacks []*File
 			chain, err := d.chain(f)
 			isFallback := old && (whole && !complete || err == nil && !seen[f.Service])
 			if isFallback {
-				fallbacks, seen[f.Service] = append(fallbacks, f), true
+				fallbacks = append(fallbacks, f)
+				seen[f.Service] = true
 			}
 			// Until a complete fallback is seen, an unreadable file may be the last good one.
 			needed[p.dir] = needed[p.dir] || err != nil && !complete

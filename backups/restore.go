@@ -95,7 +95,8 @@ func (d *Dir) state(f *File) (s State, err error) {
 	}
 	for i := range d.points {
 		if d.points[i].Time.Equal(f.time) {
-			s.Volume, err = d.points[i].Volume, cmp.Or(err, d.points[i].Newer)
+			s.Volume = d.points[i].Volume
+			err = cmp.Or(err, d.points[i].Newer)
 		}
 	}
 	return s, err

@@ -84,7 +84,8 @@ func Run(ctx context.Context, path string, src Source, keepSince time.Time, prog
 		if full && removed > 0 && perr == nil { // there is space now
 			r, _, err = d.addStable(ctx, src, progress)
 		}
-		r.Removed, err = removed, cmp.Or(err, perr)
+		r.Removed = removed
+		err = cmp.Or(err, perr)
 	}
 	if err == nil {
 		err = checkPresent(path, &r.Point, src.Keys)

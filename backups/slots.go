@@ -98,7 +98,9 @@ func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error
 	if heir < 0 {
 		return nil, nil, now.CanRestoreSlots(p.Volume)
 	}
-	table, v, point := *owners, *p.Volume, *p
+	table := *owners
+	v := *p.Volume
+	point := *p
 	for slot, id := range table.Of {
 		if !stays(id) {
 			table.Of[slot] = v.Names[heir]

@@ -158,7 +158,8 @@ func (m *move) restoreAll(d *Dir) (keys int, lacks bool) {
 	must.Succeed(m, err)
 	for i, id := range p.Volume.Names {
 		n, missing := m.restore(p.Volume, id, &states[i])
-		keys, lacks = keys+n, lacks || missing
+		keys += n
+		lacks = lacks || missing
 	}
 	return keys, lacks
 }

@@ -24,7 +24,8 @@ func (d *Dir) readChains(ctx context.Context, files []*File) (damage error) {
 				break
 			}
 			if !part.read {
-				part.Err, part.read = verifyFile(part.Path), true
+				part.Err = verifyFile(part.Path)
+				part.read = true
 			}
 			err = part.Err
 		}
@@ -85,7 +86,8 @@ func (d *Dir) Survey() []Point {
 	for _, p := range slices.Backward(d.points) {
 		for i := range p.Files {
 			if f := &p.Files[i]; f.Err == nil && f.Bytes <= left {
-				f.Err, left = verifyFile(f.Path), left-f.Bytes
+				f.Err = verifyFile(f.Path)
+				left -= f.Bytes
 			}
 		}
 	}
