@@ -57,7 +57,8 @@ func (f *File) Apply(ctx context.Context, send admin.Sender, o Options) (Report,
 		if err != nil {
 			return report, fmt.Errorf("%s: %w", f.name, err)
 		}
-		plans, report.Kept = append(plans, plan.Changes), append(report.Kept, plan.Kept...)
+		plans = append(plans, plan.Changes)
+		report.Kept = append(report.Kept, plan.Kept...)
 		bar.Add(1)
 	}
 	planned := slices.Concat(plans...)
@@ -78,7 +79,9 @@ func (f *File) Apply(ctx context.Context, send admin.Sender, o Options) (Report,
 			if err != nil {
 				return report, fmt.Errorf("%s: %w; a part may be applied, and another run does the rest", f.name, err)
 			}
-			report.Changes, done, more = append(report.Changes, r.Changes...), done+len(r.Changes), r.More
+			report.Changes = append(report.Changes, r.Changes...)
+			done += len(r.Changes)
+			more = r.More
 			bar.Add(int64(len(r.Changes)))
 		}
 	}

@@ -21,9 +21,11 @@ import (
 // newStore makes an empty store, which becomes the store of this host.
 func newStore(t *testing.T) string {
 	t.Helper()
-	dir, tmp := t.TempDir(), shortdir.New(t)
+	dir := t.TempDir()
+	tmp := shortdir.New(t)
 	c := daemon.Defaults()
-	c.Local, c.Run = filepath.Join(tmp, "local"), filepath.Join(tmp, "run")
+	c.Local = filepath.Join(tmp, "local")
+	c.Run = filepath.Join(tmp, "run")
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
 	must.Succeed(t, err)
 	_, err = daemon.InitVolume(e.FS, c)

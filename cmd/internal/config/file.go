@@ -41,7 +41,8 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 	values := map[string]value{}
 	for _, e := range entries {
 		e.source = source{Kind: fromFile, File: file, Line: e.line}
-		name, place := settings.Spelled(parse.Trim(e.key)), e.place()
+		name := settings.Spelled(parse.Trim(e.key))
+		place := e.place()
 		known := slices.Contains(hostNames, name)
 		former, twice := values[name]
 		switch {

@@ -43,12 +43,14 @@ func parseYAML(text []byte) (entries []entry, err error) {
 		return nil, errManyKeys
 	}
 	for pair := range slices.Chunk(root.Content, 2) {
-		key, n := pair[0].Value, pair[1]
+		key := pair[0].Value
+		n := pair[1]
 		e, err := yamlEntry(yamldoc.Target(n), false)
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, err, "%.60q in line %d", key, n.Line)
 		}
-		e.key, e.line = key, n.Line
+		e.key = key
+		e.line = n.Line
 		if s := settings.Find(settings.Spelled(key)); s != nil && s.Hide == settings.HideValue {
 			e.written = writtenYAML(text, n)
 		}
@@ -78,7 +80,8 @@ func yamlEntry(n *yaml.Node, inList bool) (e entry, err error) {
 	case tag == "!!binary":
 		err = n.Decode(&e.text)
 	default:
-		e.text, e.isNumber = n.Value, tag == "!!int" || tag == "!!float"
+		e.text = n.Value
+		e.isNumber = tag == "!!int" || tag == "!!float"
 	}
 	return e, err
 }
@@ -117,7 +120,8 @@ func parseJSON(text []byte) (entries []entry, err error) {
 			return nil, err
 		}
 		e := jsonEntry(v)
-		e.key, e.line = key.(string), line
+		e.key = key.(string)
+		e.line = line
 		entries = append(entries, e)
 	}
 	return entries, nil
@@ -132,14 +136,16 @@ func jsonEntry(v any) (e entry) {
 	case bool:
 		e.text = strconv.FormatBool(v)
 	case json.Number:
-		e.text, e.isNumber = v.String(), true
+		e.text = v.String()
+		e.isNumber = true
 	case []any:
 		e.isList = true
 		for _, item := range v {
 			e.add(jsonEntry(item))
 		}
 	case map[string]any:
-		e.isNull, e.isSection = len(v) == 0, len(v) > 0
+		e.isNull = len(v) == 0
+		e.isSection = len(v) > 0
 	}
 	return e
 }
@@ -206,14 +212,16 @@ func tomlCause(err error) string {
 func tomlEntry(n *unstable.Node) (e entry) {
 	switch n.Kind {
 	case unstable.InlineTable:
-		e.isNull, e.isSection = n.Child() == nil, n.Child() != nil
+		e.isNull = n.Child() == nil
+		e.isSection = n.Child() != nil
 	case unstable.Array:
 		e.isList = true
 		for items := n.Children(); items.Next(); {
 			e.add(tomlEntry(items.Node()))
 		}
 	default:
-		e.text, e.isNumber = string(n.Data), n.Kind == unstable.Integer || n.Kind == unstable.Float
+		e.text = string(n.Data)
+		e.isNumber = n.Kind == unstable.Integer || n.Kind == unstable.Float
 	}
 	return e
 }

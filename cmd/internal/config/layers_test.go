@@ -150,7 +150,8 @@ func TestUserDir(t *testing.T) {
 	if err != nil || !strings.HasPrefix(base, home) {
 		t.Fatal(base, err)
 	}
-	want, uid := filepath.Join(base, "ostor"), os.Geteuid()
+	want := filepath.Join(base, "ostor")
+	uid := os.Geteuid()
 	if err := os.MkdirAll(want, 0o700); err != nil {
 		t.Fatal(err)
 	}

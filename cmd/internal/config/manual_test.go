@@ -28,7 +28,8 @@ func TestManualHostSettings(t *testing.T) {
 		if s.HasFlag() {
 			name = "--" + name
 		}
-		preset, text := s.DefaultValue().Text, s.Meaning()
+		preset := s.DefaultValue().Text
+		text := s.Meaning()
 		if m := describedDefault.FindStringSubmatch(text); m != nil {
 			preset = cmp.Or(preset, m[1])
 			text = strings.TrimSuffix(text, m[0])

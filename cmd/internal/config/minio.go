@@ -165,8 +165,10 @@ func (m *MinIOVariables) Ignore(name string) {
 func (m *MinIOVariables) TakeOlderKeys(c *daemon.Config) {
 	if c.RootUser+c.RootUserFile+c.RootPassword+c.RootPasswordFile == "" &&
 		hasKeyVariable("ACCESS_KEY") && hasKeyVariable("SECRET_KEY") {
-		c.RootUser, c.RootUserFile = m.Get("ACCESS_KEY"), m.Get("ACCESS_KEY_FILE")
-		c.RootPassword, c.RootPasswordFile = m.Get("SECRET_KEY"), m.Get("SECRET_KEY_FILE")
+		c.RootUser = m.Get("ACCESS_KEY")
+		c.RootUserFile = m.Get("ACCESS_KEY_FILE")
+		c.RootPassword = m.Get("SECRET_KEY")
+		c.RootPasswordFile = m.Get("SECRET_KEY_FILE")
 	}
 }
 

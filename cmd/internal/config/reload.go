@@ -45,7 +45,8 @@ func (s Service) Attach(cmd *cobra.Command) {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		// A SIGHUP waits here until the settings are read. It is caught until the process ends, so
 		// that it cannot cut a clean stop short either.
-		terminal, hangups := outputTerminal(), make(chan os.Signal, 1)
+		terminal := outputTerminal()
+		hangups := make(chan os.Signal, 1)
 		signal.Notify(hangups, syscall.SIGHUP)
 		if !loglevel.IsChild() { // A child has all its settings from its agent.
 			r.readStore(args)

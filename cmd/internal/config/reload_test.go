@@ -16,7 +16,8 @@ import (
 // startService reads the settings of a service for the first time, and returns its log.
 func startService(t *testing.T, s Service, args ...string) (*reloader, *strings.Builder) {
 	t.Helper()
-	cmd, log := &cobra.Command{Use: "ostor-x"}, new(strings.Builder)
+	cmd := &cobra.Command{Use: "ostor-x"}
+	log := new(strings.Builder)
 	cmd.SetErr(log)
 	r := s.newReloader(cmd)
 	if err := cmd.ParseFlags(args); err != nil {
@@ -55,7 +56,8 @@ func TestReload(t *testing.T) {
 		}
 		log.Reset()
 		r.reload()
-		rest, ok := log.String(), !strings.Contains(log.String(), "hush")
+		rest := log.String()
+		ok := !strings.Contains(log.String(), "hush")
 		for _, want := range step.want {
 			var found bool
 			_, rest, found = strings.Cut(rest, want)

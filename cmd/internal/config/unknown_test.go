@@ -14,7 +14,8 @@ import (
 // fails before it reads them.
 func stderrOf(args ...string) string {
 	root := &cobra.Command{Use: "ostor-x", SilenceErrors: true, SilenceUsage: true}
-	with, early := &cobra.Command{Use: "with"}, &cobra.Command{Use: "early"}
+	with := &cobra.Command{Use: "with"}
+	early := &cobra.Command{Use: "early"}
 	read := Add(with, "log", "log-json")
 	with.RunE = func(*cobra.Command, []string) error {
 		_, err := read()

@@ -55,13 +55,17 @@ func writtenVariable(text []byte, key string, variables map[string]string) (w wr
 	rest := file[starts[len(starts)-1][1]:]
 	line, _, _ := strings.Cut(rest, "\n")
 	line = parse.Trim(line)
-	literal, word := line, comment.ReplaceAllString(line, "")
+	literal := line
+	word := comment.ReplaceAllString(line, "")
 	cut := strings.Contains(word, "#")
 	inner := quotedValue.FindStringSubmatch(line)
 	if inner != nil {
-		literal, word, cut = inner[1]+inner[2], inner[1]+inner[2], false
+		literal = inner[1] + inner[2]
+		word = inner[1] + inner[2]
+		cut = false
 	}
-	parsed, bySystemd := parse.Trim(variables[key]), parse.Trim(asSystemdReads(rest))
+	parsed := parse.Trim(variables[key])
+	bySystemd := parse.Trim(asSystemdReads(rest))
 	if parsed == bySystemd || parsed != "" && reference.MatchString(word) || parsed == "" && word == "" {
 		return w
 	}
@@ -102,7 +106,8 @@ func asSystemdReads(text string) string {
 		case !bare && (c == '"' || c == '\''):
 			quote = c
 		case bare || c != ' ' && c != '\t':
-			value, bare = append(value, c), true
+			value = append(value, c)
+			bare = true
 		}
 	}
 	return string(value)

@@ -15,7 +15,8 @@ import (
 func TestAcceptShortLog(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store many times")
-	dir, h := storetest.Copy(t), host(t)
+	dir := storetest.Copy(t)
+	h := host(t)
 	generations, err := filepath.Glob(filepath.Join(dir, "services", nsID, "gen", "*", "roots"))
 	if err != nil || len(generations) == 0 {
 		t.Fatalf("generations %q, %v", generations, err)

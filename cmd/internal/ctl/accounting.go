@@ -17,7 +17,8 @@ the volume exists, and changes nothing.
 		Example: `  ostor ctl add-acc -V 0100000000000001 -s /mnt/cluster`,
 		Args:    cobra.NoArgs,
 	}
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume")
 	cmd.Flags().StringP("storage", "s", "", "`DIR` where the storage is mounted; not used")
 	must(cmd.MarkFlagRequired("volume"))

@@ -119,9 +119,12 @@ func printWideStatus(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]age
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "TYPE\tSERVICE\tSTATUS\tUPTIME\tHOST\tVERSION\tADDRESS")
 	for _, r := range rows {
-		kind, id, host := status.TypeName(r.Service), r.Service.String(), hosts[r.Host]
+		kind := status.TypeName(r.Service)
+		id := r.Service.String()
+		host := hosts[r.Host]
 		if r.Service == 0 {
-			kind, id = "HOST", "-"
+			kind = "HOST"
+			id = "-"
 		}
 		escape.Printf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", kind, id, r.Status, r.Uptime.Truncate(time.Second),
 			cmp.Or(host.Name, r.Hostname, "-"), cmp.Or(host.Version, "-"), cmp.Or(r.Trouble, r.Address, "-"))
@@ -148,7 +151,8 @@ func printStatusJSON(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]age
 			Uptime: int64(r.Uptime / time.Second), Hostname: r.Hostname, Addrs: []string{}, Restarts: r.Restarts,
 			Trouble: r.Trouble, Version: hosts[r.Host].Version}
 		if r.Service == 0 {
-			j.Type, j.Service = "HOST", ""
+			j.Type = "HOST"
+			j.Service = ""
 		}
 		if r.Host != 0 {
 			j.Host = r.Host.String()

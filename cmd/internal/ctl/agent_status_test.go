@@ -102,7 +102,8 @@ func TestAgentStatus(t *testing.T) {
 		t.Errorf("%v, %v", rows, err)
 	}
 	cmd := root()
-	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SilenceErrors = true
+	cmd.SilenceUsage = true
 	cmd.SetArgs([]string{"agent-status", t.TempDir()})
 	if err := cmd.Execute(); !errors.Is(err, fault.NotFound) {
 		t.Errorf("a directory of nobody: %v", err)

@@ -66,7 +66,8 @@ either still be the last hash, or appear in the log:
 		if err != nil {
 			return err
 		}
-		ctx, out := cmd.Context(), cmd.OutOrStdout()
+		ctx := cmd.Context()
+		out := cmd.OutOrStdout()
 		people := &auditNames{store: &nameBook{settings: settings, dir: dir}}
 		withNames = withNames || progress.IsTerminal(out)
 		q := auditquery.Query{Since: begin, Subject: subject, AccessKey: accessKey, BothLines: asJSON}

@@ -57,7 +57,8 @@ func (n *auditNames) who(ctx context.Context, e *former.Entity) admin.Who {
 	if e.IsAccount() {
 		return w
 	}
-	w.User, w.Role = e.Name, e.Kind == entity.Role
+	w.User = e.Name
+	w.Role = e.Kind == entity.Role
 	if account := n.logged.Entity(e.AccountID); account != nil {
 		w.Account = account.Name
 	} else {

@@ -75,7 +75,8 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 	settings := config.Add(cmd, slices.Concat(repositoryFlags,
 		[]string{"backup-keep", "backup-rate", "cluster-key", "kms"},
 		allFlags)...)
-	out, flags := addResult(cmd), cmd.Flags()
+	out := addResult(cmd)
+	flags := cmd.Flags()
 	flags.BoolVar(&all, "all", false, "back up to --backup-dir; without --contents, only the names")
 	flags.BoolVar(&contents, "contents", false, "with --all: back up everything (default: the setting backup-contents)")
 	flags.DurationVar(&every, "every", 0,

@@ -115,7 +115,8 @@ func newSnapshotInfo(p *backups.Point) snapshotInfo {
 	for _, f := range p.Files {
 		i := fileInfo{Service: f.Service, Bytes: f.Bytes, Everything: f.Base == nameserver.BackupID{}}
 		if f.Err != nil {
-			i.Error, i.Everything = f.Err.Error(), false
+			i.Error = f.Err.Error()
+			i.Everything = false
 			info.Complete = false
 		}
 		info.Files = append(info.Files, i)
@@ -140,7 +141,8 @@ func (p *snapshotInfo) what() string {
 
 // files describes the files of a backup of names.
 func (p *snapshotInfo) files() string {
-	everything, damaged := 0, 0
+	everything := 0
+	damaged := 0
 	for _, f := range p.Files {
 		if f.Everything {
 			everything++
@@ -220,7 +222,8 @@ func listWhole(cmd *cobra.Command, c daemon.Config) ([]snapshotInfo, error) {
 	return snapshots, a.EachSnapshot(cmd.Context(), names, func(i int, p *repository.Snapshot) error {
 		snapshots[i] = snapshotInfo{Time: names[i].String(), Contents: true, Complete: p != nil, Files: []fileInfo{}}
 		if p != nil {
-			snapshots[i].Bytes, snapshots[i].Lost = p.Written, p.Lost
+			snapshots[i].Bytes = p.Written
+			snapshots[i].Lost = p.Lost
 		}
 		return nil
 	})

@@ -19,7 +19,8 @@ import (
 // names move. A restore returns to the time before.
 func TestBackupAll(t *testing.T) {
 	t.Parallel()
-	dir, to := storetest.Copy(t), t.TempDir()
+	dir := storetest.Copy(t)
+	to := t.TempDir()
 	h := host(t)
 	h.refused(fault.Invalid, "--backup-dir", "backup", dir, "--all")
 	h.refused(fault.NotFound, "is its file system mounted", "backup", dir, "--all", "--backup-dir", to+"/none")

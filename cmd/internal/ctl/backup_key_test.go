@@ -28,7 +28,9 @@ func isEmpty(dir string) bool {
 
 func TestNewRepositoryRefusesFlawedKey(t *testing.T) {
 	t.Parallel()
-	dir, to, h := storetest.Copy(t), t.TempDir(), host(t)
+	dir := storetest.Copy(t)
+	to := t.TempDir()
+	h := host(t)
 	for _, tc := range [][3]string{
 		{"--backup-key-file", saved(t, "key", ageRecipient), "public key"},
 		{"--backup-key-file", t.TempDir(), "is a directory"},
@@ -46,7 +48,9 @@ func TestNewRepositoryRefusesFlawedKey(t *testing.T) {
 
 func TestNamesAreNotRevealed(t *testing.T) {
 	t.Parallel()
-	dir, to, h := storetest.Copy(t), t.TempDir(), host(t)
+	dir := storetest.Copy(t)
+	to := t.TempDir()
+	h := host(t)
 	key := "--backup-key-file=" + saved(t, "key", "winter")
 	cut := "--config=" + saved(t, "c.env", "OSTOR_BACKUP_PASSPHRASE=winter#2026")
 	all := []string{"backup", dir, "--all", "--backup-dir", to}
@@ -67,7 +71,9 @@ func TestNamesAreNotRevealed(t *testing.T) {
 
 func TestListOfWrongRepository(t *testing.T) {
 	t.Parallel()
-	dir, top, h := storetest.Copy(t), t.TempDir(), host(t)
+	dir := storetest.Copy(t)
+	top := t.TempDir()
+	h := host(t)
 	to := filepath.Join(top, "site", "ostor")
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		t.Fatal(err)

@@ -183,7 +183,8 @@ func startNames(t *testing.T, n int) *liveStore {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.names, s.running = started, append(s.running, started)
+		s.names = started
+		s.running = append(s.running, started)
 	}
 	return s
 }

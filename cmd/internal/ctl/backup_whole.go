@@ -19,8 +19,10 @@ import (
 
 // backupWhole makes one backup, or one in each interval.
 func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
-	ctx, e := out.cmd.Context(), b.Env
-	b.Rate, b.Terminal = backup.RateOf(e.Config), out.cmd.ErrOrStderr()
+	ctx := out.cmd.Context()
+	e := b.Env
+	b.Rate = backup.RateOf(e.Config)
+	b.Terminal = out.cmd.ErrOrStderr()
 	if _, err := backupDir(e.Config); err != nil {
 		return err
 	}
@@ -55,7 +57,8 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 // backupEvery goes on after failures, unless the first backup shows that the settings are wrong.
 func backupEvery(ctx context.Context, b *backup.Backup, w *backup.Witness, out result) error {
 	for worked := false; ; {
-		begun, wait := time.Now(), b.Every
+		begun := time.Now()
+		wait := b.Every
 		keepSince, err := cli.ParseTime("backup-keep", b.Env.Config.BackupKeep, begun)
 		if err != nil {
 			return err

@@ -43,9 +43,11 @@ var notRepeated = []string{cli.MountFlag, "backup-dir", "all", "contents", "veri
 func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
 	resolved := map[string]string{"key-file": c.BackupKeyFile, "cluster-key": c.Key, "backup-profile": c.BackupProfile}
 	flags.VisitAll(func(f *pflag.Flag) {
-		name, setting := f.Name, f.Name
+		name := f.Name
+		setting := f.Name
 		if short := strings.TrimPrefix(name, "backup-"); short == "keep" || short == "key-file" || short == "rate" {
-			name, setting = short, "backup-"+short
+			name = short
+			setting = "backup-" + short
 		}
 		value := resolved[name]
 		if f.Changed {

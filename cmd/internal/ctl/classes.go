@@ -45,7 +45,8 @@ object's class, the client copies the object.
     --vstorage-attr "replicas=2:1 tier=1"`,
 		Args: cobra.NoArgs,
 	}
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	mount := cmd.Flags().StringP("storage", "s", "", "`DIR` where the storage is mounted, or its ostor directory")
 	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume")
 	class := cmd.Flags().Uint8P("class", "C", 0, "`CLASS`: 1 to 3")
@@ -117,7 +118,8 @@ size N". Then run cfg-storage to record the new attributes.
 		Args: cobra.NoArgs,
 	}
 	settings := config.Add(cmd, "local-dir", "run-dir")
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume")
 	class := cmd.Flags().Uint8P("class", "C", 0, "`CLASS`: 0 to 3")
 	text := cmd.Flags().String("vstorage-attr", "", "`ATTRIBUTES` for the file system")

@@ -12,7 +12,8 @@ import (
 func TestChangeNeedsClass(t *testing.T) {
 	t.Parallel()
 	cmd := root()
-	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SilenceErrors = true
+	cmd.SilenceUsage = true
 	cmd.SetArgs([]string{"cfg-storage", "-V", "0100000000000001", "--vstorage-attr", "replicas=2"})
 	if err := cmd.Execute(); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "needs --class") {
 		t.Error(err)

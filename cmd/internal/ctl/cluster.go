@@ -123,7 +123,8 @@ If the cluster has no configuration service, name the store with DIR or OSTOR_MO
   ostor cluster leave --dry-run`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	settings, out := config.Add(cmd, "local-dir"), addPlanOutput(cmd)
+	settings := config.Add(cmd, "local-dir")
+	out := addPlanOutput(cmd)
 	lost := cmd.Flags().Bool("lost", false, "clean up only this host, because its cluster or its store is gone")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *lost {
@@ -167,7 +168,8 @@ If the cluster has no configuration service, name the store with DIR or OSTOR_MO
   ostor cluster remove /mnt/cluster/ostor 10.0.0.3 --dry-run`,
 		Args: cobra.RangeArgs(1, 2),
 	}
-	settings, out := config.Add(cmd, "local-dir"), addPlanOutput(cmd)
+	settings := config.Add(cmd, "local-dir")
+	out := addPlanOutput(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		dir, host := args[:len(args)-1], args[len(args)-1]
 		if len(dir) == 1 && !isStore(dir[0]) && isStore(host) { // the order of ostor ctl remove-host
@@ -239,7 +241,8 @@ func (o planOutput) run(plan *hosts.Plan, dir string, done func(fields) string) 
 		escape.Printf(w, "[%d/%d] %s\n", len(steps), len(plan.Steps), s.Text)
 	}
 	facts := fields{"dry_run": *o.dryRun, "choices": append([]hosts.Choice{}, plan.Choices...)}
-	text, notes := "All checks have passed. This was a dry run, so nothing has changed.\n", []string{}
+	text := "All checks have passed. This was a dry run, so nothing has changed.\n"
+	notes := []string{}
 	if *o.dryRun {
 		for _, s := range plan.Steps {
 			show(s)

@@ -39,7 +39,8 @@ func TestMaintenance(t *testing.T) {
 	require.Succeed(t, discovery.PublishHeartbeat(fsys, off))
 	maintain := func(args ...string) error {
 		cmd := Cluster()
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SilenceErrors = true
+		cmd.SilenceUsage = true
 		cmd.SetOut(new(strings.Builder))
 		cmd.SetArgs(append([]string{"maintenance", dir}, args...))
 		return cmd.Execute()
@@ -82,7 +83,8 @@ func TestStatusWithoutMount(t *testing.T) {
 	for _, dir := range []string{t.TempDir() + "/not mounted", t.TempDir()} {
 		var out strings.Builder
 		cmd := root()
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SilenceErrors = true
+		cmd.SilenceUsage = true
 		cmd.SetOut(&out)
 		cmd.SetArgs([]string{"status", dir, "--json"})
 		err := cmd.Execute()

@@ -44,7 +44,8 @@ Exit codes: 0 all chosen hosts have restarted; 1 not all have, the message says 
   ostor cluster restart --dry-run      check that all hosts could restart
   ostor cluster restart /mnt/cluster/ostor --json`,
 	}
-	settings, out := config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir"), addResult(cmd)
+	settings := config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
+	out := addResult(cmd)
 	var r restart.Rollout
 	flags := cmd.Flags()
 	flags.BoolVar(&r.DryRun, "dry-run", false, "check the cluster and the settings, but restart nothing")

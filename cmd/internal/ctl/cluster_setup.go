@@ -82,7 +82,8 @@ to the store. If several hosts have new addresses, run it on one after the other
 func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
 	plan func(context.Context, hosts.Options, hosts.Wishes) (*hosts.Setup, error)) *cobra.Command {
 	var w hosts.Wishes
-	flags, out := cmd.Flags(), addPlanOutput(cmd)
+	flags := cmd.Flags()
+	out := addPlanOutput(cmd)
 	flags.StringVar(&w.Name, "hostname", "", "`NAME` of this host (default: the system's)")
 	flags.StringVar(&w.Address, "address", "", "IP `ADDRESS` or interface at which other hosts reach this one")
 	flags.StringVar(&w.Listen, "listen", "", "`ADDRESS:PORT` of S3 (default: port 9000 of --address)")

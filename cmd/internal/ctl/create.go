@@ -112,7 +112,8 @@ Then start the service: systemctl start ostor-cfgd.service
 		Args:    cobra.NoArgs,
 	}
 	settings := config.Add(cmd, "local-dir", "run-dir")
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	local := cmd.Flags().StringP("address", "a", "", "IP `ADDRESS` of this host")
 	must(errors.Join(cmd.MarkFlagRequired("name"), cmd.MarkFlagRequired("address")))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -144,7 +145,8 @@ To take a whole host out of a cluster, use ostor cluster leave instead.
 		Example: `  ostor ctl leave 10.0.0.3`,
 		Args:    cobra.ExactArgs(1),
 	}
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := flags.client().RemoveReplica(cmd.Context(), args[0])
 		if err != nil {
@@ -170,7 +172,8 @@ address of another replica into the file.
 		Example: `  ostor ctl init-storage -n 10.0.0.1 -s /mnt/cluster`,
 		Args:    cobra.NoArgs,
 	}
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	mount := cmd.Flags().StringP("storage", "s", "", "`DIR` where the file system is mounted")
 	sub := cmd.Flags().String("directory", "ostor", "`NAME` of the new directory")
 	name := cmd.Flags().

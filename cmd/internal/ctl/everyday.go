@@ -44,7 +44,8 @@ func Direct() []*cobra.Command {
 func Backup() *cobra.Command {
 	cmd, settings := newBackupCommand(true)
 	cli.TakeMount(cmd)
-	cmd.Use, cmd.Short = "backup [DIR] REPOSITORY", "save a snapshot of the whole store, while it runs"
+	cmd.Use = "backup [DIR] REPOSITORY"
+	cmd.Short = "save a snapshot of the whole store, while it runs"
 	cmd.Long = `backup saves a snapshot of the store in DIR to a repository, while clients keep working. A snapshot
 holds the whole store as of one moment: objects with their contents and versions, buckets, accounts,
 keys and settings. ostor restore brings the store or a single bucket back from a snapshot.
@@ -99,7 +100,8 @@ read the repository can read all objects and secret keys.
 func Restore() *cobra.Command {
 	cmd, settings := newRestoreCommand(true)
 	cli.TakeMount(cmd)
-	cmd.Use, cmd.Short = "restore REPOSITORY [DIR]", "bring the whole store or a bucket back from a snapshot"
+	cmd.Use = "restore REPOSITORY [DIR]"
+	cmd.Short = "bring the whole store or a bucket back from a snapshot"
 	cmd.Long = `restore brings back the whole store, or a single bucket, from a snapshot that ostor backup has saved
 in REPOSITORY. It uses the newest snapshot. With --at, it uses the last snapshot made at or before
 that time. If a restore is interrupted, run the same command again.

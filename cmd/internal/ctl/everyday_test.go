@@ -14,7 +14,8 @@ import (
 
 // TestEveryday types ostor backup and ostor restore as a new user might, in one directory.
 func TestEveryday(t *testing.T) {
-	h, store := host(t), storetest.Copy(t)
+	h := host(t)
+	store := storetest.Copy(t)
 	t.Chdir(t.TempDir())
 	t.Setenv("OSTOR_MOUNT", "")
 	t.Setenv("OSTOR_BACKUP_CONTENTS", "false")

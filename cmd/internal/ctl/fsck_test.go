@@ -152,7 +152,8 @@ func TestFsckRebuild(t *testing.T) {
 // TestFsckService checks single services: first they are stopped, then they run.
 func TestFsckService(t *testing.T) {
 	t.Parallel()
-	dir, tmp := storetest.Copy(t), shortdir.New(t)
+	dir := storetest.Copy(t)
+	tmp := shortdir.New(t)
 	check := func(state, id string, args ...string) {
 		t.Helper()
 		out, err := fsckOf(t, dir, append([]string{"--service", id}, args...)...)

@@ -41,7 +41,8 @@ servers.
 		Args: cobra.MaximumNArgs(1),
 	}
 	settings := config.Add(cmd, clientFlags...)
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume (default: the only one)")
 	var g discovery.Growth
 	cmd.Flags().IntVar(&g.Objects, "os-count", 0, "`NUMBER` of object servers to add")
@@ -69,7 +70,8 @@ servers.
 			return err
 		}
 		progressOf(out)("the volume has these new servers: " + strings.ReplaceAll(idLines(added), "\n", " "))
-		facts, text := fields{"volume": v.ID, "services": added}, idLines(added)
+		facts := fields{"volume": v.ID, "services": added}
+		text := idLines(added)
 		next, err := balanceNew(out, e, v.ID, added[:g.Names], *keep, facts)
 		if err != nil {
 			return fault.Wrap(fault.KindOf(err), err, "the servers are added, but some names have not moved yet; "+

@@ -37,7 +37,8 @@ Then start the agent: systemctl start ostor-agentd.service
 		Args: cobra.NoArgs,
 	}
 	settings := config.Add(cmd, "local-dir", "run-dir")
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	name := cmd.Flags().String("hostname", "", "`NAME` of this host (default: the system's)")
 	roles := cmd.Flags().StringSlice("roles", nil, "`ROLES` of this host: OBJ")
 	address := cmd.Flags().
@@ -81,7 +82,8 @@ comes back, it joins again.
   ostor ctl remove-host ostor-2 /mnt/cluster/ostor`,
 		Args: cobra.RangeArgs(1, 2),
 	}
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		h, err := removeHost(cmd.Context(), flags, args[0], args[1:])
 		if err != nil {
@@ -139,7 +141,8 @@ services are still on the host.
 After the maintenance, undrain-host lets the host run services again.
 
 ` + exitCodes
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		h, err := flags.client().FindHost(cmd.Context(), args[0])
 		if err != nil {
@@ -168,7 +171,8 @@ While the host is down, other hosts run its services. --remove ends a binding.
   ostor ctl bind --remove -S 0800000000000001`,
 		Args: cobra.NoArgs,
 	}
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	host := cmd.Flags().StringP("host", "H", "", "id or name of the `HOST`")
 	services := cmd.Flags().StringArrayP("service", "S", nil, "`ID` of a service; may be repeated")
 	remove := cmd.Flags().Bool("remove", false, "end the bindings of these services")

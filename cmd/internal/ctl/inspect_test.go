@@ -23,7 +23,8 @@ func inspectOf(t *testing.T, args ...string) (string, error) {
 	cmd := root()
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	cmd.SilenceUsage, cmd.SilenceErrors = true, true
+	cmd.SilenceUsage = true
+	cmd.SilenceErrors = true
 	cmd.SetArgs(append([]string{"inspect"}, args...))
 	err := cmd.ExecuteContext(t.Context())
 	return out.String(), err

@@ -88,7 +88,9 @@ func printJobs(w io.Writer, list daemon.JobList, now time.Time) error {
 	t := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(t, "HOST\tSERVICE\tJOB\tSTATE\tPROGRESS\tNEXT\tLAST ERROR")
 	for _, j := range list.Jobs {
-		service, next, lastError := "-", "-", cmp.Or(j.LastError, "-")
+		service := "-"
+		next := "-"
+		lastError := cmp.Or(j.LastError, "-")
 		if j.Service != 0 {
 			service = j.Service.String()
 			if progress.IsTerminal(w) {

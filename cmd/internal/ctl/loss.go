@@ -49,7 +49,8 @@ others hold current names. Objects whose names moved between these name servers 
   ostor ctl accept-loss /mnt/cluster/ostor --unfinished-restore`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	settings, out := config.Add(cmd, serviceFlags...), addResult(cmd)
+	settings := config.Add(cmd, serviceFlags...)
+	out := addResult(cmd)
 	cmd.Flags().BoolVar(&unfinished, "unfinished-restore", false, "give up a restore --all that was interrupted")
 	cmd.MarkFlagsMutuallyExclusive("service", "unfinished-restore")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -19,7 +19,8 @@ import (
 func TestAcceptLoss(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store many times")
-	dir, h := storetest.Copy(t), host(t)
+	dir := storetest.Copy(t)
+	h := host(t)
 	repair := []string{"fsck", dir, "--repair", "--orphan-age", "1ms"}
 	h.refused(fault.Precondition, "can start as it is", "accept-loss", dir, "--service", nsID)
 	if err := emptyDir(filepath.Join(dir, "services", nsID)); err != nil {
@@ -93,7 +94,8 @@ func TestRunningServices(t *testing.T) {
 // TestOneObject checks that commands with several results print one JSON object.
 func TestOneObject(t *testing.T) {
 	t.Parallel()
-	dir, h := storetest.Copy(t), host(t)
+	dir := storetest.Copy(t)
+	h := host(t)
 	var names struct {
 		IDs []cluster.ServiceID `json:"name_servers"`
 	}

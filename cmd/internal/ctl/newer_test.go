@@ -62,7 +62,8 @@ func (s *newerStore) refuses(args ...string) string {
 	case "inspect", "get-settings", "put-settings", "status": // they own no service
 		var b bytes.Buffer
 		cmd := root()
-		cmd.SilenceUsage, cmd.SilenceErrors = true, true
+		cmd.SilenceUsage = true
+		cmd.SilenceErrors = true
 		cmd.SetOut(&b)
 		cmd.SetArgs(args)
 		err = cmd.ExecuteContext(s.Context())
@@ -167,7 +168,8 @@ func (s *newerStore) update(service string, fn func(*store.Tx) error) {
 			s.Fatal(err)
 		}
 	}
-	ctx, id := context.Background(), idOf(service)
+	ctx := context.Background()
+	id := idOf(service)
 	e, err := daemon.OpenEnv(daemon.Config{Local: filepath.Join(s.local, "local"), Run: filepath.Join(s.local, "run"),
 		Profile: "safe"}, s.dir, slog.New(slog.DiscardHandler))
 	must(err)

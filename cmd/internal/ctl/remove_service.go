@@ -55,7 +55,8 @@ trash. To delete them, add --delete-orphans.
 		Args: cobra.RangeArgs(1, 2),
 	}
 	settings := config.Add(cmd, clientFlags...)
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	cancel := cmd.Flags().Bool("cancel", false, "end a removal that has not finished")
 	accept := cmd.Flags().Int64("accept-loss", -1, "lose up to `NUMBER` objects that cannot be read")
 	orphans := cmd.Flags().Bool("delete-orphans", false, "also delete objects without a name")
@@ -91,7 +92,8 @@ func removeService(out result, e *daemon.Env, flags *cfgFlags, r maintain.Remova
 	if err != nil {
 		return err
 	}
-	r.Profile, r.Progress = profile, progressOf(out)
+	r.Profile = profile
+	r.Progress = progressOf(out)
 	tell := maintain.WithoutRepeats(r.Progress)
 	r.Moving = func(p removal.Progress) { tell(progressText(p)) }
 	r.Moved = func(p removal.Progress) { printDamaged(out.cmd.ErrOrStderr(), p) }

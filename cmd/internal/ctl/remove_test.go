@@ -12,7 +12,8 @@ import (
 // TestRemove removes a stopped volume. It must be hard to do that by accident.
 func TestRemove(t *testing.T) {
 	t.Parallel()
-	dir, h := storetest.Copy(t), host(t)
+	dir := storetest.Copy(t)
+	h := host(t)
 	const volume = "0100000000000001"
 	h.refused(fault.Precondition, "has records of buckets and users", "remove-service", dir, nsID)
 	h.refused(fault.Precondition, "no other object server", "remove-service", dir, osID)

@@ -37,7 +37,8 @@ of the space. The ids of removed volumes and services are never used again.
 		Args: cobra.RangeArgs(1, 2),
 	}
 	settings := config.Add(cmd, clientFlags...)
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	confirmed := cmd.Flags().
 		String("delete-everything-in", "", "`VOLUME` again, to confirm that its data is not needed")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -16,7 +16,8 @@ import (
 // TestRestoreFiles has a stopped store whose last process has saved the descriptor of its volume.
 func TestRestoreFiles(t *testing.T) {
 	t.Parallel()
-	dir, h := storetest.Copy(t), host(t)
+	dir := storetest.Copy(t)
+	h := host(t)
 	restore := func(want string, flags ...string) string {
 		t.Helper()
 		out, err := withoutHost(t, append([]string{"restore-files", dir}, flags...)...)

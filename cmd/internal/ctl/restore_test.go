@@ -46,8 +46,15 @@ func newServedStore(t *testing.T) *servedStore {
 	tmp := shortdir.New(t)
 	s := &servedStore{ctlHost: &ctlHost{t, tmp}, dir: filepath.Join(tmp, "s3"), backups: t.TempDir()}
 	c := daemon.Defaults()
-	c.Local, c.Run, c.Log = filepath.Join(tmp, "local"), filepath.Join(tmp, "run"), "error"
-	c.Profile, c.Cache, c.Memtable, c.LogBytes, c.Objects, c.Garbage = "safe", 4, 2, 16, 2, 0
+	c.Local = filepath.Join(tmp, "local")
+	c.Run = filepath.Join(tmp, "run")
+	c.Log = "error"
+	c.Profile = "safe"
+	c.Cache = 4
+	c.Memtable = 2
+	c.LogBytes = 16
+	c.Objects = 2
+	c.Garbage = 0
 	s.config = c
 	t.Cleanup(s.down)
 	s.up()
@@ -83,8 +90,10 @@ func (s *servedStore) up() {
 
 func (s *servedStore) down() {
 	s.Helper()
-	server, running := s.server, s.running
-	s.server, s.running = nil, nil
+	server := s.server
+	running := s.running
+	s.server = nil
+	s.running = nil
 	if running != nil {
 		s.no(running.Close())
 	}
@@ -235,10 +244,13 @@ func TestRestoreFindsMoved(t *testing.T) {
 			t.Parallel()
 			s := newServedStore(t)
 			volume := s.running.Volume()
-			first, second, cold := volume.Class(0)[0], volume.Class(0)[1], volume.Class(1)[0]
+			first := volume.Class(0)[0]
+			second := volume.Class(0)[1]
+			cold := volume.Class(1)[0]
 			s.no(s.s3.EnableVersioning(t.Context(), servedBucket))
 			const size = 100 << 10
-			sse, twin := encrypt.NewSSE(), randomBytes(size)
+			sse := encrypt.NewSSE()
+			twin := randomBytes(size)
 			parts := s.upload("parts", nil, randomBytes(cluster.MinPartBytes), randomBytes(size))()
 			all := []storedVersion{
 				s.put("plain", randomBytes(size), nil), s.put("plain", randomBytes(size), nil), // an old version
@@ -314,7 +326,8 @@ func TestStatusOfLostContents(t *testing.T) {
 	t.Parallel()
 	s := newServedStore(t)
 	servers := s.running.Volume().Objects()
-	a, b := s.put("a", randomBytes(70_000), nil), s.put("b", randomBytes(70_000), nil)
+	a := s.put("a", randomBytes(70_000), nil)
+	b := s.put("b", randomBytes(70_000), nil)
 	s.must("everything", "backup", s.dir, "--all", "--backup-dir", s.backups)
 	s.wantStatus(1, "cannot restore the store")
 	copyElsewhere(t, s.dir)
@@ -368,7 +381,8 @@ func TestStatusOfLostContents(t *testing.T) {
 func TestRestoreBesideRunning(t *testing.T) {
 	t.Parallel()
 	st := startName(t)
-	h, to := &ctlHost{t, st.tmp}, t.TempDir()
+	h := &ctlHost{t, st.tmp}
+	to := t.TempDir()
 	objects, err := daemon.StartObject(t.Context(), st.env, st.volume.Objects()[0])
 	if err != nil {
 		t.Fatal(err)

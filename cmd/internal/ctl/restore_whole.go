@@ -108,7 +108,8 @@ func sameInThePast(cmd *cobra.Command, c daemon.Config, at time.Time) *repositor
 
 func (f *contentFlags) restoreFrom(a *repository.Repository, out result, at time.Time, run restoreFunc) (
 	*backup.Result, error) {
-	bar, stdout := progress.Start(out.cmd.ErrOrStderr(), "restoring", progress.Bytes), out.cmd.OutOrStdout()
+	bar := progress.Start(out.cmd.ErrOrStderr(), "restoring", progress.Bytes)
+	stdout := out.cmd.OutOrStdout()
 	defer bar.Finish()
 	defer out.cmd.SetOut(stdout)
 	out.cmd.SetOut(bar.Above(stdout))

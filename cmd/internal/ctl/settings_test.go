@@ -16,7 +16,8 @@ func TestSettings(t *testing.T) {
 	run := func(args ...string) (string, error) {
 		var out strings.Builder
 		cmd := root()
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SilenceErrors = true
+		cmd.SilenceUsage = true
 		cmd.SetOut(&out)
 		cmd.SetArgs(args)
 		err := cmd.Execute()

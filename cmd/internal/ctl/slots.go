@@ -165,7 +165,8 @@ remaining moves.
   ostor ctl slots balance /mnt/cluster/ostor --volume 0100000000000001`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	settings, out := config.Add(cmd, allFlags...), addResult(cmd)
+	settings := config.Add(cmd, allFlags...)
+	out := addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		e, err := openEnv(cmd, args, settings)
 		if err != nil {

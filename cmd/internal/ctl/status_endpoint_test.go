@@ -43,7 +43,8 @@ func TestStatusOfEndpoint(t *testing.T) {
 	ask := func(args ...string) (text string, code int, err error) {
 		var out strings.Builder
 		cmd := root()
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SilenceErrors = true
+		cmd.SilenceUsage = true
 		cmd.SetOut(&out)
 		cmd.SetArgs(append([]string{"status", "--endpoint-url", s.Endpoint}, args...))
 		err = cmd.Execute()

@@ -35,7 +35,8 @@ func statusOf(t *testing.T, dir string) (s status.Report, text string, code int)
 	for _, args := range [][]string{{"status", dir}, {"status", dir, "--json"}} {
 		var out strings.Builder
 		cmd := root()
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SilenceErrors = true
+		cmd.SilenceUsage = true
 		cmd.SetOut(&out)
 		cmd.SetArgs(args)
 		err := cmd.Execute()
@@ -67,7 +68,8 @@ func TestStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seq, versions := uint64(0), []string{"0.5.0", "0.5.0", "0.5.0"}
+	seq := uint64(0)
+	versions := []string{"0.5.0", "0.5.0", "0.5.0"}
 	// publish writes the heartbeats of three hosts, each with a name server, an object server and a
 	// gateway.
 	publish := func(change func(b *discovery.Heartbeat)) {

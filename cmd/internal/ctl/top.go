@@ -19,7 +19,8 @@ import (
 
 func topCommand() *cobra.Command {
 	var once, asJSON bool
-	every, by := 2*time.Second, "requests"
+	every := 2 * time.Second
+	by := "requests"
 	cmd := &cobra.Command{
 		Use:   "top [DIR]",
 		Short: "show the current load, and who causes it",
@@ -68,7 +69,8 @@ and exits.
 		}
 		names := &nameBook{settings: settings, dir: e.Path}
 		o := top.Options{Look: look, Names: names.namesOf, Dir: e.Path, Every: every, Sort: by}
-		in, out := int(os.Stdin.Fd()), int(os.Stdout.Fd())
+		in := int(os.Stdin.Fd())
+		out := int(os.Stdout.Fd())
 		if once || asJSON || !term.IsTerminal(in) || !term.IsTerminal(out) {
 			return topOnce(cmd, o, asJSON)
 		}

@@ -27,7 +27,8 @@ agents spread its name servers and object servers over the hosts. For three host
 		Args: cobra.NoArgs,
 	}
 	settings := config.Add(cmd, "cluster-key")
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	kind := cmd.Flags().String("type", "OBJ", "`TYPE` of the volume: OBJ")
 	mount := cmd.Flags().StringP("storage", "s", "", "`DIR` where the storage is mounted, or its ostor directory")
 	names := cmd.Flags().Int("ns-count", 1, "`NUMBER` of name servers")
@@ -42,7 +43,8 @@ agents spread its name servers and object servers over the hosts. For three host
 		if err != nil {
 			return err
 		}
-		c.Names, c.Objects = *names, *objects
+		c.Names = *names
+		c.Objects = *objects
 		v, err := flags.client().AddVolume(cmd.Context(), c, *mount, *text)
 		if err != nil {
 			return err
@@ -66,7 +68,8 @@ front of the gateways.
 		Args:    cobra.NoArgs,
 	}
 	settings := config.Add(cmd, "local-dir", "run-dir")
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	address := cmd.Flags().StringP("address", "a", "", "`ADDRESS:PORT` on which the gateway listens")
 	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume")
 	must(cmd.MarkFlagRequired("address"))
@@ -110,7 +113,8 @@ and stops it.
 		Example: `  ostor ctl remove-s3gw 8000000000000002`,
 		Args:    cobra.ExactArgs(1),
 	}
-	flags, out := addCfgFlags(cmd), addResult(cmd)
+	flags := addCfgFlags(cmd)
+	out := addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		n, err := cluster.ParseID(args[0])
 		if err != nil {

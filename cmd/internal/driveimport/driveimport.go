@@ -164,7 +164,8 @@ func (i *Import) prepare() (err error) {
 		if err := os.Remove(i.file(progressFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		i.notes.LastWrite, i.notes.Copied = last, false
+		i.notes.LastWrite = last
+		i.notes.Copied = false
 		return i.save()
 	case i.notes.Version != 0:
 		i.options.Log.Warn("MinIO has run since the import began, so it begins again")
@@ -175,7 +176,8 @@ func (i *Import) prepare() (err error) {
 		return fault.New(fault.Corrupt, "%s is missing, so %s may have the only copy of objects: restore that file",
 			i.file(notesFile), i.Store)
 	}
-	i.isEmpty, i.notes = true, notes{Version: notesVersion, LastWrite: last}
+	i.isEmpty = true
+	i.notes = notes{Version: notesVersion, LastWrite: last}
 	if err := os.RemoveAll(i.Store + discarded); err != nil {
 		return err
 	}

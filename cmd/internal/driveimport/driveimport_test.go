@@ -49,7 +49,8 @@ type site struct {
 func newSite(t testing.TB) *site {
 	s := &site{TB: t, dir: t.TempDir(), config: storetest.Config(t)}
 	s.config.New = true
-	s.config.RootUser, s.config.RootPassword = root.AccessKey, root.SecretKey
+	s.config.RootUser = root.AccessKey
+	s.config.RootPassword = root.SecretKey
 	s.options = Options{NoKMS: true, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Drive: miniodrive.Options{
 		KMSKey:    "key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
 		AccessKey: root.AccessKey, SecretKey: root.SecretKey}}
@@ -343,7 +344,8 @@ func TestOlderFormat(t *testing.T) {
 
 func TestEditedFile(t *testing.T) {
 	t.Parallel()
-	s, old := newSite(t).withFS().write(map[string]string{"local/a/file": "other"}), time.Now().Add(-time.Hour)
+	s := newSite(t).withFS().write(map[string]string{"local/a/file": "other"})
+	old := time.Now().Add(-time.Hour)
 	must.Succeed(t, os.Chtimes(s.dir+"/local/a/file", old, old))
 	must.Succeed(t, os.Chtimes(s.dir+"/.minio.sys/buckets/local/a/file/fs.json", old, old))
 	s.stops("does not have the MD5 of its ETag", "touch it")
@@ -364,7 +366,8 @@ func TestToAnotherServer(t *testing.T) {
 		return migrate.Keys(root), nil
 	})
 	must.Succeed(t, err)
-	damaged, folder := newSite(t).withXL(), newSite(t).write(map[string]string{"top.txt": "top", "a/b": "below"})
+	damaged := newSite(t).withXL()
+	folder := newSite(t).write(map[string]string{"top.txt": "top", "a/b": "below"})
 	damaged.damage("audit/dir/blocks")
 	folder.options.Drive.Into = "files"
 	for from, failed := range map[*site]int64{damaged: 1, folder: 0, newSite(t).withFS(): 0} {

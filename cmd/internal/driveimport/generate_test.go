@@ -122,7 +122,8 @@ func (s *site) writeFS(path string, v *stored) {
 
 // writeSettings writes the .metadata.bin of a bucket.
 func (s *site) writeSettings(bucket string, isXL bool, fields map[string]any) {
-	name, content := ".minio.sys/buckets/"+bucket+"/.metadata.bin", pack([]byte{1, 0, 1, 0}, fields)
+	name := ".minio.sys/buckets/" + bucket + "/.metadata.bin"
+	content := pack([]byte{1, 0, 1, 0}, fields)
 	s.write(map[string]string{bucket + "/": ""})
 	if isXL {
 		s.writeXL(name, &stored{modified: time.Now(), parts: map[int][]byte{1: content}})
@@ -185,7 +186,9 @@ func (o oddities) version() *stored {
 		v.meta["etag"] = "00112233445566778899aabbccddeeff"
 	}
 	if o.refusable && o.IntN(15) == 0 && len(v.parts) == 1 && len(v.content()) > 0 {
-		v.damaged, v.meta["etag"], v.modified = true, sum, now.Add(-time.Hour)
+		v.damaged = true
+		v.meta["etag"] = sum
+		v.modified = now.Add(-time.Hour)
 	}
 	for range o.IntN(5) {
 		maps.Copy(v.meta, oneOf(o, []map[string]string{
@@ -241,7 +244,8 @@ func (s *site) generate(o oddities) map[string][]*stored {
 	for _, bucket := range []string{"Photos", "minio", "xn--third"} {
 		s.writeSettings(bucket, o.isXL, o.settings())
 		for n := range 25 {
-			path, versions := bucket+"/"+o.key(100+n), []*stored{o.version()}
+			path := bucket + "/" + o.key(100+n)
+			versions := []*stored{o.version()}
 			if !o.isXL {
 				all[path] = versions
 				s.writeFS(path, versions[0])

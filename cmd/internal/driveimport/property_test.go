@@ -28,7 +28,8 @@ import (
 // stops before it has deleted a file, and ends with Skip. What is not named has arrived.
 func TestOddDrives(t *testing.T) {
 	t.Parallel()
-	seed, rounds := testseed.New(t), 4
+	seed := testseed.New(t)
+	rounds := 4
 	if longtest.On(t) {
 		rounds = 24
 	}
@@ -160,7 +161,8 @@ func (s *site) checkVersion(path string, v *stored, named string) {
 		s.Errorf("%.80q is of %s, and not of %s", path, reply.Header.Get("Last-Modified"), at)
 	}
 	for name, value := range v.meta {
-		header, word := http.CanonicalHeaderKey(name), strings.ToLower(name)
+		header := http.CanonicalHeaderKey(name)
+		word := strings.ToLower(name)
 		switch word {
 		case "x-amz-tagging":
 			header = "X-Amz-Tagging-Count"

@@ -36,7 +36,8 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	free, withOverhead := int64(available), func(bytes int64) int64 { return bytes + bytes/100 }
+	free := int64(available)
+	withOverhead := func(bytes int64) int64 { return bytes + bytes/100 }
 	need := withOverhead(s.Bytes) + s.Versions*versionBytes + baseBytes - used
 	advice := ", or let ostor delete each object from the drive once its copy is verified: --import-move " +
 		"(OSTOR_IMPORT_MOVE=true). MinIO cannot use the drive after that"
@@ -45,7 +46,8 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 		if i.drive.Format == miniodrive.FS {                      // otherwise each key frees a directory too
 			growth += s.Versions * nameBytes
 		}
-		need, advice = withOverhead(s.Largest)+growth+max(baseBytes-used, 0), ""
+		need = withOverhead(s.Largest) + growth + max(baseBytes-used, 0)
+		advice = ""
 	}
 	if need > free {
 		return 0, fault.New(fault.NoSpace, "the import needs %s in %s, which has %s free: make room%s",

@@ -304,7 +304,8 @@ func TestLeftoversOfUsers(t *testing.T) {
 // that may skip always ends.
 func TestDryRunOfUsers(t *testing.T) {
 	t.Parallel()
-	random, drives := testseed.Rand(t), 6
+	random := testseed.Rand(t)
+	drives := 6
 	if longtest.On(t) {
 		drives = 60
 	}

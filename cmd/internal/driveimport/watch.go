@@ -23,7 +23,8 @@ type watch struct {
 }
 
 func (i *Import) startWatch(cancel context.CancelCauseFunc) *watch {
-	w, since := &watch{Import: i}, i.notes.LastWrite
+	w := &watch{Import: i}
+	since := i.notes.LastWrite
 	w.stop = pause.Every(time.Second, func() {
 		if err := i.drive.CheckUnchanged(since); err != nil {
 			cancel(err)
@@ -37,7 +38,10 @@ func (i *Import) startWatch(cancel context.CancelCauseFunc) *watch {
 func (w *watch) follow(m *migrate.Migration, total *migrate.Survey) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.running, w.total, w.begun, w.logged = m, total, time.Now(), time.Time{}
+	w.running = m
+	w.total = total
+	w.begun = time.Now()
+	w.logged = time.Time{}
 }
 
 // logProgress logs after a second, and then less and less often, down to once a minute.
@@ -54,7 +58,8 @@ func (w *watch) logProgress(now time.Time) {
 		w.options.Log.Info("counting the objects", "versions", done.Versions)
 		return
 	}
-	all, skipped := migrate.Amount{Versions: w.total.Versions, Bytes: w.total.Bytes}, w.total.Skipped
+	all := migrate.Amount{Versions: w.total.Versions, Bytes: w.total.Bytes}
+	skipped := w.total.Skipped
 	percent, left := estimate(all, skipped, done, spent)
 	w.options.Log.Info("importing", "done", fmt.Sprintf("%d%%", percent),
 		"versions", fmt.Sprintf("%d of %d", min(skipped.Versions+done.Versions, all.Versions), all.Versions),

@@ -33,7 +33,8 @@ func (s *Setup) chooseAddress() error {
 	}
 	former := ""
 	if s.isMember() && daemon.IsForeignAddress(s.member.Address) {
-		former, kept = kept, ""
+		former = kept
+		kept = ""
 	}
 	if kept != "" && (s.Address == "" || s.Address == kept) {
 		s.Address = kept

@@ -114,8 +114,11 @@ func TestEndpoints(t *testing.T) {
 		{places: typed, want: "[fd00::1]:9000 none"},
 	} {
 		s := &Setup{site: &site{Settings: daemon.Defaults()}, Wishes: c.flags}
-		s.Address, s.Settings.Gateways, s.Settings.Console = "fd00::1", strings.Fields(c.set.Gateway), c.set.Console
-		s.old, s.places = c.old, c.places
+		s.Address = "fd00::1"
+		s.Settings.Gateways = strings.Fields(c.set.Gateway)
+		s.Settings.Console = c.set.Console
+		s.old = c.old
+		s.places = c.places
 		err := s.chooseListen()
 		if err == nil {
 			err = s.chooseConsole()

@@ -148,7 +148,8 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 		}
 	}
 	if v.ID == 0 {
-		s.Settings.Names, s.Settings.Objects = cmp.Or(n.Names, DefaultNames), cmp.Or(n.Objects, DefaultObjects)
+		s.Settings.Names = cmp.Or(n.Names, DefaultNames)
+		s.Settings.Objects = cmp.Or(n.Objects, DefaultObjects)
 		s.choose("servers", describe(s.Settings.Names, s.Settings.Objects), "--ns, --os")
 		_, err = daemon.AttributesFor(ctx, s.nearestDir(), n.Attributes)
 		return true, err

@@ -83,7 +83,10 @@ func (s *Setup) tryFile(dir, kind string, user *serviceUser) error {
 		return refuse("this host cannot write to %s (%v): each host of a cluster needs a mount on which root may "+
 			"write, and free space", dir, errors.Unwrap(err))
 	}
-	defer func() { _, _ = f.Close(), os.Remove(f.Name()) }()
+	defer func() {
+		_ = f.Close()
+		_ = os.Remove(f.Name())
+	}()
 	var problems []error
 	if info, err := f.Stat(); err == nil && time.Since(info.ModTime()).Abs() > time.Minute {
 		s.note("The clocks of this host and of the file system differ by %s. Run NTP on both.",

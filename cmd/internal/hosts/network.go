@@ -42,7 +42,8 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 	agentRuns := s.member.Address != "" || agentUnit.runs(ctx)
 	var s3, console []string // where our own units listen
 	if agentRuns {
-		s3, console = append([]string{s.old.Listen}, s.Settings.Gateways...), []string{s.Settings.Console}
+		s3 = append([]string{s.old.Listen}, s.Settings.Gateways...)
+		console = []string{s.Settings.Console}
 		for _, g := range s.gateways() {
 			s3 = append(s3, g.Address)
 		}

@@ -25,7 +25,8 @@ func (s *Setup) withAccounts(ctx context.Context, use func(*account.Accounts) er
 		return err
 	}
 	c := s.Settings
-	c.Log, c.Volume = "error", v.ID.String()
+	c.Log = "error"
+	c.Volume = v.ID.String()
 	running, err := daemon.FindRunning(c, s.Dir)
 	if err != nil {
 		return err

@@ -147,7 +147,8 @@ func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
 	if noMajority == nil || !s.keepsReplica() {
 		return noMajority
 	}
-	down, lost := cfgd.Unreachable(ctx, s.replicaAddresses()), 0
+	down := cfgd.Unreachable(ctx, s.replicaAddresses())
+	lost := 0
 	for _, h := range view.HostRows {
 		if r, _ := s.state.Replica(h.Host); h.Host != s.id && slices.Contains(down, r.Address) {
 			if alive, err := s.isAlive(ctx, h); err != nil {

@@ -84,7 +84,8 @@ func (s *Setup) checkKeyFiles() error {
 // chooseSettings chooses the addresses of S3 and the console. The operator's settings and the
 // choices of an earlier run stay, unless a flag changes them.
 func (s *Setup) chooseSettings() error {
-	old, chosen := &s.old, &s.chosen
+	old := &s.old
+	chosen := &s.chosen
 	text, err := parse.ReadFile(config.ClusterFile(), parse.SettingsLimit)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -105,7 +106,8 @@ func (s *Setup) chooseSettings() error {
 	if err := s.chooseConsole(); err != nil {
 		return err
 	}
-	chosen.Listen, chosen.Console = s.Listen, s.Console
+	chosen.Listen = s.Listen
+	chosen.Console = s.Console
 	return nil
 }
 
@@ -160,7 +162,8 @@ func (s *Setup) chooseListen() (err error) {
 
 // chooseConsole sets s.Console. Without a wish, it gets the port after that of S3.
 func (s *Setup) chooseConsole() (err error) {
-	set, old := s.Settings.Console, s.old.Console
+	set := s.Settings.Console
+	old := s.old.Console
 	isOperators := s.places["console"] != ""
 	if isOperators && set == "" { // an agent then runs no console
 		set = daemon.NoConsole

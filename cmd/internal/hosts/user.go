@@ -31,7 +31,8 @@ func checkInstallation(ctx context.Context) (*serviceUser, error) {
 	var ids []uint32
 	for _, text := range append([]string{u.Uid, u.Gid}, groups...) {
 		id, malformed := strconv.ParseUint(text, 10, 32)
-		ids, err = append(ids, uint32(id)), errors.Join(err, malformed)
+		ids = append(ids, uint32(id))
+		err = errors.Join(err, malformed)
 	}
 	return &serviceUser{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, err
 }
@@ -40,7 +41,8 @@ func checkInstallation(ctx context.Context) (*serviceUser, error) {
 // tell that, because a mount can admit only root.
 func (u *serviceUser) lacks(ctx context.Context, right, path string) bool {
 	cmd := exec.CommandContext(ctx, "test", right, path)
-	cmd.Env, cmd.SysProcAttr = []string{}, &syscall.SysProcAttr{Credential: (*syscall.Credential)(u)}
+	cmd.Env = []string{}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: (*syscall.Credential)(u)}
 	_, failed := errors.AsType[*exec.ExitError](cmd.Run())
 	return failed
 }

@@ -37,7 +37,8 @@ func (in *inspector) log(f *file) error {
 	}
 	home := f.generation
 	if f.svc == nil {
-		home, f.number = h.Home, h.Number
+		home = h.Home
+		f.number = h.Number
 	}
 	in.Items++
 	in.line(f.abs, 0, "segment", field{"home", h.Home}, field{"number", h.Number}, field{"sequence", h.Sequence},

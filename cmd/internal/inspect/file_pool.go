@@ -47,7 +47,8 @@ func (in *inspector) pool(f *file) error {
 		field{"block_bytes", sys.File.Pool.BlockBytes()}, field{"blocks", sys.Geometry.Blocks()},
 		field{"blocks_per_region", sys.Geometry.BlocksPerRegion}, field{"regions", sys.Geometry.Regions},
 		field{"created_ms", sys.CreatedMs}, crcField(binary.LittleEndian.Uint32(b[pools.SystemBytes-4:])))
-	free, blank := 0, 0
+	free := 0
+	blank := 0
 	var seen bitmap
 	left := slices.Clone(blocks.owners) // without the headers that were found
 	_, err = pools.Inspect(in.ctx, f.fs, name, true, func(x pools.Inspected) error {

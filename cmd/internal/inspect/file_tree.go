@@ -15,7 +15,8 @@ func genDir(f *file) string { return fsbackend.GenerationDir(f.dir, f.generation
 // tree inspects a tree file. In a service's directory only the pages that the newest root reaches
 // are needed. A file by itself does not show which these are.
 func (in *inspector) tree(f *file) error {
-	generation, number := f.generation, uint32(f.number)
+	generation := f.generation
+	number := uint32(f.number)
 	var reached pageSet
 	whole := false
 	if f.svc == nil {
@@ -24,10 +25,12 @@ func (in *inspector) tree(f *file) error {
 			in.damage(f.abs, 0, "tree file", "a page with its address", "none")
 			return err
 		}
-		generation, number = id.Generation(), id.File()
+		generation = id.Generation()
+		number = id.File()
 	} else if in.opts.Check {
 		if s := in.load(f.svc); s != nil && s.Manifest != nil {
-			reached, whole = f.svc.reached, !f.svc.damaged
+			reached = f.svc.reached
+			whole = !f.svc.damaged
 		}
 	}
 	unused := 0

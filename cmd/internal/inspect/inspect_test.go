@@ -310,7 +310,8 @@ func TestForeignText(t *testing.T) {
 func TestBlankBlocks(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)
-	name, alone := storetest.First(t, dir, "services/"+osID+"/gen/*/pool-*"), filepath.Join(t.TempDir(), "pool")
+	name := storetest.First(t, dir, "services/"+osID+"/gen/*/pool-*")
+	alone := filepath.Join(t.TempDir(), "pool")
 	b, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)

@@ -87,9 +87,12 @@ func (in *inspector) load(s *service) *store.Inspected {
 		return &s.found
 	}
 	s.loaded = true
-	s.overlay, s.reached, s.decoder = make(map[string][]byte), pageSet{}, objserver.Decoder{NoText: true}
-	s.blocks, s.regions, s.moving = make(map[pools.FileID]*fileBlocks), make(map[pools.RegionID]pools.RegionRecord),
-		make(map[cluster.ObjectID]bool)
+	s.overlay = make(map[string][]byte)
+	s.reached = pageSet{}
+	s.decoder = objserver.Decoder{NoText: true}
+	s.blocks = make(map[pools.FileID]*fileBlocks)
+	s.regions = make(map[pools.RegionID]pools.RegionRecord)
+	s.moving = make(map[cluster.ObjectID]bool)
 	damage := func(err error) {
 		s.damaged = true
 		in.failed(filepath.Dir(s.abs), s.abs, "service", err)

@@ -13,7 +13,8 @@ import (
 // kinds.
 func TestUncachedReads(t *testing.T) {
 	t.Parallel()
-	dir, rng := t.TempDir(), rand.New(rand.NewPCG(1, 2))
+	dir := t.TempDir()
+	rng := rand.New(rand.NewPCG(1, 2))
 	want := make([]byte, 3*sequentialBytes+777)
 	for i := range want {
 		want[i] = byte(rng.Uint32())

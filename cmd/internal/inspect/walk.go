@@ -155,9 +155,12 @@ func (in *inspector) file(p string) error {
 		}
 	}
 	if f.svc != nil {
-		f.fs, f.dir = f.svc.fs, f.svc.dir
+		f.fs = f.svc.fs
+		f.dir = f.svc.dir
 	} else {
-		f.generation, f.fs, f.dir = 0, loneFS{path: p}, "lone"
+		f.generation = 0
+		f.fs = loneFS{path: p}
+		f.dir = "lone"
 	}
 	err := in.dispatch(f)
 	if errors.Is(err, fs.ErrNotExist) {

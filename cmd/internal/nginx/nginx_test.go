@@ -25,7 +25,8 @@ func TestHelp(t *testing.T) {
 func run(t *testing.T, dir string, args ...string) error {
 	t.Helper()
 	cmd := root()
-	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SilenceErrors = true
+	cmd.SilenceUsage = true
 	cmd.SetOut(io.Discard)
 	cmd.SetArgs(append(args, "--local-dir", filepath.Join(dir, "local"), "--file", filepath.Join(dir, "ostor-s3.conf")))
 	return cmd.Execute()
@@ -104,7 +105,8 @@ func TestRefused(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		cmd := root()
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SilenceErrors = true
+		cmd.SilenceUsage = true
 		file := filepath.Join(dir, "ostor-s3.conf")
 		cmd.SetArgs(append(strings.Fields(tc.args), "--local-dir", dir, "--file", file))
 		if err := cmd.Execute(); err == nil || !strings.Contains(err.Error(), tc.want) {

@@ -60,7 +60,8 @@ func Create(h Host, s Site) (_ Result, err error) {
 	if err != nil {
 		return Result{}, err
 	}
-	s.IPv6, s.Timeout = hasIPv6(), timeoutFor(h.Config.HoldFor)
+	s.IPv6 = hasIPv6()
+	s.Timeout = timeoutFor(h.Config.HoldFor)
 	text, err := s.render()
 	if err != nil {
 		return Result{}, err

@@ -33,9 +33,11 @@ type Site struct {
 
 // url returns where clients reach S3.
 func (s *Site) url() string {
-	scheme, standard := "http://", uint16(80)
+	scheme := "http://"
+	standard := uint16(80)
 	if s.SSL {
-		scheme, standard = "https://", 443
+		scheme = "https://"
+		standard = 443
 	}
 	if s.Port == standard {
 		return scheme + s.Domain

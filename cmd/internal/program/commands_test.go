@@ -144,7 +144,8 @@ func TestFirstHelp(t *testing.T) {
 		must.Succeed(t, err)
 		return string(out)
 	}
-	help, offered := run("--help"), "\n"+run("__complete", "")
+	help := run("--help")
+	offered := "\n" + run("__complete", "")
 	for _, name := range []string{"serve", "status", "fsck", "audit", "top", "jobs", "ctl"} {
 		if !strings.Contains(help, "\n  "+name+" ") || !strings.Contains(offered, "\n"+name+"\t") {
 			t.Errorf("the help or the completion lacks %s:\n%s%s", name, help, offered)
@@ -218,7 +219,8 @@ func TestWrongCommandLines(t *testing.T) {
 	} {
 		words := strings.Fields(line)
 		cmd := exec.CommandContext(t.Context(), filepath.Join(bin, words[0]), words[1:]...)
-		cmd.Dir, cmd.Env = bin, []string{"PATH=" + bin, "GORACE=atexit_sleep_ms=0"}
+		cmd.Dir = bin
+		cmd.Env = []string{"PATH=" + bin, "GORACE=atexit_sleep_ms=0"}
 		out, err := cmd.CombinedOutput()
 		if cmd.ProcessState.ExitCode() != cli.ExitUsage || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v, want %q:\n%s", line, err, want, out)

@@ -50,7 +50,8 @@ func TestManual(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		page, name := string(b), strings.TrimSuffix(filepath.Base(name), ".1")
+		page := string(b)
+		name := strings.TrimSuffix(filepath.Base(name), ".1")
 		if !strings.Contains(page, "\n.SH EXIT STATUS\n") {
 			t.Errorf("%s: its help has no paragraph that begins with \"Exit codes: \"", name)
 		}

@@ -48,7 +48,8 @@ func (c *Client) AddStorage(ctx context.Context, path, name string) (
 	}
 	changes := []*configuration.Change{{AddStorage: &configuration.Storage{URI: uri}}}
 	for _, v := range volumes {
-		changes, adopted = append(changes, &configuration.Change{AddVolume: v}), append(adopted, v.ID)
+		changes = append(changes, &configuration.Change{AddVolume: v})
+		adopted = append(adopted, v.ID)
 	}
 	for _, change := range changes {
 		s, err = configuration.Apply(s, change)

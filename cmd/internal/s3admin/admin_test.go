@@ -99,7 +99,8 @@ func (v *volume) run(t *testing.T, args ...string) (string, error) {
 		}}, err
 	}
 	root := rootCommand(open)
-	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SilenceErrors = true
+	root.SilenceUsage = true
 	var out bytes.Buffer
 	root.SetOut(&out)
 	root.SetArgs(append(args, "-V", "0100000000000002", "--mount", "/mnt"))

@@ -55,7 +55,8 @@ never deletes a bucket or an account.`
 // Apply returns ostor apply, which is ostor admin apply with the file as an argument.
 func Apply() *cobra.Command {
 	cmd := cli.TakeMount(newApply(open).Command)
-	cmd.Use, cmd.Args = "apply [DIR] FILE", cobra.MaximumNArgs(2)
+	cmd.Use = "apply [DIR] FILE"
+	cmd.Args = cobra.MaximumNArgs(2)
 	cmd.Example = `  openssl rand -hex 20 > web.secret
   ostor apply ./data store.yaml --dry-run
   ostor apply ./data store.yaml
@@ -130,7 +131,9 @@ func newApply(open opener) *subcommand {
 		return err
 	}).RunE
 	applyAndPrint := func(waiting context.Context, f *apply.File, args []string) error {
-		file, report, o.Progress = f, apply.Report{}, s.ErrOrStderr()
+		file = f
+		report = apply.Report{}
+		o.Progress = s.ErrOrStderr()
 		err := apply.Wait(waiting, *wait, func() error { return connectAndApply(s.Command, args) },
 			func(err error) { fmt.Fprintln(s.ErrOrStderr(), "waiting:", err) })
 		switch {

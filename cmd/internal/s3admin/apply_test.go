@@ -47,7 +47,8 @@ func startDeclaring(t *testing.T) *declaring {
 	d.useProfile(t)
 	d.endpoint, err = endpoint.Find(t.Context(), "", "shop")
 	must.Succeed(d, err)
-	d.sample, d.via = string(sample), []string{"--profile", "shop"}
+	d.sample = string(sample)
+	d.via = []string{"--profile", "shop"}
 	return d
 }
 
@@ -237,7 +238,8 @@ func TestApplyConflicts(t *testing.T) {
 func TestApplyTruncated(t *testing.T) {
 	d := startDeclaring(t)
 	d.apply(d.sample)
-	text, accepted := "", 0
+	text := ""
+	accepted := 0
 	for line := range strings.Lines(d.sample) {
 		for _, end := range []string{line[:len(line)-2], line} {
 			d.write(text + end)

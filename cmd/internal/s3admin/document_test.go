@@ -118,7 +118,8 @@ func play(t *testing.T, file string) {
 		if lines := strings.SplitAfter(out, "\n"); len(lines) > maxLines {
 			out = strings.Join(lines[:maxLines-1], "") + "...\n"
 		}
-		then, now := variables.FindAllString(before, -1), variables.FindAllString(out, -1)
+		then := variables.FindAllString(before, -1)
+		now := variables.FindAllString(out, -1)
 		for i := range min(len(then), len(now)) {
 			renamed[then[i]] = now[i]
 		}
@@ -140,7 +141,8 @@ func play(t *testing.T, file string) {
 func (s *server) recordUsage(t *testing.T) {
 	t.Helper()
 	c := daemon.Defaults()
-	c.Run, c.Log = s.runDir, "error"
+	c.Run = s.runDir
+	c.Log = "error"
 	running, err := daemon.FindRunning(c, s.dir)
 	if err != nil {
 		t.Fatal(err)

@@ -58,7 +58,8 @@ func (s *server) restart(t *testing.T) {
 // run runs ostor-s3-admin. Its standard input has a secret key.
 func (s *server) run(args ...string) (string, error) {
 	cmd := rootCommand(open)
-	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SilenceErrors = true
+	cmd.SilenceUsage = true
 	var out bytes.Buffer
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
@@ -221,7 +222,8 @@ bucket3    968d1a79968d1a79  2015-08-18T09:22:15.000Z   suspended               
 	}
 	b.Reset()
 	one := bucket("bucket1", "2017-12-21T12:42:46.000Z", "none", 0)
-	one.Owner, one.ACL = "d339edcf885eeafc", []admin.Grant{{Grantee: "d339edcf885eeafc", Permission: "FULL_CONTROL"}}
+	one.Owner = "d339edcf885eeafc"
+	one.ACL = []admin.Grant{{Grantee: "d339edcf885eeafc", Permission: "FULL_CONTROL"}}
 	if err := writeBucketInfo(&b, &one); err != nil {
 		t.Fatal(err)
 	}

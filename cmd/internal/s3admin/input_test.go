@@ -137,7 +137,8 @@ func TestOtherServers(t *testing.T) {
 		{200, "", "disable-user -i 1", "this is no S3 endpoint"},
 		{404, "not found", "list-all-buckets", "this is no S3 endpoint"},
 	} {
-		status, reply = c.status, c.reply
+		status = c.status
+		reply = c.reply
 		out, err := run(strings.Fields(c.args)...)
 		if err != nil {
 			out += err.Error()

@@ -62,7 +62,8 @@ func newVerb(open opener, use, short, long string, examples ...string) *verb {
 	name, wanted, _ := strings.Cut(use, " ")
 	s := newCommand(open, &cobra.Command{Use: name + " " + wanted, Short: short, Long: long,
 		Example: "  " + strings.Join(examples, "\n  ")})
-	s.Use, s.Annotations = strings.TrimSpace(s.Use), nil
+	s.Use = strings.TrimSpace(s.Use)
+	s.Annotations = nil
 	for _, flag := range strings.Fields("profile cluster-key run-dir log log-json tls-cert tls-key tls-ca") {
 		s.Flag(flag).Hidden = true
 	}
@@ -221,9 +222,11 @@ func (v *verb) done(kind, name, state string) error {
 
 // switchVerb makes enable and disable of an account or a user.
 func switchVerb(open opener, noun, example string, find finder, disable bool) *cobra.Command {
-	name, short := "enable", "let a disabled "+noun+" in again"
+	name := "enable"
+	short := "let a disabled " + noun + " in again"
 	if disable {
-		name, short = "disable", "refuse all requests of the "+noun+", but keep its keys and data"
+		name = "disable"
+		short = "refuse all requests of the " + noun + ", but keep its keys and data"
 	}
 	v := newVerb(open, name+" "+strings.ToUpper(noun), short, "", fmt.Sprintf("ostor %s %s %s", noun, name, example))
 	return v.do(func(ctx context.Context, c *client) error {

@@ -66,9 +66,11 @@ of all objects, and unfinished uploads.`,
 		}
 		t := table{{"ACCOUNT", "SIZE", "QUOTA", "OBJECTS", "BUCKETS", "STATE"}}
 		for _, r := range rows {
-			size, objects := sizeText(r.Bytes), numberText(r.Objects)
+			size := sizeText(r.Bytes)
+			objects := numberText(r.Objects)
 			if r.Unknown {
-				size, objects = "unknown", "unknown"
+				size = "unknown"
+				objects = "unknown"
 			}
 			t.add(r.Account, size, quotaText(r.QuotaBytes), objects, numberText(r.Buckets),
 				accountState(r.Disabled, r.System, r.Roles))
@@ -93,7 +95,8 @@ func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
 			if b.Usage == nil {
 				sum.Unknown = true
 			} else {
-				sum.Bytes, sum.Objects = sum.Bytes+b.Usage.TotalBytes, sum.Objects+b.Usage.Objects
+				sum.Bytes += b.Usage.TotalBytes
+				sum.Objects += b.Usage.Objects
 			}
 			sums[b.Owner] = sum
 		}
@@ -106,7 +109,10 @@ func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
 		for i := range page.Users {
 			u := &page.Users[i]
 			r := sums[u.ID]
-			r.Account, r.ID, r.System, r.Disabled = u.Email, u.ID, u.System, u.Disabled
+			r.Account = u.Email
+			r.ID = u.ID
+			r.System = u.System
+			r.Disabled = u.Disabled
 			r.Roles = u.Roles
 			r.QuotaBytes = u.Limits.Values(&defaults.User).Bytes
 			rows = append(rows, r)
@@ -136,7 +142,8 @@ type accountContent struct {
 func contentOf(ctx context.Context, c *client, id string) (has accountContent, err error) {
 	switch used, err := call[admin.UserUsage](ctx, c, "GET", "/users/"+id+"/usage", nil); {
 	case err == nil:
-		has.Usage, has.Buckets = &used.Usage, used.Buckets
+		has.Usage = &used.Usage
+		has.Buckets = used.Buckets
 	case admin.StatusOf(err) != http.StatusServiceUnavailable:
 		return has, err
 	}

@@ -84,7 +84,8 @@ func withOwners(ctx context.Context, c *client, buckets ...admin.Bucket) ([]owne
 	if err != nil {
 		return nil, err
 	}
-	names, all := ownerNames(ctx, c, buckets), []ownedBucket{}
+	names := ownerNames(ctx, c, buckets)
+	all := []ownedBucket{}
 	for i := range buckets {
 		b := ownedBucket{Bucket: buckets[i], Account: names.Of(buckets[i].Owner),
 			applied: buckets[i].Limits.Values(&defaults.Bucket)}
@@ -145,9 +146,12 @@ func (s *subcommand) printBuckets(ctx context.Context, c *client, owner string, 
 	}
 	t := table{{"BUCKET", "ACCOUNT", "SIZE", "QUOTA", "OBJECTS", "VERSIONING", "CREATED"}}
 	for i := range all {
-		b, size, objects := &all[i], "unknown", "unknown"
+		b := &all[i]
+		size := "unknown"
+		objects := "unknown"
 		if b.Usage != nil {
-			size, objects = sizeText(b.Usage.TotalBytes), numberText(b.Usage.Objects)
+			size = sizeText(b.Usage.TotalBytes)
+			objects = numberText(b.Usage.Objects)
 		}
 		t.add(b.Name, b.Account, size, quotaText(b.applied.Bytes), objects, b.Versioning, timeText(&b.Created))
 	}

@@ -226,6 +226,7 @@ func withCommands(found *admin.Leftover) leftover {
 	}
 	variables := strings.NewReplacer("NAME", name, "ITEM", cli.Quote(l.Item), "ARN", cli.Quote(l.ARN),
 		"KIND", cli.Quote(l.Kind), "ID", cli.Quote(l.ID), "SIGNER", cli.Quote(l.AccessKey))
-	l.Show, l.Remove = cli.Hint(variables.Replace(c.show)), cli.Hint(variables.Replace(c.remove))
+	l.Show = cli.Hint(variables.Replace(c.show))
+	l.Remove = cli.Hint(variables.Replace(c.remove))
 	return l
 }

@@ -101,7 +101,8 @@ func limitsJSON(v limits.Values) limits.Limits {
 
 // limitsOf returns the limits of a bucket, or else of the account with an id.
 func (v *verb) limitsOf(bucket, id string) limited {
-	v.email, v.id = new(""), &id
+	v.email = new("")
+	v.id = &id
 	return limited{v.subcommand, &bucket, new("")}
 }
 

@@ -16,7 +16,8 @@ import (
 func (s *server) expect(t *testing.T, where []string, steps ...string) {
 	t.Helper()
 	for i := 0; i < len(steps); i += 2 {
-		out, want := s.ostor(steps[i], where...), steps[i+1]
+		out := s.ostor(steps[i], where...)
+		want := steps[i+1]
 		if !regexp.MustCompile("(?s)"+want).MatchString(out) ||
 			strings.Contains(out, "Error: ") != strings.Contains(want, "Error: ") {
 			t.Errorf("%s: want %s, got\n%s", steps[i], want, out)

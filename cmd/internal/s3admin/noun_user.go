@@ -47,7 +47,8 @@ type person struct {
 
 // personOf describes a user of the account of root, which may be the same.
 func personOf(u, root *admin.User, secrets bool) *person {
-	w, acting := u.Who(root.Email), *u
+	w := u.Who(root.Email)
+	acting := *u
 	acting.Disabled = u.Disabled || root.Disabled
 	return &person{Who: w, Disabled: u.Disabled, Locked: root.Disabled, System: u.System, Created: u.Created,
 		Groups: u.Groups, Policy: u.Policy, Roles: u.Roles, Keys: keysOf(w, &acting, secrets)}
@@ -82,7 +83,8 @@ func readPerson(ctx context.Context, c *client, find finder, text string, secret
 // sorted by account and name.
 func readPeople(ctx context.Context, c *client, account admin.Who, secrets bool) ([]*person, error) {
 	var users []admin.User
-	filter, byID := url.Values{}, map[string]*admin.User{}
+	filter := url.Values{}
+	byID := map[string]*admin.User{}
 	if account.ID != "" {
 		root, err := call[admin.User](ctx, c, "GET", "/users/"+account.ID, nil)
 		if err != nil {

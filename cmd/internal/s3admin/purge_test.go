@@ -227,7 +227,8 @@ func TestPurgeWithRoles(t *testing.T) {
 		{"read-only", `vault: 5 B.*Error: .*no part of the role read-only`}, {"customers", `is deleted`},
 	} {
 		made := printed[admin.Key](t, c.server, "account create "+tc.role+"@example.com --role "+tc.role)
-		c.admin.AccessKeyID, c.admin.SecretAccessKey = made.AccessKey, made.SecretKey
+		c.admin.AccessKeyID = made.AccessKey
+		c.admin.SecretAccessKey = made.SecretKey
 		c.writeProfile(t)
 		if out := c.ostor("bucket show vault", "--aws-profile", "shop"); !strings.Contains(out, "private") {
 			t.Errorf("%s: %s", tc.role, out)

@@ -132,7 +132,8 @@ type subcommand struct {
 
 func newCommand(open opener, c *cobra.Command) *subcommand {
 	name, flags, _ := strings.Cut(c.Use, " ")
-	c.Use, c.Args = name+" [DIR] "+flags, cobra.MaximumNArgs(1)
+	c.Use = name + " [DIR] " + flags
+	c.Args = cobra.MaximumNArgs(1)
 	c.Annotations = map[string]string{cli.EmptyMountAnnotation: "is released"}
 	if c.Long == "" {
 		c.Long = strings.ToUpper(c.Short[:1]) + c.Short[1:] + "."

@@ -37,7 +37,8 @@ func TestDescribeRunning(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	c := daemon.Defaults()
-	c.Run, c.Log = s.runDir, "error"
+	c.Run = s.runDir
+	c.Log = "error"
 	running, err := daemon.FindRunning(c, s.dir)
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +61,8 @@ func TestDescribeRunning(t *testing.T) {
 func (s *server) inAccount(t *testing.T, id string, change func(*account.Tx)) {
 	t.Helper()
 	c := daemon.Defaults()
-	c.Run, c.Log = s.runDir, "error"
+	c.Run = s.runDir
+	c.Log = "error"
 	running, err := daemon.FindRunning(c, s.dir)
 	must.Succeed(t, err)
 	defer func() { must.Succeed(t, running.Close()) }()

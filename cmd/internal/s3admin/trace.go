@@ -50,7 +50,8 @@ a user's keys show their own requests.`,
 		s.Flag(name).Hidden = true
 	}
 	var o trace.Options
-	f, flags := &o.Query.Filter, s.Flags()
+	f := &o.Query.Filter
+	flags := s.Flags()
 	flags.StringVar(&f.ID, "id", "", "only the request with this `ID`, from x-amz-request-id or a client's error")
 	flags.StringVarP(&f.User, "user", "u", "", "only from this account or user: a `NAME`, address, access key or id")
 	flags.StringVar(&f.AccessKey, "access-key", "", "only with this access `KEY` or its temporary keys")

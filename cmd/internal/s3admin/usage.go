@@ -155,9 +155,11 @@ func (r *usageReport) show(ctx context.Context, c *client, bucket, id string) er
 	if h.Step == "hour" {
 		form = "2006-01-02T15:04Z"
 	}
-	size, heads := numberText, "TIME\tBYTES\tOBJECTS\tREQUESTS\tBYTES IN\tBYTES OUT\t"
+	size := numberText
+	heads := "TIME\tBYTES\tOBJECTS\tREQUESTS\tBYTES IN\tBYTES OUT\t"
 	if r.units {
-		size, heads = sizeText, "TIME\tSIZE\tOBJECTS\tREQUESTS\tUPLOADED\tDOWNLOADED\t"
+		size = sizeText
+		heads = "TIME\tSIZE\tOBJECTS\tREQUESTS\tUPLOADED\tDOWNLOADED\t"
 	}
 	t := tabwriter.NewWriter(r.OutOrStdout(), 0, 8, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprintln(t, heads) // Flush returns the first error

@@ -116,7 +116,8 @@ func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 // driveOptions finds MinIO's keys as ostor server does. A copy to another ostor takes less: ostor's
 // own settings are then those of the target, and keys that nobody names may not have been in use.
 func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, err error) {
-	access, secret := parse.Line(os.Getenv("SOURCE_ACCESS_KEY_ID")), parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY"))
+	access := parse.Line(os.Getenv("SOURCE_ACCESS_KEY_ID"))
+	secret := parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY"))
 	isImport := o.dryRun && o.to+o.profile+access+secret == "" && daemon.IsDrive(dir)
 	var s start
 	if err := s.minio.ReadFile(inImage()); err != nil || s.minio.UsualFileError != nil && isImport {
@@ -124,8 +125,10 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	}
 	o.uploadExpiry = s.minio.Get(miniodefaults.ExpiryVariable)
 	c := &s.config
-	c.RootUser, c.RootUserFile = s.minio.Get("ROOT_USER"), s.minio.Get("ROOT_USER_FILE")
-	c.RootPassword, c.RootPasswordFile = s.minio.Get("ROOT_PASSWORD"), s.minio.Get("ROOT_PASSWORD_FILE")
+	c.RootUser = s.minio.Get("ROOT_USER")
+	c.RootUserFile = s.minio.Get("ROOT_USER_FILE")
+	c.RootPassword = s.minio.Get("ROOT_PASSWORD")
+	c.RootPasswordFile = s.minio.Get("ROOT_PASSWORD_FILE")
 	if isImport {
 		*c, err = config.AddOfHost(new(cobra.Command))()
 		if err != nil {
@@ -137,7 +140,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 		return options, err
 	}
 	if s.defaultKeys && !isImport {
-		c.RootUser, c.RootPassword = "", ""
+		c.RootUser = ""
+		c.RootPassword = ""
 	}
 	config.FindKeyFiles(c)
 	root, err := c.RootKey()

@@ -43,7 +43,8 @@ func (s *start) followBitnami(onVolume func(dir string) bool) {
 	} else if _, err := os.Stat(bitnamiFile(c)); err != nil {
 		return
 	}
-	keyed, variables := *c, s.minio
+	keyed := *c
+	variables := s.minio
 	variables.TakeOlderKeys(&keyed)
 	taken := keyed.RootUser != c.RootUser || keyed.RootUserFile != c.RootUserFile
 	config.FindKeyFiles(&keyed)

@@ -368,7 +368,8 @@ func openTarget(ctx context.Context, o *migrateOptions) (*migrate.Store, error) 
 	if err != nil {
 		return nil, err
 	}
-	o.loaded, o.ostorCAs = append(o.loaded, p), p.Bundle().WithSystem()
+	o.loaded = append(o.loaded, p)
+	o.ostorCAs = p.Bundle().WithSystem()
 	endpoint := o.to
 	if endpoint == "" {
 		endpoint, err = p.Endpoint(ctx)

@@ -56,7 +56,8 @@ func behindTLS(t *testing.T, s *ostor.Server) (address, authority string) {
 	u, err := url.Parse(s.Endpoint)
 	must.Succeed(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(u)
-	proxy.Transport, proxy.ErrorLog = &http.Transport{DisableKeepAlives: true}, log.New(io.Discard, "", 0)
+	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	proxy.ErrorLog = log.New(io.Discard, "", 0)
 	server := httptest.NewUnstartedServer(proxy)
 	server.Config.ErrorLog = proxy.ErrorLog
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{own}, PrivateKey: key}}}
@@ -80,7 +81,8 @@ func TestMigrateWithPrivateCAs(t *testing.T) {
 	from, fromPEM := behindTLS(t, startWithRootKey(t, "photos"))
 	to, toPEM := behindTLS(t, target)
 	fromCA, toCA := tempFile(t, "from.pem", fromPEM), tempFile(t, "to.pem", toPEM)
-	both, bad := tempFile(t, "both.pem", fromPEM+toPEM), tempFile(t, "bad.pem", "no PEM")
+	both := tempFile(t, "both.pem", fromPEM+toPEM)
+	bad := tempFile(t, "bad.pem", "no PEM")
 	missing := filepath.Join(t.TempDir(), "missing.pem")
 
 	// With --iam the copy changes from this user to the one who has the key of the source.

@@ -30,7 +30,9 @@ const rootKey, rootSecret = "minioadmin", "root-secret"
 func startWithRootKey(t *testing.T, buckets ...string) *ostor.Server {
 	t.Helper()
 	c := storetest.Config(t)
-	c.RootUser, c.RootPassword, c.DefaultBuckets = rootKey, rootSecret, buckets
+	c.RootUser = rootKey
+	c.RootPassword = rootSecret
+	c.DefaultBuckets = buckets
 	s, err := ostor.Start(t.Context(), ostor.Options{Dir: filepath.Join(t.TempDir(), "data"), Config: &c})
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +131,8 @@ func TestMigrateWithRootKey(t *testing.T) {
 // TestDryRunChecksUsers has no ostor to ask.
 func TestDryRunChecksUsers(t *testing.T) {
 	const format = `{"version":"1","format":"fs","fs":{"version":"2"}}`
-	dir, user := t.TempDir(), &fstest.MapFile{Data: []byte(`{"credentials":{"secretKey":"some-secret"}}`)}
+	dir := t.TempDir()
+	user := &fstest.MapFile{Data: []byte(`{"credentials":{"secretKey":"some-secret"}}`)}
 	if err := os.CopyFS(dir, fstest.MapFS{
 		".minio.sys/format.json":                        {Data: []byte(format)},
 		".minio.sys/config/iam/users/bob/identity.json": user, ".minio.sys/config/iam/users/Bob/identity.json": user,
@@ -137,7 +140,8 @@ func TestDryRunChecksUsers(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	o, m := &migrateOptions{dryRun: true}, &migrate.Migration{}
+	o := &migrateOptions{dryRun: true}
+	m := &migrate.Migration{}
 	var err error
 	m.From, err = o.openDrive(dir)
 	if err != nil {

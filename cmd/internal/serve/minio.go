@@ -152,7 +152,8 @@ func (f *minioFlags) takeVariables(variables *config.MinIOVariables) error {
 
 // apply turns MinIO's flags into settings, at the start and at each reload.
 func (f *minioFlags) apply(c *daemon.Config) error {
-	c.Listen, c.Console = cmp.Or(f.address, c.Listen), cmp.Or(f.console, c.Console)
+	c.Listen = cmp.Or(f.address, c.Listen)
+	c.Console = cmp.Or(f.console, c.Console)
 	if len(c.Domains) == 0 {
 		c.Domains = f.domains
 	}
@@ -172,7 +173,8 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 	for _, dir := range dirs {
 		cert := filepath.Join(dir, "public.crt")
 		if _, err := os.Stat(cert); !os.IsNotExist(err) && c.HTTPSCert == "" { // an unreadable one must not mean HTTP
-			c.HTTPSCert, c.HTTPSKey = cert, filepath.Join(dir, "private.key")
+			c.HTTPSCert = cert
+			c.HTTPSKey = filepath.Join(dir, "private.key")
 		}
 	}
 	return nil

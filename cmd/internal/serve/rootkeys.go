@@ -41,7 +41,8 @@ func (s *start) chooseKeys(isNew bool, configDir string) error {
 	}
 	access, secret, err := keysAtHome(files)
 	s.defaultKeys = true
-	c.RootUser, c.RootPassword = cmp.Or(access, driveimport.DefaultKey), cmp.Or(secret, driveimport.DefaultKey)
+	c.RootUser = cmp.Or(access, driveimport.DefaultKey)
+	c.RootPassword = cmp.Or(secret, driveimport.DefaultKey)
 	return err
 }
 
@@ -83,16 +84,22 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 	}
 	access, secret := stored.RootKeys()
 	if access == "" && stored != nil { // such a release does not look in its home
-		access, secret = driveimport.DefaultKey, driveimport.DefaultKey
+		access = driveimport.DefaultKey
+		secret = driveimport.DefaultKey
 	}
 	isDefault := access == driveimport.DefaultKey && secret == driveimport.DefaultKey
 	if isImport && access != "" && (s.defaultKeys || o.AccessKey == "" && !isDefault) {
-		s.config.RootUser, s.config.RootPassword, o.AccessKey, o.SecretKey = access, secret, access, secret
+		s.config.RootUser = access
+		s.config.RootPassword = secret
+		o.AccessKey = access
+		o.SecretKey = secret
 	}
 	o.NoRootAccess = s.refusesRoot(stored.RootAccess())
 	if o.NoRootAccess && !s.ownKeys {
 		// An access key with its secret key would be imported. These keys only decrypt.
-		o.OldAccessKey, o.OldSecretKey, o.SecretKey = o.AccessKey, o.SecretKey, ""
+		o.OldAccessKey = o.AccessKey
+		o.OldSecretKey = o.SecretKey
+		o.SecretKey = ""
 	}
 	return nil
 }
@@ -105,14 +112,18 @@ func (s *start) refusesRoot(stored string) bool {
 // obeyRootAccess withholds the keys of MinIO's root user from the first user, if MinIO would refuse
 // them. A new store then generates keys.
 func (s *start) obeyRootAccess(log *slog.Logger) {
-	c, stored := &s.config, ""
+	c := &s.config
+	stored := ""
 	if _, err := os.Stat(noRootFile(cli.StoreIn(s.dir))); err == nil {
 		stored = "off"
 	}
 	if s.ownKeys || !s.asMinIO && stored == "" || !s.refusesRoot(stored) {
 		return
 	}
-	c.RootUser, c.RootUserFile, c.RootPassword, c.RootPasswordFile = "", "", "", ""
+	c.RootUser = ""
+	c.RootUserFile = ""
+	c.RootPassword = ""
+	c.RootPasswordFile = ""
 	log.Warn("ignoring MinIO's root keys, because its root access is off", "advice", "to use them, set "+
 		"MINIO_API_ROOT_ACCESS=on; if this store has had them before, they work until ostor key delete")
 }

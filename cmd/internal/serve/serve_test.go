@@ -43,7 +43,8 @@ func TestHealth(t *testing.T) {
 		}
 		w.WriteHeader(status)
 	})
-	plain, secure := httptest.NewServer(h), httptest.NewTLSServer(h)
+	plain := httptest.NewServer(h)
+	secure := httptest.NewTLSServer(h)
 	t.Cleanup(plain.Close)
 	t.Cleanup(secure.Close)
 	_, port, _ := net.SplitHostPort(plain.Listener.Addr().String())

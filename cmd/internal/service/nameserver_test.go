@@ -35,7 +35,8 @@ func TestNameServerDryRunWithLostDirectory(t *testing.T) {
 	if !errors.Is(lost, fault.Precondition) {
 		t.Fatalf("the service can start: %v", lost)
 	}
-	e.Config.Service, e.Config.DryRun = id.String(), true
+	e.Config.Service = id.String()
+	e.Config.DryRun = true
 	if err := runNameServer(t.Context(), &daemon.Process{Env: e}); err != nil {
 		t.Errorf("--dry-run: %v", err)
 	}

@@ -30,7 +30,8 @@ func curl(ctx context.Context, args []string) error {
 	if err != nil || flags.NArg() != 1 || out == nil {
 		return usage("curl [-fIkLsS] [-m SECONDS] [-o /dev/null] URL")
 	}
-	method, url := http.MethodGet, flags.Arg(0)
+	method := http.MethodGet
+	url := flags.Arg(0)
 	if *head {
 		method = http.MethodHead
 	}

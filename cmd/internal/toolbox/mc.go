@@ -94,7 +94,8 @@ func notInSubstitute(what string) error {
 // ready waits until a server can serve. Without an alias of that name, local is the server in this
 // container, whatever its port.
 func (r *mcRun) ready(ctx context.Context, args []string) error {
-	name, check := strings.TrimSuffix(args[0], "/"), serve.Health
+	name := strings.TrimSuffix(args[0], "/")
+	check := serve.Health
 	if a, err := findAlias(name); err == nil {
 		check = func(ctx context.Context) error {
 			line := []string{"--fail", "--output", os.DevNull, fmt.Sprint("--insecure=", r.insecure)}
@@ -181,10 +182,12 @@ func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	q, p := s3client.Request{Method: http.MethodGet, Bucket: bucket, Query: "policy"}, policy.BucketAccessPolicy{}
+	q := s3client.Request{Method: http.MethodGet, Bucket: bucket, Query: "policy"}
+	p := policy.BucketAccessPolicy{}
 	doc, err := s.send(ctx, q)
 	if s3client.HasCode(err, "NoSuchBucketPolicy") {
-		doc, err = []byte(`{"Version":"2012-10-17"}`), nil
+		doc = []byte(`{"Version":"2012-10-17"}`)
+		err = nil
 	}
 	if err != nil {
 		return err

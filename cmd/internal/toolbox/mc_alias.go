@@ -35,7 +35,8 @@ func aliasFile(name string) string {
 }
 
 func (r *mcRun) setAlias(ctx context.Context, args []string) error {
-	name, a := args[0], alias{args[1], args[2], args[3]}
+	name := args[0]
+	a := alias{args[1], args[2], args[3]}
 	s, err := r.connect(a)
 	if err != nil {
 		return err
@@ -138,7 +139,8 @@ func (s *server) do(ctx context.Context, q s3client.Request) (*http.Response, er
 			if !told {
 				fmt.Fprintln(os.Stderr, "mc: waiting:", err)
 			}
-			served, told = time.Now(), true
+			served = time.Now()
+			told = true
 		}
 		if err := pause.For(ctx, time.Second/4); err != nil {
 			return nil, err

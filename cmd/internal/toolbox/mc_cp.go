@@ -76,7 +76,8 @@ func (r *mcRun) mirror(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	u.onlyChanges, u.overwrite = true, r.overwrite
+	u.onlyChanges = true
+	u.overwrite = r.overwrite
 	return u.tree(ctx, args[0], u.key)
 }
 
@@ -166,7 +167,10 @@ func (u *upload) file(ctx context.Context, name, key string) error {
 			return err
 		}
 	}
-	q.Method, q.Body, q.Size, q.Header = http.MethodPut, f, size, u.header.Clone()
+	q.Method = http.MethodPut
+	q.Body = f
+	q.Size = size
+	q.Header = u.header.Clone()
 	q.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum.Sum(nil)))
 	if q.Header.Get("Content-Type") == "" {
 		q.Header.Set("Content-Type", mediatype.ByName(name))

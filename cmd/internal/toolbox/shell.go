@@ -53,7 +53,9 @@ func readScript(args []string) (script *syntax.File, params []string, err error)
 	if err := flags.Parse(args); err != nil || flags.NArg() == 0 {
 		return nil, nil, usage("sh [-eux] -c SCRIPT, or sh [-eux] FILE")
 	}
-	text, name, rest := flags.Arg(0), "sh", flags.Args()[1:]
+	text := flags.Arg(0)
+	name := "sh"
+	rest := flags.Args()[1:]
 	if !*inline {
 		content, err := parse.ReadFile(text, parse.ScriptLimit)
 		if err != nil {
@@ -84,7 +86,11 @@ func (c *children) run(ctx context.Context, args []string) error {
 		return interp.ExitStatus(exitNotFound)
 	}
 	cmd := exec.CommandContext(ctx, path, args[1:]...)
-	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = h.Dir, h.Stdin, h.Stdout, h.Stderr, []string{}
+	cmd.Dir = h.Dir
+	cmd.Stdin = h.Stdin
+	cmd.Stdout = h.Stdout
+	cmd.Stderr = h.Stderr
+	cmd.Env = []string{}
 	for name := range h.Env.Each { // it also has the values that the script has replaced or unset
 		if v := h.Env.Get(name); v.Exported && v.Kind == expand.String {
 			cmd.Env = append(cmd.Env, name+"="+v.String())

@@ -137,7 +137,9 @@ func timeout(ctx context.Context, args []string) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[1], args[2:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	err = runChild(cmd)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return interp.ExitStatus(exitTimeout)

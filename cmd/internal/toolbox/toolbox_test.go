@@ -33,7 +33,8 @@ func script(t *testing.T, text string) *exec.Cmd {
 		}
 	}
 	cmd := exec.CommandContext(t.Context(), dir+"/sh", "-euc", text)
-	cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir, "OLD=old", "GORACE=atexit_sleep_ms=0"}
+	cmd.Dir = dir
+	cmd.Env = []string{"PATH=" + dir, "OLD=old", "GORACE=atexit_sleep_ms=0"}
 	return cmd
 }
 

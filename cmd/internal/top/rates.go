@@ -49,7 +49,8 @@ func (c *Report) addNames(ctx context.Context, namesOf NamesOf) {
 		names := namesOf(ctx, ids...)
 		for i := range loads {
 			w := names[loads[i].Name]
-			loads[i].Account, loads[i].User = w.Account, w.User
+			loads[i].Account = w.Account
+			loads[i].User = w.User
 		}
 	}
 }

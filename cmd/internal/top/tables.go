@@ -96,10 +96,12 @@ func tableLines(title string, rows []Load, by string, forScripts bool) []string 
 	traffic := title != "services" && title != "hosts"
 	heads := map[string]string{"services": "SERVICE", "hosts": "HOST", "buckets": "BUCKET", "accounts": "ACCOUNT",
 		"users": "SENT BY"}
-	nameOf, widest := titleOf, 40
+	nameOf := titleOf
+	widest := 40
 	byID := forScripts && title == "accounts"
 	if byID {
-		heads[title], nameOf = "USER", func(l *Load) string { return l.Name }
+		heads[title] = "USER"
+		nameOf = func(l *Load) string { return l.Name }
 	}
 	if title == "users" {
 		widest = 80

@@ -97,7 +97,8 @@ func TestTopScreen(t *testing.T) {
 		return []daemon.HostMetrics{after}, nil
 	}
 	v := &view{dir: "/mnt/ostor", every: time.Millisecond, table: 's', sort: "requests"}
-	keys, out := make(chan byte, 1), &bytes.Buffer{}
+	keys := make(chan byte, 1)
+	out := &bytes.Buffer{}
 	ended := make(chan error, 1)
 	size := func() (int, int) {
 		if v.load != nil {

@@ -14,7 +14,8 @@ import (
 // lookBack prints past requests. It fails if a gateway has not answered, or if the request with the
 // id of the query is not found. A missing log is only remarked, because it may be meant.
 func (t *tracer) lookBack(ctx context.Context) error {
-	q, limit := t.Query, cmp.Or(t.Query.Limit, requests.DefaultLimit)
+	q := t.Query
+	limit := cmp.Or(t.Query.Limit, requests.DefaultLimit)
 	q.Limit = min(limit, requests.MaxLimit)
 	s := requests.NewSearch(t.Ask, q)
 	found, omitted, err := t.newest(ctx, s, limit)

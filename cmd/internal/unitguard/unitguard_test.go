@@ -24,7 +24,8 @@ func TestGuard(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(variable, tc.arrived)
-			file, fallback := filepath.Join(t.TempDir(), "backup.env"), filepath.Join(t.TempDir(), "ostor.env")
+			file := filepath.Join(t.TempDir(), "backup.env")
+			fallback := filepath.Join(t.TempDir(), "ostor.env")
 			for name, text := range map[string]string{file: tc.text, fallback: "of the last start"} {
 				if text == "" {
 					continue
@@ -41,9 +42,11 @@ func TestGuard(t *testing.T) {
 					t.Errorf("%v: exit code %d, want %d; it says %q, want %q", args, code, want, said, tc.warning)
 				}
 			}
-			backupCode, want := 0, ""
+			backupCode := 0
+			want := ""
 			if tc.warning == ignores {
-				backupCode, want = 1, variable+"=\n"
+				backupCode = 1
+				want = variable + "=\n"
 			}
 			run(backupCode, file)
 			run(0, file, fallback)

@@ -172,7 +172,9 @@ func (u *userMove) firstUser(ctx context.Context, filter, value string) (*admin.
 // importUsers imports the users of MinIO into an account.
 func (u *userMove) importUsers(ctx context.Context, owner *admin.User) (Result, error) {
 	options := withRoot(u.Export, u.source)
-	options.Owner, options.Update, options.Secrets = owner.ID, u.Update, u.Ostor
+	options.Owner = owner.ID
+	options.Update = u.Update
+	options.Secrets = u.Ostor
 	options.DryRun = u.DryRun || u.m.CompareOnly
 	r, err := iam.Import(ctx, u.send, u.Export, options)
 	if err != nil {
