@@ -107,7 +107,8 @@ func accountProblem(err error) *problem {
 	p := *problemOf(err)
 	switch {
 	case p.Status >= http.StatusInternalServerError: // its text is for the operator
-		p.Title, p.Detail = "The account cannot be reached", "Try again in a moment"
+		p.Title = "The account cannot be reached"
+		p.Detail = "Try again in a moment"
 	case errors.Is(err, fault.TooLarge):
 		p.Title = "A limit is reached"
 	case errors.Is(err, fault.Exists):
@@ -259,7 +260,8 @@ var entityKinds = map[entity.Kind]entityKind{
 
 func (a accountID) kind(kind entity.Kind) entityKind {
 	k := entityKinds[kind]
-	k.Kind, k.In = kind, a
+	k.Kind = kind
+	k.In = a
 	return k
 }
 
@@ -389,7 +391,9 @@ func (p *entitiesPage) read(r *reader, after string) {
 	}
 	count, limit, err := r.Usage(p.Kind)
 	r.ok(err)
-	p.Rows.Items, p.Count, p.Limit = rows, int64(count), int64(limit)
+	p.Rows.Items = rows
+	p.Count = int64(count)
+	p.Limit = int64(limit)
 }
 
 // Link returns the link of a row.
@@ -413,7 +417,8 @@ func (v *visit) readHolders(r *reader, action string, of entityLink) holdersPart
 		r.ok(err)
 		all := slices.Compact(r.links(slices.Concat(rights, boundary)...))
 		p.Count = int64(len(all))
-		after, last := q.Get("after"), ""
+		after := q.Get("after")
+		last := ""
 		for _, l := range all {
 			switch name := entity.Fold(l.Name); {
 			case name <= after || !nameHas(name, p.Find):
@@ -421,7 +426,8 @@ func (v *visit) readHolders(r *reader, action string, of entityLink) holdersPart
 				p.Next = of.URL("find", p.Find, "after", last)
 				return rows
 			default:
-				rows, last = append(rows, l), name
+				rows = append(rows, l)
+				last = name
 			}
 		}
 		return rows

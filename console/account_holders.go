@@ -116,9 +116,11 @@ func (v *visit) readHolder(r *reader, p *holderPage) {
 	}
 	switch {
 	case p.Kind == entity.Group:
-		p.Users, p.Others = v.readHolders(r, "GetGroup", p.entityLink), r.picker(entity.User)
+		p.Users = v.readHolders(r, "GetGroup", p.entityLink)
+		p.Others = r.picker(entity.User)
 	case p.Kind == entity.User:
-		p.Keys, p.Others = v.readKeys(r, p.Name), r.picker(entity.Group)
+		p.Keys = v.readKeys(r, p.Name)
+		p.Others = r.picker(entity.Group)
 		p.Groups = readPart(r, "ListGroupsForUser", p.Ref,
 			func(e *entity.Entity) []entityLink { return r.links(e.Groups...) })
 	case p.Entity != nil:
@@ -135,7 +137,8 @@ func (v *visit) changeHolder(l entityLink) error {
 	}
 	change := func(text string, f func(*iam.Tx) error) error { return v.changeIAM(l.URL(), text, f) }
 	attached := v.parseLink(entity.Policy, v.field("attached")).Ref
-	user, group := l.Name, v.field("other")
+	user := l.Name
+	group := v.field("other")
 	if l.Kind == entity.Group {
 		user, group = group, user
 	}

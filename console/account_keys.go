@@ -141,7 +141,9 @@ func (v *visit) createApplicationKey(h keyHolder) error {
 		return err
 	}
 	wanted := v.chosenKey()
-	wanted.Application, wanted.Label, wanted.Policy.Text = true, v.field("label"), s.policy()
+	wanted.Application = true
+	wanted.Label = v.field("label")
+	wanted.Policy.Text = s.policy()
 	if text := v.field("hours"); text != "never" {
 		hours, err := strconv.ParseUint(text, 10, 16)
 		if err != nil {

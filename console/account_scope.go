@@ -67,9 +67,11 @@ func (s scope) policy() string {
 
 // summary says in some words what the policy of a key allows, if it is exactly a scope's policy.
 func summary(doc string) string {
-	verb, paths := "Read ", scopepolicy.ConsoleRead.Paths(doc)
+	verb := "Read "
+	paths := scopepolicy.ConsoleRead.Paths(doc)
 	if paths == nil {
-		verb, paths = "Read and write ", scopepolicy.ConsoleWrite.Paths(doc)
+		verb = "Read and write "
+		paths = scopepolicy.ConsoleWrite.Paths(doc)
 	}
 	switch {
 	case doc == "":

@@ -22,15 +22,18 @@ func (v *visit) readAnonymous(p *anonymousPart, doc string) error {
 	if err != nil {
 		return err
 	}
-	p.Rules, p.Others = policy.rules(), policy.hasOthers()
+	p.Rules = policy.rules()
+	p.Others = policy.hasOthers()
 	// The block may also be one of the whole account, which only the gateway knows.
 	p.Blocked = p.Blocked || len(p.Rules) > 0 && v.accessOf(v.r.Context(), v.bucket()).Text == "private"
 	return nil
 }
 
 func (v *visit) addAnonymous(bucket string) (string, error) {
-	prefix, access := v.r.PostForm.Get("prefix"), v.field("access")
-	read, write := access == "read" || access == "both", access == "write" || access == "both"
+	prefix := v.r.PostForm.Get("prefix")
+	access := v.field("access")
+	read := access == "read" || access == "both"
+	write := access == "write" || access == "both"
 	switch {
 	case !read && !write:
 		return "", errOldPage

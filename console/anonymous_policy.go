@@ -149,12 +149,14 @@ func (p *bucketPolicy) add(grants ...grant) {
 		if slices.Contains(p.grants(), g) {
 			continue
 		}
-		s, same := p.statementFor(g), grant{pattern: g.pattern}
+		s := p.statementFor(g)
+		same := grant{pattern: g.pattern}
 		if g.action == listObjects {
 			same = g
 		}
 		if statements[same] == nil {
-			statements[same], order = s, append(order, same)
+			statements[same] = s
+			order = append(order, same)
 		}
 		statements[same].Action = append(statements[same].Action, g.action)
 	}
@@ -196,7 +198,8 @@ func (p *bucketPolicy) drop(goes func(grant) bool) (found bool) {
 		if !slices.ContainsFunc(s.grants, goes) {
 			return false
 		}
-		found, kept = true, append(kept, slices.DeleteFunc(slices.Clone(s.grants), goes)...)
+		found = true
+		kept = append(kept, slices.DeleteFunc(slices.Clone(s.grants), goes)...)
 		return true
 	})
 	p.add(kept...)

@@ -113,7 +113,8 @@ func (v *visit) readView() (f folderView, err error) {
 
 func (v *visit) readRows(p *folderPage) error {
 	q := v.r.URL.Query()
-	s, read := newScan(p.folderView, q), v.listedRows
+	s := newScan(p.folderView, q)
+	read := v.listedRows
 	if p.Order != "" {
 		read = v.sortedRows
 	}
@@ -146,7 +147,8 @@ func (v *visit) listedRows(p *folderPage, s *scan, q url.Values) ([]entry, error
 	}
 	rest := q.Get("rest")
 	if len(found) < folderRows && s.read >= maxRead && rest == "" {
-		p.Waits, rest = true, "1"
+		p.Waits = true
+		rest = "1"
 	}
 	p.Next = p.url(append(s.position(), "read", strconv.FormatInt(p.Read, 10), "rest", rest)...)
 	return found, nil
@@ -177,7 +179,8 @@ func (f folderView) Own() string { return f.url() }
 
 // Folder returns a folder in the same order and at the same time, without the search.
 func (f folderView) Folder(prefix string) string {
-	f.Prefix, f.Find = prefix, ""
+	f.Prefix = prefix
+	f.Find = ""
 	return f.url()
 }
 
@@ -224,7 +227,8 @@ func crumbs(bucket, prefix string, params ...string) []crumb {
 	if folders[len(folders)-1] == "" {
 		folders = folders[:len(folders)-1]
 	}
-	end, hidden := 0, len(folders)-most
+	end := 0
+	hidden := len(folders) - most
 	for i, folder := range folders {
 		end += len(folder)
 		if i < hidden {
@@ -243,7 +247,8 @@ func (v *visit) createFolder() error {
 	if err := v.readForm(); err != nil {
 		return err
 	}
-	prefix, name := v.r.PostFormValue("prefix"), strings.Trim(v.r.PostFormValue("name"), "/ ")
+	prefix := v.r.PostFormValue("prefix")
+	name := strings.Trim(v.r.PostFormValue("name"), "/ ")
 	if name == "" {
 		return invalid("The folder needs a name", "Folders are parts of the names of objects, up to a slash.")
 	}

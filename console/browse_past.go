@@ -65,7 +65,8 @@ var errNoPast = invalid("This bucket keeps no earlier versions",
 // entries. A folder that this does not decide stays, and is marked.
 func (v *visit) dropEmptyFolders(p *folderPage) error {
 	const glance = 10
-	kept, left := p.Rows[:0], maxRead
+	kept := p.Rows[:0]
+	left := maxRead
 	for i := range p.Rows {
 		r := &p.Rows[i]
 		l := listing{prefix: r.Key, deep: true, at: p.At}

@@ -24,7 +24,8 @@ func newScan(view folderView, q url.Values) *scan {
 	s := &scan{view: view, previous: q.Get("previous"), listing: listing{prefix: view.Prefix + view.Find,
 		deleted: view.Deleted, at: view.At, after: q.Get("after"), afterVersion: q.Get("after-version")}}
 	if view.Find != "" && q.Get("pass") != "" {
-		s.prefix, s.deep = view.Prefix, true
+		s.prefix = view.Prefix
+		s.deep = true
 	}
 	return s
 }
@@ -66,10 +67,12 @@ const matchesInKey = 8
 // matches returns the objects, and the folders above them, whose names have the text. Each slash in
 // the text extends a name by one folder above it.
 func (s *scan) matches(objects []entry) (found []entry) {
-	text, slashes := folded(s.view.Find), strings.Count(s.view.Find, "/")
+	text := folded(s.view.Find)
+	slashes := strings.Count(s.view.Find, "/")
 	for _, o := range objects {
 		path := o.Key[len(s.view.Prefix):]
-		plain, most := folded(path), len(found)+matchesInKey
+		plain := folded(path)
+		most := len(found) + matchesInKey
 		cuts, plainCuts := segmentCuts(path), segmentCuts(plain) // folding keeps the slashes
 		for i := 1; i < min(len(cuts), len(plainCuts)); i++ {
 			key := o.Key[:len(s.view.Prefix)+cuts[i]]

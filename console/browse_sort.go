@@ -95,9 +95,11 @@ func (f folderView) Headings() []heading {
 		next := f
 		switch column := first.column(); f.Order {
 		case column:
-			all[i].Direction, next.Order = "ascending", "-"+column
+			all[i].Direction = "ascending"
+			next.Order = "-" + column
 		case "-" + column:
-			all[i].Direction, next.Order = "descending", column
+			all[i].Direction = "descending"
+			next.Order = column
 		default:
 			next.Order = first
 		}

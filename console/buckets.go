@@ -70,7 +70,9 @@ func (v *visit) readBuckets(p *bucketsPage, token, last string) (err error) {
 			return err
 		}
 		if token == "" && own.Next == "" && p.Find == "" && own.Quota > 0 { // these are all buckets
-			p.Quota, p.Total, p.Part = own.Quota, own.Total, min(100, own.Total*100/own.Quota)
+			p.Quota = own.Quota
+			p.Total = own.Total
+			p.Part = min(100, own.Total*100/own.Quota)
 		}
 		p.Buckets = append(p.Buckets,
 			slices.DeleteFunc(own.Buckets, func(b ownBucket) bool { return !hasPart(b.Name, p.Find) })...)

@@ -64,7 +64,8 @@ func (v *visit) readWriters(p *settingsPage) error {
 		return err
 	}
 	for _, g := range out.Grants {
-		name, id := publicGroups[g.Grantee.URI], g.Grantee.ID
+		name := publicGroups[g.Grantee.URI]
+		id := g.Grantee.ID
 		if id != "" && id != out.Owner.ID {
 			name = "the account " + cmp.Or(g.Grantee.DisplayName, id)
 		}

@@ -44,7 +44,8 @@ func newChart(title string, h *admin.UsageHistory, write func(int64) string, cur
 		layout = "2 Jan 15:04"
 	}
 	last := &h.Points[len(h.Points)-1]
-	c.Begin, c.End = h.Points[0].Time.UTC().Format(layout), last.Time.UTC().Format(layout)
+	c.Begin = h.Points[0].Time.UTC().Format(layout)
+	c.End = last.Time.UTC().Format(layout)
 	c.When = "on " + c.End
 	if h.Step == "hour" {
 		c.When = "in the hour from " + c.End + " UTC"

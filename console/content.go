@@ -41,7 +41,9 @@ func (v *visit) sendContent(preview bool) error {
 		return err
 	}
 	r := v.r.WithContext(v.r.Context())
-	r.Host, r.RequestURI, r.Header = internalHost, pathOf(signed), http.Header{}
+	r.Host = internalHost
+	r.RequestURI = pathOf(signed)
+	r.Header = http.Header{}
 	r.URL, err = url.ParseRequestURI(r.RequestURI)
 	if err != nil {
 		return err
@@ -90,13 +92,17 @@ func (w *contentWriter) WriteHeader(status int) {
 	stored, h := w.gateway.Sent, w.browser.Header()
 	copyHeaders(h, stored, "Content-Length", "Content-Range", "Content-Encoding", "Accept-Ranges", "Etag",
 		"Last-Modified")
-	kind, disposition, policy := "application/octet-stream", "attachment", "default-src 'none'; sandbox"
+	kind := "application/octet-stream"
+	disposition := "attachment"
+	policy := "default-src 'none'; sandbox"
 	if w.preview {
 		switch previewOf(stored.Get("Content-Type"), w.name) {
 		case "image", "video", "audio":
 			kind = mediaTypeOf(stored.Get("Content-Type"), w.name)
 		case "pdf": // browsers start no viewer in a sandbox
-			kind, disposition, policy = "application/pdf", "inline", "script-src 'none'; frame-ancestors 'self'"
+			kind = "application/pdf"
+			disposition = "inline"
+			policy = "script-src 'none'; frame-ancestors 'self'"
 			h.Set("X-Frame-Options", "SAMEORIGIN")
 		}
 	}

@@ -87,7 +87,8 @@ func (v *visit) askToDelete(d *deletion) error {
 			}
 			p.Objects += int64(len(found))
 		}
-		read, p.More = read+l.read, p.More || !l.done
+		read += l.read
+		p.More = p.More || !l.done
 	}
 	return v.showWork("delete", "Delete", p)
 }

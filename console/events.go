@@ -55,11 +55,14 @@ func (v *visit) changeTargets() error {
 			}
 			n.Users = append(n.Users, id)
 		}
-		text, err = "Target "+name+" saved. Send a test event to see that it works.", v.manage("PUT", path, n, nil)
+		text = "Target " + name + " saved. Send a test event to see that it works."
+		err = v.manage("PUT", path, n, nil)
 	case "test":
-		text, err = name+" received a test event.", v.manage("POST", path+"/test", nil, nil)
+		text = name + " received a test event."
+		err = v.manage("POST", path+"/test", nil, nil)
 	case "remove":
-		text, err = "Target "+name+" removed.", v.manage("DELETE", path, nil, nil)
+		text = "Target " + name + " removed."
+		err = v.manage("DELETE", path, nil, nil)
 	default:
 		return errOldPage
 	}

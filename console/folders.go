@@ -52,7 +52,8 @@ func (v *visit) showOwnFolders(listed *folderPage, refusal error) error {
 		if found[0].Lists { // the refusal is about versions, or about the subfolders of a search
 			return refusal
 		}
-		p.Uploads, p.Folders = true, found[1:]
+		p.Uploads = true
+		p.Folders = found[1:]
 	}
 	switch {
 	case len(found) == 0 && v.mayHere(adminpolicy.GetBucket):

@@ -61,7 +61,8 @@ type listElement struct {
 // next lists up to limit entries. It returns the folders, then one entry per object. The result
 // can be empty before the listing is done.
 func (l *listing) next(v *visit, limit int) ([]entry, error) {
-	operation, params := "ListObjectsV2", []string{"list-type", "2", "continuation-token", l.after}
+	operation := "ListObjectsV2"
+	params := []string{"list-type", "2", "continuation-token", l.after}
 	if l.deleted || l.at.IsSet() {
 		operation = "ListObjectVersions"
 		params = []string{"versions", "1", "key-marker", l.after, "version-id-marker", l.afterVersion}
@@ -91,7 +92,8 @@ func (l *listing) take(page *listReply) (all []entry) {
 	var chosen string // the last key whose version is found. Versions come newest first
 	for i := range page.Elements {
 		e := page.Elements[i].entry
-		e.Key, e.Deleted = decoded(e.Key), page.Elements[i].XMLName.Local == "DeleteMarker"
+		e.Key = decoded(e.Key)
+		e.Deleted = page.Elements[i].XMLName.Local == "DeleteMarker"
 		if e.Key == chosen || l.at.precedes(e.Modified) {
 			continue
 		}
@@ -107,7 +109,8 @@ func (l *listing) take(page *listReply) (all []entry) {
 		}
 	}
 	l.done = !page.IsTruncated
-	l.after, l.afterVersion = cmp.Or(page.NextContinuationToken, decoded(page.NextKeyMarker)), page.NextVersionMarker
+	l.after = cmp.Or(page.NextContinuationToken, decoded(page.NextKeyMarker))
+	l.afterVersion = page.NextVersionMarker
 	if l.after == chosen {
 		l.afterVersion = "" // skips its older versions
 	}

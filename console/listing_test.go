@@ -28,7 +28,8 @@ func TestVersionAtMoment(t *testing.T) {
 		if again, _ := parseMoment(at.String()); err != nil || !again.end.Equal(at.end) {
 			t.Fatalf("%s: links lead to %s, %v", test.at, again.end.Format(time.RFC3339Nano), err)
 		}
-		l, got := listing{at: at}, ""
+		l := listing{at: at}
+		got := ""
 		for _, e := range l.take(&page) {
 			got += e.Version
 		}

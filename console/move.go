@@ -221,7 +221,8 @@ var errPaused = errors.New("console: the move is paused")
 
 func (m *mover) run(ctx context.Context) error {
 	for !m.finished() {
-		key, moveKey := m.Keys[m.Done], m.moveAndCount
+		key := m.Keys[m.Done]
+		moveKey := m.moveAndCount
 		if isFolder(key) {
 			moveKey = m.moveFolder
 		}
@@ -230,7 +231,9 @@ func (m *mover) run(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		m.Done, m.After, m.Token = m.Done+1, "", ""
+		m.Done++
+		m.After = ""
+		m.Token = ""
 	}
 	return nil
 }
@@ -254,7 +257,8 @@ func (m *mover) moveFolder(ctx context.Context, folder, to string) error {
 		if err := m.moveAndCount(ctx, key, to+key[len(folder):]); err != nil {
 			return err
 		}
-		m.After, m.Token = key, ""
+		m.After = key
+		m.Token = ""
 	}
 	if page.IsTruncated {
 		m.Token = page.Next // the page may have been empty

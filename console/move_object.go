@@ -213,13 +213,15 @@ func (m *mover) copyParts(ctx context.Context, o *original, to string) error {
 		if err != nil {
 			return err
 		}
-		number, end := c.Parts+1, c.Copied+length
+		number := c.Parts + 1
+		end := c.Copied + length
 		h := http.Header{"X-Amz-Copy-Source-If-Match": {o.ETag},
 			"X-Amz-Copy-Source-Range": {fmt.Sprintf("bytes=%d-%d", c.Copied, end-1)}}
 		if err := m.s3().UploadPartCopy(ctx, o.source, m.uploadTo(to), number, h); err != nil {
 			return err
 		}
-		c.Parts, c.Copied = number, end
+		c.Parts = number
+		c.Copied = end
 	}
 	return m.completeParts(ctx, o, to)
 }

@@ -22,7 +22,8 @@ type newKeyPage struct {
 }
 
 func (v *visit) showNewKeys(section string, p *newKeyPage) error {
-	p.Endpoint, p.region = v.endpoint(), v.Region
+	p.Endpoint = v.endpoint()
+	p.region = v.Region
 	return v.show("newkey", section, "New access key", p)
 }
 

@@ -176,7 +176,8 @@ func (v *visit) subject() string {
 }
 
 func (v *visit) showAccount() error {
-	p, tab := &accountPage{User: *v.account}, overviewTab
+	p := &accountPage{User: *v.account}
+	tab := overviewTab
 	if v.r.URL.Query().Get("user") != "" {
 		p.User = admin.User{}
 		if err := v.manage("GET", userPath(v.subject()), nil, &p.User); err != nil {
@@ -215,7 +216,8 @@ func (v *visit) readStored(p *accountPage) error {
 	}
 	var buckets admin.BucketPage
 	err := v.manage("GET", withParams("/buckets", "owner", p.ID, "limit", "50"), nil, &buckets)
-	p.Buckets, p.More = buckets.Buckets, buckets.Next != ""
+	p.Buckets = buckets.Buckets
+	p.More = buckets.Next != ""
 	return err
 }
 
@@ -248,7 +250,9 @@ func (v *visit) changeAccount() error {
 	if err := v.manage("GET", path, nil, &u); err != nil {
 		return err
 	}
-	name, back, text := nameOf(u), operatorURL(u), ""
+	name := nameOf(u)
+	back := operatorURL(u)
+	text := ""
 	var err error
 	switch form.Get("do") {
 	case "key":
@@ -267,10 +271,12 @@ func (v *visit) changeAccount() error {
 		}
 		return v.showKeys(&u, a.Keys)
 	case "revoke":
-		text, err = "Key revoked.", v.manage("DELETE", path+"/keys/"+s3client.Segment(form.Get("key")), nil, nil)
+		text = "Key revoked."
+		err = v.manage("DELETE", path+"/keys/"+s3client.Segment(form.Get("key")), nil, nil)
 	case "delete-account":
 		keySet := path + "/accounts/" + s3client.Segment(form.Get("account"))
-		text, err = "Key set deleted.", v.manage("DELETE", keySet, nil, nil)
+		text = "Key set deleted."
+		err = v.manage("DELETE", keySet, nil, nil)
 	case "disable", "enable":
 		off := form.Get("do") == "disable"
 		text = name + " is enabled."
@@ -282,11 +288,13 @@ func (v *visit) changeAccount() error {
 		var c limits.Change
 		c, err = v.readLimits()
 		if err == nil {
-			text, err = "Limits saved.", v.manage("PATCH", path, admin.UserChange{Limits: c}, nil)
+			text = "Limits saved."
+			err = v.manage("PATCH", path, admin.UserChange{Limits: c}, nil)
 		}
 	case "groups":
 		groups := append([]string{}, form["group"]...)
-		text, err = "Operator groups saved.", v.manage("PATCH", path, admin.UserChange{Groups: &groups}, nil)
+		text = "Operator groups saved."
+		err = v.manage("PATCH", path, admin.UserChange{Groups: &groups}, nil)
 	case "policy":
 		doc := json.RawMessage("null")
 		if strings.TrimSpace(form.Get("policy")) != "" {
@@ -295,13 +303,15 @@ func (v *visit) changeAccount() error {
 				return err
 			}
 		}
-		text, err = "Policy saved.", v.manage("PATCH", path, admin.UserChange{Policy: doc}, nil)
+		text = "Policy saved."
+		err = v.manage("PATCH", path, admin.UserChange{Policy: doc}, nil)
 	case "delete":
 		back = accountsURL
 		if u.Owner != "" {
 			back = linkOf(&u).Of().List()
 		}
-		text, err = name+" deleted.", v.manage("DELETE", path, nil, nil)
+		text = name + " deleted."
+		err = v.manage("DELETE", path, nil, nil)
 	default:
 		err = errOldPage
 	}

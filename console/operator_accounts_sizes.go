@@ -16,7 +16,8 @@ const sizesTime = 3 * time.Second
 func (v *visit) addSizes(rows []accountRow) {
 	var defaults limits.Defaults
 	withQuotas := v.manage("GET", "/defaults", nil, &defaults) == nil
-	withSizes, begin := true, time.Now()
+	withSizes := true
+	begin := time.Now()
 	for i := range rows {
 		row := &rows[i]
 		if row.Owner != "" {

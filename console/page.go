@@ -129,7 +129,9 @@ func (v *visit) frame(section, title string, data any) *frame {
 	f := &frame{Title: title, Who: v.email(), ID: v.self(), Page: data}
 	if v.account != nil {
 		tabs := append([]navItem{{Icon: "chart", Text: overviewTab, URL: v.in().url("")}}, v.in().pages()...)
-		f.Within, f.Tabs, section = v.account.Email, marked(tabs, section), accountsSection
+		f.Within = v.account.Email
+		f.Tabs = marked(tabs, section)
+		section = accountsSection
 	}
 	f.Nav = v.navigation(section)
 	return f
@@ -159,7 +161,8 @@ func (v *visit) done(url, text string) error {
 
 func render(w http.ResponseWriter, r *http.Request, status int, page *template.Template, name string, data any) error {
 	if f, ok := data.(*frame); ok {
-		f.Root, f.Static = rootOf(r), staticURL
+		f.Root = rootOf(r)
+		f.Static = staticURL
 	}
 	var b bytes.Buffer
 	if err := page.ExecuteTemplate(&b, name, data); err != nil {
@@ -203,7 +206,8 @@ func problemOf(err error) *problem {
 		p := &problem{admin.StatusOf(err), "The change was refused", ""}
 		switch kind {
 		case fault.Denied:
-			p.Status, p.Title = http.StatusForbidden, titles["AccessDenied"]
+			p.Status = http.StatusForbidden
+			p.Title = titles["AccessDenied"]
 		case fault.NotFound:
 			p.Title = "This does not exist"
 		}
@@ -219,15 +223,19 @@ func problemOf(err error) *problem {
 		return &problem{http.StatusInternalServerError, "Something went wrong",
 			"The gateway's log has the details. Try again."}
 	}
-	status, code, detail := refusal.Status, refusal.Code, refusal.Message
+	status := refusal.Status
+	code := refusal.Code
+	detail := refusal.Message
 	if s3api.DenialOf(detail) == s3api.DeniedByLock {
 		return &problem{status, "This version is locked", "Object lock protects it with a retention or a legal hold."}
 	}
 	switch code {
 	case "AccessDenied", "Forbidden":
-		code, detail = "AccessDenied", lacking(actionFor(refusal.Operation, refusal.Versioned), detail)
+		code = "AccessDenied"
+		detail = lacking(actionFor(refusal.Operation, refusal.Versioned), detail)
 	case "NotFound": // a reply to HEAD has no text
-		code, detail = "NoSuchKey", "Somebody may have deleted it."
+		code = "NoSuchKey"
+		detail = "Somebody may have deleted it."
 	}
 	return &problem{status, cmp.Or(titles[code], "The request failed"), cmp.Or(detail, code)}
 }
@@ -252,14 +260,18 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 		http.Error(w, p.Title+". "+p.Detail, p.Status)
 		return
 	}
-	page, name, data := "problem", "bare", any(&frame{Name: "problem", Title: p.Title, Page: p})
+	page := "problem"
+	name := "bare"
+	data := any(&frame{Name: "problem", Title: p.Title, Page: p})
 	if v != nil {
 		f := v.frame("", p.Title, p)
 		f.Name = page
-		name, data = "layout", f
+		name = "layout"
+		data = f
 	}
 	if staysOpen(r) {
-		name, data = "alert", p
+		name = "alert"
+		data = p
 		w.Header().Set("HX-Retarget", "#alerts")
 		w.Header().Set("HX-Reswap", "innerHTML")
 		w.Header().Set("HX-Push-Url", "false")

@@ -60,7 +60,8 @@ func (p policyPart) checked(at policyPlace, parse func() error) policyPart {
 	if err := parse(); err != nil {
 		p.Error = err.Error()
 		if e := (*policy.Error)(nil); errors.As(err, &e) {
-			p.Error, p.Line = e.Message, e.Line
+			p.Error = e.Message
+			p.Line = e.Line
 			if e.Path != "" {
 				p.Error += " (" + e.Path + ")"
 			}
@@ -115,7 +116,8 @@ func explain(doc []byte, at policyPlace) (all []meaning) {
 	for i := range list {
 		s := &list[i]
 		m := meaning{Deny: s.Effect == "Deny"}
-		who, everybody := "The user", false
+		who := "The user"
+		everybody := false
 		if at.bucket != "" {
 			who, everybody = whom(s)
 		}
@@ -132,9 +134,11 @@ func explain(doc []byte, at policyPlace) (all []meaning) {
 
 // whom returns the principals of a statement, and whether these are all people.
 func whom(s *statement) (text string, everybody bool) {
-	raw, prefix := s.Principal, ""
+	raw := s.Principal
+	prefix := ""
 	if raw == nil {
-		raw, prefix = s.NotPrincipal, "Everybody except "
+		raw = s.NotPrincipal
+		prefix = "Everybody except "
 	}
 	var star string
 	if json.Unmarshal(raw, &star) == nil {
@@ -172,9 +176,11 @@ var verbs = map[string]string{
 }
 
 func what(s *statement) string {
-	actions, prefix := s.Action, ""
+	actions := s.Action
+	prefix := ""
 	if actions == nil {
-		actions, prefix = s.NotAction, "do everything except "
+		actions = s.NotAction
+		prefix = "do everything except "
 	}
 	var texts []string
 	for _, a := range actions {
@@ -195,9 +201,11 @@ func beyondS3(s *statement) bool {
 }
 
 func where(s *statement, at policyPlace) string {
-	resources, prefix := s.Resource, " in "
+	resources := s.Resource
+	prefix := " in "
 	if resources == nil {
-		resources, prefix = s.NotResource, " everywhere except in "
+		resources = s.NotResource
+		prefix = " everywhere except in "
 	}
 	var texts []string
 	for _, r := range resources {

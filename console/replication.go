@@ -113,7 +113,9 @@ func (v *visit) addReplication(string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	destination, endpoint, key := v.field("destination"), strings.TrimSuffix(v.field("endpoint"), "/"), v.chosenKey()
+	destination := v.field("destination")
+	endpoint := strings.TrimSuffix(v.field("endpoint"), "/")
+	key := v.chosenKey()
 	withKey := key.AccessKey+key.Secret != ""
 	if err := conf.checkServer(destination, endpoint, withKey); err != nil {
 		return "", err

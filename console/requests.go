@@ -84,7 +84,8 @@ func (v *visit) showRequests() error {
 	p := &requestsPage{Form: form, Live: form.View == "" && form.ID == "", Paused: q.Has("paused")}
 	query := requests.Query{Filter: filter, Limit: shownRequests}
 	if p.Live {
-		query.Watch, query.Keep = v.watchName(form), true
+		query.Watch = v.watchName(form)
+		query.Keep = true
 		p.Toggle = form.url()
 		if !p.Paused {
 			p.Next = form.url("part", "1")
@@ -109,7 +110,8 @@ func (v *visit) showRequests() error {
 	}
 	for _, t := range [][3]string{{"", "Live", "eye"}, {"failed", "Failed", "warning"}, {"slow", "Slow", "history"}} {
 		other := form
-		other.View, other.ID = t[0], ""
+		other.View = t[0]
+		other.ID = ""
 		p.Tabs = append(p.Tabs, navItem{Icon: t[2], Text: t[1], URL: other.url(), On: form == other})
 	}
 	return v.show("requests", "requests", "Requests", p)

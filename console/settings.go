@@ -157,7 +157,8 @@ func (v *visit) readEncryption(p *settingsPage) error {
 	if err != nil {
 		return err
 	}
-	p.Encryption, p.KMSKey = out.Algorithm, out.KMSKey
+	p.Encryption = out.Algorithm
+	p.KMSKey = out.KMSKey
 	return nil
 }
 
@@ -322,9 +323,11 @@ func (v *visit) number(name string) (int, error) {
 // settingChanges return a text about the result.
 var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 	"versions": func(v *visit, bucket string) (string, error) {
-		status, text := s3api.Suspended, "Versioning suspended."
+		status := s3api.Suspended
+		text := "Versioning suspended."
 		if v.r.PostForm.Get("on") != "" {
-			status, text = s3api.Enabled, "Old versions are kept from now on."
+			status = s3api.Enabled
+			text = "Old versions are kept from now on."
 		}
 		return text, v.s3().Versioning(bucket).Put(v.r.Context(), s3.VersioningConfiguration{Status: status})
 	},

@@ -33,7 +33,8 @@ func (v *visit) share() error {
 	if err != nil || lasts <= 0 || lasts > maxShare {
 		return invalid("The time is not valid", "A link can be valid for 1 hour to 7 days.")
 	}
-	bucket, key := v.bucket(), v.r.PostFormValue("key")
+	bucket := v.bucket()
+	key := v.r.PostFormValue("key")
 	if key == "" {
 		return errNoKey
 	}

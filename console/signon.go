@@ -92,7 +92,8 @@ func (c *Console) attempts(r *http.Request) (all []attempt) {
 
 // takeAttempt removes the attempt that the identity provider answers from the cookie.
 func (c *Console) takeAttempt(w http.ResponseWriter, r *http.Request) (attempt, error) {
-	all, state := c.attempts(r), r.URL.Query().Get("state")
+	all := c.attempts(r)
+	state := r.URL.Query().Get("state")
 	i := slices.IndexFunc(all, func(a attempt) bool { return a.State == state })
 	if i < 0 {
 		return attempt{}, sso.ErrNoAttempt

@@ -75,9 +75,11 @@ func (v *visit) abortUnfinished() error {
 	var err error
 	switch form := v.r.PostForm; {
 	case form.Get("all") != "":
-		text, err = "All uploads aborted.", v.abortUploads()
+		text = "All uploads aborted."
+		err = v.abortUploads()
 	case form.Get("key") != "" && form.Get("id") != "":
-		text, err = "Upload aborted.", v.abort(form.Get("key"), form.Get("id"))
+		text = "Upload aborted."
+		err = v.abort(form.Get("key"), form.Get("id"))
 	default:
 		err = errOldPage
 	}

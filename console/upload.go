@@ -215,7 +215,8 @@ func (c *Console) serveUpload(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, "the path of the upload is not valid", http.StatusBadRequest)
 			return
 		}
-		r.URL, r.RequestURI = signed, signed.RequestURI()
+		r.URL = signed
+		r.RequestURI = signed.RequestURI()
 	}
 	r.Host = internalHost
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; sandbox")

@@ -34,7 +34,8 @@ func (v *visit) downloadFolder() error {
 	}
 	v.w.Header().Set("Content-Type", "application/zip")
 	v.w.Header().Set("Content-Disposition", dispositionOf("attachment", safeName(name)+".zip"))
-	z, names := zip.NewWriter(steadyWriter{v.w}), zipNames{}
+	z := zip.NewWriter(steadyWriter{v.w})
+	names := zipNames{}
 	for {
 		for i := range page {
 			o := &page[i]
@@ -102,9 +103,11 @@ func (taken zipNames) add(key string, size int64) string {
 		}
 	}
 	wanted := strings.Join(segments, "/")
-	stem, end := strings.TrimSuffix(wanted, path.Ext(wanted)), path.Ext(wanted)
+	stem := strings.TrimSuffix(wanted, path.Ext(wanted))
+	end := path.Ext(wanted)
 	if strings.HasSuffix(wanted, "/") {
-		stem, end = strings.TrimSuffix(wanted, "/"), "/"
+		stem = strings.TrimSuffix(wanted, "/")
+		end = "/"
 	}
 	name := wanted
 	for n := 2; taken[name]; n++ {

@@ -238,7 +238,10 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 		return service.AsOperator(id, audit.Entry{}).Do(t.Context(), func(tx *iam.Tx) error {
 			e, err := tx.Keys("")
 			for i := 1; i <= 3 && err == nil; i++ { // the personal key comes first
-				err = tx.UpdateKey("", e.Keys[i].AccessKey, func(k *entity.Key) { k.Expires, k.Locked = end, i == 1 })
+				err = tx.UpdateKey("", e.Keys[i].AccessKey, func(k *entity.Key) {
+					k.Expires = end
+					k.Locked = i == 1
+				})
 			}
 			return err
 		})

@@ -244,7 +244,8 @@ func TestAccountsReachNothingOfOthers(t *testing.T) {
 func TestUserSeesWhatPoliciesAllow(t *testing.T) {
 	t.Parallel()
 	owner, ownKey, _ := newCustomer(t, "delegating")
-	key, bob := owner.furnish("eve"), owner.newUser("bob")
+	key := owner.furnish("eve")
+	bob := owner.newUser("bob")
 	const user, group, policy = "/account/user?name=eve", "/account/group?name=eve", "/account/policy?name=eve"
 	bob.shows(user, "You may not see this page", "iam:GetUser")
 	bob.shows(usersURL, "iam:ListUsers")
@@ -300,7 +301,8 @@ func TestThousandUsers(t *testing.T) {
 		owner.refuses(400, "limit of 1000", usersURL, "name", "one-more")
 		owner.shows(group, "1,000 in all", `<input name="other"`)
 	}
-	row, more := regexp.MustCompile(`>User-(\d+)<`), regexp.MustCompile(`class="more" hx-get="\.([^"]+)"`)
+	row := regexp.MustCompile(`>User-(\d+)<`)
+	more := regexp.MustCompile(`class="more" hx-get="\.([^"]+)"`)
 	for first, want := range map[string][2]int{
 		usersURL: {from, to}, group: {from, to},
 		usersURL + "?find=SER-177": {1770, 1780}, group + "&find=SER-177": {1770, 1780},

@@ -45,7 +45,8 @@ func customerWithAll(t *testing.T, name string) string {
 // something. Each link on the way must work.
 func (b *browser) buttons(id, bucket string) (buttons []string) {
 	b.t.Helper()
-	todo, found := []string{"", "admin/accounts/" + id}, map[string]bool{}
+	todo := []string{"", "admin/accounts/" + id}
+	found := map[string]bool{}
 	for i := 0; i < len(todo); i++ {
 		status, page := b.get("/" + todo[i])
 		if status != http.StatusOK || strings.Contains(page, "You may not") {
@@ -131,7 +132,8 @@ func TestEachPageNeedsAnAction(t *testing.T) {
 		if route[2] == "/account/keys" || strings.HasPrefix(route[2], "/account/member") {
 			continue // only the visitor's own account has these
 		}
-		path, body := names.Replace(route[2])+"?name=till", form
+		path := names.Replace(route[2]) + "?name=till"
+		body := form
 		if route[2] == "/admin/events" {
 			body = "do=remove&name=any"
 		}

@@ -37,7 +37,8 @@ func (b *browser) lists(path string, want ...string) {
 	var got []string
 	for next := []string{path}; len(next) > 0; {
 		page := b.shows(next[0], `id="rows"`)
-		got, next = append(got, found(rowName, page)...), found(moreRows, page)
+		got = append(got, found(rowName, page)...)
+		next = found(moreRows, page)
 	}
 	if !slices.Equal(got, want) {
 		b.t.Errorf("%s lists\n%q, want\n%q", path, got, want)
@@ -186,7 +187,8 @@ func TestAccessLabels(t *testing.T) {
 	}
 	b.setPolicy("label-04", "Deny", "s3:GetBucketPolicyStatus")
 	page := b.shows("/")
-	got, later := found(`tag access.*>([a-z ]+)</span>`, page), found(`hx-get="\.([^"]+/access)"`, page)
+	got := found(`tag access.*>([a-z ]+)</span>`, page)
+	later := found(`hx-get="\.([^"]+/access)"`, page)
 	if len(later) < 2 {
 		t.Errorf("the list has asked for %d labels at once", len(got))
 	}

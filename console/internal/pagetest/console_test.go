@@ -346,7 +346,8 @@ func TestManyBuckets(t *testing.T) {
 		return clientOf(access, secret).CreateBucket(t.Context(), fmt.Sprintf("many-buckets-%03d", i), false)
 	})
 	b := signedIn(t, access, secret)
-	found, next := 0, "/"
+	found := 0
+	next := "/"
 	for pages := 1; next != ""; pages++ {
 		_, page := b.get(next)
 		found += strings.Count(page, `href="./buckets/many-buckets-`) / 2 // the bucket and its settings
@@ -373,7 +374,8 @@ func TestOwnSizes(t *testing.T) {
 	_, found := admin.get("/admin/accounts?find=sizes@example.com")
 	admin.must(`value="0.00001"`, regexp.MustCompile(`/admin/accounts/[0-9a-f]{16}`).FindString(found),
 		"do", "limits", "quotaBytes", "0.00001")
-	customer, bucket := signedIn(t, access, secret), "own-sizes"
+	customer := signedIn(t, access, secret)
+	bucket := "own-sizes"
 	customer.must("created", "/buckets", "name", bucket)
 	object := s3api.Object{Bucket: bucket, Key: "a"}
 	must.Succeed(t, clientOf(access, secret).PutObject(t.Context(), object, make([]byte, 2500), nil))

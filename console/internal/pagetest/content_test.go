@@ -34,9 +34,11 @@ func TestContentCannotRun(t *testing.T) {
 		put(t, "inert", test.key, text, "Content-Type", test.stored, "Content-Disposition", "inline",
 			"Cache-Control", "public, max-age=999")
 		for route, kind := range map[string]string{"download": bytes, "preview": test.preview} {
-			disposition, policy := "attachment", "default-src 'none'; sandbox"
+			disposition := "attachment"
+			policy := "default-src 'none'; sandbox"
 			if kind == "application/pdf" {
-				disposition, policy = "inline", "script-src 'none'; frame-ancestors 'self'"
+				disposition = "inline"
+				policy = "script-src 'none'; frame-ancestors 'self'"
 			}
 			status, h, body := b.send("GET", "/buckets/inert/"+route+"?response-content-type=text/html&key="+test.key,
 				"", "")

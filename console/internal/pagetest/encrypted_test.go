@@ -8,7 +8,8 @@ import (
 func TestCopiesStayEncrypted(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
-	bucket, key := "encrypted-copies", "a.txt"
+	bucket := "encrypted-copies"
+	key := "a.txt"
 	b.must("created", "/buckets", "name", bucket, "versions", "1")
 	put(t, bucket, key, "secret", "X-Amz-Server-Side-Encryption", "AES256")
 	first := headOf(t, bucket, key).Get("X-Amz-Version-Id")

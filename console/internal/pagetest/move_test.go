@@ -109,7 +109,8 @@ func TestMove(t *testing.T) {
 
 func TestMoveInSteps(t *testing.T) {
 	t.Parallel()
-	b, want := asAdmin(t), objects{}
+	b := asAdmin(t)
+	want := objects{}
 	b.must("created", "/buckets", "name", "steps", "versions", "1")
 	b.fill("steps-to", objects{"d/0": "taken"})
 	for _, key := range putMany(t, "steps", 250, func(i int) (string, int) { return fmt.Sprint("d/", i), 1 }) {
@@ -125,7 +126,8 @@ func TestMoveInSteps(t *testing.T) {
 
 func TestMoveWithoutRights(t *testing.T) {
 	t.Parallel()
-	b, both := asAdmin(t), objects{"a": "1", "b": "2"}
+	b := asAdmin(t)
+	both := objects{"a": "1", "b": "2"}
 	b.fill("move-denied", both)
 	for action, says := range map[string]string{"s3:GetObject": "may not read", "s3:PutObject": "may not copy"} {
 		b.setPolicy("move-denied", "Deny", action)
@@ -163,7 +165,8 @@ func TestMoveWhileOthersWrite(t *testing.T) {
 		{"PUT", "", "changed during", objects{"a": "old", "b": "old"}},
 		{"DELETE", "a", "earlier state", objects{"a": "new", "b": "old"}},
 	} {
-		bucket, other := fmt.Sprint("move-race-", i), asAdmin(t)
+		bucket := fmt.Sprint("move-race-", i)
+		other := asAdmin(t)
 		other.fill(bucket, objects{"a": "old"})
 		watched(t, func(r *http.Request) {
 			if r.Method == test.before && test.writes == "" {

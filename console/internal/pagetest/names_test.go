@@ -25,7 +25,8 @@ func TestImportedNames(t *testing.T) {
 		s3.ImportVersionHeader: {s3.NullVersion}}
 	for _, name := range []string{"Photos", "a:b", "xn--a", "a--x-s3", "a--use1-az4--x-s3", "a--table-s3"} {
 		for _, q := range []s3client.Request{{Header: imported}, {Key: "a.png", Data: []byte(name)}} {
-			q.Method, q.Bucket = http.MethodPut, name
+			q.Method = http.MethodPut
+			q.Bucket = name
 			reply, err := c.Do(t.Context(), q)
 			must.Succeed(t, err)
 			must.Succeed(t, reply.Body.Close())

@@ -51,7 +51,8 @@ func TestAccountsAreSortedAcrossPages(t *testing.T) {
 	operator.must("created", first+"/roles", "name", "sorted-role", "policy", trusting("*"))
 	want = append(want, "sorted-role in "+want[0], "sorted-user in "+want[0])
 	operator.hides("/admin/accounts", `<span class="tag">user`, `<span class="tag">role`)
-	row, more := regexp.MustCompile(`<span>([^<]+)</span></a>`), regexp.MustCompile(`class="more" hx-get="\.([^"]+)"`)
+	row := regexp.MustCompile(`<span>([^<]+)</span></a>`)
+	more := regexp.MustCompile(`class="more" hx-get="\.([^"]+)"`)
 	var got []string
 	pages := 0
 	for link := []string{"", "/admin/accounts?find=orTED-"}; link != nil; pages++ {
@@ -254,7 +255,8 @@ func TestChosenKeys(t *testing.T) {
 		with := func(access, secret string) []string {
 			return append([]string{"access-key", access, "secret-key", secret}, form.fields...)
 		}
-		access, secret := "chosen-"+strconv.Itoa(i), "correct <horse>"
+		access := "chosen-" + strconv.Itoa(i)
+		secret := "correct <horse>"
 		form.refuses(400, "8 to 128", form.path, with(access, "short")...)
 		form.refuses(400, "without spaces", form.path, with("a b c", secret)...)
 		form.refuses(409, "", form.path, with("taken-by-choice", secret)...)

@@ -64,7 +64,8 @@ func TestPlainHTTP(t *testing.T) {
 // TestForeignLogin checks that another website cannot sign a visitor in as somebody else.
 func TestForeignLogin(t *testing.T) {
 	t.Parallel()
-	b, foreign := newBrowser(t), newBrowser(t).loginForm("")
+	b := newBrowser(t)
+	foreign := newBrowser(t).loginForm("")
 	for _, when := range []string{"without a cookie", "with another cookie"} {
 		if status, _ := b.postFrom("http://other.test", "", "/login", foreign); status != http.StatusForbidden {
 			t.Errorf("%s: got %d", when, status)

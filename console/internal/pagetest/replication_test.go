@@ -58,7 +58,8 @@ func TestReplication(t *testing.T) {
 func TestReplicationToAnotherServer(t *testing.T) {
 	t.Parallel()
 	store := storeWithCustomer(t)
-	there, here := asAdmin(t), newBrowser(t)
+	there := asAdmin(t)
+	here := newBrowser(t)
 	there.must("created", "/buckets", "name", "far", "versions", "1")
 	here.home = store.Console
 	here.must("Sign out", "/login", "access-key", store.AccessKey, "secret-key", store.SecretKey)

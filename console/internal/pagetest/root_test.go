@@ -113,7 +113,8 @@ func (b *browser) crawl() map[string]bool {
 			case strings.HasSuffix(page[:at[0]], "<base"):
 				base = u
 			case name != "action" && name != "hx-post" && !seen[u.String()]:
-				seen[u.String()], todo = true, append(todo, u.String())
+				seen[u.String()] = true
+				todo = append(todo, u.String())
 			}
 		}
 	}

@@ -22,7 +22,8 @@ func TestDeniedSettings(t *testing.T) {
 	} {
 		root.must("created", policiesURL, "name", action, "policy",
 			strings.Replace(allowing("s3:"+action), `"Action"`, `"NotAction"`, 1))
-		user, page := root.newUser(action, "attached", action), settings
+		user := root.newUser(action, "attached", action)
+		page := settings
 		if action == "GetObjectTagging" {
 			page = object
 		}
