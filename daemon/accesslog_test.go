@@ -35,7 +35,8 @@ func TestAccessLogPath(t *testing.T) {
 // reports its trouble, and heals by itself.
 func TestImpossibleAccessLog(t *testing.T) {
 	t.Parallel()
-	obstacle, log := filepath.Join(t.TempDir(), "file"), slog.New(slog.DiscardHandler)
+	obstacle := filepath.Join(t.TempDir(), "file")
+	log := slog.New(slog.DiscardHandler)
 	must.Succeed(t, os.WriteFile(obstacle, nil, 0o600))
 	c := Config{AccessLog: filepath.Join(obstacle, "logs", "access.log")}
 	if _, err := c.openAccessLog(log, "", 1); err == nil || !strings.Contains(err.Error(), "--access-log") {

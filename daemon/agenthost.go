@@ -126,8 +126,10 @@ func isReady(ctx context.Context, url string) bool {
 // first process returns an error here, and systemd starts a second one, which stays.
 func (h *agentHost) reportStart(ctx context.Context) error {
 	const quickPoll, slowPoll = 100 * time.Millisecond, 2 * time.Second
-	began, poll := time.Now(), quickPoll
-	shown, started := "", false
+	began := time.Now()
+	poll := quickPoll
+	shown := ""
+	started := false
 	for pause.For(ctx, poll) == nil {
 		state := h.State(ctx)
 		if text := statusText(state); text != shown {

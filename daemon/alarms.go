@@ -72,7 +72,8 @@ func (a *alarms) replace(old []discovery.Alarm, problems []discovery.GatewayProb
 	var err error
 	for _, p := range problems {
 		alarm := discovery.Alarm{Host: a.env.Host.ID, Time: time.Unix(time.Now().Unix(), 0), Problem: p}
-		raised, err = append(raised, alarm), errors.Join(err, alarm.Raise(a.env.FS))
+		raised = append(raised, alarm)
+		err = errors.Join(err, alarm.Raise(a.env.FS))
 	}
 	for _, alarm := range old {
 		if !slices.Contains(raised, alarm) {

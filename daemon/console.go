@@ -70,7 +70,8 @@ func (g *Gateway) newConsole(c *Config, loading *stall.Pending[*sso.Config]) htt
 	if loading == nil {
 		return console.New(o)
 	}
-	m, file := g.handler.Management(), c.SignOn
+	m := g.handler.Management()
+	file := c.SignOn
 	signOn := sso.Options{Accounts: g.accounts, IAM: m.Tenants, Logger: g.log}
 	if c.Local != "" {
 		signOn.Dir = filepath.Join(c.Local, "sign-on-"+m.Volume.String())

@@ -53,7 +53,8 @@ func TestDescribe(t *testing.T) {
 		got.Capacity.FreeBytes == 0 {
 		t.Errorf("got %+v", got)
 	}
-	hosts, services := map[string]string{}, map[string]admin.Service{}
+	hosts := map[string]string{}
+	services := map[string]admin.Service{}
 	for _, h := range got.Hosts {
 		hosts[h.Name] = h.State
 	}
@@ -64,7 +65,8 @@ func TestDescribe(t *testing.T) {
 		t.Errorf("hosts %v", hosts)
 	}
 	first := services[v.Names[0].String()]
-	lost, added := services[v.Objects()[0].String()], services[v.Objects()[1].String()]
+	lost := services[v.Objects()[0].String()]
+	added := services[v.Objects()[1].String()]
 	if first.State != "active" || first.Type != "name-server" || first.HostName != "host1" || first.Uptime < 3600 ||
 		first.Address != "tcp:x:1" || lost.State != "silent" || added.State != "stopped" || len(services) != 3 {
 		t.Errorf("services %+v", services)

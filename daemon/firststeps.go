@@ -61,7 +61,8 @@ func (c *Config) MakeBuckets(ctx context.Context, t *discovery.Topology, owner c
 		if err != nil {
 			return err
 		}
-		b.ID, b.Owner = cluster.BucketID(cluster.RandomID()), owner
+		b.ID = cluster.BucketID(cluster.RandomID())
+		b.Owner = owner
 		b.Created = time.Now().UTC().Truncate(time.Millisecond)
 		if _, err := ns.CreateBucket(ctx, b); err != nil && fault.KindOf(err) != fault.Exists {
 			return fmt.Errorf("make the bucket %s: %w", b.Name, err)
@@ -104,11 +105,14 @@ func anonymousPolicy(bucket, word string) ([]cluster.Attribute, error) {
 	case "", "none", "private":
 		return nil, nil
 	case "download":
-		onBucket, onObjects = list, read
+		onBucket = list
+		onObjects = read
 	case "upload":
-		onBucket, onObjects = listUploads, write
+		onBucket = listUploads
+		onObjects = write
 	case "public":
-		onBucket, onObjects = list+","+listUploads, read+","+write
+		onBucket = list + "," + listUploads
+		onObjects = read + "," + write
 	default:
 		return nil, fault.New(fault.Invalid, "default-buckets: %s has the policy %q: want none, download, upload or "+
 			"public", bucket, word)

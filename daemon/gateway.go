@@ -161,7 +161,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	if e.Closed {
 		g.Server, g.Open = gateway.ServeClosed(l, gw)
 	} else {
-		g.Server, g.Open = gateway.Serve(l, gw), func() {}
+		g.Server = gateway.Serve(l, gw)
+		g.Open = func() {}
 	}
 	e.facts.Add(e.gatewayFacts(g, t, clusterKey))
 	reg.MustRegister(jobs.Collector{Jobs: g.Jobs}) // it describes no metric, so none can collide

@@ -34,7 +34,8 @@ func (e *Env) gatewayFiles() (_ *gatewayFiles, err error) {
 		return e.files, nil
 	}
 	defer func() { err = wrongSettings(err) }()
-	c, f := e.Config, &gatewayFiles{signOnFile: e.Config.SignOn}
+	c := e.Config
+	f := &gatewayFiles{signOnFile: e.Config.SignOn}
 	f.front, err = e.front()
 	if err != nil {
 		return nil, err

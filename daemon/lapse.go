@@ -26,7 +26,8 @@ func (e *Env) WatchLapse(ctx context.Context, s *Service) error {
 }
 
 func lapseJob(l *lease.Lease, fsys fsbackend.FS, p lease.Profile) worker.Job {
-	mount, stuck := &discovery.MountProbe{FS: fsys}, 0
+	mount := &discovery.MountProbe{FS: fsys}
+	stuck := 0
 	return worker.Job{Name: "lease-watch", First: p.Renewal(), Run: func(ctx context.Context) (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, p.Renewal())
 		defer cancel()

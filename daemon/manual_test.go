@@ -44,7 +44,8 @@ type documented struct {
 // every role. A metric that the source names and this registry lacks fails the test.
 func TestManualMetrics(t *testing.T) {
 	t.Parallel()
-	reg, named := registryOfAllRoles(t), metricsInSource(t)
+	reg := registryOfAllRoles(t)
+	named := metricsInSource(t)
 	var all map[string]documented
 	// Some collectors export nothing until the mount has answered.
 	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
@@ -91,7 +92,8 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 		}
 	}
 	atEnd := func(stop func(context.Context) error) { t.Cleanup(func() { check(stop(context.Background())) }) }
-	e, reg := testHost(t, t.TempDir(), t.TempDir()), prometheus.NewRegistry()
+	e := testHost(t, t.TempDir(), t.TempDir())
+	reg := prometheus.NewRegistry()
 	e.Config.OldMetricNames = new(false)
 	e.verdict = mounts.Verdict{Hazards: []mounts.Hazard{{ID: "example"}}}
 	v, err := InitVolume(e.FS, e.Config)
@@ -156,7 +158,8 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 	}
 	for _, f := range families {
 		m := all[f.GetName()]
-		m.help, m.histogram = cmp.Or(m.help, f.GetHelp()), f.GetType() == dto.MetricType_HISTOGRAM
+		m.help = cmp.Or(m.help, f.GetHelp())
+		m.histogram = f.GetType() == dto.MetricType_HISTOGRAM
 		for _, l := range f.GetMetric()[0].GetLabel() {
 			name := l.GetName()
 			if name != metrics.ServiceLabel && name != metrics.VolumeLabel && !slices.Contains(m.labels, name) {

@@ -105,7 +105,8 @@ func TestServedInChroot(t *testing.T) {
 	if err := os.WriteFile(tables.mounted, []byte("23 22 0:5 / /proc rw - proc proc rw\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, store := Config{Local: filepath.Join(dir, "local")}, filepath.Join(dir, "s3")
+	c := Config{Local: filepath.Join(dir, "local")}
+	store := filepath.Join(dir, "s3")
 	if err := os.MkdirAll(filepath.Join(store, "volumes"), 0o700); err != nil {
 		t.Fatal(err)
 	}

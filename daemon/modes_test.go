@@ -41,7 +41,8 @@ func TestOpenRunDir(t *testing.T) {
 		if err := errors.Join(os.Chmod(dir, 0o777), tc.fill(dir)); err != nil {
 			t.Fatal(err)
 		}
-		err, want := privateDir(dir), fs.FileMode(0o700)
+		err := privateDir(dir)
+		want := fs.FileMode(0o700)
 		if !tc.ok {
 			want = 0o777
 		}

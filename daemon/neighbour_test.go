@@ -79,7 +79,8 @@ func TestWhoReadsTheFiles(t *testing.T) {
 		e, topology := s.gateway(func(c *Config) {
 			c.MountReads = test.mountReads
 			if !test.sameHost {
-				c.Local, c.Run = t.TempDir(), shortdir.New(t)
+				c.Local = t.TempDir()
+				c.Run = shortdir.New(t)
 			}
 		})
 		before := e.Mount.ReadBytes.Load()
@@ -97,7 +98,11 @@ func TestWhoReadsTheFiles(t *testing.T) {
 func TestOwnHostNeedsNoTLS(t *testing.T) {
 	t.Parallel()
 	s := serveObject(t)
-	_, topology := s.gateway(func(c *Config) { c.TLSCert, c.TLSKey, c.TLSCA = "", "", "" })
+	_, topology := s.gateway(func(c *Config) {
+		c.TLSCert = ""
+		c.TLSKey = ""
+		c.TLSCA = ""
+	})
 	s.read(topology)
 }
 

@@ -205,7 +205,8 @@ func (e *Env) open(ctx context.Context, id cluster.ServiceID, l *lease.Lease, se
 		return closeServer(ctx, l, s)
 	}
 	o := e.NameOptions(id, l)
-	o.Served, o.NamesLost = served, lost
+	o.Served = served
+	o.NamesLost = lost
 	s, err := nameserver.Open(ctx, o)
 	if err != nil {
 		return err

@@ -17,7 +17,8 @@ import (
 func TestFailedAcceptLossKeepsMarks(t *testing.T) {
 	t.Parallel()
 	e := testHost(t, t.TempDir(), filepath.Join(t.TempDir(), "local"))
-	e.Config.Memtable, e.Config.LogBytes = 1, 16
+	e.Config.Memtable = 1
+	e.Config.LogBytes = 16
 	v, err := InitVolume(e.FS, e.Config)
 	if err != nil {
 		t.Fatal(err)

@@ -52,7 +52,8 @@ func AddSentence(err error, sentence string) error {
 // are none.
 func ownerAdvice(user, group int, dirs ...string) string {
 	var found []string
-	commands, other := "", -1
+	commands := ""
+	other := -1
 	for _, dir := range dirs {
 		abs, err := filepath.Abs(dir)
 		if dir == "" || err != nil || slices.ContainsFunc(found, func(d string) bool { return within(abs, d) }) {
@@ -60,7 +61,8 @@ func ownerAdvice(user, group int, dirs ...string) string {
 		}
 		if parent := hostdisk.NearestExisting(abs); parent != abs {
 			if owner := ownerOf(parent); owner != user && !mayCreateIn(parent) {
-				found, other = append(found, abs), owner
+				found = append(found, abs)
+				other = owner
 				commands += fmt.Sprintf("\n  install -d -m 700 -o %d -g %d %s", user, group, cli.Quote(abs))
 			}
 			continue
@@ -69,7 +71,8 @@ func ownerAdvice(user, group int, dirs ...string) string {
 			abs = target // chown -R does not follow a link
 		}
 		if owner := otherOwner(abs, user); owner >= 0 {
-			found, other = append(found, abs), owner
+			found = append(found, abs)
+			other = owner
 			commands += fmt.Sprintf("\n  chown -R %d:%d %s", user, group, cli.Quote(abs))
 		}
 	}

@@ -19,7 +19,9 @@ func TestReloadAfterFailure(t *testing.T) {
 		}
 	}
 	write("old")
-	now, denied, failures := time.Now(), false, 0
+	now := time.Now()
+	denied := false
+	failures := 0
 	r := &reloaded[string]{files: []string{name}, now: func() time.Time { return now },
 		failed: func(error) { failures++ }}
 	r.read = func() (*string, error) {

@@ -138,7 +138,8 @@ var errRestoredOver = errors.New("the store is gone, and a restore has begun in 
 // then, or with ctx.
 func (m mountPoint) watch(ctx context.Context, jobs *worker.Group, opened fsbackend.FS, every time.Duration,
 	onReplaced func(error)) {
-	mounts, seen := m.mounts(), 0
+	mounts := m.mounts()
+	seen := 0
 	jobs.Start(ctx, worker.Job{Name: "mount-watch", First: every,
 		Run: func(ctx context.Context) (time.Duration, error) {
 			switch m.look(ctx, opened, every, &mounts) {

@@ -20,7 +20,9 @@ func (fullDisk) Space() (fsbackend.Space, bool) { return fsbackend.Space{Local: 
 func TestResumedAndNotOpened(t *testing.T) {
 	t.Parallel()
 	e := testHost(t, t.TempDir(), filepath.Join(t.TempDir(), "local"))
-	e.Config.Profile, e.Config.Memtable, e.Config.LogBytes = "safe", 1, 16
+	e.Config.Profile = "safe"
+	e.Config.Memtable = 1
+	e.Config.LogBytes = 16
 	v, err := InitVolume(e.FS, e.Config)
 	if err != nil {
 		t.Fatal(err)

@@ -19,7 +19,8 @@ import (
 func TestAgentChecksItself(t *testing.T) {
 	t.Parallel()
 	dir := shortdir.New(t)
-	own, other := newCA(t, filepath.Join(dir, "ca")), newCA(t, filepath.Join(dir, "other"))
+	own := newCA(t, filepath.Join(dir, "ca"))
+	other := newCA(t, filepath.Join(dir, "other"))
 	cert, key := own.issue(t, "host")
 	foreign, foreignKey := other.issue(t, "host")
 	web, webKey := own.issueFor(t, "web")

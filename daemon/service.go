@@ -104,8 +104,11 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		}
 		names, latencies := s.exporter.TimeNames(srv)
 		s.latencies = latencies
-		s.Name, s.close, s.serverJobs = names, srv.Close, srv.Jobs
-		s.prepare, s.announce = srv.PrepareClose, srv.AnnounceClose
+		s.Name = names
+		s.close = srv.Close
+		s.serverJobs = srv.Jobs
+		s.prepare = srv.PrepareClose
+		s.announce = srv.AnnounceClose
 		s.looks = append(s.looks, engineLook(id, srv.WatchFiles().Look), e.volumeLook(s, t))
 		s.collect = func(ch chan<- prometheus.Metric) { s.exporter.CollectName(ch, new(srv.Stats()), s.backups.Load()) }
 		s.storeStats = func() store.Stats { return srv.Stats().Store }
@@ -160,7 +163,9 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 		}
 		objects, latencies := s.exporter.TimeObjects(srv)
 		s.latencies = latencies
-		s.Bytes, s.prepare, s.serverJobs = objects, srv.PrepareClose, srv.Jobs
+		s.Bytes = objects
+		s.prepare = srv.PrepareClose
+		s.serverJobs = srv.Jobs
 		s.looks = append(s.looks, engineLook(id, srv.WatchFiles().Look))
 		s.close = func(ctx context.Context) error {
 			defer damage.Close()

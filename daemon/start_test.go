@@ -37,7 +37,9 @@ func TestStepsOfStart(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				e, v := volumeInMemory(t)
 				mount := faultfs.New(e.FS, 1)
-				e.FS, e.Boot, e.Config.Profile = mount, 1, "default"
+				e.FS = mount
+				e.Boot = 1
+				e.Config.Profile = "default"
 				id := v.Names[0]
 				if tc.kind == cluster.TypeObject {
 					id = v.Objects()[0]
@@ -69,7 +71,8 @@ func TestStepsOfStart(t *testing.T) {
 // pool file.
 func readAndCreate(t *testing.T, server cluster.ObjectServer, former cluster.ObjectID) cluster.ObjectID {
 	t.Helper()
-	content, id := bytes.Repeat([]byte("ostor"), 20<<10), cluster.NewObjectID()
+	content := bytes.Repeat([]byte("ostor"), 20<<10)
+	id := cluster.NewObjectID()
 	size := int64(len(content))
 	if former != (cluster.ObjectID{}) {
 		var got bytes.Buffer
@@ -109,19 +112,23 @@ func startWithoutListener(t *testing.T, e *Env, id cluster.ServiceID) *Service {
 // openSmall opens the server of s with small files.
 func openSmall(ctx context.Context, fsys fsbackend.FS, s *Service) error {
 	const memtableBytes, logBytes = 256 << 10, 2 << 20
-	dir, served := discovery.ServiceDir(s.ID), uint64(s.past.Generation)
+	dir := discovery.ServiceDir(s.ID)
+	served := uint64(s.past.Generation)
 	if s.ID.Type() == cluster.TypeName {
 		srv, err := nameserver.Open(ctx, nameserver.Options{FS: fsys, Dir: dir, Owner: s.lease, Served: served,
 			Objects: noObjects{}, MemtableBytes: memtableBytes, LogBytes: logBytes, Logger: s.log})
 		if err == nil {
-			s.prepare, s.close = srv.PrepareClose, srv.Close
+			s.prepare = srv.PrepareClose
+			s.close = srv.Close
 		}
 		return err
 	}
 	srv, err := objserver.Open(ctx, objserver.Options{FS: fsys, Dir: dir, Owner: s.lease, ID: s.ID, Served: served,
 		MemtableBytes: memtableBytes, LogBytes: logBytes, Logger: s.log})
 	if err == nil {
-		s.Bytes, s.prepare, s.close = srv, srv.PrepareClose, srv.Close
+		s.Bytes = srv
+		s.prepare = srv.PrepareClose
+		s.close = srv.Close
 	}
 	return err
 }

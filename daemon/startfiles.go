@@ -189,7 +189,8 @@ func engineLook(id cluster.ServiceID, look func(context.Context) error) func(con
 func (e *Env) volumeLook(s *Service, t *discovery.Topology) func(context.Context) error {
 	mount := e.newMountFiles()
 	// A topology may return to an older epoch when the newest file is damaged.
-	volume, settings := t.Volume(), t.Settings()
+	volume := t.Volume()
+	settings := t.Settings()
 	return func(context.Context) error {
 		if v := t.Volume(); v.Epoch >= volume.Epoch {
 			volume = v

@@ -118,7 +118,11 @@ func (s *watchedStore) start() (err error) {
 	if err != nil {
 		return err
 	}
-	s.env, s.topology, s.services, s.accounts, s.stop = e, topology, services, accounts, stop
+	s.env = e
+	s.topology = topology
+	s.services = services
+	s.accounts = accounts
+	s.stop = stop
 	s.watches = []*fileWatch{gateway.watch, services[0].watch, services[1].watch}
 	for _, w := range s.watches {
 		w.stop()

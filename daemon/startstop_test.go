@@ -33,7 +33,8 @@ type stoppedService struct {
 func newStoppedService(t *testing.T, kind cluster.ServiceType) *stoppedService {
 	e, v := volumeInMemory(t)
 	run := shortdir.New(t)
-	e.Boot, e.Config = 1, Config{Profile: "safe", RPC: "unix", Local: t.TempDir(), Run: run}
+	e.Boot = 1
+	e.Config = Config{Profile: "safe", RPC: "unix", Local: t.TempDir(), Run: run}
 	s := &stoppedService{T: t, env: *e, fsys: e.FS.(*memfs.FS), id: v.Names[0]}
 	if kind == cluster.TypeObject {
 		s.id = v.Objects()[0]
@@ -45,7 +46,8 @@ func newStoppedService(t *testing.T, kind cluster.ServiceType) *stoppedService {
 // on returns the environment of a host that cannot prove the exit of any process.
 func (s *stoppedService) on(host cluster.HostID, fsys fsbackend.FS) *Env {
 	e := s.env
-	e.FS, e.Host = fsys, &Host{ID: host, Local: memfs.New(), Run: e.Config.Run}
+	e.FS = fsys
+	e.Host = &Host{ID: host, Local: memfs.New(), Run: e.Config.Run}
 	return &e
 }
 

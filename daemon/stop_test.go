@@ -27,7 +27,8 @@ func TestCutOffStopReleases(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	first, second := testHost(t, dir, filepath.Join(tmp, "one")), testHost(t, dir, filepath.Join(tmp, "two"))
+	first := testHost(t, dir, filepath.Join(tmp, "one"))
+	second := testHost(t, dir, filepath.Join(tmp, "two"))
 	v, err := InitVolume(first.FS, first.Config)
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +92,8 @@ func (g *gate) Write(p []byte) (int, error) {
 // another host continues without a takeover.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
-	tmp, ctx := t.TempDir(), t.Context()
+	tmp := t.TempDir()
+	ctx := t.Context()
 	dir := filepath.Join(tmp, "s3")
 	must := func(err error) {
 		t.Helper()
@@ -100,7 +102,8 @@ func TestHandOver(t *testing.T) {
 		}
 	}
 	must(os.Mkdir(dir, 0o700))
-	first, second := testHost(t, dir, filepath.Join(tmp, "one")), testHost(t, dir, filepath.Join(tmp, "two"))
+	first := testHost(t, dir, filepath.Join(tmp, "one"))
+	second := testHost(t, dir, filepath.Join(tmp, "two"))
 	v, err := InitVolume(first.FS, first.Config)
 	must(err)
 	id := v.Objects()[0]
@@ -114,11 +117,15 @@ func TestHandOver(t *testing.T) {
 		_, err := c.CreateObject(ctx, object, int64(size), io.MultiReader(bytes.NewReader(content[:size]), end))
 		return err
 	}
-	old, slow, late := cluster.NewObjectID(), cluster.NewObjectID(), cluster.NewObjectID()
+	old := cluster.NewObjectID()
+	slow := cluster.NewObjectID()
+	late := cluster.NewObjectID()
 	must(create(old, len(content), http.NoBody))
 
 	reader, body := newGate(), newGate()
-	downloaded, uploaded, stopped := make(chan error), make(chan error), make(chan error)
+	downloaded := make(chan error)
+	uploaded := make(chan error)
+	stopped := make(chan error)
 	go func() { downloaded <- c.ReadObject(ctx, old, 0, int64(len(content)), reader) }()
 	go func() { uploaded <- create(slow, len(content), body) }()
 	<-reader.reached

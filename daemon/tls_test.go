@@ -98,7 +98,9 @@ func TestServicesOverTLS(t *testing.T) {
 	}
 	// A command without certificates must not take a running server for a stopped one.
 	tool := *e
-	tool.Config.TLSCert, tool.Config.TLSKey, tool.Config.TLSCA = "", "", ""
+	tool.Config.TLSCert = ""
+	tool.Config.TLSKey = ""
+	tool.Config.TLSCA = ""
 	if _, err := tool.DialName(t.Context(), v.Names[0]); !errors.Is(err, fault.Invalid) ||
 		!strings.Contains(err.Error(), "--tls-cert") {
 		t.Errorf("a command without certificates: got %v", err)
@@ -113,7 +115,9 @@ func TestServicesOverTLS(t *testing.T) {
 	foreign := c
 	foreign.TLSCert, foreign.TLSKey = stranger.issue(t, "stranger")
 	plain := c
-	plain.TLSCert, plain.TLSKey, plain.TLSCA = "", "", ""
+	plain.TLSCert = ""
+	plain.TLSKey = ""
+	plain.TLSCA = ""
 	for name, c := range map[string]Config{"a certificate of another CA": foreign, "no TLS": plain} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		if err := put(ctx, way(c)); err == nil {

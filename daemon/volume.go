@@ -56,7 +56,8 @@ func InitVolumeWith(fs fsbackend.FS, c Config, spec discovery.VolumeSpec) (disco
 	if err := c.keyStore(fs).Init(spec.Once); err != nil {
 		return discovery.Volume{}, err
 	}
-	spec.Names, spec.Objects = c.Names, c.Objects
+	spec.Names = c.Names
+	spec.Objects = c.Objects
 	return discovery.CreateVolume(fs, spec)
 }
 
@@ -144,7 +145,8 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 			return objserver.NewDistant(c, e.reads), nil
 		}}
 	if e.Host != nil && !relaxed {
-		opts.Host, opts.Neighbours = e.Host.ID, e.Host.objectServers
+		opts.Host = e.Host.ID
+		opts.Neighbours = e.Host.objectServers
 	}
 	return discovery.New(opts)
 }

@@ -13,7 +13,9 @@ import (
 // TestInitOnceAndTheClusterKey runs `ostor init --once`, as each pod does when it starts.
 func TestInitOnceAndTheClusterKey(t *testing.T) {
 	t.Parallel()
-	m, c, once := memfs.New(), Defaults(), discovery.VolumeSpec{Once: true}
+	m := memfs.New()
+	c := Defaults()
+	once := discovery.VolumeSpec{Once: true}
 	if err := makeDirs(m, "control"); err != nil {
 		t.Fatal(err)
 	}
