@@ -57,7 +57,8 @@ func ReadBackups(fsys fsbackend.FS) (Backups, error) {
 	}
 	for _, name := range names {
 		if at, every, ok := parseGoodBackup(name); ok && at.After(b.Last) {
-			b.Last, b.Every = at, every
+			b.Last = at
+			b.Every = every
 		}
 		if repo, ok := strings.CutPrefix(name, damagedBackupPrefix); ok && isRepositoryID(repo) {
 			b.Damaged = append(b.Damaged, repo)
@@ -195,7 +196,8 @@ func parseGoodBackup(name string) (at time.Time, every time.Duration, ok bool) {
 	first, second, _ := strings.Cut(strings.TrimPrefix(name, goodBackupPrefix), ".")
 	seconds, errTime := strconv.ParseUint(first, 10, 36)    // JSON has no years above 9999
 	interval, errEvery := strconv.ParseUint(second, 10, 31) // MaxAge must not overflow
-	at, every = time.Unix(int64(seconds), 0), time.Duration(interval)*time.Second
+	at = time.Unix(int64(seconds), 0)
+	every = time.Duration(interval) * time.Second
 	return at, every, errTime == nil && errEvery == nil && goodBackupName(at, every) == name
 }
 

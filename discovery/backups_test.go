@@ -14,7 +14,8 @@ import (
 func TestBackupRecords(t *testing.T) {
 	t.Parallel()
 	const place = "00000000000000ab"
-	fsys, at := memfs.New(), time.Unix(1700000000, 0)
+	fsys := memfs.New()
+	at := time.Unix(1700000000, 0)
 	check := func(step string, err error, want Backups) {
 		t.Helper()
 		got, errRead := ReadBackups(fsys)

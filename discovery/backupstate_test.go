@@ -31,7 +31,8 @@ func TestOlderRepository(t *testing.T) {
 		"a unit that has stopped":   {BackupMaker{Schedule: "ostor-backup-continuous.service", Every: 60}, true},
 		"a schedule that has moved": {BackupMaker{Schedule: ServerSchedule, Every: 60}, false},
 	} {
-		fsys, now := memfs.New(), time.Now()
+		fsys := memfs.New()
+		now := time.Now()
 		publish := func(id, location string, at time.Time, maker BackupMaker) {
 			err := PublishCatalog(fsys, 1, Catalog{Repository: id, Location: location, Time: at, Maker: &maker,
 				Snapshots: []CatalogSnapshot{{Time: at}}})
@@ -75,8 +76,11 @@ func TestScheduleMovesToAnotherHost(t *testing.T) {
 // TestLookAfterForget has a look whose failure is recorded after its repository was forgotten.
 func TestLookAfterForget(t *testing.T) {
 	t.Parallel()
-	fsys, now, f := memfs.New(), time.Now(), sampleFailure()
-	f.Task, f.Cause = TaskLook, CauseGone
+	fsys := memfs.New()
+	now := time.Now()
+	f := sampleFailure()
+	f.Task = TaskLook
+	f.Cause = CauseGone
 	if err := RecordBackupFailure(fsys, f); err != nil {
 		t.Fatal(err)
 	}

@@ -116,7 +116,8 @@ func (c *Changes) next() (list []change, missed bool, err error) {
 // last call. It costs one listing.
 func (c *Changes) Next() (volumes, configuration bool, err error) {
 	list, missed, err := c.next()
-	volumes, configuration = missed, missed
+	volumes = missed
+	configuration = missed
 	for _, one := range list {
 		volumes = volumes || one.id.Type() == cluster.TypeVolume
 		configuration = configuration || one.id == configurationID

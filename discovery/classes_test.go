@@ -78,7 +78,8 @@ func TestAddClassFails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, refused := 0, errors.New("refused")
+	n := 0
+	refused := errors.New("refused")
 	a := Attributes{Text: "replicas=2", Set: func(string) error {
 		for _, id := range []cluster.ServiceID{added0, added0 + 1, added0 + 2} {
 			if of, err := VolumeOf(fsys, id); !errors.Is(err, fault.NotFound) {

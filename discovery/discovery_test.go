@@ -333,7 +333,8 @@ func TestPlacementIsFixed(t *testing.T) {
 	p.Reset()
 	for _, key := range []string{"", "a", "a/b", "a/c", "a//b", "a/b/", "\x00\xff/x", strings.Repeat("k", 1024)} {
 		for _, b := range []cluster.BucketID{1, 0xfedcba9876543210} {
-			slot, all := KeyPlacement(bucketSlots).SlotOf(b, key), KeyPlacement(bucketSlots).SlotsOf(b)
+			slot := KeyPlacement(bucketSlots).SlotOf(b, key)
+			all := KeyPlacement(bucketSlots).SlotsOf(b)
 			if !all.Has(slot) || all.Len() != bucketSlots {
 				t.Errorf("slot %d is not one of the %d slots of bucket %v", slot, all.Len(), b)
 			}

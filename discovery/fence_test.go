@@ -69,7 +69,9 @@ func checkVolume(t *testing.T, fsys fsbackend.FS) (fenced bool) {
 	t.Helper()
 	got, err := LoadVolume(fsys, vol1)
 	want := sampleVolume()
-	want.Epoch, want.Created, want.Leaving = got.Epoch, got.Created, got.Leaving
+	want.Epoch = got.Epoch
+	want.Created = got.Created
+	want.Leaving = got.Leaving
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Fatalf("the volume has changed: %v", err)
 	}

@@ -114,7 +114,8 @@ func sampleVolume() Volume {
 // movedVolume is a volume in which keys have slots of their own.
 func movedVolume() Volume {
 	v := sampleVolume()
-	v.BucketSlots, v.KeySlots = bucketSlots, make([]uint16, Slots)
+	v.BucketSlots = bucketSlots
+	v.KeySlots = make([]uint16, Slots)
 	for i := range v.KeySlots {
 		v.KeySlots[i] = uint16(i * len(v.Names) / Slots)
 	}

@@ -58,7 +58,8 @@ func (g *gate) enter(r hold.Request) (n int) {
 	if last := len(g.free) - 1; last >= 0 {
 		n, g.free = g.free[last], g.free[:last]
 	} else {
-		n, g.calls = len(g.calls), append(g.calls, gateCall{})
+		n = len(g.calls)
+		g.calls = append(g.calls, gateCall{})
 	}
 	g.calls[n].request = r
 	if g.isShut.Load() {
@@ -71,7 +72,8 @@ func (g *gate) leave(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.releaseLocked(n)
-	g.calls[n].request, g.free = nil, append(g.free, n)
+	g.calls[n].request = nil
+	g.free = append(g.free, n)
 }
 
 // holdLocked reports whether a call may wait.
@@ -222,7 +224,9 @@ func (g *gate) carriesTransfers() bool { return g.service.Type() == cluster.Type
 
 // probeForSleepers probes the destination, and wakes the sleepers when the outlook changes.
 func (g *gate) probeForSleepers() {
-	begin, before, left := time.Now(), Connected, false
+	begin := time.Now()
+	before := Connected
+	left := false
 	for g.keepProbing() {
 		now := g.t.noteOutlook()
 		if now == CutOff || before == Stalled && now != Stalled {

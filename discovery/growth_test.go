@@ -172,7 +172,8 @@ func randomVolume(r *rand.Rand, n int) *Volume {
 	}
 	some := r.Perm(n)[:1+r.IntN(n)]
 	for i := range v.Slots {
-		v.Slots[i], v.KeySlots[i] = uint16(some[0]), uint16(some[i*len(some)/Slots])
+		v.Slots[i] = uint16(some[0])
+		v.KeySlots[i] = uint16(some[i*len(some)/Slots])
 		if r.IntN(3) == 0 {
 			v.KeySlots[i] = uint16(some[r.IntN(len(some))])
 		}
@@ -232,7 +233,8 @@ func TestGrowOldVolume(t *testing.T) {
 	fsys := memfs.New()
 	v := mustCreate(t, fsys, 2, 1)
 	_, err := ChangeVolume(fsys, v.ID, func(v *Volume) error {
-		v.KeySlots, v.BucketSlots = nil, 0
+		v.KeySlots = nil
+		v.BucketSlots = 0
 		return nil
 	})
 	if err != nil {
@@ -257,7 +259,8 @@ func TestSendToNew(t *testing.T) {
 	fsys := memfs.New()
 	v := mustCreate(t, fsys, 1, 1)
 	o := (&network{}).options(fsys)
-	o.PollEvery, o.RetryFor = time.Hour, time.Millisecond
+	o.PollEvery = time.Hour
+	o.RetryFor = time.Millisecond
 	tp, err := New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -285,7 +288,8 @@ func TestRemoveName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, first := added[0], v.Epoch
+	id := added[0]
+	first := v.Epoch
 	now := func() cluster.Epoch {
 		v, err := LoadVolume(fsys, v.ID)
 		if err != nil {

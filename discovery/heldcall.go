@@ -115,7 +115,8 @@ func (h *heldCall) timeLeft() (time.Duration, error) {
 	if t.noteOutlook() == CutOff {
 		return 0, h.refusal("this host is cut off from the mount or the network")
 	}
-	limit, waited := h.request.Limit(), h.request.Waited(h.since)
+	limit := h.request.Limit()
+	waited := h.request.Waited(h.since)
 	if h.settles {
 		limit = hold.SettleLimit(h.request)
 	}
@@ -215,7 +216,8 @@ func isUnknown(err error) bool {
 // settle returns the receipt of a try without an answer. It has a copy of the call, so that the
 // usual ones need no allocation.
 func settle(h heldCall, to route, op uint16, t cluster.Ticket) (cluster.Receipt, error) {
-	h.failed, h.settles = true, true
+	h.failed = true
+	h.settles = true
 	receipt, err := wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
 	for fault.KindOf(err) == fault.NoSpace { // the try waits for room. Each call pauses first
 		receipt, err = wire.Settle(h.ctx, heldCaller{&h, to}, op, t)

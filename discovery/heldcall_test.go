@@ -231,7 +231,8 @@ func TestHeldWhileSilent(t *testing.T) {
 	for _, frozen := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			const calls = 300
-			w, server := newHeldWorld(t, 1), new(sleepyName)
+			w := newHeldWorld(t, 1)
+			server := new(sleepyName)
 			o := w.options(w.fs)
 			if !frozen {
 				o.PollEvery = time.Hour // polls stand still with the mount
@@ -274,7 +275,8 @@ func TestHeldWhileSilent(t *testing.T) {
 func TestGuardIsSentOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, server := newHeldWorld(t, 1), new(sleepyName)
+		w := newHeldWorld(t, 1)
+		server := new(sleepyName)
 		o := w.options(w.fs)
 		o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) { return server, nil }
 		ns, _ := open(t, o).NameServerOfBucket("b")
@@ -329,7 +331,8 @@ func (f *fullName) Settle(context.Context, cluster.Ticket) (cluster.Receipt, err
 func TestJobSettles(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, begin := newHeldWorld(t, 1), time.Now()
+		w := newHeldWorld(t, 1)
+		begin := time.Now()
 		o := w.options(w.fs)
 		o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) {
 			return &fullName{until: begin.Add(hold.MaxLimit / 2)}, nil
@@ -352,7 +355,8 @@ func TestSettleOnFullStorage(t *testing.T) {
 	t.Parallel()
 	for full, want := range map[time.Duration]error{10 * time.Second: nil, time.Hour: fault.Unavailable} {
 		synctest.Test(t, func(t *testing.T) {
-			w, begin := newHeldWorld(t, 1), time.Now()
+			w := newHeldWorld(t, 1)
+			begin := time.Now()
 			o := w.options(w.fs)
 			o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) {
 				return &fullName{until: begin.Add(full)}, nil
@@ -461,13 +465,15 @@ func (*lostClone) StatObject(context.Context, cluster.ObjectID) (cluster.ObjectI
 func TestHeldCloneFindsItself(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, server := newHeldWorld(t, 1), new(lostClone)
+		w := newHeldWorld(t, 1)
+		server := new(lostClone)
 		o := w.options(w.fs)
 		o.DialObject = func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) {
 			return server, nil
 		}
 		s, _ := open(t, o).ObjectServer(w.volume.Objects()[0])
-		id, from := cluster.ObjectID{1}, cluster.ObjectID{2}
+		id := cluster.ObjectID{1}
+		from := cluster.ObjectID{2}
 		if info, err := s.CloneObject(w.ctx, id, from, 0, 5); err != nil || info.Size != 5 {
 			t.Errorf("got %+v, %v", info, err)
 		}
@@ -494,7 +500,9 @@ func (b *busyObject) Ping(context.Context) error {
 
 // withBusyObject opens another topology, whose last object server is the returned one.
 func (w *heldWorld) withBusyObject(fsys fsbackend.FS) (*remoteObject, *busyObject) {
-	o, server, last := w.options(fsys), new(busyObject), len(w.volume.Objects())-1
+	o := w.options(fsys)
+	server := new(busyObject)
+	last := len(w.volume.Objects()) - 1
 	dial := o.DialObject
 	o.DialObject = func(ctx context.Context, o Owner, id cluster.ServiceID) (cluster.ObjectServer, error) {
 		if id == w.volume.Objects()[last] {
@@ -541,7 +549,8 @@ func TestUploadLeavesDeadServer(t *testing.T) {
 				time.Sleep(quickProbe)
 			}
 			server.busy.Store(false)
-			ctx, begin := hold.With(t.Context(), &slowRequest{Request: w.request, delay: delay}), time.Now()
+			ctx := hold.With(t.Context(), &slowRequest{Request: w.request, delay: delay})
+			begin := time.Now()
 			_, err = dead.CreateObject(ctx, cluster.ObjectID{1}, 1, brokenBody{})
 			if took := time.Since(begin); !errors.Is(err, hold.ErrAgain) || took > pingTimeout+slowProbe {
 				t.Errorf("delay %v: got %v after %v, want hold.ErrAgain when the other answers", delay, err, took)

@@ -42,7 +42,8 @@ func inNeighbourhood(t *testing.T, run func(h *neighbourhood)) {
 		}
 		h.listed.Store(new(h.ids[:2]))
 		opts := n.options(h.mount)
-		opts.Host, opts.Neighbours = 1, func() []cluster.ServiceID { return *h.listed.Load() }
+		opts.Host = 1
+		opts.Neighbours = func() []cluster.ServiceID { return *h.listed.Load() }
 		h.Topology = open(t, opts)
 		run(h)
 	})

@@ -152,7 +152,8 @@ func (w *watch) run() {
 				return
 			}
 		}
-		w.rounds, w.pulses = 0, nil
+		w.rounds = 0
+		w.pulses = nil
 	}
 }
 
@@ -308,7 +309,8 @@ func (w *watch) adopt(f finding) {
 		return
 	}
 	if f.outlook != w.suspected {
-		w.suspected, w.rounds = f.outlook, 0
+		w.suspected = f.outlook
+		w.rounds = 0
 	}
 	w.rounds++
 	if w.rounds < f.rounds {
@@ -367,7 +369,8 @@ func (w *watch) visit(ctx context.Context, askMount bool) visited {
 		v.noRoute = v.noRoute && said[i] == unreached && w.opts.NoRoute(o.Addresses[0])
 	}
 	for h, t := range hosts {
-		v.hosts, v.best = v.hosts+1, max(v.best, t)
+		v.hosts++
+		v.best = max(v.best, t)
 		if t == unreached {
 			v.lost = append(v.lost, h)
 		}

@@ -164,7 +164,8 @@ func (c *outlooks) failCall() {
 // becomes checks that the outlook goes straight to want within some time, and stays so for another.
 func (c *outlooks) becomes(want Outlook, within, stays time.Duration) {
 	c.t.Helper()
-	begin, last := time.Now(), c.gateway.Outlook()
+	begin := time.Now()
+	last := c.gateway.Outlook()
 	for time.Since(begin) < within+stays {
 		time.Sleep(50 * time.Millisecond)
 		got := c.gateway.Outlook()
@@ -443,9 +444,11 @@ func TestLookoutIsFreeWhileAllIsWell(t *testing.T) {
 		plain := &lookedAt{FS: c.fs}
 		open(t, Options{FS: plain, Volume: c.volume.ID})
 		time.Sleep(2250 * time.Millisecond)
-		with, without := c.hosts[1].ops.Load(), plain.ops.Load()
+		with := c.hosts[1].ops.Load()
+		without := plain.ops.Load()
 		time.Sleep(5 * time.Minute)
-		with, without = c.hosts[1].ops.Load()-with, plain.ops.Load()-without
+		with = c.hosts[1].ops.Load() - with
+		without = plain.ops.Load() - without
 		if with != without || c.dials.Load() != 0 {
 			t.Errorf("%d listings and %d calls, want %d and none", with, c.dials.Load(), without)
 		}

@@ -50,22 +50,27 @@ func (w *witnesses) update(fsys fsbackend.FS, v *view, self cluster.HostID) {
 	if w.upTo == v {
 		return
 	}
-	owners, hosts := map[cluster.ServiceID]Owner{}, map[cluster.HostID]bool{self: true}
+	owners := map[cluster.ServiceID]Owner{}
+	hosts := map[cluster.HostID]bool{self: true}
 	var unknown []cluster.ServiceID
 	for _, id := range slices.Concat(v.volume.Names, v.volume.Objects()) {
 		if o, ok := w.owners[id]; ok {
-			owners[id], hosts[o.Host] = o, true
+			owners[id] = o
+			hosts[o.Host] = true
 		} else {
 			unknown = append(unknown, id)
 		}
 	}
-	w.owners, w.upTo, w.lacks = owners, v, false
+	w.owners = owners
+	w.upTo = v
+	w.lacks = false
 	for _, i := range rand.Perm(len(unknown)) {
 		if len(hosts) > witnessHosts {
 			break
 		}
 		if o, err := ReadOwner(fsys, ServiceDir(unknown[i])); err == nil {
-			owners[unknown[i]], hosts[o.Host] = o, true
+			owners[unknown[i]] = o
+			hosts[o.Host] = true
 		} else {
 			w.lacks = true
 		}

@@ -15,7 +15,8 @@ import (
 func TestReplaceOwnerAfterFailedTruncate(t *testing.T) {
 	t.Parallel()
 	o := Owner{Service: cluster.NewServiceID(cluster.TypeObject, 1), Generation: 1, Addresses: []string{"unix:/long"}}
-	under, dir := memfs.New(), ServiceDir(o.Service)
+	under := memfs.New()
+	dir := ServiceDir(o.Service)
 	if err := PublishOwner(under, dir, o); err != nil {
 		t.Fatal(err)
 	}

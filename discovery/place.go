@@ -39,9 +39,11 @@ func (p KeyPlacement) first(bucket cluster.BucketID) int { return slot(uint64(bu
 
 // SlotsOf returns all slots that keys of a bucket can have.
 func (p KeyPlacement) SlotsOf(bucket cluster.BucketID) (all cluster.SlotSet) {
-	first, n := 0, Slots
+	first := 0
+	n := Slots
 	if p > 0 {
-		first, n = p.first(bucket), int(p)
+		first = p.first(bucket)
+		n = int(p)
 	}
 	for i := range n {
 		all.Add((first + i) % Slots)

@@ -100,7 +100,9 @@ func (p *poller) readMount(known *witnesses) bool {
 	t.read.Store(t.age())
 	p.reads++
 	if missed || p.reads%sweepPolls == 0 {
-		p.volume, p.settings, p.services = true, true, true
+		p.volume = true
+		p.settings = true
+		p.services = true
 		known.sweep(missed || t.Outlook() == CutOff) // a lost hint must not keep it so
 	}
 	for _, c := range list {

@@ -57,7 +57,8 @@ var _ cluster.NameServer = replicatedName{}
 // withPartnersLocked returns the name servers of a volume, with their records at the primaries. mu
 // must be held.
 func (t *Topology) withPartnersLocked(v Volume, names []cluster.NameServer) []cluster.NameServer {
-	all, records := slices.Clone(names), v.recordServers()
+	all := slices.Clone(names)
+	records := v.recordServers()
 	for i, id := range v.Names {
 		next, _, ok := partnersIn(records, id)
 		if !ok {

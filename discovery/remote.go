@@ -123,7 +123,10 @@ type remote[S any] struct {
 // init must be called first. mu of t is held.
 func (r *remote[S]) init(t *Topology, id cluster.ServiceID,
 	dial func(context.Context, Owner, cluster.ServiceID) (S, error)) {
-	r.t, r.id, r.dial, r.closed = t, id, dial, t.closed
+	r.t = t
+	r.id = id
+	r.dial = dial
+	r.closed = t.closed
 	r.gate.t, r.gate.service, r.gate.to = t, id, r
 }
 

@@ -39,7 +39,8 @@ func (r *remoteObject) CreateObject(ctx context.Context, id cluster.ObjectID, si
 	info, err := callBriefly(ctx, &r.remote, false, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 		info, err := s.CreateObject(ctx, id, size, b)
 		if err != nil && b.used {
-			last, err = err, bodyUsed{err}
+			last = err
+			err = bodyUsed{err}
 		}
 		return info, err
 	})
@@ -136,7 +137,8 @@ type watchedReader struct {
 
 func (w *watchedReader) Read(p []byte) (int, error) {
 	n, err := w.r.Read(p)
-	w.used, w.failed = true, err != nil && err != io.EOF
+	w.used = true
+	w.failed = err != nil && err != io.EOF
 	w.reads.Add(1)
 	kept, isKept := w.r.(cluster.KeptBody)
 	w.canResend.Store(isKept && kept.HasCopy())

@@ -160,7 +160,8 @@ func ReadRepairs(fsys fsbackend.FS, volume cluster.ServiceID, now time.Time) (Re
 			return all, err
 		}
 		all.Repaired += r.Repaired
-		all.Files, all.Unrepaired = append(all.Files, r.Files...), append(all.Unrepaired, r.Unrepaired...)
+		all.Files = append(all.Files, r.Files...)
+		all.Unrepaired = append(all.Unrepaired, r.Unrepaired...)
 	}
 	slices.SortStableFunc(all.Files, func(a, b RepairedFile) int { return b.Time.Compare(a.Time) })
 	slices.SortStableFunc(all.Unrepaired, func(a, b UnrepairedObject) int { return b.Time.Compare(a.Time) })

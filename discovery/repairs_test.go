@@ -23,7 +23,8 @@ func sampleRepairs() RepairRecord {
 
 func TestRepairs(t *testing.T) {
 	t.Parallel()
-	fsys, record := memfs.New(), sampleRepairs()
+	fsys := memfs.New()
+	record := sampleRepairs()
 	place := record.Files[0].DamagePlace
 	marks := loss.In(fsys, VolumeDir(record.Volume))
 	mark := loss.Mark{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}

@@ -78,7 +78,8 @@ func run(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g uint64, addr, 
 // sockets: another address, the same address, and TCP.
 func TestRestartOverRPC(t *testing.T) {
 	t.Parallel()
-	fsys, secure := memfs.New(), rpctest.NewAuthority(t).Config(t)
+	fsys := memfs.New()
+	secure := rpctest.NewAuthority(t).Config(t)
 	v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})
 	if err != nil {
 		t.Fatal(err)

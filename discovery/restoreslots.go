@@ -13,7 +13,8 @@ func (v *Volume) SameSlots(other *Volume) bool {
 	if v.BucketSlots != other.BucketSlots {
 		return false
 	}
-	now, then := v.keySlots(), other.keySlots()
+	now := v.keySlots()
+	then := other.keySlots()
 	for slot := range now {
 		if v.Names[now[slot]] != other.Names[then[slot]] {
 			return false
@@ -60,11 +61,13 @@ func RestoreSlots(fsys fsbackend.FS, old *Volume, id cluster.ServiceID) error {
 // withSlotsOf returns the slot table for keys in which a name server has the slots that it had in
 // old. changed reports whether the volume is different now.
 func (v *Volume) withSlotsOf(old *Volume, id cluster.ServiceID) (table []uint16, changed bool) {
-	table, changed = slices.Clone(v.keySlots()), v.BucketSlots != old.BucketSlots
+	table = slices.Clone(v.keySlots())
+	changed = v.BucketSlots != old.BucketSlots
 	at, _ := slices.BinarySearch(v.Names, id)
 	for slot, server := range old.keySlots() {
 		if old.Names[server] == id && table[slot] != uint16(at) {
-			table[slot], changed = uint16(at), true
+			table[slot] = uint16(at)
+			changed = true
 		}
 	}
 	return table, changed

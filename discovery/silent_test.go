@@ -250,7 +250,8 @@ func TestSilentObjectServer(t *testing.T) {
 			return id, time.Since(begin), err
 		}
 		servers[ids[1]].frozen.Store(true)
-		failed, slow := 0, 0
+		failed := 0
+		slow := 0
 		for i := range 600 { // a minute
 			id, took, err := put(i)
 			if err != nil {

@@ -26,7 +26,8 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 		slots      []int // ascending
 		have, want int
 	}
-	servers, stay := make([]server, len(v.Names)), 0
+	servers := make([]server, len(v.Names))
+	stay := 0
 	for i, id := range v.Names {
 		servers[i].id = id
 		if !v.IsLeaving(id) {
@@ -41,8 +42,11 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 	}
 	// The servers with the most slots keep one more when the slots can't be divided equally.
 	slices.SortStableFunc(servers, func(a, b server) int { return cmp.Compare(len(b.slots), len(a.slots)) })
-	share, more := Slots/stay, Slots%stay
-	least, most, leaves := Slots, 0, false
+	share := Slots / stay
+	more := Slots % stay
+	least := Slots
+	most := 0
+	leaves := false
 	for i := range servers {
 		s := &servers[i]
 		s.have = len(s.slots)
@@ -50,7 +54,8 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 			leaves = leaves || s.have > 0
 			continue
 		}
-		least, most = min(least, s.have), max(most, s.have)
+		least = min(least, s.have)
+		most = max(most, s.have)
 		s.want = share
 		if more > 0 {
 			s.want++
@@ -63,7 +68,8 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 	// The server that has the most too many gives to the one that lacks the most.
 	slices.SortStableFunc(servers, func(a, b server) int { return cmp.Compare(b.have-b.want, a.have-a.want) })
 	for from, to := 0, len(servers)-1; from < to; {
-		f, t := &servers[from], &servers[to]
+		f := &servers[from]
+		t := &servers[to]
 		n := min(f.have-f.want, t.want-t.have)
 		if n > 0 {
 			m := SlotMove{From: f.id, To: t.id}

@@ -23,7 +23,8 @@ func TestPlanSlots(t *testing.T) {
 		}
 		stay := len(v.Names) - len(v.Leaving)
 		if stay == 0 {
-			v.Leaving, stay = nil, len(v.Names)
+			v.Leaving = nil
+			stay = len(v.Names)
 		}
 		count := func() (counts []int) { // of those that stay, descending
 			for _, id := range v.Names {

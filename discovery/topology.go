@@ -389,7 +389,8 @@ func (t *Topology) EachNameServer(f func(cluster.NameServer) error) error {
 			if err := f(v.records[i]); err != nil {
 				return err
 			}
-			called[id], more = true, true
+			called[id] = true
+			more = true
 		}
 	}
 	return nil
@@ -433,7 +434,8 @@ func (t *Topology) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, err
 		return nil, fault.New(fault.Unavailable, "discovery: %s is not an object server", id)
 	}
 	t.mu.Lock()
-	s, r := t.localObjects[id], t.objects[id]
+	s := t.localObjects[id]
+	r := t.objects[id]
 	t.mu.Unlock()
 	if s != nil {
 		return s, nil
@@ -479,7 +481,8 @@ func (t *Topology) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, err
 	if len(place) == 0 {
 		return 0, fault.New(fault.Unavailable, "discovery: volume %s has no storage class %d", t.opts.Volume, class)
 	}
-	random, n := rand.NewPCG(seed, 0), uint64(len(place))
+	random := rand.NewPCG(seed, 0)
+	n := uint64(len(place))
 	for range 16 {
 		if c := &place[random.Uint64()%n]; c.healthy() {
 			return c.id, nil

@@ -211,7 +211,8 @@ func TestRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
 		v := mustCreate(t, fsys, 1, 1)
-		first, second := &fakeName{name: "first"}, &fakeName{name: "second"}
+		first := &fakeName{name: "first"}
+		second := &fakeName{name: "second"}
 		n := &network{names: map[string]*fakeName{"a1": first, "a2": second}}
 		o := n.options(fsys)
 		o.PollEvery = time.Hour
@@ -346,7 +347,8 @@ func TestPoll(t *testing.T) {
 		}
 		// A new epoch of the volume moves all slots to a new server.
 		next := v
-		next.Epoch, next.Names = 2, append(next.Names[:1:1], ns0+1)
+		next.Epoch = 2
+		next.Names = append(next.Names[:1:1], ns0+1)
 		next.Slots = bytes2slots(1)
 		if err := PublishVolume(fsys, next); err != nil {
 			t.Fatal(err)

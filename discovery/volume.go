@@ -159,9 +159,12 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 			return Volume{}, fmt.Errorf("discovery: create volume: %w", err)
 		}
 		v.Classes = []ObjectClass{{Class: StandardClass, Servers: objects}}
-		v.Slots, v.KeySlots, v.BucketSlots = make([]uint16, Slots), make([]uint16, Slots), bucketSlots
+		v.Slots = make([]uint16, Slots)
+		v.KeySlots = make([]uint16, Slots)
+		v.BucketSlots = bucketSlots
 		for i := range v.Slots {
-			v.Slots[i], v.KeySlots[i] = uint16(i%spec.Names), uint16(i*spec.Names/Slots)
+			v.Slots[i] = uint16(i % spec.Names)
+			v.KeySlots[i] = uint16(i * spec.Names / Slots)
 		}
 		err = PublishVolume(fsys, v)
 		if errors.Is(err, fault.Exists) { // another host took this volume id: try the next one, with new services
@@ -348,7 +351,8 @@ func ChangeVolume(fsys fsbackend.FS, id cluster.ServiceID, edit func(*Volume) er
 		if err := edit(&v); err != nil {
 			return nil, fmt.Errorf("discovery: change volume %s: %w", id, err)
 		}
-		v.Epoch, v.Created = next, time.Now().UTC().Truncate(time.Millisecond)
+		v.Epoch = next
+		v.Created = time.Now().UTC().Truncate(time.Millisecond)
 		if err := v.validate(); err != nil {
 			return nil, err
 		}

@@ -260,8 +260,13 @@ func (a *Agent) Answer() (discovery.Heartbeat, error) {
 func (a *Agent) Run(ctx context.Context) error {
 	side, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	beats, looks, trials, view := make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
-	calls, contacts, trades := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	beats := make(chan struct{})
+	looks := make(chan struct{})
+	trials := make(chan struct{})
+	view := make(chan struct{})
+	calls := make(chan struct{})
+	contacts := make(chan struct{})
+	trades := make(chan struct{})
 	go func() {
 		defer close(beats)
 		a.publishHeartbeats(side)

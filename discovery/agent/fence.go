@@ -81,7 +81,10 @@ const (
 
 // fence fences a lost host, if the mount agrees.
 func (a *Agent) fence(ctx context.Context, loss contact.Loss) {
-	defer a.changeFencing(func(f *fencing) { f.runs, f.stuckAt = false, 0 })
+	defer a.changeFencing(func(f *fencing) {
+		f.runs = false
+		f.stuckAt = 0
+	})
 	switch a.askMount(ctx, loss) {
 	case mountUnsure:
 		a.leaveFencesToOthers(askAgainAfter)

@@ -54,7 +54,8 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 				err = fault.NoSpace
 			}
 			b.noteHeartbeat(b.now, err)
-			gives, want := b.alive(1, hosts, services...).give != 0, n+1 == lastRefusal+roomFor
+			gives := b.alive(1, hosts, services...).give != 0
+			want := n+1 == lastRefusal+roomFor
 			if gives != want {
 				t.Errorf("%s after %dN: hands over %t, want %t", reason, n+1, gives, want)
 			}
@@ -90,7 +91,8 @@ func TestRefusedHeartbeat(t *testing.T) {
 // 2. The silence of host 2 counts only when the room lasts.
 func TestBriefRoom(t *testing.T) {
 	t.Parallel()
-	b, s := newBench(), serviceState{id: ns0, generation: 4, host: 2}
+	b := newBench()
+	s := serviceState{id: ns0, generation: 4, host: 2}
 	b.alive(3, running{1: nil, 2: {ns0}}, s)
 	for range 10 {
 		b.noteHeartbeat(b.now, fault.NoSpace)

@@ -110,7 +110,9 @@ func TestHealthOfReplacedHost(t *testing.T) {
 		{Hostname: "ostor-2", Wall: time.Now().Add(-time.Hour)},
 		{Hostname: "ostor-2", Wall: time.Now(), Leaving: true}, // after a scale-down
 	} {
-		b.Host, b.Boot, b.Seq = cluster.HostID(i+1), 1, 1
+		b.Host = cluster.HostID(i + 1)
+		b.Boot = 1
+		b.Seq = 1
 		if err := fsys.MkdirAll(discovery.HostsDir + "/" + b.Host.String()); err != nil {
 			t.Fatal(err)
 		}
@@ -139,12 +141,14 @@ func TestHealthOfWrongClock(t *testing.T) {
 		{-time.Hour, 0, false}, // it has just returned
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			fsys, b := memfs.New(), discovery.Heartbeat{Host: 1, Boot: 1, Hostname: "host1"}
+			fsys := memfs.New()
+			b := discovery.Heartbeat{Host: 1, Boot: 1, Hostname: "host1"}
 			if err := fsys.MkdirAll(discovery.HostsDir + "/" + b.Host.String()); err != nil {
 				t.Fatal(err)
 			}
 			publish := func(ahead time.Duration) {
-				b.Seq, b.Wall = b.Seq+1, time.Now().Add(ahead)
+				b.Seq++
+				b.Wall = time.Now().Add(ahead)
 				if err := discovery.PublishHeartbeat(fsys, b); err != nil {
 					t.Error(err)
 				}

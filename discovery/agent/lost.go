@@ -149,7 +149,8 @@ func (a *Agent) noteLosses() (toFence contact.Loss, isDue bool) {
 		if loss.Fencer == a.opts.Host && !s.fenceSettled && !a.fencing.runs {
 			a.fencing.runs = true
 			a.fencing.stuckAt = now + a.rounds(askMountWithin)
-			toFence, isDue = loss, true
+			toFence = loss
+			isDue = true
 		}
 	}
 	return toFence, isDue

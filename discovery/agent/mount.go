@@ -29,7 +29,8 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 	failures := 0 // in a row
 	for leaving := false; ; {
 		pace := a.pace()
-		wait, begin := 2*pace, a.now()
+		wait := 2 * pace
+		begin := a.now()
 		if err := a.publish(&seq, leaving); err == nil {
 			failures = 0
 			isOld := a.now()-begin >= longGap*a.opts.Unit
@@ -85,7 +86,8 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	}
 	h := a.report()
 	*seq++
-	h.Seq, h.Leaving = *seq, leaving
+	h.Seq = *seq
+	h.Leaving = leaving
 	a.mu.Lock()
 	a.begun = h.Seq
 	h.Since = h.Seq
@@ -110,7 +112,8 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	if a.last.Seq == 0 || a.placement.needsHeartbeat(begin) { // decisions wait for this one
 		pause.Wake(a.wake)
 	}
-	a.last, a.lastAt = h, begin
+	a.last = h
+	a.lastAt = begin
 	a.placement.hear(begin, h)
 	a.mu.Unlock()
 	return a.publishUnreachable(h.Seq)
@@ -152,7 +155,8 @@ func (a *Agent) lookOften(ctx context.Context) {
 		services, err := l.look(a, begin)
 		a.mu.Lock()
 		if err == nil {
-			a.services, a.lookAt = services, begin
+			a.services = services
+			a.lookAt = begin
 			a.setPlanLocked(l.plan)
 		} else {
 			a.stats.LookFailures++
@@ -433,7 +437,11 @@ func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) (newest uint64, err 
 	if fault.IsNewer(err) { // the host lives, and keeps its services
 		// It may not take more of them. With Trouble it gets none, and the log says why.
 		b = known
-		b.Host, b.Seq, b.Leaving, b.Trouble, err = h, seq, false, err.Error(), nil
+		b.Host = h
+		b.Seq = seq
+		b.Leaving = false
+		b.Trouble = err.Error()
+		err = nil
 	}
 	if err != nil {
 		a.log.Debug("cannot read a heartbeat", logkey.Host, h.String(), logkey.Error, err)

@@ -218,9 +218,11 @@ func cutOffHosts(members map[cluster.HostID]member) hostSet {
 		}
 	}
 	slices.Sort(serving)
-	out, sides := hostSet{}, map[cluster.HostID]side{}
+	out := hostSet{}
+	sides := map[cluster.HostID]side{}
 	for h, m := range members {
-		missed, others := 0, len(serving)-1
+		missed := 0
+		others := len(serving) - 1
 		if m.cutOff {
 			others = len(serving)
 		}
@@ -237,7 +239,8 @@ func cutOffHosts(members map[cluster.HostID]member) hostSet {
 			s.first = serving[at]
 			sides[h] = s
 		case others == 0: // no host serves
-			missed, others = len(separated[h]), len(members)-1
+			missed = len(separated[h])
+			others = len(members) - 1
 		}
 		if 2*missed > others || m.cutOff && 2*missed == others {
 			out[h] = true
@@ -324,7 +327,8 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 	if now-o.since < wait {
 		return
 	}
-	o.cutOff, o.since = cutOff, 0
+	o.cutOff = cutOff
+	o.since = 0
 	if !cutOff {
 		o.backAt = now
 		return
@@ -342,7 +346,8 @@ func (o *ownNetwork) answers() bool { return o.since != 0 || !o.cutOff }
 // updateCutOff decides whether this host is cut off, and reads from the reports of all hosts which
 // ones are. It returns those for which this has changed.
 func (p *placement) updateCutOff(now time.Duration) (changed []cluster.HostID) {
-	members, reports := map[cluster.HostID]member{}, false
+	members := map[cluster.HostID]member{}
+	reports := false
 	for id, s := range p.hosts {
 		if s.live {
 			m := memberOf(&s.beat, &s.reach)
@@ -352,17 +357,21 @@ func (p *placement) updateCutOff(now time.Duration) (changed []cluster.HostID) {
 	}
 	var out, strange hostSet
 	if reports {
-		out, strange = cutOffHosts(members), strangers(members)
+		out = cutOffHosts(members)
+		strange = strangers(members)
 	}
 	if own, lives := members[p.self]; lives && own.cutOff == p.own.cutOff { // else it must be published first
 		p.own.update(now, p.unit, out[p.self])
 	}
 	for id, s := range p.hosts {
 		if s.strange != strange[id] {
-			s.strange, p.unchangedSince = strange[id], now
+			s.strange = strange[id]
+			p.unchangedSince = now
 		}
 		if cut := members[id].cutOff; cut != s.cutOff {
-			s.cutOff, s.cutOffAt, p.unchangedSince = cut, now, now
+			s.cutOff = cut
+			s.cutOffAt = now
+			p.unchangedSince = now
 			changed = append(changed, id)
 		}
 	}
@@ -437,7 +446,8 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 		slots <- struct{}{}
 		calls.Go(func() {
 			defer func() { <-slots }()
-			begin, limit := a.now(), a.unitOf(h.Host)
+			begin := a.now()
+			limit := a.unitOf(h.Host)
 			limited, cancel := context.WithTimeout(ctx, limit)
 			defer cancel()
 			err := a.opts.Reach(limited, h)
@@ -516,7 +526,8 @@ func (a *Agent) publishUnreachable(seq uint64) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s.reach, a.reported = u, true
+	s.reach = u
+	a.reported = true
 	return nil
 }
 
@@ -533,7 +544,8 @@ func (a *Agent) adoptReport(seq uint64) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.placement.own.cutOff, a.placement.own.times = true, 1
+	a.placement.own.cutOff = true
+	a.placement.own.times = 1
 	return nil
 }
 

@@ -132,7 +132,8 @@ func TestCutOffAtRandom(t *testing.T) {
 	cut := 0
 	for range 20000 {
 		all := hostsUpTo(2 + r.IntN(7))
-		members, bad := reports{}, r.Float64()
+		members := reports{}
+		bad := r.Float64()
 		for _, h := range all {
 			m := member{gateways: r.IntN(2), services: r.IntN(4), cutOff: r.IntN(5) == 0, noLink: r.IntN(9) == 0}
 			for _, o := range all {
@@ -142,7 +143,9 @@ func TestCutOffAtRandom(t *testing.T) {
 			}
 			members[h] = m
 		}
-		out, fresh, serving := cutOffHosts(members), 0, 0
+		out := cutOffHosts(members)
+		fresh := 0
+		serving := 0
 		others := -1
 		for _, m := range members {
 			if !m.cutOff {
@@ -185,7 +188,9 @@ func TestCallsOfLargeCluster(t *testing.T) {
 	t.Parallel()
 	n := network{unit: unit, peers: map[cluster.HostID]*peer{}}
 	others := hostsUpTo(100)[1:]
-	calls, noticed, seen := map[string]int{}, 0, map[cluster.HostID]bool{}
+	calls := map[string]int{}
+	noticed := 0
+	seen := map[cluster.HostID]bool{}
 	for i := range 300 {
 		now := time.Duration(i+1) * unit
 		phase := "well"
@@ -245,7 +250,8 @@ func TestServicesReturn(t *testing.T) {
 // keeps them, also while its report on the mount still says that it is cut off.
 func TestReturningHostKeepsServices(t *testing.T) {
 	t.Parallel()
-	b, all := newBench(), running{1: {ns0}, 2: nil, 3: nil}
+	b := newBench()
+	all := running{1: {ns0}, 2: nil, 3: nil}
 	service := serviceState{id: ns0, generation: 1, host: 1}
 	b.held[ns0] = discovery.Active
 	b.alive(1, all, service)

@@ -39,7 +39,8 @@ func TestNewNames(t *testing.T) {
 	if err := shared.MkdirAll(writersDir); err != nil {
 		t.Fatal(err)
 	}
-	mount, calls := &listingCache{FS: shared, listings: map[string][]string{}}, 0
+	mount := &listingCache{FS: shared, listings: map[string][]string{}}
+	calls := 0
 	reader, err := New(Options{FS: mount, Host: 2, Boot: 1, Unit: unit, Runner: noRunner{},
 		Overwrite: func(_ context.Context, _ discovery.Heartbeat, n uint64) error {
 			calls++

@@ -76,7 +76,8 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 	}
 	for id, r := range rows {
 		planned, _ := files.Plan.Host(r.Host)
-		r.Service, r.Hostname = id, cmp.Or(planned.Name, r.Hostname)
+		r.Service = id
+		r.Hostname = cmp.Or(planned.Name, r.Hostname)
 		o.Services = append(o.Services, r)
 	}
 	slices.SortFunc(o.Services, func(a, b Row) int { return cmp.Compare(b.Service, a.Service) })
@@ -95,7 +96,8 @@ func hostRows(c *survey.Files) (rows []HostRow) {
 		case h.Silent:
 			r.Status = StatusSilent
 		case h.CutOff || h.Apart:
-			r.Status, r.Trouble = StatusFailed, cmp.Or(r.Trouble, "it can't reach the other hosts")
+			r.Status = StatusFailed
+			r.Trouble = cmp.Or(r.Trouble, "it can't reach the other hosts")
 		case h.Trouble != "":
 			r.Status = StatusFailed
 		}

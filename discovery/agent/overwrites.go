@@ -40,7 +40,8 @@ func overwrittenName(writer, reader cluster.HostID) string {
 func (a *Agent) Overwrite(reader cluster.HostID, n uint64) error {
 	a.overwritten.Lock()
 	defer a.overwritten.Unlock()
-	name, f := overwrittenName(a.opts.Host, reader), a.overwritten.files[reader]
+	name := overwrittenName(a.opts.Host, reader)
+	f := a.overwritten.files[reader]
 	if n == 0 {
 		if f == nil {
 			return nil
@@ -72,7 +73,8 @@ func (a *Agent) endOverwrites() {
 	a.overwritten.Lock()
 	defer a.overwritten.Unlock()
 	for reader, f := range a.overwritten.files {
-		_, _ = f.Close(), a.opts.FS.Remove(overwrittenName(a.opts.Host, reader))
+		_ = f.Close()
+		_ = a.opts.FS.Remove(overwrittenName(a.opts.Host, reader))
 		delete(a.overwritten.files, reader)
 	}
 }

@@ -136,7 +136,8 @@ func (p *placement) hear(now time.Duration, b discovery.Heartbeat) {
 	if hasRestarted(&s.beat, &b) {
 		p.unchangedSince = now
 	}
-	s.beat, s.heard = b, now
+	s.beat = b
+	s.heard = now
 }
 
 // due returns when the next heartbeat of a host should have arrived.
@@ -196,7 +197,8 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 		return d
 	}
 	loads := p.countServices(services, held)
-	away, allRun := p.isAway(), true
+	away := p.isAway()
+	allRun := true
 	var open []serviceState
 	for _, s := range services {
 		if c := held(s.id); c == discovery.Starting || c == discovery.Active || s.running {
@@ -242,7 +244,8 @@ func (p *placement) noteHeartbeat(now time.Duration, err error) {
 	if p.failed && err == nil {
 		p.resume(now)
 	}
-	p.failed, p.full = err != nil, errors.Is(err, fault.NoSpace)
+	p.failed = err != nil
+	p.full = errors.Is(err, fault.NoSpace)
 	if p.full {
 		p.tightUntil = now + p.units(roomFor)
 	}
@@ -293,7 +296,8 @@ func (p *placement) updateHosts(looked time.Duration) (suspected []cluster.HostI
 	for id, s := range p.hosts {
 		live := p.isLiving(id, looked)
 		if unable := live && s.beat.Trouble != ""; unable != s.unable {
-			s.unable, p.unchangedSince = unable, looked
+			s.unable = unable
+			p.unchangedSince = looked
 			if live && id != p.self {
 				changed = append(changed, s.beat)
 			}
@@ -301,7 +305,8 @@ func (p *placement) updateHosts(looked time.Duration) (suspected []cluster.HostI
 		if live == s.live {
 			continue
 		}
-		s.live, p.unchangedSince = live, looked
+		s.live = live
+		p.unchangedSince = looked
 		if !live && !s.beat.Leaving && id != p.self {
 			p.suspicions++
 			suspected = append(suspected, id)
@@ -508,7 +513,8 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 // one with the fewest services in all if balance is set, and then the one with the highest rank.
 func (l loads) best(id cluster.ServiceID, hosts []cluster.HostID, balance bool) cluster.HostID {
 	return slices.MinFunc(hosts, func(a, b cluster.HostID) int {
-		t, rank := id.Type(), byRank(id)(a, b)
+		t := id.Type()
+		rank := byRank(id)(a, b)
 		if balance {
 			return cmp.Or(l.compare(t, a, b), rank)
 		}
@@ -534,7 +540,8 @@ func hostRank(s cluster.ServiceID, h cluster.HostID) uint64 {
 // is no release, so this host starts the service again. The pauses double then, because each
 // attempt interrupts the service.
 func (p *placement) handedOver(now time.Duration, clean bool) {
-	p.handingOver, p.handedOverAt = false, now
+	p.handingOver = false
+	p.handedOverAt = now
 	p.failedHandovers++
 	if clean {
 		p.failedHandovers = 0
@@ -562,9 +569,11 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 	if !p.hasRested(now) || len(receivers) == 0 {
 		return 0
 	}
-	movable, own := loads{}, map[cluster.ServiceType]cluster.ServiceID{}
+	movable := loads{}
+	own := map[cluster.ServiceType]cluster.ServiceID{}
 	for _, s := range services {
-		h, t := p.hostOf(s, held), s.id.Type()
+		h := p.hostOf(s, held)
+		t := s.id.Type()
 		switch {
 		case h == 0, h == p.self && held(s.id) != discovery.Active: // this service must serve first
 			return 0
@@ -617,9 +626,13 @@ func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 		}
 		a := slices.MaxFunc(able, func(a, b cluster.HostID) int { return l.compare(t, a, b) })
 		b := l.least(t, receivers)
-		more, moreInAll := l[hostType{a, t}]-l[hostType{b, t}], l[hostType{a, 0}]-l[hostType{b, 0}]
+		more := l[hostType{a, t}] - l[hostType{b, t}]
+		moreInAll := l[hostType{a, 0}] - l[hostType{b, 0}]
 		if more > most && (more > 1 || moreInAll > 1) {
-			most, of, from, to = more, t, a, b
+			most = more
+			of = t
+			from = a
+			to = b
 		}
 	}
 	return of, from, to

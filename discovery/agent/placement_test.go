@@ -203,7 +203,8 @@ func TestFullMount(t *testing.T) {
 		{"host 2 is lost meanwhile, and the last heartbeat was the own one", 2, never, 4, 1},
 		{"host 2 was silent before", 4, never, 0, 1}} {
 		t.Run(tc.name, func(t *testing.T) {
-			b, s := newBench(), serviceState{id: ns0, generation: 4, host: 2}
+			b := newBench()
+			s := serviceState{id: ns0, generation: 4, host: 2}
 			b.alive(3, running{1: nil, 2: {ns0}}, s)
 			b.alive(tc.earlier, running{1: nil}, s)
 			before := b.suspicions
@@ -212,7 +213,8 @@ func TestFullMount(t *testing.T) {
 					t.Fatalf("after %dN without heartbeats: %+v", n+1, d)
 				}
 			}
-			taken, hosts := 0, running{1: nil}
+			taken := 0
+			hosts := running{1: nil}
 			for ; taken < never; taken++ {
 				if taken == tc.back {
 					hosts[2] = []cluster.ServiceID{ns0}
@@ -263,7 +265,8 @@ func TestShares(t *testing.T) {
 			for i, s := range services {
 				h := owner[s.id]
 				all[h] = append(all[h], s.id)
-				services[i].generation, services[i].host = 1, h
+				services[i].generation = 1
+				services[i].host = h
 			}
 			for h, ids := range all {
 				names := len(slices.DeleteFunc(slices.Clone(ids),
@@ -346,7 +349,8 @@ func TestBalanceEnds(t *testing.T) {
 		plan := &configuration.State{}
 		for h := range cluster.HostID(2 + random.IntN(5)) {
 			hosts[h+1] = newBench()
-			hosts[h+1].self, hosts[h+1].plan = h+1, plan
+			hosts[h+1].self = h + 1
+			hosts[h+1].plan = plan
 			plan.Hosts = append(plan.Hosts, planOf(h+1).Hosts...)
 		}
 		plan.Hosts[0].Drained = random.IntN(3) == 0

@@ -51,7 +51,8 @@ func TestDrainedHost(t *testing.T) {
 		delete(b.held, d.give)
 		for i := range services {
 			if services[i].id == d.give {
-				services[i].generation, services[i].host = 2, 2
+				services[i].generation = 2
+				services[i].host = 2
 			}
 		}
 		b.handedOver(b.now, true)
@@ -143,7 +144,8 @@ func TestUnwantedHost(t *testing.T) {
 func TestFirstAddedHost(t *testing.T) {
 	t.Parallel()
 	b := newBench()
-	r, services := running{}, []serviceState{}
+	r := running{}
+	services := []serviceState{}
 	for h := range cluster.HostID(3) {
 		for _, id := range []cluster.ServiceID{ns0 + cluster.ServiceID(h), os0 + cluster.ServiceID(h)} {
 			r[h+1] = append(r[h+1], id)
@@ -333,7 +335,8 @@ func TestBoundHostFails(t *testing.T) {
 	inCluster(t, 2, 2, 1, func(s *simulation) {
 		s.await("begin", anywhere)
 		time.Sleep(10 * unit)
-		id, bad := s.ids[0], s.hosts[2]
+		id := s.ids[0]
+		bad := s.hosts[2]
 		if s.owner(id).host == bad {
 			bad = s.hosts[1]
 		}

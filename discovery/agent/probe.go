@@ -25,7 +25,10 @@ type Finding struct {
 func Probe(fsys fsbackend.FS, dir, name string) []Finding {
 	file := dir + "/" + name
 	_, _ = fsys.Remove(file), fsys.Remove(file+".2") // left by an interrupted probe
-	defer func() { _, _ = fsys.Remove(file), fsys.Remove(file+".2") }()
+	defer func() {
+		_ = fsys.Remove(file)
+		_ = fsys.Remove(file + ".2")
+	}()
 	f, err := fsys.Create(file)
 	if err != nil {
 		return []Finding{{"file creation", true, err, "ostor cannot store anything here"}}

@@ -103,7 +103,8 @@ func TestForgetHosts(t *testing.T) {
 
 		// One host was only frozen. Another one is new, and its numbers begin again.
 		for h, last := range map[cluster.HostID]uint64{crashedLongAgo: 6000, left: 0} {
-			hosts[h].beat.Seq, hosts[h].beat.Leaving = last, false
+			hosts[h].beat.Seq = last
+			hosts[h].beat.Leaving = false
 			hosts[h].publish()
 			look(1, 0)
 			a.placement.updateHosts(a.now())

@@ -166,7 +166,8 @@ func TestTakeoverOnSlowMount(t *testing.T) {
 // first heartbeat afterwards is from before the claim.
 func TestClaimBeforeStall(t *testing.T) {
 	t.Parallel()
-	b, s := newBench(), serviceState{id: ranked(ns0, true, 2), generation: 4, host: 2}
+	b := newBench()
+	s := serviceState{id: ranked(ns0, true, 2), generation: 4, host: 2}
 	b.alive(3, running{1: nil, 2: nil}, s)
 	b.hosts[2].answers = true
 	b.alive(24, nil, s)
@@ -181,7 +182,8 @@ func TestClaimBeforeStall(t *testing.T) {
 // TestNoHandoverToAwaitedHost drains a host while the other one has not returned from a stall.
 func TestNoHandoverToAwaitedHost(t *testing.T) {
 	t.Parallel()
-	b, s := newBench(), serviceState{id: ns0, generation: 4, host: 1}
+	b := newBench()
+	s := serviceState{id: ns0, generation: 4, host: 1}
 	b.held[ns0] = discovery.Active
 	b.alive(3, running{1: {ns0}, 2: nil}, s)
 	b.alive(24, nil, s)
@@ -207,7 +209,8 @@ func TestPause(t *testing.T) {
 			inCluster(t, 3, 3, 3, func(s *simulation) {
 				s.await("begin", anywhere)
 				time.Sleep(10 * unit)
-				before, paused := s.owners(), time.Now()
+				before := s.owners()
+				paused := time.Now()
 				for _, h := range s.hosts {
 					h.pause()
 				}
@@ -254,7 +257,8 @@ func TestPingsDuringPauses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		a, _ := newLogged(t)
-		j, misses := &job{proc: &latePing{}}, suspectAfter-1
+		j := &job{proc: &latePing{}}
+		misses := suspectAfter - 1
 		for range 2 * suspectAfter {
 			misses = a.pingService(j, j.proc, misses)
 		}

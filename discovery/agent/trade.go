@@ -82,7 +82,8 @@ func (a *Agent) tradableServers() map[cluster.ServiceID]cluster.Sizer {
 }
 
 func (a *Agent) isTradableLocked(id cluster.ServiceID) bool {
-	j, p := a.jobs[id], a.placement
+	j := a.jobs[id]
+	p := a.placement
 	serves := j != nil && j.serving && j.stopping == 0
 	return serves && id.Type() == cluster.TypeObject && p.binding(id) == 0 && !p.keeps(a.now(), id)
 }

@@ -87,7 +87,8 @@ func (a *Agent) trialDue() cluster.ServiceID {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.trials.tried && len(a.services) > 0 {
-		a.trials.tried, a.trials.next = true, a.services[0].id
+		a.trials.tried = true
+		a.trials.next = a.services[0].id
 	}
 	if a.now() < a.trials.tryAt {
 		return 0
@@ -135,14 +136,16 @@ func (a *Agent) noteGivenUpLocked(id cluster.ServiceID) {
 		a.log.Error("two services failed here: other hosts are preferred for a while", logkey.Error, b.avoidReason,
 			"again_in", pause.String())
 	}
-	b.gaveUp, b.gaveUpAt = id, a.now()
+	b.gaveUp = id
+	b.gaveUpAt = a.now()
 }
 
 // forgetGivenUpLocked forgets the services that were given up, when a service that started later
 // has served for long.
 func (a *Agent) forgetGivenUpLocked(now time.Duration, j *job) {
 	if j.serving && j.since > a.trials.gaveUpAt && now-j.since >= settledAfter*a.opts.Unit {
-		a.trials.gaveUp, a.trials.avoided = 0, 0
+		a.trials.gaveUp = 0
+		a.trials.avoided = 0
 	}
 }
 

@@ -170,7 +170,8 @@ func TestTrialOfRemovedService(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	removed, stays := cluster.NewServiceID(cluster.TypeObject, 1), cluster.NewServiceID(cluster.TypeObject, 2)
+	removed := cluster.NewServiceID(cluster.TypeObject, 1)
+	stays := cluster.NewServiceID(cluster.TypeObject, 2)
 	a.services = []serviceState{{id: removed}, {id: stays}}
 	a.noteTrial(removed, fault.New(fault.Invalid, "no certificate"), 0)
 	if id := a.trialDue(); id != removed {

@@ -36,7 +36,9 @@ func New(password string, now time.Time) (a configuration.Authority, private str
 		return a, "", err
 	}
 	t := template(now, pkix.Name{CommonName: role.Authority})
-	t.IsCA, t.BasicConstraintsValid, t.KeyUsage = true, true, x509.KeyUsageCertSign
+	t.IsCA = true
+	t.BasicConstraintsValid = true
+	t.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, t, t, &key.PublicKey, key)
 	if err != nil {
 		return a, "", err

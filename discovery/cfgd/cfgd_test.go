@@ -60,7 +60,8 @@ func newGroup(t *testing.T, n int) *group {
 			t.Fatal(err)
 		}
 		g.replicas = append(g.replicas, configuration.Replica{Host: cluster.HostID(i + 1), Address: l.Addr().String()})
-		g.dirs, g.stop = append(g.dirs, filepath.Join(t.TempDir(), "conf")), append(g.stop, nil)
+		g.dirs = append(g.dirs, filepath.Join(t.TempDir(), "conf"))
+		g.stop = append(g.stop, nil)
 		ports = append(ports, l)
 	}
 	for _, l := range ports { // now they are different
@@ -90,7 +91,8 @@ func newGroup(t *testing.T, n int) *group {
 func (g *group) start(i int) {
 	g.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	ready, ended := make(chan string, 1), make(chan error, 1)
+	ready := make(chan string, 1)
+	ended := make(chan error, 1)
 	go func() {
 		ended <- Run(ctx, g.options(i, func(a string) { ready <- a }))
 	}()
@@ -340,7 +342,8 @@ func TestLeave(t *testing.T) {
 	longtest.OrRace(t, "waits for elections")
 	g := newGroup(t, 3)
 	g.kill(2)
-	one, three := g.replicas[0].Host, g.replicas[2].Host
+	one := g.replicas[0].Host
+	three := g.replicas[2].Host
 	_, err := g.client().Change(t.Context(), &configuration.Change{RemoveReplica: &one})
 	if !errors.Is(err, fault.Precondition) {
 		t.Errorf("a healthy replica leaves: %v", err)
@@ -419,7 +422,9 @@ func TestSlowTyping(t *testing.T) {
 		g.start(0)
 		return password, nil
 	}
-	h.ID, h.Name, h.Address = 8, "host8", "10.0.0.8:2530"
+	h.ID = 8
+	h.Name = "host8"
+	h.Address = "10.0.0.8:2530"
 	if _, s, err := c.AddHost(t.Context(), h); err != nil || len(s.Hosts) != 2 || asked != 1 {
 		t.Errorf("got %v, %v after %d questions", s, err, asked)
 	}
@@ -477,7 +482,8 @@ func TestHostCertificate(t *testing.T) {
 	if s.Secrets != nil {
 		t.Error("a host gets the secrets of the cluster")
 	}
-	h.ID, h.Name = 8, "host8"
+	h.ID = 8
+	h.Name = "host8"
 	_, err = c.Change(t.Context(), &configuration.Change{AddHost: &h})
 	if !errors.Is(err, fault.Denied) {
 		t.Errorf("a host adds another one without the password: %v", err)

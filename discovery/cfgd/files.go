@@ -225,7 +225,8 @@ func lastState(data string) (*configuration.State, error) {
 // makeFirst makes a replica whose log has one change. The file replicaFile comes last. It names the
 // data directory, so after an interruption the replica is as before.
 func makeFirst(dir string, self configuration.Replica, c *configuration.Change) error {
-	c.Version, c.Time = configuration.ChangeVersion, time.Now()
+	c.Version = configuration.ChangeVersion
+	c.Time = time.Now()
 	s, err := configuration.Apply(nil, c)
 	if err != nil {
 		return err

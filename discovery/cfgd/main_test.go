@@ -10,7 +10,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	passwordcost.Iterations, passwordcost.Least = 1000, 1000
+	passwordcost.Iterations = 1000
+	passwordcost.Least = 1000
 	flag.Parse()
 	if err := flag.Set("test.parallel", "8"); err != nil { // they wait most of the time
 		fmt.Fprintln(os.Stderr, err)

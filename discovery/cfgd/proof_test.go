@@ -47,7 +47,8 @@ func TestProof(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	host.ID, host.Name = 8, "other"
+	host.ID = 8
+	host.Name = "other"
 	for who, c := range map[string]*Client{
 		"only sees the writer's proofs": clientWith(s.Authority.Certificate,
 			func(string) (func(), error) { return func() {}, nil }),

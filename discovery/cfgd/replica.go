@@ -151,7 +151,9 @@ func (r *Replica) startRaft(store *raftlog.Store) error {
 func raftConfig(self configuration.Replica, logger hclog.Logger) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(self.Host.String())
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 4*time.Second, 4*time.Second, 2*time.Second
+	c.HeartbeatTimeout = 4 * time.Second
+	c.ElectionTimeout = 4 * time.Second
+	c.LeaderLeaseTimeout = 2 * time.Second
 	c.NoLegacyTelemetry = true
 	c.Logger = logger
 	if logger == nil {
@@ -175,7 +177,8 @@ func (w *logWriter) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.seen) > 100 || time.Since(w.since) > time.Minute {
-		w.seen, w.since = map[string]bool{}, time.Now()
+		w.seen = map[string]bool{}
+		w.since = time.Now()
 	}
 	if !w.seen[text] {
 		w.seen[text] = true
@@ -311,7 +314,8 @@ func (r *Replica) publish(ctx context.Context, s *configuration.State) (done boo
 func (r *Replica) careForMembers(ctx context.Context) error {
 	r.members.Lock()
 	defer r.members.Unlock()
-	s, f := r.machine.State(), r.raft.GetConfiguration()
+	s := r.machine.State()
+	f := r.raft.GetConfiguration()
 	if err := f.Error(); err != nil {
 		return err
 	}
@@ -329,7 +333,8 @@ func (r *Replica) careForMembers(ctx context.Context) error {
 		if err := r.explain(r.raft.Barrier(changeTimeout).Error()); err != nil {
 			return err
 		}
-		s, r.readTerm = r.machine.State(), term
+		s = r.machine.State()
+		r.readTerm = term
 	}
 	for _, other := range s.Replicas {
 		id := raft.ServerID(other.Host.String())
@@ -364,7 +369,8 @@ func (r *Replica) askForVote(ctx context.Context) error {
 // change makes a change with the agreement of a majority. It returns fault.Elsewhere if this
 // replica is not the leader.
 func (r *Replica) change(c *configuration.Change) (*configuration.State, error) {
-	c.Version, c.Time = configuration.ChangeVersion, time.Now()
+	c.Version = configuration.ChangeVersion
+	c.Time = time.Now()
 	b, err := c.Encode()
 	if err != nil {
 		return nil, err

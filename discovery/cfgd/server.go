@@ -249,7 +249,8 @@ func (r *Replica) mayLeave(s *configuration.State, leaving cluster.HostID) error
 	if r.raft.State() != raft.Leader {
 		return fault.New(fault.Elsewhere, "this replica is not the leader")
 	}
-	stay, answer := 0, 0
+	stay := 0
+	answer := 0
 	for _, other := range s.Replicas {
 		if other.Host == leaving {
 			continue

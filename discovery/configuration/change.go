@@ -130,7 +130,9 @@ func (s *State) remember(id string) {
 func (s *State) apply(c *Change) error {
 	switch {
 	case c.Create != nil:
-		s.Secrets, s.Authority, s.Replicas = &c.Create.Secrets, c.Create.Authority, []Replica{c.Create.Replica}
+		s.Secrets = &c.Create.Secrets
+		s.Authority = c.Create.Authority
+		s.Replicas = []Replica{c.Create.Replica}
 	case c.Restore != nil:
 		*s = c.Restore.State
 		s.Epoch = cluster.Epoch(s.Rebuilds()+1) << 32

@@ -34,7 +34,8 @@ func host(id cluster.HostID, name, storage string) *Host {
 func apply(t *testing.T, s *State, changes ...Change) *State {
 	t.Helper()
 	for i := range changes {
-		changes[i].Version, changes[i].Time = ChangeVersion, time.UnixMilli(1790000000123)
+		changes[i].Version = ChangeVersion
+		changes[i].Time = time.UnixMilli(1790000000123)
 		b, err := changes[i].Encode()
 		if err != nil {
 			t.Fatal(err)

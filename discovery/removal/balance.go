@@ -33,7 +33,8 @@ type BalanceOptions struct {
 // It asks the servers for their sizes once, at the beginning. An interrupted call leaves objects
 // that are complete, on one server or the other. The next call works out new shares.
 func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
-	o.Workers, o.Pause = cmp.Or(o.Workers, defaultWorkers), cmp.Or(o.Pause, 5*time.Second)
+	o.Workers = cmp.Or(o.Workers, defaultWorkers)
+	o.Pause = cmp.Or(o.Pause, 5*time.Second)
 	v := o.Topology.Volume()
 	sizes := map[cluster.ServiceID]int64{}
 	for _, id := range v.Class(o.Class) {
@@ -60,7 +61,8 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 		m := &mover{names: o.Topology, server: from, workers: o.Workers,
 			place: func(size int64) (cluster.ServiceID, error) { return s.place(from, size) }}
 		mu.Lock()
-		before, now = before.add(now.progress()), m
+		before = before.add(now.progress())
+		now = m
 		mu.Unlock()
 		if err := m.some(ctx, func() bool { return s.isDone(from) }); err != nil {
 			return progress(), err
@@ -74,7 +76,9 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 
 // add returns the sum of two results.
 func (p Progress) add(q Progress) Progress {
-	p.Moved, p.Bytes, p.Lost = p.Moved+q.Moved, p.Bytes+q.Bytes, p.Lost+q.Lost
+	p.Moved += q.Moved
+	p.Bytes += q.Bytes
+	p.Lost += q.Lost
 	p.Examples = slices.Concat(p.Examples, q.Examples)
 	return p
 }

@@ -43,7 +43,11 @@ type mover struct {
 // not moved, and can be moved later.
 func (m *mover) pass(ctx context.Context) (busy int64, err error) {
 	m.mu.Lock()
-	m.done.Lost, m.done.Examples, m.done.Waiting, m.busy, m.last = 0, nil, "", 0, nil
+	m.done.Lost = 0
+	m.done.Examples = nil
+	m.done.Waiting = ""
+	m.busy = 0
+	m.last = nil
 	m.mu.Unlock()
 	all, err := m.names.NameServers()
 	if err != nil {

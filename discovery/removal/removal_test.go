@@ -45,7 +45,8 @@ func newSite(t *testing.T) *site {
 	c := testcluster.Start(t, testcluster.Options{Names: 2, Objects: 3, FS: fs, Standalone: true,
 		Routing: func(o *discovery.Options) { o.PollEvery = hour },
 		Object: func(o *objserver.Options) {
-			o.JanitorEvery, o.ScrubEvery = -1, -1
+			o.JanitorEvery = -1
+			o.ScrubEvery = -1
 			o.MemtableBytes = 256 << 10
 			o.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 2} }
 		}})
@@ -148,7 +149,8 @@ func TestCrash(t *testing.T) {
 	id := s.Volume().Objects()[1]
 	var mu sync.Mutex
 	var crashed []*memfs.FS
-	syncs, next := 0, 1
+	syncs := 0
+	next := 1
 	s.fs.OnSync(func(_, _ string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -264,7 +266,8 @@ func TestDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := s.options(id)
-	o.AcceptLoss, o.MaxLoss = true, 1
+	o.AcceptLoss = true
+	o.MaxLoss = 1
 	if p, err := removal.Server(t.Context(), o); err != nil || p.Lost != 1 || p.Moved != 1 {
 		t.Errorf("got %+v, %v", p, err)
 	}
@@ -430,7 +433,9 @@ func TestAway(t *testing.T) {
 	}
 	for _, calls := range []int32{1, 5} { // it is away at first, and then during a pass
 		server.calls.Store(calls)
-		o.AcceptLoss, o.MaxLoss, o.LostAfter = true, 1000, time.Minute
+		o.AcceptLoss = true
+		o.MaxLoss = 1000
+		o.LostAfter = time.Minute
 		ctx, cancel := context.WithCancel(t.Context())
 		if calls == 1 {
 			o.Report = func(p removal.Progress) {

@@ -118,15 +118,18 @@ func (o *Options) reach(ctx context.Context) error {
 
 // run does passes until the descriptor has lost the server.
 func (o *Options) run(ctx context.Context, m *mover) error {
-	p, begun := proof{o: o}, time.Now()
-	before, rest := int64(0), worker.Backoff{First: o.Pause, Max: 6 * o.Pause}
+	p := proof{o: o}
+	begun := time.Now()
+	before := int64(0)
+	rest := worker.Backoff{First: o.Pause, Max: 6 * o.Pause}
 	fruitless := 0 // passes in a row that have moved nothing
 	for {
 		if err := o.checkLeaving(); err != nil {
 			return err
 		}
 		if m.lost && o.reach(ctx) == nil { // it has returned
-			m.lost, p = false, proof{o: o}
+			m.lost = false
+			p = proof{o: o}
 		}
 		busy, err := m.pass(ctx)
 		if err != nil && !passing(err) {
@@ -154,7 +157,8 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 		}
 		m.wait(waiting)
 		if moved := m.progress().Moved; moved > before { // otherwise it waits for others, and passes cost much
-			before, fruitless = moved, 0
+			before = moved
+			fruitless = 0
 		} else {
 			fruitless++
 		}
@@ -236,7 +240,8 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 		return false, "the name servers must delete garbage, which takes some minutes, " +
 			"or 20 if names have just moved between them", nil
 	case lost && p.unguarded != v.Epoch:
-		p.unguarded, p.passes = v.Epoch, 0
+		p.unguarded = v.Epoch
+		p.passes = 0
 	}
 	p.passes++
 	if lost && p.passes <= 2 {

@@ -11,6 +11,8 @@ import (
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	l := goldentest.Full[raft.Log]()
-	l.Index, l.Term, l.Data = 2, 3, []byte("data")
+	l.Index = 2
+	l.Term = 3
+	l.Data = []byte("data")
 	goldentest.Check(t, "entry", append(entryKey(l.Index), encodeEntry(l)...))
 }

@@ -230,7 +230,8 @@ func decodeEntry(b []byte, l *raft.Log) error {
 	if len(b) < headBytes+sumBytes {
 		return fault.New(fault.Corrupt, "it has only %d bytes", len(b))
 	}
-	body, sum := b[:len(b)-sumBytes], binary.BigEndian.Uint32(b[len(b)-sumBytes:])
+	body := b[:len(b)-sumBytes]
+	sum := binary.BigEndian.Uint32(b[len(b)-sumBytes:])
 	if checksum.CRC32C(body) != sum {
 		return fault.New(fault.Corrupt, "its checksum does not match")
 	}
