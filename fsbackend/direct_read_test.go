@@ -28,7 +28,8 @@ func TestReadDirect(t *testing.T) {
 	}
 	cases := [][2]int{{0, 2 * DirectAlign}, {4 * DirectAlign, 2 * DirectAlign}, {6 * DirectAlign, DirectAlign}, {1, 99}}
 	for _, c := range cases {
-		b, want := AlignedBuffer(c[1]), data[min(c[0], len(data)):min(c[0]+c[1], len(data))]
+		b := AlignedBuffer(c[1])
+		want := data[min(c[0], len(data)):min(c[0]+c[1], len(data))]
 		n, err := ReadDirectAt(f, b, int64(c[0]))
 		if !bytes.Equal(b[:n], want) || errors.Is(err, io.EOF) != (n < len(b)) || n == len(b) && err != nil {
 			t.Errorf("%d bytes at %d: got %d and %v, want %d", c[1], c[0], n, err, len(want))

@@ -88,7 +88,8 @@ func TestReadUncachedAt(t *testing.T) {
 		{0, 1}, {0, 4096}, {4095, 2}, {1, 2 << 20}, {0, end}, {0, end + 1}, {end - 1, 1}, {end - 1, 9},
 		{end, 1}, {end + 8192, 5}, {100, 0},
 	} {
-		uncached, cached := make([]byte, r.n), make([]byte, r.n)
+		uncached := make([]byte, r.n)
+		cached := make([]byte, r.n)
 		n, err := f.ReadUncachedAt(uncached, int64(r.off))
 		m, _ := f.ReadAt(cached, int64(r.off))
 		if n != m || !bytes.Equal(uncached[:n], cached[:m]) || n < r.n != errors.Is(err, io.EOF) {

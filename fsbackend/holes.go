@@ -36,7 +36,8 @@ func (f *osFile) seekHole(off int64) (hole int64, known bool) {
 	err := f.h.call("seek", func(fd int) (err error) {
 		hole, err = unix.Seek(fd, off, unix.SEEK_HOLE)
 		if errors.Is(err, unix.ENXIO) { // The file ends before off.
-			hole, err = off, nil
+			hole = off
+			err = nil
 		}
 		return err
 	})

@@ -69,7 +69,8 @@ func TestReopenAfterNoSpace(t *testing.T) {
 	if _, err := filler.WriteAt(make([]byte, 128<<10), 0); !errors.Is(err, fault.NoSpace) {
 		t.Fatalf("write to a full disk: %v", err)
 	}
-	refused, lockedHandle := f.h, locked.h
+	refused := f.h
+	lockedHandle := locked.h
 	for _, f := range []*osFile{f, locked} {
 		if _, err := f.WriteAt(page, 4<<10); !errors.Is(err, fault.NoSpace) {
 			t.Fatalf("write to a full disk: %v", err)

@@ -36,7 +36,8 @@ func setFileIDs(user, group int) bool {
 		defer func() { _ = unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0) }()
 	}
 	// These calls report no refusal. They return the id from before, and -1 changes nothing.
-	_, _ = unix.Setfsgid(group), unix.Setfsuid(user)
+	_ = unix.Setfsgid(group)
+	_ = unix.Setfsuid(user)
 	groupNow, _ := unix.SetfsgidRetGid(-1)
 	userNow, _ := unix.SetfsuidRetUid(-1)
 	return userNow == user && groupNow == group

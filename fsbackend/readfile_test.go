@@ -13,7 +13,8 @@ import (
 // TestReadVerified checks that damage is reported only when the cached and the uncached read agree.
 func TestReadVerified(t *testing.T) {
 	t.Parallel()
-	damaged, broken := fault.New(fault.Corrupt, "damaged"), io.ErrUnexpectedEOF
+	damaged := fault.New(fault.Corrupt, "damaged")
+	broken := io.ErrUnexpectedEOF
 	f, err := memfs.New().Create("a")
 	if err != nil {
 		t.Fatal(err)

@@ -85,7 +85,8 @@ func (a *Attributes) set(key, value string) bool {
 	case "encoding":
 		code, missing, hasMissing := strings.Cut(value, "/")
 		data, parity, _ := strings.Cut(code, "+")
-		a.Data, a.Parity = number(data, 1, maxPieces), number(parity, 1, maxPieces)
+		a.Data = number(data, 1, maxPieces)
+		a.Parity = number(parity, 1, maxPieces)
 		if hasMissing {
 			n := number(missing, 0, a.Parity)
 			a.MinPieces = a.Data + a.Parity - n
@@ -124,8 +125,11 @@ func (a Attributes) With(change Attributes) Attributes {
 		return change
 	}
 	if change.Replicas > 0 || change.Data > 0 {
-		a.Replicas, a.MinReplicas = change.Replicas, change.MinReplicas
-		a.Data, a.Parity, a.MinPieces = change.Data, change.Parity, change.MinPieces
+		a.Replicas = change.Replicas
+		a.MinReplicas = change.MinReplicas
+		a.Data = change.Data
+		a.Parity = change.Parity
+		a.MinPieces = change.MinPieces
 	}
 	a.FailureDomain = cmp.Or(change.FailureDomain, a.FailureDomain)
 	a.Tier = cmp.Or(change.Tier, a.Tier)

@@ -133,7 +133,8 @@ func readPools(ctx context.Context) (list []cephPool, err error) {
 			if err := askCeph(ctx, &profile, "osd", "erasure-code-profile", "get", p.Profile); err != nil {
 				return nil, err
 			}
-			c.data, c.parity = profile.Data, p.Size-profile.Data
+			c.data = profile.Data
+			c.parity = p.Size - profile.Data
 		}
 		list = append(list, c)
 	}

@@ -110,7 +110,8 @@ func run(ctx context.Context, name string, args ...string) (string, error) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)
 	var out, log strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &log
+	cmd.Stdout = &out
+	cmd.Stderr = &log
 	err := cmd.Run()
 	if errors.Is(err, exec.ErrNotFound) {
 		return "", fault.New(fault.NotFound, "the command %s is missing: install the tools of the file system", name)

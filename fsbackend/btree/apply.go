@@ -143,13 +143,17 @@ func (a *applier) run(old Root, changes iter.Seq[Change]) (Root, error) {
 	if err != nil {
 		return Root{}, err
 	}
-	root.Page, root.pageCRC, root.Height, root.Entries = top.id, top.crc, height, a.entries
+	root.Page = top.id
+	root.pageCRC = top.crc
+	root.Height = height
+	root.Entries = a.entries
 	return root, nil
 }
 
 // advance moves to the next change and validates it.
 func (a *applier) advance() error {
-	last, had := a.cur.Key, a.more
+	last := a.cur.Key
+	had := a.more
 	a.cur, a.more = a.next()
 	if !a.more {
 		return nil
@@ -198,9 +202,11 @@ func (a *applier) merge(e item, level int, hi []byte, bounded bool) error {
 	children := p.items(a.scratch[level][:0], e.key)
 	a.scratch[level] = children
 	for i, c := range children {
-		h, b := hi, bounded
+		h := hi
+		b := bounded
 		if i+1 < len(children) {
-			h, b = children[i+1].key, true
+			h = children[i+1].key
+			b = true
 		}
 		if err := a.merge(c, level-1, h, b); err != nil {
 			return err
@@ -255,7 +261,8 @@ func (a *applier) mergeItems(p *page, low, hi []byte, bounded bool) error {
 			if err := a.add(0, items[0]); err != nil {
 				return err
 			}
-			items, c = items[1:], 1
+			items = items[1:]
+			c = 1
 		}
 		if c == 0 {
 			a.freeOverflow(items[0].big)
@@ -403,7 +410,8 @@ func (a *applier) emit(level, n int) error {
 	if err != nil {
 		return err
 	}
-	buf, cached := a.leafBuf, level > 0 || a.leafBuf == nil
+	buf := a.leafBuf
+	cached := level > 0 || a.leafBuf == nil
 	if cached {
 		buf = make([]byte, PageBytes)
 	} else {

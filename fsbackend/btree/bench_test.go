@@ -23,7 +23,10 @@ func figures(b *testing.B, name string, batches, perBatch int, key func(i int) [
 	if err := fs.MkdirAll(testDir); err != nil {
 		b.Fatal(err)
 	}
-	tr := openTree(b, fs, func(o *Options) { o.CacheBytes, o.FileBytes = 256<<20, 0 })
+	tr := openTree(b, fs, func(o *Options) {
+		o.CacheBytes = 256 << 20
+		o.FileBytes = 0
+	})
 	value := make([]byte, 150)
 	start := time.Now()
 	for n := range batches {

@@ -83,7 +83,9 @@ func (b *builder) size() int { return pageHeaderBytes + b.raw - b.keys*b.lcp + b
 
 // recount computes the size again after items changed.
 func (b *builder) recount() {
-	b.lcp, b.keys, b.raw = 0, 0, 0
+	b.lcp = 0
+	b.keys = 0
+	b.raw = 0
 	for i := range b.items {
 		b.account(i)
 	}
@@ -99,7 +101,10 @@ func (b *builder) drop(n int) {
 
 // fill returns how many items from the front fit into one page, at least one.
 func (b *builder) fill() int {
-	lcp, keys, raw, skip := 0, 0, 0, b.skip()
+	lcp := 0
+	keys := 0
+	raw := 0
+	skip := b.skip()
 	for i := range b.items {
 		it := &b.items[i]
 		raw += b.cost(it)
@@ -125,7 +130,9 @@ func (b *builder) fill() int {
 func (b *builder) halve() int {
 	n, skip := len(b.items), b.skip()
 	right := make([]int, n+1) // right[i] is the size of a page with items [i, n)
-	lcp, keys, raw := 0, 0, 0
+	lcp := 0
+	keys := 0
+	raw := 0
 	for i := n - 1; i > 0; i-- {
 		it := &b.items[i]
 		// A branch page does not store the key of its first item. So the size of [i, n) includes
@@ -139,7 +146,8 @@ func (b *builder) halve() int {
 			lcp, keys, raw = b.widen(i, n, lcp, keys, raw)
 		}
 	}
-	best, bestMax := 0, 0
+	best := 0
+	bestMax := 0
 	left := builder{level: b.level, items: b.items}
 	for i := 1; i < n; i++ {
 		left.account(i - 1)
@@ -148,7 +156,8 @@ func (b *builder) halve() int {
 		}
 		longer := max(left.size(), right[i])
 		if right[i] <= pageFull && (best == 0 || longer < bestMax) {
-			best, bestMax = i, longer
+			best = i
+			bestMax = longer
 		}
 	}
 	if best == 0 {

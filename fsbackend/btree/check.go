@@ -195,9 +195,11 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 			return c.g.corrupt(r.id, kind, "a root with two children at least", fmt.Sprint(p.n))
 		}
 		for i, it := range items {
-			h, b := high, bounded
+			h := high
+			b := bounded
 			if i+1 < len(items) {
-				h, b = items[i+1].key, true
+				h = items[i+1].key
+				b = true
 			}
 			child := func() error { return c.walk(ctx, group, it.child, level-1, it.key, h, b) }
 			if level == 1 && group.TryGo(child) {

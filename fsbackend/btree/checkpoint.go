@@ -88,7 +88,8 @@ func (a *applier) writeSpace(root *Root) error {
 				return err
 			}
 			f.bits = ref{id: id}
-			moved[f], settled = true, false
+			moved[f] = true
+			settled = false
 		}
 		if len(a.dirPages)*dirPageEntries < len(s.files) {
 			id, err := a.alloc(1)
@@ -138,7 +139,8 @@ func (a *applier) writeDirectory(root *Root, entries []dirEntry) error {
 			return err
 		}
 	}
-	root.Directory, root.dirCRC = next.id, next.crc
+	root.Directory = next.id
+	root.dirCRC = next.crc
 	return nil
 }
 
@@ -218,7 +220,8 @@ func (t *Tree) unlink(k fileKey) (settled bool) {
 	t.space.removeFile(k)
 	t.pager.forget(k)
 	if h, err := t.opts.FS.Open(k.name(t.opts.Dir)); err == nil { // MooseFS would keep its space in the trash
-		_, _ = h.Truncate(0), h.Close()
+		_ = h.Truncate(0)
+		_ = h.Close()
 	}
 	t.remove(k.name(t.opts.Dir))
 	return true

@@ -82,7 +82,8 @@ func (t *Tree) planCompaction(idle bool) error {
 		return nil // the old files stay until the end, and clients need room too
 	}
 	for _, f := range leaving {
-		f.leaving, t.compaction.running = true, true
+		f.leaving = true
+		t.compaction.running = true
 	}
 	if sparse {
 		t.compaction.peak = t.Root().Entries
@@ -140,7 +141,8 @@ func (t *Tree) hasSparseLeaves() (bool, error) {
 	if root.Height < 2 || root.Pages < 4*minWaste {
 		return false, nil
 	}
-	rng, used := rand.New(rand.NewPCG(uint64(root.TxID), 0)), 0
+	rng := rand.New(rand.NewPCG(uint64(root.TxID), 0))
+	used := 0
 	for range fillSamples {
 		at := root.page()
 		for level := root.Height - 1; level >= 0; level-- {
@@ -178,13 +180,16 @@ func (t *Tree) compactSome(ctx context.Context) (more bool, err error) {
 		return true, nil
 	}
 	left := slices.ContainsFunc(t.space.files, func(f *fileSpace) bool { return f.leaving && f.liveCount > 0 })
-	more, c.deep = left && !c.deep, true
+	more = left && !c.deep
+	c.deep = true
 	return more, nil
 }
 
 func (t *Tree) endCompaction() {
 	c := &t.compaction
-	c.running, c.from, c.deep = false, nil, false
+	c.running = false
+	c.from = nil
+	c.deep = false
 	for _, f := range t.space.files {
 		f.leaving = false
 	}
@@ -201,7 +206,8 @@ type leafSearch struct {
 // visit searches below page e. With force it chooses the first leaf in any case, because a branch
 // above must move.
 func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) error {
-	c, space := &s.t.compaction, s.t.space
+	c := &s.t.compaction
+	space := s.t.space
 	force = force || space.isLeaving(e.child.id)
 	if level == 0 && !force && !c.deep {
 		return nil
@@ -217,7 +223,8 @@ func (s *leafSearch) visit(ctx context.Context, e item, level int, force bool) e
 	if level == 0 {
 		for i := range p.n {
 			if _, big := p.value(i); big.size > 0 && space.isLeaving(big.ref.id) {
-				force, s.budget = true, s.budget-big.pages()
+				force = true
+				s.budget -= big.pages()
 			}
 		}
 		if force {

@@ -89,7 +89,8 @@ func TestCompact(t *testing.T) {
 func TestCompactCrash(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "builds large trees")
-	rng, fs := testseed.Rand(t), newFS(t)
+	rng := testseed.Rand(t)
+	fs := newFS(t)
 	tr, after := thinned(t, fs, 35_000)
 	crashes := 0
 	crash := func(string, string) {
@@ -126,7 +127,9 @@ func TestCompactNoSpace(t *testing.T) {
 // TestCompactRandom empties random files between random changes and takeovers.
 func TestCompactRandom(t *testing.T) {
 	t.Parallel()
-	rng, fs, m := testseed.Rand(t), newFS(t), model{}
+	rng := testseed.Rand(t)
+	fs := newFS(t)
+	m := model{}
 	tr := openTree(t, fs, nil)
 	steps := uint64(40)
 	if longtest.On(t) {
@@ -135,11 +138,13 @@ func TestCompactRandom(t *testing.T) {
 	var leaving []*fileSpace
 	for lsn := range steps {
 		if rng.IntN(8) == 0 {
-			base, home := tr.Root(), tr.opts.Home+1
+			base := tr.Root()
+			home := tr.opts.Home + 1
 			if err := tr.Close(); err != nil {
 				t.Fatal(err)
 			}
-			tr, leaving = openTree(t, fs, func(o *Options) { o.Home, o.Base = home, base }), nil
+			tr = openTree(t, fs, func(o *Options) { o.Home, o.Base = home, base })
+			leaving = nil
 		}
 		edits := m.randomEdits(rng)
 		m.edit(edits)

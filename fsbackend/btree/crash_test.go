@@ -41,7 +41,8 @@ func workload(steps int) (batches []map[string]*string, after []model) {
 			}
 		}
 		m.edit(edits)
-		batches, after = append(batches, edits), append(after, maps.Clone(m))
+		batches = append(batches, edits)
+		after = append(after, maps.Clone(m))
 	}
 	return batches, after
 }
@@ -100,7 +101,8 @@ func TestCrashEverywhere(t *testing.T) {
 	if err := errors.Join(fs.SyncDir(""), fs.SyncDir(testDir)); err != nil {
 		t.Fatal(err)
 	}
-	acked, crashes := 0, 0
+	acked := 0
+	crashes := 0
 	crash := func(string, string) {
 		some, other := memfs.Some(rng.Uint64()), memfs.Some(rng.Uint64())
 		for _, keep := range []memfs.Keep{memfs.Nothing, memfs.Everything, some, other} {
@@ -316,7 +318,8 @@ func TestFlippedBits(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	root, m := tr.Root(), after[3]
+	root := tr.Root()
+	m := after[3]
 	name := root.Directory.file().name(testDir)
 	f, err := fs.Open(name)
 	if err != nil {

@@ -145,7 +145,9 @@ func (c *Cursor) readAhead(p *page, i int) {
 }
 
 func (c *Cursor) fail(err error) bool {
-	c.err, c.open, c.begun = err, false, false
+	c.err = err
+	c.open = false
+	c.begun = false
 	return false
 }
 
@@ -197,7 +199,8 @@ func (c *Cursor) nextLeaf() bool {
 func (c *Cursor) show() bool {
 	leaf := &c.path[0]
 	c.key = append(c.key[:c.plen], leaf.p.leafSuffix(leaf.i)...)
-	c.open, c.value = true, nil
+	c.open = true
+	c.value = nil
 	return true
 }
 

@@ -132,7 +132,8 @@ func (w *differ) children(p *page, items []item, high []byte) error {
 		last--
 	}
 	for ; first < last; first += readsAtOnce {
-		pages, errs := [readsAtOnce]*page{}, [readsAtOnce]error{}
+		pages := [readsAtOnce]*page{}
+		errs := [readsAtOnce]error{}
 		n := min(readsAtOnce, last-first)
 		parallel(n, func(i int) { pages[i], errs[i] = w.page(items[first+i].child, int(p.level)-1) })
 		for i := range n {

@@ -91,7 +91,10 @@ func TestDiff(t *testing.T) {
 				t.Fatal(err)
 			}
 			home++
-			tr = openTree(t, fs, func(o *Options) { o.Home, o.Base = home, base })
+			tr = openTree(t, fs, func(o *Options) {
+				o.Home = home
+				o.Base = base
+			})
 		}
 	}
 }
@@ -102,7 +105,9 @@ func TestDiffReadsLittle(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "counts the reads of one goroutine in a large tree")
 	tr := openTree(t, newFS(t), func(o *Options) { o.CacheBytes = 1 })
-	edits, value, m := map[string]*string{}, string(make([]byte, 500)), model{}
+	edits := map[string]*string{}
+	value := string(make([]byte, 500))
+	m := model{}
 	for i := range 40_000 {
 		edits[fmt.Sprintf("%c/%05d", 'a'+i/10_000, i%10_000*9)] = &value
 	}
@@ -110,7 +115,8 @@ func TestDiffReadsLittle(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.edit(edits)
-	since, other := tr.Root().TxID, "new"
+	since := tr.Root().TxID
+	other := "new"
 	if err := tr.Apply(t.Context(), 2, sorted(map[string]*string{"b/45000": &other})); err != nil {
 		t.Fatal(err)
 	}

@@ -154,7 +154,8 @@ func (r Root) directory() ref { return ref{r.Directory, r.dirCRC} }
 func (r Root) Append(b []byte) []byte {
 	start := len(b)
 	b = append(b, make([]byte, RootBytes)...)
-	p, le := b[start:], binary.LittleEndian
+	p := b[start:]
+	le := binary.LittleEndian
 	le.PutUint32(p[0:], rootMagic)
 	le.PutUint16(p[8:], formatVersion)
 	p[10] = byte(r.Height)

@@ -23,9 +23,13 @@ const goldenDir = "testdata/golden/v1"
 // a long value, freed pages, and pages of an older generation.
 func goldenFS(t *testing.T) (fs *memfs.FS, names []string) {
 	fs = newFS(t)
-	long, base := strings.Repeat("long ", 2000), Root{}
+	long := strings.Repeat("long ", 2000)
+	base := Root{}
 	for g := uint64(1); g <= 2; g++ {
-		tr := openTree(t, fs, func(o *Options) { o.Home, o.Base = g, base })
+		tr := openTree(t, fs, func(o *Options) {
+			o.Home = g
+			o.Base = base
+		})
 		for step := range 2 {
 			edits := make(map[string]*string)
 			for i := range 60 {
@@ -103,7 +107,8 @@ func TestGoldenDecode(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	tree1, tree2 := makeFileKey(1, 1).name(testDir), makeFileKey(2, 1).name(testDir)
+	tree1 := makeFileKey(1, 1).name(testDir)
+	tree2 := makeFileKey(2, 1).name(testDir)
 	for _, name := range []string{tree1, tree2, ringName(testDir, 2)} {
 		b, err := os.ReadFile(goldenName(name))
 		if err != nil {
@@ -204,7 +209,8 @@ func TestTornRootSlots(t *testing.T) {
 	}
 	// A slot with the root of another generation or another slot is not valid.
 	other := newest
-	other.Generation, other.TxID = 2, 28
+	other.Generation = 2
+	other.TxID = 28
 	for i, r := range []Root{other, {Generation: 1, TxID: 21}} {
 		if _, err := f.WriteAt(encodeSlot(r), slot); err != nil {
 			t.Fatal(err)

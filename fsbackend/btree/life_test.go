@@ -30,7 +30,9 @@ func TestGenerations(t *testing.T) {
 	t.Parallel()
 	rng := testseed.Rand(t)
 	fsys := newFS(t)
-	m, base, lsn := model{}, Root{}, uint64(0)
+	m := model{}
+	base := Root{}
+	lsn := uint64(0)
 	for g := uint64(1); g <= 4; g++ {
 		old := make(map[string]string)
 		for o := uint64(1); o < g; o++ {
@@ -39,7 +41,10 @@ func TestGenerations(t *testing.T) {
 				old[name] = string(contents(t, fsys, name))
 			}
 		}
-		tr := openTree(t, fsys, func(o *Options) { o.Home, o.Base = g, base })
+		tr := openTree(t, fsys, func(o *Options) {
+			o.Home = g
+			o.Base = base
+		})
 		if tr.Root() != base {
 			t.Fatalf("generation %d starts from %+v, want %+v", g, tr.Root(), base)
 		}
@@ -73,10 +78,12 @@ func TestGenerations(t *testing.T) {
 	}
 	// After every key was rewritten, the old files have no live pages. They are removed once Check
 	// allows it.
-	allowed, passes := false, 0
+	allowed := false
+	passes := 0
 	denied := fault.New(fault.Stale, "not the owner any more")
 	tr := openTree(t, fsys, func(o *Options) {
-		o.Home, o.Base = 5, base
+		o.Home = 5
+		o.Base = base
 		o.Check = func() error {
 			passes--
 			if allowed || passes >= 0 {

@@ -56,7 +56,8 @@ func (m *Missing) Load() error {
 	fetches := m.fetches
 	m.fetches = nil
 	if m.pages == nil {
-		m.pages, m.values = make(map[PageID]*page), make(map[overflow][]byte)
+		m.pages = make(map[PageID]*page)
+		m.values = make(map[overflow][]byte)
 	}
 	loaded := make([]struct {
 		pages []*page

@@ -94,7 +94,8 @@ func (c *Cursor) warmBranches(p *page, i, level int) {
 		c.next = 0
 	}
 	c.next = min(max(2*c.next, 1), mostAhead)
-	c.warmed, c.warmedTo = p.id, min(i+c.next, p.n)
+	c.warmed = p.id
+	c.warmedTo = min(i+c.next, p.n)
 	parallel(c.warmedTo-i, func(k int) {
 		_, _ = g.get(p.child(i+k), kindBranch, uint8(level), true) // load reports errors
 	})

@@ -32,7 +32,8 @@ func NewestRoot(fsys fsbackend.FS, dir string, generation uint64) (root Root, ok
 			return Root{}, false, fmt.Errorf("%s+%d: %w", ringName(dir, generation), s.Offset, s.Err)
 		}
 		if s.Err == nil && s.Root.TxID > root.TxID {
-			root, ok = s.Root, true
+			root = s.Root
+			ok = true
 		}
 	}
 	return root, ok, nil
@@ -135,7 +136,8 @@ func encodeSlot(r Root) []byte {
 // the file is durable and has its full length, so that writing a slot never needs space. created
 // says that the ring has no root.
 func openRing(fsys fsbackend.FS, dir string, home uint64) (f fsbackend.File, created bool, err error) {
-	gen, name := fsbackend.GenerationDir(dir, home), ringName(dir, home)
+	gen := fsbackend.GenerationDir(dir, home)
+	name := ringName(dir, home)
 	if err := fsys.MkdirAll(gen); err != nil {
 		return nil, false, fmt.Errorf("btree: make %s: %w", gen, err)
 	}

@@ -92,7 +92,9 @@ func newSpace(home uint64, fileBytes int64) *space {
 func (s *space) addFile(k fileKey) *fileSpace {
 	f := &fileSpace{key: k, home: k.generation() == s.home}
 	if f.home {
-		f.live, f.busy, f.fresh = make(bitset, bitsetWords), make(bitset, bitsetWords), make(bitset, bitsetWords)
+		f.live = make(bitset, bitsetWords)
+		f.busy = make(bitset, bitsetWords)
+		f.fresh = make(bitset, bitsetWords)
 		f.holes = make(bitset, (bitsetWords+63)/64)
 		for g := range bitsetWords {
 			f.holes.set(g)
@@ -114,15 +116,21 @@ func (s *space) addFile(k fileKey) *fileSpace {
 func (s *space) removeFile(k fileKey) {
 	delete(s.byKey, k)
 	s.files = slices.DeleteFunc(s.files, func(f *fileSpace) bool { return f.key == k })
-	s.at, s.pos = 0, 0
+	s.at = 0
+	s.pos = 0
 }
 
 // begin starts a transaction.
 func (s *space) begin() {
-	s.at, s.pos, s.freed, s.undone = 0, 0, nil, s.live
-	s.changed, s.old = false, nil
+	s.at = 0
+	s.pos = 0
+	s.freed = nil
+	s.undone = s.live
+	s.changed = false
+	s.old = nil
 	for _, f := range s.files {
-		f.undoCount, f.undoBits = f.liveCount, f.bits
+		f.undoCount = f.liveCount
+		f.undoBits = f.bits
 	}
 }
 
@@ -163,10 +171,13 @@ func (s *space) take(n int) (id PageID, ok bool) {
 
 // takeBeyond looks for n pages in the files after the current one. The current place stays.
 func (s *space) takeBeyond(n int) (PageID, bool) {
-	at, pos := s.at, s.pos
-	s.at, s.pos = s.at+1, 0
+	at := s.at
+	pos := s.pos
+	s.at++
+	s.pos = 0
 	id, ok := s.take(n)
-	s.at, s.pos = at, pos
+	s.at = at
+	s.pos = pos
 	return id, ok
 }
 
@@ -250,7 +261,9 @@ func (s *space) commit() []PageID {
 // allocated: they stay busy, and abort returns them.
 func (s *space) abort(quarantine bool) (held []PageID) {
 	for _, f := range s.files {
-		f.liveCount, f.bits, f.dirty = f.undoCount, f.undoBits, false
+		f.liveCount = f.undoCount
+		f.bits = f.undoBits
+		f.dirty = false
 		if !f.home {
 			continue
 		}
@@ -273,7 +286,8 @@ func (s *space) abort(quarantine bool) (held []PageID) {
 	for _, id := range s.freed {
 		s.byKey[id.file()].live.set(id.index())
 	}
-	s.freed, s.live = nil, s.undone
+	s.freed = nil
+	s.live = s.undone
 	return held
 }
 

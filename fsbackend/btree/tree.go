@@ -164,7 +164,8 @@ func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 			return err
 		}
 		f := t.space.addFile(e.key)
-		f.liveCount, f.bits = int(e.live), e.bits
+		f.liveCount = int(e.live)
+		f.bits = e.bits
 		t.space.live += uint64(e.live)
 		if !f.home {
 			continue
@@ -186,7 +187,8 @@ func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
 			"btree: the directory of files counts %d pages, the root of transaction %d says %d", t.space.live,
 			root.TxID, root.Pages)
 	}
-	t.root, t.dirPages = root, pages
+	t.root = root
+	t.dirPages = pages
 	for _, f := range t.space.files {
 		if f.liveCount == 0 {
 			t.dead = append(t.dead, deadFile{tx: root.TxID, key: f.key})
@@ -245,7 +247,8 @@ type Stats struct {
 // Stats returns the tree's counters and sizes.
 func (t *Tree) Stats() Stats {
 	t.mu.Lock()
-	r, pins := t.root, 0
+	r := t.root
+	pins := 0
 	for _, n := range t.pins {
 		pins += n
 	}
@@ -269,7 +272,8 @@ func (t *Tree) Stats() Stats {
 
 // updateStats copies the figures of the space to where Stats reads them. applying must be held.
 func (t *Tree) updateStats() {
-	busy, pending := 0, 0
+	busy := 0
+	pending := 0
 	for _, f := range t.space.files {
 		if f.home {
 			busy += f.busyCount

@@ -239,7 +239,8 @@ func TestRandomAgainstModel(t *testing.T) {
 	}
 	// While the empty root is written, the pages of the tree before it are still busy. So the new
 	// directory and maps are in several files: each file with a page has a map.
-	r, st := tr.Root(), tr.Stats()
+	r := tr.Root()
+	st := tr.Stats()
 	if r.Page != 0 || r.Entries != 0 || r.Height != 0 || r.Pages != uint64(st.Files)+1 {
 		t.Errorf("emptied tree of %d files: %+v, want no entries, a directory page, and a map for each file",
 			st.Files, r)

@@ -33,7 +33,8 @@ func thinOut(t *testing.T, steps, keys int) (batches []map[string]*string, after
 			}
 		}
 		m.edit(edits)
-		batches, after = append(batches, edits), append(after, maps.Clone(m))
+		batches = append(batches, edits)
+		after = append(after, maps.Clone(m))
 	}
 	return batches, after
 }

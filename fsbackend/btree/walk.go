@@ -136,7 +136,8 @@ func (g *pager) entries(p *page, items []item, reach func(PageID, int)) (list []
 		if p.kind != kindLeaf || it.big.size == 0 {
 			continue
 		}
-		list[i].Overflow, list[i].Bytes = it.big.ref.id, it.big.size
+		list[i].Overflow = it.big.ref.id
+		list[i].Bytes = it.big.size
 		reach(it.big.ref.id, it.big.pages())
 		v, err := g.overflow(it.big)
 		if err != nil {

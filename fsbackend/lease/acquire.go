@@ -259,7 +259,8 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 		}
 		return 0, err
 	}
-	l.files, l.claimFile = append(l.files, h), h
+	l.files = append(l.files, h)
+	l.claimFile = h
 	// Ownership does not depend on this lock. On many mounts it works on this host only, and the
 	// lock of a dead host may stay for a while.
 	if err := h.Lock(); err != nil && !errors.Is(err, fault.NotSupported) {

@@ -93,7 +93,8 @@ func TestOwnerSeesPastCache(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				o := w.options(1)
 				c.mount.FS = w.fs
-				o.FS, o.MayCache = c.mount, c.mayCache
+				o.FS = c.mount
+				o.MayCache = c.mayCache
 				first := w.acquire(o)
 				time.Sleep(time.Minute)
 				check(t, first, nil)
@@ -125,7 +126,8 @@ func TestUnsafeTakeoverIsRefused(t *testing.T) {
 				first := w.acquire(w.options(1))
 				o := w.takeoverOptions(2)
 				c.mount.FS = w.fs
-				o.FS, o.NoTakeover = c.mount, c.noTakeover
+				o.FS = c.mount
+				o.NoTakeover = c.noTakeover
 				if _, err := Acquire(t.Context(), o); !errors.Is(err, c.want) {
 					t.Errorf("got %v, want %v", err, c.want)
 				}

@@ -37,7 +37,9 @@ func (c *oddClock) UpperBound() time.Duration { return c.Now() + c.bound }
 func (w *world) acquireWith(c *oddClock, fsys fsbackend.FS) (l *Lease, lost *atomic.Int32) {
 	c.start = time.Now().Add(-time.Hour)
 	o := w.options(1)
-	o.Clock, o.FS, lost = c, fsys, &atomic.Int32{}
+	o.Clock = c
+	o.FS = fsys
+	lost = &atomic.Int32{}
 	o.OnLost = func(error) { lost.Add(1) }
 	return w.acquire(o), lost
 }
@@ -97,7 +99,8 @@ func TestLocalErrorProvesNothing(t *testing.T) {
 		l := w.acquire(w.options(1))
 		hit := faultfs.Each(faultfs.All, func() fsbackend.FS { return w.local[1] }, func(f *faultfs.FS, n int) {
 			o := w.options(1)
-			o.Local, o.Takeover = f, true
+			o.Local = f
+			o.Takeover = true
 			if second, err := Acquire(t.Context(), o); err == nil {
 				t.Errorf("operation %d failed, and there are two owners", n)
 				_ = second.Close()
@@ -116,7 +119,8 @@ func TestLocalErrorProvesNothing(t *testing.T) {
 func TestLocalErrors(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		fresh := func() fsbackend.FS {
-			w.fs, w.local[1] = memfs.New(), memfs.New()
+			w.fs = memfs.New()
+			w.local[1] = memfs.New()
 			if err := w.fs.MkdirAll(dir); err != nil {
 				t.Fatal(err)
 			}

@@ -35,7 +35,8 @@ func TestCrashAtEverySync(t *testing.T) {
 		}
 		opts := Options{FS: fsys, Dir: dir, Host: 1, Boot: 1, Local: local,
 			Clock: upForAnHour()}
-		served, releasing := uint64(0), false
+		served := uint64(0)
+		releasing := false
 		points := 0
 		turn := make(chan struct{}, 1) // directories are synced at the same time
 		at := func(string, string) {
@@ -48,7 +49,9 @@ func TestCrashAtEverySync(t *testing.T) {
 					keep = memfs.Nothing
 				}
 				o := opts
-				o.FS, o.Local, o.Boot = fsys.CrashClone(keep), local.CrashClone(keep), 2
+				o.FS = fsys.CrashClone(keep)
+				o.Local = local.CrashClone(keep)
+				o.Boot = 2
 				l, err := Acquire(context.Background(), o)
 				if err != nil {
 					t.Errorf("point %d, seed %d: %v", points, seed, err)
@@ -70,13 +73,16 @@ func TestCrashAtEverySync(t *testing.T) {
 		fsys.OnSync(at)
 		for range 3 {
 			releasing = served > 0 // the former owner ended cleanly
-			o, clock := opts, &oddClock{start: time.Now()}
-			o.Clock, o.MayLapse = clock, true
+			o := opts
+			clock := &oddClock{start: time.Now()}
+			o.Clock = clock
+			o.MayLapse = true
 			l, err := Acquire(t.Context(), o)
 			if err != nil {
 				t.Fatal(err)
 			}
-			served, releasing = l.Generation(), false
+			served = l.Generation()
+			releasing = false
 			w := &world{t: t, fs: fsys}
 			w.writeManifest(l)
 			for _, pause := range pauses {
@@ -110,7 +116,8 @@ func nthIOFails(t *testing.T, ops faultfs.Op, told bool) {
 		clock := upForAnHour()
 		var under, local *memfs.FS
 		hit := faultfs.Each(ops, func() fsbackend.FS {
-			under, local = memfs.New(), memfs.New()
+			under = memfs.New()
+			local = memfs.New()
 			if err := under.MkdirAll(dir); err != nil {
 				t.Fatal(err)
 			}
@@ -212,7 +219,8 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 		synctest.Wait()
 		for len(results) > 0 {
 			res := <-results
-			res.h.busy, res.h.lease = false, res.l
+			res.h.busy = false
+			res.h.lease = res.l
 			if res.l != nil {
 				(&world{t: t, fs: fsys}).writeManifest(res.l)
 			}

@@ -114,7 +114,8 @@ func (o *Options) readFormerOwner(names []string, g uint64) (formerOwner, error)
 	case fault.IsNewer(releaseErr):
 		return f, releaseErr
 	}
-	f.readable, f.hadRelease = true, releaseErr == nil && release.nonce == f.claim.nonce
+	f.readable = true
+	f.hadRelease = releaseErr == nil && release.nonce == f.claim.nonce
 	return f, nil
 }
 

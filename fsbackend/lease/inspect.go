@@ -77,7 +77,8 @@ func ReadStatus(fsys fsbackend.FS, dir string, known Status) (Status, error) {
 			continue
 		}
 		if g > s.Generation {
-			s.Generation, released = g, false
+			s.Generation = g
+			released = false
 		}
 		released = released || name == path.Base(o.releaseName(g))
 	}

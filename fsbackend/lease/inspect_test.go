@@ -81,13 +81,15 @@ func TestOver(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.writeManifest(w.acquire(w.options(1)))
 		second := w.options(2)
-		second.Takeover, second.Over = true, 1
+		second.Takeover = true
+		second.Over = 1
 		l, took := w.timeAcquire(second)
 		if took != wait {
 			t.Errorf("took %v, want the wait %v", took, wait)
 		}
 		late := w.options(3)
-		late.Takeover, late.Over = true, 1
+		late.Takeover = true
+		late.Over = 1
 		if _, err := Acquire(t.Context(), late); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("second takeover from generation 1: got %v, want fault.Unavailable", err)
 		}

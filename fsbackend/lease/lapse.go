@@ -134,7 +134,8 @@ func (l *Lease) watchDeadline() {
 // confirmClaim checks that the name of the claim leads to the file that this owner has written
 // (rule 10). It returns fault.Stale if it does not.
 func (l *Lease) confirmClaim() error {
-	o, g := &l.opts, l.claim.generation
+	o := &l.opts
+	g := l.claim.generation
 	found, err := readRecord(o.FS, o.claimName(g), kindClaim, l.claim.service, g)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

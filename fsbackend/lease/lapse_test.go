@@ -31,7 +31,10 @@ func (w *world) newSleeper() *sleeper {
 	s := &sleeper{fs: faultfs.New(w.fs, 1), clock: &oddClock{start: time.Now().Add(-time.Hour)},
 		lost: make(chan error, 2)}
 	o := w.options(1)
-	o.FS, o.Clock, o.MayLapse, o.OnLost = s.fs, s.clock, true, func(err error) { s.lost <- err }
+	o.FS = s.fs
+	o.Clock = s.clock
+	o.MayLapse = true
+	o.OnLost = func(err error) { s.lost <- err }
 	s.Lease = w.acquire(o)
 	w.writeManifest(s.Lease)
 	return s
@@ -122,7 +125,8 @@ func TestSuccessorDuringAStall(t *testing.T) {
 	eachPause(t, func(t *testing.T, w *world, pause time.Duration) {
 		mount := &slowAnswers{FS: w.fs, delay: make(chan time.Duration, 1)}
 		o := w.options(1)
-		o.FS, o.MayLapse = mount, true
+		o.FS = mount
+		o.MayLapse = true
 		l := w.acquire(o)
 		mount.delay <- pause
 		time.Sleep(Default.Renewal() + 1)
@@ -172,7 +176,9 @@ func TestCachedListingAfterASleep(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		clock := &oddClock{start: time.Now()}
 		o := w.options(1)
-		o.FS, o.Clock, o.MayLapse = &cachedListings{FS: w.fs}, clock, true
+		o.FS = &cachedListings{FS: w.fs}
+		o.Clock = clock
+		o.MayLapse = true
 		l := w.acquire(o)
 		w.put(dir+"/gen/0000000002.claim", nil)
 		clock.suspended.Add(int64(time.Hour))
@@ -242,7 +248,8 @@ func TestPausedOwnerStillRuns(t *testing.T) {
 		time.Sleep(time.Hour)
 		for _, resume := range []func() uint64{nil, func() uint64 { return 1 }} {
 			o := w.options(1)
-			o.Takeover, o.Resume = true, resume
+			o.Takeover = true
+			o.Resume = resume
 			if _, err := Acquire(t.Context(), o); !errors.Is(err, fault.Exists) {
 				t.Errorf("got %v, want fault.Exists", err)
 			}
@@ -362,7 +369,9 @@ func TestStallWhileAcquiring(t *testing.T) {
 				defer stuck.Release()
 				f := faultfs.New(w.fs, 1)
 				o := w.options(2)
-				o.FS, o.Takeover, o.MayLapse = f, true, true
+				o.FS = f
+				o.Takeover = true
+				o.MayLapse = true
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				stall := faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Stuck: stuck}

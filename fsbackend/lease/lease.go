@@ -349,7 +349,8 @@ func (l *Lease) lookForSuccessor(afterPause bool) error {
 	if err != nil {
 		return err
 	}
-	highest, own := uint64(0), false
+	highest := uint64(0)
+	own := false
 	for _, name := range names {
 		if g, ok := generationOf(name); ok {
 			highest = max(highest, g)
@@ -371,7 +372,8 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 	defer close(l.done)
 	p := l.opts.Profile
 	next := p.Renewal()
-	failing, failingSince := false, time.Duration(0)
+	failing := false
+	failingSince := time.Duration(0)
 	for {
 		timer := time.NewTimer(next)
 		select {
@@ -388,7 +390,8 @@ func (l *Lease) renewUntilEnd(ctx context.Context) {
 		if !failing {
 			failingSince = now
 		}
-		failing, next = err != nil, p.Renewal()
+		failing = err != nil
+		next = p.Renewal()
 		switch {
 		case errors.Is(err, fault.Stale):
 			return
@@ -435,7 +438,8 @@ func (l *Lease) Release(ctx context.Context) error {
 		return nil // the generation has no valid manifest, so there is nothing to inherit
 	}
 	note := l.claim
-	note.kind, note.wall = kindRelease, time.Now()
+	note.kind = kindRelease
+	note.wall = time.Now()
 	h, err := writeRecord(l.opts.FS, l.opts.releaseName(note.generation), &note)
 	if errors.Is(err, fault.NoSpace) {
 		l.opts.Logger.Warn("the storage is full: no release, so another host has to wait for its takeover",

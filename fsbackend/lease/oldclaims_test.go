@@ -109,7 +109,8 @@ func TestRemovedClaimIsMadeAgain(t *testing.T) {
 // TestListingMissesHigherClaims has a listing that shows the own claim, and then misses all others.
 func TestListingMissesHigherClaims(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		o, begin := w.options(1), time.Now()
+		o := w.options(1)
+		begin := time.Now()
 		o.FS = localFS{w.fs, func(names []string) []string {
 			if time.Since(begin) > 0 {
 				_ = w.fs.Remove(o.claimName(1))

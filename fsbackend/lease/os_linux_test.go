@@ -30,12 +30,15 @@ func TestUpperBound(t *testing.T) {
 	steps := 0
 	for range 200_000 {
 		d := time.Duration(rng.Int64N(int64(2 * time.Millisecond)))
-		day, monotonic, boot = day+d, monotonic+d, boot+d
+		day += d
+		monotonic += d
+		boot += d
 		stepped := true
 		switch rng.IntN(1000) {
 		case 0: // the machine was suspended
 			s := time.Duration(rng.Int64N(int64(time.Minute)))
-			day, boot = day+s, boot+s
+			day += s
+			boot += s
 		case 1: // the time of day was set
 			day += time.Duration(rng.Int64N(int64(time.Hour))) - 30*time.Minute
 		case 2: // both happened between two calls, but the second did not hide the first
@@ -44,7 +47,8 @@ func TestUpperBound(t *testing.T) {
 			day += s - s/2
 		case 3: // suspended for less than the slack; this adds up
 			s := time.Duration(rng.Int64N(int64(anchorSlack)))
-			day, boot = day+s, boot+s
+			day += s
+			boot += s
 		default:
 			stepped = false
 		}
@@ -86,7 +90,9 @@ func TestUpperBoundAfterSteps(t *testing.T) {
 			},
 		}
 		c.UpperBound()
-		day, monotonic, boot = tc.passed+tc.asleep+tc.set, tc.passed, tc.passed+tc.asleep
+		day = tc.passed + tc.asleep + tc.set
+		monotonic = tc.passed
+		boot = tc.passed + tc.asleep
 		if got := c.UpperBound(); got < boot || (reads == 2) != tc.read {
 			t.Errorf("%s: upper bound %v, boot time %v, which was read %d times", name, got, boot, reads)
 		}

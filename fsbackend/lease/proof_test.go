@@ -152,7 +152,8 @@ func TestWaitFollowsTheLargestN(t *testing.T) {
 		o.Profile = Safe
 		w.writeManifest(w.acquire(o))
 		o = w.options(2)
-		o.Profile, o.Takeover = Test, true
+		o.Profile = Test
+		o.Takeover = true
 		if _, took := w.timeAcquire(o); took != 47*time.Second {
 			t.Errorf("took %v, want 47 s because of the former owner's N", took)
 		}
@@ -221,7 +222,8 @@ func TestReleaseOfAnotherNonce(t *testing.T) {
 		l := w.acquire(w.options(1))
 		w.writeManifest(l)
 		note := l.claim
-		note.kind, note.nonce = kindRelease, nonce{1}
+		note.kind = kindRelease
+		note.nonce = nonce{1}
 		if _, err := writeRecord(w.fs, dir+"/gen/0000000001.release", &note); err != nil {
 			t.Fatal(err)
 		}

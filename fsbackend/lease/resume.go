@@ -80,7 +80,9 @@ func (l *Lease) resume(ctx context.Context) error {
 	}
 
 	// 3. Look for higher claims. A process that makes one later finds no proof, and waits.
-	l.claim, l.claimFile, l.resumedFrom = c, claimFile, from
+	l.claim = c
+	l.claimFile = claimFile
+	l.resumedFrom = from
 	if !o.Short {
 		o.Profile.N = min(o.Profile.N, c.n) // others take the length of their wait from the claim
 	}

@@ -16,14 +16,17 @@ var short = Default.Short()
 // shortOptions returns the options of a process in a cluster with short leases.
 func (w *world) shortOptions(host uint64) Options {
 	o := w.options(host)
-	o.Short, o.MayLapse, o.Takeover = true, true, true
+	o.Short = true
+	o.MayLapse = true
+	o.Takeover = true
 	return o
 }
 
 // sleeperOn returns an owner on a mount.
 func (w *world) sleeperOn(mount fsbackend.FS, o Options) *sleeper {
 	s := &sleeper{fs: faultfs.New(mount, 1), clock: &oddClock{start: time.Now().Add(-time.Hour)}}
-	o.FS, o.Clock = s.fs, s.clock
+	o.FS = s.fs
+	o.Clock = s.clock
 	s.Lease = w.acquire(o)
 	w.writeManifest(s.Lease)
 	return s

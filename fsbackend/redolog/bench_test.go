@@ -88,7 +88,8 @@ func spin(d time.Duration) {
 func measure(b *testing.B, writers int, logs []*Log, op func(i int)) {
 	work := make(chan int, 4096)
 	var wg sync.WaitGroup
-	before, cpu := commits(logs), cpuTime()
+	before := commits(logs)
+	cpu := cpuTime()
 	b.ResetTimer()
 	for range writers {
 		wg.Add(1)

@@ -100,7 +100,8 @@ func (l *Log) gatherLocked(timer *time.Timer) bool {
 			return false
 		}
 		if m := l.waitersLocked(); m != n {
-			n, last = m, l.opts.now()
+			n = m
+			last = l.opts.now()
 		}
 	}
 	return true
@@ -191,7 +192,8 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 			return nil
 		}
 		if len(l.queue) == 0 {
-			l.gather.urgent, l.gather.lazyUntil = false, time.Time{}
+			l.gather.urgent = false
+			l.gather.lazyUntil = time.Time{}
 		}
 		if l.gather.urgent {
 			break
@@ -217,7 +219,8 @@ func (l *Log) nextGroup(timer *time.Timer) *group {
 	l.queue = l.queue[1:]
 	if len(l.queue) == 0 {
 		l.queue = nil
-		l.gather.urgent, l.gather.lazyUntil = false, time.Time{}
+		l.gather.urgent = false
+		l.gather.lazyUntil = time.Time{}
 	}
 	l.inflight = g
 	return g
@@ -310,7 +313,8 @@ func (l *Log) finish(g *group) {
 		l.spareBuf = append(l.spareBuf, g.buf)
 		l.spareCap += cap(g.buf)
 	}
-	g.size, g.buf = len(g.buf), nil
+	g.size = len(g.buf)
+	g.buf = nil
 	l.gather.observe(g.waiters, l.waitersLocked(), took)
 	if l.opts.OnDurable != nil {
 		l.opts.OnDurable(g.last)

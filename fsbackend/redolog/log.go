@@ -281,7 +281,8 @@ func (l *Log) activateLocked(i int) {
 	}
 	s.seed = s.header.seed()
 	l.sequence++
-	l.cur, l.tail = s, 0
+	l.cur = s
+	l.tail = 0
 	l.used = append(l.used, s)
 	l.counters.segments.Add(1)
 	l.wakePreparer()
@@ -290,7 +291,8 @@ func (l *Log) activateLocked(i int) {
 func (l *Log) newGroupLocked() *group {
 	g := &group{seg: l.cur, off: l.tail, first: l.next, last: l.next - 1, done: make(chan struct{})}
 	if n := len(l.spareBuf); n > 0 {
-		g.buf, l.spareBuf = l.spareBuf[n-1][:0], l.spareBuf[:n-1]
+		g.buf = l.spareBuf[n-1][:0]
+		l.spareBuf = l.spareBuf[:n-1]
 		l.spareCap -= cap(g.buf)
 	}
 	l.queue = append(l.queue, g)
@@ -407,7 +409,8 @@ func (l *Log) fail(err error) {
 	if l.inflight != nil {
 		waiting = append([]*group{l.inflight}, waiting...)
 	}
-	l.queue, l.inflight = nil, nil
+	l.queue = nil
+	l.inflight = nil
 	for _, g := range waiting {
 		g.err = l.err
 		close(g.done)

@@ -112,7 +112,9 @@ func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
 			Got:  fmt.Sprintf("home %d, number %d, %d bytes", h.Home, h.Number, h.SizeBytes),
 		}
 	}
-	s.Valid, s.Header, s.Last = true, h, h.First-1
+	s.Valid = true
+	s.Header = h
+	s.Last = h.First - 1
 	return nil
 }
 
@@ -351,7 +353,8 @@ func (s *Segment) Read(fsys fsbackend.FS, limit int64, obsolete LSN, fn func(*Re
 
 // read reads the records in b, the content of the segment.
 func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Record) error) error {
-	s.End, s.Last = HeaderBytes, s.Header.First-1
+	s.End = HeaderBytes
+	s.Last = s.Header.First - 1
 	if h, err := DecodeSegmentHeader(b); err != nil || h != s.Header {
 		return &fault.Corruption{
 			File: s.Name(),
@@ -364,7 +367,9 @@ func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Recor
 		s.End = int64(len(b))
 		return nil
 	}
-	seed, off, generation := s.Header.seed(), HeaderBytes, s.Header.Generation
+	seed := s.Header.seed()
+	off := HeaderBytes
+	generation := s.Header.Generation
 	for looked := false; ; {
 		r, size, ok := decodeRecord(b[off:], seed)
 		if !ok || r.LSN != s.Last+1 || r.Generation < generation {
@@ -386,7 +391,8 @@ func (s *Segment) read(fsys fsbackend.FS, b []byte, obsolete LSN, fn func(*Recor
 			}
 		}
 	}
-	s.End, s.CRC = int64(off), checksum.CRC32C(b[:off])
+	s.End = int64(off)
+	s.CRC = checksum.CRC32C(b[:off])
 	if at, r, found := findDurable(b, off, seed, max(s.Last, obsolete)+1); found {
 		return &fault.Corruption{
 			File:   s.Name(),
@@ -419,7 +425,8 @@ func (s *Segment) ReadSealed(fsys fsbackend.FS, fn func(*Record) error) error {
 				Got:  fmt.Sprintf("%d bytes with checksum %08x", n, got)}
 		}
 		free()
-		b, free = other, freeOther
+		b = other
+		free = freeOther
 	}
 	was := *s
 	if err := s.read(fsys, b, 0, fn); err != nil {

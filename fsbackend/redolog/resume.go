@@ -15,10 +15,12 @@ import (
 func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 	o := &l.opts
 	rest = slices.Clone(o.Existing)
-	newest, sequence := -1, uint64(0)
+	newest := -1
+	sequence := uint64(0)
 	for i, e := range rest {
 		if e.Valid && e.Header.Sequence > sequence {
-			newest, sequence = i, e.Header.Sequence
+			newest = i
+			sequence = e.Header.Sequence
 		}
 	}
 	for i := range rest {
@@ -50,7 +52,8 @@ func (l *Log) resume() (rest []Segment, cur *segment, err error) {
 	if err != nil {
 		return nil, nil, fault.Wrap(kindOf(err), err, "redolog: continue %s", e.Name())
 	}
-	l.tail, l.sequence = e.End, sequence+1
+	l.tail = e.End
+	l.sequence = sequence + 1
 	cur = &segment{number: e.Number, sizeBytes: e.SizeBytes, file: f, header: e.Header, seed: e.Header.seed(),
 		last: e.Last}
 	return slices.Delete(rest, newest, newest+1), cur, nil

@@ -25,7 +25,8 @@ func (l *Log) writtenSegments() (all []written) {
 	for _, s := range l.used {
 		w := written{header: s.header, last: min(s.last, durable), end: s.sizeBytes}
 		if s == l.cur {
-			w.last, w.end = durable, l.tail
+			w.last = durable
+			w.end = l.tail
 		}
 		if w.header.First <= w.last {
 			all = append(all, w)
@@ -71,7 +72,8 @@ func (l *Log) AwaitWrite(ctx context.Context) error {
 // fault.Corrupt for damage, together with fs.ErrNotExist if a segment is gone. Appends may run at
 // the same time.
 func (l *Log) Verify(records bool) error {
-	before, wasUsed := l.writtenSegments(), l.hasOnlyOldUses()
+	before := l.writtenSegments()
+	wasUsed := l.hasOnlyOldUses()
 	found, err := List(l.opts.FS, l.opts.Dir, l.opts.Home)
 	if err != nil {
 		return err

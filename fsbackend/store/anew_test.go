@@ -98,7 +98,8 @@ func TestAdopt(t *testing.T) {
 func TestAdoptFails(t *testing.T) {
 	t.Parallel()
 	for n := 0; ; n++ {
-		under, own := newFS(t), &fake.Owner{Gen: 2}
+		under := newFS(t)
+		own := &fake.Owner{Gen: 2}
 		f := faultfs.New(under, 1)
 		s := openAnew(t, f, own)
 		f.Add(faultfs.Rule{Ops: faultfs.Changes, Skip: n, Count: 1})
@@ -127,7 +128,8 @@ func TestRightEnds(t *testing.T) {
 	t.Parallel()
 	for _, anew := range []bool{false, true} {
 		for n := int64(1); ; n++ {
-			under, own := newFS(t), &fake.Owner{Gen: 2}
+			under := newFS(t)
+			own := &fake.Owner{Gen: 2}
 			var checksLeft atomic.Int64 // the right ends at the check that brings this to 0
 			own.OnCheck = func() {
 				if checksLeft.Add(-1) == 0 {

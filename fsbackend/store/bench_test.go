@@ -40,7 +40,8 @@ func BenchmarkUpdate(b *testing.B) {
 			s := benchStore(b)
 			var next atomic.Int64
 			var wg sync.WaitGroup
-			before, cpu := s.Stats().Log.Commits, cpuTime()
+			before := s.Stats().Log.Commits
+			cpu := cpuTime()
 			b.ReportAllocs()
 			b.ResetTimer()
 			for range writers {

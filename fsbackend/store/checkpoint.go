@@ -116,7 +116,8 @@ func (s *Store) checkpointLoop() {
 		}
 		err := s.checkpointOrReserve(s.ckpt.stop)
 		s.mu.Lock()
-		again, pause := !s.ckpt.reserve, s.ckpt.pause
+		again := !s.ckpt.reserve
+		pause := s.ckpt.pause
 		s.ckpt.stuck = nil
 		if stuckKind(err) != fault.Other {
 			s.ckpt.stuck = err
@@ -315,13 +316,17 @@ func (s *Store) useNewTree(m *memtable) {
 	ref := s.newTreeRef()
 	s.mu.Lock()
 	old := s.live
-	s.live, s.frozen, s.stalledSince = ref, nil, time.Time{}
-	s.ckpt.done, s.ckpt.started = m.epoch, time.Time{}
+	s.live = ref
+	s.frozen = nil
+	s.stalledSince = time.Time{}
+	s.ckpt.done = m.epoch
+	s.ckpt.started = time.Time{}
 	s.pub.Lock()
 	st := s.published
 	s.pub.Unlock()
 	if st.epoch <= m.epoch { // readers have a copy of m at its last record, which the tree contains
-		st.active, st.epoch = nil, m.epoch+1
+		st.active = nil
+		st.epoch = m.epoch + 1
 	}
 	st.frozen = nil
 	s.publishLocked(st)
@@ -401,7 +406,9 @@ func (s *Store) freeze(ctx context.Context) (epoch uint64, err error) {
 func (s *Store) waitCheckpoint(ctx context.Context, epoch uint64) error {
 	for {
 		s.mu.Lock()
-		done, stuck, changed := s.ckpt.done >= epoch, s.ckpt.stuck, s.changed
+		done := s.ckpt.done >= epoch
+		stuck := s.ckpt.stuck
+		changed := s.changed
 		s.mu.Unlock()
 		switch {
 		case done:

@@ -27,7 +27,8 @@ func TestCheckpointIsDue(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
-			o.MemtableBytes, o.LogBytes = tc.memtable, tc.log
+			o.MemtableBytes = tc.memtable
+			o.LogBytes = tc.log
 			s := mustOpen(t, o)
 			limit := min(tc.memtable, tc.log/2)
 			for i := 0; int64(i)*4000 < limit+o.SegmentBytes; i++ {
@@ -103,7 +104,8 @@ func TestCheckpointTriesAgain(t *testing.T) {
 func TestCheckpointNeedsDurableLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, own := faultfs.New(newFS(t), 1), &fake.Owner{Gen: 1}
+		f := faultfs.New(newFS(t), 1)
+		own := &fake.Owner{Gen: 1}
 		o := smallOptions(f, own)
 		o.LazyDelay = time.Minute
 		s := mustOpen(t, o)
@@ -128,7 +130,8 @@ func TestCheckpointNeedsDurableLog(t *testing.T) {
 func TestCheckpointCannotUseReserve(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		fsys, own := newFS(t), &fake.Owner{Gen: 1}
+		fsys := newFS(t)
+		own := &fake.Owner{Gen: 1}
 		f := faultfs.New(fsys, 1)
 		s := mustOpen(t, smallOptions(f, own))
 		mustLog(t, s, put("a", "1"))

@@ -148,7 +148,9 @@ func TestSnapshotStays(t *testing.T) {
 func TestFullLogWaits(t *testing.T) {
 	t.Parallel()
 	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
-	o.SegmentBytes, o.LogBytes, o.MemtableBytes = 16<<10, 64<<10, 64<<20
+	o.SegmentBytes = 16 << 10
+	o.LogBytes = 64 << 10
+	o.MemtableBytes = 64 << 20
 	var s *Store
 	ready := make(chan struct{})
 	slow := true
@@ -189,7 +191,8 @@ func TestFullLogWaits(t *testing.T) {
 func TestWritersTakeTurns(t *testing.T) {
 	t.Parallel()
 	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
-	o.LogBytes, o.MemtableBytes = 64<<20, 64<<20
+	o.LogBytes = 64 << 20
+	o.MemtableBytes = 64 << 20
 	s := mustOpen(t, o)
 	const writers, share = 64, 1000
 	var total atomic.Int64

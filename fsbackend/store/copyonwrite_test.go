@@ -40,7 +40,9 @@ func onCopyingDisks(t *testing.T, test func(*testing.T, *cowfs.FS)) {
 // withWholeReserve returns options with a reserve of 8 MiB or more.
 func withWholeReserve(fsys fsbackend.FS, o Owner) Options {
 	opts := smallOptions(fsys, o)
-	opts.SegmentBytes, opts.LogBytes, opts.MemtableBytes = 1<<20, 16<<20, 8<<20
+	opts.SegmentBytes = 1 << 20
+	opts.LogBytes = 16 << 20
+	opts.MemtableBytes = 8 << 20
 	return opts
 }
 
@@ -59,7 +61,8 @@ func deleteNow(t *testing.T, s *Store, key string, want map[string]string) {
 // must resume when there is room again.
 func TestDeleteOnCopyingDisk(t *testing.T) {
 	onCopyingDisks(t, func(t *testing.T, disk *cowfs.FS) {
-		s, want := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1})), map[string]string{}
+		s := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1}))
+		want := map[string]string{}
 		fillKeys(t, s, "k", 20, want)
 		for i := range 3 {
 			synctest.Wait()
@@ -95,7 +98,8 @@ func TestSweepLeavesRoomForLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := withWholeReserve(disk, &fake.Owner{Gen: 1})
-		page, swept := []byte(strings.Repeat("p", 4096)), int64(0)
+		page := []byte(strings.Repeat("p", 4096))
+		swept := int64(0)
 		o.Sweep = func(context.Context, uint64, iter.Seq2[[]byte, []byte]) error {
 			for ; swept < 24<<20; swept += 4096 {
 				if _, err := pool.WriteAt(page, swept); err != nil {
@@ -104,7 +108,8 @@ func TestSweepLeavesRoomForLog(t *testing.T) {
 			}
 			return nil
 		}
-		s, want := mustOpen(t, o), map[string]string{}
+		s := mustOpen(t, o)
+		want := map[string]string{}
 		fillKeys(t, s, "k", 50, want)
 		synctest.Wait()
 		disk.SetFree(0)
@@ -130,7 +135,8 @@ func TestDeletionsMakeRoomOnCopyingDisk(t *testing.T) {
 	longtest.OrRace(t, "stores and deletes 30 MB")
 	synctest.Test(t, func(t *testing.T) {
 		disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
-		s, want := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1})), map[string]string{}
+		s := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1}))
+		want := map[string]string{}
 		var doomed []string
 		for i := range 300 {
 			mustUpdate(t, s, func(tx *Tx) error {
@@ -171,7 +177,8 @@ func TestUselessReserveIsReplaced(t *testing.T) {
 	t.Parallel()
 	for _, wholeExtents := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			disk, want := cowfs.New(newFS(t), cowfs.Options{WholeExtents: wholeExtents}), map[string]string{}
+			disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: wholeExtents})
+			want := map[string]string{}
 			s := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1}))
 			fillKeys(t, s, "k", 2, want)
 			mustClose(t, s)

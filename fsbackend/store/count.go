@@ -15,7 +15,8 @@ func (sn *Snapshot) CountEntries() (int64, error) {
 	if sn.tree == nil {
 		return 0, errClosed
 	}
-	n, samples := int64(sn.tree.snap.Root().Entries), smallTreeSamples
+	n := int64(sn.tree.snap.Root().Entries)
+	samples := smallTreeSamples
 	if n > smallTreeEntries {
 		samples = largeTreeSamples
 	}

@@ -163,7 +163,9 @@ func readFile(t *testing.T, fsys fsbackend.FS, name string) []byte {
 
 func crashOptions(fsys fsbackend.FS, o Owner) Options {
 	opts := smallOptions(fsys, o)
-	opts.SegmentBytes, opts.LogBytes, opts.MemtableBytes = 16<<10, 96<<10, 24<<10
+	opts.SegmentBytes = 16 << 10
+	opts.LogBytes = 96 << 10
+	opts.MemtableBytes = 24 << 10
 	opts.Sweep = sweeper(fsys, o.Generation())
 	return opts
 }
@@ -216,9 +218,11 @@ func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *fake.Owner, h *hi
 func TestCrashAtEverySync(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
-	updates, some := 60, 2
+	updates := 60
+	some := 2
 	if os.Getenv("OSTOR_CRASH") == "long" {
-		updates, some = 400, 4
+		updates = 400
+		some = 4
 	}
 	type crash struct {
 		fsys    *memfs.FS

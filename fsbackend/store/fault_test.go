@@ -71,7 +71,8 @@ func faultRun(f fsbackend.FS, h *history, owners *[]*fake.Owner) error {
 func TestNthIOFails(t *testing.T) {
 	t.Parallel()
 	base := func() (*memfs.FS, *history) { // generation 1 was killed, and must be sealed
-		fsys, h := newFS(t), newHistory()
+		fsys := newFS(t)
+		h := newHistory()
 		s := mustOpen(t, crashOptions(fsys, &fake.Owner{Gen: 1}))
 		r := rand.New(rand.NewPCG(6, 6))
 		for range 20 {
@@ -336,7 +337,8 @@ func meetFullQuota(s *Store, fsys *memfs.FS) <-chan error {
 // updates are refused, and an update in progress waits for room. The owner is not told of an error.
 func TestFullQuota(t *testing.T) {
 	t.Parallel()
-	fsys, own := newFS(t), &fake.Owner{Gen: 1}
+	fsys := newFS(t)
+	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	mustUpdate(t, s, put("a", "1"))
 	late := meetFullQuota(s, fsys)
@@ -370,7 +372,8 @@ func TestFullQuota(t *testing.T) {
 // owner leaves no clean release.
 func TestCloseWhileQuotaIsFull(t *testing.T) {
 	t.Parallel()
-	fsys, own := newFS(t), &fake.Owner{Gen: 1}
+	fsys := newFS(t)
+	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	mustUpdate(t, s, put("a", "1"))
 	late := meetFullQuota(s, fsys)
@@ -387,7 +390,9 @@ func TestCloseWhileQuotaIsFull(t *testing.T) {
 func TestQuotaFullNowAndThen(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
-	h, fsys, own := newHistory(), newFS(t), &fake.Owner{Gen: 1}
+	h := newHistory()
+	fsys := newFS(t)
+	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, crashOptions(fsys, own))
 	done := make(chan struct{})
 	toggled := make(chan struct{})
@@ -404,7 +409,8 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 			}
 		}
 	}()
-	refused, crashes := 0, 0
+	refused := 0
+	crashes := 0
 	for range 600 {
 		s.mu.Lock()
 		s.restartPauses(time.Millisecond) // with the normal pause nearly all updates would be refused
@@ -439,7 +445,8 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 		t.Errorf("a full quota failed the owner: %v", err)
 	}
 	mustClose(t, s)
-	again, next := fsys.CrashClone(memfs.Everything), &fake.Owner{Gen: 2, Prior: 1}
+	again := fsys.CrashClone(memfs.Everything)
+	next := &fake.Owner{Gen: 2, Prior: 1}
 	c, _ := verifyRecovered(t, fsys, again, next, h, h.acked.Load(), "end")
 	mustClose(t, c)
 	t.Logf("%d updates were refused, %d crashes", refused, crashes)

@@ -94,7 +94,8 @@ func (w *FileWatch) lookAt(ctx context.Context, now time.Time) error {
 }
 
 func (w *FileWatch) lookAtTree(ctx context.Context, root btree.Root, now time.Time) error {
-	fsys, dir := w.s.opts.FS, w.s.opts.Dir
+	fsys := w.s.opts.FS
+	dir := w.s.opts.Dir
 	if err := btree.InspectFiles(fsys, dir, root); err != nil {
 		return err
 	}
@@ -142,7 +143,8 @@ func (p *pacedRead) read(now time.Time, bytes int64, verify func() error) error 
 	}
 	err := verify()
 	if err == nil || errors.Is(err, fault.Corrupt) {
-		p.last, p.damage = now, err
+		p.last = now
+		p.damage = err
 	}
 	return err
 }

@@ -43,7 +43,9 @@ func watchedStore(t *testing.T, fsys fsbackend.FS) (s *Store, want map[string]st
 func TestFileWatchFindsDamage(t *testing.T) {
 	t.Parallel()
 	home := fsbackend.GenerationDir(testDir, 1) + "/"
-	ring, tree, log := home+btree.RootsName, home+"tree-001", home+redolog.SegmentName(1)
+	ring := home + btree.RootsName
+	tree := home + "tree-001"
+	log := home + redolog.SegmentName(1)
 	flipRoot := func(t *testing.T, fsys *memfs.FS, s *Store) {
 		slot := int64(s.tree.Root().TxID%btree.RingSlots) * btree.RingSlotBytes
 		flipAt(t, fsys, ring, slot+20)
@@ -95,7 +97,8 @@ func TestFileWatchFindsDamage(t *testing.T) {
 			t.Parallel()
 			fsys := newFS(t)
 			s, want := watchedStore(t, fsys)
-			w, later := s.WatchFiles(), time.Now().Add(time.Hour)
+			w := s.WatchFiles()
+			later := time.Now().Add(time.Hour)
 			if err := w.lookAt(t.Context(), later); err != nil {
 				t.Fatalf("before the damage: %v", err)
 			}
@@ -212,14 +215,17 @@ func TestFileWatchKeepsItsRate(t *testing.T) {
 		t.Fatal(err)
 	}
 	const every, looks, perLook = 20 * time.Second, 180, 128 << 10
-	w, now, before := s.WatchFiles(), time.Now(), counters.ReadBytes.Load()
+	w := s.WatchFiles()
+	now := time.Now()
+	before := counters.ReadBytes.Load()
 	for range looks {
 		now = now.Add(every)
 		if err := w.lookAt(t.Context(), now); err != nil {
 			t.Fatal(err)
 		}
 	}
-	read, tree := counters.ReadBytes.Load()-before, int64(s.tree.Root().Pages)*btree.PageBytes
+	read := counters.ReadBytes.Load() - before
+	tree := int64(s.tree.Root().Pages) * btree.PageBytes
 	if limit := int64(2*watchRate*3600 + looks*perLook); read < 10*tree || read > limit {
 		t.Errorf("it has read %d bytes, want its tree of %d bytes ten times, and at most %d", read, tree, limit)
 	}

@@ -127,13 +127,17 @@ func TestManifestLimits(t *testing.T) {
 	}{
 		"golden": {func(*Manifest, *redolog.Segment) {}, true},
 		"no generation": {func(m *Manifest, _ *redolog.Segment) {
-			m.Generation, m.Home, m.Sealed = 0, 0, nil
+			m.Generation = 0
+			m.Home = 0
+			m.Sealed = nil
 		}, false},
 		"no home":    {func(m *Manifest, _ *redolog.Segment) { m.Home = 0 }, false},
 		"own home":   {func(m *Manifest, _ *redolog.Segment) { m.Home = 9 }, true},
 		"later home": {func(m *Manifest, _ *redolog.Segment) { m.Home = 10 }, false},
 		"first LSN 0": {func(m *Manifest, _ *redolog.Segment) {
-			m.First, m.Base, m.Sealed = 0, btree.Root{}, nil
+			m.First = 0
+			m.Base = btree.Root{}
+			m.Sealed = nil
 		}, false},
 		"first LSN is used":         {func(m *Manifest, _ *redolog.Segment) { m.First = 1050 }, false},
 		"gap before the first LSN":  {func(m *Manifest, _ *redolog.Segment) { m.First = 2000 }, true},

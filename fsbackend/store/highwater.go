@@ -53,7 +53,8 @@ func highWaterMarks(fsys fsbackend.FS, dir string, generation uint64) (names []s
 	}
 	for _, name := range all {
 		if lsn, ok := ParseHighWaterMark(name); ok {
-			names, highest = append(names, name), max(highest, lsn)
+			names = append(names, name)
+			highest = max(highest, lsn)
 		}
 	}
 	return names, highest, nil
@@ -159,7 +160,8 @@ func ReclaimDirectory(fsys fsbackend.FS, dir string, generation uint64) error {
 // marks. The log does not need the mark, so an error in making it is only logged. A failed sync of
 // the directory fails the store, because other names may be lost, too.
 func (s *Store) publishHighWater() {
-	lsn, dir := s.redo.Durable(), fsbackend.GenerationDir(s.opts.Dir, s.home)
+	lsn := s.redo.Durable()
+	dir := fsbackend.GenerationDir(s.opts.Dir, s.home)
 	if lsn <= s.highWater || s.Err() != nil {
 		return
 	}

@@ -81,7 +81,8 @@ func (it *Iter) Next() bool {
 			return true
 		}
 	}
-	it.done, it.current = true, -1
+	it.done = true
+	it.current = -1
 	return false
 }
 
@@ -92,7 +93,8 @@ func (it *Iter) choose() bool {
 	var least []byte
 	for i := range it.sources {
 		if s := &it.sources[i]; s.ok && (it.current < 0 || bytes.Compare(s.key, least) < 0) {
-			it.current, least = i, s.key
+			it.current = i
+			least = s.key
 		}
 	}
 	return it.current >= 0 && (it.hi == nil || bytes.Compare(least, it.hi) < 0)
@@ -157,7 +159,8 @@ func (it *Iter) showTree(s *source, ok bool) {
 	if ok {
 		s.key = s.cursor.Key()
 	} else if err := s.cursor.Err(); err != nil {
-		it.err, it.done = err, true
+		it.err = err
+		it.done = true
 	}
 }
 
@@ -171,7 +174,8 @@ func (it *Iter) Seek(key []byte) {
 		it.seek && bytes.Compare(key, it.lo) <= 0 {
 		return
 	}
-	it.lo, it.seek = slices.Clone(key), true
+	it.lo = slices.Clone(key)
+	it.seek = true
 }
 
 // Key returns the current key, valid until Next or Seek. It must not be modified.
@@ -194,5 +198,8 @@ func (it *Iter) Close() {
 	if it.total != nil {
 		it.total.Add(it.steps)
 	}
-	it.done, it.current, it.sources, it.total = true, -1, nil, nil
+	it.done = true
+	it.current = -1
+	it.sources = nil
+	it.total = nil
 }

@@ -45,9 +45,11 @@ func (l *lateStore) Start(mount fsbackend.FS) (err error) {
 	if l.released {
 		own.Prior = l.generation
 	}
-	l.generation, l.released = own.Gen, false
+	l.generation = own.Gen
+	l.released = false
 	o := smallOptions(mount, own)
-	o.SegmentBytes, o.LogBytes = 256<<10, 4<<20
+	o.SegmentBytes = 256 << 10
+	o.LogBytes = 4 << 20
 	o.MemtableBytes = maxReserveBytes / 4 // so the reserve has a stub, and is truncated
 	l.s, err = Open(l.t.Context(), o)
 	return err
@@ -137,14 +139,16 @@ func (l *lateStore) Stop() error {
 func TestNoReleaseAfterCallInDoubt(t *testing.T) {
 	t.Parallel()
 	for _, refusal := range []error{nil, errors.ErrUnsupported} {
-		f, own := faultfs.New(newFS(t), 1), &fake.Owner{Gen: 1}
+		f := faultfs.New(newFS(t), 1)
+		own := &fake.Owner{Gen: 1}
 		s := mustOpen(t, smallOptions(f, own))
 		f.Add(faultfs.Rule{Ops: faultfs.OpRemove, Name: "other", Err: refusal})
 		if err := s.FS().Remove(fsbackend.GenerationDir(testDir, 1) + "/other"); err == nil {
 			t.Fatal("the removal did not fail")
 		}
 		mustUpdate(t, s, put("a", "1"))
-		err, inDoubt := s.Close(t.Context()), refusal == nil
+		err := s.Close(t.Context())
+		inDoubt := refusal == nil
 		if (err != nil) != inDoubt || (own.Failure() != nil) != inDoubt {
 			t.Errorf("in doubt: %v. Close returned %v, and the owner was told %v", inDoubt, err, own.Failure())
 		}

@@ -299,7 +299,8 @@ func TestSnapshotClosedTwice(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	it, n := kept.Iter(nil, nil), 0
+	it := kept.Iter(nil, nil)
+	n := 0
 	for it.Next() {
 		n++
 		if len(it.Value()) > 0 {

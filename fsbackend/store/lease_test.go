@@ -22,7 +22,8 @@ var _ Owner = (*lease.Lease)(nil)
 // release after a failure is refused, and a new home follows a kill.
 func TestWithLease(t *testing.T) {
 	t.Parallel()
-	fsys, local := newFS(t), memfs.New()
+	fsys := newFS(t)
+	local := memfs.New()
 	acquire := func() *lease.Lease {
 		t.Helper()
 		l, err := lease.Acquire(t.Context(), lease.Options{FS: fsys, Dir: testDir, Host: 1, Boot: 1, Local: local,
@@ -109,7 +110,8 @@ func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 		t.Cleanup(func() { _ = l.Close() })
 		return l
 	}
-	renewals, stuck := faultfs.New(fsys, 1), &faultfs.Stuck{Hang: true}
+	renewals := faultfs.New(fsys, 1)
+	stuck := &faultfs.Stuck{Hang: true}
 	s := mustOpen(t, smallOptions(fsys, acquire(renewals, 1)))
 	defer s.abandon()
 	want := map[string]string{"before": "x"}

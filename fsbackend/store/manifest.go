@@ -132,7 +132,8 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 		if u32() != 0 {
 			return bad("unknown field is set")
 		}
-		s.Header.Number, s.Header.SizeBytes = s.Number, uint64(s.SizeBytes)
+		s.Header.Number = s.Number
+		s.Header.SizeBytes = uint64(s.SizeBytes)
 		m.Sealed = append(m.Sealed, s)
 	}
 	if err := m.validate(); err != nil {

@@ -68,7 +68,9 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, fault.Wrap(openKind(err), err, "store: recover %s", opts.Dir)
 	}
-	s.home, s.sealed, s.manifest = r.manifest.Home, r.manifest.Sealed, r.manifest.Generation
+	s.home = r.manifest.Home
+	s.sealed = r.manifest.Sealed
+	s.manifest = r.manifest.Generation
 	if !opts.Anew && !r.resumed { // otherwise Adopt writes it, or it exists
 		if err := r.manifest.write(opts.FS, opts.Dir); err != nil {
 			return nil, s.failOwner(fault.Wrap(openKind(err), err, "store: write the manifest of generation %d",
@@ -185,7 +187,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		s.published.active = r.mem.tree.Copy()
 	}
 	s.live.refs.Add(1)
-	s.ckpt.kick, s.ckpt.tidy.finished = make(chan struct{}, 1), make(chan struct{}, 1)
+	s.ckpt.kick = make(chan struct{}, 1)
+	s.ckpt.tidy.finished = make(chan struct{}, 1)
 	s.restartPauses(firstRestore)
 	s.ckpt.reserveFile = newReserveFile(o.FS, fsbackend.GenerationDir(o.Dir, s.home), o.MemtableBytes)
 	s.ckpt.reserveLock = make(chan struct{}, 1)
@@ -343,7 +346,8 @@ func (s *Store) recover(ctx context.Context) (*found, error) {
 		if err := s.seal(ctx, prior, r); err != nil {
 			return err
 		}
-		r.manifest.Base, r.manifest.First = r.root, r.last+1
+		r.manifest.Base = r.root
+		r.manifest.First = r.last + 1
 		return nil
 	})
 }
@@ -354,7 +358,9 @@ func (s *Store) inherit(ctx context.Context, prior *Manifest, r *found) (*found,
 		return nil, err
 	}
 	// The logs between the old base and this root may be gone.
-	r.manifest.Home, r.manifest.Base, r.manifest.First = prior.Home, r.root, r.last+1
+	r.manifest.Home = prior.Home
+	r.manifest.Base = r.root
+	r.manifest.First = r.last + 1
 	// Segments of the home with records above the root have been read; the others can be reused.
 	read, older := splitHome(r.manifest.Sealed, prior.Home)
 	r.manifest.Sealed = older
@@ -551,7 +557,8 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 			err = &ShortLog{m.Home, r.last, highWater}
 		}
 	}()
-	r.last, r.manifest.Sealed = r.root.LSN, nil
+	r.last = r.root.LSN
+	r.manifest.Sealed = nil
 	apply := func(*redolog.Record) error { return nil }
 	if r.mem != nil {
 		in := newReplayer(s, r.mem)

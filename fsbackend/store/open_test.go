@@ -25,7 +25,9 @@ import (
 // rounds the length of a segment.
 func openOptions(fsys fsbackend.FS, o Owner) Options {
 	opts := smallOptions(fsys, o)
-	opts.SegmentBytes, opts.LogBytes, opts.MemtableBytes = 16<<10+1000, 4<<20, 4<<20
+	opts.SegmentBytes = 16<<10 + 1000
+	opts.LogBytes = 4 << 20
+	opts.MemtableBytes = 4 << 20
 	return opts
 }
 
@@ -241,7 +243,8 @@ func TestCloseFails(t *testing.T) {
 		{Ops: faultfs.OpWrite, Name: "tree-*"}, {Ops: faultfs.OpDatasync, Name: "roots"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f, own := faultfs.New(newFS(t), 1), &fake.Owner{Gen: 1}
+			f := faultfs.New(newFS(t), 1)
+			own := &fake.Owner{Gen: 1}
 			o := smallOptions(f, own)
 			o.LazyDelay = time.Hour
 			s := mustOpen(t, o)

@@ -33,7 +33,8 @@ var errAhead = fault.New(fault.NoSpace, "store: the file system is full: the las
 // applyInPieces is step 9 on a full file system. After fault.NoSpace, the next call continues.
 func (s *Store) applyInPieces(ctx context.Context, m *memtable) error {
 	sn := s.Snapshot()
-	newer, lsn := sn.active, sn.lsn
+	newer := sn.active
+	lsn := sn.lsn
 	sn.Close() // it would keep the pages that the pieces free
 	s.ckpt.ahead = lsn
 	deleted := func(e *entry) bool { return e.deleted }
@@ -71,7 +72,8 @@ func (s *Store) applySome(ctx context.Context, t *memTree, wanted func(*entry) b
 		switch {
 		case err == nil:
 			s.usePiece()
-			from, size = piece[len(piece)-1].Key, min(2*size, largestPiece)
+			from = piece[len(piece)-1].Key
+			size = min(2*size, largestPiece)
 		case errors.Is(err, fault.NoSpace) && len(piece) > smallest:
 			size = max(len(piece)/2, smallest)
 		default:

@@ -78,7 +78,8 @@ func TestEachRangeFails(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	s := storeWithKeys(t, fsys, 4000)
-	sn, calls := s.Snapshot(), 0
+	sn := s.Snapshot()
+	calls := 0
 	fail := func(context.Context, *Iter) error {
 		calls++
 		return io.EOF

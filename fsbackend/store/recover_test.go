@@ -43,7 +43,8 @@ func TestInvalidOptions(t *testing.T) {
 // generations, and find what was written before.
 func TestGenerations(t *testing.T) {
 	t.Parallel()
-	fsys, want := memfs.New(), map[string]string{}
+	fsys := memfs.New()
+	want := map[string]string{}
 	for _, generation := range []uint64{1, 1000, 100_000, 100_001} {
 		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: generation}))
 		wantContents(t, s, want)
@@ -290,7 +291,8 @@ func TestCheckpointAfterOpen(t *testing.T) {
 // must not return a store.
 func TestRightEndsInTheEnd(t *testing.T) {
 	t.Parallel()
-	fsys, own := newFS(t), &fake.Owner{Gen: 1}
+	fsys := newFS(t)
+	own := &fake.Owner{Gen: 1}
 	fsys.BeforeSync(func(_, name string) {
 		if strings.HasSuffix(name, "/"+reserveName) {
 			own.Lose()

@@ -64,7 +64,8 @@ func (s *Store) restoreReserve() error {
 	full := errors.Is(err, fault.NoSpace)
 	s.mu.Lock()
 	changed := s.ckpt.reserve == full
-	s.ckpt.reserve, s.ckpt.reserveBytes = err == nil, size
+	s.ckpt.reserve = err == nil
+	s.ckpt.reserveBytes = size
 	s.ckpt.restored, s.ckpt.pause = time.Now(), s.ckpt.pauses.Next()
 	s.mu.Unlock()
 	if full {
@@ -139,7 +140,8 @@ func (s *Store) nextLogStep() int64 {
 		c.logStep = min(2*c.logStep, maxReserveBytes)
 		return c.logStep
 	}
-	c.logStep, c.logStepAt = pieceBytes, durable
+	c.logStep = pieceBytes
+	c.logStepAt = durable
 	if c.reserveFile.copyOnWrite {
 		return c.logStep
 	}
@@ -165,7 +167,8 @@ const retryBytes = 4 * pieceBytes
 func (s *Store) yieldToLog() error {
 	r := &s.ckpt.reserveFile
 	s.mu.Lock()
-	stuck, size := s.ckpt.stuck, s.ckpt.reserveBytes
+	stuck := s.ckpt.stuck
+	size := s.ckpt.reserveBytes
 	s.mu.Unlock()
 	if !errors.Is(stuck, fault.NoSpace) || size > r.forLog || !r.hasLogShare() || !s.overwritesNeedRoom() {
 		return nil

@@ -191,7 +191,8 @@ func TestReserveStays(t *testing.T) {
 		"log-*":  {faultfs.OpDatasync, func(s *Store) error { return s.Update(t.Context(), put("a", "2")) }},
 		"tree-*": {faultfs.OpWrite, func(s *Store) error { return s.Checkpoint(t.Context()) }},
 	} {
-		f, own := faultfs.New(newFS(t), 1), &fake.Owner{Gen: 1}
+		f := faultfs.New(newFS(t), 1)
+		own := &fake.Owner{Gen: 1}
 		s := mustOpen(t, smallOptions(f, own))
 		mustUpdate(t, s, put("a", "1"))
 		f.Add(faultfs.Rule{Ops: faultfs.OpRemove, Name: reserveName},

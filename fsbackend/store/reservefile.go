@@ -62,7 +62,8 @@ func newReserveFile(fsys fsbackend.FS, dir string, memtableBytes int64) reserveF
 	if r.whole < maxReserveBytes/4 {
 		return r
 	}
-	r.stub, r.forLog = stubBytes, stubBytes
+	r.stub = stubBytes
+	r.forLog = stubBytes
 	if known && !space.Local {
 		r.forLog += r.whole / 4 / pieceBytes * pieceBytes
 	}

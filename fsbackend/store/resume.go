@@ -55,7 +55,8 @@ func (s *Store) resume(ctx context.Context, r *found) (*found, error) {
 	if err := s.syncOld(prior.Home); err != nil {
 		return nil, err
 	}
-	r.manifest.Generation, r.resumed = g, true
+	r.manifest.Generation = g
+	r.resumed = true
 	return s.inherit(ctx, prior, r)
 }
 

@@ -54,7 +54,8 @@ func fillKeys(t *testing.T, s *Store, prefix string, n int, want map[string]stri
 func TestResumeOften(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		fsys, want := newFS(t), map[string]string{}
+		fsys := newFS(t)
+		want := map[string]string{}
 		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		fillKeys(t, s, "k", 150, want)
 		for i := range 40 {
@@ -87,7 +88,8 @@ func TestResumeAfterTornTail(t *testing.T) {
 	t.Parallel()
 	for _, before := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
-			fsys, want := newFS(t), map[string]string{}
+			fsys := newFS(t)
+			want := map[string]string{}
 			s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 			synctest.Wait()
 			fillKeys(t, s, "k", before, want)
@@ -122,10 +124,13 @@ func TestResumeAfterTornTail(t *testing.T) {
 func TestSealOften(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		fsys, want := newFS(t), map[string]string{}
+		fsys := newFS(t)
+		want := map[string]string{}
 		options := func(g uint64) Options {
 			o := smallOptions(fsys, &fake.Owner{Gen: g})
-			o.SegmentBytes, o.LogBytes, o.MemtableBytes = 1<<20, 8<<20, 4<<20
+			o.SegmentBytes = 1 << 20
+			o.LogBytes = 8 << 20
+			o.MemtableBytes = 4 << 20
 			return o
 		}
 		s := mustOpen(t, options(1))
@@ -180,7 +185,8 @@ func (f slowReserveFS) Remove(name string) error {
 }
 
 func deleteInAllLeaves(t *testing.T, prior uint64, delay time.Duration) {
-	fsys, want := newFS(t), map[string]string{}
+	fsys := newFS(t)
+	want := map[string]string{}
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	for i := range 100 {
 		mustUpdate(t, s, func(tx *Tx) error {
@@ -242,7 +248,8 @@ func TestSmallFirstSegment(t *testing.T) {
 		fsys := newFS(t)
 		fsys.SetCapacity(2 * smallSegmentBytes)
 		o := smallOptions(fsys, &fake.Owner{Gen: 1})
-		o.SegmentBytes, o.LogBytes = 1<<20, 8<<20
+		o.SegmentBytes = 1 << 20
+		o.LogBytes = 8 << 20
 		s := mustOpen(t, o)
 		want := map[string]string{"a": "1"}
 		large := func(tx *Tx) error {

@@ -15,7 +15,8 @@ func TestResumeInFullSmallSegment(t *testing.T) {
 		fsys := newFS(t)
 		fsys.SetCapacity(2 * smallSegmentBytes)
 		o := smallOptions(fsys, &fake.Owner{Gen: 1})
-		o.SegmentBytes, o.LogBytes = 1<<20, 8<<20
+		o.SegmentBytes = 1 << 20
+		o.LogBytes = 8 << 20
 		s := mustOpen(t, o)
 		for size := smallSegmentBytes / 2; size > 0; size /= 2 {
 			for err := error(nil); err == nil; {
@@ -24,7 +25,8 @@ func TestResumeInFullSmallSegment(t *testing.T) {
 		}
 		s.abandon()
 		again := resumeOptions(fsys, 1)
-		again.SegmentBytes, again.LogBytes = o.SegmentBytes, o.LogBytes
+		again.SegmentBytes = o.SegmentBytes
+		again.LogBytes = o.LogBytes
 		s = mustOpen(t, again)
 		defer s.abandon()
 		if err := s.Begin(t.Context()); err != nil {

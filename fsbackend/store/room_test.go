@@ -92,7 +92,8 @@ func TestFullMemtables(t *testing.T) {
 			if !errors.Is(err, context.DeadlineExceeded) || took != time.Minute {
 				t.Errorf("an update without room: %v after %s", err, took)
 			}
-			ran, done := false, make(chan error)
+			ran := false
+			done := make(chan error)
 			go func() {
 				done <- s.Update(t.Context(), func(*Tx) error {
 					ran = true
@@ -128,13 +129,15 @@ func TestPauses(t *testing.T) {
 				mustUpdate(t, s, put(fmt.Sprintf("cold%02d", i), strings.Repeat("v", 1000)))
 			}
 			mustClose(t, s)
-			o.Owner, o.StallFor = &fake.Owner{Gen: 2, Prior: 1}, stallFor
+			o.Owner = &fake.Owner{Gen: 2, Prior: 1}
+			o.StallFor = stallFor
 			results := holdCheckpoints(&o)
 			s = mustOpen(t, o)
 			check := func(when string, fn func(*Tx) error, atLeast, atMost time.Duration) {
 				t.Helper()
 				if stallFor == 0 {
-					atLeast, atMost = 0, 0
+					atLeast = 0
+					atMost = 0
 				}
 				if took, err := timed(s, fn); err != nil || took < atLeast || took > atMost {
 					t.Errorf("%s: an update took %s, want %s to %s: %v", when, took, atLeast, atMost, err)
@@ -185,7 +188,8 @@ func TestFullLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
-		o.LogBytes, o.MemtableBytes = 256<<10, 64<<20
+		o.LogBytes = 256 << 10
+		o.MemtableBytes = 64 << 20
 		results := holdCheckpoints(&o)
 		s := mustOpen(t, o)
 		value := strings.Repeat("v", 40_000) // one for each segment
@@ -300,7 +304,8 @@ func TestRoomOnDamagedTree(t *testing.T) {
 				f.Add(faultfs.Rule{Ops: faultfs.OpCreate, Name: "log-*", Delay: tc.newFile})
 			}
 			o := smallOptions(f, &fake.Owner{Gen: 1})
-			o.MemtableBytes, o.LogBytes = tc.memtable, tc.log
+			o.MemtableBytes = tc.memtable
+			o.LogBytes = tc.log
 			s := mustOpen(t, o)
 			mustUpdate(t, s, put("a", "1"))
 			mustClose(t, s)

@@ -15,7 +15,9 @@ func TestScatteredChangesShareCheckpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys, changes = 20_000, 2000
 		o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
-		o.SegmentBytes, o.LogBytes, o.MemtableBytes = 8<<20, 64<<20, 32<<10
+		o.SegmentBytes = 8 << 20
+		o.LogBytes = 64 << 20
+		o.MemtableBytes = 32 << 10
 		s := mustOpen(t, o)
 		defer mustClose(t, s)
 		set := func(from, n, stride int, suffix string) {
@@ -38,7 +40,9 @@ func TestScatteredChangesShareCheckpoints(t *testing.T) {
 			return s.Stats().Checkpoints - before
 		}
 		set(0, keys, 1, "")
-		together, scattered, again := checkpoints(1, "a"), checkpoints(7919, "b"), checkpoints(1, "c")
+		together := checkpoints(1, "a")
+		scattered := checkpoints(7919, "b")
+		again := checkpoints(1, "c")
 		if scattered > together/2+2 || again < together-3 {
 			t.Errorf("%d checkpoints, %d for scattered changes, and then %d", together, scattered, again)
 		}

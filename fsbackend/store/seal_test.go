@@ -31,7 +31,8 @@ func TestSealWhileOwnerGoesOn(t *testing.T) {
 	}
 	s.abandon()
 	for i := 0; i+3 < len(states); i++ {
-		at, later := states[i].CrashClone(memfs.Everything), logsOf(t, states[i+3])
+		at := states[i].CrashClone(memfs.Everything)
+		later := logsOf(t, states[i+3])
 		var once atomic.Bool
 		at.BeforeSync(func(_, name string) { // of the first log file: the first read is over
 			if strings.Contains(name, "/log-") && !once.Swap(true) {
@@ -112,12 +113,14 @@ func TestPowerCutDuringSeal(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
-	before, cuts := fsys, 0
+	before := fsys
+	cuts := 0
 	for i := range longtest.Size(t, 8, 30) {
 		mustUpdate(t, s, put(fmt.Sprint("k", i), strings.Repeat("v", 3000)))
 		after := fsys.CrashClone(memfs.Everything)
 		for step, cut := 1, i > 0; cut; step++ {
-			at, opened := after.CrashClone(memfs.Everything), 0
+			at := after.CrashClone(memfs.Everything)
+			opened := 0
 			var durable atomic.Bool // the first read is over; goroutines of the store sync later
 			cut = false
 			at.BeforeSync(func(_, _ string) { durable.Store(true) })
@@ -167,7 +170,8 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 	for i := 0; i+3 < len(states); i++ {
 		later := logsOf(t, states[i+3])
 		for step, done := 1, false; !done; step++ {
-			at, opened := states[i].CrashClone(memfs.Everything), 0
+			at := states[i].CrashClone(memfs.Everything)
+			opened := 0
 			var second atomic.Bool
 			at.BeforeSync(func(_, name string) {
 				if strings.Contains(name, "/log-") {

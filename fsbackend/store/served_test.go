@@ -29,7 +29,8 @@ func TestServed(t *testing.T) {
 	mustClose(t, first)
 	inherits := func(fsys fsbackend.FS) Options { // with another segment length, so that the old segments are removed
 		o := smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1})
-		o.SegmentBytes, o.Served = 128<<10, 1
+		o.SegmentBytes = 128 << 10
+		o.Served = 1
 		return o
 	}
 	second := mustOpen(t, inherits(fsys))

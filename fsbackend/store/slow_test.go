@@ -26,7 +26,9 @@ func TestSlowReads(t *testing.T) {
 		const keys, delay = 20_000, 5 * time.Millisecond
 		fsys := faultfs.New(newFS(t), 1)
 		o := smallOptions(fsys, &fake.Owner{Gen: 1})
-		o.SegmentBytes, o.LogBytes, o.MemtableBytes = 8<<20, 64<<20, 64<<20
+		o.SegmentBytes = 8 << 20
+		o.LogBytes = 64 << 20
+		o.MemtableBytes = 64 << 20
 		o.CacheBytes = 256 << 10 // the cache has 32 of about 800 pages
 		s := mustOpen(t, o)
 		key := func(i int) []byte { return fmt.Appendf(nil, "key%08d", i) }

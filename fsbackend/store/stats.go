@@ -52,7 +52,8 @@ func (s *Store) Stats() Stats {
 	st.MemtableBytes, st.MemtableEntries, st.NoSpace, st.Reserve, st.LogBytes = s.active.bytes, s.active.tree.Len(),
 		errors.Is(s.ckpt.stuck, fault.NoSpace), s.ckpt.reserve, s.logBytesLocked()
 	if s.frozen != nil {
-		st.FrozenBytes, st.FrozenFor = s.frozen.bytes, time.Since(s.ckpt.started)
+		st.FrozenBytes = s.frozen.bytes
+		st.FrozenFor = time.Since(s.ckpt.started)
 	}
 	return st
 }

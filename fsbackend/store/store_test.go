@@ -182,7 +182,8 @@ func TestUpdateAndView(t *testing.T) {
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
-	o.SegmentBytes, o.LogBytes = 4<<20, 16<<20
+	o.SegmentBytes = 4 << 20
+	o.LogBytes = 16 << 20
 	s := mustOpen(t, o)
 	defer mustClose(t, s)
 	tests := []struct {
@@ -336,7 +337,9 @@ func TestTrimIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
 		o := smallOptions(fsys, &fake.Owner{Gen: 1})
-		o.SegmentBytes, o.LogBytes, o.MemtableBytes = 16<<20, 64<<20, 64<<20
+		o.SegmentBytes = 16 << 20
+		o.LogBytes = 64 << 20
+		o.MemtableBytes = 64 << 20
 		s := mustOpen(t, o)
 		const keys = 5000
 		key := func(i int) []byte { return fmt.Appendf(nil, "key%08d", i) }

@@ -55,9 +55,11 @@ func (s *Store) Tidy() {
 // crashes it waits for the cleanup, except on a cluster mount, where that would delay a failover.
 func (s *Store) tidyIfCrowded(ctx context.Context) {
 	s.mu.Lock()
-	oldest, crashed := s.home, map[uint64]bool{}
+	oldest := s.home
+	crashed := map[uint64]bool{}
 	for _, seg := range s.sealed {
-		oldest, crashed[seg.Header.Home] = min(oldest, seg.Header.Home), true
+		oldest = min(oldest, seg.Header.Home)
+		crashed[seg.Header.Home] = true
 	}
 	s.mu.Unlock()
 	if s.manifest < oldest+crowdedStarts {
@@ -76,7 +78,8 @@ func (s *Store) tidyIfCrowded(ctx context.Context) {
 
 // tidy does one step, and returns the time until the next one. An error fails the store.
 func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
-	t, begin := &s.ckpt.tidy, time.Now()
+	t := &s.ckpt.tidy
+	begin := time.Now()
 	s.mu.Lock()
 	busy, epoch, entries, deletions := s.frozen != nil, s.active.epoch, s.active.tree.Len(), s.active.deletions
 	s.mu.Unlock()
@@ -85,7 +88,10 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 	}
 	calm, due := epoch == t.epoch && entries < t.entries+idleEntries, begin.Sub(t.looked) >= tidyEvery
 	if due {
-		t.looked, t.epoch, t.entries, t.wasIdle = begin, epoch, entries, calm
+		t.looked = begin
+		t.epoch = epoch
+		t.entries = entries
+		t.wasIdle = calm
 	}
 	idle := calm && t.wasIdle
 	next = tidyEvery - begin.Sub(t.looked)
@@ -102,9 +108,11 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 	}
 
 	// 2. Remove older generations. Their logs must be in the tree for that.
-	asked, files := t.asked.Swap(false), s.tree.Stats().Files
+	asked := t.asked.Swap(false)
+	files := s.tree.Stats().Files
 	s.ckpt.cleaned = s.ckpt.cleaned && !asked && files >= t.treeFiles
-	t.treeFiles, t.compacting = files, t.compacting || asked
+	t.treeFiles = files
+	t.compacting = t.compacting || asked
 	if (due || t.compacting) && s.manifest > 1 && Resumed(s.opts.Owner) == 0 {
 		root := s.tree.Root()
 		if err := s.removeOldGenerations(root.LSN); err != nil && stuckKind(err) == fault.Other {

@@ -18,7 +18,8 @@ func TestTidyAfterRestarts(t *testing.T) {
 	t.Parallel()
 	for _, killed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			fsys, want := newFS(t), map[string]string{}
+			fsys := newFS(t)
+			want := map[string]string{}
 			const last = 30
 			for g := uint64(1); g <= last; g++ {
 				o := &fake.Owner{Gen: g}
@@ -34,9 +35,11 @@ func TestTidyAfterRestarts(t *testing.T) {
 					want[key] = strings.Repeat(key, 1000)
 					mustUpdate(t, s, put(key, want[key]))
 				}
-				life, most := 10*time.Millisecond, last/2
+				life := 10 * time.Millisecond
+				most := last / 2
 				if g == last {
-					life, most = time.Minute, 2
+					life = time.Minute
+					most = 2
 				}
 				time.Sleep(life)
 				if gens, err := generations(fsys, testDir); len(gens) > most || err != nil {
@@ -56,7 +59,8 @@ func TestTidyAfterRestarts(t *testing.T) {
 // of the files, as a kill would have left them.
 func TestTidyInCrashLoop(t *testing.T) {
 	t.Parallel()
-	dir, want := t.TempDir(), map[string]string{}
+	dir := t.TempDir()
+	want := map[string]string{}
 	for g := uint64(1); g <= 6*crowdedStarts; g++ {
 		fsys, err := fsbackend.NewOS(dir)
 		if err != nil {
@@ -95,9 +99,12 @@ func TestTidyInCrashLoop(t *testing.T) {
 func TestTidyDeletions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		fsys, want := newFS(t), map[string]string{}
+		fsys := newFS(t)
+		want := map[string]string{}
 		o := smallOptions(fsys, &fake.Owner{Gen: 1})
-		o.SegmentBytes, o.LogBytes, o.MemtableBytes = 16<<20, 64<<20, 64<<20
+		o.SegmentBytes = 16 << 20
+		o.LogBytes = 64 << 20
+		o.MemtableBytes = 64 << 20
 		s := mustOpen(t, o)
 		defer mustClose(t, s)
 		const keys, size = 12_000, 500

@@ -33,7 +33,9 @@ type Tx struct {
 // beginTx prepares the Tx of the next run of an Update function. writer is held.
 func (s *Store) beginTx(r *run) *Tx {
 	tx := &s.tx
-	tx.s, tx.active, tx.frozen = s, s.active.tree, nil
+	tx.s = s
+	tx.active = s.active.tree
+	tx.frozen = nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.frozen != nil {

@@ -41,7 +41,8 @@ func TestTxSeesItsChanges(t *testing.T) {
 				want[key] = fmt.Sprint(i)
 				tx.Put([]byte(key), []byte(want[key]))
 			}
-			got, last := map[string]string{}, ""
+			got := map[string]string{}
+			last := ""
 			it := tx.Iter(nil, nil)
 			for it.Next() {
 				if string(it.Key()) <= last {
@@ -134,7 +135,8 @@ func TestSlowPage(t *testing.T) {
 			mustUpdate(t, s, put(fmt.Sprintf("cold%02d", i), strings.Repeat("v", 1000)))
 		}
 		mustClose(t, s)
-		o.Owner, o.CacheBytes = &fake.Owner{Gen: 2, Prior: 1}, 1
+		o.Owner = &fake.Owner{Gen: 2, Prior: 1}
+		o.CacheBytes = 1
 		s = mustOpen(t, o)
 		synctest.Wait()
 		f.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: "tree-*", Delay: time.Hour})

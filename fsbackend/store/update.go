@@ -141,7 +141,8 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 	fnErr = fn(tx)
 	if tx.missing.Any() {
 		missing := tx.missing
-		r.missing, r.tree = &missing, tx.tree
+		r.missing = &missing
+		r.tree = tx.tree
 		r.tree.refs.Add(1)
 		s.counters.reruns.Add(1)
 		return 0, nil, false, nil
@@ -195,7 +196,8 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 	for _, fn := range tx.appended {
 		fn(lsn)
 	}
-	s.active.last, s.stalledSince = lsn, time.Time{}
+	s.active.last = lsn
+	s.stalledSince = time.Time{}
 	s.maybeFreezeLocked() // step 7, when it is due
 	return lsn, nil, true, nil
 }
@@ -351,7 +353,8 @@ func (s *Store) probeMountLocked() {
 	began := time.Now()
 	_, _ = generations(s.opts.FS, s.opts.Dir) // no host caches this listing; an error is an answer too
 	s.mu.Lock()
-	s.probing, s.probed = false, time.Now()
+	s.probing = false
+	s.probed = time.Now()
 	if s.probed.Sub(began) > longestPace {
 		s.stalledSince = time.Time{}
 	}

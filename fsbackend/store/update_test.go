@@ -200,7 +200,9 @@ func TestReadersDontSeeFrozenRecords(t *testing.T) {
 func TestLargestBatch(t *testing.T) {
 	t.Parallel()
 	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
-	o.SegmentBytes, o.LogBytes, o.MemtableBytes = 2*MaxBatchBytes, 8*MaxBatchBytes, 64<<20
+	o.SegmentBytes = 2 * MaxBatchBytes
+	o.LogBytes = 8 * MaxBatchBytes
+	o.MemtableBytes = 64 << 20
 	s := mustOpen(t, o)
 	for more, want := range []error{nil, fault.TooLarge} {
 		err := s.Update(t.Context(), func(tx *Tx) error {

@@ -158,7 +158,8 @@ func (f *FS) Add(rules ...Rule) {
 func (f *FS) Clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.rules, f.budget = nil, -1
+	f.rules = nil
+	f.budget = -1
 }
 
 // SetBudget limits the bytes that WriteAt and Allocate can still use, like a disk that becomes

@@ -198,7 +198,9 @@ func TestPowerCutOfSome(t *testing.T) {
 	if a == b {
 		t.Error("two seeds gave the same result")
 	}
-	whole, torn, none := 0, 0, 0
+	whole := 0
+	torn := 0
+	none := 0
 	for _, s := range []string{a, b} {
 		for i := range 8 {
 			switch part := s[i*4 : i*4+4]; {
@@ -465,7 +467,8 @@ func TestFlipAndLie(t *testing.T) {
 	clean := strings.Repeat(".", 900)
 	h := w.file(0, "f", clean)
 	w.rule(Rule{Ops: "read", Flip: 1, Count: 1})
-	got, d := read(t, w.hosts[0], "f"), 0
+	got := read(t, w.hosts[0], "f")
+	d := 0
 	for i := range got {
 		d += bits.OnesCount8(got[i] ^ '.')
 	}
@@ -502,7 +505,10 @@ func TestLocalLocks(t *testing.T) {
 	must.Succeed(t, err)
 	other, err := w.hosts[1].Open("f")
 	must.Succeed(t, err)
-	t.Cleanup(func() { _, _ = same.Close(), other.Close() })
+	t.Cleanup(func() {
+		_ = same.Close()
+		_ = other.Close()
+	})
 	must.Succeed(t, errors.Join(h.Lock(), other.Lock()))
 	if err := same.Lock(); !errors.Is(err, fault.Exists) {
 		t.Errorf("a lock of the same host: %v, want fault.Exists", err)

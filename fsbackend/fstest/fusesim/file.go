@@ -210,7 +210,8 @@ func (f *file) write(data []byte, off int64) syscall.Errno {
 			if err != nil {
 				return fs.ToErrno(err)
 			}
-			data, off = data[n:], off+int64(n)
+			data = data[n:]
+			off += int64(n)
 		}
 		runtime.KeepAlive(f)
 		return fs.OK
@@ -236,9 +237,11 @@ func (f *file) write(data []byte, off int64) syscall.Errno {
 const fsyncDatasync = 1
 
 func (f *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
-	op, sync := faultfs.OpSync, unix.Fsync
+	op := faultfs.OpSync
+	sync := unix.Fsync
 	if flags&fsyncDatasync != 0 {
-		op, sync = faultfs.OpDatasync, unix.Fdatasync
+		op = faultfs.OpDatasync
+		sync = unix.Fdatasync
 	}
 	return f.host.run(ctx, f.boot, op, func() syscall.Errno {
 		if f.in != nil {
@@ -258,9 +261,11 @@ func (f *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 }
 
 func (f *file) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
-	op, lacks := faultfs.OpAllocate, f.host.sim.opts.NoFallocate
+	op := faultfs.OpAllocate
+	lacks := f.host.sim.opts.NoFallocate
 	if mode&unix.FALLOC_FL_PUNCH_HOLE != 0 {
-		op, lacks = faultfs.OpPunch, f.host.sim.opts.NoPunchHole
+		op = faultfs.OpPunch
+		lacks = f.host.sim.opts.NoPunchHole
 	}
 	if lacks {
 		return syscall.EOPNOTSUPP

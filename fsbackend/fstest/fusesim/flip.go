@@ -53,7 +53,8 @@ func (c *Cluster) flip(q Request) (flipped, error) {
 		return done, fault.New(fault.Invalid, "fusesim: %s has %d bytes, so there is nothing to flip at %d",
 			q.Name, st.Size, q.Off)
 	}
-	rnd, hit := rand.New(rand.NewPCG(q.Seed, 0x666c6970)), make(map[int64]bool)
+	rnd := rand.New(rand.NewPCG(q.Seed, 0x666c6970))
+	hit := make(map[int64]bool)
 	for int64(len(hit)) < min(int64(q.Bits), length*8) {
 		bit := rnd.Int64N(length * 8)
 		if hit[bit] {

@@ -142,7 +142,8 @@ func Mount(o Options) (*Cluster, error) {
 		if err != nil {
 			return nil, errors.Join(err, c.Unmount())
 		}
-		c.points, c.servers = append(c.points, point), append(c.servers, server)
+		c.points = append(c.points, point)
+		c.servers = append(c.servers, server)
 	}
 	return c, nil
 }

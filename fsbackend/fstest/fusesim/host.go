@@ -101,7 +101,8 @@ func (h *simHost) enter(
 	}
 	r := h.sim.fires(h.number, op, names)
 	h.mu.Lock()
-	cut, frozen := h.cut, h.frozen
+	cut := h.cut
+	frozen := h.frozen
 	h.mu.Unlock()
 	if cut != 0 {
 		return verdict{}, cut
@@ -202,8 +203,11 @@ func (h *simHost) hold(late func() func() syscall.Errno) {
 // returns their number.
 func (h *simHost) release(drop bool) int {
 	h.mu.Lock()
-	held, wake := h.held, h.wake
-	h.held, h.wake, h.lost = nil, nil, drop
+	held := h.held
+	wake := h.wake
+	h.held = nil
+	h.wake = nil
+	h.lost = drop
 	h.mu.Unlock()
 	if !drop {
 		for _, op := range held {
@@ -220,8 +224,11 @@ func (h *simHost) release(drop bool) int {
 // meantime. It returns their number.
 func (h *simHost) heal() int {
 	h.mu.Lock()
-	held, frozen := h.held, h.frozen
-	h.held, h.frozen, h.cut = nil, nil, 0
+	held := h.held
+	frozen := h.frozen
+	h.held = nil
+	h.frozen = nil
+	h.cut = 0
 	h.mu.Unlock()
 	for _, op := range held {
 		_ = op.land()

@@ -87,7 +87,8 @@ func (in *inode) record(e entry) (entry, error) {
 	if err != nil {
 		return e, err
 	}
-	journal, stale := in.sim.opts.PowerCuts, in.sim.opts.StaleOverwrite > 0 && e.kind == didWrite
+	journal := in.sim.opts.PowerCuts
+	stale := in.sim.opts.StaleOverwrite > 0 && e.kind == didWrite
 	if !journal && !stale {
 		return e, nil
 	}
@@ -105,7 +106,8 @@ func (in *inode) record(e entry) (entry, error) {
 		return e, err
 	}
 	in.seq++
-	e.seq, e.at = in.seq, time.Now()
+	e.seq = in.seq
+	e.at = time.Now()
 	if stale && len(e.old) > 0 {
 		in.recent = append(in.recent, e)
 	}
@@ -194,7 +196,8 @@ func (in *inode) read(host int, p []byte, off int64) (int, syscall.Errno) {
 // sync makes all changes before the call durable.
 func (in *inode) sync(dataOnly bool) syscall.Errno {
 	in.mu.Lock()
-	seq, c := in.seq, in.c
+	seq := in.seq
+	c := in.c
 	in.mu.Unlock()
 	if !in.sim.opts.FastSync {
 		if err := c.Sync(dataOnly); err != nil {
@@ -226,7 +229,8 @@ func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (
 	if !slices.ContainsFunc(in.entries, func(e entry) bool { return failed(e.host) }) {
 		return 0, nil
 	}
-	entries, written := slices.Clone(in.entries), make([][]byte, len(in.entries))
+	entries := slices.Clone(in.entries)
+	written := make([][]byte, len(in.entries))
 	for i, e := range slices.Backward(entries) {
 		if e.kind == didWrite {
 			written[i] = make([]byte, e.end-e.off)
@@ -241,14 +245,16 @@ func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (
 	in.makeDurable(in.seq)
 	in.recent = nil
 	for i, e := range entries {
-		kept, torn := true, false
+		kept := true
+		torn := false
 		if failed(e.host) {
 			switch keep {
 			case KeepNothing:
 				kept = false
 			case KeepSome:
 				fate := rnd.IntN(3)
-				kept, torn = fate > 0, fate == 2 && e.kind == didWrite
+				kept = fate > 0
+				torn = fate == 2 && e.kind == didWrite
 			}
 		}
 		if !kept || torn {

@@ -131,7 +131,8 @@ func (n *node) Create(
 	if n.hidden(name) {
 		return nil, nil, 0, syscall.EACCES
 	}
-	full, boot := n.name(name), n.host.boot.Load()
+	full := n.name(name)
+	boot := n.host.boot.Load()
 	keep := flags
 	if n.host.sim.tracks() {
 		keep &^= syscall.O_TRUNC
@@ -169,7 +170,8 @@ func (n *node) Create(
 }
 
 func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
-	boot, full := n.host.boot.Load(), n.name()
+	boot := n.host.boot.Load()
+	full := n.name()
 	keep := flags
 	if n.host.sim.tracks() {
 		keep &^= syscall.O_TRUNC
@@ -241,7 +243,8 @@ func (n *node) Link(
 	if !ok {
 		return nil, syscall.EXDEV
 	}
-	full, from := n.name(name), target.abs()
+	full := n.name(name)
+	from := target.abs()
 	errno = n.change(ctx, faultfs.OpCreate, func() (errno syscall.Errno) {
 		inode, errno = n.LoopbackNode.Link(ctx, to, name, out)
 		return errno
@@ -298,7 +301,8 @@ func (n *node) Rename(
 	if !ok {
 		return syscall.EXDEV
 	}
-	from, full := n.name(name), to.name(newName)
+	from := n.name(name)
+	full := to.name(newName)
 	return n.change(ctx, faultfs.OpRename, func() syscall.Errno {
 		return n.host.sim.removeName(filepath.Join(n.host.sim.root, full),
 			func() syscall.Errno { return n.LoopbackNode.Rename(ctx, name, to.LoopbackNode, newName, flags) })

@@ -61,7 +61,8 @@ func (c *Cluster) Power(host int, keep Keep, seed uint64) (Lost, error) {
 		}
 	}
 	n, e := s.names.revert(failed, keep, rnd)
-	lost.Names, err = n, errors.Join(err, e)
+	lost.Names = n
+	err = errors.Join(err, e)
 	for _, in := range inodes {
 		in.drop()
 	}

@@ -161,7 +161,8 @@ func (s *sim) open(fd int, key inodeKey) (content, error) {
 func (in *inode) drop() {
 	in.sim.mu.Lock()
 	in.refs--
-	unused, many := in.refs == 0, len(in.sim.inodes) > maxInodes
+	unused := in.refs == 0
+	many := len(in.sim.inodes) > maxInodes
 	in.sim.mu.Unlock()
 	if unused {
 		in.closeUnused(many)

@@ -227,7 +227,8 @@ func (c *crash) clone(n *node) *node {
 	slices.Sort(sorted) // so that the same seed gives the same result
 	for _, name := range sorted {
 		child := c.clone(names[name])
-		g.names[name], g.kept[name] = child, child
+		g.names[name] = child
+		g.kept[name] = child
 	}
 	return g
 }

@@ -146,7 +146,8 @@ func (f *file) makeDurable() {
 		o.apply(f.n.durable)
 	}
 	clear(f.n.since)
-	f.n.since, f.n.bytes = f.n.since[:0], 0
+	f.n.since = f.n.since[:0]
+	f.n.bytes = 0
 }
 
 // dropUnsynced undoes all changes since the last sync. It reports whether there were any.
@@ -162,7 +163,8 @@ func (f *file) dropUnsynced() bool {
 	f.n.now = f.n.durable.snapshot()
 	f.fs.used.Add(f.n.now.pages - before)
 	clear(f.n.since)
-	f.n.since, f.n.bytes = f.n.since[:0], 0
+	f.n.since = f.n.since[:0]
+	f.n.bytes = 0
 	return true
 }
 

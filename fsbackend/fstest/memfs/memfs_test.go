@@ -378,7 +378,8 @@ func BenchmarkWriteSync(b *testing.B) {
 // TestZeroesShareOnePage checks that zeroes count as used space, and take no memory.
 func TestZeroesShareOnePage(t *testing.T) {
 	t.Parallel()
-	v, want := newView(), make([]byte, 3*pageBytes)
+	v := newView()
+	want := make([]byte, 3*pageBytes)
 	v.write(want, 0)
 	v.write([]byte("abc"), pageBytes)
 	v.write([]byte{0}, pageBytes+1)

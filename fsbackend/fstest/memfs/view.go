@@ -92,7 +92,8 @@ func (v *view) read(p []byte, off int64) {
 		} else {
 			clear(p[:n])
 		}
-		p, off = p[n:], off+int64(n)
+		p = p[n:]
+		off += int64(n)
 	}
 }
 
@@ -118,7 +119,8 @@ func (v *view) write(p []byte, off int64) {
 			*s = slot{owner: v.own, p: new(*s.p)}
 			copy(s.p[in:], p[:n])
 		}
-		p, off = p[n:], off+int64(n)
+		p = p[n:]
+		off += int64(n)
 		v.size = max(v.size, off)
 	}
 }

@@ -15,7 +15,9 @@ func TestConformance(t *testing.T) {
 
 // TestOldBytes checks which reads of two hosts return old data.
 func TestOldBytes(t *testing.T) {
-	shared, cacheA, cacheB := memfs.New(), new(Cache), new(Cache)
+	shared := memfs.New()
+	cacheA := new(Cache)
+	cacheB := new(Cache)
 	a, b := New(shared, cacheA), New(shared, cacheB)
 	w, err := a.Create("f")
 	if err != nil {
@@ -39,7 +41,8 @@ func TestOldBytes(t *testing.T) {
 			t.Errorf("%s reads %q, %v; want %q", who, got, err, want)
 		}
 	}
-	cached, uncached := fsbackend.ReadFunc(fsbackend.File.ReadAt), fsbackend.ReadFunc(fsbackend.File.ReadUncachedAt)
+	cached := fsbackend.ReadFunc(fsbackend.File.ReadAt)
+	uncached := fsbackend.ReadFunc(fsbackend.File.ReadUncachedAt)
 	put(w.WriteAt, "one")
 	see("A", a, cached, "one")
 	see("B", b, cached, "one")
