@@ -70,7 +70,8 @@ func TestDamageAnywhere(t *testing.T) {
 			if len(spots) == 0 {
 				t.Fatalf("there is no %s to damage", tc.what)
 			}
-			hit, partly := 0, 0
+			hit := 0
+			partly := 0
 			for i, x := range spots {
 				if len(spots) > 10 && i%(len(spots)/5) != 0 {
 					continue
@@ -148,7 +149,8 @@ func (st *site) spots(t *testing.T, what string) (list []spot) {
 func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generation uint64) (list []spot) {
 	t.Helper()
 	add := func(off, at int64) {
-		x.off, x.at = off, at
+		x.off = off
+		x.at = at
 		list = append(list, x)
 	}
 	number, isTree := btree.ParseFileName(base)

@@ -284,11 +284,21 @@ func (r *run) objectOptions(id cluster.ServiceID, past discovery.Past, owner Own
 	if r.o.Objects != nil {
 		opts = r.o.Objects()
 	}
-	opts.FS, opts.Dir, opts.Owner, opts.ID, opts.Logger = r.o.FS, discovery.ServiceDir(id), owner, id, r.o.Logger
-	opts.JanitorEvery, opts.ScrubEvery, opts.OrphanEvery, opts.OrphanAge = -1, -1, -1, r.o.OrphanAge
-	opts.CacheBytes, opts.MemtableBytes, opts.BufferBytes = r.share(cacheBytes, 1<<20), r.share(memtableBytes, 4<<20),
-		r.share(bufferBytes, 1<<20)
-	opts.Served, opts.Names, opts.BelieveOrphans = uint64(past.Generation), r.allNames, r.o.BelieveOrphans
+	opts.FS = r.o.FS
+	opts.Dir = discovery.ServiceDir(id)
+	opts.Owner = owner
+	opts.ID = id
+	opts.Logger = r.o.Logger
+	opts.JanitorEvery = -1
+	opts.ScrubEvery = -1
+	opts.OrphanEvery = -1
+	opts.OrphanAge = r.o.OrphanAge
+	opts.CacheBytes = r.share(cacheBytes, 1<<20)
+	opts.MemtableBytes = r.share(memtableBytes, 4<<20)
+	opts.BufferBytes = r.share(bufferBytes, 1<<20)
+	opts.Served = uint64(past.Generation)
+	opts.Names = r.allNames
+	opts.BelieveOrphans = r.o.BelieveOrphans
 	opts.Repairs = r.repairOptions(id)
 	opts.Tally = func(context.Context, cluster.OrphanCount) (cluster.OrphanCount, error) { return r.unnamed, nil }
 	return opts

@@ -65,7 +65,8 @@ func (st *site) cluster(name func(*nameserver.Options)) *testcluster.Cluster {
 		},
 		Object: func(o *objserver.Options) {
 			o.Geometry = objectOptions().Geometry
-			o.JanitorEvery, o.ScrubEvery = -1, -1
+			o.JanitorEvery = -1
+			o.ScrubEvery = -1
 		}})
 }
 
@@ -290,7 +291,8 @@ func TestNameServerLost(t *testing.T) {
 func TestRebuild(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
-	os, gone := st.volume.Objects()[0], st.links[6]
+	os := st.volume.Objects()[0]
+	gone := st.links[6]
 	must.Succeed(t, st.with(st.volume.Names[0], func(ns *nameserver.Server) error { // k6: of the even ones
 		_, err := ns.DeleteEntry(t.Context(), cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1,
 			Key: "k6"}})
@@ -328,7 +330,9 @@ func TestRebuild(t *testing.T) {
 		}
 	}
 	o.Only = []cluster.ServiceID{st.volume.Names[0]}
-	o.FS, o.Volume, o.Own = st.fs, st.volume, st.own
+	o.FS = st.fs
+	o.Volume = st.volume
+	o.Own = st.own
 	if _, err := Run(t.Context(), o, func(Problem) {}); !errors.Is(err, fault.Invalid) {
 		t.Errorf("rebuild of a name server: %v", err)
 	}

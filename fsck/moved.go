@@ -44,7 +44,10 @@ type Found struct {
 // objects that have moved since the backup, and records which names have no bytes. It does not
 // check object servers, and rebuilds none.
 func FindMoved(ctx context.Context, o Options) (f Found, err error) {
-	o.Repair, o.Rebuild, o.Only, o.Payloads = false, false, nil, false
+	o.Repair = false
+	o.Rebuild = false
+	o.Only = nil
+	o.Payloads = false
 	r, err := newRun(o, func(Problem) {})
 	if err != nil {
 		return f, err
@@ -55,7 +58,8 @@ func FindMoved(ctx context.Context, o Options) (f Found, err error) {
 			return f, err
 		}
 	}
-	f.Moved, f.Complete = r.moved, r.searched
+	f.Moved = r.moved
+	f.Complete = r.searched
 	f.Lost, err = r.markLost(ctx)
 	return f, err
 }
@@ -176,10 +180,12 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 	var keys []keyOf
 	seen := map[keyOf]bool{}
 	for _, n := range lost {
-		s.lost[n.link], s.sizes[n.size] = true, true
+		s.lost[n.link] = true
+		s.sizes[n.size] = true
 		s.lineages[relocate.LineageOf(n.link.Object)] = nil
 		if k := (keyOf{n.server, n.Bucket, n.Key}); !seen[k] {
-			seen[k], keys = true, append(keys, k)
+			seen[k] = true
+			keys = append(keys, k)
 		}
 	}
 	if err := s.listCandidates(ctx); err != nil {
@@ -226,12 +232,14 @@ func (s *search) listCandidates(ctx context.Context) error {
 				batch = append(batch, candidate{cluster.Link{Server: id, Object: o}, size})
 			}
 			if len(batch) == cluster.MaxFindLinks {
-				batchErr, batch = s.addCandidates(ctx, id, batch), batch[:0]
+				batchErr = s.addCandidates(ctx, id, batch)
+				batch = batch[:0]
 			}
 			return batchErr == nil
 		})
 		if fault.KindOf(err) == fault.Corrupt { // checkServers reports it
-			s.searched, err = false, nil
+			s.searched = false
+			err = nil
 		}
 		err = cmp.Or(err, batchErr)
 		if err == nil {
@@ -253,7 +261,8 @@ func (s *search) addCandidates(ctx context.Context, server cluster.ServiceID, ba
 	for i, c := range batch {
 		ids[i] = c.link.Object
 	}
-	named, free := map[cluster.ObjectID]bool{}, ids
+	named := map[cluster.ObjectID]bool{}
+	free := ids
 	for _, ns := range s.names {
 		holders, err := ns.FindLinks(ctx, server, ids)
 		if err == nil {
@@ -298,7 +307,8 @@ func (s *search) repairKey(ctx context.Context, k keyOf) (found int64, err error
 			if err := s.attach(ctx, k, c, j, from); err != nil {
 				return found, err
 			}
-			found, changed[c.Version] = found+1, true
+			found++
+			changed[c.Version] = true
 		}
 		for j, from := range s.byContent(ctx, k, c) {
 			if !s.lost[c.Objects[j].Content] {
@@ -307,7 +317,8 @@ func (s *search) repairKey(ctx context.Context, k keyOf) (found int64, err error
 			if err := s.attach(ctx, k, c, j, from); err != nil {
 				return found, err
 			}
-			found, changed[c.Version] = found+1, true
+			found++
+			changed[c.Version] = true
 		}
 	}
 	return found, s.correctClasses(ctx, k, contents, changed)
@@ -324,7 +335,9 @@ func (s *search) byLineage(ctx context.Context, o cluster.Piece) (from cluster.L
 		switch {
 		case err != nil || info.Size != o.Size:
 		case !ok:
-			from, first, ok = c.link, info, true
+			from = c.link
+			first = info
+			ok = true
 		case info != first: // one of them is a copy that failed
 			return cluster.Link{}, false
 		}

@@ -38,7 +38,8 @@ type contentSearch struct {
 
 // fill adds the objects without a name, except those whose lineage says whose they are.
 func (x *contentSearch) fill(unnamed []candidate, lineages map[relocate.Lineage][]candidate) {
-	x.bySize, x.byMD5 = map[int64][]cluster.Link{}, map[int64]map[string][]cluster.Link{}
+	x.bySize = map[int64][]cluster.Link{}
+	x.byMD5 = map[int64]map[string][]cluster.Link{}
 	for _, c := range unnamed {
 		if len(lineages[relocate.LineageOf(c.link.Object)]) != 1 {
 			x.bySize[c.size] = append(x.bySize[c.size], c.link)
@@ -120,7 +121,8 @@ func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []
 	if !ok {
 		return nil
 	}
-	x, size := &s.contents, c.Objects[0].Size
+	x := &s.contents
+	size := c.Objects[0].Size
 	sealed := sse.Content{Key: key, Part: c.Part, Size: c.Size}
 	_, firstChunk := sealed.Stored(0, 1)
 	for i, l := range x.bySize[size] {

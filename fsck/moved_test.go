@@ -73,7 +73,8 @@ func (o *openSite) name(e cluster.Entry) {
 // none, and must not take an object from anybody else.
 func TestFindMoved(t *testing.T) {
 	t.Parallel()
-	right, wrong := bytes.Repeat([]byte("right"), 2000), bytes.Repeat([]byte("wrong"), 2000)
+	right := bytes.Repeat([]byte("right"), 2000)
+	wrong := bytes.Repeat([]byte("wrong"), 2000)
 	etagOf := func(b []byte) string {
 		sum := md5.Sum(b)
 		return hex.EncodeToString(sum[:])

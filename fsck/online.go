@@ -225,7 +225,9 @@ func (r *online) round(ctx context.Context) error {
 			continue
 		}
 		t := turns[i]
-		st.Done, st.Links, st.Orphans = st.Done+t.Read-old.Read, st.Links+t.links, st.Orphans+t.orphans
+		st.Done = st.Done + t.Read - old.Read
+		st.Links += t.links
+		st.Orphans += t.orphans
 		st.add(t.findings, r.report)
 		if !t.done {
 			left = append(left, t.task)
@@ -274,7 +276,8 @@ func (r *online) look(ctx context.Context) (err error) {
 		return err
 	}
 	before := r.status
-	r.status, r.looked = map[cluster.ServiceID]cluster.CheckStatus{}, time.Now()
+	r.status = map[cluster.ServiceID]cluster.CheckStatus{}
+	r.looked = time.Now()
 	for i, id := range ids {
 		if old, ok := before[id]; ok && all[i].Requests > old.Requests+1 { // a single request is no load
 			r.busyUntil = time.Now().Add(busyFor)
@@ -294,7 +297,8 @@ func (r *online) begin(ctx context.Context, next step) error {
 	switch next {
 	case stepFiles, stepTables:
 		for _, id := range r.services() {
-			tasks, total = append(tasks, task{Service: id}), total+r.status[id].Entries
+			tasks = append(tasks, task{Service: id})
+			total += r.status[id].Entries
 		}
 	case stepNames:
 		if err := r.checkSlotTable(ctx); err != nil {
@@ -302,14 +306,19 @@ func (r *online) begin(ctx context.Context, next step) error {
 		}
 		for _, id := range r.volume.Names {
 			names, _ := r.Servers.Name(id).CountNames(ctx) // only an estimate
-			tasks, total = append(tasks, task{Service: id, Slots: r.volume.KeySlotsOf(id)}), total+names
+			tasks = append(tasks, task{Service: id, Slots: r.volume.KeySlotsOf(id)})
+			total += names
 		}
 	case stepObjects:
 		for _, id := range r.volume.Objects() {
-			tasks, total = append(tasks, task{Service: id}), total+r.status[id].Objects
+			tasks = append(tasks, task{Service: id})
+			total += r.status[id].Objects
 		}
 	}
-	r.state.Step, r.state.Tasks, r.state.Done, r.state.Total = next, tasks, 0, total
+	r.state.Step = next
+	r.state.Tasks = tasks
+	r.state.Done = 0
+	r.state.Total = total
 	return nil
 }
 
@@ -353,7 +362,8 @@ func (r *online) checkPart(ctx context.Context, t *turn, part cluster.CheckedPar
 	if err != nil {
 		return err
 	}
-	t.Read, t.done = reply.Entries, reply.Done
+	t.Read = reply.Entries
+	t.done = reply.Done
 	for _, p := range reply.Problems {
 		t.found(t.Service, "%s", p)
 	}

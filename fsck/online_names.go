@@ -135,7 +135,9 @@ func (r *online) checkLinks(ctx context.Context, t *turn) error {
 	if err != nil {
 		return err
 	}
-	t.Key, t.done, t.Read = page.Next, page.Next == nil, t.Read+page.Rows
+	t.Key = page.Next
+	t.done = page.Next == nil
+	t.Read += page.Rows
 	links := map[cluster.ServiceID][]cluster.NamedLink{}
 	for _, l := range page.Links {
 		if !r.skipped().Has(l.Object) {

@@ -26,7 +26,9 @@ func (r *online) checkBlocks(ctx context.Context, t *turn) error {
 	} else if err != nil {
 		return err
 	}
-	t.Blocks, t.done, t.Read = reply.Next, reply.Done, t.Read+int64(len(reply.Objects))
+	t.Blocks = reply.Next
+	t.done = reply.Done
+	t.Read += int64(len(reply.Objects))
 	t.Orphans += t.orphans
 	if t.done && t.Orphans > 0 {
 		t.found(t.Service, "%d objects have no name", t.Orphans)

@@ -51,7 +51,8 @@ func newEvenSite(t *testing.T) *site {
 }
 
 func (st *site) tryOnline(ctx context.Context, o OnlineOptions, state *State) (s Summary, all string, err error) {
-	o.FS, o.Volume = st.fs, st.volume.ID
+	o.FS = st.fs
+	o.Volume = st.volume.ID
 	if o.Servers == nil {
 		o.Servers = st
 	}
@@ -90,7 +91,8 @@ func TestOnlineDamageAnywhere(t *testing.T) {
 			if got := st.checkOnline(OnlineOptions{Payloads: true}); got != "" {
 				t.Fatalf("without damage:\n%s", got)
 			}
-			spots, named := st.spots(t, what), 0
+			spots := st.spots(t, what)
+			named := 0
 			for i, x := range spots {
 				if len(spots) > 10 && i%(len(spots)/5) != 0 {
 					continue
@@ -268,7 +270,8 @@ func TestOnlineContinues(t *testing.T) {
 	st.loseObject(4)
 	stop := st.start()
 	for i := range 5000 { // more than a page
-		l, key := cluster.Link{Server: st.orphan.Server, Object: cluster.NewObjectID()}, fmt.Sprint("more/", i)
+		l := cluster.Link{Server: st.orphan.Server, Object: cluster.NewObjectID()}
+		key := fmt.Sprint("more/", i)
 		_, err := st.running.objects[l.Server].CreateObject(t.Context(), l.Object, 1, strings.NewReader("x"))
 		must.Succeed(t, err)
 		ns := st.running.names[st.volume.Names[0]]
@@ -301,7 +304,8 @@ func TestOnlineContinues(t *testing.T) {
 		must.Succeed(t, err)
 		if state.Step >= stepNames {
 			stop()
-			stop, restarts = st.start(), restarts+1
+			stop = st.start()
+			restarts++
 		}
 	}
 }
@@ -326,7 +330,8 @@ func TestOnlineDistrustsAnEndedCut(t *testing.T) {
 	t.Parallel()
 	st := newEvenSite(t)
 	st.start()
-	objects, lookups := st.running.objects[st.orphan.Server], 0
+	objects := st.running.objects[st.orphan.Server]
+	lookups := 0
 	got := st.checkOnline(OnlineOptions{Servers: hookedSite{st, objects, func() {
 		lookups++
 		if lookups > 1 {

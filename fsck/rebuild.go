@@ -240,7 +240,8 @@ func (r *run) collectNames(ctx context.Context) error {
 			return fmt.Errorf("name server %s: %w", id, err)
 		}
 	}
-	r.wanted, r.lost = wanted, map[cluster.Link]error{}
+	r.wanted = wanted
+	r.lost = map[cluster.Link]error{}
 	return nil
 }
 

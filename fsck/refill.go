@@ -19,7 +19,8 @@ func (r *run) refillMissing(ctx context.Context) error {
 		return nil
 	}
 	r.begin("fetch lost objects from the backups")
-	since, buckets := time.Now(), map[cluster.BucketID]string(nil)
+	since := time.Now()
+	buckets := map[cluster.BucketID]string(nil)
 	return r.eachLost(ctx, func(lost []nameOf) error {
 		if buckets == nil {
 			buckets = bucketNames(ctx, r.bucketListers)
@@ -44,7 +45,8 @@ func (r *run) refill(ctx context.Context, n nameOf, sought cluster.Sought) {
 	dir := discovery.ServiceDir(l.Server)
 	repair := &objserver.Repair{Files: []string{dir}, Names: sought.Names, Damage: objserver.Damage{Object: l.Object,
 		File: dir, Err: fault.New(fault.NotFound, "its bytes are lost: no object %s on %s", l.Object, l.Server)}}
-	log, all := r.repairOptions(l.Server).Log, []*objserver.Repair{repair}
+	log := r.repairOptions(l.Server).Log
+	all := []*objserver.Repair{repair}
 	defer log.End(ctx, all)
 	saved, err := r.o.Backups.Find(ctx, sought)
 	repair.Failure = err

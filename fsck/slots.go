@@ -81,7 +81,8 @@ func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
 	v := &r.o.Volume
 	var wrong []Problem
 	for _, id := range v.Names {
-		own, owned := reports[id], owners.SlotsOf(id)
+		own := reports[id]
+		owned := owners.SlotsOf(id)
 		if own == nil { // it cannot be opened
 			continue
 		}

@@ -24,7 +24,8 @@ type movedSite struct {
 
 // newMovedSite moves all slots. Unless published is set, the slot table does not show that.
 func newMovedSite(t *testing.T, published bool) *movedSite {
-	st, ctx := &movedSite{site: newSiteOf(t, 1, false)}, t.Context()
+	st := &movedSite{site: newSiteOf(t, 1, false)}
+	ctx := t.Context()
 	st.setTable(0)
 	c := testcluster.Start(t, testcluster.Options{FS: st.fs, Existing: true, FakeObjects: noObjects{},
 		Own: st.ownInCluster,
@@ -41,7 +42,8 @@ func newMovedSite(t *testing.T, published bool) *movedSite {
 	}
 	must.Succeed(t, c.Names[0].MoveSlots(ctx, st.volume.KeySlotsOf(st.volume.Names[0]), st.volume.Names[1]))
 	for ; ; time.Sleep(time.Millisecond) {
-		source, receiver := c.Names[0].SlotReport(), c.Names[1].SlotReport()
+		source := c.Names[0].SlotReport()
+		receiver := c.Names[1].SlotReport()
 		if !source.Lacks.Empty() && (!published || source.Rest.Empty() && receiver.Unpublished.Empty()) {
 			break
 		}
