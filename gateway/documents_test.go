@@ -32,7 +32,8 @@ func TestDocumentsOfSDK(t *testing.T) {
 		operation, document, _ := strings.Cut(line, " ")
 		recorded[operation] = append(recorded[operation], document)
 	}
-	got, want := slices.Sorted(maps.Keys(recorded)), slices.Sorted(maps.Keys(documentsOfSDK))
+	got := slices.Sorted(maps.Keys(recorded))
+	want := slices.Sorted(maps.Keys(documentsOfSDK))
 	if !slices.Equal(got, want) {
 		t.Fatalf("documents are recorded for %v, want %v", got, want)
 	}
@@ -253,7 +254,8 @@ func (n *node) content(path, target []*node) string {
 		second := i > 0 && n.Children[i-1].XMLName == c.XMLName
 		if slices.Contains(target, c) || !(taken && excludes(c)) && !endsWith(pathName(below), refusedOfSDK) &&
 			!(second && endsWith(pathName(below), singleOfSDK)) {
-			text, taken = text+"\n"+render(below, target), taken || excludes(c)
+			text = text + "\n" + render(below, target)
+			taken = taken || excludes(c)
 		}
 	}
 	return text

@@ -34,7 +34,8 @@ func everyOperation() map[*operation]ask {
 		a := ask{method: method, target: strings.Replace(target, "/bucket", "/box", 1)}
 		switch {
 		case strings.HasPrefix(target, controlTags):
-			a.target, a.header = tagsOfBox, []string{accountHeader}
+			a.target = tagsOfBox
+			a.header = []string{accountHeader}
 		case op.given == "?list-type":
 			a.target += "?list-type=2"
 		case op.given == "?events": // without any, so that the reply ends
@@ -65,7 +66,8 @@ func TestActions(t *testing.T) {
 		for i, h := range a.header {
 			a.header[i] = strings.Replace(h, "box/other", "bobs/other", 1)
 		}
-		a.key, a.header = bob, append(a.header, "X-Amz-Object-Attributes: ETag")
+		a.key = bob
+		a.header = append(a.header, "X-Amz-Object-Attributes: ETag")
 		for _, member := range []string{"NotAction", "Action"} {
 			if member == "NotAction" && (op.keysInBody || op.needs.Initiator) {
 				continue // decided by the body or the upload, which these requests do not have

@@ -288,7 +288,8 @@ func (n *fakeNames) CreateEntry(_ context.Context, r cluster.CreateEntryRequest)
 		n.entries[r.Bucket] = map[string]cluster.Entry{}
 	}
 	n.c.seq++
-	e.Version, e.Latest = cluster.VersionID{Generation: 1, Sequence: n.c.seq}, true
+	e.Version = cluster.VersionID{Generation: 1, Sequence: n.c.seq}
+	e.Latest = true
 	n.entries[r.Bucket][e.Key] = e
 	return e, nil
 }
@@ -342,15 +343,18 @@ func (n *fakeNames) List(_ context.Context, r cluster.ListRequest) (cluster.List
 		if !strings.HasPrefix(key, r.Prefix) || key <= r.After {
 			continue
 		}
-		name, prefix := key, false
+		name := key
+		prefix := false
 		if i := strings.Index(key[len(r.Prefix):], r.Delimiter); r.Delimiter != "" && i >= 0 {
-			name, prefix = key[:len(r.Prefix)+i+len(r.Delimiter)], true
+			name = key[:len(r.Prefix)+i+len(r.Delimiter)]
+			prefix = true
 		}
 		if name == last || prefix && strings.HasPrefix(r.After, name) {
 			continue
 		}
 		if len(p.Entries)+len(p.Prefixes) == r.Limit {
-			p.More, p.Next = true, last
+			p.More = true
+			p.Next = last
 			break
 		}
 		last = name

@@ -37,7 +37,8 @@ func TestUnsentBody(t *testing.T) {
 func TestOneFront(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
-	front, calls := s.gateway.settings.front, 0
+	front := s.gateway.settings.front
+	calls := 0
 	s.gateway.settings.front = func() *Front {
 		calls++
 		return front()

@@ -97,7 +97,8 @@ func New(o Options) (*Gateway, error) {
 	if err != nil {
 		return nil, err
 	}
-	slots, memory := cmp.Or(o.Limits.Requests, defaultRequests), cmp.Or(o.Limits.Memory, defaultMemory)
+	slots := cmp.Or(o.Limits.Requests, defaultRequests)
+	memory := cmp.Or(o.Limits.Memory, defaultMemory)
 	g := &Gateway{
 		topology: o.Topology, accounts: o.Accounts, settings: live, clock: o.Clock,
 		log: slog.New(redact.Handler(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).Handler())),
@@ -143,16 +144,21 @@ func New(o Options) (*Gateway, error) {
 	}
 	if o.Manage != nil {
 		manage := *o.Manage
-		manage.Topology, manage.DeleteBucket = g.topology, g.intents.DeleteBucket
-		manage.Explain, manage.TryTarget = g.explain, g.jobs.events.sender.Try
-		manage.WithTarget, manage.ReplicateOld = g.withTarget, g.replicateOld
-		manage.FailedCopies, manage.RetryCopies = g.failedCopies, g.retryCopies
+		manage.Topology = g.topology
+		manage.DeleteBucket = g.intents.DeleteBucket
+		manage.Explain = g.explain
+		manage.TryTarget = g.jobs.events.sender.Try
+		manage.WithTarget = g.withTarget
+		manage.ReplicateOld = g.replicateOld
+		manage.FailedCopies = g.failedCopies
+		manage.RetryCopies = g.retryCopies
 		if manage.Requests != nil {
 			manage.Requests = withKnownOperation(manage.Requests)
 		}
 		manage.Tenants = &iam.Service{Accounts: manage.Accounts, Audit: manage.Audit, Clock: g.clock,
 			Settings: orAlways(o.SelfService, iam.Defaults)}
-		g.plane.Manager, g.plane.STS.IAM = admin.New(manage), manage.Tenants
+		g.plane.Manager = admin.New(manage)
+		g.plane.STS.IAM = manage.Tenants
 		g.plane.MinIO = minioapi.New(g.plane.Manager, g.clock)
 	}
 	g.router = g.newRouter()

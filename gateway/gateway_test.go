@@ -232,9 +232,11 @@ func TestPartsReplacedWhileRead(t *testing.T) {
 	bucket := s.cluster.buckets["box"].ID
 	e := names.entries[bucket]["key"]
 	there := e.Content
-	e.Content, e.PartCount = cluster.Link{}, 1
+	e.Content = cluster.Link{}
+	e.PartCount = 1
 	names.entries[bucket]["key"] = e
-	lookups, replaced := 0, 2
+	lookups := 0
+	replaced := 2
 	names.parts = func() []cluster.Part {
 		p := cluster.Part{
 			Number: 1, Size: 3, Content: cluster.Link{Server: there.Server, Object: cluster.NewObjectID()},
@@ -331,9 +333,11 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 			method: "PUT", target: "/box/key", body: body, header: []string{"If-Match: \"abc\""},
 		})
 		for _, kind := range []fault.Kind{fault.NoSpace, fault.Unavailable, fault.GuardGone, fault.Stale} {
-			status, code := 503, "ServiceUnavailable"
+			status := 503
+			code := "ServiceUnavailable"
 			if kind == fault.NoSpace {
-				status, code = 507, "InsufficientStorage"
+				status = 507
+				code = "InsufficientStorage"
 			}
 			s.cluster.onCreate = func() error { return kind }
 			if got := s.want(status, code, ask{method: "PUT", target: "/box/key", body: body}); status == 503 &&

@@ -146,6 +146,8 @@ func TestGoldenNotes(t *testing.T) {
 	older := goldentest.Full[replication.Note]()
 	older.Made = nil
 	goldentest.Check(t, "note-replication", older.Encode())
-	older.Retry, older.Hides, older.Doubted = false, nil, time.Time{}
+	older.Retry = false
+	older.Hides = nil
+	older.Doubted = time.Time{}
 	goldentest.Check(t, "note-replication-0.2.0", older.Encode())
 }

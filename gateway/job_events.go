@@ -66,7 +66,8 @@ func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []clu
 	of := make([]changes.Note, len(list))
 	events := make([]notify.Change, len(list))
 	for i := range list {
-		c, n := &list[i], &of[i]
+		c := &list[i]
+		n := &of[i]
 		*n, err = changes.NoteOf(c)
 		if err != nil {
 			return nil, err

@@ -56,7 +56,8 @@ func (s inventorySource) Objects(
 	var key string
 	var version cluster.VersionID
 	if after != nil {
-		key, version = after.Key, after.Version
+		key = after.Key
+		version = after.Version
 	}
 	if all {
 		page, err := listing.Versions(ctx, s.g.topology, cluster.ListVersionsRequest{Bucket: bucket, Prefix: prefix,

@@ -39,9 +39,13 @@ func (j *logJob) init(g *Gateway, every func() time.Duration) {
 // logCopySource adds a finished copy to the access log of the bucket that it reads.
 func (g *Gateway) logCopySource(c *call, src *copySource, start time.Time, status int) {
 	r := c.logRecord(src.target.bucket, start, status)
-	r.Operation, r.Key, r.Version = c.logOperation()+"_GET", src.key, src.target.version
+	r.Operation = c.logOperation() + "_GET"
+	r.Key = src.key
+	r.Version = src.target.version
 	if src.found {
-		r.Status, r.Error, r.Size = http.StatusOK, "", src.size
+		r.Status = http.StatusOK
+		r.Error = ""
+		r.Size = src.size
 	}
 	g.jobs.logs.Add(src.target.bucket, start, r.Append(nil))
 }
@@ -56,10 +60,13 @@ func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status
 	for i := range c.deleted {
 		d := &c.deleted[i]
 		one := r
-		one.Operation, one.Key, one.Version = "BATCH.DELETE.OBJECT", d.Key, d.VersionID
+		one.Operation = "BATCH.DELETE.OBJECT"
+		one.Key = d.Key
+		one.Version = d.VersionID
 		one.Status = http.StatusNoContent
 		if d.Err != nil {
-			one.Status, one.Error = d.Err.Status, d.Err.Code
+			one.Status = d.Err.Status
+			one.Error = d.Err.Code
 		}
 		g.jobs.logs.Add(b, start, one.Append(nil))
 	}
@@ -94,7 +101,8 @@ func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketl
 		r.Requester = c.who.user.String()
 	}
 	if c.sig != nil {
-		r.Signature, r.AuthType = "SigV4", "AuthHeader"
+		r.Signature = "SigV4"
+		r.AuthType = "AuthHeader"
 		if c.sig.Version == 2 {
 			r.Signature = "SigV2"
 		}

@@ -404,7 +404,8 @@ func (g *Gateway) eachVersion(
 				if e.Key != key || !yield(e, nil) {
 					return
 				}
-				r.KeyMarker, r.VersionMarker = key, e.Version
+				r.KeyMarker = key
+				r.VersionMarker = e.Version
 			}
 			if !page.More {
 				return
@@ -473,7 +474,8 @@ func (g *Gateway) replicateEntry(
 		return copyUnwanted, nil
 	}
 	n.Shorten(conf)
-	n.Old, n.Retry = true, pending || cluster.CopyFailed(e.Attrs)
+	n.Old = true
+	n.Retry = pending || cluster.CopyFailed(e.Attrs)
 	if !pending && !e.DeleteMarker { // an earlier change may complete it at any time
 		r.Set = []cluster.Attribute{
 			{ID: cluster.AttrReplica, Value: replication.Again(attr(e.Attrs, cluster.AttrReplica))}}

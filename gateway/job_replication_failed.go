@@ -40,7 +40,8 @@ func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.
 		last := entries[len(entries)-1]
 		p.Next = listing.Cursor(last.Key, last.Version)
 	}
-	p.Searched, p.Copies = len(entries), []admin.FailedCopy{}
+	p.Searched = len(entries)
+	p.Copies = []admin.FailedCopy{}
 	for _, e := range entries {
 		if cluster.CopyFailed(e.Attrs) || q.Pending && cluster.CopyPending(e.Attrs) {
 			value := attr(e.Attrs, cluster.AttrReplica)
@@ -79,7 +80,8 @@ func (g *Gateway) retryCopies(ctx context.Context, b *cluster.Bucket, found []ad
 			retried, noRule, err := g.retryKey(ctx, b, conf, versions)
 			mu.Lock()
 			defer mu.Unlock()
-			p.Retried, p.NoRule = p.Retried+retried, p.NoRule+noRule
+			p.Retried += retried
+			p.NoRule += noRule
 			return err
 		})
 	}

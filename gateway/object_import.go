@@ -174,7 +174,8 @@ func (i *fromImport) version(c *call) cluster.LookupRequest {
 	r := cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key}
 	r.Null = i.from.ID == ""
 	if !r.Null {
-		r.Version, r.Imported = cluster.NoVersion, i.from.ID
+		r.Version = cluster.NoVersion
+		r.Imported = i.from.ID
 	}
 	return r
 }

@@ -406,7 +406,8 @@ func parseVersion(v string, r *cluster.LookupRequest) error {
 	case err == nil && !id.IsZero(): // clients know imported versions by other ids: nameserver/version_import.go
 		r.Version = cluster.NoVersion
 	case err != nil && isForeignVersion(v):
-		r.Version, r.Imported = cluster.NoVersion, v
+		r.Version = cluster.NoVersion
+		r.Imported = v
 	default:
 		return invalidVersion(v)
 	}

@@ -16,7 +16,8 @@ func TestUploadFollowsTheOwner(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	b := s.cluster.buckets["box"]
 	former := access.FormerOwner{User: b.Owner, Until: time.Now()}
-	b.Owner, b.Epoch = 0xb0b, b.Epoch+1
+	b.Owner = 0xb0b
+	b.Epoch++
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners([]access.FormerOwner{former}))
 	s.cluster.onGuard = func() error {
 		s.gateway.buckets.put(&b, s.gateway.clock())

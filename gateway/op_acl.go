@@ -69,7 +69,8 @@ func (g *Gateway) getObjectACL(c *call) error {
 		return err
 	}
 	if c.settings.Ownership == access.BucketOwnerEnforced {
-		owner, grants = c.bkt.Owner, nil
+		owner = c.bkt.Owner
+		grants = nil
 	}
 	c.versionHeader(&e)
 	return c.replyACL(owner, c.settings.ObjectGrants(grants, e.Begun()), &e)

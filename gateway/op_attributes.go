@@ -73,7 +73,8 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 		result.ETag = e.ETag
 	}
 	if asked["Checksum"] {
-		result.Checksum, result.ChecksumType = namedChecksum(e.Checksum, int(e.PartCount)), checksumType(e.Checksum)
+		result.Checksum = namedChecksum(e.Checksum, int(e.PartCount))
+		result.ChecksumType = checksumType(e.Checksum)
 	}
 	if asked["StorageClass"] {
 		result.StorageClass = storageClass(e.StorageClass)
@@ -94,7 +95,8 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 
 // attributeParts fills out with one page of the parts of an object.
 func (g *Gateway) attributeParts(ctx context.Context, c *call, e *cluster.Entry, out *s3.AttributeParts) error {
-	out.Count, out.NextMarker = int(e.PartCount), out.Marker
+	out.Count = int(e.PartCount)
+	out.NextMarker = out.Marker
 	ns, err := c.names()
 	if err != nil {
 		return err

@@ -88,7 +88,8 @@ func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
 func (c *call) noteManagementFailure(err error) {
 	e := errorFor(err)
 	if e.Status == http.StatusForbidden {
-		c.failure, c.refused.err = e.Code, err
+		c.failure = e.Code
+		c.refused.err = err
 		return
 	}
 	c.g.logFailure(c, e, err)
@@ -157,14 +158,20 @@ func (g *Gateway) AsAdministrator(visitor *http.Request, who s3.Credential, acco
 // asVisitor calls a handler in a request of a visitor of the console.
 func (g *Gateway) asVisitor(visitor *http.Request, who s3.Credential, handle handler) error {
 	r := visitor.Clone(visitor.Context())
-	r.Method, r.URL, r.RequestURI = http.MethodPost, &url.URL{Path: "/"}, "/"
-	r.Body, r.ContentLength, r.TransferEncoding = http.NoBody, 0, nil
+	r.Method = http.MethodPost
+	r.URL = &url.URL{Path: "/"}
+	r.RequestURI = "/"
+	r.Body = http.NoBody
+	r.ContentLength = 0
+	r.TransferEncoding = nil
 	g.settings.front().Restore(r)
 	op := *iamRequest
 	op.handle = handle
 	err := fault.New(fault.Internal, "the request panicked")
 	g.answer(noReply{}, r, "", func(g *Gateway, c *call) error {
-		c.op, c.inside, c.who = &op, true, principalOf(&who)
+		c.op = &op
+		c.inside = true
+		c.who = principalOf(&who)
 		c.sig = &s3.Signature{Version: 4, Credential: who, Time: g.clock()}
 		err = g.serveSigned(c)
 		if err != nil {

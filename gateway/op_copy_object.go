@@ -117,7 +117,9 @@ func (g *Gateway) copyToObject(client context.Context, c *call) error {
 		g.content.Discard(ctx, to, done.Stored)
 		return client.Err()
 	}
-	e.Modified, e.ETag, e.Checksum = g.modified(), done.ETag, done.Checksum
+	e.Modified = g.modified()
+	e.ETag = done.ETag
+	e.Checksum = done.Checksum
 	err = c.keepAliveFor(plan, func() (err error) {
 		e, err = c.createPlanned(plan, to, done.Stored, e, cond, changes.ObjectCopy)
 		return err
@@ -300,7 +302,8 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 		if err := cond.EvaluateCopy(e.ETag, e.Modified); err != nil {
 			return err
 		}
-		src.found, src.size = true, e.Size
+		src.found = true
+		src.size = e.Size
 		how, err := c.encryptionOf(src.target.bucket.ID, &e, &objectkey.SourceHeaders)
 		if err != nil {
 			return err

@@ -56,7 +56,8 @@ func (g *Gateway) copyAnyReading(c *call, copyFrom handler) error {
 	if !c.lacksSource(first) {
 		return first
 	}
-	header, source := c.header("X-Amz-Copy-Source"), c.copied
+	header := c.header("X-Amz-Copy-Source")
+	source := c.copied
 	for _, other := range otherReadings(header) {
 		c.r.Header.Set("X-Amz-Copy-Source", other)
 		if _, _, err := parseCopySource(other); err != nil || c.authorize() != nil {

@@ -145,7 +145,8 @@ func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject
 		return fail(c.explainBypass(err, o.Key, o.VersionID))
 	}
 	if d.DeleteMarker {
-		out.DeleteMarker, out.DeleteMarkerVersionID = true, deletedVersion(d)
+		out.DeleteMarker = true
+		out.DeleteMarkerVersionID = deletedVersion(d)
 		if r.Imported != "" {
 			out.DeleteMarkerVersionID = r.Imported
 		}

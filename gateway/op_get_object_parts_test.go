@@ -19,7 +19,8 @@ func TestFindPart(t *testing.T) {
 	table := func(n int, number, size func(i int) int64) (parts []cluster.Part, total int64) {
 		for i := range n {
 			p := cluster.Part{Number: int32(number(i)), Offset: total, Size: size(i)}
-			parts, total = append(parts, p), total+p.Size
+			parts = append(parts, p)
+			total += p.Size
 		}
 		return parts, total
 	}

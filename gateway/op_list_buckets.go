@@ -170,7 +170,8 @@ func (c *call) usageOf(buckets []cluster.OwnedBucket, lists func(cluster.OwnedBu
 				continue
 			}
 		}
-		ids, names = append(ids, b.ID), append(names, b.Name)
+		ids = append(ids, b.ID)
+		names = append(names, b.Name)
 	}
 	used, err := cluster.ReadUsage(c.r.Context(), c.g.topology, ids)
 	byName := make(map[string]cluster.ClassUsage, len(used))

@@ -96,7 +96,8 @@ func (c *call) detailsOfVersion(ctx context.Context, t target, version cluster.V
 		return d, err
 	}
 	if !e.Latest {
-		t.version, t.versioned = versionID(&e), true
+		t.version = versionID(&e)
+		t.versioned = true
 	}
 	d.Metadata, err = c.shownMetadata(&t, &e)
 	if err != nil {

@@ -43,7 +43,8 @@ func (g *Gateway) listObjects(c *call) error {
 	var after string
 	withOwner := true
 	if head.V2 {
-		head.StartAfter, head.Token = q.get("start-after"), q.get("continuation-token")
+		head.StartAfter = q.get("start-after")
+		head.Token = q.get("continuation-token")
 		after = head.StartAfter
 		head.HasToken = q.has("continuation-token")
 		if head.Token != "" { // an empty token starts from the beginning
@@ -95,11 +96,13 @@ func (g *Gateway) listObjects(c *call) error {
 				StorageClass: storageClass(e.StorageClass), Details: details.at(i),
 			}
 			if e.Checksum.Algorithm != cluster.ChecksumNone {
-				o.Checksum, o.ChecksumType = algorithmName(e.Checksum.Algorithm), checksumType(e.Checksum)
+				o.Checksum = algorithmName(e.Checksum.Algorithm)
+				o.ChecksumType = checksumType(e.Checksum)
 			}
 			if withOwner {
 				if id := c.ownerOf(e.Owner, e.Begun()); owner.ID == "" || ownerID != id {
-					ownerID, owner = id, c.shownUser(id)
+					ownerID = id
+					owner = c.shownUser(id)
 				}
 				o.Owner = &owner
 			}

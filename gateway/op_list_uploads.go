@@ -57,7 +57,8 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 		})
 	}
 	if page.More {
-		result.Truncated, result.NextKeyMarker = true, page.Last
+		result.Truncated = true
+		result.NextKeyMarker = page.Last
 		if page.EndsWithUpload {
 			result.NextUploadID = page.Uploads[len(page.Uploads)-1].ID.String()
 		}

@@ -168,7 +168,8 @@ func (w *watcher) round(ctx context.Context) error {
 	if err := w.sendChanges(ctx, end, current); err != nil {
 		return err
 	}
-	w.cursor, w.buckets = end, current
+	w.cursor = end
+	w.buckets = current
 	if time.Since(w.sent) < w.ping {
 		return nil
 	}
@@ -216,7 +217,8 @@ func (w *watcher) recheck(ctx context.Context) error {
 	if time.Since(w.checked) < recheckEvery {
 		return ctx.Err()
 	}
-	w.checked, w.visible = time.Now(), map[cluster.BucketID]*watchedBucket{}
+	w.checked = time.Now()
+	w.visible = map[cluster.BucketID]*watchedBucket{}
 	if err := w.renewKey(ctx); err != nil {
 		return err
 	}
@@ -261,7 +263,8 @@ func (w *watcher) open(ctx context.Context, id cluster.BucketID, name string) (*
 	b, err := w.g.freshBucket(ctx, name)
 	gone := errors.Is(err, fault.NoBucket) || err == nil && b.ID != id
 	if gone { // only the caller's own policies are left
-		b, err = &cluster.Bucket{ID: id, Name: name, Owner: w.who.user}, nil
+		b = &cluster.Bucket{ID: id, Name: name, Owner: w.who.user}
+		err = nil
 	}
 	if err != nil {
 		return nil, err
@@ -330,7 +333,8 @@ func (w *watcher) sendBuckets(ctx context.Context, event watch.Event, buckets bu
 }
 
 func (w *watcher) sendChanges(ctx context.Context, end watch.Cursor, buckets bucketNames) error {
-	ids, suffix := slices.Collect(maps.Keys(buckets)), w.query.get("suffix")
+	ids := slices.Collect(maps.Keys(buckets))
+	suffix := w.query.get("suffix")
 	return w.cursor.Read(ctx, end, ids, w.query.get("prefix"), func(change *cluster.FeedChange) error {
 		event := watch.EventOf(change)
 		if !w.events[event] || !strings.HasSuffix(change.Key, suffix) {
@@ -360,7 +364,10 @@ func (w *watcher) objectOf(ctx context.Context, t target, change *cluster.FeedCh
 	}
 	t.key = change.Key
 	d, err := w.detailsOfVersion(ctx, t, change.Version)
-	o.Size, o.ETag, o.Metadata, o.ContentType = change.Size, change.ETag, d.Metadata, d.Metadata["content-type"]
+	o.Size = change.Size
+	o.ETag = change.ETag
+	o.Metadata = d.Metadata
+	o.ContentType = d.Metadata["content-type"]
 	return o, err
 }
 

@@ -19,7 +19,8 @@ import (
 func (c *call) completeChecksum(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart, given s3.Checksum,
 ) (_ cluster.Checksum, size int64, _ error) {
-	algorithm, composite := s3.ChecksumAlgorithm(u.Template.Checksum.Algorithm), u.Template.Checksum.Composite
+	algorithm := s3.ChecksumAlgorithm(u.Template.Checksum.Algorithm)
+	composite := u.Template.Checksum.Composite
 	kind := strings.ToUpper(c.header("X-Amz-Checksum-Type"))
 	if kind != "" && kind != shownChecksum(u.Template.Checksum).Type() {
 		return cluster.Checksum{}, 0, invalidRequest("The upload was created using the " +
@@ -63,7 +64,8 @@ func (c *call) completeChecksum(
 		if given.Algorithm == s3.ChecksumNone && !ofParts.FullObject() {
 			return cluster.Checksum{}, size, nil
 		}
-		algorithm, composite = ofParts, given.Composite || !ofParts.FullObject()
+		algorithm = ofParts
+		composite = given.Composite || !ofParts.FullObject()
 	}
 	sum, err := s3.CombineChecksums(algorithm, composite, sums)
 	if err != nil {

@@ -51,10 +51,12 @@ func (g *Gateway) validateTargets(c *call, rules []notify.Rule) error {
 			continue
 		}
 		r := &rules[i]
-		name, reason := r.ARN, "The destination "+string(r.Kind)+" does not answer"
+		name := r.ARN
+		reason := "The destination " + string(r.Kind) + " does not answer"
 		switch {
 		case r.Kind == notify.Function:
-			name, reason = r.ARN+", null", "Not authorized to invoke function ["+r.ARN+"]"
+			name = r.ARN + ", null"
+			reason = "Not authorized to invoke function [" + r.ARN + "]"
 		case errors.Is(err, fault.NotFound):
 			reason = "The destination " + string(r.Kind) + " does not exist"
 		case errors.Is(err, fault.Denied):

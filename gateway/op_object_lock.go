@@ -63,7 +63,8 @@ func (c *call) passedRetention() ([]byte, error) {
 // newLocks adds the retention and the legal hold of a new version to attrs. They come from the
 // headers of the request, or from the default of the bucket.
 func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) {
-	mode, until := c.header("X-Amz-Object-Lock-Mode"), c.header("X-Amz-Object-Lock-Retain-Until-Date")
+	mode := c.header("X-Amz-Object-Lock-Mode")
+	until := c.header("X-Amz-Object-Lock-Retain-Until-Date")
 	hold := c.header("X-Amz-Object-Lock-Legal-Hold")
 	conf := attr(c.bkt.Attrs, cluster.AttrLock)
 	if mode == "" && until == "" && hold == "" && conf == nil {

@@ -108,9 +108,11 @@ func (g *Gateway) auditedChange(c *call, do func() ([]footprint.Effect, error)) 
 		_, err := do()
 		return err
 	}
-	log, shown := &g.settingLog, func(*cluster.Bucket) any { return nil }
+	log := &g.settingLog
+	shown := func(*cluster.Bucket) any { return nil }
 	if c.op.name == "PutBucketPolicy" || c.op.name == "DeleteBucketPolicy" {
-		log, shown = &g.policyLog, loggedPolicy
+		log = &g.policyLog
+		shown = loggedPolicy
 	}
 	done, err := log.admit(c)
 	if err != nil {
@@ -118,7 +120,9 @@ func (g *Gateway) auditedChange(c *call, do func() ([]footprint.Effect, error)) 
 	}
 	defer done()
 	e := c.planeRequest().AuditEntry()
-	e.Via, e.Action, e.Subject = "s3", c.op.name, c.bucket
+	e.Via = "s3"
+	e.Action = c.op.name
+	e.Subject = c.bucket
 	change, err := c.g.plane.Manager.Audit.Start(c.r.Context(), e)
 	if err != nil {
 		return err

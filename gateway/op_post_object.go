@@ -45,7 +45,8 @@ func (c *call) openForm() error {
 		return missingField("key")
 	}
 	if err := c.authenticateForm(); err != nil {
-		c.sig, c.who = nil, principal{}
+		c.sig = nil
+		c.who = principal{}
 		return err
 	}
 	return c.formHeaders()

@@ -15,7 +15,8 @@ import (
 // openFile makes the file of the form the body of the request. A large file stays in c.form.large,
 // and the body is empty until storeFile extends it.
 func (c *call) openFile() error {
-	form, most := c.form, int64(content.SmallBytes)
+	form := c.form
+	most := int64(content.SmallBytes)
 	if form.Size < 0 && c.r.ContentLength >= 0 {
 		most = min(most, c.r.ContentLength)
 		if err := c.keepMemory(most); err != nil {
@@ -28,10 +29,13 @@ func (c *call) openFile() error {
 	c.r.TransferEncoding = nil
 	switch small, err := file.Peek(int(most) + 1); err {
 	case nil:
-		form.large, c.r.Body, c.r.ContentLength = file, http.NoBody, 0
+		form.large = file
+		c.r.Body = http.NoBody
+		c.r.ContentLength = 0
 		return nil
 	case io.EOF:
-		c.r.Body, c.r.ContentLength = io.NopCloser(bytes.NewReader(small)), int64(len(small))
+		c.r.Body = io.NopCloser(bytes.NewReader(small))
+		c.r.ContentLength = int64(len(small))
 		return form.checkSize(c.r.ContentLength)
 	default:
 		return err

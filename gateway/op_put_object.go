@@ -58,8 +58,10 @@ func (g *Gateway) createObject(
 
 	// Give them their name.
 	e = m.entry(c.key)
-	e.Modified, e.Size = c.modified(), body.Size()
-	e.ETag, e.Checksum = to.ETag.Of(body), content.ChecksumOf(body.Checksum())
+	e.Modified = c.modified()
+	e.Size = body.Size()
+	e.ETag = to.ETag.Of(body)
+	e.Checksum = content.ChecksumOf(body.Checksum())
 	e, err = c.createVersion(to, kept, e, cond, event)
 	if err != nil {
 		return e, err
@@ -131,7 +133,8 @@ func (c *call) randomETags() bool {
 // while nothing of it was read.
 func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, error) {
 	to.ETag.Prepare(body)
-	ctx, store := c.r.Context(), c.g.content
+	ctx := c.r.Context()
+	store := c.g.content
 	c.size = body.Size()
 	if body.Size() > content.SmallBytes {
 		defer store.HashApart(body, body.Size())()

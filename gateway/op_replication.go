@@ -201,8 +201,9 @@ func retainsAll(b *cluster.Bucket) bool {
 
 // geoTarget reads the x-amz-geo-* headers. It returns nil when there are none.
 func (c *call) geoTarget() (t *replication.Target, secret string, err error) {
-	endpoint, key, secret := c.header("X-Amz-Geo-Endpoint"), c.header("X-Amz-Geo-Access-Key"),
-		c.header("X-Amz-Geo-Access-Secret")
+	endpoint := c.header("X-Amz-Geo-Endpoint")
+	key := c.header("X-Amz-Geo-Access-Key")
+	secret = c.header("X-Amz-Geo-Access-Secret")
 	if endpoint == "" && key == "" && secret == "" {
 		return nil, "", nil
 	}

@@ -111,7 +111,8 @@ func (c *call) admitControl(same access.Action) error {
 	t := c.target()
 	cond := c.conditionsOf(&t, c.op.needs)
 	r := c.accessRequest(&t, same)
-	r.Condition, r.Work = cond.values, &c.policyWork
+	r.Condition = cond.values
+	r.Work = &c.policyWork
 	if r.Caller.Identity != nil {
 		if d, why := r.AskIdentity(); byStatement(d, why) && cond.err == nil {
 			return c.refuseAs(c.notAuthorized(same.Name), &t, same, refusedByIdentity(why))
@@ -135,7 +136,8 @@ func (c *call) authorizeFirstTags() error {
 	if c.who.identity == nil {
 		return nil
 	}
-	allowed, silent := false, policy.Reason{}
+	allowed := false
+	silent := policy.Reason{}
 	for _, a := range [...]access.Action{tagResource, writeBucketTags} {
 		d, why, err := c.ownBucket(c.bucket, tagResource).askAccount(a)
 		if err != nil {
@@ -173,7 +175,8 @@ func (c *call) resourceTags() ([]s3.Tag, error) {
 	if err := bucketconf.CheckTags(doc.Tags); err != nil {
 		return nil, err
 	}
-	c.givenTags, c.tagsParsed = doc.Tags, true
+	c.givenTags = doc.Tags
+	c.tagsParsed = true
 	return doc.Tags, nil
 }
 

@@ -72,7 +72,8 @@ func (c *call) documentTags() ([]s3.Tag, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.givenTags, c.tagsParsed = tags, true
+	c.givenTags = tags
+	c.tagsParsed = true
 	return tags, nil
 }
 

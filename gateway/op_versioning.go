@@ -113,7 +113,8 @@ func (g *Gateway) listObjectVersions(c *call) error {
 		var ownerID cluster.UserID
 		for i, e := range page.Entries {
 			if id := c.ownerOf(e.Owner, e.Begun()); owner.ID == "" || ownerID != id {
-				ownerID, owner = id, c.shownUser(id)
+				ownerID = id
+				owner = c.shownUser(id)
 			}
 			v := s3.ListedVersion{
 				ListedObject: s3.ListedObject{
@@ -123,7 +124,8 @@ func (g *Gateway) listObjectVersions(c *call) error {
 				VersionID: versionID(e), Latest: e.Latest, DeleteMarker: e.DeleteMarker,
 			}
 			if e.Checksum.Algorithm != cluster.ChecksumNone {
-				v.Checksum, v.ChecksumType = algorithmName(e.Checksum.Algorithm), checksumType(e.Checksum)
+				v.Checksum = algorithmName(e.Checksum.Algorithm)
+				v.ChecksumType = checksumType(e.Checksum)
 			}
 			x.Version(&v, head.URLEncode)
 		}

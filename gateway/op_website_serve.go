@@ -137,7 +137,8 @@ type page struct {
 
 // sendPublic replies with the object with a key, if everybody may read it.
 func (g *Gateway) sendPublic(c *call, key string, p page) error {
-	c.key, c.page = key, &p
+	c.key = key
+	c.page = &p
 	if err := s3.CheckKey(key); err != nil {
 		return err
 	}
@@ -158,7 +159,8 @@ func (g *Gateway) sendPublic(c *call, key string, p page) error {
 
 // sendPage is sendObject for websites.
 func (g *Gateway) sendPage(ctx context.Context, c *call, e *cluster.Entry, data []byte) error {
-	to, failed := redirectOf(e.Headers), c.page.failed
+	to := redirectOf(e.Headers)
+	failed := c.page.failed
 	switch {
 	case c.page.folder != "":
 		return c.redirect(http.StatusFound, c.page.folder)
@@ -243,10 +245,14 @@ func (c *call) errorCode(e *s3.Error) {
 // replyErrorPage sends a page that describes an error.
 func (c *call) replyErrorPage(e *s3.Error, err error) error {
 	page := pages.Error{Status: e.Status}
-	page.Code, page.Message, page.RequestID, page.HostID = e.Code, e.Message, c.id, c.g.ids.host
+	page.Code = e.Code
+	page.Message = e.Message
+	page.RequestID = c.id
+	page.HostID = c.g.ids.host
 	page.Details = c.detailsOf(e, err)
 	if none, ok := errors.AsType[*noErrorDocument](err); ok {
-		page.Second, page.Key = none.second, none.key
+		page.Second = none.second
+		page.Key = none.key
 	}
 	html, err := page.HTML()
 	if err != nil {

@@ -16,7 +16,8 @@ func TestHosts(t *testing.T) {
 		}
 		return f
 	}
-	s3, web := []string{"s3.example.com"}, []string{"web.s3.example.com", "pages.example.com"}
+	s3 := []string{"s3.example.com"}
+	web := []string{"web.s3.example.com", "pages.example.com"}
 	both := front(s3, web)
 	for _, tc := range []struct {
 		front   *Front

@@ -68,7 +68,8 @@ func TestCORSOfBusyGateway(t *testing.T) {
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	allowed := func(e *s3.Error) string {
-		w, r := httptest.NewRecorder(), httptest.NewRequest("PUT", "/k", nil)
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest("PUT", "/k", nil)
 		r.Header.Set("Origin", "https://app.test")
 		s.gateway.answer(w, r, "box", func(_ *Gateway, c *call) error {
 			c.bucket = "box"

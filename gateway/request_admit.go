@@ -190,7 +190,8 @@ func (c *call) limitsOf(ctx context.Context, user cluster.UserID) (account.Effec
 	}
 	l, err := c.g.accounts.Limits(ctx, user)
 	if err == nil {
-		c.limitsUser, c.userLimits = user, l
+		c.limitsUser = user
+		c.userLimits = l
 	}
 	return l, err
 }
@@ -210,9 +211,13 @@ func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 	var paces *throttle.Paces
 	switch c.op.class {
 	case classGet:
-		transfer.Direction, transfer.Rate, paces = throttle.Out, l.Out, &c.w.paces
+		transfer.Direction = throttle.Out
+		transfer.Rate = l.Out
+		paces = &c.w.paces
 	case classPut:
-		transfer.Direction, transfer.Rate, paces = throttle.In, l.In, &c.body.Paces
+		transfer.Direction = throttle.In
+		transfer.Rate = l.In
+		paces = &c.body.Paces
 	}
 	if transfer.Rate == 0 {
 		return nil

@@ -53,7 +53,8 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 		"Content-Length: %d\r\n\r\n"
 	synctest.Test(t, func(t *testing.T) {
 		g, l, server := slowSite(t, 1)
-		g.admission.queue, g.admission.forms.Limit = fair.New(slots, 1<<30), slots
+		g.admission.queue = fair.New(slots, 1<<30)
+		g.admission.forms.Limit = slots
 		begun := time.Now()
 		conns := make([]net.Conn, idle)
 		for i := range conns {
@@ -88,9 +89,11 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 
 		// The first complete form took the slot of an idle one.
 		for i, conn := range conns {
-			want, cause := 503, "Too many forms"
+			want := 503
+			cause := "Too many forms"
 			if i > idle-slots {
-				want, cause = 400, ""
+				want = 400
+				cause = ""
 			}
 			if status, body := replyFrom(t, conn); status != want || !strings.Contains(body, cause) {
 				t.Errorf("idle connection %d got %d, want %d %s: %s", i, status, want, cause, body)

@@ -86,7 +86,8 @@ func (c *call) verifySignature() error {
 		c.who.anonymous = true
 		return nil
 	}
-	r, g := c.r, c.g
+	r := c.r
+	g := c.g
 	now := g.clock()
 	var err error
 	switch {
@@ -121,7 +122,8 @@ func (c *call) authenticateSTS() (err error) {
 	}
 	verify := c.g.verifier.VerifySTS
 	if c.sts.IAM {
-		c.op, verify = iamRequest, c.g.verifier.VerifyIAM
+		c.op = iamRequest
+		verify = c.g.verifier.VerifyIAM
 	}
 	if c.sts.NeedsFreshKey() {
 		c.req = *c.r.WithContext(account.WithoutStale(c.r.Context()))

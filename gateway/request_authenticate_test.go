@@ -32,7 +32,8 @@ func TestAuthenticate(t *testing.T) {
 		return "AWSAccessKeyId=" + alice + "&Expires=1175139620&Signature=" +
 			url.QueryEscape(sign("GET\n\n\n1175139620\n"+lines+"/box/key")) + params
 	}
-	anonymous, signed := principal{anonymous: true}, principal{user: 0xa11ce}
+	anonymous := principal{anonymous: true}
+	signed := principal{user: 0xa11ce}
 	get := operationNamed(t, "GetObject")
 	for _, tc := range []struct {
 		name, query   string
@@ -62,7 +63,8 @@ func TestAuthenticate(t *testing.T) {
 	} {
 		c := &call{g: g, r: httptest.NewRequest("GET", "/box/key?"+tc.query, nil), op: tc.op, inside: tc.inside,
 			sts: &controlplane.Form{}}
-		c.bucket, c.key = "box", "key"
+		c.bucket = "box"
+		c.key = "key"
 		c.r.Header.Set("Date", date)
 		if tc.authorization != nil {
 			c.r.Header["Authorization"] = tc.authorization
@@ -105,7 +107,8 @@ func TestTakeQueryHeaders(t *testing.T) {
 		{"signature", "X-Amz-Date=20260101T000000Z", nil, "", "PutObject", nil},
 	} {
 		c := &call{r: httptest.NewRequest("PUT", "/box/key", nil), op: operationNamed(t, "PutObject")}
-		c.bucket, c.key = "box", "key"
+		c.bucket = "box"
+		c.key = "key"
 		c.query, _ = parseQuery(tc.query)
 		if tc.sent != nil {
 			c.r.Header["X-Amz-Acl"] = tc.sent
@@ -128,7 +131,8 @@ func TestPayloadHeaderOfURL(t *testing.T) {
 	for list, want := range map[string]string{"host": "", "host;x-amz-content-sha256": s3.UnsignedPayload} {
 		c := &call{r: httptest.NewRequest("PUT", "/box/key", nil), op: operationNamed(t, "PutObject"),
 			sig: &s3.Signature{Version: 4, Presigned: true}, query: query{{"X-Amz-SignedHeaders", list}}}
-		c.bucket, c.key = "box", "key"
+		c.bucket = "box"
+		c.key = "key"
 		c.r.Header.Set("X-Amz-Content-Sha256", s3.UnsignedPayload)
 		if err := c.takeQueryHeaders(); err != nil || c.header("X-Amz-Content-Sha256") != want {
 			t.Errorf("%s: %v, and the headers are %v", list, err, c.r.Header)

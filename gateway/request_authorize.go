@@ -88,7 +88,8 @@ func (c *call) decide(t *target, a access.Action) (decision, error) {
 		return decision{}, errPolicyWork
 	}
 	cond := c.conditionsOf(t, a)
-	r.Condition, r.Work = cond.values, &c.policyWork
+	r.Condition = cond.values
+	r.Work = &c.policyWork
 	d := cond.decide(&r)
 	if cond.usedAddress && c.sentByPage(t) {
 		cond.stranger = true
@@ -130,10 +131,13 @@ func guardsOnlyVersion(t *target) bool {
 // decideAsNullVersion returns allowed, unless the bucket's policy denies the deletion of the
 // target's null version. No policy has to allow that.
 func (c *call) decideAsNullVersion(t target, allowed decision) (decision, error) {
-	t.version, t.versioned = s3.NullVersion, true
+	t.version = s3.NullVersion
+	t.versioned = true
 	cond := c.conditionsOf(&t, deleteKey)
 	r := c.accessRequest(&t, deleteKey)
-	r.Condition, r.Work, r.Caller.Identity = cond.values, &c.policyWork, nil
+	r.Condition = cond.values
+	r.Work = &c.policyWork
+	r.Caller.Identity = nil
 	if d := cond.decide(&r); d.Rule == access.PolicyDenies {
 		return d, cond.err
 	}
@@ -260,7 +264,8 @@ func (c *call) authorizeBucketList() error {
 	if err == nil && d == policy.Deny && why.Policy != nil {
 		return c.refuseAccount(c.op.needs, why)
 	}
-	c.fewBuckets, c.decision.why.Identity = d != policy.Allow, why
+	c.fewBuckets = d != policy.Allow
+	c.decision.why.Identity = why
 	return err
 }
 
@@ -522,7 +527,9 @@ func (c *call) decideObject(t *target, a access.Action, d decision, e *cluster.E
 	if d.Effect == access.Allowed { // also an owner that replaces a damaged ACL
 		return d, nil
 	}
-	d.onObject, d.owner, d.publicACL = true, t.settings.ObjectOwner(e.Owner, e.Begun()), list.Public()
+	d.onObject = true
+	d.owner = t.settings.ObjectOwner(e.Owner, e.Begun())
+	d.publicACL = list.Public()
 	return d, err
 }
 

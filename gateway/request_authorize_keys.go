@@ -320,7 +320,8 @@ func (f *conditions) lookup() *cluster.Entry {
 // requestTag returns the values of a key about the tags in the request: in x-amz-tagging, in
 // the document of PutObjectTagging, or on the source of a copy.
 func (f *conditions) requestTag(key string) []string {
-	tags, err := f.c.givenTags, error(nil)
+	tags := f.c.givenTags
+	err := error(nil)
 	switch {
 	case f.copied != nil:
 		tags, err = bucketconf.DecodeTags(attr(f.copied.Attrs, cluster.AttrTags))

@@ -194,13 +194,15 @@ func askFor(op *operation, feed string) ask {
 
 // asForm returns a form that alice has signed. It has the headers of Amazon as fields.
 func asForm(a ask) ask {
-	fields, rules := formField("key", "key"), `{"bucket":"box"},{"key":"key"}`
+	fields := formField("key", "key")
+	rules := `{"bucket":"box"},{"key":"key"}`
 	for _, h := range a.header[1:] {
 		name, value, _ := strings.Cut(strings.Replace(h, "X-Amz-Acl", "acl", 1), ": ")
 		if name == "X-Amz-Tagging" {
 			name, value = "tagging", documents["PutObjectTagging"]
 		}
-		fields, rules = fields+formField(name, value), rules+fmt.Sprintf(",{%q:%q}", name, value)
+		fields = fields + formField(name, value)
+		rules = rules + fmt.Sprintf(",{%q:%q}", name, value)
 	}
 	rules = `{"expiration":"2099-01-01T00:00:00Z","conditions":[` + rules + "]}"
 	rules = base64.StdEncoding.EncodeToString([]byte(rules))
@@ -208,7 +210,8 @@ func asForm(a ask) ask {
 	mac.Write([]byte(rules))
 	a.body = fields + formField("AWSAccessKeyId", alice) + formField("policy", rules) +
 		formField("signature", base64.StdEncoding.EncodeToString(mac.Sum(nil))) + formField("file", "x") + "--b--\r\n"
-	a.key, a.header = "-", append(a.header, "Content-Type: multipart/form-data; boundary=b")
+	a.key = "-"
+	a.header = append(a.header, "Content-Type: multipart/form-data; boundary=b")
 	return a
 }
 

@@ -371,7 +371,9 @@ func TestTagsInBody(t *testing.T) {
 		`"Condition":{"StringEquals":{"s3:RequestObjectTag/team":"red"}}}`
 	allowRed := policyOf(`{"Principal":"*",` + onlyRed)
 	denyRed := policyOf(`{"Principal":"*",` + strings.Replace(onlyRed, "Allow", "Deny", 1))
-	owner, friend, anonymous := principal{user: 1}, principal{user: 2}, principal{anonymous: true}
+	owner := principal{user: 1}
+	friend := principal{user: 2}
+	anonymous := principal{anonymous: true}
 	member := principal{user: 1, iamUser: 3, identity: identityOf(t, "{"+onlyRed)}
 	tag := func(team string) string {
 		return "<Tagging><TagSet><Tag><Key>team</Key><Value>" + team + "</Value></Tag></TagSet></Tagging>"
@@ -395,7 +397,8 @@ func TestTagsInBody(t *testing.T) {
 		{"operation without tags", "GetBucketTagging", "", owner, []cluster.Attribute{allowRed}, nil},
 	} {
 		c := callFor(t, g, tc.operation, tc.who, "", tc.attrs...)
-		c.r.Body, c.r.ContentLength = io.NopCloser(strings.NewReader(tc.body)), int64(len(tc.body))
+		c.r.Body = io.NopCloser(strings.NewReader(tc.body))
+		c.r.ContentLength = int64(len(tc.body))
 		if err := c.authorize(); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
@@ -497,7 +500,8 @@ func TestLateDecisions(t *testing.T) {
 		{"hidden object", friend, access.Allowed, missing(s3.ErrNoSuchKey), errHidden},
 	} {
 		c := callFor(t, g, "GetObject", principal{user: tc.user}, "")
-		c.settings, c.decision.Effect = &defaultSettings, tc.effect
+		c.settings = &defaultSettings
+		c.decision.Effect = tc.effect
 		c.bucketLimit.once.Do(func() { c.bucketLimit.err = s3.ErrSlowDown })
 		if err := tc.check(c); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)

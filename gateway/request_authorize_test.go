@@ -276,7 +276,8 @@ func TestConditionKeys(t *testing.T) {
 				g: s.gateway, bkt: &cluster.Bucket{Location: "venus"},
 				r: httptest.NewRequest(http.MethodGet, "/box/key", nil), who: principal{anonymous: true},
 			}
-			c.bucket, c.key = "box", "key"
+			c.bucket = "box"
+			c.key = "key"
 			b(c)
 			return condition(t, c, tc.operator, tc.key, tc.value)
 		}
@@ -345,7 +346,8 @@ func TestSettingsCache(t *testing.T) {
 		t.Errorf("decoded again: %v", err)
 	}
 	changed := *b
-	changed.Epoch, changed.Attrs = 2, []cluster.Attribute{
+	changed.Epoch = 2
+	changed.Attrs = []cluster.Attribute{
 		{ID: cluster.AttrOwnership, Value: access.BucketOwnerEnforced.Encode()},
 	}
 	if r, err := s.gateway.settingsOf(&changed); err != nil || r.Ownership != access.BucketOwnerEnforced {

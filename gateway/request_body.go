@@ -62,7 +62,9 @@ func (c *call) gatherUnsized() error {
 	case len(b) > maxUnsizedBody:
 		return s3.ErrMissingContentLength
 	}
-	c.req.TransferEncoding, c.req.ContentLength, c.req.Body = nil, int64(len(b)), io.NopCloser(bytes.NewReader(b))
+	c.req.TransferEncoding = nil
+	c.req.ContentLength = int64(len(b))
+	c.req.Body = io.NopCloser(bytes.NewReader(b))
 	return nil
 }
 

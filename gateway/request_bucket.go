@@ -249,7 +249,8 @@ func (c *call) renewBucket(ctx context.Context) error {
 	if b.ID == c.bkt.ID || c.fresh {
 		return fault.New(fault.Unavailable, "bucket %s is being deleted", c.bucket)
 	}
-	c.bkt, c.fresh = b, true
+	c.bkt = b
+	c.fresh = true
 	return c.authorize()
 }
 

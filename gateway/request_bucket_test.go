@@ -46,7 +46,8 @@ func TestBucketCacheRevalidates(t *testing.T) {
 	look(0, 1, 0)
 	look(1, 0, 0)
 	b := s.cluster.buckets["box"]
-	b.Epoch, b.Versioning = 4, cluster.VersioningEnabled
+	b.Epoch = 4
+	b.Versioning = cluster.VersioningEnabled
 	s.cluster.buckets["box"] = b
 	look(1, 0, 0)
 	now = now.Add(bucketTTL)
@@ -55,7 +56,8 @@ func TestBucketCacheRevalidates(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	// A new bucket with the same name is not the same, even with the same epoch.
-	b.ID, b.Versioning = 8, cluster.Unversioned
+	b.ID = 8
+	b.Versioning = cluster.Unversioned
 	s.cluster.buckets["box"] = b
 	now = now.Add(bucketTTL)
 	look(0, 0, 1)
@@ -68,7 +70,8 @@ func TestBucketCacheRevalidates(t *testing.T) {
 		t.Errorf("%d records of %d bytes are kept", len(s.gateway.buckets.m), s.gateway.buckets.bytes)
 	}
 	// A record with an older epoch does not replace a newer one.
-	newer, older := &cluster.Bucket{Name: "x", ID: 1, Epoch: 5}, &cluster.Bucket{Name: "x", ID: 1, Epoch: 4}
+	newer := &cluster.Bucket{Name: "x", ID: 1, Epoch: 5}
+	older := &cluster.Bucket{Name: "x", ID: 1, Epoch: 4}
 	s.gateway.buckets.put(newer, now)
 	s.gateway.buckets.put(older, now)
 	if got := s.gateway.buckets.get("x", now); got != newer {

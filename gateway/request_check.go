@@ -208,7 +208,8 @@ func (c *call) writes() bool {
 }
 
 func (c *call) checkHeader(name string, values []string, writes bool) error {
-	refused, rule := slices.Contains(refusedHeaders, name), headerRule{}
+	refused := slices.Contains(refusedHeaders, name)
+	rule := headerRule{}
 	if writes && !refused {
 		var known bool
 		rule, known = writeHeaders[name]

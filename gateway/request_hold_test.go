@@ -115,7 +115,8 @@ func holding(t *testing.T, call string, o Options) (*Gateway, *outage) {
 	away := &outage{fakeCluster: newFake(1), over: make(chan struct{})}
 	away.call.Store(call)
 	away.buckets["box"] = cluster.Bucket{Name: "box", ID: 7, Owner: 1, Epoch: 1}
-	o.Topology, o.EmbedBytes = away, -1
+	o.Topology = away
+	o.EmbedBytes = -1
 	o.Accounts = fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
 	g, err := New(o)
 	if err != nil {
@@ -272,7 +273,8 @@ func TestHeldClientLeaves(t *testing.T) {
 	for _, kind := range []string{"plain", "TLS", "PROXY", "FastCGI", "commit", "under way"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			o, call := Options{HoldFor: hold.MaxLimit}, "GetBucket"
+			o := Options{HoldFor: hold.MaxLimit}
+			call := "GetBucket"
 			switch kind {
 			case "TLS":
 				o.TLS = &tls.Config{Certificates: certificates.TLS.Certificates}

@@ -38,7 +38,8 @@ func (c *call) watchKey() {
 	}
 	w.lookup = c.g.lookup
 	w.next.Store(int64(conn.Elapsed() + recheckEvery))
-	c.body.Guard, c.w.guard = w, w
+	c.body.Guard = w
+	c.w.guard = w
 }
 
 // Check returns an error if the key is disabled. A key that cannot be looked up ends no transfer.

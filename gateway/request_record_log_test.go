@@ -21,7 +21,8 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 	s := newSite(t, 1)
 	var logged bytes.Buffer
 	log := slog.New(slog.NewJSONHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	s.gateway.recorder.accessLog, s.gateway.log = log, log
+	s.gateway.recorder.accessLog = log
+	s.gateway.log = log
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	const leak = "5ec7e7"
 	sig := strings.Repeat(leak, 10)

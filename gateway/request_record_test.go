@@ -112,7 +112,8 @@ func TestUsageIsBounded(t *testing.T) {
 	for _, name := range []string{"bucket", "user"} {
 		got := usageOf(t, reg, "ostor_s3gw_"+name+"_req_total")
 		bytes := usageOf(t, reg, "ostor_s3gw_"+name+"_bytes_total")
-		sum, out := 0.0, 0.0
+		sum := 0.0
+		out := 0.0
 		for _, v := range got {
 			sum += v
 		}

@@ -36,7 +36,8 @@ func (g *Gateway) recordRequest(c *call, start, replied time.Time, status int) {
 		Bucket: c.bucket, Key: c.key, Status: status, Received: c.body.Bytes, Sent: c.w.bytes,
 		Client: c.r.RemoteAddr, Agent: c.header("User-Agent"), Sender: c.tracedSender()}}
 	if c.op != nil && c.op.class == classList && c.key == "" {
-		e.Key, e.Lists = c.query.get("prefix"), true
+		e.Key = c.query.get("prefix")
+		e.Lists = true
 	}
 	e.Lasting = !failed && c.outlastsKey()
 	if c.copied != nil {
@@ -134,7 +135,8 @@ func (c *call) describeFailure(r *requests.Request) {
 	default:
 		cause := c.refused.err
 		e := errorFor(cause)
-		r.Code, r.Message = e.Code, e.Message
+		r.Code = e.Code
+		r.Message = e.Message
 		if e.Status == http.StatusNotFound { // frequent, and the error says it all
 			return
 		}

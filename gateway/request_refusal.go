@@ -46,7 +46,8 @@ func (r *refused) addKey(i int, err error) {
 	defer r.mu.Unlock()
 	r.keys++
 	if r.keyErr == nil || i < r.first {
-		r.first, r.keyErr = i, err
+		r.first = i
+		r.keyErr = err
 	}
 }
 
@@ -61,7 +62,8 @@ func (c *call) explanation() (x explained) {
 		err, t, x.keys = c.refused.keyErr, c.targetKey(first.Key, first.VersionID), c.refused.keys
 	}
 	if c.op != nil && c.op.needs.Name != "" {
-		x.action, x.resource = c.op.needs.NameFor(t.versioned), resourceARN(c.bucket, t.key)
+		x.action = c.op.needs.NameFor(t.versioned)
+		x.resource = resourceARN(c.bucket, t.key)
 	}
 	x.sender = c.tracedSender()
 	if k, ok := errors.AsType[*keyRefusal](err); ok {
@@ -76,9 +78,11 @@ func (c *call) explanation() (x explained) {
 		x.reason = "The secret key is right, but a signed chunk of the body is not. The body was changed on its " +
 			"way, or the client signs chunks wrongly."
 	case errors.Is(err, objectkey.ErrKeyDenied):
-		x.reason, x.private = reasonKeyDenied, !c.isInsider(nil)
+		x.reason = reasonKeyDenied
+		x.private = !c.isInsider(nil)
 	case errors.Is(err, objectkey.ErrCustomerBlocked):
-		x.reason, x.private = "The encryption settings of the bucket block SSE-C.", !c.isInsider(nil)
+		x.reason = "The encryption settings of the bucket block SSE-C."
+		x.private = !c.isInsider(nil)
 	}
 	return x
 }
@@ -139,7 +143,8 @@ func (c *call) explainRefusal(r *refusal, x *explained) {
 	}
 	resource := resourceARN(r.bucket.Name, r.key)
 	if !x.private { // otherwise even the step that failed says too much
-		x.action, x.resource = r.action, resource
+		x.action = r.action
+		x.resource = resource
 	}
 	what := r.action
 	if resource != resourceARN(c.bucket, c.key) { // the source of a copy, or one of several keys

@@ -81,7 +81,8 @@ func refusedByIdentity(why policy.Reason) decision {
 // that key.
 func (c *call) refuseMissing(t *target, listing decision) error {
 	r := c.refuseAs(errHidden, &target{bucket: t.bucket, settings: t.settings}, listKeys, listing)
-	r.reason, r.hidden = "The key or version does not exist, which the caller may only learn with s3:ListBucket.", true
+	r.reason = "The key or version does not exist, which the caller may only learn with s3:ListBucket."
+	r.hidden = true
 	if c.isToldWhy(t.bucket) {
 		r.error = c.mayNotList(t, &listing)
 	}
@@ -95,7 +96,8 @@ func (c *call) hideExistence(t *target, r *refusal) error {
 	}
 	switch listing, err := c.decideListing(t); {
 	case err != nil:
-		r.error, r.hidden = s3.ErrAccessDenied, true
+		r.error = s3.ErrAccessDenied
+		r.hidden = true
 	case listing.Effect != access.Allowed:
 		r.hidden = true
 		if c.isToldWhy(t.bucket) {
@@ -160,7 +162,8 @@ func (c *call) mayNot(action, bucket, key string) string {
 
 // context returns the end of a message: which kind of policy has refused an action.
 func (d *decision) context(action string) string {
-	own, kind := d.why.Identity, "resource-based policy"
+	own := d.why.Identity
+	kind := "resource-based policy"
 	if d.Rule == access.IdentityDenies && d.why.Denier.IsZero() {
 		kind = own.Layer.Kind.String()
 	}

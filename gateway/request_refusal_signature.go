@@ -50,7 +50,8 @@ func (c *call) refuseKey(err error) error {
 	}
 	ctx, cancel := context.WithTimeout(hold.Without(c.r.Context()), ownerWait)
 	defer cancel()
-	cred, unknown := s3.Credential{}, err
+	cred := s3.Credential{}
+	unknown := err
 	if isAboutRequest(err) {
 		lookup := c.lookup()
 		if c.form != nil {
@@ -66,9 +67,12 @@ func (c *call) refuseKey(err error) error {
 		parent = e.Parent
 		cred, unknown = c.g.accounts.Identity(ctx, e.User)
 		if unknown != nil { // the user is disabled too
-			cred, unknown = s3.Credential{UserID: uint64(e.Account), Email: e.Name}, nil
+			cred = s3.Credential{UserID: uint64(e.Account), Email: e.Name}
+			unknown = nil
 			if e.User != e.Account {
-				cred.Email, cred.Member, cred.MemberEmail = "", uint64(e.User), e.Name
+				cred.Email = ""
+				cred.Member = uint64(e.User)
+				cred.MemberEmail = e.Name
 			}
 		}
 	}
@@ -100,7 +104,8 @@ func (c *call) namedKey() string {
 	case sigv2.InHeader(c.r):
 		v2 = strings.TrimPrefix(header[:max(strings.LastIndexByte(header, ':'), 0)], "AWS ")
 	case c.form != nil && c.form.Form != nil:
-		v4, v2 = c.form.Get("x-amz-credential"), c.form.Get("awsaccesskeyid")
+		v4 = c.form.Get("x-amz-credential")
+		v2 = c.form.Get("awsaccesskeyid")
 	}
 	for range 4 { // date, region, service and terminator; the key itself may have slashes
 		v4 = v4[:max(strings.LastIndexByte(v4, '/'), 0)]
@@ -161,7 +166,8 @@ func (c *call) clockReason(err error) string {
 			return ""
 		}
 	}
-	skew, side := signed.Sub(c.g.clock()), "ahead of"
+	skew := signed.Sub(c.g.clock())
+	side := "ahead of"
 	if skew < 0 {
 		side = "behind"
 	}

@@ -358,7 +358,8 @@ func TestWrongSignatureIsExplained(t *testing.T) {
 				"X-Amz-Signature=" + strings.Repeat("0", 64)
 		}, "AccessDenied", "The presigned URL expired at 2020-01-01T00:01:00Z"},
 	} {
-		s.proxy, s.gateway.clock = tc.proxy, time.Now
+		s.proxy = tc.proxy
+		s.gateway.clock = time.Now
 		got, x := s.ask(ask{method: "GET", target: "/box/a//b", host: "store.test:9000",
 			header: []string{"X-Amz-Meta-A: hidden"}})
 		if got.code() != tc.code || !strings.Contains(x.reason, tc.reason) || strings.Contains(x.reason, "hidden") ||

@@ -98,10 +98,12 @@ func notImplemented(what string) *s3.Error {
 // cuts the connection.
 func (c *call) fail(err error) {
 	e := errorFor(err)
-	c.failure, c.refused.err = e.Code, err
+	c.failure = e.Code
+	c.refused.err = err
 	switch {
 	case c.clientLeft() && (c.w.begun() || e.Status >= http.StatusInternalServerError):
-		c.failure, c.outcome = "", statusClientGone
+		c.failure = ""
+		c.outcome = statusClientGone
 	case c.w.begun():
 		c.outcome = e.Status
 	}
@@ -295,7 +297,8 @@ func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 const fullEvery = 10 * time.Second
 
 func (g *Gateway) mayWarnFull() bool {
-	now, last := g.clock().UnixNano(), g.recorder.warnedFull.Load()
+	now := g.clock().UnixNano()
+	last := g.recorder.warnedFull.Load()
 	return time.Duration(now-last) >= fullEvery && g.recorder.warnedFull.CompareAndSwap(last, now)
 }
 

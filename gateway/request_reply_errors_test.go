@@ -16,7 +16,8 @@ func TestErrorDetails(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "body"})
 	now := time.Now().UTC()
-	zeros, stamp := strings.Repeat("0", 64), now.Format("20060102T150405Z")
+	zeros := strings.Repeat("0", 64)
+	stamp := now.Format("20060102T150405Z")
 	scope := now.Format("20060102") + "/us-east-1/s3/aws4_request"
 	bent := "Authorization: AWS4-HMAC-SHA256 Credential=" + alice + "/" + scope +
 		",SignedHeaders=host;x-amz-content-sha256;x-amz-date%s,Signature=" + zeros

@@ -201,16 +201,19 @@ type address struct {
 // bucket ends at the first slash. Everything after it is the key, with one level of %XX removed.
 func addressOf(r *http.Request, hosted string) (address, error) {
 	a := address{hosted: hosted}
-	path, escaped := r.URL.Path, false
+	path := r.URL.Path
+	escaped := false
 	if r.URL.RawPath != "" {
-		path, escaped = r.URL.RawPath, true
+		path = r.URL.RawPath
+		escaped = true
 	}
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok {
 		return a, s3.ErrInvalidURI
 	}
 	if hosted != "" {
-		a.bucket, a.key = hosted, rest
+		a.bucket = hosted
+		a.key = rest
 	} else {
 		a.bucket, a.key, _ = strings.Cut(rest, "/")
 		if a.bucket == "" && a.key != "" {
@@ -335,7 +338,8 @@ func newRoutingTable(rows []operation) *routingTable {
 func (t *routingTable) place(request string) **choice {
 	method, target, _ := strings.Cut(request, " ")
 	path, subresource, _ := strings.Cut(target, "?")
-	i, m := -1, methodIndex(method)
+	i := -1
+	m := methodIndex(method)
 	switch path {
 	case "/":
 		i = 0
@@ -414,14 +418,16 @@ func (o *operation) isGiven(h http.Header, q query) bool {
 // /bucket/key?policy would write an object. A parameter that is no sub-resource at all is an option
 // of an operation, or means nothing to S3: see checkParameter.
 func (t *routingTable) subresource(l *level, q query) (*byMethod, error) {
-	ops, found := &l.plain, ""
+	ops := &l.plain
+	found := ""
 	for i := range q {
 		name := q[i].name
 		if sub := l.subresources[name]; sub != nil {
 			if found != "" {
 				return nil, invalidArgument("Conflicting query string parameters: " + found + ", " + name)
 			}
-			ops, found = sub, name
+			ops = sub
+			found = name
 			continue
 		}
 		for other := range t.levels {

@@ -41,7 +41,8 @@ func TestServeAndShutdown(t *testing.T) {
 	client.want(200, "", ask{method: "PUT", target: "/box"})
 	client.want(200, "", ask{method: "PUT", target: "/box/key", body: "body"})
 
-	reading, goOn := make(chan struct{}), make(chan struct{})
+	reading := make(chan struct{})
+	goOn := make(chan struct{})
 	c.onRead = func(cluster.Link) error {
 		close(reading)
 		<-goOn

@@ -96,10 +96,12 @@ func TestReadersOfRealSockets(t *testing.T) {
 	check := func(way, client string) error {
 		g := slowGateway(t, large)
 		log := make(records, 1)
-		g.conns.Readers, g.recorder.accessLog = limits, slog.New(slog.NewTextHandler(log, nil))
+		g.conns.Readers = limits
+		g.recorder.accessLog = slog.New(slog.NewTextHandler(log, nil))
 		if way == "TLS" {
 			g.conns.TLS = rpctest.NewAuthority(t).Config(t)
-			g.conns.TLS.ClientAuth, g.conns.TLS.VerifyConnection = tls.NoClientCert, nil
+			g.conns.TLS.ClientAuth = tls.NoClientCert
+			g.conns.TLS.VerifyConnection = nil
 		}
 		server := Serve(&pipes{done: make(chan struct{})}, g)
 		defer func() { _ = server.Shutdown(context.Background()) }()
@@ -151,7 +153,8 @@ func TestReadersOfRealSockets(t *testing.T) {
 		}
 		return nil
 	}
-	results, started := make(chan error), 0
+	results := make(chan error)
+	started := 0
 	for _, way := range []string{"HTTP", "TLS", "FastCGI", "another handler"} {
 		for _, client := range []string{"is steady", "reads nothing", "leaves"} {
 			started++

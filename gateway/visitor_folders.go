@@ -132,7 +132,8 @@ func (c *call) rightsIn(t target, prefix string) (access.Folder, error) {
 	const anyName = "0"
 	var failed error
 	allows := func(a access.Action, key string, listed ...string) bool {
-		t.key, c.assumed = key, map[string][]string{"s3:prefix": listed, "s3:delimiter": {"/"}}
+		t.key = key
+		c.assumed = map[string][]string{"s3:prefix": listed, "s3:delimiter": {"/"}}
 		d, err := c.decide(&t, a)
 		c.assumed = nil
 		if err != nil {

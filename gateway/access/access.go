@@ -219,7 +219,8 @@ func (r *Request) askPolicy(user, owner string) policy.Decision {
 		return policy.None
 	}
 	q := r.PolicyRequest()
-	q.User, q.Owner = user, owner
+	q.User = user
+	q.Owner = owner
 	q.Condition = r.Caller.ConditionFor(r.Settings.Policy, r.Owner, r.Condition)
 	d := r.Settings.Policy.Decide(&q)
 	r.Why.Denier = q.Denier()

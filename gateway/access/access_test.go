@@ -58,13 +58,15 @@ func statementFor(t *testing.T, effect, principal, action string) *policy.Policy
 // TestRules has a case for each rule, and for each pair of rules whose order matters.
 func TestRules(t *testing.T) {
 	t.Parallel()
-	nobody, logs := Caller{Anonymous: true}, Caller{Service: LogDelivery}
+	nobody := Caller{Anonymous: true}
+	logs := Caller{Service: LogDelivery}
 	denyAll, allowAll := statement(t, "Deny", "*"), statement(t, "Allow", "*")
 	allowWrites := statement(t, "Allow", "s3:PutObject")
 	toZero := statementFor(t, "Allow", `"Principal":{"AWS":"0000000000000000"}`, "s3:*")
 	toLogs := statementFor(t, "Allow", `"Principal":{"Service":"`+LogDelivery+`"}`, "s3:*")
 	othersDenied := statementFor(t, "Deny", `"NotPrincipal":{"AWS":"`+friend.String()+`"}`, "s3:*")
-	public, empty := canned(t, "public-read-write"), acl.ACL{}
+	public := canned(t, "public-read-write")
+	empty := acl.ACL{}
 	users := canned(t, "authenticated-read")
 	fullControl := acl.ACL{{Grantee: acl.Grantee{Kind: acl.User, User: uint64(friend)}, Permission: acl.FullControl}}
 	for _, tc := range []struct {
@@ -188,7 +190,8 @@ func TestMembers(t *testing.T) {
 	names := func(user cluster.UserID) *policy.Policy {
 		return statementFor(t, "Allow", `"Principal":{"AWS":"`+user.String()+`"}`, "s3:*")
 	}
-	all, read := layer(`"Allow","Action":"s3:*"`), layer(`"Allow","Action":"s3:GetObject"`)
+	all := layer(`"Allow","Action":"s3:*"`)
+	read := layer(`"Allow","Action":"s3:GetObject"`)
 	noTags := layer(`"Deny","Action":"s3:GetObjectTagging"`)
 	for _, tc := range []struct {
 		name     string
@@ -392,7 +395,8 @@ func TestVersions(t *testing.T) {
 
 func TestDecideObject(t *testing.T) {
 	t.Parallel()
-	public, nothing := canned(t, "public-read"), acl.ACL{}
+	public := canned(t, "public-read")
+	nothing := acl.ACL{}
 	for _, tc := range []struct {
 		name   string
 		caller Caller

@@ -149,7 +149,8 @@ func TestReplaceLostKeys(t *testing.T) {
 	t.Parallel()
 	f := newFake()
 	old := open(t, f)
-	first, second := create(t, old, "first@example.com"), create(t, old, "second@example.com")
+	first := create(t, old, "first@example.com")
+	second := create(t, old, "second@example.com")
 	if _, err := old.GenerateKey(t.Context(), second.ID); err != nil {
 		t.Fatal(err)
 	}
@@ -462,7 +463,8 @@ func TestGolden(t *testing.T) {
 	}
 	newer.KeySets = []keySetRecord{{Name: "backup", Keys: []keyRecord{{AccessKey: "minio", Created: newer.Created,
 		Expires: newer.Created.Add(time.Hour), SealedSecret: make([]byte, nonceBytes+minSecret+tagBytes)}}}}
-	newer.Account, newer.Groups = 0xd866d9d114cc3d21, []string{"readers", "writers"}
+	newer.Account = 0xd866d9d114cc3d21
+	newer.Groups = []string{"readers", "writers"}
 	newer.Policy = json.RawMessage(`{"Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}}`)
 	newer.Trusts = []Trust{{User: "d866d9d114cc3d22"}, {Issuer: "https://login.example.com", Audience: "ostor",
 		Claims: map[string]string{"sub": "alice"}}}
@@ -537,7 +539,8 @@ func BenchmarkLookup(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	ctx, key := context.Background(), u.Keys[0].AccessKey
+	ctx := context.Background()
+	key := u.Keys[0].AccessKey
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := a.Lookup(ctx, key); err != nil {

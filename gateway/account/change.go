@@ -175,7 +175,8 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 	if err := a.settleFirstUser(ctx); err != nil {
 		return err
 	}
-	wasDisabled, wait := false, MaxTTL
+	wasDisabled := false
+	wait := MaxTTL
 	if _, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
 		if u.Details != nil { // an IAM user owns nothing, and a customer may have made thousands
 			wait = 0
@@ -324,7 +325,8 @@ func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster
 			return nil, errChanged(id)
 		}
 		u.sealingKey = a.sealer.newest()
-		before, was := u.indexNames(), a.stateOf(u)
+		before := u.indexNames()
+		was := a.stateOf(u)
 		if err := f(u); err != nil {
 			return nil, err
 		}

@@ -51,7 +51,8 @@ func (c *customerPolicies) keep(t customerText, parsed *policy.Policy, now time.
 	defer c.mu.Unlock()
 	if c.swept.isDue(now) {
 		old := c.m
-		c.m, c.spent = map[customerText]cachedPolicy{}, map[entity.ID]int{}
+		c.m = map[customerText]cachedPolicy{}
+		c.spent = map[entity.ID]int{}
 		for t, p := range old {
 			if now.Sub(p.read) <= MaxTTL+MaxStale {
 				c.m[t] = p

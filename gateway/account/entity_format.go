@@ -112,7 +112,10 @@ func (u *userRecord) entity() *entity.Entity {
 func (u *userRecord) adopt(e *entity.Entity) {
 	d := e.Details
 	d.Suspended = d.Suspended && !e.Locked
-	u.Disabled, u.Policy, u.Groups, u.Details = e.Disabled(), e.ProviderPolicy, e.ProviderGroups, &d
+	u.Disabled = e.Disabled()
+	u.Policy = e.ProviderPolicy
+	u.Groups = e.ProviderGroups
+	u.Details = &d
 	u.Roles = e.AdminRoles
 	switch {
 	case d.Kind == entity.Role:

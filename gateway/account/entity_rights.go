@@ -58,7 +58,8 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.En
 			c.Identity = c.Identity.With(policy.Layer{Of: "a user with more than 256 KiB of policies"})
 			return nil
 		}
-		layer.Policies, todo = append(layer.Policies, r.policies...), append(todo, r.attached...)
+		layer.Policies = append(layer.Policies, r.policies...)
+		todo = append(todo, r.attached...)
 	}
 	if e.Boundary == 0 {
 		return nil

@@ -115,7 +115,8 @@ func footprintOf(e *entity.Entity) footprint.Print {
 // footprint returns the print of a user and their keys.
 func (u *userRecord) footprint() footprint.Print {
 	e := u.entity()
-	t, p := thingOf(e), footprintOf(e)
+	t := thingOf(e)
+	p := footprintOf(e)
 	p.Add(footprint.Spot{Thing: t, Part: "operator-policy"}, u.Policy)
 	p.Add(footprint.Spot{Thing: t, Part: "operator-groups"}, u.Groups)
 	p.Add(footprint.Spot{Thing: t, Part: "roles"}, u.Roles)

@@ -231,7 +231,9 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 	if err != nil {
 		return nil, fmt.Errorf("account: user record %s: %w", name, err)
 	}
-	u, version, err := &userRecord{}, 0, control.ErrVersion
+	u := &userRecord{}
+	version := 0
+	err = control.ErrVersion
 	for version < len(userKinds) && errors.Is(err, control.ErrVersion) {
 		err = control.Decode(b, userKinds[version], u)
 		version++

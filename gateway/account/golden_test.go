@@ -29,9 +29,11 @@ func TestGoldenToken(t *testing.T) {
 	t.Parallel()
 	s := goldentest.Full[session]()
 	checkToken(t, "token-2", s)
-	s.Tags, s.SourceIdentity = nil, ""
+	s.Tags = nil
+	s.SourceIdentity = ""
 	checkToken(t, "token-after", s)
-	s.After, s.ParentCreated = 0, 0
+	s.After = 0
+	s.ParentCreated = 0
 	checkToken(t, "token-signed-in", s)
 	s.SignedIn = 0
 	checkToken(t, "token-role", s)
@@ -43,7 +45,8 @@ func TestGoldenToken(t *testing.T) {
 
 func checkToken(t *testing.T, name string, s *session) {
 	t.Helper()
-	key, salt := make([]byte, KeyBytes), make([]byte, saltBytes)
+	key := make([]byte, KeyBytes)
+	salt := make([]byte, saltBytes)
 	s.Policy = json.RawMessage(`{"Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}}`)
 	s.Proof = proofOf("secret")
 	fields, err := json.Marshal(s)

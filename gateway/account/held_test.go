@@ -22,7 +22,8 @@ func TestHeldLookups(t *testing.T) {
 		f := newFake()
 		known, unknown := open(t, f), open(t, f)
 		u := create(t, known, "a@example.com")
-		key, ctx := u.Keys[0].AccessKey, hold.With(t.Context(), patient{})
+		key := u.Keys[0].AccessKey
+		ctx := hold.With(t.Context(), patient{})
 		if _, err := known.Lookup(ctx, key); err != nil {
 			t.Fatal(err)
 		}

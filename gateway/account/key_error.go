@@ -41,7 +41,8 @@ func (s *session) ended(err error) error {
 	if cause, ok := errors.AsType[*KeyError](err); ok {
 		e := KeyError{Err: cause.Err, User: s.User, Parent: s.Parent, Reason: ended + cause.Reason}
 		if cause.User == s.User {
-			e.Account, e.Name = cause.Account, cause.Name
+			e.Account = cause.Account
+			e.Name = cause.Name
 		} else { // the cause may tell of another account
 			e.Reason = ended + "One of them is disabled or has expired."
 		}

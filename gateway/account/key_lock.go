@@ -38,7 +38,8 @@ func (a *Accounts) SetKeyDisabled(ctx context.Context, id cluster.UserID, access
 		if k == nil {
 			return errNoKey(id, accessKey)
 		}
-		k.Inactive, k.locked = disabled, disabled
+		k.Inactive = disabled
+		k.locked = disabled
 		return nil
 	})
 	return err
@@ -74,7 +75,8 @@ func (a *Accounts) ReissueKey(ctx context.Context, id cluster.UserID, r Reissue)
 		if set != nil {
 			keys = &set.Keys
 		}
-		old.Inactive, old.locked = true, true
+		old.Inactive = true
+		old.locked = true
 		made = a.makeKey(u, keys, n) // while the old key is there, so that the new one gets another name
 		if IsGenerated(r.AccessKey) || len(*keys) > maxKeys {
 			*keys = slices.DeleteFunc(*keys, func(k keyRecord) bool { return k.AccessKey == r.AccessKey })

@@ -15,7 +15,8 @@ import (
 // operator.
 func TestLockStaysWithItsKey(t *testing.T) {
 	t.Parallel()
-	f, ctx := newFake(), t.Context()
+	f := newFake()
+	ctx := t.Context()
 	a := open(t, f)
 	u := create(t, a, "u@example.com")
 	_, err := a.AddAccount(ctx, u.ID, NewAccount{Name: "app", Keys: []NewKey{{AccessKey: "one"}, {AccessKey: "two"}}})
@@ -31,7 +32,9 @@ func TestLockStaysWithItsKey(t *testing.T) {
 		if other, _ := tx.Root().Key("two"); !k.Locked || other.Locked {
 			t.Fatalf("the keys are %+v", tx.Root().Keys)
 		}
-		k.Description, k.Inactive, k.Locked = "changed", false, !unlock
+		k.Description = "changed"
+		k.Inactive = false
+		k.Locked = !unlock
 		must.Succeed(t, tx.SetKey(tx.Root(), k))
 		must.Succeed(t, tx.Commit(ctx))
 		if _, err := a.Lookup(ctx, "one"); (err == nil) != unlock {

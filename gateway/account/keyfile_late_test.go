@@ -15,7 +15,8 @@ func TestKeyOutlastsFailedCalls(t *testing.T) {
 	const name, changes = "control/cluster.key", 7
 	for first := range changes {
 		for second := range changes {
-			under, stuck := memfs.New(), new(faultfs.Stuck)
+			under := memfs.New()
+			stuck := new(faultfs.Stuck)
 			if err := under.MkdirAll("control"); err != nil {
 				t.Fatal(err)
 			}

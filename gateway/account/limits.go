@@ -190,7 +190,8 @@ func (a *Accounts) sharedLimits(ctx context.Context, id cluster.UserID, old *cac
 		if next.err != nil {
 			next.last = old.last
 			if now.Before(old.last) {
-				next.Defaults, next.err = old.Defaults, nil
+				next.Defaults = old.Defaults
+				next.err = nil
 			} else {
 				next.until = a.now().Add(retryAfter) // reading may have taken longer than that
 			}

@@ -153,7 +153,9 @@ func (a *Accounts) lookup(ctx context.Context, cache *lookupCache, key string, c
 		}
 	case errors.Is(err, s3.ErrInvalidAccessKeyID):
 	case known && isAway(err):
-		next.credential, next.err, next.last = old.credential, nil, old.last
+		next.credential = old.credential
+		next.err = nil
+		next.last = old.last
 		next.credential.Stale = true
 	default:
 		return f.credential, err
@@ -206,8 +208,10 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 		f.credential.AdminRoles = nil
 	}
 	f.expires = k.Expires
-	f.credential.AccessKey, f.credential.Expiring = key, !k.Expires.IsZero()
-	f.credential.Application, f.credential.Issued = holder != nil, k.Created
+	f.credential.AccessKey = key
+	f.credential.Expiring = !k.Expires.IsZero()
+	f.credential.Application = holder != nil
+	f.credential.Issued = k.Created
 	f.credential.Secret, err = a.secretOf(u, *k)
 	return f, err
 }
@@ -230,7 +234,8 @@ func (a *Accounts) restrict(c *s3.Credential, u *userRecord, holder *keySetRecor
 	c.Identity = c.Identity.With(policy.Layer{Of: name, Kind: policy.SessionPolicy,
 		Policies: []policy.Named{{Name: name, Policy: p}}})
 	c.Restricted = true
-	c.System, c.AdminRoles = false, nil
+	c.System = false
+	c.AdminRoles = nil
 	return nil
 }
 
@@ -262,11 +267,13 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 	}
 	f.credential = s3.Credential{UserID: uint64(root.ID), Email: root.Email, System: u.System}
 	if len(u.Roles) > 0 {
-		f.credential.System, f.credential.AdminRoles = false, adminpolicy.LayerOf(u.Roles)
+		f.credential.System = false
+		f.credential.AdminRoles = adminpolicy.LayerOf(u.Roles)
 	}
 	all := []*userRecord{root}
 	if u != root {
-		f.credential.Member, f.credential.MemberEmail = uint64(u.ID), u.Email
+		f.credential.Member = uint64(u.ID)
+		f.credential.MemberEmail = u.Email
 		all = append(all, u)
 	}
 	for _, u := range all {
@@ -352,9 +359,11 @@ func (c *lookupCache) put(change uint64, key string, e cached) {
 	if now := e.until.Add(-MaxTTL); c.swept.isDue(now) { // their policies may be large
 		maps.DeleteFunc(c.valid, func(_ string, old cached) bool { return old.last.Before(now) })
 	}
-	table, other := &c.valid, c.invalid
+	table := &c.valid
+	other := c.invalid
 	if e.err != nil {
-		table, other = &c.invalid, c.valid
+		table = &c.invalid
+		other = c.valid
 	}
 	delete(other, key)
 	if *table == nil {

@@ -15,7 +15,8 @@ import (
 // leave the record alone.
 func TestNewerRecords(t *testing.T) {
 	t.Parallel()
-	ctx, f := t.Context(), newFake()
+	ctx := t.Context()
+	f := newFake()
 	a := open(t, f)
 	u := create(t, a, "user@example.com")
 	for _, c := range []struct {

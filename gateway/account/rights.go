@@ -41,7 +41,8 @@ type Trust struct {
 // Check returns fault.Invalid for a trust that could never apply, or that would let in everybody
 // who has an account at an identity provider.
 func (t *Trust) Check() error {
-	texts, selects := []string{t.Issuer, t.Audience}, false
+	texts := []string{t.Issuer, t.Audience}
+	selects := false
 	for name, value := range t.Claims {
 		texts = append(texts, name, value)
 		selects = selects || strings.Trim(value, "*?") != ""
@@ -374,7 +375,8 @@ func (c *policyCache) parse(name policyName, doc []byte, read time.Time) (*polic
 		if err != nil {
 			return nil, fault.Wrap(fault.Corrupt, err, "account: the policy in record %s", name.record)
 		}
-		p.policy, p.doc = parsed, doc
+		p.policy = parsed
+		p.doc = doc
 	}
 	p.read = read
 	c.mu.Lock()

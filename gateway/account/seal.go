@@ -65,7 +65,8 @@ func newGCM(key []byte) (cipher.AEAD, error) {
 
 // setSecret seals the secret of one of a user's keys, and notes that the record needs the guard.
 func (u *userRecord) setSecret(k *keyRecord, secret string) {
-	k.SealedSecret, u.sealed = u.sealingKey.seal(secret, userName(u.ID), k.AccessKey), true
+	k.SealedSecret = u.sealingKey.seal(secret, userName(u.ID), k.AccessKey)
+	u.sealed = true
 }
 
 func (k *clusterKey) seal(secret, name, accessKey string) []byte {
@@ -116,7 +117,8 @@ func (s *sealer) read() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.keys, s.loaded = keys, time.Now()
+	s.keys = keys
+	s.loaded = time.Now()
 	return nil
 }
 

@@ -214,7 +214,8 @@ func (a *Accounts) newSession(ctx context.Context, n *NewSession) (*session, err
 		if err != nil {
 			return nil, err
 		}
-		s.Proof, s.ParentCreated = proofOf(c.Secret), c.Issued.UnixMilli()
+		s.Proof = proofOf(c.Secret)
+		s.ParentCreated = c.Issued.UnixMilli()
 	}
 	mark, err := a.latestMark(ctx, s)
 	s.After = mark + 1
@@ -231,7 +232,8 @@ func (s *session) version() byte {
 
 // describe returns the profile of a role with what the session adds.
 func (s *session) describe(role s3.Profile) *s3.Profile {
-	role.Session, role.SourceIdentity = s.Name, s.SourceIdentity
+	role.Session = s.Name
+	role.SourceIdentity = s.SourceIdentity
 	if len(s.Tags) > 0 {
 		role.Tags = maps.Clone(role.Tags)
 		maps.Copy(role.Tags, s.Tags)
@@ -280,12 +282,18 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 	if err != nil {
 		return s3.Credential{}, s.ended(err)
 	}
-	c.AccessKey, c.Secret, c.Temporary, c.Parent, c.System = accessKey, s.Secret, true, s.Parent, false
-	c.Issued, c.Web = s.issued(), s.Web
+	c.AccessKey = accessKey
+	c.Secret = s.Secret
+	c.Temporary = true
+	c.Parent = s.Parent
+	c.System = false
+	c.Issued = s.issued()
+	c.Web = s.Web
 	if s.SignedIn == 0 {
 		c.AdminRoles = nil
 	} else {
-		c.SignedIn, c.Issued = true, time.Unix(0, s.SignedIn)
+		c.SignedIn = true
+		c.Issued = time.Unix(0, s.SignedIn)
 		if err := a.CheckSignIn(ctx, &c, c.Issued); err != nil {
 			return s3.Credential{}, s.ended(err)
 		}
@@ -325,7 +333,9 @@ func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credenti
 	if err != nil {
 		return c, err
 	}
-	c.Expiring, c.Application, c.Stale = parent.Expiring, parent.Application, c.Stale || parent.Stale
+	c.Expiring = parent.Expiring
+	c.Application = parent.Application
+	c.Stale = c.Stale || parent.Stale
 	err = visit(&c)
 	return c, err
 }
@@ -401,7 +411,9 @@ func openSession(keys [][]byte, b []byte, accessKey string) *session {
 func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 	now := a.now()
 	a.sessions.mu.Lock()
-	keys, read, failed := a.sessions.keys, a.sessions.read, a.sessions.failed
+	keys := a.sessions.keys
+	read := a.sessions.read
+	failed := a.sessions.failed
 	a.sessions.mu.Unlock()
 	isUsable := len(keys) > 0 && now.Sub(read) < MaxTTL+MaxStale
 	if !read.IsZero() && now.Sub(read) < MaxTTL || isUsable && now.Sub(failed) < retryAfter {
@@ -442,7 +454,8 @@ func (a *Accounts) fetchTokenKeys(ctx context.Context) (keys [][]byte, err error
 	a.sessions.mu.Lock()
 	defer a.sessions.mu.Unlock()
 	if !now.Before(a.sessions.read) {
-		a.sessions.keys, a.sessions.read = keys, now
+		a.sessions.keys = keys
+		a.sessions.read = now
 	}
 	return keys, nil
 }

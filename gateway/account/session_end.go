@@ -79,7 +79,8 @@ func (a *Accounts) keyChanges(ctx context.Context, u *userRecord, before, after 
 	for key, old := range before {
 		switch sealed, kept := after[key]; {
 		case !kept:
-			removed, changes = true, append(changes, removal(keyRecordName(usedPrefix, key)))
+			removed = true
+			changes = append(changes, removal(keyRecordName(usedPrefix, key)))
 		case sealed != nil && (old == nil || !a.sameSecret(u, key, old, sealed)):
 			changes = append(changes, a.mark(keyMarkName(u.ID, key)))
 		}

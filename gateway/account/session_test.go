@@ -37,7 +37,8 @@ func openWith(t *testing.T, f fakeTopology, keys func() ([][]byte, error)) *Acco
 func TestAdoptNewestKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, files := newFake(), &keyring{}
+		f := newFake()
+		files := &keyring{}
 		files.n.Store(1)
 		gateway := openWith(t, f, files.read)
 		u := create(t, gateway, "u@example.com")
@@ -106,7 +107,8 @@ func TestAdoptNewestKey(t *testing.T) {
 func TestOldTokenKeyEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, files := newFake(), &keyring{}
+		f := newFake()
+		files := &keyring{}
 		files.n.Store(1)
 		a := openWith(t, f, files.read)
 		u := create(t, a, "u@example.com")

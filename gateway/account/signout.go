@@ -37,7 +37,8 @@ func signOutsName(user cluster.UserID) string { return directory + "out-" + user
 // CheckSignIn returns s3.ErrInvalidAccessKeyID if the session that a user began at a time has ended
 // early. The answer is as old as one of Lookup.
 func (a *Accounts) CheckSignIn(ctx context.Context, who *s3.Credential, began time.Time) error {
-	user, at := senderOf(who), began.UnixNano()
+	user := senderOf(who)
+	at := began.UnixNano()
 	key := fmt.Sprint(user, "@", at)
 	marked := s3.Credential{UserID: who.UserID, Member: who.Member, AccessKey: who.AccessKey, Temporary: who.Temporary}
 	if _, ok, err := a.users.get(key, a.now()); ok {
@@ -66,7 +67,8 @@ func (a *Accounts) SignOut(ctx context.Context, who *s3.Credential, began time.T
 		s.Ended = append(s.Ended, began.UnixNano())
 		slices.Sort(s.Ended)
 		for len(s.Ended) > maxSignOuts || len(s.Ended) > 0 && s.Ended[0] < expired {
-			s.UpTo, s.Ended = max(s.UpTo, s.Ended[0]), s.Ended[1:]
+			s.UpTo = max(s.UpTo, s.Ended[0])
+			s.Ended = s.Ended[1:]
 		}
 	})
 }

@@ -14,7 +14,8 @@ import (
 func TestSessionsEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		ctx, f := t.Context(), newFake()
+		ctx := t.Context()
+		f := newFake()
 		here, there := open(t, f), open(t, f)
 		must := func(err error) {
 			t.Helper()
@@ -95,8 +96,11 @@ func TestSessionsEnd(t *testing.T) {
 
 func TestSignOutUnderFaults(t *testing.T) {
 	t.Parallel()
-	ctx, f := t.Context(), newFake()
-	a, who, began := open(t, f), &s3.Credential{UserID: 1, Member: 2}, time.Now()
+	ctx := t.Context()
+	f := newFake()
+	a := open(t, f)
+	who := &s3.Credential{UserID: 1, Member: 2}
+	began := time.Now()
 	signOutDuring := func(conflicts int) error {
 		var conflict func()
 		conflict = func() {

@@ -51,7 +51,8 @@ func (a *Accounts) Targets(ctx context.Context) (targets []Target, err error) {
 			if err != nil {
 				return nil, err
 			}
-			targets, after = append(targets, t), page[i].Name
+			targets = append(targets, t)
+			after = page[i].Name
 		}
 	}
 	return targets, nil
@@ -104,7 +105,8 @@ func (a *Accounts) PutTarget(ctx context.Context, t Target) error {
 // storeTarget stores a target if it still has an epoch.
 func (a *Accounts) storeTarget(ctx context.Context, t Target, expect cluster.Epoch) error {
 	for range maxTries {
-		sealer, name := a.sealer.newest(), targetPrefix+t.Name
+		sealer := a.sealer.newest()
+		name := targetPrefix + t.Name
 		r := targetRecord{Name: t.Name, URL: t.URL, Users: t.Users}
 		if t.Secret != "" {
 			r.SealedSecret = sealer.seal(t.Secret, name, "")

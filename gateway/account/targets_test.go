@@ -10,7 +10,8 @@ import (
 
 func TestTargets(t *testing.T) {
 	t.Parallel()
-	f, files := newFake(), &keyring{}
+	f := newFake()
+	files := &keyring{}
 	files.n.Store(1)
 	a := openWith(t, f, files.read)
 	put := func(target Target) {

@@ -61,7 +61,8 @@ func (s *staged) foundBy() []string {
 		now.keys = &s.e.Keys[0]
 	}
 	if now != s.foundAs {
-		s.found, s.foundAs = s.indexNames(), now
+		s.found = s.indexNames()
+		s.foundAs = now
 	}
 	return s.found
 }
@@ -242,13 +243,15 @@ func (t *Tx) Names(ctx context.Context, k entity.Kind) (map[string]entity.ID, er
 	if err != nil {
 		return nil, err
 	}
-	ids, known := map[string]entity.ID{}, map[entity.ID]bool{}
+	ids := map[string]entity.ID{}
+	known := map[entity.ID]bool{}
 	for escaped, id := range named {
 		name, err := url.PathUnescape(escaped)
 		if err != nil {
 			return nil, fault.Wrap(fault.Corrupt, err, "account: the name of %s %s", k, id)
 		}
-		ids[name], known[id] = id, true
+		ids[name] = id
+		known[id] = true
 	}
 	if k != entity.User {
 		return ids, nil

@@ -140,7 +140,8 @@ func (s *staged) isTooLarge() bool {
 	if s.user == nil || s.deleted {
 		return false
 	}
-	size, limit := s.user.countedBytes(s.encode()), maxUserBytes
+	size := s.user.countedBytes(s.encode())
+	limit := maxUserBytes
 	if size-s.size < 40 { // the user can still be switched off
 		limit += 4 << 10
 	}

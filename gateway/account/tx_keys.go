@@ -27,7 +27,10 @@ func (u *userRecord) entityKeys() (all []entity.Key) {
 	add := func(k entity.Key, records []keyRecord) {
 		setDisabled := k.Locked
 		for _, r := range records {
-			k.AccessKey, k.Created, k.Expires, k.Inactive = r.AccessKey, r.Created, r.Expires, r.Inactive
+			k.AccessKey = r.AccessKey
+			k.Created = r.Created
+			k.Expires = r.Expires
+			k.Inactive = r.Inactive
 			k.Locked = setDisabled || r.locked
 			all = append(all, k)
 		}
@@ -113,7 +116,8 @@ func (a *keySetRecord) describe(k *entity.Key) error {
 	if a.Notes != nil || notes != (keyNotes{Label: a.Name}) || !slices.Equal(doc, a.Policy) {
 		a.Notes = &notes
 	}
-	a.Policy, a.Disabled = doc, k.Locked
+	a.Policy = doc
+	a.Disabled = k.Locked
 	return nil
 }
 
@@ -145,7 +149,8 @@ func (t *Tx) SetKey(user *entity.Entity, k entity.Key) error {
 	if old, _ := t.a.secretOf(u, *r); k.Secret != "" && k.Secret != old { // a damaged one is replaced
 		u.setSecret(r, k.Secret)
 	}
-	r.Expires, r.Inactive = expires, k.Inactive
+	r.Expires = expires
+	r.Inactive = k.Inactive
 	user.Keys = u.entityKeys()
 	return nil
 }

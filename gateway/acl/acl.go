@@ -242,9 +242,11 @@ func ParseHeader(v string) ([]Named, error) {
 				return nil, ErrMalformed
 			}
 		} else if i := strings.IndexByte(after, ','); i >= 0 {
-			value, after = strings.TrimSpace(after[:i]), after[i:]
+			value = strings.TrimSpace(after[:i])
+			after = after[i:]
 		} else {
-			value, after = after, ""
+			value = after
+			after = ""
 		}
 		n := Named{}
 		kind = strings.TrimSpace(kind)

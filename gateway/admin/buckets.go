@@ -154,7 +154,8 @@ func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part st
 		if err != nil {
 			return page, err
 		}
-		page.Buckets, ids = append(page.Buckets, out), append(ids, b.ID)
+		page.Buckets = append(page.Buckets, out)
+		ids = append(ids, b.ID)
 	}
 	used, err := m.readUsage(ctx, ids)
 	for i := range used {
@@ -322,7 +323,8 @@ func (m *Manager) changeBucket(ctx context.Context, name, expect string, c *Buck
 		}
 		attrs, err := withOwner(b, owner)
 		if err == nil {
-			b.Attrs, b.Owner = attrs, owner
+			b.Attrs = attrs
+			b.Owner = owner
 		}
 		return err
 	})

@@ -238,7 +238,8 @@ func (a *BucketAccess) readReplication(value []byte) error {
 	}
 	for i := range conf.Rules {
 		r := &conf.Rules[i]
-		filter, to := orZero(r.Filter), r.To.BucketName()
+		filter := orZero(r.Filter)
+		to := r.To.BucketName()
 		prefix := orZero(cmp.Or(r.Prefix, filter.Prefix, orZero(filter.And).Prefix))
 		a.Replication = append(a.Replication, BucketReplication{ID: r.ID, Enabled: r.Status == "Enabled",
 			Prefix: prefix, Bucket: to, Endpoint: conf.Targets[to].Endpoint})

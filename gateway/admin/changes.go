@@ -58,7 +58,8 @@ func (m *Manager) change(ctx context.Context, action, subject string, now look, 
 		return do()
 	}
 	e, _ := ctx.Value(callerKey{}).(audit.Entry)
-	e.Action, e.Subject = action, subject
+	e.Action = action
+	e.Subject = subject
 	change, err := m.Audit.Start(ctx, e)
 	if err != nil {
 		return err
@@ -294,7 +295,8 @@ func (m *Manager) ChangeSettings(ctx context.Context, changes ...discovery.Setti
 func (m *Manager) lookSettings(names ...string) look {
 	return func(context.Context) (any, error) {
 		s, err := m.Settings.LoadSettings()
-		values, p := map[string]string{}, footprint.Print{}
+		values := map[string]string{}
+		p := footprint.Print{}
 		all := s.All()
 		for _, row := range settings.Where((*settings.Setting).IsShared) {
 			all = append(all, discovery.Setting{Key: row.Name, Value: row.Shown(s.ForHosts()[row.Name])})

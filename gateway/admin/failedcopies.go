@@ -86,7 +86,8 @@ func (m *Manager) retryFailedCopies(ctx context.Context, name string, q *CopyQue
 			return err
 		})
 	}
-	page.Searched, page.Next = found.Searched, found.Next
+	page.Searched = found.Searched
+	page.Next = found.Next
 	return page, err
 }
 

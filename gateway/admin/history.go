@@ -109,7 +109,8 @@ func (m *Manager) registerHistory(api huma.API) {
 // UsageHistory returns the usage of a user, a bucket or the volume over time.
 func (m *Manager) UsageHistory(ctx context.Context, q *UsageQuery) (h UsageHistory, err error) {
 	now := time.Now()
-	to, from := q.To, q.From
+	to := q.To
+	from := q.From
 	if to.IsZero() || to.After(now) {
 		to = now
 	}
@@ -123,7 +124,8 @@ func (m *Manager) UsageHistory(ctx context.Context, q *UsageQuery) (h UsageHisto
 	step := 24 * time.Hour
 	h = UsageHistory{Step: "day", Points: []UsagePoint{}}
 	if to.Sub(from) <= hourlyDays*step && now.Sub(from) <= 2*hourlyDays*step {
-		h.Step, step = "hour", time.Hour
+		h.Step = "hour"
+		step = time.Hour
 	}
 	// A point belongs to the range in which it begins, so that adjacent ranges share none.
 	from, to = from.Add(step-1).Truncate(step), to.Add(step-1).Truncate(step)
@@ -150,13 +152,15 @@ func (h UsageHistory) withStorage(storage []history.Sample) UsageHistory {
 	all := []UsagePoint{}
 	for _, p := range storage {
 		for len(h.Points) > 0 && h.Points[0].Time.Before(p.Begin) {
-			all, h.Points = append(all, h.Points[0]), h.Points[1:]
+			all = append(all, h.Points[0])
+			h.Points = h.Points[1:]
 		}
 		u := UsagePoint{Time: p.Begin}
 		if len(h.Points) > 0 && h.Points[0].Time.Equal(p.Begin) {
 			u, h.Points = h.Points[0], h.Points[1:]
 		}
-		u.StorageUsed, u.StorageSize = p.Bytes, p.Objects
+		u.StorageUsed = p.Bytes
+		u.StorageSize = p.Objects
 		all = append(all, u)
 	}
 	h.Points = append(all, h.Points...)
@@ -208,6 +212,7 @@ func (m *Manager) forecast(ctx context.Context, c *Capacity) {
 		return // the name server is away, which is among the problems
 	}
 	if full, perDay, found := s.FullAt(time.Now(), c.FreeBytes); found {
-		c.FullAt, c.GrowthPerDay = full, perDay
+		c.FullAt = full
+		c.GrowthPerDay = perDay
 	}
 }

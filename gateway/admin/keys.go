@@ -69,9 +69,11 @@ func (m *Manager) setKeyDisabled(ctx context.Context, p KeyPath, disabled bool) 
 	if err != nil {
 		return err
 	}
-	action, needed := "enable-key", adminpolicy.CreateKey
+	action := "enable-key"
+	needed := adminpolicy.CreateKey
 	if disabled {
-		action, needed = "disable-key", adminpolicy.RevokeKey
+		action = "disable-key"
+		needed = adminpolicy.RevokeKey
 	}
 	if err := m.permit(ctx, m.aboutUser(id), needed); err != nil {
 		return err

@@ -173,7 +173,8 @@ func (m *Manager) keyHistory(ctx context.Context, key string) (h KeyHistory, _ e
 		h.Holder = new(p.who(holder))
 	}
 	if k := p.known.Key(key); k != nil {
-		h.Created, h.Deleted = p.event(k.Created), p.event(k.Deleted)
+		h.Created = p.event(k.Created)
+		h.Deleted = p.event(k.Deleted)
 	}
 	return h, nil
 }

@@ -103,7 +103,8 @@ func (p *past) lastingRequests(l *Leftovers, users []string, since time.Time) (f
 			}
 		}
 		if len(found) > maxLasting {
-			found, complete = found[:maxLasting], false
+			found = found[:maxLasting]
+			complete = false
 			break
 		}
 		for _, gap := range gapsOf(s) {

@@ -199,7 +199,8 @@ func LegacyKeys(keys []Key) []LegacyKey {
 // full adds keys and accounts to a user.
 func full(u *User) LegacyUser {
 	out := LegacyUserOf(u)
-	keys, accounts := LegacyKeys(u.Keys), []LegacyOwner{}
+	keys := LegacyKeys(u.Keys)
+	accounts := []LegacyOwner{}
 	for _, a := range u.Accounts {
 		accounts = append(accounts, LegacyOwner{a.Name, LegacyKeys(a.Keys)})
 	}

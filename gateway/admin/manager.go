@@ -113,7 +113,9 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 		"requests, with signature version 4 and the keys of an administrator. Limits, expires, from and to may " +
 		"also be strings as for the commands, such as 10GB, 30d or 2026-12-31."
 	c.Info.License = &huma.License{Name: "Apache 2.0", Identifier: "Apache-2.0"}
-	c.DocsPath, c.SchemasPath, c.CreateHooks = "", "", nil
+	c.DocsPath = ""
+	c.SchemasPath = ""
+	c.CreateHooks = nil
 	c.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	c.RejectUnknownQueryParameters = true
 	c.Transformers = append(c.Transformers, briefError)

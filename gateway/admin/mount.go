@@ -34,7 +34,8 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 		return l.value, time.Since(l.at), nil
 	}
 	if l.running == nil {
-		l.begun, l.running = time.Now(), make(chan struct{})
+		l.begun = time.Now()
+		l.running = make(chan struct{})
 		l.expired = false
 		go l.read(context.WithoutCancel(hold.Without(ctx)), read)
 	}
@@ -74,7 +75,8 @@ func (l *latest[T]) read(ctx context.Context, read func(context.Context) (T, err
 	defer l.mu.Unlock()
 	l.err = err
 	if err == nil {
-		l.value, l.at = value, l.begun
+		l.value = value
+		l.at = l.begun
 	}
 	close(l.running)
 	l.running = nil

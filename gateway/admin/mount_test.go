@@ -15,7 +15,8 @@ import (
 func TestHangingMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		reads, hang := 0, make(chan struct{})
+		reads := 0
+		hang := make(chan struct{})
 		var failure error
 		m := New(Options{Cluster: func(context.Context) (Cluster, error) {
 			reads++

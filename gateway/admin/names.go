@@ -184,7 +184,8 @@ func (m *Manager) byName(ctx context.Context, text string) (ids []cluster.UserID
 // isNamed reports whether a text is the name of a user or role, alone or with its account.
 func (m *Manager) isNamed(ctx context.Context, u *account.User, text string) (bool, error) {
 	name, _ := UserName(u.Email, u.Owner.String())
-	name, text = strings.ToLower(name), strings.ToLower(text)
+	name = strings.ToLower(name)
+	text = strings.ToLower(text)
 	if u.Owner == 0 || text == name {
 		return u.Owner != 0, nil
 	}

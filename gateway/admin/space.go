@@ -43,9 +43,11 @@ func (s *Space) Lines(format func(int64) string) (lines []SpaceLine) {
 			lines = append(lines, SpaceLine{name, format(*n), remark})
 		}
 	}
-	waiting, overhead := "", "names, logs, reserves and padding"
+	waiting := ""
+	overhead := "names, logs, reserves and padding"
 	if s.MoreWaiting {
-		waiting, overhead = "at least", "at most"
+		waiting = "at least"
+		overhead = "at most"
 	}
 	add("current objects", s.Current, "")
 	add("old versions", s.Old, "")

@@ -108,7 +108,8 @@ func (s *speller) members(parent parse.JSON) error {
 
 // value replaces a member of the object that has the name in, if it is typed text.
 func (s *speller) value(in string, v parse.JSON) error {
-	raw, text := s.doc[v.Start:v.End], ""
+	raw := s.doc[v.Start:v.End]
+	text := ""
 	if raw[0] == '-' || raw[0] >= '0' && raw[0] <= '9' {
 		_, err := parse.Decimal(string(raw)) // a decoder reads 1e-999 as 0, which is no limit
 		return err

@@ -59,7 +59,8 @@ func (m *Manager) summarize(ctx context.Context, q *summaryQuery) (s UsageSummar
 		err := counter.AddAll(ctx, m.Topology, func(ids []cluster.BucketID) ([]cluster.Usage, error) {
 			used, err := m.readUsage(ctx, ids)
 			if used == nil {
-				used, s.Incomplete = make([]cluster.Usage, len(ids)), true
+				used = make([]cluster.Usage, len(ids))
+				s.Incomplete = true
 			}
 			return used, err
 		})
@@ -73,7 +74,8 @@ func (m *Manager) summarize(ctx context.Context, q *summaryQuery) (s UsageSummar
 		c = counter.Result(time.Now(), accounts)
 	}
 	s.Counted, s.Total = c.Time, consumerOf(&c.Total)
-	s.Accounts, s.Buckets = consumersOf(c.Accounts), consumersOf(c.Buckets)
+	s.Accounts = consumersOf(c.Accounts)
+	s.Buckets = consumersOf(c.Buckets)
 	return s, nil
 }
 

@@ -143,9 +143,12 @@ func (q *Legacy) getUsage(_ context.Context, w *bufio.Writer) error {
 		for _, i := range p.Items {
 			var x legacyTrafficItem
 			x.Key.Bucket, x.Key.Epoch, x.Key.User = i.Bucket, i.Created, i.User.String()
-			x.Counters.Ops.Put, x.Counters.Ops.Get, x.Counters.Ops.List = i.Put, i.Get, i.List
+			x.Counters.Ops.Put = i.Put
+			x.Counters.Ops.Get = i.Get
+			x.Counters.Ops.List = i.List
 			x.Counters.Ops.Other = i.Delete + i.Other
-			x.Counters.Net.Uploaded, x.Counters.Net.Downloaded = i.In, i.Out
+			x.Counters.Net.Uploaded = i.In
+			x.Counters.Net.Downloaded = i.Out
 			out.Items = append(out.Items, x)
 		}
 		return write(w, out)

@@ -148,9 +148,11 @@ func (m *Manager) ListUsers(ctx context.Context, in *ListUsersInput) (page UserP
 		return page, fault.New(fault.Invalid, "name only one of email, key, group and owner")
 	}
 	if in.Email != "" || in.Key != "" {
-		find, value := m.Accounts.FindEmailID, in.Email
+		find := m.Accounts.FindEmailID
+		value := in.Email
 		if in.Key != "" {
-			find, value = m.Accounts.FindKey, in.Key
+			find = m.Accounts.FindKey
+			value = in.Key
 		}
 		id, err := find(ctx, value)
 		if isMissing(err) {

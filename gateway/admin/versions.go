@@ -127,7 +127,8 @@ func locksOf(e *cluster.Entry, now time.Time) (l Locks, _ error) {
 		}
 	}
 	if l.Compliance+l.Governance+l.LegalHolds > 0 {
-		l.Protected, l.FirstKey = 1, e.Key
+		l.Protected = 1
+		l.FirstKey = e.Key
 	}
 	return l, nil
 }

@@ -120,9 +120,12 @@ func (l *Log) Start(ctx context.Context, e Entry) (*Change, error) {
 // End stores the second line of the change.
 func (c *Change) End(before, after any, failure error) {
 	e := c.entry
-	e.State, e.Effects = Done, c.Effects
+	e.State = Done
+	e.Effects = c.Effects
 	if failure != nil {
-		e.State, e.Error, after = Failed, escape.Shortened(failure.Error(), maxText), nil
+		e.State = Failed
+		e.Error = escape.Shortened(failure.Error(), maxText)
+		after = nil
 	}
 	var berr, aerr error
 	e.Before, berr = content(before)
@@ -209,9 +212,11 @@ func (l *Log) Refuse(ctx context.Context, e Entry) {
 		clear(l.refused)
 	}
 	l.refused[e.User] = now
-	e.Skipped, l.skipped = l.skipped, 0
+	e.Skipped = l.skipped
+	l.skipped = 0
 	l.mu.Unlock()
-	e.ID, e.State = cluster.NewObjectID().String(), Refused
+	e.ID = cluster.NewObjectID().String()
+	e.State = Refused
 	if err := l.write(afterwards(ctx), e); err != nil {
 		l.mu.Lock()
 		l.skipped += e.Skipped + 1
@@ -316,7 +321,8 @@ func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 	var all []byte
 	previous := l.tail.previous
 	for _, e := range entries {
-		e.Time, e.Previous = now, previous
+		e.Time = now
+		e.Previous = previous
 		e.Action, e.Subject, e.Error = redact.Text(e.Action), redact.Text(e.Subject), redact.Text(e.Error)
 		line, err := encode(e)
 		if err != nil {
@@ -325,12 +331,15 @@ func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 		if len(line) >= maxLine {
 			return nil, fault.New(fault.TooLarge, "an entry of %d bytes", len(line))
 		}
-		lines, all, previous = append(lines, line), append(append(all, line...), '\n'), hash(line)
+		lines = append(lines, line)
+		all = append(append(all, line...), '\n')
+		previous = hash(line)
 	}
 	if err := l.writeLines(pending, all); err != nil {
 		return nil, errors.Join(err, l.tail.close()) // the next call reads the end of the file again
 	}
-	l.tail.end, l.tail.previous = l.tail.end+int64(len(all)), previous
+	l.tail.end += int64(len(all))
+	l.tail.previous = previous
 	return lines, nil
 }
 

@@ -185,7 +185,8 @@ func TestHeldForTheMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := &hanging{FS: memfs.New(), until: make(chan struct{})}
-		l, queue := New(fsys, 1, nil, slog.New(slog.DiscardHandler)), fair.New(1, 1<<30)
+		l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+		queue := fair.New(1, 1<<30)
 		room := held.NewRoom(held.Options{Limit: 50 * time.Second, Queue: queue, Memory: 1 << 30, Most: 100,
 			HungUp: func(context.Context) bool { return false }, Outlook: func() (_, _ bool) { return true, false }})
 		var all sync.WaitGroup

@@ -11,7 +11,9 @@ func TestGolden(t *testing.T) {
 	t.Parallel()
 	e := goldentest.Full[Entry]()
 	checkGolden(t, "lines-with-keys", *e)
-	e.AccessKey, e.ParentKey, e.Effects = "", "", nil
+	e.AccessKey = ""
+	e.ParentKey = ""
+	e.Effects = nil
 	checkGolden(t, "lines", *e)
 }
 
@@ -23,7 +25,8 @@ func checkGolden(t *testing.T, name string, e Entry) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lines, e.Previous = append(append(lines, line...), '\n'), hash(line)
+		lines = append(append(lines, line...), '\n')
+		e.Previous = hash(line)
 	}
 	goldentest.Check(t, name, lines)
 }

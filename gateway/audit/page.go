@@ -86,7 +86,8 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 			p.Next = c.encode(logs)
 			return p, nil
 		}
-		e, line := newest.entry, newest.line
+		e := newest.entry
+		line := newest.line
 		if c.isNew(&e) && q.matches(&e, line) {
 			p.Entries = append(p.Entries, PageEntry{newest.host, e})
 		}
@@ -270,7 +271,8 @@ func (l *backward) seek(to time.Time) error {
 		}
 		l.read += int64(n)
 		lines := bytes.SplitAfter(buf[:n], []byte("\n"))
-		at, found := middle, false
+		at := middle
+		found := false
 		for i, line := range lines[:len(lines)-1] {
 			var e Entry
 			found = i > 0 && json.Unmarshal(line, &e) == nil
@@ -303,7 +305,8 @@ func (l *backward) advance() error {
 			l.buf = l.buf[:begin]
 			l.entry = Entry{}
 			if json.Unmarshal(line, &l.entry) == nil {
-				l.line, l.at = line, at
+				l.line = line
+				l.at = at
 				return nil
 			}
 			continue
@@ -335,6 +338,7 @@ func (l *backward) more() error {
 		return err
 	}
 	l.read += n
-	l.buf, l.off = append(b, l.buf...), l.off-n
+	l.buf = append(b, l.buf...)
+	l.off -= n
 	return nil
 }

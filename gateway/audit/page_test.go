@@ -76,7 +76,8 @@ func TestPages(t *testing.T) {
 		}
 		for _, limit := range []int{1, 7, 1000} {
 			var got []string
-			tc.q.Limit, tc.q.Next = limit, ""
+			tc.q.Limit = limit
+			tc.q.Next = ""
 			for {
 				p, err := ReadPage(fsys, tc.q)
 				if err != nil || len(p.Entries) > limit {

@@ -254,7 +254,8 @@ func (l *Log) deliver(all bool) error {
 		if failures[i] != nil && !b.failed {
 			count++
 			if first == nil {
-				first, why = b, failures[i]
+				first = b
+				why = failures[i]
 			}
 		}
 		b.failed = failures[i] != nil

@@ -30,12 +30,15 @@ func TestSamples(t *testing.T) {
 	policy := sample(first, "A1206F460EXAMPLE", "REST.GET.BUCKETPOLICY",
 		"BNaBsXZQQDbssi6xMBdBU2sLt+Yf5kZDmeBUP35sFoKa3sLLeMC78iwEIWxs99CRUrbS4n11234=", gcm,
 		Exchange{RequestURI: "GET /amzn-s3-demo-bucket1?policy HTTP/1.1", Sent: 297, Total: 38 * time.Millisecond})
-	policy.Status, policy.Error, policy.ByACL = 404, "NoSuchBucketPolicy", true
+	policy.Status = 404
+	policy.Error = "NoSuchBucketPolicy"
+	policy.ByACL = true
 	put := sample(first.Add(79*time.Second), "DD6CC733AEXAMPLE", "REST.PUT.OBJECT",
 		"10S62Zv81kBW7BB6SX4XJ48o6kpcl6LPwEoizZQQxJd5qDSCTLX0TgS37kYUBKQW3+bPdrg1234=", "ECDHE-RSA-AES128-SHA",
 		Exchange{RequestURI: "PUT /amzn-s3-demo-bucket1/s3-dg.pdf HTTP/1.1", Total: 41754 * time.Millisecond,
 			TurnAround: 28 * time.Millisecond})
-	put.Key, put.Size = "s3-dg.pdf", 4406583
+	put.Key = "s3-dg.pdf"
+	put.Size = 4406583
 	var got []byte
 	for _, r := range []Record{versioning, logging, policy, put} {
 		got = r.Append(got)
@@ -60,7 +63,9 @@ func TestParts(t *testing.T) {
 		"BATCH.DELETE.OBJECT dir/a+b%2Bc%25%C3%A9 - 204 - - - - - - - - host - - - - - - - -\n"; got != want {
 		t.Errorf("got  %swant %s", got, want)
 	}
-	r.Operation, r.Status, r.Size = "REST.COPY.OBJECT_GET", 200, 5
+	r.Operation = "REST.COPY.OBJECT_GET"
+	r.Status = 200
+	r.Size = 5
 	if got, want := string(r.Append(nil)), front+"REST.COPY.OBJECT_GET "+
 		"dir/a%2Bb%252Bc%2525%25C3%25A9 - 200 - - 5 - - - - - host - - - - - - - -\n"; got != want {
 		t.Errorf("got  %swant %s", got, want)

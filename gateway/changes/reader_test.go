@@ -102,7 +102,8 @@ func (v *volume) Deliver(_ context.Context, b *cluster.Bucket, changes []cluster
 func (v *volume) set(idle bool, deliver func(c *cluster.Change) (note []byte, err error)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.idle, v.deliver = idle, deliver
+	v.idle = idle
+	v.deliver = deliver
 }
 
 // take returns what was heard since the last call, when nothing happens any more.
@@ -225,7 +226,8 @@ func TestPartly(t *testing.T) {
 // slowReader returns a reader like another one. The handler works for a time on the ETag "1".
 func slowReader(v *volume, like *Reader, works time.Duration) (_ *Reader, calls *int) {
 	o := like.o
-	o.Slow, calls = true, new(int)
+	o.Slow = true
+	calls = new(int)
 	v.set(false, func(c *cluster.Change) ([]byte, error) {
 		*calls++
 		if c.ETag == "1" {

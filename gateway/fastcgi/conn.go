@@ -181,7 +181,8 @@ func (c *Conn) next() error {
 		return errMalformed
 	}
 	kind, id := h[1], binary.BigEndian.Uint16(h[2:])
-	size, padding := int(binary.BigEndian.Uint16(h[4:])), int(h[6])
+	size := int(binary.BigEndian.Uint16(h[4:]))
+	padding := int(h[6])
 	switch {
 	case id == 0 || kind == beginRequest:
 		if size > maxSmall {
@@ -205,7 +206,9 @@ func (c *Conn) next() error {
 				return err
 			}
 		}
-		c.content, c.padding, c.inBody = size, padding, false
+		c.content = size
+		c.padding = padding
+		c.inBody = false
 	case kind == params:
 		return errMalformed
 	default:
@@ -254,9 +257,14 @@ func (c *Conn) control(kind byte, id uint16, content []byte) error {
 	case binary.BigEndian.Uint16(content) != responder:
 		return c.send(endRequest, id, []byte{0, 0, 0, 0, unknownRole, 0, 0, 0})
 	}
-	c.request, c.keep = id, content[2]&keepConn != 0
-	c.params, c.ready, c.chunked, c.left = make([]byte, 0, 2048), false, false, 0
-	c.begun, c.controls = nil, 0
+	c.request = id
+	c.keep = content[2]&keepConn != 0
+	c.params = make([]byte, 0, 2048)
+	c.ready = false
+	c.chunked = false
+	c.left = 0
+	c.begun = nil
+	c.controls = 0
 	return nil
 }
 
@@ -307,7 +315,8 @@ func (c *Conn) beginBody(size int) (err error) {
 	default:
 		c.left -= int64(size)
 	}
-	c.content, c.inBody = size, true
+	c.content = size
+	c.inBody = true
 	return nil
 }
 
@@ -319,7 +328,8 @@ func (c *Conn) endParams() error {
 	if err != nil {
 		return err
 	}
-	c.params, c.ready = nil, true
+	c.params = nil
+	c.ready = true
 	if r.length < 0 && !r.chunked {
 		c.begun = r
 		return nil
@@ -335,6 +345,8 @@ func (c *Conn) sendHead(r *request) {
 	c.head = r.method == "HEAD"
 	c.mu.Unlock()
 	r.chunked = r.chunked && r.length < 0
-	c.left, c.chunked = max(r.length, 0), r.chunked
-	c.out, c.begun = r.append(c.out[:0], keep), nil
+	c.left = max(r.length, 0)
+	c.chunked = r.chunked
+	c.out = r.append(c.out[:0], keep)
+	c.begun = nil
 }

@@ -39,7 +39,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := &c.reply
-	r.headers, r.bufs = r.headers[:0], r.bufs[:0]
+	r.headers = r.headers[:0]
+	r.bufs = r.bufs[:0]
 	for rest := p; len(rest) > 0; {
 		n, err := c.take(rest)
 		if err != nil {
@@ -113,7 +114,8 @@ func (c *Conn) takeLine() error {
 		if err != nil {
 			return err
 		}
-		r.left, r.state = size, inChunk
+		r.left = size
+		r.state = inChunk
 		if size == 0 {
 			r.state = inTrailer
 		}
@@ -136,7 +138,9 @@ func (c *Conn) takeHead(head string) {
 		return // the web server has sent 100 Continue
 	}
 	out := append(make([]byte, 0, len(head)+16), "Status: "+status+"\r\n"...)
-	r.left, r.chunked, r.close = -1, false, !c.keep
+	r.left = -1
+	r.chunked = false
+	r.close = !c.keep
 	for line := range strings.SplitSeq(strings.TrimSuffix(rest, "\r\n\r\n"), "\r\n") {
 		name, value, _ := strings.Cut(line, ": ")
 		switch strings.ToLower(name) {
@@ -192,7 +196,8 @@ func (c *Conn) end() {
 	}
 	c.record(endRequest, len(requestEnded))
 	r.bufs = append(r.bufs, requestEnded)
-	c.request, r.state = 0, inHead
+	c.request = 0
+	r.state = inHead
 }
 
 // finish sends the end of the request that waits for the end of the connection. During a Write

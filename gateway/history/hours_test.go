@@ -27,7 +27,8 @@ var midnight = time.Date(2026, 12, 21, 0, 0, 0, 0, time.UTC)
 
 func newDay(t *testing.T) *day {
 	t.Helper()
-	fs, clock := memfs.New(), fake.ClockAt(midnight)
+	fs := memfs.New()
+	clock := fake.ClockAt(midnight)
 	c := testcluster.Start(t, testcluster.Options{Names: 2, FS: fs,
 		Name: func(o *nameserver.Options) { o.Clock = clock.Now }})
 	return &day{store: &store{Topology: c.Topology, t: t, fs: fs}, clock: clock}

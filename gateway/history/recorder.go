@@ -195,7 +195,9 @@ func (r *Recorder) Record(ctx context.Context) error {
 	}
 	// A pass that did not end may have changed buckets, but not yet the sums of their owners.
 	full := !s.Done || s.Buckets <= r.o.Small || s.Day != hour/24
-	s.Hour, s.Done, s.Gateway = hour, false, r.o.Name
+	s.Hour = hour
+	s.Done = false
+	s.Gateway = r.o.Name
 	err = r.turn.Write(ctx, &s)
 	if err == nil {
 		err = r.pass(ctx, &s, full)
@@ -227,7 +229,8 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 			}
 		}
 		s.Census = r.sum.census.Result(r.o.Clock(), census.Top)
-		s.Day, s.Buckets = s.Hour/24, s.Census.Total.Buckets
+		s.Day = s.Hour / 24
+		s.Buckets = s.Census.Total.Buckets
 		if s.Buckets <= censusFrom*r.o.Small {
 			s.Census = nil
 		}
@@ -245,7 +248,8 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 	if err != nil {
 		return err
 	}
-	s.Done, s.Counted = true, s.Hour
+	s.Done = true
+	s.Counted = s.Hour
 	return r.turn.Write(ctx, s)
 }
 
@@ -355,7 +359,8 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 		if s.Bucket != b.ID { // the bucket is gone, and another one may have its name
 			*s = Series{}
 		}
-		s.Bucket, s.Owner = b.ID, owner
+		s.Bucket = b.ID
+		s.Owner = owner
 		growth := map[int64]size{grown: end.minus(s.last().size())}
 		changed := b.ID != 0 && s.recordHours(last, end, growth, traffic.of(b))
 		return changed || old.Bucket != 0 && (old.Bucket != b.ID || old.Owner != owner)
@@ -490,7 +495,8 @@ func (r *Recorder) change(ctx context.Context, of subject, f func(s *Series) boo
 	if errors.Is(err, fault.Corrupt) {
 		r.o.Logger.Error("the history of a bucket or user is damaged, and begins again", "record", string(of),
 			logkey.Error, err)
-		s, err = Series{}, nil
+		s = Series{}
+		err = nil
 	}
 	if err != nil || !f(&s) {
 		return err

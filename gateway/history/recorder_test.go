@@ -96,7 +96,8 @@ func TestRecorder(t *testing.T) {
 		objects, bytes int64
 	}
 	buckets := map[string]*bucket{}
-	next, requests := cluster.BucketID(0), int64(0)
+	next := cluster.BucketID(0)
+	requests := int64(0)
 	gateways := []*Recorder{s.recorder(s.Topology), s.recorder(s.Topology)}
 	recorded := 0
 	for hour := range 80 {

@@ -72,7 +72,8 @@ func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed boo
 			return false
 		}
 		at := &s.Points[len(s.Points)-1]
-		at.Bytes, at.Objects = bytes, objects
+		at.Bytes = bytes
+		at.Objects = objects
 	case same && p.Traffic == (Traffic{}):
 		return changed
 	default:
@@ -145,10 +146,12 @@ func (s *Series) Samples(from, to time.Time, step time.Duration, until int64) (a
 	var now Point
 	next := 0
 	for ; begin < end; begin += size {
-		now.Hour, now.Traffic = begin+size-1, Traffic{}
+		now.Hour = begin + size - 1
+		now.Traffic = Traffic{}
 		for ; next < len(s.Points) && s.Points[next].Hour < begin+size; next++ {
 			p := &s.Points[next]
-			now.Bytes, now.Objects = p.Bytes, p.Objects
+			now.Bytes = p.Bytes
+			now.Objects = p.Objects
 			if p.Hour >= begin {
 				now.Add(p.Traffic)
 			}

@@ -74,9 +74,11 @@ func TestSeries(t *testing.T) {
 	all := make([]Point, hours)
 	now := Point{Bytes: 1 << 50, Objects: 1 << 40}
 	for i := range all {
-		now.Hour, now.Traffic = first+int64(i), Traffic{}
+		now.Hour = first + int64(i)
+		now.Traffic = Traffic{}
 		if i == 0 || r.IntN(3) > 0 {
-			now.Bytes, now.Objects = r.Int64N(1<<60), r.Int64N(1<<40)
+			now.Bytes = r.Int64N(1 << 60)
+			now.Objects = r.Int64N(1 << 40)
 			now.Traffic = Traffic{r.Int64N(1 << 30), r.Int64N(1 << 50), r.Int64N(1 << 50)}
 		}
 		all[i] = now

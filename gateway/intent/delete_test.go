@@ -55,7 +55,8 @@ func (m *moving) GetBucket(_ context.Context, name string) (cluster.Bucket, erro
 func (m *moving) DeleteBucket(ctx context.Context, _ string, _ cluster.BucketID, _ cluster.Epoch) error {
 	switch {
 	case !m.tried:
-		m.tried, m.gone = true, m.executed
+		m.tried = true
+		m.gone = m.executed
 		<-ctx.Done()
 		return ctx.Err()
 	case m.gone:

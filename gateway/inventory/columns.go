@@ -158,7 +158,9 @@ func accessList(e *cluster.Entry) string {
 	for _, g := range list {
 		one := grant{Type: "Group", URI: g.Grantee.Kind.URI(), Permission: g.Permission.String()}
 		if g.Grantee.Kind == acl.User {
-			one.Type, one.URI, one.ID = "CanonicalUser", "", cluster.UserID(g.Grantee.User).String()
+			one.Type = "CanonicalUser"
+			one.URI = ""
+			one.ID = cluster.UserID(g.Grantee.User).String()
 		}
 		doc.Grants = append(doc.Grants, one)
 	}

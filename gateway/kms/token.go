@@ -55,7 +55,8 @@ func (v Vault) renewToken(ctx context.Context) (tokenData, error) {
 	// Without an increment, Vault gives as much as at the last renewal, which may have been short.
 	reply, err := v.callToken(ctx, http.MethodPost, "renew-self", vaultRequest{Increment: t.Life})
 	if err == nil {
-		t.Left, t.Life = reply.Auth.Lease, max(t.Life, reply.Auth.Lease)
+		t.Left = reply.Auth.Lease
+		t.Life = max(t.Life, reply.Auth.Lease)
 	}
 	return t, err
 }

@@ -123,7 +123,8 @@ func (w *Watch) round(ctx context.Context) (time.Duration, error) {
 	if left := time.Until(w.earliest); left > 0 {
 		return left, nil
 	}
-	token, suspect := w.token(), w.suspect.Swap(false)
+	token := w.token()
+	suspect := w.suspect.Swap(false)
 	if left := time.Until(w.due); left > 0 && token == w.checked && !suspect {
 		return min(left, lookEvery), nil
 	}
@@ -132,7 +133,9 @@ func (w *Watch) round(ctx context.Context) (time.Duration, error) {
 		return 0, ctx.Err()
 	}
 	w.enter(found)
-	w.checked, w.earliest, w.due = token, time.Now().Add(leastPause), time.Now().Add(found.next)
+	w.checked = token
+	w.earliest = time.Now().Add(leastPause)
+	w.due = time.Now().Add(found.next)
 	return leastPause, w.report().Trouble
 }
 
@@ -172,7 +175,8 @@ func (w *Watch) check(ctx context.Context) finding {
 	f := finding{state: Works, next: checkEvery}
 	if v, ok := w.service.(Vault); ok { // first, so that the token survives a transit engine that is away
 		token, err := v.renewToken(ctx)
-		f.cause, f.left = err, time.Duration(token.Left)*time.Second
+		f.cause = err
+		f.left = time.Duration(token.Left) * time.Second
 		if token.Life > 0 {
 			f.next = min(f.next, max(f.left, time.Second)/4)
 		}
@@ -184,7 +188,9 @@ func (w *Watch) check(ctx context.Context) finding {
 		}
 	}
 	if _, err := w.service.NewKey(ctx, name); errors.Is(err, fault.Unavailable) {
-		f.state, f.cause, f.next = Away, err, min(f.next, retryEvery)
+		f.state = Away
+		f.cause = err
+		f.next = min(f.next, retryEvery)
 		if _, ok := errors.AsType[tokenError](err); ok {
 			f.state = TokenRefused
 		}
@@ -196,7 +202,8 @@ func (w *Watch) check(ctx context.Context) finding {
 func (w *Watch) enter(f finding) {
 	w.mu.Lock()
 	before := w.state
-	w.state, w.cause = f.state, f.cause
+	w.state = f.state
+	w.cause = f.cause
 	w.mu.Unlock()
 	if f.state == before {
 		return

@@ -42,7 +42,8 @@ func (v *oldVault) change(f func()) {
 func (v *oldVault) RoundTrip(r *http.Request) (*http.Response, error) {
 	v.Lock()
 	defer v.Unlock()
-	w, last := httptest.NewRecorder(), path.Base(r.URL.Path)
+	w := httptest.NewRecorder()
+	last := path.Base(r.URL.Path)
 	switch {
 	case v.sealed:
 		http.Error(w, `{"errors":["Vault is sealed"]}`, http.StatusServiceUnavailable)
@@ -136,7 +137,9 @@ func TestTokenEnds(t *testing.T) {
 		w.request("s3", fault.Unavailable)
 
 		w.vault.change(func() {
-			w.vault.token, w.vault.ends, w.vault.limit = "new", time.Now().Add(time.Minute), time.Time{}
+			w.vault.token = "new"
+			w.vault.ends = time.Now().Add(time.Minute)
+			w.vault.limit = time.Time{}
 		})
 		if err := os.WriteFile(w.file, []byte("new"), 0o600); err != nil {
 			w.Fatal(err)

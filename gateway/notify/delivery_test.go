@@ -142,7 +142,8 @@ func (p *picky) send(ctx context.Context, m *message) error {
 // pause.
 func TestTooLarge(t *testing.T) {
 	t.Parallel()
-	s, c := newSender(t, account.Target{Name: "t"}), new(picky)
+	s := newSender(t, account.Target{Name: "t"})
+	c := new(picky)
 	s.Active() // reads the targets
 	s.outlets["t"].open = func(context.Context, *account.Target) (connection, error) { return c, nil }
 	for _, key := range []string{"large", "small"} {
@@ -156,7 +157,8 @@ func TestTooLarge(t *testing.T) {
 // TestFailing names a target that fails for a minute, until it works or no event waits any more.
 func TestFailing(t *testing.T) {
 	t.Parallel()
-	h, now := newHook(t), time.Now()
+	h := newHook(t)
+	now := time.Now()
 	s := newSender(t, account.Target{Name: "t", URL: h.URL})
 	s.Now = func() time.Time { return now }
 	for i, step := range []struct {

@@ -49,7 +49,8 @@ func TestEncodedOverlaps(t *testing.T) {
 	for prefixes, want := range map[[2]string]bool{
 		{"day%3D1/", "day=1/a"}: true, {"a+b", "a%20b"}: true, {"a+b", "a%2Bb"}: false, {"a%3D1", "a=2"}: false,
 	} {
-		a, b := filtered(amazonARN, prefixes[0], ""), filtered(amazonARN, prefixes[1], "")
+		a := filtered(amazonARN, prefixes[0], "")
+		b := filtered(amazonARN, prefixes[1], "")
 		if a.Overlaps(&b) != want || b.Overlaps(&a) != want {
 			t.Errorf("%q overlap: want %t", prefixes, want)
 		}

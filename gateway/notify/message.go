@@ -105,22 +105,29 @@ func messageOf(b *cluster.Bucket, region string, r *Rule, name string, c *Change
 	case "ObjectRemoved":
 		exists = false
 	case "LifecycleExpiration", "ObjectLifecycle":
-		m.EventVersion, exists = "2.3", false
+		m.EventVersion = "2.3"
+		exists = false
 	case "LifecycleTransition", "ObjectAcl", "ObjectTagging":
 		m.EventVersion = "2.3"
 	}
-	m.User.ID, m.Parameters.Address = c.Principal, c.Address
+	m.User.ID = c.Principal
+	m.Parameters.Address = c.Address
 	if c.RequestID == "" {
-		m.User.ID, m.Parameters.Address = byService, byService
+		m.User.ID = byService
+		m.Parameters.Address = byService
 	}
-	m.Response.RequestID, m.Response.HostID = c.RequestID, c.HostID
-	m.S3.SchemaVersion, m.S3.Rule = "1.0", r.ID
+	m.Response.RequestID = c.RequestID
+	m.Response.HostID = c.HostID
+	m.S3.SchemaVersion = "1.0"
+	m.S3.Rule = r.ID
 	m.S3.Bucket.Name, m.S3.Bucket.Owner.ID, m.S3.Bucket.ARN = b.Name, b.Owner.String(), "arn:aws:s3:::"+b.Name
 	o := &m.S3.Object
 	o.Key = strings.ReplaceAll(url.QueryEscape(c.Key), "%2F", "/")
-	o.Version, o.Sequencer = c.Version, c.Sequencer
+	o.Version = c.Version
+	o.Sequencer = c.Sequencer
 	if exists {
-		o.Size, o.ETag = &c.Size, c.ETag
+		o.Size = &c.Size
+		o.ETag = c.ETag
 	}
 	if c.Class != "" {
 		m.Lifecycle = &lifecycle{}

@@ -83,6 +83,7 @@ type minioDocument struct {
 }
 
 func inMinIOForm(m record, key string) minioDocument {
-	m.Name, m.EventSource = "s3:"+m.Name, "minio:s3"
+	m.Name = "s3:" + m.Name
+	m.EventSource = "minio:s3"
 	return minioDocument{m.Name, m.S3.Bucket.Name + "/" + key, []record{m}}
 }

@@ -311,7 +311,8 @@ func TestActive(t *testing.T) {
 	if !newSender(t, account.Target{Name: "t"}).Active() {
 		t.Error("a sender with a target is not active")
 	}
-	s, active := newSender(t), 0
+	s := newSender(t)
+	active := 0
 	for range 600 {
 		if s.Active() {
 			active++
@@ -451,7 +452,8 @@ func TestChangedTarget(t *testing.T) {
 	s.Now = func() time.Time { return now }
 	failed = fault.New(fault.Unavailable, "the name server is away")
 	deliver()
-	failed, now = nil, now.Add(targetsTTL+1)
+	failed = nil
+	now = now.Add(targetsTTL + 1)
 	deliver()
 	if len(first.received()) != 3 || len(second.received()) != 1 {
 		t.Errorf("the first URL got %q, the second %q", first.received(), second.received())

@@ -160,7 +160,8 @@ func (o *outlet) note(first bool, err error) {
 		if o.pauses > 0 {
 			o.log.Info("an event target answers again", "target", o.target.Name)
 		}
-		o.pauses, o.failures = 0, streak{}
+		o.pauses = 0
+		o.failures = streak{}
 		o.noteAnswer(err)
 	default:
 		o.metrics.failed.Inc()
@@ -169,7 +170,8 @@ func (o *outlet) note(first bool, err error) {
 			return // it was sent before the pause
 		}
 		o.pauses++
-		o.until, o.cause = o.now().Add(targetBackoff.After(o.pauses)), err
+		o.until = o.now().Add(targetBackoff.After(o.pauses))
+		o.cause = err
 		o.log.Warn("cannot send events to a target, will retry", "target", o.target.Name, logkey.Error, err)
 	}
 }

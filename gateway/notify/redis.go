@@ -37,11 +37,14 @@ func openRedis(_ context.Context, a *address) (connection, error) {
 		}}}
 	switch {
 	case a.query.Get("list") != "":
-		c.command, c.args = "RPUSH", []any{a.query.Get("list")}
+		c.command = "RPUSH"
+		c.args = []any{a.query.Get("list")}
 	case a.query.Get("stream") != "":
-		c.command, c.args = "XADD", []any{a.query.Get("stream"), "*", "event"}
+		c.command = "XADD"
+		c.args = []any{a.query.Get("stream"), "*", "event"}
 	default:
-		c.command, c.args = "PUBLISH", []any{a.query.Get("channel")}
+		c.command = "PUBLISH"
+		c.args = []any{a.query.Get("channel")}
 	}
 	return c, nil
 }

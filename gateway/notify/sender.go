@@ -136,7 +136,8 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 		names := namesOf(b, c)
 		for r := range conf.Rules {
 			rule := &conf.Rules[r]
-			l, o := lane{rule.Target(), c.Key}, rule.outletIn(outlets)
+			l := lane{rule.Target(), c.Key}
+			o := rule.outletIn(outlets)
 			if o != nil {
 				l.target = o.target.Name
 			}
@@ -298,7 +299,8 @@ func (s *Sender) replace(old map[string]*outlet, targets []account.Target, read 
 		s.mu.Unlock()
 		return nil, fault.New(fault.Unavailable, "the gateway ends")
 	}
-	s.outlets, s.read = outlets, read
+	s.outlets = outlets
+	s.read = read
 	s.mu.Unlock()
 	for name, o := range old {
 		if outlets[name] == o {
@@ -317,7 +319,8 @@ func (s *Sender) replace(old map[string]*outlet, targets []account.Target, read 
 func (s *Sender) Close() {
 	s.mu.Lock()
 	outlets := s.outlets
-	s.outlets, s.closed = nil, true
+	s.outlets = nil
+	s.closed = true
 	s.mu.Unlock()
 	for _, o := range outlets {
 		o.close()

@@ -107,7 +107,8 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 	if err != nil || u.Hostname() == "" || u.Fragment != "" {
 		return bad("the URL is malformed: write PROTOCOL://USER@HOST:PORT/PATH, and give a password as the secret")
 	}
-	p, secure := protocols[scheme], false
+	p := protocols[scheme]
+	secure := false
 	if p == nil {
 		p = protocols[strings.TrimSuffix(scheme, "s")]
 		secure = true

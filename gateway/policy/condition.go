@@ -343,7 +343,8 @@ func likeARN(value string, o *operand, r *Request) bool {
 // splitARN splits the pattern of an ARN at its first five colons. Colons in variables do not count.
 func splitARN(s string) []string {
 	var fields []string
-	from, inside := 0, false
+	from := 0
+	inside := false
 	for i := 0; i < len(s) && len(fields) < arnFields-1; i++ {
 		switch {
 		case strings.HasPrefix(s[i:], "${"):

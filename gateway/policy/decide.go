@@ -200,7 +200,8 @@ func (s *statement) hasAction(lower string, r *Request) bool {
 }
 
 func (s *statement) matches(r *Request, action string) bool {
-	r.statement, r.lowerAction = s, action
+	r.statement = s
+	r.lowerAction = action
 	defer func() { r.statement = nil }()
 	if s.ofMinIO {
 		return s.matchesAsAtMinIO(r, action)

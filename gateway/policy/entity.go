@@ -75,7 +75,8 @@ func (l *Layer) view(r *Request) *Request {
 	if l.Username == "" {
 		return r
 	}
-	q, values := *r, r.Condition
+	q := *r
+	values := r.Condition
 	q.Condition = func(key string) []string {
 		switch {
 		case key == "aws:username":

@@ -10,7 +10,8 @@ import (
 // there is one.
 func hint(wrong string, names []string) string {
 	wrong = strings.ToLower(wrong)
-	meant, best := "", 3
+	meant := ""
+	best := 3
 	for _, name := range names {
 		lower := strings.ToLower(name)
 		if _, bare, _ := strings.Cut(lower, ":"); bare != "" && bare == wrong[strings.Index(wrong, ":")+1:] {
@@ -20,7 +21,8 @@ func hint(wrong string, names []string) string {
 			continue
 		}
 		if d := parse.Distance(wrong, lower); d < best {
-			meant, best = name, d
+			meant = name
+			best = d
 		}
 	}
 	if meant == "" {

@@ -54,7 +54,8 @@ type Reason struct {
 // Decide returns Deny or Allow, or None when only the layer of an IAM user is silent. Then a bucket
 // policy may still allow the request.
 func (id *Identity) Decide(r *Request) (Decision, Reason) {
-	result, why := Allow, Reason{}
+	result := Allow
+	why := Reason{}
 	for i := range id.Layers {
 		l := &id.Layers[i]
 		view := l.view(r)
@@ -63,9 +64,11 @@ func (id *Identity) Decide(r *Request) (Decision, Reason) {
 		case d == Deny:
 			return Deny, Reason{l, by, view.Denier()}
 		case d == None && !l.Member && (!l.Boundary || r.Entity != nil):
-			result, why = Deny, Reason{Layer: l}
+			result = Deny
+			why = Reason{Layer: l}
 		case d == None && result != Deny:
-			result, why = None, Reason{Layer: l}
+			result = None
+			why = Reason{Layer: l}
 		case result == Allow:
 			why = Reason{Layer: l, Policy: by}
 		}
@@ -74,7 +77,8 @@ func (id *Identity) Decide(r *Request) (Decision, Reason) {
 }
 
 func (l *Layer) decide(r *Request) (Decision, *Named) {
-	result, by := None, (*Named)(nil)
+	result := None
+	by := (*Named)(nil)
 	for i := range l.Policies {
 		p := &l.Policies[i]
 		r.forS3 = r.Entity != nil && l.Member && !p.Policy.customer
@@ -84,7 +88,8 @@ func (l *Layer) decide(r *Request) (Decision, *Named) {
 		case Deny:
 			return Deny, p
 		case Allow:
-			result, by = Allow, p
+			result = Allow
+			by = p
 		}
 	}
 	return result, by

@@ -389,8 +389,8 @@ func (p *parser) principals(n *node, path string, not bool, out *principals) err
 			}
 			id, ok := principalID(v.s)
 			if n.names[i] == "Federated" {
-				id, ok = strings.ToLower(strings.TrimSuffix(v.s, "/")),
-					true
+				id = strings.ToLower(strings.TrimSuffix(v.s, "/"))
+				ok = true
 				if !Like("arn:aws:iam::*:oidc-provider/?*", id) {
 					return p.at(v, path+".Federated", "%q is not the ARN of an OpenID Connect provider", v.s)
 				}

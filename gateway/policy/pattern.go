@@ -79,14 +79,16 @@ func compileParts(s string, variables, wildcards bool) pattern {
 				continue
 			}
 			flush()
-			p.parts, p.variables = append(p.parts, variable(inner)), true
+			p.parts = append(p.parts, variable(inner))
+			p.variables = true
 		default:
 			lit.WriteByte(c)
 		}
 	}
 	flush()
 	if len(p.parts) == 1 && p.parts[0].kind == partText {
-		p.plain, p.literal = true, p.parts[0].text
+		p.plain = true
+		p.literal = p.parts[0].text
 	}
 	return p
 }
@@ -127,7 +129,8 @@ func (p pattern) expand(r *Request, n int) (pattern, bool) {
 	}
 	for i := range p.parts {
 		v := &p.parts[i]
-		value, ok := v.text, true
+		value := v.text
+		ok := true
 		switch v.kind {
 		case partStar, partAny:
 			flush()
@@ -260,7 +263,8 @@ func findPiece(piece []part, s string) (rest string, ok bool) {
 		if at < 0 {
 			return "", false
 		}
-		rest, ok = s[at+len(piece[0].text):], true
+		rest = s[at+len(piece[0].text):]
+		ok = true
 		for i := 1; ok && i < len(piece); i++ {
 			rest, ok = piece[i].trimStart(rest)
 		}

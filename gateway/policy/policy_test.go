@@ -839,7 +839,8 @@ func TestWildcards(t *testing.T) {
 	matched := 0
 	for range 20_000 {
 		pattern, s := word("ab*?", 9), word("ab", 12)
-		p, want := compile(pattern, false), all(pattern, s)
+		p := compile(pattern, false)
+		want := all(pattern, s)
 		if got := Like(pattern, s); got != want {
 			t.Fatalf("seed %d: %q matches %q: %v", seed, pattern, s, got)
 		}

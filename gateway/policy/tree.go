@@ -125,12 +125,15 @@ func (p *parser) value(depth int) (*node, error) {
 	}
 	switch t := t.(type) {
 	case string:
-		n.kind, n.s = text, t
+		n.kind = text
+		n.s = t
 		p.any += strings.Count(t, "?")
 	case json.Number:
-		n.kind, n.s = number, t.String()
+		n.kind = number
+		n.s = t.String()
 	case bool:
-		n.kind, n.s = boolean, fmt.Sprint(t)
+		n.kind = boolean
+		n.s = fmt.Sprint(t)
 	case nil:
 		n.kind = null
 	case json.Delim:

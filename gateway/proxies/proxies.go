@@ -62,7 +62,8 @@ func Parse(list []string, header string) (t Trusted, err error) {
 		}
 		network, err := netip.ParsePrefix(text)
 		if a, aerr := netip.ParseAddr(text); aerr == nil && a.Zone() == "" {
-			network, err = netip.PrefixFrom(a, a.BitLen()), nil
+			network = netip.PrefixFrom(a, a.BitLen())
+			err = nil
 		}
 		if err != nil || network.Addr().Is4In6() {
 			return t, fault.New(fault.Invalid, "%q is no address of trusted proxies: want an address such as "+
@@ -111,7 +112,8 @@ func (t *Trusted) Restore(r *http.Request) {
 	case header == ProxyProtocol || !peer.IsValid() || !t.trustsPeer(peer, local):
 		return
 	}
-	client, hops := Unknown, 0
+	client := Unknown
+	hops := 0
 	var scheme string
 	for e := range fromRight(r.Header[string(header)]) {
 		node := e
@@ -120,10 +122,12 @@ func (t *Trusted) Restore(r *http.Request) {
 		}
 		a := AddrOf(node)
 		if !a.IsValid() {
-			client, hops = Unknown, hops+1
+			client = Unknown
+			hops++
 			break
 		}
-		client, hops = a.String(), hops+1
+		client = a.String()
+		hops++
 		if !t.trusts(a) || header != t.Header { // trusted proxies elsewhere write another header
 			break
 		}

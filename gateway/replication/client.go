@@ -79,7 +79,8 @@ func (b *bucket) do(ctx context.Context, method, key, query string, h http.Heade
 	if body != nil {
 		q.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(body.md5))
 		sent.ReadCloser = io.NopCloser(body)
-		q.Body, q.Size = sent, body.size
+		q.Body = sent
+		q.Size = body.size
 	}
 	if q.Size > expectBytes && b.isOutside() {
 		q.Header.Set("Expect", "100-continue")

@@ -141,7 +141,9 @@ func (c *Configuration) Check() error {
 	if c.Role == "" || len(c.Rules) == 0 || len(c.Rules) > maxRules {
 		return s3.MalformedXML("The configuration needs a Role that is not empty, and 1 to 1000 rules.")
 	}
-	ids, priorities, old := map[string]bool{}, map[int]bool{}, 0
+	ids := map[string]bool{}
+	priorities := map[int]bool{}
+	old := 0
 	destinations := map[string]bool{}
 	for i := range c.Rules {
 		r := &c.Rules[i]
@@ -241,7 +243,8 @@ func (r *Rule) checkVersion() error {
 
 func (d *Destination) check() error {
 	name, isARN := strings.CutPrefix(d.Bucket, arnPrefix)
-	t, m := d.Time, d.Metrics
+	t := d.Time
+	m := d.Metrics
 	switch {
 	case d.Bucket == "", t != nil && !isStatus(t.Status), m != nil && !isStatus(m.Status):
 		return s3.ErrMalformedXML
@@ -271,7 +274,8 @@ func (r *Rule) filter() (prefix string, tags []s3.Tag) {
 			tags = []s3.Tag{*f.Tag}
 		}
 		if f.And != nil {
-			p, tags = f.And.Prefix, f.And.Tags
+			p = f.And.Prefix
+			tags = f.And.Tags
 		}
 	}
 	if p != nil {

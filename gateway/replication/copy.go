@@ -311,14 +311,16 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 	if err != nil {
 		return unreadable{err}
 	}
-	h, passed := v.updateHeaders(what), false
+	h := v.updateHeaders(what)
+	passed := false
 	if what == "retention" {
 		var doc struct{ Mode, RetainUntilDate string }
 		if err := xml.Unmarshal(text, &doc); err != nil {
 			return unreadable{err}
 		}
 		if !v.retains(h, doc.Mode, doc.RetainUntilDate) {
-			text, passed = []byte(noRetention), doc.Mode != ""
+			text = []byte(noRetention)
+			passed = doc.Mode != ""
 		}
 		h.Set("X-Amz-Bypass-Governance-Retention", "true")
 	}

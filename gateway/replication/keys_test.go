@@ -45,9 +45,11 @@ func TestKeysAsPaths(t *testing.T) {
 			c := w.add(1, false)
 			c.Key = key
 			writes.Store(0)
-			want, written := Completed, true
+			want := Completed
+			written := true
 			if clean && key != "a/b..c/.d" {
-				want, written = Failed, key == "dir/"
+				want = Failed
+				written = key == "dir/"
 			}
 			if !w.deliverOutside(r, server.URL, c) || w.status(1) != want || (writes.Load() > 0) != written {
 				t.Errorf("%q, cleaned: %t: status %v after %d writes", key, clean, w.status(1), writes.Load())

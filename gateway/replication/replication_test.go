@@ -100,7 +100,9 @@ func (w *world) add(sequence uint64, marker bool) cluster.Change {
 // deliver delivers changes, and keeps their notes. It returns how many must come again.
 func (w *world) deliver(r *Replicator, list []cluster.Change) (left int) {
 	w.t.Helper()
-	prefix, one, two := "", 1, 2
+	prefix := ""
+	one := 1
+	two := 2
 	conf := Configuration{Role: "r", Rules: []Rule{
 		{ID: "1", Priority: &one, Filter: &Filter{Prefix: &prefix}, Status: enabled, Markers: &onOff{enabled},
 			To: Destination{Bucket: arnPrefix + "one", Time: &replicationTime{enabled, slaMinutes},
@@ -247,7 +249,8 @@ func TestHistory(t *testing.T) {
 	w, r := newWorld(t)
 	old := func(sequence uint64) cluster.Change {
 		c := w.add(sequence, false)
-		c.Kind, c.Note = cluster.ChangeUpdated, (&Note{Old: true}).Encode()
+		c.Kind = cluster.ChangeUpdated
+		c.Note = (&Note{Old: true}).Encode()
 		return c
 	}
 	list := []cluster.Change{old(1), w.add(3, false), old(2)}

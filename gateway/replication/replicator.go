@@ -517,11 +517,13 @@ func (d *delivery) warn(c *change, to string, err error) {
 	r := d.r
 	r.o.Logger.Warn("cannot replicate a version", "bucket", c.BucketName, "key", c.Key, "version", c.Version.String(),
 		"destination", to, logkey.Error, err)
-	last, what := &r.failure, "copy from bucket "
+	last := &r.failure
+	what := "copy from bucket "
 	switch {
 	case to == "": // the store itself has failed
 	case d.conf.Targets[to].Endpoint == "":
-		last, what = &r.localFailure, LocalTrouble
+		last = &r.localFailure
+		what = LocalTrouble
 		err = worker.Because(worker.CauseCustomer, err)
 	default:
 		err = worker.Because(worker.CauseDestination, err)

@@ -75,7 +75,8 @@ func (d *delivery) uncover(ctx context.Context) {
 			continue
 		}
 		if err != nil { // the next retry sends both versions again
-			late.Failed, late.Done[at] = true, ""
+			late.Failed = true
+			late.Done[at] = ""
 			d.r.o.Failed()
 		}
 		for j := range d.list {

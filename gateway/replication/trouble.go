@@ -69,7 +69,8 @@ const (
 
 // givesUp reports whether a change has failed for good with an error.
 func (d *delivery) givesUp(c *change, err error) bool {
-	limit, now := patience(err), d.r.o.Clock()
+	limit := patience(err)
+	now := d.r.o.Clock()
 	switch {
 	case limit == final:
 		return true

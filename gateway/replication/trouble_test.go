@@ -67,7 +67,8 @@ func TestPatience(t *testing.T) {
 			}
 			return nil
 		})
-		list, waited := []cluster.Change{w.add(1, false)}, time.Duration(0)
+		list := []cluster.Change{w.add(1, false)}
+		waited := time.Duration(0)
 		for ; w.deliver(r, list) > 0; w.now = w.now.Add(time.Minute) {
 			waited += time.Minute
 			if waited > 2*long {
@@ -105,7 +106,8 @@ func TestBrokenRead(t *testing.T) {
 		}
 		w.now = w.now.Add(long)
 	}
-	broken, list[0].ETag = false, ""
+	broken = false
+	list[0].ETag = ""
 	if w.deliver(r, list) != 0 || w.status(1) != Completed {
 		t.Errorf("the status is %v", w.status(1))
 	}
@@ -178,7 +180,8 @@ func (w *world) noteOutside(r *Replicator, endpoint string, c cluster.Change) []
 func TestOneBadObject(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
-	away, requests := false, 0
+	away := false
+	requests := 0
 	r.transport = transportFunc(func(req *http.Request) (*http.Response, error) {
 		requests++
 		if away || req.URL.Path == "/copies/bad" {
@@ -357,11 +360,13 @@ func TestRetryOrder(t *testing.T) {
 func TestRetryBehindExpiry(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
-	w.latest, w.expires = 2, true
+	w.latest = 2
+	w.expires = true
 	r.o.Versions = w.versions
 	w.answer["one"] = http.StatusForbidden
 	w.deliver(r, []cluster.Change{w.add(1, false)})
-	w.answer["one"], w.requests = 0, nil
+	w.answer["one"] = 0
+	w.requests = nil
 	w.add(2, true)
 	w.deliver(r, []cluster.Change{w.retry(1)})
 	w.expect("the retry", "PUT one 1")
@@ -404,7 +409,8 @@ func TestSourceAwayAfterUpload(t *testing.T) {
 	if c.Note == nil {
 		t.Fatal("the change has ended without its tags")
 	}
-	away, w.now = false, w.now.Add(time.Minute)
+	away = false
+	w.now = w.now.Add(time.Minute)
 	want := []string{"POST uploads=", "PUT uploadId=u&partNumber=1", "POST uploadId=u", "HEAD versionId=v",
 		"HEAD versionId=v", "PUT tagging=&versionId=v"}
 	if !w.deliverOutside(r, "http://s3.test", c) || !slices.Equal(got, want) || w.status(1) != Completed {
@@ -457,14 +463,16 @@ func TestRetryAfter(t *testing.T) {
 		r.transport = transportFunc(func(*http.Request) (*http.Response, error) {
 			reply := replyOf(http.StatusOK, "")
 			if !refused {
-				reply, refused = replyOf(http.StatusServiceUnavailable, "SlowDown"), true
+				reply = replyOf(http.StatusServiceUnavailable, "SlowDown")
+				refused = true
 				reply.Header.Set("Retry-After", text)
 			}
 			return reply, nil
 		})
 		begun := w.now
 		for c := w.add(1, false); !w.deliverOutside(r, "http://s3.test", c) && w.now.Sub(begun) < long; {
-			w.now, c.Key = w.now.Add(time.Minute), c.Key+"x"
+			w.now = w.now.Add(time.Minute)
+			c.Key += "x"
 		}
 		if waited := w.now.Sub(begun); waited != want {
 			t.Errorf("Retry-After: %s has caused a pause of %v", text, waited)

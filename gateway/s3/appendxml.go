@@ -22,7 +22,10 @@ const maxXMLBuffer = 100 << 10
 
 // Reset starts a new document in the same buffer. When the document becomes large, it passes the
 // beginning to send, and continues with an empty buffer. send may be nil.
-func (x *XML) Reset(send func([]byte)) { x.b, x.send = x.b[:0], send }
+func (x *XML) Reset(send func([]byte)) {
+	x.b = x.b[:0]
+	x.send = send
+}
 
 // Bytes returns the document so far, without what was sent. It is valid until the next call of a
 // method.

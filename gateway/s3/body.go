@@ -83,7 +83,8 @@ func NewBody(src io.Reader, o BodyOptions) *Body {
 		if c.verify != nil {
 			c.sha = sha256.New()
 		}
-		b.chunks, b.src = c, c
+		b.chunks = c
+		b.src = c
 		if o.Trailer != ChecksumNone {
 			b.algorithm = o.Trailer
 		}
@@ -111,7 +112,9 @@ func (b *Body) startHashes() {
 func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 	var o BodyOptions
 	if sig != nil {
-		o.Payload, o.SHA256, o.Chunks = sig.Payload, sig.SHA256, sig.Chunks
+		o.Payload = sig.Payload
+		o.SHA256 = sig.SHA256
+		o.Chunks = sig.Chunks
 	} else {
 		var err error
 		o.Payload, o.SHA256, err = ParsePayload(r.Header.Get("X-Amz-Content-Sha256"))

@@ -341,7 +341,8 @@ func TestBodyProperty(t *testing.T) {
 		o := BodyOptions{Size: int64(len(text))}
 		wire := text
 		if a != ChecksumNone && rnd.IntN(2) == 0 {
-			o.Payload, o.Trailer = PayloadUnsignedTrailer, a
+			o.Payload = PayloadUnsignedTrailer
+			o.Trailer = a
 			wire = encodeChunks(rnd, text, a.Header()+":"+sum.Text(0)+"\r\n")
 		} else {
 			o.Checksum = sum

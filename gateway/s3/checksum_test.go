@@ -67,7 +67,8 @@ func TestCombine(t *testing.T) {
 		var cuts [][]byte
 		for rest := whole; len(rest) > 0 || len(cuts) == 0; {
 			n := rnd.IntN(len(rest) + 1)
-			cuts, rest = append(cuts, rest[:n]), rest[n:]
+			cuts = append(cuts, rest[:n])
+			rest = rest[n:]
 		}
 		for a := ChecksumCRC32; a <= ChecksumXXHASH128; a++ {
 			var parts []PartChecksum

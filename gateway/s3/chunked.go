@@ -68,7 +68,8 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 			return 0, Explain(ErrInvalidChunkSize, Detail{"Chunk", strconv.Itoa(c.chunks)},
 				Detail{"BadChunkSize", strconv.FormatInt(c.size, 10)})
 		}
-		c.left, c.size = size, size
+		c.left = size
+		c.size = size
 	}
 	n, err := c.src.Read(p[:min(int64(len(p)), c.left)])
 	if err != nil {

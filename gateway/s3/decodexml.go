@@ -143,7 +143,8 @@ func (g *xmlGuard) Token() (xml.Token, error) {
 		err = g.start(t, line)
 	case xml.EndElement:
 		if e := g.open[g.depth].schema; e != nil && e.isRespelled() {
-			tok, g.next = xml.CharData(e.respell(string(g.value))), t
+			tok = xml.CharData(e.respell(string(g.value)))
+			g.next = t
 		}
 		err = g.end(t, line)
 	case xml.CharData:
@@ -165,7 +166,8 @@ func (g *xmlGuard) Token() (xml.Token, error) {
 }
 
 func (g *xmlGuard) start(t xml.StartElement, line int) error {
-	parent, most := &g.open[g.depth], maxXMLChildren
+	parent := &g.open[g.depth]
+	most := maxXMLChildren
 	if g.depth == 1 {
 		most = g.rootChildren
 	}
@@ -189,7 +191,8 @@ func (g *xmlGuard) start(t xml.StartElement, line int) error {
 		return err
 	}
 	g.depth++
-	g.open[g.depth], g.value = openElement{name: t.Name, line: line, schema: schema}, g.value[:0]
+	g.open[g.depth] = openElement{name: t.Name, line: line, schema: schema}
+	g.value = g.value[:0]
 	return nil
 }
 
@@ -260,7 +263,8 @@ var separators = strings.NewReplacer(",", "", `\n`, "", `\r`, "", `\t`, "")
 
 // text checks a piece of text. Comments and CDATA sections split the value of an element.
 func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
-	e, trimmed := g.open[g.depth].schema, bytes.Trim(t, xmlSpace)
+	e := g.open[g.depth].schema
+	trimmed := bytes.Trim(t, xmlSpace)
 	switch {
 	case g.depth > 0 && (e == nil || e.content == contentText):
 		return t, nil

@@ -192,7 +192,8 @@ func (p *PostPolicy) addRange(from, to any) error {
 	lo, ok1 := policyNumber(from)
 	hi, ok2 := policyNumber(to)
 	if ok1 && ok2 {
-		p.min, p.max = max(p.min, lo), min(p.max, hi)
+		p.min = max(p.min, lo)
+		p.max = min(p.max, hi)
 		return nil
 	}
 	a, text1 := from.(string)

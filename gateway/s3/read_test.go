@@ -101,8 +101,9 @@ func TestConditions(t *testing.T) {
 	t.Parallel()
 	const etag = "abc"
 	modified := time.Date(2026, 1, 2, 3, 4, 5, 678e6, time.UTC)
-	same, before, after := "Fri, 02 Jan 2026 03:04:05 GMT", "Fri, 02 Jan 2026 03:04:04 GMT",
-		"Fri, 02 Jan 2026 03:04:06 GMT"
+	same := "Fri, 02 Jan 2026 03:04:05 GMT"
+	before := "Fri, 02 Jan 2026 03:04:04 GMT"
+	after := "Fri, 02 Jan 2026 03:04:06 GMT"
 	for _, tc := range []struct {
 		name    string
 		headers []string
@@ -132,7 +133,8 @@ func TestConditions(t *testing.T) {
 		{"match fails before none match", []string{"If-Match", `"x"`, "If-None-Match", `"abc"`}, ErrPreconditionFailed},
 		{"no date", []string{"If-Modified-Since", "yesterday", "If-Unmodified-Since", "tomorrow"}, nil},
 	} {
-		h, copyHeaders := http.Header{}, http.Header{}
+		h := http.Header{}
+		copyHeaders := http.Header{}
 		for i := 0; i < len(tc.headers); i += 2 {
 			h.Add(tc.headers[i], tc.headers[i+1])
 			copyHeaders.Add("X-Amz-Copy-Source-"+tc.headers[i], tc.headers[i+1])

@@ -130,9 +130,14 @@ func grantsElement(name string) element {
 }
 
 func lifecycleSchema() element {
-	prefix, greater, less := textOf("Prefix"), int64Of("ObjectSizeGreaterThan"), int64Of("ObjectSizeLessThan")
-	days, date, class := int32Of("Days"), timeOf("Date"), textOf("StorageClass")
-	noncurrentDays, newer := int32Of("NoncurrentDays").must(), int32Of("NewerNoncurrentVersions")
+	prefix := textOf("Prefix")
+	greater := int64Of("ObjectSizeGreaterThan")
+	less := int64Of("ObjectSizeLessThan")
+	days := int32Of("Days")
+	date := timeOf("Date")
+	class := textOf("StorageClass")
+	noncurrentDays := int32Of("NoncurrentDays").must()
+	newer := int32Of("NewerNoncurrentVersions")
 	allVersions := onlyMinIO("NoncurrentVersionExpiration deletes old versions.")
 	compression := onlyMinIO("ostor does not compress objects.")
 	rule := group("Rule", textOf("ID"), statusElement, prefix,

@@ -122,8 +122,8 @@ func TestCanonical(t *testing.T) {
 		"values in one line": func(r *http.Request) { r.Header["X-Amz-Meta-Zz"] = []string{"1,2 3"} },
 		"more space":         func(r *http.Request) { r.Header.Set("X-Amz-Meta-A", "\tb \t c ") },
 		"length from FastCGI": func(r *http.Request) {
-			r.ContentLength, r.Header["Content-Length"] = -1,
-				[]string{"4"}
+			r.ContentLength = -1
+			r.Header["Content-Length"] = []string{"4"}
 		},
 		"no length header from FastCGI": func(r *http.Request) { r.Header.Del("Content-Length") },
 	} {
@@ -347,11 +347,15 @@ func TestAttacksOnPresigned(t *testing.T) {
 		{"payload hash added", header("X-Amz-Content-Sha256", hashOf("x")), s3.ErrAccessDenied},
 		{"get used as put", func(r *http.Request) { r.Method = "PUT" }, s3.ErrSignatureDoesNotMatch},
 		{"get used as delete", func(r *http.Request) { r.Method = "DELETE" }, s3.ErrSignatureDoesNotMatch},
-		{"other key", func(r *http.Request) { r.URL.Path, r.URL.RawPath = "/other", "" }, s3.ErrSignatureDoesNotMatch},
+		{"other key", func(r *http.Request) {
+			r.URL.Path = "/other"
+			r.URL.RawPath = ""
+		}, s3.ErrSignatureDoesNotMatch},
 		{"other bucket by host", func(r *http.Request) { r.Host = "other.example.com" }, s3.ErrSignatureDoesNotMatch},
 		{"bucket in the path instead", func(r *http.Request) {
-			r.Host, r.URL.Path, r.URL.RawPath = "example.com",
-				"/bucket/key", ""
+			r.Host = "example.com"
+			r.URL.Path = "/bucket/key"
+			r.URL.RawPath = ""
 		}, s3.ErrSignatureDoesNotMatch},
 		{"parameter added", query("acl", "1"), s3.ErrSignatureDoesNotMatch},
 		{"parameter twice", func(r *http.Request) { r.URL.RawQuery += "&X-Amz-Expires=60" }, s3.ErrInvalidArgument},
@@ -485,7 +489,8 @@ func TestPresignedPayload(t *testing.T) {
 // TestAttacksOnChunks changes Amazon's example of a chunked body in many ways.
 func TestAttacksOnChunks(t *testing.T) {
 	t.Parallel()
-	c, tr := exampleChunks, exampleTrailerChunks
+	c := exampleChunks
+	tr := exampleTrailerChunks
 	head := func(old, new string) string { return strings.Replace(chunkedHead, old, new, 1) }
 	zero := strings.Repeat("0", 64)
 	for _, tc := range []struct {

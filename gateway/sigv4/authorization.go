@@ -194,7 +194,8 @@ func (a *authorization) setSigned(list string, fail func(string) error) error {
 		return fail("too many headers are signed")
 	}
 	a.signed = make([]string, 0, n)
-	regular, last := true, ""
+	regular := true
+	last := ""
 	for name := range strings.SplitSeq(list, ";") {
 		if name == "" || strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c >= 0x7f || c == ':' }) {
 			return fail("the signed headers must be names of headers, with ';' between them")

@@ -64,7 +64,8 @@ func (c *scratch) release() {
 // parseQuery splits and decodes the query. It returns s3.ErrInvalidURI for a malformed escape or
 // too many parameters, and s3.ErrInvalidArgument when a name is given twice.
 func (c *scratch) parseQuery(u *url.URL) error {
-	c.params, c.text = c.params[:0], c.text[:0]
+	c.params = c.params[:0]
+	c.text = c.text[:0]
 	for raw := u.RawQuery; raw != ""; {
 		var part string
 		part, raw, _ = strings.Cut(raw, "&")

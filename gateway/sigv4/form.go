@@ -30,7 +30,9 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 			"key>/YYYYMMDD/REGION/s3/aws4_request.")
 	}
 	n := len(scope) - 4
-	accessKey, date, region := strings.Join(scope[:n], "/"), scope[n], scope[n+1]
+	accessKey := strings.Join(scope[:n], "/")
+	date := scope[n]
+	region := scope[n+1]
 	if scope[n+2] != "s3" || scope[n+3] != terminator || accessKey == "" {
 		return nil, s3.ErrInvalidArgument.With("The scope of x-amz-credential is wrong; expecting " + v.region +
 			"/s3/" + terminator + ".")

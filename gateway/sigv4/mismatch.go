@@ -76,11 +76,14 @@ func (m *Mismatch) findOriginal(c *scratch, publicHost string) (guess, bool) {
 	}
 	// The same proxy may have made the changes that the verifier tolerates.
 	proxied := m.usual
-	proxied.consumed, proxied.encoding = true, encodingIdentity
+	proxied.consumed = true
+	proxied.encoding = encodingIdentity
 	r := *m.r
 	for _, g := range m.guesses(publicHost) {
 		for _, s := range [...]spelling{m.usual, proxied} {
-			r.Method, s.host, s.path = cmp.Or(g.method, m.r.Method), cmp.Or(g.host, s.host), g.path
+			r.Method = cmp.Or(g.method, m.r.Method)
+			s.host = cmp.Or(g.host, s.host)
+			s.path = g.path
 			if c.matches(&r, &m.a, m.key, s) {
 				return g, true
 			}

@@ -20,10 +20,13 @@ func TestSign(t *testing.T) {
 		change func(r *http.Request)
 		ok     bool
 	}{
-		"as signed":      {func(*http.Request) {}, true},
-		"a proxy":        {func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") }, true},
-		"another agent":  {func(r *http.Request) { r.Header.Set("User-Agent", "proxy") }, true},
-		"another key":    {func(r *http.Request) { r.URL.Path, r.URL.RawPath = r.URL.Path+"x", "" }, false},
+		"as signed":     {func(*http.Request) {}, true},
+		"a proxy":       {func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") }, true},
+		"another agent": {func(r *http.Request) { r.Header.Set("User-Agent", "proxy") }, true},
+		"another key": {func(r *http.Request) {
+			r.URL.Path += "x"
+			r.URL.RawPath = ""
+		}, false},
 		"another query":  {func(r *http.Request) { r.URL.RawQuery = "uploads=&a=c" }, false},
 		"another value":  {func(r *http.Request) { r.Header.Set("X-Amz-Meta-A", "c") }, false},
 		"another header": {func(r *http.Request) { r.Header.Set("X-Amz-Acl", "public-read") }, false},
@@ -35,7 +38,8 @@ func TestSign(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.URL.Path, r.URL.RawQuery = "/bucket/dir/a b+c%ä*", "uploads=&a=b%20c"
+			r.URL.Path = "/bucket/dir/a b+c%ä*"
+			r.URL.RawQuery = "uploads=&a=b%20c"
 			r.Header.Set("X-Amz-Meta-A", " b   c ")
 			r.Header.Set(s3.ReplicaHeader, "true")
 			r.Header.Set("User-Agent", "ostor")

@@ -142,7 +142,8 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 	case !ok:
 		return nil, &Mismatch{c.explain(s3.ErrSignatureDoesNotMatch, r, &a, usual), r, a, key, usual}
 	case signed.payload != payload:
-		sig.Payload, sig.SHA256 = s3.PayloadUnsigned, [sha256.Size]byte{}
+		sig.Payload = s3.PayloadUnsigned
+		sig.SHA256 = [sha256.Size]byte{}
 	}
 	cred.AccessKey = a.accessKey
 	sig.Credential = cred

@@ -76,7 +76,8 @@ func TestMinioRequests(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			signed.Body, signed.ContentLength = io.NopCloser(bytes.NewReader(content)), int64(len(content))
+			signed.Body = io.NopCloser(bytes.NewReader(content))
+			signed.ContentLength = int64(len(content))
 			got := arrive(t, signed)
 			sig, err := v.Verify(got, now, exampleLookup)
 			if err != nil {
@@ -245,7 +246,8 @@ func FuzzVerify(f *testing.F) {
 		if err != nil {
 			t.Skip()
 		}
-		r.URL.Path, r.URL.RawQuery = path, query
+		r.URL.Path = path
+		r.URL.RawQuery = query
 		for name, value := range map[string]string{"X-Amz-Date": date, "X-Amz-Content-Sha256": payload,
 			"Authorization": auth} {
 			if value != "" {
@@ -278,7 +280,9 @@ func FuzzTamper(f *testing.F) {
 			t.Fatalf("as signed: %v", err)
 		}
 		before, wantPath, wantQuery := r.Header.Clone(), r.URL.Path, r.URL.Query()
-		r.Method, r.URL.Path, r.URL.RawPath = method, path, rawPath
+		r.Method = method
+		r.URL.Path = path
+		r.URL.RawPath = rawPath
 		if _, signature, ok := strings.Cut(r.URL.RawQuery, "&X-Amz-"); ok {
 			query += "&X-Amz-" + signature
 		}
@@ -346,7 +350,8 @@ func FuzzSignedChunks(f *testing.F) {
 		wire = append(wire, sign(nil)...)
 		o := s3.BodyOptions{Size: int64(len(content)), Payload: s3.PayloadChunked}
 		if trailer {
-			o.Payload, o.Trailer = s3.PayloadChunkedTrailer, s3.ChecksumCRC32
+			o.Payload = s3.PayloadChunkedTrailer
+			o.Trailer = s3.ChecksumCRC32
 			line := "x-amz-checksum-crc32:" + s3.SumChecksum(s3.ChecksumCRC32, content).Text(0)
 			sum := sha256.Sum256([]byte(line + "\n"))
 			signer.VerifyTrailer(&sum, nil)

@@ -246,7 +246,9 @@ func (d *decrypter) open(b, chunk []byte) error {
 	}
 	content = content[d.skip:]
 	content = content[:min(int64(len(content)), d.left)]
-	d.next, d.skip, d.left = d.next+1, 0, d.left-int64(len(content))
+	d.next++
+	d.skip = 0
+	d.left -= int64(len(content))
 	written, err := d.w.Write(content)
 	if err == nil && written < len(content) {
 		err = io.ErrShortWrite

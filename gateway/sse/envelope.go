@@ -190,7 +190,8 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 		if len(fields) == 0 || fields[0] > 1 {
 			return nil, errEnvelope
 		}
-		e.KMS.BucketKey, fields = fields[0] == 1, fields[1:]
+		e.KMS.BucketKey = fields[0] == 1
+		fields = fields[1:]
 		var texts [3]string
 		for i := range texts {
 			if len(fields) < 2 {
@@ -201,9 +202,12 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 			if n > len(fields) || n > MaxKMSText {
 				return nil, errEnvelope
 			}
-			texts[i], fields = string(fields[:n]), fields[n:]
+			texts[i] = string(fields[:n])
+			fields = fields[n:]
 		}
-		e.KMS.ID, e.KMS.Context, e.KMS.Sealed = texts[0], texts[1], []byte(texts[2])
+		e.KMS.ID = texts[0]
+		e.KMS.Context = texts[1]
+		e.KMS.Sealed = []byte(texts[2])
 	default:
 		return nil, errEnvelope
 	}

@@ -55,7 +55,8 @@ func decrypt(c Content, stored []byte, offset, length int64, pieces int) ([]byte
 func TestContent(t *testing.T) {
 	t.Parallel()
 	for _, size := range sizes {
-		c, plain := Content{Key: Key{1}, Part: 3, Size: size}, text(size)
+		c := Content{Key: Key{1}, Part: 3, Size: size}
+		plain := text(size)
 		stored := encrypt(t, c, plain)
 		if int64(len(stored)) != cluster.StoredBytes(size) {
 			t.Errorf("%d bytes: stored %d, StoredBytes says %d", size, len(stored), cluster.StoredBytes(size))
@@ -92,7 +93,8 @@ func TestContent(t *testing.T) {
 // is written.
 func TestWrongContent(t *testing.T) {
 	t.Parallel()
-	c, size := Content{Key: Key{1}, Part: 1, Size: 3*contentBytes + 100}, int64(3*contentBytes+100)
+	c := Content{Key: Key{1}, Part: 1, Size: 3*contentBytes + 100}
+	size := int64(3*contentBytes + 100)
 	plain := text(size)
 	stored, again := encrypt(t, c, plain), encrypt(t, c, plain)
 	chunk := func(b []byte, i int) []byte { return b[i*chunkBytes:][:chunkBytes] }
@@ -138,7 +140,8 @@ func TestBodyErrors(t *testing.T) {
 	t.Parallel()
 	failed := errors.New("wrong digest")
 	for _, size := range sizes {
-		c, plain := Content{Key: Key{1}, Size: size}, text(size)
+		c := Content{Key: Key{1}, Size: size}
+		plain := text(size)
 		for name, body := range map[string]io.Reader{
 			"short":          bytes.NewReader(plain[1:]),
 			"long":           io.MultiReader(bytes.NewReader(plain), strings.NewReader("x")),
@@ -167,7 +170,8 @@ func envelopes() []Envelope {
 
 func TestEnvelope(t *testing.T) {
 	t.Parallel()
-	outer, at := text(32), Place{Bucket: 7, Key: "a/b"}
+	outer := text(32)
+	at := Place{Bucket: 7, Key: "a/b"}
 	for _, e := range envelopes() {
 		key := e.Seal(outer, at)
 		if e.Seal(outer, at) == key {
@@ -210,7 +214,8 @@ func TestEnvelope(t *testing.T) {
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	const size = contentBytes + 10
-	outer, at := text(32), Place{Bucket: 7, Key: "a/b"}
+	outer := text(32)
+	at := Place{Bucket: 7, Key: "a/b"}
 	for i, e := range envelopes() {
 		name := filepath.Join("testdata", "golden", "v1", fmt.Sprintf("%d", i))
 		if *rewrite {
@@ -276,7 +281,9 @@ func FuzzDecrypt(f *testing.F) {
 }
 
 func BenchmarkEncrypt(b *testing.B) {
-	c, plain, buf := Content{Size: 8 << 20}, text(8<<20), make([]byte, 1<<20)
+	c := Content{Size: 8 << 20}
+	plain := text(8 << 20)
+	buf := make([]byte, 1<<20)
 	b.SetBytes(c.Size)
 	for b.Loop() {
 		r := c.Encrypt(bytes.NewReader(plain))
@@ -302,9 +309,11 @@ func BenchmarkDecrypt(b *testing.B) {
 func BenchmarkEnvelope(b *testing.B) {
 	var e Envelope
 	e.Method = Managed
-	outer, at := text(32), Place{Bucket: 7, Key: "a/b"}
+	outer := text(32)
+	at := Place{Bucket: 7, Key: "a/b"}
 	c := Content{Key: e.Seal(outer, at), Size: 1000}
-	stored, sealed := e.Encode(), c.Seal(text(1000))
+	stored := e.Encode()
+	sealed := c.Seal(text(1000))
 	for b.Loop() {
 		read, _ := DecodeEnvelope(stored)
 		c.Key, _ = read.Open(outer, at)
@@ -314,8 +323,11 @@ func BenchmarkEnvelope(b *testing.B) {
 
 func TestMovedEnvelope(t *testing.T) {
 	t.Parallel()
-	outer, key := text(32), Key(text(33))
-	first, second, third := Place{7, "a/b"}, Place{8, "c"}, Place{9, "d"}
+	outer := text(32)
+	key := Key(text(33))
+	first := Place{7, "a/b"}
+	second := Place{8, "c"}
+	third := Place{9, "d"}
 	stored := goldentest.Read(t, "moved.envelope", func() []byte {
 		e := Envelope{Method: Customer}
 		e.SealAgain(key, outer, first)

@@ -45,7 +45,11 @@ func (l *Log) resume(now time.Time) bool {
 			l.o.FS.SyncDir(l.dir()) != nil {
 			continue
 		}
-		l.name, l.end, l.size, l.total, l.crowded = p.file(), end, int64(len(b)), map[Key]Counts{}, true
+		l.name = p.file()
+		l.end = end
+		l.size = int64(len(b))
+		l.total = map[Key]Counts{}
+		l.crowded = true
 		decode(b, l.total)
 		return true
 	}

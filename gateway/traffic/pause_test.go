@@ -13,7 +13,8 @@ import (
 func TestRestarts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		fsys, key := memfs.New(), Key{Bucket: "a"}
+		fsys := memfs.New()
+		key := Key{Bucket: "a"}
 		for range 200 {
 			a, b := open(fsys, yes), open(fsys, yes)
 			a.Count(key, Counts{Get: 1})

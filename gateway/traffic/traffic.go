@@ -139,7 +139,8 @@ func (l *Log) Count(k Key, c Counts) {
 	l.mu.Lock()
 	now := l.o.Now()
 	if l.ended.counts == nil && !now.Before(l.new.end) {
-		l.ended, l.new = l.new, batch{}
+		l.ended = l.new
+		l.new = batch{}
 	}
 	if l.new.counts == nil {
 		l.new = batch{map[Key]Counts{}, now, l.endOf(now)}
@@ -206,7 +207,9 @@ func (l *Log) flush() error {
 		if len(b.counts) == 0 || !l.o.On() {
 			continue
 		}
-		l.line, l.added, l.counted = encode(b.counts), b.counts, b.first
+		l.line = encode(b.counts)
+		l.added = b.counts
+		l.counted = b.first
 		if !l.bookedAt().Before(l.end) || l.size >= maxLogBytes {
 			l.endPeriod()
 		}
@@ -253,7 +256,9 @@ func (l *Log) write() error {
 	if l.file == nil {
 		f, err := l.o.FS.Open(l.name + ".log")
 		if errors.Is(err, fs.ErrNotExist) { // somebody has read and deleted the period
-			l.name, l.line, l.added = "", nil, nil
+			l.name = ""
+			l.line = nil
+			l.added = nil
 			return nil
 		}
 		if err != nil {
@@ -280,7 +285,8 @@ func (l *Log) write() error {
 			l.total = nil
 		}
 	}
-	l.line, l.added = nil, nil
+	l.line = nil
+	l.added = nil
 	return nil
 }
 
@@ -313,7 +319,11 @@ func (l *Log) beginPeriod() error {
 			err = errors.Join(f.Close(), l.o.FS.Remove(name+".log"), fs.ErrExist)
 		}
 		if err == nil {
-			l.name, l.end, l.file, l.size, l.total = name, end, f, 0, map[Key]Counts{}
+			l.name = name
+			l.end = end
+			l.file = f
+			l.size = 0
+			l.total = map[Key]Counts{}
 			break
 		}
 		if !errors.Is(err, fs.ErrExist) || start.Sub(now) > time.Minute {
@@ -342,9 +352,13 @@ func (l *Log) makeDir() error {
 
 // endPeriod replaces the log by its sums. If that fails, the log stays, which has the same counts.
 func (l *Log) endPeriod() {
-	name, total := l.name, l.total
+	name := l.name
+	total := l.total
 	l.drop()
-	l.name, l.end, l.size, l.total = "", time.Time{}, 0, nil
+	l.name = ""
+	l.end = time.Time{}
+	l.size = 0
+	l.total = nil
 	if name == "" || total == nil {
 		return
 	}

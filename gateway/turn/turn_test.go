@@ -17,7 +17,9 @@ func TestTurn(t *testing.T) {
 	gateway := func() *Turn[int] {
 		return &Turn[int]{Topology: r, Record: "/work", Clock: func() time.Time { return now }}
 	}
-	first, second, ctx := gateway(), gateway(), t.Context()
+	first := gateway()
+	second := gateway()
+	ctx := t.Context()
 	look := func(g *Turn[int], state int, unchanged time.Duration, found bool) {
 		t.Helper()
 		if s, d, ok, err := g.Read(ctx); s != state || ok && d != unchanged || ok != found || err != nil {
@@ -25,7 +27,8 @@ func TestTurn(t *testing.T) {
 		}
 	}
 	look(first, 0, 0, false)
-	one, two := 1, 2
+	one := 1
+	two := 2
 	if err := first.Write(ctx, &one); err != nil {
 		t.Fatal(err)
 	}

@@ -17,9 +17,11 @@ import (
 // fetch reads the configuration of an issuer, and its keys (OpenID Connect Discovery 1.0, section
 // 4).
 func (v *Verifier) fetch(ctx context.Context, issuerURL string) ([]crypto.PublicKey, error) {
-	p, over := &Private{Issuer: issuerURL}, v.guarded
+	p := &Private{Issuer: issuerURL}
+	over := v.guarded
 	if SameIssuer(issuerURL, v.private.Issuer) {
-		p, over = &v.private, nil
+		p = &v.private
+		over = nil
 	}
 	var configuration struct {
 		Issuer string `json:"issuer"`

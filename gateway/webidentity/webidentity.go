@@ -212,9 +212,11 @@ func (v *Verifier) ask(ctx context.Context, issuerURL string) (issuer, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fetchTimeout)
 		defer cancel()
 		keys, err := v.fetch(ctx, issuerURL)
-		i.asked, i.err = v.now(), err
+		i.asked = v.now()
+		i.err = err
 		if err == nil {
-			i.keys, i.read = keys, i.asked
+			i.keys = keys
+			i.read = i.asked
 		} else {
 			v.log.Warn("cannot read the keys of an identity provider", "issuer", issuerURL, logkey.Error, err)
 		}

@@ -124,7 +124,8 @@ func TestIssuerChangesKey(t *testing.T) {
 	verify("the first key", 0, now.Add(time.Hour), nil)
 	verify("expired", 0, now.Add(-time.Hour), fault.Denied)
 	verify("a key of nobody", 1, now.Add(time.Hour), fault.Denied)
-	current, now = 1, now.Add(fetchEvery)
+	current = 1
+	now = now.Add(fetchEvery)
 	verify("the new key", 1, now.Add(time.Hour), nil)
 	verify("the old key", 0, now.Add(time.Hour), fault.Denied)
 }

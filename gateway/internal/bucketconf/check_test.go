@@ -128,7 +128,8 @@ func TestOwnTags(t *testing.T) {
 		{s3.Tag{Key: "note", Value: "ostor:etag"}, "", false},
 	} {
 		tags := []s3.Tag{tc.tag}
-		got, random := codeOf(t, CheckTags(tags)), RandomETags(EncodeTags(tags))
+		got := codeOf(t, CheckTags(tags))
+		random := RandomETags(EncodeTags(tags))
 		if got != tc.want || random != tc.random {
 			t.Errorf("%v: got %q, %t", tc.tag, got, random)
 		}

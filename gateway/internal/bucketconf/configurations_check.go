@@ -41,9 +41,11 @@ func (s *selection) check(id string) error {
 		return nil
 	}
 	f := s.Filter
-	prefix, tags := f.Prefix, f.Tags
+	prefix := f.Prefix
+	tags := f.Tags
 	if f.And != nil {
-		prefix, tags = f.And.Prefix, f.And.Tags
+		prefix = f.And.Prefix
+		tags = f.And.Tags
 	}
 	switch {
 	case f.And != nil && (len(tags) == 0 || len(tags) == 1 && prefix == nil):
@@ -142,7 +144,8 @@ func (t *TieringConfiguration) check(id string) error {
 		}
 	}
 	const archive, deep = "ARCHIVE_ACCESS", "DEEP_ARCHIVE_ACCESS"
-	least, days := map[string]int{archive: 90, deep: 180}, map[string]int{}
+	least := map[string]int{archive: 90, deep: 180}
+	days := map[string]int{}
 	for _, to := range t.Tierings {
 		switch {
 		case days[to.Tier] != 0:

@@ -62,7 +62,8 @@ func TestCORSFormat(t *testing.T) {
 // TestWebsiteFormat checks the stored bytes.
 func TestWebsiteFormat(t *testing.T) {
 	t.Parallel()
-	text, code := "t", "404"
+	text := "t"
+	code := "404"
 	conf := &s3.WebsiteConfiguration{
 		IndexDocument: &s3.IndexDocument{Suffix: "i"}, ErrorDocument: &s3.ErrorDocument{Key: &text},
 		RoutingRules: &s3.RoutingRules{RoutingRule: []s3.RoutingRule{{

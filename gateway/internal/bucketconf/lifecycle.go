@@ -140,7 +140,8 @@ func checkFilter(f *lifecycle.Filter) error {
 			return err
 		}
 	}
-	least, below := conditions.GreaterThan, conditions.LessThan
+	least := conditions.GreaterThan
+	below := conditions.LessThan
 	switch {
 	case least != nil && (*least < 0 || *least > maxFilterSize):
 		return invalidRequest(fmt.Sprintf("'ObjectSizeGreaterThan' should be between 0 and %d.", int64(maxFilterSize)))
@@ -218,16 +219,19 @@ func (l lifecycleCheck) transitions(r *lifecycle.Rule) error {
 			if err := checkDate(*t.Date); err != nil {
 				return err
 			}
-			byDate, steps[i].when = true, t.Date.Unix()
+			byDate = true
+			steps[i].when = t.Date.Unix()
 		} else {
-			byDays, steps[i].when = true, int64(*t.Days)
+			byDays = true
+			steps[i].when = int64(*t.Days)
 		}
 	}
 	if byDate && byDays {
 		return invalidRequest("Found mixed 'Date' and 'Days' based Expiration and Transition actions in lifecycle " +
 			"rule for " + described(r))
 	}
-	field, end := "Days", int64(0)
+	field := "Days"
+	end := int64(0)
 	switch e := r.Expiration; {
 	case byDate:
 		field = "Date"
@@ -242,7 +246,8 @@ func (l lifecycleCheck) transitions(r *lifecycle.Rule) error {
 
 // noncurrent checks the actions for noncurrent versions.
 func (l lifecycleCheck) noncurrent(r *lifecycle.Rule) error {
-	steps, end := make([]transitionStep, len(r.NoncurrentTransitions)), int64(0)
+	steps := make([]transitionStep, len(r.NoncurrentTransitions))
+	end := int64(0)
 	for i := range r.NoncurrentTransitions {
 		t := &r.NoncurrentTransitions[i]
 		steps[i] = transitionStep{name: t.StorageClass, class: &t.Class, when: int64(*t.Days)}
@@ -296,7 +301,8 @@ func (l lifecycleCheck) order(r *lifecycle.Rule, steps []transitionStep, field s
 			return invalidArgument(fmt.Sprintf("'%s' in %s action must be nonnegative", field, action))
 		}
 		for _, before := range steps[:i] {
-			earlier, later := before, s
+			earlier := before
+			later := s
 			if slices.Index(transitionClasses, earlier.name) > slices.Index(transitionClasses, later.name) {
 				earlier, later = later, earlier
 			}

@@ -25,7 +25,8 @@ func EncodeLock(d *s3.DefaultRetention) []byte {
 	}
 	n := d.Days
 	if n == nil {
-		b[2], n = 1, d.Years
+		b[2] = 1
+		n = d.Years
 	}
 	binary.LittleEndian.PutUint32(b[3:], uint32(*n))
 	return b

@@ -71,7 +71,8 @@ func (c *Counter) Add(b *cluster.Bucket, used *cluster.ClassUsage) {
 	}
 	account := c.accounts[b.Owner].with(used)
 	account.Owner = b.Owner
-	c.total, c.accounts[b.Owner] = c.total.with(used), account
+	c.total = c.total.with(used)
+	c.accounts[b.Owner] = account
 	bucket := Consumer{Bucket: b.Name, Owner: b.Owner}.with(used)
 	at, _ := slices.BinarySearchFunc(c.buckets, bucket, largestFirst)
 	c.buckets = slices.Insert(c.buckets, at, bucket)
@@ -118,7 +119,8 @@ func NextPage(ctx context.Context, next func(context.Context) (*cluster.Bucket, 
 		if b == nil {
 			break
 		}
-		page, ids = append(page, b), append(ids, b.ID)
+		page = append(page, b)
+		ids = append(ids, b.ID)
 	}
 	return page, ids, nil
 }

@@ -31,7 +31,8 @@ type Claim struct {
 // has seen the record unchanged.
 func (c *Claim) Observe(epoch cluster.Epoch, now time.Time) (unchanged time.Duration) {
 	if epoch != c.epoch {
-		c.epoch, c.since = epoch, now
+		c.epoch = epoch
+		c.since = now
 	}
 	return now.Sub(c.since)
 }

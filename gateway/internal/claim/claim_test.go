@@ -14,7 +14,9 @@ import (
 func TestTakeOver(t *testing.T) {
 	t.Parallel()
 	const name = "/work"
-	ctx, servers, now := t.Context(), &clustertest.OneRecord{}, time.Unix(0, 0)
+	ctx := t.Context()
+	servers := &clustertest.OneRecord{}
+	now := time.Unix(0, 0)
 	clock := func() time.Time { return now }
 	var first, second Claim
 	if err := first.Write(ctx, servers, name, []byte("1"), clock); err != nil {

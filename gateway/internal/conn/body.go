@@ -42,7 +42,8 @@ func (p *Progress) Begin(w http.ResponseWriter) {
 }
 
 func (p *Progress) extend(now time.Time) {
-	p.moved, p.last = 0, now
+	p.moved = 0
+	p.last = now
 	// Writers without a connection, in tests, return an error. They need no deadline.
 	_ = p.rc.SetReadDeadline(now.Add(stallTimeout))
 }
@@ -122,7 +123,8 @@ func (b *Body) Read(p []byte) (int, error) {
 	b.Waited += Elapsed() - begin
 	if b.Guard != nil {
 		if refused := b.Guard.Check(); refused != nil {
-			n, err = 0, refused
+			n = 0
+			err = refused
 		}
 	}
 	if len(b.Paces) > 0 {

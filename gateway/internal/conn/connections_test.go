@@ -49,7 +49,8 @@ func (c closing) Close() error {
 
 // serve starts a server that reads each body, and answers 200 if it was complete.
 func serve() (pipes, *Server) {
-	l, s := make(pipes), NewServer(Options{Logger: slog.New(slog.DiscardHandler)})
+	l := make(pipes)
+	s := NewServer(Options{Logger: slog.New(slog.DiscardHandler)})
 	s.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := io.Copy(io.Discard, r.Body); err != nil {
 			w.WriteHeader(http.StatusBadRequest)
@@ -89,7 +90,8 @@ func TestTooManyConnections(t *testing.T) {
 		var closed []<-chan struct{}
 		for i := range silent + used {
 			conn, end := l.dial()
-			conns, closed = append(conns, conn), append(closed, end)
+			conns = append(conns, conn)
+			closed = append(closed, end)
 			if i >= silent {
 				if status := askOver(t, conn, "GET /box?max-keys=1 HTTP/1.1\r\nHost: h\r\n\r\n"); status != 200 {
 					t.Errorf("connection %d: a request got %d", i, status)

@@ -41,7 +41,8 @@ type Copied struct {
 //
 // It returns fault.NotFound when the content is gone.
 func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, a s3.ChecksumAlgorithm) (Copied, error) {
-	e, to := c.From.Entry, c.To
+	e := c.From.Entry
+	to := c.To
 	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, e)) // clones need the source too
 	if a == s3.ChecksumNone {
 		a = s3.ChecksumAlgorithm(e.Checksum.Algorithm)
@@ -94,7 +95,8 @@ func (s *Store) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cl
 			o.objects = []objectRange{{e.Content, r.Offset, r.Length}}
 		}
 		if r.Length == e.Size {
-			o.etag, o.checksum = e.ETag, e.Checksum
+			o.etag = e.ETag
+			o.checksum = e.Checksum
 		}
 		return o, nil
 	}
@@ -108,7 +110,8 @@ func (s *Store) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cl
 			return original{}, err
 		}
 		if p := &parts[0]; p.Offset == r.Offset && p.Size == r.Length {
-			o.etag, o.checksum = p.ETag, p.Checksum
+			o.etag = p.ETag
+			o.checksum = p.Checksum
 		}
 		for i := range parts {
 			begin := parts[i].Offset
@@ -169,7 +172,8 @@ func (s *Store) copyBytes(
 	read := func(ctx context.Context, w io.Writer) error { return s.Read(ctx, c.From, r.Offset, r.Length, w) }
 	watched := &progressReader{progress: c.Progress}
 	watch := func(body io.Reader) io.Reader {
-		watched.Reader, watched.read = body, 0
+		watched.Reader = body
+		watched.read = 0
 		return wrap(watched)
 	}
 	c.Progress.Begin()

@@ -14,7 +14,8 @@ import (
 //
 // It returns fault.NotFound when a part is gone.
 func (s *Store) CopyParts(ctx context.Context, c Copy) (Copied, error) {
-	e, to := c.From.Entry, c.To
+	e := c.From.Entry
+	to := c.To
 	// The whole copy counts as one download. The read of a single part is too short to be reported.
 	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, e))
 	parts, err := s.allParts(ctx, c.From.Bucket, e)
@@ -39,7 +40,10 @@ func (s *Store) CopyParts(ctx context.Context, c Copy) (Copied, error) {
 		r := s3.Range{Offset: p.Offset, Length: p.Size}
 		done, err = s.Copy(ctx, c, r, s3.ChecksumAlgorithm(p.Checksum.Algorithm))
 		same = same && done.ETag == p.ETag
-		p.Content, p.Pieces, p.ETag, p.Checksum = done.link, done.pieces, done.ETag, done.Checksum
+		p.Content = done.link
+		p.Pieces = done.pieces
+		p.ETag = done.ETag
+		p.Checksum = done.Checksum
 	}
 	etag := e.ETag
 	if err == nil && !same {

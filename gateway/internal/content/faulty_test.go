@@ -167,7 +167,8 @@ func (f *faulty) PutPart(ctx context.Context, _ cluster.BucketID, _ string, _ cl
 
 func (f *faulty) CreateObject(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
 	cluster.ObjectInfo, error) {
-	limit, fails := size+1, false
+	limit := size + 1
+	fails := false
 	err := f.do(ctx, "CreateObject", func() error {
 		f.bodies = append(f.bodies, body)
 		fails = len(f.breaks) > 0

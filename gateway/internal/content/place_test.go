@@ -114,7 +114,8 @@ func TestUploadsStayOnTheirHost(t *testing.T) {
 			used := map[cluster.ServiceID]bool{}
 			for range 16 {
 				if server := must.Get(p.begin(test.class, test.size)); server == 100 || server == 101 {
-					used[server], overall[server] = true, true
+					used[server] = true
+					overall[server] = true
 				}
 			}
 			for range 16 {

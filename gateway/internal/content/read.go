@@ -50,7 +50,9 @@ func (s *Store) LookupAgain(ctx context.Context, bucket cluster.BucketID, e *clu
 // must be within the version. It returns fault.NotFound when an object server does not have the
 // bytes.
 func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w io.Writer) error {
-	bucket, e, key := from.Bucket, from.Entry, from.Cipher
+	bucket := from.Bucket
+	e := from.Entry
+	key := from.Cipher
 	defer s.downloads.End(s.downloads.Begin(bucket, e))
 	if e.PartCount == 0 && !e.Content.Embedded() {
 		if key != nil {
@@ -94,7 +96,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 				continue
 			}
 			stretches = append(stretches, stretch{n, func(ctx context.Context, w io.Writer) error {
-				at, size := skip, n
+				at := skip
+				size := n
 				if key != nil {
 					at, size, w = decrypt(sse.Content{Key: *key, Part: p.Number, Size: p.Size}, skip, n, w)
 				}

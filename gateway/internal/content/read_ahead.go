@@ -102,7 +102,8 @@ func (r *relay) readNow(s stretch) error {
 
 func (r *relay) take() stretch {
 	next := r.waiting[0]
-	r.waiting, r.ahead = r.waiting[1:], r.ahead+next.size
+	r.waiting = r.waiting[1:]
+	r.ahead += next.size
 	return next
 }
 
@@ -113,7 +114,8 @@ func (r *relay) startEarly() {
 			r.early.Add(-1)
 			return
 		}
-		next, ctx := r.take(), readahead.With(r.ctx, r.window)
+		next := r.take()
+		ctx := readahead.With(r.ctx, r.window)
 		l := &leg{stretch: next, relay: r, begun: time.Now(), turn: make(chan struct{}), done: make(chan error, 1)}
 		r.started = append(r.started, l)
 		if request := hold.Of(ctx); request != nil {

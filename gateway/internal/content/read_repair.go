@@ -29,13 +29,15 @@ func (r *repairWaiter) wait(ctx context.Context, server cluster.ServiceID, done 
 	if r.since.IsZero() || done > r.done {
 		*r = repairWaiter{worker.Backoff{First: 5 * time.Millisecond, Max: 250 * time.Millisecond}, time.Now(), done}
 	}
-	limit, gone := repairWait, (<-chan struct{})(nil)
+	limit := repairWait
+	gone := (<-chan struct{})(nil)
 	if request := hold.Of(ctx); request != nil {
 		if !request.Begin(uint64(server)) {
 			return false
 		}
 		defer request.End(uint64(server))
-		limit, gone = request.Limit(), request.Gone()
+		limit = request.Limit()
+		gone = request.Gone()
 	}
 	if time.Since(r.since) >= limit {
 		return false

@@ -48,7 +48,8 @@ func TestLostGuardOfParts(t *testing.T) {
 func TestEndedGuard(t *testing.T) {
 	t.Parallel()
 	for deleteAt, succeeds := range map[string]bool{"StatObject": false, "CloneObject": false, "DropGuard": true} {
-		f, data := newFaulty(t), randomBytes(100)
+		f := newFaulty(t)
+		data := randomBytes(100)
 		to := Target{Names: f}
 		kept, err := f.store.Put(held(t), to, data)
 		if err != nil {
@@ -94,7 +95,8 @@ func TestGuardIsNotReplaced(t *testing.T) {
 func TestNewGuardKeepsBeginning(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, began := newFaulty(t), time.Now()
+		f := newFaulty(t)
+		began := time.Now()
 		f.forget = 1
 		to := Target{Names: f}
 		kept, err := f.store.Stream(held(t), to, 1, bytes.NewReader([]byte{1}), nil)
@@ -123,7 +125,8 @@ func TestCommitting(t *testing.T) {
 		"client waits":  {true, true, 24 * time.Hour, 24 * time.Hour},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			began, gone := time.Now(), make(chan struct{})
+			began := time.Now()
+			gone := make(chan struct{})
 			ctx, leave := context.WithCancel(t.Context())
 			defer leave()
 			if c.canHold {

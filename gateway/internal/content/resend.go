@@ -65,7 +65,8 @@ func (s *Store) storeOnce(
 	release := func() {
 		if kept != nil {
 			s.closeCopy(kept)
-			kept, sent = nil, true
+			kept = nil
+			sent = true
 		}
 	}
 	defer release()

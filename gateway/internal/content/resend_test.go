@@ -96,7 +96,9 @@ func TestServersFail(t *testing.T) {
 				t.Run(fmt.Sprint(name, key != nil, breaks), func(t *testing.T) {
 					t.Parallel()
 					f := newFaulty(t)
-					f.breaks, f.forget, f.noClones = breaks, len(breaks)/2, breaks[0] == size
+					f.breaks = breaks
+					f.forget = len(breaks) / 2
+					f.noClones = breaks[0] == size
 					to := Target{Names: f, Cipher: key}
 					kept, etag, err := write(held(t), f, to, data)
 					if err != nil || etag != etagOf(data) {
@@ -125,7 +127,8 @@ func TestRepeatedCopyDoesNotAdvance(t *testing.T) {
 
 func TestJoinIsRepeated(t *testing.T) {
 	t.Parallel()
-	f, data := newFaulty(t), randomBytes(600_000)
+	f := newFaulty(t)
+	data := randomBytes(600_000)
 	f.on = func(_ context.Context, call string) error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -218,7 +221,8 @@ func TestFailedWriteDoesNotWait(t *testing.T) {
 	t.Parallel()
 	for _, hangs := range [][]string{{"DropGuard"}, {"Guard", "DropGuard", "DeleteObjects"}, {"ReadObject"}} {
 		synctest.Test(t, func(t *testing.T) {
-			f, began := newFaulty(t), time.Now()
+			f := newFaulty(t)
+			began := time.Now()
 			f.breaks = []int64{0}
 			var first atomic.Bool // the first attempt has ended
 			f.on = func(ctx context.Context, call string) error {
@@ -260,7 +264,8 @@ func TestOneCallIsHeld(t *testing.T) {
 	t.Parallel()
 	for _, call := range []string{"Guard", "CreateObject"} {
 		synctest.Test(t, func(t *testing.T) {
-			f, data := newFaulty(t), randomBytes(600_000)
+			f := newFaulty(t)
+			data := randomBytes(600_000)
 			f.on = sleepsFirst(call, 50*time.Second, f.on)
 			to := Target{Names: f}
 			kept, _, err := streamed(held(t), f, to, data)
@@ -297,7 +302,8 @@ func TestGuardWaitsInVain(t *testing.T) {
 func TestCollectedBeforeGuard(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, data := newFaulty(t), randomBytes(100)
+		f := newFaulty(t)
+		data := randomBytes(100)
 		var once atomic.Bool
 		f.on = func(ctx context.Context, call string) error {
 			if call != "Guard" || once.Swap(true) {

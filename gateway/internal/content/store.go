@@ -226,7 +226,8 @@ func (s *Store) Discard(ctx context.Context, to Target, kept Stored) {
 // PutPart names kept as the part p of an upload. When it fails, it drops the guards of its bytes.
 func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p cluster.Part, kept Stored) error {
 	return s.name(ctx, to, kept, func(ctx context.Context, kept Stored) error {
-		p.Content, p.Pieces = kept.link, kept.pieces
+		p.Content = kept.link
+		p.Pieces = kept.pieces
 		return to.Names.PutPart(ctx, to.Bucket, to.Key, id, p)
 	})
 }
@@ -278,7 +279,8 @@ func (s *Store) embeds(to Target, size int64) bool {
 // After an error the guard is dropped, and garbage collection frees the stored bytes. body is not
 // read after the return.
 func (s *Store) storeStream(ctx context.Context, to Target, size int64, body io.Reader) (cluster.Link, error) {
-	body, size = to.encrypt(size, body), to.storedSize(size)
+	body = to.encrypt(size, body)
+	size = to.storedSize(size)
 	return s.place(ctx, to, size, func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error {
 		_, err := os.CreateObject(ctx, id, size, body)
 		return err

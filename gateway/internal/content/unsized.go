@@ -69,7 +69,8 @@ func (s *Store) storeSegments(ctx context.Context, to Target, f Unsized) ([]segm
 	file := body.Extend(f.File)
 	for {
 		ahead, err := f.File.Peek(f.File.Size())
-		before, size := body.Size(), int64(len(ahead))
+		before := body.Size()
+		size := int64(len(ahead))
 		switch {
 		case err != nil && err != io.EOF:
 			return segments, err
@@ -116,7 +117,9 @@ func (s *Store) joinSegments(ctx context.Context, to Target, segments []segment,
 // readSegments writes the file that the segments have to w.
 func (s *Store) readSegments(ctx context.Context, to Target, segments []segment, w io.Writer) error {
 	for _, seg := range segments {
-		offset, length, out := int64(0), seg.used, w
+		offset := int64(0)
+		length := seg.used
+		out := w
 		if to.Cipher != nil {
 			offset, length, out = decrypt(to.format(seg.size), 0, seg.used, w)
 		}

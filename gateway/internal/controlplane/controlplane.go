@@ -100,7 +100,8 @@ func (r *Request) AuditEntry() audit.Entry {
 	e := audit.Entry{Via: "api", Address: r.HTTP.RemoteAddr}
 	if r.Sig != nil {
 		e.User = cluster.UserID(cmp.Or(r.Sig.Credential.Member, r.Sig.Credential.UserID)).String()
-		e.AccessKey, e.ParentKey = r.Sig.Credential.AccessKey, r.Sig.Credential.Parent
+		e.AccessKey = r.Sig.Credential.AccessKey
+		e.ParentKey = r.Sig.Credential.Parent
 	}
 	return e
 }

@@ -107,7 +107,8 @@ func (f *Form) reply(r *Request, result any) error {
 
 // Fail sends an error of the query protocol.
 func (f *Form) Fail(r *Request, e *s3.Error) {
-	code, kind := e.Code, "Sender"
+	code := e.Code
+	kind := "Sender"
 	if errors.Is(e, s3.ErrInvalidAccessKeyID) || errors.Is(e, s3.ErrInvalidToken) {
 		code = "InvalidClientTokenId"
 	}

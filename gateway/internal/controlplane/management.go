@@ -35,7 +35,8 @@ func (a *APIs) Manage(r *Request, note func(error)) error {
 	}
 	var cause error
 	inner := r.HTTP.WithContext(admin.WithCause(ctx, &cause))
-	inner.Body, inner.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	inner.Body = io.NopCloser(bytes.NewReader(body))
+	inner.ContentLength = int64(len(body))
 	a.Manager.Handler().ServeHTTP(r.Reply, inner)
 	switch {
 	case admin.IsRefusal(cause):
@@ -71,7 +72,8 @@ func (a *APIs) AuditRefused(r *Request, q Query, sender requests.Sender) {
 	}
 	e := r.AuditEntry()
 	if r.Sig == nil {
-		e.AccessKey, e.ParentKey = sender.AccessKey, sender.ParentKey
+		e.AccessKey = sender.AccessKey
+		e.ParentKey = sender.ParentKey
 	}
 	e.Action = fmt.Sprintf("%.10s %.256s", r.HTTP.Method, target)
 	a.Manager.Audit.Refuse(r.HTTP.Context(), e)

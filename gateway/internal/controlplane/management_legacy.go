@@ -52,7 +52,8 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 		out.begin()
 		return nil
 	}
-	status, text := admin.StatusOf(err), admin.Text(err)
+	status := admin.StatusOf(err)
+	text := admin.Text(err)
 	l.Explain(text)
 	if status >= http.StatusInternalServerError {
 		return err

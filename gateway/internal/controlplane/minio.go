@@ -23,7 +23,9 @@ func (a *APIs) AnswerMinIO(r *Request, call minioapi.Request) error {
 	if err != nil {
 		return err
 	}
-	call.HTTP, call.Caller, call.Condition = r.HTTP, &r.Sig.Credential, r.Condition
+	call.HTTP = r.HTTP
+	call.Caller = &r.Sig.Credential
+	call.Condition = r.Condition
 	call.Entry = r.AuditEntry()
 	call.Entry.Via = "minio"
 	status, reply, err := a.MinIO.Serve(found, call)

@@ -166,7 +166,8 @@ func (c *Cache) victim() (victim key) {
 	var oldest *entry
 	for k, e := range c.entries {
 		if shares[k.owner] == most && (oldest == nil || e.used.Load() < oldest.used.Load()) {
-			victim, oldest = k, e
+			victim = k
+			oldest = e
 		}
 	}
 	return victim

@@ -95,7 +95,8 @@ func (t *Table) Begin(bucket cluster.BucketID, e *cluster.Entry) (h Handle) {
 	if last := len(t.free) - 1; last >= 0 {
 		h, t.free = t.free[last], t.free[:last]
 	} else {
-		h, t.running = Handle(len(t.running)), append(t.running, download{})
+		h = Handle(len(t.running))
+		t.running = append(t.running, download{})
 	}
 	t.running[h] = download{Bucket: bucket, Version: e.Version, key: e.Key}
 	if t.timer == nil {
@@ -111,7 +112,8 @@ func (t *Table) End(h Handle) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.running[h], t.free = download{}, append(t.free, h)
+	t.running[h] = download{}
+	t.free = append(t.free, h)
 }
 
 // tick sends the lists that are due.
@@ -128,7 +130,8 @@ func (t *Table) tick() {
 		}
 	}
 	for server, l := range t.lists {
-		downloads, age := wanted[server], time.Since(l.sent)
+		downloads := wanted[server]
+		age := time.Since(l.sent)
 		isKnown := l.arrived && slices.Equal(l.downloads, downloads)
 		switch {
 		case l.isSending:
@@ -165,13 +168,15 @@ func (t *Table) startSending(server cluster.ServiceID, l *list, downloads []clus
 	if len(downloads) > 0 {
 		l.sent = time.Now()
 	}
-	l.downloads, l.isSending = downloads, true
+	l.downloads = downloads
+	l.isSending = true
 	t.sending.Go(func() {
 		err := t.send(t.ctx, sendTimeout, server, downloads)
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		l.isSending, l.arrived = false, err == nil || fault.KindOf(err) == fault.NotSupported // by 0.4.0 and before
-		l.failures, l.err = l.failures+1, err
+		l.failures++
+		l.err = err
 		if l.arrived {
 			l.failures = 0
 		}

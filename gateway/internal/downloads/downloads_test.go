@@ -112,7 +112,9 @@ func TestShortDownloadsCostNoCall(t *testing.T) {
 
 func TestListsFollowDownloads(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
-		first, second, third := begin(table, "a", 1), begin(table, "a", 2), begin(table, "b", 3)
+		first := begin(table, "a", 1)
+		second := begin(table, "a", 2)
+		third := begin(table, "b", 3)
 		s.after(t, 2*tick, lists{'a': {1, 2}, 'b': {3}})
 		table.End(first)
 		s.after(t, tick, lists{'a': {2}, 'b': {3}})

@@ -37,7 +37,8 @@ func run(t *testing.T, most int, test func(*site)) {
 
 func (s *site) request(user uint64) *Request {
 	s.t.Helper()
-	r, place := new(Request), new(fair.Place)
+	r := new(Request)
+	place := new(fair.Place)
 	ctx := s.Admit(context.Background(), r, place, false)
 	if err := place.Enter(ctx, s.opts.Queue, fair.Sender{User: user}, fair.Reads); err != nil || hold.Of(ctx) != r {
 		s.t.Fatalf("the context has %v: %v", hold.Of(ctx), err)
@@ -52,7 +53,8 @@ func (s *site) wantCounted(outcomes map[string]float64, waited time.Duration) {
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(s.Room)
 	families, err := reg.Gather()
-	got, sum := map[string]float64{}, 0.0
+	got := map[string]float64{}
+	sum := 0.0
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			if n := m.GetCounter().GetValue(); n > 0 {
@@ -177,7 +179,8 @@ func TestClientLeaves(t *testing.T) {
 func TestLend(t *testing.T) {
 	t.Parallel()
 	run(t, 100, func(s *site) {
-		r, returned := s.request(1), 0
+		r := s.request(1)
+		returned := 0
 		giveBack := r.Lend(func() { returned++ })
 		r.Begin(7)
 		if returned != 1 {
@@ -206,7 +209,8 @@ func TestForMount(t *testing.T) {
 		run(t, 100, func(s *site) {
 			s.stalled.Store(c.stalled)
 			s.cutOff.Store(c.cutOff)
-			r, begun := s.request(1), time.Now()
+			r := s.request(1)
+			begun := time.Now()
 			var ctx context.Context = r
 			if c.without {
 				ctx = r.Without(ctx)

@@ -66,7 +66,9 @@ func (m *Room) Admit(ctx context.Context, r *Request, place *fair.Place, tls boo
 	if m.opts.Limit == 0 {
 		return ctx
 	}
-	r.Context, r.room, r.place = ctx, m, place
+	r.Context = ctx
+	r.room = m
+	r.place = place
 	if tls {
 		r.kept.Store(tlsBytes)
 	}
@@ -119,7 +121,8 @@ func (r *Request) Begin(service uint64) bool {
 			w.refused = true
 			return false
 		}
-		w.held, w.since = true, m.now()
+		w.held = true
+		w.since = m.now()
 		m.asleep.Add(1)
 		m.watch(r)
 		for _, giveBack := range r.lent {
@@ -130,7 +133,8 @@ func (r *Request) Begin(service uint64) bool {
 	if !slices.Contains(w.calls, service) {
 		m.services[service]++
 	}
-	w.calls, w.last = append(w.calls, service), service
+	w.calls = append(w.calls, service)
+	w.last = service
 	return true
 }
 
@@ -142,7 +146,8 @@ func (r *Request) End(service uint64) {
 }
 
 func (r *Request) endLocked(service uint64) {
-	m, w := r.room, r.wait
+	m := r.room
+	w := r.wait
 	i := slices.Index(w.calls, service)
 	if i < 0 { // Finish has ended the call
 		return
@@ -169,7 +174,8 @@ func (r *Request) Waited(since time.Time) time.Duration {
 	m := r.room
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	w, moved := r.waitLocked(), time.Duration(r.moved.Load())
+	w := r.waitLocked()
+	moved := time.Duration(r.moved.Load())
 	if from := max(since.Sub(m.began), moved); w.first < moved || from < w.first {
 		w.first = from
 	}

@@ -83,8 +83,11 @@ func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
 	// If clocks differ, a new key appears in the log before the change that has made it. So the log
 	// is read again until no way is added.
 	for t.grown {
-		t.grown, t.Unfinished, t.Incomplete = false, nil, false
-		t.spots, t.begun = map[footprint.Spot]*Item{}, map[string]*audit.Entry{}
+		t.grown = false
+		t.Unfinished = nil
+		t.Incomplete = false
+		t.spots = map[footprint.Spot]*Item{}
+		t.begun = map[string]*audit.Entry{}
 		err := log(func(e *audit.Entry) {
 			if e.State != audit.Refused && t.counts(e) {
 				t.add(e)
@@ -101,7 +104,8 @@ func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
 
 func (t *Trail) open(w way, from time.Time) {
 	if known, ok := t.ways[w]; !ok || from.Before(known) {
-		t.ways[w], t.grown = from, true
+		t.ways[w] = from
+		t.grown = true
 	}
 }
 
@@ -119,7 +123,9 @@ func (t *Trail) counts(e *audit.Entry) bool {
 
 func (t *Trail) add(e *audit.Entry) {
 	short := *e
-	short.Before, short.After, short.Effects = nil, nil, nil
+	short.Before = nil
+	short.After = nil
+	short.Effects = nil
 	if e.State == audit.Begun {
 		t.begun[e.ID] = &short
 		return
@@ -140,7 +146,8 @@ func (t *Trail) add(e *audit.Entry) {
 		case known == nil:
 			t.spots[effect.Spot] = &Item{Effect: effect, Last: &short}
 		case e.State == audit.Done || known.Last.State != audit.Done:
-			known.Is, known.Last = effect.Is, &short
+			known.Is = effect.Is
+			known.Last = &short
 		}
 	}
 }
@@ -197,7 +204,8 @@ func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
 			thing = spot.Thing
 		}
 		if item := t.spots[spot]; t.isLeft(item, now) {
-			item.ChangedSince, item.Now = now[spot] != item.Is, now
+			item.ChangedSince = now[spot] != item.Is
+			item.Now = now
 			left = append(left, item)
 		}
 	}

@@ -92,7 +92,8 @@ func (s *server) page(rows int, delimiter string, after item, limit int) (page [
 func (s *server) List(_ context.Context, r cluster.ListRequest) (p cluster.ListPage, _ error) {
 	page, more := s.page(1, r.Delimiter, item{name: r.After}, r.Limit)
 	for _, it := range page {
-		p.More, p.Next = more, it.name
+		p.More = more
+		p.Next = it.name
 		if it.n == 0 {
 			p.Prefixes = append(p.Prefixes, it.name)
 		} else {
@@ -105,7 +106,9 @@ func (s *server) List(_ context.Context, r cluster.ListRequest) (p cluster.ListP
 func (s *server) ListUploads(_ context.Context, r cluster.ListUploadsRequest) (p cluster.UploadPage, _ error) {
 	page, more := s.page(perKey, r.Delimiter, item{r.KeyMarker, int(r.UploadMarker[0])}, r.Limit)
 	for _, it := range page {
-		p.More, p.NextKey, p.NextUpload = more, it.name, (cluster.UploadID{byte(it.n)})
+		p.More = more
+		p.NextKey = it.name
+		p.NextUpload = (cluster.UploadID{byte(it.n)})
 		if it.n == 0 {
 			p.Prefixes = append(p.Prefixes, it.name)
 		} else {
@@ -174,7 +177,8 @@ func allUploads(t *testing.T, v *volume, delimiter string, limit int) (all []ite
 		if !page.More {
 			return all
 		}
-		r.KeyMarker, r.UploadMarker = page.Last, (cluster.UploadID{})
+		r.KeyMarker = page.Last
+		r.UploadMarker = (cluster.UploadID{})
 		if page.EndsWithUpload {
 			r.UploadMarker = page.Uploads[len(page.Uploads)-1].ID
 		}
@@ -200,7 +204,8 @@ func TestListFetches(t *testing.T) {
 		for i := range total {
 			v.add(fmt.Sprintf("d%05d/%05d", i/perDir, i%perDir))
 		}
-		pages, names := 0, 0
+		pages := 0
+		names := 0
 		for r := (cluster.ListRequest{Bucket: 7, Limit: limit}); ; pages++ {
 			page, err := Objects(t.Context(), v, r, Endless)
 			if err != nil {

@@ -117,7 +117,8 @@ func (m *objectMerge) foremost(ctx context.Context) (*stream, error) {
 		}
 		// A stop stands behind its key. So an item with that name comes before the stop.
 		if foremost == nil || position < least || position == least && foremost.empty() {
-			foremost, least = s, position
+			foremost = s
+			least = position
 		}
 	}
 	return foremost, nil
@@ -181,7 +182,8 @@ func (s *stream) empty() bool { return s.e == len(s.page.Entries) && s.p == len(
 
 // stopped reports whether the name server stopped early: at a key after the last item of the page.
 func (s *stream) stopped() bool {
-	n, p := len(s.page.Entries), len(s.page.Prefixes)
+	n := len(s.page.Entries)
+	p := len(s.page.Prefixes)
 	return s.page.More && (n == 0 || s.page.Entries[n-1].Key < s.page.Next) &&
 		(p == 0 || s.page.Prefixes[p-1] < s.page.Next)
 }

@@ -46,7 +46,8 @@ func (s *aged) List(_ context.Context, r cluster.ListRequest) (page cluster.List
 			if skipped < markersPerCall {
 				continue
 			}
-			page.More, page.Next = true, key
+			page.More = true
+			page.Next = key
 			if prefix != "" {
 				page.Next += cluster.StillOpen
 			}
@@ -192,7 +193,8 @@ func TestRandomMarkers(t *testing.T) {
 				t.Fatalf("%d servers, request %+v: the page has only %q", len(servers), r, names)
 			}
 			got = append(got, names...)
-			more, r.After = page.More, page.Last
+			more = page.More
+			r.After = page.Last
 		}
 		if !slices.Equal(got, want) {
 			t.Fatalf("%d servers, request %+v: listed %q, want %q", len(servers), r, got, want)

@@ -59,7 +59,9 @@ func (s *rowStream[T]) ready(ctx context.Context, passed string, limit int) (err
 		if err != nil {
 			return err
 		}
-		s.started, s.r, s.p = true, 0, 0
+		s.started = true
+		s.r = 0
+		s.p = 0
 	}
 }
 
@@ -76,7 +78,8 @@ type mergedRows[T row] struct {
 
 // mergeRows returns the first limit items of all streams.
 func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (out mergedRows[T], err error) {
-	out.rows, out.size.limit = make([]*T, 0, min(limit, MaxItems)), limit
+	out.rows = make([]*T, 0, min(limit, MaxItems))
+	out.size.limit = limit
 	first := out.size.wanted(len(streams))
 	if len(streams) > 1 {
 		err := inParallel(ctx, len(streams), func(ctx context.Context, i int) error {
@@ -104,7 +107,9 @@ func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (o
 				continue
 			}
 			if head, isPrefix := s.head(); least == nil || head < name {
-				least, name, prefix = s, head, isPrefix
+				least = s
+				name = head
+				prefix = isPrefix
 			}
 		}
 		out.more = least != nil && out.size.full()
@@ -113,7 +118,8 @@ func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (o
 		}
 		out.last = name
 		if prefix {
-			out.prefixes, out.passed = append(out.prefixes, name), name
+			out.prefixes = append(out.prefixes, name)
+			out.passed = name
 			out.size.add(len(name))
 			least.p++
 			continue

@@ -38,14 +38,17 @@ func uploadPages(share cluster.Share, r cluster.ListUploadsRequest) func(context
 	rowPage[cluster.Upload], error) {
 	return func(ctx context.Context, passed string, limit int) (rowPage[cluster.Upload], error) {
 		if passed > r.KeyMarker {
-			r.KeyMarker, r.UploadMarker = passed, cluster.UploadID{}
+			r.KeyMarker = passed
+			r.UploadMarker = cluster.UploadID{}
 		}
-		r.Limit, r.Slots = limit, share.Slots
+		r.Limit = limit
+		r.Slots = share.Slots
 		page, err := share.ListUploads(ctx, r)
 		if err == nil && page.More && len(page.Uploads)+len(page.Prefixes) == 0 {
 			err = errNoProgress(r.KeyMarker)
 		}
-		r.KeyMarker, r.UploadMarker = page.NextKey, page.NextUpload
+		r.KeyMarker = page.NextKey
+		r.UploadMarker = page.NextUpload
 		return rowPage[cluster.Upload]{page.Uploads, page.Prefixes, page.More}, err
 	}
 }

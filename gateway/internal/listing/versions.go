@@ -32,14 +32,17 @@ func versionPages(share cluster.Share, r cluster.ListVersionsRequest) func(conte
 	rowPage[cluster.Entry], error) {
 	return func(ctx context.Context, passed string, limit int) (rowPage[cluster.Entry], error) {
 		if passed > r.KeyMarker {
-			r.KeyMarker, r.VersionMarker = passed, cluster.VersionID{}
+			r.KeyMarker = passed
+			r.VersionMarker = cluster.VersionID{}
 		}
-		r.Limit, r.Slots = limit, share.Slots
+		r.Limit = limit
+		r.Slots = share.Slots
 		page, err := share.ListVersions(ctx, r)
 		if err == nil && page.More && len(page.Entries)+len(page.Prefixes) == 0 && page.Next <= r.KeyMarker {
 			err = errNoProgress(r.KeyMarker)
 		}
-		r.KeyMarker, r.VersionMarker = page.Next, page.NextVersion
+		r.KeyMarker = page.Next
+		r.VersionMarker = page.NextVersion
 		return rowPage[cluster.Entry]{page.Entries, page.Prefixes, page.More}, err
 	}
 }

@@ -95,7 +95,8 @@ func (s *Stream) Write(p []byte) (int, error) {
 		} else if s.filled += copy(s.filling[at:], rest); s.filled == bufferBytes {
 			s.enqueue()
 		}
-		rest, s.size = rest[n:], s.size+int64(n)
+		rest = rest[n:]
+		s.size += int64(n)
 	}
 	return len(p), nil
 }
@@ -119,7 +120,8 @@ func (s *Stream) enqueue() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s.queue = append(s.queue, s.filling)
-	s.filling, s.filled = nil, 0
+	s.filling = nil
+	s.filled = 0
 	switch len(s.queue) {
 	case 1:
 		g.ready = append(g.ready, s)
@@ -163,7 +165,8 @@ func (s *Stream) Close() {
 	if s.filling != nil {
 		s.digest.Write(s.filling[:s.filled])
 		buffers.Put(s.filling)
-		s.filling, s.filled = nil, 0
+		s.filling = nil
+		s.filled = 0
 	}
 }
 

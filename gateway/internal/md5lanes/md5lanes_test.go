@@ -30,7 +30,8 @@ func TestStreams(t *testing.T) {
 			for i := range c.streams {
 				wg.Go(func() {
 					rng := rand.New(rand.NewPCG(seed, uint64(i)))
-					s, want := g.New(), md5.New()
+					s := g.New()
+					want := md5.New()
 					defer s.Close()
 					for rest := data[rng.IntN(len(data)):]; len(rest) > 0; {
 						p := bytes.Clone(rest[:min(len(rest), rng.IntN(300_000))])

@@ -51,7 +51,9 @@ func (r *Request) customerKey(names *CustomerHeaders) (*customerKey, error) {
 	refuse := func(message string) (*customerKey, error) {
 		return nil, s3.Explain(s3.ErrInvalidArgument.With(message), s3.Detail{Name: "ArgumentName", Value: sseHeader})
 	}
-	algorithm, text, sum := r.Header.Get(names.Algorithm), r.Header.Get(names.Key), r.Header.Get(names.MD5)
+	algorithm := r.Header.Get(names.Algorithm)
+	text := r.Header.Get(names.Key)
+	sum := r.Header.Get(names.MD5)
 	switch {
 	case !r.TLS:
 		return refuse(customerNeeds + "be made over a secure connection.")

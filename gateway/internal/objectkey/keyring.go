@@ -171,7 +171,8 @@ func (k *Keyring) Open(
 	case found.Method == sse.Customer && customer == nil:
 		return nil, errNeedsKey
 	case found.Method == sse.Customer:
-		outer, found.keyMD5 = customer.key, customer.md5
+		outer = customer.key
+		found.keyMD5 = customer.md5
 	case customer != nil:
 		return nil, errNoKeyNeeded
 	case r.NoContent:

@@ -66,7 +66,8 @@ type pageFile struct {
 }
 
 func (l *Listing) data() *pageData {
-	r, page := &l.Request, &l.Found
+	r := &l.Request
+	page := &l.Found
 	d := &pageData{Style: template.CSS(pageCSS)}
 	dir := r.Prefix[:lastDelimiter(r.Prefix, r.Delimiter)]
 	d.Crumbs = l.crumbsOf(dir)

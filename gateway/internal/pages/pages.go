@@ -37,7 +37,8 @@ const javaAccept = "text/html, image/gif, image/jpeg,"
 
 // Wanted reports whether an Accept header names text/html and prefers it to XML (RFC 9110, 12.5.1).
 func Wanted(accept []string) bool {
-	html, xml := 0.0, -1.0
+	html := 0.0
+	xml := -1.0
 	any := 0.0
 	for _, line := range accept {
 		if strings.HasPrefix(line, javaAccept) {

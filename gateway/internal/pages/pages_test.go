@@ -77,7 +77,8 @@ func TestPolicyAllowsTheStyle(t *testing.T) {
 func TestError(t *testing.T) {
 	t.Parallel()
 	e := Error{Status: 404, Second: s3.ErrAccessDenied, Key: "404.html"}
-	e.Code, e.Details = "NoSuchKey", []s3.Detail{{Name: "Key", Value: "<i>"}}
+	e.Code = "NoSuchKey"
+	e.Details = []s3.Detail{{Name: "Key", Value: "<i>"}}
 	html, err := e.HTML()
 	if err != nil {
 		t.Fatal(err)

@@ -132,10 +132,12 @@ func (c *Checker) run(k *check) {
 	lost := c.opts.MountLost()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	k.ok, k.ended = ok, time.Now()
+	k.ok = ok
+	k.ended = time.Now()
 	if ok && !lost {
 		c.NoteServed()
-		c.doubted, c.stalled = time.Time{}, false
+		c.doubted = time.Time{}
+		c.stalled = false
 	}
 }
 
@@ -151,13 +153,16 @@ func oneAnswers(ctx context.Context, seed *uint64, ask func(context.Context, uin
 		err  error
 	}
 	replies := make(chan reply, readyServers)
-	running, next := 0, *seed
+	running := 0
+	next := *seed
 	for started := 0; started < readyServers || running > 0; {
 		var hedge <-chan time.Time
 		if started < readyServers {
 			s := next
 			asked.Go(func() { replies <- reply{s, ask(ctx, s)} })
-			started, running, next = started+1, running+1, rand.Uint64()
+			started++
+			running++
+			next = rand.Uint64()
 			hedge = time.After(readyHedge)
 		}
 		select {

@@ -71,7 +71,8 @@ func (b *Body) makeLastWritable() {
 		return
 	}
 	b.freeBuffer(b.loans.previous, b.loans.previousEnd)
-	b.loans.previous, b.loans.previousEnd = b.last, b.read
+	b.loans.previous = b.last
+	b.loans.previousEnd = b.read
 	b.last = b.spool.firstBuffer()
 }
 

@@ -79,7 +79,8 @@ func TestLentBytesDoNotChange(t *testing.T) {
 // TestAbandonedSocketKeepsItsBytes sends a body again to another peer. The first one reads its part
 // only when the next body has the memory.
 func TestAbandonedSocketKeepsItsBytes(t *testing.T) {
-	f, data := newFixture(t, 1<<30), random(frames.MinLent)
+	f := newFixture(t, 1<<30)
+	data := random(frames.MinLent)
 	toFirst, first := socketPair(t)
 	toSecond, second := socketPair(t)
 	b := f.Keep(bytes.NewReader(data), int64(len(data)))

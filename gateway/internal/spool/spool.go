@@ -120,7 +120,8 @@ func (b *Body) Read(p []byte) (int, error) {
 	n, err := b.src.Read(p[:min(len(p), len(room))])
 	b.used += copy(room, p[:n]) // costs nothing if p is room
 	b.read += int64(n)
-	b.at, b.err = b.read, err
+	b.at = b.read
+	b.err = err
 	return n, err
 }
 
@@ -162,7 +163,8 @@ func (b *Body) keepInMemory() bool {
 	if next == nil {
 		return false
 	}
-	b.full, b.last = append(b.full, b.last), next
+	b.full = append(b.full, b.last)
+	b.last = next
 	return true
 }
 
@@ -205,7 +207,8 @@ func (b *Body) lose(why error) {
 	b.free(false)
 	s := b.spool
 	s.opts.Lost()
-	now, last := time.Now().Unix(), s.warned.Load()
+	now := time.Now().Unix()
+	last := s.warned.Load()
 	if now-last >= int64(warnEvery/time.Second) && s.warned.CompareAndSwap(last, now) {
 		s.opts.Logger.Warn("cannot keep a copy of an upload, so it fails if its object server does",
 			slog.String("directory", s.opts.Dir), slog.Any(logkey.Error, why))
@@ -221,12 +224,15 @@ func (b *Body) free(sound bool) {
 	if b.file != nil {
 		b.file.close(sound)
 	}
-	b.full, b.file, b.lost = nil, nil, true
+	b.full = nil
+	b.file = nil
+	b.lost = true
 }
 
 // readCopy reads the bytes of the copy at b.at.
 func (b *Body) readCopy(p []byte) (int, error) {
-	inMemory, beforeLast := b.fullBytes(), b.read-int64(b.used)
+	inMemory := b.fullBytes()
+	beforeLast := b.read - int64(b.used)
 	switch {
 	case b.at < inMemory && b.at < int64(len(b.full[0])):
 		return copy(p, b.full[0][b.at:]), nil
@@ -271,5 +277,7 @@ func (b *Body) Close() {
 	b.free(true)
 	b.freeBuffer(b.last, b.read)
 	b.freeBuffer(b.loans.previous, b.loans.previousEnd)
-	b.last, b.loans.previous, b.err = nil, nil, errClosed
+	b.last = nil
+	b.loans.previous = nil
+	b.err = errClosed
 }

@@ -31,7 +31,8 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, memory int64) *fixture {
-	f, dir := &fixture{free: 1 << 40}, t.TempDir()
+	f := &fixture{free: 1 << 40}
+	dir := t.TempDir()
 	f.Spool = New(Options{Memory: memory, Dir: dir, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
 		Lost: func() { f.lost++ }, Uses: func(change int64) { f.told += change }})
 	f.disk = func() (hostdisk.Disk, error) {
@@ -112,7 +113,8 @@ func TestSendAgain(t *testing.T) {
 func TestFileServesSeveralBodies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, data := newFixture(t, 0), random(6*chunkBytes)
+		f := newFixture(t, 0)
+		data := random(6 * chunkBytes)
 		for _, want := range [][]byte{data, data[chunkBytes+5 : 4*chunkBytes]} {
 			b := f.Keep(bytes.NewReader(want), int64(len(want)))
 			for range 2 {

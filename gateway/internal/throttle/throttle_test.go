@@ -38,7 +38,8 @@ func (v *volume) TakeRates(_ context.Context, claims []cluster.RateClaim) ([]clu
 		b = new(budget)
 		v.budgets[c.Of] = b
 	}
-	b.left, b.at = min(c.Rate, b.left+c.Rate*time.Since(b.at).Seconds()), time.Now()
+	b.left = min(c.Rate, b.left+c.Rate*time.Since(b.at).Seconds())
+	b.at = time.Now()
 	var g cluster.RateGrant
 	if b.left >= c.Least {
 		g.Got = min(c.Want, b.left)

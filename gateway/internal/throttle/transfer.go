@@ -45,7 +45,8 @@ type Pace struct {
 // Begin starts a transfer, which [Paces.End] must end. If the budget is too far in debt, or has too
 // many transfers already, it returns when to try again.
 func (t *Throttle) Begin(ctx context.Context, tr Transfer) (p Pace, wait time.Duration) {
-	r, of := &t.rates, rateOf{tr.Of, string(tr.Direction)}
+	r := &t.rates
+	of := rateOf{tr.Of, string(tr.Direction)}
 	if debt := r.debt(of, r.clock()) / float64(tr.Rate); debt > maxDebt {
 		return p, time.Duration(debt * float64(time.Second))
 	}
@@ -95,7 +96,8 @@ func (ps Paces) Waited() (total time.Duration, most Transfer) {
 		p := &ps[i]
 		total += p.waited
 		if p.waited > longest {
-			longest, most = p.waited, Transfer{Of: p.of.Subject, Rate: int64(p.rate)}
+			longest = p.waited
+			most = Transfer{Of: p.of.Subject, Rate: int64(p.rate)}
 		}
 	}
 	return total, most

@@ -95,6 +95,7 @@ func (s *stream) fill(ctx context.Context) error {
 	if fault.KindOf(err) == fault.NotFound {
 		return missed("the client reads them too slowly")
 	}
-	s.page, s.rest.From = page.Changes, page.Next
+	s.page = page.Changes
+	s.rest.From = page.Next
 	return err
 }

@@ -71,7 +71,8 @@ func (f Filter) add(name string) (found bool) {
 	group, isGroup := strings.CutSuffix(name, ":*")
 	for _, e := range all {
 		if string(e) == name || isGroup && strings.HasPrefix(string(e), group+":") {
-			f[e], found = true, true
+			f[e] = true
+			found = true
 		}
 	}
 	return found
@@ -114,7 +115,9 @@ type Object struct {
 // NewLine returns the line of one event.
 func NewLine(e Event, at time.Time, region, bucket string, o *Object) Line {
 	r := Record{Version: "2.0", Source: "minio:s3", Region: region, Time: s3.FormatTime(at), Name: e}
-	r.S3.Version, r.S3.Object = "1.0", *o
-	r.S3.Bucket.Name, r.S3.Bucket.ARN = bucket, "arn:aws:s3:::"+bucket
+	r.S3.Version = "1.0"
+	r.S3.Object = *o
+	r.S3.Bucket.Name = bucket
+	r.S3.Bucket.ARN = "arn:aws:s3:::" + bucket
 	return Line{Records: []Record{r}}
 }
