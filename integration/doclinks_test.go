@@ -26,7 +26,8 @@ func TestDocLinks(t *testing.T) {
 			LookupSym:     func(_, _ string) bool { return true }, // so that unknown names become links too
 		}
 		for _, link := range docLinks(p.Parse(pkg.comment)) {
-			target, name := pkg, link.Name
+			target := pkg
+			name := link.Name
 			if link.ImportPath != "" {
 				target = packages[link.ImportPath]
 				if target == nil {

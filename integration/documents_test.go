@@ -60,7 +60,8 @@ func TestPackagePicture(t *testing.T) {
 	find := func(name string) (found place, ok bool) {
 		for _, p := range picture {
 			if covers(p.pattern+"/...", name) && len(p.pattern) > len(found.pattern) {
-				found, ok = p, true
+				found = p
+				ok = true
 			}
 		}
 		used[found.pattern] = true
@@ -153,7 +154,8 @@ func TestReadmeProgram(t *testing.T) {
 		args := strings.Fields(strings.ReplaceAll(c[1], "../ostor", source))
 		cmd := exec.Command(args[0], args[1:]...)
 		// With the GOFLAGS of this test, Go's cache has the dependencies.
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off")
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "GOWORK=off")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", c[1], err, out)
 		}

@@ -294,7 +294,8 @@ func startCrowd(s *server, a *attack) (stop func() (replies float64, err error),
 		c.Target = s.nameServer()
 	}
 	if a.elsewhere {
-		c.Endpoint, c.Target = s.second, s.second
+		c.Endpoint = s.second
+		c.Target = s.second
 	}
 	self, err := os.Executable()
 	if err != nil {

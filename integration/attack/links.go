@@ -41,7 +41,8 @@ func (s *server) plantEach() (t tally, err error) {
 	err = filepath.WalkDir(original, func(path string, _ fs.DirEntry, err error) error {
 		kind := numbers.ReplaceAllString(strings.TrimPrefix(path, original), "#")
 		if kind != "" && !kinds[kind] {
-			kinds[kind], places = true, append(places, path)
+			kinds[kind] = true
+			places = append(places, path)
 		}
 		return err
 	})
@@ -83,7 +84,8 @@ func (s *server) plant(name string) (changed string, err error) {
 	if name == "" {
 		return "", s.startAndStop()
 	}
-	outside, place := s.Path("outside"), s.Dir+name
+	outside := s.Path("outside")
+	place := s.Dir + name
 	err = os.Rename(place, outside)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = os.Mkdir(outside, 0o700)

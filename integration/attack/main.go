@@ -226,10 +226,13 @@ Odd requests. The tenants' values are the worst of all three.
 			r.remark("%s: %s", t.name, text)
 		}
 		var p99, last time.Duration
-		failures, broken := 0, len(found.unexpected) > 0
+		failures := 0
+		broken := len(found.unexpected) > 0
 		for i := range notices {
 			n := &notices[i]
-			p99, last, failures = max(p99, n.at(.99)), max(last, n.at(1)), failures+n.errors
+			p99 = max(p99, n.at(.99))
+			last = max(last, n.at(1))
+			failures += n.errors
 			broken = broken || !n.good()
 			if n.errors > 0 {
 				r.remark("%s, tenant %s: the last error: %s", t.name, tenants[i].name, n.last)

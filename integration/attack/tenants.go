@@ -82,7 +82,9 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 		time.Sleep(time.Until(next))
 		now := time.Now()
 		next = now.Add(t.pause)
-		status, ended, err := 0, true, error(nil)
+		status := 0
+		ended := true
+		err := error(nil)
 		if k == nil {
 			k, err = c.dial(c.Endpoint)
 		}
@@ -111,7 +113,8 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 // moveIn makes the buckets of all tenants. work lets them work until stop is called, which returns
 // what they noticed.
 func moveIn(s *server, proxied bool) (work func() (stop func() []notice), err error) {
-	clients, requests := make([]client, len(tenants)), make([][][]byte, len(tenants))
+	clients := make([]client, len(tenants))
+	requests := make([][][]byte, len(tenants))
 	for i, t := range tenants {
 		clients[i] = client{Endpoint: s.endpoint, User: s.users[i], Address: tenantsAddress, Proxied: proxied}
 		var bucket []byte

@@ -327,7 +327,8 @@ func (r *rotting) goBack() {
 		}
 	}
 	r.serve()
-	back, lost := 0, 0
+	back := 0
+	lost := 0
 	for target, want := range r.named {
 		stayed := slices.ContainsFunc(r.objects, func(o *savedObject) bool { return o.target == target })
 		got, err := r.try(200, "GET", target, "")

@@ -150,12 +150,14 @@ func ageRate(c config) error {
 
 func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 	for _, d := range []time.Duration{time.Second, 4 * time.Second} { // the first only warms up
-		clients.ops, clients.elapsed = 0, 0
+		clients.ops = 0
+		clients.elapsed = 0
 		if err := clients.run(s, d); err != nil {
 			return err
 		}
 	}
-	alone, gone := clients.rate(), s.some(67)
+	alone := clients.rate()
+	gone := s.some(67)
 	full, err := s.use()
 	if err != nil {
 		return err
@@ -164,10 +166,13 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 		return err
 	}
 	clients.stored = 0
-	begin, freed, deleted := time.Now(), int64(0), int64(len(gone))*int64(size)
+	begin := time.Now()
+	freed := int64(0)
+	deleted := int64(len(gone)) * int64(size)
 	for freed < deleted/10*9 && time.Since(begin) < 30*time.Second {
 		if freed < deleted/20 { // the work has not begun
-			clients.ops, clients.elapsed = 0, 0
+			clients.ops = 0
+			clients.elapsed = 0
 		}
 		if err := clients.run(s, 250*time.Millisecond); err != nil {
 			return err
@@ -178,9 +183,11 @@ func (s *agedStore) rateRow(out table, size int, clients *sideLoad) error {
 		}
 		freed = full.data + clients.stored - now.data
 	}
-	name, kept := "none", "-"
+	name := "none"
+	kept := "-"
 	if clients.op != "" {
-		name, kept = clients.name(), fmt.Sprintf("%.2f", clients.rate()/alone)
+		name = clients.name()
+		kept = fmt.Sprintf("%.2f", clients.rate()/alone)
 	}
 	out.row("%s\t%s\t%d\t%.0f\t%s", bytesName(size), name, freed>>20, float64(freed>>20)/time.Since(begin).Seconds(),
 		kept)
@@ -204,8 +211,11 @@ func (l *sideLoad) run(s *agedStore, d time.Duration) error {
 	if err != nil {
 		return err
 	}
-	l.round, l.warm = l.round+1, true
-	l.ops, l.stored, l.elapsed = l.ops+r.ops, l.stored+r.stored, l.elapsed+r.elapsed
+	l.round++
+	l.warm = true
+	l.ops += r.ops
+	l.stored += r.stored
+	l.elapsed += r.elapsed
 	return nil
 }
 
@@ -222,7 +232,8 @@ func ageRestarts(c config) error {
 	for _, stop := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		for _, lives := range []int{1, c.age.restarts + 1} {
 			err := withAgedStore(c, len(sizes), func(s *agedStore) error {
-				keys, each := rand.Perm(len(sizes)), len(sizes)/lives
+				keys := rand.Perm(len(sizes))
+				each := len(sizes) / lives
 				for i := range lives {
 					if i > 0 {
 						s.restart(stop)

@@ -56,7 +56,8 @@ func (s *agedStore) remove(keys []int) error {
 	for some := range slices.Chunk(keys, 1000) {
 		b := []byte("<Delete><Quiet>true</Quiet>")
 		for _, key := range some {
-			b, s.sizes[key] = fmt.Appendf(b, "<Object><Key>%s</Key></Object>", objectPath("", int64(key))), 0
+			b = fmt.Appendf(b, "<Object><Key>%s</Key></Object>", objectPath("", int64(key)))
+			s.sizes[key] = 0
 		}
 		b = append(b, "</Delete>"...)
 		if _, err := s.cl.do(context.Background(), "POST", "/bench", "delete=", b, io.Discard); err != nil {
@@ -70,7 +71,8 @@ func (s *agedStore) verify() error {
 	keys := s.some(100)
 	return parallel(4, len(keys), func(i int) error {
 		var got bytes.Buffer
-		path, want := objectPath("/bench/", int64(keys[i])), s.body(keys[i])
+		path := objectPath("/bench/", int64(keys[i]))
+		want := s.body(keys[i])
 		if err := s.cl.get(context.Background(), path, len(want), &got); err != nil {
 			return err
 		}
@@ -114,7 +116,8 @@ func (s *agedStore) rest() (r rested, err error) {
 			return r, err
 		}
 		if max(r.data-level, level-r.data) > level/100 {
-			level, r.reached = r.data, time.Since(begin)
+			level = r.data
+			r.reached = time.Since(begin)
 		}
 		select {
 		case <-time.After(time.Second):
@@ -161,7 +164,8 @@ func useOf(dir string) (u dirUse, err error) {
 			}
 			return err
 		}
-		u.all, u.files = u.all+st.Blocks*512, u.files+1
+		u.all += st.Blocks*512
+		u.files++
 		if strings.HasPrefix(d.Name(), "log-") {
 			u.logs += st.Blocks * 512
 		} else if d.Name() != "reserve" {

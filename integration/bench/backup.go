@@ -51,7 +51,8 @@ func runBackup(c config) error {
 	if c.backup.parts == "growth" {
 		return backupGrowth(c)
 	}
-	large, small := c.backup.mib<<20/largeObject, c.backup.small
+	large := c.backup.mib << 20 / largeObject
+	small := c.backup.small
 	type measurement = func(*backupStore) error
 	parts := map[string][]measurement{
 		"large":   {func(s *backupStore) error { return s.rates(large, largeObject) }},
@@ -97,7 +98,8 @@ func (s *backupStore) rates(n, size int) error {
 		{"backup, encrypted", download, func() (cost, error) { return s.firstBackup(encrypted) }},
 		{"restore, encrypted", upload, func() (cost, error) { return s.restore(encrypted, n) }},
 	}
-	seconds, cpu := map[string][]float64{}, map[string][]float64{}
+	seconds := map[string][]float64{}
+	cpu := map[string][]float64{}
 	for range s.c.rounds {
 		for _, step := range steps {
 			c, err := step.run()
@@ -160,7 +162,8 @@ func (s *backupStore) changes() error {
 		return err
 	}
 	show := func(name string, c cost) {
-		all, base := c.command.plus(c.server), first.command.plus(first.server)
+		all := c.command.plus(c.server)
+		base := first.command.plus(first.server)
 		percent := func(k ioKind) float64 { return 100 * float64(all[k]) / float64(max(base[k], 1)) }
 		out.row("%s"+strings.Repeat("\t%.2f", 11), name, c.took.Seconds(), mib(c.command[callReads]),
 			mib(c.command[callWrites]), mib(c.server[callReads]), mib(c.server[callWrites]), percent(callReads),

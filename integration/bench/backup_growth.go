@@ -135,7 +135,8 @@ func (g *grownBackups) row(name string, rounds int, run func() (cost, error)) er
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		mean.took, mean.cpu = mean.took+c.took/time.Duration(rounds), mean.cpu+c.cpu/time.Duration(rounds)
+		mean.took += c.took/time.Duration(rounds)
+		mean.cpu += c.cpu/time.Duration(rounds)
 		mean.command[callReads] += c.command.plus(c.server)[callReads] / int64(rounds)
 		mean.peak = max(mean.peak, c.peak)
 	}

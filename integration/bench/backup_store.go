@@ -185,7 +185,8 @@ func (s *backupStore) measure(cmd *exec.Cmd, server []int) (c cost, err error) {
 	}
 	took := time.Since(begin)
 	c, err = costSoFar(server)
-	c.took, c.cpu = took, c.cpu-before.cpu+cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
+	c.took = took
+	c.cpu = c.cpu - before.cpu + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	c.command, c.server = c.command.minus(before.command), c.server.minus(before.server)
 	if u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
 		c.peak = u.Maxrss << 10 // KiB on Linux
@@ -214,7 +215,8 @@ func costSoFar(server []int) (c cost, err error) {
 		if err := errors.Join(ioErr, err); err != nil {
 			return c, err
 		}
-		c.server, c.serverPeak = c.server.plus(own), c.serverPeak+peak
+		c.server = c.server.plus(own)
+		c.serverPeak += peak
 	}
 	c.cpu, err = cpuOf(server)
 	if err == nil {

@@ -73,7 +73,8 @@ func measureCheck(out table, bin string, n int, args []string) error {
 	}
 	cmd := exec.Command(bin, args...)
 	var text bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &text, os.Stderr
+	cmd.Stdout = &text
+	cmd.Stderr = os.Stderr
 	begun := time.Now()
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("ostor-ctl %s: %w: %.2000s", args[0], err, text.Bytes())
@@ -94,7 +95,10 @@ func fillVolume(dir, host string, b cluster.Bucket, from, to int, content func(i
 	_, err := os.Stat(dir)
 	isNew := errors.Is(err, os.ErrNotExist)
 	o := daemon.Defaults()
-	o.Local, o.Run, o.Names, o.Objects = host+"/local", host+"/run", 1, 1
+	o.Local = host + "/local"
+	o.Run = host + "/run"
+	o.Names = 1
+	o.Objects = 1
 	if err := errors.Join(o.Complete(true), os.MkdirAll(dir, 0o700)); err != nil {
 		return err
 	}

@@ -168,9 +168,11 @@ func (cl *client) sign(req *http.Request, query string, body []byte) {
 	}
 	req.Header.Set("X-Amz-Date", stamp)
 	req.Header.Set("X-Amz-Content-Sha256", payload)
-	headers, names := "", "host;x-amz-content-sha256;x-amz-date"
+	headers := ""
+	names := "host;x-amz-content-sha256;x-amz-date"
 	if from := req.Header.Get("X-Amz-Copy-Source"); from != "" {
-		headers, names = "\nx-amz-copy-source:"+from, "host;x-amz-content-sha256;x-amz-copy-source;x-amz-date"
+		headers = "\nx-amz-copy-source:" + from
+		names = "host;x-amz-content-sha256;x-amz-copy-source;x-amz-date"
 	}
 	canonical := req.Method + "\n" + req.URL.EscapedPath() + "\n" + query + "\nhost:" + req.URL.Host +
 		"\nx-amz-content-sha256:" + payload + headers +
@@ -200,7 +202,8 @@ func mac(key []byte, s string) []byte {
 
 // listAll reads all pages of a listing and returns the number of keys.
 func (cl *client) listAll(ctx context.Context, bucket, prefix string) (int, error) {
-	token, keys := "", 0
+	token := ""
+	keys := 0
 	for {
 		q := "list-type=2&prefix=" + url.QueryEscape(prefix)
 		if token != "" {

@@ -28,7 +28,8 @@ func (s *scale) expired() error {
 	if _, err := discovery.PutSettings(fsys, day); err != nil {
 		return err
 	}
-	ctx, body := context.Background(), make([]byte, 4096)
+	ctx := context.Background()
+	body := make([]byte, 4096)
 	request := func(i int) (int64, error) {
 		path := fmt.Sprintf("/busy/%d", i/2%1000)
 		if i%2 == 0 {

@@ -68,7 +68,9 @@ func (shape clusterShape) run(d *deployment) error {
 	for n, dir := range dirs {
 		d.c.hosts[n] = d.startHost(n, dir, flags)
 	}
-	d.c.endpoint, d.c.metrics, d.c.spread = d.c.hosts[0].endpoint, "", shape.spread
+	d.c.endpoint = d.c.hosts[0].endpoint
+	d.c.metrics = ""
+	d.c.spread = shape.spread
 	// Agents that have started at different times need a while to even their servers out.
 	if err := d.awaitFor(harness.Within(10*time.Minute).Every(time.Second), d.c.checkShares); err != nil {
 		return err
@@ -89,14 +91,16 @@ func certify(dir string, ips ...string) ([]string, error) {
 	for _, ip := range ips {
 		names = append(names, "IP:"+ip)
 	}
-	cert, key := dir+"/cert.pem", dir+"/key.pem"
+	cert := dir + "/cert.pem"
+	key := dir + "/key.pem"
 	err := harness.SelfSigned(cert, key, strings.Join(names, ","))
 	return []string{"--tls-cert", cert, "--tls-key", key, "--tls-ca", cert}, err
 }
 
 // create makes the volume and its first user.
 func (shape clusterShape) create(d *deployment) error {
-	names, objects := strconv.Itoa(shape.hosts), strconv.Itoa(shape.hosts*objectServersPerHost)
+	names := strconv.Itoa(shape.hosts)
+	objects := strconv.Itoa(shape.hosts * objectServersPerHost)
 	store := d.c.storeAt(d.dir, d.host)
 	if _, err := harness.Output(store.Command("ostor", "init", d.dir, "--ns", names, "--os", objects)); err != nil {
 		return err

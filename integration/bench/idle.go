@@ -75,7 +75,8 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 		return cost, err
 	}
 	settings := daemon.Defaults()
-	settings.Names, settings.Objects = n/2, n/2
+	settings.Names = n / 2
+	settings.Objects = n / 2
 	v, err := daemon.InitVolume(fsys, settings)
 	if err != nil {
 		return cost, err
@@ -106,7 +107,8 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 // runOthers makes services look as if they ran on other hosts, until stop is called.
 func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.Volume, ids []cluster.ServiceID) (
 	stop func(), err error) {
-	address, local := "unix:"+dir+"/others.sock", dir+"/other-hosts"
+	address := "unix:" + dir + "/others.sock"
+	local := dir + "/other-hosts"
 	if err := os.Mkdir(local, 0o700); err != nil {
 		return nil, err
 	}
@@ -209,7 +211,8 @@ func measureHost(agent int, metrics string, d time.Duration) (cost hostCost, err
 	}
 	operations2, lists2, err := mountOperations(metrics)
 	took := time.Since(begin).Seconds()
-	cost.operations, cost.lists = (operations2-operations)/took, (lists2-lists)/took
+	cost.operations = (operations2 - operations) / took
+	cost.lists = (lists2 - lists) / took
 	return cost, err
 }
 

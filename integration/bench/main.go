@@ -505,9 +505,13 @@ func measure(c config, cl *client, r row) (*result, error) {
 		return nil, err
 	}
 	res.client = clientAfter - client
-	res.cpu, res.syncs, res.preads = after.cpu-before.cpu, after.syncs-before.syncs, after.preads-before.preads
-	res.written, res.stored, res.keys, res.rss = after.written-before.written, bytesStored.Load(), keys.Load(),
-		after.rss
+	res.cpu = after.cpu - before.cpu
+	res.syncs = after.syncs - before.syncs
+	res.preads = after.preads - before.preads
+	res.written = after.written - before.written
+	res.stored = bytesStored.Load()
+	res.keys = keys.Load()
+	res.rss = after.rss
 	res.switches = after.switches - before.switches
 	return res, nil
 }

@@ -65,7 +65,8 @@ func runPeers(c config) error {
 		defer all[i].stopSpareAndKept()
 	}
 	certs := newCertDir(c.t)
-	rows, perTurn := peerRows, turnSpace
+	rows := peerRows
+	perTurn := turnSpace
 	if c.fs != "" {
 		rows, perTurn = clusterRows, turnSpace/2 // it keeps two copies
 	}
@@ -76,7 +77,8 @@ func runPeers(c config) error {
 		if !wanted(c.only, r.name()) {
 			continue
 		}
-		r.time, r.warm = c.time, true
+		r.time = c.time
+		r.warm = true
 		c.https = ""
 		if r.https {
 			c.https = certs
@@ -264,7 +266,8 @@ func (s *contestant) connect() {
 }
 
 func (s *contestant) newInstance(c config) (*instance, error) {
-	c.bin, c.randomETags = s.program, c.randomETags || s.randomETags
+	c.bin = s.program
+	c.randomETags = c.randomETags || s.randomETags
 	server := &instance{scope: rig.NewScope(context.Background())}
 	err := server.scope.Do(func(t rig.T) {
 		c.t = t
@@ -286,7 +289,8 @@ func (s *contestant) stopSpareAndKept() {
 			server.stop()
 		}
 	}
-	s.spare, s.kept = nil, nil
+	s.spare = nil
+	s.kept = nil
 }
 
 // fill creates the bucket, and the objects that a row reads.
@@ -356,7 +360,8 @@ func (s *contestant) measureTurn(r row) error {
 	if err != nil {
 		return err
 	}
-	res.fs, res.hosts = fs, hosts
+	res.fs = fs
+	res.hosts = hosts
 	return s.record(res)
 }
 
@@ -395,7 +400,8 @@ func memoryOf(pids []int, field string) (int64, error) {
 				return 0, fmt.Errorf("%s of process %d: %w", name, pid, err)
 			}
 		}
-		own, program = own+kib[0]-kib[1], max(program, kib[1])
+		own = own + kib[0] - kib[1]
+		program = max(program, kib[1])
 	}
 	return (own + program) << 10, nil
 }

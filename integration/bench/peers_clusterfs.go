@@ -130,7 +130,9 @@ func (fs clusterFS) load(pids []int) (sum fsLoad, err error) {
 }
 
 func (l *fsLoad) add(more fsLoad) {
-	l.cpu, l.ops, l.bytes = l.cpu+more.cpu, l.ops+more.ops, l.bytes+more.bytes
+	l.cpu += more.cpu
+	l.ops += more.ops
+	l.bytes += more.bytes
 }
 
 // loadOfOSD asks an admin socket itself, because the command ceph takes longer than a turn.

@@ -100,7 +100,8 @@ func (s *contestant) readTurn(r row, keys []int, sum *result) error {
 	}
 	begin := time.Now()
 	if err := parallel(s.cl.c.connections(r), len(latency), func(i int) error {
-		path, sent := objectPath(r.prefix(), int64(keys[i])), time.Now()
+		path := objectPath(r.prefix(), int64(keys[i]))
+		sent := time.Now()
 		err := s.cl.get(context.Background(), path, r.size, io.Discard)
 		latency[i] = time.Since(sent)
 		return err
@@ -112,8 +113,10 @@ func (s *contestant) readTurn(r row, keys []int, sum *result) error {
 	if err != nil {
 		return err
 	}
-	sum.ops, sum.latency = sum.ops+int64(len(latency)), append(sum.latency, latency...)
-	sum.cpu, sum.client = sum.cpu+serverAfter-server, sum.client+clientAfter-client
+	sum.ops += int64(len(latency))
+	sum.latency = append(sum.latency, latency...)
+	sum.cpu = sum.cpu + serverAfter - server
+	sum.client = sum.client + clientAfter - client
 	return nil
 }
 

@@ -81,12 +81,14 @@ func newPeerReport(peers []peer, onFS bool) (*peerReport, error) {
 }
 
 func (p *peerReport) add(r row, scores []score) {
-	p.rows, p.scores = append(p.rows, r), append(p.scores, scores)
+	p.rows = append(p.rows, r)
+	p.scores = append(p.scores, scores)
 	for i, s := range scores {
 		if s.rate == nil {
 			continue
 		}
-		throughput, ratio := "-", "-"
+		throughput := "-"
+		ratio := "-"
 		if r.op == "PUT" || r.op == "GET" {
 			throughput = figure(median(s.rate) * float64(r.size) / (1 << 20))
 		}

@@ -92,7 +92,9 @@ func choosePeers(c config) (chosen []peer, err error) {
 		if i := slices.IndexFunc(chosen, func(p peer) bool { return p.name == "cluster" }); i >= 0 {
 			old = chosen[i]
 		}
-		old.name, old.program, old.missing = "old", c.against, "correct -against"
+		old.name = "old"
+		old.program = c.against
+		old.missing = "correct -against"
 		chosen = append(chosen, old)
 	}
 	for i, p := range chosen {
@@ -218,7 +220,8 @@ func (d *deployment) site() stores.Site {
 	keys := stores.GarageKeys // the others accept any keys
 	address := harness.FreeAddress(d.c.t)
 	d.c.endpoint = d.c.https.url(address)
-	d.c.access, d.c.secret = keys.AccessKey, keys.SecretKey
+	d.c.access = keys.AccessKey
+	d.c.secret = keys.SecretKey
 	return stores.Site{Dir: dir, Address: address, Keys: keys}
 }
 

@@ -21,7 +21,8 @@ func compareProcesses(c config) error {
 	first := (*deployment).serve
 	columns := "one µs/op\tseparate µs/op\tseparate/one"
 	if c.against != "" {
-		sides[0].name, sides[0].bin = c.against, c.against
+		sides[0].name = c.against
+		sides[0].bin = c.against
 		first = (*deployment).separate
 		columns = "old µs/op\tnew µs/op\tnew/old"
 	}

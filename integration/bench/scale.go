@@ -469,7 +469,8 @@ func (s *scale) listAll(b cluster.Bucket, query, what string) error {
 		if err != nil {
 			return err
 		}
-		latency, received = append(latency, time.Since(t)), received+got
+		latency = append(latency, time.Since(t))
+		received += got
 		names += bytes.Count(page.Bytes(), []byte("<Key>")) + bytes.Count(page.Bytes(), []byte("<CommonPrefixes>"))
 		next := elements(page.Bytes(), "NextContinuationToken")
 		if len(next) == 0 {
@@ -496,7 +497,8 @@ func elements(b []byte, name string) (all []string) {
 			return all
 		}
 		v, after, _ := bytes.Cut(rest, []byte("<"))
-		all, b = append(all, html.UnescapeString(string(v))), after
+		all = append(all, html.UnescapeString(string(v)))
+		b = after
 	}
 }
 

@@ -30,7 +30,8 @@ func (n bucketLoad) objects() int { return max(int(n), fewObjects) }
 func (n bucketLoad) place(cl *client, i int) (*client, string) {
 	i %= int(n)
 	owner := &client{c: cl.c, http: cl.http}
-	owner.c.access, owner.c.secret = fmt.Sprintf("CUSTOMER%012d", i/bucketsOfAccount), cl.c.secret
+	owner.c.access = fmt.Sprintf("CUSTOMER%012d", i/bucketsOfAccount)
+	owner.c.secret = cl.c.secret
 	return owner, fmt.Sprintf("bucket-%07d", i)
 }
 
@@ -69,7 +70,8 @@ func bucketStore(c config, parent string, n int) (*keptStore, error) {
 }
 
 func (n bucketLoad) fill(c config) error {
-	cl, begun := newClient(c), time.Now()
+	cl := newClient(c)
+	begun := time.Now()
 	for _, step := range []struct {
 		what  string
 		count int
@@ -122,7 +124,9 @@ func manage[R any](cl *client, method, path string, request any) (R, error) {
 			return nil, err
 		}
 		signer := &client{c: cl.c, http: cl.http}
-		signer.c.sign, r.URL.Scheme, r.URL.Host = "signed", "http", strings.TrimPrefix(cl.c.endpoint, "http://")
+		signer.c.sign = "signed"
+		r.URL.Scheme = "http"
+		r.URL.Host = strings.TrimPrefix(cl.c.endpoint, "http://")
 		return signer.open(r, r.URL.RawQuery, body)
 	}, method, path, "", request)
 	return reply, err

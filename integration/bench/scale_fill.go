@@ -64,9 +64,11 @@ func keepStore(home string, fill func(*keptStore) error) (*keptStore, error) {
 
 // serve starts the store. The caller stops it, so that the next run needs no recovery.
 func (k *keptStore) serve(c config) *served {
-	c.access, c.secret = k.Access, k.Secret
+	c.access = k.Access
+	c.secret = k.Secret
 	s := serve(c, k.dir(), k.host())
-	k.Access, k.Secret = s.c.access, s.c.secret
+	k.Access = s.c.access
+	k.Secret = s.c.secret
 	return s
 }
 
@@ -110,7 +112,8 @@ func hashStore(c config, parent string, n int) (*keptStore, error) {
 // withNames opens the only name server of the stopped store, without syncs.
 func (k *keptStore) withNames(f func(*nameserver.Server) error) error {
 	o := daemon.Defaults()
-	o.Local, o.Run = k.host()+"/local", k.host()+"/run"
+	o.Local = k.host() + "/local"
+	o.Run = k.host() + "/run"
 	if err := o.Complete(true); err != nil {
 		return err
 	}
@@ -141,7 +144,8 @@ func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-ch
 		r := uint64(binary.BigEndian.Uint32(sum[:])) * uint64(len(ranges)) >> 32
 		ranges[r] = append(ranges[r], uint32(i))
 	}
-	begun, done := time.Now(), 0
+	begun := time.Now()
+	done := 0
 	for r, numbers := range ranges {
 		select {
 		case <-interrupted:

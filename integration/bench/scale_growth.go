@@ -46,7 +46,9 @@ func runGrowth(c config) error {
 	}
 	if c.growth.objects > 0 && wanted(c.only, "backups") {
 		allRows := c
-		allRows.only, allRows.rounds, allRows.backup.objects = "", 3, min(c.backup.objects, c.growth.objects)
+		allRows.only = ""
+		allRows.rounds = 3
+		allRows.backup.objects = min(c.backup.objects, c.growth.objects)
 		if err := backupGrowth(allRows); err != nil {
 			return err
 		}
@@ -260,7 +262,9 @@ func (g *grown) putCheckpoints(n int) ([]float64, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, puts, watching := before, 0.0, time.Duration(0)
+	now := before
+	puts := 0.0
+	watching := time.Duration(0)
 	step := func(n int) (err error) {
 		if err := parallel(growthConns, n, func(int) error { return g.load.put(g.cl) }); err != nil {
 			return err

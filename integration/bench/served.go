@@ -106,7 +106,8 @@ func (s *served) start() {
 	s.c.console = s.store.Console
 	s.c.pids = []int{s.store.Server.Pid()}
 	if keys := s.store.Keys; keys.SecretKey != "" { // only the first start prints them
-		s.c.access, s.c.secret = keys.AccessKey, keys.SecretKey
+		s.c.access = keys.AccessKey
+		s.c.secret = keys.SecretKey
 	}
 	s.cl = newClient(s.c)
 }

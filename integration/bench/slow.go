@@ -88,7 +88,8 @@ func runSlow(c config) error {
 // fillSlow creates the names in the stopped name server, which is ten times faster than requests.
 func fillSlow(c config, dir, host string, b cluster.Bucket) error {
 	o := daemon.Defaults()
-	o.Local, o.Run = host+"/local", host+"/run"
+	o.Local = host + "/local"
+	o.Run = host + "/run"
 	if err := o.Complete(true); err != nil {
 		return err
 	}

@@ -46,7 +46,8 @@ func (d *deployment) boot(run wiring) error {
 	if err := run(d); err != nil {
 		return err
 	}
-	d.c.dir, d.c.pids = d.dir, nil
+	d.c.dir = d.dir
+	d.c.pids = nil
 	for _, p := range d.running {
 		d.c.pids = append(d.c.pids, family(p.Pid())...)
 	}
@@ -72,7 +73,8 @@ func (d *deployment) halt() {
 	for _, stop := range slices.Backward(d.stops) {
 		stop()
 	}
-	d.running, d.stops = nil, nil
+	d.running = nil
+	d.stops = nil
 }
 
 // serve runs `ostor serve`.
@@ -127,7 +129,8 @@ func (d *deployment) start(program, hostDir string, flags ...[]string) {
 
 // awaitS3 waits until the server stores an object, for which it needs all its processes.
 func (d *deployment) awaitS3() error {
-	ctx, cl := context.Background(), newClient(*d.c)
+	ctx := context.Background()
+	cl := newClient(*d.c)
 	defer cl.http.CloseIdleConnections()
 	put := func(path string, body []byte) error {
 		return d.await(func() error {

@@ -57,7 +57,8 @@ func TestBrokers(t *testing.T) {
 					Sequencer: fmt.Sprintf("%04X", i), Principal: "me"})
 			}
 			sender, bucket := newSender(t, account.Target{Name: "t", URL: b.url, Secret: secret})
-			failures, stopped := 0, make(chan struct{})
+			failures := 0
+			stopped := make(chan struct{})
 			restart, ctx := errgroup.WithContext(t.Context())
 			for round := 0; len(pending) > 0 && ctx.Err() == nil; round++ {
 				if round == events/atOnce/2 {
@@ -156,7 +157,8 @@ func check(t *testing.T, messages []stored, events, keys int) {
 		if repeated := n == last[o.Key]; m.id == "" || ids[m.id] != repeated {
 			t.Fatalf("event %d has the id %q; repeated: %t", n, m.id, repeated)
 		}
-		last[o.Key], ids[m.id] = n, true
+		last[o.Key] = n
+		ids[m.id] = true
 	}
 	for key, n := range last {
 		if n < int64(events-keys) {

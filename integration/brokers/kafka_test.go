@@ -18,7 +18,8 @@ import (
 
 // kafka is no real Kafka, but speaks its protocol and keeps its data on disk.
 func kafka(t *testing.T) *broker {
-	dir, port := t.TempDir(), harness.FreePort(t)
+	dir := t.TempDir()
+	port := harness.FreePort(t)
 	var c *kfake.Cluster
 	pair, err := tls.LoadX509KeyPair(certificate, certificate)
 	must.Succeed(t, err)
@@ -39,7 +40,8 @@ func kafka(t *testing.T) *broker {
 			fetched := reader.PollFetches(t.Context())
 			must.Succeed(t, fetched.Err())
 			fetched.EachRecord(func(r *kgo.Record) {
-				all, events[string(r.Value)] = append(all, stored{string(r.Headers[0].Value), r.Value}), true
+				all = append(all, stored{string(r.Headers[0].Value), r.Value})
+				events[string(r.Value)] = true
 			})
 		}
 		return all

@@ -94,7 +94,10 @@ func (p *process) start() error {
 	}
 	defer func() { _ = log.Close() }()
 	cmd := exec.Command(p.args[0], p.args[1:]...)
-	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = append(os.Environ(), p.env...), p.dir, log, log
+	cmd.Env = append(os.Environ(), p.env...)
+	cmd.Dir = p.dir
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p.running, err = harness.Launch(cmd)
 	if err != nil {

@@ -96,9 +96,11 @@ var largeKey = func() (key string) {
 // limitsSize checks that an event above sizeLimit is kept, and that others pass it.
 func limitsSize(t *testing.T, url string) {
 	t.Helper()
-	keys, left := []string{largeKey}, []bool{true}
+	keys := []string{largeKey}
+	left := []bool{true}
 	for i := range 40 {
-		keys, left = append(keys, fmt.Sprint("small", i)), append(left, false)
+		keys = append(keys, fmt.Sprint("small", i))
+		left = append(left, false)
 	}
 	deliver(t, url, secret, keys...).want(t, url, "too large", left...)
 }

@@ -31,7 +31,8 @@ const chartDir = "../../contrib/helm/ostor"
 // Prometheus operator.
 func kinds(t *testing.T) runtime.Decoder {
 	t.Helper()
-	all, groups := runtime.NewScheme(), runtime.NewSchemeBuilder(monitoringv1.AddToScheme, batchv1.AddToScheme,
+	all := runtime.NewScheme()
+	groups := runtime.NewSchemeBuilder(monitoringv1.AddToScheme, batchv1.AddToScheme,
 		appsv1.AddToScheme, corev1.AddToScheme, networkingv1.AddToScheme, policyv1.AddToScheme, storagev1.AddToScheme)
 	if err := groups.AddToScheme(all); err != nil {
 		t.Fatal(err)
@@ -60,7 +61,9 @@ func helm(t *testing.T, values string, command ...string) (string, error) {
 	var problems bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "helm"),
 		append(command, chartDir, "--namespace", "storage", "--values", "-")...)
-	cmd.Env, cmd.Stdin, cmd.Stderr = []string{"HOME=" + t.TempDir()}, strings.NewReader(values), &problems
+	cmd.Env = []string{"HOME=" + t.TempDir()}
+	cmd.Stdin = strings.NewReader(values)
+	cmd.Stderr = &problems
 	out, err := cmd.Output()
 	if err != nil {
 		err = fmt.Errorf("helm %s: %w\n%s%s", command[0], err, out, &problems)

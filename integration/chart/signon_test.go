@@ -30,7 +30,8 @@ func TestSignOn(t *testing.T) {
 		text, _ := all[key].(string)
 		return text
 	}
-	sources, mounted := map[string]string{}, map[string]string{}
+	sources := map[string]string{}
+	mounted := map[string]string{}
 	for _, v := range pod.Volumes {
 		if v.Secret != nil {
 			sources[v.Name] = v.Secret.SecretName

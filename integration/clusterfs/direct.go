@@ -34,9 +34,13 @@ func checkDirectWrites(mount string) (hidden bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer func() { _, _ = f.Close(), fsys.Remove(f.Name()) }()
+	defer func() {
+		_ = f.Close()
+		_ = fsys.Remove(f.Name())
+	}()
 	for round := range byte(5) {
-		b, got := fsbackend.AlignedBuffer(1<<17), make([]byte, 1<<17)
+		b := fsbackend.AlignedBuffer(1 << 17)
+		got := make([]byte, 1<<17)
 		for i := range b {
 			b[i] = 'A' + round
 		}

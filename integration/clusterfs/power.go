@@ -163,7 +163,8 @@ func checkWarning(fs *filesystem, log string) error {
 func (t *powerTest) run(cuts int) error {
 	for t.cuts < cuts {
 		short := t.cuts%2 == 0
-		clients, changes := 1, 1+t.rng.IntN(8)
+		clients := 1
+		changes := 1 + t.rng.IntN(8)
 		if !short {
 			clients, changes = 8/len(t.cluster.Hosts), 300+t.rng.IntN(600)
 		}

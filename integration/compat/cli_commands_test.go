@@ -95,7 +95,8 @@ func (c cliComparison) types() {
 }
 
 func (c cliComparison) command(name string) {
-	was, is := c.old[name], c.now.commands[name]
+	was := c.old[name]
+	is := c.now.commands[name]
 	for _, alias := range was.Aliases {
 		if line := name[:strings.LastIndex(name, " ")+1] + alias; !c.now.runs(line) {
 			c.differs("the command %s is gone", line)
@@ -178,7 +179,8 @@ func cliArguments(c *cliCommand) (least, most int) {
 
 // program compares what only the source of a program shows.
 func (c cliComparison) program(program string) {
-	was, is := c.oldSource.Programs[program], c.source.Programs[program]
+	was := c.oldSource.Programs[program]
+	is := c.source.Programs[program]
 	for flag, kinds := range was.Flags {
 		now := slices.Clone(is.Flags[flag])
 		if kind, ok := c.source.Keys[flag]; ok {

@@ -96,7 +96,8 @@ func (s *cliSession) run(line string) cliOutput {
 	s.t.Helper()
 	var stdout, stderr strings.Builder
 	cmd := s.command(line)
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		s.t.Fatalf("%s: %v", line, err)
 	}
@@ -349,7 +350,8 @@ func (s *cliSession) request(method, resource, body string, header http.Header) 
 	s.t.Helper()
 	r, err := http.NewRequest(method, s.vars["ENDPOINT"]+resource, strings.NewReader(body))
 	must.Succeed(s.t, err)
-	r.Header, r.Close = header, true
+	r.Header = header
+	r.Close = true
 	reply, err := harness.Exchange(testhttp.Transport, r)
 	must.Succeed(s.t, err)
 	return reply.Status, reply.Body

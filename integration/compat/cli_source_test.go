@@ -137,7 +137,8 @@ func (p *cliProgramSource) read(n ast.Node) bool {
 			p.Fields.add(cliLiteral(index.Index), "")
 		}
 	case *ast.CompositeLit:
-		kind, elements := "", map[string]ast.Expr{}
+		kind := ""
+		elements := map[string]ast.Expr{}
 		if n.Type != nil {
 			kind = types.ExprString(n.Type)
 		}
@@ -191,7 +192,8 @@ func (p *cliProgramSource) readCall(call *ast.CallExpr) {
 // cliTagged returns the kinds of the fields of a struct by their names in a format. It is empty if
 // no field has a tag for the format.
 func cliTagged(record *ast.StructType, format string) map[string]string {
-	kinds, tagged := map[string]string{}, false
+	kinds := map[string]string{}
+	tagged := false
 	for _, f := range record.Fields.List {
 		tag := ""
 		if f.Tag != nil {

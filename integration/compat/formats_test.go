@@ -281,7 +281,8 @@ func versionsIn(cells ...string) []string {
 // today's source, and that each format has a golden file.
 func TestFormatTable(t *testing.T) {
 	t.Parallel()
-	root, table := releases.Root(t), readFormatTable(t)
+	root := releases.Root(t)
+	table := readFormatTable(t)
 	source := readFormatSource(t, today(t))
 	unlisted := maps.Clone(source.versions)
 	for name, f := range storedFormats {

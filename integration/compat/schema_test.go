@@ -95,7 +95,8 @@ func (c *schemaComparison) compare(where string, side schemaSide, old, now *json
 		c.entered = append(c.entered, old.Ref)
 		defer func() { c.entered = c.entered[:len(c.entered)-1] }()
 	}
-	old, now = resolveSchema(c.old, old), resolveSchema(c.now, now)
+	old = resolveSchema(c.old, old)
+	now = resolveSchema(c.now, now)
 	if slices.Contains(old.Type, noType) {
 		return
 	}
@@ -155,7 +156,8 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 	maps.Copy(all, old)
 	maps.Copy(all, now)
 	for name := range all {
-		narrow, wide := old[name], now[name]
+		narrow := old[name]
+		wide := now[name]
 		if side == fromOstor {
 			narrow, wide = wide, narrow
 		}

@@ -16,19 +16,24 @@ const (
 
 // refused expects AccessDenied instead of the reply that the step describes.
 func (s step) refused() step {
-	s.has, s.saved, s.replies = nil, nil, nil
+	s.has = nil
+	s.saved = nil
+	s.replies = nil
 	return s.fails(403, denied)
 }
 
 // grantDocument returns a grant as XML. The grantee is a user id, an email address, or the URI of a
 // group.
 func grantDocument(who, permission string) string {
-	kind, element := "CanonicalUser", "ID"
+	kind := "CanonicalUser"
+	element := "ID"
 	switch {
 	case strings.Contains(who, "://"):
-		kind, element = "Group", "URI"
+		kind = "Group"
+		element = "URI"
 	case strings.Contains(who, "@") || strings.HasSuffix(who, "mail}"):
-		kind, element = "AmazonCustomerByEmail", "EmailAddress"
+		kind = "AmazonCustomerByEmail"
+		element = "EmailAddress"
 	}
 	return `<Grant><Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="` + kind + `"><` + element +
 		">" + who + "</" + element + "></Grantee><Permission>" + permission + "</Permission></Grant>"

@@ -215,13 +215,17 @@ func (a *algorithm) uploadSteps(full bool) []step {
 	if !full && a.name == "CRC64NVME" {
 		return nil // CRC64NVME has no composite type
 	}
-	one, two, three := strings.Repeat("A", 5*mib), strings.Repeat("B", 5*mib), strings.Repeat("C", 1024)
+	one := strings.Repeat("A", 5*mib)
+	two := strings.Repeat("B", 5*mib)
+	three := strings.Repeat("C", 1024)
 	a = a.remembering()
 	kind := "COMPOSITE"
 	whole := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(one))+string(a.sum(two))+string(a.sum(three)))) + "-3"
 	single := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(three))))
 	if full {
-		kind, whole, single = "FULL_OBJECT", a.text(one+two+three), a.text(three)
+		kind = "FULL_OBJECT"
+		whole = a.text(one + two + three)
+		single = a.text(three)
 	}
 	typed := "x-amz-checksum-type: " + kind
 	part := func(n, body, save string) step {
@@ -293,10 +297,13 @@ func (a *algorithm) uploadSteps(full bool) []step {
 
 // defaultChecksumSteps uploads objects without naming an algorithm. They get a CRC64NVME.
 func defaultChecksumSteps() []step {
-	ieee, castagnoli, crc := &algorithms[0], &algorithms[1], &algorithms[2]
+	ieee := &algorithms[0]
+	castagnoli := &algorithms[1]
+	crc := &algorithms[2]
 	single := post("/{b}/m?uploadId={u}", parts("1", "{e1}"))
 	kind := "x-amz-checksum-type: FULL_OBJECT"
-	one, two := strings.Repeat("A", 5*mib), "B"
+	one := strings.Repeat("A", 5*mib)
+	two := "B"
 	sum := func(s string) string { return crc.header(crc.text(s)) }
 	part := func(n, body string) step {
 		return put("/{b}/m?partNumber="+n+"&uploadId={u}", body).replyHeader(sum(body)).save("e" + n + "=@Etag")

@@ -163,7 +163,8 @@ func copyCases() section {
 // largeCopies copy objects that are large enough to share their space, and delete the sources. The
 // copies have the same bytes, ETags and checksums.
 func largeCopies() []step {
-	crc, sha := &algorithms[2], &algorithms[4]
+	crc := &algorithms[2]
+	sha := &algorithms[4]
 	var text strings.Builder
 	for i := range 60_000 {
 		fmt.Fprintf(&text, "%06d,", i)

@@ -82,7 +82,8 @@ const refuseCustomerKeys = "<BlockedEncryptionTypes><EncryptionType>SSE-C</Encry
 // copiesOfAllKinds copies an object of each kind to one of each kind, and as a part of an upload.
 func copiesOfAllKinds() (steps []step) {
 	text := digits(100_000)
-	one, other := customerKey("", strings.Repeat("k", 32)), customerKey("", strings.Repeat("o", 32))
+	one := customerKey("", strings.Repeat("k", 32))
+	other := customerKey("", strings.Repeat("o", 32))
 	kinds := []struct {
 		name              string
 		ask, read, source []string
@@ -347,7 +348,8 @@ func kmsCases() section {
 }
 
 func customerKeyCases() section {
-	key, wrong := customerKey("", strings.Repeat("k", 32)), customerKey("", strings.Repeat("w", 32))
+	key := customerKey("", strings.Repeat("k", 32))
+	wrong := customerKey("", strings.Repeat("w", 32))
 	source := customerKey("copy-source-", strings.Repeat("k", 32))
 	shown := []string{"x-amz-server-side-encryption-customer-algorithm: AES256",
 		"x-amz-server-side-encryption-customer-key-md5: " + strings.TrimPrefix(key[2], "x-amz-server-side-encryption-"+

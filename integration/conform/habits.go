@@ -10,7 +10,9 @@ func habitCases() section {
 		null         = ` xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:nil="true"/>`
 		part         = "<Part><PartNumber>1</PartNumber><ETag>" + barETag + "</ETag>"
 	)
-	first, unchanged, gone := put("/{b}/k", "bar"), get("/{b}/k").exactly("bar"), get("/{b}/k").fails(404, "NoSuchKey")
+	first := put("/{b}/k", "bar")
+	unchanged := get("/{b}/k").exactly("bar")
+	gone := get("/{b}/k").fails(404, "NoSuchKey")
 	failed := func(st step) step { return st.fails(412, "PreconditionFailed") }
 	unmodified := func(st step, since string) step { return st.with("If-Unmodified-Since: " + since) }
 	begin := post("/{b}/k?uploads", "").save("u=UploadId")

@@ -23,10 +23,12 @@ func ownedCase(controls string) testCase {
 	owner := func(key, who string) step {
 		return get("/{b}/" + key + "?acl").by(alt).shows("<Owner><ID>{" + who + "}</ID>")
 	}
-	writer, preferred := "alt", "alt"
+	writer := "alt"
+	preferred := "alt"
 	switch controls {
 	case "BucketOwnerEnforced":
-		writer, preferred = "main", "main"
+		writer = "main"
+		preferred = "main"
 	case "BucketOwnerPreferred":
 		preferred = "main"
 	}

@@ -29,15 +29,16 @@ func (s step) presigned(age, life time.Duration) step {
 		if query != "" {
 			query += "&"
 		}
-		req.URL.Opaque, req.URL.RawQuery = "//"+req.URL.Host+path,
-			query+"X-Amz-Expires="+strconv.Itoa(int(life/time.Second))
+		req.URL.Opaque = "//" + req.URL.Host + path
+		req.URL.RawQuery = query + "X-Amz-Expires=" + strconv.Itoa(int(life/time.Second))
 		for _, h := range st.header {
 			name, value, _ := strings.Cut(expand(h), ": ")
 			req.Header.Set(name, value)
 		}
 		u := site.user(who)
 		signer := v4.NewSigner(func(o *v4.SignerOptions) {
-			o.DisableURIPathEscaping, o.DisableHeaderHoisting = true, true
+			o.DisableURIPathEscaping = true
+			o.DisableHeaderHoisting = true
 		})
 		keys := aws.Credentials{AccessKeyID: u.AccessKey, SecretAccessKey: u.SecretKey}
 		signed, _, err := signer.PresignHTTP(context.Background(), keys, req, "UNSIGNED-PAYLOAD", "s3", "us-east-1",

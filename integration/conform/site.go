@@ -160,7 +160,9 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 	}
 	if unsized {
 		body := struct{ io.Reader }{strings.NewReader(st.content)}
-		req.ContentLength, req.Body, req.GetBody = -1, io.NopCloser(body), nil
+		req.ContentLength = -1
+		req.Body = io.NopCloser(body)
+		req.GetBody = nil
 	}
 	s.sign(t, req, st, path)
 	req.URL.Opaque = path // for the request line

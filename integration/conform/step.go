@@ -79,7 +79,8 @@ func (s step) by(w who) step {
 
 // gives expects a success with this status, and these texts in the document.
 func (s step) gives(status int, has ...string) step {
-	s.status, s.has = status, append(s.has[:len(s.has):len(s.has)], has...)
+	s.status = status
+	s.has = append(s.has[:len(s.has):len(s.has)], has...)
 	return s
 }
 
@@ -99,7 +100,8 @@ func (s step) hides(hasNot ...string) step {
 
 // fails expects an error with this status and code.
 func (s step) fails(status int, code string) step {
-	s.status, s.code = status, code
+	s.status = status
+	s.code = code
 	return s
 }
 

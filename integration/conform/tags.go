@@ -206,7 +206,8 @@ func tagCases() section {
 // randomETagSteps checks the setting ostor:etag, which Amazon does not have.
 func randomETagSteps() []step {
 	const md5OfX = "9dd4e461268c8034f5c8564e155c67a6"
-	isMD5, isRandom := `ETag: "`+md5OfX+`"`, []string{"ETag: *", "x-amz-checksum-crc64nvme: *"}
+	isMD5 := `ETag: "` + md5OfX + `"`
+	isRandom := []string{"ETag: *", "x-amz-checksum-crc64nvme: *"}
 	from := func(target, key string) step { return put(target, "").with("x-amz-copy-source: " + key) }
 	return []step{
 		put("/{b}?tagging", tagSet("ostor:etag", "none")).fails(400, "InvalidTag"),

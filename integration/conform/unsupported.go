@@ -4,7 +4,8 @@ package conform
 // and change nothing.
 func unsupportedCases() section {
 	const date = "Sat, 29 Oct 1994 19:43:31 GMT"
-	first, unchanged := put("/{b}/k", "bar"), get("/{b}/k").exactly("bar")
+	first := put("/{b}/k", "bar")
+	unchanged := get("/{b}/k").exactly("bar")
 	begin := post("/{b}/k?uploads", "").save("u=UploadId")
 	lacking := func(st step) step { return st.fails(501, "NotImplemented") }
 	invalid := func(st step) step { return st.fails(400, "InvalidArgument") }

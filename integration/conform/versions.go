@@ -1,7 +1,8 @@
 package conform
 
 func versionCases() section {
-	enable, suspend := put("/{b}?versioning", versioning("Enabled")), put("/{b}?versioning", versioning("Suspended"))
+	enable := put("/{b}?versioning", versioning("Enabled"))
+	suspend := put("/{b}?versioning", versioning("Suspended"))
 	gone := get("/{b}/k").fails(404, "NoSuchKey").shows("<Key>k</Key>").
 		replyHeader("x-amz-delete-marker: true", "x-amz-version-id: *")
 	return section{"version", []testCase{
@@ -226,7 +227,8 @@ func object(key string, more ...string) string {
 func idsWithoutVersioning() []step {
 	steps := []step{put("/{b}/k", "x"), post("/{b}/to?uploads", "").save("u=UploadId")}
 	for _, id := range []string{"00000000000000010000000000000009", "HPniJFCxqTsMuIH9KX8K8wEjNUgmABCD"} {
-		k, source := "/{b}/k?versionId="+id, "x-amz-copy-source: {b}/k?versionId="+id
+		k := "/{b}/k?versionId=" + id
+		source := "x-amz-copy-source: {b}/k?versionId=" + id
 		for _, s := range []step{
 			get(k), head(k), del(k), get("/{b}/missing?versionId=" + id),
 			get(k + "&acl"), put(k+"&acl", "").with("x-amz-acl: private"),

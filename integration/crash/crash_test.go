@@ -67,7 +67,8 @@ func (s *sampler) hook(when string) func(op, file string) {
 		s.mu.Lock()
 		s.seen++
 		n, chosen := s.seen, s.every == 1 || s.rng.IntN(s.every) == 0
-		first, count := s.rng.IntN(3), 1
+		first := s.rng.IntN(3)
+		count := 1
 		s.mu.Unlock()
 		if !chosen {
 			return

@@ -138,7 +138,9 @@ func faultRun(ctx context.Context, m machine, seed uint64) (h *history, refused 
 	}
 	h.setUser(u)
 	k := newWorker(&client{w.gateway, u}, h, seed, 0)
-	k.faulty, k.keys, k.huge = true, 4, 1
+	k.faulty = true
+	k.keys = 4
+	k.huge = 1
 	if err := k.setUp(); err != nil {
 		return h, k.failed, err
 	}

@@ -58,7 +58,8 @@ func (l *lateCluster) Start(mount fsbackend.FS) (err error) {
 
 func (l *lateCluster) Work(round int) error {
 	k := newWorker(&client{l.w.gateway, l.h.user}, l.h, l.seed+uint64(round), 0)
-	k.keys, k.faulty = 4, true
+	k.keys = 4
+	k.faulty = true
 	for range 6 {
 		if err := k.step(); err != nil {
 			l.t.Fatal(err) // no failure of a call excuses a wrong reply

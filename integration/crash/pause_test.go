@@ -142,7 +142,8 @@ func TestSuccessorDuringAPause(t *testing.T) {
 	for i, d := range pauses {
 		t.Run(fmt.Sprint(d), func(t *testing.T) {
 			t.Parallel()
-			ctx, seed := t.Context(), seed+uint64(i)
+			ctx := t.Context()
+			seed := seed + uint64(i)
 			r := startPausedRun(t, seed, true)
 			end := r.pause(d)
 			defer end()

@@ -224,7 +224,8 @@ func (w *world) tidy(ctx context.Context, h *history, p point) error {
 			return err
 		}
 	}
-	want, flying := sizes.Load(), int64(0)
+	want := sizes.Load()
+	flying := int64(0)
 	for _, n := range p.told.flying {
 		flying += n
 	}

@@ -108,11 +108,15 @@ func (o worldOptions) cluster(m machine, logger *slog.Logger) testcluster.Option
 			r.RetryFor = time.Millisecond
 		},
 		Name: func(s *nameserver.Options) {
-			s.SegmentBytes, s.LogBytes, s.MemtableBytes = 256<<10, 1<<20, 16<<10
+			s.SegmentBytes = 256 << 10
+			s.LogBytes = 1 << 20
+			s.MemtableBytes = 16 << 10
 			s.Clock = o.clock
 		},
 		Object: func(s *objserver.Options) {
-			s.SegmentBytes, s.LogBytes, s.MemtableBytes = 256<<10, 1<<20, 128<<10
+			s.SegmentBytes = 256 << 10
+			s.LogBytes = 1 << 20
+			s.MemtableBytes = 128 << 10
 			s.Geometry = tiny
 			s.JanitorEvery = 50 * time.Millisecond
 			if o.lazy {
@@ -184,7 +188,9 @@ type usage struct{ objects, live, allocated int64 }
 func (w *world) usage() (u usage) {
 	for _, o := range w.Objects {
 		s := o.Stats()
-		u.objects, u.live, u.allocated = u.objects+s.Objects, u.live+s.LiveBytes, u.allocated+s.Allocated
+		u.objects += s.Objects
+		u.live += s.LiveBytes
+		u.allocated += s.Allocated
 	}
 	return u
 }

@@ -16,7 +16,8 @@ import (
 // restic makes two backups of a tree, checks all data, restores both, forgets the first one and
 // prunes its data.
 func restic(t *testing.T, s *remote) {
-	tree, cache := makeTree(t), t.TempDir()
+	tree := makeTree(t)
+	cache := t.TempDir()
 	secret := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(secret, []byte("not a secret\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -86,7 +86,8 @@ func readPage(t *testing.T, page, dir string) pageCommands {
 	write("photo.jpg", strings.Repeat("p", 1234))
 	write("photos/beach.jpg", strings.Repeat("b", 1234))
 
-	commands, shown := []string{}, map[int]string{}
+	commands := []string{}
+	shown := map[int]string{}
 	found := fences.FindAllStringSubmatchIndex(page, -1)
 	if strings.Count(page, "```") != 2*len(found) || len(found) == 0 {
 		t.Errorf("%d blocks of code have a language, and others have none", len(found))
@@ -121,7 +122,8 @@ func (p pageCommands) shell(t *testing.T, home string, env []string) *exec.Cmd {
 	t.Helper()
 	const end = "printf '\\036'\n"
 	cmd := exec.CommandContext(t.Context(), "bash", "-e", "-c", strings.Join(p.commands, end)+end)
-	cmd.Dir, cmd.Env = home, append(clientEnvironment(t, home), env...)
+	cmd.Dir = home
+	cmd.Env = append(clientEnvironment(t, home), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd
@@ -130,10 +132,12 @@ func (p pageCommands) shell(t *testing.T, home string, env []string) *exec.Cmd {
 // run runs the commands, and compares what they print.
 func (p pageCommands) run(t *testing.T, home string, env []string) {
 	t.Helper()
-	commands, shown := p.commands, p.shown
+	commands := p.commands
+	shown := p.shown
 	cmd := p.shell(t, home, env)
 	var out, errOut bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errOut
+	cmd.Stdout = &out
+	cmd.Stderr = &errOut
 	err := cmd.Run()
 	printed := strings.Split(out.String(), "\036")
 	if err != nil {

@@ -166,7 +166,8 @@ func fill(t *testing.T, s *remote, bucket string, n int) {
 	if _, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
 	}
-	work, errs := make(chan int), make(chan error, 32)
+	work := make(chan int)
+	errs := make(chan error, 32)
 	for range 32 {
 		go func() {
 			var err error
@@ -192,7 +193,8 @@ func fill(t *testing.T, s *remote, bucket string, n int) {
 
 // syncTree uploads and downloads a tree with three clients, and compares.
 func syncTree(t *testing.T, s *remote, tree string) {
-	s3cmd, rclone := newS3cmd(t, s), newRclone(t, s)
+	s3cmd := newS3cmd(t, s)
+	rclone := newRclone(t, s)
 	for _, tc := range []struct {
 		name     string
 		up, down func(t *testing.T, bucket, back string)
@@ -211,7 +213,8 @@ func syncTree(t *testing.T, s *remote, tree string) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			bucket, back := "tree-"+tc.name, t.TempDir()
+			bucket := "tree-" + tc.name
+			back := t.TempDir()
 			newSDK(s).makeBucket(t, bucket)
 			tc.up(t, bucket, back)
 			tc.down(t, bucket, back)
@@ -235,7 +238,8 @@ func ranges(t *testing.T, s *remote) {
 	c := newSDK(s).c
 	body := make([]byte, 20<<20+12345)
 	_, _ = rand.NewChaCha8([32]byte{9}).Read(body)
-	bucket, key := "ranges", "big object"
+	bucket := "ranges"
+	key := "big object"
 	if _, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,8 @@ func (p *pastedClients) paste(c *tab) {
 		p.run(true, "", fmt.Sprintf("mkdir -p $(dirname %s) && cat >>%[1]s <<'END'\n%sEND", file,
 			c.valueOf(card+" textarea")))
 	}
-	p.tryAWS, p.tryRclone = c.valueOf("[data-client=aws-cli] input"), c.valueOf("[data-client=rclone] input")
+	p.tryAWS = c.valueOf("[data-client=aws-cli] input")
+	p.tryRclone = c.valueOf("[data-client=rclone] input")
 	p.aws, _, _ = strings.Cut(p.tryAWS, " s3 ls")
 	p.remote = regexp.MustCompile(`ostor-\w+:`).FindString(p.tryRclone)
 }
@@ -69,7 +70,8 @@ func (p *pastedClients) paste(c *tab) {
 func (p *pastedClients) run(succeeds bool, want, script string) {
 	p.t.Helper()
 	cmd := exec.CommandContext(p.t.Context(), "sh")
-	cmd.Dir, cmd.Stdin = p.home, strings.NewReader(script+"\n")
+	cmd.Dir = p.home
+	cmd.Stdin = strings.NewReader(script + "\n")
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "LANG=C.UTF-8", "HOME=" + p.home, "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_PAGER=", "RCLONE_RETRIES=1"}
 	if out, err := cmd.CombinedOutput(); (err == nil) != succeeds || !strings.Contains(string(out), want) {

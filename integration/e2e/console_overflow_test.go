@@ -199,7 +199,8 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 	c.post(settings, "do", "add-cors", "origins", "https://"+longName+".example.com", "method", "GET")
 	c.post(settings, "do", "tags", "name", longName, "value", longFolder)
 
-	client, ctx := customer.pageClient(), c.t.Context()
+	client := customer.pageClient()
+	ctx := c.t.Context()
 	object := s3api.Object{Bucket: longBucket, Key: longKey}
 	for range 2 {
 		must.Succeed(c.t, client.PutObject(ctx, object, []byte(longKey), nil))

@@ -99,7 +99,8 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = f.Close() })
-		cmd.ExtraFiles, ports = append(cmd.ExtraFiles, f), append(ports, portOf(l.Addr().String()))
+		cmd.ExtraFiles = append(cmd.ExtraFiles, f)
+		ports = append(ports, portOf(l.Addr().String()))
 	}
 	conf := strings.NewReplacer("PLAIN", "127.0.0.1:"+ports[0], "SECURE", "127.0.0.1:"+ports[1], "CONSOLE", console,
 		"S3", s3).Replace(proxyConf)

@@ -43,7 +43,8 @@ func startProvider(t *testing.T, dir, callback string) (issuer string) {
 	must.Succeed(t, err)
 	issuer = "https://" + l.Addr().String()
 	cmd := exec.Command("node", script, installed(t, "OSTOR_PROVIDER"), issuer, callback)
-	cmd.Dir, cmd.ExtraFiles = dir, []*os.File{socket}
+	cmd.Dir = dir
+	cmd.ExtraFiles = []*os.File{socket}
 	harness.Start(t, harness.EndWithParent(cmd, syscall.SIGKILL), syscall.SIGKILL).Ready(t, "listening", rig.Timeout)
 	return issuer
 }
@@ -62,7 +63,8 @@ func TestConsoleSignOn(t *testing.T) {
 			address := harness.FreeAddress(t)
 			plain, secure := startProxy(t, "http://"+address, "http://"+address)
 			home := strings.NewReplacer("PLAIN", plain, "SECURE", secure).Replace(home)
-			issuer, file := startProvider(t, dir, home+"/callback"), filepath.Join(dir, "sign-on.yaml")
+			issuer := startProvider(t, dir, home+"/callback")
+			file := filepath.Join(dir, "sign-on.yaml")
 			writeClientFile(t, file, "ca-file: cert.pem\n"+strings.NewReplacer("https://console.example.com", home,
 				"https://login.example.com/realms/staff", issuer, "it@example.com",
 				"admin@ostor.local").Replace(config))

@@ -49,7 +49,8 @@ type scene struct {
 func onStage(t *testing.T, s scene) *remote {
 	t.Helper()
 	needClients(t)
-	dir, config := t.TempDir(), storetest.Config(t)
+	dir := t.TempDir()
+	config := storetest.Config(t)
 	store, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &config})
 	must.Succeed(t, err)
 	t.Cleanup(func() { _ = store.Close() })
@@ -185,14 +186,16 @@ func (s scene) load() *admin.ClusterLoad {
 // history has a point for each day or hour that the request asks for.
 func (s scene) history(r *http.Request) *admin.UsageHistory {
 	from, _ := time.Parse(time.RFC3339, r.URL.Query().Get("from")) // the gateway has checked it
-	h, step := &admin.UsageHistory{Step: "day"}, 24*time.Hour
+	h := &admin.UsageHistory{Step: "day"}
+	step := 24 * time.Hour
 	if time.Since(from) < 8*step {
 		h.Step = "hour"
 		step = time.Hour
 	}
 	for at := from.Truncate(step); time.Since(at) > 0; at = at.Add(step) {
 		days := time.Since(at).Hours() / 24
-		grown, busy := math.Exp(-days/90), 1+math.Sin(days*2*math.Pi/7)/4
+		grown := math.Exp(-days / 90)
+		busy := 1 + math.Sin(days*2*math.Pi/7)/4
 		h.Points = append(h.Points, admin.UsagePoint{Time: at, Bytes: s.scaled(4.2e12 * grown),
 			Objects: s.scaled(1.6e6 * grown), Requests: s.scaled(38e6 * busy), BytesIn: s.scaled(90e9 * busy),
 			BytesOut: s.scaled(210e9 * busy), StorageUsed: s.scaled(6.9e12 * grown), StorageSize: s.scaled(16e12)})

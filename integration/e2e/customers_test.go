@@ -59,7 +59,8 @@ func accountReader(t *testing.T, s *remote) *transcript.Reader {
 		"OSTOR_RUN_DIR="+s.store.RunDir)
 	return transcript.NewReader(t, func(step transcript.Step) (string, error) {
 		shell := exec.CommandContext(t.Context(), "bash", "-ec", transcript.InSession(home+"/.session", step.Command))
-		shell.Dir, shell.Env = home, env
+		shell.Dir = home
+		shell.Env = env
 		out, err := shell.CombinedOutput()
 		return string(out), err
 	}).Fill("127.0.0.1:9000", s.host(t))

@@ -28,7 +28,9 @@ import (
 func encryptionFlags(t *testing.T) (flags []string, cert string) {
 	t.Helper()
 	dir := t.TempDir()
-	cert, key, keys := filepath.Join(dir, "s3.crt"), filepath.Join(dir, "s3.key"), filepath.Join(dir, "kms.keys")
+	cert = filepath.Join(dir, "s3.crt")
+	key := filepath.Join(dir, "s3.key")
+	keys := filepath.Join(dir, "kms.keys")
 	must.Succeed(t, harness.SelfSigned(cert, key, "IP:127.0.0.1"))
 	if err := os.WriteFile(keys, []byte(conform.KMSKeys), 0o600); err != nil {
 		t.Fatal(err)
@@ -59,7 +61,8 @@ func TestEncryption(t *testing.T) {
 	}
 	sure(cli("s3", "mb", "s3://box"))
 	const marker = "content that nobody may see in the files "
-	dir, files := t.TempDir(), map[string]string{}
+	dir := t.TempDir()
+	files := map[string]string{}
 	for name, size := range map[string]int{"small": 100, "large": 20 << 20} {
 		files[name] = filepath.Join(dir, name)
 		b := []byte(strings.Repeat(marker, size/len(marker)+1))
@@ -83,7 +86,8 @@ func TestEncryption(t *testing.T) {
 		for kind, options := range map[string][]string{
 			"customer": key, "managed": {"--sse", "AES256"}, "kms": {"--sse", "aws:kms", "--sse-kms-key-id", "finance"},
 		} {
-			at, back := "s3://box/"+kind+"/", t.TempDir()
+			at := "s3://box/" + kind + "/"
+			back := t.TempDir()
 			sure(cli(append([]string{"s3", "cp", "--only-show-errors", "--recursive", dir, at}, options...)...))
 			get := []string{"s3", "cp", "--only-show-errors", "--recursive", at, back}
 			if kind == "customer" {
@@ -129,7 +133,8 @@ func TestEncryption(t *testing.T) {
 		trusting := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // a test certificate
 		client := harness.SDK(s.endpoint, s.keys(), harness.Over(&http.Transport{TLSClientConfig: trusting}, 0))
 		sum := md5.Sum([]byte(customer))
-		algorithm, key := "AES256", base64.StdEncoding.EncodeToString([]byte(customer))
+		algorithm := "AES256"
+		key := base64.StdEncoding.EncodeToString([]byte(customer))
 		keyMD5 := base64.StdEncoding.EncodeToString(sum[:])
 		f, err := os.Open(files["large"])
 		if err != nil {

@@ -188,7 +188,8 @@ func signedURLs(t *testing.T, s *remote) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		u.Path, u.RawPath = u.Path+"x", ""
+		u.Path += "x"
+		u.RawPath = ""
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", u.String()) // the reply does not say whether it exists
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", "-X", "DELETE", get)
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", "-T", src, get)

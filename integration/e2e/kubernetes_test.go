@@ -52,7 +52,8 @@ func startKubernetes(t *testing.T) *kubernetes {
 	}
 	dir := t.TempDir()
 	keyFile := secretFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})))
-	etcd, peers := "http://"+harness.FreeAddress(t), "http://"+harness.FreeAddress(t)
+	etcd := "http://" + harness.FreeAddress(t)
+	peers := "http://" + harness.FreeAddress(t)
 	address := harness.FreeAddress(t)
 	_, port, _ := net.SplitHostPort(address)
 	startProgram(t, bin+"/etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd,

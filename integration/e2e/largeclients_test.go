@@ -42,7 +42,8 @@ func withTofu(t *testing.T, home string) []string {
 	if err != nil || len(found) != 1 {
 		t.Fatalf("want one AWS provider in %s/../plugins, got %q, %v", bin, found, err)
 	}
-	provider, mirror := found[0], t.TempDir()
+	provider := found[0]
+	mirror := t.TempDir()
 	version := filepath.Join(mirror, "registry.opentofu.org/hashicorp/aws", filepath.Base(filepath.Dir(provider)))
 	platform := filepath.Join(version, filepath.Base(provider))
 	if err := errors.Join(os.MkdirAll(version, 0o700), os.Symlink(provider, platform)); err != nil {

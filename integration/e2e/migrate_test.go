@@ -32,7 +32,8 @@ func TestMigrate(t *testing.T) {
 		}
 	}
 	app := *now
-	app.access, app.secret = "alice", "alice-secret-1"
+	app.access = "alice"
+	app.secret = "alice-secret-1"
 	if got := app.aws(t, "s3", "ls", "s3://photos/2025/"); !strings.Contains(got, "a.go") {
 		t.Errorf("the application sees %q", got)
 	}

@@ -233,7 +233,8 @@ func (m *move) upload(key string, numbers ...int) {
 	if err := xml.Unmarshal([]byte(text), &upload); err != nil {
 		m.t.Fatal(err)
 	}
-	query, parts := "uploadId="+url.QueryEscape(upload.UploadId), ""
+	query := "uploadId=" + url.QueryEscape(upload.UploadId)
+	parts := ""
 	for i, n := range numbers {
 		body := fmt.Sprint("part ", n)
 		if i < len(numbers)-1 {
@@ -323,7 +324,8 @@ func (m *move) compareObjects() {
 	if !m.versions {
 		return
 	}
-	want, got := seenOf(t, newSDK(&m.remote), "versions"), seenOf(t, newSDK(m.to), "versions")
+	want := seenOf(t, newSDK(&m.remote), "versions")
+	got := seenOf(t, newSDK(m.to), "versions")
 	for i := range want { // SeaweedFS calls a null version the latest, also below newer ones
 		want[i] = strings.Replace(want[i], " null true ", " null false ", 1)
 	}

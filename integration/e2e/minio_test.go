@@ -197,14 +197,16 @@ func fillMinIO(t *testing.T, s sdk) {
 		VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}}))
 	for i := range 3 {
 		put("box", "key", fmt.Sprint("version ", i), func(in *awss3.PutObjectInput) {
-			in.Tagging, in.Metadata = aws.String("a=b%20c&d="), map[string]string{"number": fmt.Sprint(i)}
-			in.ContentType, in.CacheControl = aws.String("text/x-test"), aws.String("no-store")
+			in.Tagging = aws.String("a=b%20c&d=")
+			in.Metadata = map[string]string{"number": fmt.Sprint(i)}
+			in.ContentType = aws.String("text/x-test")
+			in.CacheControl = aws.String("no-store")
 		})
 	}
 	sure(s.c.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: aws.String("box"), Key: aws.String("key")}))
 	put("locked", "key", "kept", func(in *awss3.PutObjectInput) {
-		in.ObjectLockMode, in.ObjectLockRetainUntilDate = types.ObjectLockModeGovernance,
-			aws.Time(time.Now().AddDate(1, 0, 0))
+		in.ObjectLockMode = types.ObjectLockModeGovernance
+		in.ObjectLockRetainUntilDate = aws.Time(time.Now().AddDate(1, 0, 0))
 		in.ObjectLockLegalHoldStatus = types.ObjectLockLegalHoldStatusOn
 	})
 

@@ -164,7 +164,8 @@ func TestManualOfMC(t *testing.T) {
 	for line := range testedElsewhere {
 		steps = append(steps, mcStep{line: line})
 	}
-	works, refused := map[string][]string{}, map[string][]string{}
+	works := map[string][]string{}
+	refused := map[string][]string{}
 	for _, step := range steps {
 		family, command, flags := step.command()
 		if step.sign == "!>" {

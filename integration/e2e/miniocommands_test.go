@@ -53,7 +53,8 @@ func newTwin(t *testing.T) *twin {
 		Keys: harness.Keys{AccessKey: "root-user", SecretKey: "root-secret"}}}
 	src := fstest.MapFS{"a.txt": {Data: []byte("first\n")}, "dir/b.csv": {Data: []byte("a,b\n1,2\n")}}
 	var zipped, tarred bytes.Buffer
-	z, a := zip.NewWriter(&zipped), tar.NewWriter(&tarred)
+	z := zip.NewWriter(&zipped)
+	a := tar.NewWriter(&tarred)
 	must.Succeed(t, errors.Join(os.CopyFS(w.Dir+"/src", src), z.AddFS(src), z.Close(), a.AddFS(src), a.Close(),
 		os.WriteFile(w.Dir+"/src.zip", zipped.Bytes(), 0o600), os.WriteFile(w.Dir+"/src.tar", tarred.Bytes(), 0o600)))
 	return w

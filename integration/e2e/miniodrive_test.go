@@ -45,7 +45,8 @@ func TestMinIODrive(t *testing.T) {
 			w := newTwin(t)
 			startMinIO := func() {
 				cmd := w.command("minio", driveVariables...)
-				cmd.Path, cmd.Args[0] = program, program
+				cmd.Path = program
+				cmd.Args[0] = program
 				w.server = harness.Start(t, cmd, syscall.SIGTERM)
 				awaitHealth(t, "http://"+w.Address+"/minio/health/cluster")
 				rig.Wait.For(t, "the users", func() error { return w.mc("admin user list s").Run() })
@@ -313,7 +314,8 @@ func TestMinIODriveKilled(t *testing.T) {
 // TestMinIOObjectsElsewhere has drives whose bytes are in a tier, and on other drives.
 func TestMinIOObjectsElsewhere(t *testing.T) {
 	t.Parallel()
-	tier, w := newTwin(t).start("minio"), newTwin(t).start("minio", "MINIO_SCANNER_SPEED=fastest")
+	tier := newTwin(t).start("minio")
+	w := newTwin(t).start("minio", "MINIO_SCANNER_SPEED=fastest")
 	tier.do("mb s/cold")
 	w.do("mb s/box", "cp src/a.txt s/box/here", "ilm tier add minio s COLD --bucket cold --endpoint http://"+
 		tier.Address+" --access-key "+tier.Keys.AccessKey+" --secret-key "+tier.Keys.SecretKey,

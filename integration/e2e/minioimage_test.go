@@ -37,7 +37,8 @@ func TestMinIOImageCopiesAsMC(t *testing.T) {
 			w.do("mb "+bucket, "cp src/a.txt "+bucket+"/old/b.csv")
 			cmd := w.mc(strings.Replace(line, " T", " "+bucket, 1))
 			if j == 1 {
-				cmd.Path, cmd.Args[0] = own, own
+				cmd.Path = own
+				cmd.Args[0] = own
 			}
 			got[j] = fmt.Sprintln("succeeds:", cmd.Run() == nil)
 			for text := range strings.Lines(harness.Run(t, w.mc("stat --json --recursive "+bucket+"/"))) {

@@ -115,7 +115,8 @@ func flatten(to map[string]string, path string, v any) {
 			flatten(to, fmt.Sprint(path, ".", i), v)
 		}
 	default:
-		text, name := fmt.Sprint(v), strings.ToLower(strings.ReplaceAll(path, "-", ""))
+		text := fmt.Sprint(v)
+		name := strings.ToLower(strings.ReplaceAll(path, "-", ""))
 		if text != "null" && (strings.Contains(name, "versionid") || strings.Contains(name, "uploadid")) && text != "" {
 			text = "an id"
 		}
@@ -293,8 +294,12 @@ func (g *goCalls) buckets() {
 	g.call("RemoveBucketEncryption", "box")
 
 	week := ilm.Rule{ID: "week", Status: "Enabled", Expiration: ilm.Expiration{Days: 7}}
-	older, newest, all := week, ilm.Rule{ID: "keep", Status: "Enabled"}, week
-	older.ID, older.Prefix, newest.NoncurrentVersionExpiration.NewerNoncurrentVersions = "older", "tmp/", 2
+	older := week
+	newest := ilm.Rule{ID: "keep", Status: "Enabled"}
+	all := week
+	older.ID = "older"
+	older.Prefix = "tmp/"
+	newest.NoncurrentVersionExpiration.NewerNoncurrentVersions = 2
 	all.Expiration.DeleteAll = true
 	for _, c := range []struct {
 		label string
@@ -426,7 +431,8 @@ func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix str
 }
 
 func (g *goCalls) links() {
-	ctx, c := g.t.Context(), g.core.Client
+	ctx := g.t.Context()
+	c := g.core.Client
 	link := func(u *url.URL, err error) *url.URL {
 		must.Succeed(g.t, err)
 		return u
@@ -478,7 +484,9 @@ func (g *goCalls) uploads() {
 }
 
 func (g *goCalls) versions() {
-	mode, on, until := minio.Governance, minio.LegalHoldEnabled, time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)
+	mode := minio.Governance
+	on := minio.LegalHoldEnabled
+	until := time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)
 	v := g.call("PutObject version", "lock", "key", strings.NewReader("text"), 4).(minio.UploadInfo).VersionID
 	g.call("GetObjectRetention unset", "lock", "key")
 	g.call("GetObjectLegalHold unset", "lock", "key")

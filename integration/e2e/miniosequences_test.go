@@ -204,7 +204,8 @@ func TestMinIOBucketPolicies(t *testing.T) {
 		"referers": {download + " Referer:x",
 			statement("Allow", "GetObject", "B/*", `{"StringNotEquals":{"aws:Referer":[""]}}`)},
 	}
-	root, versions := harness.Keys{AccessKey: old.access, SecretKey: old.secret}, map[string]string{}
+	root := harness.Keys{AccessKey: old.access, SecretKey: old.secret}
+	versions := map[string]string{}
 	for name, b := range buckets {
 		doc := strings.NewReplacer(`{"Effect"`, `{"Principal":{"AWS":["*"]},"Effect"`, ":::B", ":::"+name).
 			Replace(string(policyOf(b[1:]...)))
@@ -223,7 +224,8 @@ func TestMinIOBucketPolicies(t *testing.T) {
 			"PUT /B?acl" + publicRead, "PUT /B/key?tagging&versionId=$V " + someTags, "DELETE /B?publicAccessBlock",
 			"DELETE /B/key?versionId=$V"} {
 			r = strings.NewReplacer("/B", "/"+name, "$V", versions[name]).Replace(r)
-			want, got := succeeds(t, old, harness.Keys{}, r), succeeds(t, now, harness.Keys{}, r)
+			want := succeeds(t, old, harness.Keys{}, r)
+			got := succeeds(t, now, harness.Keys{}, r)
 			if got && !want || i == 0 && !got {
 				t.Errorf("%.70s: success in MinIO: %v, in ostor: %v", r, want, got)
 			}

@@ -303,7 +303,9 @@ func addMinIOUsers(t *testing.T, old *remote) (keys []string) {
 // second for each command that adds a user.
 func addUserForEachPolicy(t *testing.T, old *remote, all map[string][]string) (names []string) {
 	t.Helper()
-	policies, users, mappings := map[string]any{}, map[string]any{}, map[string]any{}
+	policies := map[string]any{}
+	users := map[string]any{}
+	mappings := map[string]any{}
 	for name, statements := range all {
 		policies[name] = policyOf(statements...)
 		users[name] = map[string]string{"secretKey": secretOf(name), "status": "enabled"}

@@ -58,7 +58,8 @@ func TestMinIOWatch(t *testing.T) {
 		}
 		return all
 	}
-	got, want := events(newTwin(t).start("ostor")), events(newTwin(t).start("minio"))
+	got := events(newTwin(t).start("ostor"))
+	want := events(newTwin(t).start("minio"))
 	if len(got) != 16 || !slices.Equal(got, want) {
 		t.Errorf("ostor:\n%s\nMinIO:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
@@ -86,7 +87,8 @@ func TestMinIOMirror(t *testing.T) {
 		})
 	}
 	w.do("mb s/box", "cp src/a.txt s/box/before")
-	mirror, watch := w.background("mirror --watch --remove --overwrite from to"), w.background("watch from/box")
+	mirror := w.background("mirror --watch --remove --overwrite from to")
+	watch := w.background("watch from/box")
 	awaitCopy()
 	w.mark(mirror, "begin")
 	w.mark(watch, "begin")

@@ -225,7 +225,8 @@ func (p *prometheus) hasData(q query) bool {
 	if !p.get("/api/v1/query?query="+url.QueryEscape(q.text), &data) {
 		return false
 	}
-	missing, number := slices.Clone(q.labels), false
+	missing := slices.Clone(q.labels)
+	number := false
 	for _, r := range data.Result {
 		v, err := strconv.ParseFloat(fmt.Sprint(r.Value[1]), 64)
 		number = number || err == nil && !math.IsNaN(v)
@@ -271,7 +272,8 @@ func (p *prometheus) checkAlerts() {
 		}
 	}
 	p.get("/api/v1/rules?type=alert", &rules)
-	n, metric := 0, regexp.MustCompile(`\b(ostor|process|go|instance\w*:ostor)_[a-z0-9_:]+\b`)
+	n := 0
+	metric := regexp.MustCompile(`\b(ostor|process|go|instance\w*:ostor)_[a-z0-9_:]+\b`)
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
 			n++

@@ -59,7 +59,9 @@ func (s pageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s pageServer) answer(r *http.Request) (any, error) {
-	ctx, q, o := r.Context(), r.URL.Query(), s.s3.Options()
+	ctx := r.Context()
+	q := r.URL.Query()
+	o := s.s3.Options()
 	if r.URL.Path == "/form" {
 		form, err := awss3.NewPresignClient(s.s3).PresignPostObject(ctx,
 			&awss3.PutObjectInput{Bucket: aws.String("closed"), Key: aws.String("form")})

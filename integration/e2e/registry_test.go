@@ -88,8 +88,9 @@ func (r registryStore) running(name string) (id string, parts []types.CompletedP
 			page, err := p.NextPage(r.t.Context())
 			must.Succeed(r.t, err)
 			for _, part := range page.Parts {
-				parts, lastSize = append(parts, types.CompletedPart{PartNumber: part.PartNumber, ETag: part.ETag,
-					ChecksumCRC32: part.ChecksumCRC32}), *part.Size
+				parts = append(parts, types.CompletedPart{PartNumber: part.PartNumber, ETag: part.ETag,
+					ChecksumCRC32: part.ChecksumCRC32})
+				lastSize = *part.Size
 			}
 		}
 		return *u.UploadId, parts, lastSize
@@ -138,7 +139,8 @@ func (r registryStore) move(from, to string, threshold int64) {
 		must.Succeed(r.t, err)
 		parts := make([]types.CompletedPart, (size+threshold-1)/threshold)
 		parallel(r.t, len(parts), func(i int) error {
-			number, first := int32(i+1), int64(i)*threshold
+			number := int32(i + 1)
+			first := int64(i) * threshold
 			out, err := r.c.c.UploadPartCopy(r.t.Context(), &awss3.UploadPartCopyInput{Bucket: &r.bucket, Key: &to,
 				UploadId: up.UploadId, PartNumber: &number, CopySource: &source,
 				CopySourceRange: ptr(fmt.Sprintf("bytes=%d-%d", first, min(first+threshold, size)-1))})

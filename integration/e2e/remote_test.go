@@ -35,7 +35,8 @@ func (s *remote) customer(t *testing.T, email string) *remote {
 	own := *s
 	own.store = s.store.For(t)
 	user := own.store.CreateUser(email)
-	own.access, own.secret = user.AccessKey, user.SecretKey
+	own.access = user.AccessKey
+	own.secret = user.SecretKey
 	return &own
 }
 
@@ -61,7 +62,8 @@ func (s *remote) try(t *testing.T, name string, args ...string) (string, error) 
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "LANG=C.UTF-8", "HOME=" + t.TempDir(), "TMPDIR=" + t.TempDir(),
 		"AWS_ACCESS_KEY_ID=" + s.access, "AWS_SECRET_ACCESS_KEY=" + s.secret,
 		"AWS_DEFAULT_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true", "AWS_PAGER="}
-	cmd.Stdout, cmd.Stderr = &out, &errOut
+	cmd.Stdout = &out
+	cmd.Stderr = &errOut
 	if err := cmd.Run(); err != nil {
 		return out.String() + errOut.String(), err
 	}

@@ -34,7 +34,9 @@ func s3cmdAll(t *testing.T, s *remote, version string) {
 		}
 	}
 	dir := t.TempDir()
-	small, large, back := filepath.Join(dir, "small ü+&.txt"), filepath.Join(dir, "large"), filepath.Join(dir, "back")
+	small := filepath.Join(dir, "small ü+&.txt")
+	large := filepath.Join(dir, "large")
+	back := filepath.Join(dir, "back")
 	body := bytes.Repeat([]byte("some text\n"), 2<<20)
 	for name, b := range map[string][]byte{small: []byte("small"), large: body} {
 		if err := os.WriteFile(name, b, 0o600); err != nil {

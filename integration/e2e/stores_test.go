@@ -152,7 +152,9 @@ func (s *otherStore) startMinIO(bin string, flags ...string) {
 }
 
 func (s *otherStore) startGarage(bin string) {
-	s.region, s.access, s.secret = "garage", stores.GarageKeys.AccessKey, stores.GarageKeys.SecretKey
+	s.region = "garage"
+	s.access = stores.GarageKeys.AccessKey
+	s.secret = stores.GarageKeys.SecretKey
 	cmd, err := s.place().Garage(s.t.Context(), filepath.Join(bin, "garage"), s.region, "sqlite")
 	must.Succeed(s.t, err)
 	must.Succeed(s.t, s.place().SetUpGarage(s.t.Context(), s.serve(cmd)))

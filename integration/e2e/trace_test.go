@@ -146,14 +146,17 @@ func TestTraceRights(t *testing.T) {
 		}
 		must.Succeed(t, json.Unmarshal([]byte(ada.aws(t, "iam", "create-access-key", "--user-name", name)), &made))
 		own := *ada
-		own.access, own.secret = made.AccessKey.AccessKeyID, made.AccessKey.SecretAccessKey
+		own.access = made.AccessKey.AccessKeyID
+		own.secret = made.AccessKey.SecretAccessKey
 		return &own
 	}
 	web := member("web", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`)
 	deputy := member("deputy", `{"Effect":"Allow","Action":"*","Resource":"*"}`)
 	blind := member("blind", `{"Effect":"Deny","NotAction":"s3:*","Resource":"*"}`)
 	ada.send(t, "PUT", "/invoices", "")
-	wrong, swapped, stranger := *web, *ada, *ada
+	wrong := *web
+	swapped := *ada
+	stranger := *ada
 	wrong.secret, swapped.access, swapped.secret, stranger.access = "wrong", ada.secret, ada.access, ""
 	senders := map[string]*remote{"ada": ada, "bob": bob, "web": web, "deputy": deputy, "wrong": &wrong,
 		"swapped": &swapped, "stranger": &stranger}
@@ -204,7 +207,8 @@ func TestMinIOTrace(t *testing.T) {
 	w.aliases = append(w.aliases, "MC_HOST_app=http://app:"+secretOf("app")+"@"+w.Address)
 	w.do("mb s/box", "admin user add s app "+secretOf("app"), "admin policy create s tracing trace.json",
 		"admin policy attach s tracing --user app")
-	all, failed := w.background("admin trace s"), w.background("admin trace --errors --verbose s")
+	all := w.background("admin trace s")
+	failed := w.background("admin trace --errors --verbose s")
 	app := w.background("admin trace --json app")
 	w.mark(all, "all")
 	w.mark(app, "app")

@@ -20,7 +20,9 @@ func TestTutorial(t *testing.T) {
 	needClients(t)
 	b, err := os.ReadFile("../../docs/tutorial.md")
 	must.Succeed(t, err)
-	home, local, address := t.TempDir(), shortdir.New(t), harness.FreeAddress(t)
+	home := t.TempDir()
+	local := shortdir.New(t)
+	address := harness.FreeAddress(t)
 	page := readPage(t, strings.NewReplacer(
 		"127.0.0.1:9000", address,
 		// A server that has ended is a failure, where a reader would press Ctrl-C.

@@ -58,7 +58,8 @@ func startVault(t *testing.T) *vault {
 	}
 	startProgram(t, bin+"/vault", "server", "-config", config).Ready(t, "Vault server started", rig.Timeout)
 	first := v.ask("sys/init", `{"secret_shares":1,"secret_threshold":1}`)
-	v.root, v.unseal = first.Root, `{"key":"`+first.Keys[0]+`"}`
+	v.root = first.Root
+	v.unseal = `{"key":"` + first.Keys[0] + `"}`
 	v.ask("sys/unseal", v.unseal)
 	v.ask("sys/mounts/transit", `{"type":"transit"}`)
 	v.ask("transit/keys/s3", `{}`)

@@ -39,7 +39,8 @@ func TestClusterRestart(t *testing.T) {
 	c.Start(1, 2)
 	load := c.Load(testseed.New(t))
 	one, two := c.Hosts[0], c.Hosts[1]
-	agents, services := two.Pids("ostor-agentd"), two.ServicePids()
+	agents := two.Pids("ostor-agentd")
+	services := two.ServicePids()
 	load.Under("all agents restart", nil, func() { one.Run("ostor cluster restart " + rig.Quote(one.Dir())) })
 	load.Verify()
 	if now := two.Pids("ostor-agentd"); !slices.Equal(now, agents) {

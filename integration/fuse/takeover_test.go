@@ -52,7 +52,8 @@ type serverLoss struct {
 // says which.
 func losses(t testing.TB) []serverLoss {
 	seed := testseed.New(t)
-	one, other := "ostor-ns", "ostor-os"
+	one := "ostor-ns"
+	other := "ostor-os"
 	if seed%2 == 1 {
 		one, other = other, one
 	}

@@ -55,7 +55,8 @@ func TestTraces(t *testing.T) {
 		id, _ := awsmiddleware.GetRequestIDMetadata(m)
 		want[id] = steps
 	}
-	small, large := "customer-4096", "customer-300000"
+	small := "customer-4096"
+	large := "customer-300000"
 	for key, steps := range map[string]string{small: "", large: putSteps} {
 		var size int
 		_, _ = fmt.Sscanf(key, "customer-%d", &size)

@@ -184,7 +184,8 @@ func TestEveryCommandIsRun(t *testing.T) {
 			continue
 		}
 		for _, section := range transcript.Sections(t, page) {
-			all, named := stepsOf(section), strings.Contains(tests.String(), `"`+page+`", "`+section.Title+`"`)
+			all := stepsOf(section)
+			named := strings.Contains(tests.String(), `"`+page+`", "`+section.Title+`"`)
 			if len(all) > 0 && !named && notRun[section.Title] == "" {
 				t.Errorf("no test runs the commands of %q, %q, for example %s\nTestOneHost is a good place",
 					page, section.Title, all[0].Command)

@@ -90,7 +90,8 @@ type diner struct {
 // use stores some objects more, and reads all. Requests are repeated until they succeed.
 func (d *diner) use(when string) {
 	d.t.Helper()
-	begin, bucket := time.Now(), "recipe"
+	begin := time.Now()
+	bucket := "recipe"
 	try := func(what string, f func() error) {
 		wait := harness.Within(4*time.Minute - time.Since(begin)).Every(200 * time.Millisecond)
 		if err := wait.Retry(d.t.Context(), f); err != nil {

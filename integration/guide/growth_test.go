@@ -67,7 +67,8 @@ func TestGrowth(t *testing.T) {
 	t.Logf("after two more name servers: longest wait %.1f s", l.LongestWait().Seconds())
 	l.End()
 	// A gateway stores objects of this size on the servers of its host in turn.
-	name, large := bucket, strings.Repeat("x", 1<<20+1)
+	name := bucket
+	large := strings.Repeat("x", 1<<20+1)
 	before := newServersBesideGateways(s.Cluster)
 	for i := range 30 {
 		key := "large" + strconv.Itoa(i)

@@ -48,8 +48,11 @@ func TestGuide(t *testing.T) {
 	t.Parallel()
 	s := newSiteWithCopies(t, 3)
 	s.follow()
-	bucket, key, content := "guide", "step", "by step"
-	one, two := s.Hosts[0].Client().SDK(), s.Hosts[1].Client().SDK()
+	bucket := "guide"
+	key := "step"
+	content := "by step"
+	one := s.Hosts[0].Client().SDK()
+	two := s.Hosts[1].Client().SDK()
 	_, err := one.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
 	must.Succeed(t, err)
 	_, err = one.PutObject(
@@ -91,7 +94,8 @@ func TestGuide(t *testing.T) {
 // have.
 func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 	s.t.Helper()
-	key, content := "cheap", strings.Repeat("cheap", 100_000)
+	key := "cheap"
+	content := strings.Repeat("cheap", 100_000)
 	_, err := one.PutObject(s.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 		Body: strings.NewReader(content), StorageClass: types.StorageClassStandardIa})
 	must.Succeed(s.t, err)

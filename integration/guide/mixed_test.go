@@ -174,7 +174,8 @@ func (s *site) manageMembers(l *rig.RetryingLoad) {
 	s.t.Helper()
 	policy := url.QueryEscape(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
 	for i, maker := range l.Gateways {
-		other, member := l.Gateways[1-i], fmt.Sprint("&UserName=member", i)
+		other := l.Gateways[1-i]
+		member := fmt.Sprint("&UserName=member", i)
 		s.iam(maker, "CreateUser"+member, "<Arn>")
 		s.iam(other, "PutUserPolicy"+member+"&PolicyName=read&PolicyDocument="+policy, "")
 		s.iam(maker, "GetUserPolicy"+member+"&PolicyName=read", "GetObject")
@@ -215,7 +216,8 @@ func (s *site) backUpTogether(r releases.Release, upgraded, old *rig.Host) {
 	s.t.Helper()
 	dir, turns := "/run/backups", []*rig.Host{upgraded, old} // each host has its own /run
 	if r.AtLeast(s.t, "0.4.0") {
-		dir, turns = "/mnt/cluster/backups", []*rig.Host{old, upgraded, old}
+		dir = "/mnt/cluster/backups"
+		turns = []*rig.Host{old, upgraded, old}
 	}
 	place := " --backup-dir " + dir
 	for _, h := range turns {

@@ -55,7 +55,8 @@ func (s *site) readThroughNginx(bucket, key, content string) {
 		s.t.Errorf("through nginx, a client without credentials got %s %q, %v", resp.Status, b, err)
 	}
 	through := awss3.New(c.Options(), func(o *awss3.Options) {
-		o.BaseEndpoint, o.UsePathStyle = aws.String("http://s3.example.com"), false
+		o.BaseEndpoint = aws.String("http://s3.example.com")
+		o.UsePathStyle = false
 		o.HTTPClient = &http.Client{Transport: transport}
 	})
 	_, err = through.PutObject(s.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: aws.String("a+b/%2F"),

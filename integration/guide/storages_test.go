@@ -39,7 +39,8 @@ func TestTwoStorages(t *testing.T) {
 		h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml; systemctl start ostor-agentd.service")
 	}
 
-	bucket, key := "storages", "key"
+	bucket := "storages"
+	key := "key"
 	for _, h := range []*rig.Host{first, third} {
 		h.AwaitActive(3)
 		h.Await("ostor-ctl status") // fails when anything is wrong

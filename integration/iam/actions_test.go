@@ -37,7 +37,8 @@ func TestEveryAction(t *testing.T) {
 			if line[0] == '[' {
 				continue
 			}
-			request, action := expectation.ReplaceAllString(line, ""), strings.Fields(line)[0]
+			request := expectation.ReplaceAllString(line, "")
+			action := strings.Fields(line)[0]
 			for _, other := range customers {
 				switch {
 				case other == owner || makesEntity.MatchString(action):
@@ -61,7 +62,8 @@ func TestEveryAction(t *testing.T) {
 func TestManualActions(t *testing.T) {
 	t.Parallel()
 	var topics, all []string
-	byTopic, topic := map[string][]string{}, ""
+	byTopic := map[string][]string{}
+	topic := ""
 	for _, line := range linesOf(t, actions) {
 		if action := strings.Fields(line)[0]; line[0] == '[' {
 			topic = strings.Trim(line, "[]")
@@ -69,7 +71,8 @@ func TestManualActions(t *testing.T) {
 				topics = append(topics, topic)
 			}
 		} else if !slices.Contains(all, action) {
-			all, byTopic[topic] = append(all, action), append(byTopic[topic], action)
+			all = append(all, action)
+			byTopic[topic] = append(byTopic[topic], action)
 		}
 	}
 	slices.Sort(all)

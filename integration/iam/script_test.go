@@ -174,12 +174,17 @@ func (s *store) send(words []string) harness.Reply {
 	if !known {
 		s.t.Fatalf("%s has no keys", words[0])
 	}
-	q, service := harness.Request{Method: http.MethodPost, URL: s.endpoint + "/", Keys: keys}, "iam"
+	q := harness.Request{Method: http.MethodPost, URL: s.endpoint + "/", Keys: keys}
+	service := "iam"
 	switch verb := words[1]; {
 	case verb == strings.ToUpper(verb):
-		service, q.Method, q.URL, q.Body = "s3", verb, s.endpoint+words[2], strings.Join(words[3:], " ")
+		service = "s3"
+		q.Method = verb
+		q.URL = s.endpoint + words[2]
+		q.Body = strings.Join(words[3:], " ")
 		if words[0] == "operator" {
-			q.URL, q.Header = s.endpoint+admin.Prefix+words[2], []string{"Content-Type: application/json"}
+			q.URL = s.endpoint + admin.Prefix + words[2]
+			q.Header = []string{"Content-Type: application/json"}
 		}
 	case strings.HasPrefix(verb, "Assume") || verb == "GetCallerIdentity" || verb == "GetSessionToken":
 		service = "sts"
@@ -190,7 +195,8 @@ func (s *store) send(words []string) harness.Reply {
 			name, value, _ := strings.Cut(word, "=")
 			form.Set(name, value)
 		}
-		q.Body, q.Header = form.Encode(), []string{"Content-Type: application/x-www-form-urlencoded"}
+		q.Body = form.Encode()
+		q.Header = []string{"Content-Type: application/x-www-form-urlencoded"}
 	}
 	r, err := q.SignedFor(s.t.Context(), service)
 	must.Succeed(s.t, err)
@@ -212,7 +218,8 @@ func (s *store) makeToken(name, given string) (err error) {
 func policyOf(short string) string {
 	field := func(name, list string) string {
 		if rest, not := strings.CutPrefix(list, "!"); not {
-			name, list = "Not"+name, rest
+			name = "Not" + name
+			list = rest
 		}
 		return `"` + name + `":["` + strings.ReplaceAll(list, ",", `","`) + `"]`
 	}

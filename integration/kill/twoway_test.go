@@ -281,7 +281,9 @@ func counted(versions []storedVersion) map[storedVersion]int {
 
 // checkWrites compares the versions of a key with its writes.
 func checkWrites(writes []write, versions []storedVersion) error {
-	stored, acknowledged, sent := map[string]int{}, map[string]int{}, map[string]int{}
+	stored := map[string]int{}
+	acknowledged := map[string]int{}
+	sent := map[string]int{}
 	for _, v := range versions {
 		stored[v.name]++
 	}

@@ -123,7 +123,8 @@ func (s *operator) underLoad(step func()) (failures error) {
 	defer stop()
 	base := s.client()
 	for i := range 6 {
-		c, kept := base, &keptAlive{}
+		c := base
+		kept := &keptAlive{}
 		if i%2 == 0 {
 			c.transport = kept
 		}

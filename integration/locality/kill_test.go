@@ -38,7 +38,8 @@ func TestServerDiesDuringUpload(t *testing.T) {
 	for _, size := range []int{12 << 20, 48 << 20} {
 		s.awaitShares()
 		s.awaitUploadsOn(h)
-		path, body := fmt.Sprint("/bucket/", size), content(size)
+		path := fmt.Sprint("/bucket/", size)
+		body := content(size)
 		server := h.Pids("ostor-os")[0]
 		readBefore, err := bytesReadBy(server)
 		must.Succeed(t, err)

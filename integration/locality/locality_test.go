@@ -31,7 +31,8 @@ type site struct {
 
 func startSite(t *testing.T) site {
 	c := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
-	cert, key := t.TempDir()+"/cert.pem", t.TempDir()+"/key.pem"
+	cert := t.TempDir() + "/cert.pem"
+	key := t.TempDir() + "/key.pem"
 	must.Succeed(t, harness.SelfSigned(cert, key, "IP:127.0.0.1,URI:ostor:host"))
 	for name, value := range map[string]string{"tls-cert": cert, "tls-key": key, "tls-ca": cert, "profile": "fast",
 		"mount-reads": "own-host"} {
@@ -98,7 +99,8 @@ func TestUploadsStayOnTheirHost(t *testing.T) {
 	want := s.stored()
 	for i, h := range s.Hosts {
 		for _, size := range []int{4 << 10, 200 << 10, 3<<20 + 1, 40 << 20} {
-			path, body := fmt.Sprintf("/bucket/%d-%d", i, size), content(size)
+			path := fmt.Sprintf("/bucket/%d-%d", i, size)
+			body := content(size)
 			h.Client().Put(path, body)
 			want[i] += size
 			for range 3 { // the last read comes from the gateway's cache
@@ -119,7 +121,8 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 	longtest.Only(t, "uploads more than a GiB")
 	t.Parallel()
 	s := startSite(t)
-	busy, body := s.Hosts[0], content(16<<20)
+	busy := s.Hosts[0]
+	body := content(16 << 20)
 	busy.Client().Put("/bucket/read", body[:1<<20])
 	first := busy.Services().OfType("OS").On(busy)[0].ID
 	stopReading := keepReading(t, s.Hosts[1].Client(), "/bucket/read", body[:1<<20])

@@ -28,7 +28,8 @@ type result struct {
 func (c *campaign) run() result {
 	var mu sync.Mutex // guards r and next
 	var r result
-	next, start := c.from, time.Now()
+	next := c.from
+	start := time.Now()
 	take := func() (seed int64, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -70,7 +71,8 @@ func (r *result) add(seed int64, w *World) {
 		r.silent++
 	}
 	if r.firstSeed == 0 || seed < r.firstSeed {
-		r.firstSeed, r.example = seed, w.violations[0]
+		r.firstSeed = seed
+		r.example = w.violations[0]
 	}
 }
 
@@ -78,7 +80,8 @@ func (r *result) add(seed int64, w *World) {
 // the seed with the shortest trace.
 func (c *campaign) smallestFaults() (faults int, seed int64, lines int) {
 	smaller := *c
-	smaller.limit, smaller.stopAtFirst = 8*time.Second, true
+	smaller.limit = 8 * time.Second
+	smaller.stopAtFirst = true
 	for class := 1; class < allFaults; class <<= 1 {
 		smaller.faults &^= class
 		if r := smaller.run(); r.violating == 0 {
@@ -87,7 +90,8 @@ func (c *campaign) smallestFaults() (faults int, seed int64, lines int) {
 	}
 	for s := c.from; s < c.from+c.seeds; s++ {
 		if w := run(s, c.rules, smaller.faults, true); len(w.violations) > 0 && (seed == 0 || len(w.trace) < lines) {
-			seed, lines = s, len(w.trace)
+			seed = s
+			lines = len(w.trace)
 		}
 	}
 	return smaller.faults, seed, lines

@@ -15,7 +15,8 @@ func (p *Process) checkpoint() {
 	}
 	root := &Root{lsn: p.durableLSN, number: 1}
 	if p.root != nil {
-		root.number, root.pages = p.root.number+1, p.root.pages
+		root.number = p.root.number + 1
+		root.pages = p.root.pages
 	}
 	tree := p.manifest.tree
 	var pages []*Record
@@ -35,7 +36,8 @@ func (p *Process) checkpoint() {
 		}
 		page := &Record{key: k, version: e.version, block: e.block, writer: p}
 		root.pages[k] = reference{place, page}
-		places, pages = append(places, place.cell), append(pages, page)
+		places = append(places, place.cell)
+		pages = append(pages, page)
 		p.changed[k] = false
 	}
 	p.checkpointing = true
@@ -63,8 +65,10 @@ func (p *Process) checkpoint() {
 func (p *Process) endCheckpoint(root *Root, unused []Address) {
 	p.w.count[countCheckpoints]++
 	first := !p.ownRoot
-	p.checkpointing, p.ownRoot = false, true
-	p.root, p.tail = root, root.lsn
+	p.checkpointing = false
+	p.ownRoot = true
+	p.root = root
+	p.tail = root.lsn
 	p.freePages = append(p.freePages, unused...)
 	if first { // the own files now have everything
 		for _, f := range p.service.files {

@@ -55,7 +55,8 @@ type zone struct{ from, to, version int64 }
 // moment in it. The history is linearizable if no two forward zones overlap and no forward zone
 // contains a backward zone.
 func (w *World) checkHistory() {
-	forward, backward := map[int][]zone{}, map[int][]zone{}
+	forward := map[int][]zone{}
+	backward := map[int][]zone{}
 	for i, o := range w.history {
 		if i == 0 || o.firstSeen == never {
 			continue

@@ -119,7 +119,8 @@ func (h *Host) considerTakeover(s *Service) {
 	last := s.lastClaim()
 	wanted, silentSince := h.ownerSeemsGone(s, last)
 	if !wanted && w.mayFail(faultHeartbeats) && w.chance(0.003) { // a false suspicion
-		wanted, silentSince = true, silentSince-4*N
+		wanted = true
+		silentSince -= 4*N
 	}
 	if !wanted || w.chance(0.5) { // another host may be faster
 		return

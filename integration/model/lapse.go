@@ -120,7 +120,8 @@ func (h *Host) sleep() {
 		}
 		p.slept = p.slept || d > shortUnit
 		if p.serving && d > 9*shortUnit {
-			p.cachedHigher, p.cachedUntil = p.seesHigherClaim(), h.frozenUntil+N/2
+			p.cachedHigher = p.seesHigherClaim()
+			p.cachedUntil = h.frozenUntil + N/2
 		}
 	}
 }
@@ -137,7 +138,8 @@ func (w *World) stall() {
 // replaceDirectory puts other files with the same names and data in place of those that a paused
 // owner has open. They are a copy, or a tool has made them anew, up to the same generation.
 func (p *Process) replaceDirectory() {
-	s, w := p.service, p.w
+	s := p.service
+	w := p.w
 	if !p.alive || !p.serving || p.stopping || s.lastClaim() != p.generation {
 		return
 	}
@@ -145,7 +147,8 @@ func (p *Process) replaceDirectory() {
 	if w.chance(0.5) {
 		c.nonce = w.rand.Int63()
 	}
-	s.claims[p.generation], p.detached = &c, true
+	s.claims[p.generation] = &c
+	p.detached = true
 	w.count[countReplaced]++
 	w.logf("the directory of %s is replaced (a copy: %t)", p.name(), c.nonce == p.claimed.nonce)
 }

@@ -66,7 +66,8 @@ func TestMutants(t *testing.T) {
 }
 
 func TestSameSeedSameRun(t *testing.T) {
-	a, b := run(3, corrected(), allFaults, true), run(3, corrected(), allFaults, true)
+	a := run(3, corrected(), allFaults, true)
+	b := run(3, corrected(), allFaults, true)
 	if len(a.trace) == 0 || !slices.Equal(a.trace, b.trace) {
 		t.Errorf("two runs of one seed differ: %d and %d lines", len(a.trace), len(b.trace))
 	}
@@ -102,7 +103,8 @@ func TestCache(t *testing.T) {
 	}
 	s := newService(w, 0)
 	w.services = append(w.services, s)
-	writer, reader := &Process{w: w, host: w.hosts[0]}, w.hosts[1]
+	writer := &Process{w: w, host: w.hosts[0]}
+	reader := w.hosts[1]
 	f := s.newFile("log", 1, 1)
 	write := func(version int64, direct bool) {
 		f.write(writer, 0, &Record{version: version, writer: writer}, false, direct)

@@ -75,7 +75,8 @@ type File struct {
 // write stores a record of p in a cell, through the cache or around it. A torn write may leave the
 // old content, the new one or neither.
 func (f *File) write(p *Process, cell int, r *Record, torn, direct bool) {
-	w, c := p.w, &f.cells[cell]
+	w := p.w
+	c := &f.cells[cell]
 	if torn {
 		if w.chance(0.5) {
 			return
@@ -84,7 +85,10 @@ func (f *File) write(p *Process, cell int, r *Record, torn, direct bool) {
 			r = &Record{torn: true, writer: r.writer}
 		}
 	}
-	c.previous, c.current, c.since, c.lost = c.current, r, w.now, nil
+	c.previous = c.current
+	c.current = r
+	c.since = w.now
+	c.lost = nil
 	if !c.dirty {
 		c.dirty = true
 		f.dirty = append(f.dirty, cell)
@@ -101,7 +105,9 @@ func (f *File) sync(p *Process, issued int64) {
 	for _, i := range f.lost {
 		c := &f.cells[i]
 		if c.lost != nil && c.lost.writer == p {
-			c.current, c.durable, c.lost = c.lost, c.lost, nil
+			c.current = c.lost
+			c.durable = c.lost
+			c.lost = nil
 		} else if c.lost != nil && c.lost.writer.alive {
 			lost = append(lost, i)
 		}
@@ -110,7 +116,8 @@ func (f *File) sync(p *Process, issued int64) {
 	dirty := f.dirty[:0]
 	for _, i := range f.dirty {
 		if c := &f.cells[i]; c.since <= issued {
-			c.durable, c.dirty = c.current, false
+			c.durable = c.current
+			c.dirty = false
 		} else {
 			dirty = append(dirty, i)
 		}

@@ -6,7 +6,8 @@ package main
 // claim creates the claim file, writes its content and syncs it. Only one process can create the
 // file.
 func (p *Process) claim() {
-	s, w := p.service, p.w
+	s := p.service
+	w := p.w
 	var c *Claim
 	p.io(func(bool) {
 		if s.claims[p.generation] != nil {
@@ -47,7 +48,8 @@ func (w *World) cutOffOwner(s *Service) {
 // syncClaim makes the claim durable. It restores a claim that a power cut has lost, unless the name
 // was used again.
 func (p *Process) syncClaim() {
-	s, c := p.service, p.claimed
+	s := p.service
+	c := p.claimed
 	if s.claims[p.generation] == nil && s.lostClaims[p.generation] == c {
 		s.claims[p.generation] = c
 	}

@@ -109,7 +109,8 @@ func (f *File) keepWritten(p *Process, cell int, r *Record, direct bool) {
 	k := &f.keptBy(h)[cell]
 	switch {
 	case !direct:
-		k.record, k.valid = r, true
+		k.record = r
+		k.valid = true
 	case k.valid:
 		k.fixed = true
 	}
@@ -141,7 +142,8 @@ func (h *Host) backup() {
 func (h *Host) forget() {
 	for _, s := range h.w.services {
 		for _, f := range s.files {
-			f.touched[h.id], f.kept[h.id] = 0, nil
+			f.touched[h.id] = 0
+			f.kept[h.id] = nil
 		}
 	}
 }

@@ -138,7 +138,9 @@ type operationIO struct {
 
 // arrive is called when the operation should reach the storage.
 func (o *operationIO) arrive() {
-	p, w, h := o.p, o.p.w, o.p.host
+	p := o.p
+	w := o.p.w
+	h := o.p.host
 	torn := false
 	switch {
 	case h.boot != o.boot: // the kernel that issued it is gone: the operation is lost, torn, or still lands
@@ -205,7 +207,9 @@ func (p *Process) exit(why string) {
 	}
 	p.alive = false
 	p.w.logf("%s exits: %s (%d I/Os in flight)", p.name(), why, p.inFlight)
-	h, s, w := p.host, p.service, p.w
+	h := p.host
+	s := p.service
+	w := p.w
 	if h.processes[s.id] == p {
 		h.processes[s.id] = nil
 	}

@@ -134,11 +134,13 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 		r.damage = "tree or log of the base was unlinked"
 		return r
 	}
-	r.root, r.sealed = m.base, append([]Segment(nil), m.sealed...)
+	r.root = m.base
+	r.sealed = append([]Segment(nil), m.sealed...)
 	from := m.logStart
 	root := p.newestRoot(m.tree)
 	if root != nil && (r.root == nil || root.number > r.root.number) && root.lsn+1 >= from {
-		r.root, r.sealed = root, nil
+		r.root = root
+		r.sealed = nil
 	}
 	if r.root != nil && r.sealed == nil {
 		from = max(from, r.root.lsn+1)
@@ -203,8 +205,12 @@ func (p *Process) load(base *Manifest, r recovered) {
 	m := &Manifest{generation: p.generation, host: p.host, base: r.root, sealed: r.sealed}
 	if inherits {
 		p.w.count[countInherited]++
-		m.base, m.sealed, m.logStart = base.base, base.sealed, base.logStart
-		m.log, m.tree, m.pool = base.log, base.tree, base.pool
+		m.base = base.base
+		m.sealed = base.sealed
+		m.logStart = base.logStart
+		m.log = base.log
+		m.tree = base.tree
+		m.pool = base.pool
 	} else {
 		m.logStart = r.last + 1
 		m.log = p.service.newFile("log", p.generation, logRecords)
@@ -319,7 +325,8 @@ func (p *Process) apply(r *Record) (unused Address) {
 
 // prepare finds free space and the place where the log continues.
 func (p *Process) prepare(r recovered) {
-	p.durableLSN, p.nextLSN = r.last, r.last+1
+	p.durableLSN = r.last
+	p.nextLSN = r.last + 1
 	p.root = r.root
 	for k := range p.changed {
 		p.changed[k] = true
@@ -355,7 +362,8 @@ func (p *Process) writeManifest() {
 		issued := p.w.now
 		p.io(func(bool) {
 			f.sync(p, issued)
-			s.manifests[p.generation], s.durable[p.generation] = f, true
+			s.manifests[p.generation] = f
+			s.durable[p.generation] = true
 		}, then)
 	}
 	if !p.w.rules.manifestFirst {

@@ -67,8 +67,12 @@ func corrected() Rules {
 // asWritten returns the rules of the first design. The model found six errors in them.
 func asWritten() Rules {
 	r := corrected()
-	r.inheritExit, r.inheritOthers = true, true
-	r.bootOrdered, r.proofOfAll, r.syncBeforeSeal, r.lookUpAll = false, false, false, false
+	r.inheritExit = true
+	r.inheritOthers = true
+	r.bootOrdered = false
+	r.proofOfAll = false
+	r.syncBeforeSeal = false
+	r.lookUpAll = false
 	return r
 }
 
@@ -103,25 +107,53 @@ var variants = []variant{
 	{"m:serve-before-manifest", func(r *Rules) { r.manifestFirst = false }},
 	{"P1:go-on-without-listing", func(r *Rules) { r.listAfterLapse = false }},
 	{"P2:renewal-from-before-the-pause-ends-the-lapse", func(r *Rules) { r.checkAfterLapse = false }},
-	{"P3:go-on-by-the-name-of-the-claim", func(r *Rules) { r.sameNonce, r.sameFile = false, false }},
+	{"P3:go-on-by-the-name-of-the-claim", func(r *Rules) {
+		r.sameNonce = false
+		r.sameFile = false
+	}},
 	{"P4:go-on-by-the-nonce", func(r *Rules) { r.sameFile = false }},
 	{"P5:go-on-by-a-cached-listing", func(r *Rules) { r.changeBeforeListing = false }},
-	{"S1:short-claim-with-long-replies", func(r *Rules) { r.shortLeases, r.repliesEndEarly = true, false }},
-	{"S2:short-wait-for-a-long-lease", func(r *Rules) { r.shortLeases, r.waitForLongest = true, false }},
-	{"S3:any-renewal-ends-the-wait", func(r *Rules) { r.shortLeases, r.checkAfterRenewal = true, false }},
-	{"S4:short-sleep-goes-unnoticed", func(r *Rules) { r.shortLeases, r.noticeShortSleeps = true, false }},
-	{"S5:renewal-from-an-evicted-cache", func(r *Rules) { r.shortLeases, r.confirmSession = true, false }},
+	{"S1:short-claim-with-long-replies", func(r *Rules) {
+		r.shortLeases = true
+		r.repliesEndEarly = false
+	}},
+	{"S2:short-wait-for-a-long-lease", func(r *Rules) {
+		r.shortLeases = true
+		r.waitForLongest = false
+	}},
+	{"S3:any-renewal-ends-the-wait", func(r *Rules) {
+		r.shortLeases = true
+		r.checkAfterRenewal = false
+	}},
+	{"S4:short-sleep-goes-unnoticed", func(r *Rules) {
+		r.shortLeases = true
+		r.noticeShortSleeps = false
+	}},
+	{"S5:renewal-from-an-evicted-cache", func(r *Rules) {
+		r.shortLeases = true
+		r.confirmSession = false
+	}},
 	{"F1:inherit-after-seen-exit", func(r *Rules) { r.inheritExit = true }},
 	{"F2:boot-differs-is-proof", func(r *Rules) { r.bootOrdered = false }},
 	{"F3:proof-of-last-claim-only", func(r *Rules) { r.proofOfAll = false }},
 	{"F4:seal-without-fsync", func(r *Rules) { r.syncBeforeSeal = false }},
 	{"F5:inherit-by-another-host", func(r *Rules) { r.inheritOthers = true }},
 	{"F6:renewal-looks-at-g+1-only", func(r *Rules) { r.lookUpAll = false }},
-	{"C1:recovery-through-cache", func(r *Rules) { r.readPastCache, r.highWater = false, false }},
+	{"C1:recovery-through-cache", func(r *Rules) {
+		r.readPastCache = false
+		r.highWater = false
+	}},
 	{"C2:recovery-through-cache-with-high-water", func(r *Rules) { r.readPastCache = false }},
-	{"C3:as-C2-with-synced-high-water", func(r *Rules) { r.readPastCache, r.syncHighWater = false, true }},
+	{"C3:as-C2-with-synced-high-water", func(r *Rules) {
+		r.readPastCache = false
+		r.syncHighWater = true
+	}},
 	{"C4:no-second-look", func(r *Rules) { r.secondLook = false }},
 	{"C5:no-second-view-where-direct-reads-are-late", func(r *Rules) { r.secondView = false }},
 	{"C6:second-view-through-a-full-cache", func(r *Rules) { r.dropCache = false }},
-	{"C7:drop-the-cache-only", func(r *Rules) { r.readPastCache, r.readDropped, r.pagesInUse = false, true, 0.01 }},
+	{"C7:drop-the-cache-only", func(r *Rules) {
+		r.readPastCache = false
+		r.readDropped = true
+		r.pagesInUse = 0.01
+	}},
 }

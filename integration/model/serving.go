@@ -3,7 +3,8 @@ package main
 // serve starts the clients, the checkpoints and the mover of a new owner.
 func (p *Process) serve() {
 	p.serving = true
-	p.pins, p.freeLater = map[Address]int{}, map[Address]bool{}
+	p.pins = map[Address]int{}
+	p.freeLater = map[Address]bool{}
 	if p.generation > 1 {
 		p.w.count[countFailovers]++
 	}
@@ -207,7 +208,8 @@ func (p *Process) highWaterLoop() {
 // publishHighWater writes in a new file name up to which LSN the log is durable. Other hosts see
 // names immediately, despite their caches.
 func (p *Process) publishHighWater(then func()) {
-	log, lsn := p.manifest.log, p.durableLSN
+	log := p.manifest.log
+	lsn := p.durableLSN
 	p.io(func(bool) { log.highWater = max(log.highWater, lsn) }, then)
 }
 
@@ -236,7 +238,8 @@ func (p *Process) commit() {
 		r.record.lsn = p.nextLSN
 		p.nextLSN++
 	}
-	log, last := p.manifest.log, batch[n-1].record.lsn
+	log := p.manifest.log
+	last := batch[n-1].record.lsn
 	p.io(func(torn bool) {
 		if p.service.owner != p {
 			p.w.logf("late log write of gen %d lands: LSN %d..%d in log of gen %d",

@@ -39,7 +39,8 @@ type goPackage struct {
 func listPackages(root string, dirs []string) ([]*goPackage, error) {
 	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles"}
 	cmd := exec.Command("go", append(args, dirs...)...)
-	cmd.Dir, cmd.Stderr = root, os.Stderr
+	cmd.Dir = root
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)

@@ -88,7 +88,8 @@ func measure(ctx context.Context, work string, budget time.Duration, tests []*te
 			}
 			start := time.Now()
 			failed, out, cost := run(ctx, []*test{t}, 10*budget, mutant.Reached+"="+name)
-			t.took, t.cost = time.Since(start), cost
+			t.took = time.Since(start)
+			t.cost = cost
 			if failed && ctx.Err() == nil {
 				fmt.Fprintf(os.Stderr, "%s is not used. It fails without a mutation: %s\n", t.name, lastLine(out))
 				return nil
@@ -125,7 +126,8 @@ func run(ctx context.Context, tests []*test, timeout time.Duration, env string) 
 	defer cancel()
 	cmd := exec.CommandContext(ctx, tests[0].binary, "-test.failfast", "-test.timeout", timeout.String(),
 		"-test.run", "^("+strings.Join(names, "|")+")$")
-	cmd.Dir, cmd.Env = tests[0].dir, append(os.Environ(), env)
+	cmd.Dir = tests[0].dir
+	cmd.Env = append(os.Environ(), env)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // tests may have started processes
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second

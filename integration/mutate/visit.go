@@ -116,7 +116,8 @@ func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 			return
 		}
 	}
-	last, isLast := n.Results[len(n.Results)-1], results.List[len(results.List)-1].Type
+	last := n.Results[len(n.Results)-1]
+	isLast := results.List[len(results.List)-1].Type
 	if id, ok := last.(*ast.Ident); ok && (id.Name == "nil" || id.Name == "err") {
 		return
 	}
@@ -182,7 +183,8 @@ func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 	if isNumber {
 		name = basic.Name()
 	}
-	larger, smaller := r.add(n, "%s is 10 times as large", r.text(n)), r.add(n, "%s is a tenth", r.text(n))
+	larger := r.add(n, "%s is 10 times as large", r.text(n))
+	smaller := r.add(n, "%s is a tenth", r.text(n))
 	r.wrap(n, fmt.Sprintf("mutant_.Number[%s](%d, %d, ", name, larger, smaller), ")")
 }
 
@@ -216,7 +218,8 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 	isFalse := !isBinary || whole.Op != token.LOR
 	switch p := parent.(type) {
 	case *ast.BinaryExpr:
-		isTrue, isFalse = isTrue && p.Op == token.LAND, isFalse && p.Op == token.LOR
+		isTrue = isTrue && p.Op == token.LAND
+		isFalse = isFalse && p.Op == token.LOR
 	case *ast.ForStmt:
 		isTrue = false // an endless loop proves nothing
 	case *ast.IfStmt, *ast.CaseClause, *ast.ReturnStmt:

@@ -24,7 +24,8 @@ func BenchmarkNginx(b *testing.B) {
 		flags []string
 	}{{"HTTP", nil}, {"FastCGI", []string{"--fastcgi"}}} {
 		p := startProxy(b, false, way.flags)
-		bucket, key := "bench", "k"
+		bucket := "bench"
+		key := "k"
 		c := p.client()
 		_, err := c.CreateBucket(b.Context(), &s3.CreateBucketInput{Bucket: &bucket})
 		must.Succeed(b, err)

@@ -135,7 +135,8 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 func (p *proxy) addresses() {
 	p.t.Helper()
 	ctx := p.t.Context()
-	bucket, key := "office", "k"
+	bucket := "office"
+	key := "k"
 	c := p.client()
 	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
 	must.Succeed(p.t, err)
@@ -345,7 +346,8 @@ func TestNoRepetition(t *testing.T) {
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
 		address, writes := brokenGateway(t)
 		p := startProxy(t, false, flags, address)
-		bucket, key := "versions", "k"
+		bucket := "versions"
+		key := "k"
 		p.store.Put("/versions", "")
 		p.store.Put("/versions?versioning",
 			"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")

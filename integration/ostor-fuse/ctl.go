@@ -109,7 +109,8 @@ means every host.
 }
 
 func ruleFlags(c *cobra.Command, q *fusesim.Request) {
-	r, f := q.Rule, c.Flags()
+	r := q.Rule
+	f := c.Flags()
 	f.StringVar(&r.Ops, "ops", "all", "kinds, comma-separated: create, open, rename, remove, mkdir, list, stat, "+
 		"syncdir, read, write, datasync, sync, truncate, allocate, punch, lock; syncs, changes, all")
 	f.StringVar(&r.Name, "name", "", "`GLOB` for the path; without a slash, for the file name")

@@ -169,7 +169,8 @@ func (u user) uploadUntil(slow context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	r.Body, r.GetBody = trickle{r.Body, slow.Done()}, nil
+	r.Body = trickle{r.Body, slow.Done()}
+	r.GetBody = nil
 	return wantOK(harness.Exchange(u.network, r))
 }
 

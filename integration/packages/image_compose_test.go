@@ -75,7 +75,8 @@ func styleOfGuide(t *testing.T) composeStyle {
 		}
 	}
 	must.Succeed(t, yaml.Unmarshal([]byte(blocksAsWritten(t, "minio.md", "Change a compose file")[1]), &file))
-	s, run := file.Services["minio"], ""
+	s := file.Services["minio"]
+	run := ""
 	for name, value := range s.Environment {
 		run += "-e " + name + "=" + value + " "
 	}

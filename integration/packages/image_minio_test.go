@@ -50,7 +50,8 @@ func TestImageAsMinIO(t *testing.T) {
 			e.run(sandboxed + "-d " + c.run)
 			u := e.awaitHealth()
 			e.run("docker exec ostor " + c.health)
-			u.address, u.keys = strings.Replace(localS3, "9000", c.port, 1), c.keys
+			u.address = strings.Replace(localS3, "9000", c.port, 1)
+			u.keys = c.keys
 			use(u, "box", "one")
 			e.run("docker stop --time 60 ostor")
 			if code := strings.TrimSpace(e.run("docker wait ostor")); code != "0" {

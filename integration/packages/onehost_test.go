@@ -75,7 +75,8 @@ func (m *machine) wantManual(prefix string) {
 func TestDeb(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
-	install, r := installDeb(t), m.reader().Fill("amd64", runtime.GOARCH)
+	install := installDeb(t)
+	r := m.reader().Fill("amd64", runtime.GOARCH)
 	m.Append("/etc/dpkg/dpkg.cfg.d/zz-manual", "path-include=/usr/share/doc/ostor*") // the test's Debian is slim
 	r.Follow("install.md", "Install the package")
 	for _, unit := range []string{"ostor", "ostor-cfgd", "ostor-agentd", "ostor-backup.timer"} {
@@ -239,7 +240,8 @@ func TestBackup(t *testing.T) {
 func (m *machine) backUpByTimer(contents bool) {
 	m.t.Helper()
 	everyDay := blocks(m.t, backupReference, "Daily backups")
-	keys, done := everyDay[0], ", with contents"
+	keys := everyDay[0]
+	done := ", with contents"
 	if !contents {
 		keys = slices.DeleteFunc(keys, func(line string) bool { return strings.HasPrefix(line, "backup-contents:") })
 		done = ", everything"

@@ -30,7 +30,8 @@ func (s *fleet) reader() *transcript.Reader {
 // newReader returns a reader who has a shell of root on each machine, and one on their own
 // computer. The prompt "#" means the first machine that runs. "each#" has the output of the last.
 func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
-	home, state := t.TempDir(), "/root/.session-"+strconv.FormatInt(time.Now().UnixNano(), 36)
+	home := t.TempDir()
+	state := "/root/.session-" + strconv.FormatInt(time.Now().UnixNano(), 36)
 	return transcript.NewReader(t, func(s transcript.Step) (out string, err error) {
 		var chosen []*machine
 		for i, m := range machines() {

@@ -60,7 +60,8 @@ func neverRun(dir string) (map[string]string, error) {
 	if len(results) == 0 {
 		return nil, fmt.Errorf("%q has no notes of tests: run them with -record", dir)
 	}
-	skipped, passed := map[string]string{}, map[string]bool{}
+	skipped := map[string]string{}
+	passed := map[string]bool{}
 	for _, r := range results {
 		if r.Skipped {
 			skipped[r.Test] = r.Reason

@@ -369,7 +369,8 @@ func (s *site) allServed(samples []sample) {
 func (s *site) notServed(samples []sample) (problems []string) {
 	families, err := s.metrics.Gather()
 	must.Succeed(s.t, err)
-	served, sampled := map[string]float64{"None": 1}, map[string]bool{"None": true}
+	served := map[string]float64{"None": 1}
+	sampled := map[string]bool{"None": true}
 	for i := range samples {
 		sampled[samples[i].op] = true
 	}
@@ -378,7 +379,8 @@ func (s *site) notServed(samples []sample) (problems []string) {
 		for _, m := range f.GetMetric() {
 			switch f.GetName() {
 			case "ostor_s3gw_req_total":
-				class, op := m.GetLabel()[0].GetValue(), m.GetLabel()[1].GetValue()
+				class := m.GetLabel()[0].GetValue()
+				op := m.GetLabel()[1].GetValue()
 				if class == "2xx" || op == "NotImplemented" || op == "GetObjectTorrent" ||
 					op == "GetObjectAnnotation" || op == "RestoreObject" || op == "UpdateObjectEncryption" {
 					served[op] += m.GetCounter().GetValue()

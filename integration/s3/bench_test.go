@@ -68,7 +68,8 @@ func (s *site) createEmptyObjects(bucket string, n int, name func(i int) string)
 	must.Succeed(s.t, err)
 	box, err := ns.GetBucket(s.t.Context(), bucket)
 	must.Succeed(s.t, err)
-	work, done := make(chan int), make(chan error)
+	work := make(chan int)
+	done := make(chan error)
 	const workers = 64
 	for range workers {
 		go func() {

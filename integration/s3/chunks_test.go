@@ -29,14 +29,17 @@ func (minioSHA256) Close() {}
 func (s *site) streamed(target string, content []byte, trailer bool) (*http.Request, []string) {
 	s.t.Helper()
 	req := s.request(ask{method: "PUT", target: target})
-	req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(content)), int64(len(content))
+	req.Body = io.NopCloser(bytes.NewReader(content))
+	req.ContentLength = int64(len(content))
 	if trailer {
 		req.Trailer = http.Header{"X-Amz-Checksum-Crc32": {crc32Of(string(content))}}
 	}
 	opaque := req.URL.Opaque
-	req.URL.Opaque, req.URL.Path = "", target
+	req.URL.Opaque = ""
+	req.URL.Path = target
 	if path, query, ok := strings.Cut(target, "?"); ok {
-		req.URL.Path, req.URL.RawQuery = path, query
+		req.URL.Path = path
+		req.URL.RawQuery = query
 	}
 	key := s.alice.Keys[0]
 	req = miniosigner.StreamingSignV4(req, key.AccessKey, key.Secret, "", "us-east-1", int64(len(content)),
@@ -53,7 +56,8 @@ func (s *site) streamed(target string, content []byte, trailer bool) (*http.Requ
 			break
 		}
 		n := len(line) + 2 + size + 2
-		parts, rest = append(parts, rest[:n]), rest[n:]
+		parts = append(parts, rest[:n])
+		rest = rest[n:]
 	}
 	return req, parts
 }
@@ -61,7 +65,10 @@ func (s *site) streamed(target string, content []byte, trailer bool) (*http.Requ
 // sendStream sends a request with another body. It uses the chunked transfer encoding of HTTP. With
 // a Content-Length, a body shorter than x-amz-decoded-content-length would be refused unread.
 func (s *site) sendStream(req *http.Request, body string) answer {
-	req.Body, req.ContentLength, req.Trailer, req.TransferEncoding = io.NopCloser(strings.NewReader(body)), -1, nil, nil
+	req.Body = io.NopCloser(strings.NewReader(body))
+	req.ContentLength = -1
+	req.Trailer = nil
+	req.TransferEncoding = nil
 	return s.send(req)
 }
 

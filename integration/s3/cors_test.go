@@ -66,7 +66,8 @@ func TestManagementClosedToPages(t *testing.T) {
 		{method: "GET", target: "/-/admin/v1/users", header: []string{origin}},
 	} {
 		for _, anonymous := range []bool{true, false} {
-			a.who, a.anonymous = &s.root, anonymous
+			a.who = &s.root
+			a.anonymous = anonymous
 			if got := s.do(a); got.header.Get("Access-Control-Allow-Origin") != "" {
 				t.Errorf("%s %s: got %+v", a.method, a.target, got)
 			}

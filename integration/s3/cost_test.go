@@ -230,7 +230,10 @@ func (s *site) direct(a *ask) *http.Request {
 	}
 	u, err := r.URL.Parse(s.gateway.URL + a.target)
 	must.Succeed(s.t, err)
-	r.URL, r.Host, r.RequestURI, r.RemoteAddr = u, u.Host, a.target, "192.0.2.1:1"
+	r.URL = u
+	r.Host = u.Host
+	r.RequestURI = a.target
+	r.RemoteAddr = "192.0.2.1:1"
 	return r
 }
 

@@ -20,7 +20,8 @@ import (
 func TestAddressNeedsOwnKey(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
-	ctx, id := t.Context(), s.alice.ID.String()
+	ctx := t.Context()
+	id := s.alice.ID.String()
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "x"})
 	session, err := s.stsOf(&s.alice).GetSessionToken(ctx, &sts.GetSessionTokenInput{})
@@ -70,7 +71,9 @@ func TestAddressNeedsOwnKey(t *testing.T) {
 func TestGrantToAddress(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
-	ctx, client, box := t.Context(), s.aws(), new("box")
+	ctx := t.Context()
+	client := s.aws()
+	box := new("box")
 	s.bucket("box")
 	friend := s.newUser("friend@example.com", "")
 	s.newUser("member@example.com", `,"owner":"`+s.bob.ID.String()+`"`)
@@ -85,7 +88,8 @@ func TestGrantToAddress(t *testing.T) {
 		t.Helper()
 		out, err := client.GetBucketAcl(ctx, &s3.GetBucketAclInput{Bucket: box})
 		must.Succeed(t, err)
-		g, id := out.Grants[0].Grantee, friend.ID.String()
+		g := out.Grants[0].Grantee
+		id := friend.ID.String()
 		if g.Type != types.TypeCanonicalUser || *g.ID != id || aws.ToString(g.DisplayName) != name ||
 			g.EmailAddress != nil {
 			t.Errorf("the grantee is %s %s with the name %q", g.Type, *g.ID, aws.ToString(g.DisplayName))

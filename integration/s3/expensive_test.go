@@ -25,7 +25,8 @@ func expensiveGet(name, target string, header ...string) expensive {
 const emptyMD5 = "d41d8cd98f00b204e9800998ecf8427e"
 
 func (s *site) expensiveListings() []expensive {
-	ctx, now := s.t.Context(), time.Now()
+	ctx := s.t.Context()
+	now := time.Now()
 	object := func(keys cluster.Keys, b cluster.BucketID, key string) error {
 		_, err := keys.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b,
 			Entry: cluster.Entry{Key: key, Owner: s.alice.ID, ETag: emptyMD5, Modified: now}})
@@ -66,7 +67,8 @@ func (s *site) expensiveListings() []expensive {
 	}
 	allDeleted := func(name, query string) expensive {
 		e := expensiveGet(name, "/deleted"+query)
-		e.markers, e.shows = markers, "<IsTruncated>false</IsTruncated>"
+		e.markers = markers
+		e.shows = "<IsTruncated>false</IsTruncated>"
 		return e
 	}
 	return []expensive{

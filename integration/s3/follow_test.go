@@ -109,7 +109,9 @@ func TestMigrateListens(t *testing.T) {
 	}
 	do(200, "PUT", "/box/k", "old")
 
-	notes, passes, ended := make(chan string, 100), make(chan migrate.Pass, 100), make(chan error, 1)
+	notes := make(chan string, 100)
+	passes := make(chan migrate.Pass, 100)
+	ended := make(chan error, 1)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	m := &migrate.Migration{From: from.store(url), To: to.store(""),

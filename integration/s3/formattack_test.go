@@ -82,7 +82,10 @@ func TestFormAttacks(t *testing.T) {
 			form: func(f *form) { f.fields = append(f.fields, "KEY", "other") }},
 		{name: "another bucket", codes: "AccessDenied", ask: func(a *ask) { a.target = "/bobs" }},
 		{name: "another bucket by host", codes: "AccessDenied",
-			ask: func(a *ask) { a.target, a.host = "/", "bobs."+domain }},
+			ask: func(a *ask) {
+				a.target = "/"
+				a.host = "bobs." + domain
+			}},
 		{name: "a key in the URL", codes: "MethodNotAllowed", ask: func(a *ask) { a.target = "/box/key" }},
 		{name: "Authorization too", codes: "InvalidArgument",
 			ask: func(a *ask) { a.header = append(a.header, "Authorization: AWS a:b") }},

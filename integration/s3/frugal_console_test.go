@@ -46,7 +46,8 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 	s.makeContent()
 	for _, v := range []*consoleVisitor{{name: "a stranger"}, {name: "a customer", who: &s.alice},
 		{name: "an operator", who: &s.root}} {
-		v.frugalSite, v.console = s, c
+		v.frugalSite = s
+		v.console = c
 		v.signIn()
 		forms := map[string]ask{}
 		for _, pattern := range patterns {

@@ -53,7 +53,8 @@ type frugalSite struct {
 
 func newFrugalSite(t *testing.T) *frugalSite {
 	s := newSiteWithoutGateway(t, serversOfSite(1, 1))
-	fs, volume := s.cluster.FS, s.cluster.Volume.ID
+	fs := s.cluster.FS
+	volume := s.cluster.Volume.ID
 	log := requests.NewLog("host", uint64(volume))
 	accessLog := filepath.Join(t.TempDir(), "access.log")
 	must.Succeed(t, os.WriteFile(accessLog, nil, 0o600))

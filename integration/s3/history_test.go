@@ -64,7 +64,9 @@ func TestUsageHistory(t *testing.T) {
 		t.Errorf("a user without a bucket: %+v", h)
 	}
 	for _, a := range []ask{{target: "?format=csv"}, {header: []string{"Accept: text/csv"}}} {
-		a.method, a.target, a.who = "GET", admin.Prefix+"/usage-history"+a.target, &s.root
+		a.method = "GET"
+		a.target = admin.Prefix + "/usage-history" + a.target
+		a.who = &s.root
 		got := s.want(200, "", a)
 		lines := strings.Split(got.body, "\n")
 		if len(lines) != 3 || got.header.Get("Content-Type") != "text/csv; charset=utf-8" ||

@@ -66,7 +66,8 @@ func TestHopelessConfigurations(t *testing.T) {
 	s := newReplicatingSite(t)
 	s.versionedBucket("box")
 	s.versionedBucket("copies")
-	noKMS, longest := s.with(gateway.Options{}), strings.Repeat("k", 1024)
+	noKMS := s.with(gateway.Options{})
+	longest := strings.Repeat("k", 1024)
 	const (
 		encryption = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>{}" +
 			"</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>"

@@ -45,7 +45,8 @@ func TestDocumentBombs(t *testing.T) {
 	send := func(sm *sample, name, body string, codes ...string) {
 		t.Helper()
 		a := sm.ask
-		a.body, a.header = body, nil
+		a.body = body
+		a.header = nil
 		for _, h := range sm.header {
 			if !strings.HasPrefix(h, "X-Amz-Acl") { // it excludes a document
 				a.header = append(a.header, h)
@@ -153,7 +154,8 @@ func TestHostileNames(t *testing.T) {
 		f := s.goodForm("V4", &s.alice)
 		f.fields[len(f.fields)-1] = key
 		try(f.ask("/box"))
-		f.fields[len(f.fields)-1], f.filename = "${filename}", key
+		f.fields[len(f.fields)-1] = "${filename}"
+		f.filename = key
 		try(f.ask("/box"))
 		try(ask{method: "GET", target: "/" + key, host: "box." + domain})
 		try(ask{method: "PUT", target: "/" + key, host: "box." + domain, body: "x"})
@@ -210,7 +212,8 @@ func TestOthersUploads(t *testing.T) {
 	for _, a := range requests("/box/parts", f.upload) {
 		a.who = &s.bob
 		s.want(403, "AccessDenied", a)
-		a.who, a.anonymous = nil, true
+		a.who = nil
+		a.anonymous = true
 		s.want(403, "AccessDenied", a)
 	}
 	for _, a := range requests("/bobs/parts", f.upload) { // the bucket belongs to bob

@@ -284,7 +284,9 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 			s.do(ask{method: "DELETE", target: "/" + in.bucket + "/k0/x"}) // fails while the bucket is sealed
 		}
 	}
-	stopped, goOn, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	stopped := make(chan struct{})
+	goOn := make(chan struct{})
+	ended := make(chan struct{})
 	other := &steps{Topology: looksEmpty{s.topology}, before: func(step int) error {
 		if step == in.m {
 			close(stopped)

@@ -88,7 +88,8 @@ func (s *site) readInventory(client *s3.Client, bucket, prefix string) *inventor
 func TestInventory(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 2)
-	ctx, client := t.Context(), s.aws()
+	ctx := t.Context()
+	client := s.aws()
 	for _, name := range []string{"source", "lists", "closed"} {
 		s.bucket(name)
 	}
@@ -98,7 +99,8 @@ func TestInventory(t *testing.T) {
 	must.Succeed(t, err)
 	const special = `dir/a "b",c+ü`
 	put := func(in s3.PutObjectInput) string {
-		in.Bucket, in.Body = source, strings.NewReader("12345")
+		in.Bucket = source
+		in.Body = strings.NewReader("12345")
 		out, err := client.PutObject(ctx, &in)
 		must.Succeed(t, err)
 		return aws.ToString(out.VersionId)

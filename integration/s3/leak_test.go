@@ -179,7 +179,8 @@ func checkTransfersEnd(t *testing.T, lockOut func(*site)) {
 	begun := make(chan struct{})
 	r := s.request(ask{method: "PUT", target: "/box/slow",
 		header: []string{"X-Amz-Content-Sha256: UNSIGNED-PAYLOAD", "Expect: 100-continue"}})
-	r.ContentLength, r.GetBody = 1<<30, nil
+	r.ContentLength = 1 << 30
+	r.GetBody = nil
 	r.Body = io.NopCloser(endless{t.Context().Done()})
 	must.Succeed(t, signer().SignHTTP(t.Context(), credentials(&s.alice), r, "UNSIGNED-PAYLOAD", "s3", "us-east-1",
 		time.Now()))
@@ -216,7 +217,8 @@ func TestAuditHidesUnknownKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	keys := credentials(&s.root)
-	secret, path := keys.SecretAccessKey, "/users/"+s.alice.ID.String()+"/keys/"
+	secret := keys.SecretAccessKey
+	path := "/users/" + s.alice.ID.String() + "/keys/"
 	s.callWith(aws.Credentials{AccessKeyID: secret, SecretAccessKey: keys.AccessKeyID}, "s3",
 		ask{method: "GET", target: admin.Prefix + "/users"})
 	s.do(ask{method: "DELETE", target: admin.Prefix + path + secret})

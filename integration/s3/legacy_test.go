@@ -29,7 +29,8 @@ func TestLegacyManagement(t *testing.T) {
 		user    = `"UserEmail":"new@email.com","UserId":"$USER","State":"enabled","OwnerId":"0{16}","Flags":\[\]`
 		nothing = ``
 	)
-	id, made := "", ""
+	id := ""
+	made := ""
 	for _, tc := range []struct {
 		method, target string
 		status         int

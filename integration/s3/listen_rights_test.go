@@ -116,7 +116,8 @@ func TestListenOfSlowClient(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
-	m, reply := s.memberWith("member", allOfS3), httptest.NewRecorder()
+	m := s.memberWith("member", allOfS3)
+	reply := httptest.NewRecorder()
 	defer func() {
 		_ = recover() // the gateway cuts the connection
 		if got := reply.Body.String(); !strings.Contains(got, "first") || strings.Contains(got, "second") {
@@ -162,7 +163,8 @@ func TestListedDetailsOfStrangers(t *testing.T) {
 	const public = "X-Amz-Acl: public-read"
 	s.want(200, "", ask{method: "PUT", target: "/box",
 		header: []string{public, "X-Amz-Object-Ownership: ObjectWriter", "X-Amz-Bucket-Object-Lock-Enabled: true"}})
-	key, encode := make([]byte, 32), base64.StdEncoding.EncodeToString
+	key := make([]byte, 32)
+	encode := base64.StdEncoding.EncodeToString
 	sum, empty := md5.Sum(key), md5.Sum(nil)
 	const customer = "X-Amz-Server-Side-Encryption-Customer-"
 	for name, header := range map[string][]string{

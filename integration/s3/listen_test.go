@@ -106,7 +106,8 @@ func TestListenInCluster(t *testing.T) {
 func TestListenToAccount(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
-	alices, bobs := s.listenTo("/"+allEvents, nil), s.listenTo("/"+allEvents, &s.bob)
+	alices := s.listenTo("/"+allEvents, nil)
+	bobs := s.listenTo("/"+allEvents, &s.bob)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a"})
 	alices.want("BucketCreated:* box/", "Put box/a")

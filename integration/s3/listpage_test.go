@@ -172,7 +172,8 @@ func TestListingPages(t *testing.T) {
 		s.want(200, "", ask{method: "PUT", target: fmt.Sprintf("/long/d/k%02d", i), body: "x"})
 	}
 	seen := map[string]int{}
-	next, pages := "/long?prefix=d/&max-keys=10", 0
+	next := "/long?prefix=d/&max-keys=10"
+	pages := 0
 	for ; next != "" && pages < 9; pages++ {
 		got := s.want(200, "", ask{method: "GET", target: next, anonymous: true, header: []string{browserAccept}})
 		p := seePage(t, "http://h/", got.body)
@@ -275,7 +276,8 @@ func TestListingOfOddKeys(t *testing.T) {
 		t.Fatalf("only %d of %d keys could be stored", len(stored), len(keys))
 	}
 	linked := 0
-	todo, done := []string{"/odd"}, map[string]bool{}
+	todo := []string{"/odd"}
+	done := map[string]bool{}
 	for len(todo) > 0 {
 		target := todo[0]
 		todo = todo[1:]

@@ -84,7 +84,9 @@ func TestAccessLogs(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 2)
 	stop := s.withJobs().gateway.Stop
-	ctx, client, alice := t.Context(), s.aws(), s.alice.ID.String()
+	ctx := t.Context()
+	client := s.aws()
+	alice := s.alice.ID.String()
 	for _, name := range []string{"source", "other", "logs"} {
 		s.bucket(name)
 	}

@@ -218,7 +218,8 @@ func TestManagementIsClosed(t *testing.T) {
 	for _, path := range []string{"/users", "/buckets", "/settings", "/openapi.json", "/info", "/x"} {
 		for _, method := range []string{"GET", "POST", "PUT", "DELETE", "PATCH"} {
 			for _, a := range []ask{{}, {anonymous: true}, {who: &s.carol}} {
-				a.method, a.target = method, admin.Prefix+path
+				a.method = method
+				a.target = admin.Prefix + path
 				if got := s.do(a); got.status != 403 {
 					t.Errorf("%s %s: %d %s", method, path, got.status, got.body)
 				}

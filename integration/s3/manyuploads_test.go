@@ -22,7 +22,8 @@ func (s *site) bucketOn(servers int, name string) {
 	s.bucket("like-" + name)
 	b, err := find("like-"+name).GetBucket(s.t.Context(), "like-"+name)
 	must.Succeed(s.t, err)
-	b.Name, b.Epoch = name, 0
+	b.Name = name
+	b.Epoch = 0
 	for n := 0; n != servers; { // one id of 33 is on both
 		b.ID = cluster.BucketID(cluster.RandomID())
 		shares, err := s.topology.Shares(b.ID)
@@ -50,7 +51,8 @@ func TestManyLongUploads(t *testing.T) {
 		return fmt.Sprintf("%04d/%s", i%40, strings.Repeat("x", 900)+fmt.Sprintf("%04d", i))
 	}, s.startUpload)
 	for _, limit := range []int{1000, 300} {
-		seen, pages := map[string]bool{}, 0
+		seen := map[string]bool{}
+		pages := 0
 		first := fmt.Sprintf("/long?uploads&max-uploads=%d", limit)
 		for target, more := first, true; more; pages++ {
 			got := s.want(200, "", ask{method: "GET", target: target})

@@ -51,7 +51,8 @@ func foreignUpload(key string, data []byte, parts map[int]int) *foreignObject {
 	at := 0
 	for _, n := range slices.Sorted(maps.Keys(parts)) {
 		sum := md5.Sum(data[at : at+parts[n]])
-		sums, at = append(sums, sum[:]...), at+parts[n]
+		sums = append(sums, sum[:]...)
+		at += parts[n]
 	}
 	return &foreignObject{key: key, body: data[:at], parts: parts, header: http.Header{},
 		etag: fmt.Sprintf("%x-%d", md5.Sum(sums), len(parts))}

@@ -32,7 +32,8 @@ func (m *foreignMigration) follow() (last migrate.Report) {
 func TestMigrateFailsForLosses(t *testing.T) {
 	t.Parallel()
 	to := newSite(t, 1, 1)
-	tagged, other := foreignPut("tagged", []byte("x")), foreignPut("b", []byte("other"))
+	tagged := foreignPut("tagged", []byte("x"))
+	other := foreignPut("b", []byte("other"))
 	tagged.header.Set("X-Amz-Tagging-Count", "1")
 	var reads atomic.Int64
 	for _, tc := range []struct {

@@ -111,7 +111,8 @@ func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	changed, failed := foreignPut("a.txt", []byte("changed")), false
+	changed := foreignPut("a.txt", []byte("changed"))
+	failed := false
 	run = m.migration()
 	run.Found = func(migrate.Finding) { // a listing that fails is not an empty one
 		if broken.Swap(false) {
@@ -241,7 +242,8 @@ func TestMigrateRanges(t *testing.T) {
 	gaps := foreignUpload("key", data, map[int]int{2: part + 1, 5: part, 90: 99})
 	even := foreignUpload("key", data, map[int]int{1: part, 2: 100})
 	uneven := foreignUpload("key", data, map[int]int{1: part + 7, 2: 100})
-	random, single := foreignUpload("key", data, even.parts), foreignPut("key", data[:part+100])
+	random := foreignUpload("key", data, even.parts)
+	single := foreignPut("key", data[:part+100])
 	random.etag = strings.Repeat("0a", 16) + "-2"
 	crc := base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(single.body)))
 	single.header.Set("X-Amz-Checksum-Crc32", crc)

@@ -175,7 +175,8 @@ func TestMigrate(t *testing.T) {
 		`{"uploads":[{"bucket":"plain","key":"n/0001"}],`, 1)), 0o600))
 
 	again := m(middle.URL)
-	again.State, again.ReadBack = killed.State, true
+	again.State = killed.State
+	again.ReadBack = true
 	r, err := again.Run(t.Context())
 	if err != nil || r.Different+r.Failed+r.Newer+r.Findings > 0 || r.Versions != 1108 || r.Copied == 0 ||
 		r.Copied > 900 {
@@ -197,7 +198,8 @@ func TestMigrate(t *testing.T) {
 
 	// ACLs for everybody are copied. ACLs for single users are reported.
 	public := m("")
-	public.Buckets, public.ACLs = []string{"public"}, true
+	public.Buckets = []string{"public"}
+	public.ACLs = true
 	to.want(204, "", ask{method: "DELETE", target: "/public/key", who: &to.root})
 	to.want(204, "", ask{method: "DELETE", target: "/public/to-bob", who: &to.root})
 	if _, err := public.Run(t.Context()); err != nil || len(findings) != 1 || findings[0].Key != "to-bob" {

@@ -233,7 +233,8 @@ func (m *modelTour) writeAndRead(client *awss3.Client, always, creating members)
 				"ObjectAttributes": types.ObjectAttributes("").Values()})
 		}
 	}
-	body, source := members{"Body": "c0ntent"}, members{"CopySource": "model/a/key"}
+	body := members{"Body": "c0ntent"}
+	source := members{"CopySource": "model/a/key"}
 	call("PutObject", body, creating)
 	read(nil)
 	call("CopyObject", source, creating, members{"Key": "a/copy"})

@@ -168,7 +168,8 @@ func TestRandomRequests(t *testing.T) {
 	}
 	s := newSite(t, 2, 2)
 	g := &generator{rng: rand.New(rand.NewPCG(seed, 0)), samples: s.samples()}
-	classes, failures := map[int]int{}, 0
+	classes := map[int]int{}
+	failures := 0
 	for i := range count {
 		if i%200 == 199 { // create again the targets that requests have deleted
 			for _, target := range []string{"/box", "/ruled", "/box/key", "/box/old", "/vault/key"} {

@@ -122,7 +122,8 @@ func (s *site) replies(text string) (statuses []int, bodies string) {
 		}
 		b, _ := io.ReadAll(resp.Body) // the server may close the connection early
 		if resp.StatusCode != http.StatusContinue {
-			statuses, bodies = append(statuses, resp.StatusCode), bodies+string(b)
+			statuses = append(statuses, resp.StatusCode)
+			bodies += string(b)
 		}
 	}
 }

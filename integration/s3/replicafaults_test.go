@@ -172,7 +172,8 @@ func TestFailedCopiesInPages(t *testing.T) {
 		for _, c := range page.Copies {
 			seen[c.Key+c.VersionID] = true
 		}
-		sizes, after = append(sizes, len(page.Copies)), page.Next
+		sizes = append(sizes, len(page.Copies))
+		after = page.Next
 	}
 	if len(seen) != 1004 || !slices.Equal(sizes, []int{2, 1000, 2}) {
 		t.Errorf("got %d versions in pages of %v", len(seen), sizes)

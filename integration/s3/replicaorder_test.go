@@ -352,10 +352,15 @@ func TestForgedReplicas(t *testing.T) {
 			"Resource":"arn:aws:s3:::box/*"}]}`, s.bob.ID, s.carol.ID)})
 	put := func(q ask, body string, header ...string) string {
 		t.Helper()
-		q.method, q.target, q.body, q.header = "PUT", "/box/k", body, header
+		q.method = "PUT"
+		q.target = "/box/k"
+		q.body = body
+		q.header = header
 		return s.want(200, "", q).header.Get("X-Amz-Version-Id")
 	}
-	alice, bob, carol := ask{}, ask{who: &s.bob}, ask{who: &s.carol}
+	alice := ask{}
+	bob := ask{who: &s.bob}
+	carol := ask{who: &s.carol}
 
 	// Another user claims a version before it arrives, and later tries to learn the real one's id.
 	put(bob, "fake", replicaOf(1)...)

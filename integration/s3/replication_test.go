@@ -224,7 +224,9 @@ func TestReplication(t *testing.T) {
 	})
 
 	// Parts stay the same.
-	client, bucket, key := a.aws(), aws.String("photos"), aws.String("parts")
+	client := a.aws()
+	bucket := aws.String("photos")
+	key := aws.String("parts")
 	upload, err := client.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: bucket, Key: key})
 	must.Succeed(t, err)
 	var parts []types.CompletedPart
@@ -238,7 +240,8 @@ func TestReplication(t *testing.T) {
 	_, err = client.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{Bucket: bucket, Key: key,
 		UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
 	must.Succeed(t, err)
-	sent, got := a.wait("/photos/parts", "COMPLETED"), b.wait("/photos/parts", "REPLICA")
+	sent := a.wait("/photos/parts", "COMPLETED")
+	got := b.wait("/photos/parts", "REPLICA")
 	if sent.header.Get("Etag") != got.header.Get("Etag") || !strings.HasSuffix(got.header.Get("Etag"), `-2"`) {
 		t.Errorf("the ETag is %s, want %s", got.header.Get("Etag"), sent.header.Get("Etag"))
 	}

@@ -191,9 +191,11 @@ func (s *site) samples() []sample {
 		case "GetObjectTorrent", "GetObjectAnnotation":
 			list[i].status = 404
 		case "UpdateObjectEncryption": // the object is not encrypted
-			list[i].status, list[i].shows = 400, "<Code>InvalidRequest</Code>"
+			list[i].status = 400
+			list[i].shows = "<Code>InvalidRequest</Code>"
 		case "RestoreObject":
-			list[i].status, list[i].shows = 403, "InvalidObjectState"
+			list[i].status = 403
+			list[i].shows = "InvalidObjectState"
 		case "PutBucketTagging", "PutBucketPolicy", "PutBucketAnalyticsConfiguration", "PutBucketMetricsConfiguration",
 			"PutBucketIntelligentTieringConfiguration", "PutBucketInventoryConfiguration":
 			list[i].status = 204

@@ -59,7 +59,10 @@ func TestAWS(t *testing.T) {
 	secure := httptest.NewTLSServer(s.gateway)
 	defer secure.Close()
 	// Over TLS the SDK sends the checksum in a trailer (STREAMING-UNSIGNED-PAYLOAD-TRAILER).
-	trailing := s.aws(func(o *s3.Options) { o.BaseEndpoint, o.HTTPClient = aws.String(secure.URL), secure.Client() })
+	trailing := s.aws(func(o *s3.Options) {
+		o.BaseEndpoint = aws.String(secure.URL)
+		o.HTTPClient = secure.Client()
+	})
 	_, err := client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("box")})
 	must.Succeed(t, err)
 	for _, size := range sizes {
@@ -337,7 +340,10 @@ func TestMinio(t *testing.T) {
 func TestAWSConfigurations(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
-	ctx, client, box, id := t.Context(), s.aws(), aws.String("box"), aws.String("all")
+	ctx := t.Context()
+	client := s.aws()
+	box := aws.String("box")
+	id := aws.String("all")
 	s.bucket("box")
 	filter := types.AnalyticsAndOperator{Prefix: aws.String("a/"),
 		Tags: []types.Tag{{Key: aws.String("team"), Value: aws.String("red")}}}

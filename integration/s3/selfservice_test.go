@@ -23,7 +23,8 @@ func TestIAMSignature(t *testing.T) {
 	s := newSite(t, 1, 1)
 	const form = "Action=CreateUser&Version=2010-05-08&UserName=one"
 	body, query := s.signedFor("iam", form), s.signedFor("iam", form)
-	body.body, query.target = strings.Replace(form, "one", "two", 1), "/?Path=%2Fx%2F"
+	body.body = strings.Replace(form, "one", "two", 1)
+	query.target = "/?Path=%2Fx%2F"
 	for _, c := range []struct {
 		ask
 		want string

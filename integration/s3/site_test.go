@@ -85,7 +85,8 @@ func joinSite(t testing.TB, dir string) *site {
 	t.Helper()
 	s := &site{t: t, cluster: &testcluster.Cluster{}}
 	c := daemon.Defaults()
-	c.Run, c.Log = dir+"/run", "error"
+	c.Run = dir + "/run"
+	c.Log = "error"
 	running, err := daemon.FindRunning(c, dir+"/s3")
 	must.Succeed(t, err)
 	s.topology = running.Topology

@@ -148,7 +148,8 @@ func spellings(a ask, bucket string) []ask {
 	all := []ask{a}
 	add := func(target, host string) {
 		b := a
-		b.target, b.host = target, cmp.Or(host, a.host)
+		b.target = target
+		b.host = cmp.Or(host, a.host)
 		all = append(all, b)
 	}
 	if rest, ok := strings.CutPrefix(a.target, "/-/"); ok {

@@ -126,9 +126,13 @@ func TestListObjectVersions(t *testing.T) {
 	history := map[string][]string{} // "kind id" of each version, newest first
 	newest := map[string]string{}    // id of the newest version with one
 	write := func(key string, remove bool) {
-		a, kind, status := ask{method: "PUT", target: "/box/" + key, body: key}, "V", 200
+		a := ask{method: "PUT", target: "/box/" + key, body: key}
+		kind := "V"
+		status := 200
 		if remove {
-			a, kind, status = ask{method: "DELETE", target: "/box/" + key}, "D", 204
+			a = ask{method: "DELETE", target: "/box/" + key}
+			kind = "D"
+			status = 204
 		}
 		id := s.want(status, "", a).header.Get("X-Amz-Version-Id")
 		if id == "" || id == "null" {

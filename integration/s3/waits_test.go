@@ -53,7 +53,8 @@ func TestWaitsOfLargeObjects(t *testing.T) {
 		part := string(clustertest.Content(1, 8<<20))
 		for _, header := range [][]string{nil, {"X-Amz-Server-Side-Encryption: AES256"}} {
 			created, _ := s.count("POST", "/slow/parts?uploads", "", header...)
-			upload, list := "/slow/parts?uploadId="+created.between("UploadId"), ""
+			upload := "/slow/parts?uploadId=" + created.between("UploadId")
+			list := ""
 			for n := 1; n <= 8; n++ {
 				a, waits := s.count("PUT", fmt.Sprintf("%s&partNumber=%d", upload, n), part)
 				if n > 1 && waits > 6 { // the first one creates pool files
@@ -112,7 +113,8 @@ func newSlowSite(t *testing.T, fuse bool) slowSite {
 		Object: func(o *objserver.Options) {
 			o.FS = mount
 			o.BufferBytes = 128 << 20
-			o.JanitorEvery, o.ScrubEvery = -1, -1
+			o.JanitorEvery = -1
+			o.ScrubEvery = -1
 		}})}
 	g, err := testgateway.New(s.topology, gateway.Options{Accounts: s.accounts})
 	must.Succeed(t, err)

@@ -41,7 +41,8 @@ func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request
 		a.host = who.ID.String() + "." + domain
 	} else if w.hosted && bucket != "" && bucket[0] != '?' {
 		name, query, sub := strings.Cut(bucket, "?")
-		a.host, a.target = name+"."+domain, "/"+rest
+		a.host = name + "." + domain
+		a.target = "/" + rest
 		if sub {
 			a.target = "/?" + query
 		}
@@ -52,7 +53,8 @@ func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request
 		w.signV2(req, who, at)
 	case w.presigned:
 		signer := v4.NewSigner(func(o *v4.SignerOptions) {
-			o.DisableURIPathEscaping, o.DisableHeaderHoisting = true, true
+			o.DisableURIPathEscaping = true
+			o.DisableHeaderHoisting = true
 		})
 		q := req.URL.Query()
 		q.Set("X-Amz-Expires", "60")

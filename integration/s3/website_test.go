@@ -35,7 +35,8 @@ func TestWebsiteLimits(t *testing.T) {
 	var gets, bytes int64
 	for _, i := range p.Items {
 		if i.Bucket == "box" && i.User == "" {
-			gets, bytes = gets+i.Get, bytes+i.BytesOut
+			gets += i.Get
+			bytes += i.BytesOut
 		}
 	}
 	if gets != 3 || bytes != 15 {

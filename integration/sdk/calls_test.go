@@ -72,7 +72,8 @@ func compareObjects(t *testing.T, p *pair, bucket string) {
 		got, err := p.ours.ListObjectVersions(ctx, bucket, key, 2)
 		want := like(t, err, p.sdk.ListObjectVersions,
 			&s3.ListObjectVersionsInput{Bucket: &bucket, Prefix: &key, MaxKeys: aws.Int32(2), EncodingType: "url"})
-		version, marker := want.Versions[0], want.DeleteMarkers[0]
+		version := want.Versions[0]
+		marker := want.DeleteMarkers[0]
 		same(t, "version", got.Versions[0], s3api.Version{Key: s3api.ListedKey(key), ID: *version.VersionId,
 			Modified: *version.LastModified, Size: *version.Size})
 		same(t, "marker", got.DeleteMarkers[0], s3api.Version{Key: s3api.ListedKey(key), ID: *marker.VersionId,

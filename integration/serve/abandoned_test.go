@@ -58,7 +58,8 @@ func TestAbandonedUploads(t *testing.T) {
 	key, value, _ := strings.Cut(advice[strings.LastIndexByte(advice, ' ')+1:], "=")
 	must.Get(discovery.PutSettings(fsys, discovery.Setting{Key: key, Value: value}))
 	rig.Wait.For(t, "the end of the uploads", func() error {
-		space, list := env.UsedSpace(t.Context()), send("GET", "/box?uploads", "")
+		space := env.UsedSpace(t.Context())
+		list := send("GET", "/box?uploads", "")
 		isListed := strings.Contains(list, "<UploadId>")
 		if isListed || space.Uploads == nil || *space.Uploads > 0 || len(space.Notices) > 0 {
 			return fmt.Errorf("the space is %+v, and the list %s", space, list)

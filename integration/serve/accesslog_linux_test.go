@@ -19,7 +19,8 @@ import (
 // objects of 4 KiB. They take turns, so that the noise of the machine meets both.
 func BenchmarkBoundAccessLog(b *testing.B) {
 	body := strings.Repeat("x", 4096)
-	without, with := rig.Today(b).NewStore(b).Serve(), rig.Today(b).NewStore(b).Serve("--access-log-size", "16MiB")
+	without := rig.Today(b).NewStore(b).Serve()
+	with := rig.Today(b).NewStore(b).Serve("--access-log-size", "16MiB")
 	for _, s := range []*rig.Store{without, with} {
 		s.Transport.MaxIdleConnsPerHost = loadClients
 		s.Put("/box", "")
@@ -29,13 +30,15 @@ func BenchmarkBoundAccessLog(b *testing.B) {
 		b.Run(q.Method, func(b *testing.B) {
 			var plain, logged time.Duration
 			for b.Loop() {
-				plain, logged = cpuTimeOf(b, without), cpuTimeOf(b, with)
+				plain = cpuTimeOf(b, without)
+				logged = cpuTimeOf(b, with)
 				for range loadRounds {
 					load(b, without, q)
 					load(b, with, q)
 				}
 				time.Sleep(time.Second) // the write of the last lines counts too
-				plain, logged = cpuTimeOf(b, without)-plain, cpuTimeOf(b, with)-logged
+				plain = cpuTimeOf(b, without) - plain
+				logged = cpuTimeOf(b, with) - logged
 			}
 			more := 100 * (float64(logged)/float64(plain) - 1)
 			each := float64(plain.Microseconds()) / (loadRounds * loadClients * requestsOfClient)
@@ -52,7 +55,8 @@ const loadRounds, loadClients, requestsOfClient = 20, 16, 100
 
 // load sends a request many times.
 func load(b *testing.B, s *rig.Store, q harness.Request) {
-	q.URL, q.Keys = s.Endpoint+"/box/photos/2026/beach.jpg", s.Keys
+	q.URL = s.Endpoint + "/box/photos/2026/beach.jpg"
+	q.Keys = s.Keys
 	q.Header = []string{"User-Agent: aws-sdk-go-v2/1.41.0 ua/2.1 os/linux lang/go#1.26 md/GOOS#linux api/s3#1.95.0 m/E"}
 	signed, err := q.Signed(b.Context())
 	must.Succeed(b, err)

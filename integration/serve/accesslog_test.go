@@ -25,7 +25,8 @@ func pastRequests(t *testing.T, s *rig.Store, flags ...string) (list []requests.
 	t.Helper()
 	cmd := s.Command("ostor", append([]string{"trace", "--json", "--since", "7d"}, flags...)...)
 	var out, errs strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("%v: %s", err, &errs)
 	}

@@ -116,7 +116,10 @@ func (p *process) topology() (*discovery.Topology, error) {
 		c := rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(id), Generation: uint64(o.Generation),
 			Dial: dial}
 		if p.w.holds() { // as in package daemon
-			c.DialTimeout, c.ReplyTimeout, c.IOTimeout, c.StreamTimeout = 2*unit, 5*unit, 5*unit, 5*unit
+			c.DialTimeout = 2 * unit
+			c.ReplyTimeout = 5 * unit
+			c.IOTimeout = 5 * unit
+			c.StreamTimeout = 5 * unit
 		}
 		return c
 	}

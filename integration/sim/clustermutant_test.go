@@ -91,7 +91,8 @@ func (m *mutantObjects) ReadObject(ctx context.Context, id cluster.ObjectID, off
 		if !ok {
 			return m.Server.ReadObject(ctx, id, offset, length, w)
 		}
-		id, offset = a.(alias).of, offset+a.(alias).offset
+		id = a.(alias).of
+		offset += a.(alias).offset
 	}
 }
 

@@ -32,7 +32,9 @@ type heardChange struct {
 }
 
 func (h *eventHistory) init() {
-	h.last, h.heard, h.requests = map[string]cluster.VersionID{}, map[heardChange]bool{}, map[string]bool{}
+	h.last = map[string]cluster.VersionID{}
+	h.heard = map[heardChange]bool{}
+	h.requests = map[string]bool{}
 	h.writes = map[string]string{}
 }
 
@@ -107,7 +109,8 @@ func (w *world) hear(bucket string, c *cluster.Change) error {
 	if last := h.last[key]; c.ID.Compare(last) < 0 {
 		w.violation("event %s of %s was heard after %s", c.ID, key, last)
 	}
-	h.heard[heardChange{key, c.ID}], h.last[key] = true, c.ID
+	h.heard[heardChange{key, c.ID}] = true
+	h.last[key] = c.ID
 	if note.RequestID != "" {
 		h.requests[note.RequestID] = true
 	}

@@ -56,7 +56,8 @@ func (h *history) done(op int, found int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.clock++
-	h.ops[op].ret, h.ops[op].found = h.clock, found
+	h.ops[op].ret = h.clock
+	h.ops[op].found = found
 }
 
 // fail records that there was no reply. void means that the operation cannot have had an effect.
@@ -70,7 +71,8 @@ func (h *history) fail(op int, void bool) {
 var register = porcupine.Model{
 	Init: func() any { return int64(0) },
 	Step: func(state, input, output any) (bool, any) {
-		in, found := input.(step), output.(int64)
+		in := input.(step)
+		found := output.(int64)
 		if (in.kind == opGet || in.kind == opSwap && found >= 0) && found != state.(int64) {
 			return false, state
 		}
@@ -125,16 +127,19 @@ func (h *history) check() (bad []string, unchecked int) {
 		var list []porcupine.Operation
 		for _, i := range ops {
 			o := h.ops[i]
-			ret, found := o.ret, o.found
+			ret := o.ret
+			found := o.found
 			if ret == math.MaxInt64 {
 				at, ok := seen[h.value(i)]
 				if o.kind == opErase { // nobody can see it
-					at, ok = math.MaxInt64, true
+					at = math.MaxInt64
+					ok = true
 				}
 				if o.void || o.kind == opGet || !ok {
 					continue
 				}
-				ret, found = at, -1
+				ret = at
+				found = -1
 			}
 			if ret < o.call {
 				return append(bad, fmt.Sprintf("key %d: value %d was seen before it was written", key, h.value(i))), 0
@@ -176,7 +181,8 @@ func zones(list []porcupine.Operation) string {
 	}
 	for i := range list {
 		o := &list[i]
-		in, found := o.Input.(step), o.Output.(int64)
+		in := o.Input.(step)
+		found := o.Output.(int64)
 		if in.kind != opGet {
 			add(in.value, o)
 		}

@@ -137,7 +137,8 @@ func (h *host) crash(d time.Duration) {
 	h.registerBoot()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.up, h.frozen = true, time.Time{}
+	h.up = true
+	h.frozen = time.Time{}
 	h.wakes = time.Time{}
 	h.w.logf("host %d is back, boot %d", h.id, h.boot)
 }
@@ -150,7 +151,8 @@ func (h *host) agent(ctx context.Context, s *service) {
 			continue
 		}
 		h.mu.Lock()
-		busy, up := h.procs[s] != nil, h.up
+		busy := h.procs[s] != nil
+		up := h.up
 		h.mu.Unlock()
 		if busy || !up {
 			continue
@@ -181,13 +183,15 @@ func (h *host) agent(ctx context.Context, s *service) {
 			often = 0
 			switch since := time.Since(time.Unix(0, s.suspected.Load())); {
 			case since < 7*unit/10:
-				want, silent = true, max(silent, 4*unit)
+				want = true
+				silent = max(silent, 4*unit)
 			case since > 14*unit:
 				often = 0.2
 			}
 		}
 		if !want && w.faulty() && w.chance(often) { // a false suspicion
-			want, silent = true, max(silent, 4*unit)
+			want = true
+			silent = max(silent, 4*unit)
 			s.suspected.Store(time.Now().UnixNano())
 			if w.hint != hintClaims && w.chance(0.4) { // the owner also stops when the claim lands
 				for _, p := range others {
@@ -273,7 +277,8 @@ func (h *host) start(ctx context.Context, s *service, silent time.Duration) {
 // pause is shorter than a renewal, about as long as a lease or a successor's wait, or much longer.
 func (w *world) pauseAll() {
 	limits := [...]time.Duration{0, 2 * unit, 6 * unit, 9 * unit, 12 * unit, 50 * unit}
-	i, stall := w.below(len(limits)-1), w.chance(0.5)
+	i := w.below(len(limits) - 1)
+	stall := w.chance(0.5)
 	d := min(limits[i]+w.duration(limits[i+1]-limits[i]), time.Until(w.end()))
 	w.logf("all hosts pause for %v (only their mounts: %t)", d, stall)
 	for _, h := range w.hosts {
@@ -362,7 +367,8 @@ func (w *world) inject() {
 			h.mu.Unlock()
 		})
 		every(50*unit, func() { // lose the mount, with or without the rest of the network
-			d, all := w.fault(25*unit), w.chance(0.5)
+			d := w.fault(25 * unit)
+			all := w.chance(0.5)
 			w.logf("host %d loses the mount for %v", h.id, d)
 			h.mu.Lock()
 			h.cut = time.Now().Add(d)
@@ -415,7 +421,8 @@ func (w *world) inject() {
 		w.n.full.Add(1)
 		w.storage.mu.Lock()
 		defer w.storage.mu.Unlock()
-		w.storage.full, w.storage.drops = time.Now().Add(d), drops
+		w.storage.full = time.Now().Add(d)
+		w.storage.drops = drops
 	})
 	every(30*unit, func() {
 		w.logf("the storage loses power")

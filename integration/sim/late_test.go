@@ -271,7 +271,8 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 
 				for _, keep := range []memfs.Keep{memfs.Nothing, memfs.Everything} { // power cuts
 					third := *s
-					third.mount, third.local = s.mount.CrashClone(keep), make(map[uint64]*memfs.FS)
+					third.mount = s.mount.CrashClone(keep)
+					third.local = make(map[uint64]*memfs.FS)
 					srv := third.mustStart(3, third.mount)
 					third.verify(srv, "after a power cut")
 					third.stop(srv)
@@ -290,7 +291,8 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 // It does so by waiting, by a proven exit and by a release.
 func TestWallClockJumps(t *testing.T) {
 	t.Parallel()
-	mount, local := memfs.New(), map[uint64]*memfs.FS{1: memfs.New(), 2: memfs.New()}
+	mount := memfs.New()
+	local := map[uint64]*memfs.FS{1: memfs.New(), 2: memfs.New()}
 	const dir = "services/0800000000000001"
 	if err := errors.Join(mount.MkdirAll(dir), mount.MkdirAll("control/hosts")); err != nil {
 		t.Fatal(err)

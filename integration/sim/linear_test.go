@@ -75,7 +75,8 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 				}
 			}
 			l.slots |= 1 << i
-			l.open[i], slot[e.o] = e.o, i
+			l.open[i] = e.o
+			slot[e.o] = i
 		default:
 			switch ok := l.settle(i); {
 			case !ok:
@@ -98,7 +99,8 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 func (l *linearizable) settle(i int) (ok bool) {
 	var kept []config
 	reached := make(map[place][]uint64)
-	work, tried := []config(nil), 0
+	work := []config(nil)
+	tried := 0
 	push := func(c config) {
 		p := place{c.state, c.done}
 		if !slices.ContainsFunc(reached[p], func(u uint64) bool { return u&^c.used == 0 }) {

@@ -196,9 +196,11 @@ func (m *procFS) Create(name string) (fsbackend.File, error) {
 	if w.hint == hintCuts {
 		often = 0.3
 	}
-	claim, lost := strings.HasSuffix(name, claimSuffix), ""
+	claim := strings.HasSuffix(name, claimSuffix)
+	lost := ""
 	if x := m.p.s.stoppedClaimer(); claim && x != nil && x.claim < name {
-		often, lost = 0.9, x.claim
+		often = 0.9
+		lost = x.claim
 	}
 	cut := claim && w.faulty() && w.chance(often)
 	if claim {
@@ -218,7 +220,8 @@ func (m *procFS) Create(name string) (fsbackend.File, error) {
 		if s := w.storage; err == nil {
 			s.next++
 			s.ids[name] = s.next
-			f.epoch, f.id = s.epoch, s.next
+			f.epoch = s.epoch
+			f.id = s.next
 			if claim {
 				m.p.inode = s.next
 			}
@@ -359,7 +362,8 @@ func (f *simFile) reopen() (err error) {
 		}
 		return err
 	}
-	f.under, f.epoch = h, s.epoch
+	f.under = h
+	f.epoch = s.epoch
 	return nil
 }
 
@@ -436,7 +440,8 @@ func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
 	}
 	land := func() error {
 		return f.at(func() error {
-			s, h := f.m.p.w.storage, f.m.p.h
+			s := f.m.p.w.storage
+			h := f.m.p.h
 			if err := s.room(f.name); err != nil {
 				return err
 			}

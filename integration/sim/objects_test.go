@@ -47,9 +47,12 @@ func (o *object) bytes() []byte {
 // cloneOf makes o a clone of a range of another object.
 func (o *object) cloneOf(w *world, from *object) {
 	size := len(from.bytes())
-	o.from, o.root, o.rootOffset = from.id, from.value, 0
+	o.from = from.id
+	o.root = from.value
+	o.rootOffset = 0
 	if from.root != 0 {
-		o.root, o.rootOffset = from.root, from.rootOffset
+		o.root = from.root
+		o.rootOffset = from.rootOffset
 	}
 	if w.chance(0.5) {
 		o.offset = w.below(size)

@@ -44,7 +44,8 @@ func (c *campaign) budget(t *testing.T, part int) *campaign {
 	default:
 		runs = 4
 	}
-	c.most, c.limit = max(runs/part, 1), time.Hour
+	c.most = max(runs/part, 1)
+	c.limit = time.Hour
 	return c
 }
 
@@ -112,7 +113,8 @@ func (c *campaign) one(t *testing.T, seed uint64) bool {
 		c.kinds[k] += n
 	}
 	if len(w.bad) > 0 && len(c.bad) == 0 {
-		c.seed, c.bad = seed, w.bad
+		c.seed = seed
+		c.bad = w.bad
 	}
 	return len(c.bad) == 0
 }

@@ -75,7 +75,8 @@ func countOne(ctx context.Context, t cluster.Topology, name string, change bool)
 	}
 	r, err := ns.GetRecord(ctx, name)
 	if errors.Is(err, fault.NotFound) {
-		r, err = cluster.Record{}, nil
+		r = cluster.Record{}
+		err = nil
 	}
 	if err != nil || !change {
 		return r.Epoch, false, err

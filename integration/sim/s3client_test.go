@@ -260,7 +260,8 @@ func (c *s3client) step() {
 		case hintConditions:
 			n = 26
 		case hintSleeps: // operations that depend on names only
-			key, n = c.rnd.IntN(plainKeys), [...]int{26, 34, 52}[c.rnd.IntN(3)]
+			key = c.rnd.IntN(plainKeys)
+			n = [...]int{26, 34, 52}[c.rnd.IntN(3)]
 		case hintDeletes:
 			n = 34
 		case hintCopies:
@@ -462,7 +463,8 @@ func (c *s3client) copy(from, to int) {
 	if seen <= 0 || from == to {
 		return
 	}
-	content, id := h.contentOf(seen), h.number()
+	content := h.contentOf(seen)
+	id := h.number()
 	written := content
 	var algorithm []string
 	if b := h.blobOf(seen); strings.HasSuffix(b.etag, "-1") || len(b.seeds) > 1 && c.rnd.IntN(2) == 0 {

@@ -94,8 +94,10 @@ type s3history struct {
 const emptyContent = -1 // the ETag of empty objects
 
 func (h *s3history) init() {
-	h.contents, h.blobs, h.etags, h.versions = map[int64]int64{}, map[int64]*blob{}, map[string]int64{},
-		map[int64]string{}
+	h.contents = map[int64]int64{}
+	h.blobs = map[int64]*blob{}
+	h.etags = map[string]int64{}
+	h.versions = map[int64]string{}
 	h.expiry = map[int64]time.Time{}
 	h.addBlob(emptyContent, &blob{})
 }
@@ -115,7 +117,8 @@ func (h *s3history) keepBlob(content int64, b *blob) int64 {
 	if known, ok := h.etags[b.etag]; ok {
 		return known
 	}
-	h.blobs[content], h.etags[b.etag] = b, content
+	h.blobs[content] = b
+	h.etags[b.etag] = content
 	return content
 }
 
@@ -170,7 +173,8 @@ func (h *s3history) begin(o s3op) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.clock++
-	o.call, o.ret = h.clock, math.MaxInt64
+	o.call = h.clock
+	o.ret = math.MaxInt64
 	h.ops = append(h.ops, o)
 	return len(h.ops) - 1
 }
@@ -179,7 +183,9 @@ func (h *s3history) done(i int, out int64, refused bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.clock++
-	h.ops[i].ret, h.ops[i].out, h.ops[i].refused = h.clock, out, refused
+	h.ops[i].ret = h.clock
+	h.ops[i].out = out
+	h.ops[i].refused = refused
 }
 
 // void records that an operation had no effect and has seen nothing.
@@ -201,7 +207,8 @@ func (h *s3history) saw(o s3op, call int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.clock++
-	o.call, o.ret = call, h.clock
+	o.call = call
+	o.ret = h.clock
 	h.ops = append(h.ops, o)
 }
 
@@ -316,9 +323,11 @@ func (h *s3history) check() (bad []string, unchecked int) {
 				}
 			}
 		}
-		step, initial := h.plain, any(int64(0))
+		step := h.plain
+		initial := any(int64(0))
 		if versioned(key) {
-			step, initial = h.versioned, ""
+			step = h.versioned
+			initial = ""
 		}
 		if v, _ := (&linearizable{step: step, lazy: true}).check(initial, ops); v == fits {
 			continue

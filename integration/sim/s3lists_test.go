@@ -28,7 +28,8 @@ func (c *s3client) list() {
 	delimiter := [...]string{"", "/"}[c.rnd.IntN(2)]
 	limit := [...]int{1000, 3, 5}[c.rnd.IntN(3)]
 	v2 := c.rnd.IntN(2) == 0
-	after, token := "", ""
+	after := ""
+	token := ""
 	for range allKeys + 2 {
 		q := url.Values{"max-keys": {fmt.Sprint(limit)}, "prefix": {prefix}, "delimiter": {delimiter}}
 		switch {
@@ -61,7 +62,8 @@ func (c *s3client) list() {
 			c.w.violation("list %s after %q: the page does not continue: %v", s3buckets[bucket], after, r)
 			return
 		}
-		after, token = last, p.NextContinuationToken
+		after = last
+		token = p.NextContinuationToken
 	}
 	c.w.violation("list %s: more pages than keys", s3buckets[bucket])
 }

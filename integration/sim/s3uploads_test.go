@@ -14,7 +14,8 @@ import (
 // multipart uploads an object in parts. It completes the upload or abandons it. Sometimes an abort,
 // another upload of a part, or a second completion runs at the same time.
 func (c *s3client) multipart(key int) {
-	w, h := c.w, &c.w.site.s3
+	w := c.w
+	h := &c.w.site.s3
 	id := h.number()
 	r := c.do("POST", keyName(key)+"?uploads=", nil, opHeader(id)...)
 	var made struct{ UploadId string }
@@ -30,7 +31,9 @@ func (c *s3client) multipart(key int) {
 	var sums []byte
 	var etags []string
 	for i, size := range sizes {
-		part, r, copied := &blob{seeds: []int64{h.number()}, sizes: []int{size}}, reply{}, false
+		part := &blob{seeds: []int64{h.number()}, sizes: []int{size}}
+		r := reply{}
+		copied := false
 		if i == len(sizes)-1 && c.rnd.IntN(2) == 0 { // only the last part may have any size
 			var from *blob
 			from, r, copied = c.copyPart(key, made.UploadId, i+1)
@@ -49,8 +52,10 @@ func (c *s3client) multipart(key int) {
 		} else if !strings.Contains(r.header.Get("Etag")+string(r.body), etag) {
 			w.violation("upload part to %s: want ETag %s: %v, %v", keyName(key), etag, r.header, r)
 		}
-		b.seeds, b.sizes = append(b.seeds, part.seeds...), append(b.sizes, part.sizes...)
-		sums, etags = append(sums, sum[:]...), append(etags, etag)
+		b.seeds = append(b.seeds, part.seeds...)
+		b.sizes = append(b.sizes, part.sizes...)
+		sums = append(sums, sum[:]...)
+		etags = append(etags, etag)
 	}
 	total := md5.Sum(sums)
 	b.etag = fmt.Sprintf("%s-%d", hex.EncodeToString(total[:]), len(sizes))
@@ -114,7 +119,8 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 	if b.size() == 0 {
 		return nil, r, false
 	}
-	piece, offset := c.rnd.IntN(len(b.seeds)), 0
+	piece := c.rnd.IntN(len(b.seeds))
+	offset := 0
 	for _, n := range b.sizes[:piece] {
 		offset += n
 	}

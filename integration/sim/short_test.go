@@ -79,7 +79,8 @@ func (h *host) evict(d time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.evicted = time.Now().Add(d)
-	h.cut, h.alone = h.evicted, h.evicted
+	h.cut = h.evicted
+	h.alone = h.evicted
 }
 
 // isEvicted reports whether the host is still cut off after an eviction.

@@ -143,9 +143,12 @@ func (l *lateNames) Guard(ctx context.Context, g cluster.Guard) error {
 func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	w := l.p.w
 	// The mutant does harm only if the bytes are gone and the gateway still waits, which is rare.
-	share, spread, aimed := 0.15, 6*unit, w.is(guardMadeAgain)
+	share := 0.15
+	spread := 6 * unit
+	aimed := w.is(guardMadeAgain)
 	if aimed {
-		share, spread = 0.5, unit/2
+		share = 0.5
+		spread = unit / 2
 	}
 	if !w.faulty() || !w.chance(share) {
 		return l.NameServer.CreateEntry(ctx, r)

@@ -30,7 +30,8 @@ func TestTakeoverTime(t *testing.T) {
 		{"process freezes for 40N", func(p *process) { p.freeze(long) }, 18 * unit},
 		{"host loses mount and network for 40N", func(p *process) {
 			p.h.mu.Lock()
-			p.h.cut, p.h.alone = time.Now().Add(long), time.Now().Add(long)
+			p.h.cut = time.Now().Add(long)
+			p.h.alone = time.Now().Add(long)
 			p.h.mu.Unlock()
 		}, 18 * unit},
 		{"storage loses power", func(p *process) { p.w.storage.powerCut(1) }, 18 * unit},
@@ -82,7 +83,8 @@ func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Dura
 		began := time.Now()
 		for last := began; time.Since(began) < 60*unit; time.Sleep(unit / 20) { // the longest gap after the fault
 			if a := acked(); a.After(last) {
-				took, last = max(took, a.Sub(last)), a
+				took = max(took, a.Sub(last))
+				last = a
 			} else {
 				took = max(took, time.Since(last))
 			}

@@ -118,19 +118,25 @@ func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
 		return s, fmt.Errorf("it has %d versions, want %d", n, len(s.versions))
 	}
 	s.versions = slices.Clone(s.versions)
-	versions, markers := e.Versions, e.Markers
+	versions := e.Versions
+	markers := e.Markers
 	for i := range s.versions {
 		v := &s.versions[i]
 		var id string
 		var latest bool
 		switch {
 		case v.marker && len(markers) > 0:
-			id, latest, markers = *markers[0].VersionId, *markers[0].IsLatest, markers[1:]
+			id = *markers[0].VersionId
+			latest = *markers[0].IsLatest
+			markers = markers[1:]
 		case !v.marker && len(versions) > 0:
 			if err := k.matchVersion(v, versions[0], read[0]); err != nil {
 				return s, fmt.Errorf("version %d: %w", i, err)
 			}
-			id, latest, versions, read = *versions[0].VersionId, *versions[0].IsLatest, versions[1:], read[1:]
+			id = *versions[0].VersionId
+			latest = *versions[0].IsLatest
+			versions = versions[1:]
+			read = read[1:]
 		default:
 			return s, errors.New("it has other delete markers")
 		}
@@ -223,7 +229,8 @@ func (c *client) tidy(ctx context.Context, k *key, e *harness.Entry, read []read
 		}
 		s = ch.next
 	}
-	k.past, k.safe = []spell{{s, period{0, forEver}}}, nil
+	k.past = []spell{{s, period{0, forEver}}}
+	k.safe = nil
 	return nil
 }
 

@@ -165,7 +165,8 @@ func (w *wholeBackups) restore(t *testing.T, p *point) {
 	store.Serve("--trusted-proxy", "127.0.0.0/8")
 	u.s3 = dial(store.Endpoint, store.Keys)
 	for i, c := range u.clients {
-		c.s3, c.keys = u.s3, p.keys[i]
+		c.s3 = u.s3
+		c.keys = p.keys[i]
 	}
 	u.checkBuckets(t)
 	u.completeUploads(t)

@@ -67,7 +67,8 @@ func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+"
 
 // note adds the ids of a reply to the newest version.
 func (s *state) note(id, etag *string) {
-	s.versions[0].id, s.versions[0].etag = aws.ToString(id), aws.ToString(etag)
+	s.versions[0].id = aws.ToString(id)
+	s.versions[0].etag = aws.ToString(etag)
 }
 
 func (c *client) putOf(ctx context.Context, k *key, s state, size int) change {

@@ -49,9 +49,11 @@ func backupsOfRelease(s *store) {
 		}
 	}
 	s.record()
-	format, catalogs := 1, facts{}
+	format := 1
+	catalogs := facts{}
 	if s.has("0.4.0") {
-		format, catalogs = 2, s.catalogs(archives)
+		format = 2
+		catalogs = s.catalogs(archives)
 	}
 	for _, a := range archives {
 		a.hasFormat(format)

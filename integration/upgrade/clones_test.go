@@ -15,7 +15,8 @@ import (
 // copies, repair them again by these sources, and never take the hollow block for the object.
 func TestClonesOfReleases(t *testing.T) {
 	eachRelease(t, "0.5.0", func(s *store) {
-		h, a := &serve{}, archive{store: s, name: "backups"}
+		h := &serve{}
+		a := archive{store: s, name: "backups"}
 		h.create(s)
 		h.start(s)
 		c := s.client("clones").manager().create()

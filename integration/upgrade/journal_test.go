@@ -21,7 +21,8 @@ func TestJournalsOfReleases(t *testing.T) {
 		s.host = &serve{}
 		s.host.create(s)
 		s.host.start(s)
-		a, c := archive{store: s, name: "backups"}, s.client("journal").manager().create()
+		a := archive{store: s, name: "backups"}
+		c := s.client("journal").manager().create()
 		keys := []string{"same"}
 		for _, r := range []round{inTree, inLog} {
 			keys = append(keys, "changed-"+string(r), "deleted-"+string(r))

@@ -47,7 +47,8 @@ func quotas(c client) func() {
 	c.put("key", content("new", 4000))
 	c.delete("marked")
 	c.begin("upload").add(1, content("part", 5000))
-	owner, bucket := api+"/users/"+c.user.id, api+"/buckets/"+c.bucket
+	owner := api + "/users/" + c.user.id
+	bucket := api + "/buckets/" + c.bucket
 	c.manager().do(200, "PATCH "+owner, `{"limits":{"quotaBytes":20000,"get":1001,"put":1002}}`)
 	c.manager().do(200, "PATCH "+bucket, `{"limits":{"quotaBytes":30000,"list":1003,"delete":1004}}`)
 	c.manager().put("/?ostor-limits&bandwidth&out=100000&bucket="+c.bucket, "")

@@ -23,7 +23,8 @@ func (s *store) settleTickets() {
 	s.useRelease()
 	defer s.useToday()
 	config := daemon.Defaults()
-	config.Local, config.Run = s.rig.LocalDir, s.rig.RunDir
+	config.Local = s.rig.LocalDir
+	config.Run = s.rig.RunDir
 	env, err := daemon.OpenEnv(config, s.mount(), slog.New(slog.DiscardHandler))
 	must.Succeed(s.T, err)
 	settled := 0

@@ -20,7 +20,8 @@ import (
 // read the new block without that backup, keep the record of the repair, and add their own.
 func TestRepairsOfReleases(t *testing.T) {
 	eachRelease(t, "0.4.0", func(s *store) {
-		h, a := &serve{}, archive{store: s, name: "backups"}
+		h := &serve{}
+		a := archive{store: s, name: "backups"}
 		startWithBackups := func() { h.startWith(s, "--backup-dir", s.path(a.name)) }
 		h.create(s)
 		h.start(s)

@@ -26,7 +26,8 @@ func TestReplicasOfReleases(t *testing.T) {
 	eachRelease(t, "0.2.0", func(s *store) {
 		other := newStore(s.T, unreleased)
 		old, now := startReplicating(s), startReplicating(other)
-		toOld, toNow := now.replicateTo(old), old.replicateTo(now)
+		toOld := now.replicateTo(old)
+		toNow := old.replicateTo(now)
 
 		old.put("key", "first")
 		old.delete("key")
@@ -102,7 +103,8 @@ type link struct {
 func (c client) replicateTo(to client) *link {
 	l := &link{}
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { // the signed host stays
-		r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(to.store.url(), "http://")
+		r.Out.URL.Scheme = "http"
+		r.Out.URL.Host = strings.TrimPrefix(to.store.url(), "http://")
 	}}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("X-Ostor-Replica") != "" && r.URL.RawQuery == "" {

@@ -35,7 +35,8 @@ func signOn(c client) func() {
 	person := func(subject, name, team string) claims {
 		return claims{"sub": subject + " of " + c.name(), "preferred_username": name, "team": team}
 	}
-	alice, left := c.signOn(200, person("1", "alice", c.name())), c.signOn(200, person("1", "alice", c.name()))
+	alice := c.signOn(200, person("1", "alice", c.name()))
+	left := c.signOn(200, person("1", "alice", c.name()))
 	left.do(303, "POST /logout", "")
 	carol := c.signOn(200, person("2", "carol", c.name()))
 	keyOfAlice, keyOfCarol := c.keyOf("alice"), c.keyOf("carol")

@@ -49,7 +49,8 @@ func (c client) newKey(u user) user {
 	c.Helper()
 	var made struct{ AWSAccessKeyID, AWSSecretAccessKey string }
 	c.decode(c.manage("gen-access-key", "--json", "-e", u.email), &made)
-	u.accessKey, u.secretKey = made.AWSAccessKeyID, made.AWSSecretAccessKey
+	u.accessKey = made.AWSAccessKeyID
+	u.secretKey = made.AWSSecretAccessKey
 	return u
 }
 
@@ -64,7 +65,9 @@ func firstUser(c client) func() {
 }
 
 func users(c client) func() {
-	revoked, disabled, removed := c.newUser("keys"), c.newUser("disabled"), c.newUser("removed")
+	revoked := c.newUser("keys")
+	disabled := c.newUser("disabled")
+	removed := c.newUser("removed")
 	system := c.newUser("system", "--system")
 	second := c.newKey(revoked)
 	c.manage("revoke-access-key", "-e", revoked.email, "-k", revoked.accessKey)
@@ -126,7 +129,8 @@ func teams(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
 	member := c.as(c.newUser("member", "--owner", c.user.email))
-	path, group := api+"/users/"+member.user.id, api+"/groups/"+c.name()
+	path := api + "/users/" + member.user.id
+	group := api + "/groups/" + c.name()
 	c.manager().put(group, `{"policy":`+readOnly+`}`)
 	c.manage("join-group", "-g", c.name(), "-e", member.user.email)
 	c.manager().do(200, "PATCH "+path,
@@ -173,7 +177,8 @@ func temporaryKeys(c client) func() {
 		"--claim", "sub=a")
 	_, role, _ := strings.Cut(c.manage("add-trust", "-e", c.user.email, "--user", guest.user.email), "RoleArn: ")
 	assume := "Action=AssumeRole&RoleSessionName=test&RoleArn=" + url.QueryEscape(strings.TrimSpace(role))
-	own, reader := c.session("Action=GetSessionToken"), guest.session(assume+"&Policy="+url.QueryEscape(readOnly))
+	own := c.session("Action=GetSessionToken")
+	reader := guest.session(assume + "&Policy=" + url.QueryEscape(readOnly))
 	own.askAll("")
 	reader.askAll("")
 	c.manager().askAll(api + "/users/" + c.user.id)

@@ -31,7 +31,8 @@ func RunCombined(t T, cmd *exec.Cmd) string {
 // has the command line and both outputs.
 func Output(cmd *exec.Cmd) (string, error) {
 	var stdout, stderr strings.Builder
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	err := cmd.Run()
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s%s", cmd, err, &stdout, &stderr)

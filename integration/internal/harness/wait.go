@@ -55,7 +55,8 @@ func (w Wait) For(t T, what string, try func() error) {
 // is used up, or ctx ends. The last try begins after the timeout has ended: on a busy machine, the
 // result of an earlier one can be many seconds old.
 func (w Wait) Retry(ctx context.Context, try func() error) error {
-	end, isLast := time.Now().Add(w.Timeout), w.Timeout <= 0
+	end := time.Now().Add(w.Timeout)
+	isLast := w.Timeout <= 0
 	for rest := w.Pause / 8; ; rest = min(2*rest, w.Pause) {
 		err := try()
 		if err == nil || IsFinal(err) || isLast || pause.For(ctx, rest) != nil {

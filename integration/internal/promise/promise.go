@@ -67,7 +67,8 @@ func Table(t *testing.T, name string, rows []Row) {
 	t.Helper()
 	cells := [][]string{{"fault", "status", "id", "it says", "within", "alert"}}
 	for _, r := range rows {
-		state, alert := string(r.State), "none"
+		state := string(r.State)
+		alert := "none"
 		if r.State == Well {
 			state = "recovers by itself"
 		}

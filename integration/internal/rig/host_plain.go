@@ -75,7 +75,8 @@ func (p *PlainHost) startAgent() {
 		script = fmt.Sprintf(supervise, p.agentCommand())
 	}
 	cmd := p.Shell("exec 2>&1\n" + script)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	p.Agent, err = harness.Launch(cmd)
 	must.Succeed(p.t, err)
 }

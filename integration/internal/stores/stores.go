@@ -25,7 +25,8 @@ type Site struct {
 // Command returns a command that runs in s.Dir, without the environment of this program.
 func (s Site) Command(ctx context.Context, env []string, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Env = s.Dir, append(env, "PATH=/usr/bin:/bin", "HOME="+s.Dir, "TMPDIR="+s.Dir)
+	cmd.Dir = s.Dir
+	cmd.Env = append(env, "PATH=/usr/bin:/bin", "HOME="+s.Dir, "TMPDIR="+s.Dir)
 	return harness.EndWithParent(cmd, syscall.SIGKILL)
 }
 

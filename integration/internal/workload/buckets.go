@@ -14,14 +14,16 @@ import (
 // bucketSteps returns the step of a client that takes one bucket after the other through its life.
 // It keeps to one gateway, because the others may cache a bucket. After an error it begins anew.
 func (r *Run) bucketSteps(ctx context.Context, gateway int) func(*client) error {
-	made, next := 0, 0
+	made := 0
+	next := 0
 	return func(c *client) error {
 		name := fmt.Sprintf("%s%d-%d", r.prefix, gateway, made)
 		life := c.bucketLife(ctx, name)
 		err := c.send("the bucket "+name, life[next])
 		next++
 		if err != nil || next == len(life) {
-			made, next = made+1, 0
+			made++
+			next = 0
 		}
 		return err
 	}

@@ -202,7 +202,8 @@ func (c *client) putParts(ctx context.Context, o object, s step) error {
 	in.IfMatch, in.IfNoneMatch = s.conditions()
 	var sums []byte
 	for i, part := range parts {
-		number, sum := int32(i+1), md5.Sum(part)
+		number := int32(i + 1)
+		sum := md5.Sum(part)
 		if err := c.send("a part of "+o.String(), func() error {
 			_, err := c.s3.UploadPart(ctx, &awss3.UploadPartInput{Bucket: &o.bucket, Key: &o.key, UploadId: id,
 				PartNumber: &number, Body: bytes.NewReader(part)})

@@ -198,9 +198,11 @@ func (h *history) judgeKey(o object, r *register, versions map[string]harness.Li
 
 // explains reports whether each acknowledged change has made one version, and others at most one.
 func (r *register) explains(e *harness.Entry) bool {
-	ids, values := map[string]bool{}, map[string]bool{}
+	ids := map[string]bool{}
+	values := map[string]bool{}
 	for _, v := range e.Versions {
-		ids[*v.VersionId], values[*v.ETag] = true, true
+		ids[*v.VersionId] = true
+		values[*v.ETag] = true
 	}
 	for _, m := range e.Markers {
 		ids[*m.VersionId] = true

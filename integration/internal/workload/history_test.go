@@ -21,8 +21,12 @@ func TestModel(t *testing.T) {
 	saw := func(at int64, value string) porcupine.Operation {
 		return change(at, at+1, step{read, value, ""}, done)
 	}
-	putA, putB, remove := step{put, "a", ""}, step{put, "b", ""}, step{put, "", ""}
-	createA, createB, swap := step{putIf, "a", ""}, step{putIf, "b", ""}, step{putIf, "c", "a"}
+	putA := step{put, "a", ""}
+	putB := step{put, "b", ""}
+	remove := step{put, "", ""}
+	createA := step{putIf, "a", ""}
+	createB := step{putIf, "b", ""}
+	swap := step{putIf, "c", "a"}
 	const never = math.MaxInt64
 	for name, tc := range map[string]struct {
 		history operations
@@ -64,7 +68,9 @@ func TestVersions(t *testing.T) {
 		"no answer, one version": {map[string]string{"1": "a", "3": "b"}, []string{"2"}, true, true},
 		"the same bytes twice":   {map[string]string{"1": "a", "3": "a"}, []string{"2"}, true, false},
 	} {
-		h, o, listing := newHistory(), object{"versions", "key"}, harness.Listing{}
+		h := newHistory()
+		o := object{"versions", "key"}
+		listing := harness.Listing{}
 		h.changed(o, h.now(), step{put, "a", ""}, done, new("1"))
 		h.changed(o, h.now(), step{put, "", ""}, done, new("2"))
 		if tc.unanswered {
@@ -85,7 +91,8 @@ func TestVersions(t *testing.T) {
 
 func TestWrongBytes(t *testing.T) {
 	t.Parallel()
-	h, o := newHistory(), object{Bucket, "key"}
+	h := newHistory()
+	o := object{Bucket, "key"}
 	h.offer(o, "a", md5.Sum([]byte("a")))
 	h.compare(o, "a", md5.Sum([]byte("a")))
 	h.compare(o, "a", md5.Sum([]byte("b")))

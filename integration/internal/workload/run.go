@@ -53,9 +53,11 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 	}
 	var survivors []int
 	for g := range w.gateways {
-		ctx, group := ctx, &r.working
+		ctx := ctx
+		group := &r.working
 		if slices.Contains(doomed, g) {
-			ctx, group = doomedCtx, &r.doomed
+			ctx = doomedCtx
+			group = &r.doomed
 		}
 		begin := func(step func(c *client) error) {
 			c, hasBegun := newClient(g), func() {} // a doomed gateway may be frozen already
@@ -80,7 +82,8 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 		w.uploads++
 	}
 	for i := range transfers {
-		up, down := newClient(survivors[i%len(survivors)]), newClient(survivors[(i+1)%len(survivors)])
+		up := newClient(survivors[i%len(survivors)])
+		down := newClient(survivors[(i+1)%len(survivors)])
 		run := w.uploads
 		begun.Add(2)
 		r.working.Go(func() { up.uploadSlowly(ctx, largeKey(i, run), i%2 == 1, begun.Done) })
