@@ -129,7 +129,8 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err != nil {
 		return Report{}, err
 	}
-	r.report.Repository, r.report.KeepsAll = b.repo.ID(), keepSince.IsZero()
+	r.report.Repository = b.repo.ID()
+	r.report.KeepsAll = keepSince.IsZero()
 	UseStore(b.repo, b.Env.Path)
 	UseHost(b.repo, b.Env.Config)
 	if err := forgetBegunPlaces(b.Env.FS); err != nil {
@@ -155,7 +156,8 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 		r.note("%v", warning)
 	}
 	readNow, writtenNow := b.repo.Traffic()
-	r.report.Read, r.report.Written = r.read.Load()+readNow-read, writtenNow-written
+	r.report.Read = r.read.Load() + readNow - read
+	r.report.Written = writtenNow - written
 	return r.report, err
 }
 
@@ -168,7 +170,8 @@ func (b *Backup) closeAfter(err error) {
 	if errors.Is(err, repository.ErrGone) || errors.Is(err, fault.Exists) || errors.Is(err, fault.Denied) ||
 		b.repo.Local.Err() != nil {
 		b.repo.Close()
-		b.repo, b.pruned = nil, time.Time{}
+		b.repo = nil
+		b.pruned = time.Time{}
 	}
 }
 
@@ -282,11 +285,13 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 
 // finish records a new snapshot, removes the old ones if that is due, and ends the writer.
 func (r *run) finish(ctx context.Context, snap *repository.Snapshot, keepSince time.Time) error {
-	r.report.Snapshot, r.NewRepository = snap, false
+	r.report.Snapshot = snap
+	r.NewRepository = false
 	r.recordSnapshot(snap)
 	var pruning error
 	if r.pruneDue(keepSince) {
-		pruning, r.pruned = r.prune(ctx, keepSince), time.Now()
+		pruning = r.prune(ctx, keepSince)
+		r.pruned = time.Now()
 		if err := r.confirm(ctx, snap); errors.Is(err, errSpoiled) { // a prune can take long
 			r.report.Snapshot = nil
 			return err

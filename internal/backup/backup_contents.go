@@ -137,7 +137,8 @@ func (c *copier) passOn(leave int) error {
 		if c.ctx.Err() != nil {
 			break
 		}
-		c.waiting, c.waitingBytes = c.waiting[1:], c.waitingBytes-j.bytes()
+		c.waiting = c.waiting[1:]
+		c.waitingBytes -= j.bytes()
 		if err := c.done(j.entry, j.item); err != nil {
 			c.fail(err)
 		}
@@ -187,7 +188,8 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 	filled := c.readTogether(missing, rest)
 	for _, t := range missing {
 		data := rest[:t.bytesOf(t.first, t.end)]
-		rest, filled = rest[len(data):], filled-len(data)
+		rest = rest[len(data):]
+		filled -= len(data)
 		if err := c.store(t, data, filled >= 0); err != nil && !errors.Is(err, errLost) {
 			return err
 		}
@@ -249,7 +251,8 @@ func (c *copier) readTogether(batch []task, p []byte) int {
 func (c *copier) store(t task, data []byte, filled bool) (err error) {
 	named := checksumOf(t.job.item)
 	if t.link.Embedded() {
-		data, t.checked = t.job.item.Data, true
+		data = t.job.item.Data
+		t.checked = true
 		if !named.allows(data) {
 			return errLost
 		}

@@ -40,11 +40,13 @@ func (w interruptedWorld) Write(ctx context.Context, name string, data []byte) (
 // interruptBackup leaves the packs of a backup without a snapshot, as a kill does.
 func (s *store) interruptBackup(w *world) {
 	s.Helper()
-	s.Backend, s.repo = interruptedWorld{world: w, err: fault.New(fault.Unavailable, "killed")}, nil
+	s.Backend = interruptedWorld{world: w, err: fault.New(fault.Unavailable, "killed")}
+	s.repo = nil
 	if _, err := s.Backup.Run(s.Context(), time.Time{}); err == nil {
 		s.Fatal("the backup was not interrupted")
 	}
-	s.Backend, s.repo = w, nil
+	s.Backend = w
+	s.repo = nil
 }
 
 // packs returns the names of all packs.
@@ -177,7 +179,8 @@ func TestSnapshotThatLandsLateHasItsPacks(t *testing.T) {
 	s.backup()
 	s.do("PUT bucket/a", padded(2))
 	var land func()
-	s.Backend, s.repo = interruptedWorld{w, fault.New(fault.NoSpace, "full"), &land}, nil
+	s.Backend = interruptedWorld{w, fault.New(fault.NoSpace, "full"), &land}
+	s.repo = nil
 	if _, err := s.Backup.Run(t.Context(), time.Time{}); !isFull(err) {
 		t.Fatalf("the backup returns %v", err)
 	}

@@ -36,16 +36,20 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 		if err != nil {
 			return at, err
 		}
-		changes, v.Marks, snapshot.Changed = append(changes, added), p.first.marks(), snapshot.Changed+p.changed
+		changes = append(changes, added)
+		v.Marks = p.first.marks()
+		snapshot.Changed += p.changed
 		if p.exact {
-			snapshot.Lost, r.report.Lost = snapshot.Lost+p.lostCount, append(r.report.Lost, p.lost...)
+			snapshot.Lost += p.lostCount
+			r.report.Lost = append(r.report.Lost, p.lost...)
 			for _, class := range p.first.desc.Classes {
 				v.ObjectServers[class.Class] = len(class.Servers)
 			}
 			// Without a parent, nobody reads Tree.Added. Merging all passes for it would write each
 			// name a second time.
 			if snapshot.Parent == "" && n > 0 && changes[0].Bytes > 0 {
-				v.Tree, changes = repository.Tree{Runs: changes[:1]}, changes[1:]
+				v.Tree = repository.Tree{Runs: changes[:1]}
+				changes = changes[1:]
 			}
 			v.Tree, err = r.writer.Extend(ctx, v.Tree, changes...)
 			return p.first.time, err

@@ -77,7 +77,8 @@ func (r *run) repair(ctx context.Context) (healed bool, err error) {
 	if err != nil || done.After == nil {
 		return false, err
 	}
-	r.found, r.report.Healed = done.After, r.report.Healed+done.Entries
+	r.found = done.After
+	r.report.Healed += done.Entries
 	if !done.After.Restorable() {
 		r.note("earlier backups have damage that the store cannot heal: ostor backup --verify lists it")
 	} else if !done.Before.Clean() || done.Before.Single {

@@ -86,7 +86,9 @@ func (s *store) serve() *store {
 
 func (s *store) start() {
 	server, endpoint, keys := StartStore(s.Context(), s.Env.Path, &s.Env.Config)
-	s.server, s.keys, s.client = server, keys, &s3client.Client{Endpoint: *must.Get(url.Parse(endpoint)),
+	s.server = server
+	s.keys = keys
+	s.client = &s3client.Client{Endpoint: *must.Get(url.Parse(endpoint)),
 		Send: http.DefaultTransport.RoundTrip, Keys: s3client.Static(keys)}
 }
 
@@ -171,7 +173,8 @@ func TestOneMoment(t *testing.T) {
 	writer.Wait()
 	r := restoreOf(t, s.Backend, "")
 	for r.At = range begun {
-		back, numbers := restored(t, r), []int{}
+		back := restored(t, r)
+		numbers := []int{}
 		for n := range buckets {
 			numbers = append(numbers, must.Get(strconv.Atoi(strings.TrimSpace(back.do(fmt.Sprintf("GET bucket%d/n", n),
 				"")))))
@@ -221,7 +224,8 @@ func TestFirstBackupWritesNamesOnce(t *testing.T) {
 	}
 	// The first pass has taken its cut when it asks for an object server.
 	change := sync.OnceFunc(func() { s.do("DELETE bucket/0", "") })
-	s.cutAge, s.opened = 20*time.Microsecond, func(v *volume) { v.objects = hookedServers{v.objects, change} }
+	s.cutAge = 20 * time.Microsecond
+	s.opened = func(v *volume) { v.objects = hookedServers{v.objects, change} }
 	if runs := s.backup().Snapshot.Volumes[0].Tree.Runs; len(runs) != 2 {
 		t.Errorf("the passes have become the runs %v", runs)
 	}
@@ -250,7 +254,8 @@ func (s *store) spoilIndex(choose func(n int) int) {
 
 func TestDamagedIndexIsBuiltAgain(t *testing.T) {
 	t.Parallel()
-	s, body := serve(t, t.TempDir()), strings.Repeat(padded(1), 100)
+	s := serve(t, t.TempDir())
+	body := strings.Repeat(padded(1), 100)
 	s.do("PUT bucket", "")
 	s.do("PUT bucket/a", body)
 	s.backup()
@@ -351,7 +356,8 @@ func TestGolden(t *testing.T) {
 		if parts := s.do("GET bucket/unfinished?uploadId="+id, ""); !strings.Contains(parts, "<Size>3000<") {
 			t.Errorf("the unfinished upload has %s", parts)
 		}
-		s.Backend, s.Passphrase = backend.Dir(dir), passphrase
+		s.Backend = backend.Dir(dir)
+		s.Passphrase = passphrase
 		before := must.Get(s.Backend.List(t.Context(), "contents"))
 		s.backup()
 		if len(must.Get(s.Backend.List(t.Context(), "contents"))) != len(before) {

@@ -42,7 +42,8 @@ func objectsOf(it *nameserver.Item, blobs []repository.Blob) (all []object, err 
 		if size <= 0 || n > len(blobs) {
 			return nil, fault.New(fault.Corrupt, "the backup of %q has too few contents", it.Entry.Key)
 		}
-		all, blobs = append(all, object{link, size, blobs[:n]}), blobs[n:]
+		all = append(all, object{link, size, blobs[:n]})
+		blobs = blobs[n:]
 	}
 	return all, nil
 }
@@ -81,7 +82,8 @@ func (v *volume) lookup(ctx context.Context, q cluster.LookupRequest) (it *names
 		if len(parts) == 0 {
 			break
 		}
-		it.Parts, offset = append(it.Parts, parts...), parts[len(parts)-1].Offset+parts[len(parts)-1].Size
+		it.Parts = append(it.Parts, parts...)
+		offset = parts[len(parts)-1].Offset + parts[len(parts)-1].Size
 	}
 	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.NoBucket {
 		return nil, nil

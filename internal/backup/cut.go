@@ -116,7 +116,8 @@ func (c *cut) take(ctx context.Context, v *volume, since marks, limit time.Durat
 	for _, step := range [...]cluster.CutStep{cluster.CutOpen, cluster.CutPause, cluster.CutTake} {
 		err := c.all(func(s *cutServer) error {
 			r, err := s.Cut(ctx, cluster.CutRequest{ID: c.id, Step: step, Pause: limit, Since: since[s.id]})
-			s.taken, s.requests = r.Taken, r.Requests
+			s.taken = r.Taken
+			s.requests = r.Requests
 			return err
 		})
 		if err != nil {
@@ -239,7 +240,8 @@ func (s *cutServer) entries(ctx context.Context, r cluster.ReadCutRequest) repos
 	var page cluster.CutPage
 	var err error
 	ctx, cancel := context.WithCancel(ctx)
-	read, stopRenewals := func() { page, err = s.ReadCut(ctx, r) }, s.stop
+	read := func() { page, err = s.ReadCut(ctx, r) }
+	stopRenewals := s.stop
 	s.stop = func() {
 		cancel()
 		reading.Wait()
@@ -254,7 +256,9 @@ func (s *cutServer) entries(ctx context.Context, r cluster.ReadCutRequest) repos
 			if !more || err != nil {
 				return nil, s.explain(err)
 			}
-			items, r.After, more = page.Items, page.Next, page.Next != nil
+			items = page.Items
+			r.After = page.Next
+			more = page.Next != nil
 			if more {
 				reading.Go(read)
 			}

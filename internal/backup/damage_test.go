@@ -26,8 +26,10 @@ import (
 // inWorld gives a store with the bucket "bucket" a backend with faults.
 func inWorld(t *testing.T) (*store, *world) {
 	t.Parallel()
-	s, w := serve(t, t.TempDir()), newWorld(1)
-	s.Backend, s.opened = w, w.connect
+	s := serve(t, t.TempDir())
+	w := newWorld(1)
+	s.Backend = w
+	s.opened = w.connect
 	s.do("PUT bucket", "")
 	return s, w
 }
@@ -200,12 +202,14 @@ func TestEmptiedDirectory(t *testing.T) {
 	must.Get(identify(s.Env.FS))
 	must.Do(daemon.RememberBackupDir(s.Env.Config, s.Backend.String()))
 	s.refuses("--new-repository")
-	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	dir := t.TempDir()
+	link := filepath.Join(t.TempDir(), "link")
 	s.Backend = backend.Dir(dir)
 	s.backup()
 
 	// From then on the store knows its backends, also after a restore, and by any path.
-	s.Backend, s.repo = backend.Dir(t.TempDir()), nil
+	s.Backend = backend.Dir(t.TempDir())
+	s.repo = nil
 	s.backup()
 	s = restored(t, restoreOf(t, s.Backend, ""))
 	must.Do(errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700), os.Symlink(dir, link)))
@@ -226,7 +230,8 @@ func TestFullRepositoryKeepsTheLastWholeBackup(t *testing.T) {
 			s.do("PUT bucket/a", padded(1))
 			s.backup()
 			s.do("PUT bucket/a", padded(2))
-			whole, older := s.backup().Snapshot.Name, maps.Clone(w.files)
+			whole := s.backup().Snapshot.Name
+			older := maps.Clone(w.files)
 			s.do("PUT bucket/a", padded(3))
 			s.backup()
 			for _, name := range w.below(dir) {
@@ -325,7 +330,8 @@ func TestArchivedContents(t *testing.T) {
 	s, w := inWorld(t)
 	s.do("PUT bucket/a", padded(1))
 	s.backup()
-	s.Backend, s.repo = archivedBackend{w}, nil
+	s.Backend = archivedBackend{w}
+	s.repo = nil
 	s.refuses("lifecycle rules")
 	if _, err := s.repo.Verify(t.Context(), 0, func(int64) {}); !errors.Is(err, backend.ErrArchived) {
 		t.Errorf("a verification of no sample returns %v", err)

@@ -92,7 +92,8 @@ func judge(ctx context.Context, repo *repository.Repository, e *repository.Entry
 	for i := range parts {
 		var blobs []repository.Blob
 		for range parts[i].Objects {
-			blobs, objects = append(blobs, objects[0].blobs...), objects[1:]
+			blobs = append(blobs, objects[0].blobs...)
+			objects = objects[1:]
 		}
 		d := digestOf(parts[i].Checksum, parts[i].ETag)
 		if it.Entry.Encrypted {

@@ -56,7 +56,10 @@ func (w *world) during(ctx context.Context, f faults, command func(context.Conte
 	set := func(f faults) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.faults, w.kill, w.killed, w.away = f, kill, false, false
+		w.faults = f
+		w.kill = kill
+		w.killed = false
+		w.away = false
 		w.clock += int64(5 * time.Minute) // so the pin of a killed reader is stale for the next command
 	}
 	set(f)
@@ -178,7 +181,9 @@ func (w *world) spoil(silent bool) (what string) {
 	}
 	slices.SortFunc(names, func(a, b string) int { return int(w.files[b].touched - w.files[a].touched) })
 	chosen := names[w.rand.IntN(1+w.rand.IntN(len(names)))]
-	stem, how, all := chosen[:strings.LastIndexByte(chosen, '.')], w.rand.IntN(3), w.happens(.6)
+	stem := chosen[:strings.LastIndexByte(chosen, '.')]
+	how := w.rand.IntN(3)
+	all := w.happens(.6)
 	for _, name := range names {
 		if name != chosen && (!all || !strings.HasPrefix(name, stem)) {
 			continue
@@ -204,7 +209,8 @@ func (w *world) spoil(silent bool) (what string) {
 func (w *world) connect(v *volume) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	v.objects, v.grace = (faultyServers{w, v.Topology}), 0
+	v.objects = (faultyServers{w, v.Topology})
+	v.grace = 0
 	if w.awayAt > 0 {
 		v.patience = 100 * time.Millisecond
 	}

@@ -66,7 +66,8 @@ func (r *run) tryFiles(ctx context.Context, base repository.Tree) (t repository.
 	slices.Sort(names)
 	next := repository.Pairs(r.repo.Entries(ctx, base.Runs, nil), func() (e *repository.Entry, _ error) {
 		if len(names) > 0 {
-			e, names = &repository.Entry{Key: []byte(names[0])}, names[1:]
+			e = &repository.Entry{Key: []byte(names[0])}
+			names = names[1:]
 		}
 		return e, nil
 	})
@@ -179,7 +180,8 @@ func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error 
 		} else if ref, err = r.writer.PutNames(piece); err != nil {
 			return err
 		}
-		now.Value, now.Blobs = append(now.Value, sum[:]...), append(now.Blobs, repository.Blob{Ref: ref})
+		now.Value = append(now.Value, sum[:]...)
+		now.Blobs = append(now.Blobs, repository.Blob{Ref: ref})
 	}
 	return nil
 }

@@ -116,7 +116,8 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	}
 	v, err := f.newView(ctx)
 	if err != nil && ctx.Err() == nil {
-		f.failure, f.failed = err, time.Now()
+		f.failure = err
+		f.failed = time.Now()
 		if fault.KindOf(err) == fault.Denied {
 			f.failed = f.failed.Add(keepRefusal)
 		}

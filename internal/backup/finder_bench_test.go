@@ -40,7 +40,8 @@ func BenchmarkFind(b *testing.B) {
 			stop := pause.Every(time.Millisecond, func() { peak = max(peak, heapBytes()) })
 			for i := 1; b.Loop(); i++ {
 				it, want := benchItem(i * 7_654_321 % n)
-				begun, got := time.Now(), make([]byte, len(want))
+				begun := time.Now()
+				got := make([]byte, len(want))
 				holder := cluster.LinkHolder{Bucket: it.In, Key: it.Entry.Key}
 				if renamed {
 					holder.Key = "renamed"
@@ -81,7 +82,8 @@ func benchItem(i int) (*nameserver.Item, []byte) {
 
 // saveObjects saves the objects in 8 runs, as many small backups leave them.
 func saveObjects(b testing.TB, e *daemon.Env, n int) {
-	ctx, dir := b.Context(), e.Config.BackupDir
+	ctx := b.Context()
+	dir := e.Config.BackupDir
 	lock := must.Get(repository.TakeLock(ctx, backend.Dir(dir), 1, b.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
 	repo := must.Get(repository.Create(ctx, lock, repository.NewID(), must.Get(identify(e.FS)), ""))

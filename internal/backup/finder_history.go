@@ -188,7 +188,8 @@ func (q *historySearch) sift(ctx context.Context) error {
 
 // learnSnapshots reads the new snapshots of the view, and forgets those that are gone.
 func (q *historySearch) learnSnapshots(ctx context.Context) error {
-	h, listed := q.history, map[string]*knownSnapshot{}
+	h := q.history
+	listed := map[string]*knownSnapshot{}
 	var unknown []repository.SnapshotName
 	for _, name := range q.snapshots {
 		if snap := h.snapshots[name.ID]; snap != nil {
@@ -210,9 +211,11 @@ func (q *historySearch) learnSnapshots(ctx context.Context) error {
 		}
 		known := &knownSnapshot{number: h.known, parent: snap.Parent}
 		for _, volume := range snap.Volumes {
-			known.all, known.added = append(known.all, volume.Tree.Runs...), append(known.added, volume.Tree.Added)
+			known.all = append(known.all, volume.Tree.Runs...)
+			known.added = append(known.added, volume.Tree.Added)
 		}
-		listed[snap.Name.ID], h.known = known, h.known+1
+		listed[snap.Name.ID] = known
+		h.known++
 	}
 	return err
 }

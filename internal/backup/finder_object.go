@@ -27,7 +27,8 @@ func (o *savedObject) Load(ctx context.Context, offset int64, n int) (verified.B
 	if err := o.checkRange(offset, n); err != nil {
 		return verified.Bytes{}, err
 	}
-	i, skip := int(offset/chunkBytes), int(offset%chunkBytes)
+	i := int(offset / chunkBytes)
+	skip := int(offset % chunkBytes)
 	data, err := o.chunk(ctx, i)
 	if err != nil {
 		return verified.Bytes{}, err
@@ -56,7 +57,8 @@ func (o *savedObject) ReadAt(ctx context.Context, p []byte, offset int64) error 
 			return err
 		}
 		n := copy(p, data[offset%chunkBytes:])
-		p, offset = p[n:], offset+int64(n)
+		p = p[n:]
+		offset += int64(n)
 	}
 	return nil
 }

@@ -102,7 +102,8 @@ func TestFindAfterChanges(t *testing.T) {
 	for name, change := range longtest.Cases(t, cases) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s, want := repairing(t), data
+			s := repairing(t)
+			want := data
 			if strings.Contains(name, "lost") { // only the index has it, so it needs bytes of its own
 				s.do("PUT bucket/a", noise(3, 3000))
 				want = data[:len(data)-1]
@@ -264,7 +265,8 @@ func TestFindAfterARestore(t *testing.T) {
 func TestFindPartsOfAnOldVersion(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
-	s, data := repairing(t), noise(1, 9000)
+	s := repairing(t)
+	data := noise(1, 9000)
 	s.do("PUT bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	s.do(s.upload("bucket/a", data))
 	s.do(s.upload("bucket/a", noise(2, 9000)))
@@ -303,7 +305,8 @@ func TestSearchOfManyObjects(t *testing.T) {
 	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must.Get(fsbackend.NewOS(t.TempDir()))}
 	saveObjects(t, e, objects)
 	for _, room := range []int{sievePrints, 3 * sectionEntries, 0} {
-		f, be := NewFinder(e).(*Finder), &counting{Backend: backend.Dir(e.Config.BackupDir)}
+		f := NewFinder(e).(*Finder)
+		be := &counting{Backend: backend.Dir(e.Config.BackupDir)}
 		f.sievePrints = room
 		f.backend.opened.Store(new(backend.Backend(be)))
 		for _, i := range []int{0, 8*sectionEntries - 1, 8 * sectionEntries, 8*sectionEntries + 7, objects - 1} {
@@ -360,7 +363,8 @@ func TestSearchOfNewObjects(t *testing.T) {
 // TestAbsenceIsNotFinal replaces the repository under a Finder that has found nothing.
 func TestAbsenceIsNotFinal(t *testing.T) {
 	t.Parallel()
-	s, data := repairing(t), noise(1, 9000)
+	s := repairing(t)
+	data := noise(1, 9000)
 	dir := s.Backend.String()
 	s.do("PUT bucket/other", noise(2, 9000))
 	s.backup()
@@ -369,7 +373,8 @@ func TestAbsenceIsNotFinal(t *testing.T) {
 	etag := strings.Trim(s.do("PUT bucket/a", data), `"`)
 	s.backup()
 	must.Do(os.Rename(dir, dir+".away"))
-	finder, id := NewFinder(s.Env), cluster.NewObjectID()
+	finder := NewFinder(s.Env)
+	id := cluster.NewObjectID()
 	finds := func(when string, want fault.Kind) {
 		_, err := finder.Find(t.Context(), cluster.Sought{ID: id, Anywhere: true, Since: time.Now(),
 			ObjectInfo: cluster.ObjectInfo{Size: 9000, CRC32C: checksum.CRC32C([]byte(data))},
@@ -392,8 +397,10 @@ func TestAbsenceIsNotFinal(t *testing.T) {
 // TestFindInAJoinedRepository: the files that return are sealed with another key.
 func TestFindInAJoinedRepository(t *testing.T) {
 	t.Parallel()
-	s, data := repairing(t), noise(1, 9000)
-	s.Passphrase, s.Env.Config.BackupKeyFile = "a long passphrase", filepath.Join(t.TempDir(), "key")
+	s := repairing(t)
+	data := noise(1, 9000)
+	s.Passphrase = "a long passphrase"
+	s.Env.Config.BackupKeyFile = filepath.Join(t.TempDir(), "key")
 	must.Do(os.WriteFile(s.Env.Config.BackupKeyFile, []byte(s.Passphrase), 0o600))
 	etag := strings.Trim(s.do("PUT bucket/a", data), `"`)
 	s.backup()
@@ -401,9 +408,11 @@ func TestFindInAJoinedRepository(t *testing.T) {
 	dir := s.Backend.String()
 	must.Do(os.Rename(dir, dir+".away"))
 	must.Do(os.Mkdir(dir, 0o700))
-	s.repo, s.NewRepository = nil, true
+	s.repo = nil
+	s.NewRepository = true
 	s.backup()
-	finder, id := NewFinder(s.Env), cluster.NewObjectID()
+	finder := NewFinder(s.Env)
+	id := cluster.NewObjectID()
 	find := func() error {
 		_, err := finder.Find(t.Context(), cluster.Sought{ID: id, Anywhere: true, Since: time.Now(),
 			ObjectInfo: cluster.ObjectInfo{Size: 9000, CRC32C: checksum.CRC32C([]byte(data))},
@@ -441,7 +450,9 @@ func TestChecksumAloneFindsNothing(t *testing.T) {
 // TestDamageNeverEntersTheBackup: a backup of a damaged object repairs it, or leaves it out.
 func TestDamageNeverEntersTheBackup(t *testing.T) {
 	t.Parallel()
-	s, saved, unsaved := repairing(t), noise(1, 300_000), noise(2, 300_000)
+	s := repairing(t)
+	saved := noise(1, 300_000)
+	unsaved := noise(2, 300_000)
 	s.do("PUT bucket/a", saved)
 	s.backup()
 	s.rename("bucket/a", "bucket/b")

@@ -81,7 +81,8 @@ func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository
 
 // readChunk returns no bytes but those that a sum of the entry or of the server confirms.
 func (h *healer) readChunk(ctx context.Context, v *volume, o *object, i int) ([]byte, error) {
-	data, want := make([]byte, o.bytesOf(i, i+1)), o.blobs[i].Sum
+	data := make([]byte, o.bytesOf(i, i+1))
+	want := o.blobs[i].Sum
 	if want == 0 {
 		if err := h.learnSums(ctx, v, o); err != nil {
 			return nil, err
@@ -114,7 +115,8 @@ func (h *healer) learnSums(ctx context.Context, v *volume, o *object) error {
 		} else if err != nil {
 			return err
 		}
-		h.link, h.sums = *o.link, sums
+		h.link = *o.link
+		h.sums = sums
 	}
 	if h.sums == nil {
 		return errLost

@@ -57,7 +57,8 @@ type life struct {
 func newLife(t *testing.T, seed uint64) *life {
 	l := &life{world: newWorld(seed), states: map[string]state{}}
 	l.model = newModel(serveSpread(t), rand.New(rand.NewPCG(seed, 1)))
-	l.Backend, l.opened = l.world, l.world.connect
+	l.Backend = l.world
+	l.opened = l.world.connect
 	l.backUp(faults{}, time.Time{})
 	return l
 }
@@ -185,7 +186,8 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 	if l.rand.IntN(3) == 0 {
 		l.repo = nil // as in a new process
 	}
-	l.Every, l.spoiled = pick(l.rand, []time.Duration{0, time.Hour}), l.spoiled || f.sabotageAt > 0
+	l.Every = pick(l.rand, []time.Duration{0, time.Hour})
+	l.spoiled = l.spoiled || f.sabotageAt > 0
 	listsAll := l.repo == nil || l.Every == 0 || !keepSince.IsZero()
 	before, now := l.whole, l.look()
 	var r Report
@@ -247,7 +249,8 @@ func (l *life) verify(f faults) {
 // hideRepository runs a backup while the files are away.
 func (l *life) hideRepository() {
 	files := l.world.files
-	l.world.files, l.repo = map[string]memoryFile{}, nil
+	l.world.files = map[string]memoryFile{}
+	l.repo = nil
 	if r, err := l.Backup.Run(l.Context(), time.Time{}); err == nil || r.Snapshot != nil || l.world.size() > 0 {
 		l.Fatal("rule 2: an emptied repository is begun afresh")
 	}
@@ -275,7 +278,8 @@ func (l *life) remake(name string) {
 
 // harmStore loses one object of some version, or makes it unreadable.
 func (l *life) harmStore() {
-	b, key := l.look()[pick(l.rand, bucketNames[:2])], pick(l.rand, keyNames)
+	b := l.look()[pick(l.rand, bucketNames[:2])]
+	key := pick(l.rand, keyNames)
 	if len(b.keys[key]) == 0 {
 		return
 	}
@@ -317,7 +321,8 @@ func (l *life) restore(f faults, at time.Time, run func(context.Context, *Restor
 }
 
 func (l *life) restoreBucket() {
-	snapshot, name := l.someSnapshot(), pick(l.rand, bucketNames[:2])
+	snapshot := l.someSnapshot()
+	name := pick(l.rand, bucketNames[:2])
 	saved, ok := l.states[snapshot.ID][name]
 	if !ok {
 		return
@@ -330,7 +335,8 @@ func (l *life) restoreBucket() {
 	}
 	l.Logf("%+v", part)
 	for _, f := range []faults{l.someFaults(), {}} {
-		before, begun := l.look(), time.Now()
+		before := l.look()
+		begun := time.Now()
 		done, err := l.restore(f, snapshot.Time, func(ctx context.Context, r *Restore) (*Result, error) {
 			return r.Bucket(ctx, l.Env, part)
 		})
@@ -439,7 +445,8 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	} else if !done {
 		return
 	}
-	old, oldVolume := l.store, l.volume
+	old := l.store
+	oldVolume := l.volume
 	l.use(serve(l.T, to.Dir))
 	got := l.look()
 	if want := l.states[snapshot.ID]; len(got) != len(want) {
@@ -454,7 +461,8 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 		}
 		l.checkRestored(bucketState{}, b, want, false)
 	}
-	l.Backend, l.opened = l.world, l.world.connect
+	l.Backend = l.world
+	l.opened = l.world.connect
 	if l.rand.IntN(3) > 0 {
 		old, l.store, l.volume = l.store, old, oldVolume
 	}

@@ -18,7 +18,8 @@ var localBatch int
 
 // UseHost lets a repository keep its index, and all else that grows with it, on this host's disk.
 func UseHost(repo *repository.Repository, c daemon.Config) {
-	repo.Local.Spare, repo.Local.Batch = spareDir, localBatch
+	repo.Local.Spare = spareDir
+	repo.Local.Batch = localBatch
 	if c.Local != "" {
 		repo.Local.Path = filepath.Join(c.Local, indexDir)
 	}

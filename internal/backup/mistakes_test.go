@@ -71,9 +71,11 @@ func TestNewerObjectsWithLowerIDs(t *testing.T) {
 	s.do("PUT bucket/b", "newer")
 	part := Part{From: Path{Bucket: "bucket"}}
 	for _, part.KeepNewer = range []bool{true, false} {
-		want, a := map[Action]int64{Added: 3, Kept: 1}, "newer"
+		want := map[Action]int64{Added: 3, Kept: 1}
+		a := "newer"
 		if !part.KeepNewer {
-			want, a = map[Action]int64{Covered: 1, Unchanged: 3}, ""
+			want = map[Action]int64{Covered: 1, Unchanged: 3}
+			a = ""
 		}
 		for _, part.DryRun = range []bool{true, false} {
 			r := must.Get(restoreOf(t, old.Backend, "").Bucket(t.Context(), s.Env, part))
@@ -115,7 +117,8 @@ func TestWhereACLsReturn(t *testing.T) {
 // owners does not apply.
 func TestRevertAfterAChangeOfOwner(t *testing.T) {
 	t.Parallel()
-	ctx, s := t.Context(), serve(t, t.TempDir())
+	ctx := t.Context()
+	s := serve(t, t.TempDir())
 	s.do("PUT bucket", "")
 	s.do("PUT bucket?versioning", versioned)
 	s.do("PUT bucket/hidden", padded(1), "X-Amz-Acl", "public-read")
@@ -158,7 +161,8 @@ func TestOldSnapshotsStayWhileContentsAreLost(t *testing.T) {
 	s.do("PUT bucket/a", padded(2))
 	s.lose("bucket", "a")
 	for _, be := range []backend.Backend{s.Backend, fullBackend{s.Backend}} {
-		s.Backend, s.repo = be, nil
+		s.Backend = be
+		s.repo = nil
 		if r, _ := s.Backup.Run(t.Context(), time.Now()); r.Removed > 0 || len(s.repo.Snapshots()) != 2 {
 			t.Errorf("%T: %d snapshots were removed, %v are left", be, r.Removed, s.repo.Snapshots())
 		}

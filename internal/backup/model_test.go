@@ -65,7 +65,8 @@ func newModel(s *store, r *rand.Rand) *model {
 func (m *model) use(s *store) {
 	v := must.Get(openVolume(s.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
 	cleanup.Register(s, func() { _ = v.close(s.Context()) })
-	m.store, m.volume = s, v
+	m.store = s
+	m.volume = v
 }
 
 // as returns the store with the client of a user.
@@ -107,7 +108,8 @@ func (m *model) write(name, key string) string {
 		}
 		return "make " + name
 	}
-	c, path := m.as(b.Owner), name+"/"+key
+	c := m.as(b.Owner)
+	path := name + "/" + key
 	switch n := m.rand.IntN(40); {
 	case n < 19:
 		c.do("PUT "+path, m.someBody())
@@ -162,7 +164,9 @@ func (m *model) deleteBucket(name string) {
 // giveAway changes the owner of a bucket during an upload, which ends as with a gateway of 0.3.0:
 // only the time in the id of its content shows that it belongs to the new owner.
 func (m *model) giveAway(b cluster.Bucket, key string) {
-	ctx, body, former := m.Context(), m.newBody(3000), b.Owner
+	ctx := m.Context()
+	body := m.newBody(3000)
+	former := b.Owner
 	link := cluster.Link{Server: must.Get(m.volume.PlaceObject(0, 0)), Object: cluster.NewObjectID()}
 	keys := must.Get(m.volume.KeysFor(b.ID, key))
 	must.Do(keys.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: link, Timeout: time.Hour}))
@@ -238,7 +242,8 @@ func (m *model) inspect(repo *repository.Repository,
 	if err != nil {
 		return nil, false
 	}
-	saved, whole = map[string][]fingerprint{}, true
+	saved = map[string][]fingerprint{}
+	whole = true
 	files := repo.Below(ctx, snap.Files, nil).Each(func(e *repository.Entry) error {
 		isLost := func(b []byte) bool { return b == nil }
 		whole = whole && !slices.ContainsFunc(must.Get(repo.Read(ctx, e.Blobs, nil)), isLost)
@@ -251,7 +256,8 @@ func (m *model) inspect(repo *repository.Repository,
 		if n.buckets[it.In] == "" {
 			return nil
 		}
-		want, path := m.bodies[it.Entry.ETag], n.buckets[it.In]+"/"+it.Entry.Key
+		want := m.bodies[it.Entry.ETag]
+		path := n.buckets[it.In] + "/" + it.Entry.Key
 		if it.Upload == nil {
 			saved[path] = append(saved[path], fingerprintOf(&it.Entry))
 		} else if want = ""; len(it.Parts) > 0 {

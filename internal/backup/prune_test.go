@@ -40,7 +40,8 @@ func withOldDisk(t *testing.T) (s *store, at mountPoint, old string) {
 	for range 3 {
 		s.backup()
 	}
-	old, at = s.Backend.String(), mountPoint(filepath.Join(t.TempDir(), "backup"))
+	old = s.Backend.String()
+	at = mountPoint(filepath.Join(t.TempDir(), "backup"))
 	s.Backup = Backup{Env: s.Env, Backend: backend.Dir(at), Rate: Unlimited, OnlyRunning: true, Scheduled: true,
 		DefaultKeep: time.Nanosecond}
 	return s, at, old
@@ -139,7 +140,8 @@ func TestPruneBesideAReader(t *testing.T) {
 	}
 	bucket := func(from string) func(*Restore) error {
 		return func(r *Restore) error {
-			as, want := fmt.Sprint("copy", version), padded(version)
+			as := fmt.Sprint("copy", version)
+			want := padded(version)
 			_, err := r.Bucket(t.Context(), s.Env, Part{From: Path{Bucket: from}, As: Path{Bucket: as}})
 			s.has(map[string]string{as + "/a": want})
 			s.do("DELETE "+as+"/a", "")

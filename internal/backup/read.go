@@ -56,7 +56,8 @@ func (v *volume) sumOf(ctx context.Context, l cluster.Link) (sum uint32, err err
 // read fills buffer with the bytes from a chunk on. Nothing has checked them yet. It waits for a
 // server that is down, but not for one that answers and cannot read a file.
 func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []byte) error {
-	trouble, failures := v.troubleOf(l.Server), 0
+	trouble := v.troubleOf(l.Server)
+	failures := 0
 	return orLost(v.patiently(ctx, func() error {
 		server, err := v.objects.ObjectServer(l.Server)
 		if err != nil {
@@ -65,7 +66,9 @@ func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []b
 		if trouble.hangs(v.patience) {
 			return errLost
 		}
-		begun, into, offset := time.Now(), bytes.NewBuffer(buffer[:0]), int64(chunk)*chunkBytes
+		begun := time.Now()
+		into := bytes.NewBuffer(buffer[:0])
+		offset := int64(chunk) * chunkBytes
 		err = server.ReadObject(discovery.WithoutRetries(ctx), l.Object, offset, int64(len(buffer)), into)
 		switch {
 		case err == nil && into.Len() == len(buffer):
@@ -94,7 +97,8 @@ func (v *volume) readAll(ctx context.Context, o *object, buffer []byte, use func
 	if err != nil {
 		return err
 	}
-	sum, step := uint32(0), max(len(buffer)/chunkBytes, 1)
+	sum := uint32(0)
+	step := max(len(buffer)/chunkBytes, 1)
 	for first := 0; first < chunksOf(o.size); first += step {
 		data := buffer[:o.bytesOf(first, first+step)]
 		if err := v.read(ctx, *o.link, first, data); err != nil {
@@ -148,7 +152,8 @@ func (t *trouble) failed(begun time.Time) time.Duration {
 func (t *trouble) worked() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.slowSince, t.slowUntil = time.Time{}, time.Time{}
+	t.slowSince = time.Time{}
+	t.slowUntil = time.Time{}
 }
 
 // hangs reports whether reads have only timed out for so long. Trying each object would take days.

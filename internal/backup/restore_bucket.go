@@ -202,14 +202,16 @@ var notCopied = []uint16{cluster.AttrPolicy, cluster.AttrLifecycle, cluster.Attr
 func (p *partRestore) findTarget(ctx context.Context) error {
 	name := cmp.Or(p.As.Bucket, p.From.Bucket)
 	to, err := p.volume.getBucket(ctx, name)
-	p.to, p.isNew = &to, fault.KindOf(err) == fault.NoBucket
+	p.to = &to
+	p.isNew = fault.KindOf(err) == fault.NoBucket
 	if err == nil {
 		return p.checkTarget()
 	} else if !p.isNew {
 		return err
 	}
 	to = *p.from
-	to.Name, to.ID = name, cluster.BucketID(cluster.RandomID())
+	to.Name = name
+	to.ID = cluster.BucketID(cluster.RandomID())
 	if name != p.From.Bucket { // the old id is sealed
 		to.Created = time.Now()
 		to.Attrs = slices.DeleteFunc(slices.Clone(to.Attrs), func(a cluster.Attribute) bool {
@@ -284,7 +286,8 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 	if it.Kind == nameserver.ItemChange || it.Kind == nameserver.ItemUpload && p.to.ID == p.from.ID {
 		return false, nil
 	}
-	e, was := &it.Entry, sse.Place{Bucket: it.In, Key: it.Entry.Key}
+	e := &it.Entry
+	was := sse.Place{Bucket: it.In, Key: it.Entry.Key}
 	it.In = p.to.ID
 	if p.As.Prefix != "" {
 		e.Key = p.As.Prefix + strings.TrimPrefix(e.Key, p.From.Prefix)
@@ -332,7 +335,8 @@ func (p *partRestore) write(ctx context.Context, e *daemon.Env, one *restorer, e
 	log, done := e.Config.CommandAudit(e.FS)
 	defer done()
 	caller := daemon.Commander()
-	caller.Action, caller.Subject = "restore-bucket", Path{p.to.Name, cmp.Or(p.As.Prefix, p.From.Prefix)}.String()
+	caller.Action = "restore-bucket"
+	caller.Subject = Path{p.to.Name, cmp.Or(p.As.Prefix, p.From.Prefix)}.String()
 	end, err := log.Begin(ctx, caller)
 	if err != nil {
 		return err

@@ -46,7 +46,8 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repos
 	if err != nil && fault.KindOf(err) != fault.NoBucket {
 		return err
 	}
-	last, volume := &now, p.volume.Volume().ID
+	last := &now
+	volume := p.volume.Volume().ID
 	if now.ID == p.from.ID && cmp.Or(p.As.Bucket, now.Name) == now.Name {
 		return nil
 	}
@@ -69,7 +70,8 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repos
 	if err != nil {
 		return err
 	}
-	p.from.Owner, p.given = last.Owner, true
+	p.from.Owner = last.Owner
+	p.given = true
 	for _, id := range ofTheOwner {
 		p.from.Attrs = cluster.SetAttribute(p.from.Attrs, id, cluster.GetAttribute(given.Attrs, id))
 	}

@@ -99,7 +99,9 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 		}
 		// Objects keep their lineage, so the next backup need not read them.
 		all := r.newRestorer(v, saved.Tree, result)
-		all.mode, all.newID, all.empty = writing, relocate.Successor, !dir.continues
+		all.mode = writing
+		all.newID = relocate.Successor
+		all.empty = !dir.continues
 		all.adapt = func(it *nameserver.Item) (bool, error) { // deleted buckets keep names for a while
 			return it.In == 0 || all.namer.buckets[it.In] != "", nil
 		}

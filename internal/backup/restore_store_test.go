@@ -18,7 +18,8 @@ import (
 func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
-	s, want := serve(t, t.TempDir()), map[string]string{}
+	s := serve(t, t.TempDir())
+	want := map[string]string{}
 	for i := range 16 { // on all name servers
 		bucket := fmt.Sprint("bucket", i)
 		s.do("PUT "+bucket, "")
@@ -46,7 +47,8 @@ func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 		desc := v.Volume()
 		for _, server := range desc.Objects() {
 			for i := range 12 {
-				id, body := cluster.NewObjectID(), strings.Repeat("x", 1<<(8+i))
+				id := cluster.NewObjectID()
+				body := strings.Repeat("x", 1<<(8+i))
 				objects := must.Get(v.ObjectServer(server))
 				must.Get(objects.CreateObject(ctx, id, int64(len(body)), strings.NewReader(body)))
 				orphans = append(orphans, cluster.Link{Server: server, Object: id})

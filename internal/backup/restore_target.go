@@ -95,7 +95,8 @@ func checkOutside(dir, repo string) error {
 // claimTarget makes and locks the marker. It is durable before anything else is written, so that a
 // power cut leaves no part of a store without it.
 func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err error) {
-	dir, c := to.Dir, to.Config
+	dir := to.Dir
+	c := to.Config
 	if err := CheckTarget(dir, c); err != nil {
 		return nil, err
 	}

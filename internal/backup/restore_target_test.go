@@ -44,7 +44,8 @@ func TestTargetWithRemains(t *testing.T) {
 		heartbeat + "letter.txt":          false,
 		"audit/2026/report.pdf":           false,
 	} {
-		dir, tree := t.TempDir(), fstest.MapFS{}
+		dir := t.TempDir()
+		tree := fstest.MapFS{}
 		for name := range strings.FieldsSeq(files) {
 			tree[name] = &fstest.MapFile{}
 		}

@@ -53,7 +53,9 @@ func TestTakenIDs(t *testing.T) {
 	for _, v := range saved[:2] {
 		request := cluster.LookupRequest{Bucket: b.ID, Key: "a", Null: true}
 		w := &work{Item: must.Get(m.volume.lookup(t.Context(), request))}
-		w.Entry.Version, w.Entry.Null, w.Entry.Modified = must.Get(cluster.ParseVersionID(v.id)), false, time.Now()
+		w.Entry.Version = must.Get(cluster.ParseVersionID(v.id))
+		w.Entry.Null = false
+		w.Entry.Modified = time.Now()
 		must.Do(m.volume.RestoreItem(t.Context(), b.ID, "a", w.Version()))
 	}
 	newer := m.look()["one"].keys["a"]
@@ -208,7 +210,8 @@ func TestFlippedBitIsRepaired(t *testing.T) {
 	s.backup()
 	must.Do(s.server.Close())
 	for _, name := range must.Get(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
-		f, b := must.Get(os.OpenFile(name, os.O_RDWR, 0)), make([]byte, 32<<20)
+		f := must.Get(os.OpenFile(name, os.O_RDWR, 0))
+		b := make([]byte, 32<<20)
 		if n, _ := f.Read(b); bytes.Contains(b[:n], []byte("flip here")) {
 			must.Get(f.WriteAt([]byte("g"), int64(bytes.Index(b, []byte("flip here")))))
 		}

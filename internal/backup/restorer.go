@@ -193,14 +193,17 @@ func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<
 		read := sync.OnceValues(func() ([][]byte, error) { return r.Repository.Read(ctx, blobs, nil) })
 		for _, w := range batch {
 			if len(w.objects) == 1 && w.objects[0].size <= smallBytes {
-				w.small, w.at, blobs = read, len(blobs), append(blobs, w.objects[0].blobs[0])
+				w.small = read
+				w.at = len(blobs)
+				blobs = append(blobs, w.objects[0].blobs[0])
 			}
 		}
 		for _, w := range batch {
 			w.done.Add(1)
 			queue <- w
 		}
-		batch, size = nil, 0
+		batch = nil
+		size = 0
 	}
 	defer send()
 	return next.Each(func(e *repository.Entry) error {
@@ -212,7 +215,8 @@ func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<
 			last = &history{current: w, version: w.Entry.Version, modified: w.Entry.Modified}
 		}
 		w.history = last
-		batch, size = append(batch, w), size+min(w.Entry.Size, smallBytes)+int64(len(e.Value))
+		batch = append(batch, w)
+		size = size + min(w.Entry.Size, smallBytes) + int64(len(e.Value))
 		if len(batch) == batchItems || size >= batchBytes {
 			send()
 		}

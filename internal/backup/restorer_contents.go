@@ -180,7 +180,8 @@ type body struct {
 
 func (b *body) readAhead() {
 	b.asked = b.rest[:min(len(b.rest), rangeChunks)]
-	b.rest, b.ahead = b.rest[len(b.asked):], nil
+	b.rest = b.rest[len(b.asked):]
+	b.ahead = nil
 	if len(b.asked) == 0 {
 		return
 	}
@@ -193,7 +194,8 @@ func (b *body) readAhead() {
 
 func (b *body) advance() {
 	b.reading.Wait()
-	b.blobs, b.err = b.ahead, b.aheadErr
+	b.blobs = b.ahead
+	b.err = b.aheadErr
 	for i, data := range b.blobs {
 		b.doubtful = b.doubtful || b.asked[i].Doubtful(data)
 		if data == nil {

@@ -192,7 +192,8 @@ func (v *volume) eachVersion(ctx context.Context, bucket cluster.BucketID, key s
 					fn(&page.Entries[i])
 				}
 			}
-			more, q.VersionMarker = page.More && page.Next == key, page.NextVersion
+			more = page.More && page.Next == key
+			q.VersionMarker = page.NextVersion
 		}
 	}
 	return nil
@@ -207,7 +208,8 @@ func byID(w *work, id string) cluster.LookupRequest {
 	if v, err := cluster.ParseVersionID(id); err == nil {
 		q.Version = v
 	} else if id != "" {
-		q.Version, q.Imported = cluster.NoVersion, id
+		q.Version = cluster.NoVersion
+		q.Imported = id
 	}
 	return q
 }
@@ -215,8 +217,10 @@ func byID(w *work, id string) cluster.LookupRequest {
 // behindAll returns a version as an imported one with an id. Its position is in the order of time,
 // but before those of real imports, which have 20 bits behind the time.
 func behindAll(e cluster.Entry, id string) cluster.Entry {
-	ms, number := uint64(max(e.Modified.UnixMilli(), 1)), uint64(uint16(e.Version.Sequence))
-	e.Version, e.Null = cluster.VersionID{Sequence: ms<<16 | number}, id == ""
+	ms := uint64(max(e.Modified.UnixMilli(), 1))
+	number := uint64(uint16(e.Version.Sequence))
+	e.Version = cluster.VersionID{Sequence: ms<<16 | number}
+	e.Null = id == ""
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrImported,
 		cluster.Imported{ID: id, Order: e.Modified}.Attribute().Value)
 	return e

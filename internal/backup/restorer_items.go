@@ -124,7 +124,8 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 		return "", false, err
 	}
 	behind = behind || id != w.Entry.ClientID()
-	action, inFront = Added, now == nil || !behind && now.Entry.Version.Compare(w.Entry.Version) < 0
+	action = Added
+	inFront = now == nil || !behind && now.Entry.Version.Compare(w.Entry.Version) < 0
 	if inFront && w.Entry.DeleteMarker && now != nil && !now.Entry.DeleteMarker && !w.history.current.added {
 		action = Hidden
 		if r.keepNewer || w.Kind != nameserver.ItemCurrent {
@@ -173,9 +174,11 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 		}
 	}
 	// With suspended versioning, the copy must not push out a null version either.
-	action, q := Replaced, cluster.CreateEntryRequest{Bucket: w.In}
+	action := Replaced
+	q := cluster.CreateEntryRequest{Bucket: w.In}
 	if r.versioning != cluster.Unversioned {
-		action, q.Versioning = Covered, cluster.VersioningEnabled
+		action = Covered
+		q.Versioning = cluster.VersioningEnabled
 		if err := r.checkNewer(ctx, w); err != nil {
 			return "", err
 		}
@@ -217,7 +220,9 @@ func (r *restorer) writeCopy(ctx context.Context, keys cluster.Keys, w *work, q 
 // restoreUpload adds the upload, and the parts that it lacks or cannot read.
 func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, err error) {
 	u := *w.Upload
-	u.Key, u.Template, action = w.Entry.Key, w.Entry, Unchanged
+	u.Key = w.Entry.Key
+	u.Template = w.Entry
+	action = Unchanged
 	has, err := r.volume.partsOf(ctx, w.In, &u)
 	if fault.KindOf(err) == fault.NoUpload {
 		action = Added
@@ -228,13 +233,15 @@ func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, e
 	}
 	objects := w.objects
 	for i := range w.Parts {
-		p, n := &w.Parts[i], 0
+		p := &w.Parts[i]
+		n := 0
 		for range p.Objects {
 			n++
 		}
 		var done Action
 		if now, ok := has[p.Number]; !ok {
-			done, err = Added, r.withContents(ctx, w, objects[:n], func(keys cluster.Keys) error {
+			done = Added
+			err = r.withContents(ctx, w, objects[:n], func(keys cluster.Keys) error {
 				return keys.PutPart(ctx, w.In, u.Key, u.ID, *p)
 			})
 		} else if now.ETag == p.ETag {
@@ -244,7 +251,8 @@ func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, e
 		if err != nil {
 			return "", err
 		}
-		action, objects = cmp.Or(done, action), objects[n:]
+		action = cmp.Or(done, action)
+		objects = objects[n:]
 	}
 	return action, nil
 }
@@ -267,7 +275,8 @@ func (v *volume) partsOf(ctx context.Context, bucket cluster.BucketID, u *cluste
 			return nil, err
 		}
 		for _, p := range parts {
-			after, all[p.Number] = p.Number, p
+			after = p.Number
+			all[p.Number] = p
 		}
 	}
 	return all, nil

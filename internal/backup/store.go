@@ -79,8 +79,10 @@ func anyRunning(ctx context.Context, e *daemon.Env, names []cluster.ServiceID) (
 func (v *volume) start(ctx context.Context, e daemon.Env, desc discovery.Volume) error {
 	const budget = 96 // MiB for the caches of all servers, and for their memtables
 	share := max(budget/int64(len(desc.Names)+len(desc.Objects())), 4)
-	e.Config.Cache, e.Config.Memtable = min(e.Config.Cache, share), min(e.Config.Memtable, share)
-	e.Passive, e.Config.RPC = true, "unix"
+	e.Config.Cache = min(e.Config.Cache, share)
+	e.Config.Memtable = min(e.Config.Memtable, share)
+	e.Passive = true
+	e.Config.RPC = "unix"
 	for _, id := range desc.Objects() {
 		s, err := daemon.StartObject(ctx, &e, id)
 		if err != nil {

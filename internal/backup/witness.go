@@ -89,10 +89,12 @@ func (w *Witness) OfCommand(every time.Duration, flags ...string) *Witness {
 	m.Every = int64(every / time.Second)
 	cgroup, _ := os.ReadFile("/proc/self/cgroup") // without it there is no systemd
 	isPod := inPod() && os.Getpid() == 1
-	unit, job := backupUnit.FindSubmatch(cgroup), cronPod.FindStringSubmatch(hostname())
+	unit := backupUnit.FindSubmatch(cgroup)
+	job := cronPod.FindStringSubmatch(hostname())
 	switch {
 	case unit != nil:
-		m.Schedule, m.Again = string(unit[1]), "systemctl restart "+string(unit[1])
+		m.Schedule = string(unit[1])
+		m.Again = "systemctl restart " + string(unit[1])
 	case isPod && every > 0:
 		m.Schedule = discovery.PodSchedule
 	case isPod && job != nil:

@@ -49,7 +49,8 @@ func openBucket(ctx context.Context, name, prefix, profileName string) (Backend,
 		return nil, err
 	}
 	client, err := p.Client(ctx, func(t *http.Transport) {
-		t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout = 64, 2*patience
+		t.MaxIdleConnsPerHost = 64
+		t.ResponseHeaderTimeout = 2 * patience
 	})
 	if err != nil {
 		return nil, err
@@ -73,7 +74,8 @@ func (b *bucket) request(method, key string, query url.Values) *s3client.Request
 
 // Write sends an MD5, which buckets with object lock demand.
 func (b *bucket) Write(ctx context.Context, name string, data []byte) (stamp Stamp, err error) {
-	q, sum := b.request(http.MethodPut, b.key(name), nil), md5.Sum(data)
+	q := b.request(http.MethodPut, b.key(name), nil)
+	sum := md5.Sum(data)
 	q.Data = data
 	q.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
 	q.Header.Set("Content-Type", "application/octet-stream")
@@ -106,7 +108,8 @@ func (b *bucket) read(ctx context.Context, e *s3client.Entry, p []byte, offset i
 	}
 	q.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+int64(len(p))-1))
 	return b.try(ctx, q, len(p), func(reply *http.Response) error {
-		id, etag := reply.Header.Get("X-Amz-Version-Id"), s3.TrimETag(reply.Header.Get("ETag"))
+		id := reply.Header.Get("X-Amz-Version-Id")
+		etag := s3.TrimETag(reply.Header.Get("ETag"))
 		if !e.Current && id != e.ID && !strings.EqualFold(etag, e.ETag) {
 			return fault.New(fault.NotSupported, "the server of %s sends another version than the requested one", b)
 		}
@@ -123,7 +126,9 @@ func readRange(reply *http.Response, p []byte, offset int64) error {
 	if err != nil {
 		return err
 	}
-	end, first, size := offset+int64(len(p)), int64(0), reply.ContentLength
+	end := offset + int64(len(p))
+	first := int64(0)
+	size := reply.ContentLength
 	switch text := reply.Header.Get("Content-Range"); {
 	case text != "" || reply.StatusCode != http.StatusOK:
 		var last int64

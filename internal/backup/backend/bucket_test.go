@@ -49,7 +49,8 @@ func newSite(t *testing.T) *site {
 	to, _ := url.Parse(endpoint)
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host
+			r.Out.URL.Scheme = to.Scheme
+			r.Out.URL.Host = to.Host
 			r.Out.Header.Set("Accept-Encoding", "gzip") // as Google and Cloudflare do
 			if f := s.before.Load(); f != nil {
 				(*f)(r.Out)
@@ -60,7 +61,8 @@ func newSite(t *testing.T) *site {
 				body, _ := io.ReadAll(r.Body)
 				r.Body.Close()
 				text := (*f)(r, string(body))
-				r.Body, r.ContentLength = io.NopCloser(strings.NewReader(text)), int64(len(text))
+				r.Body = io.NopCloser(strings.NewReader(text))
+				r.ContentLength = int64(len(text))
 				r.Header.Set("Content-Length", fmt.Sprint(len(text)))
 			}
 			return nil
@@ -261,7 +263,8 @@ func TestAsOf(t *testing.T) {
 	} {
 		s.change.Store(new(func(r *http.Response, body string) string {
 			if r.Request.URL.Query().Has(tc.parameter) {
-				r.StatusCode, body = tc.status, ""
+				r.StatusCode = tc.status
+				body = ""
 			}
 			return body
 		}))

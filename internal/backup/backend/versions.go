@@ -93,7 +93,8 @@ func (v *past) ReadAt(ctx context.Context, name string, p []byte, offset int64) 
 	if !ok {
 		err := v.list(ctx, key, func(part []s3client.Entry) error {
 			if i := slices.IndexFunc(part, func(e s3client.Entry) bool { return e.Key == key }); i >= 0 {
-				e, ok = part[i], true
+				e = part[i]
+				ok = true
 			}
 			return nil
 		})
@@ -176,7 +177,8 @@ func newest(all []s3client.Entry, upTo *time.Time) (entries []s3client.Entry) {
 		i, seen := index[e.Key]
 		switch {
 		case !seen:
-			index[e.Key], entries = len(entries), append(entries, e)
+			index[e.Key] = len(entries)
+			entries = append(entries, e)
 		case e.Latest, !entries[i].Latest && e.Modified.After(entries[i].Modified):
 			entries[i] = e // some servers list the delete markers after the versions
 		}

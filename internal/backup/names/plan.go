@@ -34,7 +34,8 @@ func (r *restorer) planAll(at time.Time) error {
 	if p.Volume.ID != v.ID {
 		return fault.New(fault.Invalid, "the backups are of volume %s, not of %s", p.Volume.ID, v.ID)
 	}
-	r.time, r.volume = p.Time, p.Volume
+	r.time = p.Time
+	r.volume = p.Volume
 	for i := range states {
 		if id := p.Files[i].Service; slices.Contains(v.Names, id) { // else it was removed: see AllIn
 			r.states = append(r.states, restored{id, &states[i]})
@@ -58,7 +59,9 @@ func (r *restorer) planOne(ctx context.Context, id cluster.ServiceID, at time.Ti
 		return err
 	}
 	s, err := r.dir.OneIn(ctx, &v, id, at)
-	r.time, r.one, r.states = s.Time, id, []restored{{id, &s}}
+	r.time = s.Time
+	r.one = id
+	r.states = []restored{{id, &s}}
 	return err
 }
 

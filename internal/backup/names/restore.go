@@ -132,7 +132,8 @@ func (r *Result) CheckSlots(e *daemon.Env) error {
 		if err != nil {
 			return err
 		}
-		missing, listed := r.lacks[id], v.KeySlotsOf(id)
+		missing := r.lacks[id]
+		listed := v.KeySlotsOf(id)
 		missing.KeepAll(&listed)
 		if !missing.Empty() {
 			errs = append(errs, fault.New(fault.Precondition, "name server %s is restored, but names of %d of its "+

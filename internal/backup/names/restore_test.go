@@ -40,7 +40,8 @@ type memoryStore struct {
 func (s *memoryStore) on(fsys fsbackend.FS) *daemon.Env {
 	s.boot++
 	e := *s.env
-	e.FS, e.Boot = fsys, s.boot
+	e.FS = fsys
+	e.Boot = s.boot
 	return &e
 }
 
@@ -98,7 +99,8 @@ func (s *memoryStore) restore(e *daemon.Env) error {
 // other names, and a third one has all slots.
 func newMemoryStore(t *testing.T) (*memoryStore, *memfs.FS) {
 	t.Helper()
-	tmp, fsys := shortdir.New(t), memfs.New()
+	tmp := shortdir.New(t)
+	fsys := memfs.New()
 	e, err := daemon.OpenEnv(daemon.Config{Local: filepath.Join(tmp, "local"), Run: filepath.Join(tmp, "run"),
 		Profile: "safe"}, t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {

@@ -43,7 +43,8 @@ var ErrSetting = errors.New("the setting of the passphrase is wrong")
 
 // Of returns the key that the settings name.
 func Of(c daemon.Config) (none Key, err error) {
-	b, source := []byte(c.BackupPassphrase), "OSTOR_BACKUP_PASSPHRASE"
+	b := []byte(c.BackupPassphrase)
+	source := "OSTOR_BACKUP_PASSPHRASE"
 	value, set := os.LookupEnv(source)
 	switch {
 	case c.BackupKeyFile == "" && len(b) == 0 && (!set || value != ""):
@@ -120,7 +121,8 @@ func examine(b []byte, source string, c daemon.Config) Key {
 	k.remedy = "use a passphrase, random bytes, or a file with one secret key from age-keygen"
 	switch {
 	case len(identities) > 1:
-		k.flaw, k.others = "has several keys, but only one counts", identities
+		k.flaw = "has several keys, but only one counts"
+		k.others = identities
 	case strings.HasPrefix(k.passphrase, "AGE-SECRET-KEY-"):
 	case lockedKey.MatchString(text):
 		k.flaw = "is an encrypted key or the key of a plugin, which ostor cannot unlock, so its bytes alone open " +
@@ -130,10 +132,11 @@ func examine(b []byte, source string, c daemon.Config) Key {
 	case parse.Unexpanded(k.passphrase):
 		k.flaw = "is the name of a variable or a command, which nothing has replaced by the passphrase"
 	case c.BackupKeyFile != "" && assignment.MatchString(k.passphrase):
-		k.flaw, k.remedy = "has a line NAME=value, and the name counts as a part of the passphrase",
-			"write only the passphrase into the file"
+		k.flaw = "has a line NAME=value, and the name counts as a part of the passphrase"
+		k.remedy = "write only the passphrase into the file"
 	case c.BackupKeyFile == "" && isFileName(k.passphrase):
-		k.flaw, k.remedy = "is the name of a file, and that name counts as the passphrase", "use backup-key-file"
+		k.flaw = "is the name of a file, and that name counts as the passphrase"
+		k.remedy = "use backup-key-file"
 	}
 	if k.flaw != "" {
 		k.flaw = source + " " + k.flaw
@@ -165,11 +168,14 @@ func isBinaryPublicKey(b []byte) bool {
 	case len(b) < 100:
 		return false
 	case b[0] == 0x99:
-		start, size = 3, int(b[1])<<8|int(b[2])
+		start = 3
+		size = int(b[1])<<8 | int(b[2])
 	case b[0] == 0xc6 && b[1] >= 192:
-		start, size = 3, int(b[1]-192)<<8+int(b[2])+192
+		start = 3
+		size = int(b[1]-192)<<8 + int(b[2]) + 192
 	case b[0] == 0x98, b[0] == 0xc6:
-		start, size = 2, int(b[1])
+		start = 2
+		size = int(b[1])
 	default:
 		return false
 	}

@@ -35,7 +35,8 @@ func step(name string, work func()) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(384 << 20))
 	debug.FreeOSMemory()
 	must.Do(os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak
-	before, peak := cpu(), 0
+	before := cpu()
+	peak := 0
 	work()
 	_, text, _ := strings.Cut(string(must.Get(os.ReadFile("/proc/self/status"))), "VmHWM:")
 	must.Get(fmt.Sscan(text, &peak))
@@ -83,7 +84,8 @@ func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 }
 
 func (s *blobSite) readAll() {
-	repo, batch := s.open(), []Blob(nil)
+	repo := s.open()
+	batch := []Blob(nil)
 	must.Do(repo.Below(s.Context(), s.last.Files, nil).Each(func(e *Entry) error {
 		batch = append(batch, e.Blobs...)
 		if len(batch) == 1024 {
@@ -99,7 +101,8 @@ func (s *blobSite) readAll() {
 // BenchmarkManyBlobs has more different contents than a store on the same disk could have.
 func BenchmarkManyBlobs(b *testing.B) {
 	for b.Loop() {
-		ctx, dir := b.Context(), b.TempDir()
+		ctx := b.Context()
+		dir := b.TempDir()
 		s := &blobSite{B: b, local: b.TempDir()}
 		s.lock = must.Get(TakeLock(ctx, backend.Dir(dir), 1, s.local, func(error) {}))
 		must.Get(Create(ctx, s.lock, NewID(), testStore, ""))
@@ -134,7 +137,8 @@ func BenchmarkManyPacks(b *testing.B) {
 	for b.Loop() {
 		repo := newRepository(nil)
 		repo.Local.Path = b.TempDir()
-		packs, live := repo.packs.Load(), repo.newRefSet()
+		packs := repo.packs.Load()
+		live := repo.newRefSet()
 		firstOf := func(i int) Ref { return Ref(i+1) << 8 << countBits }
 		step(fmt.Sprint("list ", *benchPacks, " packs"), func() {
 			for i := range *benchPacks {

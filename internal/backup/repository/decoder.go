@@ -10,7 +10,10 @@ type decoder struct {
 
 func (d *decoder) more() bool { return len(d.rest) > 0 }
 
-func (d *decoder) fail() { d.rest, d.failed = nil, true }
+func (d *decoder) fail() {
+	d.rest = nil
+	d.failed = true
+}
 
 func (d *decoder) number() uint64 {
 	n, width := binary.Uvarint(d.rest)

@@ -68,7 +68,9 @@ func Create(ctx context.Context, l *Lock, id, store, passphrase string) (repo *R
 		}
 	}
 	repo = newRepository(l.backend)
-	repo.headers, repo.keys, repo.ids = []header{h}, []masterKey{key}, []string{h.ID}
+	repo.headers = []header{h}
+	repo.keys = []masterKey{key}
+	repo.ids = []string{h.ID}
 	if err := repo.writeHeader(ctx, h, copies); err != nil {
 		return nil, err
 	}
@@ -109,10 +111,12 @@ func openHeaders(ctx context.Context, be backend.Backend, passphrase string) (*R
 	for _, h := range headers {
 		key, err := h.open(be, passphrase)
 		if err != nil {
-			repo.foreign, refusal = true, cmp.Or(refusal, err)
+			repo.foreign = true
+			refusal = cmp.Or(refusal, err)
 			continue
 		}
-		repo.headers, repo.keys = append(repo.headers, h), append(repo.keys, key)
+		repo.headers = append(repo.headers, h)
+		repo.keys = append(repo.keys, key)
 		if h.Store != repo.Store() {
 			return nil, fault.New(fault.Corrupt, "%s has the mixed files of the backups of two stores", repo)
 		}

@@ -94,7 +94,9 @@ func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 		return nil, err
 	}
 	if inv := (inventory{}); err == nil && json.Unmarshal(text, &inv) == nil {
-		h.inventory, h.sum, h.since = last, inv.Sum, inv.Since
+		h.inventory = last
+		h.sum = inv.Sum
+		h.since = inv.Since
 		for _, name := range inv.Damaged {
 			h.damaged[name] = true
 		}
@@ -121,13 +123,17 @@ func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 		for name := range strings.FieldsSeq(string(text)) {
 			h.damaged[name] = true
 		}
-		h.notes, h.noted = append(h.notes, f), true
+		h.notes = append(h.notes, f)
+		h.noted = true
 	}
 	return nil
 }
 
 // Distrust lets the next Repair or Prune read all files.
-func (w *Writer) Distrust() { w.health.since, w.health.noted = 0, true }
+func (w *Writer) Distrust() {
+	w.health.since = 0
+	w.health.noted = true
+}
 
 // check lists the files again, or some of them (turns.go). If they are not as this Writer expects
 // them, or if Verify has left a note, it reads all names and the packs that were touched.
@@ -137,8 +143,10 @@ func (w *Writer) check(ctx context.Context) error {
 			return err
 		}
 	}
-	repo, h := w.repo, w.health
-	w.inTurns, w.turns = false, nil
+	repo := w.repo
+	h := w.health
+	w.inTurns = false
+	w.turns = nil
 	repo.takeFresh() // the listing shows them
 	if err := repo.Refresh(ctx); err != nil {
 		return err
@@ -149,21 +157,25 @@ func (w *Writer) check(ctx context.Context) error {
 	if err := h.readNotes(ctx, repo); err != nil {
 		return err
 	}
-	packs, listed := repo.packs.Load(), total(repo.tallies())
+	packs := repo.packs.Load()
+	listed := total(repo.tallies())
 	if listed.sum != repo.expected.Load() || listed.archived || h.noted {
 		found, err := repo.verify(ctx, func(p pack) bool { return p.touched >= h.since || h.damaged[p.name] },
 			h.doubtful, func(int64) {})
 		if err != nil {
 			return err
 		}
-		h.found, h.changed, h.noted = found, true, false
+		h.found = found
+		h.changed = true
+		h.noted = false
 		clear(h.damaged)
 		for _, name := range found.Damaged {
 			h.damaged[name] = true
 		}
 		repo.expected.Store(listed.sum)
 	}
-	h.sum, h.since = listed.sum, listed.newest.touched
+	h.sum = listed.sum
+	h.since = listed.newest.touched
 	w.turns = &turns{packs: packs, last: time.Now(), newest: listed.newest, begun: h.since}
 	return nil
 }
@@ -235,7 +247,8 @@ func (w *Writer) writeInventory(ctx context.Context) error {
 		return err
 	}
 	obsolete := slices.Concat(h.inventories, h.notes)
-	h.inventory, h.inventories = f, []file{f}
+	h.inventory = f
+	h.inventories = []file{f}
 	return w.tidy(ctx, obsolete...)
 }
 

@@ -178,6 +178,7 @@ func (x *index) insert(r indexRecord) bool {
 	}
 	x.table.Add(pairs...)
 	x.table.Add(packMark(r.pack))
-	x.packs, x.changed = x.packs+1, true
+	x.packs++
+	x.changed = true
 	return true
 }

@@ -22,7 +22,8 @@ func (x *index) load(ctx context.Context) error {
 		return err
 	}
 	x.unload()
-	x.listed, x.files = x.repo.packs.Load(), slices.Clone(files)
+	x.listed = x.repo.packs.Load()
+	x.files = slices.Clone(files)
 	if err := each(ctx, x.openTable(files), x.loadFile); err != nil {
 		return err
 	}
@@ -40,7 +41,10 @@ func (x *index) unload() {
 	if x.table != nil {
 		x.table.Close()
 	}
-	x.table, x.listed, x.packs, x.changed = nil, nil, 0, false
+	x.table = nil
+	x.listed = nil
+	x.packs = 0
+	x.changed = false
 }
 
 // openTable returns the files that the table lacks. It begins afresh if many of the table's packs
@@ -50,7 +54,8 @@ func (x *index) openTable(files []file) (unread []file) {
 	unread = files
 	secret := slices.Concat(x.repo.keys[0], []byte(x.repo.ID()))
 	x.table = x.repo.Local.OpenTable(x.name, secret, func(note []byte) bool {
-		d, read := decoder{rest: note}, map[uint64]bool{}
+		d := decoder{rest: note}
+		read := map[uint64]bool{}
 		packs := int(d.number())
 		for d.more() {
 			read[d.number()] = true
@@ -59,7 +64,8 @@ func (x *index) openTable(files []file) (unread []file) {
 		if len(read)+len(others) != len(files) || packs-packs/4 > x.listed.len(contents) {
 			return false
 		}
-		x.packs, unread = packs, others
+		x.packs = packs
+		unread = others
 		return true
 	})
 	return unread
@@ -145,13 +151,15 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 	if len(small) <= maxSmallFiles {
 		small = nil
 	}
-	joined, intact := map[string]bool{}, true
+	joined := map[string]bool{}
+	intact := true
 	for _, f := range small {
 		records, total, err := x.readFile(ctx, f)
 		intact = intact && total > 0
 		for _, r := range records {
 			if err == nil && !joined[r.pack.name] {
-				joined[r.pack.name], err = true, x.write(ctx, indexFileBytes, r)
+				joined[r.pack.name] = true
+				err = x.write(ctx, indexFileBytes, r)
 			}
 		}
 		if err != nil {
@@ -161,7 +169,8 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 	if err := x.write(ctx, 1); err != nil {
 		return nil, err
 	}
-	obsolete, x.stale = slices.Concat(x.stale, small), nil
+	obsolete = slices.Concat(x.stale, small)
+	x.stale = nil
 	x.files = slices.DeleteFunc(x.files, func(f file) bool { return slices.Contains(obsolete, f) })
 	if intact {
 		x.saveTable()

@@ -54,7 +54,8 @@ func (w *Writer) readNotices(ctx context.Context) error {
 	r := &w.removals
 	for _, f := range files {
 		if strings.HasPrefix(f.name, locksDir+"/"+noticeStem+".") {
-			r.earlier, r.before = append(r.earlier, f), max(r.before, f.serial)
+			r.earlier = append(r.earlier, f)
+			r.before = max(r.before, f.serial)
 		}
 	}
 	r.marks = sync.OnceValues(func() (*marks, error) {
@@ -155,6 +156,7 @@ func (w *Writer) settle(ctx context.Context, m *marks) error {
 	if err := w.tidy(ctx, r.earlier...); err != nil {
 		return err
 	}
-	r.earlier, r.before = nil, 0
+	r.earlier = nil
+	r.before = 0
 	return nil
 }

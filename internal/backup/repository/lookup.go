@@ -32,7 +32,8 @@ func OpenSparse(ctx context.Context, be backend.Backend, passphrase string) (*Re
 	if err != nil {
 		return nil, err
 	}
-	repo.sparse, repo.tables.Limit = true, sparseTables
+	repo.sparse = true
+	repo.tables.Limit = sparseTables
 	return repo, nil
 }
 
@@ -88,9 +89,11 @@ func (r *Repository) FindOrigins(ctx context.Context, origins []Origin) ([]Blob,
 	if err != nil {
 		return nil, err
 	}
-	prints, places := map[[fingerprintBytes]byte]bool{}, map[Origin]int{}
+	prints := map[[fingerprintBytes]byte]bool{}
+	places := map[Origin]int{}
 	for i, o := range origins {
-		prints[[fingerprintBytes]byte(originKey(o).appendFingerprint(nil))], places[o] = true, i
+		prints[[fingerprintBytes]byte(originKey(o).appendFingerprint(nil))] = true
+		places[o] = i
 	}
 	var mu sync.Mutex
 	blobs := make([]Blob, len(origins))
@@ -130,7 +133,8 @@ func (r *Repository) labelsWith(ctx context.Context, record indexRecord, prints 
 		if unlessDamage(err) != nil {
 			return nil, err
 		}
-		found, i = append(found, labels...), (page+1)*labelsPerPage-1
+		found = append(found, labels...)
+		i = (page+1)*labelsPerPage - 1
 	}
 	return found, nil
 }

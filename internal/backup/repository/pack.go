@@ -108,7 +108,11 @@ func (d *draft) add(l label, data []byte) {
 
 func (d *draft) full() bool { return len(d.data) >= packBytes || len(d.slots) >= packBlobs }
 
-func (d *draft) reset() { d.data, d.slots, d.labels = d.data[:0], d.slots[:0], d.labels[:0] }
+func (d *draft) reset() {
+	d.data = d.data[:0]
+	d.slots = d.slots[:0]
+	d.labels = d.labels[:0]
+}
 
 // writePack writes all copies of a draft, and returns the last one. It overwrites d.data. Each copy
 // is sealed anew, because a seal is bound to the name of its file.
@@ -134,7 +138,8 @@ func (r *Repository) writePack(ctx context.Context, d *draft) (p pack, err error
 // seal makes the file from b, which has the bytes of d.data.
 func (d *draft) seal(b []byte, s sealer) []byte {
 	le := binary.LittleEndian
-	start, before := len(b), Ref(0)
+	start := len(b)
+	before := Ref(0)
 	for _, at := range d.slots {
 		s.seal(b[at.offset:][:at.length], pieceBlob, uint64(at.ref))
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(at.ref-before)), uint64(at.length))
@@ -142,7 +147,8 @@ func (d *draft) seal(b []byte, s sealer) []byte {
 	}
 	b = appendUnsealed(b, nil)
 	s.seal(b[start:], pieceTable, 0)
-	tableBytes, page := len(b)-start, uint64(0)
+	tableBytes := len(b) - start
+	page := uint64(0)
 	for labels := range slices.Chunk(d.labels, labelsPerPage) {
 		start = len(b)
 		for i := range labels {
@@ -163,11 +169,13 @@ func (r *Repository) table(ctx context.Context, p pack) ([]slot, error) {
 		if err := r.readAt(ctx, p.file, trailer[:], p.size-trailerBytes); err != nil {
 			return nil, err
 		}
-		size, labels := binary.LittleEndian.Uint32(trailer[:]), binary.LittleEndian.Uint32(trailer[4:])
+		size := binary.LittleEndian.Uint32(trailer[:])
+		labels := binary.LittleEndian.Uint32(trailer[4:])
 		if size > packBlobs*2*binary.MaxVarintLen64 || labels > packBlobs {
 			return nil, damaged(p.file)
 		}
-		b, offset := make([]byte, size), p.size-trailerBytes-labelsBytes(int(labels))-int64(size)
+		b := make([]byte, size)
+		offset := p.size - trailerBytes - labelsBytes(int(labels)) - int64(size)
 		if err := r.readAt(ctx, p.file, b, offset); err != nil {
 			return nil, err
 		}
@@ -185,9 +193,12 @@ func (r *Repository) table(ctx context.Context, p pack) ([]slot, error) {
 
 // decodeTable checks that the blobs fill exactly size bytes.
 func decodeTable(b []byte, size int64) (slots []slot, ok bool) {
-	d, ref, offset := decoder{rest: b}, Ref(0), int64(0)
+	d := decoder{rest: b}
+	ref := Ref(0)
+	offset := int64(0)
 	for d.more() {
-		step, length := Ref(d.number()), d.number()
+		step := Ref(d.number())
+		length := d.number()
 		ref += step
 		if step == 0 || length > uint64(size-offset) || size >= 1<<32 {
 			return nil, false

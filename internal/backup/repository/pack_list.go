@@ -96,7 +96,8 @@ func (r *Repository) addPack(p pack) {
 func (l *packList) add(p pack) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	record, dir := p.encode(), path.Dir(p.name)
+	record := p.encode()
+	dir := path.Dir(p.name)
 	l.byFirst.Add(uint64(p.first), record)
 	delete(l.recent, p.first&^countMask)
 	if width := bits.Len64(uint64(p.first ^ p.last)); width > countBits {
@@ -120,9 +121,11 @@ func (p *pack) encode() []byte {
 
 func decodePack(b []byte) pack {
 	d := decoder{rest: b}
-	name, stamp := string(d.field()), backend.Stamp(d.field())
+	name := string(d.field())
+	stamp := backend.Stamp(d.field())
 	f, _ := parseFile(name, d.signed())
-	f.stamp, f.touched = stamp, d.signed()
+	f.stamp = stamp
+	f.touched = d.signed()
 	p, _ := parsePack(f)
 	return p
 }
@@ -202,7 +205,8 @@ func (l *packList) groups(k kind) iter.Seq[[]pack] {
 				}
 				group = nil
 			}
-			group, reach = append(group, p), max(reach, p.last)
+			group = append(group, p)
+			reach = max(reach, p.last)
 		}
 		if len(group) > 0 {
 			yield(group)

@@ -61,7 +61,9 @@ func expired(snapshots []SnapshotName, limit, now time.Time) []SnapshotName {
 		}
 		return n
 	}
-	n, period, next := count(limit), now.Sub(limit), now
+	n := count(limit)
+	period := now.Sub(limit)
+	next := now
 	if n < len(snapshots) {
 		next = snapshots[n].Time
 	}
@@ -284,7 +286,8 @@ func (p *rewritePlan) add(groups []*group) {
 			if p.joined.needed+g.needed > packBytes || p.joined.blobs+g.blobs > packBlobs { // a rewrite is in memory
 				p.end()
 			}
-			p.joined.packs, p.joined.needed = append(p.joined.packs, g.packs...), p.joined.needed+g.needed
+			p.joined.packs = append(p.joined.packs, g.packs...)
+			p.joined.needed += g.needed
 			p.joined.blobs, p.wasteful = p.joined.blobs+g.blobs, p.wasteful || g.wasteful()
 		}
 	}
@@ -298,5 +301,6 @@ func (p *rewritePlan) end() {
 		}
 		p.rewrites++
 	}
-	p.joined, p.wasteful = group{}, false
+	p.joined = group{}
+	p.wasteful = false
 }

@@ -71,7 +71,9 @@ func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) 
 			err = each(ctx, spans, rd.readSpan)
 		}
 		if err == nil && rd.gone.Swap(false) && listings < 3 && !r.sparse { // the writer has moved its blobs
-			choice, more, listings = -1, true, listings+1
+			choice = -1
+			more = true
+			listings++
 			err = r.refreshPacks(ctx)
 		}
 		if err != nil {

@@ -97,7 +97,8 @@ func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 		if table == nil {
 			return
 		}
-		at, done := lastRef, uint64(0)
+		at := lastRef
+		done := uint64(0)
 		for part := range table.Between(uint64(first/64), uint64(last/64)) {
 			if Ref(part.Key) != at {
 				at, done = Ref(part.Key), without.word(Ref(part.Key))

@@ -65,7 +65,8 @@ func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err err
 			return r, err
 		}
 	}
-	r.After, h.repaired = h.found, h.found
+	r.After = h.found
+	h.repaired = h.found
 	if w.CanKeepAll() { // an interrupted backup need not read them again
 		return r, w.writeInventory(ctx)
 	}
@@ -84,7 +85,8 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 		return 0, nil
 	}
 	// A pack has blobs of one serial, so that it overlaps few others.
-	waiting, size := map[uint64][]labelled{}, 0
+	waiting := map[uint64][]labelled{}
+	size := 0
 	write := func() error {
 		for serial, blobs := range waiting {
 			slices.SortFunc(blobs, func(x, y labelled) int { return cmp.Compare(x.ref, y.ref) })
@@ -112,7 +114,8 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 			}
 			supplied.add(b.Ref)
 			waiting[b.Ref.serial()] = append(waiting[b.Ref.serial()], labelOf(b.Ref, origin, data))
-			size, healed = size+len(data), 1
+			size += len(data)
+			healed = 1
 			if size < 2*packBytes {
 				continue
 			}

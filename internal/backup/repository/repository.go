@@ -129,7 +129,9 @@ func (r *Repository) Refresh(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.heads, r.snapshots, r.strays = heads, snapshots, strays
+	r.heads = heads
+	r.snapshots = snapshots
+	r.strays = strays
 	return nil
 }
 
@@ -194,7 +196,8 @@ func hasFiles(ctx context.Context, be backend.Backend, dir string) (bool, error)
 
 func parseListed(found backend.File) (f file, ok bool) {
 	f, ok = parseFile(found.Name, found.Size)
-	f.stamp, f.archived = found.Stamp, found.Archived
+	f.stamp = found.Stamp
+	f.archived = found.Archived
 	f.touched = cmp.Or(found.Touched, found.Modified).UnixNano()
 	return f, ok
 }
@@ -279,7 +282,8 @@ func (r *Repository) readWhole(ctx context.Context, f file) ([]byte, error) {
 
 // writeSealed writes a file that is one sealed piece.
 func (r *Repository) writeSealed(ctx context.Context, dir, stem string, data []byte) (file, error) {
-	f, b := r.newFile(dir, stem), appendUnsealed(nil, data)
+	f := r.newFile(dir, stem)
+	b := appendUnsealed(nil, data)
 	r.sealerOf(f).seal(b, pieceFile, 0)
 	err := r.write(ctx, &f, b)
 	return f, err

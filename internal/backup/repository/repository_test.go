@@ -69,7 +69,8 @@ func TestEachReadFails(t *testing.T) {
 		if err := s.backup(1); (err == nil) != (s.backend.reads > 0) {
 			t.Fatalf("read %d has failed, and the backup returns %v", read, err)
 		}
-		done, s.backend.reads = s.backend.reads > 0, 0
+		done = s.backend.reads > 0
+		s.backend.reads = 0
 		must.Succeed(t, s.backup(2))
 		s.whole(fmt.Sprint("after read ", read))
 	}
@@ -113,7 +114,8 @@ func TestEachFileIsHealed(t *testing.T) {
 				}
 				s := base.clone()
 				s.flip(name, at)
-				f, repo := s.verify(1), s.open()
+				f := s.verify(1)
+				repo := s.open()
 				if !slices.Equal(f.Damaged, []string{name}) || f.Lost.Empty() != s.restores(repo, repo.Snapshots()) {
 					s.Fatalf("byte %d of %s: verify finds %q", at, name, f.Damaged)
 				}
@@ -320,7 +322,8 @@ func TestMixedFiles(t *testing.T) {
 	t.Parallel()
 	for name, passphrases := range map[string][2]string{"plain": {}, "encrypted": {"a", "a"}, "different": {"a", ""}} {
 		t.Run(name, func(t *testing.T) {
-			s, ctx := newSite(t), t.Context()
+			s := newSite(t)
+			ctx := t.Context()
 			l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
 			must.Succeed(t, err)
 			defer l.Release(ctx)

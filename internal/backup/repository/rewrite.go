@@ -22,7 +22,8 @@ func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) boo
 // copyPacks writes the new packs of a rewrite, and reports whether the old ones may go.
 func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) bool, m *marks) (bool, error) {
 	var refs []Ref
-	labels, size := map[Ref]label{}, 0
+	labels := map[Ref]label{}
+	size := 0
 	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) }) // the newest copy counts
 	for _, p := range packs {
 		slots, err := w.repo.table(ctx, p)
@@ -35,7 +36,8 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 		for _, s := range slots {
 			delete(labels, s.ref)
 			if wanted(s.ref) {
-				refs, size = append(refs, s.ref), size+int(s.length)
+				refs = append(refs, s.ref)
+				size += int(s.length)
 			}
 		}
 		found, err := w.repo.allLabels(ctx, p)

@@ -129,17 +129,21 @@ func (r *RunWriter) flush(pageBytes int) error {
 	if err != nil {
 		return err
 	}
-	r.run.Pages, r.page.data = append(r.run.Pages, ref), r.page.data[:0]
+	r.run.Pages = append(r.run.Pages, ref)
+	r.page.data = r.page.data[:0]
 	return nil
 }
 
 func (b *block) add(e *Entry) {
 	if len(b.data) == 0 {
-		b.data, b.first, b.ref = append(b.data, blockV2...), bytes.Clone(e.Key), 0
+		b.data = append(b.data, blockV2...)
+		b.first = bytes.Clone(e.Key)
+		b.ref = 0
 	}
 	b.data = binary.AppendUvarint(appendField(appendField(b.data, e.Key), e.Value), uint64(len(e.Blobs)))
 	for _, blob := range e.Blobs {
-		b.data, b.ref = binary.AppendVarint(b.data, int64(blob.Ref-b.ref)), blob.Ref
+		b.data = binary.AppendVarint(b.data, int64(blob.Ref-b.ref))
+		b.ref = blob.Ref
 		if b.ref.kind() == contents {
 			b.data = binary.LittleEndian.AppendUint32(b.data, blob.Sum)
 		}
@@ -148,7 +152,8 @@ func (b *block) add(e *Entry) {
 
 func decodeBlock(b []byte) (entries []Entry, err error) {
 	b, hasSums := bytes.CutPrefix(b, []byte(blockV2))
-	d, ref := decoder{rest: b}, Ref(0)
+	d := decoder{rest: b}
+	ref := Ref(0)
 	for d.more() {
 		e := Entry{Key: d.field(), Value: d.field()}
 		for n := d.number(); n > 0 && !d.failed; n-- {
@@ -226,12 +231,14 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 	return func() (*Entry, error) {
 		for err == nil && len(entries) == 0 && len(blocks)+len(pages) > 0 {
 			if len(blocks) == 0 {
-				blocks, pages = page(pages[0]), pages[1:]
+				blocks = page(pages[0])
+				pages = pages[1:]
 				blocks = blocks[max(before(blocks)-1, 0):]
 				continue
 			}
 			entries, err = r.readBlock(ctx, blocks[0].Blobs[0].Ref)
-			entries, blocks = entries[before(entries):], blocks[1:]
+			entries = entries[before(entries):]
+			blocks = blocks[1:]
 		}
 		if len(entries) == 0 {
 			return nil, err

@@ -61,7 +61,8 @@ func (m *memory) Write(_ context.Context, name string, data []byte) (backend.Sta
 		if _, used := m.times[name]; used {
 			panic(name + " is written twice")
 		}
-		m.files[name], m.times[name] = data, time.Now()
+		m.files[name] = data
+		m.times[name] = time.Now()
 	})
 }
 
@@ -145,7 +146,8 @@ func (s *site) clone() *site {
 	c := *s
 	c.backend = &memory{files: maps.Clone(s.backend.files), times: maps.Clone(s.backend.times),
 		stamps: maps.Clone(s.backend.stamps), changes: -1}
-	c.now, c.states = maps.Clone(s.now), slices.Clone(s.states)
+	c.now = maps.Clone(s.now)
+	c.states = slices.Clone(s.states)
 	return &c
 }
 
@@ -159,7 +161,10 @@ func (s *site) open() *Repository {
 	return repo
 }
 
-func (s *site) useDisk(repo *Repository) { repo.Local.Path, repo.Local.Batch = s.local, s.batch }
+func (s *site) useDisk(repo *Repository) {
+	repo.Local.Path = s.local
+	repo.Local.Batch = s.batch
+}
 
 // churn changes or removes n of some keys.
 func (s *site) churn(n, keys int) {
@@ -227,7 +232,8 @@ func (s *site) supply(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (
 func (s *site) addSnapshot(w *Writer) error {
 	ctx := s.Context()
 	_, err := w.Repair(ctx, s.supply)
-	parent, before := &Snapshot{}, state{}
+	parent := &Snapshot{}
+	before := state{}
 	if snapshots := w.repo.Snapshots(); len(snapshots) > 0 && err == nil {
 		parent, err = w.repo.Snapshot(ctx, snapshots[len(snapshots)-1])
 		if err == nil {
@@ -251,15 +257,18 @@ func (s *site) addSnapshot(w *Writer) error {
 }
 
 func (s *site) writeChanges(w *Writer, before state) (_ Run, err error) {
-	all, out := maps.Clone(before), w.NewRun()
+	all := maps.Clone(before)
+	out := w.NewRun()
 	maps.Copy(all, s.now)
 	for _, key := range slices.Sorted(maps.Keys(all)) {
-		e, content := &Entry{Key: []byte(key)}, s.now[key]
+		e := &Entry{Key: []byte(key)}
+		content := s.now[key]
 		if content == before[key] {
 			continue
 		}
 		if origin := originOf(content); content != "" {
-			e.Value, e.Blobs = origin[:], []Blob{{}}
+			e.Value = origin[:]
+			e.Blobs = []Blob{{}}
 			e.Blobs[0], err = w.Put(origin, []byte(content))
 			if err != nil {
 				return Run{}, err
@@ -311,7 +320,8 @@ func (s *site) whole(when string) {
 func (s *site) below(dir string) (names []string, size int) {
 	for name, b := range s.backend.files {
 		if strings.HasPrefix(name, dir) {
-			names, size = append(names, name), size+len(b)
+			names = append(names, name)
+			size += len(b)
 		}
 	}
 	slices.Sort(names)

@@ -121,7 +121,8 @@ func (w *Writer) Extend(ctx context.Context, base Tree, changes ...Run) (t Tree,
 		return t, err
 	}
 	t.Runs = append(slices.Clone(base.Runs), t.Added)
-	first, read := firstToMerge(t.Runs), w.repo.readRuns
+	first := firstToMerge(t.Runs)
+	read := w.repo.readRuns
 	if first == 0 {
 		read = w.repo.Entries // no older run has the removed keys
 	}
@@ -134,7 +135,8 @@ func (w *Writer) Extend(ctx context.Context, base Tree, changes ...Run) (t Tree,
 // times its size, so there are few runs and each entry is rewritten a few times. The oldest joins
 // at the same size, so a restore reads at most twice its names.
 func firstToMerge(runs []Run) (first int) {
-	first, newer := len(runs)-1, int64(0)
+	first = len(runs) - 1
+	newer := int64(0)
 	for i, run := range slices.Backward(runs) {
 		if newer >= 3*run.Bytes || i == 0 && newer >= run.Bytes {
 			first = i

@@ -55,7 +55,9 @@ func (w *Writer) TakeTurns() { w.inTurns = w.turns != nil }
 
 // seemsUnchanged takes a turn, unless the Writer has committed its snapshot.
 func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
-	repo, h, t := w.repo, w.health, w.turns
+	repo := w.repo
+	h := w.health
+	t := w.turns
 	if err := h.readNotes(ctx, repo); err != nil {
 		return false, err
 	}
@@ -90,7 +92,8 @@ func (w *Writer) takeTurn(ctx context.Context) (same bool, _ error) {
 	round := float64(total(expected).files + dirFiles*len(dirs))
 	// The monotonic clock stands still while a machine sleeps.
 	passed := max(time.Since(t.last), time.Since(t.last.Round(0)))
-	t.credit, t.last = min(t.credit, 0)+max(turnFiles, round*float64(passed)/float64(roundTime)), time.Now()
+	t.credit = min(t.credit, 0) + max(turnFiles, round*float64(passed)/float64(roundTime))
+	t.last = time.Now()
 	next, _ := slices.BinarySearch(dirs, t.at+"\x00")
 	for _, dir := range slices.Concat(dirs[next:], dirs[:next]) {
 		if t.credit <= 0 {
@@ -102,7 +105,8 @@ func (w *Writer) takeTurn(ctx context.Context) (same bool, _ error) {
 		}
 		t.at, t.credit, t.newest = dir, t.credit-float64(found.files+dirFiles), newer(t.newest, found.newest)
 		if dir == dirs[len(dirs)-1] { // rule 4
-			w.health.since, t.begun = t.begun, t.newest.touched
+			w.health.since = t.begun
+			t.begun = t.newest.touched
 		}
 	}
 	return true, nil
@@ -140,6 +144,7 @@ func (r *Repository) noteFresh(f file) {
 func (r *Repository) takeFresh() (files []file) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	files, r.fresh = r.fresh, nil
+	files = r.fresh
+	r.fresh = nil
 	return files
 }

@@ -18,7 +18,8 @@ func (s *site) scheduled(repo *Repository, after time.Duration) (listed int) {
 	s.Helper()
 	time.Sleep(after)
 	s.now[fmt.Sprint("key", len(s.states))] = fmt.Sprint("content", len(s.states))
-	s.backend.listed, s.kept = 0, repo
+	s.backend.listed = 0
+	s.kept = repo
 	must.Succeed(s, s.backup(-1))
 	s.kept = nil
 	return s.backend.listed
@@ -31,7 +32,9 @@ func inTurns(t *testing.T, test func(*site, *Repository)) {
 	_, err := expander().DecodeAll(compressor().EncodeAll([]byte("names"), nil), nil)
 	must.Succeed(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		s.T, s.batch, s.first = t, 0, time.Now().Add(-time.Hour)
+		s.T = t
+		s.batch = 0
+		s.first = time.Now().Add(-time.Hour)
 		must.Succeed(t, s.backup(-1))
 		repo := s.open()
 		for range 60 {
@@ -44,7 +47,8 @@ func inTurns(t *testing.T, test func(*site, *Repository)) {
 func TestTurnsListLittle(t *testing.T) {
 	longtest.OrRace(t, "makes about a hundred backups")
 	inTurns(t, func(s *site, repo *Repository) {
-		listed, listings := 0, repo.listings.Load()
+		listed := 0
+		listings := repo.listings.Load()
 		for range 20 {
 			listed += s.scheduled(repo, time.Minute)
 		}
@@ -92,7 +96,8 @@ func TestTurnsAfterAnotherPrune(t *testing.T) {
 			if (s.backup(0) == nil) != (changes < 0) {
 				s.Fatal("the prune does not end as planned")
 			}
-			s.backend.changes, s.now = -1, all
+			s.backend.changes = -1
+			s.now = all
 			listings := repo.listings.Load()
 			s.scheduled(repo, time.Second)
 			if repo.listings.Load() == listings {

@@ -69,11 +69,13 @@ func (r *Repository) Verify(ctx context.Context, share float64, planned func(byt
 
 // sample returns the first blobs of a random share of the packs of contents, without some packs.
 func (r *Repository) sample(share float64, without map[string]bool) *RefSet {
-	others, left := only(r.packs.Load().all(contents), func(p pack) bool { return !without[p.name] }), 0
+	others := only(r.packs.Load().all(contents), func(p pack) bool { return !without[p.name] })
+	left := 0
 	for range others {
 		left++
 	}
-	chosen, wanted := r.newRefSet(), int(math.Ceil(share*float64(left)))
+	chosen := r.newRefSet()
+	wanted := int(math.Ceil(share * float64(left)))
 	for p := range others {
 		if wanted > 0 && rand.IntN(left) < wanted {
 			chosen.add(p.first)
@@ -90,7 +92,9 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 	v := verifier{repo: r, found: &Findings{intact: [copies]*RefSet{r.newRefSet(), r.newRefSet()}},
 		damaged: map[string]bool{}, sums: newSumCheck(r, doubtful)}
 	whole := func(p pack) bool { return p.first.kind() == names || chosen(p) }
-	snapshots, packs, total := r.Snapshots(), r.packs.Load().all(contents, names), int64(0)
+	snapshots := r.Snapshots()
+	packs := r.packs.Load().all(contents, names)
+	total := int64(0)
 	for p := range packs {
 		if whole(p) {
 			total += p.size
@@ -120,7 +124,8 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 	if err := r.Local.Err(); err != nil {
 		return nil, err
 	}
-	v.found.Damaged, v.found.wrong = slices.Sorted(maps.Keys(v.damaged)), v.sums.entries
+	v.found.Damaged = slices.Sorted(maps.Keys(v.damaged))
+	v.found.wrong = v.sums.entries
 	return v.found, nil
 }
 
@@ -160,7 +165,8 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 		if err := v.repo.Pace(ctx, int(p.size)); err != nil {
 			return err
 		}
-		data, read = make([]byte, (&span{slots: slots}).end()), make([]Blob, 0, len(slots))
+		data = make([]byte, (&span{slots: slots}).end())
+		read = make([]Blob, 0, len(slots))
 		if err := v.repo.readAt(ctx, p.file, data, 0); err != nil {
 			return err
 		}
@@ -218,7 +224,10 @@ func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName)
 	if err != nil {
 		return err
 	}
-	f.Snapshots, f.Broken, f.marks, f.Lost = len(snapshots), m.broken, m, v.repo.newRefSet()
+	f.Snapshots = len(snapshots)
+	f.Broken = m.broken
+	f.marks = m
+	f.Lost = v.repo.newRefSet()
 	f.Lacking = m.lacking.Load()
 	hasOneCopy := func(h header) bool { return len(h.files(v.repo.heads)) < copies }
 	f.Single = slices.ContainsFunc(v.repo.headers, hasOneCopy) ||

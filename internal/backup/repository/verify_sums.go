@@ -56,7 +56,8 @@ func (c *sumCheck) keep(blobs []Blob) {
 
 // differs must not be called before all packs are read.
 func (c *sumCheck) differs(b Blob) bool {
-	sums, i := c.group(b.Ref/sumGroup), b.Ref%sumGroup
+	sums := c.group(b.Ref / sumGroup)
+	i := b.Ref % sumGroup
 	return b.Sum != 0 && sums != nil && sums[i] != 0 && sums[i] != b.Sum
 }
 

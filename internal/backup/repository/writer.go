@@ -147,7 +147,8 @@ func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 	defer p.mu.Unlock()
 	if p.open == nil {
 		p.open = <-p.free
-		p.next, p.since = k.firstRef()|Ref(w.repo.nextSerial())<<countBits, time.Now()
+		p.next = k.firstRef() | Ref(w.repo.nextSerial())<<countBits
+		p.since = time.Now()
 	}
 	l.ref = p.next
 	if k == contents {
@@ -244,7 +245,9 @@ func (w *Writer) Commit(ctx context.Context, snap *Snapshot, at time.Time) error
 	}
 	w.repo.mu.Lock()
 	defer w.repo.mu.Unlock()
-	snap.Name, w.repo.snapshots, w.committed = name, append(w.repo.snapshots, name), true
+	snap.Name = name
+	w.repo.snapshots = append(w.repo.snapshots, name)
+	w.committed = true
 	return nil
 }
 

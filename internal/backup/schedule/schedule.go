@@ -146,7 +146,8 @@ func newSchedule(e *daemon.Env) *schedule {
 		backupDue: make(chan struct{}, 1), verifyDue: make(chan struct{}, 1)}
 	s.witness = backup.NewWitness(e.FS, e.Path, e.Config.BackupDir, e.Config.BackupProfile, e.Log)
 	if every := e.Config.BackupEvery; every > 0 {
-		s.witness.Maker.Schedule, s.witness.Maker.Every = discovery.ServerSchedule, int64(every/time.Second)
+		s.witness.Maker.Schedule = discovery.ServerSchedule
+		s.witness.Maker.Every = int64(every / time.Second)
 	}
 	s.backup = backup.Backup{Env: &env, Rate: backup.RateOf(e.Config), Every: e.Config.BackupEvery, OnlyRunning: true,
 		Scheduled: true, Pruning: s.handOver, Maker: &s.witness.Maker}
@@ -200,7 +201,8 @@ const restAfterFull = 10
 var errLacks = fault.New(fault.Corrupt, "see ostor status")
 
 func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
-	begun, every := time.Now(), s.backup.Every
+	begun := time.Now()
+	every := s.backup.Every
 	retry := min(every, time.Minute)
 	if s.witness.IsForgotten() { // the next repository may need its directory
 		s.ready = false
@@ -259,7 +261,8 @@ func (s *schedule) prepare(ctx context.Context) error {
 	if s.ready {
 		return nil
 	}
-	b, c := &s.backup, s.backup.Env.Config
+	b := &s.backup
+	c := s.backup.Env.Config
 	key, err := passphrase.OfServer(c)
 	if err != nil {
 		return err
@@ -302,7 +305,8 @@ func (s *schedule) saved(r *backup.Report, err error) error {
 		last.id != r.Repository {
 		s.announce(r)
 	}
-	s.ready, s.own = true, r.Snapshot.Name.Time
+	s.ready = true
+	s.own = r.Snapshot.Name.Time
 	s.snapshots.Add(1)
 	s.log.Debug("backup finished", "snapshot", r.Snapshot.Name.String(), logkey.Bytes, r.Written)
 	pause.Wake(s.verifyDue)

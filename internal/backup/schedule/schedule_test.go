@@ -21,7 +21,8 @@ import (
 func TestAnotherRepositoryAtTheSamePath(t *testing.T) {
 	dir, other := t.TempDir(), t.TempDir()
 	c := storetest.Config(t)
-	c.BackupDir, c.BackupEvery = t.TempDir(), time.Hour
+	c.BackupDir = t.TempDir()
+	c.BackupEvery = time.Hour
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
 	must.Succeed(t, err)
 	serveUntil := func(verified func() time.Time) {

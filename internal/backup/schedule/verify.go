@@ -60,7 +60,8 @@ var errHeals = fault.New(fault.Corrupt, "the next backup heals what the store st
 
 // verify reads all names and a sample of the contents. The next backup heals what it finds.
 func (s *schedule) verify(ctx context.Context, repo *repository.Repository) error {
-	store, affected := s.backup.Env.FS, 0
+	store := s.backup.Env.FS
+	affected := 0
 	v := backup.Verification{Share: verifyShare, Rate: s.backup.Rate.Steady(), Bar: &progress.Bar{},
 		Affected: func(backup.Object, repository.SnapshotName) { affected++ },
 		Lacking:  func(backup.Object, repository.SnapshotName) {}}

@@ -71,7 +71,8 @@ func (f *file) create() (err error) {
 	if f.name != "" && f.expected > maxUnwritten/2 {
 		d.warning.Store(new(d.unusable(err)))
 	}
-	f.name, f.in = "", d.Spare
+	f.name = ""
+	f.in = d.Spare
 	f.disk, _ = d.createUnnamed(d.Spare, f.expected)
 	if f.disk == nil {
 		return err
@@ -99,7 +100,8 @@ func (f *file) write() error {
 
 // readAt fills p, or fails the Dir.
 func (f *file) readAt(p []byte, offset int64) (ok bool) {
-	first, end := offset/blockBytes, min((offset+int64(len(p))+blockBytes-1)/blockBytes, f.blocks)
+	first := offset / blockBytes
+	end := min((offset+int64(len(p))+blockBytes-1)/blockBytes, f.blocks)
 	if first < end {
 		b := borrow(int(end - first))
 		defer buffers.Put(b)
@@ -112,7 +114,8 @@ func (f *file) readAt(p []byte, offset int64) (ok bool) {
 				return f.damaged(err)
 			}
 			n := copy(p, data[offset%blockBytes:])
-			p, offset = p[n:], offset+int64(n)
+			p = p[n:]
+			offset += int64(n)
 		}
 	}
 	if len(p) > 0 {

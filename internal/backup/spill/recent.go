@@ -39,7 +39,8 @@ func (r *recent) add(p Pair) {
 		r.parts = slices.Insert(r.parts, i+1, append(make([]Pair, 0, 2*partPairs), part[partPairs:]...))
 		part, r.lasts = part[:partPairs], slices.Insert(r.lasts, i, part[partPairs-1])
 	}
-	r.parts[i], r.len = part, r.len+1
+	r.parts[i] = part
+	r.len++
 }
 
 // collect is like that of a run.

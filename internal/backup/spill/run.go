@@ -34,7 +34,8 @@ func pairAt(b []byte, i int) Pair {
 
 // fill merges sources that have r.pairs pairs together.
 func (r *run) fill(sources []*cursor) {
-	le, last := binary.LittleEndian, uint64(0)
+	le := binary.LittleEndian
+	last := uint64(0)
 	for n, sample := int64(0), int64(0); n < r.pairs && r.dir.Err() == nil; n++ {
 		least := 0
 		for i := 1; i < len(sources); i++ {
@@ -112,7 +113,8 @@ func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
 func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 	i, _ := slices.BinarySearch(r.samples[1:], to.Key)
 	low, high := int64(i)*r.stride(), min(int64(i+1)*r.stride(), r.pairBlocks())-1
-	lowKey, highKey := min(r.samples[i], to.Key), r.samples[i+1]
+	lowKey := min(r.samples[i], to.Key)
+	highKey := r.samples[i+1]
 	for try := 0; ; try++ {
 		block = (low + high) / 2
 		if try < 3 {
@@ -125,9 +127,11 @@ func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 		}
 		switch first, last := pairAt(pairs, 0), pairAt(pairs, len(pairs)/pairBytes-1); {
 		case block > low && !first.less(to):
-			high, highKey = block-1, first.Key
+			high = block - 1
+			highKey = first.Key
 		case block < high && last.less(to):
-			low, lowKey = block+1, last.Key
+			low = block + 1
+			lowKey = last.Key
 		default:
 			return block, pairs
 		}
@@ -153,7 +157,8 @@ func (c *cursor) next() bool {
 }
 
 func (r *run) cursor() *cursor {
-	room, at := make([]byte, min(r.pairBlocks(), 64)*blockBytes), int64(0)
+	room := make([]byte, min(r.pairBlocks(), 64)*blockBytes)
+	at := int64(0)
 	var pairs []Pair
 	return &cursor{more: func() []Pair {
 		b := r.read(room, at)

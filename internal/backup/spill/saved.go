@@ -41,7 +41,9 @@ const (
 // it.
 func (d *Dir) OpenTable(name string, secret []byte, accept func(note []byte) bool) *Table {
 	t := d.NewTable()
-	t.name, t.secret, t.filter = namePrefix+name, secret, newFilter(int64(d.Limit()))
+	t.name = namePrefix + name
+	t.secret = secret
+	t.filter = newFilter(int64(d.Limit()))
 	if d.Path == "" {
 		return t
 	}
@@ -103,7 +105,8 @@ func (t *Table) writeState(note []byte) error {
 				return err
 			}
 		}
-		s.Runs, r.saved = append(s.Runs, savedRun{r.name, r.pairs}), true
+		s.Runs = append(s.Runs, savedRun{r.name, r.pairs})
+		r.saved = true
 	}
 	text, err := json.Marshal(s)
 	if err != nil {
@@ -123,7 +126,8 @@ func (t *Table) sweep() {
 	}
 	entries, _ := os.ReadDir(t.dir.Path)
 	for _, e := range entries {
-		name, suffix := e.Name(), filepath.Ext(e.Name())
+		name := e.Name()
+		suffix := filepath.Ext(e.Name())
 		var needless bool
 		if table, _, _ := strings.Cut(name, "."); table == t.name {
 			needless = suffix == runSuffix && !slices.ContainsFunc(t.runs, func(r *run) bool { return r.name == name })

@@ -40,9 +40,12 @@ func files(path, pattern string) []string {
 // TestTableIsASet also saves the table, and kills its process.
 func TestTableIsASet(t *testing.T) {
 	t.Parallel()
-	rnd, path := testseed.Rand(t), t.TempDir()
+	rnd := testseed.Rand(t)
+	path := t.TempDir()
 	key := func() uint64 { return []uint64{rnd.Uint64(), rnd.Uint64N(50), 7, math.MaxUint64}[rnd.IntN(4)] }
-	table, want, saved := open(path, "s"), map[Pair]bool{}, map[Pair]bool{}
+	table := open(path, "s")
+	want := map[Pair]bool{}
+	saved := map[Pair]bool{}
 	for range longtest.Size(t, 30, 100) {
 		for range rnd.IntN(300) {
 			p := Pair{key(), rnd.Uint64N(1000)}
@@ -57,7 +60,8 @@ func TestTableIsASet(t *testing.T) {
 			table.Save(nil)
 			saved = maps.Clone(want)
 		case 2:
-			table, want = open(path, "s"), maps.Clone(saved)
+			table = open(path, "s")
+			want = maps.Clone(saved)
 			if len(files(path, "*.run")) != len(table.runs) {
 				t.Fatalf("%d runs have the files %q", len(table.runs), files(path, "*"))
 			}
@@ -78,7 +82,9 @@ func TestLongRun(t *testing.T) {
 	longtest.Only(t, "one goroutine writes 126 MiB")
 	const n = 4*maxSamples*blockPairs + 5
 	pair := func(i uint64) Pair { return Pair{i/1000<<40 + i%1000/150, 2 * i} }
-	table, next, one := (&Dir{Path: t.TempDir()}).NewTable(), uint64(0), make([]Pair, 1)
+	table := (&Dir{Path: t.TempDir()}).NewTable()
+	next := uint64(0)
+	one := make([]Pair, 1)
 	defer table.Close()
 	r := &run{pairs: n, dir: table.dir, gcm: newGCM(nil, "")}
 	r.fill([]*cursor{{more: func() []Pair {
@@ -87,7 +93,8 @@ func TestLongRun(t *testing.T) {
 		return one
 	}}})
 	table.runs = []*run{r}
-	samples, blocks := r.samples, r.blocks
+	samples := r.samples
+	blocks := r.blocks
 	r.readSamples()
 	if !slices.Equal(samples, r.samples) || blocks != r.blocks || len(samples) > maxSamples+1 {
 		t.Errorf("%d samples are written, and %d are read", len(samples), len(r.samples))
@@ -102,7 +109,8 @@ func TestLongRun(t *testing.T) {
 func TestRecords(t *testing.T) {
 	t.Parallel()
 	d := &Dir{Path: t.TempDir(), Batch: 10}
-	r, want := d.NewRecords(), [7][][]byte{}
+	r := d.NewRecords()
+	want := [7][][]byte{}
 	for i := range 300 {
 		value := bytes.Repeat([]byte{byte(i)}, i*i%3000)
 		r.Add(uint64(i%7), value)
@@ -153,7 +161,8 @@ func TestDiskThatRefuses(t *testing.T) {
 		if count(table) != 1000 || d.Err() != nil {
 			t.Errorf("a small table has %d pairs; %v", count(table), d.Err())
 		}
-		r, value := d.NewRecords(), make([]byte, maxUnwritten/64)
+		r := d.NewRecords()
+		value := make([]byte, maxUnwritten/64)
 		for range 80 {
 			r.Add(0, value)
 		}
@@ -165,7 +174,8 @@ func TestDiskThatRefuses(t *testing.T) {
 
 func TestAbandonedTablesGo(t *testing.T) {
 	t.Parallel()
-	d, long := &Dir{Path: t.TempDir()}, time.Now().Add(-abandonedAfter)
+	d := &Dir{Path: t.TempDir()}
+	long := time.Now().Add(-abandonedAfter)
 	used := fill(d.OpenTable("used", nil, nil), 0, 5)
 	used.Save(nil)
 	fill(d.OpenTable("abandoned", nil, nil), 0, 5).Save(nil)

@@ -66,7 +66,9 @@ func (t *Table) spill() {
 	keep := len(t.runs)
 	for ; keep > 0 && t.runs[keep-1].pairs <= mergeRatio*r.pairs; keep-- {
 		old := t.runs[keep-1]
-		sources, r.pairs, old.filter = append(sources, old.cursor()), r.pairs+old.pairs, nil
+		sources = append(sources, old.cursor())
+		r.pairs += old.pairs
+		old.filter = nil
 	}
 	name := t.name + "." + rand.Text() + runSuffix
 	r.file = file{dir: t.dir, gcm: newGCM(t.secret, name), expected: r.pairBlocks() * sealedBytes}
