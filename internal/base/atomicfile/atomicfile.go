@@ -54,7 +54,8 @@ var errCancelled = errors.New("another process keeps replacing the file")
 // and bring old content back. So the file first gets a name with ".ready-", and each call removes
 // the other files with such names: without its source, a rename cannot happen.
 func supersede(from, to string, rename func(from, to string) error) error {
-	dir, stem := filepath.Dir(to), fmt.Sprintf("%s%.*s.ready-", hidden, maxStem, filepath.Base(to))
+	dir := filepath.Dir(to)
+	stem := fmt.Sprintf("%s%.*s.ready-", hidden, maxStem, filepath.Base(to))
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err

@@ -58,7 +58,8 @@ func TestLongestName(t *testing.T) {
 
 func TestAbandonedFiles(t *testing.T) {
 	t.Parallel()
-	dir, old := t.TempDir(), time.Now().Add(-25*time.Hour)
+	dir := t.TempDir()
+	old := time.Now().Add(-25 * time.Hour)
 	files := []struct {
 		name  string
 		time  time.Time
@@ -86,7 +87,8 @@ func TestAbandonedFiles(t *testing.T) {
 func TestFailedRenameLandsLate(t *testing.T) {
 	t.Parallel()
 	for failing := range 2 {
-		name, saved := filepath.Join(t.TempDir(), "file"), filepath.Join(t.TempDir(), "saved")
+		name := filepath.Join(t.TempDir(), "file")
+		saved := filepath.Join(t.TempDir(), "saved")
 		var source, target string
 		calls := 0
 		err := replace(name, content([]byte("old"), 0o600), func(from, to string) error {
@@ -94,7 +96,8 @@ func TestFailedRenameLandsLate(t *testing.T) {
 			if calls <= failing {
 				return os.Rename(from, to)
 			}
-			source, target = from, to
+			source = from
+			target = to
 			return errors.Join(syscall.EIO, os.Link(from, saved))
 		})
 		if !errors.Is(err, syscall.EIO) {

@@ -21,7 +21,8 @@ func TestWhatIsKept(t *testing.T) {
 		"an error that lasts":  {isDamage, damaged, 1},
 		"an error that passes": {isDamage, away, 2},
 	} {
-		c, reads := Cache[int, int]{Limit: 1, Lasts: tc.lasts}, 0
+		c := Cache[int, int]{Limit: 1, Lasts: tc.lasts}
+		reads := 0
 		for range 2 {
 			v, err := c.Get(t.Context(), 1, func() (int, error) {
 				reads++
@@ -52,7 +53,9 @@ func TestLimit(t *testing.T) {
 func TestCallersKeepTheirContexts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, reads, answer := Cache[int, int]{Limit: 1}, 0, make(chan error)
+		c := Cache[int, int]{Limit: 1}
+		reads := 0
+		answer := make(chan error)
 		begin := func() (context.CancelFunc, <-chan error) {
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error, 1)

@@ -16,7 +16,8 @@ func TestLongInputs(t *testing.T) {
 	_, _ = source.Read(data)
 	for _, around := range []int{300, 16 << 10, 64 << 10, 1 << 20} {
 		for n := around - 300; n < around+300; n++ {
-			crc, b := uint32(source.Uint64()), data[n%67:][:n]
+			crc := uint32(source.Uint64())
+			b := data[n%67:][:n]
 			if got, want := Update(crc, b), crc32.Update(crc, castagnoli, b); got != want {
 				t.Fatalf("%d bytes after %08x: got %08x, want %08x", n, crc, got, want)
 			}
@@ -29,7 +30,8 @@ func TestChunks(t *testing.T) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	for chunks := range 10 {
 		for _, more := range []int{0, 1, ChunkBytes - 3} {
-			b, want := data[chunks%4:][:chunks*ChunkBytes+more], []byte{7}
+			b := data[chunks%4:][:chunks*ChunkBytes+more]
+			want := []byte{7}
 			for c := range slices.Chunk(b, ChunkBytes) {
 				want = binary.LittleEndian.AppendUint32(want, crc32.Checksum(c, castagnoli))
 			}
@@ -42,7 +44,8 @@ func TestChunks(t *testing.T) {
 
 // BenchmarkChunks reads more than the caches of a processor hold.
 func BenchmarkChunks(b *testing.B) {
-	data, sums := bytes.Repeat([]byte{1}, 256<<20), []byte(nil)
+	data := bytes.Repeat([]byte{1}, 256<<20)
+	sums := []byte(nil)
 	b.Run("together", func(b *testing.B) {
 		b.SetBytes(int64(len(data)))
 		for b.Loop() {

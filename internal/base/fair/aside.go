@@ -71,7 +71,8 @@ func (q *Queue) Wake(p *Place) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if p.aside != nil {
-		p.aside.asleep, q.aside.surge = false, time.Now()
+		p.aside.asleep = false
+		q.aside.surge = time.Now()
 	}
 }
 

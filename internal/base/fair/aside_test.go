@@ -18,7 +18,8 @@ const asleepBytes = 40 << 10
 func fill(t *testing.T, q *Queue, user uint64) (all []*Place) {
 	t.Helper()
 	for {
-		p, s := new(Place), Sender{User: user}
+		p := new(Place)
+		s := Sender{User: user}
 		if err := p.Enter(t.Context(), q, s, Reads); err != nil {
 			t.Fatalf("beside %d that are aside: %v", len(all), err)
 		}
@@ -63,7 +64,8 @@ func TestWakeTogether(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const memory, stream = 16 << 20, 256 << 10
-		q, s := New(100, memory), Sender{User: 1}
+		q := New(100, memory)
+		s := Sender{User: 1}
 		var all sync.WaitGroup
 		var streaming atomic.Int64
 		for _, p := range fill(t, q, 1) {
@@ -99,7 +101,8 @@ func TestWakeTogether(t *testing.T) {
 func TestPatienceDuringSurge(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		q, s := New(1, 1<<20), Sender{User: 1}
+		q := New(1, 1<<20)
+		s := Sender{User: 1}
 		woken := fill(t, q, 1)
 		var runs, waits Place
 		if err := runs.Enter(t.Context(), q, s, Reads); err != nil {

@@ -173,7 +173,8 @@ func (p *Place) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	q.mu.Lock()
 	if p.aside != nil {
 		p.part.places--
-		p.part, p.kind = q.find(&s), k
+		p.part = q.find(&s)
+		p.kind = k
 		q.aside.remove(p.aside)
 		q.aside.add(p.aside, s.tenant())
 		q.mu.Unlock()
@@ -188,7 +189,10 @@ func (p *Place) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 		q.mu.Unlock()
 		return ErrBusy
 	}
-	p.queue, p.part, p.kind, p.bytes = q, part, k, requestBytes
+	p.queue = q
+	p.part = part
+	p.kind = k
+	p.bytes = requestBytes
 	if tenant := part.above; (q.all.waiting == 0 || tenant.running < q.all.line[0].running) && q.free(tenant, k) {
 		q.begin(part, k)
 		p.runs = true
@@ -377,7 +381,8 @@ func (q *Queue) forget(p *Place) {
 
 // free reports whether one more request of a tenant may run.
 func (q *Queue) free(tenant *share, k Kind) bool {
-	n, least := q.running[k], q.least[k]
+	n := q.running[k]
+	least := q.least[k]
 	return q.all.running < q.most && (q.busy == nil || n < least || tenant.running < atOnce && n < 4*least || !q.busy())
 }
 
@@ -427,7 +432,8 @@ func (q *Queue) join(part *share, k Kind) *waiter {
 	}
 	q.admit()
 	if q.all.waiting > 0 && !q.ticking && q.busy != nil {
-		q.ticking, q.awake = true, w.since
+		q.ticking = true
+		q.awake = w.since
 		if q.timer == nil {
 			q.timer = time.AfterFunc(tickEvery, q.tick)
 		} else {

@@ -19,7 +19,8 @@ import (
 // newQueue returns a queue on busy processors: n requests run, and the others wait.
 func newQueue(n int) *Queue {
 	q := New(100, 1<<30)
-	q.least, q.busy = [kinds]int{n, 2 * n}, func() bool { return true }
+	q.least = [kinds]int{n, 2 * n}
+	q.busy = func() bool { return true }
 	return q
 }
 
@@ -137,7 +138,8 @@ func TestNewAddresses(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		begun, n := time.Now(), 0
+		begun := time.Now()
+		n := 0
 		for ; n < 10; n++ {
 			var p Place
 			if err := p.Enter(t.Context(), q, Sender{User: 2}, Reads); err != nil {
@@ -157,7 +159,8 @@ func TestNewAddresses(t *testing.T) {
 func TestPatienceAfterPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		q, s := New(1, 1<<20), Sender{User: 1}
+		q := New(1, 1<<20)
+		s := Sender{User: 1}
 		if err := new(Place).Enter(t.Context(), q, s, Reads); err != nil {
 			t.Fatal(err)
 		}

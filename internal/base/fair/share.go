@@ -51,7 +51,9 @@ func (s *share) remove(w *waiter) {
 	} else {
 		w.next.prev = w.prev
 	}
-	w.part, w.prev, w.next = nil, nil, nil
+	w.part = nil
+	w.prev = nil
+	w.next = nil
 }
 
 // sort puts the share where it belongs in the line above.

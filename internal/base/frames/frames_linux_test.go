@@ -27,7 +27,10 @@ func connect(t *testing.T) (server, client net.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _, _ = server.Close(), client.Close() })
+	t.Cleanup(func() {
+		_ = server.Close()
+		_ = client.Close()
+	})
 	return server, client
 }
 

@@ -55,7 +55,8 @@ func Alloc() *Frame {
 	defer pool.Unlock()
 	if len(pool.warm) > 0 {
 		s := pop(&pool.warm)
-		s.state, pool.unused = used, min(pool.unused, len(pool.warm))
+		s.state = used
+		pool.unused = min(pool.unused, len(pool.warm))
 		return s.frame
 	}
 	if len(pool.pages) == 0 && !addArena() {
@@ -163,7 +164,8 @@ func sweep() {
 	defer pool.Unlock()
 	unused := slices.Clone(pool.warm[:pool.unused])
 	pool.warm = slices.Delete(pool.warm, 0, pool.unused)
-	pool.unused, pool.sweeps = len(pool.warm), len(pool.warm) > 0
+	pool.unused = len(pool.warm)
+	pool.sweeps = len(pool.warm) > 0
 	if pool.sweeps {
 		time.AfterFunc(sweepEvery, sweep)
 	}

@@ -62,7 +62,8 @@ func TestMemoryLimit(t *testing.T) { // not parallel: it changes the environment
 
 func TestTrimmer(t *testing.T) {
 	t.Parallel()
-	now, used := time.Now(), time.Duration(0)
+	now := time.Now()
+	used := time.Duration(0)
 	trim := trimmer{kept: 20 << 20}
 	for _, step := range []struct {
 		what           string
@@ -78,7 +79,8 @@ func TestTrimmer(t *testing.T) {
 		{"its end", idleLook, 0, 21 << 20, true},
 		{"a service has started", time.Second, time.Second, 60 << 20, true},
 	} {
-		now, used = now.Add(step.after), used+step.working
+		now = now.Add(step.after)
+		used += step.working
 		if got := trim.isDue(now, used, step.heap); got != step.want {
 			t.Errorf("%s: trims: %t", step.what, got)
 		}

@@ -35,10 +35,14 @@ type trimmer struct {
 }
 
 func (t *trimmer) isDue(now time.Time, used time.Duration, heap uint64) bool {
-	elapsed, worked := now.Sub(t.looked), used-t.used
+	elapsed := now.Sub(t.looked)
+	worked := used - t.used
 	woken := elapsed < idleLook || t.looked.IsZero()
-	grown, wasLoaded := heap > t.kept+max(8<<20, t.kept/8), t.loaded
-	t.looked, t.used, t.loaded = now, used, worked >= elapsed/20
+	grown := heap > t.kept+max(8<<20, t.kept/8)
+	wasLoaded := t.loaded
+	t.looked = now
+	t.used = used
+	t.loaded = worked >= elapsed/20
 	if woken {
 		return grown
 	}

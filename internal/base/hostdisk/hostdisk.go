@@ -78,7 +78,8 @@ func describe(st *unix.Statfs_t) Disk {
 	disk.Size = bytesOf(int64(st.Blocks), unit)
 	if disk.Size == 0 {
 		if !disk.IsMemory {
-			disk.Free, disk.FreeForRoot = MaxBytes, MaxBytes
+			disk.Free = MaxBytes
+			disk.FreeForRoot = MaxBytes
 		}
 		return disk
 	}

@@ -77,7 +77,8 @@ func TestTypes(t *testing.T) {
 	} {
 		var st unix.Statfs_t
 		assign(&st.Type, magic)
-		want.FreeForRoot, want.FreeFiles = want.Free, noLimit
+		want.FreeForRoot = want.Free
+		want.FreeFiles = noLimit
 		if got := describe(&st); got != want {
 			t.Errorf("type %#x: %+v, want %+v", magic, got, want)
 		}

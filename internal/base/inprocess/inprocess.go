@@ -152,7 +152,8 @@ func (w *Reply) WriteHeader(status int) {
 	if w.Status != 0 || status < http.StatusOK { // 1xx come before the reply
 		return
 	}
-	w.Status, w.Sent = status, make(http.Header, len(w.header))
+	w.Status = status
+	w.Sent = make(http.Header, len(w.header))
 	for name, values := range w.header {
 		w.Sent[http.CanonicalHeaderKey(name)] = slices.Clone(values)
 	}

@@ -84,7 +84,8 @@ func (l *Link) Ask(ctx context.Context, into *Set, prefix string) error {
 		return err
 	}
 	const bytesOfDescriptor = 4
-	text, rights := make([]byte, maxNamesBytes), make([]byte, syscall.CmsgSpace(maxSockets*bytesOfDescriptor))
+	text := make([]byte, maxNamesBytes)
+	rights := make([]byte, syscall.CmsgSpace(maxSockets*bytesOfDescriptor))
 	n, rightsBytes, _, _, err := l.conn.ReadMsgUnix(text, rights)
 	if err != nil {
 		return err

@@ -31,7 +31,8 @@ type Window int64
 // trip, what a client can waste is bounded by what it took, and a client that slows down causes no
 // further reads.
 func (w *Window) Observe(n int, read, write time.Duration) {
-	step, want := 3*Window(n), Window(0)
+	step := 3 * Window(n)
+	want := Window(0)
 	if read >= Slow {
 		want = Window(min(2*float64(n)*float64(read)/float64(max(write, 1)), float64(Max)))
 	}

@@ -25,7 +25,8 @@ func (s *Conn) gatherLocked(p []byte) (int, error) {
 	var err error
 	for rest := p; len(rest) > 0 && err == nil; {
 		n := min(len(rest), gatherBytes-len(s.gathered))
-		s.gathered, rest = append(s.gathered, rest[:n]...), rest[n:]
+		s.gathered = append(s.gathered, rest[:n]...)
+		rest = rest[n:]
 		if len(rest) > 0 || s.expected <= 0 {
 			_, err = s.writeLocked(s.gathered, false)
 			s.gathered = s.gathered[:0]
@@ -33,7 +34,8 @@ func (s *Conn) gatherLocked(p []byte) (int, error) {
 	}
 	if err != nil || s.expected <= 0 {
 		gatherBuffers.Put((*[gatherBytes]byte)(s.gathered[:gatherBytes]))
-		s.gathered, s.expected = nil, 0
+		s.gathered = nil
+		s.expected = 0
 	}
 	if err != nil {
 		return 0, err

@@ -87,7 +87,8 @@ func (s *Conn) Read(p []byte) (int, error) {
 	if c.needsOrdinary(p) {
 		return s.Conn.Read(p)
 	}
-	c.p, c.n = p, 0
+	c.p = p
+	c.n = 0
 	err := s.result("read", c, s.raw.Read(c.run))
 	if err == nil && c.n == 0 {
 		err = io.EOF
@@ -124,7 +125,9 @@ func (s *Conn) writeLocked(p []byte, more bool) (int, error) {
 	if c.needsOrdinary(p) {
 		return s.Conn.Write(p)
 	}
-	c.p, c.n, c.more = p, 0, more
+	c.p = p
+	c.n = 0
+	c.more = more
 	err := s.result("write", c, s.raw.Write(c.run))
 	return c.n, err
 }
@@ -139,7 +142,8 @@ func (c *call) needsOrdinary(p []byte) bool {
 
 // result ends a call, and returns its error as package net would. err is the error of its wait.
 func (s *Conn) result(op string, c *call, err error) error {
-	c.p, c.quiet = nil, c.quiet+c.n
+	c.p = nil
+	c.quiet += c.n
 	if waiting, ok := err.(*net.OpError); ok { //nolint:errorlint // package net returns it unwrapped
 		waiting.Op = op
 	}

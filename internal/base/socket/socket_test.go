@@ -35,7 +35,10 @@ func connect(t *testing.T, network string) (*Conn, net.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _, _ = c.Close(), peer.Close() })
+	t.Cleanup(func() {
+		_ = c.Close()
+		_ = peer.Close()
+	})
 	return Wrap(c), peer
 }
 
@@ -54,7 +57,8 @@ func TestEcho(t *testing.T) {
 		go func() {
 			var err error
 			for i, rest := 0, want; len(rest) > 0 && err == nil; i++ {
-				write, n := c.Write, min(len(rest), 1<<(i%21)+i)
+				write := c.Write
+				n := min(len(rest), 1<<(i%21)+i)
 				if i%3 == 0 {
 					write = c.WriteMore
 				}

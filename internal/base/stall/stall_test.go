@@ -11,13 +11,15 @@ import (
 
 func TestOneCallHangsForEachPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		back, calls := make(chan struct{}), 0
+		back := make(chan struct{})
+		calls := 0
 		read := func() (int, error) {
 			calls++
 			<-back
 			return 7, nil
 		}
-		began, first := time.Now(), Begin("/nas/key", read)
+		began := time.Now()
+		first := Begin("/nas/key", read)
 		if _, err := first.Wait(); !errors.Is(err, ErrNoAnswer) {
 			t.Errorf("the first call returns %v", err)
 		}

@@ -12,7 +12,8 @@ import (
 
 func TestMismatchGivesNoBytes(t *testing.T) {
 	b := bytes.Repeat([]byte("0123456789"), 20_000)
-	whole, sums := checksum.CRC32C(b), checksum.AppendChunks(nil, b)
+	whole := checksum.CRC32C(b)
+	sums := checksum.AppendChunks(nil, b)
 	if v, wrong := Chunks(b, sums); wrong != nil || v.CRC32C() != whole {
 		t.Fatalf("the right bytes give %+v", wrong)
 	}
@@ -42,9 +43,11 @@ func TestPatchGivesOnlyWhatWasPut(t *testing.T) {
 	data := bytes.Repeat([]byte{1, 2, 3, 4, 5}, size/5)
 	all, _ := Whole(data, checksum.CRC32C(data))
 	for range 100 {
-		p, want := NewPatch(size), make([]byte, size)
+		p := NewPatch(size)
+		want := make([]byte, size)
 		for range 12 {
-			at, n := rnd.IntN(size-6), 1+rnd.IntN(6)
+			at := rnd.IntN(size - 6)
+			n := 1 + rnd.IntN(6)
 			p.Put(at, all.Range(at, n))
 			copy(want[at:], data[at:][:n])
 			for from := range size {

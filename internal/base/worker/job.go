@@ -91,7 +91,8 @@ func (r *runner) loop(ctx context.Context) {
 		if err == nil {
 			r.Retry.Reset()
 		} else if r.Retry.First > 0 && wait != Done {
-			wait, wake = r.Retry.Next(), nil
+			wait = r.Retry.Next()
+			wake = nil
 		}
 		r.noteEnd(err, wait)
 		if err != nil && r.Log != nil {

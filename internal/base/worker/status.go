@@ -70,7 +70,8 @@ func (r *runner) describe() Status {
 	r.mu.Lock()
 	stopped := r.status.State == StateStopped
 	if report.Trouble != nil && !stopped {
-		r.status.LastError, r.status.LastErrorAt = trouble, time.Now()
+		r.status.LastError = trouble
+		r.status.LastErrorAt = time.Now()
 	}
 	s := r.status
 	r.mu.Unlock()
@@ -91,11 +92,13 @@ func (r *runner) describe() Status {
 func (r *runner) noteBegin() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.status.State, r.status.Next = StateRunning, time.Time{}
+	r.status.State = StateRunning
+	r.status.Next = time.Time{}
 }
 
 func (r *runner) noteEnd(err error, wait time.Duration) {
-	now, text := time.Now(), errorText(err)
+	now := time.Now()
+	text := errorText(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := &r.status
@@ -104,7 +107,8 @@ func (r *runner) noteEnd(err error, wait time.Duration) {
 	if s.failed {
 		s.Failures++
 		s.FailuresInARow++
-		s.LastError, s.LastErrorAt = text, now
+		s.LastError = text
+		s.LastErrorAt = now
 	} else {
 		s.LastSuccess = now
 		s.FailuresInARow = 0
@@ -122,11 +126,14 @@ func (r *runner) noteWait(wait time.Duration) {
 func (s *Status) await(now time.Time, wait time.Duration) {
 	switch wait {
 	case Idle:
-		s.State, s.Next = StateIdle, time.Time{}
+		s.State = StateIdle
+		s.Next = time.Time{}
 	case Done:
-		s.State, s.Next = StateStopped, time.Time{}
+		s.State = StateStopped
+		s.Next = time.Time{}
 	default:
-		s.State, s.Next = StateWaiting, now.Add(max(wait, 0))
+		s.State = StateWaiting
+		s.Next = now.Add(max(wait, 0))
 	}
 }
 

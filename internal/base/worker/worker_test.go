@@ -44,7 +44,8 @@ func TestFailureAndRecovery(t *testing.T) {
 		defer g.Stop()
 		var log bytes.Buffer
 		var rounds []time.Duration
-		begin, wake := time.Now(), make(chan struct{}, 1)
+		begin := time.Now()
+		wake := make(chan struct{}, 1)
 		g.Start(t.Context(), Job{Name: "test", First: time.Minute, Wake: wake,
 			Retry: Backoff{First: time.Second, Max: time.Hour},
 			Log:   slog.New(slog.NewTextHandler(&log, nil)), Warning: "cannot test",
