@@ -94,7 +94,8 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 	// Customers and other servers choose much of what commands print.
 	root.SetOut(escape.Writer(root.OutOrStdout()))
 	root.SetErr(escape.Writer(root.ErrOrStderr()))
-	root.SilenceUsage, root.SilenceErrors = true, true
+	root.SilenceUsage = true
+	root.SilenceErrors = true
 	root.Version = Version()
 	root.SetFlagErrorFunc(flagError)
 	began := false

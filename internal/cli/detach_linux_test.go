@@ -86,7 +86,8 @@ func TestDetach(t *testing.T) {
 				t.Fatal(err)
 			}
 			cmd := exec.Command(self)
-			cmd.Env, cmd.ExtraFiles = append(os.Environ(), asDetached+"="+what), []*os.File{input}
+			cmd.Env = append(os.Environ(), asDetached+"="+what)
+			cmd.ExtraFiles = []*os.File{input}
 			out, _ := cmd.CombinedOutput()
 			if code := cmd.ProcessState.ExitCode(); code != want.code || !strings.HasSuffix(string(out), want.end) {
 				t.Errorf("exit code %d and %q, want %d and %q", code, out, want.code, want.end)

@@ -19,7 +19,8 @@ func TestHelpNamesInstalledPages(t *testing.T) {
 	if got := p.manualForHelp(root); got != "" {
 		t.Errorf("without a manual: %q", got)
 	}
-	page, start := prefix+"/share/doc/ostor/docs/backup.md", prefix+"/share/doc/ostor/html/index.html"
+	page := prefix + "/share/doc/ostor/docs/backup.md"
+	start := prefix + "/share/doc/ostor/html/index.html"
 	for _, name := range []string{page, start} {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600)); err != nil {
 			t.Fatal(err)

@@ -29,7 +29,8 @@ func flagError(_ *cobra.Command, err error) error {
 	if !errors.As(err, &invalid) {
 		return err
 	}
-	flag, cause := invalid.GetFlag(), invalid.Unwrap()
+	flag := invalid.GetFlag()
+	cause := invalid.Unwrap()
 	if flag.Value.Type() == "bool" && !parse.IsFlag(flag) { // cobra adds --help and --version late
 		return fault.New(fault.Invalid, "--%s takes no value", flag.Name)
 	}

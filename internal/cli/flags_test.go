@@ -24,7 +24,8 @@ func TestFlagValues(t *testing.T) {
 		root := &cobra.Command{Use: "tool"}
 		work := &cobra.Command{Use: "work", RunE: func(*cobra.Command, []string) error { return nil }}
 		count := root.PersistentFlags().Int("count", 0, "")
-		wait, force := work.Flags().Duration("wait", 0, ""), work.Flags().Bool("force", false, "")
+		wait := work.Flags().Duration("wait", 0, "")
+		force := work.Flags().Bool("force", false, "")
 		root.AddCommand(work)
 		var says strings.Builder
 		root.SetErr(&says)

@@ -65,7 +65,8 @@ func (p process) hint(text string) string {
 // spell returns how a shell calls a command such as "ostor ctl". Who has started a link gets the
 // name of that link, which scripts may expect.
 func (p process) spell(command string) string {
-	name, file := filepath.Base(p.started), p.file
+	name := filepath.Base(p.started)
+	file := p.file
 	switch {
 	case file == "":
 		return command

@@ -31,8 +31,11 @@ func install(t *testing.T, program string, links ...string) string {
 
 // TestHintsRun pastes hints into a shell in another directory.
 func TestHintsRun(t *testing.T) {
-	whole, other := install(t, "ostor", "ostor-ctl"), install(t, "ostor", "ostor-ctl")
-	lone, renamed, split := install(t, "ostor"), install(t, "ostor-0.4.0"), install(t, "ostor-ctl")
+	whole := install(t, "ostor", "ostor-ctl")
+	other := install(t, "ostor", "ostor-ctl")
+	lone := install(t, "ostor")
+	renamed := install(t, "ostor-0.4.0")
+	split := install(t, "ostor-ctl")
 	t.Chdir(whole)
 	for _, tc := range []struct {
 		process

@@ -32,7 +32,8 @@ func TestSignalWhileReading(t *testing.T) {
 		}
 		var out bytes.Buffer
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSignalWhileReading$")
-		cmd.Env, cmd.Stderr = append(os.Environ(), "OSTOR_TEST_PIPE="+pipe), &out
+		cmd.Env = append(os.Environ(), "OSTOR_TEST_PIPE="+pipe)
+		cmd.Stderr = &out
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}

@@ -50,7 +50,8 @@ func closest(word string, commands []*cobra.Command) (best []*cobra.Command, dis
 		switch {
 		case d > 2 || d >= len(c.Name())-1: // any short word is close to ns
 		case d < distance:
-			best, distance = []*cobra.Command{c}, d
+			best = []*cobra.Command{c}
+			distance = d
 		case d == distance:
 			best = append(best, c)
 		}
