@@ -72,7 +72,8 @@ func (w *BucketWalk) Next(ctx context.Context) (*Bucket, error) {
 			if err != nil {
 				return nil, err
 			}
-			s.page, s.more = page.Buckets, page.More
+			s.page = page.Buckets
+			s.more = page.More
 			if n := len(s.page); n > 0 {
 				s.after = s.page[n-1].Name
 			} else {

@@ -313,7 +313,8 @@ func (p *Part) Objects(yield func(l Link, size int64) bool) {
 
 // SetObjects sets the objects that have the bytes of the part.
 func (p *Part) SetObjects(pieces []Piece) {
-	p.Content, p.Pieces = Link{}, nil
+	p.Content = Link{}
+	p.Pieces = nil
 	if len(pieces) == 1 {
 		p.Content = pieces[0].Content
 	} else if len(pieces) > 1 {

@@ -153,7 +153,8 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, e
 				q = &question{EndOf: endOf}
 				ask[to] = q
 			}
-			q.Buckets, q.at = append(q.Buckets, id), append(q.at, i)
+			q.Buckets = append(q.Buckets, id)
+			q.at = append(q.at, i)
 			if s.Slots != nil {
 				if q.Slots == nil {
 					q.Slots = new(SlotSet)
@@ -230,7 +231,8 @@ func readUserUsage(ctx context.Context, t Topology, user UserID, least bool) (to
 				return total, 0, err
 			}
 			for _, b := range page.Buckets {
-				ids, r.After = append(ids, b.ID), b.Name
+				ids = append(ids, b.ID)
+				r.After = b.Name
 			}
 			if len(ids) >= MaxUsageBuckets {
 				if err := add(); err != nil {

@@ -50,7 +50,8 @@ func (n *Names) Add(e cluster.Entry) (replaced *cluster.Entry) {
 	if e.Null {
 		if i := slices.IndexFunc(vs, func(v cluster.Entry) bool { return v.Null }); i >= 0 {
 			old := vs[i]
-			replaced, vs = &old, slices.Delete(slices.Clone(vs), i, i+1)
+			replaced = &old
+			vs = slices.Delete(slices.Clone(vs), i, i+1)
 		}
 	}
 	for i := range vs {
@@ -153,7 +154,8 @@ func page(items []item, limit int) (p cluster.ListPage) {
 	}
 	if p.More {
 		last := items[len(items)-1]
-		p.Next, p.NextVersion = last.name, last.entry.Version
+		p.Next = last.name
+		p.NextVersion = last.entry.Version
 	}
 	return p
 }

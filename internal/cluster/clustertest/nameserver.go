@@ -205,7 +205,8 @@ func testBuckets(s *suite) {
 	b.Epoch = 1
 	equal(s, got, b)
 	other := b
-	other.ID, other.Owner = 12, 6
+	other.ID = 12
+	other.Owner = 6
 	got, err = s.ns.CreateBucket(s.ctx, other)
 	s.want(err, fault.Exists)
 	equal(s, got, b)
@@ -227,18 +228,24 @@ func testBuckets(s *suite) {
 	s.want(err, fault.NoBucket)
 
 	change := b
-	change.Owner, change.Versioning, change.Attrs, change.Location = 6, cluster.VersioningEnabled, nil, "ignored"
+	change.Owner = 6
+	change.Versioning = cluster.VersioningEnabled
+	change.Attrs = nil
+	change.Location = "ignored"
 	got, err = s.ns.UpdateBucket(s.ctx, change)
 	s.no(err)
 	want := change
-	want.Epoch, want.Location = 2, "eu"
+	want.Epoch = 2
+	want.Location = "eu"
 	equal(s, got, want)
 	_, err = s.ns.UpdateBucket(s.ctx, change)
 	s.want(err, fault.Stale)
-	change.Epoch, change.ID = 2, 99
+	change.Epoch = 2
+	change.ID = 99
 	_, err = s.ns.UpdateBucket(s.ctx, change)
 	s.want(err, fault.NoBucket)
-	change.ID, change.Versioning = 11, cluster.Unversioned
+	change.ID = 11
+	change.Versioning = cluster.Unversioned
 	_, err = s.ns.UpdateBucket(s.ctx, change)
 	s.want(err, fault.Invalid)
 	for owner, n := range map[cluster.UserID]int{5: 0, 6: 1, 0: 1} {

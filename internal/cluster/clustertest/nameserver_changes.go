@@ -66,7 +66,8 @@ func testChanges(s *suite) {
 		if c.Time.IsZero() || i > 0 && c.ID.Compare(all[i-1].ID) <= 0 {
 			s.Errorf("change %d has id %s and time %s", i, c.ID, c.Time)
 		}
-		c.ID, c.Time = cluster.VersionID{}, cluster.Change{}.Time
+		c.ID = cluster.VersionID{}
+		c.Time = cluster.Change{}.Time
 		got = append(got, c)
 	}
 	of := func(kind cluster.ChangeKind, e cluster.Entry, text string) cluster.Change {

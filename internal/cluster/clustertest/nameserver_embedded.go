@@ -15,7 +15,8 @@ func testEmbedded(s *suite) {
 		s.Helper()
 		e := s.entry(key)
 		s.no(s.ns.DropGuard(s.ctx, []cluster.Link{e.Content}))
-		e.Content, e.Size = cluster.Link{}, int64(len(data))
+		e.Content = cluster.Link{}
+		e.Size = int64(len(data))
 		sent := bytes.Clone(data)
 		r := cluster.CreateEntryRequest{Bucket: s.bucket, Versioning: v, Entry: e}
 		got, err := s.ns.CreateEmbedded(s.ctx, r, sent)

@@ -34,12 +34,15 @@ func (s *suite) versions(key string) (ids []string) {
 		id := from.ID
 		switch {
 		case listed.Null:
-			r.Version, r.Null = cluster.VersionID{}, true
+			r.Version = cluster.VersionID{}
+			r.Null = true
 			id = "null"
 		case isImported:
-			r.Version, r.Imported = cluster.NoVersion, id
+			r.Version = cluster.NoVersion
+			r.Imported = id
 			if v, err := cluster.ParseVersionID(id); err == nil {
-				r.Version, r.Imported = v, ""
+				r.Version = v
+				r.Imported = ""
 			}
 		default:
 			id = "here"
@@ -83,7 +86,8 @@ func testImported(s *suite) {
 	s.want(get(s.importEntry(marker)), fault.Exists)
 	s.want(get(s.importEntry(s.imported("k", ostor, 9))), fault.Exists)
 	equal(s, s.versions("k"), order)
-	again.Key, again.Attrs = "k", nil
+	again.Key = "k"
+	again.Attrs = nil
 	s.no(get(s.importEntry(again)))
 
 	// 3. A version that is written later is the current one, and its id is above all others.
@@ -180,7 +184,8 @@ func testImportedUpload(s *suite) {
 		p := cluster.Part{Number: 1, Size: 5, Content: s.guarded("k"), ETag: "e", Modified: day}
 		s.no(s.ns.PutPart(s.ctx, s.bucket, "k", id, p))
 		r := s.complete("k", id, []cluster.Part{p})
-		r.Modified, r.Versioning = day, cluster.VersioningEnabled
+		r.Modified = day
+		r.Versioning = cluster.VersioningEnabled
 		e, err := s.ns.CompleteUpload(s.ctx, r)
 		if try == 1 {
 			s.want(err, fault.Exists)

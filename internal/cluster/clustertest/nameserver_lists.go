@@ -10,7 +10,9 @@ import (
 
 // listed returns the fields of an entry that a listing must have.
 func listed(e cluster.Entry) cluster.Entry {
-	e.Headers, e.UserMeta, e.Checksum.Value = nil, nil, nil
+	e.Headers = nil
+	e.UserMeta = nil
+	e.Checksum.Value = nil
 	e.Attrs = slices.DeleteFunc(slices.Clone(e.Attrs),
 		func(a cluster.Attribute) bool { return !cluster.IsListed(a.ID) })
 	if len(e.Attrs) == 0 {
@@ -208,12 +210,14 @@ func testListVersions(s *suite) {
 			for r := (cluster.ListVersionsRequest{Bucket: s.bucket, Delimiter: delimiter, Limit: limit}); ; {
 				p, err := s.ns.ListVersions(s.ctx, r)
 				s.no(err)
-				got.Entries, got.Prefixes = append(got.Entries, p.Entries...), append(got.Prefixes, p.Prefixes...)
+				got.Entries = append(got.Entries, p.Entries...)
+				got.Prefixes = append(got.Prefixes, p.Prefixes...)
 				if !p.More {
 					break
 				}
 				equal(s, len(p.Entries)+len(p.Prefixes), limit)
-				r.KeyMarker, r.VersionMarker = p.Next, p.NextVersion
+				r.KeyMarker = p.Next
+				r.VersionMarker = p.NextVersion
 			}
 			equal(s, Listed(got), Listed(want))
 		}

@@ -65,7 +65,9 @@ func testEntry(s *suite) {
 		if got.Version.IsZero() {
 			s.Fatal("the entry got no version")
 		}
-		want.Version, want.Null, want.Latest = got.Version, true, true
+		want.Version = got.Version
+		want.Null = true
+		want.Latest = true
 		equal(s, got, want)
 		got, err = s.lookup(key)
 		s.no(err)
@@ -109,7 +111,8 @@ func testOverwrite(s *suite) {
 
 func testVersions(s *suite) {
 	null := s.create("k", cluster.Unversioned)
-	v1, v2 := s.create("k", cluster.VersioningEnabled), s.create("k", cluster.VersioningEnabled)
+	v1 := s.create("k", cluster.VersioningEnabled)
+	v2 := s.create("k", cluster.VersioningEnabled)
 	all := []cluster.Link{null.Content, v1.Content, v2.Content}
 	equal(s, []bool{null.Null, v1.Null, v2.Null}, []bool{true, false, false})
 	got, err := s.ns.Lookup(s.ctx, cluster.LookupRequest{Bucket: s.bucket, Key: "k", Null: true})
@@ -208,8 +211,10 @@ func testConditions(s *suite) {
 	e := s.create("there", cluster.VersioningEnabled)
 	s.create("hidden", cluster.VersioningEnabled)
 	s.delete("hidden", cluster.VersioningEnabled)
-	size, wrong := e.Size, e.Size+1
-	same, later := e.Modified.Truncate(time.Second), e.Modified.Add(time.Second)
+	size := e.Size
+	wrong := e.Size + 1
+	same := e.Modified.Truncate(time.Second)
+	later := e.Modified.Add(time.Second)
 	for _, tc := range []struct {
 		name             string
 		c                cluster.Condition
@@ -253,7 +258,8 @@ func testConditions(s *suite) {
 			}
 			made, err := s.ns.CreateEntry(s.ctx, r)
 			s.no(err)
-			r.Condition, del.LookupRequest.Version = cluster.Condition{}, made.Version
+			r.Condition = cluster.Condition{}
+			del.LookupRequest.Version = made.Version
 			if tc.c.IfNoneMatch != "*" && tc.c.IfNoneMatch != e.ETag {
 				_, err = s.ns.DeleteEntry(s.ctx, del)
 				s.no(err)

@@ -18,7 +18,8 @@ func testLargeAttributes(s *suite) {
 		s.no(err)
 		equal(s, bytes.Equal(got, want.Value), true)
 	}
-	website, metrics := value(cluster.AttrWebsite, 'w', 200<<10), value(cluster.AttrMetrics, 'm', overflow.RecordBytes)
+	website := value(cluster.AttrWebsite, 'w', 200<<10)
+	metrics := value(cluster.AttrMetrics, 'm', overflow.RecordBytes)
 	rules := value(cluster.AttrLifecycle, 'r', 1100<<10)
 	wanted := cluster.Bucket{Name: "large", ID: 21, Owner: 5, Created: day,
 		Attrs: []cluster.Attribute{rules, website, metrics}}

@@ -21,7 +21,9 @@ func testFromParts(s *suite) {
 	before := r.Entry.Content
 	s.want(get(s.ns.CreateFromParts(s.ctx, r, newParts())), fault.Invalid) // has other content, too
 	s.no(s.ns.DropGuard(s.ctx, []cluster.Link{before}))
-	r.Entry.Content, r.Entry.Size, r.Entry.ETag = cluster.Link{}, 12, "whole-3"
+	r.Entry.Content = cluster.Link{}
+	r.Entry.Size = 12
+	r.Entry.ETag = "whole-3"
 
 	// 1. The parts get their offsets, and the object is found and read like any other.
 	parts := newParts()
@@ -107,7 +109,8 @@ func testPieces(s *suite) {
 	e, err := s.ns.CompleteUpload(s.ctx, s.complete("k", id, []cluster.Part{one, two}))
 	s.no(err)
 	two.Offset = one.Size
-	old, moved := one.Pieces[5].Content, s.guarded("k")
+	old := one.Pieces[5].Content
+	moved := s.guarded("k")
 	s.no(s.ns.ReplaceLink(s.ctx, cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: "k", Old: old, New: moved}))
 	one.Pieces[5].Content = moved
 	got, err = s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0, 0)

@@ -88,7 +88,8 @@ func testReplaceLink(s *suite) {
 	check(cur)
 	r.New = s.guarded("another key")
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.GuardGone)
-	r.Old, r.New = s.Links.Make(1), s.guarded("k")
+	r.Old = s.Links.Make(1)
+	r.New = s.guarded("k")
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.NotFound)
 	r.Version = cluster.VersionID{Generation: 1, Sequence: 1 << 40}
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.NotFound)
@@ -114,7 +115,8 @@ func (s *suite) collect() {
 
 // testRefuseGuards removes an object server: after Unused nothing can refer to it.
 func testRefuseGuards(s *suite) {
-	os1, os2 := cluster.NewServiceID(cluster.TypeObject, 1), cluster.NewServiceID(cluster.TypeObject, 2)
+	os1 := cluster.NewServiceID(cluster.TypeObject, 1)
+	os2 := cluster.NewServiceID(cluster.TypeObject, 2)
 	order := func(server cluster.ServiceID, epoch cluster.Epoch, o cluster.GuardOrder, want cluster.ServerUse) {
 		s.Helper()
 		use, err := s.ns.RefuseGuards(s.ctx, server, epoch, o)

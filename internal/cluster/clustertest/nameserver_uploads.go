@@ -65,7 +65,8 @@ func testMultipart(s *suite) {
 	before := s.create("k", cluster.Unversioned)
 	id, parts := s.upload("k", 4)
 	replaced := parts[1]
-	parts[1].Content, parts[1].Checksum.Value = s.guarded("k"), []byte{77}
+	parts[1].Content = s.guarded("k")
+	parts[1].Checksum.Value = []byte{77}
 	s.no(s.ns.PutPart(s.ctx, s.bucket, "k", id, parts[1]))
 	s.want(s.ns.PutPart(s.ctx, s.bucket, "k", id, parts[0]), fault.GuardGone)
 	links := []cluster.Link{
@@ -305,7 +306,8 @@ func testUploads(s *suite) {
 				if !p.More {
 					break
 				}
-				r.KeyMarker, r.UploadMarker = p.NextKey, p.NextUpload
+				r.KeyMarker = p.NextKey
+				r.UploadMarker = p.NextUpload
 			}
 			want := "a a a b/1 b/2 c"
 			if delimiter != "" {
@@ -433,7 +435,8 @@ func testInvalid(s *suite) {
 			fault.TooLarge},
 		"null and version": {func() error {
 			r := at("k")
-			r.Null, r.Version.Sequence = true, 1
+			r.Null = true
+			r.Version.Sequence = 1
 			_, err := s.ns.Lookup(s.ctx, r)
 			return err
 		}(), fault.Invalid},

@@ -82,7 +82,8 @@ func (c *Configuration) Expiration(v *Version, day time.Duration) (at time.Time,
 		}
 		t := dueBy(v.Since, r.Expiration.Days, r.Expiration.Date, day)
 		if !t.IsZero() && (at.IsZero() || t.Before(at)) {
-			at, rule = t, r.ID
+			at = t
+			rule = r.ID
 		}
 	}
 	return at, rule
@@ -117,7 +118,8 @@ func (c *Configuration) AbortsUpload(key string, initiated time.Time, day time.D
 			continue
 		}
 		if t := dueBy(initiated, r.AbortUploads.Days, nil, day); at.IsZero() || t.Before(at) {
-			at, rule = t, r.ID
+			at = t
+			rule = r.ID
 		}
 	}
 	return at, rule

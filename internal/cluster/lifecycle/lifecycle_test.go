@@ -148,7 +148,9 @@ func TestHasTag(t *testing.T) {
 func TestGiveFilters(t *testing.T) {
 	t.Parallel()
 	prefix := new("logs/")
-	old, filtered, all := Rule{Prefix: prefix}, Rule{Filter: &Filter{Prefix: prefix}}, Rule{Filter: &Filter{}}
+	old := Rule{Prefix: prefix}
+	filtered := Rule{Filter: &Filter{Prefix: prefix}}
+	all := Rule{Filter: &Filter{}}
 	for name, tc := range map[string]struct{ rules, want []Rule }{
 		"only prefixes": {[]Rule{old, old}, []Rule{old, old}},
 		"mixed":         {[]Rule{old, filtered}, []Rule{filtered, filtered}},

@@ -119,7 +119,8 @@ func (r *Rule) Conditions() *Filter {
 func GiveFilters(c *Configuration) {
 	GiveFiltersTo(c.Rules, func(r Rule) (prefix, filter bool) { return r.Prefix != nil, r.Filter != nil },
 		func(r Rule) Rule {
-			r.Filter, r.Prefix = &Filter{Prefix: r.Prefix}, nil
+			r.Filter = &Filter{Prefix: r.Prefix}
+			r.Prefix = nil
 			return r
 		})
 }

@@ -77,7 +77,10 @@ func TestRepeats(t *testing.T) {
 		return with(e, r)
 	}
 	random := func(etag string) *cluster.Entry {
-		return changed(func(e *cluster.Entry, r *Record) { e.ETag, r.RandomETag = etag, true })
+		return changed(func(e *cluster.Entry, r *Record) {
+			e.ETag = etag
+			r.RandomETag = true
+		})
 	}
 	first := replica(9, 1, 1)
 	marker := changed(func(e *cluster.Entry, _ *Record) { e.DeleteMarker = true })
