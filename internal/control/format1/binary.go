@@ -60,7 +60,9 @@ func readVolume(b []byte) (any, error) {
 		v.Slots = append(v.Slots, strings.Join(row, " "))
 	}
 	for range classes {
-		number, zero, servers := r.uint8(), r.uint8(), r.count(maxServers)
+		number := r.uint8()
+		zero := r.uint8()
+		servers := r.count(maxServers)
 		r.check(zero == 0 && r.uint32() == 0, "storage class")
 		v.Classes = append(v.Classes, class{number, r.ids(servers)})
 	}
@@ -101,7 +103,8 @@ func parseUser(b []byte) (user, error) {
 	r.version(uint64(r.uint16()))
 	flags := r.uint16()
 	u := user{ID: r.id(), Created: r.time(), System: flags&userSystem != 0, Disabled: flags&userDisabled != 0}
-	emailBytes, keys := r.count(maxEmail), r.uint8()
+	emailBytes := r.count(maxEmail)
+	keys := r.uint8()
 	r.check(r.uint8() == 0 && flags&^(userSystem|userDisabled) == 0, "flags")
 	u.Email = r.text(emailBytes)
 	for range keys {

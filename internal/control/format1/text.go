@@ -54,7 +54,9 @@ func readHeartbeat(b []byte) (any, error) {
 		Time: r.time(r.one("wall")), Services: []running{}}
 	state := r.one("state")
 	r.check(state == "live" || state == "leaving", "state")
-	h.Leaving, h.Hostname, h.Addresses = state == "leaving", optional(r.one("name")), r.all("address")
+	h.Leaving = state == "leaving"
+	h.Hostname = optional(r.one("name"))
+	h.Addresses = r.all("address")
 	for _, line := range r.all("service") {
 		words := strings.Split(line, " ")
 		if len(words) != 5 {
@@ -136,7 +138,8 @@ func (r *lines) all(name string) (values []string) {
 		if !ok {
 			break
 		}
-		values, r.rest = append(values, value), r.rest[1:]
+		values = append(values, value)
+		r.rest = r.rest[1:]
 	}
 	return values
 }
