@@ -68,7 +68,8 @@ var backupDamaged = Row[BackupDamage]{
 	Find: func(f *Facts) []BackupDamage { return f.Backups.Damage },
 	Report: func(f *Facts, d BackupDamage) Finding {
 		const what = "a backup of the whole store is damaged"
-		p, all := f.Place, f.Backups.Repositories
+		p := f.Place
+		all := f.Backups.Repositories
 		at := slices.IndexFunc(all, func(r Repository) bool { return r.ID == d.Repository && r.Maker != nil })
 		if at < 0 {
 			return Finding{What: what, Advice: "run " + p.OnStore("ostor backup --verify", "REPOSITORY") + " to see " +

@@ -12,7 +12,8 @@ var filesLost = Row[*Service]{
 	Info: Info{ID: "files-lost", State: Down, Meaning: "The directory of a server is missing, or is an older copy."},
 	Find: func(f *Facts) []*Service { return where(f.Services, is(FilesLost)) },
 	Report: func(f *Facts, s *Service) Finding {
-		p, id := f.Place, s.ID.String()
+		p := f.Place
+		id := s.ID.String()
 		advice := "mount the directory of the service, or put a complete copy back. If you can do neither, "
 		if s.ID.Type() == cluster.TypeName {
 			restore := p.OnStore("ostor ctl restore", "--service", id, "--backup-dir", "NAMES")

@@ -19,7 +19,8 @@ func TestHealthOfTwoStorages(t *testing.T) {
 			Roles: []string{configuration.RoleObject}}
 		v := configuration.Volume{ID: cluster.NewServiceID(cluster.TypeVolume, uint64(i)), Storage: storage}
 		g := configuration.Gateway{ID: cluster.NewServiceID(cluster.TypeGateway, uint64(i)), Host: h.ID, Volume: v.ID}
-		plan.Hosts, plan.Volumes = append(plan.Hosts, h), append(plan.Volumes, v)
+		plan.Hosts = append(plan.Hosts, h)
+		plan.Volumes = append(plan.Volumes, v)
 		plan.Gateways = append(plan.Gateways, g)
 	}
 	s := survey{fs: memfs.New()}

@@ -24,8 +24,10 @@ func (s *survey) addHosts() {
 		default:
 			host.Trouble = h.Trouble
 		}
-		host.CutOff, host.Apart = h.CutOff, h.Apart
-		host.Unreachable, host.NeverReached = h.reach.Hosts, h.reach.Never
+		host.CutOff = h.CutOff
+		host.Apart = h.Apart
+		host.Unreachable = h.reach.Hosts
+		host.NeverReached = h.reach.Never
 		host.Skew = h.skew
 		s.facts.Hosts = append(s.facts.Hosts, host)
 	}

@@ -56,7 +56,8 @@ func (s *survey) listed() map[cluster.ServiceID]*health.Service {
 // addServers adds the facts of the servers of all volumes.
 func (s *survey) addServers(ctx context.Context) {
 	listed := s.listed()
-	checked, dead := 0, 0
+	checked := 0
+	dead := 0
 	for i := range s.Volumes {
 		v := &s.Volumes[i]
 		s.readRestore(v.ID)
