@@ -83,15 +83,18 @@ func (r *Role) Refuses(c *s3.Credential, a *Attributes, condition func(string) [
 
 // allows decides about one action (rules 2 to 4).
 func (r *Role) allows(c *s3.Credential, q *policy.Request) bool {
-	isOwn, trust := entity.ID(c.UserID) == r.Owner, r.trust
+	isOwn := entity.ID(c.UserID) == r.Owner
+	trust := r.trust
 	if !isOwn { // in the caller's policies, an ARN without an account means their own account
-		q.Entity.Accounts, trust = []string{r.Owner.String()}, trust.WithoutEverybody()
+		q.Entity.Accounts = []string{r.Owner.String()}
+		trust = trust.WithoutEverybody()
 	}
 	mine := policy.Allow
 	if c.Identity != nil {
 		mine, _ = c.Identity.Decide(q)
 	}
-	q.User, q.Owner = entity.ID(c.Member).String(), entity.ID(c.UserID).String()
+	q.User = entity.ID(c.Member).String()
+	q.Owner = entity.ID(c.UserID).String()
 	q.Condition = access.Caller{User: entity.ID(c.UserID)}.BucketCondition(r.Owner, q.Condition)
 	if mine == policy.Deny || trust.Decide(q) != policy.Allow {
 		return false

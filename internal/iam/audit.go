@@ -32,7 +32,8 @@ func (t *Tx) commit() error {
 	arns := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(arns)
 	e := t.caller.Entry
-	e.Action, e.Subject = strings.Join(t.actions, " "), strings.Join(slices.Compact(arns), " ")
+	e.Action = strings.Join(t.actions, " ")
+	e.Subject = strings.Join(slices.Compact(arns), " ")
 	was, is := t.logged(before, after), t.logged(after, before)
 	effects, err := t.store.Effects()
 	if err != nil {

@@ -40,7 +40,9 @@ func (t *Tx) Create(n New) (_ *entity.Entity, err error) {
 			return nil, fault.New(fault.Invalid, "the path of a policy must not contain *")
 		}
 	case entity.IdentityProvider:
-		d.Name, d.Path, d.Issuer = entity.IssuerName(n.Issuer.URL), "/", n.Issuer
+		d.Name = entity.IssuerName(n.Issuer.URL)
+		d.Path = "/"
+		d.Issuer = n.Issuer
 		d.Issuer.Local = t.isOperator() // a customer must not make gateways ask private addresses
 	}
 	if err := checkDetails(&d); err != nil {
@@ -77,7 +79,8 @@ func (t *Tx) Create(n New) (_ *entity.Entity, err error) {
 // policies see the entity as it will be, so they can demand a path or a boundary. Tags need the
 // action for tagging too, because conditions depend on them.
 func (t *Tx) authorizeNew(d *entity.Details, boundary entity.Ref) (id entity.ID, err error) {
-	q, future := question{action: "Create" + d.Kind.Noun(), tags: d.Tags}, t.placeholder(entity.Ref{})
+	q := question{action: "Create" + d.Kind.Noun(), tags: d.Tags}
+	future := t.placeholder(entity.Ref{})
 	future.Details = *d
 	var missing error
 	if boundary != (entity.Ref{}) && d.Kind.IsPrincipal() {
@@ -134,7 +137,8 @@ func (t *Tx) Rename(r entity.Ref, name, path string) error {
 		return errLocked("user " + e.Name)
 	}
 	next := *e
-	next.Name, next.Path = cmp.Or(name, e.Name), cmp.Or(path, e.Path)
+	next.Name = cmp.Or(name, e.Name)
+	next.Path = cmp.Or(path, e.Path)
 	if err := checkDetails(&next.Details); err != nil {
 		return err
 	}
@@ -160,7 +164,8 @@ func (t *Tx) SetDisabled(r entity.Ref, disabled bool) error {
 	case e.Locked && !t.isOperator():
 		return errLocked(string(e.Kind) + " " + e.Name)
 	}
-	e.Suspended, e.Locked = disabled, false
+	e.Suspended = disabled
+	e.Locked = false
 	return nil
 }
 

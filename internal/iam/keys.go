@@ -138,7 +138,8 @@ func (t *Tx) UpdateKey(user, accessKey string, f func(*entity.Key)) error {
 	}
 	k := old
 	f(&k)
-	k.AccessKey, k.Application = old.AccessKey, old.Application
+	k.AccessKey = old.AccessKey
+	k.Application = old.Application
 	if err := checkKey(&k); err != nil {
 		return err
 	}

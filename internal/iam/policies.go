@@ -100,7 +100,8 @@ func (t *Tx) PutInline(of entity.Ref, name string, d entity.Document) error {
 		return err
 	}
 	old, _ := InlineOf(e, name)
-	all, size := append(without(e.Inline, old), entity.Inline{Name: name, Document: d}), 0
+	all := append(without(e.Inline, old), entity.Inline{Name: name, Document: d})
+	size := 0
 	for _, p := range all {
 		size += len(p.Text)
 	}

@@ -20,7 +20,8 @@ func (t *Tx) SetTrust(role entity.Ref, text string) error {
 	replaced, _ := trustOf(e) // a damaged one can be replaced
 	text, principals, err := t.checkTrust(text, replaced)
 	if err == nil {
-		e.Trust.Text, e.Trust.Principals = text, principals
+		e.Trust.Text = text
+		e.Trust.Principals = principals
 	}
 	return err
 }
@@ -33,7 +34,8 @@ func (t *Tx) UpdateRole(action string, role entity.Ref, description *string, sec
 		return err
 	}
 	return change(e, func(d *entity.Details) {
-		d.Description, d.Trust.Seconds = *cmp.Or(description, &d.Description), cmp.Or(seconds, d.Trust.Seconds)
+		d.Description = *cmp.Or(description, &d.Description)
+		d.Trust.Seconds = cmp.Or(seconds, d.Trust.Seconds)
 	})
 }
 

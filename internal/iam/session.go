@@ -117,7 +117,8 @@ func (s *Session) logRefusal(ctx context.Context, action, subject string) {
 		return
 	}
 	e := s.caller.Entry
-	e.Action, e.Subject = action, subject
+	e.Action = action
+	e.Subject = subject
 	s.service.Audit.Refuse(ctx, e)
 }
 

@@ -31,7 +31,8 @@ func updateKey(c *call) error {
 	c.required("Status")
 	off := c.choice("Status", active, inactive) == inactive
 	return c.UpdateKey(c.refOrCaller().Name, c.required("AccessKeyId"), func(k *entity.Key) {
-		k.Inactive, k.Locked = off, k.Locked && off
+		k.Inactive = off
+		k.Locked = k.Locked && off
 	})
 }
 

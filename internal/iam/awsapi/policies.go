@@ -87,7 +87,8 @@ func (c *call) holders(policy *entity.Entity) []entity.ID {
 }
 
 func listPolicies(c *call) error {
-	scope, onlyUsed := c.choice("Scope", "All", "AWS", "Local"), c.flag("OnlyAttached") ||
+	scope := c.choice("Scope", "All", "AWS", "Local")
+	onlyUsed := c.flag("OnlyAttached") ||
 		c.form.Has("PolicyUsageFilter")
 	q := c.query()
 	q.Limit++

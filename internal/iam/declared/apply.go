@@ -97,7 +97,8 @@ func (r *run) note(a Action, i Item, d diff) {
 }
 
 func (r *run) applyAccount() error {
-	first, action := r.Account.Email == "", Update
+	first := r.Account.Email == ""
+	action := Update
 	err := r.findAccount()
 	if errors.Is(err, fault.NotFound) && !r.OnlyNew {
 		if first && !r.CreateFirstUser {

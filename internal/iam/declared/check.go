@@ -110,7 +110,8 @@ func (c *checker) keys(keys []Key, ofFirstUser bool) {
 		case k.Name == "":
 			err = invalid("it needs accessKey or accessKeyFile")
 		case k.Name == k.SecretKey:
-			k.Name, err = "", invalid("the access key is public, so the secret key must differ from it")
+			k.Name = ""
+			err = invalid("the access key is public, so the secret key must differ from it")
 		case k.SecretKey == "" && !k.Delete:
 			err = invalid("it needs a secret key: name a secretFile")
 		case k.IAM && ofFirstUser: // the setting root-user would replace it

@@ -39,7 +39,8 @@ func (r *run) applyEntities() (err error) {
 	if r.root.ID == 0 {
 		return newPass(r, nil).apply()
 	}
-	before, last := r.Report, ""
+	before := r.Report
+	last := ""
 	for range maxTries {
 		err = r.operator.Session(r.ctx, r.root.ID).Do(r.ctx, func(tx *iam.Tx) error {
 			r.Report = before

@@ -111,7 +111,8 @@ func (want *Key) configure(k *entity.Key) (d diff) {
 		k.Expires = *want.Expires
 	}
 	if d.flag("disabled", k.Inactive || k.Locked, want.Disabled) {
-		k.Inactive, k.Locked = *want.Disabled, false
+		k.Inactive = *want.Disabled
+		k.Locked = false
 	}
 	return d
 }

@@ -70,10 +70,13 @@ func ParseARN(text string, own ID) (a ARN, ok bool) {
 	rest, ok := strings.CutPrefix(text, arnPrefix)
 	account, resource, _ := strings.Cut(rest, ":")
 	kind, name, _ := strings.Cut(resource, "/")
-	a.Kind, a.Name, a.Path = Kind(kind), IssuerName(name), "/"
+	a.Kind = Kind(kind)
+	a.Name = IssuerName(name)
+	a.Path = "/"
 	if a.Kind != IdentityProvider {
 		at := strings.LastIndexByte(name, '/') + 1
-		a.Path, a.Name = "/"+name[:at], name[at:]
+		a.Path = "/" + name[:at]
+		a.Name = name[at:]
 	}
 	if id, err := cluster.ParseID(account); err == nil && len(account) == len(own.String()) {
 		a.Owner = ID(id)

@@ -41,7 +41,8 @@ type Key struct {
 // Add notes what an entry says. Add entries in the order of their times.
 func (r *Register) Add(e *audit.Entry) {
 	if r.entities == nil {
-		r.entities, r.keys = map[string]*Entity{}, map[string]*Key{}
+		r.entities = map[string]*Entity{}
+		r.keys = map[string]*Key{}
 	}
 	if e.State == audit.Refused { // anybody can name any key
 		return
@@ -130,7 +131,8 @@ type keyList struct{ Keys []struct{ AccessKey string } }
 func (u *operatorView) entity() *Entity {
 	e := &Entity{ID: u.ID, AccountID: cmp.Or(u.Owner, u.ID), Kind: entity.User, Name: u.Email}
 	if name, isRole := strings.CutSuffix(u.Email, "@roles."+u.Owner); isRole {
-		e.Kind, e.Name = entity.Role, name
+		e.Kind = entity.Role
+		e.Name = name
 	} else if u.Owner != "" {
 		e.Name = strings.TrimSuffix(u.Email, "@"+u.Owner)
 		e.Provided = e.Name == u.Email

@@ -132,7 +132,8 @@ func TestWithIAM(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
 	const name = "inline:user/p/ann-user"
-	user, doc := c.as("ann-user"), policyOf("Allow iam:ListGroups", "Allow iam:ListUsers")
+	user := c.as("ann-user")
+	doc := policyOf("Allow iam:ListGroups", "Allow iam:ListUsers")
 	c.iam("PutUserPolicy&UserName=ann-user&PolicyName=p&PolicyDocument="+url.QueryEscape(doc), 200)
 	c.want("GET user-info?accessKey=ann-user", 200, `"ann-policy,`+name+`"`)
 	c.want("GET info-canned-policy?name="+name, 200, doc)

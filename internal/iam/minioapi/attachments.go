@@ -60,9 +60,11 @@ func eachPolicy(t *iam.Tx, r *request, f func(*iam.Tx, *entity.Entity, string) (
 }
 
 func holder(t *iam.Tx, name string, isGroup bool) (*entity.Entity, error) {
-	kind, missing := entity.User, errNoUser
+	kind := entity.User
+	missing := errNoUser
 	if isGroup {
-		kind, missing = entity.Group, errNoGroup
+		kind = entity.Group
+		missing = errNoGroup
 	}
 	e, err := get(t, kind.Named(name), "ListAttached"+kind.Noun()+"Policies")
 	return e, coded(err, fault.NotFound, missing)
@@ -90,7 +92,8 @@ func detach(t *iam.Tx, from *entity.Entity, name string) (changed bool, err erro
 	attached, err := t.Resolve(from.Attached...)
 	for _, p := range attached {
 		if p.Name == name && err == nil {
-			changed, err = true, t.Detach(from.Ref(), p.Ref())
+			changed = true
+			err = t.Detach(from.Ref(), p.Ref())
 		}
 	}
 	if err != nil || len(from.ProviderGroups)+len(from.ProviderPolicy) == 0 {

@@ -79,7 +79,8 @@ func Claims(r *http.Request) bool {
 	if !strings.HasPrefix(r.URL.Path, "/minio/") {
 		return false
 	}
-	agent, authorization := r.UserAgent(), r.Header.Get("Authorization")
+	agent := r.UserAgent()
+	authorization := r.Header.Get("Authorization")
 	switch {
 	case strings.Contains(agent, " madmin-go/"): // the admin library in mc
 		return true

@@ -76,7 +76,8 @@ func TestEachStepNeedsItsIAMAction(t *testing.T) {
 	c.run(addUser("member"), attach("readonly", "ann-user"), attach("readonly", "member"))
 	c.putInline("Group", "ann-group", "p", "Allow s3:ListBucket")
 	c.putInline("User", "member", "p", "Allow iam:*")
-	member, before := c.as("member"), c.state()
+	member := c.as("member")
+	before := c.state()
 	const ofUser = "ListAttachedUserPolicies ListUserPolicies ListGroupsForUser "
 	const set = "PUT set-user-or-group-policy?userOrGroup=ann-user&policyName="
 	for request, actions := range map[string]string{

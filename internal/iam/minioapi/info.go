@@ -41,7 +41,8 @@ func (r *request) usage() (usageInfo, error) {
 		return usageInfo{}, err
 	}
 	used, err := r.Usage()
-	buckets, sum := map[string]bucketUsage{}, cluster.ClassUsage{}
+	buckets := map[string]bucketUsage{}
+	sum := cluster.ClassUsage{}
 	for name, u := range used {
 		buckets[name] = usageOf(u)
 		sum.Add(&u)
@@ -83,9 +84,11 @@ func serverInfo(r *request) (any, error) {
 
 // serversOf returns the hosts of a cluster. A single one goes by the endpoint.
 func serversOf(c *admin.Cluster, endpoint string) (all []server) {
-	uptimes, longest := map[string]int64{}, int64(0)
+	uptimes := map[string]int64{}
+	longest := int64(0)
 	for _, s := range c.Services {
-		uptimes[s.Host], longest = max(uptimes[s.Host], s.Uptime), max(longest, s.Uptime)
+		uptimes[s.Host] = max(uptimes[s.Host], s.Uptime)
+		longest = max(longest, s.Uptime)
 	}
 	version := "ostor " + c.Version
 	if c.State != "well" { // mc prints no other free text

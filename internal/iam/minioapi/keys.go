@@ -118,7 +118,8 @@ func editKey(t *iam.Tx, r *request) error {
 	if _, err := t.Get("UpdateAccessKey", u.Ref()); err != nil { // in MinIO, one's own keys need a policy too
 		return err
 	}
-	k.Secret, k.Label = in.NewSecretKey, cmp.Or(in.NewName, k.Label)
+	k.Secret = in.NewSecretKey
+	k.Label = cmp.Or(in.NewName, k.Label)
 	k.Description = cmp.Or(in.NewDescription, k.Description)
 	switch in.NewStatus {
 	case "":
@@ -176,14 +177,17 @@ func getKey(t *iam.Tx, r *request) (keyInfo, error) {
 	if err != nil {
 		return keyInfo{}, err
 	}
-	info, doc := describeKey(u, k), sourceOf(k.Policy)
+	info := describeKey(u, k)
+	doc := sourceOf(k.Policy)
 	if info.Implied {
 		doc, err = impliedPolicy(t, u)
 		if errors.Is(err, fault.Denied) { // the caller gets the rest
 			err = nil
 		}
 	}
-	info.Policy, info.Type, info.Provider = string(doc), "Service Account", "builtin"
+	info.Policy = string(doc)
+	info.Type = "Service Account"
+	info.Provider = "builtin"
 	return info, err
 }
 

@@ -57,7 +57,8 @@ func (a attempt) on(account string) string { return strings.ReplaceAll(a.request
 func fill(root client, name string) client {
 	root.t.Helper()
 	root.newAccount(name)
-	c, user := root.as(name), name+"-user"
+	c := root.as(name)
+	user := name + "-user"
 	c.s3().run("PUT /"+name+"-box", "PUT /"+name+"-box/k 12345")
 	c.run(addUser(user), putPolicy(name+"-policy", "Allow s3:*"), attach(name+"-policy", user),
 		`PUT update-group-members {"group":"`+name+`-group","members":["`+user+`"]}`, addKey(user, name+"-key", ""),
@@ -84,7 +85,8 @@ func TestAccountsReachNothingOfEachOther(t *testing.T) {
 			t.Errorf("nobody attempts %s", call)
 		}
 	}
-	root, before := startStore(t), map[string]string{}
+	root := startStore(t)
+	before := map[string]string{}
 	for _, name := range []string{"ann", "bob", "cyd"} {
 		before[name] = fill(root, name).state()
 	}
@@ -117,7 +119,8 @@ func TestAccountsReachNothingOfEachOther(t *testing.T) {
 func TestEachCallNeedsItsAction(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
-	rootUser, member := fill(root, "ann"), root.as("member")
+	rootUser := fill(root, "ann")
+	member := root.as("member")
 	rootUser.run(addUser("member"), putPolicy("rights", "Allow s3:*"), attach("rights", "member"))
 	for _, a := range attempts {
 		if a.action == "" {
@@ -143,7 +146,9 @@ func TestEachCallNeedsItsAction(t *testing.T) {
 func TestUserGainsNothing(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
-	rootUser, member, deputy := fill(root, "ann"), root.as("member"), root.as("deputy")
+	rootUser := fill(root, "ann")
+	member := root.as("member")
+	deputy := root.as("deputy")
 	rootUser.run(addUser("member"), putPolicy("star", "Allow *", "Deny s3:List*"), attach("star", "member"),
 		addUser("deputy"), attach("consoleAdmin", "deputy"),
 		addKey("ann", "narrow", `,"policy":`+policyOf("Allow s3:GetObject")),

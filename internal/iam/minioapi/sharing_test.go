@@ -30,7 +30,8 @@ func TestNothingGetsPublic(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
 	id := root.newAccount("owner")
-	rootUser, stranger := root.as("owner"), root.s3()
+	rootUser := root.as("owner")
+	stranger := root.s3()
 	stranger.keys = s3client.Keys{}
 	rootUser.s3().run("PUT /box")
 	rootUser.run(putPolicy("all", "Allow s3:*"), addUser("named"), attach("all", "named"), addUser("canned"),
@@ -45,7 +46,8 @@ func TestNothingGetsPublic(t *testing.T) {
 	}
 
 	for _, name := range []string{"named", "canned", "inline", "imported", "of-root"} {
-		c, key := root.as(name).s3(), "/box/"+name
+		c := root.as(name).s3()
+		key := "/box/" + name
 		for path, want := range map[string]int{key: 200, "/bucket-" + name: 200, "/box?acl": 501} {
 			if got := c.publish(path); got != want {
 				t.Errorf("%s: PUT %s: got %d, want %d", name, path, got, want)

@@ -44,7 +44,8 @@ func (c client) as(accessKey string) client {
 
 // s3 returns a client of S3 and the management API.
 func (c client) s3() client {
-	c.agent, c.region = "MinIO (linux; amd64) minio-go/v7.0.90", "north"
+	c.agent = "MinIO (linux; amd64) minio-go/v7.0.90"
+	c.region = "north"
 	return c
 }
 

@@ -82,15 +82,21 @@ type Trace struct {
 func TraceOf(r *requests.Request, endpoint string) *Trace {
 	t := &Trace{Type: typeS3, Node: cmp.Or(r.Host, endpoint), Function: "s3." + r.Operation, Time: r.Time,
 		Path: escape.Line("/" + r.Path()), Duration: r.Duration, Bytes: r.Received + r.Sent}
-	in, out, stats := &t.HTTP.Request, &t.HTTP.Response, &t.HTTP.Stats
+	in := &t.HTTP.Request
+	out := &t.HTTP.Response
+	stats := &t.HTTP.Stats
 	in.Time, in.Proto, in.Method, in.Path = r.Time, "HTTP/1.1", escape.Line(r.Method), t.Path
 	in.Client = escape.Line(r.Client)
 	in.Headers = http.Header{"Host": {endpoint}, "User-Agent": {escape.Line(r.Agent)},
 		"X-Ostor-User": {escape.Line(r.Sender.String())}}
-	out.Time, out.Status = r.Time.Add(r.Duration), r.Status
+	out.Time = r.Time.Add(r.Duration)
+	out.Status = r.Status
 	out.Headers = http.Header{"X-Amz-Request-Id": {r.ID}}
 	out.Body = []byte(escape.Text(strings.Join(r.Notes(), "\n")))
-	stats.In, stats.Out, stats.Latency, stats.FirstByte = r.Received, r.Sent, r.Duration, r.FirstByte
+	stats.In = r.Received
+	stats.Out = r.Sent
+	stats.Latency = r.Duration
+	stats.FirstByte = r.FirstByte
 	return t
 }
 

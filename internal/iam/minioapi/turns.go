@@ -19,7 +19,8 @@ const lanePlaces = 32
 func newTurns() *turns {
 	t := &turns{running: make(chan struct{}, 1)}
 	for i := range t.lanes {
-		t.lanes[i].places, t.lanes[i].first = make(chan struct{}, lanePlaces), make(chan struct{}, 1)
+		t.lanes[i].places = make(chan struct{}, lanePlaces)
+		t.lanes[i].first = make(chan struct{}, 1)
 	}
 	return t
 }

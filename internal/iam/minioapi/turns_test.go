@@ -26,7 +26,9 @@ func (c *Call) Sealed() (body, reply bool) { return c.form&sealedBody != 0, c.fo
 func TestTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		turns, next, begun := newTurns(), make(chan struct{}), make(chan entity.ID, 2*lanePlaces)
+		turns := newTurns()
+		next := make(chan struct{})
+		begun := make(chan entity.ID, 2*lanePlaces)
 		ctx, cancel := context.WithCancel(t.Context())
 		for _, account := range append(slices.Repeat([]entity.ID{1}, lanePlaces), 2) {
 			go func() {

@@ -36,7 +36,9 @@ func addUser(t *iam.Tx, r *request) error {
 	}
 	if _, has := u.Key(name); has {
 		err = t.UpdateKey(name, name, func(k *entity.Key) {
-			k.Secret, k.Inactive, k.Expires = in.SecretKey, false, time.Time{}
+			k.Secret = in.SecretKey
+			k.Inactive = false
+			k.Expires = time.Time{}
 		})
 	} else {
 		_, err = t.CreateKey(name, entity.Key{AccessKey: name, Secret: in.SecretKey})

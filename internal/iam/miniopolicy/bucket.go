@@ -23,7 +23,8 @@ func ConvertBucket(doc json.RawMessage, bucket string) (_ json.RawMessage, notes
 	if err != nil {
 		return nil, []string{"it is left out, because it is no policy: " + err.Error()}
 	}
-	c, same := newConverter(nil), true
+	c := newConverter(nil)
+	same := true
 	var out []bucketStatement
 	for i, s := range list {
 		b := bucketStatement{elements[i]["Principal"], s}

@@ -205,9 +205,11 @@ func (c *converter) statement(s Statement) {
 		return
 	}
 	actions := c.meant(&s)
-	objects, buckets := only(actions, policy.ObjectActions), only(actions, bucketActions)
+	objects := only(actions, policy.ObjectActions)
+	buckets := only(actions, bucketActions)
 	onBuckets := s
-	onBuckets.Resource, onBuckets.NotResource = forBuckets(s.Resource), forBuckets(s.NotResource)
+	onBuckets.Resource = forBuckets(s.Resource)
+	onBuckets.NotResource = forBuckets(s.NotResource)
 	if len(s.Resource) > 0 {
 		if !slices.ContainsFunc(s.Resource, mayBeObject) {
 			objects = nil
@@ -270,14 +272,16 @@ func setActions(s *Statement, actions texts) {
 		matches := slices.ContainsFunc(kept, func(p string) bool { return s.covers(p, a) })
 		isMeant := slices.Contains(actions, a)
 		if matches && !isMeant && slices.Contains(possible, a) {
-			kept, missing = nil, actions
+			kept = nil
+			missing = actions
 			break
 		}
 		if isMeant && !matches {
 			missing = append(missing, a)
 		}
 	}
-	s.Action, s.NotAction = union(kept, missing), nil
+	s.Action = union(kept, missing)
+	s.NotAction = nil
 }
 
 // covers reports whether a pattern in the translation of a statement matches an action.

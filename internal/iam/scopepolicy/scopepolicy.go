@@ -73,8 +73,10 @@ func (l Level) Policy(paths ...string) string {
 	var lists []statement
 	for _, path := range paths {
 		bucket, folder, _ := strings.Cut(strings.TrimSuffix(path, "/")+"/", "/")
-		arn, keys := BucketARN+bucket, ToPattern(folder)+"*"
-		objects, buckets = append(objects, arn+"/"+keys), append(buckets, arn)
+		arn := BucketARN + bucket
+		keys := ToPattern(folder) + "*"
+		objects = append(objects, arn+"/"+keys)
+		buckets = append(buckets, arn)
 		if folder == "" {
 			whole = append(whole, arn)
 			continue
@@ -89,7 +91,8 @@ func (l Level) Policy(paths ...string) string {
 	if slices.Contains(paths, AllBuckets) {
 		l.buckets = slices.Concat(l.buckets, []string{policy.ListBuckets})
 	}
-	all, at := append([]statement{l.allow(l.objects, objects...)}, lists...), 1
+	all := append([]statement{l.allow(l.objects, objects...)}, lists...)
+	at := 1
 	if l.terse {
 		at = len(all)
 	}

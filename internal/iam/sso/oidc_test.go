@@ -52,7 +52,8 @@ func TestBegin(t *testing.T) {
 	t.Parallel()
 	s, requests := serviceAt(t, "", "")
 	for i := range 2 * maxWaiting {
-		again, earliest := i%2 == 0, time.Now().Add(AttemptTime).Unix()
+		again := i%2 == 0
+		earliest := time.Now().Add(AttemptTime).Unix()
 		a, address, err := s.Begin(t.Context(), again)
 		if err != nil || strings.Contains(address, "prompt=login") != again || a.Expires < earliest ||
 			a.Expires > time.Now().Add(AttemptTime).Unix() {

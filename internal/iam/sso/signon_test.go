@@ -122,7 +122,8 @@ func TestWrongAnswers(t *testing.T) {
 		{"iss": w.idp.URL + "/other"}, {"exp": 1}, {"sub": ""}} {
 		w.signOn(with(alice("writers"), wrong), invalid)
 	}
-	b, good := w.browser(), answer{token: alice("writers")}
+	b := w.browser()
+	good := answer{token: alice("writers")}
 	b.expect(b.begin(answer{token: good.token, key: ed25519.NewKeyFromSeed(make([]byte, 32))}, ""), invalid)
 	b.expect(b.begin(answer{token: good.token, info: claims{"sub": "2"}}, ""), invalid)
 	b.expect(b.begin(answer{token: alice("guests"), info: good.token}, ""), noRule)
@@ -131,7 +132,8 @@ func TestWrongAnswers(t *testing.T) {
 	b.expect(b.begin(good, "")+"&iss=other", "another identity provider")
 	b.expect(strings.Replace(b.begin(good, ""), "code=", "error=access_denied&x=", 1), "access_denied")
 
-	foreign, own := w.browser().begin(good, ""), b.begin(good, "")
+	foreign := w.browser().begin(good, "")
+	own := b.begin(good, "")
 	b.expect(foreign, "another browser").expect("/callback", "another browser")
 	b.expect(strings.Split(foreign, "&")[0]+"&"+strings.Split(own, "&")[1], invalid)
 	b.expect(own, "has expired") // its state was used
@@ -142,7 +144,8 @@ func TestWrongAnswers(t *testing.T) {
 
 func TestUserinfo(t *testing.T) {
 	t.Parallel()
-	b, token := newWorld(t, rules).browser(), claims{"sub": "1", "azp": "ostor"}
+	b := newWorld(t, rules).browser()
+	token := claims{"sub": "1", "azp": "ostor"}
 	b.expect(b.begin(answer{token: alice("writers"), info: claims{"email_verified": 7}}, ""), invalid)
 	b.expect(b.begin(answer{token: token, info: alice("writers")}, "")+"&iss="+b.idp.URL, welcome)
 }
@@ -150,7 +153,9 @@ func TestUserinfo(t *testing.T) {
 func TestSession(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules)
-	b, good, long := w.browser(), answer{token: alice("writers")}, "/?"+strings.Repeat("&", 510)
+	b := w.browser()
+	good := answer{token: alice("writers")}
+	long := "/?" + strings.Repeat("&", 510)
 	for next, want := range map[string]string{long: "." + long, long + "x": "./", "//other.test": "./"} {
 		first := b.begin(good, next)
 		b.begin(good, long) // in two more tabs
@@ -187,7 +192,8 @@ func TestSession(t *testing.T) {
 
 func TestExpiredAndForeignAttempts(t *testing.T) {
 	t.Parallel()
-	s, now := sso.New(sso.Options{Config: &sso.Config{}}), time.Now().Unix()
+	s := sso.New(sso.Options{Config: &sso.Config{}})
+	now := time.Now().Unix()
 	defer s.Close()
 	for _, a := range []sso.Attempt{{State: "own", Expires: now}, {State: "other", Expires: now + 3600}} {
 		if _, err := s.Finish(t.Context(), a, url.Values{"state": {"own"}}); !errors.Is(err, sso.ErrNoAttempt) {

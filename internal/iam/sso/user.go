@@ -116,7 +116,8 @@ func (c *Config) linkOf(who person) string { return c.Issuer + "#" + who.text("s
 // userOf returns the user that is linked to a person, or else the one that a rule has named, or
 // else a new one. If the person's name is taken, the new user gets a suffix (rule 1).
 func (c *Config) userOf(t *iam.Tx, who person, named string) (*entity.Entity, error) {
-	link, name := c.linkOf(who), c.nameOf(who)
+	link := c.linkOf(who)
+	name := c.nameOf(who)
 	switch known, err := t.Linked(link); {
 	case !errors.Is(err, fault.NotFound):
 		return known, err

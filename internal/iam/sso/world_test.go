@@ -57,7 +57,8 @@ type world struct {
 const home = "admin@ostor.local" // an account that every store has
 
 func newWorld(t *testing.T, config string) *world {
-	w, dir := &world{t: t}, t.TempDir()
+	w := &world{t: t}
+	dir := t.TempDir()
 	w.startIdentityProvider()
 	must.Succeed(w.t, os.WriteFile(dir+"/ca.pem",
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: w.idp.Certificate().Raw}), 0o600))
@@ -73,7 +74,8 @@ func newWorld(t *testing.T, config string) *world {
 	running, err := daemon.FindRunning(c, dir+"/store")
 	must.Succeed(w.t, err)
 	t.Cleanup(func() { _ = running.Close() })
-	w.topology, w.config = running.Topology, c.SignOn
+	w.topology = running.Topology
+	w.config = c.SignOn
 	w.tenants = &iam.Service{Clock: time.Now, Settings: func() iam.Settings { return iam.Defaults }}
 	w.tenants.Accounts, err = running.Accounts()
 	must.Succeed(w.t, err)

@@ -47,7 +47,8 @@ func (c *call) checkParameters() error {
 		return errAction
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Form)) {
-		value, general := c.Form.Get(name), listNumber.ReplaceAllString(name, ".member.N")
+		value := c.Form.Get(name)
+		general := listNumber.ReplaceAllString(name, ".member.N")
 		list, _, _ := strings.Cut(name, ".")
 		switch {
 		case slices.ContainsFunc(c.Form[name], func(v string) bool { return v != value }):

@@ -72,7 +72,8 @@ func MakesKeys(action string) bool { return action != "GetCallerIdentity" }
 func (s *Service) Answer(ctx context.Context, r Request) (result any, err error) {
 	c := &call{Service: s, Request: r, ctx: ctx, action: r.Form.Get("Action")}
 	if r.Caller != nil {
-		c.account, c.self = cluster.UserID(r.Caller.UserID), cluster.UserID(cmp.Or(r.Caller.Member, r.Caller.UserID))
+		c.account = cluster.UserID(r.Caller.UserID)
+		c.self = cluster.UserID(cmp.Or(r.Caller.Member, r.Caller.UserID))
 	}
 	err = c.answer()
 	return c.result, err
@@ -131,7 +132,8 @@ func (c *call) answer() error {
 	case "GetCallerIdentity":
 		arn, id := c.ARN, c.self.String()
 		if p := c.Caller.Profile; p != nil && p.Role {
-			arn, id = sessionARN(c.account, p.Name, p.Session), id+":"+p.Session
+			arn = sessionARN(c.account, p.Name, p.Session)
+			id = id + ":" + p.Session
 		}
 		return c.reply(struct {
 			Arn, UserId, Account string //nolint:revive // names of the protocol
