@@ -125,7 +125,8 @@ func (c Config) text(name string) string {
 // RootKeys returns the keys that an old release has stored, or nothing. MinIO uses them unless its
 // environment has others.
 func (c Config) RootKeys() (accessKey, secretKey string) {
-	keys, older := c.section("credentials").section("_"), c.section("credential")
+	keys := c.section("credentials").section("_")
+	older := c.section("credential")
 	return cmp.Or(keys.text("access_key"), older.text("accessKey")),
 		cmp.Or(keys.text("secret_key"), older.text("secretKey"))
 }
@@ -222,7 +223,8 @@ func (c Config) leftovers(section string) (all []Leftover) {
 	}
 	var changed []string
 	for _, name := range slices.Sorted(maps.Keys(c)) {
-		full, value := strings.TrimSuffix(strings.TrimPrefix(section+":"+name, ":"), ":_"), c.text(name)
+		full := strings.TrimSuffix(strings.TrimPrefix(section+":"+name, ":"), ":_")
+		value := c.text(name)
 		switch inner := c.section(name); {
 		case idleSettings.MatchString(full):
 		case inner != nil:

@@ -87,6 +87,7 @@ func TestUnfinishedRotation(t *testing.T) {
 	must.Succeed(t, err)
 	o := Options{AccessKey: "new", SecretKey: "new-secret"}
 	wantConfigLeftovers(t, driveWithConfig(t, o, string(sealed)), "config.json | to those of MinIO")
-	o.OldAccessKey, o.OldSecretKey = "old", "old-secret"
+	o.OldAccessKey = "old"
+	o.OldSecretKey = "old-secret"
 	wantConfigLeftovers(t, driveWithConfig(t, o, string(sealed)), "of the server | region")
 }

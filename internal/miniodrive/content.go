@@ -22,7 +22,8 @@ func (v *Version) Open(offset int64) (r io.ReadCloser, from int64, err error) {
 	}
 	c := &content{version: v, parts: v.Parts}
 	for len(c.parts) > 1 && from+c.parts[0].Size <= offset {
-		from, c.parts = from+c.parts[0].Size, c.parts[1:]
+		from += c.parts[0].Size
+		c.parts = c.parts[1:]
 	}
 	if v.wantMD5 {
 		c.md5 = md5.New()
@@ -134,7 +135,8 @@ func (c *content) read(p []byte) (int, error) {
 }
 
 func (c *content) openPart() (err error) {
-	v, p := c.version, &c.parts[0]
+	v := c.version
+	p := &c.parts[0]
 	c.left = p.Size
 	if p.inMemory != nil {
 		c.plain = bytes.NewReader(p.inMemory)
@@ -174,7 +176,8 @@ func (c *content) endPart() error {
 	if c.md5 != nil && !strings.EqualFold(hex.EncodeToString(c.md5.Sum(nil)), c.version.ETag) {
 		return damaged("%s does not have the MD5 of its ETag. If the file is right as it is, touch it", c.parts[0].file)
 	}
-	c.parts, c.plain = c.parts[1:], nil
+	c.parts = c.parts[1:]
+	c.plain = nil
 	return c.Close()
 }
 
@@ -216,7 +219,8 @@ func (b *blocks) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	b.hash.Write(p)
-	b.left, b.leftInside = b.left-int64(len(p)), b.leftInside-int64(len(p))
+	b.left -= int64(len(p))
+	b.leftInside -= int64(len(p))
 	if b.leftInside == 0 && !bytes.Equal(b.hash.Sum(b.got[:0]), b.want[:]) {
 		return 0, errBitrot
 	}

@@ -148,7 +148,8 @@ func TestDamage(t *testing.T) {
 			good, err := os.ReadFile(file)
 			must.Succeed(t, err)
 			for try := range 8 {
-				bad, at := slices.Clone(good), random.IntN(len(good))
+				bad := slices.Clone(good)
+				at := random.IntN(len(good))
 				if try < 2 {
 					at = len(good) - 1
 				}

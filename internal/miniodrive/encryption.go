@@ -49,9 +49,11 @@ func (v *Version) isEncrypted() bool {
 // unlock finds the key of an encrypted version, and the ETag that clients see.
 func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	const sealing, oldSealing = "DAREv2-HMAC-SHA256", "DARE-SHA256"
-	method, sealed := "SSE-S3", v.meta[metaSealedS3]
+	method := "SSE-S3"
+	sealed := v.meta[metaSealedS3]
 	if sealed == "" {
-		method, sealed = "SSE-KMS", v.meta[metaSealedKMS]
+		method = "SSE-KMS"
+		sealed = v.meta[metaSealedKMS]
 	}
 	switch {
 	case !v.isEncrypted():
@@ -172,9 +174,11 @@ func parseKMSKeys(text string) (*kmsKeys, error) {
 // open decrypts a data key. k may be nil.
 func (k *kmsKeys) open(name string, sealed []byte, context map[string]string) ([]byte, error) {
 	const oldBytes = 64 // a key in one package of DARE
-	variable, open := "MINIO_KMS_SECRET_KEY", openDataKey
+	variable := "MINIO_KMS_SECRET_KEY"
+	open := openDataKey
 	if len(sealed) == oldBytes {
-		variable, open = "MINIO_KMS_MASTER_KEY", openOldDataKey
+		variable = "MINIO_KMS_MASTER_KEY"
+		open = openOldDataKey
 	}
 	if bytes.HasPrefix(sealed, []byte("vault:")) {
 		return nil, unsupported("it is encrypted with the key %.80q in Vault: copy it from the running MinIO", name)
@@ -198,7 +202,9 @@ func openDataKey(secret []byte, _ string, sealed []byte, context map[string]stri
 		IV, Nonce, Bytes []byte
 	}
 	if n := len(sealed) - ivBytes - nonceBytes; json.Unmarshal(sealed, &box) != nil && n > 0 {
-		box.Bytes, box.IV, box.Nonce = sealed[:n], sealed[n:n+ivBytes], sealed[n+ivBytes:]
+		box.Bytes = sealed[:n]
+		box.IV = sealed[n : n+ivBytes]
+		box.Nonce = sealed[n+ivBytes:]
 	}
 	if len(box.IV) != ivBytes || len(box.Nonce) != nonceBytes {
 		return nil, damaged("its data key has no IV or nonce")

@@ -27,8 +27,11 @@ func TestContextText(t *testing.T) {
 
 func TestGenerationsOfKeys(t *testing.T) {
 	t.Parallel()
-	secret, dataKey, objectKey := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32), bytes.Repeat([]byte{3}, 32)
-	iv, encode := bytes.Repeat([]byte{4}, 32), base64.StdEncoding.EncodeToString
+	secret := bytes.Repeat([]byte{1}, 32)
+	dataKey := bytes.Repeat([]byte{2}, 32)
+	objectKey := bytes.Repeat([]byte{3}, 32)
+	iv := bytes.Repeat([]byte{4}, 32)
+	encode := base64.StdEncoding.EncodeToString
 	seal := func(key, plain []byte) []byte {
 		var b bytes.Buffer
 		_, err := sio.Encrypt(&b, bytes.NewReader(plain), sio.Config{Key: key})

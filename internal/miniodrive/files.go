@@ -152,7 +152,9 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 			v.lost = append(v.lost, fmt.Sprintf("the field %.80q of its fs.json", name))
 		}
 	}
-	whole, parts, at := v.Parts[0], []Part(nil), int64(0)
+	whole := v.Parts[0]
+	parts := []Part(nil)
+	at := int64(0)
 	for _, p := range m.Parts {
 		if p.Size < 0 || p.Size > whole.stored-at {
 			at = -1

@@ -89,7 +89,8 @@ func (k *Key) IsWhole() bool {
 
 // describe makes each entry a header, knows it as spent, or names it as lost.
 func (v *Version) describe() (h http.Header, lost []string) {
-	h, lost = http.Header{}, slices.Clone(v.lost)
+	h = http.Header{}
+	lost = slices.Clone(v.lost)
 	for name, value := range v.meta {
 		header := http.CanonicalHeaderKey(name)
 		switch {
@@ -141,7 +142,9 @@ func describeTags(h http.Header, stored string) (lost []string) {
 
 // fitLocks removes the locks that MinIO does not enforce.
 func fitLocks(h http.Header, lockable bool) (lost []string) {
-	mode, until, hold := strings.ToUpper(h.Get(lockMode)), h.Get(lockUntil), strings.ToUpper(h.Get(lockHold))
+	mode := strings.ToUpper(h.Get(lockMode))
+	until := h.Get(lockUntil)
+	hold := strings.ToUpper(h.Get(lockHold))
 	h.Del(lockMode)
 	h.Del(lockUntil)
 	h.Del(lockHold)

@@ -125,7 +125,8 @@ func (c *settingsCache) add(name string, s bucketSettings) {
 		size += cap(doc)
 	}
 	if c.buckets == nil || c.bytes+size > maxSettingsBytes {
-		c.buckets, c.bytes = map[string]bucketSettings{}, 0
+		c.buckets = map[string]bucketSettings{}
+		c.bytes = 0
 	}
 	c.buckets[name] = s
 	c.bytes += size
@@ -189,7 +190,8 @@ func (b *Bucket) decode(content []byte) error {
 	if !ok {
 		return unsupported("it has a version that this ostor does not know")
 	}
-	d, locked := &decoder{rest: fields}, false
+	d := &decoder{rest: fields}
+	locked := false
 	d.fields(func(name []byte) {
 		for _, doc := range documents {
 			if string(name) == doc.field {

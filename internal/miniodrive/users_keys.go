@@ -28,7 +28,8 @@ type signOn struct {
 // readSignOn reads the settings. As in MinIO, a variable overrides config.json.
 func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
 	o := &d.options
-	s.root, s.password = o.AccessKey, o.SecretKey
+	s.root = o.AccessKey
+	s.password = o.SecretKey
 	if o.NoRootAccess {
 		s.password = cmp.Or(o.SecretKey, o.OldSecretKey)
 	}
@@ -43,7 +44,8 @@ func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
 	}
 	// The default keys prove nothing: MinIO stores them also if it runs with others.
 	if root, password := stored.RootKeys(); s.root == "" && d.Format == FS && password != "minioadmin" {
-		s.root, s.password = root, password
+		s.root = root
+		s.password = password
 	}
 	setting := func(section, key string) string {
 		for _, variable := range environ {
@@ -109,11 +111,13 @@ func (r *userReader) identity(b []byte) (*identity, error) {
 		if err := r.decode(b, &record, "version credentials updatedat revokedbefore"); err != nil {
 			return nil, err
 		}
-		b, k.revoked = record.Credentials, record.RevokedBefore
+		b = record.Credentials
+		k.revoked = record.RevokedBefore
 	}
 	err := r.decode(b, k, "accesskey secretkey status name description comment expiration groups sessiontoken "+
 		"parentuser claims")
-	k.Parent, k.Description = k.ParentUser, cmp.Or(k.Description, k.Comment)
+	k.Parent = k.ParentUser
+	k.Description = cmp.Or(k.Description, k.Comment)
 	k.Claims, k.SessionPolicy, k.Doubt = nil, nil, "" // only the token has the first two
 	if record.Credentials == nil && !r.oldLayout {
 		k.doubt("its file has a form that MinIO has ignored since 2019")
@@ -158,7 +162,8 @@ func (r *userReader) serviceAccount(b []byte) (any, error) {
 	switch {
 	case !k.readToken():
 		k.doubt("MinIO refuses it, because its token is damaged. It has no rights here")
-		k.Claims, k.SessionPolicy = nil, miniopolicy.NoAccess
+		k.Claims = nil
+		k.SessionPolicy = miniopolicy.NoAccess
 	case hasSigned(k.SecretKey, k.SessionToken), r.password != "" && hasSigned(r.password, k.SessionToken):
 	case r.password == "":
 		k.doubt("MinIO accepts it only if today's root password has signed its token, and MINIO_ROOT_PASSWORD " +

@@ -143,9 +143,11 @@ func (v *Version) describeChecksum(h http.Header) bool {
 		if bits&bit == 0 || len(b) < n+a.Size() {
 			continue
 		}
-		text, kind := base64.StdEncoding.EncodeToString(b[n:n+a.Size()]), s3.ChecksumFullObject
+		text := base64.StdEncoding.EncodeToString(b[n : n+a.Size()])
+		kind := s3.ChecksumFullObject
 		if bits&checksumOfParts != 0 && bits&checksumOfWhole == 0 && a != s3.ChecksumCRC64NVME {
-			text, kind = text+"-"+strconv.Itoa(len(v.Parts)), s3.ChecksumComposite
+			text = text + "-" + strconv.Itoa(len(v.Parts))
+			kind = s3.ChecksumComposite
 		}
 		h.Set(a.Header(), text)
 		h.Set("X-Amz-Checksum-Type", kind)

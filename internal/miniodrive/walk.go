@@ -261,7 +261,8 @@ func (w *walk) nextNames(dir, last string) (names []string, more bool, err error
 			names = append(names, name)
 			if len(names) == 2*w.window {
 				slices.SortFunc(names, byKey)
-				names, more = names[:w.window], true
+				names = names[:w.window]
+				more = true
 			}
 		}
 	}

@@ -129,7 +129,8 @@ func (d *Drive) readKey(bucket, key string, dir rawFile) (*Key, error) {
 		if seen[v.ID] {
 			v.Err = damaged("a newer version has the same id")
 		}
-		seen[v.ID], k.Versions = true, append(k.Versions, v)
+		seen[v.ID] = true
+		k.Versions = append(k.Versions, v)
 		for _, p := range v.Parts {
 			if p.file != k.entry {
 				k.rest = append(k.rest, p.file)
@@ -208,7 +209,9 @@ func (r *record) locate(dir string) []Part {
 	}
 	// Without the mark, inline data counts only if there is no file.
 	if _, marked := r.meta[internal+"inline-data"]; marked || !exists(parts[0].file) {
-		parts[0].file, parts[0].offset, parts[0].inMemory = dir+"/"+metaFile, r.inlineAt, r.inline
+		parts[0].file = dir + "/" + metaFile
+		parts[0].offset = r.inlineAt
+		parts[0].inMemory = r.inline
 	}
 	return parts
 }

@@ -87,7 +87,8 @@ func parseRecords(b []byte) (all []record, err error) {
 	}
 	for n := d.int(); n > 0 && d.err == nil; n-- {
 		d.skip() // a summary of the record
-		one, r := &decoder{rest: d.bytes()}, record{id: s3.NullVersion, meta: metadata{}}
+		one := &decoder{rest: d.bytes()}
+		r := record{id: s3.NullVersion, meta: metadata{}}
 		one.fields(func(name []byte) {
 			switch string(name) {
 			case "Type":

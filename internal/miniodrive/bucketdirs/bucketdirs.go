@@ -111,7 +111,8 @@ func (w *watcher) look(ctx context.Context) error {
 }
 
 func (w *watcher) scan(ctx context.Context) error {
-	list, isFirst := filepath.Join(w.Store, driveDirsFile), false
+	list := filepath.Join(w.Store, driveDirsFile)
+	isFirst := false
 	var ofDrive []byte
 	if w.dir != w.Store {
 		var err error
