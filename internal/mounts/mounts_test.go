@@ -33,7 +33,8 @@ func judgeLine(t *testing.T, kind, options, client string) Verdict {
 func TestHazards(t *testing.T) {
 	t.Parallel()
 	const noAttributes = "acregmin=0,acregmax=0,acdirmin=0,acdirmax=0,"
-	mine, others := fmt.Sprint("user_id=", os.Getuid()), fmt.Sprint("user_id=", os.Getuid()+1)
+	mine := fmt.Sprint("user_id=", os.Getuid())
+	others := fmt.Sprint("user_id=", os.Getuid()+1)
 	for _, c := range []struct {
 		kind, options, client string
 		want                  string // the ids of the hazards
