@@ -59,9 +59,11 @@ func (e *Entry) Fields() []slog.Attr {
 
 // encode adds the fields of the line, without secrets.
 func (e *Entry) encode(to *encoder) {
-	key, prefix := e.Key, ""
+	key := e.Key
+	prefix := ""
 	if e.Lists {
-		key, prefix = "", e.Key
+		key = ""
+		prefix = e.Key
 	}
 	to.optional(logkey.Trace, e.TraceID)
 	to.word(logkey.RequestID, e.ID)

@@ -74,7 +74,8 @@ func TestSizeIsBounded(t *testing.T) {
 	wantContent(t, path+".1", "") // ostor deletes only its own files
 	names, err := filepath.Glob(path + ".0*")
 	must.Succeed(t, err)
-	total, last := 0, map[int]int{}
+	total := 0
+	last := map[int]int{}
 	for _, name := range append(names, path) {
 		b, err := os.ReadFile(name)
 		must.Succeed(t, err)

@@ -156,8 +156,12 @@ func (q *queue) drain(file io.WriteCloser) error {
 // writeRound writes the lines that wait. It gives the queue a spare buffer, and returns the lines.
 func (q *queue) writeRound(file io.Writer, spare []byte) []byte {
 	q.mu.Lock()
-	lines, lost, failure := q.waiting, q.lost, q.failure
-	q.waiting, q.lost, q.busySince = spare[:0], 0, time.Now()
+	lines := q.waiting
+	lost := q.lost
+	failure := q.failure
+	q.waiting = spare[:0]
+	q.lost = 0
+	q.busySince = time.Now()
 	q.mu.Unlock()
 	if len(lines) > 0 {
 		lost, failure = q.write(file, lines, lost)
@@ -165,7 +169,9 @@ func (q *queue) writeRound(file io.Writer, spare []byte) []byte {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.lost += lost
-	q.failure, q.busySince, q.dropping = failure, time.Time{}, false
+	q.failure = failure
+	q.busySince = time.Time{}
+	q.dropping = false
 	q.rounds++
 	close(q.written)
 	q.written = make(chan struct{})

@@ -62,7 +62,8 @@ func TestLogQueue(t *testing.T) {
 	})
 	t.Run("hanging", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			back, began := make(chan struct{}), time.Now()
+			back := make(chan struct{})
+			began := time.Now()
 			defer close(back)
 			logged := fill(t, &slowFile{before: func() error {
 				<-back

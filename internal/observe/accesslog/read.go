@@ -97,9 +97,11 @@ func (l *line) set(name, value string) bool {
 	case logkey.Volume:
 		l.volume, err = requests.ParseID(value)
 	case accessKeyField:
-		l.AccessKey, l.hasKey = value, true
+		l.AccessKey = value
+		l.hasKey = true
 	case prefixField:
-		l.Key, l.Lists = value, true
+		l.Key = value
+		l.Lists = true
 	case lastingField:
 		l.Lasting = value == "true"
 	case watchField:
@@ -204,7 +206,8 @@ func nextValue(text, separator string, unquote func(string) (string, error)) (va
 		value, rest, _ = strings.Cut(text, separator)
 		return value, rest, true
 	}
-	end, hasEscapes := 1, false
+	end := 1
+	hasEscapes := false
 	for ; end < len(text) && text[end] != '"'; end++ {
 		if text[end] == '\\' {
 			hasEscapes = true

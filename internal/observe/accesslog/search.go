@@ -168,11 +168,13 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 func (s *search) survey(lines []byte) (isOld, isUsual bool) {
 	first := lines[:bytes.IndexByte(lines, '\n')]
 	last := lines[bytes.LastIndexByte(lines[:len(lines)-1], '\n')+1 : len(lines)-1]
-	isOld, isUsual = true, !bytes.Contains(lines, lostMark)
+	isOld = true
+	isUsual = !bytes.Contains(lines, lostMark)
 	for _, text := range [][]byte{first, last} {
 		s.left.parsed -= len(text)
 		if s.line.read(string(text)) != requestLine {
-			isOld, isUsual = false, false
+			isOld = false
+			isUsual = false
 			continue
 		}
 		s.notice(s.line.end)
@@ -204,7 +206,9 @@ func (s *search) take(text []byte) {
 	switch l.read(string(text)) {
 	case otherLine:
 	case keylessLine:
-		s.oldest, s.sawKeyless, s.isDone = l.end, true, true
+		s.oldest = l.end
+		s.sawKeyless = true
+		s.isDone = true
 	case lostLine:
 		if !l.end.Before(s.question.Query.Since) {
 			s.lost += l.lost

@@ -93,20 +93,50 @@ func TestFilters(t *testing.T) {
 		changes := []func(*Entry){
 			0: func(*Entry) {},
 			1: func(e *Entry) { e.AccessKey = "leaked" },
-			2: func(e *Entry) { e.AccessKey, e.ParentKey = "temporary", "leaked" },
+			2: func(e *Entry) {
+				e.AccessKey = "temporary"
+				e.ParentKey = "leaked"
+			},
 			3: func(e *Entry) {
-				e.Signer, e.Status, e.Code = "", 403, "InvalidAccessKeyId"
+				e.Signer = ""
+				e.Status = 403
+				e.Code = "InvalidAccessKeyId"
 				e.Sender = requests.Sender{AccessKey: "leak... (6 characters)", Fingerprint: "f1"}
 			},
-			4: func(e *Entry) { e.Signer, e.User, e.Bucket, e.Lists = "00000000000000aa", "web", "leaked", true },
-			5: func(e *Entry) { e.Signer, e.AccountID, e.ParentKey = "0000000000000002", 2, "leaked" },
-			6: func(e *Entry) { e.AccessKey, e.Watches = "leaked", true },
-			7: func(e *Entry) { e.Status, e.Code, e.Duration = 304, "NotModified", 500*time.Millisecond },
-			8: func(e *Entry) { e.Operation, e.Refused = "DeleteObjects", 1 },
-			9: func(e *Entry) { e.Signer, e.UserID, e.Status, e.AccessKey = "", 0xaa, 403, `a"b` },
+			4: func(e *Entry) {
+				e.Signer = "00000000000000aa"
+				e.User = "web"
+				e.Bucket = "leaked"
+				e.Lists = true
+			},
+			5: func(e *Entry) {
+				e.Signer = "0000000000000002"
+				e.AccountID = 2
+				e.ParentKey = "leaked"
+			},
+			6: func(e *Entry) {
+				e.AccessKey = "leaked"
+				e.Watches = true
+			},
+			7: func(e *Entry) {
+				e.Status = 304
+				e.Code = "NotModified"
+				e.Duration = 500 * time.Millisecond
+			},
+			8: func(e *Entry) {
+				e.Operation = "DeleteObjects"
+				e.Refused = 1
+			},
+			9: func(e *Entry) {
+				e.Signer = ""
+				e.UserID = 0xaa
+				e.Status = 403
+				e.AccessKey = `a"b`
+			},
 		}
 		s.add(len(changes), func(n int, e *Entry) { changes[n](e) })
-		operator, account := requests.Scope{Operator: true}, requests.Scope{Account: 1}
+		operator := requests.Scope{Operator: true}
+		account := requests.Scope{Account: 1}
 		for _, tc := range []struct {
 			scope  requests.Scope
 			filter requests.Filter

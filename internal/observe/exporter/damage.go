@@ -43,7 +43,9 @@ func RepairSamples(r discovery.Repairs) (all []metrics.Sample) {
 			all = append(all, s)
 		}
 	}
-	repaired, last, unrepaired := map[place]int64{}, map[place]int64{}, map[place]int64{}
+	repaired := map[place]int64{}
+	last := map[place]int64{}
+	unrepaired := map[place]int64{}
 	for _, f := range r.Files {
 		p := place{f.HostName(), f.File}
 		repaired[p], last[p] = repaired[p]+f.Objects, max(last[p], f.Time.Unix())

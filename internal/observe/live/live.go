@@ -90,7 +90,8 @@ func (c Cluster) Ask(ctx context.Context, beats []discovery.Heartbeat, owners []
 
 // OwnersWithoutAgent returns the owners of services on hosts that are not among the living ones.
 func OwnersWithoutAgent(fsys fsbackend.FS, living []discovery.Heartbeat) (owners []discovery.Owner, err error) {
-	hosts, managed := map[cluster.HostID]bool{}, map[cluster.ServiceID]bool{}
+	hosts := map[cluster.HostID]bool{}
+	managed := map[cluster.ServiceID]bool{}
 	for _, b := range living {
 		hosts[b.Host] = true
 		for _, r := range b.Running {

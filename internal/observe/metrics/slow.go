@@ -49,7 +49,8 @@ func (c *Slow) Refresh() <-chan struct{} {
 		return c.done
 	}
 	done := make(chan struct{})
-	c.done, c.ended = done, time.Time{}
+	c.done = done
+	c.ended = time.Time{}
 	go func() {
 		all, err := c.Read()
 		c.mu.Lock()

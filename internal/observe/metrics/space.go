@@ -64,14 +64,17 @@ func (c *Space) ask() <-chan struct{} {
 		return c.done
 	}
 	done := make(chan struct{})
-	c.asked, c.done = time.Now(), done
+	c.asked = time.Now()
+	c.done = done
 	go func() {
 		free, size, err := c.Read()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.asked = time.Time{}
 		if err == nil {
-			c.free, c.size, c.known = free, size, true
+			c.free = free
+			c.size = size
+			c.known = true
 		}
 		close(done)
 	}()

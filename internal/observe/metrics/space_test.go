@@ -10,7 +10,8 @@ import (
 // goroutine may wait for the mount.
 func TestHangingMount(t *testing.T) {
 	t.Parallel()
-	calls, answer := make(chan struct{}, 10), make(chan struct{})
+	calls := make(chan struct{}, 10)
+	answer := make(chan struct{})
 	c := &Space{Read: func() (uint64, uint64, error) {
 		calls <- struct{}{}
 		<-answer

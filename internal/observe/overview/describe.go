@@ -186,7 +186,8 @@ func (d *Describer) addManualHosts(c *admin.Cluster) {
 func (d *Describer) ask(ctx context.Context, rows []agent.Row) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	d.asked, d.sizes = time.Now(), map[cluster.ServiceID]int64{}
+	d.asked = time.Now()
+	d.sizes = map[cluster.ServiceID]int64{}
 	d.work = admin.Work{SlotMoves: []admin.SlotMove{}}
 	var mu sync.Mutex
 	var work errgroup.Group

@@ -25,7 +25,8 @@ func (d *Describer) Jobs(ctx context.Context) (admin.JobList, error) {
 			Failures: j.Failures, LastSuccess: j.LastSuccess.UTC(), Next: j.Next.UTC(), LastError: j.LastError,
 			LastErrorAt: j.LastErrorAt.UTC()}
 		if j.Service != 0 {
-			job.Service, job.ServiceType = j.Service.String(), typeNames[j.Service.Type()]
+			job.Service = j.Service.String()
+			job.ServiceType = typeNames[j.Service.Type()]
 		}
 		all.Jobs = append(all.Jobs, job)
 	}

@@ -28,7 +28,8 @@ func (d *Describer) Load(ctx context.Context) (admin.ClusterLoad, error) {
 		if h := &report.Hosts[i]; h.Requests == 0 {
 			report.Total.In = max(report.Total.In-h.In, 0)
 			report.Total.Out = max(report.Total.Out-h.Out, 0)
-			h.In, h.Out = 0, 0
+			h.In = 0
+			h.Out = 0
 		}
 	}
 	load := admin.ClusterLoad{Time: time.Now().UTC().Truncate(time.Millisecond), Seconds: report.Seconds,

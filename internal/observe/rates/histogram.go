@@ -32,12 +32,14 @@ func (h *histogram) quantile(share float64) float64 {
 		limits = append(limits, l)
 	}
 	slices.Sort(limits)
-	before, low := 0.0, 0.0
+	before := 0.0
+	low := 0.0
 	for _, l := range limits {
 		if n := h.upTo[l]; n >= share*h.count && n > before {
 			return low + (l-low)*(share*h.count-before)/(n-before)
 		}
-		before, low = h.upTo[l], l
+		before = h.upTo[l]
+		low = l
 	}
 	return low
 }
@@ -63,7 +65,8 @@ func difference(old, now *dto.Metric, seconds float64) (d histogram) {
 		}
 		return d
 	}
-	was, is := old.GetCounter().GetValue(), now.GetCounter().GetValue()
+	was := old.GetCounter().GetValue()
+	is := now.GetCounter().GetValue()
 	if was > is {
 		was = 0
 	}

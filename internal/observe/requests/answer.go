@@ -58,9 +58,12 @@ func (a *Answer) Merge(b *Answer) {
 	a.Cursor = a.Cursor.with(b.Cursor)
 	a.Omitted += b.Omitted
 	a.Full = a.Full || b.Full
-	l, more := &a.Load, &b.Load
-	l.Requests, l.Failed = l.Requests+more.Requests, l.Failed+more.Failed
-	l.Received, l.Sent = l.Received+more.Received, l.Sent+more.Sent
+	l := &a.Load
+	more := &b.Load
+	l.Requests += more.Requests
+	l.Failed += more.Failed
+	l.Received += more.Received
+	l.Sent += more.Sent
 	l.Senders, l.Durations = sum(l.Senders, more.Senders), sum(l.Durations, more.Durations)
 }
 
@@ -84,7 +87,9 @@ func (a *Answer) Finish(q *Question) {
 		slices.SortStableFunc(a.Requests, func(x, y Request) int { return x.end().Compare(y.end()) })
 		a.Requests = newest(a.Requests, &q.Query, &a.Omitted)
 	}
-	a.Operator, a.Files, a.KnowsLogs = q.Scope.Operator, nil, false
+	a.Operator = q.Scope.Operator
+	a.Files = nil
+	a.KnowsLogs = false
 	a.Load.Median, a.Load.P95 = a.Load.percentile(50), a.Load.percentile(95)
 	slices.Sort(a.Silent)
 	if len(a.Silent) > 0 && !q.Scope.Operator {

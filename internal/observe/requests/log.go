@@ -83,7 +83,8 @@ func (l *Log) shrink() {
 	slices.Sort(sizes)
 	room := goal
 	for len(sizes) > 1 && sizes[0] <= room/len(sizes) {
-		room, sizes = room-sizes[0], sizes[1:]
+		room -= sizes[0]
+		sizes = sizes[1:]
 	}
 	l.kept = 0
 	for _, share := range l.shares {

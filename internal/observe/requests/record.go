@@ -34,9 +34,12 @@ func (r *Request) durations() [8]*time.Duration {
 
 // appendRecord appends the record of a request to b.
 func appendRecord(b []byte, r *Request) []byte {
-	begin, why, flags := len(b), Why{}, uint64(0)
+	begin := len(b)
+	why := Why{}
+	flags := uint64(0)
 	if r.Why != nil {
-		why, flags = *r.Why, hasWhy
+		why = *r.Why
+		flags = hasWhy
 		if why.Private {
 			flags |= isPrivate
 		}
@@ -69,8 +72,10 @@ func recordTime(b []byte) int64 { return int64(binary.LittleEndian.Uint64(b[4:])
 func readRecord(b []byte) *Request {
 	b = b[:recordSize(b)]
 	r := &Request{Time: time.Unix(0, recordTime(b))}
-	r.AccountID, r.UserID = ID(binary.LittleEndian.Uint64(b[header:])), ID(binary.LittleEndian.Uint64(b[header+8:]))
-	at, all := header+16, string(b)
+	r.AccountID = ID(binary.LittleEndian.Uint64(b[header:]))
+	r.UserID = ID(binary.LittleEndian.Uint64(b[header+8:]))
+	at := header + 16
+	all := string(b)
 	next := func() uint64 {
 		n, size := binary.Uvarint(b[at:])
 		at += size

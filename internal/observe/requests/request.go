@@ -125,7 +125,8 @@ func (r *Request) Failed() bool { return r.Status >= http.StatusBadRequest || r.
 
 // SetRefusedKeys makes a DeleteObjects with the status 200 count as failed.
 func (r *Request) SetRefusedKeys(n int) {
-	r.Code, r.Message = "AccessDenied", fmt.Sprintf("Refused keys: %d.", n)
+	r.Code = "AccessDenied"
+	r.Message = fmt.Sprintf("Refused keys: %d.", n)
 }
 
 // IsSlow reports whether the request took at least [Slow].
@@ -215,7 +216,8 @@ func (r *Request) showTo(q *Question, host string) {
 	}
 	r.Host = host
 	if !s.Operator {
-		r.Host, r.Spent.HeldFor = "", ""
+		r.Host = ""
+		r.Spent.HeldFor = ""
 	}
 	r.Time = r.Time.UTC()
 }

@@ -82,7 +82,8 @@ func TestSelection(t *testing.T) {
 		{Scope{Account: 0xa, AccessKey: "WEB"}, Filter{}, "2"},
 		{Scope{}, Filter{}, ""},
 	} {
-		l, live := NewLog("host", 0), Query{Filter: tc.filter, Watch: "w"}
+		l := NewLog("host", 0)
+		live := Query{Filter: tc.filter, Watch: "w"}
 		ask(l, tc.scope, live)
 		fill(l)
 		if got := ids(ask(l, tc.scope, live)); got != tc.want {
@@ -168,7 +169,8 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 
 func TestWatcherThatDoesNotRead(t *testing.T) {
 	t.Parallel()
-	l, q := NewLog("host", 0), Query{Watch: "w", Limit: MaxLimit}
+	l := NewLog("host", 0)
+	q := Query{Watch: "w", Limit: MaxLimit}
 	own := Scope{Account: 0xa}
 	begun := ask(l, operator, q).Gateways[0].Since
 	ask(l, own, q)
@@ -266,7 +268,8 @@ func TestWatchersLeaveRoomForOthers(t *testing.T) {
 func TestGaps(t *testing.T) {
 	t.Parallel()
 	var gaps Gaps
-	first, again := []Gateway{{"a", time.Unix(1, 0)}}, []Gateway{{"a", time.Unix(2, 0)}}
+	first := []Gateway{{"a", time.Unix(1, 0)}}
+	again := []Gateway{{"a", time.Unix(2, 0)}}
 	for i, step := range []struct {
 		Answer
 		want string
@@ -288,7 +291,8 @@ func TestGaps(t *testing.T) {
 // TestRecord gives each field its own value, so a new field fails until records have it.
 func TestRecord(t *testing.T) {
 	t.Parallel()
-	want, n := &Request{Why: &Why{Private: true}}, 0
+	want := &Request{Why: &Why{Private: true}}
+	n := 0
 	var fill func(v reflect.Value)
 	fill = func(v reflect.Value) {
 		n++

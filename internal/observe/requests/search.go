@@ -62,12 +62,14 @@ func (s *Search) Next(ctx context.Context) ([]Request, error) {
 	}
 	page := slices.DeleteFunc(a.Requests, func(r Request) bool { return s.remembered[r.ID] })
 	if !s.begun {
-		s.Gateways, s.Omitted = a.Gateways, a.Omitted
+		s.Gateways = a.Gateways
+		s.Omitted = a.Omitted
 		for i := range page {
 			s.remembered[page[i].ID] = true
 		}
 	}
-	s.begun, s.Query.Cursor = true, a.Cursor
+	s.begun = true
+	s.Query.Cursor = a.Cursor
 	s.Silent, s.Unlogged = union(s.Silent, a.Silent), union(s.Unlogged, a.Unlogged)
 	for _, l := range a.Logs {
 		l.Lost += s.logs[l.Name].Lost
@@ -95,7 +97,8 @@ func (s *Search) notes(withReach bool) (notes []string) {
 		return cmp.Or(b.Since.Compare(a.Since), strings.Compare(a.Host, b.Host))
 	})
 	for i, l := range logs {
-		name, since := "The access log", l.Since.Local().Format(time.DateTime)
+		name := "The access log"
+		since := l.Since.Local().Format(time.DateTime)
 		if l.Host != "" {
 			name += " of " + l.Host
 		} else if len(logs) > 1 {

@@ -33,7 +33,8 @@ func TestSearchOfSeveralHosts(t *testing.T) {
 	kept := func(id string, second int64) Request {
 		return Request{ID: id, Time: time.Unix(second, 5), Why: new(Why), Spent: Spent{Storage: 1}}
 	}
-	one, two := LogReach{Name: "1", Host: "one", Since: time.Unix(0, 0)}, LogReach{Name: "2", Host: "two"}
+	one := LogReach{Name: "1", Host: "one", Since: time.Unix(0, 0)}
+	two := LogReach{Name: "2", Host: "two"}
 	more := CursorOf("1", Position{1, 1}).with(CursorOf("2", Position{1, 0}))
 	pages := map[Cursor]Answer{
 		"": {Requests: []Request{logged("c", 3), logged("d", 4), kept("a", 1), kept("c", 3)}, Cursor: more,
@@ -46,7 +47,8 @@ func TestSearchOfSeveralHosts(t *testing.T) {
 			a.Finish(&Question{Query: *q, Scope: scope})
 			return a, q.Check()
 		}, Query{Limit: 1})
-		got, caveats := collect(t, s), strings.Join(s.Caveats(), " ")
+		got := collect(t, s)
+		caveats := strings.Join(s.Caveats(), " ")
 		if got != "a*c*db" || len(s.Silent) != 1 || !strings.Contains(caveats, "may be missing") ||
 			strings.Contains(caveats, "three") != scope.Operator || strings.Contains(caveats, "one") != scope.Operator {
 			t.Errorf("%+v gets %s, %q and %s", scope, got, s.Silent, caveats)

@@ -78,7 +78,9 @@ func (w *watch) add(r *Request) {
 		w.missed += w.waiting.cut(most - most/4)
 	}
 	t := &w.tally
-	t.requests, t.received, t.sent = t.requests+1, t.received+r.Received, t.sent+r.Sent
+	t.requests++
+	t.received += r.Received
+	t.sent += r.Sent
 	if r.Failed() {
 		t.failed++
 	}
@@ -102,9 +104,11 @@ func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 	found := w.waiting.records
 	a.Omitted, a.Load = w.missed, w.tally.load(now.Sub(w.asked))
 	if !q.Query.Keep {
-		w.waiting, w.missed = queue{}, 0
+		w.waiting = queue{}
+		w.missed = 0
 	}
-	w.matcher, w.asked = newMatcher(q), now
+	w.matcher = newMatcher(q)
+	w.asked = now
 	w.tally = tally{senders: map[Sender]int64{}, durations: map[int]int64{}}
 	return found, w.begun
 }
@@ -127,7 +131,8 @@ func (l *Log) findWatch(q *Question, now time.Time) *watch {
 func (q *Question) isFor(w *watch) bool { return w.name == q.Query.Watch && w.scope == q.Scope }
 
 func (l *Log) hasPlaceFor(p party) bool {
-	own, all := 0, 0
+	own := 0
+	all := 0
 	for _, w := range l.watches {
 		if w.scope.party() == p {
 			own++
@@ -136,9 +141,11 @@ func (l *Log) hasPlaceFor(p party) bool {
 			all++
 		}
 	}
-	shared, most := sharedByCustomers, ofAllCustomers
+	shared := sharedByCustomers
+	most := ofAllCustomers
 	if p.operator {
-		shared, most = sharedByOperators, ofAllOperators
+		shared = sharedByOperators
+		most = ofAllOperators
 	}
 	if own == 0 {
 		return all < most

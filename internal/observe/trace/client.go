@@ -198,7 +198,8 @@ func (c *client) send(ctx context.Context, spans []*tracepb.ResourceSpans) error
 		if err != nil {
 			return err
 		}
-		body, header = b.Bytes(), header.Clone()
+		body = b.Bytes()
+		header = header.Clone()
 		header.Set("Content-Encoding", "gzip")
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))

@@ -187,7 +187,8 @@ const ParentBytes = 24
 func (s *Span) Parent() (p Parent) {
 	if s != nil {
 		c := s.span.SpanContext()
-		trace, span := c.TraceID(), c.SpanID()
+		trace := c.TraceID()
+		span := c.SpanID()
 		copy(p[copy(p[:], trace[:]):], span[:])
 	}
 	return p

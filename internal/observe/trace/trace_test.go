@@ -43,7 +43,8 @@ func TestOffCostsNothing(t *testing.T) {
 	if off != nil {
 		t.Fatal("there is a tracer without any setting")
 	}
-	ctx, header := t.Context(), http.Header{"Traceparent": {client(1)}}
+	ctx := t.Context()
+	header := http.Header{"Traceparent": {client(1)}}
 	if n := testing.AllocsPerRun(1000, func() { steps(ctx, off, header) }); n != 0 {
 		t.Errorf("%v allocations for each request", n)
 	}
@@ -82,7 +83,8 @@ func TestSampling(t *testing.T) {
 			if tc.parent != "" {
 				header.Set("Traceparent", tc.parent)
 			}
-			traced, joined := 0, 0
+			traced := 0
+			joined := 0
 			for range requests {
 				if _, s := tracer.Request(t.Context(), header); s != nil {
 					traced++

@@ -135,7 +135,8 @@ func (t *Tracer) Request(ctx context.Context, header http.Header) (context.Conte
 		switch {
 		case !c.IsSampled(): // the client records nothing
 		case t.mayJoin():
-			traced, parent = true, otel.ContextWithRemoteSpanContext(parent, c)
+			traced = true
+			parent = otel.ContextWithRemoteSpanContext(parent, c)
 		default:
 			links = []otel.Link{{SpanContext: c}}
 		}
