@@ -64,7 +64,8 @@ func (s Store) Files() (map[string][]byte, error) {
 		names, err := localKeyFiles(s.Local)
 		for _, name := range names {
 			b, rerr := parse.ReadFile(name, parse.SecretLimit)
-			files[filepath.Base(name)], err = b, errors.Join(err, fault.Wrap(fault.Invalid, rerr, ""))
+			files[filepath.Base(name)] = b
+			err = errors.Join(err, fault.Wrap(fault.Invalid, rerr, ""))
 		}
 		return files, err
 	}
@@ -74,7 +75,8 @@ func (s Store) Files() (map[string][]byte, error) {
 		if errors.Is(rerr, fs.ErrNotExist) { // it is lost, and an earlier backup has it
 			continue
 		}
-		files[name], err = b, errors.Join(err, rerr)
+		files[name] = b
+		err = errors.Join(err, rerr)
 		if name != path.Base(FirstFile) {
 			files[name+readySuffix] = nil
 		}

@@ -142,7 +142,8 @@ func (t *Tracker) restartSilences(now time.Duration) {
 // hasMajority reports whether this host and those that it hears are more than half of all hosts.
 // The hosts that have just been suspected count too. Otherwise a minority would become a majority.
 func (t *Tracker) hasMajority(now time.Duration) bool {
-	all, heard := 1, 1
+	all := 1
+	heard := 1
 	for _, p := range t.peers {
 		all++
 		if p.living && p.silentFor(now) < t.rounds(minorityAfter) {

@@ -196,7 +196,8 @@ func (d *Log) line(r *objserver.Repair, id string, state audit.State) audit.Entr
 	about := repairLine{Object: r.Object.String(), Service: d.o.Server, Files: r.Files, Damage: r.Err.Error(),
 		Bytes: r.Bytes}
 	for _, name := range r.Names[:min(len(r.Names), maxAuditNames)] {
-		e.Subject, about.Names = r.Names[0].Path(), append(about.Names, name.String())
+		e.Subject = r.Names[0].Path()
+		about.Names = append(about.Names, name.String())
 	}
 	if state == audit.Failed {
 		e.Error = r.Failure.Error()

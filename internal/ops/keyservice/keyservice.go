@@ -36,7 +36,8 @@ type Options struct {
 
 // Open checks the settings of a key management service and returns it, or nil for none.
 func Open(o Options) (kms.Service, error) {
-	name, token := o.Name, o.TokenFile
+	name := o.Name
+	token := o.TokenFile
 	switch {
 	case name == "":
 		return nil, nil

@@ -138,7 +138,8 @@ func (d Marks) Add(marks ...Mark) error {
 			m = Mark{Kind: Incomplete, Service: m.Service}
 		}
 		if !has[m] {
-			has[m], added = true, append(added, m)
+			has[m] = true
+			added = append(added, m)
 		}
 	}
 	if err := d.create(added); err != nil {

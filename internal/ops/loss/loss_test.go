@@ -11,7 +11,8 @@ import (
 // TestBound adds more marks than a volume keeps. The rest must not be forgotten.
 func TestBound(t *testing.T) {
 	t.Parallel()
-	fsys, server := memfs.New(), cluster.NewServiceID(cluster.TypeObject, 1)
+	fsys := memfs.New()
+	server := cluster.NewServiceID(cluster.TypeObject, 1)
 	d := In(fsys, "volume")
 	list := func() []Mark {
 		t.Helper()

@@ -54,7 +54,8 @@ func (g *Grower) Step(ctx context.Context) error {
 // grow adds object servers if Self is the first one of its storage class, and the servers of
 // the class are large.
 func (g *Grower) grow(ctx context.Context) (added []cluster.ServiceID, err error) {
-	v, settings := g.Topology.Volume(), g.Topology.Settings()
+	v := g.Topology.Volume()
+	settings := g.Topology.Settings()
 	class, servers, _ := v.ClassOf(g.Self)
 	if len(servers) == 0 || servers[0] != g.Self || !settings.On(discovery.SettingGrow) {
 		return nil, nil

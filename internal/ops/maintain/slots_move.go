@@ -103,7 +103,8 @@ func (c *Cluster) BalanceSlots(ctx context.Context, volume cluster.ServiceID, on
 // moveAll makes the planned moves of a volume that are wanted.
 func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progress func(string),
 	wanted func(discovery.SlotMove) bool) (r BalanceReport, err error) {
-	began, tellWaiting := time.Now(), WithoutRepeats(progress)
+	began := time.Now()
+	tellWaiting := WithoutRepeats(progress)
 	for {
 		v, err := discovery.LoadVolume(c.FS, volume)
 		if err != nil {
@@ -122,7 +123,9 @@ func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progres
 			if err == nil {
 				progress(fmt.Sprintf("moved %d slots from %s to %s; they were closed for %s", m.Slots.Len(), m.From,
 					m.To, st.Pause.Round(time.Millisecond)))
-				r.Moves, r.Slots, r.Longest = r.Moves+1, r.Slots+m.Slots.Len(), max(r.Longest, st.Pause)
+				r.Moves++
+				r.Slots += m.Slots.Len()
+				r.Longest = max(r.Longest, st.Pause)
 				began = time.Now()
 				break
 			}

@@ -37,7 +37,8 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 		logs[id] = e.NewDamageLog(o.Volume.ID, id)
 		defer logs[id].Close()
 	}
-	o.Backups, o.RepairLog = e.Backups, func(id cluster.ServiceID) objserver.RepairLog { return logs[id] }
+	o.Backups = e.Backups
+	o.RepairLog = func(id cluster.ServiceID) objserver.RepairLog { return logs[id] }
 	err = withVolume(ctx, &counted, o, func(o fsck.Options) error {
 		forgetChecks(e, o.Volume.ID)
 		s, err := fsck.Run(ctx, o, found)

@@ -60,7 +60,8 @@ func CheckRunning(ctx context.Context, e *daemon.Env, o fsck.OnlineOptions, rest
 		st = file.load()
 	}
 	show := o.Progress
-	o.FS, o.Servers = e.FS, &servers{env: e}
+	o.FS = e.FS
+	o.Servers = &servers{env: e}
 	o.Progress = func(p fsck.Progress) {
 		if time.Since(file.tried) >= saveEvery {
 			file.save(st)

@@ -60,13 +60,15 @@ func (c *connection) dial(ctx context.Context) error {
 	if c.id.Type() == cluster.TypeName {
 		client, err := c.env.DialName(ctx, c.id)
 		if err == nil {
-			c.client, c.caller = client, client
+			c.client = client
+			c.caller = client
 		}
 		return err
 	}
 	client, err := c.env.DialObject(ctx, c.id)
 	if err == nil {
-		c.client, c.caller = client, client.To
+		c.client = client
+		c.caller = client.To
 	}
 	return err
 }

@@ -41,7 +41,8 @@ func deleteUnnamed(ctx context.Context, server cluster.ServiceID, s *objserver.S
 	for after := (cluster.ObjectID{}); ; {
 		var ids []cluster.ObjectID
 		err := s.Objects(ctx, after, func(id cluster.ObjectID, _, _ int64) bool {
-			ids, after = append(ids, id), id
+			ids = append(ids, id)
+			after = id
 			return len(ids) < cluster.MaxUnknownLinks
 		})
 		if err != nil || len(ids) == 0 {

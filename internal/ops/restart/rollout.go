@@ -220,7 +220,8 @@ func (r *Rollout) checkSettings(ctx context.Context, due []*Result) error {
 // settle surveys the hosts until the cluster is healthy, or waiting makes no sense any more.
 func (r *Rollout) settle(ctx context.Context) (map[cluster.HostID]answer, error) {
 	const tellAfter = 2 * time.Second
-	began, told := time.Now(), false
+	began := time.Now()
+	told := false
 	for {
 		found, err := r.survey(ctx)
 		if err != nil {
@@ -282,7 +283,8 @@ func (r *Rollout) restartAudited(ctx context.Context, host *Result, label string
 	type content struct {
 		Version string `json:"version"`
 	}
-	before, began := content{host.Version}, time.Now()
+	before := content{host.Version}
+	began := time.Now()
 	r.Progress(label + ": restarting")
 	version, err := r.restart(ctx, host.ID, label)
 	if err != nil && ctx.Err() != nil {
