@@ -190,7 +190,8 @@ func (c *Client) acquire(ctx context.Context) (*clientConn, error) {
 		c.vacate(&place)
 		return nil, refusal{err}
 	}
-	cc.place, cc.user = place, fair.UserOf(ctx)
+	cc.place = place
+	cc.user = fair.UserOf(ctx)
 	return cc, nil
 }
 
@@ -234,7 +235,8 @@ func (c *Client) release(cc *clientConn, inOrder bool) {
 		if !c.closed {
 			c.idle = append(c.idle, cc)
 			if o := c.idle[0]; cc.used.Sub(o.used) > c.opts.IdleTimeout {
-				old, c.idle = o, c.idle[1:]
+				old = o
+				c.idle = c.idle[1:]
 			}
 			cc = nil
 		}
@@ -271,7 +273,8 @@ func (c *Client) setAside(cc *clientConn) {
 
 // lastOfMost returns the last connection of the user with the most.
 func (a aside) lastOfMost() (last *clientConn) {
-	count, most := map[uint64]int{}, 0
+	count := map[uint64]int{}
+	most := 0
 	for _, cc := range a {
 		count[cc.user]++
 		most = max(most, count[cc.user])

@@ -59,10 +59,13 @@ func newConn(nc net.Conn) *conn {
 	c := &conn{nc: nc, rw: nc, poll: make([]unix.PollFd, 1)}
 	switch t := nc.(type) {
 	case *tls.Conn:
-		c.tls, c.plain = true, true
+		c.tls = true
+		c.plain = true
 		c.below, _ = t.NetConn().(*socket.Conn)
 	case *net.UnixConn:
-		c.rw, c.unix, c.plain = socket.Wrap(nc), t, true
+		c.rw = socket.Wrap(nc)
+		c.unix = t
+		c.plain = true
 	}
 	c.br = bufio.NewReaderSize(c.rw, readBufferBytes)
 	if s := sendbuffer.Socket(nc); s != nil {
@@ -195,7 +198,8 @@ func (c *conn) writeOut(payload []byte) (err error) {
 		c.vec[0], c.vec[1] = c.wbuf[:c.wlen], payload
 		c.vecs = c.vec[:]
 		_, err = c.vecs.WriteTo(c.nc)
-		c.vec, c.vecs = [2][]byte{}, nil
+		c.vec = [2][]byte{}
+		c.vecs = nil
 	}
 	c.dropBuffer()
 	return err
@@ -203,7 +207,8 @@ func (c *conn) writeOut(payload []byte) (err error) {
 
 func (c *conn) dropBuffer() {
 	writeBuffers.Put(c.wbuf)
-	c.wbuf, c.wlen = nil, 0
+	c.wbuf = nil
+	c.wlen = 0
 }
 
 // receive reads a header. It returns io.EOF only if the stream ends between two frames.
@@ -225,7 +230,8 @@ func (c *conn) receive() (h header, sum uint32, err error) {
 
 // payload appends the payload of the frame with header h to dst. sum is the result of receive.
 func (c *conn) payload(dst []byte, h header, sum uint32) ([]byte, error) {
-	n, have := int(h.length), len(dst)
+	n := int(h.length)
+	have := len(dst)
 	if cap(dst)-have < n {
 		grown := make([]byte, have, max(have+n, 2*cap(dst), 512))
 		copy(grown, dst)
@@ -273,7 +279,8 @@ func (c *conn) sendMessage(h header, first, b []byte) error {
 		if err := c.send(more, first, b[:n]); err != nil {
 			return err
 		}
-		first, b = nil, b[n:]
+		first = nil
+		b = b[n:]
 	}
 	return c.send(h, first, b)
 }

@@ -286,7 +286,8 @@ func BenchmarkCall(b *testing.B) {
 	for _, network := range []string{"unix", "tcp"} {
 		b.Run(network, func(b *testing.B) {
 			c := newFixture(b, network, ServerOptions{}).client(b)
-			req, reply := make([]byte, 200), []byte(nil)
+			req := make([]byte, 200)
+			reply := []byte(nil)
 			cpu := cpuTime(b)
 			b.ReportAllocs()
 			for b.Loop() {

@@ -70,7 +70,8 @@ func (o *outbox) addMessage(h header, first, b []byte) {
 		more := h
 		more.flags |= flagMore
 		o.add(more, first, b[:n])
-		first, b = nil, b[n:]
+		first = nil
+		b = b[n:]
 	}
 	o.add(h, first, b)
 }
@@ -95,8 +96,10 @@ func (o *outbox) end(first bool) error {
 	o.write <- struct{}{}
 	defer func() { <-o.write }()
 	o.mu.Lock()
-	b, err := o.buf, o.failed
-	o.buf, o.spare = o.spare[:0], nil
+	b := o.buf
+	err := o.failed
+	o.buf = o.spare[:0]
+	o.spare = nil
 	o.mu.Unlock()
 	if err == nil {
 		if now := time.Now(); o.by.Before(now.Add(o.within)) {

@@ -335,8 +335,11 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 		ctx, cancel = context.WithTimeout(ctx, p.limit)
 		defer cancel()
 	}
-	c.call.Op, c.call.RequestID, c.call.Request = h.code, h.request, request
-	c.call.Reply, c.call.sent = c.call.Reply[:0], false
+	c.call.Op = h.code
+	c.call.RequestID = h.request
+	c.call.Request = request
+	c.call.Reply = c.call.Reply[:0]
+	c.call.sent = false
 	c.body.begin(h.flags&flagBody != 0)
 	// Even a timer that is stopped wakes up the process once. This was a large part of the cost of
 	// an idle name server.
@@ -412,7 +415,10 @@ type body struct {
 }
 
 func (b *body) begin(announced bool) {
-	b.h, b.sum, b.left, b.err = header{}, 0, 0, nil
+	b.h = header{}
+	b.sum = 0
+	b.left = 0
+	b.err = nil
 	if !announced {
 		b.err = io.EOF
 	}
@@ -469,7 +475,9 @@ func (b *body) next() error {
 		if h.length == 0 && h.flags&flagEnd == 0 {
 			return frameError("an empty data message that is not the last")
 		}
-		b.h, b.sum, b.left = h, sum, int(h.length)
+		b.h = h
+		b.sum = sum
+		b.left = int(h.length)
 		if h.length == 0 && h.flags&flagPayloadCRC != 0 && sum != h.crc {
 			return frameError("wrong checksum")
 		}

@@ -269,7 +269,8 @@ func (s *Server) add(c *serverConn, from string) bool {
 	n := len(s.conns)
 	whose := ""                                         // whose slow upload may end: "" is everybody
 	if own := 2 * s.from[from]; from != "" && own > n { // one address can have half of the places
-		n, whose = own, from
+		n = own
+		whose = from
 	}
 	if n >= s.opts.MaxConns+s.opts.MaxConns/4+16 {
 		s.refused.Add(1)

@@ -246,7 +246,8 @@ func (sc *sharedConn) begin(s *sharedCall) bool {
 		return false
 	}
 	sc.last++
-	s.number, s.heard = sc.last, sc.heard
+	s.number = sc.last
+	s.heard = sc.heard
 	sc.calls[s.number] = s
 	return true
 }

@@ -172,7 +172,10 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 		return nil
 	}
 	s.s.calls.Add(1)
-	call.h, call.span, call.call.User, call.call.Request = h, p.span, p.user, request
+	call.h = h
+	call.span = p.span
+	call.call.User = p.user
+	call.call.Request = request
 	ctx = logkey.WithRequestID(ctx, h.request)
 	if p.limit > 0 {
 		call.ctx, call.cancel = context.WithTimeout(ctx, p.limit)
@@ -207,8 +210,11 @@ func (s *sharedServer) serveCalls(call *servedCall) {
 func (s *sharedServer) run(call *servedCall) {
 	h := call.h
 	c := &call.call
-	c.Op, c.RequestID = h.code, h.request
-	c.Reply, c.sent, c.shared = c.Reply[:0], false, call
+	c.Op = h.code
+	c.RequestID = h.request
+	c.Reply = c.Reply[:0]
+	c.sent = false
+	c.shared = call
 	call.body.Reset(call.bytes[h.length:])
 	call.data = call.data[:0]
 	err := s.runHandler(call.ctx, c, call.span)
@@ -224,7 +230,8 @@ func (s *sharedServer) run(call *servedCall) {
 	r := header{kind: typeReply, request: h.request, generation: h.generation}
 	first := s.out.begin()
 	if err != nil {
-		r.kind, r.code = typeError, uint16(fault.KindOf(err))
+		r.kind = typeError
+		r.code = uint16(fault.KindOf(err))
 		s.out.add(r, nil, appendError(nil, err))
 	} else {
 		if len(call.data) > 0 {

@@ -48,7 +48,8 @@ func (p *pipes) dial(context.Context, string) (net.Conn, error) {
 // overPipes serves h, and returns a function that makes clients.
 func overPipes(t *testing.T, opts ServerOptions, h Handler) (*Server, func(...func(*ClientOptions)) *Client) {
 	t.Helper()
-	s, network := NewServer(opts), &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
+	s := NewServer(opts)
+	network := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
 	if err := s.Register(Service{ID: testService, Generation: testGeneration, Handler: h}); err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +150,8 @@ func TestCutCallsAreUnavailable(t *testing.T) {
 			synctest.Wait()
 		}
 		for range 50 {
-			c, ctx := client(), t.Context()
+			c := client()
+			ctx := t.Context()
 			run("call", func() ([]byte, error) { return c.Call(ctx, opWait, nil, nil) })
 			run("shared call", func() ([]byte, error) { return c.Call(ctx, opWait, nil, nil) })
 			run("download", func() ([]byte, error) { return c.DownloadPart(ctx, opSend, nil, io.Discard, -1, nil) })

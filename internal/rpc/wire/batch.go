@@ -23,7 +23,8 @@ var readObjects = newCall(82, "READ_OBJECTS", idempotent,
 	noReply(func(srv objectServer, ctx context.Context, objects []cluster.SizedObject) error {
 		room := batches.Get().(*[cluster.MaxBatchBytes]byte)
 		defer batches.Put(room)
-		n, begun := int64(0), time.Now()
+		n := int64(0)
+		begun := time.Now()
 		for _, o := range objects {
 			if o.Size < 1 || o.Size > cluster.MaxBatchBytes-n || time.Since(begun) > batchTime ||
 				srv.ReadObject(ctx, o.ID, 0, o.Size, bytes.NewBuffer(room[n:n])) != nil {

@@ -31,7 +31,8 @@ func encode[T any](b []byte, v *T, fields func(*codec, *T)) []byte {
 	c := encoders.Get().(*codec)
 	c.b = b
 	fields(c, v)
-	b, c.b = c.b, nil
+	b = c.b
+	c.b = nil
 	encoders.Put(c)
 	return b
 }

@@ -44,7 +44,8 @@ var createBucket = newChange(11, "CREATE_BUCKET", bucket,
 // storedAs returns a bucket as a name server has stored it.
 func storedAs(b *cluster.Bucket, epoch cluster.Epoch) cluster.Bucket {
 	stored := *b
-	stored.Epoch, stored.Attrs = epoch, sortedAttrs(b.Attrs)
+	stored.Epoch = epoch
+	stored.Attrs = sortedAttrs(b.Attrs)
 	for _, a := range b.Attrs {
 		if overflow.IsDeferred(a.ID, len(a.Value)) {
 			stored.Attrs = cluster.SetAttribute(stored.Attrs, a.ID, overflow.Shown(a))

@@ -38,7 +38,8 @@ func slots(c *codec, v *cluster.SlotSet) {
 			c.fail("malformed set of slots")
 			return
 		}
-		v[w.At], last = w.Bits, int(w.At)
+		v[w.At] = w.Bits
+		last = int(w.At)
 	}
 }
 

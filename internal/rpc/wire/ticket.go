@@ -105,7 +105,8 @@ func entryOf(key string, done *cluster.Receipt) (e cluster.Entry) {
 	if done.Entry != nil {
 		e = *done.Entry
 	}
-	e.Key, e.Latest = key, done.Found
+	e.Key = key
+	e.Latest = done.Found
 	return e
 }
 

@@ -39,7 +39,8 @@ func usage(c *codec, v *cluster.Usage) {
 			c.fail("malformed usage")
 			return
 		}
-		v.Classes[u.Class], next = u.ClassUsage, int(u.Class)+1
+		v.Classes[u.Class] = u.ClassUsage
+		next = int(u.Class) + 1
 	}
 }
 

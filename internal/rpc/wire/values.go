@@ -104,7 +104,8 @@ func conditionWith(c *codec, v *cluster.Condition, n *[]cluster.Note, reserved *
 	c.string(&v.IfMatch)
 	c.string(&v.IfNoneMatch)
 	optional(c, &v.IfModified, (*codec).time)
-	sized, noted := v.IfSize != nil, len(*n) > 0
+	sized := v.IfSize != nil
+	noted := len(*n) > 0
 	hasReserved := !reserved.IsZero()
 	c.bits(&sized, &noted, &hasReserved)
 	if sized {
