@@ -86,7 +86,8 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 		if err != nil {
 			return nil, err
 		}
-		r.URL.Scheme, r.URL.Host = u.Scheme, u.Host
+		r.URL.Scheme = u.Scheme
+		r.URL.Host = u.Host
 		r.URL.Path = cmp.Or(strings.TrimSuffix(u.Path, "/")+strings.TrimPrefix(q.Path(), "/"+q.Bucket), "/")
 	}
 	r.ContentLength = q.Size
@@ -96,7 +97,8 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 	if len(q.Data) > 0 {
 		body := &lent{data: q.Data}
 		defer func() { _ = body.Close() }()
-		r.Body, r.ContentLength = body, int64(len(q.Data))
+		r.Body = body
+		r.ContentLength = int64(len(q.Data))
 	}
 	maps.Copy(r.Header, q.Header)
 	if c.Keys != nil {
@@ -144,8 +146,10 @@ func (c *Client) Forward(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	for again := c.FollowRegion; ; again = false {
-		region, signed := c.regionOf(""), r.Clone(r.Context())
-		signed.URL, signed.Host = u, u.Host
+		region := c.regionOf("")
+		signed := r.Clone(r.Context())
+		signed.URL = u
+		signed.Host = u.Host
 		if err := c.signBody(signed, body, region); err != nil {
 			return nil, err
 		}

@@ -63,7 +63,8 @@ func TestRegionIsRemembered(t *testing.T) {
 func TestUnsignedHeaders(t *testing.T) {
 	t.Parallel()
 	c, got := inRegion(false)
-	c.Region, c.Unsigned = "eu-1", func(_, value string) bool { return value == "odd" }
+	c.Region = "eu-1"
+	c.Unsigned = func(_, value string) bool { return value == "odd" }
 	reply, err := c.Do(t.Context(), Request{Method: "PUT", Bucket: "b",
 		Header: http.Header{"X-Amz-Meta-A": {"odd"}, "X-Amz-Meta-B": {"plain"}}})
 	if err != nil {

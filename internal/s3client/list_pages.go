@@ -64,7 +64,9 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 		without := maps.Clone(p.Query)
 		without.Del("encoding-type")
 		if other, otherErr := p.request(ctx, without); otherErr == nil {
-			doc, err, p.Query = other, nil, without
+			doc = other
+			err = nil
+			p.Query = without
 		}
 	}
 	if err != nil {
@@ -91,7 +93,8 @@ func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
 	if p.Done {
 		return all, nil
 	}
-	last, advance := p.reached, p.advanceObjects
+	last := p.reached
+	advance := p.advanceObjects
 	if len(all) > 0 {
 		last = all[len(all)-1].Key
 	}
@@ -169,7 +172,8 @@ func (p *Pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 // advanceObjects makes Query ask for the page of objects after doc, whose last key is last. It
 // returns false if that does not lead further.
 func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
-	token, empty := Undisguised(doc.NextContinuationToken), !doc.has("Contents")
+	token := Undisguised(doc.NextContinuationToken)
+	empty := !doc.has("Contents")
 	if empty && token == "" {
 		last, _ = doc.decode(doc.NextMarker) // "" does not lead further
 	}
@@ -241,6 +245,7 @@ func (p *Pager) reach(key, within string) bool {
 	if key > p.reached {
 		clear(p.tried)
 	}
-	p.reached, p.tried[within] = key, true
+	p.reached = key
+	p.tried[within] = true
 	return true
 }

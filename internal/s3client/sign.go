@@ -58,7 +58,8 @@ func (c *Client) signBody(r *http.Request, body []byte, region string) error {
 	if err != nil {
 		return err
 	}
-	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	r.ContentLength = int64(len(body))
 	r.URL.RawPath = escapedPath(r.URL)
 	sum := sha256.Sum256(body)
 	return Sign(r, keys, hex.EncodeToString(sum[:]), region, c.now())

@@ -40,7 +40,9 @@ func Disguised(doc []byte) []byte {
 		inTag = r == '<' || inTag && r != '>'
 		meant := doc[:n]
 		if ref, length := characterReference(doc); length > 0 {
-			r, n, meant = ref, length, utf8.AppendRune(nil, ref)
+			r = ref
+			n = length
+			meant = utf8.AppendRune(nil, ref)
 		}
 		lost := r < ' ' && r != '\t' && r != '\n' || r == 0xFFFE || r == 0xFFFF || r == utf8.RuneError || r == Disguise
 		if inTag || !lost {
@@ -65,9 +67,11 @@ func characterReference(b []byte) (rune, int) {
 	if end < 0 {
 		return 0, 0
 	}
-	digits, base := string(b[len("&#"):end]), 10
+	digits := string(b[len("&#"):end])
+	base := 10
 	if rest, ok := strings.CutPrefix(digits, "x"); ok {
-		digits, base = rest, 16
+		digits = rest
+		base = 16
 	}
 	r, err := strconv.ParseUint(digits, base, 21)
 	if err != nil {

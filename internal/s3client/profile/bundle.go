@@ -27,9 +27,11 @@ func BundleOfEnvironment() (Bundle, error) { return readBundle("") }
 
 // readBundle reads AWS_CA_BUNDLE, or else the file that a profile names.
 func readBundle(ofProfile string) (Bundle, error) {
-	setting, text := "AWS_CA_BUNDLE", os.Getenv("AWS_CA_BUNDLE")
+	setting := "AWS_CA_BUNDLE"
+	text := os.Getenv("AWS_CA_BUNDLE")
 	if text == "" {
-		setting, text = "ca_bundle", ofProfile
+		setting = "ca_bundle"
+		text = ofProfile
 	}
 	if text == "" {
 		return nil, nil

@@ -100,7 +100,8 @@ func (f *files) read(chosen, usual string, needless bool) error {
 		_ = w.Close()
 	})
 	pipe := fmt.Sprintf("/dev/fd/%d", r.Fd())
-	f.pipes, f.forSDK = append(f.pipes, r), append(f.forSDK, pipe)
+	f.pipes = append(f.pipes, r)
+	f.forSDK = append(f.forSDK, pipe)
 	_, err = os.Stat(pipe)
 	return fault.Wrap(fault.Invalid, err, "save %s as UTF-8 without a byte order mark", name)
 }
@@ -157,7 +158,8 @@ var (
 func (f *files) examine(name, text string) string {
 	// Joined files have a byte order mark inside, and web pages have spaces that do not break.
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\uFEFF", "", "\u00A0", " ").Replace(text)
-	lines, inProfile := strings.Split(text, "\n"), false
+	lines := strings.Split(text, "\n")
+	inProfile := false
 	for i, line := range lines {
 		where := fmt.Sprintf("%s:%d", name, i+1)
 		if m := sectionLine.FindStringSubmatch(line); m != nil {
