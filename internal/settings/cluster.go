@@ -115,7 +115,8 @@ func (s *Setting) checkText(text string) error {
 
 // checkSharedAddress refuses an address on which not every host can listen.
 func checkSharedAddress(address string) error {
-	host, port := "", address
+	host := ""
+	port := address
 	if !IsPort(address) {
 		var err error
 		host, port, err = net.SplitHostPort(address)

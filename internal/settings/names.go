@@ -29,7 +29,8 @@ func Similar(wrong string, names []string) (meant string, ok bool) {
 	best := 3
 	for _, name := range names {
 		if d := parse.Distance(wrong, name); d < best && (d <= len(name)/4 || wrong == name+"s") {
-			meant, best = name, d
+			meant = name
+			best = d
 		}
 	}
 	if meant != "" {

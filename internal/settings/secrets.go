@@ -65,7 +65,8 @@ func withoutCredentials(url string, hidePath bool) string {
 		if strings.ContainsAny(url[:at], "/?#") { // nobody can tell which part is the host
 			return shown + Hidden
 		}
-		shown, url = shown+Hidden+"@", url[at+1:]
+		shown = shown + Hidden + "@"
+		url = url[at+1:]
 	}
 	ends := "?#"
 	if hidePath {
