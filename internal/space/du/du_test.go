@@ -36,7 +36,8 @@ func (f *flat) List(string) (names []string, err error) {
 
 func TestMeter(t *testing.T) {
 	t.Parallel()
-	dir, expected := &flat{files: 3}, int64(500)
+	dir := &flat{files: 3}
+	expected := int64(500)
 	m := Meter{FS: dir, Life: t.Context(), Expected: func(bool) int64 { return expected },
 		Except: func() (map[string]bool, error) { return map[string]bool{"0": true}, nil }}
 	want := func(when string, bytes int64, fresh bool) {

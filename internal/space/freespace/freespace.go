@@ -22,7 +22,8 @@ func Of(dir string) (free, size uint64, err error) {
 	if disk.Size == 0 {
 		return 0, 0, nil
 	}
-	free, size = uint64(disk.Free), uint64(disk.Size)
+	free = uint64(disk.Free)
+	size = uint64(disk.Size)
 	if mounts.Judge(dir).Scheme != "cephfs" {
 		return free, size, nil
 	}
@@ -47,7 +48,8 @@ func withinCephQuotas(dir string, free, size uint64, attribute func(dir, name st
 			continue
 		}
 		if room := quota - min(quota, attribute(dir, "ceph.dir.rbytes")); room < free {
-			free, size = room, quota
+			free = room
+			size = quota
 		}
 	}
 	return free, size

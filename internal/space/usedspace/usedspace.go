@@ -88,7 +88,8 @@ func askServers[T any](ctx context.Context, kind string, ids []cluster.ServiceID
 	ask func(context.Context, cluster.ServiceID) (T, error)) ([]T, error) {
 	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
 	defer cancel()
-	answers, errs := make([]T, len(ids)), make([]error, len(ids))
+	answers := make([]T, len(ids))
+	errs := make([]error, len(ids))
 	var work errgroup.Group
 	work.SetLimit(spaceAtOnce)
 	for i, id := range ids {
@@ -139,10 +140,13 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 	}
 	shared := max(0, all.Shared) // a short copy can keep a whole block of its deleted source
 	if names != nil {
-		s.Current, s.Old = &named.Bytes, &named.OldBytes
+		s.Current = &named.Bytes
+		s.Old = &named.OldBytes
 	}
 	if objects != nil {
-		s.Trash, s.Holes, s.Shared = &all.Trash, &all.Holes, &shared
+		s.Trash = &all.Trash
+		s.Holes = &all.Holes
+		s.Shared = &shared
 	}
 	if names == nil || objects == nil {
 		return s
@@ -155,8 +159,11 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 		needed := cluster.StoredBytes(named.TotalBytes()) + (named.Objects+named.OldVersions)*cluster.EncryptionBytes
 		all.Garbage = max(all.Garbage, all.Live+all.Shared-all.Trash-needed)
 	}
-	uploads, waiting := named.UploadBytes+all.Arriving, all.Garbage+all.Spare
-	s.Total, s.Uploads, s.Waiting = &all.Files.Bytes, &uploads, &waiting
+	uploads := named.UploadBytes + all.Arriving
+	waiting := all.Garbage + all.Spare
+	s.Total = &all.Files.Bytes
+	s.Uploads = &uploads
+	s.Waiting = &waiting
 	explained := named.Bytes + named.OldBytes + uploads + all.Trash + waiting + all.Holes - shared
 	if overhead := all.Files.Bytes - explained; overhead >= 0 {
 		s.Overhead = &overhead
