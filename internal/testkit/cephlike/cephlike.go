@@ -58,7 +58,8 @@ func (m *Mount) set(lost, evicted bool) {
 	c := m.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m.lost, m.evicted = lost, evicted
+	m.lost = lost
+	m.evicted = evicted
 	c.wakeLocked()
 }
 

@@ -80,7 +80,8 @@ func (f *FS) Space() (fsbackend.Space, bool) {
 func (f *FS) MergeExtents(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	in, merged := f.files[name], &extent{}
+	in := f.files[name]
+	merged := &extent{}
 	for _, page := range slices.Sorted(maps.Keys(in.pages)) {
 		f.drop(in, page)
 		f.add(in, page, merged)
@@ -202,10 +203,12 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (f *file) countWrite(p []byte, off int64) error {
-	fs, in := f.fs, f.in
+	fs := f.fs
+	in := f.in
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	first, end := off/pageBytes, pagesUpTo(off+int64(len(p)))
+	first := off / pageBytes
+	end := pagesUpTo(off + int64(len(p)))
 	if fs.used+end-first > fs.capacity {
 		return errFull
 	}

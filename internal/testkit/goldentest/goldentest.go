@@ -92,7 +92,8 @@ func fill(v reflect.Value, outer []reflect.Type) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0), outer)
 	case kind == reflect.Map:
-		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		key := reflect.New(v.Type().Key()).Elem()
+		value := reflect.New(v.Type().Elem()).Elem()
 		fill(key, outer)
 		fill(value, outer)
 		v.Set(reflect.MakeMap(v.Type()))

@@ -73,7 +73,8 @@ func Run(t *testing.T, o Options) {
 	if o.Calls == 0 {
 		o.Calls = 6
 	}
-	seed, long := testseed.New(t), longtest.On(t)
+	seed := testseed.New(t)
+	long := longtest.On(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	try := longtest.Sample(t, 3)
 	var made faultfs.Op
@@ -82,10 +83,12 @@ func Run(t *testing.T, o Options) {
 		if !try() {
 			continue
 		}
-		calls, after := rng.Perm(c.count), delays
+		calls := rng.Perm(c.count)
+		after := delays
 		calls = calls[:min(len(calls), o.Calls)]
 		if !long {
-			calls, after = calls[:1], []int{delays[rng.IntN(len(delays))]}
+			calls = calls[:1]
+			after = []int{delays[rng.IntN(len(delays))]}
 		}
 		for _, skip := range calls {
 			for _, delay := range after {

@@ -34,7 +34,8 @@ func Run(t *testing.T, tests ...string) {
 			var out bytes.Buffer
 			cmd := exec.CommandContext(t.Context(), self, "-test.v", "-test.short",
 				"-test.run=^("+strings.Join(tests, "|")+")$")
-			cmd.Stdout, cmd.Stderr = &out, &out
+			cmd.Stdout = &out
+			cmd.Stderr = &out
 			done := make(chan error)
 			go func() {
 				runtime.LockOSThread()

@@ -50,7 +50,8 @@ func Main(m *testing.M) {
 			return 1, err
 		}
 		defer func() { _ = os.RemoveAll(tmp) }()
-		fixture, fixtureLocal = filepath.Join(tmp, "ostor"), filepath.Join(tmp, "local")
+		fixture = filepath.Join(tmp, "ostor")
+		fixtureLocal = filepath.Join(tmp, "local")
 		if err := build(tmp); err != nil {
 			return 1, err
 		}

@@ -83,8 +83,10 @@ func (c *Cluster) NameOptions(ctx context.Context, i int) (nameserver.Options, e
 		o.Moves = nameserver.MovesOf(c.Topology, id)
 	}
 	if !c.options.FullSize {
-		o.SegmentBytes, o.LogBytes = segmentBytes, logBytes
-		o.MemtableBytes, o.CacheBytes = memtableBytes, cacheBytes
+		o.SegmentBytes = segmentBytes
+		o.LogBytes = logBytes
+		o.MemtableBytes = memtableBytes
+		o.CacheBytes = cacheBytes
 	}
 	if c.options.Name != nil {
 		c.options.Name(&o)
@@ -101,8 +103,10 @@ func (c *Cluster) objectOptions(ctx context.Context, i int) (objserver.Options, 
 	}
 	o := objserver.Options{FS: c.FS, Dir: discovery.ServiceDir(id), Owner: owner, ID: id, Logger: c.options.Logger}
 	if !c.options.FullSize {
-		o.SegmentBytes, o.LogBytes = segmentBytes, logBytes
-		o.MemtableBytes, o.CacheBytes = memtableBytes, cacheBytes
+		o.SegmentBytes = segmentBytes
+		o.LogBytes = logBytes
+		o.MemtableBytes = memtableBytes
+		o.CacheBytes = cacheBytes
 	}
 	if c.options.Object != nil {
 		c.options.Object(&o)
