@@ -54,9 +54,11 @@ func TestShellReadsWords(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("no bash")
 	}
-	script, want := "printf '%s|'", ""
+	script := "printf '%s|'"
+	want := ""
 	for in := range lines {
-		script, want = script+" "+Word(in), want+in+"|"
+		script = script + " " + Word(in)
+		want = want + in + "|"
 	}
 	got, err := exec.Command("bash", "-c", script).Output()
 	if err != nil || string(got) != want || Line(script) != script {

@@ -29,7 +29,8 @@ func ByName(name string) string {
 var table string
 
 var byExtension = sync.OnceValue(func() map[string]string {
-	types, top := map[string]string{}, ""
+	types := map[string]string{}
+	top := ""
 	for word := range strings.FieldsSeq(table) {
 		if strings.HasSuffix(word, "/") {
 			top = word

@@ -44,7 +44,9 @@ const maxJSONDepth = 32
 // Decoders take memory for each value, so call it first for a document from the network. It takes
 // no memory itself, and leaves mistakes in the syntax to the decoder.
 func CheckJSONSize(doc []byte, maxValues int) error {
-	values, depth, inString := 1, 0, false
+	values := 1
+	depth := 0
+	inString := false
 	for i := 0; i < len(doc); i++ {
 		switch c := doc[i]; {
 		case c == '"':

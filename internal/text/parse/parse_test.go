@@ -153,7 +153,9 @@ func TestSecrets(t *testing.T) {
 func TestFlags(t *testing.T) {
 	t.Parallel()
 	set := pflag.NewFlagSet("", pflag.ContinueOnError)
-	n, b, d := set.Int("n", 0, ""), set.Bool("b", false, ""), set.Duration("d", 7*Day, "")
+	n := set.Int("n", 0, "")
+	b := set.Bool("b", false, "")
+	d := set.Duration("d", 7*Day, "")
 	off := set.Bool("off", true, "")
 	list := set.StringSlice("list", nil, "")
 	Flags(set)

@@ -25,7 +25,9 @@ func (r Rounding) Format(bytes int64) string {
 	if float64(bytes) < r.base && !r.column {
 		return fmt.Sprintf("%d B", bytes)
 	}
-	v, unit, limit := float64(bytes)/r.base, 1, 999.5
+	v := float64(bytes) / r.base
+	unit := 1
+	limit := 999.5
 	if r.column {
 		limit = 1000
 	}

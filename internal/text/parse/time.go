@@ -23,7 +23,8 @@ func Time(text string) (time.Time, error) {
 	day, clock, seconds, zone := m[1], m[2], m[3], m[4]
 	switch {
 	case clock == "":
-		clock, zone = "00:00", "Z"
+		clock = "00:00"
+		zone = "Z"
 	case zone == "":
 		return time.Time{}, refuse(text,
 			"has no time zone; add Z for UTC or an offset, as in 2026-12-31T08:00:00+01:00")

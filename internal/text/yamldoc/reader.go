@@ -40,7 +40,8 @@ func (r *Reader) Object(n *yaml.Node, parts ...Fields) {
 	}
 	var seen []string
 	for pair := range slices.Chunk(n.Content, 2) {
-		key, line := pair[0].Value, pair[0].Line
+		key := pair[0].Value
+		line := pair[0].Line
 		if r.Key != nil {
 			key = r.Key(key)
 		}

@@ -156,7 +156,8 @@ func (c *checker) flatten(n *yaml.Node) error {
 	var content, merged []*yaml.Node
 	lines := map[string]int{}
 	for pair := range slices.Chunk(n.Content, 2) {
-		key, line := Target(pair[0]), pair[0].Line
+		key := Target(pair[0])
+		line := pair[0].Line
 		switch first, twice := lines[key.Value]; {
 		case key.Kind != yaml.ScalarNode:
 			return mistake(line, "a key must be a word; is this a template with {{ }} that nothing has filled in?")
@@ -179,7 +180,8 @@ func (c *checker) flatten(n *yaml.Node) error {
 		}
 		for pair := range slices.Chunk(from.Content, 2) {
 			if _, has := lines[pair[0].Value]; !has {
-				content, lines[pair[0].Value] = append(content, pair...), pair[0].Line
+				content = append(content, pair...)
+				lines[pair[0].Value] = pair[0].Line
 			}
 		}
 	}
