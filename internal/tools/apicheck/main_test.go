@@ -34,7 +34,8 @@ func (m module) Import(path string) (*types.Package, error) { return m[path], ni
 
 func compile(t *testing.T, source string) module {
 	t.Helper()
-	m, files := module{}, token.NewFileSet()
+	m := module{}
+	files := token.NewFileSet()
 	for _, text := range strings.Split(source, "\npackage ")[1:] {
 		path, _, _ := strings.Cut(text, "\n")
 		f, err := parser.ParseFile(files, path, "package "+text[strings.LastIndex(path, "/")+1:], 0)

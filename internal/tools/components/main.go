@@ -117,7 +117,8 @@ func components(program string) ([]component, error) {
 	all := []component{{Module: debug.Module{Path: "std", Version: strings.TrimPrefix(info.GoVersion, "go")}}}
 	args := []string{"list", "-m", "-json=Path,Dir"}
 	for _, m := range info.Deps {
-		all, args = append(all, component{Module: *m}), append(args, m.Path)
+		all = append(all, component{Module: *m})
+		args = append(args, m.Path)
 	}
 	out, err := exec.Command("go", args...).Output()
 	if err != nil {

@@ -220,7 +220,8 @@ func (i *image) archive(w io.Writer, files []file) error {
 			ModTime: i.created, Format: tar.FormatPAX}
 		switch {
 		case f.target != "":
-			h.Typeflag, h.Mode = tar.TypeSymlink, 0o777
+			h.Typeflag = tar.TypeSymlink
+			h.Mode = 0o777
 		case f.content == nil:
 			h.Typeflag = tar.TypeDir
 			if h.Mode == 0 {

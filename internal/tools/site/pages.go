@@ -183,7 +183,8 @@ func (s *site) readRow(start *page, row ast.Node) {
 	_ = ast.Walk(row, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		target, _ := start.target(n)
 		if p := s.pages[target]; entering && p != nil && !p.listed {
-			p.Group, p.listed = g.Name, true
+			p.Group = g.Name
+			p.listed = true
 			if n.Parent() == row.FirstChild() {
 				p.About = plain(row.LastChild(), start.text)
 			}
@@ -208,7 +209,8 @@ func (s *site) chain() {
 		}
 		list := s.pages[path.Dir(name)+"/README.md"]
 		if list != nil && list.linksTo(name) {
-			p.Above, p.Group = list, list.Title
+			p.Above = list
+			p.Group = list.Title
 			orders[list] = append(orders[list], p)
 		} else if strings.HasPrefix(name, "docs/") {
 			s.problems = append(s.problems, fmt.Errorf(

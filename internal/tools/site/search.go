@@ -40,7 +40,8 @@ func (s *site) searchData() ([]byte, error) {
 			if ok && h.Level <= 3 {
 				next := section{len(all), p.Label(), plain(h, p.text), p.out + "#" + idOf(h), "", "", weight}
 				if h.Level == 1 {
-					next.URL, next.Text = p.out, p.About
+					next.URL = p.out
+					next.Text = p.About
 				}
 				all = append(all, next)
 			} else if len(all) > 0 && plain(n, p.text) != cards {
