@@ -84,7 +84,8 @@ const maxBuckets = "10000"
 // buckets returns the buckets of the key's user.
 func (s *Store) buckets(ctx context.Context) ([]string, error) {
 	var all []string
-	q, tried := url.Values{"max-buckets": {maxBuckets}}, map[string]bool{"": true}
+	q := url.Values{"max-buckets": {maxBuckets}}
+	tried := map[string]bool{"": true}
 	for {
 		var page bucketPage
 		_, _, err := s.send(ctx, request{method: http.MethodGet, query: q}, nil, &page)

@@ -23,7 +23,8 @@ func (s *settings) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimSuffix(r.URL.RawQuery, "=")
 	if r.Method == http.MethodPut {
 		doc, _ := io.ReadAll(r.Body)
-		s.docs[name], s.puts = string(doc), append(s.puts, string(doc))
+		s.docs[name] = string(doc)
+		s.puts = append(s.puts, string(doc))
 		return
 	}
 	doc, ok := s.docs[name]
@@ -116,7 +117,8 @@ func TestBucketOfAnotherOwner(t *testing.T) {
 			t.Errorf("%q: %s, want %s", buckets, got, want)
 		}
 	}
-	to, said := &settings{docs: map[string]string{}}, ""
+	to := &settings{docs: map[string]string{}}
+	said := ""
 	m := Migration{From: from, To: storeOf(t, to), checked: true, Found: func(f Finding) { said += f.String() + "\n" }}
 	ctx := t.Context()
 	for _, err := range []error{m.prepare(ctx, "b"), m.configure(ctx, "b"), m.examine(ctx, "b", false)} {
@@ -136,7 +138,8 @@ func TestSizeOfBucketPages(t *testing.T) {
 	t.Parallel()
 	for _, needsSize := range []bool{true, false} {
 		got, err := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			at, more := r.FormValue("continuation-token"), "<IsTruncated>false</IsTruncated>"
+			at := r.FormValue("continuation-token")
+			more := "<IsTruncated>false</IsTruncated>"
 			if r.Form.Has("max-buckets") != needsSize {
 				w.WriteHeader(http.StatusBadRequest)
 				return

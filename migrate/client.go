@@ -53,7 +53,9 @@ func NewStoreWithCAs(endpoint, region string, roots *x509.CertPool,
 			endpoint)
 	}
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout, t.DisableCompression = 256, 5*time.Minute, true
+	t.MaxIdleConnsPerHost = 256
+	t.ResponseHeaderTimeout = 5 * time.Minute
+	t.DisableCompression = true
 	t.DialContext = (&net.Dialer{Timeout: 20 * time.Second}).DialContext
 	t.TLSClientConfig = &tls.Config{RootCAs: roots}
 	//nolint:bodyclose // sender sends nothing yet
@@ -153,7 +155,8 @@ func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h ht
 	err = retry(ctx, func() error {
 		q.body = nil
 		if len(body) > 0 {
-			q.body, q.size = bytes.NewReader(body), int64(len(body))
+			q.body = bytes.NewReader(body)
+			q.size = int64(len(body))
 		}
 		reply, err := s.do(ctx, q)
 		if err != nil {

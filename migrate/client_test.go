@@ -33,7 +33,9 @@ func TestRefusalsOfSource(t *testing.T) {
 		{403, "AccessDenied", "Transaction cap exceeded.", "", "raise the cap", 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, refused, begun := &Store{}, false, time.Now()
+			s := &Store{}
+			refused := false
+			begun := time.Now()
 			s.client.Send = func(*http.Request) (*http.Response, error) {
 				if refused {
 					return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
@@ -68,7 +70,8 @@ func TestUntrustedCertificate(t *testing.T) {
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
 	defer server.Close()
-	trusting, doubting := server.Client().Transport.(*http.Transport).TLSClientConfig, &tls.Config{}
+	trusting := server.Client().Transport.(*http.Transport).TLSClientConfig
+	doubting := &tls.Config{}
 	transport := &http.Transport{DisableKeepAlives: true}
 	s := &Store{client: s3client.Client{Endpoint: url.URL{Scheme: "https", Host: server.Listener.Addr().String()},
 		Send: sender(transport)}}

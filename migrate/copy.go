@@ -141,7 +141,9 @@ func (c *copier) adjust(o *object, err error) bool {
 		o.noMD5 = true
 	case code == s3.ErrBadDigest.Code && o.stored != nil && !o.noSum:
 		c.noteFew(o.finding("checksum", "it does not fit the bytes, so the copy gets a new one"), fewFindings)
-		o.noSum, o.noMD5, o.refused = true, false, nil
+		o.noSum = true
+		o.noMD5 = false
+		o.refused = nil
 	case (code == s3.ErrEntityTooLarge.Code || s3client.HasStatus(err, http.StatusRequestEntityTooLarge)) &&
 		!o.tooLarge:
 		o.tooLarge = true
@@ -201,7 +203,8 @@ func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 		if err != nil {
 			return err
 		}
-		sum, n := checksumOf(from.header), partsOf(from.etag())
+		sum := checksumOf(from.header)
+		n := partsOf(from.etag())
 		if o.noSum {
 			sum = checksum{}
 		}
@@ -225,7 +228,8 @@ func (c *copier) copySmall(ctx context.Context, from *original, h http.Header, p
 	if err != nil {
 		return err
 	}
-	from.body.Reader, from.body.at = bytes.NewReader(b), 0
+	from.body.Reader = bytes.NewReader(b)
+	from.body.at = 0
 	digest := md5.Sum(b)
 	if etagOfParts(digest[:]) == from.etag() {
 		return c.copyParts(ctx, from, h, plan, sum)
@@ -261,7 +265,8 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 			return err
 		}
 	}
-	body, sent := c.counted(from.body), &sharedMD5{hash: md5.New()}
+	body := c.counted(from.body)
+	sent := &sharedMD5{hash: md5.New()}
 	if random || o.refused != nil { // usual objects do not pay for it
 		body = io.TeeReader(body, sent)
 	}

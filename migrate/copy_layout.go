@@ -85,7 +85,10 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 		return storedParts(o.stored, n), nil
 	}
 	var parts []piece
-	offset, last, gap, heeded := int64(0), 0, maxFirstGap, false
+	offset := int64(0)
+	last := 0
+	gap := maxFirstGap
+	heeded := false
 	for number := 1; offset < o.Size; number++ {
 		if len(parts) == n || number > cluster.MaxParts || number-last > gap {
 			return nil, nil
@@ -118,7 +121,10 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 			return nil, nil
 		}
 		parts = append(parts, piece{number, offset, size, []int64{size}})
-		offset, last, gap, heeded = offset+size, number, maxGap, ranged || size < o.Size
+		offset += size
+		last = number
+		gap = maxGap
+		heeded = ranged || size < o.Size
 	}
 	if len(parts) == n-1 && heeded && last < cluster.MaxParts { // the last part is empty
 		parts = append(parts, piece{last + 1, offset, 0, []int64{0}})

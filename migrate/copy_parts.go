@@ -23,7 +23,8 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 		sums: make([][]byte, len(plan.pieces))}
 	want := from.md5()
 	if o.stored != nil { // the drive has verified the bytes
-		want, verified = nil, true
+		want = nil
+		verified = true
 	}
 	if want != nil {
 		t.whole = md5.New()
@@ -37,7 +38,8 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 		switch {
 		case etagOfParts(sums) == from.etag():
 			if plan.guessed && len(sums) == md5.Size*len(plan.pieces) { // the guess was right
-				sameParts, kept = true, kept || h.Get("X-Amz-Checksum-Algorithm") != ""
+				sameParts = true
+				kept = kept || h.Get("X-Amz-Checksum-Algorithm") != ""
 			}
 		case want != nil && bytes.Equal(want, t.whole.Sum(nil)), verified:
 		case want != nil && !c.mayBeNoMD5(o):
@@ -135,14 +137,16 @@ func (t *transfer) run(ctx context.Context, id string) error {
 
 // copyNext copies a piece from the open reply. After an error it continues with a new one.
 func (t *transfer) copyNext(ctx context.Context, id string, i int, ranges bool) (err error) {
-	p, from := t.plan.pieces[i], t.from
+	p := t.plan.pieces[i]
+	from := t.from
 	if from.body == nil {
 		from.body, err = from.read(ctx, p.offset, from.Size-p.offset, ranges)
 		if err != nil {
 			return err
 		}
 	}
-	body, whole := io.LimitReader(from.body, p.size), t.whole
+	body := io.LimitReader(from.body, p.size)
+	whole := t.whole
 	if whole != nil { // a failed try must not change it
 		whole, err = whole.(hash.Cloner).Clone()
 		if err != nil {
@@ -174,7 +178,8 @@ func (s *partSums) Write(b []byte) (int, error) {
 	for rest := b; len(s.left) > 0; {
 		n := min(int64(len(rest)), s.left[0])
 		_, _ = s.md5.Write(rest[:n]) // never fails
-		rest, s.left[0] = rest[n:], s.left[0]-n
+		rest = rest[n:]
+		s.left[0] = s.left[0] - n
 		if s.left[0] > 0 {
 			break
 		}

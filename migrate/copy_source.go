@@ -35,14 +35,17 @@ var errShortened = triedError{fault.New(fault.Corrupt, "the source sends another
 
 // open requests all of a version. It returns errGone if that was deleted or replaced.
 func (s *Store) open(ctx context.Context, o *object) (*original, error) {
-	from, h := &original{object: o, store: s}, o.accept()
+	from := &original{object: o, store: s}
+	h := o.accept()
 	h.Set("X-Amz-Checksum-Mode", "ENABLED")
 	reply, body, err := from.get(ctx, h) //nolint:bodyclose // body closes it
 	if err != nil {
 		return nil, err
 	}
-	from.header, from.body = reply.Header, body
-	body.end, body.last = o.Size, true
+	from.header = reply.Header
+	from.body = body
+	body.end = o.Size
+	body.last = true
 	err = from.checkListed(ctx, reply)
 	if err != nil {
 		from.close()
@@ -169,7 +172,9 @@ func (f *original) read(ctx context.Context, offset, size int64, ranges bool) (*
 	if !ranged {
 		total = reply.ContentLength
 	}
-	body.at, body.end, body.last = from, offset+size, offset+size == f.Size
+	body.at = from
+	body.end = offset + size
+	body.last = offset+size == f.Size
 	switch {
 	case !sameVersion(f.header, reply.Header):
 		err = errGone

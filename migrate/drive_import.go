@@ -46,7 +46,8 @@ func (how *Import) admit(k *listedKey) (done func()) {
 func (m *Migration) Import(ctx context.Context, how Import) (Report, error) {
 	ctx, how.stop = context.WithCancelCause(ctx)
 	defer how.stop(nil)
-	m.importing, how.large = &how, make(chan struct{}, maxStreams)
+	m.importing = &how
+	how.large = make(chan struct{}, maxStreams)
 	buckets, err := m.names(ctx)
 	if err != nil {
 		return Report{}, err

@@ -76,7 +76,8 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 			return s, err
 		}
 	}
-	s.Report, s.Kept = m.report(len(buckets)), kept.Load()
+	s.Report = m.report(len(buckets))
+	s.Kept = kept.Load()
 	return s, nil
 }
 
@@ -89,7 +90,8 @@ func (m *Migration) checkStored(ctx context.Context, bucket string, k *listedKey
 	}
 	whole := k.stored.IsWhole()
 	for i := range k.versions {
-		v, check := &k.versions[i], (*miniodrive.Version).Check
+		v := &k.versions[i]
+		check := (*miniodrive.Version).Check
 		if verify {
 			check = (*miniodrive.Version).Verify
 		}

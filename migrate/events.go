@@ -73,7 +73,8 @@ func (s *Store) listen(ctx context.Context, bucket string, begun func(late bool)
 		reply.Header.Get("X-Ostor-Events") == "partial" {
 		return errNoEvents
 	}
-	patience, late := maxSilence, time.Since(asked) > lateAnswer
+	patience := maxSilence
+	late := time.Since(asked) > lateAnswer
 	if late {
 		patience = 2 * maxDelay
 	}

@@ -105,7 +105,8 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 // pass compares all keys, and copies the differences.
 func (f *follower) pass(ctx context.Context, kind passKind) (Pass, error) {
 	f.mu.Lock()
-	f.missed, f.full = false, false
+	f.missed = false
+	f.full = false
 	f.mu.Unlock()
 	p := Pass{Since: time.Now()}
 	c := &f.counts
@@ -196,7 +197,9 @@ func (f *follower) finish(ctx context.Context, first []string) error {
 			return err
 		}
 	}
-	p.Last, p.Took, p.Report = true, time.Since(p.Since), f.report(len(buckets))
+	p.Last = true
+	p.Took = time.Since(p.Since)
+	p.Report = f.report(len(buckets))
 	f.synced(&p)
 	return nil
 }
@@ -248,7 +251,8 @@ func (f *follower) failKey(bucket, key string) {
 	if len(f.waiting)+len(f.failed) < maxWaiting {
 		f.failed[change{bucket: bucket, key: key}] = true
 	} else {
-		f.missed, f.full = true, true
+		f.missed = true
+		f.full = true
 	}
 }
 
@@ -340,7 +344,8 @@ func (f *follower) connect(now bool) (before bool) {
 		pause.Wake(f.wake)
 	}
 	if before != now {
-		f.connected, f.since = now, time.Now()
+		f.connected = now
+		f.since = time.Now()
 	}
 	return before
 }
@@ -358,7 +363,8 @@ func (f *follower) add(e *event) {
 	f.newest = time.Now()
 	full := f.full
 	if !f.put(c) {
-		f.full, f.missed = true, true
+		f.full = true
+		f.missed = true
 		pause.Wake(f.wake)
 	}
 	full = f.full && !full

@@ -16,7 +16,8 @@ func TestTooManyChanges(t *testing.T) {
 	f.missed = false // as after a pass
 	report := func(key string) {
 		e := event{EventName: "s3:ObjectCreated:Put"}
-		e.S3.Bucket.Name, e.S3.Object.Key = "b", key
+		e.S3.Bucket.Name = "b"
+		e.S3.Object.Key = key
 		f.add(&e)
 	}
 	for range 2 { // the same key again needs no other place

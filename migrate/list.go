@@ -142,7 +142,8 @@ func (l *listing) key() (*listedKey, error) {
 		if !ok {
 			return nil, l.ctx.Err()
 		}
-		l.page, l.at = p, 0
+		l.page = p
+		l.at = 0
 	}
 	return nil, l.page.err
 }

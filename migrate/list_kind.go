@@ -24,7 +24,8 @@ const (
 
 // query returns the query for the page after a key; "" is the first page.
 func (k listingKind) query(after string, page int) url.Values {
-	q, marker := url.Values{"max-keys": {strconv.Itoa(page)}}, "marker"
+	q := url.Values{"max-keys": {strconv.Itoa(page)}}
+	marker := "marker"
 	switch k {
 	case ofVersions:
 		q.Set("versions", "")
@@ -116,7 +117,8 @@ func (s *Store) firstKey(ctx context.Context, bucket string, kind listingKind) (
 // bucket has versioning.
 func (m *Migration) checkHidden(ctx context.Context, bucket, key string, why error) (bool, error) {
 	status, err := m.From.versioningOf(ctx, bucket)
-	unknown, versioned := s3client.IsForbidden(err), status == "Enabled" || status == "Suspended"
+	unknown := s3client.IsForbidden(err)
+	versioned := status == "Enabled" || status == "Suspended"
 	if err != nil && !unknown {
 		return false, err
 	}

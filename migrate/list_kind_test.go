@@ -33,7 +33,8 @@ func TestFolderWithoutVersions(t *testing.T) {
 	t.Parallel()
 	keys := []string{"a", "b/", "c"}
 	from := amazonLike(keys)
-	from.hides, from.versioned = "b/", true
+	from.hides = "b/"
+	from.versioned = true
 	m := Migration{From: storeOf(t, from), To: storeOf(t, amazonLike(keys)), CompareOnly: true}
 	if r, err := m.Run(t.Context()); err != nil || r.Keys != 3 || r.Findings > 0 {
 		t.Errorf("%+v, %v", r, err)

@@ -79,7 +79,8 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 		if err := l.read(); err != nil {
 			return nil, err
 		}
-		v, o := l.version, l.object
+		v := l.version
+		o := l.object
 		if o == nil || v != nil && v.name <= o.name {
 			l.version = nil
 			if o != nil && v.name == o.name {
@@ -127,7 +128,8 @@ func (l *sourceListing) read() (err error) {
 // askFor returns the versions of a key that only the second listing has, or nil if it is deleted.
 // It returns o itself for a folder without versions, which SeaweedFS lists only as an object.
 func (l *sourceListing) askFor(ctx context.Context, o *listedKey) (*listedKey, error) {
-	from, key := l.m.From, o.name
+	from := l.m.From
+	key := o.name
 	for range 3 { // a client may delete and write the key between both requests
 		if k, err := from.lookup(ctx, l.bucket, key, true); k != nil || err != nil {
 			return k, err

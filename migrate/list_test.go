@@ -37,7 +37,8 @@ func asCeph(s string) string {
 
 func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	root, element := "ListVersionsResult", "Version"
+	root := "ListVersionsResult"
+	element := "Version"
 	after, _, _ := strings.Cut(q.Get("key-marker"), "[minio_cache:")
 	switch {
 	case r.Method == http.MethodHead:
@@ -53,7 +54,9 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusForbidden)
 		return
 	case q.Has("list-type"):
-		root, element, after = "ListBucketResult", "Contents", q.Get("continuation-token")
+		root = "ListBucketResult"
+		element = "Contents"
+		after = q.Get("continuation-token")
 	}
 	rest := slices.DeleteFunc(slices.Clone(l.keys), func(k string) bool {
 		return k <= after || !strings.HasPrefix(k, q.Get("prefix")) ||
@@ -160,7 +163,8 @@ func TestStoppedListing(t *testing.T) {
 // TestSkippedKeys compares stores while the source leaves a key out of its listing of versions.
 func TestSkippedKeys(t *testing.T) {
 	t.Parallel()
-	all, lacking := []string{"a", "b\x1b", "c"}, []string{"a", "c"}
+	all := []string{"a", "b\x1b", "c"}
+	lacking := []string{"a", "c"}
 	for name, tc := range map[string]struct {
 		from      lister
 		to        []string
@@ -175,8 +179,11 @@ func TestSkippedKeys(t *testing.T) {
 		"in no listing":       {lister{hides: all[1]}, lacking, 0, "leaves it out of its listings"},
 		"no second listing":   {lister{noObjects: true}, all, 0, "no second listing"},
 	} {
-		from, said := tc.from, ""
-		from.keys, from.key, from.marker = all, url.QueryEscape, asCeph
+		from := tc.from
+		said := ""
+		from.keys = all
+		from.key = url.QueryEscape
+		from.marker = asCeph
 		m := Migration{From: storeOf(t, &from), To: storeOf(t, amazonLike(tc.to)), CompareOnly: true,
 			Found: func(f Finding) { said += f.String() }}
 		r, err := m.Run(t.Context())
@@ -199,7 +206,8 @@ func TestPagesOfBuckets(t *testing.T) {
 		"<ContinuationToken>again</ContinuationToken>":              nil,
 	} {
 		got, err := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			at, more := r.FormValue("continuation-token")+r.FormValue("marker"), more
+			at := r.FormValue("continuation-token") + r.FormValue("marker")
+			more := more
 			if len(at) == 1 {
 				more = ""
 			}

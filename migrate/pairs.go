@@ -61,7 +61,8 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 		case p.from == nil || p.to != nil && p.to.name < p.from.name:
 			p.from, next.to = nil, nil
 		case p.to == nil || p.from.name < p.to.name:
-			p.to, next.from = nil, nil
+			p.to = nil
+			next.from = nil
 		default:
 			next = pair{}
 		}

@@ -58,7 +58,8 @@ func openState(file, between string) (*state, error) {
 		return nil, fault.Wrap(fault.Corrupt, err, "read %s: delete it to compare all keys again", file)
 	}
 	if found.Between == between && found.Buckets != nil { // else it is of another migration
-		s.Buckets, s.Uploads = found.Buckets, found.Uploads
+		s.Buckets = found.Buckets
+		s.Uploads = found.Uploads
 	}
 	return s, nil
 }

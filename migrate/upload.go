@@ -43,7 +43,8 @@ func (c *copier) upload(ctx context.Context, o *object, begin, complete http.Hea
 			XMLName xml.Name `xml:"CompleteMultipartUpload"`
 			Part    []uploadedPart
 		}{Part: parts})
-		at.query, at.header = url.Values{"uploadId": {made.ID}}, complete
+		at.query = url.Values{"uploadId": {made.ID}}
+		at.header = complete
 		_, _, err = c.to.send(ctx, at, body, nil)
 		if err == nil {
 			return nil
@@ -66,7 +67,8 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 		}
 		return uploadedPart{p.number, s3.TrimETag(reply.Header.Get("ETag"))}, nil, reply.Body.Close()
 	}
-	sums, whole := newPartSums(p.inner), md5.New()
+	sums := newPartSums(p.inner)
+	whole := md5.New()
 	body = io.TeeReader(c.counted(body), sums)
 	if len(p.inner) > 1 {
 		body = io.TeeReader(body, whole)
@@ -91,7 +93,8 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 	if err != nil {
 		return uploadedPart{}, nil, err
 	}
-	etag, sent := s3.TrimETag(reply.Header.Get("ETag")), sums.all()
+	etag := s3.TrimETag(reply.Header.Get("ETag"))
+	sent := sums.all()
 	if len(p.inner) > 1 {
 		sent = whole.Sum(nil)
 	}

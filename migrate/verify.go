@@ -23,7 +23,9 @@ func (c *copier) verify(ctx context.Context, o *object) error {
 		if err != nil {
 			return err
 		}
-		parts, ours, theirs := newPartSums(plan.sizes()), md5.New(), md5.New()
+		parts := newPartSums(plan.sizes())
+		ours := md5.New()
+		theirs := md5.New()
 		to := io.Writer(ours)
 		if partsOf(o.ETag) > 0 {
 			to = io.MultiWriter(ours, parts)

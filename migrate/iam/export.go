@@ -99,7 +99,8 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 		return nil, fault.Wrap(fault.Invalid, err, "the export is no zip file: %s", wanted)
 	}
 	e := &Export{}
-	left, found := maxBytes, map[string]bool{}
+	left := maxBytes
+	found := map[string]bool{}
 	for _, f := range z.File {
 		dir, name := path.Split(f.Name)
 		to := e.file(name)

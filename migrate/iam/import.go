@@ -97,7 +97,8 @@ func Check(ctx context.Context, e *Export, o Options, owner string) (*Report, er
 	if o.RootSecret != "" {
 		u.Keys = []admin.Key{{AccessKey: o.Root, SecretKey: o.RootSecret}}
 	}
-	o.Owner, o.DryRun = u.ID, true
+	o.Owner = u.ID
+	o.DryRun = true
 	return run(ctx, nil, e, o, u)
 }
 
@@ -188,7 +189,8 @@ func (i *importer) differs(c *Count, what, field string) bool {
 // this name and another policy stays as it is: then the new one gets a number.
 func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 	const maxTries = 100
-	c, what := &i.report.Groups, "group "+g.name
+	c := &i.report.Groups
+	what := "group " + g.name
 	if err := account.CheckPolicy(g.policy); err != nil {
 		i.placed = append(i.placed, "")
 		return i.fail(c, what, err)
@@ -213,7 +215,8 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 				continue
 			}
 		}
-		i.taken[name], i.placed = true, append(i.placed, name)
+		i.taken[name] = true
+		i.placed = append(i.placed, name)
 		switch {
 		case isNew:
 			c.New++
@@ -247,7 +250,8 @@ func (i *importer) getGroup(ctx context.Context, path string) (g account.Group, 
 
 // isOurs reports whether a group has users, and all of them are users of the account.
 func (i *importer) isOurs(ctx context.Context, group string) (bool, error) {
-	users, others := 0, 0
+	users := 0
+	others := 0
 	err := i.eachUser(ctx, "group", group, func(u *admin.User) {
 		users++
 		if u.Owner != i.Owner {

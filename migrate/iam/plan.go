@@ -62,11 +62,13 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 	if e.drive != nil {
 		p.root = e.drive.Root
 	}
-	converted, notes := map[string][]statement{}, map[string][]string{}
+	converted := map[string][]statement{}
+	notes := map[string][]string{}
 	for name, doc := range e.policies {
 		converted[name], notes[name] = miniopolicy.Convert(doc)
 	}
-	groups, attached := map[string][]int{}, map[string]bool{}
+	groups := map[string][]int{}
+	attached := map[string]bool{}
 	lockedOut := map[string]string{} // newer MinIOs refuse all requests of the users of a disabled group
 	for _, name := range sortedKeys(e.groups) {
 		policies := p.policies(e.groupPolicies[name], "group "+name, converted, attached)
@@ -193,7 +195,8 @@ func allowedName(name string) string {
 
 // serviceAccounts adds the service accounts to their users. Root's service accounts become users.
 func (p *plan) serviceAccounts(e *Export, places map[string]int) {
-	orphans, lacksExpiry := map[string][]string{}, false
+	orphans := map[string][]string{}
+	lacksExpiry := false
 	for _, key := range sortedKeys(e.keys) {
 		k := e.keys[key]
 		a := wantedAccount{what: "service account " + key, key: account.NewKey{AccessKey: key, Secret: k.SecretKey},
