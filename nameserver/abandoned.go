@@ -59,7 +59,8 @@ func (s *Server) abandonedJob() worker.Job {
 	var aborted atomic.Int64
 	schedule := abandonedSchedule{started: time.Now()}
 	roundIfDue := func(ctx context.Context) (time.Duration, error) {
-		expiry, now := s.uploadExpiry(), time.Now()
+		expiry := s.uploadExpiry()
+		now := time.Now()
 		if expiry == 0 {
 			return lifecyclePoll, nil
 		}
@@ -69,7 +70,8 @@ func (s *Server) abandonedJob() worker.Job {
 		if err := s.abortAbandoned(ctx, &aborted); err != nil {
 			return min(lifecycleRetry, max(expiry, time.Second)), err
 		}
-		schedule.last, schedule.expiry = now, expiry
+		schedule.last = now
+		schedule.expiry = expiry
 		return abandonedPause, nil
 	}
 	return worker.Job{Name: "abandoned-uploads", First: time.Second, Run: roundIfDue,
@@ -103,7 +105,8 @@ func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) erro
 	clock := lifecycleClock{start: start, begun: time.Now()}
 	search := s.searchAbandoned()
 	for !search.done() {
-		begun, expiry := time.Now(), s.uploadExpiry()
+		begun := time.Now()
+		expiry := s.uploadExpiry()
 		if expiry == 0 {
 			return nil
 		}

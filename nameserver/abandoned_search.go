@@ -155,7 +155,8 @@ func oldestWrites(r reader) (map[linkName]time.Time, error) {
 		if err != nil {
 			return err
 		}
-		name, begun := linkName{g.Bucket, g.Key}, link.Object.Made()
+		name := linkName{g.Bucket, g.Key}
+		begun := link.Object.Made()
 		if other, ok := oldest[name]; !ok || begun.Before(other) {
 			oldest[name] = begun
 		}

@@ -45,7 +45,8 @@ func (s *Server) Backup(ctx context.Context, service cluster.ServiceID, w io.Wri
 		if err != nil {
 			return err
 		}
-		r.Entries, r.Bytes = int64(bw.Entries), int64(bw.Bytes)
+		r.Entries = int64(bw.Entries)
+		r.Bytes = int64(bw.Bytes)
 		return bw.Close()
 	})
 	if err != nil {
@@ -187,8 +188,11 @@ func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadClose
 	var keys, values [][]byte
 	size := 0
 	commit := func() error {
-		ks, vs := keys, values
-		keys, values, size = nil, nil, 0
+		ks := keys
+		vs := values
+		keys = nil
+		values = nil
+		size = 0
 		return st.Update(ctx, func(tx *store.Tx) error {
 			for i := range ks {
 				if err := fn(tx, ks[i], vs[i]); err != nil {
@@ -199,7 +203,8 @@ func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadClose
 		})
 	}
 	_, err := openBackup(open, func(k, v []byte) error {
-		keys, values = append(keys, bytes.Clone(k)), append(values, append([]byte{}, v...))
+		keys = append(keys, bytes.Clone(k))
+		values = append(values, append([]byte{}, v...))
 		size += len(k) + len(v)
 		if size >= restoreBatchBytes || len(keys) >= restoreBatchEntries {
 			return commit()

@@ -114,7 +114,8 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 				return err
 			}
 		}
-		r.Entries, r.Bytes = int64(bw.Entries), int64(bw.Bytes)
+		r.Entries = int64(bw.Entries)
+		r.Bytes = int64(bw.Bytes)
 		return bw.Close()
 	})
 	return r, err

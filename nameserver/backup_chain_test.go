@@ -81,7 +81,9 @@ func changeNames(t testing.TB, st *site, s *Server, rng *rand.Rand) {
 		put(t, st, s, 1, fmt.Sprintf("dir%d/key%d", rng.IntN(9), rng.IntN(500)), cluster.Versioning(rng.IntN(3)))
 	}
 	var records []cluster.RecordChange
-	from, n, remove := rng.IntN(3000), rng.IntN(600), rng.IntN(2) == 0
+	from := rng.IntN(3000)
+	n := rng.IntN(600)
+	remove := rng.IntN(2) == 0
 	for i := range n {
 		c := cluster.RecordChange{Name: fmt.Sprintf("/r/%05d", from+i), Expect: cluster.AnyEpoch}
 		if !remove {
@@ -104,7 +106,8 @@ func TestBackupChain(t *testing.T) {
 	s := st.mustOpen(t, false)
 	all := []*backedUp{{}}
 	var copied *memfs.FS // files of an earlier time
-	parts, events := 0, map[string]int{}
+	parts := 0
+	events := map[string]int{}
 	for range longtest.Size(t, 15, 50) {
 		changeNames(t, st, s, rng)
 		base := all[len(all)-1]

@@ -63,7 +63,10 @@ func (st *site) restore(b []byte) (BackupReport, error) {
 	st.generation++
 	st.owner = &fake.Owner{Gen: st.generation}
 	o := st.opts
-	o.FS, o.Dir, o.Owner, o.Objects = st.fs, testDir, st.owner, st.links
+	o.FS = st.fs
+	o.Dir = testDir
+	o.Owner = st.owner
+	o.Objects = st.links
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil }
 	return Restore(ctxb, o, backupID, open)
 }
@@ -193,7 +196,8 @@ func TestRestoreCrash(t *testing.T) {
 			continue
 		}
 		after := newSite(c)
-		after.opts, after.generation = st.opts, st.generation
+		after.opts = st.opts
+		after.generation = st.generation
 		s, err := after.open(context.Background(), false)
 		if errors.Is(err, fault.Corrupt) && strings.Contains(err.Error(), "interrupted") {
 			outcomes["refused"]++

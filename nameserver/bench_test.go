@@ -42,7 +42,9 @@ func fill(t testing.TB, s *Server, bucket cluster.BucketID, n int, name func(i i
 func benchServer(b *testing.B) (*site, *Server) {
 	st := newSite(memfs.New())
 	st.opts.GarbageDelay = time.Hour
-	st.opts.LogBytes, st.opts.SegmentBytes, st.opts.MemtableBytes = 256<<20, 16<<20, 128<<20
+	st.opts.LogBytes = 256 << 20
+	st.opts.SegmentBytes = 16 << 20
+	st.opts.MemtableBytes = 128 << 20
 	s := st.mustOpen(b, false)
 	fill(b, s, 1, 100_000, func(i int) string { return fmt.Sprintf("dir%02d/object-%06d", i/1000, i) })
 	if err := s.Flush(ctxb); err != nil {
@@ -54,7 +56,8 @@ func benchServer(b *testing.B) (*site, *Server) {
 func BenchmarkGuardCreate(b *testing.B) {
 	_, s := benchServer(b)
 	e := fullEntry()
-	e.Null, e.Version = false, cluster.VersionID{}
+	e.Null = false
+	e.Version = cluster.VersionID{}
 	e.Size = 4096
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -153,7 +156,9 @@ func BenchmarkBackupSince(b *testing.B) {
 	fs, counters := fsbackend.Count(memfs.New())
 	st := newSite(fs)
 	st.opts.GarbageDelay = time.Hour
-	st.opts.LogBytes, st.opts.SegmentBytes, st.opts.MemtableBytes = 256<<20, 16<<20, 64<<20
+	st.opts.LogBytes = 256 << 20
+	st.opts.SegmentBytes = 16 << 20
+	st.opts.MemtableBytes = 64 << 20
 	s := st.mustOpen(b, false)
 	fill(b, s, 1, names, name)
 	var last BackupReport

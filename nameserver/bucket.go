@@ -152,7 +152,9 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 		}
 		out = old
 		out.Epoch++
-		out.Owner, out.Versioning, out.Attrs = b.Owner, b.Versioning, l.attrs
+		out.Owner = b.Owner
+		out.Versioning = b.Versioning
+		out.Attrs = l.attrs
 		putBucket(tx, &out)
 		if old.Owner != out.Owner {
 			tx.Delete(table.OwnerKey(old.Owner, old.Name))

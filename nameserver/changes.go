@@ -66,7 +66,8 @@ func (c *changeLog) inherit(h inheritance) {
 
 // mayBeTaken reports whether a reader may still have a change from an earlier owner.
 func (s *Server) mayBeTaken(c *cluster.Change) bool {
-	st, now := s.slots.state.Load(), s.now()
+	st := s.slots.state.Load()
+	now := s.now()
 	s.changes.mu.Lock()
 	defer s.changes.mu.Unlock()
 	return slices.ContainsFunc(s.changes.inherited, func(h inheritance) bool {
@@ -97,7 +98,8 @@ type takenChanges struct {
 
 func (c *changeLog) init() {
 	c.walking = make(chan struct{}, 1)
-	c.rounds, c.taken = map[cluster.Queue]*changeRound{}, map[takenKey]*takenChanges{}
+	c.rounds = map[cluster.Queue]*changeRound{}
+	c.taken = map[takenKey]*takenChanges{}
 }
 
 // takenAt reports whether something that a reader has taken still belongs to it.
@@ -353,7 +355,8 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 		if takenAt(round.begun, now) {
 			return k, false, nil
 		}
-		round.begun, round.next = now, []byte{table.TagChange}
+		round.begun = now
+		round.next = []byte{table.TagChange}
 		s.changes.forget(now)
 	}
 	err = s.view(func(snap *store.Snapshot) error {
@@ -376,7 +379,9 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 			case found > q || s.isAway(bucket, key):
 				more = seekNext(it, end)
 			default:
-				k, ok, round.next = takenKey{q, linkName{bucket, key}}, true, end
+				k = takenKey{q, linkName{bucket, key}}
+				ok = true
+				round.next = end
 				return nil
 			}
 		}
@@ -471,14 +476,18 @@ func decodeChange(k, v []byte) (c cluster.Change, err error) {
 	if !ok || len(rest) != table.ChangeRestBytes || d.U8() != table.FormatChange {
 		return c, fault.Undecodable(fmt.Sprintf("change %x", k), v, table.FormatChange)
 	}
-	c.Bucket, c.Key = bucket, key
+	c.Bucket = bucket
+	c.Key = key
 	c.ID = cluster.VersionID{Generation: binary.BigEndian.Uint64(rest[1:]), Sequence: binary.BigEndian.Uint64(rest[9:])}
 	c.Kind = cluster.ChangeKind(d.U8())
 	null := d.U8()
-	c.Null, c.StorageClass = null == 1, d.U8()
+	c.Null = null == 1
+	c.StorageClass = d.U8()
 	c.Time = table.FromMillis(int64(d.U64()))
-	c.Version, c.Size = d.Version(), int64(d.U64())
-	c.ETag, c.BucketName = d.Text(), d.Text()
+	c.Version = d.Version()
+	c.Size = int64(d.U64())
+	c.ETag = d.Text()
+	c.BucketName = d.Text()
 	if d.Failed() || null > 1 {
 		return cluster.Change{}, fault.New(fault.Corrupt, "change %x is malformed", k)
 	}

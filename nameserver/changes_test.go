@@ -45,7 +45,8 @@ func checkChanges(t testing.TB, s *Server, entries []cluster.Entry) {
 		key     string
 		version cluster.VersionID
 	}
-	made, last := map[id]int{}, map[string]cluster.Change{}
+	made := map[id]int{}
+	last := map[string]cluster.Change{}
 	for _, c := range allChanges(t, s) {
 		if c.Kind == cluster.ChangeCreated || c.Kind == cluster.ChangeHidden {
 			made[id{c.Key, c.Version}]++
@@ -240,14 +241,16 @@ func TestTakenChangesMove(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	source, slots := 0, cluster.SlotSet{}
+	source := 0
+	slots := cluster.SlotSet{}
 	if from != v.servers[0].Load() {
 		source = 1
 	}
 	slots.Add(v.placement.SlotOf(bucket, key))
 	v.sites[1-source].clock.Advance(cluster.ReclaimFor) // since its start
 	v.move(t, source, slots)
-	to, r := v.server(bucket, key), cluster.TakeChangesRequest{Queue: cluster.QueueEvents, Bucket: bucket, Key: key}
+	to := v.server(bucket, key)
+	r := cluster.TakeChangesRequest{Queue: cluster.QueueEvents, Bucket: bucket, Key: key}
 	if got, err := to.TakeChanges(t.Context(), r); fault.KindOf(err) != fault.Busy {
 		t.Errorf("after the move: got %v, %v, want %v", got, err, fault.Busy)
 	}
@@ -348,7 +351,8 @@ func TestEveryChangeIsHeard(t *testing.T) {
 				default:
 				}
 				key := fmt.Sprintf("dir%d/k", r.IntN(keys))
-				kind, version := cluster.ChangeCreated, cluster.VersionID{}
+				kind := cluster.ChangeCreated
+				version := cluster.VersionID{}
 				err := v.call(bucket, key, func(s *Server) error {
 					if n%4 == 3 {
 						kind = cluster.ChangeHidden

@@ -85,7 +85,8 @@ func (s *Server) addCutLinks(ctx context.Context, snap *store.Snapshot, tag byte
 	it := snap.Iter([]byte{tag}, []byte{tag + 1})
 	defer it.Close()
 	it.Seek(r.After)
-	begun, placement := time.Now(), s.newSlotState().placement
+	begun := time.Now()
+	placement := s.newSlotState().placement
 	next := func() bool {
 		if !it.Next() {
 			return false

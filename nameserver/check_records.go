@@ -46,7 +46,8 @@ func (c *checker) eachRecordSet(fn func(prefix []byte) error) error {
 
 func (c *checker) bucketsOf(prefix []byte) error {
 	withPrefix := func(k []byte) []byte { return append(bytes.Clone(prefix), k...) }
-	buckets, indexed := 0, 0
+	buckets := 0
+	indexed := 0
 	err := c.scan(withPrefix([]byte{table.TagBucket}), func(k, v []byte) error {
 		name := string(k[len(prefix)+1:])
 		b, err := table.DecodeBucket(v, name)

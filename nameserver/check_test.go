@@ -41,7 +41,9 @@ func TestCheckFindsDamage(t *testing.T) {
 				cluster.VersionID{}))
 		}},
 		{"object without its table", 4, func(tx *store.Tx, _, cur cluster.Entry) {
-			cur.Content, cur.PartCount, cur.Table = cluster.Link{}, 2, cluster.ObjectID{1}
+			cur.Content = cluster.Link{}
+			cur.PartCount = 2
+			cur.Table = cluster.ObjectID{1}
 			tx.Put(table.NameKey(table.TagHead, 1, "k", 0), table.HeadOf(table.AppendEntry(nil, &cur),
 				cluster.VersionID{}))
 		}},

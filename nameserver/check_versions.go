@@ -55,7 +55,8 @@ func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, presen
 	if err := c.countVersion(bucket, key, h.Entry, true); err != nil {
 		return err
 	}
-	last, foundNull := h.Entry.Version(), false
+	last := h.Entry.Version()
+	foundNull := false
 	for k, v, ok := present(); ok; k, v, ok = present() {
 		e, err := table.RawEntryOf(v)
 		if err != nil || !bytes.Equal(k, table.VersionKey(bucket, key, e.Version())) {

@@ -35,7 +35,9 @@ type crashPoint struct {
 func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustertest.Names) {
 	t.Helper()
 	st := newSite(p.fs)
-	st.links, st.generation, st.opts = p.links, p.next, d.st.opts
+	st.links = p.links
+	st.generation = p.next
+	st.opts = d.st.opts
 	st.clock.Set(p.clock)
 	s, err := st.open(ctxb, false)
 	if err != nil {
@@ -45,7 +47,8 @@ func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustert
 		t.Fatalf("%s: %v", p.origin, err)
 	}
 	entries := read(t, s, d.bucket)
-	got, matched := dump(t, entries), false
+	got := dump(t, entries)
+	matched := false
 	for _, m := range models[p.acked:min(p.acked+2, len(models))] {
 		matched = matched || dump(t, modelEntries(m)) == got
 	}
@@ -93,7 +96,9 @@ func TestCrashAtEverySync(t *testing.T) {
 	mem := memfs.New()
 	st := newSite(mem)
 	st.opts.GarbageDelay = 30 * time.Minute // the test moves the clock
-	st.opts.SegmentBytes, st.opts.LogBytes, st.opts.MemtableBytes = 256<<10, 1<<20, 16<<10
+	st.opts.SegmentBytes = 256 << 10
+	st.opts.LogBytes = 1 << 20
+	st.opts.MemtableBytes = 16 << 10
 	d := &driver{st: st, r: r, bucket: 5}
 	models := []*clustertest.Names{{}}
 	var (
@@ -161,9 +166,12 @@ func TestEveryIOError(t *testing.T) {
 	failing := faultfs.Changes | faultfs.OpRead | faultfs.OpOpen | faultfs.OpList
 	n := faultfs.Each(failing, func() fsbackend.FS { return memfs.New() }, func(f *faultfs.FS, n int) {
 		st := newSite(f)
-		st.opts.SegmentBytes, st.opts.LogBytes, st.opts.MemtableBytes = 256<<10, 1<<20, 16<<10
+		st.opts.SegmentBytes = 256 << 10
+		st.opts.LogBytes = 1 << 20
+		st.opts.MemtableBytes = 16 << 10
 		d := &driver{st: st, r: rand.New(rand.NewPCG(seed, 2)), bucket: 5}
-		models, acked := []*clustertest.Names{{}}, 0
+		models := []*clustertest.Names{{}}
+		acked := 0
 		if s, err := st.open(ctxb, false); err == nil {
 			for range 8 {
 				next := d.next(models[acked])
@@ -193,7 +201,9 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	mem := memfs.New()
 	st := newSite(mem)
-	st.opts.SegmentBytes, st.opts.LogBytes, st.opts.MemtableBytes = 256<<10, 1<<20, 128<<10
+	st.opts.SegmentBytes = 256 << 10
+	st.opts.LogBytes = 1 << 20
+	st.opts.MemtableBytes = 128 << 10
 	s := st.mustOpen(t, false)
 	put(t, st, s, 1, "first", 0)
 	mem.SetCapacity(mem.Used() + 1<<20)

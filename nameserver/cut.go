@@ -197,7 +197,9 @@ func (c *cut) end() {
 	if c.snap != nil {
 		c.snap.Close()
 	}
-	c.ended, c.snap, c.changed = true, nil, nil
+	c.ended = true
+	c.snap = nil
+	c.changed = nil
 }
 
 // holds reports whether the cut may need the objects of a garbage entry (invariant 2).

@@ -65,7 +65,8 @@ const (
 
 // openStore opens the store, and continues the journal if an earlier owner had one.
 func (j *journal) openStore(ctx context.Context, o store.Options) (*store.Store, error) {
-	j.id, j.log = cluster.RandomID(), o.Logger.With("component", "nameserver")
+	j.id = cluster.RandomID()
+	j.log = o.Logger.With("component", "nameserver")
 	j.files = journalFiles{fs: o.FS, dir: path.Join(o.Dir, journalDir), limit: journalBytes}
 	o.BeforeCheckpoint = j.file
 	if exists, _ := fsbackend.Exists(o.FS, j.files.dir); !exists { // invariant 3
@@ -86,7 +87,9 @@ func (j *journal) openStore(ctx context.Context, o store.Options) (*store.Store,
 func (j *journal) reset(on bool, base store.Position) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.on, j.base, j.tail = on, base, nil
+	j.on = on
+	j.base = base
+	j.tail = nil
 }
 
 func (j *journal) state() (on bool, base store.Position, tail journalChanges) {
@@ -111,7 +114,8 @@ func (j *journal) start(ctx context.Context, st *store.Store) error {
 	j.filing.Lock()
 	j.warn(j.files.makeDir())
 	j.mu.Lock()
-	j.base.LSN, j.unread = last, 0
+	j.base.LSN = last
+	j.unread = 0
 	j.mu.Unlock()
 	j.filing.Unlock()
 	_ = st.Update(ctx, func(*store.Tx) error { return nil }) // waits until snapshots have that record

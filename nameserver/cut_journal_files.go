@@ -74,7 +74,8 @@ func (d journalFiles) list(end store.Position) (chain, others []journalSpan, _ e
 		if i < 0 {
 			return chain, others, nil
 		}
-		chain, end = append(chain, others[i]), others[i].from
+		chain = append(chain, others[i])
+		end = others[i].from
 		others = slices.Delete(others, i, i+1)
 	}
 }
@@ -116,7 +117,8 @@ func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 		size += int(info.Size)
 		if i == 0 && int(info.Size) < d.limit/journalParts {
 			if before, err := d.read(old); err == nil {
-				s.from, changes = old.from, slices.Concat(before, changes)
+				s.from = old.from
+				changes = slices.Concat(before, changes)
 			}
 		}
 	}

@@ -73,8 +73,10 @@ func (j *journalSite) files() []string {
 
 // TestJournalOutlivesItsServer has a frequent backup and a rare one.
 func TestJournalOutlivesItsServer(t *testing.T) {
-	j, rnd := newJournalSite(t), testseed.Rand(t)
-	marks, changed := [2]cluster.CutMark{j.mark(), j.mark()}, [2]map[string]bool{{}, {}}
+	j := newJournalSite(t)
+	rnd := testseed.Rand(t)
+	marks := [2]cluster.CutMark{j.mark(), j.mark()}
+	changed := [2]map[string]bool{{}, {}}
 	for range 400 {
 		switch n := rnd.IntN(20); {
 		case n < 10:
@@ -91,7 +93,8 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 			if want := slices.Sorted(maps.Keys(changed[i])); !taken.Continues || !slices.Equal(keys, want) {
 				t.Fatalf("the cut continues: %v, with %q, want %q", taken.Continues, keys, want)
 			}
-			marks[i], changed[i] = taken.Mark, map[string]bool{}
+			marks[i] = taken.Mark
+			changed[i] = map[string]bool{}
 		}
 	}
 	if len(j.files()) > 2 {

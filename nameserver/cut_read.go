@@ -132,7 +132,8 @@ func (p *cutPager) add(itemKey, k, v []byte) (err error) {
 	if itemKey[0] == sectionKeys {
 		bucket, key, _, _ := table.SplitName(k)
 		if bucket != p.filter.bucket {
-			p.filter.bucket, p.filter.known = bucket, false
+			p.filter.bucket = bucket
+			p.filter.known = false
 		}
 		if !p.filter.shows(key) {
 			return nil

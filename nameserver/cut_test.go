@@ -41,7 +41,8 @@ func cutItems(t *testing.T, s *Server, r cluster.ReadCutRequest) (items []cluste
 		if err != nil {
 			t.Fatal(err)
 		}
-		items, r.After = append(items, page.Items...), page.Next
+		items = append(items, page.Items...)
+		r.After = page.Next
 		if page.Next == nil {
 			return items
 		}

@@ -198,13 +198,15 @@ func describeOfKey(tag byte, key, value []byte) (string, error) {
 	where := fmt.Sprintf("%q of bucket %s", name, bucket)
 	switch tag {
 	case table.TagHead, table.TagVersion:
-		raw, kind := table.RawEntry(value), "noncurrent"
+		raw := table.RawEntry(value)
+		kind := "noncurrent"
 		if tag == table.TagHead {
 			h, err := table.DecodeHead(value)
 			if err != nil {
 				return "", err
 			}
-			raw, kind = h.Entry, "current"
+			raw = h.Entry
+			kind = "current"
 		}
 		e, err := table.DecodeEntry(raw, name, table.DetailAll)
 		return fmt.Sprintf("%s %s: version %s null %t marker %t size %d etag %q content %s on %s parts %d",

@@ -159,12 +159,14 @@ func (f *feed) add(item *feedItem) {
 	defer f.mu.Unlock()
 	if item.Time.Sub(f.read) > feedIdle {
 		f.id.Store(0)
-		f.items, f.bytes = nil, 0
+		f.items = nil
+		f.bytes = 0
 		return
 	}
 	f.items, f.bytes = append(f.items, *item), f.bytes+item.size()
 	for f.bytes > feedBytes {
 		f.bytes -= f.items[0].size()
-		f.items, f.first = f.items[1:], f.first+1
+		f.items = f.items[1:]
+		f.first++
 	}
 }

@@ -25,7 +25,8 @@ func TestGoldenVariants(t *testing.T) {
 func TestGoldenKeys(t *testing.T) {
 	t.Parallel()
 	const name = "a\x00b"
-	v, l := cluster.VersionID{Generation: 2, Sequence: 3}, cluster.Link{Server: 4, Object: cluster.ObjectID{5}}
+	v := cluster.VersionID{Generation: 2, Sequence: 3}
+	l := cluster.Link{Server: 4, Object: cluster.ObjectID{5}}
 	var lines []byte
 	for _, key := range [][]byte{
 		table.UsageKey(1, 6), table.UsageStateKey, table.StringKey(table.TagBucket, "photos"),

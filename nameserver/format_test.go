@@ -31,8 +31,11 @@ func fullEntry() cluster.Entry {
 
 func partsEntry() cluster.Entry {
 	e := fullEntry()
-	e.Content, e.PartCount, e.Table = cluster.Link{}, 10000, cluster.ObjectID{9}
-	e.ETag, e.Null = e.ETag+"-10000", false
+	e.Content = cluster.Link{}
+	e.PartCount = 10000
+	e.Table = cluster.ObjectID{9}
+	e.ETag += "-10000"
+	e.Null = false
 	e.Checksum.Composite = true
 	return e
 }
@@ -62,13 +65,18 @@ func formats() map[string]struct {
 		decoded any
 		decode  func([]byte) (any, error)
 	}
-	full, parts, marker, ps := fullEntry(), partsEntry(), markerEntry(), testParts()
+	full := fullEntry()
+	parts := partsEntry()
+	marker := markerEntry()
+	ps := testParts()
 	entry := func(b []byte) (any, error) { return table.DecodeEntry(b, "dir/key", table.DetailAll) }
 	bucket := cluster.Bucket{Name: "photos", ID: 1, Owner: 2, Created: when, Epoch: 3, Location: "eu-1",
 		Versioning: cluster.VersioningSuspended,
 		Attrs:      []cluster.Attribute{{ID: cluster.AttrPolicy, Value: []byte("{}")}}}
 	template := full
-	template.Key, template.Content, template.Size = "", cluster.Link{}, 0
+	template.Key = ""
+	template.Content = cluster.Link{}
+	template.Size = 0
 	upload := cluster.Upload{ID: cluster.UploadID{4}, Key: "dir/key", Initiated: when, Owner: 6, Template: template}
 	g := table.Guard{Deadline: table.Millis(when), Bucket: 3, Key: "a\x00b"}
 	q := table.Garbage{Kind: table.GarbageTable, Origin: table.OriginVersion, Due: table.Millis(when), Bucket: 1,
@@ -222,7 +230,10 @@ func TestListingDetail(t *testing.T) {
 	t.Parallel()
 	e := fullEntry()
 	got, err := table.DecodeEntry(table.AppendEntry(nil, &e), e.Key, table.DetailListing)
-	e.Headers, e.UserMeta, e.Attrs, e.Checksum.Value = nil, nil, e.Attrs[:1], nil
+	e.Headers = nil
+	e.UserMeta = nil
+	e.Attrs = e.Attrs[:1]
+	e.Checksum.Value = nil
 	if err != nil || !reflect.DeepEqual(got, e) {
 		t.Fatalf("got %+v, %v\nwant %+v", got, err, e)
 	}

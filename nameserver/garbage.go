@@ -114,7 +114,8 @@ func (c *collector) failed(id cluster.ServiceID, now time.Time, err error) {
 		f = &failure{backoff: worker.Backoff{First: firstBackoff, Max: maxBackoff}}
 		c.failing[id] = f
 	}
-	f.until, f.err = now.Add(f.backoff.Next()), err
+	f.until = now.Add(f.backoff.Next())
+	f.err = err
 }
 
 // succeeded ends the pauses of an object server.

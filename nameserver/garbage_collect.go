@@ -27,9 +27,11 @@ const (
 // garbageJob processes the garbage queue. It polls, because entries are due only some time after
 // they were added.
 func (s *Server) garbageJob() worker.Job {
-	busy, idle := time.Second, idlePoll
+	busy := time.Second
+	idle := idlePoll
 	if s.collectsAtOnce() {
-		busy, idle = 20*time.Millisecond, 20*time.Millisecond
+		busy = 20 * time.Millisecond
+		idle = 20 * time.Millisecond
 	}
 	return worker.Job{Name: "garbage", First: busy, Log: s.log, Warning: "cannot delete garbage, will retry",
 		Run: func(ctx context.Context) (time.Duration, error) {
@@ -147,7 +149,8 @@ func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, byHan
 			downloads = sync.OnceValue(s.downloads.running) // mostly nothing is due
 		}
 	}
-	now, cuts := s.now(), s.cuts.all()
+	now := s.now()
+	cuts := s.cuts.all()
 	prefix := table.GarbagePrefix(server)
 	it := r.Iter(prefix, table.Successor(prefix))
 	defer it.Close()

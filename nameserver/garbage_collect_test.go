@@ -63,7 +63,8 @@ func TestToolsLeaveGarbage(t *testing.T) {
 	old := put(t, st, s, 1, "k", cluster.Unversioned)
 	put(t, st, s, 1, "k", cluster.Unversioned)
 	st.kill(s)
-	st.opts.GarbageDelay, st.opts.Tool = 0, true
+	st.opts.GarbageDelay = 0
+	st.opts.Tool = true
 	s = st.mustOpen(t, false)
 	collectNow(t, s)
 	if !st.links.Has(old.Content) || queueLength(t, s) != 1 {
@@ -153,7 +154,9 @@ func TestCollectorRevalidates(t *testing.T) {
 			{Origin: table.OriginGuard, ID: free.Object},
 			{Origin: table.OriginPart, ID: part.Object},
 		} {
-			g.Kind, g.Bucket, g.Key = table.GarbageLink, 1, "k"
+			g.Kind = table.GarbageLink
+			g.Bucket = 1
+			g.Key = "k"
 			s.enqueue(tx, cur.Content.Server, g)
 		}
 		return nil

@@ -28,7 +28,8 @@ func TestObjectsOlderThanNames(t *testing.T) {
 	st := newSite(memfs.New())
 	s := st.mustOpen(t, false)
 	server := cluster.NewServiceID(cluster.TypeObject, 1)
-	older, newer := madeAt(st.clock.Now().Add(clockSkew-time.Second)), madeAt(st.clock.Now().Add(clockSkew+time.Second))
+	older := madeAt(st.clock.Now().Add(clockSkew - time.Second))
+	newer := madeAt(st.clock.Now().Add(clockSkew + time.Second))
 	ask := func(want ...cluster.ObjectID) {
 		t.Helper()
 		got, err := s.UnknownLinks(ctxb, server, []cluster.ObjectID{newer, older, newer})
@@ -70,7 +71,8 @@ func TestUnconfirmed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		st.opts.GarbageDelay, st.opts.NamesLost = -1, !restored
+		st.opts.GarbageDelay = -1
+		st.opts.NamesLost = !restored
 		for range 2 { // also after a restart
 			s = st.mustOpen(t, false)
 			st.opts.NamesLost = false

@@ -226,7 +226,8 @@ func TestCollectorWaitsForLists(t *testing.T) {
 func TestReceiverOfSlotsWaitsForLists(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
-	table, before := &v.servers[1].Load().downloads, time.Now()
+	table := &v.servers[1].Load().downloads
+	before := time.Now()
 	v.move(t, 0, everySlot)
 	table.mu.Lock()
 	defer table.mu.Unlock()

@@ -98,7 +98,8 @@ func (s *Server) expandTable(ctx context.Context, q *queueEntry) error {
 // that the upload was completed to.
 func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
 	id := cluster.UploadID(q.ID)
-	first, end := table.PartKey(q.Bucket, q.Key, id, 0), table.PartKey(q.Bucket, q.Key, id, cluster.MaxParts+1)
+	first := table.PartKey(q.Bucket, q.Key, id, 0)
+	end := table.PartKey(q.Bucket, q.Key, id, cluster.MaxParts+1)
 	return repeat(ctx, s, first, func(tx *store.Tx, at []byte) (next []byte, done bool, err error) {
 		if s.staysQueued(&q.Garbage) {
 			return nil, true, nil
@@ -179,7 +180,8 @@ func (s *Server) wipeBucket(tx *store.Tx, bucket cluster.BucketID, tables int, p
 	next wipeProgress, done bool, err error) {
 	tag := wipeOrder[p.table]
 	prefix := table.AppendBucketPrefix(nil, tag, bucket)
-	lo, limit := p.next, expandBatch
+	lo := p.next
+	limit := expandBatch
 	if lo == nil {
 		lo = prefix
 	}

@@ -138,7 +138,8 @@ func (x *suspectedOrphans) start(server cluster.ServiceID, ids []cluster.ObjectI
 		if x.batches[server] != b {
 			return false
 		}
-		b.ids, b.until = orphans, time.Now().Add(cluster.UnknownFor)
+		b.ids = orphans
+		b.until = time.Now().Add(cluster.UnknownFor)
 		if len(orphans) == 0 {
 			delete(x.batches, server)
 		}

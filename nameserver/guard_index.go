@@ -33,7 +33,8 @@ type guardItem struct {
 }
 
 func (x *guardIndex) init() {
-	x.wake, x.at = make(chan struct{}, 1), make(map[cluster.Link]*guardItem)
+	x.wake = make(chan struct{}, 1)
+	x.at = make(map[cluster.Link]*guardItem)
 }
 
 // set adds an entry, or replaces the entry of the same link. It wakes the job only if its next

@@ -111,7 +111,8 @@ func (it *Item) decodeName(k, v []byte) (err error) {
 		}
 		var u cluster.Upload
 		u, err = table.DecodeUpload(v, key, cluster.UploadID(rest), table.DetailAll)
-		it.Upload, it.Entry = &u, u.Template
+		it.Upload = &u
+		it.Entry = u.Template
 	case ItemChange:
 		var c cluster.Change
 		c, err = decodeChange(k, v)
@@ -119,7 +120,8 @@ func (it *Item) decodeName(k, v []byte) (err error) {
 	default:
 		err = fault.Wrap(fault.NotSupported, fault.ErrNewer, "an item has the kind %q", byte(it.Kind))
 	}
-	it.In, it.Entry.Key = bucket, key
+	it.In = bucket
+	it.Entry.Key = key
 	return err
 }
 
@@ -167,7 +169,8 @@ func itemKeyOf(k []byte) ([]byte, error) {
 	}
 	tag, name := k[0], k[1:len(k)-len(rest)]
 	if tag == table.TagPart {
-		tag, rest = table.TagUpload, rest[:min(len(rest), len(cluster.UploadID{}))]
+		tag = table.TagUpload
+		rest = rest[:min(len(rest), len(cluster.UploadID{}))]
 	}
 	return slices.Concat([]byte{sectionKeys}, name, []byte{tag}, rest), nil
 }

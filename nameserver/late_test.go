@@ -22,7 +22,9 @@ func TestFailedCallsLandLate(t *testing.T) {
 	latetest.Run(t, latetest.Options{
 		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
 			st := newSite(memfs.New())
-			st.opts.SegmentBytes, st.opts.LogBytes, st.opts.MemtableBytes = 256<<10, 1<<20, 16<<10
+			st.opts.SegmentBytes = 256 << 10
+			st.opts.LogBytes = 1 << 20
+			st.opts.MemtableBytes = 16 << 10
 			rng := rand.New(rand.NewPCG(seed, 1))
 			return &lateServer{t: t, st: st, rand: rng, allowed: map[string][]string{}}, st.fs
 		},
@@ -80,7 +82,8 @@ func (l *lateServer) put(key, etag string) error {
 	if _, err := l.s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1, Entry: entry}); err != nil {
 		return err
 	}
-	l.allowed[key], l.changed = []string{etag}, append(l.changed, key)
+	l.allowed[key] = []string{etag}
+	l.changed = append(l.changed, key)
 	return nil
 }
 

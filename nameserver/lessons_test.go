@@ -29,7 +29,8 @@ import (
 func TestReadsLeaveGarbageAlone(t *testing.T) {
 	t.Parallel()
 	st, s := delayed(t)
-	garbage, current := put(t, st, s, 1, "k", cluster.Unversioned), put(t, st, s, 1, "k", cluster.Unversioned)
+	garbage := put(t, st, s, 1, "k", cluster.Unversioned)
+	current := put(t, st, s, 1, "k", cluster.Unversioned)
 	first := put(t, st, s, 1, "versions", cluster.VersioningEnabled)
 	second := put(t, st, s, 1, "versions", cluster.VersioningEnabled)
 	guarded, orphan := st.links.Make(1), st.links.Make(1)
@@ -154,7 +155,8 @@ func TestAbortRacesComplete(t *testing.T) {
 	s := st.mustOpen(t, false)
 	completed := 0
 	for n := range 200 {
-		key, id := fmt.Sprintf("k%d", n), cluster.NewUploadID()
+		key := fmt.Sprintf("k%d", n)
+		id := cluster.NewUploadID()
 		if err := s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {
 			t.Fatal(err)
 		}

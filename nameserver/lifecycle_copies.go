@@ -38,7 +38,8 @@ func (w *lifecycleWalk) unsent(r reader, key string) unsentChanges {
 
 func (u *unsentChanges) has(v cluster.VersionID) bool {
 	if u.from != nil {
-		u.all, u.from = !u.read(), nil
+		u.all = !u.read()
+		u.from = nil
 	}
 	return u.all || u.of[v]
 }

@@ -112,7 +112,8 @@ func (l *lifecycleSite) list(t *testing.T) []cluster.Entry {
 func ptr[T any](v T) *T { return &v }
 
 func rule(prefix string, r lifecycle.Rule) lifecycle.Rule {
-	r.ID, r.Status = prefix, "Enabled"
+	r.ID = prefix
+	r.Status = "Enabled"
 	if r.Filter == nil {
 		r.Filter = &lifecycle.Filter{Prefix: &prefix}
 	}
@@ -173,7 +174,8 @@ func randomRules(r *rand.Rand) (rules []lifecycle.Rule) {
 			f.Tags = []lifecycle.Tag{{Key: "k", Value: "old"}}
 		}
 		if r.IntN(3) == 0 {
-			f.GreaterThan, f.LessThan = ptr(int64(r.IntN(5))), ptr(int64(6+r.IntN(5)))
+			f.GreaterThan = ptr(int64(r.IntN(5)))
+			f.LessThan = ptr(int64(6 + r.IntN(5)))
 		}
 		one := lifecycle.Rule{ID: fmt.Sprint(i), Status: "Enabled", Filter: f}
 		if r.IntN(5) == 0 {
@@ -205,9 +207,11 @@ func (l *lifecycleSite) randomPut(t *testing.T, r *rand.Rand, model map[string][
 		if err != nil {
 			t.Fatal(err)
 		}
-		v.id, v.marker = d.Version, true
+		v.id = d.Version
+		v.marker = true
 	} else {
-		v.size, v.tag = 1+r.IntN(12), []string{"", "old", "new"}[r.IntN(3)]
+		v.size = 1 + r.IntN(12)
+		v.tag = []string{"", "old", "new"}[r.IntN(3)]
 		var lock []cluster.Attribute
 		v.locked = !v.null && r.IntN(10) == 0
 		if v.locked {
@@ -400,7 +404,8 @@ func TestLifecycleDecidesAgain(t *testing.T) {
 	if err := w.apply(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	markers, versions := 0, 0
+	markers := 0
+	versions := 0
 	for _, e := range l.list(t) {
 		versions++
 		if e.DeleteMarker {

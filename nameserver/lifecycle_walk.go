@@ -73,7 +73,8 @@ type versionsWalk struct {
 
 // pass moves behind a version. stays is set unless the version has expired.
 func (at *versionsWalk) pass(e *cluster.Entry, stays bool, keep int) {
-	at.last, at.since = e.Version, e.Modified
+	at.last = e.Version
+	at.since = e.Modified
 	if stays && keep > 0 {
 		at.newer = append(at.newer[max(0, len(at.newer)+1-keep):], e.Version)
 	}
@@ -115,7 +116,8 @@ func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 
 // step reads some names, and finds the names to which a rule applies.
 func (w *lifecycleWalk) step() error {
-	w.rows, w.found = 0, w.found[:0]
+	w.rows = 0
+	w.found = w.found[:0]
 	return w.s.view(func(snap *store.Snapshot) error {
 		if err := w.s.checkNotSealed(snap, w.bucket.ID); err != nil {
 			return err

@@ -212,7 +212,9 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 				if err != nil {
 					return err
 				}
-				upload, running, encrypted = k, ok, ok && table.EncryptsParts(value)
+				upload = k
+				running = ok
+				encrypted = ok && table.EncryptsParts(value)
 			}
 			if !running {
 				continue

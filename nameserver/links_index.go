@@ -108,7 +108,8 @@ func decodeIndexState(b []byte) (st indexState, err error) {
 	if len(b) < indexStateFixedBytes || b[0] != table.FormatIndexState {
 		return st, fault.Undecodable("the state of the link index", b, table.FormatIndexState)
 	}
-	st.generation, st.number = binary.LittleEndian.Uint64(b[1:]), binary.LittleEndian.Uint64(b[9:])
+	st.generation = binary.LittleEndian.Uint64(b[1:])
+	st.number = binary.LittleEndian.Uint64(b[9:])
 	if len(b) > indexStateFixedBytes {
 		st.next = bytes.Clone(b[indexStateFixedBytes:])
 	}
@@ -159,7 +160,9 @@ type indexer struct {
 }
 
 func (x *indexer) init() {
-	x.pass, x.wake, x.rows = make(chan struct{}, 1), make(chan struct{}, 1), indexRows
+	x.pass = make(chan struct{}, 1)
+	x.wake = make(chan struct{}, 1)
+	x.rows = indexRows
 }
 
 func (x *indexer) lock(ctx context.Context) error {
@@ -369,7 +372,8 @@ func readIndexStep(r reader, from []byte, limit int) (step indexStep, err error)
 }
 
 func (st *indexStep) add(l cluster.Link, n linkName) {
-	st.links, st.names = append(st.links, l), append(st.names, n)
+	st.links = append(st.links, l)
+	st.names = append(st.names, n)
 }
 
 // ListLinks implements [cluster.NameServer].

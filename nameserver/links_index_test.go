@@ -254,7 +254,8 @@ func TestLinkCosts(t *testing.T) {
 	var first [3]uint64
 	for i := range 3000 {
 		l := put(t, st, s, 1, fmt.Sprintf("dir%d/key%d", i%10, i), cluster.Unversioned).Content
-		ids, server = append(ids, l.Object), l.Server
+		ids = append(ids, l.Object)
+		server = l.Server
 		if i == 299 {
 			slices.SortFunc(ids, compareIDs)
 			first = costs()
@@ -300,7 +301,8 @@ func BenchmarkBuildLinks(b *testing.B) {
 			if err := s.Flush(ctxb); err != nil {
 				b.Fatal(err)
 			}
-			written, reads := counters.WrittenBytes.Load(), counters.Reads.Load()
+			written := counters.WrittenBytes.Load()
+			reads := counters.Reads.Load()
 			b.ResetTimer()
 			for b.Loop() {
 				if err := errors.Join(s.RebuildLinks(ctxb), s.Flush(ctxb)); err != nil {

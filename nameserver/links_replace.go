@@ -40,7 +40,8 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 	moved bool, err error) {
 	var used *guardItem
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
-		used, moved = nil, false
+		used = nil
+		moved = false
 		if err := s.checkKey(tx, r.Bucket, r.Key); err != nil {
 			return err
 		}

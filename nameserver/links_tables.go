@@ -20,7 +20,8 @@ const maxUsedTables = 10_000
 // isGarbage reports whether it is certain that no version of a key has a table.
 func (u *usedTables) isGarbage(r reader, bucket cluster.BucketID, key string, id cluster.ObjectID) bool {
 	if head := table.NameKey(table.TagHead, bucket, key, 0); !bytes.Equal(head, u.head) {
-		u.head, u.ids = head, map[cluster.ObjectID]bool{}
+		u.head = head
+		u.ids = map[cluster.ObjectID]bool{}
 		u.known = u.read(r, bucket, key)
 	}
 	return u.known && !u.ids[id]

@@ -19,7 +19,8 @@ func TestLinksOfDeletedParts(t *testing.T) {
 	var versions []cluster.VersionID
 	var parts []cluster.ObjectID
 	for range 4 {
-		up, l := cluster.Upload{ID: cluster.NewUploadID(), Key: "k", Initiated: st.clock.Now()}, st.links.Make(1)
+		up := cluster.Upload{ID: cluster.NewUploadID(), Key: "k", Initiated: st.clock.Now()}
+		l := st.links.Make(1)
 		must.Succeed(t, s.CreateUpload(ctxb, 1, up))
 		must.Succeed(t, s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "k", Content: l, Timeout: time.Hour}))
 		must.Succeed(t, s.PutPart(ctxb, 1, "k", up.ID,
@@ -28,13 +29,15 @@ func TestLinksOfDeletedParts(t *testing.T) {
 			Versioning: cluster.VersioningEnabled, Modified: up.Initiated,
 			Parts: []cluster.CompletePart{{Number: 1, ETag: "x"}}})
 		must.Succeed(t, err)
-		versions, parts = append(versions, e.Version), append(parts, l.Object)
+		versions = append(versions, e.Version)
+		parts = append(parts, l.Object)
 	}
 	for _, i := range []int{1, 2, 0, 0} {
 		_, err := s.DeleteEntry(ctxb, cluster.DeleteEntryRequest{Versioning: cluster.VersioningEnabled,
 			LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k", Version: versions[i]}})
 		must.Succeed(t, err)
-		versions, parts = slices.Delete(versions, i, i+1), slices.Delete(parts, i, i+1)
+		versions = slices.Delete(versions, i, i+1)
+		parts = slices.Delete(parts, i, i+1)
 		newCut(t, s, 1, cluster.CutMark{})
 		page, err := s.CutLinks(ctxb, cluster.ReadCutRequest{ID: 1, Slots: allSlotsBut(&cluster.SlotSet{})})
 		must.Succeed(t, err)

@@ -51,7 +51,8 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 			if deleted || !here.shows(key) {
 				l.skipped++
 				if l.skipped >= maxSkipped {
-					page.More, page.Next = true, l.markerAt(key)
+					page.More = true
+					page.Next = l.markerAt(key)
 					return nil
 				}
 				ok = it.Next()
@@ -63,7 +64,8 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 			}
 			if cp := l.commonPrefix(key); cp != "" {
 				cp = strings.Clone(cp) // the key may be much longer
-				page.Prefixes, page.Next = append(page.Prefixes, cp), cp
+				page.Prefixes = append(page.Prefixes, cp)
+				page.Next = cp
 				l.count(len(cp))
 				ok = seekNext(it, l.afterPrefix(table.TagHead, cp))
 				continue
@@ -73,7 +75,8 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 				return err
 			}
 			e.Latest = true
-			page.Entries, page.Next = append(l.grow(page.Entries), e), key
+			page.Entries = append(l.grow(page.Entries), e)
+			page.Next = key
 			l.count(e.ListedBytes())
 			ok = it.Next()
 		}
@@ -88,7 +91,8 @@ func finishPage(page cluster.ListPage, err error) (cluster.ListPage, error) {
 		return cluster.ListPage{}, err
 	}
 	if !page.More {
-		page.Next, page.NextVersion = "", cluster.VersionID{}
+		page.Next = ""
+		page.NextVersion = cluster.VersionID{}
 	}
 	return page, nil
 }

@@ -99,7 +99,9 @@ type versionWalk struct {
 // follows.
 func (w *versionWalk) addPrefix(prefix string) (ok bool) {
 	prefix = strings.Clone(prefix) // the key may be much longer
-	w.page.Prefixes, w.page.Next, w.page.NextVersion = append(w.page.Prefixes, prefix), prefix, cluster.VersionID{}
+	w.page.Prefixes = append(w.page.Prefixes, prefix)
+	w.page.Next = prefix
+	w.page.NextVersion = cluster.VersionID{}
 	w.count(len(prefix))
 	if next := w.afterPrefix(table.TagVersion, prefix); w.oldOK && bytes.Compare(w.olds.Key(), next) < 0 {
 		w.oldOK = seekNext(w.olds, next)
@@ -118,7 +120,9 @@ func (w *versionWalk) addVersion(raw table.RawEntry, key string, current bool) (
 		return false, err
 	}
 	e.Latest = current
-	w.page.Entries, w.page.Next, w.page.NextVersion = append(w.grow(w.page.Entries), e), key, e.Version
+	w.page.Entries = append(w.grow(w.page.Entries), e)
+	w.page.Next = key
+	w.page.NextVersion = e.Version
 	w.count(e.ListedBytes())
 	return false, nil
 }

@@ -138,7 +138,8 @@ func (d *driver) put(key, etag string, versioning cluster.Versioning) step {
 		return got.Version, err
 	}, func(m *clustertest.Names, v cluster.VersionID) {
 		e := e
-		e.Version, e.Null = v, null
+		e.Version = v
+		e.Null = null
 		m.Add(e)
 	}}
 }
@@ -162,9 +163,12 @@ func (d *driver) deleteVersion(m *clustertest.Names) step {
 		LookupRequest: cluster.LookupRequest{Bucket: d.bucket, Key: "none", Null: true}}
 	if len(all) > 0 {
 		e := all[d.r.IntN(len(all))]
-		r.Key, r.Version, r.Null = e.Key, e.Version, false
+		r.Key = e.Key
+		r.Version = e.Version
+		r.Null = false
 		if e.Null && d.r.IntN(2) == 0 {
-			r.Version, r.Null = cluster.VersionID{}, true
+			r.Version = cluster.VersionID{}
+			r.Null = true
 		}
 	}
 	return d.delete(r)
@@ -238,7 +242,8 @@ func dump(t testing.TB, entries []cluster.Entry) string {
 	t.Helper()
 	var b strings.Builder
 	for _, e := range entries {
-		e.Version, e.Content = cluster.VersionID{}, cluster.Link{}
+		e.Version = cluster.VersionID{}
+		e.Content = cluster.Link{}
 		fmt.Fprintf(&b, "%+v\n", e)
 	}
 	return b.String()

@@ -51,7 +51,8 @@ func placeParts(e *cluster.Entry, parts []cluster.Part) ([]cluster.Part, error) 
 			"content", len(parts), cluster.MaxParts)
 	}
 	parts = slices.Clone(parts)
-	offset, number := int64(0), int32(0)
+	offset := int64(0)
+	number := int32(0)
 	for i := range parts {
 		p := &parts[i]
 		if err := checkPart(p); err != nil {
@@ -61,7 +62,8 @@ func placeParts(e *cluster.Entry, parts []cluster.Part) ([]cluster.Part, error) 
 			return nil, fault.New(fault.PartOrder, "part %d comes after part %d", p.Number, number)
 		}
 		p.Offset = offset
-		offset, number = offset+p.Size, p.Number
+		offset += p.Size
+		number = p.Number
 	}
 	if offset != e.Size {
 		return nil, fault.New(fault.Invalid, "the parts of an object have %d bytes, its entry says %d",
@@ -79,7 +81,8 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		return cluster.Entry{}, err
 	}
 	if parts != nil {
-		e.PartCount, e.Table = int32(len(parts)), cluster.NewObjectID()
+		e.PartCount = int32(len(parts))
+		e.Table = cluster.NewObjectID()
 	}
 	e.Modified = table.FromMillis(table.Millis(e.Modified))
 	encoded := table.EncodeHead(&e)
@@ -162,7 +165,9 @@ func checkCreate(r *cluster.CreateEntryRequest, e *cluster.Entry) error {
 	if err := checkNotes(r.Notes); err != nil {
 		return err
 	}
-	e.Version, e.Null, e.Latest = cluster.VersionID{}, false, false
+	e.Version = cluster.VersionID{}
+	e.Null = false
+	e.Latest = false
 	return checkMetadata(e)
 }
 

@@ -69,7 +69,8 @@ func (t *rateTable) take(claims []cluster.RateClaim, now time.Time) []cluster.Ra
 		got := min(c.Want, max(b.left, 0))
 		missing := c.Want - got
 		if got < c.Least {
-			got, missing = 0, c.Least-b.left
+			got = 0
+			missing = c.Least - b.left
 		}
 		b.left -= got
 		grants[i].Got = got

@@ -233,7 +233,9 @@ func (r *receiptShelf) findOld(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.seen, r.seenAt, r.old = now, time.Now(), old
+	r.seen = now
+	r.seenAt = time.Now()
+	r.old = old
 	return nil
 }
 

@@ -57,7 +57,8 @@ func (l line) Call(ctx context.Context, op uint16, request, reply []byte) ([]byt
 		return nil, fault.NotSupported
 	}
 	if accident := l.v.accident; accident != nil && !wire.Idempotent(op, request) {
-		l.v.accident, request = nil, slices.Clone(request)
+		l.v.accident = nil
+		request = slices.Clone(request)
 		accident(func() error {
 			_, err := wire.ServeName(ctxb, l.to, op, request, nil)
 			return err
@@ -86,7 +87,8 @@ func newFarVolume(t *testing.T, names int) *farVolume {
 }
 
 func (v *farVolume) publish(id cluster.ServiceID) {
-	dir, g := discovery.ServiceDir(id), v.owners[id].Gen
+	dir := discovery.ServiceDir(id)
+	g := v.owners[id].Gen
 	claim, err := v.fs.Create(dir + "/gen/" + fsbackend.GenerationName(g) + ".claim")
 	must.Succeed(v.t, err)
 	must.Succeed(v.t, claim.Close())
@@ -132,7 +134,8 @@ func changeCases(v *farVolume) map[string]changeCase {
 		Entry: cluster.Entry{Key: key, Modified: now, ETag: "first"}, Condition: cluster.Condition{IfMatch: "first"}}
 	_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket, Entry: create.Entry})
 	must.Succeed(v.t, err)
-	create.Entry.ETag, create.Entry.Size = "second", 1
+	create.Entry.ETag = "second"
+	create.Entry.Size = 1
 	whole := create
 	whole.Entry.Content = guarded()
 	parts := []cluster.Part{{Number: 1, Size: 1, ETag: "p", Modified: now, Content: guarded()}}

@@ -54,7 +54,9 @@ func (s *Server) openRecords() (err error) {
 		s.records, err = openMember(o)
 		return err
 	}
-	o.Self, o.Patience, o.FreshNames = p.Self, p.Patience, p.FreshNames
+	o.Self = p.Self
+	o.Patience = p.Patience
+	o.FreshNames = p.FreshNames
 	o.Home, o.State, o.Partner = p.Self, table.OwnReplicaKey, p.sendTo(p.Next)
 	s.records, err = openMember(o)
 	if err != nil {

@@ -105,7 +105,8 @@ func checkRecordChanges(changes []cluster.RecordChange) error {
 		return fault.New(fault.TooLarge, "request changes %d records, at most %d are allowed",
 			len(changes), maxRecordChanges)
 	}
-	seen, size := make(map[string]bool, len(changes)), 0
+	seen := make(map[string]bool, len(changes))
+	size := 0
 	for i := range changes {
 		c := &changes[i]
 		if err := checkRecordName(c.Name); err != nil {

@@ -34,9 +34,13 @@ func newLargeServer(t *testing.T) *largeServer {
 	longtest.Only(t, "counts what one goroutine does with many names")
 	c := &largeServer{t: t}
 	fs, counters := fsbackend.Count(memfs.New())
-	c.st, c.reads = newSite(fs), counters
+	c.st = newSite(fs)
+	c.reads = counters
 	o := &c.st.opts
-	o.MemtableBytes, o.LogBytes, o.SegmentBytes, o.CacheBytes = 32<<20, 64<<20, 16<<20, 256<<10
+	o.MemtableBytes = 32 << 20
+	o.LogBytes = 64 << 20
+	o.SegmentBytes = 16 << 20
+	o.CacheBytes = 256 << 10
 	o.GarbageDelay = time.Minute // then garbage is looked for every few seconds only
 	c.Server = c.st.mustOpen(t, false)
 	return c
@@ -59,7 +63,8 @@ func (c *largeServer) flush() {
 // cost calls f, and returns how many entries it visited and how many reads it made.
 func (c *largeServer) cost(f func()) (steps, reads uint64) {
 	c.t.Helper()
-	s, r := c.Stats().Store.Steps, c.reads.Reads.Load()
+	s := c.Stats().Store.Steps
+	r := c.reads.Reads.Load()
 	f()
 	return c.Stats().Store.Steps - s, uint64(c.reads.Reads.Load() - r)
 }
@@ -69,7 +74,8 @@ func (c *largeServer) cost(f func()) (steps, reads uint64) {
 func (c *largeServer) limit(what string, steps, reads uint64, f func()) {
 	c.t.Helper()
 	const background = 50
-	steps, reads = steps+background, reads+background
+	steps += background
+	reads += background
 	gotSteps, gotReads := c.cost(f)
 	if gotSteps > steps || gotReads > reads && !invariant.Enabled {
 		c.t.Errorf("%s visited %d entries and made %d reads, want at most %d and %d",
@@ -248,7 +254,8 @@ func TestVersionCost(t *testing.T) {
 	c.flush()
 	look := func(r cluster.LookupRequest) {
 		t.Helper()
-		r.Bucket, r.Key = 1, "k"
+		r.Bucket = 1
+		r.Key = "k"
 		if _, err := c.Lookup(ctxb, r); err != nil {
 			t.Fatal(err)
 		}

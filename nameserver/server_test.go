@@ -49,7 +49,11 @@ func (st *site) open(ctx context.Context, clean bool) (*Server, error) {
 		st.owner.Prior = prior
 	}
 	o := st.opts
-	o.FS, o.Dir, o.Owner, o.Objects, o.Clock = st.fs, testDir, st.owner, st.links, st.clock.Now
+	o.FS = st.fs
+	o.Dir = testDir
+	o.Owner = st.owner
+	o.Objects = st.links
+	o.Clock = st.clock.Now
 	o.Logger = slog.New(slog.DiscardHandler)
 	return Open(ctx, o)
 }

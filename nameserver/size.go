@@ -41,7 +41,8 @@ func (s *Server) eachCounters(ctx context.Context, snap *store.Snapshot, fn func
 		return errCounting
 	}
 	var row usageRow
-	slots, cancel := s.slots.state.Load(), cancelCheck{ctx: ctx}
+	slots := s.slots.state.Load()
+	cancel := cancelCheck{ctx: ctx}
 	return scan(snap, []byte{table.TagUsage}, func(k, v []byte) error {
 		slot, ok := table.SlotOfUsageKey(k)
 		if !ok {

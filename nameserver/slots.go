@@ -124,7 +124,9 @@ type slotTable struct {
 }
 
 func (t *slotTable) init() {
-	t.change, t.wake, t.sweep = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
+	t.change = make(chan struct{}, 1)
+	t.wake = make(chan struct{}, 1)
+	t.sweep = make(chan struct{}, 1)
 }
 
 // slotOf returns the slot of a key.
@@ -134,7 +136,8 @@ func (st *slotState) slotOf(bucket cluster.BucketID, key string) int {
 
 // update sets the fields that follow from others.
 func (st *slotState) update() {
-	st.closed, st.moving = st.away, cluster.SlotSet{}
+	st.closed = st.away
+	st.moving = cluster.SlotSet{}
 	if st.out.phase == moveClosed {
 		st.closed.AddAll(&st.out.slots)
 		st.moving.AddAll(&st.out.slots)
@@ -308,7 +311,8 @@ func (s *Server) loadSlots(ctx context.Context) error {
 		return err
 	}
 	if st.restored && s.opts.Moves != nil {
-		here, missing := s.opts.Moves.Assigned(), st.away
+		here := s.opts.Moves.Assigned()
+		missing := st.away
 		missing.KeepAll(&here)
 		if !missing.Empty() {
 			s.log.Error("the restored backup lacks names of slots that this name server has", logkey.Count,
@@ -391,13 +395,15 @@ func appendMove(b []byte, other cluster.ServiceID, id cluster.MoveID) []byte {
 }
 
 func decodeSlotState(b []byte) (*slotState, error) {
-	d, st := table.NewDecoder(b), &slotState{}
+	d := table.NewDecoder(b)
+	st := &slotState{}
 	if d.U8() != formatSlots {
 		return nil, fault.Undecodable("the state of the slots", b, formatSlots)
 	}
 	restored := d.U8()
 	st.restored = restored == 1
-	st.placement, st.versions = discovery.KeyPlacement(d.U16()), d.U64()
+	st.placement = discovery.KeyPlacement(d.U16())
+	st.versions = d.U64()
 	for _, set := range st.sets() {
 		readSlotSet(&d, set)
 	}

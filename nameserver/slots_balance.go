@@ -58,7 +58,8 @@ func (s *Server) balance(ctx context.Context, large int64) (possible bool, err e
 	for _, id := range s.opts.Moves.Others() {
 		st, err := s.opts.Moves.Status(ctx, id)
 		if err == nil && st.Names < least { // ignore servers that do not answer, or are too old
-			to, least = id, st.Names
+			to = id
+			least = st.Names
 		}
 		if ctx.Err() != nil {
 			return true, ctx.Err()
@@ -83,7 +84,8 @@ func (s *Server) chooseSlots(ctx context.Context, share float64) (slots cluster.
 		return slots, err
 	}
 	here := s.openSlots()
-	want, chosen := int64(share*float64(total)), int64(0)
+	want := int64(share * float64(total))
+	chosen := int64(0)
 	for slot := cluster.Slots - 1; slot >= 0 && chosen < want; slot-- {
 		// A slot that is much too large stays.
 		if here.Has(slot) && chosen+keys[slot] <= want+want/2 {

@@ -114,7 +114,8 @@ func (c *slotCopier) page(ctx context.Context) error {
 	}
 	c.busy = time.Time{}
 	c.changed = c.s.slots.moved.take()
-	c.table, c.next = table, next
+	c.table = table
+	c.next = next
 	return nil
 }
 
@@ -182,7 +183,8 @@ func (c *slotCopier) passed(k []byte) bool {
 // send sends entries in messages of a limited size.
 func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) error {
 	for len(entries) > 0 {
-		n, size := 0, 0
+		n := 0
+		size := 0
 		for ; n < len(entries) && size < pageBytes; n++ {
 			size += len(entries[n].Key) + len(entries[n].Value)
 		}
@@ -201,7 +203,8 @@ func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) e
 // handOver sends the last changes, and lets the receiver take the slots, which are closed. When
 // that takes too long, the slots open here again, and the move begins anew. Then it has more time.
 func (c *slotCopier) handOver(ctx context.Context) error {
-	s, begun := c.s, time.Now()
+	s := c.s
+	begun := time.Now()
 	limit := worker.Backoff{First: firstPause, Max: lastPause}.After(int(c.m.id.Number))
 	last, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -447,7 +450,9 @@ type changedKeys struct {
 func (c *changedKeys) follow(slots *cluster.SlotSet, p discovery.KeyPlacement) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.slots, c.placement, c.keys = slots, p, nil
+	c.slots = slots
+	c.placement = p
+	c.keys = nil
 }
 
 // take returns the keys that have changed since the last call.

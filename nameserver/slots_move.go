@@ -150,7 +150,8 @@ func (s *Server) beginMove(ctx context.Context, slots cluster.SlotSet, to cluste
 		return nil
 	})
 	if err == nil {
-		s.slots.move, s.slots.offering = cluster.SlotStatus{To: to}, true
+		s.slots.move = cluster.SlotStatus{To: to}
+		s.slots.offering = true
 	}
 	return m, err
 }
@@ -168,7 +169,8 @@ func (s *Server) nextMove(last cluster.MoveID) cluster.MoveID {
 func (s *Server) offered(m *outgoingMove, accepted, refused bool) error {
 	s.slots.change <- struct{}{}
 	defer s.unlockSlots()
-	s.slots.offering, s.slots.accepted = false, cluster.MoveID{}
+	s.slots.offering = false
+	s.slots.accepted = cluster.MoveID{}
 	if accepted {
 		s.slots.accepted = m.id
 	}
@@ -189,9 +191,11 @@ func (s *Server) SlotStatus(ctx context.Context) (cluster.SlotStatus, error) {
 	}
 	defer s.unlockSlots()
 	m := s.slots.move
-	m.Moving, m.Names = 0, entries
+	m.Moving = 0
+	m.Names = entries
 	if st := s.slots.state.Load(); st != nil && st.out.phase != noMove {
-		m.Moving, m.To = st.out.slots.Len(), st.out.to
+		m.Moving = st.out.slots.Len()
+		m.To = st.out.to
 	}
 	return m, nil
 }
@@ -226,7 +230,8 @@ func (s *Server) continueMove(ctx context.Context) error {
 	if st == nil || st.out.phase == noMove {
 		return nil
 	}
-	taken, err := false, error(nil)
+	taken := false
+	err := error(nil)
 	if st.out.phase == moveClosed {
 		taken, err = s.askTaken(ctx, &st.out)
 	}
@@ -307,7 +312,8 @@ func (s *Server) endMove(ctx context.Context, taken bool) error {
 func (s *Server) sendSlots(ctx context.Context, m *outgoingMove, msg cluster.SlotMessage) (cluster.SlotReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	msg.From, msg.Move = s.opts.Moves.Self, m.id
+	msg.From = s.opts.Moves.Self
+	msg.Move = m.id
 	return s.opts.Moves.Send(ctx, m.to, msg)
 }
 

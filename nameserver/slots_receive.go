@@ -162,7 +162,8 @@ func (st *slotState) cancel(m *incomingMove) {
 		st.entries.AddAll(&m.slots)
 	}
 	if m.state != taken {
-		m.state, m.slots = cancelled, cluster.SlotSet{}
+		m.state = cancelled
+		m.slots = cluster.SlotSet{}
 	}
 }
 
@@ -177,7 +178,8 @@ func (s *Server) cancelMove(ctx context.Context, m *cluster.SlotMessage, last *i
 	err := s.changeSlots(ctx, func(_ *store.Tx, st *slotState) error {
 		next := *last
 		st.cancel(&next)
-		next.id, next.state = m.Move, cancelled
+		next.id = m.Move
+		next.state = cancelled
 		st.setIncoming(next)
 		return nil
 	})

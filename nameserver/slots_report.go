@@ -97,7 +97,8 @@ func (s *Server) assignment(service cluster.ServiceID) *assignment {
 // addSlots writes the slot state to a backup. stored is the value of table.TagSlots, or nil. In the
 // backup every slot is received or away, so that it does not depend on a slot table.
 func (a *assignment) addSlots(w *backupfile.Writer, stored []byte) error {
-	st, err := &slotState{}, error(nil)
+	st := &slotState{}
+	err := error(nil)
 	if stored != nil {
 		st, err = decodeSlotState(stored)
 	}

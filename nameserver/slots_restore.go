@@ -40,8 +40,11 @@ func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 	st := &slotState{restored: true}
 	if before, err := decodeSlotState(old); err == nil {
 		r := before.report()
-		st.placement, st.versions = before.placement, before.versions
-		st.received, st.away, st.entries = r.Has, r.Lacks, r.Rest
+		st.placement = before.placement
+		st.versions = before.versions
+		st.received = r.Has
+		st.away = r.Lacks
+		st.entries = r.Rest
 	}
 	borrowed := moved.borrowed()
 	if borrowed.Empty() && moved.Incomplete.Empty() {
@@ -81,7 +84,8 @@ func dropEntry(tx *store.Tx, k, v []byte) error {
 // store. It returns the generation of the newest versions of that server.
 func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, from *SlotSource) (uint64, error) {
 	// 1. The content of deleted buckets stays behind, as in a move.
-	deleted, added := map[cluster.BucketID]bool{}, uint64(0)
+	deleted := map[cluster.BucketID]bool{}
+	added := uint64(0)
 	h, err := openBackup(from.Open, func(k, v []byte) error {
 		if id, _, ok := table.SplitBucketKey(k); ok && k[0] == table.TagSeal {
 			end, err := table.DecodeSeal(v)

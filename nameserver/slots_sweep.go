@@ -81,7 +81,8 @@ func (s *Server) sweepEntries(ctx context.Context, resting time.Duration) error 
 	s.slots.sweeping.Lock() // a second sweep would not know which slots the first has finished
 	defer s.slots.sweeping.Unlock()
 	before := s.slots.state.Load()
-	slots, links := before.entries, before.links
+	slots := before.entries
+	links := before.links
 	if s.opts.Moves != nil { // invariant 6 of slots.go
 		listed := s.opts.Moves.Assigned()
 		slots.RemoveAll(&listed)

@@ -31,7 +31,10 @@ func TestTwoSweeps(t *testing.T) {
 	}
 	away := s.slots.state.Load().away
 	names("b") // as if it had been killed before the sweep
-	v.changeState(t, 0, func(_ *store.Tx, st *slotState) { st.entries, st.links = st.away, st.away })
+	v.changeState(t, 0, func(_ *store.Tx, st *slotState) {
+		st.entries = st.away
+		st.links = st.away
+	})
 	v.withTool(t, 0, func(s *Server) {
 		for range 2 { // the second one waits for the sweep that the server has begun
 			if err := s.SweepSlots(ctxb); err != nil {
@@ -71,7 +74,8 @@ func (v *slotVolume) changeState(t *testing.T, i int, change func(*store.Tx, *sl
 func (v *slotVolume) withTool(t *testing.T, i int, do func(s *Server)) {
 	t.Helper()
 	moves := v.sites[i].opts.Moves
-	v.sites[i].opts.Moves, v.sites[i].opts.Tool = nil, true
+	v.sites[i].opts.Moves = nil
+	v.sites[i].opts.Tool = true
 	s, err := v.sites[i].open(ctxb, false)
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +84,8 @@ func (v *slotVolume) withTool(t *testing.T, i int, do func(s *Server)) {
 	if err := s.Close(ctxb); err != nil {
 		t.Fatal(err)
 	}
-	v.sites[i].opts.Moves, v.sites[i].opts.Tool = moves, false
+	v.sites[i].opts.Moves = moves
+	v.sites[i].opts.Tool = false
 	v.open(t, i, true)
 }
 

@@ -215,7 +215,9 @@ func (v *slotVolume) list(t *testing.T, bucket cluster.BucketID) (all []string) 
 			for _, e := range page.Entries {
 				all = append(all, fmt.Sprintf("%q %s %s", e.Key, e.Version, e.ETag))
 			}
-			more, r.KeyMarker, r.VersionMarker = page.More, page.Next, page.NextVersion
+			more = page.More
+			r.KeyMarker = page.Next
+			r.VersionMarker = page.NextVersion
 		}
 	}
 	slices.Sort(all)
@@ -347,7 +349,8 @@ func (c *slotClient) step(t *testing.T) {
 			return err
 		})
 	} else {
-		e.Content, e.Size = c.v.sites[0].links.Make(uint64(1+c.r.IntN(2))), 1
+		e.Content = c.v.sites[0].links.Make(uint64(1 + c.r.IntN(2)))
+		e.Size = 1
 		r.Entry = e
 		err = c.v.call(c.bucket, key, func(s *Server) error {
 			return s.Guard(ctxb, cluster.Guard{Bucket: c.bucket, Key: key, Content: e.Content, Timeout: time.Hour})
@@ -502,7 +505,9 @@ func TestLateMessage(t *testing.T) {
 	old, current := entry(), entry()
 	for i, e := range []cluster.ReplicaEntry{{}, old, current, old} {
 		if i > 0 {
-			m.Step, m.Seq, m.Entries = cluster.SlotsFill, uint64(1+(i-1)%2), []cluster.ReplicaEntry{e}
+			m.Step = cluster.SlotsFill
+			m.Seq = uint64(1 + (i-1)%2)
+			m.Entries = []cluster.ReplicaEntry{e}
 		}
 		if _, err := b.ReceiveSlots(ctxb, m); (err != nil) != (i == 3) {
 			t.Fatalf("message %d: %v", i, err)
@@ -533,7 +538,8 @@ func TestRefusedTake(t *testing.T) {
 	for i := range keys {
 		put(t, v.sites[0], a, bucket, fmt.Sprintf("dir%d/k", i), cluster.Unversioned)
 	}
-	complete, refused := b.completeness.Load(), make(chan struct{})
+	complete := b.completeness.Load()
+	refused := make(chan struct{})
 	var once sync.Once
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
 		if m.Step == cluster.SlotsTake {
@@ -573,7 +579,8 @@ func TestCollectorLeavesClosedSlots(t *testing.T) {
 	v := newSlotVolume(t, 64)
 	a := v.servers[0].Load()
 	const bucket, key = 7, "dir/k"
-	deleting, closed := make(chan struct{}), make(chan struct{})
+	deleting := make(chan struct{})
+	closed := make(chan struct{})
 	var first, take sync.Once
 	v.sites[0].links.BeforeDelete(func() {
 		first.Do(func() {
@@ -778,7 +785,8 @@ func TestTwoSources(t *testing.T) {
 			{Step: cluster.SlotsOffer, Slots: slots},
 			{Step: cluster.SlotsFill, Seq: 1, Entries: []cluster.ReplicaEntry{e}},
 		} {
-			m.From, m.Move = from, id
+			m.From = from
+			m.Move = id
 			_, merr := b.ReceiveSlots(ctxb, m)
 			err = errors.Join(err, merr)
 		}

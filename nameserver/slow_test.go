@@ -29,8 +29,11 @@ func TestSlowReads(t *testing.T) {
 		)
 		fs := faultfs.New(memfs.New(), 1)
 		st := newSite(fs)
-		st.opts.GarbageDelay, st.opts.StallFor = time.Hour, time.Second
-		st.opts.MemtableBytes, st.opts.LogBytes, st.opts.SegmentBytes = 4<<20, 64<<20, 8<<20
+		st.opts.GarbageDelay = time.Hour
+		st.opts.StallFor = time.Second
+		st.opts.MemtableBytes = 4 << 20
+		st.opts.LogBytes = 64 << 20
+		st.opts.SegmentBytes = 8 << 20
 		st.opts.CacheBytes = 2 << 20 // a fifth of the tree
 		s, err := st.open(ctxb, false)
 		if err != nil {
@@ -63,7 +66,9 @@ func TestSlowReads(t *testing.T) {
 			if delay > 0 {
 				fs.Add(faultfs.Rule{Ops: faultfs.OpRead, Delay: delay})
 			}
-			begun, reads, checkpoints := time.Now(), fs.Seen(faultfs.OpRead), s.Stats().Store.Checkpoints
+			begun := time.Now()
+			reads := fs.Seen(faultfs.OpRead)
+			checkpoints := s.Stats().Store.Checkpoints
 			var mu sync.Mutex
 			var work sync.WaitGroup
 			for client := range clients {

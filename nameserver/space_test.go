@@ -67,7 +67,8 @@ func TestGarbageList(t *testing.T) {
 		all = append(all, put(t, st, s, bucket, "k", cluster.Unversioned).Content)
 	}
 	for i := range byte(4) { // it goes on, is aborted, is completed, is completed and deleted
-		id, key := cluster.UploadID{1, i}, fmt.Sprint("up", i)
+		id := cluster.UploadID{1, i}
+		key := fmt.Sprint("up", i)
 		must.Succeed(t, s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}))
 		for _, number := range []int32{1, 1, 2} {
 			l := st.links.Make(1)
@@ -87,7 +88,8 @@ func TestGarbageList(t *testing.T) {
 	remove(t, s, 1, "up3")
 	must.Succeed(t, s.SealBucket(ctxb, 2, 1, true))
 
-	whole, short := garbageList{s: s, left: 100}, garbageList{s: s, left: 3}
+	whole := garbageList{s: s, left: 100}
+	short := garbageList{s: s, left: 3}
 	must.Succeed(t, s.view(func(snap *store.Snapshot) error {
 		return errors.Join(whole.read(ctxb, snap), short.read(ctxb, snap))
 	}))
@@ -97,7 +99,8 @@ func TestGarbageList(t *testing.T) {
 	<-s.gc.pass
 	st.clock.Advance(time.Hour)
 	collectNow(t, s)
-	listed, deleted := map[cluster.Link]bool{}, map[cluster.Link]bool{}
+	listed := map[cluster.Link]bool{}
+	deleted := map[cluster.Link]bool{}
 	for _, l := range whole.links {
 		listed[l] = true
 	}

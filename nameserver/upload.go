@@ -66,8 +66,16 @@ func checkCreateUpload(bucket cluster.BucketID, u *cluster.Upload) error {
 		return err
 	}
 	t := &u.Template
-	t.Key, t.Version, t.Null, t.Latest, t.DeleteMarker = "", cluster.VersionID{}, false, false, false
-	t.Size, t.ETag, t.Content, t.PartCount, t.Table = 0, "", cluster.Link{}, 0, cluster.ObjectID{}
+	t.Key = ""
+	t.Version = cluster.VersionID{}
+	t.Null = false
+	t.Latest = false
+	t.DeleteMarker = false
+	t.Size = 0
+	t.ETag = ""
+	t.Content = cluster.Link{}
+	t.PartCount = 0
+	t.Table = cluster.ObjectID{}
 	return nil
 }
 
@@ -133,7 +141,8 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 		return err
 	}
 	p.Offset = 0
-	pkey, value := table.PartKey(bucket, key, id, p.Number), table.EncodePart(&p)
+	pkey := table.PartKey(bucket, key, id, p.Number)
+	value := table.EncodePart(&p)
 	var used []*guardItem
 	err := s.change(ctx, func(tx *store.Tx) (err error) {
 		if err := s.checkKey(tx, bucket, key); err != nil {
@@ -386,7 +395,9 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 			}
 			if cp := l.commonPrefix(key); cp != "" {
 				cp = strings.Clone(cp) // the key may be much longer
-				page.Prefixes, page.NextKey, page.NextUpload = append(page.Prefixes, cp), cp, cluster.UploadID{}
+				page.Prefixes = append(page.Prefixes, cp)
+				page.NextKey = cp
+				page.NextUpload = cluster.UploadID{}
 				l.count(len(cp))
 				ok = seekNext(it, l.afterPrefix(table.TagUpload, cp))
 				continue
@@ -398,7 +409,9 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 			}
 			t := &u.Template
 			u.Template = cluster.Entry{Owner: t.Owner, StorageClass: t.StorageClass, Checksum: t.Checksum}
-			page.Uploads, page.NextKey, page.NextUpload = append(page.Uploads, u), key, id
+			page.Uploads = append(page.Uploads, u)
+			page.NextKey = key
+			page.NextUpload = id
 			l.count(len(key) + u.Template.ListedBytes())
 			ok = it.Next()
 		}
@@ -408,7 +421,8 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 		return cluster.UploadPage{}, err
 	}
 	if !page.More {
-		page.NextKey, page.NextUpload = "", cluster.UploadID{}
+		page.NextKey = ""
+		page.NextUpload = cluster.UploadID{}
 	}
 	return page, nil
 }

@@ -39,7 +39,9 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 		e = u.Template
 		e.Key, e.Modified, e.ETag, e.Checksum = r.Key, table.FromMillis(table.Millis(r.Modified)), r.ETag, r.Checksum
 		last := parts[len(parts)-1]
-		e.Size, e.PartCount, e.Table = last.Offset+last.Size, int32(len(parts)), cluster.ObjectID(r.ID)
+		e.Size = last.Offset + last.Size
+		e.PartCount = int32(len(parts))
+		e.Table = cluster.ObjectID(r.ID)
 		if err := checkEntryBytes(&e); err != nil {
 			return err
 		}

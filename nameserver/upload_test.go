@@ -24,7 +24,8 @@ func TestLargestUpload(t *testing.T) {
 		n = 500
 	}
 	st := newSite(memfs.New())
-	st.opts.SegmentBytes, st.opts.LogBytes = 0, 0
+	st.opts.SegmentBytes = 0
+	st.opts.LogBytes = 0
 	st.opts.GarbageDelay = time.Hour
 	s := st.mustOpen(t, false)
 	key := strings.Repeat("\x00", cluster.MaxKeyBytes)
@@ -37,7 +38,8 @@ func TestLargestUpload(t *testing.T) {
 		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumSHA256,
 			Value: bytes.Repeat([]byte{1}, table.MaxChecksumBytes)}}
 	for i := range n {
-		p.Number, p.Content = i+1, st.links.Make(uint64(1+i%3))
+		p.Number = i + 1
+		p.Content = st.links.Make(uint64(1 + i%3))
 		g := cluster.Guard{Bucket: 1, Key: key, Content: p.Content, Timeout: time.Hour}
 		if err := s.Guard(ctxb, g); err != nil {
 			t.Fatal(err)
@@ -96,13 +98,15 @@ func TestLargestPieces(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine writes the largest upload")
 	st := newSite(memfs.New())
-	st.opts.SegmentBytes, st.opts.LogBytes = 0, 0
+	st.opts.SegmentBytes = 0
+	st.opts.LogBytes = 0
 	s, err := st.open(ctxb, false) // without the checks at the end: the objects have neither guards nor usage
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close(ctxb)
-	key, id := strings.Repeat("\x00", cluster.MaxKeyBytes), cluster.NewUploadID()
+	key := strings.Repeat("\x00", cluster.MaxKeyBytes)
+	id := cluster.NewUploadID()
 	if err := s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +114,8 @@ func TestLargestPieces(t *testing.T) {
 	p := cluster.Part{Size: cluster.MinPartBytes, ETag: strings.Repeat("e", table.MaxETagBytes), Modified: when,
 		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumSHA256,
 			Value: bytes.Repeat([]byte{1}, table.MaxChecksumBytes)}}
-	pieces, objects := 64, 0
+	pieces := 64
+	objects := 0
 	for p.Number = 1; p.Number <= cluster.MaxParts; p.Number++ {
 		n := pieces
 		switch {
@@ -165,7 +170,8 @@ func newPieces(n int, size int64) []cluster.Piece {
 func TestCreateFromTooManyPieces(t *testing.T) {
 	t.Parallel()
 	st := newSite(memfs.New())
-	st.opts.SegmentBytes, st.opts.LogBytes = 0, 0
+	st.opts.SegmentBytes = 0
+	st.opts.LogBytes = 0
 	s := st.mustOpen(t, false)
 	key := strings.Repeat("k", cluster.MaxKeyBytes)
 	r := cluster.CreateEntryRequest{Bucket: 1, Entry: cluster.Entry{Key: key, Modified: when, ETag: "e"}}
@@ -180,7 +186,8 @@ func TestCreateFromTooManyPieces(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		parts, r.Entry.Size = append(parts, p), r.Entry.Size+p.Size
+		parts = append(parts, p)
+		r.Entry.Size += p.Size
 	}
 	if _, err := s.CreateFromParts(ctxb, r, parts); !errors.Is(err, fault.NotSupported) {
 		t.Fatalf("got %v, want %v", err, fault.NotSupported)

@@ -73,7 +73,8 @@ func (u *usageRow) advance(now int64) {
 	now = max(now, 0) // a clock may begin before 1970
 	switch {
 	case now < u.changed-hourMs: // the clock was wrong at the last change
-		u.changed, u.hour = now, hourUse{peak: bytes}
+		u.changed = now
+		u.hour = hourUse{peak: bytes}
 		return
 	case now <= u.changed: // the clock was set back a little
 		return
@@ -84,7 +85,8 @@ func (u *usageRow) advance(now int64) {
 		if hour == u.changed/hourMs+1 {
 			u.last = hourUse{u.hour.peak, u.hour.area + areaOf(bytes, begin-u.changed)}
 		}
-		u.hour, u.changed = hourUse{peak: bytes}, begin
+		u.hour = hourUse{peak: bytes}
+		u.changed = begin
 	}
 	u.hour.area += areaOf(bytes, now-u.changed)
 	u.changed = now

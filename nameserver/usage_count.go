@@ -86,7 +86,8 @@ func (s *Server) openUsage(tx *store.Tx) error {
 	if s.opts.Moves != nil {
 		st.placement = s.opts.Moves.Placement
 	}
-	st.generation, s.usage.placement = s.generation, st.placement
+	st.generation = s.generation
+	s.usage.placement = st.placement
 	tx.Put(table.UsageStateKey, st.encode())
 	return nil
 }
@@ -121,7 +122,8 @@ func (s *Server) usageJob() worker.Job {
 		}
 		now := time.Now()
 		if begun.IsZero() {
-			begun, logged = now, now
+			begun = now
+			logged = now
 		}
 		done, err := s.countSome(ctx, rows)
 		switch took := time.Since(now); { // requests that change names wait for a step

@@ -93,7 +93,8 @@ func TestRandomCounts(t *testing.T) {
 			}
 			if intn(3) == 0 {
 				tool := *v.sites[i]
-				tool.opts.Moves, tool.opts.Tool = nil, true
+				tool.opts.Moves = nil
+				tool.opts.Tool = true
 				s, err := tool.open(ctxb, false)
 				if err != nil {
 					t.Fatal(err)

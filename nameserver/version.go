@@ -72,7 +72,8 @@ func (k *keyEditor) put(e *cluster.Entry, encoded []byte, versioning cluster.Ver
 
 // putCurrent is put for an entry that becomes the current version.
 func (k *keyEditor) putCurrent(e *cluster.Entry, encoded []byte, null bool) (err error) {
-	e.Null, e.Latest = null, true
+	e.Null = null
+	e.Latest = true
 	e.Version, err = k.add(encoded, null)
 	return err
 }
@@ -259,7 +260,8 @@ func (k *keyEditor) discard(e table.RawEntry) {
 	g := table.Garbage{Origin: table.OriginVersion, Due: k.s.now() + k.s.delayMs(), Bucket: k.bucket, Key: k.key,
 		Version: e.Version()}
 	if e.HasParts() {
-		g.Kind, g.ID = table.GarbageTable, e.Table()
+		g.Kind = table.GarbageTable
+		g.ID = e.Table()
 		k.s.enqueue(k.tx, 0, g)
 		return
 	}
@@ -268,7 +270,8 @@ func (k *keyEditor) discard(e table.RawEntry) {
 		return
 	}
 	if l := e.Content(); !l.IsZero() {
-		g.Kind, g.ID = table.GarbageLink, l.Object
+		g.Kind = table.GarbageLink
+		g.ID = l.Object
 		k.s.enqueue(k.tx, l.Server, g)
 	}
 }

@@ -62,7 +62,8 @@ func (k *keyEditor) insert(e *cluster.Entry, encoded []byte) error {
 func (k *keyEditor) checkNewImport(id string) error {
 	q := cluster.LookupRequest{Bucket: k.bucket, Key: k.key, Version: cluster.NoVersion, Imported: id}
 	if v, err := cluster.ParseVersionID(id); err == nil {
-		q.Version, q.Imported = v, ""
+		q.Version = v
+		q.Imported = ""
 	}
 	found, _, err := findRequested(k.tx, &q, k.head)
 	if err == nil && found != nil {
@@ -105,7 +106,8 @@ func (k *keyEditor) importedVersion(ms int64) (cluster.VersionID, error) {
 	}
 	first := uint64(ms) << importNumberBits
 	last := cluster.VersionID{Sequence: first}
-	newest, err := k.head.Entry, error(nil)
+	newest := k.head.Entry
+	err := error(nil)
 	if newest == nil {
 		return cluster.VersionID{Sequence: first + 1}, nil
 	}

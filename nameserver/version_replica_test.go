@@ -217,7 +217,8 @@ func TestLateReplicas(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
 	newest := r.write("new", 0)
-	b, marker := r.create(r.replica("b", 2, -time.Minute)), r.create(r.replica("", 1, -time.Hour))
+	b := r.create(r.replica("b", 2, -time.Minute))
+	marker := r.create(r.replica("", 1, -time.Hour))
 	r.has("new", "b", "")
 	for _, e := range []cluster.Entry{b, marker} {
 		got, err := r.s.Lookup(ctxb, r.byClientID(e))
@@ -321,7 +322,8 @@ func TestOutdatedUpdates(t *testing.T) {
 		return string(cluster.Retention{Compliance: compliance, Until: now.Add(days * day)}.Encode())
 	}
 	const local = 0
-	on, off := string(cluster.EncodeLegalHold(true)), string(cluster.EncodeLegalHold(false))
+	on := string(cluster.EncodeLegalHold(true))
+	off := string(cluster.EncodeLegalHold(false))
 	for i, step := range []struct {
 		id      uint16
 		value   string
@@ -389,7 +391,8 @@ func replicateAtRandom(t *testing.T, rng *rand.Rand) {
 			continue
 		}
 		n++
-		from, name := sites[rng.IntN(len(sites))], fmt.Sprint(n)
+		from := sites[rng.IntN(len(sites))]
+		name := fmt.Sprint(n)
 		if rng.IntN(4) == 0 {
 			name = ""
 		}

@@ -70,7 +70,8 @@ func (m *Member) answerQuestion(msg *cluster.ReplicaMessage) cluster.ReplicaRepl
 	defer m.mu.Unlock()
 	ok := m.state.follows(msg) && !m.ending
 	if ok {
-		m.unheard, m.lastContact = false, time.Now()
+		m.unheard = false
+		m.lastContact = time.Now()
 	}
 	if ok && msg.Seq == m.state.seq {
 		m.readable = readable{state: m.state}
@@ -99,7 +100,9 @@ func (s state) reply(ok bool) cluster.ReplicaReply {
 // changeLocked makes a change of the primary durable. The primary may send the same change again.
 func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) (ok bool, err error) {
 	m.mu.Lock()
-	s, ending, copying := m.state, m.ending, msg.Copy != 0 && msg.Copy == m.receivingCopy
+	s := m.state
+	ending := m.ending
+	copying := msg.Copy != 0 && msg.Copy == m.receivingCopy
 	m.mu.Unlock()
 	if copying {
 		return true, m.write(ctx, msg.Entries)
@@ -113,7 +116,8 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 	if s.seq+1 != msg.Seq {
 		return false, nil
 	}
-	s.seq, s.nonce = msg.Seq, msg.Nonce
+	s.seq = msg.Seq
+	s.nonce = msg.Nonce
 	err = m.opts.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
 		m.put(tx, msg.Entries)
 		tx.Put(m.opts.State, s.encode())
@@ -124,7 +128,9 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 	}
 	keys := sortedKeys(msg.Entries)
 	m.mu.Lock()
-	m.state, m.unheard, m.lastContact = s, false, time.Now()
+	m.state = s
+	m.unheard = false
+	m.lastContact = time.Now()
 	m.readable = readable{state: s, keysInDoubt: keys}
 	m.mu.Unlock()
 	return true, nil

@@ -97,7 +97,9 @@ func (m *Member) copyRange(id uint64, lo, hi []byte) (end []byte, err error) {
 	if r, err := m.call(ctx, msg); err != nil || r.OK {
 		return end, err
 	}
-	msg.Kind, msg.Digest, msg.Entries = cluster.ReplicaFill, nil, list
+	msg.Kind = cluster.ReplicaFill
+	msg.Digest = nil
+	msg.Entries = list
 	return end, m.callOK(msg)
 }
 

@@ -59,7 +59,8 @@ func (m *Member) partnerIsAwayLocked() bool {
 // goes its usual way.
 func (m *Member) continueAlone() {
 	m.mu.Lock()
-	away, term := m.partnerIsAwayLocked(), m.state.term
+	away := m.partnerIsAwayLocked()
+	term := m.state.term
 	m.mu.Unlock()
 	if away {
 		_ = m.logFailure(m.endTerm(term))

@@ -193,7 +193,11 @@ func (m *Member) setState(s state) error {
 		m.log.Log(m.run, level, "role changed", "role", s.role.String(), "before", m.state.role.String(),
 			"term", s.term)
 	}
-	m.state, m.lastContact, m.partnerLeft, m.missing, m.ending = s, time.Now(), time.Time{}, 0, false
+	m.state = s
+	m.lastContact = time.Now()
+	m.partnerLeft = time.Time{}
+	m.missing = 0
+	m.ending = false
 	m.unheard = false
 	pause.Wake(m.stateChanged)
 	return nil
@@ -358,7 +362,8 @@ func (m *Member) storeLocked(b *batch) error {
 	inTerm := s.role == primary
 	if inTerm {
 		invariant.Assert(b.seq == s.seq+1, "change %d after %d", b.seq, s.seq)
-		s.seq, s.nonce = b.seq, b.nonce
+		s.seq = b.seq
+		s.nonce = b.nonce
 	}
 	err := m.opts.Update(context.WithoutCancel(m.run), func(tx *store.Tx) error {
 		m.put(tx, b.list)
@@ -418,7 +423,8 @@ const lookEvery = 30
 
 // maintenanceJob does the regular work of the role.
 func (m *Member) maintenanceJob() worker.Job {
-	step, last := m.opts.Patience/4, time.Now()
+	step := m.opts.Patience / 4
+	last := time.Now()
 	var c copier
 	return worker.Job{Name: m.jobName("sync"), First: untilMultiple(last, step), Report: m.report,
 		Run: func(context.Context) (time.Duration, error) {
@@ -514,7 +520,8 @@ func (m *Member) termJob() worker.Job {
 // lookForEnd ends the term here if it has an end on the mount. It reports whether it could look.
 func (m *Member) lookForEnd() (looked bool, err error) {
 	m.mu.Lock()
-	s, follows := m.state, m.state.role == backup || m.state.role == primary && m.confirmed
+	s := m.state
+	follows := m.state.role == backup || m.state.role == primary && m.confirmed
 	m.mu.Unlock()
 	if !follows {
 		return false, nil

@@ -787,7 +787,8 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 	}
 	p.random = random
 	p.faulty.Store(true)
-	acked, highest := map[uint64]bool{}, uint64(0)
+	acked := map[uint64]bool{}
+	highest := uint64(0)
 	var work sync.WaitGroup
 	var over atomic.Bool
 	defer func() { // also if a failure ends the test
@@ -817,7 +818,8 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 						if n <= before {
 							p.t.Errorf("the counter was set to %d, after %d", n, before)
 						}
-						acked[n], highest = true, max(highest, n)
+						acked[n] = true
+						highest = max(highest, n)
 						changes++
 						mu.Unlock()
 					}

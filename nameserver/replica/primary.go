@@ -106,9 +106,11 @@ func (m *Member) backupFollows(s state) bool {
 	m.mu.Lock()
 	confirmed := m.confirmed
 	m.mu.Unlock()
-	msg, limit := cluster.ReplicaMessage{Kind: cluster.ReplicaFollow, Term: s.term, Seq: s.seq}, m.opts.Patience/2
+	msg := cluster.ReplicaMessage{Kind: cluster.ReplicaFollow, Term: s.term, Seq: s.seq}
+	limit := m.opts.Patience / 2
 	if !confirmed {
-		msg.Kind, limit = cluster.ReplicaResume, 3*m.opts.Patience
+		msg.Kind = cluster.ReplicaResume
+		limit = 3 * m.opts.Patience
 	}
 	r, err := m.callUntilAnswered(msg, limit)
 	if err != nil || !r.OK {
@@ -116,7 +118,10 @@ func (m *Member) backupFollows(s state) bool {
 	}
 	m.mu.Lock()
 	if err == nil && r.OK && !m.ending {
-		m.confirmed, m.unheard, m.missing, m.lastContact = true, false, 0, time.Now()
+		m.confirmed = true
+		m.unheard = false
+		m.missing = 0
+		m.lastContact = time.Now()
 		m.mu.Unlock()
 		return true
 	}
@@ -179,7 +184,8 @@ func (m *Member) endTermLocked(term uint64) error {
 // decide makes the mount decide which member has ended a term, and reports whether it was this one.
 func (m *Member) decide(term uint64) (won bool, err error) {
 	m.mu.Lock()
-	missing, wasEnding := m.missing, m.ending
+	missing := m.missing
+	wasEnding := m.ending
 	m.ending = true // until the result is stored; after an error it may be on the mount too
 	m.mu.Unlock()
 	defer func() {

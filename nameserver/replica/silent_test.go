@@ -194,7 +194,8 @@ func TestFrozenMemberFindsTheEndOfItsTerm(t *testing.T) {
 	for frozen, name := range []string{"primary", "backup"} {
 		t.Run(name, func(t *testing.T) {
 			onCephFS(t, func(t *testing.T, p *pair, _ [2]*cephlike.Mount) {
-				sleeper, other := p.sides[frozen].process.Load(), p.sides[1-frozen].process.Load()
+				sleeper := p.sides[frozen].process.Load()
+				other := p.sides[1-frozen].process.Load()
 				for _, q := range []*process{sleeper, other} {
 					q.mu.Lock()
 					q.cut = true

@@ -55,7 +55,8 @@ func read(b []byte) (items []string, err error) {
 // TestEveryDamageIsFound changes each byte of a backup, and cuts it at each byte.
 func TestEveryDamageIsFound(t *testing.T) {
 	t.Parallel()
-	h, want := Header{Service: 1, Generation: 2, CreatedMs: 3, ID: ID{4}, Base: ID{5}}, []string{"a=1", "ab-ac", "d="}
+	h := Header{Service: 1, Generation: 2, CreatedMs: 3, ID: ID{4}, Base: ID{5}}
+	want := []string{"a=1", "ab-ac", "d="}
 	good := write(t, h, want...)
 	if got, err := read(good); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("got %q, %v", got, err)

@@ -99,7 +99,8 @@ func readHeader(r io.Reader) (h Header, sum uint32, length int64, err error) {
 	if le.Uint32(part[36:]) != checksum.CRC32C(b[:len(b)-4]) {
 		return h, 0, 0, fault.New(fault.Corrupt, "the checksum of the backup's header does not match")
 	}
-	h.ID, h.Base = ID(part), ID(part[16:])
+	h.ID = ID(part)
+	h.Base = ID(part[16:])
 	if h.ID == (ID{}) || le.Uint32(part[32:]) != 0 {
 		return h, 0, 0, errFlags
 	}

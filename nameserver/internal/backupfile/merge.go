@@ -27,7 +27,8 @@ func Merge(w io.Writer, chain []io.Reader) error {
 			all = d.over(all)
 		}
 	}
-	h.ID, h.Base = ID{}, ID{}
+	h.ID = ID{}
+	h.Base = ID{}
 	bw, err := NewWriter(w, h)
 	if err != nil {
 		return err

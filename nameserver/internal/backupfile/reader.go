@@ -57,7 +57,10 @@ func (d *Reader) Next() (more bool, err error) {
 	if !ok || !ok2 || len(k) == 0 || d.Entries > 0 && string(k) <= string(d.Last) {
 		return false, d.damaged("malformed entry")
 	}
-	d.frame, d.Key, d.Value, d.Kept = rest, k, v, false
+	d.frame = rest
+	d.Key = k
+	d.Value = v
+	d.Kept = false
 	d.Last = append(d.Last[:0], k...)
 	d.Entries++
 	d.Bytes += uint64(len(k) + len(v))
@@ -78,12 +81,17 @@ func (d *Reader) readKept(b []byte) error {
 			return d.damaged("malformed range")
 		}
 		keys[i] = append(append(make([]byte, 0, int(shared)+len(k)), before[:shared]...), k...)
-		b, before = rest, keys[i]
+		b = rest
+		before = keys[i]
 	}
 	if len(keys[0]) == 0 || d.Entries > 0 && string(keys[0]) <= string(d.Last) || string(keys[1]) < string(keys[0]) {
 		return d.damaged("malformed range")
 	}
-	d.frame, d.Key, d.Value, d.Kept, d.Last = b, keys[0], nil, true, keys[1]
+	d.frame = b
+	d.Key = keys[0]
+	d.Value = nil
+	d.Kept = true
+	d.Last = keys[1]
 	d.Entries++
 	d.Bytes += uint64(len(keys[0]) + len(keys[1]))
 	return nil
@@ -115,7 +123,8 @@ func (d *Reader) readFrame() error {
 		d.ended = true
 		return d.checkEnd(b)
 	}
-	d.sum, d.frame = sum, b
+	d.sum = sum
+	d.frame = b
 	d.at += frameHeadBytes + int64(n)
 	return nil
 }
@@ -123,7 +132,8 @@ func (d *Reader) readFrame() error {
 // checkEnd compares the last frame with the entries before it, and makes sure that nothing follows
 // it.
 func (d *Reader) checkEnd(b []byte) error {
-	entries, bytes := binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
+	entries := binary.LittleEndian.Uint64(b)
+	bytes := binary.LittleEndian.Uint64(b[8:])
 	if entries != d.Entries || bytes != d.Bytes || string(b[16:]) != endMark {
 		return d.damaged("the last frame does not match the entries before it")
 	}

@@ -52,7 +52,8 @@ const (
 // AppendEntry encodes everything of e except its Key and Latest.
 func AppendEntry(b []byte, e *cluster.Entry) []byte {
 	var flags byte
-	object, server := e.Content.Object, e.Content.Server
+	object := e.Content.Object
+	server := e.Content.Server
 	if e.Null {
 		flags |= flagNull
 	}
@@ -61,7 +62,8 @@ func AppendEntry(b []byte, e *cluster.Entry) []byte {
 	}
 	if e.PartCount > 0 {
 		flags |= flagParts
-		object, server = e.Table, 0
+		object = e.Table
+		server = 0
 	}
 	if e.Content.Embedded() {
 		flags |= flagEmbedded
@@ -219,7 +221,8 @@ func DecodeEntry(b []byte, key string, detail Detail) (e cluster.Entry, err erro
 	e.Modified = r.Modified()
 	e.Owner = cluster.UserID(binary.LittleEndian.Uint64(r[entryOwnerOffset:]))
 	e.Size = r.Size()
-	e.Content, e.Table = r.Content(), r.Table()
+	e.Content = r.Content()
+	e.Table = r.Table()
 	e.Encrypted = r.Encrypted() && detail == DetailAll
 	if e.Size < 0 || e.PartCount < 0 || e.PartCount > 0 != r.HasParts() || e.Content.Embedded() != r.Embedded() {
 		return cluster.Entry{}, fault.New(fault.Corrupt, "the size, part count and flags of an entry do not match")

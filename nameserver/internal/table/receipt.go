@@ -65,9 +65,12 @@ func DecodeReceipt(b []byte) (number uint64, r cluster.Receipt, err error) {
 	if err != nil {
 		return 0, r, err
 	}
-	r.Executed, r.Found = b[1]&receiptExecuted != 0, b[1]&receiptFound != 0
-	r.DeleteMarker, r.Null = b[1]&receiptDeleteMarker != 0, b[1]&receiptNull != 0
-	r.Version.Generation, r.Version.Sequence = binary.LittleEndian.Uint64(b[10:]), binary.LittleEndian.Uint64(b[18:])
+	r.Executed = b[1]&receiptExecuted != 0
+	r.Found = b[1]&receiptFound != 0
+	r.DeleteMarker = b[1]&receiptDeleteMarker != 0
+	r.Null = b[1]&receiptNull != 0
+	r.Version.Generation = binary.LittleEndian.Uint64(b[10:])
+	r.Version.Sequence = binary.LittleEndian.Uint64(b[18:])
 	if len(b) > receiptBytes {
 		r.Entry = new(cluster.Entry)
 		*r.Entry, err = DecodeEntry(b[receiptBytes:], "", DetailAll)

@@ -45,7 +45,8 @@ func DecodeUpload(b []byte, key string, id cluster.UploadID, detail Detail) (u c
 	if d.U8() != formatUpload {
 		d.bad = true
 	}
-	u.ID, u.Key = id, key
+	u.ID = id
+	u.Key = key
 	u.Initiated = FromMillis(int64(d.U64()))
 	u.Owner = cluster.UserID(d.U64())
 	if d.bad {
