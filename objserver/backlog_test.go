@@ -16,7 +16,8 @@ func TestNarrowMount(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "uploads 72 MiB")
 	synctest.Test(t, func(t *testing.T) {
-		link, longest := make(chan struct{}, 1), time.Duration(0)
+		link := make(chan struct{}, 1)
+		longest := time.Duration(0)
 		opts := testOptions(faultfs.New(newFS(t), 1, faultfs.Rule{
 			Ops: faultfs.OpRead | faultfs.OpWrite, Name: "pool-*", Delay: 1, Then: func() {
 				begin := time.Now()

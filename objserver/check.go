@@ -524,7 +524,8 @@ func (c *checker) checkPayloadIfNeeded(ctx context.Context, o *objectRecord, e e
 func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) error {
 	buf := c.s.bufs.get(bigBuffer)
 	defer c.s.bufs.put(buf)
-	id, crc := o.id, pools.BlockCRC(e.CRCs, e.Length)
+	id := o.id
+	crc := pools.BlockCRC(e.CRCs, e.Length)
 	for off := int64(0); off < e.Length; {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -86,7 +86,8 @@ func (s *Server) checkRecords(ctx context.Context, regions int) (problems []erro
 		c := &checker{s: s, regions: newRegionSums(s.pools), from: from}
 		release := s.pools.DeferFrees() // so that no file of the snapshot is unlinked before Layout
 		err := s.store.View(func(sn *store.Snapshot) error {
-			c.sn, c.regions.pools = sn, s.pools.Layout()
+			c.sn = sn
+			c.regions.pools = s.pools.Layout()
 			release()
 			if err := c.limitRegions(regions); err != nil {
 				return err
@@ -103,7 +104,8 @@ func (s *Server) checkRecords(ctx context.Context, regions int) (problems []erro
 		if err != nil {
 			return nil, err
 		}
-		problems, from = append(problems, c.problems...), c.to
+		problems = append(problems, c.problems...)
+		from = c.to
 	}
 	return problems, nil
 }
@@ -153,7 +155,8 @@ func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 	var batch []cluster.ObjectID
 	var seen, blocks int
 	var bytes int64
-	large, first := false, len(c.reply.Objects)
+	large := false
+	first := len(c.reply.Objects)
 	old := time.Now().Add(-c.request.OrphanAge).UnixMilli()
 	c.reply.Done = true
 	err := c.s.eachHead(ctx, c.reply.Next.Object, func(id cluster.ObjectID, h *head) bool {
@@ -171,7 +174,9 @@ func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 		}
 		large = c.request.Payloads && h.Size > scrubTogether
 		if !large {
-			batch, blocks, bytes = append(batch, id), blocks+h.Extents, bytes+h.Size
+			batch = append(batch, id)
+			blocks += h.Extents
+			bytes += h.Size
 		}
 		return true
 	})

@@ -217,7 +217,9 @@ func (s *Server) commitClone(ctx context.Context, id, from cluster.ObjectID, o o
 	if err != nil {
 		return cluster.ObjectInfo{}, err
 	}
-	rec.head.Sharing, rec.head.Origin, rec.source = isClone, o, from
+	rec.head.Sharing = isClone
+	rec.head.Origin = o
+	rec.source = from
 	return s.commitNew(ctx, id, rec, data)
 }
 
@@ -374,7 +376,8 @@ func (o *objectRecord) free(tx putter, batch *regionBatch, list []extent, c clon
 // blocks that no clone needs.
 func (o *objectRecord) putDeleted(tx putter, list []extent, needs []uint32) {
 	for n, part := range o.extentData {
-		changed, at := bytes.Clone(part), 0
+		changed := bytes.Clone(part)
+		at := 0
 		for ; at < len(part); list, needs = list[1:], needs[1:] {
 			if needs[0] == 0 {
 				clear(changed[at : at+extentAddrBytes])

@@ -15,10 +15,12 @@ func TestRepairFromAFormerSource(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		f := c.film()
 		f.delete(f.id)
-		id, data := f.clip, f.data[clipFrom:clipTo]
+		id := f.clip
+		data := f.data[clipFrom:clipTo]
 		for range maxSources {
 			source := id
-			id, data = clone(c.T, c.s, source, 1000, data[1000:]), data[1000:]
+			id = clone(c.T, c.s, source, 1000, data[1000:])
+			data = data[1000:]
 			f.delete(source)
 		}
 		must.Succeed(c, c.s.Checkpoint(c.Context()))

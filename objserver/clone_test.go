@@ -24,7 +24,8 @@ func TestGoldenClones(t *testing.T) {
 	t.Parallel()
 	o := origin{Object: goldenID(), Offset: 70_000, Size: 1 << 30, CRC: 0xcafef00d}
 	clone := recordOf(originBytes)
-	clone.head.Sharing, clone.head.Origin = isClone, o
+	clone.head.Sharing = isClone
+	clone.head.Origin = o
 	tx := mapTx{}
 	clone.put(tx, cluster.ObjectID{1})
 	golden(t, "clone", tx[string(appendObjectKey(nil, cluster.ObjectID{1}))])
@@ -158,7 +159,9 @@ func TestDeleteCloneInDamagedTree(t *testing.T) {
 	fs := newFS(t)
 	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	data := content(1, 200_000)
-	from, deleted, kept := cluster.ObjectID{1}, cluster.ObjectID{50}, cluster.ObjectID{51}
+	from := cluster.ObjectID{1}
+	deleted := cluster.ObjectID{50}
+	kept := cluster.ObjectID{51}
 	add := func(id cluster.ObjectID, b []byte) {
 		if _, err := s.CreateObject(t.Context(), id, int64(len(b)), bytes.NewReader(b)); err != nil {
 			t.Fatal(err)

@@ -172,7 +172,8 @@ func crashOptions(fs fsbackend.FS, o *fake.Owner) Options {
 	opts := testOptions(fs, o)
 	opts.MemtableBytes = 64 << 10
 	opts.SmallBytes = 16 << 10
-	opts.SegmentBytes, opts.LogBytes = 256<<10, 1<<20
+	opts.SegmentBytes = 256 << 10
+	opts.LogBytes = 1 << 20
 	return opts
 }
 

@@ -65,7 +65,8 @@ func (s *Server) buildSmall(data []byte, created time.Time) (*recordBuilder, err
 // calls placed for each block, with a header that lacks only the id of the object.
 func (s *Server) buildWhole(data []byte, pending bool, created time.Time,
 	placed func(pools.Payload)) (*recordBuilder, error) {
-	size, done := int64(len(data)), int64(0)
+	size := int64(len(data))
+	done := int64(0)
 	var room [4]pools.Pool
 	split := pools.Split(room[:0], size)
 	rec := newRecordBuilder(size, pending, created, len(split))

@@ -100,7 +100,8 @@ type largeWriter struct {
 // write writes the body, and returns the headers of its blocks. Some writes may still run.
 func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Reader) ([]pools.BlockHeader, error) {
 	headers := make([]pools.BlockHeader, len(split))
-	size, done := w.rec.head.Size, int64(0)
+	size := w.rec.head.Size
+	done := int64(0)
 	for i, k := range split {
 		a, started, err := w.reserve(k)
 		if err != nil {
@@ -221,7 +222,8 @@ func (w *largeWriter) waitAll() (first error) {
 // flushIfDue counts n written bytes. It starts a sync in the background when there are enough of
 // them and the last flush has ended. In the last block it would only delay the last sync.
 func (w *largeWriter) flushIfDue(n int) {
-	w.dirty, w.left = w.dirty+int64(n), w.left-int64(n)
+	w.dirty += int64(n)
+	w.left -= int64(n)
 	w.s.space.arriving.Add(int64(n))
 	if w.dirty < flushBytes || w.left < pools.MaxBlockBytes || w.mountFlushes() {
 		return

@@ -33,7 +33,8 @@ func unevenMount(then func()) []faultfs.Rule {
 func TestOverlappingWritesFail(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "uploads 16 MiB for each fault")
-	seed, data := testseed.New(t), content(1, 16<<20)
+	seed := testseed.New(t)
+	data := content(1, 16<<20)
 	for cause, kind := range map[error]fault.Kind{syscall.ENOSPC: fault.NoSpace, syscall.EIO: fault.Unavailable} {
 		for n, fired := 0, true; fired; n++ {
 			fired = false
@@ -45,7 +46,8 @@ func TestOverlappingWritesFail(t *testing.T) {
 				fs.Add(faultfs.Rule{Ops: faultfs.OpWrite | faultfs.OpDatasync, Name: "pool-*", Skip: n, Count: 1,
 					Err: cause, Then: func() { fired = true }})
 				fs.Add(unevenMount(nil)...)
-				id, buffers := cluster.NewObjectID(), s.bufs.left.Load()
+				id := cluster.NewObjectID()
+				buffers := s.bufs.left.Load()
 				_, err := s.CreateObject(t.Context(), id, int64(len(data)), bytes.NewReader(data))
 				if left := s.bufs.left.Load(); left != buffers {
 					t.Errorf("%v at %d: %d writes still run", cause, n, buffers-left)
@@ -67,7 +69,8 @@ func TestOverlappingWritesFail(t *testing.T) {
 func TestOverlappingWritesPowerCut(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "recovers from each moment of an upload")
-	seed, data := testseed.New(t), content(1, 17<<20+5)
+	seed := testseed.New(t)
+	data := content(1, 17<<20+5)
 	synctest.Test(t, func(t *testing.T) {
 		disk := newFS(t)
 		fs := faultfs.New(disk, seed)

@@ -20,7 +20,8 @@ import (
 func TestMediumObjectsAreDurable(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		sizes := []int{64<<10 + 1, 100_000, 250_000, 256 << 10, 256 << 10, 700_001, 896 << 10}
-		ids, crashed := make([]cluster.ObjectID, len(sizes)), make([]*memfs.FS, len(sizes))
+		ids := make([]cluster.ObjectID, len(sizes))
+		crashed := make([]*memfs.FS, len(sizes))
 		var clients sync.WaitGroup
 		for i, size := range sizes {
 			clients.Go(func() {

@@ -151,7 +151,8 @@ func TestCloneOfStripes(t *testing.T) {
 func TestCrashInStripes(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		s.inject(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Delay: 3 * roundTrip})
-		data, id := content(1, 3<<20), cluster.NewObjectID()
+		data := content(1, 3<<20)
+		id := cluster.NewObjectID()
 		var upload sync.WaitGroup
 		upload.Go(func() {
 			if _, err := s.CreateObject(t.Context(), id, int64(len(data)), bytes.NewReader(data)); err != nil {
@@ -236,7 +237,8 @@ func TestStripesOnFullDisk(t *testing.T) {
 func TestStripesInContinuations(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int64{400 << 20, 490<<20 + 77, 504 << 20, 965 << 20, cluster.MaxStoredBytes} {
-		rec, tx := recordLike(head{Size: size, Striped: true}), mapTx{}
+		rec := recordLike(head{Size: size, Striped: true})
+		tx := mapTx{}
 		rec.put(tx, goldenID())
 		offset := int64(0)
 		for _, a := range rec.addrs {
@@ -259,7 +261,8 @@ func TestStripesInContinuations(t *testing.T) {
 
 func TestGoldenStripes(t *testing.T) {
 	t.Parallel()
-	rec, tx := recordLike(head{Size: 26<<20 + 129<<10, Striped: true, Early: true}), mapTx{}
+	rec := recordLike(head{Size: 26<<20 + 129<<10, Striped: true, Early: true})
+	tx := mapTx{}
 	rec.put(tx, goldenID())
 	goldenOf(t, "v2", "striped", tx[string(appendObjectKey(nil, goldenID()))])
 	if got, ok, err := loadRecord(tx, goldenID()); err != nil || !ok || got.head != rec.head {

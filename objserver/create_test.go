@@ -31,7 +31,8 @@ func TestAbandonedCreate(t *testing.T) {
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		id, data := cluster.NewObjectID(), content(1, 100)
+		id := cluster.NewObjectID()
+		data := content(1, 100)
 		if _, err := s.CreateObject(ctx, id, 100, bytes.NewReader(data)); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("the call ends with %v", err)
 		}

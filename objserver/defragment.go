@@ -134,7 +134,8 @@ func (s *Server) isStuck(id pools.RegionID) bool {
 func (s *Server) forgetStuck(now time.Time) (due bool) {
 	for id, r := range s.janitor.stuck {
 		if !r.due && now.After(r.until) {
-			due, r.due = true, true
+			due = true
+			r.due = true
 			s.janitor.stuck[id] = r
 		}
 		if now.After(r.until.Add(maxStuck)) {

@@ -74,7 +74,8 @@ func (s *Server) deleteSome(ctx context.Context, ids []cluster.ObjectID,
 		tx.Frees()
 		batch := newRegionBatch(s.pools, tx)
 		blocks := 0
-		gone, damaged = nil, nil
+		gone = nil
+		damaged = nil
 		for n = 0; n < len(ids) && blocks < deleteExtents; n++ {
 			if mayDelete != nil {
 				if ok, err := mayDelete(tx, ids[n]); err != nil {
@@ -137,7 +138,8 @@ func (s *Server) deleteOne(tx *store.Tx, batch *regionBatch,
 	if err != nil || !ok || o.head.Sharing == isDeleted {
 		return r, false, err
 	}
-	r.id, r.size = id, o.head.info().Size
+	r.id = id
+	r.size = o.head.info().Size
 	list, err := o.extents()
 	if err != nil {
 		return r, false, err

@@ -80,7 +80,8 @@ func (d *Decoder) Decode(key, value []byte) (r Record, err error) {
 			return r, err
 		}
 		rec, err := pools.DecodeRegionRecord(value)
-		r.Region, r.InUse = &id, rec
+		r.Region = &id
+		r.InUse = rec
 		r.Text = fmt.Sprintf("region %d of %v: %d blocks in use, %d objects, %d bytes",
 			id.Region, id.FileID, rec.Used(), rec.Objects, rec.LiveBytes)
 		return r, err
@@ -96,7 +97,8 @@ func (d *Decoder) Decode(key, value []byte) (r Record, err error) {
 		return r, err
 	case prefixPayload:
 		g, id, err := decodePayloadKey(key)
-		r.Object, r.Payload = id, true
+		r.Object = id
+		r.Payload = true
 		r.Text = fmt.Sprintf("pending payload of object %v for files of generation %d: %d bytes", id, g, len(value))
 		return r, err
 	case prefixLast:
@@ -179,7 +181,8 @@ func (d *Decoder) extents(b []byte) (blocks []Block, err error) {
 		if !e.isFreed() {
 			blocks = append(blocks, Block{e.Addr, d.next.Part, e.Offset, e.Length})
 		}
-		d.next.Part, d.next.Offset = d.next.Part+1, x.offset
+		d.next.Part++
+		d.next.Offset = x.offset
 	}
 }
 

@@ -17,7 +17,8 @@ type recorder struct{ keys, values [][]byte }
 func (k *recorder) Get([]byte) ([]byte, bool, error) { return nil, false, nil }
 func (k *recorder) Delete([]byte)                    {}
 func (k *recorder) Put(key, value []byte) {
-	k.keys, k.values = append(k.keys, key), append(k.values, value)
+	k.keys = append(k.keys, key)
+	k.values = append(k.values, value)
 }
 
 // TestDecoderFollowsContinuations decodes an object with 131 blocks, which needs three
@@ -80,7 +81,8 @@ func TestDecoderSurvivesAnything(t *testing.T) {
 	tags := []byte{prefixLast, prefixObject, prefixRegion, prefixPayload, prefixSearch, 'x'}
 	lengths := []int{0, 1, lastKeyBytes, objectKeyBytes, continuationKeyBytes, regionKeyBytes, payloadKeyBytes}
 	for range 20000 {
-		key, value := make([]byte, lengths[r.IntN(len(lengths))]), make([]byte, r.IntN(100))
+		key := make([]byte, lengths[r.IntN(len(lengths))])
+		value := make([]byte, r.IntN(100))
 		for i := range value {
 			value[i] = byte(r.IntN(3))
 		}

@@ -123,7 +123,8 @@ func TestDistantKeepsNothingWrong(t *testing.T) {
 func TestCacheYieldsToUploads(t *testing.T) {
 	t.Parallel()
 	const size = 4 * frameBytes
-	s, cache := newFarServer(size), NewReadCache(size)
+	s := newFarServer(size)
+	cache := NewReadCache(size)
 	d := NewDistant(s, cache)
 	for _, step := range []struct{ yield, kept int64 }{
 		{0, size}, {3 * frameBytes, frameBytes}, {3 * frameBytes, 0}, {-6 * frameBytes, size},

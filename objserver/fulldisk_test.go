@@ -14,7 +14,8 @@ import (
 // when the tree is lost. The old log must go once they have their blocks.
 func TestRebuildAfterTool(t *testing.T) {
 	t.Parallel()
-	fs, wanted := newFS(t), map[cluster.ObjectID]int64{}
+	fs := newFS(t)
+	wanted := map[cluster.ObjectID]int64{}
 	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 	data := content(1, 30_000)
 	for range 5 {

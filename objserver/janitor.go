@@ -60,7 +60,8 @@ type janitor struct {
 func (s *Server) janitorJob() worker.Job {
 	var requests int64 // until the end of the last round
 	round := func(ctx context.Context) (time.Duration, error) {
-		begin, before := time.Now(), requests
+		begin := time.Now()
+		before := requests
 		more, err := s.janitorRound(ctx, idleRounds)
 		requests = s.load()
 		switch {
@@ -122,7 +123,8 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	changes := freed + s.n.creates.Load()
 	j.quiet++
 	if s.forgetStuck(time.Now()) || changes != j.changes {
-		j.changes, j.quiet = changes, 0
+		j.changes = changes
+		j.quiet = 0
 	}
 	if holes, err := s.relieveFullDisk(ctx, freed, idle); holes > 0 || err != nil {
 		return holes > 0, err
@@ -212,7 +214,8 @@ func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (ho
 		}
 	}
 	holes, err = s.pools.PunchFree(ctx, roundHoles, s.opts.Owner.Check)
-	j.punchedAll, j.punchedAt = holes < roundHoles, freed
+	j.punchedAll = holes < roundHoles
+	j.punchedAt = freed
 	return holes, err
 }
 

@@ -62,14 +62,16 @@ func testIdleSpace(t *testing.T, kind holeKind, killed bool, percent int) {
 	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
 	fs := newFS(t)
 	s := open(t, spaceOptions(kind.mount(fs), 1))
-	left, live := map[cluster.ObjectID]int{}, 0
+	left := map[cluster.ObjectID]int{}
+	live := 0
 	var gone []cluster.ObjectID
 	for i := range 500 {
 		size := int(float64(16<<10)*math.Pow(15, rng.Float64())) &^ 4095
 		if id := create(t, s, content(size, size)); i*37%100 < percent {
 			gone = append(gone, id)
 		} else {
-			left[id], live = size, live+size
+			left[id] = size
+			live += size
 		}
 	}
 	if err := s.Checkpoint(t.Context()); err != nil {
@@ -86,7 +88,8 @@ func testIdleSpace(t *testing.T, kind holeKind, killed bool, percent int) {
 	defer s.Close(t.Context())
 	written := s.Stats().Pools.WrittenBytes
 	collect(t, s)
-	shown, stored := float64(poolBytes(t, kind.mount(fs)))/float64(live), float64(poolBytes(t, fs))/float64(live)
+	shown := float64(poolBytes(t, kind.mount(fs))) / float64(live)
+	stored := float64(poolBytes(t, fs)) / float64(live)
 	most := map[holeKind][2]float64{shownHoles: {1.1, 1.1}, hiddenHoles: {2.2, 1.1}, noHoles: {1.25, 1.25}}[kind]
 	if shown > most[0] || stored > most[1] {
 		t.Errorf("the files show %.2f and take %.2f of the live bytes, want at most %v", shown, stored, most)
@@ -169,7 +172,8 @@ func TestSlowHolesYield(t *testing.T) {
 		})
 		id := slices.Collect(maps.Keys(left))[0]
 		shareBeside := func(client func()) float64 {
-			begin, before := time.Now(), s.Stats().Pools.PunchedRegions
+			begin := time.Now()
+			before := s.Stats().Pools.PunchedRegions
 			for ; time.Since(begin) < 3*time.Second; time.Sleep(holeTime) {
 				client()
 			}
@@ -205,7 +209,8 @@ func TestShortLives(t *testing.T) {
 		var ids []cluster.ObjectID
 		for generation := uint64(1); generation <= 3*crowdedGenerations; generation++ {
 			opts := testOptions(fs, &fake.Owner{Gen: generation})
-			opts.Geometry, opts.JanitorEvery = nil, time.Hour
+			opts.Geometry = nil
+			opts.JanitorEvery = time.Hour
 			s := open(t, opts)
 			if files := s.pools.Files(); len(files) >= crowdedGenerations {
 				t.Errorf("generation %d begins with %v", generation, files)

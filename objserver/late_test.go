@@ -60,7 +60,8 @@ func (l *lateServer) Start(mount fsbackend.FS) (err error) {
 	if l.released {
 		own.Prior = l.generation
 	}
-	l.generation, l.released = own.Gen, false
+	l.generation = own.Gen
+	l.released = false
 	l.s, err = Open(l.t.Context(), crashOptions(mount, own))
 	return err
 }
@@ -104,7 +105,8 @@ func (l *lateServer) Work(int) error {
 
 func (l *lateServer) create(size int) (cluster.ObjectID, error) {
 	l.seeds++
-	id, p := cluster.NewObjectID(), past{seed: l.seeds, size: size, fate: creating}
+	id := cluster.NewObjectID()
+	p := past{seed: l.seeds, size: size, fate: creating}
 	l.h.set(id, p)
 	if _, err := l.s.CreateObject(l.t.Context(), id, int64(size), bytes.NewReader(p.bytes())); err != nil {
 		return id, err

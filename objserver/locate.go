@@ -50,7 +50,10 @@ func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length
 			return nil
 		}
 		// Only the server needs to know these, and a gateway of 0.3.0 does not know stripes.
-		loc.head.Sharing, loc.head.Striped, loc.head.Early, loc.head.Hollow = notShared, false, false, false
+		loc.head.Sharing = notShared
+		loc.head.Striped = false
+		loc.head.Early = false
+		loc.head.Hollow = false
 		return append(loc.head.append(nil), loc.extents.b...)
 	}
 	return s.lend(ctx, id, offset, length, record, func(release func()) { time.AfterFunc(pinFor+s.pinLonger, release) })

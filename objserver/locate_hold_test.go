@@ -18,7 +18,8 @@ func TestHold(t *testing.T) {
 		fs := newFS(t)
 		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		whole := content(1, 4<<20)
-		origin, data := create(t, s, whole), whole[777:]
+		origin := create(t, s, whole)
+		data := whole[777:]
 		id := clone(t, s, origin, 777, data)
 		read := func(beforeWrite func()) (fromServer int64) {
 			n, r := connect(t, s, fs)

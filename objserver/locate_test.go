@@ -48,7 +48,8 @@ func TestNeighbourConformance(t *testing.T) {
 	clustertest.RunObjectServer(t, func(t *testing.T) cluster.ObjectServer {
 		fs := newFS(t)
 		opts := testOptions(fs, &fake.Owner{Gen: 1})
-		opts.Geometry, opts.MemtableBytes = nil, 1<<20
+		opts.Geometry = nil
+		opts.MemtableBytes = 1 << 20
 		s := open(t, opts)
 		cleanup.Register(t, func() {
 			if err := s.Close(context.Background()); err != nil {
@@ -57,7 +58,9 @@ func TestNeighbourConformance(t *testing.T) {
 		})
 		n, _ := connect(t, s, fs)
 		// The contract must hold however slow the machine is. Other tests reach these limits.
-		s.pinLonger, n.within, n.reader.patience = time.Hour, time.Hour, time.Hour
+		s.pinLonger = time.Hour
+		n.within = time.Hour
+		n.reader.patience = time.Hour
 		return n
 	})
 }

@@ -100,7 +100,8 @@ func (s *Server) moveSome(ctx context.Context, ids []cluster.ObjectID, to reloca
 	for _, b := range blocks {
 		a, err := to.reserve(b.from().Addr.Pool)
 		if errors.Is(err, errNoRoom) {
-			b.skip, full = true, err
+			b.skip = true
+			full = err
 			continue
 		}
 		if err != nil {

@@ -141,7 +141,8 @@ func neededBlocks(t testing.TB, s *Server) map[cluster.ObjectID]map[int]neededBl
 		if needed[id] == nil {
 			needed[id] = make(map[int]neededBlock)
 		}
-		at, h := int64(0), heads[id]
+		at := int64(0)
+		h := heads[id]
 		for i, k := range h.split() {
 			next := min(at+k.BlockBytes(), heads[id].Size)
 			if from < next && at < to {
@@ -225,7 +226,9 @@ func TestConformance(t *testing.T) {
 			}
 			clustertest.RunObjectServer(t, func(t *testing.T) cluster.ObjectServer {
 				opts := testOptions(newFS(t), &fake.Owner{Gen: 1})
-				opts.SmallBytes, opts.Geometry, opts.MemtableBytes = tc.small, nil, 1<<20
+				opts.SmallBytes = tc.small
+				opts.Geometry = nil
+				opts.MemtableBytes = 1 << 20
 				return openChecked(t, opts)
 			})
 		})
@@ -579,4 +582,8 @@ func (w *patternChecker) Write(b []byte) (int, error) {
 }
 
 // noCheckpoints makes the log and the memtable so large that no checkpoint begins by itself.
-func noCheckpoints(o *Options) { o.MemtableBytes, o.LogBytes, o.SegmentBytes = 32<<20, 64<<20, 8<<20 }
+func noCheckpoints(o *Options) {
+	o.MemtableBytes = 32 << 20
+	o.LogBytes = 64 << 20
+	o.SegmentBytes = 8 << 20
+}

@@ -88,7 +88,8 @@ func (s *Server) freeOrphans(ctx context.Context, all bool) (r OrphanReport, err
 		return r, err
 	}
 	if now := time.Now(); all || names != last.names || now.Sub(last.full).Abs() >= fullSearchEvery {
-		all, last = true, searchState{full: now, names: names}
+		all = true
+		last = searchState{full: now, names: names}
 	}
 	for more := true; more; {
 		found, err := s.searchOrphans(ctx, last.through, all)
@@ -152,7 +153,8 @@ func (s *Server) searchOrphans(ctx context.Context, after cluster.ObjectID, all 
 	skipped := false // an object was too young
 	for {
 		from := after
-		ids, sizes := make([]cluster.ObjectID, 0, 1024), make(map[cluster.ObjectID]int64)
+		ids := make([]cluster.ObjectID, 0, 1024)
+		sizes := make(map[cluster.ObjectID]int64)
 		seen := 0
 		err := s.Objects(ctx, after, func(id cluster.ObjectID, size, createdMs int64) bool {
 			if !all && id.Made().UnixMilli() > before {
@@ -423,7 +425,8 @@ func (s *Server) orphanJob() worker.Job {
 		err := s.serveTrash(ctx)
 		if !time.Now().Before(due) {
 			next, searchErr := s.searchAndLog(ctx)
-			due, err = time.Now().Add(next), errors.Join(err, searchErr)
+			due = time.Now().Add(next)
+			err = errors.Join(err, searchErr)
 			failed.Store(&searchErr)
 		}
 		return time.Until(due), err

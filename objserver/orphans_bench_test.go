@@ -23,7 +23,8 @@ func BenchmarkOrphanSearch(b *testing.B) {
 		b.Run(fmt.Sprintf("objects=%d", n), func(b *testing.B) {
 			s, reads := searchSite(b, n)
 			var last cluster.OrphanCount
-			cpu, before := cpuTime(b), reads()
+			cpu := cpuTime(b)
+			before := reads()
 			for b.Loop() {
 				var err error
 				last, _, err = s.CountOrphans(b.Context())

@@ -60,7 +60,9 @@ type orphanSite struct {
 // orphanOptions returns options with which every object is old enough to be an orphan.
 func orphanOptions(fs *memfs.FS, generation uint64) Options {
 	o := testOptions(fs, &fake.Owner{Gen: generation})
-	o.OrphanAge, o.OrphanEvery, o.TrashFor = -time.Minute, -1, -1
+	o.OrphanAge = -time.Minute
+	o.OrphanEvery = -1
+	o.TrashFor = -1
 	return o
 }
 

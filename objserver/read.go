@@ -212,7 +212,10 @@ func (l *location) findInOrigin(g getter, id cluster.ObjectID, offset, length in
 func (l *location) findBlocks(
 	g getter, id cluster.ObjectID, h head, inline []byte, offset, length int64,
 ) (err error) {
-	l.id, l.offset, l.head, l.extents = id, offset, h, extentIterator{size: h.Size, b: inline}
+	l.id = id
+	l.offset = offset
+	l.head = h
+	l.extents = extentIterator{size: h.Size, b: inline}
 	if n := h.continuations(); n > 0 {
 		var first int
 		first, l.extents.offset = h.continuationOf(offset)
@@ -380,15 +383,18 @@ func (r *rangeReader) next(limit int64) (p piece, err error) {
 	if err := r.findExtent(); err != nil {
 		return p, err
 	}
-	begin, stop := r.at-r.current.Offset, min(r.end-r.current.Offset, r.current.Length)
-	p.addr, p.off = r.current.Addr, begin&^(pools.ChunkBytes-1)
+	begin := r.at - r.current.Offset
+	stop := min(r.end-r.current.Offset, r.current.Length)
+	p.addr = r.current.Addr
+	p.off = begin &^ (pools.ChunkBytes - 1)
 	frame := begin &^ (frameBytes - 1)
 	frameEnd := min(frame+frameBytes, r.current.Length)
 	stop = min(stop, frameEnd)
 	whole := min((stop+pools.ChunkBytes-1)&^(pools.ChunkBytes-1), frameEnd)
 	p.length = int(min(whole-p.off, limit))
 	p.crcs = r.current.CRCs[p.off/pools.ChunkBytes*4:]
-	p.skip, p.take = int(begin-p.off), int(min(stop, p.off+int64(p.length))-begin)
+	p.skip = int(begin - p.off)
+	p.take = int(min(stop, p.off+int64(p.length)) - begin)
 	r.at += int64(p.take)
 	return p, nil
 }

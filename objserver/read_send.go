@@ -118,7 +118,8 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	} else if f.buf = r.bufs.trySpare(); f.buf == nil {
 		return f, false, nil
 	}
-	b, elsewhere := *f.buf, overlap || ahead || r.patience > 0
+	b := *f.buf
+	elsewhere := overlap || ahead || r.patience > 0
 	cache := pools.Cached
 	if skip, length := r.restOfFrame(); len(b) == frameBytes && min(length, r.end-r.at) >= minFrameBytes {
 		key := r.frameKey(r.at - skip)
@@ -132,7 +133,9 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		}
 	}
 	if f.frame != nil {
-		f.frame.memory, f.buf, f.fills = r.bufs.detach(f.buf), nil, true
+		f.frame.memory = r.bufs.detach(f.buf)
+		f.buf = nil
+		f.fills = true
 	} else if cache == pools.Cached && !elsewhere {
 		b = b[:min(len(b), pieceBytes)]
 	}
@@ -142,7 +145,9 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		r.release(&f)
 		return f, false, err
 	}
-	f.skip, f.take, p.cache = p.skip, p.take, cache
+	f.skip = p.skip
+	f.take = p.take
+	p.cache = cache
 	p.turn = r.joinSpan(at - int64(p.skip))
 	if p.turn != nil {
 		f.span = p.turn.span

@@ -144,7 +144,8 @@ func (s *spanRead) readAt(shared fsbackend.File, b []byte, off int64) (n int, er
 		}
 		var got int
 		got, err = s.file.ReadAt(b[n:min(int64(len(b)), s.runEnd-off)], at)
-		n, s.next = n+got, at+int64(got)
+		n += got
+		s.next = at + int64(got)
 	}
 	return n, err
 }
@@ -154,7 +155,8 @@ func (s *spanRead) readAt(shared fsbackend.File, b []byte, off int64) (n int, er
 func (s *span) beginRun(at, left int64) {
 	length, back := int64(cephRequest), int64(2) // a request that follows no other reads nothing ahead
 	if left >= 2*cephRequest {
-		length, back = 1<<(bits.Len64(uint64(left))-2), 1
+		length = 1 << (bits.Len64(uint64(left)) - 2)
+		back = 1
 	}
 	if at == s.next {
 		_, _ = s.file.ReadAt(make([]byte, 1), at-back) // the next read reports an error

@@ -53,7 +53,9 @@ func (c *likeCeph) wrap(f fsbackend.File, err error) (fsbackend.File, error) {
 func (c *likeCeph) reset() (open int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.cached, c.ops, c.bytes = map[cephPage]bool{}, 0, 0
+	c.cached = map[cephPage]bool{}
+	c.ops = 0
+	c.bytes = 0
 	return c.open
 }
 
@@ -70,7 +72,8 @@ func (f *cephFile) ReadAt(p []byte, off int64) (int, error) {
 		f.next = min(end, at+cephRequest)
 		f.fetch(at, f.next)
 		if !follows {
-			f.ahead, f.window = 0, 0
+			f.ahead = 0
+			f.window = 0
 		} else if f.next >= f.ahead-f.window/2 {
 			f.window = min(max(2*f.window, cephRequest), 16<<20)
 			f.ahead = max(f.ahead, f.next) + f.window

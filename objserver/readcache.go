@@ -141,7 +141,8 @@ func (c *ReadCache) seenBefore(key frameKey) bool {
 		c.seen = make([][4]uint32, seenSets)
 	}
 	h := maphash.Comparable(c.seed, key)
-	last, mark := c.seen[h%uint64(len(c.seen))][:], uint32(h>>32)
+	last := c.seen[h%uint64(len(c.seen))][:]
+	mark := uint32(h >> 32)
 	if slices.Contains(last, mark) {
 		return true
 	}
@@ -158,7 +159,9 @@ func (c *ReadCache) keep(f *frame, data verified.Bytes) {
 	if c.frames[f.key] != nil {
 		return // another reader was faster
 	}
-	f.data, f.kept, f.read = data, true, time.Now()
+	f.data = data
+	f.kept = true
+	f.read = time.Now()
 	c.frames[f.key] = c.order.PushFront(f)
 	if !c.forgets {
 		c.forgets = true

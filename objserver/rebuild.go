@@ -271,7 +271,8 @@ func (r *rebuild) assembleObjects(ctx context.Context) error {
 			at++
 		}
 		if o, ok := r.findOrigin(r.opts.Wanted[id], r.candidates[from:at]); ok {
-			r.clones[id], r.missing[id] = o, fault.New(fault.Corrupt, "it is a clone of object %v", o.Object)
+			r.clones[id] = o
+			r.missing[id] = fault.New(fault.Corrupt, "it is a clone of object %v", o.Object)
 			continue
 		}
 		rec, err := r.assemble(id, r.opts.Wanted[id], r.candidates[from:at], false)
@@ -340,7 +341,8 @@ type wantedBlock struct {
 // wantedBlocks yields the blocks of an object in order. found is in the order of the parts.
 func wantedBlocks(h head, found []candidate) iter.Seq[wantedBlock] {
 	return func(yield func(wantedBlock) bool) {
-		offset, found := int64(0), found
+		offset := int64(0)
+		found := found
 		for part, k := range h.split() {
 			b := wantedBlock{pool: k, offset: offset, length: min(h.Size-offset, k.BlockBytes())}
 			for ; len(found) > 0 && int(found[0].header.Part) <= part; found = found[1:] {
@@ -424,7 +426,9 @@ func (r *rebuild) chooseBlock(rec *recordBuilder, candidates []candidate) (err e
 		case readErr == nil && chosen != nil:
 			return fault.Wrap(fault.Corrupt, errConflict, "blocks %v and %v", chosen.addr, c.addr)
 		case readErr == nil:
-			chosen, sums, whole = &c, b, crc
+			chosen = &c
+			sums = b
+			whole = crc
 		case fault.KindOf(readErr) == fault.Corrupt,
 			r.opts.SkipUnreadable && fault.KindOf(readErr) == fault.Unavailable:
 			err = cmp.Or(err, readErr)
@@ -476,7 +480,8 @@ func (r *rebuild) addObject(ctx context.Context, id cluster.ObjectID, rec *recor
 // writeRecords writes the batch.
 func (r *rebuild) writeRecords(ctx context.Context) error {
 	batch := r.batch
-	r.batch, r.batchBytes = nil, 0
+	r.batch = nil
+	r.batchBytes = 0
 	if len(batch) == 0 {
 		return nil
 	}

@@ -124,7 +124,8 @@ func (r *rebuild) restoreOrigins(ctx context.Context) (deleted []cluster.ObjectI
 		return nil, err
 	}
 	report := r.report
-	r.ids, r.candidates = slices.SortedFunc(maps.Keys(origins), compareIDs), nil
+	r.ids = slices.SortedFunc(maps.Keys(origins), compareIDs)
+	r.candidates = nil
 	if err := r.readHeaders(ctx); err != nil {
 		return nil, err
 	}

@@ -233,7 +233,8 @@ func TestRebuildCrash(t *testing.T) {
 	}
 	var mu sync.Mutex
 	var crashes []crash
-	points, stride := 0, 5
+	points := 0
+	stride := 5
 	if os.Getenv("OSTOR_CRASH") == "long" {
 		stride = 1
 	}
@@ -313,7 +314,8 @@ func TestRebuildDamage(t *testing.T) {
 	for range 20 {
 		add(2000) // these stay in the log, because they are smaller than a memtable
 	}
-	header, payload := blocksOf(t, s, ids[3])[1], blocksOf(t, s, ids[7])[0]
+	header := blocksOf(t, s, ids[3])[1]
+	payload := blocksOf(t, s, ids[7])[0]
 	crashed := fs.CrashClone(memfs.Nothing)
 	_ = s.Close(t.Context())
 	geo := tiny(0)
@@ -429,7 +431,8 @@ func TestRebuildAgain(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
 	s := open(t, crashOptions(fs, &fake.Owner{Gen: 1}))
-	unreadable, other := create(t, s, content(1, 40_000)), create(t, s, content(2, 40_000))
+	unreadable := create(t, s, content(1, 40_000))
+	other := create(t, s, content(2, 40_000))
 	wanted := map[cluster.ObjectID]int64{unreadable: 40_000, other: 40_000}
 	if err := s.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)

@@ -99,7 +99,8 @@ func (h *head) continuationOf(offset int64) (n int, begin int64) {
 	at := int64(0)
 	for i, k := range h.split() {
 		if i%continuationExtents == 0 {
-			n, begin = i/continuationExtents, at
+			n = i / continuationExtents
+			begin = at
 		}
 		at += k.BlockBytes()
 		if at > offset {
@@ -118,7 +119,8 @@ func (h head) continuations() int {
 }
 
 func (h head) append(b []byte) []byte {
-	version, flags := byte(recordVersion), byte(0)
+	version := byte(recordVersion)
+	flags := byte(0)
 	if h.Striped {
 		version = stripedVersion
 	}
@@ -156,9 +158,11 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 	le := binary.LittleEndian
 	hollow := b[headOffVersion] == hollowVersion
 	striped := b[headOffVersion] == stripedVersion || hollow && b[headOffFlags]&flagStriped != 0
-	knownFlags, most := byte(flagSmall), int(maxExtents)
+	knownFlags := byte(flagSmall)
+	most := int(maxExtents)
 	if striped {
-		knownFlags, most = flagEarly, most+pools.MaxStripes
+		knownFlags = flagEarly
+		most += pools.MaxStripes
 	}
 	if hollow {
 		knownFlags |= flagStriped
@@ -227,7 +231,8 @@ func decodeExtent(b []byte, left int64) (e extent, rest []byte, err error) {
 		FileID: pools.FileID{Generation: le.Uint64(b), Pool: pools.Pool(b[16]), Number: le.Uint32(b[8:])},
 		Block:  le.Uint32(b[12:]),
 	}
-	e.Length, e.Hollow = min(left, e.Addr.Pool.BlockBytes()), b[extentOffHollow] == 1
+	e.Length = min(left, e.Addr.Pool.BlockBytes())
+	e.Hollow = b[extentOffHollow] == 1
 	n := 4 * pools.Chunks(e.Length)
 	if n == 0 || len(b) < extentBytes+n {
 		return e, nil, fault.New(fault.Corrupt, "extent has %d bytes of checksums instead of %d", len(b)-extentBytes, n)
@@ -381,7 +386,8 @@ func (rec *recordBuilder) addBlock(a pools.Addr) {
 func (rec *recordBuilder) addExtent(e extent) {
 	rec.addBlock(e.Addr)
 	if e.Hollow {
-		rec.extents[len(rec.extents)-extentBytes+extentOffHollow], rec.head.Hollow = 1, true
+		rec.extents[len(rec.extents)-extentBytes+extentOffHollow] = 1
+		rec.head.Hollow = true
 	}
 	rec.extents = append(rec.extents, e.CRCs...)
 }

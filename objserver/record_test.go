@@ -36,7 +36,9 @@ func recordOf(size int64) *recordBuilder { return recordLike(head{Size: size}) }
 func recordLike(h head) *recordBuilder {
 	size, split := h.Size, h.split()
 	d := newRecordBuilder(size, size <= MaxSmallBytes, time.UnixMilli(1_700_000_000_123), len(split))
-	d.head.CRC, d.head.Striped, d.head.Early = 0xcafef00d, h.Striped, h.Early
+	d.head.CRC = 0xcafef00d
+	d.head.Striped = h.Striped
+	d.head.Early = h.Early
 	left := size
 	for i, k := range split {
 		d.addBlock(pools.Addr{FileID: pools.FileID{Generation: 42, Pool: k, Number: uint32(i/100 + 1)},

@@ -82,12 +82,14 @@ func recoveryTime(t *testing.T, memtable int64) {
 		t.Fatal("the child did not fill the server")
 	}
 	opts := recoveryOptions(t, dir, 2, memtable)
-	begin, cpu := time.Now(), cpuTime(t)
+	begin := time.Now()
+	cpu := cpuTime(t)
 	s := open(t, opts)
 	if _, err := s.StatObject(t.Context(), last); err != nil {
 		t.Fatal(err)
 	}
-	took, used := time.Since(begin), cpuTime(t)-cpu
+	took := time.Since(begin)
+	used := cpuTime(t) - cpu
 	st := s.Stats()
 	t.Logf("%d objects, %d MiB of log to recover: first reply after %v, with %v of processor time", st.Objects,
 		st.Store.LogBytes>>20, took.Round(time.Millisecond), used.Round(time.Millisecond))

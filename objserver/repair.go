@@ -143,7 +143,9 @@ type repairRun struct {
 // batch repairs the first n objects, with one sync for each file and one transaction.
 func (r *repairRun) batch(ctx context.Context, ids []cluster.ObjectID) (repairs []*Repair, n int, err error) {
 	s := r.s
-	r.out, r.reserved, r.moved = s.pools.NewWriter(), nil, nil
+	r.out = s.pools.NewWriter()
+	r.reserved = nil
+	r.moved = nil
 	var begun []*Repair // of r.moved
 	for start := time.Now(); n < min(len(ids), moveObjects) && time.Since(start) < repairTime; n++ {
 		pin := s.pins.acquire(ids[n])
@@ -159,7 +161,8 @@ func (r *repairRun) batch(ctx context.Context, ids []cluster.ObjectID) (repairs 
 		}
 		repairs = append(repairs, repair)
 		if o.moves() {
-			r.moved, begun = append(r.moved, o), append(begun, repair)
+			r.moved = append(r.moved, o)
+			begun = append(begun, repair)
 		}
 	}
 	r.nameBuckets(ctx, repairs)
@@ -224,7 +227,8 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 			continue
 		}
 		var data *verified.Patch
-		damage, failure := doomed, error(nil)
+		damage := doomed
+		failure := error(nil)
 		if o.pending != nil {
 			data = verified.PatchOf(pending.Range(int(e.Offset), int(e.Length)))
 		} else {
@@ -260,7 +264,8 @@ func (r *Repair) add(file string, damage, failure error) {
 		r.Files = append(r.Files, file)
 	}
 	if r.Err == nil || failure != nil && r.Failure == nil {
-		r.Damage, r.Failure = newDamage(r.Object, damage), failure
+		r.Damage = newDamage(r.Object, damage)
+		r.Failure = failure
 		r.File = file
 	}
 }
@@ -268,7 +273,8 @@ func (r *Repair) add(file string, damage, failure error) {
 // examine returns the right payload of a block, and why the block must move.
 func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (
 	data *verified.Patch, damage, failure error) {
-	s, e := r.s, b.from()
+	s := r.s
+	e := b.from()
 	if err := r.pacer.throttle(ctx, int(e.Length)); err != nil {
 		return nil, nil, err
 	}
@@ -297,13 +303,15 @@ func (r *repairRun) write(b movedBlock, payload *verified.Patch) error {
 		if b.head.Sharing != isDeleted {
 			return fault.New(fault.Internal, "objserver: a repair would change the checksums of object %v", b.id)
 		}
-		e.CRCs, e.Hollow = sums, true
+		e.CRCs = sums
+		e.Hollow = true
 	}
 	a, err := r.s.pools.Reserve(e.Addr.Pool)
 	if err != nil {
 		return err
 	}
-	r.reserved, b.to[b.i] = append(r.reserved, a), a
+	r.reserved = append(r.reserved, a)
+	b.to[b.i] = a
 	if err := r.out.WriteBlock(a, 0, data); err != nil {
 		return err
 	}

@@ -109,7 +109,8 @@ type chunk struct {
 
 // partOf returns the range of the chunk that a share has. n is not positive if it has none.
 func (k *chunk) partOf(s *share) (from, n int) {
-	begin, end := max(k.offset, s.offset), min(k.offset+int64(len(k.guess)), s.offset+s.Size)
+	begin := max(k.offset, s.offset)
+	end := min(k.offset+int64(len(k.guess)), s.offset+s.Size)
 	return int(begin - k.offset), int(end - begin)
 }
 
@@ -239,7 +240,8 @@ func (c *copies) loadShares() (shares []*share, err error) {
 	add := func(id cluster.ObjectID, info cluster.ObjectInfo, offset int64, deleted bool) {
 		if !added[id] {
 			sought := cluster.Sought{ID: id, ObjectInfo: info, Written: c.record.id.Made(), Since: c.since}
-			shares, added[id] = append(shares, &share{Sought: sought, offset: offset, deleted: deleted}), true
+			shares = append(shares, &share{Sought: sought, offset: offset, deleted: deleted})
+			added[id] = true
 		}
 	}
 	add(c.record.id, c.record.head.info(), 0, c.record.head.Sharing == isDeleted)
@@ -278,7 +280,8 @@ func (c *copies) describe(ctx context.Context, r *Repair) (err error) {
 	if err := c.list(ctx); err != nil {
 		return err
 	}
-	r.Names, r.Bytes = c.names(), c.bytes
+	r.Names = c.names()
+	r.Bytes = c.bytes
 	r.unnamed = len(r.Names) == 0 && len(r.Readable) > 0 && c.complete && c.namesErr == nil && c.s.opts.Names != nil
 	for _, n := range r.Names {
 		r.Holders = append(r.Holders, n.LinkHolder)

@@ -231,7 +231,8 @@ func TestRetries(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			inClinic(t, func(c *clinic) {
-				lost, id := create(c.T, c.s, content(1, 300_000)), c.put(content(2, 9000))
+				lost := create(c.T, c.s, content(1, 300_000))
+				id := c.put(content(2, 9000))
 				c.flip(lost, 5)
 				c.fails(lost, 9, fault.Corrupt)
 				time.Sleep(time.Hour + 30*time.Second)

@@ -146,7 +146,8 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 			r.ask(id, true)
 		}
 	}
-	again, begun := r.retry.rings(), time.Now()
+	again := r.retry.rings()
+	begun := time.Now()
 	if ids, _ := r.hopeful(); again {
 		for _, id := range ids {
 			r.ask(id, true)

@@ -56,8 +56,12 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.LinkHolder) cluster.
 	isIn := func(e *cluster.Entry, parts []cluster.Part) bool {
 		for l, content := range cluster.Contents(e, parts) {
 			if l.Object == h.Object {
-				name.Version, name.Null, name.ETag = e.Version, e.Null, e.ETag
-				name.Content, name.Modified, name.Encrypted = content, e.Modified, e.Encrypted
+				name.Version = e.Version
+				name.Null = e.Null
+				name.ETag = e.ETag
+				name.Content = content
+				name.Modified = e.Modified
+				name.Encrypted = e.Encrypted
 				return true
 			}
 		}

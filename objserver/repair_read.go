@@ -96,7 +96,9 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 			return err
 		}
 		done := u.sent + int64(data.Len())
-		offset, length, err = offset+done, length-done, nil
+		offset += done
+		length -= done
+		err = nil
 		if length > 0 {
 			err = r.s.readStored(ctx, id, offset, length, w)
 		}
@@ -214,7 +216,9 @@ func (r *repairer) finish(p *patch) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p.data, p.err, p.until = data, err, time.Now()
+	p.data = data
+	p.err = err
+	p.until = time.Now()
 	switch {
 	case err == nil:
 		p.until = p.until.Add(keepPatch)

@@ -57,7 +57,8 @@ func (c *clinic) start(inherit uint64) {
 	c.gen++
 	c.disk = faultfs.New(c.fs, 1)
 	opts := testOptions(c.disk, &fake.Owner{Gen: c.gen, Prior: inherit})
-	opts.Repairs, opts.OrphanEvery = &RepairOptions{Backups: c, Log: c}, -1
+	opts.Repairs = &RepairOptions{Backups: c, Log: c}
+	opts.OrphanEvery = -1
 	opts.Names = func() ([]cluster.NameServer, error) { return []cluster.NameServer{c}, nil }
 	c.s = open(c.T, opts)
 }
@@ -208,7 +209,8 @@ func TestWrongBackupRepairsNothing(t *testing.T) {
 	inClinic(t, func(c *clinic) {
 		id := c.put(content(1, 300_000))
 		c.saved.Store(id, content(2, 300_000))
-		file, before := c.flip(id, 100_000), c.firstBlock(id)
+		file := c.flip(id, 100_000)
+		before := c.firstBlock(id)
 		c.fails(id, 300_000, fault.Corrupt)
 		time.Sleep(time.Hour)
 		r := c.lastOutcome()
@@ -448,7 +450,8 @@ func TestPowerCutDuringARepair(t *testing.T) {
 		}
 		for _, fs := range cuts {
 			must.Succeed(c, c.s.Close(c.Context()))
-			c.fs, c.gen = fs, 1
+			c.fs = fs
+			c.gen = 1
 			c.start(0)
 			wantBytes(c.T, c.s, id, data)
 			time.Sleep(time.Minute)

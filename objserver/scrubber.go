@@ -108,7 +108,9 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 		for _, id := range ids {
 			var err error
 			if len(small) > 0 && id == small[0] {
-				err, small, errs = errs[0], small[1:], errs[1:]
+				err = errs[0]
+				small = small[1:]
+				errs = errs[1:]
 			} else {
 				err = p.scrubObject(ctx, id)
 			}
@@ -139,7 +141,8 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 func newDamage(id cluster.ObjectID, err error) Damage {
 	d := Damage{Object: id, Err: err}
 	if c, ok := errors.AsType[*fault.Corruption](err); ok {
-		d.File, d.Offset = c.File, c.Offset
+		d.File = c.File
+		d.Offset = c.Offset
 	}
 	return d
 }
@@ -185,7 +188,8 @@ func (s *Server) linkHolders(ctx context.Context, ids []cluster.ObjectID) (found
 	names, err := s.opts.Names()
 	for _, ns := range names {
 		f, e := ns.FindLinks(ctx, s.opts.ID, ids)
-		found, err = append(found, f...), errors.Join(err, e)
+		found = append(found, f...)
+		err = errors.Join(err, e)
 	}
 	return found, err
 }
@@ -272,7 +276,8 @@ func (p *scrubber) scrubTogether(ctx context.Context, blocks []scrubbedBlock, er
 			continue
 		}
 		stored = append(stored, pools.Stored{Addr: b.Addr, Object: b.record.id, Length: b.Length, CRCs: b.CRCs})
-		addrs, which = append(addrs, b.Addr), append(which, b)
+		addrs = append(addrs, b.Addr)
+		which = append(which, b)
 	}
 	want := make([]pools.Header, len(which))
 	err := s.pools.ReadBlocks(stored, *buf, before, func(run []pools.Loaded) error {

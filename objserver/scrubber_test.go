@@ -126,7 +126,8 @@ func TestScrubInBackground(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		opts := testOptions(newFS(t), &fake.Owner{Gen: 1})
-		opts.ScrubEvery, opts.ScrubRate = time.Hour, 1<<20
+		opts.ScrubEvery = time.Hour
+		opts.ScrubRate = 1 << 20
 		s := open(t, opts)
 		create(t, s, content(1, 10<<20))
 		begun := time.Now()

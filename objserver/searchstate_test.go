@@ -62,10 +62,12 @@ func TestRegularSearch(t *testing.T) {
 	search := func(s *Server, examined int64, listed, asked int, trashed int64) {
 		t.Helper()
 		for _, c := range names {
-			c.listed, c.asked = 0, 0
+			c.listed = 0
+			c.asked = 0
 		}
 		r, err := s.freeOrphans(t.Context(), false)
-		l, a := names[0].listed+names[1].listed, names[0].asked+names[1].asked
+		l := names[0].listed + names[1].listed
+		a := names[0].asked + names[1].asked
 		if err != nil || r.Examined != examined || r.Trashed != trashed || l != listed || a != asked {
 			t.Errorf("%+v, %d listed, asked about %d, %v; want %d, %d, %d", r, l, a, err, examined, listed, asked)
 		}
@@ -80,7 +82,8 @@ func TestRegularSearch(t *testing.T) {
 
 	upload(200, 5)
 	opts := orphanOptions(st.fs.CrashClone(memfs.Nothing), 2)
-	opts.Names, opts.TrashFor = st.s.opts.Names, time.Hour
+	opts.Names = st.s.opts.Names
+	opts.TrashFor = time.Hour
 	s := openChecked(t, opts)
 	search(s, 5, 5, 0, 0)
 	last, err := s.loadSearchState()

@@ -291,7 +291,8 @@ func (s *Server) openPools(ctx context.Context) error {
 		return err
 	}
 	p, err := pools.Open(ctx, opts, records)
-	s.pools, s.blocks = p, p
+	s.pools = p
+	s.blocks = p
 	return errors.Join(recordErr, err)
 }
 

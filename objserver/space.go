@@ -59,7 +59,10 @@ func (s *Server) ObjectSpace(ctx context.Context, garbage []cluster.ObjectID) (c
 		return cluster.ObjectSpace{}, err
 	}
 	r := s.blockSpace(files.Sparse)
-	r.Files, r.Shared, r.Garbage, r.MoreGarbage = files.Files, shared, deleted, more
+	r.Files = files.Files
+	r.Shared = shared
+	r.Garbage = deleted
+	r.MoreGarbage = more
 	// The end of a block may never have been written.
 	r.Spare = max(0, min(r.Spare, r.Files.Bytes-r.Live-r.Arriving-r.Holes))
 	pinned := s.pools.Stats().PinnedBytes // du does not show them, but df does

@@ -108,8 +108,10 @@ func (f *countedFile) PunchHole(off, length int64) error {
 // spaceOptions returns options for pool files as users have them, without checkpoints of their own.
 func spaceOptions(fs fsbackend.FS, generation uint64) Options {
 	opts := testOptions(fs, &fake.Owner{Gen: generation})
-	opts.Geometry, opts.MemtableBytes = nil, 32<<20
-	opts.SegmentBytes, opts.LogBytes = 16<<20, 128<<20
+	opts.Geometry = nil
+	opts.MemtableBytes = 32 << 20
+	opts.SegmentBytes = 16 << 20
+	opts.LogBytes = 128 << 20
 	return opts
 }
 
@@ -227,7 +229,8 @@ func TestSpaceAfterKill(t *testing.T) {
 		for id, n := range left {
 			wantBytes(t, s, id, content(n, tc.size))
 		}
-		freed, got := int64(tc.n-len(left))*int64(tc.size), before-poolBytes(t, fs)
+		freed := int64(tc.n-len(left)) * int64(tc.size)
+		got := before - poolBytes(t, fs)
 		t.Logf("objects of %d bytes: %d bytes were deleted, %d came back, %d objects moved", tc.size, freed, got,
 			s.Stats().Moved)
 		if got < freed*8/10 || !tc.copies && s.Stats().Moved > 0 {

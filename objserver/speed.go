@@ -133,7 +133,8 @@ func (m *mountSpeed) end(bytes int) {
 	defer m.mu.Unlock()
 	now := time.Now()
 	m.running--
-	m.busy, m.since = m.busy+now.Sub(m.since), now
+	m.busy += now.Sub(m.since)
+	m.since = now
 	m.bytes += bytes
 	if m.busy < sampleTime {
 		return
@@ -141,7 +142,8 @@ func (m *mountSpeed) end(bytes int) {
 	if float64(m.bytes) < fastDisk*m.busy.Seconds() {
 		m.slow.set()
 	}
-	m.busy, m.bytes = 0, 0
+	m.busy = 0
+	m.bytes = 0
 }
 
 // verdict is a finding against stripes or direct reads. While it holds they are not used, so

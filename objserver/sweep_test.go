@@ -25,7 +25,8 @@ func TestDeleteDuringSweep(t *testing.T) {
 		ids = append(ids, create(t, s, content(i, 4096)))
 	}
 	// Only the sweep writes 16 blocks at once to the pool of 4 KiB blocks.
-	entered, leave := make(chan struct{}), make(chan struct{})
+	entered := make(chan struct{})
+	leave := make(chan struct{})
 	fs.onWrite.Store(func(name string, n int) {
 		if bytes.Contains([]byte(name), []byte("pool-00.")) && n > headersOf16 {
 			fs.onWrite.Store(func(string, int) {})

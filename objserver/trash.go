@@ -125,7 +125,9 @@ func (s *Server) putInTrash(ctx context.Context, list []cluster.TrashedObject) (
 		err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
 			s.trashed.Add(-added) // of an earlier run
 			s.trashedBytes.Add(-addedBytes)
-			added, addedBytes, done = 0, 0, 0
+			added = 0
+			addedBytes = 0
+			done = 0
 			tx.Frees() // these objects will be deleted later
 			for _, t := range chunk {
 				if _, _, ok, err := loadExisting(tx, t.Object); err != nil || !ok {
@@ -166,7 +168,8 @@ func (s *Server) removeFromTrash(ctx context.Context, list []cluster.TrashedObje
 	for chunk := range slices.Chunk(list, trashChunk) {
 		var removed, removedBytes int64
 		err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
-			removed, removedBytes = 0, 0
+			removed = 0
+			removedBytes = 0
 			for _, t := range chunk {
 				ok, err := isDeletable(tx, t.Object)
 				if err != nil {
@@ -224,7 +227,8 @@ func (s *Server) ListTrash(_ context.Context, after cluster.ObjectID, limit int)
 // RestoreTrash implements cluster.Trash.
 func (s *Server) RestoreTrash(ctx context.Context, ids []cluster.ObjectID) (int64, error) {
 	return s.updateTrash(ctx, ids, func(t *cluster.TrashedObject) bool {
-		t.State, t.Since = cluster.TrashKept, time.Now()
+		t.State = cluster.TrashKept
+		t.Since = time.Now()
 		return true
 	})
 }
@@ -235,7 +239,8 @@ func (s *Server) EmptyTrash(ctx context.Context, ids []cluster.ObjectID) (int64,
 		if t.State == cluster.TrashKept && len(ids) == 0 {
 			return false
 		}
-		t.State, t.Since = cluster.TrashBelieved, time.Time{}
+		t.State = cluster.TrashBelieved
+		t.Since = time.Time{}
 		return true
 	})
 	if n > 0 {

@@ -143,7 +143,8 @@ func TestTrash(t *testing.T) {
 		t.Errorf("counted %+v, %d, %v", c, fresh, err)
 	}
 	opts := orphanOptions(st.fs.CrashClone(memfs.Nothing), 2)
-	opts.Names, opts.TrashFor = st.s.opts.Names, time.Hour
+	opts.Names = st.s.opts.Names
+	opts.TrashFor = time.Hour
 	after := &orphanSite{t: t, fs: opts.FS.(*memfs.FS), s: openChecked(t, opts), names: st.names}
 	if r := after.free(); r != (OrphanReport{Examined: 31}) || after.s.Stats().TrashedObjects != 1 ||
 		after.s.Stats().TrashedBytes != 5000 {
@@ -296,7 +297,8 @@ func TestTrashMakesRoom(t *testing.T) {
 	opts := orphanOptions(fs, 1)
 	var names []cluster.NameServer
 	opts.Names = func() ([]cluster.NameServer, error) { return names, nil }
-	opts.OrphanEvery, opts.TrashFor = time.Hour, time.Hour
+	opts.OrphanEvery = time.Hour
+	opts.TrashFor = time.Hour
 	s := openChecked(t, opts)
 	ns := openNames(t, memfs.New(), 1, onlyServer{s})
 	if err := ns.ConfirmNames(t.Context()); err != nil {

@@ -33,7 +33,9 @@ func (s impatient) ReadObject(ctx context.Context, id cluster.ObjectID, offset, 
 // reader gets the rest all the same.
 func TestReaderOutlastsTheServer(t *testing.T) {
 	t.Parallel()
-	srv, oid, content := newServer(t), cluster.NewObjectID(), make([]byte, 4<<20)
+	srv := newServer(t)
+	oid := cluster.NewObjectID()
+	content := make([]byte, 4<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 	if _, err := srv.CreateObject(t.Context(), oid, int64(len(content)), bytes.NewReader(content)); err != nil {
 		t.Fatal(err)
