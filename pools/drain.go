@@ -39,9 +39,11 @@ func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first
 		per, busy := f.geo.BlocksPerRegion, f.geo.Blocks()-f.free
 		may := func(region uint32) bool { return f.isQuiet(region) && !skip(RegionID{f.id, region}) }
 		for r := uint32(0); r*per < f.reached && busy < f.reached && !f.retired; r++ {
-			n, written := f.busyIn(r), min(per, f.reached-r*per)
+			n := f.busyIn(r)
+			written := min(per, f.reached-r*per)
 			if n > 0 && 2*n < written && f.mostlyHeaders(n) && uint64(n) <= freeBefore && may(r) {
-				in, first = f, r*per
+				in = f
+				first = r * per
 			}
 			freeBefore += uint64(written - min(n, written))
 		}
@@ -49,7 +51,8 @@ func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first
 		case p.holes.tooLong(f) && end > busy && may((end-1)/per):
 			in, first = f, max(busy, (end-1)/per*per) // the blocks from busy on fit exactly into the gaps
 		case p.holes.mostlyPadding(f) && uint64(busy) <= roomBefore && may((end-1)/per):
-			in, first = f, (end-1)/per*per
+			in = f
+			first = (end - 1) / per * per
 		}
 		roomBefore += uint64(f.free)
 		f.mu.Unlock()
@@ -107,7 +110,8 @@ func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 func (f *file) drainBegin(region uint32) uint32 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	first, end := region*f.geo.BlocksPerRegion, (region+1)*f.geo.BlocksPerRegion
+	first := region * f.geo.BlocksPerRegion
+	end := (region + 1) * f.geo.BlocksPerRegion
 	if f.draining == nil || region >= f.geo.Regions || !f.draining.has(end-1) {
 		return first
 	}

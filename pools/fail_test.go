@@ -65,7 +65,8 @@ func TestFailedWriteAndSync(t *testing.T) {
 			t.Fatal(err)
 		}
 		it := payload(reserve(t, p, 0), 100, 2)
-		fs.sync, fs.write = sync, !sync
+		fs.sync = sync
+		fs.write = !sync
 		for range 2 {
 			if err := p.Sweep(t.Context(), []Payload{it}); !errors.Is(err, fault.Unavailable) {
 				t.Fatalf("sync %v: got %v", sync, err)
@@ -92,7 +93,8 @@ func TestRefusedSync(t *testing.T) {
 		t.Fatal(err)
 	}
 	write := func(n byte) (*Writer, Payload) {
-		w, it := p.NewWriter(), payload(reserve(t, p, 0), 100, n)
+		w := p.NewWriter()
+		it := payload(reserve(t, p, 0), 100, n)
 		if err := w.WriteBlock(it.Addr, 0, it.Data); err != nil {
 			t.Fatal(err)
 		}
@@ -183,7 +185,8 @@ func TestGroupSync(t *testing.T) {
 	var g groupSync
 	var mu sync.Mutex
 	syncs := 0
-	entered, leave := make(chan struct{}), make(chan struct{})
+	entered := make(chan struct{})
+	leave := make(chan struct{})
 	datasync := func() error {
 		mu.Lock()
 		syncs++

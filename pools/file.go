@@ -59,7 +59,8 @@ type file struct {
 func newFile(id FileID, name string, geo Geometry) *file {
 	n := geo.Blocks()
 	f := &file{id: id, name: name, geo: geo, busy: newBitset(n), free: n, spare: newBitset(n)}
-	f.spareSince, f.changedAt = make([]uint32, geo.Regions), make([]uint32, geo.Regions)
+	f.spareSince = make([]uint32, geo.Regions)
+	f.changedAt = make([]uint32, geo.Regions)
 	if n%64 != 0 {
 		f.busy[len(f.busy)-1] = ^uint64(0) << (n % 64) // bits beyond the last block are never free
 	}
@@ -97,7 +98,8 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 		}
 		f.busy.set(block)
 		f.free--
-		f.emptyPasses, f.reached = 0, max(f.reached, block+1)
+		f.emptyPasses = 0
+		f.reached = max(f.reached, block+1)
 		f.clearSpare(block)
 		f.demand.advance(f.clock.Load())
 		f.demand.now++

@@ -124,7 +124,8 @@ func TestGeometry(t *testing.T) {
 		}
 		end := int64(SystemBytes)
 		for b := range g.Blocks() {
-			h, off := g.HeaderOffset(k, b), g.BlockOffset(k, b)
+			h := g.HeaderOffset(k, b)
+			off := g.BlockOffset(k, b)
 			if b%g.BlocksPerRegion == 0 && h < end {
 				t.Fatalf("%v: header table of block %d at %d begins before %d", k, b, h, end)
 			}

@@ -20,7 +20,8 @@ func (p *Pools) FindGaps(blocks []Stored) (gaps []int, err error) {
 			continue
 		}
 		if b.Addr.FileID != current {
-			current, dataEnd = b.Addr.FileID, 0
+			current = b.Addr.FileID
+			dataEnd = 0
 		}
 		start := f.geo.BlockOffset(b.Addr.Pool, b.Addr.Block)
 		if start+b.Length <= dataEnd {

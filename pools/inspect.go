@@ -184,7 +184,8 @@ func inspectBlock(h fsbackend.File, sys System, a Addr, b []byte, payload bool) 
 		case sum != in.Header.CRC:
 			corrupt(off, "payload", fmt.Sprintf("crc %08x", in.Header.CRC), fmt.Sprintf("crc %08x", sum))
 		default:
-			in.Err, in.Blank = nil, false
+			in.Err = nil
+			in.Blank = false
 			return in, true
 		}
 	}

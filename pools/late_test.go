@@ -79,7 +79,8 @@ func (l *latePools) Start(mount fsbackend.FS) (err error) {
 	for _, it := range l.kept {
 		inUse = append(inUse, it.Addr)
 	}
-	l.quarantine, l.released = fsbackend.NewQuarantine(mount), false
+	l.quarantine = fsbackend.NewQuarantine(mount)
+	l.released = false
 	l.p, err = Open(l.t.Context(), testOptions(l.quarantine, l.home), records(inUse...))
 	if err != nil {
 		return err

@@ -61,7 +61,8 @@ func surplusFiles(old []*file) map[*file]bool {
 	surplus := map[*file]bool{}
 	var fullest [PoolCount]*file
 	for _, f := range old {
-		busy, kept := f.busyBlocks(), &fullest[f.id.Pool]
+		busy := f.busyBlocks()
+		kept := &fullest[f.id.Pool]
 		switch {
 		case busy <= max(f.geo.Blocks()/64, 1):
 			surplus[f] = true

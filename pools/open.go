@@ -178,7 +178,8 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 	switch {
 	case err == nil && sys.File == id && sys.Service == p.opts.Service:
 		f := newFile(id, name, sys.Geometry)
-		f.writable, f.found = id.Generation == p.opts.Home, info
+		f.writable = id.Generation == p.opts.Home
+		f.found = info
 		f.sharesExtents = shares
 		return f, nil
 	case err == nil:

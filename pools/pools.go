@@ -98,7 +98,8 @@ func (p *Pools) create(k Pool, pl *pool, n int) ([]*file, error) {
 		id := FileID{p.opts.Home, k, pl.next}
 		pl.next++
 		files[i] = newFile(id, id.Name(p.opts.Dir), p.opts.Geometry(k))
-		files[i].clock, files[i].writable = &p.clock, true
+		files[i].clock = &p.clock
+		files[i].writable = true
 	}
 	err := doAll(files, p.createFile)
 	files = slices.DeleteFunc(files, func(f *file) bool { return f.h == nil })
@@ -215,7 +216,8 @@ func (p *Pools) DeferFrees() (release func()) {
 		p.deferrals--
 		var addrs []Addr
 		if p.deferrals == 0 {
-			addrs, p.deferred = p.deferred, nil
+			addrs = p.deferred
+			p.deferred = nil
 			p.deferredCount.Store(0)
 		}
 		p.deferMu.Unlock()

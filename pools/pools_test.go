@@ -286,7 +286,8 @@ func TestRetireAndUnlink(t *testing.T) {
 	for range 16 {
 		addrs = append(addrs, reserve(t, p, 0))
 	}
-	first, second := addrs[0].FileID, addrs[8].FileID
+	first := addrs[0].FileID
+	second := addrs[8].FileID
 	p.Free(addrs[:8]...)
 	if got := p.RetireEmpty(2); len(got) != 0 {
 		t.Fatalf("retired %v after one call", got)

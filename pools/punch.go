@@ -118,7 +118,8 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 		if first == end {
 			break
 		}
-		off, to := f.geo.BlockOffset(f.id.Pool, first), f.endOffset(end)
+		off := f.geo.BlockOffset(f.id.Pool, first)
+		to := f.endOffset(end)
 		if end-first == f.geo.BlocksPerRegion { // nobody needs its headers either
 			off = f.geo.regionOffset(f.id.Pool, first/f.geo.BlocksPerRegion)
 		}

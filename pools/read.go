@@ -103,7 +103,8 @@ func (p *Pools) ReadSums(dst []byte, whole *uint32, a Addr, h Header, buf []byte
 	if err != nil {
 		return dst, err
 	}
-	before, length := *whole, len(dst)
+	before := *whole
+	length := len(dst)
 	return fsbackend.ReadVerified(func(readAt fsbackend.ReadFunc) ([]byte, error) {
 		*whole = before
 		return p.readSums(dst[:length], whole, f, handle, readAt, a, h, buf)

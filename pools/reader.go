@@ -108,7 +108,9 @@ func (r *Reader) keep(f *file) (*file, error) {
 func (r *Reader) replace() {
 	r.mu.Lock()
 	unused := r.unused
-	r.unused, r.files, r.timer = r.files, map[FileID]*file{}, nil
+	r.unused = r.files
+	r.files = map[FileID]*file{}
+	r.timer = nil
 	if len(r.unused) > 0 && !r.closed {
 		r.timer = time.AfterFunc(keepOpen, r.replace)
 	}

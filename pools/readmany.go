@@ -70,7 +70,8 @@ func (p *Pools) readRun(blocks []Stored, run []Loaded, b []byte, off int64) {
 		whole = err == nil && !short
 	}
 	for i := range run {
-		l, s := &run[i], &blocks[run[i].Index]
+		l := &run[i]
+		s := &blocks[run[i].Index]
 		var wrong *verified.Mismatch
 		if whole {
 			l.Verified, wrong = verified.Chunks(l.Data, s.CRCs)

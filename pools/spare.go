@@ -61,7 +61,8 @@ func (f *file) headersBytes() int64 {
 // no more space than its busy blocks need, there are none. Otherwise any free block may be one. A
 // wrong guess only wastes space or calls.
 func (f *file) findSpare() {
-	per, need := f.geo.BlocksPerRegion, int64(SystemBytes)
+	per := f.geo.BlocksPerRegion
+	need := int64(SystemBytes)
 	for r := range f.geo.Regions {
 		if bytes := f.found.Size - f.geo.BlockOffset(f.id.Pool, r*per); bytes > 0 {
 			f.reached = r*per + uint32(min((bytes-1)/f.id.Pool.BlockBytes()+1, int64(per)))
@@ -86,7 +87,8 @@ func (f *file) setSpare(block uint32) {
 		f.spareSince[region] = f.clock.Load()
 	}
 	f.spare.set(block)
-	f.spareCount, f.thinned = f.spareCount+1, true
+	f.spareCount++
+	f.thinned = true
 }
 
 // clearSpare notes that a block is not spare. The caller holds mu.

@@ -68,10 +68,14 @@ func (p *Pools) Stats() (s Stats) {
 	s.DeferredBlocks = int64(len(p.deferred))
 	p.deferMu.Unlock()
 	n := &p.n
-	s.Preads, s.Pwrites = n.preads.Load(), n.pwrites.Load()
-	s.Datasyncs, s.Sweeps = n.datasyncs.Load(), n.sweeps.Load()
-	s.ReadBytes, s.WrittenBytes = n.readBytes.Load(), n.writtenBytes.Load()
-	s.FilesMade, s.FilesUnlinked = n.filesMade.Load(), n.filesUnlinked.Load()
+	s.Preads = n.preads.Load()
+	s.Pwrites = n.pwrites.Load()
+	s.Datasyncs = n.datasyncs.Load()
+	s.Sweeps = n.sweeps.Load()
+	s.ReadBytes = n.readBytes.Load()
+	s.WrittenBytes = n.writtenBytes.Load()
+	s.FilesMade = n.filesMade.Load()
+	s.FilesUnlinked = n.filesUnlinked.Load()
 	s.PunchedRegions = n.punched.Load()
 	return s
 }

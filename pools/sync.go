@@ -35,7 +35,8 @@ func (g *groupSync) do(datasync func() error) error {
 		g.mu.Unlock()
 		err := datasync()
 		g.mu.Lock()
-		g.running, g.ended = false, n
+		g.running = false
+		g.ended = n
 		if err != nil && !noSpace(err) {
 			g.err = err
 		}
@@ -68,7 +69,8 @@ func (w *inFlightWrites) begin() *sync.WaitGroup {
 // wait returns when all writes have ended that began before it. It does not block new writes.
 func (w *inFlightWrites) wait() {
 	w.mu.Lock()
-	before, later := w.writes, new(sync.WaitGroup)
+	before := w.writes
+	later := new(sync.WaitGroup)
 	later.Add(1)
 	w.writes = later
 	w.mu.Unlock()

@@ -68,7 +68,8 @@ func (gs *groups) join(item Payload) (g *group, leads bool) {
 		gs.last = gs.open.done
 	}
 	g = gs.open
-	g.members, g.unwritten = g.members+1, append(g.unwritten, item)
+	g.members++
+	g.unwritten = append(g.unwritten, item)
 	pause.Wake(g.grown)
 	return g, leads
 }
@@ -78,7 +79,8 @@ func (gs *groups) lead(g *group, w *Writer, k Pool) (err error) {
 	if g.after != nil {
 		<-g.after
 	}
-	want, late := gs.plan(k), time.After(min(2*gs.syncTime, maxGather))
+	want := gs.plan(k)
+	late := time.After(min(2*gs.syncTime, maxGather))
 	for closed := false; !closed; {
 		select {
 		case <-g.grown:
@@ -96,7 +98,8 @@ func (gs *groups) lead(g *group, w *Writer, k Pool) (err error) {
 	}
 	begun := time.Now()
 	err = w.Sync()
-	gs.expect, gs.syncTime = max(g.members+gs.waiting(), gs.expect*3/4), time.Since(begun)
+	gs.expect = max(g.members+gs.waiting(), gs.expect*3/4)
+	gs.syncTime = time.Since(begun)
 	return err
 }
 
@@ -117,7 +120,8 @@ func (gs *groups) plan(k Pool) int {
 func (gs *groups) take(g *group, want int) (items []Payload, closed bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	items, g.unwritten = g.unwritten, nil
+	items = g.unwritten
+	g.unwritten = nil
 	closed = g.members >= want
 	if closed {
 		gs.open = nil

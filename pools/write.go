@@ -74,7 +74,8 @@ func (w *Writer) WriteHeaders(hs []BlockHeader) error {
 		for n < len(hs) && hs[n].Addr.FileID == f.id {
 			n++
 		}
-		files, hs = append(files, ofFile{f, hs[:n]}), hs[n:]
+		files = append(files, ofFile{f, hs[:n]})
+		hs = hs[n:]
 	}
 	return doAll(files, func(o ofFile) error { return w.writeHeaders(o.f, o.hs) })
 }
