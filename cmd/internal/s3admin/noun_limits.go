@@ -141,8 +141,11 @@ The command changes only the values that you give, and then prints all values th
 		l := v.limitsOf("", "")
 		if *all {
 			*l.everybody = strings.Replace(noun, "account", "user", 1)
-		} else if *l.bucket, *l.id, err = v.subject(ctx, c, noun); err != nil {
-			return err
+		} else {
+			*l.bucket, *l.id, err = v.subject(ctx, c, noun)
+			if err != nil {
+				return err
+			}
 		}
 		if len(change) > 0 {
 			if err := l.change(ctx, c, change); err != nil {
