@@ -71,8 +71,11 @@ func jobNamesIn(t *testing.T, path string) (names []string) {
 		}
 		if name, err := strconv.Unquote(value); err == nil {
 			names = append(names, name)
-		} else if names = append(names, computedJobNames[value]...); computedJobNames[value] == nil {
-			t.Errorf("%s: add the values of the job name %q to computedJobNames", path, value)
+		} else {
+			names = append(names, computedJobNames[value]...)
+			if computedJobNames[value] == nil {
+				t.Errorf("%s: add the values of the job name %q to computedJobNames", path, value)
+			}
 		}
 	}
 	return names

@@ -115,8 +115,11 @@ func (v *visit) describe(p *objectPage, head *s3api.Head) error {
 		for _, t := range tags {
 			p.Tags = append(p.Tags, field{t.Key, t.Value})
 		}
-	} else if p.TagsDenied = s3client.HasCode(err, "AccessDenied"); !p.TagsDenied {
-		return err
+	} else {
+		p.TagsDenied = s3client.HasCode(err, "AccessDenied")
+		if !p.TagsDenied {
+			return err
+		}
 	}
 	if err := v.readLock(p, head); err != nil {
 		return err

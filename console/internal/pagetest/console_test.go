@@ -353,8 +353,11 @@ func TestManyBuckets(t *testing.T) {
 		found += strings.Count(page, `href="./buckets/many-buckets-`) / 2 // the bucket and its settings
 		if more := regexp.MustCompile(`hx-get="\.(/buckets\?after=[^"]+)"`).FindStringSubmatch(page); more != nil {
 			next = html.UnescapeString(more[1])
-		} else if next = ""; pages != 3 {
-			t.Errorf("there are %d pages", pages)
+		} else {
+			next = ""
+			if pages != 3 {
+				t.Errorf("there are %d pages", pages)
+			}
 		}
 	}
 	if found != number {
