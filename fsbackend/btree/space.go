@@ -191,8 +191,11 @@ func (f *fileSpace) find(from, n, limit int) int {
 		}
 		if f.busy.has(i) || f.inDoubt != nil && f.inDoubt.has(i) {
 			run = 0
-		} else if run++; run == n {
-			return i - n + 1
+		} else {
+			run++
+			if run == n {
+				return i - n + 1
+			}
 		}
 		i++
 	}
