@@ -108,8 +108,11 @@ func (p *parser) conditions(n *node, path string, variables bool, s *statement) 
 		name, ok := strings.CutPrefix(full, "ForAnyValue:")
 		if ok {
 			c.set = forAnyValue
-		} else if name, ok = strings.CutPrefix(full, "ForAllValues:"); ok {
-			c.set = forAllValues
+		} else {
+			name, ok = strings.CutPrefix(full, "ForAllValues:")
+			if ok {
+				c.set = forAllValues
+			}
 		}
 		name, c.ifExists = strings.CutSuffix(name, "IfExists")
 		c.op = operators[name]

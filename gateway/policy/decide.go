@@ -119,8 +119,11 @@ func (p *Policy) Narrow(r *Request) *Policy {
 		for _, c := range s.conditions {
 			if slices.ContainsFunc(objectKeys, c.uses) {
 				open = append(open, c)
-			} else if holds = s.holds(&c, r); !holds {
-				break
+			} else {
+				holds = s.holds(&c, r)
+				if !holds {
+					break
+				}
 			}
 		}
 		s.conditions = open

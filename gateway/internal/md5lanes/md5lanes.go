@@ -92,8 +92,11 @@ func (s *Stream) Write(p []byte) (int, error) {
 		n := min(len(rest), bufferBytes-at)
 		if s.filling == nil {
 			s.digest.Write(rest[:n])
-		} else if s.filled += copy(s.filling[at:], rest); s.filled == bufferBytes {
-			s.enqueue()
+		} else {
+			s.filled += copy(s.filling[at:], rest)
+			if s.filled == bufferBytes {
+				s.enqueue()
+			}
 		}
 		rest = rest[n:]
 		s.size += int64(n)
