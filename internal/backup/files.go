@@ -177,8 +177,11 @@ func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error 
 		sum := sha256.Sum256(piece)
 		if i < len(old.Blobs) && bytes.HasPrefix(old.Value[min(len(now.Value), len(old.Value)):], sum[:]) {
 			ref = old.Blobs[i].Ref
-		} else if ref, err = r.writer.PutNames(piece); err != nil {
-			return err
+		} else {
+			ref, err = r.writer.PutNames(piece)
+			if err != nil {
+				return err
+			}
 		}
 		now.Value = append(now.Value, sum[:]...)
 		now.Blobs = append(now.Blobs, repository.Blob{Ref: ref})

@@ -260,9 +260,12 @@ func (m *model) inspect(repo *repository.Repository,
 		path := n.buckets[it.In] + "/" + it.Entry.Key
 		if it.Upload == nil {
 			saved[path] = append(saved[path], fingerprintOf(&it.Entry))
-		} else if want = ""; len(it.Parts) > 0 {
-			for _, part := range it.Parts {
-				want += m.bodies[part.ETag]
+		} else {
+			want = ""
+			if len(it.Parts) > 0 {
+				for _, part := range it.Parts {
+					want += m.bodies[part.ETag]
+				}
 			}
 		}
 		blobs := slices.Clone(e.Blobs)
