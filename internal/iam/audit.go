@@ -64,8 +64,11 @@ func (t *Tx) logged(entities, other map[string]json.RawMessage) map[string]map[s
 		for name, value := range fields {
 			if name != "id" && slices.Equal(value, others[name]) {
 				delete(fields, name)
-			} else if fields[name] = withoutItems(value, others[name]); len(fields[name]) > maxLogged {
-				fields[name] = fmt.Appendf(nil, `{"sha256":"%x","bytes":%d}`, sha256.Sum256(value), len(value))
+			} else {
+				fields[name] = withoutItems(value, others[name])
+				if len(fields[name]) > maxLogged {
+					fields[name] = fmt.Appendf(nil, `{"sha256":"%x","bytes":%d}`, sha256.Sum256(value), len(value))
+				}
 			}
 		}
 		for _, name := range [...]string{"attached", "boundary", "groups"} {
