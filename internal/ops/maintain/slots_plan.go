@@ -29,8 +29,11 @@ func (c *Cluster) ListSlots(ctx context.Context, v *discovery.Volume) (all []Slo
 		s := SlotServer{ID: id, Slots: slots.Len()}
 		if st, err := c.SlotStatus(ctx, id); err != nil {
 			s.Error = err.Error()
-		} else if s.Names, s.Error = st.Names, st.Error; st.Moving > 0 {
-			s.Moving, s.To, s.Sent = st.Moving, st.To.String(), st.Sent
+		} else {
+			s.Names, s.Error = st.Names, st.Error
+			if st.Moving > 0 {
+				s.Moving, s.To, s.Sent = st.Moving, st.To.String(), st.Sent
+			}
 		}
 		all = append(all, s)
 	}
