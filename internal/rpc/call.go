@@ -150,8 +150,11 @@ func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.W
 	err = x.cc.flush()
 	if err != nil {
 		err = x.broken(err)
-	} else if err = x.receiveBody(w); err == nil {
-		reply, err = x.finish(reply[:0])
+	} else {
+		err = x.receiveBody(w)
+		if err == nil {
+			reply, err = x.finish(reply[:0])
+		}
 	}
 	return reply, x.end(err)
 }
