@@ -374,8 +374,11 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 			if a.doubt != "" {
 				i.noteDoubt(a.what, a.doubt, quoted(u.Email)+" -n "+keySetOf(u, a.key.AccessKey).Name)
 			}
-		} else if err = i.fail(&i.report.Accounts, a.what, err); err != nil {
-			return err
+		} else {
+			err = i.fail(&i.report.Accounts, a.what, err)
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return nil
