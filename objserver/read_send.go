@@ -115,8 +115,11 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	}
 	if !ahead {
 		f.buf = r.bufs.get(r.end - r.at&^(pools.ChunkBytes-1))
-	} else if f.buf = r.bufs.trySpare(); f.buf == nil {
-		return f, false, nil
+	} else {
+		f.buf = r.bufs.trySpare()
+		if f.buf == nil {
+			return f, false, nil
+		}
 	}
 	b := *f.buf
 	elsewhere := overlap || ahead || r.patience > 0

@@ -58,8 +58,11 @@ func (b *regionBatch) entry(a pools.Addr) (*regionEntry, uint32, error) {
 			return nil, 0, fault.Wrap(fault.Corrupt, err, "region %v/%d", id.FileID, id.Region)
 		}
 		e.record.Mask = bytes.Clone(e.record.Mask)
-	} else if e.record, err = b.pools.NewRecord(id); err != nil {
-		return nil, 0, err
+	} else {
+		e.record, err = b.pools.NewRecord(id)
+		if err != nil {
+			return nil, 0, err
+		}
 	}
 	b.entries = append(b.entries, e)
 	return &b.entries[len(b.entries)-1], bit, nil

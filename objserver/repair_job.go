@@ -307,8 +307,11 @@ func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 			same := before.told && alike
 			r.newFailure = r.newFailure || !alike && (known || len(r.unrepaired) < maxRemembered)
 			repair.Again = !r.remember(repair.Object, repair.Failure, !silent || same) || same
-		} else if delete(r.unrepaired, repair.Object); repair.Err != nil {
-			r.repaired.Add(1)
+		} else {
+			delete(r.unrepaired, repair.Object)
+			if repair.Err != nil {
+				r.repaired.Add(1)
+			}
 		}
 	}
 	return news
