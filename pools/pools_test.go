@@ -466,8 +466,11 @@ func TestInspect(t *testing.T) {
 	sys, err := Inspect(t.Context(), fs, name, true, func(in Inspected) error {
 		if in.Err != nil {
 			bad = append(bad, in.Block)
-		} else if good = append(good, in.Block); in.Header != items[in.Block].Header {
-			t.Errorf("block %d: header %+v", in.Block, in.Header)
+		} else {
+			good = append(good, in.Block)
+			if in.Header != items[in.Block].Header {
+				t.Errorf("block %d: header %+v", in.Block, in.Header)
+			}
 		}
 		return nil
 	})
