@@ -46,3 +46,20 @@ func decisionByWording(m dsl.Matcher) {
 		At(m["text"]).
 		Report(advice)
 }
+
+// stepInCondition finds a statement in the head of an if or a switch that changes something which
+// outlives it. Such a step looks like a part of the condition. A declaration may stand there.
+func stepInCondition(m dsl.Matcher) {
+	const advice = `this step hides in a condition: give it a line of its own`
+
+	m.Match(`$*_ = $*_`, `$_++`, `$_--`, `$_ <- $_`,
+		`$_ += $_`, `$_ -= $_`, `$_ *= $_`, `$_ /= $_`, `$_ %= $_`,
+		`$_ |= $_`, `$_ &= $_`, `$_ ^= $_`, `$_ &^= $_`, `$_ <<= $_`, `$_ >>= $_`).
+		Where(m["$$"].Node.Parent().Is("IfStmt") || m["$$"].Node.Parent().Is("SwitchStmt") ||
+			m["$$"].Node.Parent().Is("TypeSwitchStmt")).
+		Report(advice)
+	m.Match(`if $_($*_); $_ { $*_ }`, `if $_($*_); $_ { $*_ } else { $*_ }`,
+		`if $_($*_); $_ { $*_ } else if $*_ { $*_ }`,
+		`switch $_($*_); { $*_ }`, `switch $_($*_); $_ { $*_ }`).
+		Report(advice)
+}
