@@ -52,7 +52,7 @@ func storeFacts(id cluster.ServiceID, s store.Stats) health.Store {
 
 func (e *Env) gatewayFacts(g *Gateway, t *discovery.Topology, key *keyPresence) func(*health.Process) {
 	return func(p *health.Process) {
-		p.Gateway = &health.Gateway{ID: gatewayID(e.Host.ID, 0), CutOff: t.Outlook() != discovery.Connected,
+		p.Gateway = &health.Gateway{ID: gatewayID(e.Host.ID, 0), CutOff: t.Connectivity() != discovery.Connected,
 			KeyMissing: key.isMissing()}
 		for id, requests := range g.handler.Held() {
 			if requests > 0 {

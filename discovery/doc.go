@@ -64,14 +64,15 @@
 // when one of several object servers is down. An upload that is under way leaves a silent server
 // (remoteobject_upload.go).
 //
-// A gateway also keeps a lookout (outlook.go). When a poll or a call fails, it asks servers on
-// other hosts, to tell its own loss of the mount or the network from a fault of all gateways.
+// A gateway also runs a connectivity monitor (connectivity.go). When a poll or a call fails, it
+// asks servers on other hosts, to tell its own loss of the mount or the network from a fault of all
+// gateways.
 //
 // # Goroutines
 //
 // Topology.pollUntilClose is one goroutine. Each remote server has at most one goroutine that finds
 // the owner and connects, and one that pings. Close waits for all of them, unless the mount hangs.
-// The lookout is one more, with one that reads the mount and one for each server that it asks. A
-// gate has one that probes while calls wait. The lock order is Topology.mu, then remote.mu. gate.mu
-// is held with neither. No I/O is done under any of them.
+// The connectivity monitor is one more, with one that reads the mount and one for each server that
+// it asks. A gate has one that probes while calls wait. The lock order is Topology.mu, then
+// remote.mu. gate.mu is held with neither. No I/O is done under any of them.
 package discovery

@@ -222,13 +222,13 @@ func (g *gate) getUp(n int) {
 
 func (g *gate) carriesTransfers() bool { return g.service.Type() == cluster.TypeObject }
 
-// probeForSleepers probes the destination, and wakes the sleepers when the outlook changes.
+// probeForSleepers probes the destination, and wakes the sleepers when the connectivity changes.
 func (g *gate) probeForSleepers() {
 	begin := time.Now()
 	before := Connected
 	left := false
 	for g.keepProbing() {
-		now := g.t.noteOutlook()
+		now := g.t.noteConnectivity()
 		if now == CutOff || before == Stalled && now != Stalled {
 			g.wake()
 		}
@@ -267,9 +267,9 @@ func (g *gate) keepProbing() bool {
 // stallPolls is how many polls must have been missed for a stall, or for a pause of this process.
 const stallPolls = 10
 
-// noteOutlook returns the outlook, and remembers the last stall or pause.
-func (t *Topology) noteOutlook() Outlook {
-	o := t.Outlook()
+// noteConnectivity returns the connectivity, and remembers the last stall or pause.
+func (t *Topology) noteConnectivity() Connectivity {
+	o := t.Connectivity()
 	if o == Stalled || t.MountSilence() > stallPolls*t.opts.PollEvery {
 		t.stalled.Store(t.age())
 	}

@@ -41,11 +41,11 @@ func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
 				w := newHeldWorld(t, 1)
 				mount := &lookedAt{FS: w.fs}
 				s, _ := w.withBusyObject(mount)
-				w.tp.KeepLookout(LookoutOptions{Host: 1, NoRoute: func(string) bool { return false }})
+				w.tp.MonitorConnectivity(ConnectivityOptions{Host: 1, NoRoute: func(string) bool { return false }})
 				w.download(s, w.request)
 
 				hangOf(mount).Store(true)
-				watch := w.tp.lookout.watch.Load()
+				watch := w.tp.connectivity.monitor.Load()
 				watch.note(&watch.callsFail, true) // as while another server moves
 				w.wantHeldAfter(2500*time.Millisecond, 1)
 

@@ -112,7 +112,7 @@ func (h *heldCall) sleep(timer <-chan time.Time, opened, trial <-chan struct{}) 
 // timeLeft returns how much longer the call may wait, or why it may not.
 func (h *heldCall) timeLeft() (time.Duration, error) {
 	t := h.gate.t
-	if t.noteOutlook() == CutOff {
+	if t.noteConnectivity() == CutOff {
 		return 0, h.refusal("this host is cut off from the mount or the network")
 	}
 	limit := h.request.Limit()

@@ -141,8 +141,8 @@ func TestRemovedServiceIsNotAwaited(t *testing.T) {
 
 func TestHoldEnds(t *testing.T) {
 	t.Parallel()
-	outlook := func(w *heldWorld, at time.Duration, o Outlook) {
-		time.AfterFunc(at, func() { w.tp.lookout.now.Store(uint32(o)) })
+	connectivity := func(w *heldWorld, at time.Duration, o Connectivity) {
+		time.AfterFunc(at, func() { w.tp.connectivity.now.Store(uint32(o)) })
 	}
 	for name, c := range map[string]struct {
 		arrange func(*heldWorld)
@@ -151,7 +151,7 @@ func TestHoldEnds(t *testing.T) {
 	}{
 		"limit":      {func(*heldWorld) {}, holdFor, "has waited for 50s"},
 		"too many":   {func(w *heldWorld) { w.request.Full = true }, 0, "too many"},
-		"cut off":    {func(w *heldWorld) { outlook(w, 5*time.Second, CutOff) }, 5 * time.Second, "cut off"},
+		"cut off":    {func(w *heldWorld) { connectivity(w, 5*time.Second, CutOff) }, 5 * time.Second, "cut off"},
 		"not held":   {func(w *heldWorld) { w.ctx = hold.Without(w.ctx) }, 3 * time.Second, "refused"},
 		"no retries": {func(w *heldWorld) { w.ctx = WithoutRetries(w.ctx) }, 0, "refused"},
 		"newer ostor": {func(w *heldWorld) {
@@ -164,8 +164,8 @@ func TestHoldEnds(t *testing.T) {
 			time.AfterFunc(20500*time.Millisecond, func() { w.tp.read.Store(1) })
 		}, hold.StallFactor * holdFor, "has waited for 2m30s"},
 		"stall": {func(w *heldWorld) {
-			outlook(w, 4*time.Second, Stalled)
-			outlook(w, 40*time.Second, Connected)
+			connectivity(w, 4*time.Second, Stalled)
+			connectivity(w, 40*time.Second, Connected)
 		}, hold.StallFactor * holdFor, "has waited for 2m30s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -60,7 +60,7 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 	}
 	if attempt >= moveAttempts { // a name server has failed in the middle of the move
 		request := heldRequest(ctx)
-		if request == nil || t.Outlook() == CutOff || !request.Begin(uint64(t.opts.Volume)) {
+		if request == nil || t.Connectivity() == CutOff || !request.Begin(uint64(t.opts.Volume)) {
 			return false
 		}
 		defer request.End(uint64(t.opts.Volume))

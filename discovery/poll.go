@@ -62,48 +62,48 @@ type poller struct {
 // poll reads the mount and polls the servers, as pollServers does. It wakes the watch when either
 // does not answer.
 func (p *poller) poll(last int64) (moving bool) {
-	t, w := p.t, p.t.lookout.watch.Load()
-	if w == nil {
-		p.readMount(new(witnesses))
+	t, m := p.t, p.t.connectivity.monitor.Load()
+	if m == nil {
+		p.readMount(new(peerList))
 		return t.pollServers(last)
 	}
 	var holding sync.WaitGroup
 	holding.Add(1)
-	hangs := time.AfterFunc(lookEvery, func() {
+	hangs := time.AfterFunc(checkEvery, func() {
 		defer holding.Done()
-		w.note(&w.pollFails, true)
+		m.note(&m.pollFails, true)
 		t.holdCalls()
 	})
-	ok := p.readMount(&w.witnesses)
+	ok := p.readMount(&m.peers)
 	if ok {
-		w.witnesses.update(t.opts.FS, t.view.Load(), w.opts.Host)
+		m.peers.update(t.opts.FS, t.view.Load(), m.opts.Host)
 	}
 	if !hangs.Stop() {
 		holding.Wait()
 		t.releaseTransfers()
 	}
-	w.note(&w.pollFails, !ok)
+	m.note(&m.pollFails, !ok)
 	moving = t.pollServers(last)
-	w.note(&w.callsFail, moving)
+	m.note(&m.callsFail, moving)
 	return moving
 }
 
 // readMount reads the list of changes, and what has changed. It reports whether it got the list.
-func (p *poller) readMount(known *witnesses) bool {
+func (p *poller) readMount(known *peerList) bool {
 	t := p.t
 	list, missed, err := p.changes.next()
 	if err != nil {
 		t.log.Warn("cannot read the list of changes; the known servers stay in use", logkey.Error, err)
 		return false
 	}
-	t.noteOutlook() // before the silence is forgotten
+	t.noteConnectivity() // before the silence is forgotten
 	t.read.Store(t.age())
 	p.reads++
 	if missed || p.reads%sweepPolls == 0 {
 		p.volume = true
 		p.settings = true
 		p.services = true
-		known.sweep(missed || t.Outlook() == CutOff) // a lost hint must not keep it so
+		known.sweep(missed || t.Connectivity() == CutOff) // a lost hint must not keep it so
 	}
 	for _, c := range list {
 		switch c.id {

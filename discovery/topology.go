@@ -78,20 +78,20 @@ func (o *Options) EnsureDefaults() {
 // Topology resolves keys to the servers of one volume. It follows changes of the volume, of the
 // owners of services and of the settings. It is safe for concurrent use.
 type Topology struct {
-	opts    Options
-	log     *slog.Logger
-	ctx     context.Context // ends with Close; for the goroutines, not for calls
-	cancel  context.CancelFunc
-	work    sync.WaitGroup // poll, and the goroutines of remote servers
-	began   time.Time
-	polls   atomic.Int64 // time of the last poll in units of PollEvery; begins with 1
-	read    atomic.Int64 // when the mount was last read: see age
-	view    atomic.Pointer[view]
-	set     atomic.Pointer[Settings]
-	removed atomic.Bool // the volume was removed
-	marking atomic.Bool // RecordLoss writes a mark
-	lookout lookout
-	stalled atomic.Int64 // when a stall or pause was last noted: see age
+	opts         Options
+	log          *slog.Logger
+	ctx          context.Context // ends with Close; for the goroutines, not for calls
+	cancel       context.CancelFunc
+	work         sync.WaitGroup // poll, and the goroutines of remote servers
+	began        time.Time
+	polls        atomic.Int64 // time of the last poll in units of PollEvery; begins with 1
+	read         atomic.Int64 // when the mount was last read: see age
+	view         atomic.Pointer[view]
+	set          atomic.Pointer[Settings]
+	removed      atomic.Bool // the volume was removed
+	marking      atomic.Bool // RecordLoss writes a mark
+	connectivity connectivityState
+	stalled      atomic.Int64 // when a stall or pause was last noted: see age
 
 	mu           sync.Mutex
 	closed       bool

@@ -110,7 +110,7 @@ func New(o Options) (*Gateway, error) {
 		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(1, policyWait),
 		settingLog: newPolicyLog(settingCost, settingWait),
 		readiness: readiness.New(readiness.Options{Topology: o.Topology, MountLost: o.MountLost, HoldFor: o.HoldFor,
-			Outlook: outlookOf(o.Topology)}),
+			Connectivity: connectivityOf(o.Topology)}),
 	}
 	if t, ok := o.Topology.(interface{ HasLocalNames() bool }); ok && !t.HasLocalNames() {
 		g.admission.queue.WaitsForServers()
@@ -119,7 +119,7 @@ func New(o Options) (*Gateway, error) {
 		g.clock = time.Now
 	}
 	g.admission.held = held.NewRoom(held.Options{Limit: o.HoldFor, Queue: g.admission.queue, Memory: memory,
-		Most: conn.MostHeld(memory), HungUp: conn.HungUp, Outlook: outlookOf(o.Topology)})
+		Most: conn.MostHeld(memory), HungUp: conn.HungUp, Connectivity: connectivityOf(o.Topology)})
 	g.conns = conn.Options{Memory: memory, TLS: o.TLS, Logger: g.log, Held: g.admission.held.Len}
 	g.deferred = deferred.New(g.topology, maxDeferredCache)
 	g.throttle = throttle.New(g.topology, g.clock, slots)

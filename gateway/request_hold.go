@@ -56,14 +56,14 @@ func (c *call) needsFreshKey() bool {
 	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead // it changes a bucket
 }
 
-// outlookOf returns held.Options.Outlook.
-func outlookOf(t cluster.Topology) func() (stalled, cutOff bool) {
-	lookout, ok := t.(interface{ Outlook() discovery.Outlook })
+// connectivityOf returns held.Options.Connectivity.
+func connectivityOf(t cluster.Topology) func() (stalled, cutOff bool) {
+	monitor, ok := t.(interface{ Connectivity() discovery.Connectivity })
 	return func() (stalled, cutOff bool) {
 		if !ok {
 			return false, false
 		}
-		o := lookout.Outlook()
+		o := monitor.Connectivity()
 		return o == discovery.Stalled, o == discovery.CutOff
 	}
 }

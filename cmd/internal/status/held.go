@@ -19,7 +19,7 @@ const (
 )
 
 // HeldMetrics are the metrics that HeldIn reads.
-var HeldMetrics = []string{heldMetric, inFlightMetric, daemon.OutlookMetric}
+var HeldMetrics = []string{heldMetric, inFlightMetric, daemon.ConnectivityMetric}
 
 // Wait is a number of requests that wait for the same thing.
 type Wait struct {
@@ -38,7 +38,7 @@ func HeldIn(hosts []daemon.HostMetrics) Held {
 	waits := map[string]int{}
 	for _, h := range hosts {
 		stalled := map[string]bool{} // by gateway
-		for _, m := range h.Families[daemon.OutlookMetric].GetMetric() {
+		for _, m := range h.Families[daemon.ConnectivityMetric].GetMetric() {
 			if label(m, "state") == discovery.Stalled.String() {
 				stalled[label(m, "service")] = m.GetGauge().GetValue() == 1
 			}

@@ -29,8 +29,8 @@ func run(t *testing.T, most int, test func(*site)) {
 		const memory = 1 << 30
 		s := &site{t: t}
 		s.Room = NewRoom(Options{Limit: limit, Queue: fair.New(1024, memory), Memory: memory, Most: most,
-			HungUp:  func(context.Context) bool { return s.hungUp.Load() },
-			Outlook: func() (bool, bool) { return s.stalled.Load(), s.cutOff.Load() }})
+			HungUp:       func(context.Context) bool { return s.hungUp.Load() },
+			Connectivity: func() (bool, bool) { return s.stalled.Load(), s.cutOff.Load() }})
 		test(s)
 	})
 }

@@ -44,7 +44,7 @@ func (r *Request) awaitMount(ctx context.Context, since time.Time) {
 	}
 	defer r.End(Mount)
 	for limit := r.Limit(); ; {
-		stalled, cutOff := r.room.opts.Outlook()
+		stalled, cutOff := r.room.opts.Connectivity()
 		if stalled {
 			limit = hold.StallFactor * r.Limit()
 		}

@@ -33,8 +33,8 @@ type Options struct {
 	// HungUp reports whether the client of the request with this context has closed its connection.
 	// It should end that context then, because calls that are under way do not look at Gone.
 	HungUp func(context.Context) bool
-	// Outlook reports whether the file system stands still, and whether this host is cut off.
-	Outlook func() (stalled, cutOff bool)
+	// Connectivity reports whether the file system stands still, and whether this host is cut off.
+	Connectivity func() (stalled, cutOff bool)
 }
 
 // Room has the held requests of a gateway. It is a prometheus.Collector.

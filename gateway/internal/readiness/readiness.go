@@ -31,9 +31,9 @@ type Options struct {
 	Topology  cluster.Topology
 	MountLost func() bool   // reports that this host can't read the mount; nil = never
 	HoldFor   time.Duration // how long the gateway holds requests; 0 = it holds none
-	// Outlook reports whether the file system stands still, and whether this host has lost the
+	// Connectivity reports whether the file system stands still, and whether this host has lost the
 	// mount or the network. It counts only with HoldFor; nil = neither.
-	Outlook func() (stalled, cutOff bool)
+	Connectivity func() (stalled, cutOff bool)
 }
 
 // Checker finds out whether a gateway can serve, and remembers it. It is safe for concurrent use.
@@ -61,8 +61,8 @@ func New(o Options) *Checker {
 	if o.MountLost == nil {
 		o.MountLost = func() bool { return false }
 	}
-	if o.Outlook == nil || o.HoldFor == 0 {
-		o.Outlook = func() (bool, bool) { return false, false }
+	if o.Connectivity == nil || o.HoldFor == 0 {
+		o.Connectivity = func() (bool, bool) { return false, false }
 	}
 	return &Checker{opts: o}
 }
@@ -75,7 +75,7 @@ func New(o Options) *Checker {
 // load balancer would drop all gateways, and the held requests with them. Such an answer waits for
 // no server, because a load balancer takes a slow answer for a bad one.
 func (c *Checker) Ready() bool {
-	stalled, cutOff := c.opts.Outlook()
+	stalled, cutOff := c.opts.Connectivity()
 	if cutOff {
 		return false
 	}

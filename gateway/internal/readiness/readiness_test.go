@@ -52,7 +52,7 @@ type stuck struct {
 
 func (s *stuck) checker(holdFor time.Duration) *Checker {
 	return New(Options{Topology: s, HoldFor: holdFor, MountLost: s.mountLost.Load,
-		Outlook: func() (bool, bool) { return s.stalled.Load(), s.cutOff.Load() }})
+		Connectivity: func() (bool, bool) { return s.stalled.Load(), s.cutOff.Load() }})
 }
 
 func (s *stuck) NameServerOfBucket(string) (cluster.NameServer, error) { return noBuckets{}, nil }

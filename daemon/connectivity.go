@@ -14,23 +14,23 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// keepLookout lets the topology of a gateway find its outlook, and exports it.
-func (e *Env) keepLookout(t *discovery.Topology, reg prometheus.Registerer) error {
+// monitorConnectivity lets the topology of a gateway find its connectivity, and exports it.
+func (e *Env) monitorConnectivity(t *discovery.Topology, reg prometheus.Registerer) error {
 	security, err := e.Config.TLS()
 	if err != nil {
 		return err
 	}
-	t.KeepLookout(discovery.LookoutOptions{Host: e.Host.ID, NoRoute: noRoute,
-		Dial: func(ctx context.Context, o discovery.Owner) (discovery.Witness, error) {
+	t.MonitorConnectivity(discovery.ConnectivityOptions{Host: e.Host.ID, NoRoute: noRoute,
+		Dial: func(ctx context.Context, o discovery.Owner) (discovery.PeerConn, error) {
 			return rpc.Dial(ctx, rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(o.Service),
 				Generation: uint64(o.Generation), TLS: security})
 		}})
-	for _, o := range []discovery.Outlook{discovery.Connected, discovery.Stalled, discovery.CutOff} {
-		gauge := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: OutlookMetric,
+	for _, o := range []discovery.Connectivity{discovery.Connected, discovery.Stalled, discovery.CutOff} {
+		gauge := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: ConnectivityMetric,
 			Help:        "1 for the gateway's state: connected, stalled (it waits for the file system) or cut_off",
 			ConstLabels: prometheus.Labels{"state": o.String()}},
 			func() float64 {
-				if t.Outlook() == o {
+				if t.Connectivity() == o {
 					return 1
 				}
 				return 0
@@ -42,11 +42,11 @@ func (e *Env) keepLookout(t *discovery.Topology, reg prometheus.Registerer) erro
 	return nil
 }
 
-// OutlookMetric is the gauge with the discovery.Outlook of a gateway, in the label state.
-const OutlookMetric = "ostor_s3gw_outlook"
+// ConnectivityMetric is the gauge with the discovery.Connectivity of a gateway, in the label state.
+const ConnectivityMetric = "ostor_s3gw_outlook"
 
-// noRoute implements discovery.LookoutOptions.NoRoute. A UDP socket finds its route without sending
-// anything.
+// noRoute implements discovery.ConnectivityOptions.NoRoute. A UDP socket finds its route without
+// sending anything.
 func noRoute(address string) bool {
 	var d net.Dialer
 	c, err := d.DialContext(context.Background(), "udp", strings.TrimPrefix(address, "tcp:"))

@@ -19,8 +19,8 @@ func TestAskedInAFault(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close() }()
-	got := daemon.LocalMetrics(t.Context(), c, []string{daemon.OutlookMetric})
-	if len(got) != 1 || len(got[0].Families[daemon.OutlookMetric].GetMetric()) != 3 {
+	got := daemon.LocalMetrics(t.Context(), c, []string{daemon.ConnectivityMetric})
+	if len(got) != 1 || len(got[0].Families[daemon.ConnectivityMetric].GetMetric()) != 3 {
 		t.Errorf("got %v, want the three outlooks of one process", got)
 	}
 	fsys, err := fsbackend.NewOS(dir)

@@ -65,7 +65,7 @@ func (s *sharedProbe) run(ctx context.Context, call func() error) error {
 		go func() {
 			began := time.Now()
 			p.err = call()
-			p.slow = time.Since(began) > lookEvery
+			p.slow = time.Since(began) > checkEvery
 			s.mu.Lock()
 			s.running = nil
 			s.mu.Unlock()

@@ -72,8 +72,8 @@ type cephClient struct{ *lookedAt }
 
 func (c cephClient) ConfirmSession(string) error { return c.wait(false) }
 
-// outlooks is a cluster with a gateway on host 1, and a name server on each host.
-type outlooks struct {
+// monitoredWorld is a cluster with a gateway on host 1, and a name server on each host.
+type monitoredWorld struct {
 	t       *testing.T
 	fs      fsbackend.FS
 	volume  Volume
@@ -83,13 +83,13 @@ type outlooks struct {
 	noRoute atomic.Bool
 }
 
-func newOutlooks(t *testing.T, hosts int, agents bool) *outlooks {
-	return newOutlooksOn(t, hosts, agents, func(h *lookedAt) fsbackend.FS { return h })
+func newMonitoredWorld(t *testing.T, hosts int, agents bool) *monitoredWorld {
+	return newMonitoredWorldOn(t, hosts, agents, func(h *lookedAt) fsbackend.FS { return h })
 }
 
-// newOutlooksOn is newOutlooks with a function that returns the mount of the gateway.
-func newOutlooksOn(t *testing.T, hosts int, agents bool, mountOf func(*lookedAt) fsbackend.FS) *outlooks {
-	c := &outlooks{t: t, fs: memfs.New(), hosts: make([]*lookedAt, hosts+1)}
+// newMonitoredWorldOn is newMonitoredWorld with a function that returns the mount of the gateway.
+func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*lookedAt) fsbackend.FS) *monitoredWorld {
+	c := &monitoredWorld{t: t, fs: memfs.New(), hosts: make([]*lookedAt, hosts+1)}
 	c.volume = mustCreate(t, c.fs, hosts, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	var beats sync.WaitGroup
@@ -107,7 +107,7 @@ func newOutlooksOn(t *testing.T, hosts int, agents bool, mountOf func(*lookedAt)
 		})
 	}
 	c.gateway = open(t, Options{FS: mountOf(c.hosts[1]), Volume: c.volume.ID})
-	c.gateway.KeepLookout(LookoutOptions{Host: 1, Dial: c.dial, NoRoute: func(string) bool { return c.noRoute.Load() }})
+	c.gateway.MonitorConnectivity(ConnectivityOptions{Host: 1, Dial: c.dial, NoRoute: func(string) bool { return c.noRoute.Load() }})
 	t.Cleanup(func() {
 		c.all(func(h *lookedAt) {
 			h.hangs.Store(false)
@@ -121,7 +121,7 @@ func newOutlooksOn(t *testing.T, hosts int, agents bool, mountOf func(*lookedAt)
 	return c
 }
 
-func (c *outlooks) move(id cluster.ServiceID, g uint64, host int) {
+func (c *monitoredWorld) move(id cluster.ServiceID, g uint64, host int) {
 	claim(c.t, c.fs, id, g)
 	o := Owner{Service: id, Host: cluster.HostID(host), Generation: cluster.Generation(g), Addresses: []string{"a"}}
 	if err := PublishOwner(c.fs, ServiceDir(id), o); err != nil {
@@ -129,13 +129,13 @@ func (c *outlooks) move(id cluster.ServiceID, g uint64, host int) {
 	}
 }
 
-func (c *outlooks) all(f func(*lookedAt)) {
+func (c *monitoredWorld) all(f func(*lookedAt)) {
 	for _, h := range c.hosts[1:] {
 		f(h)
 	}
 }
 
-func (c *outlooks) dial(ctx context.Context, o Owner) (Witness, error) {
+func (c *monitoredWorld) dial(ctx context.Context, o Owner) (PeerConn, error) {
 	c.dials.Add(1)
 	switch h := c.hosts[o.Host]; {
 	case c.noRoute.Load():
@@ -154,21 +154,22 @@ func (c *outlooks) dial(ctx context.Context, o Owner) (Witness, error) {
 }
 
 // failCall makes a call that fails. The gateway has no way to reach servers.
-func (c *outlooks) failCall() {
+func (c *monitoredWorld) failCall() {
 	ctx := WithoutRetries(c.t.Context())
 	if _, err := c.gateway.view.Load().names[0].GetBucket(ctx, "b"); !errors.Is(err, fault.Unavailable) {
 		c.t.Fatalf("got %v", err)
 	}
 }
 
-// becomes checks that the outlook goes straight to want within some time, and stays so for another.
-func (c *outlooks) becomes(want Outlook, within, stays time.Duration) {
+// becomes checks that the connectivity goes straight to want within some time, and stays so for
+// another.
+func (c *monitoredWorld) becomes(want Connectivity, within, stays time.Duration) {
 	c.t.Helper()
 	begin := time.Now()
-	last := c.gateway.Outlook()
+	last := c.gateway.Connectivity()
 	for time.Since(begin) < within+stays {
 		time.Sleep(50 * time.Millisecond)
-		got := c.gateway.Outlook()
+		got := c.gateway.Connectivity()
 		if got != want && (got != last || time.Since(begin) > within) {
 			c.t.Fatalf("%s after %s, want %s within %s", got, time.Since(begin), want, within)
 		}
@@ -176,7 +177,7 @@ func (c *outlooks) becomes(want Outlook, within, stays time.Duration) {
 	}
 }
 
-func TestOutlook(t *testing.T) {
+func TestConnectivity(t *testing.T) {
 	t.Parallel()
 	stall := func(h *lookedAt) { h.hangs.Store(true) }
 	for _, tc := range []struct {
@@ -184,76 +185,76 @@ func TestOutlook(t *testing.T) {
 		hosts    int
 		noAgents bool
 		idle     bool // the gateway makes no call
-		fault    func(c *outlooks)
-		want     Outlook
+		fault    func(c *monitoredWorld)
+		want     Connectivity
 		seconds  time.Duration
 	}{
 		{name: "own mount hangs", hosts: 3, idle: true, want: CutOff, seconds: 5,
-			fault: func(c *outlooks) { stall(c.hosts[1]) }},
+			fault: func(c *monitoredWorld) { stall(c.hosts[1]) }},
 		{name: "two of three mounts hang", hosts: 3, want: CutOff, seconds: 6,
-			fault: func(c *outlooks) {
+			fault: func(c *monitoredWorld) {
 				stall(c.hosts[1])
 				stall(c.hosts[2])
 			}},
 		{name: "own mount fails", hosts: 1, idle: true, want: CutOff, seconds: 3,
-			fault: func(c *outlooks) { c.hosts[1].fails.Store(true) }},
+			fault: func(c *monitoredWorld) { c.hosts[1].fails.Store(true) }},
 		{name: "own mount and network are lost", hosts: 2, idle: true, want: CutOff, seconds: 6,
-			fault: func(c *outlooks) {
+			fault: func(c *monitoredWorld) {
 				stall(c.hosts[1])
 				c.hosts[1].unplugged.Store(true)
 			}},
 		{name: "all mounts hang", hosts: 3, idle: true, want: Stalled, seconds: 5,
-			fault: func(c *outlooks) { c.all(stall) }},
+			fault: func(c *monitoredWorld) { c.all(stall) }},
 		{name: "all mounts hang, and a host is dead", hosts: 3, want: Stalled, seconds: 6,
-			fault: func(c *outlooks) {
+			fault: func(c *monitoredWorld) {
 				c.all(stall)
 				c.hosts[3].dead.Store(true)
 			}},
 		{name: "all mounts answer only from their caches", hosts: 3, want: Stalled, seconds: 5,
-			fault: func(c *outlooks) { c.all(func(h *lookedAt) { h.writesHang.Store(true) }) }},
+			fault: func(c *monitoredWorld) { c.all(func(h *lookedAt) { h.writesHang.Store(true) }) }},
 		{name: "writes wait for the other host, which is dead", hosts: 2, want: Stalled, seconds: 5,
-			fault: func(c *outlooks) {
+			fault: func(c *monitoredWorld) {
 				c.hosts[1].writesHang.Store(true)
 				c.hosts[2].dead.Store(true)
 			}},
 		{name: "the mount waits for the other host, which is frozen", hosts: 2, want: Stalled, seconds: 6,
-			fault: func(c *outlooks) {
+			fault: func(c *monitoredWorld) {
 				stall(c.hosts[1])
 				c.hosts[2].frozen.Store(true)
 			}},
 		{name: "the mount of the only host hangs", hosts: 1, idle: true, want: Stalled, seconds: 5,
-			fault: func(c *outlooks) { c.all(stall) }},
+			fault: func(c *monitoredWorld) { c.all(stall) }},
 		{name: "all mounts hang, and the servers are old", hosts: 3, want: Connected,
-			fault: func(c *outlooks) {
+			fault: func(c *monitoredWorld) {
 				c.all(func(h *lookedAt) {
 					stall(h)
 					h.old.Store(true)
 				})
 			}},
 		{name: "all servers are killed", hosts: 3, want: Connected,
-			fault: func(c *outlooks) { c.all(func(h *lookedAt) { h.killed.Store(true) }) }},
+			fault: func(c *monitoredWorld) { c.all(func(h *lookedAt) { h.killed.Store(true) }) }},
 		{name: "all servers are frozen", hosts: 3, want: Connected,
-			fault: func(c *outlooks) { c.all(func(h *lookedAt) { h.frozen.Store(true) }) }},
+			fault: func(c *monitoredWorld) { c.all(func(h *lookedAt) { h.frozen.Store(true) }) }},
 		{name: "the other host is dead", hosts: 2, want: Connected,
-			fault: func(c *outlooks) { c.hosts[2].dead.Store(true) }},
+			fault: func(c *monitoredWorld) { c.hosts[2].dead.Store(true) }},
 		{name: "all other hosts are dead", hosts: 3, want: Connected,
-			fault: func(c *outlooks) {
+			fault: func(c *monitoredWorld) {
 				c.hosts[2].dead.Store(true)
 				c.hosts[3].dead.Store(true)
 			}},
 		{name: "another host has no network", hosts: 3, want: Connected,
-			fault: func(c *outlooks) { c.hosts[2].unplugged.Store(true) }},
+			fault: func(c *monitoredWorld) { c.hosts[2].unplugged.Store(true) }},
 		{name: "own network drops packets", hosts: 3, want: CutOff, seconds: 9,
-			fault: func(c *outlooks) { c.hosts[1].unplugged.Store(true) }},
+			fault: func(c *monitoredWorld) { c.hosts[1].unplugged.Store(true) }},
 		{name: "own network drops packets, without agents", hosts: 3, noAgents: true, want: CutOff, seconds: 4,
-			fault: func(c *outlooks) { c.hosts[1].unplugged.Store(true) }},
+			fault: func(c *monitoredWorld) { c.hosts[1].unplugged.Store(true) }},
 		{name: "own route is gone", hosts: 2, want: CutOff, seconds: 1,
-			fault: func(c *outlooks) { c.noRoute.Store(true) }},
+			fault: func(c *monitoredWorld) { c.noRoute.Store(true) }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := newOutlooks(t, tc.hosts, !tc.noAgents)
+				c := newMonitoredWorld(t, tc.hosts, !tc.noAgents)
 				tc.fault(c)
 				if !tc.idle {
 					c.failCall()
@@ -275,12 +276,12 @@ func TestOutlook(t *testing.T) {
 }
 
 // On CephFS, a lost host can block a call of one host, while the same call of another host returns.
-func TestOutlookOnCephFS(t *testing.T) {
+func TestConnectivityOnCephFS(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
 		fault func(own, other *lookedAt)
-		want  Outlook
+		want  Connectivity
 	}{
 		{"a dead host blocks only this one", func(own, other *lookedAt) {
 			own.writesHang.Store(true)
@@ -304,7 +305,7 @@ func TestOutlookOnCephFS(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := newOutlooksOn(t, 3, true, func(h *lookedAt) fsbackend.FS { return cephClient{h} })
+				c := newMonitoredWorldOn(t, 3, true, func(h *lookedAt) fsbackend.FS { return cephClient{h} })
 				tc.fault(c.hosts[1], c.hosts[2])
 				c.failCall()
 				c.becomes(tc.want, 7*time.Second, time.Minute)
@@ -313,10 +314,10 @@ func TestOutlookOnCephFS(t *testing.T) {
 	}
 }
 
-func TestOutlookAtTheEndOfAStall(t *testing.T) {
+func TestConnectivityAtTheEndOfAStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newOutlooks(t, 3, true)
+		c := newMonitoredWorld(t, 3, true)
 		c.all(func(h *lookedAt) { h.hangs.Store(true) })
 		c.becomes(Stalled, 5*time.Second, 30*time.Second)
 		c.hosts[2].hangs.Store(false)
@@ -327,10 +328,10 @@ func TestOutlookAtTheEndOfAStall(t *testing.T) {
 
 // With a broken link between two hosts, a gateway follows its agent. The agent waits long before it
 // takes services again, but the gateway can serve at once.
-func TestOutlookFollowsTheAgent(t *testing.T) {
+func TestConnectivityFollowsTheAgent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newOutlooks(t, 2, true)
+		c := newMonitoredWorld(t, 2, true)
 		c.hosts[1].unplugged.Store(true)
 		c.failCall()
 		c.becomes(Connected, 0, 30*time.Second)
@@ -345,10 +346,10 @@ func TestOutlookFollowsTheAgent(t *testing.T) {
 }
 
 // A mount that is slow but answers is not lost, whatever other hosts say.
-func TestOutlookWithShortHangs(t *testing.T) {
+func TestConnectivityWithShortHangs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newOutlooks(t, 3, true)
+		c := newMonitoredWorld(t, 3, true)
 		c.failCall()
 		for range 20 {
 			c.hosts[1].hangs.Store(true)
@@ -360,10 +361,10 @@ func TestOutlookWithShortHangs(t *testing.T) {
 }
 
 // When the mount is equally slow on all hosts, no gateway can do better than another one.
-func TestOutlookOnASlowMount(t *testing.T) {
+func TestConnectivityOnASlowMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newOutlooks(t, 4, true)
+		c := newMonitoredWorld(t, 4, true)
 		c.all(func(h *lookedAt) { h.delay.Store(int64(1500 * time.Millisecond)) })
 		ctx, cancel := context.WithCancel(t.Context())
 		c.all(func(h *lookedAt) { // other gateways ask too, each at its own time
@@ -377,7 +378,7 @@ func TestOutlookOnASlowMount(t *testing.T) {
 		cutOff := 0
 		for range 1200 {
 			time.Sleep(100 * time.Millisecond)
-			if c.gateway.Outlook() == CutOff {
+			if c.gateway.Connectivity() == CutOff {
 				cutOff++
 			}
 		}
@@ -393,10 +394,10 @@ func TestOutlookOnASlowMount(t *testing.T) {
 
 // The list of changes is only a hint. A gateway must not stay cut off from a host that has no
 // services any more.
-func TestOutlookAfterAMoveWithoutHint(t *testing.T) {
+func TestConnectivityAfterAMoveWithoutHint(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newOutlooks(t, 2, true)
+		c := newMonitoredWorld(t, 2, true)
 		c.hosts[2].dead.Store(true)
 		c.noRoute.Store(true) // the two hosts share a cable
 		c.failCall()
@@ -421,25 +422,25 @@ func (f withoutHints) Create(name string) (fsbackend.File, error) {
 	return f.FS.Create(name)
 }
 
-func TestWitnessesFollowMoves(t *testing.T) {
+func TestPeersFollowMoves(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newOutlooks(t, 3, true)
+		c := newMonitoredWorld(t, 3, true)
 		c.move(c.volume.Names[1], 2, 1)
 		c.move(c.volume.Names[2], 2, 1)
 		c.move(c.volume.Objects()[0], 1, 3)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if got := c.gateway.lookout.watch.Load().witnesses.choose(1); len(got) != 1 || got[0].Host != 3 {
+		if got := c.gateway.connectivity.monitor.Load().peers.choose(1); len(got) != 1 || got[0].Host != 3 {
 			t.Errorf("got %v, want the object server", got)
 		}
 	})
 }
 
-func TestLookoutIsFreeWhileAllIsWell(t *testing.T) {
+func TestMonitorIsFreeWhileAllIsWell(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newOutlooks(t, 20, true)
+		c := newMonitoredWorld(t, 20, true)
 		c.move(c.volume.Objects()[0], 1, 2)
 		plain := &lookedAt{FS: c.fs}
 		open(t, Options{FS: plain, Volume: c.volume.ID})
@@ -452,7 +453,7 @@ func TestLookoutIsFreeWhileAllIsWell(t *testing.T) {
 		if with != without || c.dials.Load() != 0 {
 			t.Errorf("%d listings and %d calls, want %d and none", with, c.dials.Load(), without)
 		}
-		if got := c.gateway.lookout.watch.Load().witnesses.choose(1); len(got) > witnessHosts*witnessesOfHost {
+		if got := c.gateway.connectivity.monitor.Load().peers.choose(1); len(got) > peerHosts*peersPerHost {
 			t.Errorf("%d witnesses", len(got))
 		}
 	})
