@@ -13,9 +13,9 @@ import (
 	"ostor/internal/health"
 )
 
-// BackupMaker is the process that has used a repository. Only that process knows how it is started,
-// so it leaves the commands that the advice of ostor status needs.
-type BackupMaker struct {
+// BackupRunner is the process that has used a repository. Only that process knows how it is
+// started, so it leaves the commands that the advice of ostor status needs.
+type BackupRunner struct {
 	// Schedule is [ServerSchedule], or the unit or CronJob that starts it. "" = somebody by hand.
 	Schedule string `json:"schedule,omitempty"`
 	Every    int64  `json:"every,omitempty"`  // seconds between its backups; 0 = not known
@@ -25,22 +25,22 @@ type BackupMaker struct {
 	Again    string `json:"again,omitempty"`  // the command that repeats the work; "" = it does so itself
 }
 
-const makerPrefix = "maker."
+const runnerPrefix = "maker."
 
-var makerKind = control.Kind{Name: "backup-maker", Version: 1}
+var runnerKind = control.Kind{Name: "backup-maker", Version: 1}
 
 // Append adds the file (internal/control/FORMAT.md, "backup-maker") to b.
-func (m *BackupMaker) Append(b []byte) []byte { return control.Append(b, makerKind, m) }
+func (r *BackupRunner) Append(b []byte) []byte { return control.Append(b, runnerKind, r) }
 
-func decodeBackupMaker(b []byte) (*BackupMaker, error) {
-	var m BackupMaker
-	if err := control.Decode(b, makerKind, &m); err != nil {
+func decodeBackupRunner(b []byte) (*BackupRunner, error) {
+	var r BackupRunner
+	if err := control.Decode(b, runnerKind, &r); err != nil {
 		return nil, err
 	}
-	return &m, nil
+	return &r, nil
 }
 
-// ServerSchedule is the BackupMaker.Schedule of the setting backup-every.
+// ServerSchedule is the BackupRunner.Schedule of the setting backup-every.
 const ServerSchedule = health.ServerSchedule
 
 // The schedules of Kubernetes.
@@ -49,11 +49,11 @@ const (
 	CronJobSchedule = "cronjob/" // before the name of a CronJob
 )
 
-// SharesSchedule reports whether one schedule has started both makers. The host does not count in
+// SharesSchedule reports whether one schedule has started both runners. The host does not count in
 // Kubernetes, where each pod of a CronJob or a Deployment has a new name.
-func (m *BackupMaker) SharesSchedule(other *BackupMaker, sameHost bool) bool {
-	return m.Schedule != "" && m.Schedule == other.Schedule &&
-		(sameHost || m.Schedule == PodSchedule || strings.HasPrefix(m.Schedule, CronJobSchedule))
+func (r *BackupRunner) SharesSchedule(other *BackupRunner, sameHost bool) bool {
+	return r.Schedule != "" && r.Schedule == other.Schedule &&
+		(sameHost || r.Schedule == PodSchedule || strings.HasPrefix(r.Schedule, CronJobSchedule))
 }
 
 // BackupTask is something that is done with a repository.
@@ -84,13 +84,13 @@ const (
 
 // BackupFailure says that the last attempt of a task has failed.
 type BackupFailure struct {
-	Backend  string      `json:"backend"` // a hash of the location, in 16 hex digits
-	Task     BackupTask  `json:"task"`
-	Location string      `json:"location"` // an absolute path, or s3://BUCKET/PREFIX
-	Hostname string      `json:"hostname"`
-	Maker    BackupMaker `json:"maker"`
-	Cause    BackupCause `json:"cause"`
-	Error    string      `json:"error,omitempty"`
+	Backend  string       `json:"backend"` // a hash of the location, in 16 hex digits
+	Task     BackupTask   `json:"task"`
+	Location string       `json:"location"` // an absolute path, or s3://BUCKET/PREFIX
+	Hostname string       `json:"hostname"`
+	Maker    BackupRunner `json:"maker"`
+	Cause    BackupCause  `json:"cause"`
+	Error    string       `json:"error,omitempty"`
 }
 
 const failurePrefix = "failed."
@@ -195,7 +195,7 @@ func ForgetRepositories(fsys fsbackend.FS, gone func(Catalog) bool) error {
 			}
 		}
 		// The catalog goes last, so that an interrupted call can be repeated.
-		remove = append(remove, damagedBackupPrefix+c.Repository, makerPrefix+c.Repository, catalogPrefix+c.Repository)
+		remove = append(remove, damagedBackupPrefix+c.Repository, runnerPrefix+c.Repository, catalogPrefix+c.Repository)
 	}
 	for _, name := range remove {
 		if err := removeBackupRecord(fsys, name); err != nil {

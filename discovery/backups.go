@@ -172,7 +172,7 @@ func createBackupRecord(fsys fsbackend.FS, name string) error {
 	}
 	err := createFile(fsys, BackupsDir+"/"+name, nil)
 	if errors.Is(err, fs.ErrExist) {
-		return fsys.SyncDir(BackupsDir) // its maker may have been interrupted before
+		return fsys.SyncDir(BackupsDir) // its creator may have been interrupted before
 	}
 	return err
 }

@@ -59,12 +59,12 @@ func (s *BackupState) facts(failures []BackupFailure) health.Backups {
 	for i, c := range s.Catalogs {
 		b := c.backups()
 		facts.Repositories = append(facts.Repositories, health.Repository{ID: c.Repository, Location: c.Location,
-			Maker: (*health.BackupMaker)(c.Maker), Last: b.Last, MaxAge: b.MaxAge(),
+			Runner: (*health.BackupRunner)(c.Maker), Last: b.Last, MaxAge: b.MaxAge(),
 			Superseded: slices.ContainsFunc(s.Catalogs[:i], c.IsSupersededBy)})
 	}
 	for _, f := range failures {
 		facts.Failures = append(facts.Failures, health.BackupFailure{Task: f.Task, Cause: f.Cause, Location: f.Location,
-			Hostname: f.Hostname, Maker: health.BackupMaker(f.Maker), Error: f.Error})
+			Hostname: f.Hostname, Runner: health.BackupRunner(f.Maker), Error: f.Error})
 	}
 	for _, id := range s.Damaged {
 		facts.Damage = append(facts.Damage, health.BackupDamage{Repository: id, File: DamagedBackupFile(id)})

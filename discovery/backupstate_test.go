@@ -8,33 +8,33 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 )
 
-func sampleMaker() *BackupMaker {
-	return &BackupMaker{Schedule: "ostor-backup.service", Every: 60, Mounts: "mnt:[4026531841]", Store: "/srv/ostor",
+func sampleRunner() *BackupRunner {
+	return &BackupRunner{Schedule: "ostor-backup.service", Every: 60, Mounts: "mnt:[4026531841]", Store: "/srv/ostor",
 		Forget: "ostor backup /srv/ostor /backup --forget", Again: "systemctl restart ostor-backup.service"}
 }
 
 func sampleFailure() BackupFailure {
 	return BackupFailure{Backend: "00000000000000ab", Task: TaskBackup, Location: "/backup", Hostname: "node1",
-		Maker: *sampleMaker(), Cause: CauseFull, Error: "/backup is full"}
+		Maker: *sampleRunner(), Cause: CauseFull, Error: "/backup is full"}
 }
 
 // TestOlderRepository has a repository whose last backup is two hours old, beside a good one.
 func TestOlderRepository(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		maker   BackupMaker
+		runner  BackupRunner
 		overdue bool
 	}{
-		"by hand":                   {BackupMaker{}, false},
-		"a daily timer":             {BackupMaker{Schedule: "ostor-backup.service"}, false},
-		"a command with --every":    {BackupMaker{Every: 60}, true},
-		"a unit that has stopped":   {BackupMaker{Schedule: "ostor-backup-continuous.service", Every: 60}, true},
-		"a schedule that has moved": {BackupMaker{Schedule: ServerSchedule, Every: 60}, false},
+		"by hand":                   {BackupRunner{}, false},
+		"a daily timer":             {BackupRunner{Schedule: "ostor-backup.service"}, false},
+		"a command with --every":    {BackupRunner{Every: 60}, true},
+		"a unit that has stopped":   {BackupRunner{Schedule: "ostor-backup-continuous.service", Every: 60}, true},
+		"a schedule that has moved": {BackupRunner{Schedule: ServerSchedule, Every: 60}, false},
 	} {
 		fsys := memfs.New()
 		now := time.Now()
-		publish := func(id, location string, at time.Time, maker BackupMaker) {
-			err := PublishCatalog(fsys, 1, Catalog{Repository: id, Location: location, Time: at, Maker: &maker,
+		publish := func(id, location string, at time.Time, runner BackupRunner) {
+			err := PublishCatalog(fsys, 1, Catalog{Repository: id, Location: location, Time: at, Maker: &runner,
 				Snapshots: []CatalogSnapshot{{Time: at}}})
 			if err == nil {
 				err = RecordBackup(fsys, at, time.Minute)
@@ -44,8 +44,8 @@ func TestOlderRepository(t *testing.T) {
 			}
 		}
 		old := now.Add(-2 * time.Hour)
-		publish("00000000000000ab", "/old", old, c.maker)
-		publish("00000000000000cd", "/new", now, BackupMaker{Schedule: ServerSchedule, Every: 60})
+		publish("00000000000000ab", "/old", old, c.runner)
+		publish("00000000000000cd", "/new", now, BackupRunner{Schedule: ServerSchedule, Every: 60})
 		s, err := ReadBackupState(fsys, now)
 		if err != nil || (s.Failing == 1) != c.overdue || len(s.Problems) != s.Failing ||
 			c.overdue && !strings.Contains(s.Problems[0].What, "/old") {
@@ -65,9 +65,9 @@ func TestScheduleMovesToAnotherHost(t *testing.T) {
 	t.Parallel()
 	for schedule, want := range map[string]bool{PodSchedule: true, CronJobSchedule + "ostor-backup": true,
 		ServerSchedule: false, "ostor-backup.service": false, "": false} {
-		maker := &BackupMaker{Schedule: schedule}
-		old := Catalog{Hostname: "a", Maker: maker}
-		if got := old.IsSupersededBy(Catalog{Hostname: "b", Maker: maker, Time: time.Now()}); got != want {
+		runner := &BackupRunner{Schedule: schedule}
+		old := Catalog{Hostname: "a", Maker: runner}
+		if got := old.IsSupersededBy(Catalog{Hostname: "b", Maker: runner, Time: time.Now()}); got != want {
 			t.Errorf("%q: superseded is %t", schedule, got)
 		}
 	}

@@ -28,7 +28,7 @@ type Catalog struct {
 
 	Snapshots []CatalogSnapshot `json:"snapshots"` // up to MaxCatalogSnapshots, the newest first
 
-	Maker *BackupMaker `json:"-"` // nil = not known; it has a file of its own
+	Maker *BackupRunner `json:"-"` // nil = not known; it has a file of its own
 }
 
 // CatalogSnapshot is a snapshot in a [Catalog].
@@ -54,7 +54,7 @@ func PublishCatalog(fsys fsbackend.FS, host cluster.HostID, c Catalog) error {
 		return fmt.Errorf("discovery: publish the catalog: %w", err)
 	}
 	if c.Maker != nil {
-		if err := replaceFile(fsys, BackupsDir, makerPrefix+c.Repository, host, c.Maker.Append(nil)); err != nil {
+		if err := replaceFile(fsys, BackupsDir, runnerPrefix+c.Repository, host, c.Maker.Append(nil)); err != nil {
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ func PublishCatalog(fsys fsbackend.FS, host cluster.HostID, c Catalog) error {
 		if other.Repository == c.Repository || !c.sharesLocation(&other) {
 			continue
 		}
-		for _, prefix := range []string{makerPrefix, catalogPrefix} {
+		for _, prefix := range []string{runnerPrefix, catalogPrefix} {
 			if err := removeBackupRecord(fsys, prefix+other.Repository); err != nil {
 				return fmt.Errorf("discovery: remove an old catalog: %w", withKind(err))
 			}
@@ -97,8 +97,8 @@ func ReadCatalogs(fsys fsbackend.FS) (all []Catalog, _ error) {
 		}
 		switch c, err := readCatalog(fsys, name); {
 		case err == nil:
-			if b, err := readFile(fsys, BackupsDir+"/"+makerPrefix+id); err == nil {
-				c.Maker, _ = decodeBackupMaker(b) // without it, the advice is general
+			if b, err := readFile(fsys, BackupsDir+"/"+runnerPrefix+id); err == nil {
+				c.Maker, _ = decodeBackupRunner(b) // without it, the advice is general
 			}
 			all = append(all, c)
 		case !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt):

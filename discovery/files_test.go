@@ -62,7 +62,7 @@ var controlFiles = []struct {
 	{"volume-3", volumeKinds[2], grownVolume(), func(b []byte) (any, error) { return DecodeVolume(b) }},
 	{"orphans", orphansKind, sampleTally(), func(b []byte) (any, error) { return DecodeTally(b) }},
 	{"catalog", catalogKind, sampleCatalog(), func(b []byte) (any, error) { return decodeCatalog(b) }},
-	{"backup-maker", makerKind, sampleMaker(), func(b []byte) (any, error) { return decodeBackupMaker(b) }},
+	{"backup-maker", runnerKind, sampleRunner(), func(b []byte) (any, error) { return decodeBackupRunner(b) }},
 	{"backup-failure", failureKind, sampleFailure(), func(b []byte) (any, error) { return decodeBackupFailure(b) }},
 	{"repairs", repairsKind, sampleRepairs(), func(b []byte) (any, error) { return decodeRepairRecord(b) }},
 	{"origin", originKind, Origin{Inode: 1099511627790, Changed: 1790000000123456789, Suspect: true},

@@ -22,7 +22,7 @@ func (u UnannouncedUser) name() string { return VolumeDir(u.Volume) + "/unannoun
 func (u UnannouncedUser) Set() error {
 	err := createFile(u.FS, u.name(), nil)
 	if errors.Is(err, fs.ErrExist) {
-		err = u.FS.SyncDir(VolumeDir(u.Volume)) // its maker may have been interrupted before
+		err = u.FS.SyncDir(VolumeDir(u.Volume)) // its creator may have been interrupted before
 	}
 	return u.wrap(err)
 }

@@ -33,7 +33,7 @@ func BeginRestore(fsys fsbackend.FS, volume cluster.ServiceID, to time.Time) err
 	name := restoringPrefix + to.UTC().Format(restoringLayout)
 	err := createFile(fsys, VolumeDir(volume)+"/"+name, nil)
 	if errors.Is(err, fs.ErrExist) {
-		err = fsys.SyncDir(VolumeDir(volume)) // its maker may have been interrupted before
+		err = fsys.SyncDir(VolumeDir(volume)) // its creator may have been interrupted before
 	}
 	if err != nil {
 		return fmt.Errorf("discovery: record the restore of volume %s: %w", volume, withKind(err))

@@ -242,7 +242,7 @@ func (o *osFS) mkdir(name string) error {
 		if err != unix.EEXIST {
 			return err
 		}
-		if user, group, ok := o.heir(); ok { // its maker may not have taken the second step
+		if user, group, ok := o.heir(); ok { // its creator may not have taken the second step
 			_ = giveEmptyDir(dir, base, user, group)
 		}
 		return nil

@@ -99,7 +99,7 @@ func MakeHostFile(path string) error {
 }
 
 // OpenHostFile opens a file outside the mount for reading and writing. It makes a missing one with
-// MakeHostFile, and takes the second step if the file's maker was killed before it.
+// MakeHostFile, and takes the second step if the file's creator was killed before it.
 func OpenHostFile(path string) (*os.File, error) {
 	if err := MakeHostFile(path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err

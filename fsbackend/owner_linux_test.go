@@ -13,8 +13,8 @@ import (
 
 const someUser = 4711
 
-// makers are the ways in which root makes the name "new" in a directory.
-var makers = map[string]func(f FS, dir string) error{
+// creators are the ways in which root makes the name "new" in a directory.
+var creators = map[string]func(f FS, dir string) error{
 	"MakeHostDir":  func(_ FS, dir string) error { return MakeHostDir(filepath.Join(dir, "new")) },
 	"MakeHostFile": func(_ FS, dir string) error { return MakeHostFile(filepath.Join(dir, "new")) },
 	"OpenHostFile": func(_ FS, dir string) error {
@@ -34,9 +34,9 @@ var makers = map[string]func(f FS, dir string) error{
 	},
 }
 
-// makeForUser calls a maker in a directory of someUser, who must get what it makes. It reports
+// makeForUser calls a creator in a directory of someUser, who must get what it makes. It reports
 // whether the owner was changed in a second step.
-func makeForUser(t *testing.T, maker func(FS, string) error, mode fs.FileMode) (isChanged bool) {
+func makeForUser(t *testing.T, creator func(FS, string) error, mode fs.FileMode) (isChanged bool) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
@@ -55,7 +55,7 @@ func makeForUser(t *testing.T, maker func(FS, string) error, mode fs.FileMode) (
 	if _, err := unix.InotifyAddWatch(watch, dir, unix.IN_ATTRIB); err != nil {
 		t.Fatal(err)
 	}
-	if err := maker(f, dir); err != nil {
+	if err := creator(f, dir); err != nil {
 		t.Fatal(err)
 	}
 	info, err := os.Stat(filepath.Join(dir, "new"))
@@ -72,9 +72,9 @@ func makeForUser(t *testing.T, maker func(FS, string) error, mode fs.FileMode) (
 // TestAppearsWithOwner: no kill and no other process can meet a new name that is still root's. It
 // is not parallel, because it reads a flag of the process.
 func TestAppearsWithOwner(t *testing.T) {
-	for name, maker := range makers {
+	for name, creator := range creators {
 		t.Run(name, func(t *testing.T) {
-			if makeForUser(t, maker, 0o700) {
+			if makeForUser(t, creator, 0o700) {
 				t.Error("it belonged to root at first")
 			}
 			if dumpable, err := unix.PrctlRetInt(unix.PR_GET_DUMPABLE, 0, 0, 0, 0); dumpable != 1 {
@@ -86,9 +86,9 @@ func TestAppearsWithOwner(t *testing.T) {
 
 // TestOwnerMayNotWrite: root still can, and gives the new name away afterwards.
 func TestOwnerMayNotWrite(t *testing.T) {
-	for name, maker := range makers {
+	for name, creator := range creators {
 		t.Run(name, func(t *testing.T) {
-			if !makeForUser(t, maker, 0o500) {
+			if !makeForUser(t, creator, 0o500) {
 				t.Error("the user has written into a directory that forbids it")
 			}
 		})

@@ -30,11 +30,11 @@ type newNames struct {
 }
 
 // noteLateNameLocked records that the mount has not shown a name that another host had made.
-func (a *Agent) noteLateNameLocked(maker cluster.HostID, name string) {
+func (a *Agent) noteLateNameLocked(creator cluster.HostID, name string) {
 	a.stats.LateNames++
 	if !a.names.late {
 		a.log.Error("the mount shows a new name late: a service could get two owners",
-			logkey.Host, maker.String(), "name", name)
+			logkey.Host, creator.String(), "name", name)
 	}
 	a.names = newNames{testsDue: passesAfterLateName, late: true}
 }

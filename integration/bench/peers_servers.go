@@ -213,7 +213,7 @@ func (d *deployment) nginx() error {
 	})
 }
 
-// site chooses the address and the keys of another maker's server.
+// site chooses the address and the keys of another vendor's server.
 func (d *deployment) site() stores.Site {
 	dir, err := filepath.Abs(d.dir)
 	must.Succeed(d.c.t, err)

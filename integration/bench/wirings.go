@@ -25,7 +25,7 @@ var wirings = map[string]wiring{
 	"remote":   (*deployment).remote,
 }
 
-// deployment is the processes whose cost counts as that of one server, of any maker.
+// deployment is the processes whose cost counts as that of one server, of any vendor.
 type deployment struct {
 	c       *config
 	dir     string // on the measured file system

@@ -103,7 +103,7 @@ func stopAtEnd(t *testing.T, services ...*rig.Service) {
 	}
 }
 
-// startProgram starts a program of another maker, and does not wait until it is ready.
+// startProgram starts a program of another vendor, and does not wait until it is ready.
 func startProgram(t *testing.T, path string, args ...string) *harness.Process {
 	t.Helper()
 	return harness.Start(t, harness.EndWithParent(exec.Command(path, args...), syscall.SIGKILL), syscall.SIGTERM)

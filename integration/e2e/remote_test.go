@@ -20,7 +20,7 @@ import (
 type remote struct {
 	endpoint, access, secret string
 	console                  string     // the URL of the web console, if there is one
-	store                    *rig.Store // nil for the servers of other makers
+	store                    *rig.Store // nil for the servers of other vendors
 }
 
 // remoteOf returns the remote of the first user of a running store.

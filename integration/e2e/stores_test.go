@@ -24,7 +24,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// otherStore is a running S3 store of another maker. The tests only run these programs.
+// otherStore is a running S3 store of another vendor. The tests only run these programs.
 type otherStore struct {
 	remote
 	dir     string

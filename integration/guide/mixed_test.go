@@ -173,13 +173,13 @@ func (s *site) administer(a, b *rig.Host) {
 func (s *site) manageMembers(l *rig.RetryingLoad) {
 	s.t.Helper()
 	policy := url.QueryEscape(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
-	for i, maker := range l.Gateways {
+	for i, creator := range l.Gateways {
 		other := l.Gateways[1-i]
 		member := fmt.Sprint("&UserName=member", i)
-		s.iam(maker, "CreateUser"+member, "<Arn>")
+		s.iam(creator, "CreateUser"+member, "<Arn>")
 		s.iam(other, "PutUserPolicy"+member+"&PolicyName=read&PolicyDocument="+policy, "")
-		s.iam(maker, "GetUserPolicy"+member+"&PolicyName=read", "GetObject")
-		s.iam(maker, "CreateAccessKey"+member, "<SecretAccessKey>")
+		s.iam(creator, "GetUserPolicy"+member+"&PolicyName=read", "GetObject")
+		s.iam(creator, "CreateAccessKey"+member, "<SecretAccessKey>")
 		s.iam(other, "ListAccessKeys"+member, ">Active<")
 		s.iam(other, "ListUserPolicies"+member, ">read<")
 	}

@@ -27,11 +27,11 @@ type Backup struct {
 	Backend       backend.Backend // of the repository
 	Passphrase    string          // "" = not encrypted
 	Rate          Rate
-	NewRepository bool                   // begin afresh once, also in a backend that was used before
-	OnlyRunning   bool                   // do not start the servers of a stopped store
-	Every         time.Duration          // how often Run is called; 0 = not known
-	Terminal      io.Writer              // gets a progress bar, if it is a terminal
-	Maker         *discovery.BackupMaker // for the catalog; may be nil
+	NewRepository bool                    // begin afresh once, also in a backend that was used before
+	OnlyRunning   bool                    // do not start the servers of a stopped store
+	Every         time.Duration           // how often Run is called; 0 = not known
+	Terminal      io.Writer               // gets a progress bar, if it is a terminal
+	Runner        *discovery.BackupRunner // for the catalog; may be nil
 	// Scheduled says that a server makes the backups. It records the id of a repository that it
 	// begins.
 	Scheduled bool

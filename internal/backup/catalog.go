@@ -37,7 +37,7 @@ func (r *run) catalog(ctx context.Context) (c discovery.Catalog, err error) {
 		}
 	}
 	c = discovery.Catalog{Repository: r.repo.ID(), Location: r.Backend.String(), Hostname: hostname(),
-		Time: time.Now().UTC().Truncate(time.Millisecond), Count: len(names), Maker: r.Maker}
+		Time: time.Now().UTC().Truncate(time.Millisecond), Count: len(names), Maker: r.Runner}
 	if len(names) > 0 {
 		c.Oldest = names[0].Time
 	}

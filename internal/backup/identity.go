@@ -48,7 +48,7 @@ const (
 	placePrefix  = "place."  // the store has, or had, a repository in this backend
 	unreadPrefix = "unread." // see AskToRead
 	begunPrefix  = "begun."  // a Scheduled backup has begun this repository
-	afreshPrefix = "afresh." // the store has forgotten the repository at this location: Witness.Forget
+	afreshPrefix = "afresh." // the store has forgotten the repository at this location: Recorder.Forget
 	// encryptedPrefix says that the last repository in this backend was encrypted. It outlasts
 	// Forget.
 	encryptedPrefix = "encrypted."

@@ -26,15 +26,15 @@ const (
 // Repository is a repository as its last backup has left it.
 type Repository struct {
 	ID, Location string
-	Maker        *BackupMaker // nil = not known
-	Last         time.Time    // of its last good snapshot
+	Runner       *BackupRunner // nil = not known
+	Last         time.Time     // of its last good snapshot
 	MaxAge       time.Duration
 	Superseded   bool // its schedule has moved on to another repository
 }
 
-// BackupMaker is the process that has used a repository, with the commands that it has left for the
-// advice. They are already quoted.
-type BackupMaker struct {
+// BackupRunner is the process that has used a repository, with the commands that it has left for
+// the advice. They are already quoted.
+type BackupRunner struct {
 	Schedule string // ServerSchedule, or the unit or CronJob that starts it; "" = somebody by hand
 	Every    int64  // seconds between its backups; 0 = not known
 	Mounts   string // its mount namespace
@@ -43,7 +43,7 @@ type BackupMaker struct {
 	Again    string // repeats the work; "" = the process does so itself
 }
 
-// ServerSchedule is the BackupMaker.Schedule of the setting backup-every.
+// ServerSchedule is the BackupRunner.Schedule of the setting backup-every.
 const ServerSchedule = "backup-every"
 
 // BackupTask is something that is done with a repository.
@@ -78,7 +78,7 @@ type BackupFailure struct {
 	Task               BackupTask
 	Cause              BackupCause
 	Location, Hostname string
-	Maker              BackupMaker
+	Runner             BackupRunner
 	Error              string
 }
 
@@ -146,7 +146,7 @@ func (b *Backups) overdueRepositories(now time.Time) []Repository {
 	}
 	failing := b.failing()
 	return where(b.Repositories, func(r Repository) bool {
-		isScheduled := r.Maker != nil && (r.Maker.Schedule != "" || r.Maker.Every != 0)
+		isScheduled := r.Runner != nil && (r.Runner.Schedule != "" || r.Runner.Every != 0)
 		return isScheduled && !r.Superseded && !hasLocation(failing, r.Location) && isOverdue(r.Last, r.MaxAge, now)
 	})
 }

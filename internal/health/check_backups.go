@@ -28,13 +28,13 @@ var backupOnlyNames = Row[BackupFailure]{
 		Meaning: "The only backups are name backups, which cannot restore the store."},
 	Find: func(f *Facts) []BackupFailure { return f.Backups.onlyNames() },
 	Report: func(f *Facts, names BackupFailure) Finding {
-		advice := "run " + f.Place.recorded(names.Maker.Again)
-		if strings.HasSuffix(names.Maker.Schedule, ".service") {
+		advice := "run " + f.Place.recorded(names.Runner.Again)
+		if strings.HasSuffix(names.Runner.Schedule, ".service") {
 			advice = "set backup-contents: true in /etc/ostor/ostor.yaml. Then " + advice
 		}
 		return Finding{
 			What: "the only backups are the name backups in " + names.Location + ", which cannot restore the store",
-			Advice: advice + ". If you copy the store in another way, run touch " + names.Maker.Store + "/" +
+			Advice: advice + ". If you copy the store in another way, run touch " + names.Runner.Store + "/" +
 				CopiedElsewhereFile}
 	},
 }
@@ -49,7 +49,7 @@ var backupOverdue = Row[Repository]{
 		}
 		whole := Repository{MaxAge: b.MaxAge}
 		if len(b.Repositories) > 0 {
-			whole.Maker = b.Repositories[0].Maker
+			whole.Runner = b.Repositories[0].Runner
 		}
 		return []Repository{whole}
 	},
@@ -59,7 +59,7 @@ var backupOverdue = Row[Repository]{
 			which = "in " + r.Location
 		}
 		return Finding{What: "the last good backup " + which + " is older than " + parse.FormatDuration(r.MaxAge),
-			Advice: r.Maker.resume(f.Place)}
+			Advice: r.Runner.resume(f.Place)}
 	},
 }
 
@@ -70,7 +70,7 @@ var backupDamaged = Row[BackupDamage]{
 		const what = "a backup of the whole store is damaged"
 		p := f.Place
 		all := f.Backups.Repositories
-		at := slices.IndexFunc(all, func(r Repository) bool { return r.ID == d.Repository && r.Maker != nil })
+		at := slices.IndexFunc(all, func(r Repository) bool { return r.ID == d.Repository && r.Runner != nil })
 		if at < 0 {
 			return Finding{What: what, Advice: "run " + p.OnStore("ostor backup --verify", "REPOSITORY") + " to see " +
 				"the objects. The next backup repairs the damaged objects that the store still has. If you have " +
@@ -78,11 +78,11 @@ var backupDamaged = Row[BackupDamage]{
 		}
 		r := all[at]
 		advice := "the next backup repairs the damaged objects that the store still has"
-		if r.Maker.Again != "" {
-			advice += ". To make it now, run " + p.recorded(r.Maker.Again)
+		if r.Runner.Again != "" {
+			advice += ". To make it now, run " + p.recorded(r.Runner.Again)
 		}
 		advice += ". If the damage stays, list the objects with " + p.Command("ostor backup --verify") + ". If you " +
-			"have given this repository up, run " + p.recorded(r.Maker.Forget)
+			"have given this repository up, run " + p.recorded(r.Runner.Forget)
 		return Finding{What: what + ", in " + r.Location, Advice: advice}
 	},
 }
@@ -116,7 +116,7 @@ var backupRemedies = map[BackupCause]string{
 
 func (f *BackupFailure) advice(p Place) string {
 	remedy := cmp.Or(backupRemedies[f.Cause], "remove the cause of this error")
-	forget := p.recorded(f.Maker.Forget)
+	forget := p.recorded(f.Runner.Forget)
 	if f.Cause == CauseGone {
 		return remedy + ". If the backups are lost for good, run " + forget + ". To start a new repository in the " +
 			"same place, move away any files that are left there. If the old repository was encrypted, make sure " +
@@ -128,8 +128,8 @@ func (f *BackupFailure) advice(p Place) string {
 // next says what follows when the cause is removed.
 func (f *BackupFailure) next(p Place) string {
 	switch {
-	case f.Maker.Again != "":
-		return "Then run " + p.recorded(f.Maker.Again)
+	case f.Runner.Again != "":
+		return "Then run " + p.recorded(f.Runner.Again)
 	case f.Cause == CausePassphrase || f.Cause == CauseDenied:
 		return "The backup tries again within a minute. If you change a setting or a variable, restart ostor"
 	}
@@ -137,7 +137,7 @@ func (f *BackupFailure) next(p Place) string {
 }
 
 // resume is the advice for backups that have stopped without a failure. m may be nil.
-func (m *BackupMaker) resume(p Place) string {
+func (m *BackupRunner) resume(p Place) string {
 	if m == nil {
 		return "look for the cause in journalctl -u 'ostor-backup*', or in the output of " +
 			p.Command("ostor jobs") + ". If you have given up these backups, remove " + goodBackupFiles +

@@ -55,7 +55,7 @@ func backupAll(cmd *cobra.Command, args []string, settings func() (daemon.Config
 	if err != nil {
 		return err
 	}
-	return witnessOf(out, e.FS, e.Path, e.Config, 0).Attempt(cmd.Context(), discovery.TaskNameBackup, func() error {
+	return recorderOf(out, e.FS, e.Path, e.Config, 0).Attempt(cmd.Context(), discovery.TaskNameBackup, func() error {
 		r, err := names.BackupAll(cmd.Context(), e, names.BackupOptions{Dir: dir, KeepSince: keepSince,
 			OnlyRunning: onlyRunning, Terminal: cmd.ErrOrStderr()})
 		if err != nil {

@@ -37,11 +37,11 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	if err != nil {
 		return err
 	}
-	w, err := witnessIn(out, args, c, "--verify")
+	rec, err := recorderIn(out, args, c, "--verify")
 	if err != nil || out.cmd.Flags().Changed(repositoryAt) {
 		return verifyRepository(args, c, out, share)
 	}
-	_ = w.Attempt(out.cmd.Context(), discovery.TaskVerify, func() error {
+	_ = rec.Attempt(out.cmd.Context(), discovery.TaskVerify, func() error {
 		err = verifyRepository(args, c, out, share)
 		if errors.As(err, new(damageError)) || errors.Is(err, backend.ErrArchived) { // these have their own record
 			return nil

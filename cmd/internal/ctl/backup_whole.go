@@ -26,9 +26,9 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 	if _, err := backupDir(e.Config); err != nil {
 		return err
 	}
-	w := witnessOf(out, e.FS, e.Path, e.Config, b.Every)
-	b.Maker = &w.Maker
-	err = w.Attempt(ctx, discovery.TaskBackup, func() (err error) {
+	rec := recorderOf(out, e.FS, e.Path, e.Config, b.Every)
+	b.Runner = &rec.Runner
+	err = rec.Attempt(ctx, discovery.TaskBackup, func() (err error) {
 		b.Backend, b.Passphrase, err = openBackend(out.cmd, e.Config, newDir)
 		if err != nil {
 			return err
@@ -42,11 +42,11 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 		return err
 	}
 	if b.Every > 0 {
-		return blameKey(backupEvery(ctx, b, w, out))
+		return blameKey(backupEvery(ctx, b, rec, out))
 	}
 	keepSince, err := cli.ParseTime("backup-keep", e.Config.BackupKeep, time.Now())
 	if err == nil {
-		_, err = backupOnce(ctx, b, w, out, keepSince)
+		_, err = backupOnce(ctx, b, rec, out, keepSince)
 	}
 	if err != nil && ctx.Err() != nil {
 		return fault.New(fault.Unavailable, "stopped: start the same command again to continue")
@@ -55,7 +55,7 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 }
 
 // backupEvery goes on after failures, unless the first backup shows that the settings are wrong.
-func backupEvery(ctx context.Context, b *backup.Backup, w *backup.Witness, out result) error {
+func backupEvery(ctx context.Context, b *backup.Backup, rec *backup.Recorder, out result) error {
 	for worked := false; ; {
 		begun := time.Now()
 		wait := b.Every
@@ -63,7 +63,7 @@ func backupEvery(ctx context.Context, b *backup.Backup, w *backup.Witness, out r
 		if err != nil {
 			return err
 		}
-		saved, err := backupOnce(ctx, b, w, out, keepSince)
+		saved, err := backupOnce(ctx, b, rec, out, keepSince)
 		worked = worked || saved
 		switch kind := fault.KindOf(err); {
 		case err == nil || ctx.Err() != nil:
@@ -83,10 +83,10 @@ func backupEvery(ctx context.Context, b *backup.Backup, w *backup.Witness, out r
 	}
 }
 
-func backupOnce(ctx context.Context, b *backup.Backup, w *backup.Witness, out result, keepSince time.Time) (
+func backupOnce(ctx context.Context, b *backup.Backup, rec *backup.Recorder, out result, keepSince time.Time) (
 	saved bool, err error) {
 	var r backup.Report
-	err = w.Attempt(ctx, discovery.TaskBackup, func() (err error) {
+	err = rec.Attempt(ctx, discovery.TaskBackup, func() (err error) {
 		r, err = b.RunChecked(ctx, keepSince)
 		return err
 	})

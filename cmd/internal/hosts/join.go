@@ -145,7 +145,7 @@ func (s *Setup) planJoin(ctx context.Context) error {
 }
 
 func startReplica(ctx context.Context) error {
-	if err := fsbackend.InheritOwner(daemon.ConfigurationDir); err != nil { // its maker may have been killed
+	if err := fsbackend.InheritOwner(daemon.ConfigurationDir); err != nil { // its creator may have been killed
 		return err
 	}
 	return replicaUnit.enable(ctx)

@@ -287,11 +287,11 @@ func (s *Store) storeStream(ctx context.Context, to Target, size int64, body io.
 	})
 }
 
-// maker makes the object id on a server.
-type maker func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error
+// createFunc makes the object id on a server.
+type createFunc func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error
 
 // place is storeOn for the server that it chooses for size stored bytes.
-func (s *Store) place(ctx context.Context, to Target, size int64, store maker) (cluster.Link, error) {
+func (s *Store) place(ctx context.Context, to Target, size int64, store createFunc) (cluster.Link, error) {
 	server, err := s.placer.begin(to.Class, size)
 	defer s.placer.end(size)
 	if err != nil {
@@ -301,7 +301,7 @@ func (s *Store) place(ctx context.Context, to Target, size int64, store maker) (
 }
 
 // storeOn calls store under a guard. It fails like storeStream.
-func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID, store maker) (cluster.Link, error) {
+func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID, store createFunc) (cluster.Link, error) {
 	os, err := s.topology.ObjectServer(server)
 	if err != nil {
 		return cluster.Link{}, fmt.Errorf("gateway: object server %s: %w", server, err)

@@ -1,5 +1,5 @@
-// Package stores configures the S3 servers of other makers for tests and benchmarks. They listen on
-// the loopback address only, and send no telemetry. The caller starts and ends the commands.
+// Package stores configures the S3 servers of other vendors for tests and benchmarks. They listen
+// on the loopback address only, and send no telemetry. The caller starts and ends the commands.
 package stores
 
 import (

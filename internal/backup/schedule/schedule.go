@@ -115,10 +115,10 @@ func Start(ctx context.Context, e *daemon.Env) (stop func()) {
 
 // schedule is the state of the jobs. Only the job backup changes it, except where noted.
 type schedule struct {
-	backup  backup.Backup
-	witness *backup.Witness // it does not change
-	log     *slog.Logger
-	begun   time.Time
+	backup   backup.Backup
+	recorder *backup.Recorder // it does not change
+	log      *slog.Logger
+	begun    time.Time
 
 	ready bool      // a backup has worked, so the backend and the passphrase stay
 	own   time.Time // of the last snapshot that this process has made
@@ -144,13 +144,13 @@ func newSchedule(e *daemon.Env) *schedule {
 	env := *e // an agent goes on to change its settings
 	s := &schedule{log: e.Log.With("repository", e.Config.BackupDir), begun: time.Now(), pruneJob: newPruneJob(),
 		backupDue: make(chan struct{}, 1), verifyDue: make(chan struct{}, 1)}
-	s.witness = backup.NewWitness(e.FS, e.Path, e.Config.BackupDir, e.Config.BackupProfile, e.Log)
+	s.recorder = backup.NewRecorder(e.FS, e.Path, e.Config.BackupDir, e.Config.BackupProfile, e.Log)
 	if every := e.Config.BackupEvery; every > 0 {
-		s.witness.Maker.Schedule = discovery.ServerSchedule
-		s.witness.Maker.Every = int64(every / time.Second)
+		s.recorder.Runner.Schedule = discovery.ServerSchedule
+		s.recorder.Runner.Every = int64(every / time.Second)
 	}
 	s.backup = backup.Backup{Env: &env, Rate: backup.RateOf(e.Config), Every: e.Config.BackupEvery, OnlyRunning: true,
-		Scheduled: true, Pruning: s.handOver, Maker: &s.witness.Maker}
+		Scheduled: true, Pruning: s.handOver, Runner: &s.recorder.Runner}
 	if !e.Config.KeepAllBackups {
 		s.backup.DefaultKeep = defaultKeep
 	}
@@ -165,14 +165,14 @@ func (s *schedule) jobs() []worker.Job {
 
 // watch looks at the repositories until ctx ends.
 func (s *schedule) watch(ctx context.Context) {
-	if s.witness.Maker.Schedule == "" {
-		s.witness.EndSchedule()
+	if s.recorder.Runner.Schedule == "" {
+		s.recorder.EndSchedule()
 	}
 	for woken := (time.Time{}); pause.For(ctx, lookEvery) == nil; {
-		if err := s.witness.Look(ctx, lookLimit); err != nil && ctx.Err() == nil {
+		if err := s.recorder.Look(ctx, lookLimit); err != nil && ctx.Err() == nil {
 			s.log.Debug("cannot look at the repositories", logkey.Error, err) // the mount has its own warnings
 		}
-		if s.witness.Maker.Schedule != "" && time.Since(woken) >= time.Minute && s.witness.NeedsBackup() {
+		if s.recorder.Runner.Schedule != "" && time.Since(woken) >= time.Minute && s.recorder.NeedsBackup() {
 			pause.Wake(s.backupDue)
 			woken = time.Now()
 		}
@@ -181,7 +181,7 @@ func (s *schedule) watch(ctx context.Context) {
 
 // round makes a backup, unless another host does, and records the result.
 func (s *schedule) round(ctx context.Context) (wait time.Duration, err error) {
-	_ = s.witness.Attempt(ctx, discovery.TaskBackup, func() error {
+	_ = s.recorder.Attempt(ctx, discovery.TaskBackup, func() error {
 		before := s.snapshots.Load()
 		wait, err = s.backUp(ctx)
 		switch saved := s.snapshots.Load() > before; {
@@ -204,7 +204,7 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	begun := time.Now()
 	every := s.backup.Every
 	retry := min(every, time.Minute)
-	if s.witness.IsForgotten() { // the next repository may need its directory
+	if s.recorder.IsForgotten() { // the next repository may need its directory
 		s.ready = false
 	}
 	if err := s.findBackend(ctx); err != nil {
@@ -245,7 +245,7 @@ func (s *schedule) mustRetry() bool {
 	failures, _ := discovery.ReadBackupFailures(s.backup.Env.FS) // ostor status reports it
 	host, _ := os.Hostname()
 	return s.backup.Every > time.Minute && slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool {
-		return f.Hostname == host && f.Location == s.witness.Location && f.Task != discovery.TaskNameBackup
+		return f.Hostname == host && f.Location == s.recorder.Location && f.Task != discovery.TaskNameBackup
 	})
 }
 

@@ -32,7 +32,7 @@ func (s *schedule) verifyJob() worker.Job {
 		if err != nil || time.Since(verified).Abs() < verifyEvery {
 			return worker.Idle, err
 		}
-		_ = s.witness.Attempt(ctx, discovery.TaskVerify, func() error {
+		_ = s.recorder.Attempt(ctx, discovery.TaskVerify, func() error {
 			var repo *repository.Repository
 			repo, err = repository.Open(ctx, t.backend, t.passphrase)
 			if err != nil {

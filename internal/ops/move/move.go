@@ -264,7 +264,7 @@ func (m *Move) Complete() error {
 		return errors.Join(err, fault.New(fault.Precondition, "%s may be newer than its copy: remove its file %s, "+
 			"and repeat the command", m.From, doneMark))
 	}
-	if err := createMark(m.Source, doneMark); err != nil { // its maker may have been killed before the sync
+	if err := createMark(m.Source, doneMark); err != nil { // its creator may have been killed before the sync
 		return err
 	}
 	if err := m.renameOpenFiles(copyDir); err != nil {

@@ -22,15 +22,15 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// witnessOf returns what tells ostor status about this command. flags choose its task.
-func witnessOf(out result, fsys fsbackend.FS, dir string, c daemon.Config, every time.Duration,
-	flags ...string) *backup.Witness {
+// recorderOf returns what tells ostor status about this command. flags choose its task.
+func recorderOf(out result, fsys fsbackend.FS, dir string, c daemon.Config, every time.Duration,
+	flags ...string) *backup.Recorder {
 	flags = append(flags, flagsToRepeat(out.cmd.Flags(), c)...)
 	if every > 0 {
 		flags = append(flags, "--every", parse.FormatDuration(every))
 	}
 	log := slog.New(slog.NewTextHandler(escape.Writer(out.cmd.ErrOrStderr()), nil))
-	return backup.NewWitness(fsys, dir, c.BackupDir, c.BackupProfile, log).OfCommand(every, flags...)
+	return backup.NewRecorder(fsys, dir, c.BackupDir, c.BackupProfile, log).OfCommand(every, flags...)
 }
 
 // notRepeated are the flags that choose the store, the repository, the task or the output, and
@@ -86,8 +86,8 @@ func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
 	return words
 }
 
-// witnessIn is witnessOf for the store that the arguments name.
-func witnessIn(out result, args []string, c daemon.Config, flags ...string) (*backup.Witness, error) {
+// recorderIn is recorderOf for the store that the arguments name.
+func recorderIn(out result, args []string, c daemon.Config, flags ...string) (*backup.Recorder, error) {
 	if _, err := backupDir(c); err != nil {
 		return nil, err
 	}
@@ -96,24 +96,24 @@ func witnessIn(out result, args []string, c daemon.Config, flags ...string) (*ba
 		return nil, err
 	}
 	dir, _ := config.DirArg(args) // openCluster has checked it
-	return witnessOf(out, fsys, dir, c, 0, flags...), nil
+	return recorderOf(out, fsys, dir, c, 0, flags...), nil
 }
 
 func forgetRepository(args []string, c daemon.Config, out result) error {
-	w, err := witnessIn(out, args, c)
+	rec, err := recorderIn(out, args, c)
 	if err != nil {
 		return err
 	}
-	if err := w.Forget(); err != nil {
+	if err := rec.Forget(); err != nil {
 		return err
 	}
-	return out.print(fields{"forgotten": w.Location}, "%s", escape.Sprintf("the store has forgotten %s; its files "+
-		"stay, and the next backup may begin afresh there", w.Location))
+	return out.print(fields{"forgotten": rec.Location}, "%s", escape.Sprintf("the store has forgotten %s; its files "+
+		"stay, and the next backup may begin afresh there", rec.Location))
 }
 
 // lookAtBackups lets ostor status notice at once that the directory of a repository is gone.
 func lookAtBackups(ctx context.Context, fsys fsbackend.FS, dir string) {
 	const limit = 5 * time.Second
 	// A user who may not write to the store sees what a server has recorded.
-	_ = backup.NewWitness(fsys, dir, "", "", slog.New(slog.DiscardHandler)).Glance(ctx, limit)
+	_ = backup.NewRecorder(fsys, dir, "", "", slog.New(slog.DiscardHandler)).Glance(ctx, limit)
 }

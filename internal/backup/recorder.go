@@ -26,7 +26,7 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Witness records in the store how the work with a repository ends, for ostor status.
+// Recorder records in the store how the work with a repository ends, for ostor status.
 //
 //  1. A command by hand records a failure only for a repository that the store has used.
 //
@@ -36,35 +36,35 @@ import (
 //     The pods of a schedule count as one host.
 //
 //     Why: a schedule has one repository, so its setting was corrected.
-type Witness struct {
+type Recorder struct {
 	FS       fsbackend.FS // of the store
 	Location string       // an absolute path, or s3://BUCKET/PREFIX
 	Profile  string       // backup-profile
-	Maker    discovery.BackupMaker
+	Runner   discovery.BackupRunner
 	Log      *slog.Logger
 
 	flags []string // of this command
 }
 
-// NewWitness returns the witness of this process. location is backup-dir.
-func NewWitness(fsys fsbackend.FS, storeDir, location, profile string, log *slog.Logger) *Witness {
+// NewRecorder returns the recorder of this process. location is backup-dir.
+func NewRecorder(fsys fsbackend.FS, storeDir, location, profile string, log *slog.Logger) *Recorder {
 	if abs, err := filepath.Abs(storeDir); err == nil {
 		storeDir = abs
 	}
-	w := &Witness{FS: fsys, Location: locationOf(location), Profile: profile, Log: log}
-	w.Maker = discovery.BackupMaker{Mounts: mounts(), Store: cli.Quote(storeDir)}
-	w.Maker.Forget = w.forgetCommand()
-	return w
+	rec := &Recorder{FS: fsys, Location: locationOf(location), Profile: profile, Log: log}
+	rec.Runner = discovery.BackupRunner{Mounts: mounts(), Store: cli.Quote(storeDir)}
+	rec.Runner.Forget = rec.forgetCommand()
+	return rec
 }
 
-func (w *Witness) command() string {
-	return "ostor backup " + w.Maker.Store + " " + cli.Quote(w.Location)
+func (rec *Recorder) command() string {
+	return "ostor backup " + rec.Runner.Store + " " + cli.Quote(rec.Location)
 }
 
 // forgetCommand needs only the store, so it works in each pod. Only those of a StatefulSet keep
 // their names.
-func (w *Witness) forgetCommand() string {
-	command := w.command() + " --forget"
+func (rec *Recorder) forgetCommand() string {
+	command := rec.command() + " --forget"
 	switch {
 	case !inPod():
 		return command
@@ -84,8 +84,8 @@ var (
 
 // OfCommand notes what has started this command, and how to repeat it. flags are those that a shell
 // needs after DIR and REPOSITORY.
-func (w *Witness) OfCommand(every time.Duration, flags ...string) *Witness {
-	m := &w.Maker
+func (rec *Recorder) OfCommand(every time.Duration, flags ...string) *Recorder {
+	m := &rec.Runner
 	m.Every = int64(every / time.Second)
 	cgroup, _ := os.ReadFile("/proc/self/cgroup") // without it there is no systemd
 	isPod := inPod() && os.Getpid() == 1
@@ -101,10 +101,10 @@ func (w *Witness) OfCommand(every time.Duration, flags ...string) *Witness {
 		m.Schedule = discovery.CronJobSchedule + job[1]
 		m.Again = "kubectl create job --from=" + m.Schedule + " " + job[1] + "-$(date +%s)"
 	default:
-		w.flags = flags
-		m.Again = w.command() + quoted(flags)
+		rec.flags = flags
+		m.Again = rec.command() + quoted(flags)
 	}
-	return w
+	return rec
 }
 
 // Limits for a repository that hangs. A disk that sleeps needs some seconds for its first answer.
@@ -115,25 +115,25 @@ const (
 
 // Attempt runs a task, and records its result. If the repository hangs meanwhile, Attempt records
 // that too, because the task may never return.
-func (w *Witness) Attempt(ctx context.Context, task discovery.BackupTask, do func() error) error {
-	known := w.Maker.Schedule != "" || w.isKnown() // rule 1
-	id := w.backendID()
+func (rec *Recorder) Attempt(ctx context.Context, task discovery.BackupTask, do func() error) error {
+	known := rec.Runner.Schedule != "" || rec.isKnown() // rule 1
+	id := rec.backendID()
 	running, end := context.WithCancel(ctx)
 	var probing sync.WaitGroup
 	probing.Go(func() {
 		for hangs := false; pause.For(running, probeEvery) == nil; {
-			_, err := w.list(running, hangsAfter)
+			_, err := rec.list(running, hangsAfter)
 			switch was := hangs; {
 			case running.Err() != nil:
 			case errors.Is(err, errHangs):
 				hangs = true
 				if !was {
-					w.Log.Warn("the backup repository hangs", "repository", w.Location, logkey.Error, err)
-					w.note(w.failUnless(!known, id, task, err))
+					rec.Log.Warn("the backup repository hangs", "repository", rec.Location, logkey.Error, err)
+					rec.note(rec.failUnless(!known, id, task, err))
 				}
 			case was:
 				hangs = false
-				w.note(w.end(func(f discovery.BackupFailure) bool {
+				rec.note(rec.end(func(f discovery.BackupFailure) bool {
 					return f.Backend == id && f.Cause == discovery.CauseHangs
 				}))
 			}
@@ -144,11 +144,11 @@ func (w *Witness) Attempt(ctx context.Context, task discovery.BackupTask, do fun
 	probing.Wait()
 	switch {
 	case err == nil:
-		w.note(w.succeed(id, task))
+		rec.note(rec.succeed(id, task))
 	case ctx.Err() != nil, repository.IsLocked(err), errors.Is(err, ErrStopped), errors.Is(err, ErrSkipped):
 		// These say nothing about the repository. If they last, the backup becomes overdue.
 	default:
-		w.note(w.failUnless(!known, id, task, err))
+		rec.note(rec.failUnless(!known, id, task, err))
 	}
 	return err
 }
@@ -156,59 +156,59 @@ func (w *Witness) Attempt(ctx context.Context, task discovery.BackupTask, do fun
 // ErrSkipped is the result of an attempt that has neither worked nor failed.
 var ErrSkipped = errors.New("the task was skipped")
 
-func (w *Witness) note(err error) {
+func (rec *Recorder) note(err error) {
 	if err != nil {
-		w.Log.Warn("ostor status will not know of this result", logkey.Error, err)
+		rec.Log.Warn("ostor status will not know of this result", logkey.Error, err)
 	}
 }
 
 // isKnown reports whether a backup or a name backup has worked in the repository, even if the
 // store has forgotten it since.
-func (w *Witness) isKnown() bool {
-	id := w.backendID()
-	places, _ := records(w.FS, placePrefix) // a store that cannot be read cannot record either
-	failures, _ := discovery.ReadBackupFailures(w.FS)
-	catalogs, _ := discovery.ReadCatalogs(w.FS)
-	return slices.Contains(places, id) || slices.ContainsFunc(catalogs, w.describes) || w.IsForgotten() ||
+func (rec *Recorder) isKnown() bool {
+	id := rec.backendID()
+	places, _ := records(rec.FS, placePrefix) // a store that cannot be read cannot record either
+	failures, _ := discovery.ReadBackupFailures(rec.FS)
+	catalogs, _ := discovery.ReadCatalogs(rec.FS)
+	return slices.Contains(places, id) || slices.ContainsFunc(catalogs, rec.describes) || rec.IsForgotten() ||
 		slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool { return f.Backend == id })
 }
 
-func (w *Witness) describes(c discovery.Catalog) bool { return c.Location == w.Location }
+func (rec *Recorder) describes(c discovery.Catalog) bool { return c.Location == rec.Location }
 
 // backendID names the records of the repository. Unlike placeID it follows no links, because they
 // may hang or be gone.
-func (w *Witness) backendID() string { return hashID(w.Location) }
+func (rec *Recorder) backendID() string { return hashID(rec.Location) }
 
-func (w *Witness) failUnless(skip bool, id string, task discovery.BackupTask, err error) error {
+func (rec *Recorder) failUnless(skip bool, id string, task discovery.BackupTask, err error) error {
 	if skip {
 		return nil
 	}
-	f := discovery.BackupFailure{Backend: id, Task: task, Location: w.Location, Hostname: hostname(), Maker: w.Maker,
-		Cause: w.causeOf(err), Error: err.Error()}
+	f := discovery.BackupFailure{Backend: id, Task: task, Location: rec.Location, Hostname: hostname(), Maker: rec.Runner,
+		Cause: rec.causeOf(err), Error: err.Error()}
 	// The flags of a command that has failed may be the mistake, and a verification mends nothing.
-	catalogs, _ := discovery.ReadCatalogs(w.FS) // they only improve the advice
-	i := slices.IndexFunc(catalogs, w.describes)
+	catalogs, _ := discovery.ReadCatalogs(rec.FS) // they only improve the advice
+	i := slices.IndexFunc(catalogs, rec.describes)
 	if i >= 0 && catalogs[i].Maker != nil && f.Cause != discovery.CauseOther &&
-		(w.Maker.Schedule == "" || task == discovery.TaskVerify) {
+		(rec.Runner.Schedule == "" || task == discovery.TaskVerify) {
 		f.Maker.Again = catalogs[i].Maker.Again
 		if catalogs[i].Maker.Schedule == "" {
-			f.Maker.Again = keepingAll(f.Maker.Again, w.flags)
+			f.Maker.Again = keepingAll(f.Maker.Again, rec.flags)
 		}
 	}
-	if task == discovery.TaskNameBackup && w.Maker.Schedule == "" {
-		flags := slices.Clone(w.flags)
+	if task == discovery.TaskNameBackup && rec.Runner.Schedule == "" {
+		flags := slices.Clone(rec.flags)
 		if at := slices.Index(flags, keepFlag); at >= 0 {
 			flags[at] = "--backup-keep"
 		}
-		f.Maker.Again = "ostor ctl backup " + w.Maker.Store + " --all --contents=false --backup-dir " +
-			cli.Quote(w.Location) + quoted(flags)
+		f.Maker.Again = "ostor ctl backup " + rec.Runner.Store + " --all --contents=false --backup-dir " +
+			cli.Quote(rec.Location) + quoted(flags)
 	}
-	return discovery.RecordBackupFailure(w.FS, f)
+	return discovery.RecordBackupFailure(rec.FS, f)
 }
 
-func (w *Witness) succeed(id string, task discovery.BackupTask) error {
-	err := w.end(func(f discovery.BackupFailure) bool {
-		own := f.Maker.SharesSchedule(&w.Maker, f.Hostname == hostname())
+func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
+	err := rec.end(func(f discovery.BackupFailure) bool {
+		own := f.Maker.SharesSchedule(&rec.Runner, f.Hostname == hostname())
 		switch {
 		case f.Backend != id:
 			return own && (f.Task == task || task == discovery.TaskBackup) // rule 2
@@ -222,22 +222,22 @@ func (w *Witness) succeed(id string, task discovery.BackupTask) error {
 	if err != nil || task != discovery.TaskNameBackup {
 		return err
 	}
-	return discovery.RecordBackupFailure(w.FS, discovery.BackupFailure{Backend: id, Task: task, Location: w.Location,
-		Hostname: hostname(), Maker: w.Maker, Cause: discovery.CauseOnlyNames})
+	return discovery.RecordBackupFailure(rec.FS, discovery.BackupFailure{Backend: id, Task: task, Location: rec.Location,
+		Hostname: hostname(), Maker: rec.Runner, Cause: discovery.CauseOnlyNames})
 }
 
-func (w *Witness) end(ended func(discovery.BackupFailure) bool) error {
-	return discovery.EndBackupFailures(w.FS, ended)
+func (rec *Recorder) end(ended func(discovery.BackupFailure) bool) error {
+	return discovery.EndBackupFailures(rec.FS, ended)
 }
 
 // EndSchedule ends the failures of backup-every on this host, which runs without that setting.
-func (w *Witness) EndSchedule() {
-	w.note(w.end(func(f discovery.BackupFailure) bool {
+func (rec *Recorder) EndSchedule() {
+	rec.note(rec.end(func(f discovery.BackupFailure) bool {
 		return f.Maker.Schedule == discovery.ServerSchedule && f.Hostname == hostname()
 	}))
 }
 
-func (w *Witness) causeOf(err error) discovery.BackupCause {
+func (rec *Recorder) causeOf(err error) discovery.BackupCause {
 	kind := fault.KindOf(err)
 	switch {
 	case errors.Is(err, errHangs), errors.Is(err, stall.ErrNoAnswer):
@@ -251,8 +251,8 @@ func (w *Witness) causeOf(err error) discovery.BackupCause {
 		return discovery.CauseFull
 	case errors.Is(err, repository.ErrGone), errors.Is(err, repository.ErrNone), errors.Is(err, ErrNoSnapshot),
 		kind == fault.NoBucket, errors.As(err, new(goneError)), errors.Is(err, repository.ErrNoHeader),
-		w.isMissingDir():
-		if w.isKnown() {
+		rec.isMissingDir():
+		if rec.isKnown() {
 			return discovery.CauseGone
 		}
 	case errors.Is(err, backend.ErrUnreachable):
@@ -261,9 +261,9 @@ func (w *Witness) causeOf(err error) discovery.BackupCause {
 	return discovery.CauseOther
 }
 
-func (w *Witness) isMissingDir() bool {
-	_, err := stall.Call(w.Location, func() (fs.FileInfo, error) { return os.Stat(w.Location) })
-	return !backend.IsURL(w.Location) && errors.Is(err, fs.ErrNotExist)
+func (rec *Recorder) isMissingDir() bool {
+	_, err := stall.Call(rec.Location, func() (fs.FileInfo, error) { return os.Stat(rec.Location) })
+	return !backend.IsURL(rec.Location) && errors.Is(err, fs.ErrNotExist)
 }
 
 // goneError marks the refusal of a backend that lacks the snapshots which it had.
@@ -273,25 +273,25 @@ func (e goneError) Unwrap() error { return e.error }
 
 // Forget makes the store forget the repository, and leaves its files alone. The next backup may
 // begin afresh there.
-func (w *Witness) Forget() error {
-	if !w.isKnown() {
-		return fault.New(fault.NotFound, "this store knows no repository %s: write it as ostor status does", w.Location)
+func (rec *Recorder) Forget() error {
+	if !rec.isKnown() {
+		return fault.New(fault.NotFound, "this store knows no repository %s: write it as ostor status does", rec.Location)
 	}
-	id := w.backendID()
-	if err := record(w.FS, afreshPrefix, id); err != nil {
+	id := rec.backendID()
+	if err := record(rec.FS, afreshPrefix, id); err != nil {
 		return err
 	}
-	if err := discovery.ForgetRepositories(w.FS, w.describes); err != nil {
+	if err := discovery.ForgetRepositories(rec.FS, rec.describes); err != nil {
 		return err
 	}
-	if err := forget(w.FS, placePrefix, id); err != nil {
+	if err := forget(rec.FS, placePrefix, id); err != nil {
 		return err
 	}
-	return w.end(func(f discovery.BackupFailure) bool { return f.Backend == id })
+	return rec.end(func(f discovery.BackupFailure) bool { return f.Backend == id })
 }
 
 // IsForgotten is true from Forget until the next backup to the location.
-func (w *Witness) IsForgotten() bool { return isForgotten(w.FS, w.Location) }
+func (rec *Recorder) IsForgotten() bool { return isForgotten(rec.FS, rec.Location) }
 
 func isForgotten(fsys fsbackend.FS, location string) bool {
 	_, err := fsys.Stat(recordFile(afreshPrefix, hashID(location)))
