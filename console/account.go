@@ -14,7 +14,7 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// The pages below /account show and change the visitor's own account. The operator has the same
+// The pages below /account show and change the user's own account. The operator has the same
 // pages below /admin/accounts/ID. Package iam makes every decision. A page asks it for the IAM
 // action that would return the same facts.
 
@@ -24,11 +24,11 @@ type accountID string
 const ownAccount accountID = ""
 
 // in returns the account of the request.
-func (v *visit) in() accountID {
-	if v.account == nil {
+func (req *request) in() accountID {
+	if req.account == nil {
 		return ownAccount
 	}
-	return accountID(v.account.ID)
+	return accountID(req.account.ID)
 }
 
 // url returns a page of the account. The page "" is the operator's overview.
@@ -50,56 +50,56 @@ func (a accountID) pages() (items []navItem) {
 var listedKinds = []entity.Kind{entity.User, entity.Group, entity.Role, entity.Policy}
 
 // inNamedAccount returns the handler of a route for the account that the path names.
-func inNamedAccount(h func(*visit) error) func(*visit) error {
-	return func(v *visit) error {
+func inNamedAccount(h func(*request) error) func(*request) error {
+	return func(req *request) error {
 		var root admin.User
-		if err := v.manage("GET", userPath(v.r.PathValue("account")), nil, &root); err != nil {
+		if err := req.manage("GET", userPath(req.r.PathValue("account")), nil, &root); err != nil {
 			return err
 		}
 		if root.Owner != "" {
-			return v.noPage()
+			return req.noPage()
 		}
-		v.account = &root
-		return h(v)
+		req.account = &root
+		return h(req)
 	}
 }
 
 // selfService is the part of a gateway that these pages need.
 type selfService interface {
-	AsCustomer(visitor *http.Request, who s3.Credential, f func(*iam.Tx) error) error
+	AsCustomer(incoming *http.Request, who s3.Credential, f func(*iam.Tx) error) error
 }
 
 // administration is the part of a gateway that these pages need in other accounts.
 type administration interface {
-	AsAdministrator(visitor *http.Request, who s3.Credential, account entity.ID, f func(*iam.Tx) error) error
+	AsAdministrator(incoming *http.Request, who s3.Credential, account entity.ID, f func(*iam.Tx) error) error
 }
 
-// inAccount runs a transaction with the rights of the visitor. f must not call the gateway.
-func (v *visit) inAccount(f func(*iam.Tx) error) error {
-	g, ok := v.Gateway.(selfService)
+// inAccount runs a transaction with the rights of the user. f must not call the gateway.
+func (req *request) inAccount(f func(*iam.Tx) error) error {
+	g, ok := req.Gateway.(selfService)
 	if !ok {
-		return v.noPage()
+		return req.noPage()
 	}
-	err := v.transact(g, f)
+	err := req.transact(g, f)
 	if err == nil || fault.KindOf(err) == fault.Other {
 		return err
 	}
 	return errors.Join(accountProblem(err), err)
 }
 
-func (v *visit) transact(g selfService, f func(*iam.Tx) error) error {
-	if v.account == nil {
-		return g.AsCustomer(v.r, v.who, f)
+func (req *request) transact(g selfService, f func(*iam.Tx) error) error {
+	if req.account == nil {
+		return g.AsCustomer(req.r, req.who, f)
 	}
-	id, err := strconv.ParseUint(v.account.ID, 16, 64)
+	id, err := strconv.ParseUint(req.account.ID, 16, 64)
 	if err != nil {
 		return err
 	}
 	other, ok := g.(administration)
 	if !ok {
-		return v.noPage()
+		return req.noPage()
 	}
-	return other.AsAdministrator(v.r, v.who, entity.ID(id), f)
+	return other.AsAdministrator(req.r, req.who, entity.ID(id), f)
 }
 
 // accountProblem explains an error of package iam to a customer.
@@ -119,25 +119,25 @@ func accountProblem(err error) *problem {
 }
 
 // changeIAM makes a change, and leads to a page with a text about the result.
-func (v *visit) changeIAM(back, text string, f func(*iam.Tx) error) error {
-	if err := v.inAccount(f); err != nil {
+func (req *request) changeIAM(back, text string, f func(*iam.Tx) error) error {
+	if err := req.inAccount(f); err != nil {
 		return err
 	}
-	return v.done(back, text)
+	return req.done(back, text)
 }
 
-// showRefusal explains why the visitor may not see a page, and returns other errors. Unlike an
+// showRefusal explains why the user may not see a page, and returns other errors. Unlike an
 // error it shows the result of the last change: some users may change what they may not see.
-func (v *visit) showRefusal(section string, err error) error {
-	if !errors.Is(err, fault.Denied) || v.isPart() {
+func (req *request) showRefusal(section string, err error) error {
+	if !errors.Is(err, fault.Denied) || req.isPart() {
 		return err
 	}
 	p := *problemOf(err)
 	p.Title = "You may not see this page"
-	return v.show("problem", section, section, &p)
+	return req.show("problem", section, section, &p)
 }
 
-// reader collects the parts of a page, of which the visitor may be allowed only some.
+// reader collects the parts of a page, of which the user may be allowed only some.
 type reader struct {
 	*iam.Tx
 	in      accountID
@@ -147,9 +147,9 @@ type reader struct {
 }
 
 // readAccount calls f, and fails if a part has failed or if all parts were refused.
-func (v *visit) readAccount(f func(*reader)) error {
-	return v.inAccount(func(t *iam.Tx) error {
-		r := &reader{Tx: t, in: v.in()}
+func (req *request) readAccount(f func(*reader)) error {
+	return req.inAccount(func(t *iam.Tx) error {
+		r := &reader{Tx: t, in: req.in()}
 		f(r)
 		if r.failed != nil || r.shown {
 			return r.failed
@@ -173,7 +173,7 @@ func (r *reader) ok(err error) bool {
 // listPart is a list on a page.
 type listPart[T any] struct {
 	Items []T
-	Needs string // the action that the visitor lacks to see it
+	Needs string // the action that the user lacks to see it
 }
 
 // readPart returns what an action shows of an entity.
@@ -202,7 +202,7 @@ func (r *reader) links(ids ...entity.ID) []entityLink {
 type picker struct {
 	Options []pickerOption
 	BuiltIn []pickerOption // policies
-	Partial bool           // there may be others, so the visitor can type a name
+	Partial bool           // there may be others, so the user can type a name
 }
 
 type pickerOption struct{ Value, Text string }
@@ -211,12 +211,12 @@ type pickerOption struct{ Value, Text string }
 const maxOptions = 200
 
 // accountBuckets offers the buckets of the account that the page is about.
-func (v *visit) accountBuckets() picker {
-	if v.account == nil {
-		return v.bucketPicker()
+func (req *request) accountBuckets() picker {
+	if req.account == nil {
+		return req.bucketPicker()
 	}
 	var page admin.BucketPage
-	err := v.manage("GET", withParams("/buckets", "owner", v.account.ID, "limit", strconv.Itoa(maxOptions)), nil, &page)
+	err := req.manage("GET", withParams("/buckets", "owner", req.account.ID, "limit", strconv.Itoa(maxOptions)), nil, &page)
 	p := picker{Partial: err != nil || len(page.Buckets) > bucketButtons}
 	for i := range page.Buckets {
 		p.Options = append(p.Options, pickerOption{page.Buckets[i].Name, page.Buckets[i].Name})
@@ -274,18 +274,18 @@ func (k entityKind) link() navItem { return navItem{Icon: k.Icon, Text: k.Title,
 func (k entityKind) Page() string { return k.In.url(k.Noun) }
 
 // ofKind returns the handler of a route for one kind.
-func ofKind(k entity.Kind, h func(*visit, entityKind) error) func(*visit) error {
-	return func(v *visit) error { return h(v, v.in().kind(k)) }
+func ofKind(k entity.Kind, h func(*request, entityKind) error) func(*request) error {
+	return func(req *request) error { return h(req, req.in().kind(k)) }
 }
 
 // ofNamed returns the handler of a route for the entity that the query names.
-func ofNamed(k entity.Kind, h func(*visit, entityLink) error) func(*visit) error {
-	return func(v *visit) error {
-		l := v.parseLink(k, v.r.URL.Query().Get("name"))
-		if l.Name == "" { // package iam would take it for the visitor
-			return v.noPage()
+func ofNamed(k entity.Kind, h func(*request, entityLink) error) func(*request) error {
+	return func(req *request) error {
+		l := req.parseLink(k, req.r.URL.Query().Get("name"))
+		if l.Name == "" { // package iam would take it for the user
+			return req.noPage()
 		}
-		return h(v, l)
+		return h(req, l)
 	}
 }
 
@@ -300,8 +300,8 @@ type entityLink struct {
 const builtInMark = "aws:"
 
 // parseLink reads an [entityLink.Value].
-func (v *visit) parseLink(k entity.Kind, value string) entityLink {
-	l := entityLink{k.Named(strings.TrimSpace(value)), v.in()}
+func (req *request) parseLink(k entity.Kind, value string) entityLink {
+	l := entityLink{k.Named(strings.TrimSpace(value)), req.in()}
 	if k == entity.Policy {
 		l.Name, l.BuiltIn = strings.CutPrefix(l.Name, builtInMark)
 	}
@@ -350,13 +350,13 @@ const entityRows = 100
 const newTrustPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
 	`"Principal":{"AWS":"arn:aws:iam::ACCOUNT:root"},"Action":"sts:AssumeRole"}]}`
 
-func (v *visit) listEntities(k entityKind) error {
-	q := v.r.URL.Query()
+func (req *request) listEntities(k entityKind) error {
+	q := req.r.URL.Query()
 	p := &entitiesPage{entityKind: k, Find: strings.TrimSpace(q.Get("find"))}
-	err := v.readAccount(func(r *reader) {
-		r.shown = true // without the list, the visitor can still create one or open one by name
+	err := req.readAccount(func(r *reader) {
+		r.shown = true // without the list, the user can still create one or open one by name
 		p.read(r, q.Get("after"))
-		if k.Kind == entity.User && !v.isPart() {
+		if k.Kind == entity.User && !req.isPart() {
 			p.Policies = r.picker(entity.Policy)
 		}
 		if k.Kind == entity.Role {
@@ -365,13 +365,13 @@ func (v *visit) listEntities(k entityKind) error {
 	})
 	switch {
 	case err != nil:
-		return v.showRefusal(k.Title, err)
-	case v.isPart():
-		return v.fragment("account-list", "rows", p)
+		return req.showRefusal(k.Title, err)
+	case req.isPart():
+		return req.fragment("account-list", "rows", p)
 	case k.Kind == entity.Policy:
-		p.Buckets = v.accountBuckets()
+		p.Buckets = req.accountBuckets()
 	}
-	return v.show("account-list", k.Title, k.Title, p)
+	return req.show("account-list", k.Title, k.Title, p)
 }
 
 func (p *entitiesPage) read(r *reader, after string) {
@@ -409,8 +409,8 @@ type holdersPart struct {
 	Find, Next string
 }
 
-func (v *visit) readHolders(r *reader, action string, of entityLink) holdersPart {
-	q := v.r.URL.Query()
+func (req *request) readHolders(r *reader, action string, of entityLink) holdersPart {
+	q := req.r.URL.Query()
 	p := holdersPart{Of: of, Find: strings.TrimSpace(q.Get("find"))}
 	p.listPart = readPart(r, action, of.Ref, func(e *entity.Entity) (rows []entityLink) {
 		rights, boundary, err := r.Holders(e)
@@ -435,10 +435,10 @@ func (v *visit) readHolders(r *reader, action string, of entityLink) holdersPart
 	return p
 }
 
-func (v *visit) deleteEntity(l entityLink) error {
-	return v.changeIAM(l.Of().List(), sentence(l.Of().Noun)+" "+l.Name+" deleted.",
+func (req *request) deleteEntity(l entityLink) error {
+	return req.changeIAM(l.Of().List(), sentence(l.Of().Noun)+" "+l.Name+" deleted.",
 		func(t *iam.Tx) error { return t.Purge(l.Ref) })
 }
 
 // field returns a field of the form, without spaces around it.
-func (v *visit) field(name string) string { return strings.TrimSpace(v.r.PostForm.Get(name)) }
+func (req *request) field(name string) string { return strings.TrimSpace(req.r.PostForm.Get(name)) }

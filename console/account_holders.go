@@ -7,25 +7,25 @@ import (
 )
 
 // createUser makes a user with a first policy and key, or nothing at all.
-func (v *visit) createUser(k entityKind) error {
-	if err := v.readForm(); err != nil {
+func (req *request) createUser(k entityKind) error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	l := v.parseLink(k.Kind, v.field("name"))
-	wanted := v.chosenKey()
+	l := req.parseLink(k.Kind, req.field("name"))
+	wanted := req.chosenKey()
 	if wanted.AccessKey == "" && wanted.Secret != "" {
 		wanted.AccessKey = l.Name // as in mc admin user add: they sign in with name and password
 	}
 	var key entity.Key
-	err := v.inAccount(func(t *iam.Tx) error {
+	err := req.inAccount(func(t *iam.Tx) error {
 		_, err := t.Create(iam.New{Kind: l.Kind, Name: l.Name})
-		if err == nil && v.field("attached") != "" {
-			err = t.Attach(l.Ref, v.parseLink(entity.Policy, v.field("attached")).Ref)
+		if err == nil && req.field("attached") != "" {
+			err = t.Attach(l.Ref, req.parseLink(entity.Policy, req.field("attached")).Ref)
 		}
-		if err == nil && v.field("own-keys") != "" {
+		if err == nil && req.field("own-keys") != "" {
 			err = t.SetOwnKeys(l.Name, true)
 		}
-		if err == nil && (v.field("with-key") != "" || wanted.AccessKey != "") {
+		if err == nil && (req.field("with-key") != "" || wanted.AccessKey != "") {
 			key, err = t.CreateKey(l.Name, wanted)
 		}
 		return err
@@ -34,19 +34,19 @@ func (v *visit) createUser(k entityKind) error {
 	case err != nil:
 		return err
 	case key.Secret != "":
-		return v.showKeyOf(keysOfUser(l), key, "")
+		return req.showKeyOf(keysOfUser(l), key, "")
 	}
-	return v.done(l.URL(), "User "+l.Name+" created.")
+	return req.done(l.URL(), "User "+l.Name+" created.")
 }
 
 // createEntity makes a group, or a role with the trust policy in the form.
-func (v *visit) createEntity(k entityKind) error {
-	if err := v.readForm(); err != nil {
+func (req *request) createEntity(k entityKind) error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	l := v.parseLink(k.Kind, v.field("name"))
-	return v.changeIAM(l.URL(), sentence(k.Noun)+" "+l.Name+" created.", func(t *iam.Tx) error {
-		_, err := t.Create(iam.New{Kind: l.Kind, Name: l.Name, Document: v.document()})
+	l := req.parseLink(k.Kind, req.field("name"))
+	return req.changeIAM(l.URL(), sentence(k.Noun)+" "+l.Name+" created.", func(t *iam.Tx) error {
+		_, err := t.Create(iam.New{Kind: l.Kind, Name: l.Name, Document: req.document()})
 		return err
 	})
 }
@@ -58,7 +58,7 @@ type holderPage struct {
 	Attached listPart[entityLink]
 	Inline   listPart[entity.Inline]
 	Boundary []entityLink // at most one
-	Self     bool         // the visitor
+	Self     bool         // the user
 
 	// Of a user.
 	Keys   keysPart
@@ -86,25 +86,25 @@ func (p *holderPage) MayDisable() bool {
 // GroupsURL returns the list of the account's groups.
 func (p *holderPage) GroupsURL() string { return p.In.kind(entity.Group).List() }
 
-func (v *visit) showHolder(l entityLink) error {
-	if name := v.r.URL.Query().Get("inline"); name != "" {
-		return v.showInline(l, name)
+func (req *request) showHolder(l entityLink) error {
+	if name := req.r.URL.Query().Get("inline"); name != "" {
+		return req.showInline(l, name)
 	}
 	p := &holderPage{entityLink: l}
-	if err := v.readAccount(func(r *reader) { v.readHolder(r, p) }); err != nil {
-		return v.showRefusal(l.Of().Title, err)
+	if err := req.readAccount(func(r *reader) { req.readHolder(r, p) }); err != nil {
+		return req.showRefusal(l.Of().Title, err)
 	}
-	if v.isPart() {
-		return v.fragment("account-holder", "holder-rows", p.Users)
+	if req.isPart() {
+		return req.fragment("account-holder", "holder-rows", p.Users)
 	}
-	if v.account != nil && p.Entity != nil && p.Kind.IsPrincipal() {
-		v.shownUser = p.Entity.ID.String()
+	if req.account != nil && p.Entity != nil && p.Kind.IsPrincipal() {
+		req.shownUser = p.Entity.ID.String()
 	}
-	p.Buckets, p.Self = v.accountBuckets(), p.Entity != nil && idText(uint64(p.Entity.ID)) == v.self()
-	return v.show("account-holder", l.Of().Title, l.Name, p)
+	p.Buckets, p.Self = req.accountBuckets(), p.Entity != nil && idText(uint64(p.Entity.ID)) == req.self()
+	return req.show("account-holder", l.Of().Title, l.Name, p)
 }
 
-func (v *visit) readHolder(r *reader, p *holderPage) {
+func (req *request) readHolder(r *reader, p *holderPage) {
 	noun := p.Kind.Noun()
 	p.Entity = r.get("Get"+noun, p.Ref)
 	p.Attached = readPart(r, "ListAttached"+noun+"Policies", p.Ref,
@@ -116,10 +116,10 @@ func (v *visit) readHolder(r *reader, p *holderPage) {
 	}
 	switch {
 	case p.Kind == entity.Group:
-		p.Users = v.readHolders(r, "GetGroup", p.entityLink)
+		p.Users = req.readHolders(r, "GetGroup", p.entityLink)
 		p.Others = r.picker(entity.User)
 	case p.Kind == entity.User:
-		p.Keys = v.readKeys(r, p.Name)
+		p.Keys = req.readKeys(r, p.Name)
 		p.Others = r.picker(entity.Group)
 		p.Groups = readPart(r, "ListGroupsForUser", p.Ref,
 			func(e *entity.Entity) []entityLink { return r.links(e.Groups...) })
@@ -131,23 +131,23 @@ func (v *visit) readHolder(r *reader, p *holderPage) {
 }
 
 // changeHolder makes one of the changes that the page of a user, group or role offers.
-func (v *visit) changeHolder(l entityLink) error {
-	if err := v.readForm(); err != nil {
+func (req *request) changeHolder(l entityLink) error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	change := func(text string, f func(*iam.Tx) error) error { return v.changeIAM(l.URL(), text, f) }
-	attached := v.parseLink(entity.Policy, v.field("attached")).Ref
+	change := func(text string, f func(*iam.Tx) error) error { return req.changeIAM(l.URL(), text, f) }
+	attached := req.parseLink(entity.Policy, req.field("attached")).Ref
 	user := l.Name
-	group := v.field("other")
+	group := req.field("other")
 	if l.Kind == entity.Group {
 		user, group = group, user
 	}
-	switch do := v.field("do"); do {
+	switch do := req.field("do"); do {
 	case "delete":
-		return v.deleteEntity(l)
+		return req.deleteEntity(l)
 	case "disable", "enable":
 		if l.Locks() {
-			return v.setLocked(l, do)
+			return req.setLocked(l, do)
 		}
 		return change(l.Name+" is "+do+"d.", func(t *iam.Tx) error { return t.SetDisabled(l.Ref, do == "disable") })
 	case "attach":
@@ -155,15 +155,15 @@ func (v *visit) changeHolder(l entityLink) error {
 	case "detach":
 		return change("Policy detached.", func(t *iam.Tx) error { return t.Detach(l.Ref, attached) })
 	case "trust":
-		return change("Trust policy saved.", func(t *iam.Tx) error { return t.SetTrust(l.Ref, v.document().Text) })
+		return change("Trust policy saved.", func(t *iam.Tx) error { return t.SetTrust(l.Ref, req.document().Text) })
 	case "draft":
-		return v.showDraft(&editorPage{Section: l.Of(), Holder: l.Name, URL: l.URL()})
+		return req.showDraft(&editorPage{Section: l.Of(), Holder: l.Name, URL: l.URL()})
 	case "create", "save":
-		return change("Policy saved.", func(t *iam.Tx) error { return v.putInline(t, l.Ref, do == "create") })
+		return change("Policy saved.", func(t *iam.Tx) error { return req.putInline(t, l.Ref, do == "create") })
 	case "delete-inline":
-		return change("Policy deleted.", func(t *iam.Tx) error { return t.DeleteInline(l.Ref, v.field("name")) })
+		return change("Policy deleted.", func(t *iam.Tx) error { return t.DeleteInline(l.Ref, req.field("name")) })
 	}
-	switch do := v.field("do"); {
+	switch do := req.field("do"); {
 	case l.Kind == entity.Role:
 		return errOldPage
 	case do == "join":
@@ -173,9 +173,9 @@ func (v *visit) changeHolder(l entityLink) error {
 	case l.Kind != entity.User:
 		return errOldPage
 	case do == "own-keys":
-		return change("Saved.", func(t *iam.Tx) error { return t.SetOwnKeys(user, v.field("own-keys") != "") })
+		return change("Saved.", func(t *iam.Tx) error { return t.SetOwnKeys(user, req.field("own-keys") != "") })
 	}
-	return v.changeKeys(keysOfUser(l))
+	return req.changeKeys(keysOfUser(l))
 }
 
 // Locks reports whether Disable is the operator's lock. Groups have none.
@@ -183,14 +183,14 @@ func (l entityLink) Locks() bool { return l.In != ownAccount && l.Kind != entity
 
 // setLocked disables or enables a user or role through the management API. What package iam
 // disables, the account could enable again.
-func (v *visit) setLocked(l entityLink, do string) error {
+func (req *request) setLocked(l entityLink, do string) error {
 	var e *entity.Entity
-	if err := v.readAccount(func(r *reader) { e = r.get("Get"+l.Kind.Noun(), l.Ref) }); err != nil {
+	if err := req.readAccount(func(r *reader) { e = r.get("Get"+l.Kind.Noun(), l.Ref) }); err != nil {
 		return err
 	}
 	change := admin.UserChange{Disabled: new(do == "disable")}
-	if err := v.manage("PATCH", userPath(idText(uint64(e.ID))), change, nil); err != nil {
+	if err := req.manage("PATCH", userPath(idText(uint64(e.ID))), change, nil); err != nil {
 		return err
 	}
-	return v.done(l.URL(), l.Name+" is "+do+"d.")
+	return req.done(l.URL(), l.Name+" is "+do+"d.")
 }

@@ -14,7 +14,7 @@ import (
 
 // keyHolder is a user with the page that shows their keys.
 type keyHolder struct {
-	user         string // "" = the visitor
+	user         string // "" = the user
 	section, url string
 }
 
@@ -22,7 +22,7 @@ var ownKeys = keyHolder{"", "Access keys", "./account/keys"}
 
 func keysOfUser(l entityLink) keyHolder { return keyHolder{l.Name, l.Of().Title, l.URL()} }
 
-// keysPage has the visitor's keys, and the form for a new one.
+// keysPage has the user's keys, and the form for a new one.
 type keysPage struct {
 	URL      string
 	Keys     keysPart
@@ -35,31 +35,31 @@ type keysPage struct {
 type keysPart struct {
 	listPart[keyRow]
 	Spent    int64 // how many keys removeExpired would remove
-	Personal bool  // the visitor may make a personal key
+	Personal bool  // the user may make a personal key
 }
 
 type keyRow struct {
 	entity.Key
-	LastUse *time.Time // nil = the visitor may not see it; zero = never
+	LastUse *time.Time // nil = the user may not see it; zero = never
 	Expired bool
-	Current bool // the visitor has signed in with it
+	Current bool // the user has signed in with it
 }
 
-func (v *visit) showOwnKeys() error {
-	p := &keysPage{URL: ownKeys.url, System: v.who.System}
-	err := v.readAccount(func(r *reader) {
+func (req *request) showOwnKeys() error {
+	p := &keysPage{URL: ownKeys.url, System: req.who.System}
+	err := req.readAccount(func(r *reader) {
 		p.ReadOnly = r.OnlyReads()
-		p.Keys = v.readKeys(r, ownKeys.user)
+		p.Keys = req.readKeys(r, ownKeys.user)
 	})
 	if err != nil {
-		return v.showRefusal(ownKeys.section, err)
+		return req.showRefusal(ownKeys.section, err)
 	}
-	p.Buckets = v.accountBuckets()
-	return v.show("account-keys", ownKeys.section, ownKeys.section, p)
+	p.Buckets = req.accountBuckets()
+	return req.show("account-keys", ownKeys.section, ownKeys.section, p)
 }
 
 // readKeys returns the keys of a user, the newest first.
-func (v *visit) readKeys(r *reader, user string) (p keysPart) {
+func (req *request) readKeys(r *reader, user string) (p keysPart) {
 	_, err := r.Get("CreateAccessKey", entity.User.Named(user))
 	p.Personal = err == nil
 	e, err := r.Keys(user)
@@ -69,10 +69,10 @@ func (v *visit) readKeys(r *reader, user string) (p keysPart) {
 	}
 	r.shown = true
 	_, err = r.Get("GetAccessKeyLastUsed", e.Ref())
-	showUse := r.ok(err) || idText(uint64(e.ID)) == v.self()
+	showUse := r.ok(err) || idText(uint64(e.ID)) == req.self()
 	for _, k := range e.Keys {
-		row := keyRow{Key: k, Expired: v.hasExpired(k), Current: k.AccessKey == v.who.AccessKey}
-		if v.isSpent(k) {
+		row := keyRow{Key: k, Expired: req.hasExpired(k), Current: k.AccessKey == req.who.AccessKey}
+		if req.isSpent(k) {
 			p.Spent++
 		}
 		if showUse {
@@ -88,46 +88,48 @@ func (v *visit) readKeys(r *reader, user string) (p keysPart) {
 	return p
 }
 
-func (v *visit) hasExpired(k entity.Key) bool {
-	return !k.Expires.IsZero() && !v.Clock().Before(k.Expires)
+func (req *request) hasExpired(k entity.Key) bool {
+	return !k.Expires.IsZero() && !req.Clock().Before(k.Expires)
 }
 
 // isSpent reports whether a key only takes room, and everybody who manages keys can remove it.
-func (v *visit) isSpent(k entity.Key) bool { return v.hasExpired(k) && k.Application && !k.Locked }
-
-func (v *visit) changeOwnKeys() error {
-	if err := v.readForm(); err != nil {
-		return err
-	}
-	return v.changeKeys(ownKeys)
+func (req *request) isSpent(k entity.Key) bool {
+	return req.hasExpired(k) && k.Application && !k.Locked
 }
 
-func (v *visit) changeKeys(h keyHolder) error {
-	switch do, key := v.field("do"), v.field("key"); do {
+func (req *request) changeOwnKeys() error {
+	if err := req.readForm(); err != nil {
+		return err
+	}
+	return req.changeKeys(ownKeys)
+}
+
+func (req *request) changeKeys(h keyHolder) error {
+	switch do, key := req.field("do"), req.field("key"); do {
 	case "key":
-		return v.createApplicationKey(h)
+		return req.createApplicationKey(h)
 	case "personal-key":
-		return v.createKey(h, v.chosenKey(), "")
+		return req.createKey(h, req.chosenKey(), "")
 	case "remove-expired":
-		return v.removeExpired(h)
+		return req.removeExpired(h)
 	case "revoke":
-		return v.changeIAM(h.url, "Key revoked.", func(t *iam.Tx) error { return t.DeleteKey(h.user, key) })
+		return req.changeIAM(h.url, "Key revoked.", func(t *iam.Tx) error { return t.DeleteKey(h.user, key) })
 	case "activate", "deactivate":
-		return v.changeIAM(h.url, "Key "+do+"d.", func(t *iam.Tx) error {
+		return req.changeIAM(h.url, "Key "+do+"d.", func(t *iam.Tx) error {
 			return t.UpdateKey(h.user, key, func(k *entity.Key) { k.Inactive = do == "deactivate" })
 		})
 	}
 	return errOldPage
 }
 
-func (v *visit) removeExpired(h keyHolder) error {
-	return v.changeIAM(h.url, "Expired keys removed.", func(t *iam.Tx) error {
+func (req *request) removeExpired(h keyHolder) error {
+	return req.changeIAM(h.url, "Expired keys removed.", func(t *iam.Tx) error {
 		e, err := t.Keys(h.user)
 		if err != nil {
 			return err
 		}
 		for _, k := range slices.Clone(e.Keys) {
-			if err == nil && v.isSpent(k) {
+			if err == nil && req.isSpent(k) {
 				err = t.DeleteKey(h.user, k.AccessKey)
 			}
 		}
@@ -135,28 +137,28 @@ func (v *visit) removeExpired(h keyHolder) error {
 	})
 }
 
-func (v *visit) createApplicationKey(h keyHolder) error {
-	s, err := v.readScope()
+func (req *request) createApplicationKey(h keyHolder) error {
+	s, err := req.readScope()
 	if err != nil {
 		return err
 	}
-	wanted := v.chosenKey()
+	wanted := req.chosenKey()
 	wanted.Application = true
-	wanted.Label = v.field("label")
+	wanted.Label = req.field("label")
 	wanted.Policy.Text = s.policy()
-	if text := v.field("hours"); text != "never" {
+	if text := req.field("hours"); text != "never" {
 		hours, err := strconv.ParseUint(text, 10, 16)
 		if err != nil {
 			return errOldPage
 		}
-		wanted.Expires = v.Clock().Add(time.Duration(hours) * time.Hour)
+		wanted.Expires = req.Clock().Add(time.Duration(hours) * time.Hour)
 	}
-	return v.createKey(h, wanted, s.path())
+	return req.createKey(h, wanted, s.path())
 }
 
-func (v *visit) createKey(h keyHolder, wanted entity.Key, path string) error {
+func (req *request) createKey(h keyHolder, wanted entity.Key, path string) error {
 	var made entity.Key
-	err := v.inAccount(func(t *iam.Tx) (err error) {
+	err := req.inAccount(func(t *iam.Tx) (err error) {
 		made, err = t.CreateKey(h.user, wanted)
 		return err
 	})
@@ -168,10 +170,10 @@ func (v *visit) createKey(h keyHolder, wanted entity.Key, path string) error {
 	if err != nil {
 		return err
 	}
-	return v.showKeyOf(h, made, path)
+	return req.showKeyOf(h, made, path)
 }
 
-func (v *visit) showKeyOf(h keyHolder, k entity.Key, path string) error {
-	return v.showNewKeys(h.section,
-		&newKeyPage{Holder: cmp.Or(h.user, v.email()), Back: h.url, Keys: []entity.Key{k}, path: path})
+func (req *request) showKeyOf(h keyHolder, k entity.Key, path string) error {
+	return req.showNewKeys(h.section,
+		&newKeyPage{Holder: cmp.Or(h.user, req.email()), Back: h.url, Keys: []entity.Key{k}, path: path})
 }

@@ -19,13 +19,13 @@ type editorPage struct {
 }
 
 // showDraft opens the editor with the policy of the scope in the form.
-func (v *visit) showDraft(p *editorPage) error {
-	s, err := v.readScope()
+func (req *request) showDraft(p *editorPage) error {
+	s, err := req.readScope()
 	if err != nil {
 		return err
 	}
 	p.Policy = customerPolicy(indented(s.policy()))
-	return v.show("account-editor", p.Section.Title, "New policy", p)
+	return req.show("account-editor", p.Section.Title, "New policy", p)
 }
 
 // customerPolicy checks and explains a policy for users, groups and roles.
@@ -37,55 +37,57 @@ func customerPolicy(doc string) policyPart {
 	})
 }
 
-func (v *visit) checkCustomerPolicy() error {
-	if err := v.readForm(); err != nil {
+func (req *request) checkCustomerPolicy() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	return v.fragment("account-editor", "explained", customerPolicy(v.document().Text))
+	return req.fragment("account-editor", "explained", customerPolicy(req.document().Text))
 }
 
 // document returns the policy in the form as it was typed, so that errors name the right line.
-func (v *visit) document() entity.Document { return entity.Document{Text: v.r.PostForm.Get("policy")} }
+func (req *request) document() entity.Document {
+	return entity.Document{Text: req.r.PostForm.Get("policy")}
+}
 
-func (v *visit) showInline(of entityLink, name string) error {
+func (req *request) showInline(of entityLink, name string) error {
 	var inline entity.Inline
-	if err := v.inAccount(func(t *iam.Tx) error {
+	if err := req.inAccount(func(t *iam.Tx) error {
 		e, err := t.Get("Get"+of.Kind.Noun()+"Policy", of.Ref)
 		if err == nil {
 			inline, err = iam.InlineOf(e, name)
 		}
 		return err
 	}); err != nil {
-		return v.showRefusal(of.Of().Title, err)
+		return req.showRefusal(of.Of().Title, err)
 	}
-	return v.show("account-editor", of.Of().Title, inline.Name,
+	return req.show("account-editor", of.Of().Title, inline.Name,
 		&editorPage{of.Of(), of.Name, of.URL(), inline.Name,
 			customerPolicy(indented(iam.Enforced(inline.Document)))})
 }
 
 // putInline stores the inline policy in the form. A new one does not replace another.
-func (v *visit) putInline(t *iam.Tx, of entity.Ref, isNew bool) error {
+func (req *request) putInline(t *iam.Tx, of entity.Ref, isNew bool) error {
 	e, err := t.Get("Put"+of.Kind.Noun()+"Policy", of)
 	if err != nil {
 		return err
 	}
-	if old, err := iam.InlineOf(e, v.field("name")); err == nil && isNew {
+	if old, err := iam.InlineOf(e, req.field("name")); err == nil && isNew {
 		return fault.New(fault.Exists, "there is already an inline policy %s: choose another name", old.Name)
 	}
-	return t.PutInline(of, v.field("name"), v.document())
+	return t.PutInline(of, req.field("name"), req.document())
 }
 
-func (v *visit) createManaged(k entityKind) error {
-	if err := v.readForm(); err != nil {
+func (req *request) createManaged(k entityKind) error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	if v.field("do") == "draft" {
-		return v.showDraft(&editorPage{Section: k, URL: k.List()})
+	if req.field("do") == "draft" {
+		return req.showDraft(&editorPage{Section: k, URL: k.List()})
 	}
-	l := entityLink{k.Kind.Named(v.field("name")), k.In}
-	return v.changeIAM(l.URL(), "Policy "+l.Name+" created.", func(t *iam.Tx) error {
-		_, err := t.Create(iam.New{Kind: l.Kind, Name: l.Name, Description: v.field("description"),
-			Document: v.document()})
+	l := entityLink{k.Kind.Named(req.field("name")), k.In}
+	return req.changeIAM(l.URL(), "Policy "+l.Name+" created.", func(t *iam.Tx) error {
+		_, err := t.Create(iam.New{Kind: l.Kind, Name: l.Name, Description: req.field("description"),
+			Document: req.document()})
 		return err
 	})
 }
@@ -101,9 +103,9 @@ type managedPage struct {
 	Holders  holdersPart
 }
 
-func (v *visit) showManaged(l entityLink) error {
+func (req *request) showManaged(l entityLink) error {
 	p := &managedPage{entityLink: l}
-	err := v.readAccount(func(r *reader) {
+	err := req.readAccount(func(r *reader) {
 		p.Entity = r.get("GetPolicy", l.Ref)
 		if e := r.get("GetPolicyVersion", l.Ref); e != nil {
 			p.Policy = customerPolicy(indented(iam.Enforced(e.Versions.Current().Document)))
@@ -118,39 +120,39 @@ func (v *visit) showManaged(l entityLink) error {
 			slices.Reverse(all)
 			return all
 		})
-		p.Holders = v.readHolders(r, "ListEntitiesForPolicy", l)
+		p.Holders = req.readHolders(r, "ListEntitiesForPolicy", l)
 	})
 	switch {
 	case err != nil:
-		return v.showRefusal(l.Of().Title, err)
-	case v.isPart():
-		return v.fragment("account-policy", "holder-rows", p.Holders)
+		return req.showRefusal(l.Of().Title, err)
+	case req.isPart():
+		return req.fragment("account-policy", "holder-rows", p.Holders)
 	}
-	return v.show("account-policy", l.Of().Title, l.Name, p)
+	return req.show("account-policy", l.Of().Title, l.Name, p)
 }
 
-func (v *visit) changeManaged(l entityLink) error {
-	if err := v.readForm(); err != nil {
+func (req *request) changeManaged(l entityLink) error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	version, _ := strconv.Atoi(v.field("version")) // no version has the number 0
-	switch v.field("do") {
+	version, _ := strconv.Atoi(req.field("version")) // no version has the number 0
+	switch req.field("do") {
 	case "delete":
-		return v.deleteEntity(l)
+		return req.deleteEntity(l)
 	case "use-version":
-		return v.changeIAM(l.URL(), "Version "+strconv.Itoa(version)+" is in use.",
+		return req.changeIAM(l.URL(), "Version "+strconv.Itoa(version)+" is in use.",
 			func(t *iam.Tx) error { return t.SetDefaultVersion(l.Ref, version) })
 	case "delete-version":
-		return v.changeIAM(l.URL(), "Version deleted.",
+		return req.changeIAM(l.URL(), "Version deleted.",
 			func(t *iam.Tx) error { return t.DeleteVersion(l.Ref, version) })
 	case "save":
-		return v.changeIAM(l.URL(), "Policy saved.", func(t *iam.Tx) error {
-			if version != 0 { // the visitor has agreed to drop it
+		return req.changeIAM(l.URL(), "Policy saved.", func(t *iam.Tx) error {
+			if version != 0 { // the user has agreed to drop it
 				if err := t.DeleteVersion(l.Ref, version); err != nil {
 					return err
 				}
 			}
-			_, err := t.AddVersion(l.Ref, v.document(), true)
+			_, err := t.AddVersion(l.Ref, req.document(), true)
 			return err
 		})
 	}

@@ -28,8 +28,8 @@ const (
 const maxFolder = 1023 // bytes of an object's key, without the slash
 
 // readScope reads the fields of the template "scope". It never returns more than they say.
-func (v *visit) readScope() (scope, error) {
-	s := scope{v.field("bucket"), v.r.PostForm.Get("folder"), accessLevel(v.field("access"))}
+func (req *request) readScope() (scope, error) {
+	s := scope{req.field("bucket"), req.r.PostForm.Get("folder"), accessLevel(req.field("access"))}
 	switch {
 	case s.level != mayRead && s.level != mayWrite && s.level != unrestricted:
 		return s, errOldPage
@@ -95,8 +95,8 @@ func (s scope) path() string {
 // bucketButtons is how many buckets a form offers with one click each.
 const bucketButtons = 12
 
-func (v *visit) bucketPicker() picker {
-	out, err := v.s3().ListBuckets(v.r.Context(), "", "", maxOptions)
+func (req *request) bucketPicker() picker {
+	out, err := req.s3().ListBuckets(req.r.Context(), "", "", maxOptions)
 	if err != nil { // some users may not list buckets
 		return picker{Partial: true}
 	}

@@ -17,21 +17,21 @@ type anonymousPart struct {
 	Blocked bool // Block Public Access overrides the rules
 }
 
-func (v *visit) readAnonymous(p *anonymousPart, doc string) error {
-	policy, err := parseBucketPolicy(v.bucket(), doc)
+func (req *request) readAnonymous(p *anonymousPart, doc string) error {
+	policy, err := parseBucketPolicy(req.bucket(), doc)
 	if err != nil {
 		return err
 	}
 	p.Rules = policy.rules()
 	p.Others = policy.hasOthers()
 	// The block may also be one of the whole account, which only the gateway knows.
-	p.Blocked = p.Blocked || len(p.Rules) > 0 && v.accessOf(v.r.Context(), v.bucket()).Text == "private"
+	p.Blocked = p.Blocked || len(p.Rules) > 0 && req.accessOf(req.r.Context(), req.bucket()).Text == "private"
 	return nil
 }
 
-func (v *visit) addAnonymous(bucket string) (string, error) {
-	prefix := v.r.PostForm.Get("prefix")
-	access := v.field("access")
+func (req *request) addAnonymous(bucket string) (string, error) {
+	prefix := req.r.PostForm.Get("prefix")
+	access := req.field("access")
 	read := access == "read" || access == "both"
 	write := access == "write" || access == "both"
 	switch {
@@ -42,14 +42,14 @@ func (v *visit) addAnonymous(bucket string) (string, error) {
 	case len(prefix) > maxPrefix || !utf8.ValidString(prefix) || strings.ContainsFunc(prefix, unicode.IsControl):
 		return "", invalid("The prefix is not valid", "Use up to "+plural(maxPrefix, "byte")+" of printable text.")
 	}
-	return "Rule added.", v.changeAnonymous(bucket, func(p *bucketPolicy) error { return p.allow(prefix, read, write) })
+	return "Rule added.", req.changeAnonymous(bucket, func(p *bucketPolicy) error { return p.allow(prefix, read, write) })
 }
 
 const maxPrefix = 1024 // bytes of an object's key
 
-func (v *visit) removeAnonymous(bucket string) (string, error) {
-	return "Rule removed.", v.changeAnonymous(bucket, func(p *bucketPolicy) error {
-		if !p.remove(v.r.PostForm.Get("pattern")) {
+func (req *request) removeAnonymous(bucket string) (string, error) {
+	return "Rule removed.", req.changeAnonymous(bucket, func(p *bucketPolicy) error {
+		if !p.remove(req.r.PostForm.Get("pattern")) {
 			return errOutdated
 		}
 		return nil
@@ -57,17 +57,17 @@ func (v *visit) removeAnonymous(bucket string) (string, error) {
 }
 
 // clearAnonymous works under Block Public Access too, which refuses a policy in which a rule stays.
-func (v *visit) clearAnonymous(bucket string) (string, error) {
-	return "Rules removed.", v.changeAnonymous(bucket, func(p *bucketPolicy) error {
+func (req *request) clearAnonymous(bucket string) (string, error) {
+	return "Rules removed.", req.changeAnonymous(bucket, func(p *bucketPolicy) error {
 		p.drop(func(grant) bool { return true })
 		return nil
 	})
 }
 
 // changeAnonymous reads the policy of a bucket, and stores it as f has changed it.
-func (v *visit) changeAnonymous(bucket string, f func(*bucketPolicy) error) error {
-	ctx := v.r.Context()
-	doc, err := v.s3().GetBucketPolicy(ctx, bucket)
+func (req *request) changeAnonymous(bucket string, f func(*bucketPolicy) error) error {
+	ctx := req.r.Context()
+	doc, err := req.s3().GetBucketPolicy(ctx, bucket)
 	if err != nil && !s3client.HasCode(err, "NoSuchBucketPolicy") {
 		return err
 	}
@@ -79,13 +79,13 @@ func (v *visit) changeAnonymous(bucket string, f func(*bucketPolicy) error) erro
 		return err
 	}
 	if len(p.statements) == 0 {
-		return v.s3().DeleteBucketPolicy(ctx, bucket)
+		return req.s3().DeleteBucketPolicy(ctx, bucket)
 	}
 	doc, err = p.text()
 	if err != nil {
 		return err
 	}
-	err = v.s3().PutBucketPolicy(ctx, bucket, doc)
+	err = req.s3().PutBucketPolicy(ctx, bucket, doc)
 	if s3client.HasCode(err, "AccessDenied") {
 		return errors.Join(errPublicPolicy, err)
 	}

@@ -63,42 +63,42 @@ type row struct {
 	MaybeEmpty bool // a folder that is not known to have held an object at the page's moment
 }
 
-// folderRows is how many rows the browser gets at once. It asks for more when the visitor scrolls.
+// folderRows is how many rows the browser gets at once. It asks for more when the user scrolls.
 const folderRows = 200
 
-func (v *visit) browse() error {
-	view, err := v.readView()
+func (req *request) browse() error {
+	view, err := req.readView()
 	if err != nil {
 		return err
 	}
 	p := &folderPage{folderView: view}
-	switch err := v.readRows(p); {
-	case errors.Is(v.r.Context().Err(), context.Canceled):
-		return nil // the visitor has left, or has typed the next letter
-	case s3client.HasCode(err, "AccessDenied") && !v.isPart():
-		return v.showOwnFolders(p, err)
+	switch err := req.readRows(p); {
+	case errors.Is(req.r.Context().Err(), context.Canceled):
+		return nil // the user has left, or has typed the next letter
+	case s3client.HasCode(err, "AccessDenied") && !req.isPart():
+		return req.showOwnFolders(p, err)
 	case err != nil:
 		return err
-	case v.isPart() && v.r.Header.Get("HX-Target") == "listing":
-		return v.fragment("browse", "listing", p)
-	case v.isPart():
-		return v.fragment("browse", "rows", p)
+	case req.isPart() && req.r.Header.Get("HX-Target") == "listing":
+		return req.fragment("browse", "listing", p)
+	case req.isPart():
+		return req.fragment("browse", "rows", p)
 	}
-	p.Versioned = v.mayHaveVersions()
+	p.Versioned = req.mayHaveVersions()
 	if p.At.IsSet() && !p.Versioned {
 		return errNoPast
 	}
 	if p.Prefix == "" && !p.At.IsSet() { // the label says nothing about one folder, or the past
-		p.Access = v.accessOf(v.r.Context(), p.Bucket)
+		p.Access = req.accessOf(req.r.Context(), p.Bucket)
 	}
-	p.Unfinished = !p.At.IsSet() && v.hasUnfinished()
+	p.Unfinished = !p.At.IsSet() && req.hasUnfinished()
 	p.Crumbs = crumbs(p.Bucket, p.Prefix, "at", p.At.String(), "sort", string(p.Order))
-	return v.show("browse", "buckets", p.Title(), p)
+	return req.show("browse", "buckets", p.Title(), p)
 }
 
-func (v *visit) readView() (f folderView, err error) {
-	q := v.r.URL.Query()
-	f = folderView{Bucket: v.bucket(), Prefix: q.Get("prefix"), Find: q.Get("find")}
+func (req *request) readView() (f folderView, err error) {
+	q := req.r.URL.Query()
+	f = folderView{Bucket: req.bucket(), Prefix: q.Get("prefix"), Find: q.Get("find")}
 	if len(f.Find) > s3.MaxKeyBytes {
 		return f, invalid("The search text is too long", "A name has at most 1,024 bytes.")
 	}
@@ -111,12 +111,12 @@ func (v *visit) readView() (f folderView, err error) {
 	return f, err
 }
 
-func (v *visit) readRows(p *folderPage) error {
-	q := v.r.URL.Query()
+func (req *request) readRows(p *folderPage) error {
+	q := req.r.URL.Query()
 	s := newScan(p.folderView, q)
-	read := v.listedRows
+	read := req.listedRows
 	if p.Order != "" {
-		read = v.sortedRows
+		read = req.sortedRows
 	}
 	p.First = s.after == "" && !s.deep
 	entries, err := read(p, s, q)
@@ -131,15 +131,15 @@ func (v *visit) readRows(p *folderPage) error {
 		p.Rows = append(p.Rows, r)
 	}
 	if p.At.IsSet() {
-		return v.dropEmptyFolders(p)
+		return req.dropEmptyFolders(p)
 	}
 	return nil
 }
 
 // listedRows returns the next rows in the order of S3. When a scan first reaches maxRead, it waits
 // for a click. After that it continues while the end of the list is in view.
-func (v *visit) listedRows(p *folderPage, s *scan, q url.Values) ([]entry, error) {
-	found, err := s.collect(v, folderRows)
+func (req *request) listedRows(p *folderPage, s *scan, q url.Values) ([]entry, error) {
+	found, err := s.collect(req, folderRows)
 	before, _ := strconv.ParseInt(q.Get("read"), 10, 64) // "" = 0
 	p.Read = before + int64(s.read)
 	if err != nil || s.done {
@@ -243,20 +243,20 @@ func crumbs(bucket, prefix string, params ...string) []crumb {
 	return all
 }
 
-func (v *visit) createFolder() error {
-	if err := v.readForm(); err != nil {
+func (req *request) createFolder() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	prefix := v.r.PostFormValue("prefix")
-	name := strings.Trim(v.r.PostFormValue("name"), "/ ")
+	prefix := req.r.PostFormValue("prefix")
+	name := strings.Trim(req.r.PostFormValue("name"), "/ ")
 	if name == "" {
 		return invalid("The folder needs a name", "Folders are parts of the names of objects, up to a slash.")
 	}
 	key := prefix + name + "/"
-	err := v.s3().PutObject(v.r.Context(), v.object(key, ""), nil, s3api.Headers("If-None-Match", "*"))
+	err := req.s3().PutObject(req.r.Context(), req.object(key, ""), nil, s3api.Headers("If-None-Match", "*"))
 	if err != nil && !s3client.HasCode(err, "PreconditionFailed") { // the folder exists
 		return err
 	}
-	redirect(v.w, v.r, bucketURL(v.bucket(), "", "prefix", key))
+	redirect(req.w, req.r, bucketURL(req.bucket(), "", "prefix", key))
 	return nil
 }

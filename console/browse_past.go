@@ -7,7 +7,7 @@ import (
 	"ostor/internal/s3client"
 )
 
-// moment is the time at which a bucket is shown, with the visitor's offset from UTC. The zero value
+// moment is the time at which a bucket is shown, with the user's offset from UTC. The zero value
 // is the present.
 type moment struct {
 	text string    // for URLs
@@ -34,7 +34,7 @@ func parseMoment(text string) (moment, error) {
 	return moment{}, invalid("The time is not valid", "Write it like 2026-03-01T14:30:00+01:00.")
 }
 
-// IsSet reports whether the visitor has chosen a time.
+// IsSet reports whether the user has chosen a time.
 func (m moment) IsSet() bool { return m.text != "" }
 
 func (m moment) String() string { return m.text }
@@ -52,8 +52,8 @@ func (m moment) Local(t time.Time) string {
 }
 
 // mayHaveVersions reports false if the bucket is known never to have had versioning.
-func (v *visit) mayHaveVersions() bool {
-	out, err := v.s3().Versioning(v.bucket()).Get(v.r.Context())
+func (req *request) mayHaveVersions() bool {
+	out, err := req.s3().Versioning(req.bucket()).Get(req.r.Context())
 	return err != nil || out.Status != ""
 }
 
@@ -63,7 +63,7 @@ var errNoPast = invalid("This bucket keeps no earlier versions",
 // dropEmptyFolders removes the folders that held no object at the page's moment: S3 lists a folder
 // if it has a version of any time. Each folder gets a short listing, and all share maxRead further
 // entries. A folder that this does not decide stays, and is marked.
-func (v *visit) dropEmptyFolders(p *folderPage) error {
+func (req *request) dropEmptyFolders(p *folderPage) error {
 	const glance = 10
 	kept := p.Rows[:0]
 	left := maxRead
@@ -72,7 +72,7 @@ func (v *visit) dropEmptyFolders(p *folderPage) error {
 		l := listing{prefix: r.Key, deep: true, at: p.At}
 		r.MaybeEmpty = r.Folder
 		for limit := glance; r.MaybeEmpty && !l.done && limit > 0; limit = min(listPage, 4*l.read, left-l.read) {
-			found, err := l.next(v, limit)
+			found, err := l.next(req, limit)
 			if s3client.HasCode(err, "AccessDenied") {
 				break
 			}

@@ -40,13 +40,13 @@ func (s *scan) position() []string {
 }
 
 // collect reads until it has enough entries, has listed maxRead, or is done.
-func (s *scan) collect(v *visit, enough int) (all []entry, err error) {
+func (s *scan) collect(req *request, enough int) (all []entry, err error) {
 	for !s.done && len(all) < enough && s.read < maxRead {
 		limit := min(listPage, maxRead-s.read)
 		if !s.deep {
 			limit = min(limit, enough)
 		}
-		found, err := s.next(v, limit)
+		found, err := s.next(req, limit)
 		if err != nil {
 			return nil, err
 		}

@@ -26,9 +26,9 @@ func (o order) column() order { return order(strings.TrimPrefix(string(o), "-"))
 // sortedRows returns the next rows of a sorted view. S3 lists only by key, so each request sorts up
 // to maxRead entries again. The URL names the last row and not a count: uploads and deletions
 // between two requests must not shift the other rows.
-func (v *visit) sortedRows(p *folderPage, s *scan, q url.Values) ([]entry, error) {
+func (req *request) sortedRows(p *folderPage, s *scan, q url.Values) ([]entry, error) {
 	start := s.position()
-	all, err := s.collect(v, maxRead)
+	all, err := s.collect(req, maxRead)
 	if err != nil {
 		return nil, err
 	}

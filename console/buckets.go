@@ -22,14 +22,14 @@ type bucketsPage struct {
 	Find    string // a part of the shown names
 	First   bool   // no rows came before these
 	Next    string // URL of the next rows
-	Denied  bool   // the visitor may not list buckets
+	Denied  bool   // the user may not list buckets
 
 	Quota, Total int64 // bytes; Quota 0 = no limit, or not known
 	Part         int64 // percent of the quota that is used
 
 	// The operator sees the buckets of other accounts after their own.
 	Others     []admin.Bucket
-	Everybody  bool      // the visitor sees them
+	Everybody  bool      // the user sees them
 	MoreOthers bool      // they continue earlier rows
 	Names      fullNames // of their owners
 }
@@ -39,32 +39,32 @@ const (
 	bucketRows = 200
 )
 
-func (v *visit) listBuckets() error {
-	q := v.r.URL.Query()
+func (req *request) listBuckets() error {
+	q := req.r.URL.Query()
 	p := &bucketsPage{Find: strings.TrimSpace(cmp.Or(q.Get("find"), q.Get("prefix"))),
 		First: !q.Has("after") && !q.Has("others"), MoreOthers: q.Has("others")}
 	if !p.MoreOthers {
-		if err := v.readBuckets(p, q.Get("after"), q.Get("last")); err != nil {
+		if err := req.readBuckets(p, q.Get("after"), q.Get("last")); err != nil {
 			return err
 		}
 	}
-	p.Everybody = v.may(adminpolicy.ListBuckets)
+	p.Everybody = req.may(adminpolicy.ListBuckets)
 	if p.Everybody && p.Next == "" {
-		if err := v.readOthers(p, q.Get("others")); err != nil {
+		if err := req.readOthers(p, q.Get("others")); err != nil {
 			return err
 		}
 	}
-	if v.isPart() {
-		return v.fragment("buckets", "rows", p)
+	if req.isPart() {
+		return req.fragment("buckets", "rows", p)
 	}
-	return v.show("buckets", "buckets", "Buckets", p)
+	return req.show("buckets", "buckets", "Buckets", p)
 }
 
-// readBuckets reads the visitor's next buckets. token is where S3 continues, and last is the name
+// readBuckets reads the user's next buckets. token is where S3 continues, and last is the name
 // in the row before them.
-func (v *visit) readBuckets(p *bucketsPage, token, last string) (err error) {
+func (req *request) readBuckets(p *bucketsPage, token, last string) (err error) {
 	for read := 0; read < maxRead; read += bucketRows {
-		own, err := v.ownBuckets("", token)
+		own, err := req.ownBuckets("", token)
 		p.Denied = s3client.HasCode(err, "AccessDenied")
 		if err != nil && !p.Denied {
 			return err
@@ -81,11 +81,11 @@ func (v *visit) readBuckets(p *bucketsPage, token, last string) (err error) {
 			break
 		}
 	}
-	p.Buckets, err = v.addFolders(p.Buckets, p.Find, last, token == "")
+	p.Buckets, err = req.addFolders(p.Buckets, p.Find, last, token == "")
 	if err != nil {
 		return err
 	}
-	v.labelBuckets(p.Buckets)
+	req.labelBuckets(p.Buckets)
 	if n := len(p.Buckets); n > 0 {
 		last = p.Buckets[n-1].Name
 	}
@@ -114,22 +114,22 @@ type ownBucket struct {
 	Uploads, UploadBytes int64 // unfinished
 
 	Access  *accessLabel    `xml:"-"` // nil = the browser asks for it
-	Folders []access.Folder `xml:"-"` // in which the visitor has more rights than in the bucket
+	Folders []access.Folder `xml:"-"` // in which the user has more rights than in the bucket
 }
 
 // Objects returns the number of current versions, as the operator's pages count objects.
 func (b ownBucket) Objects() int64 { return b.Versions - b.OldVersions }
 
-// ownBuckets returns a page of the visitor's buckets. When GetUsage fails, it asks ListBuckets,
+// ownBuckets returns a page of the user's buckets. When GetUsage fails, it asks ListBuckets,
 // which needs no figures of the name servers. Then the buckets have no sizes.
-func (v *visit) ownBuckets(prefix, token string) (own ownBuckets, err error) {
+func (req *request) ownBuckets(prefix, token string) (own ownBuckets, err error) {
 	query := s3api.Params("usage", "1", "max-buckets", strconv.Itoa(bucketRows), "prefix", prefix,
 		"continuation-token", token)
-	err = v.s3().Get(v.r.Context(), "GetUsage", "", query, &own)
+	err = req.s3().Get(req.r.Context(), "GetUsage", "", query, &own)
 	if s3client.Code(err) == "" { // not a refusal
 		return own, err
 	}
-	out, err := v.s3().ListBuckets(v.r.Context(), prefix, token, bucketRows)
+	out, err := req.s3().ListBuckets(req.r.Context(), prefix, token, bucketRows)
 	if err != nil {
 		return own, err
 	}
@@ -142,33 +142,33 @@ func (v *visit) ownBuckets(prefix, token string) (own ownBuckets, err error) {
 }
 
 // isPart reports whether static/hx.js asks for a part of a page.
-func (v *visit) isPart() bool {
-	return v.r.Header.Get("HX-Request") != "" && v.r.Header.Get("HX-Boosted") == "" &&
-		v.r.Header.Get("HX-History-Restore-Request") == ""
+func (req *request) isPart() bool {
+	return req.r.Header.Get("HX-Request") != "" && req.r.Header.Get("HX-Boosted") == "" &&
+		req.r.Header.Get("HX-History-Restore-Request") == ""
 }
 
-func (v *visit) createBucket() error {
-	if err := v.readForm(); err != nil {
+func (req *request) createBucket() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	name := strings.TrimSpace(v.r.PostFormValue("name"))
+	name := strings.TrimSpace(req.r.PostFormValue("name"))
 	if name == "" {
 		return invalid("The bucket needs a name", "Use 3 to 63 lower-case letters, digits, dots and hyphens.")
 	}
-	lock := v.r.PostFormValue("lock") != ""
-	// CreateBucket accepts the name of a bucket that the visitor has already, and changes nothing.
-	if err := v.s3().HeadBucket(v.r.Context(), name); err == nil {
+	lock := req.r.PostFormValue("lock") != ""
+	// CreateBucket accepts the name of a bucket that the user has already, and changes nothing.
+	if err := req.s3().HeadBucket(req.r.Context(), name); err == nil {
 		return &problem{http.StatusConflict, "There is already a bucket " + name, "Choose another name."}
 	}
-	if err := v.s3().CreateBucket(v.r.Context(), name, lock); err != nil {
+	if err := req.s3().CreateBucket(req.r.Context(), name, lock); err != nil {
 		return err
 	}
-	if v.r.PostFormValue("versions") != "" && !lock { // a lock switches versions on
-		err := v.s3().Versioning(name).Put(v.r.Context(), s3.VersioningConfiguration{Status: s3api.Enabled})
+	if req.r.PostFormValue("versions") != "" && !lock { // a lock switches versions on
+		err := req.s3().Versioning(name).Put(req.r.Context(), s3.VersioningConfiguration{Status: s3api.Enabled})
 		if err != nil {
 			return &problem{http.StatusBadGateway, "The bucket was created, but versioning is not enabled",
 				problemOf(err).Detail + " Try again in the bucket's settings."}
 		}
 	}
-	return v.done(bucketURL(name, ""), "Bucket "+name+" created.")
+	return req.done(bucketURL(name, ""), "Bucket "+name+" created.")
 }

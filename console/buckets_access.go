@@ -22,8 +22,8 @@ const (
 )
 
 // accessOf asks the gateway, which weighs the policy, the ACL and the public access blocks.
-func (v *visit) accessOf(ctx context.Context, bucket string) *accessLabel {
-	public, err := v.s3().GetBucketPolicyStatus(ctx, bucket)
+func (req *request) accessOf(ctx context.Context, bucket string) *accessLabel {
+	public, err := req.s3().GetBucketPolicyStatus(ctx, bucket)
 	switch {
 	case s3client.HasCode(err, "AccessDenied"):
 		return &accessLabel{"access unknown", "Your key lacks the permission s3:GetBucketPolicyStatus."}
@@ -36,11 +36,11 @@ func (v *visit) accessOf(ctx context.Context, bucket string) *accessLabel {
 		"The bucket's policy and ACL give the public no access. The ACLs of single objects are not checked."}
 }
 
-func (v *visit) labelBuckets(buckets []ownBucket) {
-	ctx, cancel := context.WithTimeout(v.r.Context(), labelTime)
+func (req *request) labelBuckets(buckets []ownBucket) {
+	ctx, cancel := context.WithTimeout(req.r.Context(), labelTime)
 	defer cancel()
 	for i := range min(len(buckets), labelsAtOnce) {
-		access := v.accessOf(ctx, buckets[i].Name)
+		access := req.accessOf(ctx, buckets[i].Name)
 		if ctx.Err() != nil {
 			return
 		}
@@ -48,8 +48,8 @@ func (v *visit) labelBuckets(buckets []ownBucket) {
 	}
 }
 
-func (v *visit) showAccess() error {
-	return v.fragment("buckets", "access", v.accessOf(v.r.Context(), v.bucket()))
+func (req *request) showAccess() error {
+	return req.fragment("buckets", "access", req.accessOf(req.r.Context(), req.bucket()))
 }
 
 // publicGroups names the groups of an ACL that stand for people.
@@ -58,8 +58,8 @@ var publicGroups = map[string]string{
 }
 
 // readWriters finds those whom the ACL of a bucket lets write. The console cannot change that ACL.
-func (v *visit) readWriters(p *settingsPage) error {
-	out, err := v.s3().GetBucketACL(v.r.Context(), p.Bucket)
+func (req *request) readWriters(p *settingsPage) error {
+	out, err := req.s3().GetBucketACL(req.r.Context(), p.Bucket)
 	if err != nil {
 		return err
 	}

@@ -10,12 +10,12 @@ import (
 const otherRows = 50
 
 // readOthers adds the next buckets of other accounts to the operator's list.
-func (v *visit) readOthers(p *bucketsPage, after string) error {
-	own := fmt.Sprintf("%016x", v.who.UserID)
+func (req *request) readOthers(p *bucketsPage, after string) error {
+	own := fmt.Sprintf("%016x", req.who.UserID)
 	p.Names = fullNames{}
 	for read := 0; read < maxRead && len(p.Others) < otherRows; read += otherRows {
 		var page admin.BucketPage
-		err := v.manage("GET", withParams("/buckets", "after", after, "limit", fmt.Sprint(otherRows),
+		err := req.manage("GET", withParams("/buckets", "after", after, "limit", fmt.Sprint(otherRows),
 			"find", folded(p.Find)), nil, &page)
 		if err != nil {
 			return err
@@ -28,7 +28,7 @@ func (v *visit) readOthers(p *bucketsPage, after string) error {
 			}
 			if b.Owner != own {
 				p.Others = append(p.Others, b)
-				p.Names.ofID(v, b.Owner)
+				p.Names.ofID(req, b.Owner)
 			}
 		}
 		if after == "" {

@@ -22,10 +22,10 @@ func TestBucketsWithoutSizes(t *testing.T) {
 			`<CreationDate>2026-12-22T12:00:00Z</CreationDate></Bucket></Buckets>`+
 			`<ContinuationToken>more</ContinuationToken></ListAllMyBucketsResult>`)
 	})
-	v := &visit{Console: &Console{Options: Options{Gateway: gateway, Region: "us-east-1", Clock: time.Now}},
+	req := &request{Console: &Console{Options: Options{Gateway: gateway, Region: "us-east-1", Clock: time.Now}},
 		r:   httptest.NewRequest(http.MethodGet, "/", http.NoBody),
 		who: s3.Credential{AccessKey: "key", Secret: "secret"}}
-	own, err := v.ownBuckets("", "")
+	own, err := req.ownBuckets("", "")
 	if err != nil || len(own.Buckets) != 1 || own.Next != "more" {
 		t.Fatalf("got %+v, %v", own, err)
 	}

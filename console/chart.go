@@ -94,6 +94,6 @@ const day = 24 * time.Hour
 var (
 	week  = timeRange{"week", "7 days", 7 * day}
 	month = timeRange{"month", "30 days", 30 * day}
-	// ranges are the times that a visitor can choose.
+	// ranges are the times that a user can choose.
 	ranges = []timeRange{week, month, {"year", "1 year", 365 * day}}
 )

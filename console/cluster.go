@@ -23,11 +23,11 @@ type clusterPage struct {
 	Work      []field
 }
 
-// shownServices is how many services the page shows, unless the visitor wants all.
+// shownServices is how many services the page shows, unless the user wants all.
 const shownServices = 100
 
-func (v *visit) showCluster() error {
-	c, load, err := v.readCluster()
+func (req *request) showCluster() error {
+	c, load, err := req.readCluster()
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (v *visit) showCluster() error {
 	slices.SortStableFunc(p.Shown, func(a, b admin.Service) int {
 		return cmp.Compare(rank(a.State), rank(b.State))
 	})
-	if len(p.Shown) > shownServices && v.r.URL.Query().Get("all") == "" {
+	if len(p.Shown) > shownServices && req.r.URL.Query().Get("all") == "" {
 		p.Hidden = len(p.Shown) - shownServices
 		p.Shown = p.Shown[:shownServices]
 	}
@@ -60,14 +60,14 @@ func (v *visit) showCluster() error {
 	} {
 		p.Work = append(p.Work, field{w.name, w.write(w.value)})
 	}
-	ctx, cancel := context.WithTimeout(v.r.Context(), extrasTime)
+	ctx, cancel := context.WithTimeout(req.r.Context(), extrasTime)
 	defer cancel()
-	if h, err := v.readHistory(ctx, &usagePage{}); err == nil {
+	if h, err := req.readHistory(ctx, &usagePage{}); err == nil {
 		used := func(u *admin.UsagePoint) int64 { return u.StorageUsed }
 		p.Stored = storedChart("Stored by clients", &h)
 		p.Used = newChart("Used on the whole file system", &h, parse.DecimalSize.Format, curve{"", used})
 	}
-	return v.show("cluster", "cluster", "Cluster", p)
+	return req.show("cluster", "cluster", "Cluster", p)
 }
 
 // auditPage shows the audit log.
@@ -77,27 +77,27 @@ type auditPage struct {
 	Names      fullNames
 }
 
-func (v *visit) listAudit() error {
-	q := v.r.URL.Query()
+func (req *request) listAudit() error {
+	q := req.r.URL.Query()
 	p := &auditPage{Text: q.Get("text"), Names: fullNames{}}
 	var list admin.AuditPage
-	if err := v.manage("GET", withParams("/audit", "text", p.Text, "after", q.Get("after")), nil, &list); err != nil {
+	if err := req.manage("GET", withParams("/audit", "text", p.Text, "after", q.Get("after")), nil, &list); err != nil {
 		return err
 	}
 	p.Entries = list.Entries
 	for _, e := range p.Entries {
 		if e.User != "" {
-			p.Names.ofID(v, e.User)
+			p.Names.ofID(req, e.User)
 		}
 		if _, err := strconv.ParseUint(e.Subject, 16, 64); err == nil && len(e.Subject) == 16 { // the id of a user
-			p.Names.ofID(v, e.Subject)
+			p.Names.ofID(req, e.Subject)
 		}
 	}
 	if list.Next != "" {
 		p.Next = withParams("./admin/audit", "text", p.Text, "after", list.Next)
 	}
-	if v.isPart() {
-		return v.fragment("audit", "rows", p)
+	if req.isPart() {
+		return req.fragment("audit", "rows", p)
 	}
-	return v.show("audit", "audit log", "Audit log", p)
+	return req.show("audit", "audit log", "Audit log", p)
 }

@@ -28,7 +28,7 @@ type settingRow struct {
 	Error string // why the management API has refused Typed; "" = it has not
 }
 
-// Options returns the values that the visitor can choose, or nil if they type one.
+// Options returns the values that the user can choose, or nil if they type one.
 func (r settingRow) Options() []string {
 	if r.Type == "switch" {
 		return []string{"true", "false"}
@@ -55,8 +55,8 @@ type settingsFilter struct {
 	OnlyChanged bool
 }
 
-func (v *visit) settingsFilter() settingsFilter {
-	q := v.r.URL.Query()
+func (req *request) settingsFilter() settingsFilter {
+	q := req.r.URL.Query()
 	return settingsFilter{Find: strings.TrimSpace(q.Get("find")), OnlyChanged: q.Has("changed")}
 }
 
@@ -76,23 +76,23 @@ func (f settingsFilter) selects(s *admin.ConfigSetting) bool {
 	return hasPart(s.Name, f.Find) || hasPart(s.Meaning, f.Find)
 }
 
-func (v *visit) showClusterSettings() error {
-	p, err := v.readClusterSettings()
+func (req *request) showClusterSettings() error {
+	p, err := req.readClusterSettings()
 	if err != nil {
 		return err
 	}
-	if v.isPart() {
-		return v.fragment("cluster-settings", "rows", p)
+	if req.isPart() {
+		return req.fragment("cluster-settings", "rows", p)
 	}
-	return v.show("cluster-settings", "settings", "Settings", p)
+	return req.show("cluster-settings", "settings", "Settings", p)
 }
 
-func (v *visit) readClusterSettings() (*clusterSettingsPage, error) {
+func (req *request) readClusterSettings() (*clusterSettingsPage, error) {
 	var config admin.Config
-	if err := v.manage("GET", "/config", nil, &config); err != nil {
+	if err := req.manage("GET", "/config", nil, &config); err != nil {
 		return nil, err
 	}
-	p := &clusterSettingsPage{Restart: config.Restart, Silent: config.Silent, settingsFilter: v.settingsFilter()}
+	p := &clusterSettingsPage{Restart: config.Restart, Silent: config.Silent, settingsFilter: req.settingsFilter()}
 	p.Tabs = []navItem{
 		{Icon: "settings", Text: "All", URL: settingsFilter{}.URL(), On: !p.OnlyChanged},
 		{Icon: "rename", Text: "Changed", URL: settingsFilter{OnlyChanged: true}.URL(), On: p.OnlyChanged}}
@@ -105,13 +105,13 @@ func (v *visit) readClusterSettings() (*clusterSettingsPage, error) {
 }
 
 // changeClusterSetting sets or unsets one setting.
-func (v *visit) changeClusterSetting() error {
-	if err := v.readForm(); err != nil {
+func (req *request) changeClusterSetting() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	form := v.r.PostForm
+	form := req.r.PostForm
 	if !form.Has("setting") {
-		return v.changeNumberedSettings()
+		return req.changeNumberedSettings()
 	}
 	name := form.Get("setting")
 	var value *string // nil unsets the setting
@@ -123,19 +123,19 @@ func (v *visit) changeClusterSetting() error {
 		return errOldPage
 	}
 	var config admin.Config
-	err := v.manage("PATCH", "/config", map[string]*string{name: value}, &config)
+	err := req.manage("PATCH", "/config", map[string]*string{name: value}, &config)
 	if errors.Is(err, fault.Invalid) {
-		return v.refuseSetting(name, err)
+		return req.refuseSetting(name, err)
 	}
 	if err != nil {
 		return err
 	}
-	return v.done(v.settingsFilter().URL(), settingResult(&config, name))
+	return req.done(req.settingsFilter().URL(), settingResult(&config, name))
 }
 
 // refuseSetting shows the page again, with the reason beside the field and with what was typed.
-func (v *visit) refuseSetting(name string, refusal error) error {
-	p, err := v.readClusterSettings()
+func (req *request) refuseSetting(name string, refusal error) error {
+	p, err := req.readClusterSettings()
 	if err != nil {
 		return refusal
 	}
@@ -143,9 +143,9 @@ func (v *visit) refuseSetting(name string, refusal error) error {
 	if at < 0 {
 		return refusal
 	}
-	p.Rows[at].Typed = v.r.PostForm.Get("value")
+	p.Rows[at].Typed = req.r.PostForm.Get("value")
 	p.Rows[at].Error = problemOf(refusal).Detail
-	return v.showWithStatus(http.StatusBadRequest, "cluster-settings", "settings", "Settings", p)
+	return req.showWithStatus(http.StatusBadRequest, "cluster-settings", "settings", "Settings", p)
 }
 
 // settingResult says what a setting is after a change, and when that applies.
@@ -173,14 +173,14 @@ func settingResult(config *admin.Config, name string) string {
 
 // changeNumberedSettings takes the released form, which has a field for each setting that is a
 // number.
-func (v *visit) changeNumberedSettings() error {
+func (req *request) changeNumberedSettings() error {
 	var now admin.SettingList
-	if err := v.manage("GET", "/settings", nil, &now); err != nil {
+	if err := req.manage("GET", "/settings", nil, &now); err != nil {
 		return err
 	}
 	changes := map[string]string{}
 	for _, s := range now.Settings {
-		text, given := v.r.PostForm[s.Name]
+		text, given := req.r.PostForm[s.Name]
 		if !given {
 			continue
 		}
@@ -189,10 +189,10 @@ func (v *visit) changeNumberedSettings() error {
 		}
 	}
 	if len(changes) == 0 {
-		return v.done(clusterSettingsURL, "Nothing has changed.")
+		return req.done(clusterSettingsURL, "Nothing has changed.")
 	}
-	if err := v.manage("PATCH", "/settings", changes, nil); err != nil {
+	if err := req.manage("PATCH", "/settings", changes, nil); err != nil {
 		return err
 	}
-	return v.done(clusterSettingsURL, "Settings saved. Gateways apply them within 5 seconds.")
+	return req.done(clusterSettingsURL, "Settings saved. Gateways apply them within 5 seconds.")
 }

@@ -33,7 +33,7 @@ type Options struct {
 	Gateway  http.Handler
 	Accounts Accounts
 	Region   string
-	// Endpoint returns the URL under which a visitor's browser reaches S3, for example
+	// Endpoint returns the URL under which a user's browser reaches S3, for example
 	// https://s3.example.com. Share links lead there. It must have another origin than the console.
 	Endpoint func(r *http.Request) string
 	// EndpointSource says where the result of Endpoint comes from. nil = [EndpointConfigured].
@@ -88,79 +88,79 @@ func New(o Options) *Console {
 	return c
 }
 
-func (c *Console) handle(pattern string, h func(*visit) error) {
-	c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { c.visit(w, r, h) })
+func (c *Console) handle(pattern string, h func(*request) error) {
+	c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { c.serveSignedIn(w, r, h) })
 }
 
-// routes are the pages for visitors with a session.
-var routes = map[string]func(*visit) error{
-	"GET /{$}":                               (*visit).showFirstPage,
-	"GET /buckets":                           (*visit).listBuckets,
-	"POST /buckets":                          (*visit).createBucket,
-	"GET /buckets/{bucket}":                  (*visit).browse,
-	"POST /buckets/{bucket}/folder":          (*visit).createFolder,
-	"POST /buckets/{bucket}/delete":          (*visit).deleteObjects,
-	"GET /buckets/{bucket}/access":           (*visit).showAccess,
-	"GET /buckets/{bucket}/destinations":     (*visit).suggestBuckets,
-	"POST /buckets/{bucket}/move":            (*visit).moveObjects,
-	"POST /buckets/{bucket}/empty":           (*visit).deleteBucket,
-	"POST /buckets/{bucket}/upload":          (*visit).beginUpload,
-	"POST /buckets/{bucket}/upload/parts":    (*visit).signParts,
-	"POST /buckets/{bucket}/upload/complete": (*visit).completeUpload,
-	"POST /buckets/{bucket}/upload/abort":    (*visit).abortUpload,
-	"GET /buckets/{bucket}/uploads":          (*visit).listUnfinished,
-	"POST /buckets/{bucket}/uploads":         (*visit).abortUnfinished,
-	"GET /buckets/{bucket}/object":           (*visit).showObject,
-	"GET /buckets/{bucket}/download":         (*visit).download,
-	"GET /buckets/{bucket}/preview":          (*visit).sendPreview,
-	"GET /buckets/{bucket}/zip":              (*visit).downloadFolder,
-	"POST /buckets/{bucket}/share":           (*visit).share,
-	"POST /buckets/{bucket}/object":          (*visit).changeObject,
-	"GET /buckets/{bucket}/settings":         (*visit).showSettings,
-	"POST /buckets/{bucket}/settings":        (*visit).changeSettings,
+// routes are the pages for users with a session.
+var routes = map[string]func(*request) error{
+	"GET /{$}":                               (*request).showFirstPage,
+	"GET /buckets":                           (*request).listBuckets,
+	"POST /buckets":                          (*request).createBucket,
+	"GET /buckets/{bucket}":                  (*request).browse,
+	"POST /buckets/{bucket}/folder":          (*request).createFolder,
+	"POST /buckets/{bucket}/delete":          (*request).deleteObjects,
+	"GET /buckets/{bucket}/access":           (*request).showAccess,
+	"GET /buckets/{bucket}/destinations":     (*request).suggestBuckets,
+	"POST /buckets/{bucket}/move":            (*request).moveObjects,
+	"POST /buckets/{bucket}/empty":           (*request).deleteBucket,
+	"POST /buckets/{bucket}/upload":          (*request).beginUpload,
+	"POST /buckets/{bucket}/upload/parts":    (*request).signParts,
+	"POST /buckets/{bucket}/upload/complete": (*request).completeUpload,
+	"POST /buckets/{bucket}/upload/abort":    (*request).abortUpload,
+	"GET /buckets/{bucket}/uploads":          (*request).listUnfinished,
+	"POST /buckets/{bucket}/uploads":         (*request).abortUnfinished,
+	"GET /buckets/{bucket}/object":           (*request).showObject,
+	"GET /buckets/{bucket}/download":         (*request).download,
+	"GET /buckets/{bucket}/preview":          (*request).sendPreview,
+	"GET /buckets/{bucket}/zip":              (*request).downloadFolder,
+	"POST /buckets/{bucket}/share":           (*request).share,
+	"POST /buckets/{bucket}/object":          (*request).changeObject,
+	"GET /buckets/{bucket}/settings":         (*request).showSettings,
+	"POST /buckets/{bucket}/settings":        (*request).changeSettings,
 
-	"GET /requests": (*visit).showRequests,
+	"GET /requests": (*request).showRequests,
 
-	"GET /account/keys":          (*visit).showOwnKeys,
-	"POST /account/keys":         (*visit).changeOwnKeys,
-	"GET /account/users":         ofKind(entity.User, (*visit).listEntities),
-	"POST /account/users":        ofKind(entity.User, (*visit).createUser),
-	"GET /account/user":          ofNamed(entity.User, (*visit).showHolder),
-	"POST /account/user":         ofNamed(entity.User, (*visit).changeHolder),
-	"GET /account/groups":        ofKind(entity.Group, (*visit).listEntities),
-	"POST /account/groups":       ofKind(entity.Group, (*visit).createEntity),
-	"GET /account/group":         ofNamed(entity.Group, (*visit).showHolder),
-	"POST /account/group":        ofNamed(entity.Group, (*visit).changeHolder),
-	"GET /account/roles":         ofKind(entity.Role, (*visit).listEntities),
-	"POST /account/roles":        ofKind(entity.Role, (*visit).createEntity),
-	"GET /account/role":          ofNamed(entity.Role, (*visit).showHolder),
-	"POST /account/role":         ofNamed(entity.Role, (*visit).changeHolder),
-	"GET /account/policies":      ofKind(entity.Policy, (*visit).listEntities),
-	"POST /account/policies":     ofKind(entity.Policy, (*visit).createManaged),
-	"GET /account/policy":        ofNamed(entity.Policy, (*visit).showManaged),
-	"POST /account/policy":       ofNamed(entity.Policy, (*visit).changeManaged),
-	"POST /account/check-policy": (*visit).checkCustomerPolicy,
+	"GET /account/keys":          (*request).showOwnKeys,
+	"POST /account/keys":         (*request).changeOwnKeys,
+	"GET /account/users":         ofKind(entity.User, (*request).listEntities),
+	"POST /account/users":        ofKind(entity.User, (*request).createUser),
+	"GET /account/user":          ofNamed(entity.User, (*request).showHolder),
+	"POST /account/user":         ofNamed(entity.User, (*request).changeHolder),
+	"GET /account/groups":        ofKind(entity.Group, (*request).listEntities),
+	"POST /account/groups":       ofKind(entity.Group, (*request).createEntity),
+	"GET /account/group":         ofNamed(entity.Group, (*request).showHolder),
+	"POST /account/group":        ofNamed(entity.Group, (*request).changeHolder),
+	"GET /account/roles":         ofKind(entity.Role, (*request).listEntities),
+	"POST /account/roles":        ofKind(entity.Role, (*request).createEntity),
+	"GET /account/role":          ofNamed(entity.Role, (*request).showHolder),
+	"POST /account/role":         ofNamed(entity.Role, (*request).changeHolder),
+	"GET /account/policies":      ofKind(entity.Policy, (*request).listEntities),
+	"POST /account/policies":     ofKind(entity.Policy, (*request).createManaged),
+	"GET /account/policy":        ofNamed(entity.Policy, (*request).showManaged),
+	"POST /account/policy":       ofNamed(entity.Policy, (*request).changeManaged),
+	"POST /account/check-policy": (*request).checkCustomerPolicy,
 
-	"GET /admin/accounts":            (*visit).listAccounts,
-	"POST /admin/accounts":           (*visit).createAccount,
-	"GET /admin/accounts/{account}":  inNamedAccount((*visit).showAccount),
-	"POST /admin/accounts/{account}": (*visit).changeAccount,
+	"GET /admin/accounts":            (*request).listAccounts,
+	"POST /admin/accounts":           (*request).createAccount,
+	"GET /admin/accounts/{account}":  inNamedAccount((*request).showAccount),
+	"POST /admin/accounts/{account}": (*request).changeAccount,
 
-	"GET /admin/operator-groups":          (*visit).listOperatorGroups,
-	"GET /admin/operator-groups/{group}":  (*visit).showOperatorGroup,
-	"POST /admin/operator-groups/{group}": (*visit).changeOperatorGroup,
+	"GET /admin/operator-groups":          (*request).listOperatorGroups,
+	"GET /admin/operator-groups/{group}":  (*request).showOperatorGroup,
+	"POST /admin/operator-groups/{group}": (*request).changeOperatorGroup,
 
-	"GET /admin/backups":   (*visit).showBackups,
-	"GET /admin/events":    (*visit).listTargets,
-	"POST /admin/events":   (*visit).changeTargets,
-	"GET /admin":           (*visit).showCluster,
-	"GET /admin/overview":  (*visit).showOverview,
-	"GET /admin/jobs":      (*visit).showJobs,
-	"GET /admin/usage":     (*visit).showUsage,
-	"GET /admin/users.csv": (*visit).usageOfAccounts,
-	"GET /admin/audit":     (*visit).listAudit,
-	"GET /admin/settings":  (*visit).showClusterSettings,
-	"POST /admin/settings": (*visit).changeClusterSetting,
+	"GET /admin/backups":   (*request).showBackups,
+	"GET /admin/events":    (*request).listTargets,
+	"POST /admin/events":   (*request).changeTargets,
+	"GET /admin":           (*request).showCluster,
+	"GET /admin/overview":  (*request).showOverview,
+	"GET /admin/jobs":      (*request).showJobs,
+	"GET /admin/usage":     (*request).showUsage,
+	"GET /admin/users.csv": (*request).usageOfAccounts,
+	"GET /admin/audit":     (*request).listAudit,
+	"GET /admin/settings":  (*request).showClusterSettings,
+	"POST /admin/settings": (*request).changeClusterSetting,
 }
 
 // ServeHTTP answers one request.
@@ -191,7 +191,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case c.isRoute(r):
 		c.mux.ServeHTTP(w, r)
 	default:
-		c.visit(w, r, (*visit).noPage)
+		c.serveSignedIn(w, r, (*request).noPage)
 	}
 }
 
@@ -202,11 +202,11 @@ func (c *Console) contentPolicy(r *http.Request) string {
 		c.probeSource(r)
 }
 
-// visitorHeader names the user for whom a page was made. The script of the console sends it.
-const visitorHeader = "X-Visitor"
+// userHeader names the user for whom a page was made. The script of the console sends it.
+const userHeader = "X-Visitor"
 
-// visit answers a request of a visitor with a session. Others are asked to sign in.
-func (c *Console) visit(w http.ResponseWriter, r *http.Request, h func(*visit) error) {
+// serveSignedIn answers a request of a user with a session. Others are asked to sign in.
+func (c *Console) serveSignedIn(w http.ResponseWriter, r *http.Request, h func(*request) error) {
 	s, who, err := c.session(r)
 	if err != nil {
 		if !errors.Is(err, errNoSession) {
@@ -216,18 +216,18 @@ func (c *Console) visit(w http.ResponseWriter, r *http.Request, h func(*visit) e
 		c.askForLogin(w, r)
 		return
 	}
-	v := &visit{Console: c, w: w, r: r, who: who, token: s.Token, ends: s.Expires}
-	if page := r.Header.Get(visitorHeader); page != "" && page != v.self() && staysOpen(r) {
-		c.showProblem(w, r, &problem{http.StatusConflict, "You are now signed in as " + v.email(),
+	req := &request{Console: c, w: w, r: r, who: who, token: s.Token, ends: s.Expires}
+	if page := r.Header.Get(userHeader); page != "" && page != req.self() && staysOpen(r) {
+		c.showProblem(w, r, &problem{http.StatusConflict, "You are now signed in as " + req.email(),
 			"This page belongs to another user. Load it again, or sign in as that user in a new tab."}, nil)
 		return
 	}
-	if err := h(v); err != nil {
+	if err := h(req); err != nil {
 		p := problemOf(err)
 		if p.Status >= http.StatusInternalServerError {
 			c.Logger.Error("console: cannot answer a request", "path", r.URL.Path, logkey.Error, err)
 		}
-		c.showProblem(w, r, p, v)
+		c.showProblem(w, r, p, req)
 	}
 }
 
@@ -244,7 +244,7 @@ func (c *Console) askForLogin(w http.ResponseWriter, r *http.Request) {
 var signedOut = &problem{http.StatusUnauthorized, "You are signed out",
 	"This page keeps what you typed. Sign in in a new tab, then come back and try again."}
 
-func (v *visit) noPage() error {
+func (req *request) noPage() error {
 	return &problem{http.StatusNotFound, "This page does not exist", "Check the address."}
 }
 

@@ -23,24 +23,24 @@ import (
 //  4. Of the stored headers, only Content-Encoding reaches the browser.
 
 // download sends an object as a file to save.
-func (v *visit) download() error { return v.sendContent(false) }
+func (req *request) download() error { return req.sendContent(false) }
 
 // sendPreview sends an object for an element of its page.
-func (v *visit) sendPreview() error { return v.sendContent(true) }
+func (req *request) sendPreview() error { return req.sendContent(true) }
 
-// sendContent lets the gateway answer on the connection of the visitor. So ranges, limits of
+// sendContent lets the gateway answer on the connection of the user. So ranges, limits of
 // bandwidth and deadlines work as on the S3 endpoint.
-func (v *visit) sendContent(preview bool) error {
-	q := v.r.URL.Query()
+func (req *request) sendContent(preview bool) error {
+	q := req.r.URL.Query()
 	key := q.Get("key")
 	if key == "" {
 		return errNoKey
 	}
-	signed, err := v.presignRead(key, q.Get("version"))
+	signed, err := req.presignRead(key, q.Get("version"))
 	if err != nil {
 		return err
 	}
-	r := v.r.WithContext(v.r.Context())
+	r := req.r.WithContext(req.r.Context())
 	r.Host = internalHost
 	r.RequestURI = pathOf(signed)
 	r.Header = http.Header{}
@@ -48,19 +48,19 @@ func (v *visit) sendContent(preview bool) error {
 	if err != nil {
 		return err
 	}
-	copyHeaders(r.Header, v.r.Header, ofVisitor...)
-	copyHeaders(r.Header, v.r.Header, "Range", "If-Range", "If-Match", "If-Unmodified-Since")
-	w := &contentWriter{browser: v.w, name: path.Base(key), preview: preview}
-	v.Gateway.ServeHTTP(w, r)
+	copyHeaders(r.Header, req.r.Header, browserHeaders...)
+	copyHeaders(r.Header, req.r.Header, "Range", "If-Range", "If-Match", "If-Unmodified-Since")
+	w := &contentWriter{browser: req.w, name: path.Base(key), preview: preview}
+	req.Gateway.ServeHTTP(w, r)
 	return w.refusal(q.Get("version") != "")
 }
 
-// presignRead signs a request with the method of the visitor's request: GET or HEAD.
-func (v *visit) presignRead(key, version string) (string, error) {
-	if v.r.Method == http.MethodHead {
-		return v.s3().PresignHeadObject(v.r.Context(), v.object(key, version), time.Minute)
+// presignRead signs a request with the method of the user's request: GET or HEAD.
+func (req *request) presignRead(key, version string) (string, error) {
+	if req.r.Method == http.MethodHead {
+		return req.s3().PresignHeadObject(req.r.Context(), req.object(key, version), time.Minute)
 	}
-	return v.s3().PresignGetObject(v.r.Context(), v.object(key, version), "", time.Minute)
+	return req.s3().PresignGetObject(req.r.Context(), req.object(key, version), "", time.Minute)
 }
 
 // contentWriter passes an object from the gateway to the browser, with headers that keep it from

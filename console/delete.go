@@ -17,17 +17,17 @@ type deletion struct {
 }
 
 // deleteObjects deletes objects and folders. One request deletes up to 1,000 objects.
-func (v *visit) deleteObjects() error {
-	if err := v.readFormWithin(selectionInput); err != nil {
+func (req *request) deleteObjects() error {
+	if err := req.readFormWithin(selectionInput); err != nil {
 		return err
 	}
-	d := &deletion{Bucket: v.bucket(), Prefix: v.r.PostForm.Get("prefix"), Keys: newSelection(v.r.PostForm["key"])}
-	d.Deleted, _ = strconv.ParseInt(v.r.PostForm.Get("deleted"), 10, 64) // "" = 0
+	d := &deletion{Bucket: req.bucket(), Prefix: req.r.PostForm.Get("prefix"), Keys: newSelection(req.r.PostForm["key"])}
+	d.Deleted, _ = strconv.ParseInt(req.r.PostForm.Get("deleted"), 10, 64) // "" = 0
 	if len(d.Keys) == 0 {
 		return errNoSelection
 	}
-	if v.r.PostForm.Has("ask") {
-		return v.askToDelete(d)
+	if req.r.PostForm.Has("ask") {
+		return req.askToDelete(d)
 	}
 	var keys []string
 	for len(d.Keys) > 0 && len(keys) < 1000 {
@@ -36,7 +36,7 @@ func (v *visit) deleteObjects() error {
 			d.Keys = d.Keys[1:]
 			continue
 		}
-		found, more, err := v.keysIn(d.Keys[0], 1000-len(keys))
+		found, more, err := req.keysIn(d.Keys[0], 1000-len(keys))
 		if err != nil {
 			return err
 		}
@@ -47,14 +47,14 @@ func (v *visit) deleteObjects() error {
 			break // the rest of the folder follows
 		}
 	}
-	if err := v.deleteKeys(keys); err != nil {
+	if err := req.deleteKeys(keys); err != nil {
 		return err
 	}
 	d.Deleted += int64(len(keys))
 	if len(d.Keys) > 0 {
-		return v.showWork("deleting", "Deleting", d)
+		return req.showWork("deleting", "Deleting", d)
 	}
-	return v.done(bucketURL(d.Bucket, "", "prefix", d.Prefix), plural(d.Deleted, "object")+" deleted.")
+	return req.done(bucketURL(d.Bucket, "", "prefix", d.Prefix), plural(d.Deleted, "object")+" deleted.")
 }
 
 // deletePage asks before a deletion.
@@ -68,10 +68,10 @@ type deletePage struct {
 }
 
 // askToDelete shows how many objects a deletion would delete. It counts up to maxRead in folders.
-func (v *visit) askToDelete(d *deletion) error {
+func (req *request) askToDelete(d *deletion) error {
 	const named = 5
 	p := &deletePage{deletion: d, Named: d.Keys[:min(len(d.Keys), named)], Unnamed: int64(max(0, len(d.Keys)-named)),
-		Versioned: v.mayHaveVersions()}
+		Versioned: req.mayHaveVersions()}
 	read := 0
 	for _, key := range d.Keys {
 		if !isFolder(key) {
@@ -81,7 +81,7 @@ func (v *visit) askToDelete(d *deletion) error {
 		p.Folders++
 		l := listing{prefix: key, deep: true}
 		for !l.done && read+l.read < maxRead {
-			found, err := l.next(v, listPage)
+			found, err := l.next(req, listPage)
 			if err != nil {
 				return err
 			}
@@ -90,12 +90,12 @@ func (v *visit) askToDelete(d *deletion) error {
 		read += l.read
 		p.More = p.More || !l.done
 	}
-	return v.showWork("delete", "Delete", p)
+	return req.showWork("delete", "Delete", p)
 }
 
 // keysIn returns the first keys of a folder and its subfolders.
-func (v *visit) keysIn(prefix string, limit int) (keys []string, more bool, err error) {
-	out, err := v.s3().ListObjects(v.r.Context(), v.bucket(), s3api.KeyRange{Prefix: prefix, Limit: limit})
+func (req *request) keysIn(prefix string, limit int) (keys []string, more bool, err error) {
+	out, err := req.s3().ListObjects(req.r.Context(), req.bucket(), s3api.KeyRange{Prefix: prefix, Limit: limit})
 	if err != nil {
 		return nil, false, err
 	}
@@ -105,19 +105,19 @@ func (v *visit) keysIn(prefix string, limit int) (keys []string, more bool, err 
 	return keys, out.IsTruncated, nil
 }
 
-func (v *visit) deleteKeys(keys []string) error {
+func (req *request) deleteKeys(keys []string) error {
 	ids := make([]s3api.Object, len(keys))
 	for i := range keys {
-		ids[i] = v.object(keys[i], "")
+		ids[i] = req.object(keys[i], "")
 	}
-	return v.deleteObjectIDs(ids)
+	return req.deleteObjectIDs(ids)
 }
 
-func (v *visit) deleteObjectIDs(ids []s3api.Object) error {
+func (req *request) deleteObjectIDs(ids []s3api.Object) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	left, err := v.s3().DeleteObjects(v.r.Context(), v.bucket(), ids)
+	left, err := req.s3().DeleteObjects(req.r.Context(), req.bucket(), ids)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@
 // # Guarantees
 //
 //   - The console has no rights of its own. Each page sends S3 and management requests through the
-//     gateway, signed with the key of its visitor. So quotas, policies, logs and limits apply as
+//     gateway, signed with the key of its user. So quotas, policies, logs and limits apply as
 //     for any other client, including rules on the client's address. The pages of a customer's
 //     account run their transactions through the gateway in the same way (account.go). Only an
 //     administrator can open them in another account.
@@ -17,15 +17,15 @@
 //   - Secret keys stay on the server. The cookie of a session names the access key, and is
 //     encrypted. The browser gets presigned URLs for uploads and share links.
 //   - A session ends after [SessionTime], when its key is revoked or its user is disabled, and when
-//     the visitor signs out. After a single sign-on its key is a temporary one (signon.go).
+//     the user signs out. After a single sign-on its key is a temporary one (signon.go).
 //   - Content of customers never runs on the origin of the console. Pages show it as escaped text,
 //     and downloads and previews have headers that forbid it (content.go).
-//   - A visitor who may not list a bucket is shown only the folders that policies spell out for
+//   - A user who may not list a bucket is shown only the folders that policies spell out for
 //     them, and in which they may list or upload (folders.go).
-//   - An upload replaces an object only if the visitor has agreed. S3 checks that with the write.
+//   - An upload replaces an object only if the user has agreed. S3 checks that with the write.
 //   - A move replaces no object, and deletes only what it has copied (move_object.go).
 //   - The form for anonymous access changes only what its rule is about (anonymous_policy.go).
-//   - Other origins can't send requests with the visitor's cookie (origin.go).
+//   - Other origins can't send requests with the user's cookie (origin.go).
 //   - The browser needs only the address of the console, under any name, port and path (root.go).
 //     Only share links lead to the S3 endpoint, and they say when that is in doubt (endpoint.go).
 //

@@ -17,47 +17,47 @@ type emptying struct {
 }
 
 // deleteBucket deletes a bucket. One request deletes up to 1,000 versions in it.
-func (v *visit) deleteBucket() error {
-	if err := v.readForm(); err != nil {
+func (req *request) deleteBucket() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	e := &emptying{Bucket: v.bucket()}
-	e.Deleted, _ = strconv.ParseInt(v.r.PostForm.Get("deleted"), 10, 64) // "" = 0
-	if v.r.PostForm.Get("confirm") != e.Bucket {
+	e := &emptying{Bucket: req.bucket()}
+	e.Deleted, _ = strconv.ParseInt(req.r.PostForm.Get("deleted"), 10, 64) // "" = 0
+	if req.r.PostForm.Get("confirm") != e.Bucket {
 		return invalid("The name does not match", "Type the name of the bucket to delete it.")
 	}
-	if v.r.PostForm.Get("all") != "" {
-		n, err := v.deleteVersions()
+	if req.r.PostForm.Get("all") != "" {
+		n, err := req.deleteVersions()
 		if err != nil {
 			return err
 		}
 		e.Deleted += int64(n)
 		if n > 0 {
-			return v.showWork("emptying", "Deleting", e)
+			return req.showWork("emptying", "Deleting", e)
 		}
-		if err := v.abortUploads(); err != nil {
+		if err := req.abortUploads(); err != nil {
 			return err
 		}
 	}
-	err := v.s3().DeleteBucket(v.r.Context(), e.Bucket)
+	err := req.s3().DeleteBucket(req.r.Context(), e.Bucket)
 	if s3client.HasCode(err, "BucketNotEmpty") {
 		return &problem{http.StatusConflict, "The bucket is not empty", "Choose to delete everything in it, too."}
 	}
 	if err != nil {
 		return err
 	}
-	return v.done(bucketsURL, "Bucket "+e.Bucket+" deleted.")
+	return req.done(bucketsURL, "Bucket "+e.Bucket+" deleted.")
 }
 
 // deleteVersions deletes the first versions and delete markers of the bucket.
-func (v *visit) deleteVersions() (int, error) {
-	out, err := v.s3().ListObjectVersions(v.r.Context(), v.bucket(), "", 0)
+func (req *request) deleteVersions() (int, error) {
+	out, err := req.s3().ListObjectVersions(req.r.Context(), req.bucket(), "", 0)
 	if err != nil {
 		return 0, err
 	}
 	var all []s3api.Object
 	for _, o := range slices.Concat(out.Versions, out.DeleteMarkers) {
-		all = append(all, v.object(string(o.Key), o.ID))
+		all = append(all, req.object(string(o.Key), o.ID))
 	}
-	return len(all), v.deleteObjectIDs(all)
+	return len(all), req.deleteObjectIDs(all)
 }

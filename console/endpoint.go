@@ -30,18 +30,18 @@ type endpoint struct {
 	Probe string // of a guess without a doubt: the browser tries this URL, and warns if it fails
 }
 
-// endpoint returns where the visitor reaches S3. It knows most in POST requests, whose Origin tells
+// endpoint returns where the user reaches S3. It knows most in POST requests, whose Origin tells
 // the address of the console in the browser.
-func (v *visit) endpoint() endpoint {
-	seen := browserOrigin(v.r)
-	r := v.r.WithContext(v.r.Context())
+func (req *request) endpoint() endpoint {
+	seen := browserOrigin(req.r)
+	r := req.r.WithContext(req.r.Context())
 	r.Host = seen.Host
-	e := endpoint{URL: v.Endpoint(r)}
-	switch source := v.EndpointSource(r); {
+	e := endpoint{URL: req.Endpoint(r)}
+	switch source := req.EndpointSource(r); {
 	case source == EndpointConfigured:
 	case source == EndpointWrong:
 		e.Doubt = "S3 is not served at this address."
-	case !isDirect(v.r, seen):
+	case !isDirect(req.r, seen):
 		e.Doubt = "This address is probably wrong: you reach the console through a proxy, a tunnel or a mapped " +
 			"port, so it cannot know where S3 is."
 	case isLoopback(seen.Hostname()):
@@ -72,7 +72,7 @@ func (c *Console) sharesOriginWithS3(r *http.Request) bool {
 	return err == nil && c.EndpointSource(r) == EndpointConfigured && sameOrigin(s3, browserOrigin(r))
 }
 
-// browserOrigin returns the origin of the console in the visitor's browser.
+// browserOrigin returns the origin of the console in the user's browser.
 func browserOrigin(r *http.Request) *url.URL {
 	if u, err := url.Parse(r.Header.Get("Origin")); err == nil && u.Host != "" {
 		return u

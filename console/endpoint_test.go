@@ -34,12 +34,12 @@ func TestEndpoint(t *testing.T) {
 		r := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://"+test.host+"/", http.NoBody)
 		r.Header.Set("Origin", test.origin)
 		r.Header.Set("X-Forwarded-For", test.forwardedFor)
-		v := &visit{r: r, Console: New(Options{
+		req := &request{r: r, Console: New(Options{
 			Endpoint: func(r *http.Request) string {
 				return "http://" + net.JoinHostPort((&url.URL{Host: r.Host}).Hostname(), "9000")
 			},
 			EndpointSource: func(*http.Request) EndpointSource { return test.source }})}
-		e := v.endpoint()
+		e := req.endpoint()
 		if !strings.Contains(e.Doubt, test.doubt) || (e.Doubt == "") != (test.doubt == "") ||
 			(e.Probe != "") != test.probes || strings.Contains(e.URL, "127.0.0.1") {
 			t.Errorf("%s: got %+v", test.name, e)

@@ -18,9 +18,9 @@ type targetRow struct {
 	For []string // the accounts that may use it; empty = all
 }
 
-func (v *visit) listTargets() error {
+func (req *request) listTargets() error {
 	var list admin.TargetList
-	if err := v.manage("GET", "/targets", nil, &list); err != nil {
+	if err := req.manage("GET", "/targets", nil, &list); err != nil {
 		return err
 	}
 	p := &targetsPage{}
@@ -28,19 +28,19 @@ func (v *visit) listTargets() error {
 	for _, t := range list.Targets {
 		row := targetRow{Target: t}
 		for _, id := range t.Users {
-			row.For = append(row.For, names.ofID(v, id))
+			row.For = append(row.For, names.ofID(req, id))
 		}
 		p.Targets = append(p.Targets, row)
 	}
-	return v.show("targets", "events", "Events", p)
+	return req.show("targets", "events", "Events", p)
 }
 
 // changeTargets adds, tests or removes a target.
-func (v *visit) changeTargets() error {
-	if err := v.readForm(); err != nil {
+func (req *request) changeTargets() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	form := v.r.PostForm
+	form := req.r.PostForm
 	name := strings.TrimSpace(form.Get("name"))
 	path := "/targets/" + s3client.Segment(name)
 	var text string
@@ -49,33 +49,33 @@ func (v *visit) changeTargets() error {
 	case "add":
 		n := admin.NewTarget{URL: strings.TrimSpace(form.Get("url")), Secret: form.Get("secret")}
 		for email := range strings.FieldsFuncSeq(form.Get("users"), func(r rune) bool { return r == ',' || r == ' ' }) {
-			id, err := v.userOf(email)
+			id, err := req.userOf(email)
 			if err != nil {
 				return err
 			}
 			n.Users = append(n.Users, id)
 		}
 		text = "Target " + name + " saved. Send a test event to see that it works."
-		err = v.manage("PUT", path, n, nil)
+		err = req.manage("PUT", path, n, nil)
 	case "test":
 		text = name + " received a test event."
-		err = v.manage("POST", path+"/test", nil, nil)
+		err = req.manage("POST", path+"/test", nil, nil)
 	case "remove":
 		text = "Target " + name + " removed."
-		err = v.manage("DELETE", path, nil, nil)
+		err = req.manage("DELETE", path, nil, nil)
 	default:
 		return errOldPage
 	}
 	if err != nil {
 		return err
 	}
-	return v.done("./admin/events", text)
+	return req.done("./admin/events", text)
 }
 
 // userOf returns the id of the user with an address.
-func (v *visit) userOf(email string) (string, error) {
+func (req *request) userOf(email string) (string, error) {
 	var users admin.UserPage
-	if err := v.manage("GET", withParams("/users", "email", email), nil, &users); err != nil {
+	if err := req.manage("GET", withParams("/users", "email", email), nil, &users); err != nil {
 		return "", err
 	}
 	if len(users.Users) == 0 {
@@ -94,19 +94,19 @@ var events = []struct{ Event, Text string }{
 	{"s3:LifecycleExpiration:*", "deleted by a lifecycle rule"},
 }
 
-func (v *visit) notifications() (s3api.Notifications, error) {
-	return v.s3().Notifications(v.bucket()).Get(v.r.Context())
+func (req *request) notifications() (s3api.Notifications, error) {
+	return req.s3().Notifications(req.bucket()).Get(req.r.Context())
 }
 
-func (v *visit) readEvents(p *settingsPage) error {
-	c, err := v.notifications()
+func (req *request) readEvents(p *settingsPage) error {
+	c, err := req.notifications()
 	if err != nil {
 		return err
 	}
 	p.Events = describeEvents(c)
-	if v.may(adminpolicy.ListEventTargets) {
+	if req.may(adminpolicy.ListEventTargets) {
 		var list admin.TargetList
-		if err := v.manage("GET", "/targets", nil, &list); err != nil {
+		if err := req.manage("GET", "/targets", nil, &list); err != nil {
 			return err
 		}
 		for _, t := range list.Targets {
@@ -144,22 +144,22 @@ func describeEvents(c s3api.Notifications) (all []rule) {
 	return all
 }
 
-func (v *visit) addEvents(bucket string) (string, error) {
-	c, err := v.notifications()
+func (req *request) addEvents(bucket string) (string, error) {
+	c, err := req.notifications()
 	if err != nil {
 		return "", err
 	}
-	target := strings.TrimSpace(v.r.PostForm.Get("target"))
+	target := strings.TrimSpace(req.r.PostForm.Get("target"))
 	if !strings.HasPrefix(target, "arn:") {
 		target = targetARN + target
 	}
-	t := s3api.Topic{ARN: target, Events: v.r.PostForm["event"]}
+	t := s3api.Topic{ARN: target, Events: req.r.PostForm["event"]}
 	if len(t.Events) == 0 {
 		return "", invalid("No event is selected", "Select the events to send to the target.")
 	}
 	var rules []s3api.FilterRule
 	for _, name := range []string{"prefix", "suffix"} {
-		if value := v.r.PostForm.Get(name); value != "" {
+		if value := req.r.PostForm.Get(name); value != "" {
 			rules = append(rules, s3api.FilterRule{Name: name, Value: value})
 		}
 	}
@@ -167,18 +167,18 @@ func (v *visit) addEvents(bucket string) (string, error) {
 		t.Filter = &s3api.KeyFilter{Rules: rules}
 	}
 	c.Topics = append(c.Topics, t)
-	return "Notification rule added.", v.s3().Notifications(bucket).Put(v.r.Context(), c)
+	return "Notification rule added.", req.s3().Notifications(bucket).Put(req.r.Context(), c)
 }
 
-func (v *visit) removeEvents(bucket string) (string, error) {
-	c, err := v.notifications()
+func (req *request) removeEvents(bucket string) (string, error) {
+	c, err := req.notifications()
 	if err != nil {
 		return "", err
 	}
-	i, err := v.position(describeEvents(c))
+	i, err := req.position(describeEvents(c))
 	if err != nil {
 		return "", err
 	}
 	c.Topics = slices.Delete(c.Topics, i, i+1)
-	return "Notification rule removed.", v.s3().Notifications(bucket).Put(v.r.Context(), c)
+	return "Notification rule removed.", req.s3().Notifications(bucket).Put(req.r.Context(), c)
 }

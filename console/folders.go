@@ -10,19 +10,19 @@ import (
 	"ostor/internal/iam/adminpolicy"
 )
 
-// folderFinder is the part of a gateway that knows where a visitor may work.
+// folderFinder is the part of a gateway that knows where a user may work.
 type folderFinder interface {
-	FoldersOf(visitor *http.Request, who s3.Credential, bucket, prefix string) ([]access.Folder, error)
+	FoldersOf(incoming *http.Request, who s3.Credential, bucket, prefix string) ([]access.Folder, error)
 }
 
-// folders returns where the visitor may list or upload, at and below a prefix. An empty bucket
+// folders returns where the user may list or upload, at and below a prefix. An empty bucket
 // stands for all. It leaves out a folder that may be listed only as the way to another one.
-func (v *visit) folders(bucket, prefix string) ([]access.Folder, error) {
-	g, ok := v.Gateway.(folderFinder)
+func (req *request) folders(bucket, prefix string) ([]access.Folder, error) {
+	g, ok := req.Gateway.(folderFinder)
 	if !ok {
 		return nil, nil
 	}
-	all, err := g.FoldersOf(v.r, v.who, bucket, prefix)
+	all, err := g.FoldersOf(req.r, req.who, bucket, prefix)
 	var found []access.Folder
 	for i, f := range all {
 		leadsOn := i+1 < len(all) && all[i+1].Bucket == f.Bucket && strings.HasPrefix(all[i+1].Prefix, f.Prefix)
@@ -33,17 +33,17 @@ func (v *visit) folders(bucket, prefix string) ([]access.Folder, error) {
 	return found, err
 }
 
-// foldersPage stands in for a folder that the visitor may not list.
+// foldersPage stands in for a folder that the user may not list.
 type foldersPage struct {
 	*folderPage
 	Folders []access.Folder // below it
-	Uploads bool            // the visitor may upload to it
+	Uploads bool            // the user may upload to it
 }
 
-// showOwnFolders answers a refused listing with what the visitor may do instead. If there is
+// showOwnFolders answers a refused listing with what the user may do instead. If there is
 // nothing, the refusal stands.
-func (v *visit) showOwnFolders(listed *folderPage, refusal error) error {
-	found, err := v.folders(listed.Bucket, listed.Prefix)
+func (req *request) showOwnFolders(listed *folderPage, refusal error) error {
+	found, err := req.folders(listed.Bucket, listed.Prefix)
 	if err != nil {
 		return err
 	}
@@ -56,22 +56,22 @@ func (v *visit) showOwnFolders(listed *folderPage, refusal error) error {
 		p.Folders = found[1:]
 	}
 	switch {
-	case len(found) == 0 && v.mayHere(adminpolicy.GetBucket):
-		return v.showClosedBucket()
+	case len(found) == 0 && req.mayHere(adminpolicy.GetBucket):
+		return req.showClosedBucket()
 	case len(found) == 0:
 		return refusal
 	}
 	p.Crumbs = crumbs(p.Bucket, p.Prefix)
-	return v.show("folders", "buckets", p.Title(), p)
+	return req.show("folders", "buckets", p.Title(), p)
 }
 
 // addFolders gives the rows of buckets their folders, and adds the buckets that S3 does not list
-// for the visitor. The rows cover the names after one name, up to their last one or, if final, all.
-func (v *visit) addFolders(rows []ownBucket, find, after string, final bool) ([]ownBucket, error) {
-	if v.who.Identity == nil { // a root user has whole buckets
+// for the user. The rows cover the names after one name, up to their last one or, if final, all.
+func (req *request) addFolders(rows []ownBucket, find, after string, final bool) ([]ownBucket, error) {
+	if req.who.Identity == nil { // a root user has whole buckets
 		return rows, nil
 	}
-	found, err := v.folders("", "")
+	found, err := req.folders("", "")
 	for _, f := range found {
 		i, listed := slices.BinarySearchFunc(rows, f.Bucket, func(b ownBucket, name string) int {
 			return strings.Compare(b.Name, name)

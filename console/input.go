@@ -30,24 +30,24 @@ const maxManagedPath = 32 << 10
 var errTooMuch = invalid("The request is too large", "Select or enter less, and try again.")
 
 // readForm reads the form of a request into v.r.PostForm.
-func (v *visit) readForm() error { return v.readFormWithin(usualInput) }
+func (req *request) readForm() error { return req.readFormWithin(usualInput) }
 
-func (v *visit) readFormWithin(bounds inputBounds) error {
-	if v.r.PostForm != nil {
+func (req *request) readFormWithin(bounds inputBounds) error {
+	if req.r.PostForm != nil {
 		return nil
 	}
-	if err := bounds.checkForm(v.r); err != nil {
+	if err := bounds.checkForm(req.r); err != nil {
 		return err
 	}
-	if err := v.r.ParseForm(); err != nil {
+	if err := req.r.ParseForm(); err != nil {
 		return invalid("The request is not valid", err.Error())
 	}
 	return nil
 }
 
 // readJSON decodes what the script of the console has sent.
-func (v *visit) readJSON(bounds inputBounds, value any) error {
-	doc, err := bounds.read(v.r)
+func (req *request) readJSON(bounds inputBounds, value any) error {
+	doc, err := bounds.read(req.r)
 	if err != nil {
 		return err
 	}

@@ -74,12 +74,12 @@ var jobTitles = map[string]string{
 // jobTitle returns the name itself for a job that only a newer ostor on another host has.
 func jobTitle(name string) string { return cmp.Or(jobTitles[name], name) }
 
-// shownJobs is how many jobs the page shows, unless the visitor wants all.
+// shownJobs is how many jobs the page shows, unless the user wants all.
 const shownJobs = 200
 
-func (v *visit) showJobs() error {
+func (req *request) showJobs() error {
 	var list admin.JobList
-	if err := v.manage("GET", "/jobs", nil, &list); err != nil {
+	if err := req.manage("GET", "/jobs", nil, &list); err != nil {
 		return err
 	}
 	var failing, others []jobRow
@@ -95,8 +95,8 @@ func (v *visit) showJobs() error {
 		}
 	}
 	p := &jobsPage{Shown: slices.Concat(failing, others), Failing: int64(len(failing)), Silent: list.Silent}
-	if len(p.Shown) > shownJobs && v.r.URL.Query().Get("all") == "" {
+	if len(p.Shown) > shownJobs && req.r.URL.Query().Get("all") == "" {
 		p.Shown, p.Hidden = p.Shown[:shownJobs], int64(len(p.Shown)-shownJobs)
 	}
-	return v.show("jobs", "jobs", "Jobs", p)
+	return req.show("jobs", "jobs", "Jobs", p)
 }

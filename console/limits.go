@@ -42,20 +42,20 @@ func describeLimits(l *limits.Limits) (gb string, all []rate) {
 
 // readLimits reads the fields of a form as describeLimits shows them. An empty field brings the
 // default back.
-func (v *visit) readLimits() (limits.Change, error) {
-	return v.readFields(append([]rate{quota}, rates...))
+func (req *request) readLimits() (limits.Change, error) {
+	return req.readFields(append([]rate{quota}, rates...))
 }
 
 // quota is the field of quotas, in GB.
 var quota = rate{"quotaBytes", "Quota", ""}
 
 // readQuota is readLimits for a form with nothing but a quota.
-func (v *visit) readQuota() (limits.Change, error) { return v.readFields([]rate{quota}) }
+func (req *request) readQuota() (limits.Change, error) { return req.readFields([]rate{quota}) }
 
-func (v *visit) readFields(fields []rate) (limits.Change, error) {
+func (req *request) readFields(fields []rate) (limits.Change, error) {
 	c := limits.Change{}
 	for _, r := range fields {
-		text := strings.TrimSpace(v.r.PostForm.Get(r.Name))
+		text := strings.TrimSpace(req.r.PostForm.Get(r.Name))
 		if text == "" {
 			c[r.Name] = nil
 			continue

@@ -60,7 +60,7 @@ type listElement struct {
 
 // next lists up to limit entries. It returns the folders, then one entry per object. The result
 // can be empty before the listing is done.
-func (l *listing) next(v *visit, limit int) ([]entry, error) {
+func (l *listing) next(req *request, limit int) ([]entry, error) {
 	operation := "ListObjectsV2"
 	params := []string{"list-type", "2", "continuation-token", l.after}
 	if l.deleted || l.at.IsSet() {
@@ -72,7 +72,7 @@ func (l *listing) next(v *visit, limit int) ([]entry, error) {
 		params = append(params, "delimiter", "/")
 	}
 	var page listReply
-	if err := v.s3().Get(v.r.Context(), operation, v.bucket(), s3api.Params(params...), &page); err != nil {
+	if err := req.s3().Get(req.r.Context(), operation, req.bucket(), s3api.Params(params...), &page); err != nil {
 		return nil, err
 	}
 	page.Elements = slices.DeleteFunc(page.Elements, func(e listElement) bool { return e.Key == "" })

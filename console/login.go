@@ -79,8 +79,8 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	var err error
 	// Spaces around a secret mostly come from pasting it, but a chosen secret can have them.
 	for _, secret = range slices.Compact([]string{secret, r.PostFormValue("secret-key")}) {
-		v := &visit{Console: c, w: w, r: r, who: s3.Credential{AccessKey: p.AccessKey, Secret: secret}}
-		_, err = v.s3().ListBuckets(r.Context(), "", "", 1)
+		req := &request{Console: c, w: w, r: r, who: s3.Credential{AccessKey: p.AccessKey, Secret: secret}}
+		_, err = req.s3().ListBuckets(r.Context(), "", "", 1)
 		if !s3client.HasCode(err, "SignatureDoesNotMatch") {
 			break
 		}

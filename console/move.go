@@ -18,9 +18,9 @@ import (
 )
 
 // move is the state of a rename or a move. Like a deletion it is in the page, which sends it back
-// until the work is done. It needs no protection: every step has only the visitor's rights.
+// until the work is done. It needs no protection: every step has only the user's rights.
 type move struct {
-	Bucket, Prefix     string // the folder that the visitor has open
+	Bucket, Prefix     string // the folder that the user has open
 	Keys               selection
 	ToBucket, ToFolder string
 	Name               string // the new name of a single key; "" = names stay
@@ -49,34 +49,34 @@ const (
 )
 
 // moveObjects begins or continues a move.
-func (v *visit) moveObjects() error {
-	m, err := v.readMove()
+func (req *request) moveObjects() error {
+	m, err := req.readMove()
 	if err != nil {
 		return err
 	}
-	// A visitor who leaves must not interrupt an object between its copy and its deletion.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.r.Context()), time.Hour)
+	// A user who leaves must not interrupt an object between its copy and its deletion.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(req.r.Context()), time.Hour)
 	defer cancel()
-	step := &mover{visit: v, move: m, until: v.Clock().Add(stepTime)}
+	step := &mover{request: req, move: m, until: req.Clock().Add(stepTime)}
 	err = step.run(ctx)
-	if err != nil || v.r.Context().Err() != nil {
+	if err != nil || req.r.Context().Err() != nil {
 		step.dropParts(ctx)
 	}
 	// A copy can outlast the server's deadline. This fails only without a connection.
-	_ = http.NewResponseController(v.w).SetWriteDeadline(time.Now().Add(stallTime))
-	return v.showMove(m, err)
+	_ = http.NewResponseController(req.w).SetWriteDeadline(time.Now().Add(stallTime))
+	return req.showMove(m, err)
 }
 
-func (v *visit) showMove(m *move, failure error) error {
+func (req *request) showMove(m *move, failure error) error {
 	p := movingPage{move: m}
-	inDialog := !v.r.PostForm.Has("state") && m.Moved == 0 // the visitor can correct the form
+	inDialog := !req.r.PostForm.Has("state") && m.Moved == 0 // the user can correct the form
 	switch {
 	case failure != nil && inDialog:
 		return failure
 	case failure != nil:
 		p.Failure = problemOf(failure)
 		if p.Failure.Status >= http.StatusInternalServerError {
-			v.Logger.Error("console: a move ended early", "bucket", m.Bucket, logkey.Error, failure)
+			req.Logger.Error("console: a move ended early", "bucket", m.Bucket, logkey.Error, failure)
 		}
 	case !m.finished():
 		state, err := json.Marshal(m)
@@ -85,33 +85,33 @@ func (v *visit) showMove(m *move, failure error) error {
 		}
 		p.State = base64.RawURLEncoding.EncodeToString(state)
 	case m.Stayed == 0:
-		return v.done(bucketURL(m.ToBucket, "", "prefix", m.ToFolder), plural(m.Moved, "object")+" "+m.verb()+".")
+		return req.done(bucketURL(m.ToBucket, "", "prefix", m.ToFolder), plural(m.Moved, "object")+" "+m.verb()+".")
 	case m.Stayed == 1 && inDialog:
 		return &problem{http.StatusConflict, s3.Shown(m.Reasons[0].Name) + " was not " + m.verb(), m.Reasons[0].Value}
 	}
-	return v.showWork("moving", "Moving", p)
+	return req.showWork("moving", "Moving", p)
 }
 
-// suggestBuckets sends the visitor's first buckets to the dialog.
-func (v *visit) suggestBuckets() error {
-	own, _ := v.ownBuckets("", "") // without suggestions, the visitor types the name
-	return v.fragment("moving", "suggestions", own.Buckets)
+// suggestBuckets sends the user's first buckets to the dialog.
+func (req *request) suggestBuckets() error {
+	own, _ := req.ownBuckets("", "") // without suggestions, the user types the name
+	return req.fragment("moving", "suggestions", own.Buckets)
 }
 
-func (v *visit) readMove() (*move, error) {
-	if err := v.readFormWithin(selectionInput); err != nil {
+func (req *request) readMove() (*move, error) {
+	if err := req.readFormWithin(selectionInput); err != nil {
 		return nil, err
 	}
-	if !v.r.PostForm.Has("state") {
-		m := newMove(v.bucket(), v.r.PostForm)
-		if err := m.check(v.r.PostForm.Has("name")); err != nil {
+	if !req.r.PostForm.Has("state") {
+		m := newMove(req.bucket(), req.r.PostForm)
+		if err := m.check(req.r.PostForm.Has("name")); err != nil {
 			return nil, err
 		}
-		return m, v.countObjects(m)
+		return m, req.countObjects(m)
 	}
 	m := &move{}
-	state, err := base64.RawURLEncoding.DecodeString(v.r.PostForm.Get("state"))
-	if err != nil || json.Unmarshal(state, m) != nil || m.Bucket != v.bucket() {
+	state, err := base64.RawURLEncoding.DecodeString(req.r.PostForm.Get("state"))
+	if err != nil || json.Unmarshal(state, m) != nil || m.Bucket != req.bucket() {
 		return nil, errOldPage
 	}
 	return m, m.check(m.Name != "")
@@ -130,7 +130,7 @@ func newMove(bucket string, form url.Values) *move {
 	return m
 }
 
-// check refuses a move that cannot be what the visitor means.
+// check refuses a move that cannot be what the user means.
 func (m *move) check(renames bool) error {
 	keys, err := json.Marshal(m.Keys)
 	switch {
@@ -186,7 +186,7 @@ func (m *move) verb() string {
 }
 
 // countObjects sets the total for the progress bar, unless that is too much work.
-func (v *visit) countObjects(m *move) error {
+func (req *request) countObjects(m *move) error {
 	var total, listings int
 	for _, key := range m.Keys {
 		if !isFolder(key) {
@@ -197,7 +197,7 @@ func (v *visit) countObjects(m *move) error {
 			if total >= maxRead || listings >= folderRows {
 				return nil
 			}
-			found, err := l.next(v, listPage)
+			found, err := l.next(req, listPage)
 			if err != nil {
 				return err
 			}
@@ -210,7 +210,7 @@ func (v *visit) countObjects(m *move) error {
 
 // mover does one request's share of a move.
 type mover struct {
-	*visit
+	*request
 	*move
 	until  time.Time
 	copies int

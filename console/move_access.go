@@ -12,7 +12,7 @@ import (
 )
 
 // A copy is private, and belongs to its writer. So a move sends the ACL with the copy. If the owner
-// or the ACL cannot be kept, the object stays, unless the visitor has chosen move.Reset.
+// or the ACL cannot be kept, the object stays, unless the user has chosen move.Reset.
 
 const (
 	resetHint = " To move it anyway, choose “Reset owner and ACL”."
@@ -69,7 +69,7 @@ func isPrivate(acl []s3api.Grant, owner string) bool {
 	return len(acl) == 1 && acl[0].Grantee.ID == owner && acl[0].Permission == "FULL_CONTROL"
 }
 
-// needsOwnBucket reports whether the destination must belong to the visitor's account. A mistyped
+// needsOwnBucket reports whether the destination must belong to the user's account. A mistyped
 // name can be a stranger's bucket to which everybody may write.
 func (m *move) needsOwnBucket() bool { return m.ToBucket != m.Bucket && !m.Reset }
 

@@ -14,16 +14,16 @@ type navItem struct {
 	On              bool // the page belongs to it
 }
 
-// navigation returns the links that the visitor can use.
-func (v *visit) navigation(section string) []navItem {
+// navigation returns the links that the user can use.
+func (req *request) navigation(section string) []navItem {
 	var items []navItem
-	if v.hasOverview() {
+	if req.hasOverview() {
 		items = append(items, navItem{Icon: "gauge", Text: "Overview", URL: "./"})
 	}
 	items = append(items, navItem{Icon: "bucket", Text: "Buckets", URL: bucketsURL},
 		navItem{Icon: "eye", Text: "Requests", URL: "./requests"})
-	items = appendSection(items, "Operator", v.operatorPages())
-	items = appendSection(items, "Your account", v.ownAccountPages())
+	items = appendSection(items, "Operator", req.operatorPages())
+	items = appendSection(items, "Your account", req.ownAccountPages())
 	return marked(items, section)
 }
 
@@ -34,15 +34,15 @@ func appendSection(items []navItem, heading string, links []navItem) []navItem {
 	return slices.Concat(items, []navItem{{Heading: heading}}, links)
 }
 
-func (v *visit) ownAccountPages() (links []navItem) {
-	if _, ok := v.Gateway.(selfService); !ok {
+func (req *request) ownAccountPages() (links []navItem) {
+	if _, ok := req.Gateway.(selfService); !ok {
 		return nil
 	}
-	if v.offersOwn("iam:ListAccessKeys") || v.who.Profile != nil && v.who.Profile.OwnKeys {
+	if req.offersOwn("iam:ListAccessKeys") || req.who.Profile != nil && req.who.Profile.OwnKeys {
 		links = append(links, navItem{Icon: "key", Text: ownKeys.section, URL: ownKeys.url})
 	}
 	for _, kind := range listedKinds {
-		if v.offersOwn("iam:" + kind.ListAction()) {
+		if req.offersOwn("iam:" + kind.ListAction()) {
 			links = append(links, ownAccount.kind(kind).link())
 		}
 	}
@@ -65,9 +65,9 @@ var operatorLinks = []struct {
 	{adminpolicy.GetAuditLog, navItem{Icon: "log", Text: "Audit log", URL: "./admin/audit"}},
 }
 
-func (v *visit) operatorPages() (links []navItem) {
+func (req *request) operatorPages() (links []navItem) {
 	for _, page := range operatorLinks {
-		if v.may(page.action) {
+		if req.may(page.action) {
 			links = append(links, page.navItem)
 		}
 	}

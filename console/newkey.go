@@ -21,16 +21,16 @@ type newKeyPage struct {
 	path   string // a bucket and folder that the keys can list; "" = the buckets
 }
 
-func (v *visit) showNewKeys(section string, p *newKeyPage) error {
-	p.Endpoint = v.endpoint()
-	p.region = v.Region
-	return v.show("newkey", section, "New access key", p)
+func (req *request) showNewKeys(section string, p *newKeyPage) error {
+	p.Endpoint = req.endpoint()
+	p.region = req.Region
+	return req.show("newkey", section, "New access key", p)
 }
 
 // chosenKey returns the fields of the template "chosen-key". The gateway checks them, and makes up
 // what is empty. The sign-in page drops spaces around a secret, so this does too.
-func (v *visit) chosenKey() entity.Key {
-	return entity.Key{AccessKey: v.field("access-key"), Secret: v.field("secret-key")}
+func (req *request) chosenKey() entity.Key {
+	return entity.Key{AccessKey: req.field("access-key"), Secret: req.field("secret-key")}
 }
 
 // clientSetup is what a program needs to use a key. The secret goes into a file, because a command

@@ -23,14 +23,14 @@ type objectPage struct {
 	Bucket, Key, Name string
 	Version           string // "" = the current one
 	Folder            string // URL
-	At                moment // of the folder that the visitor came from
+	At                moment // of the folder that the user came from
 	Crumbs            []crumb
 
 	Head       *s3api.Head // nil when the object is deleted
 	Modified   time.Time
 	Size       int64
 	Tags       []field
-	TagsDenied bool // the visitor may not read them
+	TagsDenied bool // the user may not read them
 	Metadata   []field
 	Headers    []field // headers that describe the content
 
@@ -63,9 +63,9 @@ type version struct {
 // maxText is how much of a text the page shows.
 const maxText = 64 << 10
 
-func (v *visit) showObject() error {
-	q := v.r.URL.Query()
-	p := &objectPage{Bucket: v.bucket(), Key: q.Get("key"), Version: q.Get("version")}
+func (req *request) showObject() error {
+	q := req.r.URL.Query()
+	p := &objectPage{Bucket: req.bucket(), Key: q.Get("key"), Version: q.Get("version")}
 	if p.Key == "" {
 		return errNoKey
 	}
@@ -77,25 +77,25 @@ func (v *visit) showObject() error {
 	folder := p.Key[:strings.LastIndexByte(p.Key, '/')+1]
 	p.Folder = bucketURL(p.Bucket, "", "prefix", folder)
 	p.At, p.Crumbs = at, crumbs(p.Bucket, folder, "at", at.String())
-	if err := v.readVersions(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
+	if err := req.readVersions(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
 	}
-	head, err := v.s3().HeadObject(v.r.Context(), v.object(p.Key, p.Version))
+	head, err := req.s3().HeadObject(req.r.Context(), req.object(p.Key, p.Version))
 	switch {
 	case err == nil:
-		if err := v.describe(p, head); err != nil {
+		if err := req.describe(p, head); err != nil {
 			return err
 		}
 	case len(p.Versions) == 0 || !s3client.HasCode(err, "NotFound", "MethodNotAllowed", "NoSuchKey"):
 		return err
 	}
-	return v.show("object", "buckets", p.Name, p)
+	return req.show("object", "buckets", p.Name, p)
 }
 
 var errNoKey = invalid("The link is not complete", "It names no object.")
 
 // describe reads what the page shows of an object that exists.
-func (v *visit) describe(p *objectPage, head *s3api.Head) error {
+func (req *request) describe(p *objectPage, head *s3api.Head) error {
 	p.Head = head
 	p.Size = head.Size
 	p.Modified = head.Modified
@@ -109,7 +109,7 @@ func (v *visit) describe(p *objectPage, head *s3api.Head) error {
 	for _, name := range s3api.ContentHeaders {
 		p.Headers = append(p.Headers, field{name, head.Content.Get(name)})
 	}
-	tags, err := v.s3().GetObjectTagging(v.r.Context(), v.object(p.Key, p.Version))
+	tags, err := req.s3().GetObjectTagging(req.r.Context(), req.object(p.Key, p.Version))
 	if err == nil {
 		p.Tags = []field{}
 		for _, t := range tags {
@@ -121,18 +121,18 @@ func (v *visit) describe(p *objectPage, head *s3api.Head) error {
 			return err
 		}
 	}
-	if err := v.readLock(p, head); err != nil {
+	if err := req.readLock(p, head); err != nil {
 		return err
 	}
-	if err := v.readPublic(p); err != nil {
+	if err := req.readPublic(p); err != nil {
 		return err
 	}
-	return v.preview(p)
+	return req.preview(p)
 }
 
 // readLock finds out how the object is protected.
-func (v *visit) readLock(p *objectPage, head *s3api.Head) error {
-	conf, err := v.s3().Lock(p.Bucket).Get(v.r.Context())
+func (req *request) readLock(p *objectPage, head *s3api.Head) error {
+	conf, err := req.s3().Lock(p.Bucket).Get(req.r.Context())
 	if err != nil {
 		if s3client.HasCode(err, "ObjectLockConfigurationNotFoundError", "AccessDenied") {
 			return nil
@@ -146,8 +146,8 @@ func (v *visit) readLock(p *objectPage, head *s3api.Head) error {
 }
 
 // readVersions lists the versions of the object, the newest first.
-func (v *visit) readVersions(p *objectPage) error {
-	out, err := v.s3().ListObjectVersions(v.r.Context(), p.Bucket, p.Key, 500)
+func (req *request) readVersions(p *objectPage) error {
+	out, err := req.s3().ListObjectVersions(req.r.Context(), p.Bucket, p.Key, 500)
 	if err != nil {
 		return err
 	}
@@ -208,21 +208,21 @@ func previewOf(stored, name string) string {
 
 // preview adds what the browser needs to show the content. Texts are shown by the page itself.
 // Everything else comes from sendPreview.
-func (v *visit) preview(p *objectPage) error {
+func (req *request) preview(p *objectPage) error {
 	p.Preview = previewOf(p.Head.Content.Get("Content-Type"), p.Name)
 	if p.Size == 0 || p.Head.CustomerKey {
 		p.Preview = ""
 	}
 	if p.Preview == "text" {
-		return v.readText(p)
+		return req.readText(p)
 	}
 	p.URL = bucketURL(p.Bucket, "preview", "key", p.Key, "version", p.Version)
 	return nil
 }
 
-func (v *visit) readText(p *objectPage) error {
+func (req *request) readText(p *objectPage) error {
 	beginning := s3api.Headers("Range", "bytes=0-"+strconv.Itoa(maxText-1))
-	b, err := v.s3().GetObject(v.r.Context(), v.object(p.Key, p.Version), beginning)
+	b, err := req.s3().GetObject(req.r.Context(), req.object(p.Key, p.Version), beginning)
 	if s3client.HasCode(err, "AccessDenied") {
 		p.Preview = ""
 		return nil
@@ -243,17 +243,17 @@ func (v *visit) readText(p *objectPage) error {
 }
 
 // changeObject makes one of the changes that the page of an object offers.
-func (v *visit) changeObject() error {
-	if err := v.readForm(); err != nil {
+func (req *request) changeObject() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	form := v.r.PostForm
-	o := v.object(form.Get("key"), form.Get("version"))
+	form := req.r.PostForm
+	o := req.object(form.Get("key"), form.Get("version"))
 	change, ok := objectChanges[form.Get("do")]
 	if !ok || o.Key == "" {
 		return errOldPage
 	}
-	text, err := change(v, o)
+	text, err := change(req, o)
 	if err != nil {
 		return err
 	}
@@ -264,68 +264,68 @@ func (v *visit) changeObject() error {
 	case "restore", "delete-version", "metadata":
 		back = bucketURL(o.Bucket, "object", "key", o.Key)
 	}
-	return v.done(back, text)
+	return req.done(back, text)
 }
 
 // objectChanges return a text about the result.
-var objectChanges = map[string]func(v *visit, o s3api.Object) (string, error){
-	"delete": func(v *visit, o s3api.Object) (string, error) {
-		err := v.s3().DeleteObject(v.r.Context(), o.Bucket, o.Key, nil)
+var objectChanges = map[string]func(req *request, o s3api.Object) (string, error){
+	"delete": func(req *request, o s3api.Object) (string, error) {
+		err := req.s3().DeleteObject(req.r.Context(), o.Bucket, o.Key, nil)
 		return path.Base(o.Key) + " deleted.", err
 	},
-	"delete-version": func(v *visit, o s3api.Object) (string, error) {
-		err := v.s3().DeleteVersion(v.r.Context(), o)
+	"delete-version": func(req *request, o s3api.Object) (string, error) {
+		err := req.s3().DeleteVersion(req.r.Context(), o)
 		return "Version permanently deleted.", err
 	},
-	"restore":  (*visit).restoreVersion,
-	"tags":     (*visit).changeTags,
-	"metadata": (*visit).changeMetadata,
-	"retention": func(v *visit, o s3api.Object) (string, error) {
-		until, err := time.Parse("2006-01-02", v.r.PostForm.Get("until"))
+	"restore":  (*request).restoreVersion,
+	"tags":     (*request).changeTags,
+	"metadata": (*request).changeMetadata,
+	"retention": func(req *request, o s3api.Object) (string, error) {
+		until, err := time.Parse("2006-01-02", req.r.PostForm.Get("until"))
 		if err != nil {
 			return "", invalid("The date is not valid", "Choose the day until which the object is protected.")
 		}
-		err = v.s3().PutObjectRetention(v.r.Context(), o, s3api.Retention{Mode: v.r.PostForm.Get("mode"), Until: until})
+		err = req.s3().PutObjectRetention(req.r.Context(), o, s3api.Retention{Mode: req.r.PostForm.Get("mode"), Until: until})
 		return "Protected until " + until.Format("2 January 2006") + ".", err
 	},
-	"hold": func(v *visit, o s3api.Object) (string, error) {
-		if v.r.PostForm.Get("on") == "" {
-			return "Legal hold removed.", v.s3().PutObjectLegalHold(v.r.Context(), o, false)
+	"hold": func(req *request, o s3api.Object) (string, error) {
+		if req.r.PostForm.Get("on") == "" {
+			return "Legal hold removed.", req.s3().PutObjectLegalHold(req.r.Context(), o, false)
 		}
-		return "Legal hold set.", v.s3().PutObjectLegalHold(v.r.Context(), o, true)
+		return "Legal hold set.", req.s3().PutObjectLegalHold(req.r.Context(), o, true)
 	},
 }
 
 // restoreVersion makes an old version the current one. After a deletion it is enough to remove the
 // delete marker.
-func (v *visit) restoreVersion(o s3api.Object) (string, error) {
+func (req *request) restoreVersion(o s3api.Object) (string, error) {
 	p := &objectPage{Bucket: o.Bucket, Key: o.Key}
-	if err := v.readVersions(p); err != nil {
+	if err := req.readVersions(p); err != nil {
 		return "", err
 	}
 	if len(p.Versions) > 1 && p.Versions[0].Deleted && p.Versions[1].ID == o.Version {
-		err := v.s3().DeleteVersion(v.r.Context(), v.object(o.Key, p.Versions[0].ID))
+		err := req.s3().DeleteVersion(req.r.Context(), req.object(o.Key, p.Versions[0].ID))
 		return path.Base(o.Key) + " restored.", err
 	}
-	return "The old version is the current one again.", v.copyInPlace(o, nil)
+	return "The old version is the current one again.", req.copyInPlace(o, nil)
 }
 
 // copyInPlace makes a copy of a version the current one. The copy keeps the storage class and the
 // encryption, which S3 would take from the bucket.
-func (v *visit) copyInPlace(o s3api.Object, changes http.Header) error {
-	head, err := v.s3().HeadObject(v.r.Context(), o)
+func (req *request) copyInPlace(o s3api.Object, changes http.Header) error {
+	head, err := req.s3().HeadObject(req.r.Context(), o)
 	if err != nil {
 		return err
 	}
 	h := head.Storage()
 	h.Set("X-Amz-Copy-Source-If-Match", head.ETag) // or somebody else's new content would be lost
 	maps.Copy(h, changes)
-	return v.s3().CopyObject(v.r.Context(), o, v.object(o.Key, ""), h)
+	return req.s3().CopyObject(req.r.Context(), o, req.object(o.Key, ""), h)
 }
 
 // fields reads rows of two inputs: "name" and "value". Rows without a name are left out.
-func (v *visit) fields() (all []field) {
-	names, values := v.r.PostForm["name"], v.r.PostForm["value"]
+func (req *request) fields() (all []field) {
+	names, values := req.r.PostForm["name"], req.r.PostForm["value"]
 	for i := range min(len(names), len(values)) {
 		if name := strings.TrimSpace(names[i]); name != "" {
 			all = append(all, field{name, strings.TrimSpace(values[i])})
@@ -334,22 +334,22 @@ func (v *visit) fields() (all []field) {
 	return all
 }
 
-func (v *visit) tagSet() []s3.Tag {
+func (req *request) tagSet() []s3.Tag {
 	var tags []s3.Tag
-	for _, f := range v.fields() {
+	for _, f := range req.fields() {
 		tags = append(tags, s3.Tag{Key: f.Name, Value: f.Value})
 	}
 	return tags
 }
 
-func (v *visit) changeTags(o s3api.Object) (string, error) {
-	return "Tags saved.", v.s3().PutObjectTagging(v.r.Context(), o, v.tagSet())
+func (req *request) changeTags(o s3api.Object) (string, error) {
+	return "Tags saved.", req.s3().PutObjectTagging(req.r.Context(), o, req.tagSet())
 }
 
 // changeMetadata copies the object to itself, because metadata can't be changed otherwise.
-func (v *visit) changeMetadata(o s3api.Object) (string, error) {
+func (req *request) changeMetadata(o s3api.Object) (string, error) {
 	h := s3api.Headers("X-Amz-Metadata-Directive", "REPLACE")
-	for _, f := range v.fields() {
+	for _, f := range req.fields() {
 		switch {
 		case !slices.Contains(s3api.ContentHeaders, http.CanonicalHeaderKey(f.Name)):
 			h.Set(s3api.MetadataPrefix+f.Name, f.Value)
@@ -359,5 +359,5 @@ func (v *visit) changeMetadata(o s3api.Object) (string, error) {
 			h.Set(f.Name, f.Value)
 		}
 	}
-	return "Metadata saved.", v.copyInPlace(o, h)
+	return "Metadata saved.", req.copyInPlace(o, h)
 }

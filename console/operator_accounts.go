@@ -38,11 +38,11 @@ type accountRow struct {
 	Size, Quota string // of an account; "" = not known
 }
 
-func (v *visit) listAccounts() error {
-	q := v.r.URL.Query()
+func (req *request) listAccounts() error {
+	q := req.r.URL.Query()
 	p := &accountsPage{Find: strings.TrimSpace(q.Get("find")), First: q.Get("after") == ""}
 	var list admin.UserPage
-	err := v.manage("GET", withParams("/accounts", "find", p.Find, "users", strconv.FormatBool(p.Find != ""),
+	err := req.manage("GET", withParams("/accounts", "find", p.Find, "users", strconv.FormatBool(p.Find != ""),
 		"after", q.Get("after")), nil, &list)
 	if err != nil {
 		return err
@@ -52,59 +52,59 @@ func (v *visit) listAccounts() error {
 	}
 	var byID admin.User
 	if p.First && len(p.Find) == idDigits && // what is no id gets an error
-		v.manage("GET", userPath(strings.ToLower(p.Find)), nil, &byID) == nil {
+		req.manage("GET", userPath(strings.ToLower(p.Find)), nil, &byID) == nil {
 		list.Users = append([]admin.User{byID}, list.Users...)
 	}
 	names := fullNames{}
 	for i := range list.Users {
-		row := accountRow{User: list.Users[i], Name: names.of(v, &list.Users[i])}
+		row := accountRow{User: list.Users[i], Name: names.of(req, &list.Users[i])}
 		if row.Owner != "" {
 			row.Link = new(linkOf(&row.User))
 		}
 		p.Rows = append(p.Rows, row)
 	}
-	v.addSizes(p.Rows)
-	if v.isPart() {
-		return v.fragment("operator-accounts", "rows", p)
+	req.addSizes(p.Rows)
+	if req.isPart() {
+		return req.fragment("operator-accounts", "rows", p)
 	}
-	return v.show("operator-accounts", accountsSection, accountsSection, p)
+	return req.show("operator-accounts", accountsSection, accountsSection, p)
 }
 
-func (v *visit) createAccount() error {
-	if err := v.readForm(); err != nil {
+func (req *request) createAccount() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	roles, err := adminpolicy.ParseRoles(v.r.PostForm["role"]...)
+	roles, err := adminpolicy.ParseRoles(req.r.PostForm["role"]...)
 	if err != nil {
 		return err
 	}
-	in := admin.NewUser{Email: v.field("email"), System: v.field("system") != "", Roles: roles,
-		Keys: []admin.NewKey{v.newKey()}}
-	if owner := v.field("owner"); owner != "" { // the form of /admin/users has it
-		in.Owner, err = v.userOf(owner)
+	in := admin.NewUser{Email: req.field("email"), System: req.field("system") != "", Roles: roles,
+		Keys: []admin.NewKey{req.newKey()}}
+	if owner := req.field("owner"); owner != "" { // the form of /admin/users has it
+		in.Owner, err = req.userOf(owner)
 		if err != nil {
 			return err
 		}
 	}
 	var u admin.User
-	if err := v.manage("POST", "/users", in, &u); err != nil {
+	if err := req.manage("POST", "/users", in, &u); err != nil {
 		return err
 	}
-	return v.showKeys(&u, u.Keys)
+	return req.showKeys(&u, u.Keys)
 }
 
 // newKey is [visit.chosenKey] for the management API.
-func (v *visit) newKey() admin.NewKey {
-	k := v.chosenKey()
+func (req *request) newKey() admin.NewKey {
+	k := req.chosenKey()
 	return admin.NewKey{AccessKey: k.AccessKey, SecretKey: k.Secret}
 }
 
-func (v *visit) showKeys(u *admin.User, keys []admin.Key) error {
+func (req *request) showKeys(u *admin.User, keys []admin.Key) error {
 	p := &newKeyPage{Holder: nameOf(*u), Back: operatorURL(*u)}
 	for _, k := range keys {
 		p.Keys = append(p.Keys, entity.Key{AccessKey: k.AccessKey, Secret: k.SecretKey})
 	}
-	return v.showNewKeys(accountsSection, p)
+	return req.showNewKeys(accountsSection, p)
 }
 
 // linkOf returns a user or role as its account knows it. Unless the operator has made it, its
@@ -136,22 +136,22 @@ func operatorURL(u admin.User) string {
 type fullNames map[string]string
 
 // ofID returns the id itself for somebody who was deleted.
-func (n fullNames) ofID(v *visit, id string) string {
+func (n fullNames) ofID(req *request, id string) string {
 	if n[id] == "" {
 		var u admin.User
 		n[id] = id
-		if v.manage("GET", userPath(id), nil, &u) == nil {
-			n[id] = n.of(v, &u)
+		if req.manage("GET", userPath(id), nil, &u) == nil {
+			n[id] = n.of(req, &u)
 		}
 	}
 	return n[id]
 }
 
-func (n fullNames) of(v *visit, u *admin.User) string {
+func (n fullNames) of(req *request, u *admin.User) string {
 	if u.Owner == "" {
 		return u.Email
 	}
-	return nameOf(*u) + " in " + n.ofID(v, u.Owner)
+	return nameOf(*u) + " in " + n.ofID(req, u.Owner)
 }
 
 // accountPage has what the operator sets for an account, or for a user or role in it.
@@ -164,69 +164,69 @@ type accountPage struct {
 	Quota     string
 	Rates     []rate
 	AllGroups []string // operator groups
-	Self      bool     // the visitor
+	Self      bool     // the user
 	Policy    policyPart
 }
 
 func userPath(id string) string { return "/users/" + s3client.Segment(id) }
 
 // subject returns the id of the account, user or role that the request is about.
-func (v *visit) subject() string {
-	return cmp.Or(v.r.URL.Query().Get("user"), v.r.PathValue("account"))
+func (req *request) subject() string {
+	return cmp.Or(req.r.URL.Query().Get("user"), req.r.PathValue("account"))
 }
 
-func (v *visit) showAccount() error {
-	p := &accountPage{User: *v.account}
+func (req *request) showAccount() error {
+	p := &accountPage{User: *req.account}
 	tab := overviewTab
-	if v.r.URL.Query().Get("user") != "" {
+	if req.r.URL.Query().Get("user") != "" {
 		p.User = admin.User{}
-		if err := v.manage("GET", userPath(v.subject()), nil, &p.User); err != nil {
+		if err := req.manage("GET", userPath(req.subject()), nil, &p.User); err != nil {
 			return err
 		}
-		if p.Owner != v.account.ID {
-			return v.noPage()
+		if p.Owner != req.account.ID {
+			return req.noPage()
 		}
 		p.Link = new(linkOf(&p.User))
 		tab = p.Link.Of().Title
-	} else if err := v.readStored(p); err != nil {
+	} else if err := req.readStored(p); err != nil {
 		return err
 	}
 	p.AllGroups = p.Groups
-	if v.may(adminpolicy.ListPolicies) {
-		all, err := v.operatorGroups()
+	if req.may(adminpolicy.ListPolicies) {
+		all, err := req.operatorGroups()
 		if err != nil {
 			return err
 		}
 		p.AllGroups = all
 	}
-	p.Policy = v.policyPart(indented(string(p.User.Policy)))
+	p.Policy = req.policyPart(indented(string(p.User.Policy)))
 	p.Quota, p.Rates = describeLimits(&p.Limits)
-	p.Self = p.ID == v.self()
-	return v.show("operator-account", tab, nameOf(p.User), p)
+	p.Self = p.ID == req.self()
+	return req.show("operator-account", tab, nameOf(p.User), p)
 }
 
 // readStored reads the usage and the first buckets of an account.
-func (v *visit) readStored(p *accountPage) error {
+func (req *request) readStored(p *accountPage) error {
 	var usage admin.UserUsage
-	if v.manage("GET", userPath(p.ID)+"/usage", nil, &usage) == nil { // the rest of the page is useful without it
+	if req.manage("GET", userPath(p.ID)+"/usage", nil, &usage) == nil { // the rest of the page is useful without it
 		p.Usage = &usage
 	}
-	if !v.may(adminpolicy.ListBuckets) {
+	if !req.may(adminpolicy.ListBuckets) {
 		return nil
 	}
 	var buckets admin.BucketPage
-	err := v.manage("GET", withParams("/buckets", "owner", p.ID, "limit", "50"), nil, &buckets)
+	err := req.manage("GET", withParams("/buckets", "owner", p.ID, "limit", "50"), nil, &buckets)
 	p.Buckets = buckets.Buckets
 	p.More = buckets.Next != ""
 	return err
 }
 
-// self returns the id of the visitor.
-func (v *visit) self() string {
-	if v.who.Member != 0 {
-		return idText(v.who.Member)
+// self returns the id of the user.
+func (req *request) self() string {
+	if req.who.Member != 0 {
+		return idText(req.who.Member)
 	}
-	return idText(v.who.UserID)
+	return idText(req.who.UserID)
 }
 
 const idDigits = 16
@@ -237,17 +237,17 @@ func idText(id uint64) string {
 }
 
 // changeAccount makes one of the changes that an [accountPage] offers.
-func (v *visit) changeAccount() error {
-	if err := v.readForm(); err != nil {
+func (req *request) changeAccount() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	form := v.r.PostForm
+	form := req.r.PostForm
 	if form.Get("do") == "check-policy" {
-		return v.fragment("operator-account", "explained", v.policyPart(form.Get("policy")))
+		return req.fragment("operator-account", "explained", req.policyPart(form.Get("policy")))
 	}
-	path := userPath(v.subject())
+	path := userPath(req.subject())
 	var u admin.User
-	if err := v.manage("GET", path, nil, &u); err != nil {
+	if err := req.manage("GET", path, nil, &u); err != nil {
 		return err
 	}
 	name := nameOf(u)
@@ -257,74 +257,74 @@ func (v *visit) changeAccount() error {
 	switch form.Get("do") {
 	case "key":
 		var k admin.Key
-		in := v.newKey()
+		in := req.newKey()
 		in.Account = form.Get("account")
-		if err := v.manage("POST", path+"/keys", in, &k); err != nil {
+		if err := req.manage("POST", path+"/keys", in, &k); err != nil {
 			return err
 		}
-		return v.showKeys(&u, []admin.Key{k})
+		return req.showKeys(&u, []admin.Key{k})
 	case "account":
 		var a admin.Account
-		in := admin.NewAccount{Name: v.field("name"), Keys: []admin.NewKey{v.newKey()}}
-		if err := v.manage("POST", path+"/accounts", in, &a); err != nil {
+		in := admin.NewAccount{Name: req.field("name"), Keys: []admin.NewKey{req.newKey()}}
+		if err := req.manage("POST", path+"/accounts", in, &a); err != nil {
 			return err
 		}
-		return v.showKeys(&u, a.Keys)
+		return req.showKeys(&u, a.Keys)
 	case "revoke":
 		text = "Key revoked."
-		err = v.manage("DELETE", path+"/keys/"+s3client.Segment(form.Get("key")), nil, nil)
+		err = req.manage("DELETE", path+"/keys/"+s3client.Segment(form.Get("key")), nil, nil)
 	case "delete-account":
 		keySet := path + "/accounts/" + s3client.Segment(form.Get("account"))
 		text = "Key set deleted."
-		err = v.manage("DELETE", keySet, nil, nil)
+		err = req.manage("DELETE", keySet, nil, nil)
 	case "disable", "enable":
 		off := form.Get("do") == "disable"
 		text = name + " is enabled."
 		if off {
 			text = name + " is disabled: all its requests are refused."
 		}
-		err = v.manage("PATCH", path, admin.UserChange{Disabled: &off}, nil)
+		err = req.manage("PATCH", path, admin.UserChange{Disabled: &off}, nil)
 	case "limits":
 		var c limits.Change
-		c, err = v.readLimits()
+		c, err = req.readLimits()
 		if err == nil {
 			text = "Limits saved."
-			err = v.manage("PATCH", path, admin.UserChange{Limits: c}, nil)
+			err = req.manage("PATCH", path, admin.UserChange{Limits: c}, nil)
 		}
 	case "groups":
 		groups := append([]string{}, form["group"]...)
 		text = "Operator groups saved."
-		err = v.manage("PATCH", path, admin.UserChange{Groups: &groups}, nil)
+		err = req.manage("PATCH", path, admin.UserChange{Groups: &groups}, nil)
 	case "policy":
 		doc := json.RawMessage("null")
 		if strings.TrimSpace(form.Get("policy")) != "" {
-			doc, err = v.readOwnPolicy()
+			doc, err = req.readOwnPolicy()
 			if err != nil {
 				return err
 			}
 		}
 		text = "Policy saved."
-		err = v.manage("PATCH", path, admin.UserChange{Policy: doc}, nil)
+		err = req.manage("PATCH", path, admin.UserChange{Policy: doc}, nil)
 	case "delete":
 		back = accountsURL
 		if u.Owner != "" {
 			back = linkOf(&u).Of().List()
 		}
 		text = name + " deleted."
-		err = v.manage("DELETE", path, nil, nil)
+		err = req.manage("DELETE", path, nil, nil)
 	default:
 		err = errOldPage
 	}
 	if err != nil {
 		return err
 	}
-	return v.done(back, text)
+	return req.done(back, text)
 }
 
 // readOwnPolicy returns the operator's policy in the form. The API gets it in one line, so
 // only this check can say where a mistake is.
-func (v *visit) readOwnPolicy() (json.RawMessage, error) {
-	doc := parse.Text([]byte(v.r.PostForm.Get("policy")))
+func (req *request) readOwnPolicy() (json.RawMessage, error) {
+	doc := parse.Text([]byte(req.r.PostForm.Get("policy")))
 	err := parse.CheckJSONSize(doc, maxPolicyValues)
 	if err == nil {
 		_, err = parse.ParseJSON(doc)

@@ -12,10 +12,10 @@ import (
 const sizesTime = 3 * time.Second
 
 // addSizes adds the size and the quota to the rows of accounts. The list is useful without them, so
-// it leaves out what the visitor may not read, and what name servers do not say in time.
-func (v *visit) addSizes(rows []accountRow) {
+// it leaves out what the user may not read, and what name servers do not say in time.
+func (req *request) addSizes(rows []accountRow) {
 	var defaults limits.Defaults
-	withQuotas := v.manage("GET", "/defaults", nil, &defaults) == nil
+	withQuotas := req.manage("GET", "/defaults", nil, &defaults) == nil
 	withSizes := true
 	begin := time.Now()
 	for i := range rows {
@@ -30,7 +30,7 @@ func (v *visit) addSizes(rows []accountRow) {
 			continue
 		}
 		var used admin.UserUsage
-		err := v.manage("GET", userPath(row.ID)+"/usage", nil, &used)
+		err := req.manage("GET", userPath(row.ID)+"/usage", nil, &used)
 		if err == nil {
 			row.Size = parse.DecimalSize.Format(used.TotalBytes)
 		}

@@ -18,19 +18,19 @@ import (
 
 const operatorGroupsSection, operatorGroupsURL = "Operator groups", "./admin/operator-groups"
 
-func (v *visit) listOperatorGroups() error {
-	names, err := v.operatorGroups()
+func (req *request) listOperatorGroups() error {
+	names, err := req.operatorGroups()
 	if err != nil {
 		return err
 	}
-	return v.show("operator-groups", operatorGroupsSection, operatorGroupsSection, names)
+	return req.show("operator-groups", operatorGroupsSection, operatorGroupsSection, names)
 }
 
 // operatorGroups returns all names, sorted for people.
-func (v *visit) operatorGroups() (names []string, _ error) {
+func (req *request) operatorGroups() (names []string, _ error) {
 	for after := ""; ; {
 		var page admin.GroupPage
-		if err := v.manage("GET", withParams("/groups", "after", after), nil, &page); err != nil {
+		if err := req.manage("GET", withParams("/groups", "after", after), nil, &page); err != nil {
 			return nil, err
 		}
 		for i := range page.Groups {
@@ -68,57 +68,57 @@ func operatorGroupURL(name string) string {
 }
 
 // operatorGroup returns the operator group that the request is about.
-func (v *visit) operatorGroup() string {
-	return cmp.Or(v.r.URL.Query().Get("name"), v.r.PathValue("group"))
+func (req *request) operatorGroup() string {
+	return cmp.Or(req.r.URL.Query().Get("name"), req.r.PathValue("group"))
 }
 
-func (v *visit) showOperatorGroup() error {
-	p := &operatorGroupPage{Name: v.operatorGroup(), Policy: v.policyPart(indented(newGroupPolicy))}
+func (req *request) showOperatorGroup() error {
+	p := &operatorGroupPage{Name: req.operatorGroup(), Policy: req.policyPart(indented(newGroupPolicy))}
 	var g account.Group
-	err := v.manage("GET", "/groups/"+s3client.Segment(p.Name), nil, &g)
+	err := req.manage("GET", "/groups/"+s3client.Segment(p.Name), nil, &g)
 	if errors.Is(err, fault.NotFound) {
 		p.New = true
-		return v.show("operator-group", operatorGroupsSection, "New operator group", p)
+		return req.show("operator-group", operatorGroupsSection, "New operator group", p)
 	}
 	if err != nil {
 		return err
 	}
-	p.Policy = v.policyPart(indented(string(g.Policy)))
+	p.Policy = req.policyPart(indented(string(g.Policy)))
 	var users admin.UserPage
-	if err := v.manage("GET", withParams("/users", "group", p.Name), nil, &users); err != nil {
+	if err := req.manage("GET", withParams("/users", "group", p.Name), nil, &users); err != nil {
 		return err
 	}
 	names := fullNames{}
 	for i := range users.Users {
 		u := &users.Users[i]
-		p.Holders = append(p.Holders, navItem{Text: names.of(v, u), URL: operatorURL(*u)})
+		p.Holders = append(p.Holders, navItem{Text: names.of(req, u), URL: operatorURL(*u)})
 	}
 	slices.SortFunc(p.Holders, func(a, b navItem) int { return compareFolded(a.Text, b.Text) })
 	p.More = users.Next != ""
-	return v.show("operator-group", operatorGroupsSection, p.Name, p)
+	return req.show("operator-group", operatorGroupsSection, p.Name, p)
 }
 
-func (v *visit) changeOperatorGroup() error {
-	if err := v.readForm(); err != nil {
+func (req *request) changeOperatorGroup() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	name := v.operatorGroup()
+	name := req.operatorGroup()
 	path := "/groups/" + s3client.Segment(name)
-	switch v.r.PostForm.Get("do") {
+	switch req.r.PostForm.Get("do") {
 	case "check-policy":
-		return v.fragment("operator-group", "explained", v.policyPart(v.r.PostForm.Get("policy")))
+		return req.fragment("operator-group", "explained", req.policyPart(req.r.PostForm.Get("policy")))
 	case "delete":
-		if err := v.manage("DELETE", path, nil, nil); err != nil {
+		if err := req.manage("DELETE", path, nil, nil); err != nil {
 			return err
 		}
-		return v.done(operatorGroupsURL, "Operator group "+name+" deleted.")
+		return req.done(operatorGroupsURL, "Operator group "+name+" deleted.")
 	}
-	doc, err := v.readOwnPolicy()
+	doc, err := req.readOwnPolicy()
 	if err != nil {
 		return err
 	}
-	if err := v.manage("PUT", path, map[string]any{"policy": doc}, nil); err != nil {
+	if err := req.manage("PUT", path, map[string]any{"policy": doc}, nil); err != nil {
 		return err
 	}
-	return v.done(operatorGroupURL(name), "Operator group saved.")
+	return req.done(operatorGroupURL(name), "Operator group saved.")
 }

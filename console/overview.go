@@ -11,9 +11,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// overviewPage is the first page of an operator. It has the parts that the visitor may see.
+// overviewPage is the first page of an operator. It has the parts that the user may see.
 type overviewPage struct {
-	Cluster  *admin.Cluster // nil = the visitor may not see it
+	Cluster  *admin.Cluster // nil = the user may not see it
 	Problems []admin.Problem
 	Notes    []admin.Note
 	Hidden   int64 // problems and notes that only the page Cluster shows
@@ -38,47 +38,47 @@ const (
 // overviewActions are the actions that show a part of the overview.
 var overviewActions = []adminpolicy.Action{adminpolicy.GetCluster, adminpolicy.GetUsage, adminpolicy.ListBackups}
 
-func (v *visit) hasOverview() bool { return slices.ContainsFunc(overviewActions, v.may) }
+func (req *request) hasOverview() bool { return slices.ContainsFunc(overviewActions, req.may) }
 
 // showFirstPage shows the overview to operators, and their buckets to everybody else. An address
 // with a query is a released link to the list of buckets.
-func (v *visit) showFirstPage() error {
-	if v.r.URL.RawQuery != "" || !v.hasOverview() {
-		return v.listBuckets()
+func (req *request) showFirstPage() error {
+	if req.r.URL.RawQuery != "" || !req.hasOverview() {
+		return req.listBuckets()
 	}
-	return v.showOverview()
+	return req.showOverview()
 }
 
 // showOverview also answers the open page, which asks for its content every few seconds.
-func (v *visit) showOverview() error {
-	// A visitor who may see no part gets the gateway's refusal, which names the missing action.
-	seesCluster := v.may(adminpolicy.GetCluster) || !v.hasOverview()
-	p := &overviewPage{SeesUsage: v.may(adminpolicy.GetUsage),
-		SeesBackup: seesCluster || v.may(adminpolicy.ListBackups)}
+func (req *request) showOverview() error {
+	// A user who may see no part gets the gateway's refusal, which names the missing action.
+	seesCluster := req.may(adminpolicy.GetCluster) || !req.hasOverview()
+	p := &overviewPage{SeesUsage: req.may(adminpolicy.GetUsage),
+		SeesBackup: seesCluster || req.may(adminpolicy.ListBackups)}
 	var history sync.WaitGroup
 	defer history.Wait()
 	if p.SeesUsage {
-		history.Go(func() { v.addCharts(p) })
+		history.Go(func() { req.addCharts(p) })
 	}
 	switch {
 	case seesCluster:
-		c, load, err := v.readCluster()
+		c, load, err := req.readCluster()
 		if err != nil {
 			return err
 		}
 		p.addCluster(c, load)
 	case p.SeesBackup:
 		var list admin.BackupList
-		if err := v.manage("GET", "/backups", nil, &list); err != nil {
+		if err := req.manage("GET", "/backups", nil, &list); err != nil {
 			return err
 		}
 		p.Backup = &list.Backup
 	}
 	history.Wait()
-	if v.isPart() {
-		return v.fragment("overview", "content", p)
+	if req.isPart() {
+		return req.fragment("overview", "content", p)
 	}
-	return v.show("overview", "overview", "Overview", p)
+	return req.show("overview", "overview", "Overview", p)
 }
 
 func (p *overviewPage) addCluster(c *admin.Cluster, load *admin.ClusterLoad) {
@@ -93,10 +93,10 @@ func (p *overviewPage) addCluster(c *admin.Cluster, load *admin.ClusterLoad) {
 	p.Hosts.keep(shownHosts)
 }
 
-func (v *visit) addCharts(p *overviewPage) {
-	ctx, cancel := context.WithTimeout(v.r.Context(), extrasTime)
+func (req *request) addCharts(p *overviewPage) {
+	ctx, cancel := context.WithTimeout(req.r.Context(), extrasTime)
 	defer cancel()
-	h, err := v.readHistory(ctx, &usagePage{})
+	h, err := req.readHistory(ctx, &usagePage{})
 	if err != nil {
 		p.NoHistory = true
 		return
@@ -117,18 +117,18 @@ const extrasTime = 3 * time.Second
 
 // readCluster returns the description of the cluster, and its load. The load is nil if the hosts do
 // not report it in time.
-func (v *visit) readCluster() (*admin.Cluster, *admin.ClusterLoad, error) {
+func (req *request) readCluster() (*admin.Cluster, *admin.ClusterLoad, error) {
 	var load *admin.ClusterLoad
 	var measuring sync.WaitGroup
 	measuring.Go(func() {
-		ctx, cancel := context.WithTimeout(v.r.Context(), extrasTime)
+		ctx, cancel := context.WithTimeout(req.r.Context(), extrasTime)
 		defer cancel()
-		if l, _, err := admin.Call[admin.ClusterLoad](ctx, v.send, "GET", "/load", "", nil); err == nil {
+		if l, _, err := admin.Call[admin.ClusterLoad](ctx, req.send, "GET", "/load", "", nil); err == nil {
 			load = &l
 		}
 	})
 	c := &admin.Cluster{}
-	err := v.manage("GET", "/cluster", nil, c)
+	err := req.manage("GET", "/cluster", nil, c)
 	measuring.Wait()
 	return c, load, err
 }

@@ -31,15 +31,15 @@ type frame struct {
 	Nav    []navItem
 	Tabs   []navItem // the pages of the account that the operator looks at
 	Within string    // the name of that account
-	Who    string    // address of the visitor; "" before the login
-	ID     string    // id of the visitor
+	Who    string    // address of the user; "" before the login
+	ID     string    // id of the user
 	Notice string    // result of the last change
 	Root   string    // leads from the address of the page to the first page
 	Static func(string) string
 	Page   any
 }
 
-// Initial stands for the visitor in a small circle.
+// Initial stands for the user in a small circle.
 func (f *frame) Initial() string { return strings.ToUpper(f.Who[:1]) }
 
 // templates has each page of pages/ with the layout.
@@ -103,59 +103,59 @@ var functions = template.FuncMap{
 type notice struct{ Text string }
 
 // show sends a page.
-func (v *visit) show(page, section, title string, data any) error {
-	return v.showWithStatus(http.StatusOK, page, section, title, data)
+func (req *request) show(page, section, title string, data any) error {
+	return req.showWithStatus(http.StatusOK, page, section, title, data)
 }
 
-func (v *visit) showWithStatus(status int, page, section, title string, data any) error {
-	f := v.frame(section, title, data)
+func (req *request) showWithStatus(status int, page, section, title string, data any) error {
+	f := req.frame(section, title, data)
 	f.Name = page
 	var n notice
-	if v.readCookie(v.r, noticeCookie, &n) {
+	if req.readCookie(req.r, noticeCookie, &n) {
 		f.Notice = n.Text
-		dropCookie(v.w, v.r, noticeCookie)
+		dropCookie(req.w, req.r, noticeCookie)
 	}
-	return render(v.w, v.r, status, v.template(page), "layout", f)
+	return render(req.w, req.r, status, req.template(page), "layout", f)
 }
 
 // showWork sends a page that goes on with its work by itself. It keeps the address of the page
 // before it, so that the button "back" does not lead to a half of the work.
-func (v *visit) showWork(page, title string, data any) error {
-	v.w.Header().Set("HX-Push-Url", "false")
-	return v.show(page, "buckets", title, data)
+func (req *request) showWork(page, title string, data any) error {
+	req.w.Header().Set("HX-Push-Url", "false")
+	return req.show(page, "buckets", title, data)
 }
 
-func (v *visit) frame(section, title string, data any) *frame {
-	f := &frame{Title: title, Who: v.email(), ID: v.self(), Page: data}
-	if v.account != nil {
-		tabs := append([]navItem{{Icon: "chart", Text: overviewTab, URL: v.in().url("")}}, v.in().pages()...)
-		f.Within = v.account.Email
+func (req *request) frame(section, title string, data any) *frame {
+	f := &frame{Title: title, Who: req.email(), ID: req.self(), Page: data}
+	if req.account != nil {
+		tabs := append([]navItem{{Icon: "chart", Text: overviewTab, URL: req.in().url("")}}, req.in().pages()...)
+		f.Within = req.account.Email
 		f.Tabs = marked(tabs, section)
 		section = accountsSection
 	}
-	f.Nav = v.navigation(section)
+	f.Nav = req.navigation(section)
 	return f
 }
 
-// email returns the address of the visitor, or the name that they have in their account.
-func (v *visit) email() string {
-	if v.who.Profile != nil {
-		return v.who.Profile.Name
+// email returns the address of the user, or the name that they have in their account.
+func (req *request) email() string {
+	if req.who.Profile != nil {
+		return req.who.Profile.Name
 	}
-	return cmp.Or(v.who.MemberEmail, v.who.Email, "?")
+	return cmp.Or(req.who.MemberEmail, req.who.Email, "?")
 }
 
 // fragment sends a part of a page, which static/hx.js puts into the page.
-func (v *visit) fragment(page, name string, data any) error {
-	return render(v.w, v.r, http.StatusOK, v.template(page), name, data)
+func (req *request) fragment(page, name string, data any) error {
+	return render(req.w, req.r, http.StatusOK, req.template(page), name, data)
 }
 
 // done shows a page after a change, with a text about the result.
-func (v *visit) done(url, text string) error {
-	if err := v.setCookie(v.w, v.r, noticeCookie, notice{text}); err != nil {
+func (req *request) done(url, text string) error {
+	if err := req.setCookie(req.w, req.r, noticeCookie, notice{text}); err != nil {
 		return err
 	}
-	redirect(v.w, v.r, url)
+	redirect(req.w, req.r, url)
 	return nil
 }
 
@@ -170,7 +170,7 @@ func render(w http.ResponseWriter, r *http.Request, status int, page *template.T
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = w.Write(b.Bytes()) // an error means that the visitor left
+	_, _ = w.Write(b.Bytes()) // an error means that the user left
 	return nil
 }
 
@@ -255,7 +255,7 @@ func staysOpen(r *http.Request) bool {
 
 // showProblem sends an error as a page, as a message in the open page, or as text for the script of
 // the console. v is nil when nobody is signed in.
-func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem, v *visit) {
+func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem, req *request) {
 	if r.Header.Get("Accept") == "application/json" {
 		http.Error(w, p.Title+". "+p.Detail, p.Status)
 		return
@@ -263,8 +263,8 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 	page := "problem"
 	name := "bare"
 	data := any(&frame{Name: "problem", Title: p.Title, Page: p})
-	if v != nil {
-		f := v.frame("", p.Title, p)
+	if req != nil {
+		f := req.frame("", p.Title, p)
 		f.Name = page
 		name = "layout"
 		data = f

@@ -28,9 +28,9 @@ type meaning struct {
 
 // policyPart checks and explains the policy of a bucket, or of a user or group if the page has
 // none.
-func (v *visit) policyPart(doc string) policyPart {
-	bucket := v.bucket()
-	p := policyPart{URL: withParams("."+v.r.URL.EscapedPath(), "name", v.r.URL.Query().Get("name")), Text: doc,
+func (req *request) policyPart(doc string) policyPart {
+	bucket := req.bucket()
+	p := policyPart{URL: withParams("."+req.r.URL.EscapedPath(), "name", req.r.URL.Query().Get("name")), Text: doc,
 		Without: "Without a policy, only the owner and the grantees of ACLs have access."}
 	parse := func() error {
 		_, err := policy.ParseWithRoles([]byte(doc), bucket)

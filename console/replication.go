@@ -24,15 +24,15 @@ type copyCount struct {
 	More                      bool // the bucket has more versions
 }
 
-func (v *visit) readReplication(p *settingsPage) error {
-	conf, err := v.replication()
+func (req *request) readReplication(p *settingsPage) error {
+	conf, err := req.replication()
 	if err != nil {
 		return err
 	}
 	p.Replication.Rules = conf.describe()
 	var page admin.FailedCopyPage
-	if len(conf.Rules) > 0 && v.mayHere(adminpolicy.GetBucket) && // the rules are useful without the count
-		v.manage("GET", "/buckets/"+p.Bucket+"/failed-copies?pending=true", nil, &page) == nil {
+	if len(conf.Rules) > 0 && req.mayHere(adminpolicy.GetBucket) && // the rules are useful without the count
+		req.manage("GET", "/buckets/"+p.Bucket+"/failed-copies?pending=true", nil, &page) == nil {
 		c := &copyCount{Searched: int64(page.Searched), More: page.Next != ""}
 		for i := range page.Copies {
 			if page.Copies[i].Status == "FAILED" {
@@ -49,8 +49,8 @@ func (v *visit) readReplication(p *settingsPage) error {
 // replicationConf is the configuration of a bucket, which may have no rules.
 type replicationConf struct{ s3api.Replication }
 
-func (v *visit) replication() (*replicationConf, error) {
-	out, err := v.s3().GetBucketReplication(v.r.Context(), v.bucket())
+func (req *request) replication() (*replicationConf, error) {
+	out, err := req.s3().GetBucketReplication(req.r.Context(), req.bucket())
 	if err != nil {
 		return nil, err
 	}
@@ -108,14 +108,14 @@ func (c *replicationConf) describe() (all []rule) {
 	return all
 }
 
-func (v *visit) addReplication(string) (string, error) {
-	conf, err := v.replication()
+func (req *request) addReplication(string) (string, error) {
+	conf, err := req.replication()
 	if err != nil {
 		return "", err
 	}
-	destination := v.field("destination")
-	endpoint := strings.TrimSuffix(v.field("endpoint"), "/")
-	key := v.chosenKey()
+	destination := req.field("destination")
+	endpoint := strings.TrimSuffix(req.field("endpoint"), "/")
+	key := req.chosenKey()
 	withKey := key.AccessKey+key.Secret != ""
 	if err := conf.checkServer(destination, endpoint, withKey); err != nil {
 		return "", err
@@ -123,10 +123,10 @@ func (v *visit) addReplication(string) (string, error) {
 	r := s3api.ReplicationRule{Markers: &s3api.Switch{Status: s3api.Disabled}, Rule: replication.Rule{
 		Status:   s3api.Enabled,
 		Priority: new(1),
-		Filter:   &replication.Filter{Prefix: new(v.r.PostForm.Get("prefix"))},
+		Filter:   &replication.Filter{Prefix: new(req.r.PostForm.Get("prefix"))},
 		To:       replication.Destination{Bucket: s3ARN + destination},
 	}}
-	if v.field("markers") != "" {
+	if req.field("markers") != "" {
 		r.Markers.Status = s3api.Enabled
 	}
 	for i := range conf.Rules {
@@ -139,7 +139,7 @@ func (v *visit) addReplication(string) (string, error) {
 		server.Set("X-Amz-Geo-Access-Key", key.AccessKey)
 		server.Set("X-Amz-Geo-Access-Secret", key.Secret)
 	}
-	return "Rule added. It copies new objects.", v.putReplication(conf, server)
+	return "Rule added. It copies new objects.", req.putReplication(conf, server)
 }
 
 // checkServer refuses a new rule that would not copy to its endpoint ("" = this server), or that
@@ -161,28 +161,28 @@ func (c *replicationConf) checkServer(destination, endpoint string, withKey bool
 		" go to one server. Use that server, or a bucket with another name.")
 }
 
-func (v *visit) removeReplication(bucket string) (string, error) {
-	conf, err := v.replication()
+func (req *request) removeReplication(bucket string) (string, error) {
+	conf, err := req.replication()
 	if err != nil {
 		return "", err
 	}
-	i, err := v.position(conf.describe())
+	i, err := req.position(conf.describe())
 	if err != nil {
 		return "", err
 	}
 	conf.Rules = slices.Delete(conf.Rules, i, i+1)
 	if len(conf.Rules) > 0 {
-		return "Rule removed.", v.putReplication(conf, nil)
+		return "Rule removed.", req.putReplication(conf, nil)
 	}
-	return v.clearReplication(bucket)
+	return req.clearReplication(bucket)
 }
 
 // clearReplication works also when single rules cannot be removed: the gateway checks the
 // destinations of the rules that stay.
-func (v *visit) clearReplication(bucket string) (string, error) {
-	return "Replication removed.", v.s3().DeleteBucketReplication(v.r.Context(), bucket)
+func (req *request) clearReplication(bucket string) (string, error) {
+	return "Replication removed.", req.s3().DeleteBucketReplication(req.r.Context(), bucket)
 }
 
-func (v *visit) putReplication(conf *replicationConf, server http.Header) error {
-	return v.s3().PutBucketReplication(v.r.Context(), v.bucket(), conf.Replication, server)
+func (req *request) putReplication(conf *replicationConf, server http.Header) error {
+	return req.s3().PutBucketReplication(req.r.Context(), req.bucket(), conf.Replication, server)
 }

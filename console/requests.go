@@ -18,21 +18,21 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// requestsPage shows what ostor trace shows. The gateway decides whose requests the visitor sees.
+// requestsPage shows what ostor trace shows. The gateway decides whose requests the user sees.
 type requestsPage struct {
 	requests.Answer
 	Form    requestsForm
 	Tabs    []navItem
 	Live    bool
 	Paused  bool
-	Refusal string    // why the visitor cannot watch at the moment
+	Refusal string    // why the user cannot watch at the moment
 	Since   time.Time // from when on a live page lacks no request
 	Busiest []senderRate
 	Next    string // of the next update; "" = none
 	Toggle  string // of this page, paused or running again
 }
 
-// requestsForm is the filter as the visitor has typed it.
+// requestsForm is the filter as the user has typed it.
 type requestsForm struct{ View, User, Bucket, Status, Slower, ID string }
 
 func (f requestsForm) url(more ...string) string {
@@ -70,8 +70,8 @@ const (
 	shownSenders  = 5
 )
 
-func (v *visit) showRequests() error {
-	q := v.r.URL.Query()
+func (req *request) showRequests() error {
+	q := req.r.URL.Query()
 	field := func(name string) string { return strings.TrimSpace(q.Get(name)) }
 	form := requestsForm{field("view"), field("user"), q.Get("bucket"), field("status"), field("slower"), field("id")}
 	if form.ID != "" { // an id is found wherever it is
@@ -84,7 +84,7 @@ func (v *visit) showRequests() error {
 	p := &requestsPage{Form: form, Live: form.View == "" && form.ID == "", Paused: q.Has("paused")}
 	query := requests.Query{Filter: filter, Limit: shownRequests}
 	if p.Live {
-		query.Watch = v.watchName(form)
+		query.Watch = req.watchName(form)
 		query.Keep = true
 		p.Toggle = form.url()
 		if !p.Paused {
@@ -92,7 +92,7 @@ func (v *visit) showRequests() error {
 			p.Toggle = form.url("paused", "1")
 		}
 	}
-	err = v.manage(http.MethodPost, admin.RequestsPath, &query, &p.Answer)
+	err = req.manage(http.MethodPost, admin.RequestsPath, &query, &p.Answer)
 	if errors.Is(err, fault.Busy) { // the page goes on asking, and so gets the next free place
 		p.Refusal = requests.ErrTooManyWatchers.Error()
 	} else if err != nil {
@@ -106,7 +106,7 @@ func (v *visit) showRequests() error {
 	slices.Reverse(p.Requests)
 	p.Busiest = busiest(p.Load.Senders)
 	if q.Has("part") {
-		return v.fragment("requests", "live", p)
+		return req.fragment("requests", "live", p)
 	}
 	for _, t := range [][3]string{{"", "Live", "eye"}, {"failed", "Failed", "warning"}, {"slow", "Slow", "history"}} {
 		other := form
@@ -114,13 +114,13 @@ func (v *visit) showRequests() error {
 		other.ID = ""
 		p.Tabs = append(p.Tabs, navItem{Icon: t[2], Text: t[1], URL: other.url(), On: form == other})
 	}
-	return v.show("requests", "requests", "Requests", p)
+	return req.show("requests", "requests", "Requests", p)
 }
 
-// watchName returns the same name whenever a visitor has the same filter. So a reload or a second
+// watchName returns the same name whenever a user has the same filter. So a reload or a second
 // tab takes no further place. Nobody else can guess the name, and end the watch with it.
-func (v *visit) watchName(form requestsForm) string {
-	mac := hmac.New(sha256.New, []byte(v.who.Secret))
+func (req *request) watchName(form requestsForm) string {
+	mac := hmac.New(sha256.New, []byte(req.who.Secret))
 	mac.Write([]byte("watch " + form.url()))
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }

@@ -12,63 +12,65 @@ import (
 // An administrator sees only the links and forms that they may use. This is a courtesy, and no
 // protection: the gateway decides about each request.
 
-// isAdministrator reports whether the visitor may do any action of management.
-func (v *visit) isAdministrator() bool { return adminpolicy.IsAdministrator(&v.who) }
+// isAdministrator reports whether the user may do any action of management.
+func (req *request) isAdministrator() bool { return adminpolicy.IsAdministrator(&req.who) }
 
-// isLimited reports whether the visitor is an administrator with a role or a policy.
-func (v *visit) isLimited() bool { return v.isAdministrator() && !adminpolicy.IsUnlimited(&v.who) }
+// isLimited reports whether the user is an administrator with a role or a policy.
+func (req *request) isLimited() bool {
+	return req.isAdministrator() && !adminpolicy.IsUnlimited(&req.who)
+}
 
-// may reports whether the visitor may do an action in the whole store.
-func (v *visit) may(a adminpolicy.Action) bool { return v.mayFor("/rights", a) }
+// may reports whether the user may do an action in the whole store.
+func (req *request) may(a adminpolicy.Action) bool { return req.mayFor("/rights", a) }
 
-// mayHere reports whether the visitor may do an action to the account, user or bucket of the page.
-func (v *visit) mayHere(a adminpolicy.Action) bool {
-	user := v.shownUser
-	if user == "" && v.account != nil {
-		user = v.subject()
+// mayHere reports whether the user may do an action to the account, user or bucket of the page.
+func (req *request) mayHere(a adminpolicy.Action) bool {
+	user := req.shownUser
+	if user == "" && req.account != nil {
+		user = req.subject()
 	}
-	return v.mayFor(withParams("/rights", "user", user, "bucket", v.bucket()), a)
+	return req.mayFor(withParams("/rights", "user", user, "bucket", req.bucket()), a)
 }
 
 // mayFor asks the gateway once for each path. If it does not answer, the page offers nothing.
-func (v *visit) mayFor(path string, a adminpolicy.Action) bool {
-	if !v.isLimited() {
-		return v.isAdministrator()
+func (req *request) mayFor(path string, a adminpolicy.Action) bool {
+	if !req.isLimited() {
+		return req.isAdministrator()
 	}
-	actions, known := v.rights[path]
+	actions, known := req.rights[path]
 	if !known {
 		var reply admin.Rights
-		if v.manage("GET", path, nil, &reply) == nil {
+		if req.manage("GET", path, nil, &reply) == nil {
 			actions = reply.Actions
 		}
-		if v.rights == nil {
-			v.rights = map[string][]adminpolicy.Action{}
+		if req.rights == nil {
+			req.rights = map[string][]adminpolicy.Action{}
 		}
-		v.rights[path] = actions
+		req.rights[path] = actions
 	}
 	return slices.Contains(actions, a)
 }
 
 // offersOwn reports whether pages offer an action of S3 or IAM. Customers see all of these, and a
 // refusal tells them what to ask their root user for.
-func (v *visit) offersOwn(action string) bool {
-	return !v.isLimited() || v.who.Identity.CanAllow(action)
+func (req *request) offersOwn(action string) bool {
+	return !req.isLimited() || req.who.Identity.CanAllow(action)
 }
 
-// offers is the function "may" of templates. On the pages of the visitor's own account, the actions
+// offers is the function "may" of templates. On the pages of the user's own account, the actions
 // of management do not count.
-func (v *visit) offers(action string) bool {
+func (req *request) offers(action string) bool {
 	if !strings.HasPrefix(action, "admin:") {
-		return v.offersOwn(action)
+		return req.offersOwn(action)
 	}
-	return strings.HasPrefix(v.r.URL.Path, "/account/") || v.mayHere(adminpolicy.Action(action))
+	return strings.HasPrefix(req.r.URL.Path, "/account/") || req.mayHere(adminpolicy.Action(action))
 }
 
-// template returns a page for the visitor. The functions of a template are fixed once it has run,
+// template returns a page for the user. The functions of a template are fixed once it has run,
 // so an administrator with limits gets a template of their own.
-func (v *visit) template(page string) *template.Template {
-	if !v.isLimited() {
+func (req *request) template(page string) *template.Template {
+	if !req.isLimited() {
 		return templates()[page]
 	}
-	return parsePage(page).Funcs(template.FuncMap{"may": v.offers})
+	return parsePage(page).Funcs(template.FuncMap{"may": req.offers})
 }

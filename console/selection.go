@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// selection is the sorted keys that a visitor has chosen. Folders end with a slash, and no key lies
+// selection is the sorted keys that a user has chosen. Folders end with a slash, and no key lies
 // in a selected folder.
 type selection []string
 

@@ -24,10 +24,10 @@ import (
 // SessionTime is how long a session with keys lasts.
 const SessionTime = 12 * time.Hour
 
-// errNoSession says that a visitor has to log in.
+// errNoSession says that a user has to log in.
 var errNoSession = errors.New("console: no session")
 
-// session is the content of the cookie. It proves that the visitor knew the secret key, or has
+// session is the content of the cookie. It proves that the user knew the secret key, or has
 // the temporary key of a single sign-on.
 type session struct {
 	AccessKey string
@@ -102,7 +102,7 @@ type sessions interface {
 
 var _ sessions = (*account.Accounts)(nil)
 
-// session returns the session and the credential of a visitor, or errNoSession.
+// session returns the session and the credential of a user, or errNoSession.
 func (c *Console) session(r *http.Request) (s session, who s3.Credential, err error) {
 	if !c.readCookie(r, sessionCookie, &s) || !c.Clock().Before(s.Expires) {
 		return s, who, errNoSession

@@ -21,7 +21,7 @@ import (
 type settingsPage struct {
 	Bucket string
 	Crumbs []crumb
-	Denied map[string]bool // the actions of settingReaders that the visitor lacks
+	Denied map[string]bool // the actions of settingReaders that the user lacks
 
 	Content ownBucket // what deleting the bucket would delete
 
@@ -60,60 +60,60 @@ var absent = []string{"NoSuchBucketPolicy", "NoSuchLifecycleConfiguration", "NoS
 	"NoSuchPublicAccessBlockConfiguration"}
 
 // settingReaders read the settings, by the action that each needs.
-var settingReaders = map[string]func(*visit, *settingsPage) error{
-	"GetBucketVersioning":              (*visit).readVersioning,
-	"GetBucketObjectLockConfiguration": (*visit).readLockDefault,
-	"GetEncryptionConfiguration":       (*visit).readEncryption,
-	"GetBucketPolicy":                  (*visit).readPolicy,
-	"GetBucketPublicAccessBlock":       (*visit).readBlock,
-	"GetLifecycleConfiguration":        (*visit).readLifecycle,
-	"GetBucketCORS":                    (*visit).readCORS,
-	"GetBucketNotification":            (*visit).readEvents,
-	"GetBucketTagging":                 (*visit).readTags,
-	"GetReplicationConfiguration":      (*visit).readReplication,
+var settingReaders = map[string]func(*request, *settingsPage) error{
+	"GetBucketVersioning":              (*request).readVersioning,
+	"GetBucketObjectLockConfiguration": (*request).readLockDefault,
+	"GetEncryptionConfiguration":       (*request).readEncryption,
+	"GetBucketPolicy":                  (*request).readPolicy,
+	"GetBucketPublicAccessBlock":       (*request).readBlock,
+	"GetLifecycleConfiguration":        (*request).readLifecycle,
+	"GetBucketCORS":                    (*request).readCORS,
+	"GetBucketNotification":            (*request).readEvents,
+	"GetBucketTagging":                 (*request).readTags,
+	"GetReplicationConfiguration":      (*request).readReplication,
 }
 
-func (v *visit) showSettings() error {
-	if name := v.r.URL.Query().Get("example"); name != "" {
-		return v.fragment("settings", "editor", v.policyPart(examplePolicy(name, v.bucket())))
+func (req *request) showSettings() error {
+	if name := req.r.URL.Query().Get("example"); name != "" {
+		return req.fragment("settings", "editor", req.policyPart(examplePolicy(name, req.bucket())))
 	}
-	p := &settingsPage{Bucket: v.bucket(), Denied: map[string]bool{}}
+	p := &settingsPage{Bucket: req.bucket(), Denied: map[string]bool{}}
 	p.Crumbs = append(crumbs(p.Bucket, ""), crumb{"Settings", ""})
 	for action, read := range settingReaders {
-		switch err := read(v, p); {
+		switch err := read(req, p); {
 		case s3client.HasCode(err, "AccessDenied"):
 			p.Denied[action] = true
 		case err != nil && !s3client.HasCode(err, absent...):
 			return err
 		}
 	}
-	if err := v.readWriters(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
+	if err := req.readWriters(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
 	}
-	if v.mayHere(adminpolicy.GetBucket) {
+	if req.mayHere(adminpolicy.GetBucket) {
 		if len(p.Denied) == len(settingReaders) {
-			return v.showClosedBucket()
+			return req.showClosedBucket()
 		}
-		if err := v.readAdmin(p); err != nil {
+		if err := req.readAdmin(p); err != nil {
 			return err
 		}
 	}
 	// Without figures, the form that deletes the bucket names no count.
-	if own, err := v.ownBuckets(p.Bucket, ""); err == nil && len(own.Buckets) > 0 && own.Buckets[0].Name == p.Bucket {
+	if own, err := req.ownBuckets(p.Bucket, ""); err == nil && len(own.Buckets) > 0 && own.Buckets[0].Name == p.Bucket {
 		p.Content = own.Buckets[0]
 	}
-	return v.show("settings", "buckets", "Settings of "+p.Bucket, p)
+	return req.show("settings", "buckets", "Settings of "+p.Bucket, p)
 }
 
 // readAdmin reads what the management API knows of the bucket.
-func (v *visit) readAdmin(p *settingsPage) error {
+func (req *request) readAdmin(p *settingsPage) error {
 	p.Admin = &admin.Bucket{}
-	if err := v.manage("GET", "/buckets/"+p.Bucket, nil, p.Admin); err != nil {
+	if err := req.manage("GET", "/buckets/"+p.Bucket, nil, p.Admin); err != nil {
 		return err
 	}
 	owner := admin.User{Email: p.Admin.Owner}
-	if v.mayHere(adminpolicy.GetAccount) {
-		if err := v.manage("GET", userPath(p.Admin.Owner), nil, &owner); err != nil {
+	if req.mayHere(adminpolicy.GetAccount) {
+		if err := req.manage("GET", userPath(p.Admin.Owner), nil, &owner); err != nil {
 			return err
 		}
 	}
@@ -122,8 +122,8 @@ func (v *visit) readAdmin(p *settingsPage) error {
 	return nil
 }
 
-func (v *visit) readVersioning(p *settingsPage) error {
-	out, err := v.s3().Versioning(p.Bucket).Get(v.r.Context())
+func (req *request) readVersioning(p *settingsPage) error {
+	out, err := req.s3().Versioning(p.Bucket).Get(req.r.Context())
 	if err != nil {
 		return err
 	}
@@ -131,8 +131,8 @@ func (v *visit) readVersioning(p *settingsPage) error {
 	return nil
 }
 
-func (v *visit) readLockDefault(p *settingsPage) error {
-	out, err := v.s3().Lock(p.Bucket).Get(v.r.Context())
+func (req *request) readLockDefault(p *settingsPage) error {
+	out, err := req.s3().Lock(p.Bucket).Get(req.r.Context())
 	if err != nil {
 		return err
 	}
@@ -152,8 +152,8 @@ func valueOf[T any](element *T) (value T) {
 	return value
 }
 
-func (v *visit) readEncryption(p *settingsPage) error {
-	out, err := v.s3().Encryption(p.Bucket).Get(v.r.Context())
+func (req *request) readEncryption(p *settingsPage) error {
+	out, err := req.s3().Encryption(p.Bucket).Get(req.r.Context())
 	if err != nil {
 		return err
 	}
@@ -162,18 +162,18 @@ func (v *visit) readEncryption(p *settingsPage) error {
 	return nil
 }
 
-func (v *visit) readPolicy(p *settingsPage) error {
-	p.Policy = v.policyPart("")
-	doc, err := v.s3().GetBucketPolicy(v.r.Context(), p.Bucket)
+func (req *request) readPolicy(p *settingsPage) error {
+	p.Policy = req.policyPart("")
+	doc, err := req.s3().GetBucketPolicy(req.r.Context(), p.Bucket)
 	if err != nil {
 		return err
 	}
-	p.Policy = v.policyPart(indented(doc))
-	return v.readAnonymous(&p.Anonymous, doc)
+	p.Policy = req.policyPart(indented(doc))
+	return req.readAnonymous(&p.Anonymous, doc)
 }
 
-func (v *visit) readBlock(p *settingsPage) error {
-	out, err := v.s3().PublicAccessBlock(p.Bucket).Get(v.r.Context())
+func (req *request) readBlock(p *settingsPage) error {
+	out, err := req.s3().PublicAccessBlock(p.Bucket).Get(req.r.Context())
 	if err != nil {
 		return err
 	}
@@ -182,8 +182,8 @@ func (v *visit) readBlock(p *settingsPage) error {
 	return nil
 }
 
-func (v *visit) lifecycle() ([]lifecycle.Rule, error) {
-	out, err := v.s3().Lifecycle(v.bucket()).Get(v.r.Context())
+func (req *request) lifecycle() ([]lifecycle.Rule, error) {
+	out, err := req.s3().Lifecycle(req.bucket()).Get(req.r.Context())
 	if s3client.HasCode(err, "NoSuchLifecycleConfiguration") {
 		return nil, nil
 	}
@@ -193,8 +193,8 @@ func (v *visit) lifecycle() ([]lifecycle.Rule, error) {
 	return out.Rules, nil
 }
 
-func (v *visit) readLifecycle(p *settingsPage) error {
-	rules, err := v.lifecycle()
+func (req *request) readLifecycle(p *settingsPage) error {
+	rules, err := req.lifecycle()
 	for i := range rules {
 		p.Lifecycle = append(p.Lifecycle, describeLifecycle(&rules[i]))
 	}
@@ -242,8 +242,8 @@ func describeLifecycle(r *lifecycle.Rule) rule {
 	return out
 }
 
-func (v *visit) cors() ([]s3.CORSRule, error) {
-	out, err := v.s3().CORS(v.bucket()).Get(v.r.Context())
+func (req *request) cors() ([]s3.CORSRule, error) {
+	out, err := req.s3().CORS(req.bucket()).Get(req.r.Context())
 	if s3client.HasCode(err, "NoSuchCORSConfiguration") {
 		return nil, nil
 	}
@@ -253,8 +253,8 @@ func (v *visit) cors() ([]s3.CORSRule, error) {
 	return out.Rules, nil
 }
 
-func (v *visit) readCORS(p *settingsPage) error {
-	rules, err := v.cors()
+func (req *request) readCORS(p *settingsPage) error {
+	rules, err := req.cors()
 	p.CORS = describeCORS(rules)
 	return err
 }
@@ -268,8 +268,8 @@ func describeCORS(rules []s3.CORSRule) (all []rule) {
 	return all
 }
 
-func (v *visit) readTags(p *settingsPage) error {
-	out, err := v.s3().Tags(p.Bucket).Get(v.r.Context())
+func (req *request) readTags(p *settingsPage) error {
+	out, err := req.s3().Tags(p.Bucket).Get(req.r.Context())
 	if err != nil {
 		return err
 	}
@@ -280,34 +280,34 @@ func (v *visit) readTags(p *settingsPage) error {
 }
 
 // changeSettings makes one of the changes that the page offers.
-func (v *visit) changeSettings() error {
-	if err := v.readForm(); err != nil {
+func (req *request) changeSettings() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	do := v.r.PostForm.Get("do")
+	do := req.r.PostForm.Get("do")
 	if do == "check-policy" {
-		return v.fragment("settings", "explained", v.policyPart(v.r.PostForm.Get("policy")))
+		return req.fragment("settings", "explained", req.policyPart(req.r.PostForm.Get("policy")))
 	}
 	change, ok := settingChanges[do]
 	if !ok {
 		return errOldPage
 	}
-	text, err := change(v, v.bucket())
+	text, err := change(req, req.bucket())
 	if q, ok := errors.AsType[*wholeBucket](err); ok {
-		return v.show("wholebucket", "buckets", "Delete in all of "+q.Bucket+"?", q)
+		return req.show("wholebucket", "buckets", "Delete in all of "+q.Bucket+"?", q)
 	}
 	if q, ok := errors.AsType[*widePrefix](err); ok {
-		return v.show("wideprefix", "buckets", "Delete in more than one folder?", q)
+		return req.show("wideprefix", "buckets", "Delete in more than one folder?", q)
 	}
 	if err != nil {
 		return err
 	}
-	return v.done(bucketURL(v.bucket(), "settings"), text)
+	return req.done(bucketURL(req.bucket(), "settings"), text)
 }
 
 // number reads a number of days, or a duration such as 2w. "" is 0.
-func (v *visit) number(name string) (int, error) {
-	s := strings.TrimSpace(v.r.PostForm.Get(name))
+func (req *request) number(name string) (int, error) {
+	s := strings.TrimSpace(req.r.PostForm.Get(name))
 	if s == "" {
 		return 0, nil
 	}
@@ -321,99 +321,99 @@ func (v *visit) number(name string) (int, error) {
 }
 
 // settingChanges return a text about the result.
-var settingChanges = map[string]func(v *visit, bucket string) (string, error){
-	"versions": func(v *visit, bucket string) (string, error) {
+var settingChanges = map[string]func(req *request, bucket string) (string, error){
+	"versions": func(req *request, bucket string) (string, error) {
 		status := s3api.Suspended
 		text := "Versioning suspended."
-		if v.r.PostForm.Get("on") != "" {
+		if req.r.PostForm.Get("on") != "" {
 			status = s3api.Enabled
 			text = "Old versions are kept from now on."
 		}
-		return text, v.s3().Versioning(bucket).Put(v.r.Context(), s3.VersioningConfiguration{Status: status})
+		return text, req.s3().Versioning(bucket).Put(req.r.Context(), s3.VersioningConfiguration{Status: status})
 	},
-	"encryption": func(v *visit, bucket string) (string, error) {
-		algorithm := v.r.PostForm.Get("algorithm")
+	"encryption": func(req *request, bucket string) (string, error) {
+		algorithm := req.r.PostForm.Get("algorithm")
 		if algorithm == "" {
-			err := v.s3().Encryption(bucket).Delete(v.r.Context())
+			err := req.s3().Encryption(bucket).Delete(req.r.Context())
 			return "The server's default applies to new objects.", err
 		}
 		rule := s3api.Encryption{Algorithm: algorithm}
 		if algorithm == "aws:kms" {
-			rule.KMSKey = strings.TrimSpace(v.r.PostForm.Get("key"))
+			rule.KMSKey = strings.TrimSpace(req.r.PostForm.Get("key"))
 		}
-		err := v.s3().Encryption(bucket).Put(v.r.Context(), rule)
+		err := req.s3().Encryption(bucket).Put(req.r.Context(), rule)
 		return "New objects are encrypted from now on.", err
 	},
-	"policy": func(v *visit, bucket string) (string, error) {
-		doc := strings.TrimSpace(v.r.PostForm.Get("policy"))
+	"policy": func(req *request, bucket string) (string, error) {
+		doc := strings.TrimSpace(req.r.PostForm.Get("policy"))
 		if doc == "" {
-			err := v.s3().DeleteBucketPolicy(v.r.Context(), bucket)
+			err := req.s3().DeleteBucketPolicy(req.r.Context(), bucket)
 			return "Bucket policy removed.", err
 		}
-		err := v.s3().PutBucketPolicy(v.r.Context(), bucket, doc)
+		err := req.s3().PutBucketPolicy(req.r.Context(), bucket, doc)
 		return "Policy saved.", err
 	},
-	"block": func(v *visit, bucket string) (string, error) {
-		if v.r.PostForm.Get("on") == "" {
-			err := v.s3().PublicAccessBlock(bucket).Delete(v.r.Context())
+	"block": func(req *request, bucket string) (string, error) {
+		if req.r.PostForm.Get("on") == "" {
+			err := req.s3().PublicAccessBlock(bucket).Delete(req.r.Context())
 			return "The policy and the ACLs may make objects public.", err
 		}
-		err := v.s3().PublicAccessBlock(bucket).Put(v.r.Context(), s3.PublicAccessBlock{BlockPublicACLs: true,
+		err := req.s3().PublicAccessBlock(bucket).Put(req.r.Context(), s3.PublicAccessBlock{BlockPublicACLs: true,
 			IgnorePublicACLs: true, BlockPublicPolicy: true, RestrictPublicBuckets: true})
 		return "Nothing in this bucket is public.", err
 	},
-	"lock": func(v *visit, bucket string) (string, error) {
-		days, err := v.number("days")
+	"lock": func(req *request, bucket string) (string, error) {
+		days, err := req.number("days")
 		if err != nil {
 			return "", err
 		}
 		conf := s3api.Lock{Status: s3api.Enabled}
 		if days > 0 {
-			conf.Default = &s3.DefaultRetention{Mode: v.r.PostForm.Get("mode"), Days: new(int64(days))}
+			conf.Default = &s3.DefaultRetention{Mode: req.r.PostForm.Get("mode"), Days: new(int64(days))}
 		}
-		err = v.s3().Lock(bucket).Put(v.r.Context(), conf)
+		err = req.s3().Lock(bucket).Put(req.r.Context(), conf)
 		return "Default retention saved.", err
 	},
-	"tags": func(v *visit, bucket string) (string, error) {
-		tags := v.tagSet()
+	"tags": func(req *request, bucket string) (string, error) {
+		tags := req.tagSet()
 		if len(tags) == 0 {
-			err := v.s3().Tags(bucket).Delete(v.r.Context())
+			err := req.s3().Tags(bucket).Delete(req.r.Context())
 			return "The bucket has no tags.", err
 		}
-		err := v.s3().Tags(bucket).Put(v.r.Context(), s3api.TagSet{Tags: tags})
+		err := req.s3().Tags(bucket).Put(req.r.Context(), s3api.TagSet{Tags: tags})
 		return "Tags saved.", err
 	},
-	"admin": func(v *visit, bucket string) (string, error) {
-		quota, err := v.readQuota()
+	"admin": func(req *request, bucket string) (string, error) {
+		quota, err := req.readQuota()
 		if err != nil {
 			return "", err
 		}
 		change := admin.BucketChange{Limits: quota}
-		owner, err := v.userOf(cmp.Or(strings.TrimSpace(v.r.PostForm.Get("owner")), "-")) // "" would list all users
+		owner, err := req.userOf(cmp.Or(strings.TrimSpace(req.r.PostForm.Get("owner")), "-")) // "" would list all users
 		if err != nil {
 			return "", err
 		}
 		var now admin.Bucket
-		if err := v.manage("GET", "/buckets/"+bucket, nil, &now); err != nil {
+		if err := req.manage("GET", "/buckets/"+bucket, nil, &now); err != nil {
 			return "", err
 		}
 		if owner != now.Owner { // a change removes the policy and the ACL
 			change.Owner = &owner
 		}
-		return "Owner and quota saved.", v.manage("PATCH", "/buckets/"+bucket, change, nil)
+		return "Owner and quota saved.", req.manage("PATCH", "/buckets/"+bucket, change, nil)
 	},
-	"add-anonymous":      (*visit).addAnonymous,
-	"remove-anonymous":   (*visit).removeAnonymous,
-	"clear-anonymous":    (*visit).clearAnonymous,
-	"clear-replication":  (*visit).clearReplication,
-	"add-replication":    (*visit).addReplication,
-	"remove-replication": (*visit).removeReplication,
-	"add-lifecycle":      (*visit).addLifecycle,
-	"remove-lifecycle":   (*visit).removeLifecycle,
-	"add-cors":           (*visit).addCORS,
-	"remove-cors":        (*visit).removeCORS,
-	"add-events":         (*visit).addEvents,
-	"remove-events":      (*visit).removeEvents,
+	"add-anonymous":      (*request).addAnonymous,
+	"remove-anonymous":   (*request).removeAnonymous,
+	"clear-anonymous":    (*request).clearAnonymous,
+	"clear-replication":  (*request).clearReplication,
+	"add-replication":    (*request).addReplication,
+	"remove-replication": (*request).removeReplication,
+	"add-lifecycle":      (*request).addLifecycle,
+	"remove-lifecycle":   (*request).removeLifecycle,
+	"add-cors":           (*request).addCORS,
+	"remove-cors":        (*request).removeCORS,
+	"add-events":         (*request).addEvents,
+	"remove-events":      (*request).removeEvents,
 }
 
 // wholeBucket is the question before a rule is saved that deletes in the whole bucket. An empty
@@ -426,25 +426,25 @@ type wholeBucket struct {
 
 func (*wholeBucket) Error() string { return "the rule needs a confirmation" }
 
-func (v *visit) addLifecycle(bucket string) (string, error) {
-	rules, err := v.lifecycle()
+func (req *request) addLifecycle(bucket string) (string, error) {
+	rules, err := req.lifecycle()
 	if err != nil {
 		return "", err
 	}
 	var days [3]int
 	var given []field
 	for i, name := range []string{"days", "old-days", "upload-days"} {
-		days[i], err = v.number(name)
+		days[i], err = req.number(name)
 		if err != nil {
 			return "", err
 		}
-		given = append(given, field{name, v.r.PostForm.Get(name)})
+		given = append(given, field{name, req.r.PostForm.Get(name)})
 	}
 	if days == [3]int{} {
 		return "", invalid("The rule does nothing", "Enter at least one number of days.")
 	}
 	r := lifecycle.Rule{Status: s3api.Enabled,
-		Filter: &lifecycle.Filter{Prefix: new(v.r.PostForm.Get("prefix"))}}
+		Filter: &lifecycle.Filter{Prefix: new(req.r.PostForm.Get("prefix"))}}
 	if days[0] > 0 {
 		r.Expiration = &lifecycle.Expiration{Days: &days[0]}
 	}
@@ -455,15 +455,15 @@ func (v *visit) addLifecycle(bucket string) (string, error) {
 		r.AbortUploads = &lifecycle.AbortUploads{Days: &days[2]}
 	}
 	deletes := r.Expiration != nil || r.NoncurrentExpiration != nil
-	if deletes && *r.Filter.Prefix == "" && v.r.PostForm.Get("confirm") != bucket {
+	if deletes && *r.Filter.Prefix == "" && req.r.PostForm.Get("confirm") != bucket {
 		return "", &wholeBucket{bucket, describeLifecycle(&r), given}
 	}
-	if deletes && v.r.PostForm.Get("confirm") != bucket {
-		if err := v.checkPrefix(*r.Filter.Prefix, describeLifecycle(&r), given); err != nil {
+	if deletes && req.r.PostForm.Get("confirm") != bucket {
+		if err := req.checkPrefix(*r.Filter.Prefix, describeLifecycle(&r), given); err != nil {
 			return "", err
 		}
 	}
-	return "Rule added.", v.putLifecycle(append(rules, r))
+	return "Rule added.", req.putLifecycle(append(rules, r))
 }
 
 // errOutdated is returned when somebody else has changed the rules since the page was made.
@@ -471,16 +471,16 @@ var errOutdated = &problem{http.StatusConflict, "The rules have changed", "Load 
 
 // position returns which rule a form is about. Its title protects the other rules when somebody has
 // changed them meanwhile.
-func (v *visit) position(rules []rule) (int, error) {
-	i, err := strconv.Atoi(v.r.PostForm.Get("rule"))
-	if err != nil || i < 0 || i >= len(rules) || rules[i].Title != v.r.PostForm.Get("title") {
+func (req *request) position(rules []rule) (int, error) {
+	i, err := strconv.Atoi(req.r.PostForm.Get("rule"))
+	if err != nil || i < 0 || i >= len(rules) || rules[i].Title != req.r.PostForm.Get("title") {
 		return 0, errOutdated
 	}
 	return i, nil
 }
 
-func (v *visit) removeLifecycle(string) (string, error) {
-	rules, err := v.lifecycle()
+func (req *request) removeLifecycle(string) (string, error) {
+	rules, err := req.lifecycle()
 	if err != nil {
 		return "", err
 	}
@@ -488,51 +488,51 @@ func (v *visit) removeLifecycle(string) (string, error) {
 	for i := range rules {
 		shown = append(shown, describeLifecycle(&rules[i]))
 	}
-	i, err := v.position(shown)
+	i, err := req.position(shown)
 	if err != nil {
 		return "", err
 	}
-	return "Rule removed.", v.putLifecycle(slices.Delete(rules, i, i+1))
+	return "Rule removed.", req.putLifecycle(slices.Delete(rules, i, i+1))
 }
 
-func (v *visit) putLifecycle(rules []lifecycle.Rule) error {
-	setting := v.s3().Lifecycle(v.bucket())
+func (req *request) putLifecycle(rules []lifecycle.Rule) error {
+	setting := req.s3().Lifecycle(req.bucket())
 	if len(rules) == 0 {
-		return setting.Delete(v.r.Context())
+		return setting.Delete(req.r.Context())
 	}
-	return setting.Put(v.r.Context(), lifecycle.Configuration{Rules: rules})
+	return setting.Put(req.r.Context(), lifecycle.Configuration{Rules: rules})
 }
 
-func (v *visit) addCORS(string) (string, error) {
-	rules, err := v.cors()
+func (req *request) addCORS(string) (string, error) {
+	rules, err := req.cors()
 	if err != nil {
 		return "", err
 	}
-	r := s3.CORSRule{Origins: strings.Fields(v.r.PostForm.Get("origins")),
-		Methods: v.r.PostForm["method"], Headers: []string{"*"}, Expose: []string{"ETag"}}
+	r := s3.CORSRule{Origins: strings.Fields(req.r.PostForm.Get("origins")),
+		Methods: req.r.PostForm["method"], Headers: []string{"*"}, Expose: []string{"ETag"}}
 	if len(r.Origins) == 0 || len(r.Methods) == 0 {
 		return "", invalid("The rule allows nothing",
 			"Enter an origin such as https://www.example.com, and choose methods.")
 	}
-	return "Rule added.", v.putCORS(append(rules, r))
+	return "Rule added.", req.putCORS(append(rules, r))
 }
 
-func (v *visit) removeCORS(string) (string, error) {
-	rules, err := v.cors()
+func (req *request) removeCORS(string) (string, error) {
+	rules, err := req.cors()
 	if err != nil {
 		return "", err
 	}
-	i, err := v.position(describeCORS(rules))
+	i, err := req.position(describeCORS(rules))
 	if err != nil {
 		return "", err
 	}
-	return "Rule removed.", v.putCORS(slices.Delete(rules, i, i+1))
+	return "Rule removed.", req.putCORS(slices.Delete(rules, i, i+1))
 }
 
-func (v *visit) putCORS(rules []s3.CORSRule) error {
-	setting := v.s3().CORS(v.bucket())
+func (req *request) putCORS(rules []s3.CORSRule) error {
+	setting := req.s3().CORS(req.bucket())
 	if len(rules) == 0 {
-		return setting.Delete(v.r.Context())
+		return setting.Delete(req.r.Context())
 	}
-	return setting.Put(v.r.Context(), s3.CORSConfiguration{Rules: rules})
+	return setting.Put(req.r.Context(), s3.CORSConfiguration{Rules: rules})
 }

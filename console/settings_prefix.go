@@ -9,7 +9,7 @@ import (
 // prefix, as run1 also selects run10/.
 type widePrefix struct {
 	Bucket, Prefix string
-	Others         []string // the first of the other folders and objects; nil = the visitor may not list them
+	Others         []string // the first of the other folders and objects; nil = the user may not list them
 	More           bool
 	Rule           rule
 	Days           []field // of the form, to send again
@@ -18,15 +18,15 @@ type widePrefix struct {
 func (*widePrefix) Error() string { return "the rule needs a confirmation" }
 
 // checkPrefix returns a *widePrefix if a prefix selects more than the folder or the object of its
-// name, or if the visitor cannot find that out.
-func (v *visit) checkPrefix(prefix string, r rule, days []field) error {
+// name, or if the user cannot find that out.
+func (req *request) checkPrefix(prefix string, r rule, days []field) error {
 	if isFolder(prefix) {
 		return nil
 	}
 	const named = 5
-	q := &widePrefix{Bucket: v.bucket(), Prefix: prefix, Rule: r, Days: days}
+	q := &widePrefix{Bucket: req.bucket(), Prefix: prefix, Rule: r, Days: days}
 	l := listing{prefix: prefix}
-	found, err := l.next(v, named+2) // the folder and the object of that name may be among them
+	found, err := l.next(req, named+2) // the folder and the object of that name may be among them
 	if err != nil && problemOf(err).Status != http.StatusForbidden {
 		return err
 	}

@@ -24,17 +24,17 @@ type sharePart struct {
 const maxShare = 7 * 24 * time.Hour
 
 // share makes a presigned URL of the S3 endpoint.
-func (v *visit) share() error {
-	if err := v.readForm(); err != nil {
+func (req *request) share() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
-	hours, err := strconv.Atoi(v.r.PostFormValue("hours"))
+	hours, err := strconv.Atoi(req.r.PostFormValue("hours"))
 	lasts := time.Duration(hours) * time.Hour
 	if err != nil || lasts <= 0 || lasts > maxShare {
 		return invalid("The time is not valid", "A link can be valid for 1 hour to 7 days.")
 	}
-	bucket := v.bucket()
-	key := v.r.PostFormValue("key")
+	bucket := req.bucket()
+	key := req.r.PostFormValue("key")
 	if key == "" {
 		return errNoKey
 	}
@@ -42,21 +42,21 @@ func (v *visit) share() error {
 		return invalid("This object cannot have a link", "Browsers remove the name “"+key+"” from every address. "+
 			"Download the object, and upload it with another name.")
 	}
-	object := v.object(key, v.r.PostFormValue("version"))
+	object := req.object(key, req.r.PostFormValue("version"))
 	if len(object.Key) > maxPrefix || len(object.Version) > maxPrefix {
 		return errTooMuch
 	}
 	disposition := ""
-	if v.r.PostFormValue("save") != "" {
+	if req.r.PostFormValue("save") != "" {
 		disposition = dispositionOf("attachment", path.Base(key))
 	}
-	p := &sharePart{Until: v.Clock().Add(lasts), Endpoint: v.endpoint(),
+	p := &sharePart{Until: req.Clock().Add(lasts), Endpoint: req.endpoint(),
 		Climbs: strings.HasPrefix(path.Clean(bucket+"/"+key)+"/", "../")}
-	p.Session = v.token != ""
-	if p.Session && v.ends.Before(p.Until) {
-		p.Until = v.ends
+	p.Session = req.token != ""
+	if p.Session && req.ends.Before(p.Until) {
+		p.Until = req.ends
 	}
-	signed, err := v.clientFor(p.Endpoint.URL).PresignGetObject(v.r.Context(), object, disposition, lasts)
+	signed, err := req.clientFor(p.Endpoint.URL).PresignGetObject(req.r.Context(), object, disposition, lasts)
 	if err != nil {
 		return err
 	}
@@ -64,12 +64,12 @@ func (v *visit) share() error {
 	if slices.ContainsFunc(strings.Split(key, "/"), isDots) {
 		p.URL = asOneSegment(signed, p.Endpoint.URL+"/"+bucket+"/")
 	}
-	return v.fragment("object", "link", p)
+	return req.fragment("object", "link", p)
 }
 
 // readPublic finds the plain address of an object. Policies, ACLs and blocks all have a say in
 // whether it is public, so the gateway gets a request without a key.
-func (v *visit) readPublic(p *objectPage) error {
+func (req *request) readPublic(p *objectPage) error {
 	if isDots(p.Key) {
 		return nil
 	}
@@ -78,16 +78,16 @@ func (v *visit) readPublic(p *objectPage) error {
 		key = strings.ReplaceAll(key, "%2F", "/")
 	}
 	address := withParams("/"+s3client.Segment(p.Bucket)+"/"+key, "versionId", p.Version)
-	r, err := http.NewRequestWithContext(v.r.Context(), http.MethodHead, address, http.NoBody)
+	r, err := http.NewRequestWithContext(req.r.Context(), http.MethodHead, address, http.NoBody)
 	if err != nil {
 		return err
 	}
-	reply, err := transport{v.Gateway, v.r}.RoundTrip(r)
+	reply, err := transport{req.Gateway, req.r}.RoundTrip(r)
 	if err != nil {
 		return err
 	}
 	if reply.StatusCode == http.StatusOK {
-		p.Endpoint = v.endpoint()
+		p.Endpoint = req.endpoint()
 		p.Public = p.Endpoint.URL + address
 	}
 	return reply.Body.Close()

@@ -18,7 +18,7 @@ func TestReplyHasItsOwnHeaders(t *testing.T) {
 	shared := []string{"bytes"}
 	gateway := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["Accept-Ranges"] = shared })
 	r := httptest.NewRequest(http.MethodHead, "/bucket/key", nil)
-	got, err := transport{gateway: gateway, visitor: r}.RoundTrip(r)
+	got, err := transport{gateway: gateway, incoming: r}.RoundTrip(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,18 +28,18 @@ func TestReplyHasItsOwnHeaders(t *testing.T) {
 	}
 }
 
-// TestTransportNamesTheBrowser: policies see aws:Referer and aws:UserAgent of the visitor.
+// TestTransportNamesTheBrowser: policies see aws:Referer and aws:UserAgent of the user.
 func TestTransportNamesTheBrowser(t *testing.T) {
 	t.Parallel()
 	var seen string
 	gateway := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		seen = r.UserAgent() + " " + r.Referer()
 	})
-	visitor := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
-	visitor.Header = http.Header{"User-Agent": {"Mozilla/5.0"}, "Referer": {"https://console.example/"}}
+	incoming := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
+	incoming.Header = http.Header{"User-Agent": {"Mozilla/5.0"}, "Referer": {"https://console.example/"}}
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/box", nil)
 	r.Header.Set("User-Agent", "aws-sdk-go-v2")
-	reply, err := transport{gateway: gateway, visitor: visitor}.RoundTrip(r)
+	reply, err := transport{gateway: gateway, incoming: incoming}.RoundTrip(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestTransportNamesTheBrowser(t *testing.T) {
 	}
 }
 
-// TestTransportBehindProxy: policies see the visitor's address and version of TLS, also if the
+// TestTransportBehindProxy: policies see the user's address and version of TLS, also if the
 // proxy of this host does not connect over loopback.
 func TestTransportBehindProxy(t *testing.T) {
 	t.Parallel()
@@ -59,12 +59,12 @@ func TestTransportBehindProxy(t *testing.T) {
 		seen = r
 	})
 	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 9001})
-	visitor := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
-	visitor.RemoteAddr = "10.0.0.1:40000"
-	visitor.Header = http.Header{"X-Forwarded-For": {"192.0.2.7"}, "X-Forwarded-Proto": {"https"},
+	incoming := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+	incoming.RemoteAddr = "10.0.0.1:40000"
+	incoming.Header = http.Header{"X-Forwarded-For": {"192.0.2.7"}, "X-Forwarded-Proto": {"https"},
 		"X-Forwarded-Tls-Version": {"TLSv1.3"}}
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/box", nil)
-	reply, err := transport{gateway: gateway, visitor: visitor}.RoundTrip(r)
+	reply, err := transport{gateway: gateway, incoming: incoming}.RoundTrip(r)
 	if err != nil {
 		t.Fatal(err)
 	}

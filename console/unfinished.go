@@ -25,21 +25,21 @@ type unfinished struct {
 // unfinishedRows is small, because each row takes a request for its parts.
 const unfinishedRows = 50
 
-func (v *visit) listUnfinished() error {
-	q := v.r.URL.Query()
-	out, err := v.listUploads(q.Get("after"), q.Get("after-id"), unfinishedRows)
+func (req *request) listUnfinished() error {
+	q := req.r.URL.Query()
+	out, err := req.listUploads(q.Get("after"), q.Get("after-id"), unfinishedRows)
 	if err != nil {
 		return err
 	}
-	p := &unfinishedPage{Bucket: v.bucket(), Crumbs: crumbs(v.bucket(), "")}
+	p := &unfinishedPage{Bucket: req.bucket(), Crumbs: crumbs(req.bucket(), "")}
 	for i := range out.Uploads {
 		o := &out.Uploads[i]
 		u := unfinished{Key: string(o.Key), ID: o.ID, Begun: o.Initiated}
-		parts, err := v.s3().ListParts(v.r.Context(), v.upload(u.Key, u.ID))
+		parts, err := req.s3().ListParts(req.r.Context(), req.upload(u.Key, u.ID))
 		if s3client.HasCode(err, "NoSuchUpload") { // it has just ended
 			continue
 		}
-		if err == nil { // otherwise the visitor can still abort it
+		if err == nil { // otherwise the user can still abort it
 			u.Bytes = new(int64)
 			for _, part := range parts {
 				*u.Bytes += part.Size
@@ -50,54 +50,54 @@ func (v *visit) listUnfinished() error {
 	if out.IsTruncated {
 		p.Next = bucketURL(p.Bucket, "uploads", "after", string(out.NextKey), "after-id", out.NextID)
 	}
-	if v.isPart() {
-		return v.fragment("unfinished", "rows", p)
+	if req.isPart() {
+		return req.fragment("unfinished", "rows", p)
 	}
-	return v.show("unfinished", "buckets", "Unfinished uploads", p)
+	return req.show("unfinished", "buckets", "Unfinished uploads", p)
 }
 
-func (v *visit) listUploads(afterKey, afterID string, limit int) (s3api.UploadPage, error) {
-	return v.s3().ListMultipartUploads(v.r.Context(), v.upload(afterKey, afterID), limit)
+func (req *request) listUploads(afterKey, afterID string, limit int) (s3api.UploadPage, error) {
+	return req.s3().ListMultipartUploads(req.r.Context(), req.upload(afterKey, afterID), limit)
 }
 
-// hasUnfinished reports whether the visitor can see an unfinished upload in the bucket.
-func (v *visit) hasUnfinished() bool {
-	out, err := v.listUploads("", "", 1)
+// hasUnfinished reports whether the user can see an unfinished upload in the bucket.
+func (req *request) hasUnfinished() bool {
+	out, err := req.listUploads("", "", 1)
 	return err == nil && len(out.Uploads) > 0
 }
 
 // abortUnfinished aborts the upload that a form names, or all of the bucket.
-func (v *visit) abortUnfinished() error {
-	if err := v.readForm(); err != nil {
+func (req *request) abortUnfinished() error {
+	if err := req.readForm(); err != nil {
 		return err
 	}
 	var text string
 	var err error
-	switch form := v.r.PostForm; {
+	switch form := req.r.PostForm; {
 	case form.Get("all") != "":
 		text = "All uploads aborted."
-		err = v.abortUploads()
+		err = req.abortUploads()
 	case form.Get("key") != "" && form.Get("id") != "":
 		text = "Upload aborted."
-		err = v.abort(form.Get("key"), form.Get("id"))
+		err = req.abort(form.Get("key"), form.Get("id"))
 	default:
 		err = errOldPage
 	}
 	if err != nil {
 		return err
 	}
-	return v.done(bucketURL(v.bucket(), "uploads"), text)
+	return req.done(bucketURL(req.bucket(), "uploads"), text)
 }
 
 // abortUploads ends the unfinished uploads of the bucket.
-func (v *visit) abortUploads() error {
+func (req *request) abortUploads() error {
 	for {
-		out, err := v.listUploads("", "", 1000)
+		out, err := req.listUploads("", "", 1000)
 		if err != nil || len(out.Uploads) == 0 {
 			return err
 		}
 		for i := range out.Uploads {
-			if err := v.abort(string(out.Uploads[i].Key), out.Uploads[i].ID); err != nil {
+			if err := req.abort(string(out.Uploads[i].Key), out.Uploads[i].ID); err != nil {
 				return err
 			}
 		}
@@ -105,8 +105,8 @@ func (v *visit) abortUploads() error {
 }
 
 // abort ends an upload and drops its parts, unless it has ended already.
-func (v *visit) abort(key, id string) error {
-	err := v.s3().AbortMultipartUpload(v.r.Context(), v.upload(key, id))
+func (req *request) abort(key, id string) error {
+	err := req.s3().AbortMultipartUpload(req.r.Context(), req.upload(key, id))
 	if s3client.HasCode(err, "NoSuchUpload") {
 		return nil
 	}

@@ -21,9 +21,9 @@ import (
 //	POST upload/abort     drops them
 //
 // The browser remembers the upload id of a large file. So the upload goes on after a reload, or
-// when the visitor chooses the file again the next day.
+// when the user chooses the file again the next day.
 //
-// Until the visitor agrees to replace an object, each write has If-None-Match. That needs no right
+// Until the user agrees to replace an object, each write has If-None-Match. That needs no right
 // to read or list, and leaves no time for another writer. Status 412 makes the script ask.
 
 const (
@@ -68,9 +68,9 @@ type uploadReply struct {
 	URLs     []string     `json:"urls,omitempty"`
 }
 
-func (v *visit) readUpload(bounds inputBounds) (*uploadRequest, error) {
+func (req *request) readUpload(bounds inputBounds) (*uploadRequest, error) {
 	u := &uploadRequest{}
-	if err := v.readJSON(bounds, u); err != nil {
+	if err := req.readJSON(bounds, u); err != nil {
 		return nil, err
 	}
 	if u.Key == "" || u.Size < 0 {
@@ -92,60 +92,60 @@ func partSize(size int64) int64 {
 	return max(minPart, (size/maxParts/mib+1)*mib)
 }
 
-func (v *visit) beginUpload() error {
-	u, err := v.readUpload(usualInput)
+func (req *request) beginUpload() error {
+	u, err := req.readUpload(usualInput)
 	if err != nil {
 		return err
 	}
-	object := v.object(u.Key, "")
+	object := req.object(u.Key, "")
 	h := u.condition()
 	if u.Type != "" {
 		h.Set("Content-Type", u.Type)
 	}
 	if u.Size <= singlePut {
 		if u.Keep && u.Size > lookFirst {
-			if _, err := v.s3().HeadObject(v.r.Context(), object); err == nil {
+			if _, err := req.s3().HeadObject(req.r.Context(), object); err == nil {
 				return &problem{http.StatusPreconditionFailed, "This object exists", "Replace it, or skip the file."}
 			}
 		}
-		signed, err := v.s3().PresignPutObject(v.r.Context(), object, h, urlTime)
+		signed, err := req.s3().PresignPutObject(req.r.Context(), object, h, urlTime)
 		if err != nil {
 			return err
 		}
-		return v.replyJSON(uploadReply{URL: uploadURL(signed)})
+		return req.replyJSON(uploadReply{URL: uploadURL(signed)})
 	}
 	out := uploadReply{PartSize: partSize(u.Size)}
 	if u.UploadID != "" {
-		out.Parts, err = v.partsOf(u)
+		out.Parts, err = req.partsOf(u)
 		if err == nil {
 			out.UploadID = u.UploadID
-			return v.replyJSON(out)
+			return req.replyJSON(out)
 		}
-		if s3client.HasCode(err, "AccessDenied") { // the visitor may not list parts, and begins again
-			_ = v.abort(u.Key, u.UploadID) // if they may not abort either, the parts stay for the owner
+		if s3client.HasCode(err, "AccessDenied") { // the user may not list parts, and begins again
+			_ = req.abort(u.Key, u.UploadID) // if they may not abort either, the parts stay for the owner
 		} else if !s3client.HasCode(err, "NoSuchUpload") {
 			return err
 		}
 	}
 	// The gateway checks the condition here too, so the question comes before the parts.
-	created, err := v.s3().CreateMultipartUpload(v.r.Context(), object, h)
+	created, err := req.s3().CreateMultipartUpload(req.r.Context(), object, h)
 	if err != nil {
 		return err
 	}
 	out.UploadID = created.ID
-	return v.replyJSON(out)
+	return req.replyJSON(out)
 }
 
 // partsOf returns the complete parts of an earlier attempt.
-func (v *visit) partsOf(u *uploadRequest) ([]s3api.Part, error) {
+func (req *request) partsOf(u *uploadRequest) ([]s3api.Part, error) {
 	want := partSize(u.Size)
-	parts, err := v.s3().ListParts(v.r.Context(), v.upload(u.Key, u.UploadID))
+	parts, err := req.s3().ListParts(req.r.Context(), req.upload(u.Key, u.UploadID))
 	otherSize := func(p s3api.Part) bool { return p.Size != min(want, u.Size-int64(p.Number-1)*want) }
 	return slices.DeleteFunc(parts, otherSize), err
 }
 
-func (v *visit) signParts() error {
-	u, err := v.readUpload(usualInput)
+func (req *request) signParts() error {
+	u, err := req.readUpload(usualInput)
 	if err != nil {
 		return err
 	}
@@ -154,37 +154,37 @@ func (v *visit) signParts() error {
 	}
 	out := uploadReply{URLs: []string{}}
 	for _, n := range u.Numbers {
-		signed, err := v.s3().PresignUploadPart(v.r.Context(), v.upload(u.Key, u.UploadID), n, urlTime)
+		signed, err := req.s3().PresignUploadPart(req.r.Context(), req.upload(u.Key, u.UploadID), n, urlTime)
 		if err != nil {
 			return err
 		}
 		out.URLs = append(out.URLs, uploadURL(signed))
 	}
-	return v.replyJSON(out)
+	return req.replyJSON(out)
 }
 
-func (v *visit) completeUpload() error {
-	u, err := v.readUpload(partsInput)
+func (req *request) completeUpload() error {
+	u, err := req.readUpload(partsInput)
 	if err != nil {
 		return err
 	}
 	slices.SortFunc(u.Parts, func(a, b s3api.Part) int { return int(a.Number - b.Number) })
-	err = v.s3().CompleteMultipartUpload(v.r.Context(), v.upload(u.Key, u.UploadID), u.Parts, u.condition())
+	err = req.s3().CompleteMultipartUpload(req.r.Context(), req.upload(u.Key, u.UploadID), u.Parts, u.condition())
 	if err != nil {
 		return err
 	}
-	return v.replyJSON(struct{}{})
+	return req.replyJSON(struct{}{})
 }
 
-func (v *visit) abortUpload() error {
-	u, err := v.readUpload(usualInput)
+func (req *request) abortUpload() error {
+	u, err := req.readUpload(usualInput)
 	if err != nil {
 		return err
 	}
-	if err := v.abort(u.Key, u.UploadID); err != nil {
+	if err := req.abort(u.Key, u.UploadID); err != nil {
 		return err
 	}
-	v.w.WriteHeader(http.StatusNoContent)
+	req.w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 

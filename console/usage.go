@@ -44,19 +44,19 @@ type spacePart struct {
 	Names fullNames // of the shown accounts
 }
 
-func (v *visit) showUsage() error {
-	q := v.r.URL.Query()
+func (req *request) showUsage() error {
+	q := req.r.URL.Query()
 	p := &usagePage{Range: q.Get("range"), User: q.Get("user"), Bucket: q.Get("bucket")}
 	if q.Get("format") == "csv" {
 		p.Range = cmp.Or(p.Range, "month") // a script gets the same step each time
 	}
-	h, err := v.readHistory(v.r.Context(), p)
+	h, err := req.readHistory(req.r.Context(), p)
 	if err != nil {
 		return err
 	}
 	if q.Get("format") == "csv" {
-		v.csv("usage.csv")
-		return h.WriteCSV(v.w, p.User == "" && p.Bucket == "")
+		req.csv("usage.csv")
+		return h.WriteCSV(req.w, p.User == "" && p.Bucket == "")
 	}
 	for _, c := range []*chart{
 		storedChart("Stored", &h),
@@ -73,29 +73,29 @@ func (v *visit) showUsage() error {
 	p.Title = cmp.Or(p.Bucket, "Usage")
 	if p.User != "" {
 		var u admin.User
-		if err := v.manage("GET", userPath(p.User), nil, &u); err != nil {
+		if err := req.manage("GET", userPath(p.User), nil, &u); err != nil {
 			return err
 		}
-		p.Title = fullNames{}.of(v, &u)
+		p.Title = fullNames{}.of(req, &u)
 	}
 	if p.User == "" && p.Bucket == "" {
-		p.Space, err = v.topSpace(q.Has("fresh"))
+		p.Space, err = req.topSpace(q.Has("fresh"))
 		if err != nil {
 			return err
 		}
 	}
-	return v.show("usage", "usage", p.Title, p)
+	return req.show("usage", "usage", p.Title, p)
 }
 
-// readHistory returns the history for a page, and sets its range. Unless the visitor has chosen
+// readHistory returns the history for a page, and sets its range. Unless the user has chosen
 // one, it is 30 days, or the hours of 7 days if the history is no longer than that.
-func (v *visit) readHistory(ctx context.Context, p *usagePage) (admin.UsageHistory, error) {
+func (req *request) readHistory(ctx context.Context, p *usagePage) (admin.UsageHistory, error) {
 	read := func(r timeRange) (h admin.UsageHistory, err error) {
-		now := v.Clock().UTC()
+		now := req.Clock().UTC()
 		p.Range = r.Name
 		path := withParams("/usage-history", "user", p.User, "bucket", p.Bucket,
 			"from", now.Add(-r.lasts).Format(time.RFC3339), "to", now.Format(time.RFC3339))
-		h, _, err = admin.Call[admin.UsageHistory](ctx, v.send, "GET", path, "", nil)
+		h, _, err = admin.Call[admin.UsageHistory](ctx, req.send, "GET", path, "", nil)
 		return h, err
 	}
 	if i := slices.IndexFunc(ranges, func(r timeRange) bool { return r.Name == p.Range }); i >= 0 {
@@ -108,40 +108,40 @@ func (v *visit) readHistory(ctx context.Context, p *usagePage) (admin.UsageHisto
 	return read(week)
 }
 
-func (v *visit) topSpace(fresh bool) (*spacePart, error) {
+func (req *request) topSpace(fresh bool) (*spacePart, error) {
 	p := &spacePart{Names: fullNames{}}
-	err := v.manage("GET", withParams("/usage-summary", "fresh", strconv.FormatBool(fresh)), nil, &p.UsageSummary)
+	err := req.manage("GET", withParams("/usage-summary", "fresh", strconv.FormatBool(fresh)), nil, &p.UsageSummary)
 	if err != nil {
 		return nil, err
 	}
 	for _, c := range slices.Concat(p.Buckets, p.Accounts) {
-		p.Names.ofID(v, c.Owner)
+		p.Names.ofID(req, c.Owner)
 	}
 	return p, nil
 }
 
-func (v *visit) csv(name string) {
-	v.w.Header().Set("Content-Type", "text/csv; charset=utf-8")
-	v.w.Header().Set("Content-Disposition", `attachment; filename="`+name+`"`)
+func (req *request) csv(name string) {
+	req.w.Header().Set("Content-Type", "text/csv; charset=utf-8")
+	req.w.Header().Set("Content-Disposition", `attachment; filename="`+name+`"`)
 }
 
 // usageOfAccounts sends the usage of all accounts as CSV.
-func (v *visit) usageOfAccounts() error {
+func (req *request) usageOfAccounts() error {
 	var all admin.UsageSummary
-	if err := v.manage("GET", "/usage-summary?all=true", nil, &all); err != nil {
+	if err := req.manage("GET", "/usage-summary?all=true", nil, &all); err != nil {
 		return err
 	}
 	if all.Incomplete { // the file could not say so
 		return &problem{http.StatusServiceUnavailable, "The usage of some buckets is not known",
 			"A name server does not answer, or still counts its names. Try again later."}
 	}
-	v.csv("users.csv")
-	w := csv.NewWriter(v.w)
+	req.csv("users.csv")
+	w := csv.NewWriter(req.w)
 	rows := [][]string{{"user", "bytes", "objects", "buckets", "email"}}
 	names := fullNames{}
 	for _, u := range all.Accounts {
 		rows = append(rows, []string{u.Owner, strconv.FormatInt(u.TotalBytes, 10),
-			strconv.FormatInt(u.Objects, 10), strconv.FormatInt(u.Buckets, 10), asCell(names.ofID(v, u.Owner))})
+			strconv.FormatInt(u.Objects, 10), strconv.FormatInt(u.Buckets, 10), asCell(names.ofID(req, u.Owner))})
 	}
 	return w.WriteAll(rows)
 }

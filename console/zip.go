@@ -13,61 +13,61 @@ import (
 const zipPart = 4 << 20
 
 // downloadFolder sends everything in a folder as a ZIP file, while it reads the objects.
-func (v *visit) downloadFolder() error {
-	view, err := v.readView()
+func (req *request) downloadFolder() error {
+	view, err := req.readView()
 	if err != nil {
 		return err
 	}
-	if view.At.IsSet() && !v.mayHaveVersions() {
+	if view.At.IsSet() && !req.mayHaveVersions() {
 		return errNoPast
 	}
 	prefix := view.Prefix
 	objects := listing{prefix: prefix, deep: true, at: view.At}
-	page, err := objects.next(v, listPage)
+	page, err := objects.next(req, listPage)
 	if err != nil {
 		return err
 	}
 	folder := strings.TrimSuffix(prefix, "/")
 	name := path.Base(folder)
 	if folder == "" {
-		name = v.bucket()
+		name = req.bucket()
 	}
-	v.w.Header().Set("Content-Type", "application/zip")
-	v.w.Header().Set("Content-Disposition", dispositionOf("attachment", safeName(name)+".zip"))
-	z := zip.NewWriter(steadyWriter{v.w})
+	req.w.Header().Set("Content-Type", "application/zip")
+	req.w.Header().Set("Content-Disposition", dispositionOf("attachment", safeName(name)+".zip"))
+	z := zip.NewWriter(steadyWriter{req.w})
 	names := zipNames{}
 	for {
 		for i := range page {
 			o := &page[i]
 			inZip := names.add(name+"/"+strings.TrimPrefix(o.Key, prefix), o.Size)
-			if err := v.addToZip(z, o, inZip); err != nil {
-				v.abortDownload(err)
+			if err := req.addToZip(z, o, inZip); err != nil {
+				req.abortDownload(err)
 			}
 		}
 		if objects.done {
 			break
 		}
-		page, err = objects.next(v, listPage)
+		page, err = objects.next(req, listPage)
 		if err != nil {
-			v.abortDownload(err)
+			req.abortDownload(err)
 		}
 	}
 	if err := z.Close(); err != nil {
-		v.abortDownload(err)
+		req.abortDownload(err)
 	}
 	return nil
 }
 
 // abortDownload ends the connection, so that the browser does not take a part for the whole file.
-func (v *visit) abortDownload(err error) {
-	if v.r.Context().Err() == nil {
-		v.Logger.Warn("the download of a folder ended early", "bucket", v.bucket(), "error", err)
+func (req *request) abortDownload(err error) {
+	if req.r.Context().Err() == nil {
+		req.Logger.Warn("the download of a folder ended early", "bucket", req.bucket(), "error", err)
 	}
 	panic(http.ErrAbortHandler)
 }
 
 // addToZip adds an object to the ZIP file. Every part is of the same version of it.
-func (v *visit) addToZip(z *zip.Writer, o *entry, name string) error {
+func (req *request) addToZip(z *zip.Writer, o *entry, name string) error {
 	key := o.Key
 	w, err := z.CreateHeader(&zip.FileHeader{Name: name, Modified: o.Modified, Method: zip.Store})
 	if err != nil {
@@ -75,7 +75,7 @@ func (v *visit) addToZip(z *zip.Writer, o *entry, name string) error {
 	}
 	for at, size := int64(0), o.Size; at < size; at += zipPart {
 		h := http.Header{"If-Match": {o.ETag}, "Range": {fmt.Sprintf("bytes=%d-%d", at, at+zipPart-1)}}
-		part, err := v.s3().GetObject(v.r.Context(), v.object(key, o.Version), h)
+		part, err := req.s3().GetObject(req.r.Context(), req.object(key, o.Version), h)
 		if err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}

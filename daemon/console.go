@@ -125,7 +125,7 @@ func (g *Gateway) awaitSignOn(ctx context.Context, file string, loading *stall.P
 	}
 }
 
-// endpointFor returns the function that says where a visitor's browser reaches S3.
+// endpointFor returns the function that says where a user's browser reaches S3.
 func (g *Gateway) endpointFor(c *Config) func(r *http.Request) string {
 	if c.PublicURL != "" {
 		public := strings.TrimSuffix(c.PublicURL, "/")

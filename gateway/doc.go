@@ -21,8 +21,8 @@
 //  9. request_record*.go count, log and trace the request.
 //
 // Requests of IAM, STS, MinIO's admin API and the management API pass the same steps. Then
-// op_controlplane.go hands them to package controlplane. visitor_folders.go tells the console where
-// its visitor may work.
+// op_controlplane.go hands them to package controlplane. console_folders.go tells the console where
+// its user may work.
 //
 // In every step, a call may wait for a service that moves or pauses: request_hold.go.
 //

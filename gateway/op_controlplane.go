@@ -124,11 +124,11 @@ func findLegacy(a address, q query, raw string) (*operation, error) {
 	return op, nil
 }
 
-// AsCustomer runs a transaction for a visitor of the console, who has proved to hold a credential.
+// AsCustomer runs a transaction for a user of the console, who has proved to hold a credential.
 // It is a request like any other: it waits for its turn, counts towards limits, and policies see
-// the address of the visitor's request. It returns the errors of package iam, or an *s3.Error.
-func (g *Gateway) AsCustomer(visitor *http.Request, who s3.Credential, f func(*iam.Tx) error) error {
-	return g.asVisitor(visitor, who, func(_ *Gateway, c *call) error {
+// the address of the user's request. It returns the errors of package iam, or an *s3.Error.
+func (g *Gateway) AsCustomer(incoming *http.Request, who s3.Credential, f func(*iam.Tx) error) error {
+	return g.asConsoleUser(incoming, who, func(_ *Gateway, c *call) error {
 		s, err := g.plane.Session(c.planeRequest(), "console")
 		if err != nil {
 			return err
@@ -138,9 +138,9 @@ func (g *Gateway) AsCustomer(visitor *http.Request, who s3.Credential, f func(*i
 }
 
 // AsAdministrator is [Gateway.AsCustomer] for an administrator who works in any account.
-func (g *Gateway) AsAdministrator(visitor *http.Request, who s3.Credential, account cluster.UserID,
+func (g *Gateway) AsAdministrator(incoming *http.Request, who s3.Credential, account cluster.UserID,
 	f func(*iam.Tx) error) error {
-	return g.asVisitor(visitor, who, func(_ *Gateway, c *call) error {
+	return g.asConsoleUser(incoming, who, func(_ *Gateway, c *call) error {
 		if g.plane.Manager == nil {
 			return s3.ErrNotImplemented
 		}
@@ -155,9 +155,9 @@ func (g *Gateway) AsAdministrator(visitor *http.Request, who s3.Credential, acco
 	})
 }
 
-// asVisitor calls a handler in a request of a visitor of the console.
-func (g *Gateway) asVisitor(visitor *http.Request, who s3.Credential, handle handler) error {
-	r := visitor.Clone(visitor.Context())
+// asConsoleUser calls a handler in a request of a user of the console.
+func (g *Gateway) asConsoleUser(incoming *http.Request, who s3.Credential, handle handler) error {
+	r := incoming.Clone(incoming.Context())
 	r.Method = http.MethodPost
 	r.URL = &url.URL{Path: "/"}
 	r.RequestURI = "/"

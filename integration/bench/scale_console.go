@@ -26,47 +26,47 @@ var (
 		"/admin/users.csv", "/admin/backups", "/admin/events", "/admin/audit", "/admin/settings"}
 )
 
-// visitors are signed in to the console of one store.
-type visitors struct {
+// consoleUsers are signed in to the console of one store.
+type consoleUsers struct {
 	account, operator *http.Client
 	words             *strings.Replacer
 }
 
 func (t *growth) pages() error {
-	of := map[*grown]*visitors{}
+	of := map[*grown]*consoleUsers{}
 	for _, g := range t.stores {
-		v, err := newVisitors(g)
+		v, err := newConsoleUsers(g)
 		if err != nil {
 			return err
 		}
 		of[g] = v
 	}
-	row := func(who, page string, browser func(*visitors) *http.Client) error {
+	row := func(who, page string, browser func(*consoleUsers) *http.Client) error {
 		return t.cpuRow(who+" "+page, 1, 5, func(g *grown) error {
 			return fetch(browser(of[g]), g.c.console+of[g].words.Replace(page))
 		})
 	}
 	for _, page := range accountPages {
-		if err := row("account", page, func(v *visitors) *http.Client { return v.account }); err != nil {
+		if err := row("account", page, func(v *consoleUsers) *http.Client { return v.account }); err != nil {
 			return err
 		}
 	}
 	for _, page := range operatorPages {
-		if err := row("operator", page, func(v *visitors) *http.Client { return v.operator }); err != nil {
+		if err := row("operator", page, func(v *consoleUsers) *http.Client { return v.operator }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func newVisitors(g *grown) (*visitors, error) {
+func newConsoleUsers(g *grown) (*consoleUsers, error) {
 	owner, bucket := g.load.firstObject(g.cl)
 	b, err := manage[admin.Bucket](g.cl, "GET", "/buckets/"+bucket, nil)
 	if err != nil {
 		return nil, err
 	}
 	key, _ := hashedObject(0)
-	v := &visitors{words: strings.NewReplacer("B", bucket, "ID", b.Owner, "KEY", key)}
+	v := &consoleUsers{words: strings.NewReplacer("B", bucket, "ID", b.Owner, "KEY", key)}
 	v.operator, err = signIn(g.c)
 	if err != nil {
 		return nil, err

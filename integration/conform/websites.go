@@ -6,12 +6,12 @@ import "strings"
 // own host.
 const WebsiteDomain = "web.localhost"
 
-// visit is the request of a browser for a page of the bucket's website. path can have a query.
-func visit(path string) step { return get(path).by(nobody).with("Host: {b}." + WebsiteDomain) }
+// browse is the request of a browser for a page of the bucket's website. path can have a query.
+func browse(path string) step { return get(path).by(nobody).with("Host: {b}." + WebsiteDomain) }
 
 // peek is visit with the method HEAD.
 func peek(path string) step {
-	st := visit(path)
+	st := browse(path)
 	st.method = "HEAD"
 	return st
 }
@@ -62,7 +62,7 @@ func websiteCases() section {
 	return section{"websites", []testCase{
 		{"configuration", websiteErrors()},
 		{"pages", []step{
-			visit("/").gives(404, "<li>Code: NoSuchWebsiteConfiguration</li>", "<li>BucketName: {b}</li>"),
+			browse("/").gives(404, "<li>Code: NoSuchWebsiteConfiguration</li>", "<li>BucketName: {b}</li>"),
 			website(""),
 			publicPage("index.html", "home"),
 			publicPage("docs/index.html", "docs"),
@@ -70,35 +70,35 @@ func websiteCases() section {
 			publicPage("%2Fevil.test/index.html", "evil"),
 			put("/{b}/private", "secret"),
 			put("/{b}/private/index.html", "secret"),
-			visit("/").shows("home").replyHeader("Content-Type: text/html", "ETag: *", "Accept-Ranges: bytes"),
-			visit("/?acl&versionId=x&response-content-type=a&a=1&a=2").shows("home"),
-			visit("/index.html").shows("home"),
-			visit("/docs/").shows("docs"),
-			visit("/docs?x=y").moves(302, "/docs/"),
-			visit("/%2Fevil.test").moves(302, "/%2Fevil.test/"),
-			visit("/%2Fevil.test/").shows("evil"),
-			visit("/docs/a%20b").shows("0123456789"),
-			visit("/docs/a%20b").with("Range: bytes=2-4").gives(206, "234").replyHeader("Content-Range: bytes 2-4/10"),
-			visit("/docs/a%20b").with("Range: bytes=20-").gives(416, "<li>Code: InvalidRange</li>"),
-			visit("/").with("If-None-Match: *").gives(304),
-			visit("/").with("If-Match: x").gives(412, "<h1>412 Precondition Failed</h1>"),
+			browse("/").shows("home").replyHeader("Content-Type: text/html", "ETag: *", "Accept-Ranges: bytes"),
+			browse("/?acl&versionId=x&response-content-type=a&a=1&a=2").shows("home"),
+			browse("/index.html").shows("home"),
+			browse("/docs/").shows("docs"),
+			browse("/docs?x=y").moves(302, "/docs/"),
+			browse("/%2Fevil.test").moves(302, "/%2Fevil.test/"),
+			browse("/%2Fevil.test/").shows("evil"),
+			browse("/docs/a%20b").shows("0123456789"),
+			browse("/docs/a%20b").with("Range: bytes=2-4").gives(206, "234").replyHeader("Content-Range: bytes 2-4/10"),
+			browse("/docs/a%20b").with("Range: bytes=20-").gives(416, "<li>Code: InvalidRange</li>"),
+			browse("/").with("If-None-Match: *").gives(304),
+			browse("/").with("If-Match: x").gives(412, "<h1>412 Precondition Failed</h1>"),
 			peek("/").replyHeader("Content-Length: 4"),
 			peek("/none").gives(403).replyHeader("x-amz-error-code: AccessDenied"),
 			// Users who may not list the bucket learn nothing about private keys.
-			visit("/none").gives(403, "<title>403 Forbidden</title>", "<li>Code: AccessDenied</li>"),
-			visit("/private").gives(403, "<li>Code: AccessDenied</li>").hides("secret"),
-			visit("/private/").gives(403, "<li>Code: AccessDenied</li>").hides("secret"),
+			browse("/none").gives(403, "<title>403 Forbidden</title>", "<li>Code: AccessDenied</li>"),
+			browse("/private").gives(403, "<li>Code: AccessDenied</li>").hides("secret"),
+			browse("/private/").gives(403, "<li>Code: AccessDenied</li>").hides("secret"),
 			publicList,
-			visit("/none").gives(404, "<html>\n<head><title>404 Not Found</title></head>\n<body>\n"+
+			browse("/none").gives(404, "<html>\n<head><title>404 Not Found</title></head>\n<body>\n"+
 				"<h1>404 Not Found</h1>\n<ul>\n<li>Code: NoSuchKey</li>\n"+
 				"<li>Message: The specified key does not exist.</li>\n<li>Key: none</li>\n<li>RequestId: ",
 				"</li>\n<li>HostId: ", "</li>\n</ul>\n<hr/>\n</body>\n</html>\n").
 				replyHeader("Content-Type: text/html; charset=utf-8", "x-amz-error-code: NoSuchKey"),
-			visit("/none/").gives(404, "<li>Key: none/index.html</li>"),
-			visit("/private").gives(403),
-			visit("/%3Cscript%3Ealert(1)%3C/script%3E").gives(404, "&lt;script&gt;alert(1)&lt;/script&gt;").
+			browse("/none/").gives(404, "<li>Key: none/index.html</li>"),
+			browse("/private").gives(403),
+			browse("/%3Cscript%3Ealert(1)%3C/script%3E").gives(404, "&lt;script&gt;alert(1)&lt;/script&gt;").
 				hides("<script").replyHeader("Content-Security-Policy: *"),
-			visit("/"+strings.Repeat("k", 1025)).gives(400, "<li>Code: KeyTooLongError</li>"),
+			browse("/"+strings.Repeat("k", 1025)).gives(400, "<li>Code: KeyTooLongError</li>"),
 			post("/", "x").by(nobody).with("Host: {b}."+WebsiteDomain).
 				gives(405, "<li>Code: MethodNotAllowed</li>", "<li>Method: POST</li>").replyHeader("Allow: GET, HEAD"),
 			put("/none", "x").with("Host: {b}." + WebsiteDomain).gives(405),
@@ -106,24 +106,24 @@ func websiteCases() section {
 			get("/").by(nobody).with("Host: {c}."+WebsiteDomain).gives(404, "<li>Code: NoSuchBucket</li>"),
 			get("/{b}/index.html").by(nobody).with("Host: "+WebsiteDomain).gives(404, "<li>Code: NoSuchBucket</li>"),
 			del("/{b}?website"),
-			visit("/").gives(404, "<li>Code: NoSuchWebsiteConfiguration</li>"),
+			browse("/").gives(404, "<li>Code: NoSuchWebsiteConfiguration</li>"),
 		}},
 		{"error document", []step{
 			website(errorDocument),
-			visit("/none").gives(403, "<li>Code: AccessDenied</li>", "Retrieve a Custom Error Document</h3>",
+			browse("/none").gives(403, "<li>Code: AccessDenied</li>", "Retrieve a Custom Error Document</h3>",
 				"<li>Key: oops.html</li>"),
 			publicList,
-			visit("/none").gives(404, "<li>Key: none</li>", "<li>Key: oops.html</li>").times("Code: NoSuchKey", 2),
+			browse("/none").gives(404, "<li>Key: none</li>", "<li>Key: oops.html</li>").times("Code: NoSuchKey", 2),
 			put("/{b}/oops.html", "secret"),
-			visit("/none").gives(404, "<li>Code: NoSuchKey</li>", "<li>Code: AccessDenied</li>").hides("secret"),
+			browse("/none").gives(404, "<li>Code: NoSuchKey</li>", "<li>Code: AccessDenied</li>").hides("secret"),
 			publicPage("oops.html", "0123456789"),
 			put("/{b}/private", "secret"),
-			visit("/none").with("Range: bytes=2-4", "If-None-Match: *").gives(404, "0123456789").
+			browse("/none").with("Range: bytes=2-4", "If-None-Match: *").gives(404, "0123456789").
 				replyHeader("Content-Type: text/html", "x-amz-error-code: NoSuchKey"),
-			visit("/private").gives(403, "0123456789").replyHeader("x-amz-error-code: AccessDenied"),
+			browse("/private").gives(403, "0123456789").replyHeader("x-amz-error-code: AccessDenied"),
 			peek("/none").gives(404).replyHeader("Content-Length: 10"),
 			publicPage("oops.html", "").with("x-amz-website-redirect-location: /sorry"),
-			visit("/none").moves(301, "/sorry"),
+			browse("/none").moves(301, "/sorry"),
 		}},
 		{"routing rules", []step{
 			publicList,
@@ -139,51 +139,51 @@ func websiteCases() section {
 				rule(prefix("line"), "<ReplaceKeyWith>a&#13;&#10;Set-Cookie: b=c</ReplaceKeyWith>"),
 				rule(prefix("both/")+on404, "<ReplaceKeyWith>both.html</ReplaceKeyWith>"),
 				rule(on404, "<HostName>errors.test</HostName><ReplaceKeyPrefixWith>404/</ReplaceKeyPrefixWith>"))),
-			visit("/").shows("home"),
-			visit("/old/page").moves(301, "http://{b}."+WebsiteDomain+"/new/page"),
-			visit("/old/").moves(301, "http://{b}."+WebsiteDomain+"/new/"),
-			visit("/cut/a%3Fb?c=d").moves(301, "https://{b}."+WebsiteDomain+"/a%3Fb?c=d"),
-			visit("/gone/x").moves(307, "http://{b}."+WebsiteDomain+"/gone%20page.html"),
-			visit("/host/x").moves(301, "http://example.com/host/x"),
-			visit("/query/x%26y?z").moves(301, "http://{b}."+WebsiteDomain+"/find?key=x%26y&z"),
-			visit("/line").moves(301, "http://{b}."+WebsiteDomain+"/a%0D%0ASet-Cookie:%20b=c").
+			browse("/").shows("home"),
+			browse("/old/page").moves(301, "http://{b}."+WebsiteDomain+"/new/page"),
+			browse("/old/").moves(301, "http://{b}."+WebsiteDomain+"/new/"),
+			browse("/cut/a%3Fb?c=d").moves(301, "https://{b}."+WebsiteDomain+"/a%3Fb?c=d"),
+			browse("/gone/x").moves(307, "http://{b}."+WebsiteDomain+"/gone%20page.html"),
+			browse("/host/x").moves(301, "http://example.com/host/x"),
+			browse("/query/x%26y?z").moves(301, "http://{b}."+WebsiteDomain+"/find?key=x%26y&z"),
+			browse("/line").moves(301, "http://{b}."+WebsiteDomain+"/a%0D%0ASet-Cookie:%20b=c").
 				replyHeader("Set-Cookie:"),
-			visit("/both/x").moves(301, "http://{b}."+WebsiteDomain+"/both.html"),
-			visit("/x").moves(301, "http://errors.test/404/x"),
+			browse("/both/x").moves(301, "http://{b}."+WebsiteDomain+"/both.html"),
+			browse("/x").moves(301, "http://errors.test/404/x"),
 			website(routes(rule("", "<HostName>example.com</HostName>"))),
-			visit("/").moves(301, "http://example.com/"),
+			browse("/").moves(301, "http://example.com/"),
 		}},
 		{"redirect all", []step{
 			redirectAll(""),
 			get("/{b}?website").shows("<RedirectAllRequestsTo><HostName>example.com</HostName>" +
 				"</RedirectAllRequestsTo>"),
-			visit("/").moves(301, "http://example.com/"),
-			visit("/a%2Fb/c?d=e").moves(301, "http://example.com/a%2Fb/c?d=e"),
+			browse("/").moves(301, "http://example.com/"),
+			browse("/a%2Fb/c?d=e").moves(301, "http://example.com/a%2Fb/c?d=e"),
 			redirectAll("<Protocol>https</Protocol>"),
-			visit("/a").moves(301, "https://example.com/a"),
+			browse("/a").moves(301, "https://example.com/a"),
 		}},
 		{"access", []step{
 			website(""),
 			put("/{b}/index.html", "home"),
-			visit("/").gives(403),
+			browse("/").gives(403),
 			open(`"StringLike":{"aws:Referer":"https://page.test/*"}`),
-			visit("/").gives(403),
-			visit("/").with("Referer: https://page.test/x").shows("home"),
+			browse("/").gives(403),
+			browse("/").with("Referer: https://page.test/x").shows("home"),
 			open(`"IpAddress":{"aws:SourceIp":"192.0.2.0/24"}`),
-			visit("/").gives(403),
+			browse("/").gives(403),
 			open(""),
-			visit("/").shows("home"),
-			visit("/none").gives(403, "<li>Code: AccessDenied</li>"),
+			browse("/").shows("home"),
+			browse("/none").gives(403, "<li>Code: AccessDenied</li>"),
 			put("/{b}/folder/index.html", "folder"),
-			visit("/folder").moves(302, "/folder/"),
+			browse("/folder").moves(302, "/folder/"),
 			put("/{b}?publicAccessBlock", "<PublicAccessBlockConfiguration><RestrictPublicBuckets>true"+
 				"</RestrictPublicBuckets></PublicAccessBlockConfiguration>"),
-			visit("/").gives(403).hides("home"),
+			browse("/").gives(403).hides("home"),
 			del("/{b}?publicAccessBlock"),
-			visit("/").shows("home"),
-			visit("/").with("Origin: https://x.test").replyHeader("Access-Control-Allow-Origin: *"),
+			browse("/").shows("home"),
+			browse("/").with("Origin: https://x.test").replyHeader("Access-Control-Allow-Origin: *"),
 			put("/{b}?requestPayment", payment("Requester")),
-			visit("/").with("x-amz-request-payer: requester").gives(403, "<li>Code: AccessDenied</li>"),
+			browse("/").with("x-amz-request-payer: requester").gives(403, "<li>Code: AccessDenied</li>"),
 		}},
 		{"domain of a customer", []step{
 			put("/www.{c}.test", ""),
@@ -271,9 +271,9 @@ func redirectCases() section {
 			website(""),
 			to(put("/{b}/k", "body"), "/new?a=b#c").with("Content-Type: text/plain"),
 			get("/{b}/k").shows("body").replyHeader(header+": /new?a=b#c", "Content-Type: text/plain"),
-			visit("/k?x").moves(301, "/new?a=b#c").hides("body"),
+			browse("/k?x").moves(301, "/new?a=b#c").hides("body"),
 			to(put("/{b}/abs", ""), "https://example.com/"),
-			visit("/abs").moves(301, "https://example.com/"),
+			browse("/abs").moves(301, "https://example.com/"),
 			to(put("/{b}/x", ""), "new").fails(400, "InvalidRedirectLocation").shows(
 				"The website redirect location must have a prefix of 'http://' or 'https://' or '/'."),
 			to(put("/{b}/x", ""), "javascript:alert(1)").fails(400, "InvalidRedirectLocation"),
@@ -294,7 +294,7 @@ func redirectCases() section {
 			post("/{b}/parts?uploadId={id}", "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>"+
 				"<ETag>{etag}</ETag></Part></CompleteMultipartUpload>"),
 			shows("parts", "/parts"),
-			visit("/parts").moves(301, "/parts"),
+			browse("/parts").moves(301, "/parts"),
 			put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
 			form{fields: []string{"key", "form", header, "/form"}}.step(),
 			shows("form", "/form"),

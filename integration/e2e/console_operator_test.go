@@ -65,29 +65,29 @@ func TestConsoleOperator(t *testing.T) {
 	s.aws(t, "s3api", "create-bucket", "--bucket", "site", "--object-lock-enabled-for-bucket")
 	s.aws(t, "s3api", "put-object", "--bucket", "site", "--key", "index.html")
 	c := openConsole(t, s)
-	visit := func(want string, selectors ...string) {
+	open := func(want string, selectors ...string) {
 		t.Helper()
 		c.press(want, selectors...)
 		c.usable(want)
 	}
-	visit("ada@example.com", ".side [href$=accounts]")
+	open("ada@example.com", ".side [href$=accounts]")
 	if names := c.await("document.querySelector('#rows').innerText").(string); strings.Contains(names, "app.user") {
 		t.Errorf("the accounts are %q", names)
 	}
-	visit("Access keys of the root user", "#rows a")
-	visit("developers", ".tabs [href$=groups]")
-	visit("A role has policies", ".tabs [href$=roles]")
+	open("Access keys of the root user", "#rows a")
+	open("developers", ".tabs [href$=groups]")
+	open("A role has policies", ".tabs [href$=roles]")
 	c.do("name a role", chromedp.Click(css("[data-open=new-role]")), chromedp.SendKeys(css("[name=name]"), "deploy"))
-	visit("Role deploy created", "#new-role .primary")
-	visit("app.user@example.com", ".tabs [href$=users]")
-	visit("Attached policies", "#rows a")
-	visit("Operator settings of app.user@example.com", ".tools a.button")
+	open("Role deploy created", "#new-role .primary")
+	open("app.user@example.com", ".tabs [href$=users]")
+	open("Attached policies", "#rows a")
+	open("Operator settings of app.user@example.com", ".tools a.button")
 
 	c.open(s.console + "/buckets/site/settings")
-	visit("Rule added", "#anonymous summary", "#anonymous .primary")
+	open("Rule added", "#anonymous summary", "#anonymous .primary")
 	c.check("the account")
 	c.open(s.console + "/buckets/site/object?key=index.html")
-	visit("Public address")
+	open("Public address")
 
 	repository := t.TempDir()
 	for _, step := range []struct{ flag, want string }{

@@ -44,10 +44,10 @@ var crowded = scene{hosts: 40, hostName: strings.Repeat("storage", 8) + "%02d.ex
 
 // view is a way to a page of the console.
 type view struct {
-	page    string   // the name of its template
-	path    string   // "" = only a single sign-on leads there
-	form    []string // names and values to post; nil = get the page
-	visitor string   // "" = the operator
+	page string   // the name of its template
+	path string   // "" = only a single sign-on leads there
+	form []string // names and values to post; nil = get the page
+	user string   // "" = the operator
 }
 
 // views leads to each page. ACCOUNT is the id of a customer's account.
@@ -77,23 +77,23 @@ var views = func() []view {
 		{page: "account-list", path: "/admin/accounts/ACCOUNT/users"},
 		{page: "buckets", path: "/buckets"},
 		{page: "closed", path: bucket + "-2"},
-		{page: "overview", path: "/", visitor: "read-only"},
-		{page: "cluster-settings", path: "/admin/settings", visitor: "read-only"},
-		{page: "overview", path: "/", visitor: "customers"},
+		{page: "overview", path: "/", user: "read-only"},
+		{page: "cluster-settings", path: "/admin/settings", user: "read-only"},
+		{page: "overview", path: "/", user: "customers"},
 
-		{page: "buckets", path: "/", visitor: "customer"},
-		{page: "browse", path: bucket + "?prefix=" + longFolder + "/", visitor: "customer"},
-		{page: "object", path: bucket + "/object?key=" + longKey, visitor: "customer"},
-		{page: "settings", path: bucket + "/settings", visitor: "customer"},
-		{page: "unfinished", path: bucket + "/uploads", visitor: "customer"},
-		{page: "account-keys", path: "/account/keys", visitor: "customer"},
-		{page: "account-list", path: "/account/policies", visitor: "customer"},
-		{page: "account-holder", path: "/account/user?name=" + longName, visitor: "customer"},
-		{page: "account-holder", path: "/account/group?name=" + longName, visitor: "customer"},
-		{page: "account-holder", path: "/account/role?name=" + longName, visitor: "customer"},
-		{page: "account-policy", path: "/account/policy?name=" + longName, visitor: "customer"},
-		{page: "account-editor", path: "/account/user?inline=" + longName + "&name=" + longName, visitor: "customer"},
-		{page: "problem", path: bucket + "/object?key=" + longName, visitor: "customer"},
+		{page: "buckets", path: "/", user: "customer"},
+		{page: "browse", path: bucket + "?prefix=" + longFolder + "/", user: "customer"},
+		{page: "object", path: bucket + "/object?key=" + longKey, user: "customer"},
+		{page: "settings", path: bucket + "/settings", user: "customer"},
+		{page: "unfinished", path: bucket + "/uploads", user: "customer"},
+		{page: "account-keys", path: "/account/keys", user: "customer"},
+		{page: "account-list", path: "/account/policies", user: "customer"},
+		{page: "account-holder", path: "/account/user?name=" + longName, user: "customer"},
+		{page: "account-holder", path: "/account/group?name=" + longName, user: "customer"},
+		{page: "account-holder", path: "/account/role?name=" + longName, user: "customer"},
+		{page: "account-policy", path: "/account/policy?name=" + longName, user: "customer"},
+		{page: "account-editor", path: "/account/user?inline=" + longName + "&name=" + longName, user: "customer"},
+		{page: "problem", path: bucket + "/object?key=" + longName, user: "customer"},
 		{"newkey", "/account/keys", []string{"do", "key", "access", "read", "hours", "never", "bucket", longBucket,
 			"folder", longFolder}, "customer"},
 		{"wholebucket", bucket + "/settings", lifecycle, "customer"},
@@ -102,7 +102,7 @@ var views = func() []view {
 		{"moving", bucket + "/move", []string{"key", "many/", "folder", longFolder}, "customer"},
 		{"deleting", bucket + "/delete", []string{"key", "many/", "deleted", "1000000000"}, "customer"},
 		{"emptying", bucket + "/empty", []string{"confirm", longBucket, "all", "1"}, "customer"},
-		{page: "folders", path: bucket, visitor: "user"},
+		{page: "folders", path: bucket, user: "user"},
 		{page: "login", path: "/login"},
 		{page: "signedin"},
 	}
@@ -130,15 +130,15 @@ func TestConsoleOverflow(t *testing.T) {
 	t.Parallel()
 	s := onStage(t, crowded)
 	c := openTab(t)
-	visitors := c.crowd(s)
-	account := visitors["customer"].access[:16] // a personal key begins with the id of its user
+	users := c.crowd(s)
+	account := users["customer"].access[:16] // a personal key begins with the id of its user
 	signedIn := "nobody"
 	for i, v := range views {
 		t.Run(v.page, func(t *testing.T) {
 			c.t = t
-			if v.visitor != signedIn {
-				c.signIn(s.console+"/login", visitors[v.visitor])
-				signedIn = v.visitor
+			if v.user != signedIn {
+				c.signIn(s.console+"/login", users[v.user])
+				signedIn = v.user
 			}
 			switch path := strings.ReplaceAll(v.path, "ACCOUNT", account); {
 			case path == "":
@@ -158,7 +158,7 @@ func TestConsoleOverflow(t *testing.T) {
 	}
 }
 
-// crowd fills a store, and returns the keys of its visitors.
+// crowd fills a store, and returns the keys of its users.
 func (c *tab) crowd(s *remote) map[string]*remote {
 	c.t.Helper()
 	newKey := func(path string, form ...string) *remote {
@@ -170,15 +170,15 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 		longBucket, longFolder)
 	c.signIn(s.console, s)
 	customer := newKey("/admin/accounts", "email", longEmail)
-	visitors := map[string]*remote{"": s, "customer": customer}
+	users := map[string]*remote{"": s, "customer": customer}
 	for _, role := range []string{"read-only", "customers"} {
-		visitors[role] = newKey("/admin/accounts", "email", role+longEmail, "role", role)
+		users[role] = newKey("/admin/accounts", "email", role+longEmail, "role", role)
 	}
 	account := "/admin/accounts/" + customer.access[:16]
 	c.post(account, "do", "limits", "quotaBytes", "900000000")
 	c.post(account, "do", "account", "name", longName)
 	c.post("/admin/operator-groups/"+longName, "policy", policy)
-	c.post("/admin/accounts/"+visitors["read-only"].access[:16], "do", "groups", "group", longName)
+	c.post("/admin/accounts/"+users["read-only"].access[:16], "do", "groups", "group", longName)
 	c.post("/admin/events", "do", "add", "name", longName, "url", "http://127.0.0.1:1/"+longFolder, "users", longEmail)
 
 	c.signIn(s.console+"/login", customer)
@@ -188,7 +188,7 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 	c.post("/account/groups", "name", longName)
 	c.post("/account/roles", "name", longName, "policy", `{"Statement":{"Effect":"Allow","Principal":{"AWS":"`+
 		customer.access[:16]+`"},"Action":"sts:AssumeRole"}}`)
-	visitors["user"] = newKey("/account/users", "name", longName, "with-key", "1", "attached", longName)
+	users["user"] = newKey("/account/users", "name", longName, "with-key", "1", "attached", longName)
 	c.post("/account/user?name="+longName, "do", "join", "other", longName)
 	c.post("/account/user?name="+longName, "do", "create", "name", longName, "policy", policy)
 	c.post("/account/keys", "do", "key", "access", "read", "hours", "never", "bucket", longBucket, "folder", longFolder,
@@ -214,10 +214,10 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 		must.Succeed(c.t, client.PutObject(ctx, object, nil, nil))
 	}
 	object.Key = longName
-	if _, err := visitors["user"].pageClient().GetObject(ctx, object, nil); err == nil {
+	if _, err := users["user"].pageClient().GetObject(ctx, object, nil); err == nil {
 		c.t.Fatal("the page Requests needs a request that has failed")
 	}
-	return visitors
+	return users
 }
 
 func (s *remote) pageClient() *s3api.Client {

@@ -105,7 +105,7 @@ func TestConsoleUploadQuestions(t *testing.T) {
 	c.awaitText("#uploads", "0 uploaded, 2 skipped")
 	stored("a 1 b 3 c 3 d 3")
 
-	// Somebody else takes the name while the parts are on their way, and the visitor looks around.
+	// Somebody else takes the name while the parts are on their way, and the user looks around.
 	for _, answer := range []struct{ button, key, result string }{
 		{"Skip", "e", "1 skipped"}, {"Replace", "f", "f uploaded"},
 	} {

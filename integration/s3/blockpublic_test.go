@@ -40,7 +40,7 @@ func TestNothingIsPublic(t *testing.T) {
 	}
 	form := "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\nform\r\n" +
 		"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\nbody\r\n--b--\r\n"
-	visits := []ask{
+	requests := []ask{
 		{method: "GET", target: "/acl", anonymous: true},
 		{method: "GET", target: "/acl", who: &s.bob},
 		{method: "GET", target: "/acl/k", anonymous: true},
@@ -54,7 +54,7 @@ func TestNothingIsPublic(t *testing.T) {
 	}
 	all := func(allowed bool) {
 		t.Helper()
-		for _, a := range visits {
+		for _, a := range requests {
 			if got := s.do(a); allowed != (got.status/100 == 2) || !allowed && got.status != 403 {
 				t.Errorf("%s %s%s, blocked %t: %d %s", a.method, a.host, a.target, !allowed, got.status, got.body)
 			}

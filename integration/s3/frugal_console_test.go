@@ -23,8 +23,8 @@ func isLargeForm(path string) bool {
 	return slices.Contains([]string{"delete", "move", "complete"}, filepath.Base(path))
 }
 
-// consoleVisitor sends requests to a console in this process.
-type consoleVisitor struct {
+// consoleUser sends requests to a console in this process.
+type consoleUser struct {
 	*frugalSite
 	name    string
 	who     *account.User // nil = not signed in
@@ -44,7 +44,7 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 	places := placesOf(s.inSource("console/upload.go", `json:"(\w+)`), `"key":"k","uploadId":"u",`)
 	values := map[string]string{"bucket": "box", "account": s.bob.ID.String()}
 	s.makeContent()
-	for _, v := range []*consoleVisitor{{name: "a stranger"}, {name: "a customer", who: &s.alice},
+	for _, v := range []*consoleUser{{name: "a stranger"}, {name: "a customer", who: &s.alice},
 		{name: "an operator", who: &s.root}} {
 		v.frugalSite = s
 		v.console = c
@@ -86,9 +86,9 @@ func (s *frugalSite) consoleRoutes() (routes []*route) {
 	return routes
 }
 
-// reaches reports whether the visitor gets all inputs for a path. Others get only those that need
-// no knowledge of the route, because they are refused, or have the same page as this visitor.
-func (v *consoleVisitor) reaches(path string) bool {
+// reaches reports whether the user gets all inputs for a path. Others get only those that need
+// no knowledge of the route, because they are refused, or have the same page as this user.
+func (v *consoleUser) reaches(path string) bool {
 	if v.who == nil {
 		return path == "/login"
 	}
@@ -102,7 +102,7 @@ func (s *frugalSite) makeContent() {
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "c0ntent"})
 }
 
-func (v *consoleVisitor) route(name string, valid ask, in *inputs) *route {
+func (v *consoleUser) route(name string, valid ask, in *inputs) *route {
 	r := &route{name: name + " of " + v.name, inputs: in.all, request: v.request, handler: v.console}
 	r.prepare = func() {
 		v.makeContent()
@@ -114,7 +114,7 @@ func (v *consoleVisitor) route(name string, valid ask, in *inputs) *route {
 	return r
 }
 
-func (v *consoleVisitor) request(a ask) *http.Request {
+func (v *consoleUser) request(a ask) *http.Request {
 	a.anonymous = true
 	a.header = append(slices.Clone(a.header), "Sec-Fetch-Site: same-origin", "Cookie: "+v.cookie)
 	r := v.direct(&a)
@@ -122,14 +122,14 @@ func (v *consoleVisitor) request(a ask) *http.Request {
 	return r
 }
 
-func (v *consoleVisitor) send(a ask) *httptest.ResponseRecorder {
+func (v *consoleUser) send(a ask) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	v.console.ServeHTTP(w, v.request(a))
 	return w
 }
 
 // signIn begins a new session, because the last route may have ended one.
-func (v *consoleVisitor) signIn() {
+func (v *consoleUser) signIn() {
 	if v.who == nil {
 		return
 	}
@@ -142,8 +142,8 @@ func (v *consoleVisitor) signIn() {
 }
 
 // findForms adds the forms of a page, one for each of their buttons. It leaves out the forms that
-// name the visitor's own key, because they would lock the visitor out.
-func (v *consoleVisitor) findForms(page ask, forms map[string]ask) {
+// name the user's own key, because they would lock the user out.
+func (v *consoleUser) findForms(page ask, forms map[string]ask) {
 	root, err := html.Parse(v.send(page).Body)
 	must.Succeed(v.t, err)
 	for form := range root.Descendants() {

@@ -22,7 +22,7 @@ func (s *frugalSite) signOnRoutes() []*route {
 	service := sso.New(sso.Options{Config: s.refusingIdentityProvider(), Accounts: s.accounts,
 		IAM: &iam.Service{Accounts: s.accounts}, Logger: testcluster.Logger()})
 	s.t.Cleanup(service.Close)
-	v := &consoleVisitor{frugalSite: s, name: "a stranger"}
+	v := &consoleUser{frugalSite: s, name: "a stranger"}
 	v.console = console.New(console.Options{Gateway: s.gateway.Gateway, Accounts: s.accounts, SignOn: service,
 		Endpoint: func(*http.Request) string { return s.gateway.URL }, Logger: testcluster.Logger()})
 

@@ -21,11 +21,11 @@ func TestWebsiteLimits(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box?website", body: websiteXML})
 	s.want(200, "", ask{method: "PUT", target: "/box/index.html", body: "12345",
 		header: []string{"X-Amz-Acl: public-read"}})
-	visit := func() answer {
+	browse := func() answer {
 		return s.do(ask{method: "GET", target: "/", host: "box." + conform.WebsiteDomain, anonymous: true})
 	}
 	for range 3 {
-		if got := visit(); got.status != 200 || got.body != "12345" {
+		if got := browse(); got.status != 200 || got.body != "12345" {
 			t.Fatalf("got %d %s", got.status, got.body)
 		}
 	}
@@ -48,7 +48,7 @@ func TestWebsiteLimits(t *testing.T) {
 	refused := 0
 	begun := time.Now()
 	for range 10 {
-		if got := visit(); got.status == 503 && strings.Contains(got.body, "<li>Code: SlowDown</li>") &&
+		if got := browse(); got.status == 503 && strings.Contains(got.body, "<li>Code: SlowDown</li>") &&
 			got.header.Get("Retry-After") != "" {
 			refused++
 		} else if got.status != 200 {

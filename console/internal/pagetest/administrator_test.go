@@ -130,7 +130,7 @@ func TestEachPageNeedsAnAction(t *testing.T) {
 	const form = "do=delete&name=till&email=mine%40example.com"
 	for _, route := range routes {
 		if route[2] == "/account/keys" || strings.HasPrefix(route[2], "/account/member") {
-			continue // only the visitor's own account has these
+			continue // only the user's own account has these
 		}
 		path := names.Replace(route[2]) + "?name=till"
 		body := form

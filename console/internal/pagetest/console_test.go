@@ -255,7 +255,7 @@ func TestNextStaysHere(t *testing.T) {
 	}
 }
 
-// TestOtherOrigins checks that pages of others cannot use the session of a visitor: neither
+// TestOtherOrigins checks that pages of others cannot use the session of a user: neither
 // other websites, nor pages in public buckets, which are on another port of the same host.
 func TestOtherOrigins(t *testing.T) {
 	t.Parallel()
@@ -312,7 +312,7 @@ func TestOpenPage(t *testing.T) {
 	admin := asAdmin(t)
 	admin.must("created", "/buckets", "name", "open-page")
 	_, page := admin.get("/")
-	visitor := regexp.MustCompile(`data-visitor="([^"]+)"`).FindStringSubmatch(page)
+	user := regexp.MustCompile(`data-visitor="([^"]+)"`).FindStringSubmatch(page)
 	access, secret := newAccount(t, admin, "email", "other-tab@example.com")
 	for _, test := range []struct {
 		who    *browser
@@ -324,7 +324,7 @@ func TestOpenPage(t *testing.T) {
 		{signedIn(t, access, secret), http.StatusConflict, "You are now signed in as other-tab@example.com"},
 	} {
 		status, h, page := test.who.send("POST", "/buckets", "application/x-www-form-urlencoded", "name=open-page",
-			"HX-Request", "true", "HX-Boosted", "true", "X-Visitor", visitor[1])
+			"HX-Request", "true", "HX-Boosted", "true", "X-Visitor", user[1])
 		if status != test.status || !strings.Contains(page, test.text) || strings.Contains(page, "<html") ||
 			h.Get("HX-Retarget") != "#alerts" || h.Get("HX-Push-Url") != "false" {
 			t.Errorf("want a message %q: got %d, %v\n%s", test.text, status, h, page)
@@ -392,7 +392,7 @@ func TestOwnSizes(t *testing.T) {
 }
 
 // TestCustomersContent checks that pages have content of customers only as text: it would run with
-// the rights of the visitor.
+// the rights of the user.
 func TestCustomersContent(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)

@@ -61,7 +61,7 @@ func TestPlainHTTP(t *testing.T) {
 	}
 }
 
-// TestForeignLogin checks that another website cannot sign a visitor in as somebody else.
+// TestForeignLogin checks that another website cannot sign a user in as somebody else.
 func TestForeignLogin(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)

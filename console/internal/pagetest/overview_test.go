@@ -23,7 +23,7 @@ func TestOverviewOfOneServer(t *testing.T) {
 	operator.hides("/", `class="problem`)
 }
 
-// TestFirstPage checks where each kind of visitor lands, and which parts they see there.
+// TestFirstPage checks where each kind of user lands, and which parts they see there.
 func TestFirstPage(t *testing.T) {
 	t.Parallel()
 	withRole := func(role string) *browser {
@@ -41,9 +41,9 @@ func TestFirstPage(t *testing.T) {
 	parts := []struct{ name, sign string }{{"buckets", "<h1>Buckets"}, {"health", "health-title"},
 		{"hosts", "list hosts"}, {"backup", "Last backup"}, {"charts", "harts"}}
 	for _, test := range []struct {
-		name    string
-		visitor *browser
-		want    string
+		name string
+		user *browser
+		want string
 	}{
 		{"operator", asAdmin(t), "health hosts backup charts"},
 		{"read-only", withRole("read-only"), "health hosts backup charts"},
@@ -53,7 +53,7 @@ func TestFirstPage(t *testing.T) {
 		{"ListAccounts", withAction("ListAccounts"), "buckets"},
 		{"customer", signedIn(t, access, secret), "buckets"},
 	} {
-		page := test.visitor.shows("/", "Sign out")
+		page := test.user.shows("/", "Sign out")
 		var got []string
 		for _, part := range parts {
 			if strings.Contains(page, part.sign) {

@@ -152,7 +152,7 @@ func (s *Service) identify(ctx context.Context, a Attempt, answer url.Values) (p
 }
 
 // ask runs a question to the identity provider, unless too many wait for it. The reason of a
-// failure goes only to the log, because the visitor may be anybody.
+// failure goes only to the log, because the user may be anybody.
 func ask[T any](s *Service, question func() (T, error)) (none T, _ error) {
 	select {
 	case s.waiting <- struct{}{}:

@@ -17,16 +17,16 @@ import (
 // maxSearchedBuckets bounds the buckets of an account whose policies FoldersOf reads.
 const maxSearchedBuckets = 1000
 
-// FoldersOf returns the folders at and below a prefix in which a visitor of the console may list or
-// upload, sorted by name. Without a bucket, it looks in the buckets that the visitor's own policies
+// FoldersOf returns the folders at and below a prefix in which a user of the console may list or
+// upload, sorted by name. Without a bucket, it looks in the buckets that the user's own policies
 // name, and in the buckets of their account whose policy names them.
 //
-// It reads no names of objects. Each result is spelled out by a statement about the visitor, and is
+// It reads no names of objects. Each result is spelled out by a statement about the user, and is
 // decided as a request would be. So a wildcard reveals no name, and neither does a statement about
 // somebody else. If the policies take too long, the rest is left out.
-func (g *Gateway) FoldersOf(visitor *http.Request, who s3.Credential, bucket, prefix string) (
+func (g *Gateway) FoldersOf(incoming *http.Request, who s3.Credential, bucket, prefix string) (
 	all []access.Folder, err error) {
-	err = g.asVisitor(visitor, who, func(_ *Gateway, c *call) error {
+	err = g.asConsoleUser(incoming, who, func(_ *Gateway, c *call) error {
 		named := map[string]bool{bucket: true}
 		if bucket == "" {
 			named, err = c.bucketsToSearch()
