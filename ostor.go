@@ -142,9 +142,9 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	}
 	s = &Server{env: env, untune: func() {}, untrace: func() {}, unschedule: func() {}, unwatch: func() {}}
 	s.running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
-	patient, hurry := context.WithCancel(s.running)
+	graceful, hurry := context.WithCancel(s.running)
 	s.hurry = hurry
-	env.SurvivePauses(patient)
+	env.SurvivePauses(graceful)
 	defer context.AfterFunc(ctx, hurry)()
 	defer func() {
 		if err != nil {

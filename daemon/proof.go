@@ -15,7 +15,7 @@ func HasProof(ctx context.Context, s *configuration.State, name string) bool {
 	if path == "" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, publishPatience)
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	found, _ := onMount(ctx, path, func() bool {
 		fsys, err := fsbackend.NewOS(path)

@@ -176,11 +176,11 @@ func (e *Env) WatchMount(ctx context.Context, onReplaced func(error)) error {
 	return nil
 }
 
-// whenHung calls hung as soon as opened takes longer than patience to answer. It returns when ctx
+// whenHung calls hung as soon as opened takes longer than timeout to answer. It returns when ctx
 // has ended, unless the mount hangs.
-func whenHung(ctx context.Context, opened fsbackend.FS, patience time.Duration, hung func()) {
-	for pause.For(ctx, patience/4) == nil {
-		timer := time.AfterFunc(patience, hung)
+func whenHung(ctx context.Context, opened fsbackend.FS, timeout time.Duration, hung func()) {
+	for pause.For(ctx, timeout/4) == nil {
+		timer := time.AfterFunc(timeout, hung)
 		_, _ = opened.Stat(fmt.Sprintf("absent-%d", time.Now().UnixNano())) // no cache has this name
 		timer.Stop()
 	}

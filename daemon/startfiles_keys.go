@@ -111,8 +111,8 @@ var errWrongKeys = fault.New(fault.Corrupt, "the files of the cluster key (%s, o
 
 // openSomeSecret returns errWrongKeys if the first users have secrets, and the keys open none.
 func openSomeSecret(ctx context.Context, t cluster.Topology, keys [][]byte) error {
-	const someUsers, patience = 16, 5 * time.Second
-	ctx, cancel := context.WithTimeout(hold.Without(ctx), patience)
+	const someUsers, timeout = 16, 5 * time.Second
+	ctx, cancel := context.WithTimeout(hold.Without(ctx), timeout)
 	defer cancel()
 	accounts, err := account.New(account.Options{Topology: t, Keys: func() ([][]byte, error) { return keys, nil }})
 	if err != nil {

@@ -35,11 +35,11 @@ type MountedStorage struct {
 	Service string // address of the configuration service
 }
 
-// mountPatience is how long a hanging mount can delay a command.
-const mountPatience = 3 * time.Second
+// mountTimeout is how long a hanging mount can delay a command.
+const mountTimeout = 3 * time.Second
 
-// publishPatience is for a slow mount that has to get a new configuration.
-const publishPatience = 20 * time.Second
+// publishTimeout is for a slow mount that has to get a new configuration.
+const publishTimeout = 20 * time.Second
 
 // OpenStorage reads which storage an ostor directory belongs to. It returns fault.NotFound for a
 // directory that belongs to none.
@@ -95,7 +95,7 @@ func onMount[T any](ctx context.Context, point string, f func() T) (result T, ok
 // mounted file system that InitStorage has prepared, and the storage with which the host was added.
 // It skips mounts that do not answer.
 func FindStorages(ctx context.Context) ([]MountedStorage, error) {
-	ctx, cancel := context.WithTimeout(ctx, mountPatience)
+	ctx, cancel := context.WithTimeout(ctx, mountTimeout)
 	defer cancel()
 	return findStorages(ctx)
 }
@@ -161,9 +161,9 @@ func trusted(path, point string) bool {
 // PublishConfiguration writes the configuration to all its storages that this host mounts. It
 // returns the newest one that is there then, nil when this host mounts none.
 func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *configuration.State, err error) {
-	ctx, cancelAll := context.WithTimeout(ctx, publishPatience)
+	ctx, cancelAll := context.WithTimeout(ctx, publishTimeout)
 	defer cancelAll()
-	looking, cancel := context.WithTimeout(ctx, publishPatience/2)
+	looking, cancel := context.WithTimeout(ctx, publishTimeout/2)
 	defer cancel()
 	mounted, err := findStorages(looking)
 	if err != nil {

@@ -493,7 +493,7 @@ type busyObject struct {
 func (b *busyObject) Ping(context.Context) error {
 	b.pings.Add(1)
 	if b.busy.Load() {
-		time.Sleep(pingTimeout - pingPatience)
+		time.Sleep(pingTimeout - slowPing)
 	}
 	return nil
 }

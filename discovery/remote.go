@@ -22,7 +22,7 @@ const (
 	resolveTimeout = 10 * time.Second // for reading the owner record and connecting
 	pingTimeout    = 2 * time.Second
 	// If a ping takes longer, and no call is answered meanwhile, requests are held.
-	pingPatience = 500 * time.Millisecond
+	slowPing = 500 * time.Millisecond
 
 	// Pauses between two attempts of one call.
 	firstBackoff = 10 * time.Millisecond
@@ -107,7 +107,7 @@ type remote[S any] struct {
 	outdated atomic.Bool                // current leads to an owner that was replaced
 	pinging  atomic.Bool
 	deaf     atomic.Bool  // the last ping has failed
-	overdue  atomic.Bool  // a ping has taken longer than pingPatience, and none has succeeded since
+	overdue  atomic.Bool  // a ping has taken longer than slowPing, and none has succeeded since
 	replies  atomic.Int64 // counts the answered pings and the new sessions
 
 	gate      gate         // for the calls of held requests
@@ -524,8 +524,8 @@ func (r *remote[S]) ping(s *session[S]) {
 		defer r.pinging.Store(false)
 		ctx, cancel := context.WithTimeout(r.t.ctx, pingTimeout)
 		defer cancel()
-		late := time.AfterFunc(pingPatience, func() {
-			if r.quietFor() > pingPatience-answerStep && r.current.Load() == s {
+		late := time.AfterFunc(slowPing, func() {
+			if r.quietFor() > slowPing-answerStep && r.current.Load() == s {
 				r.overdue.Store(true)
 				r.gate.shut()
 			}

@@ -61,14 +61,14 @@ type Progress struct {
 const DefaultShare = 10
 
 const (
-	tasksAtOnce = 16
-	lookEvery   = 200 * time.Millisecond // at the volume, and at the load of its servers
-	busyFor     = 2 * time.Second        // after the last requests of clients
-	maxRest     = cluster.CutLife / 3
-	roundLimit  = 30 * time.Second // then a host is taken for dead
-	patience    = 2 * time.Minute  // with a server that restarts or moves
-	firstWait   = 15 * time.Second // the same at the beginning, when it may be stopped on purpose
-	clockSkew   = 5 * time.Second  // by which gateways may be ahead of the servers
+	tasksAtOnce   = 16
+	lookEvery     = 200 * time.Millisecond // at the volume, and at the load of its servers
+	busyFor       = 2 * time.Second        // after the last requests of clients
+	maxRest       = cluster.CutLife / 3
+	roundLimit    = 30 * time.Second // then a host is taken for dead
+	serverTimeout = 2 * time.Minute  // with a server that restarts or moves
+	firstWait     = 15 * time.Second // the same at the beginning, when it may be stopped on purpose
+	clockSkew     = 5 * time.Second  // by which gateways may be ahead of the servers
 
 	// While a snapshot holds more old pages than hurryBytes, the check takes at least hurryShare.
 	hurryBytes = 1 << 30
@@ -121,7 +121,7 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 	r := &online{OnlineOptions: o, state: st, report: report}
 	defer o.Servers.Disconnect()
 	defer r.closeCut(ctx)
-	if _, err := r.patiently(ctx, firstWait, r.look); fault.KindOf(err) == fault.Unavailable {
+	if _, err := r.withRetries(ctx, firstWait, r.look); fault.KindOf(err) == fault.Unavailable {
 		return Summary{}, fmt.Errorf("only a part of the volume answers. Start or stop all its services, or check one "+
 			"of them with --service: %w", err)
 	} else if err != nil {
@@ -134,7 +134,7 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 		report(f.problem())
 	}
 	for st.Step < stepObjects || len(st.Tasks) > 0 {
-		took, err := r.patiently(ctx, patience, r.round)
+		took, err := r.withRetries(ctx, serverTimeout, r.round)
 		if err != nil {
 			return Summary{}, err
 		}
@@ -152,8 +152,8 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 	return s, nil
 }
 
-// patiently repeats a round while servers are down. It returns how long the last attempt took.
-func (r *online) patiently(ctx context.Context, wait time.Duration,
+// withRetries repeats a round while servers are down. It returns how long the last attempt took.
+func (r *online) withRetries(ctx context.Context, wait time.Duration,
 	round func(context.Context) error) (time.Duration, error) {
 	retry := worker.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 	for first := time.Now(); ; {

@@ -211,7 +211,7 @@ func (g *Gateway) tellOfReplica(ctx context.Context, change *cluster.Change, eve
 // recording returns the context for a call that records a copy. It waits for a name server that
 // moves, because the destination has the copy already.
 func recording(ctx context.Context) (context.Context, context.CancelFunc) {
-	return content.Committing(hold.With(ctx, hold.Patient(ctx)))
+	return content.Committing(hold.With(ctx, hold.LongWait(ctx)))
 }
 
 func versionOf(c *cluster.Change) cluster.LookupRequest {

@@ -63,7 +63,7 @@ func (c *call) selectBuckets(r cluster.ListBucketsRequest) (all []cluster.OwnedB
 	limit := r.Limit
 	region := c.query.get("bucket-region")
 	seesNone := c.fewBuckets && r.After == "" // a caller who may know of no bucket is refused
-	patience := c.listingPatience()
+	budget := c.listingBudget()
 	for {
 		page, err := c.g.bucketsOfAccount(c.r.Context(), r)
 		if err != nil {
@@ -97,7 +97,7 @@ func (c *call) selectBuckets(r cluster.ListBucketsRequest) (all []cluster.OwnedB
 		case len(all) == limit:
 			return all, r.After, nil
 		}
-		goOn, err := patience.GoesOn(len(all) == 0)
+		goOn, err := budget.GoesOn(len(all) == 0)
 		if !goOn {
 			return all, r.After, err
 		}

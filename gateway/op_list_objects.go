@@ -115,12 +115,12 @@ func (g *Gateway) listObjects(c *call) error {
 	})
 }
 
-// listingPatience returns the patience of a listing that begins now. Between its steps, the request
+// listingBudget returns the budget of a listing that begins now. Between its steps, the request
 // shares the gateway with those of other tenants.
-func (c *call) listingPatience() listing.Patience {
+func (c *call) listingBudget() listing.Budget {
 	begin := c.g.clock()
 	heldBefore, _ := c.held.Total()
-	return listing.Patience{
+	return listing.Budget{
 		Spent: func() time.Duration {
 			// The wait for a name server that moves must not use up the time of the search.
 			held, _ := c.held.Total()
@@ -132,7 +132,7 @@ func (c *call) listingPatience() listing.Patience {
 
 // pageOfKeys lists the bucket of the request.
 func (c *call) pageOfKeys(r cluster.ListRequest) (listing.Page, error) {
-	page, err := listing.Objects(c.r.Context(), c.g.topology, r, c.listingPatience())
+	page, err := listing.Objects(c.r.Context(), c.g.topology, r, c.listingBudget())
 	if err == nil && page.More && page.Empty() {
 		c.g.log.Warn("a page of a listing is empty because of delete markers, and some clients stop there",
 			slog.String(logkey.RequestID, c.id), slog.String(logkey.Bucket, c.bucket), slog.String("prefix", r.Prefix))

@@ -73,20 +73,20 @@ func (s *Store) listen(ctx context.Context, bucket string, begun func(late bool)
 		reply.Header.Get("X-Ostor-Events") == "partial" {
 		return errNoEvents
 	}
-	patience := maxSilence
+	timeout := maxSilence
 	late := time.Since(asked) > lateAnswer
 	if late {
-		patience = 2 * maxDelay
+		timeout = 2 * maxDelay
 	}
 	begun(late)
-	silence := time.AfterFunc(patience, func() {
-		stop(fault.New(fault.Unavailable, "%s has sent nothing for %s", s, patience))
+	silence := time.AfterFunc(timeout, func() {
+		stop(fault.New(fault.Unavailable, "%s has sent nothing for %s", s, timeout))
 	})
 	defer silence.Stop()
 	lines := bufio.NewScanner(reply.Body)
 	lines.Buffer(nil, maxEvent)
 	for lines.Scan() {
-		silence.Reset(patience)
+		silence.Reset(timeout)
 		var doc struct{ Records []event }
 		if err := json.Unmarshal(lines.Bytes(), &doc); err != nil {
 			return fault.Wrap(fault.Corrupt, err, "read the events of %s", s)

@@ -38,7 +38,7 @@ type volume struct {
 	garbageDelay time.Duration // of the servers that start from now on
 }
 
-const testPatience = 200 * time.Millisecond
+const testFailoverTimeout = 200 * time.Millisecond
 
 func newVolume(t testing.TB, names int) *volume {
 	t.Helper()
@@ -77,7 +77,7 @@ func (v *volume) options(id cluster.ServiceID) Options {
 	v.owners[id] = &fake.Owner{Gen: g}
 	p := PartnersOf(v.topology, id)
 	if p != nil {
-		p.Patience = testPatience
+		p.Patience = testFailoverTimeout
 	}
 	return Options{FS: v.fs, Dir: discovery.ServiceDir(id), Owner: v.owners[id], Objects: v.links, Partners: p,
 		Clock:        v.clock.Now,
@@ -109,7 +109,7 @@ func (v *volume) settle() {
 		s := v.servers[id]
 		return s != nil && s.Stats().RecordCopies < 2
 	}
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(testPatience / 20) {
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(testFailoverTimeout / 20) {
 		if !slices.ContainsFunc(v.ids, alone) {
 			return
 		}
@@ -122,7 +122,7 @@ func (v *volume) settle() {
 // machine can end a term between the last look and the kill.
 func (v *volume) rest() {
 	v.t.Helper()
-	time.Sleep(2 * testPatience)
+	time.Sleep(2 * testFailoverTimeout)
 	v.settle()
 	synctest.Wait()
 }
@@ -149,7 +149,7 @@ func TestConformanceReplicated(t *testing.T) {
 				v.settle()
 				if restarted {
 					v.kill(v.ids[0])
-					time.Sleep(2 * testPatience)
+					time.Sleep(2 * testFailoverTimeout)
 					v.start(v.ids[0])
 				}
 				return clustertest.NameServerSetup{Server: v.home(0), Links: v.links, Advance: v.clock.Advance,

@@ -30,7 +30,7 @@ func TestNarrowMount(t *testing.T) {
 		s := openChecked(t, opts)
 		data := content(1, 72<<20)
 		wantBytes(t, s, create(t, s, data), data)
-		if longest < time.Second || longest >= patience-time.Second/2 {
+		if longest < time.Second || longest >= mountTimeout-time.Second/2 {
 			t.Errorf("the longest wait was %v", longest)
 		}
 	})

@@ -28,14 +28,14 @@ import (
 // Server.Hold does the same for long ranges, whose pins the gateway renews while it reads, and for
 // the objects that Locate cannot describe.
 const (
-	pinFor      = 15 * time.Second // how long blocks stay after Locate
-	readWithin  = 10 * time.Second // how long a Neighbour reads them
-	renewAfter  = 2 * time.Second  // how often it renews a hold
-	patience    = 5 * time.Second  // how long it waits for the mount, as for an answer of the server
-	maxLocated  = 1 << 18          // ranges that are pinned at the same time
-	minNear     = 16<<10 + 1       // smaller ranges are sent together with others
-	maxNear     = 64 << 20         // larger ranges need Hold
-	nearBuffers = 48 << 20
+	pinFor       = 15 * time.Second // how long blocks stay after Locate
+	readWithin   = 10 * time.Second // how long a Neighbour reads them
+	renewAfter   = 2 * time.Second  // how often it renews a hold
+	mountTimeout = 5 * time.Second  // how long it waits for the mount, as for an answer of the server
+	maxLocated   = 1 << 18          // ranges that are pinned at the same time
+	minNear      = 16<<10 + 1       // smaller ranges are sent together with others
+	maxNear      = 64 << 20         // larger ranges need Hold
+	nearBuffers  = 48 << 20
 
 	// After a failure, the server sends everything for so long. This process may never be able to
 	// read the files.
@@ -136,7 +136,7 @@ type Neighbour struct {
 func (n *Neighbours) Connect(to Remote, dir string, id cluster.ServiceID) *Neighbour {
 	files := pools.NewReader(n.fs, dir, id)
 	return &Neighbour{Remote: to, files: files, within: readWithin,
-		reader: reader{blocks: files, bufs: n.bufs, cache: n.cache, mount: n.mount, patience: patience}}
+		reader: reader{blocks: files, bufs: n.bufs, cache: n.cache, mount: n.mount, timeout: mountTimeout}}
 }
 
 // ConnectAcross is Connect for a server on another host.

@@ -43,7 +43,7 @@ const (
 	firstSearchDelay = 10 * time.Minute // from Open to the first search
 	searchRetry      = time.Hour        // pause after a search that failed
 	outageRetry      = 30 * time.Second // if a server was away: status is degraded until the next search
-	countPatience    = 72 * time.Hour   // a longer wait for the counts of other servers is a failure
+	countTimeout     = 72 * time.Hour   // a longer wait for the counts of other servers is a failure
 	fullSearchEvery  = 30 * 24 * time.Hour
 	restFactor       = 4 // after each batch the search rests for this many times its duration
 	maxRest          = time.Minute
@@ -486,7 +486,7 @@ func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err erro
 		if s.uncountedSince.IsZero() {
 			s.uncountedSince = begun
 		}
-		if begun.Sub(s.uncountedSince) < countPatience { // one server must be the first to count
+		if begun.Sub(s.uncountedSince) < countTimeout { // one server must be the first to count
 			err = nil
 		}
 		return min(searchRetry, s.opts.OrphanEvery), err

@@ -294,9 +294,9 @@ type reader struct {
 	cache  *ReadCache
 	mount  *mountSpeed
 
-	patience time.Duration // how long a read waits for a piece; 0 = for ever
-	wasSlow  atomic.Bool   // the last large read has waited for the mount
-	reading  backlog
+	timeout time.Duration // how long a read waits for a piece; 0 = for ever
+	wasSlow atomic.Bool   // the last large read has waited for the mount
+	reading backlog
 
 	readBytes, cachedBytes atomic.Int64
 }

@@ -122,7 +122,7 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		}
 	}
 	b := *f.buf
-	elsewhere := overlap || ahead || r.patience > 0
+	elsewhere := overlap || ahead || r.timeout > 0
 	cache := pools.Cached
 	if skip, length := r.restOfFrame(); len(b) == frameBytes && min(length, r.end-r.at) >= minFrameBytes {
 		key := r.frameKey(r.at - skip)
@@ -237,8 +237,8 @@ var errNoAnswer = fault.Wrap(fault.Unavailable, os.ErrDeadlineExceeded, "objserv
 func (r *reader) await(f *fetch) error {
 	if f.running != nil {
 		var late <-chan time.Time
-		if r.patience > 0 && len(f.running) == 0 {
-			timer := time.NewTimer(r.patience)
+		if r.timeout > 0 && len(f.running) == 0 {
+			timer := time.NewTimer(r.timeout)
 			defer timer.Stop()
 			late = timer.C
 		}
@@ -272,7 +272,7 @@ func (r *reader) release(f *fetch) {
 
 func (r *rangeReader) abandon(queue []fetch) {
 	for _, f := range queue {
-		if f.running != nil && r.patience > 0 {
+		if f.running != nil && r.timeout > 0 {
 			go func(r *reader, f fetch) { r.release(&f) }(r.reader, f) // ends when the mount answers
 		} else {
 			r.release(&f)

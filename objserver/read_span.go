@@ -106,7 +106,7 @@ func (r *reader) leaveSpan(s *span) {
 	if s.users > 0 {
 		return
 	}
-	if r.patience > 0 {
+	if r.timeout > 0 {
 		go s.close() // ends when the mount answers
 	} else {
 		s.close()

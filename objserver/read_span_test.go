@@ -180,10 +180,10 @@ func TestSpansWithFaults(t *testing.T) {
 		}
 		time.Sleep(tryAgainAfter)
 		faults.Clear()
-		faults.Add(faultfs.Rule{Ops: faultfs.OpRead, Skip: 2, Count: 1, Delay: 4 * patience})
+		faults.Add(faultfs.Rule{Ops: faultfs.OpRead, Skip: 2, Count: 1, Delay: 4 * mountTimeout})
 		begin := time.Now()
 		err := near.ReadObject(t.Context(), id, 0, int64(len(data)), io.Discard)
-		if !errors.Is(err, errNoAnswer) || time.Since(begin) > patience {
+		if !errors.Is(err, errNoAnswer) || time.Since(begin) > mountTimeout {
 			t.Errorf("a mount that hangs: %v after %v", err, time.Since(begin))
 		}
 	})

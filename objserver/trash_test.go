@@ -51,7 +51,7 @@ func TestUnfinishedSearch(t *testing.T) {
 		if s.Stats().Objects != 1 {
 			t.Errorf("%v: the orphan was freed", tc.cause)
 		}
-		s.uncountedSince = s.uncountedSince.Add(-countPatience)
+		s.uncountedSince = s.uncountedSince.Add(-countTimeout)
 		if _, err := s.searchAndLog(t.Context()); !errors.Is(err, tc.cause) {
 			t.Errorf("%v: got %v after three days", tc.cause, err)
 		}

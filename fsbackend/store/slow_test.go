@@ -191,7 +191,7 @@ func (f stalledFS) List(dir string) ([]string, error) {
 // refused for that, whether it waits through the stall, or gives up and comes again.
 func TestStallIsNotBusy(t *testing.T) {
 	t.Parallel()
-	for _, patience := range []time.Duration{time.Hour, 5 * time.Second, 100 * time.Millisecond} {
+	for _, timeout := range []time.Duration{time.Hour, 5 * time.Second, 100 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := stalledFS{newFS(t), new(atomic.Pointer[chan struct{}])}
 			o := smallOptions(fsys, &fake.Owner{Gen: 1})
@@ -207,14 +207,14 @@ func TestStallIsNotBusy(t *testing.T) {
 			for w := range 3 {
 				writers.Go(func() {
 					for ; ; time.Sleep(2 * time.Second) {
-						ctx, cancel := context.WithTimeout(t.Context(), patience)
+						ctx, cancel := context.WithTimeout(t.Context(), timeout)
 						err := s.Update(ctx, put(fmt.Sprint(w), "v"))
 						cancel()
 						if errors.Is(err, context.DeadlineExceeded) {
 							continue
 						}
 						if err != nil {
-							t.Errorf("a writer that waits for %s at a time: %v", patience, err)
+							t.Errorf("a writer that waits for %s at a time: %v", timeout, err)
 						}
 						return
 					}

@@ -11,8 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// patient is a request that can be held. fakeNames does not call it.
-type patient struct{ hold.Request }
+// holdable is a request that can be held. fakeNames does not call it.
+type holdable struct{ hold.Request }
 
 // TestHeldLookups lets the name server be away for a minute. A request that can be held waits if it
 // has no usable answer, also when the client of the first one has left.
@@ -23,7 +23,7 @@ func TestHeldLookups(t *testing.T) {
 		known, unknown := open(t, f), open(t, f)
 		u := create(t, known, "a@example.com")
 		key := u.Keys[0].AccessKey
-		ctx := hold.With(t.Context(), patient{})
+		ctx := hold.With(t.Context(), holdable{})
 		if _, err := known.Lookup(ctx, key); err != nil {
 			t.Fatal(err)
 		}

@@ -11,11 +11,11 @@ import (
 func TestPlacesOfLargeAnswers(t *testing.T) {
 	t.Parallel()
 	var p answerPlaces
-	impatient, cancel := context.WithCancel(t.Context())
+	brief, cancel := context.WithCancel(t.Context())
 	cancel()
 	want := func(s requests.Scope, free bool) func() {
 		t.Helper()
-		leave, ok := p.take(impatient, s)
+		leave, ok := p.take(brief, s)
 		if ok != free {
 			t.Fatalf("%+v gets a place: %v", s, ok)
 		}

@@ -7,7 +7,7 @@
 // bucket (FORMAT.md), and removes it after the last step.
 //
 // Every gateway runs a [Finisher], which reads these records. When a record has not changed for
-// [Patience], its gateway has died or cannot continue. The Finisher then takes the record over
+// [TakeoverDelay], its gateway has died or cannot continue. The Finisher then takes the record over
 // (package claim), so that one gateway at a time works on it, for at most [AttemptTimeout]. If
 // that gateway dies too, another one takes over later. Each gateway measures time with its own
 // clock only.

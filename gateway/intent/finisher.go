@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// Patience is how long a record must be unchanged before another gateway takes it over. It is
-	// longer than an attempt.
-	Patience = AttemptTimeout + 5*time.Second
+	// TakeoverDelay is how long a record must be unchanged before another gateway takes it over. It
+	// is longer than an attempt.
+	TakeoverDelay = AttemptTimeout + 5*time.Second
 	// Interval is the time between two passes over the records.
 	Interval = 5 * time.Second
 	// Bound is the time after which an operation of a dead gateway is finished, while the name
 	// servers answer. The gateway may have died right after a pass, and its record becomes old
 	// enough between two passes.
-	Bound = Interval + Patience + Interval
+	Bound = Interval + TakeoverDelay + Interval
 )
 
 // Finisher finds unfinished operations of other gateways and finishes them. [Finisher.Start] starts
@@ -91,7 +91,7 @@ func (f *Finisher) unlessBrief(err error) error {
 }
 
 // Pass reads all records once and finishes the operations whose records have not changed for
-// [Patience]. It returns how many are left: they are too young, or have failed.
+// [TakeoverDelay]. It returns how many are left: they are too young, or have failed.
 func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -106,7 +106,7 @@ func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 		}
 		for _, r := range page {
 			c := f.watched[r.recordName()]
-			if c.Observe(r.epoch, now) < Patience {
+			if c.Observe(r.epoch, now) < TakeoverDelay {
 				watched[r.recordName()] = c
 				left++
 				continue

@@ -100,7 +100,7 @@ func (r *Runner) interval() time.Duration { return max(r.o.Day()/288, time.Secon
 // pass makes all inventories that are due, unless another gateway does. Its calls wait for
 // services that move: a failure costs an inventory, or makes the next pass write it again.
 func (r *Runner) pass(ctx context.Context) error {
-	ctx = hold.With(ctx, hold.Patient(ctx))
+	ctx = hold.With(ctx, hold.LongWait(ctx))
 	length := r.o.Day()
 	s, unchanged, _, err := r.turn.Read(ctx)
 	if err != nil {

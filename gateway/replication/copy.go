@@ -337,7 +337,7 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 		return nil
 	case code == "AccessControlListNotSupported": // new copies lose their ACL there, too
 		return nil
-	case passed && err != nil && patience(err) == final: // the copy keeps a retention of its own
+	case passed && err != nil && retryPeriod(err) == final: // the copy keeps a retention of its own
 		return nil
 	}
 	return err

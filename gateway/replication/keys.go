@@ -37,12 +37,12 @@ func (v *version) checkKey(ctx context.Context) error {
 		if err == nil {
 			return errKeyChanged
 		}
-		if status := statusOf(err); status/100 != 4 && patience(err) != final || status == http.StatusTooManyRequests {
+		if status := statusOf(err); status/100 != 4 && retryPeriod(err) != final || status == http.StatusTooManyRequests {
 			return err
 		}
 	}
 	u, err := v.beginUpload(ctx, nil)
-	if errors.Is(err, errNoUpload) || err != nil && patience(err) == final {
+	if errors.Is(err, errNoUpload) || err != nil && retryPeriod(err) == final {
 		return nil // a policy may ask for headers that only the copy has
 	}
 	if err != nil {

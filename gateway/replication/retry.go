@@ -137,7 +137,7 @@ func (d *delivery) resend(ctx context.Context, rule *Rule, c *change) error {
 		}
 	}
 	id, err := d.copy(ctx, rule, c)
-	if err != nil && c.entry.DeleteMarker && patience(err) == final { // it was refused the first time, too
+	if err != nil && c.entry.DeleteMarker && retryPeriod(err) == final { // it was refused the first time, too
 		return nil
 	}
 	if err != nil || c.entry.DeleteMarker || c.status() == Replica {

@@ -69,7 +69,7 @@ const (
 
 // givesUp reports whether a change has failed for good with an error.
 func (d *delivery) givesUp(c *change, err error) bool {
-	limit := patience(err)
+	limit := retryPeriod(err)
 	now := d.r.o.Clock()
 	switch {
 	case limit == final:
@@ -83,14 +83,14 @@ func (d *delivery) givesUp(c *change, err error) bool {
 	return now.Sub(c.Doubted) >= limit
 }
 
-// patience returns how long a copy is tried after an error.
-func patience(err error) time.Duration {
+// retryPeriod returns how long a copy is tried after an error.
+func retryPeriod(err error) time.Duration {
 	e, refused := errors.AsType[refusal](err)
 	switch {
 	case errors.Is(err, errNoEncryption), errors.Is(err, errKeyChanged), errors.Is(err, errContentDropped):
 		return final
 	case isUnreadable(err):
-		return patienceWithOriginal(err)
+		return retryPeriodOfOriginal(err)
 	case !refused || e.passes():
 		return forever
 	case doubtfulCodes[e.Code]:
@@ -99,10 +99,10 @@ func patience(err error) time.Duration {
 	return final
 }
 
-// patienceWithOriginal is patience for an error of the original. It never gives up at once: a key
-// management service with an expired token looks like a policy that denies the read. But it ends
-// for a damaged version, because the later versions of its key wait for it.
-func patienceWithOriginal(err error) time.Duration {
+// retryPeriodOfOriginal is retryPeriod for an error of the original. It never gives up at once: a
+// key management service with an expired token looks like a policy that denies the read. But it
+// ends for a damaged version, because the later versions of its key wait for it.
+func retryPeriodOfOriginal(err error) time.Duration {
 	e, refused := errors.AsType[refusal](err)
 	switch {
 	case !refused && fault.KindOf(err) == fault.Corrupt:
@@ -197,7 +197,7 @@ func (d *delivery) answers(ctx context.Context, rule *Rule) bool {
 	if err == nil {
 		_, err = to.send(ctx, http.MethodGet, "", "versioning=", nil, nil, nil)
 	}
-	return err == nil || patience(err) != forever
+	return err == nil || retryPeriod(err) != forever
 }
 
 // expiringSet has names for some time each. It forgets them early when they are too many.

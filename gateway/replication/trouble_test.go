@@ -41,8 +41,8 @@ func replyOf(status int, code string) *http.Response {
 		Body: io.NopCloser(strings.NewReader("<Error><Code>" + code + "</Code></Error>"))}
 }
 
-// TestPatience lets the source or a destination give the same error again and again.
-func TestPatience(t *testing.T) {
+// TestRetryPeriod lets the source or a destination give the same error again and again.
+func TestRetryPeriod(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		bucket string
@@ -145,7 +145,7 @@ func TestStall(t *testing.T) {
 		}}}
 		begun := time.Now()
 		_, err := b.send(t.Context(), http.MethodPut, "k", "", nil, payloadOf([]byte("12345")), nil)
-		if !errors.Is(err, errStalled) || patience(err) != forever || time.Since(begun) != stallTimeout*5/2 {
+		if !errors.Is(err, errStalled) || retryPeriod(err) != forever || time.Since(begun) != stallTimeout*5/2 {
 			t.Errorf("got %v after %v", err, time.Since(begun))
 		}
 	})
@@ -489,8 +489,8 @@ func TestCaps(t *testing.T) {
 		"Transaction cap exceeded.":                  "raise the cap",
 	} {
 		err := refusal{&s3client.Refusal{Method: http.MethodPut, Status: 403, Code: "AccessDenied", Message: message}}
-		if patience(err) != forever || !strings.Contains(err.Error(), advice) {
-			t.Errorf("%v is tried for %v", err, patience(err))
+		if retryPeriod(err) != forever || !strings.Contains(err.Error(), advice) {
+			t.Errorf("%v is tried for %v", err, retryPeriod(err))
 		}
 	}
 }

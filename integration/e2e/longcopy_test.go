@@ -39,7 +39,7 @@ func TestLongCopies(t *testing.T) {
 				ServerSideEncryption: "AES256", // so copies write it again
 			})
 			must.Succeed(t, err)
-			copiers := impatientCopiers(t, s)
+			copiers := shortTimeoutCopiers(t, s)
 
 			simulator.Ctl("fail --host 0 --ops write --name pool-* --stuck hang")
 			var copies sync.WaitGroup
@@ -68,9 +68,9 @@ func TestLongCopies(t *testing.T) {
 // silenceLimit is how long the clients with a timeout wait for the next byte.
 const silenceLimit = 20 * time.Second
 
-// impatientCopiers returns real clients that copy box/source to a key. The AWS CLI makes one
+// shortTimeoutCopiers returns real clients that copy box/source to a key. The AWS CLI makes one
 // attempt.
-func impatientCopiers(t *testing.T, s *remote) map[string]func(key string) error {
+func shortTimeoutCopiers(t *testing.T, s *remote) map[string]func(key string) error {
 	limit := strings.TrimSuffix(silenceLimit.String(), "s")
 	run := func(name string, args ...string) error {
 		_, err := s.try(t, name, args...)

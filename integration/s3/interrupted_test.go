@@ -305,7 +305,7 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 				if _, err := f.Pass(context.Background()); err != nil {
 					s.t.Errorf("steps %d and %d: %v", in.n, in.m, err)
 				}
-				clock.Advance(intent.Patience)
+				clock.Advance(intent.TakeoverDelay)
 			}
 		}
 	}
@@ -387,7 +387,7 @@ func TestFinishersRace(t *testing.T) {
 				must.Succeed(t, err)
 				wg.Go(func() {
 					for range 3 {
-						clock.Advance(intent.Patience)
+						clock.Advance(intent.TakeoverDelay)
 						if _, err := f.Pass(context.Background()); err != nil {
 							t.Errorf("step %d: %v", n, err)
 						}
@@ -405,8 +405,8 @@ func TestFinishersRace(t *testing.T) {
 	}
 }
 
-// TestFinisherWaits checks that a finisher waits for intent.Patience after each change of a record,
-// and tries again when a name server was unavailable.
+// TestFinisherWaits checks that a finisher waits for intent.TakeoverDelay after each change of a
+// record, and tries again when a name server was unavailable.
 func TestFinisherWaits(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -427,7 +427,7 @@ func TestFinisherWaits(t *testing.T) {
 		}
 	}
 	pass(1, false)
-	clock.Advance(intent.Patience - 1)
+	clock.Advance(intent.TakeoverDelay - 1)
 	pass(1, false)
 	begun := view.taken()
 	view.before = func(n int) error {
@@ -440,7 +440,7 @@ func TestFinisherWaits(t *testing.T) {
 	pass(1, true)
 	view.before = nil
 	pass(1, false) // the claim has changed the record
-	clock.Advance(intent.Patience)
+	clock.Advance(intent.TakeoverDelay)
 	pass(0, false)
 	s.want(200, "", ask{method: "GET", target: "/patient?list-type=2"})
 	pass(0, false)

@@ -17,8 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// impatient is the user agent that gets its first sign of life soonest.
-const impatient = "User-Agent: aws-sdk-cpp/1.11"
+// shortTimeoutAgent is the user agent that gets its first sign of life soonest.
+const shortTimeoutAgent = "User-Agent: aws-sdk-cpp/1.11"
 
 // stalled is a topology whose writes wait until the test lets them go on.
 type stalled struct {
@@ -164,7 +164,7 @@ const encrypted = "X-Amz-Server-Side-Encryption: AES256"
 
 func longCopy(key string, header ...string) ask {
 	return ask{method: "PUT", target: "/box/" + key,
-		header: append(header, impatient, encrypted, "X-Amz-Copy-Source: /box/source")}
+		header: append(header, shortTimeoutAgent, encrypted, "X-Amz-Copy-Source: /box/source")}
 }
 
 // onLongSites runs the cases at the same time, because each of them mostly waits.
@@ -207,7 +207,7 @@ func TestLongRequests(t *testing.T) {
 		},
 		"CopyObject that shares blocks": func(t *testing.T, s *site) {
 			got := s.beginLong(ask{method: "PUT", target: "/box/copy",
-				header: []string{impatient, "X-Amz-Copy-Source: /box/plain"}}).finish(nil)
+				header: []string{shortTimeoutAgent, "X-Amz-Copy-Source: /box/plain"}}).finish(nil)
 			version := got.header.Get("X-Amz-Version-Id")
 			if s.want(200, "", ask{method: "GET", target: "/box/copy?versionId=" + version}).body != longContent {
 				t.Errorf("the version %q is not the copy", version)
@@ -217,8 +217,8 @@ func TestLongRequests(t *testing.T) {
 			id := s.want(200, "", ask{method: "POST", target: "/box/parts?uploads", header: []string{encrypted}}).
 				between("UploadId")
 			part := s.beginLong(ask{method: "PUT", target: "/box/parts?partNumber=1&uploadId=" + id,
-				header: []string{impatient, "X-Amz-Copy-Source: /box/source"}}).finish(nil)
-			got := s.beginLong(ask{method: "POST", target: "/box/parts?uploadId=" + id, header: []string{impatient},
+				header: []string{shortTimeoutAgent, "X-Amz-Copy-Source: /box/source"}}).finish(nil)
+			got := s.beginLong(ask{method: "POST", target: "/box/parts?uploadId=" + id, header: []string{shortTimeoutAgent},
 				body: "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + part.between("ETag") +
 					"</ETag></Part></CompleteMultipartUpload>"}).finish(nil)
 			s.wantWritten(got, "parts")
@@ -226,7 +226,7 @@ func TestLongRequests(t *testing.T) {
 		"DeleteObjects": func(t *testing.T, s *site) {
 			const body = "<Delete><Object><Key>plain</Key></Object></Delete>"
 			got := s.beginLong(ask{method: "POST", target: "/box?delete", body: body,
-				header: []string{impatient, md5Header(body)}}).finish(nil)
+				header: []string{shortTimeoutAgent, md5Header(body)}}).finish(nil)
 			if got.between("DeleteMarker") != "true" {
 				t.Errorf("got %s, want a delete marker", got.body)
 			}

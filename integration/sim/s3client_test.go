@@ -86,8 +86,8 @@ func (r reply) failed() bool {
 
 func (r reply) String() string { return fmt.Sprintf("%d %.300s", r.status, r.body) }
 
-// patience is how long a client waits for a reply.
-const patience = 20 * unit
+// replyTimeout is how long a client waits for a reply.
+const replyTimeout = 20 * unit
 
 // calmAfter is the time after the last fault from which every request must get a reply without 5xx.
 const calmAfter = 35 * unit
@@ -130,7 +130,7 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 			done <- a
 		}
 	})
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(replyTimeout)
 	defer timer.Stop()
 	if w.holds() {
 		timer.Reset(2 * holdFor)

@@ -138,7 +138,7 @@ func (v *volume) lists(ctx context.Context, p Path) bool {
 // an error, and no user could sign in.
 func (r *run) checkKeys(ctx context.Context) error {
 	for _, v := range r.volumes {
-		if err := v.patiently(ctx, func() error { return v.openUsers(ctx, r.Env) }); err != nil {
+		if err := v.withRetries(ctx, func() error { return v.openUsers(ctx, r.Env) }); err != nil {
 			return fault.Wrap(fault.KindOf(err), err, "check that the backup has the store's cluster-key")
 		}
 	}

@@ -72,7 +72,7 @@ func (v *volume) lookup(ctx context.Context, q cluster.LookupRequest) (it *names
 		return nil, err
 	}
 	it = &nameserver.Item{In: q.Bucket}
-	err = v.patiently(ctx, func() (err error) {
+	err = v.withRetries(ctx, func() (err error) {
 		it.Entry, it.Data, err = keys.ReadEntry(ctx, q)
 		return err
 	})

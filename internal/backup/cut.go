@@ -75,7 +75,7 @@ const (
 // takeCut calls busy with the number of new requests of clients, until the cut is closed.
 func takeCut(ctx context.Context, v *volume, since marks, busy func(requests uint64)) (c *cut, err error) {
 	limit := firstPause
-	err = v.patiently(ctx, func() error {
+	err = v.withRetries(ctx, func() error {
 		c = &cut{id: cluster.CutID(cluster.RandomID())}
 		err := c.take(ctx, v, since, limit)
 		if err != nil {

@@ -212,7 +212,7 @@ func (w *world) connect(v *volume) {
 	v.objects = (faultyServers{w, v.Topology})
 	v.grace = 0
 	if w.awayAt > 0 {
-		v.patience = 100 * time.Millisecond
+		v.retryPeriod = 100 * time.Millisecond
 	}
 }
 

@@ -17,14 +17,14 @@ import (
 // object, one bad disk would stop all backups. If it gave up on a server that restarts, the
 // snapshot would lack objects that are fine.
 //
-//  1. A server that does not answer gets volume.patience. Then the backup fails, and nothing counts
-//     as lost.
+//  1. A server that does not answer gets volume.retryPeriod. Then the backup fails, and nothing
+//     counts as lost.
 //  2. A server that says that an object is missing or corrupt is believed at once.
 //  3. A server that answers for an object but fails to read it gets a second try. Its mount gets
 //     volume.grace, which counts once for the server and not for each object.
-//  4. When the reads of a server have only timed out for volume.patience, its other objects count
-//     as lost without a try.
-//  5. A server that fetches damaged bytes from a backup gets volume.patience for them. Then the
+//  4. When the reads of a server have only timed out for volume.retryPeriod, its other objects
+//     count as lost without a try.
+//  5. A server that fetches damaged bytes from a backup gets volume.retryPeriod for them. Then the
 //     object counts as lost.
 
 // errLost says that an object server runs, and does not give the right bytes of an object.
@@ -41,7 +41,7 @@ func orLost(err error) error {
 
 // sumOf returns the CRC32C that the server has kept since the upload of an object.
 func (v *volume) sumOf(ctx context.Context, l cluster.Link) (sum uint32, err error) {
-	err = v.patiently(ctx, func() error {
+	err = v.withRetries(ctx, func() error {
 		server, err := v.objects.ObjectServer(l.Server)
 		if err != nil {
 			return err
@@ -58,12 +58,12 @@ func (v *volume) sumOf(ctx context.Context, l cluster.Link) (sum uint32, err err
 func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []byte) error {
 	trouble := v.troubleOf(l.Server)
 	failures := 0
-	return orLost(v.patiently(ctx, func() error {
+	return orLost(v.withRetries(ctx, func() error {
 		server, err := v.objects.ObjectServer(l.Server)
 		if err != nil {
 			return err
 		}
-		if trouble.hangs(v.patience) {
+		if trouble.hangs(v.retryPeriod) {
 			return errLost
 		}
 		begun := time.Now()

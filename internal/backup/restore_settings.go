@@ -115,7 +115,7 @@ func splitSettings(all []cluster.Attribute) (first, later []cluster.Attribute) {
 // addSettings sets attributes of a bucket, each with a call of its own.
 func (v *volume) addSettings(ctx context.Context, name string, attrs []cluster.Attribute) error {
 	for _, a := range attrs {
-		err := v.patiently(ctx, func() error {
+		err := v.withRetries(ctx, func() error {
 			server, err := v.NameServerOfBucket(name)
 			if err != nil {
 				return err

@@ -291,10 +291,10 @@ func (r *restorer) restore(ctx context.Context, w *work) (err error) {
 	case nameserver.ItemCurrent, nameserver.ItemNoncurrent:
 		step = r.restoreVersion
 	default:
-		return r.volume.patiently(ctx, func() error { return r.restoreRecord(ctx, w) })
+		return r.volume.withRetries(ctx, func() error { return r.restoreRecord(ctx, w) })
 	}
 	var action Action
-	err = r.volume.patiently(ctx, func() (err error) {
+	err = r.volume.withRetries(ctx, func() (err error) {
 		action, err = step(ctx, w)
 		if fault.KindOf(err) == fault.GuardGone { // a server has restarted
 			return fault.New(fault.Unavailable, "%v", err)

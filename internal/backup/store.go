@@ -23,9 +23,9 @@ type volume struct {
 	started []*daemon.Service
 
 	// Tests change these three.
-	objects  cluster.ObjectServers
-	patience time.Duration // how long it waits for a service, which may be moving to another host
-	grace    time.Duration // how long it waits for a file that an object server cannot read
+	objects     cluster.ObjectServers
+	retryPeriod time.Duration // how long it waits for a service, which may be moving to another host
+	grace       time.Duration // how long it waits for a file that an object server cannot read
 
 	troubles sync.Map // a *trouble for each object server
 }
@@ -53,7 +53,7 @@ func openVolume(ctx context.Context, e *daemon.Env, id cluster.ServiceID, maySta
 	if err != nil {
 		return nil, err
 	}
-	v := &volume{Topology: t, objects: t, patience: 75 * time.Second, grace: 5 * time.Second}
+	v := &volume{Topology: t, objects: t, retryPeriod: 75 * time.Second, grace: 5 * time.Second}
 	if running {
 		return v, nil
 	}
@@ -109,7 +109,7 @@ func (v *volume) hasServer(id cluster.ServiceID) bool {
 }
 
 func (v *volume) getBucket(ctx context.Context, name string) (b cluster.Bucket, err error) {
-	err = v.patiently(ctx, func() error {
+	err = v.withRetries(ctx, func() error {
 		server, err := v.NameServerOfBucket(name)
 		if err == nil {
 			b, err = server.GetBucket(ctx, name)
@@ -126,14 +126,14 @@ func passes(err error) bool {
 		kind == fault.Repairing
 }
 
-// patiently repeats a call to services while they are down or busy.
-func (v *volume) patiently(ctx context.Context, call func() error) error {
+// withRetries repeats a call to services while they are down or busy.
+func (v *volume) withRetries(ctx context.Context, call func() error) error {
 	err := call()
 	if !passes(err) {
 		return err
 	}
 	retry := worker.Backoff{First: 20 * time.Millisecond, Max: time.Second}
-	for begun := time.Now(); passes(err) && time.Since(begun) < v.patience; err = call() {
+	for begun := time.Now(); passes(err) && time.Since(begun) < v.retryPeriod; err = call() {
 		if err := pause.For(ctx, retry.Next()); err != nil {
 			return err
 		}

@@ -95,7 +95,7 @@ func answerOnce(flags chan<- uint8) func(net.Conn) {
 // timeout, also when its context has no deadline.
 func TestFrozenServer(t *testing.T) {
 	t.Parallel()
-	const patience = 30 * time.Millisecond
+	const timeout = 30 * time.Millisecond
 	client := func(talk func(net.Conn), dial time.Duration) *Client {
 		c := NewClient(
 			ClientOptions{
@@ -103,9 +103,9 @@ func TestFrozenServer(t *testing.T) {
 				Service:       testService,
 				Generation:    testGeneration,
 				DialTimeout:   dial,
-				ReplyTimeout:  patience,
-				IOTimeout:     patience,
-				StreamTimeout: patience,
+				ReplyTimeout:  timeout,
+				IOTimeout:     timeout,
+				StreamTimeout: timeout,
 			},
 		)
 		t.Cleanup(func() { _ = c.Close() })
@@ -153,7 +153,7 @@ func TestFrozenServer(t *testing.T) {
 		for name, ctx := range map[string]context.Context{"no deadline": t.Context(), "an hour": hour} {
 			t.Run(tc.name+", "+name, func(t *testing.T) {
 				t.Parallel()
-				dial := patience
+				dial := timeout
 				if tc.executed {
 					dial = time.Minute // it is answered
 				}

@@ -21,9 +21,9 @@ func TestLateStartOnFullDisk(t *testing.T) {
 		p.fs = faultfs.New(p.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate | faultfs.OpMkdir, Name: "*.ended",
 			Err: fault.NoSpace})
 		p.sides[1].start()
-		time.Sleep(5 * patience)
+		time.Sleep(5 * failoverTimeout)
 		home := p.sides[0].start()
-		time.Sleep(10 * patience)
+		time.Sleep(10 * failoverTimeout)
 		if n, err := home.get(t.Context()); n != want || err != nil {
 			t.Errorf("the counter is %d, want %d: %v", n, want, err)
 		}
@@ -50,7 +50,7 @@ func TestReturnOnFullDisk(t *testing.T) {
 						Err: fault.NoSpace})
 					p.sides[down].start()
 					for range 3 {
-						time.Sleep(10 * patience)
+						time.Sleep(10 * failoverTimeout)
 						want++
 						if p.add() != want || p.get() != want {
 							t.Fatalf("the counter is %d, want %d", p.get(), want)

@@ -23,7 +23,7 @@ func (p *process) awaitLease() {
 // requests then, so its messages must not keep the backup from taking over. A gateway on its host
 // may go on sending reads to it.
 func TestBackupReplacesPrimaryWithoutLease(t *testing.T) {
-	const hang = 20 * patience
+	const hang = 20 * failoverTimeout
 	for _, reads := range []int{0, 40} {
 		t.Run(fmt.Sprintf("%d reads", reads), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, p *pair) {
@@ -35,7 +35,7 @@ func TestBackupReplacesPrimaryWithoutLease(t *testing.T) {
 				var readers sync.WaitGroup
 				for i := range reads {
 					readers.Go(func() {
-						time.Sleep(time.Duration(i) * patience / 4)
+						time.Sleep(time.Duration(i) * failoverTimeout / 4)
 						_, _ = hung.get(t.Context()) // only its question to the backup matters
 					})
 				}
@@ -43,8 +43,8 @@ func TestBackupReplacesPrimaryWithoutLease(t *testing.T) {
 				if n := p.callUntilOK(p.sides[1].process.Load(), (*process).add); n != 2 {
 					t.Errorf("the counter is %d, want 2", n)
 				}
-				if waited := time.Since(begin); waited > 2*patience {
-					t.Errorf("the backup has taken a change after %v, want at most %v", waited, 2*patience)
+				if waited := time.Since(begin); waited > 2*failoverTimeout {
+					t.Errorf("the backup has taken a change after %v, want at most %v", waited, 2*failoverTimeout)
 				}
 
 				readers.Wait()
@@ -61,15 +61,15 @@ func TestBackupReplacesPrimaryWithoutLease(t *testing.T) {
 // TestTermOutlastsStall hangs the mounts of both members. The backup gets its mount back first, and
 // must not count the stall as a silence of the primary.
 func TestTermOutlastsStall(t *testing.T) {
-	const stall = 60 * patience
+	const stall = 60 * failoverTimeout
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
 		p.settle()
-		time.Sleep(patience + patience/8) // between two messages
+		time.Sleep(failoverTimeout + failoverTimeout/8) // between two messages
 		home := p.sides[0].process.Load()
 		term := home.currentState().term
 
-		home.hangMount(stall + patience/8)
+		home.hangMount(stall + failoverTimeout/8)
 		p.sides[1].process.Load().hangMount(stall)
 		time.Sleep(2 * stall)
 

@@ -20,7 +20,7 @@ func (s *side) leave() {
 func (p *pair) atOnce(q *process, request func(*process, context.Context) (uint64, error), want uint64) {
 	p.t.Helper()
 	began := time.Now()
-	if n, err := request(q, p.t.Context()); err != nil || n != want || time.Since(began) > patience/20 {
+	if n, err := request(q, p.t.Context()); err != nil || n != want || time.Since(began) > failoverTimeout/20 {
 		p.t.Errorf("got %d, %v after %s; want %d at once", n, err, time.Since(began), want)
 	}
 }
@@ -29,7 +29,7 @@ func (p *pair) atOnce(q *process, request func(*process, context.Context) (uint6
 // comes.
 func TestLeave(t *testing.T) {
 	for _, leaves := range []int{0, 1} {
-		for _, after := range []time.Duration{0, patience / 3, patience} {
+		for _, after := range []time.Duration{0, failoverTimeout / 3, failoverTimeout} {
 			for _, reads := range []bool{true, false} {
 				t.Run(fmt.Sprintf("side %d, after %s, reads %t", leaves, after, reads), func(t *testing.T) {
 					inBubble(t, func(t *testing.T, p *pair) {
@@ -59,10 +59,10 @@ func TestReturnDelaysNobody(t *testing.T) {
 		p.sides[0].leave()
 		want := p.add()
 		home := p.sides[0].start()
-		for end := time.Now().Add(3 * steadyFor * patience); time.Now().Before(end); time.Sleep(patience / 50) {
+		for end := time.Now().Add(3 * steadyFor * failoverTimeout); time.Now().Before(end); time.Sleep(failoverTimeout / 50) {
 			began := time.Now()
 			want++
-			if p.add() != want || time.Since(began) > patience/5 {
+			if p.add() != want || time.Since(began) > failoverTimeout/5 {
 				t.Fatalf("change %d is wrong, or took %s", want, time.Since(began))
 			}
 		}
@@ -86,7 +86,7 @@ func TestLeaveKeepsTerm(t *testing.T) {
 				for _, i := range order {
 					p.sides[i].start()
 				}
-				time.Sleep(patience)
+				time.Sleep(failoverTimeout)
 				p.atOnce(p.sides[0].process.Load(), (*process).add, 2)
 				if _, err := p.sides[1].process.Load().get(t.Context()); err == nil {
 					t.Error("the backup has taken over")

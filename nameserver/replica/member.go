@@ -55,8 +55,9 @@ type Member struct {
 	uncopied      error // why the last copy to the partner has failed; nil = it has not
 }
 
-// DefaultPatience is how long a backup waits for a message from the primary before it takes over.
-const DefaultPatience = 2 * time.Second
+// DefaultFailoverTimeout is how long a backup waits for a message from the primary before it takes
+// over.
+const DefaultFailoverTimeout = 2 * time.Second
 
 // Partner sends a message to the other name server, at most once.
 type Partner func(ctx context.Context, m cluster.ReplicaMessage) (cluster.ReplicaReply, error)
@@ -75,7 +76,7 @@ type Options struct {
 	Self     cluster.ServiceID
 	FS       fsbackend.FS
 	Partner  Partner       // nil: there is no partner, and the home always answers alone
-	Patience time.Duration // other timeouts are multiples or fractions of it; 0 = DefaultPatience
+	Patience time.Duration // other timeouts are multiples or fractions of it; 0 = DefaultFailoverTimeout
 	Logger   *slog.Logger
 
 	// FreshNames says that the mount is known to show the new names of other hosts at once. Then
@@ -87,7 +88,7 @@ type Options struct {
 // Close has returned.
 func Open(o Options) (*Member, error) {
 	if o.Patience == 0 {
-		o.Patience = DefaultPatience
+		o.Patience = DefaultFailoverTimeout
 	}
 	m := &Member{opts: o, terms: termFilesOf(o.FS, o.Home), lastContact: time.Now(), roleSince: time.Now(),
 		unheard: true, log: o.Logger.With("part", "replica", "home", o.Home.String()),

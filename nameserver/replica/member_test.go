@@ -28,7 +28,7 @@ import (
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 = from the clock")
 
-const patience = time.Second
+const failoverTimeout = time.Second
 
 // pair is two name servers on one mount. They keep the records of the first one.
 type pair struct {
@@ -176,7 +176,7 @@ func (s *side) start() *process {
 	}
 	p.store = st
 	o := Options{Home: s.pair.sides[0].id(), Self: s.id(), FS: frozenFS{s.pair.fs, p},
-		Tables: tables, State: []byte("C"), Patience: patience, Logger: log,
+		Tables: tables, State: []byte("C"), Patience: failoverTimeout, Logger: log,
 		View: func(fn func(*store.Snapshot) error) error {
 			return st.View(func(sn *store.Snapshot) error {
 				p.pause()
@@ -309,7 +309,7 @@ func (p *process) get(ctx context.Context) (n uint64, err error) {
 func (p *pair) callAny(f func(*process) (uint64, error)) uint64 {
 	p.t.Helper()
 	var errs []error
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(patience / 10) {
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(failoverTimeout / 10) {
 		errs = errs[:0]
 		for _, s := range p.sides {
 			if q := s.process.Load(); q != nil {
@@ -345,7 +345,7 @@ func (p *pair) settle() {
 				return
 			}
 		}
-		time.Sleep(patience / 10)
+		time.Sleep(failoverTimeout / 10)
 	}
 	p.t.Fatalf("the records are not on both sides: %s, %s", p.sides[0].process.Load(), p.sides[1].process.Load())
 }
@@ -457,7 +457,7 @@ func TestCopyCountsOnceItIsValid(t *testing.T) {
 		})
 		p.sides[1].start()
 		p.settle()
-		time.Sleep(patience)
+		time.Sleep(failoverTimeout)
 		if copies.Load() != 1 || home.Copies() != 2 {
 			t.Errorf("%d copies while the term began and %d after it, want 1 and 2", copies.Load(), home.Copies())
 		}
@@ -479,7 +479,7 @@ func TestStoredRoleProvesNoCopy(t *testing.T) {
 				t.Errorf("a %s without its partner reports %d copies", stored.role, q.Copies())
 			}
 			partner := p.sides[1-first].start()
-			time.Sleep(patience)
+			time.Sleep(failoverTimeout)
 			if q.currentState() != stored || q.Copies() != 2 || partner.Copies() != 2 {
 				t.Errorf("%v and %v report %d and %d copies", q, partner, q.Copies(), partner.Copies())
 			}
@@ -499,7 +499,7 @@ func TestHomeBecomesPrimaryAgain(t *testing.T) {
 		}
 		home := p.sides[0].start()
 		for range 600 {
-			time.Sleep(patience / 10)
+			time.Sleep(failoverTimeout / 10)
 			if home.currentState().role == primary && home.Copies() == 2 {
 				if n := p.callUntilOK(home, (*process).add); n != 3 {
 					t.Fatalf("the counter is %d, want 3", n)
@@ -625,18 +625,18 @@ func TestTermOfFormerProcess(t *testing.T) {
 					if when == "late" {
 						p.sides[0].start()
 						p.sides[1].start()
-						time.Sleep(4 * patience)
+						time.Sleep(4 * failoverTimeout)
 					}
 					if won, err := home.terms.end(before.term, side == 0); err != nil || !won {
 						t.Fatalf("the term was not ended: %v, %v", won, err)
 					}
 					if when == "late" {
-						time.Sleep(lookEvery * patience)
+						time.Sleep(lookEvery * failoverTimeout)
 					} else {
 						p.sides[0].start()
 						p.sides[1].start()
 					}
-					time.Sleep(2 * patience)
+					time.Sleep(2 * failoverTimeout)
 					if n := p.add(); n != 2 {
 						t.Errorf("the counter is %d, want 2", n)
 					}
@@ -660,8 +660,8 @@ func TestSlowLook(t *testing.T) {
 		p.add()
 		p.settle()
 		term := p.sides[0].process.Load().currentState().term
-		p.slowStat.Store(int64(8 * patience))
-		time.Sleep(2 * lookEvery * patience)
+		p.slowStat.Store(int64(8 * failoverTimeout))
+		time.Sleep(2 * lookEvery * failoverTimeout)
 		p.slowStat.Store(0)
 		p.compare()
 		if now := p.sides[0].process.Load().currentState().term; now != term {
@@ -693,9 +693,9 @@ func TestNoHandBackBeforeAgreement(t *testing.T) {
 		}
 		other := p.sides[1].start()
 		other.Member.mu.Lock() // as if it could not end its term for so long
-		other.roleSince = time.Now().Add(-2 * steadyFor * patience)
+		other.roleSince = time.Now().Add(-2 * steadyFor * failoverTimeout)
 		other.Member.mu.Unlock()
-		time.Sleep(steadyFor * patience)
+		time.Sleep(steadyFor * failoverTimeout)
 		p.compare()
 		if n := p.add(); n != 3 {
 			t.Errorf("the counter is %d, want 3", n)
@@ -741,7 +741,7 @@ func (p *pair) callUntilOK(q *process, f func(*process, context.Context) (uint64
 		if err == nil {
 			return n
 		}
-		time.Sleep(patience / 10)
+		time.Sleep(failoverTimeout / 10)
 	}
 	p.t.Fatalf("the process does not answer: %v", err)
 	return 0
@@ -798,12 +798,12 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 	for range 6 {
 		work.Go(func() {
 			for !over.Load() {
-				time.Sleep(time.Duration(random(int(patience))))
+				time.Sleep(time.Duration(random(int(failoverTimeout))))
 				q := p.sides[random(2)].process.Load()
 				if q == nil {
 					continue
 				}
-				ctx, cancel := context.WithTimeout(context.Background(), 10*patience)
+				ctx, cancel := context.WithTimeout(context.Background(), 10*failoverTimeout)
 				mu.Lock()
 				before := highest
 				mu.Unlock()
@@ -837,10 +837,10 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 		})
 	}
 	for range 12 {
-		time.Sleep(time.Duration(random(int(8 * patience))))
+		time.Sleep(time.Duration(random(int(8 * failoverTimeout))))
 		s := p.sides[random(2)]
 		q := s.process.Load()
-		pause := time.Duration(random(int(6 * patience)))
+		pause := time.Duration(random(int(6 * failoverTimeout)))
 		if random(3) == 0 { // the message must do no harm, whatever follows it
 			q.Leave(context.Background())
 		}
@@ -871,7 +871,7 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 		case 4: // destroy a side while the other one has all records
 			p.faulty.Store(false)
 			for p.settle(); p.sides[0].process.Load().currentState().role != primary; p.settle() {
-				time.Sleep(patience) // while records are handed back, only one side can use its copy
+				time.Sleep(failoverTimeout) // while records are handed back, only one side can use its copy
 			}
 			s.destroy()
 			time.Sleep(pause)
@@ -882,10 +882,10 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 			time.Sleep(pause)
 			q.owner.Lose()
 			s.start()
-			time.Sleep(time.Duration(random(int(2 * patience))))
+			time.Sleep(time.Duration(random(int(2 * failoverTimeout))))
 			q.thaw()
 			work.Go(func() {
-				time.Sleep(patience)
+				time.Sleep(failoverTimeout)
 				q.Close()
 				_ = q.store.Close(context.Background())
 			})

@@ -29,7 +29,7 @@ func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.
 			defer mounts[i].Return()
 		}
 		p.settle()
-		time.Sleep(2 * holdEvery * patience)
+		time.Sleep(2 * holdEvery * failoverTimeout)
 		p.add()
 		synctest.Wait()
 		run(t, p, mounts)
@@ -50,7 +50,7 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 				go func() {
 					_, err := survivor.add(t.Context())
 					for errors.Is(err, fault.Elsewhere) {
-						time.Sleep(patience)
+						time.Sleep(failoverTimeout)
 						_, err = survivor.add(t.Context())
 					}
 					changed <- err
@@ -63,7 +63,7 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 					if n != 1 || err != nil || time.Since(begin) > 0 {
 						t.Fatalf("a read returns %d, %v after %v; want 1 at once", n, err, time.Since(begin))
 					}
-					time.Sleep(patience)
+					time.Sleep(failoverTimeout)
 				}
 				if _, err := survivor.add(t.Context()); !errors.Is(err, fault.Elsewhere) {
 					t.Errorf("a further change returns %v, want fault.Elsewhere", err)
@@ -85,7 +85,7 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 	t.Parallel()
 	for lost, name := range []string{"home", "partner"} {
-		for phase := time.Duration(0); phase < holdEvery*patience; phase += patience / 2 {
+		for phase := time.Duration(0); phase < holdEvery*failoverTimeout; phase += failoverTimeout / 2 {
 			t.Run(fmt.Sprint(name, " after ", phase), func(t *testing.T) {
 				onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
 					time.Sleep(phase)
@@ -98,7 +98,7 @@ func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 					must.Succeed(t, err)
 					victim.freeze()
 					mounts[lost].Lose()
-					time.Sleep(3 * patience)
+					time.Sleep(3 * failoverTimeout)
 
 					read := make(chan error, 1)
 					go func() {
@@ -129,7 +129,7 @@ func losePrimaryDuring(p *pair, primaryMount *cephlike.Mount, entries ...cluster
 	if err != nil || !r.OK {
 		p.t.Fatalf("the change: %+v, %v", r, err)
 	}
-	time.Sleep(5 * patience)
+	time.Sleep(5 * failoverTimeout)
 	return backup
 }
 
@@ -202,7 +202,7 @@ func TestFrozenMemberFindsTheEndOfItsTerm(t *testing.T) {
 					q.mu.Unlock()
 				}
 				sleeper.freeze()
-				time.Sleep(3 * patience)
+				time.Sleep(3 * failoverTimeout)
 				if n, err := other.add(t.Context()); n != 2 || err != nil {
 					t.Fatalf("a change returns %d, %v", n, err)
 				}

@@ -15,13 +15,13 @@ import (
 	"ostor/objserver/objrpc"
 )
 
-// impatient is an object server that says when a read has failed.
-type impatient struct {
+// failureReporter is an object server that says when a read has failed.
+type failureReporter struct {
 	cluster.ObjectServer
 	gaveUp func()
 }
 
-func (s impatient) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
+func (s failureReporter) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
 	err := s.ObjectServer.ReadObject(ctx, id, offset, length, w)
 	if err != nil {
 		s.gaveUp()
@@ -43,7 +43,7 @@ func TestReaderOutlastsTheServer(t *testing.T) {
 	w := &pausingWriter{stopped: make(chan struct{}, 1), release: make(chan struct{})}
 	s := rpc.NewServer(rpc.ServerOptions{StreamTimeout: time.Second})
 	defer func() { _ = s.Close(context.Background()) }()
-	handler := objrpc.Handler(impatient{srv, sync.OnceFunc(func() { close(w.release) })})
+	handler := objrpc.Handler(failureReporter{srv, sync.OnceFunc(func() { close(w.release) })})
 	if err := s.Register(rpc.Service{ID: uint64(id), Generation: 1, Handler: handler}); err != nil {
 		t.Fatal(err)
 	}

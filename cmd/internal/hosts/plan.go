@@ -63,12 +63,13 @@ func (p *Plan) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
-// patience is the longest wait of a step. A takeover on CephFS or MooseFS can take three minutes.
-const patience = 5 * time.Minute
+// stepTimeout is the longest wait of a step. A takeover on CephFS or MooseFS can take three
+// minutes.
+const stepTimeout = 5 * time.Minute
 
-// await calls check until it returns nil or fault.Precondition, or patience is over.
+// await calls check until it returns nil or fault.Precondition, or stepTimeout is over.
 func await(ctx context.Context, check func() error) error {
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(stepTimeout); ; {
 		err := check()
 		if err == nil || fault.KindOf(err) == fault.Precondition || time.Now().After(end) {
 			return err

@@ -25,7 +25,7 @@ var s3Transport = &http.Transport{MaxIdleConnsPerHost: parallelTests * writers, 
 func client() *s3api.Client { return clientOf(server.AccessKey, server.SecretKey) }
 
 func clientOf(access, secret string) *s3api.Client {
-	return &s3api.Client{Endpoint: server.Endpoint, Send: sendPatiently,
+	return &s3api.Client{Endpoint: server.Endpoint, Send: sendWithRetries,
 		Keys: s3client.Keys{AccessKey: access, SecretKey: secret}}
 }
 
@@ -33,7 +33,7 @@ func clientOf(access, secret string) *s3api.Client {
 // in them cannot hide itself.
 func try(t *testing.T, q s3client.Request) (http.Header, string, error) {
 	c := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: strings.TrimPrefix(server.Endpoint, "http://")},
-		Send: sendPatiently, Keys: s3client.Static(client().Keys)}
+		Send: sendWithRetries, Keys: s3client.Static(client().Keys)}
 	reply, err := c.Do(t.Context(), q)
 	if err != nil {
 		return nil, "", err
@@ -54,8 +54,9 @@ func send(t *testing.T, method, path, query, body string, headers ...string) (ht
 	return h, text
 }
 
-// sendPatiently repeats a request that the gateway of a busy machine has refused, as S3 clients do.
-func sendPatiently(r *http.Request) (*http.Response, error) {
+// sendWithRetries repeats a request that the gateway of a busy machine has refused, as S3 clients
+// do.
+func sendWithRetries(r *http.Request) (*http.Response, error) {
 	var body []byte
 	if r.Body != nil {
 		body = must.Get(io.ReadAll(r.Body))

@@ -16,8 +16,8 @@ const (
 	// 10,000 parts is not larger.
 	Bytes = 4 << 20
 
-	// patience is how long a request waits. It ends before the deadline for the request's body.
-	patience = 10 * time.Second
+	// waitTimeout is how long a request waits. It ends before the deadline for the request's body.
+	waitTimeout = 10 * time.Second
 )
 
 // Turns says whose document may be read. The zero value is ready for use. The requests that wait
@@ -43,7 +43,7 @@ func (t *Turns) Take(ctx context.Context, tenant uint64) (end func(), err error)
 			<-l.turn
 			t.leave(tenant, l)
 		}, nil
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		err = fair.ErrBusy
 	case <-ctx.Done():
 		err = ctx.Err()

@@ -27,11 +27,11 @@ func TestTurns(t *testing.T) {
 
 		endFirst := take(t.Context(), alice, 0, nil)
 		take(t.Context(), bob, 0, nil)()
-		take(t.Context(), alice, patience, fair.ErrBusy)
+		take(t.Context(), alice, waitTimeout, fair.ErrBusy)
 
-		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		brief, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		take(impatient, alice, time.Second, context.DeadlineExceeded)
+		take(brief, alice, time.Second, context.DeadlineExceeded)
 
 		time.AfterFunc(time.Second, endFirst)
 		take(t.Context(), alice, time.Second, nil)()

@@ -10,8 +10,8 @@ import (
 // Mount is the service for which a request waits when the gateway itself writes to the mount.
 const Mount = 0
 
-// mountPatience is how long such a write takes before its request counts as held.
-const mountPatience = time.Second
+// slowWrite is how long such a write takes before its request counts as held.
+const slowWrite = time.Second
 
 // ForMount returns the context for a wait for the mount. It ends after d. For a request that can be
 // held it lasts longer, as a call to a service does.
@@ -22,7 +22,7 @@ func ForMount(ctx context.Context, d time.Duration) (context.Context, context.Ca
 	}
 	since := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
-	timer := time.AfterFunc(min(d, mountPatience), func() { // ends with ctx
+	timer := time.AfterFunc(min(d, slowWrite), func() { // ends with ctx
 		defer cancel()
 		r.awaitMount(ctx, since)
 		select {

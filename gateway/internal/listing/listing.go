@@ -10,7 +10,7 @@
 //  2. An item equal to the last returned one is dropped. Every server that has keys below a common
 //     prefix returns this prefix.
 //  3. A name server stops after many delete markers, so that no call takes long. No item behind
-//     that stop is chosen before the server has gone on. [Patience] decides whether it goes on, or
+//     that stop is chosen before the server has gone on. [Budget] decides whether it goes on, or
 //     the merged page ends at the stop.
 //
 // The package keeps no state between calls, and has no locks. A call reads the first page of each

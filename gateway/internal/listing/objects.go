@@ -9,14 +9,14 @@ import (
 )
 
 // Objects returns the first r.Limit names of a bucket. r.Limit must be at least 1. The page has
-// fewer names if the patience ends among delete markers.
-func Objects(ctx context.Context, t cluster.Topology, r cluster.ListRequest, patience Patience) (Page, error) {
+// fewer names if the budget ends among delete markers.
+func Objects(ctx context.Context, t cluster.Topology, r cluster.ListRequest, budget Budget) (Page, error) {
 	return eachShares(ctx, t, r.Bucket, func(shares []cluster.Share) (Page, error) {
-		return listFrom(ctx, shares, r, patience)
+		return listFrom(ctx, shares, r, budget)
 	})
 }
 
-func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest, patience Patience) (Page, error) {
+func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest, budget Budget) (Page, error) {
 	m := objectMerge{request: r, streams: make([]stream, len(shares)), size: pageSize{limit: r.Limit}}
 	m.out.Entries = make([]*cluster.Entry, 0, min(r.Limit, MaxItems))
 	for i := range shares {
@@ -34,7 +34,7 @@ func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest
 	} else if err := fillAll(ctx, m.streams, r, m.size.wanted(len(shares))); err != nil {
 		return Page{}, err
 	}
-	if err := m.run(ctx, patience); err != nil {
+	if err := m.run(ctx, budget); err != nil {
 		return Page{}, err
 	}
 	return m.out, nil
@@ -65,8 +65,8 @@ func (m *objectMerge) takeAll(s *stream) {
 	m.out.Last = s.page.Next
 }
 
-// run adds items until the page is full, the streams end, or the patience ends.
-func (m *objectMerge) run(ctx context.Context, patience Patience) error {
+// run adds items until the page is full, the streams end, or the budget ends.
+func (m *objectMerge) run(ctx context.Context, budget Budget) error {
 	for {
 		next, err := m.foremost(ctx)
 		switch {
@@ -82,7 +82,7 @@ func (m *objectMerge) run(ctx context.Context, patience Patience) error {
 
 		// The foremost stream has stopped among delete markers.
 		marker := m.markerAt(next.page.Next)
-		goOn, err := patience.GoesOn(m.out.Empty())
+		goOn, err := budget.GoesOn(m.out.Empty())
 		if err != nil {
 			return err
 		}

@@ -17,9 +17,9 @@ const (
 	maxFileBytes = 64 << 30
 	// lookEvery is after how many bytes a file looks at the free space again.
 	lookEvery = 32 << 20
-	// patience is how long a body waits for its file in any case. After that it gives up a file
+	// minWait is how long a body waits for its file in any case. After that it gives up a file
 	// that takes more time than all else, because the disk is slower than the network.
-	patience = 2 * time.Second
+	minWait = 2 * time.Second
 	// reuseFor is how long after its creation a file serves further bodies. To overwrite its pages
 	// costs a third of what new ones do. But Linux writes pages to the disk after 30 s.
 	reuseFor = 20 * time.Second
@@ -129,7 +129,7 @@ func (s *Spool) fileLimit() (int64, error) {
 
 // append writes p. After an error the file can only be closed.
 func (f *file) append(p []byte) (err error) {
-	if f.waited > max(patience, time.Since(f.created)/2) {
+	if f.waited > max(minWait, time.Since(f.created)/2) {
 		return errors.New("the disk of the local directory is slower than the upload")
 	}
 	if f.size > 0 && f.size%lookEvery == 0 {

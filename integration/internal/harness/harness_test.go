@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-const patience = time.Minute
+const timeout = time.Minute
 
 func shell(script string) *exec.Cmd { return exec.Command("sh", "-c", script) }
 
 func TestReady(t *testing.T) {
 	t.Parallel()
 	p := Start(t, shell(`echo starting; printf 'ready 1'; echo 23; exec sleep 600`), syscall.SIGTERM)
-	if got := p.Ready(t, `ready (\d+)`, patience)[1]; got != "123" {
+	if got := p.Ready(t, `ready (\d+)`, timeout)[1]; got != "123" {
 		t.Errorf("got %q, want the whole line", got)
 	}
 	if _, err := p.WaitLine("never", time.Millisecond); err == nil || !strings.Contains(err.Error(), "starting") {
@@ -34,7 +34,7 @@ func TestEarlyEnd(t *testing.T) {
 	if code := ExitCode(p.Wait()); code != 3 || p.Running() {
 		t.Errorf("exit code %d, running %t", code, p.Running())
 	}
-	p.Ready(t, "last", patience)
+	p.Ready(t, "last", timeout)
 	if _, err := p.WaitLine("ready", time.Hour); err == nil || !strings.Contains(err.Error(), "the reason") {
 		t.Errorf("the error lacks the log: %v", err)
 	}
@@ -55,7 +55,7 @@ func TestLateOutput(t *testing.T) {
 func TestStuckProcess(t *testing.T) {
 	t.Parallel()
 	p := Start(t, shell(`trap '' TERM; echo ready; exec sleep 600`), syscall.SIGTERM)
-	p.Ready(t, AnyLine, patience)
+	p.Ready(t, AnyLine, timeout)
 	if err := p.Stop(syscall.SIGTERM, time.Millisecond); !errors.Is(err, ErrStuck) || p.Running() {
 		t.Errorf("got %v, running %t", err, p.Running())
 	}
@@ -67,8 +67,8 @@ func TestProcessGroup(t *testing.T) {
 	cmd := shell(`sh -c 'echo ready; exec sleep 600' & wait`)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p := Start(t, cmd, syscall.SIGKILL)
-	p.Ready(t, AnyLine, patience)
-	if err := p.Stop(syscall.SIGTERM, patience); errors.Is(err, ErrStuck) {
+	p.Ready(t, AnyLine, timeout)
+	if err := p.Stop(syscall.SIGTERM, timeout); errors.Is(err, ErrStuck) {
 		t.Error(err)
 	}
 }
@@ -84,17 +84,17 @@ func TestOutput(t *testing.T) {
 func TestRetry(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		patience time.Duration
-		results  []error
+		timeout time.Duration
+		results []error
 	}{
-		"success":       {patience, []error{io.EOF, io.EOF, nil}},
-		"a final error": {patience, []error{io.EOF, Final(io.ErrClosedPipe)}},
+		"success":       {timeout, []error{io.EOF, io.EOF, nil}},
+		"a final error": {timeout, []error{io.EOF, Final(io.ErrClosedPipe)}},
 		"no patience":   {-1, []error{io.EOF}},
 		"a slow try":    {time.Nanosecond, []error{io.EOF, nil}},
 		"in vain":       {time.Nanosecond, []error{io.EOF, io.ErrClosedPipe}},
 	} {
 		calls := 0
-		err := Within(tc.patience).Every(time.Millisecond).Retry(t.Context(), func() error {
+		err := Within(tc.timeout).Every(time.Millisecond).Retry(t.Context(), func() error {
 			calls++
 			return tc.results[calls-1]
 		})

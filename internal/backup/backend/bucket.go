@@ -31,11 +31,11 @@ type bucket struct {
 }
 
 const (
-	// A request may take patience, and a second for each slowestRate bytes.
-	patience    = 30 * time.Second
+	// A request may take baseTimeout, and a second for each slowestRate bytes.
+	baseTimeout = 30 * time.Second
 	slowestRate = 16 << 10
 
-	// A request is sent attempts times. If the server asks for patience, it is repeated until the
+	// A request is sent attempts times. If the server asks to slow down, it is repeated until the
 	// pauses have reached throttledWait, which is how long a backup waits for its own services.
 	attempts      = 6
 	throttledWait = 75 * time.Second
@@ -50,7 +50,7 @@ func openBucket(ctx context.Context, name, prefix, profileName string) (Backend,
 	}
 	client, err := p.Client(ctx, func(t *http.Transport) {
 		t.MaxIdleConnsPerHost = 64
-		t.ResponseHeaderTimeout = 2 * patience
+		t.ResponseHeaderTimeout = 2 * baseTimeout
 	})
 	if err != nil {
 		return nil, err
@@ -248,7 +248,7 @@ func (b *bucket) try(ctx context.Context, q *s3client.Request, size int, read fu
 
 // tryOnce never returns an error of a context, because such errors mean that the caller has ended.
 func (b *bucket) tryOnce(ctx context.Context, q *s3client.Request, size int, read func(*http.Response) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience+time.Duration(size/slowestRate)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, baseTimeout+time.Duration(size/slowestRate)*time.Second)
 	defer cancel()
 	reply, err := b.client.Do(ctx, *q)
 	if err == nil {

@@ -71,7 +71,7 @@ func TestCallersKeepTheirContexts(t *testing.T) {
 		}
 		cancelReader, reader := begin()
 		cancelHasty, hasty := begin()
-		_, patient := begin()
+		_, waiter := begin()
 
 		cancelHasty()
 		if err := <-hasty; !errors.Is(err, context.Canceled) || reads != 1 {
@@ -83,7 +83,7 @@ func TestCallersKeepTheirContexts(t *testing.T) {
 			t.Errorf("the reader got %v", err)
 		}
 		answer <- nil
-		if err := <-patient; err != nil || reads != 2 {
+		if err := <-waiter; err != nil || reads != 2 {
 			t.Errorf("the last caller got %v after %d reads", err, reads)
 		}
 	})

@@ -14,9 +14,9 @@ const (
 	// asideTimes is how many times as much of the second allowance a tenant may have as is left for
 	// all others. So one can take seven eighths.
 	asideTimes = 7
-	// surgePatience replaces patience while requests that were set aside are ending. They go ahead
-	// of the queue, and their number says nothing about those who wait in it.
-	surgePatience = 10 * patience
+	// surgeTimeout replaces queueTimeout while requests that were set aside are ending. They go
+	// ahead of the queue, and their number says nothing about those who wait in it.
+	surgeTimeout = 10 * queueTimeout
 )
 
 // asides counts the places of a queue that are set aside.
@@ -163,7 +163,7 @@ func (q *Queue) fitsBoth(bytes int64) bool {
 func (q *Queue) overdue(w *waiter, now time.Time) bool {
 	q.notePause(now)
 	waited := min(now.Sub(w.since), now.Sub(q.resumed))
-	return waited > surgePatience || waited > patience && now.Sub(q.aside.surge) > patience
+	return waited > surgeTimeout || waited > queueTimeout && now.Sub(q.aside.surge) > queueTimeout
 }
 
 func (all *asides) add(a *aside, tenant Sender) {

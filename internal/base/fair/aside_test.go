@@ -96,9 +96,9 @@ func TestWakeTogether(t *testing.T) {
 	})
 }
 
-// TestPatienceDuringSurge: a request keeps its place in the queue while those that have woken use
+// TestTimeoutDuringSurge: a request keeps its place in the queue while those that have woken use
 // the processors.
-func TestPatienceDuringSurge(t *testing.T) {
+func TestTimeoutDuringSurge(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := New(1, 1<<20)
@@ -110,13 +110,13 @@ func TestPatienceDuringSurge(t *testing.T) {
 		}
 		go func() {
 			for _, p := range woken {
-				time.Sleep(patience / 3)
+				time.Sleep(queueTimeout / 3)
 				p.Leave()
 			}
 			runs.Leave()
 		}()
 		begun := time.Now()
-		if err := waits.Enter(t.Context(), q, s, Reads); err != nil || time.Since(begun) < 2*patience {
+		if err := waits.Enter(t.Context(), q, s, Reads); err != nil || time.Since(begun) < 2*queueTimeout {
 			t.Errorf("after %v: %v", time.Since(begun), err)
 		}
 		waits.Leave()

@@ -37,10 +37,10 @@ import (
 var ErrBusy = errors.New("fair: too many requests")
 
 const (
-	// patience bounds the queue of a part. When its first request has waited so long, it is refused
-	// within a second. New ones are refused at once, because they would wait even longer. Gateways
-	// believe that a name server has stopped when it says nothing for 5 s.
-	patience = 3 * time.Second
+	// queueTimeout bounds the queue of a part. When its first request has waited so long, it is
+	// refused within a second. New ones are refused at once, because they would wait even longer.
+	// Gateways believe that a name server has stopped when it says nothing for 5 s.
+	queueTimeout = 3 * time.Second
 	// polite is how long a transfer waits for its turn after a pause. Others may need what it
 	// holds, so it goes on after that.
 	polite = 20 * time.Millisecond

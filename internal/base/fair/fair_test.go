@@ -155,8 +155,8 @@ func TestNewAddresses(t *testing.T) {
 	})
 }
 
-// TestPatienceAfterPause: a pause of the process refuses nobody. The wait begins anew after it.
-func TestPatienceAfterPause(t *testing.T) {
+// TestTimeoutAfterPause: a pause of the process refuses nobody. The wait begins anew after it.
+func TestTimeoutAfterPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := New(1, 1<<20)
@@ -168,7 +168,7 @@ func TestPatienceAfterPause(t *testing.T) {
 		go func() { refused <- new(Place).Enter(t.Context(), q, s, Reads) }()
 		synctest.Wait()
 		q.timer.Reset(time.Minute) // no tick comes during a pause
-		time.Sleep(time.Minute + patience)
+		time.Sleep(time.Minute + queueTimeout)
 		synctest.Wait()
 		if len(refused) > 0 {
 			t.Fatalf("after the pause: %v", <-refused)
@@ -179,8 +179,9 @@ func TestPatienceAfterPause(t *testing.T) {
 	})
 }
 
-// TestPatience: a request is refused when it has waited for long, and until then, those behind it.
-func TestPatience(t *testing.T) {
+// TestQueueTimeout: a request is refused when it has waited for long, and until then, those behind
+// it.
+func TestQueueTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(1)
@@ -205,11 +206,11 @@ func TestPatience(t *testing.T) {
 			}
 			first <- took
 		}()
-		time.Sleep(patience + time.Millisecond)
+		time.Sleep(queueTimeout + time.Millisecond)
 		if took, err := wait(Sender{User: 1}); !errors.Is(err, ErrBusy) || took != 0 {
 			t.Errorf("behind a request that has waited for long: %v after %v", err, took)
 		}
-		if took := <-first; took < patience || took > patience+time.Second {
+		if took := <-first; took < queueTimeout || took > queueTimeout+time.Second {
 			t.Errorf("refused after %v", took)
 		}
 	})
@@ -325,7 +326,7 @@ func TestYield(t *testing.T) {
 				})
 			}
 			busy.Store(true)
-			for end := time.Now().Add(2 * patience); time.Now().Before(end); time.Sleep(step / 3) {
+			for end := time.Now().Add(2 * queueTimeout); time.Now().Before(end); time.Sleep(step / 3) {
 				var p Place
 				must.Succeed(t, p.Enter(ctx, q, Sender{User: 2}, Reads))
 				if p.Waited() > step {
@@ -393,8 +394,8 @@ func TestRandom(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, i))
 			all.Go(func() {
 				for range 100 {
-					patient := time.Duration(rng.IntN(40)) * time.Millisecond
-					ctx, cancel := context.WithTimeout(context.Background(), patient)
+					waiting := time.Duration(rng.IntN(40)) * time.Millisecond
+					ctx, cancel := context.WithTimeout(context.Background(), waiting)
 					var p Place
 					for range 1 + rng.IntN(3) {
 						sender := Sender{User: rng.Uint64N(4), Bucket: rng.Uint64N(3)}

@@ -3,7 +3,7 @@
 // The gateway puts a [Request] into the context of a request, and decides how many may wait.
 // Package discovery finds it there when a call gets no answer, and decides for how long. Calls with
 // other contexts fail after a few seconds. A background job that must not repeat a change uses
-// [Patient] or [Settling].
+// [LongWait] or [Settling].
 package hold
 
 import (

@@ -14,9 +14,9 @@ type job struct {
 // briefly is about as long as a call without a Request waits.
 const briefly = 3 * time.Second
 
-// Patient returns the Request of a job whose calls wait for [MaxLimit], or until ctx ends. It is
+// LongWait returns the Request of a job whose calls wait for [MaxLimit], or until ctx ends. It is
 // for calls whose failure would lose or repeat work that is done.
-func Patient(ctx context.Context) Request { return job{MaxLimit, ctx.Done()} }
+func LongWait(ctx context.Context) Request { return job{MaxLimit, ctx.Done()} }
 
 // Settling returns the Request of a job that tries a change again if it has failed. Its calls wait
 // only briefly for a service that is away. But a change that was sent waits for its outcome: see

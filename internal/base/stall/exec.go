@@ -47,10 +47,10 @@ func BeforeExec() {
 	mu.Lock()
 	files := slices.Collect(maps.Keys(open))
 	mu.Unlock()
-	patience := ticks
+	ticksLeft := ticks
 	for _, o := range files {
 		for ended := o.evicted.Load(); !ended; {
-			if patience == 0 {
+			if ticksLeft == 0 {
 				o.evict()
 				break
 			}
@@ -58,7 +58,7 @@ func BeforeExec() {
 			case <-o.done:
 				ended = true
 			case <-time.After(tick):
-				patience--
+				ticksLeft--
 			}
 		}
 	}

@@ -181,13 +181,13 @@ func (t *tally) load(in time.Duration) Load {
 	return l
 }
 
-// endPatience is how long a watcher that leaves waits for the gateways.
-const endPatience = time.Second
+// endTimeout is how long a watcher that leaves waits for the gateways.
+const endTimeout = time.Second
 
 // EndWatch frees the places of a watch, also after ctx has ended. A gateway that does not hear of
 // it frees its place after [WatchFor].
 func EndWatch(ctx context.Context, name string, ask func(context.Context, *Query) (Answer, error)) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
 	defer cancel()
 	_, _ = ask(ctx, &Query{Watch: name, End: true}) // an older version refuses the field
 }

@@ -16,7 +16,7 @@ const (
 	movePoll = 250 * time.Millisecond
 	// How long a name server may be away before a change gives up. Another host needs 31 s to take
 	// a service over.
-	namePatience = 90 * time.Second
+	nameServerTimeout = 90 * time.Second
 )
 
 // MoveSlots moves slots to another name server, and returns when the descriptor of the volume shows
@@ -49,7 +49,7 @@ func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m dis
 		if receiver.Error != "" {
 			waiting += ": " + receiver.Error
 		}
-		switch late := time.Since(ended) > namePatience; {
+		switch late := time.Since(ended) > nameServerTimeout; {
 		case late && receiver.Error != "" && !v.IsLeaving(m.To):
 			return st, fault.New(fault.Unavailable, "name server %s has not published its new slots, and goes on "+
 				"trying: %s", m.To, receiver.Error)
@@ -143,7 +143,7 @@ func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progres
 		case fault.Busy: // another move runs, or a name server still removes what has moved away
 			began = time.Now()
 		case fault.Unavailable, fault.Invalid, fault.Precondition: // the plan may be out of date
-			if time.Since(began) > namePatience {
+			if time.Since(began) > nameServerTimeout {
 				return r, refused
 			}
 		default:

@@ -9,7 +9,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// batchTime keeps a reply well within the patience of callers.
+// batchTime keeps a reply well within the timeout of callers.
 const batchTime = time.Second
 
 var readObjects = newCall(82, "READ_OBJECTS", idempotent,

@@ -16,9 +16,9 @@ var stopping = make(chan struct{})
 // it: a caught signal interrupts no read, and a pipe or a terminal can block for ever.
 var StopWaiting = sync.OnceFunc(func() { close(stopping) })
 
-// patience is how long a read may take after StopWaiting. A server that stops cleanly still reads
-// its key files for the last requests.
-const patience = time.Second
+// gracePeriod is how long a read may take after StopWaiting. A server that stops cleanly still
+// reads its key files for the last requests.
+const gracePeriod = time.Second
 
 // Await returns the result of a function that reads or parses the named input. After StopWaiting it
 // gives up with ErrStopped. The goroutine of read then ends with the process.
@@ -38,7 +38,7 @@ func Await[T any](name string, read func() (T, error)) (none T, _ error) {
 	select {
 	case err := <-done:
 		return value, err
-	case <-time.After(patience):
+	case <-time.After(gracePeriod):
 		return none, fmt.Errorf("read %s: %w", name, ErrStopped)
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // timeIsUp ends each page at the first stop of a name server.
-var timeIsUp = Patience{Spent: func() time.Duration { return searchTime }}
+var timeIsUp = Budget{Spent: func() time.Duration { return searchTime }}
 
 // markersPerCall is how many delete markers an aged name server passes before it stops.
 const markersPerCall = 10
@@ -91,8 +91,8 @@ func namesOn(page Page) []string {
 	return names
 }
 
-// TestPatience lets each call of a name server take 300 ms.
-func TestPatience(t *testing.T) {
+// TestBudget lets each call of a name server take 300 ms.
+func TestBudget(t *testing.T) {
 	t.Parallel()
 	busy := errors.New("no turn")
 	for _, tc := range []struct {
@@ -117,7 +117,7 @@ func TestPatience(t *testing.T) {
 	} {
 		server := &aged{keys: tc.keys}
 		yields := 0
-		page, err := listFrom(t.Context(), sharesOf(server), cluster.ListRequest{Limit: MaxItems}, Patience{
+		page, err := listFrom(t.Context(), sharesOf(server), cluster.ListRequest{Limit: MaxItems}, Budget{
 			Spent: func() time.Duration { return time.Duration(server.calls) * 300 * time.Millisecond },
 			Yield: func() error {
 				yields++
@@ -154,7 +154,7 @@ func TestOnlyNeededMarkersArePassed(t *testing.T) {
 }
 
 // TestRandomMarkers follows the pages of buckets that consist mostly of delete markers. Each name
-// must appear once with any patience. With enough patience, only the last page may be short.
+// must appear once with any budget. With a large budget, only the last page may be short.
 func TestRandomMarkers(t *testing.T) {
 	t.Parallel()
 	random := testseed.Rand(t)
@@ -179,17 +179,17 @@ func TestRandomMarkers(t *testing.T) {
 		}
 		want = slices.Compact(want)
 
-		patient := random.IntN(2) == 0
-		patience := Endless
-		if !patient {
-			patience.Spent = func() time.Duration { return time.Duration(random.IntN(3)) * searchTime / 2 }
+		isAmple := random.IntN(2) == 0
+		budget := Endless
+		if !isAmple {
+			budget.Spent = func() time.Duration { return time.Duration(random.IntN(3)) * searchTime / 2 }
 		}
 		var got []string
 		for more := true; more; {
-			page, err := listFrom(t.Context(), sharesOf(servers...), r, patience)
+			page, err := listFrom(t.Context(), sharesOf(servers...), r, budget)
 			must.Succeed(t, err)
 			names := namesOn(page)
-			if patient && page.More && len(names) < r.Limit {
+			if isAmple && page.More && len(names) < r.Limit {
 				t.Fatalf("%d servers, request %+v: the page has only %q", len(servers), r, names)
 			}
 			got = append(got, names...)

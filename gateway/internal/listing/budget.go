@@ -12,31 +12,31 @@ const (
 	fillTime = time.Second
 )
 
-// Patience decides how long a listing passes what it does not show, such as delete markers.
-type Patience struct {
+// Budget decides how long a listing passes what it does not show, such as delete markers.
+type Budget struct {
 	// Spent returns how long the listing has taken.
 	Spent func() time.Duration
 	// Yield lets other requests run before the listing goes on. After an error, it must not go on.
 	Yield func() error
 }
 
-// Endless is the patience of a background job, which passes any number of delete markers.
-var Endless = Patience{
+// Endless is the budget of a background job, which passes any number of delete markers.
+var Endless = Budget{
 	Spent: func() time.Duration { return 0 },
 	Yield: func() error { return nil },
 }
 
 // GoesOn reports whether a listing whose page is not full asks a name server again. A listing that
 // gets no turn fails rather than end with an empty page, because clients repeat a failed request.
-func (p Patience) GoesOn(pageIsEmpty bool) (bool, error) {
+func (b Budget) GoesOn(pageIsEmpty bool) (bool, error) {
 	limit := fillTime
 	if pageIsEmpty {
 		limit = searchTime
 	}
-	if p.Spent() >= limit {
+	if b.Spent() >= limit {
 		return false, nil
 	}
-	err := p.Yield()
+	err := b.Yield()
 	if err != nil && pageIsEmpty {
 		return false, err
 	}
