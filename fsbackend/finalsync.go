@@ -23,7 +23,7 @@ type finalFS struct {
 }
 
 type finalDir struct {
-	turn   chan struct{} // a lock: holds a token while SyncDir runs; guards failed
+	lock   chan struct{} // a lock: holds a token while SyncDir runs; guards failed
 	failed error         // why each further SyncDir fails; nil = it does not
 }
 
@@ -34,12 +34,12 @@ func (f *finalFS) SyncDir(dir string) error {
 	f.mu.Lock()
 	d := f.dirs[dir]
 	if d == nil {
-		d = &finalDir{turn: make(chan struct{}, 1)}
+		d = &finalDir{lock: make(chan struct{}, 1)}
 		f.dirs[dir] = d
 	}
 	f.mu.Unlock()
-	d.turn <- struct{}{}
-	defer func() { <-d.turn }()
+	d.lock <- struct{}{}
+	defer func() { <-d.lock }()
 	if d.failed != nil {
 		return d.failed
 	}

@@ -102,15 +102,15 @@ type online struct {
 	buckets   bucketCache
 }
 
-// turn is a task, and what its present turn has found.
-type turn struct {
+// taskStep is a task, and what its present turn has found.
+type taskStep struct {
 	task
 	done           bool
 	findings       []finding
 	links, orphans int64
 }
 
-func (t *turn) found(id cluster.ServiceID, format string, args ...any) {
+func (t *taskStep) found(id cluster.ServiceID, format string, args ...any) {
 	t.findings = append(t.findings, finding{id, fmt.Sprintf(format, args...)})
 }
 
@@ -213,18 +213,18 @@ func (r *online) round(ctx context.Context) error {
 		return err
 	}
 	st := r.state
-	turns := make([]*turn, min(len(st.Tasks), tasksAtOnce))
-	err := together.Each(len(turns), len(turns), func(i int) (err error) {
-		turns[i], err = r.takeTurn(ctx, st.Tasks[i])
+	steps := make([]*taskStep, min(len(st.Tasks), tasksAtOnce))
+	err := together.Each(len(steps), len(steps), func(i int) (err error) {
+		steps[i], err = r.runStep(ctx, st.Tasks[i])
 		return err
 	})
 	var left []task
 	for i, old := range st.Tasks {
-		if i >= len(turns) || turns[i] == nil {
+		if i >= len(steps) || steps[i] == nil {
 			left = append(left, old)
 			continue
 		}
-		t := turns[i]
+		t := steps[i]
 		st.Done = st.Done + t.Read - old.Read
 		st.Links += t.links
 		st.Orphans += t.orphans
@@ -322,8 +322,8 @@ func (r *online) begin(ctx context.Context, next step) error {
 	return nil
 }
 
-func (r *online) takeTurn(ctx context.Context, of task) (t *turn, err error) {
-	t = &turn{task: of}
+func (r *online) runStep(ctx context.Context, of task) (t *taskStep, err error) {
+	t = &taskStep{task: of}
 	switch _, present := r.status[t.Service]; {
 	case !present: // it was removed from the volume
 		t.done = true
@@ -345,7 +345,7 @@ func (r *online) takeTurn(ctx context.Context, of task) (t *turn, err error) {
 	return t, nil
 }
 
-func (r *online) checkFiles(ctx context.Context, t *turn) error {
+func (r *online) checkFiles(ctx context.Context, t *taskStep) error {
 	if err := r.checkPart(ctx, t, cluster.CheckFiles); err != nil || !t.done {
 		return err
 	}
@@ -357,7 +357,7 @@ func (r *online) checkFiles(ctx context.Context, t *turn) error {
 	return r.checkUnchanged() // it may just have been removed
 }
 
-func (r *online) checkPart(ctx context.Context, t *turn, part cluster.CheckedPart) error {
+func (r *online) checkPart(ctx context.Context, t *taskStep, part cluster.CheckedPart) error {
 	reply, err := r.checker(t.Service).CheckPart(ctx, cluster.CheckPartRequest{Check: r.state.ID, Part: part})
 	if err != nil {
 		return err

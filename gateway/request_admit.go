@@ -30,10 +30,10 @@ import (
 // admission decides when a request runs.
 type admission struct {
 	queue    *fair.Queue
-	held     *held.Room   // requests that wait for a service
-	inFlight atomic.Int64 // requests that have had a turn in queue
-	forms    conn.Forms   // forms whose sender is not known yet
-	bulky    bulky.Turns  // of very large documents
+	held     *held.Room    // requests that wait for a service
+	inFlight atomic.Int64  // requests that have had a turn in queue
+	forms    conn.Forms    // forms whose sender is not known yet
+	bulky    bulky.Limiter // of very large documents
 }
 
 // enter waits for the turn of the request. All that is known is which address it comes from. So a
@@ -42,7 +42,7 @@ type admission struct {
 func (c *call) enter() error {
 	client := c.client()
 	c.held.From(client, int64(headerBytes*len(c.r.Header)+len(c.r.RequestURI)))
-	if err := c.takeTurn(fair.Sender{Client: client}, fair.Reads); err != nil {
+	if err := c.enterQueue(fair.Sender{Client: client}, fair.Reads); err != nil {
 		return err
 	}
 	c.g.admission.inFlight.Add(1)
@@ -60,13 +60,13 @@ func (c *call) enterAsUser() error {
 	s := c.sender()
 	c.held.For(s.Number())
 	c.req = *c.r.WithContext(fair.WithUser(c.r.Context(), s.Number())) // for the name servers
-	if err := c.takeTurn(s, kind); err != nil {
+	if err := c.enterQueue(s, kind); err != nil {
 		return err
 	}
 	return c.reserveRecord()
 }
 
-func (c *call) takeTurn(s fair.Sender, k fair.Kind) error {
+func (c *call) enterQueue(s fair.Sender, k fair.Kind) error {
 	return c.slowWhenBusy(c.place.Enter(c.r.Context(), c.g.admission.queue, s, k))
 }
 
@@ -104,18 +104,18 @@ func (c *call) reserveMemory(bytes int64) error {
 // request of the same tenant has one.
 func (c *call) admitDocument(size int64) error {
 	if size > bulky.Bytes && c.endBulky == nil {
-		if err := c.awaitBulkyTurn(); err != nil {
+		if err := c.acquireBulky(); err != nil {
 			return c.slowWhenBusy(err)
 		}
 	}
 	return c.reserveMemory(parsed * size)
 }
 
-func (c *call) awaitBulkyTurn() (err error) {
+func (c *call) acquireBulky() (err error) {
 	c.place.Pause()
 	defer c.place.Resume()
 	sender := c.sender()
-	c.endBulky, err = c.g.admission.bulky.Take(c.r.Context(), sender.Number())
+	c.endBulky, err = c.g.admission.bulky.Acquire(c.r.Context(), sender.Number())
 	c.body.Excuse()
 	return err
 }

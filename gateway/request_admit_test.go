@@ -124,9 +124,9 @@ func TestMemoryIsBounded(t *testing.T) {
 		body: fmt.Sprintf("%0400000d", 1)})
 }
 
-// TestBulkyDocumentsTakeTurns stalls a very large DeleteObjects. The next such request of its
+// TestBulkyDocumentsAreLimited stalls a very large DeleteObjects. The next such request of its
 // tenant must wait, whereas other requests must not.
-func TestBulkyDocumentsTakeTurns(t *testing.T) {
+func TestBulkyDocumentsAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g, l, server := slowSite(t, 1)

@@ -10,7 +10,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/base/setsum"
-	"ostor/internal/base/turns"
+	"ostor/internal/base/timeslice"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/nameserver/internal/table"
@@ -199,7 +199,7 @@ func violated(invariant int, format string, args ...any) error {
 // scan calls fn for every entry whose key begins with prefix, in order. It is for small tables.
 func (c *checker) scan(prefix []byte, fn func(k, v []byte) error) error {
 	return scan(c.snap, prefix, func(k, v []byte) error {
-		if err := turns.Wait(c.ctx, 1); err != nil {
+		if err := timeslice.Wait(c.ctx, 1); err != nil {
 			return err
 		}
 		return fn(k, v)
@@ -224,7 +224,7 @@ func (c *checker) eachRange(tag byte, fn func(it *store.Iter, next func() bool) 
 	each := func(ctx context.Context, it *store.Iter) error {
 		canceled := cancelCheck{ctx: ctx}
 		next := func() bool {
-			for canceled.err() == nil && it.Next() && turns.Wait(ctx, 1) == nil {
+			for canceled.err() == nil && it.Next() && timeslice.Wait(ctx, 1) == nil {
 				if !c.isAway(it.Key(), it.Value()) {
 					return true
 				}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"ostor/fsbackend/store"
-	"ostor/internal/base/turns"
+	"ostor/internal/base/timeslice"
 	"ostor/internal/fault"
 )
 
@@ -14,7 +14,7 @@ import (
 func findNewer(ctx context.Context, snap *store.Snapshot) error {
 	it := snap.Iter([]byte{0}, []byte{0xff})
 	defer it.Close()
-	for turns.Wait(ctx, 1) == nil && it.Next() {
+	for timeslice.Wait(ctx, 1) == nil && it.Next() {
 		if err := Verify(it.Key(), it.Value()); fault.IsNewer(err) {
 			return fmt.Errorf("nameserver: key %q: %w", it.Key(), err)
 		}

@@ -28,7 +28,7 @@ func (s *Server) WatchFiles() *store.FileWatch { return s.store.WatchFiles() }
 
 // CheckPart implements [cluster.Checker].
 func (s *Server) CheckPart(ctx context.Context, r cluster.CheckPartRequest) (cluster.CheckPartReply, error) {
-	entries, problems, err := s.checks.Give(ctx, r, cluster.CheckTurn, func(ctx context.Context) ([]error, error) {
+	entries, problems, err := s.checks.Give(ctx, r, cluster.CheckTimeSlice, func(ctx context.Context) ([]error, error) {
 		return s.checkPart(ctx, r.Part)
 	})
 	return cluster.NewCheckPartReply(entries, problems), err
@@ -91,7 +91,7 @@ func (s *Server) addCutLinks(ctx context.Context, snap *store.Snapshot, tag byte
 		if !it.Next() {
 			return false
 		}
-		if len(p.Links) >= cutLinksPerPage || p.Rows%64 == 63 && time.Since(begun) >= cluster.CheckTurn {
+		if len(p.Links) >= cutLinksPerPage || p.Rows%64 == 63 && time.Since(begun) >= cluster.CheckTimeSlice {
 			p.Next = bytes.Clone(it.Key())
 			return false
 		}

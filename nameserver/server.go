@@ -13,7 +13,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/store"
-	"ostor/internal/base/turns"
+	"ostor/internal/base/timeslice"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -60,7 +60,7 @@ type Server struct {
 
 	counters counters
 
-	checks turns.Table[cluster.CheckPartRequest, []error]
+	checks timeslice.Table[cluster.CheckPartRequest, []error]
 }
 
 var _ cluster.NameServer = (*Server)(nil)

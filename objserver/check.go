@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/fsbackend/store"
-	"ostor/internal/base/turns"
+	"ostor/internal/base/timeslice"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
@@ -232,7 +232,7 @@ func (c *checker) interrupted(ctx context.Context) error {
 		return fault.New(fault.Unavailable,
 			"objserver: check: clients have deleted %d blocks meanwhile, which must be reused now: try again later", n)
 	}
-	if err := turns.Wait(ctx, 1); err != nil {
+	if err := timeslice.Wait(ctx, 1); err != nil {
 		return err
 	}
 	return c.s.interrupted(ctx)

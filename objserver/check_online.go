@@ -39,7 +39,7 @@ func (s *Server) WatchFiles() *store.FileWatch { return s.store.WatchFiles() }
 
 // CheckPart implements [cluster.Checker].
 func (s *Server) CheckPart(ctx context.Context, r cluster.CheckPartRequest) (cluster.CheckPartReply, error) {
-	entries, problems, err := s.checks.Give(ctx, r, cluster.CheckTurn, func(ctx context.Context) ([]error, error) {
+	entries, problems, err := s.checks.Give(ctx, r, cluster.CheckTimeSlice, func(ctx context.Context) ([]error, error) {
 		return s.checkPart(ctx, r.Part)
 	})
 	return cluster.NewCheckPartReply(entries, problems), err
@@ -137,7 +137,7 @@ func (s *Server) CheckBlocks(ctx context.Context, r cluster.CheckBlocksRequest) 
 			step = c.checkLargeObject
 		}
 		err := step(ctx)
-		if err != nil || c.reply.Done || len(c.reply.Damaged) > 0 || time.Since(begun) >= cluster.CheckTurn {
+		if err != nil || c.reply.Done || len(c.reply.Damaged) > 0 || time.Since(begun) >= cluster.CheckTimeSlice {
 			return c.reply, err
 		}
 	}

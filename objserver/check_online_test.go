@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ostor/fsbackend/store"
-	"ostor/internal/base/turns"
+	"ostor/internal/base/timeslice"
 	"ostor/internal/cluster"
 	"ostor/internal/testkit/fake"
 	"ostor/internal/testkit/must"
@@ -19,10 +19,10 @@ func TestCheckOutlivesFiles(t *testing.T) {
 	t.Parallel()
 	s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 	var ids []cluster.ObjectID
-	for i := range 1100 { // more than turns.Wait lets pass
+	for i := range 1100 { // more than timeslice.Wait lets pass
 		ids = append(ids, create(t, s, content(i, 100)))
 	}
-	var work turns.Table[int, []error]
+	var work timeslice.Table[int, []error]
 	records := func(ctx context.Context) ([]error, error) { return s.checkRecords(ctx, regionsPerPass) }
 	for read := int64(0); read == 0; {
 		read, _, _ = work.Give(t.Context(), 0, 0, records)

@@ -29,9 +29,9 @@ const (
 	lowSpaceBytes = 128 << 20
 	quietLook     = 5
 
-	minRest   = 10 * time.Millisecond  // between two rounds when there is more to do
-	restRatio = 5                      // of a rest to the round before it, while clients work
-	punchTurn = 100 * time.Millisecond // after which a round begins no further hole
+	minRest        = 10 * time.Millisecond  // between two rounds when there is more to do
+	restRatio      = 5                      // of a rest to the round before it, while clients work
+	punchTimeSlice = 100 * time.Millisecond // after which a round begins no further hole
 
 	payloadBatch = 4 * moveObjects // pending payloads of earlier generations moved per round
 )
@@ -177,7 +177,7 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	return moreHoles || cut == roundFiles || moved, err
 }
 
-var errTurnOver = errors.New("objserver: the turn for holes is over")
+var errTimeSliceOver = errors.New("objserver: the turn for holes is over")
 
 // punchSpare punches the holes of one round. Their time is limited, because a disk may serve no
 // other request while it discards blocks.
@@ -190,12 +190,12 @@ func (s *Server) punchSpare(ctx context.Context) (more bool, _ error) {
 	holes, err := s.pools.PunchSpare(ctx, limit, func() error {
 		if first.IsZero() {
 			first = time.Now()
-		} else if time.Since(first) >= punchTurn {
-			return errTurnOver
+		} else if time.Since(first) >= punchTimeSlice {
+			return errTimeSliceOver
 		}
 		return s.opts.Owner.Check()
 	})
-	if errors.Is(err, errTurnOver) {
+	if errors.Is(err, errTimeSliceOver) {
 		return true, ctx.Err()
 	}
 	return holes == limit, err

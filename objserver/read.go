@@ -325,7 +325,7 @@ type piece struct {
 	crcs       []byte
 	skip, take int // the requested bytes are the take bytes behind the first skip bytes
 	cache      pools.Cache
-	turn       *spanRead // nil = it is in no span
+	inSpan     *spanRead // nil = it is in no span
 }
 
 // rangeReader writes one range of an object to a client.

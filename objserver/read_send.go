@@ -151,9 +151,9 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	f.skip = p.skip
 	f.take = p.take
 	p.cache = cache
-	p.turn = r.joinSpan(at - int64(p.skip))
-	if p.turn != nil {
-		f.span = p.turn.span
+	p.inSpan = r.joinSpan(at - int64(p.skip))
+	if p.inSpan != nil {
+		f.span = p.inSpan.span
 	}
 	if elsewhere {
 		f.running = make(chan readResult, 1)
@@ -201,10 +201,10 @@ func (r *rangeReader) frameKey(offset int64) frameKey {
 // readPiece reads a piece into the start of b, and verifies it.
 func (s source) readPiece(p piece, b []byte) readResult {
 	read := p.cache.ReadFunc()
-	if p.turn != nil {
-		read = p.turn.readAt
-		p.turn.wait()
-		defer close(p.turn.done)
+	if p.inSpan != nil {
+		read = p.inSpan.readAt
+		p.inSpan.wait()
+		defer close(p.inSpan.done)
 	} else if p.cache == pools.Cached && s.mount.cephFUSE != nil {
 		read = readBackwards
 	}

@@ -62,10 +62,10 @@ func (r *rangeReader) joinSpan(at int64) *spanRead {
 			return nil
 		}
 	}
-	turn := &spanRead{r.span, r.span.end - at, r.span.last, make(chan struct{})}
-	r.span.last = turn.done
+	inSpan := &spanRead{r.span, r.span.end - at, r.span.last, make(chan struct{})}
+	r.span.last = inSpan.done
 	r.span.users++
-	return turn
+	return inSpan
 }
 
 func (r *rangeReader) newSpan(at int64) *span {

@@ -14,7 +14,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/store"
-	"ostor/internal/base/turns"
+	"ostor/internal/base/timeslice"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -149,7 +149,7 @@ type Server struct {
 	objects, liveBytes atomic.Int64  // sums over the region records
 	n                  counters
 
-	checks turns.Table[cluster.CheckPartRequest, []error]
+	checks timeslice.Table[cluster.CheckPartRequest, []error]
 }
 
 // Open recovers the object server in opts.Dir, and starts to serve. opts.Owner has claimed the

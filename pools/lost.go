@@ -6,7 +6,7 @@ import (
 	"io/fs"
 
 	"ostor/fsbackend"
-	"ostor/internal/base/turns"
+	"ostor/internal/base/timeslice"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
@@ -84,7 +84,7 @@ func (p *Pools) FindMissing() error {
 // CheckSystemBlocks reads the system blocks again, and notes those that are damaged.
 func (p *Pools) CheckSystemBlocks(ctx context.Context) error {
 	for _, f := range *p.files.Load() {
-		if err := turns.Wait(ctx, 16); err != nil { // a read counts for as much as a small page
+		if err := timeslice.Wait(ctx, 16); err != nil { // a read counts for as much as a small page
 			return err
 		}
 		if f.damage() != nil || f.busyBlocks() == 0 {

@@ -33,7 +33,7 @@ import (
 
 // Limits of the calls between agents. Times are in units of N.
 const (
-	callsInTurn     = 3  // hosts that are called every N
+	callsPerRound   = 3  // hosts that are called every N
 	suspectSelf     = 2  // failing hosts from which this one calls all others
 	unreachableFrom = 3  // failed calls in a row after which a host counts as unreachable
 	cutOffAfter     = 3  // a host must be without network for so long before it is cut off
@@ -86,7 +86,7 @@ func (n *network) toCall(hosts []cluster.HostID) []cluster.HostID {
 		return hosts
 	}
 	at, _ := slices.BinarySearch(hosts, n.last+1)
-	for i := range min(callsInTurn, len(hosts)) {
+	for i := range min(callsPerRound, len(hosts)) {
 		n.last = hosts[(at+i)%len(hosts)]
 		if !slices.Contains(again, n.last) {
 			again = append(again, n.last)

@@ -481,8 +481,8 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 		}
 		return p.hosts[h].beat.Condition(s.id) == discovery.Failed
 	}
-	turn := int((now - p.free[s.id].open) / p.commonUnits(nextAfter))
-	if h := p.boundTo(s.id); h != 0 && turn == 0 && !gaveUp(h) {
+	rank := int((now - p.free[s.id].open) / p.commonUnits(nextAfter))
+	if h := p.boundTo(s.id); h != 0 && rank == 0 && !gaveUp(h) {
 		return h
 	}
 	all := p.usable()
@@ -498,9 +498,9 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 			candidates = others
 		}
 	}
-	if len(candidates) == 0 || turn > 0 { // the chosen host did not take it: any host may
+	if len(candidates) == 0 || rank > 0 { // the chosen host did not take it: any host may
 		slices.SortFunc(all, byRank(s.id))
-		return all[turn%len(all)]
+		return all[rank%len(all)]
 	}
 	// The number of all services decides only for a new service, and for one that was handed over
 	// to balance the hosts. All agents must agree when a host stops or is lost, also agents of the

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/internal/base/invariant"
-	"ostor/internal/base/turns"
+	"ostor/internal/base/timeslice"
 	"ostor/internal/fault"
 )
 
@@ -211,7 +211,7 @@ func (c *checker) walk(ctx context.Context, group *errgroup.Group, r ref, level 
 		}
 		return nil
 	}
-	if err := turns.Wait(ctx, len(items)); err != nil {
+	if err := timeslice.Wait(ctx, len(items)); err != nil {
 		return err
 	}
 	return c.leaf(p, items)

@@ -38,10 +38,10 @@ func TestCrashAtEverySync(t *testing.T) {
 		served := uint64(0)
 		releasing := false
 		points := 0
-		turn := make(chan struct{}, 1) // directories are synced at the same time
+		round := make(chan struct{}, 1) // directories are synced at the same time
 		at := func(string, string) {
-			turn <- struct{}{}
-			defer func() { <-turn }()
+			round <- struct{}{}
+			defer func() { <-round }()
 			points++
 			for seed := range uint64(6) {
 				keep := memfs.Some(seed)

@@ -125,7 +125,7 @@ func TestPowerCutDuringSeal(t *testing.T) {
 			cut = false
 			at.BeforeSync(func(_, _ string) { durable.Store(true) })
 			o := smallOptions(at, &fake.Owner{Gen: 2})
-			o.FS = openHook{at, inTurn(func() {
+			o.FS = openHook{at, serialized(func() {
 				if durable.Load() {
 					return
 				}
@@ -182,7 +182,7 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 			})
 			done = true
 			o := openOptions(at, &fake.Owner{Gen: 2})
-			o.FS = openHook{at, inTurn(func() {
+			o.FS = openHook{at, serialized(func() {
 				if !second.Load() {
 					return
 				}
@@ -243,8 +243,8 @@ func TestNewSegmentDuringSeal(t *testing.T) {
 	s.abandon()
 }
 
-// inTurn returns f for files that are opened at the same time.
-func inTurn(f func()) func() {
+// serialized returns f for files that are opened at the same time.
+func serialized(f func()) func() {
 	var mu sync.Mutex
 	return func() {
 		mu.Lock()

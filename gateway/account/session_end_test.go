@@ -80,8 +80,8 @@ func TestEndedKeysStayEnded(t *testing.T) {
 	t.Parallel()
 	const own, role, web = 1, 2, 4 // the IAM user's key, their key of the role, a web identity's of it
 	for name, c := range map[string]struct {
-		ends int
-		turn func(w *team, off bool) error
+		ends   int
+		toggle func(w *team, off bool) error
 	}{
 		"member": {own | role, func(w *team, off bool) error {
 			return w.admin.SetDisabled(w.Context(), w.iamUser, off)
@@ -144,7 +144,7 @@ func TestEndedKeysStayEnded(t *testing.T) {
 				old := issue()
 				for _, off := range []bool{true, false} {
 					time.Sleep(time.Millisecond)
-					must.Succeed(t, c.turn(w, off))
+					must.Succeed(t, c.toggle(w, off))
 					for kind, key := range old {
 						if got := w.works(key); got != (c.ends&kind == 0) {
 							t.Errorf("off: %v; key %d works: %v", off, kind, got)

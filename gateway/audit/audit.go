@@ -73,10 +73,10 @@ type Log struct {
 	log  *slog.Logger
 	now  func() time.Time
 
-	turn  chan struct{} // capacity 1: held while a line is written
-	begun atomic.Int64  // when that began, in nanoseconds since 1970; 0 = nobody writes
-	tail  tail          // used while turn is held
-	doubt *pendingWrite // likewise; nil = no write may still happen
+	writeLock chan struct{} // capacity 1: held while a line is written
+	begun     atomic.Int64  // when that began, in nanoseconds since 1970; 0 = nobody writes
+	tail      tail          // used while turn is held
+	doubt     *pendingWrite // likewise; nil = no write may still happen
 
 	mu      sync.Mutex           // guards the rest; never held during I/O
 	refused map[string]time.Time // when a user's last refused request got a line
@@ -85,7 +85,7 @@ type Log struct {
 
 // New returns the log of a host. send gets each line after it was stored; nil = nobody.
 func New(fsys fsbackend.FS, host cluster.HostID, send func(line []byte), log *slog.Logger) *Log {
-	return &Log{fs: fsys, host: host, send: send, log: log, now: time.Now, turn: make(chan struct{}, 1),
+	return &Log{fs: fsys, host: host, send: send, log: log, now: time.Now, writeLock: make(chan struct{}, 1),
 		refused: map[string]time.Time{}}
 }
 
@@ -250,7 +250,7 @@ func (l *Log) write(ctx context.Context, entries ...Entry) error {
 	ctx, cancel := held.ForMount(ctx, wait)
 	defer cancel()
 	select {
-	case l.turn <- struct{}{}:
+	case l.writeLock <- struct{}{}:
 	case <-ctx.Done():
 		return errHangs
 	}
@@ -262,7 +262,7 @@ func (l *Log) write(ctx context.Context, entries ...Entry) error {
 			l.send(lines[i])
 		}
 		l.begun.Store(0)
-		<-l.turn
+		<-l.writeLock
 		done <- err
 	}()
 	select {
@@ -413,8 +413,8 @@ func (l *Log) openTail(name string) (last []byte, err error) {
 // Close closes the file. It waits for a line that is being written, but not for a mount that hangs.
 func (l *Log) Close() error {
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.writeLock <- struct{}{}:
+		defer func() { <-l.writeLock }()
 		return l.tail.close()
 	case <-time.After(writeTimeout):
 		return errHangs

@@ -17,8 +17,8 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/internal/census"
+	"ostor/gateway/internal/leader"
 	"ostor/gateway/traffic"
-	"ostor/gateway/turn"
 	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
@@ -60,7 +60,7 @@ const censusFrom = 10
 type Recorder struct {
 	o        Options
 	read     Reader
-	turn     *turn.Turn[state] // of the job
+	election *leader.Election[state] // of the job
 	jobs     worker.Group
 	recorded atomic.Int64 // buckets
 
@@ -86,7 +86,7 @@ func New(o Options) *Recorder {
 		}
 	}
 	return &Recorder{o: o, read: Reader{o.Topology},
-		turn: &turn.Turn[state]{Topology: o.Topology, Record: stateName, Clock: o.Clock}}
+		election: &leader.Election[state]{Topology: o.Topology, Record: stateName, Clock: o.Clock}}
 }
 
 // Start begins to record.
@@ -185,7 +185,7 @@ func (t hourly) addAll(o hourly) {
 
 // Record records the last hour that has ended, unless that was done, or another gateway does it.
 func (r *Recorder) Record(ctx context.Context) error {
-	s, unchanged, found, err := r.turn.Read(ctx)
+	s, unchanged, found, err := r.election.Read(ctx)
 	if err != nil {
 		return err
 	}
@@ -198,11 +198,11 @@ func (r *Recorder) Record(ctx context.Context) error {
 	s.Hour = hour
 	s.Done = false
 	s.Gateway = r.o.Name
-	err = r.turn.Write(ctx, &s)
+	err = r.election.Write(ctx, &s)
 	if err == nil {
 		err = r.pass(ctx, &s, full)
 	}
-	return turn.Taken(err)
+	return leader.IgnoreLost(err)
 }
 
 func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
@@ -250,7 +250,7 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 	}
 	s.Done = true
 	s.Counted = s.Hour
-	return r.turn.Write(ctx, s)
+	return r.election.Write(ctx, s)
 }
 
 // readTraffic returns the traffic of each bucket in some hours. It adds that traffic to the owners
@@ -542,4 +542,6 @@ func (r *Recorder) each(ctx context.Context, dir string, f func(name string, s *
 }
 
 // alive changes the state from time to time, so that no other gateway begins to work.
-func (r *Recorder) alive(ctx context.Context, s *state) error { return r.turn.Keep(ctx, s, interval/2) }
+func (r *Recorder) alive(ctx context.Context, s *state) error {
+	return r.election.Keep(ctx, s, interval/2)
+}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"ostor/gateway/internal/census"
-	"ostor/gateway/turn"
+	"ostor/gateway/internal/leader"
 	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -79,7 +79,7 @@ func (r Reader) Storage(ctx context.Context) (Series, error) {
 
 // LastHour returns the last hour that was recorded, counted from 1970 UTC.
 func (r Reader) LastHour(ctx context.Context) (int64, error) {
-	s, _, err := turn.Read[state](ctx, r.Topology, stateName)
+	s, _, err := leader.Read[state](ctx, r.Topology, stateName)
 	return s.Counted, err
 }
 

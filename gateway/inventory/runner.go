@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ostor/gateway/turn"
+	"ostor/gateway/internal/leader"
 	"ostor/internal/base/hold"
 	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
@@ -49,11 +49,11 @@ type Options struct {
 
 // Runner makes the inventories. [Runner.Start] starts its job, and Close waits for it.
 type Runner struct {
-	o      Options
-	turn   *turn.Turn[state]
-	jobs   worker.Group
-	listed atomic.Int64         // objects
-	missed atomic.Pointer[miss] // the last one; nil = none
+	o        Options
+	election *leader.Election[state]
+	jobs     worker.Group
+	listed   atomic.Int64         // objects
+	missed   atomic.Pointer[miss] // the last one; nil = none
 }
 
 // miss is an inventory that could not be written. The next attempt is on another day.
@@ -64,7 +64,7 @@ type miss struct {
 
 // New returns a Runner.
 func New(o Options) *Runner {
-	return &Runner{o: o, turn: &turn.Turn[state]{Topology: o.Topology, Record: recordName, Clock: o.Clock}}
+	return &Runner{o: o, election: &leader.Election[state]{Topology: o.Topology, Record: recordName, Clock: o.Clock}}
 }
 
 // Start begins to look for inventories that are due.
@@ -102,7 +102,7 @@ func (r *Runner) interval() time.Duration { return max(r.o.Day()/288, time.Secon
 func (r *Runner) pass(ctx context.Context) error {
 	ctx = hold.With(ctx, hold.LongWait(ctx))
 	length := r.o.Day()
-	s, unchanged, _, err := r.turn.Read(ctx)
+	s, unchanged, _, err := r.election.Read(ctx)
 	if err != nil {
 		return err
 	}
@@ -116,8 +116,8 @@ func (r *Runner) pass(ctx context.Context) error {
 		s = state{Day: today}
 	}
 	s.Runner = r.o.Name
-	if err := r.turn.Write(ctx, &s); err != nil {
-		return turn.Taken(err)
+	if err := r.election.Write(ctx, &s); err != nil {
+		return leader.IgnoreLost(err)
 	}
 	next, err := r.buckets(s.After)
 	if err != nil {
@@ -130,10 +130,10 @@ func (r *Runner) pass(ctx context.Context) error {
 		}
 		if b == nil {
 			s.Done = true
-			return turn.Taken(r.turn.Write(ctx, &s))
+			return leader.IgnoreLost(r.election.Write(ctx, &s))
 		}
 		if err := r.bucket(ctx, b, &s, startOf(today, length)); err != nil {
-			return turn.Taken(err)
+			return leader.IgnoreLost(err)
 		}
 	}
 }
@@ -190,7 +190,7 @@ func (r *Runner) bucket(ctx context.Context, b *cluster.Bucket, s *state, day ti
 		}
 	}
 	s.After = b.Name
-	return r.turn.Write(ctx, s)
+	return r.election.Write(ctx, s)
 }
 
 // inventory writes one inventory. It works half of the time, so that clients hardly notice.
@@ -215,7 +215,7 @@ func (r *Runner) inventory(ctx context.Context, b *cluster.Bucket, c *Configurat
 		}
 		r.listed.Add(int64(len(page)))
 		last = page[len(page)-1]
-		if err := r.turn.Keep(ctx, s, r.interval()/2); err != nil {
+		if err := r.election.Keep(ctx, s, r.interval()/2); err != nil {
 			return fmt.Errorf("%w: %w", errPass, err)
 		}
 		if err := pause.For(ctx, time.Since(begin)); err != nil {

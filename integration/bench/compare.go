@@ -47,8 +47,8 @@ func measureSides(c config, sides [2]side, columns string) error {
 		var costs, totals, waits, rates [2][]float64 // totals include the CPU time of the client
 		var ratios, totalRatios []float64
 		for r.round = range c.rounds {
-			for turn := range 2 {
-				i := (turn + r.round) % 2 // the first place may be the better one, so both get it
+			for trial := range 2 {
+				i := (trial + r.round) % 2 // the first place may be the better one, so both get it
 				res, err := measure(sides[i].config, clients[i], r)
 				if err != nil {
 					return fmt.Errorf("%s of %s: %w", r.name(), sides[i].name, err)

@@ -45,7 +45,7 @@ var peerRows = []row{
 }
 
 const (
-	turnSpace  = 512 << 20 // bytes that one turn uploads at most
+	trialSpace = 512 << 20 // bytes that one trial uploads at most
 	peersSpace = 16 << 30  // bytes that all servers get before empty ones replace them
 	restTime   = 20 * time.Second
 )
@@ -66,9 +66,9 @@ func runPeers(c config) error {
 	}
 	certs := newCertDir(c.t)
 	rows := peerRows
-	perTurn := turnSpace
+	perTrial := trialSpace
 	if c.fs != "" {
-		rows, perTurn = clusterRows, turnSpace/2 // it keeps two copies
+		rows, perTrial = clusterRows, trialSpace/2 // it keeps two copies
 	}
 	if c.paced {
 		rows = pacedRows
@@ -106,9 +106,9 @@ func runPeers(c config) error {
 		batch := c.rounds
 		if r.op == "PUT" {
 			if !c.paced {
-				r.uploads = int64(perTurn / r.size)
+				r.uploads = int64(perTrial / r.size)
 			}
-			batch = max(1, peersSpace/turnSpace/len(servers)-1) // one turn warms up
+			batch = max(1, peersSpace/trialSpace/len(servers)-1) // one trial warms up
 		}
 		for from := 0; from < c.rounds; from += batch {
 			if err := measurePeers(c, servers, r, from, min(from+batch, c.rounds)); err != nil {
@@ -135,9 +135,9 @@ func measurePeers(c config, servers []*contestant, r row, from, to int) error {
 	}
 	for round := from; round < to; round++ {
 		r.round = round + 1 // the warm-up has used the names of round 0
-		for turn := range servers {
-			s := servers[(turn+round)%len(servers)]
-			if err := s.measureTurn(r); err != nil {
+		for trial := range servers {
+			s := servers[(trial+round)%len(servers)]
+			if err := s.measureTrial(r); err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
 		}
@@ -350,7 +350,7 @@ func (s *contestant) resetPeak() error {
 	return nil
 }
 
-func (s *contestant) measureTurn(r row) error {
+func (s *contestant) measureTrial(r row) error {
 	syscall.Sync() // or this server would wait for the dirty pages of the previous one
 	var res *result
 	fs, hosts, err := s.during(func() (err error) {

@@ -135,7 +135,7 @@ func (l *fsLoad) add(more fsLoad) {
 	l.bytes += more.bytes
 }
 
-// loadOfOSD asks an admin socket itself, because the command ceph takes longer than a turn.
+// loadOfOSD asks an admin socket itself, because the command ceph takes longer than a trial.
 func loadOfOSD(socket string) (fsLoad, error) {
 	conn, err := net.Dial("unix", socket)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // scan of a data lake. Each pass reads every object once, in a random order. Before the first pass,
 // no cache has any of them.
 
-const passTurns = 8 // in which the servers read a pass
+const passTrials = 8 // in which the servers read a pass
 
 var passNames = [...]string{"", ", first read", ", second read", ", third read"}
 
@@ -38,11 +38,11 @@ func measurePasses(c config, servers []*contestant, r row, done func(row)) error
 	for pass, keys := range keysOfPasses(r) {
 		r.pass = pass + 1
 		sums := make([]result, len(servers))
-		for r.round = range passTurns {
-			part := keys[r.round*len(keys)/passTurns : (r.round+1)*len(keys)/passTurns]
-			for turn := range servers {
-				i := (turn + r.round) % len(servers)
-				fs, hosts, err := servers[i].during(func() error { return servers[i].readTurn(r, part, &sums[i]) })
+		for r.round = range passTrials {
+			part := keys[r.round*len(keys)/passTrials : (r.round+1)*len(keys)/passTrials]
+			for trial := range servers {
+				i := (trial + r.round) % len(servers)
+				fs, hosts, err := servers[i].during(func() error { return servers[i].readTrial(r, part, &sums[i]) })
 				if err != nil {
 					return fmt.Errorf("%s: %w", servers[i].name, err)
 				}
@@ -91,8 +91,8 @@ func keysOfPasses(r row) (passes [][]int) {
 	return passes
 }
 
-// readTurn reads the objects of one turn, and adds the cost to sum.
-func (s *contestant) readTurn(r row, keys []int, sum *result) error {
+// readTrial reads the objects of one trial, and adds the cost to sum.
+func (s *contestant) readTrial(r row, keys []int, sum *result) error {
 	latency := make([]time.Duration, len(keys))
 	server, client, err := s.cpuTimes()
 	if err != nil {

@@ -47,7 +47,7 @@ var transfers = []transfer{
 
 func (t transfer) name() string { return t.op + "-" + bytesName(t.size) + t.variant }
 
-// objects returns the number of objects in each turn.
+// objects returns the number of objects in each trial.
 func (t transfer) objects() int {
 	if t.size < largeTransfer {
 		return 9
@@ -83,7 +83,7 @@ func runTransfers(c config) error {
 				continue
 			}
 			r := transferRun{transfer: t, c: c, wiring: wiring, sides: sides, delays: delays, body: body[:t.size],
-				seconds: map[transferTurn][]float64{}}
+				seconds: map[transferTrial][]float64{}}
 			if err := r.measure(); err != nil {
 				return fmt.Errorf("%s, wiring %s: %w", t.name(), wiring, err)
 			}
@@ -121,12 +121,12 @@ type transferRun struct {
 
 	mount   *rig.Simulator // nil with noMount
 	uploads int
-	seconds map[transferTurn][]float64 // for one object, in each round
-	md5     []float64                  // seconds, in each round
+	seconds map[transferTrial][]float64 // for one object, in each round
+	md5     []float64                   // seconds, in each round
 }
 
-// transferTurn has indexes of sides and delays.
-type transferTurn struct{ side, delay int }
+// transferTrial has indexes of sides and delays.
+type transferTrial struct{ side, delay int }
 
 // transferSpace is how many bytes servers get before empty ones replace them. Deleting objects
 // instead would make the servers free space during the measurement.
@@ -162,16 +162,16 @@ func (r *transferRun) measureRounds(c config, from, to int) error {
 			return fmt.Errorf("%s: %w", s.bin, err)
 		}
 	}
-	turns := len(r.sides) * len(r.delays)
+	trials := len(r.sides) * len(r.delays)
 	for round := from; round < to; round++ {
-		for i := range turns {
-			n := (i + round) % turns
-			turn := transferTurn{side: n % len(r.sides), delay: n / len(r.sides)}
-			took, err := r.measureTurn(clients[turn.side], r.delays[turn.delay])
+		for i := range trials {
+			n := (i + round) % trials
+			trial := transferTrial{side: n % len(r.sides), delay: n / len(r.sides)}
+			took, err := r.measureTrial(clients[trial.side], r.delays[trial.delay])
 			if err != nil {
-				return fmt.Errorf("%s: %w", r.sides[turn.side].bin, err)
+				return fmt.Errorf("%s: %w", r.sides[trial.side].bin, err)
 			}
-			r.seconds[turn] = append(r.seconds[turn], took.Seconds())
+			r.seconds[trial] = append(r.seconds[trial], took.Seconds())
 		}
 		if r.mount == nil && r.transfer == plainUpload {
 			begun := time.Now()
@@ -211,8 +211,8 @@ func (r *transferRun) warmUp(cl *client) error {
 	return nil
 }
 
-// measureTurn returns the median time for one object.
-func (r *transferRun) measureTurn(cl *client, delay time.Duration) (_ time.Duration, err error) {
+// measureTrial returns the median time for one object.
+func (r *transferRun) measureTrial(cl *client, delay time.Duration) (_ time.Duration, err error) {
 	paths := make([]string, r.objects())
 	if r.op == "GET" {
 		for i := range paths {
@@ -268,10 +268,10 @@ func (r *transferRun) print(out table) {
 			float64(r.size)/(1<<20)/seconds)
 	}
 	for i, s := range slices.Backward(r.sides) {
-		first := r.seconds[transferTurn{side: i}]
+		first := r.seconds[transferTrial{side: i}]
 		line := cells(r.name(), s.name, median(first))
 		for delay := 1; delay < len(r.delays); delay++ {
-			took := median(r.seconds[transferTurn{i, delay}])
+			took := median(r.seconds[transferTrial{i, delay}])
 			line += fmt.Sprintf("\t%.2f\t%.2f", took*1000, median(first)/took)
 		}
 		if r.md5 != nil {

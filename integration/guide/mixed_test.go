@@ -214,19 +214,19 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 // and each verifies what the other one has written. 0.3.0 needs a repository of its own.
 func (s *site) backUpTogether(r releases.Release, upgraded, old *rig.Host) {
 	s.t.Helper()
-	dir, turns := "/run/backups", []*rig.Host{upgraded, old} // each host has its own /run
+	dir, rounds := "/run/backups", []*rig.Host{upgraded, old} // each host has its own /run
 	if r.AtLeast(s.t, "0.4.0") {
 		dir = "/mnt/cluster/backups"
-		turns = []*rig.Host{old, upgraded, old}
+		rounds = []*rig.Host{old, upgraded, old}
 	}
 	place := " --backup-dir " + dir
-	for _, h := range turns {
+	for _, h := range rounds {
 		h.Run("mkdir -p " + dir)
 		h.Run("ostor-ctl backup --all --contents --backup-rate unlimited" + place)
 		h.Run("ostor-ctl backup --verify" + place)
 		h.Run("ostor-ctl restore --bucket " + bucket + " --as trial --dry-run" + place + " | grep directory0/object0")
 	}
-	for _, h := range turns {
+	for _, h := range rounds {
 		h.Run("rm -rf " + dir)
 	}
 	upgraded.Run("ostor ctl backup --forget" + place) // otherwise the status reports the loss

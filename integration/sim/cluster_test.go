@@ -213,7 +213,7 @@ func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[door]) {
 		}
 		s := &service{w: w, id: 100 + int(h.id), ended: make(map[uint64]*process)}
 		p := &process{w: w, h: h, s: s, dead: make(chan struct{}), stopping: make(chan struct{}),
-			turn: make(chan struct{}, 1)}
+			writerLock: make(chan struct{}, 1)}
 		p.fs = &procFS{p: p, pending: make(map[string]int)}
 		p.ctx, p.cancel = context.WithCancel(ctx)
 		p.serving.Store(true)

@@ -255,7 +255,7 @@ func (h *host) readBelow(dir string) {
 // start starts a process of the service.
 func (h *host) start(ctx context.Context, s *service, silent time.Duration) {
 	p := &process{w: h.w, h: h, s: s, silent: silent, dead: make(chan struct{}), stopping: make(chan struct{}),
-		turn: make(chan struct{}, 1)}
+		writerLock: make(chan struct{}, 1)}
 	p.fs = &procFS{p: p, pending: make(map[string]int)}
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	h.mu.Lock()

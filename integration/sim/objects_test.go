@@ -196,6 +196,6 @@ func (p *process) settle(limit time.Duration) bool {
 			return false
 		}
 	}
-	p.turn <- struct{}{}
+	p.writerLock <- struct{}{}
 	return true
 }

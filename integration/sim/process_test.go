@@ -44,7 +44,7 @@ type process struct {
 	waited                      bool          // Acquire took as long as the wait
 	asked                       atomic.Int64  // requests that clients have sent and that have not ended
 	running                     atomic.Int64  // requests that the process has begun
-	turn                        chan struct{} // capacity 1: one goroutine may hold the writer lock of the store
+	writerLock                  chan struct{} // capacity 1: one goroutine may hold the writer lock of the store
 	renewedAt                   atomic.Int64  // end of the last lookup of a renewal; for a mutant
 	renewed                     atomic.Bool
 	claimedAt                   time.Duration // on the clock of its host; for a mutant
@@ -275,14 +275,14 @@ func (p *process) admit() bool {
 // enter takes the turn, which every holder of the writer lock of the store needs.
 func (p *process) enter() bool {
 	select {
-	case p.turn <- struct{}{}:
+	case p.writerLock <- struct{}{}:
 		return true
 	case <-p.dead:
 		return false
 	}
 }
 
-func (p *process) leave() { <-p.turn }
+func (p *process) leave() { <-p.writerLock }
 
 // cleanStop lets running requests end and closes the store. It writes a release if that succeeds.
 func (p *process) cleanStop() {

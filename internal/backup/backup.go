@@ -255,7 +255,7 @@ func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
 		return err
 	}
 	if r.Every > 0 {
-		r.writer.TakeTurns()
+		r.writer.AllowRollingCheck()
 	}
 	unread, err := records(r.Env.FS, unreadPrefix)
 	r.asked = slices.ContainsFunc(r.repo.IDs(), func(id string) bool { return slices.Contains(unread, id) })

@@ -24,7 +24,7 @@ type Finder struct {
 	backend *boundedBackend
 
 	view    atomic.Pointer[view] // nil = there is none that can be trusted
-	turn    chan struct{}        // lock, capacity 1: held while a view is made. Guards the next five
+	lock    chan struct{}        // lock, capacity 1: held while a view is made. Guards the next five
 	repo    *repository.Repository
 	history *searchedHistory // of repo
 	expiry  *time.Timer      // of the view
@@ -61,7 +61,7 @@ func NewFinder(e *daemon.Env) cluster.Backups {
 	if e.Config.BackupDir == "" {
 		return nil
 	}
-	return &Finder{config: e.Config, store: e.FS, backend: newBoundedBackend(e.Config), turn: make(chan struct{}, 1),
+	return &Finder{config: e.Config, store: e.FS, backend: newBoundedBackend(e.Config), lock: make(chan struct{}, 1),
 		sievePrints: sievePrints, blobs: cache.Cache[repository.Blob, []byte]{Limit: 8}}
 }
 
@@ -103,8 +103,8 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 // viewAfter returns a view that was listed after a time.
 func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) {
 	select {
-	case f.turn <- struct{}{}:
-		defer func() { <-f.turn }()
+	case f.lock <- struct{}{}:
+		defer func() { <-f.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

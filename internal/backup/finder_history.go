@@ -20,7 +20,7 @@ import (
 
 // searchedHistory is what the searches know about the snapshots of one repository.
 type searchedHistory struct {
-	turn      chan struct{}             // lock, capacity 1: held during I/O. Guards the next two, and the sieves
+	lock      chan struct{}             // lock, capacity 1: held during I/O. Guards the next two, and the sieves
 	snapshots map[string]*knownSnapshot // by id
 	known     int                       // snapshots that it has ever known
 
@@ -50,7 +50,7 @@ const (
 )
 
 func newSearchedHistory() *searchedHistory {
-	return &searchedHistory{turn: make(chan struct{}, 1), absent: map[searchKey]int{}}
+	return &searchedHistory{lock: make(chan struct{}, 1), absent: map[searchKey]int{}}
 }
 
 // anywhere looks in all snapshots. It returns fault.Corrupt if it finds nothing, and some of their
@@ -151,8 +151,8 @@ func (q *historySearch) note(found *object, err error) error {
 func (q *historySearch) sift(ctx context.Context) error {
 	h := q.history
 	select {
-	case h.turn <- struct{}{}:
-		defer func() { <-h.turn }()
+	case h.lock <- struct{}{}:
+		defer func() { <-h.lock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -6,17 +6,17 @@ import (
 )
 
 // These are the calls with which fsck checks a running volume. None of them changes what a server
-// stores, and each one works for about [CheckTurn]. So the caller sets the pace.
+// stores, and each one works for about [CheckTimeSlice]. So the caller sets the pace.
 
-// CheckTurn is how long one call of a check works.
-const CheckTurn = 40 * time.Millisecond
+// CheckTimeSlice is how long one call of a check works.
+const CheckTimeSlice = 40 * time.Millisecond
 
 // Checker is a name server or an object server that can be checked while it runs.
 type Checker interface {
 	// CheckStatus reads no files.
 	CheckStatus(ctx context.Context) (CheckStatus, error)
 	// CheckPart begins or continues the check of one part of the server, on one snapshot. The
-	// server forgets that work when it stops, and after turns.Life without a call. It returns
+	// server forgets that work when it stops, and after timeslice.Life without a call. It returns
 	// fault.Corrupt for damage that ends the part.
 	CheckPart(ctx context.Context, r CheckPartRequest) (CheckPartReply, error)
 }

@@ -28,8 +28,8 @@ type Service struct {
 	Settings func() Settings
 	Clock    func() time.Time
 
-	mu    sync.Mutex
-	turns map[entity.ID]*turn // of the accounts with a transaction
+	mu     sync.Mutex
+	queues map[entity.ID]*txQueue // of the accounts with a transaction
 }
 
 // Settings are what the operator allows each account.
@@ -158,10 +158,10 @@ var errBusy = fault.New(fault.Busy, "too many requests manage this account at on
 // only change is a secret is the same in both.
 func (t *Tx) Changes() (before, after map[string]json.RawMessage) { return t.store.Changes() }
 
-// turn is the queue of an account's transactions in this process. It is not what makes them
+// txQueue is the queue of an account's transactions in this process. It is not what makes them
 // correct, which the epoch of the commit does. But of many transactions at once only one could
 // commit, and a tool that sends requests in parallel would use up their tries.
-type turn struct {
+type txQueue struct {
 	busy    chan struct{}
 	waiting int
 }
@@ -172,27 +172,27 @@ const maxWaiting = 64
 // enter waits for the turn of an account. The table has only accounts with a transaction, so it
 // does not grow with the customers.
 func (s *Service) enter(ctx context.Context, account entity.ID) (leave func(), err error) {
-	count := func(n int) (*turn, int) {
+	count := func(n int) (*txQueue, int) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.turns == nil {
-			s.turns = map[entity.ID]*turn{}
+		if s.queues == nil {
+			s.queues = map[entity.ID]*txQueue{}
 		}
-		if s.turns[account] == nil {
-			s.turns[account] = &turn{busy: make(chan struct{}, 1)}
+		if s.queues[account] == nil {
+			s.queues[account] = &txQueue{busy: make(chan struct{}, 1)}
 		}
-		t := s.turns[account]
-		t.waiting += n
-		if t.waiting == 0 {
-			delete(s.turns, account)
+		q := s.queues[account]
+		q.waiting += n
+		if q.waiting == 0 {
+			delete(s.queues, account)
 		}
-		return t, t.waiting
+		return q, q.waiting
 	}
-	if t, waiting := count(1); waiting <= maxWaiting {
+	if q, waiting := count(1); waiting <= maxWaiting {
 		select {
-		case t.busy <- struct{}{}:
+		case q.busy <- struct{}{}:
 			return func() {
-				<-t.busy
+				<-q.busy
 				count(-1)
 			}, nil
 		case <-ctx.Done():

@@ -16,20 +16,20 @@ import (
 func BenchmarkDetour(b *testing.B) {
 	for _, size := range []int{256 << 10, 1 << 20, 16 << 20} {
 		b.Run(fmt.Sprint(size>>10, "KiB"), func(b *testing.B) {
-			const turnBytes = 64 << 20
+			const roundBytes = 64 << 20
 			config := rpctest.NewAuthority(b).Config(b)
 			sides := []func(){ourDownload(b, config, size), bareDownload(b, config, size)}
 			cpu := make([]time.Duration, len(sides))
 			for b.Loop() {
 				for i, download := range sides {
 					before := cpuTime(b)
-					for range turnBytes / size {
+					for range roundBytes / size {
 						download()
 					}
 					cpu[i] += cpuTime(b) - before
 				}
 			}
-			mebibytes := float64(b.N) * turnBytes / (1 << 20)
+			mebibytes := float64(b.N) * roundBytes / (1 << 20)
 			b.ReportMetric(cpu[0].Seconds()*1000/mebibytes, "ours-ms/MiB")
 			b.ReportMetric(cpu[1].Seconds()*1000/mebibytes, "bare-ms/MiB")
 			b.ReportMetric(cpu[0].Seconds()/cpu[1].Seconds(), "ours/bare")

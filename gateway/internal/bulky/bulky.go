@@ -20,58 +20,58 @@ const (
 	waitTimeout = 10 * time.Second
 )
 
-// Turns says whose document may be read. The zero value is ready for use. The requests that wait
+// Limiter says whose document may be read. The zero value is ready for use. The requests that wait
 // are bounded by the fair queue, in which each of them has a place.
-type Turns struct {
+type Limiter struct {
 	mu    sync.Mutex
 	lanes map[uint64]*lane
 }
 
 // lane belongs to a tenant for as long as a request of that tenant waits or has its turn.
 type lane struct {
-	turn     chan struct{} // full while a request has its turn
-	requests int
+	semaphore chan struct{} // full while a request has its turn
+	requests  int
 }
 
-// Take waits for the turn of a tenant's request, and returns the function that ends this turn. It
-// returns fair.ErrBusy if the turn does not come soon.
-func (t *Turns) Take(ctx context.Context, tenant uint64) (end func(), err error) {
-	l := t.join(tenant)
+// Acquire waits for the turn of a tenant's request, and returns the function that ends this turn.
+// It returns fair.ErrBusy if the turn does not come soon.
+func (lim *Limiter) Acquire(ctx context.Context, tenant uint64) (end func(), err error) {
+	l := lim.join(tenant)
 	select {
-	case l.turn <- struct{}{}:
+	case l.semaphore <- struct{}{}:
 		return func() {
-			<-l.turn
-			t.leave(tenant, l)
+			<-l.semaphore
+			lim.leave(tenant, l)
 		}, nil
 	case <-time.After(waitTimeout):
 		err = fair.ErrBusy
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
-	t.leave(tenant, l)
+	lim.leave(tenant, l)
 	return nil, err
 }
 
-func (t *Turns) join(tenant uint64) *lane {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.lanes == nil {
-		t.lanes = map[uint64]*lane{}
+func (lim *Limiter) join(tenant uint64) *lane {
+	lim.mu.Lock()
+	defer lim.mu.Unlock()
+	if lim.lanes == nil {
+		lim.lanes = map[uint64]*lane{}
 	}
-	l := t.lanes[tenant]
+	l := lim.lanes[tenant]
 	if l == nil {
-		l = &lane{turn: make(chan struct{}, 1)}
-		t.lanes[tenant] = l
+		l = &lane{semaphore: make(chan struct{}, 1)}
+		lim.lanes[tenant] = l
 	}
 	l.requests++
 	return l
 }
 
-func (t *Turns) leave(tenant uint64, l *lane) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (lim *Limiter) leave(tenant uint64, l *lane) {
+	lim.mu.Lock()
+	defer lim.mu.Unlock()
 	l.requests--
 	if l.requests == 0 {
-		delete(t.lanes, tenant)
+		delete(lim.lanes, tenant)
 	}
 }

@@ -10,15 +10,15 @@ import (
 	"ostor/internal/base/fair"
 )
 
-func TestTurns(t *testing.T) {
+func TestLimiter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const alice, bob = 1, 2
-		var turns Turns
+		var limiter Limiter
 		take := func(ctx context.Context, tenant uint64, wantWait time.Duration, wantErr error) (end func()) {
 			t.Helper()
 			begin := time.Now()
-			end, err := turns.Take(ctx, tenant)
+			end, err := limiter.Acquire(ctx, tenant)
 			if waited := time.Since(begin); waited != wantWait || !errors.Is(err, wantErr) {
 				t.Fatalf("tenant %d got %v after %v, want %v after %v", tenant, err, waited, wantErr, wantWait)
 			}
@@ -35,8 +35,8 @@ func TestTurns(t *testing.T) {
 
 		time.AfterFunc(time.Second, endFirst)
 		take(t.Context(), alice, time.Second, nil)()
-		if len(turns.lanes) > 0 {
-			t.Errorf("%d lanes are left without a request", len(turns.lanes))
+		if len(limiter.lanes) > 0 {
+			t.Errorf("%d lanes are left without a request", len(limiter.lanes))
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"ostor/gateway/turn"
+	"ostor/gateway/internal/leader"
 	"ostor/internal/cluster"
 )
 
@@ -135,6 +135,6 @@ type Record struct {
 
 // Recorded returns the daily Census, or nil if there is none.
 func Recorded(ctx context.Context, t cluster.Topology) (*Census, error) {
-	r, _, err := turn.Read[Record](ctx, t, RecordName)
+	r, _, err := leader.Read[Record](ctx, t, RecordName)
 	return r.Census, err
 }

@@ -96,11 +96,11 @@ func (neighbours) PlaceNear(class uint8, seed uint64) (cluster.ServiceID, bool) 
 func TestUploadsStayOnTheirHost(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		name    string
-		class   uint8
-		size    int64
-		perTurn int // servers of this host that get the uploads of one second
-		overall int
+		name      string
+		class     uint8
+		size      int64
+		perSecond int // servers of this host that get the uploads of one second
+		overall   int
 	}{
 		{"small ones share a sync", 0, 64 << 10, 1, 2},
 		{"so do those of 1 MiB", 0, 1 << 20, 1, 2},
@@ -121,8 +121,8 @@ func TestUploadsStayOnTheirHost(t *testing.T) {
 			for range 16 {
 				p.end(test.size)
 			}
-			if len(used) != test.perTurn {
-				t.Errorf("%s: %d servers of the host in one second, want %d", test.name, len(used), test.perTurn)
+			if len(used) != test.perSecond {
+				t.Errorf("%s: %d servers of the host in one second, want %d", test.name, len(used), test.perSecond)
 			}
 			now = now.Add(time.Second)
 		}

@@ -45,7 +45,7 @@ type leg struct {
 	begun   time.Time
 	latency time.Duration // until the first bytes came
 	writing bool
-	turn    chan struct{} // closed when the turn of an early read has come; nil for others
+	ready   chan struct{} // closed when the turn of an early read has come; nil for others
 	done    chan error    // of an early read; capacity 1
 	early   earlyRequest  // of an early read whose request can be held
 }
@@ -54,12 +54,12 @@ type leg struct {
 // bytes of others. The read fails instead, and is repeated in its turn.
 type earlyRequest struct {
 	hold.Request
-	turn <-chan struct{}
+	ready <-chan struct{}
 }
 
 func (r *earlyRequest) Begin(service uint64) bool {
 	select {
-	case <-r.turn:
+	case <-r.ready:
 		return r.Request.Begin(service)
 	default:
 		return false
@@ -74,7 +74,7 @@ func (s *Store) readStretches(ctx context.Context, stretches []stretch, w io.Wri
 	r := &relay{ctx: ctx, client: w, early: &s.earlyReads, waiting: stretches}
 	var err error
 	for err == nil && len(r.started)+len(r.waiting) > 0 {
-		err = r.nextTurn()
+		err = r.releaseNext()
 	}
 	cancel()
 	r.running.Wait()
@@ -82,14 +82,14 @@ func (s *Store) readStretches(ctx context.Context, stretches []stretch, w io.Wri
 	return err
 }
 
-func (r *relay) nextTurn() error {
+func (r *relay) releaseNext() error {
 	if len(r.started) == 0 {
 		return r.readNow(r.take())
 	}
 	l := r.started[0]
 	r.started = r.started[1:]
 	r.early.Add(-1)
-	close(l.turn)
+	close(l.ready)
 	if err := <-l.done; err == nil || l.writing {
 		return err
 	}
@@ -116,10 +116,10 @@ func (r *relay) startEarly() {
 		}
 		next := r.take()
 		ctx := readahead.With(r.ctx, r.window)
-		l := &leg{stretch: next, relay: r, begun: time.Now(), turn: make(chan struct{}), done: make(chan error, 1)}
+		l := &leg{stretch: next, relay: r, begun: time.Now(), ready: make(chan struct{}), done: make(chan error, 1)}
 		r.started = append(r.started, l)
 		if request := hold.Of(ctx); request != nil {
-			l.early = earlyRequest{request, l.turn}
+			l.early = earlyRequest{request, l.ready}
 			ctx = hold.With(ctx, &l.early)
 		}
 		r.running.Go(func() { l.done <- next.read(ctx, l) })
@@ -130,9 +130,9 @@ func (l *leg) Write(p []byte) (int, error) {
 	r := l.relay
 	if !l.writing {
 		l.latency = time.Since(l.begun)
-		if l.turn != nil {
+		if l.ready != nil {
 			select {
-			case <-l.turn:
+			case <-l.ready:
 			case <-r.ctx.Done():
 				return 0, r.ctx.Err()
 			}

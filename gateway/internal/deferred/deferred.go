@@ -37,7 +37,7 @@ type Cache struct {
 	topology cluster.Topology
 	limit    int
 
-	turns [64]chan struct{} // accounts with ids that are equal modulo 64 share a turn
+	locks [64]chan struct{} // accounts with ids that are equal modulo 64 share a turn
 	reads chan struct{}
 	uses  atomic.Int64 // orders the uses of entries
 
@@ -61,8 +61,8 @@ type entry struct {
 // New returns a cache that keeps about limit bytes, and at least one value.
 func New(t cluster.Topology, limit int) *Cache {
 	c := &Cache{topology: t, limit: limit, reads: make(chan struct{}, maxReads), entries: map[key]*entry{}}
-	for i := range c.turns {
-		c.turns[i] = make(chan struct{}, 1)
+	for i := range c.locks {
+		c.locks[i] = make(chan struct{}, 1)
 	}
 	return c
 }
@@ -83,11 +83,11 @@ func Get[T any](ctx context.Context, c *Cache, b *cluster.Bucket, id uint16,
 	}
 	ctx, cancel := context.WithTimeout(hold.Without(ctx), readTimeout)
 	defer cancel()
-	turn := c.turns[uint64(b.Owner)%uint64(len(c.turns))]
-	if err := enter(ctx, turn); err != nil {
+	lock := c.locks[uint64(b.Owner)%uint64(len(c.locks))]
+	if err := enter(ctx, lock); err != nil {
 		return nil, err
 	}
-	defer func() { <-turn }()
+	defer func() { <-lock }()
 
 	return overflow.Follow(ctx, server, b, id, func(a cluster.Attribute) (*T, error) {
 		if a.Value == nil {

@@ -34,11 +34,11 @@ func (s *Site) Try(row Row) {
 		s.AwaitBalance()
 	}
 	victim := s.Busiest()
-	turns := 1
+	rounds := 1
 	if row.EachHost {
-		turns = len(s.Hosts)
+		rounds = len(s.Hosts)
 	}
-	for range turns {
+	for range rounds {
 		s.observer = s.nextGateway(victim)
 		trial := &Trial{Site: s, victim: victim, third: s.After(s.observer)}
 		trial.run(row)

@@ -64,7 +64,7 @@ func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 		return Origin(e.Value), e.Key, nil
 	}
 	w := must.Get(repo.NewWriter(ctx, s.lock))
-	w.TakeTurns()
+	w.AllowRollingCheck()
 	must.Get(w.Repair(ctx, supply))
 	run := w.NewRun()
 	for range n {

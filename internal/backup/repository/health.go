@@ -135,18 +135,18 @@ func (w *Writer) Distrust() {
 	w.health.noted = true
 }
 
-// check lists the files again, or some of them (turns.go). If they are not as this Writer expects
-// them, or if Verify has left a note, it reads all names and the packs that were touched.
+// check lists the files again, or some of them (rolling_check.go). If they are not as this Writer
+// expects them, or if Verify has left a note, it reads all names and the packs that were touched.
 func (w *Writer) check(ctx context.Context) error {
-	if w.inTurns {
+	if w.mayRoll {
 		if same, err := w.seemsUnchanged(ctx); err != nil || same {
 			return err
 		}
 	}
 	repo := w.repo
 	h := w.health
-	w.inTurns = false
-	w.turns = nil
+	w.mayRoll = false
+	w.rolling = nil
 	repo.takeFresh() // the listing shows them
 	if err := repo.Refresh(ctx); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (w *Writer) check(ctx context.Context) error {
 	}
 	h.sum = listed.sum
 	h.since = listed.newest.touched
-	w.turns = &turns{packs: packs, last: time.Now(), newest: listed.newest, begun: h.since}
+	w.rolling = &rollingCheck{packs: packs, last: time.Now(), newest: listed.newest, begun: h.since}
 	return nil
 }
 

@@ -80,7 +80,7 @@ var ErrLacking = errors.New("old backups stay, because they may have what the st
 // the number of these snapshots. It never removes the last snapshot that can be restored.
 func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err error) {
 	repo := w.repo
-	w.inTurns = false
+	w.mayRoll = false
 	defer w.endRemovals(ctx)
 	snapshots, old, err := w.needless(ctx, limit)
 	if err == nil && len(old) > 0 && !w.committed { // no new snapshot has the contents of the store

@@ -33,7 +33,7 @@ type tenure struct {
 // not commit a snapshot afterwards. Reclaim needs no space in the backend.
 func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 	repo := w.repo
-	w.inTurns = false
+	w.mayRoll = false
 	defer w.endRemovals(ctx)
 	if err := w.check(ctx); err != nil {
 		return false, err

@@ -39,9 +39,9 @@ type Repository struct {
 	foreign bool        // another header needs another passphrase
 	ids     []string    // in the names of all headers
 	tables  cache.Cache[string, []slot]
-	index   *index // stays loaded from one backup to the next; nil before
-	turns   *turns // of the last backup; nil unless it has come to its end
-	tenure  tenure // of the last Writer
+	index   *index        // stays loaded from one backup to the next; nil before
+	rolling *rollingCheck // of the last backup; nil unless it has come to its end
+	tenure  tenure        // of the last Writer
 
 	listing  chan struct{} // a lock, capacity 1: held while the packs are listed, or one is added
 	listings atomic.Int64  // that have begun

@@ -207,7 +207,7 @@ func (s *site) backup(keep int) error {
 		return err
 	}
 	defer func() { _ = w.Flush() }()
-	w.TakeTurns()
+	w.AllowRollingCheck()
 	if err := s.addSnapshot(w); err != nil {
 		return err
 	}

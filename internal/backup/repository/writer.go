@@ -26,8 +26,8 @@ type Writer struct {
 	failure   atomic.Pointer[error]
 	health    *health
 	removals  removals
-	turns     *turns // nil = the next check must list everything
-	inTurns   bool   // see TakeTurns
+	rolling   *rollingCheck // nil = the next check must list everything
+	mayRoll   bool          // see AllowRollingCheck
 	committed bool
 	pinned    int // see Pinned
 }
@@ -60,18 +60,18 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 	if r.tenure.lock != l {
 		r.tenure = tenure{lock: l, began: r.nextSerial()}
 	}
-	w := &Writer{repo: r, lock: l, ctx: ctx, turns: r.turns}
+	w := &Writer{repo: r, lock: l, ctx: ctx, rolling: r.rolling}
 	for k, n := range [kinds]int{contents: contentDrafts, names: 1} {
 		w.packers[k].free = make(chan *draft, n)
 		for range n {
 			w.packers[k].free <- &draft{}
 		}
 	}
-	if r.turns == nil { // the index may have blobs that were never written
+	if r.rolling == nil { // the index may have blobs that were never written
 		r.Close()
 		r.index = &index{repo: r, name: l.id, pending: map[indexKey]Ref{}}
 	}
-	r.turns = nil
+	r.rolling = nil
 	w.loadIndex = sync.OnceValue(func() error { return r.index.load(ctx) })
 	left, err := r.backend.List(ctx, backend.Unfinished)
 	if err != nil {
@@ -263,15 +263,15 @@ func (w *Writer) Finish(ctx context.Context) error {
 	if err := w.writeInventory(ctx); err != nil {
 		return err
 	}
-	if w.turns != nil {
-		w.turns.inventory, w.repo.turns = w.health.inventory, w.turns
+	if w.rolling != nil {
+		w.rolling.inventory, w.repo.rolling = w.health.inventory, w.rolling
 	}
 	return nil
 }
 
 // Close frees the local index, as far as no Writer has saved it. No Writer may be at work.
 func (r *Repository) Close() {
-	r.turns = nil
+	r.rolling = nil
 	if r.index != nil {
 		r.index.unload()
 	}

@@ -292,8 +292,8 @@ func (s *schedule) leftToOthers(ctx context.Context) time.Duration {
 		return 0
 	}
 	every := s.backup.Every
-	turn := every + min(max(every, 2*time.Second), time.Minute)
-	if left := turn - time.Since(catalogs[i].Snapshots[0].Time); left <= 2*turn { // otherwise a clock is wrong
+	period := every + min(max(every, 2*time.Second), time.Minute)
+	if left := period - time.Since(catalogs[i].Snapshots[0].Time); left <= 2*period { // otherwise a clock is wrong
 		return left
 	}
 	return 0

@@ -103,21 +103,21 @@ type Queue struct {
 	busy  func() bool // work waits for a processor; nil = only most bounds the running requests
 	look  func()      // lets the runtime look at the network, and calls looked then; nil = not needed
 
-	mu      sync.Mutex
-	all     share
-	aside   asides
-	running [kinds]int
-	tenants map[Sender]*share
-	parts   map[Sender]*share
-	sweepAt int // size of parts at which idle ones are dropped
-	turn    uint64
-	timer   *time.Timer // calls tick while requests wait
-	ticking bool
-	looking bool      // nothing starts until the runtime has looked at the network
-	seen    time.Time // when it did
-	expired time.Time // when expire was last called
-	awake   time.Time // when the process last ran while requests waited
-	resumed time.Time // when its last pause ended
+	mu       sync.Mutex
+	all      share
+	aside    asides
+	running  [kinds]int
+	tenants  map[Sender]*share
+	parts    map[Sender]*share
+	sweepAt  int // size of parts at which idle ones are dropped
+	sequence uint64
+	timer    *time.Timer // calls tick while requests wait
+	ticking  bool
+	looking  bool      // nothing starts until the runtime has looked at the network
+	seen     time.Time // when it did
+	expired  time.Time // when expire was last called
+	awake    time.Time // when the process last ran while requests waited
+	resumed  time.Time // when its last pause ended
 }
 
 // New returns a queue that lets at most most requests run at the same time. Together, all requests
@@ -405,7 +405,7 @@ func (q *Queue) admit() {
 		}
 		q.unlink(w)
 		q.begin(part, w.kind)
-		w.turn <- true
+		w.admitted <- true
 	}
 }
 
@@ -420,12 +420,12 @@ func (q *Queue) looked() {
 
 // join adds a request to the end of the queue of a part. It may be its turn at once.
 func (q *Queue) join(part *share, k Kind) *waiter {
-	w := &waiter{part: part, kind: k, since: time.Now(), turn: make(chan bool, 1)}
+	w := &waiter{part: part, kind: k, since: time.Now(), admitted: make(chan bool, 1)}
 	part.push(w)
-	q.turn++
+	q.sequence++
 	for s := part; s != nil; s = s.above {
 		if s.waiting == 0 {
-			s.turn = q.turn // Behind the others. Otherwise somebody with ever new addresses would always be first.
+			s.sequence = q.sequence // Behind the others. Otherwise somebody with ever new addresses would always be first.
 		}
 		s.waiting++
 		s.sort()
@@ -447,14 +447,14 @@ func (q *Queue) join(part *share, k Kind) *waiter {
 // first.
 func await[T any](q *Queue, w *waiter, stop <-chan T) bool {
 	select {
-	case itsTurn := <-w.turn:
+	case itsTurn := <-w.admitted:
 		return itsTurn
 	case <-stop:
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if w.part == nil { // both came at the same time
-		return <-w.turn
+		return <-w.admitted
 	}
 	q.unlink(w)
 	return false
@@ -492,7 +492,7 @@ func (q *Queue) expire(now time.Time) {
 		for part.first != nil && q.overdue(part.first, now) {
 			w := part.first
 			q.unlink(w)
-			w.turn <- false
+			w.admitted <- false
 		}
 	}
 }
@@ -509,11 +509,11 @@ func (q *Queue) unlink(w *waiter) {
 
 // begin counts a running request. Its shares go behind others that have as many.
 func (q *Queue) begin(part *share, k Kind) {
-	q.turn++
+	q.sequence++
 	q.running[k]++
 	for s := part; s != nil; s = s.above {
 		s.running++
-		s.turn = q.turn
+		s.sequence = q.sequence
 		s.sort()
 	}
 }

@@ -7,12 +7,12 @@ import (
 
 // share counts the requests of a part, of a tenant, or of all.
 type share struct {
-	above   *share // nil for the share of all
-	running int
-	waiting int
-	turn    uint64 // when the last request began, or the first one joined an empty queue
-	line    line   // the shares below that have waiting requests
-	at      int    // index in the line above; -1 = not there
+	above    *share // nil for the share of all
+	running  int
+	waiting  int
+	sequence uint64 // when the last request began, or the first one joined an empty queue
+	line     line   // the shares below that have waiting requests
+	at       int    // index in the line above; -1 = not there
 
 	bytes int64 // of memory; a part does not count them
 
@@ -27,7 +27,7 @@ type waiter struct {
 	kind       Kind
 	prev, next *waiter
 	since      time.Time
-	turn       chan bool // gets true when it is the turn of the request, or false when it is refused
+	admitted   chan bool // gets true when it is the turn of the request, or false when it is refused
 }
 
 func (s *share) push(w *waiter) {
@@ -79,7 +79,7 @@ func (l line) Less(i, j int) bool {
 	if l[i].running != l[j].running {
 		return l[i].running < l[j].running
 	}
-	return l[i].turn < l[j].turn
+	return l[i].sequence < l[j].sequence
 }
 
 func (l line) Swap(i, j int) {

@@ -28,12 +28,12 @@ const MaxBodyBytes = 64 << 10
 type API struct {
 	manager *admin.Manager
 	clock   func() time.Time
-	turns   *turns
+	limiter *deriveLimiter
 }
 
 // New returns an API.
 func New(manager *admin.Manager, clock func() time.Time) *API {
-	return &API{manager: manager, clock: clock, turns: newTurns()}
+	return &API{manager: manager, clock: clock, limiter: newDeriveLimiter()}
 }
 
 // Request is a request whose signature and body are verified.
@@ -94,7 +94,7 @@ func (r *request) unseal() error {
 	}
 	r.Place.Pause()
 	defer r.Place.Resume()
-	return r.turns.run(r.HTTP.Context(), r.Session.Account(), func() (err error) {
+	return r.limiter.run(r.HTTP.Context(), r.Session.Account(), func() (err error) {
 		r.Body, err = envelope.Open(r.Caller.Secret, r.Body)
 		return err
 	})

@@ -27,12 +27,12 @@ type withdrawal struct {
 
 // backlog has the withdrawals that have failed. Their people are barred from this process.
 type backlog struct {
-	dir     string // has their files; "" = there are none
-	mu      sync.Mutex
-	pending map[account.Person]*withdrawal // each failure stores a new pointer
-	wake    chan struct{}
-	turn    chan struct{} // full during a retry
-	jobs    worker.Group
+	dir       string // has their files; "" = there are none
+	mu        sync.Mutex
+	pending   map[account.Person]*withdrawal // each failure stores a new pointer
+	wake      chan struct{}
+	retryLock chan struct{} // full during a retry
+	jobs      worker.Group
 }
 
 const (
@@ -42,7 +42,7 @@ const (
 )
 
 func (s *Service) startRetries(dir string) {
-	b := &backlog{pending: map[account.Person]*withdrawal{}, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	b := &backlog{pending: map[account.Person]*withdrawal{}, wake: make(chan struct{}, 1), retryLock: make(chan struct{}, 1)}
 	b.dir, s.backlog = dir, b
 	s.resume()
 	b.jobs.Start(context.Background(), worker.Job{Name: "sign-on", Wake: b.wake,
@@ -118,8 +118,8 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	select {
-	case b.turn <- struct{}{}:
-		defer func() { <-b.turn }()
+	case b.retryLock <- struct{}{}:
+		defer func() { <-b.retryLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -30,8 +30,8 @@ const (
 	forgetAfter   = 360 // a longer silence causes no more calls than usual
 )
 
-// callsInTurn is the number of hosts that an agent calls in a round without silent hosts.
-const callsInTurn = 4
+// callsPerRound is the number of hosts that an agent calls in a round without silent hosts.
+const callsPerRound = 4
 
 // Tracker knows which hosts one agent hears. Its callers pass the time since any fixed moment,
 // which must be more than 0.
@@ -165,12 +165,12 @@ func (t *Tracker) excuseSilences(now time.Duration) {
 // due applies rule 1.
 func (t *Tracker) due(now time.Duration) []cluster.HostID {
 	all := slices.Sorted(maps.Keys(t.peers))
-	if len(all) <= callsInTurn || t.knowsOfSilence(now) {
+	if len(all) <= callsPerRound || t.knowsOfSilence(now) {
 		return all
 	}
 	at, _ := slices.BinarySearch(all, t.last+1)
 	var due []cluster.HostID
-	for i := range callsInTurn {
+	for i := range callsPerRound {
 		t.last = all[(at+i)%len(all)]
 		due = append(due, t.last)
 	}

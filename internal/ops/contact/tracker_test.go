@@ -251,7 +251,7 @@ func TestCallsDoNotGrowWithTheCluster(t *testing.T) {
 	n.run(2 * freshFor)
 	n.calls = 0
 	n.run(10)
-	if want := 10 * 12 * callsInTurn; n.calls != want {
+	if want := 10 * 12 * callsPerRound; n.calls != want {
 		t.Errorf("%d calls in 10 rounds, want %d", n.calls, want)
 	}
 }

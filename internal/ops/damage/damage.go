@@ -44,9 +44,9 @@ type Log struct {
 	marks loss.Marks
 	log   *slog.Logger
 
-	turn  chan struct{} // lock, capacity 1: held during I/O. Guards the next two
-	found []loss.Mark   // by the running scrub
-	begun map[*objserver.Repair]string
+	ioLock chan struct{} // lock, capacity 1: held during I/O. Guards the next two
+	found  []loss.Mark   // by the running scrub
+	begun  map[*objserver.Repair]string
 
 	mu         sync.Mutex
 	audit      *audit.Log // nil before the first repair
@@ -55,7 +55,7 @@ type Log struct {
 
 // NewLog returns the log of an object server that this process owns. The caller closes it.
 func NewLog(o Options) *Log {
-	return &Log{o: o, marks: loss.In(o.FS, discovery.VolumeDir(o.Volume)), turn: make(chan struct{}, 1),
+	return &Log{o: o, marks: loss.In(o.FS, discovery.VolumeDir(o.Volume)), ioLock: make(chan struct{}, 1),
 		log: o.Logger.With(logkey.Service, o.Server.String()), begun: map[*objserver.Repair]string{}}
 }
 
@@ -70,8 +70,8 @@ func (d *Log) Close() {
 }
 
 func (d *Log) lock() (unlock func()) {
-	d.turn <- struct{}{}
-	return func() { <-d.turn }
+	d.ioLock <- struct{}{}
+	return func() { <-d.ioLock }
 }
 
 func (d *Log) mark(id cluster.ObjectID) loss.Mark {

@@ -29,8 +29,8 @@ import (
 //
 //     Why: a file may have been touched just after its turn, and must then be read.
 
-// turns is what a backup leaves to the next one of its process.
-type turns struct {
+// rollingCheck is what a backup leaves to the next one of its process.
+type rollingCheck struct {
 	packs     *packList
 	inventory file
 
@@ -43,32 +43,32 @@ type turns struct {
 
 const (
 	// roundTime leaves a margin to the day that the manual promises.
-	roundTime = 20 * time.Hour
-	turnFiles = 256 // a backup lists at least so many, on average
-	dirFiles  = 16  // the request for a directory counts as so many files
-	maxFresh  = 256 // of its new files a backup looks for; the others wait for their turn
+	roundTime      = 20 * time.Hour
+	minListedFiles = 256 // a backup lists at least so many, on average
+	dirFiles       = 16  // the request for a directory counts as so many files
+	maxFresh       = 256 // of its new files a backup looks for; the others wait for their turn
 )
 
-// TakeTurns allows this Writer to look at only a part of the files. It may then build on a file
-// that was lost in the last roundTime. Call it before Repair.
-func (w *Writer) TakeTurns() { w.inTurns = w.turns != nil }
+// AllowRollingCheck allows this Writer to look at only a part of the files. It may then build on a
+// file that was lost in the last roundTime. Call it before Repair.
+func (w *Writer) AllowRollingCheck() { w.mayRoll = w.rolling != nil }
 
 // seemsUnchanged takes a turn, unless the Writer has committed its snapshot.
 func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 	repo := w.repo
 	h := w.health
-	t := w.turns
+	check := w.rolling
 	if err := h.readNotes(ctx, repo); err != nil {
 		return false, err
 	}
 	snapshots := repo.Snapshots()
-	if h.noted || t.packs != repo.packs.Load() || len(snapshots) == 0 ||
-		h.inventory.name != t.inventory.name || h.inventory.stamp != t.inventory.stamp {
+	if h.noted || check.packs != repo.packs.Load() || len(snapshots) == 0 ||
+		h.inventory.name != check.inventory.name || h.inventory.stamp != check.inventory.stamp {
 		return false, nil
 	}
 	sought := repo.takeFresh()
 	if !w.committed {
-		if same, err := w.takeTurn(ctx); err != nil || !same {
+		if same, err := w.checkNextDirs(ctx); err != nil || !same {
 			return false, err
 		}
 		sought = slices.Concat(sought, snapshots[0].files, snapshots[len(snapshots)-1].files)
@@ -85,28 +85,28 @@ func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 	return err == nil && slices.Equal(heads, repo.heads), err
 }
 
-// takeTurn reports whether the next directories are as expected.
-func (w *Writer) takeTurn(ctx context.Context) (same bool, _ error) {
-	t, expected := w.turns, w.repo.tallies()
+// checkNextDirs reports whether the next directories are as expected.
+func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
+	check, expected := w.rolling, w.repo.tallies()
 	dirs := slices.Sorted(maps.Keys(expected))
 	round := float64(total(expected).files + dirFiles*len(dirs))
 	// The monotonic clock stands still while a machine sleeps.
-	passed := max(time.Since(t.last), time.Since(t.last.Round(0)))
-	t.credit = min(t.credit, 0) + max(turnFiles, round*float64(passed)/float64(roundTime))
-	t.last = time.Now()
-	next, _ := slices.BinarySearch(dirs, t.at+"\x00")
+	passed := max(time.Since(check.last), time.Since(check.last.Round(0)))
+	check.credit = min(check.credit, 0) + max(minListedFiles, round*float64(passed)/float64(roundTime))
+	check.last = time.Now()
+	next, _ := slices.BinarySearch(dirs, check.at+"\x00")
 	for _, dir := range slices.Concat(dirs[next:], dirs[:next]) {
-		if t.credit <= 0 {
+		if check.credit <= 0 {
 			break
 		}
 		found, err := w.repo.tallyOf(ctx, dir)
 		if err != nil || found.sum != expected[dir].sum || found.archived {
 			return false, err
 		}
-		t.at, t.credit, t.newest = dir, t.credit-float64(found.files+dirFiles), newer(t.newest, found.newest)
+		check.at, check.credit, check.newest = dir, check.credit-float64(found.files+dirFiles), newer(check.newest, found.newest)
 		if dir == dirs[len(dirs)-1] { // rule 4
-			w.health.since = t.begun
-			t.begun = t.newest.touched
+			w.health.since = check.begun
+			check.begun = check.newest.touched
 		}
 	}
 	return true, nil

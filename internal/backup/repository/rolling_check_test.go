@@ -25,8 +25,9 @@ func (s *site) scheduled(repo *Repository, after time.Duration) (listed int) {
 	return s.backend.listed
 }
 
-// inTurns runs a test on a repository with files in many directories, and with a simulated clock.
-func inTurns(t *testing.T, test func(*site, *Repository)) {
+// withRollingCheck runs a test on a repository with files in many directories, and with a simulated
+// clock.
+func withRollingCheck(t *testing.T, test func(*site, *Repository)) {
 	s := newSite(t)
 	// All tests share these two. Channels that they first make in a bubble would work only there.
 	_, err := expander().DecodeAll(compressor().EncodeAll([]byte("names"), nil), nil)
@@ -44,9 +45,9 @@ func inTurns(t *testing.T, test func(*site, *Repository)) {
 	})
 }
 
-func TestTurnsListLittle(t *testing.T) {
+func TestRollingCheckListsLittle(t *testing.T) {
 	longtest.OrRace(t, "makes about a hundred backups")
-	inTurns(t, func(s *site, repo *Repository) {
+	withRollingCheck(t, func(s *site, repo *Repository) {
 		listed := 0
 		listings := repo.listings.Load()
 		for range 20 {
@@ -64,9 +65,9 @@ func TestTurnsListLittle(t *testing.T) {
 	})
 }
 
-func TestTurnsFindEachLoss(t *testing.T) {
+func TestRollingCheckFindsEachLoss(t *testing.T) {
 	longtest.OrRace(t, "makes about a hundred backups")
-	inTurns(t, func(s *site, repo *Repository) {
+	withRollingCheck(t, func(s *site, repo *Repository) {
 		for i, dir := range slices.Repeat([]string{"contents/", "names/", "points/"}, 4) {
 			s.scheduled(repo, time.Minute)
 			files, _ := s.below(dir)
@@ -85,9 +86,10 @@ func TestTurnsFindEachLoss(t *testing.T) {
 	})
 }
 
-// TestTurnsAfterAnotherPrune needs contents again that another process was removing when it ended.
-func TestTurnsAfterAnotherPrune(t *testing.T) {
-	inTurns(t, func(s *site, repo *Repository) {
+// TestRollingCheckAfterAnotherPrune needs contents again that another process was removing when it
+// ended.
+func TestRollingCheckAfterAnotherPrune(t *testing.T) {
+	withRollingCheck(t, func(s *site, repo *Repository) {
 		for _, changes := range []int{150, -1} {
 			all := maps.Clone(s.now)
 			clear(s.now)

@@ -1,4 +1,4 @@
-package turn
+package leader
 
 import (
 	"errors"
@@ -9,18 +9,18 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestTurn lets a second gateway take over from one that was frozen.
-func TestTurn(t *testing.T) {
+// TestElection lets a second gateway take over from one that was frozen.
+func TestElection(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(0, 0)
 	r := &clustertest.OneRecord{}
-	gateway := func() *Turn[int] {
-		return &Turn[int]{Topology: r, Record: "/work", Clock: func() time.Time { return now }}
+	gateway := func() *Election[int] {
+		return &Election[int]{Topology: r, Record: "/work", Clock: func() time.Time { return now }}
 	}
 	first := gateway()
 	second := gateway()
 	ctx := t.Context()
-	look := func(g *Turn[int], state int, unchanged time.Duration, found bool) {
+	look := func(g *Election[int], state int, unchanged time.Duration, found bool) {
 		t.Helper()
 		if s, d, ok, err := g.Read(ctx); s != state || ok && d != unchanged || ok != found || err != nil {
 			t.Fatalf("got %d, unchanged for %v, %v, %v", s, d, ok, err)
@@ -46,7 +46,7 @@ func TestTurn(t *testing.T) {
 	if err := second.Write(ctx, &two); err != nil {
 		t.Fatal(err)
 	}
-	if err := first.Write(ctx, &one); !errors.Is(err, fault.Precondition) || Taken(err) != nil {
+	if err := first.Write(ctx, &one); !errors.Is(err, fault.Precondition) || IgnoreLost(err) != nil {
 		t.Errorf("the first gateway goes on: %v", err)
 	}
 	look(first, 2, 0, true)

@@ -1,4 +1,4 @@
-package turns
+package timeslice
 
 import (
 	"context"
@@ -22,16 +22,16 @@ func tenSeconds(ctx context.Context) (time.Time, error) {
 	return begun, nil
 }
 
-func TestWorkWaitsForItsTurns(t *testing.T) {
+func TestWorkWaitsForItsSlices(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var table Table[int, time.Time]
 		begun := time.Now()
-		for turn := range 5 { // the last one repeats the result
+		for slice := range 5 { // the last one repeats the result
 			done, result, err := table.Give(t.Context(), 1, 2500*time.Millisecond, tenSeconds)
-			if err != nil || done != int64(min(3*turn+3, 10))*stride || (result != nil) != (turn >= 3) ||
+			if err != nil || done != int64(min(3*slice+3, 10))*stride || (result != nil) != (slice >= 3) ||
 				result != nil && !result.Equal(begun) {
-				t.Fatalf("turn %d: %d done, %v, %v", turn, done, result, err)
+				t.Fatalf("turn %d: %d done, %v, %v", slice, done, result, err)
 			}
 			time.Sleep(Life / 2)
 		}

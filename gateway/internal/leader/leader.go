@@ -1,10 +1,10 @@
-// Package turn lets one gateway at a time do background work of a volume. A record of the service
+// Package leader lets one gateway at a time do background work of a volume. A record of the service
 // bucket has the state of the work, as JSON. The gateway that works changes it from time to time.
 // When it has not changed for long, another gateway continues. Package claim decides who works.
 //
 // Two gateways may work at the same time for a moment, for example when one was frozen. The next
-// change of the slower one fails: see [Taken].
-package turn
+// change of the slower one fails: see [IgnoreLost].
+package leader
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Turn is the right to work, as one gateway sees it. Only one goroutine may use it.
-type Turn[S any] struct {
+// Election is the right to work, as one gateway sees it. Only one goroutine may use it.
+type Election[S any] struct {
 	Topology cluster.Topology
 	Record   string // its name
 	Clock    func() time.Time
@@ -28,12 +28,12 @@ type Turn[S any] struct {
 
 // Read returns the state, and for how long it has not changed while this gateway looked. Without a
 // record, found is false, and the time means nothing.
-func (t *Turn[S]) Read(ctx context.Context) (s S, unchanged time.Duration, found bool, err error) {
-	s, epoch, err := Read[S](ctx, t.Topology, t.Record)
+func (e *Election[S]) Read(ctx context.Context) (s S, unchanged time.Duration, found bool, err error) {
+	s, epoch, err := Read[S](ctx, e.Topology, e.Record)
 	if err != nil {
 		return s, 0, false, err
 	}
-	return s, t.claim.Observe(epoch, t.Clock()), epoch != 0, nil
+	return s, e.claim.Observe(epoch, e.Clock()), epoch != 0, nil
 }
 
 // Read returns the state in a record, and its epoch. Without a record, both are zero.
@@ -54,25 +54,25 @@ func Read[S any](ctx context.Context, t cluster.Topology, record string) (s S, e
 
 // Write changes the state. With that a gateway takes the turn, and keeps it. Write returns
 // fault.Precondition when another gateway has changed the state since Read.
-func (t *Turn[S]) Write(ctx context.Context, s *S) error {
+func (e *Election[S]) Write(ctx context.Context, s *S) error {
 	value, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	return t.claim.Write(ctx, t.Topology, t.Record, value, t.Clock)
+	return e.claim.Write(ctx, e.Topology, e.Record, value, e.Clock)
 }
 
 // Keep is Write if this gateway has not changed the state for a time. The others then see that it
 // still works.
-func (t *Turn[S]) Keep(ctx context.Context, s *S, after time.Duration) error {
-	if t.Clock().Sub(t.claim.Written()) < after {
+func (e *Election[S]) Keep(ctx context.Context, s *S, after time.Duration) error {
+	if e.Clock().Sub(e.claim.Written()) < after {
 		return nil
 	}
-	return t.Write(ctx, s)
+	return e.Write(ctx, s)
 }
 
-// Taken hides the error of work that ended because another gateway has taken the turn.
-func Taken(err error) error {
+// IgnoreLost hides the error of work that ended because another gateway has taken the turn.
+func IgnoreLost(err error) error {
 	if errors.Is(err, fault.Precondition) {
 		return nil
 	}

@@ -22,17 +22,17 @@ var (
 
 func (c *Call) Sealed() (body, reply bool) { return c.form&sealedBody != 0, c.form&sealedReply != 0 }
 
-// TestTurns fills the lane of account 1. Account 2 is the next all the same.
-func TestTurns(t *testing.T) {
+// TestDeriveLimiter fills the lane of account 1. Account 2 is the next all the same.
+func TestDeriveLimiter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns()
+		limiter := newDeriveLimiter()
 		next := make(chan struct{})
 		begun := make(chan entity.ID, 2*lanePlaces)
 		ctx, cancel := context.WithCancel(t.Context())
 		for _, account := range append(slices.Repeat([]entity.ID{1}, lanePlaces), 2) {
 			go func() {
-				_ = turns.run(ctx, account, func() error {
+				_ = limiter.run(ctx, account, func() error {
 					begun <- account
 					<-next
 					return nil
@@ -40,7 +40,7 @@ func TestTurns(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		err := turns.run(ctx, 1, nil)
+		err := limiter.run(ctx, 1, nil)
 		if !errors.Is(err, s3.ErrSlowDown) || !strings.Contains(err.Error(), "are waiting") || len(begun) != 1 {
 			t.Errorf("%d run at once, and one too many gets %v", len(begun), err)
 		}
@@ -51,7 +51,7 @@ func TestTurns(t *testing.T) {
 		cancel()
 		synctest.Wait()
 		close(next)
-		if err := turns.run(t.Context(), 1, func() error { return io.EOF }); !errors.Is(err, io.EOF) || len(begun) > 0 {
+		if err := limiter.run(t.Context(), 1, func() error { return io.EOF }); !errors.Is(err, io.EOF) || len(begun) > 0 {
 			t.Errorf("%d have run after their clients left, and the next gets %v", len(begun), err)
 		}
 	})

@@ -1,9 +1,10 @@
-// Package turns runs long work only during the turns that a remote caller gives it. So the caller
-// sets the pace, may come back after an interruption, and leaves nothing behind if it never does.
+// Package timeslice runs long work only during the time slices that a remote caller gives it. So
+// the caller sets the pace, may come back after an interruption, and leaves nothing behind if it
+// never does.
 //
-// Each piece of work has a goroutine. It ends with the work, or when the work has had no turn for
-// [Life]. Work must also end by itself when its server closes, and the server must wait for it.
-package turns
+// Each piece of work has a goroutine. It ends with the work, or when the work has had no time slice
+// for [Life]. Work must also end by itself when its server closes, and the server must wait for it.
+package timeslice
 
 import (
 	"context"
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	// Life is how long work waits for its next turn, and how long its result is kept.
+	// Life is how long work waits for its next time slice, and how long its result is kept.
 	Life = 2 * time.Minute
 
 	maxRunning = 8
@@ -37,9 +38,9 @@ type work[Result any] struct {
 	err    error
 }
 
-// gate lets the goroutines of one piece of work pass during a turn.
+// gate lets the goroutines of one piece of work pass during a time slice.
 type gate struct {
-	pass chan struct{} // Table.Give sends on it for the length of a turn
+	pass chan struct{} // Table.Give sends on it for the length of a time slice
 	done atomic.Int64
 }
 
@@ -47,19 +48,19 @@ type gateKey struct{}
 
 // Give lets the work of key run for d. If there is no such work, it starts fn. It returns the sum
 // of what the work has told [Wait], and its result once it has ended. Work that has failed starts
-// anew in its next turn.
+// anew in its next time slice.
 func (t *Table[Key, Result]) Give(ctx context.Context, key Key, d time.Duration,
 	fn func(context.Context) (Result, error)) (done int64, result *Result, err error) {
 	w, err := t.find(key, fn)
 	if err != nil {
 		return 0, nil, err
 	}
-	turn, cancel := context.WithTimeout(ctx, d)
+	slice, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	for {
 		select {
 		case w.pass <- struct{}{}:
-		case <-turn.Done():
+		case <-slice.Done():
 			return w.done.Load(), nil, ctx.Err()
 		case <-w.ended:
 			if w.err != nil {

@@ -1,0 +1,48 @@
+package minioapi
+
+import (
+	"context"
+
+	"ostor/gateway/s3"
+	"ostor/internal/iam/entity"
+)
+
+// deriveLimiter lets one request at a time derive a key, which takes 64 MiB. A request first waits
+// in the lane of its account. So a busy account delays those of other lanes by one derivation.
+type deriveLimiter struct {
+	running chan struct{}
+	lanes   [64]struct{ places, first chan struct{} }
+}
+
+const lanePlaces = 32
+
+func newDeriveLimiter() *deriveLimiter {
+	l := &deriveLimiter{running: make(chan struct{}, 1)}
+	for i := range l.lanes {
+		l.lanes[i].places = make(chan struct{}, lanePlaces)
+		l.lanes[i].first = make(chan struct{}, 1)
+	}
+	return l
+}
+
+// run calls f in its turn. It returns s3.ErrSlowDown if the lane is full.
+func (l *deriveLimiter) run(ctx context.Context, account entity.ID, f func() error) error {
+	lane := &l.lanes[uint64(account)%uint64(len(l.lanes))]
+	select {
+	case lane.places <- struct{}{}:
+		defer func() { <-lane.places }()
+	default:
+		return s3.ErrSlowDown.With("Too many encrypted admin requests are waiting at this gateway. Try again later.")
+	}
+	return withLock(ctx, lane.first, func() error { return withLock(ctx, l.running, f) })
+}
+
+func withLock(ctx context.Context, lock chan struct{}, f func() error) error {
+	select {
+	case lock <- struct{}{}:
+		defer func() { <-lock }()
+		return f()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
